@@ -28,10 +28,10 @@ package: ## dist/ with tar.gz, deb and rpm of this commit; GOARCH=arm64 for anot
 	bash packaging/build.sh
 
 java: ## bin/interlok-ha-profiler.jar, by which Interlok reports its messages
-	java/build.sh bin
+	clients/java/build.sh bin
 
 size: ## lines of product code: no comments, blank lines, tests, test helpers, benchmarks, demo or examples
-	@git ls-files '*.go' | grep -vE '_test\.go$$|^(bench|demo|examples|packaging|test|tools)/|test/[^/]*$$' \
+	@git ls-files '*.go' | grep -vE '_test\.go$$|^(demo|examples|packaging|test)/|test/[^/]*$$' \
 		| xargs cat | grep -cvE '^[[:space:]]*(//.*)?$$'
 
 race: ## the packages' tests with the race detector
@@ -47,7 +47,7 @@ sim: ## the simulators
 	bash .ci/run sim
 
 model: ## the SPIN models
-	bash model/run.sh
+	bash test/model/run.sh
 
 compat: ## this version beside the released one: names, settings, output
 	bash .ci/run compat
@@ -86,19 +86,19 @@ bench-idle: ## memory and CPU of an idle instance
 	go test -run='^$$' -bench=Idle -benchtime=1x ./test/e2e -idle=30s
 
 bench-cache: ## the cache beside Redis (needs redis-server); PROFILE=DIR keeps CPU profiles
-	go -C bench test -count=1 -v -timeout=60m ./cache -measure $(if $(PROFILE),-profile $(abspath $(PROFILE)))
+	go -C test/bench test -count=1 -v -timeout=60m ./cache -measure $(if $(PROFILE),-profile $(abspath $(PROFILE)))
 
 bench-cache-short: ## the same, shorter
-	go -C bench test -count=1 -v -timeout=15m -short ./cache -measure
+	go -C test/bench test -count=1 -v -timeout=15m -short ./cache -measure
 
 bench-hooks: ## CPU time of a step with our hooks, beside their peers
-	go -C bench test -count=1 -v -timeout=30m ./hooks -measure
+	go -C test/bench test -count=1 -v -timeout=30m ./hooks -measure
 
 bench-scale: ## 50, 100 and 200 instances, beside bare receivers; writes docs/results/scale.md
-	go -C bench test -count=1 -v -timeout=60m ./scale -measure -results $(CURDIR)/docs/results/scale.md
+	go -C test/bench test -count=1 -v -timeout=60m ./scale -measure -results $(CURDIR)/docs/results/scale.md
 
 bench-address: ## a floating address beside keepalived's (root)
-	bash bench/address.sh
+	bash test/bench/address.sh
 
 bench-failover: ## take-over times beside keepalived, Redis Sentinel, raft, etcd (root); RUNS=20; writes docs/results/failover.*
-	cd bench/failover && go run . -runs $(or $(RUNS),20) -out ../../docs/results
+	cd test/bench/failover && go run . -runs $(or $(RUNS),20) -out ../../../docs/results

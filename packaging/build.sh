@@ -25,7 +25,7 @@ rm -rf dist
 mkdir -p "dist/$name/man" "dist/$name/completion"
 GOOS=linux CGO_ENABLED=0 go build -trimpath -buildvcs=true -ldflags='-s -w' -o "dist/$name/interlok-ha" ./cmd/interlok-ha
 cp README.md LICENSE packaging/bootstrap.properties packaging/interlok-ha.default packaging/needrestart.conf packaging/alerts.yml packaging/grafana.json "dist/$name"
-java/build.sh "dist/$name/java"
+clients/java/build.sh "dist/$name/java"
 sed -e 's#^Description=.*#Description=interlok-ha: runs a service on one of several machines#' \
 	-e '/^AssertFileIsExecutable=/d' \
 	-e 's#^ExecStart=.*#EnvironmentFile=-/etc/default/interlok-ha\nExecStart=/usr/bin/interlok-ha run /etc/interlok-ha/bootstrap.properties $ARGS#' \

@@ -38,7 +38,7 @@ var layers = [][]string{
 
 // outside are packages that only tests and measurements use: no product package
 // imports them.
-var outside = []string{"election/electiontest", "election/position/positiontest", "cache/cachetest", "profiler/profilertest", "witness/witnesstest", "internal/layers", "internal/simtest", "test", "bench"}
+var outside = []string{"election/electiontest", "election/position/positiontest", "cache/cachetest", "profiler/profilertest", "witness/witnesstest", "internal/layers", "internal/simtest", "test"}
 
 // only says who alone may import a library.
 var only = map[string][]string{

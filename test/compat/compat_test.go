@@ -113,7 +113,7 @@ func TestAPI(t *testing.T) {
 		t.Fatal(err)
 	}
 	apicheck := filepath.Join(t.TempDir(), "apicheck")
-	lab.Do(t, filepath.Join(root, "tools"), "go", "build", "-o", apicheck, "./apicheck")
+	lab.Do(t, filepath.Join(root, "test", "tools"), "go", "build", "-o", apicheck, "./apicheck")
 	for _, released := range releases {
 		t.Run(released, func(t *testing.T) { compareAPI(t, root, apicheck, released) })
 	}

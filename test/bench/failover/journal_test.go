@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/bench/failover/stamp"
+	"github.com/interlok-ha/interlok-ha/test/bench/failover/stamp"
 )
 
 // acts writes what a node's actor would, from a time to a time, in milliseconds.

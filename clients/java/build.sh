@@ -7,7 +7,7 @@ set -euo pipefail
 mkdir -p "$1"
 to=$(cd "$1" && pwd)/interlok-ha-profiler.jar
 cd "$(dirname "$0")"
-command -v javac >/dev/null || { echo "java/build.sh: javac is missing; install a JDK, for Debian: apt-get install default-jdk-headless" >&2; exit 1; }
+command -v javac >/dev/null || { echo "clients/java/build.sh: javac is missing; install a JDK, for Debian: apt-get install default-jdk-headless" >&2; exit 1; }
 classes=$(mktemp -d)
 trap 'rm -rf "$classes"' EXIT
 # AspectJ reads the names of an advice's parameters from what -g adds.

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/bench/failover/stamp"
+	"github.com/interlok-ha/interlok-ha/test/bench/failover/stamp"
 )
 
 const (

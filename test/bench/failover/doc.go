@@ -7,7 +7,7 @@
 //
 // Start with `make bench-failover`, as root, or
 //
-//	go run . -runs 20 -out ../../docs/results
+//	go run . -runs 20 -out ../../../docs/results
 //
 // Everything runs in network namespaces that it makes itself, three nodes on a
 // bridge for each trial, several trials at once; most of the time all wait.

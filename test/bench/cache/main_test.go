@@ -6,7 +6,7 @@
 //
 // Start with `make bench-cache`, or
 //
-//	go -C bench test -count=1 -v -timeout=60m ./cache -measure
+//	go -C test/bench test -count=1 -v -timeout=60m ./cache -measure
 //
 // Without -measure only [TestSmoke] runs. With -short all is measured once and
 // briefly, as the CI does; then only what a busy machine cannot spoil is a

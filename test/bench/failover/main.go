@@ -111,7 +111,7 @@ func benchmark(args []string) error {
 	out := f.String("out", "", "folder for failover.md, .csv and .svg; none: print only")
 	keep := f.Bool("keep", false, "keep the folders of all trials, with logs")
 	seed := f.Uint64("seed", 1, "of the order of trials and the moments of faults")
-	root := f.String("root", "../..", "folder of the repository")
+	root := f.String("root", "../../..", "folder of the repository")
 	if err := f.Parse(args); err != nil {
 		return err
 	}
@@ -184,7 +184,7 @@ func (b *bench) build() error {
 	b.ours, b.actor = filepath.Join(b.dir, "interlok-ha"), filepath.Join(b.dir, "actor")
 	for _, what := range []struct{ in, out, pkg string }{
 		{b.root, b.ours, "./cmd/interlok-ha"},
-		{filepath.Join(b.root, "bench", "failover"), b.actor, "./actor"},
+		{filepath.Join(b.root, "test", "bench", "failover"), b.actor, "./actor"},
 	} {
 		cmd := exec.Command("go", "build", "-C", what.in, "-o", what.out, what.pkg)
 		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")

@@ -10,7 +10,7 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/interlok-ha/interlok-ha/bench/failover/stamp"
+	"github.com/interlok-ha/interlok-ha/test/bench/failover/stamp"
 )
 
 func main() {

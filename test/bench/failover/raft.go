@@ -14,7 +14,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/interlok-ha/interlok-ha/bench/failover/stamp"
+	"github.com/interlok-ha/interlok-ha/test/bench/failover/stamp"
 )
 
 // raftPeer is a program of ours around hashicorp/raft: it acts while LeaderCh

@@ -4,7 +4,7 @@
 # several ways. Interval 1 s, three may be missed, both in network namespaces.
 # Needs root, keepalived, iproute2 and ping (Debian: keepalived iproute2 iputils-ping).
 set -euo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 for tool in ip bridge keepalived ping; do command -v $tool >/dev/null || { echo "no $tool here" >&2; exit 1; }; done
 dir=$(mktemp -d)
 trap 'end; rm -rf "$dir"' EXIT

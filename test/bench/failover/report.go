@@ -157,7 +157,7 @@ func markdown(h header, all []*trial, m map[[2]string]*cell, missing []string, h
 		p("- %s\n", line)
 	}
 	if held+len(broken) > 0 {
-		p("- %d of the %d promises in [bar.go](../../bench/failover/bar.go) hold\n", held, held+len(broken))
+		p("- %d of the %d promises in [bar.go](../../test/bench/failover/bar.go) hold\n", held, held+len(broken))
 	}
 	for _, what := range broken {
 		p("- **does not hold**: %s\n", what)

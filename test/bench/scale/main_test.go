@@ -6,7 +6,7 @@
 //
 // Start with `make bench-scale`, or
 //
-//	go -C bench test -count=1 -v -timeout=60m ./scale -measure
+//	go -C test/bench test -count=1 -v -timeout=60m ./scale -measure
 //
 // It needs a kernel that gives a network namespace: to root, or to everybody by
 // a user namespace. With -short there are few instances, and only counts are

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/bench/failover/stamp"
+	"github.com/interlok-ha/interlok-ha/test/bench/failover/stamp"
 )
 
 // keepalived speaks VRRPv3. Its notify FIFO tells a process beside it when to

@@ -17,7 +17,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/boottime"
 	ha "github.com/interlok-ha/interlok-ha/node"
 
-	"github.com/interlok-ha/interlok-ha/bench/failover/stamp"
+	"github.com/interlok-ha/interlok-ha/test/bench/failover/stamp"
 )
 
 // interlok is interlok-ha, built from this tree: with a command that stamps, so

@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/bench/failover/stamp"
+	"github.com/interlok-ha/interlok-ha/test/bench/failover/stamp"
 )
 
 // apart is the silence after which an actor counts as having paused. Less is
