@@ -1,6 +1,10 @@
 package cache
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+)
 
 // An orphan is a cache entry that a deposed master wrote and the current master never received. A slave that
 // has orphans sends them to the current master, each as a cache name and a log record. The master appends
@@ -27,14 +31,14 @@ func sendOrphans(conn *conn, all []*orphan) error {
 	for _, o := range all {
 		next := o.append(nil)
 		if len(b) > 0 && len(b)+len(next) > segmentSize {
-			if err := conn.send(frameOrphans, b); err != nil {
+			if err := conn.send(frame.Orphans, b); err != nil {
 				return err
 			}
 			b = b[:0]
 		}
 		b = append(b, next...)
 	}
-	return conn.send(frameOrphans, b)
+	return conn.send(frame.Orphans, b)
 }
 
 // append encodes o for sending and appends it to b: first the name of its cache, then a log record.

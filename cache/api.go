@@ -7,6 +7,8 @@ import (
 	"net"
 	"net/netip"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 )
 
 // Errors that callers distinguish.
@@ -14,7 +16,7 @@ var (
 	ErrNotMaster = errors.New("cache: this instance is not the master")
 	ErrNoReplica = errors.New("cache: no slave is in sync")
 	ErrFull      = errors.New("cache: too many entries in flight")
-	ErrTooLarge  = errors.New("cache: key or value too large")
+	ErrTooLarge  = frame.ErrTooLarge
 	ErrOutcome   = errors.New("despite this error, the write may be stored") // mastership ended before the slaves acknowledged the write
 	ErrNoKey     = errors.New("cache: the key is empty")
 	ErrChanged   = errors.New("cache: the entry does not have the expected value")

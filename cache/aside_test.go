@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 )
 
 // directory is what the files of a directory have, and when they were written. The lock
@@ -176,7 +178,7 @@ func TestReadCopy(t *testing.T) {
 	}{
 		"whole":  {file, 5},
 		"value":  {flip(file, bytes.Index(file, []byte("k2value"))), 4},
-		"length": {flip(file, bytes.Index(file, []byte("k2value"))-recordHeader-liveHeader-frameHeader+2), 4},
+		"length": {flip(file, bytes.Index(file, []byte("k2value"))-recordHeader-liveHeader-frame.HeaderSize+2), 4},
 		"torn":   {file[:len(file)-3], 4},
 		"none":   {[]byte("{}"), 0},
 	} {
@@ -195,13 +197,13 @@ func TestReadCopy(t *testing.T) {
 func TestReadCopyBehindAFalseHeader(t *testing.T) {
 	a := notRun(t, t.TempDir())
 	a.promote(1)
-	header := frame(frameLive, make([]byte, 300))[:frameHeader]
+	header := frame.New(frame.Live, make([]byte, 300))[:frame.HeaderSize]
 	for n := range 10 {
 		a.put(fmt.Sprint("k", n), "value"+string(header))
 		a.disk.save(true)
 	}
 	file := read(t, filepath.Join(a.cfg.Dir, diskName))
-	file = flip(file, bytes.Index(file, []byte("k2value"))-recordHeader-liveHeader-frameHeader+2)
+	file = flip(file, bytes.Index(file, []byte("k2value"))-recordHeader-liveHeader-frame.HeaderSize+2)
 	if got := readable(t, file); len(got) != 9 {
 		t.Errorf("%d entries can be read, want 9", len(got))
 	}

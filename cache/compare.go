@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 )
 
 // Copies can only be compared at the same log position, but under load each copy is at a different one. So
@@ -306,16 +308,16 @@ func (n *Named) fetchDiff(ctx context.Context, addr netip.AddrPort, own []reused
 	into := replica{index: slices.Repeat([]*table{other}, MaxCaches)}
 	for err == nil {
 		_ = s.conn.SetDeadline(time.Now().Add(n.c.silence()))
-		var kind frameKind
+		var kind frame.Kind
 		var body []byte
-		switch kind, body, err = s.r.next(); {
-		case err != nil || kind == frameEnd:
+		switch kind, body, err = s.r.Next(); {
+		case err != nil || kind == frame.End:
 			return other, gone, err
-		case kind == frameSnapshot:
+		case kind == frame.Snapshot:
 			_, err = into.applyEncoded(body, 0)
-		case kind == frameGone:
+		case kind == frame.Gone:
 			gone, err = parseNumbers(gone, body)
-		case kind == frameSnapped && len(body) == 8:
+		case kind == frame.Snapped && len(body) == 8:
 			err = pollUntil(ctx, func() bool { return n.c.Pos().N >= binary.BigEndian.Uint64(body) })
 		}
 	}

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 )
 
 // three are a master and two slaves that know each other. Pings are rare, so that
@@ -190,8 +192,8 @@ func TestCompareOlder(t *testing.T) {
 		frame []byte
 		fault string
 	}{
-		{frame(frameRefuse, []byte{refusalCode(errVersion)}), "older release"},
-		{frame(frameWelcome, welcome{}.marshal()), "malformed"}, // without any digest
+		{frame.New(frame.Refuse, []byte{refusalCode(errVersion)}), "older release"},
+		{frame.New(frame.Welcome, welcome{}.marshal()), "malformed"}, // without any digest
 	}
 	go func() {
 		for _, a := range answers {
@@ -199,7 +201,7 @@ func TestCompareOlder(t *testing.T) {
 			if err != nil {
 				return
 			}
-			_, _, _ = newReader(conn, maxHello).next() // the magic makes it a damaged one
+			_, _, _ = frame.NewReader(conn, maxHello).Next() // the magic makes it a damaged one
 			_, _ = conn.Write(a.frame)
 			_ = conn.Close()
 		}

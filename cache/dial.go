@@ -7,12 +7,14 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 )
 
 // session represents an outgoing connection to a peer, with the results of its handshake.
 type session struct {
 	conn  *conn
-	r     *reader
+	r     *frame.Reader
 	addr  netip.AddrPort
 	asked hello
 	at    time.Time // when the hello was sent
@@ -54,23 +56,23 @@ func (c *Cache) greet(s *session, wait time.Duration) error {
 	}
 	s.at = time.Now()
 	_ = s.conn.SetDeadline(s.at.Add(wait))
-	if _, err := s.conn.Write(append([]byte(streamMagic), frame(frameHello, s.asked.marshal())...)); err != nil {
+	if _, err := s.conn.Write(append([]byte(streamMagic), frame.New(frame.Hello, s.asked.marshal())...)); err != nil {
 		return err
 	}
-	s.r = newReader(s.conn, maxWelcome)
-	kind, body, err := s.r.next()
+	s.r = frame.NewReader(s.conn, maxWelcome)
+	kind, body, err := s.r.Next()
 	switch {
 	case err != nil:
 		return err
-	case kind == frameRefuse && len(body) > 0:
+	case kind == frame.Refuse && len(body) > 0:
 		return fmt.Errorf("refused: %w", refusals[min(int(body[0]), len(refusals)-1)])
-	case kind != frameWelcome:
+	case kind != frame.Welcome:
 		return fmt.Errorf("%w: expected a welcome, but received a frame of kind %d", errMalformed, kind)
 	}
 	if err := s.w.unmarshal(body); err != nil {
 		return err
 	}
-	s.r.limit = maxFrame
+	s.r.Limit = maxFrame
 	return s.conn.SetDeadline(time.Time{})
 }
 
@@ -111,7 +113,7 @@ func (c *Cache) Ask(ctx context.Context) <-chan []byte {
 			}
 			defer c.untrack(s.conn)
 			_ = s.conn.SetDeadline(time.Now().Add(dialTime))
-			if kind, body, err := s.r.next(); err == nil && kind == frameAnswer {
+			if kind, body, err := s.r.Next(); err == nil && kind == frame.Answer {
 				answers <- body
 			}
 		})

@@ -23,6 +23,8 @@ type entry struct {
 
 const entryHeader = unsafe.Sizeof(entry{})
 
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
 // newEntry returns an entry without a value. room is how many bytes its value can have later.
 func newEntry(key string, room int) *entry {
 	b := make([]byte, int(entryHeader)+max(1, len(key)+room)) // 1 byte or more, so that a pointer to the key points into b

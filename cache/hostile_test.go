@@ -17,6 +17,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
@@ -130,16 +131,16 @@ func goodHello(edit func(*hello)) []byte {
 	if edit != nil {
 		edit(&h)
 	}
-	return append([]byte(streamMagic), frame(frameHello, h.marshal())...)
+	return append([]byte(streamMagic), frame.New(frame.Hello, h.marshal())...)
 }
 
 // header is that of a frame of any length, with no body behind it.
-func header(kind frameKind, length uint32) []byte {
-	b := make([]byte, frameHeader)
-	putHeader(b, kind)
+func header(kind frame.Kind, length uint32) []byte {
+	b := make([]byte, frame.HeaderSize)
+	frame.PutHeader(b, kind)
 	binary.BigEndian.PutUint32(b, length)
 	if length < 1<<24 { // a greater one has no room
-		b[0] = b[1] ^ b[2] ^ b[3] ^ lengthMark
+		b[0] = b[1] ^ b[2] ^ b[3] ^ 0xa5
 	}
 	return b
 }
@@ -205,39 +206,39 @@ func TestHostile(t *testing.T) {
 			until(c, forever)
 		}, count: func(n Counters) uint64 { return n.RefusedMalformed }},
 		{name: "a hello of 4 GiB", come: func(_ *testing.T, c net.Conn) {
-			c.Write(append([]byte(streamMagic), header(frameHello, math.MaxUint32)...))
+			c.Write(append([]byte(streamMagic), header(frame.Hello, math.MaxUint32)...))
 			until(c, forever)
 		}, count: func(n Counters) uint64 { return n.RefusedMalformed }},
 		{name: "a hello of 16 MiB", come: func(_ *testing.T, c net.Conn) {
-			c.Write(append([]byte(streamMagic), header(frameHello, 1<<24-1)...))
+			c.Write(append([]byte(streamMagic), header(frame.Hello, 1<<24-1)...))
 			until(c, forever)
 		}, count: func(n Counters) uint64 { return n.RefusedTooLarge }},
 		{name: "a hello a little too long", come: func(_ *testing.T, c net.Conn) {
-			c.Write(append([]byte(streamMagic), header(frameHello, maxHello+1)...))
+			c.Write(append([]byte(streamMagic), header(frame.Hello, maxHello+1)...))
 		}, count: func(n Counters) uint64 { return n.RefusedTooLarge }},
 		{name: "a hello that never ends", come: func(_ *testing.T, c net.Conn) {
-			c.Write(append([]byte(streamMagic), header(frameHello, maxHello)...))
+			c.Write(append([]byte(streamMagic), header(frame.Hello, maxHello)...))
 			for range 8 {
 				c.Write(make([]byte, 1<<10))
 			}
 		}, count: func(n Counters) uint64 { return n.RefusedSlow }},
 		{name: "an ack of 16 MiB", come: func(_ *testing.T, c net.Conn) {
-			c.Write(append(goodHello(nil), header(frameAck, 1<<24-1)...))
+			c.Write(append(goodHello(nil), header(frame.Ack, 1<<24-1)...))
 			until(c, forever)
 		}, count: func(n Counters) uint64 { return n.RefusedTooLarge }},
 		{name: "an ack cut short", come: func(_ *testing.T, c net.Conn) {
-			c.Write(append(goodHello(nil), frame(frameAck, []byte{1})...))
+			c.Write(append(goodHello(nil), frame.New(frame.Ack, []byte{1})...))
 		}, count: func(n Counters) uint64 { return n.RefusedMalformed }},
 		{name: "a damaged ack", come: func(_ *testing.T, c net.Conn) {
-			b := frame(frameAck, make([]byte, 16))
+			b := frame.New(frame.Ack, make([]byte, 16))
 			b[len(b)-1] = 1
 			c.Write(append(goodHello(nil), b...))
 		}, count: func(n Counters) uint64 { return n.RefusedMalformed }},
 		{name: "records from a slave", come: func(_ *testing.T, c net.Conn) {
-			c.Write(append(goodHello(nil), frame(frameLive, make([]byte, liveHeader))...))
+			c.Write(append(goodHello(nil), frame.New(frame.Live, make([]byte, liveHeader))...))
 		}, count: func(n Counters) uint64 { return n.RefusedMalformed }},
 		{name: "orphans that are none", come: func(_ *testing.T, c net.Conn) {
-			c.Write(append(goodHello(nil), frame(frameOrphans, bytes.Repeat([]byte{0xff}, 100))...))
+			c.Write(append(goodHello(nil), frame.New(frame.Orphans, bytes.Repeat([]byte{0xff}, 100))...))
 		}, count: func(n Counters) uint64 { return n.RefusedMalformed }},
 		{name: "a history out of order", come: func(_ *testing.T, c net.Conn) {
 			c.Write(goodHello(func(h *hello) {
@@ -249,7 +250,7 @@ func TestHostile(t *testing.T) {
 		{name: "a hello cut short", come: func(_ *testing.T, c net.Conn) {
 			var h hello
 			b := h.marshal()
-			c.Write(append([]byte(streamMagic), frame(frameHello, b[:len(b)-3])...))
+			c.Write(append([]byte(streamMagic), frame.New(frame.Hello, b[:len(b)-3])...))
 		}, count: func(n Counters) uint64 { return n.RefusedMalformed }},
 		{name: "no such wish", come: func(_ *testing.T, c net.Conn) {
 			c.Write(goodHello(func(h *hello) { h.mode = 77 }))
@@ -311,7 +312,8 @@ func TestAbsurdHello(t *testing.T) {
 			}))
 			// It acknowledges what there is not.
 			for _, n := range []uint64{math.MaxUint64, 1 << 40} {
-				c.Write(frame(frameAck, binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, n), math.MaxUint64)))
+				acked := binary.BigEndian.AppendUint64(nil, n)
+				c.Write(frame.New(frame.Ack, binary.BigEndian.AppendUint64(acked, math.MaxUint64)))
 			}
 			await(t, "it is served", func() bool { return len(v.Status().Followers) == 1 })
 			go io.Copy(io.Discard, c)
@@ -342,7 +344,7 @@ func TestSlowReader(t *testing.T) {
 			await(t, "it is served", func() bool { return len(v.Status().Followers) == 1 })
 			value := make([]byte, 16<<10)
 			const puts = 4000 // 64 MiB: more than the kernel's buffers and the ring hold
-			ack := frame(frameAck, make([]byte, 16))
+			ack := frame.New(frame.Ack, make([]byte, 16))
 			for i := range puts {
 				if i%100 == 0 {
 					_, _ = c.Write(ack) // so that it is not for its silence that it is dropped

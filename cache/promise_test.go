@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 )
 
 func blocking(cfg *Config) {
@@ -154,13 +156,13 @@ func TestASnapshotIsWholeWithItsLastRecord(t *testing.T) {
 		t.Fatal(err)
 	}
 	building := c.stream.building
-	take := func(kind frameKind, body []byte) {
+	take := func(kind frame.Kind, body []byte) {
 		t.Helper()
 		if _, _, err := c.handleFrame(conn, kind, body, false); err != nil {
 			t.Fatal(err)
 		}
 	}
-	take(frameSnapped, []byte{0, 0, 0, 0, 0, 0, 0, 9})
+	take(frame.Snapped, []byte{0, 0, 0, 0, 0, 0, 0, 9})
 	if c.own == building {
 		t.Fatal("taken at record 7, whole only with 9")
 	}
@@ -170,7 +172,7 @@ func TestASnapshotIsWholeWithItsLastRecord(t *testing.T) {
 		rec := record{op: OpPut, key: []byte("k"), value: []byte("v")}
 		body = rec.append(body)
 	}
-	take(frameLive, body)
+	take(frame.Live, body)
 	if c.own != building || c.own.ring.last != 9 {
 		t.Fatal("not taken with record 9")
 	}
@@ -214,7 +216,8 @@ func TestFollowersAreBounded(t *testing.T) {
 	c := a.Cache
 	comes := func(id int) (*follower, error) {
 		f := &follower{c: c, conn: newConn(&script{}, false), Follower: Follower{Instance: InstanceID{byte(id), byte(id >> 8), 1}}, wake: newSignal()}
-		_, err := c.handleHello(f, frameHello, (&hello{mode: modeFollow, cluster: clusterTag(c.cfg.Cluster), instance: f.Instance}).marshal())
+		h := hello{mode: modeFollow, cluster: clusterTag(c.cfg.Cluster), instance: f.Instance}
+		_, err := c.handleHello(f, frame.Hello, h.marshal())
 		return f, err
 	}
 	var all []*follower

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 )
 
 // errGossip is not a failure. It signals that a connection carries gossip, and was handed over to memberlist.
@@ -62,7 +64,7 @@ func newRejectLog(log zerolog.Logger, mu *sync.Mutex, n *Counters) *rejectLog {
 		{errCrowded, &n.RefusedBusy, "Refused a stream: too many came at once"},
 		{errBusy, &n.RefusedBusy, "Refused a slave: this instance has as many as it can serve"},
 		{errMalformed, &n.RefusedMalformed, "Refused what is not a stream of this protocol"},
-		{errChecksum, &n.RefusedMalformed, "Refused a stream that is damaged"},
+		{frame.ErrChecksum, &n.RefusedMalformed, "Refused a stream that is damaged"},
 		{errVersion, &n.RefusedMalformed, "Refused a stream of an unknown version; do all instances run the same release?"},
 	}}
 }

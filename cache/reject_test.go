@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 )
 
 func TestRejectLog(t *testing.T) {
@@ -25,7 +27,10 @@ func TestRejectLog(t *testing.T) {
 			return n
 		}
 		a := &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 1}
-		known := []error{errWrongKey, errNeedsKey, errHasNoKey, errCluster, errMalformed, errChecksum, errVersion, ErrTooLarge, os.ErrDeadlineExceeded, errCrowded, errBusy}
+		known := []error{
+			errWrongKey, errNeedsKey, errHasNoKey, errCluster, errMalformed, frame.ErrChecksum, errVersion,
+			ErrTooLarge, os.ErrDeadlineExceeded, errCrowded, errBusy,
+		}
 		for range 10 {
 			for _, err := range known {
 				l.reject(a, fmt.Errorf("from somebody: %w", err))

@@ -8,7 +8,7 @@ import (
 
 // Applications often rewrite a large value with small changes at each step of their work. So the large values
 // of in-flight entries (unfinished work) are delta-encoded on the wire. Both ends of a stream remember the
-// previous value, and a frame of the kind frameRepeat omits the unchanged bytes (PROTOCOL.md §10.3). The log
+// previous value, and a frame of the kind frame.Repeat omits the unchanged bytes (PROTOCOL.md §10.3). The log
 // always stores whole values.
 //
 // The value of a record with flagRepeats, by offset and size in bytes, big endian:
@@ -25,7 +25,7 @@ const (
 )
 
 // repeats is the delta-encoding state of one stream: the last large value of each in-flight entry. Sender and
-// receiver each have a copy, and update it identically from every frameRepeat.
+// receiver each have a copy, and update it identically from every frame.Repeat.
 type repeats struct {
 	values map[string][]byte // by key
 	size   int               // sum of their lengths
@@ -44,7 +44,7 @@ func (p *repeats) remember(r *record) {
 	}
 }
 
-// pack delta-encodes a batch of log records, to be sent in a frame of the kind frameRepeat. It returns nil if
+// pack delta-encodes a batch of log records, to be sent in a frame of the kind frame.Repeat. It returns nil if
 // the caller should send the records unchanged.
 func (p *repeats) pack(records []byte) (packed []byte) {
 	var r record
@@ -72,7 +72,7 @@ func (p *repeats) pack(records []byte) (packed []byte) {
 	return packed
 }
 
-// unpack converts the body of a frameRepeat to that of a frameLive.
+// unpack converts the body of a frame.Repeat to that of a frame.Live.
 func (p *repeats) unpack(body []byte) (whole []byte, err error) {
 	_, records, err := parseLive(body)
 	whole = slices.Clone(body[:len(body)-len(records)])

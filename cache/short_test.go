@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 )
 
 // The master keeps to what the smallest instance can hold that may take over. One that
@@ -59,7 +61,7 @@ func TestEntriesThatNobodyWants(t *testing.T) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.stream = stream{idle: true}
-	for _, kind := range []frameKind{frameSnapshot, frameLive, frameSnapped, framePing} {
+	for _, kind := range []frame.Kind{frame.Snapshot, frame.Live, frame.Snapped, frame.Ping} {
 		var body [liveHeader + 24]byte
 		(&live{epoch: 1, first: 100, count: 7, now: time.Now().Unix(), last: 106}).put(body[:])
 		if n, _, err := c.handleFrame(nil, kind, body[:], false); n != 0 || err != nil || c.own.ring.last != 0 {

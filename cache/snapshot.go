@@ -7,6 +7,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 )
 
 // walk is the progress of a snapshot that is being sent.
@@ -76,12 +78,12 @@ func (f *follower) nextEntries() outFrame {
 		}
 		w.slot--
 	}
-	kind := frameSnapshot
+	kind := frame.Snapshot
 	if len(b) == 0 {
-		kind, b = frameGone, w.skip.appendGone(b)
+		kind, b = frame.Gone, w.skip.appendGone(b)
 	}
 	if len(b) == 0 {
-		kind, b = frameSnapped, binary.BigEndian.AppendUint64(b, r.ring.last)
+		kind, b = frame.Snapped, binary.BigEndian.AppendUint64(b, r.ring.last)
 		f.walk = nil
 	}
 	f.chunk = b
@@ -169,7 +171,7 @@ func (r *replica) resume(w *welcome) []reused {
 	return all[:stay]
 }
 
-// removeGone removes the entries that the snapshot's sender has reported as deleted (frameGone). Entries that
+// removeGone removes the entries that the snapshot's sender has reported as deleted (frame.Gone). Entries that
 // have been overwritten since are kept.
 func (s *stream) removeGone(body []byte) error {
 	gone, err := parseNumbers(nil, body)
@@ -193,11 +195,11 @@ func sendReused(conn *conn, all []reused) error {
 	for len(numbers) > 0 {
 		var b []byte
 		b, numbers = appendNumbers(nil, numbers)
-		if err := conn.send(frameHeld, b); err != nil {
+		if err := conn.send(frame.Held, b); err != nil {
 			return err
 		}
 	}
-	return conn.send(frameGo, nil)
+	return conn.send(frame.Go, nil)
 }
 
 // skip lists the entries that the receiver of a snapshot already has, which need not be sent.
@@ -236,16 +238,16 @@ func (s *skip) appendGone(b []byte) []byte {
 }
 
 // readHeld reads the record numbers of the entries that the receiver already has, so that the snapshot can
-// skip them. A frameGo ends the list.
-func (f *follower) readHeld(r *reader) error {
+// skip them. A frame.Go ends the list.
+func (f *follower) readHeld(r *frame.Reader) error {
 	var s skip
 	for {
 		_ = f.conn.SetDeadline(time.Now().Add(strangerTime)) // allow time for each frame, because the receiver may still be choosing from which peer to copy
-		kind, body, err := r.next()
+		kind, body, err := r.Next()
 		switch {
 		case err != nil:
 			return err
-		case kind == frameGo:
+		case kind == frame.Go:
 			f.c.mu.Lock()
 			defer f.c.mu.Unlock()
 			if f.walk != nil {
@@ -253,7 +255,7 @@ func (f *follower) readHeld(r *reader) error {
 				f.walk.skip = s
 			}
 			return nil
-		case kind != frameHeld:
+		case kind != frame.Held:
 			return fmt.Errorf("%w: a frame of kind %d came before the end of the list of entries", errMalformed, kind)
 		case len(s.numbers) > maxNumbers:
 			continue

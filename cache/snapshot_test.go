@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 )
 
 // An orphan that is dropped while a snapshot is under way does not come back
@@ -24,7 +26,8 @@ func TestOrphanDroppedDuringSnapshot(t *testing.T) {
 
 	c.mu.Unlock()
 	f := &follower{c: c, Follower: Follower{Instance: InstanceID{7}}, wake: newSignal()}
-	w, err := c.handleHello(f, frameHello, (&hello{mode: modeFollow, cluster: clusterTag(c.cfg.Cluster), instance: f.Instance, anew: true}).marshal())
+	h := hello{mode: modeFollow, cluster: clusterTag(c.cfg.Cluster), instance: f.Instance, anew: true}
+	w, err := c.handleHello(f, frame.Hello, h.marshal())
 	c.mu.Lock()
 	delete(c.followers, f) // this test sends
 	if err != nil {
@@ -40,14 +43,14 @@ func TestOrphanDroppedDuringSnapshot(t *testing.T) {
 	for dropped := false; ; {
 		p := f.next(false, false)
 		switch {
-		case p.kind == 0 || p.kind == frameSnapped:
+		case p.kind == 0 || p.kind == frame.Snapped:
 			want := c.own.named(DefaultName)
 			got := s.building.named(DefaultName)
 			if len(got.orphans) != 1 || len(want.orphans) != 1 {
 				t.Errorf("the slave has %d orphans, the master %d; want 1", len(got.orphans), len(want.orphans))
 			}
 			return
-		case p.kind == frameSnapshot:
+		case p.kind == frame.Snapshot:
 			_, err = s.building.applyEncoded(p.body, 0)
 			if !dropped { // the two that are not sent yet, or were just now
 				dropped = true
@@ -56,7 +59,7 @@ func TestOrphanDroppedDuringSnapshot(t *testing.T) {
 					c.own.named(DefaultName).dropOrphans(key)
 				}
 			}
-		case p.kind == frameLive:
+		case p.kind == frame.Live:
 			l, rest, e := parseLive(slices.Concat(p.header, p.body))
 			if err = e; err == nil {
 				err = s.building.applyAll(rest, l.count)

@@ -5,6 +5,8 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 )
 
 // inSyncPair is a master and a slave that is surely in sync.
@@ -39,7 +41,7 @@ func TestHalfASnapshotIsNotSure(t *testing.T) {
 	var body [liveHeader + 16]byte
 	l := live{epoch: 1, first: 100_000, now: c.now(), last: 100_000, echo: uint64(c.cfg.Now())}
 	l.put(body[:])
-	_, _, err := c.handleFrame(conn, framePing, body[:], false)
+	_, _, err := c.handleFrame(conn, frame.Ping, body[:], false)
 	c.mu.Unlock()
 	if err != nil {
 		t.Fatal(err)
@@ -182,7 +184,7 @@ func TestNoEchoOutOfStep(t *testing.T) {
 		cur, inSync := f.cur, f.InStep
 		for _, f.InStep = range []bool{true, false} {
 			p := f.next(true, true) // a ping, since it holds everything
-			if p.kind != framePing {
+			if p.kind != frame.Ping {
 				t.Fatalf("%+v; want a ping", p)
 			}
 			l, _, err := parseLive(p.header)

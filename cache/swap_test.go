@@ -5,6 +5,8 @@ import (
 	"net"
 	"runtime"
 	"testing"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 )
 
 // While a slave compares a whole snapshot with what it had, it may become master,
@@ -23,7 +25,8 @@ func TestSnapshotThatComesTooLate(t *testing.T) {
 		"promised": func(a *instance) error {
 			by := InstanceID{9}
 			f := &follower{c: a.Cache, Follower: Follower{Instance: by}, pull: true, wake: newSignal()}
-			_, err := a.handleHello(f, frameHello, (&hello{mode: modePull, cluster: clusterTag(a.cfg.Cluster), instance: by, reign: Reign{3, by}}).marshal())
+			h := hello{mode: modePull, cluster: clusterTag(a.cfg.Cluster), instance: by, reign: Reign{3, by}}
+			_, err := a.handleHello(f, frame.Hello, h.marshal())
 			a.Cache.mu.Lock()
 			defer a.Cache.mu.Unlock()
 			delete(a.followers, f) // nobody is there
@@ -48,7 +51,7 @@ func TestSnapshotThatComesTooLate(t *testing.T) {
 				a.stream.building.ring.restart(1)
 				go func() { done <- overtake(a) }() // gets the lock in a pause
 				runtime.Gosched()
-				if _, _, err := a.handleFrame(conn, frameSnapped, make([]byte, 8), false); !errors.Is(err, errFenced) {
+				if _, _, err := a.handleFrame(conn, frame.Snapped, make([]byte, 8), false); !errors.Is(err, errFenced) {
 					t.Errorf("the snapshot: %v", err)
 				}
 			})

@@ -1,56 +1,25 @@
 package cache
 
 import (
-	"bufio"
 	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
-	"io"
 	"math"
 	"slices"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 )
 
-// The instance that dials begins a stream with the 4 bytes "ILHC", inside TLS if the cluster has a key. Then
-// both sides send frames. Each frame has this header (PROTOCOL.md §10.2):
-//
-//	offset  size  content
-//	0       1     XOR of the three length bytes and 0xa5
-//	1       3     length of the body
-//	4       4     CRC-32C of the kind and the body
-//	8       1     kind
-//
-// The first byte lets the receiver detect a damaged length before it waits for the body.
+// The instance that dials begins a stream with streamMagic, inside TLS if the cluster has a key. Then both sides
+// send frames (package frame). This file has the messages in their bodies.
 const (
 	streamMagic = "ILHC"
-	frameHeader = 9
 	// maxFrame is the maximum size of a frame's body in bytes. The largest frame has a single record.
 	maxFrame = recordHeader + MaxKey + maxRecordValue + 256 + liveHeader
 	version  = 1
-)
-
-type frameKind uint8
-
-const (
-	frameHello    frameKind = 1 + iota // the first frame of the instance that dialled
-	frameWelcome                       // answer to a hello: what the other end will send
-	frameRefuse                        // answer to a hello: why the other end sends nothing
-	frameGo                            // the receiver has listed the entries that it has, and requests the others
-	frameLive                          // records of the log
-	frameSnapshot                      // entries of a snapshot, each with the number of its record
-	frameSnapped                       // the snapshot is complete once the record with this number has arrived
-	framePing                          // sent while there are no new records, with the digest of the master's copy
-	frameEnd                           // all records were sent that a peer requested with modePull
-	frameAck                           // the slave holds all records up to this number
-	frameNack                          // the slave has promised to follow a newer term
-	frameOrphans                       // entries that only a deposed master had
-	frameHeld                          // numbers of the entries that the receiver has, so that a snapshot leaves them out
-	frameGone                          // numbers from frameHeld whose entries no longer exist
-	frameAnswer                        // what Config.Answer returned
-	frameRepeat                        // as frameLive, but without the parts of large values that the stream has carried before
 )
 
 // mode says what the instance that opens a stream requests.
@@ -67,8 +36,7 @@ const (
 
 // Errors with which a stream can end.
 var (
-	errMalformed = errors.New("cache: the data is malformed")
-	errChecksum  = errors.New("cache: a checksum does not match")
+	errMalformed = frame.ErrMalformed
 	errCluster   = errors.New("cache: the peer belongs to another cluster")
 	errVersion   = errors.New("cache: the peer uses another version of the protocol")
 	errNoMaster  = errors.New("cache: the peer is not the master")
@@ -76,124 +44,18 @@ var (
 	errSelf      = errors.New("cache: the instance has connected to itself")
 )
 
-// refusals maps the code in a frameRefuse to an error. An unknown code is treated as errMalformed.
+// refusals maps the code in a frame.Refuse to an error. An unknown code is treated as errMalformed.
 var refusals = []error{errors.New("cache: the peer gives no reason for the refusal"), errCluster, errVersion, errNoMaster, errBusy, errSelf, errMalformed}
 
 func refusalCode(err error) byte {
 	return byte(slices.IndexFunc(refusals, func(r error) bool { return errors.Is(err, r) }))
 }
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
-// putHeader writes the header of a frame. parts are the body of that frame.
-func putHeader(b []byte, kind frameKind, parts ...[]byte) {
-	n := 0
-	b[8] = byte(kind)
-	crc := crc32.Update(0, castagnoli, b[8:9])
-	for _, p := range parts {
-		n += len(p)
-		crc = crc32.Update(crc, castagnoli, p)
-	}
-	binary.BigEndian.PutUint32(b, uint32(n))
-	b[0] = b[1] ^ b[2] ^ b[3] ^ lengthMark
-	binary.BigEndian.PutUint32(b[4:], crc)
-}
-
-// frame returns a whole frame, with its header.
-func frame(kind frameKind, body []byte) []byte {
-	b := make([]byte, frameHeader, frameHeader+len(body))
-	putHeader(b, kind, body)
-	return append(b, body...)
-}
-
 // send sends a frame.
-func (c *conn) send(kind frameKind, body []byte) error {
+func (c *conn) send(kind frame.Kind, body []byte) error {
 	_ = c.SetWriteDeadline(time.Now().Add(writeTime))
-	_, err := c.Write(frame(kind, body))
+	_, err := c.Write(frame.New(kind, body))
 	return err
-}
-
-const lengthMark = 0xa5
-
-// bodyLength reads the length of a frame from its header.
-func bodyLength(b []byte) (length int, ok bool) {
-	return int(binary.BigEndian.Uint32(b) & 0xffffff), b[0] == b[1]^b[2]^b[3]^lengthMark
-}
-
-// reader reads frames from a stream.
-type reader struct {
-	conn  io.Reader
-	in    *bufio.Reader // reads from conn through the method Read
-	limit int           // largest body in bytes; small until the first frame of the peer was accepted
-
-	// alive is an optional callback that extends the connection's deadlines, so that a large frame does not
-	// time out while data is still arriving. Read calls it at most once per r.interval.
-	alive    func(now time.Time) error
-	interval time.Duration
-	called   time.Time
-}
-
-func newReader(conn io.Reader, limit int) *reader {
-	r := &reader{conn: conn, limit: limit}
-	r.in = bufio.NewReaderSize(r, 4<<10)
-	return r
-}
-
-// Read reads from the connection, and periodically calls r.alive to extend the deadlines.
-func (r *reader) Read(b []byte) (int, error) {
-	if now := time.Now(); r.alive != nil && now.Sub(r.called) > r.interval {
-		r.called = now
-		if err := r.alive(now); err != nil {
-			return 0, err
-		}
-	}
-	return r.conn.Read(b)
-}
-
-// ready reports whether the buffer has another whole frame.
-func (r *reader) ready() bool {
-	b, _ := r.in.Peek(r.in.Buffered())
-	if len(b) < frameHeader {
-		return false
-	}
-	length, _ := bodyLength(b)
-	return len(b) >= frameHeader+length
-}
-
-// next returns the next frame. Its body is valid until the following call. After an error nothing has been
-// consumed.
-func (r *reader) next() (frameKind, []byte, error) {
-	b, err := r.peek(frameHeader)
-	if err != nil {
-		return 0, nil, err
-	}
-	length, ok := bodyLength(b)
-	if !ok {
-		return 0, nil, errChecksum
-	}
-	if length > r.limit {
-		return 0, nil, fmt.Errorf("%w: a frame has %d bytes, and at most %d are allowed", ErrTooLarge, length, r.limit)
-	}
-	if b, err = r.peek(frameHeader + length); err != nil {
-		return 0, nil, err
-	}
-	if crc32.Update(0, castagnoli, b[8:]) != binary.BigEndian.Uint32(b[4:]) {
-		return 0, nil, errChecksum
-	}
-	_, _ = r.in.Discard(len(b)) // cannot fail after Peek
-	return frameKind(b[8]), b[frameHeader:], nil
-}
-
-// peek returns the next n bytes, which stay in the buffer.
-func (r *reader) peek(n int) ([]byte, error) {
-	if n > r.in.Size() {
-		r.in = bufio.NewReaderSize(r.in, max(n, 2*r.in.Size()))
-	}
-	b, err := r.in.Peek(n)
-	if errors.Is(err, io.EOF) && len(b) > 0 {
-		err = io.ErrUnexpectedEOF
-	}
-	return b, err
 }
 
 // codec encodes or decodes a message, so that one function can describe both directions. Numbers are big
@@ -285,7 +147,7 @@ type hello struct {
 	resumes  bool  // the sender can list the entries that a snapshot need not contain; the first release cannot
 	idle     bool  // the sender wants no entries; masters of earlier releases send them nevertheless
 	room     int64 // the sender's memory limit for all entries, in bytes; 0: not known, or the master can ignore it
-	repeats  bool  // the sender can read frameRepeat; true for each hello that has the two fields above
+	repeats  bool  // the sender can read frame.Repeat; true for each hello that has the two fields above
 }
 
 func (h *hello) fields(c *codec) {
@@ -320,7 +182,7 @@ type welcome struct {
 	reign    Reign
 	last     uint64     // number of the last record in the sender's log
 	snapshot bool       // true: a snapshot follows; false: the records after hello.last follow
-	base     uint64     // number of the last record before the snapshot; later ones follow as frameLive
+	base     uint64     // number of the last record before the snapshot; later ones follow as frame.Live
 	fork     uint64     // number of the last record that both logs have in common
 	entries  uint64     // about how many entries the snapshot has
 	now      int64      // the sender's time in ms, to which the receiver sets its clock for the log
@@ -373,7 +235,7 @@ func (w *welcome) unmarshal(b []byte) error {
 	return c.err(w.history)
 }
 
-// live is the fixed header at the start of the body of a frameLive or a framePing.
+// live is the fixed header at the start of the body of a frame.Live or a frame.Ping.
 type live struct {
 	epoch uint64
 	first uint64 // number of the first record in the frame; in a ping, number of the last record sent

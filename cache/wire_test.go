@@ -7,6 +7,8 @@ import (
 	"reflect"
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 )
 
 func TestHelloAndWelcomeKeepTheirFields(t *testing.T) {
@@ -95,13 +97,13 @@ func FuzzMaster(f *testing.F) {
 	}
 	head := make([]byte, liveHeader)
 	(&live{epoch: 1, first: 1, count: 4, last: 4}).put(head)
-	f.Add(false, uint8(frameLive), append(head, records...))
+	f.Add(false, uint8(frame.Live), append(head, records...))
 	entry := binary.BigEndian.AppendUint64(nil, 3)
-	f.Add(true, uint8(frameSnapshot), put.append(entry))
-	f.Add(true, uint8(frameSnapped), make([]byte, 8))
-	f.Add(false, uint8(framePing), make([]byte, liveHeader+16))
-	f.Add(false, uint8(frameWelcome), (&welcome{history: []span{{Reign{1, InstanceID{1}}, 1}}}).marshal())
-	f.Add(false, uint8(frameHello), (&hello{}).marshal())
+	f.Add(true, uint8(frame.Snapshot), put.append(entry))
+	f.Add(true, uint8(frame.Snapped), make([]byte, 8))
+	f.Add(false, uint8(frame.Ping), make([]byte, liveHeader+16))
+	f.Add(false, uint8(frame.Welcome), (&welcome{history: []span{{Reign{1, InstanceID{1}}, 1}}}).marshal())
+	f.Add(false, uint8(frame.Hello), (&hello{}).marshal())
 	f.Fuzz(func(t *testing.T, snapshot bool, kind uint8, body []byte) {
 		var h hello
 		_ = h.unmarshal(body)
@@ -109,14 +111,15 @@ func FuzzMaster(f *testing.F) {
 		_ = w.unmarshal(body)
 		cfg := Config{Cluster: "c", Name: "n", Caches: []Spec{{Name: DefaultName, Eternal: true}}, RingBytes: 1 << 20, MaxBytes: leastBytes, Now: func() time.Duration { return 0 }}
 		c := &Cache{cfg: cfg, own: newReplica(&cfg), base: time.Now(), events: new(events), followers: map[*follower]struct{}{}}
-		conn := newConn(&script{in: bytes.NewReader(append(frame(frameKind(kind), body), frame(frameKind(kind), body)...))}, false)
+		twice := bytes.Repeat(frame.New(frame.Kind(kind), body), 2)
+		conn := newConn(&script{in: bytes.NewReader(twice)}, false)
 		c.stream = stream{conn: conn, connected: true}
 		if snapshot {
 			if err := c.prepare(&welcome{snapshot: true, index: []declared{{DefaultName, false}}}, newReplica(&c.cfg), nil); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if err := c.receive(conn, newReader(conn, maxFrame), false); err == nil {
+		if err := c.receive(conn, frame.NewReader(conn, maxFrame), false); err == nil {
 			t.Fatal("the stream ended without an error")
 		}
 		if c.own.ring.bytes > 4<<20 {

@@ -32,6 +32,7 @@ var layers = [][]string{
 	{"election", "broadcast", "listen", "witness", "profiler/metrics", "profiler/log", "weave/hook"},
 	{"profiler/httphook", "profiler/watermill", "profiler/franz", "profiler/grpc", "profiler/cloudevents", "profiler/otel"},
 	{"heartbeat", "cache", "profiler"},
+	{"cache/internal/frame"},
 	{"internal/mcast", "internal/tcp", "internal/vip", "internal/link"},
 	{"internal/boottime", "internal/escape", "internal/smallfile"},
 }
@@ -57,7 +58,7 @@ var only = map[string][]string{
 
 // tight are packages that know even less of the project than their layer allows.
 var tight = map[string][]string{
-	"cache":  {"internal"},
+	"cache":  {"cache/internal", "internal"},
 	"mirror": {"cache", "profiler", "internal"},
 	"weave":  {},
 
