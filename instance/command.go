@@ -11,6 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 	"github.com/interlok-ha/interlok-ha/workload"
 )
@@ -29,9 +30,9 @@ type command struct {
 	proc      atomic.Pointer[run]  // helper process that runs COMMAND while this instance is master, or nil
 	failing   atomic.Bool          // whether the helper process that should wait to start COMMAND has ended, or could not be started
 	tokenLate atomic.Bool          // whether the token file still has to be written
-	disk      inbox                // writes the token file in the background, because the disk may not answer
+	disk      async.Queue          // writes the token file in the background, because the disk may not answer
 
-	// The fields below need no lock: only functions posted to runner.inbox use them, and these run one at a
+	// The fields below need no lock: only functions posted to runner.Queue use them, and these run one at a
 	// time.
 	writes   <-chan struct{} // closed when the last write of the token file has ended; nil before the first
 	barred   bool            // whether this instance cannot become master, so that no helper process has to wait to start COMMAND
@@ -63,7 +64,7 @@ type run struct {
 	works    atomic.Bool  // whether COMMAND may work; without warm standby this is always true
 	silent   atomic.Int64 // when the helper process was found not to answer, on CLOCK_BOOTTIME; 0 if it answers
 	reported atomic.Bool  // whether the log says already that the helper process does not answer
-	replaced bool         // whether this process was stopped to start a new one in its place; only functions in the queue runner.inbox use it
+	replaced bool         // whether this process was stopped to start a new one in its place; only functions in the queue runner.Queue use it
 }
 
 func newCommand(n *Node, sup, spare *workload.Supervisor) *command {
@@ -77,7 +78,7 @@ func (*command) String() string { return "command" }
 
 // Run passes the signals from Config.Forward on to COMMAND until ctx ends.
 func (w *command) Run(ctx context.Context) error {
-	w.post(w.refuseClients)
+	w.Post(w.refuseClients)
 	for {
 		select {
 		case sig := <-w.n.o.Forward:
@@ -138,7 +139,7 @@ func (w *command) deaf(p *run, now time.Duration) bool {
 // the new token. With failover.workload.on.epoch=keep, COMMAND keeps running and has to reread the token
 // file.
 func (w *command) Epoch(epoch uint64) {
-	w.post(func() {
+	w.Post(func() {
 		w.epoch = epoch
 		p := w.proc.Load()
 		restart := p != nil && p.works.Load() && w.wanted && w.n.s.Workload.OnEpoch != config.EpochKeep
@@ -186,7 +187,7 @@ func (w *command) Abandon() bool {
 		}
 	}
 	p.Kill()
-	return within(p.Done(), abandonPatience)
+	return async.Within(p.Done(), abandonPatience)
 }
 
 // Status returns the state of the command for the API.
@@ -255,7 +256,7 @@ func (w *command) writeToken() {
 		return
 	}
 	token, late := w.n.token(w.epoch), w.tokenLate.Swap(true)
-	w.writes = w.disk.post(func() {
+	w.writes = w.disk.Post(func() {
 		err := workload.WriteTokenFile(w.tokenFile, token)
 		if w.tokenLate.Store(err != nil); err == nil {
 			if late {
@@ -270,7 +271,7 @@ func (w *command) writeToken() {
 			w.n.o.Log.Error().Err(err).Msg("Token file not written; trying again")
 		}
 	})
-	if !within(w.writes, tokenPatience) && !late {
+	if !async.Within(w.writes, tokenPatience) && !late {
 		w.n.o.Log.Error().Msg("Writing the token file takes too long, so the command starts without this file")
 	}
 }

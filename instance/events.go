@@ -12,6 +12,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
 	"github.com/interlok-ha/interlok-ha/workload"
 )
 
@@ -35,18 +36,6 @@ func newFeed(name string, since time.Time) *feed {
 	f := &feed{name: name, counts: newCounts(), state: heartbeat.StateListening, since: since}
 	f.out = admin.NewFeed(f.complete(admin.Event{}), subscriberBuffer)
 	return f
-}
-
-// isMaster reports whether an instance in this state has the role of master.
-func isMaster(s heartbeat.State) bool {
-	return s == heartbeat.StateMaster || s == heartbeat.StateDraining
-}
-
-func role(s heartbeat.State) string {
-	if isMaster(s) {
-		return admin.RoleMaster
-	}
-	return admin.RoleSlave
 }
 
 // observe publishes and counts an event of the election. It does not block.
@@ -77,14 +66,14 @@ func (f *feed) observe(e election.Event) {
 		}
 	case election.EventState:
 		was := f.state
-		if f.state = e.State; !isMaster(e.State) {
+		if f.state = e.State; !roles.IsMaster(e.State) {
 			f.lost = time.Time{}
 		}
-		if isMaster(was) == isMaster(e.State) {
+		if roles.IsMaster(was) == roles.IsMaster(e.State) {
 			break
 		}
 		f.since = time.Now()
-		if isMaster(was) {
+		if roles.IsMaster(was) {
 			f.master = ""
 			f.out.Publish(f.complete(admin.Event{Type: admin.EventDemoted, Detail: e.Detail}))
 		}
@@ -103,7 +92,7 @@ func (f *feed) publish(kind, peer, detail string) {
 func (f *feed) complete(e admin.Event) admin.Event {
 	e.Time = admin.Time{Time: time.Now()}
 	e.Instance = f.name
-	e.Role, e.State = role(f.state), stateWord(f.state, false, false)
+	e.Role, e.State = roles.Name(f.state), roles.StateWord(f.state, false, false)
 	e.Epoch, e.Master = f.epoch, f.master
 	return e
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
@@ -114,11 +115,11 @@ func TestRenamedMasterIsNotFenced(t *testing.T) {
 		for _, e := range events {
 			h.observe(e)
 		}
-		<-h.disk.post(func() {})
+		<-h.disk.Post(func() {})
 		renamed := openHistory(dir, "x", heartbeat.InstanceID{2})
 		if len(events) == 1 { // for a lease, the others still report the earlier run as their master
 			renamed.observe(election.Event{Type: election.EventMaster, Peer: id, Epoch: 1})
-			<-renamed.disk.post(func() {})
+			<-renamed.disk.Post(func() {})
 		}
 		if got := unfenced(merge([]admin.History{renamed.view(), {Instance: "b", Terms: []admin.Term{silent}}}), "x"); len(got) > 0 {
 			t.Errorf("%s: x fences its own machine: %+v", name, got)
@@ -144,7 +145,7 @@ func TestWhenTheServiceHasWorked(t *testing.T) {
 		h := openHistory(t.TempDir(), "c", heartbeat.InstanceID{2})
 		h.Terms = []admin.Term{{ID: tt.master.ID.String(), From: admin.Time{Time: time.Now().Add(-lease - time.Second)}}}
 		h.recordService(tt.master, time.Second, lease)
-		<-h.disk.post(func() {})
+		<-h.disk.Post(func() {})
 		if got := h.last().Worked; got != tt.want {
 			t.Errorf("%s: %v, want %v", name, got, tt.want)
 		}
@@ -189,7 +190,7 @@ func TestFenceOpens(t *testing.T) {
 	_, _ = expect(t, "the end of b", bEnded), expect(t, "the end of w", wEnded)
 	var opened atomic.Bool
 	b.fence.open(1, func(uint64) { opened.Store(true) })
-	poll(t.Context(), time.Millisecond, func() bool { return !b.fence.waiting() })
+	async.Poll(t.Context(), time.Millisecond, func() bool { return !b.fence.waiting() })
 	if opened.Load() {
 		t.Error("the work began after the instance had ended")
 	}

@@ -142,7 +142,7 @@ func TestHistoryOnAFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	h.observe(election.Event{Type: election.EventEpoch, Epoch: 2})
-	<-h.disk.post(func() {})
+	<-h.disk.Post(func() {})
 	if n := kept(); n != 1 {
 		t.Errorf("%d terms are on the full disk, want the old one", n)
 	}

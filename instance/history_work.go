@@ -9,6 +9,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
@@ -56,8 +57,8 @@ func (h *history) recordInFlight(count int, ids []string) {
 func (n *Node) watchTerm(ctx context.Context) error {
 	messages, _ := n.Cache("") // the default cache always exists
 	return n.watchElection(ctx, n.s.Every(), func(v election.View) {
-		master := followed(v)
-		if isMaster(v.State) {
+		master := roles.Followed(v)
+		if roles.IsMaster(v.State) {
 			master = election.PeerView{ID: n.id, State: v.State, Why: n.unready(v)}
 		}
 		n.history.recordService(master, n.s.Every(), n.s.Down())

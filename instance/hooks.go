@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/instance/internal/steps"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/profiler/log"
@@ -45,16 +46,26 @@ func (n *Node) openProfiler() (err error) {
 		Open:       max(100_000, n.s.Cache.MaxInFlight), // limit of open messages; never less than the cache allows in flight
 		MaxPayload: maxPayload,
 	})
-	kept := 0
-	if n.s.Profiler.Payload {
-		kept = maxPayload
-	}
-	n.steps = newSteps(stepsConfig{
-		Profiler: n.profiler, Block: overflow == profiler.Block, MaxOpen: n.s.Cache.MaxInFlight, MaxPayload: kept, Full: n.mirror.Full,
-		Master: func() bool { return n.manager.Guard().Open() }, Status: n.Status,
-		Token: func() string { return n.token(n.manager.Guard().Epoch()) }, Exited: n.mirror.LastEnd,
-	})
+	n.steps = steps.New(n.stepsConfig())
 	return err
+}
+
+// stepsConfig connects the step reports of the API to the profiler and the election.
+func (n *Node) stepsConfig() steps.Config {
+	cfg := steps.Config{
+		Profiler: n.profiler,
+		Block:    n.s.Profiler.Overflow == config.OverflowBlock,
+		MaxOpen:  n.s.Cache.MaxInFlight,
+		Full:     n.mirror.Full,
+		Master:   func() bool { return n.manager.Guard().Open() },
+		Status:   n.Status,
+		Token:    func() string { return n.token(n.manager.Guard().Epoch()) },
+		Exited:   n.mirror.LastEnd,
+	}
+	if n.s.Profiler.Payload {
+		cfg.MaxPayload = maxPayload
+	}
+	return cfg
 }
 
 // pluginKey is the name of the setting that lists the plugins for hook events.

@@ -14,6 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/cache/cachetest"
+	"github.com/interlok-ha/interlok-ha/instance/internal/steps"
 	"github.com/interlok-ha/interlok-ha/internal/boottime"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
@@ -85,7 +86,7 @@ type hooksMember struct {
 	// of one process
 	mirror   *mirror.Mirror
 	profiler *profiler.Profiler
-	steps    *steps
+	steps    *steps.Tracker
 	ending   ending
 	listen   func() // starts its plugins; until then events fill the buffers
 	stop     func()
@@ -190,7 +191,7 @@ func (w *hooksWorld) process(m *hooksMember) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	m.steps = newSteps(stepsConfig{
+	m.steps = steps.New(steps.Config{
 		Profiler: m.profiler, MaxOpen: 1000, Master: func() bool { return w.master == m },
 		Status: func() admin.Status { return admin.Status{} }, Token: func() string { return "" },
 	})
@@ -235,7 +236,7 @@ func (w *hooksWorld) promote(m *hooksMember) {
 	old.cache.Follow(reign, m.cache.Addr())
 	<-m.synced
 	for _, r := range w.zombies[m] { // they began in an earlier reign, and notice only now
-		r.span.End(&errForgotten)
+		r.span.End(&steps.ErrForgotten)
 	}
 	delete(w.zombies, m)
 }

@@ -267,7 +267,7 @@ func (w *hooksWorld) crash() {
 	w.count["crash"]++
 	old := w.master
 	w.promote(w.other())
-	old.steps.forget()
+	old.steps.Forget()
 	old.listen()
 	if err := old.profiler.Flush(context.Background()); err != nil {
 		w.t.Error(err)
@@ -320,7 +320,7 @@ func (w *hooksWorld) stopWork() {
 			w.truth[id].end(false, true, true)
 		}
 	}
-	w.master.steps.forget()
+	w.master.steps.Forget()
 	clear(w.posted)
 	w.ended = false
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/instance/internal/steps"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
@@ -170,12 +171,12 @@ func TestStoppedForgetsSteps(t *testing.T) {
 	n := c.node("a", func(ctx context.Context, m *Master) error { masters <- m; return idle(ctx, m) })
 	stop := c.running(n)
 	expect(t, "a's mastership", masters)
-	if _, err := n.steps.Report(t.Context(), parse("o-17 workflow orders started")); err != nil {
+	if _, err := n.steps.Report(t.Context(), started(admin.StepWorkflow, "orders")); err != nil {
 		t.Fatal(err)
 	}
 	b := c.start("b", idle)
 	for { // until b is in sync
-		_, err := n.steps.Report(t.Context(), parse("o-17 producer publish started fence"))
+		_, err := n.steps.Report(t.Context(), started(admin.StepProducer, "publish"))
 		if err == nil {
 			break
 		}
@@ -185,14 +186,16 @@ func TestStoppedForgetsSteps(t *testing.T) {
 		time.Sleep(10 * time.Millisecond)
 	}
 	stop()
-	n.steps.mu.Lock()
-	kept := len(n.steps.open)
-	n.steps.mu.Unlock()
-	if told := n.profiler.Stats().Open; kept != 0 || told != 0 {
-		t.Errorf("%d messages are open, %d in the profiler; want none", kept, told)
+	if open := n.profiler.Stats().Open; open != 0 {
+		t.Errorf("%d messages are open; want none", open)
 	}
 	left := expect(t, "b's mastership", b.masters).InFlight()
-	if len(left) != 1 || left[0].ID != "o-17" || left[0].Error != errForgotten.Error() {
+	if len(left) != 1 || left[0].ID != "o-17" || left[0].Error != steps.ErrForgotten.Error() {
 		t.Errorf("in flight: %+v; want o-17, which was forgotten", left)
 	}
+}
+
+// started returns a report that a step of the message o-17 has begun. A producer is fenced.
+func started(kind, name string) []admin.Step {
+	return []admin.Step{{ID: "o-17", Kind: kind, Step: name, Phase: admin.StepStarted, Fence: kind == admin.StepProducer}}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/workload"
@@ -49,12 +50,12 @@ type workCall struct {
 }
 
 func (w *library) Open(epoch uint64) {
-	w.keeper.post(w.keeper.start)
+	w.keeper.Post(w.keeper.start)
 	w.runner.Open(epoch)
 }
 
 func (w *library) Epoch(epoch uint64) {
-	w.post(func() {
+	w.Post(func() {
 		w.epoch = epoch
 		if r := w.present.Load(); r != nil {
 			r.master.epoch.Store(epoch)
@@ -66,7 +67,7 @@ func (w *library) end(planned bool) { w.present.Load().ends <- planned }
 
 // stopped cleans up after Config.Work has returned. It also stops the helper process that reports crashes.
 func (w *library) stopped() {
-	w.keeper.post(w.keeper.end)
+	w.keeper.Post(w.keeper.end)
 	w.n.workStopped()
 }
 
@@ -82,7 +83,7 @@ func (w *library) Abandon() bool {
 		return true
 	}
 	r.cancel(errHandedOver)
-	return within(r.done, abandonPatience)
+	return async.Within(r.done, abandonPatience)
 }
 
 // begin calls Config.Work on a new goroutine.
@@ -101,7 +102,7 @@ func (w *library) begin() {
 	go func() {
 		w.watch(r)
 		cancel(nil)
-		w.post(func() {
+		w.Post(func() {
 			w.present.Store(nil)
 			result, detail := workload.Result{Cause: workload.CauseExited}, "returned"
 			if r.err != nil {
@@ -159,7 +160,7 @@ func (w *library) watch(r *workCall) {
 	// lease has expired, use the expiry time, because Config.Work may have noticed the expiry first.
 	w.n.ending.beginAt(time.Now().Add(min(0, leaseEnd-now())))
 	r.cancel(cache.ErrNotMaster)
-	if !within(r.done, budget) {
+	if !async.Within(r.done, budget) {
 		w.n.abort(fmt.Sprintf("the work of %s did not return %s", w.n.s.Name, why))
 		<-r.done
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 	"github.com/interlok-ha/interlok-ha/internal/mcast"
 	"github.com/interlok-ha/interlok-ha/internal/vip"
 	"github.com/interlok-ha/interlok-ha/listen"
@@ -71,7 +72,7 @@ func (n *Node) watchLinks(ctx context.Context) error {
 	var further sync.Map // additional addresses at which the cache accepts connections
 	var accepting sync.WaitGroup
 	defer accepting.Wait()
-	poll(ctx, n.s.Every(), func() bool {
+	async.Poll(ctx, n.s.Every(), func() bool {
 		own, addrs := n.own.Load(), n.links.Addrs()
 		n.stuck.Store(own != nil && !slices.Contains(addrs, *own) && !n.moveCache())
 		for _, a := range addrs {
@@ -109,7 +110,7 @@ func (n *Node) moveCache() bool {
 	n.own.Store(&to)
 	n.o.Log.Info().Stringer("address", n.cache.Addr()).Msg("The cache now listens at the new address of the network interface, because the old one is gone")
 	if w, ok := n.work.(*command); ok {
-		w.post(w.retire) // replace the helper process that waits to start COMMAND, because it has inherited the old listener
+		w.Post(w.retire) // replace the helper process that waits to start COMMAND, because it has inherited the old listener
 	}
 	_ = n.manager.Tell(election.CacheAt{Addr: n.cache.Addr()}) // fails only while this instance stops
 	return true

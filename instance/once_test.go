@@ -9,6 +9,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/instance/internal/steps"
 )
 
 // What /v1/steps says is taken is kept, and a workflow that begins once is refused with
@@ -18,7 +19,9 @@ func TestTakenIsKept(t *testing.T) {
 	c := newCluster(t)
 	masters := make(chan *Master, 8)
 	n := c.node("a", func(ctx context.Context, m *Master) error { masters <- m; return idle(ctx, m) })
-	n.steps.cfg.MaxPayload = 100
+	cfg := n.stepsConfig()
+	cfg.MaxPayload = 100
+	n.steps = steps.New(cfg)
 	defer c.running(n)()
 	expect(t, "a's mastership", masters)
 

@@ -12,6 +12,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
+	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
 )
 
 // orders implements the operator's commands, such as drain and switchover, for the API.
@@ -27,21 +30,6 @@ func (o orders) Subscribe(ctx context.Context) <-chan admin.Event {
 	return o.feed.out.SubscribeIn(ctx, state)
 }
 
-// refuse builds an API error from a description of what is wrong, advice for the user, and optional errors to
-// wrap.
-func refuse(kind admin.Kind, detail, mend string, cause ...error) error {
-	return &admin.Error{Kind: kind, Detail: detail, Mend: mend, Err: errors.Join(cause...)}
-}
-
-// unavailable returns the API error for a call that failed because this instance is stopping. It returns nil
-// for nil.
-func unavailable(err error) error {
-	if err == nil {
-		return nil
-	}
-	return refuse(admin.KindUnavailable, "the instance is stopping", "", err)
-}
-
 // patience adds a deadline to ctx if it has none. The deadline allows for a complete change of master.
 func (o orders) patience(ctx context.Context) (context.Context, context.CancelFunc) {
 	if _, ok := ctx.Deadline(); ok {
@@ -52,7 +40,7 @@ func (o orders) patience(ctx context.Context) (context.Context, context.CancelFu
 
 // watchElection passes the election's state to the callback, at once and then periodically, until ctx ends.
 func (n *Node) watchElection(ctx context.Context, every time.Duration, look func(election.View)) error {
-	poll(ctx, every, func() bool {
+	async.Poll(ctx, every, func() bool {
 		v, err := n.manager.View()
 		if err == nil {
 			look(v)
@@ -62,33 +50,18 @@ func (n *Node) watchElection(ctx context.Context, every time.Duration, look func
 	return nil
 }
 
-// poll calls done at once and then once per interval, until done returns true. If ctx ends before that, poll
-// returns false.
-func poll(ctx context.Context, every time.Duration, done func() bool) bool {
-	look := time.NewTicker(every)
-	defer look.Stop()
-	for !done() {
-		select {
-		case <-look.C:
-		case <-ctx.Done():
-			return false
-		}
-	}
-	return true
-}
-
 // until polls the election's state until done returns true. If ctx ends first, it returns a timeout error
 // that names the awaited event.
 func (o orders) until(ctx context.Context, what string, done func(election.View) bool) error {
 	var err error
-	if poll(ctx, o.s.Every()/10, func() bool {
+	if async.Poll(ctx, o.s.Every()/10, func() bool {
 		var v election.View
 		v, err = o.manager.View()
 		return err != nil || done(v)
 	}) {
-		return unavailable(err)
+		return apierror.Unavailable(err)
 	}
-	return refuse(admin.KindTimeout, what+" was not seen in time", "look at: interlok-ha status", ctx.Err())
+	return apierror.New(admin.KindTimeout, what+" was not seen in time", "look at: interlok-ha status", ctx.Err())
 }
 
 // Drain hands mastership over. After that, this instance cannot become master until Resume is called. Without
@@ -98,21 +71,21 @@ func (o orders) Drain(ctx context.Context, force bool) error {
 	defer cancel()
 	v, err := o.manager.View()
 	if err != nil || v.Drained {
-		return unavailable(err)
+		return apierror.Unavailable(err)
 	}
 	others := o.othersServe(v)
 	if !others && !force {
 		mend := "after this there would be no master: add --force if that is intended"
-		if v.Maintenance > 0 && isMaster(v.State) {
+		if v.Maintenance > 0 && roles.IsMaster(v.State) {
 			mend = "during maintenance no instance takes over by itself: first run interlok-ha switchover"
 		}
-		return refuse(admin.KindRefused, "no other instance may become master", mend)
+		return apierror.New(admin.KindRefused, "no other instance may become master", mend)
 	}
 	ordered := now()
 	if err := o.manager.Tell(election.Drain{}); err != nil {
-		return unavailable(err)
+		return apierror.Unavailable(err)
 	}
-	if isMaster(v.State) {
+	if roles.IsMaster(v.State) {
 		err := o.until(ctx, "the end of the mastership", func(v election.View) bool { return v.State == heartbeat.StateSlave })
 		if err != nil || !others {
 			return err
@@ -133,13 +106,13 @@ func (o orders) Drain(ctx context.Context, force bool) error {
 func (n *Node) othersServe(v election.View) bool {
 	return slices.ContainsFunc(v.Peers, func(p election.PeerView) bool {
 		// During maintenance no slave becomes master, but the present master keeps its role.
-		return n.serves(p) && p.Confirmed && (v.Maintenance == 0 || isMaster(p.State))
+		return n.serves(p) && p.Confirmed && (v.Maintenance == 0 || roles.IsMaster(p.State))
 	})
 }
 
 // serves reports whether a peer is master or may become master.
 func (n *Node) serves(p election.PeerView) bool {
-	return p.Eligible || n.positions() && isMaster(p.State)
+	return p.Eligible || n.positions() && roles.IsMaster(p.State)
 }
 
 // stillServed checks, after a drain, that another instance can still become master. If all instances were
@@ -162,9 +135,9 @@ func (o orders) stillServed(ctx context.Context, ordered time.Duration) error {
 		return nil
 	}
 	if err == nil {
-		err = unavailable(o.manager.Tell(election.Resume{}))
+		err = apierror.Unavailable(o.manager.Tell(election.Resume{}))
 	}
-	return cmp.Or(err, refuse(admin.KindRefused, "all instances were drained at the same time, so this instance was put back into service", "add --force if no instance is to work"))
+	return cmp.Or(err, apierror.New(admin.KindRefused, "all instances were drained at the same time, so this instance was put back into service", "add --force if no instance is to work"))
 }
 
 // Resume ends a drain, so that this instance can become master again. It waits briefly until the peers know
@@ -189,22 +162,22 @@ func (o orders) Promote(ctx context.Context, force bool) error {
 	v, err := o.manager.View()
 	switch {
 	case err != nil:
-		return unavailable(err)
-	case isMaster(v.State):
+		return apierror.Unavailable(err)
+	case roles.IsMaster(v.State):
 		return nil
 	case v.Why.Has(heartbeat.ReasonWitness):
 		return unfit(o.s.Name, firstText(explain(v.Why)))
 	case v.Drained:
-		return refuse(admin.KindIneligible, "this instance is drained", "interlok-ha resume")
+		return apierror.New(admin.KindIneligible, "this instance is drained", "interlok-ha resume")
 	case !v.Follow.Instance.IsZero() && (!force || o.positions()):
-		return refuse(admin.KindRefused, "there is a master", "hand over with: interlok-ha switchover")
+		return apierror.New(admin.KindRefused, "there is a master", "hand over with: interlok-ha switchover")
 	case v.Maintenance > 0 && !force:
-		return refuse(admin.KindRefused, "during maintenance nobody becomes master", "interlok-ha maintenance off")
+		return apierror.New(admin.KindRefused, "during maintenance nobody becomes master", "interlok-ha maintenance off")
 	}
 	_ = o.manager.Tell(election.Promote{Force: force}) // the error is ignored, because the call of o.until below returns it too
 	err = o.until(ctx, "the promotion", func(now election.View) bool {
 		v = now
-		promoted := isMaster(v.State)
+		promoted := roles.IsMaster(v.State)
 		for len(events) > 0 { // the events also show mastership that lasted only for a moment
 			promoted = (<-events).Type == admin.EventPromoted || promoted
 		}
@@ -229,9 +202,9 @@ func (o orders) Maintenance(_ context.Context, d time.Duration) error {
 		if d == 0 {
 			mend = "there is no maintenance to end; a drained instance returns with: interlok-ha resume"
 		}
-		return refuse(admin.KindRefused, "protocol 3.3 has no maintenance, because its pings cannot announce it", mend)
+		return apierror.New(admin.KindRefused, "protocol 3.3 has no maintenance, because its pings cannot announce it", mend)
 	}
-	return unavailable(o.manager.Tell(election.SetMaintenance{For: d, At: uint32(time.Now().Unix())}))
+	return apierror.Unavailable(o.manager.Tell(election.SetMaintenance{For: d, At: uint32(time.Now().Unix())}))
 }
 
 // Forget removes silent instances with the given name from the voters. It is for instances that will not
@@ -239,24 +212,24 @@ func (o orders) Maintenance(_ context.Context, d time.Duration) error {
 func (o orders) Forget(_ context.Context, name string) error {
 	v, err := o.manager.View()
 	if err != nil {
-		return unavailable(err)
+		return apierror.Unavailable(err)
 	}
 	silent := v.Missing
 	for _, p := range v.Peers {
 		if p.Age > o.s.Down() && p.ID != v.Follow.Instance {
 			silent = append(silent, p.Name)
 		} else if p.Name == name {
-			return refuse(admin.KindRefused, name+" is alive at "+p.Addr.String(), "stop it first; if it is dead, wait until interlok-ha status calls it silent")
+			return apierror.New(admin.KindRefused, name+" is alive at "+p.Addr.String(), "stop it first; if it is dead, wait until interlok-ha status calls it silent")
 		}
 	}
 	switch {
 	case o.positions():
-		return refuse(admin.KindRefused, "protocol 3.3 has no voting and never waits for a missing instance, so there is nothing to forget", "")
+		return apierror.New(admin.KindRefused, "protocol 3.3 has no voting and never waits for a missing instance, so there is nothing to forget", "")
 	case name == o.s.Name:
-		return refuse(admin.KindRefused, name+" is this instance", "stop it, then run this command on another instance")
+		return apierror.New(admin.KindRefused, name+" is this instance", "stop it, then run this command on another instance")
 	case !slices.Contains(silent, name):
 		slices.Sort(silent)
-		return refuse(admin.KindUnknown, "no instance named "+name+" is missing here", "silent instances: "+cmp.Or(strings.Join(slices.Compact(silent), ", "), "none"))
+		return apierror.New(admin.KindUnknown, "no instance named "+name+" is missing here", "silent instances: "+cmp.Or(strings.Join(slices.Compact(silent), ", "), "none"))
 	}
-	return unavailable(o.manager.Tell(election.Forget{Name: name}))
+	return apierror.Unavailable(o.manager.Tell(election.Forget{Name: name}))
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election/position"
 	"github.com/interlok-ha/interlok-ha/failover"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
 	"github.com/interlok-ha/interlok-ha/internal/mcast"
 	"github.com/interlok-ha/interlok-ha/internal/tcp"
 	"github.com/interlok-ha/interlok-ha/listen"
@@ -180,7 +181,7 @@ func (n *Node) all(v election.View) []election.PeerView {
 func (n *Node) promotionOrder(v election.View) []admin.Place {
 	var line []admin.Place
 	for _, p := range n.all(v) {
-		if p.Position > 0 && !isMaster(p.State) {
+		if p.Position > 0 && !roles.IsMaster(p.State) {
 			line = append(line, admin.Place{Position: p.Position, Name: p.Name, ID: p.ID.String()})
 		}
 	}
@@ -232,7 +233,7 @@ func (n *Node) trace(log zerolog.Logger, v election.View) {
 	master, self, others := "none", "", []string{"Other online slave instances:"}
 	for _, p := range n.all(v) {
 		kind := "Slave"
-		if isMaster(p.State) {
+		if roles.IsMaster(p.State) {
 			kind = "Master"
 		}
 		line := fmt.Sprintf("[ID: %s --Type: %s -- Slave position: %d -- Last Contact: %s]",
@@ -240,9 +241,9 @@ func (n *Node) trace(log zerolog.Logger, v election.View) {
 		if p.ID == n.id {
 			self = line
 		}
-		if p.ID == v.Follow.Instance || p.ID == n.id && isMaster(v.State) {
+		if p.ID == v.Follow.Instance || p.ID == n.id && roles.IsMaster(v.State) {
 			master = line
-		} else if p.ID != n.id && !isMaster(p.State) {
+		} else if p.ID != n.id && !roles.IsMaster(p.State) {
 			others = append(others, line)
 		}
 	}

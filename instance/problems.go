@@ -13,6 +13,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/election/position"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
 	"github.com/interlok-ha/interlok-ha/listen"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
@@ -56,7 +57,7 @@ func (n *Node) problems(v election.View) []admin.Finding {
 			heard, v.Needed, n.s.Election.AloneWait, q)
 	}
 	l.add(missing != "", admin.ProblemQuorumLost, "", "%s", missing)
-	l.add(v.Unsure && !isMaster(v.State) && v.Follow.Instance.IsZero(), admin.ProblemQuorumLost, "",
+	l.add(v.Unsure && !roles.IsMaster(v.State) && v.Follow.Instance.IsZero(), admin.ProblemQuorumLost, "",
 		"this voter has lost its saved state, and may have given its vote to a master before: it does not vote until there is a master again; if surely no other instance works: promote --force")
 	why := n.noCandidateAlarm(v)
 	l.add(why != "" && v.Fault == "" && !n.positions(), admin.ProblemNoMaster, "", "%s", why)
@@ -65,8 +66,8 @@ func (n *Node) problems(v election.View) []admin.Finding {
 	l.add(n.stuck.Load(), admin.ProblemInterface, "",
 		"the network interface no longer has the address %v, and the cache does not listen at the new address yet: the log says why", n.own.Load())
 	if n.positions() {
-		l.add(v.Unhealthy && !isMaster(v.State), admin.ProblemFault, "", "this instance sends no pings and cannot become master: %s", firstText(n.explainOwn(v, v.Why)))
-		l.add(v.Unhealthy && v.Pause != "" && isMaster(v.State), admin.ProblemFault, "", "if this instance lost mastership now, it could not become master again: %s", v.Pause)
+		l.add(v.Unhealthy && !roles.IsMaster(v.State), admin.ProblemFault, "", "this instance sends no pings and cannot become master: %s", firstText(n.explainOwn(v, v.Why)))
+		l.add(v.Unhealthy && v.Pause != "" && roles.IsMaster(v.State), admin.ProblemFault, "", "if this instance lost mastership now, it could not become master again: %s", v.Pause)
 		late := n.direct != nil && time.Since(n.started) > n.s.Ping.Timeout
 		for _, name := range n.cacheEpochs.strangers(v.Peers) {
 			l.add(late, admin.ProblemUnresolved, name,
@@ -90,7 +91,7 @@ type networkFacts struct {
 // transientProblems returns the current problems that often go away by themselves. The caller reports only
 // those that persist.
 func (n *Node) transientProblems(v election.View, a networkFacts) (l findings) {
-	master, follows := isMaster(v.State), !v.Follow.Instance.IsZero()
+	master, follows := roles.IsMaster(v.State), !v.Follow.Instance.IsZero()
 	l.add(v.State != heartbeat.StateListening && !master && !follows && v.Fault == "" && v.NoMajority == "" && !v.Isolated && v.Maintenance == 0,
 		admin.ProblemNoMaster, "", "no master is known")
 	needed := n.s.Election.Quorum
@@ -116,7 +117,7 @@ func (n *Node) transientProblems(v election.View, a networkFacts) (l findings) {
 		l.add(a.carrier, admin.ProblemMemberGone, name, "%s is gone without a goodbye%s start it again; if it will not return: interlok-ha forget %[1]s", name, look)
 	}
 	l.add(n.fence.waiting() && n.fence.failed.Load() == nil, admin.ProblemFence, "slow", "this master does not start its work until the previous master is fenced, and failover.fence.command still runs")
-	m := followed(v)
+	m := roles.Followed(v)
 	l.add(m.Why.Has(notWorking), admin.ProblemStandby, m.Name, "the service does not work on the master %s: %s", m.Name, firstText(explain(m.Why&notWorking)))
 	l.add(master && !n.health.Passed(), admin.ProblemStandby, "health", "the service does not work yet: no health check has passed since this instance is master")
 	err := n.witness.err()
@@ -131,11 +132,11 @@ func (n *Node) transientProblems(v election.View, a networkFacts) (l findings) {
 		names[p.Name] = true
 		l.add(p.Quorum > 0 && needed > 0 && p.Quorum != needed, admin.ProblemQuorumDiffers, p.Name,
 			"%s has failover.quorum=%d, and this instance %d: set the same value on all instances, otherwise there can be two masters", p.Name, p.Quorum, needed)
-		l.add(isMaster(p.State) && (master || p.ID != v.Follow.Instance), admin.ProblemTwoMasters, p.Name, "%s is master too, at %v", p.Name, p.Addr)
+		l.add(roles.IsMaster(p.State) && (master || p.ID != v.Follow.Instance), admin.ProblemTwoMasters, p.Name, "%s is master too, at %v", p.Name, p.Addr)
 		copies := slices.ContainsFunc(a.cache.Followers, func(f cache.Follower) bool {
 			return f.Instance == cache.InstanceID(p.ID) && (f.InStep || f.Silent < n.s.Down())
 		})
-		l.add(master && !copies && p.Confirmed && !isMaster(p.State), admin.ProblemCacheUnreachable, p.Name,
+		l.add(master && !copies && p.Confirmed && !roles.IsMaster(p.State), admin.ProblemCacheUnreachable, p.Name,
 			"nothing is replicated to %s, because it cannot reach %v by TCP and UDP; failover.cache.bind sets a fixed port", p.Name, a.cache.Addr)
 	}
 	f := a.cache.Following
@@ -199,7 +200,7 @@ func (n *Node) watchProblems(ctx context.Context) error {
 		long, copies := n.s.Down(), n.cache.Status()
 		n.cache.SetAbout(n.o.Version + " " + n.admin.URL())
 		if n.positions() {
-			if isMaster(v.State) { // compare the epochs again, because cacheEpochs ignores events that come too soon after it has begun a new term
+			if roles.IsMaster(v.State) { // compare the epochs again, because cacheEpochs ignores events that come too soon after it has begun a new term
 				n.cacheEpochs.observe(cache.Event{Type: cache.EventDeposed})
 			}
 			now, long = n.slaveConflicts(v), time.Minute
@@ -264,7 +265,7 @@ func (n *Node) advice(v election.View) []admin.Finding {
 	var l findings
 	if n.positions() {
 		l.add(true, admin.AdviceKeyUnset, "", "the 3.3 design has no key: anyone on this %s can take mastership", where)
-		l.add(isMaster(v.State) && n.javaNext(v), admin.AdviceJavaNext, "", "%s", position.JavaNext(n.s.Ping.Timeout))
+		l.add(roles.IsMaster(v.State) && n.javaNext(v), admin.AdviceJavaNext, "", "%s", position.JavaNext(n.s.Ping.Timeout))
 		return l
 	}
 	l.add(!keys, admin.AdviceKeyUnset, "", "no key: anyone on this %s can take mastership", where)

@@ -12,6 +12,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 
@@ -55,7 +57,7 @@ func (n *Node) why(v election.View) heartbeat.Reasons { return v.Why | n.unready
 // copyingReason returns ReasonCopying if this instance is a slave whose copy of the cache is incomplete, and
 // otherwise 0. The result is shown in the local status, but not sent to the peers.
 func (n *Node) copyingReason(v election.View) heartbeat.Reasons {
-	if isMaster(v.State) || v.Follow.Instance.IsZero() || isWhole(copyOf(n.cache.Status(), admin.Status{})) {
+	if roles.IsMaster(v.State) || v.Follow.Instance.IsZero() || isWhole(copyOf(n.cache.Status(), admin.Status{})) {
 		return 0
 	}
 	return heartbeat.ReasonCopying
@@ -69,7 +71,7 @@ func isWhole(c *admin.CacheCopy) bool {
 // unready returns the local reasons why this instance is not ready to work as master, such as a failed disk.
 // Node.why adds the election's own reasons, such as a drain.
 func (n *Node) unready(v election.View) (r heartbeat.Reasons) {
-	master, fences := isMaster(v.State), n.fence.waiting()
+	master, fences := roles.IsMaster(v.State), n.fence.waiting()
 	r.Set(n.floating.Cut() != "", heartbeat.ReasonAddress)
 	r.Set(n.machine.disk.Load() != nil || v.Unsaved, heartbeat.ReasonDisk)
 	r.Set(n.machine.full.Load(), heartbeat.ReasonMemory)
@@ -151,7 +153,7 @@ func (n *Node) watchReadiness(ctx context.Context) error {
 			_ = n.manager.Tell(election.Readiness{Unready: now}) // fails only while this instance stops
 		}
 		switch {
-		case !now.Has(handOverFaults) || !isMaster(v.State) || v.Maintenance > 0 || n.positions() || needed:
+		case !now.Has(handOverFaults) || !roles.IsMaster(v.State) || v.Maintenance > 0 || n.positions() || needed:
 			since = time.Now()
 		case time.Since(since) >= n.s.Down() && slices.ContainsFunc(v.Peers, n.ready):
 			since = time.Now()
@@ -165,8 +167,8 @@ func (n *Node) watchReadiness(ctx context.Context) error {
 // has been ready for the duration set in failover.failback. The result is the start time of this wait, or
 // zero if there is no wait. The caller passes it to the next call.
 func (n *Node) failBack(v election.View, since time.Time) time.Time {
-	preferred := findPeer(v, func(p election.PeerView) bool { return p.Set == 1 && n.ready(p) })
-	if n.s.Failback == 0 || !isMaster(v.State) || n.s.Election.Position == 1 || v.Maintenance > 0 || preferred.Set == 0 {
+	preferred := roles.FindPeer(v, func(p election.PeerView) bool { return p.Set == 1 && n.ready(p) })
+	if n.s.Failback == 0 || !roles.IsMaster(v.State) || n.s.Election.Position == 1 || v.Maintenance > 0 || preferred.Set == 0 {
 		return time.Time{}
 	}
 	if since.IsZero() || time.Since(since) < n.s.Failback {
@@ -187,17 +189,17 @@ const (
 // watchMachine periodically tests whether the state directory can be written and whether this machine has
 // free memory, until ctx ends.
 func (n *Node) watchMachine(ctx context.Context) error {
-	var writes inbox
-	poll(ctx, lookAtMachine, func() bool {
+	var writes async.Queue
+	async.Poll(ctx, lookAtMachine, func() bool {
 		info, _, _ := smallfile.Read("/proc/meminfo") // empty on systems other than Linux
 		n.machine.full.Store(isFull(info))
 		var fault *string
-		wrote := writes.post(func() {
+		wrote := writes.Post(func() {
 			if err := n.store.Try(); err != nil {
 				fault = new(err.Error())
 			}
 		})
-		if !within(wrote, diskPatience) {
+		if !async.Within(wrote, diskPatience) {
 			n.machine.disk.Store(new(fmt.Sprintf("a write takes longer than %v", diskPatience)))
 			n.machine.hangs.Store(true)
 			select {
@@ -234,7 +236,7 @@ const mostNamed = 8
 func (n *Node) allSlavesUnready(v election.View, some heartbeat.Reasons) (list []string, all bool) {
 	for _, p := range v.Peers {
 		switch {
-		case p.Age >= n.s.Down() || p.Why.Has(heartbeat.ReasonWitness) || isMaster(p.State):
+		case p.Age >= n.s.Down() || p.Why.Has(heartbeat.ReasonWitness) || roles.IsMaster(p.State):
 		case !p.Why.Has(some):
 			return nil, false
 		case len(list) < mostNamed:

@@ -20,6 +20,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 	"github.com/interlok-ha/interlok-ha/internal/mcast"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/witness"
@@ -206,7 +207,7 @@ type LogWriter struct {
 	out     io.Writer
 	missed  func(lines uint64)
 	dropped atomic.Uint64
-	writes  inbox
+	writes  async.Queue
 
 	mu    sync.Mutex // guards the fields below
 	lines []byte     // the lines that wait for the next call of write
@@ -224,7 +225,7 @@ func (w *LogWriter) Write(line []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if len(w.lines) == 0 && w.gap == 0 {
-		w.writes.post(w.write)
+		w.writes.Post(w.write)
 	}
 	if w.gap > 0 || len(w.lines)+len(line) > logRoom {
 		w.gap++
@@ -257,5 +258,5 @@ func (w *LogWriter) Dropped() uint64 { return w.dropped.Load() }
 
 // Flush waits until all buffered lines are written. It returns false if that takes longer than wait.
 func (w *LogWriter) Flush(wait time.Duration) bool {
-	return within(w.writes.post(func() {}), wait)
+	return async.Within(w.writes.Post(func() {}), wait)
 }

@@ -9,13 +9,14 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 	"github.com/interlok-ha/interlok-ha/workload"
 )
 
 // runner runs the user's command or function while this instance is master (from Open to Stop) and its lease
-// is valid. All its actions go through one queue, the inbox, so they never overlap.
+// is valid. All its actions go through one queue, so they never overlap.
 type runner struct {
-	inbox
+	async.Queue
 	n    *Node
 	sup  *workload.Supervisor
 	now  func() time.Duration
@@ -27,7 +28,7 @@ type runner struct {
 	exit     atomic.Pointer[admin.Exit]
 	left     atomic.Bool // whether this instance is leaving the cluster, so that no work may start any more
 
-	// The fields below need no lock, because only the inbox's functions use them, one at a time.
+	// The fields below need no lock, because only the queue's functions use them, one at a time.
 	wanted  bool // whether the command or function should run: true after Open, false after Stop
 	late    bool // whether a start was put off because the permission to work had expired; the next renewal starts it
 	running bool
@@ -52,7 +53,7 @@ func newRunner(n *Node, sup *workload.Supervisor, t task) *runner {
 }
 
 func (r *runner) Open(epoch uint64) {
-	r.post(func() {
+	r.Post(func() {
 		r.n.floating.Wait()
 		r.wanted, r.epoch = true, epoch
 		r.start()
@@ -61,7 +62,7 @@ func (r *runner) Open(epoch uint64) {
 
 func (r *runner) Guard(g election.Guard) {
 	if was := r.guard.Swap(&g); was != nil && g.Until > was.Until {
-		r.post(func() {
+		r.Post(func() {
 			if r.late {
 				r.start()
 			}
@@ -70,7 +71,7 @@ func (r *runner) Guard(g election.Guard) {
 }
 
 func (r *runner) Stop(planned bool) {
-	r.post(func() {
+	r.Post(func() {
 		r.n.ending.begin() // replicated.Stop has called this already, but since then a restart of the command or function may have called ending.finish
 		r.wanted = false
 		if r.timer != nil {
@@ -90,7 +91,7 @@ func (r *runner) Stop(planned bool) {
 // returns false if that wait times out.
 func (r *runner) leave() bool {
 	r.left.Store(true)
-	return within(r.post(func() {}), abandonPatience)
+	return async.Within(r.Post(func() {}), abandonPatience)
 }
 
 func (r *runner) set(state string) { r.state.Store(state) }
@@ -129,7 +130,7 @@ func (r *runner) ended(result workload.Result, detail string, workErr error) {
 		n.o.Log.Warn().Str("result", detail).Stringer("after", d.After).Msgf("The %v ended; starting it again", r.task)
 		r.restarts.Add(1)
 		r.set("waiting")
-		r.timer = time.AfterFunc(d.After, func() { r.post(r.start) })
+		r.timer = time.AfterFunc(d.After, func() { r.Post(r.start) })
 	case workload.ActionResign:
 		n.o.Log.Error().Str("result", detail).Msgf("The %v fails too often; giving mastership up", r.task)
 		_ = n.manager.Tell(election.Handover{NoClaimFor: d.NoClaimFor, Reason: "the " + r.task.String() + " fails too often", Cause: election.CauseWorkload})
@@ -154,7 +155,7 @@ func (r *runner) restartStopped(result workload.Result) {
 		ctx, cancel := context.WithTimeout(context.Background(), flushTime)
 		defer cancel()
 		r.n.flushHooks(ctx)
-		r.post(func() {
+		r.Post(func() {
 			if r.wanted && !r.running {
 				r.n.ending.finish()
 				r.start()
@@ -214,7 +215,7 @@ func (n *Node) workStopped() {
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), flushTime)
 		defer cancel()
-		within(new(inbox).post(n.steps.forget), flushTime) // do not wait longer for steps.forget, because a slow plugin can block it
+		async.Within(new(async.Queue).Post(n.steps.Forget), flushTime) // do not wait longer for steps.Forget, because a slow plugin can block it
 		n.flushHooks(ctx)
 		n.floating.Release()
 		n.manager.WorkStopped()
@@ -225,39 +226,5 @@ func (n *Node) workStopped() {
 func (n *Node) flushHooks(ctx context.Context) {
 	if err := n.profiler.Flush(ctx); err != nil {
 		n.o.Log.Warn().Err(err).Msg("Cannot flush the last hook events to the cache; some finished messages may still be listed as in flight")
-	}
-}
-
-// inbox is a queue that runs functions in the background, one at a time and in order. The zero value is ready
-// for use.
-type inbox struct {
-	last atomic.Pointer[chan struct{}] // closed when the function that was posted last has returned
-}
-
-// post adds f to the queue and returns at once. The returned channel is closed when f has returned.
-func (b *inbox) post(f func()) <-chan struct{} {
-	ran := make(chan struct{})
-	before := b.last.Swap(&ran)
-	go func() {
-		defer close(ran)
-		if before != nil {
-			<-*before
-		}
-		f()
-	}()
-	return ran
-}
-
-// within waits until c is closed. It returns false if that takes longer than patience.
-func within(c <-chan struct{}, patience time.Duration) bool {
-	select {
-	case <-c:
-	case <-time.After(patience):
-	}
-	select {
-	case <-c: // c may have been closed just as the time ended
-		return true
-	default:
-		return false
 	}
 }

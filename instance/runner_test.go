@@ -19,6 +19,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/failover"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/steps"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/workload"
 )
@@ -58,7 +59,7 @@ func oneCommandRuns(t *testing.T, store *failover.Store, seed uint64) {
 		s.Workload.Standby = config.StandbyWarm
 	}
 	var log lastLine
-	n := &Node{s: s, store: store, id: heartbeat.InstanceID{1}, feed: newFeed("a", began), mirror: new(mirror.Mirror), steps: newSteps(stepsConfig{}),
+	n := &Node{s: s, store: store, id: heartbeat.InstanceID{1}, feed: newFeed("a", began), mirror: new(mirror.Mirror), steps: steps.New(steps.Config{}),
 		o: Config{Settings: s, Command: []string{"serve"}, Log: zerolog.New(&log)}}
 	err := n.openWork()
 	if err != nil {
@@ -172,7 +173,7 @@ func TestRestartDelayOfANewTerm(t *testing.T) {
 		r.Guard(election.Guard{Epoch: 1, Until: time.Hour})
 		for epoch := range uint64(2) {
 			r.Open(epoch)
-			r.post(func() { r.ended(workload.Result{Cause: workload.CauseExited, Code: 1}, "code 1", nil) })
+			r.Post(func() { r.ended(workload.Result{Cause: workload.CauseExited, Code: 1}, "code 1", nil) })
 			if epoch == 0 {
 				r.Stop(true)
 			}
@@ -197,7 +198,7 @@ func TestNothingStartsAfterTheEnd(t *testing.T) {
 		task := new(noTask)
 		r := newRunner(&Node{}, nil, task)
 		r.Guard(election.Guard{Epoch: 1, Until: now() + time.Hour})
-		r.post(func() { time.Sleep(time.Second) }) // a floating address is being added, say
+		r.Post(func() { time.Sleep(time.Second) }) // a floating address is being added, say
 		r.Open(1)
 		if !r.leave() || len(task.begun) > 0 {
 			t.Errorf("begun at %v", task.begun)

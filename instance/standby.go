@@ -8,6 +8,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
+	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 	"github.com/interlok-ha/interlok-ha/workload"
 )
 
@@ -18,7 +20,7 @@ const containerStartTimeout = time.Minute
 // look runs the periodic checks on COMMAND, and returns the problems that it finds. While this instance is
 // eligible to become master, look also keeps a helper process ready to start COMMAND.
 func (w *command) look(why heartbeat.Reasons) (list findings) {
-	w.post(func() {
+	w.Post(func() {
 		if !w.running && w.n.s.Workload.Standby != config.StandbyWarm && w.n.o.Cgroup.End() {
 			w.n.o.Log.Warn().Str("cgroup", w.n.o.Cgroup.Dir).Msg("Killed processes that ran in the command's cgroup, because the command may run only on the master")
 		}
@@ -28,7 +30,7 @@ func (w *command) look(why heartbeat.Reasons) (list findings) {
 		} else {
 			w.prepare()
 		}
-		if w.tokenLate.Load() && (w.writes == nil || within(w.writes, 0)) { // on a slave too, which is not ready until the file can be written
+		if w.tokenLate.Load() && (w.writes == nil || async.Within(w.writes, 0)) { // on a slave too, which is not ready until the file can be written
 			w.writeToken()
 		}
 	})
@@ -92,7 +94,7 @@ func (w *command) keeper() (*run, error) {
 	r.works.Store(!warm)
 	go func() {
 		<-p.Done()
-		w.post(func() { w.keeperExited(r) })
+		w.Post(func() { w.keeperExited(r) })
 	}()
 	return r, nil
 }
@@ -142,11 +144,11 @@ func (o orders) Wait(ctx context.Context, pid int) (map[string]string, error) {
 		r = w.runOf(pid)
 	}
 	if r == nil {
-		return nil, refuse(admin.KindRefused, "only the command of this instance, and the processes that it starts, can wait for mastership", "call it in COMMAND: interlok-ha run --set failover.workload.standby=warm -- COMMAND")
+		return nil, apierror.New(admin.KindRefused, "only the command of this instance, and the processes that it starts, can wait for mastership", "call it in COMMAND: interlok-ha run --set failover.workload.standby=warm -- COMMAND")
 	}
 	r.waits.Store(true)
 	w.failing.Store(false)
-	ended := refuse(admin.KindRefused, "the command is being ended", "")
+	ended := apierror.New(admin.KindRefused, "the command is being ended", "")
 	select {
 	case <-r.Bounded():
 	case <-r.Done():
@@ -156,7 +158,7 @@ func (o orders) Wait(ctx context.Context, pid int) (map[string]string, error) {
 	}
 	// Check again that this instance is master, because it may have lost mastership during the wait above.
 	var env map[string]string
-	decided := w.post(func() {
+	decided := w.Post(func() {
 		if r != w.proc.Load() || !w.wanted || r.replaced || !w.guard.Load().Open(w.now()) {
 			return
 		}

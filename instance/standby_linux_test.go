@@ -35,7 +35,7 @@ func running(t *testing.T, standby config.Standby, argv ...string) (w *command, 
 	t.Cleanup(func() { w.Abandon(); stop() })
 	return w, func() *run {
 		done := make(chan struct{})
-		w.post(func() { close(done) })
+		w.Post(func() { close(done) })
 		<-done
 		return w.ready.Load()
 	}, stop
@@ -210,7 +210,7 @@ func TestWarmStandbyThatDoesNotWait(t *testing.T) {
 func TestStandbyThatEnds(t *testing.T) {
 	w, seen, _ := running(t, config.StandbyWarm, "false")
 	clock := now()
-	w.post(func() { w.now = func() time.Duration { return clock } })
+	w.Post(func() { w.now = func() time.Duration { return clock } })
 	for _, pause := range []time.Duration{time.Second, 2 * time.Second, 4 * time.Second} {
 		w.look(0)
 		r := seen()
@@ -218,12 +218,12 @@ func TestStandbyThatEnds(t *testing.T) {
 			t.Fatalf("none waits, %v after the last", pause/2)
 		}
 		w.forgotten(t, r)
-		w.post(func() { clock += pause - 1 })
+		w.Post(func() { clock += pause - 1 })
 		w.look(0)
 		if seen() != nil {
 			t.Errorf("started again before %v have passed", pause)
 		}
-		w.post(func() { clock++ })
+		w.Post(func() { clock++ })
 	}
 	if w.restarts.Load() > 0 {
 		t.Error("it counts as a restart")

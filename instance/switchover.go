@@ -11,6 +11,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
+	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
 )
 
 // Switchover hands mastership to the named instance, or to the best successor if the name is empty. It
@@ -26,8 +29,8 @@ func (o orders) Switchover(ctx context.Context, to string) (string, error) {
 	find := o.successorNamed
 	if o.positions() {
 		find = o.peerByAddressOrID
-		if !isMaster(v.State) && !v.Follow.Instance.IsZero() {
-			return "", refuse(admin.KindNotMaster, fmt.Sprintf("master is %s: run it there", o.whereMaster(v)),
+		if !roles.IsMaster(v.State) && !v.Follow.Instance.IsZero() {
+			return "", apierror.New(admin.KindNotMaster, fmt.Sprintf("master is %s: run it there", o.whereMaster(v)),
 				"in the 3.3 design only the master can be asked")
 		}
 	}
@@ -40,7 +43,7 @@ func (o orders) Switchover(ctx context.Context, to string) (string, error) {
 	}
 	what := "a new master"
 	switch {
-	case isMaster(v.State):
+	case roles.IsMaster(v.State):
 		if isSelf {
 			return o.s.Name, nil
 		}
@@ -48,7 +51,7 @@ func (o orders) Switchover(ctx context.Context, to string) (string, error) {
 			return "", cmp.Or(o.notNext(v, peer, to), handOverError(err, to))
 		}
 	case v.Follow.Instance.IsZero():
-		return "", refuse(admin.KindRefused, "no master is known here", "wait for one, or look at: interlok-ha status")
+		return "", apierror.New(admin.KindRefused, "no master is known here", "wait for one, or look at: interlok-ha status")
 	case peer == v.Follow.Instance:
 		return to, nil
 	default:
@@ -59,7 +62,7 @@ func (o orders) Switchover(ctx context.Context, to string) (string, error) {
 			}
 		}
 		if !o.signs.Load() { // the master ignores requests that are not signed
-			return "", refuse(admin.KindNotMaster, fmt.Sprintf("master is %s: run it there", o.whereMaster(v)),
+			return "", apierror.New(admin.KindNotMaster, fmt.Sprintf("master is %s: run it there", o.whereMaster(v)),
 				"once heartbeats are signed, with failover.key, it can be asked from any instance")
 		}
 		if to == "" && !o.hasSuccessor(v) {
@@ -70,7 +73,7 @@ func (o orders) Switchover(ctx context.Context, to string) (string, error) {
 	}
 	master, err := o.newMaster(ctx, events, v, what)
 	if err == nil && to != "" && master != to && !o.positions() {
-		return "", refuse(admin.KindTimeout, to+" did not take over, "+master+" is master", "look at: interlok-ha status")
+		return "", apierror.New(admin.KindTimeout, to+" did not take over, "+master+" is master", "look at: interlok-ha status")
 	}
 	return master, err
 }
@@ -79,18 +82,18 @@ func (o orders) Switchover(ctx context.Context, to string) (string, error) {
 // gap between two masters during a hand-over.
 func (o orders) settled(ctx context.Context) (v election.View, err error) {
 	from := now()
-	poll(ctx, o.s.Every()/10, func() bool {
+	async.Poll(ctx, o.s.Every()/10, func() bool {
 		v, err = o.manager.View()
 		waited := now()-from >= 2*o.s.Every()
-		return err != nil || isMaster(v.State) || !v.Follow.Instance.IsZero() || waited && v.State != heartbeat.StateOpening
+		return err != nil || roles.IsMaster(v.State) || !v.Follow.Instance.IsZero() || waited && v.State != heartbeat.StateOpening
 	})
-	return v, unavailable(err)
+	return v, apierror.Unavailable(err)
 }
 
 // newMaster waits until a new master has taken over, and returns its name. v is the election's state from
 // before the hand-over. After a timeout, the error says "<awaited> was not seen in time".
 func (o orders) newMaster(ctx context.Context, events <-chan admin.Event, v election.View, awaited string) (name string, err error) {
-	old, was := v.Follow.Instance, isMaster(v.State)
+	old, was := v.Follow.Instance, roles.IsMaster(v.State)
 	var failed error
 	err = o.until(ctx, awaited, func(v election.View) bool {
 		for len(events) > 0 {
@@ -98,13 +101,13 @@ func (o orders) newMaster(ctx context.Context, events <-chan admin.Event, v elec
 			case admin.EventPromoted:
 				was = false
 			case election.EventHandoverFails.String():
-				failed = refuse(admin.KindRefused, "nobody took over: "+e.Detail, "look at: interlok-ha status")
+				failed = apierror.New(admin.KindRefused, "nobody took over: "+e.Detail, "look at: interlok-ha status")
 			}
 		}
-		if isMaster(v.State) && !was {
+		if roles.IsMaster(v.State) && !was {
 			name = o.s.Name
 		}
-		if p := followed(v); p.ID != old && isMaster(p.State) {
+		if p := roles.Followed(v); p.ID != old && roles.IsMaster(p.State) {
 			name = p.Name
 		}
 		return failed != nil || name != ""
@@ -112,15 +115,10 @@ func (o orders) newMaster(ctx context.Context, events <-chan admin.Event, v elec
 	return name, cmp.Or(failed, err)
 }
 
-// followed returns the master that this slave follows, or the zero value if no heartbeats of a master arrive.
-func followed(v election.View) election.PeerView {
-	return findPeer(v, func(p election.PeerView) bool { return p.ID == v.Follow.Instance })
-}
-
 // whereMaster returns the name and address of the master that this slave follows. If the master is known only
 // through other instances, it returns the master's id.
 func (n *Node) whereMaster(v election.View) string {
-	if p := followed(v); !p.ID.IsZero() {
+	if p := roles.Followed(v); !p.ID.IsZero() {
 		return p.Name + " on " + n.addressOf(p)
 	}
 	return v.Follow.Instance.String()
@@ -135,7 +133,7 @@ func (n *Node) hasSuccessor(v election.View) bool {
 }
 
 func noSuccessor() error {
-	return refuse(admin.KindRefused, "no other instance may become master", "interlok-ha status says why; start one, or resume one")
+	return apierror.New(admin.KindRefused, "no other instance may become master", "interlok-ha status says why; start one, or resume one")
 }
 
 // matchingPeers returns the peers that match. If some of them are preferred, it returns only those.
@@ -154,9 +152,9 @@ func (n *Node) successorNamed(v election.View, name string) (id heartbeat.Instan
 		func(p election.PeerView) bool { return p.Confirmed }) // prefer running instances, because one that has ended may have had the same name
 	switch {
 	case len(list) == 0:
-		return id, refuse(admin.KindUnknown, "no instance named "+name+" is heard", "the names are in: interlok-ha status")
+		return id, apierror.New(admin.KindUnknown, "no instance named "+name+" is heard", "the names are in: interlok-ha status")
 	case len(list) > 1 && list[0].Confirmed:
-		return id, refuse(admin.KindRefused, "two instances have the name "+name, "give one of them another name with --name")
+		return id, apierror.New(admin.KindRefused, "two instances have the name "+name, "give one of them another name with --name")
 	}
 	p := list[0]
 	why := firstText(explain(p.Why &^ heartbeat.Passing))
@@ -170,7 +168,7 @@ func (n *Node) successorNamed(v election.View, name string) (id heartbeat.Instan
 }
 
 func unfit(name, why string) error {
-	return refuse(admin.KindIneligible, name+" may not become master: "+why, "")
+	return apierror.New(admin.KindIneligible, name+" may not become master: "+why, "")
 }
 
 // handOverError converts the error of a hand-over that cannot begin to an API error with advice.
@@ -179,13 +177,13 @@ func handOverError(err error, to string) error {
 	case errors.Is(err, election.ErrNoHeir):
 		return noSuccessor()
 	case errors.Is(err, election.ErrNotEligible), errors.Is(err, election.ErrNoPeer):
-		return refuse(admin.KindIneligible, to+" may not become master now", "look at: interlok-ha status")
+		return apierror.New(admin.KindIneligible, to+" may not become master now", "look at: interlok-ha status")
 	case errors.Is(err, election.ErrBusy):
-		return refuse(admin.KindRefused, "a hand-over is under way", "wait for it")
+		return apierror.New(admin.KindRefused, "a hand-over is under way", "wait for it")
 	case errors.Is(err, election.ErrNotMaster):
-		return refuse(admin.KindNotMaster, "this instance is not the master any more", "try again")
+		return apierror.New(admin.KindNotMaster, "this instance is not the master any more", "try again")
 	}
-	return unavailable(err)
+	return apierror.Unavailable(err)
 }
 
 // isSelf reports whether name refers to this instance. With protocol 3.3 and multicast, all instances on a
@@ -207,11 +205,11 @@ func (n *Node) peerByAddressOrID(v election.View, to string) (id heartbeat.Insta
 		func(p election.PeerView) bool { return p.Age <= 2*n.s.Every() })
 	switch len(list) {
 	case 0:
-		return id, refuse(admin.KindUnknown, "no instance "+to+" is heard", "say host:port, as interlok-ha status does, or the id, from: interlok-ha status -o json")
+		return id, apierror.New(admin.KindUnknown, "no instance "+to+" is heard", "say host:port, as interlok-ha status does, or the id, from: interlok-ha status -o json")
 	case 1:
 		return list[0].ID, nil
 	}
-	return id, refuse(admin.KindRefused, fmt.Sprintf("%d instances are %s", len(list), to), "say the id of one, such as "+list[0].ID.String())
+	return id, apierror.New(admin.KindRefused, fmt.Sprintf("%d instances are %s", len(list), to), "say the id of one, such as "+list[0].ID.String())
 }
 
 // notNext returns an error if protocol 3.3 is used and the chosen successor is not first in line. In that
@@ -221,6 +219,6 @@ func (n *Node) notNext(v election.View, chosen heartbeat.InstanceID, to string) 
 	if !n.positions() || len(line) == 0 || chosen.IsZero() || line[0].ID == chosen.String() {
 		return nil
 	}
-	return refuse(admin.KindIneligible, to+" does not stand at position "+fmt.Sprint(line[0].Position),
+	return apierror.New(admin.KindIneligible, to+" does not stand at position "+fmt.Sprint(line[0].Position),
 		"position 1 is promoted, and that is "+line[0].Name+", "+line[0].ID)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/failover"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/steps"
 )
 
 // scene is what an instance sees from a moment on, and the events that tell it.
@@ -226,7 +227,7 @@ func ask(t *testing.T, p *play, keys []config.Secret, order func(a orders)) {
 	began := time.Now()
 	s := &config.Settings{Name: "a", Keys: keys, Election: config.Election{Delay: 100 * time.Millisecond, Retries: 5, Candidate: true}}
 	s.Workload.StopTimeout = 2 * time.Second
-	n := &Node{s: s, id: heartbeat.InstanceID{1}, feed: newFeed("a", began), steps: newSteps(stepsConfig{}), work: &noWork{}}
+	n := &Node{s: s, id: heartbeat.InstanceID{1}, feed: newFeed("a", began), steps: steps.New(steps.Config{}), work: &noWork{}}
 	n.noteKeys(keys)
 	var err error
 	n.manager, err = failover.New(failover.Config{

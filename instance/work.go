@@ -12,6 +12,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/failover"
+	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 	"github.com/interlok-ha/interlok-ha/workload"
 )
 
@@ -68,9 +69,9 @@ func (n *Node) openWork() error {
 // noWork stands in when no command or function is configured. On the master it still runs a helper process,
 // which notifies the peers at once if this process dies.
 type noWork struct {
-	inbox
+	async.Queue
 	n      *Node
-	keeper *workload.Process // helper process, or nil if none runs; only functions in the queue inbox use it
+	keeper *workload.Process // helper process, or nil if none runs; only functions in the queue use it
 }
 
 func (*noWork) Guard(election.Guard)    {}
@@ -80,19 +81,19 @@ func (*noWork) Status() *admin.Workload { return nil }
 
 func (w *noWork) Open(uint64) {
 	w.n.health.Work(true)
-	w.post(w.start)
+	w.Post(w.start)
 }
 
 func (w *noWork) Stop(bool) {
 	w.n.health.Work(false)
-	w.post(w.end)
+	w.Post(w.end)
 	w.n.workStopped()
 }
 
 // Run blocks until ctx ends, and then kills the helper process.
 func (w *noWork) Run(ctx context.Context) error {
 	<-ctx.Done()
-	<-w.post(w.end)
+	<-w.Post(w.end)
 	return nil
 }
 

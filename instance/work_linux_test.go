@@ -13,6 +13,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/failover"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/steps"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/test/system"
 	"github.com/interlok-ha/interlok-ha/workload"
@@ -41,7 +42,7 @@ func testCommand(t *testing.T, argv ...string) *command {
 	}
 	t.Cleanup(func() { _ = store.Close() })
 	n := &Node{s: s, store: store, o: Config{Settings: s, Command: argv}, id: heartbeat.InstanceID{1}}
-	n.feed, n.mirror, n.steps = newFeed("test", time.Now()), new(mirror.Mirror), newSteps(stepsConfig{})
+	n.feed, n.mirror, n.steps = newFeed("test", time.Now()), new(mirror.Mirror), steps.New(steps.Config{})
 	if err := n.openCache(netip.MustParseAddr("127.0.0.1")); err != nil {
 		t.Fatal(err)
 	}
@@ -107,8 +108,8 @@ func TestTokenFileOfSlave(t *testing.T) {
 	w := testCommand(t, "true")
 	w.tokenLate.Store(true)
 	w.look(heartbeat.ReasonDrained)
-	<-w.post(func() {})
-	<-w.disk.post(func() {})
+	<-w.Post(func() {})
+	<-w.disk.Post(func() {})
 	if why := w.n.unready(election.View{State: heartbeat.StateSlave}); why != 0 {
 		t.Errorf("it is not ready: %v", explain(why))
 	}
@@ -118,12 +119,12 @@ func TestTokenFileOfSlave(t *testing.T) {
 func TestTokenFileOnSlowDisk(t *testing.T) {
 	w := testCommand(t, "true")
 	answers := make(chan struct{})
-	w.disk.post(func() { <-answers })
+	w.disk.Post(func() { <-answers })
 	w.Epoch(1)
 	w.Epoch(2)
-	<-w.post(func() {})
+	<-w.Post(func() {})
 	close(answers)
-	<-w.disk.post(func() {})
+	<-w.disk.Post(func() {})
 	if b, err := os.ReadFile(w.tokenFile); string(b) != w.n.token(2)+"\n" || w.tokenLate.Load() {
 		t.Errorf("the file has %q, %v; late: %v", b, err, w.tokenLate.Load())
 	}
@@ -183,7 +184,7 @@ func TestDeafKeeperIsEnded(t *testing.T) {
 	g := election.Guard{Until: now() + time.Minute, Epoch: 1}
 	w.Guard(g)
 	w.Open(1)
-	<-w.post(func() {})
+	<-w.Post(func() {})
 	p := w.proc.Load()
 	defer w.Abandon()
 	<-p.Started()
@@ -232,7 +233,7 @@ func TestLostIsQuick(t *testing.T) {
 		t.Fatal(err)
 	}
 	opened := make(chan struct{})
-	w.post(func() { close(opened) })
+	w.Post(func() { close(opened) })
 	<-opened
 	p := w.proc.Load()
 	w.Stop(false)

@@ -5,6 +5,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"io/fs"
 	"path"
 	"path/filepath"
@@ -25,6 +26,8 @@ var layers = [][]string{
 	{"node"},
 	{"ha", "witness/postgres", "witness/etcd", "witness/mysql"}, // a program with package ha has no driver that it does not import
 	{"instance"},
+	{"instance/internal/steps"},
+	{"instance/internal/apierror", "instance/internal/async", "instance/internal/roles"},
 	{"config"},
 	{"admin", "workload", "weave"},
 	{"failover", "mirror"},
@@ -156,6 +159,20 @@ func isOutside(dir string) bool {
 // under reports whether a path is that one or lies below it.
 func under(p, top string) bool { return p == top || strings.HasPrefix(p, top+"/") }
 
+// parts is the folder with the parts of an instance. They lie below package instance, so none may import it.
+const parts = "instance/internal"
+
+// namesNode reports whether n declares a type Node, or is a pointer to one.
+func namesNode(n ast.Node) bool {
+	switch n := n.(type) {
+	case *ast.TypeSpec:
+		return n.Name.Name == "Node"
+	case *ast.StarExpr:
+		return strings.HasSuffix("."+types.ExprString(n.X), ".Node")
+	}
+	return false
+}
+
 // faults are the rules that one file breaks.
 func faults(f file) (list []string) {
 	add := func(format string, args ...any) { list = append(list, f.name+": "+fmt.Sprintf(format, args...)) }
@@ -205,6 +222,9 @@ func faults(f file) (list []string) {
 		return list
 	}
 	ast.Inspect(f.ast, func(n ast.Node) bool {
+		if namesNode(n) && under(f.dir, parts) {
+			add("names Node: a part gets what it needs in its Config")
+		}
 		sel, ok := n.(*ast.SelectorExpr)
 		if !ok {
 			return true
@@ -244,6 +264,11 @@ func TestFaults(t *testing.T) {
 		{"listen", `import "` + module + `/broadcast"`, "lies not below"},
 		{"heartbeat", `import "` + module + `/election"`, "lies not below"},
 		{"admin", `import "` + module + `/election/electiontest"`, "for tests"},
+		{parts + "/steps", `import "` + module + `/instance"`, "lies not below"},
+		{parts + "/steps", `import "` + module + `/node"`, "lies not below"},
+		{parts + "/steps", `type Config struct{ parent *instance.Node }`, "names Node"},
+		{parts + "/steps", `type Node interface{ Status() }`, "names Node"},
+		{parts + "/steps", `var c = election.Config{Node: id}`, ""},
 		{"unlisted", ``, "has no layer"},
 		{"election", `import "net/netip"`, ""},
 		{"election", `import "net"`, "no surroundings"},

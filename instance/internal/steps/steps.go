@@ -1,4 +1,6 @@
-package instance
+// Package steps passes the step reports that arrive by the API to the profiler. Start reading at
+// [Tracker.Report].
+package steps
 
 import (
 	"cmp"
@@ -10,6 +12,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
@@ -18,8 +21,8 @@ import (
 // message would exhaust the memory.
 const maxStepNames = 4096
 
-// stepsConfig has the settings of steps.
-type stepsConfig struct {
+// Config has the settings of a Tracker.
+type Config struct {
 	Profiler *profiler.Profiler
 	// Block selects which step reports are rejected while the profiler's event buffer is full: all if true,
 	// and only the starts of workflows if false. Accepted reports that do not fit are dropped and counted.
@@ -37,10 +40,10 @@ type stepsConfig struct {
 	Exited func() time.Time    // returns when the command last ended here, or the zero time
 }
 
-// steps passes the step reports that arrive over the API to the profiler. The start and the end of a step
+// Tracker passes the step reports that arrive over the API to the profiler. The start and the end of a step
 // arrive in separate requests, so this type tracks the messages and steps that are in progress.
-type steps struct {
-	cfg stepsConfig
+type Tracker struct {
+	cfg Config
 
 	mu   sync.Mutex // guards the fields below
 	made map[stepName]*profiler.Step
@@ -59,41 +62,44 @@ type openMessage struct {
 	span     profiler.Span
 	workflow stepName
 	began    time.Time                  // when the start of the workflow was last reported
-	steps    map[stepName]profiler.Span // steps that have begun and not ended; their keys leave out the options fence and once
+	steps    map[stepName]profiler.Span // steps in progress; the keys leave out fence and once
 }
 
-func newSteps(cfg stepsConfig) *steps {
-	return &steps{cfg: cfg, made: map[stepName]*profiler.Step{}, open: map[string]*openMessage{}}
+// New returns a Tracker without messages.
+func New(cfg Config) *Tracker {
+	return &Tracker{cfg: cfg, made: map[stepName]*profiler.Step{}, open: map[string]*openMessage{}}
 }
 
 // These errors are recorded when this instance closes a workflow or step whose end the program never
 // reported.
 var (
-	errForgotten = errors.New("mastership ended")
+	ErrForgotten = errors.New("mastership ended")
 	errAgain     = errors.New("the message was delivered again")
 	errTwice     = errors.New("the step was reported twice")
 )
 
-// forget abandons the workflows in progress when mastership ends. Nothing is recorded as done, so the next
+// Forget abandons the workflows in progress when mastership ends. Nothing is recorded as done, so the next
 // master finds their messages still in flight.
-func (s *steps) forget() {
+func (s *Tracker) Forget() {
 	s.mu.Lock()
 	open := s.open
 	s.open = map[string]*openMessage{}
 	s.mu.Unlock()
 	for _, m := range open {
-		m.span.End(&errForgotten)
+		m.span.End(&ErrForgotten)
 	}
 }
 
 // Report records the steps in list, in this order; see [admin.Steps].
-func (s *steps) Report(ctx context.Context, list []admin.Step) (a admin.StepsAnswer, err error) {
+func (s *Tracker) Report(ctx context.Context, list []admin.Step) (a admin.StepsAnswer, err error) {
 	for _, st := range list {
 		if !s.cfg.Master() {
 			return a, s.notMaster(nil)
 		}
-		if (s.cfg.Block || st.Kind == admin.StepWorkflow && st.Phase == admin.StepStarted) && !s.cfg.Profiler.Room(st.ID) {
-			return a, refuse(admin.KindBusy, "the buffer of hook events is full", "send the rest a little later, see Retry-After")
+		beginsWorkflow := st.Kind == admin.StepWorkflow && st.Phase == admin.StepStarted
+		if (s.cfg.Block || beginsWorkflow) && !s.cfg.Profiler.Room(st.ID) {
+			return a, apierror.New(admin.KindBusy, "the buffer of hook events is full",
+				"send the rest a little later, see Retry-After")
 		}
 		if err := s.record(ctx, st, &a); err != nil {
 			return a, err
@@ -107,10 +113,11 @@ func (s *steps) Report(ctx context.Context, list []admin.Step) (a admin.StepsAns
 }
 
 // record records the start or the end of one step or workflow.
-func (s *steps) record(ctx context.Context, st admin.Step, a *admin.StepsAnswer) error {
+func (s *Tracker) record(ctx context.Context, st admin.Step, a *admin.StepsAnswer) error {
 	name := stepName{kind: st.Kind, name: st.Step, instance: st.Instance}
 	made := name
-	made.fence, made.once = st.Fence, st.Once && !s.inherit(st.ID)
+	made.fence = st.Fence
+	made.once = st.Once && !s.inherit(st.ID)
 	step, err := s.step(made)
 	if err != nil {
 		return err
@@ -127,18 +134,22 @@ func (s *steps) record(ctx context.Context, st admin.Step, a *admin.StepsAnswer)
 	var span profiler.Span
 	running := false
 	if m != nil {
-		if span, running = m.steps[name]; !begins {
+		span, running = m.steps[name]
+		if !begins {
 			delete(m.steps, name)
 		}
 	}
 	s.mu.Unlock()
 	switch {
 	case m == nil && st.Fence:
-		return refuse(admin.KindRefused, fmt.Sprintf("no workflow is open here for the message %.64q", st.ID), "report the start of its workflow before that of a fenced producer")
+		return apierror.New(admin.KindRefused, fmt.Sprintf("no workflow is open here for the message %.64q", st.ID),
+			"report the start of its workflow before that of a fenced producer")
 	case m == nil:
 		a.Late++
 	case !begins:
-		if !running { // the program has not reported the start of this step, because a short step may be reported once, when it has ended
+		// The program has not reported the start of this step, because a short step may be reported once, when it
+		// has ended.
+		if !running {
 			_, span = step.Begin(m.ctx, st.ID)
 		}
 		span.End(cause(st))
@@ -153,7 +164,7 @@ func (s *steps) record(ctx context.Context, st admin.Step, a *admin.StepsAnswer)
 
 // inherit reports whether the workload began the given message and then exited without finishing it. If so,
 // the message passes to the restarted workload, and this redelivery must not be rejected as a duplicate.
-func (s *steps) inherit(id string) bool {
+func (s *Tracker) inherit(id string) bool {
 	exited := s.cfg.Exited()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -168,7 +179,7 @@ func (s *steps) inherit(id string) bool {
 // begin records the start of a message's workflow. If the message is redelivered before its old workflow has
 // ended, that workflow and its unfinished steps are recorded as failed. An unfinished producer step may have
 // published the message, so it is not recorded as failed.
-func (s *steps) begin(step *profiler.Step, name stepName, st admin.Step) error {
+func (s *Tracker) begin(step *profiler.Step, name stepName, st admin.Step) error {
 	payload, err := st.RawPayload()
 	if err != nil {
 		return err
@@ -179,25 +190,38 @@ func (s *steps) begin(step *profiler.Step, name stepName, st admin.Step) error {
 	s.mu.Unlock()
 	switch {
 	case full:
-		return refuse(admin.KindFull, fmt.Sprintf("%d messages are open", s.cfg.MaxOpen), "report the end of workflows too, or raise failover.cache.max.in.flight")
+		return apierror.New(admin.KindFull, fmt.Sprintf("%d messages are open", s.cfg.MaxOpen),
+			"report the end of workflows too, or raise failover.cache.max.in.flight")
 	case s.cfg.Full != nil && s.cfg.Full(st.ID, min(len(payload), s.cfg.MaxPayload), open) != nil:
-		return refuse(admin.KindFull, fmt.Sprintf("too many messages are in flight: %d are open here, and the others were left unfinished before", open),
-			"finish those, see interlok-ha cache in-flight, or raise failover.cache.max.in.flight or failover.cache.max.bytes")
+		return apierror.New(admin.KindFull,
+			fmt.Sprintf("too many messages are in flight: %d are open here, and the others were left unfinished before",
+				open),
+			"finish those, see interlok-ha cache in-flight, "+
+				"or raise failover.cache.max.in.flight or failover.cache.max.bytes")
 	case s.cfg.MaxPayload > 0 && len(payload) > s.cfg.MaxPayload:
-		return refuse(admin.KindTooLarge, fmt.Sprintf("the payload has %d bytes, and at most %d are kept", len(payload), s.cfg.MaxPayload), "send a reference to the message, or no payload")
+		return apierror.New(admin.KindTooLarge,
+			fmt.Sprintf("the payload has %d bytes, and at most %d are kept", len(payload), s.cfg.MaxPayload),
+			"send a reference to the message, or no payload")
 	}
 	// Do not use the context of the request, because the workflow goes on after the request has ended.
 	run, span := step.BeginPayload(context.Background(), st.ID, payload)
 	if dup := profiler.Duplicate(run); dup != nil {
-		state, mend := mirror.InFlight, "do not process it now; if the worker that had it has died, report the start again without once"
+		state, hint := mirror.InFlight, "do not process it now; if the worker that had it has died, "+
+			"report the start again without once"
 		if dup.Done {
-			state, mend = mirror.Done, "it need not be delivered again"
+			state, hint = mirror.Done, "it need not be delivered again"
 		}
-		return &admin.Error{Kind: admin.KindDuplicate, Detail: dup.Error(), Mend: mend, State: state.String(), Err: dup}
+		return &admin.Error{Kind: admin.KindDuplicate, Detail: dup.Error(), Mend: hint, State: state.String(), Err: dup}
 	}
 	s.mu.Lock()
 	first := s.open[st.ID]
-	s.open[st.ID] = &openMessage{ctx: run, span: span, workflow: name, began: time.Now(), steps: map[stepName]profiler.Span{}}
+	s.open[st.ID] = &openMessage{
+		ctx:      run,
+		span:     span,
+		workflow: name,
+		began:    time.Now(),
+		steps:    map[stepName]profiler.Span{},
+	}
 	var left []profiler.Span
 	if first != nil {
 		for of, span := range first.steps {
@@ -208,7 +232,8 @@ func (s *steps) begin(step *profiler.Step, name stepName, st admin.Step) error {
 		left = append(left, first.span)
 	}
 	s.mu.Unlock()
-	for _, span := range left { // end the first workflow only after the start of the new one, so that the message is in flight without a gap
+	// End the first workflow only after the start of the new one, so that the message is in flight without a gap.
+	for _, span := range left {
 		span.End(&errAgain)
 	}
 	return nil
@@ -216,7 +241,7 @@ func (s *steps) begin(step *profiler.Step, name stepName, st admin.Step) error {
 
 // end records the end of a message's workflow, and also its start if this instance never saw that. The start
 // is missing if an earlier master began the workflow, or if the program reports only ends.
-func (s *steps) end(step *profiler.Step, name stepName, st admin.Step) error {
+func (s *Tracker) end(step *profiler.Step, name stepName, st admin.Step) error {
 	s.mu.Lock()
 	m := s.open[st.ID]
 	if m != nil && m.workflow == name {
@@ -228,7 +253,9 @@ func (s *steps) end(step *profiler.Step, name stepName, st admin.Step) error {
 		_, span := step.Begin(context.Background(), st.ID)
 		span.End(cause(st))
 	case m.workflow != name:
-		return refuse(admin.KindRefused, fmt.Sprintf("the message %.64q is open in the workflow %.64q, not in %.64q", st.ID, m.workflow.name, name.name),
+		return apierror.New(admin.KindRefused,
+			fmt.Sprintf("the message %.64q is open in the workflow %.64q, not in %.64q", st.ID, m.workflow.name,
+				name.name),
 			"report the end with the workflow's name and instance as at its start")
 	default:
 		m.span.End(cause(st))
@@ -238,7 +265,9 @@ func (s *steps) end(step *profiler.Step, name stepName, st admin.Step) error {
 
 // fence records that a step is about to publish a message, and waits until that record is replicated. After a
 // failover, the record shows the next master that the message may have been published.
-func (s *steps) fence(ctx context.Context, step *profiler.Step, name stepName, m *openMessage, st admin.Step, a *admin.StepsAnswer) error {
+func (s *Tracker) fence(
+	ctx context.Context, step *profiler.Step, name stepName, m *openMessage, st admin.Step, a *admin.StepsAnswer,
+) error {
 	// The wait for replication uses the message's context, but must also end if the API request is canceled.
 	wait, stop := context.WithCancel(m.ctx)
 	defer stop()
@@ -259,7 +288,8 @@ func (s *steps) fence(ctx context.Context, step *profiler.Step, name stepName, m
 	}
 	fence := &admin.StepsFence{Token: s.cfg.Token()}
 	if until, ok := run.Deadline(); ok {
-		if fence.ForMs = time.Until(until).Milliseconds(); fence.ForMs <= 0 {
+		fence.ForMs = time.Until(until).Milliseconds()
+		if fence.ForMs <= 0 {
 			err := cache.ErrNotMaster
 			if !twice {
 				span.End(&err)
@@ -275,28 +305,37 @@ func (s *steps) fence(ctx context.Context, step *profiler.Step, name stepName, m
 }
 
 // fenceError converts the error of a failed fence to an API error with advice.
-func (s *steps) fenceError(ctx context.Context, err error) error {
+func (s *Tracker) fenceError(ctx context.Context, err error) error {
 	switch {
 	case errors.Is(err, cache.ErrNotMaster), errors.Is(err, cache.ErrClosed):
 		return s.notMaster(err)
 	case errors.Is(err, cache.ErrNoReplica):
-		return refuse(admin.KindNoReplica, "no slave is in sync, so the next master would not know of the message; do not publish", "start a slave, or look at: interlok-ha cache stats", err)
+		return apierror.New(admin.KindNoReplica,
+			"no slave is in sync, so the next master would not know of the message; do not publish",
+			"start a slave, or look at: interlok-ha cache stats", err)
 	case ctx.Err() != nil, errors.Is(err, context.DeadlineExceeded):
-		return refuse(admin.KindTimeout, "the slaves did not confirm the step in time; do not publish", "try again, or allow more time with timeoutMs", err)
+		return apierror.New(admin.KindTimeout, "the slaves did not confirm the step in time; do not publish",
+			"try again, or allow more time with timeoutMs", err)
 	case errors.Is(err, profiler.ErrEnded): // another request has ended the message meanwhile
-		return refuse(admin.KindRefused, "the workflow of this message has already ended; do not publish", "", err)
+		return apierror.New(admin.KindRefused, "the workflow of this message has already ended; do not publish", "",
+			err)
 	case errors.Is(err, profiler.ErrNoFencer):
-		return refuse(admin.KindRefused, "no fence can be recorded for this step, because the failover plugin is disabled", "name failover in com.adaptris.profiler.plugin.factory", err)
+		return apierror.New(admin.KindRefused,
+			"no fence can be recorded for this step, because the failover plugin is disabled",
+			"name failover in com.adaptris.profiler.plugin.factory", err)
 	case errors.Is(err, mirror.ErrSteps):
-		return refuse(admin.KindFull, "cannot record another step, because this message has too many steps; do not publish", "report the end of its steps, or make it several messages", err)
+		return apierror.New(admin.KindFull,
+			"cannot record another step, because this message has too many steps; do not publish",
+			"report the end of its steps, or make it several messages", err)
 	case errors.Is(err, cache.ErrFull), errors.Is(err, profiler.ErrUntold):
-		return refuse(admin.KindFull, "too many messages are in flight", "finish some, or raise failover.cache.max.in.flight", err)
+		return apierror.New(admin.KindFull, "too many messages are in flight",
+			"finish some, or raise failover.cache.max.in.flight", err)
 	}
 	return fmt.Errorf("fence: %w", err)
 }
 
 // keep stores the span of a step that has started, until the step's end is reported.
-func (s *steps) keep(m *openMessage, name stepName, span profiler.Span) {
+func (s *Tracker) keep(m *openMessage, name stepName, span profiler.Span) {
 	s.mu.Lock()
 	_, twice := m.steps[name]
 	if !twice {
@@ -308,23 +347,25 @@ func (s *steps) keep(m *openMessage, name stepName, span profiler.Span) {
 	}
 }
 
-func (s *steps) notMaster(err error) error {
+func (s *Tracker) notMaster(err error) error {
 	who := ""
 	if st := s.cfg.Status(); st.Master != nil && st.Master.ID != st.Instance.ID {
 		who = ", " + st.Master.Name + " is"
 	}
-	return refuse(admin.KindNotMaster, "this instance is not master"+who+"; stop working", "", err)
+	return apierror.New(admin.KindNotMaster, "this instance is not master"+who+"; stop working", "", err)
 }
 
 // step returns the profiler's step with the given name. It creates the step when the name is first used.
-func (s *steps) step(name stepName) (*profiler.Step, error) {
+func (s *Tracker) step(name stepName) (*profiler.Step, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if st := s.made[name]; st != nil {
 		return st, nil
 	}
 	if len(s.made) >= maxStepNames {
-		return nil, refuse(admin.KindRefused, fmt.Sprintf("there are %d steps of different names already, %.64q is one too many", maxStepNames, name.name),
+		return nil, apierror.New(admin.KindRefused,
+			fmt.Sprintf("there are %d steps of different names already, %.64q is one too many", maxStepNames,
+				name.name),
 			"name a step after what it does; what differs from message to message goes into id")
 	}
 	options := []profiler.StepOption{profiler.Instance(name.instance)}

@@ -1,4 +1,4 @@
-package instance
+package steps
 
 import (
 	"context"
@@ -69,19 +69,22 @@ func (stale) Deadline() (time.Time, bool) { return time.Now(), true }
 
 // reporting is steps over a profiler that runs.
 type reporting struct {
-	*steps
+	*Tracker
 	*recorder
 	t      *testing.T
 	p      *profiler.Profiler
 	master bool
 }
 
-func newReporting(t *testing.T, change func(*stepsConfig, *profiler.Config)) *reporting {
+func newReporting(t *testing.T, change func(*Config, *profiler.Config)) *reporting {
 	t.Helper()
 	r := &reporting{recorder: &recorder{}, t: t, master: true}
 	pc := profiler.Config{Plugins: []profiler.Plugin{r.recorder}, Payload: true}
-	sc := stepsConfig{
-		MaxOpen: 3, Master: func() bool { return r.master }, Token: func() string { return "0-a" }, Exited: func() time.Time { return time.Time{} },
+	sc := Config{
+		MaxOpen: 3,
+		Master:  func() bool { return r.master },
+		Token:   func() string { return "0-a" },
+		Exited:  func() time.Time { return time.Time{} },
 		Status: func() admin.Status {
 			return admin.Status{Instance: admin.Instance{ID: "1"}, Master: &admin.Master{ID: "2", Name: "b"}}
 		},
@@ -94,7 +97,7 @@ func newReporting(t *testing.T, change func(*stepsConfig, *profiler.Config)) *re
 		t.Fatal(err)
 	}
 	sc.Profiler = r.p
-	r.steps = newSteps(sc)
+	r.Tracker = New(sc)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- r.p.Run(ctx) }()
@@ -170,8 +173,8 @@ func (r *reporting) hears(want ...string) {
 func (r *reporting) mu() *sync.Mutex { return &r.recorder.mu }
 
 func (r *reporting) openNow() (messages, told int) {
-	r.steps.mu.Lock()
-	defer r.steps.mu.Unlock()
+	r.Tracker.mu.Lock()
+	defer r.Tracker.mu.Unlock()
 	return len(r.open), r.p.Stats().Open
 }
 
@@ -186,14 +189,16 @@ func TestStepsOfAMessage(t *testing.T) {
 		r.hears("m1 SERVICE validate started")
 		r.must(0, "m1 service validate failed no-stock", "m1 service validate started")
 		r.hears(`m1 SERVICE validate failed "no-stock"`, "m1 SERVICE validate started #2")
-		a := r.must(0, "m1 service validate completed", "m1 service enrich completed", "m1 producer publish started fence")
+		a := r.must(0, "m1 service validate completed", "m1 service enrich completed",
+			"m1 producer publish started fence")
 		if a.Fence == nil || a.Fence.Token != "0-a" || a.Fence.ForMs != 1000 {
 			t.Errorf("fence %+v, want token 0-a for 1000 ms", a.Fence)
 		}
 		time.Sleep(time.Hour) // the fence's time is over; its end is told all the same
 		r.must(0, "m1 producer publish completed")
 		r.must(0, "m1 workflow orders completed")
-		r.hears("m1 SERVICE validate completed #2", "m1 SERVICE enrich completed", "m1 PRODUCER publish started", "m1 PRODUCER publish completed", "m1 WORKFLOW orders completed")
+		r.hears("m1 SERVICE validate completed #2", "m1 SERVICE enrich completed", "m1 PRODUCER publish started",
+			"m1 PRODUCER publish completed", "m1 WORKFLOW orders completed")
 		// What comes after the end tells nothing, but for the workflow itself.
 		r.must(2, "m1 service validate started", "m1 producer publish completed")
 		r.hears()
@@ -209,14 +214,15 @@ func TestStepsOfAMessage(t *testing.T) {
 func TestStepsOneRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newReporting(t, nil)
-		r.must(0, "m1 workflow w started", "m2 workflow w started", "m1 service s started", "m2 service s failed", "m1 service s completed",
-			"m1 workflow w completed", "m2 workflow w failed bad")
+		r.must(0, "m1 workflow w started", "m2 workflow w started", "m1 service s started", "m2 service s failed",
+			"m1 service s completed", "m1 workflow w completed", "m2 workflow w failed bad")
 		if err := r.p.Flush(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		for id, want := range map[string][]string{
 			"m1": {"m1 WORKFLOW w started", "m1 SERVICE s completed", "m1 WORKFLOW w completed"},
-			"m2": {"m2 WORKFLOW w started", `m2 SERVICE s failed "failed, without a reason given"`, `m2 WORKFLOW w failed "bad"`},
+			"m2": {"m2 WORKFLOW w " +
+				"started", `m2 SERVICE s failed "failed, without a reason given"`, `m2 WORKFLOW w failed "bad"`},
 		} {
 			got := slices.DeleteFunc(slices.Clone(r.heard), func(s string) bool { return !strings.HasPrefix(s, id) })
 			if !slices.Equal(got, want) {
@@ -234,8 +240,10 @@ func TestStepsBegunAnew(t *testing.T) {
 		r.must(0, "m1 workflow w started", "m1 service s started", "m1 producer p started fence")
 		r.hears("m1 WORKFLOW w started", "m1 SERVICE s started", "m1 PRODUCER p started")
 		r.must(0, "m1 workflow w started")
-		r.hears("m1 WORKFLOW w started #2", `m1 SERVICE s failed "the message was delivered again"`, `m1 WORKFLOW w failed "the message was delivered again"`)
-		r.must(0, "m1 producer p completed", "m1 workflow w completed") // of the second attempt: the first one's is forgotten
+		r.hears("m1 WORKFLOW w started #2", `m1 SERVICE s failed "the message was delivered again"`,
+			`m1 WORKFLOW w failed "the message was delivered again"`)
+		// Of the second attempt: the first one's is forgotten.
+		r.must(0, "m1 producer p completed", "m1 workflow w completed")
 		r.hears("m1 PRODUCER p completed", "m1 WORKFLOW w completed #2")
 		if n, told := r.openNow(); n != 0 || told != 0 {
 			t.Errorf("%d messages are open, %d in the profiler", n, told)
@@ -268,7 +276,8 @@ func TestStepsRefused(t *testing.T) {
 		r.refused(admin.KindRefused, "no workflow is open", "x producer p started fence")
 		r.must(1, "x producer p started") // without a fence nothing is promised
 		r.must(0, "m1 workflow w started")
-		r.refused(admin.KindRefused, `open in the workflow "w", not in "v"`, "m1 service s completed", "m1 workflow v completed")
+		r.refused(admin.KindRefused, `open in the workflow "w", not in "v"`, "m1 service s completed",
+			"m1 workflow v completed")
 		r.must(0, "m2 workflow w started", "m3 workflow w started")
 		r.refused(admin.KindFull, "3 messages are open", "m4 workflow w started")
 		r.must(0, "m1 workflow w started") // open already, so no more than before
@@ -308,7 +317,8 @@ func TestStepsFence(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
 		began := time.Now()
-		a, err := r.Report(ctx, parse("m1 service s completed", "m1 producer p started fence", "m1 service s completed"))
+		a, err := r.Report(ctx,
+			parse("m1 service s completed", "m1 producer p started fence", "m1 service s completed"))
 		if admin.KindOf(err) != admin.KindTimeout || a.Taken != 1 || time.Since(began) != 5*time.Second {
 			t.Errorf("a fence that nobody answers: %+v %v after %v", a, err, time.Since(began))
 		}
@@ -317,7 +327,8 @@ func TestStepsFence(t *testing.T) {
 		}
 		r.mu().Lock()
 		defer r.mu().Unlock()
-		failed := slices.DeleteFunc(slices.Clone(r.heard), func(s string) bool { return !strings.Contains(s, "PRODUCER p failed") })
+		failed := slices.DeleteFunc(slices.Clone(r.heard),
+			func(s string) bool { return !strings.Contains(s, "PRODUCER p failed") })
 		if len(failed) != 6 {
 			t.Errorf("heard %q; want six producers that failed", r.heard)
 		}
@@ -327,7 +338,7 @@ func TestStepsFence(t *testing.T) {
 // TestStepsNoFencer has no failover plugin: there is nobody to agree.
 func TestStepsNoFencer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newReporting(t, func(_ *stepsConfig, pc *profiler.Config) { pc.Plugins = nil })
+		r := newReporting(t, func(_ *Config, pc *profiler.Config) { pc.Plugins = nil })
 		r.refused(admin.KindRefused, "no fence", "m1 workflow w started", "m1 producer p started fence")
 	})
 }
@@ -338,7 +349,7 @@ func TestStepsNotMaster(t *testing.T) {
 		r.must(0, "m1 workflow w started", "m1 producer p started fence")
 		r.hears("m1 WORKFLOW w started", "m1 PRODUCER p started")
 		r.master = false
-		r.forget()
+		r.Forget()
 		r.refused(admin.KindNotMaster, "b is; stop working", "m1 producer p completed")
 		// The workflow ends here; of the producer nothing is told: it is open for the successor.
 		r.hears(`m1 WORKFLOW w failed "mastership ended"`)
@@ -355,7 +366,7 @@ func TestStepsBusy(t *testing.T) {
 	for _, block := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			hold := make(chan struct{})
-			r := newReporting(t, func(sc *stepsConfig, pc *profiler.Config) {
+			r := newReporting(t, func(sc *Config, pc *profiler.Config) {
 				pc.Buffer, sc.Block, pc.Patience = 16, block, time.Hour
 				if block {
 					pc.Overflow = profiler.Block
@@ -410,13 +421,14 @@ func TestStepsTooManyNames(t *testing.T) {
 // TestStepsAtOnce has many callers with messages of their own, and mastership
 // that ends under them.
 func TestStepsAtOnce(t *testing.T) {
-	r := newReporting(t, func(sc *stepsConfig, _ *profiler.Config) { sc.MaxOpen = 1000 })
+	r := newReporting(t, func(sc *Config, _ *profiler.Config) { sc.MaxOpen = 1000 })
 	var wg sync.WaitGroup
 	for n := range 8 {
 		wg.Go(func() {
 			for i := range 200 {
 				id := fmt.Sprintf("m%d-%d", n, i)
-				_, err := r.report(id+" workflow w started", id+" producer p started fence", id+" producer p completed", id+" workflow w completed")
+				_, err := r.report(id+" workflow w started", id+" producer p started fence", id+" producer p completed",
+					id+" workflow w completed")
 				if k := admin.KindOf(err); err != nil && k != admin.KindRefused { // forgotten in between
 					t.Error(err)
 				}
@@ -424,11 +436,11 @@ func TestStepsAtOnce(t *testing.T) {
 		})
 	}
 	for range 50 {
-		r.forget()
+		r.Forget()
 		time.Sleep(100 * time.Microsecond) // spreads them out; nothing waits for it
 	}
 	wg.Wait()
-	r.forget()
+	r.Forget()
 	if n, told := r.openNow(); n != 0 || told != 0 {
 		t.Errorf("%d messages are open, %d in the profiler", n, told)
 	}

@@ -1,0 +1,23 @@
+// Package apierror builds the errors that the parts of an instance return to the API.
+package apierror
+
+import (
+	"errors"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+)
+
+// New builds an API error from a description of what is wrong, advice for the user, and optional errors to
+// wrap.
+func New(kind admin.Kind, detail, hint string, cause ...error) error {
+	return &admin.Error{Kind: kind, Detail: detail, Mend: hint, Err: errors.Join(cause...)}
+}
+
+// Unavailable returns the API error for a call that failed because this instance is stopping. It returns nil
+// for nil.
+func Unavailable(err error) error {
+	if err == nil {
+		return nil
+	}
+	return New(admin.KindUnavailable, "the instance is stopping", "", err)
+}

@@ -1,0 +1,57 @@
+// Package async has a queue of background functions, and ways to wait with a limit.
+package async
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+)
+
+// Queue runs functions in the background, one at a time and in order. The zero value is ready
+// for use.
+type Queue struct {
+	last atomic.Pointer[chan struct{}] // closed when the function that was posted last has returned
+}
+
+// Post adds f to the queue and returns at once. The returned channel is closed when f has returned.
+func (q *Queue) Post(f func()) <-chan struct{} {
+	ran := make(chan struct{})
+	before := q.last.Swap(&ran)
+	go func() {
+		defer close(ran)
+		if before != nil {
+			<-*before
+		}
+		f()
+	}()
+	return ran
+}
+
+// Within waits until c is closed. It returns false if that takes longer than patience.
+func Within(c <-chan struct{}, patience time.Duration) bool {
+	select {
+	case <-c:
+	case <-time.After(patience):
+	}
+	select {
+	case <-c: // c may have been closed just as the time ended
+		return true
+	default:
+		return false
+	}
+}
+
+// Poll calls done at once and then once per interval, until done returns true. If ctx ends before that, Poll
+// returns false.
+func Poll(ctx context.Context, every time.Duration, done func() bool) bool {
+	ticker := time.NewTicker(every)
+	defer ticker.Stop()
+	for !done() {
+		select {
+		case <-ticker.C:
+		case <-ctx.Done():
+			return false
+		}
+	}
+	return true
+}
