@@ -8,7 +8,8 @@ import (
 // What an instance sets reaches those that know it already, and no more than gossip can carry.
 func TestAbout(t *testing.T) {
 	a, b, c := three(t, nil)
-	for text, want := range map[string]string{"blue": "blue", strings.Repeat("x", 1000): strings.Repeat("x", maxAbout)} {
+	texts := map[string]string{"blue": "blue", strings.Repeat("x", 1000): strings.Repeat("x", 200)}
+	for text, want := range texts {
 		b.SetAbout(text)
 		await(t, "the others read it", func() bool { return a.About(b.Instance()) == want && c.About(b.Instance()) == want })
 	}

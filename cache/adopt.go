@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
 )
 
 // An orphan is a cache entry that a deposed master wrote and the current master never received. A slave that
@@ -26,19 +27,19 @@ func (c *Cache) keepPending(all []*orphan, pause func() bool) bool {
 
 // sendOrphans sends a deposed master's entries to the current master. They stay in c.pending until the master
 // has replicated them back to this slave.
-func sendOrphans(conn *conn, all []*orphan) error {
+func sendOrphans(conn *secure.Conn, all []*orphan) error {
 	var b []byte
 	for _, o := range all {
 		next := o.append(nil)
 		if len(b) > 0 && len(b)+len(next) > segmentSize {
-			if err := conn.send(frame.Orphans, b); err != nil {
+			if err := sendFrame(conn, frame.Orphans, b); err != nil {
 				return err
 			}
 			b = b[:0]
 		}
 		b = append(b, next...)
 	}
-	return conn.send(frame.Orphans, b)
+	return sendFrame(conn, frame.Orphans, b)
 }
 
 // append encodes o for sending and appends it to b: first the name of its cache, then a log record.

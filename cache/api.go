@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
 )
 
 // Errors that callers distinguish.
@@ -21,7 +22,7 @@ var (
 	ErrNoKey     = errors.New("cache: the key is empty")
 	ErrChanged   = errors.New("cache: the entry does not have the expected value")
 	ErrLagged    = errors.New("cache: the watcher has missed changes and has to list the entries again")
-	ErrClosed    = errors.New("cache: closed")
+	ErrClosed    = secure.ErrClosed
 	ErrUnknown   = errors.New("cache: no cache of that name")
 )
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+	"github.com/interlok-ha/interlok-ha/cache/internal/timing"
 )
 
 // Copies can only be compared at the same log position, but under load each copy is at a different one. So
@@ -124,7 +125,7 @@ func (n *Named) Compare(ctx context.Context) (*Comparison, error) {
 	case !declared:
 		return nil, errUndeclared
 	}
-	for _, m := range c.gossip.members() {
+	for _, m := range c.gossip.Members() {
 		a.Copies = append(a.Copies, ComparedCopy{Instance: m.Name, addr: m.Addr})
 	}
 	slices.SortFunc(a.Copies[1:], func(a, b ComparedCopy) int { return strings.Compare(a.Instance, b.Instance) })
@@ -164,7 +165,7 @@ func pollUntil(ctx context.Context, ok func() bool) error {
 		if ok() {
 			return nil
 		}
-		sleep(ctx, nil, compareEvery)
+		timing.Sleep(ctx, nil, compareEvery)
 	}
 	return errors.New("cache: a copy did not catch up in time")
 }
@@ -190,7 +191,7 @@ func (n *Named) fetchMarks(ctx context.Context, p *ComparedCopy) {
 	case err != nil:
 		p.Fault = err.Error()
 	default:
-		n.c.untrack(s.conn)
+		n.c.guard.Drop(s.conn)
 		if p.marks = s.w.marks; len(p.marks) == 0 {
 			p.Fault = errMalformed.Error()
 		}
@@ -294,14 +295,14 @@ func (n *Named) fetchDiff(ctx context.Context, addr netip.AddrPort, own []reused
 	var s *session
 	if lags := pollUntil(ctx, func() bool {
 		if s, err = n.dial(ctx, addr); err == nil && s.w.last < last {
-			n.c.untrack(s.conn)
+			n.c.guard.Drop(s.conn)
 			return false
 		}
 		return true
 	}); lags != nil || err != nil {
 		return nil, nil, errors.Join(lags, err)
 	}
-	defer n.c.untrack(s.conn)
+	defer n.c.guard.Drop(s.conn)
 	defer context.AfterFunc(ctx, func() { _ = s.conn.Close() })()
 	err = sendReused(s.conn, own)
 	other = newTable(Spec{})

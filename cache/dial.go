@@ -9,11 +9,12 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
 )
 
 // session represents an outgoing connection to a peer, with the results of its handshake.
 type session struct {
-	conn  *conn
+	conn  *secure.Conn
 	r     *frame.Reader
 	addr  netip.AddrPort
 	asked hello
@@ -23,7 +24,7 @@ type session struct {
 }
 
 // dial connects to a peer and performs the handshake. The timeout applies to each phase of the handshake. If
-// the peer is dead and its helper process answers in its place, the error is an obituaryError.
+// the peer is dead and its helper process answers in its place, the error is a secure.DeadError.
 func (c *Cache) dial(ctx context.Context, addr netip.AddrPort, m mode, reign Reign, wait time.Duration) (*session, error) {
 	began := time.Now()
 	raw, err := c.connect(ctx, addr)
@@ -31,10 +32,10 @@ func (c *Cache) dial(ctx context.Context, addr netip.AddrPort, m mode, reign Rei
 	if err != nil {
 		return nil, err // the error names the address already
 	}
-	s := &session{conn: newConn(raw, true), addr: addr, asked: c.hello(m, reign)}
+	s := &session{conn: secure.NewConn(raw, true), addr: addr, asked: c.hello(m, reign)}
 	defer context.AfterFunc(ctx, func() { _ = raw.Close() })()
 	if err := c.greet(s, wait); err != nil {
-		c.untrack(s.conn)
+		c.guard.Drop(s.conn)
 		return nil, fmt.Errorf("%v: %w", addr, err)
 	}
 	s.took = max(1, min(connected, time.Since(s.at))) // connecting takes a round trip too, and the kernel answers it even if the other process is busy
@@ -44,14 +45,14 @@ func (c *Cache) dial(ctx context.Context, addr netip.AddrPort, m mode, reign Rei
 // greet performs the client's side of the handshake. It sets up TLS if that is configured, sends the hello
 // frame, and reads the peer's welcome frame.
 func (c *Cache) greet(s *session, wait time.Duration) error {
-	if err := c.track(s.conn); err != nil {
+	if err := c.guard.Track(s.conn); err != nil {
 		return err
 	}
 	_ = s.conn.SetDeadline(time.Now().Add(wait))
-	if err := c.guard.client(s.conn); err != nil {
+	if err := c.guard.Client(s.conn); err != nil {
 		return err
 	}
-	if err := c.admit(s.conn); err != nil {
+	if err := c.guard.Admit(s.conn); err != nil {
 		return err
 	}
 	s.at = time.Now()
@@ -102,7 +103,7 @@ func (c *Cache) connect(ctx context.Context, addr netip.AddrPort) (net.Conn, err
 // The replies arrive in any order, and the channel is closed after the last one. Peers that run an older
 // release do not reply.
 func (c *Cache) Ask(ctx context.Context) <-chan []byte {
-	members := c.gossip.members()
+	members := c.gossip.Members()
 	answers := make(chan []byte, len(members))
 	var asked sync.WaitGroup
 	for _, m := range members {
@@ -111,7 +112,7 @@ func (c *Cache) Ask(ctx context.Context) <-chan []byte {
 			if err != nil {
 				return
 			}
-			defer c.untrack(s.conn)
+			defer c.guard.Drop(s.conn)
 			_ = s.conn.SetDeadline(time.Now().Add(dialTime))
 			if kind, body, err := s.r.Next(); err == nil && kind == frame.Answer {
 				answers <- body

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"time"
 	"unsafe"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/timing"
 )
 
 // events passes events to Config.OnEvent, one at a time and in order. Senders never wait. When maxEvents are
@@ -50,7 +52,7 @@ func (e *events) run(ctx context.Context) {
 			if ctx.Err() != nil {
 				return
 			}
-			sleep(ctx, e.wake, time.Hour)
+			timing.Sleep(ctx, e.wake, time.Hour)
 		}
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"math"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/timing"
 )
 
 // wheel is a timing wheel for expiry checks, with one bucket per 100 ms. An entry that expires more than one
@@ -105,7 +107,7 @@ func (c *Cache) runExpiry(ctx context.Context) {
 			}
 		}
 		c.mu.Unlock()
-		sleep(ctx, nil, wheelTick*time.Millisecond)
+		timing.Sleep(ctx, nil, wheelTick*time.Millisecond)
 	}
 }
 

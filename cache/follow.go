@@ -9,13 +9,16 @@ import (
 	"net/netip"
 	"syscall"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
+	"github.com/interlok-ha/interlok-ha/cache/internal/timing"
 )
 
 // stream is the state of the connection on which this instance receives log records. A slave receives them
 // from the master, and a new master from a peer while it catches up ([Cache.Barrier]). The cache's mutex
 // guards the fields.
 type stream struct {
-	conn      *conn // nil: there is no connection
+	conn      *secure.Conn // nil: there is no connection
 	from      InstanceID
 	epoch     uint64        // epoch of the term in which the other end sends records
 	connected bool          // a master has accepted this slave
@@ -56,7 +59,7 @@ func (c *Cache) follow(ctx context.Context) {
 		reign, addr := c.target, c.at
 		if !addr.IsValid() || c.fence.Outranks(reign) {
 			c.mu.Unlock()
-			sleep(ctx, c.retarg, time.Hour)
+			timing.Sleep(ctx, c.retarg, time.Hour)
 			continue
 		}
 		select {
@@ -84,14 +87,15 @@ func (c *Cache) follow(ctx context.Context) {
 				continue // dial again at once, because the keeper of a dead master may report the death
 			}
 		}
-		if o, ok := errors.AsType[*obituaryError](err); ok {
-			c.emit(Event{Type: EventObituary, Peer: o.Instance, Addr: addr, Obituary: o.Obituary})
+		if dead, ok := errors.AsType[*secure.DeadError](err); ok {
+			o := obituary(dead.Notice)
+			c.emit(Event{Type: EventObituary, Peer: o.Instance, Addr: addr, Obituary: o})
 			pause = retryMost
 		}
 		if errors.Is(err, syscall.ECONNREFUSED) {
 			c.emit(Event{Type: EventRefused, Peer: reign.Instance, Addr: addr, Epoch: reign.Epoch})
 		}
-		sleep(ctx, c.retarg, pause/2+rand.N(pause))
+		timing.Sleep(ctx, c.retarg, pause/2+rand.N(pause))
 		pause = min(2*pause, retryMost)
 	}
 }
@@ -103,7 +107,7 @@ func (c *Cache) followMaster(ctx context.Context, reign Reign, addr netip.AddrPo
 	if err != nil {
 		return false, err
 	}
-	defer c.untrack(s.conn)
+	defer c.guard.Drop(s.conn)
 	if s.w.instance != reign.Instance {
 		return false, fmt.Errorf("cache: instance %v answered, but instance %v was expected", s.w.instance, reign.Instance)
 	}
@@ -144,7 +148,7 @@ func (c *Cache) attach(s stream) {
 
 // request prepares the local replica to receive log records or a snapshot, whichever the sender has announced
 // in w. Then it tells the sender to start, if the sender waits for that.
-func (c *Cache) request(conn *conn, w *welcome, pull bool) error {
+func (c *Cache) request(conn *secure.Conn, w *welcome, pull bool) error {
 	c.mu.Lock()
 	idle, b := c.stream.idle, c.part
 	c.part = nil
@@ -209,7 +213,7 @@ func (c *Cache) setClock(log *replica, now int64) {
 }
 
 // streamClosed notes that the stream over conn has ended.
-func (c *Cache) streamClosed(conn *conn) {
+func (c *Cache) streamClosed(conn *secure.Conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.stream.conn != conn {

@@ -1,205 +1,162 @@
 package cache
 
 import (
-	"context"
-	"encoding/hex"
-	"fmt"
-	"log"
-	"maps"
-	"slices"
-	"strings"
-	"sync"
-	"time"
+	"encoding/binary"
 
-	"github.com/hashicorp/memberlist"
-	"github.com/rs/zerolog"
-
-	"github.com/interlok-ha/interlok-ha/internal/escape"
+	"github.com/interlok-ha/interlok-ha/cache/internal/beacon"
+	"github.com/interlok-ha/interlok-ha/cache/internal/gossip"
+	"github.com/interlok-ha/interlok-ha/internal/mcast"
 )
 
-// Instances use gossip to discover each other and to detect differences between their copies of the cache.
-// Gossip carries no entries. It may be slow, because heartbeats and replication streams reveal a master's
-// death much earlier. A silent member becomes suspect within a second, and counts as dead two seconds later.
-const (
-	suspicionMult    = 2
-	pushPullInterval = 15 * time.Second
-	gossipInterval   = 500 * time.Millisecond
-	retransmitMult   = 3
-	leaveTimeout     = 300 * time.Millisecond
-	// moveTimeout replaces leaveTimeout when an instance leaves in order to rejoin at another address. It is
-	// longer because a peer that misses the leave message still expects the instance at the old address, and
-	// rejects the new one until it has declared the instance dead.
-	moveTimeout = 4 * gossipInterval
-	// leaveSend is a pause after memberlist's Leave, which can return before the last datagram is sent.
-	leaveSend = 10 * time.Millisecond
-)
-
-// gossip maintains the list of cluster members, using the memberlist library. Its methods are safe for
-// concurrent use, whether or not memberlist is running.
-type gossip struct {
-	c       *Cache
-	tag     [8]byte
-	self    string
-	keyring *memberlist.Keyring
-	changed signal // raised when this instance's role changes
-	moved   signal // raised when the cache's address changes, or when plaintext becomes allowed or forbidden
-	due     signal // raised when there may be an address to join
-
-	mu      sync.Mutex // guards the fields below
-	life    *delegate  // the present instance of memberlist; calls from earlier ones are ignored
-	about   string     // text for the other instances, see SetAbout
-	there   map[InstanceID]member
-	targets map[string]*target // addresses to join, by host:port
-}
-
-func newGossip(c *Cache) *gossip {
-	g := &gossip{
-		c: c, tag: clusterTag(c.cfg.Cluster), self: c.cfg.Instance.String(), changed: newSignal(), moved: newSignal(), due: newSignal(),
-		there: map[InstanceID]member{}, targets: map[string]*target{},
+// setUpGossip connects gossip and the beacon to the cache.
+func (c *Cache) setUpGossip() {
+	cfg := gossip.Config{
+		Tag:      clusterTag(c.cfg.Cluster),
+		Instance: c.cfg.Instance,
+		Name:     c.cfg.Name,
+		Peers:    c.cfg.Peers,
+		Port:     c.port,
+		Dial:     c.cfg.Network.Dial,
+		Keys:     c.guard.Keys,
+		Role:     c.role,
+		State:    c.ownDigest,
+		OnState:  c.compareDigest,
+		OnMember: c.meet,
+		OnGone:   func(id gossip.ID) { c.emit(Event{Type: EventMemberGone, Peer: id}) },
+		Log:      c.cfg.Log,
+		Warn:     c.rejects.warn,
 	}
-	for _, p := range c.cfg.Peers {
-		g.targets[p] = &target{fixed: true}
-	}
-	g.keyring, _ = memberlist.NewKeyring(nil, nil) // cannot fail without keys
-	replaceKeys(g.keyring, c.guard.keys.Load().gossip)
-	return g
-}
-
-func (g *gossip) config(d *delegate, t *transport) *memberlist.Config {
-	c := memberlist.DefaultLANConfig()
-	c.Name = g.self // new at each start, so that the others do not take this instance for a dead one
-	c.Transport = t
-	c.Label = "ilha1." + hex.EncodeToString(g.tag[:])
-	c.BindPort = int(t.addr().Port())
-	c.AdvertisePort = c.BindPort
-	c.Keyring = g.keyring
-	keys := g.c.guard.keys.Load()
-	c.GossipVerifyIncoming, c.GossipVerifyOutgoing = !keys.accepts, !keys.sends
-	c.EnableCompression = false         // compression is up to ten times slower, and saves nothing
-	c.DeadNodeReclaimTime = time.Second // how long after a member's death the others accept it at another address
-	c.DelegateProtocolVersion, c.DelegateProtocolMin, c.DelegateProtocolMax = metaVersion, metaVersion, metaVersion
-	c.Delegate, c.Events, c.Alive = d, d, d
-	c.Logger = log.New(debugLog{g.c.cfg.Log}, "", 0)
-	c.TCPTimeout = 5 * time.Second
-	c.SuspicionMult, c.RetransmitMult = suspicionMult, retransmitMult
-	c.PushPullInterval, c.GossipInterval = pushPullInterval, gossipInterval
-	return c
-}
-
-// run takes part in gossip until ctx ends, and then announces that this instance is leaving. Call it only
-// once.
-//
-// memberlist cannot change its address, so run restarts it after [Cache.Move]. Peers see this instance leave
-// and rejoin.
-func (g *gossip) run(ctx context.Context) error {
-	for ctx.Err() == nil {
-		if err := g.runMemberlist(ctx); err != nil {
-			return fmt.Errorf("cannot start gossip: %w", err)
+	if group := c.cfg.Beacon; group != nil {
+		c.beacon = &beacon.Beacon{
+			Tag:      cfg.Tag,
+			Instance: c.cfg.Instance,
+			Addr:     c.port.Addr,
+			Keys:     c.guard.Keys,
+			Open:     group.open,
+			OnPeer:   c.Learn,
+			OnReject: c.rejects.reject,
+			Log:      c.cfg.Log,
+			Warn:     c.rejects.warn,
 		}
+		cfg.Beacon = c.beacon.Run
 	}
-	return nil
+	c.gossip = gossip.New(cfg)
 }
 
-// runMemberlist starts memberlist and runs it until ctx ends or it needs a restart. A memberlist goroutine
-// that is waiting for a probe reply may outlive the call by a few seconds.
-func (g *gossip) runMemberlist(ctx context.Context) error {
-	open, hang := context.WithCancel(context.Background())
-	defer hang()
-	d := &delegate{g}
-	g.mu.Lock()
-	g.life = d
-	g.mu.Unlock()
-	m, err := memberlist.Create(g.config(d, &transport{g.c.port, g.c.cfg.Network, open}))
+// open joins the multicast group.
+func (b *Beacon) open() (beacon.Conn, error) {
+	return mcast.Open(mcast.Config{
+		Group:     b.Group,
+		Port:      b.Port,
+		Interface: b.Interface,
+		TTL:       b.TTL,
+		LeavePort: true, // beacons need no unicast socket at this port, so other programs may have it
+	})
+}
+
+// SetAbout publishes a text about this instance by gossip. Other instances read it with [Cache.About]. Only
+// the first 200 bytes are sent.
+func (c *Cache) SetAbout(text string) { c.gossip.SetAbout(text) }
+
+// About returns the text that another instance has set with SetAbout, or "". If the cluster has no secret
+// key, anybody on the network can forge this text.
+func (c *Cache) About(id InstanceID) string { return c.gossip.About(id) }
+
+// role returns what this instance advertises by gossip. A master sends its own term, and a slave sends the term of
+// the master that it follows. With Config.TellPromise, a slave sends the newest term that it has accepted instead.
+func (c *Cache) role() (master bool, term gossip.Term) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case c.leading:
+		return true, advertised(c.own.reign())
+	case c.cfg.TellPromise:
+		return false, advertised(c.fence)
+	}
+	return false, advertised(c.target)
+}
+
+func advertised(r Reign) gossip.Term { return gossip.Term{Epoch: r.Epoch, Instance: r.Instance} }
+
+// meet emits EventMember for a member that gossip has discovered. With Config.AutoFollow, it also follows the
+// member if that is a master and this instance has not accepted a newer term.
+func (c *Cache) meet(m gossip.Member) {
+	term := Reign{Epoch: m.Term.Epoch, Instance: m.Term.Instance}
+	c.emit(Event{Type: EventMember, Peer: m.Instance, Name: m.Name, Addr: m.Addr, Epoch: term.Epoch, Reign: term})
+	if !c.cfg.AutoFollow || !m.Master || term.Instance != m.Instance {
+		return
+	}
+	c.mu.Lock()
+	newer := term.Outranks(c.fence) || term == c.fence
+	c.mu.Unlock()
+	if newer {
+		c.Follow(term, m.Addr)
+	}
+}
+
+// ownDigest returns the encoded digest of this copy.
+func (c *Cache) ownDigest() []byte {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	own, _ := c.own.digest()
+	return own.append(nil, c.cfg.Instance)
+}
+
+// compareDigest checks this slave's copy against the master's digest from gossip, and requests a new snapshot
+// if they differ. The replication stream carries digests too, but only while it is idle.
+func (c *Cache) compareDigest(encoded []byte) {
+	id, d, err := parseDigest(encoded)
 	if err != nil {
-		return err
-	}
-	inner, cancel := context.WithCancel(ctx)
-	defer cancel()
-	var parts sync.WaitGroup
-	parts.Go(func() { g.rejoin(inner, m) })
-	if b := g.c.beacon; b != nil {
-		parts.Go(func() { b.run(inner) })
-	}
-	timeout := leaveTimeout
-	for inner.Err() == nil {
-		select {
-		case <-ctx.Done():
-		case <-g.moved:
-			timeout = moveTimeout
-			cancel()
-		case <-g.changed:
-			// Broadcast this instance's new metadata. The tiny timeout keeps UpdateNode from waiting until
-			// the broadcast is sent.
-			_ = m.UpdateNode(time.Nanosecond)
-			sleep(ctx, nil, gossipInterval) // limits the updates if the role changes often
-		}
-	}
-	hang()
-	parts.Wait()
-	g.goodbye(m, timeout)
-	_ = m.Shutdown() // always returns nil
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.life = nil
-	for id := range g.there {
-		if ctx.Err() == nil { // memberlist starts anew, and will report the members again
-			g.gone(id, 0)
-		}
-	}
-	return nil
-}
-
-// byeSize is the size of the goodbye message, which an instance sends when it ends on purpose: 'B' and its
-// id. The message is needed because memberlist reports members that left and members that died in the same
-// way.
-const byeSize = 1 + len(InstanceID{})
-
-// goodbye tells the other instances that this one leaves.
-func (g *gossip) goodbye(m *memberlist.Memberlist, timeout time.Duration) {
-	there := g.members()
-	if len(there) == 0 {
 		return
 	}
-	bye := append([]byte{'B'}, g.c.cfg.Instance[:]...)
-	for _, p := range there { // if this message is lost, the other instance only dials a few times in vain
-		_ = m.SendToAddress(memberlist.Address{Addr: p.gossip.String()}, bye)
-	}
-	if err := m.Leave(timeout); err != nil {
-		g.c.cfg.Log.Debug().Err(err).Msg("The cache stopped before all instances were notified that it is leaving")
-	}
-	time.Sleep(leaveSend)
-}
-
-// members returns the other instances, sorted by their ids.
-func (g *gossip) members() []member {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return slices.SortedFunc(maps.Values(g.there), func(a, b member) int { return slices.Compare(a.Instance[:], b.Instance[:]) })
-}
-
-// replaceKeys replaces the keys in memberlist's key ring. The first one is used for sending.
-func replaceKeys(ring *memberlist.Keyring, keys [][]byte) {
-	if len(keys) == 0 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s := &c.stream
+	if id != s.from || !s.connected || s.building != nil {
 		return
 	}
-	_ = ring.AddKey(keys[0]) // these calls fail only for a key of another size, or one that is not in the ring
-	_ = ring.UseKey(keys[0])
-	// Remove the old keys, last one first. For a key in the middle, RemoveKey would shift the later keys in
-	// place, which races with concurrent readers.
-	for old := ring.GetKeys(); len(old) > 1; old = ring.GetKeys() {
-		_ = ring.RemoveKey(old[len(old)-1])
-	}
-	for _, k := range keys[1:] {
-		_ = ring.AddKey(k)
+	if own, _ := c.own.digest(); own.Pos == d.Pos && own != d {
+		c.count.Resyncs++
+		c.emit(Event{Type: EventResync, Peer: id, Detail: "gossip shows that this copy differs from the master's"})
+		s.anew = true
+		_ = s.conn.Close()
 	}
 }
 
-// debugLog writes the log output of memberlist to the log of the instance. It uses the level debug for all of
-// it, because memberlist also warns of normal events.
-type debugLog struct{ log zerolog.Logger }
+// digest summarizes the contents of a copy. At the same log position, equal copies have equal digests.
+type digest struct {
+	Pos   Pos
+	Count uint64
+	Hash  uint64
+}
 
-// Write writes one line. It never fails.
-func (l debugLog) Write(b []byte) (int, error) {
-	l.log.Debug().Str("text", escape.Text(strings.TrimSpace(string(b)), "")).Msg("Gossip")
-	return len(b), nil
+// digestBytes is a digest as gossip carries it. The fields by offset and size:
+//
+//	 0  1  version, 1
+//	 1 16  instance
+//	17  8  epoch of the last record
+//	25  8  number of the last record
+//	33  8  entries
+//	41  8  hash of the entries
+//
+// Numbers are big endian. Readers skip bytes after the digest, because a later version may add some.
+type digestBytes struct {
+	Version  uint8
+	Instance InstanceID
+	Digest   digest
+}
+
+const digestVersion = 1
+
+func (d digest) append(b []byte, id InstanceID) []byte {
+	b, _ = binary.Append(b, binary.BigEndian, digestBytes{digestVersion, id, d}) // cannot fail for a fixed size
+	return b
+}
+
+func parseDigest(b []byte) (id InstanceID, d digest, err error) {
+	var all digestBytes
+	if _, err := binary.Decode(b, binary.BigEndian, &all); err != nil || all.Version != digestVersion {
+		return id, d, errMalformed
+	}
+	return all.Instance, all.Digest, nil
 }

@@ -1,7 +1,10 @@
 package cache
 
 import (
+	"context"
+	"net"
 	"net/netip"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -14,17 +17,24 @@ func (x *gossipNode) roam(to byte) {
 	delete(n.hosts, x.host.ip)
 	n.mu.Unlock()
 	x.host = n.host(to)
-	x.cfg.Network = x.host
+	x.network.Store(x.host)
 	if err := x.Move(x.host.ip); err != nil {
 		x.t.Fatal(err)
 	}
 }
 
-func (x *gossipNode) seeks(a netip.AddrPort) bool {
-	x.gossip.mu.Lock()
-	defer x.gossip.mu.Unlock()
-	return x.gossip.targets[a.String()] != nil
+// roaming is the network of a node whose host can be replaced.
+type roaming struct{ atomic.Pointer[gossipHost] }
+
+func (r *roaming) Listen(at netip.AddrPort) (net.Listener, net.PacketConn, error) {
+	return r.Load().Listen(at)
 }
+
+func (r *roaming) Dial(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
+	return r.Load().Dial(ctx, to)
+}
+
+func (x *gossipNode) seeks(a netip.AddrPort) bool { return x.gossip.Seeks(a) }
 
 // Who moves says goodbye from there, and comes back at once. If nobody hears
 // that, the others first have to find out that it is gone. Later it is one like

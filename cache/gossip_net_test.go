@@ -17,6 +17,8 @@ import (
 	"github.com/hashicorp/memberlist"
 	"github.com/rs/zerolog"
 	"go.uber.org/goleak"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/gossip"
 )
 
 // gossipNet is a network in memory for a synctest bubble. Datagrams to nowhere
@@ -221,6 +223,8 @@ type gossipNode struct {
 	log  *gossipLog
 	stop func()
 
+	network roaming // passes on to host
+
 	mu      sync.Mutex
 	present map[InstanceID]Event
 	goneN   map[InstanceID]int
@@ -231,7 +235,10 @@ type gossipNode struct {
 func gossipStart(t *testing.T, n Network, id byte, change func(*Config), before ...func(*gossipNode)) *gossipNode {
 	t.Helper()
 	x := &gossipNode{t: t, log: &gossipLog{}, present: map[InstanceID]Event{}, goneN: map[InstanceID]int{}}
-	x.host, _ = n.(*gossipHost)
+	if x.host, _ = n.(*gossipHost); x.host != nil {
+		x.network.Store(x.host)
+		n = &x.network
+	}
 	cfg := Config{
 		Cluster: "test", Name: "node-" + string('a'+rune(id)-1), Instance: InstanceID{id}, Bind: netip.MustParseAddrPort("127.0.0.1:0"),
 		Network: n, Log: zerolog.New(x.log), OnEvent: func(e Event) {
@@ -289,8 +296,8 @@ func (x *gossipNode) sees() (ids []byte) {
 	return ids
 }
 
-func (x *gossipNode) see(id byte) (m member) {
-	for _, m := range x.gossip.members() {
+func (x *gossipNode) see(id byte) (m gossip.Member) {
+	for _, m := range x.gossip.Members() {
 		if m.Instance[0] == id {
 			return m
 		}
@@ -305,7 +312,7 @@ func (x *gossipNode) wantSees(ids ...byte) {
 		x.t.Errorf("%s sees %v, want %v", x.cfg.Name, got, ids)
 	}
 	var list []byte
-	for _, m := range x.gossip.members() {
+	for _, m := range x.gossip.Members() {
 		list = append(list, m.Instance[0])
 	}
 	if !bytes.Equal(list, ids) {

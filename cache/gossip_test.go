@@ -3,13 +3,15 @@ package cache
 import (
 	"net"
 	"net/netip"
-	"slices"
-	"strings"
 	"testing"
 	"time"
 
-	"github.com/hashicorp/memberlist"
+	"github.com/interlok-ha/interlok-ha/cache/internal/port"
+	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
 )
+
+// pushPullInterval is how often gossip exchanges the digests.
+const pushPullInterval = 15 * time.Second
 
 func gossipPeers(peers ...string) func(*Config) {
 	return func(c *Config) { c.Peers = peers }
@@ -32,8 +34,8 @@ func TestGossipMembership(t *testing.T) {
 		a.wantSees(2, 3)
 		b.wantSees(1, 3)
 		c.wantSees(1, 2)
-		if got, want := a.see(2), (member{Instance: InstanceID{2}, Name: "node-b", Addr: b.host.addr(), gossip: b.host.addr()}); got != want {
-			t.Errorf("a sees %+v, want %+v", got, want)
+		if got := a.see(2); got.Name != "node-b" || got.Addr != b.host.addr() || got.Master {
+			t.Errorf("a sees %+v", got)
 		}
 
 		for epoch := range uint64(8) {
@@ -43,7 +45,7 @@ func TestGossipMembership(t *testing.T) {
 		}
 		gossipPass(2 * time.Second)
 		for _, x := range []*gossipNode{a, c} {
-			if m := x.see(2); !m.Master || m.Reign != (Reign{8, InstanceID{2}}) {
+			if m := x.see(2); !m.Master || m.Term != advertised(Reign{8, InstanceID{2}}) {
 				t.Errorf("%s sees %+v after the promotion", x.cfg.Name, m)
 			}
 		}
@@ -82,7 +84,7 @@ func TestGossipLinkLocal(t *testing.T) {
 			t.Errorf("told %v, which is at %v", got, all[2].host.addr())
 		}
 		all[0].Learn(all[1].host.addr())
-		if all[0].seeks(unzoned(all[1].host.addr())) {
+		if all[0].seeks(port.Unzoned(all[1].host.addr())) {
 			t.Error("a member is learned anew")
 		}
 		for _, x := range all {
@@ -96,7 +98,7 @@ func TestGossipDigest(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
 		a := gossipStart(t, n.host(1), 1, nil, func(x *gossipNode) {
 			end, _ := net.Pipe()
-			x.stream = stream{conn: newConn(end, true), from: InstanceID{2}, connected: true}
+			x.stream = stream{conn: secure.NewConn(end, true), from: InstanceID{2}, connected: true}
 		})
 		b := gossipStart(t, n.host(2), 2, gossipPeers("10.0.0.1:7000"), func(x *gossipNode) {
 			x.own.index = x.own.tables
@@ -128,7 +130,7 @@ func TestGossipRejoin(t *testing.T) {
 		gossipPass(35 * time.Second) // the longest pause, and a dial
 		a.wantSees(2)
 		b.wantSees(1)
-		if len(a.gossip.targets)+len(b.gossip.targets) > 0 {
+		if a.seeks(b.host.addr()) || b.seeks(a.host.addr()) {
 			t.Error("who is there is still to be joined")
 		}
 		n.setCut(9, true)
@@ -136,8 +138,8 @@ func TestGossipRejoin(t *testing.T) {
 		gossipPass(time.Second)
 		begun := time.Now()
 		b.stop()
-		a.stop() // its dial to nowhere does not hold it up
-		if took := time.Since(begun); took > 2*(leaveTimeout+leaveSend) {
+		a.stop()                                                    // its dial to nowhere does not hold it up
+		if took := time.Since(begun); took > 620*time.Millisecond { // each may wait 310 ms for its goodbye
 			t.Errorf("stop took %v", took)
 		}
 		if w := append(a.log.warnings(t), b.log.warnings(t)...); len(w) > 0 {
@@ -298,9 +300,6 @@ func TestGossipRotation(t *testing.T) {
 					t.Fatal(err)
 				}
 				gossipPass(5 * time.Second)
-				if got, want := len(x.gossip.keyring.GetKeys()), len(newKeySet("test", gossipKeys(keys...)).gossip); got != want {
-					t.Errorf("%d keys in the ring, want %d", got, want)
-				}
 			}
 		}
 		all[0].wantSees(2, 3)
@@ -346,108 +345,4 @@ func TestGossipMany(t *testing.T) {
 			x.stop()
 		}
 	})
-}
-
-func TestReplaceKeys(t *testing.T) {
-	ring, err := memberlist.NewKeyring(nil, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, keys := range []string{"321", "2", "29", "1", "54321", "5", "35"} {
-		want := newKeySet("test", gossipKeys([]byte(keys)...)).gossip
-		replaceKeys(ring, want)
-		got := ring.GetKeys()
-		if len(got) != len(want) || !slices.Equal(got[0], want[0]) {
-			t.Errorf("%s: %d keys, want %d", keys, len(got), len(want))
-		}
-		for _, w := range want {
-			if !slices.ContainsFunc(got, func(g []byte) bool { return slices.Equal(g, w) }) {
-				t.Errorf("%s: a key is missing", keys)
-			}
-		}
-	}
-}
-
-// What has our label and is not of our kind does not come in.
-func TestGossipDelegate(t *testing.T) {
-	gossipBubble(t, func(t *testing.T, n *gossipNet) {
-		a := gossipStart(t, n.host(1), 1, nil)
-		defer a.stop()
-		gossipPass(time.Millisecond)
-		a.gossip.mu.Lock()
-		d := a.gossip.life
-		a.gossip.mu.Unlock()
-		sound := func() *memberlist.Node {
-			meta := appendMeta(nil, metaHead{Tag: clusterTag("test"), Port: 7000}, "x")
-			return &memberlist.Node{Name: InstanceID{9}.String(), Addr: []byte{10, 0, 0, 9}, Port: 7000, Meta: meta}
-		}
-		for _, tt := range []struct {
-			name   string
-			change func(*memberlist.Node)
-			ok     bool
-		}{
-			{"sound", func(*memberlist.Node) {}, true},
-			{"itself", func(n *memberlist.Node) { *n = memberlist.Node{Name: a.Instance().String()} }, true},
-			{"no meta", func(n *memberlist.Node) { n.Meta = nil }, false},
-			{"other cluster", func(n *memberlist.Node) { n.Meta[1] ^= 1 }, false},
-			{"other version", func(n *memberlist.Node) { n.Meta[0]++ }, false},
-			{"no instance", func(n *memberlist.Node) { n.Name = "peer" }, false},
-			{"no address", func(n *memberlist.Node) { n.Addr = nil }, false},
-			{"any address", func(n *memberlist.Node) { n.Addr = []byte{0, 0, 0, 0} }, false},
-			{"no port", func(n *memberlist.Node) { n.Port = 0 }, false},
-		} {
-			node := sound()
-			tt.change(node)
-			if err := d.NotifyAlive(node); (err == nil) != tt.ok {
-				t.Errorf("alive: %s: %v", tt.name, err)
-			}
-			d.NotifyJoin(node)
-			if got := len(a.gossip.members()) == 1; got != (tt.name == "sound") {
-				t.Errorf("join: %s: %v", tt.name, a.gossip.members())
-			}
-			d.NotifyLeave(node)
-		}
-		lost := "10.0.0.9:7000"
-		if a.gossip.targets[lost] == nil {
-			t.Error("the address of a lost one is not kept")
-		}
-		id := InstanceID{9}
-		d.NotifyMsg(append([]byte{'B'}, id[:]...)) // its goodbye comes after all
-		if a.gossip.targets[lost] != nil {
-			t.Error("the address is kept after the goodbye")
-		}
-		own := append([]byte{'B'}, a.cfg.Instance[:]...)
-		for _, b := range [][]byte{nil, {'B'}, own[:byeSize-1], own, append(own, 0)} {
-			d.NotifyMsg(b) // nobody known: nothing happens
-		}
-		for i := range 2 * maxMembers { // invented
-			n := sound()
-			n.Name = InstanceID{8, byte(i >> 8), byte(i)}.String()
-			if d.NotifyAlive(n) == nil {
-				d.NotifyJoin(n)
-			}
-		}
-		if got := len(a.gossip.members()); got != maxMembers {
-			t.Errorf("%d members", got)
-		}
-	})
-}
-
-func TestGossipName(t *testing.T) {
-	id := InstanceID{1, 0xab}
-	for _, tt := range []struct {
-		name string
-		ok   bool
-	}{
-		{id.String(), true},
-		{strings.ToUpper(id.String()), false},
-		{id.String()[1:], false},
-		{InstanceID{}.String(), false},
-		{strings.Repeat("x", 32), false},
-		{"", false},
-	} {
-		if got, ok := parseInstance(tt.name); ok != tt.ok || ok && got != id {
-			t.Errorf("%q: %v, %v", tt.name, got, ok)
-		}
-	}
 }

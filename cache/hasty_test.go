@@ -4,18 +4,20 @@ import (
 	"net"
 	"net/netip"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/port"
 )
 
 // haste is by how much a hasty network shortens deadlines. They stay longer than
-// [fairTime].
+// the time for which package secure protects a new connection.
 const haste = 4
 
 // hasty is this host's sockets, where who comes in has a part of the time that
 // it would have. For tests that wait until it is over, and not for how long.
-type hasty struct{ hostNetwork }
+type hasty struct{ port.Host }
 
 func (h hasty) Listen(bind netip.AddrPort) (net.Listener, net.PacketConn, error) {
-	l, p, err := h.hostNetwork.Listen(bind)
+	l, p, err := h.Host.Listen(bind)
 	if err != nil {
 		return nil, nil, err
 	}

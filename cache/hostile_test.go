@@ -18,8 +18,25 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
+
+var keyA, keyB = [32]byte{'a'}, [32]byte{'b'}
+
+// dialled performs the handshake of the end that has dialled, as a cache of that cluster does.
+func dialled(t *testing.T, raw net.Conn, cluster string, keys ...[32]byte) (*secure.Conn, error) {
+	t.Helper()
+	g, err := secure.NewGuard(cluster, keys)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := secure.NewConn(raw, true)
+	if err = g.Client(c); err != nil {
+		_ = c.Close()
+	}
+	return c, err
+}
 
 // lines is a log that tests can read while it is written.
 type lines struct {
@@ -169,12 +186,12 @@ func TestHostile(t *testing.T) {
 		open  bool // it is not for the victim to close
 	}{
 		{name: "wrong key", keys: secret, come: func(t *testing.T, c net.Conn) {
-			if _, err := dialled(newTestGuard(t, "test", keyB), c); !errors.Is(err, errWrongKey) {
+			if _, err := dialled(t, c, "test", keyB); !errors.Is(err, secure.ErrWrongKey) {
 				t.Error(err)
 			}
 		}, count: func(n Counters) uint64 { return n.RefusedKey }},
 		{name: "wrong cluster, with its key", keys: secret, come: func(t *testing.T, c net.Conn) {
-			if _, err := dialled(newTestGuard(t, "other", keyA), c); !errors.Is(err, errWrongKey) {
+			if _, err := dialled(t, c, "other", keyA); !errors.Is(err, secure.ErrWrongKey) {
 				t.Error(err)
 			}
 		}, count: func(n Counters) uint64 { return n.RefusedKey }},
@@ -185,7 +202,7 @@ func TestHostile(t *testing.T) {
 			c.Write(goodHello(nil))
 		}, count: func(n Counters) uint64 { return n.RefusedKey }},
 		{name: "with a key, to one without", come: func(t *testing.T, c net.Conn) {
-			if _, err := dialled(newTestGuard(t, "test", keyA), c); !errors.Is(err, errHasNoKey) {
+			if _, err := dialled(t, c, "test", keyA); !errors.Is(err, secure.ErrHasNoKey) {
 				t.Error(err)
 			}
 		}, count: func(n Counters) uint64 { return n.RefusedKey }},
@@ -196,7 +213,7 @@ func TestHostile(t *testing.T) {
 			c.Write([]byte("GET / HTTP/1.1\r\n\r\n"))
 		}, count: func(n Counters) uint64 { return n.RefusedMalformed }},
 		{name: "garbage that begins as TLS", keys: secret, come: func(_ *testing.T, c net.Conn) {
-			until(c, append([]byte{firstTLS, 3, 1, 0x40, 0}, forever...))
+			until(c, append([]byte{secure.FirstTLS, 3, 1, 0x40, 0}, forever...))
 		}, count: func(n Counters) uint64 { return n.RefusedMalformed }},
 		{name: "another magic", come: func(_ *testing.T, c net.Conn) {
 			c.Write([]byte("ILHA and so on"))
@@ -334,7 +351,7 @@ func TestSlowReader(t *testing.T) {
 			goroutines, heap := rest()
 			raw := v.dial(t)
 			_ = raw.(*net.TCPConn).SetReadBuffer(4 << 10)
-			c, err := dialled(newTestGuard(t, "test", keys...), raw)
+			c, err := dialled(t, raw, "test", keys...)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -401,7 +418,7 @@ func TestSlowLoris(t *testing.T) {
 		"half a magic":          {nil, []byte(streamMagic[:2])},
 		"a magic":               {nil, []byte(streamMagic)},
 		"nothing, with a key":   {[][32]byte{keyA}, nil},
-		"half a ClientHello":    {[][32]byte{keyA}, []byte{firstTLS, 3, 1, 2, 0, 1, 0, 1, 0xfc, 3, 3}},
+		"half a ClientHello":    {[][32]byte{keyA}, []byte{secure.FirstTLS, 3, 1, 2, 0, 1, 0, 1, 0xfc, 3, 3}},
 		"half a hello":          {nil, goodHello(nil)[:50]},
 		"the clear, with a key": {[][32]byte{keyA}, []byte(streamMagic)},
 	} {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/cache/internal/port"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
@@ -74,7 +75,7 @@ func TestMove(t *testing.T) {
 		for _, o := range all {
 			if o != x {
 				gossipUntil(t, o.cfg.Name+" is told where "+x.cfg.Name+" is", func() bool {
-					for _, m := range o.gossip.members() {
+					for _, m := range o.gossip.Members() {
 						if m.Instance == x.Instance() {
 							return m.Addr == x.Addr()
 						}
@@ -118,7 +119,7 @@ func TestMoveToWhatIsInUse(t *testing.T) {
 	if a.Addr() != was {
 		t.Errorf("is at %v after a move that failed, was at %v", a.Addr(), was)
 	}
-	l, p, err := listenBoth(netip.AddrPortFrom(on(21), was.Port()))
+	l, p, err := port.Host{}.Listen(netip.AddrPortFrom(on(21), was.Port()))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
 )
 
 // Who says nothing is shut out in time, and keeps nobody else out.
@@ -30,7 +32,7 @@ func TestPortSilence(t *testing.T) {
 			return c
 		}
 		var silent []net.Conn
-		for range maxStrangers {
+		for range secure.MaxStrangers {
 			silent = append(silent, dial())
 		}
 		if _, err := dial().Read(make([]byte, 1)); err == nil {
@@ -43,13 +45,13 @@ func TestPortSilence(t *testing.T) {
 		if _, err := dial().Write([]byte(streamMagic)); err != nil {
 			t.Errorf("who speaks is kept out by who does not: %v", err)
 		}
-		gossipPass(2 * strangerTime)
+		gossipPass(2 * secure.StrangerTime)
 		for _, c := range silent {
 			if _, err := c.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 				t.Errorf("a silent one: %v", err)
 			}
 		}
-		if got := x.Status().Counters; got.RefusedBusy != 2 || got.RefusedSlow != maxStrangers {
+		if got := x.Status().Counters; got.RefusedBusy != 2 || got.RefusedSlow != secure.MaxStrangers {
 			t.Errorf("with the one that was pushed out and the one that said too little: %+v", got)
 		}
 		if w := x.log.warnings(t); len(w) != 2 {

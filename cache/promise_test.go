@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
 )
 
 func blocking(cfg *Config) {
@@ -150,7 +151,7 @@ func TestASnapshotIsWholeWithItsLastRecord(t *testing.T) {
 	c := b.Cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	conn := newConn(&script{}, false)
+	conn := secure.NewConn(&script{}, false)
 	c.stream = stream{conn: conn, connected: true}
 	if err := c.prepare(&welcome{snapshot: true, base: 7, index: []declared{{DefaultName, false}}}, newReplica(&c.cfg), nil); err != nil {
 		t.Fatal(err)
@@ -215,7 +216,8 @@ func TestFollowersAreBounded(t *testing.T) {
 	a.promote(1)
 	c := a.Cache
 	comes := func(id int) (*follower, error) {
-		f := &follower{c: c, conn: newConn(&script{}, false), Follower: Follower{Instance: InstanceID{byte(id), byte(id >> 8), 1}}, wake: newSignal()}
+		f := &follower{c: c, conn: secure.NewConn(&script{}, false), wake: newSignal()}
+		f.Instance = InstanceID{byte(id), byte(id >> 8), 1}
 		h := hello{mode: modeFollow, cluster: clusterTag(c.cfg.Cluster), instance: f.Instance}
 		_, err := c.handleHello(f, frame.Hello, h.marshal())
 		return f, err
@@ -252,7 +254,10 @@ func TestASetThatChangesCountsOnceItIsKnown(t *testing.T) {
 	a.promote(1)
 	c := a.Cache
 	slave := func(id byte) *follower {
-		return &follower{c: c, conn: newConn(&script{}, false), from: c.own, Follower: Follower{Instance: InstanceID{id}}, wake: newSignal(), heard: c.uptime()}
+		return &follower{
+			c: c, conn: secure.NewConn(&script{}, false), from: c.own,
+			Follower: Follower{Instance: InstanceID{id}}, wake: newSignal(), heard: c.uptime(),
+		}
 	}
 	one, two := slave(1), slave(2)
 	c.mu.Lock()

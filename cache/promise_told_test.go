@@ -22,8 +22,8 @@ func TestTellPromise(t *testing.T) {
 		if tell {
 			want = greater
 		}
-		if flags, got := c.role(); flags != 0 || got != want {
-			t.Errorf("tell %v: gossip tells %+v, flags %v; want %+v", tell, got, flags, want)
+		if master, got := c.role(); master || got != advertised(want) {
+			t.Errorf("tell %v: gossip tells %+v, master %v; want %+v", tell, got, master, want)
 		}
 		if got := c.Promised(); got != greater || !got.Outranks(lower) {
 			t.Errorf("promised to %+v", got)

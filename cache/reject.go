@@ -11,19 +11,11 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
 )
 
 // errGossip is not a failure. It signals that a connection carries gossip, and was handed over to memberlist.
 var errGossip = errors.New("not a stream")
-
-// Reasons to refuse a connection, in addition to the errors in wire.go. [rejectLog.reject] counts refusals by
-// reason.
-var (
-	errWrongKey = errors.New("cache: the other end has none of this cluster's keys, or belongs to another cluster")
-	errNeedsKey = errors.New("cache: the connection is not encrypted, but this cluster has a key")
-	errHasNoKey = errors.New("cache: the connection is encrypted at one end only, because the other end has no key")
-	errCrowded  = errors.New("cache: too many connections at once")
-)
 
 // rejectLog counts and logs refused connections. So that attackers cannot fill the disk, it logs each cause
 // and address once a minute, and at most maxWarned lines a minute. It is safe for concurrent use.
@@ -55,13 +47,16 @@ const (
 
 func newRejectLog(log zerolog.Logger, mu *sync.Mutex, n *Counters) *rejectLog {
 	return &rejectLog{log: log, mu: mu, logged: make(map[rejectKey]struct{}, maxWarned), reasons: []rejectReason{
-		{errWrongKey, &n.RefusedKey, "Refused a stream: its other end has another key, or is of another cluster; compare failover.key and failover.cluster"},
-		{errNeedsKey, &n.RefusedKey, "Refused a stream in the clear; does its other end have failover.key?"},
-		{errHasNoKey, &n.RefusedKey, "Refused an encrypted stream; one end has failover.key and the other has not"},
+		{secure.ErrWrongKey, &n.RefusedKey,
+			"Refused a stream: its other end has another key, or is of another cluster; " +
+				"compare failover.key and failover.cluster"},
+		{secure.ErrNeedsKey, &n.RefusedKey, "Refused a stream in the clear; does its other end have failover.key?"},
+		{secure.ErrHasNoKey, &n.RefusedKey,
+			"Refused an encrypted stream; one end has failover.key and the other has not"},
 		{errCluster, &n.RefusedCluster, "Refused a stream of another cluster"},
 		{ErrTooLarge, &n.RefusedTooLarge, "Refused a stream whose message was too long"},
 		{os.ErrDeadlineExceeded, &n.RefusedSlow, "Refused a stream whose other end was too slow"},
-		{errCrowded, &n.RefusedBusy, "Refused a stream: too many came at once"},
+		{secure.ErrCrowded, &n.RefusedBusy, "Refused a stream: too many came at once"},
 		{errBusy, &n.RefusedBusy, "Refused a slave: this instance has as many as it can serve"},
 		{errMalformed, &n.RefusedMalformed, "Refused what is not a stream of this protocol"},
 		{frame.ErrChecksum, &n.RefusedMalformed, "Refused a stream that is damaged"},

@@ -14,6 +14,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
 )
 
 func TestRejectLog(t *testing.T) {
@@ -28,8 +29,9 @@ func TestRejectLog(t *testing.T) {
 		}
 		a := &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 1}
 		known := []error{
-			errWrongKey, errNeedsKey, errHasNoKey, errCluster, errMalformed, frame.ErrChecksum, errVersion,
-			ErrTooLarge, os.ErrDeadlineExceeded, errCrowded, errBusy,
+			secure.ErrWrongKey, secure.ErrNeedsKey, secure.ErrHasNoKey,
+			errCluster, errMalformed, frame.ErrChecksum, errVersion,
+			ErrTooLarge, os.ErrDeadlineExceeded, secure.ErrCrowded, errBusy,
 		}
 		for range 10 {
 			for _, err := range known {

@@ -1,9 +1,6 @@
 package cache
 
-import (
-	"context"
-	"time"
-)
+import "context"
 
 // signal wakes one waiting goroutine. Signals that are raised before it wakes up are coalesced into one.
 type signal chan struct{}
@@ -46,14 +43,5 @@ func (c *Cache) await(ctx context.Context, n *news) error {
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
-	}
-}
-
-// sleep waits until d has passed, something arrives on the channel wake, or ctx ends.
-func sleep(ctx context.Context, wake <-chan struct{}, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-wake:
-	case <-time.After(d):
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
 )
 
 // walk is the progress of a snapshot that is being sent.
@@ -187,7 +188,7 @@ func (s *stream) removeGone(body []byte) error {
 
 // sendReused tells the sender of a snapshot which entries this instance already has, and then asks it to
 // start sending.
-func sendReused(conn *conn, all []reused) error {
+func sendReused(conn *secure.Conn, all []reused) error {
 	numbers := make([]uint64, len(all))
 	for i, h := range all {
 		numbers[i] = h.n
@@ -195,11 +196,11 @@ func sendReused(conn *conn, all []reused) error {
 	for len(numbers) > 0 {
 		var b []byte
 		b, numbers = appendNumbers(nil, numbers)
-		if err := conn.send(frame.Held, b); err != nil {
+		if err := sendFrame(conn, frame.Held, b); err != nil {
 			return err
 		}
 	}
-	return conn.send(frame.Go, nil)
+	return sendFrame(conn, frame.Go, nil)
 }
 
 // skip lists the entries that the receiver of a snapshot already has, which need not be sent.
@@ -242,7 +243,8 @@ func (s *skip) appendGone(b []byte) []byte {
 func (f *follower) readHeld(r *frame.Reader) error {
 	var s skip
 	for {
-		_ = f.conn.SetDeadline(time.Now().Add(strangerTime)) // allow time for each frame, because the receiver may still be choosing from which peer to copy
+		// Allow time for each frame, because the receiver may still be choosing from which peer to copy.
+		_ = f.conn.SetDeadline(time.Now().Add(secure.StrangerTime))
 		kind, body, err := r.Next()
 		switch {
 		case err != nil:

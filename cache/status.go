@@ -8,7 +8,7 @@ import (
 
 // Status returns the present state of the cache.
 func (c *Cache) Status() Status {
-	members := len(c.gossip.members()) + 1
+	members := len(c.gossip.Members()) + 1
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := c.uptime()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
 )
 
 // inSyncPair is a master and a slave that is surely in sync.
@@ -33,7 +34,7 @@ func TestHalfASnapshotIsNotSure(t *testing.T) {
 	b.Release()
 	c := b.Cache
 	end, other := net.Pipe()
-	conn := newConn(end, true)
+	conn := secure.NewConn(end, true)
 	defer func() { _ = other.Close() }()
 	c.mu.Lock()
 	c.stream = stream{conn: conn, from: a.Instance(), connected: true, copying: true, building: newReplica(&c.cfg)}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
 )
 
 // While a slave compares a whole snapshot with what it had, it may become master,
@@ -38,7 +39,7 @@ func TestSnapshotThatComesTooLate(t *testing.T) {
 			a.promote(1)
 			a.Release()
 			end, other := net.Pipe()
-			conn := newConn(end, true)
+			conn := secure.NewConn(end, true)
 			defer other.Close()
 			done := make(chan error, 1)
 			var had *replica

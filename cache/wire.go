@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
 )
 
 // The instance that dials begins a stream with streamMagic, inside TLS if the cluster has a key. Then both sides
@@ -51,8 +52,8 @@ func refusalCode(err error) byte {
 	return byte(slices.IndexFunc(refusals, func(r error) bool { return errors.Is(err, r) }))
 }
 
-// send sends a frame.
-func (c *conn) send(kind frame.Kind, body []byte) error {
+// sendFrame sends a frame.
+func sendFrame(c *secure.Conn, kind frame.Kind, body []byte) error {
 	_ = c.SetWriteDeadline(time.Now().Add(writeTime))
 	_, err := c.Write(frame.New(kind, body))
 	return err

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
 )
 
 func TestHelloAndWelcomeKeepTheirFields(t *testing.T) {
@@ -112,7 +113,7 @@ func FuzzMaster(f *testing.F) {
 		cfg := Config{Cluster: "c", Name: "n", Caches: []Spec{{Name: DefaultName, Eternal: true}}, RingBytes: 1 << 20, MaxBytes: leastBytes, Now: func() time.Duration { return 0 }}
 		c := &Cache{cfg: cfg, own: newReplica(&cfg), base: time.Now(), events: new(events), followers: map[*follower]struct{}{}}
 		twice := bytes.Repeat(frame.New(frame.Kind(kind), body), 2)
-		conn := newConn(&script{in: bytes.NewReader(twice)}, false)
+		conn := secure.NewConn(&script{in: bytes.NewReader(twice)}, false)
 		c.stream = stream{conn: conn, connected: true}
 		if snapshot {
 			if err := c.prepare(&welcome{snapshot: true, index: []declared{{DefaultName, false}}}, newReplica(&c.cfg), nil); err != nil {

@@ -1,6 +1,6 @@
 //go:build !unix
 
-package cache
+package port
 
 import (
 	"errors"
@@ -11,6 +11,3 @@ import (
 func listenerFile(net.Listener) (*os.File, error) {
 	return nil, errors.New("cache: on this system, a listener cannot be passed to another process")
 }
-
-// lockFile locks nothing on this system.
-func lockFile(string) (*os.File, error) { return nil, nil }

@@ -1,8 +1,7 @@
-package cache
+package gossip
 
 import (
 	"context"
-	"math/rand/v2"
 	"net"
 	"net/netip"
 	"slices"
@@ -10,6 +9,9 @@ import (
 
 	"github.com/hashicorp/memberlist"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/port"
+	"github.com/interlok-ha/interlok-ha/cache/internal/timing"
 )
 
 // memberlist does not retry a join, and forgets members that stay unreachable, so a network partition would
@@ -18,7 +20,7 @@ import (
 const (
 	joinFirst  = time.Second      // the pause after the first failed join; it doubles from then on
 	joinLast   = 20 * time.Second // the longest pause between two tries; jitter adds up to half of it
-	joinHeard  = 5 * time.Second  // the longest pause between two tries, as long as heartbeats or beacons still name the address
+	joinHeard  = 5 * time.Second  // the longest pause while heartbeats or beacons still name the address
 	joinAtOnce = 4
 	// joinPace, multiplied by the number of known members, is the pause between two joins. Without it, N
 	// instances that start together would all join each other and exchange N³ member records. A few joins are
@@ -27,14 +29,14 @@ const (
 	// joinSettled is how often a configured peer is resolved again after a successful join, in case its
 	// address has changed or it is no longer a member.
 	joinSettled    = 30 * time.Second
-	maxTargets     = 256 // maximum number of addresses to join; beyond it, addresses that are not in the configuration are dropped
+	maxTargets     = 256 // maximum number of addresses to join; beyond it, only configured ones are sure to stay
 	resolveTimeout = 2 * time.Second
 )
 
 // target is an address that gossip tries to join.
 type target struct {
 	fixed bool          // the configuration names the address
-	lost  InstanceID    // the member that had this address and is gone
+	lost  ID            // the member that had this address and is gone
 	next  time.Time     // when to try the address again
 	wait  time.Duration // the last pause between two tries
 	busy  bool          // a join is under way
@@ -42,20 +44,28 @@ type target struct {
 
 // dialable reports whether an instance can have this address.
 func dialable(a netip.AddrPort) bool {
-	return a.Addr().IsValid() && !a.Addr().IsUnspecified() && !a.Addr().IsMulticast() && a.Port() != 0
+	oneHost := a.Addr().IsValid() && !a.Addr().IsUnspecified() && !a.Addr().IsMulticast()
+	return oneHost && a.Port() != 0
 }
 
-// learn schedules an attempt to join a possible peer at address a. It never blocks.
-func (g *gossip) learn(a netip.AddrPort) {
+// Learn schedules an attempt to join a possible peer at address a. It never blocks.
+func (g *Gossip) Learn(a netip.AddrPort) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.scheduleJoin(unzoned(a), InstanceID{}, 0)
+	g.scheduleJoin(port.Unzoned(a), ID{}, 0)
+}
+
+// Seeks reports whether gossip tries to join the address a.
+func (g *Gossip) Seeks(a netip.AddrPort) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.targets[a.String()] != nil
 }
 
 // scheduleJoin schedules an attempt to join address a after the given delay. It skips the address of a
 // current member. An attempt that is already scheduled is brought forward, to at most joinHeard from now.
-func (g *gossip) scheduleJoin(a netip.AddrPort, lost InstanceID, after time.Duration) {
-	if !dialable(a) || a == g.c.port.addr() || g.hasMemberAt(a) {
+func (g *Gossip) scheduleJoin(a netip.AddrPort, lost ID, after time.Duration) {
+	if !dialable(a) || a == g.cfg.Port.Addr() || g.hasMemberAt(a) {
 		return
 	}
 	now, name := time.Now(), a.String()
@@ -74,11 +84,11 @@ func (g *gossip) scheduleJoin(a netip.AddrPort, lost InstanceID, after time.Dura
 		}
 		g.targets[name] = &target{lost: lost, next: now.Add(after)}
 	}
-	g.due.raise()
+	raise(g.due)
 }
 
 // hasMemberAt reports whether a member has this address.
-func (g *gossip) hasMemberAt(a netip.AddrPort) bool {
+func (g *Gossip) hasMemberAt(a netip.AddrPort) bool {
 	for _, m := range g.there {
 		if m.gossip == a {
 			return true
@@ -89,39 +99,38 @@ func (g *gossip) hasMemberAt(a netip.AddrPort) bool {
 
 // joined removes an address from the join targets after a successful join. A configured peer stays a target,
 // and is tried again after joinSettled.
-func (g *gossip) joined(name string) {
+func (g *Gossip) joined(name string) {
 	if t := g.targets[name]; t != nil && t.fixed {
-		t.wait, t.next = 0, time.Now().Add(jitter(joinSettled))
+		t.wait, t.next = 0, time.Now().Add(timing.Jitter(joinSettled))
 	} else {
 		delete(g.targets, name)
 	}
 }
 
-// jitter returns a random duration from d to 1.5 d, so that instances which start together do not stay
-// in step.
-func jitter(d time.Duration) time.Duration { return d + rand.N(d/2+1) }
-
 // rejoin keeps trying to join each known peer, with a pause between the attempts, until ctx ends.
-func (g *gossip) rejoin(ctx context.Context, m *memberlist.Memberlist) {
+func (g *Gossip) rejoin(ctx context.Context, m *memberlist.Memberlist) {
 	var joins errgroup.Group
 	defer func() { _ = joins.Wait() }() // no join returns an error
 	joins.SetLimit(joinAtOnce)
 	for ctx.Err() == nil {
 		name, pause := g.nextTarget()
 		if name == "" {
-			sleep(ctx, g.due, pause)
+			timing.Sleep(ctx, g.due, pause)
 			continue
 		}
-		joins.Go(func() error { g.join(ctx, m, name); return nil })
-		if known := len(g.members()); known > 0 {
-			sleep(ctx, nil, jitter(time.Duration(known)*joinPace))
+		joins.Go(func() error {
+			g.join(ctx, m, name)
+			return nil
+		})
+		if known := len(g.Members()); known > 0 {
+			timing.Sleep(ctx, nil, timing.Jitter(time.Duration(known)*joinPace))
 		}
 	}
 }
 
 // nextTarget returns an address that is due to be joined, and marks it as busy. If there is none, it returns
 // the time until the next one is due.
-func (g *gossip) nextTarget() (name string, pause time.Duration) {
+func (g *Gossip) nextTarget() (name string, pause time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	pause = joinLast
@@ -140,19 +149,20 @@ func (g *gossip) nextTarget() (name string, pause time.Duration) {
 
 // join resolves name (host:port) and tries to join each resulting address that is not a member yet. After a
 // failure, it doubles the pause before the next try.
-func (g *gossip) join(ctx context.Context, m *memberlist.Memberlist, name string) {
+func (g *Gossip) join(ctx context.Context, m *memberlist.Memberlist, name string) {
 	addrs, err := resolve(ctx, name)
 	if err != nil {
-		g.c.rejects.warn("resolve "+name).Err(err).Str("peer", name).Msg("Cache peer has no address; trying again")
+		g.cfg.Warn("resolve "+name).Err(err).Str("peer", name).Msg("Cache peer has no address; trying again")
 	}
-	there := g.members()
+	there := g.Members()
 	for _, a := range addrs {
-		if a == g.c.port.addr() || slices.ContainsFunc(there, func(m member) bool { return m.gossip == a }) || ctx.Err() != nil {
+		member := slices.ContainsFunc(there, func(m Member) bool { return m.gossip == a })
+		if a == g.cfg.Port.Addr() || member || ctx.Err() != nil {
 			continue
 		}
 		if _, e := m.Join([]string{a.String()}); e != nil {
 			if err = e; ctx.Err() == nil {
-				g.c.cfg.Log.Debug().Err(err).Stringer("peer", a).Msg("Cache peer cannot be joined; trying again")
+				g.cfg.Log.Debug().Err(err).Stringer("peer", a).Msg("Cache peer cannot be joined; trying again")
 			}
 		}
 	}
@@ -161,12 +171,12 @@ func (g *gossip) join(ctx context.Context, m *memberlist.Memberlist, name string
 	if t := g.targets[name]; t != nil {
 		t.busy = false
 		t.wait = min(max(joinFirst, 2*t.wait), joinLast)
-		t.next = time.Now().Add(jitter(t.wait))
+		t.next = time.Now().Add(timing.Jitter(t.wait))
 	}
 	if err == nil {
 		g.joined(name)
 	}
-	g.due.raise()
+	raise(g.due)
 }
 
 // resolve returns the addresses of a peer, which is given as host:port.
@@ -177,13 +187,13 @@ func resolve(ctx context.Context, peer string) (addrs []netip.AddrPort, err erro
 	if err != nil {
 		return nil, err
 	}
-	port, err := net.DefaultResolver.LookupPort(ctx, "tcp", service)
+	number, err := net.DefaultResolver.LookupPort(ctx, "tcp", service)
 	if err != nil {
 		return nil, err
 	}
 	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	for _, ip := range ips {
-		addrs = append(addrs, unzoned(netip.AddrPortFrom(ip, uint16(port))))
+		addrs = append(addrs, port.Unzoned(netip.AddrPortFrom(ip, uint16(number))))
 	}
 	return addrs, err
 }

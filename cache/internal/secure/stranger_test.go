@@ -1,4 +1,4 @@
-package cache
+package secure
 
 import (
 	"bytes"
@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 )
 
 // stranger speaks TLS as either end does, but has no key.
@@ -46,10 +48,10 @@ func TestManInTheMiddle(t *testing.T) {
 	var wg sync.WaitGroup
 	wg.Go(func() { io.Copy(right, left) })
 	wg.Go(func() { io.Copy(left, right) })
-	if err := <-serverErr; !errors.Is(err, errWrongKey) {
+	if err := <-serverErr; !errors.Is(err, ErrWrongKey) {
 		t.Errorf("the server says %v", err)
 	}
-	if err := <-clientErr; !errors.Is(err, errWrongKey) {
+	if err := <-clientErr; !errors.Is(err, ErrWrongKey) {
 		t.Errorf("the client says %v", err)
 	}
 	him.Close()
@@ -95,15 +97,17 @@ func TestStranger(t *testing.T) {
 		say  func(conn net.Conn)
 		want error
 	}{
-		"random proof": {func(c net.Conn) { stranger(t, c, false).Write(bytes.Repeat([]byte{9}, 36)) }, errWrongKey},
+		"random proof": {func(c net.Conn) { stranger(t, c, false).Write(bytes.Repeat([]byte{9}, 36)) }, ErrWrongKey},
 		"the right id": {func(c net.Conn) {
 			stranger(t, c, false).Write(append(g.keys.Load().stream[0].id(), make([]byte, 32)...))
-		}, errWrongKey},
-		"garbage like TLS": {func(c net.Conn) { c.Write(append([]byte{firstTLS}, "ET / HTTP/1.1\r\n\r\n"...)) }, errMalformed},
-		"the clear":        {func(c net.Conn) { c.Write([]byte(streamMagic)) }, errNeedsKey},
+		}, ErrWrongKey},
+		"garbage like TLS": {func(c net.Conn) {
+			c.Write(append([]byte{FirstTLS}, "ET / HTTP/1.1\r\n\r\n"...))
+		}, frame.ErrMalformed},
+		"the clear": {func(c net.Conn) { c.Write([]byte(plainMagic)) }, ErrNeedsKey},
 		"an old TLS": {func(c net.Conn) {
 			tls.Client(c, &tls.Config{InsecureSkipVerify: true, MaxVersion: tls.VersionTLS12}).Handshake()
-		}, errMalformed},
+		}, frame.ErrMalformed},
 		"nothing, and the end": {func(c net.Conn) { c.Close() }, io.EOF},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -174,7 +178,7 @@ func (c *tap) sent() []byte {
 
 // TestSlowAnswer: from the first byte on, the other end has little time.
 func TestSlowAnswer(t *testing.T) {
-	for _, say := range [][]byte{{firstTLS, 3, 3, 1, 0, 0, 0}, append([]byte(obituaryMagic), 1, 2, 3)} {
+	for _, say := range [][]byte{{FirstTLS, 3, 3, 1, 0, 0, 0}, append([]byte(noticeMagic), 1, 2, 3)} {
 		t.Run(string(say), func(t *testing.T) {
 			t.Parallel()
 			here, there := connected(t)
@@ -203,30 +207,30 @@ func (c *silent) Close() error {
 // time enough. Who has said what it wants, or was dialled, is no stranger.
 func TestCrowd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &Cache{conns: map[*conn]struct{}{}, guard: newTestGuard(t, "c")}
-		var conns []*conn
+		g := newTestGuard(t, "c")
+		var conns []*Conn
 		enter := func(dialled bool, want error) {
 			t.Helper()
-			x := newConn(&silent{}, dialled)
-			if err := c.track(x); err != want {
+			x := NewConn(&silent{}, dialled)
+			if err := g.Track(x); err != want {
 				t.Fatalf("track: %v, want %v", err, want)
 			} else if err == nil {
 				conns = append(conns, x)
 			}
 		}
 		closed := func(i int) bool { return conns[i].Conn.(*silent).closed }
-		for range maxStrangers {
+		for range MaxStrangers {
 			enter(false, nil)
-			time.Sleep(fairTime / maxStrangers / 2)
+			time.Sleep(fairTime / MaxStrangers / 2)
 		}
-		enter(false, errCrowded)
+		enter(false, ErrCrowded)
 		enter(true, nil)
 		time.Sleep(fairTime)
 		enter(false, nil)
-		if !closed(0) || closed(1) || c.forget(conns[0]) {
+		if !closed(0) || closed(1) || g.Forget(conns[0]) {
 			t.Error("not the oldest was pushed out")
 		}
-		if err := c.admit(conns[1]); err != nil {
+		if err := g.Admit(conns[1]); err != nil {
 			t.Error(err)
 		}
 		enter(false, nil)

@@ -1,4 +1,4 @@
-package cache
+package secure
 
 import (
 	"bytes"
@@ -8,18 +8,20 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 )
 
-func obituaryBytes(o Obituary) []byte {
-	b := append([]byte(obituaryMagic), o.Instance[:]...)
+func noticeBytes(o DeathNotice) []byte {
+	b := append([]byte(noticeMagic), o.Instance[:]...)
 	b = append(b, o.Secret[:]...)
 	return binary.BigEndian.AppendUint64(b, uint64(o.Age))
 }
 
-// TestObituaryInstead has a keeper answer a client that wants TLS.
-func TestObituaryInstead(t *testing.T) {
-	want := Obituary{Instance: InstanceID{1, 2}, Secret: [32]byte{3, 4}, Age: 5 * time.Millisecond}
-	all := obituaryBytes(want)
+// TestDeathNoticeInstead has a keeper answer a client that wants TLS.
+func TestDeathNoticeInstead(t *testing.T) {
+	want := DeathNotice{Instance: [16]byte{1, 2}, Secret: [32]byte{3, 4}, Age: 5 * time.Millisecond}
+	all := noticeBytes(want)
 	for _, cut := range []int{0, 1, 4, 59} { // where a segment may end
 		client, keeper := connected(t)
 		go func() {
@@ -32,14 +34,14 @@ func TestObituaryInstead(t *testing.T) {
 			io.Copy(io.Discard, keeper)
 		}()
 		_, err := dialled(newTestGuard(t, "c", keyA), client)
-		if o, ok := errors.AsType[*obituaryError](err); !ok || o.Obituary != want {
+		if o, ok := errors.AsType[*DeadError](err); !ok || o.Notice != want {
 			t.Errorf("cut at %d: %v", cut, err)
 		}
 	}
 }
 
-func TestReadObituary(t *testing.T) {
-	good := obituaryBytes(Obituary{Instance: InstanceID{1}, Age: time.Second})
+func TestReadDeathNotice(t *testing.T) {
+	good := noticeBytes(DeathNotice{Instance: [16]byte{1}, Age: time.Second})
 	if len(good) != 60 {
 		t.Fatalf("%d bytes", len(good))
 	}
@@ -54,9 +56,9 @@ func TestReadObituary(t *testing.T) {
 	}{
 		{good, nil}, {append(bytes.Clone(good), 1), nil},
 		{nil, io.EOF}, {good[:59], io.ErrUnexpectedEOF},
-		{edit(3, 'C'), errMalformed}, {edit(52, 0x80), errMalformed},
+		{edit(3, 'C'), frame.ErrMalformed}, {edit(52, 0x80), frame.ErrMalformed},
 	} {
-		if _, err := ReadObituary(bytes.NewReader(tt.b)); !errors.Is(err, tt.want) {
+		if _, err := ReadDeathNotice(bytes.NewReader(tt.b)); !errors.Is(err, tt.want) {
 			t.Errorf("%x: %v, want %v", tt.b, err, tt.want)
 		}
 	}

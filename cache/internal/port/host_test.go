@@ -1,4 +1,4 @@
-package cache
+package port
 
 import (
 	"errors"
@@ -7,13 +7,11 @@ import (
 	"syscall"
 	"testing"
 	"time"
-
-	"github.com/rs/zerolog"
 )
 
 func TestListenOnePort(t *testing.T) {
 	for _, bind := range []string{"127.0.0.1:0", "[::1]:0"} {
-		l, p, err := hostNetwork{}.Listen(netip.MustParseAddrPort(bind))
+		l, p, err := Host{}.Listen(netip.MustParseAddrPort(bind))
 		if errors.Is(err, syscall.EADDRNOTAVAIL) || errors.Is(err, syscall.EAFNOSUPPORT) {
 			t.Logf("no %s here", bind)
 			continue
@@ -31,8 +29,7 @@ func TestListenOnePort(t *testing.T) {
 
 // A number that is free for TCP and not for UDP is passed over.
 func TestListenBusy(t *testing.T) {
-	log := &gossipLog{}
-	h := hostNetwork{log: zerolog.New(log), wait: 300 * time.Millisecond}
+	h := Host{Wait: 300 * time.Millisecond}
 	for _, network := range []string{"tcp", "udp"} {
 		l, p, err := h.Listen(netip.MustParseAddrPort("127.0.0.1:0"))
 		if err != nil {
@@ -51,7 +48,7 @@ func TestListenBusy(t *testing.T) {
 		}
 		// The predecessor's keeper lets go.
 		freed := time.AfterFunc(150*time.Millisecond, func() { free() })
-		h.wait = portWait
+		h.Wait = BusyWait
 		l, p, err = h.Listen(at)
 		if err != nil {
 			t.Fatalf("after it was let go: %v", err)
@@ -64,7 +61,7 @@ func TestListenBusy(t *testing.T) {
 		}
 		l.Close()
 		p.Close()
-		h.wait = 300 * time.Millisecond
+		h.Wait = 300 * time.Millisecond
 	}
 	if _, _, err := h.Listen(netip.MustParseAddrPort("192.0.2.1:0")); !errors.Is(err, syscall.EADDRNOTAVAIL) {
 		t.Errorf("an address of others: %v", err)

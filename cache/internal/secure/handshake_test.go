@@ -1,4 +1,4 @@
-package cache
+package secure
 
 import (
 	"bytes"
@@ -11,11 +11,14 @@ import (
 	"testing"
 )
 
+// plainMagic is how a stream without TLS begins.
+const plainMagic = "ILHC"
+
 var keyA, keyB = [32]byte{'a'}, [32]byte{'b'}
 
-func newTestGuard(t testing.TB, cluster string, keys ...[32]byte) *guard {
+func newTestGuard(t testing.TB, cluster string, keys ...[32]byte) *Guard {
 	t.Helper()
-	g, err := newGuard(cluster, keys)
+	g, err := NewGuard(cluster, keys)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,9 +46,9 @@ func connected(t testing.TB) (client, server net.Conn) {
 }
 
 // dialled secures the end that dialled, as a cache does.
-func dialled(g *guard, raw net.Conn) (*conn, error) {
-	c := newConn(raw, true)
-	err := g.client(c)
+func dialled(g *Guard, raw net.Conn) (*Conn, error) {
+	c := NewConn(raw, true)
+	err := g.Client(c)
 	if err != nil {
 		_ = c.Close()
 	}
@@ -53,11 +56,11 @@ func dialled(g *guard, raw net.Conn) (*conn, error) {
 }
 
 // accepted secures the other end.
-func accepted(g *guard, raw net.Conn) (*conn, error) {
-	c := newConn(raw, false)
-	first, err := c.in.Peek(1)
+func accepted(g *Guard, raw net.Conn) (*Conn, error) {
+	c := NewConn(raw, false)
+	first, err := c.First()
 	if err == nil {
-		err = g.server(c, first[0])
+		err = g.Server(c, first)
 	}
 	if err != nil {
 		_ = c.Close()
@@ -67,17 +70,17 @@ func accepted(g *guard, raw net.Conn) (*conn, error) {
 
 // ends is both ends after their handshake, and what they say of it.
 type ends struct {
-	client, server       *conn
+	client, server       *Conn
 	clientErr, serverErr error
 }
 
-func handshake(t testing.TB, client, server *guard) (s ends) {
+func handshake(t testing.TB, client, server *Guard) (s ends) {
 	t.Helper()
 	c, d := connected(t)
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		if s.client, s.clientErr = dialled(client, c); s.clientErr == nil && client.keys.Load().sends {
-			_, s.clientErr = s.client.Write([]byte(streamMagic)) // else nothing comes
+		if s.client, s.clientErr = dialled(client, c); s.clientErr == nil && client.keys.Load().SendsPlain {
+			_, s.clientErr = s.client.Write([]byte(plainMagic)) // else nothing comes
 			s.client.asks = false
 		}
 	})
@@ -118,17 +121,17 @@ func TestGuards(t *testing.T) {
 	}{
 		{"no keys", nil, nil, "", nil, nil},
 		{"one key", keys{keyA}, keys{keyA}, "", nil, nil},
-		{"another key", keys{keyA}, keys{keyB}, "", errWrongKey, errWrongKey},
-		{"another cluster", keys{keyA}, keys{keyA}, "other", errWrongKey, errWrongKey},
-		{"key against none", keys{keyA}, nil, "", errHasNoKey, errHasNoKey},
-		{"none against key", nil, keys{keyA}, "", nil, errNeedsKey},
+		{"another key", keys{keyA}, keys{keyB}, "", ErrWrongKey, ErrWrongKey},
+		{"another cluster", keys{keyA}, keys{keyA}, "other", ErrWrongKey, ErrWrongKey},
+		{"key against none", keys{keyA}, nil, "", ErrHasNoKey, ErrHasNoKey},
+		{"none against key", nil, keys{keyA}, "", nil, ErrNeedsKey},
 		{"rotation, the server is first to accept both", keys{keyA}, keys{keyA, keyB}, "", nil, nil},
 		{"rotation, the client is first to accept both", keys{keyA, keyB}, keys{keyA}, "", nil, nil},
 		{"rotation, the client is first to use the new one", keys{keyB, keyA}, keys{keyA, keyB}, "", nil, nil},
 		{"rotation, the server is first to use the new one", keys{keyA, keyB}, keys{keyB, keyA}, "", nil, nil},
 		{"rotation, the client is first to drop the old one", keys{keyB}, keys{keyB, keyA}, "", nil, nil},
 		{"rotation, the server is first to drop the old one", keys{keyB, keyA}, keys{keyB}, "", nil, nil},
-		{"rotation, a step left out", keys{keyB, keyA}, keys{keyA}, "", errWrongKey, errWrongKey},
+		{"rotation, a step left out", keys{keyB, keyA}, keys{keyA}, "", ErrWrongKey, ErrWrongKey},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			cluster := "c"
@@ -138,14 +141,15 @@ func TestGuards(t *testing.T) {
 			a, b := newTestGuard(t, cluster, tt.client...), newTestGuard(t, "c", tt.server...)
 			s := handshake(t, a, b)
 			if !errors.Is(s.clientErr, tt.clientErr) || !errors.Is(s.serverErr, tt.serverErr) {
-				t.Fatalf("client: %v, want %v; server: %v, want %v", s.clientErr, tt.clientErr, s.serverErr, tt.serverErr)
+				t.Fatalf("client: %v, want %v; server: %v, want %v",
+					s.clientErr, tt.clientErr, s.serverErr, tt.serverErr)
 			}
 			if tt.clientErr != nil || tt.serverErr != nil {
 				return
 			}
 			if len(tt.client) == 0 { // the first bytes come again
 				var b [4]byte
-				if _, err := io.ReadFull(s.server, b[:]); err != nil || string(b[:]) != streamMagic {
+				if _, err := io.ReadFull(s.server, b[:]); err != nil || string(b[:]) != plainMagic {
 					t.Errorf("first bytes %q, %v", b, err)
 				}
 			}
@@ -167,12 +171,14 @@ func TestGuards(t *testing.T) {
 
 // TestProof pins the bytes that a key and a binding give (PROTOCOL.md §10).
 func TestProof(t *testing.T) {
-	k := newKeySet("c", [][32]byte{keyA}).stream[0]
+	k := DeriveKeys("c", [][32]byte{keyA}).stream[0]
 	binding := bytes.Repeat([]byte{7}, bindingSize)
 	for _, tt := range []struct{ what, got, want string }{
 		{"id", hex.EncodeToString(k.id()), "52413fba"},
-		{"client", hex.EncodeToString(k.prove(roleClient, binding)), "58b9c5aac0a9a17946573471bbd7f5ec083106beb9b05821dda8de7d2235bd68"},
-		{"server", hex.EncodeToString(k.prove(roleServer, binding)), "d28ecb69dc953f789ad37b39ef33f7014ddae4e92059e19954ac6c4267e922cc"},
+		{"client", hex.EncodeToString(k.prove(roleClient, binding)),
+			"58b9c5aac0a9a17946573471bbd7f5ec083106beb9b05821dda8de7d2235bd68"},
+		{"server", hex.EncodeToString(k.prove(roleServer, binding)),
+			"d28ecb69dc953f789ad37b39ef33f7014ddae4e92059e19954ac6c4267e922cc"},
 	} {
 		if tt.got != tt.want {
 			t.Errorf("%s: %s, want %s", tt.what, tt.got, tt.want)
@@ -208,7 +214,7 @@ func TestWriteBoth(t *testing.T) {
 			s.server.Conn = counted
 		}
 		sent := make(chan error, 1)
-		go func() { sent <- s.server.writeBoth(header, body) }()
+		go func() { sent <- s.server.WriteBoth(header, body) }()
 		got := make([]byte, len(header)+len(body))
 		if _, err := io.ReadFull(s.client, got); err != nil || string(got) != string(header)+string(body) {
 			t.Errorf("what arrives differs, %v", err)

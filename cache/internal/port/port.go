@@ -1,0 +1,167 @@
+// Package port owns the cache's TCP and UDP socket, which have the same port number. Gossip uses both of them, and
+// replication uses the TCP socket.
+package port
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/timing"
+)
+
+const (
+	// maxDatagram is the size of the read buffer in bytes, larger than any datagram that gossip sends.
+	maxDatagram = 2048
+
+	failPause    = 5 * time.Millisecond
+	failPauseMax = time.Second
+	maxFails     = 20
+)
+
+// Port has the two sockets. They can be replaced while it is in use. It is safe for concurrent use.
+type Port struct {
+	now  atomic.Pointer[bound]
+	warn func(subject string) *zerolog.Event
+}
+
+// New returns a Port with the given sockets. warn begins a warning about a subject, or returns nil to suppress it.
+func New(l net.Listener, packets net.PacketConn, warn func(subject string) *zerolog.Event) *Port {
+	p := &Port{warn: warn}
+	p.now.Store(newBound(l, packets))
+	return p
+}
+
+// bound has the TCP and the UDP socket that are bound to one address.
+type bound struct {
+	listener net.Listener
+	packets  net.PacketConn
+	local    netip.AddrPort // address of the sockets, with the zone if it is a link-local IPv6 address
+	addr     netip.AddrPort // address that other instances use, without a zone
+}
+
+func newBound(l net.Listener, p net.PacketConn) *bound {
+	a, _ := netip.ParseAddrPort(l.Addr().String()) // after an error the address is invalid, which the cache reports
+	return &bound{listener: l, packets: p, local: a, addr: Unzoned(advertised(a))}
+}
+
+func (b *bound) close() error { return errors.Join(b.listener.Close(), b.packets.Close()) }
+
+// Replace closes the sockets, and uses the given ones from now on.
+func (p *Port) Replace(l net.Listener, packets net.PacketConn) {
+	_ = p.now.Swap(newBound(l, packets)).close()
+}
+
+// Close closes both sockets.
+func (p *Port) Close() error { return p.now.Load().close() }
+
+// CloseListener closes the TCP socket only.
+func (p *Port) CloseListener() { _ = p.now.Load().listener.Close() }
+
+// ClosePackets closes the UDP socket only.
+func (p *Port) ClosePackets() { _ = p.now.Load().packets.Close() }
+
+// ListenerFile returns a copy of the TCP socket for another process. The caller closes it.
+func (p *Port) ListenerFile() (*os.File, error) { return listenerFile(p.now.Load().listener) }
+
+// Local returns the address of the sockets, with the zone if it is a link-local IPv6 address.
+func (p *Port) Local() netip.AddrPort { return p.now.Load().local }
+
+// Addr returns the address that other instances use.
+func (p *Port) Addr() netip.AddrPort { return p.now.Load().addr }
+
+// Zoned adds this host's zone to a link-local address. Other instances send such addresses without a
+// zone, because zones differ from host to host.
+func (p *Port) Zoned(a netip.AddrPort) netip.AddrPort {
+	if a.Addr().Is6() && a.Addr().IsLinkLocalUnicast() && a.Addr().Zone() == "" {
+		return netip.AddrPortFrom(a.Addr().WithZone(p.now.Load().local.Addr().Zone()), a.Port())
+	}
+	return a
+}
+
+// Unzoned returns an address in the form in which instances send it to each other.
+func Unzoned(a netip.AddrPort) netip.AddrPort {
+	return netip.AddrPortFrom(a.Addr().Unmap().WithZone(""), a.Port())
+}
+
+// backOff sleeps after a socket error, and reports whether the caller should retry. It gives up after
+// maxFails consecutive errors, except when the system is out of file descriptors or memory.
+func (p *Port) backOff(ctx context.Context, what string, err error, fails int) bool {
+	noDescriptors := errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
+	noMemory := errors.Is(err, syscall.ENOBUFS) || errors.Is(err, syscall.ENOMEM)
+	passes := noDescriptors || noMemory
+	if errors.Is(err, net.ErrClosed) || !passes && fails >= maxFails {
+		return false
+	}
+	p.warn(what).Err(err).Msgf("The cache cannot %s at the moment; trying again", what)
+	timing.Sleep(ctx, nil, min(failPause<<min(fails, 10), failPauseMax))
+	return true
+}
+
+// Accept accepts connections until the TCP socket is closed, and passes each one to the callback, which must not
+// block.
+func (p *Port) Accept(ctx context.Context, do func(net.Conn)) error {
+	return p.withSockets(func(b *bound) error { return p.AcceptOn(ctx, b.listener, do) })
+}
+
+// AcceptOn is like Accept for any listener.
+func (p *Port) AcceptOn(ctx context.Context, l net.Listener, do func(net.Conn)) error {
+	for fails := 0; ; fails++ {
+		conn, err := l.Accept()
+		switch {
+		case err == nil:
+			fails = -1
+			do(conn)
+		case ctx.Err() != nil:
+			return nil
+		case !p.backOff(ctx, "accept connections", err, fails):
+			return fmt.Errorf("cannot accept on %v: %w", l.Addr(), err)
+		}
+	}
+}
+
+// Send sends a datagram.
+func (p *Port) Send(b []byte, to netip.AddrPort) error {
+	_, err := p.now.Load().packets.WriteTo(b, net.UDPAddrFromAddrPort(p.Zoned(to)))
+	return err
+}
+
+// Receive passes each datagram to the callback until the UDP socket is closed. The callback must not keep b.
+func (p *Port) Receive(ctx context.Context, do func(b []byte, from net.Addr)) error {
+	return p.withSockets(func(b *bound) error { return p.receive(ctx, b.packets, do) })
+}
+
+func (p *Port) receive(ctx context.Context, from net.PacketConn, do func([]byte, net.Addr)) error {
+	buf := make([]byte, maxDatagram)
+	for fails := 0; ; fails++ {
+		n, addr, err := from.ReadFrom(buf)
+		switch {
+		case err == nil:
+			fails = -1
+			do(buf[:n], addr)
+		case ctx.Err() != nil:
+			return nil
+		case !p.backOff(ctx, "receive datagrams", err, fails):
+			return fmt.Errorf("receive on %v: %w", from.LocalAddr(), err)
+		}
+	}
+}
+
+// withSockets runs the callback on the current sockets. If it fails because Replace has replaced them, it
+// is retried on the new ones.
+func (p *Port) withSockets(do func(*bound) error) error {
+	for {
+		b := p.now.Load()
+		if err := do(b); err == nil || p.now.Load() == b {
+			return err
+		}
+	}
+}

@@ -1,0 +1,156 @@
+package secure
+
+import (
+	"bufio"
+	"bytes"
+	"crypto/tls"
+	"errors"
+	"net"
+	"sync"
+	"syscall"
+	"time"
+)
+
+const (
+	// peekSize is the size of the read buffer until the other end has proved that it has a valid key.
+	peekSize = 64
+	// pipeSize is the size of the buffers for TLS. Each can hold an encrypted segment of the replication log.
+	pipeSize = 264 << 10
+)
+
+// Conn is the connection of a stream: a socket, with TLS over it if there is a key.
+type Conn struct {
+	net.Conn // the socket
+	in       *bufio.Reader
+	tls      *tls.Conn // nil: the connection is not encrypted
+	key      streamKey // the key that the other end has proved to have
+	asks     bool      // this end has opened the connection, and received nothing yet
+
+	dialled bool      // this end has opened the connection
+	since   time.Time // when the connection began
+	known   bool      // the other end has proved that it has a valid key, or needs none; Guard.mu guards this
+
+	writing sync.Mutex // held during a write over TLS
+
+	mu   sync.Mutex // guards the fields below
+	hold bool       // bytes are collected in out until it is full
+	out  []byte     // bytes that TLS has written and that wait to be sent
+}
+
+// NewConn wraps a socket. dialled says whether this end has opened it.
+func NewConn(c net.Conn, dialled bool) *Conn {
+	return &Conn{Conn: c, in: bufio.NewReaderSize(c, peekSize), asks: dialled, dialled: dialled, since: time.Now()}
+}
+
+// First returns the first byte that the other end has sent, without consuming it.
+func (c *Conn) First() (byte, error) {
+	b, err := c.in.Peek(1)
+	if err != nil {
+		return 0, err
+	}
+	return b[0], nil
+}
+
+// Read implements net.Conn.
+func (c *Conn) Read(b []byte) (int, error) {
+	if c.tls != nil {
+		return c.tls.Read(b)
+	}
+	return c.read(b)
+}
+
+// Write implements net.Conn.
+func (c *Conn) Write(b []byte) (int, error) {
+	if c.tls == nil {
+		return c.write(b)
+	}
+	return len(b), c.WriteBoth(b, nil)
+}
+
+// WriteBoth writes a header and a body with one system call. Without TLS it does not copy them.
+func (c *Conn) WriteBoth(header, body []byte) error {
+	if c.tls == nil {
+		both := net.Buffers{header, body}
+		_, err := both.WriteTo(c.Conn)
+		return err
+	}
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	c.setBuffering(true)
+	_, err := c.tls.Write(header)
+	if err == nil {
+		_, err = c.tls.Write(body)
+	}
+	return errors.Join(err, c.setBuffering(false))
+}
+
+// setBuffering turns the buffering of TLS output on or off, and flushes the buffer. Without buffering, each
+// TLS record of 16 KiB costs a system call.
+func (c *Conn) setBuffering(hold bool) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.hold = hold
+	return c.flush()
+}
+
+// flush sends the bytes that were collected in out.
+func (c *Conn) flush() error {
+	if len(c.out) == 0 {
+		return nil
+	}
+	_, err := c.write(c.out)
+	c.out = c.out[:0]
+	return err
+}
+
+// read reads from the socket. On an outgoing connection, it turns two possible first replies into errors: an
+// alert that the peer has no key for TLS, and a [DeathNotice], which a helper process sends for a dead peer.
+func (c *Conn) read(b []byte) (int, error) {
+	if c.asks {
+		first, err := c.in.Peek(len(noKeyAlert))
+		if err != nil {
+			return 0, err
+		}
+		_ = c.SetDeadline(time.Now().Add(StrangerTime))
+		if bytes.Equal(first, noKeyAlert[:]) {
+			return 0, ErrHasNoKey
+		}
+		if string(first[:len(noticeMagic)]) == noticeMagic {
+			notice, err := ReadDeathNotice(c.in)
+			if err != nil {
+				return 0, err
+			}
+			return 0, &DeadError{notice}
+		}
+		c.asks = false
+	}
+	return c.in.Read(b)
+}
+
+// write writes to the socket. A peer that rejects the handshake sends its reason and closes the connection,
+// which can make a write fail with EPIPE or ECONNRESET. During the handshake, write ignores these errors, so
+// that the caller goes on to read the reason.
+func (c *Conn) write(b []byte) (int, error) {
+	n, err := c.Conn.Write(b)
+	if c.asks && (errors.Is(err, syscall.EPIPE) || errors.Is(err, syscall.ECONNRESET)) {
+		return len(b), nil
+	}
+	return n, err
+}
+
+// tlsTransport is the connection that TLS runs over. It can batch several TLS records into one write.
+type tlsTransport struct{ *Conn }
+
+// Read implements net.Conn.
+func (r tlsTransport) Read(b []byte) (int, error) { return r.read(b) }
+
+// Write implements net.Conn.
+func (r tlsTransport) Write(b []byte) (int, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.out = append(r.out, b...)
+	if r.hold && len(r.out) < pipeSize {
+		return len(b), nil
+	}
+	return len(b), r.flush()
+}

@@ -1,0 +1,143 @@
+package secure
+
+import (
+	"crypto/tls"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// These limits keep idle connections from locking out real peers. At most MaxStrangers incoming connections may be in
+// the handshake at once. At the limit, a new connection replaces the oldest one, or is refused if all are younger than
+// fairTime.
+const (
+	StrangerTime = 2 * time.Second        // how long the other end may take for each of its first messages
+	fairTime     = 100 * time.Millisecond // enough for a handshake on a busy machine
+	MaxStrangers = 64
+)
+
+// Errors of [Guard.Track].
+var (
+	ErrCrowded = errors.New("cache: too many connections at once")
+	ErrClosed  = errors.New("cache: closed")
+)
+
+// Guard authenticates the peer at the other end of each stream, and keeps a list of the open connections so that it
+// can close them. It is safe for concurrent use.
+type Guard struct {
+	cert tls.Certificate
+	keys atomic.Pointer[Keys]
+
+	mu     sync.Mutex // guards the fields below, and Conn.known
+	conns  map[*Conn]struct{}
+	closed bool
+}
+
+// NewGuard creates a guard that uses the given keys. If there are none, streams are not encrypted.
+func NewGuard(cluster string, keys [][32]byte) (g *Guard, err error) {
+	g = &Guard{conns: map[*Conn]struct{}{}}
+	g.keys.Store(DeriveKeys(cluster, keys))
+	if len(keys) > 0 {
+		g.cert, err = selfSignedCert()
+	}
+	return g, err
+}
+
+// Keys returns the present keys.
+func (g *Guard) Keys() *Keys { return g.keys.Load() }
+
+// SetKeys replaces the keys, and returns the previous ones. It closes the connections that the new keys do not admit.
+func (g *Guard) SetKeys(keys *Keys) (previous *Keys) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	previous = g.keys.Swap(keys)
+	for c := range g.conns {
+		if c.known && !g.admits(c) {
+			_ = c.Close()
+		}
+	}
+	return previous
+}
+
+// admits reports whether the key of a stream is still one of this instance's keys. It admits an unencrypted
+// stream if this instance accepts plaintext.
+func (g *Guard) admits(c *Conn) bool {
+	keys := g.keys.Load()
+	if c.tls == nil {
+		return keys.AcceptsPlain
+	}
+	return slices.Contains(keys.stream, c.key)
+}
+
+// Track registers a connection, so that other goroutines can close it. It also enforces MaxStrangers, the limit on
+// incoming connections that are still in the handshake.
+func (g *Guard) Track(c *Conn) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.closed {
+		return ErrClosed
+	}
+	strangers, oldest := 0, c
+	for o := range g.conns {
+		if !o.known && !o.dialled {
+			strangers++
+			if o.since.Before(oldest.since) {
+				oldest = o
+			}
+		}
+	}
+	if !c.dialled && strangers >= MaxStrangers {
+		if c.since.Sub(oldest.since) < fairTime {
+			return ErrCrowded
+		}
+		delete(g.conns, oldest)
+		_ = oldest.Close()
+	}
+	g.conns[c] = struct{}{}
+	return nil
+}
+
+// Admit marks a connection as authenticated. It fails if the key used in the handshake is no longer configured.
+func (g *Guard) Admit(c *Conn) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !g.admits(c) {
+		return ErrWrongKey
+	}
+	c.known = true
+	return nil
+}
+
+// Forget unregisters a connection. It returns false if the connection was already dropped because too many were open.
+func (g *Guard) Forget(c *Conn) (tracked bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	_, tracked = g.conns[c]
+	delete(g.conns, c)
+	return tracked
+}
+
+// Drop closes and unregisters a connection.
+func (g *Guard) Drop(c *Conn) {
+	_ = c.Close()
+	g.Forget(c)
+}
+
+// Disconnect closes all registered connections.
+func (g *Guard) Disconnect() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for c := range g.conns {
+		_ = c.Close()
+	}
+}
+
+// Close closes all registered connections, and makes Track refuse new ones.
+func (g *Guard) Close() {
+	g.mu.Lock()
+	g.closed = true
+	g.mu.Unlock()
+	g.Disconnect()
+}
