@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/schemes"
 )
 
 // A kind is the type of a setting, such as port or duration. Its set function parses a value and stores it in
@@ -185,8 +187,8 @@ func splitList(v, separators string) []string {
 // URL, which may contain a password.
 func parseStore(v string) (string, *Fault) {
 	scheme, rest, _ := strings.Cut(v, "://")
-	if rest == "" || !slices.Contains([]string{"postgres", "postgresql", "mysql", "etcd"}, scheme) {
-		return v, complain("write postgres://USER@HOST/DATABASE, mysql://USER@HOST/DATABASE or etcd://HOST:PORT/PREFIX", "it is not the URL of a PostgreSQL, MySQL or etcd database")
+	if rest == "" || !schemes.Known(scheme) {
+		return v, complain("write "+schemes.URLs(), "it is not the URL of a %s database", schemes.Databases())
 	}
 	return v, nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/failover"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/schemes"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 	"github.com/interlok-ha/interlok-ha/witness"
 	"github.com/interlok-ha/interlok-ha/workload"
@@ -28,9 +29,9 @@ func OpenWitness(s *config.Settings) (store witness.Store, err error) {
 		name += fmt.Sprint("/", s.Generation)
 	}
 	if store, err = witness.Open(s.Election.Witness, name); err != nil {
-		instead := "write postgres://USER@HOST/DATABASE, mysql://USER@HOST/DATABASE or etcd://HOST:PORT,HOST:PORT/PREFIX"
+		instead := "write " + schemes.URLs()
 		if errors.Is(err, witness.ErrNoDriver) {
-			instead = `add the line import _ "github.com/interlok-ha/interlok-ha/witness/postgres" to the program, or the same with mysql or etcd`
+			instead = schemes.ImportHint()
 		}
 		return nil, config.Faults{{Place: originOf(s, witnessKey), Key: witnessKey, Wrong: err.Error(), Instead: instead}}
 	}

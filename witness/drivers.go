@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/interlok-ha/interlok-ha/internal/schemes"
 )
 
 // A Driver creates one cluster's Store from a database URL. It does not connect yet.
@@ -11,9 +13,12 @@ type Driver func(url, cluster string) (Store, error)
 
 var drivers = map[string]Driver{}
 
-// Register makes Open use the driver d for URLs that begin with scheme. The package for each kind of
-// database calls Register when it is imported.
-func Register(scheme string, d Driver) { drivers[scheme] = d }
+// Register makes Open use the driver d for URLs that begin with scheme, and makes the setting failover.witness accept
+// these URLs. The package for each kind of database calls Register when it is imported.
+func Register(scheme string, d Driver) {
+	drivers[scheme] = d
+	schemes.Add(scheme)
+}
 
 // ErrNoDriver is returned by Open if the program does not import the package for that kind of database.
 var ErrNoDriver = errors.New("this program has no driver")

@@ -24,7 +24,7 @@ var layers = [][]string{
 	{"demo"},
 	{"examples/orders/shop"},
 	{"node"},
-	{"ha", "witness/postgres", "witness/etcd", "witness/mysql"}, // a program with package ha has no driver that it does not import
+	{"ha", "witness/*"}, // a program with package ha has no driver that it does not import
 	{"instance"},
 	{"instance/internal/steps"},
 	{"instance/internal/apierror", "instance/internal/async", "instance/internal/roles"},
@@ -39,12 +39,15 @@ var layers = [][]string{
 	{"cache/internal/port", "cache/internal/secure"},
 	{"cache/internal/frame", "cache/internal/timing"},
 	{"internal/mcast", "internal/tcp", "internal/vip", "internal/link"},
-	{"internal/boottime", "internal/escape", "internal/smallfile"},
+	{"internal/boottime", "internal/escape", "internal/schemes", "internal/smallfile"},
 }
 
 // outside are packages that only tests and measurements use: no product package
 // imports them.
-var outside = []string{"election/electiontest", "election/position/positiontest", "cache/cachetest", "profiler/profilertest", "witness/witnesstest", "internal/layers", "internal/simtest", "test"}
+var outside = []string{
+	"election/electiontest", "election/position/positiontest", "cache/cachetest", "profiler/profilertest",
+	"witness/witnesstest", "internal/layers", "internal/simtest", "test",
+}
 
 // only says who alone may import a library.
 var only = map[string][]string{
@@ -151,7 +154,9 @@ func files(t *testing.T, root string) []file {
 }
 
 func layerOf(dir string) int {
-	return slices.IndexFunc(layers, func(packages []string) bool { return slices.Contains(packages, dir) })
+	return slices.IndexFunc(layers, func(packages []string) bool {
+		return slices.Contains(packages, dir) || slices.Contains(packages, path.Dir(dir)+"/*")
+	})
 }
 
 func isOutside(dir string) bool {
@@ -271,6 +276,8 @@ func TestFaults(t *testing.T) {
 		{parts + "/steps", `type Config struct{ parent *instance.Node }`, "names Node"},
 		{parts + "/steps", `type Node interface{ Status() }`, "names Node"},
 		{parts + "/steps", `var c = election.Config{Node: id}`, ""},
+		{"witness/new", `import "` + module + `/witness"`, ""},
+		{"ha", `import "` + module + `/witness/new"`, "lies not below"},
 		{"unlisted", ``, "has no layer"},
 		{"election", `import "net/netip"`, ""},
 		{"election", `import "net"`, "no surroundings"},
