@@ -37,7 +37,7 @@ size: ## lines of product code: no comments, blank lines, tests, test helpers, b
 race: ## the packages' tests with the race detector
 	bash .ci/run race
 
-lint: ## gofmt, vet, types on other systems, staticcheck, golangci-lint
+lint: ## gofmt, width of new lines, vet, types on other systems, staticcheck, golangci-lint
 	bash .ci/run format vet staticcheck lint
 
 fuzz: ## the parsers

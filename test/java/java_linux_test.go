@@ -47,7 +47,8 @@ func adapter(t *testing.T, class string, args ...string) []string {
 			t.Fatal(err)
 		}
 		lab.Do(t, "../..", "clients/java/build.sh", built)
-		lab.Do(t, "adapter", "javac", "--release", "8", "-nowarn", "-sourcepath", ".:../../../clients/java/stubs", "-d", built, "Main.java", "Cases.java")
+		lab.Do(t, "adapter", "javac", "--release", "8", "-nowarn", "-sourcepath", ".:../../../clients/java/stubs",
+			"-d", built, "Main.java", "Cases.java")
 	}
 	jar := built + "/interlok-ha-profiler.jar"
 	return append([]string{"java", "-XX:TieredStopAtLevel=1", "-javaagent:" + *weaver, "-Dorg.aspectj.weaver.loadtime.configuration=META-INF/profiler-aop.xml",
