@@ -14,8 +14,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
-// releases are the first version and the latest: what either promised is kept.
-var releases = []string{"276abd0", "f237660"}
+// releases are the first version and the two latest: what any of them promised is kept.
+var releases = []string{"276abd0", "f237660", "1a2e3ab"}
 
 func TestMain(m *testing.M) { os.Exit(lab.Main(m, system.Wanted())) }
 

@@ -54,7 +54,7 @@ func TestMain(m *testing.M) {
 		os.Exit(enter())
 	}
 	if err := raise("lo"); err != nil {
-		fmt.Fprintln(os.Stderr, "bench/scale:", err)
+		fmt.Fprintln(os.Stderr, "test/bench/scale:", err)
 		os.Exit(1)
 	}
 	os.Exit(lab.Main(m, true))
@@ -73,7 +73,7 @@ func enter() int {
 	}
 	if err := cmd.Run(); err != nil {
 		if cmd.ProcessState == nil {
-			fmt.Fprintln(os.Stderr, "bench/scale: make a network namespace:", err)
+			fmt.Fprintln(os.Stderr, "test/bench/scale: make a network namespace:", err)
 			return 1
 		}
 		return cmd.ProcessState.ExitCode()
