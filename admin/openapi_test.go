@@ -205,6 +205,9 @@ func (all schemas) fields(t reflect.Type, name string, properties object, requir
 		if words := enums[name+"."+tag]; words != nil {
 			s["enum"] = words
 		}
+		if name+"."+tag == "Status.problems" {
+			s["description"] = describeProblems()
+		}
 		properties[tag] = s
 		if options == "" {
 			*required = append(*required, tag)

@@ -242,54 +242,6 @@ func (t Time) MarshalJSON() ([]byte, error) {
 	return []byte(`"` + t.String() + `"`), nil
 }
 
-// Finding is a problem that exists now, or advice about a setting.
-type Finding struct {
-	Code string `json:"code"`
-	Text string `json:"text"`
-	// Of names what the problem is about, such as a peer. It distinguishes problems that have the same Code.
-	Of string `json:"-"`
-}
-
-// Codes of problems. More may be added.
-const (
-	ProblemNoMaster         = "no-master"
-	ProblemTwoMasters       = "two-masters"
-	ProblemQuorumLost       = "quorum-lost"
-	ProblemRedundancy       = "redundancy"        // the service stops if one more instance fails
-	ProblemMemberGone       = "member-gone"       // an instance stopped without announcing it
-	ProblemWitness          = "witness"           // the witness has no vote
-	ProblemMulticast        = "multicast"         // no heartbeats arrive by multicast
-	ProblemUnresolved       = "unresolved"        // a peer's name has no address
-	ProblemKey              = "key"               // an instance uses another key for its heartbeats, or none
-	ProblemCacheUnreachable = "cache-unreachable" // a connection between caches is missing, so nothing is replicated over it
-	ProblemInterface        = "interface"
-	ProblemClone            = "clone"     // two instances have the same name
-	ProblemFault            = "fault"     // this instance may neither vote nor become master
-	ProblemPositions        = "positions" // two slaves have the same position, or two Java instances have incompatible versions (protocol version 3.3)
-	ProblemQuorumDiffers    = "quorum-differs"
-	ProblemStandby          = "standby"     // the master's command runs in standby, but does not call wait
-	ProblemDisk             = "disk"        // the state directory cannot be written, or the copy of the cache is not saved
-	ProblemMemory           = "memory"      // the machine or this process has no memory left, or too little for the cache
-	ProblemFence            = "fence"       // the previous master could not be fenced, so the service does not start
-	ProblemVoters           = "voters"      // the instances have not agreed on the voters yet
-	ProblemInFlight         = "in-flight"   // the cache has hardly any room for new messages in flight
-	ProblemCertificate      = "certificate" // the certificate of the HTTP API expires within two weeks
-	ProblemVersion          = "version"     // another instance has had another version for a day
-)
-
-// Codes of advice.
-const (
-	AdviceKeyUnset    = "key-unset"
-	AdviceQuorumUnset = "quorum-unset"
-	AdviceJavaNext    = "java-next" // a Java instance is next, so a hand-over takes as long as a takeover after a crash
-)
-
-// Problems returns the codes of all problems.
-func Problems() []string {
-	return []string{ProblemNoMaster, ProblemTwoMasters, ProblemQuorumLost, ProblemRedundancy, ProblemMemberGone, ProblemWitness, ProblemMulticast, ProblemUnresolved, ProblemKey,
-		ProblemCacheUnreachable, ProblemInterface, ProblemClone, ProblemFault, ProblemPositions, ProblemQuorumDiffers, ProblemStandby, ProblemDisk, ProblemMemory, ProblemFence, ProblemVoters, ProblemInFlight, ProblemCertificate, ProblemVersion}
-}
-
 // List is a list of T, stored as JSON text. A slice would make the structs that contain it incomparable, and
 // break existing programs that use == on them.
 type List[T any] string

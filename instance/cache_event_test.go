@@ -10,6 +10,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/instance/internal/events"
 )
 
 // What happens to the cache is told with the name of whom it is about, though
@@ -19,10 +20,10 @@ func TestCacheEventsHaveNames(t *testing.T) {
 	s := &config.Settings{}
 	s.Name = "me"
 	n := &Node{
-		s: s, id: [16]byte{9}, o: Config{Log: zerolog.New(&log)}, feed: newFeed("me", time.Now()),
+		s: s, id: [16]byte{9}, o: Config{Log: zerolog.New(&log)}, feed: events.NewFeed("me", time.Now()),
 		missed: map[string]bool{}, cacheNames: map[cache.InstanceID]string{},
 	}
-	heard := n.feed.out.Subscribe(t.Context())
+	heard := n.feed.Subscribe(t.Context())
 	<-heard // the present state
 	a, b := cache.InstanceID{1}, cache.InstanceID{2}
 	n.reportCache(cache.Event{Type: cache.EventMember, Peer: a, Name: "a"})

@@ -242,7 +242,7 @@ func (w *command) begin() {
 	if g := w.guard.Load(); g.Until > 0 {
 		r.Feed(g.Epoch, g.Until) // the permission to work may have been extended since the call of Begin
 	}
-	w.n.feed.publish(admin.EventWorkloadStarted, "", "")
+	w.n.feed.Publish(admin.EventWorkloadStarted, "", "")
 }
 
 // tokenPatience is how long the start of COMMAND waits for the fencing token to be written to its file.

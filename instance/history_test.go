@@ -3,6 +3,7 @@ package instance
 import (
 	"encoding/json"
 	"errors"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -229,9 +230,15 @@ func TestHistoryGaps(t *testing.T) {
 
 // An entry that `cache put` has finished counts as done, although no hook wrote it.
 func TestHistoryCountsOutcomes(t *testing.T) {
-	a := openCache(t, "a", nil)
-	promote(t, a)
-	entries, err := a.cache.Named(cache.DefaultName)
+	c, err := cache.Open(cache.Config{Cluster: "test", Name: "a", Bind: netip.MustParseAddrPort("127.0.0.1:0")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = c.Close() }()
+	if err := c.Promote(cache.Reign{Epoch: 3, Instance: c.Instance()}); err != nil {
+		t.Fatal(err)
+	}
+	entries, err := c.Named(cache.DefaultName)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -243,7 +250,7 @@ func TestHistoryCountsOutcomes(t *testing.T) {
 	defer h.close()
 	h.observe(election.Event{Type: election.EventOpened, Epoch: 3})
 	h.recordInFlight(len(ids), ids)
-	m, _ := mirror.New(mirror.Config{Cache: a.cache})
+	m, _ := mirror.New(mirror.Config{Cache: c})
 	err = errors.Join(err, entries.Put(ctx, "plain", []byte("finished")), m.Settle("done", mirror.Done), m.Settle("failed", mirror.Failed), entries.Remove(ctx, "removed"))
 	if err != nil {
 		t.Fatal(err)

@@ -4,11 +4,13 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
 	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
@@ -26,7 +28,8 @@ const (
 // calls it before it starts its work.
 func (n *Node) recordLeftovers() {
 	messages, _ := n.Cache("") // the default cache always exists
-	stats, _ := n.cacheAPI().Stats().Named("")
+	caches := n.cache.Status().Caches
+	stats := caches[slices.IndexFunc(caches, func(c cache.NamedStatus) bool { return c.Spec.Name == cache.DefaultName })]
 	var ids []string
 	if stats.InFlight <= maxTracked {
 		messages.WalkInFlight("", func(e *cache.Entry) bool { ids = append(ids, e.Key); return true })
@@ -59,7 +62,7 @@ func (n *Node) watchTerm(ctx context.Context) error {
 	return n.watchElection(ctx, n.s.Every(), func(v election.View) {
 		master := roles.Followed(v)
 		if roles.IsMaster(v.State) {
-			master = election.PeerView{ID: n.id, State: v.State, Why: n.unready(v)}
+			master = election.PeerView{ID: n.id, State: v.State, Why: n.localFacts(v).Unready()}
 		}
 		n.history.recordService(master, n.s.Every(), n.s.Down())
 		n.history.countOutcomes(messages)
@@ -71,7 +74,7 @@ func (n *Node) watchTerm(ctx context.Context) error {
 func (h *history) recordService(master election.PeerView, interval, lease time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	isIdle := master.Why.Has(notWorking)
+	isIdle := master.Why.Has(diagnose.NotWorking)
 	switch last := h.last(); {
 	case last == nil || last.To != nil || last.ID != master.ID.String():
 	case isIdle:

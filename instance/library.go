@@ -93,7 +93,7 @@ func (w *library) begin() {
 	r := &workCall{master: &Master{n: w.n, ctx: term}, cancel: cancel, drain: drain, ends: make(chan bool, 2), done: make(chan struct{})}
 	r.master.epoch.Store(w.epoch)
 	w.present.Store(r)
-	w.n.feed.publish(admin.EventWorkloadStarted, "", "")
+	w.n.feed.Publish(admin.EventWorkloadStarted, "", "")
 	go func() {
 		defer close(r.done)
 		r.master.inFlight = w.n.mirror.InFlight()

@@ -14,6 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
 	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
 )
 
@@ -27,7 +28,7 @@ func (o orders) Subscribe(ctx context.Context) <-chan admin.Event {
 	if state != admin.StateDrained && state != admin.StateMaintenance {
 		state = "" // other states come from the newest event, which may be newer than this status
 	}
-	return o.feed.out.SubscribeIn(ctx, state)
+	return o.feed.SubscribeIn(ctx, state)
 }
 
 // patience adds a deadline to ctx if it has none. The deadline allows for a complete change of master.
@@ -36,18 +37,6 @@ func (o orders) patience(ctx context.Context) (context.Context, context.CancelFu
 		return ctx, func() {}
 	}
 	return context.WithTimeout(ctx, o.s.Workload.StopTimeout+o.s.Down()+o.s.Every())
-}
-
-// watchElection passes the election's state to the callback, at once and then periodically, until ctx ends.
-func (n *Node) watchElection(ctx context.Context, every time.Duration, look func(election.View)) error {
-	async.Poll(ctx, every, func() bool {
-		v, err := n.manager.View()
-		if err == nil {
-			look(v)
-		}
-		return err != nil
-	})
-	return nil
 }
 
 // until polls the election's state until done returns true. If ctx ends first, it returns a timeout error
@@ -158,7 +147,7 @@ func (o orders) Resume(ctx context.Context) error {
 func (o orders) Promote(ctx context.Context, force bool) error {
 	ctx, cancel := o.patience(ctx)
 	defer cancel()
-	events := o.feed.out.Subscribe(ctx)
+	news := o.feed.Subscribe(ctx)
 	v, err := o.manager.View()
 	switch {
 	case err != nil:
@@ -166,7 +155,7 @@ func (o orders) Promote(ctx context.Context, force bool) error {
 	case roles.IsMaster(v.State):
 		return nil
 	case v.Why.Has(heartbeat.ReasonWitness):
-		return unfit(o.s.Name, firstText(explain(v.Why)))
+		return unfit(o.s.Name, diagnose.Reason(v.Why))
 	case v.Drained:
 		return apierror.New(admin.KindIneligible, "this instance is drained", "interlok-ha resume")
 	case !v.Follow.Instance.IsZero() && (!force || o.positions()):
@@ -178,8 +167,8 @@ func (o orders) Promote(ctx context.Context, force bool) error {
 	err = o.until(ctx, "the promotion", func(now election.View) bool {
 		v = now
 		promoted := roles.IsMaster(v.State)
-		for len(events) > 0 { // the events also show mastership that lasted only for a moment
-			promoted = (<-events).Type == admin.EventPromoted || promoted
+		for len(news) > 0 { // the events also show mastership that lasted only for a moment
+			promoted = (<-news).Type == admin.EventPromoted || promoted
 		}
 		return promoted
 	})
@@ -187,7 +176,8 @@ func (o orders) Promote(ctx context.Context, force bool) error {
 		if force {
 			v.NoMajority = "" // this text advises to use force, which was done
 		}
-		if why := cmp.Or(v.NoMajority, firstText(o.explainOwn(v, o.why(v)))); why != "" {
+		f := o.localFacts(v)
+		if why := cmp.Or(v.NoMajority, f.OwnReason(f.Why())); why != "" {
 			late.Detail += ": " + why
 		}
 	}

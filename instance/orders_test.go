@@ -11,6 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/cacheapi"
 )
 
 // A slave that is asked to pass an order on says at once what the master would:
@@ -49,7 +50,7 @@ var (
 		admin.Caches
 		admin.Comparer
 		admin.Exporter
-	} = cacheAPI{}
+	} = cacheapi.API{}
 )
 
 // Who may be counted on when this instance goes.

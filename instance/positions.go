@@ -21,6 +21,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election/position"
 	"github.com/interlok-ha/interlok-ha/failover"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
 	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
 	"github.com/interlok-ha/interlok-ha/internal/mcast"
 	"github.com/interlok-ha/interlok-ha/internal/tcp"
@@ -189,37 +190,6 @@ func (n *Node) promotionOrder(v election.View) []admin.Place {
 	return line
 }
 
-// slaveConflicts lists conflicts among the slaves, such as two slaves at the same position. Brief conflicts
-// are normal, so the caller reports only those that persist.
-func (n *Node) slaveConflicts(v election.View) (l findings) {
-	line := n.promotionOrder(v)
-	for i, p := range line[min(1, len(line)):] {
-		l.add(line[i].Position == p.Position, admin.ProblemPositions, fmt.Sprint(p.Position),
-			"%s and %s both have position %d: is it configured twice?", line[i].Name, p.Name, p.Position)
-	}
-	java := map[bool]string{} // a Java instance of Interlok before 3.8 (true), which sends an address as its name, and one of a later version (false)
-	for _, p := range v.Peers {
-		if _, err := netip.ParseAddr(p.Name); isJava(p) {
-			java[err == nil] = p.Name
-		}
-	}
-	l.add(len(java) > 1, admin.ProblemPositions, "",
-		"Java instances before Interlok 3.8, as %s, and later ones, as %s, do not understand each other: stop those of one kind", java[true], java[false])
-	return l
-}
-
-// isJava reports whether a peer is an instance of the original Interlok, which is written in Java.
-func isJava(p election.PeerView) bool {
-	ours, _ := heartbeat.IsPingInstance(p.ID)
-	return !ours
-}
-
-// javaNext reports whether the slave that would become master next is a Java instance.
-func (n *Node) javaNext(v election.View) bool {
-	i := slices.IndexFunc(v.Peers, func(p election.PeerView) bool { return p.Position > 0 }) // v.Peers is sorted by position
-	return i >= 0 && isJava(v.Peers[i])
-}
-
 // report periodically logs which instances exist, until ctx ends. The lines have the level trace, and the
 // same text as those of a Java instance.
 func (n *Node) report(ctx context.Context) error {
@@ -250,4 +220,24 @@ func (n *Node) trace(log zerolog.Logger, v election.View) {
 	log.Trace().Msg("My instance: " + self)
 	log.Trace().Msg("Current master instance: " + master)
 	log.Trace().Msg(strings.Join(others, " "))
+}
+
+// describe returns the facts that come from the protocol in use.
+func (n *Node) describe(v election.View) diagnose.Protocol {
+	if !n.positions() {
+		return diagnose.Protocol{
+			Checks:  diagnose.ElectionChecks,
+			Address: n.conn.LocalAddr().String(),
+			Timing:  admin.Settings{DelayMs: n.s.Election.Delay.Milliseconds(), Retries: n.s.Election.Retries},
+		}
+	}
+	ping := n.s.Ping
+	return diagnose.Protocol{
+		Checks:         diagnose.PositionChecks,
+		Address:        n.address,
+		Timing:         admin.Settings{DelayMs: ping.Interval.Milliseconds(), TimeoutMs: ping.Timeout.Milliseconds()},
+		PromotionOrder: n.promotionOrder(v),
+		ByTCP:          n.direct != nil,
+		Strangers:      n.cacheEpochs.strangers(v.Peers),
+	}
 }

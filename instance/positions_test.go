@@ -118,37 +118,6 @@ func TestLine(t *testing.T) {
 	}
 }
 
-// What is told of the line: Java instances have ids of another kind.
-func TestDisorder(t *testing.T) {
-	ours := place(4, "h:4", 1)
-	ours.ID[8] = 0x80
-	for _, tt := range []struct {
-		name  string
-		state heartbeat.State
-		own   int
-		peers []election.PeerView
-		want  []string // their beginnings
-	}{
-		{"in order", heartbeat.StateSlave, 2, []election.PeerView{ours, place(3, "h:3", 3)}, nil},
-		{"with another", heartbeat.StateSlave, 1, []election.PeerView{ours}, []string{"me and h:4"}},
-		{"two others", heartbeat.StateMaster, 0, []election.PeerView{ours, place(2, "h:2", 1)}, []string{"h:4 and h:2"}},
-		{"old ones alone", heartbeat.StateSlave, 1, []election.PeerView{place(2, "fe80::2", 2), place(3, "10.0.0.3", 3)}, nil},
-		{"two kinds", heartbeat.StateSlave, 1, []election.PeerView{place(2, "fe80::2", 2), place(3, "[fe80::3]:0", 3)}, []string{"Java instances"}},
-		{"a Java instance is next", heartbeat.StateMaster, 0, []election.PeerView{place(2, "h:2", 1), ours}, []string{"h:2 and h:4", "a Java instance is next"}},
-	} {
-		n, v, got := positioned(), election.View{State: tt.state, Position: tt.own, Peers: tt.peers}, []string(nil)
-		for _, p := range n.slaveConflicts(v) {
-			got = append(got, p.Text)
-		}
-		for _, a := range n.advice(v)[1:] { // the first is that there is no key
-			got = append(got, a.Text)
-		}
-		if !slices.EqualFunc(got, tt.want, strings.HasPrefix) {
-			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
-		}
-	}
-}
-
 // Whatever times the settings take, the election takes too.
 func TestAcceptedTimes(t *testing.T) {
 	for _, times := range [][2]string{{"3", "20"}, {"3", "4"}, {"3", "1"}, {"1h", "20ms"}, {"10ms", "20ms"}, {"1h", "24h"}, {"10ms", "24h"}} {

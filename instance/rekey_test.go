@@ -20,6 +20,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/events"
 	"github.com/interlok-ha/interlok-ha/listen"
 )
 
@@ -114,7 +115,7 @@ func newTalker(t *testing.T, a *air, id byte, keys string) *talker {
 		t.Fatal(err)
 	}
 	k.Node = &Node{s: s, id: heartbeat.InstanceID{id}, o: Config{Log: zerolog.New(k.log)}, missed: map[string]bool{}, cacheNames: map[cache.InstanceID]string{}}
-	k.feed = newFeed("box", time.Now())
+	k.feed = events.NewFeed("box", time.Now())
 	if err := k.openCache(netip.MustParseAddr("127.0.0.1")); err != nil {
 		t.Fatal(err)
 	}

@@ -120,7 +120,7 @@ func (r *runner) ended(result workload.Result, detail string, workErr error) {
 	r.exit.Store(&admin.Exit{Time: admin.Time{Time: time.Now()}, Result: detail})
 	n.health.Work(false)
 	n.mirror.Ended()
-	n.feed.publish(admin.EventWorkloadExited, "", detail)
+	n.feed.Publish(admin.EventWorkloadExited, "", detail)
 	if !r.wanted {
 		r.task.stopped()
 		return

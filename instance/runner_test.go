@@ -19,6 +19,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/failover"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/events"
 	"github.com/interlok-ha/interlok-ha/instance/internal/steps"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/workload"
@@ -59,7 +60,7 @@ func oneCommandRuns(t *testing.T, store *failover.Store, seed uint64) {
 		s.Workload.Standby = config.StandbyWarm
 	}
 	var log lastLine
-	n := &Node{s: s, store: store, id: heartbeat.InstanceID{1}, feed: newFeed("a", began), mirror: new(mirror.Mirror), steps: steps.New(steps.Config{}),
+	n := &Node{s: s, store: store, id: heartbeat.InstanceID{1}, feed: events.NewFeed("a", began), mirror: new(mirror.Mirror), steps: steps.New(steps.Config{}),
 		o: Config{Settings: s, Command: []string{"serve"}, Log: zerolog.New(&log)}}
 	err := n.openWork()
 	if err != nil {
@@ -167,7 +168,7 @@ func TestRestartDelayOfANewTerm(t *testing.T) {
 			t.Fatal(err)
 		}
 		task := new(noTask)
-		r := newRunner(&Node{feed: newFeed("a", time.Now()), mirror: new(mirror.Mirror)}, sup, task)
+		r := newRunner(&Node{feed: events.NewFeed("a", time.Now()), mirror: new(mirror.Mirror)}, sup, task)
 		began := time.Now()
 		r.now = func() time.Duration { return time.Since(began) }
 		r.Guard(election.Guard{Epoch: 1, Until: time.Hour})

@@ -3,7 +3,6 @@ package instance
 import (
 	"context"
 	"strings"
-	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/config"
@@ -13,13 +12,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/workload"
 )
 
-// containerStartTimeout is how long COMMAND may take to start its containers on a new master. After that, an
-// empty cgroup is reported as a problem.
-const containerStartTimeout = time.Minute
-
-// look runs the periodic checks on COMMAND, and returns the problems that it finds. While this instance is
+// look does the periodic upkeep of COMMAND. While this instance is
 // eligible to become master, look also keeps a helper process ready to start COMMAND.
-func (w *command) look(why heartbeat.Reasons) (list findings) {
+func (w *command) look(why heartbeat.Reasons) {
 	w.Post(func() {
 		if !w.running && w.n.s.Workload.Standby != config.StandbyWarm && w.n.o.Cgroup.End() {
 			w.n.o.Log.Warn().Str("cgroup", w.n.o.Cgroup.Dir).Msg("Killed processes that ran in the command's cgroup, because the command may run only on the master")
@@ -34,14 +29,19 @@ func (w *command) look(why heartbeat.Reasons) (list findings) {
 			w.writeToken()
 		}
 	})
+}
+
+// idle reports whether the master's COMMAND has not called interlok-ha wait yet. If COMMAND works and has no
+// process in its cgroup, idle returns the path of that cgroup.
+func (w *command) idle() (waitNotCalled bool, emptyCgroup string) {
 	r := w.proc.Load()
-	list.add(r != nil && !r.works.Load(), admin.ProblemStandby, "", "the command does not work: it has not called interlok-ha wait since this instance is master")
-	if cgroup := w.n.o.Cgroup; r != nil && r.works.Load() && cgroup.Dir != "" && cgroup.Gate == "" {
-		_, since := w.n.feed.present()
-		list.add(time.Since(since) > containerStartTimeout && cgroup.Empty(), admin.ProblemStandby, "cgroup",
-			"the command works, but no process runs in the cgroup %s: containers in other cgroups are not ended when this instance dies; start them with failover.workload.cgroup as their cgroup parent", cgroup.Dir)
+	if r == nil || !r.works.Load() {
+		return r != nil, ""
 	}
-	return list
+	if cgroup := w.n.o.Cgroup; cgroup.Dir != "" && cgroup.Gate == "" && cgroup.Empty() {
+		return false, cgroup.Dir
+	}
+	return false, ""
 }
 
 // prepare starts a helper process in advance, so that COMMAND starts at once when this instance becomes

@@ -152,7 +152,8 @@ func TestWarmStandby(t *testing.T) {
 	if a := <-told; a.err != nil || a.env["INTERLOK_HA_TOKEN"] != w.n.token(5) || !strings.HasPrefix(w.n.token(5), a.env["INTERLOK_HA_EPOCH"]) {
 		t.Errorf("told %+v, want the token %s", a, w.n.token(5))
 	}
-	if s := w.Status(); s.State != "running" || s.PID != r.Pid() || len(w.look(0)) > 0 {
+	notCalled, _ := w.idle()
+	if s := w.Status(); s.State != "running" || s.PID != r.Pid() || notCalled {
 		t.Errorf("status %+v while COMMAND works", s)
 	}
 	if env, err := wait(r.Pid()); err != nil || env["INTERLOK_HA_TOKEN"] != w.n.token(5) {
@@ -192,8 +193,8 @@ func TestWarmStandbyThatDoesNotWait(t *testing.T) {
 	w.Open(5)
 	w.Epoch(6)
 	seen()
-	if list := w.look(0); w.proc.Load() != r || r.replaced || len(list) != 1 || list[0].Code != admin.ProblemStandby {
-		t.Errorf("problems %v, started anew: %v", list, w.proc.Load() != r || r.replaced)
+	if notCalled, _ := w.idle(); w.proc.Load() != r || r.replaced || !notCalled {
+		t.Errorf("wait is not called: %v, started anew: %v", notCalled, w.proc.Load() != r || r.replaced)
 	}
 	if err := os.WriteFile(gate, nil, 0o600); err != nil {
 		t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
 	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
 )
 
@@ -25,7 +26,7 @@ func (o orders) Switchover(ctx context.Context, to string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	events := o.feed.out.Subscribe(ctx)
+	news := o.feed.Subscribe(ctx)
 	find := o.successorNamed
 	if o.positions() {
 		find = o.peerByAddressOrID
@@ -57,8 +58,9 @@ func (o orders) Switchover(ctx context.Context, to string) (string, error) {
 	default:
 		if isSelf {
 			peer = o.id
-			if why := o.explainOwn(v, o.why(v)&^heartbeat.Passing); len(why) > 0 {
-				return "", unfit(to, firstText(why))
+			f := o.localFacts(v)
+			if why := f.OwnReason(f.Why() &^ heartbeat.Passing); why != "" {
+				return "", unfit(to, why)
 			}
 		}
 		if !o.signs.Load() { // the master ignores requests that are not signed
@@ -71,7 +73,7 @@ func (o orders) Switchover(ctx context.Context, to string) (string, error) {
 		_ = o.manager.Tell(election.Request{To: peer}) // the error is ignored, because newMaster returns it too
 		what += " after a request to the present one"
 	}
-	master, err := o.newMaster(ctx, events, v, what)
+	master, err := o.newMaster(ctx, news, v, what)
 	if err == nil && to != "" && master != to && !o.positions() {
 		return "", apierror.New(admin.KindTimeout, to+" did not take over, "+master+" is master", "look at: interlok-ha status")
 	}
@@ -92,12 +94,12 @@ func (o orders) settled(ctx context.Context) (v election.View, err error) {
 
 // newMaster waits until a new master has taken over, and returns its name. v is the election's state from
 // before the hand-over. After a timeout, the error says "<awaited> was not seen in time".
-func (o orders) newMaster(ctx context.Context, events <-chan admin.Event, v election.View, awaited string) (name string, err error) {
+func (o orders) newMaster(ctx context.Context, news <-chan admin.Event, v election.View, awaited string) (name string, err error) {
 	old, was := v.Follow.Instance, roles.IsMaster(v.State)
 	var failed error
 	err = o.until(ctx, awaited, func(v election.View) bool {
-		for len(events) > 0 {
-			switch e := <-events; e.Type {
+		for len(news) > 0 {
+			switch e := <-news; e.Type {
 			case admin.EventPromoted:
 				was = false
 			case election.EventHandoverFails.String():
@@ -115,19 +117,10 @@ func (o orders) newMaster(ctx context.Context, events <-chan admin.Event, v elec
 	return name, cmp.Or(failed, err)
 }
 
-// whereMaster returns the name and address of the master that this slave follows. If the master is known only
-// through other instances, it returns the master's id.
-func (n *Node) whereMaster(v election.View) string {
-	if p := roles.Followed(v); !p.ID.IsZero() {
-		return p.Name + " on " + n.addressOf(p)
-	}
-	return v.Follow.Instance.String()
-}
-
 // hasSuccessor reports whether this slave or another live slave could take over from the master.
 func (n *Node) hasSuccessor(v election.View) bool {
 	const not = heartbeat.Barring | heartbeat.Hindering
-	return !n.why(v).Has(not) || slices.ContainsFunc(v.Peers, func(p election.PeerView) bool {
+	return !n.localFacts(v).Why().Has(not) || slices.ContainsFunc(v.Peers, func(p election.PeerView) bool {
 		return !p.Why.Has(not) && p.ID != v.Follow.Instance && p.Age <= n.s.Down()
 	})
 }
@@ -157,7 +150,7 @@ func (n *Node) successorNamed(v election.View, name string) (id heartbeat.Instan
 		return id, apierror.New(admin.KindRefused, "two instances have the name "+name, "give one of them another name with --name")
 	}
 	p := list[0]
-	why := firstText(explain(p.Why &^ heartbeat.Passing))
+	why := diagnose.Reason(p.Why &^ heartbeat.Passing)
 	if why == "" && !p.Confirmed {
 		why = "it does not hear this instance"
 	}
@@ -221,4 +214,9 @@ func (n *Node) notNext(v election.View, chosen heartbeat.InstanceID, to string) 
 	}
 	return apierror.New(admin.KindIneligible, to+" does not stand at position "+fmt.Sprint(line[0].Position),
 		"position 1 is promoted, and that is "+line[0].Name+", "+line[0].ID)
+}
+
+func (n *Node) whereMaster(v election.View) string {
+	f := diagnose.Facts{View: v, Protocol: diagnose.Protocol{ByTCP: n.direct != nil}}
+	return f.WhereMaster()
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/failover"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/events"
 	"github.com/interlok-ha/interlok-ha/instance/internal/steps"
 )
 
@@ -227,12 +228,12 @@ func ask(t *testing.T, p *play, keys []config.Secret, order func(a orders)) {
 	began := time.Now()
 	s := &config.Settings{Name: "a", Keys: keys, Election: config.Election{Delay: 100 * time.Millisecond, Retries: 5, Candidate: true}}
 	s.Workload.StopTimeout = 2 * time.Second
-	n := &Node{s: s, id: heartbeat.InstanceID{1}, feed: newFeed("a", began), steps: steps.New(steps.Config{}), work: &noWork{}}
+	n := &Node{s: s, id: heartbeat.InstanceID{1}, feed: events.NewFeed("a", began), steps: steps.New(steps.Config{}), work: &noWork{}}
 	n.noteKeys(keys)
 	var err error
 	n.manager, err = failover.New(failover.Config{
 		NewMachine: func(time.Duration) (failover.Machine, error) { return p, nil },
-		Sender:     &stallingSender{}, Saver: noDisk{}, Work: &noWork{n: n}, Observe: n.feed.observe,
+		Sender:     &stallingSender{}, Saver: noDisk{}, Work: &noWork{n: n}, Observe: n.feed.Observe,
 		Now: func() time.Duration { return 1 + time.Since(began) },
 	})
 	if err != nil {

@@ -13,6 +13,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/failover"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
+	"github.com/interlok-ha/interlok-ha/instance/internal/events"
 	"github.com/interlok-ha/interlok-ha/instance/internal/steps"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/test/system"
@@ -42,7 +44,7 @@ func testCommand(t *testing.T, argv ...string) *command {
 	}
 	t.Cleanup(func() { _ = store.Close() })
 	n := &Node{s: s, store: store, o: Config{Settings: s, Command: argv}, id: heartbeat.InstanceID{1}}
-	n.feed, n.mirror, n.steps = newFeed("test", time.Now()), new(mirror.Mirror), steps.New(steps.Config{})
+	n.feed, n.mirror, n.steps = events.NewFeed("test", time.Now()), new(mirror.Mirror), steps.New(steps.Config{})
 	if err := n.openCache(netip.MustParseAddr("127.0.0.1")); err != nil {
 		t.Fatal(err)
 	}
@@ -67,7 +69,7 @@ func TestOnConflictExit(t *testing.T) {
 	} {
 		ctx, quit := context.WithCancelCause(t.Context())
 		n := &Node{s: &config.Settings{Name: "a", Election: config.Election{OnConflict: tt.set}}, quit: quit}
-		n.feed, n.history = newFeed("a", time.Now()), &history{}
+		n.feed, n.history = events.NewFeed("a", time.Now()), &history{}
 		n.observe(tt.e)
 		if got := context.Cause(ctx) == ErrOutranked; got != tt.want {
 			t.Errorf("%s, %+v: ends the run: %v, want %v", tt.set, tt.e, got, tt.want)
@@ -110,8 +112,8 @@ func TestTokenFileOfSlave(t *testing.T) {
 	w.look(heartbeat.ReasonDrained)
 	<-w.Post(func() {})
 	<-w.disk.Post(func() {})
-	if why := w.n.unready(election.View{State: heartbeat.StateSlave}); why != 0 {
-		t.Errorf("it is not ready: %v", explain(why))
+	if why := w.n.localFacts(election.View{State: heartbeat.StateSlave}).Unready(); why != 0 {
+		t.Errorf("it is not ready: %v", diagnose.Explain(why))
 	}
 }
 

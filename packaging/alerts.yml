@@ -19,3 +19,75 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Cluster {{ $labels.cluster }} has the problem {{ $labels.code }}; interlok-ha status says more
+          # Generated from the table of problems in admin/problems.go.
+          description: >-
+            {{- if eq $labels.code "no-master" -}}
+            No master is known, or no instance may become master.
+            Start or resume an instance that may become master.
+            {{- else if eq $labels.code "two-masters" -}}
+            Another instance is master too.
+            Repair the network between the two, and set `failover.quorum`.
+            {{- else if eq $labels.code "quorum-lost" -}}
+            Too few votes arrive, so nobody works, or a master works by `promote --force`.
+            Start the missing voters, or repair the network.
+            {{- else if eq $labels.code "redundancy" -}}
+            One more failure stops the service: there are just enough votes, or no slave can do the work.
+            Start the missing voter, or repair a slave.
+            {{- else if eq $labels.code "member-gone" -}}
+            An instance is gone and did not announce it.
+            Start it, or run `interlok-ha forget NAME` if it will not return.
+            {{- else if eq $labels.code "witness" -}}
+            The database gives no vote.
+            Make it reachable and writable.
+            {{- else if eq $labels.code "multicast" -}}
+            No heartbeat has arrived since the start, or they arrive by unicast only.
+            Make the switch forward the group (IGMP snooping needs a querier), or set `failover.peers`.
+            {{- else if eq $labels.code "unresolved" -}}
+            A name in `failover.peers` has no address. In the 3.3 design, no ping comes from a peer.
+            Correct the name, or add each instance to `failover.tcp.peers` of the others.
+            {{- else if eq $labels.code "key" -}}
+            An instance of this cluster has another key, or none.
+            Give all instances the same key. Do not use `promote --force`: the others live.
+            {{- else if eq $labels.code "cache-unreachable" -}}
+            Heartbeats of an instance arrive, but its cache's port is closed, so nothing is replicated.
+            Open the port for TCP and UDP; `failover.cache.bind` sets a fixed one.
+            {{- else if eq $labels.code "interface" -}}
+            An interface of the heartbeats or of a floating address has no carrier, or the cache cannot listen at a new address.
+            Check the link. The log says why the cache cannot listen.
+            {{- else if eq $labels.code "clone" -}}
+            Two live instances have one name.
+            Give one of them another `failover.name`.
+            {{- else if eq $labels.code "fault" -}}
+            This instance stands aside, or cannot save its state.
+            Remove the cause that `interlok-ha status` names.
+            {{- else if eq $labels.code "positions" -}}
+            In the 3.3 design, two instances have one position, or Java instances do not understand each other.
+            Give each instance its own position. Do not mix Interlok before 3.8 with later versions.
+            {{- else if eq $labels.code "quorum-differs" -}}
+            An instance has another `failover.quorum`.
+            Set the same value on all instances.
+            {{- else if eq $labels.code "standby" -}}
+            The service does not work on the master: it fails, has passed no health check, has not called `interlok-ha wait`, or nothing runs in its `failover.workload.cgroup` after a minute.
+            Read the service's log on the master.
+            {{- else if eq $labels.code "disk" -}}
+            The state directory cannot be written, the copy of the cache is not kept on disk, or a file with entries was set aside.
+            Repair a disk that is full, read-only or too slow. Import a file that was set aside, and remove it.
+            {{- else if eq $labels.code "memory" -}}
+            This machine or its cgroup has no memory left, or too little for a copy of the cache.
+            Add memory, or adjust `failover.cache.max.bytes`.
+            {{- else if eq $labels.code "fence" -}}
+            The service waits, because `failover.fence.command` fails or still runs.
+            Repair the command, or start the previous master again.
+            {{- else if eq $labels.code "voters" -}}
+            The instances have not agreed on the voters yet.
+            Start the remaining instances, or set `failover.voters`.
+            {{- else if eq $labels.code "in-flight" -}}
+            Hardly any more messages may be in flight, or nobody works on messages that another master began during a split.
+            Finish what `interlok-ha cache in-flight` lists, or raise `failover.cache.max.in.flight`.
+            {{- else if eq $labels.code "certificate" -}}
+            The certificate of the HTTP API expires within two weeks.
+            Replace the file that `failover.admin.tls.cert` names.
+            {{- else if eq $labels.code "version" -}}
+            Another instance has run another version for a day.
+            Upgrade all instances.
+            {{- end }}

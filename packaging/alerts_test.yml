@@ -9,9 +9,9 @@ tests:
       - {series: 'interlok_ha_master{job="ha", instance="a"}', values: '1x9 _x60'}
       - {series: 'interlok_ha_master{job="ha", instance="b"}', values: '0x19 _x60'}
       - {series: 'interlok_ha_master{job="ha", instance="c"}', values: '1x80'}
-      - {series: 'interlok_ha_problem{job="ha", instance="a", code="disk"}', values: '0x9 _x60'}
-      - {series: 'interlok_ha_problem{job="ha", instance="b", code="disk"}', values: '1x19 _x60'}
-      - {series: 'interlok_ha_problem{job="ha", instance="c", code="disk"}', values: '0x80'}
+      - {series: 'interlok_ha_problem{job="ha", instance="a", code="clone"}', values: '0x9 _x60'}
+      - {series: 'interlok_ha_problem{job="ha", instance="b", code="clone"}', values: '1x19 _x60'}
+      - {series: 'interlok_ha_problem{job="ha", instance="c", code="clone"}', values: '0x80'}
     alert_rule_test:
       - {eval_time: 8m, alertname: InterlokHaNoMaster}
       - &none
@@ -24,5 +24,7 @@ tests:
       - eval_time: 8m
         alertname: InterlokHaProblem
         exp_alerts:
-          - exp_labels: {cluster: orders, code: disk, severity: warning}
-            exp_annotations: {summary: 'Cluster orders has the problem disk; interlok-ha status says more'}
+          - exp_labels: {cluster: orders, code: clone, severity: warning}
+            exp_annotations:
+              summary: Cluster orders has the problem clone; interlok-ha status says more
+              description: Two live instances have one name. Give one of them another `failover.name`.

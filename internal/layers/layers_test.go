@@ -26,7 +26,9 @@ var layers = [][]string{
 	{"node"},
 	{"ha", "witness/*"}, // a program with package ha has no driver that it does not import
 	{"instance"},
-	{"instance/internal/steps"},
+	{"instance/internal/cacheapi"},
+	{"instance/internal/diagnose"},
+	{"instance/internal/events", "instance/internal/steps"},
 	{"instance/internal/apierror", "instance/internal/async", "instance/internal/roles"},
 	{"config"},
 	{"admin", "workload", "weave"},
@@ -77,7 +79,7 @@ var tight = map[string][]string{
 var bare = []string{"profiler"}
 
 // core are the packages without surroundings.
-var core = []string{"election", "election/position", "heartbeat"}
+var core = []string{"election", "election/position", "heartbeat", parts + "/diagnose", parts + "/roles"}
 
 // forbidden in the core, with all that lies below these paths.
 var forbidden = []string{"net", "os", "sync", "context", "math/rand", "github.com/rs/zerolog"}

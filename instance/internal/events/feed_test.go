@@ -1,4 +1,4 @@
-package instance
+package events
 
 import (
 	"strings"
@@ -12,13 +12,13 @@ import (
 
 // A master that others told of first is called by its name once it is heard.
 func TestMasterNamedLate(t *testing.T) {
-	f := newFeed("b", time.Now())
-	events := f.out.Subscribe(t.Context())
+	f := NewFeed("b", time.Now())
+	events := f.Subscribe(t.Context())
 	<-events // the present state
 	id := heartbeat.InstanceID{7}
-	f.observe(election.Event{Type: election.EventMaster, Peer: id, Epoch: 2})
-	f.observe(election.Event{Type: election.EventPeerJoined, Peer: heartbeat.InstanceID{8}, Name: "a"})
-	f.observe(election.Event{Type: election.EventPeerJoined, Peer: id, Name: "c"})
+	f.Observe(election.Event{Type: election.EventMaster, Peer: id, Epoch: 2})
+	f.Observe(election.Event{Type: election.EventPeerJoined, Peer: heartbeat.InstanceID{8}, Name: "a"})
+	f.Observe(election.Event{Type: election.EventPeerJoined, Peer: id, Name: "c"})
 	for i, want := range []struct{ kind, peer, master string }{
 		{admin.EventMaster, "", id.String()},
 		{admin.EventPeerJoined, "a", id.String()},
@@ -32,9 +32,9 @@ func TestMasterNamedLate(t *testing.T) {
 }
 
 // A master that could not take over all of the cache says so for its whole
-// reign: else "0 in flight" would read as "nothing was begun".
-func TestLossLastsAsLongAsTheReign(t *testing.T) {
-	f := newFeed("a", time.Now())
+// term: else "0 in flight" would read as "nothing was begun".
+func TestLossLastsAsLongAsTheTerm(t *testing.T) {
+	f := NewFeed("a", time.Now())
 	state := func(s heartbeat.State) election.Event { return election.Event{Type: election.EventState, State: s} }
 	for i, step := range []struct {
 		e    election.Event
@@ -48,9 +48,9 @@ func TestLossLastsAsLongAsTheReign(t *testing.T) {
 		{state(heartbeat.StateSlave), false},
 		{state(heartbeat.StateMaster), false},
 	} {
-		f.observe(step.e)
-		if got := strings.Contains(f.loss(), "lost with the last master"); got != step.lost {
-			t.Errorf("step %d: %q, want a loss: %v", i, f.loss(), step.lost)
+		f.Observe(step.e)
+		if got := strings.Contains(f.Loss(), "lost with the last master"); got != step.lost {
+			t.Errorf("step %d: %q, want a loss: %v", i, f.Loss(), step.lost)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package instance
+package cacheapi
 
 import (
 	"cmp"
@@ -13,14 +13,20 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
 // openCache runs a cache on loopback until the test ends.
-func openCache(t *testing.T, name string, change func(*cache.Config)) cacheAPI {
+func openCache(t *testing.T, name string, change func(*cache.Config)) API {
 	t.Helper()
-	cfg := cache.Config{Cluster: "test", Name: name, Bind: netip.MustParseAddrPort("127.0.0.1:0"), SocketTimeout: time.Second}
+	cfg := cache.Config{
+		Cluster:       "test",
+		Name:          name,
+		Bind:          netip.MustParseAddrPort("127.0.0.1:0"),
+		SocketTimeout: time.Second,
+	}
 	if change != nil {
 		change(&cfg)
 	}
@@ -37,13 +43,18 @@ func openCache(t *testing.T, name string, change func(*cache.Config)) cacheAPI {
 			t.Errorf("%s: %v", name, err)
 		}
 	})
-	return cacheAPI{runs: func(string) bool { return false }, cache: c, known: func() admin.Status { return admin.Status{} }, lost: func() string { return "" }}
+	return New(Config{
+		Runs:   func(string) bool { return false },
+		Cache:  c,
+		Status: func() admin.Status { return admin.Status{} },
+		Loss:   func() string { return "" },
+	})
 }
 
-func promote(t *testing.T, a cacheAPI) cache.Reign {
+func promote(t *testing.T, a API) cache.Reign {
 	t.Helper()
-	r := cache.Reign{Epoch: 3, Instance: a.cache.Instance()}
-	if err := a.cache.Promote(r); err != nil {
+	r := cache.Reign{Epoch: 3, Instance: a.cfg.Cache.Instance()}
+	if err := a.cfg.Cache.Promote(r); err != nil {
 		t.Fatal(err)
 	}
 	return r
@@ -60,24 +71,32 @@ func TestCacheAPI(t *testing.T) {
 	put := func(key string, value []byte, inFlight bool) error {
 		return a.Put(ctx, cache.DefaultName, key, value, inFlight)
 	}
-	for i, err := range []error{put("m-1", m, false), put("p/1", []byte("x"), true), put("p/2", nil, true), put("k\xff", []byte("v"), false)} {
+	for i, err := range []error{
+		put("m-1", m, false), put("p/1", []byte("x"), true), put("p/2", nil, true), put("k\xff", []byte("v"), false),
+	} {
 		if err != nil {
 			t.Fatal(i, err)
 		}
 	}
 	s := a.Stats()
 	c, err := s.Named("")
-	if err != nil || c.Entries != 4 || c.InFlight != 2 || s.Role != admin.RoleMaster || s.Copy != nil || s.Epoch != 3 || s.Counters["puts"] != 4 {
+	if err != nil || c.Entries != 4 || c.InFlight != 2 || s.Role != admin.RoleMaster || s.Copy != nil || s.Epoch != 3 ||
+		s.Counters["puts"] != 4 {
 		t.Errorf("stats: %+v, %v", s, err)
 	}
-	if got := a.status(admin.Status{}); got.Copy != nil || got.Name != cache.DefaultName || got.Entries != 4 || got.InFlight != 2 || got.Seq != s.Seq || got.InSync == nil {
+	if got := cacheSection(a,
+		admin.Status{},
+	); got.Copy != nil || got.Name != cache.DefaultName || got.Entries != 4 || got.InFlight != 2 || got.Seq != s.Seq ||
+		got.InSync == nil {
 		t.Errorf("status: %+v", got)
 	}
 	list, err := a.List(cache.DefaultName, admin.CacheQuery{Limit: 10, State: "in-flight"})
 	if err != nil || len(list) != 2 || list[0].Key != "p/1" || list[0].Size != 1 || list[0].Seq == 0 {
 		t.Errorf("in flight: %+v, %v", list, err)
 	}
-	if list, err = a.List(cache.DefaultName, admin.CacheQuery{Limit: 10, Workflow: "orders"}); err != nil || len(list) != 1 || list[0].Step != "publish" {
+	if list, err = a.List(cache.DefaultName,
+		admin.CacheQuery{Limit: 10, Workflow: "orders"}); err != nil || len(list) != 1 ||
+		list[0].Step != "publish" {
 		t.Errorf("orders: %+v, %v", list, err)
 	}
 	if e, v, err := a.Get(cache.DefaultName, "m-1", false); err != nil || string(v) != string(m) || e.State != "done" {
@@ -134,7 +153,7 @@ func TestCacheAPIRemoveAgain(t *testing.T) {
 	}
 }
 
-func get(a cacheAPI, name, key string, orphan bool) error {
+func get(a API, name, key string, orphan bool) error {
 	_, _, err := a.Get(name, key, orphan)
 	return err
 }
@@ -149,17 +168,18 @@ func TestCacheAPISlave(t *testing.T) {
 		}
 	})
 	b := openCache(t, "b", nil)
-	if err := b.Put(t.Context(), cache.DefaultName, "k", nil, false); admin.KindOf(err) != admin.KindNotMaster || !strings.Contains(err.Error(), "no master is known") {
+	if err := b.Put(t.Context(), cache.DefaultName, "k", nil, false); admin.KindOf(err) != admin.KindNotMaster ||
+		!strings.Contains(err.Error(), "no master is known") {
 		t.Errorf("a put without a master: %v", err)
 	}
 	if got := b.Stats(); got.Role != admin.RoleSlave || got.Copy == nil || got.Copy.Of != "" {
 		t.Errorf("stats without a master: %+v", got)
 	}
 	r := promote(t, a)
-	b.known = func() admin.Status {
+	b.cfg.Status = func() admin.Status {
 		return admin.Status{Master: &admin.Master{Name: "a", ID: r.Instance.String(), Address: "192.0.2.7:2710"}}
 	}
-	b.cache.Follow(r, a.cache.Addr())
+	b.cfg.Cache.Follow(r, a.cfg.Cache.Addr())
 	<-inStep
 	told := make(chan admin.CacheChange, 1)
 	ended := make(chan error, 1)
@@ -174,7 +194,7 @@ func TestCacheAPISlave(t *testing.T) {
 		if err := a.Put(t.Context(), cache.DefaultName, fmt.Sprint("k", i), []byte("v"), true); err != nil {
 			t.Fatal(err)
 		}
-		if err := a.cache.Flush(t.Context()); err != nil {
+		if err := a.cfg.Cache.Flush(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		select {
@@ -192,15 +212,19 @@ func TestCacheAPISlave(t *testing.T) {
 	if got := b.Stats(); got.Copy == nil || got.Copy.Of != "a" || !got.Copy.Connected || got.Copy.Behind != 0 {
 		t.Errorf("stats of the slave: %+v", got.Copy)
 	}
-	if got := a.Stats(); len(got.Slaves) != 1 || got.Slaves[0].Name != "b" || got.Slaves[0].Behind != 0 || !got.Slaves[0].InStep {
+	if got := a.Stats(); len(got.Slaves) != 1 || got.Slaves[0].Name != "b" || got.Slaves[0].Behind != 0 ||
+		!got.Slaves[0].InStep {
 		t.Errorf("stats of the master: %+v", got.Slaves)
 	}
-	for _, x := range []cacheAPI{a, b} {
-		if got := x.status(x.known()); !slices.Equal(got.InSync, []string{"b"}) || got.Seq != a.cache.Pos().N {
+	for _, x := range []API{a, b} {
+		if got := cacheSection(x,
+			x.cfg.Status()); !slices.Equal(got.InSync, []string{"b"}) ||
+			got.Seq != a.cfg.Cache.Pos().N {
 			t.Errorf("status: %+v", got)
 		}
 	}
-	if list, err := b.List(cache.DefaultName, admin.CacheQuery{Limit: 1}); err != nil || len(list) != 1 || list[0].Key != "k0" {
+	if list, err := b.List(cache.DefaultName, admin.CacheQuery{Limit: 1}); err != nil || len(list) != 1 ||
+		list[0].Key != "k0" {
 		t.Errorf("the slave's list: %+v, %v", list, err)
 	}
 	for _, err := range []error{
@@ -220,7 +244,7 @@ func TestCacheAPISlave(t *testing.T) {
 func TestListInAnyOrder(t *testing.T) {
 	a := openCache(t, "a", nil)
 	promote(t, a)
-	n, err := a.cache.Named(cache.DefaultName)
+	n, err := a.cfg.Cache.Named(cache.DefaultName)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -268,7 +292,8 @@ func TestLowest(t *testing.T) {
 		want := min((limit+1)/2*2, 3000)
 		if len(got) != want || !slices.IsSortedFunc(got, func(a, b keyed) int { return cmp.Compare(a.key, b.key) }) ||
 			got[0].Key != "0000" || got[len(got)-1].Key != fmt.Sprintf("%04d", want/2-1) {
-			t.Errorf("limit %d: %d entries from %s to %s, want %d", limit, len(got), got[0].Key, got[len(got)-1].Key, want)
+			t.Errorf("limit %d: %d entries from %s to %s, want %d", limit, len(got), got[0].Key, got[len(got)-1].Key,
+				want)
 		}
 	}
 }
@@ -279,7 +304,7 @@ func TestCompareTellsOfSilent(t *testing.T) {
 		cfg.Caches = []cache.Spec{{Name: cache.DefaultName}, {Name: "local", LocalPuts: true}}
 	})
 	promote(t, a)
-	a.known = func() admin.Status {
+	a.cfg.Status = func() admin.Status {
 		return admin.Status{Missing: []string{"away"}, Peers: []admin.Peer{{Name: "silent"}}}
 	}
 	all, err := a.Compare(t.Context(), cache.DefaultName)
@@ -290,7 +315,12 @@ func TestCompareTellsOfSilent(t *testing.T) {
 	for _, c := range all.Copies {
 		told = append(told, c.Instance+c.Fault)
 	}
-	if want := []string{"a", "awayits cache is not heard of", "silentits cache is not heard of"}; !all.Equal || !slices.Equal(told, want) {
+	if want := []string{
+		"a",
+		"awayits cache is not heard of",
+		"silentits cache is not heard of",
+	}; !all.Equal ||
+		!slices.Equal(told, want) {
 		t.Errorf("equal %v, copies %q", all.Equal, told)
 	}
 	for name, want := range map[string]admin.Kind{"none": admin.KindUnknown, "local": admin.KindRefused} {
@@ -303,7 +333,7 @@ func TestCompareTellsOfSilent(t *testing.T) {
 // The master knows what runs here, and so what is left to do with the rest.
 func TestListAdvises(t *testing.T) {
 	a := openCache(t, "a", nil)
-	a.runs = func(id string) bool { return id == "runs" }
+	a.cfg.Runs = func(id string) bool { return id == "runs" }
 	promote(t, a)
 	publish := func(name string, phase profiler.Phase) mirror.Step {
 		return mirror.Step{Name: name, Kind: profiler.Producer, Phase: phase, Attempt: 1}
@@ -320,11 +350,22 @@ func TestListAdvises(t *testing.T) {
 		{"not begun", admin.TodoRepeat, nil},
 		{"begun", admin.TodoCheck, []mirror.Step{publish("p", profiler.Started)}},
 		{"published", admin.TodoFinish, []mirror.Step{publish("p", profiler.Completed)}},
-		{"published at last", admin.TodoFinish, []mirror.Step{publish("p", profiler.Failed), publish("p", profiler.Completed)}},
-		{"a second parcel", admin.TodoCheck, []mirror.Step{publish("p", profiler.Completed), publish("p", profiler.Started)}},
+		{"published at last", admin.TodoFinish, []mirror.Step{
+			publish("p", profiler.Failed), publish("p", profiler.Completed),
+		}},
+		{"a second parcel", admin.TodoCheck, []mirror.Step{
+			publish("p", profiler.Completed), publish("p", profiler.Started),
+		}},
 		{"one of two", admin.TodoCheck, []mirror.Step{publish("p", profiler.Completed), publish("q", profiler.Failed)}},
 	} {
-		m, err := mirror.Message{ID: tt.id, Workflow: "w", State: mirror.InFlight, Attempts: 1, Steps: tt.steps, Instance: "b"}.MarshalBinary()
+		m, err := mirror.Message{
+			ID:       tt.id,
+			Workflow: "w",
+			State:    mirror.InFlight,
+			Attempts: 1,
+			Steps:    tt.steps,
+			Instance: "b",
+		}.MarshalBinary()
 		if err == nil {
 			err = a.Put(t.Context(), cache.DefaultName, tt.id, m, true)
 		}
@@ -347,8 +388,14 @@ func TestListAdvises(t *testing.T) {
 	if got := list(); !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
-	a.cache.Release() // a slave does not know what runs
+	a.cfg.Cache.Release() // a slave does not know what runs
 	if got := list(); got["runs"] != "" || len(got) != len(want) {
 		t.Errorf("a slave says %v", got)
 	}
+}
+
+// cacheSection returns what the status says about the cache of a.
+func cacheSection(a API, rest admin.Status) *admin.Cache {
+	f := diagnose.Facts{Cache: a.cfg.Cache.Status(), CacheLoss: a.cfg.Loss()}
+	return f.CacheSection(rest)
 }

@@ -1,0 +1,206 @@
+package admin
+
+import "slices"
+
+// Finding is a problem that exists now, or advice about a setting.
+type Finding struct {
+	Code string `json:"code"`
+	Text string `json:"text"`
+	// Of names what the problem is about, such as a peer. It distinguishes problems that have the same Code.
+	Of string `json:"-"`
+}
+
+// Codes of problems. [ProblemTable] explains them. More may be added.
+const (
+	ProblemNoMaster         = "no-master"
+	ProblemTwoMasters       = "two-masters"
+	ProblemQuorumLost       = "quorum-lost"
+	ProblemRedundancy       = "redundancy"
+	ProblemMemberGone       = "member-gone"
+	ProblemWitness          = "witness"
+	ProblemMulticast        = "multicast"
+	ProblemUnresolved       = "unresolved"
+	ProblemKey              = "key"
+	ProblemCacheUnreachable = "cache-unreachable"
+	ProblemInterface        = "interface"
+	ProblemClone            = "clone"
+	ProblemFault            = "fault"
+	ProblemPositions        = "positions"
+	ProblemQuorumDiffers    = "quorum-differs"
+	ProblemStandby          = "standby"
+	ProblemDisk             = "disk"
+	ProblemMemory           = "memory"
+	ProblemFence            = "fence"
+	ProblemVoters           = "voters"
+	ProblemInFlight         = "in-flight"
+	ProblemCertificate      = "certificate"
+	ProblemVersion          = "version"
+)
+
+// Codes of advice.
+const (
+	AdviceKeyUnset    = "key-unset"
+	AdviceQuorumUnset = "quorum-unset"
+	AdviceJavaNext    = "java-next" // a Java instance is next, so a hand-over is as slow as a takeover
+)
+
+// ProblemEntry explains one problem code.
+type ProblemEntry struct {
+	Code    string
+	Meaning string
+	Remedy  string
+	// Manual is the page of the manual that says more, with an optional anchor. It may be empty.
+	Manual string
+}
+
+// ProblemTable returns an entry for each problem code.
+func ProblemTable() []ProblemEntry { return slices.Clone(problemTable) }
+
+// Problems returns the codes of all problems.
+func Problems() []string {
+	var codes []string
+	for _, p := range problemTable {
+		codes = append(codes, p.Code)
+	}
+	return codes
+}
+
+// problemTable is the only list of problems. The metric interlok_ha_problem has a series for each entry. After a
+// change, `UPDATE_GOLDEN=1 go test ./admin` writes openapi.json, packaging/alerts.yml and the table in
+// docs/operating.md anew. Package instance/internal/diagnose finds the problems.
+var problemTable = []ProblemEntry{
+	{
+		Code:    ProblemNoMaster,
+		Meaning: "No master is known, or no instance may become master.",
+		Remedy:  "Start or resume an instance that may become master.",
+		Manual:  "operating.md#can-it-do-the-work",
+	},
+	{
+		Code:    ProblemTwoMasters,
+		Meaning: "Another instance is master too.",
+		Remedy:  "Repair the network between the two, and set `failover.quorum`.",
+		Manual:  "running.md#who-votes",
+	},
+	{
+		Code:    ProblemQuorumLost,
+		Meaning: "Too few votes arrive, so nobody works, or a master works by `promote --force`.",
+		Remedy:  "Start the missing voters, or repair the network.",
+		Manual:  "operating.md#recover",
+	},
+	{
+		Code:    ProblemRedundancy,
+		Meaning: "One more failure stops the service: there are just enough votes, or no slave can do the work.",
+		Remedy:  "Start the missing voter, or repair a slave.",
+		Manual:  "operating.md#can-it-do-the-work",
+	},
+	{
+		Code:    ProblemMemberGone,
+		Meaning: "An instance is gone and did not announce it.",
+		Remedy:  "Start it, or run `interlok-ha forget NAME` if it will not return.",
+		Manual:  "operating.md#recover",
+	},
+	{
+		Code:    ProblemWitness,
+		Meaning: "The database gives no vote.",
+		Remedy:  "Make it reachable and writable.",
+		Manual:  "witness.md",
+	},
+	{
+		Code:    ProblemMulticast,
+		Meaning: "No heartbeat has arrived since the start, or they arrive by unicast only.",
+		Remedy:  "Make the switch forward the group (IGMP snooping needs a querier), or set `failover.peers`.",
+	},
+	{
+		Code:    ProblemUnresolved,
+		Meaning: "A name in `failover.peers` has no address. In the 3.3 design, no ping comes from a peer.",
+		Remedy:  "Correct the name, or add each instance to `failover.tcp.peers` of the others.",
+	},
+	{
+		Code:    ProblemKey,
+		Meaning: "An instance of this cluster has another key, or none.",
+		Remedy:  "Give all instances the same key. Do not use `promote --force`: the others live.",
+		Manual:  "running.md#keys",
+	},
+	{
+		Code:    ProblemCacheUnreachable,
+		Meaning: "Heartbeats of an instance arrive, but its cache's port is closed, so nothing is replicated.",
+		Remedy:  "Open the port for TCP and UDP; `failover.cache.bind` sets a fixed one.",
+	},
+	{
+		Code: ProblemInterface,
+		Meaning: "An interface of the heartbeats or of a floating address has no carrier, " +
+			"or the cache cannot listen at a new address.",
+		Remedy: "Check the link. The log says why the cache cannot listen.",
+	},
+	{
+		Code:    ProblemClone,
+		Meaning: "Two live instances have one name.",
+		Remedy:  "Give one of them another `failover.name`.",
+	},
+	{
+		Code:    ProblemFault,
+		Meaning: "This instance stands aside, or cannot save its state.",
+		Remedy:  "Remove the cause that `interlok-ha status` names.",
+	},
+	{
+		Code:    ProblemPositions,
+		Meaning: "In the 3.3 design, two instances have one position, or Java instances do not understand each other.",
+		Remedy:  "Give each instance its own position. Do not mix Interlok before 3.8 with later versions.",
+		Manual:  "migrating-from-interlok.md",
+	},
+	{
+		Code:    ProblemQuorumDiffers,
+		Meaning: "An instance has another `failover.quorum`.",
+		Remedy:  "Set the same value on all instances.",
+	},
+	{
+		Code: ProblemStandby,
+		Meaning: "The service does not work on the master: it fails, has passed no health check, " +
+			"has not called `interlok-ha wait`, or nothing runs in its `failover.workload.cgroup` after a minute.",
+		Remedy: "Read the service's log on the master.",
+		Manual: "services.md#a-compose-project",
+	},
+	{
+		Code: ProblemDisk,
+		Meaning: "The state directory cannot be written, the copy of the cache is not kept on disk, " +
+			"or a file with entries was set aside.",
+		Remedy: "Repair a disk that is full, read-only or too slow. Import a file that was set aside, and remove it.",
+		Manual: "cache.md#on-disk",
+	},
+	{
+		Code:    ProblemMemory,
+		Meaning: "This machine or its cgroup has no memory left, or too little for a copy of the cache.",
+		Remedy:  "Add memory, or adjust `failover.cache.max.bytes`.",
+		Manual:  "cache.md#memory",
+	},
+	{
+		Code:    ProblemFence,
+		Meaning: "The service waits, because `failover.fence.command` fails or still runs.",
+		Remedy:  "Repair the command, or start the previous master again.",
+		Manual:  "operating.md#fence-the-last-master",
+	},
+	{
+		Code:    ProblemVoters,
+		Meaning: "The instances have not agreed on the voters yet.",
+		Remedy:  "Start the remaining instances, or set `failover.voters`.",
+		Manual:  "running.md#who-votes",
+	},
+	{
+		Code: ProblemInFlight,
+		Meaning: "Hardly any more messages may be in flight, or nobody works on messages that another master began " +
+			"during a split.",
+		Remedy: "Finish what `interlok-ha cache in-flight` lists, or raise `failover.cache.max.in.flight`.",
+		Manual: "hooks.md#what-a-new-master-knows",
+	},
+	{
+		Code:    ProblemCertificate,
+		Meaning: "The certificate of the HTTP API expires within two weeks.",
+		Remedy:  "Replace the file that `failover.admin.tls.cert` names.",
+	},
+	{
+		Code:    ProblemVersion,
+		Meaning: "Another instance has run another version for a day.",
+		Remedy:  "Upgrade all instances.",
+		Manual:  "operating.md#upgrade-or-change-settings",
+	},
+}

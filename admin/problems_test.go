@@ -1,0 +1,85 @@
+package admin
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// generated checks that the text of a file between two marks is want. With UPDATE_GOLDEN=1 it writes the file.
+func generated(t *testing.T, file, from, to, want string) {
+	t.Helper()
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	before, rest, begins := strings.Cut(string(text), from)
+	got, after, ends := strings.Cut(rest, to)
+	switch {
+	case !begins || !ends:
+		t.Errorf("%s lacks %q, or %q after it", file, from, to)
+	case os.Getenv("UPDATE_GOLDEN") != "":
+		if err := os.WriteFile(file, []byte(before+from+want+to+after), 0o644); err != nil {
+			t.Error(err)
+		}
+	case got != want:
+		t.Errorf("%s does not say what the table of problems says; UPDATE_GOLDEN=1 writes it anew", file)
+	}
+}
+
+func TestProblemsInTheManual(t *testing.T) {
+	var rows string
+	for _, p := range ProblemTable() {
+		code := "`" + p.Code + "`"
+		if p.Manual != "" {
+			code = fmt.Sprintf("[%s](%s)", code, strings.TrimPrefix(p.Manual, "operating.md"))
+		}
+		rows += fmt.Sprintf("\n| %s | %s | %s |", code, p.Meaning, p.Remedy)
+	}
+	generated(t, "../docs/operating.md", "| code | meaning | remedy |\n|---|---|---|", "\n\n", rows)
+}
+
+func TestProblemsInTheAlerts(t *testing.T) {
+	const indent = "\n            "
+	var branches string
+	keyword := "if"
+	for _, p := range ProblemTable() {
+		branches += fmt.Sprintf("%s{{- %s eq $labels.code %q -}}", indent, keyword, p.Code)
+		branches += indent + p.Meaning + indent + p.Remedy
+		keyword = "else if"
+	}
+	generated(t, "../packaging/alerts.yml", "description: >-", indent+"{{- end }}", branches)
+}
+
+// describeProblems returns the description of Status.Problems in openapi.json.
+func describeProblems() string {
+	text := "What is wrong now. More codes may be added.\n"
+	for _, p := range ProblemTable() {
+		text += fmt.Sprintf("\n- `%s`: %s %s", p.Code, p.Meaning, p.Remedy)
+	}
+	return text
+}
+
+// Each constant for a problem has exactly one entry, which says what the problem means and what to do.
+func TestProblemTable(t *testing.T) {
+	source, err := os.ReadFile("problems.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var constants []string
+	for _, m := range regexp.MustCompile(`\bProblem\w+ += "(.*?)"`).FindAllStringSubmatch(string(source), -1) {
+		constants = append(constants, m[1])
+	}
+	slices.Sort(constants)
+	if codes := slices.Sorted(slices.Values(Problems())); !slices.Equal(codes, constants) {
+		t.Errorf("the table has %q, and the constants are %q", codes, constants)
+	}
+	for _, p := range ProblemTable() {
+		if !strings.HasSuffix(p.Meaning, ".") || !strings.HasSuffix(p.Remedy, ".") {
+			t.Errorf("%s needs a sentence for its meaning, and one for its remedy", p.Code)
+		}
+	}
+}

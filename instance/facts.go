@@ -1,0 +1,149 @@
+package instance
+
+import (
+	"bytes"
+	"os"
+	"runtime"
+	"slices"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
+	"github.com/interlok-ha/interlok-ha/mirror"
+)
+
+// This file takes the snapshots that package diagnose reads.
+
+// localFacts returns a snapshot with only the facts that decide whether this instance is ready.
+func (n *Node) localFacts(v election.View) *diagnose.Facts {
+	f := &diagnose.Facts{Now: time.Now(), Settings: n.s, View: v}
+	f.CutInterface = n.floating.Cut()
+	if fault := n.machine.disk.Load(); fault != nil {
+		f.DiskFault = *fault
+	}
+	f.DiskHangs = n.machine.hangs.Load()
+	f.MemoryFull = n.machine.full.Load()
+	f.Fencing = n.fence.waiting()
+	f.HealthPending = !n.health.Passed()
+	f.Work = n.work.Status()
+	if c, ok := n.work.(*command); ok {
+		f.StandbyFails = c.failing.Load()
+		f.TokenLate = c.tokenLate.Load()
+	}
+	return f
+}
+
+// facts returns a snapshot with all facts but those of diagnose.Survey.
+func (n *Node) facts(v election.View) *diagnose.Facts {
+	f := n.localFacts(v)
+	f.ID = n.id
+	f.Version = n.o.Version
+	f.PID = os.Getpid()
+	f.Started = n.started
+	_, f.RoleSince = n.feed.State()
+	f.Protocol = n.describe(v)
+	f.Packets = n.packets()
+	f.Authenticated = n.authenticated.Load()
+	f.About = map[heartbeat.InstanceID]string{}
+	for _, p := range v.Peers {
+		f.About[p.ID] = n.cache.About(cache.InstanceID(p.ID))
+	}
+	if why := n.fence.failed.Load(); why != nil {
+		f.FenceError = *why
+	}
+	f.Cache = n.cache.Status()
+	f.Copy = n.cache.Copy()
+	f.CacheLoss = n.feed.Loss()
+	if n.stuck.Load() {
+		f.StuckAt = *n.own.Load()
+	}
+	if lasting := n.lasting.Load(); lasting != nil {
+		f.Lasting = *lasting
+	}
+	return f
+}
+
+// survey gathers the facts that take longer to find out.
+func (n *Node) survey(caches cache.Status) diagnose.Survey {
+	total, released, _ := ownMemory()
+	s := diagnose.Survey{
+		Heard:           n.listen.Heard(),
+		Unresolved:      n.broadcast.Unresolved(),
+		NoCarrier:       n.links != nil && !n.links.Carrier(),
+		WitnessErr:      n.witness.err(),
+		SetAside:        n.cache.SetAside(),
+		MemoryUsed:      total - released,
+		MemoryLimit:     uint64(cache.MemoryLimit()),
+		CertificateEnds: n.admin.CertificateEnds(),
+	}
+	if c, ok := n.work.(*command); ok {
+		s.WaitNotCalled, s.EmptyCgroup = c.idle()
+	}
+	mayBeAbandoned := func(c cache.NamedStatus) bool { return c.Orphans > 0 && c.InFlight > 0 }
+	if caches.Master && slices.ContainsFunc(caches.Caches, mayBeAbandoned) {
+		s.Abandoned = len(n.abandoned())
+	}
+	return s
+}
+
+// abandoned returns the messages that another master began during a split, and that nobody works on here.
+func (n *Node) abandoned() []mirror.Message {
+	return slices.DeleteFunc(n.mirror.InFlight(), func(m mirror.Message) bool {
+		return !m.Diverged || n.mirror.Runs(m.ID)
+	})
+}
+
+// packets returns how many packets this instance has sent, received and dropped.
+func (n *Node) packets() diagnose.Packets {
+	p := diagnose.Packets{
+		Received:   n.listen.Accepted(),
+		Sent:       map[string]uint64{},
+		SendErrors: map[string]uint64{},
+		Dropped:    map[string]uint64{},
+	}
+	for _, c := range n.broadcast.Stats() {
+		p.Sent[c.Path] = c.Sent
+		p.SendErrors[c.Path] = c.Errors
+	}
+	for _, c := range n.listen.Stats() {
+		p.Dropped[c.Cause] = c.N
+	}
+	return p
+}
+
+// view returns the state of the election. An election that has ended appears as a fault.
+func (n *Node) view() election.View {
+	v, err := n.manager.View()
+	if err != nil {
+		return election.View{State: heartbeat.StateFault, Fault: err.Error()}
+	}
+	return v
+}
+
+// Status returns the present state of this instance, and what it knows about the cluster.
+func (n *Node) Status() admin.Status { return n.facts(n.view()).Status() }
+
+// writeMetrics writes all metrics of this instance to m.
+func (n *Node) writeMetrics(m *admin.Metrics) {
+	f := n.facts(n.view())
+	var steps bytes.Buffer
+	_, _ = n.metrics.WriteTo(&steps) // writing to a buffer cannot fail
+	c := diagnose.Counters{
+		Counts:        n.feed.Counts(),
+		Reloads:       n.reloads.done.Load(),
+		FailedReloads: n.reloads.failed.Load(),
+		Renewals:      n.renewals.Load(),
+		GuardLeft:     max(0, n.manager.Guard().Until()-now()),
+		Hooks:         n.profiler.Stats(),
+		Steps:         steps.Bytes(),
+		Goroutines:    runtime.NumGoroutine(),
+	}
+	c.Memory, _, c.Heap = ownMemory()
+	if n.o.LogDropped != nil {
+		c.LogDropped = new(n.o.LogDropped())
+	}
+	f.WriteMetrics(m, c)
+}

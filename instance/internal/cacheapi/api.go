@@ -1,0 +1,282 @@
+// Package cacheapi implements the part of the API that reads and changes the replicated caches.
+package cacheapi
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
+	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
+)
+
+// Config has what the API needs of its instance.
+type Config struct {
+	Cache  *cache.Cache
+	Status func() admin.Status  // returns the status, which has the names of all instances
+	Loss   func() string        // returns a sentence about lost entries, or ""
+	Runs   func(id string) bool // reports whether a workflow of this instance is processing the message with this id
+}
+
+// API implements [admin.Caches], [admin.Comparer] and [admin.Exporter].
+type API struct{ cfg Config }
+
+// New returns the API of a cache.
+func New(cfg Config) API { return API{cfg} }
+
+// Stats returns the size and state of this instance's caches, and how complete the copies are.
+func (a API) Stats() admin.CacheStats {
+	st := a.cfg.Cache.Status()
+	s := admin.CacheStats{
+		Instance: st.Name, Role: admin.RoleSlave, Epoch: st.Pos.Epoch, Seq: st.Pos.N,
+		Address: st.Addr.String(), Members: st.Members, RingBytes: st.RingBytes, Counters: cacheCounters(st.Counters),
+		Order: cache.WalkOrder(),
+	}
+	for _, c := range st.Caches {
+		s.Caches = append(s.Caches, admin.NamedCache{
+			Name:              c.Spec.Name,
+			Entries:           c.Entries,
+			InFlight:          c.InFlight,
+			Orphans:           c.Orphans,
+			Bytes:             c.Bytes,
+			MaxEntries:        c.Spec.MaxEntries,
+			Eternal:           c.Spec.Eternal,
+			Synchronous:       c.Spec.Synchronous,
+			TimeToIdleSeconds: int64(c.Spec.TimeToIdle / time.Second),
+			TimeToLiveSeconds: int64(c.Spec.TimeToLive / time.Second),
+		})
+	}
+	for _, f := range st.Followers {
+		s.Slaves = append(s.Slaves, admin.CacheSlave{
+			Name: f.Name, ID: f.Instance.String(), Address: f.Addr.String(), Acked: f.Acked, Behind: f.Behind,
+			LastContactMs: f.Silent.Milliseconds(), InStep: f.InStep, Snapshot: f.Snapshot, NoCopy: f.NoCopy,
+		})
+	}
+	if st.Master {
+		s.Role = admin.RoleMaster
+		s.Lost = a.cfg.Loss()
+	} else {
+		s.Copy = diagnose.CopyOf(st, a.cfg.Status())
+	}
+	return s
+}
+
+// named returns the cache with the given name, or an API error if there is no such cache.
+func (a API) named(name string) (*cache.Named, error) {
+	n, err := a.cfg.Cache.Named(name)
+	if errors.Is(err, cache.ErrUnknown) {
+		return nil, apierror.New(admin.KindUnknown, fmt.Sprintf("no cache is named %q", name),
+			"the caches are: "+strings.Join(a.cfg.Cache.Names(), ", "))
+	}
+	return n, err
+}
+
+// Compare compares the copies that all instances have of a cache. The result also lists the instances that
+// have not answered.
+func (a API) Compare(ctx context.Context, name string) (*cache.Comparison, error) {
+	n, err := a.named(name)
+	if err != nil {
+		return nil, err
+	}
+	all, err := n.Compare(ctx)
+	if err != nil {
+		return nil, apierror.New(admin.KindRefused,
+			fmt.Sprintf("%s cannot be compared: %s", name, strings.TrimPrefix(err.Error(), "cache: ")), "")
+	}
+	st := a.cfg.Status()
+	for _, p := range st.Peers {
+		st.Missing = append(st.Missing, p.Name)
+	}
+	for _, name := range st.Missing {
+		if !slices.ContainsFunc(all.Copies, func(c cache.ComparedCopy) bool { return c.Instance == name }) {
+			all.Copies = append(all.Copies, cache.ComparedCopy{Instance: name, Fault: "its cache is not heard of"})
+		}
+	}
+	return all, nil
+}
+
+// Export calls visit for every entry of a cache, with its value, until visit returns false.
+func (a API) Export(name string, visit func(*cache.Entry) bool) error {
+	n, err := a.named(name)
+	if err == nil {
+		n.Walk("", visit)
+	}
+	return err
+}
+
+// Get returns the entry with the given key, and its value. If orphan is true, it returns the newest diverged
+// entry instead: one that a deposed master wrote and the current master never received.
+func (a API) Get(name, key string, orphan bool) (admin.CacheEntry, []byte, error) {
+	n, err := a.named(name)
+	if err != nil {
+		return admin.CacheEntry{}, nil, err
+	}
+	e, ok := cache.Entry{}, false
+	if !orphan {
+		e, ok = n.Get(key)
+	} else if all := n.OrphansOf(key); len(all) > 0 {
+		e, ok = all[len(all)-1], true // the last one is the newest
+	}
+	if !ok {
+		return admin.CacheEntry{}, nil, a.missing(name, key, orphan)
+	}
+	d := describe(&e)
+	if o := d.Orphan; o != nil {
+		o.Name = diagnose.NameOf(a.cfg.Status(), o.Master)
+	}
+	return d, e.Value, nil
+}
+
+// missing builds the API error for a key that does not exist. If this slave's copy is incomplete, the error
+// mentions that, because the entry may still arrive.
+func (a API) missing(name, key string, orphan bool) error {
+	what, hint := "entry", ""
+	if orphan {
+		what = "orphan"
+	}
+	switch c := a.Stats().Copy; {
+	case c == nil:
+	case c.Of == "" || !c.Connected:
+		hint = "this is a copy that is not connected to the master"
+	case c.Snapshot || c.Behind > 0:
+		hint = fmt.Sprintf("this is a copy, and %d records behind that of %s", c.Behind, c.Of)
+	}
+	return apierror.New(admin.KindUnknown, fmt.Sprintf("no %s %q in %s", what, key, name), hint)
+}
+
+var opNames = map[cache.Op]string{
+	cache.OpPut: admin.OpPut, cache.OpUpdate: admin.OpUpdate, cache.OpRemove: admin.OpRemove,
+	cache.OpEvict: admin.OpEvict, cache.OpExpire: admin.OpExpire, cache.OpOrphan: admin.OpOrphan,
+}
+
+// Watch calls visit with all changes of a cache from now on, until visit returns false or ctx ends.
+func (a API) Watch(ctx context.Context, name string, visit func([]admin.CacheChange) bool) error {
+	n, err := a.named(name)
+	if err != nil {
+		return err
+	}
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	err = n.Watch(ctx, func(changes []cache.Change) {
+		list := make([]admin.CacheChange, len(changes))
+		for i, c := range changes {
+			list[i] = admin.DescribeChange(name, c.N, opNames[c.Op], c.Key, c.Value, c.InFlight)
+		}
+		if ctx.Err() == nil && !visit(list) {
+			stop()
+		}
+	})
+	switch {
+	case errors.Is(err, cache.ErrLagged):
+		return errors.New(
+			"the watch has missed some changes: the client read too slowly, " +
+				"or this instance reloaded its copy of the cache")
+	case errors.Is(err, cache.ErrClosed):
+		return apierror.Unavailable(err)
+	}
+	return err
+}
+
+// Put writes an entry to the cache with the given name. An entry that is in flight is not evicted and does
+// not expire.
+func (a API) Put(ctx context.Context, name, key string, value []byte, inFlight bool) error {
+	n, err := a.named(name)
+	if err != nil {
+		return err
+	}
+	put := n.Put
+	if inFlight {
+		put = n.PutInFlight
+	}
+	return a.writeError(put(ctx, key, value))
+}
+
+// Remove removes an entry, and returns an error if it does not exist. The removal is replicated in either
+// case, because an earlier attempt may not have reached the slaves.
+func (a API) Remove(ctx context.Context, name, key string) error {
+	return a.drop(ctx, name, key, false, (*cache.Named).Remove)
+}
+
+// DropOrphans removes the diverged entries of a key: those that a deposed master wrote and the current master
+// never received. It returns an error if there are none.
+func (a API) DropOrphans(ctx context.Context, name, key string) error {
+	return a.drop(ctx, name, key, true, (*cache.Named).DropOrphan)
+}
+
+func (a API) drop(
+	ctx context.Context, name, key string, orphan bool, drop func(*cache.Named, context.Context, string) error,
+) error {
+	n, err := a.named(name)
+	if err != nil {
+		return err
+	}
+	_, _, missing := a.Get(name, key, orphan)
+	return cmp.Or(a.writeError(drop(n, ctx, key)), missing)
+}
+
+// writeError converts the error of a cache write to an API error with advice. It returns nil for nil.
+func (a API) writeError(err error) error {
+	switch {
+	case errors.Is(err, cache.ErrOutcome):
+		return apierror.New(admin.KindNotMaster,
+			"mastership ended before the slaves confirmed the change, which may have been made all the same",
+			"look for the entry on the new master: interlok-ha cache get, cache ls --orphans", err)
+	case errors.Is(err, cache.ErrNotMaster):
+		st := a.cfg.Status()
+		if m := st.Master; m != nil && m.ID != st.Instance.ID {
+			return apierror.New(admin.KindNotMaster, fmt.Sprintf("master is %s on %s: run it there", m.Name, m.Address),
+				"", err)
+		}
+		return apierror.New(admin.KindNotMaster, "this instance is not the master, and no master is known",
+			"wait for a master, or look at: interlok-ha status", err)
+	case errors.Is(err, cache.ErrTooLarge), errors.Is(err, cache.ErrNoKey):
+		return apierror.New(admin.KindTooLarge, strings.TrimPrefix(err.Error(), "cache: "), "", err)
+	case errors.Is(err, cache.ErrNoMemory):
+		return apierror.New(admin.KindFull,
+			"the entries in flight fill the memory that the cache may use, and none was finished in time",
+			"finish some, or raise failover.cache.max.bytes", err)
+	case errors.Is(err, cache.ErrFull):
+		return apierror.New(admin.KindFull,
+			"too many entries are in flight, and none was finished in time to make room",
+			"finish some, or raise failover.cache.max.in.flight", err)
+	case errors.Is(err, cache.ErrClosed):
+		return apierror.Unavailable(err)
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, cache.ErrNoReplica):
+		return apierror.New(admin.KindTimeout,
+			"the slaves did not confirm the change in time; it may have been made all the same",
+			"look at: interlok-ha cache stats", err)
+	}
+	return err
+}
+
+// cacheCounters returns the counters of the cache, with their names in the API as keys.
+func cacheCounters(c cache.Counters) map[string]uint64 {
+	return map[string]uint64{
+		"puts":             c.Puts,
+		"removes":          c.Removes,
+		"evictions":        c.Evictions,
+		"expirations":      c.Expirations,
+		"hits":             c.Hits,
+		"misses":           c.Misses,
+		"bytesSent":        c.BytesSent,
+		"bytesReceived":    c.BytesReceived,
+		"snapshots":        c.Snapshots,
+		"resyncs":          c.Resyncs,
+		"cuts":             c.Cuts,
+		"compared":         c.Compared,
+		"differed":         c.Differed,
+		"refusedKey":       c.RefusedKey,
+		"refusedCluster":   c.RefusedCluster,
+		"refusedMalformed": c.RefusedMalformed,
+		"refusedTooLarge":  c.RefusedTooLarge,
+		"refusedSlow":      c.RefusedSlow,
+		"refusedBusy":      c.RefusedBusy,
+		"refusedGossip":    c.RefusedGossip,
+	}
+}

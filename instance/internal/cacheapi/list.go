@@ -1,0 +1,104 @@
+package cacheapi
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
+	"github.com/interlok-ha/interlok-ha/mirror"
+)
+
+// describe converts a cache entry to the form that the API returns, without the value.
+func describe(e *cache.Entry) admin.CacheEntry {
+	d := admin.DescribeEntry(e.Key, e.Value, e.InFlight)
+	d.Seq = e.N
+	d.AgeMs = e.Age.Milliseconds()
+	if o := e.Orphan; o != nil {
+		d.Orphan = &admin.Orphan{Epoch: o.Epoch, Seq: o.N, Master: e.From.String()}
+	}
+	return d
+}
+
+// List returns the entries of a cache that match the query. They are sorted by key, or in the internal order
+// of the cache if the query asks for that.
+func (a API) List(name string, q admin.CacheQuery) ([]admin.CacheEntry, error) {
+	n, err := a.named(name)
+	if err != nil {
+		return nil, err
+	}
+	walk, from, l := n.Walk, q.After, entryPage{limit: q.Limit}
+	if q.Orphans {
+		q.Order = "" // entries of deposed masters are always sorted by key
+		walk = func(_ string, visit func(*cache.Entry) bool) {
+			for _, o := range n.Orphans() {
+				visit(&o)
+			}
+		}
+	} else if q.State == mirror.InFlight.String() {
+		walk = n.WalkInFlight
+	}
+	if q.Order == "" {
+		from = ""
+	}
+	walk(from, func(e *cache.Entry) bool {
+		l.add(e, &q)
+		return q.Order == "" || len(l.all) < q.Limit
+	})
+	if q.Order == "" {
+		l.cut()
+	}
+	known, master := a.cfg.Status(), a.cfg.Cache.Status().Master
+	list := make([]admin.CacheEntry, len(l.all))
+	for i, e := range l.all {
+		if o := e.Orphan; o != nil {
+			o.Name = diagnose.NameOf(known, o.Master)
+			e.Instance = cmp.Or(e.Instance, o.Name)
+		}
+		if master && !q.Orphans {
+			e.Advise(a.cfg.Runs(e.key))
+		}
+		list[i] = e.CacheEntry
+	}
+	return list, nil
+}
+
+// entryPage collects one page of a listing: of the entries added, it keeps those with the smallest keys. A
+// key can have several entries from deposed masters. These stay on one page, even beyond its limit.
+type entryPage struct {
+	limit int
+	all   []keyed
+	bound string // entries with keys greater than this are dropped; empty if none are dropped yet
+}
+
+type keyed struct {
+	key string
+	admin.CacheEntry
+}
+
+// add adds an entry if it matches the query and its key is within this page's range.
+func (l *entryPage) add(e *cache.Entry, q *admin.CacheQuery) {
+	before := q.Order == "" && e.Key <= q.After
+	beyond := l.bound != "" && e.Key > l.bound
+	if before || beyond {
+		return
+	}
+	if d := describe(e); q.Fits(&d) {
+		l.all = append(l.all, keyed{e.Key, d})
+	}
+	if len(l.all) >= 2*l.limit+64 {
+		l.cut()
+	}
+}
+
+// cut sorts the entries by key and drops those that do not fit on the page.
+func (l *entryPage) cut() {
+	slices.SortStableFunc(l.all, func(a, b keyed) int { return strings.Compare(a.key, b.key) })
+	if len(l.all) <= l.limit {
+		return
+	}
+	l.bound = l.all[l.limit-1].key
+	l.all = slices.DeleteFunc(l.all, func(k keyed) bool { return k.key > l.bound })
+}

@@ -1,0 +1,138 @@
+package diagnose
+
+import (
+	"slices"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
+)
+
+// This file has the checks about the cache, and its part of the status.
+
+func slaveCacheUnreachable(f *Facts, l *findings, p election.PeerView) {
+	copies := slices.ContainsFunc(f.Cache.Followers, func(c cache.Follower) bool {
+		return c.Instance == cache.InstanceID(p.ID) && (c.InStep || c.Silent < f.Settings.Down())
+	})
+	shouldCopy := f.isMaster() && p.Confirmed && !roles.IsMaster(p.State)
+	l.add(shouldCopy && !copies, admin.ProblemCacheUnreachable, p.Name,
+		"nothing is replicated to %s, because it cannot reach %v by TCP and UDP; failover.cache.bind sets a fixed port",
+		p.Name, f.Cache.Addr)
+}
+
+func masterCacheUnreachable(f *Facts, l *findings) {
+	if f.isMaster() || !f.follows() {
+		return
+	}
+	stream := f.Cache.Following
+	indirect := stream.Reign.Instance != cache.InstanceID(f.View.Follow.Instance)
+	l.add(indirect, admin.ProblemCacheUnreachable, "",
+		"no heartbeats of the master arrive here, although others receive them: its cache is not copied")
+	l.add(!indirect && !stream.Connected, admin.ProblemCacheUnreachable, "",
+		"the master's cache at %v cannot be reached: open this port for TCP and UDP; "+
+			"failover.cache.bind sets a fixed port",
+		stream.Addr)
+}
+
+func cacheNotKept(f *Facts, l *findings) {
+	l.add(f.Cache.DiskFault != "", admin.ProblemDisk, "",
+		"this copy of the cache is not kept on disk, and is lost if all instances stop: %s", f.Cache.DiskFault)
+}
+
+func inFlight(f *Facts, l *findings) {
+	limit := f.Settings.Cache.MaxInFlight
+	for _, c := range f.Cache.Caches {
+		l.add(f.Cache.Master && c.InFlight >= limit-limit/20, admin.ProblemInFlight, c.Spec.Name,
+			"%d entries of %s are in flight, and beyond %d new ones are refused: "+
+				"finish those that nobody works on (interlok-ha cache in-flight --older-than 1h), "+
+				"or raise failover.cache.max.in.flight",
+			c.InFlight, c.Spec.Name, limit)
+	}
+	l.add(f.Abandoned > 0, admin.ProblemInFlight, "diverged",
+		"nobody works on messages that another master began while the network was split (%d of them): "+
+			"interlok-ha cache in-flight lists them; make the service read that list again, "+
+			"for example by a switchover",
+		f.Abandoned)
+}
+
+func memory(f *Facts, l *findings) {
+	l.add(f.Cache.Short, admin.ProblemMemory, "copy",
+		"the master's cache does not fit into failover.cache.max.bytes here, so this instance has no copy: "+
+			"raise it, or, on a witness, set failover.cache.copy=false")
+	l.add(f.MemoryUsed > f.MemoryLimit/5*4, admin.ProblemMemory, "",
+		"this process uses %d MiB of memory, and the kernel ends it at %d MiB: lower failover.cache.max.bytes, "+
+			"or allow it more memory",
+		f.MemoryUsed>>20, f.MemoryLimit>>20)
+}
+
+func setAside(f *Facts, l *findings) {
+	for _, file := range f.SetAside {
+		l.add(true, admin.ProblemDisk, file,
+			"%s has entries that could not be loaded: interlok-ha cache import <%[1]s, then remove the file", file)
+	}
+}
+
+// CacheSection returns the cache's part of the status. The rest of the status supplies the names of the
+// instances.
+func (f *Facts) CacheSection(rest admin.Status) *admin.Cache {
+	s := &admin.Cache{Name: cache.DefaultName, Seq: f.Cache.Pos.N, InSync: []string{}}
+	for _, c := range f.Cache.Caches {
+		if c.Spec.Name == cache.DefaultName {
+			s.Entries = c.Entries
+			s.InFlight = c.InFlight
+		}
+	}
+	for _, slave := range f.Cache.Followers {
+		if slave.InStep {
+			s.InSync = append(s.InSync, slave.Name)
+		}
+	}
+	if f.Cache.Master {
+		s.Lost = f.CacheLoss
+		return s
+	}
+	s.Copy = CopyOf(f.Cache, rest)
+	if isWhole(s.Copy) { // a slave knows only whether its own copy is in sync
+		s.InSync = append(s.InSync, f.Cache.Name)
+	}
+	if c := f.Copy; c.Copying { // at most 99%, because the master may get new entries meanwhile
+		s.CopyingPercent = new(int(min(99, 100*c.Taken/max(c.Entries, 1))))
+	}
+	return s
+}
+
+// isWhole reports whether a slave's copy of the cache has all entries of the master.
+func isWhole(c *admin.CacheCopy) bool {
+	streams := c.Connected && !c.Snapshot && !c.NoCopy
+	return streams && (c.InStep || c.Behind == 0)
+}
+
+// CopyOf describes a slave's copy of the cache, and its connection to the master.
+func CopyOf(st cache.Status, known admin.Status) *admin.CacheCopy {
+	f := st.Following
+	if f.Reign.Instance.IsZero() {
+		return &admin.CacheCopy{}
+	}
+	id := f.Reign.Instance.String()
+	c := &admin.CacheCopy{
+		Of: NameOf(known, id), Connected: f.Connected, Behind: f.Behind,
+		LastContactMs: f.Silent.Milliseconds(), InStep: f.InStep, Snapshot: f.Snapshot, NoCopy: f.NoCopy,
+	}
+	if c.Of == "" && c.Connected { // the master's name is not known yet, so show a part of its id
+		c.Of = id[:8]
+	}
+	return c
+}
+
+// NameOf returns the name of the instance with the given id, or "" if the status s does not have it.
+func NameOf(s admin.Status, id string) string {
+	if s.Master != nil && s.Master.ID == id {
+		return s.Master.Name
+	}
+	all := append([]admin.Peer{{ID: s.Instance.ID, Name: s.Instance.Name}}, s.Peers...)
+	if i := slices.IndexFunc(all, func(p admin.Peer) bool { return p.ID == id }); i >= 0 {
+		return all[i].Name
+	}
+	return ""
+}

@@ -1,0 +1,192 @@
+package diagnose
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
+)
+
+// This file has the checks about masters and votes.
+
+func ownFault(f *Facts, l *findings) {
+	l.add(f.View.Fault != "", admin.ProblemFault, "", "%s", f.View.Fault)
+	l.add(f.View.Unsaved, admin.ProblemFault, "",
+		"the state directory cannot be written, so a restart would forget the epoch and a drain: is the disk full?")
+}
+
+// seesOtherKey reports whether an instance with another key is known. It may be master already, so nobody is
+// advised to use force.
+func (f *Facts) seesOtherKey() bool {
+	return findings(f.Lasting).has(admin.Finding{Code: admin.ProblemKey})
+}
+
+func noMajority(f *Facts, l *findings) {
+	v, e := f.View, f.Settings.Election
+	text := v.NoMajority
+	if text == "" {
+		return
+	}
+	if f.seesOtherKey() {
+		text = strings.TrimSuffix(text, election.ByForce)
+	}
+	if !v.Agreed && v.Needed > e.Quorum {
+		heard, _, _ := strings.Cut(text, ",")
+		text = fmt.Sprintf(
+			"%s, and the first master of a new cluster needs %d: start the other instances, or wait: "+
+				"%v after the start %d votes are enough",
+			heard, v.Needed, e.AloneWait, e.Quorum)
+	}
+	l.add(true, admin.ProblemQuorumLost, "", "%s", text)
+}
+
+func lostVote(f *Facts, l *findings) {
+	l.add(f.View.Unsure && !f.isMaster() && !f.follows(), admin.ProblemQuorumLost, "",
+		"this voter has lost its saved state, and may have given its vote to a master before: "+
+			"it does not vote until there is a master again; if surely no other instance works: promote --force")
+}
+
+func isolated(f *Facts, l *findings) {
+	text := "no heartbeats of other instances arrive any more; if the others are really gone: promote --force"
+	if f.seesOtherKey() {
+		text = "no heartbeats arrive any more from a peer with the same key as this instance"
+	}
+	l.add(f.View.Isolated, admin.ProblemNoMaster, "", "%s", text)
+}
+
+// lacksMaster reports whether this instance is without a master, and neither a fault, an isolation nor a
+// maintenance explains that.
+func (f *Facts) lacksMaster() bool {
+	v := f.View
+	explained := v.Fault != "" || v.Isolated || v.Maintenance > 0
+	return !f.isMaster() && !f.follows() && !explained
+}
+
+func noMaster(f *Facts, l *findings) {
+	l.add(f.lacksMaster() && f.View.State != heartbeat.StateListening && f.View.NoMajority == "",
+		admin.ProblemNoMaster, "", "no master is known")
+}
+
+// noCandidate finds that there is no master, and that no known instance may become master.
+func noCandidate(f *Facts, l *findings) {
+	own := f.View.Why // only the reasons in heartbeat.Barring matter here, and the view includes all of them
+	if f.View.State != heartbeat.StateSlave || !f.lacksMaster() || !own.Has(heartbeat.Barring) {
+		return
+	}
+	others, all := f.allSlavesUnready(heartbeat.Barring)
+	reasons := append([]string{f.Settings.Name + ": " + f.OwnReason(own)}, others...)
+	text := "no instance may become master: " + strings.Join(reasons, ", ")
+	if _, drained := f.allSlavesUnready(heartbeat.ReasonDrained); drained && own.Has(heartbeat.ReasonDrained) {
+		text = "no instance may become master, all are drained; for one of them: interlok-ha resume"
+	}
+	l.add(all, admin.ProblemNoMaster, "", "%s", text)
+}
+
+// mostNamed is how many instances the text of a problem lists at most.
+const mostNamed = 8
+
+// allSlavesUnready reports whether every live slave, except witnesses, is unready for one of the given
+// reasons. If so, it also returns one line of explanation per slave, up to the limit mostNamed.
+func (f *Facts) allSlavesUnready(some heartbeat.Reasons) (list []string, all bool) {
+	for _, p := range f.View.Peers {
+		switch {
+		case !f.isLive(p) || p.Why.Has(heartbeat.ReasonWitness) || roles.IsMaster(p.State):
+		case !p.Why.Has(some):
+			return nil, false
+		case len(list) < mostNamed:
+			list = append(list, p.Name+": "+Reason(p.Why))
+		}
+	}
+	return list, true
+}
+
+func votersNotAgreed(f *Facts, l *findings) {
+	e := f.Settings.Election
+	unsettled := e.Quorum > 1 && len(e.Voters) == 0 && !f.View.Agreed
+	remedy := fmt.Sprintf(
+		"start more instances until %d votes are present at the same time, or name the voters on each instance: "+
+			"failover.voters = a;b;c",
+		e.Quorum+1)
+	if f.View.Votes > e.Quorum {
+		remedy = "upgrade the instances of an earlier release"
+	} else if f.WitnessErr != nil {
+		remedy = "they will agree once the database gives its vote"
+	}
+	l.add(unsettled && (f.isMaster() || f.follows()), admin.ProblemVoters, "",
+		"the instances have not agreed on the voters yet, so %d instances that are cut off from the others could "+
+			"elect a second master: %s",
+		e.Quorum, remedy)
+}
+
+func noRedundancy(f *Facts, l *findings) {
+	v, needed := f.View, f.Settings.Election.Quorum
+	l.add(needed > 1 && v.Votes == needed && v.NoMajority == "", admin.ProblemRedundancy, "",
+		"one more failure stops the service: %d votes are present, and a master needs all of them", v.Votes)
+	unready, all := f.allSlavesUnready(^heartbeat.ReasonCopying)
+	l.add(f.isMaster() && all && len(unready) > 0, admin.ProblemRedundancy, "successors",
+		"one more failure stops the service: no other instance can do the work now (%s)", strings.Join(unready, ", "))
+}
+
+func forcedMaster(f *Facts, l *findings) {
+	votes, needed := f.View.Votes, f.Settings.Election.Quorum
+	l.add(f.isMaster() && votes < needed, admin.ProblemQuorumLost, "",
+		"this instance is master by promote --force, with %d of the %d votes that a master needs: "+
+			"the other instances could elect another master",
+		votes, needed)
+}
+
+func memberGone(f *Facts, l *findings) {
+	hint := ":"
+	if !slices.ContainsFunc(f.View.Peers, f.isLive) {
+		hint = ", and no heartbeats of other instances arrive: check this machine's own network first; otherwise"
+	}
+	for _, name := range f.View.Missing {
+		l.add(!f.NoCarrier, admin.ProblemMemberGone, name,
+			"%s is gone without a goodbye%s start it again; if it will not return: interlok-ha forget %[1]s", name,
+			hint)
+	}
+}
+
+func witnessFails(f *Facts, l *findings) {
+	l.add(f.WitnessErr != nil && f.View.State != heartbeat.StateListening, admin.ProblemWitness, "",
+		"the witness has no vote: %v", f.WitnessErr)
+}
+
+// livePeers checks each peer whose heartbeats arrive. The others do not count: after an instance is killed and
+// restarted, its old and new process briefly appear under one name.
+func livePeers(f *Facts, l *findings) {
+	names, needed := map[string]bool{f.Settings.Name: true}, f.Settings.Election.Quorum
+	for _, p := range f.View.Peers {
+		if !f.isLive(p) {
+			continue
+		}
+		l.add(names[p.Name], admin.ProblemClone, p.Name,
+			"two running instances have the name %s, one of them at %v: give one of them another failover.name", p.Name,
+			p.Addr)
+		names[p.Name] = true
+		l.add(p.Quorum > 0 && needed > 0 && p.Quorum != needed, admin.ProblemQuorumDiffers, p.Name,
+			"%s has failover.quorum=%d, and this instance %d: set the same value on all instances, "+
+				"otherwise there can be two masters",
+			p.Name, p.Quorum, needed)
+		l.add(roles.IsMaster(p.State) && (f.isMaster() || p.ID != f.View.Follow.Instance), admin.ProblemTwoMasters,
+			p.Name, "%s is master too, at %v", p.Name, p.Addr)
+		slaveCacheUnreachable(f, l, p)
+	}
+}
+
+func otherVersion(f *Facts, l *findings) {
+	for _, p := range f.View.Peers {
+		version, _ := parseAbout(f.About[p.ID], p.Addr.Addr())
+		l.add(version != "" && f.Version != "" && version != f.Version, admin.ProblemVersion, p.Name,
+			"%s has run version %s for a day, and this instance %s: upgrade all instances", p.Name, version, f.Version)
+	}
+}
+
+func adviseQuorum(f *Facts, l *findings) {
+	l.add(f.Settings.Election.Quorum == 0, admin.AdviceQuorumUnset, "",
+		"without failover.quorum there is a master on each side if the network splits")
+}

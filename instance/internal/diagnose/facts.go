@@ -1,0 +1,109 @@
+// Package diagnose derives the problems, the readiness, the status and the metrics of an instance from one
+// snapshot, [Facts]. It has no clock, socket or goroutine, and it changes nothing.
+//
+// To add a problem, add its code and its entry to admin/problems.go, and write a check: a function in one of
+// the lists of [Checks]. TestProblems then asks for a case that shows it.
+package diagnose
+
+import (
+	"net/netip"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
+	"github.com/interlok-ha/interlok-ha/listen"
+)
+
+// Facts is a snapshot of what an instance knows. It shares no changing memory with the instance.
+type Facts struct {
+	Now      time.Time
+	Settings *config.Settings
+	View     election.View
+	Local
+
+	ID        heartbeat.InstanceID
+	Version   string
+	PID       int
+	Started   time.Time
+	RoleSince time.Time // when this instance last became, or stopped being, master
+
+	Protocol      Protocol
+	Packets       Packets
+	Authenticated bool                            // whether only signed heartbeats are accepted
+	About         map[heartbeat.InstanceID]string // how each peer describes itself; see [About]
+	FenceError    string                          // why the last run of failover.fence.command failed
+
+	Cache     cache.Status
+	Copy      cache.CopyProgress
+	CacheLoss string     // a sentence about entries that were lost with the last master
+	StuckAt   netip.Addr // former address of the interface, while the cache cannot listen at the new one
+
+	// Lasting is the last result of [Ages.Lasting].
+	Lasting []admin.Finding
+	Survey
+}
+
+// Local holds the facts that, together with Settings and View, decide whether this instance is ready.
+type Local struct {
+	CutInterface  string // interfaces that a floating address needs, and that have no carrier
+	DiskFault     string // why the state directory cannot be written
+	DiskHangs     bool   // whether a write to the state directory has not returned in time
+	MemoryFull    bool   // whether this machine has hardly any memory left
+	Fencing       bool   // whether this master waits for an earlier master to be fenced
+	HealthPending bool   // whether no health check has passed since the work last started or stopped
+
+	Work         *admin.Workload // nil if there is no command or function
+	StandbyFails bool            // whether the keeper that should wait for the next term has ended, or does not start
+	TokenLate    bool            // whether the token file still has to be written
+}
+
+// Survey holds the facts that only [Ages.Lasting] reads. They take longer to gather, so they are missing in a
+// snapshot for the status.
+type Survey struct {
+	Heard      listen.Heard
+	Unresolved []string // names in failover.peers for which no address was found
+	NoCarrier  bool     // whether no interface of the heartbeats has a carrier
+	WitnessErr error    // why the witness has no vote
+
+	WaitNotCalled bool   // whether the master's command is in warm standby, and has not called interlok-ha wait
+	EmptyCgroup   string // path of the cgroup in which the working command has no process
+
+	Abandoned int      // number of diverged messages in flight that nobody works on
+	SetAside  []string // files with entries of the cache that could not be loaded
+
+	MemoryUsed, MemoryLimit uint64 // of this process, in bytes
+	CertificateEnds         time.Time
+}
+
+// Protocol holds the facts that come from the protocol in use.
+type Protocol struct {
+	Checks  *Checks // [ElectionChecks] or [PositionChecks]
+	Address string  // host:port at which the peers see this instance
+	// Timing has the fields DelayMs, Retries and TimeoutMs of the status.
+	Timing admin.Settings
+	// PromotionOrder lists the slaves by position, if the protocol promotes them in a fixed order.
+	PromotionOrder []admin.Place
+	// ByTCP is true if pings go by TCP. A peer's name is then its address.
+	ByTCP bool
+	// Strangers are the instances whose caches can be reached, and from which no ping arrives.
+	Strangers []string
+}
+
+// Packets counts the heartbeats since the start.
+type Packets struct {
+	Received         uint64
+	Sent, SendErrors map[string]uint64 // by path
+	Dropped          map[string]uint64 // by cause
+}
+
+func (f *Facts) isMaster() bool { return roles.IsMaster(f.View.State) }
+
+// follows reports whether this instance follows a master.
+func (f *Facts) follows() bool { return !f.View.Follow.Instance.IsZero() }
+
+// isLive reports whether a heartbeat of the peer has arrived within the last lease.
+func (f *Facts) isLive(p election.PeerView) bool { return p.Age < f.Settings.Down() }

@@ -1,0 +1,72 @@
+package diagnose
+
+import (
+	"strings"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+)
+
+// This file has the checks about the network, keys and certificates.
+
+func noMulticast(f *Facts, l *findings) {
+	s, lease := f.Settings, f.Settings.Down()
+	if len(s.Network.Peers) > 0 {
+		return
+	}
+	mayBeOneOfTwo := f.isMaster() && s.Election.Quorum == 0 && s.Network.Interface != "lo"
+	nothingArrived := f.Packets.Received == 0 && f.Heard.Stranger >= lease
+	l.add(nothingArrived && (f.View.NoMajority != "" || mayBeOneOfTwo), admin.ProblemMulticast, "",
+		"no heartbeats of other instances have arrived since the start: do the others run, "+
+			"with the same failover.cluster? Without multicast, as in most clouds, name them in failover.peers")
+	l.add(len(f.View.Peers) > 0 && f.Heard.Group > 2*lease && f.Heard.Alone < lease, admin.ProblemMulticast, "",
+		"heartbeats of the peers arrive by unicast only: does the switch forward the multicast group %v? "+
+			"(IGMP snooping needs a querier.) Otherwise name the peers in failover.peers",
+		s.Network.Group)
+}
+
+func otherKey(f *Facts, l *findings) {
+	l.add(f.Heard.Stranger < f.Settings.Down(), admin.ProblemKey, "",
+		"an instance of this cluster at %v has another key, or none: give all instances the same failover.key.file",
+		f.Heard.From)
+}
+
+func unresolved(f *Facts, l *findings) {
+	l.add(len(f.Unresolved) > 0, admin.ProblemUnresolved, "",
+		"no address was found for these names in failover.peers: %s", strings.Join(f.Unresolved, ", "))
+}
+
+func noCarrier(f *Facts, l *findings) {
+	l.add(f.NoCarrier, admin.ProblemInterface, "", "no network interface of the heartbeats has a carrier")
+}
+
+func stuckCache(f *Facts, l *findings) {
+	l.add(f.StuckAt.IsValid(), admin.ProblemInterface, "",
+		"the network interface no longer has the address %v, and the cache does not listen at the new address yet: "+
+			"the log says why",
+		f.StuckAt)
+}
+
+func certificateEnds(f *Facts, l *findings) {
+	end := f.CertificateEnds
+	l.add(!end.IsZero() && end.Sub(f.Now) < 14*24*time.Hour, admin.ProblemCertificate, "",
+		"the certificate of the HTTP API expires on %s: replace the file that failover.admin.tls.cert names",
+		end.Format(time.DateOnly))
+}
+
+// reach returns from where heartbeats can be sent to this instance.
+func (f *Facts) reach() string {
+	if f.Settings.Network.Interface == "lo" {
+		return "machine"
+	}
+	return "network"
+}
+
+func adviseKey(f *Facts, l *findings) {
+	keys := len(f.Settings.Keys) > 0
+	l.add(!keys, admin.AdviceKeyUnset, "", "no key: anyone on this %s can take mastership", f.reach())
+	l.add(keys && !f.Authenticated, admin.AdviceKeyUnset, "",
+		"heartbeats without a signature are accepted too: anyone on this %s can take mastership until the word "+
+			"none is removed from the key file",
+		f.reach())
+}

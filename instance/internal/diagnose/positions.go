@@ -1,0 +1,84 @@
+package diagnose
+
+import (
+	"fmt"
+	"net/netip"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/election/position"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
+)
+
+// This file has the checks of protocol 3.3.
+
+func cannotPing(f *Facts, l *findings) {
+	v := f.View
+	l.add(v.Unhealthy && !f.isMaster(), admin.ProblemFault, "",
+		"this instance sends no pings and cannot become master: %s", f.OwnReason(v.Why))
+	l.add(v.Unhealthy && v.Pause != "" && f.isMaster(), admin.ProblemFault, "",
+		"if this instance lost mastership now, it could not become master again: %s", v.Pause)
+}
+
+func missingPings(f *Facts, l *findings) {
+	if !f.Protocol.ByTCP || f.Now.Sub(f.Started) <= f.Settings.Ping.Timeout {
+		return
+	}
+	for _, name := range f.Protocol.Strangers {
+		l.add(true, admin.ProblemUnresolved, name,
+			"no ping of %s arrives, although its cache can be reached: "+
+				"each of the two instances has to be in failover.tcp.peers of the other",
+			name)
+	}
+	l.add(f.Packets.Received == 0, admin.ProblemUnresolved, "",
+		"no ping has arrived since the start: if another instance runs, it may be master too; "+
+			"add %s to its failover.tcp.peers",
+		f.Protocol.Address)
+}
+
+func samePosition(f *Facts, l *findings) {
+	line := f.Protocol.PromotionOrder
+	for i := 1; i < len(line); i++ {
+		a, b := line[i-1], line[i]
+		l.add(a.Position == b.Position, admin.ProblemPositions, fmt.Sprint(b.Position),
+			"%s and %s both have position %d: is it configured twice?", a.Name, b.Name, b.Position)
+	}
+}
+
+// mixedJava finds Java instances of Interlok before 3.8, which send an address as their name, beside later ones.
+func mixedJava(f *Facts, l *findings) {
+	var earlier, later *election.PeerView
+	for _, p := range f.View.Peers {
+		switch _, err := netip.ParseAddr(p.Name); {
+		case !isJava(p):
+		case err == nil:
+			earlier = &p
+		default:
+			later = &p
+		}
+	}
+	if earlier != nil && later != nil {
+		l.add(true, admin.ProblemPositions, "",
+			"Java instances before Interlok 3.8, as %s, and later ones, as %s, do not understand each other: "+
+				"stop those of one kind",
+			earlier.Name, later.Name)
+	}
+}
+
+// isJava reports whether a peer is an instance of the original Interlok, which is written in Java.
+func isJava(p election.PeerView) bool {
+	ours, _ := heartbeat.IsPingInstance(p.ID)
+	return !ours
+}
+
+func adviseNoKey(f *Facts, l *findings) {
+	l.add(true, admin.AdviceKeyUnset, "", "the 3.3 design has no key: anyone on this %s can take mastership", f.reach())
+}
+
+func adviseJavaNext(f *Facts, l *findings) {
+	// The peers are sorted by position.
+	next := roles.FindPeer(f.View, func(p election.PeerView) bool { return p.Position > 0 })
+	l.add(f.isMaster() && next.Position > 0 && isJava(next), admin.AdviceJavaNext, "",
+		"%s", position.JavaNext(f.Settings.Ping.Timeout))
+}

@@ -1,0 +1,110 @@
+package diagnose
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/config"
+)
+
+// check adds the problems, or the advice, that it finds in the facts.
+type check func(*Facts, *findings)
+
+// Checks lists the checks of one protocol, in the order in which the status shows their findings.
+type Checks struct {
+	// certain checks find problems that are reported at once. They must not read Facts.Survey.
+	certain []check
+	// transient checks find problems that often go away by themselves. They are reported once they have
+	// lasted for patience.
+	transient []check
+	patience  func(*config.Settings) time.Duration
+	advice    []check
+}
+
+// These checks run with both protocols.
+var (
+	certainChecks   = []check{ownFault, fenceFails, noMajority, lostVote, isolated, stuckCache}
+	transientChecks = []check{
+		certificateEnds, otherVersion, idleCommand, notReady, cacheNotKept, inFlight, memory, setAside,
+	}
+)
+
+// ElectionChecks are the checks of an instance that holds elections.
+var ElectionChecks = &Checks{
+	certain: slices.Concat(certainChecks, []check{noCandidate}),
+	transient: slices.Concat([]check{
+		noMaster, votersNotAgreed, noRedundancy, forcedMaster, memberGone, fenceIsSlow, idleMaster, witnessFails,
+		livePeers, masterCacheUnreachable, noMulticast, otherKey, unresolved, noCarrier,
+	}, transientChecks),
+	patience: (*config.Settings).Down,
+	advice:   []check{adviseKey, adviseQuorum},
+}
+
+// PositionChecks are the checks of an instance with protocol 3.3.
+var PositionChecks = &Checks{
+	certain:   slices.Concat(certainChecks, []check{cannotPing, missingPings}),
+	transient: slices.Concat([]check{samePosition, mixedJava}, transientChecks),
+	patience:  func(*config.Settings) time.Duration { return time.Minute },
+	advice:    []check{adviseNoKey, adviseJavaNext},
+}
+
+// find runs the checks.
+func (f *Facts) find(checks []check) (l findings) {
+	for _, c := range checks {
+		c(f, &l)
+	}
+	return l
+}
+
+// Problems returns all present problems of this instance and the cluster. Those that have lasted for a while
+// come first, because they can be the cause of the others. The result is never nil, so that it is a list in
+// JSON.
+func (f *Facts) Problems() []admin.Finding {
+	return append(append(findings{}, f.Lasting...), f.find(f.Protocol.Checks.certain)...)
+}
+
+// findings is a list of problems or recommendations. Each has a code for scripts and alerts, a subject such
+// as a peer's name, and a sentence for people.
+type findings []admin.Finding
+
+func (l *findings) add(when bool, code, of, format string, args ...any) {
+	if when {
+		*l = append(*l, admin.Finding{Code: code, Of: of, Text: fmt.Sprintf(format, args...)})
+	}
+}
+
+// KeyOf returns the part of a problem that identifies it. The text is left out, because it can change while
+// the problem lasts.
+func KeyOf(p admin.Finding) admin.Finding { return admin.Finding{Code: p.Code, Of: p.Of} }
+
+func (l findings) has(key admin.Finding) bool {
+	return slices.ContainsFunc(l, func(p admin.Finding) bool { return KeyOf(p) == key })
+}
+
+// versionPatience is how long another version is no problem, because an upgrade takes time.
+const versionPatience = 24 * time.Hour
+
+// Ages maps each present transient problem to the time at which it was first seen.
+type Ages map[admin.Finding]time.Time
+
+// Lasting updates the ages from a snapshot, and returns the transient problems that are old enough to report.
+func (a Ages) Lasting(f *Facts) (list []admin.Finding) {
+	present := f.find(f.Protocol.Checks.transient)
+	maps.DeleteFunc(a, func(key admin.Finding, _ time.Time) bool { return !present.has(key) })
+	for _, p := range present {
+		if a[KeyOf(p)].IsZero() {
+			a[KeyOf(p)] = f.Now
+		}
+		patience := f.Protocol.Checks.patience(f.Settings)
+		if p.Code == admin.ProblemVersion {
+			patience = max(patience, versionPatience)
+		}
+		if f.Now.Sub(a[KeyOf(p)]) >= patience {
+			list = append(list, p)
+		}
+	}
+	return list
+}

@@ -1,0 +1,378 @@
+package diagnose
+
+import (
+	"errors"
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+)
+
+const lease = 5 * time.Second
+
+var idM, idB, idC = heartbeat.InstanceID{1}, heartbeat.InstanceID{2}, heartbeat.InstanceID{3}
+
+func slave(id heartbeat.InstanceID, name string) election.PeerView {
+	return election.PeerView{ID: id, Name: name, State: heartbeat.StateSlave, Confirmed: true}
+}
+
+// well returns the facts of a slave a without problems. Its master is m, and b is another slave.
+func well() *Facts {
+	f := &Facts{Now: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC), Version: "1.2.0"}
+	f.Started = f.Now
+	f.RoleSince = f.Now
+	f.Settings = &config.Settings{Name: "a"}
+	f.Settings.Election = config.Election{Delay: time.Second, Retries: 5, Quorum: 2, AloneWait: 30 * time.Second}
+	f.Settings.Cache.MaxInFlight = 100
+	f.Protocol.Checks = ElectionChecks
+	f.View = election.View{State: heartbeat.StateSlave, Agreed: true, Votes: 3}
+	f.View.Peers = []election.PeerView{slave(idM, "m"), slave(idB, "b")}
+	f.View.Peers[0].State = heartbeat.StateMaster
+	f.View.Follow.Instance = idM
+	f.Heard.Stranger = time.Hour
+	f.Packets.Received = 1
+	f.MemoryLimit = 100 << 20
+	f.Cache.Following.Reign.Instance = cache.InstanceID(idM)
+	f.Cache.Following.Addr = netip.MustParseAddrPort("10.0.0.1:1")
+	f.Cache.Following.Connected = true
+	return f
+}
+
+// asMaster makes a the master of b and c, which both copy its cache.
+func asMaster(f *Facts) {
+	alone(f)
+	f.View.State = heartbeat.StateMaster
+	f.View.Peers = []election.PeerView{slave(idB, "b"), slave(idC, "c")}
+	f.Cache = cache.Status{Master: true}
+	f.Cache.Followers = []cache.Follower{{Instance: cache.InstanceID(idB)}, {Instance: cache.InstanceID(idC)}}
+}
+
+// alone takes the master and all peers away.
+func alone(f *Facts) {
+	f.View.Follow = heartbeat.Sighting{}
+	f.View.Peers = nil
+}
+
+// unready returns a change after which a has no master, and a and its peers b and c have these reasons.
+func unready(own heartbeat.Reasons, peers ...heartbeat.Reasons) func(*Facts) {
+	return func(f *Facts) {
+		alone(f)
+		f.View.Why = own
+		for i, why := range peers {
+			f.View.Peers = append(f.View.Peers, election.PeerView{Name: string(rune('b' + i)), Why: why})
+		}
+	}
+}
+
+// with33 makes a an instance of protocol 3.3.
+func with33(f *Facts) {
+	alone(f)
+	f.Protocol = Protocol{Checks: PositionChecks, Address: "h:1"}
+	f.Settings.Ping.Timeout = 20 * time.Second
+}
+
+// java returns a Java instance at a position.
+func java(name string, position int) election.PeerView {
+	return election.PeerView{ID: heartbeat.InstanceID{byte(position), 6: 0x40}, Name: name, Position: position}
+}
+
+// after returns the problems of an instance whose facts have been the same for the given time.
+func after(f *Facts, d time.Duration) []admin.Finding {
+	ages := Ages{}
+	ages.Lasting(f)
+	f.Now = f.Now.Add(d)
+	f.Lasting = ages.Lasting(f)
+	return f.Problems()
+}
+
+const drained, tooFew = heartbeat.ReasonDrained, "1 vote is heard, 2 votes are needed" + election.ByForce
+
+// problemCases change the facts of well in one or two steps.
+var problemCases = []struct {
+	name         string
+	base, change func(*Facts)
+	want         string // code and subject of each problem after a day; "!" marks one that is reported at once
+	says         string // part of the last problem's text; "$" is its end
+}{
+	{"a slave", nil, nil, "", ""},
+	{"a master", asMaster, nil, "", ""},
+	{"no master", alone, nil, "no-master", "no master is known"},
+	{"just started", alone, func(f *Facts) { f.View.State = heartbeat.StateListening }, "", ""},
+	{"maintenance", alone, func(f *Facts) { f.View.Maintenance = time.Hour }, "", ""},
+	{"isolated", alone, func(f *Facts) { f.View.Isolated = true }, "no-master!", "promote --force"},
+	{"isolated by the key", alone, func(f *Facts) {
+		f.View.Isolated = true
+		f.Heard.Stranger = 0
+	}, "key, no-master!", "same key as this instance$"},
+	{
+		"all are drained",
+		unready(drained, drained, heartbeat.ReasonWitness),
+		nil,
+		"no-master, no-master!",
+		"all are drained",
+	},
+	{"one is not drained", unready(drained, drained, 0), nil, "no-master", "no master is known"},
+	{"only the others are drained", unready(0, drained), nil, "no-master", "no master is known"},
+	{
+		"the one that is not drained is silent",
+		unready(drained, 0),
+		func(f *Facts) { f.View.Peers[0].Age = lease },
+		"no-master, no-master!",
+		"all are drained",
+	},
+	{"drained beside a master", nil, func(f *Facts) { f.View.Why = drained }, "", ""},
+	{
+		"each has its own reason",
+		unready(heartbeat.ReasonPaused, drained, heartbeat.ReasonHealth),
+		func(f *Facts) { f.View.Pause = "x" },
+		"no-master, no-master!",
+		"a: it pauses: x, b: it is drained, c: its health check fails$",
+	},
+	{"a fault", nil, func(f *Facts) { f.View.Fault = "x" }, "fault!", "x"},
+	{"unsaved", nil, func(f *Facts) { f.View.Unsaved = true }, "disk disk, fault!", "is the disk full?"},
+	{"no majority", alone, func(f *Facts) { f.View.NoMajority = tooFew }, "quorum-lost!", "promote --force"},
+	{"no majority by the key", alone, func(f *Facts) {
+		f.View.NoMajority = tooFew
+		f.Heard.Stranger = 0
+	}, "key, quorum-lost!", "are needed$"},
+	{"a new cluster", alone, func(f *Facts) {
+		f.View.NoMajority = tooFew
+		f.View.Agreed = false
+		f.View.Needed = 3
+	}, "quorum-lost!", "1 vote is heard, and the first master"},
+	{"a lost vote", alone, func(f *Facts) { f.View.Unsure = true }, "no-master, quorum-lost!", "lost its saved state"},
+	{"by force", asMaster, func(f *Facts) { f.View.Votes = 1 }, "quorum-lost", "1 of the 2 votes"},
+	{"two masters", nil, func(f *Facts) { f.View.Peers[1].State = heartbeat.StateMaster }, "two-masters b", ""},
+	{"the last master", nil, func(f *Facts) {
+		f.View.Peers[1].State = heartbeat.StateMaster
+		f.View.Peers[1].Age = lease
+	}, "", ""},
+	{"a clone", nil, func(f *Facts) { f.View.Peers = append(f.View.Peers, slave(idC, "b")) }, "clone b", ""},
+	{"started again", nil, func(f *Facts) {
+		f.View.Peers[1].Age = lease
+		f.View.Peers = append(f.View.Peers, slave(idC, "b"))
+	}, "", ""},
+	{"another quorum", nil, func(f *Facts) { f.View.Peers[1].Quorum = 3 }, "quorum-differs b", ""},
+	{"two have started", nil, func(f *Facts) { f.View.Agreed = false }, "voters", "upgrade"},
+	{"one vote to lose", nil, func(f *Facts) { f.View.Votes = 2 }, "redundancy", ""},
+	{"no successor", asMaster, func(f *Facts) {
+		f.View.Peers[0].Why = drained
+		f.View.Peers[1].Why = drained
+	}, "redundancy successors", "c: it is drained"},
+	{"one successor", asMaster, func(f *Facts) { f.View.Peers[0].Why = drained }, "", ""},
+	{"gone", nil, func(f *Facts) { f.View.Missing = []string{"c"} }, "member-gone c", "forget c$"},
+	{"the witness", nil, func(f *Facts) { f.WitnessErr = errors.New("x") }, "witness", "no vote: x$"},
+	{"unicast only", nil, func(f *Facts) { f.Heard.Group = 3 * lease }, "multicast", "unicast only"},
+	{"nothing arrives now", nil, func(f *Facts) {
+		f.Heard.Group = time.Hour
+		f.Heard.Alone = time.Hour
+	}, "", ""},
+	{"nothing ever arrived", alone, func(f *Facts) {
+		f.View.NoMajority = tooFew
+		f.Packets.Received = 0
+	}, "multicast, quorum-lost!", ""},
+	{"one of two masters", asMaster, func(f *Facts) {
+		f.Settings.Election.Quorum = 0
+		f.Packets.Received = 0
+	}, "multicast", "since the start"},
+	{"a master on loopback", asMaster, func(f *Facts) {
+		f.Settings.Election.Quorum = 0
+		f.Settings.Network.Interface = "lo"
+		f.Packets.Received = 0
+	}, "", ""},
+	{"only another key arrives", asMaster, func(f *Facts) {
+		f.Settings.Election.Quorum = 0
+		f.Packets.Received = 0
+		f.Heard.Stranger = 0
+	}, "key", ""},
+	{"DNS", nil, func(f *Facts) { f.Unresolved = []string{"x"} }, "unresolved", ": x$"},
+	{"cable", nil, func(f *Facts) {
+		f.NoCarrier = true
+		f.View.Missing = []string{"c"}
+	}, "interface", "no network interface"},
+	{"a floating address", nil, func(f *Facts) { f.CutInterface = "eth1" }, "interface address", "eth1"},
+	{"a new address", nil, func(f *Facts) { f.StuckAt = netip.MustParseAddr("10.0.0.9") }, "interface!", "10.0.0.9"},
+	{"a closed port", nil, func(f *Facts) { f.Cache.Following.Connected = false }, "cache-unreachable", "10.0.0.1:1"},
+	{
+		"an indirect master",
+		alone,
+		func(f *Facts) { f.View.Follow.Instance = idC },
+		"cache-unreachable",
+		"others receive them",
+	},
+	{"no stream", asMaster, func(f *Facts) { f.Cache.Followers = f.Cache.Followers[:1] }, "cache-unreachable c", ""},
+	{"a silent stream", asMaster, func(f *Facts) { f.Cache.Followers[1].Silent = lease }, "cache-unreachable c", ""},
+	{"a slave has died", asMaster, func(f *Facts) {
+		f.Cache.Followers = f.Cache.Followers[:1]
+		f.View.Peers[1].Age = lease
+	}, "", ""},
+	{"the master starts", nil, func(f *Facts) { f.View.Peers[0].Why = heartbeat.ReasonStarting }, "standby m", ""},
+	{"the master fails", nil, func(f *Facts) { f.View.Peers[0].Why = heartbeat.ReasonCommand }, "standby m", ""},
+	{"the master lacks memory", nil, func(f *Facts) { f.View.Peers[0].Why = heartbeat.ReasonMemory }, "", ""},
+	{"no health check", asMaster, func(f *Facts) { f.HealthPending = true }, "standby health", ""},
+	{"no wait", asMaster, func(f *Facts) { f.WaitNotCalled = true }, "standby", "interlok-ha wait"},
+	{"no container", asMaster, func(f *Facts) {
+		f.EmptyCgroup = "/x"
+		f.RoleSince = f.Now.Add(-time.Hour)
+	}, "standby cgroup", "cgroup /x:"},
+	{"a slow fence", asMaster, func(f *Facts) { f.Fencing = true }, "fence slow", "still runs$"},
+	{"the fence fails", asMaster, func(f *Facts) {
+		f.Fencing = true
+		f.FenceError = "x"
+	}, "fence!", "fails: x$"},
+	{"a full disk", nil, func(f *Facts) { f.DiskFault = "x" }, "disk disk", "cannot be written: x$"},
+	{"the cache is not kept", nil, func(f *Facts) { f.Cache.DiskFault = "x" }, "disk", ""},
+	{"set aside", nil, func(f *Facts) { f.SetAside = []string{"x"} }, "disk x", "import <x"},
+	{"a full machine", nil, func(f *Facts) { f.MemoryFull = true }, "memory memory", ""},
+	{"a full process", nil, func(f *Facts) { f.MemoryUsed = 81 << 20 }, "memory", "81 MiB"},
+	{"no room for a copy", nil, func(f *Facts) { f.Cache.Short = true }, "memory copy", ""},
+	{
+		"95 in flight",
+		asMaster,
+		func(f *Facts) { f.Cache.Caches = []cache.NamedStatus{{InFlight: 95}} },
+		"in-flight",
+		"",
+	},
+	{"94 in flight", asMaster, func(f *Facts) { f.Cache.Caches = []cache.NamedStatus{{InFlight: 94}} }, "", ""},
+	{"diverged", asMaster, func(f *Facts) { f.Abandoned = 2 }, "in-flight diverged", "(2 of them)"},
+	{"13 days left", nil, func(f *Facts) { f.CertificateEnds = f.Now.AddDate(0, 0, 13) }, "certificate", "2030-01-14"},
+	{"16 days left", nil, func(f *Facts) { f.CertificateEnds = f.Now.AddDate(0, 0, 16) }, "", ""},
+	{
+		"another version",
+		nil,
+		func(f *Facts) { f.About = map[heartbeat.InstanceID]string{idM: "1.2.0 ", idB: "1.1.0 "} },
+		"version b",
+		"1.1.0",
+	},
+	{"3.3 without a master", with33, func(f *Facts) { f.View.Why = drained }, "", ""},
+	{"3.3 unhealthy", with33, func(f *Facts) { f.View.Unhealthy = true }, "fault!", "sends no pings"},
+	{"3.3 one position twice", with33, func(f *Facts) {
+		f.Protocol.PromotionOrder = []admin.Place{{Position: 1, Name: "a"}, {Position: 1, Name: "b"}}
+	}, "positions 1", "a and b"},
+	{
+		"3.3 two positions",
+		with33,
+		func(f *Facts) { f.Protocol.PromotionOrder = []admin.Place{{Position: 1}, {Position: 2}} },
+		"",
+		"",
+	},
+	{
+		"3.3 old Java instances",
+		with33,
+		func(f *Facts) { f.View.Peers = []election.PeerView{java("fe80::2", 2), java("10.0.0.3", 3)} },
+		"",
+		"",
+	},
+	{
+		"3.3 old and new ones",
+		with33,
+		func(f *Facts) { f.View.Peers = []election.PeerView{java("fe80::2", 2), java("[fe80::3]:0", 3)} },
+		"positions",
+		"as fe80::2, and",
+	},
+	{"3.3 a stranger", with33, func(f *Facts) {
+		f.Protocol.ByTCP = true
+		f.Protocol.Strangers = []string{"b"}
+	}, "unresolved b", ""},
+	{"3.3 no ping", with33, func(f *Facts) {
+		f.Protocol.ByTCP = true
+		f.Packets.Received = 0
+	}, "unresolved", "add h:1"},
+}
+
+func TestProblems(t *testing.T) {
+	if got := well().Settings.Down(); got != lease {
+		t.Fatalf("the lease is %v, want %v", got, lease)
+	}
+	found := map[string]bool{}
+	for _, tt := range problemCases {
+		f := well()
+		for _, change := range []func(*Facts){tt.base, tt.change} {
+			if change != nil {
+				change(f)
+			}
+		}
+		atOnce := findings(f.Problems())
+		var got []string
+		last := ""
+		for i, p := range after(f, versionPatience) {
+			found[p.Code] = true
+			word := strings.TrimSpace(p.Code + " " + p.Of)
+			if i >= len(f.Lasting) && atOnce.has(KeyOf(p)) {
+				word += "!"
+			}
+			got = append(got, word)
+			last = p.Text + "$"
+		}
+		if strings.Join(got, ", ") != tt.want || !strings.Contains(last, tt.says) {
+			t.Errorf("%s: %q with the text %q, want %q with %q", tt.name, got, last, tt.want, tt.says)
+		}
+	}
+	for _, code := range admin.Problems() {
+		if !found[code] {
+			t.Errorf("no case shows the problem %s: write its check, and add a case to problemCases", code)
+		}
+		delete(found, code)
+	}
+	for code := range found {
+		t.Errorf("the problem %s has no metric and no alert: add it to the table in admin/problems.go", code)
+	}
+}
+
+// A transient problem is reported after a lease, with protocol 3.3 after a minute, and another version after a
+// day.
+func TestPatience(t *testing.T) {
+	for patience, change := range map[time.Duration]func(*Facts){
+		lease:          alone,
+		time.Minute:    func(f *Facts) { with33(f); f.MemoryFull = true },
+		24 * time.Hour: func(f *Facts) { f.About = map[heartbeat.InstanceID]string{idB: "1.1.0 "} },
+	} {
+		f := well()
+		change(f)
+		if early, due := after(f, patience-1), after(f, patience); len(early) != 0 || len(due) != 1 {
+			t.Errorf("%+v just before %v, and then %+v", early, patience, due)
+		}
+	}
+}
+
+// A problem lasts whatever its text says meanwhile. One with another subject is another problem.
+func TestAges(t *testing.T) {
+	f, ages := well(), Ages{}
+	for i, step := range []struct {
+		unresolved, missing []string
+		want                int
+	}{
+		{[]string{"x"}, nil, 0},
+		{[]string{"y"}, nil, 1},
+		{nil, []string{"b"}, 0},
+		{nil, []string{"c"}, 0},
+		{nil, []string{"c"}, 1},
+		{nil, []string{"b"}, 0},
+	} {
+		f.Now = f.Now.Add(lease)
+		f.Unresolved = step.unresolved
+		f.View.Missing = step.missing
+		if got := ages.Lasting(f); len(got) != step.want {
+			t.Errorf("step %d: %+v, want %d problems", i, got, step.want)
+		}
+	}
+}
+
+func TestJavaNext(t *testing.T) {
+	ours := election.PeerView{ID: heartbeat.PingInstance([16]byte{1}, true), Position: 1}
+	for want, next := range map[int]election.PeerView{1: ours, 2: java("h:2", 1)} {
+		f := well()
+		with33(f)
+		f.View.State = heartbeat.StateMaster
+		f.View.Peers = []election.PeerView{next, java("h:3", 2)}
+		if got := f.Status().Advice; len(got) != want { // the first advice is that there is no key
+			t.Errorf("%+v, want %d pieces of advice", got, want)
+		}
+	}
+}

@@ -1,0 +1,127 @@
+package diagnose
+
+import (
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+)
+
+// This file determines why an instance is not ready to work as master, for example because its disk has
+// failed. Each heartbeat carries these reasons to the peers (election.PeerView.Why). They affect who can
+// become master, and appear in the status, the alarms and the API for load balancers.
+
+// reason describes why an instance is not ready to work as master. Some reasons also have a problem code,
+// which appears in the status once the reason has lasted for a lease period.
+type reason struct{ code, text, problem string }
+
+// reasons has a description for each reason why an instance is not ready. The index is
+// heartbeat.Reasons.Number.
+var reasons = [...]reason{
+	{code: "mirror", text: "it is a mirror (failover.voters)"},
+	{code: "witness", text: "it is a witness"},
+	{code: "drained", text: "it is drained"},
+	{code: "paused", text: "it pauses after a failure; its own status says which"},
+	{code: "health", text: "its health check fails"},
+	{code: "fault", text: "it is at fault; its own status says why"},
+	{code: "isolated", text: "it hears no other instance"},
+	{code: "late", text: "its process was not run in time just now"},
+	{"address", "a network interface that a floating address needs has no carrier", admin.ProblemInterface},
+	{"disk", "its state directory cannot be written", admin.ProblemDisk},
+	{"command", "its command does not run: it fails, or waits for its restart", admin.ProblemStandby},
+	{"memory", "its machine has no memory left", admin.ProblemMemory},
+	{code: "starting", text: "its work is still starting"},
+	{code: "copying", text: "its copy of the cache is not whole"},
+}
+
+// HandOverReasons are the reasons that make a master hand over to a ready instance. A failing health check is
+// not among them, because the election handles that itself.
+const HandOverReasons = heartbeat.ReasonAddress | heartbeat.ReasonDisk
+
+// NotWorking contains the conditions in which load balancers must not send requests to a master.
+const NotWorking = heartbeat.ReasonStarting | heartbeat.ReasonCommand
+
+// Why returns every reason why this instance is not ready to work as master.
+func (f *Facts) Why() heartbeat.Reasons { return f.View.Why | f.Unready() }
+
+// Unready returns the local reasons why this instance is not ready to work as master, such as a failed disk.
+// Why adds the election's own reasons, such as a drain.
+func (f *Facts) Unready() (r heartbeat.Reasons) {
+	master := f.isMaster()
+	r.Set(f.CutInterface != "", heartbeat.ReasonAddress)
+	r.Set(f.DiskFault != "" || f.View.Unsaved || f.TokenLate, heartbeat.ReasonDisk)
+	r.Set(f.MemoryFull, heartbeat.ReasonMemory)
+	r.Set(master && (f.Fencing || f.HealthPending), heartbeat.ReasonStarting)
+	r.Set(!master && f.StandbyFails, heartbeat.ReasonCommand)
+	if w := f.Work; w != nil {
+		starts := w.State == "starting" || master && w.State == "standby"
+		shouldRun := master && !starts && !f.Fencing
+		r.Set(starts, heartbeat.ReasonStarting)
+		r.Set(shouldRun && w.State != "running", heartbeat.ReasonCommand)
+	}
+	return r
+}
+
+// copying returns ReasonCopying if this instance is a slave whose copy of the cache is incomplete, and
+// otherwise 0. The result is shown in the local status, but not sent to the peers.
+func (f *Facts) copying() heartbeat.Reasons {
+	if f.isMaster() || !f.follows() || isWhole(CopyOf(f.Cache, admin.Status{})) {
+		return 0
+	}
+	return heartbeat.ReasonCopying
+}
+
+// reasonsIn returns the description of each reason in why, the most important first.
+func reasonsIn(why heartbeat.Reasons) (list []reason) {
+	for ; why != 0; why &^= why.First() {
+		list = append(list, reasons[why.First().Number()])
+	}
+	return list
+}
+
+// Explain returns a sentence for each reason why a peer cannot do the master's work, the most important first.
+func Explain(why heartbeat.Reasons) (list []admin.Finding) {
+	for _, r := range reasonsIn(why) {
+		list = append(list, admin.Finding{Code: r.code, Text: r.text})
+	}
+	return list
+}
+
+// explainOwn is like Explain for this instance. It adds local details, such as the text of a disk error.
+func (f *Facts) explainOwn(why heartbeat.Reasons) (list []admin.Finding) {
+	for _, r := range reasonsIn(why) {
+		list = append(list, admin.Finding{Code: r.code, Text: f.detail(r)})
+	}
+	return list
+}
+
+// detail returns the sentence for a reason why this instance is not ready.
+func (f *Facts) detail(r reason) string {
+	switch {
+	case r.code == "paused":
+		return "it pauses: " + f.View.Pause
+	case r.code == "fault" && f.View.Fault != "":
+		return f.View.Fault
+	case r.code == "address":
+		return "the network interface " + f.CutInterface + ", which a floating address needs, has no carrier"
+	case r.code == "starting" && f.Fencing:
+		return "it does not start its work until the previous master is fenced"
+	case r.code == "starting":
+		return r.text + ": no health check has passed yet, or it has not called interlok-ha wait"
+	case r.code == "disk" && f.DiskFault != "":
+		return r.text + ": " + f.DiskFault
+	}
+	return r.text
+}
+
+// Reason returns the sentence for the most important of a peer's reasons, or "" if there is none.
+func Reason(why heartbeat.Reasons) string { return firstText(Explain(why)) }
+
+// OwnReason is like Reason for this instance.
+func (f *Facts) OwnReason(why heartbeat.Reasons) string { return firstText(f.explainOwn(why)) }
+
+// firstText returns the text of the first problem in list, or "" if the list is empty.
+func firstText(list []admin.Finding) string {
+	if len(list) == 0 {
+		return ""
+	}
+	return list[0].Text
+}

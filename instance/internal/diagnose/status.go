@@ -1,0 +1,193 @@
+package diagnose
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/broadcast"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
+	"github.com/interlok-ha/interlok-ha/internal/escape"
+)
+
+// Status returns the state of this instance, and what it knows about the cluster.
+func (f *Facts) Status() admin.Status {
+	st := admin.Status{
+		Cluster:        f.Settings.Cluster,
+		Instance:       f.instance(),
+		Master:         f.master(),
+		Votes:          f.votes(),
+		Settings:       f.settings(),
+		PromotionOrder: f.Protocol.PromotionOrder,
+		Workload:       f.Work,
+		Packets: &admin.Packets{
+			Sent:     f.Packets.Sent[broadcast.Multicast.String()],
+			Received: f.Packets.Received,
+			Dropped:  f.Packets.Dropped,
+		},
+		Problems: f.Problems(),
+		Advice:   f.find(f.Protocol.Checks.advice),
+	}
+	for _, p := range f.View.Peers {
+		st.Peers = append(st.Peers, f.peer(p, st.Master))
+	}
+	st.Missing = slices.DeleteFunc(slices.Sorted(slices.Values(f.View.Missing)), func(name string) bool {
+		return slices.ContainsFunc(st.Peers, func(p admin.Peer) bool { return p.Name == name })
+	})
+	st.Cache = f.CacheSection(st)
+	for _, a := range st.Advice {
+		if a.Code == admin.AdviceKeyUnset { // a missing key is an alarm too
+			st.Alarms = append(st.Alarms, a.Text)
+		}
+	}
+	for _, p := range st.Problems {
+		st.Alarms = append(st.Alarms, p.Text)
+	}
+	return st
+}
+
+func (f *Facts) instance() admin.Instance {
+	v, why := f.View, f.Why()|f.copying()
+	i := admin.Instance{
+		Name:      f.Settings.Name,
+		ID:        f.ID.String(),
+		Role:      roles.Name(v.State),
+		State:     roles.StateWord(v.State, v.Drained, v.Maintenance > 0),
+		Position:  v.Position,
+		Epoch:     v.Epoch,
+		Since:     admin.Time{Time: f.RoleSince},
+		PID:       f.PID,
+		Version:   f.Version,
+		Candidate: new(!v.Why.Has(heartbeat.ReasonWitness)),
+		Unready:   admin.ListOf(f.explainOwn(why)),
+	}
+	if v.Maintenance > 0 {
+		i.MaintenanceUntil = &admin.Time{Time: f.Now.Add(v.Maintenance)}
+	}
+	if f.isMaster() {
+		i.Starting = why.Has(NotWorking)
+		return i
+	}
+	i.Barred = f.OwnReason(why)
+	if f.follows() {
+		i.Epoch = max(v.Epoch, v.Follow.Epoch)
+	}
+	return i
+}
+
+// master describes the master, or returns nil if none is known. A master that is known only through other
+// instances has its id for a name.
+func (f *Facts) master() *admin.Master {
+	v := f.View
+	if f.isMaster() {
+		return &admin.Master{Name: f.Settings.Name, ID: f.ID.String(), Epoch: v.Epoch, Address: f.Protocol.Address}
+	}
+	if !f.follows() {
+		return nil
+	}
+	id := v.Follow.Instance.String()
+	m := &admin.Master{Name: id, ID: id, Epoch: v.Follow.Epoch, LastContactMs: v.FollowAge.Milliseconds()}
+	if p := roles.Followed(v); !p.ID.IsZero() {
+		m.Name = p.Name
+		m.Address = f.addressOf(p)
+	}
+	return m
+}
+
+// WhereMaster returns the name and address of the master that this slave follows. If the master is known only
+// through other instances, it returns the master's id.
+func (f *Facts) WhereMaster() string {
+	if p := roles.Followed(f.View); !p.ID.IsZero() {
+		return p.Name + " on " + f.addressOf(p)
+	}
+	return f.View.Follow.Instance.String()
+}
+
+// addressOf returns the address of a peer as text.
+func (f *Facts) addressOf(p election.PeerView) string {
+	if f.Protocol.ByTCP { // with TCP, p.Addr has a random port, but the peer's name is its host:port
+		return p.Name
+	}
+	return p.Addr.String()
+}
+
+// votes describes the quorum, or returns nil if there is none.
+func (f *Facts) votes() *admin.Votes {
+	v, e := f.View, f.Settings.Election
+	if e.Quorum <= 0 {
+		return nil
+	}
+	var voters []admin.Voter
+	for _, voter := range v.Voters {
+		voters = append(voters, admin.Voter(voter))
+	}
+	return &admin.Votes{
+		Needed:  cmp.Or(v.Needed, e.Quorum),
+		Heard:   v.Votes,
+		Missing: max(0, 2*e.Quorum-1-v.Votes),
+		Agreed:  v.Agreed || len(e.Voters) > 0,
+		Spares:  admin.ListOf(v.Spares),
+		Voters:  admin.ListOf(voters),
+	}
+}
+
+func (f *Facts) settings() admin.Settings {
+	s := f.Protocol.Timing
+	s.Design = string(f.Settings.Design)
+	s.Quorum = f.Settings.Election.Quorum
+	s.Authenticated = f.Authenticated
+	return s
+}
+
+func (f *Facts) peer(p election.PeerView, master *admin.Master) admin.Peer {
+	peer := admin.Peer{
+		Name:          p.Name,
+		ID:            p.ID.String(),
+		Role:          admin.RoleSlave,
+		State:         "silent",
+		Position:      p.Position,
+		Epoch:         p.Epoch,
+		LastContactMs: p.Age.Milliseconds(),
+		Address:       f.addressOf(p),
+		CacheSeq:      p.Log.N,
+		Candidate:     new(p.Flags.Has(heartbeat.FlagCandidate)),
+	}
+	if p.Age <= f.Settings.Down() { // after a lease without a heartbeat, the peer's present state is not known
+		peer.Role = roles.Name(p.State)
+		peer.State = roles.StateWord(p.State, p.Flags.Has(heartbeat.FlagDrained), f.View.Maintenance > 0)
+		peer.Unready = admin.ListOf(Explain(p.Why))
+		if !roles.IsMaster(p.State) {
+			peer.Barred = Reason(p.Why)
+		}
+	}
+	peer.Version, peer.URL = parseAbout(f.About[p.ID], p.Addr.Addr())
+	if p.Epoch == 0 && master != nil {
+		peer.Epoch = master.Epoch
+	}
+	return peer
+}
+
+// About returns how an instance describes itself to its peers: by its version and the URL of its API.
+func About(version, url string) string { return version + " " + url }
+
+// parseAbout extracts the version and the API URL from a peer's description of itself. It replaces a wildcard
+// address in the URL with the source address of the peer's heartbeats. It returns an empty URL if the URL is
+// invalid, or has the loopback address of another machine.
+func parseAbout(about string, from netip.Addr) (version, url string) {
+	version, url, _ = strings.Cut(escape.Text(about, ""), " ")
+	scheme, at, _ := strings.Cut(url, "://")
+	api, err := netip.ParseAddrPort(at)
+	switch {
+	case err != nil, scheme != "http" && scheme != "https":
+		return version, ""
+	case api.Addr().IsLoopback() && !from.IsLoopback():
+		return version, ""
+	case api.Addr().IsUnspecified():
+		api = netip.AddrPortFrom(from, api.Port())
+	}
+	return version, scheme + "://" + api.String()
+}

@@ -1,0 +1,71 @@
+package diagnose
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+)
+
+func TestParseAbout(t *testing.T) {
+	for about, want := range map[string][2]string{
+		"":                               {},
+		"1.2.0 ":                         {"1.2.0"},
+		"1.2.0 https://192.0.2.9:8080":   {"1.2.0", "https://192.0.2.9:8080"},
+		"1.2.0 http://0.0.0.0:8080":      {"1.2.0", "http://192.0.2.1:8080"},
+		"1.2.0 http://[::]:8080":         {"1.2.0", "http://192.0.2.1:8080"},
+		"1.2.0 http://127.0.0.1:8080":    {"1.2.0"}, // only its own machine reaches that
+		"1.2.0 javascript://192.0.2.9:1": {"1.2.0"},
+		"1.2.0 http://example.org/":      {"1.2.0"},
+		"\x1b[2J":                        {`\u001b[2J`},
+	} {
+		if version, url := parseAbout(about, netip.MustParseAddr("192.0.2.1")); version != want[0] || url != want[1] {
+			t.Errorf("%q: %q, %q", about, version, url)
+		}
+	}
+}
+
+// A master that is known only through other instances has an id, and no more.
+func TestWhereMaster(t *testing.T) {
+	f := well()
+	f.View.Peers[0].Addr = netip.MustParseAddrPort("192.0.2.1:2710")
+	if got := f.WhereMaster(); got != "m on 192.0.2.1:2710" {
+		t.Errorf("a master whose heartbeats arrive: %s", got)
+	}
+	f.View.Peers = f.View.Peers[1:]
+	if got := f.WhereMaster(); got != idM.String() {
+		t.Errorf("a master whose heartbeats do not arrive: %s", got)
+	}
+}
+
+// The alarms are the missing key and the problems. The metrics count only the problems, and have each code.
+func TestAlarms(t *testing.T) {
+	f := well()
+	f.Settings.Election.Quorum = 0
+	f.View.Fault = "the clock stands still"
+	st := f.Status()
+	if want := []string{
+		"no key: anyone on this network can take mastership",
+		f.View.Fault,
+	}; !slices.Equal(st.Alarms, want) {
+		t.Errorf("the alarms are %q, want %q", st.Alarms, want)
+	}
+	var m admin.Metrics
+	f.WriteMetrics(&m, Counters{})
+	want := []string{"interlok_ha_alarms 1"}
+	for _, code := range admin.Problems() {
+		value := 0
+		if code == admin.ProblemFault {
+			value = 1
+		}
+		want = append(want, fmt.Sprintf("interlok_ha_problem{code=%q} %d", code, value))
+	}
+	for _, line := range want {
+		if !strings.Contains(m.String(), "\n"+line+"\n") {
+			t.Errorf("the metrics lack %s", line)
+		}
+	}
+}

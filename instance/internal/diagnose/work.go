@@ -1,0 +1,51 @@
+package diagnose
+
+import (
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
+)
+
+// This file has the checks about the master's command or function.
+
+const waitsForFence = "this master does not start its work until the previous master is fenced"
+
+func fenceFails(f *Facts, l *findings) {
+	l.add(f.FenceError != "", admin.ProblemFence, "", "%s, and failover.fence.command fails: %s", waitsForFence,
+		f.FenceError)
+}
+
+func fenceIsSlow(f *Facts, l *findings) {
+	l.add(f.Fencing && f.FenceError == "", admin.ProblemFence, "slow",
+		"%s, and failover.fence.command still runs", waitsForFence)
+}
+
+// idleMaster runs on slaves too, so that monitoring may ask any instance.
+func idleMaster(f *Facts, l *findings) {
+	m := roles.Followed(f.View)
+	l.add(m.Why.Has(NotWorking), admin.ProblemStandby, m.Name,
+		"the service does not work on the master %s: %s", m.Name, Reason(m.Why&NotWorking))
+	l.add(f.isMaster() && f.HealthPending, admin.ProblemStandby, "health",
+		"the service does not work yet: no health check has passed since this instance is master")
+}
+
+// containerStartTimeout is how long COMMAND may take to start its containers on a new master. After that, an
+// empty cgroup is reported as a problem.
+const containerStartTimeout = time.Minute
+
+func idleCommand(f *Facts, l *findings) {
+	l.add(f.WaitNotCalled, admin.ProblemStandby, "",
+		"the command does not work: it has not called interlok-ha wait since this instance is master")
+	l.add(f.EmptyCgroup != "" && f.Now.Sub(f.RoleSince) > containerStartTimeout, admin.ProblemStandby, "cgroup",
+		"the command works, but no process runs in the cgroup %s: containers in other cgroups are not ended when "+
+			"this instance dies; start them with failover.workload.cgroup as their cgroup parent",
+		f.EmptyCgroup)
+}
+
+// notReady reports the reasons for being unready that have a problem code.
+func notReady(f *Facts, l *findings) {
+	for _, r := range reasonsIn(f.Unready()) {
+		l.add(r.problem != "", r.problem, r.code, "this instance cannot do the work well: %s", f.detail(r))
+	}
+}

@@ -1,0 +1,81 @@
+package instance
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"runtime/metrics"
+	"sync/atomic"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+	"github.com/interlok-ha/interlok-ha/internal/smallfile"
+)
+
+// machine holds the results of watchMachine.
+type machine struct {
+	disk  atomic.Pointer[string] // why the state directory cannot be written; nil if it can
+	hangs atomic.Bool            // whether a write to the state directory has not returned in time
+	full  atomic.Bool            // whether this machine has hardly any memory left
+}
+
+const (
+	// lookAtMachine is the interval at which watchMachine tests the state directory and the free memory.
+	lookAtMachine = 10 * time.Second
+	// diskPatience is how long a test write may take before the disk counts as faulty.
+	diskPatience = 5 * time.Second
+)
+
+// watchMachine periodically tests whether the state directory can be written and whether this machine has
+// free memory, until ctx ends.
+func (n *Node) watchMachine(ctx context.Context) error {
+	var writes async.Queue
+	async.Poll(ctx, lookAtMachine, func() bool {
+		info, _, _ := smallfile.Read("/proc/meminfo") // empty on systems other than Linux
+		n.machine.full.Store(isFull(info))
+		var fault *string
+		wrote := writes.Post(func() {
+			if err := n.store.Try(); err != nil {
+				fault = new(err.Error())
+			}
+		})
+		if !async.Within(wrote, diskPatience) {
+			n.machine.disk.Store(new(fmt.Sprintf("a write takes longer than %v", diskPatience)))
+			n.machine.hangs.Store(true)
+			select {
+			case <-wrote:
+			case <-ctx.Done():
+				return true
+			}
+		}
+		n.machine.hangs.Store(false)
+		n.machine.disk.Store(fault)
+		return false
+	})
+	return nil
+}
+
+// isFull reports whether less than 2% of memory and swap is free. info is the content of /proc/meminfo.
+func isFull(info []byte) bool {
+	kB := map[string]int{}
+	for line := range bytes.Lines(info) {
+		var name string
+		var n int
+		if _, err := fmt.Sscanf(string(line), "%s %d", &name, &n); err == nil {
+			kB[name] = n
+		}
+	}
+	return kB["MemAvailable:"]+kB["SwapFree:"] < (kB["MemTotal:"]+kB["SwapTotal:"])/50
+}
+
+// ownMemory returns, in bytes, how much memory the Go runtime has reserved, how much of it was returned to
+// the system, and how much the objects on the heap use.
+func ownMemory() (total, released, objects uint64) {
+	samples := []metrics.Sample{
+		{Name: "/memory/classes/total:bytes"},
+		{Name: "/memory/classes/heap/released:bytes"},
+		{Name: "/memory/classes/heap/objects:bytes"},
+	}
+	metrics.Read(samples)
+	return samples[0].Value.Uint64(), samples[1].Value.Uint64(), samples[2].Value.Uint64()
+}
