@@ -61,6 +61,9 @@ netns: ## real processes in network namespaces (root)
 chaos: ## faults at random (root); MINUTES=5 SEED=1, a red run is played again by its seed
 	go test -count=1 -v -timeout=0 ./test/chaos -run Chaos -minutes=$(or $(MINUTES),5) -seed=$(or $(SEED),1)
 
+commit: ## nothing acknowledged is lost in FAULTS=500 faults, power cuts among them (root); SEED=1
+	go -C test/porcupine test -count=1 -v -timeout=0 ./commit -faults=$(or $(FAULTS),500) -seed=$(or $(SEED),1)
+
 crash: ## kill -9 of masters, 50 times each way, and what must not be taken for a death
 	go test -count=1 -v -timeout=60m -run 'Crash|Silent|Clone|Keeper|Refusal' ./test/e2e -full
 
