@@ -1,0 +1,77 @@
+package heartbeat
+
+// With TraitSections the rest of a packet consists of sections, see PROTOCOL.md §1.5:
+//
+//	| kind 1 | length 1 | body | …
+//
+// A reader skips a section of an unknown kind, one that is not complete, and unknown bytes at the end of a body. So
+// a later release can add sections and fields without a flag or a trait.
+const sectionCopy = 1
+
+// Copy says what the sender's copy of the cache proves about committed records, see PROTOCOL.md §6.9. It is zero in
+// the packets of releases that do not commit by a quorum. Its section has these fields:
+//
+//	| flags 1 | sole: node 4, mark 2 |
+type Copy struct {
+	Flags CopyFlags
+	// Sole is the voter that may have committed records with the sender's votes, which the sender has lent to it.
+	Sole Machine
+}
+
+// Machine identifies a voter by the first bytes of its NodeID and by its mark, as a [Seat] does.
+type Machine struct {
+	Node [4]byte
+	Mark uint16
+}
+
+// Machine returns the voter that has the seat.
+func (s Seat) Machine() Machine { return Machine{Node: s.Node, Mark: s.Mark} }
+
+// IsZero reports whether m names no voter.
+func (m Machine) IsZero() bool { return m == Machine{} }
+
+// CopyFlags are yes-or-no facts about the sender's copy of the cache.
+type CopyFlags uint8
+
+// The following constants are the flags of a [Copy].
+const (
+	CopyCommits CopyFlags = 1 << iota // the sender commits by a quorum of voters; every such section has this flag
+	CopyIntact                        // the sender has forgotten nothing that its votes were counted for
+	CopyDurable                       // the sender's votes count only for records that are on its disk
+	CopyNone                          // the sender keeps no copy, so it can lend its votes to the master's copy
+	CopyBorrow                        // the sender is master, and requests the votes of the voters without a copy
+	CopyReturn                        // the sender is master, and copies with a quorum of votes have all committed records
+)
+
+// Has reports whether f contains all flags of g.
+func (f CopyFlags) Has(g CopyFlags) bool { return f&g == g }
+
+// Set adds the flags g to f if cond is true.
+func (f *CopyFlags) Set(cond bool, g CopyFlags) { set(f, cond, g) }
+
+const copySize = 7
+
+func (c *Copy) fields(w *wire) {
+	number(w, &c.Flags)
+	w.bytes(c.Sole.Node[:])
+	number(w, &c.Sole.Mark)
+}
+
+// sections encodes or decodes the sections at the end of the packet.
+func (p *Packet) sections(w *wire) {
+	if !w.reads {
+		if p.Copy != (Copy{}) {
+			w.b = append(w.b, sectionCopy, copySize)
+			p.Copy.fields(w)
+		}
+		return
+	}
+	for len(w.b) >= 2 && len(w.b) >= 2+int(w.b[1]) {
+		var kind, length uint8
+		number(w, &kind, &length)
+		body := wire{reads: true, b: w.next(int(length))}
+		if kind == sectionCopy && length >= copySize {
+			p.Copy.fields(&body)
+		}
+	}
+}
