@@ -44,6 +44,7 @@ func (s *sim) act(a Action) error {
 		return each(func(n *node) {
 			if !n.up {
 				n.disk, n.register, n.lost = election.State{}, "", true
+				n.kept.voucher = voucher{}
 				n.start()
 			}
 		})
@@ -53,6 +54,13 @@ func (s *sim) act(a Action) error {
 			if !n.up {
 				n.disk, n.lost = election.State{Unsure: true}, true
 				n.start()
+			}
+		})
+	case "damage":
+		return each(func(n *node) {
+			if !n.up {
+				n.kept.log = wlog{}
+				s.chk.damaged = true
 			}
 		})
 	case "crash":

@@ -1,6 +1,9 @@
 package electiontest
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // holder is a process that holds a record.
 type holder struct {
@@ -20,9 +23,9 @@ type promised struct {
 
 // acked: a put returned.
 func (c *checker) acked(n *node, end uint64, holders []holder) {
-	last := n.c.log.last()
+	last := n.c.log.segOf(end)
 	reign := seg{epoch: n.c.epoch, by: n.id}
-	if last.by != n.id || reign.epoch < c.promise.reign.epoch || reign.epoch < c.topEpoch {
+	if last.by != n.id && !n.commits() || reign.epoch < c.promise.reign.epoch || reign.epoch < c.topEpoch {
 		return // a master beside another one: a partition
 	}
 	c.s.rep.Acked++
@@ -53,8 +56,12 @@ func (c *checker) logOpened(n *node, epoch uint64) {
 		}
 		s.rep.Lost++
 		switch {
+		case c.keepsAll(n):
+			s.violate("S18", "%s opens at %v without record %d of epoch %d, which was committed",
+				n.spec.Name, pos, p.n, p.seg.epoch)
 		case !alone || !c.quorum() && !c.together(n, p.by, p.since): // a partition: two logs
 		case !c.quorum() && n.c.gave.contains(p.seg, p.n): // two logs, and it told which one it gave up
+		case n.commits() && c.forced: // a forced master commits without a quorum, and later ones cannot know
 		case !n.c.lost:
 			s.violate("S13", "%s opens at %v without record %d of epoch %d, and says nothing", n.spec.Name, pos, p.n, p.seg.epoch)
 		case c.quorum() && s.sc.PromoteWait < 0 && lost < s.sc.Quorum && !n.claim.forced:
@@ -65,11 +72,22 @@ func (c *checker) logOpened(n *node, epoch uint64) {
 	if !alone {
 		return
 	}
+	if n.c.lost && c.keepsAll(n) && s.sc.Cache == CacheSync {
+		s.violate("S19", "%s warns of a loss, though none is possible", n.spec.Name)
+	}
 	for _, o := range s.nodes {
 		if o != n && c.near(o, n) && pos.Less(o.c.log.pos()) && !n.c.lost {
 			s.violate("S15", "%s opens at %v while %s holds %v", n.spec.Name, pos, o.spec.Name, o.c.log.pos())
 		}
 	}
+}
+
+// keepsAll reports whether nothing has happened that excuses the loss of a committed record when n opens.
+func (c *checker) keepsAll(n *node) bool {
+	ordered := c.forced || n.claim.forced
+	forgot := c.damaged || c.lossy
+	earlier := slices.ContainsFunc(c.s.nodes, func(o *node) bool { return !o.commits() })
+	return n.durable() && !(ordered || forgot) && !(c.warps || earlier)
 }
 
 // takes: a copy takes a record of a reign. From when a later one has pulled from

@@ -16,6 +16,8 @@ const (
 	LackMemory   Lack = 1 << iota // the disk: each restart is one without memory
 	LackKeeper                    // the keeper: the work runs on when the guard ran out
 	LackPullSeal                  // a copy that was pulled from takes older frames on
+	LackSync                      // a durable node's votes count for records that it has not synced
+	LackOwnTerm                   // a master commits records of earlier terms by counting their copies
 )
 
 // rule names one thing that can be switched off.
@@ -75,9 +77,19 @@ var rules = []rule{
 	{name: "by-master", off: election.RuleByMaster},
 	{name: "step", off: election.RuleStep},
 	{name: "stamp", off: election.RuleStamp},
+	{name: "holders", off: election.RuleHolders},
+	{name: "proof", off: election.RuleProof},
+	{name: "intact", off: election.RuleIntact},
+	{name: "catch-up", off: election.RuleCatchUp},
+	{name: "loan", off: election.RuleLoan},
+	{name: "loan-first", off: election.RuleLoanFirst},
+	{name: "own-copy", off: election.RuleOwnCopy},
+	{name: "return", off: election.RuleReturn},
 	{name: "memory", lack: LackMemory},
 	{name: "keeper", lack: LackKeeper},
 	{name: "pull-seal", lack: LackPullSeal},
+	{name: "sync", lack: LackSync},
+	{name: "own-term", lack: LackOwnTerm},
 }
 
 func findRule(name string) (rule, error) {

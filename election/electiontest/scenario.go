@@ -28,6 +28,7 @@ type Scenario struct {
 	Missed      string // and the invariant that is violated without it
 	Length      time.Duration
 	Cache       Cache
+	Durable     bool          // a node's votes count for a record only when it is synced
 	Put         time.Duration // between two puts; 0 = a third of the delay
 	Snapshot    time.Duration // for how long a copy is not whole that cannot go on where it ended
 	PromoteWait time.Duration
@@ -52,6 +53,7 @@ type Node struct {
 	Continue bool   // isolation: continue
 	Command  bool   // a refused connection to it says nothing
 	Old      bool   // knows the rules of the first release only
+	NoCopy   bool   // keeps no copy of the cache, and is no candidate
 }
 
 // Net is how the network treats packets.
@@ -84,6 +86,7 @@ var verbs = map[string]int{
 	"start":       1, // NODE…: starts, or starts again with what it had saved
 	"amnesia":     1, // NODE…: starts again without what it had saved
 	"corrupt":     1, // NODE…: starts again and knows that it lost its state
+	"damage":      1, // NODE…: its disk loses the copy of the cache, if it is not running
 	"crash":       1, // NODE…: dies at once, its work too
 	"die":         1, // NODE…: dies at once, its work too, and the others get the proof
 	"store":       1, // FAULT: of the witness's store, see there
@@ -189,6 +192,8 @@ func (s *Scenario) line(f []string) (err error) {
 		default:
 			err = fmt.Errorf("want off, async or sync")
 		}
+	case "durable":
+		s.Durable, err = strconv.ParseBool(f[1])
 	case "put":
 		s.Put, err = time.ParseDuration(f[1])
 	case "snapshot":
@@ -248,6 +253,9 @@ func parseNode(f []string) (Node, error) {
 			n.Delay, err = time.ParseDuration(v)
 		case "witness":
 			n.Witness = true
+		case "nocopy":
+			n.Witness = true
+			n.NoCopy = true
 		case "continue":
 			n.Continue = true
 		case "command":
@@ -313,6 +321,7 @@ func (s *Scenario) String() string {
 	p("workend %v", s.WorkEnd)
 	p("key %v", s.Key)
 	p("cache %s", [...]string{"off", "async", "sync"}[s.Cache])
+	p("durable %v", s.Durable)
 	p("put %v", s.Put)
 	p("snapshot %v", s.Snapshot)
 	p("wait %v", s.PromoteWait)
@@ -346,6 +355,9 @@ func (s *Scenario) String() string {
 		}
 		if n.Witness {
 			line += " witness"
+		}
+		if n.NoCopy {
+			line += " nocopy"
 		}
 		if n.Continue {
 			line += " continue"

@@ -1,0 +1,147 @@
+package election
+
+import (
+	"slices"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+)
+
+// With a quorum, a record of the cache is committed when voters with a quorum of votes have it, see PROTOCOL.md
+// §6.9. The cache counts the acknowledgements. This file is the master's part of the election: it says whose
+// acknowledgements count, and changes the voters only in ways that keep the committed records.
+
+// Holders says whose copies count when the master commits a record.
+type Holders struct {
+	Seq    uint64   // grows with each change, see Committed.Seq
+	Quorum int      // number of votes that a record needs
+	Slaves []Holder // the other voters that keep a copy
+	Own    int      // votes of the master
+	Lent   int      // votes of voters without a copy, which count for the master's copy
+	// Lendable is the number of votes that the master has borrowed, or can expect to get if it requests them.
+	Lendable int
+	Forced   bool // an operator has forced this term, so the master's copy is enough
+}
+
+// Holder is an instance whose copy counts with so many votes.
+type Holder struct {
+	Instance heartbeat.InstanceID
+	Votes    int
+}
+
+// Committed is the input with which the master's cache reports how its commits go.
+type Committed struct {
+	// Seq is the Holders.Seq that the cache counts by. A report for other holders is ignored.
+	Seq uint64
+	// Complete lists the instances, this one included, that have every record that was committed before the cache
+	// received those holders.
+	Complete []heartbeat.InstanceID
+	// Lagging is true if the copies do not reach the quorum without borrowed votes.
+	Lagging bool
+	// Needed is true if a caller has waited for a commit since the copies began to lag, and may go on alone.
+	Needed bool
+}
+
+// commits reports whether the caller commits the cache's records by a quorum of voters.
+func (m *membership) commits() bool { return m.cfg.Commits && m.cfg.Quorum > 0 }
+
+func (m *standing) noteCommitted(in Committed) {
+	if in.Seq == m.holders.Seq {
+		m.term.committed = in
+	}
+}
+
+// publishHolders sets Output.Holders at the beginning of a term, and whenever they have changed.
+func (m *Machine) publishHolders() {
+	if !m.commits() || !m.state.Reigns() {
+		return
+	}
+	h := m.presentHolders(m.holderBuffer[:0])
+	m.holderBuffer = h.Slaves
+	if m.term.hasHolders && h.same(&m.holders) {
+		return
+	}
+	h.Seq = m.holders.Seq + 1
+	h.Slaves = slices.Clone(h.Slaves)
+	m.holders = h
+	m.term.hasHolders = true
+	m.out.Holders = &m.holders
+}
+
+func (m *standing) presentHolders(slaves []Holder) Holders {
+	h := Holders{Quorum: int(m.voters.Quorum), Slaves: slaves, Forced: m.forced()}
+	for _, p := range m.allInstances() {
+		votes := m.votesOf(p)
+		if !m.on(RuleHolders) {
+			votes = int(p.seat().Votes)
+		} else if votes == 0 || !m.isListed(p) {
+			continue
+		}
+		switch {
+		case p == &m.me:
+			h.Own = votes
+		case !m.isLatest(p):
+		case m.lends(p):
+			h.Lent += votes
+			h.Lendable += votes
+		case !p.keepsNoCopy():
+			h.Slaves = append(h.Slaves, Holder{Instance: p.Instance, Votes: votes})
+		case m.confirmed(p):
+			h.Lendable += votes
+		}
+	}
+	return h
+}
+
+func (h *Holders) same(o *Holders) bool {
+	sameVotes := h.Own == o.Own && h.Lent == o.Lent && h.Lendable == o.Lendable
+	sameRule := h.Quorum == o.Quorum && h.Forced == o.Forced
+	return sameVotes && sameRule && slices.Equal(h.Slaves, o.Slaves)
+}
+
+// isComplete reports whether p surely has every record that was committed before the holders last changed.
+func (m *standing) isComplete(p *peer) bool {
+	c := &m.term.committed
+	return c.Seq == m.holders.Seq && slices.Contains(c.Complete, p.Instance)
+}
+
+// keepsCommitted reports whether the master may change the list of voters to v. It may if the voters of v that can
+// lack a committed record are no quorum, so that they cannot elect a master among themselves.
+func (m *standing) keepsCommitted(v heartbeat.Voters) bool {
+	if !m.commits() || !m.on(RuleCatchUp) {
+		return true
+	}
+	lacking := v.Total()
+	for _, p := range m.allInstances() {
+		i, sure := v.Find(p.seat())
+		if sure && m.isPresent(p) && m.answersForCommitted(p) {
+			lacking -= int(v.Seats[i].Votes)
+		}
+	}
+	if lacking < int(v.Quorum) {
+		return true
+	}
+	if m.term.catchUpSince == 0 {
+		m.term.catchUpSince = m.now
+	}
+	return !m.promisesRecords() && m.now-m.term.catchUpSince >= 2*m.t.Down
+}
+
+// answersForCommitted reports whether p has the committed records, or has stored that this master has them.
+func (m *standing) answersForCommitted(p *peer) bool { return m.isComplete(p) || m.lends(p) }
+
+// promisesRecords reports whether the settings rank the cache above the service. Where they do not, a cache that
+// cannot replicate, perhaps because its port is closed, must not keep a machine from getting its vote.
+func (m *standing) promisesRecords() bool { return m.logSync || m.copy.Has(heartbeat.CopyDurable) }
+
+// isPresent reports whether p is this instance, or the latest process of another node.
+func (m *tenure) isPresent(p *peer) bool { return p == &m.me || m.isLatest(p) }
+
+// commitState is what a master knows of the commits of its term.
+type commitState struct {
+	hasHolders   bool                // Output.Holders was set in this term
+	committed    Committed           // the last report of the cache
+	catchUpSince time.Duration       // since when a change of the voters waits for a copy; 0 = none waits
+	borrowSeq    uint64              // sequence number of the first packet that requests lent votes; 0 = none does
+	announced    heartbeat.CopyFlags // CopyBorrow or CopyReturn, as the last heartbeat had it
+}

@@ -1,0 +1,85 @@
+package electiontest
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// commitCluster is a cluster that commits by a quorum. "w" and "v" keep no copy.
+type commitCluster struct {
+	names  string
+	quorum int
+	store  bool
+}
+
+var commitClusters = []commitCluster{
+	{names: "a b c", quorum: 2},
+	{names: "a b w", quorum: 2},
+	{names: "a b", quorum: 2, store: true},
+	{names: "a b c d e", quorum: 3},
+	{names: "a b c w v", quorum: 3},
+	{names: "a b c d e", quorum: 2},
+	{names: "a b c w", quorum: 2},
+	{names: "a b c", quorum: 2, store: true},
+}
+
+func (c commitCluster) String() string {
+	return fmt.Sprintf("%s, quorum %d, store %v", c.names, c.quorum, c.store)
+}
+
+// chaos adds power cuts of all machines to the usual faults, and with damage the loss of copies.
+func (c commitCluster) chaos(seed uint64, durable, damage bool) *Scenario {
+	m := Mode{Quorum: c.quorum, Cache: CacheSync}
+	names := strings.Fields(c.names)
+	for _, name := range names {
+		none := name == "w" || name == "v"
+		m.Nodes = append(m.Nodes, Node{Name: name, Votes: 1, Witness: none, NoCopy: none})
+	}
+	voters := 2*c.quorum - 1
+	if c.store {
+		voters--
+	}
+	sc := Chaos(m, seed, *rounds, Faults{NoCalm: len(names) > voters})
+	sc.Durable, sc.Store = durable, c.store
+	r := rand.New(rand.NewPCG(seed, 1))
+	for round := range *rounds {
+		at := time.Duration(round)*3*time.Minute + time.Duration(r.IntN(100_000))*time.Millisecond
+		sc.Actions = append(sc.Actions, Action{At: at, Verb: "crash", Args: []string{"all"}})
+		if damage {
+			sc.Actions = append(sc.Actions, Action{At: at, Verb: "damage", Args: []string{names[r.IntN(2)]}})
+		}
+		for _, name := range names {
+			back := at + time.Duration(1+r.IntN(19_000))*time.Millisecond
+			sc.Actions = append(sc.Actions, Action{At: back, Verb: "start", Args: []string{name}})
+		}
+	}
+	// The voters are agreed on before the spares come and the faults begin.
+	sc.Actions[0].Args = names[:voters]
+	sc.Actions = slices.DeleteFunc(sc.Actions, func(a Action) bool { return a.At > 0 && a.At < 40*time.Second })
+	sc.Actions = append(sc.Actions, Action{At: 30 * time.Second, Verb: "start", Args: []string{"all"}})
+	slices.SortStableFunc(sc.Actions, func(a, b Action) int { return int(a.At - b.At) })
+	return sc
+}
+
+// TestCommitChaos: on disk, no committed record is lost and no master warns of a loss (S18, S19). In memory, and
+// with damaged disks, each loss is reported (S13).
+func TestCommitChaos(t *testing.T) {
+	for _, c := range commitClusters {
+		for _, kind := range []string{"disk", "damaged", "memory"} {
+			t.Run(fmt.Sprint(c, ", ", kind), func(t *testing.T) {
+				sum := new(total)
+				inParallel(t, int(*hours/2+0.999), func(i uint64) *Scenario {
+					return c.chaos(i, kind != "memory", kind == "damaged")
+				}, sum.add)
+				if sum.acked == 0 {
+					t.Error("nothing was committed")
+				}
+				t.Logf("%v, %d commits, %d openings without some", sum, sum.acked, sum.lost)
+			})
+		}
+	}
+}

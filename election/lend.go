@@ -1,0 +1,154 @@
+package election
+
+import (
+	"slices"
+
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+)
+
+// A voter without a copy of the cache cannot acknowledge records. It can lend its votes to the master's copy
+// instead: it stores that master's name, and repeats the name to every later master, which then has to copy from
+// that machine. So the survivor of two copies goes on alone, and the other copy never takes over without it.
+
+// Loan is what a voter without a copy of the cache stores.
+type Loan struct {
+	// Known is true if the voter has received a master's word on its votes since it last kept a copy.
+	Known bool
+	// To is the master that has borrowed the votes; zero = none.
+	To heartbeat.Machine
+}
+
+// keepsNoCopy reports whether the peer keeps no copy of the cache. Earlier releases do not say so, but such an
+// instance is no candidate and has an empty log.
+func (p *peer) keepsNoCopy() bool {
+	if p.commits() {
+		return p.Copy.Flags.Has(heartbeat.CopyNone)
+	}
+	return !p.Flags.Has(heartbeat.FlagCandidate) && p.Log == heartbeat.LogPos{}
+}
+
+// commits reports whether the peer runs a release that commits by a quorum of voters.
+func (p *peer) commits() bool { return p.Copy.Flags.Has(heartbeat.CopyCommits) }
+
+// lends reports whether p has stored this master's present request for its votes. A voter of an earlier release
+// stores nothing. Its votes count all the same, and no later master relies on what it says.
+func (m *standing) lends(p *peer) bool {
+	asked := m.term.borrowSeq
+	if asked == 0 || p == &m.me || !p.keepsNoCopy() {
+		return false
+	}
+	stored := p.Copy.Flags.Has(heartbeat.CopyIntact) && p.Copy.Sole == m.machine()
+	return p.ackSeq >= asked && (stored || !p.commits()) || !m.on(RuleLoanFirst)
+}
+
+// machine returns this instance as a Loan names it.
+func (m *tenure) machine() heartbeat.Machine {
+	return heartbeat.Machine{Node: [4]byte(m.cfg.Node[:4]), Mark: m.disk.Mark}
+}
+
+// tickLoans makes a master borrow the votes of the voters without a copy while it needs them, and return them
+// afterwards. It announces each change at once, because callers wait for it.
+func (m *Machine) tickLoans() {
+	if !m.commits() || !m.state.Reigns() {
+		return
+	}
+	t := &m.term
+	switch {
+	case !t.committed.Lagging:
+		t.borrowSeq = 0
+	case t.borrowSeq == 0 && m.mustBorrow():
+		t.borrowSeq = m.seq + 1
+	}
+	if word := m.loanWord(); word != t.announced {
+		t.announced = word
+		if word != 0 && slices.ContainsFunc(m.peers, m.mustStore) {
+			m.beat.next = m.now
+		}
+	}
+}
+
+// mustBorrow reports whether a master whose slaves lag has to request the votes of the voters without a copy. A
+// loan to an earlier master is taken over even if nobody waits, because that machine may never return.
+func (m *standing) mustBorrow() bool {
+	if m.holders.Lendable == 0 || !m.isComplete(m.self()) && m.on(RuleOwnCopy) {
+		return false
+	}
+	return m.term.committed.Needed || slices.ContainsFunc(m.peers, func(p *peer) bool {
+		return m.confirmed(p) && !p.Copy.Sole.IsZero() && p.Copy.Sole != m.machine()
+	})
+}
+
+// mustStore reports whether the word that this master announces changes what p has stored.
+func (m *Machine) mustStore(p *peer) bool {
+	if m.term.announced == heartbeat.CopyBorrow {
+		return p.keepsNoCopy()
+	}
+	return !p.Copy.Sole.IsZero()
+}
+
+// loanWord returns what a master says to the voters without a copy: CopyBorrow, CopyReturn or nothing. It returns
+// their votes in two steps. First it stops counting them. When the slaves have all that it has committed until then,
+// it says CopyReturn.
+func (m *standing) loanWord() heartbeat.CopyFlags {
+	switch {
+	case !m.state.Reigns():
+		return 0
+	case m.term.borrowSeq > 0:
+		return heartbeat.CopyBorrow
+	case !m.on(RuleReturn):
+		return heartbeat.CopyReturn
+	case m.holders.Lent > 0 || m.holders.Forced:
+		return 0
+	}
+	complete := m.votesBy(func(p *peer) bool { return m.isListed(p) && m.isComplete(p) })
+	if complete < int(m.voters.Quorum) {
+		return 0
+	}
+	return heartbeat.CopyReturn
+}
+
+// noteLoan stores what the followed master says about this voter's votes.
+func (m *Machine) noteLoan(pe *peer) {
+	follows := pe.State.Reigns() && m.follow.Instance == pe.Instance
+	if !m.commits() || !follows || pe.Epoch < m.disk.Reigned {
+		return
+	}
+	lender := m.copy.Has(heartbeat.CopyNone)
+	switch {
+	case pe.Copy.Flags.Has(heartbeat.CopyReturn):
+		m.setLoan(Loan{Known: lender})
+	case pe.Copy.Flags.Has(heartbeat.CopyBorrow) && lender:
+		m.setLoan(Loan{Known: true, To: pe.seat().Machine()})
+	}
+}
+
+func (m *tenure) setLoan(l Loan) {
+	if l != m.disk.Loan {
+		m.disk.Loan = l
+		m.loanSeq = m.store()
+	}
+}
+
+// loanStored answers the master as soon as a loan is on the disk.
+func (m *Machine) loanStored() {
+	if m.loanSeq == 0 || !m.isStored(m.loanSeq) {
+		return
+	}
+	m.loanSeq = 0
+	if pe := m.peer(m.follow.Instance); pe != nil {
+		m.sendTo(heartbeat.KindHeartbeat, pe.addr)
+	}
+}
+
+// ownCopy returns what this instance says about its copy of the cache and its loan.
+func (m *tenure) ownCopy() heartbeat.Copy {
+	if !m.commits() {
+		return heartbeat.Copy{}
+	}
+	c := heartbeat.Copy{Flags: m.copy | heartbeat.CopyCommits, Sole: m.disk.Loan.To}
+	if c.Flags.Has(heartbeat.CopyNone) {
+		c.Flags &^= heartbeat.CopyIntact
+		c.Flags.Set(m.disk.Loan.Known && m.isStored(m.loanSeq), heartbeat.CopyIntact)
+	}
+	return c
+}

@@ -1,0 +1,175 @@
+package election
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+)
+
+// Two quorums have a voter in common. So a new master has every committed record if voters with a quorum of votes
+// have forgotten nothing, and none of them has a better log. This file decides whether that is so, and what a new
+// master does if it is not. See PROTOCOL.md §6.9.
+
+// verdict says whether a log has every committed record.
+type verdict uint8
+
+const (
+	// lacking means that committed records may be on a machine that is away. Only an operator overrules that.
+	lacking verdict = iota
+	// doubtful means that there is no proof, and that waiting may not bring one.
+	doubtful
+	proved
+)
+
+// judge returns the verdict on a log that is at least as good as those of the instances for which covers is true.
+func (m *standing) judge(covers func(*peer) bool) verdict {
+	earlier := m.earlierRelease()
+	vouching := m.votesBy(func(p *peer) bool { return m.isListed(p) && m.vouches(p, covers) })
+	switch {
+	case vouching >= int(m.voters.Quorum) && !earlier:
+		return proved
+	case m.missingBorrower(covers) != nil:
+		return lacking
+	case earlier || !m.anyDurable():
+		return doubtful
+	}
+	// A disk that is away has what it acknowledged. Once all copies are here, there is nothing better to wait for.
+	if m.votesBy(func(p *peer) bool { return covers(p) || p.Copy.Flags.Has(heartbeat.CopyNone) }) < m.voters.Total() {
+		return lacking
+	}
+	return doubtful
+}
+
+// vouches reports whether every record that was committed with p's votes is in a covered log.
+func (m *standing) vouches(p *peer, covers func(*peer) bool) bool {
+	intact := func(q *peer) bool {
+		return covers(q) && (q.Copy.Flags.Has(heartbeat.CopyIntact) || !m.on(RuleIntact))
+	}
+	sole := p.Copy.Sole
+	if !intact(p) || sole.IsZero() || !m.on(RuleLoan) {
+		return intact(p)
+	}
+	return m.anyInstance(func(q *peer) bool {
+		return q.seat().Machine() == sole && intact(q) && !q.Copy.Flags.Has(heartbeat.CopyNone)
+	})
+}
+
+// missingBorrower returns the loan of a voter to a machine whose log is not covered, or nil. A machine that was
+// installed anew under the borrower's name counts, because the records will not come back then.
+func (m *standing) missingBorrower(covers func(*peer) bool) *heartbeat.Machine {
+	if !m.on(RuleLoan) {
+		return nil
+	}
+	for _, p := range m.allInstances() {
+		sole := p.Copy.Sole
+		if sole.IsZero() || !m.isHeardVoter(p) {
+			continue
+		}
+		if !m.anyInstance(func(q *peer) bool { return q.seat().Node == sole.Node && covers(q) }) {
+			return &sole
+		}
+	}
+	return nil
+}
+
+func (m *standing) isHeardVoter(p *peer) bool { return m.isListed(p) && m.isPresent(p) && m.isHeard(p) }
+
+// anyInstance reports whether match is true for this instance or the latest process of another node.
+func (m *standing) anyInstance(match func(*peer) bool) bool {
+	return slices.ContainsFunc(m.allInstances(), func(p *peer) bool { return match(p) && m.isPresent(p) })
+}
+
+// anyDurable reports whether some voter's votes count only for what is on its disk.
+func (m *standing) anyDurable() bool {
+	return m.votesBy(func(p *peer) bool { return p.Copy.Flags.Has(heartbeat.CopyDurable) }) > 0
+}
+
+// earlierRelease reports whether the last master may have run a release that acknowledges without a quorum.
+func (m *standing) earlierRelease() bool {
+	return slices.ContainsFunc(m.peers, func(p *peer) bool {
+		mayHaveLed := p.Instance == m.follow.Instance || p.Flags.Has(heartbeat.FlagCandidate) && m.isLatest(p)
+		return mayHaveLed && !p.commits()
+	})
+}
+
+// canCover reports whether this instance can expect to get all records of p's log.
+func (m *standing) canCover(p *peer) bool {
+	return p == &m.me || m.confirmed(p) && (!p.refused || !m.log.Less(p.Log))
+}
+
+// hasCovered reports whether this new master has all records of p's log. The packet that says how far that log
+// goes must have been sent after the claim was won, because until then the last master may have added to it. The
+// database witness has no log, and reports its loan with its vote.
+func (m *standing) hasCovered(p *peer) bool {
+	switch {
+	case p == &m.me:
+		return true
+	case p.isWitness():
+		return p.ackSeq >= m.term.firstSeq
+	}
+	fresh := p.echoed && p.echoAt >= m.term.wonAt
+	return fresh && !m.log.Less(p.Log) && !m.log.Less(p.target)
+}
+
+// prospect returns the verdict that this slave can expect if it wins a claim now.
+func (m *standing) prospect() verdict {
+	switch {
+	case m.hasLastTerm():
+		return proved
+	case !m.commits():
+		return doubtful
+	}
+	return m.judge(m.canCover)
+}
+
+// mayOpen reports whether a new master that has nothing more to copy may start its work. If it cannot get the
+// committed records within T_down, it gives its term up, so that a machine that has them can claim.
+func (m *Machine) mayOpen() bool {
+	t := &m.term
+	if !m.commits() || !m.needsVotes() || t.openAnyway {
+		return true
+	}
+	v := proved
+	if !t.hasAllAcknowledged(m.log) && m.on(RuleProof) {
+		v = m.judge(m.hasCovered)
+	}
+	if v == proved {
+		t.sure = true
+		if !m.logAsync { // records beyond this log were not acknowledged, so nobody misses them
+			t.lost = heartbeat.LogPos{}
+		}
+		return true
+	}
+	refuses := v == lacking || m.logSync && m.cfg.PromoteWait < 0
+	if m.now-t.grewAt < m.t.Down {
+		return !refuses && m.judge(m.canCover) <= v
+	}
+	if refuses {
+		m.lose(CauseCache, "committed records of the cache may be missing here", heartbeat.InstanceID{})
+		m.backoffUntil = m.now + 2*m.t.Down
+	}
+	return !refuses
+}
+
+// lackingText says why this slave does not claim although there is no master, or "" if no record keeps it from
+// claiming.
+func (m *standing) lackingText() string {
+	const remedy = "; if it is lost for good, promote --force goes on without them"
+	if !m.commits() || m.prospect() != lacking {
+		return ""
+	}
+	sole := m.missingBorrower(m.canCover)
+	if sole == nil {
+		return "too few voters have an intact copy of the cache, so one that is away may be the only one with " +
+			"committed entries: bring it back" + remedy
+	}
+	name := ""
+	for _, p := range slices.Concat(m.missing, m.peers) {
+		if p.seat().Node == sole.Node {
+			name = p.Name
+		}
+	}
+	return cmp.Or(name, "an instance that is away") +
+		" went on alone, and may be the only one with committed entries of the cache: bring it back" + remedy
+}
