@@ -101,12 +101,14 @@ const (
 	EventMember                          // gossip found Peer at Addr
 	EventMemberGone                      // gossip lost Peer
 	EventDisk                            // the copy on disk has failed, works again, or could not be read, as Detail says
+	EventCommits                         // the result of [Cache.Commits] has changed
 	eventEnd
 )
 
 var eventNames = [...]string{"", "cache.connected", "cache.broken", "cache.obituary", "cache.refused", "cache.in-step",
 	"cache.out-of-step", "cache.alone", "cache.lost", "cache.maybe-lost", "cache.snapshot", "cache.resync", "cache.orphans",
-	"cache.deposed", "cache.sealed", "cache.member", "cache.member-gone", "cache.disk", "unknown"}
+	"cache.deposed", "cache.sealed", "cache.member", "cache.member-gone", "cache.disk",
+	"cache.commits", "unknown"}
 
 // String returns the event's name in logs and in the API.
 func (t EventType) String() string { return eventNames[min(t, eventEnd)] }
@@ -150,7 +152,9 @@ type Status struct {
 	RingBytes int64      // memory that the newest part of the log takes
 	DiskFault string     // error that keeps the copy from being written to disk; empty if there is none
 	Short     bool       // this slave has no copy, because the master's entries do not fit into Config.MaxBytes
-	Counters  Counters
+	// Stalled is for how long callers have waited on this master without any commit. It needs Config.Quorum.
+	Stalled  time.Duration
+	Counters Counters
 }
 
 // NamedStatus is the state of one named cache.

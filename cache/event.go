@@ -36,7 +36,10 @@ func (e *events) put(ev Event) {
 }
 
 // electionEvents are the event types that the election depends on. They are never dropped.
-var electionEvents = []EventType{EventConnected, EventBroken, EventObituary, EventRefused, EventLost, EventDeposed, EventSealed}
+var electionEvents = []EventType{
+	EventConnected, EventBroken, EventObituary, EventRefused, EventLost, EventDeposed, EventSealed,
+	EventCommits,
+}
 
 // run calls Config.OnEvent for each queued event, until ctx has ended and the queue is empty.
 func (e *events) run(ctx context.Context) {

@@ -37,6 +37,8 @@ type stream struct {
 	anew      bool          // this slave has to request a snapshot when it connects again
 	offered   bool          // this stream has sent the entries in c.pending to the master
 	idle      bool          // this instance keeps no copy, and ignores the entries
+	catchUp   uint64        // number of the master's last record when the stream began
+	acks      *acker        // nil unless this instance receives records from a master
 }
 
 const (
@@ -189,7 +191,9 @@ func (c *Cache) request(conn *secure.Conn, w *welcome, pull bool) error {
 func (c *Cache) prepare(w *welcome, b *replica, kept []reused) error {
 	s := &c.stream
 	s.copying, s.taken, s.entries = w.snapshot, len(kept), w.entries
+	s.catchUp = w.last
 	if !w.snapshot {
+		c.revealAll() // the sender's log has all records of this copy
 		c.setClock(c.own, w.now)
 		return nil
 	}

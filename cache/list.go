@@ -60,6 +60,7 @@ func (n *Named) WalkInFlight(after string, each func(*Entry) bool) {
 			}
 		}
 	}
+	found = n.c.hidden.places(found, n.table(), func(_ place, e *Entry) bool { return e.InFlight })
 	n.c.mu.Unlock()
 	from := walkStart(after)
 	found = slices.DeleteFunc(found, func(p place) bool { return p.compare(from) <= 0 })
@@ -98,6 +99,7 @@ func (n *Named) nextBatch(found []place, part int, from place) ([]place, int) {
 	n.c.mu.Lock()
 	defer n.c.mu.Unlock()
 	x := n.table().index
+	first := part
 	for ; part < parts && len(found) < pieceSize; part++ {
 		for _, p := range x.parts[part].places {
 			if p.e != nil && p.compare(from) > 0 {
@@ -105,7 +107,11 @@ func (n *Named) nextBatch(found []place, part int, from place) ([]place, int) {
 			}
 		}
 	}
-	return found, part
+	inBatch := func(p place, _ *Entry) bool {
+		at := int(p.hash >> partShift)
+		return at >= first && at < part && p.compare(from) > 0
+	}
+	return n.c.hidden.places(found, n.table(), inBatch), part
 }
 
 // copyBatch copies one batch of the entries in found to list, and returns the rest of found. The copied
@@ -119,13 +125,21 @@ func (n *Named) copyBatch(list []Entry, buf []byte, found []place) ([]Entry, []b
 	for len(found) > 0 && len(list) < pieceSize && len(buf) < pieceBytes {
 		// Look the entry up again, because it may have moved or been removed.
 		e := t.index.find(found[0].hash, found[0].e.key())
+		v := c.hidden.committedVersion(t, found[0].e.key())
 		found = found[1:]
-		if e == nil {
+		var seen Entry
+		switch {
+		case v != nil && v.exists:
+			seen = v.entry
+		case v == nil && e != nil:
+			seen = t.export(e, strings.Clone(e.key()), e.value(), now)
+		default:
 			continue
 		}
 		at := len(buf)
-		buf = append(buf, e.value()...)
-		list = append(list, t.export(e, strings.Clone(e.key()), buf[at:len(buf):len(buf)], now))
+		buf = append(buf, seen.Value...)
+		seen.Value = buf[at:len(buf):len(buf)]
+		list = append(list, seen)
 	}
 	return list, buf, found
 }

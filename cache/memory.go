@@ -94,6 +94,7 @@ func (c *Cache) discardIfTooLarge() bool {
 		return false
 	}
 	c.short, c.retryAt = true, c.uptime()+shortRetry
+	c.intact = false
 	c.replace(newReplica(&c.cfg))
 	c.stream.building, c.part = nil, nil
 	return true
@@ -182,6 +183,7 @@ func (r *replica) trim(most int64) {
 		if held > most {
 			held -= f.e.memory()
 			f.t.remove(f.e)
+			r.trimmed = true
 		} else {
 			f.t.slots.use(f.e.slot)
 		}

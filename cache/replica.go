@@ -39,6 +39,7 @@ type replica struct {
 	pending map[orphanID]*orphan // the map Cache.pending, from which keepOrphan removes entries that are now in the log
 	evicts  []*orphan            // finished entries of deposed masters, in the order in which to evict them; some may no longer exist
 	dropped int                  // how many dropped entries of deposed masters are remembered at most
+	trimmed bool                 // entries were left out when this copy was loaded from disk, for lack of memory
 }
 
 func newReplica(cfg *Config) *replica {

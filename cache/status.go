@@ -16,6 +16,9 @@ func (c *Cache) Status() Status {
 		Instance: c.cfg.Instance, Name: c.cfg.Name, Addr: c.Addr(), Master: c.leading,
 		Reign: c.own.reign(), Pos: c.own.pos(), Members: members, RingBytes: c.own.ring.bytes, Short: c.short && !c.leading, Counters: c.count,
 	}
+	if c.leading && c.quorum.stuckSince > 0 {
+		s.Stalled = now - c.quorum.stuckSince
+	}
 	if c.disk != nil {
 		s.DiskFault = c.disk.fault
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"slices"
+	"sort"
 )
 
 // Watch passes all future changes to the callback, in order and on the caller's goroutine, until ctx ends. It
@@ -14,10 +15,17 @@ import (
 //
 // Writers never wait for a watcher. Watch returns [ErrLagged] if the callback falls behind the in-memory log,
 // or if a snapshot replaces this copy. The caller then has to list the entries again.
+//
+// With Config.Quorum the master passes on a synchronous write, and all that follow it, once it is committed.
 func (c *Cache) Watch(ctx context.Context, do func([]Change)) error {
 	c.mu.Lock()
 	r := c.own
-	cur := r.ring.at(r.ring.last)
+	from := min(r.ring.last, c.hidden.visibleUpTo()) // hidden writes are changes that the caller has not seen
+	if !r.ring.holds(from) {
+		c.mu.Unlock()
+		return ErrLagged
+	}
+	cur := r.ring.at(from)
 	var names [MaxCaches]string // names of the caches by their index, as of the record at cur
 	for i, t := range r.index {
 		names[i] = t.spec.Name
@@ -40,11 +48,41 @@ func (c *Cache) Watch(ctx context.Context, do func([]Change)) error {
 			return ErrLagged
 		}
 		changes = appendChanges(changes[:0], b, first, names[:])
-		if len(changes) > 0 && ctx.Err() == nil {
-			do(changes)
+		for rest := changes; len(rest) > 0 && ctx.Err() == nil; {
+			n, err := c.awaitVisible(ctx, r, rest)
+			if err != nil {
+				return err
+			}
+			if n > 0 {
+				do(rest[:n])
+			}
+			rest = rest[n:]
 		}
 	}
 	return nil
+}
+
+// awaitVisible waits until a watcher of the copy r may see the first of the changes, and returns how many it may
+// see. It returns 0 if ctx ends.
+func (c *Cache) awaitVisible(ctx context.Context, r *replica, changes []Change) (int, error) {
+	if !c.cfg.Quorum {
+		return len(changes), nil
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for {
+		upTo := c.hidden.visibleUpTo()
+		switch {
+		case c.closed:
+			return 0, ErrClosed
+		case c.own != r:
+			return 0, ErrLagged
+		case changes[0].N <= upTo:
+			return sort.Search(len(changes), func(i int) bool { return changes[i].N > upTo }), nil
+		case c.await(ctx, &c.grown) != nil:
+			return 0, nil
+		}
+	}
 }
 
 // Watch does the same as [Cache.Watch], but only for the changes of this named cache.

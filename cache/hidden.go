@@ -1,0 +1,160 @@
+package cache
+
+import (
+	"context"
+	"math"
+)
+
+// A master with Config.Quorum writes to its tables at once, and hides a synchronous put, swap or removal from
+// readers until it is committed. For that it keeps what the write has replaced. A write that nobody waits for,
+// [Named.Write], is visible at once.
+
+// hidden has the entries that uncommitted writes have replaced.
+type hidden struct {
+	oldest      map[hiddenKey]*prior // the committed version of each key that has uncommitted ones
+	first, last *prior               // all versions, in the order of the log
+	memory      int64
+}
+
+type hiddenKey struct {
+	t   *table
+	key string
+}
+
+// prior is a version of a key: an entry, or its absence, before a record changed it.
+type prior struct {
+	hiddenKey
+	until  uint64 // number of that record
+	exists bool
+	entry  Entry
+	newer  *prior // the next version of the same key
+	newest *prior // the last version of the same key; valid in the oldest one only
+	next   *prior // the next version of any key
+}
+
+// versionExtra is the bookkeeping overhead of one version, in bytes.
+const versionExtra = 256
+
+func (v *prior) memory() int64 { return int64(len(v.key)+len(v.entry.Value)) + versionExtra }
+
+// hides reports whether writes to the table t that wait for their commit are hidden until then.
+func (c *Cache) hides(t *table) bool { return c.cfg.Quorum && t.spec.Synchronous }
+
+// hide keeps the entry old, which record n is about to replace or remove. old is nil if the key has no entry.
+func (c *Cache) hide(t *table, key string, old *entry, n uint64, now int64) {
+	v := &prior{hiddenKey: hiddenKey{t, key}, until: n}
+	if old != nil && !t.expired(old, now) {
+		v.exists = true
+		v.entry = t.export(old, key, append([]byte{}, old.value()...), now)
+	}
+	h := &c.hidden
+	if h.oldest == nil {
+		h.oldest = map[hiddenKey]*prior{}
+	}
+	if oldest := h.oldest[v.hiddenKey]; oldest != nil {
+		oldest.newest.newer = v
+		oldest.newest = v
+	} else {
+		v.newest = v
+		h.oldest[v.hiddenKey] = v
+	}
+	if h.first == nil {
+		h.first = v
+	} else {
+		h.last.next = v
+	}
+	h.last = v
+	h.memory += v.memory()
+}
+
+// reveal drops the versions that committed records have replaced.
+func (c *Cache) reveal() {
+	h := &c.hidden
+	if h.first == nil {
+		return
+	}
+	for v := h.first; v != nil && v.until <= c.safe; v = h.first {
+		switch {
+		case h.oldest[v.hiddenKey] != v: // a later write of the key was visible at once
+		case v.newer == nil:
+			delete(h.oldest, v.hiddenKey)
+		default:
+			v.newer.newest = v.newest
+			h.oldest[v.hiddenKey] = v.newer
+		}
+		h.memory -= v.memory()
+		h.first = v.next
+	}
+	if h.first == nil {
+		h.last = nil
+	}
+	c.room.announce()
+	c.grown.announce()
+}
+
+// revealAll ends all hiding, because this instance follows another master's log now.
+func (c *Cache) revealAll() {
+	c.hidden = hidden{}
+	c.grown.announce()
+}
+
+// committedVersion returns what readers see of a key that has hidden writes, and otherwise nil.
+func (h *hidden) committedVersion(t *table, key string) *prior {
+	if h.first == nil {
+		return nil
+	}
+	return h.oldest[hiddenKey{t, key}]
+}
+
+// visibleUpTo returns the number of the last record that a watcher may see.
+func (h *hidden) visibleUpTo() uint64 {
+	if h.first == nil {
+		return math.MaxUint64
+	}
+	return h.first.until - 1
+}
+
+// places returns a place for each committed entry of the table t that has hidden writes, if wanted is true for it.
+// The table itself may have no entry for such a key.
+func (h *hidden) places(found []place, t *table, wanted func(place, *Entry) bool) []place {
+	for _, v := range h.oldest {
+		if v.t != t || !v.exists {
+			continue
+		}
+		if p := (place{hashOf(v.key), newEntry(v.key, 0)}); wanted(p, &v.entry) {
+			found = append(found, p)
+		}
+	}
+	return found
+}
+
+// surplus returns how many more entries the table t has than readers see.
+func (h *hidden) surplus(t *table) (n int) {
+	for _, v := range h.oldest {
+		if v.t != t {
+			continue
+		}
+		if t.peek(v.key) != nil {
+			n++
+		}
+		if v.exists {
+			n--
+		}
+	}
+	return n
+}
+
+// awaitRoomToHide waits while the hidden versions have used up their memory, and returns the table to write to.
+// They live in the part of Config.MaxBytes that a slave needs for a snapshot, and a master does not.
+func (n *Named) awaitRoomToHide(ctx context.Context) (*table, error) {
+	c := n.c
+	for {
+		t, err := n.writable()
+		if err != nil || !c.hides(t) || c.hidden.memory < c.cfg.RingBytes {
+			return t, err
+		}
+		if err := c.await(ctx, &c.room); err != nil {
+			return nil, err
+		}
+	}
+}

@@ -1,0 +1,134 @@
+package cache
+
+import (
+	"context"
+	"fmt"
+	"slices"
+)
+
+// A hold is a call that waits for a record which is already in the log, as a fence does. It also works in
+// asynchronous caches. Unlike a put, it fails at once if there is no prospect of a commit.
+
+// Held waits until a write is committed, given the position that [Named.Write] returned. All slaves in sync have
+// the write then, and with Config.Quorum voters with a quorum. Held also works for asynchronous caches.
+//
+// It fails with [ErrNoReplica] if too few slaves are in sync. With Config.Quorum and [AloneAllow] a master may need
+// none, because it has or borrows enough votes; Held then waits for the master's own disk. Held fails with
+// [ErrNotMaster] if this instance has lost mastership since the write, and with ctx's error if ctx ends first.
+func (c *Cache) Held(ctx context.Context, at Pos) error { return c.hold(ctx, at, c.cfg.Quorum) }
+
+// HeldOrAlone is like [Cache.Held], but a master with [AloneAllow] goes on alone without Config.Quorum too, once
+// the write is on its own disk. Another master that is elected while this machine is away does not know the write.
+func (c *Cache) HeldOrAlone(ctx context.Context, at Pos) error { return c.hold(ctx, at, true) }
+
+func (c *Cache) hold(ctx context.Context, at Pos, alone bool) error {
+	c.mu.Lock()
+	if c.leading && (at.N < c.ledFrom || c.own.wroteAt(at.N).Epoch != at.Epoch) {
+		c.mu.Unlock()
+		return fmt.Errorf("%w: the record was written in an earlier term (epoch %d); %w",
+			ErrNotMaster, at.Epoch, ErrOutcome)
+	}
+	return c.holdUnlock(ctx, at.N, alone && c.cfg.WhenAlone == AloneAllow)
+}
+
+// Flush waits until every write made before the call is committed. It fails with [ErrNoReplica] if too few slaves
+// are in sync, regardless of Config.WhenAlone. For its other errors, see [Cache.Held].
+//
+// If the slaves have already acknowledged everything, Flush returns without contacting them. So success does
+// not prove that this instance is still the master, or that earlier reads were up to date.
+func (c *Cache) Flush(ctx context.Context) error {
+	c.mu.Lock()
+	return c.holdUnlock(ctx, c.own.ring.last, false)
+}
+
+// holdUnlock waits until record n is committed. The caller holds the mutex, which holdUnlock releases.
+func (c *Cache) holdUnlock(ctx context.Context, n uint64, alone bool) error {
+	if !c.leading {
+		defer c.mu.Unlock()
+		return c.refusal()
+	}
+	h := &group{n: n, waits: 1, alone: alone, done: make(chan struct{})}
+	c.holds = append(c.holds, h)
+	if c.endPuts(); len(c.holds) == 1 {
+		c.hurry.raise()
+	}
+	c.wake()
+	c.mu.Unlock()
+	return c.awaitAcks(ctx, h, nil)
+}
+
+// endHolds ends the holds whose records are committed, and those that have no prospect of it. held is the last
+// record that all slaves in sync have.
+func (c *Cache) endHolds(held uint64) {
+	c.holds = slices.DeleteFunc(c.holds, func(h *group) bool {
+		h.err = c.holdError(h)
+		over := h.err != nil || c.isHeld(h.n, held)
+		if over {
+			close(h.done)
+		}
+		return over
+	})
+	if c.holdsWaitForDisk() {
+		c.disk.wake.raise()
+	}
+}
+
+// holdError returns why the hold h cannot succeed, or nil.
+func (c *Cache) holdError(h *group) error {
+	if c.cfg.Quorum && !c.quorumInReach(h.alone) {
+		return ErrNoReplica
+	}
+	switch {
+	case c.members > 0:
+		return nil
+	case !h.alone:
+		return ErrNoReplica
+	case !c.keepsOnDisk() && !c.cfg.Quorum:
+		return fmt.Errorf("%w, and this master keeps no copy on disk", ErrNoReplica)
+	case c.keepsOnDisk() && c.disk.fault != "":
+		return fmt.Errorf("%w, and this master cannot write its copy: %s", ErrNoReplica, c.disk.fault)
+	}
+	return nil
+}
+
+// quorumInReach reports whether the master and the slaves in sync have a quorum, together with the votes that the
+// master has borrowed, or may yet borrow.
+func (c *Cache) quorumInReach(mayBorrow bool) bool {
+	v := &c.quorum.voters
+	lent := v.Lent
+	if mayBorrow {
+		lent = v.Lendable
+	}
+	return v.Forced || c.votesInSync()+lent >= v.Quorum
+}
+
+// isHeld reports whether a hold for record n is over. A master without slaves also waits for its own disk, so that
+// the record outlasts a crash.
+func (c *Cache) isHeld(n, held uint64) bool {
+	if c.members == 0 && c.keepsOnDisk() && c.storedHere() < n {
+		return false
+	}
+	if c.cfg.Quorum {
+		return n <= c.safe
+	}
+	return n <= held
+}
+
+func (c *Cache) holdsWaitForDisk() bool { return c.members == 0 && len(c.holds) > 0 && c.keepsOnDisk() }
+
+// Acked waits until the slave with this id holds all records of the log up to n.
+func (c *Cache) Acked(ctx context.Context, id InstanceID, n uint64) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for c.leading {
+		for f := range c.followers {
+			if f.Instance == id && f.Acked >= n {
+				return nil
+			}
+		}
+		if err := c.await(ctx, &c.acks); err != nil {
+			return err
+		}
+	}
+	return c.refusal()
+}

@@ -1,0 +1,139 @@
+package cache
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"hash/crc32"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/interlok-ha/interlok-ha/internal/smallfile"
+)
+
+// A copy is intact if it has every record that its instance has acknowledged in a way that counts for a commit.
+// Only such a copy proves to a new master that nothing is missing. A copy becomes intact by catching up with a
+// master. After a restart it is intact only if the file "intact" says so. See PROTOCOL.md §10.8.
+
+// Integrity says what this copy proves about committed records.
+type Integrity struct {
+	Intact  bool // this copy has all that was committed with this instance's votes
+	Durable bool // Config.Durable is set, and has been while this copy was intact
+	None    bool // this instance keeps no copy, because of Config.NoCopy or for lack of memory
+}
+
+// Integrity returns what this copy proves about committed records.
+func (c *Cache) Integrity() Integrity {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return Integrity{
+		Intact:  c.intact,
+		Durable: c.cfg.Durable && c.disk.vouched,
+		None:    c.cfg.NoCopy || c.short && !c.leading,
+	}
+}
+
+// becomeIntact notes that this copy has all records that are committed.
+func (c *Cache) becomeIntact() {
+	if c.intact {
+		return
+	}
+	c.intact = true
+	c.intactFrom = c.own.ring.last
+	if c.cfg.Durable {
+		c.disk.wake.raise()
+	}
+}
+
+const (
+	voucherName  = "intact"
+	voucherMagic = "ILHINTA1" // the last digit is the version of the format
+)
+
+// voucher is the content of the file "intact", which a CRC-32 follows.
+type voucher struct {
+	Magic [8]byte
+	// Durable is true if the instance acknowledged only what was on its disk. Then cache.copy is intact if it reaches
+	// Pos. Otherwise the instance has stopped gracefully, and cache.copy ends at Pos.
+	Durable bool
+	Pos     Pos
+}
+
+func (v voucher) marshal() []byte {
+	v.Magic = [8]byte([]byte(voucherMagic))
+	b := append(v.Magic[:], boolByte(v.Durable))
+	b = binary.BigEndian.AppendUint64(b, v.Pos.Epoch)
+	b = binary.BigEndian.AppendUint64(b, v.Pos.N)
+	return binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b))
+}
+
+// readVoucher reads the file "intact". One that is missing or damaged vouches for nothing.
+func (d *disk) readVoucher() (v voucher, ok bool) {
+	b, _, err := smallfile.Read(filepath.Join(d.dir, voucherName))
+	if err == nil {
+		_, err = binary.Decode(b, binary.BigEndian, &v)
+	}
+	return v, err == nil && bytes.Equal(b, v.marshal())
+}
+
+// checkVoucher decides whether the copy that was loaded without loss is intact. The position is zero if there is no
+// such copy.
+func (d *disk) checkVoucher(loaded Pos) {
+	v, ok := d.readVoucher()
+	d.vouched = ok && v.Durable
+	reaches := loaded == v.Pos || v.Durable && v.Pos.Less(loaded)
+	d.c.intact = ok && reaches
+	if d.vouched && !reaches {
+		d.c.emit(Event{Type: EventDisk, Detail: "the copy on disk lacks records that this instance has " +
+			"acknowledged, so it does not count in elections until it has caught up with a master"})
+	}
+}
+
+// withdrawVoucher removes the file "intact", because this instance is about to acknowledge records that are not on
+// its disk.
+func (d *disk) withdrawVoucher() error {
+	name := filepath.Join(d.dir, voucherName)
+	if _, err := os.Lstat(name); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return cmp.Or(os.Remove(name), syncDir(d.dir))
+}
+
+// vouch brings the file "intact" up to date. With Config.Durable it is called after each sync, and otherwise only
+// when the instance stops. Only the first write is synced. A later one that is lost leaves an earlier position, with
+// which a file that was cut short may go unnoticed.
+func (d *disk) vouch() (err error) {
+	c := d.c
+	c.mu.Lock()
+	need := c.intactFrom
+	if !c.cfg.Durable {
+		need = c.own.ring.last
+	}
+	n := c.storedHere()
+	v := voucher{Durable: c.cfg.Durable, Pos: Pos{Epoch: c.own.wroteAt(n).Epoch, N: n}}
+	due := c.intact && n >= max(1, need) && v != d.voucher
+	c.mu.Unlock()
+	if !due {
+		return nil
+	}
+	first := d.voucherFile == nil
+	if first {
+		d.voucherFile, err = os.OpenFile(filepath.Join(d.dir, voucherName), os.O_WRONLY|os.O_CREATE, 0o600)
+		if err != nil {
+			return err
+		}
+	}
+	b := v.marshal()
+	if _, err = d.voucherFile.WriteAt(b, 0); err == nil && first {
+		err = cmp.Or(d.voucherFile.Truncate(int64(len(b))), d.voucherFile.Sync(), syncDir(d.dir))
+		c.mu.Lock()
+		d.vouched = d.vouched || err == nil
+		c.mu.Unlock()
+	}
+	if err == nil {
+		d.voucher = v
+	}
+	return err
+}
