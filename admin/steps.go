@@ -64,11 +64,14 @@ type Step struct {
 	Phase    string `json:"phase"`
 	// Error says why the step failed.
 	Error string `json:"error,omitempty"`
-	// Fence makes the request wait until all in-sync slaves have stored the step. Set it only at the start of
-	// a producer step, which publishes the message, and publish only after a successful response. After a
-	// failover, the new master then knows that the message may have been published. The request fails if no
-	// slave is in sync, or if this instance is no longer master.
+	// Fence makes the request wait until the step is committed. Set it only at the start of a producer step,
+	// which publishes the message, and publish only after a successful response. After a failover, the new
+	// master then knows that the message may have been published. The request fails if too few slaves are in
+	// sync, or if this instance is no longer master.
 	Fence bool `json:"fence,omitempty"`
+	// Alone, beside Fence, lets a master without a quorum go on when no slave is in sync, once the step is on its
+	// own disk. It has no effect with failover.cache.when.alone=block.
+	Alone bool `json:"alone,omitempty"`
 	// Once rejects duplicate messages. If it is set, starting a workflow fails with KindDuplicate when this
 	// instance is still processing the message, or when the message has already been processed.
 	Once bool `json:"once,omitempty"`

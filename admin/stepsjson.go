@@ -45,7 +45,9 @@ func parseSteps(b []byte) ([]Step, error) {
 }
 
 var (
-	stepFields = []string{"id", "kind", "step", "instance", "phase", "error", "fence", "once", "payload", "payloadEncoding"}
+	stepFields = []string{
+		"id", "kind", "step", "instance", "phase", "error", "fence", "alone", "once", "payload", "payloadEncoding",
+	}
 	stepKinds  = []string{StepWorkflow, StepChannel, StepConsumer, StepService, StepProducer}
 	stepPhases = []string{StepStarted, StepCompleted, StepFailed}
 )
@@ -89,6 +91,8 @@ func (s *Step) check() error {
 		return usage(`the field "error" is set although the step did not fail`, `write "phase":"failed", or leave it out`)
 	case s.Fence && (s.Kind != StepProducer || !begins):
 		return usage(`the field "fence" can be set only at the start of a producer`, "leave it out elsewhere")
+	case s.Alone && !s.Fence:
+		return usage(`the field "alone" can be set only beside "fence"`, "leave it out elsewhere")
 	case s.Once && (s.Kind != StepWorkflow || !begins):
 		return usage(`the field "once" can be set only at the start of a workflow`, "leave it out elsewhere")
 	case s.Payload != "" && (s.Kind != StepWorkflow || !begins):

@@ -96,6 +96,7 @@ func (w *library) begin() {
 	w.n.feed.Publish(admin.EventWorkloadStarted, "", "")
 	go func() {
 		defer close(r.done)
+		w.n.awaitTerm(ctx)
 		r.master.inFlight = w.n.mirror.InFlight()
 		r.err = w.n.o.Work(ctx, r.master)
 	}()

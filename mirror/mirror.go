@@ -190,13 +190,13 @@ func (m *Mirror) write(f *flight) (at cache.Pos, err error) {
 }
 
 // Fence makes sure that the next master will know that a processing step has started. Call it before the step
-// runs. It writes the start to the cache, waits until all in-sync slaves have it, and then checks this
-// master's lease. The returned context ends when the lease expires; a step that needs more time calls Fence
-// again.
+// runs. It writes the start to the cache, waits until it is committed ([cache.Cache.Held]), and then checks
+// this master's lease. The returned context ends when the lease expires; a step that needs more time calls
+// Fence again.
 //
 // If Fence returns an error, the step must not run. The error is cache.ErrNotMaster if mastership has ended,
-// cache.ErrNoReplica if no slave is in sync, cache.ErrFull if too many messages are in flight, or ctx.Err().
-// A slave may have received the record anyway, so a successor may see the step as started.
+// cache.ErrNoReplica if too few slaves are in sync, cache.ErrFull if too many messages are in flight, or
+// ctx.Err(). A slave may have received the record anyway, so a successor may see the step as started.
 func (m *Mirror) Fence(ctx context.Context, id string, ev profiler.Event) (context.Context, error) {
 	ev.ID = id
 	err := m.fence(ctx, id, ev)
@@ -247,8 +247,12 @@ func (m *Mirror) fence(ctx context.Context, id string, ev profiler.Event) error 
 	if at.N == 0 { // the cache is configured not to replicate its entries
 		return cache.ErrNoReplica
 	}
+	held := m.cfg.Cache.Held
+	if ev.Step.Alone() {
+		held = m.cfg.Cache.HeldOrAlone
+	}
 	for {
-		err := m.cfg.Cache.Held(ctx, at)
+		err := held(ctx, at)
 		if !errors.Is(err, cache.ErrNoReplica) || time.Since(since) > firstSlaveWait {
 			return err
 		}

@@ -7,6 +7,11 @@ type StepOption func(*Step)
 // has agreed. The section "Fence" of the package comment says what this guarantees and costs.
 func Fence() StepOption { return func(s *Step) { s.fenced = true } }
 
+// Alone lets a step made with [Fence] run on a master that has no slave in sync, once its start is on that
+// master's own disk. It matters only in a cluster without a quorum, where the fence is refused otherwise. The
+// price is that a master which is elected while this machine is away does not know of the step.
+func Alone() StepOption { return func(s *Step) { s.alone = true } }
+
 // Instance gives a step an id that distinguishes it from others with the same name.
 func Instance(id string) StepOption { return func(s *Step) { s.instance = id } }
 
@@ -22,7 +27,7 @@ type Step struct {
 	name, instance string
 	kind           Kind
 	fenced, nest   bool
-	once           bool
+	once, alone    bool
 }
 
 // Channel creates a step that stands for a group of workflows, like a channel in Interlok. Begin it without a
@@ -83,6 +88,9 @@ func (s *Step) Kind() Kind { return s.orEmpty().kind }
 
 // Fenced reports whether the step was made with [Fence].
 func (s *Step) Fenced() bool { return s != nil && s.fenced }
+
+// Alone reports whether the step was made with [Alone].
+func (s *Step) Alone() bool { return s != nil && s.alone }
 
 // String returns the kind and the name of the step, such as "SERVICE validate".
 func (s *Step) String() string {

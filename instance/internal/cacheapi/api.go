@@ -119,6 +119,9 @@ func (a API) Get(name, key string, orphan bool) (admin.CacheEntry, []byte, error
 	}
 	e, ok := cache.Entry{}, false
 	if !orphan {
+		if err := a.awaitTerm(); err != nil {
+			return admin.CacheEntry{}, nil, err
+		}
 		e, ok = n.Get(key)
 	} else if all := n.OrphansOf(key); len(all) > 0 {
 		e, ok = all[len(all)-1], true // the last one is the newest
@@ -131,6 +134,20 @@ func (a API) Get(name, key string, orphan bool) (admin.CacheEntry, []byte, error
 		o.Name = diagnose.NameOf(a.cfg.Status(), o.Master)
 	}
 	return d, e.Value, nil
+}
+
+// readPatience is how long a read on a new master waits until the entries that it has taken over are committed.
+const readPatience = 2 * time.Second
+
+// awaitTerm returns an error if this instance is master, and cannot say which entries are committed.
+func (a API) awaitTerm() error {
+	ctx, cancel := context.WithTimeout(context.Background(), readPatience)
+	defer cancel()
+	if err := a.cfg.Cache.AwaitTerm(ctx); errors.Is(err, context.DeadlineExceeded) {
+		return apierror.New(admin.KindTimeout, "this master cannot tell yet which entries are committed",
+			"look at: interlok-ha status; interlok-ha cache export shows its copy as it is", err)
+	}
+	return nil // an instance that has ceased to be master answers as a slave does
 }
 
 // missing builds the API error for a key that does not exist. If this slave's copy is incomplete, the error

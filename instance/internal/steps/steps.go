@@ -53,7 +53,7 @@ type Tracker struct {
 // stepName identifies a step of a workflow.
 type stepName struct {
 	kind, name, instance string
-	fence, once          bool
+	fence, alone, once   bool
 }
 
 // openMessage is a message whose workflow has begun and not ended.
@@ -62,7 +62,7 @@ type openMessage struct {
 	span     profiler.Span
 	workflow stepName
 	began    time.Time                  // when the start of the workflow was last reported
-	steps    map[stepName]profiler.Span // steps in progress; the keys leave out fence and once
+	steps    map[stepName]profiler.Span // steps in progress; the keys leave out the options
 }
 
 // New returns a Tracker without messages.
@@ -117,6 +117,7 @@ func (s *Tracker) record(ctx context.Context, st admin.Step, a *admin.StepsAnswe
 	name := stepName{kind: st.Kind, name: st.Step, instance: st.Instance}
 	made := name
 	made.fence = st.Fence
+	made.alone = st.Alone
 	made.once = st.Once && !s.inherit(st.ID)
 	step, err := s.step(made)
 	if err != nil {
@@ -371,6 +372,9 @@ func (s *Tracker) step(name stepName) (*profiler.Step, error) {
 	options := []profiler.StepOption{profiler.Instance(name.instance)}
 	if name.fence {
 		options = append(options, profiler.Fence())
+	}
+	if name.alone {
+		options = append(options, profiler.Alone())
 	}
 	if name.once {
 		options = append(options, profiler.Once())

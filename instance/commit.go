@@ -1,0 +1,67 @@
+package instance
+
+import (
+	"context"
+	"slices"
+
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+)
+
+// The election says whose copies count for a commit, and the cache counts their acknowledgements. Neither knows the
+// other, so this file translates between them.
+
+// logAt returns how up to date the local cache is: the position of its last replicated record, and whether it
+// may lack acknowledged records.
+func (n *Node) logAt() election.LogAt {
+	integrity := n.cache.Integrity() // first, so that it never vouches for a log that was read before it caught up
+	pos, sync, sureUntil := n.cache.Standing()
+	at := election.LogAt{
+		Log:       heartbeat.LogPos(pos),
+		Sync:      sync,
+		Async:     slices.ContainsFunc(n.s.Cache.Caches, func(c config.CacheSpec) bool { return !c.Synchronous }),
+		SureUntil: sureUntil,
+		Copying:   n.cache.Copy().Copying,
+	}
+	at.Copy.Set(integrity.Intact, heartbeat.CopyIntact)
+	at.Copy.Set(integrity.Durable, heartbeat.CopyDurable)
+	at.Copy.Set(integrity.None, heartbeat.CopyNone)
+	return at
+}
+
+// setVoters passes to the cache whose copies count.
+func (n *Node) setVoters(h election.Holders) {
+	v := cache.Voters{
+		Seq:      h.Seq,
+		Quorum:   h.Quorum,
+		Slaves:   map[cache.InstanceID]int{},
+		Own:      h.Own,
+		Lent:     h.Lent,
+		Lendable: h.Lendable,
+		Forced:   h.Forced,
+	}
+	for _, s := range h.Slaves {
+		v.Slaves[cache.InstanceID(s.Instance)] = s.Votes
+	}
+	n.cache.SetVoters(v)
+}
+
+// committed returns the state of the cache's commits as an input of the election.
+func (n *Node) committed() election.Committed {
+	c := n.cache.Commits()
+	in := election.Committed{Seq: c.Seq, Lagging: c.Lagging, Needed: c.Needed}
+	for _, id := range c.Complete {
+		in.Complete = append(in.Complete, heartbeat.InstanceID(id))
+	}
+	return in
+}
+
+// awaitTerm waits until the entries that this master has taken over are committed, so that the work reads none that
+// could be undone. After one lease it lets the work begin all the same, since the work may not need the cache.
+func (n *Node) awaitTerm(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, n.s.Down())
+	defer cancel()
+	_ = n.cache.AwaitTerm(ctx) // the status reports commits that do not come
+}
