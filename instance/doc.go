@@ -6,5 +6,6 @@
 // only the driver that you need, such as witness/postgres.
 //
 // The logic is in other packages: election implements the protocol, config parses the settings, workload
-// starts and stops the command, and mirror tracks the messages in flight.
+// starts and stops the command, and mirror tracks the messages in flight. The parts of an instance lie in the
+// folder internal; ARCHITECTURE.md lists them.
 package instance

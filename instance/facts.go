@@ -26,12 +26,12 @@ func (n *Node) localFacts(v election.View) *diagnose.Facts {
 	}
 	f.DiskHangs = n.machine.hangs.Load()
 	f.MemoryFull = n.machine.full.Load()
-	f.Fencing = n.fence.waiting()
+	f.Fencing = n.fence.Waiting()
 	f.HealthPending = !n.health.Passed()
 	f.Work = n.work.Status()
-	if c, ok := n.work.(*command); ok {
-		f.StandbyFails = c.failing.Load()
-		f.TokenLate = c.tokenLate.Load()
+	if n.command != nil {
+		f.StandbyFails = n.command.StandbyFails()
+		f.TokenLate = n.command.TokenLate()
 	}
 	return f
 }
@@ -44,16 +44,14 @@ func (n *Node) facts(v election.View) *diagnose.Facts {
 	f.PID = os.Getpid()
 	f.Started = n.started
 	_, f.RoleSince = n.feed.State()
-	f.Protocol = n.describe(v)
+	f.Protocol = n.protocol.Describe(v)
 	f.Packets = n.packets()
 	f.Authenticated = n.authenticated.Load()
 	f.About = map[heartbeat.InstanceID]string{}
 	for _, p := range v.Peers {
 		f.About[p.ID] = n.cache.About(cache.InstanceID(p.ID))
 	}
-	if why := n.fence.failed.Load(); why != nil {
-		f.FenceError = *why
-	}
+	f.FenceError = n.fence.Failure()
 	f.Cache = n.cache.Status()
 	f.Copy = n.cache.Copy()
 	f.CacheLoss = n.feed.Loss()
@@ -79,8 +77,8 @@ func (n *Node) survey(caches cache.Status) diagnose.Survey {
 		MemoryLimit:     uint64(cache.MemoryLimit()),
 		CertificateEnds: n.admin.CertificateEnds(),
 	}
-	if c, ok := n.work.(*command); ok {
-		s.WaitNotCalled, s.EmptyCgroup = c.idle()
+	if n.command != nil {
+		s.WaitNotCalled, s.EmptyCgroup = n.command.Idle()
 	}
 	mayBeAbandoned := func(c cache.NamedStatus) bool { return c.Orphans > 0 && c.InFlight > 0 }
 	if caches.Master && slices.ContainsFunc(caches.Caches, mayBeAbandoned) {

@@ -23,7 +23,7 @@ const maxPayload = 256 << 10
 // openProfiler creates the profiler, which passes hook events to the plugins that the settings name.
 func (n *Node) openProfiler() (err error) {
 	n.mirror, err = mirror.New(mirror.Config{
-		Cache: n.cache, Instance: n.s.Name, Interrupted: n.ending.contains, Log: n.o.Log,
+		Cache: n.cache, Instance: n.s.Name, Interrupted: n.ending.Contains, Log: n.o.Log,
 		Guard: func() (open bool, until time.Duration) { return n.manager.Guard().Open(), n.manager.Guard().Until() },
 	})
 	if err != nil {
@@ -33,7 +33,8 @@ func (n *Node) openProfiler() (err error) {
 	given := map[string]profiler.Plugin{"failover": n.mirror, "metrics": n.metrics, "log": log.New(n.o.Log)}
 	maps.Copy(given, n.o.Plugins)
 	warn := func(text string) { n.o.Log.Warn().Msg(text) }
-	plugins, err := profiler.Open(strings.Join(n.s.Profiler.Plugins, ","), profiler.PluginConfig{Log: warn, Given: given})
+	plugins, err := profiler.Open(strings.Join(n.s.Profiler.Plugins, ","),
+		profiler.PluginConfig{Log: warn, Given: given})
 	if err != nil {
 		return fmt.Errorf("com.adaptris.profiler.plugin.factory: %w", err)
 	}
@@ -43,7 +44,8 @@ func (n *Node) openProfiler() (err error) {
 	}
 	n.profiler, err = profiler.New(profiler.Config{
 		Plugins: plugins, Overflow: overflow, Payload: n.s.Profiler.Payload, Log: warn,
-		Open:       max(100_000, n.s.Cache.MaxInFlight), // limit of open messages; never less than the cache allows in flight
+		// Limit of open messages; never less than the cache allows in flight.
+		Open:       max(100_000, n.s.Cache.MaxInFlight),
 		MaxPayload: maxPayload,
 	})
 	n.steps = steps.New(n.stepsConfig())
@@ -59,7 +61,7 @@ func (n *Node) stepsConfig() steps.Config {
 		Full:     n.mirror.Full,
 		Master:   func() bool { return n.manager.Guard().Open() },
 		Status:   n.Status,
-		Token:    func() string { return n.token(n.manager.Guard().Epoch()) },
+		Token:    func() string { return n.protocol.Token(n.manager.Guard().Epoch()) },
 		Exited:   n.mirror.LastEnd,
 	}
 	if n.s.Profiler.Payload {
@@ -89,7 +91,12 @@ func CheckPlugins(s *config.Settings, plugins map[string]profiler.Plugin) error 
 		if variable, ok := strings.CutPrefix(place, "environment "); ok {
 			place, key = "environment", variable
 		}
-		faults = append(faults, config.Fault{Place: place, Key: key, Wrong: fmt.Sprintf("there is no plugin %.64q", unknown.Name), Instead: unknown.Instead()})
+		faults = append(faults, config.Fault{
+			Place:   place,
+			Key:     key,
+			Wrong:   fmt.Sprintf("there is no plugin %.64q", unknown.Name),
+			Instead: unknown.Instead(),
+		})
 	}
 	if len(faults) > 0 {
 		return faults

@@ -15,6 +15,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/cache/cachetest"
 	"github.com/interlok-ha/interlok-ha/instance/internal/steps"
+	"github.com/interlok-ha/interlok-ha/instance/internal/work"
 	"github.com/interlok-ha/interlok-ha/internal/boottime"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
@@ -87,7 +88,7 @@ type hooksMember struct {
 	mirror   *mirror.Mirror
 	profiler *profiler.Profiler
 	steps    *steps.Tracker
-	ending   ending
+	ending   work.Ending
 	listen   func() // starts its plugins; until then events fill the buffers
 	stop     func()
 
@@ -179,11 +180,12 @@ func (w *hooksWorld) process(m *hooksMember) {
 	}
 	delete(w.zombies, m)
 	var err error
-	m.mirror, err = mirror.New(mirror.Config{Cache: m.cache, Interrupted: m.ending.contains, Guard: func() (bool, time.Duration) {
+	guard := func() (bool, time.Duration) {
 		open := len(m.looks) == 0 || m.looks[0]
 		m.looks = m.looks[min(1, len(m.looks)):]
 		return open, boottime.Now() + time.Minute
-	}})
+	}
+	m.mirror, err = mirror.New(mirror.Config{Cache: m.cache, Interrupted: m.ending.Contains, Guard: guard})
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -229,7 +231,7 @@ func (w *hooksWorld) promote(m *hooksMember) {
 		w.t.Fatal(err)
 	}
 	m.mirror.Reset()
-	m.ending.finish()
+	m.ending.Finish()
 	for len(m.synced) > 0 {
 		<-m.synced
 	}

@@ -310,7 +310,7 @@ func (w *hooksWorld) unsettled(r *hooksRun) {
 func (w *hooksWorld) stopWork() {
 	w.master.listen()
 	time.Sleep(time.Microsecond)
-	w.master.ending.begin()
+	w.master.ending.Begin()
 	w.ended = true
 	for len(w.runs) > 0 {
 		w.end(w.runs[0], w.chance(3))
@@ -345,7 +345,7 @@ func (w *hooksWorld) restart() {
 	if err := w.master.cache.Promote(cache.Reign{Epoch: w.epoch, Instance: w.master.cache.Instance()}); err != nil {
 		w.t.Fatal(err)
 	}
-	w.master.ending.finish()
+	w.master.ending.Finish()
 	time.Sleep(time.Microsecond)
 	w.flush() // new work does not wait for long until what the old one told is written
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/instance/internal/steps"
+	"github.com/interlok-ha/interlok-ha/instance/internal/work"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
@@ -85,7 +86,7 @@ func TestExpiredKeepsInFlight(t *testing.T) {
 			c.running(n)
 			expect(t, "the first call", begun)
 			for expired := false; !expired; { // the election renews it meanwhile
-				n.work.(*library).guard.Store(&election.Guard{Epoch: n.manager.Guard().Epoch(), Until: now() - 1})
+				n.work.Guard(election.Guard{Epoch: n.manager.Guard().Epoch(), Until: now() - 1})
 				select {
 				case <-over:
 					expired = true
@@ -115,38 +116,13 @@ func TestExpiredKeepsInFlight(t *testing.T) {
 
 var errNoStock = errors.New("no stock")
 
-// Of several times at which work is being ended the first counts, until new
-// work begins.
-func TestEnding(t *testing.T) {
-	var e ending
-	if e.contains(time.Now()) {
-		t.Error("work is being ended before anybody said so")
-	}
-	e.begin()
-	at := time.Now()
-	e.begin()
-	if !e.contains(at) {
-		t.Error("what failed between two ends is not interrupted")
-	}
-	e.finish()
-	if e.contains(time.Now().Add(time.Hour)) {
-		t.Error("new work is being ended")
-	}
-	if !e.contains(at) {
-		t.Error("what the old work told was heard too late")
-	}
-	at = time.Now().Add(-time.Hour)
-	if e.begin(); e.contains(at) {
-		t.Error("what failed before is interrupted")
-	}
-}
-
 // A reign forgets what ran here in an earlier one: others may have done it since.
 func TestOpenResetsMirror(t *testing.T) {
 	c := newCluster(t)
 	n := c.node("a", idle)
 	defer n.close()
-	r := &replicated{Work: &noWork{n: n}, n: n}
+	none, _ := work.New(work.Config{})
+	r := &replicated{Work: none, n: n}
 	r.Open(1)
 	n.mirror.Observe([]profiler.Event{{ID: "o-17", Step: n.profiler.Workflow("orders"), Order: 1, Attempt: 1, Phase: profiler.Started}})
 	if runs := n.mirror.Stats().InFlight; runs != 1 {
@@ -197,5 +173,6 @@ func TestStoppedForgetsSteps(t *testing.T) {
 
 // started returns a report that a step of the message o-17 has begun. A producer is fenced.
 func started(kind, name string) []admin.Step {
-	return []admin.Step{{ID: "o-17", Kind: kind, Step: name, Phase: admin.StepStarted, Fence: kind == admin.StepProducer}}
+	fence := kind == admin.StepProducer
+	return []admin.Step{{ID: "o-17", Kind: kind, Step: name, Phase: admin.StepStarted, Fence: fence}}
 }

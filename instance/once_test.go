@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
@@ -71,7 +72,7 @@ func TestTakenIsKept(t *testing.T) {
 		t.Errorf("%+v, %v; want 3 of 10", a, err)
 	}
 	report("", "", start("left-1")) // it has its place
-	n.flushHooks(t.Context())
+	n.flushHooks(time.Now().Add(patience))
 	for i := range 3 {
 		if m, ok := n.mirror.Get(fmt.Sprint("new-", i)); !ok {
 			t.Errorf("new-%d was taken and is not kept: %+v", i, m)

@@ -8,9 +8,6 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
-	"github.com/interlok-ha/interlok-ha/config"
-	"github.com/interlok-ha/interlok-ha/election"
-	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/cacheapi"
 )
 
@@ -45,35 +42,13 @@ var (
 		admin.Forgetter
 		admin.Historian
 		admin.Waiter
-	} = orders{}
+	} = api{}
 	_ interface {
 		admin.Caches
 		admin.Comparer
 		admin.Exporter
 	} = cacheapi.API{}
 )
-
-// Who may be counted on when this instance goes.
-func TestOthersServe(t *testing.T) {
-	n := &Node{s: &config.Settings{}}
-	for _, tt := range []struct {
-		name        string
-		peer        election.PeerView
-		maintenance time.Duration
-		want        bool
-	}{
-		{"one that hears us", election.PeerView{Eligible: true, Confirmed: true}, 0, true},
-		{"one that does not", election.PeerView{Eligible: true}, 0, false},
-		{"one that may not", election.PeerView{Confirmed: true}, 0, false},
-		{"in maintenance", election.PeerView{Eligible: true, Confirmed: true}, time.Hour, false},
-		{"in maintenance, it works already", election.PeerView{Eligible: true, Confirmed: true, State: heartbeat.StateMaster}, time.Hour, true},
-	} {
-		v := election.View{Maintenance: tt.maintenance, Peers: []election.PeerView{{}, tt.peer}}
-		if got := n.othersServe(v); got != tt.want {
-			t.Errorf("%s: %v, want %v", tt.name, got, tt.want)
-		}
-	}
-}
 
 // In maintenance a slave may go: the master works on. The master may not.
 func TestDrainInMaintenance(t *testing.T) {

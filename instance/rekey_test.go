@@ -21,6 +21,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/events"
+	"github.com/interlok-ha/interlok-ha/instance/internal/protocol"
 	"github.com/interlok-ha/interlok-ha/listen"
 )
 
@@ -114,13 +115,14 @@ func newTalker(t *testing.T, a *air, id byte, keys string) *talker {
 	if err != nil {
 		t.Fatal(err)
 	}
-	k.Node = &Node{s: s, id: heartbeat.InstanceID{id}, o: Config{Log: zerolog.New(k.log)}, missed: map[string]bool{}, cacheNames: map[cache.InstanceID]string{}}
+	k.Node = &Node{s: s, id: heartbeat.InstanceID{id}, o: Config{Log: zerolog.New(k.log)}}
+	k.protocol = protocol.New(protocol.Config{Settings: s})
 	k.feed = events.NewFeed("box", time.Now())
 	if err := k.openCache(netip.MustParseAddr("127.0.0.1")); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = k.cache.Close() })
-	in, out, err := k.newCodecs(s.Keys)
+	in, out, err := protocol.NewCodecs(s, s.Keys)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,7 +1,6 @@
 package instance
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -12,15 +11,13 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
-	"time"
 
 	"github.com/rs/zerolog"
 
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
-	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+	"github.com/interlok-ha/interlok-ha/instance/internal/endpoint"
+	"github.com/interlok-ha/interlok-ha/instance/internal/protocol"
 	"github.com/interlok-ha/interlok-ha/internal/mcast"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/witness"
@@ -111,7 +108,8 @@ func Open(cfg Config, work func(ctx context.Context, m *Master) error) (_ *Node,
 	defer func() {
 		faults, _ := errors.AsType[config.Faults](err)
 		for i, f := range faults {
-			faults[i].Place = strings.Replace(f.Place, "--set", "Config.Set", 1) // a program that calls Run has no such flag
+			// A program that calls Run has no such flag.
+			faults[i].Place = strings.Replace(f.Place, "--set", "Config.Set", 1)
 		}
 	}()
 	if work == nil {
@@ -134,7 +132,14 @@ func (c *Config) complete() (err error) {
 	}
 	if c.Settings == nil {
 		host, _ := os.Hostname() // if the host name is not known, Load requires the setting failover.name
-		c.Settings, err = config.Load(config.Source{File: c.File, Environ: c.Environ, Sets: c.Set, Hostname: host, Root: os.Geteuid() == 0, Home: config.Home})
+		c.Settings, err = config.Load(config.Source{
+			File:     c.File,
+			Environ:  c.Environ,
+			Sets:     c.Set,
+			Hostname: host,
+			Root:     os.Geteuid() == 0,
+			Home:     config.Home,
+		})
 	}
 	if err == nil && c.SocketPath == "" {
 		root := config.SocketRoot(c.Environ, os.Geteuid(), os.TempDir(), config.CanCreate)
@@ -149,7 +154,8 @@ func withoutSecrets(environ []string) []string {
 	keys := config.Keys()
 	return slices.DeleteFunc(slices.Clone(environ), func(variable string) bool {
 		name, _, _ := strings.Cut(variable, "=")
-		return name == "NOTIFY_SOCKET" || strings.HasPrefix(name, "WATCHDOG_") || slices.ContainsFunc(keys, func(k config.Key) bool { return k.Secret && k.Env() == name })
+		return name == "NOTIFY_SOCKET" || strings.HasPrefix(name, "WATCHDOG_") ||
+			slices.ContainsFunc(keys, func(k config.Key) bool { return k.Secret && k.Env() == name })
 	})
 }
 
@@ -162,24 +168,23 @@ func CheckHere(s *config.Settings) (warnings []string) {
 			warnings = append(warnings, fmt.Sprintf("%s: %s: ", originOf(s, key), key)+fmt.Sprintf(text, args...))
 		}
 	}
-	group, port := s.Network.Group, s.Network.Port
-	if s.Design == config.Design33 {
-		group, port = s.Ping.Group, s.Ping.Port
-	}
+	p := protocol.New(protocol.Config{Settings: s})
+	group, port := p.Group()
 	names, what := mcast.Names(s.Network.Interface), "fail"
 	if len(names) > 1 {
 		what = "do without it"
 	}
 	for _, name := range names {
 		if name != "" && group.IsValid() {
-			_, err := mcast.Choose(group, port, name, floating(s)...)
+			_, err := mcast.Choose(group, port, name, endpoint.Floating(s)...)
 			warn(err != nil, "failover.interface", "on this machine run would %s: %v", what, err)
 		}
 	}
 	if host, _, err := net.SplitHostPort(s.Admin.Listen); err == nil {
 		a, err := netip.ParseAddr(host)
 		card, unknown := mcast.CardOf(a)
-		warn(err == nil && !a.IsUnspecified() && !a.IsLoopback() && card == "" && unknown == nil,
+		specific := err == nil && !a.IsUnspecified() && !a.IsLoopback()
+		warn(specific && card == "" && unknown == nil,
 			"failover.admin.listen", "on this machine run would fail: it does not have the address %v", a)
 	}
 	if len(s.Health.Command) > 0 {
@@ -191,72 +196,11 @@ func CheckHere(s *config.Settings) (warnings []string) {
 		key, votes = "failover.quorum", "vote"
 	}
 	total := 2*e.Quorum - 1
-	warn(s.Design == config.Design306 && e.Quorum > 0 && 2*e.Votes > total && e.Votes <= total &&
-		(len(e.Voters) == 0 || len(e.Voters) > 1 && slices.Contains(e.Voters, s.Name)),
-		key, "failover.quorum=%d allows %d %s in all: where a second instance has %d too, the one that starts last does not vote", e.Quorum, total, votes, e.Votes)
+	hasMostVotes := e.Quorum > 0 && 2*e.Votes > total && e.Votes <= total
+	votesWithOthers := len(e.Voters) == 0 || len(e.Voters) > 1 && slices.Contains(e.Voters, s.Name)
+	warn(p.Features().Voting && hasMostVotes && votesWithOthers, key,
+		"failover.quorum=%d allows %d %s in all: where a second instance has %d too, "+
+			"the one that starts last does not vote",
+		e.Quorum, total, votes, e.Votes)
 	return warnings
-}
-
-// logRoom is how many bytes of log lines a LogWriter buffers, which is some thousand lines.
-const logRoom = 256 << 10
-
-// LogWriter buffers log lines and writes them to another writer on a separate goroutine. Thus a terminal,
-// pipe or log service that does not read cannot delay the heartbeats. If the buffer is full, LogWriter drops
-// new lines and counts them. Its methods are safe for concurrent use.
-type LogWriter struct {
-	out     io.Writer
-	missed  func(lines uint64)
-	dropped atomic.Uint64
-	writes  async.Queue
-
-	mu    sync.Mutex // guards the fields below
-	lines []byte     // the lines that wait for the next call of write
-	gap   uint64     // how many lines were dropped after them
-}
-
-// NewLogWriter returns a LogWriter that writes to out. If lines were dropped, it calls missed with their
-// number before it writes the next line. The function missed may write to out, and may be nil.
-func NewLogWriter(out io.Writer, missed func(lines uint64)) *LogWriter {
-	return &LogWriter{out: out, missed: missed}
-}
-
-// Write adds one whole line to the buffer. It never fails.
-func (w *LogWriter) Write(line []byte) (int, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if len(w.lines) == 0 && w.gap == 0 {
-		w.writes.Post(w.write)
-	}
-	if w.gap > 0 || len(w.lines)+len(line) > logRoom {
-		w.gap++
-		w.dropped.Add(1)
-	} else {
-		w.lines = append(w.lines, line...)
-	}
-	return len(line), nil
-}
-
-// write flushes the buffered lines to w.out. If lines were dropped because the buffer was full, it then calls
-// w.missed with their number.
-func (w *LogWriter) write() {
-	w.mu.Lock()
-	lines, gap := w.lines, w.gap
-	w.lines, w.gap = nil, 0
-	w.mu.Unlock()
-	for line := range bytes.Lines(lines) {
-		if _, err := w.out.Write(line); err != nil {
-			w.dropped.Add(1)
-		}
-	}
-	if gap > 0 && w.missed != nil {
-		w.missed(gap)
-	}
-}
-
-// Dropped returns how many lines were not written.
-func (w *LogWriter) Dropped() uint64 { return w.dropped.Load() }
-
-// Flush waits until all buffered lines are written. It returns false if that takes longer than wait.
-func (w *LogWriter) Flush(wait time.Duration) bool {
-	return async.Within(w.writes.Post(func() {}), wait)
 }

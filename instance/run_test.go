@@ -197,3 +197,11 @@ func TestRunRefuses(t *testing.T) {
 		t.Error("an unknown key is no fault")
 	}
 }
+
+// The code is documented: who supervises the process tells by it that work was
+// left behind.
+func TestExitWorkRemains(t *testing.T) {
+	if exitWorkRemains != 70 {
+		t.Errorf("the code is %d, want 70", exitWorkRemains)
+	}
+}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
-	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
@@ -15,13 +14,7 @@ import (
 
 // watchElection passes the election's state to the callback, at once and then periodically, until ctx ends.
 func (n *Node) watchElection(ctx context.Context, every time.Duration, look func(election.View)) error {
-	async.Poll(ctx, every, func() bool {
-		v, err := n.manager.View()
-		if err == nil {
-			look(v)
-		}
-		return err != nil
-	})
+	async.Watch(ctx, every, n.manager.View, look)
 	return nil
 }
 
@@ -62,15 +55,25 @@ func (n *Node) logProblems(present []admin.Finding, logged map[admin.Finding]str
 
 // upkeep runs the periodic tasks of the parts, until ctx ends.
 func (n *Node) upkeep(ctx context.Context) error {
-	var preferred time.Time // when the preferred machine became ready to be master; see failBack
 	return n.watchElection(ctx, n.slowInterval(), func(v election.View) {
 		n.cache.SetAbout(diagnose.About(n.o.Version, n.admin.URL()))
+		n.protocol.Upkeep(v)
+		if n.command != nil {
+			n.command.Maintain(v.Why)
+		}
+	})
+}
+
+// watchTerm periodically records in the history whether the master's service works, and which of the previous
+// master's messages are finished. Slaves run it too, because the master's own history may be lost with its
+// machine.
+func (n *Node) watchTerm(ctx context.Context) error {
+	messages, _ := n.Cache("") // the default cache always exists
+	return n.watchElection(ctx, n.s.Every(), func(v election.View) {
+		master := roles.Followed(v)
 		if roles.IsMaster(v.State) {
-			n.cacheEpochs.observe(cache.Event{Type: cache.EventDeposed})
+			master = election.PeerView{ID: n.id, State: v.State, Why: n.localFacts(v).Unready()}
 		}
-		preferred = n.failBack(v, preferred)
-		if w, ok := n.work.(*command); ok {
-			w.look(v.Why)
-		}
+		n.history.RecordProgress(master, messages)
 	})
 }

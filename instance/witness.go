@@ -25,7 +25,8 @@ const witnessKey = "failover.witness"
 // failover.witness has its URL. OpenWitness does not connect yet. Its errors have the type [config.Faults].
 func OpenWitness(s *config.Settings) (store witness.Store, err error) {
 	name := s.Cluster
-	if s.Generation > 0 { // each value of failover.generation has its own row in the database, because its epochs begin at 1 again
+	// Each value of failover.generation has its own row in the database, because its epochs begin at 1 again.
+	if s.Generation > 0 {
 		name += fmt.Sprint("/", s.Generation)
 	}
 	if store, err = witness.Open(s.Election.Witness, name); err != nil {
@@ -33,7 +34,9 @@ func OpenWitness(s *config.Settings) (store witness.Store, err error) {
 		if errors.Is(err, witness.ErrNoDriver) {
 			instead = schemes.ImportHint()
 		}
-		return nil, config.Faults{{Place: originOf(s, witnessKey), Key: witnessKey, Wrong: err.Error(), Instead: instead}}
+		return nil, config.Faults{
+			{Place: originOf(s, witnessKey), Key: witnessKey, Wrong: err.Error(), Instead: instead},
+		}
 	}
 	return store, nil
 }
@@ -55,14 +58,26 @@ type witnessed struct {
 func (n *Node) openWitness() error {
 	e := n.s.Election
 	switch {
-	case n.o.Witness == nil, n.positions():
+	case n.o.Witness == nil, !n.protocol.Features().Voting:
 		return nil
 	case e.Quorum == 0:
-		return errors.New("failover.witness needs failover.quorum, which is 0: set it to 2 for two instances and a witness")
+		return errors.New(
+			"failover.witness needs failover.quorum, which is 0: set it to 2 for two instances and a witness")
 	}
-	w := &witnessed{Sender: n.broadcast, store: n.o.Witness, known: filepath.Join(n.s.StateDir, "witness"), sent: make(chan struct{}, 1)}
+	w := &witnessed{
+		Sender: n.broadcast,
+		store:  n.o.Witness,
+		known:  filepath.Join(n.s.StateDir, "witness"),
+		sent:   make(chan struct{}, 1),
+	}
 	register, _, _ := smallfile.Read(w.known) // without this file, other instances have to confirm the id of the row
-	w.voter = witness.NewVoter(witness.Config{Self: n.id, Delay: e.Delay, Retries: e.Retries, Quorum: uint8(e.Quorum), Register: strings.TrimSpace(string(register))})
+	w.voter = witness.NewVoter(witness.Config{
+		Self:     n.id,
+		Delay:    e.Delay,
+		Retries:  e.Retries,
+		Quorum:   uint8(e.Quorum),
+		Register: strings.TrimSpace(string(register)),
+	})
 	n.witness = w
 	return nil
 }
@@ -120,7 +135,7 @@ func (n *Node) runWitness(ctx context.Context) error {
 			continue
 		}
 		if answer := w.do(ctx, call); answer != nil {
-			_ = n.manager.Tell(election.Received{Packet: answer}) // fails only while this instance stops
+			n.tell(election.Received{Packet: answer})
 		}
 	}
 	return nil

@@ -21,3 +21,8 @@ func Unavailable(err error) error {
 	}
 	return New(admin.KindUnavailable, "the instance is stopping", "", err)
 }
+
+// Ineligible returns the API error for an instance that may not become master.
+func Ineligible(name, why string) error {
+	return New(admin.KindIneligible, name+" may not become master: "+why, "")
+}

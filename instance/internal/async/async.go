@@ -55,3 +55,14 @@ func Poll(ctx context.Context, every time.Duration, done func() bool) bool {
 	}
 	return true
 }
+
+// Watch passes the result of get to look, at once and then once per interval, until ctx ends or get fails.
+func Watch[T any](ctx context.Context, every time.Duration, get func() (T, error), look func(T)) {
+	Poll(ctx, every, func() bool {
+		v, err := get()
+		if err == nil {
+			look(v)
+		}
+		return err != nil
+	})
+}

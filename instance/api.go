@@ -1,0 +1,68 @@
+package instance
+
+import (
+	"context"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/instance/internal/cacheapi"
+	"github.com/interlok-ha/interlok-ha/instance/internal/control"
+)
+
+// api is the instance as package admin controls it.
+type api struct {
+	*Node
+	*control.Control
+}
+
+// Subscribe returns a channel that receives the events of this instance. The first event has the present
+// state.
+func (a api) Subscribe(ctx context.Context) <-chan admin.Event {
+	state := a.Status().Instance.State
+	if state != admin.StateDrained && state != admin.StateMaintenance {
+		state = "" // other states come from the newest event, which may be newer than this status
+	}
+	return a.feed.SubscribeIn(ctx, state)
+}
+
+// RecordOrder adds to the history that a user has changed something through the API, for example by a drain.
+func (a api) RecordOrder(what string) { a.history.RecordChange(what) }
+
+// Wait implements `interlok-ha wait`.
+func (a api) Wait(ctx context.Context, pid int) (map[string]string, error) {
+	return a.command.Wait(ctx, pid)
+}
+
+// openAPI prepares the operator's orders, and the server of the API.
+func (n *Node) openAPI() (err error) {
+	n.control = control.New(control.Config{
+		Settings: n.s,
+		ID:       n.id,
+		Protocol: n.protocol,
+		Election: n.manager,
+		Events:   n.feed.Subscribe,
+		Facts:    n.localFacts,
+		Signs:    n.signs.Load,
+	})
+	caches := cacheapi.Config{Cache: n.cache, Status: n.Status, Loss: n.feed.Loss, Runs: n.mirror.Runs}
+	cfg := admin.Config{
+		Node:       api{n, n.control},
+		Caches:     cacheapi.New(caches),
+		Steps:      n.steps,
+		SocketPath: n.o.SocketPath,
+		Command:    n.port,
+		Metrics:    n.writeMetrics,
+		Log:        n.o.Log,
+	}
+	if a := n.s.Admin; a.Listen != "" {
+		cfg.TCP = &admin.TCP{
+			Listen:   a.Listen,
+			Token:    a.Token,
+			CertFile: a.TLSCert,
+			KeyFile:  a.TLSKey,
+			Insecure: a.Insecure,
+			Hosts:    a.Hosts,
+		}
+	}
+	n.admin, err = admin.New(cfg)
+	return err
+}

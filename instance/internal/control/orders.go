@@ -1,0 +1,251 @@
+// Package control decides when mastership moves on purpose: by an operator's order, because the master is not
+// ready, or back to the preferred instance.
+package control
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
+	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
+	"github.com/interlok-ha/interlok-ha/instance/internal/protocol"
+	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
+	"github.com/interlok-ha/interlok-ha/internal/boottime"
+)
+
+// Config has what Control needs of its instance.
+type Config struct {
+	Settings *config.Settings
+	ID       heartbeat.InstanceID
+	Protocol protocol.Protocol
+	Election Election
+	// Events subscribes to the events of this instance.
+	Events func(context.Context) <-chan admin.Event
+	// Facts returns the facts that decide whether this instance is ready.
+	Facts func(election.View) *diagnose.Facts
+	// Signs reports whether this instance signs its heartbeats.
+	Signs func() bool
+}
+
+// Election is the part of failover.Manager that Control uses.
+type Election interface {
+	View() (election.View, error)
+	Tell(election.Input) error
+	HandOver(to heartbeat.InstanceID, reason string) error
+}
+
+// Control implements the orders of [admin.Node] and [admin.Forgetter]. Its methods are safe for concurrent use.
+type Control struct{ cfg Config }
+
+// New returns the Control of an instance.
+func New(cfg Config) *Control { return &Control{cfg} }
+
+// patience adds a deadline to ctx if it has none. The deadline allows for a complete change of master.
+func (c *Control) patience(ctx context.Context) (context.Context, context.CancelFunc) {
+	if _, ok := ctx.Deadline(); ok {
+		return ctx, func() {}
+	}
+	return context.WithTimeout(ctx, c.cfg.Settings.Workload.StopTimeout+c.cfg.Settings.Down()+c.cfg.Settings.Every())
+}
+
+// until polls the election's state until done returns true. If ctx ends first, it returns a timeout error
+// that names the awaited event.
+func (c *Control) until(ctx context.Context, what string, done func(election.View) bool) error {
+	var err error
+	inTime := async.Poll(ctx, c.cfg.Settings.Every()/10, func() bool {
+		var v election.View
+		v, err = c.cfg.Election.View()
+		return err != nil || done(v)
+	})
+	if inTime {
+		return apierror.Unavailable(err)
+	}
+	return apierror.New(admin.KindTimeout, what+" was not seen in time", "look at: interlok-ha status", ctx.Err())
+}
+
+// Drain hands mastership over. After that, this instance cannot become master until Resume is called. Without
+// force, Drain refuses if no other instance could be master.
+func (c *Control) Drain(ctx context.Context, force bool) error {
+	ctx, cancel := c.patience(ctx)
+	defer cancel()
+	v, err := c.cfg.Election.View()
+	if err != nil || v.Drained {
+		return apierror.Unavailable(err)
+	}
+	others := c.othersServe(v)
+	if !others && !force {
+		hint := "after this there would be no master: add --force if that is intended"
+		if v.Maintenance > 0 && roles.IsMaster(v.State) {
+			hint = "during maintenance no instance takes over by itself: first run interlok-ha switchover"
+		}
+		return apierror.New(admin.KindRefused, "no other instance may become master", hint)
+	}
+	ordered := boottime.Now()
+	if err := c.cfg.Election.Tell(election.Drain{}); err != nil {
+		return apierror.Unavailable(err)
+	}
+	if roles.IsMaster(v.State) {
+		err := c.until(ctx, "the end of the mastership",
+			func(v election.View) bool { return v.State == heartbeat.StateSlave })
+		if err != nil || !others {
+			return err
+		}
+		// The drain is done. Wait briefly for a new master, so that the response can name it.
+		soon, done := context.WithTimeout(ctx, c.cfg.Settings.Every())
+		defer done()
+		_ = c.until(soon, "the next master", func(v election.View) bool { return !v.Follow.Instance.IsZero() })
+	}
+	if force {
+		return nil
+	}
+	return c.stillServed(ctx, ordered)
+}
+
+// othersServe reports whether another instance is master or may become master. Peers that do not receive our
+// heartbeats are not counted, because they would miss the hand-over.
+func (c *Control) othersServe(v election.View) bool {
+	return slices.ContainsFunc(v.Peers, func(p election.PeerView) bool {
+		// During maintenance no slave becomes master, but the present master keeps its role.
+		mayWork := v.Maintenance == 0 || roles.IsMaster(p.State)
+		return c.cfg.Protocol.Serves(p) && p.Confirmed && mayWork
+	})
+}
+
+// stillServed checks, after a drain, that another instance can still become master. If all instances were
+// drained concurrently, none can. stillServed then undoes this instance's drain and returns an error.
+func (c *Control) stillServed(ctx context.Context, ordered time.Duration) error {
+	// Normally only the instance with the lowest id undoes its drain, because the others wait twice as long.
+	resumesFirst := func(p election.PeerView) bool {
+		return p.Flags.Has(heartbeat.FlagDrained|heartbeat.FlagCandidate) && bytes.Compare(p.ID[:], c.cfg.ID[:]) < 0
+	}
+	served := false
+	err := c.until(ctx, "", func(v election.View) bool {
+		since, patience := boottime.Now()-ordered, 2*c.cfg.Settings.Every()
+		if slices.ContainsFunc(v.Peers, resumesFirst) {
+			patience *= 2
+		}
+		served = slices.ContainsFunc(v.Peers,
+			func(p election.PeerView) bool { return c.cfg.Protocol.Serves(p) && p.Age < since })
+		return served || since >= patience
+	})
+	// A timeout is no error here, because the drain itself is done.
+	if served || admin.KindOf(err) == admin.KindTimeout {
+		return nil
+	}
+	if err == nil {
+		err = apierror.Unavailable(c.cfg.Election.Tell(election.Resume{}))
+	}
+	return cmp.Or(err,
+		apierror.New(admin.KindRefused,
+			"all instances were drained at the same time, so this instance was put back into service",
+			"add --force if no instance is to work"))
+}
+
+// Resume ends a drain, so that this instance can become master again. It waits briefly until the peers know
+// this. Before that, a peer could refuse its own drain for lack of a successor.
+func (c *Control) Resume(ctx context.Context) error {
+	_ = c.cfg.Election.Tell(election.Resume{}) // the error is ignored, because the call of c.until below returns it too
+	ctx, cancel := c.patience(ctx)
+	defer cancel()
+	err := c.until(ctx, "the end of the drain",
+		func(v election.View) bool { return v.State != heartbeat.StateDraining })
+	soon, done := context.WithTimeout(ctx, 3*c.cfg.Settings.Every())
+	defer done()
+	// A timeout is ignored, because the drain has ended even if the others do not know it yet.
+	_ = c.until(soon, "", func(v election.View) bool { return !v.Unaware })
+	return err
+}
+
+// Promote makes this instance master if there is no master. With force it needs no votes from other
+// instances.
+func (c *Control) Promote(ctx context.Context, force bool) error {
+	ctx, cancel := c.patience(ctx)
+	defer cancel()
+	events := c.cfg.Events(ctx)
+	v, err := c.cfg.Election.View()
+	switch {
+	case err != nil:
+		return apierror.Unavailable(err)
+	case roles.IsMaster(v.State):
+		return nil
+	case v.Why.Has(heartbeat.ReasonWitness):
+		return apierror.Ineligible(c.cfg.Settings.Name, diagnose.Reason(v.Why))
+	case v.Drained:
+		return apierror.New(admin.KindIneligible, "this instance is drained", "interlok-ha resume")
+	case !v.Follow.Instance.IsZero() && (!force || !c.cfg.Protocol.Features().Voting):
+		return apierror.New(admin.KindRefused, "there is a master", "hand over with: interlok-ha switchover")
+	case v.Maintenance > 0 && !force:
+		return apierror.New(admin.KindRefused, "during maintenance nobody becomes master",
+			"interlok-ha maintenance off")
+	}
+	// The error is ignored, because the call of c.until below returns it too.
+	_ = c.cfg.Election.Tell(election.Promote{Force: force})
+	err = c.until(ctx, "the promotion", func(now election.View) bool {
+		v = now
+		promoted := roles.IsMaster(v.State)
+		for len(events) > 0 { // the events also show mastership that lasted only for a moment
+			promoted = (<-events).Type == admin.EventPromoted || promoted
+		}
+		return promoted
+	})
+	if late, ok := errors.AsType[*admin.Error](err); ok && late.Kind == admin.KindTimeout {
+		if force {
+			v.NoMajority = "" // this text advises to use force, which was done
+		}
+		f := c.cfg.Facts(v)
+		if why := cmp.Or(v.NoMajority, f.OwnReason(f.Why())); why != "" {
+			late.Detail += ": " + why
+		}
+	}
+	return err
+}
+
+// Maintenance prevents every instance of the cluster from becoming master for the duration d. With 0 it ends
+// this state.
+func (c *Control) Maintenance(_ context.Context, d time.Duration) error {
+	if err := c.cfg.Protocol.CheckMaintenance(d); err != nil {
+		return err
+	}
+	return apierror.Unavailable(c.cfg.Election.Tell(election.SetMaintenance{For: d, At: uint32(time.Now().Unix())}))
+}
+
+// Forget removes silent instances with the given name from the voters. It is for instances that will not
+// return.
+func (c *Control) Forget(_ context.Context, name string) error {
+	v, err := c.cfg.Election.View()
+	if err != nil {
+		return apierror.Unavailable(err)
+	}
+	silent := v.Missing
+	for _, p := range v.Peers {
+		if p.Age > c.cfg.Settings.Down() && p.ID != v.Follow.Instance {
+			silent = append(silent, p.Name)
+		} else if p.Name == name {
+			return apierror.New(admin.KindRefused, name+" is alive at "+p.Addr.String(),
+				"stop it first; if it is dead, wait until interlok-ha status calls it silent")
+		}
+	}
+	if err := c.cfg.Protocol.CheckForget(); err != nil {
+		return err
+	}
+	switch {
+	case name == c.cfg.Settings.Name:
+		return apierror.New(admin.KindRefused, name+" is this instance",
+			"stop it, then run this command on another instance")
+	case !slices.Contains(silent, name):
+		slices.Sort(silent)
+		return apierror.New(admin.KindUnknown, "no instance named "+name+" is missing here",
+			"silent instances: "+cmp.Or(strings.Join(slices.Compact(silent), ", "), "none"))
+	}
+	return apierror.Unavailable(c.cfg.Election.Tell(election.Forget{Name: name}))
+}

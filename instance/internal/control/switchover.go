@@ -1,0 +1,147 @@
+package control
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
+	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+	"github.com/interlok-ha/interlok-ha/instance/internal/protocol"
+	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
+	"github.com/interlok-ha/interlok-ha/internal/boottime"
+)
+
+// Switchover hands mastership to the named instance, or to the best successor if the name is empty. It
+// returns the name of the new master.
+func (c *Control) Switchover(ctx context.Context, to string) (string, error) {
+	ctx, cancel := c.patience(ctx)
+	defer cancel()
+	v, err := c.settled(ctx)
+	if err != nil {
+		return "", err
+	}
+	events := c.cfg.Events(ctx)
+	if err := c.cfg.Protocol.CheckSwitchover(v); err != nil {
+		return "", err
+	}
+	isSelf := c.cfg.Protocol.IsSelf(v, to)
+	var peer heartbeat.InstanceID
+	if to != "" && !isSelf {
+		if peer, err = c.cfg.Protocol.FindSuccessor(v, to); err != nil {
+			return "", err
+		}
+	}
+	what := "a new master"
+	switch {
+	case roles.IsMaster(v.State):
+		if isSelf {
+			return c.cfg.Settings.Name, nil
+		}
+		if err := c.cfg.Election.HandOver(peer, "switchover"); err != nil {
+			return "", cmp.Or(c.cfg.Protocol.CheckSuccessor(v, peer, to), handOverError(err, to))
+		}
+	case v.Follow.Instance.IsZero():
+		return "", apierror.New(admin.KindRefused, "no master is known here",
+			"wait for one, or look at: interlok-ha status")
+	case peer == v.Follow.Instance:
+		return to, nil
+	default:
+		if isSelf {
+			peer = c.cfg.ID
+			f := c.cfg.Facts(v)
+			if why := f.OwnReason(f.Why() &^ heartbeat.Passing); why != "" {
+				return "", apierror.Ineligible(to, why)
+			}
+		}
+		if !c.cfg.Signs() { // the master ignores requests that are not signed
+			return "", protocol.SendToMaster(v, c.cfg.Protocol,
+				"once heartbeats are signed, with failover.key, it can be asked from any instance")
+		}
+		if to == "" && !c.hasSuccessor(v) {
+			return "", noSuccessor() // the master would ignore the request, and could not say why
+		}
+		_ = c.cfg.Election.Tell(election.Request{To: peer}) // the error is ignored, because newMaster returns it too
+		what += " after a request to the present one"
+	}
+	master, err := c.newMaster(ctx, events, v, what)
+	named := to != "" && c.cfg.Protocol.Features().Successors
+	if err == nil && named && master != to {
+		return "", apierror.New(admin.KindTimeout, to+" did not take over, "+master+" is master",
+			"look at: interlok-ha status")
+	}
+	return master, err
+}
+
+// settled returns the election's state once a master is known, or after a short timeout. The wait bridges the
+// gap between two masters during a hand-over.
+func (c *Control) settled(ctx context.Context) (v election.View, err error) {
+	from := boottime.Now()
+	async.Poll(ctx, c.cfg.Settings.Every()/10, func() bool {
+		v, err = c.cfg.Election.View()
+		waited := boottime.Now()-from >= 2*c.cfg.Settings.Every()
+		known := roles.IsMaster(v.State) || !v.Follow.Instance.IsZero()
+		givesUp := waited && v.State != heartbeat.StateOpening
+		return err != nil || known || givesUp
+	})
+	return v, apierror.Unavailable(err)
+}
+
+// newMaster waits until a new master has taken over, and returns its name. v is the election's state from
+// before the hand-over. After a timeout, the error says "<awaited> was not seen in time".
+func (c *Control) newMaster(
+	ctx context.Context, events <-chan admin.Event, v election.View, awaited string,
+) (name string, err error) {
+	old, was := v.Follow.Instance, roles.IsMaster(v.State)
+	var failed error
+	err = c.until(ctx, awaited, func(v election.View) bool {
+		for len(events) > 0 {
+			switch e := <-events; e.Type {
+			case admin.EventPromoted:
+				was = false
+			case election.EventHandoverFails.String():
+				failed = apierror.New(admin.KindRefused, "nobody took over: "+e.Detail, "look at: interlok-ha status")
+			}
+		}
+		if roles.IsMaster(v.State) && !was {
+			name = c.cfg.Settings.Name
+		}
+		if p := roles.Followed(v); p.ID != old && roles.IsMaster(p.State) {
+			name = p.Name
+		}
+		return failed != nil || name != ""
+	})
+	return name, cmp.Or(failed, err)
+}
+
+// hasSuccessor reports whether this slave or another live slave could take over from the master.
+func (c *Control) hasSuccessor(v election.View) bool {
+	const not = heartbeat.Barring | heartbeat.Hindering
+	return !c.cfg.Facts(v).Why().Has(not) || slices.ContainsFunc(v.Peers, func(p election.PeerView) bool {
+		return !p.Why.Has(not) && p.ID != v.Follow.Instance && p.Age <= c.cfg.Settings.Down()
+	})
+}
+
+func noSuccessor() error {
+	return apierror.New(admin.KindRefused, "no other instance may become master",
+		"interlok-ha status says why; start one, or resume one")
+}
+
+// handOverError converts the error of a hand-over that cannot begin to an API error with advice.
+func handOverError(err error, to string) error {
+	switch {
+	case errors.Is(err, election.ErrNoHeir):
+		return noSuccessor()
+	case errors.Is(err, election.ErrNotEligible), errors.Is(err, election.ErrNoPeer):
+		return apierror.New(admin.KindIneligible, to+" may not become master now", "look at: interlok-ha status")
+	case errors.Is(err, election.ErrBusy):
+		return apierror.New(admin.KindRefused, "a hand-over is under way", "wait for it")
+	case errors.Is(err, election.ErrNotMaster):
+		return apierror.New(admin.KindNotMaster, "this instance is not the master any more", "try again")
+	}
+	return apierror.Unavailable(err)
+}

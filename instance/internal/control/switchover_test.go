@@ -1,0 +1,322 @@
+package control
+
+import (
+	"context"
+	"net/netip"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/failover"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
+	"github.com/interlok-ha/interlok-ha/instance/internal/events"
+	"github.com/interlok-ha/interlok-ha/instance/internal/protocol"
+	"github.com/interlok-ha/interlok-ha/instance/internal/work"
+)
+
+// scene is what an instance sees from a moment on, and the events that tell it.
+type scene struct {
+	at     time.Duration
+	view   election.View
+	events []election.Event
+}
+
+// play is a machine that takes no part: its scenes follow each other by time,
+// or, from the second on, by the time since a hand-over was asked for.
+type play struct {
+	scenes []scene
+	now    int
+	asked  time.Duration
+	local  diagnose.Local
+}
+
+func (p *play) Step(now time.Duration, in election.Input) (out election.Output) {
+	switch in.(type) {
+	case election.Handover, election.Request, election.Promote:
+		p.asked = now
+	}
+	for p.asked > 0 && p.now+1 < len(p.scenes) && now >= p.asked+p.scenes[p.now+1].at {
+		p.now++
+		out.Events = append(out.Events, p.scenes[p.now].events...)
+	}
+	return out
+}
+
+func (p *play) WakeAt() time.Duration {
+	if p.asked == 0 || p.now+1 == len(p.scenes) {
+		return 1 << 60
+	}
+	return p.asked + p.scenes[p.now+1].at
+}
+
+func (p *play) View(time.Duration) election.View                      { return p.scenes[p.now].view }
+func (p *play) CanHandOver(time.Duration, heartbeat.InstanceID) error { return nil }
+
+// The answer names the instance that works now, not one that was about to.
+func TestSwitchoverNamesTheMaster(t *testing.T) {
+	const (
+		slave, opening, master = heartbeat.StateSlave, heartbeat.StateOpening, heartbeat.StateMaster
+		ms                     = time.Millisecond
+	)
+	a, b, c := heartbeat.InstanceID{1}, heartbeat.InstanceID{2}, heartbeat.InstanceID{3} // a is asked
+	// sees is what a sees in that state while it follows one of the others.
+	sees := func(own heartbeat.State, follows heartbeat.InstanceID, stateB, stateC heartbeat.State) election.View {
+		return election.View{State: own, Follow: heartbeat.Sighting{Instance: follows}, Peers: []election.PeerView{
+			{ID: b, Name: "b", State: stateB, Eligible: true}, {ID: c, Name: "c", State: stateC, Eligible: true}}}
+	}
+	nobody := heartbeat.InstanceID{}
+	follows := func(who heartbeat.InstanceID, name string) []election.Event {
+		return []election.Event{{Type: election.EventMaster, Peer: who, Name: name}}
+	}
+	for _, tt := range []struct {
+		name   string
+		scenes []scene
+		want   string
+	}{
+		{"the successor takes over", []scene{
+			{0, sees(master, nobody, slave, slave), nil},
+			{50 * ms, sees(slave, b, opening, slave), follows(b, "b")},
+			{90 * ms, sees(slave, b, master, slave), nil},
+		}, "b"},
+		{"the successor wins its claim and loses it before it works", []scene{
+			{0, sees(master, nobody, slave, slave), nil},
+			{50 * ms, sees(slave, b, opening, slave), follows(b, "b")},
+			{300 * ms, sees(slave, nobody, slave, slave), follows(nobody, "")},
+			{400 * ms, sees(slave, c, slave, master), follows(c, "c")},
+		}, "c"},
+		{"nobody else takes over in the end", []scene{
+			{0, sees(master, nobody, slave, slave), nil},
+			{50 * ms, sees(slave, b, opening, slave), follows(b, "b")},
+			{400 * ms, sees(master, nobody, slave, slave), []election.Event{{Type: election.EventOpened, Peer: a}}},
+		}, "a"},
+		{"a slave is asked, and takes over itself", []scene{
+			{0, sees(slave, b, master, slave), nil},
+			{50 * ms, sees(opening, nobody, slave, slave), nil},
+			{90 * ms, sees(master, nobody, slave, slave), []election.Event{{Type: election.EventOpened, Peer: a}}},
+		}, "a"},
+		{"a slave is asked, and a relay tells of the next master before it is heard", []scene{
+			{0, sees(slave, b, master, slave), nil},
+			{50 * ms, sees(slave, heartbeat.InstanceID{4}, slave, slave), follows(heartbeat.InstanceID{4}, "")},
+			{300 * ms, sees(slave, c, slave, master), follows(c, "c")},
+		}, "c"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				got, err := switchover(t, &play{scenes: tt.scenes}, "")
+				if err != nil || got != tt.want {
+					t.Errorf("%q, %v; want %s", got, err, tt.want)
+				}
+			})
+		})
+	}
+}
+
+// An order that comes between two masters is meant for the next one.
+func TestSwitchoverBetweenTwoMasters(t *testing.T) {
+	peers := []election.PeerView{{ID: heartbeat.InstanceID{2}, Name: "b", State: heartbeat.StateMaster, Eligible: true}}
+	next := scene{
+		150 * time.Millisecond,
+		election.View{Follow: heartbeat.Sighting{Instance: peers[0].ID}, Peers: peers},
+		nil,
+	}
+	last := scene{700 * time.Millisecond, election.View{State: heartbeat.StateMaster, Peers: peers}, nil}
+	synctest.Test(t, func(t *testing.T) {
+		p := &play{scenes: []scene{{view: election.View{State: heartbeat.StateSlave}}, next, last}, asked: 1}
+		if got, err := switchover(t, p, ""); err != nil || got != "a" {
+			t.Errorf("%q, %v; want a", got, err)
+		}
+	})
+	synctest.Test(t, func(t *testing.T) {
+		_, err := switchover(t, &play{scenes: []scene{{view: election.View{State: heartbeat.StateSlave}}}}, "")
+		if admin.KindOf(err) != admin.KindRefused {
+			t.Errorf("without any master: %v, want a refusal", err)
+		}
+	})
+}
+
+// Where another one took over than the one that was named, the order failed.
+func TestSwitchoverToOneThatFails(t *testing.T) {
+	c := heartbeat.InstanceID{3}
+	peers := func(c heartbeat.State) []election.PeerView {
+		return []election.PeerView{
+			{ID: heartbeat.InstanceID{2}, Name: "b", Flags: heartbeat.FlagCandidate, Eligible: true, Confirmed: true},
+			{ID: heartbeat.InstanceID{3}, Name: "c", State: c, Eligible: true, Confirmed: true},
+		}
+	}
+	synctest.Test(t, func(t *testing.T) {
+		before := scene{view: election.View{State: heartbeat.StateMaster, Peers: peers(heartbeat.StateSlave)}}
+		after := scene{
+			at: 90 * time.Millisecond,
+			view: election.View{
+				State:  heartbeat.StateSlave,
+				Follow: heartbeat.Sighting{Instance: c},
+				Peers:  peers(heartbeat.StateMaster),
+			},
+		}
+		if got, err := switchover(t, &play{scenes: []scene{before, after}},
+			"b"); admin.KindOf(err) != admin.KindTimeout ||
+			!strings.Contains(err.Error(), "c is master") {
+			t.Errorf("%q, %v; want an order that was not carried out, and c", got, err)
+		}
+	})
+}
+
+// A promotion that another order ends at once was one all the same.
+func TestPromoteForAMoment(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		slave := election.View{State: heartbeat.StateSlave}
+		p := &play{
+			scenes: []scene{
+				{view: slave},
+				{
+					51 * time.Millisecond,
+					election.View{State: heartbeat.StateMaster},
+					[]election.Event{{Type: election.EventOpened}},
+				},
+				{52 * time.Millisecond, slave, nil},
+			},
+		}
+		ask(t, p, nil, func(a *Control) {
+			if err := a.Promote(t.Context(), false); err != nil {
+				t.Error(err)
+			}
+		})
+	})
+}
+
+// Where nothing is signed yet, though a key is accepted, only the master can be asked.
+func TestSwitchoverUnsigned(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := heartbeat.InstanceID{2}
+		p := &play{
+			scenes: []scene{{view: election.View{State: heartbeat.StateSlave, Follow: heartbeat.Sighting{Instance: b},
+				Peers: []election.PeerView{{ID: b, Name: "b", State: heartbeat.StateMaster, Eligible: true}}}}},
+		}
+		if _, err := switchover(t, p, "", config.Secret{}, config.Secret{1}); admin.KindOf(err) != admin.KindNotMaster {
+			t.Errorf("%v; want to be sent to the master", err)
+		}
+	})
+}
+
+// TestGivesWay: a master that cannot use its disk hands over after a lease, if another
+// instance is ready.
+func TestGivesWay(t *testing.T) {
+	ready := election.PeerView{ID: heartbeat.InstanceID{2}, Eligible: true, Confirmed: true}
+	full := ready
+	full.Why = heartbeat.ReasonDisk
+	fault := "no space left on device"
+	for name, tt := range map[string]struct {
+		view  election.View
+		fault string
+		want  bool
+	}{
+		"nothing is wrong":       {election.View{Peers: []election.PeerView{ready}}, "", false},
+		"another one is ready":   {election.View{Peers: []election.PeerView{full, ready}}, fault, true},
+		"the other is no better": {election.View{Peers: []election.PeerView{full}}, fault, false},
+		"its vote is needed":     {election.View{Peers: []election.PeerView{ready}, Votes: 2, Needed: 2}, fault, true},
+		"which it cannot store": {election.View{Peers: []election.PeerView{ready}, Votes: 2, Needed: 2,
+			Unsaved: true}, "", false},
+		"and two others vote": {election.View{Peers: []election.PeerView{ready}, Votes: 3, Needed: 2,
+			Unsaved: true}, "", true},
+		"during maintenance": {election.View{Peers: []election.PeerView{ready}, Maintenance: time.Hour},
+			fault, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			tt.view.State = heartbeat.StateMaster
+			p := &play{scenes: []scene{{view: tt.view}}, local: diagnose.Local{DiskFault: tt.fault}}
+			ask(t, p, nil, func(a *Control) {
+				a.cfg.Settings.Election.Votes = 1
+				for _, wait := range []time.Duration{a.cfg.Settings.Down() / 2, 2 * a.cfg.Settings.Down()} {
+					ctx, cancel := context.WithTimeout(t.Context(), wait)
+					_ = a.WatchReadiness(ctx)
+					cancel()
+					if got, want := p.asked > 0, tt.want && wait > a.cfg.Settings.Down(); got != want {
+						t.Errorf("%s: after %v it has handed over: %v", name, wait, got)
+					}
+				}
+			})
+		})
+	}
+}
+
+// switchover asks instance a, which sees that play, to hand over to that one, or to
+// the best.
+func switchover(t *testing.T, p *play, to string, keys ...config.Secret) (master string, err error) {
+	t.Helper()
+	if len(keys) == 0 {
+		keys = []config.Secret{{1}}
+	}
+	ask(t, p, keys, func(a *Control) { master, err = a.Switchover(t.Context(), to) })
+	return master, err
+}
+
+// ask gives instance a, which sees that play, an order.
+func ask(t *testing.T, p *play, keys []config.Secret, order func(a *Control)) {
+	t.Helper()
+	began := time.Now()
+	s := &config.Settings{
+		Name:     "a",
+		Keys:     keys,
+		Election: config.Election{Delay: 100 * time.Millisecond, Retries: 5, Candidate: true},
+	}
+	s.Workload.StopTimeout = 2 * time.Second
+	none, _ := work.New(work.Config{})
+	feed := events.NewFeed("a", began)
+	manager, err := failover.New(failover.Config{
+		NewMachine: func(time.Duration) (failover.Machine, error) { return p, nil },
+		Sender:     nowhere{}, Saver: nowhere{}, Work: none, Observe: feed.Observe,
+		Now: func() time.Duration { return 1 + time.Since(began) },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	over, ended := make(chan struct{}), make(chan struct{})
+	go func() { defer close(ended); _ = manager.Run(context.Background(), over) }()
+	defer func() { close(over); <-ended }()
+	order(New(Config{
+		Settings: s,
+		ID:       heartbeat.InstanceID{1},
+		Protocol: protocol.New(protocol.Config{Settings: s}),
+		Election: manager,
+		Events:   feed.Subscribe,
+		Facts: func(v election.View) *diagnose.Facts {
+			return &diagnose.Facts{Settings: s, View: v, Local: p.local}
+		},
+		Signs: func() bool { return len(keys) > 0 && keys[0] != config.Secret{} },
+	}))
+}
+
+// Who may be counted on when this instance goes.
+func TestOthersServe(t *testing.T) {
+	c := New(Config{Protocol: protocol.New(protocol.Config{Settings: &config.Settings{}})})
+	for _, tt := range []struct {
+		name        string
+		peer        election.PeerView
+		maintenance time.Duration
+		want        bool
+	}{
+		{"one that hears us", election.PeerView{Eligible: true, Confirmed: true}, 0, true},
+		{"one that does not", election.PeerView{Eligible: true}, 0, false},
+		{"one that may not", election.PeerView{Confirmed: true}, 0, false},
+		{"in maintenance", election.PeerView{Eligible: true, Confirmed: true}, time.Hour, false},
+		{"in maintenance, it works already", election.PeerView{Eligible: true, Confirmed: true,
+			State: heartbeat.StateMaster}, time.Hour, true},
+	} {
+		v := election.View{Maintenance: tt.maintenance, Peers: []election.PeerView{{}, tt.peer}}
+		if got := c.othersServe(v); got != tt.want {
+			t.Errorf("%s: %v, want %v", tt.name, got, tt.want)
+		}
+	}
+}
+
+// nowhere sends and saves nothing.
+type nowhere struct{}
+
+func (nowhere) Send(*heartbeat.Packet) error                   { return nil }
+func (nowhere) SendTo(*heartbeat.Packet, netip.AddrPort) error { return nil }
+func (nowhere) Save(election.State) error                      { return nil }

@@ -1,0 +1,277 @@
+// Package history records who was master and when, keeps that in the state directory, and combines it with
+// what the peers have recorded. Start reading at [History.Observe].
+package history
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
+	"github.com/interlok-ha/interlok-ha/internal/smallfile"
+)
+
+// maxTerms limits the number of terms in the history, and also the number of operator actions. It is enough
+// for a whole night with one change of master per minute.
+const maxTerms = 500
+
+// Config has what a History needs of its instance.
+type Config struct {
+	Dir             string // the state directory
+	Name            string
+	ID              heartbeat.InstanceID
+	Interval, Lease time.Duration
+	// EpochsGrow is false without a quorum. Epochs can then begin again, for example on a machine that was
+	// installed anew.
+	EpochsGrow bool
+
+	View   func() (election.View, error)
+	Status func() admin.Status
+	// Ask requests the result of [History.Answer] from all peers.
+	Ask func(ctx context.Context) <-chan []byte
+}
+
+// History is this instance's record of who was master and when, and of operator actions such as a drain. It
+// is kept in a file in the state directory.
+type History struct {
+	cfg  Config
+	path string
+	disk async.Queue // writes the file in the background, because the disk may not answer
+
+	mu sync.Mutex // guards the fields below
+	historyFile
+	why     election.Cause  // why this instance last tried to become master, or why its term ends
+	left    map[string]bool // ids of the messages that the previous master left, and that have not ended yet
+	wasIdle bool            // whether the master's service did not work at the last check
+	waits   bool            // whether a call of save is already queued
+}
+
+// historyFile is the content of the history's file, which is in JSON.
+type historyFile struct {
+	Terms   []admin.Term      `json:"terms"`
+	Changes []admin.Change    `json:"changes"`
+	Name    string            `json:"name"` // name of the instance that wrote the file
+	Ran     map[string]string `json:"ran"`  // version and settings of the last run; see Started
+}
+
+// Open loads the history that earlier runs of this instance saved. If the newest term has no
+// end, it is assumed to have ended with the last run. The method begin reopens the term if its master turns
+// out to be still working.
+func Open(cfg Config) *History {
+	dir, name := cfg.Dir, cfg.Name
+	h := &History{cfg: cfg, path: filepath.Join(dir, "history")}
+	b, _, _ := smallfile.Read(h.path)
+	_ = json.Unmarshal(b, &h.historyFile) // if the file is missing or damaged, the history is empty
+	info, err := os.Stat(dir)
+	last := h.last()
+	wasRenamedMaster := last != nil && last.Instance == h.Name && h.Name != name
+	if err == nil && last != nil && last.To == nil {
+		// This is roughly the end of the last run, because an instance tests its directory every few seconds.
+		last.To = &admin.Time{Time: info.ModTime()}
+		last.Cause = ""
+		if last.Instance == cmp.Or(h.Name, name) {
+			last.Cause = admin.CauseCrash
+		}
+	} else if wasRenamedMaster && last.Cause == admin.CauseSilence {
+		// No heartbeats will show that the former name is a slave, so this machine would be fenced.
+		last.Cause = string(election.CauseStop)
+	}
+	h.Name = name
+	return h
+}
+
+// causes has the words that the history shows to users for the reasons why a term ended. Reasons that are not
+// listed are shown unchanged.
+var causes = map[election.Cause]string{
+	election.CauseObituary: admin.CauseCrash, election.CauseRefusal: admin.CauseCrash,
+	election.CauseLease: admin.CauseSilence, election.CauseIsolated: admin.CauseSilence,
+	election.CauseOperator: admin.CauseForced,
+}
+
+// Observe updates the history with an event of the election. It does not wait for the disk.
+func (h *History) Observe(e election.Event) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	last := h.last()
+	switch e.Type {
+	case election.EventPromoting, election.EventStopWork:
+		h.why = e.Cause
+	case election.EventLost:
+		h.end(e.Cause, e.Ago)
+	case election.EventState:
+		if e.State == heartbeat.StateClaiming {
+			h.why = e.Cause
+			// The proof of the master's death came late.
+			if e.Cause == election.CauseObituary && last != nil && last.Cause == admin.CauseSilence {
+				last.Cause = admin.CauseCrash
+			}
+		} else if last != nil && last.ID == h.cfg.ID.String() && !roles.IsMaster(e.State) {
+			h.end(h.why, 0)
+		}
+	case election.EventOpened:
+		h.end(h.why, 0) // a claim alone ends no term, because it is withdrawn if the master still lives
+		h.begin(h.cfg.ID, h.cfg.Name, e.Epoch, h.why == election.CauseOperator)
+	case election.EventEpoch:
+		h.end(admin.CauseEpoch, 0)
+		h.begin(h.cfg.ID, h.cfg.Name, e.Epoch, false)
+	case election.EventMaster:
+		if e.Peer.IsZero() {
+			h.end(e.Cause, e.Ago)
+		} else {
+			h.begin(e.Peer, cmp.Or(e.Name, e.Peer.String()), e.Epoch, e.Cause == election.CauseOperator)
+			h.identify(e)
+		}
+	case election.EventPeerJoined:
+		h.identify(e)
+	}
+}
+
+// identify adds the master's name and address to the newest term, if event e contains them. A term lacks both
+// if this instance has only learned the master's id from its peers.
+func (h *History) identify(e election.Event) {
+	if last := h.last(); last != nil && last.ID == e.Peer.String() && e.Name != "" {
+		last.Instance = e.Name
+		if e.Addr.IsValid() {
+			last.Address = e.Addr.Addr().String()
+		}
+		h.write()
+	}
+}
+
+// Started compares the version and the settings of this run with those of the previous run, and records what
+// changed. It records only the names of settings, because a value may be confidential.
+func (h *History) Started(version string, settings []config.Shown) {
+	before, names := h.Ran, []string(nil)
+	h.Ran = map[string]string{"version": version}
+	for _, s := range settings {
+		if s.Origin != "default" {
+			h.Ran[s.Key] = s.Value
+		}
+		if h.Ran[s.Key] != before[s.Key] {
+			names = append(names, s.Key)
+		}
+	}
+	if was := before["version"]; before != nil && was != version {
+		h.RecordChange("start of version " + version + " after version " + was)
+	}
+	if before != nil && len(names) > 0 {
+		h.RecordChange("start with other settings: " + strings.Join(names, ", "))
+	}
+}
+
+// RecordChange adds an operator's action, such as a drain or an upgrade, to the history.
+func (h *History) RecordChange(what string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.Changes = append(h.Changes, admin.Change{Time: admin.Time{Time: time.Now()}, Instance: h.cfg.Name, What: what})
+	h.Changes = h.Changes[max(0, len(h.Changes)-maxTerms):]
+	h.write()
+}
+
+// last returns the newest term in the history, or nil if the history is empty.
+func (h *History) last() *admin.Term {
+	if len(h.Terms) == 0 {
+		return nil
+	}
+	return &h.Terms[len(h.Terms)-1]
+}
+
+// begin adds a term for a new master. If the master and epoch are those of the newest term, it reopens that
+// term instead.
+func (h *History) begin(id heartbeat.InstanceID, name string, epoch uint64, forced bool) {
+	t := admin.Term{
+		Instance: name,
+		ID:       id.String(),
+		Epoch:    epoch,
+		From:     admin.Time{Time: time.Now()},
+		Cause:    admin.CauseStart,
+		Forced:   forced,
+	}
+	last := h.last()
+	sameMaster := last != nil && last.ID == t.ID && last.Epoch == epoch
+	if sameMaster && (epoch > 0 || last.To == nil) {
+		// After a quick restart, the others still report the earlier run of this instance as master.
+		if last.To == nil || last.Cause == admin.CauseCrash && name == t.ID {
+			return
+		}
+		t = *last
+		h.Terms = h.Terms[:len(h.Terms)-1]
+		t.To = nil
+		t.Cause = admin.CauseStart
+	}
+	h.end("", 0)
+	if last := h.last(); last != nil {
+		t.Cause = last.Cause
+	}
+	if t.Forced {
+		t.Cause = admin.CauseForced
+	}
+	h.left = nil
+	h.Terms = append(h.Terms, t)
+	h.Terms = h.Terms[max(0, len(h.Terms)-maxTerms):]
+	h.write()
+}
+
+// end marks the newest term as ended, backdated by the given duration. It does nothing if the term has
+// already ended.
+func (h *History) end(cause election.Cause, ago time.Duration) {
+	if last := h.last(); last != nil && last.To == nil {
+		last.To = &admin.Time{Time: time.Now().Add(-ago)}
+		last.Cause = cmp.Or(causes[cause], string(cause))
+		h.write()
+	}
+}
+
+// write schedules a save of the history in the background. Several changes may be saved together. A save that
+// fails, as on a full disk, is not retried until the next change.
+func (h *History) write() {
+	if !h.waits {
+		h.waits = true
+		h.disk.Post(func() { _ = h.save() })
+	}
+}
+
+// Close saves the history. It waits for at most a second, because the disk may not answer.
+func (h *History) Close() { async.Within(h.disk.Post(func() { _ = h.save() }), time.Second) }
+
+// save writes the whole history to a new file, which then replaces the old one. So a crash of the machine leaves
+// one of the two complete.
+func (h *History) save() error {
+	h.mu.Lock()
+	h.waits = false
+	b, _ := json.Marshal(h.historyFile) // numbers and text can always be encoded
+	h.mu.Unlock()
+	f, err := os.OpenFile(h.path+".new", os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(b)
+	if err = cmp.Or(err, f.Sync(), f.Close()); err == nil {
+		return os.Rename(f.Name(), h.path)
+	}
+	return cmp.Or(err, os.Remove(f.Name()))
+}
+
+// View returns the history as this instance saw it.
+func (h *History) View() admin.History {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return admin.History{
+		Terms:    slices.Clone(h.Terms),
+		Changes:  slices.Clone(h.Changes),
+		Instance: h.cfg.Name,
+		ID:       h.cfg.ID.String(),
+		Now:      admin.Time{Time: time.Now()},
+	}
+}

@@ -1,0 +1,88 @@
+package history
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/election"
+)
+
+// Answer returns this instance's history as JSON. It is called when another instance requests it.
+func (h *History) Answer() []byte {
+	b, _ := json.Marshal(h.View()) // numbers and text can always be encoded
+	return b
+}
+
+// parseView decodes the history that another instance has sent. The parameter asked is the time at which the
+// request was sent. If the clock of that instance differs from the clock here, parseView corrects all times.
+func parseView(answer []byte, asked time.Time) (v admin.History, err error) {
+	err = json.Unmarshal(answer, &v)
+	v.Terms = v.Terms[max(0, len(v.Terms)-maxTerms):]
+	v.Changes = v.Changes[max(0, len(v.Changes)-maxTerms):]
+	ahead := max(0, time.Until(v.Now.Time)) + min(0, v.Now.Sub(asked))
+	for i := range v.Terms {
+		t := &v.Terms[i]
+		t.From.Time = t.From.Add(-ahead)
+		if t.To != nil {
+			t.To.Time = t.To.Add(-ahead)
+		}
+	}
+	for i := range v.Changes {
+		v.Changes[i].Time.Time = v.Changes[i].Time.Add(-ahead)
+	}
+	return v, err
+}
+
+// views collects the histories of this instance and of its peers. It does not wait for peers whose heartbeats
+// have stopped. The result is complete if all remaining peers have answered.
+func (h *History) views(ctx context.Context) (views []admin.History, complete bool) {
+	asked, views := time.Now(), []admin.History{h.View()}
+	v, _ := h.cfg.View() // without a view there are no peers to wait for
+	awaited := slices.DeleteFunc(v.Peers, func(p election.PeerView) bool { return p.Age >= h.cfg.Lease })
+	for answer := range h.cfg.Ask(ctx) {
+		view, err := parseView(answer, asked)
+		if err != nil {
+			continue
+		}
+		views = append(views, view)
+		awaited = slices.DeleteFunc(awaited, func(p election.PeerView) bool { return p.ID.String() == view.ID })
+		if len(awaited) == 0 {
+			break
+		}
+	}
+	return views, len(awaited) == 0
+}
+
+// Combined returns which instances were master, with the begin and end of each term. It combines what this
+// instance saw with the histories of all other instances that answer, and lists those that do not.
+func (h *History) Combined(ctx context.Context) admin.History {
+	views, _ := h.views(ctx)
+	all := admin.History{
+		Terms:    merge(views),
+		Changes:  []admin.Change{},
+		Instance: h.cfg.Name,
+		ID:       h.cfg.ID.String(),
+		Now:      admin.Time{Time: time.Now()},
+	}
+	if !h.cfg.EpochsGrow {
+		slices.SortStableFunc(all.Terms, func(a, b admin.Term) int { return a.From.Compare(b.From.Time) })
+	}
+	st := h.cfg.Status()
+	for _, v := range views {
+		all.Changes = append(all.Changes, v.Changes...)
+		// With protocol 3.3 the name of a peer is its address.
+		st.Peers = slices.DeleteFunc(st.Peers, func(p admin.Peer) bool { return p.ID == v.ID || p.Name == v.Instance })
+		st.Missing = slices.DeleteFunc(st.Missing, func(name string) bool { return name == v.Instance })
+	}
+	slices.SortStableFunc(all.Changes, func(a, b admin.Change) int { return a.Time.Compare(b.Time.Time) })
+	all.Unheard = append([]string{}, st.Missing...)
+	for _, p := range st.Peers {
+		all.Unheard = append(all.Unheard, p.Name)
+	}
+	slices.Sort(all.Unheard)
+	all.Unheard = slices.Compact(all.Unheard)
+	return all
+}

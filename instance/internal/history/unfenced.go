@@ -1,0 +1,49 @@
+package history
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+)
+
+// unfenced returns the terms whose master may still be running its service, because nobody saw the term end.
+// The input must be sorted by epoch. Terms of protocol 3.3 are skipped, because its masters never announce
+// the end of a term.
+func unfenced(terms []admin.Term, self string) (list []admin.Term) {
+	decided := map[string]bool{self: true} // only the newest term of an instance counts
+	for _, t := range slices.Backward(terms) {
+		endUnseen := t.To == nil || t.Cause == "" || onlyPresumed(t.Cause)
+		if !decided[t.Instance] && t.Epoch > 0 && endUnseen {
+			list = append(list, t)
+		}
+		decided[t.Instance] = true
+		if t.Worked {
+			break // this master started its service, so it had fenced all earlier masters
+		}
+	}
+	return list
+}
+
+// Unfenced returns the terms of other instances whose service may still be running. It fetches the histories
+// of all instances, and retries while a live peer has not answered, because that peer may be the only one that
+// saw the last master. It gives up after one lease period, because earlier releases never answer.
+func (h *History) Unfenced(ctx context.Context) []admin.Term {
+	var all []admin.History
+	end := time.Now().Add(h.cfg.Lease)
+	async.Poll(ctx, h.cfg.Interval, func() bool {
+		views, complete := h.views(ctx)
+		all = append(all, views...)
+		return complete || time.Now().After(end)
+	})
+	return unfenced(merge(all), h.cfg.Name)
+}
+
+// RecordFenced records that this master has fenced all earlier ones, so that the next master does not repeat it.
+func (h *History) RecordFenced() {
+	h.recordService(election.PeerView{ID: h.cfg.ID, State: heartbeat.StateMaster}, 0, 0)
+}

@@ -1,0 +1,122 @@
+package history
+
+import (
+	"fmt"
+	"maps"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
+	"github.com/interlok-ha/interlok-ha/mirror"
+)
+
+const (
+	// maxTracked limits how many messages of the previous master are tracked until they finish. Collecting
+	// more ids would block the election's goroutine for too long.
+	maxTracked = 10_000
+	// These limits keep the history small enough to save and to send. A term stores at most maxNamed message
+	// ids, and only the newest termsWithNames terms keep their ids.
+	maxNamed, termsWithNames = 20, 50
+)
+
+// RecordLeftovers adds the messages that the previous master left in flight to the history. A new master
+// calls it before it starts its work.
+func (h *History) RecordLeftovers(c *cache.Cache) {
+	messages, _ := c.Named(cache.DefaultName) // the default cache always exists
+	count := 0
+	for _, named := range c.Status().Caches {
+		if named.Spec.Name == cache.DefaultName {
+			count = named.InFlight
+		}
+	}
+	var ids []string
+	if count <= maxTracked {
+		messages.WalkInFlight("", func(e *cache.Entry) bool {
+			ids = append(ids, e.Key)
+			return true
+		})
+	}
+	h.recordInFlight(count, ids)
+}
+
+// RecordProgress records whether the master's service works, and which of the previous master's messages are
+// finished. Call it once per Config.Interval.
+func (h *History) RecordProgress(master election.PeerView, messages *cache.Named) {
+	h.recordService(master, h.cfg.Interval, h.cfg.Lease)
+	h.countOutcomes(messages)
+}
+
+// recordInFlight stores the number and the ids of the messages that the previous master left in flight.
+func (h *History) recordInFlight(count int, ids []string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	last := h.last()
+	last.InFlight = count
+	h.left = map[string]bool{}
+	for i, id := range ids {
+		h.left[id] = true
+		if i < maxNamed {
+			last.Messages = append(last.Messages, fmt.Sprintf("%.64s", id))
+		}
+	}
+	for i := range len(h.Terms) - termsWithNames {
+		h.Terms[i].Messages = nil
+	}
+	h.write()
+}
+
+// recordService updates the current term's history with whether the master's service works. While the service
+// is down, each call adds one interval to the term's idle time. That time is saved when the service recovers.
+func (h *History) recordService(master election.PeerView, interval, lease time.Duration) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	isIdle := master.Why.Has(diagnose.NotWorking)
+	switch last := h.last(); {
+	case last == nil || last.To != nil || last.ID != master.ID.String():
+	case isIdle:
+		last.IdleMs += interval.Milliseconds()
+	// Ignore heartbeats sent during the term's first lease period or during a hand-over. They can report a
+	// working service before the service has started.
+	case !last.Worked && master.State == heartbeat.StateMaster && time.Since(last.From.Time)-master.Age >= lease:
+		last.Worked = true
+		h.write()
+	case h.wasIdle:
+		h.write()
+	}
+	h.wasIdle = isIdle
+}
+
+// countOutcomes counts the previous master's messages that are no longer in flight: as done, as failed, or as
+// removed if the cache no longer has them.
+func (h *History) countOutcomes(messages *cache.Named) {
+	h.mu.Lock()
+	ended := maps.Clone(h.left)
+	h.mu.Unlock()
+	if len(ended) == 0 {
+		return
+	}
+	messages.WalkInFlight("", func(e *cache.Entry) bool {
+		delete(ended, e.Key)
+		return len(ended) > 0
+	})
+	for id := range ended {
+		e, exists := messages.Get(id)
+		m, _ := mirror.Unmarshal(e.Value) // an entry that no hook wrote is no message, and counts as done
+		h.mu.Lock()
+		if last := h.last(); h.left[id] && !e.InFlight {
+			delete(h.left, id)
+			switch {
+			case !exists:
+				last.Removed++
+			case m.State == mirror.Failed:
+				last.Failed++
+			default:
+				last.Done++
+			}
+			h.write()
+		}
+		h.mu.Unlock()
+	}
+}

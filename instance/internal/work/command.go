@@ -1,0 +1,288 @@
+package work
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+	"github.com/interlok-ha/interlok-ha/internal/smallfile"
+	"github.com/interlok-ha/interlok-ha/workload"
+)
+
+// startTimeout is how long the helper process may take to start COMMAND.
+const startTimeout = 5 * time.Second
+
+// Command runs the user's program, COMMAND. The keeper, a helper process, starts COMMAND and ends it when
+// this instance may no longer work, even if this process hangs or dies.
+type Command struct {
+	*runner
+	launch    func(workload.Config, workload.Reign) (process, error)
+	spare     *workload.Supervisor // decides when to replace a keeper that has ended in standby
+	ready     atomic.Pointer[run]  // keeper that waits to start COMMAND in the next term, or nil
+	proc      atomic.Pointer[run]  // helper process that runs COMMAND while this instance is master, or nil
+	failing   atomic.Bool          // see StandbyFails
+	tokenLate atomic.Bool          // whether the token file still has to be written
+	disk      async.Queue          // writes the token file in the background, because the disk may not answer
+
+	// The fields below need no lock: only functions posted to runner.Queue use them, and these run one at a
+	// time.
+	writes   <-chan struct{} // closed when the last write of the token file has ended; nil before the first
+	barred   bool            // whether this instance cannot become master, so that no keeper has to wait
+	pause    time.Duration   // time before which no new helper process is started in advance
+	admit    func()          // accepts connections of clients again; nil if none are being refused
+	apiToken string          // token with which COMMAND calls the API at Config.Port
+}
+
+// process is the interface of *workload.Process, so that tests can substitute a fake.
+type process interface {
+	Begin(epoch uint64, until time.Duration) bool
+	Feed(epoch uint64, until time.Duration) bool
+	Stop(grace time.Duration)
+	Signal(sig syscall.Signal)
+	Kill()
+	Bounded() <-chan struct{}
+	Runs(pid int) bool
+	Done() <-chan struct{}
+	Result() workload.Result
+	Pid() int
+	Started() <-chan struct{}
+	LastEcho() time.Duration
+}
+
+// run is the state of one helper process (a keeper), which runs COMMAND or is waiting to start it.
+type run struct {
+	process
+	waits    atomic.Bool  // whether COMMAND has called interlok-ha wait
+	works    atomic.Bool  // whether COMMAND may work; without warm standby this is always true
+	silent   atomic.Int64 // when the helper process was found not to answer, on CLOCK_BOOTTIME; 0 if it answers
+	reported atomic.Bool  // whether the log says already that the helper process does not answer
+	replaced bool         // whether it was stopped to start a new one; only functions in runner.Queue use this
+}
+
+func newCommand(cfg *Config, sup, spare *workload.Supervisor) *Command {
+	// Start no helper process before the first call of Command.Maintain has found out whether one is needed.
+	c := &Command{spare: spare, barred: true}
+	c.launch = func(c workload.Config, r workload.Reign) (process, error) { return workload.Prepare(c, r) }
+	c.runner = newRunner(cfg, sup, c)
+	return c
+}
+
+func (*Command) String() string { return "command" }
+
+// Run passes the signals from Config.Forward on to COMMAND until ctx ends.
+func (w *Command) Run(ctx context.Context) error {
+	w.Post(w.refuseClients)
+	for {
+		select {
+		case sig := <-w.cfg.Forward:
+			if p := w.present(); p != nil {
+				p.Signal(sig.(syscall.Signal))
+			}
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// refuseClients rejects connections to the sockets that systemd opened for COMMAND while this instance is a
+// slave. Clients then fail fast and can try the master. With warm standby it does nothing, because COMMAND
+// already runs on the slave and owns the sockets.
+func (w *Command) refuseClients() {
+	if w.admit == nil && !w.wanted && w.cfg.Settings.Workload.Standby != config.StandbyWarm {
+		w.admit = workload.RefuseClients(w.cfg.Environ)
+	}
+}
+
+// present returns the current helper process, or nil. The helper may still be waiting to start COMMAND.
+func (w *Command) present() *run { return cmp.Or(w.ready.Load(), w.proc.Load()) }
+
+// Guard passes a renewed lease to the keeper, the helper process that kills COMMAND when the lease expires.
+// If the keeper has stopped answering, Guard kills COMMAND and hands mastership over.
+func (w *Command) Guard(g election.Guard) {
+	w.runner.Guard(g)
+	p := w.proc.Load()
+	if p == nil || g.Until == 0 {
+		return
+	}
+	p.Feed(g.Epoch, g.Until)
+	if w.deaf(p, w.now()) && p.reported.CompareAndSwap(false, true) {
+		w.cfg.Log.Error().Msg("The keeper does not answer; handing over, and killing the command that it supervises")
+		p.Kill()
+		w.cfg.GiveUp("the keeper does not answer", election.CauseKeeper)
+	}
+}
+
+// deaf reports whether the helper process p is unresponsive: it has not acknowledged a lease renewal in time.
+func (w *Command) deaf(p *run, now time.Duration) bool {
+	// Half of the time by which a heartbeat extends the permission to work.
+	patience := max(w.cfg.Settings.Down()*2/5, w.cfg.Settings.Every()*3/2)
+	select {
+	case <-p.Started():
+	default: // wait longer for a helper process that is still starting: COMMAND does not run yet
+		patience = max(patience, startTimeout)
+	}
+	if now-p.LastEcho() <= patience {
+		p.silent.Store(0)
+		return false
+	}
+	// React only if the silence lasts: if this process was frozen, an answer may have arrived that is not read
+	// yet.
+	p.silent.CompareAndSwap(0, int64(now))
+	return now-time.Duration(p.silent.Load()) >= w.cfg.Settings.Every()/2
+}
+
+// Epoch handles an increase of the master's epoch, which changes the fencing token. It restarts COMMAND with
+// the new token. With failover.workload.on.epoch=keep, COMMAND keeps running and has to reread the token
+// file.
+func (w *Command) Epoch(epoch uint64) {
+	w.Post(func() {
+		w.epoch = epoch
+		p := w.proc.Load()
+		works := p != nil && p.works.Load() && w.wanted
+		restart := works && w.cfg.Settings.Workload.OnEpoch != config.EpochKeep
+		if restart {
+			p.replaced = true
+			w.cfg.Ending.Begin() // a workflow that fails from now on counts as interrupted
+			w.set("stopping")    // must be set before COMMAND can read the new token
+		}
+		w.writeToken()
+		if restart {
+			p.Stop(w.cfg.Settings.Workload.StopTimeout)
+		}
+	})
+}
+
+func (w *Command) end(planned bool) {
+	grace := w.cfg.Settings.StopBudget()
+	if planned {
+		grace = w.cfg.Settings.Workload.StopTimeout
+	}
+	w.proc.Load().Stop(grace)
+}
+
+func (w *Command) stopped() {
+	w.refuseClients()
+	w.cfg.Stopped()
+}
+
+// Abandon kills COMMAND and its helper process, and waits until they are dead. It returns false if that takes
+// too long, because a process that hangs in the kernel cannot be killed.
+func (w *Command) Abandon() bool {
+	if !w.leave() {
+		return false
+	}
+	p := w.present()
+	if p == nil {
+		return true
+	}
+	if p == w.ready.Load() { // COMMAND still waits for mastership and does no harm, so give it time to end by itself
+		p.Stop(w.cfg.Settings.Workload.StopTimeout)
+		select {
+		case <-p.Done():
+		case <-w.cfg.Now:
+		case <-time.After(w.cfg.Settings.Workload.StopTimeout):
+		}
+	}
+	p.Kill()
+	return async.Within(p.Done(), abandonPatience)
+}
+
+// Status returns the state of the command for the API.
+func (w *Command) Status() *admin.Workload {
+	r := w.present()
+	if r == nil {
+		return w.status(w.cfg.Command, 0)
+	}
+	st := w.status(w.cfg.Command, r.Pid())
+	switch {
+	case r.works.Load() || st.State == "stopping":
+	case r.waits.Load():
+		st.State = "standby"
+	default:
+		st.State = "starting"
+	}
+	return st
+}
+
+// begin runs COMMAND for the present epoch. If no helper process was started in advance, begin starts one
+// now.
+func (w *Command) begin() {
+	if w.admit != nil {
+		w.admit()
+		w.admit = nil
+	}
+	w.writeToken()
+	r := w.ready.Load()
+	if r != nil && !r.Begin(w.epoch, w.guard.Load().Until) {
+		r.Kill()
+		r = nil
+	}
+	if r == nil {
+		var err error
+		if r, err = w.keeper(); err != nil {
+			w.ready.Store(nil)
+			w.cfg.Log.Error().Err(err).Msg("The command cannot be started")
+			result := workload.FailedStart(err)
+			w.ended(result, result.String(), nil)
+			return
+		}
+		// Returns false if the helper process has died, which Command.keeperExited then handles.
+		r.Begin(w.epoch, w.guard.Load().Until)
+	}
+	if !r.works.Load() {
+		w.cfg.Health.Hold()
+	}
+	w.proc.Store(r)
+	w.ready.Store(nil)
+	// This helper process was about to be replaced, so end it at once; Command.keeperExited then starts a new
+	// one.
+	if r.replaced {
+		r.Kill()
+	}
+	if g := w.guard.Load(); g.Until > 0 {
+		r.Feed(g.Epoch, g.Until) // the permission to work may have been extended since the call of Begin
+	}
+	w.cfg.Publish(admin.EventWorkloadStarted, "", "")
+}
+
+// tokenPatience is how long the start of COMMAND waits for the fencing token to be written to its file.
+const tokenPatience = time.Second
+
+// writeToken writes the fencing token to the token file. After a failure it removes the outdated file, and
+// the write is retried later. COMMAND can start without the file, because the token is also in its
+// environment.
+func (w *Command) writeToken() {
+	if w.cfg.TokenFile == "" {
+		return
+	}
+	token, late := w.cfg.Token(w.epoch), w.tokenLate.Swap(true)
+	w.writes = w.disk.Post(func() {
+		err := workload.WriteTokenFile(w.cfg.TokenFile, token)
+		w.tokenLate.Store(err != nil)
+		if err == nil {
+			if late {
+				w.cfg.Log.Info().Msg("Token file written")
+			}
+			return
+		}
+		if old, _, err := smallfile.Read(w.cfg.TokenFile); err != nil || string(old) != token+"\n" {
+			_ = os.Remove(w.cfg.TokenFile)
+		}
+		if !late {
+			w.cfg.Log.Error().Err(err).Msg("Token file not written; trying again")
+		}
+	})
+	if !async.Within(w.writes, tokenPatience) && !late {
+		w.cfg.Log.Error().Msg("Writing the token file takes too long, so the command starts without this file")
+	}
+}
+
+// TokenLate reports whether the token file still has to be written.
+func (w *Command) TokenLate() bool { return w.tokenLate.Load() }

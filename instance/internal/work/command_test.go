@@ -1,0 +1,94 @@
+package work
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/boottime"
+)
+
+type fakeKeeper struct {
+	process
+	started chan struct{}
+	echo    time.Duration
+}
+
+func (k *fakeKeeper) Started() <-chan struct{} { return k.started }
+func (k *fakeKeeper) LastEcho() time.Duration  { return k.echo }
+
+func TestDeafKeeper(t *testing.T) {
+	const ms = time.Millisecond
+	s := &config.Settings{}
+	s.Election.Delay, s.Election.Retries = 100*ms, 10 // a lease of 800 ms, so a patience of 400 ms
+	running := make(chan struct{})
+	close(running)
+	type look struct {
+		at, echo time.Duration
+		want     bool
+	}
+	for _, tt := range []struct {
+		name    string
+		started chan struct{}
+		looks   []look
+	}{
+		{"answers", running, []look{{100 * ms, 50 * ms, false}, {500 * ms, 450 * ms, false}}},
+		{"silent", running, []look{{400 * ms, 0, false}, {401 * ms, 0, false}, {430 * ms, 0, false},
+			{460 * ms, 0, true}}},
+		{"this process was stalled; the echo is read a little later", running, []look{
+			{900 * ms, 100 * ms, false}, {910 * ms, 100 * ms, false}, {920 * ms, 915 * ms, false},
+			{1000 * ms, 915 * ms, false},
+		}},
+		{"silent, answers, silent again", running, []look{
+			{500 * ms, 0, false}, {520 * ms, 510 * ms, false}, {1000 * ms, 510 * ms, false},
+			{1040 * ms, 510 * ms, false}, {1060 * ms, 510 * ms, true},
+		}},
+		{"is long in starting", make(chan struct{}), []look{{900 * ms, 0, false}, {5000 * ms, 0, false}}},
+		{"never starts", make(chan struct{}), []look{{5001 * ms, 0, false}, {5100 * ms, 0, true}}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			w, k := newCommand(alone(s), nil, nil), &fakeKeeper{started: tt.started}
+			p := &run{process: k}
+			for _, l := range tt.looks {
+				k.echo = l.echo
+				if got := w.deaf(p, l.at); got != l.want {
+					t.Errorf("at %v, last echo %v: deaf = %v, want %v", l.at, l.echo, got, l.want)
+				}
+			}
+		})
+	}
+}
+
+func (k *fakeKeeper) Pid() int { return 1 }
+
+func now() time.Duration { return boottime.Now() }
+
+func token(epoch uint64) string { return fmt.Sprintf("%020d-id", epoch) }
+
+// alone returns the configuration of work that has no instance around it.
+func alone(s *config.Settings) *Config {
+	return &Config{
+		Settings: s,
+		ID:       heartbeat.InstanceID{1},
+		Token:    token,
+		Ending:   new(Ending),
+		Publish:  func(_, _, _ string) {},
+		Exited:   func() {},
+		Flush:    func() {},
+		Stopped:  func() {},
+		Tell:     func(election.Input) {},
+		GiveUp:   func(string, election.Cause) {},
+	}
+}
+
+func mustNew(t *testing.T, cfg *Config) Work {
+	t.Helper()
+	w, err := New(*cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return w
+}

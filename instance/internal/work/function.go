@@ -1,0 +1,196 @@
+package work
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+	"github.com/interlok-ha/interlok-ha/workload"
+)
+
+// errHandedOver is the cause with which the context of Config.Function ends in a planned hand-over. If mastership
+// was lost instead, the cause is cache.ErrNotMaster.
+var errHandedOver = errors.New("node: mastership is handed over")
+
+// function runs the function Config.Function while this instance is master.
+type function struct {
+	*runner
+	keeper  *noWork // starts the helper process that reports the death of this process
+	present atomic.Pointer[workCall]
+}
+
+func newFunction(cfg *Config, sup *workload.Supervisor, keeper *noWork) *function {
+	w := &function{keeper: keeper}
+	w.runner = newRunner(cfg, sup, w)
+	return w
+}
+
+func (*function) String() string { return "work" }
+
+// workCall is one call of the function Config.Function.
+type workCall struct {
+	term   *Term
+	cancel context.CancelCauseFunc // ends the context of the function, and Term.Context
+	drain  context.CancelCauseFunc // ends the context of the function only
+	ends   chan bool               // receives true for a hand-over and false for a loss, each at most once
+	done   chan struct{}           // closed when the function has returned
+
+	// Read the fields below only after Config.Function and function.watch have both returned.
+	err     error // error that the function returned
+	expired bool  // whether the function was ended because the permission to work had expired
+}
+
+func (w *function) Open(epoch uint64) {
+	w.keeper.Post(w.keeper.start)
+	w.runner.Open(epoch)
+}
+
+func (w *function) Epoch(epoch uint64) {
+	w.Post(func() {
+		w.epoch = epoch
+		if r := w.present.Load(); r != nil {
+			r.term.epoch.Store(epoch)
+		}
+	})
+}
+
+func (w *function) end(planned bool) { w.present.Load().ends <- planned }
+
+// stopped cleans up after Config.Function has returned. It also stops the helper process that reports crashes.
+func (w *function) stopped() {
+	w.keeper.Post(w.keeper.end)
+	w.cfg.Stopped()
+}
+
+// Run blocks until ctx ends. It then stops the helper process that reports crashes.
+func (w *function) Run(ctx context.Context) error { return w.keeper.Run(ctx) }
+
+func (w *function) Abandon() bool {
+	if !w.leave() {
+		return false
+	}
+	r := w.present.Load()
+	if r == nil {
+		return true
+	}
+	r.cancel(errHandedOver)
+	return async.Within(r.done, abandonPatience)
+}
+
+// begin calls Config.Function on a new goroutine.
+func (w *function) begin() {
+	term, cancel := context.WithCancelCause(context.Background())
+	ctx, drain := context.WithCancelCause(term)
+	r := &workCall{
+		term:   &Term{ctx: term},
+		cancel: cancel,
+		drain:  drain,
+		ends:   make(chan bool, 2),
+		done:   make(chan struct{}),
+	}
+	r.term.epoch.Store(w.epoch)
+	w.present.Store(r)
+	w.cfg.Publish(admin.EventWorkloadStarted, "", "")
+	go func() {
+		defer close(r.done)
+		r.err = w.cfg.Function(ctx, r.term)
+	}()
+	go func() {
+		w.watch(r)
+		cancel(nil)
+		w.Post(func() {
+			w.present.Store(nil)
+			result, detail := workload.Result{Cause: workload.CauseExited}, "returned"
+			if r.err != nil {
+				result.Code = 1
+				detail = r.err.Error()
+			}
+			if r.expired {
+				result = workload.Result{Cause: workload.CauseExpired}
+				detail = "mastership was not renewed in time"
+			}
+			w.ended(result, detail, r.err)
+		})
+	}()
+}
+
+// watch enforces the deadlines of one call of Config.Function, and returns when that call returns. It cancels the
+// call's context when the lease expires, even if the election's goroutine hangs. If the call then does not
+// return in time, watch aborts the process.
+func (w *function) watch(r *workCall) {
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	why := "in time after the hand-over began, so this process ends: make it return when its context ends, " +
+		"or raise failover.workload.stop.timeout"
+	// stopDeadline is the time by which Config.Function must return. It is 0 until a planned hand-over begins.
+	// leaseEnd is the last known expiry of this instance's lease.
+	var stopDeadline, leaseEnd time.Duration
+	for lost := false; !lost; {
+		at := w.now()
+		until := w.guard.Load().Until
+		if until > 0 {
+			leaseEnd = until
+		}
+		if stopDeadline > 0 {
+			until = min(until, stopDeadline)
+		}
+		if at >= until {
+			r.expired = stopDeadline == 0
+			break
+		}
+		timer.Reset(until - at)
+		select {
+		case <-r.done:
+			return
+		case planned := <-r.ends:
+			lost = !planned
+			if planned {
+				stopDeadline = w.now() + w.cfg.Settings.Workload.StopTimeout
+				w.cfg.Ending.Begin()
+				r.drain(errHandedOver)
+			}
+		case <-timer.C:
+		}
+	}
+	budget := time.Duration(0)
+	if stopDeadline == 0 || w.now() < stopDeadline {
+		budget = w.cfg.Settings.StopBudget()
+		why = "in time after mastership was lost, so this process ends: make it return when its context ends, " +
+			"or raise failover.workload.fence.timeout"
+	}
+	// Mark the start of the shutdown: messages that fail after it stay in flight for the next master. If the
+	// lease has expired, use the expiry time, because Config.Function may have noticed the expiry first.
+	w.cfg.Ending.beginAt(time.Now().Add(min(0, leaseEnd-w.now())))
+	r.cancel(cache.ErrNotMaster)
+	if !async.Within(r.done, budget) {
+		w.cfg.Abort(fmt.Sprintf("the work of %s did not return %s", w.cfg.Settings.Name, why))
+		<-r.done
+	}
+}
+
+// Status reports whether Config.Function is running, and the result of its last call.
+func (w *function) Status() *admin.Workload {
+	pid := 0
+	if w.present.Load() != nil {
+		pid = os.Getpid()
+	}
+	return w.status([]string{}, pid)
+}
+
+// Term is passed to each call of Config.Function.
+type Term struct {
+	ctx   context.Context
+	epoch atomic.Uint64
+}
+
+// Context returns a context that, unlike that of the function, stays valid during a planned hand-over.
+func (t *Term) Context() context.Context { return t.ctx }
+
+// Epoch returns the present epoch. It can grow during a call.
+func (t *Term) Epoch() uint64 { return t.epoch.Load() }

@@ -1,0 +1,105 @@
+package work
+
+import (
+	"context"
+	"slices"
+
+	"github.com/rs/zerolog"
+
+	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/workload"
+)
+
+// notice holds the arguments for failover.notify.command: the new role and, on a master, the fencing token.
+type notice struct{ role, token string }
+
+// NotifierConfig has what a Notifier needs of its instance.
+type NotifierConfig struct {
+	Settings *config.Settings
+	Environ  []string
+	Token    func(epoch uint64) string
+	Now      <-chan struct{} // closed for an immediate shutdown
+	Log      zerolog.Logger
+}
+
+// NewNotifier returns a Notifier that has nothing to report yet.
+func NewNotifier(cfg NotifierConfig) *Notifier {
+	return &Notifier{cfg: cfg, next: make(chan notice, 1)}
+}
+
+// Notifier runs failover.notify.command when the role of this instance changes. If the role changes several
+// times while the command runs, the next run reports only the newest role.
+type Notifier struct {
+	cfg  NotifierConfig
+	last notice      // last notice that Observe has sent; only the election's goroutine uses it
+	next chan notice // next notice to report; has a buffer for one
+}
+
+// Observe queues a notification when this instance's role or token changes. It runs on the election's
+// goroutine.
+func (t *Notifier) Observe(e election.Event) {
+	var now notice
+	switch {
+	case e.Type == election.EventEpoch, e.Type == election.EventState && e.State == heartbeat.StateMaster:
+		now = notice{"master", t.cfg.Token(e.Epoch)}
+	case e.Type == election.EventState && (e.State == heartbeat.StateSlave || e.State == heartbeat.StateFault):
+		now.role = e.State.String()
+	default:
+		return
+	}
+	if now == t.last { // no change, for example because a slave has tried in vain to become master
+		return
+	}
+	t.last = now
+	select {
+	case <-t.next:
+	default:
+	}
+	t.next <- now
+}
+
+// Run runs failover.notify.command for each notice until ctx ends, and then once more with the role
+// "stopped".
+func (t *Notifier) Run(ctx context.Context) error {
+	for ctx.Err() == nil {
+		select {
+		case now := <-t.next:
+			t.run(now, t.cfg.Now)
+		case <-ctx.Done():
+		}
+	}
+	t.run(notice{role: "stopped"}, nil)
+	return nil
+}
+
+// run executes failover.notify.command once. It kills the command if the abort channel is closed.
+func (t *Notifier) run(now notice, abort <-chan struct{}) {
+	command := notification(t.cfg.Settings, now)
+	if len(command) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), workload.NotifyTimeout)
+	defer cancel()
+	go func() {
+		select {
+		case <-abort:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	if err := workload.Notify(ctx, workload.NotifyTimeout, command, t.cfg.Environ); err != nil {
+		t.cfg.Log.Warn().Err(err).Str("role", now.role).
+			Msg("The notification failed: failover.notify.command did not succeed")
+	}
+}
+
+// notification returns the command line that reports a change of role: failover.notify.command and its
+// arguments. It returns nil if no such command is configured.
+func notification(s *config.Settings, now notice) []string {
+	if len(s.Notify) == 0 {
+		return nil
+	}
+	return append(slices.Clone(s.Notify), now.role, s.Cluster, s.Name, now.token)
+}

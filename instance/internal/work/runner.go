@@ -1,0 +1,184 @@
+package work
+
+import (
+	"cmp"
+	"sync/atomic"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+	"github.com/interlok-ha/interlok-ha/internal/boottime"
+	"github.com/interlok-ha/interlok-ha/workload"
+)
+
+// runner runs the user's command or function while this instance is master (from Open to Stop) and its lease
+// is valid. All its actions go through one queue, so they never overlap.
+type runner struct {
+	async.Queue
+	cfg  *Config
+	sup  *workload.Supervisor
+	now  func() time.Duration
+	task task
+
+	guard    atomic.Pointer[election.Guard]
+	state    atomic.Value // string with the value for admin.Workload.State
+	restarts atomic.Int64
+	exit     atomic.Pointer[admin.Exit]
+	left     atomic.Bool // whether this instance is leaving the cluster, so that no work may start any more
+
+	// The fields below need no lock, because only the queue's functions use them, one at a time.
+	wanted  bool // whether the command or function should run: true after Open, false after Stop
+	late    bool // whether a start waits for the next renewal of the permission to work
+	running bool
+	epoch   uint64
+	timer   *time.Timer // starts the command or function again after a pause
+}
+
+// task is the kind of work that a runner runs: a command or a function.
+type task interface {
+	// begin starts the command or function, and arranges for runner.ended to be called when it exits.
+	begin()
+	// end ends the command or function. In a planned hand-over it gets time to finish what it is doing.
+	end(planned bool)
+	// stopped is called once runner.Stop has taken effect and the command or function is no longer running.
+	stopped()
+	// String returns the name of the task in log messages: command or work.
+	String() string
+}
+
+func newRunner(cfg *Config, sup *workload.Supervisor, t task) *runner {
+	return &runner{cfg: cfg, sup: sup, now: boottime.Now, task: t}
+}
+
+func (r *runner) Open(epoch uint64) {
+	r.Post(func() {
+		r.cfg.Floating.Wait()
+		r.wanted = true
+		r.epoch = epoch
+		r.start()
+	})
+}
+
+func (r *runner) Guard(g election.Guard) {
+	if was := r.guard.Swap(&g); was != nil && g.Until > was.Until {
+		r.Post(func() {
+			if r.late {
+				r.start()
+			}
+		})
+	}
+}
+
+func (r *runner) Stop(planned bool) {
+	r.Post(func() {
+		// The instance has called this already, but since then a restart of the command or function may have
+		// called Finish.
+		r.cfg.Ending.Begin()
+		r.wanted = false
+		if r.timer != nil {
+			r.timer.Stop()
+		}
+		if !r.running {
+			r.set("stopped")
+			r.task.stopped()
+			return
+		}
+		r.set("stopping")
+		r.task.end(planned)
+	})
+}
+
+// leave prevents all future starts of the command or function, and waits for a start that is in progress. It
+// returns false if that wait times out.
+func (r *runner) leave() bool {
+	r.left.Store(true)
+	return async.Within(r.Post(func() {}), abandonPatience)
+}
+
+func (r *runner) set(state string) { r.state.Store(state) }
+
+// start starts the user's command or function, unless it is running or no longer wanted. If the lease has
+// expired, the start waits for the next renewal.
+func (r *runner) start() {
+	if !r.wanted || r.running || r.left.Load() {
+		return
+	}
+	r.late = !r.guard.Load().Open(r.now())
+	if r.late {
+		return
+	}
+	r.running = true
+	r.set("running")
+	r.cfg.Health.Work(true)
+	r.task.begin()
+}
+
+// ended handles the exit of the command or function. The restart policy decides what follows: a restart, a
+// hand-over, or the shutdown of this instance. In the last case, the instance returns workErr if it is not nil.
+func (r *runner) ended(result workload.Result, detail string, workErr error) {
+	r.running = false
+	r.set("stopped")
+	r.exit.Store(&admin.Exit{Time: admin.Time{Time: time.Now()}, Result: detail})
+	r.cfg.Health.Work(false)
+	r.cfg.Exited()
+	r.cfg.Publish(admin.EventWorkloadExited, "", detail)
+	if !r.wanted {
+		r.task.stopped()
+		return
+	}
+	switch d := r.sup.Next(r.now(), result); d.Action {
+	case workload.ActionRestart:
+		r.cfg.Log.Warn().Str("result", detail).Stringer("after", d.After).
+			Msgf("The %v ended; starting it again", r.task)
+		r.restarts.Add(1)
+		r.set("waiting")
+		r.timer = time.AfterFunc(d.After, func() { r.Post(r.start) })
+	case workload.ActionResign:
+		r.cfg.Log.Error().Str("result", detail).Msgf("The %v fails too often; giving mastership up", r.task)
+		r.cfg.Tell(election.Handover{
+			NoClaimFor: d.NoClaimFor,
+			Reason:     "the " + r.task.String() + " fails too often",
+			Cause:      election.CauseWorkload,
+		})
+	case workload.ActionGoodbye:
+		r.cfg.Log.Info().Str("result", detail).Msgf("The %v has ended; leaving the cluster", r.task)
+		r.cfg.Quit(d.Code, workErr)
+	case workload.ActionNone:
+		r.restartStopped(result)
+	}
+}
+
+// restartStopped restarts a command or function that this instance stopped, because the fencing token changed
+// or the lease expired. Before the restart, it stores the last run's progress reports in the cache.
+func (r *runner) restartStopped(result workload.Result) {
+	switch result.Cause {
+	case workload.CauseKilled: // the caller of Kill decides what happens next
+		return
+	case workload.CauseExpired:
+		r.cfg.Log.Warn().
+			Msgf("The %v ended because mastership was not renewed in time; "+
+				"it starts again if mastership is renewed", r.task)
+	}
+	go func() {
+		r.cfg.Flush()
+		r.Post(func() {
+			if r.wanted && !r.running {
+				r.cfg.Ending.Finish()
+				r.start()
+			}
+		})
+	}()
+}
+
+// status returns the state of the command or function for the API.
+func (r *runner) status(command []string, pid int) *admin.Workload {
+	state, _ := r.state.Load().(string)
+	return &admin.Workload{
+		Command:  command,
+		State:    cmp.Or(state, "stopped"),
+		PID:      pid,
+		Restarts: int(r.restarts.Load()),
+		LastExit: r.exit.Load(),
+	}
+}

@@ -1,0 +1,223 @@
+package work
+
+import (
+	"context"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
+	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+	"github.com/interlok-ha/interlok-ha/workload"
+)
+
+// Maintain does the periodic upkeep of COMMAND. While this instance is
+// eligible to become master, Maintain also keeps a helper process ready to start COMMAND.
+func (w *Command) Maintain(why heartbeat.Reasons) {
+	w.Post(func() {
+		if !w.running && w.cfg.Settings.Workload.Standby != config.StandbyWarm && w.cfg.Cgroup.End() {
+			w.cfg.Log.Warn().Str("cgroup", w.cfg.Cgroup.Dir).
+				Msg("Killed processes that ran in the command's cgroup, because the command may run only on the master")
+		}
+		w.barred = why.Has(heartbeat.ReasonWitness | heartbeat.ReasonMirror | heartbeat.ReasonDrained)
+		if w.barred {
+			w.retire()
+		} else {
+			w.prepare()
+		}
+		// On a slave too, which is not ready until the file can be written.
+		if w.tokenLate.Load() && (w.writes == nil || async.Within(w.writes, 0)) {
+			w.writeToken()
+		}
+	})
+}
+
+// Idle reports whether the master's COMMAND has not called interlok-ha wait yet. If COMMAND works and has no
+// process in its cgroup, Idle returns the path of that cgroup.
+func (w *Command) Idle() (waitNotCalled bool, emptyCgroup string) {
+	r := w.proc.Load()
+	if r == nil || !r.works.Load() {
+		return r != nil, ""
+	}
+	if cgroup := w.cfg.Cgroup; cgroup.Dir != "" && cgroup.Gate == "" && cgroup.Empty() {
+		return false, cgroup.Dir
+	}
+	return false, ""
+}
+
+// prepare starts a helper process in advance, so that COMMAND starts at once when this instance becomes
+// master. With failover.workload.standby=warm that process starts COMMAND now, and COMMAND waits for
+// mastership.
+func (w *Command) prepare() {
+	hasKeeper := w.ready.Load() != nil || w.wanted || w.running
+	needsNone := w.barred || w.left.Load()
+	if hasKeeper || needsNone || w.now() < w.pause {
+		return
+	}
+	r, err := w.keeper()
+	// Not logged, because there is another attempt when this instance becomes master, and its failure is logged.
+	if err != nil {
+		w.pause = w.now() + w.spare.Next(w.now(), workload.FailedStart(err)).After
+		w.failing.Store(true)
+		return
+	}
+	w.ready.Store(r)
+	if r.works.Load() { // with warm standby, COMMAND may still fail until it has called interlok-ha wait
+		w.failing.Store(false)
+	}
+}
+
+// retire stops the helper process that is waiting to start COMMAND. The periodic check (Command.Maintain) starts
+// a new one if needed.
+func (w *Command) retire() {
+	if r := w.ready.Load(); r != nil {
+		r.replaced = true
+		r.Stop(w.cfg.Settings.Workload.StopTimeout)
+	}
+}
+
+// keeper starts and returns a keeper: the helper process that runs COMMAND. The keeper starts COMMAND when
+// its Begin method is called, or at once with failover.workload.standby=warm.
+func (w *Command) keeper() (*run, error) {
+	cfg, started := w.cfg.keeperConfig()
+	defer started()
+	warm := w.cfg.Settings.Workload.Standby == config.StandbyWarm
+	w.apiToken = w.cfg.Port.Renew()
+	term := w.termOf(0)
+	if warm { // COMMAND gets the token later, from interlok-ha wait
+		term.Token = ""
+	}
+	cfg.Command = w.cfg.Command
+	cfg.Env = w.cfg.Environ
+	cfg.Cgroup = w.cfg.Cgroup
+	cfg.Standby = warm
+	cfg.Stdin = w.cfg.Stdin
+	cfg.Stdout = w.cfg.Stdout
+	cfg.StopSignal = string(w.cfg.Settings.Workload.StopSignal)
+	cfg.StopMain = w.cfg.Settings.Workload.StopMode == config.StopMixed
+	p, err := w.launch(cfg, term)
+	if err != nil {
+		return nil, err
+	}
+	r := &run{process: p}
+	r.works.Store(!warm)
+	go func() {
+		<-p.Done()
+		w.Post(func() { w.keeperExited(r) })
+	}()
+	return r, nil
+}
+
+// termOf describes a term of mastership (epoch, fencing token and so on) for COMMAND's environment variables.
+// Pass epoch 0 on a slave.
+func (w *Command) termOf(epoch uint64) workload.Reign {
+	return workload.Reign{
+		Token:     w.cfg.Token(epoch),
+		Epoch:     epoch,
+		Cluster:   w.cfg.Settings.Cluster,
+		Instance:  w.cfg.Settings.Name,
+		ID:        w.cfg.ID,
+		Socket:    w.cfg.SocketPath,
+		TokenFile: w.cfg.TokenFile,
+		URL:       w.cfg.Port.URL(),
+		APIToken:  w.apiToken,
+	}
+}
+
+// keeperExited handles the exit of a helper process. If the process was active, this counts as the end of
+// COMMAND. If it was on standby, it is replaced after a pause.
+func (w *Command) keeperExited(r *run) {
+	result := r.Result()
+	switch r {
+	case w.proc.Load():
+		w.proc.Store(nil)
+		// The old token is no longer valid, so remaining processes of COMMAND cannot use the API.
+		w.apiToken = w.cfg.Port.Renew()
+		switch {
+		case r.replaced:
+			result.Cause = workload.CauseStopped
+		case !r.works.Load() && result.Cause == workload.CauseExited:
+			// Exit code 0 counts as a failure too, because COMMAND never began to work.
+			result.Code = max(result.Code, 1)
+		}
+		w.ended(result, result.String(), nil)
+	case w.ready.Load():
+		w.ready.Store(nil)
+		d := w.spare.Next(w.now(), result)
+		w.pause = w.now() + d.After
+		if d.Action == workload.ActionRestart {
+			w.failing.Store(true)
+			w.cfg.Log.Warn().Stringer("result", result).Stringer("after", d.After).
+				Msg("The standby process for the command has exited; restarting it")
+		}
+	}
+}
+
+// Wait implements `interlok-ha wait`. It blocks until COMMAND may work, and returns the variables to add to
+// COMMAND's environment. pid is the calling process, which must be COMMAND or one of its descendants. If w is
+// nil, Wait refuses.
+func (w *Command) Wait(ctx context.Context, pid int) (map[string]string, error) {
+	var r *run
+	if w != nil {
+		r = w.runOf(pid)
+	}
+	if r == nil {
+		return nil, apierror.New(admin.KindRefused,
+			"only the command of this instance, and the processes that it starts, can wait for mastership",
+			"call it in COMMAND: interlok-ha run --set failover.workload.standby=warm -- COMMAND")
+	}
+	r.waits.Store(true)
+	w.failing.Store(false)
+	ended := apierror.New(admin.KindRefused, "the command is being ended", "")
+	select {
+	case <-r.Bounded():
+	case <-r.Done():
+		return nil, ended
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	// Check again that this instance is master, because it may have lost mastership during the wait above.
+	var env map[string]string
+	decided := w.Post(func() {
+		current := r == w.proc.Load() && w.wanted && !r.replaced
+		if !current || !w.guard.Load().Open(w.now()) {
+			return
+		}
+		if !r.works.Swap(true) {
+			w.cfg.Health.Work(true)
+			w.cfg.Log.Info().Msg("The command works")
+		}
+		env = map[string]string{}
+		for _, kv := range w.termOf(w.epoch).Environ() {
+			k, v, _ := strings.Cut(kv, "=")
+			env[k] = v
+		}
+	})
+	select {
+	case <-decided:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	if env == nil {
+		return nil, ended
+	}
+	return env, nil
+}
+
+// runOf returns the helper process that is an ancestor of the process pid, or nil if there is none.
+func (w *Command) runOf(pid int) *run {
+	for _, r := range []*run{w.ready.Load(), w.proc.Load()} {
+		if r != nil && (pid == admin.CommandPID || r.Runs(pid)) {
+			return r
+		}
+	}
+	return nil
+}
+
+// ReplaceKeeper replaces the keeper that waits to start COMMAND, because the listener that it has inherited is
+// outdated.
+func (w *Command) ReplaceKeeper() { w.Post(w.retire) }
+
+// StandbyFails reports whether the keeper that should wait to start COMMAND has ended, or could not be started.
+func (w *Command) StandbyFails() bool { return w.failing.Load() }

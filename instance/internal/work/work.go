@@ -1,0 +1,193 @@
+// Package work runs what the user has configured: the command or function on the master, the command in
+// standby, the fence command and the notifications. Start reading at [New] and at the type runner.
+//
+// The keeper is a helper process. It starts the command, ends its process tree when this instance may no longer
+// work, and reports the death of this instance to the peers.
+package work
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+	"os"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/failover"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+	"github.com/interlok-ha/interlok-ha/internal/vip"
+	"github.com/interlok-ha/interlok-ha/workload"
+)
+
+// Config has what the command or function needs of its instance.
+type Config struct {
+	Settings *config.Settings
+	ID       heartbeat.InstanceID
+	Log      zerolog.Logger
+
+	// Command or Function is what runs on the master. At most one of them is set.
+	Command  []string
+	Function func(context.Context, *Term) error
+
+	// The surroundings of Command.
+	Environ               []string
+	Cgroup                workload.Cgroup
+	Stdin, Stdout, Stderr *os.File
+	Forward               <-chan os.Signal // signals to pass on
+	Now                   <-chan struct{}  // closed for an immediate shutdown
+	SocketPath            string
+	Port                  *admin.CommandPort // may be nil
+	Token                 func(epoch uint64) string
+	TokenFile             string // empty if there are no tokens
+
+	// Keeper makes the keeper report the death of this process, also without Command. It answers at the socket
+	// that Listener returns, and proves the report by Secret. Listener is nil if the protocol has no such reports.
+	Keeper   bool
+	Listener func() (*os.File, error)
+	Secret   [32]byte
+	Lock     *os.File // lock on the state directory
+
+	// What accompanies the work. Health and Floating may be nil.
+	Health   *workload.Health
+	Floating *vip.Holder
+	Ending   *Ending
+
+	Publish func(kind, peer, detail string)        // publishes an event
+	Exited  func()                                 // called after each exit of the command or function
+	Flush   func()                                 // waits briefly until the hook events are in the cache
+	Stopped func()                                 // called when Stop has taken effect; must not block
+	Tell    func(election.Input)                   // passes an input to the election
+	GiveUp  func(why string, cause election.Cause) // starts a hand-over; must not block
+	Quit    func(code int, err error)              // ends this instance, because the work has ended for good
+	Abort   func(why string)                       // ends the process, because Function does not return
+}
+
+// New prepares the command or function. It starts nothing yet.
+func New(cfg Config) (Work, error) {
+	none := &noWork{cfg: &cfg}
+	if len(cfg.Command) == 0 && cfg.Function == nil {
+		return none, nil
+	}
+	cfg.Cgroup.End() // kills what is left from an earlier run, whose keeper died before it could do so
+	w := cfg.Settings.Workload
+	policy := workload.Policy{
+		Restart: workload.Restart(w.Restart),
+		Delay:   w.RestartDelay,
+		Limit:   w.RestartLimit,
+		Window:  w.Window,
+	}
+	sup, err := workload.NewSupervisor(policy)
+	if err != nil {
+		return nil, err
+	}
+	if cfg.Function != nil {
+		return newFunction(&cfg, sup, none), nil
+	}
+	policy.Restart = workload.RestartAlways
+	policy.Delay = max(w.RestartDelay, time.Second)
+	policy.Limit = math.MaxInt
+	spare, err := workload.NewSupervisor(policy)
+	return newCommand(&cfg, sup, spare), cmp.Or(err, workload.BecomeSubreaper())
+}
+
+// Work is what runs on the master. Three types implement it: [Command] runs a program, function calls a Go
+// function, and noWork is used if neither is configured.
+type Work interface {
+	failover.Work
+	Run(ctx context.Context) error
+	// Abandon is the last resort at shutdown: it kills the command or cancels the function, and waits for it
+	// to end. It returns false if the wait times out.
+	Abandon() bool
+	// Status returns the state of the command or function for the API, or nil if neither is configured.
+	Status() *admin.Workload
+}
+
+// abandonPatience is how long Abandon waits for the end of the command or function.
+const abandonPatience = 5 * time.Second
+
+// noWork stands in when no command or function is configured. On the master it still runs a helper process,
+// which notifies the peers at once if this process dies.
+type noWork struct {
+	async.Queue
+	cfg    *Config
+	keeper *workload.Process // helper process, or nil if none runs; only functions in the queue use it
+}
+
+func (*noWork) Guard(election.Guard)    {}
+func (*noWork) Epoch(uint64)            {}
+func (*noWork) Abandon() bool           { return true }
+func (*noWork) Status() *admin.Workload { return nil }
+
+func (w *noWork) Open(uint64) {
+	w.cfg.Health.Work(true)
+	w.Post(w.start)
+}
+
+func (w *noWork) Stop(bool) {
+	w.cfg.Health.Work(false)
+	w.Post(w.end)
+	w.cfg.Stopped()
+}
+
+// Run blocks until ctx ends, and then kills the helper process.
+func (w *noWork) Run(ctx context.Context) error {
+	<-ctx.Done()
+	<-w.Post(w.end)
+	return nil
+}
+
+// end kills the helper process and waits for its exit. The next term as master starts a new one.
+func (w *noWork) end() {
+	if w.keeper != nil {
+		w.keeper.Kill()
+		<-w.keeper.Done()
+		w.keeper = nil
+	}
+}
+
+func (w *noWork) start() {
+	if !w.cfg.Keeper {
+		return
+	}
+	cfg, started := w.cfg.keeperConfig()
+	defer started()
+	if cfg.Obituary == nil {
+		return
+	}
+	var err error
+	w.keeper, err = workload.StartBare(cfg, workload.Reign{ID: w.cfg.ID})
+	if err != nil && !errors.Is(err, workload.ErrUnsupported) {
+		w.cfg.Log.Warn().Err(err).
+			Msg("Cannot start the helper process that reports crashes; " +
+				"peers will detect a crash of this instance only by missing heartbeats")
+	}
+}
+
+// keeperConfig returns the configuration of the keeper, the helper process that cleans up and notifies the
+// peers if this process dies. Call the second result once the keeper is launched: it closes this process's
+// copy of the keeper's socket.
+func (c *Config) keeperConfig() (cfg workload.Config, started func()) {
+	// The helper process inherits the lock on the state directory. So if this instance is killed, its
+	// replacement cannot start until the old COMMAND is dead.
+	cfg = workload.Config{
+		HoldFiles: []*os.File{c.Lock}, Stderr: c.Stderr, Log: c.Log,
+		Addresses: c.Settings.Network.Addresses, Notify: notification(c.Settings, notice{role: "stopped"}),
+	}
+	if !c.Keeper || c.Listener == nil {
+		return cfg, func() {}
+	}
+	f, err := c.Listener()
+	if err != nil {
+		c.Log.Warn().Err(err).
+			Msg("Cannot set up crash reporting; peers will detect a crash of this instance only by missing heartbeats")
+		return cfg, func() {}
+	}
+	cfg.Obituary = &workload.Obituary{Listener: f, Instance: c.ID, Secret: c.Secret, Linger: c.Settings.Down()}
+	return cfg, func() { _ = f.Close() }
+}

@@ -1,0 +1,68 @@
+package instance
+
+import (
+	"errors"
+	"net"
+	"net/netip"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+)
+
+// When a peer's heartbeats stop, this instance tries to connect to the peer's cache port. A refusal means
+// that the host is up and the peer has stopped. If there is no answer, the network may have failed.
+
+// maxProbes limits the concurrent connection attempts to silent peers. On an overloaded machine all peers
+// seem silent, and probing them all at once would add to the load.
+const maxProbes = 4
+
+// probes is a limiter for concurrent calls of Node.probe, which checks whether a silent peer is dead.
+type probes struct {
+	slots  chan struct{}
+	silent sync.Map // ids of silent peers that are not probed yet; an id is removed if the peer sends again
+}
+
+// run waits for a free slot and then probes a silent peer, unless the peer has sent a heartbeat in the
+// meantime. If the peer is the master, run does not wait for a slot.
+func (p *probes) run(peer heartbeat.InstanceID, master bool, probe func()) {
+	if !master {
+		p.slots <- struct{}{}
+		defer func() { <-p.slots }()
+	}
+	if _, silent := p.silent.LoadAndDelete(peer); silent {
+		probe()
+	}
+}
+
+// probe connects to the cache port of a silent peer to find out whether the peer is dead. If the peer has
+// crashed, a helper process that outlives it answers on that port and reports the death.
+func (n *Node) probe(peer heartbeat.InstanceID, addr netip.AddrPort) {
+	c, err := net.DialTimeout("tcp", addr.String(), n.s.Down()/4)
+	if errors.Is(err, syscall.ECONNREFUSED) {
+		n.tell(election.Refused{Peer: peer})
+	}
+	if err != nil {
+		return
+	}
+	defer func() { _ = c.Close() }()
+	_ = c.SetReadDeadline(time.Now().Add(n.s.Every())) // a living instance sends nothing here, so do not wait long
+	if o, err := cache.ReadObituary(c); err == nil {
+		n.died(o)
+	}
+}
+
+// died reports a peer's death to the election.
+func (n *Node) died(o cache.Obituary) { n.tell(death(o, now())) }
+
+// death converts a report of a peer's death to a message for the election. The second argument is the time at
+// which the report arrived.
+func death(o cache.Obituary, now time.Duration) election.Died {
+	return election.Died{
+		Obituary: heartbeat.Obituary{Instance: heartbeat.InstanceID(o.Instance), Secret: o.Secret},
+		At:       now - o.Age,
+	}
+}
