@@ -22,6 +22,7 @@ const (
 	ProblemUnresolved       = "unresolved"
 	ProblemKey              = "key"
 	ProblemCacheUnreachable = "cache-unreachable"
+	ProblemCommit           = "commit"
 	ProblemInterface        = "interface"
 	ProblemClone            = "clone"
 	ProblemFault            = "fault"
@@ -125,6 +126,13 @@ var problemTable = []ProblemEntry{
 		Code:    ProblemCacheUnreachable,
 		Meaning: "Heartbeats of an instance arrive, but its cache's port is closed, so nothing is replicated.",
 		Remedy:  "Open the port for TCP and UDP; `failover.cache.bind` sets a fixed one.",
+	},
+	{
+		Code: ProblemCommit,
+		Meaning: "Nothing is committed, or less safely than the settings say, " +
+			"or a stale copy waits for the machine that has the committed entries.",
+		Remedy: "Start or repair the voters that keep a copy. `promote --force` gives up what only they have.",
+		Manual: "cache.md#what-a-put-promises",
 	},
 	{
 		Code: ProblemInterface,

@@ -173,6 +173,11 @@ type Cache struct {
 	CopyingPercent *int `json:"copyingPercent,omitempty"`
 	// Lost is set if this master may be missing entries that the previous master had. It explains why.
 	Lost string `json:"lost,omitempty"`
+	// Commit says where voters with a quorum have a synchronous put or a fence before it is acknowledged: "memory"
+	// or "disk". It is empty without a quorum.
+	Commit string `json:"commit,omitempty"`
+	// CommitWhy says why Commit is not what failover.cache.commit asks for, if it is not.
+	CommitWhy string `json:"commitWhy,omitempty"`
 }
 
 // Settings contains the settings that should be the same on all instances of a cluster.

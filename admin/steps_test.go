@@ -111,7 +111,7 @@ func TestStepsRefused(t *testing.T) {
 		{"bracket for brace", `{"id":"m"]`, 400, "the body is no JSON", ""},
 		{"not UTF-8", with(`"error":"` + "\xff" + `"`), 400, "not UTF-8", "payloadEncoding"},
 		{"array in array", second("[]"), 400, "steps[1]: cannot unmarshal array", ""},
-		{"unknown field", second(with(`"stepp":"x"`)), 400, `steps[1]: the field \"stepp\" is unknown`, "known are: id, kind, step, instance, phase, error, fence, once, payload, payloadEncoding"},
+		{"unknown field", second(with(`"stepp":"x"`)), 400, `steps[1]: the field \"stepp\" is unknown`, "known are: id, kind, step, instance, phase, error, fence, alone, once, payload, payloadEncoding"},
 		{"other letters", with(`"ID":"x"`), 400, `the field \"ID\" is unknown`, ""},
 		{"twice", second(with(`"id":"x"`)), 400, `steps[1]: the field \"id\" is unknown, null, or given twice`, ""},
 		{"number for text", second(`{"id":17}`), 400, "steps[1]: cannot unmarshal number into Go struct field Step.id", ""},

@@ -20,6 +20,6 @@
 // With [Config].Dir each instance also keeps its copy on disk, at most a second behind.
 //
 // In asynchronous mode, entries that no slave had received when the master died are lost. In synchronous
-// mode, every slave in sync has the entry when its put returns nil. PROTOCOL.md §10 describes the limits of
-// this guarantee.
+// mode, every slave in sync has the entry when its put returns nil. With [Config].Quorum voters with a quorum
+// have it too, and with [Config].Durable on disk. docs/cache.md says what each of these survives.
 package cache

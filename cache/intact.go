@@ -22,17 +22,20 @@ type Integrity struct {
 	Intact  bool // this copy has all that was committed with this instance's votes
 	Durable bool // Config.Durable is set, and has been while this copy was intact
 	None    bool // this instance keeps no copy, because of Config.NoCopy or for lack of memory
+	// Fault says why a copy with Config.Durable cannot be written, so that its votes count for no further record.
+	Fault string
 }
 
 // Integrity returns what this copy proves about committed records.
 func (c *Cache) Integrity() Integrity {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return Integrity{
-		Intact:  c.intact,
-		Durable: c.cfg.Durable && c.disk.vouched,
-		None:    c.cfg.NoCopy || c.short && !c.leading,
+	is := Integrity{Intact: c.intact, None: c.cfg.NoCopy || c.short && !c.leading}
+	if c.cfg.Durable {
+		is.Durable = c.disk.vouched
+		is.Fault = c.disk.fault
 	}
+	return is
 }
 
 // becomeIntact notes that this copy has all records that are committed.

@@ -24,6 +24,9 @@ func (n *Node) localFacts(v election.View) *diagnose.Facts {
 	if fault := n.machine.disk.Load(); fault != nil {
 		f.DiskFault = *fault
 	}
+	if f.DiskFault == "" { // a master that cannot commit on its own disk hands over, if a slave can
+		f.DiskFault = n.cache.Integrity().Fault
+	}
 	f.DiskHangs = n.machine.hangs.Load()
 	f.MemoryFull = n.machine.full.Load()
 	f.Fencing = n.fence.Waiting()

@@ -9,7 +9,7 @@
 // message was done.
 //
 // A Mirror can also fence a step, which means that the step runs only after the slaves have recorded its
-// start. [Mirror.Fence] returns nil once all slaves in sync, and at least one, have the entry which says that the
+// start. [Mirror.Fence] returns nil once the cache has committed the entry which says that the
 // step has started. So a successor that has this entry knows every fenced step that may have published.
 //
 // What a successor may rely on:

@@ -51,6 +51,9 @@ groups:
             {{- else if eq $labels.code "cache-unreachable" -}}
             Heartbeats of an instance arrive, but its cache's port is closed, so nothing is replicated.
             Open the port for TCP and UDP; `failover.cache.bind` sets a fixed one.
+            {{- else if eq $labels.code "commit" -}}
+            Nothing is committed, or less safely than the settings say, or a stale copy waits for the machine that has the committed entries.
+            Start or repair the voters that keep a copy. `promote --force` gives up what only they have.
             {{- else if eq $labels.code "interface" -}}
             An interface of the heartbeats or of a floating address has no carrier, or the cache cannot listen at a new address.
             Check the link. The log says why the cache cannot listen.

@@ -29,7 +29,7 @@
 // # Fence
 //
 // A step made with [Fence] runs only after every [Fencer] among the plugins has
-// agreed. The failover plugin agrees when the slaves in sync have stored that the
+// agreed. The failover plugin agrees when the cache has committed that the
 // step started. So before a fenced producer publishes anything, any successor of this
 // master knows that the step has started. This costs a round trip to the slaves for
 // each run of the step. A successor does not learn how the step ended. Messages are

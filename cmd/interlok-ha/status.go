@@ -85,6 +85,11 @@ func (out *screen) status(s admin.Status) {
 			standing = out.yellow(fmt.Sprintf("copying %d %%", *c.CopyingPercent))
 		}
 		out.field("cache", fmt.Sprintf("%s  %s, %d in flight, %s", c.Name, count(c.Entries, "entry", "entries"), c.InFlight, standing))
+		if c.CommitWhy != "" {
+			out.field("commit", out.yellow(c.Commit+", not disk: "+c.CommitWhy))
+		} else if c.Commit != "" {
+			out.field("commit", c.Commit)
+		}
 		if c.Lost != "" {
 			out.field("", out.yellow(c.Lost))
 		}

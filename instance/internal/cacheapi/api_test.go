@@ -13,6 +13,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
@@ -396,6 +397,6 @@ func TestListAdvises(t *testing.T) {
 
 // cacheSection returns what the status says about the cache of a.
 func cacheSection(a API, rest admin.Status) *admin.Cache {
-	f := diagnose.Facts{Cache: a.cfg.Cache.Status(), CacheLoss: a.cfg.Loss()}
+	f := diagnose.Facts{Cache: a.cfg.Cache.Status(), CacheLoss: a.cfg.Loss(), Settings: &config.Settings{}}
 	return f.CacheSection(rest)
 }

@@ -77,6 +77,9 @@ func setAside(f *Facts, l *findings) {
 // instances.
 func (f *Facts) CacheSection(rest admin.Status) *admin.Cache {
 	s := &admin.Cache{Name: cache.DefaultName, Seq: f.Cache.Pos.N, InSync: []string{}}
+	where, why := f.commitInEffect()
+	s.Commit = string(where)
+	s.CommitWhy = why
 	for _, c := range f.Cache.Caches {
 		if c.Spec.Name == cache.DefaultName {
 			s.Entries = c.Entries

@@ -34,10 +34,11 @@ var (
 
 // ElectionChecks are the checks of an instance that holds elections.
 var ElectionChecks = &Checks{
-	certain: slices.Concat(certainChecks, []check{noCandidate}),
+	certain: slices.Concat(certainChecks, []check{noCandidate, commitsStall, lacksCommitted}),
 	transient: slices.Concat([]check{
 		noMaster, votersNotAgreed, noRedundancy, forcedMaster, memberGone, fenceIsSlow, idleMaster, witnessFails,
-		livePeers, masterCacheUnreachable, noMulticast, otherKey, unresolved, noCarrier,
+		livePeers, masterCacheUnreachable, noMulticast, otherKey, unresolved, noCarrier, commitsAlone,
+		commitsInMemory,
 	}, transientChecks),
 	patience: (*config.Settings).Down,
 	advice:   []check{adviseKey, adviseQuorum},

@@ -212,6 +212,15 @@ var problemCases = []struct {
 		f.Cache.Followers = f.Cache.Followers[:1]
 		f.View.Peers[1].Age = lease
 	}, "", ""},
+	{"no commit", asMaster, func(f *Facts) { f.Cache.Stalled = lease }, "commit stalled!", "for 5s"},
+	{"a slow commit", asMaster, func(f *Facts) { f.Cache.Stalled = lease - 1 }, "", ""},
+	{"a stale copy", alone, func(f *Facts) { f.View.Commit.Lacking = "x" }, "no-master, commit lacking!", ": x$"},
+	{"borrowed votes", asMaster, func(f *Facts) { f.View.Commit.Borrowing = true }, "commit alone", ""},
+	{"one voter in memory", nil, func(f *Facts) {
+		f.Settings.Cache.Commit = config.CommitDisk
+		f.View.Commit.InMemory = []string{"b"}
+	}, "commit memory", "only on b:"},
+	{"all voters in memory", nil, func(f *Facts) { f.View.Commit.InMemory = []string{"a", "b"} }, "", ""},
 	{"the master starts", nil, func(f *Facts) { f.View.Peers[0].Why = heartbeat.ReasonStarting }, "standby m", ""},
 	{"the master fails", nil, func(f *Facts) { f.View.Peers[0].Why = heartbeat.ReasonCommand }, "standby m", ""},
 	{"the master lacks memory", nil, func(f *Facts) { f.View.Peers[0].Why = heartbeat.ReasonMemory }, "", ""},

@@ -1,0 +1,67 @@
+package diagnose
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/config"
+)
+
+// This file has the checks about commits by a quorum, and their part of the status.
+
+// commitsStall finds a master on which writes or fences wait, and nothing is committed.
+func commitsStall(f *Facts, l *findings) {
+	l.add(f.Cache.Stalled >= f.Settings.Down(), admin.ProblemCommit, "stalled",
+		"nothing has been committed for %v, so synchronous puts and fences wait: too few voters have a copy that "+
+			"keeps up; look at their disks and at interlok-ha cache stats",
+		f.Cache.Stalled.Round(time.Second))
+}
+
+// lacksCommitted finds a slave that does not take over, because committed entries may be on another machine only.
+func lacksCommitted(f *Facts, l *findings) {
+	why := f.View.Commit.Lacking
+	l.add(why != "" && f.View.NoMajority == "", admin.ProblemCommit, "lacking",
+		"this instance does not take over: %s", why)
+}
+
+// commitsAlone finds a master that commits with borrowed votes.
+func commitsAlone(f *Facts, l *findings) {
+	l.add(f.View.Commit.Borrowing, admin.ProblemCommit, "alone",
+		"this master commits with borrowed votes, so a slave that lacks its entries does not take over: "+
+			"start or repair the other copies")
+}
+
+// commitsInMemory finds voters that do not commit on disk, though this instance is to. An earlier release is no
+// problem of this kind, because an upgrade takes time.
+func commitsInMemory(f *Facts, l *findings) {
+	hasMaster := f.isMaster() || f.follows()
+	names := f.View.Commit.InMemory
+	l.add(f.wantsDisk() && hasMaster && len(names) > 0, admin.ProblemCommit, "memory",
+		"entries are committed in memory only on %s: set failover.cache.commit = disk there too, and see that the "+
+			"copy catches up and can be written",
+		strings.Join(names, ", "))
+}
+
+func (f *Facts) wantsDisk() bool { return f.Settings.Cache.Commit == config.CommitDisk }
+
+// commitInEffect returns where the voters have a record before it is acknowledged, and why if that is not what
+// failover.cache.commit says. Both are empty without a quorum.
+func (f *Facts) commitInEffect() (where config.Commit, why string) {
+	c := f.View.Commit
+	switch {
+	case !f.Settings.Commits():
+		return "", ""
+	case !f.wantsDisk():
+		return config.CommitMemory, ""
+	case len(c.Earlier) > 0:
+		return config.CommitMemory, "an earlier release runs on " + strings.Join(c.Earlier, ", ")
+	case slices.Contains(c.InMemory, f.Settings.Name):
+		return config.CommitMemory, "the copy of this instance has not yet been stored from a master"
+	case len(c.InMemory) > 0:
+		return config.CommitMemory, "failover.cache.commit is not disk on " + strings.Join(c.InMemory, ", ") +
+			", or the copy there has not caught up yet"
+	}
+	return config.CommitDisk, ""
+}
