@@ -64,7 +64,8 @@ type checker struct {
 	planned bool          // and it was meant to end
 	heirBy  time.Duration // by when the heir must have opened; 0 = no matter
 	promise promised
-	damaged bool // a disk has lost records that were synced
+	ackedAt time.Duration // when a record was last acknowledged
+	damaged bool          // a disk has lost records that were synced
 }
 
 func (c *checker) init(s *sim) {

@@ -87,6 +87,26 @@ func (s *stage) dies(n *node) {
 	s.chk.workEnded(n)
 }
 
+// succeeds has a commit two records on disk and die. Then b opens with so many of them, and may warn of a loss.
+func (s *stage) succeeds(records int, warns bool) {
+	s.sc.Cache = CacheSync
+	s.sc.Durable = true
+	s.claims(s.a, 1)
+	s.opens(s.a, 1)
+	s.a.c.epoch = 1
+	s.a.c.log.put(s.a.id, 1)
+	s.a.c.log.put(s.a.id, 1)
+	s.chk.acked(s.a, 2, []holder{{s.a, 1}, {s.c, 1}})
+	s.dies(s.a)
+	s.wait(5 * time.Second)
+	for range records {
+		s.b.c.log.put(s.a.id, 1)
+	}
+	s.b.c.lost = warns
+	s.claims(s.b, 2)
+	s.opens(s.b, 2)
+}
+
 // TestChecker tells the checker stories that violate one invariant each, and
 // the same stories as they should go.
 func TestChecker(t *testing.T) {
@@ -258,6 +278,18 @@ func TestChecker(t *testing.T) {
 			s.reigns(s.a, 11*time.Second)
 			s.chk.end()
 		}},
+		{"a committed record is kept", 2, "", func(s *stage) { s.succeeds(2, false) }},
+		{"a committed record is missing", 2, "S18", func(s *stage) { s.succeeds(1, false) }},
+		{"a warning does not excuse that", 2, "S18", func(s *stage) { s.succeeds(1, true) }},
+		{"a damaged disk excuses it", 2, "", func(s *stage) {
+			s.chk.damaged = true
+			s.succeeds(1, true)
+		}},
+		{"a damaged disk does not excuse silence", 2, "S13", func(s *stage) {
+			s.chk.damaged = true
+			s.succeeds(1, false)
+		}},
+		{"a warning although nothing can be lost", 2, "S19", func(s *stage) { s.succeeds(2, true) }},
 		{"no master in a calm time", 0, "L1", func(s *stage) { s.chk.calm(); s.wait(10100 * time.Millisecond) }},
 		{"no master any more", 0, "L1", func(s *stage) {
 			s.chk.calm()

@@ -83,3 +83,34 @@ func TestCommitChaos(t *testing.T) {
 		}
 	}
 }
+
+// TestSilentMasterWithSynchronousCache: with a quorum the successor of a silent master has a proof, so it waits no
+// longer than with an asynchronous cache, and does not warn.
+func TestSilentMasterWithSynchronousCache(t *testing.T) {
+	clusters := []string{nodes(3), nodes(2) + "node w nocopy", nodes(2) + "store true"}
+	for _, cluster := range clusters {
+		for _, durable := range []bool{false, true} {
+			takeOver := func(cache string) time.Duration {
+				r := mustRun(t, parse(`quorum 2
+					cache %s
+					durable %v
+					barrier 500ms
+					%s
+					0s start all
+					30s crash master
+					50s expect takeovers 1
+					50s expect at-most cache.maybe-lost 0
+					50s expect at-most cache.lost 0`, cache, durable, cluster))
+				if len(r.Violations) > 0 {
+					t.Fatalf("%q, %s, durable %v: %v", cluster, cache, durable, r.Violations[0])
+				}
+				return r.TakeOvers[0]
+			}
+			// The two runs differ by the jitter of the heartbeats.
+			if sync, async := takeOver("sync"), takeOver("async"); sync > async+time.Second {
+				t.Errorf("%q, durable %v: the take-over takes %v, and %v with an asynchronous cache",
+					cluster, durable, sync, async)
+			}
+		}
+	}
+}

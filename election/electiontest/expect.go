@@ -26,6 +26,8 @@ import (
 //	expect handovers-within D   and each took no longer than that
 //	expect double-within D      two worked for no longer than that in all
 //	expect cuts N               so many copies gave up records at most
+//	expect commits yes|no       whether a record was committed within the last delay
+//	expect lent N               the master that works counts so many lent votes
 //	expect event NAME N         so many events of that name at least
 //	expect at-most NAME N       so many events of that name at most
 func (s *sim) expect(a Action) error {
@@ -118,6 +120,19 @@ func (s *sim) expect(a Action) error {
 		return within(s.rep.Double)
 	case "cuts":
 		return count(s.rep.Cuts, verb, func(got, want int) bool { return got <= want })
+	case "commits":
+		if recent := s.rep.Acked > 0 && s.now-s.chk.ackedAt <= s.sc.Delay; recent != (arg(0) == "yes") {
+			s.violate("expect", "the last commit was at %v, want commits %s", s.chk.ackedAt, arg(0))
+		}
+		return nil
+	case "lent":
+		lent := 0
+		for _, n := range s.nodes {
+			if n.acts() {
+				lent += n.c.tally.holders.Lent
+			}
+		}
+		return count(lent, "lent votes", equal)
 	case "event", "at-most":
 		n := 0
 		for e, k := range s.rep.Events {

@@ -29,6 +29,7 @@ func (c *checker) acked(n *node, end uint64, holders []holder) {
 		return // a master beside another one: a partition
 	}
 	c.s.rep.Acked++
+	c.ackedAt = c.s.now
 	c.promise = promised{seg: last, n: end, holders: holders, reign: reign, by: n, since: n.openedAt}
 }
 

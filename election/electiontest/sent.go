@@ -61,7 +61,7 @@ func (c *checker) expectHeir(id heartbeat.InstanceID) {
 		return
 	}
 	for _, n := range s.nodes {
-		if n.id == id && n.up {
+		if n.id == id && n.up && n.diskSlow == 0 {
 			c.heirBy = c.workEnd + n.delay()/5 + n.delay() + 3*c.delta() + s.sc.Barrier + s.diskTime()
 		}
 	}
