@@ -112,6 +112,7 @@ func newPageRequest() *pageRequest {
 	l.params.StringVar(&l.Workflow, "workflow", "", "")
 	intParam(&l.params, &l.Limit, "limit", maxPage)
 	intParam(&l.params, &l.OlderMs, "olderMs", math.MaxInt64)
+	intParam(&l.params, &l.LastMs, "lastMs", math.MaxInt64)
 	return l
 }
 
@@ -162,6 +163,9 @@ func pageEnd(entries []CacheEntry, limit int) int {
 		}
 		for _, name := range e.Published {
 			bytes += len(name)
+		}
+		for _, digest := range e.Digests {
+			bytes += len(digest)
 		}
 		another := i > 0 && e.Key != entries[i-1].Key
 		if another && (i >= limit || bytes > maxPageBytes) {

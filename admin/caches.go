@@ -106,6 +106,9 @@ type CacheQuery struct {
 	Workflow string // only messages of this workflow; empty = any entry
 	OlderMs  int64  // only entries whose last write is at least this old
 	Orphans  bool   // whether to return only orphans: entries that deposed masters wrote but did not replicate
+	// LastMs, if not 0, selects the messages that were changed last: by the instance that made the newest change to a
+	// message, and at most this many milliseconds before that change.
+	LastMs int64
 	// Order, if empty, sorts the entries by key. An unsorted listing is much cheaper: pass [AnyOrder] for the
 	// first page, and the returned [CachePage].Order for later pages. Orphans are always sorted.
 	Order string
@@ -244,6 +247,8 @@ type CacheEntry struct {
 	// lists those that may have published it: they failed, or their outcome is unknown.
 	Published []string `json:"published,omitempty"`
 	Doubt     []string `json:"doubt,omitempty"`
+	// Digests lists the [Step].Digest of each publish that has completed. They stay when the message is done.
+	Digests []string `json:"digests,omitempty"`
 	// Instance is the name of the instance that last tried to process the message.
 	Instance string `json:"instance,omitempty"`
 	// Todo is the recommended action for a message in flight, such as [TodoWait]. Only the master sets it.
@@ -312,6 +317,7 @@ func DescribeEntry(key string, value []byte, inFlight bool) CacheEntry {
 		e.State, e.Workflow, e.Step, e.Attempts = m.State.String(), m.Workflow, m.Step, m.Attempts
 		e.Started, e.Instance = timeFromMillis(m.Started), m.Instance
 		e.unsettled = m.Unsettled()
+		e.Digests = m.Digests
 		for _, s := range m.Open() {
 			e.Open = append(e.Open, OpenStep{Step: s.Name, Kind: strings.ToLower(s.Kind.String()), Attempt: s.Attempt})
 		}

@@ -64,6 +64,11 @@ var parameters = map[string]object{
 	"inFlight":      {"description": "the entry is neither evicted nor expires", "schema": object{"type": "boolean"}},
 	"timeoutMs":     {"description": "how long it may take", "schema": object{"type": "integer", "minimum": 1, "default": int(putTimeout / time.Millisecond)}},
 	"cache":         {"description": "name of a cache; FAILOVER_CACHE if left out", "schema": object{"type": "string"}},
+
+	"lastMs": {
+		"description": "only messages that one instance changed at most so many milliseconds before the newest change",
+		"schema":      object{"type": "integer", "minimum": 1},
+	},
 }
 
 const (
@@ -82,7 +87,11 @@ var operations = []operation{
 		tries: []try{{"/v1/cache", "", 200}, {"/v1/cache?x=1", "", 400}}},
 	{path: "/v1/cache", methods: "POST", summary: "Write lines of an export, a CacheLine each, until one fails; taken of the answer are written then", params: []string{"cache", "timeoutMs"}, body: anyBytes{},
 		answers: map[int]any{200: imported{}}, tries: []try{{"/v1/cache", `{"cache":"FAILOVER_CACHE","key":"k","value":"v","inFlight":true}`, 200}, {"/v1/cache?cache=other", "{", 400}}},
-	{path: "/v1/cache/{cache}", methods: reads, summary: "Entries by key, a page at a time", params: []string{"after", "afterEncoding", "order", "limit", "state", "workflow", "olderMs", "orphans", "watch", "export"},
+	{path: "/v1/cache/{cache}", methods: reads, summary: "Entries by key, a page at a time",
+		params: []string{
+			"after", "afterEncoding", "order", "limit", "state", "workflow", "olderMs", "lastMs", "orphans", "watch",
+			"export",
+		},
 		answers: map[int]any{200: CachePage{}}, tries: []try{{"/v1/cache/FAILOVER_CACHE", "", 200}, {"/v1/cache/FAILOVER_CACHE?limit=1&state=in-flight&workflow=w&after=a", "", 200},
 			{"/v1/cache/FAILOVER_CACHE?orphans=true", "", 200}, {"/v1/cache/FAILOVER_CACHE?order=any", "", 200}, {"/v1/cache/FAILOVER_CACHE?order=x", "", 400}, {"/v1/cache/FAILOVER_CACHE?limit=0", "", 400}, {"/v1/cache/none", "", 404}}},
 	{path: digestPath, methods: reads, summary: "Compare the copies of all instances, as they were after one record. If there is an entry of the key digest, the answer is that, unless copies=1 is written", params: []string{"copies"},
@@ -93,7 +102,8 @@ var operations = []operation{
 		answers: map[int]any{200: written{}}, tries: []try{{"/v1/cache/FAILOVER_CACHE/new?inFlight=true&timeoutMs=100", "value", 200}, {"/v1/cache/FAILOVER_CACHE/new?timeoutMs=0", "value", 400}}},
 	{path: "/v1/cache/{cache}/{key}", methods: "DELETE", summary: "Remove an entry, or the orphans of a key", params: []string{"orphan", "timeoutMs"},
 		answers: map[int]any{200: written{}}, tries: []try{{"/v1/cache/FAILOVER_CACHE/KEY", "", 200}, {"/v1/cache/FAILOVER_CACHE/nobody", "", 404}}},
-	{path: "/v1/in-flight", methods: reads, summary: "Messages in flight: which steps are open, what may be out", params: []string{"cache", "after", "afterEncoding", "order", "limit", "workflow", "olderMs"},
+	{path: "/v1/in-flight", methods: reads, summary: "Messages in flight: which steps are open, what may be out",
+		params:  []string{"cache", "after", "afterEncoding", "order", "limit", "workflow", "olderMs", "lastMs"},
 		answers: map[int]any{200: CachePage{}}, tries: []try{{"/v1/in-flight", "", 200}, {"/v1/in-flight?state=done", "", 400}}},
 	{path: "/v1/steps", methods: "POST", summary: "What a workload does with its messages: one step or an array of them. 429 with Retry-After: no room now", params: []string{"timeoutMs"}, body: []Step{},
 		answers: map[int]any{200: StepsAnswer{}}, tries: []try{{"/v1/steps", oneStep, 200}, {"/v1/steps", "[" + oneStep + "]", 200}, {"/v1/steps", "{}", 400}}},

@@ -34,6 +34,7 @@ const (
 	ProblemFence            = "fence"
 	ProblemVoters           = "voters"
 	ProblemInFlight         = "in-flight"
+	ProblemProducerWaits    = "producer-waits"
 	ProblemCertificate      = "certificate"
 	ProblemVersion          = "version"
 )
@@ -199,6 +200,12 @@ var problemTable = []ProblemEntry{
 			"during a split.",
 		Remedy: "Finish what `interlok-ha cache in-flight` lists, or raise `failover.cache.max.in.flight`.",
 		Manual: "hooks.md#what-a-new-master-knows",
+	},
+	{
+		Code:    ProblemProducerWaits,
+		Meaning: "No producer has got its fence for a lease period, so nothing is published.",
+		Remedy:  "Start a slave, or see in `interlok-ha cache stats` why none is in sync.",
+		Manual:  "hooks.md#the-fence",
 	},
 	{
 		Code:    ProblemCertificate,

@@ -72,6 +72,9 @@ type Step struct {
 	// Alone, beside Fence, lets a master without a quorum go on when no slave is in sync, once the step is on its
 	// own disk. It has no effect with failover.cache.when.alone=block.
 	Alone bool `json:"alone,omitempty"`
+	// Digest identifies what a step with Fence publishes, such as a hash of the content. It has at most 64 bytes. Once
+	// the step has completed, the message lists it in [CacheEntry].Digests.
+	Digest string `json:"digest,omitempty"`
 	// Once rejects duplicate messages. If it is set, starting a workflow fails with KindDuplicate when this
 	// instance is still processing the message, or when the message has already been processed.
 	Once bool `json:"once,omitempty"`

@@ -111,7 +111,8 @@ func TestStepsRefused(t *testing.T) {
 		{"bracket for brace", `{"id":"m"]`, 400, "the body is no JSON", ""},
 		{"not UTF-8", with(`"error":"` + "\xff" + `"`), 400, "not UTF-8", "payloadEncoding"},
 		{"array in array", second("[]"), 400, "steps[1]: cannot unmarshal array", ""},
-		{"unknown field", second(with(`"stepp":"x"`)), 400, `steps[1]: the field \"stepp\" is unknown`, "known are: id, kind, step, instance, phase, error, fence, alone, once, payload, payloadEncoding"},
+		{"unknown field", second(with(`"stepp":"x"`)), 400, `steps[1]: the field \"stepp\" is unknown`,
+			"known are: id, kind, step, instance, phase, error, fence, alone, once, payload, payloadEncoding, digest"},
 		{"other letters", with(`"ID":"x"`), 400, `the field \"ID\" is unknown`, ""},
 		{"twice", second(with(`"id":"x"`)), 400, `steps[1]: the field \"id\" is unknown, null, or given twice`, ""},
 		{"number for text", second(`{"id":17}`), 400, "steps[1]: cannot unmarshal number into Go struct field Step.id", ""},
@@ -128,6 +129,11 @@ func TestStepsRefused(t *testing.T) {
 		{"long id", second(`{"id":"` + strings.Repeat("x", 1025) + `","kind":"service","step":"s","phase":"started"}`), 413, "steps[1]: id, step or instance has more than 1024 bytes", ""},
 		{"error without failure", with(`"error":"x"`), 400, `the field \"error\" is set although the step did not fail`, ""},
 		{"fence of a service", with(`"fence":true`), 400, `the field \"fence\" can be set only at the start of a producer`, ""},
+		{"digest without a fence", with(`"digest":"ab"`), 400, `can be set only beside \"fence\"`, ""},
+		{
+			"long digest", `{"id":"m","kind":"producer","step":"p","phase":"started","fence":true,"digest":"` +
+				strings.Repeat("a", 65) + `"}`, 400, "digest has more than 64 bytes", "",
+		},
 		{"fence of an end", started + `,"fence":true}`, 400, `the field \"fence\" can be set only at the start of a producer`, ""},
 		{"payload of a service", with(`"payload":"x"`), 400, `the field \"payload\" can be set only at the start of a workflow`, ""},
 		{"bad encoding", `{"id":"m","kind":"workflow","step":"s","phase":"started","payload":"x","payloadEncoding":"hex"}`, 400, `the encoding \"hex\"`, "base64"},

@@ -47,6 +47,7 @@ func parseSteps(b []byte) ([]Step, error) {
 var (
 	stepFields = []string{
 		"id", "kind", "step", "instance", "phase", "error", "fence", "alone", "once", "payload", "payloadEncoding",
+		"digest",
 	}
 	stepKinds  = []string{StepWorkflow, StepChannel, StepConsumer, StepService, StepProducer}
 	stepPhases = []string{StepStarted, StepCompleted, StepFailed}
@@ -93,6 +94,10 @@ func (s *Step) check() error {
 		return usage(`the field "fence" can be set only at the start of a producer`, "leave it out elsewhere")
 	case s.Alone && !s.Fence:
 		return usage(`the field "alone" can be set only beside "fence"`, "leave it out elsewhere")
+	case s.Digest != "" && !s.Fence:
+		return usage(`the field "digest" can be set only beside "fence"`, "leave it out elsewhere")
+	case len(s.Digest) > mirror.MaxDigest:
+		return usage(fmt.Sprintf("digest has more than %d bytes", mirror.MaxDigest), "send a hash of the content")
 	case s.Once && (s.Kind != StepWorkflow || !begins):
 		return usage(`the field "once" can be set only at the start of a workflow`, "leave it out elsewhere")
 	case s.Payload != "" && (s.Kind != StepWorkflow || !begins):

@@ -55,6 +55,7 @@ func (n *Node) facts(v election.View) *diagnose.Facts {
 		f.About[p.ID] = n.cache.About(cache.InstanceID(p.ID))
 	}
 	f.FenceError = n.fence.Failure()
+	f.ProducerWait = n.mirror.FenceWait()
 	f.Cache = n.cache.Status()
 	f.Copy = n.cache.Copy()
 	f.CacheLoss = n.feed.Loss()

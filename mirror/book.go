@@ -50,7 +50,8 @@ type flight struct {
 type step struct {
 	Step
 	flight uint32
-	fenced bool // whether Mirror.Fence has allowed the step to run
+	fenced bool   // whether Mirror.Fence has allowed the step to run
+	digest string // of what the step publishes, see WithDigest
 }
 
 // message returns the current state as a Message. To save an allocation, it reuses the given slice for the
@@ -159,6 +160,7 @@ func (b *book) next(f *flight, e *profiler.Event) *flight {
 			old, _ = b.load(e.ID) // for a new message, load returns an empty one
 		}
 		f = &flight{Message: Message{ID: e.ID, Attempts: old.Attempts, Workflow: old.Workflow, Payload: old.Payload, Error: old.Error}}
+		f.Digests = old.Digests
 		if old.State != Done {
 			for _, s := range old.Steps {
 				if s.Publish() {
@@ -284,6 +286,9 @@ func (f *flight) stop(e *profiler.Event) {
 		}
 	case f.steps[i].Publish():
 		f.steps[i].Phase = e.Phase
+		if e.Phase == profiler.Completed {
+			f.addDigest(f.steps[i].digest)
+		}
 		f.trim()
 	default:
 		f.remove(i)

@@ -48,10 +48,11 @@
 //	       begun       uvarint, orders the attempts of one process
 //	       steps       uvarint: how many follow
 //	         each:     name (length and bytes), kind, phase, uvarint order, uvarint attempt
-//	       instance    length and bytes, if it is known
+//	       instance    length and bytes, if it is known or digests follow
+//	       digests     if there are any: the byte 1, a uvarint count, and length and bytes of each
 //
-// A value of an earlier version may end after the payload. Readers skip bytes after the
-// instance, because later versions add fields there. These keep the version 1 as long as
+// A value of an earlier version may end after the payload. Readers skip further bytes at
+// the end, because later versions add fields there. These keep the version 1 as long as
 // old readers still understand the rest.
 //
 // The times are from the writer's wall clock, and only for people. Nothing here orders

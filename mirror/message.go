@@ -14,9 +14,10 @@ import (
 
 // Limits of a Message. The encoded message must also fit into a value of the cache.
 const (
-	MaxName  = 1 << 10 // maximum size of ID, of Workflow, and of a step's name, in bytes
-	MaxError = 8 << 10 // maximum size of Error in bytes
-	MaxSteps = 256     // maximum number of steps that are stored with a message
+	MaxName   = 1 << 10 // maximum size of ID, of Workflow, and of a step's name, in bytes
+	MaxError  = 8 << 10 // maximum size of Error in bytes
+	MaxSteps  = 256     // maximum number of steps that are stored with a message
+	MaxDigest = 64      // maximum size of a digest in bytes
 )
 
 // State is the state of a message.
@@ -68,6 +69,9 @@ type Message struct {
 	Steps []Step
 	// Instance is the name of the instance on which the last attempt began, if it is known.
 	Instance string
+	// Digests lists the digests of the publishes that have completed, in any attempt; see [WithDigest]. The last
+	// MaxSteps different ones are kept, also when the message is done.
+	Digests []string
 	// Diverged is true if a deposed master also had this message in flight, and may have published it without
 	// this instance's knowledge. The field is not stored: [Mirror] sets it when it reads the message.
 	Diverged bool
@@ -153,6 +157,8 @@ const (
 	mark0   = 0xf5 // first byte of an encoded message; never occurs in UTF-8 text
 	mark1   = 'M'
 	version = 1
+
+	digestsTag = 1 // the byte before the digests
 )
 
 // Errors returned by [Unmarshal].
@@ -207,7 +213,7 @@ func (m *Message) fields(c *codec) {
 	text(c, &m.Step, MaxName)
 	text(c, &m.Error, MaxError)
 	text(c, &m.Payload, math.MaxInt)
-	if c.reads && len(c.b) == 0 || !c.reads && m.Epoch == 0 && m.Begun == 0 && len(m.Steps) == 0 && m.Instance == "" {
+	if c.reads && !c.more() || !c.reads && m.endsAfterPayload() {
 		return // messages that were encoded by older versions end here
 	}
 	number(c, &m.Epoch, math.MaxUint64)
@@ -224,8 +230,29 @@ func (m *Message) fields(c *codec) {
 		number(c, &s.Order, math.MaxUint32)
 		number(c, &s.Attempt, math.MaxUint32)
 	}
-	if c.reads && len(c.b) > 0 || m.Instance != "" {
+	if c.more() || m.Instance != "" || len(m.Digests) > 0 {
 		text(c, &m.Instance, MaxName)
+	}
+	if len(m.Digests) > 0 || c.more() && c.b[0] == digestsTag {
+		m.digestFields(c)
+	}
+}
+
+// endsAfterPayload reports whether all fields that are encoded after the payload are empty.
+func (m *Message) endsAfterPayload() bool {
+	return m.Epoch|m.Begun == 0 && len(m.Steps)+len(m.Digests) == 0 && m.Instance == ""
+}
+
+// digestFields encodes or decodes the digests.
+func (m *Message) digestFields(c *codec) {
+	tag, count := uint8(digestsTag), len(m.Digests)
+	oneByte(c, &tag)
+	number(c, &count, MaxSteps)
+	if c.err == nil && c.reads && count > 0 {
+		m.Digests = make([]string, count)
+	}
+	for i := range m.Digests {
+		text(c, &m.Digests[i], MaxDigest)
 	}
 }
 
@@ -237,6 +264,9 @@ type codec struct {
 }
 
 func (c *codec) fail(err error) { c.err = cmp.Or(c.err, err) }
+
+// more reports whether bytes are left to decode.
+func (c *codec) more() bool { return c.reads && len(c.b) > 0 }
 
 func oneByte[T ~uint8](c *codec, v *T) {
 	switch {

@@ -53,6 +53,7 @@ type Stats struct {
 type Mirror struct {
 	cfg   Config
 	named *cache.Named
+	waits fenceWaits
 
 	mu    sync.Mutex // guards the fields below; held while an entry is written, so that a message's writes keep their order
 	book  book
@@ -199,7 +200,9 @@ func (m *Mirror) write(f *flight) (at cache.Pos, err error) {
 // ctx.Err(). A slave may have received the record anyway, so a successor may see the step as started.
 func (m *Mirror) Fence(ctx context.Context, id string, ev profiler.Event) (context.Context, error) {
 	ev.ID = id
+	m.waits.begin(time.Now())
 	err := m.fence(ctx, id, ev)
+	m.waits.end(time.Now(), err == nil)
 	var until time.Duration
 	if err == nil {
 		var open bool
@@ -235,6 +238,7 @@ func (m *Mirror) fence(ctx context.Context, id string, ev profiler.Event) error 
 		m.mu.Unlock()
 		return fmt.Errorf("%w: at most %d steps of a message can be in progress at once", ErrSteps, maxOpen)
 	}
+	f.setDigest(ctx, &ev)
 	if of, _ := profiler.From(ctx); f.Workflow == "" && of.ID == id && of.Workflow.Kind() == profiler.Workflow {
 		f.Workflow, f.Payload = short(of.Workflow.Name()), of.Payload // the event that contains the workflow and the payload may not have arrived yet
 	}

@@ -87,6 +87,9 @@ groups:
             {{- else if eq $labels.code "in-flight" -}}
             Hardly any more messages may be in flight, or nobody works on messages that another master began during a split.
             Finish what `interlok-ha cache in-flight` lists, or raise `failover.cache.max.in.flight`.
+            {{- else if eq $labels.code "producer-waits" -}}
+            No producer has got its fence for a lease period, so nothing is published.
+            Start a slave, or see in `interlok-ha cache stats` why none is in sync.
             {{- else if eq $labels.code "certificate" -}}
             The certificate of the HTTP API expires within two weeks.
             Replace the file that `failover.admin.tls.cert` names.

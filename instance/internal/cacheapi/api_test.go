@@ -400,3 +400,30 @@ func cacheSection(a API, rest admin.Status) *admin.Cache {
 	f := diagnose.Facts{Cache: a.cfg.Cache.Status(), CacheLoss: a.cfg.Loss(), Settings: &config.Settings{}}
 	return f.CacheSection(rest)
 }
+
+func TestListLastChanges(t *testing.T) {
+	a := openCache(t, "a", nil)
+	promote(t, a)
+	for _, m := range []mirror.Message{
+		{ID: "of a machine whose clock is ahead", Instance: "c", Updated: 99_000},
+		{ID: "too old", Instance: "b", Updated: 7_999},
+		{ID: "recent", Instance: "b", Updated: 8_000},
+		{ID: "newest", Instance: "b", Updated: 10_000},
+	} {
+		m.State = mirror.Done
+		value, err := m.MarshalBinary()
+		if err == nil {
+			err = a.Put(t.Context(), cache.DefaultName, m.ID, value, false)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := a.Put(t.Context(), cache.DefaultName, "no message", nil, false); err != nil {
+		t.Fatal(err)
+	}
+	list, err := a.List(cache.DefaultName, admin.CacheQuery{Limit: 10, LastMs: 2000})
+	if err != nil || len(list) != 2 || list[0].Key != "newest" || list[1].Key != "recent" {
+		t.Errorf("got %+v, %v, want the entries newest and recent", list, err)
+	}
+}

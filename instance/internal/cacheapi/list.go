@@ -43,8 +43,11 @@ func (a API) List(name string, q admin.CacheQuery) ([]admin.CacheEntry, error) {
 	if q.Order == "" {
 		from = ""
 	}
+	recent := lastChanges(n, q.LastMs)
 	walk(from, func(e *cache.Entry) bool {
-		l.add(e, &q)
+		if recent(e) {
+			l.add(e, &q)
+		}
 		return q.Order == "" || len(l.all) < q.Limit
 	})
 	if q.Order == "" {
@@ -63,6 +66,28 @@ func (a API) List(name string, q admin.CacheQuery) ([]admin.CacheEntry, error) {
 		list[i] = e.CacheEntry
 	}
 	return list, nil
+}
+
+// lastChanges returns the filter for [admin.CacheQuery].LastMs. It compares only times that one instance wrote, because
+// the clocks of the machines may differ.
+func lastChanges(n *cache.Named, ms int64) func(*cache.Entry) bool {
+	if ms == 0 {
+		return func(*cache.Entry) bool { return true }
+	}
+	var newest mirror.Message
+	var record uint64
+	n.Walk("", func(e *cache.Entry) bool {
+		if e.N >= record {
+			if m, err := mirror.Unmarshal(e.Value); err == nil {
+				newest, record = m, e.N
+			}
+		}
+		return true
+	})
+	return func(e *cache.Entry) bool {
+		m, err := mirror.Unmarshal(e.Value)
+		return err == nil && m.Instance == newest.Instance && newest.Updated-m.Updated <= ms
+	}
 }
 
 // entryPage collects one page of a listing: of the entries added, it keeps those with the smallest keys. A

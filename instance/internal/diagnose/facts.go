@@ -37,6 +37,8 @@ type Facts struct {
 	About         map[heartbeat.InstanceID]string // how each peer describes itself; see [About]
 	FenceError    string                          // why the last run of failover.fence.command failed
 
+	ProducerWait time.Duration // for how long producers have requested a fence in vain
+
 	Cache     cache.Status
 	Copy      cache.CopyProgress
 	CacheLoss string     // a sentence about entries that were lost with the last master

@@ -26,7 +26,7 @@ type Checks struct {
 
 // These checks run with both protocols.
 var (
-	certainChecks   = []check{ownFault, fenceFails, noMajority, lostVote, isolated, stuckCache}
+	certainChecks   = []check{ownFault, fenceFails, noMajority, lostVote, isolated, stuckCache, producerWaits}
 	transientChecks = []check{
 		certificateEnds, otherVersion, idleCommand, notReady, cacheNotKept, inFlight, memory, setAside,
 	}

@@ -235,6 +235,7 @@ var problemCases = []struct {
 		f.Fencing = true
 		f.FenceError = "x"
 	}, "fence!", "fails: x$"},
+	{"producers wait", asMaster, func(f *Facts) { f.ProducerWait = time.Minute }, "producer-waits!", "start a slave"},
 	{"a full disk", nil, func(f *Facts) { f.DiskFault = "x" }, "disk disk", "cannot be written: x$"},
 	{"the cache is not kept", nil, func(f *Facts) { f.Cache.DiskFault = "x" }, "disk", ""},
 	{"set aside", nil, func(f *Facts) { f.SetAside = []string{"x"} }, "disk x", "import <x"},

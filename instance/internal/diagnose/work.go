@@ -21,6 +21,11 @@ func fenceIsSlow(f *Facts, l *findings) {
 		"%s, and failover.fence.command still runs", waitsForFence)
 }
 
+func producerWaits(f *Facts, l *findings) {
+	l.add(f.isMaster() && f.ProducerWait >= f.Settings.Down(), admin.ProblemProducerWaits, "",
+		"nothing is published, because producers wait for their fence: start a slave, or see: interlok-ha cache stats")
+}
+
 // idleMaster runs on slaves too, so that monitoring may ask any instance.
 func idleMaster(f *Facts, l *findings) {
 	m := roles.Followed(f.View)

@@ -17,9 +17,12 @@ import (
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
-// maxStepNames limits the number of distinct step names. Otherwise a program that uses a new name for each
-// message would exhaust the memory.
+// maxStepNames limits the number of distinct names for each kind of step. Otherwise a program that uses a new name
+// for each message would exhaust the memory.
 const maxStepNames = 4096
+
+// otherSteps is the name under which the steps beyond that limit are recorded.
+const otherSteps = "(other)"
 
 // Config has the settings of a Tracker.
 type Config struct {
@@ -45,9 +48,10 @@ type Config struct {
 type Tracker struct {
 	cfg Config
 
-	mu   sync.Mutex // guards the fields below
-	made map[stepName]*profiler.Step
-	open map[string]*openMessage
+	mu    sync.Mutex // guards the fields below
+	made  map[stepName]*profiler.Step
+	names map[string]int // how many entries made has of each kind
+	open  map[string]*openMessage
 }
 
 // stepName identifies a step of a workflow.
@@ -67,7 +71,12 @@ type openMessage struct {
 
 // New returns a Tracker without messages.
 func New(cfg Config) *Tracker {
-	return &Tracker{cfg: cfg, made: map[stepName]*profiler.Step{}, open: map[string]*openMessage{}}
+	return &Tracker{
+		cfg:   cfg,
+		made:  map[stepName]*profiler.Step{},
+		names: map[string]int{},
+		open:  map[string]*openMessage{},
+	}
 }
 
 // These errors are recorded when this instance closes a workflow or step whose end the program never
@@ -270,7 +279,7 @@ func (s *Tracker) fence(
 	ctx context.Context, step *profiler.Step, name stepName, m *openMessage, st admin.Step, a *admin.StepsAnswer,
 ) error {
 	// The wait for replication uses the message's context, but must also end if the API request is canceled.
-	wait, stop := context.WithCancel(m.ctx)
+	wait, stop := context.WithCancel(mirror.WithDigest(m.ctx, st.Digest))
 	defer stop()
 	defer context.AfterFunc(ctx, stop)()
 	s.mu.Lock()
@@ -356,19 +365,24 @@ func (s *Tracker) notMaster(err error) error {
 	return apierror.New(admin.KindNotMaster, "this instance is not master"+who+"; stop working", "", err)
 }
 
-// step returns the profiler's step with the given name. It creates the step when the name is first used.
+// step returns the profiler's step with the given name. It creates the step when the name is first used. Beyond
+// the limit of names only a workflow is refused, because a successor finds its messages by that name.
 func (s *Tracker) step(name stepName) (*profiler.Step, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.made[name] == nil && s.names[name.kind] >= maxStepNames {
+		if name.kind == admin.StepWorkflow {
+			return nil, apierror.New(admin.KindRefused,
+				fmt.Sprintf("there are %d workflows of different names already, %.64q is one too many", maxStepNames,
+					name.name),
+				"name a workflow after what it does; what differs from message to message goes into id")
+		}
+		name.name, name.instance = otherSteps, ""
+	}
 	if st := s.made[name]; st != nil {
 		return st, nil
 	}
-	if len(s.made) >= maxStepNames {
-		return nil, apierror.New(admin.KindRefused,
-			fmt.Sprintf("there are %d steps of different names already, %.64q is one too many", maxStepNames,
-				name.name),
-			"name a step after what it does; what differs from message to message goes into id")
-	}
+	s.names[name.kind]++
 	options := []profiler.StepOption{profiler.Instance(name.instance)}
 	if name.fence {
 		options = append(options, profiler.Fence())

@@ -410,11 +410,27 @@ func TestStepsTooManyNames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newReporting(t, nil)
 		r.must(0, "m1 workflow w started")
-		for i := range maxStepNames - 1 {
+		for i := range maxStepNames {
 			r.must(0, fmt.Sprintf("m1 service s%d completed", i))
+			r.must(0, fmt.Sprintf("m1 producer p%d completed", i))
+			r.must(0, fmt.Sprintf("m2 workflow w%d completed", max(i, 1)))
+			time.Sleep(time.Second) // so that the plugin keeps up
 		}
-		r.refused(admin.KindRefused, "one too many", "m1 service another completed")
-		r.must(0, "m1 service s0 completed")
+		r.refused(admin.KindRefused, "one too many", "m2 workflow another completed")
+		r.must(0, "m1 service another completed", "m1 service s0 completed", "m1 consumer c completed")
+		if a, err := r.report("m1 producer another started fence"); err != nil || a.Fence == nil {
+			t.Errorf("a producer beyond the limit gets no fence: %+v, %v", a, err)
+		}
+		if err := r.p.Flush(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		r.recorder.mu.Lock()
+		defer r.recorder.mu.Unlock()
+		for _, want := range []string{"SERVICE (other) completed", "PRODUCER (other) started", "CONSUMER c completed"} {
+			if !slices.Contains(r.recorder.heard, "m1 "+want) {
+				t.Errorf("the plugin did not receive %q", want)
+			}
+		}
 	})
 }
 
