@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -48,7 +49,7 @@ func adapter(t *testing.T, class string, args ...string) []string {
 		}
 		lab.Do(t, "../..", "clients/java/build.sh", built)
 		lab.Do(t, "adapter", "javac", "--release", "8", "-nowarn", "-sourcepath", ".:../../../clients/java/stubs",
-			"-d", built, "Main.java", "Cases.java")
+			"-d", built, "Main.java", "Cases.java", "Inherited.java", "Limits.java", "RandomAdapter.java")
 	}
 	jar := built + "/interlok-ha-profiler.jar"
 	return append([]string{"java", "-XX:TieredStopAtLevel=1", "-javaagent:" + *weaver, "-Dorg.aspectj.weaver.loadtime.configuration=META-INF/profiler-aop.xml",
@@ -85,16 +86,28 @@ func count(all []line, what string) (n int) {
 	return n
 }
 
-func inFlight(t *testing.T, c *lab.Cluster, name string) map[string]admin.CacheEntry {
+// delivery matches the hash and the number that the jar adds to the name of a message.
+var delivery = regexp.MustCompile(`~[0-9a-f]{8}\.[0-9a-z]{8}`)
+
+// entries returns what the subcommand of "cache" lists.
+func entries(t *testing.T, c *lab.Cluster, name, subcommand string) []admin.CacheEntry {
 	t.Helper()
 	var page admin.CachePage
-	if err := json.Unmarshal([]byte(c.Do("cache", "in-flight", "--cluster", c.Name, "--instance", name, "-o", "json", "--limit", "10000")), &page); err != nil {
+	out := c.Do("cache", subcommand, "--cluster", c.Name, "--instance", name, "-o", "json", "--limit", "10000")
+	if err := json.Unmarshal([]byte(out), &page); err != nil {
 		t.Fatal(err)
 	}
+	return page.Entries
+}
+
+// inFlight returns the messages in flight by their names.
+func inFlight(t *testing.T, c *lab.Cluster, name string) map[string]admin.CacheEntry {
+	t.Helper()
 	all := map[string]admin.CacheEntry{}
-	for _, e := range page.Entries {
+	for _, e := range entries(t, c, name, "in-flight") {
 		_, key, _ := strings.Cut(e.Key, "/") // behind the workflow
-		key, _, _ = strings.Cut(key, " ")    // those that are held have long ids with odd characters
+		key = delivery.ReplaceAllString(key, "")
+		key, _, _ = strings.Cut(key, " ") // those that are held have long ids with odd characters
 		all[key] = e
 	}
 	return all
@@ -217,9 +230,9 @@ func TestToldApart(t *testing.T) {
 	}{
 		{"first", 3, "the parts of the first splitter"},
 		{"second", 3, "the parts of a second splitter in the same workflow"},
-		{"jms", 2, "two JMS messages with the same metadata, one of which is delivered again"},
+		{"jms", 3, "two JMS messages with the same metadata, one of which this run has finished before"},
 		{"ftp", 2, "two messages that have only a part of the metadata for an id"},
-		{"order", 1, "a message with the second choice of metadata, delivered twice"},
+		{"order", 2, "a message with the second choice of metadata, delivered twice"},
 		{"errors", 1, "what the error handler sends"},
 	} {
 		if out[tt.producer] != tt.want {
@@ -234,6 +247,11 @@ func TestToldApart(t *testing.T) {
 	if e := known["failing"]; e.Step != "fails" || len(e.Published) > 0 {
 		t.Errorf("the steps of the error handler are reported: %+v", e)
 	}
+	lab.Wait(t, "a message has ended with an Error", soon, func() bool {
+		return slices.ContainsFunc(entries(t, c, "a", "ls"), func(e admin.CacheEntry) bool {
+			return e.Workflow == "error" && e.State == "failed"
+		})
+	})
 	lab.Wait(t, "a message has ended although one of its retries found the channel unavailable", soon, func() bool {
 		_, listed := inFlight(t, c, "a")["closed"]
 		return !listed

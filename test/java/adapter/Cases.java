@@ -1,11 +1,10 @@
 import com.adaptris.core.Adapter;
 import com.adaptris.core.AdaptrisMessage;
-import com.adaptris.core.DefaultMessage;
+import com.adaptris.core.DefaultAdaptrisMessageImp;
 import com.adaptris.core.NullMessageProducer;
 import com.adaptris.core.Service;
 import com.adaptris.core.WorkflowImp;
 import com.adaptris.core.jms.MetadataHandler;
-import com.adaptris.core.management.UnifiedBootstrap;
 import java.nio.file.Paths;
 import java.util.concurrent.Semaphore;
 
@@ -16,9 +15,7 @@ import java.util.concurrent.Semaphore;
 public class Cases {
   public static void main(String[] args) throws Exception {
     Main.folder = Paths.get(args[0]);
-    UnifiedBootstrap boot = new UnifiedBootstrap();
-    boot.createAdapter();
-    boot.start();
+    Main.boot();
     if (args.length > 1) {
       workflow("last", new Main.Step("look")).onAdaptrisMessage(message("last"));
       new Adapter().close();
@@ -28,14 +25,14 @@ public class Cases {
     workflow("twice", new Main.Splitter(to("first")), new Main.Splitter(to("second"))).onAdaptrisMessage(message("twice"));
 
     for (String id : new String[] {"ID:1", "ID:2", "ID:1"})
-      workflow("jms", to("jms")).onAdaptrisMessage(new MetadataHandler().moveMetadata(new MetadataHandler.Message(id, "file"), new DefaultMessage(id)));
+      workflow("jms", to("jms")).onAdaptrisMessage(fromJms(id));
 
     // The message is sent to a queue, and is still in this workflow when it arrives in the next one with the same id of Interlok.
     Service relay =
         new Main.Step("relay") {
           @Override
           public void doService(AdaptrisMessage m) {
-            AdaptrisMessage copy = new DefaultMessage("down", m.getUniqueId());
+            AdaptrisMessage copy = new DefaultAdaptrisMessageImp("down", m.getUniqueId());
             copy.addMetadata("name", "down");
             untilReached(workflow("down", new Stuck("down-waits")), copy);
           }
@@ -53,12 +50,18 @@ public class Cases {
     closed.unavailableAt = 2;
     untilReached(closed, message("closed"));
 
+    try {
+      workflow("error", new Overflowing()).onAdaptrisMessage(message("error"));
+    } catch (StackOverflowError e) {
+      // A consumer only logs it.
+    }
+
     System.setProperty("interlok.ha.id", "name, modified; order");
     for (String day : new String[] {"monday", "tuesday"}) {
-      AdaptrisMessage m = new DefaultMessage(day);
+      AdaptrisMessage m = new DefaultAdaptrisMessageImp(day);
       m.addMetadata("name", "daily.csv"); // an FTP consumer does not say when a file was modified
       workflow("ftp", to("ftp")).onAdaptrisMessage(m);
-      m = new DefaultMessage("order");
+      m = new DefaultAdaptrisMessageImp("order");
       m.addMetadata("order", "17");
       workflow("order", to("order")).onAdaptrisMessage(m);
     }
@@ -74,8 +77,13 @@ public class Cases {
     return new Main.Producing(new Main.Sender(producer));
   }
 
+  static AdaptrisMessage fromJms(String id) {
+    MetadataHandler.Message jms = new MetadataHandler.Message(id, "file");
+    return new MetadataHandler().moveMetadata(jms, new DefaultAdaptrisMessageImp(id));
+  }
+
   static AdaptrisMessage message(String name) {
-    AdaptrisMessage m = new DefaultMessage(name);
+    AdaptrisMessage m = new DefaultAdaptrisMessageImp(name);
     m.addMetadata("name", name);
     return m;
   }
@@ -83,7 +91,7 @@ public class Cases {
   /** Starts a workflow, and returns when the message is in a service of the class {@link Reached}. */
   static void untilReached(WorkflowImp w, AdaptrisMessage m) {
     Semaphore reached = new Semaphore(0);
-    m.getObjectMetadata().put("reached", reached);
+    m.getObjectHeaders().put("reached", reached);
     new Thread(() -> w.onAdaptrisMessage(m)).start();
     reached.acquireUninterruptibly();
   }
@@ -95,7 +103,7 @@ public class Cases {
 
     @Override
     public void doService(AdaptrisMessage m) throws Exception {
-      ((Semaphore) m.getObjectMetadata().get("reached")).release();
+      ((Semaphore) m.getObjectHeaders().get("reached")).release();
     }
   }
 
@@ -108,6 +116,17 @@ public class Cases {
     public void doService(AdaptrisMessage m) throws Exception {
       super.doService(m);
       Thread.currentThread().join();
+    }
+  }
+
+  static class Overflowing extends Main.Step {
+    Overflowing() {
+      super("overflows");
+    }
+
+    @Override
+    public void doService(AdaptrisMessage m) {
+      throw new StackOverflowError();
     }
   }
 

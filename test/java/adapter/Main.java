@@ -1,6 +1,6 @@
 import com.adaptris.core.AdaptrisMessage;
 import com.adaptris.core.AdaptrisMessageProducer;
-import com.adaptris.core.DefaultMessage;
+import com.adaptris.core.DefaultAdaptrisMessageImp;
 import com.adaptris.core.NullMessageProducer;
 import com.adaptris.core.Service;
 import com.adaptris.core.WorkflowImp;
@@ -29,13 +29,7 @@ public class Main {
 
   public static void main(String[] args) throws Exception {
     folder = Paths.get(args[0]);
-    UnifiedBootstrap boot = new UnifiedBootstrap();
-    boot.createAdapter();
-    write("loaded", "-", "-");
-    boot.start();
-    while (Files.exists(folder.resolve("wait"))) sleep(20);
-    Set<String> confirmed = new HashSet<>();
-    for (String line : Files.readAllLines(folder.resolve("journal"))) if (line.contains(" confirmed ")) confirmed.add(line.split(" ")[2]);
+    Set<String> confirmed = boot();
 
     int messages = Integer.parseInt(args[1]);
     Service list = new Sequence("list", new Step("weigh"), new Producing(new Sender("to-shop")), new Step("label"));
@@ -50,6 +44,24 @@ public class Main {
     Thread.currentThread().join(); // an adapter does not end by itself
   }
 
+  /** Starts the adapter, waits while FOLDER/wait exists, and returns the messages that were confirmed before. */
+  static Set<String> boot() throws Exception {
+    UnifiedBootstrap boot = new UnifiedBootstrap();
+    boot.createAdapter();
+    write("loaded", "-", "-");
+    boot.start();
+    while (Files.exists(folder.resolve("wait"))) sleep(20);
+    Set<String> confirmed = new HashSet<>();
+    for (String line : Files.readAllLines(folder.resolve("journal"))) {
+      if (line.contains(" confirmed ")) confirmed.add(line.split(" ")[2]);
+    }
+    return confirmed;
+  }
+
+  static void awaitFile(String name) {
+    while (!Files.exists(folder.resolve(name))) sleep(20);
+  }
+
   static void consume(String workflow, Service services, AdaptrisMessageProducer producer, int messages, Set<String> confirmed) {
     List<String> names = new ArrayList<>();
     for (int i = 0; i < messages; i++) names.add(workflow + "-" + i + (i % 50 == 7 ? "?" : ""));
@@ -62,11 +74,12 @@ public class Main {
             () -> {
               for (String name : names.split(" ")) {
                 if (confirmed.contains(name)) continue;
-                AdaptrisMessage m = new DefaultMessage(name);
+                AdaptrisMessage m = new DefaultAdaptrisMessageImp(name);
                 m.addMetadata("name", name.startsWith("held") ? name + " \"\\\t" + String.join("", Collections.nCopies(150, "\ud83d\ude00")) : name);
                 write("begun", name, workflow);
                 w.onAdaptrisMessage(m);
-                if (!name.endsWith("?")) write("confirmed", name, workflow);
+                w.handler.awaitRetries();
+                write("confirmed", name, workflow);
               }
               write("idle", "-", workflow);
             })
@@ -85,7 +98,7 @@ public class Main {
   static void hold(AdaptrisMessage m, String step) {
     if (!m.getContent().endsWith("!" + step)) return;
     write("held", m.getContent(), step);
-    while (!Files.exists(folder.resolve("release"))) sleep(20);
+    awaitFile("release");
   }
 
   static void sleep(int ms) {

@@ -1,5 +1,9 @@
 <aspectj>
   <aspects>
-    <aspect name="com.adaptris.failover.plugin.MessageAspect"/>
+    <!-- An AspectJ before 1.8 lacks the required class. It then weaves nothing, and the class Weaving explains why. -->
+    <aspect name="com.adaptris.failover.plugin.AdapterAspect"
+            requires="org.aspectj.apache.bcel.classfile.annotation.RuntimeVisTypeAnnos"/>
+    <aspect name="com.adaptris.failover.plugin.MessageAspect"
+            requires="org.aspectj.apache.bcel.classfile.annotation.RuntimeVisTypeAnnos"/>
   </aspects>
 </aspectj>

@@ -1,5 +1,7 @@
 package com.adaptris.core;
 
+import java.io.IOException;
+import java.io.InputStream;
 import java.util.Map;
 
 public interface AdaptrisMessage extends Cloneable {
@@ -9,9 +11,13 @@ public interface AdaptrisMessage extends Cloneable {
 
   void addMetadata(String key, String value);
 
-  Map getObjectMetadata();
+  Map<Object, Object> getObjectHeaders();
 
   String getContent();
+
+  long getSize();
+
+  InputStream getInputStream() throws IOException;
 
   Object clone() throws CloneNotSupportedException;
 }

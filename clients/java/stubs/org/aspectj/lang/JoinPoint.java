@@ -1,3 +1,5 @@
 package org.aspectj.lang;
 
-public interface JoinPoint {}
+public interface JoinPoint {
+  Object[] getArgs();
+}

@@ -31,7 +31,7 @@ public class WorkflowImp implements Workflow {
       services.doService(wip);
       producer.produce(wip);
     } catch (Exception e) {
-      msg.getObjectMetadata().put("java.lang.Exception", e);
+      msg.getObjectHeaders().put("java.lang.Exception", e);
       handleBadMessage(msg);
     }
     workflowEnd(msg, wip);

@@ -1,7 +1,6 @@
 package com.adaptris.failover.plugin;
 
 import com.adaptris.core.AdaptrisMessage;
-import java.util.Collections;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.Set;
@@ -9,55 +8,79 @@ import java.util.Set;
 /**
  * A message on its way through a workflow, or a part that a splitter made of it.
  *
- * <p>A message has its run in its object metadata, which Interlok copies to clones and sends nowhere. Interlok's id of the message would not do:
- * JMS carries it along, so several workflows can have it at once.
+ * <p>A run is attached to the message object and to its copies. Interlok's id of the message would not do: JMS carries
+ * it along, so several workflows can have it at once.
  */
 final class Run {
-  private static final String KEY = "interlok.ha.run";
+  private static final Attachments<Run> RUNS = new Attachments<>();
   /** How many publishes of one producer are told apart. Those that follow are repeated by a successor. */
   private static final int NUMBERED = 30;
-  /** How many publishes of one message are. interlok-ha keeps 224 fenced steps of a message. */
+  /** How many publishes of one message are told apart. interlok-ha keeps 224 fenced steps of a message. */
   private static final int NAMED = 200;
 
-  final String id; // by which interlok-ha knows it
+  final String id; // the key in the cache
   final String workflow;
-  final Run whole; // null: this is no part
-  final Set<String> out; // what a predecessor is known to have published
-  volatile boolean done; // before it came again
+  final Run whole; // null if this is no part
+  final Run root; // the message that came into the workflow
+  private final boolean inherited; // whether an earlier run of the command may have had it, and this one has not
+  final Reports.Outbox outbox = new Reports.Outbox();
   volatile boolean ended; // whether its end has been reported
   volatile String failure; // of this attempt; from then on the error handler has the message
   volatile String service; // the innermost step on the owner's thread
+  volatile Object replyProducer; // of a request-reply workflow; only the root has it
 
   // The fields below are guarded by this.
   private final Map<String, Integer> published = new HashMap<>(); // how often, by producer
+  private final Map<String, Integer> contents = new HashMap<>(); // how often, by the hash of producer and payload
   private final Map<String, Integer> parts = new HashMap<>(); // how many, by splitter
+  private final Map<String, Integer> met = new HashMap<>(); // the same, the most of any attempt
+  private Set<Object> out; // digests of earlier runs of the command that were not met since; null until needed
+  private String hash; // of the content at the start, and of that of the whole; null if that is not known
+  private String splitKey; // the metadata in which the parts of this part's splitter differ, or null
   private int named; // publishes that have a name of their own
   private int attempts; // that have begun and not ended; the next one may begin before the failed one has ended
   private boolean waits; // for Interlok's error handler to submit it once more
   private int depth; // how many services and producers have it now
   private Thread owner; // of the outermost of those
 
-  Run(String id, String workflow, Run whole) {
-    this.id = Names.fit(id);
-    this.workflow = Names.fit(workflow);
+  /** One call of a producer. */
+  static final class Publish {
+    final String step; // ends with a star if a successor repeats this publish in any case
+    final String digest; // the same only for the same publish of the same message; null if there is none
+
+    Publish(String step, String digest) {
+      this.step = step;
+      this.digest = digest;
+    }
+  }
+
+  private Run(String id, String workflow, Run whole, boolean inherited) {
+    this.id = id;
+    this.workflow = workflow;
     this.whole = whole;
-    Set<String> left = Instance.get().left(this.id);
-    this.out = left == null ? Collections.<String>emptySet() : left;
+    this.root = whole == null ? this : whole.root;
+    this.inherited = inherited;
+  }
+
+  /** Returns the run of a message that has just come into a workflow. */
+  static Run arrive(String workflow, AdaptrisMessage m) {
+    String name = Names.message(workflow, m);
+    String hash = Hashes.payload(m);
+    String summary = hash != null ? hash : Hashes.of(Long.toString(Hashes.size(m)));
+    String left = Inheritance.claim(name, summary);
+    Run r = new Run(left != null ? left : Inheritance.newId(name, summary), Names.fit(workflow), null, left != null);
+    r.hash = hash;
+    r.attach(m);
+    return r;
   }
 
   /** Returns the run that was attached to a message, or null. */
-  static Run of(AdaptrisMessage m) {
-    return m == null ? null : (Run) m.getObjectMetadata().get(KEY);
+  static Run of(Object message) {
+    return RUNS.get(message);
   }
 
-  @SuppressWarnings("unchecked")
-  void attach(AdaptrisMessage m) {
-    if (of(m) != this) m.getObjectMetadata().put(KEY, this);
-  }
-
-  /** Reports whether this message, or one that it is a part of, was done before it came again. */
-  boolean wasDone() {
-    return done || whole != null && whole.wasDone();
+  void attach(Object message) {
+    if (of(message) != this) RUNS.put(message, this);
   }
 
   // Attempts
@@ -67,6 +90,7 @@ final class Run {
     waits = false;
     failure = null;
     published.clear();
+    contents.clear();
     parts.clear();
     named = 0;
   }
@@ -104,21 +128,52 @@ final class Run {
     return --depth == 0;
   }
 
-  /** Reports whether this is the owner's thread. Only there do steps come in the same order when the workflow is repeated. */
-  synchronized boolean ordered() {
+  /** Reports whether this is the thread of the outermost step. */
+  synchronized boolean onOwnersThread() {
     return depth > 0 && owner == Thread.currentThread();
   }
 
-  /** Returns the next part that the running splitter makes. */
-  synchronized Run part() {
-    return new Run(id + "/" + service + ":" + parts.merge(service, 1, Integer::sum), workflow, this);
+  // Parts
+
+  /** Returns the next part of the running splitter, which may work on a thread of its own. */
+  synchronized Run nextPart(String splitKey) {
+    int n = parts.merge(service, 1, Integer::sum);
+    boolean first = n > met.getOrDefault(service, 0);
+    if (first) met.put(service, n);
+    String path = id.substring(root.id.length()) + "/" + service + ":" + n;
+    Run part = new Run(root.id + Names.fit(path, 84), workflow, this, inherited && first); // at most 1 KiB
+    part.hash = hash == null ? "" : hash; // the parts of a very large message are known by their own content
+    part.splitKey = splitKey;
+    return part;
   }
 
-  /** Names a publish so that it has the same name when the workflow is repeated. A name with a star never counts as known to be out. */
-  synchronized String publish(String producer, boolean ordered) {
-    int n = ordered ? published.merge(producer, 1, Integer::sum) : NUMBERED + 1;
-    if (n > NUMBERED || named == NAMED) return producer + "*";
+  /** Records the content of a part. Call it at the first step, when the splitter has certainly filled the part. */
+  synchronized void beginPart(AdaptrisMessage m) {
+    String value = splitKey == null ? "" : m.getMetadataValue(splitKey);
+    hash = Hashes.of(hash, Hashes.payload(m), value);
+  }
+
+  // Publishes
+
+  /** Names the next publish of a producer. The hash of its payload is null if it must never be left out. */
+  synchronized Publish nextPublish(String producer, String payload) {
+    String content = Hashes.of(hash, producer, payload);
+    if (content == null || named == NAMED) return new Publish(producer + "*", null);
+    int n = published.merge(producer, 1, Integer::sum);
+    if (n > NUMBERED) return new Publish(producer + "*", null);
     named++;
-    return n == 1 ? producer : producer + "#" + n;
+    String digest = Hashes.of(content, contents.merge(content, 1, Integer::sum).toString());
+    return new Publish(n == 1 ? producer : producer + "#" + n, digest);
+  }
+
+  /**
+   * Reports whether an earlier run of the command has made this very publish. This is the only reason to leave one
+   * out. The digests are read before the first publish of this run, so they include none of its own. Each counts
+   * once, so a retry repeats its publishes as it does without this jar.
+   */
+  synchronized boolean isOut(Publish p) {
+    if (!inherited || p.digest == null) return false;
+    if (out == null) out = Inheritance.digests(id);
+    return out.remove(p.digest);
   }
 }

@@ -15,12 +15,14 @@ public final class Weaving {
   private static void check() {
     try {
       Class.forName("com.adaptris.core.WorkflowImp");
-      if (!Instance.woven)
-        Instance.exit("Interlok's classes are not woven. Start Java with -javaagent:lib/aspectjweaver.jar "
-            + "-Dorg.aspectj.weaver.loadtime.configuration=META-INF/profiler-aop.xml");
+      if (!Instance.woven) {
+        Log.refuseStart("Interlok's classes are not woven. Use aspectjweaver 1.9.22 or later, and start Java with "
+            + "-javaagent:lib/aspectjweaver.jar -Dorg.aspectj.weaver.loadtime.configuration=META-INF/profiler-aop.xml");
+      }
       Probe.run();
     } catch (ClassNotFoundException | LinkageError e) {
-      Instance.exit("AspectJ cannot weave on this Java: use aspectjweaver 1.9.22 or later, or add --add-opens java.base/java.lang=ALL-UNNAMED (" + e + ")");
+      Log.refuseStart("AspectJ cannot weave on this Java: use aspectjweaver 1.9.22 or later, "
+          + "or add --add-opens java.base/java.lang=ALL-UNNAMED (" + e + ")");
     }
   }
 

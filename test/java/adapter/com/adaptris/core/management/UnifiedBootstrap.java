@@ -4,11 +4,14 @@ import com.adaptris.core.Adapter;
 import com.adaptris.core.AdapterXStreamMarshallerFactory;
 
 public class UnifiedBootstrap {
+  public static final Adapter adapter = new Adapter();
+
   public void createAdapter() throws Exception {
     AdapterXStreamMarshallerFactory.readXStreamConfigProperties();
   }
 
   public void start() {
-    new Adapter().init();
+    adapter.init();
+    adapter.start();
   }
 }

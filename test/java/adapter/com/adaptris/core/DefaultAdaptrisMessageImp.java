@@ -1,21 +1,24 @@
 package com.adaptris.core;
 
+import java.io.ByteArrayInputStream;
+import java.io.InputStream;
+import java.nio.charset.StandardCharsets;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.UUID;
 
 /** Has a new id each time that it comes in, as in Interlok. */
-public class DefaultMessage implements AdaptrisMessage {
+public class DefaultAdaptrisMessageImp implements AdaptrisMessage {
   private final String id;
-  private final String content;
+  private String content;
   private Map<String, String> metadata = new HashMap<>();
   private Map<Object, Object> objects = new HashMap<>();
 
-  public DefaultMessage(String content) {
+  public DefaultAdaptrisMessageImp(String content) {
     this(content, UUID.randomUUID().toString());
   }
 
-  public DefaultMessage(String content, String id) {
+  public DefaultAdaptrisMessageImp(String content, String id) {
     this.content = content;
     this.id = id;
   }
@@ -32,7 +35,7 @@ public class DefaultMessage implements AdaptrisMessage {
     metadata.put(key, value);
   }
 
-  public Map getObjectMetadata() {
+  public Map<Object, Object> getObjectHeaders() {
     return objects;
   }
 
@@ -40,9 +43,21 @@ public class DefaultMessage implements AdaptrisMessage {
     return content;
   }
 
+  public void setContent(String content) {
+    this.content = content;
+  }
+
+  public long getSize() {
+    return content.getBytes(StandardCharsets.UTF_8).length;
+  }
+
+  public InputStream getInputStream() {
+    return new ByteArrayInputStream(content.getBytes(StandardCharsets.UTF_8));
+  }
+
   @Override
   public Object clone() throws CloneNotSupportedException {
-    DefaultMessage m = (DefaultMessage) super.clone();
+    DefaultAdaptrisMessageImp m = (DefaultAdaptrisMessageImp) super.clone();
     m.metadata = new HashMap<>(metadata);
     m.objects = new HashMap<>(objects);
     return m;

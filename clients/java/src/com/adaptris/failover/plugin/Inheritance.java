@@ -1,0 +1,114 @@
+package com.adaptris.failover.plugin;
+
+import java.util.ArrayDeque;
+import java.util.Collection;
+import java.util.Collections;
+import java.util.Deque;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.LinkedHashSet;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Consumer;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+
+/**
+ * The messages that earlier runs of the command have left, and that their source may deliver again.
+ *
+ * <p>Each delivery has an id of its own, NAME~HASH.NUMBER. A message takes over the id of an inherited one with the
+ * same name and hash, and only the first such message does. So what is stored under an id is never about another
+ * delivery, and nothing that this run has finished is found again.
+ */
+final class Inheritance {
+  /** A source is expected to have the confirmation of a message this long after the end of its workflow. */
+  static final int CONFIRMED_MS = 2000;
+
+  /** Matches the id of a message or part. Group 1 is the id of the whole message, and group 2 lacks its number. */
+  private static final Pattern ID = Pattern.compile("((.*?~[0-9a-f]{8})\\.[0-9a-z]{8})(/.*)?", Pattern.DOTALL);
+
+  private static final long NUMBERS = Long.parseLong("10000000", 36); // the first one that has eight digits
+  private static final AtomicLong NUMBER = new AtomicLong(ThreadLocalRandom.current().nextLong(NUMBERS, 30 * NUMBERS));
+  private static final Map<String, Deque<String>> LEFT = new HashMap<>(); // ids by NAME~HASH; guarded by itself
+
+  /** Whether the instance knows the fields digest and alone of a step. Earlier releases refuse them. */
+  static volatile boolean supported;
+
+  private static volatile String cachePath;
+
+  private Inheritance() {}
+
+  /** Reads what was in flight, and what was finished just before the end. Call it before the first message. */
+  static void load() {
+    Set<String> ids = new LinkedHashSet<>();
+    Instance.Answer last = list("/v1/in-flight?", ids::add);
+    cachePath = "/v1/cache/" + Instance.escape(String.valueOf(last.body.getOrDefault("cache", "FAILOVER_CACHE")));
+    for (String id : ids.toArray(new String[0])) {
+      // The fence of a part can reach the slaves before the start of its message does.
+      Matcher m = ID.matcher(id);
+      if (m.matches() && !ids.contains(m.group(1)) && entry(m.group(1)).status != 200) ids.add(m.group(1));
+    }
+    last = list(cachePath + "?lastMs=" + CONFIRMED_MS + "&", id -> {
+      Matcher m = ID.matcher(id);
+      if (m.matches() && m.group(3) == null) ids.add(id);
+    });
+    supported = last.status == 200;
+    if (!supported) {
+      Log.line("after a take-over everything is published again, because this instance stores no digests. "
+          + "Use the interlok-ha that this jar came with (" + last + ")");
+    }
+    synchronized (LEFT) {
+      for (String id : ids) {
+        Matcher m = ID.matcher(id);
+        boolean whole = m.matches() && m.group(3) == null;
+        LEFT.computeIfAbsent(whole ? m.group(2) : id, key -> new ArrayDeque<>(1)).add(id);
+      }
+    }
+  }
+
+  /** Removes an inherited message with this name and hash, and returns its id. It returns null if there is none. */
+  static String claim(String name, String hash) {
+    synchronized (LEFT) {
+      Deque<String> ids = LEFT.get(prefix(name, hash));
+      if (ids == null || ids.isEmpty()) ids = LEFT.get(name); // the id that earlier releases of this jar gave it
+      return ids == null ? null : ids.poll();
+    }
+  }
+
+  /** Returns the id for a message that is not inherited. */
+  static String newId(String name, String hash) {
+    return prefix(name, hash) + "." + Long.toString(NUMBER.incrementAndGet(), 36);
+  }
+
+  /** Returns the digests of the publishes that are known to be out, of an inherited message or one of its parts. */
+  static Set<Object> digests(String id) {
+    return supported ? new HashSet<>(items(entry(id), "digests")) : Collections.emptySet();
+  }
+
+  private static String prefix(String name, String hash) {
+    return name + "~" + hash.substring(0, 8);
+  }
+
+  private static Instance.Answer entry(String id) {
+    return Instance.get(cachePath + "/" + Instance.escape(id));
+  }
+
+  /** Passes on the keys of all pages of a list, and returns the last answer. */
+  private static Instance.Answer list(String query, Consumer<String> keys) {
+    Instance.Answer page;
+    String after = "";
+    do {
+      page = Instance.get(query + "limit=10000&after=" + Instance.escape(after));
+      for (Object entry : items(page, "entries")) keys.accept(((Map<?, ?>) entry).get("key").toString());
+      after = String.valueOf(page.body.getOrDefault("next", ""));
+    } while (!after.isEmpty());
+    return page;
+  }
+
+  private static Collection<?> items(Instance.Answer a, String field) {
+    Object list = a.body.get(field);
+    return list instanceof Collection ? (Collection<?>) list : Collections.emptyList();
+  }
+}

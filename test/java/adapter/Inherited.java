@@ -1,0 +1,94 @@
+import com.adaptris.core.AdaptrisMessage;
+import com.adaptris.core.DefaultAdaptrisMessageImp;
+import com.adaptris.core.Service;
+import com.adaptris.core.WorkflowImp;
+import java.io.InputStream;
+import java.nio.file.Paths;
+
+/**
+ * Inherited FOLDER: an adapter whose first run ends abruptly, and whose second run gets messages that resemble those of
+ * the first. Each case has a workflow and a producer of its name. It writes the journal of {@link Main}.
+ */
+public class Inherited {
+  static boolean second; // whether this is the second run
+
+  public static void main(String[] args) throws Exception {
+    Main.folder = Paths.get(args[0]);
+    second = !Main.boot().isEmpty();
+    deliver("long-ago", Cases.message("m"));
+    if (!second) Main.awaitFile("idle");
+
+    deliver("just-done", Cases.message("m"));
+    deliver("met-twice", Cases.message("m"));
+    if (second) deliver("met-twice", Cases.message("m"));
+    deliver("other-content", named(new DefaultAdaptrisMessageImp("run-" + second)));
+    deliver("other-publish", Cases.message("m"), new Query());
+    deliver("same-jms-id", Cases.fromJms("ID:1"));
+    deliver("streamed", named(new Streamed()));
+    Cases.workflow("response", new Main.Producing(new RandomAdapter.Answering("response")))
+        .onAdaptrisMessage(Cases.message("m"));
+    Cases.workflow("other-parts", new Query(), new Main.Splitter(Cases.to("other-parts")))
+        .onAdaptrisMessage(Cases.message("m"));
+    Cases.workflow("pooled", new RandomAdapter.Splitter("split", Cases.to("pooled"), true))
+        .onAdaptrisMessage(Cases.message("m"));
+
+    WorkflowImp retried = Cases.workflow("retried", Cases.to("before-failure"), new Flaky(), Cases.to("after-failure"));
+    retried.onAdaptrisMessage(Cases.message("m"));
+    retried.handler.awaitRetries();
+
+    if (second) {
+      deliver("in-flight", Cases.message("m"));
+      Main.write("idle", "-", "-");
+      Thread.currentThread().join();
+    }
+    WorkflowImp stuck = Cases.workflow("in-flight", Cases.to("in-flight"), new Cases.Stuck("waits"));
+    Cases.untilReached(stuck, Cases.message("m"));
+    Main.write("confirmed", "first-run", "-");
+    System.exit(1); // the jar sends its last reports
+  }
+
+  static void deliver(String name, AdaptrisMessage m, Service... before) {
+    Cases.workflow(name, new Main.Sequence("before", before), Cases.to(name)).onAdaptrisMessage(m);
+  }
+
+  static AdaptrisMessage named(AdaptrisMessage m) {
+    m.addMetadata("name", "m");
+    return m;
+  }
+
+  /** Replaces the content with rows that differ between the runs. */
+  static class Query extends Main.Step {
+    Query() {
+      super("query");
+    }
+
+    @Override
+    public void doService(AdaptrisMessage m) {
+      ((DefaultAdaptrisMessageImp) m).setContent("rows-" + second);
+    }
+  }
+
+  /** Fails at the first attempt of the second run. */
+  static class Flaky extends Main.Step {
+    Flaky() {
+      super("flaky");
+    }
+
+    @Override
+    public void doService(AdaptrisMessage m) throws Exception {
+      if (second && RandomAdapter.attempt(m) == 0) throw new Exception("not yet");
+    }
+  }
+
+  /** A message whose payload only its producer may read. */
+  static class Streamed extends DefaultAdaptrisMessageImp {
+    Streamed() {
+      super("stream");
+    }
+
+    @Override
+    public InputStream getInputStream() {
+      throw new AssertionError("the stream was read");
+    }
+  }
+}

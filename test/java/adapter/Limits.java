@@ -1,0 +1,53 @@
+import com.adaptris.core.Adapter;
+import com.adaptris.core.AdaptrisMessage;
+import com.adaptris.core.management.UnifiedBootstrap;
+import com.adaptris.core.services.splitter.MessageSplitterImp;
+import java.nio.file.Paths;
+
+/** Limits FOLDER CASE: an adapter that meets a limit, or that does not work. It writes the journal of {@link Main}. */
+public class Limits {
+  public static void main(String[] args) throws Exception {
+    Main.folder = Paths.get(args[0]);
+    try {
+      Main.boot();
+    } catch (IllegalStateException e) {
+      System.err.println("(Error) Adapter Startup failure"); // Interlok goes on, too
+    }
+    Adapter adapter = UnifiedBootstrap.adapter;
+    switch (args[1]) {
+      case "flood":
+        Cases.workflow("big", new Flood()).onAdaptrisMessage(Cases.message("big"));
+        for (int i = 0; i < 100_000; i++) Cases.workflow("many").onAdaptrisMessage(Cases.message("m" + i));
+        Cases.workflow("small", Cases.to("small")).onAdaptrisMessage(Cases.message("small"));
+        break;
+      case "publish":
+        Cases.workflow("small", Cases.to("small")).onAdaptrisMessage(Cases.message("small"));
+        break;
+      case "stop":
+        adapter.stop();
+        break;
+      case "restart":
+        adapter.close();
+        adapter.init();
+        adapter.start();
+        Main.sleep(6500); // longer than the jar lets an adapter be stopped
+        System.exit(7);
+        break;
+      default:
+    }
+    Thread.currentThread().join();
+  }
+
+  /** Makes very many parts that publish nothing. */
+  static class Flood extends Main.Step {
+    Flood() {
+      super("split");
+    }
+
+    @Override
+    public void doService(AdaptrisMessage m) throws Exception {
+      Main.Step step = new Main.Step("look");
+      for (int i = 0; i < 200_000; i++) step.doService(new MessageSplitterImp().part(m, i));
+    }
+  }
+}

@@ -1,0 +1,106 @@
+package java
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/test/lab"
+)
+
+// mockInstance returns the command of the adapter Limits, with an instance that the handler plays. The handler gets
+// the body of each request, and returns the status and the body of the answer.
+func mockInstance(t *testing.T, dir, which string, handle func(*http.Request, string) (int, string)) *exec.Cmd {
+	t.Helper()
+	command := slices.Insert(adapter(t, "Limits", dir, which), 1, "-Xmx48m")
+	instance := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		status, answer := handle(r, string(body))
+		w.WriteHeader(status)
+		_, _ = io.WriteString(w, answer)
+	}))
+	t.Cleanup(instance.Close)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*soon)
+	t.Cleanup(cancel)
+	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
+	cmd.Env = append(os.Environ(), "INTERLOK_HA_URL="+instance.URL)
+	return cmd
+}
+
+// TestProducerGoesOn has instances at whose limits a producer must not wait.
+func TestProducerGoesOn(t *testing.T) {
+	const granted = `{"fence":{"token":"t","forMs":1000}}`
+	for _, tt := range []struct {
+		name, which string
+		handle      func(r *http.Request, body string) (int, string)
+	}{
+		{"the reports of a flood are never taken", "flood", func(r *http.Request, body string) (int, string) {
+			if r.Method == http.MethodPost && !strings.Contains(body, `"fence"`) {
+				return http.StatusTooManyRequests, `{"kind":"busy"}`
+			}
+			if strings.Contains(body, "big/") || strings.Contains(body, "many/") {
+				return http.StatusConflict, `{"kind":"not-master"}` // the fence must not depend on other messages
+			}
+			return http.StatusOK, granted
+		}},
+		{"the cache is full", "publish", func(r *http.Request, _ string) (int, string) {
+			if r.Method == http.MethodPost {
+				return http.StatusServiceUnavailable, `{"kind":"full"}`
+			}
+			return http.StatusOK, "{}"
+		}},
+		{"an earlier release", "publish", func(r *http.Request, body string) (int, string) {
+			if r.URL.Query().Has("lastMs") {
+				return http.StatusBadRequest, `{"kind":"usage"}`
+			}
+			if strings.Contains(body, `"digest"`) || strings.Contains(body, `"alone"`) {
+				return http.StatusConflict, `{"kind":"not-master"}` // so that the producer does not go on unfenced
+			}
+			return http.StatusOK, granted
+		}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			dir := t.TempDir()
+			cmd := mockInstance(t, dir, tt.which, tt.handle)
+			cmd.Stderr = t.Output()
+			if err := cmd.Start(); err != nil {
+				t.Fatal(err)
+			}
+			defer func() { _, _ = cmd.Process.Kill(), cmd.Wait() }()
+			lab.Wait(t, "the producer has published", 2*soon, func() bool {
+				return count(journal(t, dir), "published") == 1
+			})
+		})
+	}
+}
+
+// TestJavaEnds checks that Java does not outlive its adapter, and that it outlives a restart.
+func TestJavaEnds(t *testing.T) {
+	for _, tt := range []struct {
+		which, option string
+		status        int
+		text          string
+	}{
+		{"start", "-Dport.taken=true", 1, "the adapter has failed to start"},
+		{"stop", "-Dnone", 0, "the adapter was stopped"},
+		{"restart", "-Dnone", 7, ""},
+	} {
+		t.Run(tt.which, func(t *testing.T) {
+			cmd := mockInstance(t, t.TempDir(), tt.which, func(*http.Request, string) (int, string) {
+				return http.StatusOK, "{}"
+			})
+			t.Parallel()
+			cmd.Args = slices.Insert(cmd.Args, 1, tt.option)
+			out, err := cmd.CombinedOutput()
+			if cmd.ProcessState.ExitCode() != tt.status || !strings.Contains(string(out), tt.text) {
+				t.Errorf("%v, want the status %d and %q\n%s", err, tt.status, tt.text, out)
+			}
+		})
+	}
+}
