@@ -39,7 +39,7 @@ final class Lifecycle {
         ending = true;
         Reports.flush();
       }));
-      daemon(Lifecycle::watch);
+      spawn(Lifecycle::watch);
       begun = true;
     }
   }
@@ -90,19 +90,17 @@ final class Lifecycle {
     if (ending) return;
     ending = true;
     Log.line(why);
-    daemon(() -> {
+    spawn(() -> {
       Instance.pause(SHUTDOWN_MS);
       Runtime.getRuntime().halt(status);
     });
-    // The caller may be a thread that Interlok's shutdown hook waits for.
-    Thread exit = new Thread(() -> System.exit(status), "interlok-ha exit");
-    exit.setDaemon(false); // otherwise Java could end with the status 0 before this thread has run
-    exit.start();
+    spawn(() -> System.exit(status)); // the caller may be a thread that Interlok's shutdown hook waits for
   }
 
-  private static void daemon(Runnable task) {
+  /** Starts a thread that keeps Java alive. Without one, Java would end with 0 when the adapter's threads have. */
+  private static void spawn(Runnable task) {
     Thread thread = new Thread(task, "interlok-ha lifecycle");
-    thread.setDaemon(true);
+    thread.setDaemon(false);
     thread.start();
   }
 }
