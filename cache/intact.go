@@ -78,7 +78,12 @@ func (d *disk) readVoucher() (v voucher, ok bool) {
 	if err == nil {
 		_, err = binary.Decode(b, binary.BigEndian, &v)
 	}
-	return v, err == nil && bytes.Equal(b, v.marshal())
+	ok = err == nil && bytes.Equal(b, v.marshal())
+	if !ok && !errors.Is(err, fs.ErrNotExist) {
+		d.c.emit(Event{Type: EventDisk, Detail: "the file " + voucherName + " is damaged, so this copy does not " +
+			"count in elections until it has caught up with a master"})
+	}
+	return v, ok
 }
 
 // checkVoucher decides whether the copy that was loaded without loss is intact. The position is zero if there is no

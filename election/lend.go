@@ -150,5 +150,6 @@ func (m *tenure) ownCopy() heartbeat.Copy {
 		c.Flags &^= heartbeat.CopyIntact
 		c.Flags.Set(m.disk.Loan.Known && m.isStored(m.loanSeq), heartbeat.CopyIntact)
 	}
+	c.Flags.Set(m.unused, heartbeat.CopyIntact)
 	return c
 }

@@ -26,23 +26,24 @@ func lacksCommitted(f *Facts, l *findings) {
 		"this instance does not take over: %s", why)
 }
 
-// commitsAlone finds a master that commits with borrowed votes.
+// commitsAlone finds a master that commits with borrowed votes. It is reported at once, because whoever restarts one
+// machine after the other has to wait for its end.
 func commitsAlone(f *Facts, l *findings) {
-	l.add(f.View.Commit.Borrowing, admin.ProblemCommit, "alone",
-		"this master commits with borrowed votes, so a slave that lacks its entries does not take over: "+
-			"start or repair the other copies")
+	l.add(f.View.Commit.Borrowing && f.hasMaster(), admin.ProblemCommit, "alone",
+		"the master goes on alone, so no slave can take over until it has caught up: start or repair the other copies")
 }
 
 // commitsInMemory finds voters that do not commit on disk, though this instance is to. An earlier release is no
 // problem of this kind, because an upgrade takes time.
 func commitsInMemory(f *Facts, l *findings) {
-	hasMaster := f.isMaster() || f.follows()
 	names := f.View.Commit.InMemory
-	l.add(f.wantsDisk() && hasMaster && len(names) > 0, admin.ProblemCommit, "memory",
+	l.add(f.wantsDisk() && f.hasMaster() && len(names) > 0, admin.ProblemCommit, "memory",
 		"entries are committed in memory only on %s: set failover.cache.commit = disk there too, and see that the "+
 			"copy catches up and can be written",
 		strings.Join(names, ", "))
 }
+
+func (f *Facts) hasMaster() bool { return f.isMaster() || f.follows() }
 
 func (f *Facts) wantsDisk() bool { return f.Settings.Cache.Commit == config.CommitDisk }
 

@@ -34,11 +34,10 @@ var (
 
 // ElectionChecks are the checks of an instance that holds elections.
 var ElectionChecks = &Checks{
-	certain: slices.Concat(certainChecks, []check{noCandidate, commitsStall, lacksCommitted}),
+	certain: slices.Concat(certainChecks, []check{noCandidate, commitsStall, lacksCommitted, commitsAlone}),
 	transient: slices.Concat([]check{
 		noMaster, votersNotAgreed, noRedundancy, forcedMaster, memberGone, fenceIsSlow, idleMaster, witnessFails,
-		livePeers, masterCacheUnreachable, noMulticast, otherKey, unresolved, noCarrier, commitsAlone,
-		commitsInMemory,
+		livePeers, masterCacheUnreachable, noMulticast, otherKey, unresolved, noCarrier, commitsInMemory,
 	}, transientChecks),
 	patience: (*config.Settings).Down,
 	advice:   []check{adviseKey, adviseQuorum},

@@ -215,7 +215,7 @@ var problemCases = []struct {
 	{"no commit", asMaster, func(f *Facts) { f.Cache.Stalled = lease }, "commit stalled!", "for 5s"},
 	{"a slow commit", asMaster, func(f *Facts) { f.Cache.Stalled = lease - 1 }, "", ""},
 	{"a stale copy", alone, func(f *Facts) { f.View.Commit.Lacking = "x" }, "no-master, commit lacking!", ": x$"},
-	{"borrowed votes", asMaster, func(f *Facts) { f.View.Commit.Borrowing = true }, "commit alone", ""},
+	{"borrowed votes", asMaster, func(f *Facts) { f.View.Commit.Borrowing = true }, "commit alone!", ""},
 	{"one voter in memory", nil, func(f *Facts) {
 		f.Settings.Cache.Commit = config.CommitDisk
 		f.View.Commit.InMemory = []string{"b"}

@@ -321,7 +321,7 @@ func (s *Tracker) fenceError(ctx context.Context, err error) error {
 		return s.notMaster(err)
 	case errors.Is(err, cache.ErrNoReplica):
 		return apierror.New(admin.KindNoReplica,
-			"no slave is in sync, so the next master would not know of the message; do not publish",
+			"too few slaves are in sync, so the next master would not know of the message; do not publish",
 			"start a slave, or look at: interlok-ha cache stats", err)
 	case ctx.Err() != nil, errors.Is(err, context.DeadlineExceeded):
 		return apierror.New(admin.KindTimeout, "the slaves did not confirm the step in time; do not publish",
