@@ -12,6 +12,9 @@
 // what happens and when. It does not determine which of several ready goroutines runs first, so a rare
 // failure may need several runs of its seed.
 //
+// TestCommitModel runs a fifth as many schedules on caches that commit by a quorum, with disks that lose what was
+// not synced. It checks that every later master has what a master has acknowledged or shown to a reader.
+//
 // The lab cannot stop the timers of a process. The goroutines of a stalled host continue to run, but they
 // cannot send or receive.
 package cachetest
