@@ -1,0 +1,146 @@
+package cache
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+// keptBy is byQuorum with a disk, on which it commits if durable is true.
+func keptBy(dir string, durable bool) func(*Config) {
+	return func(cfg *Config) {
+		durableIn(dir)(cfg)
+		cfg.Durable = durable
+	}
+}
+
+// crashed returns a new directory with the files that dir has now, as a crash would leave them.
+func crashed(t *testing.T, dir string) string {
+	t.Helper()
+	to := t.TempDir()
+	for _, name := range []string{voucherName, diskName} { // in this order, because the files may be growing
+		if b, err := os.ReadFile(filepath.Join(dir, name)); err == nil {
+			write(t, filepath.Join(to, name), b)
+		}
+	}
+	return to
+}
+
+// twoWrites leaves a copy with two writes in a new directory, and returns the size of cache.copy between them.
+func twoWrites(t *testing.T, durable, graceful bool) (dir string, between int) {
+	dir = t.TempDir()
+	a := opened(t, keptBy(dir, durable))
+	a.SetVoters(alone())
+	a.promote(1)
+	a.written()
+	a.disk.save(false)
+	between = len(read(t, filepath.Join(dir, diskName)))
+	a.written()
+	a.disk.save(graceful)
+	return crashed(t, dir), between
+}
+
+func TestIntactAfterRestart(t *testing.T) {
+	// A change returns what a file has instead of b, or nil if it is deleted.
+	type change func(b []byte, between int) []byte
+	deleted := func([]byte, int) []byte { return nil }
+	flipped := func(b []byte, _ int) []byte { return flip(b, len(b)-6) }
+	for name, c := range map[string]struct {
+		file   string
+		change change
+		intact bool
+	}{
+		"as it was":                {diskName, func(b []byte, _ int) []byte { return b }, true},
+		"zeros after the copy":     {diskName, func(b []byte, _ int) []byte { return append(b, 0, 0, 0, 0) }, true},
+		"copy deleted":             {diskName, deleted, false},
+		"copy empty":               {diskName, func(b []byte, _ int) []byte { return b[:0] }, false},
+		"copy cut between frames":  {diskName, func(b []byte, between int) []byte { return b[:between] }, false},
+		"copy cut within a frame":  {diskName, func(b []byte, _ int) []byte { return b[:len(b)-1] }, false},
+		"copy with a flipped bit":  {diskName, flipped, false},
+		"intact deleted":           {voucherName, deleted, false},
+		"intact cut short":         {voucherName, func(b []byte, _ int) []byte { return b[:len(b)-1] }, false},
+		"intact with flipped bit":  {voucherName, flipped, false},
+		"intact of a later format": {voucherName, func(b []byte, _ int) []byte { return flip(b, 7) }, false},
+	} {
+		for _, how := range []struct{ durable, graceful bool }{{true, true}, {true, false}, {false, true}, {}} {
+			t.Run(fmt.Sprintf("%s, %+v", name, how), func(t *testing.T) {
+				dir, between := twoWrites(t, how.durable, how.graceful)
+				file := filepath.Join(dir, c.file)
+				if b, err := os.ReadFile(file); err == nil {
+					if b = c.change(b, between); b != nil {
+						write(t, file, b)
+					} else if err := os.Remove(file); err != nil {
+						t.Fatal(err)
+					}
+				}
+				want := c.intact && (how.durable || how.graceful)
+				if got := opened(t, keptBy(dir, how.durable)).Integrity(); got.Intact != want {
+					t.Errorf("%+v, want intact %v", got, want)
+				}
+			})
+		}
+	}
+}
+
+func TestVoucherBytes(t *testing.T) {
+	want := "ILHINTA1\x01" + "\x00\x00\x00\x00\x00\x00\x00\x03" + "\x00\x00\x00\x00\x00\x00\x01\x02" + "\xd4\x7d\xcd\xf3"
+	if got := (voucher{Durable: true, Pos: Pos{Epoch: 3, N: 258}}).marshal(); !bytes.Equal(got, []byte(want)) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// An instance that commits in memory is intact after a graceful stop only, whatever it did before. One that commits
+// on disk is intact after a crash too, once it has said that it is durable.
+func TestIntactWhenTheSettingChanges(t *testing.T) {
+	for _, was := range []bool{false, true} {
+		for _, is := range []bool{false, true} {
+			t.Run(fmt.Sprintf("durable %v, then %v", was, is), func(t *testing.T) {
+				dir, _ := twoWrites(t, was, true)
+				a := start(t, "a", keptBy(dir, is))
+				if got := a.Integrity(); !got.Intact || got.Durable && !is {
+					t.Errorf("at the start: %+v", got)
+				}
+				a.SetVoters(alone())
+				a.promote(2)
+				a.put("k", "v")
+				await(t, "the setting is in effect", func() bool { return a.Integrity().Durable == is })
+				want := Integrity{Intact: is, Durable: is}
+				if got := opened(t, keptBy(crashed(t, dir), is)).Integrity(); got != want {
+					t.Errorf("after a crash: %+v, want %+v", got, want)
+				}
+				a.stop()
+				if got := opened(t, keptBy(dir, is)).Integrity(); !got.Intact {
+					t.Errorf("after a graceful stop: %+v", got)
+				}
+			})
+		}
+	}
+}
+
+// A copy that has lost records stays without proof through restarts, until it has caught up with a master.
+func TestIntactAgainAfterCatchingUp(t *testing.T) {
+	for _, durable := range []bool{false, true} {
+		t.Run(fmt.Sprint("durable ", durable), func(t *testing.T) {
+			dir, between := twoWrites(t, durable, true)
+			a := start(t, "a", keptBy(crashed(t, dir), durable))
+			if err := os.Truncate(filepath.Join(dir, diskName), int64(between)); err != nil {
+				t.Fatal(err)
+			}
+			start(t, "b", keptBy(dir, durable)).stop()
+			b := start(t, "b", keptBy(dir, durable))
+			if b.Integrity().Intact {
+				t.Error("a graceful stop has made the copy intact")
+			}
+			a.SetVoters(withVoters(b))
+			a.promote(2)
+			a.lead(2, b)
+			a.put("k", "v")
+			b.stop()
+			if got := opened(t, keptBy(dir, durable)).Integrity(); !got.Intact {
+				t.Errorf("after it has caught up: %+v", got)
+			}
+		})
+	}
+}
