@@ -34,6 +34,7 @@ func FuzzOpen(f *testing.F) {
 	most := fullPacket()
 	most.Heard = make([]Heard, MaxHeard)
 	f.Add(most.append(nil))
+	f.Add(append(fullPacket().append(nil), "\x80"+copySection+"\x63\x01\x00"...))
 	f.Add(bytes.Repeat([]byte{0xff}, MaxSize))
 	codecs := []*Codec{codec(f, "default", 0), codec(f, "orders", 3), codec(f, "orders", 3, key1, key2)}
 	f.Fuzz(func(t *testing.T, data []byte) {
@@ -105,6 +106,12 @@ func genPacket(t *rapid.T) *Packet {
 	if port := rapid.Uint16().Draw(t, "port"); port != 0 {
 		ip := netip.AddrFrom16([16]byte(rapid.SliceOfN(rapid.Byte(), 16, 16).Draw(t, "ip"))).Unmap()
 		p.Cache = netip.AddrPortFrom(ip, port)
+	}
+	if rapid.Bool().Draw(t, "sections") {
+		p.Traits = TraitSections
+		p.Copy.Flags = CopyFlags(rapid.Byte().Draw(t, "copy"))
+		node := id.Draw(t, "sole")
+		p.Copy.Sole = Machine{Node: [4]byte(node[:4]), Mark: rapid.Uint16().Draw(t, "sole's mark")}
 	}
 	for range rapid.IntRange(0, MaxHeard).Draw(t, "heard") {
 		p.Heard = append(p.Heard, Heard{id.Draw(t, "heard").Prefix(), rapid.Uint32().Draw(t, "heard seq")})

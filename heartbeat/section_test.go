@@ -1,0 +1,93 @@
+package heartbeat
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+var someCopy = Copy{
+	Flags: CopyCommits | CopyIntact | CopyNone,
+	Sole:  Machine{Node: [4]byte{0xa1, 0xa2, 0xa3, 0xa4}, Mark: 0x0102},
+}
+
+// copySection is someCopy on the wire.
+const copySection = "\x01\x07" + "\x0b" + "\xa1\xa2\xa3\xa4" + "\x01\x02"
+
+func TestSectionBytes(t *testing.T) {
+	head := string(fullPacket().append(nil))
+	p := fullPacket()
+	p.Traits = TraitSections
+	if got := string(p.append(nil)); got != head+"\x80" {
+		t.Errorf("without a copy the packet ends with % x", got[len(head):])
+	}
+	p.Copy = someCopy
+	if got := string(p.append(nil)); got != head+"\x80"+copySection {
+		t.Errorf("the packet ends with % x", got[len(head):])
+	}
+	flags := []CopyFlags{CopyCommits, CopyIntact, CopyDurable, CopyNone, CopyBorrow, CopyReturn}
+	if !slices.Equal(flags, []CopyFlags{1, 2, 4, 8, 16, 32}) {
+		t.Errorf("the flags are %v", flags)
+	}
+}
+
+func TestSectionsOfLaterReleases(t *testing.T) {
+	const unknown = "\x63\x03\x01\x07\xff"
+	for name, c := range map[string]struct {
+		tail string // from the traits on
+		want Copy
+	}{
+		"copy":                     {"\x80" + copySection, someCopy},
+		"none":                     {"\x80", Copy{}},
+		"without the trait":        {"\x01" + copySection, Copy{}},
+		"unknown before":           {"\x80" + unknown + copySection, someCopy},
+		"unknown after":            {"\x80" + copySection + unknown, someCopy},
+		"empty before":             {"\x80\x00\x00" + copySection, someCopy},
+		"copy within an unknown":   {"\x80\x63\x09" + copySection, Copy{}},
+		"longer body":              {"\x80\x01\x09" + copySection[2:] + "\x01\x07", someCopy},
+		"shorter body":             {"\x80\x01\x06" + copySection[2:8], Copy{}},
+		"shorter body before":      {"\x80\x01\x01\xff" + copySection, someCopy},
+		"cut short":                {"\x80" + copySection[:8], Copy{}},
+		"only a kind after":        {"\x80" + copySection + "\x01", someCopy},
+		"incomplete after":         {"\x80" + copySection + "\x01\xff\x00", someCopy},
+		"copy within a cut one":    {"\x80\x63\xff" + copySection, Copy{}},
+		"after the other trailers": {"\xe0\x00\x00\x00" + copySection, someCopy},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cd := codec(t, "orders", 3, key1)
+			got := Packet{Copy: Copy{Flags: CopyBorrow}} // left by the packet before
+			if err := cd.Open(envelope(cd, append(fullPacket().append(nil), c.tail...)), &got); err != nil {
+				t.Fatal(err)
+			}
+			want := fullPacket()
+			want.Traits = Traits(c.tail[0])
+			want.Copy = c.want
+			if !equal(&got, want) {
+				t.Errorf("got %+v with traits %b, want %+v", got.Copy, got.Traits, c.want)
+			}
+		})
+	}
+}
+
+// PROTOCOL.md §1.5 says how much room the longest packet leaves for sections.
+func TestLongestPacket(t *testing.T) {
+	const room = 63
+	c := codec(t, "default", 0, key1)
+	p := fullPacket()
+	p.Name = strings.Repeat("x", MaxName)
+	p.Heard = make([]Heard, 32)
+	p.Traits = TraitTold | TraitVoters | TraitReasons | TraitCause | TraitSections
+	p.Voters = Voters{Epoch: MaxEpoch, Quorum: 8}
+	for i := range byte(MaxSeats) {
+		p.Voters.Add(Seat{Node: [4]byte{i, 1}, Mark: 9, Votes: 1})
+	}
+	p.Copy = someCopy
+	b, err := c.Seal(nil, p)
+	if left := MaxSize - len(b) + len(copySection); err != nil || left != room {
+		t.Errorf("%d bytes are left, want %d; %v", left, room, err)
+	}
+	var got Packet
+	if err := c.Open(b, &got); err != nil || !equal(&got, p) {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}

@@ -1,0 +1,81 @@
+package witness
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+)
+
+// self returns the machine as a loan names it.
+func (m *machine) self() heartbeat.Machine {
+	return heartbeat.Machine{Node: [4]byte{m.id[0]}, Mark: 7}
+}
+
+// renews has a master send a heartbeat with that word on the loan, and returns the witness's answer.
+func (m *machine) renews(epoch uint64, word heartbeat.CopyFlags, peer *machine) *heartbeat.Packet {
+	m.t.Helper()
+	m.now += time.Second
+	m.word = word
+	m.sends(epoch, true, peer.id)
+	said := m.asks()
+	if m.voted(said) != m.seq {
+		m.t.Fatalf("the witness does not vote: %+v", said)
+	}
+	return said
+}
+
+// During a loan the register is never quiet, so that each vote rests on a write that names the borrower.
+func TestLoan(t *testing.T) {
+	at, a, b := keeping(t)
+	if said := a.renews(1, 0, b); !said.Copy.Sole.IsZero() || strings.Contains(at.Value, "sole") {
+		t.Fatalf("without a loan the witness says %+v, and stores %s", said.Copy, at.Value)
+	}
+	lent := heartbeat.Copy{Flags: heartbeat.CopyCommits | heartbeat.CopyNone | heartbeat.CopyIntact, Sole: a.self()}
+	for _, word := range []heartbeat.CopyFlags{heartbeat.CopyBorrow, heartbeat.CopyBorrow, 0, 0} {
+		before := at.Value
+		said := a.renews(1, word, b)
+		if said.Copy != lent || !said.Traits.Has(heartbeat.TraitSections) {
+			t.Errorf("after the word %b the witness says %+v, want %+v", word, said.Copy, lent)
+		}
+		if at.Value == before || parse(at.Value).Quiet != 0 || !strings.Contains(at.Value, `"sole":"YQAAAAAH"`) {
+			t.Errorf("after the word %b the register went from %s to %s", word, before, at.Value)
+		}
+	}
+	if said := a.renews(1, heartbeat.CopyReturn, b); !said.Copy.Sole.IsZero() {
+		t.Errorf("after the return the witness says %+v", said.Copy)
+	}
+	a.renews(1, heartbeat.CopyReturn, b)
+	if r := parse(at.Value); r.Sole != nil || r.Quiet == 0 {
+		t.Errorf("after the return the register is %s", at.Value)
+	}
+}
+
+// A write that did not reach the database does not count as a loan.
+func TestLoanThatWasNotStored(t *testing.T) {
+	at, a, b := keeping(t)
+	a.word = heartbeat.CopyBorrow
+	a.sends(1, true, b.id)
+	if said := a.v.Answered(a.now, a.call(), *at, nil); said != nil && !said.Copy.Sole.IsZero() {
+		t.Errorf("the witness says %+v, and stores %s", said.Copy, at.Value)
+	}
+}
+
+// The loan outlasts its borrower. The next master learns of it with its vote, and can take it over.
+func TestLoanOutlastsTheTerm(t *testing.T) {
+	_, a, b := keeping(t)
+	a.renews(1, heartbeat.CopyBorrow, b)
+	b.sends(0, false)
+	b.passes(10 * time.Second)
+	b.sends(2, false)
+	if said := b.asks(); b.voted(said) == 0 || said.Copy.Sole != a.self() {
+		t.Fatalf("the claim is answered with %+v", said)
+	}
+	if said := b.renews(2, 0, a); said.Copy.Sole != a.self() {
+		t.Errorf("the new master is told %+v", said.Copy)
+	}
+	if said := b.renews(2, heartbeat.CopyBorrow, a); said.Copy.Sole != b.self() {
+		t.Errorf("after it has borrowed the vote it is told %+v", said.Copy)
+	}
+}
