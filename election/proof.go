@@ -143,7 +143,9 @@ func (m *Machine) mayOpen() bool {
 	}
 	refuses := v == lacking || m.logSync && m.cfg.PromoteWait < 0
 	if m.now-t.grewAt < m.t.Down {
-		return !refuses && m.judge(m.canCover) <= v
+		// A voter without a copy answers as soon as it runs, and may spare the operator a warning.
+		inSight := func(p *peer) bool { return m.canCover(p) || m.anyDurable() && p.keepsNoCopy() }
+		return !refuses && m.judge(inSight) <= v
 	}
 	if refuses {
 		m.lose(CauseCache, "committed records of the cache may be missing here", heartbeat.InstanceID{})
