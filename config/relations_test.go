@@ -123,7 +123,10 @@ func TestRelations(t *testing.T) {
 		{"failover.cache.time.to.live=60 failover.cache.eternal=false", "", ""},
 		{"failover.cache.time.to.live=60 failover.cache.eternal=x", "failover.cache.eternal: \"x\" is neither", ""},
 		{"failover.cache.port=4446 failover.cache.max.entries=10 failover.cache.group=230.0.0.3", "", ""},
-		{"failover.cache.when.alone=block failover.cache.promote.wait=block", "", "failover.cache.when.alone: it has no effect on puts: no cache is replicated synchronously"},
+		{
+			"failover.cache.when.alone=block failover.cache.promote.wait=block", "",
+			"failover.cache.when.alone: it has no effect on puts: no cache is replicated synchronously",
+		},
 		{"failover.cache.when.alone=block failover.cache.promote.wait=500 failover.cache.replicate.asynchronously=false", "", ""},
 		{"failover.cache.promote.wait=block failover.cache.replicate.asynchronously=false", "", ""},
 		{"failover.cache.commit=disk", "failover.cache.commit: only instances with a quorum", ""},

@@ -40,7 +40,7 @@ const (
 	CopyDurable                       // the sender's votes count only for records that are on its disk
 	CopyNone                          // the sender keeps no copy, so it can lend its votes to the master's copy
 	CopyBorrow                        // the sender is master, and requests the votes of the voters without a copy
-	CopyReturn                        // the sender is master, and copies with a quorum of votes have all committed records
+	CopyReturn                        // the sender is master, and returns those votes
 )
 
 // Has reports whether f contains all flags of g.
