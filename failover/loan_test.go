@@ -122,7 +122,8 @@ func TestAnswerHasThePresentLog(t *testing.T) {
 		at.Log.N = 9
 		sender.logs = nil
 		m.step(election.Received{From: netip.MustParseAddrPort("127.0.0.1:2710"), Packet: &heartbeat.Packet{
-			Kind: heartbeat.KindHeartbeat, State: heartbeat.StateOpening, Epoch: 2, Log: heartbeat.LogPos{Epoch: 1, N: 7},
+			Kind: heartbeat.KindHeartbeat, State: heartbeat.StateOpening, Epoch: 2,
+			Log:      heartbeat.LogPos{Epoch: 1, N: 7},
 			Instance: heartbeat.InstanceID{2}, Node: heartbeat.NodeID{2}, Name: "b",
 			Seq: 1, Delay: time.Second, Retries: 5, Votes: 1,
 		}})

@@ -163,10 +163,7 @@ func (m *commitModel) step() {
 	case 5:
 		m.crash(m.rng.IntN(2) == 0, p)
 	case 6:
-		for _, p := range m.members {
-			m.start(p)
-		}
-		m.follow()
+		m.startAll()
 	case 7:
 		latency := time.Duration(1+m.rng.IntN(300)) * time.Millisecond
 		failing := m.durable && m.rng.IntN(4) == 0
@@ -175,17 +172,38 @@ func (m *commitModel) step() {
 	case 8:
 		m.damage(p)
 	case 9, 10:
-		m.crash(true, m.running()...)
-		for _, p := range m.members {
-			if m.rng.IntN(4) > 0 {
-				m.start(p)
-			}
-		}
-		m.elect(p)
+		m.blackout()
 	default:
 		m.crash(false, m.master)
 		m.elect(p)
 	}
+}
+
+// blackout cuts the power of all hosts while the disks of a quorum are slow. Only those hosts start again.
+func (m *commitModel) blackout() {
+	var slow []*member
+	for _, i := range m.rng.Perm(len(m.members) - 1)[:m.quorum] {
+		slow = append(slow, m.members[i])
+		m.members[i].volume.set(time.Second, false)
+		m.logf("the disk of %s is slow", m.members[i].name)
+	}
+	time.Sleep(200 * time.Millisecond)
+	m.crash(true, m.running()...)
+	for _, p := range slow {
+		p.volume.set(time.Millisecond, false)
+		m.start(p)
+	}
+	m.elect(slow[0])
+	if m.rng.IntN(4) > 0 {
+		m.startAll()
+	}
+}
+
+func (m *commitModel) startAll() {
+	for _, p := range m.members {
+		m.start(p)
+	}
+	m.follow()
 }
 
 // splitOffMaster leaves the master with the spare and too few voters. Later p stands for election.
