@@ -88,7 +88,7 @@ busy: ## all cores busy for MINUTES=10 at a lease of 500 ms: no take-over; nothi
 bench-idle: ## memory and CPU of an idle instance
 	go test -run='^$$' -bench=Idle -benchtime=1x ./test/e2e -idle=30s
 
-bench-cache: ## the cache beside Redis (needs redis-server); PROFILE=DIR keeps CPU profiles
+bench-cache: ## the cache beside Redis, hashicorp/raft and etcd (needs redis-server, etcd); PROFILE=DIR keeps CPU profiles
 	go -C test/bench test -count=1 -v -timeout=60m ./cache -measure $(if $(PROFILE),-profile $(abspath $(PROFILE)))
 
 bench-cache-short: ## the same, shorter

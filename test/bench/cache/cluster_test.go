@@ -165,8 +165,8 @@ func (c *cluster) profiled(name string, f func()) {
 		f()
 		return
 	}
-	for _, i := range []*instance{c.master, c.slaves[0]} {
-		i.call(request{Op: "profile", File: filepath.Join(*profile, name+"-"+i.name+".pprof")})
+	for role, i := range map[string]*instance{"master": c.master, "slave1": c.slaves[0]} {
+		i.call(request{Op: "profile", File: filepath.Join(*profile, name+"-"+role+".pprof")})
 		defer i.call(request{Op: "profile"})
 	}
 	f()

@@ -76,8 +76,11 @@ func (l load) fast(ctx context.Context, count int, slaves []string) (a answer, e
 	return answer{N: uint64(count), Took: time.Since(start), Max: put}, nil
 }
 
+// putFunc writes an entry, and returns when it is acknowledged.
+type putFunc func(ctx context.Context, key string, value []byte) error
+
 // synchronous puts from several goroutines at once, for a time.
-func (l load) synchronous(ctx context.Context, putters int, during time.Duration) (answer, error) {
+func synchronous(ctx context.Context, put putFunc, keys, putters int, during time.Duration) (answer, error) {
 	hists := make([]hist, putters)
 	errs := make([]error, putters)
 	var all sync.WaitGroup
@@ -87,7 +90,7 @@ func (l load) synchronous(ctx context.Context, putters int, during time.Duration
 			rng := rand.New(rand.NewPCG(2, uint64(p)))
 			v := value()
 			for from := start; from.Sub(start) < during; {
-				if errs[p] = l.n.Put(ctx, keyName(rng.IntN(l.keys)), v); errs[p] != nil {
+				if errs[p] = put(ctx, keyName(rng.IntN(keys)), v); errs[p] != nil {
 					return
 				}
 				to := time.Now()

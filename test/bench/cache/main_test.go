@@ -2,7 +2,8 @@
 
 // Package main measures the cache: one master and its slaves as processes of
 // this test binary on the loopback interface, beside Redis from Debian in the
-// same run.
+// same run. [TestCommit] measures commits by a quorum, beside hashicorp/raft and
+// etcd.
 //
 // Start with `make bench-cache`, or
 //

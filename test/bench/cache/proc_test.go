@@ -4,6 +4,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -46,6 +47,9 @@ type config struct {
 	Max      int // entries of each cache; 0: no bound
 	Ring     int64
 	Events   bool // tell them on stderr
+
+	Program string       // test binary to run; empty: this one
+	Voter   *voterConfig // if set, the process is a voter instead of a bare cache
 }
 
 // answer is what it says.
@@ -73,6 +77,7 @@ type answer struct {
 	Snapshots uint64        `json:",omitempty"`
 	Cuts      uint64        `json:",omitempty"`
 	Digest    string        `json:",omitempty"`
+	Leads     bool          `json:",omitempty"`
 }
 
 // instance is one child process.
@@ -104,7 +109,7 @@ func spawn(t testing.TB, cfg config) *instance {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := child(exec.Command(self, roleVerb))
+	cmd := child(exec.Command(cmp.Or(cfg.Program, self), roleVerb))
 	in, err := cmd.StdinPipe()
 	if err != nil {
 		t.Fatal(err)

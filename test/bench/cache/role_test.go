@@ -41,6 +41,7 @@ type role struct {
 	c     *cache.Cache
 	lag   *lag
 	epoch uint64
+	voter *voter // replaces c in TestCommit
 
 	mu      sync.Mutex // guards out and profile
 	out     *bufio.Writer
@@ -91,6 +92,11 @@ func instanceID(s string) (id cache.InstanceID) {
 
 func (r *role) open(q request) (answer, error) {
 	cfg := q.Config
+	if cfg.Voter != nil {
+		var err error
+		r.voter, err = cfg.Voter.open()
+		return answer{}, err
+	}
 	c := cache.Config{
 		Cluster: "bench", Name: cfg.Name, Instance: instanceID(cfg.Instance),
 		Bind: netip.MustParseAddrPort("127.0.0.1:0"), Peers: cfg.Peers, RingBytes: cfg.Ring,
@@ -127,6 +133,10 @@ func (r *role) do(q request) (a answer, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 4*time.Minute)
 	defer cancel()
 	switch q.Op {
+	case "leads":
+		return answer{Leads: r.voter.leads()}, nil
+	case "commit":
+		return synchronous(ctx, r.voter.put, q.Keys, q.Putters, q.For)
 	case "promote":
 		r.epoch = 1
 		return a, r.c.Promote(cache.Reign{Epoch: 1, Instance: instanceID(q.Reign)})
@@ -147,7 +157,7 @@ func (r *role) do(q request) (a answer, err error) {
 		case "fast":
 			return l.fast(ctx, q.Count, q.Slaves)
 		case "sync":
-			return l.synchronous(ctx, q.Putters, q.For)
+			return synchronous(ctx, n.Put, q.Keys, q.Putters, q.For)
 		default:
 			return l.paced(ctx, q.Rate, q.For)
 		}

@@ -1,0 +1,170 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+	"golang.org/x/sys/unix"
+
+	"github.com/interlok-ha/interlok-ha/test/lab"
+)
+
+const (
+	voters     = 3
+	commitKeys = 100_000
+)
+
+// contestant is a cluster of three processes.
+type contestant struct {
+	name string
+	pids []int // the processes whose processor time counts
+	// write has the writers put for a time. The cluster may still be electing at the first call.
+	write func(writers int, during time.Duration) answer
+}
+
+// diskDir returns a new directory, and fails the test if a sync would cost nothing there.
+func diskDir(t *testing.T) string {
+	t.Helper()
+	dir, err := os.MkdirTemp("", "ilha") // the paths of t.TempDir are too long for sockets
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	var fs unix.Statfs_t
+	if err := unix.Statfs(dir, &fs); err == nil && fs.Type == unix.TMPFS_MAGIC {
+		t.Fatalf("%s is in memory; set TMPDIR to a directory on a disk", dir)
+	}
+	return dir
+}
+
+// startOurs starts three programs of package ha. An empty program stands for this test binary.
+func startOurs(t *testing.T, name, program string, set ...string) *contestant {
+	set = append(set,
+		"failover.cluster=bench-"+freePort(t),
+		"failover.quorum=2",
+		"failover.interface=lo",
+		"failover.port="+freePort(t),
+		"failover.cache.port="+freePort(t),
+	)
+	return startVoters(t, name, program, voterConfig{Set: set})
+}
+
+func startRaft(t *testing.T) *contestant {
+	var addrs []string
+	for range voters {
+		addrs = append(addrs, "127.0.0.1:"+freePort(t))
+	}
+	return startVoters(t, "raft-wal", "", voterConfig{Raft: addrs})
+}
+
+func startVoters(t *testing.T, name, program string, v voterConfig) *contestant {
+	c := &contestant{name: name}
+	var all []*instance
+	for v.Index = range voters {
+		v.Dir = diskDir(t)
+		i := spawn(t, config{Name: fmt.Sprint(name, "-", v.Index), Program: program, Voter: &v})
+		all = append(all, i)
+		c.pids = append(c.pids, i.cmd.Process.Pid)
+	}
+	turns := 0 // each has its own profiles, which pprof can merge
+	c.write = func(writers int, during time.Duration) (a answer) {
+		pair := &cluster{t: t}
+		lab.Wait(t, "a master of "+name, time.Minute, func() bool {
+			for n, i := range all {
+				if i.call(request{Op: "leads"}).Leads {
+					pair.master, pair.slaves = i, []*instance{all[(n+1)%voters]}
+				}
+			}
+			return pair.master != nil
+		})
+		turns++
+		pair.profiled(fmt.Sprintf("commit-%s-%d-turn%d", name, writers, turns), func() {
+			a = pair.master.call(request{Op: "commit", Keys: commitKeys, Putters: writers, For: during})
+		})
+		return a
+	}
+	return c
+}
+
+// startEtcd starts three servers. The writers are clients in this process, and are connected to the leader.
+func startEtcd(t *testing.T) *contestant {
+	c := &contestant{name: "etcd", pids: []int{os.Getpid()}}
+	var peers, members []string
+	for i := range voters {
+		peers = append(peers, "http://127.0.0.1:"+freePort(t))
+		members = append(members, fmt.Sprintf("n%d=%s", i, peers[i]))
+	}
+	var clients []*clientv3.Client
+	for i, peer := range peers {
+		url := "http://127.0.0.1:" + freePort(t)
+		cmd := child(exec.Command("etcd", fmt.Sprint("--name=n", i), "--data-dir="+diskDir(t),
+			"--listen-client-urls="+url, "--advertise-client-urls="+url,
+			"--listen-peer-urls="+peer, "--initial-advertise-peer-urls="+peer,
+			"--initial-cluster="+strings.Join(members, ","), "--heartbeat-interval=500", "--election-timeout=5000"))
+		if err := cmd.Start(); err != nil {
+			t.Fatalf("start etcd (Debian: apt-get install etcd-server): %v", err)
+		}
+		t.Cleanup(func() {
+			_ = cmd.Process.Kill()
+			_ = cmd.Wait()
+		})
+		client, err := clientv3.New(clientv3.Config{Endpoints: []string{url}, Logger: zap.NewNop()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = client.Close() })
+		clients = append(clients, client)
+		c.pids = append(c.pids, cmd.Process.Pid)
+	}
+	c.write = func(writers int, during time.Duration) answer {
+		leader := etcdLeader(t, clients)
+		put := func(ctx context.Context, key string, value []byte) error {
+			_, err := leader.Put(ctx, key, string(value))
+			return err
+		}
+		a, err := synchronous(t.Context(), put, commitKeys, writers, during)
+		if err != nil {
+			t.Fatal("etcd:", err)
+		}
+		return a
+	}
+	return c
+}
+
+func etcdLeader(t *testing.T, clients []*clientv3.Client) (leader *clientv3.Client) {
+	lab.Wait(t, "a leader of etcd", time.Minute, func() bool {
+		for _, client := range clients {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			if s, err := client.Status(ctx, client.Endpoints()[0]); err == nil && s.Leader == s.Header.MemberId {
+				leader = client
+			}
+			cancel()
+		}
+		return leader != nil
+	})
+	return leader
+}
+
+// buildAgainst builds this test binary with the product's code of another commit.
+func buildAgainst(t *testing.T, commit string) (program string) {
+	dir, source := t.TempDir(), t.TempDir()
+	tar, mod := filepath.Join(dir, "source.tar"), filepath.Join(dir, "go.mod")
+	program = filepath.Join(dir, "bench")
+	lab.Do(t, "../../..", "git", "archive", "--output="+tar, commit)
+	lab.Do(t, source, "tar", "-xf", tar)
+	lab.Do(t, "..", "cp", "go.mod", "go.sum", dir)
+	lab.Do(t, ".", "go", "mod", "edit", "-replace=github.com/interlok-ha/interlok-ha="+source, mod)
+	cgo := "CGO_ENABLED=" + os.Getenv("CGO_ENABLED") // as for this binary; lab.Do would switch it off
+	lab.Do(t, ".", "env", cgo, "go", "test", "-c", "-mod=mod", "-modfile="+mod, "-o", program)
+	return program
+}
