@@ -136,12 +136,27 @@ func (c *cluster) await(what string, ok func(*machine, admin.Status) bool) {
 	c.t.Fatalf("waited %v for %s", patience, what)
 }
 
-// awaitWhole waits until all seats of the voters are taken, and all copies are in sync.
+// whole reports whether all seats of the voters are taken, and all copies are in sync.
+func (c *cluster) whole(master admin.Status) bool {
+	voters := master.Votes.Agreed && master.Votes.Heard >= 2*c.quorum-1
+	return voters && len(master.Cache.InSync) >= c.copies-1
+}
+
 func (c *cluster) awaitWhole() {
 	c.t.Helper()
-	c.await("all voters and copies", func(_ *machine, s admin.Status) bool {
-		voters := s.Votes.Agreed && s.Votes.Heard >= 2*c.quorum-1
-		return voters && len(s.Cache.InSync) >= c.copies-1
+	c.await("all voters and copies", func(_ *machine, s admin.Status) bool { return c.whole(s) })
+}
+
+// awaitRest waits until the cluster has been whole for a lease, in one term.
+func (c *cluster) awaitRest() {
+	c.t.Helper()
+	var since time.Time
+	var epoch uint64
+	c.await("a cluster at rest", func(_ *machine, s admin.Status) bool {
+		if !c.whole(s) || s.Instance.Epoch != epoch {
+			since, epoch = time.Now(), s.Instance.Epoch
+		}
+		return time.Since(since) > lease
 	})
 }
 

@@ -133,6 +133,15 @@ func (r *trial) play(round []fault) (violations []string) {
 	if round[0].harmsCopy {
 		r.awaitWhole()
 	}
+	// Of two copies under load, the master's becomes the only one whenever the slave is late, as on a busy machine.
+	// So a copy is harmed there only at rest, when the master has had time to return the borrowed vote.
+	if round[0].harmsCopy && r.copies == 2 {
+		r.awaitRest()
+		first := round[0]
+		first.pause = 0
+		r.inject(first)
+		round = round[1:]
+	}
 	stop := r.load.start(r.t.Context(), r.machines)
 	time.Sleep(lease / 2)
 	for _, f := range round {

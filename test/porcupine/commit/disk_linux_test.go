@@ -48,6 +48,15 @@ func (c change) apply(b []byte) []byte {
 	return b
 }
 
+// torn returns the first bytes of a write to a file of this size. A sector is overwritten wholly or not at all.
+func (c change) torn(keep, size int) change {
+	const sector = 512
+	if end := c.offset + keep; end < size {
+		keep = max(0, keep-end%sector)
+	}
+	return change{c.offset, c.data[:keep]}
+}
+
 func newDisk(syncTime time.Duration) *disk {
 	return &disk{syncTime: syncTime, names: map[string]*file{}, synced: map[string]*file{}}
 }
@@ -120,7 +129,10 @@ func (d *disk) powerOn(share float64) {
 			if keep == 0 {
 				break
 			}
-			c.data = c.data[:min(keep, len(c.data))]
+			if keep < len(c.data) {
+				f.synced = c.torn(keep, len(f.synced)).apply(f.synced)
+				break
+			}
 			keep -= len(c.data)
 			f.synced = c.apply(f.synced)
 		}

@@ -24,6 +24,6 @@
 //   - every creation, renaming and removal since the last sync of the directory.
 //
 // Unsynced data survives a kill -9, as in a page cache, and a later power cut still drops it. A power cut does not
-// reorder the unsynced writes of a file, does not damage synced data, and does not change the kernel's boot id. The
-// database of the witness is cut off by splits, but never loses power.
+// reorder the unsynced writes of a file, overwrite half a sector, damage synced data, or change the kernel's boot id.
+// The database of the witness is cut off by splits, but never loses power.
 package commit
