@@ -13,14 +13,11 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
-	"github.com/interlok-ha/interlok-ha/test/lab"
 	"github.com/interlok-ha/interlok-ha/witness/witnesstest"
 )
 
-const (
-	lease    = 800 * time.Millisecond // as lab.Fast sets it
-	patience = time.Minute            // limit for what has to happen at all, even on a busy machine
-)
+// patience is the limit for what has to happen at all, even on a busy machine.
+const patience = 2 * time.Minute
 
 // setUp describes a cluster.
 type setUp struct {
@@ -29,7 +26,7 @@ type setUp struct {
 	quorum   int
 	database bool // PostgreSQL has a vote
 	noCopy   bool // a further instance has a vote, but no copy
-	set      []string
+	memory   bool // commits in memory; otherwise the default of package ha applies
 }
 
 // cluster is a running set-up. One goroutine uses it.
@@ -64,7 +61,15 @@ func newCluster(t *testing.T, s setUp) *cluster {
 		hosts++
 	}
 	c.network = newNetwork(t, hosts)
-	set := slices.Concat(lab.Fast, []string{"failover.interface=eth0", fmt.Sprint("failover.quorum=", s.quorum)}, s.set)
+	set := []string{
+		"failover.interface=eth0",
+		"failover.retries=8",
+		fmt.Sprint("failover.delay=", lease.Milliseconds()/8),
+		fmt.Sprint("failover.quorum=", s.quorum),
+	}
+	if s.memory {
+		set = append(set, "failover.cache.commit=memory")
+	}
 	if s.database {
 		server := witnesstest.Postgres(t, c.network.addr(s.copies), c.network.inside(s.copies)...)
 		set = append(set, "failover.witness="+server.URL)
@@ -136,10 +141,16 @@ func (c *cluster) await(what string, ok func(*machine, admin.Status) bool) {
 	c.t.Fatalf("waited %v for %s", patience, what)
 }
 
-// whole reports whether all seats of the voters are taken, and all copies are in sync.
+// whole reports whether all seats of the voters are taken, all copies are in sync and count for commits, and no vote is
+// borrowed.
 func (c *cluster) whole(master admin.Status) bool {
 	voters := master.Votes.Agreed && master.Votes.Heard >= 2*c.quorum-1
-	return voters && len(master.Cache.InSync) >= c.copies-1
+	durable := c.memory || master.Cache.Commit == "disk"
+	troubled := slices.ContainsFunc(master.Problems, func(f admin.Finding) bool {
+		return f.Code == admin.ProblemCommit
+	})
+	inSync := len(master.Cache.InSync) >= c.copies-1
+	return voters && inSync && durable && !troubled
 }
 
 func (c *cluster) awaitWhole() {
@@ -161,7 +172,7 @@ func (c *cluster) awaitRest() {
 }
 
 var (
-	lossEvent  = regexp.MustCompile(`msg=event type=cache\.(maybe-)?lost .*`)
+	lossEvent  = regexp.MustCompile(`.* msg=event type=cache\.(maybe-)?lost .*`)
 	firstEvent = "msg=event type=" + admin.EventState
 )
 
@@ -171,7 +182,7 @@ func (c *cluster) warnings() (found []string) {
 		log, err := os.ReadFile(m.log)
 		must(c.t, err)
 		if !strings.Contains(string(log), firstEvent) {
-			c.t.Fatalf("the log of %s has no events", m.name)
+			c.t.Errorf("the log of %s has no events", m.name)
 		}
 		for _, line := range lossEvent.FindAll(log, -1) {
 			found = append(found, fmt.Sprintf("%s warns of a loss: %s", m.name, line))

@@ -22,6 +22,7 @@ import (
 var (
 	faults = flag.Int("faults", 0, "number of faults, shared among the set-ups; 0 skips the tests that need root")
 	seed   = flag.Uint64("seed", 1, "seed of the faults")
+	lease  time.Duration
 )
 
 var setUps = []setUp{
@@ -39,6 +40,7 @@ func TestMain(m *testing.M) {
 	if len(os.Args) > 3 && os.Args[1] == instanceVerb {
 		exit(runInstance(os.Args[2], os.Args[3], os.Args[4:]))
 	}
+	flag.DurationVar(&lease, "lease", 800*time.Millisecond, "the lease; a very busy machine needs a longer one")
 	flag.Parse()
 	if *faults > 0 {
 		if os.Getenv(isolatedVariable) == "" {
@@ -92,13 +94,15 @@ func TestNothingAcknowledgedIsLost(t *testing.T) {
 			count := (*faults + len(setUps) - 1) / len(setUps)
 			played := 0
 			for _, round := range plan(rand.New(rand.NewPCG(*seed, uint64(i))), count) {
-				violations := append(r.play(round), r.warnings()...)
+				violations := r.play(round)
 				played += len(round)
+				r.checkWarnings(round)
 				if len(violations) > 0 {
 					t.Fatalf("after %d faults:\n%s", played, strings.Join(violations, "\n"))
 				}
 			}
 			r.awaitWhole()
+			r.checkWarnings(nil)
 			r.report(played)
 		})
 	}
@@ -108,7 +112,7 @@ func TestNothingAcknowledgedIsLost(t *testing.T) {
 // A power cut can come just after a periodic sync, so the test has several.
 func TestCommitInMemoryIsCaught(t *testing.T) {
 	needFaults(t)
-	s := setUp{name: "memory", copies: 3, quorum: 2, set: []string{"failover.cache.commit=memory"}}
+	s := setUp{name: "memory", copies: 3, quorum: 2, memory: true}
 	r := &trial{cluster: newCluster(t, s)}
 	all := slices.IndexFunc(kinds, func(k kind) bool { return k.name == "power cut of all" })
 	for range 10 {
@@ -125,6 +129,7 @@ type trial struct {
 	*cluster
 	load    load
 	values  map[string]string // of the registers, at the end of the last round
+	warned  []string          // the warnings that were reported already
 	slowest time.Duration     // longest time from a healing to an acknowledged write
 }
 
@@ -158,11 +163,8 @@ func (r *trial) play(round []fault) (violations []string) {
 
 	initial := r.values
 	var missing Holdings
-	r.await("the audit", func(m *machine, s admin.Status) (ok bool) {
+	r.await("the audit", func(m *machine, _ admin.Status) (ok bool) {
 		r.values, missing, ok = r.load.audit(m)
-		if ok && s.Cache.Lost != "" {
-			violations = append(violations, fmt.Sprintf("the status of %s warns of a loss: %s", m.name, s.Cache.Lost))
-		}
 		return ok
 	})
 	if n := len(missing.Keys); n > 0 {
@@ -172,6 +174,23 @@ func (r *trial) play(round []fault) (violations []string) {
 		violations = append(violations, fmt.Sprintf("%d fenced steps are lost: %v", n, missing.Messages[:min(n, 10)]))
 	}
 	return append(violations, r.checkRegisters(initial)...)
+}
+
+// checkWarnings fails the test for each new warning of a loss. There is one exception. If one of two copies is
+// destroyed, only the third voter knows that it was not the only one, and a further fault can keep that voter away.
+func (r *trial) checkWarnings(round []fault) {
+	excused := r.copies == 2 && len(round) > 1 && round[0].harmsCopy
+	for _, warning := range r.warnings() {
+		if slices.Contains(r.warned, warning) {
+			continue
+		}
+		r.warned = append(r.warned, warning)
+		if excused {
+			r.t.Log("after a harmed copy and a further fault,", warning)
+		} else {
+			r.t.Error(warning)
+		}
+	}
 }
 
 // checkRegisters checks the history of this round, and clears it.

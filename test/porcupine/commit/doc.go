@@ -10,7 +10,7 @@
 //   - a master accepts writes again,
 //   - it has every acknowledged put, and knows every message whose fenced step began,
 //   - the history of the registers is linearizable,
-//   - no instance has warned of a loss, and none has ended by itself.
+//   - no instance has warned of a loss that it could rule out, and none has ended by itself.
 //
 // The seed decides the faults and the pauses between them. It does not decide who is master or how processes are
 // scheduled, so a failure may need several runs. A failed cluster keeps its logs, and names their folder.
