@@ -4,10 +4,12 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,6 +18,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sys/unix"
 
+	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
@@ -47,16 +50,39 @@ func diskDir(t *testing.T) string {
 	return dir
 }
 
-// startOurs starts three programs of package ha. An empty program stands for this test binary.
-func startOurs(t *testing.T, name, program string, set ...string) *contestant {
-	set = append(set,
-		"failover.cluster=bench-"+freePort(t),
+// startOurs starts three programs of package ha, and waits until they commit as requested. An empty program stands
+// for this test binary. The commit is empty for a release that lacks the setting.
+func startOurs(t *testing.T, name, program, commit string) *contestant {
+	cluster := "bench-" + freePort(t)
+	set := []string{
+		"failover.cluster=" + cluster,
 		"failover.quorum=2",
 		"failover.interface=lo",
-		"failover.port="+freePort(t),
-		"failover.cache.port="+freePort(t),
-	)
-	return startVoters(t, name, program, voterConfig{Set: set})
+		"failover.port=" + freePort(t),
+		"failover.cache.port=" + freePort(t),
+	}
+	if commit != "" {
+		set = append(set, "failover.cache.commit="+commit)
+	}
+	sockets := diskDir(t)
+	c := startVoters(t, name, program, voterConfig{Set: set, Sockets: sockets})
+	lab.Wait(t, "a master of "+name+" with two slaves in sync", time.Minute, func() bool {
+		paths, _ := filepath.Glob(filepath.Join(sockets, "interlok-ha", cluster, "*.sock"))
+		return slices.ContainsFunc(paths, func(path string) bool {
+			s, err := admin.NewClient(path).Status(t.Context())
+			return err == nil && len(s.Cache.InSync) == voters-1 && commitOf(s) == commit
+		})
+	})
+	return c
+}
+
+// commitOf returns the commit that is in effect. It reads the JSON field, because this file has to compile against
+// the baseline too.
+func commitOf(s admin.Status) string {
+	var cache struct{ Commit string }
+	b, _ := json.Marshal(s.Cache)
+	_ = json.Unmarshal(b, &cache)
+	return cache.Commit
 }
 
 func startRaft(t *testing.T) *contestant {

@@ -25,17 +25,18 @@ type voter struct {
 
 // voterConfig describes a voter of package ha, or one of hashicorp/raft if Raft is set.
 type voterConfig struct {
-	Dir   string
-	Index int
-	Set   []string // settings of package ha
-	Raft  []string // addresses of all members
+	Dir     string
+	Index   int
+	Set     []string // settings of package ha
+	Sockets string   // folder for the sockets of package ha
+	Raft    []string // addresses of all members
 }
 
 func (c *voterConfig) open() (*voter, error) {
 	if c.Raft != nil {
 		return c.openRaft()
 	}
-	if err := os.Setenv("XDG_RUNTIME_DIR", c.Dir); err != nil {
+	if err := os.Setenv("XDG_RUNTIME_DIR", c.Sockets); err != nil {
 		return nil, err
 	}
 	cluster, err := ha.Join(context.Background(), ha.Config{
