@@ -176,17 +176,26 @@ func (r *trial) play(round []fault) (violations []string) {
 	return append(violations, r.checkRegisters(initial)...)
 }
 
-// checkWarnings fails the test for each new warning of a loss. There is one exception. If one of two copies is
-// destroyed, only the third voter knows that it was not the only one, and a further fault can keep that voter away.
+// mayWarn reports whether a round can leave a new master without proof that nothing is lost. That takes a destroyed
+// copy, and a second voter that is missing: a further fault keeps the third vote of two copies away, or a voter has
+// been removed to make room for the spare.
+func (r *trial) mayWarn(round []fault) bool {
+	if len(round) == 0 || !round[0].harmsCopy {
+		return false
+	}
+	hasSpare := r.copies > 2*r.quorum-1
+	return hasSpare || r.copies == 2 && len(round) > 1
+}
+
+// checkWarnings fails the test for each new warning of a loss that the round does not justify.
 func (r *trial) checkWarnings(round []fault) {
-	excused := r.copies == 2 && len(round) > 1 && round[0].harmsCopy
 	for _, warning := range r.warnings() {
 		if slices.Contains(r.warned, warning) {
 			continue
 		}
 		r.warned = append(r.warned, warning)
-		if excused {
-			r.t.Log("after a harmed copy and a further fault,", warning)
+		if r.mayWarn(round) {
+			r.t.Log("after a harmed copy,", warning)
 		} else {
 			r.t.Error(warning)
 		}
