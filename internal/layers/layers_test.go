@@ -40,7 +40,7 @@ var layers = [][]string{
 	{"heartbeat", "cache", "profiler"},
 	{"cache/internal/gossip", "cache/internal/beacon"},
 	{"cache/internal/port", "cache/internal/secure"},
-	{"cache/internal/frame", "cache/internal/timing"},
+	{"cache/internal/frame", "cache/internal/fsync", "cache/internal/timing"},
 	{"internal/mcast", "internal/tcp", "internal/vip", "internal/link"},
 	{"internal/boottime", "internal/escape", "internal/schemes", "internal/smallfile"},
 }

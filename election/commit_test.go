@@ -1,0 +1,176 @@
+package election_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+)
+
+const intactOnDisk = heartbeat.CopyIntact | heartbeat.CopyDurable
+
+func committing(position uint16) option {
+	return func(c *election.Config, _ *election.State) {
+		c.Quorum, c.Commits, c.Position = 2, true, position
+	}
+}
+
+// has tells the node that its synchronous cache ends at record last of the first term.
+func (n *node) has(last uint64, flags heartbeat.CopyFlags) {
+	n.step(election.LogAt{Log: heartbeat.LogPos{Epoch: 1, N: last}, Sync: true, Copy: flags})
+}
+
+// reports tells a master how the commits go, for the holders that it has named last.
+func (n *node) reports(lagging bool, complete ...*node) {
+	in := election.Committed{Seq: n.holders.Seq, Lagging: lagging, Needed: lagging}
+	for _, o := range complete {
+		in.Complete = append(in.Complete, o.cfg.Self)
+	}
+	n.step(in)
+}
+
+func (n *node) commit() election.CommitView { return n.m.View(n.w.now).Commit }
+
+func (n *node) warned() bool { return strings.Contains(n.eventTypes(), "lost") }
+
+// threeVoters returns the master a and two other voters. With lender, the third keeps no copy.
+func threeVoters(t *testing.T, lender bool) (w *world, a, b, c *node) {
+	w = newWorld(t)
+	a, b = w.node(1, committing(1)), w.node(2, committing(2))
+	if lender {
+		c = w.node(3, committing(3), witness)
+		c.step(election.LogAt{Sync: true, Copy: heartbeat.CopyNone})
+	} else {
+		c = w.node(3, committing(3))
+	}
+	a.until(heartbeat.StateMaster, 3*down)
+	a.has(5, intactOnDisk)
+	b.has(5, intactOnDisk)
+	if !lender {
+		c.has(5, intactOnDisk)
+	}
+	w.run(2 * delay)
+	a.reports(false, a, b)
+	w.run(2 * delay)
+	return w, a, b, c
+}
+
+func TestOnlyVotersAreHolders(t *testing.T) {
+	w, a, b, c := threeVoters(t, false)
+	w.node(4, committing(4)).has(5, intactOnDisk)
+	w.run(2 * down)
+	want := []election.Holder{{Instance: b.cfg.Self, Votes: 1}, {Instance: c.cfg.Self, Votes: 1}}
+	if h := a.holders; h.Own != 1 || h.Quorum != 2 || !slices.Equal(h.Slaves, want) {
+		t.Errorf("the holders are %+v, want the slaves %v", h, want)
+	}
+	c.has(5, heartbeat.CopyIntact)
+	w.run(2 * delay)
+	if v := a.commit(); !v.Durable || !slices.Equal(v.InMemory, []string{c.cfg.Name}) {
+		t.Errorf("the view is %+v, want only %s in memory", v, c.cfg.Name)
+	}
+}
+
+func TestQuorumOfIntactCopiesTakesOverAtOnce(t *testing.T) {
+	_, a, b, _ := threeVoters(t, false)
+	a.frozen = true
+	b.until(heartbeat.StateMaster, down+delay)
+	if b.warned() {
+		t.Errorf("the events are %q", b.eventTypes())
+	}
+}
+
+func TestDamagedCopyDoesNotVouch(t *testing.T) {
+	w, a, b, c := threeVoters(t, false)
+	c.has(2, heartbeat.CopyDurable)
+	a.frozen = true
+	w.run(5 * down)
+	b.is(heartbeat.StateSlave)
+	if why := b.commit().Lacking; !strings.Contains(why, "too few voters have an intact copy") {
+		t.Errorf("the reason is %q", why)
+	}
+	b.step(election.Promote{Force: true})
+	b.until(heartbeat.StateMaster, down)
+	if !b.warned() {
+		t.Errorf("a forced master does not warn: %q", b.eventTypes())
+	}
+}
+
+func TestWinnerThatCannotPullGivesUp(t *testing.T) {
+	w, a, b, c := threeVoters(t, false)
+	c.step(election.Drain{})
+	c.has(9, intactOnDisk)
+	a.frozen = true
+	b.until(heartbeat.StateOpening, 2*down)
+	w.run(down + delay)
+	b.is(heartbeat.StateSlave)
+	if strings.Contains(b.eventTypes(), "promoted") {
+		t.Errorf("it has opened without the records: %q", b.eventTypes())
+	}
+}
+
+func TestLoan(t *testing.T) {
+	w, a, b, c := threeVoters(t, true)
+	c.holdSave = true
+	a.reports(true, a)
+	w.run(delay / 2)
+	if a.holders.Lent != 0 || c.disk.Loan.To.IsZero() {
+		t.Fatalf("%d votes are lent before the loan %+v is stored", a.holders.Lent, c.disk.Loan)
+	}
+	c.holdSave = false
+	c.step(election.Saved{Seq: c.saveSeq})
+	w.run(2 * flight)
+	if a.holders.Lent != 1 || !a.commit().Borrowing {
+		t.Fatalf("the holders are %+v after the loan is stored", a.holders)
+	}
+
+	a.reports(false, a, b) // the report is about the time before the last commits with the lent vote
+	w.run(2 * delay)
+	if a.holders.Lent != 0 || c.disk.Loan.To.IsZero() {
+		t.Fatalf("%d votes count and the loan is %+v, want none and the loan kept", a.holders.Lent, c.disk.Loan)
+	}
+	a.reports(false, a, b)
+	w.run(4 * flight)
+	if want := (election.Loan{Known: true}); c.disk.Loan != want {
+		t.Errorf("the loan is %+v, want it returned", c.disk.Loan)
+	}
+}
+
+func TestStaleCopyWaitsForTheBorrower(t *testing.T) {
+	w, a, b, _ := threeVoters(t, true)
+	a.reports(true, a)
+	w.run(delay)
+	a.frozen = true
+	w.run(5 * down)
+	b.is(heartbeat.StateSlave)
+	if why := b.commit().Lacking; !strings.HasPrefix(why, a.cfg.Name+" went on alone") {
+		t.Errorf("the reason is %q", why)
+	}
+}
+
+// Two spares must not both get a vote before one of them has the committed records.
+func TestVotersWaitForACopy(t *testing.T) {
+	w, a, b, c := threeVoters(t, false)
+	d, e := w.node(4, committing(4)), w.node(5, committing(5))
+	d.has(1, intactOnDisk)
+	e.has(1, intactOnDisk)
+	w.run(2 * down)
+	goesOn := func(complete ...*node) {
+		for range 4 * retries {
+			a.reports(false, complete...)
+			w.run(delay)
+		}
+	}
+	c.frozen = true
+	goesOn(a, b)
+	b.frozen = true
+	goesOn(a)
+	if spares := a.m.View(w.now).Spares; !slices.Equal(spares, []string{e.cfg.Name}) {
+		t.Fatalf("the spares are %v, want %s", spares, e.cfg.Name)
+	}
+	goesOn(a, d)
+	if spares := a.m.View(w.now).Spares; len(spares) > 0 {
+		t.Errorf("the spares are %v, want none", spares)
+	}
+}
