@@ -3,8 +3,8 @@ package fsync
 
 import "os"
 
-// Intercept, if not nil, is called in place of each sync. With it a test delays the sync, makes it fail, or notes
-// how much of the file would outlast a power cut. It must be set before the first cache is opened.
+// Intercept is called in place of each sync, unless it is nil. With it a test delays the sync, makes it fail, or
+// notes how much of the file would outlast a power cut. It must be set before the first cache is opened.
 var Intercept func(f *os.File, sync func(*os.File) error) error
 
 // Do calls sync on the file, or Intercept if a test has set that.
