@@ -187,6 +187,7 @@ func TestProof(t *testing.T) {
 		"other-parts":    6,
 		"streamed":       2,
 		"response":       2,
+		"jms-reply":      4,
 	} {
 		if got[producer] != want {
 			t.Errorf("%s: %d outputs in both runs, want %d", producer, got[producer], want)

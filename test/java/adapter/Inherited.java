@@ -27,6 +27,11 @@ public class Inherited {
     deliver("streamed", named(new Streamed()));
     Cases.workflow("response", new Main.Producing(new RandomAdapter.Answering("response")))
         .onAdaptrisMessage(Cases.message("m"));
+    for (String key : new String[] {"JMSReplyTo", "jmsreplyto"}) {
+      AdaptrisMessage request = Cases.message(key);
+      request.getObjectHeaders().put(key, "a queue");
+      Cases.workflow("jms-reply", new Main.Producing(new Replying())).onAdaptrisMessage(request);
+    }
     Cases.workflow("other-parts", new Query(), new Main.Splitter(Cases.to("other-parts")))
         .onAdaptrisMessage(Cases.message("m"));
     Cases.workflow("pooled", new RandomAdapter.Splitter("split", Cases.to("pooled"), true))
@@ -54,6 +59,17 @@ public class Inherited {
   static AdaptrisMessage named(AdaptrisMessage m) {
     m.addMetadata("name", "m");
     return m;
+  }
+
+  /** Sends to the queue that the caller has named. */
+  static class Replying extends Main.Sender {
+    Replying() {
+      super("jms-reply");
+    }
+
+    public String getQueue() {
+      return "%messageObject{JMSReplyTo}";
+    }
   }
 
   /** Replaces the content with rows that differ between the runs. */

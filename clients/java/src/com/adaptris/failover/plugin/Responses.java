@@ -1,10 +1,12 @@
 package com.adaptris.failover.plugin;
 
 import com.adaptris.core.AdaptrisMessage;
+import java.util.Locale;
 
 /** Recognises a producer that answers the caller. Each caller needs its answer, and no successor can give it. */
 final class Responses {
   private static final String REPLY_TO = "JMSReplyTo"; // key of object metadata
+  private static final String REPLY_TO_3 = "jmsreplyto"; // the same key in Interlok 3
   private static final String SOCKET = "socketobject"; // key of object metadata
   private static final String[] JMS_ENDPOINTS = {"getQueue", "getTopic", "getEndpoint"};
 
@@ -27,13 +29,14 @@ final class Responses {
 
   private static boolean answersJms(Object producer, AdaptrisMessage m, Object[] args) {
     Object replyTo = m.getObjectHeaders().get(REPLY_TO);
+    if (replyTo == null) replyTo = m.getObjectHeaders().get(REPLY_TO_3);
     if (replyTo == null) return false;
     for (Object arg : args) {
       if (arg == replyTo || isReplyDestination(arg)) return true;
     }
     for (String getter : JMS_ENDPOINTS) {
       String endpoint = Getters.text(producer, getter);
-      if (endpoint != null && endpoint.contains("{" + REPLY_TO + "}")) return true;
+      if (endpoint != null && endpoint.toLowerCase(Locale.ROOT).contains("{" + REPLY_TO_3 + "}")) return true;
     }
     return isReplyDestination(Getters.value(producer, "getDestination"));
   }
