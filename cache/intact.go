@@ -90,6 +90,7 @@ func (d *disk) readVoucher() (v voucher, ok bool) {
 // such copy.
 func (d *disk) checkVoucher(loaded Pos) {
 	v, ok := d.readVoucher()
+	ok = ok && !d.c.cfg.Downgraded
 	d.vouched = ok && v.Durable
 	reaches := loaded == v.Pos || v.Durable && v.Pos.Less(loaded)
 	d.c.intact = ok && reaches

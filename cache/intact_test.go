@@ -85,7 +85,8 @@ func TestIntactAfterRestart(t *testing.T) {
 }
 
 func TestVoucherBytes(t *testing.T) {
-	want := "ILHINTA1\x01" + "\x00\x00\x00\x00\x00\x00\x00\x03" + "\x00\x00\x00\x00\x00\x00\x01\x02" + "\xd4\x7d\xcd\xf3"
+	want := "ILHINTA1\x01" + "\x00\x00\x00\x00\x00\x00\x00\x03" + "\x00\x00\x00\x00\x00\x00\x01\x02" +
+		"\xd4\x7d\xcd\xf3"
 	if got := (voucher{Durable: true, Pos: Pos{Epoch: 3, N: 258}}).marshal(); !bytes.Equal(got, []byte(want)) {
 		t.Errorf("got %q, want %q", got, want)
 	}
@@ -142,5 +143,20 @@ func TestIntactAgainAfterCatchingUp(t *testing.T) {
 				t.Errorf("after it has caught up: %+v", got)
 			}
 		})
+	}
+}
+
+// An earlier release has acknowledged records in memory, and left the file "intact" as it was.
+func TestNotIntactAfterDowngrade(t *testing.T) {
+	dir, _ := twoWrites(t, true, true)
+	downgraded := func(cfg *Config) {
+		keptBy(dir, true)(cfg)
+		cfg.Downgraded = true
+	}
+	if got := opened(t, downgraded).Integrity(); got.Intact || got.Durable {
+		t.Errorf("%+v", got)
+	}
+	if _, err := os.Stat(filepath.Join(dir, voucherName)); err == nil {
+		t.Error("the file is left for the next start")
 	}
 }

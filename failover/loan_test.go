@@ -133,3 +133,22 @@ func TestAnswerHasThePresentLog(t *testing.T) {
 		}
 	}
 }
+
+// An earlier release lends its votes without storing that, and saves its state without flagCommits.
+func TestLoanIsStaleAfterDowngrade(t *testing.T) {
+	dir := t.TempDir()
+	s, _ := open(t, dir)
+	saveLoan(t, s, election.Loan{Known: true})
+	earlier := slot{Magic: [8]byte([]byte(slotMagic)), Counter: s.counter + 1, MaxEpoch: 4}
+	if err := write(s.slot(earlier.Counter), pack(earlier)); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []bool{true, false} {
+		_ = s.Close()
+		var st election.State
+		if s, st = open(t, dir); st.Loan.Known || s.Earlier() != want {
+			t.Errorf("the loan is %+v, and Earlier %v, want an unknown one and %v", st.Loan, s.Earlier(), want)
+		}
+		saveLoan(t, s, st.Loan)
+	}
+}
