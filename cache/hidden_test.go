@@ -248,3 +248,19 @@ func TestDeposedMasterHidesNothing(t *testing.T) {
 		})
 	}
 }
+
+func TestEvictionByHiddenPutIsHidden(t *testing.T) {
+	a, commit := hiding(t, func(c *Config) { c.Caches[0].MaxEntries = 1 })
+	first := a.pendingPut("old", "1")
+	commit()
+	ends(t, first, nil)
+	second := a.pendingPut("new", "2")
+	if _, ok := a.named().Get("old"); !ok {
+		t.Error("a put that is not committed has evicted an entry for readers")
+	}
+	commit()
+	ends(t, second, nil)
+	if _, ok := a.named().Get("old"); ok || a.named().Len() != 1 {
+		t.Errorf("%d entries after the commit, the old one among them: %v", a.named().Len(), ok)
+	}
+}

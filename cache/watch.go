@@ -22,7 +22,12 @@ func (c *Cache) Watch(ctx context.Context, do func([]Change)) error {
 	r := c.own
 	from := min(r.ring.last, c.hidden.visibleUpTo()) // hidden writes are changes that the caller has not seen
 	if !r.ring.holds(from) {
-		c.mu.Unlock()
+		defer c.mu.Unlock()
+		for c.hidden.visibleUpTo() == from && !c.closed { // listing again is of no use before the next commit
+			if c.await(ctx, &c.grown) != nil {
+				return nil
+			}
+		}
 		return ErrLagged
 	}
 	cur := r.ring.at(from)

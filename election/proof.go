@@ -24,14 +24,14 @@ const (
 
 // judge returns the verdict on a log that is at least as good as those of the instances for which covers is true.
 func (m *standing) judge(covers func(*peer) bool) verdict {
-	earlier := m.earlierRelease()
+	earlier := m.earlierMayHaveLed()
 	vouching := m.votesBy(func(p *peer) bool { return m.isListed(p) && m.vouches(p, covers) })
 	switch {
 	case vouching >= int(m.voters.Quorum) && !earlier:
 		return proved
 	case m.missingBorrower(covers) != nil:
 		return lacking
-	case earlier || !m.anyDurable():
+	case earlier || m.earlierVotes() || !m.anyDurable():
 		return doubtful
 	}
 	// A disk that is away has what it acknowledged. Once all copies are here, there is nothing better to wait for.
@@ -85,11 +85,20 @@ func (m *standing) anyDurable() bool {
 	return m.votesBy(func(p *peer) bool { return p.Copy.Flags.Has(heartbeat.CopyDurable) }) > 0
 }
 
-// earlierRelease reports whether the last master may have run a release that acknowledges without a quorum.
-func (m *standing) earlierRelease() bool {
+// earlierVotes reports whether a voter runs an earlier release, which can never vouch.
+func (m *standing) earlierVotes() bool {
+	return m.votesBy(func(p *peer) bool { return !p.commits() }) > 0
+}
+
+// earlierMayHaveLed reports whether the last master may have run a release that acknowledges without a quorum.
+func (m *standing) earlierMayHaveLed() bool {
+	if m.state == heartbeat.StateOpening {
+		return m.term.earlier
+	}
 	return slices.ContainsFunc(m.peers, func(p *peer) bool {
-		mayHaveLed := p.Instance == m.follow.Instance || p.Flags.Has(heartbeat.FlagCandidate) && m.isLatest(p)
-		return mayHaveLed && !p.commits()
+		leftBefore := p.left && p.heardAt < m.follow.at // the followed master was heard after its goodbye
+		candidate := p.Flags.Has(heartbeat.FlagCandidate) && m.isLatest(p) && !leftBefore
+		return !p.commits() && (candidate || p.Instance == m.follow.Instance)
 	})
 }
 
@@ -163,8 +172,8 @@ func (m *standing) lackingText() string {
 	}
 	sole := m.missingBorrower(m.canCover)
 	if sole == nil {
-		return "too few voters have an intact copy of the cache, so one that is away may be the only one with " +
-			"committed entries: bring it back" + remedy
+		return "too few voters have an intact copy of the cache to show that no committed entries are missing: " +
+			"bring back the voter that is away" + remedy
 	}
 	name := ""
 	for _, p := range slices.Concat(m.missing, m.peers) {
