@@ -38,6 +38,7 @@ type stream struct {
 	offered   bool          // this stream has sent the entries in c.pending to the master
 	idle      bool          // this instance keeps no copy, and ignores the entries
 	catchUp   uint64        // number of the master's last record when the stream began
+	resumed   uint64        // number of this copy's last record at that time
 	acks      *acker        // nil unless this instance receives records from a master
 }
 
@@ -192,6 +193,7 @@ func (c *Cache) prepare(w *welcome, b *replica, kept []reused) error {
 	s := &c.stream
 	s.copying, s.taken, s.entries = w.snapshot, len(kept), w.entries
 	s.catchUp = w.last
+	s.resumed = c.own.ring.last
 	if !w.snapshot {
 		c.revealAll() // the sender's log has all records of this copy
 		c.setClock(c.own, w.now)

@@ -56,14 +56,21 @@ func (c *Cache) Status() Status {
 	return s
 }
 
-// Copy reports the progress of the snapshot that this instance needs or is receiving. The result is zero if
+// Copy reports the progress of the snapshot that this instance needs or is receiving. With
+// Config.Quorum the records that a slave has missed while it was away count as one too. The result is zero if
 // the local copy of the cache is complete.
 func (c *Cache) Copy() CopyProgress {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := &c.stream
 	if !s.copying && !s.anew {
+		if c.cfg.Quorum && s.connected && c.catchesUp() {
+			return CopyProgress{Copying: true, Taken: c.own.ring.last - s.resumed, Entries: s.catchUp - s.resumed}
+		}
 		return CopyProgress{}
 	}
 	return CopyProgress{Copying: true, Taken: min(uint64(s.taken), s.entries), Entries: s.entries}
 }
+
+// catchesUp reports whether this slave still receives what the master wrote before the stream began.
+func (c *Cache) catchesUp() bool { return !c.stream.idle && c.own.ring.last < c.stream.catchUp }

@@ -36,9 +36,9 @@ func (n *node) commit() election.CommitView { return n.m.View(n.w.now).Commit }
 func (n *node) warned() bool { return strings.Contains(n.eventTypes(), "lost") }
 
 // threeVoters returns the master a and two other voters. With lender, the third keeps no copy.
-func threeVoters(t *testing.T, lender bool) (w *world, a, b, c *node) {
+func threeVoters(t *testing.T, lender bool, more ...option) (w *world, a, b, c *node) {
 	w = newWorld(t)
-	a, b = w.node(1, committing(1)), w.node(2, committing(2))
+	a, b = w.node(1, append(more, committing(1))...), w.node(2, committing(2))
 	if lender {
 		c = w.node(3, committing(3), witness)
 		c.step(election.LogAt{Sync: true, Copy: heartbeat.CopyNone})
@@ -172,5 +172,42 @@ func TestVotersWaitForACopy(t *testing.T) {
 	goesOn(a, d)
 	if spares := a.m.View(w.now).Spares; len(spares) > 0 {
 		t.Errorf("the spares are %v, want none", spares)
+	}
+}
+
+// The machine that went on alone is installed anew, so its entries are lost for good.
+func TestLostBorrowerIsReported(t *testing.T) {
+	w, a, b, _ := threeVoters(t, true)
+	b.step(election.LogAt{Log: b.log.Log, Async: true, Copy: heartbeat.CopyIntact})
+	a.reports(true, a)
+	w.run(delay)
+	a.frozen = true
+	w.node(27, committing(1), witness) // it has the name of a
+	b.until(heartbeat.StateMaster, 5*down)
+	if !b.warned() {
+		t.Errorf("the events are %q", b.eventTypes())
+	}
+}
+
+func TestBorrowerWaitsForItsSuccessor(t *testing.T) {
+	w, a, b, _ := threeVoters(t, true, func(c *election.Config, _ *election.State) { c.HandoverWait = 2 * down })
+	a.reports(true, a)
+	a.step(election.Stop{})
+	w.run(down)
+	a.is(heartbeat.StateMaster)
+	a.reports(false, a, b)
+	b.until(heartbeat.StateMaster, delay)
+}
+
+func TestEarlierMasterEndsALoan(t *testing.T) {
+	w, a, b, c := threeVoters(t, true)
+	b.step(election.Drain{})
+	a.reports(true, a)
+	w.run(delay)
+	a.frozen = true
+	w.node(27, quorum(2), saved(a.disk)).until(heartbeat.StateMaster, 5*down)
+	w.run(2 * delay)
+	if c.disk.Loan != (election.Loan{}) {
+		t.Errorf("the loan is %+v", c.disk.Loan)
 	}
 }

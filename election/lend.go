@@ -115,6 +115,8 @@ func (m *Machine) noteLoan(pe *peer) {
 	}
 	lender := m.copy.Has(heartbeat.CopyNone)
 	switch {
+	case !pe.commits(): // an earlier release never returns a loan, and counts this voter without asking
+		m.setLoan(Loan{})
 	case pe.Copy.Flags.Has(heartbeat.CopyReturn):
 		m.setLoan(Loan{Known: lender})
 	case pe.Copy.Flags.Has(heartbeat.CopyBorrow) && lender:

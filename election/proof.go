@@ -73,6 +73,11 @@ func (m *standing) missingBorrower(covers func(*peer) bool) *heartbeat.Machine {
 	return nil
 }
 
+// loanIsOut reports whether a voter has lent its votes, and has not got them back.
+func (m *standing) loanIsOut() bool {
+	return m.anyInstance(func(p *peer) bool { return m.isHeardVoter(p) && !p.Copy.Sole.IsZero() })
+}
+
 func (m *standing) isHeardVoter(p *peer) bool { return m.isListed(p) && m.isPresent(p) && m.isHeard(p) }
 
 // anyInstance reports whether match is true for this instance or the latest process of another node.
@@ -150,6 +155,7 @@ func (m *Machine) mayOpen() bool {
 		}
 		return true
 	}
+	t.lacking = m.loanIsOut()
 	refuses := v == lacking || m.logSync && m.cfg.PromoteWait < 0
 	if m.now-t.grewAt < m.t.Down {
 		// A voter without a copy answers as soon as it runs, and may spare the operator a warning.

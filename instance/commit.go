@@ -58,10 +58,10 @@ func (n *Node) committed() election.Committed {
 	return in
 }
 
-// awaitTerm waits until the entries that this master has taken over are committed, so that the work reads none that
-// could be undone. After one lease it lets the work begin all the same, since the work may not need the cache.
-func (n *Node) awaitTerm(ctx context.Context) {
+// awaitSlaves waits until the entries that this master has taken over are committed, so that the work reads none
+// that could be undone. If the slaves lag, the work begins all the same, since it may not need the cache.
+func (n *Node) awaitSlaves(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, n.s.Down())
 	defer cancel()
-	_ = n.cache.AwaitTerm(ctx) // the status reports commits that do not come
+	_ = n.cache.AwaitSlaves(ctx)
 }

@@ -86,7 +86,7 @@ func (n *Node) workConfig() work.Config {
 	}
 	if n.o.Work != nil {
 		cfg.Function = func(ctx context.Context, term *work.Term) error {
-			n.awaitTerm(ctx)
+			n.awaitSlaves(ctx)
 			return n.o.Work(ctx, &Master{n: n, term: term, inFlight: n.mirror.InFlight()})
 		}
 	}

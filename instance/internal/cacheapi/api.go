@@ -143,7 +143,8 @@ const readPatience = 2 * time.Second
 func (a API) awaitTerm() error {
 	ctx, cancel := context.WithTimeout(context.Background(), readPatience)
 	defer cancel()
-	if err := a.cfg.Cache.AwaitTerm(ctx); errors.Is(err, context.DeadlineExceeded) {
+	err := a.cfg.Cache.AwaitTerm(ctx)
+	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, cache.ErrNoReplica) {
 		return apierror.New(admin.KindTimeout, "this master cannot tell yet which entries are committed",
 			"look at: interlok-ha status; interlok-ha cache export shows its copy as it is", err)
 	}

@@ -26,6 +26,8 @@ type Feed struct {
 	epoch  uint64
 	since  time.Time // when the present role, master or slave, began
 	lost   time.Time // when this master found that entries of the previous master are lost, or zero
+
+	doubted time.Time // when this master found that acknowledged entries may be missing, or zero
 }
 
 const subscriberBuffer = 256
@@ -50,6 +52,8 @@ func (f *Feed) Observe(e election.Event) {
 		out.Detail = strings.TrimSuffix(fmt.Sprintf("position %d: %s", e.Position, e.Detail), ": ")
 	case election.EventLogLost:
 		f.lost = time.Now()
+	case election.EventMaybeLost:
+		f.doubted = time.Now()
 	case election.EventOpened, election.EventEpoch:
 		f.epoch = e.Epoch
 		f.master = f.name
@@ -71,6 +75,7 @@ func (f *Feed) Observe(e election.Event) {
 		f.state = e.State
 		if !roles.IsMaster(e.State) {
 			f.lost = time.Time{}
+			f.doubted = time.Time{}
 		}
 		if roles.IsMaster(was) == roles.IsMaster(e.State) {
 			break
@@ -109,15 +114,18 @@ func (f *Feed) State() (state heartbeat.State, since time.Time) {
 	return f.state, f.since
 }
 
-// Loss returns a sentence about lost entries of the cache, or "" if none are known to be lost.
+// Loss returns a sentence about lost entries of the cache, or "" if there is no sign of a loss.
 func (f *Feed) Loss() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.lost.IsZero() {
-		return ""
+	const more = ": more may have been in flight"
+	switch {
+	case !f.lost.IsZero():
+		return "entries were lost with the last master, at " + f.lost.Local().Format(time.DateTime) + more
+	case !f.doubted.IsZero():
+		return "entries may have been lost with the last master, at " + f.doubted.Local().Format(time.DateTime) + more
 	}
-	return "entries were lost with the last master, at " + f.lost.Local().Format(
-		time.DateTime) + ": more may have been in flight"
+	return ""
 }
 
 // Subscribe returns a channel that receives the present state, and then each event, until ctx ends.

@@ -47,6 +47,8 @@ func TestLossLastsAsLongAsTheTerm(t *testing.T) {
 		{state(heartbeat.StateDraining), true},
 		{state(heartbeat.StateSlave), false},
 		{state(heartbeat.StateMaster), false},
+		{election.Event{Type: election.EventMaybeLost}, true},
+		{state(heartbeat.StateSlave), false},
 	} {
 		f.Observe(step.e)
 		if got := strings.Contains(f.Loss(), "lost with the last master"); got != step.lost {
