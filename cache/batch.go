@@ -1,0 +1,58 @@
+package cache
+
+import "runtime"
+
+// A durable master commits in batches, because a sync costs the same for one record as for hundreds. It sends a
+// batch to the slaves and writes it to its own disk at the same time, and collects further puts until that batch is
+// committed.
+
+// batches reports whether the senders decide when this instance writes to its disk. A single writer gains nothing
+// by that, so its records are written at once.
+func (c *Cache) batches() bool { return c.quorum.crowded && c.cfg.Durable && c.members > 0 }
+
+// awaitsCommit reports whether the sender holds new records back, because puts wait for those that it has sent.
+func (f *follower) awaitsCommit() bool {
+	c := f.c
+	return c.batches() && len(c.groups) > 0 && c.groups[0].n <= f.cur.n
+}
+
+// nextBatch wakes the senders after a commit. released is the number of callers that have waited for it.
+func (c *Cache) nextBatch(released int) {
+	batched := c.batches()
+	c.quorum.crowded = released > 1 || len(c.groups) > 0
+	if !batched {
+		return
+	}
+	if !c.batches() {
+		c.disk.wake.raise()
+	}
+	for f := range c.followers {
+		if f.sleeping && f.InStep {
+			f.wakeAt = 0
+			c.wakeAt = 0
+			if f.cur.n < c.own.ring.last {
+				f.poke()
+			}
+		}
+	}
+}
+
+// gatherTurns limits how often a sender lets other goroutines run before it sends a batch.
+const gatherTurns = 8
+
+// gather lets the callers that the last commit has released add their next puts to the batch. Otherwise they would
+// miss it by microseconds, and wait for two syncs. The caller holds the mutex, which gather releases meanwhile.
+func (c *Cache) gather() {
+	if !c.batches() {
+		return
+	}
+	for range gatherTurns {
+		last := c.own.ring.last
+		c.mu.Unlock()
+		runtime.Gosched()
+		c.mu.Lock()
+		if c.own.ring.last == last {
+			return
+		}
+	}
+}
