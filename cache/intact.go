@@ -79,10 +79,6 @@ func (d *disk) readVoucher() (v voucher, ok bool) {
 		_, err = binary.Decode(b, binary.BigEndian, &v)
 	}
 	ok = err == nil && bytes.Equal(b, v.marshal())
-	if !ok && !errors.Is(err, fs.ErrNotExist) {
-		d.c.emit(Event{Type: EventDisk, Detail: "the file " + voucherName + " is damaged, so this copy does not " +
-			"count in elections until it has caught up with a master"})
-	}
 	return v, ok
 }
 
@@ -90,6 +86,10 @@ func (d *disk) readVoucher() (v voucher, ok bool) {
 // such copy.
 func (d *disk) checkVoucher(loaded Pos) {
 	v, ok := d.readVoucher()
+	if _, err := os.Lstat(filepath.Join(d.dir, voucherName)); !ok && err == nil {
+		d.c.emit(Event{Type: EventDisk, Detail: "the file " + voucherName + " is damaged, so this copy does not " +
+			"count in elections until it has caught up with a master"})
+	}
 	ok = ok && !d.c.cfg.Downgraded
 	d.vouched = ok && v.Durable
 	reaches := loaded == v.Pos || v.Durable && v.Pos.Less(loaded)

@@ -36,10 +36,14 @@ func twoWrites(t *testing.T, durable, graceful bool) (dir string, between int) {
 	a.promote(1)
 	a.written()
 	a.disk.save(false)
-	between = len(read(t, filepath.Join(dir, diskName)))
+	between = int(a.disk.size)
 	a.written()
 	a.disk.save(graceful)
-	return crashed(t, dir), between
+	dir = crashed(t, dir)
+	if err := os.Truncate(filepath.Join(dir, diskName), a.disk.size); err != nil { // without the reserved room
+		t.Fatal(err)
+	}
+	return dir, between
 }
 
 func TestIntactAfterRestart(t *testing.T) {

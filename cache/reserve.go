@@ -1,0 +1,55 @@
+package cache
+
+import (
+	"io"
+	"os"
+	"slices"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+	"github.com/interlok-ha/interlok-ha/cache/internal/fsync"
+)
+
+// A durable instance reserves room at the end of cache.copy, because a sync is quicker if the size of the file stays
+// the same. The price is that a power cut can leave any sectors of the last frame unwritten, and not only its end.
+
+const (
+	diskReserve = 1 << 20 // bytes that are reserved at a time
+	sectorSize  = 512
+)
+
+// reserveFor makes room for a frame of the given size. A test that stands in for the disk goes by the size of the
+// file, so it gets no reserve.
+func (d *disk) reserveFor(size int) {
+	if end := d.size + int64(size); d.c.cfg.Durable && end > d.reserved && fsync.Intercept == nil {
+		d.reserved = end + diskReserve
+		reserve(d.file, d.size, d.reserved-d.size)
+	}
+}
+
+// isTornInReserve reports whether a copy that can be read up to the position loaded, and to the file offset at, ends
+// with a frame that a power cut has hit in reserved room. Such a frame was never acknowledged.
+func (d *disk) isTornInReserve(file *os.File, at int64, loaded Pos) bool {
+	v, ok := d.readVoucher()
+	if !ok || !v.Durable || loaded.Less(v.Pos) {
+		return false
+	}
+	const longest = frame.HeaderSize + maxFrame
+	rest, err := io.ReadAll(io.NewSectionReader(file, at, longest+diskReserve+1))
+	if err != nil || len(rest) > longest+diskReserve {
+		return false
+	}
+	notZero := func(b byte) bool { return b != 0 }
+	for len(rest) > 0 && rest[len(rest)-1] == 0 {
+		rest = rest[:len(rest)-1]
+	}
+	if len(rest) > longest {
+		return false
+	}
+	for n := int(sectorSize - at%sectorSize); n < len(rest); n = sectorSize {
+		if !slices.ContainsFunc(rest[:n], notZero) {
+			return true // this sector was not written, and a later one was
+		}
+		rest = rest[n:]
+	}
+	return false
+}

@@ -1,0 +1,46 @@
+package cache
+
+import (
+	"bytes"
+	"path/filepath"
+	"testing"
+)
+
+// A power cut has left a sector of the last frame unwritten. That is no damage, unless the frame was acknowledged.
+func TestTornFrameInReservedRoom(t *testing.T) {
+	dir := t.TempDir()
+	a := opened(t, keptBy(dir, true))
+	a.SetVoters(alone())
+	a.promote(1)
+	a.disk.save(false)
+	start, early := a.disk.size, read(t, filepath.Join(dir, voucherName))
+	if _, err := a.named().Write(t.Context(), "k", bytes.Repeat([]byte("v"), 8*sectorSize), false); err != nil {
+		t.Fatal(err)
+	}
+	a.disk.save(false)
+	second := (start/sectorSize + 1) * sectorSize
+	for name, c := range map[string]struct {
+		change       func(b []byte)
+		acknowledged bool
+		intact       bool
+	}{
+		"first sector":        {func(b []byte) { clear(b[start:second]) }, false, true},
+		"a sector within":     {func(b []byte) { clear(b[second : second+sectorSize]) }, false, true},
+		"a flipped bit":       {func(b []byte) { b[second]++ }, false, false},
+		"after it was synced": {func(b []byte) { clear(b[start:second]) }, true, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			after := crashed(t, dir)
+			b := append(read(t, filepath.Join(after, diskName))[:a.disk.size], make([]byte, diskReserve)...)
+			c.change(b)
+			write(t, filepath.Join(after, diskName), b)
+			if !c.acknowledged {
+				write(t, filepath.Join(after, voucherName), early)
+			}
+			again := opened(t, keptBy(after, true))
+			if got := again.Integrity().Intact; got != c.intact || again.disk.refused == c.intact {
+				t.Errorf("intact %v and set aside %v, want intact %v", got, again.disk.refused, c.intact)
+			}
+		})
+	}
+}
