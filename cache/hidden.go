@@ -9,12 +9,21 @@ import (
 // readers until it is committed. For that it keeps what the write has replaced. A write that nobody waits for,
 // [Named.Write], is visible at once.
 
-// hidden has the entries that uncommitted writes have replaced.
+// hidden has the entries that uncommitted writes have replaced. Most versions are dropped before anybody reads, so
+// they get into the map only when a reader needs it.
 type hidden struct {
-	oldest      map[hiddenKey]*prior // the committed version of each key that has uncommitted ones
 	first, last *prior               // all versions, in the order of the log
+	unmapped    *prior               // the first version that is not in the map yet; nil: all are
+	oldest      map[hiddenKey]*prior // the committed version of each key that has uncommitted ones, see index
 	memory      int64
+	spare       []*prior // dropped versions, whose memory is used again
 }
+
+// These constants limit hidden.spare.
+const (
+	maxSpares     = 256
+	maxSpareValue = 4 << 10
+)
 
 type hiddenKey struct {
 	t   *table
@@ -42,21 +51,16 @@ func (c *Cache) hides(t *table) bool { return c.cfg.Quorum && t.spec.Synchronous
 
 // hide keeps the entry old, which record n is about to replace or remove. old is nil if the key has no entry.
 func (c *Cache) hide(t *table, key string, old *entry, n uint64, now int64) {
-	v := &prior{hiddenKey: hiddenKey{t, key}, until: n}
+	h := &c.hidden
+	v := h.newVersion()
+	v.hiddenKey = hiddenKey{t, key}
+	v.until = n
 	if old != nil && !t.expired(old, now) {
 		v.exists = true
-		v.entry = t.export(old, key, append([]byte{}, old.value()...), now)
+		v.entry = t.export(old, key, append(v.entry.Value, old.value()...), now)
 	}
-	h := &c.hidden
-	if h.oldest == nil {
-		h.oldest = map[hiddenKey]*prior{}
-	}
-	if oldest := h.oldest[v.hiddenKey]; oldest != nil {
-		oldest.newest.newer = v
-		oldest.newest = v
-	} else {
-		v.newest = v
-		h.oldest[v.hiddenKey] = v
+	if h.unmapped == nil {
+		h.unmapped = v
 	}
 	if h.first == nil {
 		h.first = v
@@ -67,6 +71,35 @@ func (c *Cache) hide(t *table, key string, old *entry, n uint64, now int64) {
 	h.memory += v.memory()
 }
 
+// newVersion returns an empty version. Its value is empty, and not nil.
+func (h *hidden) newVersion() *prior {
+	last := len(h.spare) - 1
+	if last < 0 {
+		return &prior{entry: Entry{Value: []byte{}}}
+	}
+	v := h.spare[last]
+	h.spare = h.spare[:last]
+	return v
+}
+
+// index returns the committed version of each key that has uncommitted ones.
+func (h *hidden) index() map[hiddenKey]*prior {
+	for ; h.unmapped != nil; h.unmapped = h.unmapped.next {
+		v := h.unmapped
+		if h.oldest == nil {
+			h.oldest = map[hiddenKey]*prior{}
+		}
+		if oldest := h.oldest[v.hiddenKey]; oldest != nil {
+			oldest.newest.newer = v
+			oldest.newest = v
+		} else {
+			v.newest = v
+			h.oldest[v.hiddenKey] = v
+		}
+	}
+	return h.oldest
+}
+
 // reveal drops the versions that committed records have replaced.
 func (c *Cache) reveal() {
 	h := &c.hidden
@@ -75,6 +108,8 @@ func (c *Cache) reveal() {
 	}
 	for v := h.first; v != nil && v.until <= c.safe; v = h.first {
 		switch {
+		case v == h.unmapped:
+			h.unmapped = v.next
 		case h.oldest[v.hiddenKey] != v: // a later write of the key was visible at once
 		case v.newer == nil:
 			delete(h.oldest, v.hiddenKey)
@@ -84,6 +119,10 @@ func (c *Cache) reveal() {
 		}
 		h.memory -= v.memory()
 		h.first = v.next
+		if len(h.spare) < maxSpares && cap(v.entry.Value) <= maxSpareValue {
+			*v = prior{entry: Entry{Value: v.entry.Value[:0]}}
+			h.spare = append(h.spare, v)
+		}
 	}
 	if h.first == nil {
 		h.last = nil
@@ -103,7 +142,7 @@ func (h *hidden) committedVersion(t *table, key string) *prior {
 	if h.first == nil {
 		return nil
 	}
-	return h.oldest[hiddenKey{t, key}]
+	return h.index()[hiddenKey{t, key}]
 }
 
 // visibleUpTo returns the number of the last record that a watcher may see.
@@ -117,7 +156,7 @@ func (h *hidden) visibleUpTo() uint64 {
 // places returns a place for each committed entry of the table t that has hidden writes, if wanted is true for it.
 // The table itself may have no entry for such a key.
 func (h *hidden) places(found []place, t *table, wanted func(place, *Entry) bool) []place {
-	for _, v := range h.oldest {
+	for _, v := range h.index() {
 		if v.t != t || !v.exists {
 			continue
 		}
@@ -130,7 +169,7 @@ func (h *hidden) places(found []place, t *table, wanted func(place, *Entry) bool
 
 // surplus returns how many more entries the table t has than readers see.
 func (h *hidden) surplus(t *table) (n int) {
-	for _, v := range h.oldest {
+	for _, v := range h.index() {
 		if v.t != t {
 			continue
 		}

@@ -7,7 +7,7 @@ import (
 )
 
 // A hold is a call that waits for a record which is already in the log, as a fence does. It also works in
-// asynchronous caches. Unlike a put, it fails at once if there is no prospect of a commit.
+// asynchronous caches. Unlike a put, it fails at once if too few slaves are in sync.
 
 // Held waits until a write is committed, given the position that [Named.Write] returned. All slaves in sync have
 // the write then, and with Config.Quorum voters with a quorum. Held also works for asynchronous caches.

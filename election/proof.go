@@ -190,3 +190,10 @@ func (m *standing) lackingText() string {
 	return cmp.Or(name, "an instance that is away") +
 		" went on alone, and may be the only one with committed entries of the cache: bring it back" + remedy
 }
+
+// showsPast reports whether the packet shows that the cluster had records, or voters, before this instance came. A
+// voter without a copy may be the only one that is left of that time.
+func (m *tenure) showsPast(p *heartbeat.Packet) bool {
+	_, listed := p.Voters.Find(heartbeat.Seat{Node: [4]byte(m.cfg.Node[:4]), Mark: m.disk.Mark})
+	return p.Log != heartbeat.LogPos{} || p.Voters.Epoch > 0 && !listed
+}

@@ -39,6 +39,10 @@ func (a API) List(name string, q admin.CacheQuery) ([]admin.CacheEntry, error) {
 		}
 	} else if q.State == mirror.InFlight.String() {
 		walk = n.WalkInFlight
+	} else if q.LastMs == 0 { // a service that starts asks for the last changes, and needs an answer in any case
+		if err := a.awaitTerm(); err != nil {
+			return nil, err
+		}
 	}
 	if q.Order == "" {
 		from = ""
