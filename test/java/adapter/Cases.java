@@ -74,7 +74,7 @@ public class Cases {
   }
 
   static Service to(String producer) {
-    return new Main.Producing(new Main.Sender(producer));
+    return new Main.Producing(Main.files(producer));
   }
 
   static AdaptrisMessage fromJms(String id) {

@@ -23,6 +23,20 @@ public class Inherited {
     if (second) deliver("met-twice", Cases.message("m"));
     deliver("other-content", named(new DefaultAdaptrisMessageImp("run-" + second)));
     deliver("other-publish", Cases.message("m"), new Query());
+    Cases.workflow("unknown", new Main.Producing(new Main.Sender("unknown"))).onAdaptrisMessage(Cases.message("m"));
+    AdaptrisMessage renamed = Cases.message("m");
+    renamed.addMetadata("file", "run-" + second);
+    deliver("other-file", renamed);
+    AdaptrisMessage http = Cases.message("m");
+    http.getObjectHeaders().put("jettyWrapper", "a caller");
+    deliver("awaited", http);
+    Service notify = new Main.Step("notify") {
+      @Override
+      public void doService(AdaptrisMessage m) {
+        if ("file-null".equals(m.getMetadataValue("producedname"))) Main.write("published", "name", "metadata");
+      }
+    };
+    Cases.workflow("named", Cases.to("named"), notify).onAdaptrisMessage(Cases.message("m"));
     deliver("same-jms-id", Cases.fromJms("ID:1"));
     deliver("streamed", named(new Streamed()));
     Cases.workflow("response", new Main.Producing(new RandomAdapter.Answering("response")))

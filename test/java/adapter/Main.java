@@ -4,6 +4,7 @@ import com.adaptris.core.DefaultAdaptrisMessageImp;
 import com.adaptris.core.NullMessageProducer;
 import com.adaptris.core.Service;
 import com.adaptris.core.WorkflowImp;
+import com.adaptris.core.fs.FsProducer;
 import com.adaptris.core.management.UnifiedBootstrap;
 import com.adaptris.core.services.splitter.MessageSplitterImp;
 import java.io.IOException;
@@ -32,15 +33,15 @@ public class Main {
     Set<String> confirmed = boot();
 
     int messages = Integer.parseInt(args[1]);
-    Service list = new Sequence("list", new Step("weigh"), new Producing(new Sender("to-shop")), new Step("label"));
-    consume("orders", new Sequence("all", new Step("validate"), list), new Sender("to-carrier"), messages, confirmed);
-    consume("parts", new Splitter(new Producing(new Sender("to-part"))), new NullMessageProducer(), messages / 4, confirmed);
+    Service list = new Sequence("list", new Step("weigh"), new Producing(files("to-shop")), new Step("label"));
+    consume("orders", new Sequence("all", new Step("validate"), list), files("to-carrier"), messages, confirmed);
+    consume("parts", new Splitter(new Producing(files("to-part"))), new NullMessageProducer(), messages / 4, confirmed);
     consume("quiet", new Step("look"), new NullMessageProducer(), messages, confirmed);
     Service[] many = new Service[240]; // more publishes than interlok-ha keeps apart
-    for (int i = 0; i < many.length; i++) many[i] = new Producing(new Sender("many-" + i % 8));
+    for (int i = 0; i < many.length; i++) many[i] = new Producing(files("many-" + i % 8));
     consume("many", new Sequence("all", many), new NullMessageProducer(), 1, confirmed);
     for (String step : new String[] {"validate", "weigh", "to-shop", "label", "to-carrier"})
-      consume("orders", new Sequence("all", new Step("validate"), list), new Sender("to-carrier"), "held!" + step, confirmed);
+      consume("orders", new Sequence("all", new Step("validate"), list), files("to-carrier"), "held!" + step, confirmed);
     Thread.currentThread().join(); // an adapter does not end by itself
   }
 
@@ -56,6 +57,12 @@ public class Main {
       if (line.contains(" confirmed ")) confirmed.add(line.split(" ")[2]);
     }
     return confirmed;
+  }
+
+  /** Returns a producer whose publishes can be left out. */
+  static AdaptrisMessageProducer files(String id) {
+    Sender sender = new Sender(id);
+    return new FsProducer(id, m -> sender.send(m, "there"));
   }
 
   static void awaitFile(String name) {

@@ -41,7 +41,7 @@ public class RandomAdapter {
 
   /** Delivers each message that is not confirmed, and confirms it a moment after its last attempt. */
   void consume(Set<String> confirmed, boolean twins) {
-    WorkflowImp w = new WorkflowImp(workflow, sequence(0), new Main.Sender(name()));
+    WorkflowImp w = new WorkflowImp(workflow, sequence(0), Main.files(name()));
     w.handler.limit = random.nextInt(3);
     String name = "";
     String content = "";
@@ -84,7 +84,7 @@ public class RandomAdapter {
       case 7:
         return new Splitter(name(), sequence(depth + 1), random.nextBoolean());
       default:
-        return new Main.Producing(new Main.Sender(name()));
+        return new Main.Producing(Main.files(name()));
     }
   }
 

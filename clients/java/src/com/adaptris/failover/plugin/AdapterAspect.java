@@ -10,6 +10,7 @@ import org.aspectj.lang.annotation.Before;
 @Aspect
 public class AdapterAspect {
   private static final String ADAPTER = "execution(void com.adaptris.core.Adapter.";
+  private static final String CHANNEL = "execution(void com.adaptris.core.Channel.";
   private static final String REGISTRY = "execution(* com.adaptris.core.runtime.AdapterRegistry.";
 
   @Before("staticinitialization(com.adaptris.core.WorkflowImp)")
@@ -55,7 +56,20 @@ public class AdapterAspect {
       Lifecycle.stopped(adapter);
       return call.proceed();
     } finally {
+      Lifecycle.stopEnds();
       Lifecycle.changeEnds();
+    }
+  }
+
+  /** A channel that starts on a thread of its own can fail while the adapter counts as started. */
+  @Around("(" + CHANNEL + "init()) || " + CHANNEL + "start())) && this(channel)")
+  public Object startChannel(ProceedingJoinPoint call, Object channel) throws Throwable {
+    Lifecycle.channelBegins(channel);
+    try {
+      return call.proceed();
+    } catch (Throwable e) {
+      Lifecycle.channelFailed(channel);
+      throw e;
     }
   }
 

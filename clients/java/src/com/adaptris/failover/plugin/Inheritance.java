@@ -25,6 +25,8 @@ import java.util.regex.Pattern;
 final class Inheritance {
   /** A source is expected to have the confirmation of a message this long after the end of its workflow. */
   static final int CONFIRMED_MS = 2000;
+  /** How long after the start of the adapter a finished message is inherited. */
+  private static final long EXPIRY_NANOS = 60_000_000_000L;
 
   /** Matches the id of a message or part. Group 1 is the id of the whole message, and group 2 lacks its number. */
   private static final Pattern ID = Pattern.compile("((.*?~[0-9a-f]{8})\\.[0-9a-z]{8})(/.*)?", Pattern.DOTALL);
@@ -36,6 +38,8 @@ final class Inheritance {
   /** Whether the instance knows the fields digest and alone of a step. Earlier releases refuse them. */
   static volatile boolean supported;
 
+  private static final Set<String> FINISHED = new HashSet<>(); // written before LEFT is filled
+  private static volatile long loadedAt;
   private static volatile String cachePath;
 
   private Inheritance() {}
@@ -52,8 +56,9 @@ final class Inheritance {
     }
     last = list(cachePath + "?lastMs=" + CONFIRMED_MS + "&", id -> {
       Matcher m = ID.matcher(id);
-      if (m.matches() && m.group(3) == null) ids.add(id);
+      if (m.matches() && m.group(3) == null && ids.add(id)) FINISHED.add(id);
     });
+    loadedAt = System.nanoTime();
     supported = last.status == 200;
     if (!supported) {
       Log.line("after a take-over everything is published again, because this instance stores no digests. "
@@ -68,12 +73,17 @@ final class Inheritance {
     }
   }
 
-  /** Removes an inherited message with this name and hash, and returns its id. It returns null if there is none. */
-  static String claim(String name, String hash) {
+  /**
+   * Removes an inherited message with this name and hash, and returns its id. It returns null if there is none. A
+   * message whose caller waits is not taken for a finished one, because that caller may mean a new request.
+   */
+  static String claim(String name, String hash, boolean awaited) {
+    boolean onlyInFlight = awaited || System.nanoTime() - loadedAt > EXPIRY_NANOS;
     synchronized (LEFT) {
       Deque<String> ids = LEFT.get(prefix(name, hash));
       if (ids == null || ids.isEmpty()) ids = LEFT.get(name); // the id that earlier releases of this jar gave it
-      return ids == null ? null : ids.poll();
+      if (ids == null || onlyInFlight && FINISHED.contains(ids.peek())) return null; // those in flight come first
+      return ids.poll();
     }
   }
 

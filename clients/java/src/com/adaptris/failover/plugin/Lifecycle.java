@@ -2,7 +2,10 @@ package com.adaptris.failover.plugin;
 
 import java.util.Collections;
 import java.util.IdentityHashMap;
+import java.util.List;
+import java.util.Map;
 import java.util.Set;
+import java.util.WeakHashMap;
 import java.util.concurrent.TimeUnit;
 
 /** Ends Java when no adapter works in it. Otherwise its instance would stay master, and nobody would work. */
@@ -11,6 +14,8 @@ final class Lifecycle {
   private static final long GRACE_SECONDS = 5;
   /** How long Interlok's shutdown hook may take when this class ends Java. */
   private static final long SHUTDOWN_MS = 10_000;
+  /** How long a stop of the adapter may take. */
+  private static final long STOP_SECONDS = 300;
 
   private static final Object BEGIN = new Object(); // guards begun
   private static boolean begun;
@@ -18,6 +23,9 @@ final class Lifecycle {
 
   // The fields below are guarded by the class.
   private static final Set<Object> STARTED = Collections.newSetFromMap(new IdentityHashMap<>()); // adapters
+  private static final Map<Object, Long> FAILED = new WeakHashMap<>(); // System.nanoTime, by channel
+  private static int stops; // how many are under way
+  private static long stopAt; // when the last one began
   private static int changes; // how many starts, stops and reloads are under way
   private static long changedAt = System.nanoTime();
   private static String failure = "no adapter was started"; // null once an adapter has started
@@ -60,6 +68,20 @@ final class Lifecycle {
 
   static synchronized void stopped(Object adapter) {
     STARTED.remove(adapter);
+    stops++;
+    stopAt = System.nanoTime();
+  }
+
+  static synchronized void stopEnds() {
+    stops--;
+  }
+
+  static synchronized void channelBegins(Object channel) {
+    FAILED.remove(channel);
+  }
+
+  static synchronized void channelFailed(Object channel) {
+    FAILED.put(channel, System.nanoTime());
   }
 
   static synchronized void failed(Throwable e) {
@@ -72,13 +94,39 @@ final class Lifecycle {
   }
 
   private static void watch() {
-    while (!isDown()) Instance.pause(250);
+    while (!isDown()) {
+      if (allChannelsFailed()) exitFailed("all its channels have failed");
+      if (stopHangs()) exit(1, "the adapter has not stopped within " + STOP_SECONDS + " s, so Java ends");
+      Instance.pause(250);
+    }
     String why;
     synchronized (Lifecycle.class) {
       why = failure;
     }
     if (why != null) exitFailed(why);
     else exit(0, "the adapter was stopped, so Java ends and the next instance takes over");
+  }
+
+  private static synchronized boolean stopHangs() {
+    return stops > 0 && System.nanoTime() - stopAt > TimeUnit.SECONDS.toNanos(STOP_SECONDS);
+  }
+
+  /** Reports whether each channel that starts with its adapter has failed to, and none has tried again in time. */
+  private static synchronized boolean allChannelsFailed() {
+    if (FAILED.isEmpty()) return false;
+    boolean any = false;
+    for (Object adapter : STARTED) {
+      Object list = Getters.value(adapter, "getChannelList");
+      Object channels = list == null ? null : Getters.value(list, "getChannels");
+      if (!(channels instanceof List)) return false;
+      for (Object channel : ((List<?>) channels).toArray()) {
+        if (Boolean.FALSE.equals(Getters.value(channel, "shouldStart"))) continue;
+        Long at = FAILED.get(channel);
+        if (at == null || System.nanoTime() - at < TimeUnit.SECONDS.toNanos(GRACE_SECONDS)) return false;
+        any = true;
+      }
+    }
+    return any;
   }
 
   private static synchronized boolean isDown() {

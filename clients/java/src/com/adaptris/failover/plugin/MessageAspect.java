@@ -2,6 +2,7 @@ package com.adaptris.failover.plugin;
 
 import com.adaptris.core.AdaptrisMessage;
 import com.adaptris.core.Workflow;
+import java.io.File;
 import org.aspectj.lang.ProceedingJoinPoint;
 import org.aspectj.lang.annotation.AfterReturning;
 import org.aspectj.lang.annotation.AfterThrowing;
@@ -142,14 +143,18 @@ public class MessageAspect {
       if (Responses.is(p, m, call.getArgs(), r)) {
         return proceed(call, r, m, Reports.serviceStarted(r, step) ? "service" : null, step);
       }
-      return publish(call, r, m, r.nextPublish(step, request ? null : Hashes.payload(m)));
+      File file = request ? null : Destinations.file(p, m, call.getArgs());
+      String effect = file == null ? null : Hashes.of(file.getPath(), Hashes.payload(m));
+      return publish(call, r, m, r.nextPublish(step, effect), file);
     } finally {
       publishing.set(outer);
     }
   }
 
-  private Object publish(ProceedingJoinPoint call, Run r, AdaptrisMessage m, Run.Publish p) throws Throwable {
+  private Object publish(ProceedingJoinPoint call, Run r, AdaptrisMessage m, Run.Publish p, File file)
+      throws Throwable {
     if (r.isOut(p)) {
+      Destinations.setMetadata(m, file);
       Log.line(r.id + " is out already: " + p.step + " does not publish it again");
       leave(r, null);
       return null;

@@ -18,6 +18,14 @@ final class Responses {
     return producer == r.root.replyProducer || usesCallersConnection(producer, m) || answersJms(producer, m, args);
   }
 
+  /** Reports whether a caller waits for an answer to a message that has just come in. */
+  static boolean awaited(AdaptrisMessage m) {
+    for (String key : new String[] {"jettyWrapper", "jettyresponse", REPLY_TO, REPLY_TO_3, SOCKET}) {
+      if (m.getObjectHeaders().get(key) != null) return true;
+    }
+    return false;
+  }
+
   private static boolean usesCallersConnection(Object producer, AdaptrisMessage m) {
     for (Class<?> type = producer.getClass(); type != null; type = type.getSuperclass()) {
       String name = type.getName();

@@ -67,7 +67,7 @@ final class Run {
     String name = Names.message(workflow, m);
     String hash = Hashes.payload(m);
     String summary = hash != null ? hash : Hashes.of(Long.toString(Hashes.size(m)));
-    String left = Inheritance.claim(name, summary);
+    String left = Inheritance.claim(name, summary, Responses.awaited(m));
     Run r = new Run(left != null ? left : Inheritance.newId(name, summary), Names.fit(workflow), null, left != null);
     r.hash = hash;
     r.attach(m);
@@ -155,7 +155,7 @@ final class Run {
 
   // Publishes
 
-  /** Names the next publish of a producer. The hash of its payload is null if it must never be left out. */
+  /** Names the next publish of a producer. The hash of its file and payload is null if it must never be left out. */
   synchronized Publish nextPublish(String producer, String payload) {
     String content = Hashes.of(hash, producer, payload);
     if (content == null || named == NAMED) return new Publish(producer + "*", null);

@@ -1,0 +1,53 @@
+package com.adaptris.failover.plugin;
+
+import com.adaptris.core.AdaptrisMessage;
+import java.io.File;
+import java.io.IOException;
+import java.lang.reflect.Method;
+import java.net.URL;
+
+/** Finds the file that a producer will write. Only such a publish is known to be final, and can be left out. */
+final class Destinations {
+  private static final String CORE = "com.adaptris.core.";
+
+  private Destinations() {}
+
+  /** Returns the canonical file, or null in any doubt. It calls only classes that are known to have no side effect. */
+  static File file(Object producer, AdaptrisMessage m, Object[] args) {
+    if (!is(producer, "fs.FsProducer") || Getters.value(producer, "getEncoder") != null) return null;
+    Object creator = Getters.value(producer, "getFilenameCreator");
+    if (!is(creator, "FormattedFilenameCreator") && !is(creator, "MetadataFileNameCreator")) return null;
+    try {
+      Object folder = folder(producer, m, args);
+      if (folder == null) return null;
+      Class<?> helper = Class.forName(CORE + "fs.FsHelper", true, producer.getClass().getClassLoader());
+      Object url = helper.getMethod("createUrlFromString", String.class, boolean.class).invoke(null, folder, true);
+      File parent = (File) helper.getMethod("createFileReference", URL.class).invoke(null, url);
+      return new File(parent, (String) ask(creator, "createName", m)).getCanonicalFile();
+    } catch (ReflectiveOperationException | IOException | RuntimeException e) {
+      return null;
+    }
+  }
+
+  /** Sets the metadata that the producer sets when it writes the file. */
+  static void setMetadata(AdaptrisMessage m, File file) {
+    m.addMetadata("producedname", file.getName());
+    if (file.getParent() != null) m.addMetadata("fsProduceDir", file.getParent());
+  }
+
+  private static Object folder(Object producer, AdaptrisMessage m, Object[] args) throws ReflectiveOperationException {
+    Object destination = args.length > 1 ? args[args.length - 1] : null;
+    if (destination == null || destination == m) destination = Getters.value(producer, "getDestination");
+    if (destination == null) return ask(producer, "endpoint", m); // Interlok 4 and later
+    return is(destination, "ConfiguredProduceDestination") ? ask(destination, "getDestination", m) : null;
+  }
+
+  private static Object ask(Object o, String name, AdaptrisMessage m) throws ReflectiveOperationException {
+    Method method = o.getClass().getMethod(name, AdaptrisMessage.class);
+    return method.invoke(o, m);
+  }
+
+  private static boolean is(Object o, String name) {
+    return o != null && o.getClass().getName().equals(CORE + name);
+  }
+}
