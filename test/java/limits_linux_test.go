@@ -88,6 +88,7 @@ func TestJavaEnds(t *testing.T) {
 		text          string
 	}{
 		{"start", "-Dport.taken=true", 1, "the adapter has failed to start"},
+		{"channel", "-Dnone", 1, "all its channels have failed"},
 		{"stop", "-Dnone", 0, "the adapter was stopped"},
 		{"restart", "-Dnone", 7, ""},
 	} {

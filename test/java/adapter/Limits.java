@@ -23,6 +23,9 @@ public class Limits {
       case "publish":
         Cases.workflow("small", Cases.to("small")).onAdaptrisMessage(Cases.message("small"));
         break;
+      case "channel":
+        new Thread(adapter.channel::start).start();
+        break;
       case "stop":
         adapter.stop();
         break;

@@ -1,6 +1,17 @@
 package com.adaptris.core;
 
 public class Adapter {
+  public final Channel channel = new Channel();
+
+  /** The adapter stands in for its list of channels. */
+  public Adapter getChannelList() {
+    return this;
+  }
+
+  public java.util.List<Channel> getChannels() {
+    return java.util.Collections.singletonList(channel);
+  }
+
   public void init() {}
 
   public void start() {
