@@ -261,6 +261,21 @@ func ExampleFence() {
 	// PRODUCER publish of 4711: not master
 }
 
+func ExampleAlone() {
+	p, stop := listen(&guard{open: true})
+	out := p.Producer("publish", profiler.Fence(), profiler.Alone())
+	fmt.Println(out.Do(context.Background(), "4711", func(context.Context) error { return nil }))
+	stop()
+	// Output: <nil>
+}
+
+func ExampleStep_Alone() {
+	p, stop := listen()
+	fmt.Println(p.Producer("a", profiler.Fence(), profiler.Alone()).Alone(), p.Producer("b", profiler.Fence()).Alone())
+	stop()
+	// Output: true false
+}
+
 func ExampleFencer() {
 	p, stop := listen(&guard{})
 	err := p.Producer("publish", profiler.Fence()).Do(context.Background(), "4711", func(context.Context) error {

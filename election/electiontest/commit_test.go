@@ -27,6 +27,9 @@ var commitClusters = []commitCluster{
 	{names: "a b c", quorum: 2, store: true},
 }
 
+// commitRounds is the length of one run, in rounds of three minutes.
+const commitRounds = 4
+
 func (c commitCluster) String() string {
 	return fmt.Sprintf("%s, quorum %d, store %v", c.names, c.quorum, c.store)
 }
@@ -43,10 +46,10 @@ func (c commitCluster) chaos(seed uint64, durable, damage bool) *Scenario {
 	if c.store {
 		voters--
 	}
-	sc := Chaos(m, seed, *rounds, Faults{NoCalm: len(names) > voters})
+	sc := Chaos(m, seed, commitRounds, Faults{NoCalm: len(names) > voters})
 	sc.Durable, sc.Store = durable, c.store
 	r := rand.New(rand.NewPCG(seed, 1))
-	for round := range *rounds {
+	for round := range commitRounds {
 		at := time.Duration(round)*3*time.Minute + time.Duration(r.IntN(100_000))*time.Millisecond
 		sc.Actions = append(sc.Actions, Action{At: at, Verb: "crash", Args: []string{"all"}})
 		if damage {
@@ -72,7 +75,7 @@ func TestCommitChaos(t *testing.T) {
 		for _, kind := range []string{"disk", "damaged", "memory"} {
 			t.Run(fmt.Sprint(c, ", ", kind), func(t *testing.T) {
 				sum := new(total)
-				inParallel(t, int(*hours/2+0.999), func(i uint64) *Scenario {
+				inParallel(t, max(1, int(*hours/2)), func(i uint64) *Scenario {
 					return c.chaos(i, kind != "memory", kind == "damaged")
 				}, sum.add)
 				if sum.acked == 0 {
