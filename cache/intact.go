@@ -20,7 +20,7 @@ import (
 // Integrity says what this copy proves about committed records.
 type Integrity struct {
 	Intact  bool // this copy has all that was committed with this instance's votes
-	Durable bool // Config.Durable is set, and has been while this copy was intact
+	Durable bool // Config.Durable is set; after Config.Downgraded, only once this copy is intact on disk
 	None    bool // this instance keeps no copy, because of Config.NoCopy or for lack of memory
 	// Fault says why a copy with Config.Durable cannot be written, so that its votes count for no further record.
 	Fault string
@@ -32,7 +32,7 @@ func (c *Cache) Integrity() Integrity {
 	defer c.mu.Unlock()
 	is := Integrity{Intact: c.intact, None: c.cfg.NoCopy || c.short && !c.leading}
 	if c.cfg.Durable {
-		is.Durable = c.disk.vouched
+		is.Durable = c.disk.vouched || !c.cfg.Downgraded
 		is.Fault = c.disk.fault
 	}
 	return is

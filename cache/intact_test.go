@@ -164,3 +164,10 @@ func TestNotIntactAfterDowngrade(t *testing.T) {
 		t.Error("the file is left for the next start")
 	}
 }
+
+// A voter that has lost both files still says that it is durable, so that the others wait for a whole disk.
+func TestDurableWithoutFiles(t *testing.T) {
+	if got := opened(t, keptBy(t.TempDir(), true)).Integrity(); got.Intact || !got.Durable {
+		t.Errorf("%+v", got)
+	}
+}

@@ -107,7 +107,7 @@ func (n *node) counted() uint64 {
 func (n *node) copyFlags() (f heartbeat.CopyFlags) {
 	if n.commits() {
 		f.Set(n.c.intact, heartbeat.CopyIntact)
-		f.Set(n.durable() && n.kept.voucher.durable, heartbeat.CopyDurable)
+		f.Set(n.durable(), heartbeat.CopyDurable)
 		f.Set(n.spec.NoCopy, heartbeat.CopyNone)
 	}
 	return f

@@ -59,10 +59,10 @@ func (f *Facts) commitInEffect() (where config.Commit, why string) {
 	case len(c.Earlier) > 0:
 		return config.CommitMemory, "an earlier release runs on " + strings.Join(c.Earlier, ", ")
 	case slices.Contains(c.InMemory, f.Settings.Name):
-		return config.CommitMemory, "the copy of this instance has not yet been stored from a master"
+		return config.CommitMemory, "this instance was just upgraded, and has not caught up with a master yet"
 	case len(c.InMemory) > 0:
 		return config.CommitMemory, "failover.cache.commit is not disk on " + strings.Join(c.InMemory, ", ") +
-			", or the copy there has not caught up yet"
+			", or it has not caught up since its upgrade"
 	}
 	return config.CommitDisk, ""
 }
