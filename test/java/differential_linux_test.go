@@ -187,6 +187,9 @@ func TestProof(t *testing.T) {
 		"other-parts":    6,
 		"unknown":        2,
 		"other-file":     2,
+		"collected":      2,
+		"header":         2,
+		"appended":       2, // the second header has overwritten the file
 		"awaited":        2,
 		"named":          1,
 		"metadata":       2,

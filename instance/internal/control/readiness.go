@@ -26,6 +26,9 @@ func (c *Control) WatchReadiness(ctx context.Context) error {
 	async.Watch(ctx, max(c.cfg.Settings.Every(), 50*time.Millisecond), c.cfg.Election.View, func(v election.View) {
 		f := c.cfg.Facts(v)
 		unready := f.Unready()
+		if v.State == heartbeat.StateDraining { // the work has stopped on purpose, and may be given back at once
+			unready &^= heartbeat.ReasonCommand
+		}
 		if unready != sent {
 			sent = unready
 			_ = c.cfg.Election.Tell(election.Readiness{Unready: unready}) // fails only while this instance stops

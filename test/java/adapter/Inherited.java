@@ -3,6 +3,7 @@ import com.adaptris.core.DefaultAdaptrisMessageImp;
 import com.adaptris.core.Service;
 import com.adaptris.core.WorkflowImp;
 import java.io.InputStream;
+import java.nio.file.Files;
 import java.nio.file.Paths;
 
 /**
@@ -27,6 +28,16 @@ public class Inherited {
     AdaptrisMessage renamed = Cases.message("m");
     renamed.addMetadata("file", "run-" + second);
     deliver("other-file", renamed);
+    deliver("collected", inFolder("collected"));
+    Files.delete(Main.folder.resolve("out/collected/file-null"));
+    Service append = new Main.Step("restore") {
+      @Override
+      public void doService(AdaptrisMessage m) {
+        ((DefaultAdaptrisMessageImp) m).setContent("row");
+      }
+    };
+    Cases.workflow("rewritten", new Query(), Cases.to("header"), append, Cases.to("appended"))
+        .onAdaptrisMessage(inFolder("rewritten"));
     AdaptrisMessage http = Cases.message("m");
     http.getObjectHeaders().put("jettyWrapper", "a caller");
     deliver("awaited", http);
@@ -68,6 +79,12 @@ public class Inherited {
 
   static void deliver(String name, AdaptrisMessage m, Service... before) {
     Cases.workflow(name, new Main.Sequence("before", before), Cases.to(name)).onAdaptrisMessage(m);
+  }
+
+  static AdaptrisMessage inFolder(String folder) {
+    AdaptrisMessage m = Cases.message("m");
+    m.addMetadata("folder", folder);
+    return m;
   }
 
   static AdaptrisMessage named(AdaptrisMessage m) {

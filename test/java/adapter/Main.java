@@ -62,7 +62,7 @@ public class Main {
   /** Returns a producer whose publishes can be left out. */
   static AdaptrisMessageProducer files(String id) {
     Sender sender = new Sender(id);
-    return new FsProducer(id, m -> sender.send(m, "there"));
+    return new FsProducer(id, folder.resolve("out"), m -> sender.send(m, "there"));
   }
 
   static void awaitFile(String name) {

@@ -120,7 +120,11 @@ final class Lifecycle {
       Object channels = list == null ? null : Getters.value(list, "getChannels");
       if (!(channels instanceof List)) return false;
       for (Object channel : ((List<?>) channels).toArray()) {
-        if (Boolean.FALSE.equals(Getters.value(channel, "shouldStart"))) continue;
+        if (Boolean.FALSE.equals(Getters.value(channel, "shouldStart"))) {
+          Object state = Getters.value(channel, "retrieveComponentState");
+          if (state != null && state.getClass().getSimpleName().equals("StartedState")) return false; // by hand
+          continue;
+        }
         Long at = FAILED.get(channel);
         if (at == null || System.nanoTime() - at < TimeUnit.SECONDS.toNanos(GRACE_SECONDS)) return false;
         any = true;

@@ -153,7 +153,7 @@ public class MessageAspect {
 
   private Object publish(ProceedingJoinPoint call, Run r, AdaptrisMessage m, Run.Publish p, File file)
       throws Throwable {
-    if (r.isOut(p)) {
+    if (r.leavesOut(p, file)) {
       Destinations.setMetadata(m, file);
       Log.line(r.id + " is out already: " + p.step + " does not publish it again");
       leave(r, null);

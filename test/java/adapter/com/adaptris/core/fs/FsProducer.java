@@ -3,18 +3,23 @@ package com.adaptris.core.fs;
 import com.adaptris.core.AdaptrisMessage;
 import com.adaptris.core.AdaptrisMessageProducer;
 import com.adaptris.core.MetadataFileNameCreator;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.Objects;
 
-/** Names a file as Interlok's does, and leaves the writing to the test. */
+/** Names a file as Interlok's does, creates it, and leaves the journal to the test. */
 public class FsProducer implements AdaptrisMessageProducer {
   public interface Writer {
     void write(AdaptrisMessage m) throws Exception;
   }
 
   private final String id;
+  private final Path folder;
   private final Writer writer;
 
-  public FsProducer(String id, Writer writer) {
+  public FsProducer(String id, Path folder, Writer writer) {
     this.id = id;
+    this.folder = folder;
     this.writer = writer;
   }
 
@@ -27,11 +32,18 @@ public class FsProducer implements AdaptrisMessageProducer {
   }
 
   public String endpoint(AdaptrisMessage m) {
-    return "file:/out";
+    return "file:" + folderOf(m);
+  }
+
+  /** Gives each content a folder of its own, unless the metadata "folder" names one. */
+  private Path folderOf(AdaptrisMessage m) {
+    String named = m.getMetadataValue("folder");
+    return folder.resolve(named != null ? named : id + "-" + Objects.hash(m.getMetadataValue("name"), m.getContent()));
   }
 
   public void produce(AdaptrisMessage m) throws Exception {
     m.addMetadata("producedname", getFilenameCreator().createName(m));
+    Files.write(Files.createDirectories(folderOf(m)).resolve(getFilenameCreator().createName(m)), new byte[1]);
     writer.write(m);
   }
 
