@@ -135,7 +135,8 @@ func (m *commitModel) recover() {
 		p.volume.set(time.Millisecond, false)
 		m.start(p)
 	}
-	if !m.elect(m.members[0]) && !m.elect(m.members[0]) { // the first barrier may find broken streams
+	elected := m.elect(m.members[0])
+	if !elected && !m.elect(m.members[0]) { // the first barrier may find broken streams
 		m.t.Error("no master has a proof, although all voters are there")
 		return
 	}

@@ -1,6 +1,8 @@
 package com.adaptris.failover.plugin;
 
 import com.adaptris.core.AdaptrisMessage;
+import java.io.File;
+import java.io.FileInputStream;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.charset.StandardCharsets;
@@ -23,13 +25,27 @@ final class Hashes {
   static String payload(AdaptrisMessage m) {
     long size = size(m);
     if (size < 0 || size > MAX_PAYLOAD) return null;
-    MessageDigest sha = sha();
-    byte[] buffer = new byte[(int) Math.min(size + 1, 8192)];
     try (InputStream in = m.getInputStream()) {
-      for (int n = in.read(buffer); n >= 0; n = in.read(buffer)) sha.update(buffer, 0, n);
+      return content(in, size);
     } catch (IOException e) {
       return null;
     }
+  }
+
+  /** Reports whether a file consists of the payload of a message. */
+  static boolean hasPayload(File file, AdaptrisMessage m) {
+    if (!file.isFile() || file.length() != size(m)) return false;
+    try (InputStream in = new FileInputStream(file)) {
+      return content(in, size(m)).equals(payload(m));
+    } catch (IOException e) {
+      return false;
+    }
+  }
+
+  private static String content(InputStream in, long size) throws IOException {
+    MessageDigest sha = sha();
+    byte[] buffer = new byte[(int) Math.min(size + 1, 8192)];
+    for (int n = in.read(buffer); n >= 0; n = in.read(buffer)) sha.update(buffer, 0, n);
     return hex(sha);
   }
 

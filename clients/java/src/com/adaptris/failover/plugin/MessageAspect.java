@@ -153,7 +153,8 @@ public class MessageAspect {
 
   private Object publish(ProceedingJoinPoint call, Run r, AdaptrisMessage m, Run.Publish p, File file)
       throws Throwable {
-    if (r.leavesOut(p, file)) {
+    // A later step may read the file, and anybody may have changed it since, so it must still have this payload.
+    if (r.isOut(p) && Hashes.hasPayload(file, m)) {
       Destinations.setMetadata(m, file);
       Log.line(r.id + " is out already: " + p.step + " does not publish it again");
       leave(r, null);

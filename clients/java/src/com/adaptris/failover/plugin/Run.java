@@ -1,11 +1,9 @@
 package com.adaptris.failover.plugin;
 
 import com.adaptris.core.AdaptrisMessage;
-import java.io.File;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.Set;
-import java.util.concurrent.ConcurrentHashMap;
 
 /**
  * A message on its way through a workflow, or a part that a splitter made of it.
@@ -25,7 +23,6 @@ final class Run {
   final Run whole; // null if this is no part
   final Run root; // the message that came into the workflow
   private final boolean inherited; // whether an earlier run of the command may have had it, and this one has not
-  private final Set<String> rewritten; // files that an inherited message has written in this run; only the root has it
   final Reports.Outbox outbox = new Reports.Outbox();
   volatile boolean ended; // whether its end has been reported
   volatile String failure; // of this attempt; from then on the error handler has the message
@@ -63,7 +60,6 @@ final class Run {
     this.whole = whole;
     this.root = whole == null ? this : whole.root;
     this.inherited = inherited;
-    this.rewritten = whole == null && inherited ? ConcurrentHashMap.newKeySet() : null;
   }
 
   /** Returns the run of a message that has just come into a workflow. */
@@ -171,22 +167,11 @@ final class Run {
   }
 
   /**
-   * Decides whether a write to a file is left out. An earlier run must have made this very publish, and its result must
-   * still be there: a later step may read the file, and this message may have overwritten it since.
-   */
-  boolean leavesOut(Publish p, File file) {
-    if (!root.inherited || file == null) return false;
-    if (isOut(p) && file.length() > 0 && !root.rewritten.contains(file.getPath())) return true;
-    root.rewritten.add(file.getPath());
-    return false;
-  }
-
-  /**
    * Reports whether an earlier run of the command has made this very publish. The digests are read before the
    * first publish of this run, so they include none of its own. Each counts once, so a retry repeats its publishes
    * as it does without this jar.
    */
-  private synchronized boolean isOut(Publish p) {
+  synchronized boolean isOut(Publish p) {
     if (!inherited || p.digest == null) return false;
     if (out == null) out = Inheritance.digests(id);
     return out.remove(p.digest);

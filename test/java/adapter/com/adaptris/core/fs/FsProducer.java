@@ -3,11 +3,12 @@ package com.adaptris.core.fs;
 import com.adaptris.core.AdaptrisMessage;
 import com.adaptris.core.AdaptrisMessageProducer;
 import com.adaptris.core.MetadataFileNameCreator;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Objects;
 
-/** Names a file as Interlok's does, creates it, and leaves the journal to the test. */
+/** Names a file as Interlok's does, writes it, and leaves the journal to the test. */
 public class FsProducer implements AdaptrisMessageProducer {
   public interface Writer {
     void write(AdaptrisMessage m) throws Exception;
@@ -43,7 +44,8 @@ public class FsProducer implements AdaptrisMessageProducer {
 
   public void produce(AdaptrisMessage m) throws Exception {
     m.addMetadata("producedname", getFilenameCreator().createName(m));
-    Files.write(Files.createDirectories(folderOf(m)).resolve(getFilenameCreator().createName(m)), new byte[1]);
+    Path file = Files.createDirectories(folderOf(m)).resolve(getFilenameCreator().createName(m));
+    Files.write(file, m.getContent().getBytes(StandardCharsets.UTF_8));
     writer.write(m);
   }
 
