@@ -187,6 +187,7 @@ func TestProof(t *testing.T) {
 		"other-parts":    6,
 		"unknown":        2,
 		"other-file":     2,
+		"appends":        2,
 		"collected":      2,
 		"header":         2,
 		"appended":       2, // the second header has overwritten the file

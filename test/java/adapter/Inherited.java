@@ -28,6 +28,7 @@ public class Inherited {
     AdaptrisMessage renamed = Cases.message("m");
     renamed.addMetadata("file", "run-" + second);
     deliver("other-file", renamed);
+    deliver("appends", Cases.message("m"));
     deliver("collected", inFolder("collected"));
     Files.delete(Main.folder.resolve("out/collected/file-null"));
     Service append = new Main.Step("restore") {

@@ -5,16 +5,23 @@ import java.io.File;
 import java.io.IOException;
 import java.lang.reflect.Method;
 import java.net.URL;
+import java.util.Arrays;
+import java.util.List;
 
 /** Finds the file that a producer will write. Only such a publish is known to be final, and can be left out. */
 final class Destinations {
   private static final String CORE = "com.adaptris.core.";
+  /** These write a file as a whole. One that appends changes the file even if it has the payload already. */
+  private static final List<String> WHOLE_FILE_WORKERS = Arrays.asList(
+      "com.adaptris.fs.NioWorker", "com.adaptris.fs.StandardWorker", "com.adaptris.fs.OverwriteIfExistsWorker");
 
   private Destinations() {}
 
   /** Returns the canonical file, or null in any doubt. It calls only classes that are known to have no side effect. */
   static File file(Object producer, AdaptrisMessage m, Object[] args) {
     if (!is(producer, "fs.FsProducer") || Getters.value(producer, "getEncoder") != null) return null;
+    Object worker = Getters.value(producer, "getFsWorker");
+    if (worker == null || !WHOLE_FILE_WORKERS.contains(worker.getClass().getName())) return null;
     Object creator = Getters.value(producer, "getFilenameCreator");
     if (!is(creator, "FormattedFilenameCreator") && !is(creator, "MetadataFileNameCreator")) return null;
     try {

@@ -3,6 +3,7 @@ package com.adaptris.core.fs;
 import com.adaptris.core.AdaptrisMessage;
 import com.adaptris.core.AdaptrisMessageProducer;
 import com.adaptris.core.MetadataFileNameCreator;
+import com.adaptris.fs.NioWorker;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -30,6 +31,10 @@ public class FsProducer implements AdaptrisMessageProducer {
 
   public MetadataFileNameCreator getFilenameCreator() {
     return new MetadataFileNameCreator();
+  }
+
+  public NioWorker getFsWorker() {
+    return id.equals("appends") ? new NioWorker() {} : new NioWorker();
   }
 
   public String endpoint(AdaptrisMessage m) {
