@@ -97,7 +97,7 @@ func TestVoucherBytes(t *testing.T) {
 }
 
 // An instance that commits in memory is intact after a graceful stop only, whatever it did before. One that commits
-// on disk is intact after a crash too, once it has said that it is durable.
+// on disk is intact after a crash too, once the file "intact" says that it is durable.
 func TestIntactWhenTheSettingChanges(t *testing.T) {
 	for _, was := range []bool{false, true} {
 		for _, is := range []bool{false, true} {
@@ -110,7 +110,10 @@ func TestIntactWhenTheSettingChanges(t *testing.T) {
 				a.SetVoters(alone())
 				a.promote(2)
 				a.put("k", "v")
-				await(t, "the setting is in effect", func() bool { return a.Integrity().Durable == is })
+				await(t, "the file \"intact\" follows the setting", func() (ok bool) {
+					a.mu1(func(*replica) { ok = !is || a.disk.vouched })
+					return ok
+				})
 				want := Integrity{Intact: is, Durable: is}
 				if got := opened(t, keptBy(crashed(t, dir), is)).Integrity(); got != want {
 					t.Errorf("after a crash: %+v, want %+v", got, want)
