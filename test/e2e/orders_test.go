@@ -272,9 +272,9 @@ func TestEvents(t *testing.T) {
 		t.Errorf("the first event is %+v, want the present state", first)
 	}
 	c.Do("switchover", "--instance", m.Name, "--to", slave.Name)
-	for e := next(); e.Type != admin.EventPromoted; e = next() {
-	}
-	for e := next(); e.Type != admin.EventWorkloadStarted; e = next() {
+	// The election and the command report from goroutines of their own, so these two come in any order.
+	for !slices.Contains(seen, admin.EventPromoted) || !slices.Contains(seen, admin.EventWorkloadStarted) {
+		next()
 	}
 	c.Hears(m, slave)
 	c.Do("switchover", "--instance", slave.Name, "--to", m.Name)

@@ -126,7 +126,8 @@ func (s *scene) multicastStops() *lab.Instance {
 }
 
 // linkBroken: two that do not hear each other are masters, when a third comes
-// that hears both.
+// that hears both. Usually the later one stays. The earlier one does if it learns of the greater epoch before the
+// third has confirmed it, because it then goes above that epoch.
 func (s *scene) linkBroken() *lab.Instance {
 	s.other.Signal(syscall.SIGTERM)
 	s.other.Exit(soon)
@@ -134,12 +135,16 @@ func (s *scene) linkBroken() *lab.Instance {
 	s.firewall(number(s.slave), "ip saddr "+s.addr(number(s.master))+" drop")
 	s.slave.WaitState(admin.StateMaster, soon)
 	s.start(s.c, number(s.other))
-	s.c.Settled(3 * soon)
-	ran := len(s.c.WaitSpans(2))
+	stays := s.c.Settled(3 * soon)
+	spans := 2
+	if stays == s.master { // its command is started again under the new epoch
+		spans = 3
+	}
+	ran := len(s.c.WaitSpans(spans))
 	lab.Never(s.t, "a command is started again", 2*time.Second, func() bool { return len(s.c.Spans()) > ran })
 	s.open(number(s.master))
 	s.open(number(s.slave))
-	return s.slave
+	return stays
 }
 
 // interfaceLate: at boot there is only a bridge of containers.
