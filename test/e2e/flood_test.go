@@ -31,9 +31,17 @@ func TestFlood(t *testing.T) {
 	w := c.Wire(own)
 	lab.Wait(t, "a packet to forge from", soon, func() bool { return len(w.Heard()) > 4 })
 
-	wrongKey, err := heartbeat.NewCodec(c.Name, 0, heartbeat.Key{1})
-	if err != nil {
-		t.Fatal(err)
+	// The id of a key depends on the cluster's name. A wrong key with the right id would count as a forgery.
+	codecOf := func(key heartbeat.Key) *heartbeat.Codec {
+		codec, err := heartbeat.NewCodec(c.Name, 0, key)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return codec
+	}
+	wrongKey := codecOf(heartbeat.Key{1})
+	for n := byte(2); wrongKey.KeyIDs()[0] == codecOf(own).KeyIDs()[0]; n++ {
+		wrongKey = codecOf(heartbeat.Key{n})
 	}
 	unsigned, err := heartbeat.NewCodec(c.Name, 0)
 	if err != nil {
