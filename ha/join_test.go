@@ -24,6 +24,12 @@ func TestJoinRefuses(t *testing.T) {
 		{ha.Config{Cluster: "try", Name: "a/b"}, "ha: Config.Name: "},
 		{ha.Config{Cluster: "try", Name: "a", Set: []string{"failover.quorum=x"}}, "ha: Config.Set: failover.quorum: "},
 		{ha.Config{Cluster: "try", Name: "a", Set: append([]string{"failover.quorum=2", "failover.witness=postgres://u@localhost/d"}, set...)}, `no driver for postgres; add the line import _ "github.com/`},
+		{ha.Config{Cluster: "try", Name: "a", Quorum: -1}, "ha: Config.Quorum: "},
+		{ha.Config{Cluster: "try", Name: "a", Peers: []string{"a b"}}, "ha: Config.Peers: "},
+		{ha.Config{Cluster: "try", Addr: "a.example:80", Peers: []string{"b.example:80"}}, "write the host alone"},
+		{ha.Config{Cluster: "try", Name: "a", KeyFile: "/no/such/key"}, "ha: Config.KeyFile: "},
+		{ha.Config{Cluster: "try", Name: "a", Lease: 1}, "ha: Config.Lease: 1ns is less"},
+		{ha.Config{Cluster: "try", Quorum: 2, Set: []string{"failover.quorum=3"}}, "also set by Config.Quorum"},
 		{ha.Config{Cluster: "try", Name: "a", Addr: ":8080"}, "such as 192.0.2.1:8080"},
 		{ha.Config{Cluster: "try", Name: "a", Addr: "0.0.0.0:8080"}, "such as 192.0.2.1:8080"},
 	} {

@@ -1,0 +1,168 @@
+package ha
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/instance"
+)
+
+// Config has the settings for [Join]. A field that is set takes precedence over the environment.
+type Config struct {
+	// Cluster is a name that all instances share. Name is the name of this instance; if it is empty,
+	// the host name is used.
+	Cluster, Name string
+	// Addr is the address at which the other instances reach this program's HTTP server, such as
+	// 192.0.2.1:8080 or https://a.example:8443. Only OnMaster needs it.
+	Addr string
+
+	// Quorum is how many instances a master needs, itself included: 2 of three, 3 of five. It has to be the same
+	// on all instances. With 0, each side of a split network has a master.
+	Quorum int
+	// Peers are the hosts of the other instances, for networks without multicast. The list may include this one.
+	// Leave the port out: it is that of the heartbeats (failover.port), not that of Addr.
+	Peers []string
+	// KeyFile is a file with the key that all instances share: 32 random bytes in base64, which only the owner can
+	// read. Without a key, anyone on the network can take part.
+	KeyFile string
+	// Lease is how long a silent master keeps its role; 0 means five seconds. A shorter lease gives a faster
+	// take-over, but a master whose process pauses for that long is replaced too. It has to be the same on all
+	// instances.
+	Lease time.Duration
+
+	// Maps are the names of additional maps. They have to be the same on all instances. See
+	// [Cluster.Map].
+	Maps []string
+	// Work is an optional function that is called each time this instance becomes master. It has to return
+	// when its context ends, which happens when mastership ends or a hand-over begins.
+	//
+	// If Work returns nil while this instance is still master, the instance leaves the cluster. If it returns
+	// an error, Work is called again. Jobs and requests are not served between the two calls.
+	Work func(ctx context.Context, m *instance.Master) error
+	// Log receives the log of this instance. Nil means slog.Default().
+	Log *slog.Logger
+	// Set lists any other settings, each as KEY=VALUE, such as failover.state.dir=/data. Settings can also be
+	// environment variables, such as INTERLOK_HA_FAILOVER_STATE_DIR=/data.
+	Set []string
+}
+
+// defaults turns on synchronous replication and removes the limit on the number of entries. These variables
+// are put before the real environment, so that the user's own settings override them.
+var defaults = []string{
+	"INTERLOK_HA_FAILOVER_CACHE_REPLICATE_ASYNCHRONOUSLY=false",
+	"INTERLOK_HA_FAILOVER_CACHE_MAX_ENTRIES=0",
+}
+
+// Config.Lease is divided into leaseBeats heartbeats, which have to be at least 10 ms apart.
+const (
+	leaseBeats = 5
+	leastLease = leaseBeats * 10 * time.Millisecond
+)
+
+// field is a field of Config, and a setting that it stands for.
+type field struct{ name, key, value string }
+
+// fields returns the settings of the fields that are set.
+func (cfg *Config) fields() (all []field) {
+	add := func(set bool, name, key, value string) {
+		if set {
+			all = append(all, field{"Config." + name, key, value})
+		}
+	}
+	add(cfg.Cluster != "", "Cluster", "failover.cluster", cfg.Cluster)
+	add(cfg.Name != "", "Name", "failover.name", cfg.Name)
+	add(cfg.Quorum != 0, "Quorum", "failover.quorum", strconv.Itoa(cfg.Quorum))
+	add(len(cfg.Peers) > 0, "Peers", "failover.peers", strings.Join(cfg.Peers, ";"))
+	add(cfg.KeyFile != "", "KeyFile", "failover.key.file", cfg.KeyFile)
+	add(cfg.Lease != 0, "Lease", "failover.delay", fmt.Sprint(cfg.Lease.Milliseconds()/leaseBeats))
+	add(cfg.Lease != 0, "Lease", "failover.retries", fmt.Sprint(leaseBeats))
+	return all
+}
+
+// validate reports the errors that package config cannot see.
+func (cfg *Config) validate() error {
+	var faults []error
+	refuse := func(when bool, format string, args ...any) {
+		if when {
+			faults = append(faults, fmt.Errorf("ha: "+format, args...))
+		}
+	}
+	own, err := parseAddr(cfg.Addr)
+	if cfg.Addr != "" {
+		faults = append(faults, err)
+	}
+	refuse(cfg.Lease != 0 && cfg.Lease < leastLease,
+		"Config.Lease: %v is less than %v; write a duration such as time.Second", cfg.Lease, leastLease)
+	for _, peer := range cfg.Peers {
+		refuse(err == nil && strings.HasSuffix(peer, ":"+own.Port()),
+			"Config.Peers: %q has the port of the HTTP server; write the host alone", peer)
+	}
+	for _, f := range cfg.fields() {
+		overrides := f.name == "Config.Cluster" || f.name == "Config.Name" // as in earlier releases
+		inSet := slices.ContainsFunc(cfg.Set, func(s string) bool { return strings.HasPrefix(s, f.key+"=") })
+		refuse(inSet && !overrides, "Config.Set: %s is also set by %s; keep one of the two", f.key, f.name)
+	}
+	return errors.Join(faults...)
+}
+
+// load returns the settings of the instance.
+func (cfg *Config) load(environ []string) (*config.Settings, error) {
+	set := slices.Clone(cfg.Set)
+	for _, f := range cfg.fields() {
+		set = append(set, f.key+"="+f.value)
+	}
+	host, _ := os.Hostname() // if the host name is not known, Load requires a name
+	s, err := config.Load(config.Source{
+		Environ:  environ,
+		Sets:     set,
+		Hostname: host,
+		Root:     os.Geteuid() == 0,
+		Home:     config.Home,
+	})
+	if err != nil {
+		return nil, err
+	}
+	if commitsOnDisk(s) {
+		s.Cache.Commit = config.CommitDisk
+	}
+	like := s.Cache.Caches[0] // the default cache; all maps get its settings
+	for _, name := range append([]string{addresses}, cfg.Maps...) {
+		like.Name = name
+		s.Cache.Caches = append(s.Cache.Caches, like)
+	}
+	return s, nil
+}
+
+// commitsOnDisk reports whether failover.cache.commit is not given, and the other settings allow "disk".
+func commitsOnDisk(s *config.Settings) bool {
+	possible := s.Commits() && s.Cache.Persist && s.Cache.Caches[0].Synchronous
+	return possible && s.Shown("failover.cache.commit").Origin == "default"
+}
+
+// explain rewrites a configuration error so that it names the field of Config that the user has to fix.
+func (cfg *Config) explain(err error) error {
+	if errors.Is(err, ErrRunning) {
+		return fmt.Errorf("ha: Config.Name: %q %w; choose another name", cfg.Name, ErrRunning)
+	}
+	faults, _ := errors.AsType[config.Faults](err)
+	for i, fault := range faults {
+		if fault.Place != "--set" {
+			continue
+		}
+		faults[i].Place = "Config.Set"
+		for _, f := range cfg.fields() {
+			if f.key == fault.Key {
+				faults[i].Place, faults[i].Key = f.name, ""
+			}
+		}
+	}
+	return fmt.Errorf("ha: %w", err)
+}
