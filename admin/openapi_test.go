@@ -136,6 +136,7 @@ var operations = []operation{
 var enums = map[string][]string{
 	"Instance.role": {RoleMaster, RoleSlave}, "Peer.role": {RoleMaster, RoleSlave}, "Event.role": {RoleMaster, RoleSlave}, "CacheStats.role": {RoleMaster, RoleSlave},
 	"Instance.state":  {StateListening, StateSlave, StateClaiming, StateMaster, StateDraining, StateDrained, StateMaintenance, StateFault},
+	"Service.state":   {ServiceWorks, ServiceDown, ServiceUnknown},
 	"CacheEntry.todo": {TodoWait, TodoRepeat, TodoCheck, TodoFinish, TodoLook},
 	"Step.kind":       {StepWorkflow, StepChannel, StepConsumer, StepService, StepProducer}, "Step.phase": {StepStarted, StepCompleted, StepFailed},
 }

@@ -12,6 +12,8 @@ type Finding struct {
 
 // Codes of problems. [ProblemTable] explains them. More may be added.
 const (
+	ProblemServiceDown      = "service-down"
+	ProblemFlapping         = "flapping"
 	ProblemNoMaster         = "no-master"
 	ProblemTwoMasters       = "two-masters"
 	ProblemQuorumLost       = "quorum-lost"
@@ -71,6 +73,18 @@ func Problems() []string {
 // change, `UPDATE_GOLDEN=1 go test ./admin` writes openapi.json, packaging/alerts.yml and the table in
 // docs/operating.md anew. Package instance/internal/diagnose finds the problems.
 var problemTable = []ProblemEntry{
+	{
+		Code:    ProblemServiceDown,
+		Meaning: "The service has not worked for one and a half leases, whatever the cause, maintenance included.",
+		Remedy:  "The first line of `interlok-ha status` says why.",
+		Manual:  "operating.md#see-the-state",
+	},
+	{
+		Code: ProblemFlapping,
+		Meaning: "Four terms ended by a failure within ten minutes. " +
+			"It ends once no other has followed for as long as these took.",
+		Remedy: "Remove the cause that `interlok-ha history` names.",
+	},
 	{
 		Code:    ProblemNoMaster,
 		Meaning: "No master is known, or no instance may become master.",

@@ -32,6 +32,8 @@ type Status struct {
 	Schema   int      `json:"schema"`
 	Cluster  string   `json:"cluster"`
 	Instance Instance `json:"instance"`
+	// Service says whether the service works. It is nil in the status of an earlier release.
+	Service *Service `json:"service,omitempty"`
 	// Master is nil if no master is known.
 	Master *Master `json:"master"`
 	// Peers are the other instances whose heartbeats arrived recently, in no particular order.

@@ -21,7 +21,13 @@ groups:
           summary: Cluster {{ $labels.cluster }} has the problem {{ $labels.code }}; interlok-ha status says more
           # Generated from the table of problems in admin/problems.go.
           description: >-
-            {{- if eq $labels.code "no-master" -}}
+            {{- if eq $labels.code "service-down" -}}
+            The service has not worked for one and a half leases, whatever the cause, maintenance included.
+            The first line of `interlok-ha status` says why.
+            {{- else if eq $labels.code "flapping" -}}
+            Four terms ended by a failure within ten minutes. It ends once no other has followed for as long as these took.
+            Remove the cause that `interlok-ha history` names.
+            {{- else if eq $labels.code "no-master" -}}
             No master is known, or no instance may become master.
             Start or resume an instance that may become master.
             {{- else if eq $labels.code "two-masters" -}}
