@@ -237,6 +237,10 @@ func newFake(root string, args []string) (*fake, string, error) {
 			n.status.Alarms = []string{"peer c runs with delay 250 ms, this instance with 1000 ms"}
 		case "problem":
 			n.status.Problems = []admin.Finding{{Code: admin.ProblemNoMaster, Text: "nobody works"}}
+		case "service":
+			state, why, _ := strings.Cut(value, "|")
+			n.status.Service = &admin.Service{State: state, Instance: name, Since: since, Why: why}
+			n.status.Service.OrEarlier = why == ""
 		case "java":
 			n.status.Advice = []admin.Finding{{Code: admin.AdviceKeyUnset, Text: "no key"}, {Code: admin.AdviceJavaNext, Text: "a Java instance is next"}}
 		case "evil":

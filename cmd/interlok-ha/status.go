@@ -16,7 +16,7 @@ import (
 func (a *app) statusVerb() *cobra.Command {
 	cmd := a.instanceCommand(&cobra.Command{
 		Use:   "status [--instance NAME | --socket PATH] [--exit-code]",
-		Short: "Show the master, the slaves and what is wrong",
+		Short: "Show whether the service works, who is master, and what is wrong",
 	}, func(cmd *cobra.Command, c *admin.Client) error {
 		s, err := c.Status(cmd.Context())
 		if err != nil {
@@ -39,7 +39,10 @@ func (a *app) statusVerb() *cobra.Command {
 func (out *screen) status(s admin.Status) {
 	since := "its start"
 	if t := s.Instance.Since.Time; !t.IsZero() {
-		since = fmt.Sprintf("%s (%s)", t.Local().Format(time.TimeOnly), time.Since(t).Round(time.Second))
+		since = sinceText(t)
+	}
+	if s.Service != nil {
+		out.field("service", out.serviceText(*s.Service))
 	}
 	out.field("cluster", out.bold(s.Cluster)+"  "+settingsText(s))
 	role := out.byState(s.Instance.State, roleText(admin.Peer{Role: s.Instance.Role, State: s.Instance.State}))
@@ -108,7 +111,36 @@ func (out *screen) status(s admin.Status) {
 	for _, alarm := range s.Alarms {
 		out.field("alarm", out.red(alarm))
 	}
+	for _, advice := range s.Advice {
+		if !slices.Contains(s.Alarms, advice.Text) {
+			out.field("advice", out.yellow(advice.Text))
+		}
+	}
 	fmt.Fprintln(out)
+}
+
+// serviceText says whether the service works, and since when.
+func (out *screen) serviceText(s admin.Service) string {
+	since := "since " + sinceText(s.Since.Time)
+	if s.OrEarlier {
+		since += " or earlier"
+	}
+	switch s.State {
+	case admin.ServiceWorks:
+		return out.green("works") + " on " + out.bold(s.Instance) + " " + since
+	case admin.ServiceDown:
+		return out.red("down") + " " + since + ": " + s.Why
+	}
+	return out.yellow("not known here") + ": " + s.Why
+}
+
+// sinceText formats a past time together with its age. It has a date only if it is more than a day ago.
+func sinceText(t time.Time) string {
+	layout, age := time.TimeOnly, time.Since(t).Round(time.Second)
+	if age >= 24*time.Hour {
+		layout = time.DateTime
+	}
+	return fmt.Sprintf("%s (%s)", t.Local().Format(layout), age)
 }
 
 func votersText(v *admin.Votes) string {

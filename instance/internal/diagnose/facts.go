@@ -31,6 +31,8 @@ type Facts struct {
 	Started   time.Time
 	RoleSince time.Time // when this instance last became, or stopped being, master
 
+	Uptime Uptime // the last result of [Facts.NextUptime]
+
 	Protocol      Protocol
 	Packets       Packets
 	Authenticated bool                            // whether only signed heartbeats are accepted
@@ -73,6 +75,8 @@ type Survey struct {
 
 	WaitNotCalled bool   // whether the master's command is in warm standby, and has not called interlok-ha wait
 	EmptyCgroup   string // path of the cgroup in which the working command has no process
+
+	Terms []admin.Term // the terms that this instance has seen, the newest last
 
 	Abandoned int      // number of diverged messages in flight that nobody works on
 	SetAside  []string // files with entries of the cache that could not be loaded

@@ -28,7 +28,7 @@ type Checks struct {
 var (
 	certainChecks   = []check{ownFault, fenceFails, noMajority, lostVote, isolated, stuckCache, producerWaits}
 	transientChecks = []check{
-		certificateEnds, otherVersion, idleCommand, notReady, cacheNotKept, inFlight, memory, setAside,
+		flapping, certificateEnds, otherVersion, idleCommand, notReady, cacheNotKept, inFlight, memory, setAside,
 	}
 )
 
@@ -59,11 +59,13 @@ func (f *Facts) find(checks []check) (l findings) {
 	return l
 }
 
-// Problems returns all present problems of this instance and the cluster. Those that have lasted for a while
-// come first, because they can be the cause of the others. The result is never nil, so that it is a list in
-// JSON.
+// Problems returns all present problems of this instance and the cluster. The outcome comes first. Then come
+// those that have lasted for a while, because they can be the cause of the others. The result is never nil, so
+// that it is a list in JSON.
 func (f *Facts) Problems() []admin.Finding {
-	return append(append(findings{}, f.Lasting...), f.find(f.Protocol.Checks.certain)...)
+	l := findings{}
+	serviceDown(f, &l)
+	return append(append(l, f.Lasting...), f.find(f.Protocol.Checks.certain)...)
 }
 
 // findings is a list of problems or recommendations. Each has a code for scripts and alerts, a subject such

@@ -3,6 +3,7 @@ package diagnose
 import (
 	"errors"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -82,13 +83,14 @@ func java(name string, position int) election.PeerView {
 	return election.PeerView{ID: heartbeat.InstanceID{byte(position), 6: 0x40}, Name: name, Position: position}
 }
 
-// after returns the problems of an instance whose facts have been the same for the given time.
+// after returns the problems of an instance whose facts have been the same for the given time. It leaves out
+// service-down, which has tests of its own.
 func after(f *Facts, d time.Duration) []admin.Finding {
 	ages := Ages{}
 	ages.Lasting(f)
 	f.Now = f.Now.Add(d)
 	f.Lasting = ages.Lasting(f)
-	return f.Problems()
+	return slices.DeleteFunc(f.Problems(), isServiceDown)
 }
 
 const drained, tooFew = heartbeat.ReasonDrained, "1 vote is heard, 2 votes are needed" + election.ByForce
@@ -300,7 +302,7 @@ func TestProblems(t *testing.T) {
 	if got := well().Settings.Down(); got != lease {
 		t.Fatalf("the lease is %v, want %v", got, lease)
 	}
-	found := map[string]bool{}
+	found := map[string]bool{admin.ProblemServiceDown: true, admin.ProblemFlapping: true} // see service_test.go
 	for _, tt := range problemCases {
 		f := well()
 		for _, change := range []func(*Facts){tt.base, tt.change} {

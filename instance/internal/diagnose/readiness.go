@@ -37,7 +37,7 @@ var reasons = [...]reason{
 const HandOverReasons = heartbeat.ReasonAddress | heartbeat.ReasonDisk
 
 // NotWorking contains the conditions in which load balancers must not send requests to a master.
-const NotWorking = heartbeat.ReasonStarting | heartbeat.ReasonCommand
+const NotWorking = heartbeat.ReasonStarting | heartbeat.ReasonCommand | heartbeat.ReasonHealth
 
 // Why returns every reason why this instance is not ready to work as master.
 func (f *Facts) Why() heartbeat.Reasons { return f.View.Why | f.Unready() }

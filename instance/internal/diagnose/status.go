@@ -19,6 +19,7 @@ func (f *Facts) Status() admin.Status {
 	st := admin.Status{
 		Cluster:        f.Settings.Cluster,
 		Instance:       f.instance(),
+		Service:        f.service(),
 		Master:         f.master(),
 		Votes:          f.votes(),
 		Settings:       f.settings(),

@@ -1,0 +1,175 @@
+package diagnose
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
+)
+
+// This file determines the outcome: whether the service works. The other checks look for known causes. The
+// service counts as down unless a master is known to run it, so an outage with an unknown cause is found too.
+
+// Uptime is what an instance has observed of the service over time. The zero value means that it has observed
+// nothing yet. [Facts.NextUptime] adds an observation.
+type Uptime struct {
+	master  heartbeat.InstanceID // where the service works; zero while it is down
+	since   time.Time            // when the service began to work there, or stopped working
+	earlier bool                 // whether that was already so at the start of this instance
+	worked  time.Time            // when the service was last known to work
+
+	// A service that works for less than a lease has not recovered, so its outages count as one.
+	outageSince time.Time // when the first of these outages began; zero if the service has recovered
+	outages     int
+}
+
+// unreachable contains the reasons of a master whose service is of no use to its clients.
+const unreachable = NotWorking | heartbeat.ReasonAddress
+
+// repeatedOutages is the number of outages without a recovery after which the service counts as down even in the
+// moments in which it runs.
+const repeatedOutages = 3
+
+// whyDown returns why the service does not work at this moment, or "" if a master runs it.
+func (f *Facts) whyDown() string {
+	switch m := roles.Followed(f.View); {
+	case f.isMaster():
+		return whyIdle(f.Settings.Name, f.View.State, f.OwnReason(f.Why()&unreachable))
+	case !f.follows():
+		return f.whyNoMaster()
+	case m.ID.IsZero() || !f.isLive(m): // only other instances receive the master's heartbeats
+		return ""
+	default:
+		return whyIdle(m.Name, m.State, Reason(m.Why&unreachable))
+	}
+}
+
+// whyIdle returns why the service does not work on a master, or "" if it does.
+func whyIdle(name string, state heartbeat.State, reason string) string {
+	switch {
+	case state == heartbeat.StateOpening:
+		return name + " is taking over"
+	case state != heartbeat.StateMaster:
+		return name + " is handing over"
+	case reason != "":
+		return name + " is master, but " + reason
+	}
+	return ""
+}
+
+func (f *Facts) whyNoMaster() string {
+	switch v := f.View; {
+	case v.State == heartbeat.StateOpening:
+		return f.Settings.Name + " is taking over"
+	case v.NoMajority != "":
+		return "too few votes arrive here to elect a master"
+	case v.Isolated:
+		return "no heartbeats of other instances arrive here"
+	case v.Maintenance > 0:
+		return "there is no master, and nobody takes over until interlok-ha maintenance off"
+	case v.Commit.Lacking != "":
+		return "there is no master, and this instance may lack committed entries"
+	}
+	return "no master is known"
+}
+
+// NextUptime returns f.Uptime with the observation of this snapshot added.
+func (f *Facts) NextUptime() Uptime {
+	u := f.Uptime
+	if u.since.IsZero() {
+		u = Uptime{since: f.Started, earlier: true, outageSince: f.Started}
+	}
+	if f.whyDown() != "" {
+		// An instance that still listens has not observed an outage: it has not received a heartbeat yet.
+		if u.outages == 0 && u.master.IsZero() && f.View.State != heartbeat.StateListening {
+			u.outages = 1
+		}
+		if !u.master.IsZero() {
+			u.master, u.since, u.earlier = heartbeat.InstanceID{}, u.worked, false
+			u.outageSince = cmp.Or(u.outageSince, u.worked)
+			u.outages++
+		}
+		return u
+	}
+	master := f.View.Follow.Instance
+	if f.isMaster() {
+		master = f.ID
+	}
+	if master != u.master {
+		u.earlier = u.master.IsZero() && u.outages == 0 && !f.isMaster()
+		u.master, u.since = master, f.Now
+	}
+	u.worked = f.Now.Add(-f.View.FollowAge)
+	if u.earlier || u.worked.Sub(u.since) >= f.Settings.Down() {
+		u.outageSince, u.outages = time.Time{}, 0
+	}
+	return u
+}
+
+// service returns the outcome for the status.
+func (f *Facts) service() *admin.Service {
+	u := f.NextUptime()
+	s := &admin.Service{State: admin.ServiceDown, Since: admin.Time{Time: u.since}, OrEarlier: u.earlier}
+	if s.Why = f.whyDown(); s.Why != "" {
+		if u.outages == 0 {
+			s.State, s.Why = admin.ServiceUnknown, "this instance has just started, and listens for a master"
+		}
+		return s
+	}
+	s.State, s.Instance = admin.ServiceWorks, f.master().Name
+	switch m := roles.Followed(f.View); {
+	case f.isMaster():
+	case f.View.FollowAge > max(f.Settings.Down()/2, 2*f.Settings.Every()):
+		s.State, s.Why = admin.ServiceUnknown, "the heartbeats of the master "+s.Instance+" have stopped"
+		s.Since, s.OrEarlier = admin.Time{Time: u.worked}, false
+	case f.Protocol.Checks == PositionChecks || m.ID.IsZero() || !f.isLive(m):
+		s.State, s.Why = admin.ServiceUnknown, s.Instance+" is master; its own status says whether the service works"
+	}
+	return s
+}
+
+// serviceDown finds an outage that lasts longer than a takeover, which takes a little more than one lease.
+func serviceDown(f *Facts, l *findings) {
+	u := f.NextUptime()
+	if u.outageSince.IsZero() || f.Now.Sub(u.outageSince) < f.Settings.Down()*3/2 {
+		return
+	}
+	why := f.whyDown()
+	l.add(why != "", admin.ProblemServiceDown, "", "the service does not work: %s", why)
+	l.add(why == "" && u.outages >= repeatedOutages, admin.ProblemServiceDown, "",
+		"the service stops again and again: read its log on the master %s", cmp.Or(f.master(), &admin.Master{}).Name)
+}
+
+// A cluster flaps if flappingChanges terms end without an order within flappingWindow.
+const (
+	flappingChanges = 4
+	flappingWindow  = 10 * time.Minute
+)
+
+// plannedEnds are the causes by which a term ends without a failure. A resignation is among them because protocol
+// 3.3 and earlier releases do not send its cause. The empty cause means that this instance did not see the end.
+var plannedEnds = []election.Cause{
+	"", admin.CauseEpoch, admin.CauseForced, election.CauseSwitchover, election.CauseFailback, election.CauseDrain,
+	election.CauseStop, election.CauseResignation,
+}
+
+// flapping finds too many changes of master. The problem ends when there has been no further change for as long as
+// these changes took, so it lasts through a slow oscillation and ends soon after a short burst.
+func flapping(f *Facts, l *findings) {
+	failed := slices.DeleteFunc(slices.Clone(f.Terms), func(t admin.Term) bool {
+		return t.To == nil || t.To.After(f.Now) || slices.Contains(plannedEnds, election.Cause(t.Cause))
+	})
+	if len(failed) < flappingChanges {
+		return
+	}
+	first, last := failed[len(failed)-flappingChanges], failed[len(failed)-1]
+	span := last.To.Sub(first.To.Time)
+	l.add(span <= flappingWindow && f.Now.Sub(last.To.Time) < span, admin.ProblemFlapping, "",
+		"%d terms of a master have ended by a failure within %v, the last one on %s (%s): "+
+			"interlok-ha history lists them",
+		flappingChanges, span.Round(time.Second), last.Instance, last.Cause)
+}

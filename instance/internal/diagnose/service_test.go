@@ -1,0 +1,148 @@
+package diagnose
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+)
+
+func isServiceDown(p admin.Finding) bool { return p.Code == admin.ProblemServiceDown }
+
+// watch observes unchanged facts once a second for the given time, and reports whether they end with service-down.
+func watch(f *Facts, d time.Duration) bool {
+	f.Uptime = f.NextUptime()
+	for range d / time.Second {
+		f.Now = f.Now.Add(time.Second)
+		f.Uptime = f.NextUptime()
+	}
+	return slices.ContainsFunc(f.Problems(), isServiceDown)
+}
+
+func masterHas(why heartbeat.Reasons) func(*Facts) {
+	return func(f *Facts) { f.View.Peers[0].Why = why }
+}
+
+// Whatever stops the service is shown at once, and is a problem within two leases.
+func TestServiceDown(t *testing.T) {
+	for want, change := range map[string]func(*Facts){
+		"no master is known":                     alone,
+		"until interlok-ha maintenance off":      func(f *Facts) { alone(f); f.View.Maintenance = time.Hour },
+		"too few votes":                          func(f *Facts) { alone(f); f.View.NoMajority = tooFew },
+		"a is taking over":                       func(f *Facts) { alone(f); f.View.State = heartbeat.StateOpening },
+		"m is taking over":                       func(f *Facts) { f.View.Peers[0].State = heartbeat.StateOpening },
+		"m is handing over":                      func(f *Facts) { f.View.Peers[0].State = heartbeat.StateDraining },
+		"m is master, but its health check":      masterHas(heartbeat.ReasonHealth),
+		"m is master, but its command":           masterHas(heartbeat.ReasonCommand),
+		"m is master, but its work is still":     masterHas(heartbeat.ReasonStarting),
+		"m is master, but a network interface":   masterHas(heartbeat.ReasonAddress),
+		"a is master, but it does not start its": func(f *Facts) { asMaster(f); f.Fencing = true },
+		"a is master, but its command":           func(f *Facts) { asMaster(f); f.Work = &admin.Workload{} },
+		"no master is":                           with33,
+	} {
+		f := well()
+		f.ID = heartbeat.InstanceID{9}
+		f.View.Why = heartbeat.ReasonWitness
+		watch(f, time.Minute)
+		stopped := f.Now
+		change(f)
+		if s := f.service(); s.State != admin.ServiceDown || !s.Since.Equal(stopped) || !strings.Contains(s.Why, want) {
+			t.Errorf("%s: the service is %+v", want, s)
+		}
+		if early, due := watch(f, lease), watch(f, lease); early || !due {
+			t.Errorf("%s: the problem is %v after one lease, and %v after two", want, early, due)
+		}
+	}
+}
+
+// A master with a fault that does not stop the service still works, also during maintenance.
+func TestServiceWorks(t *testing.T) {
+	f := well()
+	f.View.Maintenance = time.Hour
+	masterHas(heartbeat.ReasonMemory | heartbeat.ReasonDisk | heartbeat.ReasonLate)(f)
+	want := admin.Service{State: admin.ServiceWorks, Instance: "m", Since: admin.Time{Time: f.Now}, OrEarlier: true}
+	if watch(f, time.Minute) || *f.service() != want {
+		t.Errorf("the service is %+v with the problems %v", f.service(), f.Problems())
+	}
+}
+
+// An outage begins with the master's last heartbeat, and ends as soon as the service works again.
+func TestSilentMaster(t *testing.T) {
+	f := well()
+	watch(f, time.Minute)
+	died, master := f.Now, f.View
+	f.Now = died.Add(lease - 1)
+	f.View.FollowAge = lease - 1
+	if watch(f, 0) || f.service().State != admin.ServiceUnknown {
+		t.Errorf("before the end of the lease the service is %+v", f.service())
+	}
+	alone(f)
+	if !watch(f, lease) || !f.service().Since.Equal(died) {
+		t.Errorf("after two leases the service is %+v, want down since %v", f.service(), died)
+	}
+	f.View = master
+	want := admin.Service{State: admin.ServiceWorks, Instance: "m", Since: admin.Time{Time: f.Now}}
+	if watch(f, 0) || *f.service() != want {
+		t.Errorf("after the outage the service is %+v", f.service())
+	}
+}
+
+// An instance that never sees a master counts the outage from its own start.
+func TestDownFromTheStart(t *testing.T) {
+	f := well()
+	alone(f)
+	f.View.State = heartbeat.StateListening
+	if watch(f, lease) || f.service().State != admin.ServiceUnknown {
+		t.Errorf("while the instance listens the service is %+v", f.service())
+	}
+	f.View.State = heartbeat.StateSlave
+	if down, s := watch(f, lease), f.service(); !down || !s.Since.Equal(f.Started) || !s.OrEarlier {
+		t.Errorf("after two leases the service is %+v", s)
+	}
+}
+
+// A service that crashes soon after each start is down even while it runs. One that stays up for a lease is not.
+func TestCrashLoop(t *testing.T) {
+	for runs, want := range map[time.Duration]bool{lease - time.Second: true, lease: false} {
+		f, down := well(), false
+		watch(f, time.Minute)
+		for range repeatedOutages {
+			masterHas(heartbeat.ReasonCommand)(f)
+			watch(f, time.Second)
+			masterHas(0)(f)
+			down = watch(f, runs)
+		}
+		if down != want || watch(f, lease) {
+			t.Errorf("with runs of %v the problem is %v, and at the end there are %v", runs, down, f.Problems())
+		}
+	}
+}
+
+func TestFlapping(t *testing.T) {
+	for _, tt := range []struct {
+		causes    string
+		gap, calm time.Duration
+		want      bool
+	}{
+		{"health crash silence workload", time.Minute, 2 * time.Minute, true},
+		{"health switchover health failback health drain health", time.Second, 0, true},
+		{"health crash silence workload", time.Minute, 3 * time.Minute, false},
+		{"health crash silence workload", 4 * time.Minute, 0, false},
+		{"health crash silence", time.Second, 0, false},
+		{"crash crash crash switchover stop drain epoch resignation", time.Second, 0, false},
+	} {
+		f := well()
+		for cause := range strings.FieldsSeq(tt.causes) {
+			f.Now = f.Now.Add(tt.gap)
+			f.Terms = append(f.Terms, admin.Term{To: &admin.Time{Time: f.Now}, Cause: cause})
+		}
+		f.Terms = append(f.Terms, admin.Term{Cause: admin.CauseCrash})
+		f.Now = f.Now.Add(tt.calm)
+		if got := f.find(f.Protocol.Checks.transient); got.has(admin.Finding{Code: admin.ProblemFlapping}) != tt.want {
+			t.Errorf("%+v: %v", tt, got)
+		}
+	}
+}
