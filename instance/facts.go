@@ -17,9 +17,13 @@ import (
 
 // This file takes the snapshots that package diagnose reads.
 
-// localFacts returns a snapshot with only the facts that decide whether this instance is ready.
+// localFacts returns a snapshot with only the facts that decide whether this instance is ready, and whether
+// the service works.
 func (n *Node) localFacts(v election.View) *diagnose.Facts {
-	f := &diagnose.Facts{Now: time.Now(), Settings: n.s, View: v}
+	f := &diagnose.Facts{Now: time.Now(), Settings: n.s, View: v, ID: n.id, Started: n.started}
+	if uptime := n.uptime.Load(); uptime != nil {
+		f.Uptime = *uptime
+	}
 	f.CutInterface = n.floating.Cut()
 	if fault := n.machine.disk.Load(); fault != nil {
 		f.DiskFault = *fault
@@ -42,10 +46,8 @@ func (n *Node) localFacts(v election.View) *diagnose.Facts {
 // facts returns a snapshot with all facts but those of diagnose.Survey.
 func (n *Node) facts(v election.View) *diagnose.Facts {
 	f := n.localFacts(v)
-	f.ID = n.id
 	f.Version = n.o.Version
 	f.PID = os.Getpid()
-	f.Started = n.started
 	_, f.RoleSince = n.feed.State()
 	f.Protocol = n.protocol.Describe(v)
 	f.Packets = n.packets()
@@ -76,6 +78,7 @@ func (n *Node) survey(caches cache.Status) diagnose.Survey {
 		Unresolved:      n.broadcast.Unresolved(),
 		NoCarrier:       n.links != nil && !n.links.Carrier(),
 		WitnessErr:      n.witness.err(),
+		Terms:           n.history.View().Terms,
 		SetAside:        n.cache.SetAside(),
 		MemoryUsed:      total - released,
 		MemoryLimit:     uint64(cache.MemoryLimit()),

@@ -120,3 +120,13 @@ func TestNewAddressIsNoProblem(t *testing.T) {
 		t.Errorf("problems before the cache has tried to follow: %#v", list)
 	}
 }
+
+// If no instance can work, the witness reports that the service is down.
+func TestWitnessSeesServiceDown(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	cfg := c.config("w")
+	cfg.Set = append(cfg.Set, "failover.candidate=false")
+	c.run(cfg, idle)
+	c.tells(cfg, admin.ProblemServiceDown)
+}
