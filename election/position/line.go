@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/election"
-	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
 // place is this slave's position in the line, the order in which the slaves become master.
@@ -30,7 +29,9 @@ func (m *Machine) setPlace(n int, why string) {
 // line returns the other slaves that are waiting to become master, sorted by id.
 func (m *Machine) line() []*peer {
 	short := m.sendsShortPings()
-	return slices.DeleteFunc(slices.Clone(m.peers), func(p *peer) bool { return p.isMaster || p.old && !short })
+	return slices.DeleteFunc(slices.Clone(m.peers), func(p *peer) bool {
+		return p.isMaster || p.left() || p.old && !short
+	})
 }
 
 // hasHigherID reports whether the peer p has a higher id than this instance.
@@ -156,9 +157,8 @@ func (m *Machine) leaveLine() {
 	if m.place.n == 0 || !m.on(RuleMute) {
 		return
 	}
-	if m.place.sentAt > 0 {
-		// A final ping from the end of the line makes the other slaves move up at once.
-		m.send(heartbeat.StateSlave, m.lastPlace())
+	if m.seq > 0 {
+		m.sayGoodbye() // the other slaves then move up at once
 	}
 	m.setPlace(0, "may not become master")
 	m.place = place{staysLast: m.place.staysLast}

@@ -176,5 +176,5 @@ func (m *Machine) resign(why string) {
 		m.pingAtOnce()
 		return
 	}
-	m.send(heartbeat.StateSlave, m.lastPlace())
+	m.sayGoodbye()
 }

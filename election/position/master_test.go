@@ -163,7 +163,7 @@ func TestHandOver(t *testing.T) {
 	// Work that fails stays away for a while.
 	w = newWorld(t, config()).become()
 	w.do(election.Handover{NoClaimFor: 30 * sec, Reason: "fails"}).do(election.WorkStopped{})
-	w.want("draining", "stop-work", "ping slave 1", "slave")
+	w.want("draining", "stop-work", goodbye, "slave")
 	if v := w.m.View(w.now); !v.Unhealthy || v.Position != 0 {
 		t.Errorf("%+v", v)
 	}
@@ -176,11 +176,11 @@ func TestHandOver(t *testing.T) {
 
 	// An order that comes while it opens: the others heard the master's ping, and hear that it is over.
 	w = newWorld(t, config())
-	w.to(timeout).quiet().slave(id(0x60), 1).do(election.Drain{}).want("ping slave 2", "slave")
+	w.to(timeout).quiet().slave(id(0x60), 1).do(election.Drain{}).want(goodbye, "slave")
 	w.do(election.BarrierDone{}).want()
 	// So does a check that fails then. It tells changes only, so it would not say it again.
 	w = newWorld(t, config())
-	w.to(timeout).quiet().slave(id(0x60), 1).do(election.Health{OK: false}).want("ping slave 2", "slave")
+	w.to(timeout).quiet().slave(id(0x60), 1).do(election.Health{OK: false}).want(goodbye, "slave")
 	w.do(election.BarrierDone{}).want()
 }
 
@@ -278,7 +278,7 @@ func TestPingSize(t *testing.T) {
 // behind them. PROTOCOL.md §11.5.
 func TestOut(t *testing.T) {
 	w := newWorld(t, config()).line(id(0x99), id(0x10), id(0x20))
-	w.do(election.Drain{}).want("ping slave 3", "place 0")
+	w.do(election.Drain{}).want(goodbye, "place 0")
 	if w.out.Save == nil || !w.out.Save.Drained || w.out.SaveSeq != 1 {
 		t.Errorf("not saved: %+v", w.out)
 	}
@@ -290,7 +290,7 @@ func TestOut(t *testing.T) {
 	if w.out.Save == nil || w.out.Save.Drained || w.out.SaveSeq != 2 {
 		t.Errorf("not saved: %+v", w.out)
 	}
-	w.do(election.Health{OK: false}).want("ping slave 3", "place 0")
+	w.do(election.Health{OK: false}).want(goodbye, "place 0")
 	w.do(election.Health{OK: true}).pass(every).want("place 3", "ping slave 3")
 
 	c := config()
@@ -299,11 +299,11 @@ func TestOut(t *testing.T) {
 
 	w = newWorld(t, config()).become()
 	w.do(election.Health{OK: false}).want("draining", "stop-work")
-	w.do(election.WorkStopped{}).want("ping slave 1", "slave").to(100 * sec).want()
+	w.do(election.WorkStopped{}).want(goodbye, "slave").to(100 * sec).want()
 
 	w = newWorld(t, config()).become()
 	w.do(election.Drain{}).want("draining", "stop-work")
-	w.do(election.WorkStopped{}).want("ping slave 1", "slave").to(100 * sec).want()
+	w.do(election.WorkStopped{}).want(goodbye, "slave").to(100 * sec).want()
 
 	m, err := New(config(), election.State{Drained: true}, 0)
 	if err != nil {
@@ -359,12 +359,18 @@ func TestStop(t *testing.T) {
 		want []string
 	}{
 		{"listening", func() *world { return newWorld(t, config()) }, []string{"stopped"}},
-		{"last slave", func() *world { return newWorld(t, config()).line(id(0x99), id(0x10)) }, []string{"ping slave 2", "place 0", "stopped"}},
-		{"first slave", func() *world { return newWorld(t, config()).line(id(0x99)).slave(id(0x60), 2) }, []string{"ping slave 3", "place 0", "stopped"}},
-		{"opening", func() *world { return newWorld(t, config()).to(timeout).quiet() }, []string{"ping slave 1", "slave", "stopped"}},
+		{"last slave", func() *world {
+			return newWorld(t, config()).line(id(0x99), id(0x10))
+		}, []string{goodbye, "place 0", "stopped"}},
+		{"first slave", func() *world {
+			return newWorld(t, config()).line(id(0x99)).slave(id(0x60), 2)
+		}, []string{goodbye, "place 0", "stopped"}},
+		{"opening", func() *world {
+			return newWorld(t, config()).to(timeout).quiet()
+		}, []string{goodbye, "slave", "stopped"}},
 		{"master", func() *world {
 			return newWorld(t, config()).become().do(election.Stop{}).want("draining", "stop-work")
-		}, []string{"ping slave 1", "slave", "stopped"}},
+		}, []string{goodbye, "slave", "stopped"}},
 		{"stopping", func() *world {
 			w := newWorld(t, config()).become().master(java(1)).do(election.Stop{})
 			return w.want("conflict", "demoted", "stopping")

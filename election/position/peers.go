@@ -233,7 +233,7 @@ func (m *Machine) reportOrder() {
 	slices.SortStableFunc(line, func(a, b *peer) int { return a.place - b.place })
 	var order []string
 	for _, p := range line {
-		if p.place > 0 { // a master has no position in the line
+		if p.place > 0 && !p.left() { // a master has no position in the line
 			order = append(order, strconv.Itoa(p.place)+" "+p.name)
 		}
 	}

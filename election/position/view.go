@@ -31,7 +31,7 @@ func (m *Machine) View(now time.Duration) election.View {
 		v.Follow.Instance, v.FollowAge = m.master.id, m.now-m.master.heardAt
 	}
 	for _, p := range m.peers {
-		if m.now-p.heardAt >= m.t.timeout {
+		if m.now-p.heardAt >= m.t.timeout || p.left() {
 			continue
 		}
 		s := heartbeat.StateSlave
