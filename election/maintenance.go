@@ -1,0 +1,29 @@
+package election
+
+import "github.com/interlok-ha/interlok-ha/heartbeat"
+
+// This file has the rules by which a maintenance leaves the master where it is, see PROTOCOL.md §4.3.
+
+// barredByMaintenance reports whether a maintenance keeps this instance from claiming. The process that was master
+// in the last known term is exempt, because it changes nothing by taking its role back. A restarted instance has
+// another id, so it is not exempt.
+func (m *Machine) barredByMaintenance() bool {
+	return m.inMaintenance() && (m.reignedBy != m.cfg.Self || m.leaving)
+}
+
+// defersHealth reports whether this master stays although its health check has just failed. A hand-over would stop
+// the service until the end of the maintenance, because no other instance may take over.
+func (m *standing) defersHealth() bool {
+	m.maintenance.deferred = m.inMaintenance() && m.state.Reigns()
+	return m.maintenance.deferred
+}
+
+// tickDeferred begins the hand-over that a maintenance has deferred, if the health check still fails at its end.
+func (m *Machine) tickDeferred() {
+	switch {
+	case !m.unhealthy || !m.state.Reigns():
+		m.maintenance.deferred = false
+	case m.maintenance.deferred && !m.inMaintenance() && m.state != heartbeat.StateDraining:
+		m.health(false)
+	}
+}
