@@ -25,7 +25,7 @@ type scene struct {
 
 // TestEverydayFaults has the faults of ordinary switches, cables and name
 // servers. Each function breaks something, waits until that shows, and returns
-// who must be master in the end, nil for anyone. That one was promoted once, and
+// who must be master in the end, nil for anyone. That one keeps its term, and
 // the cache is everybody's, with what it held before.
 func TestEverydayFaults(t *testing.T) {
 	t.Parallel()
@@ -58,13 +58,18 @@ func TestEverydayFaults(t *testing.T) {
 			s.master = s.meet(s.c)
 			s.slave, s.other = s.c.Others(s.master)[0], s.c.Others(s.master)[1]
 			carried(t, s.c, "before")
+			// Without a quorum two instances can claim together at the start, and the winner is promoted again.
+			promoted := s.master.Promotions()
 			want := tt.fault(s)
 			now := s.c.Settled(3 * soon)
 			if want != nil && now != want {
 				t.Errorf("%s is master, want %s", now.Name, want.Name)
 			}
-			if n := now.Promotions(); n != 1 {
-				t.Errorf("%s was promoted %d times", now.Name, n)
+			if now != s.master {
+				promoted = 1
+			}
+			if n := now.Promotions(); n != promoted {
+				t.Errorf("%s was promoted %d times, want %d", now.Name, n, promoted)
 			}
 			carried(t, s.c, "after")
 			for _, i := range s.c.Others(nil) {
