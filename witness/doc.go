@@ -39,4 +39,8 @@ type State struct {
 	// Keeps is true if every write makes the database grow, because it retains old values, as etcd does. The
 	// master then writes as rarely as it can.
 	Keeps bool
+	// Server names the server, or the group of servers that decide together. It stays the same across restarts. The
+	// register remembers it, and a copy of the register on another server has no vote. It is empty if the database
+	// itself ensures that replicas accept no writes.
+	Server string
 }

@@ -16,14 +16,15 @@ import (
 )
 
 // Access is the parsed URL of a database: SCHEME://[USER:PASSWORD@]HOST:PORT,…/PATH. If ?tls or
-// ?ca=FILE&cert=FILE&key=FILE follows, the connection is encrypted. ?passfile=FILE names a file with
-// passwords in libpq's format. The files are read again for each connection, because passwords and
-// certificates may change.
+// ?ca=FILE&cert=FILE&key=FILE follows, the connection is encrypted and the server is verified. ?tls=skip-verify only
+// encrypts, and ?tls=false does neither. ?passfile=FILE names a file with passwords in libpq's format. The files are
+// read again for each connection, because passwords and certificates may change.
 type Access struct {
-	Servers []string // address of each server, as host:port
-	User    string
-	Path    string
-	TLS     bool
+	Servers    []string // address of each server, as host:port
+	User       string
+	Path       string
+	Encryption Encryption
+	Ignored    []string // names of the options that have no effect
 
 	password string
 	files    url.Values
@@ -37,18 +38,21 @@ func Parse(text, port string) (*Access, error) {
 	if at >= 0 {
 		user, hosts = hosts[:at+1], hosts[at+1:]
 	}
+	if before, query, found := strings.Cut(hosts, "?"); found { // the URL has options and no path
+		hosts, path = before, "?"+query+strings.TrimPrefix(rest, user+hosts)
+	}
 	u, err := url.Parse(scheme + "://" + user + "host/" + path) // replace the list of hosts, because url.Parse accepts only one
-	if err != nil || hosts == "" {
+	if err != nil || hosts == "" || u.Host != "host" {
 		return nil, errors.New("the text is not a valid URL") // do not add err, which may contain the password
 	}
 	if _, noHost := url.Parse("//" + hosts); (at >= 0 || noHost != nil) && strings.Contains(path, "@") {
 		return nil, errors.New("the password in the URL seems to contain unescaped characters; write @ as %40, / as %2F and : as %3A")
 	}
-	a := &Access{User: u.User.Username(), Path: strings.Trim(u.Path, "/"), files: u.Query()}
+	a := &Access{User: u.User.Username(), Path: strings.Trim(u.Path, "/")}
 	a.password, _ = u.User.Password()
-	encrypted := u.Query()
-	encrypted.Del("passfile")
-	a.TLS = len(encrypted) > 0
+	if err := a.setOptions(u.RawQuery); err != nil {
+		return nil, err
+	}
 	for host := range strings.SplitSeq(hosts, ",") {
 		if _, _, err := net.SplitHostPort(host); err != nil {
 			host = net.JoinHostPort(strings.Trim(host, "[]"), port)
@@ -87,10 +91,13 @@ func (a *Access) Password(server int) (string, error) {
 // Config returns the TLS settings for the connection to a server, given by its index, or nil if the
 // connection is not encrypted.
 func (a *Access) Config(server int) (*tls.Config, error) {
-	if !a.TLS {
+	if a.Encryption <= Off {
 		return nil, nil
 	}
 	host, _, _ := net.SplitHostPort(a.Servers[server])
+	if a.Encryption != Verified {
+		return UnverifiedTLS(host), nil
+	}
 	cfg := &tls.Config{ServerName: host, MinVersion: tls.VersionTLS12}
 	if file := a.files.Get("ca"); file != "" {
 		ca, _, err := smallfile.Read(file)
@@ -111,4 +118,16 @@ func (a *Access) Config(server int) (*tls.Config, error) {
 	}
 	cfg.Certificates = []tls.Certificate{pair}
 	return cfg, nil
+}
+
+// UnverifiedTLS returns settings that accept any certificate. They also offer the key exchange by RSA, which Go leaves
+// out by default, because it is the only one that Go and Oracle's builds of MySQL 5.7 have in common.
+func UnverifiedTLS(host string) *tls.Config {
+	cfg := &tls.Config{ServerName: host, MinVersion: tls.VersionTLS12, InsecureSkipVerify: true}
+	for _, suite := range tls.CipherSuites() {
+		cfg.CipherSuites = append(cfg.CipherSuites, suite.ID)
+	}
+	cfg.CipherSuites = append(cfg.CipherSuites,
+		tls.TLS_RSA_WITH_AES_128_GCM_SHA256, tls.TLS_RSA_WITH_AES_256_GCM_SHA384)
+	return cfg
 }

@@ -1,6 +1,7 @@
 // Package link keeps the connection to a database that serves as a witness. Connecting may take longer
 // than the time limit of a request, so it goes on in the background. It tries one server after the other,
-// each at all of its IP addresses, and begins with the one that worked last.
+// each at all of its IP addresses, and begins with the one that worked last. A server never has more than
+// two connections of one Link.
 package link
 
 import (
@@ -25,12 +26,15 @@ const (
 	OpenTime = 15 * time.Second
 )
 
+// ErrLastResort is returned by Link.Open for a server that is to be used only if no other one works.
+var ErrLastResort = errors.New("another server is preferred")
+
 // Link is a connection to one of several database servers. It is not safe for concurrent use.
 type Link[C io.Closer] struct {
 	Servers []string // each server as host:port, or the path of its Unix socket
 	// Open connects to a server at addr, which is one of its IP addresses with the port. It reads passwords
 	// and certificates again each time. It returns an error if the server cannot serve as the witness, so
-	// that the next one is tried.
+	// that the next one is tried. If the error is ErrLastResort, it also returns the open connection.
 	Open func(ctx context.Context, server int, addr string) (C, error)
 
 	first   int    // index in Servers of the server that is tried first
@@ -39,6 +43,7 @@ type Link[C io.Closer] struct {
 	opening chan opened[C] // receives the result of the attempt to connect; nil = there is no attempt
 	stop    context.CancelFunc
 	last    error // error of the previous attempt to connect
+	sockets sockets
 }
 
 // opened is the result of an attempt to connect to a database server.
@@ -84,9 +89,10 @@ func (l *Link[C]) Get(ctx context.Context) (conn C, err error) {
 
 func (l *Link[C]) open(ctx context.Context, first int, addr string) (o opened[C]) {
 	var failed []string
+	var lastResort *opened[C]
 	for i := range l.Servers {
 		o.server = (first + i) % len(l.Servers)
-		all, err := addresses(ctx, l.Servers[o.server])
+		all, err := Addresses(ctx, l.Servers[o.server])
 		if err != nil {
 			failed = append(failed, l.Servers[o.server]+": "+err.Error())
 		}
@@ -97,19 +103,31 @@ func (l *Link[C]) open(ctx context.Context, first int, addr string) (o opened[C]
 			limited, cancel := context.WithTimeout(ctx, OpenTime)
 			o.conn, o.err = l.Open(limited, o.server, o.addr)
 			cancel()
-			if o.err == nil {
+			switch {
+			case o.err == nil:
+				if lastResort != nil {
+					_ = lastResort.conn.Close()
+				}
 				return o
+			case !errors.Is(o.err, ErrLastResort):
+				failed = append(failed, l.Servers[o.server]+": "+o.err.Error())
+			case lastResort == nil:
+				lastResort = &opened[C]{conn: o.conn, server: o.server, addr: o.addr}
+			default:
+				_ = o.conn.Close()
 			}
-			failed = append(failed, l.Servers[o.server]+": "+o.err.Error())
 		}
 	}
-	o.err = errors.New(strings.Join(failed, "; "))
+	if lastResort != nil {
+		return *lastResort
+	}
+	o.err = errors.New(strings.Join(failed, " | ")) // not a semicolon, because an error may end with SQL
 	return o
 }
 
-// addresses returns the IP addresses of a server, each with the port. The path of a Unix socket is
+// Addresses returns the IP addresses of a server, each with the port. The path of a Unix socket is
 // returned as it is.
-func addresses(ctx context.Context, server string) ([]string, error) {
+func Addresses(ctx context.Context, server string) ([]string, error) {
 	host, port, err := net.SplitHostPort(server)
 	if err != nil || filepath.IsAbs(host) {
 		return []string{server}, nil
@@ -125,13 +143,20 @@ func addresses(ctx context.Context, server string) ([]string, error) {
 // next attempt to connect begins with another server.
 func (l *Link[C]) Drop(err error) error {
 	err = fmt.Errorf("%s: %w", l.Servers[l.first], err)
-	_ = l.Close()
+	l.Disconnect()
 	l.first = (l.first + 1) % len(l.Servers)
 	return err
 }
 
-// Close closes the connection, or ends the attempt to connect. It always returns nil.
+// Close closes the connection, and stops waiting for the servers to end earlier ones. It always returns nil.
 func (l *Link[C]) Close() error {
+	l.Disconnect()
+	l.sockets.forget()
+	return nil
+}
+
+// Disconnect closes the connection, or ends the attempt to connect. The next attempt begins with the same server.
+func (l *Link[C]) Disconnect() {
 	if l.opening != nil {
 		l.stop()
 		if o := <-l.opening; o.err == nil {
@@ -143,10 +168,10 @@ func (l *Link[C]) Close() error {
 		_ = (*l.conn).Close() // the connection is not used any more, even if Close fails
 		l.conn = nil
 	}
-	return nil
 }
 
-// Dial connects to an address, and gives up soon if nothing answers there.
-func Dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	return (&net.Dialer{Timeout: dialTime}).DialContext(ctx, network, addr)
+// Dial connects to an address, unless the server there still has two connections of this Link. It is for Open and for
+// what Open calls.
+func (l *Link[C]) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	return l.sockets.dial(ctx, network, addr)
 }

@@ -70,7 +70,7 @@ func TestSlowConnect(t *testing.T) {
 func TestPassfile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "pass")
 	a, err := Parse("mysql://app@one,[::1]:33/orders?passfile="+url.QueryEscape(file), "3306")
-	if err != nil || a.TLS {
+	if err != nil || a.Encryption != Unset {
 		t.Fatalf("%+v, %v", a, err)
 	}
 	for _, want := range []string{"first", `se\:cond`} {

@@ -13,10 +13,10 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/interlok-ha/interlok-ha/internal/link"
 	"github.com/interlok-ha/interlok-ha/witness"
 )
 
@@ -45,7 +45,7 @@ func (r refusal) Error() string { return r.text }
 const (
 	invalidArgument  = 3 // returned, for example, if the user is missing, or if the token is older than a change of users
 	permissionDenied = 7
-	noSpace          = 8
+	exhausted        = 8
 	unauthenticated  = 16
 )
 
@@ -53,14 +53,17 @@ const (
 const maxAnswer = 1 << 20
 
 // connect opens a connection to a server at one of its addresses. If cfg is nil, it is not encrypted.
-func connect(ctx context.Context, server, addr string, cfg *tls.Config) (*client, error) {
-	t, scheme := &http.Transport{DialContext: link.Dial, TLSClientConfig: cfg, Protocols: new(http.Protocols)}, "http"
+func (s *Store) connect(ctx context.Context, server, addr string, cfg *tls.Config) (*client, error) {
+	t, scheme := &http.Transport{DialContext: s.link.Dial, TLSClientConfig: cfg, Protocols: new(http.Protocols)}, "http"
 	t.Protocols.SetUnencryptedHTTP2(true)
 	if cfg != nil {
 		scheme = "https"
 		t.Protocols.SetHTTP2(true)
 	}
 	conn, err := t.NewClientConn(ctx, scheme, addr)
+	if cfg != nil && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)) {
+		err = fmt.Errorf("the server ended the TLS handshake; if it has no TLS, write ?tls=false: %w", err)
+	}
 	return &client{ClientConn: conn, url: scheme + "://" + server}, err
 }
 
@@ -95,8 +98,12 @@ func (c *client) call(ctx context.Context, method string, message []byte) ([]byt
 			text = plain
 		}
 		switch code, _ := strconv.Atoi(status); code {
-		case invalidArgument, permissionDenied, noSpace, unauthenticated:
+		case invalidArgument, permissionDenied, unauthenticated:
 			return nil, refusal{code, text}
+		case exhausted:
+			if strings.Contains(text, "space exceeded") { // "too many requests" has this code too, and is about one server
+				return nil, refusal{code, text}
+			}
 		}
 		return nil, fmt.Errorf("%s (gRPC status %s)", text, status)
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/link"
 	"github.com/interlok-ha/interlok-ha/witness"
@@ -28,6 +29,9 @@ func New(text, cluster string) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
+	if at.Encryption == link.Preferred {
+		return nil, errors.New("etcd cannot negotiate TLS, as tls=preferred requests; write tls=true or tls=false")
+	}
 	s := &Store{at: at, key: at.Path + "/" + cluster}
 	s.link = link.Link[*client]{Servers: at.Servers, Open: s.open}
 	return s, nil
@@ -43,7 +47,7 @@ func (s *Store) open(ctx context.Context, server int, addr string) (*client, err
 	if err != nil {
 		return nil, err
 	}
-	c, err := connect(ctx, s.at.Servers[server], addr, cfg)
+	c, err := s.connect(ctx, s.at.Servers[server], addr, cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -92,14 +96,18 @@ func (s *Store) txn(ctx context.Context, when []byte, value string) (st witness.
 		case !refused:
 			err = s.link.Drop(err)
 		case again && (r.code == unauthenticated || r.code == invalidArgument): // the token is not valid any more: connect again
-			_ = s.link.Close()
+			s.link.Disconnect()
 			continue
 		case r.code == permissionDenied:
-			err = fmt.Errorf("%w; give the user's role the permission: etcdctl role grant-permission ROLE readwrite %s", err, s.key)
+			err = fmt.Errorf("%w; with the user's role for ROLE, an administrator has to run: "+
+				"etcdctl role grant-permission -- ROLE readwrite '%s'", err, strings.ReplaceAll(s.key, "'", `'\''`))
 		}
 		return st, err
 	}
 }
+
+// Ignored returns the names of the URL's options that have no effect.
+func (s *Store) Ignored() []string { return s.at.Ignored }
 
 // Close ends the connection.
 func (s *Store) Close() error { return s.link.Close() }

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/net/dns/dnsmessage"
 
+	"github.com/interlok-ha/interlok-ha/internal/link"
 	"github.com/interlok-ha/interlok-ha/test/system"
 	"github.com/interlok-ha/interlok-ha/witness"
 	"github.com/interlok-ha/interlok-ha/witness/witnesstest"
@@ -22,6 +23,31 @@ func TestStore(t *testing.T) {
 	system.Test(t)
 	server := witnesstest.Etcd(t, false, "")
 	witnesstest.Run(t, func() witness.Store { return open(t, server.URL) })
+	witnesstest.Conform(t, server, witnesstest.Driver{
+		URL: func(hosts string) string { return "etcd://" + hosts + "/test" },
+		Faults: map[string]func() func(){"a stall": func() func() { // a backup of etcd takes no lock
+			server.Freeze()
+			return server.Thaw
+		}},
+		Works:   []string{"tls=false", "timeout=5s"},
+		Refused: []string{"tls=true", "tls=preferred", "tls=maybe", "pasfile=x"},
+		Restricted: func() string {
+			for _, words := range []string{
+				"user add root:secret", "user grant-role root root", "user add my-app:secret", "role add ROLE",
+				"user grant-role my-app ROLE", "auth enable",
+			} {
+				server.Ctl(strings.Fields(words)...)
+			}
+			return "etcd://my-app:secret@" + server.Addr + "/-test"
+		},
+		Administer: func(advice string) {
+			cmd := exec.Command("sh", "-c", advice)
+			cmd.Env = append(os.Environ(), "ETCDCTL_API=3", "ETCDCTL_USER=root:secret", "ETCDCTL_ENDPOINTS="+server.Addr)
+			if out, err := cmd.CombinedOutput(); err != nil {
+				t.Errorf("%s: %v\n%s", advice, err, out)
+			}
+		},
+	})
 }
 
 func open(t *testing.T, url string) *Store {
@@ -85,7 +111,7 @@ func TestUser(t *testing.T) {
 
 func TestNew(t *testing.T) {
 	s := open(t, "etcd://u:p@a:1,b/some/where?tls")
-	if password, err := s.at.Password(0); s.key != "some/where/test" || !slices.Equal(s.at.Servers, []string{"a:1", "b:2379"}) || s.at.User != "u" || password != "p" || !s.at.TLS || err != nil {
+	if password, err := s.at.Password(0); s.key != "some/where/test" || !slices.Equal(s.at.Servers, []string{"a:1", "b:2379"}) || s.at.User != "u" || password != "p" || s.at.Encryption != link.Verified || err != nil {
 		t.Errorf("%q, %+v", s.key, s.at)
 	}
 	for _, bad := range []string{"etcd://", "etcd:///p", "etcd://a:1/p?ca=/none"} {

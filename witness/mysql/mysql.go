@@ -4,11 +4,10 @@ package mysql
 
 import (
 	"context"
-	"database/sql"
 	"errors"
 	"fmt"
-
-	"github.com/go-sql-driver/mysql"
+	"strings"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/link"
 	"github.com/interlok-ha/interlok-ha/witness"
@@ -25,23 +24,14 @@ const (
 	// INSERT and the UPDATE privilege whether or not the row exists, so the first call reveals a missing one.
 	swap = `INSERT INTO interlok_ha_witness (cluster, value) VALUES (?, IF(? = '', ?, ''))
 	ON DUPLICATE KEY UPDATE value = IF(value = ?, ?, value), writes = writes + 1`
-
-	// life is the query for State.Life: the server's name and start time. The result changes whenever writes
-	// may have been lost, that is, after a crash, a restore or a failover.
-	//
-	// The start time is the clock minus the uptime. One statement reads both, so that no time passes between
-	// them. MariaDB takes the table name from the /*M! */ comment, and MySQL from the /*!50700 */ comment.
-	life = `SELECT CONCAT(@@hostname, '/', UNIX_TIMESTAMP() - variable_value), @@GLOBAL.read_only
-	FROM /*M! information_schema.global_status */ /*!50700 performance_schema.global_status */ WHERE variable_name = 'Uptime'`
 )
 
-// Error numbers of MySQL.
 const (
-	noTable      = 1146
-	noPrivilege  = 1142
-	noVariable   = 1193
-	readOnly     = 1290
-	readOnlyMode = 1836
+	// checkEvery is how often an open connection checks that its server has not become a replica.
+	checkEvery = 5 * time.Second
+	// maxTries is how often a write is tried that the server rolls back in favor of another one. In a Galera cluster
+	// that happens whenever two instances write to different members at once.
+	maxTries = 5
 )
 
 // Store keeps the value of a witness in one row of a table. It is not safe for concurrent use.
@@ -51,26 +41,13 @@ type Store struct {
 	link    link.Link[*conn]
 }
 
-// conn is a connection to one server. It uses a dedicated sql.Conn, because a connection pool could silently
-// reconnect to another server.
-type conn struct {
-	*sql.Conn
-	pool *sql.DB
-	life string // the server's name and start time, for witness.State.Life
-}
-
-// Close ends the connection.
-func (c *conn) Close() error {
-	return errors.Join(c.Conn.Close(), c.pool.Close())
-}
-
 func init() {
 	witness.Register("mysql", func(url, cluster string) (witness.Store, error) { return New(url, cluster) })
 }
 
 // New returns the Store for the URL mysql://USER:PASSWORD@HOST,…/DATABASE. [link.Access] describes the
-// options that may follow. If there are several hosts, the Store uses the one that accepts writes. New
-// does not connect yet.
+// options that may follow. The Store uses a server that accepts writes and is no replica, and prefers the one on
+// which the register was written. New does not connect yet.
 func New(text, cluster string) (*Store, error) {
 	at, err := link.Parse(text, "3306")
 	if err != nil {
@@ -84,104 +61,91 @@ func New(text, cluster string) (*Store, error) {
 	return s, nil
 }
 
-func (s *Store) open(ctx context.Context, server int, addr string) (c *conn, err error) {
-	cfg := mysql.NewConfig()
-	cfg.Net, cfg.Addr, cfg.DBName, cfg.User = "tcp", addr, s.at.Path, s.at.User
-	if cfg.Passwd, err = s.at.Password(server); err != nil {
-		return nil, err
-	}
-	if cfg.TLS, err = s.at.Config(server); err != nil {
-		return nil, err
-	}
-	if cfg.TLS == nil {
-		cfg.TLSConfig = "preferred"
-	}
-	cfg.AllowCleartextPasswords = s.at.TLS // some cloud accounts need their password in clear text, which TLS protects
-	cfg.DialFunc, cfg.InterpolateParams, cfg.Logger = link.Dial, true, &mysql.NopLogger{}
-	// Set a short lock timeout. The server keeps running a statement after this client has given up on it, so
-	// statements that wait for a locked row could use up the server's connections.
-	cfg.Params = map[string]string{"autocommit": "1", "innodb_lock_wait_timeout": "2"}
-	connector, err := mysql.NewConnector(cfg)
-	if err != nil {
-		return nil, err
-	}
-	c = &conn{pool: sql.OpenDB(connector)}
-	if c.Conn, err = c.pool.Conn(ctx); err != nil {
-		return nil, errors.Join(err, c.pool.Close())
-	}
-	_, err = c.ExecContext(ctx, `SET SESSION wsrep_sync_wait = 7`) // makes a member of a Galera cluster wait until it has all earlier writes
-	if err == nil || errors.Is(err, &mysql.MySQLError{Number: noVariable}) {
-		c.life, err = c.query(ctx, life)
-	}
-	if err != nil {
-		return nil, errors.Join(err, c.Close())
-	}
-	return c, nil
-}
-
-// query runs a SELECT with two columns: the value to return, and the server's read_only flag. It fails if the
-// server is read-only.
-func (c *conn) query(ctx context.Context, statement string, args ...any) (value string, err error) {
-	readOnly := ""
-	if err = c.QueryRowContext(ctx, statement, args...).Scan(&value, &readOnly); err == nil && readOnly != "0" && readOnly != "OFF" {
-		err = errors.New("this MySQL server does not accept writes: read_only is set")
-	}
-	return value, err
-}
-
 // Read returns the newest value, from the server that accepts writes. It creates the table if it is
 // missing.
 func (s *Store) Read(ctx context.Context) (witness.State, error) {
-	st, err := s.read(ctx)
-	if errors.Is(err, &mysql.MySQLError{Number: noTable}) {
-		if err = s.write(ctx, Table); err != nil {
-			return st, fmt.Errorf("%w; an owner of the database has to create the table first: %s", err, Table)
-		}
-		st, err = s.read(ctx)
-	}
-	return st, err
-}
-
-func (s *Store) read(ctx context.Context) (st witness.State, err error) {
 	c, err := s.link.Get(ctx)
-	if err != nil {
-		return st, err
+	if err == nil && c.shouldSeekOriginal() {
+		s.link.Disconnect()
+		c, err = s.link.Get(ctx)
 	}
-	value, err := c.query(ctx, read, s.cluster)
-	return witness.State{Value: value, Life: c.life}, s.failed(err)
+	if err != nil {
+		return witness.State{}, err
+	}
+	st, err := s.read(ctx, c)
+	if is(err, noTable) {
+		if err = c.write(ctx, Table); err == nil {
+			st, err = s.read(ctx, c)
+		}
+	}
+	return st, s.failed(c, err)
 }
 
 // Swap writes value if the row still contains old. It returns once the transaction is committed.
 func (s *Store) Swap(ctx context.Context, old, value string) (st witness.State, err error) {
-	if err = s.write(ctx, swap, s.cluster, old, value, old, value); err != nil {
-		return st, err
-	}
-	return s.Read(ctx)
-}
-
-func (s *Store) write(ctx context.Context, statement string, args ...any) error {
 	c, err := s.link.Get(ctx)
 	if err != nil {
-		return err
+		return st, err
 	}
-	_, err = c.ExecContext(ctx, statement, args...)
-	return s.failed(err)
+	if err = c.write(ctx, swap, s.cluster, old, value, old, value); err == nil {
+		st, err = s.read(ctx, c)
+	}
+	return st, s.failed(c, err)
 }
 
-// failed handles the error of an SQL statement. If the server is unreachable or read-only, it closes the
-// connection, so that the next statement tries another server. After other SQL errors the connection stays
-// open.
-func (s *Store) failed(err error) error {
-	e, refused := errors.AsType[*mysql.MySQLError](err)
-	switch {
-	case err == nil:
-	case !refused || e.Number == readOnly || e.Number == readOnlyMode:
-		return s.link.Drop(err)
-	case e.Number == noPrivilege:
-		return fmt.Errorf("%w; an owner of the database has to run: GRANT SELECT, INSERT, UPDATE ON interlok_ha_witness TO %s", err, s.at.User)
+// shouldSeekOriginal reports whether the connection has shown a copy of the register for so long that a master would
+// have replaced it. The server with the original may be reachable again.
+func (c *conn) shouldSeekOriginal() bool {
+	return c.copied && !c.used.IsZero() && time.Since(c.used) >= checkEvery
+}
+
+func (s *Store) read(ctx context.Context, c *conn) (witness.State, error) {
+	if c.used.IsZero() {
+		c.used = time.Now()
+	}
+	if time.Since(c.checked) >= checkEvery {
+		if err := c.check(ctx); err != nil {
+			return witness.State{}, err
+		}
+		c.checked = time.Now()
+	}
+	value, err := c.query(ctx, read, s.cluster)
+	if err != nil {
+		return witness.State{}, err
+	}
+	st := witness.State{Value: value, Life: c.life, Server: c.server}
+	if st.Copied() && !c.copied {
+		return witness.State{}, fmt.Errorf("the register has moved to %s", st.Home())
+	}
+	c.copied = st.Copied()
+	return st, nil
+}
+
+func (c *conn) write(ctx context.Context, statement string, args ...any) (err error) {
+	for range maxTries {
+		if _, err = c.ExecContext(ctx, statement, args...); !is(err, deadlock) {
+			break
+		}
 	}
 	return err
 }
+
+// failed handles the error of an SQL statement. Unless all servers would return the same, it closes the connection,
+// so that the next statement tries another server.
+func (s *Store) failed(c *conn, err error) error {
+	switch {
+	case err == nil || is(err, noTable):
+		return err
+	case is(err, noPrivilege): // the server does not say whether the table exists, and GRANT fails without it
+		table := quote(s.at.Path) + ".interlok_ha_witness"
+		return fmt.Errorf("%w; an owner of the database has to run: %s; GRANT SELECT, INSERT, UPDATE ON %s TO %s",
+			err, strings.Replace(Table, "interlok_ha_witness", table, 1), table, c.account)
+	}
+	return s.link.Drop(err)
+}
+
+// Ignored returns the names of the URL's options that have no effect.
+func (s *Store) Ignored() []string { return s.at.Ignored }
 
 // Close ends the connection.
 func (s *Store) Close() error { return s.link.Close() }

@@ -9,6 +9,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
@@ -43,7 +44,6 @@ const (
 	undefinedTable = "42P01"
 	wrongPassword  = "28P01"
 	noPrivilege    = "42501"
-	readOnly       = "25006"
 )
 
 // Store keeps the value of a witness in one row of a table. It is not safe for concurrent use.
@@ -67,44 +67,40 @@ func init() {
 // New returns the Store for a URL in libpq's format. If the URL contains several hosts, the Store uses
 // the one that accepts writes. New does not connect yet.
 func New(url, cluster string) (*Store, error) {
-	cfg, err := pgconn.ParseConfig(url)
+	cfg, servers, err := parse(url)
 	if err != nil {
-		return nil, err // the error does not contain the password
-	}
-	if strings.LastIndex(cfg.Host, "@") > 0 || strings.Contains(cfg.Database, "@") && strings.Contains(cfg.Database, "/") {
-		return nil, errors.New("the password in the URL seems to contain unescaped characters; write @ as %40, / as %2F and : as %3A")
+		return nil, err
 	}
 	s := &Store{url: url, cluster: cluster, user: cfg.User}
 	s.link = &link.Link[*conn]{Open: s.open}
-	for _, h := range hosts(cfg) {
-		if name := address(h); !slices.Contains(s.link.Servers, name) {
-			s.link.Servers = append(s.link.Servers, name)
-		}
+	for _, server := range servers {
+		s.link.Servers = append(s.link.Servers, server.address)
 	}
 	return s, nil
 }
 
-// hosts returns all servers in the configuration. If TLS is optional, each is listed twice: with and without
-// TLS.
-func hosts(cfg *pgconn.Config) []*pgconn.FallbackConfig {
-	first := &pgconn.FallbackConfig{Host: cfg.Host, Port: cfg.Port, TLSConfig: cfg.TLSConfig}
-	return append([]*pgconn.FallbackConfig{first}, cfg.Fallbacks...)
-}
-
-func address(h *pgconn.FallbackConfig) string { return net.JoinHostPort(h.Host, fmt.Sprint(h.Port)) }
-
 // open connects to one server. It reads the passwords and certificates again each time.
-func (s *Store) open(ctx context.Context, server int, addr string) (*conn, error) {
-	cfg, err := pgconn.ParseConfig(s.url)
+func (s *Store) open(ctx context.Context, index int, addr string) (*conn, error) {
+	cfg, servers, err := parse(s.url)
 	if err != nil {
 		return nil, err
 	}
-	same := slices.DeleteFunc(hosts(cfg), func(h *pgconn.FallbackConfig) bool { return address(h) != s.link.Servers[server] })
-	if len(same) == 0 {
-		return nil, fmt.Errorf("the configuration no longer contains the server %s", s.link.Servers[server])
+	i := slices.IndexFunc(servers, func(other server) bool { return other.address == s.link.Servers[index] })
+	if i < 0 {
+		return nil, fmt.Errorf("the configuration no longer contains the server %s", s.link.Servers[index])
 	}
+	same := servers[i].attempts
 	cfg.Host, cfg.Port, cfg.TLSConfig, cfg.Fallbacks = same[0].Host, same[0].Port, same[0].TLSConfig, same[1:]
-	cfg.DialFunc, cfg.LookupFunc = link.Dial, func(context.Context, string) ([]string, error) { return []string{addr}, nil }
+	cfg.LookupFunc = func(context.Context, string) ([]string, error) { return []string{addr}, nil }
+	// Once the session is open, pgconn dials only to cancel a statement. That frees a connection, so it is not limited.
+	var connected atomic.Bool
+	defer connected.Store(true)
+	cfg.DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if connected.Load() {
+			return link.Dial(ctx, network, addr)
+		}
+		return s.link.Dial(ctx, network, addr)
+	}
 	cfg.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsReadWrite
 	c := &conn{}
 	cfg.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) {
@@ -138,7 +134,7 @@ func (s *Store) Read(ctx context.Context) (witness.State, error) {
 	st, _, err := s.exec(ctx, read, s.cluster)
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok && e.Code == undefinedTable {
 		if _, _, err = s.exec(ctx, Table); err != nil {
-			return st, fmt.Errorf("%w; an owner of the database has to create the table, and to GRANT SELECT, INSERT, UPDATE on it to %s: %s", err, s.user, Table)
+			return st, err
 		}
 		st, _, err = s.exec(ctx, read, s.cluster)
 	}
@@ -159,8 +155,8 @@ func (s *Store) Swap(ctx context.Context, old, value string) (witness.State, err
 }
 
 // exec runs one SQL statement, and reports whether it returned a row. It treats a warning as an error,
-// because PostgreSQL only warns when a commit did not wait for the replica. If the server is unreachable or
-// read-only, exec closes the connection, so that the next statement tries another server.
+// because PostgreSQL only warns when a commit did not wait for the replica. After an error that another
+// server may not have, exec closes the connection, so that the next statement tries the next server.
 func (s *Store) exec(ctx context.Context, sql string, args ...string) (st witness.State, found bool, err error) {
 	c, err := s.link.Get(ctx)
 	if err != nil {
@@ -182,10 +178,17 @@ func (s *Store) exec(ctx context.Context, sql string, args ...string) (st witnes
 	e, refused := errors.AsType[*pgconn.PgError](err)
 	switch {
 	case err == nil:
-	case !refused || e.Code == readOnly || c.IsClosed():
+	case !refused || c.IsClosed():
 		err = s.link.Drop(err)
-	case e.Code == noPrivilege && sql != Table:
-		err = fmt.Errorf("%w; an owner of the database has to run: GRANT SELECT, INSERT, UPDATE ON interlok_ha_witness TO %s", err, s.user)
+	case e.Code == undefinedTable:
+	case e.Code == noPrivilege:
+		grant := `GRANT SELECT, INSERT, UPDATE ON interlok_ha_witness TO "` + strings.ReplaceAll(s.user, `"`, `""`) + `"`
+		if sql == Table {
+			grant = Table + "; " + grant
+		}
+		err = fmt.Errorf("%w; an owner of the database has to run: %s", err, grant)
+	default:
+		err = s.link.Drop(err)
 	}
 	return st, found, err
 }

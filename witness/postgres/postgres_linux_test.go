@@ -21,6 +21,8 @@ func TestStore(t *testing.T) {
 	server := witnesstest.Postgres(t, "")
 	witnesstest.Run(t, func() witness.Store { return open(t, server.URL) })
 
+	conform(t, server)
+
 	// A swap that finds another value has to fail too while commits do not return. Otherwise a slave whose test
 	// write is overtaken by the master's write would count the vote.
 	s := open(t, server.URL)
@@ -38,6 +40,45 @@ func TestStore(t *testing.T) {
 		}
 	}
 	t.Error("swaps succeed, though the synchronous replica is gone")
+}
+
+func conform(t *testing.T, server *witnesstest.Server) {
+	witnesstest.Conform(t, server, witnesstest.Driver{
+		URL: func(hosts string) string { return "postgres://postgres@" + hosts + "/postgres" },
+		Faults: map[string]func() func(){
+			"a lock": func() func() {
+				holder := open(t, server.URL)
+				for _, statement := range []string{"BEGIN", "LOCK interlok_ha_witness IN EXCLUSIVE MODE"} {
+					if _, _, err := holder.exec(t.Context(), statement); err != nil {
+						t.Error(err)
+					}
+				}
+				return func() { _ = holder.Close() }
+			},
+			"slow commits": func() func() {
+				server.Full(true)
+				return func() { server.Full(false) }
+			},
+		},
+		Works: []string{
+			"gssencmode=disable", "keepalives=1&keepalives_idle=30", "tcp_user_timeout=9000", "sslmode=disable",
+			"hostaddr=127.0.0.1&host=db.invalid", "application_name=x", "target_session_attrs=read-write",
+		},
+		Refused: []string{"gssencmode=require", "hostaddr=db", "hostaddr=127.0.0.1,127.0.0.1", "pasfile=x"},
+		Restricted: func() string {
+			server.Ctl(`CREATE ROLE "My-""app" LOGIN`)
+			return strings.Replace(server.URL, "postgres@", "My-%22app@", 1)
+		},
+		Administer: func(advice string) { server.Ctl(advice) },
+	})
+}
+
+// TestHostaddrAlone: without a host, the address is the host, and is not reached without TLS as a Unix socket is.
+func TestHostaddrAlone(t *testing.T) {
+	_, servers, err := parse("postgres://app@/orders?hostaddr=127.0.0.1&sslmode=require&port=5")
+	if err != nil || servers[0].address != "127.0.0.1:5" || servers[0].attempts[0].TLSConfig == nil {
+		t.Errorf("got %+v, %v", servers, err)
+	}
 }
 
 func open(t *testing.T, url string) *Store {
@@ -108,10 +149,8 @@ func TestForbidden(t *testing.T) {
 	server := witnesstest.Postgres(t, "")
 	query(t, server.URL, `REVOKE CREATE ON SCHEMA public FROM public; CREATE ROLE app LOGIN`)
 	s := open(t, strings.Replace(server.URL, "postgres@", "app@", 1))
-	if _, err := s.Read(t.Context()); err == nil || !strings.Contains(err.Error(), Table) || !strings.Contains(err.Error(), "to app") {
-		t.Errorf("got %v", err)
-	}
-	query(t, server.URL, Table+`; GRANT SELECT, INSERT, UPDATE ON interlok_ha_witness TO app`)
+	_, err := s.Read(t.Context())
+	query(t, server.URL, witnesstest.Advice(t, err))
 	if st, err := s.Swap(t.Context(), "", "1"); err != nil || st.Value != "1" {
 		t.Errorf("with the table: %+v, %v", st, err)
 	}

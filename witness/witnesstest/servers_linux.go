@@ -17,10 +17,12 @@ import (
 
 // Server is a database server that a test has started. It is killed when the test ends.
 type Server struct {
-	URL string
-	cmd *exec.Cmd
-	ctl *exec.Cmd // never run; has the command line of the server's own client
-	t   testing.TB
+	URL     string
+	Addr    string // host:port, or the path of a Unix socket
+	network string
+	cmd     *exec.Cmd
+	ctl     *exec.Cmd // never run; has the command line of the server's own client
+	t       testing.TB
 }
 
 // Ctl runs the server's own client with the given arguments, and returns its output.
@@ -92,6 +94,7 @@ func Postgres(t testing.TB, addr string, prefix ...string) *Server {
 	cmd.Dir = dir
 	s := start(t, cmd, "ready to accept connections", url)
 	s.ctl = exec.Command("psql", "-qtAX", "-h", dir, "-U", "postgres", "-c")
+	s.network, s.Addr = "unix", dir+"/.s.PGSQL.5432"
 	return s
 }
 
@@ -110,29 +113,6 @@ func unprivileged(t testing.TB, prefix []string) (string, []string) {
 		t.Fatal(err)
 	}
 	return dir, append(slices.Clone(prefix), "setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", "--pdeathsig=KILL")
-}
-
-// MariaDB starts a MariaDB server on a free port of 127.0.0.1, or on port 3306 of addr if that is not
-// empty.
-func MariaDB(t testing.TB, addr string, prefix ...string) *Server {
-	dir, prefix := unprivileged(t, prefix)
-	host, port, _ := net.SplitHostPort(free(t, addr, "3306"))
-	args := []string{"--no-defaults", "--datadir=" + dir + "/data", "--auth-root-authentication-method=normal", "--skip-test-db"}
-	install := command(prefix, append([]string{"mariadb-install-db"}, args...)...)
-	install.Env = append(os.Environ(), "TMPDIR="+dir)
-	if out, err := install.CombinedOutput(); err != nil {
-		t.Fatalf("mariadb-install-db: %v\n%s", err, out)
-	}
-	init := filepath.Join(dir, "init.sql")
-	if err := os.WriteFile(init, []byte("CREATE DATABASE IF NOT EXISTS orders;\nDELETE FROM mysql.global_priv WHERE User = '';\nFLUSH PRIVILEGES;\n"+
-		"CREATE USER IF NOT EXISTS app;\nGRANT ALL ON *.* TO app WITH GRANT OPTION;\n"), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	cmd := command(prefix, "mariadbd", "--no-defaults", "--datadir="+dir+"/data", "--socket="+dir+"/s", "--bind-address="+host, "--port="+port, "--init-file="+init, "--tmpdir="+dir,
-		"--innodb-buffer-pool-size=16M", "--innodb-log-file-size=8M")
-	s := start(t, cmd, "ready for connections", "mysql://app@"+host+":"+port+"/orders")
-	s.ctl = exec.Command("mariadb", "--no-defaults", "-S", dir+"/s", "-u", "app", "-e")
-	return s
 }
 
 // free returns addr with the given port, or a free port of 127.0.0.1 if addr is empty.
@@ -171,6 +151,7 @@ func Etcd(t testing.TB, secure bool, addr string, prefix ...string) *Server {
 		"--quota-backend-bytes=2000000")
 	s := start(t, cmd, "serving client traffic", "etcd://"+ports[0]+"/test"+query)
 	s.ctl = command(prefix, "etcdctl", ca, "--endpoints="+scheme+ports[0])
+	s.network, s.Addr = "tcp", ports[0]
 	return s
 }
 

@@ -1,0 +1,65 @@
+package witness
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+// TestCopy: a copy of the register on another server has no vote. A master replaces it by a register with a new id,
+// so the original has none afterwards.
+func TestCopy(t *testing.T) {
+	original := &State{Server: "one", Life: "1"}
+	a := newMachine(t, 'a', original, "")
+	a.reigns(3, 5)
+	copied := &State{Value: original.Value, Server: "two", Life: "2"}
+	b := newMachine(t, 'b', copied, a.v.Register())
+	b.voters = a.voters
+	for range 30 {
+		b.sends(4, false)
+		if said := b.asks(); said != nil || copied.Value != original.Value {
+			t.Fatalf("the copy says %+v, and has become %s", said, copied.Value)
+		}
+		b.now += time.Second
+	}
+	if err := b.v.Err(); err == nil || !strings.Contains(err.Error(), "written on one, and this is two") {
+		t.Errorf("got %v", err)
+	}
+
+	a.at = copied
+	a.reigns(3, 5)
+	if r := parse(copied.Value); a.v.Err() != nil || r.ID == parse(original.Value).ID || r.Epoch <= lostEpochs {
+		t.Fatalf("the master has made %s of the copy: %v", copied.Value, a.v.Err())
+	}
+	b.at, b.voters = original, a.voters
+	b.sends(2000, false)
+	if said := b.asks(); said != nil {
+		t.Errorf("the original still says %+v", said)
+	}
+}
+
+// TestRegisterWithoutServer: a register of an earlier release keeps its id and its vote, and learns its server.
+func TestRegisterWithoutServer(t *testing.T) {
+	at := &State{Value: `{"id":"old","epoch":2,"life":"1"}`, Server: "one", Life: "1"}
+	a := newMachine(t, 'a', at, "old")
+	a.voters = listing(at, 2)
+	a.reigns(3, 10)
+	if a.v.Err() != nil || parse(at.Value).ID != "old" || at.Home() != "one" {
+		t.Errorf("the register is %s: %v", at.Value, a.v.Err())
+	}
+}
+
+// TestStateLost: an instance that has lost its state does not take its own register for another cluster's.
+func TestStateLost(t *testing.T) {
+	at := &State{}
+	a := newMachine(t, 'a', at, "")
+	a.v.Hears(a.now, [16]byte{'b'}, "orders-2", 0)
+	a.reigns(1, 5)
+	b := newMachine(t, 'b', at, "")
+	b.sends(0, false)
+	b.v.sent.name = "orders-2"
+	b.passes(3 * time.Second)
+	if err := b.v.Err(); err == nil || !strings.Contains(err.Error(), "state directory was lost") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -1,0 +1,209 @@
+package mysql
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/link"
+	"github.com/interlok-ha/interlok-ha/witness"
+)
+
+// This file decides which server may vote. A replica of MySQL accepts writes unless somebody has set read_only, so a
+// primary and its replica could give the vote to two instances.
+
+// life is the query for State.Life: the server's name and start time. The result changes whenever writes
+// may have been lost, that is, after a crash, a restore or a failover.
+//
+// The start time is the clock minus the uptime. One statement reads both, so that no time passes between
+// them. MariaDB takes the table name from the /*M! */ comment, and MySQL from the /*!50700 */ comment.
+const life = `SELECT CONCAT(@@hostname, '/', UNIX_TIMESTAMP() - variable_value), @@GLOBAL.read_only
+	FROM /*M! information_schema.global_status */ /*!50700 performance_schema.global_status */
+	WHERE variable_name = 'Uptime'`
+
+// errReplica begins the refusal of a replica.
+var errReplica = errors.New("this server is a replica")
+
+// open connects to a server if it may vote. A server with a copy of the register is the last resort: the copy has no
+// vote, but a master can replace it there.
+func (s *Store) open(ctx context.Context, server int, addr string) (*conn, error) {
+	c, st, err := s.inspect(ctx, server, addr)
+	if err != nil {
+		return nil, err
+	}
+	// A register has only one home, so on that server it is safe to use whatever the others are.
+	if c.missing != "" && st.Home() != c.server {
+		if err := s.checkOthers(ctx, c, server, addr); err != nil {
+			return nil, errors.Join(err, c.Close())
+		}
+	}
+	if c.copied = st.Copied(); c.copied {
+		return c, link.ErrLastResort
+	}
+	return c, nil
+}
+
+// inspect connects to a server, and returns its register. It fails if the server is seen not to accept the writes.
+func (s *Store) inspect(ctx context.Context, server int, addr string) (c *conn, st witness.State, err error) {
+	if c, err = s.connect(ctx, server, addr); err != nil {
+		return nil, st, err
+	}
+	if st, err = c.identify(ctx, s.cluster); err != nil {
+		return nil, st, errors.Join(err, c.Close())
+	}
+	return c, st, nil
+}
+
+// identify finds out what kind of server this is, and fills in the fields of c that describe it.
+func (c *conn) identify(ctx context.Context, cluster string) (st witness.State, err error) {
+	// This makes a member of a Galera cluster wait until it has all earlier writes.
+	if _, err = c.ExecContext(ctx, `SET SESSION wsrep_sync_wait = 7`); err != nil && !is(err, noVariable) {
+		return st, err
+	}
+	if c.life, err = c.query(ctx, life); err != nil {
+		return st, err
+	}
+	account, err := c.query(ctx, `SELECT CURRENT_USER(), 0`)
+	if err != nil {
+		return st, err
+	}
+	at := max(strings.LastIndex(account, "@"), 0)
+	c.account = quote(account[:at]) + "@" + quote(strings.TrimPrefix(account[at:], "@"))
+	// Read reports a missing table or right, together with the remedy.
+	if st.Value, err = c.query(ctx, read, cluster); err != nil && !is(err, noTable, noPrivilege) {
+		return st, err
+	}
+	v, err := c.show(ctx, "VARIABLES",
+		"server_uuid", "server_id", "datadir", "wsrep_on", "wsrep_provider", "group_replication_group_name")
+	if err != nil {
+		return st, err
+	}
+	c.mariaDB = v["server_uuid"] == ""
+	switch group := v["group_replication_group_name"]; {
+	case cmp.Or(v["wsrep_provider"], "none") != "none" && v["wsrep_on"] != "OFF":
+		err = c.identifyGalera(ctx)
+	case group != "":
+		err = c.identifyGroup(ctx, "the replication group "+group, st.Home())
+	}
+	if err == nil && c.server == "" {
+		c.server, c.check = "the MySQL server "+v["server_uuid"], c.checkNoReplica
+		if c.mariaDB { // it has no id of its own, and its host name changes with each new container
+			c.server = fmt.Sprintf("the MariaDB with server_id %s in %s", v["server_id"], v["datadir"])
+		}
+		err = c.check(ctx)
+	}
+	st.Server, c.checked = c.server, time.Now()
+	return st, err
+}
+
+// identifyGalera names a member of a Galera cluster after the cluster.
+func (c *conn) identifyGalera(ctx context.Context) error {
+	status, err := c.show(ctx, "STATUS", "wsrep_cluster_state_uuid", "wsrep_ready")
+	if err == nil && status["wsrep_ready"] != "ON" {
+		err = errors.New("this member of a Galera cluster is not ready; it may be cut off from the others")
+	}
+	c.server = "the Galera cluster " + status["wsrep_cluster_state_uuid"]
+	c.check = func(context.Context) error { return nil } // a member that is cut off refuses the statements itself
+	return err
+}
+
+// identifyGroup names a member of a replication group after the group. A server that has left the group is refused if
+// home, the place of its register, is still the group. Otherwise it is a server like any other.
+func (c *conn) identifyGroup(ctx context.Context, group, home string) error {
+	online := func(ctx context.Context) error { // unlike the table of members, this function needs no right
+		_, err := c.rows(ctx, `SELECT group_replication_get_communication_protocol()`)
+		return err
+	}
+	switch err := online(ctx); {
+	case is(err, notOnline) && home == group:
+		return fmt.Errorf("this server is not in the majority of %s; let it join again, or, if it is to stand "+
+			"alone, uninstall the plugin group_replication", group)
+	case is(err, notOnline, noFunction, noExecute): // the last two come from MySQL before 8.0.16
+		return nil
+	case err != nil:
+		return err
+	}
+	c.server, c.check = group, online
+	_, err := c.ExecContext(ctx, `SET SESSION group_replication_consistency = 'BEFORE'`) // as wsrep_sync_wait
+	return err
+}
+
+// checkNoReplica fails if the server replicates from another one, or is set up to do so. If the account may not see
+// that, it sets c.missing.
+func (c *conn) checkNoReplica(ctx context.Context) error {
+	if c.missing == "" {
+		sources, err := c.sources(ctx)
+		switch {
+		case is(err, noGlobalRight) && strings.Contains(err.Error(), "SLAVE MONITOR"):
+			c.missing = "SLAVE MONITOR"
+		case is(err, noGlobalRight, syntaxError, notSupported, unknownError): // the others come from MySQL's imitators
+			c.missing = "REPLICATION CLIENT"
+		case err != nil || len(sources) == 0:
+			return err
+		case c.mariaDB:
+			name := "'" + strings.ReplaceAll(sources[0]["Connection_name"], "'", "''") + "'"
+			return replicaOf(sources[0]["Master_Host"], "STOP SLAVE "+name+"; RESET SLAVE "+name+" ALL")
+		case sources[0]["Master_Host"] != "":
+			return replicaOf(sources[0]["Master_Host"], "STOP SLAVE; RESET SLAVE ALL")
+		default:
+			return replicaOf(sources[0]["Source_Host"], "STOP REPLICA; RESET REPLICA ALL")
+		}
+	}
+	if !c.mariaDB {
+		return nil
+	}
+	status, err := c.show(ctx, "STATUS", "Slaves_running") // this needs no right, but misses a replica that is stopped
+	if cmp.Or(status["slaves_running"], "0") != "0" {
+		return replicaOf("another one", "STOP ALL SLAVES; RESET SLAVE ALL")
+	}
+	return err
+}
+
+// sources returns one row for each server from which this one replicates.
+func (c *conn) sources(ctx context.Context) ([]map[string]string, error) {
+	if c.mariaDB {
+		return c.rows(ctx, `SHOW ALL SLAVES STATUS`)
+	}
+	rows, err := c.rows(ctx, `SHOW REPLICA STATUS`)
+	if is(err, syntaxError) { // MySQL before 8.0.22
+		return c.rows(ctx, `SHOW SLAVE STATUS`)
+	}
+	return rows, err
+}
+
+func replicaOf(source, promote string) error {
+	return fmt.Errorf("%w of %s, so it has no vote. Two servers that replicate from each other have none either, "+
+		"because each could vote for another instance. Name the primary in the URL. Only if this server has "+
+		"replaced the primary, an administrator has to run: %s", errReplica, source, promote)
+}
+
+// checkOthers is for a server c that may be a replica, for all that its account can see. It fails unless the URL's
+// other servers are seen not to accept the writes. Only a further address of the same host may be unreachable, as the
+// IPv6 address of a server often is.
+func (s *Store) checkOthers(ctx context.Context, c *conn, server int, addr string) error {
+	for i, host := range s.at.Servers {
+		addresses, err := link.Addresses(ctx, host)
+		excluded := err == nil
+		for _, a := range addresses {
+			if a == addr {
+				continue
+			}
+			other, _, err := s.inspect(ctx, i, a)
+			if err == nil {
+				excluded = excluded && other.server == c.server && other.life == c.life
+				_ = other.Close()
+			} else if i != server && !errors.Is(err, errReadOnly) && !errors.Is(err, errReplica) {
+				excluded = false
+			}
+		}
+		if !excluded {
+			return fmt.Errorf("the account may not see whether this server is a replica, and %s may accept writes "+
+				"too; name only the primary in the URL, or an administrator has to run: GRANT %s ON *.* TO %s",
+				host, c.missing, c.account)
+		}
+	}
+	return nil
+}
