@@ -22,9 +22,9 @@ func (a *app) witnessVerb() *cobra.Command {
 		Short: "Initialize the witness database, so that it can vote",
 		Long: `Create the register in the database of failover.witness: the entry that holds
 its vote. This is only needed where no two instances can reach each other;
-elsewhere the master creates it. A register that a master created is replaced,
-one that this command created is kept. First make sure that all instances name
-the same database: each of two databases would have a vote.`,
+elsewhere the master creates it. A register that is there keeps its id, unless
+it is a copy from another server. First make sure that all instances name the
+same database: each of two databases would have a vote.`,
 		Args: cobra.MaximumNArgs(1),
 	}
 	sets := settingsFlags(init)
@@ -66,8 +66,15 @@ func inspectWitness(ctx context.Context, s *config.Settings, offline bool) (foun
 	defer func() { _ = store.Close() }()
 	ctx, cancel := context.WithTimeout(ctx, witnessTimeout)
 	defer cancel()
-	if found, err = witness.Look(ctx, store); err != nil {
-		return "", []string{"failover.witness: from here it has no vote: " + err.Error()}, nil
+	if url, ok := store.(interface{ Ignored() []string }); ok {
+		for _, name := range url.Ignored() {
+			warnings = append(warnings, fmt.Sprintf("failover.witness: the option %q has no effect; remove it", name))
+		}
 	}
-	return fmt.Sprintf("%s. failover.quorum=%d is for %d instances beside it", found, s.Election.Quorum, 2*s.Election.Quorum-2), nil, nil
+	if found, err = witness.Look(ctx, store); err != nil {
+		return "", append(warnings, "failover.witness: from here it has no vote: "+err.Error()), nil
+	}
+	quorum := s.Election.Quorum
+	found += fmt.Sprintf(". failover.quorum=%d is for %d instances beside it", quorum, 2*quorum-2)
+	return found, warnings, nil
 }
