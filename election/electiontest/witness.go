@@ -27,7 +27,7 @@ type store struct {
 }
 
 func newStore(s *sim) *store {
-	st := &store{s: s, at: witness.State{Life: "0"}, slow: 10 * time.Millisecond, cut: map[string]bool{}}
+	st := &store{s: s, at: witness.State{Life: "0", Server: "first"}, slow: 10 * time.Millisecond, cut: map[string]bool{}}
 	if s.sc.Quorum == 1 { // the store alone decides: an operator has made the register
 		st.at.Value = witness.New("sim", st.at)
 	}
@@ -55,6 +55,7 @@ func (st *store) Close() error { return nil }
 //	store ok          it answers everybody at once
 //	store cut NODE    that one does not reach it
 //	store other NODE  that one asks another store, an empty one
+//	store copy NODE   that one asks another server, which has a copy of the register
 //	store slow        in two seconds
 //	store hang        or in half a minute
 //	store gone        or not at all
@@ -81,6 +82,10 @@ func (st *store) act(verb string, nodes []*node) {
 		st.cut[nodes[0].spec.Name] = true
 	case "other":
 		nodes[0].asker.store = newStore(st.s)
+	case "copy":
+		other := newStore(st.s)
+		other.at.Value, other.at.Server = st.at.Value, "second"
+		nodes[0].asker.store = other
 	case "slow":
 		st.slow = 2 * time.Second
 	case "hang":

@@ -89,6 +89,8 @@ func TestStoreRules(t *testing.T) {
 		{"life", "S2", witness.RuleLife, "node a position=1\nnode b\n0s start all\n30s sick b\n30s cut a=b\n30s store cut b\n31s store stall\n31s crash a\n32s start a\n40s crash a\n41s start a\n55s crash a\n55s store failover\n55s store ok\n55s well b\n70s crash b"},
 		{"unknown", "S1", witness.RuleUnknown, "node a position=1\nnode b\n0s start all\n30s cut a=b\n40s store cut a\n60s crash b"},
 		{"identity", "S1", witness.RuleIdentity, "node a position=1\nnode b\n0s start all\n0s store other b\n30s cut a=b\n60s crash b"},
+		{"copy", "S1", witness.RuleIdentity,
+			"node a position=1\nnode b\n0s start all\n30s store copy b\n30s cut a=b\n60s crash b"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			shown := uint64(0)
