@@ -27,7 +27,8 @@ type store struct {
 }
 
 func newStore(s *sim) *store {
-	st := &store{s: s, at: witness.State{Life: "0", Server: "first"}, slow: 10 * time.Millisecond, cut: map[string]bool{}}
+	at := witness.State{Life: "0", Server: "first"}
+	st := &store{s: s, at: at, slow: 10 * time.Millisecond, cut: map[string]bool{}}
 	if s.sc.Quorum == 1 { // the store alone decides: an operator has made the register
 		st.at.Value = witness.New("sim", st.at)
 	}

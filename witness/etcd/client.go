@@ -100,8 +100,8 @@ func (c *client) call(ctx context.Context, method string, message []byte) ([]byt
 		switch code, _ := strconv.Atoi(status); code {
 		case invalidArgument, permissionDenied, unauthenticated:
 			return nil, refusal{code, text}
-		case exhausted:
-			if strings.Contains(text, "space exceeded") { // "too many requests" has this code too, and is about one server
+		case exhausted: // "too many requests" has this code too, and is about one server
+			if strings.Contains(text, "space exceeded") {
 				return nil, refusal{code, text}
 			}
 		}

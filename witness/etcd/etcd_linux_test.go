@@ -42,7 +42,8 @@ func TestStore(t *testing.T) {
 		},
 		Administer: func(advice string) {
 			cmd := exec.Command("sh", "-c", advice)
-			cmd.Env = append(os.Environ(), "ETCDCTL_API=3", "ETCDCTL_USER=root:secret", "ETCDCTL_ENDPOINTS="+server.Addr)
+			cmd.Env = append(os.Environ(), "ETCDCTL_API=3", "ETCDCTL_USER=root:secret",
+				"ETCDCTL_ENDPOINTS="+server.Addr)
 			if out, err := cmd.CombinedOutput(); err != nil {
 				t.Errorf("%s: %v\n%s", advice, err, out)
 			}
@@ -111,7 +112,9 @@ func TestUser(t *testing.T) {
 
 func TestNew(t *testing.T) {
 	s := open(t, "etcd://u:p@a:1,b/some/where?tls")
-	if password, err := s.at.Password(0); s.key != "some/where/test" || !slices.Equal(s.at.Servers, []string{"a:1", "b:2379"}) || s.at.User != "u" || password != "p" || s.at.Encryption != link.Verified || err != nil {
+	password, err := s.at.Password(0)
+	if s.key != "some/where/test" || !slices.Equal(s.at.Servers, []string{"a:1", "b:2379"}) ||
+		s.at.User != "u" || password != "p" || s.at.Encryption != link.Verified || err != nil {
 		t.Errorf("%q, %+v", s.key, s.at)
 	}
 	for _, bad := range []string{"etcd://", "etcd:///p", "etcd://a:1/p?ca=/none"} {

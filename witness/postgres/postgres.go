@@ -182,7 +182,8 @@ func (s *Store) exec(ctx context.Context, sql string, args ...string) (st witnes
 		err = s.link.Drop(err)
 	case e.Code == undefinedTable:
 	case e.Code == noPrivilege:
-		grant := `GRANT SELECT, INSERT, UPDATE ON interlok_ha_witness TO "` + strings.ReplaceAll(s.user, `"`, `""`) + `"`
+		user := `"` + strings.ReplaceAll(s.user, `"`, `""`) + `"`
+		grant := "GRANT SELECT, INSERT, UPDATE ON interlok_ha_witness TO " + user
 		if sql == Table {
 			grant = Table + "; " + grant
 		}
