@@ -30,13 +30,18 @@ func (c Cgroup) Check() error {
 	if err != nil {
 		return err
 	}
-	return f.Close()
+	return errors.Join(f.Close(), c.twin().Check())
 }
+
+func (c Cgroup) twin() Cgroup { return Cgroup{Dir: c.Twin} }
 
 // Empty reports whether there is no process in the cgroup and in the cgroups below it.
 func (c Cgroup) Empty() bool {
+	if c.Dir == "" {
+		return true
+	}
 	events, _, err := smallfile.Read(filepath.Join(c.Dir, "cgroup.events"))
-	return c.Dir == "" || errors.Is(err, fs.ErrNotExist) || bytes.Contains(events, []byte("populated 0"))
+	return (errors.Is(err, fs.ErrNotExist) || bytes.Contains(events, []byte("populated 0"))) && c.twin().Empty()
 }
 
 // limit sets the maximum number of child cgroups. A limit of "0" keeps new containers from starting, because
@@ -45,6 +50,7 @@ func (c Cgroup) Empty() bool {
 func (c Cgroup) limit(most string) {
 	if c.Dir != "" && c.Gate == "" {
 		_ = os.WriteFile(filepath.Join(c.Dir, "cgroup.max.descendants"), []byte(most), 0)
+		c.twin().limit(most)
 	}
 }
 
@@ -56,6 +62,8 @@ func (c Cgroup) End() (killed bool) {
 	}
 	_ = os.Remove(c.Gate) // fails if there is none
 	c.limit("0")
+	killed = c.twin().End()
+	c.Twin = ""
 	for pause := 100 * time.Microsecond; ; pause = min(2*pause, 50*time.Millisecond) {
 		if c.Empty() {
 			if c.Gate == "" {

@@ -54,6 +54,10 @@ type Config struct {
 	// Cgroup is where other programs, such as Docker, run processes for COMMAND. These processes are
 	// killed when COMMAND ends.
 	Cgroup Cgroup
+	// Cleanup is a command that undoes what a kill leaves behind, such as a mount. The keeper runs it if this
+	// instance is dead or has let the lease expire, and sends the death notice only after its success. A
+	// running instance has to do that work itself. The program must be an absolute path.
+	Cleanup []string
 	// StopSignal is the signal that [Process.Stop] sends, such as "INT". Empty means "TERM".
 	StopSignal string
 	// StopMain sends the signal only to COMMAND's main process. When that process has exited, the remaining
@@ -80,6 +84,9 @@ type Cgroup struct {
 	// process in the cgroup, so every start fails once COMMAND is dead. If Gate is empty, new child cgroups
 	// are forbidden instead. That blocks new containers, because each needs a child cgroup.
 	Gate string
+	// Twin is the folder of a second cgroup, which is treated like the first. It is for a daemon that may put
+	// the processes in either place. Empty means none.
+	Twin string
 }
 
 // fault returns a formatted error if cond is true, and nil otherwise.

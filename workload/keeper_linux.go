@@ -195,6 +195,7 @@ func (k *keeper) run() {
 		k.order.Cgroup.End() // end the cgroup last, because COMMAND could start new processes there until its own end
 	}
 	k.reportEnd()
+	clean := k.pid == 0 || len(k.order.Cleanup) == 0 || k.cause == CauseExpired && k.cleanUp()
 	// A keeper that never received a lease must not announce the instance's death. The instance may have
 	// replaced it with a second keeper, whose COMMAND could still be running. A keeper that gets past this
 	// check is the instance's only one.
@@ -209,7 +210,8 @@ func (k *keeper) run() {
 		return
 	}
 	// Remove the floating addresses first, because a peer takes over as soon as it gets the death notice.
-	if vip.Remove(k.order.Addresses) == nil && h != nil && h.serve() {
+	removed := vip.Remove(k.order.Addresses) == nil
+	if clean = clean || k.cleanUp(); clean && removed && h != nil && h.serve() {
 		return // a new instance has started on this machine, and runs its own notification commands
 	}
 	if len(k.order.Notify) > 0 {
@@ -223,14 +225,34 @@ func (k *keeper) notify() {
 	for fd := fdNodeConn; fd < k.order.firstCommandFD(); fd++ {
 		_ = unix.Close(fd)
 	}
+	k.runHelper(k.order.Notify, NotifyTimeout)
+}
+
+// cleanupTimeout limits the run time of Config.Cleanup.
+const cleanupTimeout = 2 * time.Minute
+
+// cleanUp runs Config.Cleanup, and reports whether it has succeeded.
+func (k *keeper) cleanUp() bool {
+	k.runHelper(k.order.Cleanup, cleanupTimeout)
+	// After a crash of the instance, systemd sends one SIGTERM to all its processes. That may come before the
+	// command can ignore it.
+	if k.reaped && k.status.Signal() == unix.SIGTERM {
+		k.runHelper(k.order.Cleanup, cleanupTimeout)
+	}
+	return k.reaped && k.status == 0
+}
+
+// runHelper runs a command after the end of COMMAND. If it takes too long, runHelper kills it and all that it
+// started.
+func (k *keeper) runHelper(command []string, timeout time.Duration) {
 	if k.sched != nil {
 		_ = unix.SchedSetAttr(0, k.sched, 0)
 	}
 	k.pid, k.reaped, k.poll[2].Fd = 0, false, -1
-	k.pid, _ = syscall.ForkExec(k.order.Notify[0], k.order.Notify, &syscall.ProcAttr{
+	k.pid, _ = syscall.ForkExec(command[0], command, &syscall.ProcAttr{
 		Env: k.environ, Files: []uintptr{0, 1, 2}, Sys: &syscall.SysProcAttr{Setpgid: true, Pdeathsig: unix.SIGKILL},
 	})
-	for end := boottime.Now() + NotifyTimeout; k.reap() && !k.reaped && boottime.Now() < end; {
+	for end := boottime.Now() + timeout; k.reap() && !k.reaped && boottime.Now() < end; {
 		k.doze(50 * time.Millisecond)
 	}
 	if !k.reaped { // if the command ended in time, its background processes may go on

@@ -23,6 +23,7 @@ type order struct {
 	StopMain   bool           `json:",omitempty"` // whether only COMMAND's own process receives the Stop signal, and not its descendants
 	Addresses  []vip.Address  `json:",omitempty"`
 	Notify     []string       `json:",omitempty"`
+	Cleanup    []string       `json:",omitempty"`
 	Cgroup     Cgroup
 
 	path string // program file of COMMAND; empty = the keeper runs no COMMAND

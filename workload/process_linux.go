@@ -74,6 +74,7 @@ func (p *Process) startKeeper(path string, conn, self *os.File) (*os.Process, er
 		Addresses: p.cfg.Addresses, Notify: slices.Clone(p.cfg.Notify), Cgroup: p.cfg.Cgroup,
 		Stop: cmp.Or(unix.SignalNum("SIG"+strings.ToUpper(p.cfg.StopSignal)), unix.SIGTERM), StopMain: p.cfg.StopMain,
 	}
+	o.Cleanup = p.cfg.Cleanup
 	if len(o.Notify) > 0 {
 		o.Notify[0], _ = Config{Command: o.Notify}.resolve() // an absolute path, because the keeper process changes its working directory
 	}
@@ -138,6 +139,9 @@ func (p *Process) send(k kind, epoch uint64, at time.Duration) (sent bool) {
 func (p *Process) watch() {
 	log := p.cfg.Log.With().Int("keeper", p.keeper.Pid).Logger()
 	ended := p.listen()
+	if ended && len(p.cfg.Cleanup) > 0 {
+		_ = p.keeper.Kill() // this process is running, so the cleanup is its own job
+	}
 	state, _ := p.keeper.Wait() // the state is only for the log, because the keeper reports the result
 	forget(p.keeper.Pid)
 	if !ended {

@@ -34,7 +34,7 @@ type Result struct {
 	Cause  Cause
 	Code   int   // exit code; 128 + Signal after a signal; -1 if unknown
 	Signal int   // the signal that ended COMMAND's own process, or 0
-	Err    error // why COMMAND could not be started, or nil if it was
+	Err    error // why COMMAND could not be started, or what else is known about its failure; may be nil
 }
 
 // FailedStart converts an error of [Start] to a Result. The exit code is the one that shells use: 127 if the

@@ -103,14 +103,21 @@ func (s *Supervisor) Next(now time.Duration, r Result) Decision {
 	if now-(s.lastEnd+s.lastWait) >= s.policy.Window {
 		s.lastWait = 0
 	}
-	if r.Failed() {
-		s.failures = slices.DeleteFunc(s.failures, func(at time.Duration) bool { return now-at >= s.policy.Window })
-		s.failures = append(s.failures, now)
-		if len(s.failures) > s.policy.Limit {
-			s.failures, s.lastWait = nil, 0
-			return Decision{Action: ActionResign, NoClaimFor: s.policy.Window}
-		}
+	if r.Failed() && s.Exceeded(now) {
+		return Decision{Action: ActionResign, NoClaimFor: s.policy.Window}
 	}
 	s.lastEnd, s.lastWait = now, min(max(s.policy.Delay, 2*s.lastWait), MaxRestartDelay)
 	return Decision{Action: ActionRestart, After: s.lastWait}
+}
+
+// Exceeded counts a failure, and reports whether it is one more than Policy.Limit allows. The count then starts
+// over. Next calls it; call it directly for a failure after which another program, such as systemd, restarts the work.
+func (s *Supervisor) Exceeded(now time.Duration) bool {
+	s.failures = slices.DeleteFunc(s.failures, func(at time.Duration) bool { return now-at >= s.policy.Window })
+	s.failures = append(s.failures, now)
+	if len(s.failures) <= s.policy.Limit {
+		return false
+	}
+	s.failures, s.lastWait = nil, 0
+	return true
 }
