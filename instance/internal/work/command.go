@@ -24,6 +24,7 @@ const startTimeout = 5 * time.Second
 type Command struct {
 	*runner
 	launch    func(workload.Config, workload.Reign) (process, error)
+	units     *unitWork            // nil without Config.Units
 	spare     *workload.Supervisor // decides when to replace a keeper that has ended in standby
 	ready     atomic.Pointer[run]  // keeper that waits to start COMMAND in the next term, or nil
 	proc      atomic.Pointer[run]  // helper process that runs COMMAND while this instance is master, or nil
@@ -71,6 +72,9 @@ func newCommand(cfg *Config, sup, spare *workload.Supervisor) *Command {
 	c := &Command{spare: spare, barred: true}
 	c.launch = func(c workload.Config, r workload.Reign) (process, error) { return workload.Prepare(c, r) }
 	c.runner = newRunner(cfg, sup, c)
+	if cfg.Units != nil {
+		c.units = &unitWork{cfg: cfg, crashed: c.unitCrashed}
+	}
 	return c
 }
 
@@ -201,6 +205,7 @@ func (w *Command) Status() *admin.Workload {
 		return w.status(w.cfg.Command, 0)
 	}
 	st := w.status(w.cfg.Command, r.Pid())
+	st.State = w.units.refine(st.State)
 	switch {
 	case r.works.Load() || st.State == "stopping":
 	case r.waits.Load():

@@ -16,9 +16,13 @@ import (
 // eligible to become master, Maintain also keeps a helper process ready to start COMMAND.
 func (w *Command) Maintain(why heartbeat.Reasons) {
 	w.Post(func() {
-		if !w.running && w.cfg.Settings.Workload.Standby != config.StandbyWarm && w.cfg.Cgroup.End() {
-			w.cfg.Log.Warn().Str("cgroup", w.cfg.Cgroup.Dir).
-				Msg("Killed processes that ran in the command's cgroup, because the command may run only on the master")
+		if !w.running && w.cfg.Settings.Workload.Standby != config.StandbyWarm && !w.units.busy() {
+			if w.cfg.Cgroup.End() {
+				w.cfg.Log.Warn().Str("cgroup", w.cfg.Cgroup.Dir).
+					Msg("Killed processes that ran in the command's cgroup, " +
+						"because the command may run only on the master")
+			}
+			w.units.maintain()
 		}
 		w.barred = why.Has(heartbeat.ReasonWitness | heartbeat.ReasonMirror | heartbeat.ReasonDrained)
 		if w.barred {
@@ -96,7 +100,7 @@ func (w *Command) keeper() (*run, error) {
 	cfg.Stdout = w.cfg.Stdout
 	cfg.StopSignal = string(w.cfg.Settings.Workload.StopSignal)
 	cfg.StopMain = w.cfg.Settings.Workload.StopMode == config.StopMixed
-	p, err := w.launch(cfg, term)
+	p, err := w.units.launch(cfg, func(cfg workload.Config) (process, error) { return w.launch(cfg, term) })
 	if err != nil {
 		return nil, err
 	}

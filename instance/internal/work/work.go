@@ -21,6 +21,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/failover"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+	"github.com/interlok-ha/interlok-ha/internal/units"
 	"github.com/interlok-ha/interlok-ha/internal/vip"
 	"github.com/interlok-ha/interlok-ha/workload"
 )
@@ -38,6 +39,7 @@ type Config struct {
 	// The surroundings of Command.
 	Environ               []string
 	Cgroup                workload.Cgroup
+	Units                 units.Driver // nil unless Command is the gate of systemd's units
 	Stdin, Stdout, Stderr *os.File
 	Forward               <-chan os.Signal // signals to pass on
 	Now                   <-chan struct{}  // closed for an immediate shutdown
@@ -57,6 +59,8 @@ type Config struct {
 	Health   *workload.Health
 	Floating *vip.Holder
 	Ending   *Ending
+
+	InMaintenance func() bool // reports whether takeovers are suspended
 
 	Publish func(kind, peer, detail string)        // publishes an event
 	Exited  func()                                 // called after each exit of the command or function

@@ -1,0 +1,254 @@
+package work
+
+import (
+	"context"
+	"errors"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+	"github.com/interlok-ha/interlok-ha/internal/boottime"
+	"github.com/interlok-ha/interlok-ha/internal/units"
+	"github.com/interlok-ha/interlok-ha/workload"
+)
+
+const (
+	// minStopTime is the least time that units get to stop after the kill.
+	minStopTime = 10 * time.Second
+	// unmountPause is the time between two attempts to unmount a file system that is in use.
+	unmountPause = time.Second
+)
+
+// unitWork runs units of systemd as the work of a Command. COMMAND is then a process that only keeps the gate open,
+// without which no unit starts. So the keeper ends the units as it ends any COMMAND, and unitWork does all that
+// needs systemd. A nil unitWork stands for a Command without units.
+type unitWork struct {
+	cfg     *Config
+	crashed func(unit string)
+
+	calls   async.Queue  // runs all calls of Config.Units, one at a time
+	pending atomic.Int32 // number of functions in calls
+
+	state   atomic.Pointer[unitState] // nil outside a term
+	failure atomic.Pointer[string]    // why the units are not stopped, or nil
+}
+
+type unitState struct {
+	units.State
+	why string
+}
+
+func (u *unitWork) post(f func()) {
+	u.pending.Add(1)
+	u.calls.Post(func() {
+		defer u.pending.Add(-1)
+		f()
+	})
+}
+
+// busy reports whether the units are running or being stopped. Processes in their cgroup must not be killed then,
+// because they may belong to an ExecStop=.
+func (u *unitWork) busy() bool { return u != nil && u.pending.Load() > 0 }
+
+// maintain stops the units that are active outside a term, for example a file system that was mounted by hand.
+func (u *unitWork) maintain() {
+	if u != nil && !u.busy() {
+		u.post(func() { _ = u.stopLeftovers() }) // the error is reported as a problem
+	}
+}
+
+// stopLeftovers stops what is active after the kill. If that fails, this instance does not become master until a
+// later call has succeeded.
+func (u *unitWork) stopLeftovers() error {
+	s := u.cfg.Settings
+	patience := max(s.Workload.StopTimeout, minStopTime)
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	err := u.cfg.Units.Stop(ctx, units.Leftovers)
+	if err == nil {
+		u.failure.Store(nil)
+		return nil
+	}
+	u.failure.Store(new(err.Error()))
+	pause := 3 * max(time.Second, s.Every()) // Command.Maintain renews it before it ends
+	if ctx.Err() != nil {
+		pause += patience
+	}
+	u.cfg.Tell(election.Handover{NoClaimFor: pause, Reason: err.Error(), Cause: election.CauseWorkload})
+	return err
+}
+
+// problems returns a sentence for each problem of the units.
+func (u *unitWork) problems() []string {
+	if u == nil {
+		return nil
+	}
+	list := slices.Clone(u.cfg.Units.Problems())
+	if failure := u.failure.Load(); failure != nil {
+		list = append(list, *failure)
+	}
+	if s := u.state.Load(); s != nil && s.why != "" {
+		list = append(list, s.why)
+	}
+	return list
+}
+
+// refine returns the state of the work for the API, given that of COMMAND.
+func (u *unitWork) refine(state string) string {
+	if u == nil || state != "running" {
+		return state
+	}
+	if s := u.state.Load(); s != nil {
+		return string(s.State)
+	}
+	return string(units.Starting)
+}
+
+// launch starts a keeper by calling start. With units, it changes the configuration and wraps the result.
+func (u *unitWork) launch(cfg workload.Config, start func(workload.Config) (process, error)) (process, error) {
+	if u == nil {
+		return start(cfg)
+	}
+	// The gate is served by this very program, even if an upgrade has replaced its file.
+	cfg.Command = append([]string{"/proc/self/exe"}, cfg.Command[1:]...)
+	// The gate ignores this signal, and stays open until the units have stopped.
+	cfg.StopSignal, cfg.StopMain = "USR1", true
+	cfg.Cleanup = u.cfg.Units.Cleanup()
+	keeper, err := start(cfg)
+	if err != nil {
+		return nil, err
+	}
+	r := &unitRun{process: keeper, unitWork: u, done: make(chan struct{})}
+	r.finish = sync.OnceFunc(func() { close(r.done) })
+	r.alive, r.died = context.WithCancel(context.Background())
+	r.wanted, r.unwanted = context.WithCancel(r.alive)
+	go func() {
+		<-keeper.Done()
+		r.died()
+		if !r.begun.Load() {
+			r.finish()
+		}
+	}()
+	return r, nil
+}
+
+// unitRun is one run of the units. It wraps the process of the gate, and is done only when the units are stopped.
+type unitRun struct {
+	process
+	*unitWork
+
+	alive, wanted  context.Context // end with the keeper, and when the units have to stop
+	died, unwanted func()
+	begun, hurried atomic.Bool
+	outcome        atomic.Pointer[workload.Result] // set if the units have failed or ended by themselves
+	done           chan struct{}
+	finish         func() // closes done
+}
+
+func (r *unitRun) Begin(epoch uint64, until time.Duration) bool {
+	r.begun.Store(true)
+	r.post(r.run)
+	return r.process.Begin(epoch, until)
+}
+
+func (r *unitRun) Stop(grace time.Duration) {
+	r.hurried.Store(grace < r.cfg.Settings.Workload.StopTimeout)
+	r.process.Stop(grace)
+	r.unwanted()
+}
+
+func (r *unitRun) Done() <-chan struct{} { return r.done }
+
+func (r *unitRun) Result() workload.Result {
+	if outcome := r.outcome.Load(); outcome != nil {
+		return *outcome
+	}
+	return r.process.Result()
+}
+
+// LastEcho does not let a keeper that has ended pass for one that hangs, while the units are being stopped.
+func (r *unitRun) LastEcho() time.Duration {
+	if r.alive.Err() != nil {
+		return boottime.Now()
+	}
+	return r.process.LastEcho()
+}
+
+// run runs the units, stops them, and after the kill stops what is left.
+func (r *unitRun) run() {
+	defer r.finish()
+	if async.Poll(r.wanted, time.Millisecond, r.gateIsOpen) {
+		r.follow()
+		scope := units.All
+		if r.hurried.Load() {
+			scope = units.Processes
+		}
+		_ = r.cfg.Units.Stop(r.alive, scope) // what fails here is tried again after the kill
+	}
+	r.Signal(syscall.SIGTERM)
+	<-r.alive.Done()
+	r.state.Store(&unitState{State: "stopping"})
+	if r.cfg.Units.Cleanup() == nil { // nothing is left that a successor would have to wait for
+		r.state.Store(nil)
+		r.finish()
+	}
+	// Until this run is done, the instance neither resigns nor becomes a slave. So a successor waits, or fences it.
+	for errors.Is(r.stopLeftovers(), units.ErrMounted) {
+		time.Sleep(unmountPause)
+	}
+	r.state.Store(nil)
+}
+
+func (r *unitRun) gateIsOpen() bool {
+	select {
+	case <-r.Started():
+		_, err := os.Lstat(r.cfg.Cgroup.Gate)
+		return err == nil
+	default:
+		return false
+	}
+}
+
+// follow runs the units until they have to stop. If they fail or end before that, it begins the stop itself.
+func (r *unitRun) follow() {
+	err := r.cfg.Units.Run(r.wanted, units.Observer{
+		Hold:    r.cfg.InMaintenance,
+		Changed: func(state units.State, why string) { r.state.Store(&unitState{state, why}) },
+		Crashed: r.crashed,
+	})
+	if r.wanted.Err() != nil {
+		r.state.Store(&unitState{State: "stopping"})
+		return
+	}
+	outcome := workload.Result{Cause: workload.CauseExited, Err: err}
+	if err != nil {
+		outcome.Code = 1
+	}
+	r.outcome.Store(&outcome)
+	r.process.Stop(r.cfg.Settings.Workload.StopTimeout)
+}
+
+// unitCrashed counts a restart by systemd like one by this instance, and hands over if there are too many.
+func (w *Command) unitCrashed(unit string) {
+	w.Post(func() {
+		w.restarts.Add(1)
+		w.cfg.Log.Warn().Str("unit", unit).Msg("The unit has failed; systemd starts it again")
+		if !w.wanted || w.cfg.InMaintenance() || !w.sup.Exceeded(w.now()) {
+			return
+		}
+		w.cfg.Log.Error().Str("unit", unit).Msg("The unit fails too often; giving mastership up")
+		w.cfg.Tell(election.Handover{
+			NoClaimFor: w.cfg.Settings.Workload.Window,
+			Reason:     unit + " fails too often",
+			Cause:      election.CauseWorkload,
+		})
+	})
+}
+
+// UnitProblems returns a sentence for each problem of the units in failover.workload.unit.
+func (w *Command) UnitProblems() []string { return w.units.problems() }

@@ -1,0 +1,58 @@
+// Package units defines how an instance controls units of systemd. The implementation belongs to the program
+// interlok-ha, so that a Go program that embeds an instance links no library for D-Bus.
+package units
+
+import (
+	"context"
+	"errors"
+)
+
+// Driver starts, follows and stops the units of one instance. Calls of Run and Stop must not overlap.
+type Driver interface {
+	// Run starts the units and follows them. It returns an error when one has failed, and nil when all have
+	// ended or ctx ends. It leaves the units as they are. The gate must be open: see workload.Cgroup.
+	Run(ctx context.Context, o Observer) error
+	// Stop stops units in the reverse order of their start, and waits for that until ctx ends. It returns an
+	// error as long as one is active, or the stop of one has failed and nobody has reset it.
+	Stop(ctx context.Context, scope Scope) error
+	// Problems returns a sentence for each way in which the units could work on two machines. It does not block.
+	Problems() []string
+	// Cleanup returns a command that stops the units, or nil if a kill leaves nothing of them behind.
+	Cleanup() []string
+}
+
+// Observer receives what [Driver.Run] sees. Its functions must not block.
+type Observer struct {
+	// Hold reports whether units that have failed or ended are left to the operator, as in maintenance.
+	Hold func() bool
+	// Changed receives each new state. For Down, why is a sentence that names the unit.
+	Changed func(state State, why string)
+	// Crashed is called when a unit has failed and systemd starts it again.
+	Crashed func(unit string)
+}
+
+// State says whether the units work. The values are those of admin.Workload.State.
+type State string
+
+// These are the states of the units.
+const (
+	Starting State = "starting"
+	Running  State = "running"
+	Down     State = "waiting"
+)
+
+// Scope selects the units that [Driver.Stop] stops.
+type Scope int
+
+const (
+	// Processes selects only what has or starts processes. It is for the moment before a kill, which would
+	// interrupt an unmount or the ExecStop= of a oneshot unit.
+	Processes Scope = iota
+	// All selects all units and their pending starts.
+	All
+	// Leftovers selects the units that are still active after a kill.
+	Leftovers
+)
+
+// ErrMounted is wrapped by the error of [Driver.Stop] if a file system may still be mounted.
+var ErrMounted = errors.New("a file system may still be mounted")
