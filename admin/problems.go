@@ -34,6 +34,7 @@ const (
 	ProblemDisk             = "disk"
 	ProblemMemory           = "memory"
 	ProblemFence            = "fence"
+	ProblemUnit             = "unit"
 	ProblemVoters           = "voters"
 	ProblemInFlight         = "in-flight"
 	ProblemProducerWaits    = "producer-waits"
@@ -201,6 +202,12 @@ var problemTable = []ProblemEntry{
 		Meaning: "The service waits, because `failover.fence.command` fails or still runs.",
 		Remedy:  "Repair the command, or start the previous master again.",
 		Manual:  "operating.md#fence-the-last-master",
+	},
+	{
+		Code:    ProblemUnit,
+		Meaning: "A unit of systemd does not work, cannot be stopped, or could be active on two machines.",
+		Remedy:  "Do what `interlok-ha status` says on that machine.",
+		Manual:  "services.md#while-it-runs",
 	},
 	{
 		Code:    ProblemVoters,

@@ -48,7 +48,7 @@ func unsafeInName(r rune) bool {
 
 // unitName matches the name of a systemd unit; see systemd.unit(5). Its first group captures the type suffix,
 // if it is a supported one. A name without a suffix means a service.
-var unitName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9:_.@\\-]*?(\.(service|target|socket|timer|path))?$`)
+var unitName = regexp.MustCompile(`^[A-Za-z0-9_\\][A-Za-z0-9:_.@\\-]*?(\.(service|target|socket|timer|path|mount))?$`)
 
 func parseUnit(u string) (string, *Fault) {
 	m := unitName.FindStringSubmatch(u)
@@ -58,12 +58,13 @@ func parseUnit(u string) (string, *Fault) {
 	case m[1] != "":
 		return u, nil
 	case otherUnit.MatchString(u):
-		return u, complain("name a service, target, socket, timer or path", "a unit such as %s cannot be limited to one machine", quote(u))
+		return u, complain("name a service, target, socket, timer, path or mount",
+			"a unit such as %s cannot be limited to one machine", quote(u))
 	}
 	return u + ".service", nil
 }
 
-var otherUnit = regexp.MustCompile(`\.(mount|automount|swap|slice|scope|device)$`)
+var otherUnit = regexp.MustCompile(`\.(automount|swap|slice|scope|device)$`)
 
 // parseCgroup parses a cgroup path or the name of a systemd slice, and returns the path relative to the
 // cgroup root. As in systemd, the slice a-b.slice becomes a.slice/a-b.slice.

@@ -56,6 +56,9 @@ func (n *Node) facts(v election.View) *diagnose.Facts {
 	for _, p := range v.Peers {
 		f.About[p.ID] = n.cache.About(cache.InstanceID(p.ID))
 	}
+	if n.command != nil {
+		f.UnitProblems = n.command.UnitProblems()
+	}
 	f.FenceError = n.fence.Failure()
 	f.ProducerWait = n.mirror.FenceWait()
 	f.Cache = n.cache.Status()

@@ -19,6 +19,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/endpoint"
 	"github.com/interlok-ha/interlok-ha/instance/internal/protocol"
 	"github.com/interlok-ha/interlok-ha/internal/mcast"
+	"github.com/interlok-ha/interlok-ha/internal/units"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/witness"
 	"github.com/interlok-ha/interlok-ha/workload"
@@ -71,6 +72,8 @@ type Config struct {
 	// Cgroup is a control group in which another program, such as Docker, runs processes for Command. Those
 	// processes are killed together with Command. See [workload.Cgroup].
 	Cgroup workload.Cgroup
+	// Units runs units of systemd while Command runs. Only the program interlok-ha sets it.
+	Units units.Driver
 	// Stdin, Stdout and Stderr are passed to Command if they are files.
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer

@@ -61,6 +61,7 @@ func (n *Node) workConfig() work.Config {
 		Command:    n.o.Command,
 		Environ:    n.o.Environ,
 		Cgroup:     n.o.Cgroup,
+		Units:      n.o.Units,
 		Stdin:      stdFile(n.o.Stdin),
 		Stdout:     stdFile(n.o.Stdout),
 		Stderr:     stdFile(n.o.Stderr),
@@ -84,6 +85,7 @@ func (n *Node) workConfig() work.Config {
 		Quit:       func(code int, err error) { n.quit(cmp.Or(err, error(&ExitError{Code: code}))) },
 		Abort:      n.abort,
 	}
+	cfg.InMaintenance = func() bool { return n.view().Maintenance > 0 }
 	if n.o.Work != nil {
 		cfg.Function = func(ctx context.Context, term *work.Term) error {
 			n.awaitSlaves(ctx)

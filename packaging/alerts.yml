@@ -87,6 +87,9 @@ groups:
             {{- else if eq $labels.code "fence" -}}
             The service waits, because `failover.fence.command` fails or still runs.
             Repair the command, or start the previous master again.
+            {{- else if eq $labels.code "unit" -}}
+            A unit of systemd does not work, cannot be stopped, or could be active on two machines.
+            Do what `interlok-ha status` says on that machine.
             {{- else if eq $labels.code "voters" -}}
             The instances have not agreed on the voters yet.
             Start the remaining instances, or set `failover.voters`.

@@ -38,6 +38,7 @@ type Facts struct {
 	Authenticated bool                            // whether only signed heartbeats are accepted
 	About         map[heartbeat.InstanceID]string // how each peer describes itself; see [About]
 	FenceError    string                          // why the last run of failover.fence.command failed
+	UnitProblems  []string                        // a sentence for each problem of the units in failover.workload.unit
 
 	ProducerWait time.Duration // for how long producers have requested a fence in vain
 

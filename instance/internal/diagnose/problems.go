@@ -26,7 +26,7 @@ type Checks struct {
 
 // These checks run with both protocols.
 var (
-	certainChecks   = []check{ownFault, fenceFails, noMajority, lostVote, isolated, stuckCache, producerWaits}
+	certainChecks   = []check{ownFault, fenceFails, noMajority, lostVote, isolated, stuckCache, producerWaits, unitFails}
 	transientChecks = []check{
 		flapping, certificateEnds, otherVersion, idleCommand, notReady, cacheNotKept, inFlight, memory, setAside,
 	}

@@ -237,6 +237,7 @@ var problemCases = []struct {
 		f.Fencing = true
 		f.FenceError = "x"
 	}, "fence!", "fails: x$"},
+	{"a unit does not stop", nil, func(f *Facts) { f.UnitProblems = []string{"x"} }, "unit x!", "x$"},
 	{"producers wait", asMaster, func(f *Facts) { f.ProducerWait = time.Minute }, "producer-waits!", "start a slave"},
 	{"a full disk", nil, func(f *Facts) { f.DiskFault = "x" }, "disk disk", "cannot be written: x$"},
 	{"the cache is not kept", nil, func(f *Facts) { f.Cache.DiskFault = "x" }, "disk", ""},
