@@ -89,9 +89,7 @@ func (a *app) configCheckVerb() *cobra.Command {
 			return err
 		default:
 			answer.Warnings = append(answer.Warnings, slices.Concat(loaded.Warnings, loaded.Notes, instance.CheckHere(loaded), warnings)...)
-			if _, _, err := members(cmd.Context(), loaded.Units); err != nil {
-				answer.Warnings = append(answer.Warnings, "failover.workload.unit: on this machine run would fail: "+err.Error())
-			}
+			answer.Warnings = append(answer.Warnings, checkUnits(cmd.Context(), loaded, args[0])...)
 		}
 		err = a.print(answer, func(out *screen) {
 			for _, f := range faults {

@@ -4,12 +4,10 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
 	"os/signal"
-	"path/filepath"
 	"regexp"
 	"runtime"
 	"runtime/debug"
@@ -83,42 +81,19 @@ func (a *app) runInstance(ctx context.Context, s *config.Settings, command []str
 	running, stop := context.WithCancel(context.WithoutCancel(ctx)) // lasts through the hand-over at the end
 	defer stop()
 	ctx, now, reload := a.untilSignalled(ctx, running.Done(), log)
-	environ, cgroup := a.environ, workload.Cgroup{}
-	var units []string
-	switch {
-	case !s.Election.Candidate: // a witness never becomes master, so it ignores the units or the cgroup in the shared settings
-	case len(s.Units) > 0 && len(command) > 0:
-		return usageError("both a COMMAND and failover.workload.unit are given, but only one of them can run", "keep one of the two")
-	case len(s.Units) > 0:
-		if units, cgroup, err = preparedUnits(ctx, s.Units); err != nil {
-			return err
-		}
-		self, err := os.Executable()
-		if err != nil {
-			return err
-		}
-		command = append([]string{self, "unit", "run"}, s.Units...)
-		environ = append(slices.Clone(environ), sliceVariable+"="+filepath.Base(cgroup.Dir))
-		s.Workload.StopMode, s.Workload.StopSignal = config.StopMixed, "TERM" // the signal goes only to `unit run`, which then stops the units
-	case s.Workload.Cgroup != "":
-		cgroup.Dir = cgroupFolder(s.Workload.Cgroup)
-		own, _, _ := smallfile.Read("/proc/self/cgroup")
-		if bytes.Contains(bytes.ReplaceAll(own, []byte("\n"), []byte("/")), []byte("0::/"+s.Workload.Cgroup+"/")) {
-			return usageError("failover.workload.cgroup: this instance runs in "+cgroup.Dir+", and would kill itself and all else there", "name a cgroup for the containers alone, such as orders.slice")
-		}
-		if err := cgroup.Check(); err != nil {
-			return usageError(fmt.Sprintf("failover.workload.cgroup: its processes could not be ended: %v", err), "run the instance as root, as Docker is")
-		}
+	work, err := a.workOf(ctx, s, command)
+	if err != nil {
+		return err
 	}
 	if setting := settingAmongArgs(command); setting != "" {
 		log.Warn().Msgf("--set %s comes after '--', so it is passed to the command; move it before '--' to configure this instance", setting)
 	}
-	if warning := daemonWarning(command, cgroup.Dir != ""); warning != "" {
+	if warning := daemonWarning(command, work.cgroup.Dir != ""); warning != "" {
 		log.Warn().Msg(warning)
 	}
 	n, err := instance.New(instance.Config{
-		Settings: s, Command: command, Cgroup: cgroup, Environ: environ, Stdout: a.stdout, Stderr: a.stderr,
-		Stdin: a.stdin, Log: log, LogDropped: a.log.Dropped,
+		Settings: s, Command: work.command, Cgroup: work.cgroup, Units: work.units, Environ: work.environ,
+		Stdout: a.stdout, Stderr: a.stderr, Stdin: a.stdin, Log: log, LogDropped: a.log.Dropped,
 		Keeper: !slices.Contains(a.environ, "INTERLOK_HA_TEST_NO_OBITUARY=1"), Now: now,
 		Forward: workload.UserSignals(), Reload: reload, SocketPath: socket,
 		Version: readBuild(debug.ReadBuildInfo()).Version,
@@ -126,8 +101,9 @@ func (a *app) runInstance(ctx context.Context, s *config.Settings, command []str
 	if err != nil {
 		return err
 	}
-	if len(units) > 0 {
-		_ = a.systemctl(ctx, "stop", units...) // the units must not run before this instance is master
+	// This needs the lock on the state directory: without it, the units could be those of a running instance.
+	if err := stopLeftUnits(ctx, work.units); err != nil {
+		return err
 	}
 	if !slices.ContainsFunc(a.environ, func(v string) bool { return strings.HasPrefix(v, "GOGC=") }) {
 		debug.SetGCPercent(50) // more frequent garbage collections, so that an idle instance uses less memory

@@ -117,14 +117,3 @@ func TestWarnOfDaemon(t *testing.T) {
 		t.Errorf("its cgroup is known, and yet: %s", got)
 	}
 }
-
-// TestSliceOf: whatever the unit of an instance is called, its slice is one that run accepts.
-func TestSliceOf(t *testing.T) {
-	for instance, want := range map[string]string{
-		"interlok-ha.service": "interlok_ha.slice", "interlok-ha@a-b.service": "interlok_ha_a_b.slice", "system.service": "interlok_ha_system.slice",
-	} {
-		if got := sliceOf(instance); got != want {
-			t.Errorf("%s: %s, want %s", instance, got, want)
-		}
-	}
-}

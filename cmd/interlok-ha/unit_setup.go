@@ -1,176 +1,239 @@
 package main
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
+	"io"
+	"maps"
 	"os"
-	"os/user"
-	"path/filepath"
 	"slices"
 	"strings"
 
-	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 	"github.com/spf13/cobra"
+
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/systemd"
+	"github.com/interlok-ha/interlok-ha/config"
 )
 
-const (
-	unitFolder  = "/etc/systemd/system"
-	rulesFolder = "/etc/polkit-1/rules.d"
-	// setupMark is in the first line of each file that `unit setup` writes. The name of the unit follows it.
-	setupMark = " interlok-ha unit setup "
-)
+// defaultInstance is the unit of the package.
+const defaultInstance = "interlok-ha.service"
 
-// addSetupFiles generates a unit's systemd drop-ins and polkit rule, and adds them to the map from path to
-// content. It avoids text/template, which would make the binary larger.
-func (a *app) addSetupFiles(ctx context.Context, files map[string]string, unit, instance string) error {
-	units, services, err := members(ctx, []string{unit})
-	if err != nil {
-		return err
-	}
-	slices.Sort(units) // systemd returns the names in any order
-	have, err := properties(ctx, instance, "Id,LoadState,User")
-	if err != nil {
-		return err
-	}
-	if instance = have["Id"]; slices.Contains(units, instance) {
-		return usageError(unit+" starts the instance itself, "+instance+", so nothing could start any more", "name the units of your service")
-	}
-	for _, service := range services {
-		if m := daemonStart.FindStringSubmatch(service["ExecStart"]); m != nil {
-			printLine(a.stderr, "interlok-ha: warning: "+service["Id"]+" has a daemon start the work ("+m[1]+" "+m[2]+"), which is not ended with the unit, and can then run on two machines. For Docker see failover.workload.cgroup")
-		}
-	}
-	name := cmp.Or(have["User"], "root")
-	account, err := user.Lookup(name)
-	if err != nil {
-		return fmt.Errorf("cannot look up the user that %s runs as: %w", instance, err)
-	}
-	slice := sliceOf(instance)
-	cgroup := cgroupOf(slice)
-	gate := filepath.Dir(cgroup.Gate)
-	files[filepath.Join(unitFolder, instance+".d", unit+".conf")] = fmt.Sprintf(`#%[1]s
-[Unit]
-Wants=%[2]s
-After=%[2]s
-[Service]
-ReadWritePaths=%[3]s -%[4]s
-ExecStartPre=+/bin/sh -c 'chown %[5]s %[3]s/cgroup.kill && install -d -g %[6]s -m 710 %[7]s && install -d -m 1777 %[4]s'
-ExecStopPost=+/bin/sh -c 'rm -f %[8]s; echo 1 >%[3]s/cgroup.kill'
-`, setupMark+unit, slice, cgroup.Dir, gate, name, account.Gid, filepath.Dir(gate), cgroup.Gate)
-	if name != "root" {
-		if _, err := os.Stat(rulesFolder); err != nil {
-			return usageError("polkit 0.106 or later is not installed, and "+name+" could not start units without it", "install polkitd, or set User=root for "+instance)
-		}
-		list, _ := json.Marshal(units) // cannot fail for a list of strings
-		files[filepath.Join(rulesFolder, "50-interlok-ha-"+unit+".rules")] = fmt.Sprintf(`//%s
-polkit.addRule(function(action, subject) {
-	if (action.id == "org.freedesktop.systemd1.manage-units" && subject.user == "%s" &&
-		%s.indexOf(action.lookup("unit")) >= 0 &&
-		["start", "stop", "reset-failed"].indexOf(action.lookup("verb")) >= 0) return polkit.Result.YES;
-});
-`, setupMark+unit, name, list)
-	}
-	for _, member := range units {
-		text := "#" + setupMark + unit + "\n[Unit]\nConditionPathExists=" + cgroup.Gate + "\n"
-		if strings.HasSuffix(member, ".service") {
-			text += "[Service]\nSlice=" + slice + "\nLoadCredential=interlok-ha:" + cgroup.Gate + "\n"
-		}
-		files[filepath.Join(unitFolder, member+".d", "interlok-ha.conf")] = text
-	}
-	return nil
+// setupResult is the output of `unit setup` and `unit remove`.
+type setupResult struct {
+	Units   []string `json:"units,omitempty"`  // all that are prepared, in the order of their start
+	Limits  []string `json:"limits,omitempty"` // what the guarantee does not cover
+	Changed []string `json:"changed"`          // paths of the files
+	Next    string   `json:"next"`
 }
 
-// unitSetupVerbs returns the subcommands `unit setup` and `unit remove`. They share their code, because
-// removal is a setup that deletes the old files and writes no new ones.
-func (a *app) unitSetupVerbs() (setup, remove *cobra.Command) {
-	setup = &cobra.Command{
+func (a *app) unitSetupVerb() *cobra.Command {
+	cmd := &cobra.Command{
 		Use:   "setup UNIT...",
 		Short: "Make systemd units start only through interlok-ha (needs root)",
 		Long: `Prepare units on this machine for run --unit: from then on they start only while
-the instance is master, and it can kill all their processes. This writes systemd
-drop-ins and a polkit rule, and prints their paths; unit remove deletes them.`,
+the instance is master, and it can kill all their processes. Units that could
+still work on two machines are refused, and nothing is changed. Otherwise this
+writes systemd drop-ins and a polkit rule; unit remove deletes them.`,
 	}
-	instance := setup.Flags().String("instance", "interlok-ha.service", "systemd `UNIT` that runs the instance")
-	remove = &cobra.Command{Use: "remove UNIT...", Short: "Delete the files written by `unit setup` (needs root)"}
-	for _, cmd := range []*cobra.Command{setup, remove} {
-		cmd.Args = cobra.MinimumNArgs(1)
-		cmd.RunE = func(cmd *cobra.Command, args []string) error {
-			s, err := a.load([]string{"failover.workload.unit=" + strings.Join(args, ";")}, nil, true) // checks the names, and adds .service where it is missing
-			if err != nil {
-				return err
-			}
-			if os.Geteuid() != 0 {
-				return usageError("only root can prepare units", "sudo interlok-ha unit ...")
-			}
-			wanted, next := map[string]string{}, "remove "+strings.Join(s.Units, " ")+" from failover.workload.unit, then restart the instance"
-			if cmd == setup {
-				next = "set failover.workload.unit=" + strings.Join(s.Units, ";") + ", then systemctl restart " + *instance
-				for _, unit := range s.Units {
-					if err := a.addSetupFiles(cmd.Context(), wanted, unit, *instance); err != nil {
-						return err
-					}
-				}
-			}
-			return a.replaceFiles(cmd.Context(), s.Units, wanted, next)
-		}
-	}
-	return setup, remove
+	instance := cmd.Flags().String("instance", defaultInstance, "systemd `UNIT` that runs the instance")
+	return a.changeUnits(cmd, func(ctx context.Context, bus *systemd.Bus, names []string) (setupResult, error) {
+		return a.setUpUnits(ctx, bus, names, strings.TrimSuffix(*instance, ".service")+".service")
+	})
 }
 
-// replaceFiles writes the given files, deletes any others that `unit setup` wrote earlier for these units,
-// and reloads systemd.
-func (a *app) replaceFiles(ctx context.Context, units []string, wanted map[string]string, next string) error {
-	answer := struct {
-		Changed []string `json:"changed"` // paths of the files
-		Next    string   `json:"next"`
-	}{[]string{}, next}
-	for _, pattern := range []string{unitFolder + "/*.d/*.conf", rulesFolder + "/50-interlok-ha-*.rules"} {
-		found, _ := filepath.Glob(pattern) // fails only for a wrong pattern
-		for _, path := range found {
-			b, _, _ := smallfile.Read(path)
-			line, _, _ := strings.Cut(string(b), "\n")
-			if _, unit, ours := strings.Cut(line, setupMark); ours && slices.Contains(units, unit) {
-				wanted[path] += "" // an empty text means that the file is removed
-			}
-		}
-	}
-	for path, text := range wanted {
-		b, _, err := smallfile.Read(path)
-		dir := filepath.Dir(path)
-		switch {
-		case err != nil && !errors.Is(err, fs.ErrNotExist):
-			return err
-		case string(b) == text:
-			continue
-		case text != "":
-			err = errors.Join(os.MkdirAll(dir, 0o755), os.WriteFile(path, []byte(text), 0o644))
-		default:
-			if err = os.Remove(path); dir != rulesFolder {
-				_ = os.Remove(dir) // removes the folder if it is empty, and fails otherwise
-			}
-		}
+func (a *app) unitRemoveVerb() *cobra.Command {
+	cmd := &cobra.Command{Use: "remove UNIT...", Short: "Delete the files written by `unit setup` (needs root)"}
+	return a.changeUnits(cmd, func(ctx context.Context, bus *systemd.Bus, names []string) (setupResult, error) {
+		before, err := systemd.Replace(systemd.Existing(names), nil)
+		return setupResult{
+			Changed: slices.Sorted(maps.Keys(before)),
+			Next:    "remove " + strings.Join(names, " ") + " from failover.workload.unit, then restart the instance",
+		}, errors.Join(err, bus.Reload(ctx))
+	})
+}
+
+// unitChange changes the files of the named units.
+type unitChange func(ctx context.Context, bus *systemd.Bus, names []string) (setupResult, error)
+
+// changeUnits makes cmd a subcommand that applies a change to the units in its arguments, and prints the result.
+func (a *app) changeUnits(cmd *cobra.Command, change unitChange) *cobra.Command {
+	cmd.Args = cobra.MinimumNArgs(1)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		// This checks the names, and adds .service where it is missing.
+		s, err := a.load([]string{"failover.workload.unit=" + strings.Join(args, ";")}, nil, true)
 		if err != nil {
 			return err
 		}
-		answer.Changed = append(answer.Changed, path)
+		if os.Geteuid() != 0 {
+			return usageError("only root can prepare units", "sudo interlok-ha unit ...")
+		}
+		bus, err := systemd.Connect()
+		if err != nil {
+			return err
+		}
+		defer bus.Close()
+		r, err := change(cmd.Context(), bus, s.Units)
+		if err != nil {
+			return withUnitHint(err)
+		}
+		for _, limit := range r.Limits {
+			printLine(a.stderr, "interlok-ha: warning: "+limit)
+		}
+		r.Changed = append([]string{}, r.Changed...) // a list in JSON, even if it is empty
+		return a.print(r, r.print)
 	}
-	slices.Sort(answer.Changed)
-	if len(answer.Changed) > 0 {
-		if err := a.systemctl(ctx, "daemon-reload"); err != nil {
-			return fmt.Errorf("cannot reload systemd after changing its files: %w", err)
+	return cmd
+}
+
+func (r setupResult) print(out *screen) {
+	for _, path := range r.Changed {
+		out.line("changed " + path)
+	}
+	if len(r.Changed) == 0 {
+		out.line("nothing to change")
+	}
+	switch {
+	case len(r.Limits) > 0:
+		out.line("covered, with " + count(len(r.Limits), "limit", "limits") + ": " + strings.Join(r.Units, " "))
+	case len(r.Units) > 0:
+		out.line("covered: " + strings.Join(r.Units, " "))
+	}
+	out.line("next: " + r.Next)
+}
+
+// setUpUnits examines the units, the machine and the instance's settings. Unless that leads to a refusal, it
+// prepares the units.
+func (a *app) setUpUnits(ctx context.Context, bus *systemd.Bus, names []string, unit string) (r setupResult, _ error) {
+	if err := bus.Reload(ctx); err != nil { // the files may have been edited
+		return r, err
+	}
+	plan, err := systemd.NewPlan(ctx, bus, names)
+	if err != nil {
+		return r, err
+	}
+	instance, err := bus.Instance(ctx, unit)
+	if err != nil {
+		return r, err
+	}
+	if r.Units = systemd.Names(plan.Members); slices.Contains(r.Units, instance.Name) {
+		return r, usageError(strings.Join(names, " ")+" starts the instance itself, "+instance.Name+
+			", so nothing could start any more", "name the units of your service")
+	}
+	setup := systemd.Setup{Plan: plan, Instance: instance, Existing: systemd.Existing(names)}
+	if setup.Program, err = os.Executable(); err != nil {
+		return r, err
+	}
+	findings := append(bus.Machine(ctx).Findings(instance), plan.Findings...)
+	s, err := settingsOf(instance)
+	if err == nil {
+		setup.Needs = instance.Needs(s)
+	} else {
+		s = &config.Settings{}
+		findings = append(findings, systemd.Finding{
+			Text:   fmt.Sprintf("the settings of %s were not checked: %v", instance.Name, err),
+			Remedy: "run this again once they can be read",
+		})
+	}
+	if r.Limits, err = sortFindings(append(findings, plan.CheckSettings(s)...)); err != nil {
+		return r, err
+	}
+	before, err := writeSetup(ctx, bus, setup, names)
+	r.Changed = slices.Sorted(maps.Keys(before))
+	// In a properties file a backslash has to be doubled.
+	r.Next = "set failover.workload.unit=" + strings.ReplaceAll(strings.Join(names, ";"), `\`, `\\`) +
+		", then systemctl restart " + systemd.Quote([]string{instance.Name})
+	return r, err
+}
+
+// sortFindings returns the limits, and an error with all refusals.
+func sortFindings(findings []systemd.Finding) (limits []string, _ error) {
+	var refusals []string
+	for _, f := range findings {
+		if f.Refusal {
+			refusals = append(refusals, "refused: "+f.String())
+		} else {
+			limits = append(limits, f.String())
 		}
 	}
-	return a.print(answer, func(out *screen) {
-		for _, path := range answer.Changed {
-			out.line("changed " + path)
+	if len(refusals) > 0 {
+		return nil, usageError(strings.Join(append(refusals, limits...), "\n"), "nothing was changed")
+	}
+	return limits, nil
+}
+
+// writeSetup writes the files, and checks that they have their effect. If not, it puts the former ones back.
+func writeSetup(ctx context.Context, bus *systemd.Bus, setup systemd.Setup, names []string) (systemd.Files, error) {
+	before, err := systemd.Replace(setup.Existing, setup.Files())
+	var plan *systemd.Plan
+	if err = errors.Join(err, bus.Reload(ctx)); err == nil {
+		plan, err = systemd.NewPlan(ctx, bus, names)
+	}
+	if err == nil {
+		err = plan.InEffect()
+	}
+	if err != nil {
+		_, undone := systemd.Replace(nil, before)
+		return nil, errors.Join(err, undone, bus.Reload(ctx))
+	}
+	return before, nil
+}
+
+// settingsOf returns the settings with which the unit of an instance starts it.
+func settingsOf(instance *systemd.Instance) (*config.Settings, error) {
+	its := &app{environ: instance.Environ, stdout: io.Discard, stderr: io.Discard}
+	cmd, args, err := its.root().Find(instance.Args[min(1, len(instance.Args)):])
+	if err != nil || cmd.Name() != "run" {
+		return nil, errors.New("its ExecStart= is not `interlok-ha run`")
+	}
+	own := &cobra.Command{FParseErrWhitelist: cobra.FParseErrWhitelist{UnknownFlags: true}}
+	sets := settingsFlags(own)
+	if err := own.ParseFlags(args); err != nil {
+		return nil, err
+	}
+	files := own.Flags().Args()
+	if dash := own.ArgsLenAtDash(); dash >= 0 {
+		files = files[:dash]
+	}
+	return its.load(*sets, files, true)
+}
+
+// checkUnits returns the warnings of `config check` about the units in the settings, and about the unit that
+// starts the instance with the given file.
+func checkUnits(ctx context.Context, s *config.Settings, file string) (warnings []string) {
+	if len(s.Units) > 0 && s.Election.Candidate {
+		driver, err := openUnits(ctx, s)
+		if err != nil {
+			return []string{"failover.workload.unit: on this machine run would fail: " + err.Error()}
 		}
-		if len(answer.Changed) == 0 {
-			out.line("nothing to change")
+		defer driver.Close()
+		for _, problem := range driver.Problems() {
+			warnings = append(warnings, "failover.workload.unit: "+problem)
 		}
-		out.line("next: " + answer.Next)
-	})
+	}
+	if len(s.Network.Addresses) == 0 {
+		return warnings
+	}
+	bus, err := systemd.Connect()
+	if err != nil { // the machine need not have systemd
+		return warnings
+	}
+	defer bus.Close()
+	for _, name := range []string{defaultInstance, "interlok-ha@" + s.Cluster + ".service"} {
+		instance, err := bus.Instance(ctx, name)
+		if err != nil || !slices.ContainsFunc(instance.Args, func(arg string) bool { return sameFile(arg, file) }) {
+			continue
+		}
+		if lines := instance.NeedsForAddresses(s); len(lines) > 0 {
+			warnings = append(warnings, fmt.Sprintf("failover.address: %s may not set it; add to its [Service]: %s",
+				name, strings.Join(lines, ", ")))
+		}
+	}
+	return warnings
+}
+
+func sameFile(a, b string) bool {
+	one, err := os.Stat(a)
+	other, failed := os.Stat(b)
+	return err == nil && failed == nil && os.SameFile(one, other)
 }

@@ -1,0 +1,261 @@
+package systemd
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/godbus/dbus/v5"
+
+	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/internal/units"
+	"github.com/interlok-ha/interlok-ha/workload"
+)
+
+// lookInterval is the time after which a Driver looks at the units without an event of systemd: maintenance may
+// have ended, a unit may have been edited, or the connection may be back.
+const lookInterval = time.Second
+
+// Driver implements [units.Driver].
+type Driver struct {
+	listed   []string
+	settings *config.Settings // nil in a helper process, which leaves it to the instance to check them
+	cleanup  []string
+
+	// Only Run and Stop use these fields.
+	bus     *Bus
+	plan    *Plan
+	loaded  uint64 // when systemd had last read its files at the time of plan
+	courses map[string]*course
+	crashed func(unit string)
+	strays  strays
+
+	problems atomic.Pointer[[]string]
+	lasting  atomic.Bool // whether a kill leaves something of the units behind
+}
+
+// Open reads the listed units. cleanup is the result of [Driver.Cleanup].
+func Open(ctx context.Context, listed []string, s *config.Settings, cleanup []string) (*Driver, error) {
+	d := &Driver{listed: listed, settings: s, cleanup: cleanup}
+	if err := d.refresh(ctx); err != nil {
+		d.Close()
+		return nil, err
+	}
+	return d, nil
+}
+
+// Close closes the connection to systemd.
+func (d *Driver) Close() {
+	if d.bus != nil {
+		d.bus.Close()
+	}
+}
+
+// Plan returns the units as they were last read. It must not be called during Run or Stop.
+func (d *Driver) Plan() *Plan { return d.plan }
+
+// Problems implements [units.Driver].
+func (d *Driver) Problems() []string { return *d.problems.Load() }
+
+// Cleanup implements [units.Driver].
+func (d *Driver) Cleanup() []string {
+	if !d.lasting.Load() {
+		return nil
+	}
+	return d.cleanup
+}
+
+// refresh connects to systemd if necessary, and reads the units again if systemd has done so. If they can no
+// longer be read, the last plan stays, so that they are still stopped.
+func (d *Driver) refresh(ctx context.Context) error {
+	if d.bus == nil || !d.bus.conn.Connected() {
+		bus, err := Connect()
+		if err != nil {
+			return err
+		}
+		d.bus = bus
+	}
+	loaded := managerProperty[uint64](ctx, d.bus, "UnitsLoadTimestampMonotonic")
+	if loaded == 0 { // an older systemd does not say when it has read its files
+		loaded = uint64(time.Now().Unix() / 60)
+	}
+	if loaded != d.loaded {
+		plan, err := NewPlan(ctx, d.bus, d.listed)
+		switch {
+		case err == nil:
+			d.plan, d.loaded = plan, loaded
+		case d.plan == nil:
+			return err
+		}
+	}
+	d.publish()
+	return d.bus.watch(ctx, d.plan.Members)
+}
+
+// publish updates the results of Problems and Cleanup.
+func (d *Driver) publish() {
+	var problems []string
+	for _, f := range append(d.plan.Refusals(), d.plan.CheckSettings(d.settings)...) {
+		problems = append(problems, f.String())
+	}
+	again := "; as root: interlok-ha unit setup " + Quote(d.listed)
+	for _, m := range d.plan.Unprepared() {
+		problems = append(problems, m.Name+" is not prepared, so it can be active on two machines"+again)
+	}
+	for _, m := range d.plan.Members {
+		if m.Persistent {
+			problems = append(problems, m.Name+" has Persistent=, so a new master repeats its last job"+again)
+		}
+	}
+	problems = append(problems, d.strays.problems()...)
+	d.problems.Store(&problems)
+	d.lasting.Store(len(problems) > 0 || slices.ContainsFunc(d.plan.Members, Member.outlastsKill))
+}
+
+// managed returns the members that this instance may start and stop.
+func (d *Driver) managed() []Member {
+	return slices.DeleteFunc(slices.Clone(d.plan.Members), func(m Member) bool {
+		return !m.Essential && !m.prepared(d.plan.Slice)
+	})
+}
+
+// look returns the present state of the members, after it has processed all earlier events.
+func (d *Driver) look(ctx context.Context) (map[string]state, error) {
+	states, err := d.bus.states(ctx, d.plan.Members)
+	for len(d.bus.signals) > 0 {
+		d.observe(<-d.bus.signals)
+	}
+	return states, err
+}
+
+func (d *Driver) observe(signal *dbus.Signal) {
+	unit, s := d.bus.change(signal)
+	if c := d.courses[unit]; c != nil && c.observe(s) {
+		d.crashed(unit)
+	}
+}
+
+// await returns at the next event of systemd, after lookInterval, or when ctx ends.
+func (d *Driver) await(ctx context.Context) {
+	signals := d.bus.signals
+	if !d.bus.conn.Connected() {
+		signals = nil // it is closed
+	}
+	select {
+	case signal := <-signals:
+		d.observe(signal)
+	case <-time.After(lookInterval):
+	case <-ctx.Done():
+	}
+}
+
+// Run implements [units.Driver].
+func (d *Driver) Run(ctx context.Context, o units.Observer) error {
+	err := d.run(ctx, o)
+	d.courses = nil
+	if ctx.Err() != nil {
+		return nil
+	}
+	return err
+}
+
+func (d *Driver) run(ctx context.Context, o units.Observer) error {
+	if err := d.Stop(ctx, units.Leftovers); err != nil {
+		return err
+	}
+	if err := d.plan.Startable(); err != nil {
+		return err
+	}
+	if unsafe := d.plan.CheckSettings(d.settings); len(unsafe) > 0 {
+		return fmt.Errorf("%v", unsafe[0])
+	}
+	d.courses, d.crashed = map[string]*course{}, o.Crashed
+	members := d.managed()
+	mounted := 0 // the number of members up to the last mount
+	for i, m := range members {
+		d.courses[m.Name] = &course{}
+		if m.is(".mount") {
+			mounted = i + 1
+		}
+		// This also resets the start limit. It fails for a unit that systemd has unloaded.
+		_ = d.bus.manager(ctx, "ResetFailedUnit", m.Name)
+	}
+	if err := d.mount(ctx, members[:mounted]); err != nil {
+		return err
+	}
+	if err := d.start(ctx, members[mounted:]); err != nil {
+		return err
+	}
+	return d.follow(ctx, o)
+}
+
+// start queues the starts of the members that nothing else starts. systemd orders them by their dependencies.
+func (d *Driver) start(ctx context.Context, members []Member) error {
+	for _, m := range members {
+		if !m.Listed && !m.is(".mount") {
+			continue
+		}
+		if err := d.bus.manager(ctx, "StartUnit", m.Name, "replace").Err; err != nil {
+			return fmt.Errorf("cannot start %s: %w", m.Name, err)
+		}
+	}
+	return nil
+}
+
+// mount starts the mounts and the members that come before them, and waits until they are active. A service that
+// started without its mount would write to the folder below it.
+func (d *Driver) mount(ctx context.Context, members []Member) error {
+	if len(members) == 0 {
+		return nil
+	}
+	if err := d.start(ctx, members); err != nil {
+		return err
+	}
+	states, err := d.settle(ctx, members)
+	if err != nil {
+		return err
+	}
+	return judge(members, states, d.courses, d.hasProcesses).err
+}
+
+// follow reports the state of the units until they are over, or ctx ends.
+func (d *Driver) follow(ctx context.Context, o units.Observer) error {
+	var last verdict
+	for refreshed := time.Now(); ctx.Err() == nil; d.await(ctx) {
+		if time.Since(refreshed) >= lookInterval {
+			refreshed = time.Now()
+			if d.refresh(ctx) == nil {
+				d.strays.search(ctx, d.bus, d.plan)
+			}
+		}
+		// A lost connection ends nothing: the units work on while the bus restarts, and the keeper can still
+		// kill them.
+		states, err := d.look(ctx)
+		if err != nil {
+			continue
+		}
+		members := d.managed()
+		for _, m := range members {
+			if d.courses[m.Name] == nil { // the plan has changed
+				d.courses[m.Name] = &course{}
+			}
+			// The event may have been missed.
+			d.courses[m.Name].started = d.courses[m.Name].started || !states[m.Name].rests() && states[m.Name].job == ""
+		}
+		v := judge(members, states, d.courses, d.hasProcesses)
+		if v.state != last.state || v.why != last.why {
+			o.Changed(v.state, v.why)
+		}
+		if last = v; v.over && !o.Hold() {
+			return v.err
+		}
+	}
+	return nil
+}
+
+func (d *Driver) hasProcesses(unit string) bool {
+	return !workload.Cgroup{Dir: filepath.Join(CgroupFolder(d.plan.Slice), unit)}.Empty()
+}

@@ -1,0 +1,205 @@
+package systemd
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+)
+
+// This file has the rules by which `unit setup` refuses a unit, or names a limit.
+
+func (p *planner) refuse(remedy, format string, args ...any) {
+	p.note(Finding{Text: fmt.Sprintf(format, args...), Remedy: remedy, Refusal: true})
+}
+
+func (p *planner) limit(remedy, format string, args ...any) {
+	p.note(Finding{Text: fmt.Sprintf(format, args...), Remedy: remedy})
+}
+
+func (p *planner) note(f Finding) {
+	if !slices.Contains(p.Findings, f) {
+		p.Findings = append(p.Findings, f)
+	}
+}
+
+func (p *planner) examine(m Member) {
+	switch {
+	case m.is(".mount"):
+		p.examineMount(m.Unit)
+	case ofMachine(m.Unit):
+		p.refuse("name only the units of your service", "%s belongs to the machine, which needs it as a slave too", m.Name)
+		return
+	case m.is(".service"):
+		p.examineService(m.Unit)
+	case m.Accept:
+		p.refuse("set Accept=no, with a service that accepts connections itself",
+			"%s starts a unit for each connection, which could run on two machines", m.Name)
+	case m.is(".timer"):
+		p.limit("", "%s runs without Persistent=, which would repeat a job on each new master: a job that falls due "+
+			"while there is no master is left out, and OnBootSec= and OnActiveSec= apply on each new master", m.Name)
+	}
+	for _, name := range m.Pulls {
+		if u := p.units[name]; u != nil && u.LoadState == "loaded" && !p.has(u.Name) && !ofMachine(u) {
+			p.examineNeighbour(m.Unit, u)
+		}
+	}
+	for _, name := range m.PulledBy {
+		switch {
+		case p.has(name):
+		case hasType(name, ".automount"):
+			p.refuse("remove it, or x-systemd.automount in /etc/fstab", "%s would mount %s on any machine", name, m.Name)
+		case hasType(name, ".socket", ".timer", ".path"):
+			p.limit("name it too", "%s, which triggers %s, is not prepared and fails on a slave", name, m.Name)
+		}
+	}
+}
+
+// examineNeighbour examines a unit u that the member m pulls in, and that is no member. Nothing would stop u.
+func (p *planner) examineNeighbour(m, u *Unit) {
+	startedAnyway := slices.ContainsFunc(u.PulledBy, func(name string) bool {
+		return !p.has(name) && hasType(name, ".target", ".socket", ".automount")
+	})
+	if startedAnyway || u.Type == "oneshot" && !u.HasStop {
+		p.limit("if it must be on the master only, name it too",
+			"%s pulls in %s, which is not prepared and can be active on each machine", m.Name, u.Name)
+		return
+	}
+	p.refuse("name it too, or if each machine needs its own: systemctl add-wants multi-user.target "+
+		Quote([]string{u.Name}), "%s pulls in %s, which would stay active on two machines", m.Name, u.Name)
+}
+
+func (p *planner) examineMount(u *Unit) {
+	m := u.Mount
+	switch {
+	case !m.Defined:
+		p.refuse("write a unit file for it, or a line with noauto in /etc/fstab", "%s is only mounted by hand", u.Name)
+	case ofMachine(u):
+		p.refuse("name a mount for the data of your service", "%s belongs to the machine", u.Name)
+	case m.InFstab && !slices.Contains(m.Options, "noauto"):
+		p.refuse("add noauto to its line in /etc/fstab", "`mount -a` would mount %s on two machines", m.Where)
+	case m.Lazy && m.Exclusive():
+		p.refuse("remove LazyUnmount=", "%s would count as unmounted while the disk is still in use", u.Name)
+	}
+	for _, name := range u.Pulls {
+		if strings.HasPrefix(name, "systemd-fsck@") || strings.HasPrefix(name, "systemd-makefs@") {
+			p.refuse("end its line in /etc/fstab with 0, and leave out x-systemd.makefs",
+				"%s pulls in %s, which on a slave would write to the disk that the master has mounted", u.Name, name)
+		}
+	}
+}
+
+func (p *planner) examineService(u *Unit) {
+	if u.PAMName != "" {
+		p.refuse("remove PAMName=; User= is enough to change the user",
+			"%s opens a login session (PAMName=), which leaves its cgroup and can run on two machines", u.Name)
+	}
+	// Since systemd 256 only the first ExecStart= has to pass the gate.
+	if len(u.Start) > 1 && slices.ContainsFunc(u.Start[:len(u.Start)-1], func(c Command) bool { return c.MayFail }) {
+		p.refuse("make that command an ExecStartPre=, or put all commands into one script",
+			"%s goes on with its next ExecStart= when one with \"-\" is killed, and can run on two machines", u.Name)
+	}
+	for _, e := range escapes() {
+		for _, c := range u.Start {
+			p.examineCommand(u, c, e, true)
+		}
+		for _, c := range u.Around {
+			p.examineCommand(u, c, e, false)
+		}
+	}
+}
+
+// examineCommand looks for the escape e in a command of the service u. It refuses only what is in ExecStart=,
+// because the other commands usually end by themselves.
+func (p *planner) examineCommand(u *Unit, c Command, e escape, main bool) {
+	found, certain := e.find(commandLines(c.Args)), e.certain != nowhere
+	if found == "" {
+		found, certain = e.find(c.Script), e.certain == inScripts
+	}
+	switch {
+	case found == "":
+	case certain && main:
+		p.refuse(e.remedy, "%s starts its work by `%s`, outside its cgroup, so it can run on two machines", u.Name, found)
+	default:
+		p.limit(e.remedy, "%s may call `%s`: work that is started so can run on two machines", u.Name, found)
+	}
+}
+
+// commandLines returns a command as text for [escape.find]. The argument of a shell's -c gets a line of its own.
+func commandLines(args []string) string {
+	return shellOption.ReplaceAllString(strings.Join(args, " "), "sh -c\n")
+}
+
+var shellOption = regexp.MustCompile(`sh( -\w+)* -\w*c\w* `)
+
+// escape is a program that starts processes outside the cgroup of its caller.
+type escape struct {
+	pattern *regexp.Regexp // its first group is the call, and its second one the further arguments
+	unless  *regexp.Regexp // arguments with which the processes stay; may be nil
+	certain certainty
+	remedy  string
+}
+
+// certainty says where a call of an escape is a reason to refuse a unit. Elsewhere it is a limit.
+type certainty int
+
+const (
+	nowhere certainty = iota
+	inCommands
+	inScripts // and in commands
+)
+
+// call matches a program where a shell expects a command, also behind wrappers such as nohup.
+func call(program string) *regexp.Regexp {
+	const (
+		start   = "(?m)(?:^|[;&|({`])[ \t]*"
+		wrapper = `(?:(?:(?:\S*/)?(?:exec|eval|nohup|env|nice|setsid|sudo|timeout|flock|if|then|else|do)|` +
+			`\w+=\S*|-\S+|\d+\w?|!)[ \t]+)*`
+	)
+	return regexp.MustCompile(start + wrapper + `(?:\S*/)?(` + program + `)((?:[ \t][^\n;&|]*)?)(?:$|[;&|])`)
+}
+
+const (
+	changeUser = "change the user with User=, or with `runuser -u USER --`"
+	anyOptions = `(?:[ \t]+[^\s;&|]+)*?[ \t]+`
+)
+
+// escapes returns the well-known ways only. The others are found while the unit runs; see strays.go.
+var escapes = sync.OnceValue(func() []escape {
+	return []escape{
+		{pattern: call(`su`), certain: inScripts, remedy: changeUser},
+		{pattern: call(`runuser` + anyOptions + `(?:-|-l|--login)`), certain: inScripts, remedy: changeUser},
+		{pattern: call(`sudo`), remedy: changeUser},
+		{
+			pattern: call(`docker(?:-compose)?` + anyOptions + `(?:run|start|restart|up)`),
+			certain: inScripts,
+			remedy:  "run it as COMMAND, with failover.workload.cgroup",
+		},
+		{
+			pattern: call(`podman(?:-compose)?` + anyOptions + `(?:run|start|restart|up)`),
+			unless:  regexp.MustCompile(`--cgroups[= ](split|disabled)`),
+			certain: inScripts,
+			remedy:  "use a Quadlet, or `podman run --cgroups=split`",
+		},
+		{
+			pattern: call(`systemd-run|(?:systemctl|machinectl)` + anyOptions + `(?:start|restart)`),
+			certain: inCommands,
+			remedy:  "name the unit that does the work",
+		},
+	}
+})
+
+var comment = regexp.MustCompile(`(?m)(^|[ \t])#.*$`)
+
+// find returns the first call of the program in the text of a shell script, or "".
+func (e escape) find(text string) string {
+	text = comment.ReplaceAllString(strings.ReplaceAll(text, "\\\n", " "), "")
+	for _, m := range e.pattern.FindAllStringSubmatch(text, -1) {
+		if e.unless == nil || !e.unless.MatchString(m[2]) {
+			words := strings.Fields(m[1])
+			return strings.Join(slices.Compact([]string{words[0], words[len(words)-1]}), " ")
+		}
+	}
+	return ""
+}

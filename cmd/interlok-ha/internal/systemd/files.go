@@ -1,0 +1,172 @@
+package systemd
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/internal/smallfile"
+)
+
+const (
+	unitFolder  = "/etc/systemd/system"
+	rulesFolder = "/etc/polkit-1/rules.d"
+	// setupMark is in the first line of each file that `unit setup` writes. The name of the unit follows it.
+	setupMark = " interlok-ha unit setup "
+)
+
+// Files maps paths to their text. An empty text stands for a file that does not exist.
+type Files map[string]string
+
+// Existing returns the files that `unit setup` has written for the given units.
+func Existing(roots []string) Files {
+	files := Files{}
+	for _, pattern := range []string{unitFolder + "/*.d/*.conf", rulesFolder + "/50-interlok-ha-*.rules"} {
+		found, _ := filepath.Glob(pattern) // fails only for a wrong pattern
+		for _, path := range found {
+			b, _, _ := smallfile.Read(path)
+			line, _, _ := strings.Cut(string(b), "\n")
+			if _, root, ours := strings.Cut(line, setupMark); ours && slices.Contains(roots, root) {
+				files[path] = string(b)
+			}
+		}
+	}
+	return files
+}
+
+// Setup has what the files for a plan depend on.
+type Setup struct {
+	Plan     *Plan
+	Instance *Instance
+	Needs    []string // see [Instance.Needs]
+	Program  string   // path of interlok-ha
+	Existing Files
+}
+
+// Files returns the drop-ins and the rules for polkit that prepare the units.
+func (s Setup) Files() Files {
+	files, byRoot := Files{}, map[string][]Member{}
+	for _, m := range s.Plan.Members {
+		if m.Root != "" {
+			byRoot[m.Root] = append(byRoot[m.Root], m)
+			files[filepath.Join(unitFolder, m.Name+".d", "interlok-ha.conf")] = s.memberDropIn(m)
+		}
+	}
+	for root, members := range byRoot {
+		path := filepath.Join(unitFolder, s.Instance.Name+".d", root+".conf")
+		files[path] = s.instanceDropIn(root, s.Existing[path])
+		if s.Instance.UID != "0" {
+			files[filepath.Join(rulesFolder, "50-interlok-ha-"+root+".rules")] = s.rule(root, members)
+		}
+	}
+	return files
+}
+
+func (s Setup) memberDropIn(m Member) string {
+	slice := SliceOf(s.Instance.Name)
+	gate := CgroupOf(slice).Gate
+	text := "#" + setupMark + m.Root + "\n[Unit]\nConditionPathExists=" + gate + "\n"
+	switch {
+	case m.is(".service"):
+		// In a shutdown systemd stops the units by itself. The mounts that come later need this service first.
+		for _, before := range s.Plan.Members[:slices.Index(Names(s.Plan.Members), m.Name)] {
+			if before.is(".mount") {
+				text += "After=" + before.Name + "\n"
+			}
+		}
+		text += "[Service]\nSlice=" + slice + "\nLoadCredential=interlok-ha:" + gate + "\n"
+	case m.is(".mount"):
+		text += "[Mount]\nSlice=" + slice + "\n"
+	case m.is(".timer"):
+		text += "[Timer]\nPersistent=false\n"
+	}
+	return text
+}
+
+// neededLine matches the lines that [Instance.Needs] returns.
+var neededLine = regexp.MustCompile(
+	`(?m)^(TimeoutStopSec|CapabilityBoundingSet|AmbientCapabilities|RestrictAddressFamilies)=.*$`)
+
+// instanceDropIn returns the drop-in for the instance's unit. old is the one that it replaces.
+//
+// In a shutdown the instance stops its units over the bus, so it has to stop before the bus and polkit do.
+func (s Setup) instanceDropIn(root, old string) string {
+	slice := SliceOf(s.Instance.Name)
+	cgroup := CgroupOf(slice)
+	gate := filepath.Dir(cgroup.Gate)
+	text := fmt.Sprintf(`#%[1]s
+[Unit]
+Wants=%[2]s
+After=%[2]s dbus.service polkit.service
+[Service]
+ReadWritePaths=%[3]s -%[4]s
+ExecStartPre=+/bin/sh -c 'chown %[5]s %[3]s/cgroup.kill && install -d -g %[6]s -m 710 %[7]s && install -d -m 1777 %[4]s'
+ExecStopPost=+/bin/sh -c 'rm -f %[8]s; echo 1 >%[3]s/cgroup.kill'
+`, setupMark+root, slice, cgroup.Dir, gate, s.Instance.User, s.Instance.GID, filepath.Dir(gate), cgroup.Gate)
+	if slices.ContainsFunc(s.Plan.Members, Member.outlastsKill) { // for the case that the keeper is killed too
+		var roots []string
+		for _, m := range s.Plan.Members {
+			if m.Listed {
+				roots = append(roots, m.Name)
+			}
+		}
+		words := strings.ReplaceAll(strings.Join(roots, " "), `\`, `\\`)
+		text += fmt.Sprintf("ExecStopPost=-+%s unit stop %s\n", s.Program, words)
+	}
+	// The unit lacks nothing that the old drop-in gives it, so those lines stay.
+	lines := map[string]string{}
+	for _, line := range append(neededLine.FindAllString(old, -1), s.Needs...) {
+		name, _, _ := strings.Cut(line, "=")
+		lines[name] = line + "\n"
+	}
+	return text + strings.Join(slices.Sorted(maps.Values(lines)), "")
+}
+
+func (s Setup) rule(root string, members []Member) string {
+	list, _ := json.Marshal(slices.Sorted(slices.Values(Names(members)))) // cannot fail for a list of strings
+	return fmt.Sprintf(`//%s
+polkit.addRule(function(action, subject) {
+	if (action.id == "org.freedesktop.systemd1.manage-units" && subject.user == "%s" &&
+		%s.indexOf(action.lookup("unit")) >= 0 &&
+		["start", "stop", "reset-failed"].indexOf(action.lookup("verb")) >= 0) return polkit.Result.YES;
+});
+`, setupMark+root, s.Instance.User, list)
+}
+
+// Replace writes the wanted files, and deletes the other ones of old. It returns the former text of each file that
+// it has changed, so that Replace(nil, before) undoes it.
+func Replace(old, wanted Files) (before Files, err error) {
+	all, before := Files{}, Files{}
+	for path := range old {
+		all[path] = ""
+	}
+	maps.Copy(all, wanted)
+	for path, text := range all {
+		b, _, err := smallfile.Read(path)
+		dir := filepath.Dir(path)
+		switch {
+		case err != nil && !errors.Is(err, fs.ErrNotExist):
+			return before, err
+		case string(b) == text:
+			continue
+		case text != "":
+			// polkit does not run as root, so the umask must not hide the rule from it.
+			err = errors.Join(os.MkdirAll(dir, 0o755), os.WriteFile(path, []byte(text), 0o644), os.Chmod(path, 0o644))
+		default:
+			if err = os.Remove(path); dir != rulesFolder {
+				_ = os.Remove(dir) // removes the folder if it is empty, and fails otherwise
+			}
+		}
+		if before[path] = string(b); err != nil {
+			return before, err
+		}
+	}
+	return before, nil
+}

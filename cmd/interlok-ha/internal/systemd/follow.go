@@ -1,0 +1,150 @@
+package systemd
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/internal/units"
+)
+
+// course is what has happened to one unit in this term. A state alone does not show it: a unit is inactive if
+// it was skipped, has ended well, or was stopped.
+type course struct {
+	last    state
+	started bool // whether it got past its conditions
+	up      bool // whether it has been active since it was last inactive
+	ran     bool // whether it has had processes as an active unit since then
+	stopped bool // whether its last end was by a job, as `systemctl stop` queues one
+}
+
+// observe records the next state of the unit. It reports whether the unit has failed and will be started again.
+func (c *course) observe(s state) (crashed bool) {
+	crashed = s.awaitsRestart() && c.last.active == "failed"
+	switch {
+	case s.active == "active":
+		c.started, c.up, c.stopped = true, true, false
+		c.ran = c.ran || s.sub == "running"
+	case s.sub == "start":
+		c.started, c.stopped = true, false
+	case c.up && (s.active == "deactivating" || s.rests()):
+		c.stopped = c.stopped || s.job != "" || c.last.job != ""
+	}
+	if s.rests() {
+		c.up, c.ran = false, false
+	}
+	c.last = s
+	return crashed
+}
+
+func (s state) awaitsRestart() bool { return strings.HasPrefix(s.sub, "auto-restart") }
+
+// phase is what a unit contributes to the service.
+type phase int
+
+const (
+	skipped  phase = iota // it was not started, and did not have to be
+	finished              // it has done a job, or waits for its trigger
+	holding               // it is active without a process
+	working
+	starting
+	interrupted // it is on its way down, or waits for its restart
+	stopped     // somebody has stopped it
+	exited      // it is a daemon, and has ended well by itself
+	failed
+)
+
+// phaseOf returns the phase of a member that is not triggered by another. For a unit that does not work, why
+// completes a sentence that begins with its name.
+func phaseOf(m Member, s state, c course) (p phase, why string) {
+	isJob := m.Type == "oneshot" && !m.RemainAfterExit
+	switch {
+	case s.awaitsRestart():
+		return interrupted, "has ended, and waits for its restart"
+	case isJob && s.sub == "start":
+		return working, ""
+	case s.active == "deactivating" || s.job == "stop":
+		return interrupted, "is stopping"
+	case s.active == "activating" || s.job != "" && s.job != "reload":
+		return starting, ""
+	case s.active == "failed":
+		return failed, "has failed"
+	case s.sub == "exited" && m.Type == "forking" && c.ran: // so it is with a unit made from an init script
+		return failed, "has lost its processes"
+	case !s.rests() && (s.sub == "exited" || m.is(".mount", ".target")):
+		return holding, ""
+	case !s.rests():
+		return working, ""
+	case !c.started && (m.Listed || m.is(".mount")):
+		return failed, "did not start, because one of its conditions or dependencies is not met"
+	case !c.started:
+		return skipped, ""
+	case m.is(".mount"):
+		return failed, "is no longer mounted"
+	case c.stopped:
+		return stopped, "was stopped"
+	case m.Type == "oneshot":
+		return finished, ""
+	}
+	return exited, ""
+}
+
+// verdict is the state of the service as a whole.
+type verdict struct {
+	state units.State
+	why   string
+	over  bool  // whether nothing will work again by itself
+	err   error // nil if the units are not over, or have ended well
+}
+
+// judge derives the state of the service from that of its members. hasProcesses is called for units that are
+// active without a main process.
+func judge(members []Member, states map[string]state, courses map[string]*course, hasProcesses func(string) bool) verdict {
+	v := verdict{state: units.Running}
+	seen := map[phase]bool{}
+	onlyMounts := !slices.ContainsFunc(members, func(m Member) bool { return m.is(".service") })
+	started := onlyMounts
+	for _, m := range members {
+		s := states[m.Name]
+		p, why := phaseOf(m, s, *courses[m.Name])
+		switch {
+		case isOnDemand(m, members) && s.rests():
+			p, why = finished, ""
+		case isOnDemand(m, members) || p == holding && m.is(".service") && hasProcesses(m.Name):
+			p, why = working, ""
+		case p == holding && m.is(".mount") && !onlyMounts:
+			continue // a mount alone is not the service
+		}
+		seen[p] = true
+		started = started || p != skipped && !m.isGroup()
+		if why != "" && (v.why == "" || p == failed) {
+			v.state, v.why = units.Down, m.Name+" "+why
+		}
+		if p == failed {
+			v.why += ": see journalctl -u " + Quote([]string{m.Name})
+			v.over, v.err = true, errors.New(v.why)
+			return v
+		}
+	}
+	switch {
+	case seen[starting] && v.why == "":
+		v.state = units.Starting
+	case seen[starting] || seen[working] || seen[interrupted]:
+	case !started && seen[skipped]:
+		const why = "none of the units has started, because their conditions or dependencies are not met"
+		return verdict{state: units.Down, why: why, over: true, err: errors.New(why)}
+	case seen[exited] || seen[stopped] || !seen[holding]:
+		v.state, v.over = units.Down, true
+		if v.why == "" {
+			v.why = "all units have ended"
+		}
+	}
+	return v
+}
+
+// isOnDemand reports whether m runs only when another member triggers it. Its failure is then left to that
+// trigger: a timer runs it again, and a socket fails in the end.
+func isOnDemand(m Member, members []Member) bool {
+	return !m.Listed && slices.ContainsFunc(members, func(t Member) bool { return slices.Contains(t.Triggers, m.Name) }) &&
+		!slices.ContainsFunc(members, func(t Member) bool { return slices.Contains(t.Pulls, m.Name) })
+}

@@ -1,0 +1,80 @@
+package systemd
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// TestJudge plays the events of systemd, each as UNIT:ActiveState/SubState/job.
+func TestJudge(t *testing.T) {
+	all := map[string]Member{
+		"a":     {Unit: &Unit{Name: "a.service", Type: "notify"}, Listed: true},
+		"b":     {Unit: &Unit{Name: "b.service", Type: "notify"}, Listed: true},
+		"part":  {Unit: &Unit{Name: "part.service", Type: "notify"}},
+		"group": {Unit: &Unit{Name: "group.target"}, Listed: true},
+		"job":   {Unit: &Unit{Name: "job.service", Type: "oneshot"}, Listed: true},
+		"ip":    {Unit: &Unit{Name: "ip.service", Type: "oneshot", RemainAfterExit: true, HasStop: true}, Listed: true},
+		"init":  {Unit: &Unit{Name: "init.service", Type: "forking", RemainAfterExit: true}, Listed: true},
+		"disk":  {Unit: &Unit{Name: "disk.mount"}, Listed: true},
+		"timer": {Unit: &Unit{Name: "timer.timer", Triggers: names("part.service")}, Listed: true},
+	}
+	const (
+		up      = "a:activating/start/start a:active/running/start a:active/running/ "
+		stop    = "a:active/running/stop a:deactivating/stop-sigterm/stop a:inactive/dead/stop a:inactive/dead/ "
+		restart = "a:failed/failed/ a:activating/auto-restart/ "
+	)
+	for events, want := range map[string]string{
+		"a:activating/start/start":       "starting",
+		up:                               "running",
+		up + "a:reloading/reload/reload": "running",
+		up + restart:                     "waiting, 1 crashes",
+		up + restart + up + restart + up: "running, 2 crashes",
+		up + "a:inactive/dead/ a:activating/auto-restart/": "waiting",
+		up + "a:failed/failed/":                            "failed",
+		up + stop:                                          "ended",
+		up + stop + up:                                     "running",
+		up + stop + up + "a:failed/failed/":                "failed",
+		up + stop + "b:active/running/":                    "waiting",
+		up + stop + "ip:active/exited/":                    "ended",
+		up + "a:inactive/dead/ b:active/running/":          "running",
+		up + "a:inactive/dead/ disk:active/mounted/":       "ended",
+		up + "disk:active/mounted/ disk:inactive/dead/":    "failed",
+		"a:inactive/dead/start a:inactive/dead/":           "failed",
+		"group:active/active/ part:inactive/dead/":         "failed",
+		"timer:active/waiting/ part:failed/failed/":        "running",
+		"job:activating/start/start":                       "running",
+		"job:activating/start/start job:inactive/dead/":    "ended",
+		"ip:activating/start/start":                        "starting",
+		"ip:active/exited/":                                "running",
+		"disk:active/mounted/":                             "running",
+		"init:active/exited/":                              "running",
+		"init:active/running/ init:active/exited/":         "failed",
+	} {
+		var members []Member
+		states, courses, crashes := map[string]state{}, map[string]*course{}, 0
+		for _, event := range names(events) {
+			unit, rest, _ := strings.Cut(event, ":")
+			m, f := all[unit], strings.Split(rest, "/")
+			if courses[m.Name] == nil {
+				members, courses[m.Name] = append(members, m), &course{}
+			}
+			if states[m.Name] = (state{f[0], f[1], f[2]}); courses[m.Name].observe(states[m.Name]) {
+				crashes++
+			}
+		}
+		v := judge(members, states, courses, func(string) bool { return false })
+		got := string(v.state)
+		switch {
+		case v.err != nil:
+			got = "failed"
+		case v.over:
+			got = "ended"
+		case crashes > 0:
+			got += fmt.Sprintf(", %d crashes", crashes)
+		}
+		if got != want {
+			t.Errorf("%s: %s (%s), want %s", events, got, v.why, want)
+		}
+	}
+}

@@ -1,0 +1,239 @@
+package systemd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Plan says which units make up the service, and how far the guarantee holds for them.
+type Plan struct {
+	Members  []Member // in the order of their start
+	Findings []Finding
+	// Slice is the slice for which the units are prepared, or "".
+	Slice string
+}
+
+// Member is a unit that runs on the master only.
+type Member struct {
+	*Unit
+	// Root is the unit in failover.workload.unit that this one belongs to. It is empty for a unit that was
+	// prepared by itself, and that a member pulls in.
+	Root   string
+	Listed bool // whether failover.workload.unit names it
+	// Essential is true if an instance does not start unless this unit is prepared. The others are only a
+	// problem, because the `unit setup` of earlier releases did not find them.
+	Essential bool
+}
+
+// Finding is a reason why the guarantee does not hold, or a limit of it.
+type Finding struct {
+	Text    string
+	Remedy  string
+	Refusal bool // false for a limit
+}
+
+func (f Finding) String() string { return strings.TrimSuffix(f.Text+"; "+f.Remedy, "; ") }
+
+// Names returns the names of the members.
+func Names(members []Member) (names []string) {
+	for _, m := range members {
+		names = append(names, m.Name)
+	}
+	return names
+}
+
+// Definitions reads units. [Bus] implements it.
+type Definitions interface {
+	Unit(ctx context.Context, name string) (*Unit, error)
+}
+
+// NoUnitError is returned for a listed unit that systemd cannot load.
+type NoUnitError struct{ Name, LoadState string }
+
+func (e *NoUnitError) Error() string {
+	if e.LoadState == "not-found" {
+		return "this machine has no unit " + e.Name
+	}
+	return "systemd cannot load " + e.Name + ": its state is " + e.LoadState
+}
+
+// planner builds a Plan.
+type planner struct {
+	Plan
+	from  Definitions
+	units map[string]*Unit // all that were read
+}
+
+// NewPlan reads the listed units and all that they start, and examines them.
+func NewPlan(ctx context.Context, from Definitions, listed []string) (*Plan, error) {
+	p := &planner{from: from, units: map[string]*Unit{}}
+	for _, name := range listed {
+		u, err := p.read(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		if u.LoadState != "loaded" {
+			return nil, &NoUnitError{Name: name, LoadState: u.LoadState}
+		}
+		p.add(Member{Unit: u, Root: name, Listed: true, Essential: true})
+	}
+	for i := 0; i < len(p.Members); i++ { // the list grows in the loop
+		if err := p.expand(ctx, p.Members[i]); err != nil {
+			return nil, err
+		}
+	}
+	for _, m := range p.Members {
+		p.examine(m)
+	}
+	p.sort()
+	return &p.Plan, nil
+}
+
+func (p *planner) read(ctx context.Context, name string) (u *Unit, err error) {
+	if u = p.units[name]; u == nil {
+		u, err = p.from.Unit(ctx, name)
+		p.units[name] = u
+	}
+	return u, err
+}
+
+func (p *planner) add(m Member) {
+	if !p.has(m.Name) {
+		p.Members = append(p.Members, m)
+	}
+	if p.Slice == "" && strings.HasPrefix(m.Slice, slicePrefix) {
+		p.Slice = m.Slice
+	}
+}
+
+func (p *Plan) has(name string) bool {
+	return slices.ContainsFunc(p.Members, func(m Member) bool { return m.Name == name })
+}
+
+// expand adds the units that belong to the member m.
+func (p *planner) expand(ctx context.Context, m Member) error {
+	related := slices.Concat(m.Triggers, m.Pulls)
+	if m.isGroup() {
+		related = append(related, m.Parts...)
+	}
+	for _, name := range related {
+		if !hasType(name, ".service", ".socket", ".timer", ".path", ".target", ".mount") {
+			continue
+		}
+		u, err := p.read(ctx, name)
+		if err != nil {
+			return err
+		}
+		direct := slices.Contains(m.Triggers, name) || m.is(".target") && !u.is(".target", ".mount")
+		switch {
+		case u.LoadState != "loaded":
+		case direct:
+			p.add(Member{Unit: u, Root: m.Root, Essential: m.Essential})
+		case belongs(u, m.Unit):
+			p.add(Member{Unit: u, Root: m.Root})
+		case p.Slice != "" && u.prepared(p.Slice):
+			p.add(Member{Unit: u})
+		}
+	}
+	return nil
+}
+
+// belongs reports whether the unit u, which the member m pulls in, is certainly a part of the service.
+func belongs(u, m *Unit) bool {
+	if u.is(".mount") || ofMachine(u) {
+		return false
+	}
+	return m.isGroup() || slices.Contains(m.Parts, u.Name) || slices.Contains(u.Triggers, m.Name)
+}
+
+// systemFolders are mounted on each machine for itself.
+var systemFolders = []string{"/", "/boot", "/etc", "/home", "/run", "/tmp", "/usr", "/var", "/var/log", "/var/tmp"}
+
+// ofMachine reports whether the unit belongs to the operating system, so that each machine needs its own.
+func ofMachine(u *Unit) bool {
+	if u.is(".mount") {
+		return !u.Mount.Defined || slices.Contains(systemFolders, u.Mount.Where)
+	}
+	ofSystemd := strings.HasPrefix(u.Name, "systemd-") && !strings.HasPrefix(u.Name, "systemd-nspawn@")
+	return u.Special || ofSystemd || strings.HasPrefix(u.Name, "dbus.") || strings.HasPrefix(u.Name, "dbus-broker.")
+}
+
+// sort puts the members in the order of their start: that of their After=, and otherwise mounts first and the
+// others as they are listed.
+func (p *planner) sort() {
+	var sorted []Member
+	seen := map[string]bool{}
+	var visit func(m Member)
+	visit = func(m Member) {
+		if seen[m.Name] {
+			return
+		}
+		seen[m.Name] = true
+		for _, before := range p.Members {
+			if slices.Contains(m.After, before.Name) {
+				visit(before)
+			}
+		}
+		sorted = append(sorted, m)
+	}
+	for _, m := range append(p.Mounts(), p.Members...) {
+		visit(m)
+	}
+	p.Members = sorted
+}
+
+// Mounts returns the members that are mounts.
+func (p *Plan) Mounts() []Member {
+	return slices.DeleteFunc(slices.Clone(p.Members), func(m Member) bool { return !m.is(".mount") })
+}
+
+// Refusals returns the findings that are not mere limits.
+func (p *Plan) Refusals() []Finding {
+	return slices.DeleteFunc(slices.Clone(p.Findings), func(f Finding) bool { return !f.Refusal })
+}
+
+// Unprepared returns the members on which the files of `unit setup` have no effect.
+func (p *Plan) Unprepared() []Member {
+	return slices.DeleteFunc(slices.Clone(p.Members), func(m Member) bool { return m.prepared(p.Slice) })
+}
+
+// Startable returns an error if an instance could not kill the units that it starts.
+func (p *Plan) Startable() error {
+	for _, m := range p.Members {
+		if m.Essential && m.is(".service", ".mount") && m.Slice != p.Slice {
+			return fmt.Errorf("%s could run on several machines: it is not prepared", m.Name)
+		}
+	}
+	if p.Slice == "" {
+		return fmt.Errorf("%s starts no service that is prepared", cmp.Or(p.Members[0].Root, p.Members[0].Name))
+	}
+	return nil
+}
+
+// InEffect returns an error unless all members are prepared. Call it after the files of `unit setup` are written.
+func (p *Plan) InEffect() error {
+	if p.Slice == "" && !slices.ContainsFunc(p.Members, func(m Member) bool { return m.is(".service", ".mount") }) {
+		return fmt.Errorf("refused: %s starts no service; name a service", p.Members[0].Name)
+	}
+	for _, m := range p.Members {
+		if !m.prepared(p.Slice) || m.Persistent {
+			return fmt.Errorf("refused: another drop-in of %s overrides interlok-ha.conf; remove its Slice=, its "+
+				"Persistent= or its empty condition, which `systemctl cat %s` shows", m.Name, Quote([]string{m.Name}))
+		}
+	}
+	return nil
+}
+
+// Quote joins the names of units for a shell.
+func Quote(names []string) string {
+	words := slices.Clone(names)
+	for i, name := range words {
+		if strings.Contains(name, `\`) {
+			words[i] = "'" + name + "'"
+		}
+	}
+	return strings.Join(words, " ")
+}

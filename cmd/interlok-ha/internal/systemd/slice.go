@@ -1,0 +1,41 @@
+package systemd
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/workload"
+)
+
+// slicePrefix is the name prefix of the slices that `unit setup` creates. An instance refuses units in any other
+// slice, because it ends units by killing their whole slice.
+const slicePrefix = "interlok_ha"
+
+// SliceOf returns the name of the slice for the units that an instance manages. Dashes are replaced, because
+// systemd treats them as separators between nested slices.
+func SliceOf(instance string) string {
+	name := strings.NewReplacer("-", "_", "@", "_", `\`, "_").Replace(strings.TrimSuffix(instance, ".service"))
+	if !strings.HasPrefix(name, slicePrefix) {
+		name = slicePrefix + "_" + name
+	}
+	return name + ".slice"
+}
+
+// CgroupOf returns the cgroup of a slice, with the path of its gate. Other users cannot plant a socket there: only
+// root can create /run/<slice>, and only root and the instance's group can enter it.
+func CgroupOf(slice string) workload.Cgroup {
+	return workload.Cgroup{
+		Dir:  CgroupFolder(slice),
+		Gate: filepath.Join("/run", strings.TrimSuffix(slice, ".slice"), "units", "gate"),
+	}
+}
+
+// CgroupFolder returns the folder of a cgroup in the file system.
+func CgroupFolder(name string) string {
+	root := "/sys/fs/cgroup/unified" // mount point of cgroup 2 where cgroup 1 is mounted too
+	if _, err := os.Stat(root); err != nil {
+		root = "/sys/fs/cgroup"
+	}
+	return filepath.Join(root, name)
+}

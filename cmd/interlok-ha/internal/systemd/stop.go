@@ -1,0 +1,142 @@
+package systemd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/interlok-ha/interlok-ha/internal/units"
+)
+
+// mountedError is an error of Stop that leaves it open whether all is unmounted.
+type mountedError struct{ error }
+
+func (mountedError) Is(target error) bool { return target == units.ErrMounted }
+
+// Stop implements [units.Driver].
+func (d *Driver) Stop(ctx context.Context, scope units.Scope) error {
+	states, err := d.stop(ctx, scope)
+	if err == nil {
+		return d.failedStops(ctx, states)
+	}
+	if slices.ContainsFunc(d.plan.Mounts(), func(m Member) bool { return states == nil || !states[m.Name].rests() }) {
+		return mountedError{err}
+	}
+	return err
+}
+
+// stop stops the members and returns their last known states, or nil.
+//
+// Daemons stop side by side, as far as their After= allows. A unit with state stops alone: after all that started
+// later, and before all that started earlier.
+func (d *Driver) stop(ctx context.Context, scope units.Scope) (states map[string]state, err error) {
+	if err = d.refresh(ctx); err == nil {
+		states, err = d.look(ctx)
+	}
+	members := d.managed()
+	slices.Reverse(members)
+	// Triggers go first, so that they start nothing anew.
+	order := slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return !m.isTrigger() })
+	order = append(order, slices.DeleteFunc(members, Member.isTrigger)...)
+	var queued []Member
+	settle := func() {
+		if err == nil && len(queued) > 0 {
+			states, err = d.stopped(ctx, queued)
+		}
+		queued = nil
+	}
+	for _, m := range order {
+		if !isDue(m, states[m.Name], scope) {
+			continue
+		}
+		alone := m.hasState() && states[m.Name].sub != "running"
+		if alone {
+			settle()
+		}
+		if err == nil {
+			err = d.queueStop(ctx, m)
+		}
+		if queued = append(queued, m); alone {
+			settle()
+		}
+	}
+	settle()
+	return states, err
+}
+
+// isDue reports whether a member in the state s has to be stopped.
+func isDue(m Member, s state, scope units.Scope) bool {
+	switch {
+	case scope == units.Leftovers:
+		return !s.rests()
+	case scope == units.Processes && (m.is(".mount", ".target") || s.sub == "exited"):
+		return false
+	}
+	return !s.rests() || s.job != ""
+}
+
+func (d *Driver) queueStop(ctx context.Context, m Member) error {
+	mode := "replace"
+	// In a shutdown systemd would unmount only after the instance has ended, which waits for the unmount.
+	if m.is(".mount") && managerProperty[string](ctx, d.bus, "SystemState") == "stopping" {
+		mode = "ignore-dependencies"
+	}
+	if err := d.bus.manager(ctx, "StopUnit", m.Name, mode).Err; err != nil {
+		return fmt.Errorf("cannot stop %s: %w", m.Name, err)
+	}
+	return nil
+}
+
+// settle waits until none of the members has a job. It returns their last known states, or nil.
+func (d *Driver) settle(ctx context.Context, members []Member) (map[string]state, error) {
+	for {
+		states, err := d.look(ctx)
+		i := slices.IndexFunc(members, func(m Member) bool { return states[m.Name].job != "" })
+		if err != nil || i < 0 {
+			return states, err
+		}
+		if d.await(ctx); ctx.Err() != nil {
+			return states, fmt.Errorf("%s takes too long to %s", members[i].Name, states[members[i].Name].job)
+		}
+	}
+}
+
+// stopped waits for the stop jobs of the members, and returns an error if one is still active.
+func (d *Driver) stopped(ctx context.Context, members []Member) (map[string]state, error) {
+	states, err := d.settle(ctx, members)
+	for _, m := range members {
+		switch {
+		case err != nil || states[m.Name].rests():
+		case m.is(".mount"):
+			err = fmt.Errorf("%s cannot be unmounted: end what uses it, which `fuser -vm %[1]s` lists", m.Mount.Where)
+		default:
+			err = fmt.Errorf("%s does not stop: see journalctl -u %s", m.Name, Quote([]string{m.Name}))
+		}
+	}
+	return states, err
+}
+
+// exitedNormally is CLD_EXITED, the value of ExecMainCode for a process that no signal has ended.
+const exitedNormally = 1
+
+// failedStops returns an error for each unit whose ExecStop= has not undone what the unit had set up. systemd
+// remembers that until the operator resets the unit, so it also outlasts this process.
+func (d *Driver) failedStops(ctx context.Context, states map[string]state) (failures error) {
+	for _, m := range d.plan.Members {
+		if states[m.Name].active != "failed" || !m.RemainAfterExit || !m.HasStop || m.Type == "forking" {
+			continue
+		}
+		p, err := d.bus.properties(ctx, m.Name)
+		if err != nil {
+			return err
+		}
+		wasActive := get[uint64](p, "ActiveEnterTimestampMonotonic") >= get[uint64](p, "InactiveExitTimestampMonotonic")
+		endedWell := get[int32](p, "ExecMainCode") == exitedNormally && get[int32](p, "ExecMainStatus") == 0
+		if wasActive && (m.Type == "oneshot" || endedWell) {
+			failures = errors.Join(failures, fmt.Errorf("the ExecStop= of %s has failed: undo by hand what it left, "+
+				"then run systemctl reset-failed %s", m.Name, Quote([]string{m.Name})))
+		}
+	}
+	return failures
+}

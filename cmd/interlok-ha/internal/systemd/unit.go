@@ -1,0 +1,210 @@
+package systemd
+
+import (
+	"bytes"
+	"context"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/internal/smallfile"
+)
+
+// Unit is the definition of a unit, as far as the guarantee depends on it.
+type Unit struct {
+	Name      string // the real name, not an alias
+	LoadState string
+	Special   bool // whether systemd.special(7) describes it, as it does network-online.target
+
+	Pulls    []string // units that systemd starts with this one
+	PulledBy []string // units that start or trigger this one
+	Parts    []string // units that are PartOf= this one
+	Triggers []string
+	After    []string
+
+	Slice      string
+	Conditions []string // paths that must exist for a start
+
+	// These fields describe a service.
+	Type, User, PAMName string
+	RemainAfterExit     bool
+	Start, Around       []Command // ExecStart=, and ExecStartPre= with ExecStartPost=
+	HasStop             bool      // whether it has an ExecStop=
+
+	Accept     bool // of a socket
+	Persistent bool // of a timer
+	Mount      Mount
+}
+
+// Command is a command of a service.
+type Command struct {
+	Args    []string
+	MayFail bool   // whether it is written with "-"
+	Script  string // the text of the program, if that is a shell script
+}
+
+// Mount is a mount as its files define it. systemd's own properties are not used for this, because they change
+// to the kernel's values while the file system is mounted.
+type Mount struct {
+	Where, What, Type string
+	Options           []string
+	Lazy              bool
+	Defined           bool // false for a mount that systemd only found
+	InFstab           bool
+}
+
+// execProperty is an element of a property such as ExecStart.
+type execProperty struct {
+	Path         string
+	Args         []string
+	MayFail      bool
+	Began        uint64
+	BeganMono    uint64
+	Ended        uint64
+	EndedMono    uint64
+	PID          uint32
+	Code, Status int32
+}
+
+// Unit reads the definition of a unit.
+func (b *Bus) Unit(ctx context.Context, name string) (*Unit, error) {
+	p, err := b.properties(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	u := &Unit{
+		Name:            get[string](p, "Id"),
+		LoadState:       get[string](p, "LoadState"),
+		Special:         slices.Contains(p.words("Documentation"), "man:systemd.special(7)"),
+		Pulls:           p.words("Requires", "BindsTo", "Wants", "Upholds"),
+		PulledBy:        p.words("RequiredBy", "BoundBy", "WantedBy", "UpheldBy", "TriggeredBy"),
+		Parts:           p.words("ConsistsOf"),
+		Triggers:        p.words("Triggers"),
+		After:           p.words("After"),
+		Slice:           get[string](p, "Slice"),
+		User:            get[string](p, "User"),
+		PAMName:         get[string](p, "PAMName"),
+		RemainAfterExit: get[bool](p, "RemainAfterExit"),
+		Start:           commands(p, "ExecStart"),
+		Around:          append(commands(p, "ExecStartPre"), commands(p, "ExecStartPost")...),
+		HasStop:         len(get[[]execProperty](p, "ExecStop")) > 0,
+		Accept:          get[bool](p, "Accept"),
+		Persistent:      get[bool](p, "Persistent"),
+	}
+	for _, names := range [][]string{u.Pulls, u.Parts, u.Triggers, u.After} {
+		slices.Sort(names) // systemd returns them in any order
+	}
+	type condition struct {
+		Kind            string
+		Trigger, Negate bool
+		Argument        string
+		Result          int32
+	}
+	for _, c := range get[[]condition](p, "Conditions") {
+		if c.Kind == "ConditionPathExists" && !c.Trigger && !c.Negate {
+			u.Conditions = append(u.Conditions, c.Argument)
+		}
+	}
+	if u.is(".mount") {
+		u.Mount = readMount(p)
+	} else {
+		u.Type = get[string](p, "Type")
+	}
+	return u, nil
+}
+
+var shellScript = regexp.MustCompile(`^#![^\n]*[/ ](a|ba|da|k|z)?sh\b`)
+
+func commands(p properties, name string) (list []Command) {
+	for _, e := range get[[]execProperty](p, name) {
+		c := Command{Args: append([]string{e.Path}, e.Args[min(1, len(e.Args)):]...), MayFail: e.MayFail}
+		if text, _, _ := smallfile.Read(e.Path); shellScript.Match(text) {
+			c.Script = string(text)
+		} else if len(c.Args) > 1 && shellScript.MatchString("#! "+e.Path) {
+			if text, _, _ = smallfile.Read(c.Args[1]); bytes.IndexByte(text, 0) < 0 {
+				c.Script = string(text)
+			}
+		}
+		list = append(list, c)
+	}
+	return list
+}
+
+func readMount(p properties) Mount {
+	fragment := get[string](p, "FragmentPath")
+	values := assignments(append([]string{fragment}, p.words("DropInPaths")...))
+	return Mount{
+		Where:   get[string](p, "Where"),
+		What:    values["What"],
+		Type:    values["Type"],
+		Options: strings.Split(values["Options"], ","),
+		Lazy:    get[bool](p, "LazyUnmount"),
+		Defined: fragment != "",
+		InFstab: get[string](p, "SourcePath") == "/etc/fstab",
+	}
+}
+
+// assignments returns the last value that the files assign to each name, as in NAME=VALUE. It skips files that
+// it cannot read.
+func assignments(files []string) map[string]string {
+	values := map[string]string{}
+	for _, file := range files {
+		text, _, _ := smallfile.Read(file)
+		for line := range strings.Lines(strings.ReplaceAll(string(text), "\\\n", " ")) {
+			name, value, ok := strings.Cut(strings.TrimSpace(line), "=")
+			if ok && !strings.HasPrefix(name, "#") && !strings.HasPrefix(name, ";") {
+				values[strings.TrimSpace(name)] = strings.TrimSpace(value)
+			}
+		}
+	}
+	return values
+}
+
+// is reports whether the unit has one of the given types, such as ".mount".
+func (u *Unit) is(types ...string) bool { return hasType(u.Name, types...) }
+
+func hasType(name string, types ...string) bool { return slices.Contains(types, path.Ext(name)) }
+
+func (u *Unit) isTrigger() bool { return u.is(".socket", ".timer", ".path") }
+
+// isGroup reports whether the unit has no work of its own, and only stands for others. That is so for a target,
+// and for a service such as Debian's postgresql.service.
+func (u *Unit) isGroup() bool {
+	works := slices.ContainsFunc(u.Start, func(c Command) bool {
+		return !slices.Contains([]string{"true", "echo"}, path.Base(c.Args[0]))
+	})
+	return u.is(".target") || u.Type == "oneshot" && !works && !u.HasStop
+}
+
+// outlastsKill reports whether the unit has an effect after its processes are killed.
+func (u *Unit) outlastsKill() bool { return u.hasState() || u.isTrigger() }
+
+// hasState reports whether the unit sets something up that lasts until it is stopped.
+func (u *Unit) hasState() bool { return u.is(".mount") || u.RemainAfterExit && !u.isGroup() }
+
+// prepared reports whether the drop-in of `unit setup` for the given slice is in effect.
+func (u *Unit) prepared(slice string) bool {
+	inSlice := u.Slice == slice || !u.is(".service", ".mount")
+	return inSlice && slices.Contains(u.Conditions, CgroupOf(slice).Gate)
+}
+
+// sharedTypes are the file systems that several machines may mount at once, or that are not stored at all.
+var sharedTypes = []string{
+	"nfs", "nfs4", "cifs", "smb3", "ceph", "glusterfs", "lustre", "9p", "virtiofs", "davfs", "sshfs", "fuse", "tmpfs",
+}
+
+// Exclusive reports whether a second mount could destroy the file system. That is assumed of whatever is not known
+// to be safe.
+func (m Mount) Exclusive() bool {
+	kind, _, _ := strings.Cut(m.Type, ".")
+	switch {
+	case slices.Contains(m.Options, "bind") || slices.Contains(m.Options, "rbind"):
+		return false
+	case strings.HasPrefix(m.What, "/dev/"):
+		return true
+	case kind == "" || kind == "auto": // mount(8) takes these two forms for NFS and SMB
+		return !strings.HasPrefix(m.What, "//") && (path.IsAbs(m.What) || !strings.Contains(m.What, ":/"))
+	}
+	return !slices.Contains(sharedTypes, kind)
+}

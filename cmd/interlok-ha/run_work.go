@@ -1,0 +1,104 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/systemd"
+	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/internal/smallfile"
+	"github.com/interlok-ha/interlok-ha/internal/units"
+	"github.com/interlok-ha/interlok-ha/workload"
+)
+
+// masterWork is what `run` runs on the master.
+type masterWork struct {
+	command []string
+	environ []string
+	cgroup  workload.Cgroup
+	units   units.Driver // nil unless failover.workload.unit is set
+}
+
+// workOf checks that this instance can end what it runs: the command, its containers, or the units.
+func (a *app) workOf(ctx context.Context, s *config.Settings, command []string) (w masterWork, err error) {
+	w = masterWork{command: command, environ: a.environ}
+	switch {
+	case !s.Election.Candidate: // a witness ignores the units or the cgroup in the shared settings
+	case len(s.Units) > 0 && len(command) > 0:
+		err = usageError("both a COMMAND and failover.workload.unit are given, but only one of them can run",
+			"keep one of the two")
+	case len(s.Units) > 0:
+		err = w.useUnits(ctx, s)
+	case s.Workload.Cgroup != "":
+		w.cgroup, err = containerCgroup(s.Workload.Cgroup)
+	}
+	return w, err
+}
+
+// useUnits makes `unit run` the command, which keeps the gate open.
+func (w *masterWork) useUnits(ctx context.Context, s *config.Settings) error {
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	driver, err := openUnits(ctx, s)
+	if err != nil {
+		return err
+	}
+	w.cgroup = systemd.CgroupOf(driver.Plan().Slice)
+	if err := w.cgroup.Check(); err != nil {
+		driver.Close()
+		return usageError(fmt.Sprintf("the units could not be ended: %v", err),
+			"start the instance with systemctl, as the user of its unit")
+	}
+	w.units = driver
+	w.command = append([]string{self, "unit", "run"}, s.Units...)
+	w.environ = append(slices.Clone(w.environ), gateVariable+"="+w.cgroup.Gate)
+	return nil
+}
+
+// containerCgroup returns the cgroup that failover.workload.cgroup names.
+func containerCgroup(name string) (cgroup workload.Cgroup, _ error) {
+	if err := systemd.CheckCgroup2(); err != nil {
+		return cgroup, usageError("failover.workload.cgroup: its processes could not be ended: "+err.Error(),
+			"boot with systemd.unified_cgroup_hierarchy=1")
+	}
+	own, _, _ := smallfile.Read("/proc/self/cgroup")
+	runsIn := func(name string) bool {
+		return bytes.Contains(bytes.ReplaceAll(own, []byte("\n"), []byte("/")), []byte("0::/"+name+"/"))
+	}
+	cgroup.Dir = systemd.CgroupFolder(name)
+	if runsIn(name) {
+		return cgroup, usageError("failover.workload.cgroup: this instance runs in "+cgroup.Dir+
+			", and would kill itself and all else there", "name a cgroup for the containers alone, such as orders.slice")
+	}
+	if twin := dockerTwin(name); twin != "" && !runsIn(twin) {
+		if _, err := os.Stat(systemd.CgroupFolder("system.slice")); err == nil {
+			cgroup.Twin = systemd.CgroupFolder(twin)
+		}
+	}
+	if err := cgroup.Check(); err != nil {
+		return cgroup, usageError(fmt.Sprintf("failover.workload.cgroup: its processes could not be ended: %v", err),
+			"run the instance as root, as Docker is")
+	}
+	return cgroup, nil
+}
+
+// dockerTwin returns where the containers for the named cgroup lie with Docker's driver cgroupfs, which takes a
+// name without a leading slash as relative to the slice of the daemon. It returns "" if that place could belong to
+// a unit of the machine.
+func dockerTwin(name string) string {
+	base := path.Base(name)
+	switch ext := path.Ext(base); {
+	case ext == ".slice" && !strings.HasPrefix(base, "system-"):
+		return "system.slice/" + base // the settings have expanded a-b.slice to a.slice/a-b.slice
+	case !strings.Contains(name, "."):
+		return "system.slice/" + name
+	}
+	return ""
+}
