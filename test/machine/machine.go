@@ -273,3 +273,9 @@ func (m *Machine) Processes(cgroup string) (pids []int) {
 	})
 	return pids
 }
+
+// Mounted reports whether the machine has a file system at the given folder.
+func (m *Machine) Mounted(folder string) bool {
+	mounts, _ := os.ReadFile(fmt.Sprintf("/proc/%d/mountinfo", m.leader)) // a machine that is off has none
+	return bytes.Contains(mounts, []byte(" "+folder+" "))
+}
