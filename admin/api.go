@@ -123,6 +123,7 @@ func (a *api) routes() []route {
 		{"POST", "/v1/promote", operationHandler(a, func(ctx context.Context, b promoteBody) (any, error) { return a.respond(a.Node.Promote(ctx, b.Force)) })},
 		{"POST", "/v1/maintenance", operationHandler(a, a.maintenance)},
 		{"POST", "/v1/forget", operationHandler(a, a.forget)},
+		{"POST", "/v1/fence/confirm", operationHandler(a, a.confirmFence)},
 		{"GET", "/v1/wait", a.workers.limit(a.wait)},
 		{"GET", "/v1/openapi.json", a.openAPI},
 		{"GET", "/metrics", a.sendMetrics},

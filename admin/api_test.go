@@ -73,6 +73,8 @@ func TestRoutes(t *testing.T) {
 		{"POST", "/v1/maintenance", `{"on":true,"for":"9999999h"}`, 400, ""},
 		{"POST", "/v1/forget", `{"name":"c"}`, 200, "forget c"},
 		{"POST", "/v1/forget", `{}`, 400, ""},
+		{"POST", "/v1/fence/confirm", `{"name":"c"}`, 200, "confirm c"},
+		{"POST", "/v1/fence/confirm", `{}`, 400, ""},
 	} {
 		node := newFakeNode()
 		w := ask(node, tt.method, tt.path, tt.body)

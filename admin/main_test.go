@@ -105,6 +105,10 @@ func (n *fakeNode) History(context.Context) History {
 
 func (n *fakeNode) Forget(_ context.Context, name string) error { return n.order("forget " + name) }
 
+func (n *fakeNode) ConfirmFence(_ context.Context, name string) error {
+	return n.order("confirm " + name)
+}
+
 func (n *fakeNode) Maintenance(_ context.Context, d time.Duration) error {
 	return n.order("maintenance " + d.String())
 }

@@ -200,8 +200,9 @@ var problemTable = []ProblemEntry{
 	{
 		Code:    ProblemFence,
 		Meaning: "The service waits, because `failover.fence.command` fails or still runs.",
-		Remedy:  "Repair the command, or start the previous master again.",
-		Manual:  "operating.md#fence-the-last-master",
+		Remedy: "Repair the command, start the previous master again, " +
+			"or switch it off and run `interlok-ha fence confirm NAME`.",
+		Manual: "operating.md#fence-the-last-master",
 	},
 	{
 		Code:    ProblemUnit,

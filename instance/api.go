@@ -27,6 +27,9 @@ func (a api) Subscribe(ctx context.Context) <-chan admin.Event {
 // RecordOrder adds to the history that a user has changed something through the API, for example by a drain.
 func (a api) RecordOrder(what string) { a.history.RecordChange(what) }
 
+// ConfirmFence implements `interlok-ha fence confirm`.
+func (a api) ConfirmFence(_ context.Context, name string) error { return a.fence.Confirm(name) }
+
 // Wait implements `interlok-ha wait`.
 func (a api) Wait(ctx context.Context, pid int) (map[string]string, error) {
 	return a.command.Wait(ctx, pid)

@@ -45,6 +45,7 @@ func (n *Node) openWork() (err error) {
 		Epoch:    func() uint64 { return n.manager.Guard().Epoch() },
 		Unfenced: n.history.Unfenced,
 		Fenced:   n.history.RecordFenced,
+		Record:   n.history.RecordChange,
 		Log:      n.o.Log,
 	})
 	n.work, err = work.New(n.workConfig())

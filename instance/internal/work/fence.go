@@ -31,6 +31,7 @@ type FenceConfig struct {
 	Epoch    func() uint64                          // returns the present epoch
 	Unfenced func(ctx context.Context) []admin.Term // returns the terms whose master may still work
 	Fenced   func()                                 // records that all of them are fenced
+	Record   func(what string)                      // adds a fence to the history
 	Log      zerolog.Logger
 }
 
@@ -54,6 +55,8 @@ type Fence struct {
 
 	mu     sync.Mutex // guards the fields below
 	cancel func()     // stops waiting for failover.fence.command; nil if this master does not wait for it
+
+	awaited []awaited // the earlier masters of the present wait, or of the last one
 }
 
 // Open fences all earlier masters in the background, and then calls the work callback. If fencing is not
@@ -70,9 +73,7 @@ func (f *Fence) Open(epoch uint64, work func(epoch uint64)) {
 	f.mu.Unlock()
 	go func() {
 		defer cancel()
-		for _, old := range f.cfg.Unfenced(ctx) {
-			f.run(ctx, old)
-		}
+		f.fenceAll(ctx, f.cfg.Unfenced(ctx))
 		if _, err := f.cfg.View(); err != nil { // this instance has ended without a hand-over
 			f.Close()
 		}
@@ -128,6 +129,7 @@ func (f *Fence) run(ctx context.Context, old admin.Term) {
 		command := append(slices.Clone(f.cfg.Settings.Fence), old.Instance, old.Address)
 		if err = workload.Notify(ctx, fenceTimeout, command, f.cfg.Environ); err == nil {
 			log.Info().Msg("The previous master is fenced")
+			f.cfg.Record("fence of " + old.Instance + " by failover.fence.command")
 		} else if ctx.Err() == nil {
 			f.failed.Store(new(err.Error()))
 			log.Error().Err(err).

@@ -1,0 +1,26 @@
+package main
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+)
+
+func (a *app) fenceVerb() *cobra.Command {
+	confirm := a.orderCommand(&cobra.Command{
+		Use:   "confirm NAME",
+		Short: "Declare that the machine of the previous master is off",
+		Long: `Declare that the machine of the previous master is off, when
+failover.fence.command cannot find that out. Run it on the master that waits for
+the fence, which then starts its work. If the machine is in fact running, both
+may write to a shared disk and destroy its file system.`,
+		Args: cobra.ExactArgs(1),
+	}, func(cmd *cobra.Command, c *admin.Client) (admin.Status, string, error) {
+		name := cmd.Flags().Arg(0)
+		s, err := c.ConfirmFence(cmd.Context(), name)
+		return s, "no longer waits for the fence of " + name, err
+	})
+	cmd := &cobra.Command{Use: "fence", Short: "Confirm by hand that the previous master is off"}
+	cmd.AddCommand(confirm)
+	return cmd
+}

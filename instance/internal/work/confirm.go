@@ -1,0 +1,83 @@
+package work
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
+	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
+)
+
+// awaited is an earlier master for whose fence this master waits.
+type awaited struct {
+	admin.Term
+	ctx context.Context // ends when it is fenced, or the wait is given up
+	end func()
+}
+
+// fenceAll fences the masters of the given terms, one after the other. It skips those that the operator confirms.
+func (f *Fence) fenceAll(ctx context.Context, terms []admin.Term) {
+	var all []awaited
+	for _, t := range terms {
+		a := awaited{Term: t}
+		a.ctx, a.end = context.WithCancel(ctx)
+		all = append(all, a)
+	}
+	f.mu.Lock()
+	if ctx.Err() == nil { // otherwise the list may be that of a later term
+		f.awaited = all
+	}
+	f.mu.Unlock()
+	for _, a := range all {
+		f.run(a.ctx, a.Term)
+		a.end()
+	}
+}
+
+// Confirm takes the operator's word that the machine of an earlier master is off, in place of a fence. That
+// counts only for the present wait, so an old confirmation cannot let a later master skip its fence.
+func (f *Fence) Confirm(name string) error {
+	v, err := f.cfg.View()
+	if err != nil {
+		return apierror.Unavailable(err)
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	var named []awaited
+	var others []string
+	for _, a := range f.awaited {
+		switch {
+		case a.ctx.Err() != nil:
+		case a.Instance == name:
+			named = append(named, a)
+		default:
+			others = append(others, a.Instance)
+		}
+	}
+	isAlive := func(a awaited) bool {
+		return slices.ContainsFunc(v.Peers, func(p election.PeerView) bool {
+			return p.ID.String() == a.ID && p.Age < f.cfg.Settings.Down()
+		})
+	}
+	switch master := roles.Followed(v).Name; {
+	case slices.ContainsFunc(named, isAlive):
+		return apierror.New(admin.KindRefused, name+" is not off: its heartbeats arrive, and its work has not ended",
+			"switch it off, or see what `interlok-ha status` says there")
+	case len(named) > 0:
+	case len(others) > 0:
+		return apierror.New(admin.KindRefused, "this master does not wait for the fence of "+name,
+			"it waits for that of "+strings.Join(others, ", "))
+	case master != "" && !roles.IsMaster(v.State):
+		return apierror.New(admin.KindRefused, "only the master waits for a fence", "confirm it on "+master)
+	default:
+		return apierror.New(admin.KindRefused, "this instance waits for no fence",
+			"confirm it on the next master, once its status has the problem fence")
+	}
+	for _, a := range named {
+		a.end()
+	}
+	return nil
+}
