@@ -124,6 +124,7 @@ func (a *api) routes() []route {
 		{"POST", "/v1/maintenance", operationHandler(a, a.maintenance)},
 		{"POST", "/v1/forget", operationHandler(a, a.forget)},
 		{"POST", "/v1/fence/confirm", operationHandler(a, a.confirmFence)},
+		{"POST", "/v1/acknowledge", operationHandler(a, a.acknowledge)},
 		{"GET", "/v1/wait", a.workers.limit(a.wait)},
 		{"GET", "/v1/openapi.json", a.openAPI},
 		{"GET", "/metrics", a.sendMetrics},

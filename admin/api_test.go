@@ -75,6 +75,7 @@ func TestRoutes(t *testing.T) {
 		{"POST", "/v1/forget", `{}`, 400, ""},
 		{"POST", "/v1/fence/confirm", `{"name":"c"}`, 200, "confirm c"},
 		{"POST", "/v1/fence/confirm", `{}`, 400, ""},
+		{"POST", "/v1/acknowledge", "", 200, "acknowledge"},
 	} {
 		node := newFakeNode()
 		w := ask(node, tt.method, tt.path, tt.body)

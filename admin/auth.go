@@ -36,7 +36,10 @@ var public = map[string]bool{
 
 // operationPaths contains the paths of operations, such as a switchover. Each operation that is requested
 // over TCP is logged.
-var operationPaths = map[string]bool{"/v1/switchover": true, "/v1/drain": true, "/v1/resume": true, "/v1/promote": true, "/v1/maintenance": true, "/v1/forget": true, "/v1/fence/confirm": true}
+var operationPaths = map[string]bool{
+	"/v1/switchover": true, "/v1/drain": true, "/v1/resume": true, "/v1/promote": true, "/v1/maintenance": true,
+	"/v1/forget": true, "/v1/acknowledge": true, "/v1/fence/confirm": true,
+}
 
 func newAuth(next http.Handler, s *Server, l *tcpListener) *authMiddleware {
 	m := &authMiddleware{next: next, s: s, l: l, cross: http.NewCrossOriginProtection(), hosts: map[string]bool{"localhost": true}, rejects: map[string]zerolog.Logger{}}

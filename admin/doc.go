@@ -17,6 +17,7 @@
 //	POST /v1/maintenance  {"on":true,"for":"30m"}        Status; for is 30m by default
 //	POST /v1/forget       {"name":"c"}                   Status; c is silent and will not return
 //	POST /v1/fence/confirm {"name":"a"}                  Status; the machine of the earlier master a is off
+//	POST /v1/acknowledge                                 Status; clears the problems entries-lost and notify
 //	GET  /v1/cache                      CacheStats: the names, and how complete they are here
 //	GET  /v1/cache/{cache}              CachePage: after=KEY limit=100 state=in-flight|done|failed
 //	                                    workflow=NAME orphans=1; next is after= of the next page;

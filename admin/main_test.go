@@ -103,6 +103,8 @@ func (n *fakeNode) History(context.Context) History {
 	return History{Terms: []Term{{Left: Left{InFlight: 1, Messages: []string{"order-17"}}}}, Changes: []Change{}, Instance: "a", Unheard: []string{}}
 }
 
+func (n *fakeNode) Acknowledge(context.Context) error { return n.order("acknowledge") }
+
 func (n *fakeNode) Forget(_ context.Context, name string) error { return n.order("forget " + name) }
 
 func (n *fakeNode) ConfirmFence(_ context.Context, name string) error {

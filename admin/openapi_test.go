@@ -114,6 +114,8 @@ var operations = []operation{
 	{path: "/v1/promote", methods: "POST", summary: "Claim mastership; with force also without the votes it needs. yes is ignored", body: promoteBody{}, answers: map[int]any{200: Status{}}, tries: []try{{"/v1/promote", `{"force":true,"yes":true}`, 200}}},
 	{path: "/v1/maintenance", methods: "POST", summary: "Nobody claims for a while, in the whole cluster, " + DefaultMaintenance + " unless for says otherwise; or end that", body: maintenanceBody{},
 		answers: map[int]any{200: Status{}}, tries: []try{{"/v1/maintenance", `{"on":true,"for":"30m"}`, 200}, {"/v1/maintenance", `{"on":true}`, 200}, {"/v1/maintenance", `{}`, 400}}},
+	{path: "/v1/acknowledge", methods: "POST", summary: "Clears the problems entries-lost and notify of this instance",
+		answers: map[int]any{200: Status{}}, tries: []try{{"/v1/acknowledge", "", 200}}},
 	{path: "/v1/forget", methods: "POST", summary: "An instance that is silent will not return: its votes and its copy of the cache are not waited for", body: forgetBody{},
 		answers: map[int]any{200: Status{}}, tries: []try{{"/v1/forget", `{"name":"c"}`, 200}, {"/v1/forget", "", 400}}},
 	{path: "/v1/fence/confirm", methods: "POST", body: confirmBody{}, answers: map[int]any{200: Status{}},

@@ -22,9 +22,11 @@ const (
 	ProblemWitness          = "witness"
 	ProblemMulticast        = "multicast"
 	ProblemUnresolved       = "unresolved"
+	ProblemPeerSilent       = "peer-silent"
 	ProblemKey              = "key"
 	ProblemCacheUnreachable = "cache-unreachable"
 	ProblemCommit           = "commit"
+	ProblemEntriesLost      = "entries-lost"
 	ProblemInterface        = "interface"
 	ProblemClone            = "clone"
 	ProblemFault            = "fault"
@@ -35,6 +37,7 @@ const (
 	ProblemMemory           = "memory"
 	ProblemFence            = "fence"
 	ProblemUnit             = "unit"
+	ProblemNotify           = "notify"
 	ProblemVoters           = "voters"
 	ProblemInFlight         = "in-flight"
 	ProblemProducerWaits    = "producer-waits"
@@ -47,6 +50,8 @@ const (
 	AdviceKeyUnset    = "key-unset"
 	AdviceQuorumUnset = "quorum-unset"
 	AdviceJavaNext    = "java-next" // a Java instance is next, so a hand-over is as slow as a takeover
+
+	AdviceFailbackWaits = "failback-waits" // a failback has failed, so the next one waits longer
 )
 
 // ProblemEntry explains one problem code.
@@ -118,8 +123,8 @@ var problemTable = []ProblemEntry{
 	},
 	{
 		Code:    ProblemWitness,
-		Meaning: "The database gives no vote.",
-		Remedy:  "Make it reachable and writable.",
+		Meaning: "The database gives no vote, or a witness runs in a cluster without a quorum.",
+		Remedy:  "Make the database reachable and writable, or set `failover.quorum`.",
 		Manual:  "witness.md",
 	},
 	{
@@ -131,6 +136,12 @@ var problemTable = []ProblemEntry{
 		Code:    ProblemUnresolved,
 		Meaning: "A name in `failover.peers` has no address. In the 3.3 design, no ping comes from a peer.",
 		Remedy:  "Correct the name, or add each instance to `failover.tcp.peers` of the others.",
+	},
+	{
+		Code:    ProblemPeerSilent,
+		Meaning: "No heartbeat has arrived from a host in `failover.peers` since this instance started.",
+		Remedy:  "Start the instance there, open the firewall, or write the address from which it sends.",
+		Manual:  "running.md#network-and-firewall",
 	},
 	{
 		Code:    ProblemKey,
@@ -149,6 +160,12 @@ var problemTable = []ProblemEntry{
 			"or a stale copy waits for the machine that has the committed entries.",
 		Remedy: "Start or repair the voters that keep a copy. `promote --force` gives up what only they have.",
 		Manual: "cache.md#what-a-put-promises",
+	},
+	{
+		Code:    ProblemEntriesLost,
+		Meaning: "When this instance became master, entries of the cache were lost, or may have been.",
+		Remedy:  "Check what depended on them, then run `interlok-ha acknowledge` on this instance.",
+		Manual:  "cache.md#what-a-put-promises",
 	},
 	{
 		Code: ProblemInterface,
@@ -209,6 +226,12 @@ var problemTable = []ProblemEntry{
 		Meaning: "A unit of systemd does not work, cannot be stopped, or could be active on two machines.",
 		Remedy:  "Do what `interlok-ha status` says on that machine.",
 		Manual:  "services.md#while-it-runs",
+	},
+	{
+		Code:    ProblemNotify,
+		Meaning: "The last run of `failover.notify.command` on this instance failed. It is not repeated.",
+		Remedy:  "Do by hand what it does, then run `interlok-ha acknowledge` on this instance.",
+		Manual:  "running.md#notifications",
 	},
 	{
 		Code:    ProblemVoters,
