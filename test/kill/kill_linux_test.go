@@ -82,7 +82,6 @@ type scene struct {
 	unfenced bool
 	rate     int      // orders in a second, at most; 0 = as many as are taken
 	set      []string // settings, over lab.Fast
-	program  string   // that the first instances are of; "" = this one
 }
 
 // play is a cluster of three under load.
@@ -129,12 +128,9 @@ func (p *play) start() {
 // startAs starts an instance of a name that none has, or one that has ended.
 func (p *play) startAs(name string) {
 	p.t.Helper()
-	self := p.program
-	if self == "" {
-		var err error
-		if self, err = os.Executable(); err != nil {
-			p.t.Fatal(err)
-		}
+	self, err := os.Executable()
+	if err != nil {
+		p.t.Fatal(err)
 	}
 	program := []string{self, instanceVerb, "-market", p.m.Addr}
 	if p.unfenced {

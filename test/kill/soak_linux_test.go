@@ -22,7 +22,7 @@ import (
 
 var (
 	soakFor   = flag.Duration("soak", 0, "how long TestSoak runs; 0 = not at all")
-	soakRate  = flag.Int("rate", 500, "orders in a second, in TestSoak and TestUpgrade")
+	soakRate  = flag.Int("rate", 500, "orders in a second, in TestSoak")
 	soakEvery = flag.Duration("every", 20*time.Second, "how often TestSoak changes the master")
 )
 

@@ -37,8 +37,6 @@ type network struct {
 	n    int
 	// prefix is words before the program, in a mount namespace of its own.
 	prefix []string
-	// program is what instances are of, if not of this version.
-	program []string
 }
 
 // newNetwork makes namespaces 1 to n, or skips the test.
@@ -111,36 +109,6 @@ func (w *network) bridge(i int, args ...string) {
 // cut lets nothing through to or from a node.
 func (w *network) cut(i int) { w.t.Helper(); w.bridge(i, "state", "0") }
 
-// cutIn lets nothing through to a node: it is heard, and hears nobody.
-func (w *network) cutIn(i int) {
-	w.t.Helper()
-	w.bridge(i, "learning", "off", "flood", "off", "mcast_flood", "off", "bcast_flood", "off")
-	w.forget(i)
-}
-
-// cutOut lets nothing through from a node: it hears all, and is heard by nobody.
-func (w *network) cutOut(i int) {
-	w.t.Helper()
-	w.bridge(i, "learning", "off", "locked", "on")
-	w.forget(i)
-}
-
-// forget takes the learned addresses of a port away.
-func (w *network) forget(i int) {
-	w.t.Helper()
-	// Not `fdb flush`: kernels before 6.2 and older tools have none.
-	out, err := exec.Command("ip", "netns", "exec", w.hub(), "bridge", "fdb", "show", "brport", w.port(i)).Output()
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	for line := range strings.Lines(string(out)) {
-		if words := strings.Fields(line); len(words) > 0 && !strings.Contains(line, "permanent") {
-			// It may have aged out by itself meanwhile.
-			_ = exec.Command("ip", "netns", "exec", w.hub(), "bridge", "fdb", "del", words[0], "dev", w.port(i), "master").Run()
-		}
-	}
-}
-
 // heal undoes every cut of a node.
 func (w *network) heal(i int) {
 	w.t.Helper()
@@ -169,10 +137,32 @@ func (w *network) readdress(i int, addr string) {
 func (w *network) start(c *lab.Cluster, i int, set ...string) *lab.Instance {
 	w.t.Helper()
 	return c.Run(lab.Run{
-		Name: fmt.Sprintf("n%d", i), Command: c.Worker(), Set: set, Interface: "eth0", Program: w.program,
+		Name: fmt.Sprintf("n%d", i), Command: c.Worker(), Set: set, Interface: "eth0",
 		Prefix: append([]string{"ip", "netns", "exec", w.space(i)}, w.prefix...),
 	})
 }
 
 // number is the node that an instance runs on.
 func number(i *lab.Instance) int { return int(i.Name[1] - '0') }
+
+// firewall loads rules into the namespace of a node: they hold for what comes
+// in to it and for what goes out.
+func (w *network) firewall(i int, rules ...string) {
+	w.t.Helper()
+	text := "table inet ilha {\n"
+	for _, hook := range []string{"input", "output"} {
+		text += fmt.Sprintf("chain %s { type filter hook %[1]s priority 0; policy accept;\n", hook)
+		text += "iifname lo accept; oifname lo accept;\n"
+		for _, r := range rules {
+			text += r + ";\n"
+		}
+		text += "}\n"
+	}
+	w.in(w.space(i), "nft", text+"}")
+}
+
+// open takes the rules away.
+func (w *network) open(i int) {
+	w.t.Helper()
+	w.in(w.space(i), "nft", "delete table inet ilha")
+}

@@ -3,7 +3,6 @@
 package netns
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +11,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
+
+// slow are settings whose lease of 3 s is long enough to tell a timer from the crash path.
+var slow = []string{"failover.delay=300", "failover.retries=10"}
 
 // three starts a cluster of three and waits for its master, whose number comes
 // with it.
@@ -58,151 +60,6 @@ func TestPartitionWithoutQuorum(t *testing.T) {
 	}
 	if n := c.Promotions(); n != 2 {
 		t.Errorf("%d promotions, want 2", n)
-	}
-}
-
-// TestSlaveCutOff cuts one slave off: nothing changes hands, then or after.
-func TestSlaveCutOff(t *testing.T) {
-	t.Parallel()
-	w, c, m := three(t)
-	slave := c.Others(m)[0]
-	w.cut(number(slave))
-	slave.WaitStatus("knows no master", soon, func(s admin.Status) bool { return s.Master == nil })
-	lab.Never(t, "it claims", 2*time.Second, func() bool { return c.Promotions() > 1 })
-	w.heal(number(slave))
-	if now := c.Settled(soon); now != m {
-		t.Errorf("%s is master, want %s still", now.Name, m.Name)
-	}
-	if n := len(c.Spans()); n != 1 {
-		t.Errorf("%d commands ran, want 1", n)
-	}
-}
-
-// TestPartitionWithQuorum cuts the master off, again and again: never do two
-// commands run at once, and each time the majority has a master.
-func TestPartitionWithQuorum(t *testing.T) {
-	t.Parallel()
-	w, c, m := three(t, "failover.quorum=2")
-	rounds := 2
-	if lab.Full() {
-		rounds = 50
-	}
-	for range rounds {
-		others := c.Others(m)
-		ran := len(c.Spans())
-		w.cut(number(m))
-		next := c.Settled(2*soon, others...)
-		c.WaitSpans(ran + 1)
-		m.WaitStatus("reigns no more", soon, func(s admin.Status) bool { return !reigns(s) })
-		c.NoOverlap()
-		w.heal(number(m))
-		if now := c.Settled(2 * soon); now != next {
-			t.Fatalf("%s is master after the heal, want %s", now.Name, next.Name)
-		}
-		m = next
-	}
-	// Everybody alone: nobody has a majority, so nobody works.
-	for i := 1; i <= 3; i++ {
-		w.cut(i)
-	}
-	lab.Wait(t, "no command runs where all are alone", soon, func() bool { return c.Commands() == 0 })
-	for i := 1; i <= 3; i++ {
-		w.heal(i)
-	}
-	c.Settled(2 * soon)
-	c.NoOverlap()
-}
-
-// TestOneWay lets a master hear nobody, then be heard by nobody. One master is
-// left each time, and one after the heal.
-func TestOneWay(t *testing.T) {
-	t.Parallel()
-	for _, way := range []string{"deaf", "mute"} {
-		t.Run(way, func(t *testing.T) {
-			t.Parallel()
-			for _, set := range []string{"failover.quorum=0", "failover.quorum=2"} {
-				w, c, m := three(t, set)
-				others := c.Others(m)
-				if way == "deaf" {
-					w.cutIn(number(m))
-				} else {
-					w.cutOut(number(m))
-				}
-				switch {
-				case way == "deaf" && set == "failover.quorum=0":
-					// The others hear it, so they stay slaves; it is isolated
-					// and steps down; then one of them takes over.
-					m.WaitStatus("steps down", soon, func(s admin.Status) bool { return !reigns(s) })
-					c.Settled(2*soon, others...)
-				default:
-					c.Settled(2*soon, others...)
-					m.WaitStatus("steps down", soon, func(s admin.Status) bool { return !reigns(s) })
-				}
-				w.heal(number(m))
-				c.Settled(2 * soon)
-				if set == "failover.quorum=2" {
-					c.NoOverlap()
-				}
-			}
-		})
-	}
-}
-
-// TestCardDown takes the master's card down and brings it back: the others have
-// a new master, and the old one is a slave of it again without a restart.
-func TestCardDown(t *testing.T) {
-	t.Parallel()
-	for _, quorum := range []int{0, 2} {
-		t.Run(fmt.Sprintf("quorum %d", quorum), func(t *testing.T) {
-			t.Parallel()
-			w, c, m := three(t, fmt.Sprintf("failover.quorum=%d", quorum))
-			w.down(number(m))
-			next := c.Settled(2*soon, c.Others(m)...)
-			m.WaitStatus("reigns no more", soon, func(s admin.Status) bool { return !reigns(s) })
-			w.up(number(m))
-			if now := c.Settled(2 * soon); now != next {
-				t.Errorf("%s is master, want %s", now.Name, next.Name)
-			}
-			if quorum > 0 {
-				c.NoOverlap()
-			}
-		})
-	}
-}
-
-// TestAnotherAddress gives the master's card another address, and then a slave's:
-// both are heard from it, and so is the cache, without a restart.
-func TestAnotherAddress(t *testing.T) {
-	t.Parallel()
-	for _, quorum := range []int{0, 2} {
-		t.Run(fmt.Sprintf("quorum %d", quorum), func(t *testing.T) {
-			t.Parallel()
-			w, c, m := three(t, fmt.Sprintf("failover.quorum=%d", quorum))
-			for _, i := range []*lab.Instance{m, c.Others(m)[0]} {
-				next := fmt.Sprintf("%s.%d", subnet, 100+number(i))
-				w.readdress(number(i), next)
-				for _, o := range c.Others(i) {
-					o.WaitStatus("hears it from "+next, soon, func(s admin.Status) bool {
-						for _, p := range s.Peers {
-							if p.Name == i.Name && strings.HasPrefix(p.Address, next+":") {
-								return true
-							}
-						}
-						return false
-					})
-				}
-				if now := c.Settled(2 * soon); now != m {
-					t.Errorf("%s is master, want %s as before", now.Name, m.Name)
-				}
-				carried(t, c, "at "+next)
-				if s := i.MustStatus(); reigns(s) && !strings.HasPrefix(s.Master.Address, next+":") {
-					t.Errorf("the master says that it is at %s, want %s", s.Master.Address, next)
-				}
-			}
-			if quorum > 0 {
-				c.NoOverlap()
-			}
-		})
 	}
 }
 

@@ -1,0 +1,353 @@
+package life
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/base64"
+	"fmt"
+	mathrand "math/rand/v2"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/boottime"
+	"github.com/interlok-ha/interlok-ha/witness/witnesstest"
+)
+
+// life is a cluster that plays a plan. One goroutine is its operator, its init systems, its faults and its judge:
+// whenever it waits, it calls tick. A violation ends it by a panic, which play recovers.
+type life struct {
+	plan
+	t        *testing.T
+	program  string
+	dir      string // has the logs
+	story    *os.File
+	lease    time.Duration
+	network  network
+	journal  journal
+	hosts    []*host // those that belong to the cluster now, without the database
+	made     []*host // all that ever existed
+	database *host
+	quorum   int
+	settings map[string]any
+	keys     string
+	retired  []string // names of instances that will not return
+
+	step
+	watch
+}
+
+// step is the state of the present step.
+type step struct {
+	rng       *mathrand.Rand
+	waiting   []string  // faults that have not begun
+	active    []*injury // faults that last
+	operating bool      // the step has a procedure
+	disturbed bool      // a fault has hit the master or the whole cluster, or several faults have begun
+	hits      int       // number of faults that have begun
+	allowed   int       // how often the manual lets the service start anew
+	planned   bool      // the manual says that nobody works now
+	mayLose   bool      // the manual says that entries can be lost, with a warning
+	discards  bool      // the step can lose entries without a warning
+	warned    bool      // a master has warned of a loss
+}
+
+func (l *life) note(format string, args ...any) {
+	fmt.Fprintln(l.story, stamp(boottime.Now()), fmt.Sprintf(format, args...))
+}
+
+// stamp returns a time of the journal as the logs show it.
+func stamp(at time.Duration) string {
+	return time.Now().Add(at - boottime.Now()).Format("15:04:05.000")
+}
+
+// setUp starts the cluster, and waits until it is whole.
+func (l *life) setUp() {
+	s := shapes[l.plan[0][0]]
+	l.lease, l.quorum, l.keys = lease, s.quorum, newKey()
+	if l.has("address") {
+		l.lease = max(lease, 3*time.Second) // the shortest lease that a floating address accepts
+	}
+	ms := l.lease.Milliseconds()
+	l.settings = map[string]any{
+		"cluster": "life", "key.file": etc + "key", "delay": ms / 6, "retries": 6, "alone.wait": 3 * ms,
+		"cache.socket.timeout":   ms / 3,
+		"workload.restart.delay": 100, "workload.restart.window": 3, "workload.stop.timeout": 3 * ms,
+	}
+	if l.has("health") && !l.has("library") {
+		l.settings["health.command"], l.settings["health.interval"] = "test ! -e /run/sick", ms/3
+		l.settings["health.start"] = ms
+	}
+	l.journal.async = l.has("async") && !l.has("disk") && !l.has("library")
+	l.settings["cache.replicate.asynchronously"] = l.journal.async
+	if l.has("volatile") {
+		l.settings["cache.persist"] = false
+	}
+	if l.has("failback") {
+		l.settings["failback"] = 2
+	}
+	if l.has("fence") {
+		l.settings["fence.command"] = self + " " + fenceVerb
+	}
+	if l.has("address") {
+		l.settings["address"] = floating + "/24@eth0"
+	}
+	if l.has("database") {
+		l.database = l.newHost()
+		l.database.boot(&l.network, &l.journal)
+		enter := fmt.Sprintf("--net=/proc/%d/ns/net", l.database.first.Process.Pid)
+		l.settings["witness"] = witnesstest.Postgres(l.t, l.database.ip(), "nsenter", enter).URL
+	}
+	for i := range s.candidates + s.witnesses {
+		h := l.newHost()
+		h.witness, h.wanted = i >= s.candidates, true
+		l.hosts = append(l.hosts, h)
+	}
+	l.planned = true
+	l.awaitWhole()
+}
+
+func newKey() string {
+	return base64.StdEncoding.EncodeToString([]byte((rand.Text() + rand.Text())[:32])) + "\n"
+}
+
+func newBootID() string { return fmt.Sprintf("%.8s-0000-4000-8000-%.12s", unique(), unique()) }
+
+// newHost makes a machine with an empty disk. It is off, and not yet one of l.hosts.
+func (l *life) newHost() *host {
+	n := len(l.made) + 1
+	h := &host{port: n, addr: n, name: fmt.Sprint("h", n), bootID: newBootID(), program: l.program, shaky: true}
+	h.dir, h.stopped = fmt.Sprint(l.dir, "/", n), map[part]int{}
+	h.log = must(os.OpenFile(h.dir+".log", os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600))
+	check(os.MkdirAll(h.disk(), 0o755))
+	check(unix.Mount("tmpfs", h.disk(), "tmpfs", 0, "mode=0755,size="+diskSize))
+	h.write("key", l.keys)
+	l.made = append(l.made, h)
+	return h
+}
+
+func (l *life) tearDown() {
+	for _, f := range l.active {
+		f.heal()
+	}
+	for _, h := range l.made {
+		h.powerOff()
+		_, _ = unix.Unmount(h.disk(), unix.MNT_DETACH), h.log.Close()
+	}
+}
+
+// preferred reports whether failback returns to this host.
+func (l *life) preferred(h *host) bool { return l.has("failback") && h == l.hosts[0] }
+
+// launch starts the instance of a host with the present settings.
+func (l *life) launch(h *host) {
+	l.note("%s starts on host %d", h.name, h.port)
+	if h.thread == nil {
+		h.boot(&l.network, &l.journal)
+	}
+	var file string
+	var environ []string
+	set := func(key string, value any) {
+		if h.program == *old && !strings.Contains(oldKeys(), "failover."+key+" ") {
+			return
+		}
+		file += fmt.Sprintf("failover.%s = %v\n", key, value)
+		variable := strings.ToUpper(strings.ReplaceAll(key, ".", "_"))
+		environ = append(environ, fmt.Sprintf("INTERLOK_HA_FAILOVER_%s=%v", variable, value))
+	}
+	for _, key := range names(l.settings) {
+		set(key, l.settings[key])
+	}
+	set("quorum", l.quorum)
+	set("candidate", !h.witness)
+	if l.preferred(h) {
+		set("slave.position", 1)
+	}
+	if l.has("disk") && l.quorum > 0 {
+		set("cache.commit", "disk")
+	}
+	cmd := exec.Command(h.program, "run", etc+"bootstrap.properties")
+	switch {
+	case l.has("library"):
+		cmd = exec.Command(self, libraryVerb)
+		cmd.Env = environ
+	case !h.witness:
+		cmd.Args = append(cmd.Args, "--", self, serviceVerb)
+	}
+	h.write("bootstrap.properties", file)
+	h.instance, h.shaky, h.leaving = h.start(cmd), true, false
+}
+
+// tick does what is due, looks at the cluster, and judges it.
+func (l *life) tick() {
+	time.Sleep(l.lease / 8)
+	l.healDue()
+	for len(l.journal.fences) > 0 {
+		l.fence(<-l.journal.fences)
+	}
+	for _, h := range l.hosts {
+		l.supervise(h)
+		l.ask(h)
+	}
+	l.judge()
+}
+
+// supervise starts an instance that should run, as an init system does.
+func (l *life) supervise(h *host) {
+	if h.instance != nil && h.instance.ended() {
+		// Package ha ends a process whose work did not return in time, as after a freeze.
+		state := h.instance.ProcessState
+		if late := l.has("library") && (state.ExitCode() == 70 || !state.Exited()); !late && h.wanted && !h.leaving {
+			l.fail("back", "the instance %s ended by itself: %v", h.name, state)
+		}
+		h.instance = nil
+	}
+	if h.instance == nil && h.wanted && h.held == 0 {
+		l.launch(h)
+	}
+}
+
+// ask updates the status of a host.
+func (l *life) ask(h *host) {
+	before := h.status
+	h.status = nil
+	if h.running() && h.stopped[instance] == 0 {
+		ctx, cancel := context.WithTimeout(context.Background(), l.lease/2)
+		defer cancel()
+		if s, err := h.api().Status(ctx); err == nil {
+			// The problem flapping is about the past, and rightly outlasts a step.
+			all := len(s.Problems)
+			s.Problems = slices.DeleteFunc(s.Problems, is(admin.ProblemFlapping))
+			h.status, h.flaps = &s, len(s.Problems) < all
+			l.warned = l.warned || s.Cache != nil && s.Cache.Lost != ""
+		}
+	}
+	if before == nil {
+		h.since = fairNow()
+	}
+	if describe(before) != describe(h.status) {
+		l.note("  %s: %s", h.name, describe(h.status))
+	}
+}
+
+func is(code string) func(admin.Finding) bool {
+	return func(f admin.Finding) bool { return f.Code == code }
+}
+
+func describe(s *admin.Status) string {
+	if s == nil {
+		return "no answer"
+	}
+	text := fmt.Sprint(s.Instance.State, ", epoch ", s.Instance.Epoch)
+	for _, p := range s.Problems {
+		text += ", " + p.Code
+	}
+	return text
+}
+
+// fence switches off the machine with the requested name, as a management board does. It is switched on again later.
+func (l *life) fence(request fenceRequest) {
+	defer request.conn.Close()
+	l.note("%s fences %s", request.by.name, request.name)
+	for _, h := range l.hosts {
+		if h.name != request.name || request.by.thread == nil {
+			continue
+		}
+		if h == request.by {
+			l.fail("calm", "%s runs the fence command against itself", h.name)
+		}
+		l.injure(&injury{host: h, heal: l.cutPower(h), until: boottime.Now() + l.lease})
+	}
+}
+
+// master returns the host that says that it is master, with the greatest epoch, or nil.
+func (l *life) master() (m *host) {
+	for _, h := range l.hosts {
+		s := h.status
+		if s != nil && s.Instance.Role == admin.RoleMaster && (m == nil || s.Instance.Epoch > m.status.Instance.Epoch) {
+			m = h
+		}
+	}
+	return m
+}
+
+// target returns the master for an even number, and another host for an odd one.
+func (l *life) target(number int, more ...*host) *host {
+	m := l.master()
+	if m != nil && number%2 == 0 {
+		return m
+	}
+	others := slices.DeleteFunc(slices.Concat(l.hosts, more), func(h *host) bool { return h == m || h == nil })
+	return others[number/2%len(others)]
+}
+
+// pause lets time pass, as the script of a life wants it.
+func (l *life) pause(d time.Duration) {
+	for end := boottime.Now() + d; boottime.Now() < end; {
+		l.tick()
+	}
+}
+
+// await waits until missing returns no text. The limit begins anew after a fault or a long stall.
+func (l *life) await(check string, missing func() string) {
+	since, began := fairNow(), boottime.Now()
+	for l.tick(); ; l.tick() {
+		text := missing()
+		if text == "" {
+			return
+		}
+		if len(l.active) > 0 || l.starved() {
+			since = fairNow()
+		}
+		if boottime.Now()-began > 10*patience {
+			l.fail("starved", "this machine is too busy for a lease of %v, so try a longer -lease: %s", l.lease, text)
+		}
+		if fairNow()-since > patience {
+			l.fail(check, "after %v without a fault, %s", patience, text)
+		}
+	}
+}
+
+func unless(ok bool, format string, args ...any) string {
+	if ok {
+		return ""
+	}
+	return fmt.Sprintf(format, args...)
+}
+
+// playStep plays a procedure and faults, waits until the cluster is whole, and judges the step.
+func (l *life) playStep(actions []string) {
+	l.note("STEP %s", strings.Join(actions, " "))
+	began := boottime.Now()
+	l.step = step{rng: mathrand.New(mathrand.NewPCG(0, 0))}
+	l.waiting = slices.DeleteFunc(slices.Clone(actions), func(a string) bool {
+		name, _ := split(a)
+		return faults[name].begin == nil
+	})
+	for _, action := range actions {
+		if name, number := split(action); procedures[name].do != nil && procedures[name].fits(l.plan) {
+			l.rng = mathrand.New(mathrand.NewPCG(uint64(number), 0))
+			l.operating = true
+			procedures[name].do(l, l.target(number))
+		}
+	}
+	for len(l.waiting) > 0 {
+		l.beginFault()
+	}
+	l.awaitWhole()
+	l.judgeStep(began)
+}
+
+// signal sends a signal to the instance of a host, if it runs.
+func (h *host) signal(s syscall.Signal) {
+	if h.running() {
+		_ = h.instance.Process.Signal(s) // it may just have ended
+	}
+}

@@ -1,0 +1,26 @@
+// Package life plays the whole life of a cluster with real processes, and judges it from outside.
+//
+// A life is a set-up and some steps. A step has a procedure of the manual, faults, or both at once. A seed draws a
+// life, and a red run prints it as text, which plays it again. The text decides the targets and the times, but not
+// how processes are scheduled, so a rare violation may need several runs. It keeps the logs; begin with story.log.
+//
+// The service writes a journal: that it runs, and which puts, reads and fenced messages were acknowledged. By that
+// journal and the status of each instance, the test checks five promises:
+//
+//	one     With a quorum two services never work at once, and tokens grow. A host on which both the instance and
+//	        its keeper are frozen is exempt.
+//	kept    Nothing acknowledged is lost, and the history of a register is linearizable. Where the manual allows a
+//	        loss with a warning, there is a warning.
+//	back    While a majority and a candidate live, the service works again within ten leases.
+//	calm    A procedure restarts the service only when it stops the master, and a slave's fault never does.
+//	honest  No status is green once the service has been down or has run twice for three leases, of which the first
+//	        is needed to notice it. Every status is green once all is well.
+//
+// One and kept hold under any load. The bounds of the others are measured by a clock that runs slower when the test
+// itself is woken late. After a stall of 250 ms they begin anew, and calm is not judged in that step.
+//
+// Each host has its own network card, processes, host name, boot id and disk. The disk is in memory and loses nothing
+// in a power cut; test/porcupine/commit has disks that do. The test needs root, nftables and PostgreSQL.
+//
+// Start with plan_linux_test.go for the text of a life, and with the tables of procedures and of faults.
+package life

@@ -1,0 +1,154 @@
+package life
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// shape says which machines a cluster begins with.
+type shape struct{ candidates, witnesses, quorum int }
+
+var shapes = map[string]shape{
+	"witness":   {2, 1, 2},
+	"database":  {2, 0, 2},
+	"three":     {3, 0, 2},
+	"spare":     {4, 0, 2},
+	"five":      {5, 0, 3},
+	"no-quorum": {3, 0, 0},
+}
+
+// options are the other words of a set-up, each with its chance in percent. Without them the service is a command,
+// and puts are synchronous and committed in memory.
+var options = map[string]int{
+	"library": 20, "disk": 50, "health": 40, "failback": 20, "fence": 20, "address": 15, "async": 30,
+	"volatile": 0, // the cache is not kept on disk
+}
+
+// plan is a life as text: a set-up, and steps. A step has a procedure, up to three faults, or both:
+//
+//	three disk health: rename; deaf/7 kill-instance/12; replace/3 power-cut/40
+//
+// The number after an action decides its target and its times. An even number selects the master. 0 is the default.
+type plan [][]string
+
+func parsePlan(text string) (p plan, err error) {
+	for part := range strings.SplitSeq(strings.Replace(text, ":", ";", 1), ";") {
+		p = append(p, strings.Fields(part))
+	}
+	if len(p[0]) == 0 || shapes[p[0][0]] == (shape{}) {
+		return nil, fmt.Errorf("a life begins with one of %v", names(shapes))
+	}
+	for _, word := range p[0][1:] {
+		if _, ok := options[word]; !ok {
+			return nil, fmt.Errorf("%q is none of the options %v", word, names(options))
+		}
+	}
+	for _, word := range slices.Concat(p[1:]...) {
+		name, number := split(word)
+		if number < 0 || faults[name].begin == nil && procedures[name].do == nil {
+			return nil, fmt.Errorf("%q is not NAME or NAME/NUMBER with one of the procedures %v or the faults %v",
+				word, names(procedures), names(faults))
+		}
+	}
+	return p, nil
+}
+
+// split returns the name and the number of an action. The number is negative if it is malformed.
+func split(action string) (name string, number int) {
+	name, digits, _ := strings.Cut(action, "/")
+	number, err := strconv.Atoi("0" + digits)
+	if err != nil {
+		return name, -1
+	}
+	return name, number
+}
+
+func names[T any](m map[string]T) []string { return slices.Sorted(maps.Keys(m)) }
+
+func (p plan) has(word string) bool { return slices.Contains(p[0], word) }
+
+func (p plan) String() string {
+	var parts []string
+	for _, words := range p {
+		parts = append(parts, strings.Join(words, " "))
+	}
+	return parts[0] + ": " + strings.Join(parts[1:], "; ")
+}
+
+// draw returns the plan of a seed.
+func draw(seed uint64, steps int, withPending bool) plan {
+	rng := rand.New(rand.NewPCG(seed, 0))
+	pick := func(list []string) string { return list[rng.IntN(len(list))] }
+	action := func(list []string) string { return fmt.Sprint(pick(list), "/", rng.IntN(100)) }
+	p := plan{{pick(names(shapes))}}
+	for _, option := range names(options) {
+		if rng.IntN(100) < options[option] && !(p.has("no-quorum") && (option == "disk" || option == "fence")) {
+			p[0] = append(p[0], option)
+		}
+	}
+	possible := slices.DeleteFunc(names(procedures), func(name string) bool {
+		return pending[name] != "" && !withPending || !procedures[name].fits(p)
+	})
+	for range steps {
+		var step []string
+		count := 1 + rng.IntN(3)
+		if rng.IntN(3) > 0 {
+			step, count = []string{action(possible)}, rng.IntN(2)
+		}
+		for range count {
+			step = append(step, action(names(faults)))
+		}
+		p = append(p, step)
+	}
+	return p
+}
+
+// shrink returns a smaller plan that is still red. It tries the last step alone, and then leaves out each step, each
+// action and each option.
+func shrink(p plan, red func(plan) bool) plan {
+	try := func(smaller plan) {
+		if red(smaller) {
+			p = smaller
+		}
+	}
+	if len(p) > 2 {
+		try(plan{p[0], p[len(p)-1]})
+	}
+	for i := len(p) - 2; i > 0; i-- {
+		try(slices.Delete(slices.Clone(p), i, i+1))
+	}
+	for i := len(p) - 1; i >= 0; i-- {
+		for k := len(p[i]) - 1; k >= 0 && len(p[i]) > 1 && i+k > 0; k-- {
+			smaller := slices.Clone(p)
+			smaller[i] = slices.Delete(slices.Clone(p[i]), k, k+1)
+			try(smaller)
+		}
+	}
+	return p
+}
+
+func TestPlansAreReplayedAndShrunk(t *testing.T) {
+	for seed := range uint64(50) {
+		text := draw(seed, 6, true).String()
+		if p, err := parsePlan(text); err != nil || p.String() != draw(seed, 6, true).String() {
+			t.Errorf("seed %d: %s is read as %v: %v", seed, text, p, err)
+		}
+	}
+	for _, text := range []string{"", "seven: drain", "three fast: drain", "three: dance", "three: drain/x"} {
+		if _, err := parsePlan(text); err == nil {
+			t.Errorf("%q is accepted", text)
+		}
+	}
+	p := shrink(must(parsePlan("five disk fence: drain; rekey deaf/3; reboot; mute/1 cut-off")), func(p plan) bool {
+		all := slices.Concat(p...)
+		return p.has("fence") && slices.Contains(all, "rekey") && slices.Contains(all, "mute/1")
+	})
+	if want := "five fence: rekey; mute/1"; p.String() != want {
+		t.Errorf("shrunk to %q, want %q", p, want)
+	}
+}

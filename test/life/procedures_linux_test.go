@@ -1,0 +1,396 @@
+package life
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"slices"
+	"syscall"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+)
+
+// pending lists the procedures that are known to fail, each with the reason. Seeds draw them only with -pending.
+var pending = map[string]string{}
+
+// procedure is something that the manual tells an operator to do.
+type procedure struct {
+	do    func(l *life, h *host)
+	needs func(plan) bool // nil if it fits each set-up
+}
+
+func (p procedure) fits(s plan) bool { return p.needs == nil || p.needs(s) }
+
+func withHealth(p plan) bool  { return withCommand(p) && p.has("health") }
+func withThree(p plan) bool   { return p.has("three") }
+func withCommand(p plan) bool { return !p.has("library") }
+
+// A person waits between two machines as the manual says. Procedures that end with -readyz are done by an
+// orchestrator, which waits only for /readyz.
+var procedures = map[string]procedure{
+	"switchover":         {do: func(l *life, h *host) { l.switchover(h) }},
+	"drain":              {do: (*life).drain},
+	"restart":            {do: rolling((*life).person, func(*life, *host) {})},
+	"restart-readyz":     {do: rolling((*life).orchestrator, func(*life, *host) {})},
+	"reboot":             {do: rolling((*life).person, (*life).reboot)},
+	"rename":             {do: rolling((*life).person, (*life).rename)},
+	"containers":         {do: rolling((*life).orchestrator, (*life).recreate)},
+	"containers-booted":  {do: allAtOnce(func(l *life, h *host) { l.reboot(h); l.rename(h) })},
+	"stop-all":           {do: allAtOnce((*life).reboot)},
+	"upgrade":            {do: (*life).upgrade, needs: withCommand},
+	"rekey":              {do: (*life).rekey, needs: withCommand},
+	"change-quorum":      {do: (*life).changeQuorum, needs: withThree},
+	"maintenance":        {do: (*life).maintain},
+	"maintenance-sick":   {do: (*life).maintainSick, needs: withHealth},
+	"replace":            {do: func(l *life, h *host) { l.replace(h, (*life).person, l.newHost()) }},
+	"replace-all":        {do: replaceAll((*life).person)},
+	"replace-all-readyz": {do: replaceAll((*life).orchestrator)},
+	"replace-stop-first": {do: (*life).stopFirst},
+	"replace-dead":       {do: replaceDead(false)},
+	"replace-same-name":  {do: replaceDead(true)},
+	"clone":              {do: (*life).clone},
+	"restore":            {do: (*life).restore},
+	"lose-quorum":        {do: (*life).loseQuorum, needs: withThree},
+}
+
+// move is called before each move of the operator. A fault of the step may begin there.
+func (l *life) move(format string, args ...any) {
+	if len(l.waiting) > 0 && l.rng.IntN(3) == 0 {
+		l.beginFault()
+	}
+	l.note(format, args...)
+}
+
+// stop stops an instance gracefully.
+func (l *life) stop(h *host) {
+	l.move("stop %s", h.name)
+	if h == l.master() {
+		l.allowed++
+	}
+	h.wanted, h.shaky = false, true
+	h.signal(syscall.SIGTERM)
+	l.await("back", func() string { return unless(h.instance == nil, "%s has not stopped", h.name) })
+}
+
+func (l *life) start(h *host) {
+	l.move("start %s", h.name)
+	h.wanted = true
+}
+
+// order runs a subcommand. The operator repeats it while it is refused, as it may be during a fault.
+func (l *life) order(h *host, args ...string) {
+	l.move("order %v on %s", args, h.name)
+	l.await("back", func() string { return unless(l.run(h, args...), "%v fails on %s", args, h.name) })
+}
+
+// person waits until the instance follows a master, has its copy, and is a voter unless all seats are taken.
+func (l *life) person(h *host) {
+	if h.program != l.program {
+		defer l.pause(2 * l.lease) // the first release does not show when a restarted instance votes again
+	}
+	l.await("back", func() string {
+		s := h.status
+		if s == nil || s.Master == nil || s.Cache.CopyingPercent != nil {
+			return fmt.Sprintf("%s does not take part: %s", h.name, l.problems())
+		}
+		waits := slices.ContainsFunc(s.Problems, is(admin.ProblemCommit)) ||
+			slices.ContainsFunc(s.Instance.Unready.Items(), is("copying"))
+		seated := s.Votes == nil || s.Votes.Heard >= min(2*s.Votes.Needed-1, len(l.hosts))
+		return unless(!waits && seated, "%s has no copy or no vote: %s", h.name, l.problems())
+	})
+}
+
+// orchestrator waits until /readyz answers with 200. A witness is never ready, so a person looks after it.
+func (l *life) orchestrator(h *host) {
+	dial := func(context.Context, string, string) (net.Conn, error) { return net.Dial("unix", h.socket()) }
+	client := http.Client{Timeout: l.lease, Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}
+	if h.witness {
+		l.person(h)
+		return
+	}
+	l.await("back", func() string {
+		answer, err := client.Get("http://instance/readyz")
+		ready := err == nil && answer.Body.Close() == nil && answer.StatusCode == http.StatusOK
+		return unless(ready, "%s is not ready: %s", h.name, l.problems())
+	})
+}
+
+// from returns the hosts, beginning with the given one.
+func (l *life) from(h *host) []*host {
+	i := slices.Index(l.hosts, h)
+	return slices.Concat(l.hosts[i:], l.hosts[:i])
+}
+
+// rolling restarts one instance at a time, and changes each while it is down.
+func rolling(wait, change func(*life, *host)) func(*life, *host) {
+	return func(l *life, first *host) {
+		for _, h := range l.from(first) {
+			l.stop(h)
+			change(l, h)
+			l.start(h)
+			wait(l, h)
+		}
+	}
+}
+
+// allAtOnce stops all instances during maintenance, the master first, changes them, and starts them again.
+func allAtOnce(change func(*life, *host)) func(*life, *host) {
+	return func(l *life, first *host) {
+		l.planned = true
+		l.order(first, "maintenance", "on")
+		for _, h := range l.from(l.target(0)) {
+			l.stop(h)
+			change(l, h)
+		}
+		for _, h := range l.from(first) {
+			l.start(h)
+		}
+		l.endMaintenance(first)
+	}
+}
+
+// endMaintenance waits until the instances see each other and the faults are over, because the order must reach all.
+func (l *life) endMaintenance(on *host) {
+	l.await("back", func() string {
+		ok := len(l.active) == 0 && on.status != nil && len(on.status.Peers) >= len(l.hosts)-1
+		return unless(ok, "%s does not see all peers", on.name)
+	})
+	l.order(on, "maintenance", "off")
+	l.planned = false
+}
+
+func (l *life) reboot(h *host) {
+	h.powerOff()
+	h.bootID = newBootID()
+}
+
+// rename gives the host a new host name, which is the name of its instance too.
+func (l *life) rename(h *host) {
+	l.retired = append(l.retired, h.name)
+	h.name = fmt.Sprintf("h%d-%d", h.port, len(l.retired))
+	if h.thread != nil {
+		h.inside(func() { check(syscall.Sethostname([]byte(h.name))) })
+	}
+}
+
+// recreate makes a container anew: it has another host name, and the same volume and boot id.
+func (l *life) recreate(h *host) {
+	h.powerOff()
+	l.rename(h)
+}
+
+func (l *life) switchover(on *host) {
+	l.allowed++
+	l.order(on, "switchover")
+}
+
+func (l *life) drain(h *host) {
+	if h.witness {
+		return
+	}
+	if h == l.master() {
+		l.allowed++
+	}
+	l.order(h, "drain")
+	l.stop(h)
+	l.start(h)
+	l.person(h)
+	l.pause(l.lease)
+	if h == l.master() && l.hits == 0 {
+		l.fail("calm", "%s is master, though it is drained", h.name)
+	}
+	l.order(h, "resume")
+}
+
+// maintain restarts a slave and hands over during maintenance. A master that fails meanwhile is not replaced.
+func (l *life) maintain(h *host) {
+	l.planned = len(l.waiting) > 0
+	l.order(h, "maintenance", "on")
+	slave := l.target(1)
+	l.stop(slave)
+	l.start(slave)
+	if !l.planned {
+		l.person(slave)
+		l.switchover(h)
+	}
+	l.pause(4 * l.lease)
+	l.endMaintenance(h)
+}
+
+// maintainSick lets the master's health check fail during maintenance, as when its service is being worked on.
+func (l *life) maintainSick(h *host) {
+	l.planned = len(l.waiting) > 0
+	l.order(h, "maintenance", "on")
+	heal := l.sicken(l.target(0))
+	l.pause(4 * l.lease)
+	heal()
+	l.pause(l.lease)
+	l.endMaintenance(h)
+}
+
+// upgrade puts the instances back to the earlier release one at a time, and upgrades them again.
+func (l *life) upgrade(first *host) {
+	for _, program := range []string{*old, l.program} {
+		l.mayLose = l.mayLose || len(l.waiting) > 0 || l.hits > 0 // the earlier release commits in memory
+		rolling((*life).person, func(_ *life, h *host) { h.program = program })(l, first)
+	}
+}
+
+// rekey changes the key in three rounds, without a restart. The operator compares the instances after each round.
+func (l *life) rekey(first *host) {
+	before, after := l.keys, newKey()
+	for _, l.keys = range []string{before + after, after + before, after} {
+		for _, h := range l.from(first) {
+			l.move("reload the keys of %s", h.name)
+			l.await("back", func() string { return unless(h.status != nil, "%s does not answer", h.name) })
+			h.write("key", l.keys)
+			h.signal(syscall.SIGHUP)
+		}
+		l.awaitWhole()
+	}
+}
+
+// changeQuorum grows a cluster of three to five with a quorum of three, and shrinks it again.
+func (l *life) changeQuorum(first *host) {
+	restart := rolling((*life).person, func(*life, *host) {})
+	added := []*host{l.newHost(), l.newHost()}
+	for _, h := range added {
+		l.hosts = append(l.hosts, h)
+		l.start(h)
+		l.person(h)
+	}
+	for _, l.quorum = range []int{3, 2} {
+		restart(l, first)
+		l.awaitWhole()
+	}
+	for _, h := range added {
+		l.retire(h)
+		l.awaitWhole()
+	}
+}
+
+// install starts a new machine in the place of one that was removed.
+func (l *life) install(h *host, place int) *host {
+	l.hosts = slices.Insert(l.hosts, place, h)
+	l.start(h)
+	return h
+}
+
+// retire stops an instance for good.
+func (l *life) retire(h *host) int {
+	l.stop(h)
+	return l.remove(h)
+}
+
+func (l *life) remove(h *host) int {
+	h.powerOff()
+	h.wanted, l.retired = false, append(l.retired, h.name)
+	place := slices.Index(l.hosts, h)
+	l.hosts = slices.Delete(l.hosts, place, place+1)
+	return place
+}
+
+func (l *life) forgetRetired() {
+	for _, h := range l.hosts {
+		if h.status == nil {
+			continue
+		}
+		for _, name := range h.status.Missing {
+			if slices.Contains(l.retired, name) {
+				ctx, cancel := context.WithTimeout(context.Background(), l.lease)
+				_, err := h.api().Forget(ctx, name)
+				cancel()
+				l.note("forget %s on %s: %v", name, h.name, err)
+			}
+		}
+	}
+}
+
+// replace starts the new machine, and stops the old one.
+func (l *life) replace(h *host, wait func(*life, *host), next *host) {
+	next.witness = h.witness
+	wait(l, l.install(next, len(l.hosts)))
+	l.retire(h)
+	wait(l, next)
+}
+
+// stopFirst stops the old machine, and then starts the new one.
+func (l *life) stopFirst(h *host) {
+	next := l.newHost()
+	next.witness = h.witness
+	l.person(l.install(next, l.retire(h)))
+}
+
+func replaceAll(wait func(*life, *host)) func(*life, *host) {
+	return func(l *life, first *host) {
+		for _, h := range l.from(first) {
+			l.replace(h, wait, l.newHost())
+		}
+	}
+}
+
+// replaceDead replaces a machine that has died with its disk. The new one may get its name and its address.
+func replaceDead(sameName bool) func(*life, *host) {
+	return func(l *life, h *host) {
+		l.allowed++
+		l.crashed()
+		next := l.newHost()
+		next.witness = h.witness
+		if sameName {
+			next.name, next.addr = h.name, h.addr
+		}
+		place := l.remove(h)
+		l.pause(l.lease * 3)
+		l.person(l.install(next, place))
+	}
+}
+
+// copyDisk copies the files of a running or a stopped host.
+func copyDisk(from, to string) {
+	check(os.MkdirAll(to, 0o755))
+	_ = exec.Command("cp", "-a", from+"/.", to).Run() // a temporary file may vanish meanwhile
+}
+
+// clone replaces a machine by a copy of its disk under another name, which starts beside the original.
+func (l *life) clone(h *host) {
+	next := l.newHost()
+	copyDisk(h.disk(), next.disk())
+	l.replace(h, (*life).person, next)
+}
+
+// restore puts all state directories back from a backup, and raises the generation.
+func (l *life) restore(first *host) {
+	for _, h := range l.hosts {
+		copyDisk(h.disk(), h.dir+"/backup")
+	}
+	l.switchover(first)
+	l.awaitWhole()
+	allAtOnce(func(l *life, h *host) {
+		l.reboot(h)
+		check(os.RemoveAll(h.disk() + "/interlok-ha"))
+		copyDisk(h.dir+"/backup/interlok-ha", h.disk()+"/interlok-ha")
+		check(os.RemoveAll(h.dir + "/backup"))
+		l.settings["cluster.generation"] = len(l.runs)
+	})(l, first)
+	l.allowed++
+	l.discards = true
+}
+
+// loseQuorum loses two of three machines for good, goes on by force, and adds two new ones.
+func (l *life) loseQuorum(survivor *host) {
+	l.planned, l.discards = true, true
+	l.allowed += 2
+	for _, h := range l.from(survivor)[1:] {
+		l.remove(h)
+	}
+	l.pause(4 * l.lease)
+	l.await("back", func() string { return unless(len(l.active) == 0, "a fault lasts") })
+	l.order(survivor, "promote", "--force", "--yes")
+	for range 2 {
+		l.install(l.newHost(), len(l.hosts))
+	}
+	l.planned = false
+}

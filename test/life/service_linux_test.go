@@ -1,0 +1,159 @@
+package life
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"os"
+	"os/signal"
+	"runtime"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/ha"
+	hainstance "github.com/interlok-ha/interlok-ha/instance"
+	"github.com/interlok-ha/interlok-ha/internal/boottime"
+	_ "github.com/interlok-ha/interlok-ha/witness/postgres"
+)
+
+// The test's binary is also the programs on the hosts. Their first argument selects one.
+const (
+	serviceVerb = "life-service"
+	libraryVerb = "life-library"
+	fenceVerb   = "life-fence"
+
+	// journalSocket is an abstract socket, so each host has its own, and no fault of the network reaches it.
+	journalSocket = "@life"
+	writeTimeout  = time.Second
+)
+
+var programs = map[string]func(ctx context.Context){
+	serviceVerb: func(ctx context.Context) {
+		api := admin.NewClient(os.Getenv("INTERLOK_HA_SOCKET"))
+		w := worker{api: api, linger: rand.N(200 * time.Millisecond)}
+		w.put = func(ctx context.Context, key string, value []byte) error {
+			return api.CachePut(ctx, admin.DefaultCache, key, value, false, writeTimeout)
+		}
+		w.work(ctx, os.Getenv("INTERLOK_HA_TOKEN"))
+	},
+	libraryVerb: func(ctx context.Context) {
+		api := admin.NewClient("/run/interlok-ha/life/" + must(os.Hostname()) + ".sock")
+		var c *ha.Cluster
+		joined := make(chan struct{})
+		c, err := ha.Join(ctx, ha.Config{Work: func(ctx context.Context, m *hainstance.Master) error {
+			<-joined
+			(&worker{api: api, put: c.Put}).work(ctx, m.Token())
+			return nil
+		}})
+		if err != nil && ctx.Err() != nil {
+			return
+		}
+		check(err)
+		close(joined)
+		<-c.Done()
+		check(c.Close())
+	},
+	fenceVerb: func(context.Context) {
+		conn := must(net.Dial("unix", journalSocket))
+		fmt.Fprintln(conn, int64(boottime.Now()), "fence", os.Args[2])
+		must(io.ReadAll(conn)) // the test closes the connection when the machine is off
+	},
+}
+
+func runProgram(program func(context.Context)) {
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	defer stop()
+	runtime.GOMAXPROCS(1) // many hosts share few cores
+	program(ctx)
+}
+
+// worker is the service. It writes to the journal that it runs, and what was acknowledged to it.
+type worker struct {
+	api     *admin.Client
+	put     func(ctx context.Context, key string, value []byte) error
+	linger  time.Duration // how long it works on after the signal to stop; a successor has to wait for that
+	journal net.Conn
+}
+
+func (w *worker) say(words ...any) {
+	fmt.Fprintln(w.journal, append([]any{int64(boottime.Now())}, words...)...)
+}
+
+func (w *worker) work(stop context.Context, token string) {
+	w.journal = must(net.Dial("unix", journalSocket))
+	defer w.journal.Close()
+	w.say("start", token)
+	ctx, cancel := context.WithCancel(context.Background())
+	context.AfterFunc(stop, func() { time.AfterFunc(w.linger, cancel) })
+	var all sync.WaitGroup
+	repeat := func(pause time.Duration, f func(context.Context)) {
+		all.Go(func() {
+			for ctx.Err() == nil {
+				f(ctx)
+				select {
+				case <-time.After(pause/2 + rand.N(pause)):
+				case <-ctx.Done():
+				}
+			}
+		})
+	}
+	repeat(30*time.Millisecond, func(context.Context) { w.say("beat") })
+	repeat(200*time.Millisecond, func(ctx context.Context) { w.write(ctx, unique()) })
+	repeat(200*time.Millisecond, w.useRegister)
+	repeat(300*time.Millisecond, func(ctx context.Context) { w.send(ctx, unique()) })
+	repeat(time.Second, w.finishInherited)
+	all.Wait()
+}
+
+func unique() string { return fmt.Sprintf("%016x", rand.Uint64()) }
+
+func (w *worker) write(ctx context.Context, key string) {
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	defer cancel()
+	if w.put(ctx, key, []byte(key)) == nil {
+		w.say("put", key)
+	}
+}
+
+// useRegister reads the register, and sometimes writes a new value. Only a master's answer counts.
+func (w *worker) useRegister(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	defer cancel()
+	called := int64(boottime.Now())
+	if item, err := w.api.CacheGet(ctx, admin.DefaultCache, "register", false); err == nil && item.Copy == nil {
+		w.say("read", item.Value, called)
+	}
+	if value := unique(); rand.IntN(2) == 0 {
+		w.say("writing", value)
+		if w.put(ctx, "register", []byte(value)) == nil {
+			w.say("written", value)
+		}
+	}
+}
+
+// send publishes a message behind the fence.
+func (w *worker) send(ctx context.Context, id string) {
+	workflow := admin.Step{ID: id, Kind: admin.StepWorkflow, Step: "orders", Phase: admin.StepStarted}
+	producer := admin.Step{ID: id, Kind: admin.StepProducer, Step: "publish", Phase: admin.StepStarted, Fence: true}
+	if _, err := w.api.Report(ctx, writeTimeout, workflow, producer); err != nil {
+		return // the message stays in flight
+	}
+	w.say("sent", id)
+	workflow.Phase, producer.Phase, producer.Fence = admin.StepCompleted, admin.StepCompleted, false
+	_, _ = w.api.Report(ctx, writeTimeout, producer, workflow) // if this fails, finishInherited sends it again
+}
+
+// finishInherited sends the messages that a predecessor or a failed attempt has left in flight.
+func (w *worker) finishInherited(ctx context.Context) {
+	page, _ := w.api.InFlight(ctx, "", admin.CacheQuery{OlderMs: 2 * writeTimeout.Milliseconds()})
+	for _, e := range page.Entries {
+		if e.Todo == admin.TodoRepeat {
+			w.say("unpublished", e.Key)
+		}
+		w.send(ctx, e.Key)
+	}
+}
