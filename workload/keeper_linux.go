@@ -250,7 +250,8 @@ func (k *keeper) runHelper(command []string, timeout time.Duration) {
 	}
 	k.pid, k.reaped, k.poll[2].Fd = 0, false, -1
 	k.pid, _ = syscall.ForkExec(command[0], command, &syscall.ProcAttr{
-		Env: k.environ, Files: []uintptr{0, 1, 2}, Sys: &syscall.SysProcAttr{Setpgid: true, Pdeathsig: unix.SIGKILL},
+		Env: withoutTerm(k.environ), Files: []uintptr{0, 1, 2},
+		Sys: &syscall.SysProcAttr{Setpgid: true, Pdeathsig: unix.SIGKILL},
 	})
 	for end := boottime.Now() + timeout; k.reap() && !k.reaped && boottime.Now() < end; {
 		k.doze(50 * time.Millisecond)
