@@ -31,11 +31,13 @@ func (n *Node) openWork() (err error) {
 		}
 	}
 	n.notifier = work.NewNotifier(work.NotifierConfig{
-		Settings: n.s,
-		Environ:  n.environ(),
-		Token:    n.protocol.Token,
-		Now:      n.o.Now,
-		Log:      n.o.Log,
+		Settings:   n.s,
+		ID:         n.id,
+		Environ:    n.o.Environ,
+		SocketPath: n.o.SocketPath,
+		Token:      n.protocol.Token,
+		Now:        n.o.Now,
+		Log:        n.o.Log,
 	})
 	n.fence = work.NewFence(work.FenceConfig{
 		Settings: n.s,
@@ -85,6 +87,8 @@ func (n *Node) workConfig() work.Config {
 		GiveUp:     n.giveUp,
 		Quit:       func(code int, err error) { n.quit(cmp.Or(err, error(&ExitError{Code: code}))) },
 		Abort:      n.abort,
+
+		InMaintenance: func() bool { return n.view().Maintenance > 0 },
 	}
 	cfg.InMaintenance = func() bool { return n.view().Maintenance > 0 }
 	if n.o.Work != nil {

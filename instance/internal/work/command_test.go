@@ -81,6 +81,8 @@ func alone(s *config.Settings) *Config {
 		Stopped:  func() {},
 		Tell:     func(election.Input) {},
 		GiveUp:   func(string, election.Cause) {},
+
+		InMaintenance: func() bool { return false },
 	}
 }
 

@@ -1,8 +1,14 @@
 package work
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
+	"os"
 	"slices"
+	"sync/atomic"
+	"time"
 
 	"github.com/rs/zerolog"
 
@@ -17,11 +23,13 @@ type notice struct{ role, token string }
 
 // NotifierConfig has what a Notifier needs of its instance.
 type NotifierConfig struct {
-	Settings *config.Settings
-	Environ  []string
-	Token    func(epoch uint64) string
-	Now      <-chan struct{} // closed for an immediate shutdown
-	Log      zerolog.Logger
+	Settings   *config.Settings
+	ID         heartbeat.InstanceID
+	Environ    []string
+	SocketPath string
+	Token      func(epoch uint64) string
+	Now        <-chan struct{} // closed for an immediate shutdown
+	Log        zerolog.Logger
 }
 
 // NewNotifier returns a Notifier that has nothing to report yet.
@@ -35,6 +43,8 @@ type Notifier struct {
 	cfg  NotifierConfig
 	last notice      // last notice that Observe has sent; only the election's goroutine uses it
 	next chan notice // next notice to report; has a buffer for one
+
+	failure atomic.Pointer[string] // see Failure; nil if there is none
 }
 
 // Observe queues a notification when this instance's role or token changes. It runs on the election's
@@ -89,10 +99,32 @@ func (t *Notifier) run(now notice, abort <-chan struct{}) {
 		case <-ctx.Done():
 		}
 	}()
-	if err := workload.Notify(ctx, workload.NotifyTimeout, command, t.cfg.Environ); err != nil {
-		t.cfg.Log.Warn().Err(err).Str("role", now.role).
-			Msg("The notification failed: failover.notify.command did not succeed")
+	environ := identity(t.cfg.Settings, t.cfg.ID, t.cfg.SocketPath).NotifyEnviron(t.cfg.Environ)
+	err := workload.Notify(ctx, workload.NotifyTimeout, command, environ)
+	if err == nil {
+		t.failure.Store(nil)
+		return
 	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = fmt.Errorf("it did not end within %v: %w", workload.NotifyTimeout, err)
+	}
+	err = fmt.Errorf("%w%s", err, restrictionsOf(os.DirFS("/proc/self")))
+	t.failure.Store(new(fmt.Sprintf("failover.notify.command failed for the role %s at %s: %v",
+		now.role, time.Now().Format(time.DateTime), err)))
+	t.cfg.Log.Warn().Err(err).Str("role", now.role).
+		Msg("The notification failed: failover.notify.command did not succeed")
+}
+
+// Failure returns a sentence about the last notification if that has failed, and otherwise "". A notification is
+// never repeated, because a script that fails may have had its effect all the same, such as sending a mail.
+func (t *Notifier) Failure() string { return *cmp.Or(t.failure.Load(), new("")) }
+
+// Acknowledge clears the result of Failure.
+func (t *Notifier) Acknowledge() { t.failure.Store(nil) }
+
+// identity returns the variables that describe this instance to each of its notifications.
+func identity(s *config.Settings, id heartbeat.InstanceID, socketPath string) workload.Reign {
+	return workload.Reign{Cluster: s.Cluster, Instance: s.Name, ID: id, Socket: socketPath}
 }
 
 // notification returns the command line that reports a change of role: failover.notify.command and its

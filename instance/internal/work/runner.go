@@ -127,7 +127,7 @@ func (r *runner) ended(result workload.Result, detail string, workErr error) {
 		r.task.stopped()
 		return
 	}
-	switch d := r.sup.Next(r.now(), result); d.Action {
+	switch d := r.next(result); d.Action {
 	case workload.ActionRestart:
 		r.cfg.Log.Warn().Str("result", detail).Stringer("after", d.After).
 			Msgf("The %v ended; starting it again", r.task)

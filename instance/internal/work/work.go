@@ -70,6 +70,8 @@ type Config struct {
 	GiveUp  func(why string, cause election.Cause) // starts a hand-over; must not block
 	Quit    func(code int, err error)              // ends this instance, because the work has ended for good
 	Abort   func(why string)                       // ends the process, because Function does not return
+
+	InMaintenance func() bool // reports whether the cluster is in maintenance
 }
 
 // New prepares the command or function. It starts nothing yet.
@@ -165,7 +167,8 @@ func (w *noWork) start() {
 		return
 	}
 	var err error
-	w.keeper, err = workload.StartBare(cfg, workload.Reign{ID: w.cfg.ID})
+	cfg.Env = w.cfg.Environ
+	w.keeper, err = workload.StartBare(cfg, identity(w.cfg.Settings, w.cfg.ID, w.cfg.SocketPath))
 	if err != nil && !errors.Is(err, workload.ErrUnsupported) {
 		w.cfg.Log.Warn().Err(err).
 			Msg("Cannot start the helper process that reports crashes; " +
