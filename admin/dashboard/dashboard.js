@@ -63,12 +63,13 @@ function show(status) {
   const me = status.instance, master = status.master;
   const changed = !known || known.master?.id !== master?.id || known.instance.epoch !== me.epoch;
   known = status;
-  const says = master ? (master.name || master.id.slice(0, 8)) + " is master" : "no master";
+  const down = status.service?.state === "down";
+  const says = master ? (master.name || master.id.slice(0, 8)) + " is master" + (down ? ", service down" : "") : "no master";
   document.title = status.cluster + ": " + says;
   text("cluster", status.cluster);
   text("name", me.name);
   text("role", roleOf(me));
-  text("master", says, "pill " + (master ? "good" : "bad"));
+  text("master", says, "pill " + (master && !down ? "good" : "bad"));
   text("version", "interlok-ha " + (me.version || ""));
   at("problems-box").hidden = !(status.problems || []).length;
   list("problems", (status.problems || []).map((p) => p.text));
@@ -91,7 +92,7 @@ function instances(status) {
   all.sort((a, b) => a.name.localeCompare(b.name) || (a.id || "").localeCompare(b.id || ""));
   at("instances").replaceChildren(...all.map((i) => {
     const role = roleOf(i), away = role === "gone" || i.state === "silent", why = i.unready?.[0].text;
-    const idle = i.unready?.find((r) => r.code === "starting" || r.code === "command");
+    const idle = i.unready?.find((r) => ["starting", "command", "health"].includes(r.code));
     const [ready, kind] = away ? [role === "gone" ? "left without a goodbye" : "not heard any more", "bad"] :
       i.role === "master" ? idle ? ["does not work: " + idle.text, "bad"] : why ? ["runs the service, but " + why, "busy"] : ["runs the service", "good"] :
       role === "witness" ? ["only votes", ""] : role === "mirror" ? ["only keeps a copy", ""] :

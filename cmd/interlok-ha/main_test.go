@@ -341,6 +341,8 @@ func (n *fake) Resume(context.Context) error              { return n.order("resu
 func (n *fake) Promote(_ context.Context, force bool) error {
 	return n.order("promote force=%v", force)
 }
+func (n *fake) Acknowledge(context.Context) error { return n.order("acknowledge") }
+
 func (n *fake) Forget(_ context.Context, name string) error { return n.order("forget %s", name) }
 func (n *fake) Maintenance(_ context.Context, d time.Duration) error {
 	return n.order("maintenance %s", d)

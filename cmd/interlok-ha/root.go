@@ -103,7 +103,7 @@ find each other by multicast; no server is needed.
 	add("part", a.runVerb(), a.waitVerb(), a.unitVerb(), a.demoVerb())
 	add("ask", a.statusVerb(), a.historyVerb(), a.isMasterVerb(), a.eventsVerb(), a.cacheVerb())
 	add("order", a.switchoverVerb(), a.drainVerb(), a.resumeVerb(), a.promoteVerb(), a.maintenanceVerb(), a.forgetVerb())
-	add("order", a.fenceVerb())
+	add("order", a.fenceVerb(), a.acknowledgeVerb())
 	add("help", a.weaveVerb(), a.configVerb(), a.witnessVerb(), a.keygenVerb(), a.versionVerb())
 	root.InitDefaultCompletionCmd()
 	addCommonRules(root)

@@ -1,9 +1,13 @@
 package control
 
 import (
+	"context"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
@@ -47,4 +51,76 @@ func TestFailbackWaits(t *testing.T) {
 			t.Errorf("%s: the hand-over is planned: %v", name, got)
 		}
 	}
+}
+
+// termsOf returns the terms of a story. Each word is the master's name, a colon, and the cause of the term's end.
+// The service works in each term, which lasts a minute. With "-" it never works, and with "+" it works for a day.
+func termsOf(story string) (terms []admin.Term) {
+	for word := range strings.FieldsSeq(story) {
+		name, cause, _ := strings.Cut(strings.TrimRight(word, "+-"), ":")
+		t := admin.Term{Instance: name, Cause: cause, Worked: !strings.HasSuffix(word, "-")}
+		t.To = &admin.Time{Time: t.From.Add(time.Minute)}
+		if strings.HasSuffix(word, "+") {
+			t.To.Time = t.From.Add(24 * time.Hour)
+		}
+		terms = append(terms, t)
+	}
+	terms[len(terms)-1].To = nil
+	return terms
+}
+
+func TestFailbackLearns(t *testing.T) {
+	const configured, failed = 10 * time.Second, "b:failback a:health- "
+	for story, want := range map[string]time.Duration{
+		"a:health- b":                         configured,
+		"b:failback a:failback-":              configured, // the service is still starting
+		"b:failback a:crash b":                configured,
+		"b:failback a:health+ b":              configured,
+		failed + "b":                          10 * time.Minute,
+		failed + "b:crash c":                  10 * time.Minute,
+		"b:failback a:workload b":             10 * time.Minute,
+		"b:failback a:crash- b":               10 * time.Minute,
+		"b:failback b":                        10 * time.Minute,
+		failed + failed + "b":                 100 * time.Minute,
+		strings.Repeat(failed, 100) + "b":     24 * time.Hour,
+		failed + "b:switchover a:crash b":     configured,
+		failed + "b:failback a:stop+ b":       configured,
+		failed + "b:failback a:switchover- b": configured,
+		failed + "b:failback a":               configured,
+	} {
+		if got := failbackWait(configured, termsOf(story)); got != want {
+			t.Errorf("%.80s: the wait is %v, want %v", story, got, want)
+		}
+	}
+}
+
+// readyPreferred is an election in which this instance is master, and the preferred one is ready.
+type readyPreferred struct {
+	Election
+	handOver context.CancelFunc
+}
+
+func (readyPreferred) View() (election.View, error) {
+	return election.View{State: heartbeat.StateMaster, Peers: []election.PeerView{{Set: 1, Confirmed: true}}}, nil
+}
+
+func (e readyPreferred) Tell(election.Input) error {
+	e.handOver()
+	return nil
+}
+
+func TestFailbackAfterFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, handOver := context.WithCancel(t.Context())
+		s := &config.Settings{Failback: time.Second, Election: config.Election{Delay: time.Second, Retries: 5}}
+		c := New(Config{
+			Settings: s,
+			Election: readyPreferred{handOver: handOver},
+			Terms:    func() []admin.Term { return termsOf("b:failback a:health- b") },
+		})
+		began := time.Now()
+		if err := c.WatchFailback(ctx); err != nil || time.Since(began) != minFailbackRetry {
+			t.Errorf("the hand-over came after %v, with the error %v", time.Since(began), err)
+		}
+	})
 }

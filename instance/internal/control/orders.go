@@ -9,7 +9,10 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
+
+	"github.com/rs/zerolog"
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/config"
@@ -35,6 +38,9 @@ type Config struct {
 	Facts func(election.View) *diagnose.Facts
 	// Signs reports whether this instance signs its heartbeats.
 	Signs func() bool
+	// Terms returns the terms that this instance has seen, the newest last.
+	Terms func() []admin.Term
+	Log   zerolog.Logger
 }
 
 // Election is the part of failover.Manager that Control uses.
@@ -45,10 +51,13 @@ type Election interface {
 }
 
 // Control implements the orders of [admin.Node] and [admin.Forgetter]. Its methods are safe for concurrent use.
-type Control struct{ cfg Config }
+type Control struct {
+	cfg          Config
+	failbackWait atomic.Int64 // see FailbackWait; written by WatchFailback
+}
 
 // New returns the Control of an instance.
-func New(cfg Config) *Control { return &Control{cfg} }
+func New(cfg Config) *Control { return &Control{cfg: cfg} }
 
 // patience adds a deadline to ctx if it has none. The deadline allows for a complete change of master.
 func (c *Control) patience(ctx context.Context) (context.Context, context.CancelFunc) {

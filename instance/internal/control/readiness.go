@@ -1,7 +1,6 @@
 package control
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -56,37 +55,4 @@ func (c *Control) mayGiveWay(f *diagnose.Facts) bool {
 		return false
 	}
 	return roles.IsMaster(v.State) && v.Maintenance == 0 && c.cfg.Protocol.Features().Readiness
-}
-
-// WatchFailback hands mastership back to the preferred instance whenever that is due, until ctx ends.
-func (c *Control) WatchFailback(ctx context.Context) error {
-	if c.cfg.Settings.Failback == 0 || c.cfg.Settings.Election.Position == 1 {
-		return nil
-	}
-	var since time.Time
-	async.Watch(ctx, max(time.Second, c.cfg.Settings.Every()), c.cfg.Election.View, func(v election.View) {
-		since = c.failBack(v, since)
-	})
-	return nil
-}
-
-// failBack hands mastership back to the preferred instance (failover.slave.position = 1) once that instance
-// has been ready for the duration set in failover.failback. The result is the start time of this wait, or
-// zero if there is no wait. The caller passes it to the next call.
-func (c *Control) failBack(v election.View, since time.Time) time.Time {
-	preferred := roles.FindPeer(v, func(p election.PeerView) bool { return p.Set == 1 && c.ready(p) })
-	if !roles.IsMaster(v.State) || v.Maintenance > 0 || preferred.Set == 0 {
-		return time.Time{}
-	}
-	if since.IsZero() || time.Since(since) < c.cfg.Settings.Failback {
-		return cmp.Or(since, time.Now())
-	}
-	// The wait starts again now, so that a failed hand-over is not retried at once.
-	handover := election.Handover{
-		To:     preferred.ID,
-		Reason: "the preferred machine is ready",
-		Cause:  election.CauseFailback,
-	}
-	_ = c.cfg.Election.Tell(handover) // fails only while this instance stops
-	return time.Now()
 }

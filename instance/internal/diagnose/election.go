@@ -156,6 +156,20 @@ func witnessFails(f *Facts, l *findings) {
 		"the witness has no vote: %v", f.WitnessErr)
 }
 
+// witnessWithoutQuorum finds an instance that is there only to vote, in a cluster that counts no votes.
+func witnessWithoutQuorum(f *Facts, l *findings) {
+	name := roles.FindPeer(f.View, func(p election.PeerView) bool {
+		return f.isLive(p) && p.Why.Has(heartbeat.ReasonWitness)
+	}).Name
+	if f.View.Why.Has(heartbeat.ReasonWitness) {
+		name = f.Settings.Name
+	}
+	l.add(name != "" && f.Settings.Election.Quorum == 0, admin.ProblemWitness, "quorum",
+		"%s is a witness, but without failover.quorum its vote counts for nothing, and a split of the network has "+
+			"two masters: set failover.quorum on all instances",
+		name)
+}
+
 // livePeers checks each peer whose heartbeats arrive. The others do not count: after an instance is killed and
 // restarted, its old and new process briefly appear under one name.
 func livePeers(f *Facts, l *findings) {

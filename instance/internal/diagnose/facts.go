@@ -41,6 +41,10 @@ type Facts struct {
 	UnitProblems  []string                        // a sentence for each problem of the units in failover.workload.unit
 
 	ProducerWait time.Duration // for how long producers have requested a fence in vain
+	FailbackWait time.Duration // how long the preferred instance has to be ready before the next failback
+
+	OpenLoss      string // a sentence about a loss of entries that no operator has acknowledged
+	NotifyFailure string // a sentence about the last notification, if that has failed
 
 	Cache     cache.Status
 	Copy      cache.CopyProgress
@@ -69,10 +73,11 @@ type Local struct {
 // Survey holds the facts that only [Ages.Lasting] reads. They take longer to gather, so they are missing in a
 // snapshot for the status.
 type Survey struct {
-	Heard      listen.Heard
-	Unresolved []string // names in failover.peers for which no address was found
-	NoCarrier  bool     // whether no interface of the heartbeats has a carrier
-	WitnessErr error    // why the witness has no vote
+	Heard       listen.Heard
+	Unresolved  []string // names in failover.peers for which no address was found
+	SilentPeers []string // hosts in failover.peers from which no heartbeat has arrived since the start
+	NoCarrier   bool     // whether no interface of the heartbeats has a carrier
+	WitnessErr  error    // why the witness has no vote
 
 	WaitNotCalled bool   // whether the master's command is in warm standby, and has not called interlok-ha wait
 	EmptyCgroup   string // path of the cgroup in which the working command has no process

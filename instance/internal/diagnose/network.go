@@ -36,6 +36,15 @@ func unresolved(f *Facts, l *findings) {
 		"no address was found for these names in failover.peers: %s", strings.Join(f.Unresolved, ", "))
 }
 
+func silentPeers(f *Facts, l *findings) {
+	for _, host := range f.SilentPeers {
+		l.add(true, admin.ProblemPeerSilent, host,
+			"no heartbeat has arrived from %s in failover.peers since this instance started: start the instance "+
+				"there, open the firewall, or correct the entry to the address from which that instance sends",
+			host)
+	}
+}
+
 func noCarrier(f *Facts, l *findings) {
 	l.add(f.NoCarrier, admin.ProblemInterface, "", "no network interface of the heartbeats has a carrier")
 }

@@ -26,7 +26,10 @@ type Checks struct {
 
 // These checks run with both protocols.
 var (
-	certainChecks   = []check{ownFault, fenceFails, noMajority, lostVote, isolated, stuckCache, producerWaits, unitFails}
+	certainChecks = []check{
+		ownFault, fenceFails, noMajority, lostVote, isolated, stuckCache, producerWaits, entriesLost, notifyFailed,
+		unitFails,
+	}
 	transientChecks = []check{
 		flapping, certificateEnds, otherVersion, idleCommand, notReady, cacheNotKept, inFlight, memory, setAside,
 	}
@@ -38,9 +41,10 @@ var ElectionChecks = &Checks{
 	transient: slices.Concat([]check{
 		noMaster, votersNotAgreed, noRedundancy, forcedMaster, memberGone, fenceIsSlow, idleMaster, witnessFails,
 		livePeers, masterCacheUnreachable, noMulticast, otherKey, unresolved, noCarrier, commitsInMemory,
+		silentPeers, witnessWithoutQuorum,
 	}, transientChecks),
 	patience: (*config.Settings).Down,
-	advice:   []check{adviseKey, adviseQuorum},
+	advice:   []check{adviseKey, adviseQuorum, adviseFailback},
 }
 
 // PositionChecks are the checks of an instance with protocol 3.3.

@@ -194,6 +194,18 @@ var problemCases = []struct {
 		f.Heard.Stranger = 0
 	}, "key", ""},
 	{"DNS", nil, func(f *Facts) { f.Unresolved = []string{"x"} }, "unresolved", ": x$"},
+	{"a typo", nil, func(f *Facts) { f.SilentPeers = []string{"192.0.2.9"} }, "peer-silent 192.0.2.9", "192.0.2.9 in"},
+	{"a witness", nil, func(f *Facts) { f.View.Peers[1].Why = heartbeat.ReasonWitness }, "", ""},
+	{"a witness without a quorum", nil, func(f *Facts) {
+		f.Settings.Election.Quorum = 0
+		f.View.Peers[1].Why = heartbeat.ReasonWitness
+	}, "witness quorum", "b is a witness"},
+	{"the witness itself without a quorum", nil, func(f *Facts) {
+		f.Settings.Election.Quorum = 0
+		f.View.Why = heartbeat.ReasonWitness
+	}, "witness quorum", "a is a witness"},
+	{"a loss", nil, func(f *Facts) { f.OpenLoss = "x" }, "entries-lost!", "acknowledge$"},
+	{"a failed notification", with33, func(f *Facts) { f.NotifyFailure = "x" }, "notify!", "acknowledge$"},
 	{"cable", nil, func(f *Facts) {
 		f.NoCarrier = true
 		f.View.Missing = []string{"c"}

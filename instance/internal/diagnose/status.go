@@ -157,7 +157,7 @@ func (f *Facts) peer(p election.PeerView, master *admin.Master) admin.Peer {
 		CacheSeq:      p.Log.N,
 		Candidate:     new(p.Flags.Has(heartbeat.FlagCandidate)),
 	}
-	if p.Age <= f.Settings.Down() { // after a lease without a heartbeat, the peer's present state is not known
+	if !f.isSilent(p) {
 		peer.Role = roles.Name(p.State)
 		peer.State = roles.StateWord(p.State, p.Flags.Has(heartbeat.FlagDrained), f.View.Maintenance > 0)
 		peer.Unready = admin.ListOf(Explain(p.Why))
@@ -170,6 +170,14 @@ func (f *Facts) peer(p election.PeerView, master *admin.Master) admin.Peer {
 		peer.Epoch = master.Epoch
 	}
 	return peer
+}
+
+// isSilent reports whether a peer's heartbeats have been missing for so long that its present state is not known.
+// With protocol 3.3 two missing pings of a slave suffice, because Java instances and earlier releases do not
+// announce that they leave.
+func (f *Facts) isSilent(p election.PeerView) bool {
+	mayHaveLeft := f.Protocol.Checks == PositionChecks && !roles.IsMaster(p.State)
+	return p.Age > f.Settings.Down() || mayHaveLeft && p.Age > f.Settings.Every()*5/2
 }
 
 // About returns how an instance describes itself to its peers: by its version and the URL of its API.

@@ -6,8 +6,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
 func TestParseAbout(t *testing.T) {
@@ -66,6 +70,30 @@ func TestAlarms(t *testing.T) {
 	for _, line := range want {
 		if !strings.Contains(m.String(), "\n"+line+"\n") {
 			t.Errorf("the metrics lack %s", line)
+		}
+	}
+}
+
+// With protocol 3.3 an instance can leave without a word, so a slave whose pings are missing is not called one.
+func TestSlaveWithoutPings(t *testing.T) {
+	for pings, want := range map[time.Duration]string{2: admin.StateSlave, 3: "silent"} {
+		f := well()
+		with33(f)
+		f.Settings.Design = config.Design33
+		f.Settings.Ping.Interval = 3 * time.Second
+		f.View.Peers = []election.PeerView{{State: heartbeat.StateSlave, Age: pings * f.Settings.Ping.Interval}}
+		if got := f.Status().Peers[0].State; got != want {
+			t.Errorf("after %d intervals the slave is %s, want %s", pings, got, want)
+		}
+	}
+}
+
+func TestFailbackAdvice(t *testing.T) {
+	for wait, want := range map[time.Duration]bool{time.Minute: false, time.Hour: true} {
+		f := well()
+		f.Settings.Failback, f.FailbackWait = time.Minute, wait
+		if got := findings(f.Status().Advice); got.has(admin.Finding{Code: admin.AdviceFailbackWaits}) != want {
+			t.Errorf("with a wait of %v the advice is %v", wait, got)
 		}
 	}
 }

@@ -1,0 +1,19 @@
+package main
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+)
+
+func (a *app) acknowledgeVerb() *cobra.Command {
+	return a.orderCommand(&cobra.Command{
+		Use:   "acknowledge",
+		Short: "Clear the problems that report a past event",
+		Long: `Clear the problems entries-lost and notify of this instance, once you have dealt
+with their consequences. All other problems end with their causes.`,
+	}, func(cmd *cobra.Command, c *admin.Client) (admin.Status, string, error) {
+		s, err := c.Acknowledge(cmd.Context())
+		return s, "has cleared the problems that report a past event", err
+	})
+}

@@ -1,0 +1,101 @@
+package control
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
+)
+
+// Each failback that fails costs an outage, so it makes the wait for the next one ten times as long.
+const (
+	failbackFactor   = 10
+	minFailbackRetry = 10 * time.Minute
+	maxFailbackRetry = 24 * time.Hour
+	// probation is how long the service has to stay on the preferred machine for a failback to have succeeded.
+	probation = 10 * time.Minute
+)
+
+// serviceFailures are the causes by which a term ends because the service fails on its machine.
+var serviceFailures = []election.Cause{election.CauseHealth, election.CauseWorkload, election.CauseKeeper}
+
+// WatchFailback hands mastership back to the preferred instance whenever that is due, until ctx ends.
+func (c *Control) WatchFailback(ctx context.Context) error {
+	if c.cfg.Settings.Failback == 0 {
+		return nil
+	}
+	var since time.Time
+	async.Watch(ctx, max(time.Second, c.cfg.Settings.Every()), c.cfg.Election.View, func(v election.View) {
+		wait := failbackWait(c.cfg.Settings.Failback, c.cfg.Terms())
+		if before := c.failbackWait.Swap(int64(wait)); wait > max(time.Duration(before), c.cfg.Settings.Failback) {
+			c.cfg.Log.Warn().Stringer("wait", wait).
+				Msg("The service failed on the preferred machine after a failback; the next failback waits longer, " +
+					"unless an operator orders a switchover")
+		}
+		if c.cfg.Settings.Election.Position != 1 {
+			since = c.failBack(v, since)
+		}
+	})
+	return nil
+}
+
+// FailbackWait returns how long the preferred instance has to be ready before the next failback.
+func (c *Control) FailbackWait() time.Duration {
+	return max(c.cfg.Settings.Failback, time.Duration(c.failbackWait.Load()))
+}
+
+// failbackWait returns the configured wait, prolonged for each failback that has failed since the last successful
+// one and the last switchover. Every instance computes it from the terms that it has seen, so it does not matter
+// which one is master next, or whether that one was restarted.
+func failbackWait(configured time.Duration, terms []admin.Term) time.Duration {
+	wait := configured
+	for i := 1; i < len(terms); i++ {
+		before, t := terms[i-1], terms[i]
+		switch election.Cause(before.Cause) {
+		case election.CauseSwitchover:
+			wait = configured
+		case election.CauseFailback:
+			if t.Instance == before.Instance || serviceFailed(t) { // in the first case the successor never took over
+				wait = max(configured, min(max(wait*failbackFactor, minFailbackRetry), maxFailbackRetry))
+			} else {
+				wait = configured
+			}
+		}
+	}
+	return wait
+}
+
+// serviceFailed reports whether a term has ended before the service worked, or soon and by a failure of the service.
+func serviceFailed(t admin.Term) bool {
+	cause := election.Cause(t.Cause)
+	if t.To == nil || slices.Contains([]election.Cause{"", admin.CauseEpoch, election.CauseDrain}, cause) {
+		return false
+	}
+	return !t.Worked || slices.Contains(serviceFailures, cause) && t.To.Sub(t.From.Time) < probation
+}
+
+// failBack hands mastership back to the preferred instance (failover.slave.position = 1) once that instance
+// has been ready for the duration of FailbackWait. The result is the start time of this wait, or
+// zero if there is no wait. The caller passes it to the next call.
+func (c *Control) failBack(v election.View, since time.Time) time.Time {
+	preferred := roles.FindPeer(v, func(p election.PeerView) bool { return p.Set == 1 && c.ready(p) })
+	if !roles.IsMaster(v.State) || v.Maintenance > 0 || preferred.Set == 0 {
+		return time.Time{}
+	}
+	if since.IsZero() || time.Since(since) < c.FailbackWait() {
+		return cmp.Or(since, time.Now())
+	}
+	// The wait starts again now, so that a failed hand-over is not retried at once.
+	handover := election.Handover{
+		To:     preferred.ID,
+		Reason: "the preferred machine is ready",
+		Cause:  election.CauseFailback,
+	}
+	_ = c.cfg.Election.Tell(handover) // fails only while this instance stops
+	return time.Now()
+}

@@ -1,0 +1,27 @@
+package diagnose
+
+import (
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+)
+
+// This file has the checks about past events, which stay in the status until an operator reacts.
+
+func entriesLost(f *Facts, l *findings) {
+	l.add(f.OpenLoss != "", admin.ProblemEntriesLost, "",
+		"%s; check what depended on them, then run on this instance: interlok-ha acknowledge", f.OpenLoss)
+}
+
+func notifyFailed(f *Facts, l *findings) {
+	l.add(f.NotifyFailure != "", admin.ProblemNotify, "",
+		"%s; it is not repeated: do by hand what it does, then run on this instance: interlok-ha acknowledge",
+		f.NotifyFailure)
+}
+
+func adviseFailback(f *Facts, l *findings) {
+	l.add(f.FailbackWait > f.Settings.Failback, admin.AdviceFailbackWaits, "",
+		"the service failed on the preferred machine after the last failback, so the next one waits until that "+
+			"machine has been ready for %v; once it is repaired: interlok-ha switchover",
+		f.FailbackWait.Round(time.Second))
+}
