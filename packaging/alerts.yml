@@ -1,24 +1,38 @@
 # Rules for Prometheus, which scrapes /metrics of all instances of a cluster.
+#
+# If a target has a label "cluster" of its own, Prometheus renames ours to "exported_cluster". The rules group by
+# both, because two sites may each have a cluster of the same name.
 groups:
   - name: interlok-ha
     rules:
-      # Also when no instance is left, for a cluster that was there within the last day.
+      # Also when no instance is left, for a cluster that was there within the last day. A slave that knows a master
+      # counts too, because the master may be at another site.
       - alert: InterlokHaNoMaster
         expr: |
-          group by (cluster) (last_over_time(interlok_ha_info[1d]))
-            unless on (cluster) (interlok_ha_info and on (job, instance) interlok_ha_master == 1)
+          group by (cluster, exported_cluster) (last_over_time(interlok_ha_info[1d]))
+            unless on (cluster, exported_cluster) (interlok_ha_info
+              and on (job, instance) (interlok_ha_master == 1 or interlok_ha_master_known == 1))
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: The service of cluster {{ $labels.cluster }} does not run, or no instance is reached
+          summary: The service of cluster {{ or $labels.exported_cluster $labels.cluster }} does not run, or no instance is reached
+      - alert: InterlokHaServiceDown
+        expr: |
+          group by (cluster, exported_cluster) (interlok_ha_info
+            and on (job, instance) interlok_ha_master == 1
+            and on (job, instance) interlok_ha_problem{code="service-down"} == 1)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The service of cluster {{ or $labels.exported_cluster $labels.cluster }} does not work on its master
       - alert: InterlokHaProblem
         expr: |
-          max by (cluster, code) ((interlok_ha_problem == 1)
-            * on (job, instance) group_left (cluster) interlok_ha_info)
+          max by (cluster, exported_cluster, code) ((interlok_ha_problem == 1)
+            * on (job, instance) group_left (cluster, exported_cluster) interlok_ha_info)
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: Cluster {{ $labels.cluster }} has the problem {{ $labels.code }}; interlok-ha status says more
+          summary: Cluster {{ or $labels.exported_cluster $labels.cluster }} has the problem {{ $labels.code }}; interlok-ha status says more
           # Generated from the table of problems in admin/problems.go.
           description: >-
             {{- if eq $labels.code "service-down" -}}
@@ -43,14 +57,17 @@ groups:
             An instance is gone and did not announce it.
             Start it, or run `interlok-ha forget NAME` if it will not return.
             {{- else if eq $labels.code "witness" -}}
-            The database gives no vote.
-            Make it reachable and writable.
+            The database gives no vote, or a witness runs in a cluster without a quorum.
+            Make the database reachable and writable, or set `failover.quorum`.
             {{- else if eq $labels.code "multicast" -}}
             No heartbeat has arrived since the start, or they arrive by unicast only.
             Make the switch forward the group (IGMP snooping needs a querier), or set `failover.peers`.
             {{- else if eq $labels.code "unresolved" -}}
             A name in `failover.peers` has no address. In the 3.3 design, no ping comes from a peer.
             Correct the name, or add each instance to `failover.tcp.peers` of the others.
+            {{- else if eq $labels.code "peer-silent" -}}
+            No heartbeat has arrived from a host in `failover.peers` since this instance started.
+            Start the instance there, open the firewall, or write the address from which it sends.
             {{- else if eq $labels.code "key" -}}
             An instance of this cluster has another key, or none.
             Give all instances the same key. Do not use `promote --force`: the others live.
@@ -60,6 +77,9 @@ groups:
             {{- else if eq $labels.code "commit" -}}
             Nothing is committed, or less safely than the settings say, or a stale copy waits for the machine that has the committed entries.
             Start or repair the voters that keep a copy. `promote --force` gives up what only they have.
+            {{- else if eq $labels.code "entries-lost" -}}
+            When this instance became master, entries of the cache were lost, or may have been.
+            Check what depended on them, then run `interlok-ha acknowledge` on this instance.
             {{- else if eq $labels.code "interface" -}}
             An interface of the heartbeats or of a floating address has no carrier, or the cache cannot listen at a new address.
             Check the link. The log says why the cache cannot listen.
@@ -90,6 +110,9 @@ groups:
             {{- else if eq $labels.code "unit" -}}
             A unit of systemd does not work, cannot be stopped, or could be active on two machines.
             Do what `interlok-ha status` says on that machine.
+            {{- else if eq $labels.code "notify" -}}
+            The last run of `failover.notify.command` on this instance failed. It is not repeated.
+            Do by hand what it does, then run `interlok-ha acknowledge` on this instance.
             {{- else if eq $labels.code "voters" -}}
             The instances have not agreed on the voters yet.
             Start the remaining instances, or set `failover.voters`.

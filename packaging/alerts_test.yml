@@ -28,3 +28,32 @@ tests:
             exp_annotations:
               summary: Cluster orders has the problem clone; interlok-ha status says more
               description: Two live instances have one name. Give one of them another `failover.name`.
+  - interval: 1m
+    input_series: # targets with a label "cluster": mail has no master in east; shop spans both sites, and is down
+      - {series: 'interlok_ha_info{job="ha", instance="a", cluster="east", exported_cluster="mail"}', values: '1x9'}
+      - {series: 'interlok_ha_info{job="ha", instance="b", cluster="west", exported_cluster="mail"}', values: '1x9'}
+      - {series: 'interlok_ha_info{job="ha", instance="c", cluster="east", exported_cluster="shop"}', values: '1x9'}
+      - {series: 'interlok_ha_info{job="ha", instance="d", cluster="west", exported_cluster="shop"}', values: '1x9'}
+      - {series: 'interlok_ha_master{job="ha", instance="a", cluster="east"}', values: '0x9'}
+      - {series: 'interlok_ha_master{job="ha", instance="b", cluster="west"}', values: '1x9'}
+      - {series: 'interlok_ha_master{job="ha", instance="c", cluster="east"}', values: '1x9'}
+      - {series: 'interlok_ha_master_known{job="ha", instance="a", cluster="east"}', values: '0x9'}
+      - {series: 'interlok_ha_master_known{job="ha", instance="d", cluster="west"}', values: '1x9'}
+      - {series: 'interlok_ha_problem{job="ha", instance="a", cluster="east", code="service-down"}', values: '1x9'}
+      - {series: 'interlok_ha_problem{job="ha", instance="b", cluster="west", code="service-down"}', values: '0x9'}
+      - {series: 'interlok_ha_problem{job="ha", instance="c", cluster="east", code="service-down"}', values: '1x9'}
+    alert_rule_test:
+      - eval_time: 8m
+        alertname: InterlokHaNoMaster
+        exp_alerts:
+          - exp_labels: {cluster: east, exported_cluster: mail, severity: critical}
+            exp_annotations: {summary: 'The service of cluster mail does not run, or no instance is reached'}
+      - eval_time: 8m
+        alertname: InterlokHaServiceDown
+        exp_alerts:
+          - exp_labels: {cluster: east, exported_cluster: shop, severity: critical}
+            exp_annotations: {summary: 'The service of cluster shop does not work on its master'}
+    promql_expr_test:
+      - eval_time: 8m
+        expr: count(ALERTS{alertname="InterlokHaProblem", alertstate="firing"})
+        exp_samples: [{labels: '{}', value: 2}]
