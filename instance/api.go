@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
 	"github.com/interlok-ha/interlok-ha/instance/internal/cacheapi"
 	"github.com/interlok-ha/interlok-ha/instance/internal/control"
 )
@@ -30,6 +31,15 @@ func (a api) RecordOrder(what string) { a.history.RecordChange(what) }
 // ConfirmFence implements `interlok-ha fence confirm`.
 func (a api) ConfirmFence(_ context.Context, name string) error { return a.fence.Confirm(name) }
 
+// Acknowledge implements `interlok-ha acknowledge`.
+func (a api) Acknowledge(context.Context) error {
+	a.notifier.Acknowledge()
+	if err := a.loss.Clear(); err != nil {
+		return apierror.New(admin.KindRefused, err.Error(), "repair the state directory, and try again", err)
+	}
+	return nil
+}
+
 // Wait implements `interlok-ha wait`.
 func (a api) Wait(ctx context.Context, pid int) (map[string]string, error) {
 	return a.command.Wait(ctx, pid)
@@ -45,6 +55,8 @@ func (n *Node) openAPI() (err error) {
 		Events:   n.feed.Subscribe,
 		Facts:    n.localFacts,
 		Signs:    n.signs.Load,
+		Terms:    func() []admin.Term { return n.history.View().Terms },
+		Log:      n.o.Log,
 	})
 	caches := cacheapi.Config{Cache: n.cache, Status: n.Status, Loss: n.feed.Loss, Runs: n.mirror.Runs}
 	cfg := admin.Config{

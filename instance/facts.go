@@ -64,6 +64,9 @@ func (n *Node) facts(v election.View) *diagnose.Facts {
 	f.Cache = n.cache.Status()
 	f.Copy = n.cache.Copy()
 	f.CacheLoss = n.feed.Loss()
+	f.OpenLoss = n.loss.Text()
+	f.NotifyFailure = n.notifier.Failure()
+	f.FailbackWait = n.control.FailbackWait()
 	if n.stuck.Load() {
 		f.StuckAt = *n.own.Load()
 	}
@@ -79,6 +82,7 @@ func (n *Node) survey(caches cache.Status) diagnose.Survey {
 	s := diagnose.Survey{
 		Heard:           n.listen.Heard(),
 		Unresolved:      n.broadcast.Unresolved(),
+		SilentPeers:     n.silentPeers(),
 		NoCarrier:       n.links != nil && !n.links.Carrier(),
 		WitnessErr:      n.witness.err(),
 		Terms:           n.history.View().Terms,

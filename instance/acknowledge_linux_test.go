@@ -1,0 +1,43 @@
+package instance
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/election"
+)
+
+// A failed notification is a problem until an operator acknowledges it.
+func TestAcknowledge(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	cfg := c.config("a")
+	cfg.Set = append(cfg.Set, `failover.notify.command=/bin/sh -c 'test "$0" != master'`)
+	c.run(cfg, idle)
+	c.tells(cfg, admin.ProblemNotify)
+	st, err := admin.NewClient(cfg.SocketPath).Acknowledge(t.Context())
+	if err != nil || hasProblem(st, admin.ProblemNotify) {
+		t.Errorf("after the acknowledgement: %v, %v", st.Problems, err)
+	}
+}
+
+func TestLossIsAProblem(t *testing.T) {
+	n := newCluster(t).node("a", idle)
+	defer n.close()
+	status := func() admin.Status { return n.facts(election.View{}).Status() }
+	for _, loss := range []election.EventType{election.EventMaybeLost, election.EventLogLost} {
+		n.observe(election.Event{Type: loss})
+		if !hasProblem(status(), admin.ProblemEntriesLost) {
+			t.Errorf("after the event %v: %v", loss, status().Problems)
+		}
+		err := api{Node: n}.Acknowledge(t.Context())
+		if err != nil || hasProblem(status(), admin.ProblemEntriesLost) {
+			t.Errorf("after the acknowledgement: %v, %v", status().Problems, err)
+		}
+	}
+}
+
+func hasProblem(st admin.Status, code string) bool {
+	return slices.ContainsFunc(st.Problems, func(p admin.Finding) bool { return p.Code == code })
+}
