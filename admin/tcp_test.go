@@ -204,6 +204,7 @@ func TestWhoMayWhat(t *testing.T) {
 			for _, path := range []string{"/v1/switchover", "/v1/drain", "/v1/resume", "/v1/promote", "/v1/steps"} {
 				check("POST", path, tt.change)
 			}
+			check("POST", "/v1/acknowledge", tt.change)
 			if want := map[bool]int{true: 400, false: tt.change}[tt.change == 200]; true { // without a body
 				check("POST", "/v1/maintenance", want)
 				check("POST", "/v1/forget", want)
