@@ -56,10 +56,11 @@ e2e: ## real processes on lo
 	go test -count=1 ./test/e2e
 
 netns: ## real processes in network namespaces (root)
-	go test -count=1 ./test/netns -skip='TestWitness|TestUpgrade'
+	go test -count=1 ./test/netns -skip=TestWitness
 
-chaos: ## faults at random (root); MINUTES=5 SEED=1, a red run is played again by its seed
-	go test -count=1 -v -timeout=0 ./test/chaos -run Chaos -minutes=$(or $(MINUTES),5) -seed=$(or $(SEED),1)
+life: ## procedures and faults at random (root); LIVES=10 SEED=1, or LIFE='three: drain deaf' as a red run prints it
+	go test -count=1 -v -timeout=0 ./test/life -run TestLife -parallel=3 -shrink \
+		$(if $(LIFE),-life='$(LIFE)',-lives=$(or $(LIVES),10) -seed=$(or $(SEED),1))
 
 commit: ## nothing acknowledged is lost in FAULTS=500 faults, power cuts among them (root); SEED=1
 	go -C test/porcupine test -count=1 -v -timeout=0 ./commit -faults=$(or $(FAULTS),500) -seed=$(or $(SEED),1)
@@ -75,12 +76,6 @@ browser: ## the dashboard in chromium; PICTURES=DIR keeps what it looked like
 
 soak: ## a change of master every 20 s under load for MINUTES=30: nothing is lost, nothing grows
 	go test -count=1 -v -timeout=24h ./test/kill -run=TestSoak -soak=$(or $(MINUTES),30)m
-
-upgrade: ## instances of OLD=276abd0 are replaced one at a time, under load, and put back
-	go test -count=1 -v -timeout=30m ./test/kill -run=TestUpgrade -old=$(or $(OLD),276abd0)
-
-rekey: ## the key is changed under load, without a change of master
-	go test -count=1 -v -timeout=10m ./test/kill -run=TestRekey -rekey
 
 busy: ## all cores busy for MINUTES=10 at a lease of 500 ms: no take-over; nothing else may run
 	go test -count=1 -v -timeout=24h ./test/e2e -run=TestBusy -busy=$(or $(MINUTES),10)m
