@@ -26,6 +26,12 @@ func TestCopy(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 
+	sole := newMachine(t, 's', copied, "")
+	sole.v.cfg.Quorum = 1
+	if sole.reigns(3, 5); copied.Value != original.Value {
+		t.Fatalf("a master that has no other vote has made %s of the copy", copied.Value)
+	}
+
 	a.at = copied
 	a.reigns(3, 5)
 	if r := parse(copied.Value); a.v.Err() != nil || r.ID == parse(original.Value).ID || r.Epoch <= lostEpochs {
