@@ -121,6 +121,7 @@ func TestGroups(t *testing.T) {
 func testGalera(t *testing.T) {
 	member := func(id int, addr, join string) *witnesstest.Server {
 		s := witnesstest.MySQL(t, "", "--server-id="+strconv.Itoa(id), "--binlog-format=ROW", "--wsrep-on=ON",
+			"--wsrep-retry-autocommit=0",
 			"--wsrep-provider=/usr/lib/galera/libgalera_smm.so", "--wsrep-cluster-address=gcomm://"+join,
 			"--wsrep-node-address="+addr, "--wsrep-sst-receive-address="+witnesstest.FreeAddr(t),
 			"--wsrep-provider-options=gcache.size=4M;pc.weight="+strconv.Itoa(id)+";gmcast.listen_addr=tcp://"+addr+
@@ -137,17 +138,17 @@ func testGalera(t *testing.T) {
 		t.Fatalf("the other member has %+v", st)
 	}
 
-	var wg sync.WaitGroup
-	for _, s := range []*Store{a, b} {
-		wg.Go(func() {
-			for range 20 {
+	for range 20 { // in each round one of the two writes can be rolled back, and has to be repeated
+		var wg sync.WaitGroup
+		for _, s := range []*Store{a, b} {
+			wg.Go(func() {
 				if _, err := s.Swap(t.Context(), "", ""); err != nil {
 					t.Errorf("writes to both members at once: %v", err)
 				}
-			}
-		})
+			})
+		}
+		wg.Wait()
 	}
-	wg.Wait()
 
 	light.Ctl("SET GLOBAL wsrep_provider_options = 'gmcast.isolate=1'")
 	awaitOutput(t, light, "SHOW STATUS LIKE 'wsrep_ready'", "OFF")
