@@ -39,6 +39,7 @@ func TestSwitchoverToNobody(t *testing.T) {
 var (
 	_ interface {
 		admin.Node
+		admin.Acknowledger
 		admin.Forgetter
 		admin.Historian
 		admin.Waiter

@@ -22,7 +22,7 @@ type Uptime struct {
 	earlier bool                 // whether that was already so at the start of this instance
 	worked  time.Time            // when the service was last known to work
 
-	// A service that works for less than a lease has not recovered, so its outages count as one.
+	// A service that fails again on the same master within a lease has not recovered, so its outages count as one.
 	outageSince time.Time // when the first of these outages began; zero if the service has recovered
 	outages     int
 }
@@ -77,35 +77,44 @@ func (f *Facts) whyNoMaster() string {
 	return "no master is known"
 }
 
+// settledMaster returns the master, or zero if there is none, or if it is taking or handing over.
+func (f *Facts) settledMaster() heartbeat.InstanceID {
+	m := roles.Followed(f.View)
+	switch {
+	case f.View.State == heartbeat.StateMaster:
+		return f.ID
+	case m.State == heartbeat.StateMaster || !f.isLive(m) || m.ID.IsZero():
+		return f.View.Follow.Instance
+	}
+	return heartbeat.InstanceID{}
+}
+
 // NextUptime returns f.Uptime with the observation of this snapshot added.
 func (f *Facts) NextUptime() Uptime {
-	u := f.Uptime
+	u, master, works := f.Uptime, f.settledMaster(), f.whyDown() == ""
 	if u.since.IsZero() {
 		u = Uptime{since: f.Started, earlier: true, outageSince: f.Started}
 	}
-	if f.whyDown() != "" {
-		// An instance that still listens has not observed an outage: it has not received a heartbeat yet.
-		if u.outages == 0 && u.master.IsZero() && f.View.State != heartbeat.StateListening {
-			u.outages = 1
-		}
-		if !u.master.IsZero() {
-			u.master, u.since, u.earlier = heartbeat.InstanceID{}, u.worked, false
-			u.outageSince = cmp.Or(u.outageSince, u.worked)
-			u.outages++
-		}
-		return u
-	}
-	master := f.View.Follow.Instance
-	if f.isMaster() {
-		master = f.ID
-	}
-	if master != u.master {
-		u.earlier = u.master.IsZero() && u.outages == 0 && !f.isMaster()
-		u.master, u.since = master, f.Now
-	}
-	u.worked = f.Now.Add(-f.View.FollowAge)
-	if u.earlier || u.worked.Sub(u.since) >= f.Settings.Down() {
+	didWork := !u.master.IsZero()
+	if didWork && master != u.master { // the service did not fail on that master, so it had recovered
 		u.outageSince, u.outages = time.Time{}, 0
+	}
+	switch {
+	case works:
+		if master != u.master {
+			u.earlier = !didWork && u.outages == 0 && !f.isMaster()
+			u.master, u.since = master, f.Now
+		}
+		u.worked = f.Now.Add(-f.View.FollowAge)
+		if u.earlier || u.worked.Sub(u.since) >= f.Settings.Down() {
+			u.outageSince, u.outages = time.Time{}, 0
+		}
+	case didWork:
+		u.master, u.since, u.earlier = heartbeat.InstanceID{}, u.worked, false
+		u.outageSince = cmp.Or(u.outageSince, u.worked)
+		u.outages++
+	case f.View.State != heartbeat.StateListening: // while this instance listens, a master may still be heard
+		u.outages = max(u.outages, 1)
 	}
 	return u
 }

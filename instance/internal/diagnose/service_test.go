@@ -121,6 +121,22 @@ func TestCrashLoop(t *testing.T) {
 	}
 }
 
+// Hand-overs in quick succession do not add up to an outage.
+func TestQuickHandOvers(t *testing.T) {
+	f := well()
+	watch(f, time.Minute)
+	for i := range 10 {
+		old, next := &f.View.Peers[i%2], &f.View.Peers[1-i%2]
+		old.State = heartbeat.StateDraining
+		during := watch(f, time.Second)
+		old.State, next.State = heartbeat.StateSlave, heartbeat.StateMaster
+		f.View.Follow.Instance = next.ID
+		if after := watch(f, time.Second); during || after {
+			t.Fatalf("hand-over %d: %v", i, f.Problems())
+		}
+	}
+}
+
 func TestFlapping(t *testing.T) {
 	for _, tt := range []struct {
 		causes    string
