@@ -49,3 +49,11 @@ func (a *app) notifySystemd(ctx context.Context, status func() admin.Status) {
 		}
 	}
 }
+
+// extendStop asks systemd for the given time to stop, if TimeoutStopSec= of the unit allows less.
+func (a *app) extendStop(needed time.Duration) {
+	if c, err := net.Dial("unixgram", a.getenv("NOTIFY_SOCKET")); err == nil {
+		_, _ = c.Write([]byte("EXTEND_TIMEOUT_USEC=" + strconv.FormatInt(needed.Microseconds(), 10)))
+		_ = c.Close()
+	}
+}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/systemd"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/instance"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
@@ -111,6 +112,7 @@ func (a *app) runInstance(ctx context.Context, s *config.Settings, command []str
 	workload.Slim()
 	go workload.ReapOrphans(running)
 	go a.notifySystemd(running, n.Status)
+	defer context.AfterFunc(ctx, func() { a.extendStop(systemd.StopTime(s)) })()
 	return n.Run(ctx)
 }
 

@@ -57,6 +57,9 @@ func (a *app) unitVerb() *cobra.Command {
 			return err
 		}
 		defer driver.Close()
+		if err := driver.Plan().Startable(); err != nil { // after `unit remove` they are the machine's own again
+			return err
+		}
 		return driver.Stop(ctx, units.Leftovers)
 	}
 	for _, helper := range []*cobra.Command{run, stop} {

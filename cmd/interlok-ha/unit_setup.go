@@ -37,24 +37,40 @@ still work on two machines are refused, and nothing is changed. Otherwise this
 writes systemd drop-ins and a polkit rule; unit remove deletes them.`,
 	}
 	instance := cmd.Flags().String("instance", defaultInstance, "systemd `UNIT` that runs the instance")
-	return a.changeUnits(cmd, func(ctx context.Context, bus *systemd.Bus, names []string) (setupResult, error) {
-		return a.setUpUnits(ctx, bus, names, strings.TrimSuffix(*instance, ".service")+".service")
+	return a.changeUnits(cmd, func(ctx context.Context, names []string) (setupResult, error) {
+		bus, err := systemd.Connect()
+		if err != nil {
+			return setupResult{}, err
+		}
+		defer bus.Close()
+		return setUpUnits(ctx, bus, names, strings.TrimSuffix(*instance, ".service")+".service")
 	})
 }
 
 func (a *app) unitRemoveVerb() *cobra.Command {
 	cmd := &cobra.Command{Use: "remove UNIT...", Short: "Delete the files written by `unit setup` (needs root)"}
-	return a.changeUnits(cmd, func(ctx context.Context, bus *systemd.Bus, names []string) (setupResult, error) {
-		before, err := systemd.Replace(systemd.Existing(names), nil)
-		return setupResult{
-			Changed: slices.Sorted(maps.Keys(before)),
-			Next:    "remove " + strings.Join(names, " ") + " from failover.workload.unit, then restart the instance",
-		}, errors.Join(err, bus.Reload(ctx))
-	})
+	return a.changeUnits(cmd, removeUnits)
+}
+
+func removeUnits(ctx context.Context, names []string) (setupResult, error) {
+	before, err := systemd.Replace(systemd.Existing(names), nil)
+	r := setupResult{
+		Changed: slices.Sorted(maps.Keys(before)),
+		Next:    "remove " + strings.Join(names, " ") + " from failover.workload.unit, then restart the instance",
+	}
+	if err != nil || len(before) == 0 {
+		return r, err
+	}
+	bus, err := systemd.Connect()
+	if err != nil {
+		return r, fmt.Errorf("the files are deleted, but systemd was not reloaded: %w", err)
+	}
+	defer bus.Close()
+	return r, bus.Reload(ctx)
 }
 
 // unitChange changes the files of the named units.
-type unitChange func(ctx context.Context, bus *systemd.Bus, names []string) (setupResult, error)
+type unitChange func(ctx context.Context, names []string) (setupResult, error)
 
 // changeUnits makes cmd a subcommand that applies a change to the units in its arguments, and prints the result.
 func (a *app) changeUnits(cmd *cobra.Command, change unitChange) *cobra.Command {
@@ -68,12 +84,7 @@ func (a *app) changeUnits(cmd *cobra.Command, change unitChange) *cobra.Command 
 		if os.Geteuid() != 0 {
 			return usageError("only root can prepare units", "sudo interlok-ha unit ...")
 		}
-		bus, err := systemd.Connect()
-		if err != nil {
-			return err
-		}
-		defer bus.Close()
-		r, err := change(cmd.Context(), bus, s.Units)
+		r, err := change(cmd.Context(), s.Units)
 		if err != nil {
 			return withUnitHint(err)
 		}
@@ -104,7 +115,7 @@ func (r setupResult) print(out *screen) {
 
 // setUpUnits examines the units, the machine and the instance's settings. Unless that leads to a refusal, it
 // prepares the units.
-func (a *app) setUpUnits(ctx context.Context, bus *systemd.Bus, names []string, unit string) (r setupResult, _ error) {
+func setUpUnits(ctx context.Context, bus *systemd.Bus, names []string, unit string) (r setupResult, _ error) {
 	if err := bus.Reload(ctx); err != nil { // the files may have been edited
 		return r, err
 	}

@@ -188,7 +188,10 @@ func (r *unitRun) run() {
 		if r.hurried.Load() {
 			scope = units.Processes
 		}
-		_ = r.cfg.Units.Stop(r.alive, scope) // what fails here is tried again after the kill
+		// systemd may not answer for a moment. What still fails is tried again after the kill.
+		async.Poll(r.alive, 100*time.Millisecond, func() bool {
+			return r.cfg.Units.Stop(r.alive, scope) == nil || r.cfg.Cgroup.Empty()
+		})
 	}
 	r.Signal(syscall.SIGTERM)
 	<-r.alive.Done()

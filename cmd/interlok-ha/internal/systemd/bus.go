@@ -1,5 +1,5 @@
 // Package systemd runs units of systemd on the master only. [NewPlan] finds out what the units are, and whether
-// the guarantee holds for them. [Files] prepares them, and a [Driver] starts, follows and stops them.
+// the guarantee holds for them. [Setup] prepares them, and a [Driver] starts, follows and stops them.
 //
 // The guarantee has three parts. A unit starts only while the gate is open, a socket that exists on the master
 // alone. All its processes lie in one slice, which the keeper kills. What no kill undoes, such as a mount, is

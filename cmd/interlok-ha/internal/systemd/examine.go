@@ -40,6 +40,9 @@ func (p *planner) examine(m Member) {
 		p.limit("", "%s runs without Persistent=, which would repeat a job on each new master: a job that falls due "+
 			"while there is no master is left out, and OnBootSec= and OnActiveSec= apply on each new master", m.Name)
 	}
+	if m.NoOrders {
+		p.refuse("remove RefuseManualStart= and RefuseManualStop=", "the instance could not start and stop %s", m.Name)
+	}
 	for _, name := range m.Pulls {
 		if u := p.units[name]; u != nil && u.LoadState == "loaded" && !p.has(u.Name) && !ofMachine(u) {
 			p.examineNeighbour(m.Unit, u)
@@ -95,7 +98,7 @@ func (p *planner) examineService(u *Unit) {
 		p.refuse("remove PAMName=; User= is enough to change the user",
 			"%s opens a login session (PAMName=), which leaves its cgroup and can run on two machines", u.Name)
 	}
-	// Since systemd 256 only the first ExecStart= has to pass the gate.
+	// With systemd 257 only the first ExecStart= has to pass the gate.
 	if len(u.Start) > 1 && slices.ContainsFunc(u.Start[:len(u.Start)-1], func(c Command) bool { return c.MayFail }) {
 		p.refuse("make that command an ExecStartPre=, or put all commands into one script",
 			"%s goes on with its next ExecStart= when one with \"-\" is killed, and can run on two machines", u.Name)

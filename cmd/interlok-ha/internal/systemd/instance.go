@@ -108,10 +108,13 @@ func (i *Instance) readCommand(p properties) {
 	}
 }
 
+// StopTime returns how long an instance may take to stop. Units have the stop timeout before the kill, and that
+// time again after it.
+func StopTime(s *config.Settings) time.Duration { return 2*s.Workload.StopTimeout + s.Down() }
+
 // Needs returns the lines that the section [Service] of the instance's unit lacks for the given settings.
 func (i *Instance) Needs(s *config.Settings) (lines []string) {
-	// The units have the stop timeout before the kill, and that time again after it.
-	if stop := 2*s.Workload.StopTimeout + s.Down(); i.stopTimeout < stop {
+	if stop := StopTime(s); i.stopTimeout < stop {
 		lines = append(lines, fmt.Sprintf("TimeoutStopSec=%.0f", (stop+30*time.Second).Seconds()))
 	}
 	return append(lines, i.NeedsForAddresses(s)...)

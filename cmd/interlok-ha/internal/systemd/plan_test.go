@@ -88,6 +88,8 @@ func TestPlan(t *testing.T) {
 			machineWith{disk(func(u *Unit) { u.PulledBy = names("srv.automount") })}},
 		{"a login session", "app.service", "app.service", "refused PAMName",
 			machineWith{app(func(u *Unit) { u.PAMName = "login" })}},
+		{"a unit that refuses a stop", "app.service", "app.service", "refused RefuseManualStop",
+			machineWith{app(func(u *Unit) { u.NoOrders = true })}},
 		{"a second command", "app.service", "app.service", "refused next ExecStart=",
 			machineWith{app(func(u *Unit) { u.Start = runs("-/bin/a", "/bin/b") })}},
 		{"a last command that may fail", "app.service", "app.service", "",

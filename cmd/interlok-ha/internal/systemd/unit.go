@@ -2,6 +2,7 @@ package systemd
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"path"
 	"regexp"
@@ -15,6 +16,7 @@ import (
 type Unit struct {
 	Name      string // the real name, not an alias
 	LoadState string
+	NoOrders  bool // whether it refuses to be started or stopped by request
 	Special   bool // whether systemd.special(7) describes it, as it does network-online.target
 
 	Pulls    []string // units that systemd starts with this one
@@ -77,7 +79,8 @@ func (b *Bus) Unit(ctx context.Context, name string) (*Unit, error) {
 		Name:            get[string](p, "Id"),
 		LoadState:       get[string](p, "LoadState"),
 		Special:         slices.Contains(p.words("Documentation"), "man:systemd.special(7)"),
-		Pulls:           p.words("Requires", "BindsTo", "Wants", "Upholds"),
+		NoOrders:        get[bool](p, "RefuseManualStart") || get[bool](p, "RefuseManualStop"),
+		Pulls:           p.words("Requires", "BindsTo", "Wants", "Upholds", "OnSuccess"),
 		PulledBy:        p.words("RequiredBy", "BoundBy", "WantedBy", "UpheldBy", "TriggeredBy"),
 		Parts:           p.words("ConsistsOf"),
 		Triggers:        p.words("Triggers"),
@@ -136,9 +139,9 @@ func readMount(p properties) Mount {
 	values := assignments(append([]string{fragment}, p.words("DropInPaths")...))
 	return Mount{
 		Where:   get[string](p, "Where"),
-		What:    values["What"],
-		Type:    values["Type"],
-		Options: strings.Split(values["Options"], ","),
+		What:    cmp.Or(values["What"], get[string](p, "What")), // only root may be able to read the files
+		Type:    cmp.Or(values["Type"], get[string](p, "Type")),
+		Options: strings.Split(cmp.Or(values["Options"], get[string](p, "Options")), ","),
 		Lazy:    get[bool](p, "LazyUnmount"),
 		Defined: fragment != "",
 		InFstab: get[string](p, "SourcePath") == "/etc/fstab",
