@@ -21,7 +21,7 @@ const module = "github.com/interlok-ha/interlok-ha"
 // layers below its own, and none beside it.
 var layers = [][]string{
 	{"cmd/interlok-ha"},
-	{"demo"},
+	{"demo", "cmd/interlok-ha/internal/systemd"},
 	{"examples/orders/shop"},
 	{"node"},
 	{"ha", "witness/*"}, // a program with package ha has no driver that it does not import
@@ -42,7 +42,7 @@ var layers = [][]string{
 	{"cache/internal/port", "cache/internal/secure"},
 	{"cache/internal/frame", "cache/internal/fsync", "cache/internal/timing"},
 	{"internal/mcast", "internal/tcp", "internal/vip", "internal/link"},
-	{"internal/boottime", "internal/escape", "internal/schemes", "internal/smallfile"},
+	{"internal/boottime", "internal/escape", "internal/schemes", "internal/smallfile", "internal/units"},
 }
 
 // outside are packages that only tests and measurements use: no product package
@@ -62,6 +62,7 @@ var only = map[string][]string{
 	"github.com/hashicorp/golang-lru":  {"cache", "listen"},
 	"github.com/spf13/cobra":           {"cmd/interlok-ha"},
 	"github.com/vishvananda/netlink":   {"internal/vip"},
+	"github.com/godbus/dbus/v5":        {"cmd/interlok-ha/internal/systemd"},
 	"github.com/mdlayher":              {"internal/vip"},
 	"github.com/magiconair/properties": {}, // only a test of config, which compares its own parser
 	"github.com/rs/zerolog/log":        {}, // nobody: the logger is a value in Config
@@ -290,7 +291,7 @@ func TestFaults(t *testing.T) {
 		{"election", `import "time"; var x = time.Now()`, "time is an argument"},
 		{"election", `import clock "time"; var x = clock.Since`, "time is an argument"},
 		{"node", `import "time"; var x = time.Now()`, ""},
-		{"node", `import "os"; var b, err = os.ReadFile("f")`, "internal/smallfile"},
+		{"node", `import "os"; var b, err = os.ReadFile("f")`, "internal/smallfile", "internal/units"},
 		{"node", `import "os"; func f() { os.Exit(1) }`, "only cmd exits"},
 		{"config", `import "os"; var x = os.Getenv("A")`, "reads the environment"},
 		{"cmd/interlok-ha", `import "os"; var x = os.Environ()`, ""},
