@@ -1,7 +1,8 @@
 # Boots systemd in the namespaces of a machine. $1 is its folder: up and work are those of the overlay.
+# MACHINE_ROOT names another root file system than this one, such as one that debootstrap has made.
 exec unshare --cgroup --mount --propagation private sh -c '
 	r=$0/root
-	mount -t overlay overlay -o lowerdir=/,upperdir=$0/up,workdir=$0/work $r
+	mount -t overlay overlay -o lowerdir=${MACHINE_ROOT:-/},upperdir=$0/up,workdir=$0/work $r
 	mount -t proc proc $r/proc; mount --bind $r/proc/sys $r/proc/sys; mount -o remount,bind,ro $r/proc/sys
 	mount -t sysfs -o ro sysfs $r/sys; mount -t tmpfs tmpfs $r/sys/fs 2>/dev/null; mkdir -p $r/sys/fs/cgroup; mount -t cgroup2 cgroup2 $r/sys/fs/cgroup
 	mount -t tmpfs -o mode=755 tmpfs $r/dev

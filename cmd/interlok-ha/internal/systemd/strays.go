@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 
 // searchInterval is the time between two searches for strays. Each reads the whole process table.
@@ -25,10 +27,10 @@ type process struct {
 
 // readProcess reads an entry of the process table. The result is zero for a process that has ended.
 func readProcess(pid int) (p process) {
-	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	stat, _, _ := smallfile.Read(fmt.Sprintf("/proc/%d/stat", pid))
 	open, end := bytes.IndexByte(stat, '('), bytes.LastIndexByte(stat, ')')
 	fields := strings.Fields(string(stat[end+1:])) // the first is field 3 of proc_pid_stat(5)
-	cgroups, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
+	cgroups, _, _ := smallfile.Read(fmt.Sprintf("/proc/%d/cgroup", pid))
 	_, cgroup, found := strings.Cut("\n"+string(cgroups), "\n0::")
 	if open < 0 || len(fields) < 20 || fields[0] == "Z" || !found {
 		return p
