@@ -88,7 +88,6 @@ func (n *Node) workConfig() work.Config {
 		Quit:       func(code int, err error) { n.quit(cmp.Or(err, error(&ExitError{Code: code}))) },
 		Abort:      n.abort,
 	}
-	cfg.InMaintenance = func() bool { return n.view().Maintenance > 0 }
 	if n.o.Work != nil {
 		cfg.Function = func(ctx context.Context, term *work.Term) error {
 			n.awaitSlaves(ctx)

@@ -60,8 +60,6 @@ type Config struct {
 	Floating *vip.Holder
 	Ending   *Ending
 
-	InMaintenance func() bool // reports whether takeovers are suspended
-
 	Publish func(kind, peer, detail string)        // publishes an event
 	Exited  func()                                 // called after each exit of the command or function
 	Flush   func()                                 // waits briefly until the hook events are in the cache
