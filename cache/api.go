@@ -155,6 +155,7 @@ type Status struct {
 	// Stalled is for how long callers have waited on this master without any commit. It needs Config.Quorum.
 	Stalled  time.Duration
 	Counters Counters
+	Maps     MapStatus
 }
 
 // NamedStatus is the state of one named cache.

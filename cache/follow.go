@@ -128,6 +128,7 @@ func (c *Cache) copyFrom(ctx context.Context, s *session, pull bool) error {
 	}
 	c.attach(stream{idle: s.asked.idle, conn: s.conn, from: s.w.instance, epoch: s.w.reign.Epoch, connected: !pull, heard: c.uptime(), last: s.w.last})
 	if !pull {
+		c.greeted = greeting{s.w.instance, s.w.greeting}
 		c.emit(Event{Type: EventConnected, Peer: s.w.instance, Name: s.w.name, Addr: s.addr, Epoch: s.w.reign.Epoch, RoundTrip: s.took})
 	}
 	c.mu.Unlock()

@@ -77,7 +77,7 @@ func (n *Named) visit(found []place, each func(*Entry) bool) bool {
 	for len(found) > 0 {
 		piece, values, found = n.copyBatch(piece[:0], values[:0], found)
 		for i := range piece {
-			if !each(&piece[i]) {
+			if e := &piece[i]; !n.omits(e.Key, e.Value) && !each(e) {
 				return false
 			}
 		}

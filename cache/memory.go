@@ -85,6 +85,11 @@ func (c *Cache) discardIfTooLarge() bool {
 	// snapshot will replace them all. Otherwise evict only where table.partial is set: such a cache can
 	// accumulate entries that the master has removed.
 	coming := c.stream.building != nil
+	for t := c.own.named(DefaultName); coming && all > most && t != nil && t.messages.done > 0; {
+		e := t.slots.oldestMessage()
+		all -= e.memory()
+		c.drop(t, e, OpEvict)
+	}
 	for t := c.own.fullest(coming); t != nil && all > most; t = c.own.fullest(coming) {
 		e := t.slots.oldest()
 		all -= e.memory()
@@ -110,7 +115,12 @@ type totals struct {
 	memory             int64 // memory of all entries, including those that only a deposed master had
 	pinned             int64 // the part of memory that entries in flight take, which are never evicted
 	past               int64 // memory of finished entries that only a deposed master had
+	mapped             int64 // memory of the entries of maps
+	messages, done     int64 // memory of the messages in maps, and of the finished ones among them
 }
+
+// kept returns the memory that stays in use if no entry of a map is evicted.
+func (s totals) kept() int64 { return s.memory - s.done - s.past }
 
 func (r *replica) totals() (s totals) {
 	for _, t := range r.tables {
@@ -119,13 +129,19 @@ func (r *replica) totals() (s totals) {
 		s.memory += t.held + t.diverged
 		s.pinned += t.pinned + t.stuck
 		s.past += t.diverged - t.stuck
+		if t.maps != nil {
+			s.mapped += t.held - t.messages.memory
+			s.messages += t.messages.memory
+			s.done += t.messages.done
+		}
 	}
 	return s
 }
 
 // checkRoom returns an error if putting key in flight would exceed Config.MaxInFlight or the memory limit.
-// The last argument is the number of other entries that the caller is about to put in flight.
-func (t *table) checkRoom(c *Cache, key string, size, reserved int) error {
+// reserved is the number of other entries that the caller is about to put in flight. A message in a map gets
+// only the room that the entries leave.
+func (t *table) checkRoom(c *Cache, key string, size, reserved int, message bool) error {
 	need, most := entryMemory(len(key), size), c.forAll
 	// Running work must be able to finish. So an entry in flight can always be rewritten at the same size,
 	// and new entries must leave a sixteenth of the memory free for it to grow.
@@ -134,7 +150,10 @@ func (t *table) checkRoom(c *Cache, key string, size, reserved int) error {
 	} else if most -= most / 16; len(t.flying)+reserved >= c.cfg.MaxInFlight {
 		return ErrFull
 	}
-	if need > 0 && c.own.totals().pinned+need > most {
+	if need <= 0 {
+		return nil
+	}
+	if all := c.own.totals(); all.pinned+need > most || message && all.kept()+need > most {
 		return ErrNoMemory
 	}
 	return nil
@@ -146,7 +165,8 @@ func (t *table) checkRoom(c *Cache, key string, size, reserved int) error {
 func (n *Named) Room(key string, size, others int) error {
 	n.c.mu.Lock()
 	defer n.c.mu.Unlock()
-	return n.table().checkRoom(n.c, key, size, others)
+	t := n.table()
+	return t.checkRoom(n.c, t.messageKey(key), size, others, t.hasMessages())
 }
 
 // shrink evicts entries until the table's entry limit and the overall memory limit are met. It works in
@@ -160,8 +180,17 @@ func (c *Cache) shrink(t *table) (more bool) {
 			if all.memory <= c.forAll {
 				return false
 			}
+			if all.done > 0 && c.writing {
+				full := c.own.named(DefaultName)
+				c.evict(full, full.slots.oldestMessage())
+				continue
+			}
 			full := c.own.fullest(c.writing)
-			if c.writing && (full == nil || all.past > c.forAll/orphanShare) && c.evictOrphan() {
+			if full != nil && full.keepsEntries() {
+				full = nil
+			}
+			orphansFirst := full == nil || full.maps != nil || all.past > c.forAll/orphanShare
+			if c.writing && orphansFirst && c.evictOrphan() {
 				continue
 			}
 			if full == nil {
@@ -169,8 +198,7 @@ func (c *Cache) shrink(t *table) (more bool) {
 			}
 			t, e = full, full.slots.oldest()
 		}
-		c.drop(t, e, OpEvict)
-		c.count.Evictions++
+		c.evict(t, e)
 	}
 	return true
 }
@@ -178,12 +206,20 @@ func (c *Cache) shrink(t *table) (more bool) {
 // trim evicts the oldest finished entries from a replica loaded from disk, until it fits into memory. It also
 // puts the remaining entries on the LRU list in write order, because the file stores no LRU order.
 func (r *replica) trim(most int64) {
-	held := r.totals().memory
+	all := r.totals()
+	held, done := all.memory, all.done
 	for _, f := range slices.DeleteFunc(r.entries(), func(f reused) bool { return f.e.inFlight }) {
-		if held > most {
+		if f.e.message {
+			done -= f.e.memory()
+		}
+		// An entry of a map goes only if evicting the later messages is not enough.
+		if f.e.message && held > most || held-done > most && !f.t.keepsEntries() {
 			held -= f.e.memory()
 			f.t.remove(f.e)
 			r.trimmed = true
+		} else if f.e.message {
+			f.t.slots.leave(f.e.slot)
+			f.t.slots.join(messageList, f.e.slot)
 		} else {
 			f.t.slots.use(f.e.slot)
 		}
@@ -194,9 +230,12 @@ func (r *replica) trim(most int64) {
 // Unless anyCache is set, it considers only tables for which the master does not replicate all operations.
 func (r *replica) fullest(anyCache bool) (t *table) {
 	for _, o := range r.tables {
-		if (anyCache || o.partial) && o.finished() > 0 && (t == nil || o.held-o.pinned > t.held-t.pinned) {
+		if (anyCache || o.partial) && o.finishedEntries() > 0 && (t == nil || o.evictable() > t.evictable()) {
 			t = o
 		}
 	}
 	return t
 }
+
+// evictable returns the memory of the finished entries, without the messages in a map.
+func (t *table) evictable() int64 { return t.held - t.pinned - t.messages.done }

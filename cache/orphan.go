@@ -212,7 +212,11 @@ func (c *Cache) revive(t *table, o *orphan) {
 	if !o.inFlight || t.spec.LocalPuts || t.spec.LocalUpdates {
 		return
 	}
-	e := t.peek(o.key)
+	key := o.key
+	if t.isMessage(key, o.value) {
+		key = t.messageKey(key)
+	}
+	e := t.peek(key)
 	switch {
 	case e != nil && e.inFlight:
 	case e != nil && (e.created > o.created || c.own.wroteAt(e.n).Outranks(o.reign)): // if the times are equal, the deposed master's entry may be the later one
@@ -222,8 +226,8 @@ func (c *Cache) revive(t *table, o *orphan) {
 		if e != nil {
 			op = OpUpdate
 		}
-		n := c.own.ring.append(&record{op: op, cache: t.code, flags: flagInFlight, created: o.created, key: bytesOf(o.key), value: o.value})
-		t.set(e, o.key, o.value, n, o.created, true)
+		r := record{op: op, cache: t.code, flags: flagInFlight, created: o.created, key: bytesOf(key), value: o.value}
+		t.set(e, key, o.value, c.own.ring.append(&r), o.created, true)
 	}
 }
 

@@ -40,16 +40,27 @@ type replica struct {
 	evicts  []*orphan            // finished entries of deposed masters, in the order in which to evict them; some may no longer exist
 	dropped int                  // how many dropped entries of deposed masters are remembered at most
 	trimmed bool                 // entries were left out when this copy was loaded from disk, for lack of memory
+	maps    *Maps
 }
 
 func newReplica(cfg *Config) *replica {
 	r := &replica{ring: ring{limit: cfg.RingBytes}, orphans: map[orphanID]*orphan{}, dropped: int(min(maxDropped, cfg.forEntries()/4096))}
+	r.maps = cfg.Maps
 	for _, s := range cfg.Caches {
-		t := newTable(s)
+		t := r.newTable(s)
 		t.configured = true
 		r.tables = append(r.tables, t)
 	}
 	return r
+}
+
+// newTable returns an empty table for this copy.
+func (r *replica) newTable(spec Spec) *table {
+	t := newTable(spec)
+	if r.maps != nil && spec.Name != r.maps.Internal {
+		t.maps = r.maps
+	}
+	return t
 }
 
 // begin prepares this copy to receive a snapshot. The sender's welcome message w supplies the list of caches,
@@ -157,7 +168,7 @@ func (r *replica) declare(index uint8, name string, partial bool) error {
 		if len(r.tables) >= 2*MaxCaches {
 			return fmt.Errorf("%w: there are more than %d caches", errMalformed, 2*MaxCaches)
 		}
-		t = newTable(Spec{Name: string(append([]byte(nil), name...)), Eternal: true})
+		t = r.newTable(Spec{Name: string(append([]byte(nil), name...)), Eternal: true})
 		r.tables = append(r.tables, t)
 	}
 	if int(index) == len(r.index) {
@@ -172,7 +183,7 @@ func (r *replica) declare(index uint8, name string, partial bool) error {
 func (r *replica) vacate(t *table) {
 	at := slices.Index(r.tables, t)
 	if t.configured {
-		r.tables[at] = newTable(t.spec)
+		r.tables[at] = r.newTable(t.spec)
 		r.tables[at].configured = true
 	} else {
 		r.tables = slices.Delete(r.tables, at, at+1)

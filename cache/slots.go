@@ -12,8 +12,8 @@ type slots struct {
 	warm  uint32   // never read; it keeps the compiler from removing the first loop of settle
 }
 
-// slot is a node of the circular LRU list, and stores one entry. Slot 0 is the sentinel between the newest
-// and the oldest entry.
+// slot is a node of a circular list, and stores one entry. The sentinel of a list is between its newest and its
+// oldest entry.
 type slot struct {
 	e            *entry // nil: the slot is free
 	newer, older uint32 // neighbours in the order of use
@@ -23,9 +23,16 @@ type slot struct {
 const (
 	slotPage = 256
 	useBatch = 64
+
+	// These slots are the sentinels of the LRU list, and of the finished messages of a map in the order of their end.
+	entryList   = 0
+	messageList = 1
 )
 
-func newSlots() slots { return slots{pages: []*[slotPage]slot{{}}, end: 1} }
+func newSlots() slots {
+	first := [slotPage]slot{messageList: {newer: messageList, older: messageList}}
+	return slots{pages: []*[slotPage]slot{&first}, end: messageList + 1}
+}
 
 func (s *slots) at(i uint32) *slot { return &s.pages[i/slotPage][i%slotPage] }
 
@@ -64,6 +71,9 @@ func (s *slots) oldest() *entry {
 	return s.at(s.at(0).newer).e
 }
 
+// oldestMessage returns the message of a map that has been finished for longest, or nil.
+func (s *slots) oldestMessage() *entry { return s.at(s.at(messageList).newer).e }
+
 // newest returns the most recently used entry that is not in flight, or nil.
 func (s *slots) newest() *entry {
 	s.settle()
@@ -79,21 +89,21 @@ func (s *slots) settle() {
 	}
 	for _, i := range s.used {
 		s.leave(i)
-		s.join(i)
+		s.join(entryList, i)
 	}
 	s.used = s.used[:0]
 }
 
-// join adds slot i to the LRU list as its newest element. The caller must first apply the batched LRU updates
+// join adds slot i to a list as its newest element. The caller must first apply the batched LRU updates
 // with s.settle, or the order will be wrong.
-func (s *slots) join(i uint32) {
-	ends, at := s.at(0), s.at(i)
-	at.newer, at.older = 0, ends.older
+func (s *slots) join(list, i uint32) {
+	ends, at := s.at(list), s.at(i)
+	at.newer, at.older = list, ends.older
 	s.at(at.older).newer = i
 	ends.older = i
 }
 
-// leave unlinks slot i from the LRU list.
+// leave unlinks slot i from its list.
 func (s *slots) leave(i uint32) {
 	at := s.at(i)
 	s.at(at.newer).older = at.older

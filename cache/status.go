@@ -16,6 +16,7 @@ func (c *Cache) Status() Status {
 		Instance: c.cfg.Instance, Name: c.cfg.Name, Addr: c.Addr(), Master: c.leading,
 		Reign: c.own.reign(), Pos: c.own.pos(), Members: members, RingBytes: c.own.ring.bytes, Short: c.short && !c.leading, Counters: c.count,
 	}
+	s.Maps = MapStatus{Room: c.mapRoom(), Evicted: c.evicted.export(now), Refused: c.refused.export(now)}
 	if c.leading && c.quorum.stuckSince > 0 {
 		s.Stalled = now - c.quorum.stuckSince
 	}
@@ -70,6 +71,36 @@ func (c *Cache) Copy() CopyProgress {
 		return CopyProgress{}
 	}
 	return CopyProgress{Copying: true, Taken: min(uint64(s.taken), s.entries), Entries: s.entries}
+}
+
+// CaughtUp reports whether this instance is master, or a slave that has all that its master had when the stream
+// began. A connected slave that keeps no copy has nothing to wait for, so it counts too.
+func (c *Cache) CaughtUp() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s := &c.stream
+	receives := s.connected && s.acks != nil // acks is set once the welcome was applied
+	return c.leading || receives && (s.idle || !s.copying && !s.anew && !c.catchesUp())
+}
+
+// greeting is the Config.Greeting of a master.
+type greeting struct {
+	from InstanceID
+	text string
+}
+
+// Greeting returns the Config.Greeting of a master, once this instance has connected to it. It is empty for a master
+// of an earlier release.
+func (c *Cache) Greeting(master InstanceID) string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch master {
+	case c.cfg.Instance:
+		return c.cfg.Greeting
+	case c.greeted.from:
+		return c.greeted.text
+	}
+	return ""
 }
 
 // catchesUp reports whether this slave still receives what the master wrote before the stream began.

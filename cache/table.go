@@ -24,6 +24,9 @@ type table struct {
 	wheel      wheel
 	marks      []digest // earlier digests of this cache, with which other copies are compared; see replica.saveDigests
 	idleFrom   int64    // all entries count as used at this time, because a snapshot does not say when they were read
+
+	maps     *Maps // nil unless this cache is a map
+	messages messageTotals
 }
 
 func newTable(spec Spec) *table {
@@ -52,7 +55,7 @@ func (t *table) get(key string) *entry { return t.find(hashOf(key), key) }
 // find looks up a key whose hash is already known, and marks the entry as recently used.
 func (t *table) find(hash uint64, key string) *entry {
 	e := t.index.find(hash, key)
-	if e != nil && !e.inFlight {
+	if e != nil && !e.inFlight && !e.message {
 		t.slots.use(e.slot)
 	}
 	return e
@@ -71,10 +74,10 @@ func (t *table) count(e *entry, sign int) {
 // set stores a value and returns its entry. The caller passes the key's current entry as old, or nil for a
 // new key. That entry is reused if the value fits into it.
 func (t *table) set(old *entry, key string, value []byte, n uint64, created int64, inFlight bool) *entry {
-	e := old
+	e, message := old, t.isMessage(key, value)
 	if e == nil {
 		e = newEntry(key, len(value))
-		e.inFlight = inFlight
+		e.inFlight, e.message = inFlight, message
 		t.slots.add(e)
 		t.bytes += int64(len(key))
 		t.index.add(e)
@@ -82,9 +85,9 @@ func (t *table) set(old *entry, key string, value []byte, n uint64, created int6
 	} else {
 		t.count(e, -1)
 		t.bytes -= int64(e.size)
-		if e.inFlight != inFlight {
+		if e.inFlight != inFlight || e.message || message {
 			t.delist(e)
-			e.inFlight = inFlight
+			e.inFlight, e.message = inFlight, message
 			t.enlist(e)
 		}
 		if !e.fits(len(value)) {
@@ -107,7 +110,7 @@ func (t *table) set(old *entry, key string, value []byte, n uint64, created int6
 // the value.
 func (t *table) move(e *entry, room int) *entry {
 	m := newEntry(e.key(), room)
-	m.slot, m.inFlight = e.slot, e.inFlight
+	m.slot, m.inFlight, m.message = e.slot, e.inFlight, e.message
 	t.slots.at(m.slot).e = m
 	t.index.replace(e, m)
 	t.weigh(e, -1)
@@ -122,17 +125,23 @@ func (t *table) weigh(e *entry, sign int64) {
 	if e.inFlight {
 		t.pinned += sign * e.memory()
 	}
+	if e.message {
+		t.messages.weigh(e, sign)
+	}
 }
 
 // enlist adds an entry to the list of entries in flight, or to the list of finished entries.
 func (t *table) enlist(e *entry) {
 	t.weigh(e, 1)
-	if e.inFlight {
+	switch {
+	case e.inFlight:
 		t.slots.at(e.slot).newer = uint32(len(t.flying))
 		t.flying = append(t.flying, e.slot)
-	} else {
+	case e.message:
+		t.slots.join(messageList, e.slot)
+	default:
 		t.slots.settle()
-		t.slots.join(e.slot)
+		t.slots.join(entryList, e.slot)
 	}
 }
 
@@ -161,10 +170,18 @@ func (t *table) remove(e *entry) {
 // finished returns the number of entries that are not in flight.
 func (t *table) finished() int { return t.len() - len(t.flying) }
 
-// overfull returns the entry to evict next if the table has more than Spec.MaxEntries, or nil.
+// finishedEntries is like finished, but does not count the messages in a map.
+func (t *table) finishedEntries() int { return t.finished() - t.messages.doneCount }
+
+// overfull returns the entry to evict next if the table has more than Spec.MaxEntries, or nil. A map can have that
+// many finished messages besides.
 func (t *table) overfull() *entry {
-	if t.spec.MaxEntries == 0 || t.finished() <= t.spec.MaxEntries {
-		return nil
+	switch most := t.spec.MaxEntries; {
+	case most == 0:
+	case t.messages.doneCount > most:
+		return t.slots.oldestMessage()
+	case t.finishedEntries() > most && !t.keepsEntries():
+		return t.slots.oldest()
 	}
-	return t.slots.oldest()
+	return nil
 }

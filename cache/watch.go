@@ -18,10 +18,25 @@ import (
 //
 // With Config.Quorum the master passes on a synchronous write, and all that follow it, once it is committed.
 func (c *Cache) Watch(ctx context.Context, do func([]Change)) error {
+	return c.WatchFrom(ctx, c.Visible(), do)
+}
+
+// Visible returns a position up to which reads show every change. Call it before a listing, and pass the result to
+// WatchFrom afterwards.
+func (c *Cache) Visible() Pos {
 	c.mu.Lock()
-	r := c.own
-	from := min(r.ring.last, c.hidden.visibleUpTo()) // hidden writes are changes that the caller has not seen
-	if !r.ring.holds(from) {
+	defer c.mu.Unlock()
+	n := min(c.own.ring.last, c.hidden.visibleUpTo())
+	return Pos{Epoch: c.own.wroteAt(n).Epoch, N: n}
+}
+
+// WatchFrom is like [Cache.Watch], but begins with the change after the position at. The listing may show some of the
+// first changes already; applying them again in their order does no harm. WatchFrom returns [ErrLagged] if the log in
+// memory does not have that position.
+func (c *Cache) WatchFrom(ctx context.Context, at Pos, do func([]Change)) error {
+	c.mu.Lock()
+	r, from := c.own, at.N
+	if !r.ring.holds(from) || r.wroteAt(from).Epoch != at.Epoch {
 		defer c.mu.Unlock()
 		for c.hidden.visibleUpTo() == from && !c.closed { // listing again is of no use before the next commit
 			if c.await(ctx, &c.grown) != nil {
@@ -92,8 +107,20 @@ func (c *Cache) awaitVisible(ctx context.Context, r *replica, changes []Change) 
 
 // Watch does the same as [Cache.Watch], but only for the changes of this named cache.
 func (n *Named) Watch(ctx context.Context, do func([]Change)) error {
-	return n.c.Watch(ctx, func(all []Change) {
-		if own := slices.DeleteFunc(all, func(c Change) bool { return c.Cache != n.name }); len(own) > 0 {
+	return n.WatchFrom(ctx, n.c.Visible(), do)
+}
+
+// Listing returns all entries, sorted by key, and the position at which [Named.WatchFrom] continues without a gap.
+func (n *Named) Listing() ([]Entry, Pos) {
+	at := n.c.Visible()
+	return n.List("", 0, nil), at
+}
+
+// WatchFrom does the same as [Cache.WatchFrom], but only for the changes of this named cache.
+func (n *Named) WatchFrom(ctx context.Context, at Pos, do func([]Change)) error {
+	foreign := func(c Change) bool { return c.Cache != n.name || n.omits(c.Key, c.Value) }
+	return n.c.WatchFrom(ctx, at, func(all []Change) {
+		if own := slices.DeleteFunc(all, foreign); len(own) > 0 {
 			do(own)
 		}
 	})

@@ -192,6 +192,7 @@ type welcome struct {
 	inSync   []InstanceID
 	resumes  bool     // whether the receiver of a snapshot first lists the entries that it already has
 	marks    []digest // digests of the compared cache; set for modeCompare only
+	greeting string   // Config.Greeting of the sender; set for modeFollow only
 }
 
 // declared describes one named cache in a welcome message.
@@ -226,6 +227,27 @@ func (w *welcome) fields(c *codec) {
 	if c.more(&marked); marked {
 		list(c, &w.marks, func(d *digest) { c.fixed(d) })
 	}
+	c.greeting(&w.greeting)
+}
+
+const (
+	greetingTag = 2
+	maxGreeting = 1 << 10
+)
+
+// greeting is the codec for the optional end of a welcome, which earlier releases skip (PROTOCOL.md §10.2).
+//
+//	| greetingTag 1 | length 2 | text |
+func (c *codec) greeting(text *string) {
+	if c.write && *text == "" || !c.write && (len(c.b) == 0 || c.b[0] != greetingTag) {
+		return
+	}
+	tag, size := uint8(greetingTag), uint16(len(*text))
+	c.fixed(&tag, &size)
+	b := make([]byte, size)
+	copy(b, *text)
+	c.fixed(b)
+	*text = string(b)
 }
 
 func (w welcome) marshal() []byte { return encode(w.fields) }

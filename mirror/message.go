@@ -198,6 +198,27 @@ func Unmarshal(b []byte) (Message, error) {
 	return m, nil
 }
 
+// ID returns the id of the message that is encoded in b, or nil if b is no message. It decodes nothing else, and the
+// result shares the memory of b.
+func ID(b []byte) []byte {
+	if len(b) < 4 || b[0] != mark0 || b[1] != mark1 || b[2] != version {
+		return nil
+	}
+	var size uint64
+	b = b[4:]
+	for range 4 { // attempts, started, updated, and the length of the id
+		var n int
+		if size, n = binary.Uvarint(b); n <= 0 {
+			return nil
+		}
+		b = b[n:]
+	}
+	if size > uint64(len(b)) {
+		return nil
+	}
+	return b[:size]
+}
+
 // fields encodes or decodes the fields that follow the version.
 func (m *Message) fields(c *codec) {
 	if oneByte(c, &m.State); !m.State.valid() {

@@ -271,7 +271,7 @@ func (m *Mirror) fence(ctx context.Context, id string, ev profiler.Event) error 
 // Get returns the state of a message from the cache. The state can lag: on the master by the profiler's flush
 // interval, and on a slave also by the replication delay.
 func (m *Mirror) Get(id string) (Message, bool) {
-	e, ok := m.named.Get(id)
+	e, ok := m.named.Message(id)
 	if !ok {
 		return Message{}, false
 	}
@@ -322,7 +322,7 @@ func (m *Mirror) Full(id string, size, open int) error {
 
 // Left reports whether the cache lists a message as in flight, no matter which master began it.
 func (m *Mirror) Left(id string) bool {
-	e, ok := m.named.Get(id)
+	e, ok := m.named.Message(id)
 	return ok && e.InFlight
 }
 

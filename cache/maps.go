@@ -1,0 +1,110 @@
+package cache
+
+import (
+	"fmt"
+	"time"
+)
+
+// Maps makes the named caches the maps of a program, as package ha needs them. The default cache then holds two
+// kinds of values: the program's entries, and messages. A message never replaces or evicts an entry.
+type Maps struct {
+	// MessageID returns the id of the message that is encoded in value, or nil if value is no message.
+	MessageID func(value []byte) []byte
+	// Reserve keeps an eighth of the room for entries free for messages.
+	Reserve bool
+	// NoEviction makes a write fail with [ErrMapFull], instead of evicting entries.
+	NoEviction bool
+	// Internal names a cache that is no map, and none of the program's data.
+	Internal string
+}
+
+// IsInternal reports whether this is the cache that Maps.Internal names.
+func (n *Named) IsInternal() bool { return n.c.cfg.Maps != nil && n.c.cfg.Maps.Internal == n.name }
+
+// messageShare is the part of the room for entries that Maps.Reserve keeps free.
+const messageShare = 8
+
+// ErrMapFull says that an entry does not fit into a map, see [Maps]. It wraps [ErrFull].
+var ErrMapFull error = mapFull{}
+
+type mapFull struct{}
+
+func (mapFull) Error() string { return "cache: the map is full" }
+func (mapFull) Unwrap() error { return ErrFull }
+
+// MapStatus says what the limits have cost the maps while this instance was master.
+type MapStatus struct {
+	Room             int64 // memory that the entries of all maps may take
+	Evicted, Refused MapLoss
+}
+
+// MapLoss counts the entries that were evicted from maps, or the writes that were refused.
+type MapLoss struct {
+	Count uint64
+	Age   time.Duration // time since the last one
+}
+
+// mapLoss is a MapLoss with the uptime of the last one.
+type mapLoss struct {
+	count uint64
+	at    time.Duration
+}
+
+func (l *mapLoss) add(now time.Duration) { *l = mapLoss{l.count + 1, now} }
+
+func (l mapLoss) export(now time.Duration) MapLoss { return MapLoss{l.count, now - l.at} }
+
+// mapRoom returns how much memory the entries of all maps may take.
+func (c *Cache) mapRoom() int64 {
+	if m := c.cfg.Maps; m != nil && m.Reserve {
+		return c.forAll - c.forAll/messageShare
+	}
+	return c.forAll
+}
+
+// checkMapRoom returns an error if the map t must refuse an entry. old is what the key has now, or nil.
+func (c *Cache) checkMapRoom(t *table, old *entry, key string, size int) error {
+	need, isNew := entryMemory(len(key), size), old == nil || old.message
+	if !isNew {
+		if need -= old.memory(); need <= 0 || old.fits(size) {
+			return nil
+		}
+	}
+	all, room := c.own.totals(), c.mapRoom()
+	var why string
+	switch strict := t.maps.NoEviction; {
+	case strict && isNew && t.spec.MaxEntries > 0 && t.finishedEntries() >= t.spec.MaxEntries:
+		why = fmt.Sprintf("it has %d entries; remove some, or raise failover.cache.max.entries", t.finishedEntries())
+	case strict && all.mapped+need > room:
+		why = fmt.Sprintf("the maps have room for %d KiB; remove entries, or raise failover.cache.max.bytes", room>>10)
+	case all.kept()+need > c.forAll && all.kept()-all.mapped > c.forAll-room && (strict || all.messages > all.done):
+		why = "messages in flight take its room; finish some, or raise failover.cache.max.bytes"
+	default:
+		return nil
+	}
+	c.refused.add(c.uptime())
+	return fmt.Errorf("%w: %s", ErrMapFull, why)
+}
+
+// shrinkMaps evicts one batch of entries if a write has made the maps larger than their room.
+func (c *Cache) shrinkMaps() {
+	for i := 0; i < sweepBatch && c.own.totals().mapped > c.mapRoom(); i++ {
+		t := c.own.fullest(true)
+		if t == nil {
+			return
+		}
+		c.evict(t, t.slots.oldest())
+	}
+}
+
+// evict evicts an entry or a finished message, and counts that.
+func (c *Cache) evict(t *table, e *entry) {
+	if t.maps != nil && !e.message {
+		c.evicted.add(c.uptime())
+	}
+	c.drop(t, e, OpEvict)
+	c.count.Evictions++
+}
+
+// keepsEntries reports whether Maps.NoEviction applies to the table.
+func (t *table) keepsEntries() bool { return t.maps != nil && t.maps.NoEviction }

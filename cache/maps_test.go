@@ -1,0 +1,237 @@
+package cache
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"strings"
+	"testing"
+)
+
+// testMessage returns a value that asMaps takes for the message with this id.
+func testMessage(id string, size int) []byte {
+	return append([]byte("message "+id+" "), make([]byte, size)...)
+}
+
+// asMaps gives a cache maps with 6 MiB for entries.
+func asMaps(noEviction bool) func(*Config) {
+	return func(cfg *Config) {
+		cfg.MaxBytes = leastBytes
+		cfg.Caches = []Spec{{Name: DefaultName, Eternal: true}, {Name: "other", Eternal: true}}
+		cfg.Maps = &Maps{Reserve: true, NoEviction: noEviction, MessageID: func(value []byte) []byte {
+			if rest, ok := bytes.CutPrefix(value, []byte("message ")); ok {
+				id, _, _ := bytes.Cut(rest, []byte(" "))
+				return id
+			}
+			return nil
+		}}
+	}
+}
+
+const entrySize = 16 << 10
+
+// fillMap puts entries until one is refused or evicted, and returns the error.
+func fillMap(i *instance, m *Named) (err error) {
+	for n := 0; err == nil && i.Status().Maps.Evicted.Count == 0; n++ {
+		err = m.Put(i.t.Context(), fmt.Sprint("k", n), make([]byte, entrySize))
+	}
+	return err
+}
+
+func TestMessagesNeverCostAnEntry(t *testing.T) {
+	for _, noEviction := range []bool{false, true} {
+		for _, name := range []string{DefaultName, "other"} {
+			t.Run(fmt.Sprint(name, " NoEviction=", noEviction), func(t *testing.T) {
+				a, b := start(t, "a", asMaps(noEviction)), start(t, "b", asMaps(noEviction))
+				a.promote(1)
+				b.Follow(a.reign(1), a.Addr())
+				m, _ := a.Named(name)
+				if err := fillMap(a, m); errors.Is(err, ErrMapFull) != noEviction {
+					t.Fatalf("the put into a full map returned %v", err)
+				}
+				entries, before := m.Map().Len(), a.Status().Maps
+				if before.Evicted.Count+before.Refused.Count != 1 || entries < 280 {
+					t.Errorf("%d entries, and the status is %+v", entries, before)
+				}
+				var err error
+				flying := 0
+				for n := 0; err == nil; n++ { // 20 finished messages for each one that stays in flight
+					id := fmt.Sprint("m", n)
+					_, err = a.named().Write(t.Context(), id, testMessage(id, entrySize), n%21 == 0)
+					flying = n / 21
+				}
+				if !errors.Is(err, ErrNoMemory) || flying < 10 {
+					t.Errorf("after %d messages in flight: %v", flying, err)
+				}
+				if now := m.Map().Len(); now != entries || a.Status().Maps.Evicted.Count != before.Evicted.Count {
+					t.Errorf("the map had %d entries, and has %d", entries, now)
+				}
+				if held, most := a.memory(); held > most {
+					t.Errorf("%d bytes are held, more than %d", held, most)
+				}
+				same(t, a, b)
+			})
+		}
+	}
+}
+
+// A full map can still be changed and emptied, and messages in flight make a put fail rather than evict.
+func TestFullMap(t *testing.T) {
+	a, ctx := opened(t, asMaps(true)), t.Context()
+	a.promote(1)
+	m := a.named().Map()
+	if err := fillMap(a, m); !errors.Is(err, ErrFull) {
+		t.Fatal(err)
+	}
+	value := make([]byte, entrySize)
+	if err := errors.Join(m.Put(ctx, "k0", value), m.Remove(ctx, "k1"), m.Put(ctx, "k1", value)); err != nil {
+		t.Error(err)
+	}
+
+	b := opened(t, asMaps(false))
+	b.promote(1)
+	for n := range 200 {
+		if _, err := b.named().Write(ctx, fmt.Sprint(n), testMessage(fmt.Sprint(n), entrySize), true); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := fillMap(b, b.named()); !errors.Is(err, ErrMapFull) || !strings.Contains(err.Error(), "messages") {
+		t.Errorf("beside messages in flight: %v", err)
+	}
+}
+
+func TestMapWithMaxEntries(t *testing.T) {
+	a := opened(t, func(cfg *Config) { asMaps(true)(cfg); cfg.Caches[0].MaxEntries = 2 })
+	a.promote(1)
+	for _, id := range []string{"m1", "m2", "m3"} {
+		a.put(id, string(testMessage(id, 0)))
+	}
+	err := fillMap(a, a.named())
+	if all, entries := a.named().Len(), a.named().Map().Len(); !errors.Is(err, ErrMapFull) || all != 4 || entries != 2 {
+		t.Errorf("%d values, of which %d are entries; %v", all, entries, err)
+	}
+}
+
+// A smaller limit at the next start costs the messages first, and with NoEviction no entry at all.
+func TestMapIsLoadedWhole(t *testing.T) {
+	for noEviction, entries := range map[bool]int{false: 300, true: 800} {
+		cfg := Config{Cluster: "test", Name: "a", Bind: netip.MustParseAddrPort("127.0.0.1:0"), Dir: t.TempDir()}
+		asMaps(noEviction)(&cfg)
+		a := start(t, "a", func(c *Config) { *c = cfg; c.MaxBytes *= 4 })
+		a.promote(1)
+		for n := range entries {
+			a.put(fmt.Sprint("k", n), strings.Repeat("x", entrySize))
+		}
+		for n := range 200 {
+			a.put(fmt.Sprint(n), string(testMessage(fmt.Sprint(n), entrySize)))
+		}
+		a.stop()
+		if got := opened(t, func(c *Config) { *c = cfg }).named().Map().Len(); got != entries {
+			t.Errorf("NoEviction=%v: %d of %d entries were loaded", noEviction, got, entries)
+		}
+	}
+}
+
+func TestEntryAndMessageWithOneKey(t *testing.T) {
+	for _, id := range []string{"o-17", strings.Repeat("x", MaxKey)} {
+		for _, messageFirst := range []bool{false, true} {
+			a, b, ctx := start(t, "a", asMaps(false)), start(t, "b", asMaps(false)), t.Context()
+			a.promote(1)
+			b.Follow(a.reign(1), a.Addr())
+			all, m := a.named(), a.named().Map()
+			report := func(size int, inFlight bool) {
+				if _, err := all.Write(ctx, id, testMessage(id, size), inFlight); err != nil {
+					t.Fatal(err)
+				}
+			}
+			want := func(entry string, size int, inFlight bool) {
+				t.Helper()
+				same(t, a, b)
+				for _, i := range []*instance{a, b} {
+					e, _ := i.named().Map().Get(id)
+					msg, _ := i.named().Message(id)
+					listed := len(i.named().Map().List("", 0, nil))
+					if string(e.Value) != entry || listed != min(1, len(entry)) || i.named().Len() != listed+1 {
+						t.Fatalf("the entry is %.20q, want %q; %d are listed", e.Value, entry, listed)
+					}
+					if !bytes.Equal(msg.Value, testMessage(id, size)) || msg.InFlight != inFlight {
+						t.Fatalf("the message is %.20q, in flight %v", msg.Value, msg.InFlight)
+					}
+				}
+			}
+			if messageFirst {
+				report(1, true)
+				_ = m.Remove(ctx, id)
+				want("", 1, true)
+			}
+			if err := m.Swap(ctx, id, nil, []byte("paid")); err != nil {
+				t.Fatal(err)
+			}
+			if !messageFirst {
+				report(1, true)
+			}
+			want("paid", 1, true)
+			_ = m.Remove(ctx, id)
+			report(2, false)
+			want("", 2, false)
+		}
+	}
+}
+
+// A master of an earlier release writes a message under its id, and leaves the side key alone.
+func TestSideKeyAfterAnEarlierRelease(t *testing.T) {
+	a := opened(t, asMaps(false))
+	a.promote(1)
+	a.put("o", "paid")
+	_, _ = a.named().Write(t.Context(), "o", testMessage("o", 1), true)
+	a.mu1(func(r *replica) { r.tables[0].set(r.tables[0].peek("o"), "o", testMessage("o", 2), 0, 0, false) })
+	if e, _ := a.named().Message("o"); e.InFlight {
+		t.Error("the outdated message counts")
+	}
+	a.put("o", string(testMessage("o", 3)))
+	if n := a.named().Len(); n != 1 {
+		t.Errorf("%d values are left, want only the message", n)
+	}
+}
+
+func TestWatchFromAListing(t *testing.T) {
+	a := opened(t, asMaps(false))
+	a.promote(1)
+	m := a.named().Map()
+	a.put("listed", "1")
+	list, at := m.Listing()
+	a.put("m", string(testMessage("m", 0)))
+	a.put("between", "2")
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	err := m.WatchFrom(ctx, at, func(changes []Change) {
+		if stop(); len(list) != 1 || len(changes) != 1 || changes[0].Key != "between" {
+			t.Errorf("listed %v, and then watched %v", list, changes)
+		}
+	})
+	if err != nil {
+		t.Error(err)
+	}
+	for _, foreign := range []Pos{{Epoch: 2, N: at.N}, {Epoch: 1, N: at.N + 100}} {
+		if err := m.WatchFrom(ctx, foreign, nil); !errors.Is(err, ErrLagged) {
+			t.Errorf("from %v: %v", foreign, err)
+		}
+	}
+}
+
+func TestGreeting(t *testing.T) {
+	a := start(t, "a", func(cfg *Config) { cfg.Greeting = "hello" })
+	a.promote(1)
+	b := start(t, "b", func(cfg *Config) { cfg.NoCopy = true })
+	b.Follow(a.reign(1), a.Addr())
+	await(t, "b has caught up", b.CaughtUp)
+	if got, other := b.Greeting(a.Instance()), b.Greeting(InstanceID{1}); got != "hello" || other != "" {
+		t.Errorf("the greeting is %q, and that of another instance %q", got, other)
+	}
+	plain := welcome{name: "a"}.marshal()
+	if got := (welcome{name: "a", greeting: "hi"}).marshal(); !bytes.Equal(got, append(plain, "\x02\x00\x02hi"...)) {
+		t.Errorf("the welcome is %x", got)
+	}
+}

@@ -1,0 +1,102 @@
+package cache
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"strings"
+)
+
+// With Config.Maps, messages and entries share the default cache, because earlier releases look for both there. A
+// message has its id as its key. Only if an entry needs that key does the message move to a side key. Earlier
+// releases still find it among the messages in flight, because they read the id from the value.
+
+// sideSuffix ends each side key.
+const sideSuffix = "\x1fmessage"
+
+// sideKey returns the key of a message whose id is also the key of an entry.
+func sideKey(id string) string {
+	if len(id)+len(sideSuffix) > MaxKey {
+		sum := sha256.Sum256([]byte(id))
+		id = hex.EncodeToString(sum[:])
+	}
+	return id + sideSuffix
+}
+
+// messageTotals describes the messages in a table.
+type messageTotals struct {
+	count, doneCount int
+	memory, done     int64 // memory of all messages, and of the finished ones
+}
+
+func (m *messageTotals) weigh(e *entry, sign int64) {
+	m.count += int(sign)
+	m.memory += sign * e.memory()
+	if !e.inFlight {
+		m.doneCount += int(sign)
+		m.done += sign * e.memory()
+	}
+}
+
+// hasMessages reports whether the table is a map that can have messages too.
+func (t *table) hasMessages() bool { return t.maps != nil && t.spec.Name == DefaultName }
+
+// isMessage reports whether a value under this key is a message, and no entry of a map.
+func (t *table) isMessage(key string, value []byte) bool {
+	return t.hasMessages() && t.maps.isMessage(key, value)
+}
+
+func (m *Maps) isMessage(key string, value []byte) bool {
+	id := m.MessageID(value)
+	return id != nil && (key == string(id) || key == sideKey(string(id)))
+}
+
+// messageKey returns the key under which the message with this id is stored, or is to be stored. If both keys have
+// it, the id counts, because a master of an earlier release has written that one last. An entry in flight is work
+// like a message, so a message with its key continues it.
+func (t *table) messageKey(id string) string {
+	if !t.hasMessages() || strings.HasSuffix(id, sideSuffix) {
+		return id
+	}
+	switch e := t.peek(id); {
+	case e != nil && e.message:
+	case e != nil && !e.inFlight, t.peek(sideKey(id)) != nil:
+		return sideKey(id)
+	}
+	return id
+}
+
+// dropStaleSide removes a message from its side key, because it is about to be written under its id.
+func (c *Cache) dropStaleSide(t *table, id string) {
+	if e := t.peek(sideKey(id)); e != nil && e.message {
+		c.logRemoval(t, e.key(), OpRemove)
+		t.remove(e)
+	}
+}
+
+// moveAside copies a message to its side key, because an entry is about to take its place.
+func (c *Cache) moveAside(t *table, e *entry) {
+	key := sideKey(e.key())
+	r := record{op: OpPut, cache: t.code, created: e.created, key: bytesOf(key), value: e.value()}
+	if e.inFlight {
+		r.flags = flagInFlight
+	}
+	c.own.saveDigests(c.own.ring.last)
+	t.set(t.peek(key), key, e.value(), c.own.ring.append(&r), e.created, e.inFlight)
+}
+
+// Message is like [Named.Get] for the message with this id. With Config.Maps it may be stored under another key.
+func (n *Named) Message(id string) (Entry, bool) {
+	n.c.mu.Lock()
+	defer n.c.mu.Unlock()
+	return n.get(n.table().messageKey(id))
+}
+
+// Map returns a view of this cache that has only the entries of a map, and no messages; see [Maps]. Its Watch can
+// still report the eviction or removal of a key that the view does not have.
+func (n *Named) Map() *Named { return &Named{c: n.c, name: n.name, isMap: true} }
+
+// omits reports whether this view leaves out a key with that value.
+func (n *Named) omits(key string, value []byte) bool {
+	maps := n.c.cfg.Maps
+	return n.isMap && maps != nil && n.name == DefaultName && maps.isMessage(key, value)
+}
