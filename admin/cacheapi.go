@@ -57,7 +57,14 @@ func (a *api) entryHandler(h func(w http.ResponseWriter, r *http.Request, name, 
 }
 
 func (a *api) cacheStats(_ http.ResponseWriter, r *http.Request) (any, error) {
-	return a.Caches.Stats().withoutNils(), readQuery(r, new(flag.FlagSet))
+	var params flag.FlagSet
+	terms := params.Bool("terms", false, "")
+	err := readQuery(r, &params)
+	stats := a.Caches.Stats().withoutNils()
+	if log, ok := a.Caches.(CacheLog); ok && *terms {
+		stats.Terms = log.Terms()
+	}
+	return stats, err
 }
 
 // cache serves one page of cache entries. With "?watch" it streams the changes instead, and with "?export" it
@@ -73,13 +80,16 @@ func (a *api) cache(w http.ResponseWriter, r *http.Request) (any, error) {
 		return nil
 	})
 	watch, export := l.params.Bool("watch", false, ""), l.params.Bool("export", false, "")
+	from := l.params.String("from", "", "")
 	if err := readQuery(r, &l.params); err != nil {
 		return nil, err
 	}
 	switch {
+	case *from != "" && !*watch:
+		return nil, usage("from needs watch", "")
 	case !*watch && !*export:
 		return a.page(r.PathValue("cache"), l)(w, r)
-	case l.params.NFlag() > 1:
+	case l.params.NFlag() > 2, l.params.NFlag() > 1 && *from == "":
 		return nil, usage("watch and export cannot be combined with other parameters", "the stream has all of the cache")
 	case *export:
 		return a.streams.limit(a.export)(w, r)
@@ -144,6 +154,7 @@ func (a *api) page(name string, l *pageRequest) handler {
 			Cache: c.Name, Total: c.Entries, InFlight: c.InFlight, Orphans: c.Orphans, Seq: stats.Seq, Copy: stats.Copy, Lost: stats.Lost,
 			Order: l.Order, Entries: append([]CacheEntry{}, entries[:n]...),
 		}
+		p.Position = stats.Position
 		if n > 0 && (n < len(entries) || n > limit) {
 			p.Next, p.NextEncoding = entries[n-1].Key, entries[n-1].KeyEncoding
 		}
@@ -290,6 +301,9 @@ func (a *api) importLines(w http.ResponseWriter, r *http.Request) (any, error) {
 	}
 	n := 0
 	for line := range bytes.Lines(b) {
+		if len(bytes.TrimSpace(line)) == 0 {
+			continue
+		}
 		var l CacheLine
 		key, value, err := l.parse(line)
 		into, there := cmp.Or(*name, l.Cache), false
@@ -317,6 +331,10 @@ func (a *api) watch(w http.ResponseWriter, r *http.Request) (any, error) {
 	if err != nil || r.Method == http.MethodHead {
 		return nil, err
 	}
+	watch, err := a.watcher(r.URL.Query().Get("from"))
+	if err != nil {
+		return nil, err
+	}
 	out := newJSONStream(w, r)
 	// Send the response header now, because the first change may not come for a long time.
 	if !out.flush() {
@@ -330,7 +348,7 @@ func (a *api) watch(w http.ResponseWriter, r *http.Request) (any, error) {
 		}
 		return out.flush()
 	}
-	err = a.Caches.Watch(r.Context(), c.Name, send)
+	err = watch(r.Context(), c.Name, send)
 	cut := CacheChange{Cache: c.Name, Op: OpCut, Detail: "the instance stops"}
 	if err != nil {
 		cut.Detail = err.Error()

@@ -147,6 +147,10 @@ type CacheStats struct {
 	// Order is an opaque id that changes when the instance restarts. A restart reorders the stored entries,
 	// so an unsorted listing cannot continue with its next page once the id has changed.
 	Order string `json:"-"`
+	// Position becomes [CachePage].Position.
+	Position string `json:"-"`
+	// Terms lists the terms of the log, if the request has the parameter "terms".
+	Terms []cache.Term `json:"terms,omitempty"`
 }
 
 // Named returns the cache with the given name, or the default cache if name is empty. If there is no such
@@ -362,6 +366,8 @@ type CachePage struct {
 	// Order is a token for continuing an unsorted listing: pass it as [CacheQuery].Order to get the next
 	// page. It is empty if the entries are sorted by key.
 	Order string `json:"order,omitempty"`
+	// Position is where a watch continues this listing without a gap. Of several pages, the first one's counts.
+	Position string `json:"position,omitempty"`
 }
 
 // CacheItem is an entry with its value.

@@ -57,7 +57,6 @@ var parameters = map[string]object{
 	"workflow":      {"description": "only messages of this workflow", "schema": object{"type": "string"}},
 	"olderMs":       {"description": "only entries that were last written so many milliseconds ago, or more", "schema": object{"type": "integer", "minimum": 1}},
 	"orphans":       {"description": "what deposed masters left, instead of the entries", "schema": object{"type": "boolean"}},
-	"watch":         {"description": "stream what changes from now on, as CacheChange a line; takes no other parameter", "schema": object{"type": "boolean"}},
 	"copies":        {"description": "1: never an entry of the key digest", "schema": object{"type": "integer", "enum": []int{1}}},
 	"export":        {"description": "stream all entries with their values, as CacheLine a line", "schema": object{"type": "boolean"}},
 	"orphan":        {"description": "the newest orphan of that key instead; of DELETE: all of them", "schema": object{"type": "boolean"}},
@@ -65,6 +64,15 @@ var parameters = map[string]object{
 	"timeoutMs":     {"description": "how long it may take", "schema": object{"type": "integer", "minimum": 1, "default": int(putTimeout / time.Millisecond)}},
 	"cache":         {"description": "name of a cache; FAILOVER_CACHE if left out", "schema": object{"type": "string"}},
 
+	"watch": {
+		"description": "stream what changes from now on, as CacheChange a line; takes no other parameter but from",
+		"schema":      object{"type": "boolean"},
+	},
+	"from": {
+		"description": "with watch: begin after the position of a listing, instead of now",
+		"schema":      object{"type": "string"},
+	},
+	"terms": {"description": "add the terms of the log", "schema": object{"type": "boolean"}},
 	"lastMs": {
 		"description": "only messages that one instance changed at most so many milliseconds before the newest change",
 		"schema":      object{"type": "integer", "minimum": 1},
@@ -84,13 +92,14 @@ var operations = []operation{
 		answers: map[int]any{200: Event{}}, kind: ndjson, tries: []try{{"/v1/events", "", 200}}},
 	{path: "/v1/history", methods: reads, summary: "Who was master, and why that changed, by all instances that can be asked; the newest term last", answers: map[int]any{200: History{}}, tries: []try{{"/v1/history", "", 200}}},
 	{path: "/v1/cache", methods: reads, summary: "The caches, and how complete they are here", answers: map[int]any{200: CacheStats{}},
-		tries: []try{{"/v1/cache", "", 200}, {"/v1/cache?x=1", "", 400}}},
+		params: []string{"terms"},
+		tries:  []try{{"/v1/cache", "", 200}, {"/v1/cache?terms=1", "", 200}, {"/v1/cache?x=1", "", 400}}},
 	{path: "/v1/cache", methods: "POST", summary: "Write lines of an export, a CacheLine each, until one fails; taken of the answer are written then", params: []string{"cache", "timeoutMs"}, body: anyBytes{},
 		answers: map[int]any{200: imported{}}, tries: []try{{"/v1/cache", `{"cache":"FAILOVER_CACHE","key":"k","value":"v","inFlight":true}`, 200}, {"/v1/cache?cache=other", "{", 400}}},
 	{path: "/v1/cache/{cache}", methods: reads, summary: "Entries by key, a page at a time",
 		params: []string{
 			"after", "afterEncoding", "order", "limit", "state", "workflow", "olderMs", "lastMs", "orphans", "watch",
-			"export",
+			"from", "export",
 		},
 		answers: map[int]any{200: CachePage{}}, tries: []try{{"/v1/cache/FAILOVER_CACHE", "", 200}, {"/v1/cache/FAILOVER_CACHE?limit=1&state=in-flight&workflow=w&after=a", "", 200},
 			{"/v1/cache/FAILOVER_CACHE?orphans=true", "", 200}, {"/v1/cache/FAILOVER_CACHE?order=any", "", 200}, {"/v1/cache/FAILOVER_CACHE?order=x", "", 400}, {"/v1/cache/FAILOVER_CACHE?limit=0", "", 400}, {"/v1/cache/none", "", 404}}},

@@ -1,0 +1,53 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"net/http"
+
+	"github.com/interlok-ha/interlok-ha/cache"
+)
+
+// CacheLog is implemented by [Caches] that give access to positions in their log.
+type CacheLog interface {
+	// Terms returns the terms of the log, the oldest first.
+	Terms() []cache.Term
+	// WatchFrom is like [Caches].Watch, but begins with the change after a position.
+	WatchFrom(ctx context.Context, name string, at cache.Pos, each func([]CacheChange) bool) error
+}
+
+// positionFormat is how [CachePage].Position has the epoch and the number of a record.
+const positionFormat = "%d-%d"
+
+// FormatPosition returns a position in the log as [CachePage].Position has it.
+func FormatPosition(at cache.Pos) string { return fmt.Sprintf(positionFormat, at.Epoch, at.N) }
+
+// watcher returns the function that watches a cache from a position, or from now on if from is empty.
+func (a *api) watcher(from string) (func(context.Context, string, func([]CacheChange) bool) error, error) {
+	if from == "" {
+		return a.Caches.Watch, nil
+	}
+	var at cache.Pos
+	if _, _ = fmt.Sscanf(from, positionFormat, &at.Epoch, &at.N); FormatPosition(at) != from {
+		return nil, usage(fmt.Sprintf("%.64q is no position", from), "write the position of a listing, such as 3-1234")
+	}
+	log, ok := a.Caches.(CacheLog)
+	if !ok {
+		return nil, noCache()
+	}
+	return func(ctx context.Context, name string, each func([]CacheChange) bool) error {
+		return log.WatchFrom(ctx, name, at, each)
+	}, nil
+}
+
+// CacheWatchFrom is like [Client.CacheWatch], but begins after the [CachePage].Position of a listing. If the instance
+// no longer has that position, the only change has the operation [OpCut].
+func (c *Client) CacheWatchFrom(ctx context.Context, name, position string) iter.Seq2[CacheChange, error] {
+	return stream[CacheChange](ctx, c, withQuery(entryPath(name, ""), "watch", 1, "from", position), "changes")
+}
+
+// CacheTerms is like [Client.CacheStats], but also fills [CacheStats].Terms.
+func (c *Client) CacheTerms(ctx context.Context) (CacheStats, error) {
+	return call[CacheStats](ctx, c, http.MethodGet, "/v1/cache?terms=1", nil)
+}
