@@ -209,10 +209,11 @@ var problemTable = []ProblemEntry{
 		Manual: "cache.md#on-disk",
 	},
 	{
-		Code:    ProblemMemory,
-		Meaning: "This machine or its cgroup has no memory left, or too little for a copy of the cache.",
-		Remedy:  "Add memory, or adjust `failover.cache.max.bytes`.",
-		Manual:  "cache.md#memory",
+		Code: ProblemMemory,
+		Meaning: "This machine or its cgroup has no memory left, or too little for a copy of the cache, " +
+			"or the maps of a Go program were full in the last ten minutes.",
+		Remedy: "Add memory, or adjust `failover.cache.max.bytes`.",
+		Manual: "cache.md#memory",
 	},
 	{
 		Code:    ProblemFence,

@@ -102,11 +102,11 @@ groups:
             The state directory cannot be written, the copy of the cache is not kept on disk, or a file with entries was set aside.
             Repair a disk that is full, read-only or too slow. Import a file that was set aside, and remove it.
             {{- else if eq $labels.code "memory" -}}
-            This machine or its cgroup has no memory left, or too little for a copy of the cache.
+            This machine or its cgroup has no memory left, or too little for a copy of the cache, or the maps of a Go program were full in the last ten minutes.
             Add memory, or adjust `failover.cache.max.bytes`.
             {{- else if eq $labels.code "fence" -}}
             The service waits, because `failover.fence.command` fails or still runs.
-            Repair the command, or start the previous master again.
+            Repair the command, start the previous master again, or switch it off and run `interlok-ha fence confirm NAME`.
             {{- else if eq $labels.code "unit" -}}
             A unit of systemd does not work, cannot be stopped, or could be active on two machines.
             Do what `interlok-ha status` says on that machine.

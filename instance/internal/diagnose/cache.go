@@ -69,7 +69,8 @@ func memory(f *Facts, l *findings) {
 func setAside(f *Facts, l *findings) {
 	for _, file := range f.SetAside {
 		l.add(true, admin.ProblemDisk, file,
-			"%s has entries that could not be loaded: interlok-ha cache import <%[1]s, then remove the file", file)
+			"%s has entries that could not be loaded: on the master, run interlok-ha cache import <%[1]s, "+
+				"which restores only what the cluster has lost; then remove the file", file)
 	}
 }
 

@@ -1,0 +1,24 @@
+package diagnose
+
+import (
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+)
+
+// mapLossShown is for how long an eviction from a map, or a refused write, counts as a problem.
+const mapLossShown = 10 * time.Minute
+
+// mapsAreFull reports what the limits have cost the maps of package ha.
+func mapsAreFull(f *Facts, l *findings) {
+	m := f.Cache.Maps
+	l.add(m.Evicted.Count > 0 && m.Evicted.Age < mapLossShown, admin.ProblemMemory, "evicted",
+		"the program's maps are full (their room is %d MiB), so entries were evicted, %d so far: "+
+			"raise failover.cache.max.bytes, or failover.cache.max.entries if it is set; "+
+			"with ha.Config.NoEviction a put fails instead",
+		m.Room>>20, m.Evicted.Count)
+	l.add(m.Refused.Count > 0 && m.Refused.Age < mapLossShown, admin.ProblemMemory, "refused",
+		"the program's maps are full (their room is %d MiB), so puts were refused, %d so far: "+
+			"remove entries, or raise the limit that the error of the put names",
+		m.Room>>20, m.Refused.Count)
+}
