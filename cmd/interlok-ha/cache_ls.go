@@ -124,6 +124,7 @@ func fetchPages(q admin.CacheQuery, limit int, request func(admin.CacheQuery) (a
 			return whole, err
 		}
 		p.Entries = append(whole.Entries, p.Entries...)
+		p.Position = cmp.Or(whole.Position, p.Position) // a watch has to begin before the first page
 		if whole = p; len(p.Entries) >= limit {
 			break
 		}

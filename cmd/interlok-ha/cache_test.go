@@ -5,14 +5,9 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"math"
-	"net/netip"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -304,35 +299,5 @@ func TestGather(t *testing.T) {
 				t.Errorf("old %v, %+v: %d entries, sorted %v, next %q, %v", old, tt, len(p.Entries), sorted, p.Next, err)
 			}
 		}
-	}
-}
-
-// A copy that an instance has kept on disk reads like an export, and replaces nothing.
-func TestLinesOfCopy(t *testing.T) {
-	dir := t.TempDir()
-	c, err := cache.Open(cache.Config{Cluster: "c", Name: "a", Bind: netip.MustParseAddrPort("127.0.0.1:0"), Dir: dir})
-	if err != nil {
-		t.Fatal(err)
-	}
-	named, err := c.Named(cache.DefaultName)
-	if err := errors.Join(err, c.Promote(cache.Reign{Epoch: 1, Instance: c.Instance()}), named.PutInFlight(t.Context(), "k\xff", []byte("v"))); err != nil {
-		t.Fatal(err)
-	}
-	ctx, stop := context.WithCancel(t.Context())
-	stop()
-	if err := c.Run(ctx); err != nil { // it saves all
-		t.Fatal(err)
-	}
-	file, err := os.Open(filepath.Join(dir, "cache.copy"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = file.Close() }()
-	got, err := io.ReadAll(cacheFileToExport(file))
-	if want := `{"cache":"FAILOVER_CACHE","key":"a/8=","keyEncoding":"base64","inFlight":true,"value":"v","ifAbsent":true}` + "\n"; string(got) != want || err != nil {
-		t.Errorf("%s, %v, want %s", got, err, want)
-	}
-	if _, err := io.ReadAll(cacheFileToExport(strings.NewReader("I am none"))); err == nil {
-		t.Error("anything is a copy")
 	}
 }

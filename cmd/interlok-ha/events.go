@@ -15,9 +15,8 @@ import (
 // Formats for the lines of a stream. The columns have fixed widths, because a line is printed before the next
 // one is known.
 const (
-	eventLine  = "%-12s  %-16s  %-11s  %5v  %-8s  %s"
-	changeLine = "%-12s  %-6s  %8v  %-9s  %9s  %s"
-	clock      = "15:04:05.000"
+	eventLine = "%-12s  %-16s  %-11s  %5v  %-8s  %s"
+	clock     = "15:04:05.000"
 )
 
 func (a *app) eventsVerb() *cobra.Command {
@@ -31,21 +30,6 @@ With -o json each line is a JSON object.`,
 		return follow(a, c.Events(cmd.Context()), head, func(e admin.Event, st style) string {
 			detail := strings.TrimPrefix(strings.TrimSuffix(e.Peer+": "+e.Detail, ": "), ": ")
 			return st.byState(e.Type, fmt.Sprintf(eventLine, e.Time.Local().Format(clock), e.Type, e.State, e.Epoch, e.Master, detail))
-		})
-	})
-}
-
-func (a *app) cacheWatchVerb() *cobra.Command {
-	return a.cacheCommand(&cobra.Command{
-		Use:   "watch [--cache NAME]",
-		Short: "Print changes of the cache as they happen",
-		Long: `Print each change of the cache as it happens, until interrupted. With -o json
-each line is a JSON object.`,
-	}, func(cmd *cobra.Command, c *admin.Client, name string, _ admin.CacheStats) error {
-		head := fmt.Sprintf(changeLine, "TIME", "CHANGE", "RECORD", "STATE", "SIZE", "KEY  WORKFLOW  STEP")
-		return follow(a, c.CacheWatch(cmd.Context(), name), head, func(e admin.CacheChange, st style) string {
-			what := strings.Join([]string{keyText(e.Key, e.KeyEncoding), e.Workflow, e.Step, e.Detail}, "  ")
-			return st.byState(e.Op, fmt.Sprintf(changeLine, e.Time.Local().Format(clock), e.Op, number(e.Seq), e.State, sizeText(int64(e.Size)), strings.TrimSpace(what)))
 		})
 	})
 }

@@ -24,7 +24,7 @@ type Config struct {
 	Runs   func(id string) bool // reports whether a workflow of this instance is processing the message with this id
 }
 
-// API implements [admin.Caches], [admin.Comparer] and [admin.Exporter].
+// API implements [admin.Caches], [admin.CacheLog], [admin.Comparer] and [admin.Exporter].
 type API struct{ cfg Config }
 
 // New returns the API of a cache.
@@ -36,7 +36,7 @@ func (a API) Stats() admin.CacheStats {
 	s := admin.CacheStats{
 		Instance: st.Name, Role: admin.RoleSlave, Epoch: st.Pos.Epoch, Seq: st.Pos.N,
 		Address: st.Addr.String(), Members: st.Members, RingBytes: st.RingBytes, Counters: cacheCounters(st.Counters),
-		Order: cache.WalkOrder(),
+		Order: cache.WalkOrder(), Position: admin.FormatPosition(a.cfg.Cache.Visible()),
 	}
 	for _, c := range st.Caches {
 		s.Caches = append(s.Caches, admin.NamedCache{
@@ -104,7 +104,7 @@ func (a API) Compare(ctx context.Context, name string) (*cache.Comparison, error
 // Export calls visit for every entry of a cache, with its value, until visit returns false.
 func (a API) Export(name string, visit func(*cache.Entry) bool) error {
 	n, err := a.named(name)
-	if err == nil {
+	if err == nil && !n.IsInternal() {
 		n.Walk("", visit)
 	}
 	return err
@@ -175,13 +175,21 @@ var opNames = map[cache.Op]string{
 
 // Watch calls visit with all changes of a cache from now on, until visit returns false or ctx ends.
 func (a API) Watch(ctx context.Context, name string, visit func([]admin.CacheChange) bool) error {
+	return a.WatchFrom(ctx, name, a.cfg.Cache.Visible(), visit)
+}
+
+// Terms returns the terms of the log, the oldest first.
+func (a API) Terms() []cache.Term { return a.cfg.Cache.Terms() }
+
+// WatchFrom is like Watch, but begins with the change after a position.
+func (a API) WatchFrom(ctx context.Context, name string, at cache.Pos, visit func([]admin.CacheChange) bool) error {
 	n, err := a.named(name)
 	if err != nil {
 		return err
 	}
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	err = n.Watch(ctx, func(changes []cache.Change) {
+	err = n.WatchFrom(ctx, at, func(changes []cache.Change) {
 		list := make([]admin.CacheChange, len(changes))
 		for i, c := range changes {
 			list[i] = admin.DescribeChange(name, c.N, opNames[c.Op], c.Key, c.Value, c.InFlight)
@@ -194,7 +202,8 @@ func (a API) Watch(ctx context.Context, name string, visit func([]admin.CacheCha
 	case errors.Is(err, cache.ErrLagged):
 		return errors.New(
 			"the watch has missed some changes: the client read too slowly, " +
-				"or this instance reloaded its copy of the cache")
+				"or this instance reloaded its copy of the cache, or its log does not have the position; " +
+				"list the entries again")
 	case errors.Is(err, cache.ErrClosed):
 		return apierror.Unavailable(err)
 	}
@@ -255,6 +264,8 @@ func (a API) writeError(err error) error {
 			"wait for a master, or look at: interlok-ha status", err)
 	case errors.Is(err, cache.ErrTooLarge), errors.Is(err, cache.ErrNoKey):
 		return apierror.New(admin.KindTooLarge, strings.TrimPrefix(err.Error(), "cache: "), "", err)
+	case errors.Is(err, cache.ErrMapFull):
+		return apierror.New(admin.KindFull, strings.TrimPrefix(err.Error(), "cache: "), "", err)
 	case errors.Is(err, cache.ErrNoMemory):
 		return apierror.New(admin.KindFull,
 			"the entries in flight fill the memory that the cache may use, and none was finished in time",

@@ -65,7 +65,7 @@ func (a API) List(name string, q admin.CacheQuery) ([]admin.CacheEntry, error) {
 			e.Instance = cmp.Or(e.Instance, o.Name)
 		}
 		if master && !q.Orphans {
-			e.Advise(a.cfg.Runs(e.key))
+			e.Advise(a.cfg.Runs(e.id))
 		}
 		list[i] = e.CacheEntry
 	}
@@ -104,6 +104,7 @@ type entryPage struct {
 
 type keyed struct {
 	key string
+	id  string // id of the message; it differs from the key if an entry of a map has that key
 	admin.CacheEntry
 }
 
@@ -115,7 +116,7 @@ func (l *entryPage) add(e *cache.Entry, q *admin.CacheQuery) {
 		return
 	}
 	if d := describe(e); q.Fits(&d) {
-		l.all = append(l.all, keyed{e.Key, d})
+		l.all = append(l.all, keyed{e.Key, cmp.Or(string(mirror.ID(e.Value)), e.Key), d})
 	}
 	if len(l.all) >= 2*l.limit+64 {
 		l.cut()

@@ -1,0 +1,175 @@
+package main
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/spf13/cobra"
+)
+
+const (
+	// maxLine is the longest line that cache import accepts, in bytes. It is enough for the largest entry, even if
+	// each byte of that entry is escaped.
+	maxLine = 7 << 20
+	// batchBytes is the size from which the lines that were read are sent to the instance.
+	batchBytes = 1 << 20
+)
+
+func (a *app) cacheImportVerb() *cobra.Command {
+	var timeout time.Duration
+	cmd := a.cacheCommand(&cobra.Command{
+		Use:   "import [--cache NAME] <FILE",
+		Short: "Load entries saved by cache export (on the master only)",
+		Long: `Read what cache export printed from standard input, and write each entry to the
+cache that its line names, or to the one that --cache names. Existing entries
+with the same keys are replaced, and entries in flight are in flight again. An
+invalid line ends the import with an error that names it; correct it, and import
+the file again.
+
+The input can also be a cache.aside, a file that an instance could not load at
+its start. Only the changes that the cluster has lost are made again, and a key
+that was written or removed since then stays as it is.`,
+		Example: `  interlok-ha cache import <cache.jsonl`,
+	}, func(cmd *cobra.Command, c *admin.Client, _ string, _ admin.CacheStats) (err error) {
+		i := &importer{client: c, into: cmd.Flag("cache").Value.String(), timeout: timeout}
+		in, done := bufio.NewReader(a.stdin), " written"
+		if first, _ := in.Peek(1); string(first) == "I" { // a cache.aside begins with I, an export with a brace
+			done = " written, or there already; the cluster has the rest of the file, or newer changes"
+			err = i.readAside(cmd.Context(), in)
+		} else {
+			err = i.readExport(cmd.Context(), in)
+		}
+		if err != nil {
+			return err
+		}
+		return a.print(map[string]int{"written": i.written}, func(out *screen) { out.line(i.entries() + done) })
+	})
+	timeoutFlag(cmd, &timeout, writeTimeout)
+	return cmd
+}
+
+// importer sends the lines of an export to the master, in batches.
+type importer struct {
+	client  *admin.Client
+	into    string // name of the cache; empty: the one that each line names
+	timeout time.Duration
+
+	batch   []byte
+	places  []string // where each line of the batch is in the input
+	written int
+}
+
+func (i *importer) entries() string { return count(i.written, "entry", "entries") }
+
+// fail returns the error for an import that has ended at a place of the input.
+func (i *importer) fail(place string, err error) error {
+	if admin.KindOf(err) == admin.KindNotReached { // the instance may have written a part of the last batch
+		return fmt.Errorf("the import was interrupted: %w; at least %s written, so import the whole file again",
+			err, i.entries())
+	}
+	return fmt.Errorf("%s: %w (%s written before this line)", place, err, i.entries())
+}
+
+func (i *importer) add(ctx context.Context, place string, line []byte) error {
+	i.batch = append(append(i.batch, line...), '\n')
+	i.places = append(i.places, place)
+	if len(i.batch) < batchBytes {
+		return nil
+	}
+	return i.flush(ctx)
+}
+
+func (i *importer) flush(ctx context.Context) error {
+	if len(i.places) == 0 {
+		return nil
+	}
+	n, err := i.client.CacheImport(ctx, i.into, i.batch, i.timeout)
+	if i.written += n; err != nil {
+		return i.fail(i.places[max(0, min(n, len(i.places)-1))], err)
+	}
+	i.batch, i.places = i.batch[:0], i.places[:0]
+	return nil
+}
+
+// readExport imports an export. It skips what editors add: empty lines, and a byte order mark.
+func (i *importer) readExport(ctx context.Context, in io.Reader) error {
+	lines := bufio.NewScanner(in)
+	lines.Buffer(nil, maxLine)
+	n := 1
+	for ; lines.Scan(); n++ {
+		if line := bytes.TrimSpace(bytes.TrimPrefix(lines.Bytes(), []byte("\ufeff"))); len(line) > 0 {
+			if err := i.add(ctx, fmt.Sprint("line ", n), line); err != nil {
+				return err
+			}
+		}
+	}
+	if err := i.flush(ctx); err != nil || lines.Err() == nil {
+		return err
+	}
+	err := lines.Err()
+	if errors.Is(err, bufio.ErrTooLong) {
+		err = fmt.Errorf("it has more than %s, which no entry has; an export has one entry on each line",
+			sizeText(maxLine))
+	}
+	return i.fail(fmt.Sprint("line ", n), err)
+}
+
+// readAside makes the changes in a cache.aside that the cluster has lost.
+func (i *importer) readAside(ctx context.Context, in io.Reader) error {
+	log, err := i.client.CacheTerms(ctx)
+	if admin.KindOf(err) == admin.KindUsage {
+		return errors.New("this instance runs an earlier release, and cannot tell which entries of the file " +
+			"are outdated; upgrade it, and import the file then")
+	}
+	if err != nil {
+		return err
+	}
+	lost, shared, err := cache.Salvage(in, log.Terms, log.Seq)
+	for _, s := range lost {
+		if err = i.restore(ctx, s, shared); err != nil {
+			break
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return i.flush(ctx)
+}
+
+// restore makes one lost change, unless the cluster has changed its key after the record shared.
+func (i *importer) restore(ctx context.Context, s cache.Salvaged, shared uint64) error {
+	place, name := "key "+shellWord(s.Key), s.Cache
+	if i.into != "" { // what the file's own cache had says nothing about this one
+		name, s.Existed = i.into, s.Existed && i.into == s.Cache
+	}
+	if s.Existed {
+		now, err := i.client.CacheGet(ctx, name, s.Key, false)
+		if admin.KindOf(err) == admin.KindUnknown || err == nil && now.Seq > shared {
+			return nil
+		}
+		if err == nil && s.Removed {
+			err = i.client.CacheRemove(ctx, name, s.Key, false, i.timeout)
+		}
+		if err != nil {
+			return i.fail(place, err)
+		}
+	}
+	if s.Removed {
+		return nil
+	}
+	l := admin.NewCacheLine(name, &s.Entry)
+	l.IfAbsent = !s.Existed
+	line, _ := json.Marshal(l) // text and booleans can always be encoded
+	if err := i.add(ctx, place, line); err != nil || l.IfAbsent {
+		return err
+	}
+	return i.flush(ctx) // at once, so that the service has little time to write the key in between
+}

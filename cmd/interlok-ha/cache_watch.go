@@ -1,0 +1,41 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/spf13/cobra"
+)
+
+// changeLine has columns of fixed widths, because a line is printed before the next one is known.
+const changeLine = "%-12s  %-6s  %8v  %-9s  %9s  %s"
+
+func (a *app) cacheWatchVerb() *cobra.Command {
+	var from string
+	cmd := a.cacheCommand(&cobra.Command{
+		Use:   "watch [--cache NAME] [--from POSITION]",
+		Short: "Print changes of the cache as they happen",
+		Long: `Print each change of the cache as it happens, until interrupted. With -o json
+each line is a JSON object.
+
+With --from the watch begins where a listing ended, so that no change falls
+between the two. cache ls -o json has the position.`,
+		Example: `  interlok-ha cache ls --all -o json >list.json
+  interlok-ha cache watch --from "$(jq -r .position list.json)"`,
+	}, func(cmd *cobra.Command, c *admin.Client, name string, _ admin.CacheStats) error {
+		if cmd.Flags().Changed("from") && from == "" {
+			return usageError("--from is empty", "cache ls -o json has the position")
+		}
+		head := fmt.Sprintf(changeLine, "TIME", "CHANGE", "RECORD", "STATE", "SIZE", "KEY  WORKFLOW  STEP")
+		return follow(a, c.CacheWatchFrom(cmd.Context(), name, from), head, changeText)
+	})
+	cmd.Flags().StringVar(&from, "from", "", "begin after the `POSITION` of a listing, instead of now")
+	return cmd
+}
+
+func changeText(e admin.CacheChange, st style) string {
+	what := strings.TrimSpace(strings.Join([]string{keyText(e.Key, e.KeyEncoding), e.Workflow, e.Step, e.Detail}, "  "))
+	at, size := e.Time.Local().Format(clock), sizeText(int64(e.Size))
+	return st.byState(e.Op, fmt.Sprintf(changeLine, at, e.Op, number(e.Seq), e.State, size, what))
+}

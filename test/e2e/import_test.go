@@ -1,0 +1,95 @@
+//go:build linux
+
+package e2e
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/test/lab"
+)
+
+// cacheImport runs cache import on the instance a, and returns what it printed.
+func cacheImport(c *lab.Cluster, input []byte) (string, error) {
+	cmd := exec.Command(lab.Binary(), "cache", "import", "--socket", c.Socket("a"))
+	cmd.Stdin = bytes.NewReader(input)
+	out, err := cmd.CombinedOutput()
+	return string(out), err
+}
+
+// An import skips empty lines, and names the line of an error. A watch from an earlier listing sees what it wrote.
+func TestImportAndWatch(t *testing.T) {
+	c := lab.New(t, lab.Fast...)
+	c.Start("a")
+	c.Settled(soon)
+	client := admin.NewClient(c.Socket("a"))
+	listing, err := client.CacheList(t.Context(), admin.DefaultCache, admin.CacheQuery{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	const line = `{"cache":"FAILOVER_CACHE","key":"k","value":"v"}`
+	for input, want := range map[string]string{
+		"\ufeff" + line + "\r\n\n \n":            "1 entry written",
+		"\n" + line + "\n\n{\n":                  "line 4: ",
+		line + "\n" + strings.Repeat("x", 8<<20): "line 2: it has more than 7.0 MiB",
+	} {
+		if out, err := cacheImport(c, []byte(input)); !strings.Contains(out, want) || (err != nil) != (want[0] == 'l') {
+			t.Errorf("%.60q: %v: %s", input, err, out)
+		}
+	}
+	for position, want := range map[string]string{listing.Position: admin.OpPut, "99-1": admin.OpCut} {
+		for change, err := range client.CacheWatchFrom(t.Context(), admin.DefaultCache, position) {
+			if err != nil || change.Op != want {
+				t.Errorf("the watch from %q begins with %+v, %v", position, change, err)
+			}
+			break
+		}
+	}
+}
+
+// The import of a cache.aside restores what was lost, and undoes nothing that has happened since.
+func TestImportAside(t *testing.T) {
+	c := lab.New(t, lab.Fast...)
+	a := c.Start("a")
+	c.Settled(soon)
+	file := filepath.Join(c.StateDir("a"), "cache.copy")
+	read := func() []byte { b, _ := os.ReadFile(file); return b }
+	put := func(value string, keys ...string) {
+		for _, key := range keys {
+			c.Do("cache", "put", key, value)
+		}
+		lab.Wait(t, value+" is on disk", soon, func() bool { return bytes.Count(read(), []byte(value)) >= len(keys) })
+	}
+	put("value-old", "finished", "updated", "overtaken", "removed-since", "removed-before")
+	put("value-damaged", "filler")
+	c.Do("cache", "rm", "removed-before")
+	put("value-lost", "updated", "overtaken", "removed-since", "created")
+	a.Signal(syscall.SIGTERM)
+	a.Exit(soon)
+	damaged := bytes.ReplaceAll(read(), []byte("value-damaged"), []byte("value-DAMAGED"))
+	if err := os.WriteFile(file, damaged, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c.Settled(soon, c.Start("a"))
+	c.Do("cache", "put", "overtaken", "value-new")
+	c.Do("cache", "rm", "finished")
+	c.Do("cache", "rm", "removed-since")
+	if out, err := cacheImport(c, damaged); err != nil {
+		t.Fatal(err, out)
+	}
+	export := c.Do("cache", "export")
+	want := map[string]string{"updated": "value-lost", "created": "value-lost", "overtaken": "value-new"}
+	for key, value := range want {
+		entry := fmt.Sprintf(`"key":%q,"inFlight":false,"value":%q`, key, value)
+		if !strings.Contains(export, entry) || strings.Count(export, `"key"`) != len(want) {
+			t.Errorf("the cache lacks %s, or has other keys than %v:\n%s", entry, want, export)
+		}
+	}
+}
