@@ -2,6 +2,7 @@ package instance
 
 import (
 	"context"
+	"encoding/hex"
 	"fmt"
 	"os"
 	"slices"
@@ -74,8 +75,28 @@ func (m *Master) Settle(id string, s mirror.State) error { return m.n.mirror.Set
 // there. Once mastership has ended, a write fails with cache.ErrNotMaster.
 func (m *Master) Cache(name string) (*cache.Named, error) { return m.n.Cache(name) }
 
+// Linger lifts the time limit of a planned hand-over for the rest of this call of the work function. When
+// failover.workload.stop.timeout is over, [Master.Context] still ends, but the hand-over goes on waiting for the
+// function. The limit after a loss of mastership stays.
+func (m *Master) Linger() { m.term.Linger() }
+
 // Profiler returns the profiler, to which the work function reports the begin and end of each message.
 func (m *Master) Profiler() *profiler.Profiler { return m.n.profiler }
+
+// ID returns the id that this instance has in the status. Each start has a new one.
+func (n *Node) ID() string { return n.id.String() }
+
+// CaughtUp reports whether this instance is master, or has received all entries that its master had when it connected.
+func (n *Node) CaughtUp() bool { return n.cache.CaughtUp() }
+
+// Greeting returns the Config.Greeting of the master with this id, which [Node.Status] has. It is empty until this
+// instance has connected to that master's cache, and if that master runs an earlier release.
+func (n *Node) Greeting(id string) string {
+	var master cache.InstanceID
+	raw, _ := hex.DecodeString(id) // an invalid id matches no instance
+	copy(master[:], raw)
+	return n.cache.Greeting(master)
+}
 
 // abortWait limits how long an abort waits for its error message to be written.
 const abortWait = time.Second

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"sync/atomic"
 	"time"
@@ -21,8 +22,9 @@ var errHandedOver = errors.New("node: mastership is handed over")
 // function runs the function Config.Function while this instance is master.
 type function struct {
 	*runner
-	keeper  *noWork // starts the helper process that reports the death of this process
-	present atomic.Pointer[workCall]
+	keeper   *noWork // starts the helper process that reports the death of this process
+	endEarly func()  // ends the keeper of package early; nil if none runs; only the keeper's queue uses it
+	present  atomic.Pointer[workCall]
 }
 
 func newFunction(cfg *Config, sup *workload.Supervisor, keeper *noWork) *function {
@@ -46,8 +48,10 @@ type workCall struct {
 	expired bool  // whether the function was ended because the permission to work had expired
 }
 
+func (r *workCall) lingers() bool { return r.term != nil && r.term.lingers.Load() }
+
 func (w *function) Open(epoch uint64) {
-	w.keeper.Post(w.keeper.start)
+	w.keeper.Post(w.startKeeper)
 	w.runner.Open(epoch)
 }
 
@@ -64,12 +68,42 @@ func (w *function) end(planned bool) { w.present.Load().ends <- planned }
 
 // stopped cleans up after Config.Function has returned. It also stops the helper process that reports crashes.
 func (w *function) stopped() {
-	w.keeper.Post(w.keeper.end)
+	w.keeper.Post(w.endKeeper)
 	w.cfg.Stopped()
 }
 
 // Run blocks until ctx ends. It then stops the helper process that reports crashes.
-func (w *function) Run(ctx context.Context) error { return w.keeper.Run(ctx) }
+func (w *function) Run(ctx context.Context) error {
+	<-ctx.Done()
+	<-w.keeper.Post(w.endKeeper)
+	return nil
+}
+
+// startKeeper starts the helper process that reports crashes. It prefers the one of package early, which does not
+// initialise the user's packages, but can neither remove floating addresses nor run a command.
+func (w *function) startKeeper() {
+	if s := w.cfg.Settings; len(s.Network.Addresses) > 0 || len(s.Notify) > 0 {
+		w.keeper.start()
+		return
+	}
+	if !w.cfg.Keeper || w.cfg.Listener == nil || w.endEarly != nil {
+		return
+	}
+	var err error
+	if w.endEarly, err = startEarlyKeeper(w.cfg); err != nil {
+		w.cfg.Log.Warn().Err(err).
+			Msg("Cannot start the helper process that reports crashes; " +
+				"peers will detect a crash of this instance only by missing heartbeats")
+	}
+}
+
+func (w *function) endKeeper() {
+	w.keeper.end()
+	if w.endEarly != nil {
+		w.endEarly()
+		w.endEarly = nil
+	}
+}
 
 func (w *function) Abandon() bool {
 	if !w.leave() {
@@ -137,6 +171,12 @@ func (w *function) watch(r *workCall) {
 		if until > 0 {
 			leaseEnd = until
 		}
+		if stopDeadline > 0 && at >= stopDeadline && r.lingers() {
+			stopDeadline = math.MaxInt64
+			r.cancel(errHandedOver)
+			w.cfg.Log.Warn().Msg("The hand-over has waited for failover.workload.stop.timeout; " +
+				"the contexts of all jobs end now, and the hand-over goes on when the jobs have returned")
+		}
 		if stopDeadline > 0 {
 			until = min(until, stopDeadline)
 		}
@@ -185,9 +225,13 @@ func (w *function) Status() *admin.Workload {
 
 // Term is passed to each call of Config.Function.
 type Term struct {
-	ctx   context.Context
-	epoch atomic.Uint64
+	ctx     context.Context
+	epoch   atomic.Uint64
+	lingers atomic.Bool
 }
+
+// Linger makes a planned hand-over wait for this call for as long as mastership lasts.
+func (t *Term) Linger() { t.lingers.Store(true) }
 
 // Context returns a context that, unlike that of the function, stays valid during a planned hand-over.
 func (t *Term) Context() context.Context { return t.ctx }
