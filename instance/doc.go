@@ -1,9 +1,9 @@
 // Package instance runs one instance of interlok-ha. It wires together the sockets, the election, the
 // replicated cache, the hooks, the workload and the API. Start reading at [Run] and [New].
 //
-// This package imports no database driver for failover.witness. Package node re-exports this API with all
-// drivers included, and explains how to use it in a Go service. For a smaller binary, import this package and
-// only the driver that you need, such as witness/postgres.
+// A new Go program should start with package [github.com/interlok-ha/interlok-ha/ha], and needs from here only
+// [Master], which ha.Config.Work receives. The rest is what the command interlok-ha and the packages ha and node are
+// built on. Package node has the same API with all database drivers for failover.witness; this one imports none.
 //
 // The logic is in other packages: election implements the protocol, config parses the settings, workload
 // starts and stops the command, and mirror tracks the messages in flight. The parts of an instance lie in the

@@ -14,6 +14,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/endpoint"
@@ -64,6 +65,9 @@ type Config struct {
 	Abort func(why string)
 	// Version is the version of this program. The status and the metrics show it.
 	Version string
+	// Maps and Greeting are for package ha. [cache.Config] explains them.
+	Maps     *cache.Maps
+	Greeting string
 
 	// Command and Work say what to run while this instance is master: a program or a function. Set at most
 	// one of them. These and all later fields are only for callers of [New].

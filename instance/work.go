@@ -17,7 +17,8 @@ import (
 
 // openWork prepares the command or function that runs on the master. It starts nothing yet.
 func (n *Node) openWork() (err error) {
-	if n.o.Keeper || len(n.o.Command) > 0 {
+	// A program with a function starts commands itself, because each helper would initialise its packages again.
+	if n.o.Keeper && n.o.Work == nil || len(n.o.Command) > 0 {
 		if err := workload.ForkElsewhere(); err != nil {
 			n.o.Log.Warn().Err(err).
 				Msg("Cannot use a helper process to launch commands; launching them directly, " +

@@ -1,5 +1,9 @@
 // Package node runs one instance of interlok-ha in a Go service.
 //
+// A new program should start with package [github.com/interlok-ha/interlok-ha/ha], which also has shared maps, jobs
+// and forwarding of requests. Package node is for programs that need what ha leaves out: a file of settings, plugins
+// of their own, or a command instead of a function.
+//
 // A service calls [Run] with a function, its work. Run calls the work each time this instance becomes master,
 // and the context of the work ends when mastership ends. The work also gets a [Master], which has the messages
 // that the last master left unfinished, the fencing token, and the profiler. [New] creates an instance that runs
