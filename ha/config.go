@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/instance"
 )
@@ -41,6 +42,9 @@ type Config struct {
 	// Maps are the names of additional maps. They have to be the same on all instances. See
 	// [Cluster.Map].
 	Maps []string
+	// NoEviction makes a write fail with [ErrFull] when the maps are full. By default the entries that were not used
+	// for longest are evicted. Set it on all instances if the maps have the only copy of your data.
+	NoEviction bool
 	// Work is an optional function that is called each time this instance becomes master. It has to return
 	// when its context ends, which happens when mastership ends or a hand-over begins.
 	//
@@ -98,6 +102,10 @@ func (cfg *Config) validate() error {
 	own, err := parseAddr(cfg.Addr)
 	if cfg.Addr != "" {
 		faults = append(faults, err)
+	}
+	for i, name := range cfg.Maps {
+		refuse(name == "" || name == addresses || name == cache.DefaultName || slices.Contains(cfg.Maps[:i], name),
+			"Config.Maps: the name %q is empty, reserved or there twice; choose another", name)
 	}
 	refuse(cfg.Lease != 0 && cfg.Lease < leastLease,
 		"Config.Lease: %v is less than %v; write a duration such as time.Second", cfg.Lease, leastLease)

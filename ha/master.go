@@ -4,25 +4,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"net/http"
-	"net/http/httputil"
-	"net/url"
 	"strings"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache"
 )
 
+// The election says who is master, and the master sends its HTTP address to each slave that connects, in a greeting.
+// Release 1a2e3ab has the address in an entry instead. A master writes that entry for slaves of that release, and a
+// slave reads it if its master sends no greeting.
 const (
-	addresses = "ha"     // name of the replicated map with the master's HTTP address
-	masterKey = "master" // key of the entry with the master's id and Config.Addr
-
-	// forwardedHeader is added to a request each time it is forwarded. After maxHops hops, forwarding stops.
-	// This prevents a loop between two instances that each believe that the other is master.
-	forwardedHeader = "Interlok-Ha-Forwarded"
-	maxHops         = 3
-	// reachTimeout is how long OnMaster tries to reach a master before it fails the request.
-	reachTimeout = 10 * time.Second
+	addresses = "ha"     // name of the cache with that entry
+	masterKey = "master" // key of the entry, which has the master's id and Config.Addr
 )
 
 // Master names the instance that is master. The zero value means that no master is known here.
@@ -34,11 +28,11 @@ type Master struct {
 // Who returns the present master, which may be this instance.
 func (c *Cluster) Who() Master {
 	m, _ := c.present()
-	return m
+	return m.Master
 }
 
 // present returns the current master, and a channel that is closed at the next change.
-func (c *Cluster) present() (Master, <-chan struct{}) {
+func (c *Cluster) present() (known, <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.master, c.changed
@@ -53,8 +47,8 @@ func (c *Cluster) Changes(ctx context.Context) <-chan Master {
 		defer close(out)
 		var sent *Master
 		for {
-			m, changed := c.present()
-			to := out
+			now, changed := c.present()
+			m, to := now.Master, out
 			if sent != nil && *sent == m {
 				to = nil // send nothing: the reader has received this master already
 			}
@@ -72,16 +66,19 @@ func (c *Cluster) Changes(ctx context.Context) <-chan Master {
 	return out
 }
 
+// known is what this instance knows about the master.
+type known struct {
+	Master
+	id     string // empty if no master is known
+	secret string // proves to the master that an instance has forwarded a request; empty for an earlier release
+}
+
 // follow keeps c.master up to date until ctx ends.
 func (c *Cluster) follow(ctx context.Context) {
 	events := c.node.Subscribe(ctx)
 	for ctx.Err() == nil {
-		m, ok := c.lookUpMaster()
-		if m != c.Who() {
-			c.change(func() { c.master = m })
-		}
 		var again <-chan time.Time
-		if !ok {
+		if !c.lookUpMaster() {
 			again = time.After(20 * time.Millisecond)
 		}
 		select {
@@ -94,120 +91,59 @@ func (c *Cluster) follow(ctx context.Context) {
 	}
 }
 
-// lookUpMaster returns the current master's name, from the election, and its HTTP address, from the
-// replicated map. It returns false while the two sources disagree, as they can just after a change of master.
-func (c *Cluster) lookUpMaster() (m Master, ok bool) {
+// lookUpMaster updates c.master. It returns false if the election has a master that cannot be named yet: another
+// instance whose address has not arrived, or this one before its term has begun.
+func (c *Cluster) lookUpMaster() (complete bool) {
 	now := c.node.Status().Master
-	if now == nil {
-		return Master{}, true
-	}
-	e, _ := c.addrs.Get(masterKey)
-	id, addr, _ := strings.Cut(string(e.Value), " ")
-	if id != now.ID || now.Name == now.ID {
-		return Master{}, false
-	}
-	return Master{Name: now.Name, Addr: addr}, true
-}
-
-// OnMaster returns a handler that calls h on the master. On other instances it forwards each request
-// to the master, at its [Config.Addr]. If no master can be reached within ten seconds, the answer is
-// 503 Service Unavailable.
-//
-// The answer 502 Bad Gateway means that the master received the request and may have handled it, but
-// then failed, or did not finish its answer within ten seconds after it had lost mastership.
-func (c *Cluster) OnMaster(h http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		ctx, cancel := context.WithTimeout(r.Context(), reachTimeout)
-		defer cancel()
-		for ctx.Err() == nil {
-			m, changed := c.present()
-			if c.Master() {
-				h.ServeHTTP(w, r)
-				return
-			}
-			if m.Addr != "" && m.Addr != c.cfg.Addr && len(r.Header.Values(forwardedHeader)) < maxHops && c.forward(w, r, m) {
-				return
-			}
-			select {
-			case <-changed:
-			case <-time.After(50 * time.Millisecond): // no change is announced when a lease is renewed, or a server starts
-			case <-c.done:
-				cancel()
-			case <-ctx.Done():
-			}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var m known
+	switch {
+	case now == nil:
+		complete = true
+	case now.ID == c.master.id:
+		return true
+	case now.ID == c.self.id:
+		if complete = c.term != nil; complete {
+			m = c.self
 		}
-		m := c.Who()
-		http.Error(w, fmt.Sprintf("ha: the request was not handled: no master was elected in time, or it cannot be reached at its Config.Addr (master %q, address %q)", m.Name, m.Addr), http.StatusServiceUnavailable)
-	})
+	case now.Name != now.ID: // the status has the id in place of a name that it does not know yet
+		m, complete = c.locate(now.ID, now.Name)
+	}
+	if m != c.master {
+		c.master = m
+		c.announce()
+	}
+	return complete
 }
 
-// forward sends a request to the master's HTTP server and copies the answer to w. If the server cannot
-// be reached, forward writes nothing and returns false.
-func (c *Cluster) forward(w http.ResponseWriter, r *http.Request, m Master) (sent bool) {
-	target, err := parseAddr(m.Addr)
-	if err != nil {
-		return false
+// locate returns the address of another instance that is master, if it has arrived here.
+func (c *Cluster) locate(id, name string) (known, bool) {
+	e, _ := c.addrs.Get(masterKey) // first, because a greeting arrives before the entry of the same master
+	if secret, addr, ok := strings.Cut(c.node.Greeting(id), " "); ok {
+		return known{Master{name, addr}, id, secret}, true
 	}
-	sent = true
-	proxy := httputil.ReverseProxy{
-		Transport: c.peers,
-		Rewrite: func(p *httputil.ProxyRequest) {
-			p.SetURL(target)
-			p.SetXForwarded()
-			p.Out.Host = p.In.Host
-			p.Out.Header.Add(forwardedHeader, c.name)
-		},
-		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
-			if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
-				sent = false
-				return
-			}
-			http.Error(w, "ha: the master may have handled the request, but did not answer: "+err.Error(), http.StatusBadGateway)
-		},
+	if addr, ok := strings.CutPrefix(string(e.Value), id+" "); ok {
+		return known{Master{name, addr}, id, ""}, true
 	}
-	ctx, cancel := context.WithCancel(r.Context())
-	defer cancel()
-	// Cancel the request if m has not been master for some seconds. Otherwise, if m's machine is dead, the
-	// kernel would keep retransmitting the request for a quarter of an hour.
-	go func() {
-		defer cancel()
-		for missed := 0; missed < 2 && ctx.Err() == nil; missed++ {
-			select {
-			case <-time.After(reachTimeout / 2):
-			case <-ctx.Done():
-			}
-			if c.Who() == m {
-				missed = -1
-			}
+	return known{}, false
+}
+
+// publishAddr keeps this master's address in the entry for slaves of release 1a2e3ab, until ctx ends. It writes the
+// entry again if something else changes it, such as the import of an old export.
+func (c *Cluster) publishAddr(ctx context.Context) {
+	own := c.self.id + " " + c.self.Addr
+	repair := func([]cache.Change) {
+		if e, _ := c.addrs.Get(masterKey); string(e.Value) != own {
+			// The entry is in flight only to protect it from eviction. The write fails if mastership has ended.
+			_, _ = c.addrs.Write(ctx, masterKey, []byte(own), true)
 		}
-	}()
-	r = r.WithContext(ctx) // copy the request, and keep its body open for another attempt if nothing was sent
-	r.Body = io.NopCloser(r.Body)
-	proxy.ServeHTTP(w, r)
-	return sent
-}
-
-// newTransport returns an HTTP transport that uses TCP keepalives to detect a dead machine within seconds.
-// The kernel sends no keepalives while data is unacknowledged, so Cluster.forward handles that case itself.
-func newTransport() *http.Transport {
-	dialer := net.Dialer{Timeout: time.Second, KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 5}}
-	return &http.Transport{DialContext: dialer.DialContext, IdleConnTimeout: time.Minute, MaxIdleConnsPerHost: 100}
-}
-
-// parseAddr parses and checks a Config.Addr, in which http:// may be left out.
-func parseAddr(addr string) (*url.URL, error) {
-	whole := addr
-	if !strings.Contains(addr, "://") {
-		whole = "http://" + addr
 	}
-	u, err := url.Parse(whole)
-	if err == nil && (u.Hostname() == "" || u.Path != "" || net.ParseIP(u.Hostname()).IsUnspecified()) {
-		err = errors.New("the address needs a specific host, and must not have a path")
+	for err := cache.ErrLagged; ctx.Err() == nil && errors.Is(err, cache.ErrLagged); {
+		_, at := c.addrs.Listing()
+		repair(nil)
+		err = c.addrs.WatchFrom(ctx, at, repair)
 	}
-	if err != nil {
-		return nil, fmt.Errorf("ha: Config.Addr: %q: %w; write the address of this program's HTTP server, such as 192.0.2.1:8080", addr, err)
-	}
-	return u, nil
 }
 
 // Ready returns a handler for the health checks of load balancers. It answers 200 OK while a master is

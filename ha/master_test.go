@@ -15,17 +15,17 @@ import (
 // closed. The request ends some time after another master is known, and not before.
 func TestForwardToDeadMachine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		dead := Master{Name: "a", Addr: "192.0.2.1:80"}
-		c := &Cluster{name: "b", master: dead, changed: make(chan struct{}), peers: &http.Transport{
+		dead := known{Master: Master{Name: "a", Addr: "192.0.2.1:80"}}
+		c := &Cluster{master: dead, changed: make(chan struct{}), peers: &http.Transport{
 			DialContext: func(context.Context, string, string) (net.Conn, error) {
 				here, there := net.Pipe()
 				go func() { _, _ = io.Copy(io.Discard, there) }()
 				return here, nil
 			},
 		}}
-		time.AfterFunc(time.Minute, func() { c.change(func() { c.master = Master{Name: "b"} }) })
+		time.AfterFunc(time.Minute, func() { c.change(func() { c.master.Name = "b" }) })
 		begun, w := time.Now(), httptest.NewRecorder()
-		sent := c.forward(w, httptest.NewRequest(http.MethodPut, "/k", nil), dead)
+		sent := c.forward(w, httptest.NewRequest(http.MethodPut, "/k", nil), dead, nil)
 		if took := time.Since(begun); !sent || w.Code != http.StatusBadGateway || took < time.Minute || took > time.Minute+reachTimeout {
 			t.Errorf("sent %v, answered %d after %v", sent, w.Code, took)
 		}
@@ -35,13 +35,14 @@ func TestForwardToDeadMachine(t *testing.T) {
 // A reader of Changes receives the present master, later only the newest, and no master twice.
 func TestChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &Cluster{master: Master{Name: "a"}, changed: make(chan struct{}), done: make(chan struct{})}
+		c := &Cluster{changed: make(chan struct{}), done: make(chan struct{})}
+		c.master.Name = "a"
 		changes := c.Changes(t.Context())
 		if m := <-changes; m.Name != "a" {
 			t.Errorf("the first master is %+v, want a", m)
 		}
 		for _, name := range []string{"b", "c", "c"} {
-			c.change(func() { c.master = Master{Name: name} })
+			c.change(func() { c.master.Name = name })
 			synctest.Wait()
 		}
 		if m := <-changes; m.Name != "c" {

@@ -4,6 +4,8 @@
 //
 //	printf '%s\n' o-1 o-2 | library failover.name=a failover.interface=lo
 //
+// On three machines, pass failover.quorum=2 and failover.delay=200 instead, which gives a lease of one second.
+//
 // A new master first repeats the orders that its predecessor left unfinished.
 package main
 

@@ -1,0 +1,201 @@
+package ha
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
+	"strings"
+	"time"
+)
+
+const (
+	// forwardedHeader is added to a request each time it is forwarded. After maxHops hops, forwarding stops.
+	// This prevents a loop between two instances that each believe that the other is master.
+	forwardedHeader = "Interlok-Ha-Forwarded"
+	maxHops         = 3
+	// unhandledHeader marks the answer of an instance that has not called the handler. The instance that has forwarded
+	// the request then tries the next master, if the body has at most maxRepeated bytes.
+	unhandledHeader = "Interlok-Ha-Unhandled"
+	maxRepeated     = 64 << 10
+	// reachTimeout is how long OnMaster tries to reach a master before it fails the request.
+	reachTimeout = 10 * time.Second
+)
+
+// OnMaster returns a handler that calls h on the master. On other instances it forwards each request to the master,
+// at its [Config.Addr]. The request is forwarded with its original URL, so the master's server has to route it to the
+// same handler, and middleware in front of OnMaster must not consume the body. h sees the same path, headers and
+// RemoteAddr whichever instance has received the request.
+//
+// A planned hand-over waits for running calls of h, as [http.Server.Shutdown] does. Their contexts end after
+// failover.workload.stop.timeout (ten seconds), and a second later the hand-over goes on without them. If mastership
+// is lost, their contexts end at once. Work that must never run beside the next master belongs in [Cluster.Do].
+//
+// If no master can be reached within ten seconds, the answer is 503 Service Unavailable, and h was not called. The
+// answer 502 Bad Gateway means that the master received the request and may have handled it, but then failed, or did
+// not finish its answer within ten seconds after it had lost mastership.
+func (c *Cluster) OnMaster(h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		hops := r.Header.Values(forwardedHeader)
+		r = asReceived(r.WithContext(r.Context()), c.self.secret) // a copy, because forward replaces the body
+		serve := func(ctx context.Context) { h.ServeHTTP(w, r.WithContext(ctx)) }
+		patience, cancel := context.WithTimeout(r.Context(), reachTimeout)
+		defer cancel()
+		for patience.Err() == nil {
+			m, changed := c.present()
+			if c.hold(r.Context(), request, serve) {
+				return
+			}
+			if m.Addr != "" && m.Addr != c.cfg.Addr && len(hops) < maxHops && c.forward(w, r, m, hops) {
+				return
+			}
+			select {
+			case <-changed:
+			case <-time.After(50 * time.Millisecond): // no change is announced if a lease is renewed or a server starts
+			case <-c.done:
+				cancel()
+			case <-patience.Done():
+			}
+		}
+		m := c.Who()
+		text := fmt.Sprintf("ha: the request was not handled: no master was elected in time, "+
+			"or it cannot be reached at its Config.Addr (master %q, address %q)", m.Name, m.Addr)
+		if len(hops) > 0 {
+			w.Header().Set(unhandledHeader, "true")
+		}
+		http.Error(w, text, http.StatusServiceUnavailable)
+	})
+}
+
+// forward sends a request to the master's HTTP server and copies the answer to w. hops names the instances that have
+// forwarded it before. If the request was not handled and can be sent again, forward writes nothing and returns false.
+func (c *Cluster) forward(w http.ResponseWriter, r *http.Request, m known, hops []string) (sent bool) {
+	target, err := parseAddr(m.Addr)
+	if err != nil {
+		return false
+	}
+	rewind, err := keepBody(r)
+	if err != nil {
+		http.Error(w, "ha: cannot read the request: "+err.Error(), http.StatusBadRequest)
+		return true
+	}
+	sent = true
+	proxy := httputil.ReverseProxy{
+		Transport: c.peers,
+		Rewrite: func(p *httputil.ProxyRequest) {
+			p.Out.URL = originalURL(p.In)
+			p.Out.URL.Scheme, p.Out.URL.Host = target.Scheme, target.Host
+			p.Out.Header[forwardedHeader] = append(hops[:len(hops):len(hops)], c.self.Name)
+			describeClient(p, m.secret)
+		},
+		ModifyResponse: func(answer *http.Response) error {
+			if answer.Header.Get(unhandledHeader) != "" && rewind != nil {
+				return errUnhandled
+			}
+			answer.Header.Del(unhandledHeader)
+			for name := range answer.Header { // middleware has run here too, and its headers must not be doubled
+				w.Header().Del(name)
+			}
+			return nil
+		},
+		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
+			if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" || errors.Is(err, errUnhandled) {
+				sent = false
+				return
+			}
+			text := "ha: the master may have handled the request, but did not answer: " + err.Error()
+			http.Error(w, text, http.StatusBadGateway)
+		},
+	}
+	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	go func() {
+		defer cancel()
+		c.awaitDeposed(ctx, m.Master)
+	}()
+	out := r.WithContext(ctx)
+	if r.Body != nil {
+		out.Body = io.NopCloser(r.Body) // the body stays open for another attempt
+	}
+	proxy.ServeHTTP(w, out)
+	if rewind != nil {
+		rewind()
+	}
+	return sent
+}
+
+var errUnhandled = errors.New("the master has not handled the request")
+
+// keepBody reads a small body into memory, and returns a function that makes r.Body begin again. The function is nil
+// if the body is too large, or of unknown size.
+func keepBody(r *http.Request) (rewind func(), err error) {
+	if r.ContentLength == 0 || r.Body == nil {
+		return func() {}, nil
+	}
+	if r.ContentLength < 0 || r.ContentLength > maxRepeated {
+		return nil, nil
+	}
+	body := make([]byte, r.ContentLength)
+	_, err = io.ReadFull(r.Body, body)
+	rewind = func() { r.Body = io.NopCloser(bytes.NewReader(body)) }
+	rewind()
+	return rewind, err
+}
+
+// awaitDeposed returns when ctx ends, or when m has not been master for some seconds. If m's machine is dead, the
+// kernel would keep retransmitting a request for a quarter of an hour.
+func (c *Cluster) awaitDeposed(ctx context.Context, m Master) {
+	for missed := 0; missed < 2 && ctx.Err() == nil; missed++ {
+		select {
+		case <-time.After(reachTimeout / 2):
+		case <-ctx.Done():
+		}
+		if c.Who() == m {
+			missed = -1
+		}
+	}
+}
+
+// originalURL returns a copy of the URL that the client has requested, before middleware such as http.StripPrefix
+// changed it.
+func originalURL(r *http.Request) *url.URL {
+	if u, err := url.ParseRequestURI(r.RequestURI); err == nil {
+		return u
+	}
+	return new(*r.URL) // the program has made this request itself
+}
+
+// newTransport returns an HTTP transport that uses TCP keepalives to detect a dead machine within seconds.
+// The kernel sends no keepalives while data is unacknowledged, so Cluster.forward handles that case itself.
+func newTransport() *http.Transport {
+	keepAlive := net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 5}
+	dialer := net.Dialer{Timeout: time.Second, KeepAliveConfig: keepAlive}
+	return &http.Transport{
+		DialContext:         dialer.DialContext,
+		IdleConnTimeout:     time.Minute,
+		MaxIdleConnsPerHost: 100,
+		DisableCompression:  true, // otherwise it would add Accept-Encoding to requests
+	}
+}
+
+// parseAddr parses and checks a Config.Addr, in which http:// may be left out.
+func parseAddr(addr string) (*url.URL, error) {
+	whole := addr
+	if !strings.Contains(addr, "://") {
+		whole = "http://" + addr
+	}
+	u, err := url.Parse(whole)
+	if err == nil && (u.Hostname() == "" || u.Path != "" || net.ParseIP(u.Hostname()).IsUnspecified()) {
+		err = errors.New("the address needs a specific host, and must not have a path")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("ha: Config.Addr: %q: %w; "+
+			"write the address of this program's HTTP server, such as 192.0.2.1:8080", addr, err)
+	}
+	return u, nil
+}

@@ -1,0 +1,63 @@
+package hatest_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/ha"
+	"github.com/interlok-ha/interlok-ha/ha/hatest"
+	"github.com/interlok-ha/interlok-ha/test/system"
+)
+
+// put writes on whichever instance is master, because on a busy machine that can change at any time.
+func put(t *testing.T, c *hatest.Cluster, key string) {
+	t.Helper()
+	err := ha.ErrNotMaster
+	for errors.Is(err, ha.ErrNotMaster) {
+		err = c.Master().Put(t.Context(), key, nil)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestEntriesOutliveTheirMaster(t *testing.T) {
+	system.Test(t)
+	t.Setenv("INTERLOK_HA_FAILOVER_INTERFACE", "none") // the environment does not count
+	starts := 0
+	c := hatest.New(t, 3, ha.Config{}, func(*hatest.Instance) { starts++ })
+	for key, end := range map[string]func(*hatest.Instance){
+		"crash": (*hatest.Instance).Crash,
+		"stop":  (*hatest.Instance).Stop,
+	} {
+		put(t, c, key)
+		old := c.Master()
+		end(old)
+		if _, ok := c.Master().Get(t.Context(), key); !ok || old.Master() || len(c.Instances()) != 2 {
+			t.Errorf("after the %s of %s the entry is found: %v", key, old.Name, ok)
+		}
+		if _, ok := c.Start(old.Name).Get(t.Context(), key); !ok {
+			t.Errorf("%s has returned without the entry", old.Name)
+		}
+	}
+	if starts != 5 {
+		t.Errorf("setUp was called %d times, want 5", starts)
+	}
+	if _, ok := hatest.New(t, 1, ha.Config{}, nil).Master().Get(t.Context(), "stop"); ok {
+		t.Error("another cluster has the entry")
+	}
+}
+
+func TestCrashEndsJobs(t *testing.T) {
+	system.Test(t)
+	a := hatest.New(t, 1, ha.Config{}, nil).Master()
+	err := a.Do(t.Context(), func(ctx context.Context) error {
+		go a.Crash()
+		<-ctx.Done()
+		return ctx.Err()
+	})
+	if !errors.Is(err, ha.ErrNotMaster) {
+		t.Errorf("the job ended with %v", err)
+	}
+}

@@ -1,0 +1,183 @@
+package ha
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/instance"
+)
+
+// kind says how long the end of a term waits for a call.
+type kind int
+
+const (
+	job     kind = iota // until it returns
+	request             // until requestPatience after the end of its context
+	kinds
+)
+
+// requestPatience is how long a planned hand-over waits for a handler whose context has ended. It cannot wait for
+// ever, because a handler with a hijacked connection need not look at its context.
+const requestPatience = time.Second
+
+// term is a period in which this instance is master.
+type term struct {
+	*instance.Master
+	admits context.Context // ends when a hand-over begins or mastership is lost; no new call begins after that
+	lasts  context.Context // ends when the calls have to return
+	calls  [kinds]int      // number of running calls; guarded by Cluster.mu
+	left   chan struct{}   // receives a value when a call has returned
+}
+
+func (t *term) open() bool { return t != nil && t.admits.Err() == nil && t.Open() }
+
+// termKey is the key under which the context of a call has its term.
+type termKey struct{ c *Cluster }
+
+// lead runs while this instance is master. It admits calls, runs Config.Work, and then waits for the calls.
+func (c *Cluster) lead(ctx context.Context, m *instance.Master) error {
+	lasts, cancel := context.WithCancel(m.Context())
+	var publisher sync.WaitGroup
+	publisher.Go(func() { c.publishAddr(lasts) })
+	defer publisher.Wait()
+	defer cancel()
+	t := &term{Master: m, admits: ctx, lasts: lasts, left: make(chan struct{}, 1)}
+	c.change(func() { c.term, c.master = t, c.self })
+	var err error
+	if c.cfg.Work != nil {
+		err = c.cfg.Work(ctx, m)
+	} else {
+		<-ctx.Done()
+	}
+	c.change(func() { c.term = nil })
+	m.Linger()
+	defer time.AfterFunc(c.settings.Workload.StopTimeout, cancel).Stop() // for a Work that has returned by itself
+	c.awaitCalls(t)
+	return err
+}
+
+// awaitCalls waits for the calls of a term that admits no new ones.
+func (c *Cluster) awaitCalls(t *term) {
+	poll := time.NewTicker(10 * time.Millisecond) // nothing signals a loss of mastership once t.lasts has ended
+	defer poll.Stop()
+	for lasted := time.Now(); ; {
+		if t.lasts.Err() == nil {
+			lasted = time.Now()
+		}
+		patient := t.Open() && time.Since(lasted) < requestPatience
+		c.mu.Lock()
+		calls := t.calls
+		c.mu.Unlock()
+		if calls[job] == 0 && (calls[request] == 0 || !patient) {
+			if calls[request] > 0 && t.Open() {
+				c.log.Warn("Handlers of OnMaster still run after their contexts have ended; the hand-over goes on",
+					"handlers", calls[request])
+			}
+			return
+		}
+		select {
+		case <-t.left:
+		case <-poll.C:
+		}
+	}
+}
+
+// hold calls f if this instance is master, and reports whether it did. The end of the term waits for f.
+func (c *Cluster) hold(ctx context.Context, k kind, f func(context.Context)) bool {
+	t := c.admit(ctx, k)
+	if t == nil {
+		return false
+	}
+	defer c.release(t, k)
+	ctx, cancel := context.WithCancelCause(context.WithValue(ctx, termKey{c}, t))
+	defer cancel(nil)
+	defer context.AfterFunc(t.lasts, func() { cancel(ErrNotMaster) })()
+	f(ctx)
+	return true
+}
+
+// admit counts a new call, and returns its term. It returns nil if no call may begin. A call that another one makes
+// is admitted during a hand-over too, because the hand-over waits for the outer call anyway.
+func (c *Cluster) admit(ctx context.Context, k kind) *term {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	t, nested := ctx.Value(termKey{c}).(*term)
+	if nested = nested && t.calls != [kinds]int{} && t.lasts.Err() == nil && t.Open(); !nested {
+		if t = c.term; !t.open() {
+			return nil
+		}
+	}
+	t.calls[k]++
+	return t
+}
+
+func (c *Cluster) release(t *term, k kind) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	t.calls[k]--
+	select {
+	case t.left <- struct{}{}:
+	default:
+	}
+}
+
+// Master reports whether this instance is master at this moment, and no hand-over has begun. Even if this process was
+// frozen for a while, Master returns false once another instance may have taken over. The answer can change at any
+// time, so use [Cluster.Do] for work that must not run on two instances.
+func (c *Cluster) Master() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.term.open()
+}
+
+// Do calls f if this instance is master, and returns its error. On any other instance, and once a hand-over has
+// begun, it returns [ErrNotMaster] at once. Several calls of Do can run at the same time.
+//
+// A planned hand-over waits until f has returned, and f can write to the maps meanwhile. If that takes longer than
+// failover.workload.stop.timeout (ten seconds), the context of f ends, and the hand-over goes on waiting. A loop that
+// runs for the whole term therefore belongs in [Config.Work].
+//
+// If mastership is lost, the context of f ends at once, with the cause ErrNotMaster. f must then return within a
+// fifth of the lease, and at most failover.workload.fence.timeout (half a second). Otherwise the process exits with
+// status 70, because the next master is about to begin.
+func (c *Cluster) Do(ctx context.Context, f func(ctx context.Context) error) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	err := ErrNotMaster
+	c.hold(ctx, job, func(ctx context.Context) {
+		err = f(ctx)
+		if errors.Is(err, context.Canceled) && errors.Is(context.Cause(ctx), ErrNotMaster) {
+			err = fmt.Errorf("%w: %w", ErrNotMaster, err)
+		}
+	})
+	return err
+}
+
+// Every calls job once per interval while this instance is master. It returns when ctx ends or this instance
+// has left the cluster. Every panics if the interval is not positive.
+//
+// Each job runs as in [Cluster.Do]: a planned hand-over waits until it has returned, and if mastership is lost, it
+// must return soon or the process exits. So a job that takes longer than a moment needs a context, and gets one
+// by calling Do.
+//
+// Each instance counts the intervals from its own call of Every. After a take-over the next job can therefore
+// come early, or up to one interval late. For a daily task, use a shorter interval, and let job keep the time
+// of the task's last run in the map.
+func (c *Cluster) Every(ctx context.Context, interval time.Duration, job func()) {
+	ticker := time.NewTicker(interval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-c.done:
+			return
+		case <-ticker.C:
+			_ = c.Do(ctx, func(context.Context) error { job(); return nil }) // on a slave nothing is to be done
+		}
+	}
+}
