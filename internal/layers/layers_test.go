@@ -25,13 +25,14 @@ var layers = [][]string{
 	{"examples/orders/shop"},
 	{"node"},
 	{"ha", "witness/*"}, // a program with package ha has no driver that it does not import
+	{"ha/internal/rig"},
 	{"instance"},
 	{"instance/internal/control"},
 	{"instance/internal/cacheapi", "instance/internal/history", "instance/internal/protocol"},
 	{"instance/internal/diagnose"},
 	{"instance/internal/events", "instance/internal/steps", "instance/internal/work"},
 	{"instance/internal/apierror", "instance/internal/async", "instance/internal/endpoint", "instance/internal/roles"},
-	{"config"},
+	{"config", "instance/internal/early"},
 	{"admin", "workload", "weave"},
 	{"failover", "mirror"},
 	{"election/position"},
@@ -49,7 +50,7 @@ var layers = [][]string{
 // imports them.
 var outside = []string{
 	"election/electiontest", "election/position/positiontest", "cache/cachetest", "profiler/profilertest",
-	"witness/witnesstest", "internal/layers", "internal/simtest", "test",
+	"witness/witnesstest", "ha/hatest", "internal/layers", "internal/simtest", "test",
 }
 
 // only says who alone may import a library.
