@@ -48,6 +48,7 @@ func (m *membership) commits() bool { return m.cfg.Commits && m.cfg.Quorum > 0 }
 func (m *standing) noteCommitted(in Committed) {
 	if in.Seq == m.holders.Seq {
 		m.term.committed = in
+		m.seatNews = true
 	}
 }
 

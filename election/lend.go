@@ -86,9 +86,11 @@ func (m *Machine) mustStore(p *peer) bool {
 	return !p.Copy.Sole.IsZero()
 }
 
-// loanWord returns what a master says to the voters without a copy: CopyBorrow, CopyReturn or nothing. It returns
-// their votes in two steps. First it stops counting them. When the slaves have all that it has committed until then,
-// it says CopyReturn.
+// loanWord returns the flag that a master puts into its packets for the voters without a copy. CopyBorrow requests
+// their votes, CopyReturn ends the loan, and 0 leaves it as it is.
+//
+// A loan must not end while this master is the only one with a committed record. So the result is 0 until the master
+// has stopped counting the lent votes, and voters with a quorum have every record that was committed with them.
 func (m *standing) loanWord() heartbeat.CopyFlags {
 	switch {
 	case !m.state.Reigns():

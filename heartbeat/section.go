@@ -6,7 +6,10 @@ package heartbeat
 //
 // A reader skips a section of an unknown kind, one that is not complete, and unknown bytes at the end of a body. So
 // a later release can add sections and fields without a flag or a trait.
-const sectionCopy = 1
+const (
+	sectionCopy      = 1
+	sectionSeniority = 2
+)
 
 // Copy says what the sender's copy of the cache proves about committed records, see PROTOCOL.md §6.9. It is zero in
 // the packets of releases that do not commit by a quorum. Its section has these fields:
@@ -57,6 +60,34 @@ func (c *Copy) fields(w *wire) {
 	number(w, &c.Sole.Mark)
 }
 
+// Seniority says since when the sender has been a voter, see PROTOCOL.md §6.4. It is zero in the packets of releases
+// that do not lend seats. Its section has these fields:
+//
+//	| served 1 | epoch 8 | n 4 |
+type Seniority struct {
+	// Sent is true if the packet has the section. Such a sender renews a master's lease also while it is a spare.
+	Sent bool
+	// Served is true if the sender has ever been a voter.
+	Served bool
+	// Since is the list of voters with which the sender got its seat. It is zero if the sender has no claim to one.
+	Since Version
+}
+
+const senioritySize = 13
+
+func (s *Seniority) fields(w *wire) {
+	var served uint8
+	if s.Served {
+		served = 1
+	}
+	number(w, &served)
+	number(w, &s.Since.Epoch)
+	number(w, &s.Since.N)
+	if w.reads {
+		s.Sent, s.Served = true, served&1 != 0
+	}
+}
+
 // sections encodes or decodes the sections at the end of the packet.
 func (p *Packet) sections(w *wire) {
 	if !w.reads {
@@ -64,14 +95,21 @@ func (p *Packet) sections(w *wire) {
 			w.b = append(w.b, sectionCopy, copySize)
 			p.Copy.fields(w)
 		}
+		if p.Seniority.Sent {
+			w.b = append(w.b, sectionSeniority, senioritySize)
+			p.Seniority.fields(w)
+		}
 		return
 	}
 	for len(w.b) >= 2 && len(w.b) >= 2+int(w.b[1]) {
 		var kind, length uint8
 		number(w, &kind, &length)
 		body := wire{reads: true, b: w.next(int(length))}
-		if kind == sectionCopy && length >= copySize {
+		switch {
+		case kind == sectionCopy && length >= copySize:
 			p.Copy.fields(&body)
+		case kind == sectionSeniority && length >= senioritySize:
+			p.Seniority.fields(&body)
 		}
 	}
 }

@@ -11,6 +11,9 @@ import (
 // act performs one line of the scenario.
 func (s *sim) act(a Action) error {
 	s.logf("-- %s", a)
+	if a.Verb != "expect" {
+		s.chk.seats.actedAt = s.now
+	}
 	each := func(f func(*node)) error {
 		for _, name := range a.Args {
 			for _, n := range s.find(name) {
@@ -44,7 +47,7 @@ func (s *sim) act(a Action) error {
 		return each(func(n *node) {
 			if !n.up {
 				n.disk, n.register, n.lost = election.State{}, "", true
-				n.kept.voucher = voucher{}
+				n.kept.voucher, n.dir = voucher{}, directory{}
 				n.start()
 			}
 		})
@@ -56,6 +59,10 @@ func (s *sim) act(a Action) error {
 				n.start()
 			}
 		})
+	case "rename":
+		return first(func(n *node) { n.rename(a.Args[1], len(a.Args) > 2) })
+	case "clone":
+		return first(func(n *node) { n.cloneTo(s.find(a.Args[1])) })
 	case "damage":
 		return each(func(n *node) {
 			if !n.up {

@@ -34,6 +34,7 @@ type claimSeen struct {
 //	S13 to S16         each new master's log, and each record taken (records.go)
 //	S17, L1            once more at the end of a calm time
 //	L4                 each claim, and each instance that leaves
+//	L5, L6             each stretch of time without a master, and each list of voters (seats.go)
 //
 // "Calm" is from when all faults have ended to the next one.
 type checker struct {
@@ -66,6 +67,7 @@ type checker struct {
 	promise promised
 	ackedAt time.Duration // when a record was last acknowledged
 	damaged bool          // a disk has lost records that were synced
+	seats   seatsSeen
 }
 
 func (c *checker) init(s *sim) {
@@ -163,6 +165,7 @@ func (c *checker) pass(d time.Duration) {
 		c.double = 0
 	}
 	end := s.now + d
+	c.passStuck(n > 0, end)
 	if c.quiet && n == 1 && c.settled == 0 {
 		c.settled = s.now
 		s.rep.Recovery = max(s.rep.Recovery, s.now-c.calmAt)

@@ -28,6 +28,8 @@ import (
 //	expect cuts N               so many copies gave up records at most
 //	expect commits yes|no       whether a record was committed within the last delay
 //	expect lent N               the master that works counts so many lent votes
+//	expect voters A,B,C         the latest list of voters has exactly these nodes
+//	expect gone NODE            NODE does not run
 //	expect event NAME N         so many events of that name at least
 //	expect at-most NAME N       so many events of that name at most
 func (s *sim) expect(a Action) error {
@@ -133,6 +135,16 @@ func (s *sim) expect(a Action) error {
 			}
 		}
 		return count(lent, "lent votes", equal)
+	case "voters":
+		if got := s.chk.voterNames(); got != arg(0) {
+			s.violate("expect", "the voters are %s, want %s", got, arg(0))
+		}
+		return nil
+	case "gone":
+		if slices.ContainsFunc(s.find(arg(0)), func(n *node) bool { return n.up }) {
+			s.violate("expect", "%s still runs", arg(0))
+		}
+		return nil
 	case "event", "at-most":
 		n := 0
 		for e, k := range s.rep.Events {

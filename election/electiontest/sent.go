@@ -5,6 +5,7 @@ import "github.com/interlok-ha/interlok-ha/heartbeat"
 // sent looks at each packet that leaves.
 func (c *checker) sent(n *node, p *heartbeat.Packet) {
 	s := c.s
+	c.sentVoters(n, p)
 	switch {
 	case p.State == heartbeat.StateClaiming:
 	case !p.Traits.Has(heartbeat.TraitAsks) || p.State != heartbeat.StateSlave:

@@ -15,7 +15,7 @@ import (
 
 // Violation is an invariant that did not hold.
 type Violation struct {
-	Invariant string // S1 … L4 of PROTOCOL.md §7, or "expect"
+	Invariant string // S1 … L6 of PROTOCOL.md §7, or "expect"
 	At        time.Duration
 	Text      string
 }

@@ -43,7 +43,9 @@ func New(cfg Config) Protocol {
 	return &elections{cfg: cfg}
 }
 
-// Protocol is everything in which the two protocols differ.
+// Protocol is the way in which an instance and its peers choose their master: by elections in design 3.0.6, or by
+// positions in design 3.3. The other parts of an instance call it wherever the two designs behave differently, so
+// that none of them has to check which design is configured.
 type Protocol interface {
 	Features() Features
 	// ID returns the id of this instance.

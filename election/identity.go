@@ -1,0 +1,117 @@
+package election
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+)
+
+// An instance is its state directory, which holds its id and its mark. This file deals with directories that may be
+// copies of another one. See PROTOCOL.md §6.4.
+
+// Identity identifies a state directory, whatever the name and the address of its instance are. It is empty
+// without a quorum, and for the first releases.
+type Identity string
+
+// SameID reports whether the two directories have the same id. They have it if one is a copy of the other, or its
+// successor after a rename, or if both were first used under the same name.
+func (i Identity) SameID(o Identity) bool {
+	const idLength = 8
+	return len(i) > idLength && len(o) > idLength && i[:idLength] == o[:idLength]
+}
+
+func (p *peer) identity() Identity {
+	if p.Mark == 0 {
+		return ""
+	}
+	return Identity(fmt.Sprintf("%x-%04x", p.Node[:4], p.Mark))
+}
+
+// Renamed returns the state for an instance that has found s under another name, and cannot rule out that s is a
+// copy whose original still runs. keepsID is false if the instance starts under a new id.
+//
+// The instance keeps the list of voters, so it founds no cluster of its own. It draws a new mark, so its vote does
+// not count together with those of the listed voters until a master has admitted it.
+func (s State) Renamed() (_ State, keepsID bool) {
+	if s.Voters.Epoch == 0 {
+		return s.Anonymous(), false
+	}
+	s.Mark = 0
+	return s, true
+}
+
+// Anonymous returns what an instance with another id may take over from s.
+func (s State) Anonymous() State {
+	return State{MaxEpoch: s.MaxEpoch, Reigned: s.Reigned, Drained: s.Drained, Maintenance: s.Maintenance}
+}
+
+// Downgraded returns the state for an instance whose directory was last used by a release that does not know the list
+// of voters. Machines may have been replaced since, so the list is void.
+func (s State) Downgraded() State {
+	s.Voters, s.Since = heartbeat.Voters{}, heartbeat.Version{}
+	return s
+}
+
+const cloneText = "another live instance has this name"
+
+// findClone looks for another running instance with this instance's id. If the names differ, one of the two draws a
+// new id. Otherwise only one may vote, and compareForSeat decides which. If this instance loses, findClone returns a
+// message, and otherwise "".
+func (m *Machine) findClone() (found string) {
+	for _, p := range m.peers {
+		if p.Node != m.cfg.Node || !m.runsBeside(p) {
+			continue
+		}
+		if p.Name != m.cfg.Name && len(m.cfg.Voters) == 0 && m.on(RuleSeparate) { // listed voters go by their names
+			m.separateFrom(p)
+			continue
+		}
+		if !p.cloned {
+			p.cloned = true
+			m.event(Event{Type: EventClone, Peer: p.Instance, Name: p.Name, Detail: cloneText})
+		}
+		if m.cfg.Quorum > 0 && p.State != heartbeat.StateFault && compareForSeat(p, m.self()) < 0 && m.on(RuleClone) {
+			if found = cloneText; p.Mark == m.disk.Mark { // the directory was copied
+				m.changeMark()
+			}
+		}
+	}
+	return found
+}
+
+// runsBeside reports whether the peer p runs at the same time as this instance, and is not its predecessor, whose
+// last packets may arrive late. An acknowledged packet proves that. A peer that receives nothing takes longer.
+func (m *membership) runsBeside(p *peer) bool {
+	return m.confirmed(p) || m.sendsSteadily(p) && m.now-m.started >= 2*m.t.Delay
+}
+
+// changeMark makes this instance differ from a copy of it.
+func (m *tenure) changeMark() {
+	m.disk.Mark = 1 + m.disk.Mark%(heartbeat.Vacant-1)
+	m.store()
+}
+
+// separateFrom handles a running peer that has this instance's id under another name. The one that is not the voter
+// goes on as a new instance. Both judge by the later of their lists, so they come to the same result.
+func (m *Machine) separateFrom(p *peer) {
+	me, list := m.self(), &m.publishedVoters
+	if list.Older(&p.Voters) {
+		list = &p.Voters
+	}
+	_, mine := list.Find(me.seat())
+	_, theirs := list.Find(p.seat())
+	stays := cmp.Or(-compareBool(mine, theirs), compareForSeat(me, p)) < 0
+	if stays || m.state.Reigns() || m.state == heartbeat.StateStopping {
+		return
+	}
+	if m.state == heartbeat.StateClaiming {
+		m.withdraw("another live instance has its id")
+	}
+	m.disk.ID = m.cfg.Name + " " + m.cfg.Self.String()
+	m.disk.Served, m.disk.Since = false, heartbeat.Version{}
+	m.cfg.Node = heartbeat.NewNodeID(m.cfg.Cluster, m.disk.ID)
+	m.store()
+	const text = "another live instance had the same id, so this instance goes on as a new one"
+	m.event(Event{Type: EventClone, Peer: p.Instance, Name: p.Name, Detail: text})
+}

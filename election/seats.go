@@ -1,0 +1,216 @@
+package election
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+)
+
+// This file decides who should have a seat on the list of voters, see PROTOCOL.md §6.4. The seats belong to the live
+// instances that became voters earliest, so a spare only borrows one. The file steps.go moves the list there.
+
+// lendsSeats reports whether this instance takes part in the lending of seats.
+func (m *membership) lendsSeats() bool { return m.cfg.Quorum > 0 && m.on(RuleAgreed) }
+
+// wantedVoters returns the list of voters that this instance would choose now. On a slave that is a forecast of what
+// the master will do. A seat that no live instance wants stays with its voter, which may return.
+func (m *tenure) wantedVoters() heartbeat.Voters {
+	var present heartbeat.Voters
+	if m.agreed() {
+		present = m.voters
+	}
+	contenders := slices.DeleteFunc(m.allInstances(), func(p *peer) bool { return !m.contends(p) })
+	slices.SortStableFunc(contenders, func(p, q *peer) int {
+		return cmp.Or(
+			m.seniority(p).Compare(m.seniority(q)),
+			-compareBool(m.isMember(p), m.isMember(q)),
+			m.compareSpares(p, q),
+			compareForSeat(p, q),
+		)
+	})
+	v := heartbeat.Voters{Quorum: m.wantedQuorum(contenders)}
+	all := 0
+	for _, p := range contenders {
+		v.Add(p.seat())
+		all += int(p.seat().Votes)
+	}
+	for _, p := range contenders { // a voter that is about to stop is still of more use than a silent one
+		if i, same := present.Find(p.seat()); same {
+			v.Add(present.Seats[i])
+		}
+	}
+	for _, s := range present.Seats {
+		v.Add(s)
+	}
+	full := v.Seats[len(v.Seats)-1].Votes > 0
+	if full && v.Total() < int(v.Quorum) && all >= int(v.Quorum) {
+		v.Quorum = uint8(v.Total()/2 + 1)
+	}
+	return v
+}
+
+// isMember reports whether p is on a list of voters that the cluster has agreed on.
+func (m *tenure) isMember(p *peer) bool { return m.agreed() && m.isListed(p) }
+
+// contends reports whether p may get a seat, or keep its seat against a spare.
+func (m *tenure) contends(p *peer) bool {
+	switch {
+	case p == &m.me:
+		return true
+	case p.Node == m.cfg.Node || !m.isVoter(p.Node) || p.State == heartbeat.StateFault:
+		return false
+	case !m.agreed():
+		return m.confirmed(p) || p.expected() && !m.state.Reigns()
+	case !m.state.Reigns():
+		return m.isHeard(p)
+	}
+	return m.confirmed(p) && (m.isListed(p) || m.isAdmissible(p))
+}
+
+// isAdmissible reports whether this master may give a seat to the peer p. The step that adds a voter raises the
+// quorum, so p must already renew the lease, and have shown that it can store the list.
+func (m *tenure) isAdmissible(p *peer) bool {
+	if !p.Seniority.Sent { // an earlier release, or the database, does not vote before it is listed
+		return m.sendsSteadily(p)
+	}
+	at, ok := m.sentAt(p.ackSeq)
+	renews := ok && p.ackSeq >= m.term.firstSeq && m.now <= at+m.lease()/2
+	return renews && !p.Voters.Older(&m.voters)
+}
+
+// renewsAsSpare reports whether this instance answers the packet p with its vote although it is a spare. Such a vote
+// counts for nothing, but the master needs it from the moment in which it lists the spare.
+func (m *tenure) renewsAsSpare(p *heartbeat.Packet) bool {
+	return p.State.Reigns() && m.lendsSeats() && m.agreed() && m.isSpare(m.self())
+}
+
+// wantedQuorum returns the quorum with which most votes of the present and former voters are configured. If only
+// the present voters counted, each change of the list could undo the last one.
+func (m *tenure) wantedQuorum(contenders []*peer) uint8 {
+	quorum := m.cfg.Quorum
+	if m.agreed() {
+		quorum = m.voters.Quorum
+	}
+	var by [math.MaxUint8 + 1]int
+	all := 0
+	for _, p := range contenders {
+		if !m.agreed() || m.isListed(p) || p.Seniority.Served || !p.Seniority.Sent {
+			by[p.Quorum] += int(p.seat().Votes)
+			all += int(p.seat().Votes)
+		}
+	}
+	for q, votes := range by {
+		decides := 2*votes > all || !m.agreed() || m.forced()
+		if votes > 0 && votes >= by[quorum] && decides {
+			quorum = uint8(q)
+		}
+	}
+	return quorum
+}
+
+// seniority returns since when p has had a claim to a seat. A voter of an earlier release does not send that, and
+// comes first. So does a database that votes for this master. An instance without a claim comes last.
+func (m *tenure) seniority(p *peer) heartbeat.Version {
+	var first heartbeat.Version
+	switch {
+	case !m.agreed() || !m.on(RuleSenior):
+		return first
+	case !p.Seniority.Sent && m.isListed(p), p.isWitness() && p.Promise.Instance == m.cfg.Self:
+		return first
+	case p.Seniority.Since == first:
+		return heartbeat.Version{Epoch: math.MaxUint64}
+	}
+	return p.Seniority.Since
+}
+
+// compareSpares prefers a spare that has never been a voter to one that has, because a new machine is usually meant
+// to replace the voter that goes.
+func (m *tenure) compareSpares(p, q *peer) int {
+	if !m.agreed() {
+		return 0
+	}
+	return compareBool(p.Seniority.Served, q.Seniority.Served)
+}
+
+// compareForSeat compares two instances that compete for a place on the list of voters. It returns a negative
+// number if p should get the place.
+func compareForSeat(p, q *peer) int {
+	newcomer := func(p *peer) bool { return p.State == heartbeat.StateFault || p.Flags.Has(heartbeat.FlagEmbargo) }
+	return cmp.Or(
+		-compareBool(p.State.Reigns(), q.State.Reigns()),
+		compareBool(newcomer(p), newcomer(q)),
+		cmp.Compare(positionOrder(p.Position), positionOrder(q.Position)),
+		cmp.Compare(p.Name, q.Name),
+		compareID(p.Instance, q.Instance),
+	)
+}
+
+// noteSeated records since when this instance has a seat. An instance without votes gives its claim up.
+func (m *tenure) noteSeated() {
+	since := m.disk.Since
+	switch {
+	case m.cfg.Votes == 0:
+		since = heartbeat.Version{}
+	case since.Epoch == 0 && m.isMember(m.self()):
+		since = m.voters.Version()
+	}
+	if since != m.disk.Since {
+		m.disk.Since, m.disk.Served = since, true
+		m.store()
+	}
+}
+
+// noteUnseated ends this instance's claim to a seat if the list of the peer p takes the seat away although this
+// instance was there all the time. The seat was borrowed then, and its voter is back.
+func (m *tenure) noteUnseated(p *peer) {
+	me := m.self()
+	_, stays := p.Voters.Find(me.seat())
+	nextStep := p.Voters.Epoch == m.voters.Epoch && p.Voters.N == m.voters.N+1
+	master := m.peer(m.follow.Instance)
+	wasThere := master != nil && m.confirmed(master) && m.now >= m.embargoUntil && m.now >= m.stalledUntil
+	if m.isMember(me) && !stays && nextStep && wasThere && !m.offersSeat {
+		m.disk.Since = heartbeat.Version{}
+	}
+}
+
+// isJoining reports whether this instance is about to get a seat, or is a spare that could not take one yet.
+func (m *tenure) isJoining() bool {
+	me := m.self()
+	if me.Wish == 0 || m.state.Reigns() || m.isMember(me) {
+		return false
+	}
+	want := m.wantedVoters()
+	_, due := want.Find(m.self().seat())
+	return m.agreed() && due || m.now < m.embargoUntil && (m.agreed() || !m.masterLive())
+}
+
+// longestPassOn limits how long a stop waits for a spare. Docker kills a container 10 s after the signal to stop.
+const longestPassOn = 8 * time.Second
+
+// offerSeat makes a voter that is told to stop offer its seat to the spares. The time allows for a spare that has
+// just started, and so cannot vote for T_down.
+func (m *Machine) offerSeat() {
+	if m.offersSeat || !m.lendsSeats() || !m.isMember(m.self()) || !m.on(RulePassOn) {
+		return
+	}
+	m.offersSeat, m.seatNews = true, true
+	m.passOnBy = m.now + min(m.t.Down+m.t.Backoff, longestPassOn)
+	m.beat.next = m.now
+}
+
+// seatNeeded reports whether this instance must delay its shutdown because the list of voters is changing, or is
+// about to. Without a spare nothing changes, and the instance keeps its seat.
+func (m *standing) seatNeeded() bool {
+	masterInSight := m.masterLive() || m.now < m.noMasterSince+m.t.Backoff
+	if m.now >= m.passOnBy || !masterInSight {
+		return false
+	}
+	if m.isListed(m.self()) {
+		return !m.wantedVoters().Same(m.voters)
+	}
+	// Until the new list is stored, a new master may need this instance's vote after all.
+	return !m.votersStored() || !m.isStored(m.votersSeq)
+}

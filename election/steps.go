@@ -1,0 +1,128 @@
+package election
+
+import (
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+)
+
+// A master moves the list of voters toward the one that it wants in steps. Any two majorities, one before a step and
+// one after it, have a voter in common. See PROTOCOL.md §6.4.
+
+// step is the last change of the voters that a master has made.
+type step struct {
+	from heartbeat.Voters // the list before the change; zero if the change cannot be taken back
+	at   time.Duration
+}
+
+// tendVoters keeps the list of voters up to date. The master creates the first list once enough instances can
+// store it. After that it changes the list in small steps, and waits for a majority to store each one.
+//
+// A master without the votes of the listed voters replaces the whole list at once. That happens after a
+// forced promotion, or if it was elected by machines that were reinstalled or renamed.
+func (m *Machine) tendVoters() {
+	decides := m.state.Reigns() || m.state == heartbeat.StateClaiming && !m.on(RuleByMaster)
+	if m.cfg.Quorum == 0 || m.agreed() && !decides {
+		return
+	}
+	next, own := m.wantedVoters(), m.voters.Epoch == m.epoch()
+	switch {
+	case !m.agreed():
+		if !m.state.Reigns() || !m.needsVotes() || m.wouldKeepLease(next) {
+			m.voters = next
+		}
+		// Instances of earlier releases cannot store a list of voters.
+		storing := m.votesBy(func(p *peer) bool { return m.confirmed(p) && p.Traits.Has(heartbeat.TraitVoters) })
+		if next = m.voters; !m.state.Reigns() || !m.on(RuleAgreed) || storing < firstVotes(next.Quorum) {
+			return
+		}
+	case !m.needsVotes() || m.groupVotesUntil(m.term.firstSeq, m.term.epoch, true) <= m.now:
+		m.term.lastStep = step{}
+	case !own && m.on(RuleStamp):
+		// A new master first republishes the list of voters under its own epoch. This cancels any change that
+		// its predecessor left unfinished.
+		next = m.voters
+	default:
+		next = m.nextStep(next)
+	}
+	if own && next.Same(m.voters) {
+		return
+	}
+	if next.Epoch, next.N = m.epoch(), 0; own {
+		next.N = m.voters.N + 1
+	}
+	m.setVoters(next)
+}
+
+// nextStep returns the next list on the way to want, or the present one if the master has to wait.
+func (m *Machine) nextStep(want heartbeat.Voters) heartbeat.Voters {
+	t := &m.term
+	switch {
+	case m.mustTakeBack():
+		back := t.lastStep.from
+		t.lastStep = step{}
+		return back
+	case !m.votersStored() && m.on(RuleStep):
+		return m.voters
+	case want.Same(m.voters):
+		t.lastStep, t.catchUpSince = step{}, 0
+		return m.voters
+	case !m.keepsCommitted(want): // no voter is removed for one that cannot take its place yet
+		return m.voters
+	}
+	next := m.voters.Step(want, func(v heartbeat.Voters) bool {
+		widens := v.Quorum > max(want.Quorum, m.voters.Quorum)
+		return (!widens || m.on(RuleAddFirst)) && m.wouldKeepLease(v) && m.keepsCommitted(v)
+	})
+	if !next.Same(m.voters) {
+		t.lastStep = step{from: m.voters, at: m.now}
+	}
+	return next
+}
+
+// mustTakeBack reports whether the master has to return to the list before its last step, because a voter that the
+// step made necessary has died, or does not store the list. That is safe even if the step is not complete: no third
+// list comes into play, and the majorities of the two overlap, for votes as for committed records.
+func (m *tenure) mustTakeBack() bool {
+	last := &m.term.lastStep
+	if last.from.Quorum == 0 || !m.on(RuleTakeBack) || !m.wouldKeepLease(last.from) {
+		return false
+	}
+	overdue := m.voters.Quorum > last.from.Quorum && m.now-last.at > m.t.Down && !m.votersStored()
+	return overdue || !m.wouldKeepLease(m.voters)
+}
+
+// votersStored reports whether a majority is known to have stored the present list of voters.
+func (m *tenure) votersStored() bool {
+	stored := m.votesBy(func(p *peer) bool { return m.confirmed(p) && m.isListed(p) && !p.Voters.Older(&m.voters) })
+	return stored >= int(m.voters.Quorum)
+}
+
+// wouldKeepLease reports whether at least half of this master's lease would remain if only the votes of the
+// voters in v counted.
+func (m *tenure) wouldKeepLease(v heartbeat.Voters) bool {
+	now := m.voters
+	m.voters = v
+	lasts := m.groupVotesUntil(m.term.firstSeq, m.term.epoch, true) >= m.now+m.lease()/2
+	m.voters = now
+	return lasts
+}
+
+// noteSeatNews notes whether the packet p, compared with the last one of that peer, may allow the next step.
+func (m *tenure) noteSeatNews(pe *peer, p *heartbeat.Packet) {
+	m.seatNews = m.seatNews || p.Wish != pe.Wish || pe.Voters.Older(&p.Voters) || p.Kind == heartbeat.KindLeave
+}
+
+// tickSeats lets a master take the next step without waiting for its heartbeat. A voter that stops waits for the
+// steps, and the cluster is more vulnerable between them.
+func (m *Machine) tickSeats() {
+	if m.seatNews && m.state.Reigns() && m.agreed() {
+		m.tendVoters()
+	}
+	m.seatNews = false
+}
+
+// announceVoters sends a heartbeat at once when a new list of voters is stored, because the next step waits for it.
+func (m *Machine) announceVoters() {
+	m.beat.next, m.seatNews = m.now, true
+}
