@@ -74,6 +74,10 @@ func (f *Facts) instance() admin.Instance {
 		return i
 	}
 	i.Barred = f.OwnReason(why)
+	if v.Joining { // this does not bar it from becoming master, but a rollout has to wait
+		joining := admin.Finding{Code: "joining", Text: "the master has not admitted it yet"}
+		i.Unready = admin.ListOf(append(f.explainOwn(why), joining))
+	}
 	if f.follows() {
 		i.Epoch = max(v.Epoch, v.Follow.Epoch)
 	}
