@@ -204,8 +204,7 @@ func (m *Machine) offerSeat() {
 // seatNeeded reports whether this instance must delay its shutdown because the list of voters is changing, or is
 // about to. Without a spare nothing changes, and the instance keeps its seat.
 func (m *standing) seatNeeded() bool {
-	masterInSight := m.masterLive() || m.now < m.noMasterSince+m.t.Backoff
-	if m.now >= m.passOnBy || !masterInSight {
+	if m.now >= m.passOnBy || !m.masterLive() && !m.masterInSight() {
 		return false
 	}
 	if m.isListed(m.self()) {
@@ -213,4 +212,11 @@ func (m *standing) seatNeeded() bool {
 	}
 	// Until the new list is stored, a new master may need this instance's vote after all.
 	return !m.votersStored() || !m.isStored(m.votersSeq)
+}
+
+// masterInSight reports whether a peer can be elected with the votes that are heard.
+func (m *standing) masterInSight() bool {
+	candidate := slices.ContainsFunc(m.peers, func(p *peer) bool { return m.isHeard(p) && eligible(p) })
+	named := m.masterResigned() && !m.resigned.Heir.IsZero() // a successor may claim in maintenance too
+	return candidate && (named || !m.inMaintenance()) && m.votesHeard() >= m.votesNeeded()
 }

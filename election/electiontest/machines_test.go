@@ -162,7 +162,11 @@ func (o *operator) rollOut(int) {
 
 // reboot lets a spare borrow a seat. Another machine fails while it does, or while the seat is given back.
 func (o *operator) reboot(slot int) {
-	o.do("%s %s", []string{"stop", "crash"}[o.r.IntN(2)], o.running[slot])
+	how := "crash"
+	if o.options[slot] != "votes=2" && o.r.IntN(2) == 0 { // without two votes no successor opens, which L3 expects
+		how = "stop"
+	}
+	o.do("%s %s", how, o.running[slot])
 	o.wait(8 * time.Second)
 	o.mishap(slot)
 	o.now += 10 * time.Second
