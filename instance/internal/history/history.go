@@ -75,12 +75,15 @@ func Open(cfg Config) *History {
 	_ = json.Unmarshal(b, &h.historyFile) // if the file is missing or damaged, the history is empty
 	info, err := os.Stat(dir)
 	last := h.last()
-	wasRenamedMaster := last != nil && last.Instance == h.Name && h.Name != name
+	// A directory under a new name may be a clone of a master that still works. The fence decides that by the term's
+	// identity. The terms of earlier releases have none, and count as this instance's.
+	mayBeClone := last != nil && last.Identity != "" && h.Name != name
+	wasRenamedMaster := last != nil && last.Instance == h.Name && h.Name != name && !mayBeClone
 	if err == nil && last != nil && last.To == nil {
 		// This is roughly the end of the last run, because an instance tests its directory every few seconds.
 		last.To = &admin.Time{Time: info.ModTime()}
 		last.Cause = ""
-		if last.Instance == cmp.Or(h.Name, name) {
+		if last.Instance == cmp.Or(h.Name, name) && !mayBeClone {
 			last.Cause = admin.CauseCrash
 		}
 	} else if wasRenamedMaster && last.Cause == admin.CauseSilence {
@@ -122,9 +125,11 @@ func (h *History) Observe(e election.Event) {
 	case election.EventOpened:
 		h.end(h.why, 0) // a claim alone ends no term, because it is withdrawn if the master still lives
 		h.begin(h.cfg.ID, h.cfg.Name, e.Epoch, h.why == election.CauseOperator)
+		h.last().Identity = string(e.Identity)
 	case election.EventEpoch:
 		h.end(admin.CauseEpoch, 0)
 		h.begin(h.cfg.ID, h.cfg.Name, e.Epoch, false)
+		h.last().Identity = string(e.Identity)
 	case election.EventMaster:
 		if e.Peer.IsZero() {
 			h.end(e.Cause, e.Ago)
@@ -137,11 +142,11 @@ func (h *History) Observe(e election.Event) {
 	}
 }
 
-// identify adds the master's name and address to the newest term, if event e contains them. A term lacks both
+// identify adds the master's name, identity and address to the newest term, if event e contains them. A term lacks them
 // if this instance has only learned the master's id from its peers.
 func (h *History) identify(e election.Event) {
 	if last := h.last(); last != nil && last.ID == e.Peer.String() && e.Name != "" {
-		last.Instance = e.Name
+		last.Instance, last.Identity = e.Name, string(e.Identity)
 		if e.Addr.IsValid() {
 			last.Address = e.Addr.Addr().String()
 		}

@@ -47,7 +47,7 @@ func merge(views []admin.History) []admin.Term {
 			if t.Instance == t.ID { // that instance knew the master by its id only
 				t.Instance = a.Instance
 			}
-			t.Address = cmp.Or(t.Address, a.Address)
+			t.Address, t.Identity = cmp.Or(t.Address, a.Address), cmp.Or(t.Identity, a.Identity)
 			t.Worked = t.Worked || a.Worked
 			t.IdleMs = max(t.IdleMs, a.IdleMs)
 			if a.From.Before(t.From.Time) {

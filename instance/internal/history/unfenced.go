@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -14,14 +15,17 @@ import (
 // unfenced returns the terms whose master may still be running its service, because nobody saw the term end.
 // The input must be sorted by epoch. Terms of protocol 3.3 are skipped, because its masters never announce
 // the end of a term.
+//
+// Masters are told apart by their identities, because a name can pass to another machine. self is the name of this
+// instance, which counts only for terms without an identity.
 func unfenced(terms []admin.Term, self string) (list []admin.Term) {
 	decided := map[string]bool{self: true} // only the newest term of an instance counts
 	for _, t := range slices.Backward(terms) {
 		endUnseen := t.To == nil || t.Cause == "" || onlyPresumed(t.Cause)
-		if !decided[t.Instance] && t.Epoch > 0 && endUnseen {
+		if !decided[cmp.Or(t.Identity, t.Instance)] && t.Epoch > 0 && endUnseen {
 			list = append(list, t)
 		}
-		decided[t.Instance] = true
+		decided[t.Instance], decided[t.Identity] = true, true
 		if t.Worked {
 			break // this master started its service, so it had fenced all earlier masters
 		}
@@ -29,7 +33,7 @@ func unfenced(terms []admin.Term, self string) (list []admin.Term) {
 	return list
 }
 
-// Unfenced returns the terms of other instances whose service may still be running. It fetches the histories
+// Unfenced returns the earlier terms whose service may still be running. It fetches the histories
 // of all instances, and retries while a live peer has not answered, because that peer may be the only one that
 // saw the last master. It gives up after one lease period, because earlier releases never answer.
 func (h *History) Unfenced(ctx context.Context) []admin.Term {
@@ -40,7 +44,8 @@ func (h *History) Unfenced(ctx context.Context) []admin.Term {
 		all = append(all, views...)
 		return complete || time.Now().After(end)
 	})
-	return unfenced(merge(all), h.cfg.Name)
+	own := func(t admin.Term) bool { return t.ID == h.cfg.ID.String() }
+	return slices.DeleteFunc(unfenced(merge(all), h.cfg.Name), own)
 }
 
 // RecordFenced records that this master has fenced all earlier ones, so that the next master does not repeat it.

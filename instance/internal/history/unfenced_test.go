@@ -172,3 +172,19 @@ func TestWhenTheServiceHasWorked(t *testing.T) {
 func open(dir, name string, id heartbeat.InstanceID) *History {
 	return Open(Config{Dir: dir, Name: name, ID: id})
 }
+
+// TestNamesakeIsFenced: a master is still fenced when its name has passed to a later master, or to this instance. A
+// clone of its directory does not claim that its term has ended.
+func TestNamesakeIsFenced(t *testing.T) {
+	dir := t.TempDir()
+	original := open(dir, "a", heartbeat.InstanceID{1})
+	original.Observe(election.Event{Type: election.EventOpened, Epoch: 1, Identity: "first"})
+	original.Close()
+	clone := open(dir, "x", heartbeat.InstanceID{2})
+	defer clone.Close()
+	later := admin.Term{Instance: "a", ID: "a2", Identity: "second", Epoch: 2, To: &admin.Time{}, Cause: "switchover"}
+	got := unfenced(append(clone.View().Terms, later), "a")
+	if len(got) != 1 || got[0].Identity != "first" {
+		t.Errorf("%+v is fenced, want the first a", got)
+	}
+}

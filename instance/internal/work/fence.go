@@ -111,22 +111,22 @@ func mayWork(s heartbeat.State) bool { return roles.IsMaster(s) || s == heartbea
 // that instance is back as a slave, because fencing is then unnecessary.
 func (f *Fence) run(ctx context.Context, old admin.Term) {
 	log := f.cfg.Log.With().Str("master", old.Instance).Logger()
-	if old.Instance == old.ID {
-		log.Error().
-			Msg("Cannot fence the previous master, because its name is unknown; starting the work without fencing")
-		return
-	}
 	defer f.failed.Store(nil)
 	async.Poll(ctx, time.Second, func() bool {
 		v, err := f.cfg.View()
-		isSlave := slices.ContainsFunc(v.Peers, func(p election.PeerView) bool {
-			return p.Name == old.Instance && p.Age < f.cfg.Settings.Down() && !mayWork(p.State)
-		})
-		if err != nil || ctx.Err() != nil || isSlave {
+		s := findSuspect(old, liveInstances(v, f.cfg.Settings.Name, f.cfg.Settings.Down()))
+		if err != nil || ctx.Err() != nil || s.back {
 			return true
 		}
-		log.Info().Str("address", old.Address).Msg("Fencing the previous master")
-		command := append(slices.Clone(f.cfg.Settings.Fence), old.Instance, old.Address)
+		if s.name == "" && s.address == "" {
+			if why := unreachableText(old); f.Failure() != why {
+				f.failed.Store(&why)
+				log.Error().Str("reason", why).Msg("Cannot fence the previous master, so this master does not start its work")
+			}
+			return false
+		}
+		log.Info().Str("address", s.address).Msg("Fencing the previous master")
+		command := append(slices.Clone(f.cfg.Settings.Fence), s.name, s.address)
 		if err = workload.Notify(ctx, fenceTimeout, command, f.cfg.Environ); err == nil {
 			log.Info().Msg("The previous master is fenced")
 			f.cfg.Record("fence of " + old.Instance + " by failover.fence.command")
