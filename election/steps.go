@@ -92,9 +92,14 @@ func (m *tenure) mustTakeBack() bool {
 	return overdue || !m.wouldKeepLease(m.voters)
 }
 
-// votersStored reports whether a majority is known to have stored the present list of voters.
+// votersStored reports whether a majority is known to have stored the present list of voters. A master counts only
+// the voters that vote for it. Another one may have voted for a claimer just before it stored the list, and that
+// claimer could still win by the old list.
 func (m *tenure) votersStored() bool {
-	stored := m.votesBy(func(p *peer) bool { return m.confirmed(p) && m.isListed(p) && !p.Voters.Older(&m.voters) })
+	stored := m.votesBy(func(p *peer) bool {
+		bound := p == &m.me || !m.state.Reigns() || p.ackSeq >= m.term.firstSeq
+		return bound && m.confirmed(p) && m.isListed(p) && !p.Voters.Older(&m.voters)
+	})
 	return stored >= int(m.voters.Quorum)
 }
 

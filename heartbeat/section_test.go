@@ -31,6 +31,26 @@ func TestSectionBytes(t *testing.T) {
 	}
 }
 
+func TestSenioritySection(t *testing.T) {
+	const section = "\x02\x0d" + "\x01" + "\x00\x00\x00\x00\x00\x00\x01\x07" + "\x00\x00\x00\x03"
+	p := fullPacket()
+	head := string(p.append(nil))
+	p.Traits, p.Copy = TraitSections, someCopy
+	p.Seniority = Seniority{Sent: true, Served: true, Since: Version{Epoch: 0x107, N: 3}}
+	if got := string(p.append(nil)); got != head+"\x80"+copySection+section {
+		t.Errorf("the packet ends with % x", got[len(head):])
+	}
+	c := codec(t, "orders", 3, key1)
+	var got Packet
+	if err := c.Open(envelope(c, p.append(nil)), &got); err != nil || got.Seniority != p.Seniority {
+		t.Errorf("got %+v, %v", got.Seniority, err)
+	}
+	tooShort := []byte(head + "\x80\x02\x0c" + section[2:14])
+	if err := c.Open(envelope(c, tooShort), &got); err != nil || got.Seniority != (Seniority{}) {
+		t.Errorf("from a section that is too short: %+v, %v", got.Seniority, err)
+	}
+}
+
 func TestSectionsOfLaterReleases(t *testing.T) {
 	const unknown = "\x63\x03\x01\x07\xff"
 	for name, c := range map[string]struct {

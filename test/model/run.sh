@@ -135,6 +135,7 @@ check no-pull-seal    log      S16 "-DNO_PULL_SEAL"
 check unlisted        voters   S1 "-DUNLISTED"
 check replace         voters   S1 "-DREPLACE"
 check no-wait         voters   S1 "-DNO_WAIT"
+check any-store       voters   S1 "-DANY_STORE"
 check no-stamp        voters   S1 "-DNO_STAMP"
 check no-learn        voters   S1 "-DNO_LEARN"
 

@@ -1,5 +1,5 @@
-/* How the list of voters changes (PROTOCOL.md §6.4): four instances, two votes needed, two or three
-   voters. At first all have the same list. Time is left out: a promise may end at any moment, and a
+/* How the list of voters changes (PROTOCOL.md §6.4): four instances; two votes are needed of two or
+   three voters, and three of four. At first all have the same list. Time is left out: a promise may end at any moment, and a
    master that lacks votes without it has stopped by then, for a lease is shorter than a promise. So a
    vote stays where it is until its voter gives it to another instance.
 
@@ -9,6 +9,7 @@
             REPLACE     one voter takes the place of another in one step, so that two majorities,
                         one by each list, may have no voter in common
             NO_WAIT     the next change does not wait until a majority has stored the last one
+            ANY_STORE   that majority may include a voter whose vote is still with a claimer
             NO_STAMP    a new master does not have the list stored under its own epoch first
             NO_LEARN    a claimer goes by its own list, though its voters have a later one
             EARLY_VOTE  a claim keeps the vote of an instance that it did not list yet. When it
@@ -25,12 +26,14 @@
 #define K (_pid%N)
 #define HAS(set,k) (((set)>>(k))&1)
 #define SIZE(set) (HAS(set,0)+HAS(set,1)+HAS(set,2)+HAS(set,3))
+#define Q(set) ((set)==15 -> 3 : 2)
 
 byte list[N] = 7;       /* the voters, as each instance has them stored: one bit for each; 7 = 0, 1 and 2 */
 byte ver[N];            /* the version of that list: epoch * (CHANGES+1) + number */
 byte vote[N];           /* who has the vote of each instance, plus one; 0 = nobody */
 bool master[N];
 byte term;              /* the latest epoch */
+byte before;            /* the list before the master's last step, which it may take back; 0 = none */
 byte old;               /* who had the vote before; used within one step */
 
 /* the votes that i has by a list */
@@ -53,9 +56,13 @@ byte old;               /* who had the vote before; used within one step */
 
 /* how many voters have stored the list of i */
 #ifdef NO_WAIT
-#define STORED(i) 2
+#define STORED(i) 3
 #else
+#ifdef ANY_STORE
 #define STORES(i,k) (HAS(list[i],k) && ver[k]>=ver[i])
+#else
+#define STORES(i,k) (HAS(list[i],k) && ver[k]>=ver[i] && vote[k]==(i)+1)
+#endif
 #define STORED(i) (STORES(i,0)+STORES(i,1)+STORES(i,2)+STORES(i,3))
 #endif
 
@@ -83,15 +90,16 @@ active [N*N] proctype pair() {
 		old = vote[K];
 		vote[K] = (KEEPS(I,K) -> I+1 : 0);
 		if
-		:: old!=0 && master[old-1] && VOTES(old-1,list[old-1])<2 ->
+		:: old!=0 && master[old-1] && VOTES(old-1,list[old-1])<Q(list[old-1]) ->
 			printf("%d stops\n", old-1);
 			master[old-1] = false;
+			before = 0;
 			FREE(old-1,0); FREE(old-1,1); FREE(old-1,2); FREE(old-1,3)
 		:: else
 		fi;
 		old = 0;
 		if
-		:: !master[I] && VOTES(I,list[I])>=2 ->
+		:: !master[I] && VOTES(I,list[I])>=Q(list[I]) ->
 			term++;
 			printf("%d reigns, epoch %d, by list %d\n", I, term, list[I]);
 			master[I] = true;
@@ -108,10 +116,17 @@ active [N*N] proctype pair() {
 		list[I] = list[K];
 		ver[I] = ver[K];
 		printf("%d takes list %d from %d\n", I, list[I], K) }
-	:: d_step { term<TERMS && master[I] && STORED(I)>=2 && ver[I]<term*(CHANGES+1)+CHANGES &&
-		SIZE(NEXT(list[I],K))>=2 && SIZE(NEXT(list[I],K))<=3 && VOTES(I,NEXT(list[I],K))>=2 ->
+	:: d_step { term<TERMS && master[I] && STORED(I)>=Q(list[I]) && ver[I]<term*(CHANGES+1)+CHANGES &&
+		SIZE(NEXT(list[I],K))>=2 && VOTES(I,NEXT(list[I],K))>=Q(NEXT(list[I],K)) ->
+		before = list[I];
 		list[I] = NEXT(list[I],K);
 		ver[I] = (ver[I]<term*(CHANGES+1) -> term*(CHANGES+1)+1 : ver[I]+1);
 		printf("%d makes list %d\n", I, list[I]) }
+	:: d_step { term<TERMS && I==K && master[I] && before!=0 && ver[I]<term*(CHANGES+1)+CHANGES &&
+		VOTES(I,before)>=Q(before) ->
+		list[I] = before;
+		before = 0;
+		ver[I]++;
+		printf("%d goes back to list %d\n", I, list[I]) }
 	od
 }
