@@ -118,7 +118,7 @@ active [N*N] proctype pair() {
 		printf("%d takes list %d from %d\n", I, list[I], K) }
 	:: d_step { term<TERMS && master[I] && STORED(I)>=Q(list[I]) && ver[I]<term*(CHANGES+1)+CHANGES &&
 		SIZE(NEXT(list[I],K))>=2 && VOTES(I,NEXT(list[I],K))>=Q(NEXT(list[I],K)) ->
-		before = list[I];
+		before = (CHANGES>1 -> list[I] : 0);
 		list[I] = NEXT(list[I],K);
 		ver[I] = (ver[I]<term*(CHANGES+1) -> term*(CHANGES+1)+1 : ver[I]+1);
 		printf("%d makes list %d\n", I, list[I]) }
