@@ -18,6 +18,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/internal/boottime"
+	"github.com/interlok-ha/interlok-ha/test/machine"
 	"github.com/interlok-ha/interlok-ha/witness/witnesstest"
 )
 
@@ -72,21 +73,24 @@ func stamp(at time.Duration) string {
 func (l *life) setUp() {
 	s := shapes[l.plan[0][0]]
 	l.lease, l.quorum, l.keys = lease, s.quorum, newKey()
-	if l.has("address") {
+	if l.has("address") || l.has("unit") {
 		l.lease = max(lease, 3*time.Second) // the shortest lease that a floating address accepts
 	}
 	ms := l.lease.Milliseconds()
 	l.settings = map[string]any{
-		"cluster": "life", "key.file": etc + "key", "delay": ms / 6, "retries": 6, "alone.wait": 3 * ms,
+		"cluster": "shop", "key.file": etc + "key", "delay": ms / 6, "retries": 6, "alone.wait": 3 * ms,
 		"cache.socket.timeout":   ms / 3,
 		"workload.restart.delay": 100, "workload.restart.window": 3, "workload.stop.timeout": 3 * ms,
 	}
-	if l.has("health") && !l.has("library") {
+	if l.has("health") {
 		l.settings["health.command"], l.settings["health.interval"] = "test ! -e /run/sick", ms/3
 		l.settings["health.start"] = ms
 	}
-	l.journal.async = l.has("async") && !l.has("disk") && !l.has("library")
+	l.journal.async = l.has("async")
 	l.settings["cache.replicate.asynchronously"] = l.journal.async
+	if l.has("unit") {
+		l.settings["workload.unit"] = "orders.service"
+	}
 	if l.has("volatile") {
 		l.settings["cache.persist"] = false
 	}
@@ -128,7 +132,11 @@ func (l *life) newHost() *host {
 	h.log = must(os.OpenFile(h.dir+".log", os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600))
 	check(os.MkdirAll(h.disk(), 0o755))
 	check(unix.Mount("tmpfs", h.disk(), "tmpfs", 0, "mode=0755,size="+diskSize))
-	h.write("key", l.keys)
+	check(os.Mkdir(h.dir+"/etc", 0o755))
+	if h.keys = l.keys; l.has("unit") && (l.database != nil || !l.has("database")) {
+		h.machine = machine.New(l.t, 1).Machines[0]
+		h.installUnits()
+	}
 	l.made = append(l.made, h)
 	return h
 }
@@ -150,7 +158,10 @@ func (l *life) preferred(h *host) bool { return l.has("failback") && h == l.host
 func (l *life) launch(h *host) {
 	l.note("%s starts on host %d", h.name, h.port)
 	if h.thread == nil {
-		h.boot(&l.network, &l.journal)
+		if h.boot(&l.network, &l.journal); l.has("readme") {
+			h.start(exec.Command(self, clientVerb, h.ip()))
+		}
+		l.owedSince = fairNow() // the test has watched nothing meanwhile
 	}
 	var file string
 	var environ []string
@@ -173,16 +184,9 @@ func (l *life) launch(h *host) {
 	if l.has("disk") && l.quorum > 0 {
 		set("cache.commit", "disk")
 	}
-	cmd := exec.Command(h.program, "run", etc+"bootstrap.properties")
-	switch {
-	case l.has("library"):
-		cmd = exec.Command(self, libraryVerb)
-		cmd.Env = environ
-	case !h.witness:
-		cmd.Args = append(cmd.Args, "--", self, serviceVerb)
-	}
+	h.write("key", h.keys)
 	h.write("bootstrap.properties", file)
-	h.instance, h.shaky, h.leaving = h.start(cmd), true, false
+	h.instance, h.shaky, h.leaving = h.start(l.command(h, environ)), true, false
 }
 
 // tick does what is due, looks at the cluster, and judges it.
@@ -347,7 +351,5 @@ func (l *life) playStep(actions []string) {
 
 // signal sends a signal to the instance of a host, if it runs.
 func (h *host) signal(s syscall.Signal) {
-	if h.running() {
-		_ = h.instance.Process.Signal(s) // it may just have ended
-	}
+	signalAll(processes(h, []part{instance}), s)
 }

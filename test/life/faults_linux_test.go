@@ -282,6 +282,9 @@ func (l *life) cardDown(h *host) func() {
 
 // readdress gives a host another address, for good.
 func (l *life) readdress(h *host) func() {
+	if l.has("readme") { // its arguments have the addresses
+		return nil
+	}
 	h.shell("ip addr del %s/24 dev eth0", h.ip())
 	h.addr = (h.addr + 100) % 200
 	h.connect()
@@ -316,8 +319,8 @@ func (l *life) fillDisk(h *host) func() {
 
 // sicken makes the health check of a host fail.
 func (l *life) sicken(h *host) func() {
-	if l.settings["health.command"] == nil || os.WriteFile(h.dir+"/run/sick", nil, 0o600) != nil {
+	if l.settings["health.command"] == nil || os.WriteFile(h.run+"/sick", nil, 0o600) != nil {
 		return nil
 	}
-	return func() { _ = os.Remove(h.dir + "/run/sick") } // a boot has removed it too
+	return func() { _ = os.Remove(h.run + "/sick") } // a boot has removed it too
 }

@@ -1,6 +1,7 @@
 package life
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"os"
@@ -17,10 +18,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/test/machine"
 )
 
 const (
-	subnet   = "10.231.8." // exists only behind the test's switch
+	subnet   = "10.231.8."          // exists only behind the test's switch
+	sockets  = "/interlok-ha/shop/" // below /run
 	diskSize = "256m"
 	floating = subnet + "250"
 	etc      = "/srv/" // has the settings
@@ -35,11 +38,14 @@ type host struct {
 	name, bootID string
 	dir          string // has the folders disk, etc and run
 	witness      bool   // its instance only votes
+	keys         string
 	program      string
+	machine      *machine.Machine // nil unless the host boots systemd
 	log          *os.File
 
 	// These are set while it is on.
 	thread   chan func() // runs functions in the host's namespaces
+	run      string      // path of its /run
 	first    *process
 	cable    *os.File
 	listener net.Listener
@@ -73,15 +79,12 @@ func (p *process) ended() bool {
 
 func (h *host) ip() string         { return fmt.Sprint(subnet, h.addr) }
 func (h *host) disk() string       { return h.dir + "/disk" }
-func (h *host) socket() string     { return h.dir + "/run/interlok-ha/life/" + h.name + ".sock" }
+func (h *host) socket() string     { return h.run + sockets + h.name + ".sock" }
 func (h *host) api() *admin.Client { return admin.NewClient(h.socket()) }
 func (h *host) running() bool      { return h.instance != nil && !h.instance.ended() }
 
-// boot switches the host on. Its first process only reaps orphans, and takes all others along when it is killed.
+// boot switches the host on.
 func (h *host) boot(w *network, j *journal) {
-	check(os.RemoveAll(h.dir + "/run"))
-	check(os.Mkdir(h.dir+"/run", 0o755))
-	check(os.WriteFile(h.dir+"/run/boot_id", []byte(h.bootID+"\n"), 0o444))
 	h.thread = make(chan func())
 	go func(thread chan func()) {
 		runtime.LockOSThread() // never unlocked, so that the thread and its namespaces end with the goroutine
@@ -89,16 +92,35 @@ func (h *host) boot(w *network, j *journal) {
 			f()
 		}
 	}(h.thread)
+	plug := func() {
+		h.cable, h.links = w.plug(h.port), must(netlink.NewHandle(unix.NETLINK_ROUTE))
+		h.listener = must(net.Listen("unix", journalSocket))
+	}
+	if h.machine != nil {
+		h.bootSystemd(plug)
+	} else {
+		h.bootBare(plug)
+	}
+	go j.accept(h, h.listener)
+	check(h.links.LinkSetUp(must(h.links.LinkByName("lo"))))
+	check(h.links.LinkSetHardwareAddr(h.card(), net.HardwareAddr{2, 0, 0, 0, 0, byte(h.port)}))
+	h.connect()
+}
+
+// bootBare makes the namespaces. Their first process only reaps orphans, and takes all others along when it is killed.
+func (h *host) bootBare(plug func()) {
+	h.run = h.dir + "/run"
+	check(os.RemoveAll(h.run))
+	check(os.Mkdir(h.run, 0o755))
+	check(os.WriteFile(h.run+"/boot_id", []byte(h.bootID+"\n"), 0o444))
 	h.inside(func() {
 		check(unix.Unshare(unix.CLONE_FS | unix.CLONE_NEWNS | unix.CLONE_NEWNET | unix.CLONE_NEWUTS))
 		check(unix.Sethostname([]byte(h.name)))
 		check(unix.Mount(h.disk(), "/var/lib", "", unix.MS_BIND, ""))
 		check(unix.Mount(h.dir+"/etc", etc, "", unix.MS_BIND, ""))
-		check(unix.Mount(h.dir+"/run", "/run", "", unix.MS_BIND, ""))
-		h.cable, h.links = w.plug(h.port), must(netlink.NewHandle(unix.NETLINK_ROUTE))
-		h.listener = must(net.Listen("unix", journalSocket))
+		check(unix.Mount(h.run, "/run", "", unix.MS_BIND, ""))
+		plug()
 	})
-	go j.accept(h, h.listener)
 	first := exec.Command("env", "--ignore-signal=CHLD", "sleep", "infinity")
 	first.SysProcAttr = &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWPID, Pdeathsig: syscall.SIGKILL}
 	h.first = h.start(first)
@@ -107,9 +129,6 @@ func (h *host) boot(w *network, j *journal) {
 	h.inside(func() { check(unix.Setns(int(pids.Fd()), unix.CLONE_NEWPID)) })
 	h.shell("mount -t proc proc /proc") // only a process of the host mounts the host's own
 	h.inside(func() { check(unix.Mount("/run/boot_id", "/proc/sys/kernel/random/boot_id", "", unix.MS_BIND, "")) })
-	check(h.links.LinkSetUp(must(h.links.LinkByName("lo"))))
-	check(h.links.LinkSetHardwareAddr(h.card(), net.HardwareAddr{2, 0, 0, 0, 0, byte(h.port)}))
-	h.connect()
 }
 
 // connect brings the card up, with the host's present address.
@@ -126,15 +145,19 @@ func (h *host) card() netlink.Link { return must(h.links.LinkByName("eth0")) }
 
 // powerOff ends the host at once. The card goes first, so that its peers notice only silence.
 func (h *host) powerOff() {
-	if h.first == nil {
+	if h.links == nil {
 		return
 	}
 	_, _ = h.cable.Close(), h.listener.Close()
 	h.links.Close()
-	_ = h.first.Process.Kill()
-	<-h.first.done
+	if h.machine != nil {
+		h.machine.PowerOff()
+	} else if h.first != nil {
+		_ = h.first.Process.Kill()
+		<-h.first.done
+	}
 	close(h.thread)
-	h.thread, h.first, h.instance, h.status = nil, nil, nil, nil
+	h.thread, h.links, h.first, h.instance, h.status = nil, nil, nil, nil, nil
 }
 
 // inside runs a function in the host's namespaces. A panic is passed on to the caller.
@@ -151,8 +174,11 @@ func (h *host) inside(f func()) {
 
 // start starts a program on the host, in a session of its own as a service has.
 func (h *host) start(cmd *exec.Cmd) *process {
+	if h.machine != nil {
+		cmd = h.machine.Command(append([]string{filepath.Base(cmd.Path)}, cmd.Args[1:]...)...)
+	}
 	cmd.Env = append(cmd.Env, "PATH=/usr/sbin:/usr/bin:/sbin:/bin")
-	cmd.Dir, cmd.Stdout, cmd.Stderr = "/", h.log, h.log
+	cmd.Dir, cmd.Stdout, cmd.Stderr = cmp.Or(cmd.Dir, "/"), h.log, h.log
 	if cmd.SysProcAttr == nil {
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	}
@@ -176,12 +202,15 @@ func (h *host) shell(format string, args ...any) {
 	}
 }
 
-// write replaces a file of the settings in one step.
+// write replaces a file of the settings.
 func (h *host) write(name, text string) {
 	path := filepath.Join(h.dir, "etc", name)
-	check(os.MkdirAll(filepath.Dir(path), 0o755))
 	check(os.WriteFile(path+".new", []byte(text), 0o600))
 	check(os.Rename(path+".new", path))
+	if h.machine != nil && h.thread != nil {
+		h.machine.Write(etc+name, text)
+		h.shell("chown daemon %s; chmod 600 %[1]s", etc+name)
+	}
 }
 
 func (h *host) hasFloating() bool {
@@ -201,16 +230,20 @@ const (
 	service
 )
 
-// find returns the process of a part, or nil. Each part is a child of the one before.
+// find returns the process of a part, or nil. Without systemd, each part is a child of the one before.
 func (h *host) find(p part) *os.Process {
 	if !h.running() {
 		return nil
 	}
 	pid := h.instance.Process.Pid
 	for range p {
-		if pid = child(pid); pid == 0 {
-			return nil
-		}
+		pid = child(pid)
+	}
+	if h.machine != nil {
+		pid = h.findInUnits(p)
+	}
+	if pid == 0 {
+		return nil
 	}
 	return must(os.FindProcess(pid))
 }

@@ -60,7 +60,6 @@ func (l *life) fail(check, format string, args ...any) {
 // watch is what the judge remembers.
 type watch struct {
 	runs       []run
-	judged     int           // the runs before this one have ended and are judged
 	lastPut    time.Duration // time of the last acknowledged put
 	owedSince  time.Duration // fair time since which the service should work, and does not
 	outcome    string        // what is wrong with the service
@@ -100,7 +99,7 @@ func (l *life) judgeOne() {
 			switch {
 			case a.token == b.token && a.host != b.host:
 				l.fail("one", "%s and %s have the same token %s", a.host.name, b.host.name, a.token)
-			case i < l.judged || l.quorum == 0 || excused(a.host, b.from) || excused(b.host, b.from):
+			case l.quorum == 0 || l.has("readme") || excused(a.host, b.from) || excused(b.host, b.from):
 			case b.from <= a.to:
 				l.fail("one", "two at work: %s until %s, and %s from %s",
 					a.host.name, stamp(a.to), b.host.name, stamp(b.from))
@@ -213,13 +212,12 @@ func (l *life) flaw() string {
 	return ""
 }
 
-// awaitWhole waits until one run of the service has worked for a lease in a cluster without a flaw. Meanwhile the
-// operator forgets the instances that will not return, if a status misses them.
+// awaitWhole waits until one run of the service has worked for a lease in a cluster without a flaw.
 func (l *life) awaitWhole() {
 	var since time.Duration
 	runs := 0
 	l.await("honest", func() string {
-		l.forgetRetired()
+		l.tidyUp()
 		flaw := l.flaw()
 		if flaw != "" || runs != len(l.runs) {
 			since, runs = fairNow(), len(l.runs)

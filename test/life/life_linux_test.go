@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"runtime"
 	"runtime/debug"
 	"strings"
 	"sync"
@@ -104,6 +105,9 @@ func TestLife(t *testing.T) {
 		if strings.Contains(plans[name].String(), "upgrade") {
 			buildOld(t)
 		}
+		if plans[name].has("readme") {
+			buildReadme(t)
+		}
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			t.Log(plans[name])
@@ -124,6 +128,8 @@ func TestLife(t *testing.T) {
 
 // play plays a life. It returns the part that was played, and the violation that ended it, if any.
 func play(t *testing.T, p plan, program string) (played plan, v *violation) {
+	runtime.LockOSThread() // the database dies with the thread that starts it, and hosts end their threads
+	defer runtime.UnlockOSThread()
 	l := &life{plan: p, t: t, program: program, dir: must(os.MkdirTemp("", "ilha-life-"))}
 	l.story = must(os.Create(l.dir + "/story.log"))
 	l.network.ports = map[int]*os.File{}

@@ -22,11 +22,22 @@ var shapes = map[string]shape{
 	"no-quorum": {3, 0, 0},
 }
 
-// options are the other words of a set-up, each with its chance in percent. Without them the service is a command,
-// and puts are synchronous and committed in memory.
-var options = map[string]int{
-	"library": 20, "disk": 50, "health": 40, "failback": 20, "fence": 20, "address": 15, "async": 30,
-	"volatile": 0, // the cache is not kept on disk
+// options are the other words of a set-up, each with its chance in percent and the words that it does not go with.
+// Without them the service is a command, and puts are synchronous and committed in memory.
+var options = map[string]struct {
+	chance   int
+	excludes string
+}{
+	"unit":     {5, "address fence library readme"}, // a unit of systemd
+	"library":  {20, "readme"},                      // a function in a program with package ha
+	"readme":   {10, "address database five no-quorum"},
+	"disk":     {50, "no-quorum"},
+	"async":    {50, "disk library"},
+	"health":   {40, "library"},
+	"failback": {20, ""},
+	"fence":    {20, "no-quorum"},
+	"address":  {15, ""},
+	"volatile": {0, ""}, // the cache is not kept on disk
 }
 
 // plan is a life as text: a set-up, and steps. A step has a procedure, up to three faults, or both:
@@ -48,11 +59,17 @@ func parsePlan(text string) (p plan, err error) {
 			return nil, fmt.Errorf("%q is none of the options %v", word, names(options))
 		}
 	}
+	if word := p.conflict(); word != "" {
+		return nil, fmt.Errorf("%s goes with none of: %s", word, options[word].excludes)
+	}
 	for _, word := range slices.Concat(p[1:]...) {
 		name, number := split(word)
 		if number < 0 || faults[name].begin == nil && procedures[name].do == nil {
 			return nil, fmt.Errorf("%q is not NAME or NAME/NUMBER with one of the procedures %v or the faults %v",
 				word, names(procedures), names(faults))
+		}
+		if !procedures[name].fits(p) {
+			return nil, fmt.Errorf("%s does not fit this set-up", name)
 		}
 	}
 	return p, nil
@@ -70,7 +87,21 @@ func split(action string) (name string, number int) {
 
 func names[T any](m map[string]T) []string { return slices.Sorted(maps.Keys(m)) }
 
-func (p plan) has(word string) bool { return slices.Contains(p[0], word) }
+func (p plan) has(word string) bool {
+	return slices.Contains(p[0], word) || word == "library" && p.has("readme")
+}
+
+func (p plan) hasAny(words string) bool { return slices.ContainsFunc(strings.Fields(words), p.has) }
+
+// conflict returns an option that does not go with the rest of the set-up, or "".
+func (p plan) conflict() string {
+	for _, word := range p[0][1:] {
+		if p.hasAny(options[word].excludes) {
+			return word
+		}
+	}
+	return ""
+}
 
 func (p plan) String() string {
 	var parts []string
@@ -86,9 +117,10 @@ func draw(seed uint64, steps int, withPending bool) plan {
 	pick := func(list []string) string { return list[rng.IntN(len(list))] }
 	action := func(list []string) string { return fmt.Sprint(pick(list), "/", rng.IntN(100)) }
 	p := plan{{pick(names(shapes))}}
-	for _, option := range names(options) {
-		if rng.IntN(100) < options[option] && !(p.has("no-quorum") && (option == "disk" || option == "fence")) {
-			p[0] = append(p[0], option)
+	for _, option := range slices.Backward(names(options)) {
+		more := plan{append(slices.Clone(p[0]), option)}
+		if rng.IntN(100) < options[option].chance && more.conflict() == "" {
+			p = more
 		}
 	}
 	possible := slices.DeleteFunc(names(procedures), func(name string) bool {
@@ -139,7 +171,7 @@ func TestPlansAreReplayedAndShrunk(t *testing.T) {
 			t.Errorf("seed %d: %s is read as %v: %v", seed, text, p, err)
 		}
 	}
-	for _, text := range []string{"", "seven: drain", "three fast: drain", "three: dance", "three: drain/x"} {
+	for _, text := range []string{"", "six: drain", "three x: drain", "three: x", "five readme:", "three: drain/x"} {
 		if _, err := parsePlan(text); err == nil {
 			t.Errorf("%q is accepted", text)
 		}

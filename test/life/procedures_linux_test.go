@@ -18,42 +18,44 @@ var pending = map[string]string{}
 
 // procedure is something that the manual tells an operator to do.
 type procedure struct {
-	do    func(l *life, h *host)
-	needs func(plan) bool // nil if it fits each set-up
+	do       func(l *life, h *host)
+	needs    string // a word of the set-up
+	excludes string // words of the set-up
 }
 
-func (p procedure) fits(s plan) bool { return p.needs == nil || p.needs(s) }
+func (p procedure) fits(s plan) bool {
+	return (p.needs == "" || s.has(p.needs)) && !s.hasAny(p.excludes)
+}
 
-func withHealth(p plan) bool  { return withCommand(p) && p.has("health") }
-func withThree(p plan) bool   { return p.has("three") }
-func withCommand(p plan) bool { return !p.has("library") }
-
-// A person waits between two machines as the manual says. Procedures that end with -readyz are done by an
-// orchestrator, which waits only for /readyz.
+// A person waits between two machines as the manual says. An orchestrator waits only for /readyz. The README's program
+// has the addresses of its peers as arguments, so its machines stay; the disk of a unit's host cannot be copied.
 var procedures = map[string]procedure{
-	"switchover":         {do: func(l *life, h *host) { l.switchover(h) }},
+	"switchover":         {do: (*life).switchover},
 	"drain":              {do: (*life).drain},
 	"restart":            {do: rolling((*life).person, func(*life, *host) {})},
 	"restart-readyz":     {do: rolling((*life).orchestrator, func(*life, *host) {})},
 	"reboot":             {do: rolling((*life).person, (*life).reboot)},
-	"rename":             {do: rolling((*life).person, (*life).rename)},
-	"containers":         {do: rolling((*life).orchestrator, (*life).recreate)},
-	"containers-booted":  {do: allAtOnce(func(l *life, h *host) { l.reboot(h); l.rename(h) })},
+	"rename":             {do: rolling((*life).person, (*life).rename), excludes: "readme"},
+	"containers":         {do: rolling((*life).orchestrator, (*life).recreate), excludes: "readme unit"},
+	"containers-booted":  {do: allAtOnce(func(l *life, h *host) { l.reboot(h); l.rename(h) }), excludes: "readme unit"},
 	"stop-all":           {do: allAtOnce((*life).reboot)},
-	"upgrade":            {do: (*life).upgrade, needs: withCommand},
-	"rekey":              {do: (*life).rekey, needs: withCommand},
-	"change-quorum":      {do: (*life).changeQuorum, needs: withThree},
+	"upgrade":            {do: (*life).upgrade, excludes: "library unit"},
+	"rekey":              {do: (*life).rekey, excludes: "library"},
+	"change-quorum":      {do: (*life).changeQuorum, needs: "three", excludes: "readme"},
 	"maintenance":        {do: (*life).maintain},
-	"maintenance-sick":   {do: (*life).maintainSick, needs: withHealth},
-	"replace":            {do: func(l *life, h *host) { l.replace(h, (*life).person, l.newHost()) }},
-	"replace-all":        {do: replaceAll((*life).person)},
-	"replace-all-readyz": {do: replaceAll((*life).orchestrator)},
-	"replace-stop-first": {do: (*life).stopFirst},
-	"replace-dead":       {do: replaceDead(false)},
+	"maintenance-sick":   {do: (*life).maintainSick, needs: "health"},
+	"replace":            {do: func(l *life, h *host) { l.replace(h, (*life).person, l.newHost()) }, excludes: "readme"},
+	"replace-all":        {do: replaceAll((*life).person), excludes: "readme"},
+	"replace-all-readyz": {do: replaceAll((*life).orchestrator), excludes: "readme"},
+	"replace-at-once":    {do: (*life).replaceAtOnce, excludes: "readme"},
+	"replace-stop-first": {do: (*life).stopFirst, excludes: "readme"},
+	"replace-dead":       {do: replaceDead(false), excludes: "readme"},
 	"replace-same-name":  {do: replaceDead(true)},
-	"clone":              {do: (*life).clone},
-	"restore":            {do: (*life).restore},
-	"lose-quorum":        {do: (*life).loseQuorum, needs: withThree},
+	"clone":              {do: (*life).clone, excludes: "readme unit"},
+	"clone-same-name":    {do: (*life).cloneWithName, excludes: "readme unit"},
+	"snapshot":           {do: (*life).revert, excludes: "unit"},
+	"restore":            {do: (*life).restore, excludes: "readme unit"},
+	"lose-quorum":        {do: (*life).loseQuorum, needs: "three", excludes: "readme"},
 }
 
 // move is called before each move of the operator. A fault of the step may begin there.
@@ -171,9 +173,7 @@ func (l *life) reboot(h *host) {
 func (l *life) rename(h *host) {
 	l.retired = append(l.retired, h.name)
 	h.name = fmt.Sprintf("h%d-%d", h.port, len(l.retired))
-	if h.thread != nil {
-		h.inside(func() { check(syscall.Sethostname([]byte(h.name))) })
-	}
+	h.shell("hostname %s", h.name)
 }
 
 // recreate makes a container anew: it has another host name, and the same volume and boot id.
@@ -246,7 +246,8 @@ func (l *life) rekey(first *host) {
 		for _, h := range l.from(first) {
 			l.move("reload the keys of %s", h.name)
 			l.await("back", func() string { return unless(h.status != nil, "%s does not answer", h.name) })
-			h.write("key", l.keys)
+			h.keys = l.keys
+			h.write("key", h.keys)
 			h.signal(syscall.SIGHUP)
 		}
 		l.awaitWhole()
@@ -293,8 +294,13 @@ func (l *life) remove(h *host) int {
 	return place
 }
 
-func (l *life) forgetRetired() {
+// tidyUp follows the remedies for past events: it acknowledges losses, and forgets instances that will not return.
+func (l *life) tidyUp() {
 	for _, h := range l.hosts {
+		if h.status != nil && slices.ContainsFunc(h.status.Problems, is(admin.ProblemEntriesLost)) {
+			l.warned = true
+			l.run(h, "acknowledge")
+		}
 		if h.status == nil {
 			continue
 		}
@@ -332,6 +338,22 @@ func replaceAll(wait func(*life, *host)) func(*life, *host) {
 	}
 }
 
+// replaceAtOnce starts all new machines, waits until they are ready, and then stops the old ones.
+func (l *life) replaceAtOnce(first *host) {
+	before := l.from(first)
+	for _, h := range before {
+		next := l.newHost()
+		next.witness = h.witness
+		l.install(next, len(l.hosts))
+	}
+	for _, next := range l.hosts[len(before):] {
+		l.orchestrator(next)
+	}
+	for _, h := range before {
+		l.retire(h)
+	}
+}
+
 // replaceDead replaces a machine that has died with its disk. The new one may get its name and its address.
 func replaceDead(sameName bool) func(*life, *host) {
 	return func(l *life, h *host) {
@@ -359,6 +381,35 @@ func (l *life) clone(h *host) {
 	next := l.newHost()
 	copyDisk(h.disk(), next.disk())
 	l.replace(h, (*life).person, next)
+}
+
+// cloneWithName starts a copy of a slave beside the original. The operator sees the problem, and renames the copy.
+func (l *life) cloneWithName(*host) {
+	h, next := l.target(1), l.newHost()
+	next.name, next.witness = h.name, h.witness
+	copyDisk(h.disk(), next.disk())
+	later := l.waiting // two voters with one identity are no promise under faults
+	l.waiting = nil
+	l.install(next, len(l.hosts))
+	l.await("honest", func() string {
+		noticed := next.status != nil && slices.ContainsFunc(next.status.Problems, is(admin.ProblemClone))
+		return unless(noticed, "the clone has no problem clone: %s", l.problems())
+	})
+	l.waiting = later
+	l.stop(next)
+	l.rename(next)
+	l.start(next)
+	l.person(next)
+	l.retire(h)
+}
+
+// revert puts a machine back to a snapshot. The operator removes its state directory before the instance starts.
+func (l *life) revert(h *host) {
+	l.allowed++
+	l.crashed()
+	l.reboot(h)
+	check(os.RemoveAll(h.disk() + "/interlok-ha"))
+	l.person(h)
 }
 
 // restore puts all state directories back from a backup, and raises the generation.

@@ -1,14 +1,18 @@
 package life
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"net"
+	"net/http"
 	"os"
 	"os/signal"
 	"runtime"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -24,6 +28,7 @@ import (
 const (
 	serviceVerb = "life-service"
 	libraryVerb = "life-library"
+	clientVerb  = "life-client"
 	fenceVerb   = "life-fence"
 
 	// journalSocket is an abstract socket, so each host has its own, and no fault of the network reaches it.
@@ -33,6 +38,11 @@ const (
 
 var programs = map[string]func(ctx context.Context){
 	serviceVerb: func(ctx context.Context) {
+		variables, _ := os.ReadFile(os.Getenv("CREDENTIALS_DIRECTORY") + "/interlok-ha") // only a unit has the file
+		for line := range strings.FieldsSeq(string(variables)) {
+			name, value, _ := strings.Cut(line, "=")
+			_ = os.Setenv(name, strings.Trim(value, `"'`))
+		}
 		api := admin.NewClient(os.Getenv("INTERLOK_HA_SOCKET"))
 		w := worker{api: api, linger: rand.N(200 * time.Millisecond)}
 		w.put = func(ctx context.Context, key string, value []byte) error {
@@ -41,7 +51,7 @@ var programs = map[string]func(ctx context.Context){
 		w.work(ctx, os.Getenv("INTERLOK_HA_TOKEN"))
 	},
 	libraryVerb: func(ctx context.Context) {
-		api := admin.NewClient("/run/interlok-ha/life/" + must(os.Hostname()) + ".sock")
+		api := localAPI()
 		var c *ha.Cluster
 		joined := make(chan struct{})
 		c, err := ha.Join(ctx, ha.Config{Work: func(ctx context.Context, m *hainstance.Master) error {
@@ -57,11 +67,49 @@ var programs = map[string]func(ctx context.Context){
 		<-c.Done()
 		check(c.Close())
 	},
+	clientVerb: useReadme,
 	fenceVerb: func(context.Context) {
 		conn := must(net.Dial("unix", journalSocket))
 		fmt.Fprintln(conn, int64(boottime.Now()), "fence", os.Args[2])
 		must(io.ReadAll(conn)) // the test closes the connection when the machine is off
 	},
+}
+
+// useReadme is the service for the README's program, which writes no journal. It sends its puts to that program while
+// the status says that it is master, so the beginning and the end of a run are not exact.
+func useReadme(ctx context.Context) {
+	var w worker
+	term := func() string {
+		ctx, cancel := context.WithTimeout(ctx, writeTimeout/2)
+		defer cancel()
+		s, err := localAPI().Status(ctx)
+		return unless(err != nil || s.Instance.State != admin.StateMaster, "%020d-%s", s.Instance.Epoch, s.Instance.ID)
+	}
+	w.put = func(ctx context.Context, key string, value []byte) error {
+		url := "http://" + os.Args[2] + ":8080/" + key
+		answer, err := http.DefaultClient.Do(must(http.NewRequestWithContext(ctx, "PUT", url, bytes.NewReader(value))))
+		if err == nil && (answer.Body.Close() != nil || answer.StatusCode != http.StatusOK) {
+			return errors.New(answer.Status)
+		}
+		return err
+	}
+	for ; ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
+		if token := term(); token != "" {
+			during, end := context.WithCancel(ctx)
+			go func() {
+				for term() == token {
+					time.Sleep(100 * time.Millisecond)
+				}
+				end()
+			}()
+			w.api = localAPI()
+			w.work(during, token)
+		}
+	}
+}
+
+func localAPI() *admin.Client {
+	return admin.NewClient("/run" + sockets + must(os.Hostname()) + ".sock")
 }
 
 func runProgram(program func(context.Context)) {
