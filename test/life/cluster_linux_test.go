@@ -50,7 +50,7 @@ type step struct {
 	rng       *mathrand.Rand
 	waiting   []string  // faults that have not begun
 	active    []*injury // faults that last
-	operating bool      // the step has a procedure
+	procedure string    // its name, or empty
 	disturbed bool      // a fault has hit the master or the whole cluster, or several faults have begun
 	hits      int       // number of faults that have begun
 	allowed   int       // how often the manual lets the service start anew
@@ -336,9 +336,9 @@ func (l *life) playStep(actions []string) {
 		return faults[name].begin == nil
 	})
 	for _, action := range actions {
-		if name, number := split(action); procedures[name].do != nil && procedures[name].fits(l.plan) {
+		if name, number := split(action); procedures[name].do != nil {
 			l.rng = mathrand.New(mathrand.NewPCG(uint64(number), 0))
-			l.operating = true
+			l.procedure = name
 			procedures[name].do(l, l.target(number))
 		}
 	}

@@ -84,7 +84,7 @@ func (l *life) beginFault() {
 		until = boottime.Now() + 4*l.lease
 	}
 	l.hits++
-	alone := l.hits == 1 && !l.operating
+	alone := l.hits == 1 && l.procedure == ""
 	l.disturbed = l.disturbed || !alone || !f.harmless && slices.Contains(targets, l.master())
 	l.discards = l.discards || l.quorum == 0 && !(alone && f.crash)
 	for _, h := range targets {
@@ -125,7 +125,7 @@ func (l *life) crashed() {
 		return h.program == *old
 	})
 	others := slices.ContainsFunc(l.made, func(h *host) bool { return h.shaky })
-	l.mayLose = l.mayLose || !onDisk && (others || l.operating || len(l.waiting) > 0)
+	l.mayLose = l.mayLose || !onDisk && (others || l.procedure != "" || len(l.waiting) > 0)
 }
 
 // holdDown keeps the instance of a host from being started again, until the returned function is called.
@@ -247,7 +247,7 @@ func cutLink(both bool) func(*life, *host) func() {
 	return func(l *life, h *host) func() {
 		other := l.hosts[(slices.Index(l.hosts, h)+1)%len(l.hosts)]
 		l.disturbed = l.disturbed || other == l.master()
-		other.shaky = other.shaky || l.hits > 1 || len(l.waiting) > 0 || l.operating // it may be the one that is needed
+		other.shaky = other.shaky || l.hits > 1 || len(l.waiting) > 0 || l.procedure != "" // it may be the one that is needed
 		rules := []*rule{{from: h.port, to: other.port, loss: 100}}
 		if both {
 			rules = append(rules, &rule{from: other.port, to: h.port, loss: 100})

@@ -77,6 +77,11 @@ var guards = []mutant{
 		"three volatile: switchover; kill-all", "one",
 	},
 	{
+		"a fence does not wait for the slaves", "mirror/mirror.go",
+		"err := held(ctx, at)", "_, err := held, error(nil)",
+		"three async: cut-off", "kept",
+	},
+	{
 		"another address is not seen", "internal/mcast/move.go",
 		"if err == nil && !there {", "if err == nil && !there && false {",
 		"no-quorum: new-address", "honest",

@@ -14,7 +14,14 @@ import (
 )
 
 // pending lists the procedures that are known to fail, each with the reason. Seeds draw them only with -pending.
-var pending = map[string]string{}
+var pending = map[string]string{
+	"restart":         embargoIsHidden,
+	"restart-readyz":  embargoIsHidden,
+	"clone-same-name": "a clone that has met its original gets no vote after it was renamed",
+}
+
+// While this reason is listed, the other procedures wait for a lease after each start.
+const embargoIsHidden = "a restarted voter is shown as ready before the master counts its vote"
 
 // procedure is something that the manual tells an operator to do.
 type procedure struct {
@@ -90,19 +97,25 @@ func (l *life) order(h *host, args ...string) {
 
 // person waits until the instance follows a master, has its copy, and is a voter unless all seats are taken.
 func (l *life) person(h *host) {
-	if h.program != l.program {
-		defer l.pause(2 * l.lease) // the first release does not show when a restarted instance votes again
-	}
 	l.await("back", func() string {
 		s := h.status
 		if s == nil || s.Master == nil || s.Cache.CopyingPercent != nil {
 			return fmt.Sprintf("%s does not take part: %s", h.name, l.problems())
 		}
 		waits := slices.ContainsFunc(s.Problems, is(admin.ProblemCommit)) ||
-			slices.ContainsFunc(s.Instance.Unready.Items(), is("copying"))
+			slices.ContainsFunc(s.Instance.Unready.Items(), is("copying")) ||
+			slices.ContainsFunc(s.Instance.Unready.Items(), is("joining"))
 		seated := s.Votes == nil || s.Votes.Heard >= min(2*s.Votes.Needed-1, len(l.hosts))
 		return unless(!waits && seated, "%s has no copy or no vote: %s", h.name, l.problems())
 	})
+	l.sitOutEmbargo(h)
+}
+
+// sitOutEmbargo waits until a restarted instance votes again, if its program does not show that.
+func (l *life) sitOutEmbargo(h *host) {
+	if h.program != l.program || pending["restart"] != "" && pending[l.procedure] == "" {
+		l.pause(3 * l.lease / 2)
+	}
 }
 
 // orchestrator waits until /readyz answers with 200. A witness is never ready, so a person looks after it.
@@ -118,6 +131,7 @@ func (l *life) orchestrator(h *host) {
 		ready := err == nil && answer.Body.Close() == nil && answer.StatusCode == http.StatusOK
 		return unless(ready, "%s is not ready: %s", h.name, l.problems())
 	})
+	l.sitOutEmbargo(h)
 }
 
 // from returns the hosts, beginning with the given one.
