@@ -43,7 +43,7 @@ func TestStore(t *testing.T) {
 		Administer: func(advice string) {
 			cmd := exec.Command("sh", "-c", advice)
 			cmd.Env = append(os.Environ(), "ETCDCTL_API=3", "ETCDCTL_USER=root:secret",
-				"ETCDCTL_ENDPOINTS="+server.Addr)
+				"ETCDCTL_ENDPOINTS="+server.Addr, "ETCDCTL_DIAL_TIMEOUT=1m", "ETCDCTL_COMMAND_TIMEOUT=1m")
 			if out, err := cmd.CombinedOutput(); err != nil {
 				t.Errorf("%s: %v\n%s", advice, err, out)
 			}

@@ -29,7 +29,7 @@ type Server struct {
 func (s *Server) Ctl(words ...string) string {
 	s.t.Helper()
 	cmd := command(s.ctl.Args, words...)
-	cmd.Env = append(os.Environ(), "ETCDCTL_API=3")
+	cmd.Env = append(os.Environ(), "ETCDCTL_API=3", "ETCDCTL_DIAL_TIMEOUT=1m", "ETCDCTL_COMMAND_TIMEOUT=1m")
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		s.t.Fatalf("%v: %v\n%s", cmd.Args, err, out)
@@ -148,7 +148,7 @@ func Etcd(t testing.TB, secure bool, addr string, prefix ...string) *Server {
 	}
 	cmd := command(prefix, "etcd", "--logger=zap", "--data-dir="+dir, "--listen-client-urls="+scheme+ports[0], "--advertise-client-urls="+scheme+ports[0],
 		"--listen-peer-urls=http://"+ports[1], "--initial-advertise-peer-urls=http://"+ports[1], "--initial-cluster=default=http://"+ports[1], "--auto-tls="+strconv.FormatBool(secure),
-		"--quota-backend-bytes=2000000")
+		"--quota-backend-bytes=2000000", "--bcrypt-cost=4")
 	s := start(t, cmd, "serving client traffic", "etcd://"+ports[0]+"/test"+query)
 	s.ctl = command(prefix, "etcdctl", ca, "--endpoints="+scheme+ports[0])
 	s.network, s.Addr = "tcp", ports[0]
