@@ -24,7 +24,7 @@ type Uptime struct {
 
 	// A service that fails again on the same master within a lease has not recovered, so its outages count as one.
 	outageSince time.Time // when the first of these outages began; zero if the service has recovered
-	outages     int
+	outages     int       // 0 also while a new instance listens, however long its start has taken
 }
 
 // unreachable contains the reasons of a master whose service is of no use to its clients.
@@ -144,7 +144,7 @@ func (f *Facts) service() *admin.Service {
 // serviceDown finds an outage that lasts longer than a takeover, which takes a little more than one lease.
 func serviceDown(f *Facts, l *findings) {
 	u := f.NextUptime()
-	if u.outageSince.IsZero() || f.Now.Sub(u.outageSince) < f.Settings.Down()*3/2 {
+	if u.outages == 0 || f.Now.Sub(u.outageSince) < f.Settings.Down()*3/2 {
 		return
 	}
 	why := f.whyDown()

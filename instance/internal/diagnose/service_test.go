@@ -95,12 +95,12 @@ func TestDownFromTheStart(t *testing.T) {
 	f := well()
 	alone(f)
 	f.View.State = heartbeat.StateListening
-	if watch(f, lease) || f.service().State != admin.ServiceUnknown {
+	if watch(f, 2*lease) || f.service().State != admin.ServiceUnknown {
 		t.Errorf("while the instance listens the service is %+v", f.service())
 	}
 	f.View.State = heartbeat.StateSlave
-	if down, s := watch(f, lease), f.service(); !down || !s.Since.Equal(f.Started) || !s.OrEarlier {
-		t.Errorf("after two leases the service is %+v", s)
+	if down, s := watch(f, 0), f.service(); !down || !s.Since.Equal(f.Started) || !s.OrEarlier {
+		t.Errorf("when it has listened the service is %+v", s)
 	}
 }
 
