@@ -24,14 +24,21 @@ func (n *Node) slowInterval() time.Duration { return max(time.Second, n.s.Every(
 // watchProblems periodically checks for problems and logs when one begins or ends, until ctx ends. It stores
 // the problems that have lasted for a while in n.lasting, and changes nothing else.
 func (n *Node) watchProblems(ctx context.Context) error {
-	ages, logged := diagnose.Ages{}, map[admin.Finding]string{}
+	ages, logged, wasDown := diagnose.Ages{}, map[admin.Finding]string{}, false
 	return n.watchElection(ctx, n.slowInterval(), func(v election.View) {
 		f := n.facts(v)
 		f.Survey = n.survey(f.Cache)
 		lasting := ages.Lasting(f)
 		n.lasting.Store(&lasting)
 		f.Lasting = lasting
-		n.logProblems(f.Problems(), logged)
+		problems := f.Problems()
+		// A start or a takeover that is a little slow is not worth a warning, so an outage has to be seen twice.
+		isDown := len(problems) > 0 && problems[0].Code == admin.ProblemServiceDown
+		if isDown && !wasDown {
+			problems = problems[1:]
+		}
+		wasDown = isDown
+		n.logProblems(problems, logged)
 	})
 }
 
