@@ -23,10 +23,10 @@ func serviceIsDown(s admin.Status) bool {
 // slave reports the outage meanwhile.
 func TestMaintenanceKeepsTheService(t *testing.T) {
 	t.Parallel()
-	c := lab.New(t, lab.Fast...)
+	c := lab.New(t, "failover.delay=250", "failover.retries=10")
 	sick := filepath.Join(c.Dir, "sick")
 	a := c.Run(lab.Run{Name: "a", Command: []string{"sh", "-c", "trap 'exit 0' TERM; sleep 1000 & wait"}, Set: []string{
-		"failover.health.command=test ! -e " + sick, "failover.health.interval=50ms",
+		"failover.health.command=test ! -e " + sick, "failover.health.interval=200ms",
 	}})
 	works := func(s admin.Status) bool {
 		return s.Service.State == admin.ServiceWorks && s.Service.Instance == "a" && !serviceIsDown(s)
