@@ -88,6 +88,8 @@ func (n *Node) workConfig() work.Config {
 		GiveUp:     n.giveUp,
 		Quit:       func(code int, err error) { n.quit(cmp.Or(err, error(&ExitError{Code: code}))) },
 		Abort:      n.abort,
+
+		InMaintenance: func() bool { return n.view().Maintenance > 0 },
 	}
 	if n.o.Work != nil {
 		cfg.Function = func(ctx context.Context, term *work.Term) error {

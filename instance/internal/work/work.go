@@ -68,6 +68,8 @@ type Config struct {
 	GiveUp  func(why string, cause election.Cause) // starts a hand-over; must not block
 	Quit    func(code int, err error)              // ends this instance, because the work has ended for good
 	Abort   func(why string)                       // ends the process, because Function does not return
+
+	InMaintenance func() bool // reports whether the cluster is in maintenance
 }
 
 // New prepares the command or function. It starts nothing yet.
