@@ -20,6 +20,7 @@ type Uptime struct {
 	master  heartbeat.InstanceID // where the service works; zero while it is down
 	since   time.Time            // when the service began to work there, or stopped working
 	earlier bool                 // whether that was already so at the start of this instance
+	began   time.Time            // the first observation
 	worked  time.Time            // when the service was last known to work
 
 	// A service that fails again on the same master within a lease has not recovered, so its outages count as one.
@@ -93,7 +94,7 @@ func (f *Facts) settledMaster() heartbeat.InstanceID {
 func (f *Facts) NextUptime() Uptime {
 	u, master, works := f.Uptime, f.settledMaster(), f.whyDown() == ""
 	if u.since.IsZero() {
-		u = Uptime{since: f.Started, earlier: true, outageSince: f.Started}
+		u = Uptime{began: f.Now, since: f.Started, earlier: true, outageSince: f.Started}
 	}
 	didWork := !u.master.IsZero()
 	if didWork && master != u.master { // the service did not fail on that master, so it had recovered
@@ -102,7 +103,8 @@ func (f *Facts) NextUptime() Uptime {
 	switch {
 	case works:
 		if master != u.master {
-			u.earlier = !didWork && u.outages == 0 && !f.isMaster()
+			isFirst := !didWork && u.outages == 0 && f.Now.Sub(u.began) < f.Settings.Down()
+			u.earlier = isFirst && !f.isMaster()
 			u.master, u.since = master, f.Now
 		}
 		u.worked = f.Now.Add(-f.View.FollowAge)
