@@ -116,7 +116,7 @@ func (m *tenure) wantedQuorum(contenders []*peer) uint8 {
 func (m *tenure) seniority(p *peer) heartbeat.Version {
 	var first heartbeat.Version
 	switch {
-	case !m.agreed() || !m.on(RuleSenior):
+	case !m.agreed() || !m.on(RuleSenior) || m.followsEarlierRelease():
 		return first
 	case !p.Seniority.Sent && m.isListed(p), p.isWitness() && p.Promise.Instance == m.cfg.Self:
 		return first
@@ -124,6 +124,12 @@ func (m *tenure) seniority(p *peer) heartbeat.Version {
 		return heartbeat.Version{Epoch: math.MaxUint64}
 	}
 	return p.Seniority.Since
+}
+
+// followsEarlierRelease reports whether this instance's master gives no seat back.
+func (m *tenure) followsEarlierRelease() bool {
+	master := m.peer(m.follow.Instance)
+	return master != nil && !master.Seniority.Sent
 }
 
 // compareSpares prefers a spare that has never been a voter to one that has, because a new machine is usually meant

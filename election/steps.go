@@ -37,7 +37,9 @@ func (m *Machine) tendVoters() {
 			return
 		}
 	case !m.needsVotes() || m.groupVotesUntil(m.term.firstSeq, m.term.epoch, true) <= m.now:
-		m.term.lastStep = step{}
+		if m.term.lastStep = (step{}); m.needsVotes() && !m.wouldKeepLease(next) {
+			return // the new list has to have those that elected this master
+		}
 	case !own && m.on(RuleStamp):
 		// A new master first republishes the list of voters under its own epoch. This cancels any change that
 		// its predecessor left unfinished.

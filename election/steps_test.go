@@ -3,6 +3,7 @@ package election_test
 import (
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -29,5 +30,28 @@ func TestStepWaitsForVotersOfTheMaster(t *testing.T) {
 	leaving.grants = true
 	if w.run(down); n.disk.Voters == first {
 		t.Error("the voters do not change, although a majority has stored them and votes for the master")
+	}
+}
+
+// A voter that returns is not ready until it has its seat back, unless the master's release will never give it back.
+func TestJoining(t *testing.T) {
+	for _, lends := range []bool{true, false} {
+		w := newWorld(t)
+		n := w.node(me, quorum(2), saved(election.State{Mark: 1, Served: true, Since: heartbeat.Version{Epoch: 1}}))
+		list := heartbeat.Voters{Epoch: 5, Quorum: 2}
+		voters := []*fake{w.voter(high, 2).reigns(5), w.voter(high+1, 2), w.voter(high+2, 2)}
+		for _, f := range voters {
+			list.Add(heartbeat.Seat{Node: [4]byte(f.p.Node[:4]), Mark: 1, Votes: 1})
+		}
+		for i, f := range voters {
+			f.p.Traits, f.p.Wish, f.p.Mark, f.p.Voters = heartbeat.TraitVoters|heartbeat.TraitSections, 1, 1, list
+			f.p.Seniority = heartbeat.Seniority{Sent: lends || i > 0, Served: true, Since: list.Version()}
+		}
+		if w.run(2 * delay); !n.m.View(w.now).Joining {
+			t.Errorf("lends %v: it is ready in its embargo", lends)
+		}
+		if w.run(2 * down); n.m.View(w.now).Joining != lends {
+			t.Errorf("lends %v: Joining is %v", lends, !lends)
+		}
 	}
 }
