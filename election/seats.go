@@ -182,15 +182,19 @@ func (m *tenure) noteUnseated(p *peer) {
 	}
 }
 
-// isJoining reports whether this instance is about to get a seat, or is a spare that could not take one yet.
+// isJoining reports whether this instance's vote does not count yet: it has just started, or is about to get a seat.
 func (m *tenure) isJoining() bool {
-	me := m.self()
-	if me.Wish == 0 || m.state.Reigns() || m.isMember(me) {
+	switch me := m.self(); {
+	case me.Wish == 0 || m.state.Reigns():
+		return false
+	case m.now < m.embargoUntil:
+		return true
+	case !m.agreed() || m.isListed(me):
 		return false
 	}
 	want := m.wantedVoters()
 	_, due := want.Find(m.self().seat())
-	return m.agreed() && due || m.now < m.embargoUntil && (m.agreed() || !m.masterLive())
+	return due
 }
 
 // longestPassOn limits how long a stop waits for a spare. Docker kills a container 10 s after the signal to stop.
