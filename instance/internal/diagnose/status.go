@@ -75,7 +75,7 @@ func (f *Facts) instance() admin.Instance {
 	}
 	i.Barred = f.OwnReason(why)
 	if v.Joining { // this does not bar it from becoming master, but a rollout has to wait
-		joining := admin.Finding{Code: "joining", Text: "the master has not admitted it yet"}
+		joining := admin.Finding{Code: "joining", Text: "its vote does not count yet"}
 		i.Unready = admin.ListOf(append(f.explainOwn(why), joining))
 	}
 	if f.follows() {
