@@ -121,7 +121,8 @@ func (f *Fence) run(ctx context.Context, old admin.Term) {
 		if s.name == "" && s.address == "" {
 			if why := unreachableText(old); f.Failure() != why {
 				f.failed.Store(&why)
-				log.Error().Str("reason", why).Msg("Cannot fence the previous master, so this master does not start its work")
+				log.Error().Str("reason", why).
+					Msg("Cannot fence the previous master, so this master does not start its work")
 			}
 			return false
 		}

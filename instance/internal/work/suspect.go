@@ -20,7 +20,8 @@ type suspect struct {
 // its work.
 func liveInstances(v election.View, name string, lease time.Duration) []election.PeerView {
 	live := slices.DeleteFunc(slices.Clone(v.Peers), func(p election.PeerView) bool { return p.Age >= lease })
-	return append(live, election.PeerView{Name: name, Identity: v.Identity, Cache: v.Cache, State: heartbeat.StateSlave})
+	self := election.PeerView{Name: name, Identity: v.Identity, Cache: v.Cache, State: heartbeat.StateSlave}
+	return append(live, self)
 }
 
 // findSuspect compares the master of the term old with the live instances.
