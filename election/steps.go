@@ -37,7 +37,8 @@ func (m *Machine) tendVoters() {
 			return
 		}
 	case !m.needsVotes() || m.groupVotesUntil(m.term.firstSeq, m.term.epoch, true) <= m.now:
-		if m.term.lastStep = (step{}); m.needsVotes() && !m.wouldKeepLease(next) {
+		m.term.lastStep = step{}
+		if m.state.Reigns() && m.needsVotes() && !m.wouldKeepLease(next) {
 			return // the new list has to have those that elected this master
 		}
 	case !own && m.on(RuleStamp):
