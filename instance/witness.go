@@ -134,7 +134,12 @@ func (n *Node) runWitness(ctx context.Context) error {
 			}
 			continue
 		}
-		if answer := w.do(ctx, call); answer != nil {
+		answer := w.do(ctx, call)
+		w.mu.Lock()
+		master, name, epoch := w.voter.Master()
+		w.mu.Unlock()
+		n.history.NoteMaster(master, name, epoch) // before the vote is passed on, so that a new master fences that one
+		if answer != nil {
 			n.tell(election.Received{Packet: answer})
 		}
 	}

@@ -52,3 +52,19 @@ func (h *History) Unfenced(ctx context.Context) []admin.Term {
 func (h *History) RecordFenced() {
 	h.recordService(election.PeerView{ID: h.cfg.ID, State: heartbeat.StateMaster}, 0, 0)
 }
+
+// NoteMaster records a term that the witness's database names, so that its master is fenced even if no instance has
+// received a heartbeat from it. It ignores the epoch 0.
+func (h *History) NoteMaster(id heartbeat.InstanceID, name string, epoch uint64) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	switch last := h.last(); {
+	case epoch == 0:
+	case last != nil && last.ID == id.String() && last.Instance == last.ID:
+		last.Instance = name
+		h.write()
+	case last == nil || last.To != nil && last.Epoch < epoch:
+		h.begin(id, name, epoch, false)
+		h.end("", 0) // a heartbeat of that master reopens the term
+	}
+}

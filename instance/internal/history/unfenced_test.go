@@ -188,3 +188,32 @@ func TestNamesakeIsFenced(t *testing.T) {
 		t.Errorf("%+v is fenced, want the first a", got)
 	}
 }
+
+// TestMasterFromTheDatabase: a master is fenced under its name although only the database knows it, unless the end of
+// its term was seen.
+func TestMasterFromTheDatabase(t *testing.T) {
+	a := heartbeat.InstanceID{1}
+	follows := election.Event{Type: election.EventMaster, Peer: a, Epoch: 4}
+	gone := func(c election.Cause) election.Event { return election.Event{Type: election.EventMaster, Cause: c} }
+	for name, tt := range map[string]struct {
+		events []election.Event
+		fenced bool
+	}{
+		"it was never heard of":  {nil, true},
+		"it was known by its id": {[]election.Event{follows, gone(election.CauseSilence)}, true},
+		"it has stopped":         {[]election.Event{follows, gone(election.CauseStop)}, false},
+	} {
+		h := open(t.TempDir(), "b", heartbeat.InstanceID{2})
+		for _, e := range tt.events {
+			h.Observe(e)
+		}
+		h.NoteMaster(a, "a", 4)
+		h.NoteMaster(a, "a", 4)
+		h.Observe(election.Event{Type: election.EventOpened, Epoch: 5})
+		h.Close()
+		terms := h.View().Terms
+		if got := unfenced(terms, "b"); len(terms) != 2 || terms[0].Instance != "a" || (len(got) == 1) != tt.fenced {
+			t.Errorf("%s: of %+v, %+v is fenced", name, terms, got)
+		}
+	}
+}
