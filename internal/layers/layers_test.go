@@ -292,7 +292,7 @@ func TestFaults(t *testing.T) {
 		{"election", `import "time"; var x = time.Now()`, "time is an argument"},
 		{"election", `import clock "time"; var x = clock.Since`, "time is an argument"},
 		{"node", `import "time"; var x = time.Now()`, ""},
-		{"node", `import "os"; var b, err = os.ReadFile("f")`, "internal/smallfile", "internal/units"},
+		{"node", `import "os"; var b, err = os.ReadFile("f")`, "internal/smallfile"},
 		{"node", `import "os"; func f() { os.Exit(1) }`, "only cmd exits"},
 		{"config", `import "os"; var x = os.Getenv("A")`, "reads the environment"},
 		{"cmd/interlok-ha", `import "os"; var x = os.Environ()`, ""},
