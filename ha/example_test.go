@@ -2,8 +2,10 @@ package ha_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"log"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -11,8 +13,51 @@ import (
 	"strings"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/ha"
 )
+
+// One of three machines. Whichever is master sends a report each minute, and a hand-over waits for it.
+func Example() {
+	ctx := context.Background()
+	c, err := ha.Join(ctx, ha.Config{
+		Cluster: "reports",
+		Quorum:  2,
+		Peers:   []string{"192.0.2.1", "192.0.2.2", "192.0.2.3"},
+		KeyFile: "/etc/reports/key",
+		Lease:   time.Second,
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	c.Every(ctx, time.Minute, func() {
+		err := c.Do(ctx, func(ctx context.Context) error { // this context ends if mastership is lost
+			return c.Put(ctx, "last-report", []byte(time.Now().String()))
+		})
+		if err != nil {
+			log.Print(err)
+		}
+	})
+	log.Print(c.Close())
+}
+
+// Any instance can follow a map without missing a change.
+func ExampleCluster_Map_watch() {
+	ctx := context.Background()
+	c, err := ha.Join(ctx, ha.Config{Cluster: "shop", Quorum: 2, Lease: time.Second, Maps: []string{"prices"}})
+	if err != nil {
+		log.Fatal(err)
+	}
+	prices, err := c.Map("prices")
+	if err != nil {
+		log.Fatal(err)
+	}
+	for err = cache.ErrLagged; errors.Is(err, cache.ErrLagged); { // after a lag, list the entries again
+		entries, at := prices.Listing()
+		fmt.Println(len(entries), "prices")
+		err = prices.WatchFrom(ctx, at, func(changes []cache.Change) { fmt.Println(len(changes), "changes") })
+	}
+}
 
 // alone are settings for an example: one instance, which is master at once and meets no other.
 func alone(name string) (set []string, end func()) {

@@ -8,7 +8,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 )
 
-// Get returns a value from this instance's copy of the map. With failover.quorum the master does not
+// Get returns a value from this instance's copy of the map. With a quorum the master does not
 // show a Put before it is committed. A slave's copy can be some milliseconds behind the master's, or
 // show a Put that is not committed yet. A new master first waits until what it has taken over is
 // committed; if ctx ends or too few slaves are in sync, it answers as a slave does. An instance
@@ -23,7 +23,7 @@ func (c *Cluster) Get(ctx context.Context, key string) (value []byte, ok bool) {
 
 // Put writes an entry to the map. Only the master can write; other instances get [ErrNotMaster].
 //
-// With failover.quorum, Put returns when the entry is committed: voters with a quorum have it on disk,
+// With a quorum, Put returns when the entry is committed: voters with a quorum have it on disk,
 // and every later master has it, even after a power cut of all machines. If there are two copies and a
 // third vote, the survivor commits alone, and the other copy does not take over without it. The entry
 // is committed in memory only while a voter runs an earlier release, or if failover.cache.commit or

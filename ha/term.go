@@ -49,11 +49,12 @@ func (c *Cluster) lead(ctx context.Context, m *instance.Master) error {
 	var err error
 	if c.cfg.Work != nil {
 		err = c.cfg.Work(ctx, m)
-	} else {
+	}
+	m.Linger() // the time limit of a hand-over is for Work only
+	if c.cfg.Work == nil {
 		<-ctx.Done()
 	}
 	c.change(func() { c.term = nil })
-	m.Linger()
 	defer time.AfterFunc(c.settings.Workload.StopTimeout, cancel).Stop() // for a Work that has returned by itself
 	c.awaitCalls(t)
 	return err

@@ -12,6 +12,7 @@ import (
 	"crypto/rand"
 	"encoding/base64"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -61,7 +62,9 @@ func New(t testing.TB, n int, cfg ha.Config, setUp func(*Instance)) *Cluster {
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	cfg.Cluster, cfg.Peers, cfg.KeyFile = "test-"+rand.Text()[:8], nil, ""
 	if cfg.Log == nil {
-		cfg.Log = slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}))
+		out := &testLog{out: t.Output()}
+		t.Cleanup(out.close)
+		cfg.Log = slog.New(slog.NewTextHandler(out, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	}
 	c := &Cluster{t: t, cfg: cfg, setUp: setUp, dir: dir}
 	if c.environ, err = environ(n); err != nil {
@@ -75,6 +78,24 @@ func New(t testing.TB, n int, cfg ha.Config, setUp func(*Instance)) *Cluster {
 	c.start(names...)
 	c.Master()
 	return c
+}
+
+// testLog writes to the log of a test until the test ends. A later write to that log would panic.
+type testLog struct {
+	mu  sync.Mutex // guards out
+	out io.Writer
+}
+
+func (l *testLog) Write(b []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.out.Write(b)
+}
+
+func (l *testLog) close() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.out = io.Discard
 }
 
 // environ returns the settings for a cluster of n instances. They are variables, so that ha.Config overrides them.
