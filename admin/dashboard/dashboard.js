@@ -64,12 +64,12 @@ function show(status) {
   const changed = !known || known.master?.id !== master?.id || known.instance.epoch !== me.epoch;
   known = status;
   const down = status.service?.state === "down";
-  const says = master ? (master.name || master.id.slice(0, 8)) + " is master" + (down ? ", service down" : "") : "no master";
+  const says = master ? (master.name || master.id.slice(0, 8)) + " is master" : "no master";
   document.title = status.cluster + ": " + says;
   text("cluster", status.cluster);
   text("name", me.name);
   text("role", roleOf(me));
-  text("master", says, "pill " + (master && !down ? "good" : "bad"));
+  text("master", says + (master && down ? ", service down" : ""), "pill " + (master && !down ? "good" : "bad"));
   text("version", "interlok-ha " + (me.version || ""));
   at("problems-box").hidden = !(status.problems || []).length;
   list("problems", (status.problems || []).map((p) => p.text));
