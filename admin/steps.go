@@ -102,6 +102,8 @@ type StepsAnswer struct {
 	Late int `json:"late"`
 	// Fence is the permission to publish. It is nil unless a step requested it with [Step].Fence.
 	Fence *StepsFence `json:"fence,omitempty"`
+	// Warning says what the instance has ignored in the steps that it accepted, such as a payload.
+	Warning string `json:"warning,omitempty"`
 }
 
 // StepsFence is the time-limited permission to publish a message, which [Step].Fence requests.

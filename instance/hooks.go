@@ -63,6 +63,7 @@ func (n *Node) stepsConfig() steps.Config {
 		Status:   n.Status,
 		Token:    func() string { return n.protocol.Token(n.manager.Guard().Epoch()) },
 		Exited:   n.mirror.LastEnd,
+		Log:      n.o.Log,
 	}
 	if n.s.Profiler.Payload {
 		cfg.MaxPayload = maxPayload

@@ -107,8 +107,8 @@ func TestRunHandsOver(t *testing.T) {
 		return orders.Do(ctx, "open", func(ctx context.Context) error {
 			for { // until there is a slave
 				err := publish.Do(ctx, "", func(ctx context.Context) error {
-					if _, ok := ctx.Deadline(); !ok {
-						t.Error("the step's context does not carry the guard's deadline")
+					if _, ok := profiler.Lease(ctx); !ok {
+						t.Error("the step's context does not carry the lease")
 					}
 					return nil
 				})

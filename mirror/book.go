@@ -42,6 +42,8 @@ type flight struct {
 	lastWorkflow uint32    // profiler.Event.Order of the last workflow that has begun to process this message
 	over         bool      // whether no more events of this message will arrive
 	dirty        bool      // whether the message has changed since it was last written to the cache
+	inherited    bool      // whether the message was in flight before its first attempt here began
+	refused      bool      // whether the last fence of the current attempt was refused
 	startedAt    time.Time // when the last attempt began
 }
 
@@ -62,6 +64,9 @@ func (f *flight) message(steps []Step) Message {
 		steps = append(steps, f.steps[i].Step)
 	}
 	m.Steps = steps
+	if m.State == Done {
+		m.DoneBy = without(m.DoneBy, m.Workflow)
+	}
 	return m
 }
 
@@ -104,6 +109,9 @@ func (b *book) apply(e *profiler.Event) *flight {
 		f.forget(e.Flight, end)
 	case (end != profiler.Completed || flow && e.Phase != end) && b.interrupted != nil && b.interrupted(e.Time()):
 		f.over = true // the message stays in flight, so that the next master finds it
+	case end == profiler.Failed && f.inherited && f.refused:
+		f.forget(f.number, end)
+		f.over = true // it stays in flight, because no sender may be left to deliver it again
 	default:
 		f.finish(end)
 	}
@@ -137,6 +145,9 @@ func (b *book) fenced(e *profiler.Event, agreed bool) *flight {
 	if f == nil {
 		return nil
 	}
+	if e.Flight == f.number {
+		f.refused = !agreed
+	}
 	i := f.find(e)
 	if i < 0 || f.steps[i].fenced { // a step that was allowed before is running, so it stays
 		return nil
@@ -160,7 +171,8 @@ func (b *book) next(f *flight, e *profiler.Event) *flight {
 			old, _ = b.load(e.ID) // for a new message, load returns an empty one
 		}
 		f = &flight{Message: Message{ID: e.ID, Attempts: old.Attempts, Workflow: old.Workflow, Payload: old.Payload, Error: old.Error}}
-		f.Digests = old.Digests
+		f.Digests, f.DoneBy = old.Digests, old.doneBy()
+		f.inherited = old.State == InFlight
 		if old.State != Done {
 			for _, s := range old.Steps {
 				if s.Publish() {
@@ -174,6 +186,7 @@ func (b *book) next(f *flight, e *profiler.Event) *flight {
 	}
 	f.State = InFlight
 	f.Attempts++
+	f.refused = false
 	f.number, f.lastWorkflow = e.Flight, 1
 	f.began(e)
 	return f
@@ -190,7 +203,8 @@ func (f *flight) began(e *profiler.Event) {
 // run records that a workflow has started or finished processing the message. It updates the number of
 // attempts, the payload and the error.
 func (f *flight) run(e *profiler.Event) {
-	news := e.Phase == profiler.Started || f.Workflow == ""
+	name := short(e.Step.Name())
+	news := e.Phase == profiler.Started || f.Workflow != name && f.lastWorkflow == e.Order || f.Workflow == ""
 	switch {
 	case e.Flight != f.number:
 		if e.Flight != f.previous { // this is the first late event of an earlier flight, which counts as an attempt
@@ -210,7 +224,8 @@ func (f *flight) run(e *profiler.Event) {
 	}
 	if news {
 		f.began(e)
-		f.Workflow = short(e.Step.Name())
+		f.Workflow = name
+		f.DoneBy = without(f.DoneBy, name)
 		if !slices.ContainsFunc(f.steps, func(s step) bool { return s.Attempt == f.Attempts }) {
 			f.Step = f.Workflow // no step of this attempt is known yet
 		}
@@ -220,6 +235,7 @@ func (f *flight) run(e *profiler.Event) {
 	}
 	if e.Phase == profiler.Completed {
 		f.Error = ""
+		f.DoneBy = with(f.DoneBy, name)
 	} else if e.Phase != profiler.Started {
 		f.Error = reason(e)
 	}

@@ -23,6 +23,8 @@
 //   - If a workflow returned an error, panicked or called runtime.Goexit, its
 //     message has failed, and is not in flight. So a message that makes a master die
 //     of a panic does not do the same to the next one.
+//   - An inherited message stays in flight if its workflow fails after a fence was refused.
+//     Each of its attempts is committed before it begins ([Mirror.Resume]).
 //   - Two workflows at once with the same id belong to one message, and count as two
 //     attempts. The message is in flight until the last of them has ended, and done
 //     if one of them completed.
@@ -48,8 +50,9 @@
 //	       begun       uvarint, orders the attempts of one process
 //	       steps       uvarint: how many follow
 //	         each:     name (length and bytes), kind, phase, uvarint order, uvarint attempt
-//	       instance    length and bytes, if it is known or digests follow
+//	       instance    length and bytes, if it is known or a list follows
 //	       digests     if there are any: the byte 1, a uvarint count, and length and bytes of each
+//	       done by     the same with the byte 2: other workflows that have completed this id
 //
 // A value of an earlier version may end after the payload. Readers skip further bytes at
 // the end, because later versions add fields there. These keep the version 1 as long as

@@ -72,6 +72,9 @@ type Message struct {
 	// Digests lists the digests of the publishes that have completed, in any attempt; see [WithDigest]. The last
 	// MaxSteps different ones are kept, also when the message is done.
 	Digests []string
+	// DoneBy lists the workflows that have completed a message with this id, the last 32 of them. It leaves out
+	// Workflow if State is Done.
+	DoneBy []string
 	// Diverged is true if a deposed master also had this message in flight, and may have published it without
 	// this instance's knowledge. The field is not stored: [Mirror] sets it when it reads the message.
 	Diverged bool
@@ -159,6 +162,7 @@ const (
 	version = 1
 
 	digestsTag = 1 // the byte before the digests
+	doneByTag  = 2 // the byte before the workflows that have completed the message
 )
 
 // Errors returned by [Unmarshal].
@@ -251,29 +255,31 @@ func (m *Message) fields(c *codec) {
 		number(c, &s.Order, math.MaxUint32)
 		number(c, &s.Attempt, math.MaxUint32)
 	}
-	if c.more() || m.Instance != "" || len(m.Digests) > 0 {
+	if c.more() || m.Instance != "" || len(m.Digests)+len(m.DoneBy) > 0 {
 		text(c, &m.Instance, MaxName)
 	}
-	if len(m.Digests) > 0 || c.more() && c.b[0] == digestsTag {
-		m.digestFields(c)
-	}
+	c.list(digestsTag, &m.Digests, MaxSteps, MaxDigest)
+	c.list(doneByTag, &m.DoneBy, maxDoneBy, MaxName)
 }
 
 // endsAfterPayload reports whether all fields that are encoded after the payload are empty.
 func (m *Message) endsAfterPayload() bool {
-	return m.Epoch|m.Begun == 0 && len(m.Steps)+len(m.Digests) == 0 && m.Instance == ""
+	return m.Epoch|m.Begun == 0 && len(m.Steps)+len(m.Digests)+len(m.DoneBy) == 0 && m.Instance == ""
 }
 
-// digestFields encodes or decodes the digests.
-func (m *Message) digestFields(c *codec) {
-	tag, count := uint8(digestsTag), len(m.Digests)
-	oneByte(c, &tag)
-	number(c, &count, MaxSteps)
-	if c.err == nil && c.reads && count > 0 {
-		m.Digests = make([]string, count)
+// list encodes or decodes an optional list of texts, which begins with the given tag.
+func (c *codec) list(tag uint8, texts *[]string, maxCount uint64, maxLen int) {
+	count := len(*texts)
+	if follows := c.more() && c.b[0] == tag; count == 0 && !follows {
+		return
 	}
-	for i := range m.Digests {
-		text(c, &m.Digests[i], MaxDigest)
+	oneByte(c, &tag)
+	number(c, &count, maxCount)
+	if c.err == nil && c.reads && count > 0 {
+		*texts = make([]string, count)
+	}
+	for i := range *texts {
+		text(c, &(*texts)[i], maxLen)
 	}
 }
 

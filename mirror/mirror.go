@@ -9,6 +9,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -54,6 +55,9 @@ type Mirror struct {
 	cfg   Config
 	named *cache.Named
 	waits fenceWaits
+	terms atomic.Uint64 // counts the calls of Reset
+
+	inherited sync.Map // its keys are the ids of the unfinished messages that InFlight has returned
 
 	mu    sync.Mutex // guards the fields below; held while an entry is written, so that a message's writes keep their order
 	book  book
@@ -64,9 +68,10 @@ type Mirror struct {
 }
 
 var (
-	_ profiler.Plugin = (*Mirror)(nil)
-	_ profiler.Fencer = (*Mirror)(nil)
-	_ profiler.Loser  = (*Mirror)(nil)
+	_ profiler.Plugin  = (*Mirror)(nil)
+	_ profiler.Fencer  = (*Mirror)(nil)
+	_ profiler.Resumer = (*Mirror)(nil)
+	_ profiler.Loser   = (*Mirror)(nil)
 )
 
 // firstSlaveWait is a grace period after a promotion, in which Fence waits for a slave to connect instead of
@@ -100,6 +105,8 @@ func (m *Mirror) Reset() {
 	defer m.mu.Unlock()
 	clear(m.book.flights)
 	m.book.since = time.Now()
+	m.inherited.Clear()
+	m.terms.Add(1)
 }
 
 // Stats returns the present counters.
@@ -160,6 +167,9 @@ func (m *Mirror) write(f *flight) (at cache.Pos, err error) {
 	}
 	msg := f.message(m.steps[:0])
 	msg.Instance = m.cfg.Instance
+	if f.State != InFlight {
+		m.inherited.Delete(f.ID)
+	}
 	m.steps = msg.Steps
 	m.buf, err = msg.AppendBinary(m.buf[:0])
 	if err == nil && len(m.buf) > cache.MaxValue && f.Payload != nil {
@@ -192,8 +202,8 @@ func (m *Mirror) write(f *flight) (at cache.Pos, err error) {
 
 // Fence makes sure that the next master will know that a processing step has started. Call it before the step
 // runs. It writes the start to the cache, waits until it is committed ([cache.Cache.Held]), and then checks
-// this master's lease. The returned context ends when the lease expires; a step that needs more time calls
-// Fence again.
+// this master's lease. The returned context ends when the lease expires without having been renewed; see
+// [profiler.WithLease].
 //
 // If Fence returns an error, the step must not run. The error is cache.ErrNotMaster if mastership has ended,
 // cache.ErrNoReplica if too few slaves are in sync, cache.ErrFull if too many messages are in flight, or
@@ -203,12 +213,8 @@ func (m *Mirror) Fence(ctx context.Context, id string, ev profiler.Event) (conte
 	m.waits.begin(time.Now())
 	err := m.fence(ctx, id, ev)
 	m.waits.end(time.Now(), err == nil)
-	var until time.Duration
-	if err == nil {
-		var open bool
-		if open, until = m.cfg.Guard(); !open {
-			err = cache.ErrNotMaster
-		}
+	if open, _ := m.cfg.Guard(); err == nil && !open {
+		err = cache.ErrNotMaster
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -220,9 +226,17 @@ func (m *Mirror) Fence(ctx context.Context, id string, ev profiler.Event) (conte
 		return ctx, fmt.Errorf("cannot start the fenced step %s of message %.64q: %w", ev.Step.Name(), id, err)
 	}
 	m.stats.Fences++
-	in, cancel := context.WithDeadlineCause(ctx, time.Now().Add(until-boottime.Now()), cache.ErrNotMaster)
-	_ = cancel // package profiler cancels ctx when the step ends, which also ends this context
-	return in, nil
+	term := m.terms.Load()
+	return profiler.WithLease(ctx, func() time.Time { return m.leaseEnd(term) }, cache.ErrNotMaster), nil
+}
+
+// leaseEnd returns when the lease of the given term expires, or the zero time if that term is over.
+func (m *Mirror) leaseEnd(term uint64) time.Time {
+	open, until := m.cfg.Guard()
+	if !open || m.terms.Load() != term {
+		return time.Time{}
+	}
+	return time.Now().Add(until - boottime.Now())
 }
 
 func (m *Mirror) fence(ctx context.Context, id string, ev profiler.Event) error {
@@ -237,6 +251,10 @@ func (m *Mirror) fence(ctx context.Context, id string, ev profiler.Event) error 
 	if !ok {
 		m.mu.Unlock()
 		return fmt.Errorf("%w: at most %d steps of a message can be in progress at once", ErrSteps, maxOpen)
+	}
+	if i := f.find(&ev); i >= 0 && f.steps[i].fenced { // its start is committed already
+		m.mu.Unlock()
+		return nil
 	}
 	f.setDigest(ctx, &ev)
 	if of, _ := profiler.From(ctx); f.Workflow == "" && of.ID == id && of.Workflow.Kind() == profiler.Workflow {
@@ -340,6 +358,7 @@ func (m *Mirror) InFlight() (all []Message) {
 		all = append(all, msg)
 		return true
 	})
+	m.noteInherited(all)
 	slices.SortStableFunc(all, func(a, b Message) int {
 		return cmp.Or(cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.Begun, b.Begun), cmp.Compare(a.ID, b.ID))
 	})
@@ -363,6 +382,7 @@ func (m *Mirror) Settle(id string, s State) error {
 	if !ok {
 		msg = Message{ID: id, Started: now}
 	}
+	m.inherited.Delete(id)
 	msg.State, msg.Updated = s, now
 	if s == Done {
 		msg.Error, msg.Steps = "", nil

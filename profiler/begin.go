@@ -52,6 +52,9 @@ func (s *Step) enter(ctx context.Context, id string, payload []byte) (context.Co
 		ctx = &scope{Context: ctx, m: sp.r.m, order: sp.r.ev.Order}
 	}
 	if !s.fenced {
+		if s.kind == Workflow && sp.r != nil && sp.r.ev.Parent == 0 {
+			s.p.resume(ctx, &sp.r.ev)
+		}
 		return ctx, sp, nil // a step made without Fence also runs after an error; it is only not reported
 	}
 	if err != nil {

@@ -32,7 +32,8 @@
 // agreed. The failover plugin agrees when the cache has committed that the
 // step started. So before a fenced producer publishes anything, any successor of this
 // master knows that the step has started. This costs a round trip to the slaves for
-// each run of the step. A successor does not learn how the step ended. Messages are
+// each run of the step. Its context lasts as long as this instance is sure to be master;
+// see [Lease]. A successor does not learn how the step ended. Messages are
 // therefore processed at least once, and exactly once if the producers are fenced and
 // the receiving system accepts each id or token only once.
 //

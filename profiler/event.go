@@ -111,6 +111,12 @@ type Fencer interface {
 	Fence(ctx context.Context, id string, ev Event) (context.Context, error)
 }
 
+// Resumer is a plugin that receives the start of each workflow before the workflow runs, so that it can count the
+// attempt even if the process does not survive it. Resume should return at once for a new message.
+type Resumer interface {
+	Resume(ctx context.Context, ev Event)
+}
+
 // Loser is an optional interface for a plugin that needs to know when it has missed events. If the plugin's
 // queue overflows, Lost is called with the number of dropped events. The call happens on the plugin's
 // goroutine, before the next call of Observe.

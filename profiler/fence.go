@@ -38,9 +38,9 @@ func (sp Span) fence(ctx context.Context) (context.Context, error) {
 	return ctx, nil
 }
 
-// Fence asks every [Fencer] for more time for a running step. Call it if a step that has the option [Fence]
-// cannot finish before the deadline of its context. It returns the context for the rest of the step, which is
-// derived from ctx. After an error the step must stop, and the caller must still call End.
+// Fence asks every [Fencer] again whether a running step may go on. That is needed only with a Fencer whose permission
+// has a fixed deadline; the plugin failover renews it by itself. Fence returns the context for the rest of the step,
+// which is derived from ctx. After an error the step must stop, and the caller must still call End.
 func (sp Span) Fence(ctx context.Context) (context.Context, error) {
 	r := sp.r
 	if r == nil {

@@ -25,7 +25,7 @@ func (s *Step) open(ctx context.Context, id string, payload []byte, at time.Dura
 	sh := p.shard(id)
 	once := s.once && around == nil
 	if once {
-		if err := sh.reserve(ctx, id); err != nil {
+		if err := sh.reserve(ctx, s.name, id); err != nil {
 			return ctx, Span{}, err
 		}
 	}
@@ -67,6 +67,7 @@ func (s *Step) open(ctx context.Context, id string, payload []byte, at time.Dura
 	sp := Span{r: r, seq: r.seq}
 	n := r.start(d)
 	untold := n == 0 && !again && !s.fenced
+	m.owed = m.owed || once // the next delivery is refused only if the plugins receive the end of this one
 	if untold {
 		m.mute = true
 		sh.untold++
@@ -91,6 +92,14 @@ func (p *Profiler) leftInFlight(id string) bool {
 		known, ok := pl.(interface{ Left(id string) bool })
 		return ok && known.Left(id)
 	})
+}
+
+// resume passes the start of a workflow to each [Resumer].
+func (p *Profiler) resume(ctx context.Context, ev *Event) {
+	defer func() { _ = recover() }() // a plugin never makes a workflow fail
+	for _, r := range p.resumers {
+		r.Resume(ctx, *ev)
+	}
 }
 
 // newMessage creates a message and adds it to sh.open. If too many messages are in flight, it instead returns
@@ -125,12 +134,12 @@ func (p *Profiler) keep(payload []byte) *Detail {
 	return &Detail{Payload: bytes.Clone(payload)}
 }
 
-// Once makes a workflow refuse a message that is done, or that this process is still processing. A message
-// that failed, or that a previous master left unfinished, is accepted.
+// Once makes a workflow refuse a message that it has completed, or that this process is still processing. A message
+// that failed, that a previous master left unfinished, or that only other workflows have completed, is accepted.
 //
-// To find out whether a message is done, the profiler calls Seen(id string) bool on each plugin that has this
-// method, such as "failover". If the caller's context ends during that check, the message is refused as if it
-// were still being processed.
+// To find out whether a message is done, the profiler calls Completed(workflow, id string) bool, or else
+// Seen(id string) bool, on each plugin that has such a method, such as "failover". If the caller's context ends
+// during that check, the message is refused as if it were still being processed.
 //
 // For a refused message, Do returns a [DuplicateError], and Begin returns a context that is cancelled with
 // this error; see [Duplicate].
@@ -171,7 +180,7 @@ func Duplicate(ctx context.Context) *DuplicateError {
 // reserve is the duplicate check of a workflow made with Once. It reserves the id for that workflow, or
 // returns a DuplicateError if the message is done or being processed. It calls plugins, so the caller must
 // not hold sh.mu.
-func (sh *shard) reserve(ctx context.Context, id string) error {
+func (sh *shard) reserve(ctx context.Context, workflow, id string) error {
 	sh.mu.Lock()
 	if _, asked := sh.reserved[id]; asked || sh.open[id] != nil {
 		sh.mu.Unlock()
@@ -186,7 +195,7 @@ func (sh *shard) reserve(ctx context.Context, id string) error {
 		err = fmt.Errorf("the check for duplicates did not finish, so the profiler assumes that %w: %w", &DuplicateError{ID: id}, err)
 	}
 	for _, pl := range sh.p.cfg.Plugins {
-		if known, ok := pl.(interface{ Seen(id string) bool }); ok && err == nil && known.Seen(id) {
+		if err == nil && completed(pl, workflow, id) {
 			err = &DuplicateError{ID: id, Done: true}
 		}
 	}
@@ -196,4 +205,17 @@ func (sh *shard) reserve(ctx context.Context, id string) error {
 		sh.mu.Unlock()
 	}
 	return err
+}
+
+// completed reports whether a plugin has recorded that the workflow has completed the message.
+func completed(pl Plugin, workflow, id string) bool {
+	switch known := pl.(type) {
+	case interface {
+		Completed(workflow, id string) bool
+	}:
+		return known.Completed(workflow, id)
+	case interface{ Seen(id string) bool }:
+		return known.Seen(id)
+	}
+	return false
 }

@@ -71,6 +71,7 @@ type Profiler struct {
 	seed     maphash.Seed
 	shards   []shard // the buffers for events; their number is a power of two
 	fencers  []Fencer
+	resumers []Resumer
 	queues   []*pluginQueue
 	wake     chan struct{}      // receives a value when a shard is no longer empty
 	hurry    chan struct{}      // receives a value when a shard is half full
@@ -117,6 +118,9 @@ func New(cfg Config) (*Profiler, error) {
 	for _, pl := range cfg.Plugins {
 		if f, ok := pl.(Fencer); ok {
 			p.fencers = append(p.fencers, f)
+		}
+		if r, ok := pl.(Resumer); ok {
+			p.resumers = append(p.resumers, r)
 		}
 		p.queues = append(p.queues, newPluginQueue(p, pl))
 	}

@@ -101,8 +101,10 @@ func Produce(ctx context.Context, step *profiler.Step, cl *kgo.Client, records .
 		if !step.Fenced() || cl.OptValue(kgo.TransactionalID) != "" || cl.OptValue(kgo.ManualFlushing) == true {
 			return cl.ProduceSync(in, records...).FirstErr()
 		}
-		end, _ := in.Deadline() // if the caller has cancelled, the fence still holds until then
-		isLate := func(c any) bool { return c == cl && in.Err() != nil && (ctx.Err() == nil || time.Now().After(end)) }
+		isLate := func(c any) bool {
+			end, _ := profiler.Lease(in) // if the caller has cancelled, the fence still holds until then
+			return c == cl && in.Err() != nil && (ctx.Err() == nil || time.Now().After(end))
+		}
 		var first kgo.FirstErrPromise
 		for _, r := range records {
 			settle := first.Promise()

@@ -8,7 +8,8 @@
 // received it. A client that did not should repeat the request with the same id. The failover plugin's Seen
 // then reports the work as done, and profiler.Dedupe skips it.
 //
-// A status of 500 or more is Failed, and so is a response that the server could not write.
+// A status of 400 or more is Failed, and so are 307 and 308: the request was not processed, and
+// may come again with the same id. A response that the server could not write is Failed too.
 // Any other response is Completed. A panic, including http.ErrAbortHandler, is Panicked and
 // goes on to the server. A connection that the handler hijacked is no longer observed, nor
 // is a stream that another goroutine continues after the handler has returned.

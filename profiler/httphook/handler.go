@@ -100,7 +100,7 @@ func (rec *recorder) wrote(err error) error {
 
 func (rec *recorder) fault() error {
 	switch {
-	case rec.status >= 500:
+	case rec.status >= 400, rec.status == http.StatusTemporaryRedirect, rec.status == http.StatusPermanentRedirect:
 		return fmt.Errorf("status %d %s", rec.status, http.StatusText(rec.status))
 	case rec.err != nil:
 		return fmt.Errorf("write response: %w", rec.err)

@@ -50,7 +50,10 @@ func TestHandler(t *testing.T) {
 	}{
 		{"nothing written", "completed", 200, func(http.ResponseWriter, *http.Request) {}},
 		{"written", "completed", 200, func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, "a") }},
-		{"the caller's fault", "completed", 404, http.NotFound},
+		{"the caller's fault", "failed: status 404 Not Found", 404, http.NotFound},
+		{"try again later", "failed: status 429 Too Many Requests", 429, func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(http.StatusTooManyRequests)
+		}},
 		{"our fault", "failed: status 503 Service Unavailable", 503, func(w http.ResponseWriter, r *http.Request) {
 			http.Error(w, "busy", http.StatusServiceUnavailable)
 		}},

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net/rpc"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
 // Client is an RPC client for a source and a sink. It is safe for concurrent use.
@@ -79,9 +81,8 @@ func (c *Client) Ack(token string, number int) error {
 // Write sends an invoice to the sink, unless ctx has already ended. A request cannot be cancelled once it is
 // sent, so Write then waits for the answer regardless of ctx.
 func (c *Client) Write(ctx context.Context, w Write) (v Verdict, err error) {
-	// Check the deadline directly. If the process was frozen, the deadline may have passed before
-	// ctx.Err reports it.
-	if end, ok := ctx.Deadline(); ok && !time.Now().Before(end) {
+	// Check the lease directly. If the process was frozen, it may have expired before ctx.Err reports it.
+	if end, ok := profiler.Lease(ctx); ok && !time.Now().Before(end) {
 		return "", context.DeadlineExceeded
 	}
 	if err := ctx.Err(); err != nil {

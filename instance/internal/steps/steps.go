@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/rs/zerolog"
+
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
@@ -23,6 +25,9 @@ const maxStepNames = 4096
 
 // otherSteps is the name under which the steps beyond that limit are recorded.
 const otherSteps = "(other)"
+
+// payloadDropped is the warning for a payload that is not stored.
+const payloadDropped = "the payload is not stored: set failover.profiler.payload = true, or send none"
 
 // Config has the settings of a Tracker.
 type Config struct {
@@ -41,12 +46,14 @@ type Config struct {
 	Status func() admin.Status // returns the status, for the name of the master
 	Token  func() string       // returns the fencing token
 	Exited func() time.Time    // returns when the command last ended here, or the zero time
+	Log    zerolog.Logger
 }
 
 // Tracker passes the step reports that arrive over the API to the profiler. The start and the end of a step
 // arrive in separate requests, so this type tracks the messages and steps that are in progress.
 type Tracker struct {
-	cfg Config
+	cfg    Config
+	warned sync.Once // logs the first payload that is dropped
 
 	mu    sync.Mutex // guards the fields below
 	made  map[stepName]*profiler.Step
@@ -67,6 +74,8 @@ type openMessage struct {
 	workflow stepName
 	began    time.Time                  // when the start of the workflow was last reported
 	steps    map[stepName]profiler.Span // steps in progress; the keys leave out the options
+	// repeatable says that the request which began the workflow has failed, and no step has been recorded since.
+	repeatable bool
 }
 
 // New returns a Tracker without messages.
@@ -101,6 +110,11 @@ func (s *Tracker) Forget() {
 
 // Report records the steps in list, in this order; see [admin.Steps].
 func (s *Tracker) Report(ctx context.Context, list []admin.Step) (a admin.StepsAnswer, err error) {
+	defer func() {
+		if err != nil || ctx.Err() != nil {
+			s.allowRepeat(list[:a.Taken])
+		}
+	}()
 	for _, st := range list {
 		if !s.cfg.Master() {
 			return a, s.notMaster(nil)
@@ -114,11 +128,27 @@ func (s *Tracker) Report(ctx context.Context, list []admin.Step) (a admin.StepsA
 			return a, err
 		}
 		a.Taken++
+		if st.Payload != "" && s.cfg.MaxPayload == 0 {
+			a.Warning = payloadDropped
+			s.warned.Do(func() { s.cfg.Log.Warn().Msg("A step was reported with a payload; " + payloadDropped) })
+		}
 	}
 	if !s.cfg.Master() { // mastership may have ended while the steps were recorded
 		return a, s.notMaster(nil)
 	}
 	return a, nil
+}
+
+// allowRepeat lets the workflows that a failed request has begun begin again, even with [admin.Step].Once. Otherwise
+// the repeated request would be a duplicate of itself.
+func (s *Tracker) allowRepeat(taken []admin.Step) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, st := range taken {
+		if m := s.open[st.ID]; m != nil && st.Kind == admin.StepWorkflow && st.Phase == admin.StepStarted {
+			m.repeatable = true
+		}
+	}
 }
 
 // record records the start or the end of one step or workflow.
@@ -145,6 +175,7 @@ func (s *Tracker) record(ctx context.Context, st admin.Step, a *admin.StepsAnswe
 	running := false
 	if m != nil {
 		span, running = m.steps[name]
+		m.repeatable = false // the program has sent the rest of its request instead
 		if !begins {
 			delete(m.steps, name)
 		}
@@ -172,15 +203,16 @@ func (s *Tracker) record(ctx context.Context, st admin.Step, a *admin.StepsAnswe
 	return nil
 }
 
-// inherit reports whether the workload began the given message and then exited without finishing it. If so,
-// the message passes to the restarted workload, and this redelivery must not be rejected as a duplicate.
+// inherit reports whether nobody works on an open message: the workload has exited since it began, or the request
+// that began it has failed. If so, the message passes to the caller, and must not be rejected as a duplicate.
 func (s *Tracker) inherit(id string) bool {
 	exited := s.cfg.Exited()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	m := s.open[id]
-	left := m != nil && m.began.Before(exited)
+	left := m != nil && (m.repeatable || m.began.Before(exited))
 	if left {
+		m.repeatable = false
 		m.began = time.Now()
 	}
 	return left
@@ -297,7 +329,7 @@ func (s *Tracker) fence(
 		return s.fenceError(ctx, err)
 	}
 	fence := &admin.StepsFence{Token: s.cfg.Token()}
-	if until, ok := run.Deadline(); ok {
+	if until, ok := profiler.Lease(run); ok {
 		fence.ForMs = time.Until(until).Milliseconds()
 		if fence.ForMs <= 0 {
 			err := cache.ErrNotMaster

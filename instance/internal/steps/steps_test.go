@@ -122,6 +122,8 @@ func parse(lines ...string) (list []admin.Step) {
 			switch {
 			case more == "fence":
 				s.Fence = true
+			case more == "once":
+				s.Once = true
 			case s.Phase == admin.StepFailed:
 				s.Error = more
 			default:
@@ -459,5 +461,25 @@ func TestStepsAtOnce(t *testing.T) {
 	r.Forget()
 	if n, told := r.openNow(); n != 0 || told != 0 {
 		t.Errorf("%d messages are open, %d in the profiler", n, told)
+	}
+}
+
+// A request with once that has failed can be repeated, but a message that a worker has is still a duplicate.
+func TestRepeatedRequestIsNoDuplicate(t *testing.T) {
+	r := newReporting(t, nil)
+	lines := []string{"m1 workflow w started once", "m2 producer p started fence"}
+	r.refused(admin.KindRefused, "no workflow is open", lines...)
+	r.refused(admin.KindRefused, "no workflow is open", lines...)
+	r.must(0, lines[0])
+	r.refused(admin.KindDuplicate, "under way", lines[0])
+
+	r.refused(admin.KindRefused, "no workflow is open", "m3 workflow w started once", lines[1])
+	r.must(0, "m3 service s started") // the worker goes on instead of repeating
+	r.refused(admin.KindDuplicate, "under way", "m3 workflow w started once")
+}
+
+func TestDroppedPayloadIsNamed(t *testing.T) {
+	if a := newReporting(t, nil).must(0, "m1 workflow w started spoon"); a.Warning == "" {
+		t.Error("the answer has no warning")
 	}
 }

@@ -1,0 +1,37 @@
+package mirror
+
+import "slices"
+
+// maxDoneBy limits how many workflows are stored in Message.DoneBy. The oldest go first.
+const maxDoneBy = 32
+
+// Completed reports whether the named workflow has completed the message with this id. A workflow made with
+// profiler.Once calls it. Like [Mirror.Seen], it returns false once the message has been evicted.
+func (m *Mirror) Completed(workflow, id string) bool {
+	msg, _ := m.Get(id)
+	settled := msg.State == Done && msg.Workflow == ""
+	return settled || slices.Contains(msg.doneBy(), short(workflow))
+}
+
+// doneBy returns all workflows that have completed the message.
+func (m *Message) doneBy() []string {
+	if m.State == Done && m.Workflow != "" {
+		return with(m.DoneBy, m.Workflow)
+	}
+	return m.DoneBy
+}
+
+// with returns a copy of names that ends with name.
+func with(names []string, name string) []string {
+	names = without(names, name)
+	return slices.Concat(names[max(0, len(names)+1-maxDoneBy):], []string{name})
+}
+
+// without returns names without name, and leaves the argument unchanged.
+func without(names []string, name string) []string {
+	i := slices.Index(names, name)
+	if i < 0 {
+		return names
+	}
+	return slices.Concat(names[:i], names[i+1:])
+}

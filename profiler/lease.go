@@ -1,0 +1,59 @@
+package profiler
+
+import (
+	"context"
+	"time"
+)
+
+// WithLease returns a context that a [Fencer] can pass to a step. It ends with the given cause when a lease expires
+// without having been renewed. The function until returns the present end of the lease. ctx must end some time, as
+// the one that a Fencer receives does.
+//
+// The lease is not the context's deadline, because a deadline never moves: gRPC would send it to the server, and
+// context.WithTimeout would ignore a longer timeout.
+func WithLease(ctx context.Context, until func() time.Time, cause error) context.Context {
+	inner, cancel := context.WithCancelCause(ctx)
+	l := &lease{Context: inner, until: until, expire: func() { cancel(cause) }}
+	go func() {
+		for l.Err() == nil {
+			select {
+			case <-l.Done():
+			case <-time.After(time.Until(until())):
+			}
+		}
+	}()
+	return l
+}
+
+// Lease returns until when the fenced step with this context is sure to be permitted. The time moves on while this
+// instance stays master. If the [Fencer] did not use [WithLease], the result is the deadline of ctx.
+func Lease(ctx context.Context) (until time.Time, ok bool) {
+	if l, ok := ctx.Value(leaseKey{}).(*lease); ok {
+		return l.until(), true
+	}
+	return ctx.Deadline()
+}
+
+type lease struct {
+	context.Context
+	until  func() time.Time
+	expire func()
+}
+
+type leaseKey struct{}
+
+// Err reads the clock, because a process that was frozen can get here before its timers have fired.
+func (l *lease) Err() error {
+	if l.Context.Err() == nil && time.Until(l.until()) <= 0 {
+		l.expire()
+	}
+	return l.Context.Err()
+}
+
+// Value returns the lease itself for leaseKey.
+func (l *lease) Value(key any) any {
+	if key == (leaseKey{}) {
+		return l
+	}
+	return l.Context.Value(key)
+}
