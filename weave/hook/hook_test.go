@@ -142,9 +142,6 @@ func TestFence(t *testing.T) {
 	if err := sp.Refused(); err != nil {
 		t.Fatal(err)
 	}
-	if _, has := ctx.Deadline(); !has {
-		t.Error("the context has no deadline")
-	}
 	if got := s.seen(); len(got) != 1 || got[0] != `[{"id":"m","kind":"producer","step":"p","phase":"started","fence":true}]` {
 		t.Errorf("sent %q", got)
 	}
@@ -496,5 +493,23 @@ func TestNumber(t *testing.T) {
 	type key int8
 	if got := []string{Number(0), Number(uint64(math.MaxUint64)), Number(key(-128)), Number(17)}; !slices.Equal(got, []string{"", "18446744073709551615", "-128", "17"}) {
 		t.Errorf("%q", got)
+	}
+}
+
+// A slow step has its permission renewed, and its context ends when that fails.
+func TestFenceIsRenewed(t *testing.T) {
+	s := use(t, func(n int, w http.ResponseWriter) {
+		if n > 1 {
+			w.WriteHeader(http.StatusConflict)
+			fmt.Fprint(w, `{"kind":"not-master","detail":"no"}`)
+			return
+		}
+		ok(n, w)
+	})
+	ctx, sp := New(Producer, "p", true).Begin(t.Context(), id("m"))
+	defer sp.End(nil)
+	<-ctx.Done()
+	if _, has := ctx.Deadline(); has || len(s.seen()) < 2 {
+		t.Errorf("deadline: %v; sent %q", has, s.seen())
 	}
 }

@@ -96,21 +96,26 @@ func poke(c chan<- struct{}) {
 // fence reports the start of a step, and waits until the interlok-ha instance permits it to run. It returns
 // how long the permission lasts, counted from the start of this call.
 func (r *reporter) fence(ctx context.Context, e event) (time.Duration, error) {
-	answer := make(chan verdict, 1)
-	e.fence = answer
-	r.add(e)
-	var v verdict
-	select {
-	case v = <-answer:
-	case <-ctx.Done():
-		v.err = ctx.Err()
-	}
+	v := r.request(ctx, e)
 	if v.err != nil && (errors.Is(v.err, errNoTime) || ctx.Err() != nil) {
 		// The step will not run, but its start event is already sent or queued. Report a failure too, or
 		// interlok-ha would consider the step running for ever.
 		r.add(event{id: e.id, step: e.step, phase: failed, text: v.err.Error(), owed: true})
 	}
 	return v.left, v.err
+}
+
+// request queues the start of a fenced step, and waits for the instance's answer.
+func (r *reporter) request(ctx context.Context, e event) verdict {
+	answer := make(chan verdict, 1)
+	e.fence = answer
+	r.add(e)
+	select {
+	case v := <-answer:
+		return v
+	case <-ctx.Done():
+		return verdict{err: ctx.Err()}
+	}
 }
 
 // flush waits until all queued events have been sent, or until the timeout expires.

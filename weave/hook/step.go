@@ -117,8 +117,36 @@ func (s *Step) Begin(ctx context.Context, id func() string) (context.Context, *S
 		sp.refused = err
 		return ctx, sp
 	}
-	ctx, sp.cancel = context.WithDeadline(ctx, from.Add(left))
+	ctx, sp.cancel = r.renew(ctx, e, from.Add(left))
 	return ctx, sp
+}
+
+// renew returns the context of a fenced step whose permission lasts until the given time. It requests the permission
+// again and again, and ends the context if that fails in time. After stop has returned it sends nothing more.
+func (r *reporter) renew(ctx context.Context, e event, until time.Time) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	expiry := time.AfterFunc(time.Until(until), func() { cancel(errNoTime) })
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		defer expiry.Stop()
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(time.Until(until)/2 + every):
+			}
+			from := time.Now()
+			if v := r.request(ctx, e); v.err == nil {
+				until = from.Add(v.left)
+				expiry.Reset(time.Until(until))
+			}
+		}
+	}()
+	return ctx, func() {
+		cancel(nil)
+		<-done
+	}
 }
 
 // Refused returns nil if the step may run. For a fenced step (see [New]) that got no permission, it returns
