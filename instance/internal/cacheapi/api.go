@@ -25,10 +25,13 @@ type Config struct {
 }
 
 // API implements [admin.Caches], [admin.CacheLog], [admin.Comparer] and [admin.Exporter].
-type API struct{ cfg Config }
+type API struct {
+	cfg      Config
+	listings *listings
+}
 
 // New returns the API of a cache.
-func New(cfg Config) API { return API{cfg} }
+func New(cfg Config) API { return API{cfg, &listings{byName: map[string]*listing{}}} }
 
 // Stats returns the size and state of this instance's caches, and how complete the copies are.
 func (a API) Stats() admin.CacheStats {

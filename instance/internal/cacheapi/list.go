@@ -30,6 +30,7 @@ func (a API) List(name string, q admin.CacheQuery) ([]admin.CacheEntry, error) {
 		return nil, err
 	}
 	walk, from, l := n.Walk, q.After, entryPage{limit: q.Limit}
+	ordered := false // whether walk visits the entries in the order of the page
 	if q.Orphans {
 		q.Order = "" // entries of deposed masters are always sorted by key
 		walk = func(_ string, visit func(*cache.Entry) bool) {
@@ -38,13 +39,14 @@ func (a API) List(name string, q admin.CacheQuery) ([]admin.CacheEntry, error) {
 			}
 		}
 	} else if q.State == mirror.InFlight.String() {
-		walk = n.WalkInFlight
+		ordered = true
+		walk = func(after string, visit func(*cache.Entry) bool) { a.listings.walk(name, n, after, visit) }
 	} else if q.LastMs == 0 { // a service that starts asks for the last changes, and needs an answer in any case
 		if err := a.awaitTerm(); err != nil {
 			return nil, err
 		}
 	}
-	if q.Order == "" {
+	if ordered = ordered || q.Order != ""; !ordered {
 		from = ""
 	}
 	recent := lastChanges(n, q.LastMs)
@@ -52,7 +54,7 @@ func (a API) List(name string, q admin.CacheQuery) ([]admin.CacheEntry, error) {
 		if recent(e) {
 			l.add(e, &q)
 		}
-		return q.Order == "" || len(l.all) < q.Limit
+		return !ordered || len(l.all) < q.Limit
 	})
 	if q.Order == "" {
 		l.cut()

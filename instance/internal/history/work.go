@@ -13,9 +13,6 @@ import (
 )
 
 const (
-	// maxTracked limits how many messages of the previous master are tracked until they finish. Collecting
-	// more ids would block the election's goroutine for too long.
-	maxTracked = 10_000
 	// These limits keep the history small enough to save and to send. A term stores at most maxNamed message
 	// ids, and only the newest termsWithNames terms keep their ids.
 	maxNamed, termsWithNames = 20, 50
@@ -25,20 +22,8 @@ const (
 // calls it before it starts its work.
 func (h *History) RecordLeftovers(c *cache.Cache) {
 	messages, _ := c.Named(cache.DefaultName) // the default cache always exists
-	count := 0
-	for _, named := range c.Status().Caches {
-		if named.Spec.Name == cache.DefaultName {
-			count = named.InFlight
-		}
-	}
-	var ids []string
-	if count <= maxTracked {
-		messages.WalkInFlight("", func(e *cache.Entry) bool {
-			ids = append(ids, e.Key)
-			return true
-		})
-	}
-	h.recordInFlight(count, ids)
+	ids := messages.InFlightKeys()
+	h.recordInFlight(len(ids), ids)
 }
 
 // RecordProgress records whether the master's service works, and which of the previous master's messages are
@@ -54,7 +39,7 @@ func (h *History) recordInFlight(count int, ids []string) {
 	defer h.mu.Unlock()
 	last := h.last()
 	last.InFlight = count
-	h.left = map[string]bool{}
+	h.left = make(map[string]bool, len(ids))
 	for i, id := range ids {
 		h.left[id] = true
 		if i < maxNamed {
@@ -97,10 +82,9 @@ func (h *History) countOutcomes(messages *cache.Named) {
 	if len(ended) == 0 {
 		return
 	}
-	messages.WalkInFlight("", func(e *cache.Entry) bool {
-		delete(ended, e.Key)
-		return len(ended) > 0
-	})
+	for _, key := range messages.InFlightKeys() {
+		delete(ended, key)
+	}
 	for id := range ended {
 		e, exists := messages.Get(id)
 		m, _ := mirror.Unmarshal(e.Value) // an entry that no hook wrote is no message, and counts as done

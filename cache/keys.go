@@ -1,0 +1,22 @@
+package cache
+
+import "strings"
+
+// InFlightKeys returns the keys of the entries in flight, in no particular order. It is much cheaper than
+// [Named.WalkInFlight]. A write that is not committed yet can make the list too long, but not too short.
+func (n *Named) InFlightKeys() []string {
+	n.c.mu.Lock()
+	defer n.c.mu.Unlock()
+	n.c.adoptPending()
+	t := n.table()
+	keys := make([]string, 0, len(t.flying))
+	for _, slot := range t.flying {
+		keys = append(keys, strings.Clone(t.slots.at(slot).e.key()))
+	}
+	for _, p := range n.c.hidden.places(nil, t, func(_ place, e *Entry) bool { return e.InFlight }) {
+		if e := t.peek(p.e.key()); e == nil || !e.inFlight {
+			keys = append(keys, strings.Clone(p.e.key()))
+		}
+	}
+	return keys
+}
