@@ -5,14 +5,15 @@ import (
 	"net"
 	"net/http"
 	"strconv"
+	"strings"
 
 	"golang.org/x/net/netutil"
 )
 
 // CommandPort serves the API on a loopback TCP port to the command that the instance runs. It is for programs
-// that cannot use a Unix socket. Requests need the token from [CommandPort.Renew]. They may read and report
-// processing steps, but not start operations such as a switchover. All methods are safe to call on a nil
-// CommandPort.
+// that cannot use a Unix socket. Requests need the token from [CommandPort.Renew]. They may read, write
+// entries and report processing steps, but not start operations such as a switchover. All methods are safe to call on
+// a nil CommandPort.
 type CommandPort struct {
 	listener net.Listener
 	token    secret
@@ -57,18 +58,27 @@ func (p *CommandPort) Close() {
 	}
 }
 
-// restrict wraps next with the access check of the port. A request needs the current token, and may only read
-// or post to /v1/steps.
+// restrict wraps next with the access check of the port. A request needs the current token, and must not move
+// mastership.
 func (p *CommandPort) restrict(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case p.token.authorize(r) != nil:
 			writeProblem(w, &Error{Kind: KindUnauthorized, Detail: "this request needs the API token that the instance passed to its current command", Mend: "send the header Authorization: Bearer $INTERLOK_HA_API_TOKEN"})
-		case !safe(r.Method) && r.URL.Path != "/v1/steps":
-			writeProblem(w, &Error{Kind: KindForbidden, Detail: "this API token allows only read requests and POST /v1/steps", Mend: "use the Unix socket"})
+		case !safe(r.Method) && !changesOnlyData(r.URL.Path):
+			writeProblem(w, &Error{
+				Kind:   KindForbidden,
+				Detail: "this API token allows only reading, writing entries and reporting steps",
+				Mend:   "use the Unix socket",
+			})
 		default:
 			r.RemoteAddr = strconv.Itoa(CommandPID)
 			next.ServeHTTP(w, r)
 		}
 	})
+}
+
+// changesOnlyData reports whether a request to this path can change only entries and messages.
+func changesOnlyData(path string) bool {
+	return path == "/v1/steps" || path == "/v1/cache" || strings.HasPrefix(path, "/v1/cache/")
 }

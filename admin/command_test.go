@@ -49,7 +49,7 @@ func TestCommandPort(t *testing.T) {
 	ask(old, "GET", "/v1/status", "", 200)
 	ask(old, "POST", "/v1/steps", oneStep, 200)
 	ask(old, "POST", "/v1/switchover", "", 403)
-	ask(old, "PUT", "/v1/cache/FAILOVER_CACHE/k", "v", 403)
+	ask(old, "PUT", "/v1/cache/FAILOVER_CACHE/k", "v", 404) // it is allowed, but this server has no cache
 	now := port.Renew()
 	ask(old, "POST", "/v1/steps", oneStep, 401)
 	ask(now, "POST", "/v1/steps", oneStep, 200)
