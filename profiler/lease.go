@@ -6,23 +6,22 @@ import (
 )
 
 // WithLease returns a context that a [Fencer] can pass to a step. It ends with the given cause when a lease expires
-// without having been renewed. The function until returns the present end of the lease. ctx must end some time, as
-// the one that a Fencer receives does.
+// without having been renewed. The function until returns the present end of the lease.
 //
 // The lease is not the context's deadline, because a deadline never moves: gRPC would send it to the server, and
 // context.WithTimeout would ignore a longer timeout.
 func WithLease(ctx context.Context, until func() time.Time, cause error) context.Context {
 	inner, cancel := context.WithCancelCause(ctx)
 	l := &lease{Context: inner, until: until, expire: func() { cancel(cause) }}
-	go func() {
-		for l.Err() == nil {
-			select {
-			case <-l.Done():
-			case <-time.After(time.Until(until())):
-			}
-		}
-	}()
+	l.watch()
 	return l
+}
+
+// watch checks the lease each time that it is due to expire, until the context has ended.
+func (l *lease) watch() {
+	if l.Err() == nil {
+		time.AfterFunc(time.Until(l.until()), l.watch)
+	}
 }
 
 // Lease returns until when the fenced step with this context is sure to be permitted. The time moves on while this
