@@ -24,7 +24,7 @@
 //     message has failed, and is not in flight. So a message that makes a master die
 //     of a panic does not do the same to the next one.
 //   - An inherited message stays in flight if its workflow fails after a fence was refused.
-//     Each of its attempts is committed before it begins ([Mirror.Resume]).
+//     Its first attempt on a new master is committed before it begins ([Mirror.Resume]).
 //   - Two workflows at once with the same id belong to one message, and count as two
 //     attempts. The message is in flight until the last of them has ended, and done
 //     if one of them completed.

@@ -57,7 +57,7 @@ type Mirror struct {
 	waits fenceWaits
 	terms atomic.Uint64 // counts the calls of Reset
 
-	inherited sync.Map // its keys are the ids of the unfinished messages that InFlight has returned
+	inherited sync.Map // its keys are the ids that InFlight has returned, until their next attempt is written
 
 	mu    sync.Mutex // guards the fields below; held while an entry is written, so that a message's writes keep their order
 	book  book
@@ -167,9 +167,7 @@ func (m *Mirror) write(f *flight) (at cache.Pos, err error) {
 	}
 	msg := f.message(m.steps[:0])
 	msg.Instance = m.cfg.Instance
-	if f.State != InFlight {
-		m.inherited.Delete(f.ID)
-	}
+	m.inherited.Delete(f.ID)
 	m.steps = msg.Steps
 	m.buf, err = msg.AppendBinary(m.buf[:0])
 	if err == nil && len(m.buf) > cache.MaxValue && f.Payload != nil {
