@@ -75,7 +75,7 @@ func later(a, b uint32) bool { return int32(a-b) > 0 }
 
 // apply applies an event, and returns the message that has changed, or nil.
 func (b *book) apply(e *profiler.Event) *flight {
-	if e.ID == "" || e.Step == nil || e.Order == 0 {
+	if e.ID == "" || e.Step == nil || e.Order == 0 || e.Step.Stored() {
 		return nil
 	}
 	flow := isWorkflow(e)
@@ -230,7 +230,7 @@ func (f *flight) run(e *profiler.Event) {
 			f.Step = f.Workflow // no step of this attempt is known yet
 		}
 	}
-	if e.Detail != nil && e.Detail.Payload != nil {
+	if e.Detail != nil && e.Detail.Payload != nil && !f.Flow() {
 		f.Payload = slices.Clone(e.Detail.Payload)
 	}
 	if e.Phase == profiler.Completed {

@@ -162,6 +162,10 @@ func (m *Mirror) write(f *flight) (at cache.Pos, err error) {
 	if m.book.flights[f.ID] != f {
 		return at, cache.ErrNotMaster // the message began in an earlier term
 	}
+	if f.Flow() {
+		delete(m.book.flights, f.ID)
+		return at, ErrFlow
+	}
 	if f.Epoch == 0 {
 		f.Epoch = m.cfg.Cache.Pos().Epoch
 	}
@@ -344,13 +348,16 @@ func (m *Mirror) Left(id string) bool {
 
 // InFlight returns the messages in flight, in the order in which they began. Before a new master starts to
 // work, these are the messages that its predecessor left. The result includes in-flight entries that other
-// programs wrote to the same cache, with the entry's value as Payload.
+// programs wrote to the same cache, with the entry's value as Payload. It leaves out the runs of package flow.
 func (m *Mirror) InFlight() (all []Message) {
 	m.named.WalkInFlight("", func(e *cache.Entry) bool {
 		value := bytes.Clone(e.Value)
 		msg, err := Unmarshal(value)
 		if err != nil {
 			msg = Message{Payload: value}
+		}
+		if msg.Flow() {
+			return true
 		}
 		msg.ID, msg.State, msg.Diverged = cmp.Or(msg.ID, e.Key), InFlight, e.Orphan != nil
 		all = append(all, msg)
@@ -379,6 +386,9 @@ func (m *Mirror) Settle(id string, s State) error {
 	msg, ok := m.Get(id)
 	if !ok {
 		msg = Message{ID: id, Started: now}
+	}
+	if msg.Flow() {
+		return ErrFlow
 	}
 	m.inherited.Delete(id)
 	msg.State, msg.Updated = s, now

@@ -276,6 +276,20 @@ func ExampleStep_Alone() {
 	// Output: true false
 }
 
+func ExampleStored() {
+	p, stop := listen()
+	fmt.Println(p.Workflow("orders", profiler.Stored()).Stored())
+	stop()
+	// Output: true
+}
+
+func ExampleStep_Stored() {
+	p, stop := listen()
+	fmt.Println(p.Workflow("orders").Stored())
+	stop()
+	// Output: false
+}
+
 func ExampleFencer() {
 	p, stop := listen(&guard{})
 	err := p.Producer("publish", profiler.Fence()).Do(context.Background(), "4711", func(context.Context) error {

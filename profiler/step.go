@@ -12,6 +12,10 @@ func Fence() StepOption { return func(s *Step) { s.fenced = true } }
 // price is that a master which is elected while this machine is away does not know of the step.
 func Alone() StepOption { return func(s *Step) { s.alone = true } }
 
+// Stored marks a step whose caller stores the state of its message, as the engine of package flow does. The plugin
+// failover ignores its events.
+func Stored() StepOption { return func(s *Step) { s.stored = true } }
+
 // Instance gives a step an id that distinguishes it from others with the same name.
 func Instance(id string) StepOption { return func(s *Step) { s.instance = id } }
 
@@ -28,6 +32,7 @@ type Step struct {
 	kind           Kind
 	fenced, nest   bool
 	once, alone    bool
+	stored         bool
 }
 
 // Channel creates a step that stands for a group of workflows, like a channel in Interlok. Begin it without a
@@ -91,6 +96,9 @@ func (s *Step) Fenced() bool { return s != nil && s.fenced }
 
 // Alone reports whether the step was made with [Alone].
 func (s *Step) Alone() bool { return s != nil && s.alone }
+
+// Stored reports whether the step was made with [Stored].
+func (s *Step) Stored() bool { return s != nil && s.stored }
 
 // String returns the kind and the name of the step, such as "SERVICE validate".
 func (s *Step) String() string {
