@@ -40,6 +40,7 @@ const (
 	ProblemNotify           = "notify"
 	ProblemVoters           = "voters"
 	ProblemInFlight         = "in-flight"
+	ProblemWorkflow         = "workflow"
 	ProblemProducerWaits    = "producer-waits"
 	ProblemCertificate      = "certificate"
 	ProblemVersion          = "version"
@@ -246,6 +247,13 @@ var problemTable = []ProblemEntry{
 			"during a split.",
 		Remedy: "Finish what `interlok-ha cache in-flight` lists, or raise `failover.cache.max.in.flight`.",
 		Manual: "hooks.md#what-a-new-master-knows",
+	},
+	{
+		Code: ProblemWorkflow,
+		Meaning: "Runs of a workflow do not go on: they were given up, no program defines their workflow, " +
+			"or their progress cannot be committed.",
+		Remedy: "Mend the cause that the text names. A run that was given up stays until it is retried or removed.",
+		Manual: "workflows.md#when-a-run-fails",
 	},
 	{
 		Code:    ProblemProducerWaits,

@@ -1,0 +1,352 @@
+package runs
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/mirror"
+	"github.com/interlok-ha/interlok-ha/profiler"
+)
+
+// The defaults for retries give a step about an hour.
+const (
+	defaultAttempts = 20
+	defaultBackoff  = time.Second
+	maxBackoff      = 5 * time.Minute // the pause doubles up to this, unless the first one is longer
+)
+
+// maxInPlace is the longest wait for which a function is not suspended, if no other run needs its place.
+const maxInPlace = time.Second
+
+// attempt is one call of a workflow's function.
+type attempt struct {
+	id     string
+	run    *run
+	worker *worker
+	began  time.Time
+	steps  map[string]*step // the steps that have begun or wait; "" is the function itself
+	wake   int64            // when the earliest step for which the function was suspended is due
+}
+
+// step is what an attempt knows of a step that has not completed.
+type step struct {
+	failures int
+	due      int64     // it does not begin, or sleeps, until this time
+	began    time.Time // zero unless it is in progress
+	span     span
+}
+
+func (a *attempt) step(slot string) *step {
+	if a.steps[slot] == nil {
+		a.steps[slot] = &step{}
+	}
+	return a.steps[slot]
+}
+
+// nameOf returns the name of a step without the number of its call.
+func nameOf(slot string) string { return slot[:max(0, strings.LastIndexByte(slot, '#'))] }
+
+// begin begins an attempt of a run whose record is loaded, or gives the run up and returns nil.
+func (t *term) begin(r *run, w *worker) *attempt {
+	rec := r.rec
+	if rec.Open {
+		rec.Crashes++
+		e := Event{Type: EventInterrupted}
+		if open := rec.Message.Open(); len(open) > 0 {
+			e.Step = open[0].Name
+		}
+		t.record(r, e)
+	}
+	events, err := t.store.journal(rec)
+	if err == nil && rec.Crashes >= maxCrashes {
+		err = fmt.Errorf("its program or master has ended %d times while it ran, and no step has completed in between",
+			rec.Crashes)
+	}
+	if err != nil {
+		t.finish(r, flowapi.Outcome{State: flowapi.GivenUp, Error: err.Error()})
+		return nil
+	}
+	a := &attempt{id: rand.Text(), run: r, worker: w, began: time.Now(), steps: map[string]*step{}}
+	t.attempts[a.id], r.attempt = a, a
+	r.queue.active++
+	w.active++
+	if r.crashes = rec.Crashes; r.crashes >= suspectFrom {
+		t.suspect = a
+	}
+	rec.Open, rec.Wake = true, 0
+	m := &rec.Message
+	m.Attempts++
+	m.Instance, m.Epoch, m.Started, m.Steps = t.cfg.Instance, t.cfg.Cache.Pos().Epoch, a.began.UnixMilli(), nil
+	t.record(r, Event{Type: EventAttempt, Instance: t.cfg.Instance})
+	if r.span.ctx == nil {
+		r.span = t.spans.begin(context.Background(), profiler.Workflow, r.queue.name, r.key)
+	}
+	w.post(a.replay(events))
+	return a
+}
+
+// replay reads the journal, and returns the task for the attempt.
+func (a *attempt) replay(events []Event) flowapi.Task {
+	name := a.run.queue.name
+	task := flowapi.Task{
+		Type:     flowapi.TaskRun,
+		Attempt:  a.id,
+		Workflow: name,
+		ID:       a.run.key[len(mirror.RunPrefix)+len(name)+1:],
+		Steps:    map[string]flowapi.Outcome{},
+	}
+	var unhandled []string // steps that have failed permanently since one last completed
+	for _, e := range events {
+		switch {
+		case e.Type == EventStarted:
+			task.Input = e.Value
+		case e.Type == EventCompleted:
+			task.Steps[e.Step] = flowapi.Outcome{State: flowapi.Done, Result: e.Value}
+			delete(a.steps, e.Step)
+			unhandled = nil
+		case e.Type == EventError && e.Permanent:
+			task.Steps[e.Step] = flowapi.Outcome{State: flowapi.Failed, Error: e.Error}
+			unhandled = append(unhandled, e.Step)
+		case e.Type == EventError:
+			a.step(e.Step).failures++
+			a.step(e.Step).due = e.Until
+		case e.Type == EventSleep:
+			a.step(e.Step).due = e.Until
+		case e.Type == EventRetried:
+			for _, slot := range unhandled {
+				delete(task.Steps, slot)
+			}
+			for _, s := range a.steps {
+				if s.failures > 0 {
+					*s = step{}
+				}
+			}
+		}
+	}
+	return task
+}
+
+// release ends an attempt in memory, and frees its place.
+func (t *term) release(a *attempt) {
+	for _, s := range a.steps {
+		s.span.end("the attempt has ended")
+	}
+	delete(t.attempts, a.id)
+	a.run.attempt = nil
+	a.run.queue.active--
+	a.worker.active--
+	if t.suspect == a {
+		t.suspect = nil
+	}
+}
+
+// suspend ends an attempt in good order. The next one begins when its earliest step is due.
+func (t *term) suspend(a *attempt) {
+	r := a.run
+	t.release(a)
+	r.rec.Open, r.rec.Wake = false, max(a.wake, 1)
+	t.record(r, Event{Type: EventSuspended, Until: a.wake})
+	_ = t.save(r) // the next attempt tries again
+	t.enqueue(r, true, a.wake)
+}
+
+// Report records the progress of an attempt, and returns once that is committed. It does not give up when ctx ends.
+func (e *Engine) Report(ctx context.Context, r flowapi.Report) (flowapi.Answer, error) {
+	if err := check(r); err != nil {
+		return flowapi.Answer{}, invalid(err)
+	}
+	if w, ok := e.workers.Load(r.Attempt); ok && r.Op == flowapi.OpLeave {
+		w.(*worker).leaving.Store(true)
+	}
+	t := e.current()
+	switch {
+	case t == nil:
+		return flowapi.Answer{}, nil
+	case r.Op == flowapi.OpBegin, r.Op == flowapi.OpSleep:
+		return t.await(ctx, r), nil
+	}
+	t.mu.Lock()
+	a := t.attempts[r.Attempt]
+	if a == nil {
+		t.mu.Unlock()
+		return flowapi.Answer{}, nil
+	}
+	t.apply(a, r)
+	t.dispatch(a.run.queue)
+	goesOn := a.run.attempt == a
+	t.mu.Unlock()
+	return flowapi.Answer{Proceed: t.commit(t.ctx, a.run) == nil && goesOn}, nil
+}
+
+// check returns an error if a report makes no sense in any state.
+func check(r flowapi.Report) error {
+	switch r.Op {
+	case flowapi.OpBegin, flowapi.OpSleep:
+	case flowapi.OpComplete, flowapi.OpFail, flowapi.OpSuspend, flowapi.OpGiveUp, flowapi.OpLeave:
+		if r.Step == "" {
+			return r.Retry.Check()
+		}
+	default:
+		return fmt.Errorf("the op %.64q is not known", r.Op)
+	}
+	if number := strings.TrimPrefix(r.Step, nameOf(r.Step)); len(number) < 2 || len(number) > 11 || number[0] != '#' {
+		return errors.New("the step must be written as NAME#n, where n counts its calls from 1")
+	}
+	return cmp.Or(flowapi.CheckStepName(nameOf(r.Step)), r.Retry.Check())
+}
+
+// apply records the end of a step or of the function.
+func (t *term) apply(a *attempt, r flowapi.Report) {
+	text := cmp.Or(strings.ToValidUTF8(r.Error[:min(len(r.Error), flowapi.MaxError)], ""), "failed without a reason")
+	what := "the workflow"
+	if r.Step != "" {
+		what = "the step " + r.Step
+	}
+	tooLarge := flowapi.CheckSize("the result of "+what, r.Result)
+	switch {
+	case r.Op == flowapi.OpSuspend:
+		t.suspend(a)
+	case r.Op == flowapi.OpGiveUp:
+		t.giveUp(a, text)
+	case r.Step != "" && (a.steps[r.Step] == nil || a.steps[r.Step].began.IsZero()): // the report was repeated
+	case tooLarge != nil:
+		t.giveUp(a, tooLarge.Error())
+	case r.Step == "" && r.Op == flowapi.OpComplete:
+		t.finish(a.run, flowapi.Outcome{State: flowapi.Done, Result: r.Result})
+	case r.Step == "" && r.Permanent:
+		t.finish(a.run, flowapi.Outcome{State: flowapi.Failed, Error: text})
+	case r.Op == flowapi.OpComplete:
+		t.complete(a, r.Step, r.Result)
+	default:
+		t.fail(a, r, what, text)
+	}
+}
+
+func (t *term) giveUp(a *attempt, why string) {
+	t.finish(a.run, flowapi.Outcome{State: flowapi.GivenUp, Error: why})
+}
+
+// endStep records that a step is no longer in progress, and returns for how many microseconds it was.
+func (a *attempt) endStep(slot, failure string) (took int64) {
+	s, m := a.step(slot), &a.run.rec.Message
+	if !s.began.IsZero() {
+		took = time.Since(s.began).Microseconds()
+	}
+	s.began = time.Time{}
+	s.span.end(failure)
+	m.Steps = slices.DeleteFunc(m.Steps, func(open mirror.Step) bool { return open.Name == slot })
+	m.Error = failure
+	return took
+}
+
+func (t *term) complete(a *attempt, slot string, result json.RawMessage) {
+	t.record(a.run, Event{Type: EventCompleted, Step: slot, TookUs: a.endStep(slot, ""), Value: result})
+	delete(a.steps, slot)
+	a.run.rec.Crashes, a.run.crashes = 0, 0
+	if t.suspect == a {
+		t.suspect = nil
+		t.dispatchAll()
+	}
+}
+
+// fail records the error of a step or of the function, and when it is tried again.
+func (t *term) fail(a *attempt, r flowapi.Report, what, text string) {
+	s, settings := a.step(r.Step), a.run.queue.settings
+	s.failures++
+	e := Event{Type: EventError, Step: r.Step, TookUs: a.endStep(r.Step, text), Error: text, Permanent: r.Permanent}
+	last := s.failures >= cmp.Or(r.Attempts, settings.Attempts, defaultAttempts)
+	if !r.Permanent && !last {
+		s.due = time.Now().UnixMilli() + backoff(cmp.Or(r.BackoffMs, settings.BackoffMs), s.failures)
+		e.Until = s.due
+	}
+	t.record(a.run, e)
+	switch {
+	case r.Permanent:
+	case last:
+		t.giveUp(a, fmt.Sprintf("%s has failed %d times, the last time with: %s", what, s.failures, text))
+	case r.Step == "":
+		a.wake = s.due
+		t.suspend(a)
+	}
+}
+
+// maxWaitMs limits a sleep and a back-off to a century, so that no time overflows.
+const maxWaitMs = 100 * 365 * 24 * 60 * 60 * 1000
+
+// backoff returns the pause after the given number of failures, in milliseconds.
+func backoff(first int64, failures int) int64 {
+	first = min(cmp.Or(first, defaultBackoff.Milliseconds()), maxWaitMs)
+	return max(first, min(first<<min(failures-1, 20), maxBackoff.Milliseconds()))
+}
+
+// await answers whether a step may begin, or whether a sleep is over. It waits if that is soon. It locks mu.
+func (t *term) await(ctx context.Context, r flowapi.Report) flowapi.Answer {
+	for {
+		t.mu.Lock()
+		answer, wait := t.admit(r)
+		t.mu.Unlock()
+		if wait <= 0 || !pause(ctx, min(wait, tickEvery)) {
+			return answer
+		}
+	}
+}
+
+var escapeStep = strings.NewReplacer("%", "%25", "/", "%2F")
+
+// admit returns the answer for await, or how long to wait for it.
+func (t *term) admit(r flowapi.Report) (_ flowapi.Answer, wait time.Duration) {
+	a := t.attempts[r.Attempt]
+	if a == nil {
+		return flowapi.Answer{}, 0
+	}
+	rec, s := a.run.rec, a.step(r.Step)
+	if size := rec.Paged + len(rec.tail); size > maxJournal {
+		t.giveUp(a, fmt.Sprintf("its journal has %d bytes, and the limit is %d; split the work into several runs",
+			size, maxJournal))
+		return flowapi.Answer{}, 0
+	}
+	rec.Message.Step = nameOf(r.Step)
+	if r.Op == flowapi.OpSleep && s.due == 0 {
+		s.due = time.Now().UnixMilli() + 1 + min(max(0, r.Ms), maxWaitMs)
+		t.record(a.run, Event{Type: EventSleep, Step: r.Step, Until: s.due})
+		_ = t.save(a.run) // the next commit tries again
+	}
+	wait = time.Until(time.UnixMilli(s.due))
+	stopping := t.stopping() || a.worker.leaving.Load()
+	switch {
+	case stopping, wait > maxInPlace, wait > 0 && a.run.queue.len() > 0:
+		a.wake = min(cmp.Or(a.wake, s.due), s.due)
+		return flowapi.Answer{}, 0
+	case wait > 0:
+		return flowapi.Answer{}, wait
+	case !t.cfg.Master(): // the lease is either renewed soon, or the term ends
+		return flowapi.Answer{}, pollEvery
+	case r.Op == flowapi.OpSleep:
+		t.complete(a, r.Step, nil)
+		return flowapi.Answer{Proceed: true}, 0
+	case s.began.IsZero():
+		t.beginStep(a, r.Step)
+	}
+	return flowapi.Answer{Proceed: true, Key: a.run.key[len(mirror.RunPrefix):] + "/" + escapeStep.Replace(r.Step)}, 0
+}
+
+// beginStep records that a step is in progress. That is only for people, so it is stored with the next tick.
+func (t *term) beginStep(a *attempt, slot string) {
+	s, m := a.step(slot), &a.run.rec.Message
+	s.began = time.Now()
+	s.span = t.spans.begin(a.run.span.ctx, profiler.Producer, nameOf(slot), a.run.key)
+	if len(m.Steps) < mirror.MaxSteps {
+		open := mirror.Step{Name: slot, Kind: profiler.Producer, Phase: profiler.Started, Attempt: m.Attempts}
+		m.Steps = append(m.Steps, open)
+	}
+	m.Updated = s.began.UnixMilli()
+	a.run.dirty = true
+}

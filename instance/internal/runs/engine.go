@@ -1,0 +1,238 @@
+// Package runs is the engine of workflows. It stores each run in the cache, passes it to a program that defines its
+// workflow, and decides when a step is tried again. Programs reach it as a [flowapi.Engine], directly or over the
+// socket.
+//
+// Start with record.go, which says what is stored. term.go has the runs of one term, queue.go their order, and
+// attempt.go one call of a workflow's function.
+package runs
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/mirror"
+	"github.com/interlok-ha/interlok-ha/profiler"
+)
+
+const (
+	pollEvery = 20 * time.Millisecond // how often a call looks for a change that nothing announces
+	startWait = 30 * time.Second      // how long Start waits for an election, and for the commit
+	copyLag   = 2 * time.Second       // how long Wait on a slave waits for a run that it has not received
+)
+
+// Config has what the engine needs of its instance.
+type Config struct {
+	Cache    *cache.Cache
+	Get      func(id string) (mirror.Message, bool) // reads a message from the default cache
+	Profiler *profiler.Profiler                     // receives the steps, for its plugins; may be nil
+	Instance string                                 // name of this instance
+	Master   func() bool                            // reports whether this instance is surely master now
+	Other    func() string                          // returns the name of the master if that is another instance
+	Log      zerolog.Logger
+}
+
+// Engine implements [flowapi.Engine]. Open, Drain and End do not block.
+type Engine struct {
+	cfg     Config
+	store   store
+	term    atomic.Pointer[term] // the last term, which may have ended; nil before the first
+	workers sync.Map             // each *worker by its id
+}
+
+// New returns an engine without a term.
+func New(cfg Config) (*Engine, error) {
+	named, err := cfg.Cache.Named(cache.DefaultName)
+	return &Engine{cfg: cfg, store: store{named, cfg.Get}}, err
+}
+
+// Open begins a term. Call it once the cache is writable, and work is allowed.
+func (e *Engine) Open() {
+	e.End()
+	t := newTerm(&e.cfg, e.store)
+	e.term.Store(t)
+	go t.run()
+}
+
+// Drain begins a planned hand-over. Steps in progress can complete, and runs can be started, but no step begins.
+func (e *Engine) Drain() {
+	if t := e.term.Load(); t != nil {
+		t.draining.Store(true)
+	}
+}
+
+// End ends the term.
+func (e *Engine) End() {
+	if t := e.term.Load(); t != nil {
+		t.cancel()
+	}
+}
+
+// Close ends the term once the work has stopped. It first waits up to the given time for the programs to hang up, so
+// that a planned hand-over does not count against the runs that it has interrupted.
+func (e *Engine) Close(patience time.Duration) {
+	t := e.current()
+	for began := time.Now(); t != nil && t.busy() && time.Since(began) < patience; {
+		pause(t.ctx, time.Millisecond)
+	}
+	e.End()
+}
+
+// current returns the term if it has read its runs from the cache and has not ended, and otherwise nil.
+func (e *Engine) current() *term {
+	if t := e.term.Load(); t != nil && t.ctx.Err() == nil && t.loaded.Load() {
+		return t
+	}
+	return nil
+}
+
+// Leads reports whether this instance is the one that runs the workflows now.
+func (e *Engine) Leads() bool {
+	t := e.term.Load()
+	return t != nil && t.ctx.Err() == nil && e.cfg.Master()
+}
+
+// pause waits for the given time, and reports whether ctx is still alive.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}
+
+// awaitTerm returns the term. It waits while no master is known, because that may become this instance.
+func (e *Engine) awaitTerm(ctx context.Context) (*term, error) {
+	for {
+		if t := e.current(); t != nil {
+			return t, nil
+		}
+		if other := e.cfg.Other(); other != "" {
+			return nil, apierror.New(admin.KindNotMaster, "this instance is not master, "+other+" is",
+				"call it on the master", cache.ErrNotMaster)
+		}
+		if !pause(ctx, pollEvery) {
+			return nil, apierror.New(admin.KindNotMaster, "this instance is not master, and no master is known",
+				"look at: interlok-ha status", errors.Join(cache.ErrNotMaster, ctx.Err()))
+		}
+	}
+}
+
+// Start stores a run unless it exists, and returns once it is committed.
+func (e *Engine) Start(ctx context.Context, r flowapi.Run) error {
+	if len(r.Input) == 0 {
+		r.Input = json.RawMessage("null")
+	}
+	if err := r.Check(); err != nil {
+		return invalid(err)
+	}
+	if err := flowapi.CheckSize("the input", r.Input); err != nil {
+		return apierror.New(admin.KindTooLarge, err.Error(), "")
+	}
+	ctx, cancel := context.WithTimeout(ctx, startWait)
+	defer cancel()
+	t, err := e.awaitTerm(ctx)
+	if err != nil {
+		return err
+	}
+	t.mu.Lock()
+	err = t.start(r)
+	t.mu.Unlock()
+	if err == nil { // a run that exists may not be committed either
+		err = t.commit(ctx, nil)
+	}
+	return explain(err)
+}
+
+// Wait returns the state of a run once it has ended, or ctx has. It works on a slave too, and across a take-over.
+func (e *Engine) Wait(ctx context.Context, r flowapi.Run) (flowapi.Outcome, error) {
+	if err := r.Check(); err != nil {
+		return flowapi.Outcome{}, invalid(err)
+	}
+	key := keyOf(r)
+	for began := time.Now(); ; {
+		t := e.current()
+		if end := t.endOf(key); end != nil {
+			select {
+			case <-end.committed:
+				return end.outcome, nil
+			case <-t.ctx.Done():
+			case <-ctx.Done():
+				return flowapi.Outcome{State: flowapi.Running}, nil
+			}
+		}
+		rec, err := e.store.load(key)
+		switch {
+		case err != nil:
+			return flowapi.Outcome{}, explain(err)
+		case rec == nil && (t != nil || time.Since(began) > copyLag):
+			return flowapi.Outcome{}, unknown(key)
+		case rec != nil && rec.State != flowapi.Running:
+			return rec.outcome(), nil
+		case !pause(ctx, min(10*pollEvery, pollEvery+time.Since(began)/10)):
+			return flowapi.Outcome{State: flowapi.Running}, nil
+		}
+	}
+}
+
+// Read returns the record of a run and its journal from this instance's copy. If only the journal cannot be read, it
+// returns the record together with the error.
+func (e *Engine) Read(r flowapi.Run) (*Record, []Event, error) {
+	rec, err := e.store.load(keyOf(r))
+	if err != nil {
+		return nil, nil, explain(err)
+	}
+	if rec == nil {
+		return nil, nil, unknown(keyOf(r))
+	}
+	events, err := e.store.journal(rec)
+	return rec, events, err
+}
+
+// Runs reports whether the message with this id is a run that goes on by itself.
+func (e *Engine) Runs(key string) bool {
+	t := e.current()
+	if t == nil || !strings.HasPrefix(key, mirror.RunPrefix) {
+		return false
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.runs[key] != nil && !t.runs[key].ended
+}
+
+func invalid(err error) error { return apierror.New(admin.KindUsage, err.Error(), "") }
+
+func unknown(key string) error {
+	return apierror.New(admin.KindUnknown,
+		fmt.Sprintf("the run %q is not known: it was never started, or has ended and was evicted", key), "")
+}
+
+// explain converts an error of the cache to an API error with advice.
+func explain(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, cache.ErrNotMaster), errors.Is(err, cache.ErrClosed):
+		return apierror.New(admin.KindNotMaster, "mastership has ended, and the change may not be committed",
+			"repeat it on the next master", errors.Join(err, cache.ErrNotMaster))
+	case errors.Is(err, cache.ErrFull):
+		return apierror.New(admin.KindFull, "the cache has no room for another run",
+			"try again later, or raise failover.cache.max.in.flight or failover.cache.max.bytes", err)
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
+		return apierror.New(admin.KindTimeout, "the change was not committed in time, but may be later: "+err.Error(),
+			"repeat it, and look at: interlok-ha status", err)
+	}
+	return apierror.New(admin.KindRefused, err.Error(), "", err)
+}

@@ -1,0 +1,144 @@
+package runs
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+)
+
+// Retry resumes a run that has failed, was given up or was cancelled. Its completed steps do not run again.
+func (e *Engine) Retry(ctx context.Context, n flowapi.Run) error {
+	return e.operate(ctx, n, func(t *term, rec *Record) (*run, error) {
+		key := keyOf(n)
+		if rec.State == flowapi.Running || rec.State == flowapi.Done {
+			return nil, refuse(key, rec, "only a run that has failed, was given up or was cancelled can be retried")
+		}
+		if _, err := t.store.journal(rec); err != nil {
+			return nil, explain(err)
+		}
+		if err := t.store.pinPages(key, rec.Pages, true); err != nil {
+			return nil, explain(err)
+		}
+		rec.State, rec.Crashes = flowapi.Running, 0
+		rec.add(Event{Type: EventRetried, Instance: t.cfg.Instance})
+		if _, err := t.store.save(rec); err != nil {
+			return nil, explain(err)
+		}
+		if old := t.runs[key]; old != nil {
+			old.rec, old.dirty = nil, false
+		}
+		t.enqueue(t.add(key), true, 0)
+		return nil, nil
+	})
+}
+
+// Cancel ends a run that is running or was given up. The context of its step in progress ends, if it has one.
+func (e *Engine) Cancel(ctx context.Context, n flowapi.Run) error {
+	return e.operate(ctx, n, func(t *term, rec *Record) (*run, error) {
+		key := keyOf(n)
+		if !rec.pinned() {
+			return nil, refuse(key, rec, "it has ended already")
+		}
+		r := t.runs[key]
+		if r == nil {
+			r = t.add(key)
+		}
+		if a := r.attempt; a != nil {
+			a.worker.post(flowapi.Task{Type: flowapi.TaskCancel, Attempt: a.id})
+		}
+		r.rec = rec
+		t.finish(r, flowapi.Outcome{State: flowapi.Cancelled, Error: "it was cancelled"})
+		return r, nil
+	})
+}
+
+// operate calls change with the newest record of a run while it holds term.mu, and commits what that has done.
+func (e *Engine) operate(ctx context.Context, n flowapi.Run, change func(*term, *Record) (*run, error)) error {
+	if err := n.Check(); err != nil {
+		return invalid(err)
+	}
+	t, err := e.awaitTerm(ctx)
+	if err != nil {
+		return err
+	}
+	var changed *run
+	t.mu.Lock()
+	rec, err := t.store.load(keyOf(n))
+	if r := t.runs[keyOf(n)]; r != nil && r.rec != nil {
+		rec = r.rec
+	}
+	switch {
+	case t.ctx.Err() != nil:
+		err = explain(cache.ErrNotMaster)
+	case err != nil:
+		err = explain(err)
+	case rec == nil:
+		err = unknown(keyOf(n))
+	default:
+		changed, err = change(t, rec)
+	}
+	t.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	return explain(t.commit(ctx, changed))
+}
+
+func refuse(key string, rec *Record, why string) error {
+	return apierror.New(admin.KindRefused, fmt.Sprintf("the run %q has the state %s: %s", key, rec.State, why), "")
+}
+
+// troubleAfter is for how long runs may lack a program or a commit before that is a problem.
+const troubleAfter = 15 * time.Second
+
+// Problems returns what keeps runs from going on, as findings with the code [admin.ProblemWorkflow].
+func (e *Engine) Problems() (all []admin.Finding) {
+	t := e.current()
+	if t == nil {
+		return nil
+	}
+	add := func(subject, format string, args ...any) {
+		all = append(all, admin.Finding{Code: admin.ProblemWorkflow, Of: subject, Text: fmt.Sprintf(format, args...)})
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if s := t.stalled.Load(); s != nil && len(t.runs) > 0 && time.Since(s.since) > troubleAfter {
+		add("", "runs of workflows wait, because their progress cannot be committed (%v): "+
+			"look at interlok-ha cache stats", s.err)
+	}
+	type count struct {
+		open, givenUp int
+		first         string
+	}
+	counts := map[string]count{}
+	for key, r := range t.runs {
+		c := counts[r.queue.name]
+		if !r.ended {
+			c.open++
+		} else if r.end == nil || r.end.outcome.State == flowapi.GivenUp {
+			if c.givenUp++; c.first == "" || key < c.first {
+				c.first = key
+			}
+		}
+		counts[r.queue.name] = c
+	}
+	for _, name := range slices.Sorted(maps.Keys(counts)) {
+		c, q := counts[name], t.queues[name]
+		if c.givenUp > 0 {
+			msg, _ := t.store.get(c.first)
+			add(name, "%d runs of the workflow %s were given up, such as %s: %.300s", c.givenUp, name, c.first, msg.Error)
+		}
+		if c.open > 0 && len(q.workers) == 0 && time.Since(q.served) > troubleAfter {
+			add(name+" has no program", "%d runs of the workflow %s wait, because no program on the master defines it: "+
+				"start one that does", c.open, name)
+		}
+	}
+	return all
+}

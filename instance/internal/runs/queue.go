@@ -1,0 +1,242 @@
+package runs
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+)
+
+// defaultConcurrency is how many runs of one workflow are in progress at once, unless its program says otherwise.
+const defaultConcurrency = 64
+
+// clockEvery is how often a waiting run looks at the clock, which timers ignore when it is set or the machine sleeps.
+const clockEvery = time.Minute
+
+// A run whose attempts are interrupted again and again may be what kills the process. Such suspects take turns, so
+// that the runs beside it are not given up with it. A turn ends when a step completes, or after turnOf.
+const (
+	suspectFrom = 2
+	maxCrashes  = 5
+)
+
+// turnOf returns how long the turn of a suspect lasts at most: 10 s, 100 s and 1000 s.
+func turnOf(crashes int) time.Duration {
+	turn := 10 * time.Second
+	for range crashes - suspectFrom {
+		turn *= 10
+	}
+	return turn
+}
+
+// queue has the runs of one workflow that wait for their turn. Suspects come first, and new runs last.
+type queue struct {
+	name                     string
+	suspects, resumed, fresh []*run
+	active                   int // attempts in progress
+
+	settings flowapi.Workflow // of the worker that has come last
+	workers  []*worker
+	served   time.Time // when the queue was made, or a worker last left
+	schedule schedule
+}
+
+func (q *queue) len() int { return len(q.suspects) + len(q.resumed) + len(q.fresh) }
+
+// worker is a call of Engine.Work.
+type worker struct {
+	leaving atomic.Bool
+	wake    chan struct{} // receives a value when tasks is no longer empty
+
+	// term.mu guards these fields.
+	tasks  []flowapi.Task
+	active int
+}
+
+func (w *worker) post(task flowapi.Task) {
+	w.tasks = append(w.tasks, task)
+	select {
+	case w.wake <- struct{}{}:
+	default:
+	}
+}
+
+func (t *term) queue(workflow string) *queue {
+	if t.queues[workflow] == nil {
+		t.queues[workflow] = &queue{name: workflow, served: time.Now()}
+	}
+	return t.queues[workflow]
+}
+
+// enqueue makes a run wait for its turn, from the time wake on.
+func (t *term) enqueue(r *run, resumed bool, wake int64) {
+	q := r.queue
+	switch wait := time.Until(time.UnixMilli(wake)); {
+	case wait > 0:
+		time.AfterFunc(min(wait, clockEvery), func() {
+			t.mu.Lock()
+			defer t.mu.Unlock()
+			if !r.ended && t.ctx.Err() == nil {
+				t.enqueue(r, true, wake)
+			}
+		})
+		return
+	case r.crashes >= suspectFrom:
+		q.suspects = append(q.suspects, r)
+	case resumed:
+		q.resumed = append(q.resumed, r)
+	default:
+		q.fresh = append(q.fresh, r)
+	}
+	t.dispatch(q)
+}
+
+// freeWorker returns the worker for the next attempt, or nil if none may begin.
+func (t *term) freeWorker(q *queue) (free *worker) {
+	if t.stopping() || q.active >= cmp.Or(q.settings.Concurrency, defaultConcurrency) {
+		return nil
+	}
+	for _, w := range q.workers {
+		if !w.leaving.Load() && (free == nil || w.active < free.active) {
+			free = w
+		}
+	}
+	return free
+}
+
+func (t *term) stopping() bool { return t.draining.Load() || t.ctx.Err() != nil }
+
+// dispatch begins as many attempts as may run.
+func (t *term) dispatch(q *queue) {
+	for w := t.freeWorker(q); w != nil; w = t.freeWorker(q) {
+		from := &q.fresh
+		if len(q.suspects) > 0 && t.suspectMayBegin() {
+			from = &q.suspects
+		} else if len(q.resumed) > 0 {
+			from = &q.resumed
+		}
+		if len(*from) == 0 {
+			return
+		}
+		r := (*from)[0]
+		(*from)[0] = nil
+		if *from = (*from)[1:]; !r.ended && t.load(r) {
+			t.begin(r, w)
+			_ = t.save(r) // the worker tries again before it sends the task
+		}
+	}
+}
+
+func (t *term) dispatchAll() {
+	for _, q := range t.queues {
+		t.dispatch(q)
+	}
+}
+
+func (t *term) suspectMayBegin() bool {
+	return t.suspect == nil || time.Since(t.suspect.began) > turnOf(t.suspect.run.crashes)
+}
+
+// Work passes the runs of the given workflows to send, until ctx or the term ends. Before a term it waits for one.
+func (e *Engine) Work(ctx context.Context, work flowapi.Work, send func(flowapi.Task) error) error {
+	if err := work.Check(); err != nil {
+		return invalid(err)
+	}
+	id, w := rand.Text(), &worker{wake: make(chan struct{}, 1)}
+	e.workers.Store(id, w)
+	defer e.workers.Delete(id)
+	if err := send(flowapi.Task{Type: flowapi.TaskReady, Attempt: id}); err != nil {
+		return err
+	}
+	t := e.current()
+	for ; t == nil; t = e.current() {
+		if !pause(ctx, pollEvery) {
+			return nil
+		}
+	}
+	t.join(w, work)
+	defer t.leave(w)
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-t.ctx.Done():
+			return nil
+		case <-w.wake:
+		}
+		if err := t.deliver(ctx, w, send); err != nil {
+			return explain(err)
+		}
+	}
+}
+
+// deliver sends the tasks of a worker, once their attempts are committed. It locks mu.
+func (t *term) deliver(ctx context.Context, w *worker, send func(flowapi.Task) error) error {
+	t.mu.Lock()
+	tasks := w.tasks
+	w.tasks = nil
+	t.mu.Unlock()
+	committed := false
+	for _, task := range tasks {
+		t.mu.Lock()
+		a := t.attempts[task.Attempt]
+		unsaved := a != nil && a.run.dirty
+		t.mu.Unlock()
+		if a == nil && task.Type == flowapi.TaskRun {
+			continue
+		}
+		if a != nil && (unsaved || !committed) {
+			if err := t.commit(ctx, a.run); err != nil {
+				return err
+			}
+			committed = true
+		}
+		if err := send(task); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// join adds a worker to the queues of its workflows. It locks mu.
+func (t *term) join(w *worker, work flowapi.Work) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, f := range work.Workflows {
+		q := t.queue(f.Name)
+		if f.Cron != q.settings.Cron || f.Zone != q.settings.Zone {
+			times, _ := f.Schedule() // Work has checked it
+			q.schedule = schedule{times: times}
+		}
+		q.settings = f
+		q.workers = append(q.workers, w)
+		t.dispatch(q)
+	}
+}
+
+// leave removes a worker, and returns its runs to their queues. It locks mu.
+func (t *term) leave(w *worker) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, q := range t.queues {
+		if i := slices.Index(q.workers, w); i >= 0 {
+			q.workers, q.served = slices.Delete(q.workers, i, i+1), time.Now()
+		}
+	}
+	for _, a := range t.attempts {
+		switch {
+		case a.worker != w:
+		case t.draining.Load(), w.leaving.Load(): // the program was stopped, so the run is not to blame
+			t.suspend(a)
+		default:
+			_ = t.save(a.run) // it keeps the steps that were in progress
+			t.release(a)
+			a.run.crashes++
+			t.enqueue(a.run, true, 0)
+		}
+	}
+}

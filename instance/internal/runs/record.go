@@ -1,0 +1,205 @@
+package runs
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/mirror"
+)
+
+// A run is stored as a [mirror.Message] with the id flow/WORKFLOW/ID. Its payload is lines of JSON: a Header, and
+// then the newest events of the run's journal. Older events move to pages, flow-part/N/WORKFLOW/ID, so that a step
+// costs the same however many came before it. A short run has no pages. The entries of a run are in flight, and so
+// safe from eviction, until it is done, has failed or was cancelled.
+const (
+	format     = 1
+	pageFrom   = 4 << 10   // events move to a page when they have more bytes than this
+	maxPage    = 512 << 10 // greatest size of a page in bytes
+	maxJournal = 16 << 20  // a run is given up when its journal has more bytes than this
+)
+
+// pageMark is the first line of a page.
+const pageMark = mirror.FlowMark + "1}\n"
+
+// Header is the state of a run. Times are milliseconds since 1970, by the clock of the instance that wrote them.
+type Header struct {
+	Format  int             `json:"flow"`
+	State   string          `json:"state"`
+	Created int64           `json:"created"`
+	Wake    int64           `json:"wake,omitempty"`    // the next attempt does not begin before this time
+	Open    bool            `json:"open,omitempty"`    // an attempt has begun and not ended
+	Crashes int             `json:"crashes,omitempty"` // attempts that were interrupted since a step last completed
+	Pages   int             `json:"pages,omitempty"`
+	Paged   int             `json:"paged,omitempty"` // bytes in all pages
+	Result  json.RawMessage `json:"result,omitempty"`
+}
+
+// The types of an Event. The event that ends a run has the run's state as its type, such as "done".
+const (
+	EventStarted     = "started"     // Value is the input
+	EventAttempt     = "attempt"     // the workflow's function is called on Instance; the next events happened there
+	EventCompleted   = "completed"   // Step has returned Value, or has slept
+	EventError       = "error"       // Step, or the function itself, has failed; it is tried again at Until
+	EventSleep       = "sleep"       // Step sleeps until Until
+	EventSuspended   = "suspended"   // the attempt has ended, to wait or for a hand-over
+	EventInterrupted = "interrupted" // the attempt has ended with its program or term; Step was in progress, if known
+	EventRetried     = "retried"     // somebody has resumed the run after its end
+)
+
+// Event is one line of the journal of a run.
+type Event struct {
+	Type      string          `json:"type"`
+	At        int64           `json:"at"`
+	Instance  string          `json:"on,omitempty"`
+	Step      string          `json:"step,omitempty"`   // NAME#n
+	TookUs    int64           `json:"tookUs,omitempty"` // for how many microseconds the step ran, up to At
+	Value     json.RawMessage `json:"value,omitempty"`
+	Error     string          `json:"error,omitempty"`
+	Permanent bool            `json:"permanent,omitempty"`
+	Until     int64           `json:"until,omitempty"`
+}
+
+// Record is a run as it is stored.
+type Record struct {
+	Header
+	Message mirror.Message // its State and Payload follow from the other fields
+	tail    []byte         // the events that are in no page
+}
+
+func keyOf(r flowapi.Run) string { return mirror.RunPrefix + r.Workflow + "/" + r.ID }
+
+func pageKey(runKey string, n int) string {
+	return fmt.Sprintf("%s%d/%s", mirror.PartPrefix, n, runKey[len(mirror.RunPrefix):])
+}
+
+// appendLine appends v as a line of JSON. All values in it have been checked, so it can be encoded.
+func appendLine(b []byte, v any) []byte {
+	buf := bytes.NewBuffer(b)
+	enc := json.NewEncoder(buf)
+	enc.SetEscapeHTML(false)
+	_ = enc.Encode(v)
+	return buf.Bytes()
+}
+
+// add appends an event that happens now.
+func (r *Record) add(e Event) {
+	e.At = time.Now().UnixMilli()
+	r.Message.Updated = e.At
+	r.tail = appendLine(r.tail, e)
+}
+
+// pinned reports whether the run may still go on, so that it must not be evicted.
+func (h *Header) pinned() bool { return h.State == flowapi.Running || h.State == flowapi.GivenUp }
+
+func (r *Record) outcome() flowapi.Outcome {
+	return flowapi.Outcome{State: r.State, Result: r.Result, Error: r.Message.Error}
+}
+
+// store reads and writes records in the default cache. It does not wait for slaves.
+type store struct {
+	named *cache.Named
+	get   func(id string) (mirror.Message, bool)
+}
+
+// load returns the record with this key, or nil if there is none.
+func (s store) load(key string) (*Record, error) {
+	msg, ok := s.get(key)
+	if !ok {
+		return nil, nil
+	}
+	line, tail, _ := bytes.Cut(msg.Payload, []byte("\n"))
+	r := &Record{Message: msg, tail: tail}
+	if !msg.Flow() || json.Unmarshal(line, &r.Header) != nil {
+		return nil, fmt.Errorf("the message %q is no run of a workflow; choose another id", key)
+	}
+	if r.Format != format {
+		return nil, fmt.Errorf("the run %q was stored by a later release; upgrade this instance", key)
+	}
+	r.Message.Payload = nil
+	return r, nil
+}
+
+// journal returns all events of a run. It fails if a page is missing, which eviction can cause after the run's end.
+func (s store) journal(r *Record) ([]Event, error) {
+	lines := make([]byte, 0, r.Paged+len(r.tail))
+	for n := 1; n <= r.Pages; n++ {
+		page, _ := s.get(pageKey(r.Message.ID, n))
+		lines = append(lines, bytes.TrimPrefix(page.Payload, []byte(pageMark))...)
+	}
+	if len(lines) != r.Paged {
+		return nil, fmt.Errorf("a part of the journal of %q is no longer in the cache", r.Message.ID)
+	}
+	var events []Event
+	for line := range bytes.Lines(append(lines, r.tail...)) {
+		var e Event
+		if err := json.Unmarshal(line, &e); err != nil {
+			return nil, fmt.Errorf("cannot read the journal of %q: %w", r.Message.ID, err)
+		}
+		events = append(events, e)
+	}
+	return events, nil
+}
+
+// save writes a record, and returns its position in the log.
+func (s store) save(r *Record) (cache.Pos, error) {
+	for len(r.tail) > pageFrom {
+		size := min(len(r.tail), maxPage)
+		page := mirror.Message{ID: pageKey(r.Message.ID, r.Pages+1), Payload: append([]byte(pageMark), r.tail[:size]...)}
+		if _, err := s.write(page, r.pinned()); err != nil && len(r.tail) > maxPage {
+			return cache.Pos{}, err
+		} else if err != nil {
+			break // a run goes on even if no further entry may be in flight
+		}
+		r.Pages++
+		r.Paged += size
+		r.tail = r.tail[size:]
+	}
+	msg := r.Message
+	msg.Payload = append(appendLine(nil, r.Header), r.tail...)
+	if r.State != flowapi.Running && r.State != flowapi.Done {
+		msg.State = mirror.Failed
+	} else {
+		msg.State = 0
+	}
+	return s.write(msg, r.pinned())
+}
+
+// write stores a message. One without a state is in flight if it is pinned, and otherwise done.
+func (s store) write(msg mirror.Message, pinned bool) (cache.Pos, error) {
+	switch {
+	case msg.State != 0:
+	case pinned:
+		msg.State = mirror.InFlight
+	default:
+		msg.State = mirror.Done
+	}
+	b, err := msg.MarshalBinary()
+	if err != nil {
+		return cache.Pos{}, err
+	}
+	return s.named.Write(context.Background(), msg.ID, b, pinned)
+}
+
+// pin protects a page from eviction, or ends that.
+func (s store) pin(key string, pinned bool) (err error) {
+	if page, ok := s.get(key); ok && page.Flow() {
+		page.State = 0
+		_, err = s.write(page, pinned)
+	}
+	return err
+}
+
+// pinPages calls pin for all pages of a run.
+func (s store) pinPages(key string, pages int, pinned bool) error {
+	for n := 1; n <= pages; n++ {
+		if err := s.pin(pageKey(key, n), pinned); err != nil {
+			return err
+		}
+	}
+	return nil
+}

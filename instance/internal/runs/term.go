@@ -1,0 +1,357 @@
+package runs
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/mirror"
+)
+
+const (
+	tickEvery = 100 * time.Millisecond // how often schedules are checked, and steps in progress are stored
+	scanEvery = 3 * time.Second        // how often the cache is searched for runs that came or went by other ways
+)
+
+// term has the unfinished runs while this instance is master. Its methods expect that the caller holds mu, unless
+// they say that they lock it.
+type term struct {
+	cfg      *Config
+	store    store
+	ctx      context.Context // ends with the term
+	cancel   context.CancelFunc
+	loaded   atomic.Bool // whether the inherited runs are known
+	draining atomic.Bool
+	stalled  atomic.Pointer[stall] // why commits fail; nil if the last one succeeded
+
+	mu       sync.Mutex      // guards the fields below, and all that they point to
+	runs     map[string]*run // by key
+	queues   map[string]*queue
+	attempts map[string]*attempt
+	suspect  *attempt // the one attempt that may be of a run which kills its process
+	spans    spans
+}
+
+// run is a run that has not ended, or was given up.
+type run struct {
+	key     string
+	queue   *queue
+	rec     *Record // nil if the cache has it and no attempt needs it, so that waiting runs take little memory
+	dirty   bool    // whether rec has changes that the cache lacks
+	crashes int     // as Header.Crashes will be at the next attempt
+	attempt *attempt
+	ended   bool
+	end     *end
+	span    span
+}
+
+// end is how a run has ended. Read the outcome once the channel is closed.
+type end struct {
+	committed chan struct{}
+	outcome   flowapi.Outcome
+}
+
+// stall is a period in which commits fail.
+type stall struct {
+	since time.Time
+	err   error
+}
+
+func newTerm(cfg *Config, s store) *term {
+	t := &term{
+		cfg:      cfg,
+		store:    s,
+		runs:     map[string]*run{},
+		queues:   map[string]*queue{},
+		attempts: map[string]*attempt{},
+		spans:    spans{profiler: cfg.Profiler},
+	}
+	t.ctx, t.cancel = context.WithCancel(context.Background())
+	return t
+}
+
+// run reads the inherited runs, and then does the periodic work until the term ends. It locks mu.
+func (t *term) run() {
+	t.scan()
+	t.loaded.Store(true)
+	for scanned := time.Now(); pause(t.ctx, tickEvery); {
+		t.tick()
+		if time.Since(scanned) > scanEvery {
+			t.scan()
+			scanned = time.Now()
+		}
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, a := range t.attempts {
+		t.release(a)
+	}
+	for _, r := range t.runs {
+		r.span.end("mastership has ended")
+	}
+	clear(t.runs)
+	clear(t.queues)
+}
+
+// tick locks mu.
+func (t *term) tick() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, a := range t.attempts {
+		_ = t.save(a.run) // the next commit tries again
+	}
+	for _, q := range t.queues {
+		t.startDue(q, time.Now())
+	}
+	t.dispatchAll()
+}
+
+// scan makes the known runs agree with the cache. Runs also arrive from the other side of a split and by an import,
+// and an operator can remove one. It locks mu.
+func (t *term) scan() {
+	stored := map[string]bool{}
+	var pages []string
+	for _, key := range t.store.named.InFlightKeys() {
+		key, _, _ = strings.Cut(key, "\x1f") // the cache adds a suffix if a map has an entry with the same key
+		if strings.HasPrefix(key, mirror.RunPrefix) {
+			stored[key] = true
+		} else if mirror.IsPart(key) {
+			pages = append(pages, key)
+		}
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for key, r := range t.runs {
+		if !stored[key] && r.rec == nil && r.attempt == nil {
+			if _, exists := t.store.get(key); !exists {
+				t.forget(r)
+			}
+		}
+		delete(stored, key)
+	}
+	t.adopt(stored)
+	for _, key := range pages { // a master can die between the end of a run and the release of its pages
+		_, name, _ := strings.Cut(key[len(mirror.PartPrefix):], "/")
+		if t.runs[mirror.RunPrefix+name] != nil || t.ctx.Err() != nil {
+			continue
+		}
+		if rec, err := t.store.load(mirror.RunPrefix + name); err == nil && (rec == nil || !rec.pinned()) {
+			_ = t.store.pin(key, false) // the next scan tries again
+		}
+	}
+}
+
+// adopt takes over the runs with these keys, the oldest first.
+func (t *term) adopt(keys map[string]bool) {
+	type found struct {
+		key string
+		Header
+	}
+	var all []found
+	for key := range keys {
+		if rec, _ := t.store.load(key); rec != nil && rec.pinned() {
+			all = append(all, found{key, rec.Header})
+		}
+	}
+	slices.SortFunc(all, func(a, b found) int { return cmp.Or(cmp.Compare(a.Created, b.Created), cmp.Compare(a.key, b.key)) })
+	for _, f := range all {
+		r := t.add(f.key)
+		if r.crashes = f.Crashes; f.Open {
+			r.crashes++
+		}
+		if r.ended = f.State == flowapi.GivenUp; !r.ended {
+			t.enqueue(r, f.Open || f.Wake > 0, f.Wake)
+		}
+	}
+}
+
+func (t *term) add(key string) *run {
+	workflow, _, _ := strings.Cut(key[len(mirror.RunPrefix):], "/")
+	r := &run{key: key, queue: t.queue(workflow)}
+	t.runs[key] = r
+	return r
+}
+
+// forget drops a run that the cache no longer has.
+func (t *term) forget(r *run) {
+	r.ended = true
+	r.span.end("the run was removed")
+	if delete(t.runs, r.key); r.end != nil && r.end.outcome.State == "" {
+		r.end.outcome = flowapi.Outcome{State: flowapi.Cancelled, Error: "it was removed from the cache"}
+		close(r.end.committed)
+	}
+}
+
+// start stores a new run. It does nothing if the run exists.
+func (t *term) start(n flowapi.Run) error {
+	key := keyOf(n)
+	if rec, err := t.store.load(key); rec != nil || err != nil {
+		return err
+	}
+	if old := t.runs[key]; old != nil && old.rec != nil {
+		return nil
+	} else if old != nil {
+		t.forget(old)
+	}
+	now := time.Now().UnixMilli()
+	r := t.add(key)
+	r.rec = &Record{
+		Header:  Header{Format: format, State: flowapi.Running, Created: now},
+		Message: mirror.Message{ID: key, Workflow: n.Workflow, Instance: t.cfg.Instance, Started: now},
+	}
+	t.record(r, Event{Type: EventStarted, Instance: t.cfg.Instance, Value: n.Input})
+	var first *attempt
+	if w := t.freeWorker(r.queue); w != nil && r.queue.len() == 0 { // one commit serves the start and the attempt
+		first = t.begin(r, w)
+	}
+	err := t.save(r)
+	switch {
+	case err != nil && first != nil:
+		t.release(first)
+		fallthrough
+	case err != nil:
+		t.forget(r)
+	case first == nil:
+		t.enqueue(r, false, 0)
+	}
+	return err
+}
+
+// record adds an event to the journal of a run whose record is loaded.
+func (t *term) record(r *run, e Event) {
+	r.rec.add(e)
+	r.dirty = true
+}
+
+// load makes sure that r.rec is set. A run that cannot be read any more is forgotten.
+func (t *term) load(r *run) bool {
+	if r.rec == nil {
+		r.rec, _ = t.store.load(r.key)
+	}
+	if r.rec == nil || !r.rec.pinned() && !r.dirty {
+		r.rec = nil
+		t.forget(r)
+	}
+	return r.rec != nil
+}
+
+// errLocal says that the settings keep the cache from replicating.
+var errLocal = errors.New("workflows need a cache that replicates puts and updates; allow both in its settings")
+
+// save writes the changes of a run to the cache, without waiting for slaves.
+func (t *term) save(r *run) error {
+	if t.ctx.Err() != nil {
+		return cache.ErrNotMaster
+	}
+	if r.dirty {
+		if spec := t.store.named.Spec(); spec.LocalPuts || spec.LocalUpdates {
+			return errLocal
+		}
+		if _, err := t.store.save(r.rec); err != nil {
+			return err
+		}
+	}
+	if r.dirty = false; r.attempt == nil {
+		r.rec = nil
+	}
+	return nil
+}
+
+// commit waits until all that was written so far is committed, together with the changes of r, which may be nil. It
+// tries until ctx or the term ends, because a result must not be dropped while slaves or memory are short. It locks mu.
+func (t *term) commit(ctx context.Context, r *run) error {
+	for {
+		var err error
+		if r != nil {
+			t.mu.Lock()
+			err = t.save(r)
+			t.mu.Unlock()
+		}
+		if err == nil {
+			err = t.cfg.Cache.HeldOrAlone(ctx, t.cfg.Cache.Pos())
+		}
+		if t.ctx.Err() != nil {
+			return cache.ErrNotMaster
+		}
+		if err == nil && t.cfg.Master() {
+			t.stalled.Store(nil)
+			return nil
+		}
+		if err == nil || ctx.Err() != nil {
+			err = cmp.Or(err, cache.ErrNotMaster)
+		} else {
+			t.stalled.CompareAndSwap(nil, &stall{time.Now(), err})
+		}
+		if !pause(ctx, pollEvery) {
+			return fmt.Errorf("%w (%v)", ctx.Err(), err) //nolint:errorlint // the last error is only a detail
+		}
+	}
+}
+
+// finish ends a run whose record is loaded. Its waiters learn of that once it is committed.
+func (t *term) finish(r *run, o flowapi.Outcome) *end {
+	if r.attempt != nil {
+		t.release(r.attempt)
+	}
+	rec := r.rec
+	rec.State, rec.Result, rec.Message.Error = o.State, o.Result, o.Error
+	rec.Open, rec.Wake = false, 0
+	t.record(r, Event{Type: o.State, Error: o.Error})
+	r.span.end(o.Error)
+	if o.State == flowapi.GivenUp {
+		t.cfg.Log.Warn().Str("run", r.key).Str("reason", o.Error).Msg("A run of a workflow was given up")
+	}
+	if r.end == nil || r.ended {
+		r.end = &end{committed: make(chan struct{})}
+	}
+	r.ended = true
+	e := r.end
+	e.outcome = o
+	_ = t.save(r) // commit tries again
+	go func() {
+		if t.commit(t.ctx, r) != nil {
+			return
+		}
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		if o.State != flowapi.GivenUp && t.runs[r.key] == r && t.ctx.Err() == nil {
+			delete(t.runs, r.key)
+			_ = t.store.pinPages(r.key, rec.Pages, false) // the next scan tries again
+		}
+		close(e.committed)
+	}()
+	return e
+}
+
+// endOf returns the end of a run, which may lie in the future. It returns nil if t is nil, or only the cache can
+// answer. It locks mu.
+func (t *term) endOf(key string) *end {
+	if t == nil {
+		return nil
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	r := t.runs[key]
+	if r == nil {
+		return nil
+	}
+	if r.end == nil && !r.ended {
+		r.end = &end{committed: make(chan struct{})}
+	}
+	return r.end
+}
+
+// busy reports whether an attempt is in progress. It locks mu.
+func (t *term) busy() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.attempts) > 0
+}

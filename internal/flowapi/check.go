@@ -1,0 +1,149 @@
+package flowapi
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/robfig/cron/v3"
+)
+
+// Limits of names, in bytes. Together they fit into a key of the cache.
+const (
+	maxName = 200
+	maxID   = 700
+)
+
+func checkText(what, text string, most int) error {
+	if text == "" || len(text) > most || !utf8.ValidString(text) || strings.ContainsFunc(text, unicode.IsControl) {
+		return fmt.Errorf("%s %.64q must be 1 to %d bytes of UTF-8 without control characters", what, text, most)
+	}
+	return nil
+}
+
+func checkWorkflowName(name string) error {
+	if strings.Contains(name, "/") {
+		return fmt.Errorf("the workflow's name %.64q must not contain a slash", name)
+	}
+	return checkText("the workflow's name", name, maxName)
+}
+
+// CheckStepName returns an error if a step cannot have this name.
+func CheckStepName(name string) error { return checkText("the step's name", name, maxName) }
+
+// CheckSize returns an error if an input or a result is too large.
+func CheckSize(what string, value []byte) error {
+	if len(value) > MaxValue {
+		return fmt.Errorf("%s has %d bytes as JSON, and the limit is %d; store it elsewhere, and pass a reference",
+			what, len(value), MaxValue)
+	}
+	return nil
+}
+
+// Check returns an error if the name or the id is not valid.
+func (r Run) Check() error {
+	return cmp.Or(checkWorkflowName(r.Workflow), checkText("the id", r.ID, maxID))
+}
+
+// Check returns an error if a setting is not valid.
+func (r Retry) Check() error {
+	if r.Attempts < 0 || r.BackoffMs < 0 {
+		return errors.New("the attempts and the back-off must not be negative")
+	}
+	return nil
+}
+
+// Check returns an error that lists the settings which are not valid.
+func (w Work) Check() error {
+	var faults []error
+	if len(w.Workflows) == 0 {
+		return errors.New("no workflow is defined")
+	}
+	seen := map[string]bool{}
+	for _, f := range w.Workflows {
+		_, badSchedule := f.Schedule()
+		err := cmp.Or(checkWorkflowName(f.Name), f.Retry.Check(), badSchedule)
+		if f.Concurrency < 0 {
+			err = errors.New("the concurrency must not be negative")
+		}
+		if seen[f.Name] {
+			err = errors.New("it is defined twice; give each workflow its own name")
+		}
+		if seen[f.Name] = true; err != nil {
+			faults = append(faults, fmt.Errorf("workflow %.64q: %w", f.Name, err))
+		}
+	}
+	return errors.Join(faults...)
+}
+
+// Schedule is a cron expression in a time zone.
+type Schedule struct {
+	spec *cron.SpecSchedule
+	zone *time.Location
+}
+
+// Schedule parses the schedule of a workflow. It returns nil if there is none.
+func (w Workflow) Schedule() (*Schedule, error) {
+	if w.Cron == "" && w.Zone == "" {
+		return nil, nil
+	}
+	zone, err := time.LoadLocation(w.Zone)
+	if err != nil || w.Zone == "" || w.Zone == "Local" { // the machines may differ in their local zone
+		return nil, fmt.Errorf("the time zone %.64q is not known here; write a name such as UTC or Europe/Berlin, "+
+			"and install tzdata", w.Zone)
+	}
+	const fields = cron.SecondOptional | cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.Descriptor
+	var parsed cron.Schedule
+	if err = errors.New("the time zone is given separately"); !strings.Contains(w.Cron, "=") {
+		parsed, err = cron.NewParser(fields).Parse(w.Cron)
+	}
+	spec, ok := parsed.(*cron.SpecSchedule)
+	switch {
+	case err != nil:
+	case !ok:
+		err = errors.New("an interval has no fixed due times")
+	case spec.Next(time.Date(2024, 1, 1, 0, 0, 0, 0, time.UTC)).IsZero():
+		err = errors.New("it is never due")
+	}
+	if err != nil {
+		return nil, fmt.Errorf(`the cron expression %.64q is not valid: %w; write for example "30 2 * * *"`, w.Cron, err)
+	}
+	return &Schedule{spec, zone}, nil
+}
+
+// Next returns the first due time behind the given one, or the zero time if there is none within five years.
+//
+// When the clocks change, a schedule for every hour keeps its pace. Any other is due once for each of its times of
+// day, even if that time is skipped or occurs twice.
+func (s *Schedule) Next(after time.Time) time.Time {
+	const everyHour = 1<<24 - 1
+	_, offset := after.In(s.zone).Zone()
+	wall := after.In(time.FixedZone("", offset))
+	if due := s.spec.Next(wall); s.spec.Hour&everyHour == everyHour && due.Sub(after) <= time.Hour {
+		return due
+	}
+	// Begin earlier, because a time that is skipped or occurs twice is due after the clocks have shown a later one.
+	for wall = s.spec.Next(wall.Add(-2 * time.Hour)); !wall.IsZero(); wall = s.spec.Next(wall) {
+		if due := s.instant(wall); due.After(after) {
+			return due
+		}
+	}
+	return time.Time{}
+}
+
+// instant returns when the clocks of the zone show the same as wall. For a time that is skipped, it is the moment at
+// which they would have shown it.
+func (s *Schedule) instant(wall time.Time) time.Time {
+	year, month, day := wall.Date()
+	hour, minute, second := wall.Clock()
+	at := time.Date(year, month, day, hour, minute, second, 0, s.zone)
+	if at.Hour() == hour && at.Minute() == minute {
+		return at
+	}
+	_, before := at.Add(-24 * time.Hour).Zone()
+	return time.Date(year, month, day, hour, minute, second, 0, time.FixedZone("", before))
+}

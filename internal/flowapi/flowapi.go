@@ -1,0 +1,124 @@
+// Package flowapi is the protocol between the engine of workflows, which is a part of each instance, and the programs
+// that define them. Package flow calls an [Engine] directly or over the socket, and the Python package sends the same
+// types as JSON. docs/workflows.md describes it for other languages.
+//
+// The engine decides everything: what runs when, what is retried, and what is given up. A program only calls its
+// functions, and reports their results.
+package flowapi
+
+import (
+	"context"
+	"encoding/json"
+)
+
+// MaxValue is the greatest size of an input or a result as JSON, in bytes.
+const MaxValue = 256 << 10
+
+// MaxError is the greatest size of an error's text, in bytes. A longer one is cut.
+const MaxError = 4 << 10
+
+// Engine stores the runs of workflows, and passes them to programs. It is safe for concurrent use.
+type Engine interface {
+	// Start returns once the run is committed. It does nothing else if the run exists.
+	Start(ctx context.Context, r Run) error
+	// Wait returns the state of a run, once it has ended or ctx has.
+	Wait(ctx context.Context, r Run) (Outcome, error)
+	// Work calls send for each task, until ctx or the term ends. The attempts that have not ended by then count as
+	// interrupted. It may be called before the term begins.
+	Work(ctx context.Context, w Work, send func(Task) error) error
+	// Report records the progress of an attempt, and returns once that is committed. It can be repeated.
+	Report(ctx context.Context, r Report) (Answer, error)
+}
+
+// Run names a run of a workflow. Only Start reads the input.
+type Run struct {
+	Workflow string          `json:"workflow"`
+	ID       string          `json:"id"`
+	Input    json.RawMessage `json:"input,omitempty"`
+}
+
+// The states of a run.
+const (
+	Running   = "running"   // it has not ended; it may be waiting for its turn, or for a time
+	Done      = "done"      // its function has returned a result
+	Failed    = "failed"    // its function has returned a permanent error
+	GivenUp   = "given-up"  // it cannot go on until somebody retries it
+	Cancelled = "cancelled" // somebody has ended it
+)
+
+// Outcome is the state of a run or a step, with its result or error.
+type Outcome struct {
+	State  string          `json:"state"`
+	Result json.RawMessage `json:"result,omitempty"`
+	Error  string          `json:"error,omitempty"`
+}
+
+// Work lists the workflows that a program defines.
+type Work struct {
+	Workflows []Workflow `json:"workflows"`
+}
+
+// Workflow has the settings of a workflow. A zero stands for the default.
+type Workflow struct {
+	Name        string `json:"name"`
+	Concurrency int    `json:"concurrency,omitempty"`
+	Retry
+	// Cron and Zone are the schedule. Each run of it has its due time as id and as input.
+	Cron string `json:"cron,omitempty"`
+	Zone string `json:"zone,omitempty"`
+}
+
+// Retry says how often a step is tried, and how long the first pause between two tries is.
+type Retry struct {
+	Attempts  int   `json:"attempts,omitempty"`
+	BackoffMs int64 `json:"backoffMs,omitempty"`
+}
+
+// The types of a Task.
+const (
+	TaskReady  = "ready"  // the first task: the workflows are accepted; its Attempt is for OpLeave
+	TaskRun    = "run"    // call the function of a workflow
+	TaskCancel = "cancel" // the run of this attempt was cancelled
+)
+
+// Task is what the engine requests of a program.
+type Task struct {
+	Type     string          `json:"type"`
+	Attempt  string          `json:"attempt,omitempty"` // identifies this call of the function in reports
+	Workflow string          `json:"workflow,omitempty"`
+	ID       string          `json:"id,omitempty"`
+	Input    json.RawMessage `json:"input,omitempty"`
+	// Steps has the steps that are done, or have failed permanently. The n-th call of a step is NAME#n.
+	Steps map[string]Outcome `json:"steps,omitempty"`
+}
+
+// The types of a Report. Without a step, OpComplete and OpFail are about the workflow's function, and end the attempt.
+const (
+	OpBegin    = "begin"    // a step is about to run
+	OpComplete = "complete" // it has returned a result
+	OpFail     = "fail"     // it has returned an error
+	OpSleep    = "sleep"    // the run waits for Report.Ms
+	OpSuspend  = "suspend"  // the function has returned early, and is to be called again; ends the attempt
+	OpGiveUp   = "give-up"  // the code does not fit the run; ends the attempt
+	OpLeave    = "leave"    // the program is stopping; only its attempts in progress go on
+)
+
+// Report is the progress of an attempt.
+type Report struct {
+	Attempt   string          `json:"attempt"`
+	Op        string          `json:"op"`
+	Step      string          `json:"step,omitempty"` // NAME#n
+	Result    json.RawMessage `json:"result,omitempty"`
+	Error     string          `json:"error,omitempty"`
+	Permanent bool            `json:"permanent,omitempty"`
+	Ms        int64           `json:"ms,omitempty"`
+	Retry                     // for OpFail: overrides the settings of the workflow
+}
+
+// Answer is the answer to a Report.
+type Answer struct {
+	// Proceed is false if the function has to return without beginning another step, and then report OpSuspend.
+	Proceed bool `json:"proceed"`
+	// Key is the idempotency key of the step that may begin.
+	Key string `json:"key,omitempty"`
+}
