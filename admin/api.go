@@ -138,7 +138,7 @@ func (a *api) routes() []route {
 	} { // some load balancers send probes as OPTIONS requests
 		all = append(all, route{"GET", path, a.probe(check)}, route{"OPTIONS", path, a.probe(check)})
 	}
-	return all
+	return append(all, a.flowRoutes()...)
 }
 
 func (a *api) status(http.ResponseWriter, *http.Request) (any, error) {

@@ -80,5 +80,6 @@ func (p *CommandPort) restrict(next http.Handler) http.Handler {
 
 // changesOnlyData reports whether a request to this path can change only entries and messages.
 func changesOnlyData(path string) bool {
-	return path == "/v1/steps" || path == "/v1/cache" || strings.HasPrefix(path, "/v1/cache/")
+	messages := path == "/v1/steps" || strings.HasPrefix(path, flowPrefix)
+	return messages || path == "/v1/cache" || strings.HasPrefix(path, "/v1/cache/")
 }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
@@ -116,6 +117,26 @@ var operations = []operation{
 		answers: map[int]any{200: CachePage{}}, tries: []try{{"/v1/in-flight", "", 200}, {"/v1/in-flight?state=done", "", 400}}},
 	{path: "/v1/steps", methods: "POST", summary: "What a workload does with its messages: one step or an array of them. 429 with Retry-After: no room now", params: []string{"timeoutMs"}, body: []Step{},
 		answers: map[int]any{200: StepsAnswer{}}, tries: []try{{"/v1/steps", oneStep, 200}, {"/v1/steps", "[" + oneStep + "]", 200}, {"/v1/steps", "{}", 400}}},
+	{
+		path: flowStart, methods: "POST", summary: "Start a run of a workflow unless it exists, and wait for the commit",
+		params: []string{"timeoutMs"}, body: flowapi.Run{}, answers: map[int]any{200: flowapi.Run{}},
+		tries: []try{{flowStart, `{"workflow":"w","id":"1","input":[1]}`, 200}, {flowStart, `{"x":1}`, 400}},
+	},
+	{
+		path: flowWait, methods: "POST", summary: "The state of a run, once it has ended or the time is over",
+		params: []string{"timeoutMs"}, body: flowapi.Run{}, answers: map[int]any{200: flowapi.Outcome{}},
+		tries: []try{{flowWait, `{"workflow":"w","id":"1"}`, 200}, {flowWait, `{}{}`, 400}},
+	},
+	{
+		path: flowWork, methods: "POST", summary: "Tasks for a program that defines these workflows, one a line",
+		body: flowapi.Work{}, answers: map[int]any{200: flowapi.Task{}}, kind: ndjson,
+		tries: []try{{flowWork, `{"workflows":[{"name":"w"}]}`, 200}},
+	},
+	{
+		path: flowReport, methods: "POST", summary: "Record the progress of an attempt, and wait for the commit",
+		body: flowapi.Report{}, answers: map[int]any{200: flowapi.Answer{}},
+		tries: []try{{flowReport, `{"attempt":"a","op":"begin","step":"s#1"}`, 200}},
+	},
 	{path: "/v1/switchover", methods: "POST", summary: "Hand mastership over, and wait for the new master", body: switchoverBody{},
 		answers: map[int]any{200: switchoverAnswer{}}, tries: []try{{"/v1/switchover", `{"to":"b","timeoutMs":5000}`, 200}, {"/v1/switchover", "", 200}, {"/v1/switchover", "[]", 400}}},
 	{path: "/v1/drain", methods: "POST", summary: "Give the role up and stay out until resume", body: forceBody{}, answers: map[int]any{200: Status{}}, tries: []try{{"/v1/drain", `{"force":true}`, 200}}},
@@ -164,6 +185,8 @@ func (all schemas) of(t reflect.Type) object {
 	switch t {
 	case reflect.TypeFor[Time]():
 		return object{"type": "string", "format": "date-time"}
+	case reflect.TypeFor[json.RawMessage]():
+		return object{"description": "any JSON value"}
 	case reflect.TypeFor[anyBytes]():
 		return object{"type": "string", "format": "binary"}
 	case reflect.TypeFor[metricsText]():
@@ -420,7 +443,7 @@ func TestOpenAPIAnswers(t *testing.T) {
 				if op.kind == ndjson {
 					cancel() // it would go on
 				}
-				newAPI(Config{Node: fullNode(), Caches: fullCaches(t), Steps: &fakeSteps{}}, nil).ServeHTTP(w, r)
+				newAPI(Config{Node: fullNode(), Caches: fullCaches(t), Steps: &fakeSteps{}, Flows: fakeFlows{}}, nil).ServeHTTP(w, r)
 				cancel()
 				name := method + " " + try.target
 				if !own {

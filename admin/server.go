@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
 // Limits of the API's servers.
@@ -34,6 +36,8 @@ type Config struct {
 	Caches Caches
 	// Steps records the steps from POST /v1/steps. It is nil if the instance accepts none.
 	Steps Steps
+	// Flows runs the workflows of /v1/flow/. It may be nil.
+	Flows flowapi.Engine
 	// SocketPath is the path of the Unix socket. The server creates its folder if necessary.
 	SocketPath string
 	// TCP contains the settings of the API over TCP. If it is nil, only the Unix socket is served.

@@ -58,11 +58,12 @@ func (n *Node) openAPI() (err error) {
 		Terms:    func() []admin.Term { return n.history.View().Terms },
 		Log:      n.o.Log,
 	})
-	caches := cacheapi.Config{Cache: n.cache, Status: n.Status, Loss: n.feed.Loss, Runs: n.mirror.Runs}
+	caches := cacheapi.Config{Cache: n.cache, Status: n.Status, Loss: n.feed.Loss, Runs: n.processes}
 	cfg := admin.Config{
 		Node:       api{n, n.control},
 		Caches:     cacheapi.New(caches),
 		Steps:      n.steps,
+		Flows:      n.runs,
 		SocketPath: n.o.SocketPath,
 		Command:    n.port,
 		Metrics:    n.writeMetrics,

@@ -89,6 +89,7 @@ func (n *Node) survey(caches cache.Status) diagnose.Survey {
 		SetAside:        n.cache.SetAside(),
 		MemoryUsed:      total - released,
 		MemoryLimit:     uint64(cache.MemoryLimit()),
+		Workflows:       n.runs.Problems(),
 		CertificateEnds: n.admin.CertificateEnds(),
 	}
 	if n.command != nil {

@@ -147,6 +147,7 @@ func (n *Node) workStopped() {
 		deadline := time.Now().Add(flushTime)
 		// Do not wait longer for steps.Forget, because a slow plugin can block it.
 		async.Within(new(async.Queue).Post(n.steps.Forget), flushTime)
+		n.runs.Close(flushTime)
 		n.flushHooks(deadline)
 		n.floating.Release()
 		n.manager.WorkStopped()

@@ -119,6 +119,9 @@ groups:
             {{- else if eq $labels.code "in-flight" -}}
             Hardly any more messages may be in flight, or nobody works on messages that another master began during a split.
             Finish what `interlok-ha cache in-flight` lists, or raise `failover.cache.max.in.flight`.
+            {{- else if eq $labels.code "workflow" -}}
+            Runs of a workflow do not go on: they were given up, no program defines their workflow, or their progress cannot be committed.
+            Mend the cause that the text names. A run that was given up stays until it is retried or removed.
             {{- else if eq $labels.code "producer-waits" -}}
             No producer has got its fence for a lease period, so nothing is published.
             Start a slave, or see in `interlok-ha cache stats` why none is in sync.

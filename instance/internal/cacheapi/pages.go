@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
 // listingLife is for how long the sorted keys serve the further pages of a listing.
@@ -29,7 +30,7 @@ type listing struct {
 func (l *listings) walk(name string, n *cache.Named, after string, visit func(*cache.Entry) bool) {
 	list := l.take(name, after)
 	if list == nil {
-		list = &listing{keys: n.InFlightKeys(), sorted: time.Now()}
+		list = &listing{keys: slices.DeleteFunc(n.InFlightKeys(), mirror.IsPart), sorted: time.Now()}
 		slices.Sort(list.keys)
 	}
 	from, _ := slices.BinarySearch(list.keys, after+"\x00")

@@ -54,6 +54,7 @@ func inFlight(f *Facts, l *findings) {
 			"interlok-ha cache in-flight lists them; make the service read that list again, "+
 			"for example by a switchover",
 		f.Abandoned)
+	*l = append(*l, f.Workflows...)
 }
 
 func memory(f *Facts, l *findings) {

@@ -84,8 +84,9 @@ type Survey struct {
 
 	Terms []admin.Term // the terms that this instance has seen, the newest last
 
-	Abandoned int      // number of diverged messages in flight that nobody works on
-	SetAside  []string // files with entries of the cache that could not be loaded
+	Workflows []admin.Finding // what keeps runs of workflows from going on
+	Abandoned int             // number of diverged messages in flight that nobody works on
+	SetAside  []string        // files with entries of the cache that could not be loaded
 
 	MemoryUsed, MemoryLimit uint64 // of this process, in bytes
 	CertificateEnds         time.Time

@@ -268,6 +268,9 @@ var problemCases = []struct {
 	},
 	{"94 in flight", asMaster, func(f *Facts) { f.Cache.Caches = []cache.NamedStatus{{InFlight: 94}} }, "", ""},
 	{"diverged", asMaster, func(f *Facts) { f.Abandoned = 2 }, "in-flight diverged", "(2 of them)"},
+	{"given up", asMaster, func(f *Facts) {
+		f.Workflows = []admin.Finding{{Code: admin.ProblemWorkflow, Of: "orders", Text: "2 runs were given up"}}
+	}, "workflow orders", "given up"},
 	{"13 days left", nil, func(f *Facts) { f.CertificateEnds = f.Now.AddDate(0, 0, 13) }, "certificate", "2030-01-14"},
 	{"16 days left", nil, func(f *Facts) { f.CertificateEnds = f.Now.AddDate(0, 0, 16) }, "", ""},
 	{

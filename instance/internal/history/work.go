@@ -3,6 +3,7 @@ package history
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
@@ -22,7 +23,7 @@ const (
 // calls it before it starts its work.
 func (h *History) RecordLeftovers(c *cache.Cache) {
 	messages, _ := c.Named(cache.DefaultName) // the default cache always exists
-	ids := messages.InFlightKeys()
+	ids := slices.DeleteFunc(messages.InFlightKeys(), mirror.IsPart)
 	h.recordInFlight(len(ids), ids)
 }
 

@@ -1,0 +1,97 @@
+package admin
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+)
+
+// The routes of workflows. docs/workflows.md describes them.
+const (
+	flowPrefix = "/v1/flow/"
+	flowStart  = flowPrefix + "start"
+	flowWait   = flowPrefix + "wait"
+	flowWork   = flowPrefix + "work"
+	flowReport = flowPrefix + "report"
+)
+
+// maxRunWaits limits the requests that wait for the end of a run, so that connections remain for its steps.
+const maxRunWaits = 128
+
+// flowRoutes returns the routes of workflows. Reports have no limit, because those that wait could block the others.
+func (a *api) flowRoutes() []route {
+	return []route{
+		{"POST", flowStart, a.waits.limit(flowHandler(a, a.startRun))},
+		{"POST", flowWait, newSemaphore(maxRunWaits, KindBusy).limit(flowHandler(a, a.waitForRun))},
+		{"POST", flowWork, a.streams.limit(flowHandler(a, a.work))},
+		{"POST", flowReport, flowHandler(a, a.reportAttempt)},
+	}
+}
+
+// flowCall is a request with its decoded body.
+type flowCall[T any] struct {
+	w    http.ResponseWriter
+	r    *http.Request
+	ctx  context.Context // ends after the request's timeoutMs
+	body T
+}
+
+func flowHandler[T any](a *api, serve func(flowCall[T]) (any, error)) handler {
+	return func(w http.ResponseWriter, r *http.Request) (any, error) {
+		if a.Flows == nil {
+			return nil, &Error{Kind: KindUnknown, Detail: "this instance runs no workflows"}
+		}
+		timeout, b, err := readWriteRequest(w, r, new(flag.FlagSet), maxStepsBody)
+		if err != nil {
+			return nil, err
+		}
+		c := flowCall[T]{w: w, r: r}
+		dec := json.NewDecoder(bytes.NewReader(b))
+		dec.DisallowUnknownFields()
+		if err := dec.Decode(&c.body); err != nil || !json.Valid(b) || !bytes.Equal(b, bytes.ToValidUTF8(b, nil)) {
+			detail := "it must be one object, in UTF-8"
+			if err != nil {
+				detail = strings.TrimPrefix(err.Error(), "json: ")
+			}
+			return nil, usage(fmt.Sprintf("the body is not the JSON expected here: %s", detail), "")
+		}
+		var cancel context.CancelFunc
+		c.ctx, cancel = context.WithTimeout(r.Context(), timeout)
+		defer cancel()
+		return serve(c)
+	}
+}
+
+func (a *api) startRun(c flowCall[flowapi.Run]) (any, error) {
+	return flowapi.Run{Workflow: c.body.Workflow, ID: c.body.ID}, a.Flows.Start(c.ctx, c.body)
+}
+
+func (a *api) waitForRun(c flowCall[flowapi.Run]) (any, error) { return a.Flows.Wait(c.ctx, c.body) }
+
+func (a *api) reportAttempt(c flowCall[flowapi.Report]) (any, error) {
+	return a.Flows.Report(c.r.Context(), c.body)
+}
+
+// work streams the tasks of a program. When it hangs up, its attempts count as interrupted.
+func (a *api) work(c flowCall[flowapi.Work]) (any, error) {
+	var out *jsonStream
+	err := a.Flows.Work(c.r.Context(), c.body, func(t flowapi.Task) error {
+		if out == nil {
+			out = newJSONStream(c.w, c.r)
+		}
+		if !out.write(t.Type, t) || !out.flush() {
+			return context.Canceled
+		}
+		return nil
+	})
+	if out != nil { // the end of the stream is all that can still be sent
+		return nil, nil
+	}
+	return nil, err
+}

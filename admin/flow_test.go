@@ -1,0 +1,24 @@
+package admin
+
+import (
+	"context"
+
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+)
+
+// fakeFlows agrees to everything. The conformance tests of package flow try the routes with the real engine.
+type fakeFlows struct{}
+
+func (fakeFlows) Start(context.Context, flowapi.Run) error { return nil }
+
+func (fakeFlows) Wait(context.Context, flowapi.Run) (flowapi.Outcome, error) {
+	return flowapi.Outcome{State: flowapi.Done, Result: []byte("[1]")}, nil
+}
+
+func (fakeFlows) Work(_ context.Context, _ flowapi.Work, send func(flowapi.Task) error) error {
+	return send(flowapi.Task{Type: flowapi.TaskReady, Attempt: "a"})
+}
+
+func (fakeFlows) Report(context.Context, flowapi.Report) (flowapi.Answer, error) {
+	return flowapi.Answer{Proceed: true, Key: "w/1/s#1"}, nil
+}

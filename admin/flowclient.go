@@ -1,0 +1,122 @@
+package admin
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+)
+
+// FlowClient is the engine of an instance's workflows, reached over its socket. It is for package flow. Unlike a
+// [Client] it keeps connections open, because each step needs two requests.
+type FlowClient struct {
+	path string
+	http http.Client
+}
+
+// NewFlowClient returns a client for the socket at path. It does not connect yet.
+func NewFlowClient(path string) *FlowClient {
+	return &FlowClient{path: path, http: http.Client{Transport: &http.Transport{
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "unix", path)
+		},
+		MaxIdleConnsPerHost: 64,
+		IdleConnTimeout:     idleTimeout / 2,
+	}}}
+}
+
+// CloseIdleConnections closes the connections that no call uses.
+func (c *FlowClient) CloseIdleConnections() { c.http.CloseIdleConnections() }
+
+// Start stores a run unless it exists, and returns once it is committed.
+func (c *FlowClient) Start(ctx context.Context, r flowapi.Run) error {
+	return c.post(ctx, flowStart+"?timeoutMs=30000", r, func(d *json.Decoder) error { return d.Decode(&r) })
+}
+
+// Wait returns the state of a run once it has ended, or after some seconds.
+func (c *FlowClient) Wait(ctx context.Context, r flowapi.Run) (o flowapi.Outcome, err error) {
+	err = c.post(ctx, flowWait, r, func(d *json.Decoder) error { return d.Decode(&o) })
+	return o, err
+}
+
+// Report records the progress of an attempt. It repeats the request until the instance answers or ctx ends.
+func (c *FlowClient) Report(ctx context.Context, r flowapi.Report) (a flowapi.Answer, err error) {
+	for {
+		err = c.post(ctx, flowReport, r, func(d *json.Decoder) error { return d.Decode(&a) })
+		if KindOf(err) != KindNotReached || !retryPause(ctx) {
+			return a, err
+		}
+	}
+}
+
+// Work calls send for each task, until ctx or the term ends.
+func (c *FlowClient) Work(ctx context.Context, w flowapi.Work, send func(flowapi.Task) error) error {
+	return c.post(ctx, flowWork, w, func(d *json.Decoder) error {
+		for {
+			var t flowapi.Task
+			if err := d.Decode(&t); errors.Is(err, io.EOF) {
+				return nil
+			} else if err != nil {
+				return err
+			}
+			if err := send(t); err != nil {
+				return err
+			}
+		}
+	})
+}
+
+// retryPause waits before a request is repeated, and reports whether ctx is still alive.
+func retryPause(ctx context.Context) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(50 * time.Millisecond):
+		return true
+	}
+}
+
+// post sends a request, and passes the body of the response to read. It repeats the request while the instance is busy.
+func (c *FlowClient) post(ctx context.Context, path string, body any, read func(*json.Decoder) error) error {
+	var b bytes.Buffer
+	enc := json.NewEncoder(&b)
+	enc.SetEscapeHTML(false) // escapes would count towards the limits of size
+	if err := enc.Encode(body); err != nil {
+		return fmt.Errorf("cannot build the request: %w", err)
+	}
+	for {
+		err := c.postOnce(ctx, path, b.Bytes(), read)
+		if KindOf(err) != KindBusy || !retryPause(ctx) {
+			return err
+		}
+	}
+}
+
+func (c *FlowClient) postOnce(ctx context.Context, path string, body []byte, read func(*json.Decoder) error) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://instance"+path, bytes.NewReader(body))
+	if err != nil {
+		return fmt.Errorf("cannot build the request: %w", err)
+	}
+	resp, err := c.http.Do(req)
+	if err == nil {
+		defer resp.Body.Close()
+		dec := json.NewDecoder(resp.Body)
+		if resp.StatusCode != http.StatusOK {
+			p := Problem{Kind: KindInternal, Detail: "the instance answered " + resp.Status}
+			_ = dec.Decode(&p) // without a body the status has to do
+			return &Error{Kind: p.Kind, Detail: p.Detail, Mend: p.Mend}
+		}
+		if err = read(dec); err == nil {
+			_, _ = io.Copy(io.Discard, resp.Body) // lets the connection serve the next request
+			return nil
+		}
+	}
+	return &Error{Kind: KindNotReached, Detail: fmt.Sprintf("no answer on %s: %v", c.path, cause(err)), Err: err}
+}

@@ -1,0 +1,27 @@
+package instance
+
+import (
+	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
+	"github.com/interlok-ha/interlok-ha/instance/internal/runs"
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+)
+
+// openRuns creates the engine of workflows.
+func (n *Node) openRuns() (err error) {
+	n.runs, err = runs.New(runs.Config{
+		Cache:    n.cache,
+		Get:      n.mirror.Get,
+		Profiler: n.profiler,
+		Instance: n.s.Name,
+		Master:   func() bool { return n.manager.Guard().Open() },
+		Other:    func() string { return roles.Followed(n.view()).Name },
+		Log:      n.o.Log,
+	})
+	return err
+}
+
+// processes reports whether the hooks or the engine of workflows are working on a message.
+func (n *Node) processes(id string) bool { return n.mirror.Runs(id) || n.runs.Runs(id) }
+
+// Flows returns the engine of workflows, and a function that reports whether it is the master's. It is for package ha.
+func (n *Node) Flows() (engine flowapi.Engine, leads func() bool) { return n.runs, n.runs.Leads }
