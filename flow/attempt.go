@@ -1,0 +1,216 @@
+package flow
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"runtime/debug"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+)
+
+// replayWait is how long a new step waits until parallel parts of its workflow have reached the steps that completed
+// in earlier attempts. If they do not, the code has changed.
+const replayWait = 5 * time.Second
+
+// attempt is one call of a workflow's function.
+type attempt struct {
+	task   flowapi.Task // its Steps are those that the function has not reached yet; guarded by mu
+	engine flowapi.Engine
+	ctx    context.Context // ends with mastership, or when the run is cancelled
+	drain  context.Context // ends when no further step may begin
+
+	failedForGood atomic.Bool    // whether a step has returned a permanent error
+	replayed      chan struct{}  // closed once task.Steps is empty
+	inProgress    sync.WaitGroup // the steps that have entered; call Add only with mu held
+
+	mu        sync.Mutex      // guards the fields below
+	calls     map[string]int  // how many steps of each name have entered
+	open      map[string]bool // names of the steps in progress
+	suspended bool
+	misfit    string // why the run has to be given up
+}
+
+type attemptKey struct{}
+
+func attemptOf(ctx context.Context) *attempt {
+	a, _ := ctx.Value(attemptKey{}).(*attempt)
+	return a
+}
+
+// run calls the workflow's function, and reports how it has ended.
+func (a *attempt) run(d *definition) {
+	a.calls, a.open, a.replayed = map[string]int{}, map[string]bool{}, make(chan struct{})
+	if len(a.task.Steps) == 0 {
+		close(a.replayed)
+	}
+	ctx := context.WithValue(a.ctx, attemptKey{}, a)
+	r := reportOf(protect(func() (json.RawMessage, error) { return d.call(ctx, a.task.Input) }))
+	suspended := a.stoppedEarly()
+	_ = a.suspend()
+	a.inProgress.Wait() // steps of goroutines that the function has left behind
+	switch {
+	case a.givenUp():
+		r = flowapi.Report{Op: flowapi.OpGiveUp, Error: a.misfit}
+	case suspended, r.Op == flowapi.OpFail && a.ctx.Err() != nil:
+		r = flowapi.Report{Op: flowapi.OpSuspend}
+	case r.Op == flowapi.OpFail && a.failedForGood.Load(): // the function may have wrapped the error with %v
+		r.Permanent = true
+	}
+	_, _ = a.report(r) // if this fails, the engine has ended the attempt
+}
+
+// protect calls fn, and returns an error if it panics or calls runtime.Goexit.
+func protect(fn func() (json.RawMessage, error)) (result json.RawMessage, err error) {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		defer func() {
+			if p := recover(); p != nil {
+				err = fmt.Errorf("panic: %v\n%s", p, debug.Stack())
+			}
+		}()
+		err = errExited
+		result, err = fn()
+	}()
+	<-done
+	return result, err
+}
+
+// reportOf returns the report for what a function has returned.
+func reportOf(result json.RawMessage, err error) flowapi.Report {
+	if err == nil {
+		return flowapi.Report{Op: flowapi.OpComplete, Result: result}
+	}
+	text := fmt.Sprint(err) // survives a method Error that panics
+	text = strings.ToValidUTF8(text[:min(len(text), flowapi.MaxError)], "?")
+	return flowapi.Report{Op: flowapi.OpFail, Error: text, Permanent: isPermanent(err)}
+}
+
+// report sends a report, and suspends the attempt unless the engine lets it proceed.
+func (a *attempt) report(r flowapi.Report) (flowapi.Answer, error) {
+	r.Attempt = a.task.Attempt
+	answer, err := a.engine.Report(a.ctx, r)
+	if err != nil || !answer.Proceed {
+		return answer, a.suspend()
+	}
+	return answer, nil
+}
+
+// enter returns the slot of the next step with this name, and its outcome if it has one. If it has none, and there is
+// no error, the caller runs the step and then calls exit.
+func (a *attempt) enter(name string) (slot string, o flowapi.Outcome, err error) {
+	if err := flowapi.CheckStepName(name); err != nil {
+		return "", o, a.giveUp("%v", err)
+	}
+	a.mu.Lock()
+	a.calls[name]++
+	slot = name + "#" + strconv.Itoa(a.calls[name])
+	o, known := a.task.Steps[slot]
+	if delete(a.task.Steps, slot); known && len(a.task.Steps) == 0 {
+		close(a.replayed)
+	}
+	twice, suspended := a.open[name] && name != sleepName, a.suspended
+	if !known && !twice && !suspended {
+		a.open[name] = true
+		a.inProgress.Add(1)
+	}
+	a.mu.Unlock()
+	switch {
+	case suspended:
+		return "", o, ErrSuspended
+	case twice:
+		return "", o, a.giveUp("two steps named %s run at once, so their results could be swapped; give each its own name",
+			name)
+	case known:
+		return slot, o, nil
+	}
+	if err := a.awaitReplay(slot); err != nil {
+		a.exit(name)
+		return "", o, err
+	}
+	return slot, o, nil
+}
+
+func (a *attempt) exit(name string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	delete(a.open, name)
+	a.inProgress.Done()
+}
+
+// awaitReplay returns an error if the function wants to run a new step, and leaves out one that has completed. That
+// step may have been renamed, and would take effect twice.
+func (a *attempt) awaitReplay(slot string) error {
+	select {
+	case <-a.replayed:
+		return nil
+	case <-a.drain.Done():
+		return a.suspend()
+	case <-time.After(replayWait):
+	}
+	a.mu.Lock()
+	missing := slices.Sorted(maps.Keys(a.task.Steps))
+	suspended := a.suspended
+	a.mu.Unlock()
+	if len(missing) == 0 || suspended {
+		return a.stopped()
+	}
+	return a.giveUp("the code has changed: it calls the step %s, but not %s, which this run has completed; "+
+		"finish the run with the earlier code", slot, missing[0])
+}
+
+// encode returns a result as JSON. If that fails the run is given up, because another try would repeat the effect.
+func (a *attempt) encode(what string, v any) (json.RawMessage, error) {
+	b, err := encode(what, v)
+	if err != nil {
+		return nil, a.giveUp("%v", err)
+	}
+	return b, nil
+}
+
+// suspend keeps further steps from beginning.
+func (a *attempt) suspend() error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.suspended = true
+	return ErrSuspended
+}
+
+// giveUp suspends the attempt, and has the run given up when the function has returned.
+func (a *attempt) giveUp(format string, args ...any) error {
+	why := fmt.Sprintf(format, args...)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.suspended = true; a.misfit == "" {
+		a.misfit = why
+	}
+	return fmt.Errorf("%w: %s", ErrSuspended, why)
+}
+
+func (a *attempt) givenUp() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.misfit != ""
+}
+
+func (a *attempt) stoppedEarly() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.suspended
+}
+
+// stopped returns an error if no further step may begin.
+func (a *attempt) stopped() error {
+	if a.stoppedEarly() || a.drain.Err() != nil {
+		return a.suspend()
+	}
+	return nil
+}

@@ -1,0 +1,54 @@
+package flow
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+)
+
+// clients has the client for each socket, so that all calls share its connections.
+var clients sync.Map
+
+// dial returns the engine of the instance whose command this program is.
+func dial() (*admin.FlowClient, error) {
+	path := os.Getenv("INTERLOK_HA_SOCKET")
+	if path == "" {
+		return nil, errors.New("INTERLOK_HA_SOCKET is not set; start this program with: interlok-ha run -- PROGRAM")
+	}
+	c, ok := clients.Load(path)
+	if !ok {
+		c, _ = clients.LoadOrStore(path, admin.NewFlowClient(path))
+	}
+	return c.(*admin.FlowClient), nil
+}
+
+// Run runs the workflows in a program that is the command of `interlok-ha run`, beginning with the runs that the last
+// master has left. When ctx ends, Run waits for the steps in progress, and returns nil. Let SIGTERM end ctx, so that a
+// planned hand-over takes place between steps. Start and Wait work in such a program with and without Run.
+func Run(ctx context.Context, workflows ...Definition) error {
+	client, err := dial()
+	if err != nil {
+		return fmt.Errorf("flow: %w", err)
+	}
+	defer client.CloseIdleConnections()
+	h, err := NewHost(HostConfig{Workflows: workflows, Engine: client, Leads: func() bool { return true }})
+	if err != nil {
+		return err
+	}
+	defer h.Close()
+	for {
+		err := h.Serve(ctx, context.WithoutCancel(ctx))
+		if ctx.Err() != nil {
+			return nil
+		}
+		if err != nil {
+			return fmt.Errorf("flow: %w", err)
+		}
+		pause(ctx, 100*time.Millisecond) // the term has ended, and a program that lives on waits for the next
+	}
+}

@@ -1,0 +1,179 @@
+package flow_test
+
+import (
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/test/system"
+)
+
+// TestConformance makes the same demands of each language, and of each way to reach the engine.
+func TestConformance(t *testing.T) {
+	system.Test(t)
+	programs := map[string][]string{
+		"Go":                  nil,
+		"Go as command":       {os.Args[0]},
+		"Python":              {"python3", "testdata/program.py"},
+		"Python with asyncio": {"python3", "testdata/program.py", "async"},
+	}
+	for name, command := range programs {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t, command)
+			r.results()
+			r.errors()
+			r.parallelSteps()
+			r.plannedStop()
+			if command != nil {
+				r.poison()
+			}
+			r.nextMaster()
+			r.schedule()
+		})
+	}
+}
+
+func (r *rig) results() {
+	r.start("plain", steps("a", "b", "a", "x/y"))
+	r.expect("plain", "done >abax/y", "a#1 b#1 a#2 x%2Fy#1")
+	r.start("plain", steps("c"))
+	r.expect("plain", "done >abax/y", "a#1 b#1 a#2 x%2Fy#1")
+
+	r.setScript("relayed", steps("a"))
+	if err := r.engine.Start(r.t.Context(), flowapi.Run{Workflow: "relay", ID: "relayed", Input: []byte(`"<é"`)}); err != nil {
+		r.t.Fatal(err)
+	}
+	if got := r.outcome("relay", "relayed"); got != "done <éa" {
+		r.t.Errorf("a run that the program has started: %q", got)
+	}
+
+	r.on("huge", "a", func(int) reply { return reply{Result: strings.Repeat("x", flowapi.MaxValue)} })
+	r.start("huge", steps("a", "b"))
+	r.expect("huge", "given-up the result of the step a#1 has 262146 bytes", "a#1")
+}
+
+func (r *rig) errors() {
+	r.on("flaky", "mail", func(n int) reply {
+		if n < 3 {
+			return reply{Error: "timeout"}
+		}
+		return reply{Result: "sent"}
+	})
+	r.start("flaky", []op{{Step: "charge"}, {Step: "mail", Else: "never"}})
+	r.expect("flaky", "done >chargesent", "charge#1 mail#1 mail#1 mail#1")
+
+	r.on("broken", "b", func(int) reply { return reply{Error: "timeout"} })
+	r.start("broken", []op{{Step: "a"}, {Step: "b", Attempts: 2, Else: "never"}})
+	r.expect("broken", "given-up the step b#1 has failed 2 times", "a#1 b#1 b#1")
+
+	declined := func(int) reply { return reply{Error: "declined", Permanent: true} }
+	r.on("declined", "a", declined)
+	r.start("declined", steps("a", "b"))
+	r.expect("declined", "failed declined", "a#1")
+
+	r.on("handled", "ship", declined) // the sleep makes the workflow meet the stored error too
+	r.start("handled", []op{{Step: "ship", Else: "refund"}, {SleepMs: 1100}, {Step: "mail"}})
+	r.expect("handled", "done >refundmail", "ship#1 refund#1 mail#1")
+}
+
+func (r *rig) parallelSteps() {
+	awaitSlow, release := r.hold("parallel", "slow")
+	r.on("parallel", "quick", func(int) reply { awaitSlow(); release(); return reply{Result: "quick"} })
+	r.start("parallel", []op{{Parallel: steps("slow", "quick")}, {Step: "c"}})
+	r.expect("parallel", "done >slowquickc", "")
+
+	r.on("same", "a", func(int) reply { <-time.After(time.Second); return reply{} })
+	r.start("same", []op{{Parallel: steps("a", "a")}})
+	r.expect("same", "given-up two steps named a run at once", "")
+}
+
+// A program that is asked to stop finishes its step, and begins no other.
+func (r *rig) plannedStop() {
+	await, release := r.hold("stopped", "b")
+	r.start("stopped", steps("a", "b", "c"))
+	await()
+	stopped := make(chan struct{})
+	go func() { r.stopProgram(syscall.SIGTERM); close(stopped) }()
+	r.until("the program takes no further runs", func() bool { // its schedule falls silent
+		before := len(r.ticks())
+		<-time.After(1500 * time.Millisecond)
+		return len(r.ticks()) == before
+	})
+	release()
+	<-stopped
+	if got := r.called("stopped"); got != "a#1 b#1" {
+		r.t.Errorf("before the program ended: %q", got)
+	}
+	r.startProgram()
+	r.expect("stopped", "done >abc", "a#1 b#1 c#1")
+}
+
+// A run that kills its program is given up, and the one that was in progress beside it is not.
+func (r *rig) poison() {
+	await, release := r.hold("innocent", "a")
+	r.start("innocent", steps("a"))
+	await()
+	r.on("poison", "b", func(int) reply { return reply{Exit: true} })
+	r.start("poison", steps("a", "b"))
+	r.expect("poison", "given-up has ended 5 times", "a#1 b#1 b#1 b#1 b#1 b#1")
+	release()
+	r.expect("innocent", "done >a", "")
+}
+
+// The program is killed, and the instance starts again with only what it has stored.
+func (r *rig) nextMaster() {
+	await, release := r.hold("killed", "b")
+	defer release()
+	awaitChanged, releaseChanged := r.hold("changed", "b")
+	defer releaseChanged()
+	r.start("sleeps", []op{{Step: "a"}, {SleepMs: 2000}, {Step: "b"}})
+	r.start("killed", steps("a", "b", "c"))
+	r.start("changed", steps("charge", "b"))
+	await()
+	awaitChanged()
+	r.stopProgram(syscall.SIGKILL)
+	r.stopInstance()
+	r.setScript("changed", steps("pay", "b"))
+	r.startInstance()
+	r.startProgram()
+	r.expect("killed", "done >abc", "a#1 b#1 b#1 c#1")
+	r.expect("sleeps", "done >ab", "")
+	r.expect("changed", "given-up calls the step pay#1, but not charge#1", "charge#1 b#1")
+	r.expect("broken", "given-up has failed 2 times", "a#1 b#1 b#1")
+	r.until("the status has the problem", func() bool {
+		for _, p := range r.node.Status().Problems.Items() {
+			if p.Code == "workflow" && strings.Contains(p.Text, "flow/script/broken") {
+				return true
+			}
+		}
+		return false
+	})
+}
+
+// ticks returns the due times whose step has run.
+func (r *rig) ticks() (due []time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, id := range slices.Sorted(maps.Keys(r.calls)) {
+		if at, err := time.Parse(time.RFC3339, id); err == nil {
+			due = append(due, at)
+		}
+	}
+	return due
+}
+
+// Each second since the first has had its run, also while no program or no master was there.
+func (r *rig) schedule() {
+	now := time.Now()
+	r.until("every due time has had its run", func() bool {
+		due := r.ticks()
+		last := due[len(due)-1]
+		return last.After(now) && int(last.Sub(due[0])/time.Second) == len(due)-1
+	})
+}

@@ -1,0 +1,81 @@
+package flow
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
+)
+
+// Errors that callers can test for with errors.Is.
+var (
+	// ErrNotMaster is returned by Start on an instance that is not master. It is the same as in package ha.
+	ErrNotMaster = cache.ErrNotMaster
+	// ErrFull is returned by Start if the cache has no room for another run.
+	ErrFull = cache.ErrFull
+
+	// ErrFailed is returned by Wait for a run that has ended with a permanent error, or was cancelled.
+	ErrFailed = errors.New("the run has failed")
+	// ErrGivenUp is returned by Wait for a run that cannot go on without an operator.
+	ErrGivenUp = errors.New("the run was given up")
+	// ErrUnknown is returned by Wait for a run that was never started, or has ended and is no longer kept.
+	ErrUnknown = errors.New("the run is not known")
+
+	// ErrSuspended is returned by Step and Sleep when the workflow's function has to return, for example for a
+	// hand-over or a long wait. No further step runs in this call, and what the function returns is ignored.
+	ErrSuspended = errors.New("flow: the run is suspended; return this error from the workflow")
+)
+
+// Permanent marks an error that another try would not mend. A step that returns it is not retried, and a workflow that
+// returns it has failed. Permanent returns nil for nil.
+func Permanent(err error) error {
+	if err == nil {
+		return nil
+	}
+	return permanent{err}
+}
+
+type permanent struct{ error }
+
+func (p permanent) Unwrap() error { return p.error }
+
+func isPermanent(err error) bool {
+	_, ok := errors.AsType[permanent](err)
+	return ok
+}
+
+// storedError is an error of which only the text was stored.
+type storedError string
+
+func (e storedError) Error() string { return string(e) }
+
+// Is compares texts, so that errors.Is finds a sentinel error, also one that was wrapped in the usual way.
+func (e storedError) Is(target error) bool {
+	return target != nil && strings.Contains(": "+string(e)+": ", ": "+target.Error()+": ")
+}
+
+// apiError is an error of the engine, together with its advice.
+type apiError struct{ cause *admin.Error }
+
+func (e apiError) Error() string { return strings.TrimSuffix(e.cause.Detail+"; "+e.cause.Mend, "; ") }
+
+func (e apiError) Unwrap() []error {
+	sentinels := map[admin.Kind]error{
+		admin.KindNotMaster: ErrNotMaster,
+		admin.KindFull:      ErrFull,
+		admin.KindUnknown:   ErrUnknown,
+	}
+	if s := sentinels[e.cause.Kind]; s != nil {
+		return []error{e.cause, s}
+	}
+	return []error{e.cause}
+}
+
+// explain adds the advice and the sentinel to an error of the engine.
+func explain(err error) error {
+	if e, ok := errors.AsType[*admin.Error](err); ok {
+		return apiError{e}
+	}
+	return err
+}

@@ -1,0 +1,201 @@
+package flow
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+)
+
+// Host connects workflows to an instance. It is for package ha: programs set ha.Config.Workflows, or call [Run].
+type Host struct {
+	cfg    HostConfig
+	work   flowapi.Work
+	byName map[string]*definition
+	closed context.Context
+	close  context.CancelFunc
+}
+
+// HostConfig has the settings of a [Host].
+type HostConfig struct {
+	Workflows []Definition
+	Cluster   string
+	Engine    flowapi.Engine
+	Leads     func() bool // reports whether the instance is master
+}
+
+// Check returns an error that lists what is wrong with the workflows.
+func Check(workflows []Definition) error {
+	_, err := describe(workflows)
+	return err
+}
+
+func describe(workflows []Definition) (w flowapi.Work, err error) {
+	for i, f := range workflows {
+		if f == nil {
+			return w, fmt.Errorf("workflow number %d is nil", i+1)
+		}
+		d := f.definition()
+		if d.err != nil {
+			return w, fmt.Errorf("workflow %.64q: %w", d.settings.Name, d.err)
+		}
+		w.Workflows = append(w.Workflows, d.settings)
+	}
+	return w, w.Check()
+}
+
+// NewHost makes Start and Wait of the workflows use the given engine, until Close is called.
+func NewHost(cfg HostConfig) (*Host, error) {
+	work, err := describe(cfg.Workflows)
+	if err != nil {
+		return nil, fmt.Errorf("flow: %w", err)
+	}
+	h := &Host{cfg: cfg, work: work, byName: map[string]*definition{}}
+	h.closed, h.close = context.WithCancel(context.Background())
+	for _, f := range cfg.Workflows {
+		d := f.definition()
+		h.byName[d.settings.Name] = d
+		d.hosts.change(func(all []*Host) []*Host { return append(all, h) })
+	}
+	return h, nil
+}
+
+// Close ends the calls of Start and Wait that use this host.
+func (h *Host) Close() {
+	for _, d := range h.byName {
+		d.hosts.change(func(all []*Host) []*Host { return slices.DeleteFunc(all, func(o *Host) bool { return o == h }) })
+	}
+	h.close()
+}
+
+// Serve runs the workflows for one term. When ctx ends, no further step begins, and Serve returns once those in
+// progress have ended. Their contexts end with term, or when the engine's term does.
+func (h *Host) Serve(ctx, term context.Context) error {
+	term, endTerm := context.WithCancel(term)
+	defer endTerm()
+	drain, stop := context.WithCancel(ctx)
+	defer stop()
+	tasks, ended := make(chan flowapi.Task), make(chan error, 1)
+	go func() {
+		ended <- h.cfg.Engine.Work(term, h.work, func(t flowapi.Task) error {
+			select {
+			case tasks <- t:
+				return nil
+			case <-term.Done():
+				return term.Err()
+			}
+		})
+	}()
+	s := session{host: h, term: term, drain: drain, cancels: map[string]func(){}, finished: make(chan string)}
+	for leave := drain.Done(); leave != nil || len(s.cancels) > 0; {
+		select {
+		case t := <-tasks:
+			s.handle(t)
+		case id := <-s.finished:
+			delete(s.cancels, id)
+		case <-leave:
+			leave = nil
+			_, _ = h.cfg.Engine.Report(term, flowapi.Report{Op: flowapi.OpLeave, Attempt: s.id}) // fails with the term
+		case err := <-ended:
+			stop()
+			endTerm()
+			for range s.cancels {
+				<-s.finished
+			}
+			return explain(err)
+		}
+	}
+	endTerm()
+	<-ended
+	return nil
+}
+
+// session has the attempts of one call of Serve. Only that goroutine uses it.
+type session struct {
+	host        *Host
+	id          string
+	term, drain context.Context
+	cancels     map[string]func() // of the attempts in progress
+	finished    chan string
+}
+
+func (s *session) handle(t flowapi.Task) {
+	switch t.Type {
+	case flowapi.TaskReady:
+		s.id = t.Attempt
+	case flowapi.TaskCancel:
+		if cancel := s.cancels[t.Attempt]; cancel != nil {
+			cancel()
+		}
+	case flowapi.TaskRun:
+		ctx, cancel := context.WithCancel(s.term)
+		s.cancels[t.Attempt] = cancel
+		a := &attempt{task: t, engine: s.host.cfg.Engine, ctx: ctx, drain: s.drain}
+		go func() {
+			a.run(s.host.byName[t.Workflow])
+			cancel()
+			s.finished <- t.Attempt
+		}()
+	}
+}
+
+// hosts are the instances in this process that have a workflow. A test can have several.
+type hosts struct {
+	mu  sync.Mutex // guards all
+	all []*Host
+}
+
+func (h *hosts) change(f func([]*Host) []*Host) []*Host {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.all = f(h.all)
+	return slices.Clone(h.all)
+}
+
+// electionWait is how long Start waits until one of several instances in this process is master.
+const electionWait = 30 * time.Second
+
+// call calls f with the engine of the master if that is in this process, and otherwise with any.
+func (h *hosts) call(ctx context.Context, needsMaster bool, f func(context.Context, flowapi.Engine) error) error {
+	for began := time.Now(); ; {
+		all := h.change(func(all []*Host) []*Host { return all })
+		if len(all) == 0 {
+			s, err := dial()
+			if err != nil {
+				return errors.New("no instance has this workflow; list it in ha.Config.Workflows, and call ha.Join first")
+			}
+			return explain(f(ctx, s))
+		}
+		if slices.ContainsFunc(all, func(o *Host) bool { return o.cfg.Cluster != all[0].cfg.Cluster }) {
+			return errors.New("several clusters in this process have this workflow; call Define for each of them")
+		}
+		i := slices.IndexFunc(all, func(o *Host) bool { return o.cfg.Leads() })
+		if i < 0 && needsMaster && len(all) > 1 && time.Since(began) < electionWait {
+			if !pause(ctx, 10*time.Millisecond) {
+				return errors.Join(ErrNotMaster, ctx.Err())
+			}
+			continue
+		}
+		host := all[max(0, i)]
+		bound, cancel := context.WithCancel(ctx)
+		unlink := context.AfterFunc(host.closed, cancel)
+		err := f(bound, host.cfg.Engine)
+		unlink()
+		cancel()
+		return explain(err)
+	}
+}
+
+// pause waits for the given time, and reports whether ctx is still alive.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}

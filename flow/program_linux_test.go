@@ -1,0 +1,137 @@
+package flow_test
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"log"
+	"net/http"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/interlok-ha/interlok-ha/flow"
+)
+
+// This file is the program of the conformance tests in Go. It asks the test for the steps of each run, and for what
+// each step does. testdata/program.py is the same in Python.
+
+// op is a part of a workflow.
+type op struct {
+	Step     string
+	Attempts int
+	Else     string // the step that handles a permanent error
+	SleepMs  int
+	Parallel []op
+}
+
+// call is one execution of a step, and reply is what the step does.
+type (
+	call  struct{ Run, Step, Key string }
+	reply struct {
+		Result, Error   string
+		Permanent, Exit bool
+	}
+)
+
+func TestMain(m *testing.M) {
+	if url := os.Getenv("FLOW_TEST"); url != "" {
+		ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+		err := flow.Run(ctx, program(url)...)
+		if stop(); err != nil {
+			log.Fatal(err)
+		}
+		return
+	}
+	m.Run()
+}
+
+// program returns the workflows for the test at this URL.
+func program(url string) []flow.Definition {
+	p := player(url)
+	scripts := flow.Define("script", func(ctx context.Context, text string) (string, error) {
+		var ops []op
+		if err := p.ask(ctx, "/script", call{Run: flow.ID(ctx)}, &ops); err != nil {
+			return "", err
+		}
+		for _, o := range ops {
+			result, err := p.play(ctx, o)
+			if err != nil {
+				return "", err
+			}
+			text += result
+		}
+		return text, nil
+	}, flow.Backoff(time.Millisecond))
+	ticks := flow.Define("tick", func(ctx context.Context, _ time.Time) (string, error) {
+		return p.play(ctx, op{Step: "tick"})
+	}, flow.Schedule("* * * * * *", "UTC"))
+	relay := flow.Define("relay", func(ctx context.Context, text string) (string, error) {
+		return flow.Step(ctx, "start", func(ctx context.Context) (string, error) {
+			if err := scripts.Start(ctx, flow.ID(ctx), text); err != nil {
+				return "", err
+			}
+			return scripts.Wait(ctx, flow.ID(ctx))
+		})
+	})
+	return []flow.Definition{scripts, ticks, relay}
+}
+
+// player is the URL of the test.
+type player string
+
+func (p player) ask(ctx context.Context, path string, c call, answer any) error {
+	body, _ := json.Marshal(c)
+	r, _ := http.NewRequestWithContext(ctx, http.MethodPost, string(p)+path, bytes.NewReader(body))
+	resp, err := http.DefaultClient.Do(r)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	return json.NewDecoder(resp.Body).Decode(answer)
+}
+
+func (p player) play(ctx context.Context, o op) (string, error) {
+	if o.SleepMs > 0 {
+		return "", flow.Sleep(ctx, time.Duration(o.SleepMs)*time.Millisecond)
+	}
+	if len(o.Parallel) > 0 {
+		var parts errgroup.Group
+		results := make([]string, len(o.Parallel))
+		for i, part := range o.Parallel {
+			parts.Go(func() (err error) {
+				results[i], err = p.play(ctx, part)
+				return err
+			})
+		}
+		err := parts.Wait()
+		return strings.Join(results, ""), err
+	}
+	var options []flow.StepOption
+	if o.Attempts > 0 {
+		options = append(options, flow.Attempts(o.Attempts))
+	}
+	result, err := flow.Step(ctx, o.Step, func(ctx context.Context) (string, error) {
+		var r reply
+		err := p.ask(ctx, "/step", call{flow.ID(ctx), o.Step, flow.Key(ctx)}, &r)
+		switch {
+		case r.Exit:
+			os.Exit(1)
+		case r.Permanent:
+			err = flow.Permanent(errors.New(r.Error))
+		case r.Error != "":
+			err = errors.New(r.Error)
+		}
+		return r.Result, err
+	}, options...)
+	if err != nil && o.Else != "" {
+		return p.play(ctx, op{Step: o.Else})
+	}
+	return result, err
+}

@@ -1,0 +1,140 @@
+package flow
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+)
+
+// Step calls fn, unless this step has completed before in this run, and returns its result. The result is committed
+// before Step returns, and has always passed through JSON. A step is known by its name, and by how many steps of that
+// name came before it. Steps may run in parallel if their names differ.
+//
+// If fn returns an error or panics, it is called again after a pause; see [Attempts] and [Backoff]. The workflow sees
+// only an error that was marked as [Permanent], and may handle it with further steps. Only the text of that error is
+// stored, so errors.Is compares texts, and errors.As finds nothing. The other error of Step is [ErrSuspended].
+//
+// fn may take any time. Its context ends when mastership does, or when the run is cancelled.
+func Step[T any](ctx context.Context, name string, fn func(context.Context) (T, error), options ...StepOption) (T, error) {
+	var zero T
+	a, err := enclosing(ctx, "Step")
+	if err != nil {
+		return zero, err
+	}
+	var retry flowapi.Retry
+	for _, o := range options {
+		if err := o(&retry); err != nil {
+			return zero, a.giveUp("the step %s: %v", name, err)
+		}
+	}
+	slot, o, err := a.enter(name)
+	if err == nil && o.State == "" {
+		defer a.exit(name)
+		o, err = a.runStep(ctx, slot, retry, func(ctx context.Context) (json.RawMessage, error) {
+			v, err := fn(ctx)
+			if err != nil {
+				return nil, err
+			}
+			return a.encode("the result of the step "+slot, v)
+		})
+	}
+	switch {
+	case err != nil:
+		return zero, err
+	case o.State == flowapi.Failed:
+		a.failedForGood.Store(true)
+		return zero, Permanent(storedError(o.Error))
+	}
+	v, err := decode[T](o.Result)
+	if err != nil {
+		return zero, a.giveUp("the stored result of the step %s does not fit the type %T: %v", slot, v, err)
+	}
+	return v, nil
+}
+
+// sleepName is the name of the step that Sleep is.
+const sleepName = "(sleep)"
+
+// Sleep pauses the run for at least d, counted from the first time that it got here. A take-over does not prolong the
+// pause. For all but short ones Sleep returns [ErrSuspended], and nil when the workflow's function is called again.
+// So it pauses parallel parts of the workflow too, once their steps have completed.
+func Sleep(ctx context.Context, d time.Duration) error {
+	a, err := enclosing(ctx, "Sleep")
+	if err != nil {
+		return err
+	}
+	slot, o, err := a.enter(sleepName)
+	if err != nil || o.State != "" {
+		return err
+	}
+	defer a.exit(sleepName)
+	_, err = a.report(flowapi.Report{Op: flowapi.OpSleep, Step: slot, Ms: d.Milliseconds()})
+	return err
+}
+
+type stepKey struct{}
+
+// Key returns the idempotency key of the step with this context, such as "orders/o-17/charge#1". It is the same each
+// time that step runs, and differs from that of every other step. Outside of a step, Key returns "".
+func Key(ctx context.Context) string {
+	key, _ := ctx.Value(stepKey{}).(string)
+	return key
+}
+
+// ID returns the id of the run with this context, or "" outside of a workflow.
+func ID(ctx context.Context) string {
+	if a := attemptOf(ctx); a != nil {
+		return a.task.ID
+	}
+	return ""
+}
+
+// enclosing returns the attempt in which the named function was called.
+func enclosing(ctx context.Context, function string) (*attempt, error) {
+	a := attemptOf(ctx)
+	switch {
+	case a == nil:
+		return nil, fmt.Errorf("flow: %s needs the context of a workflow; begin a run with Start", function)
+	case Key(ctx) != "":
+		return nil, a.giveUp("%s was called within the step %s; call it from the workflow", function, Key(ctx))
+	}
+	return a, nil
+}
+
+// runStep calls fn until it has completed or failed permanently, or the attempt is suspended.
+func (a *attempt) runStep(
+	ctx context.Context, slot string, retry flowapi.Retry, fn func(context.Context) (json.RawMessage, error),
+) (flowapi.Outcome, error) {
+	for {
+		if err := a.stopped(); err != nil {
+			return flowapi.Outcome{}, err
+		}
+		begun, err := a.report(flowapi.Report{Op: flowapi.OpBegin, Step: slot})
+		if err != nil {
+			return flowapi.Outcome{}, err
+		}
+		r := reportOf(protect(func() (json.RawMessage, error) { return fn(context.WithValue(ctx, stepKey{}, begun.Key)) }))
+		r.Step, r.Retry = slot, retry
+		if r.Op == flowapi.OpFail && (a.ctx.Err() != nil || a.givenUp()) { // the step is not to blame
+			return flowapi.Outcome{}, a.suspend()
+		}
+		_, err = a.report(r)
+		switch {
+		case err != nil:
+			return flowapi.Outcome{}, err
+		case r.Op == flowapi.OpComplete:
+			return flowapi.Outcome{State: flowapi.Done, Result: r.Result}, nil
+		case r.Permanent:
+			return flowapi.Outcome{State: flowapi.Failed, Error: r.Error}, nil
+		case ctx.Err() != nil: // the workflow has derived this context, and does so anew in the next attempt
+			return flowapi.Outcome{}, a.suspend()
+		}
+	}
+}
+
+// errExited is the error of a function that has called runtime.Goexit.
+var errExited = errors.New("it has called runtime.Goexit")

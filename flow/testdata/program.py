@@ -1,0 +1,103 @@
+"""The program of the conformance tests in Python. With the argument "async" it uses asyncio, and otherwise threads.
+
+It asks the test for the steps of each run, and for what each step does. program_linux_test.go has the same in Go.
+"""
+
+import asyncio
+import concurrent.futures
+import contextvars
+import json
+import os
+import sys
+import urllib.request
+
+import interlok_ha as ha
+
+http = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+
+
+def ask(path, body):
+    with http.open(os.environ["FLOW_TEST"] + path, json.dumps(body).encode()) as answer:
+        return json.load(answer)
+
+
+def effect(name):
+    reply = ask("/step", {"Run": ha.run_id(), "Step": name, "Key": ha.key()})
+    if reply["Exit"]:
+        os._exit(1)
+    if reply["Error"]:
+        raise (ha.Permanent if reply["Permanent"] else RuntimeError)(reply["Error"])
+    return reply["Result"]
+
+
+async def effect_async(name):
+    return await asyncio.to_thread(effect, name)
+
+
+def play(op):
+    if op["SleepMs"]:
+        ha.sleep(op["SleepMs"] / 1000)
+        return ""
+    if op["Parallel"]:
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            parts = [pool.submit(contextvars.copy_context().run, play, o) for o in op["Parallel"]]
+        return "".join(part.result() for part in parts)
+    try:
+        return ha.step(effect, name=op["Step"], attempts=op["Attempts"] or None)(op["Step"])
+    except ha.Permanent:
+        if not op["Else"]:
+            raise
+        return ha.step(effect, name=op["Else"])(op["Else"])
+
+
+async def play_async(op):
+    if op["SleepMs"]:
+        await ha.sleep_async(op["SleepMs"] / 1000)
+        return ""
+    if op["Parallel"]:
+        return "".join(await asyncio.gather(*map(play_async, op["Parallel"])))
+    try:
+        return await ha.step(effect_async, name=op["Step"], attempts=op["Attempts"] or None)(op["Step"])
+    except ha.Permanent:
+        if not op["Else"]:
+            raise
+        return await ha.step(effect_async, name=op["Else"])(op["Else"])
+
+
+def script(text):
+    return text + "".join([play(op) for op in ask("/script", {"Run": ha.run_id()})])
+
+
+async def script_async(text):
+    return text + "".join([await play_async(op) for op in ask("/script", {"Run": ha.run_id()})])
+
+
+def tick(due):
+    ha.step(effect, name="tick")("tick")
+
+
+scripts = ha.workflow(name="script", backoff=0.001)(script_async if "async" in sys.argv else script)
+ha.workflow(name="tick", cron="* * * * * *", zone="UTC")(tick)
+
+
+@ha.workflow
+def relay(text):
+    """Start a run from this language, and wait for it."""
+
+    @ha.step
+    def start():
+        scripts.start(ha.run_id(), text)
+        return asyncio.run(scripts.wait_async(ha.run_id()))
+
+    return start()
+
+
+async def main():
+    ha.launch()
+    await asyncio.Event().wait()
+
+
+if "async" in sys.argv:
+    asyncio.run(main())
+else:
+    ha.launch().wait()

@@ -1,0 +1,198 @@
+package flow
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+)
+
+// Definition is a [Workflow] of any type.
+type Definition interface{ definition() *definition }
+
+// definition is a workflow whose input and result are JSON.
+type definition struct {
+	settings flowapi.Workflow
+	err      error // what is wrong with the definition
+	call     func(ctx context.Context, input json.RawMessage) (json.RawMessage, error)
+	hosts    hosts
+}
+
+// Workflow is a function whose runs outlive the master. Its methods may be called from any goroutine.
+type Workflow[In, Out any] struct{ def definition }
+
+func (w *Workflow[In, Out]) definition() *definition { return &w.def }
+
+// Define returns the workflow with this name. Runs are stored under the name, so it has to stay the same from one
+// version of the program to the next. An invalid name or option is reported by ha.Join or [Run].
+func Define[In, Out any](name string, fn func(context.Context, In) (Out, error), options ...Option) *Workflow[In, Out] {
+	w := &Workflow[In, Out]{}
+	d := &w.def
+	d.settings.Name = name
+	for _, o := range options {
+		d.err = errors.Join(d.err, o.applyTo(&d.settings))
+	}
+	if d.settings.Cron != "" {
+		if _, err := decode[In](json.RawMessage(`"2026-01-01T00:00:00Z"`)); err != nil {
+			d.err = errors.Join(d.err, errors.New("a schedule passes the due time, so the input must be a time.Time"))
+		}
+	}
+	d.call = func(ctx context.Context, input json.RawMessage) (json.RawMessage, error) {
+		in, err := decode[In](input)
+		if err != nil {
+			return nil, attemptOf(ctx).giveUp("the stored input does not fit the type %T: %v", in, err)
+		}
+		out, err := fn(ctx, in)
+		if err != nil {
+			return nil, err
+		}
+		return attemptOf(ctx).encode("the result of the workflow", out)
+	}
+	return w
+}
+
+// Start begins the run with this id, and returns once its input is committed. A message that it came from can then be
+// acknowledged. If the workflow has a run with this id already, Start does nothing else, whatever its input. So after
+// an error it is safe to call Start again.
+//
+// Only the master starts runs; elsewhere the error is [ErrNotMaster]. While no master is known, Start waits for one.
+// It takes 30 seconds at most.
+func (w *Workflow[In, Out]) Start(ctx context.Context, id string, in In) error {
+	if err := w.start(ctx, id, in); err != nil {
+		return fmt.Errorf("flow: start %s %.64q: %w", w.def.settings.Name, id, err)
+	}
+	return nil
+}
+
+func (w *Workflow[In, Out]) start(ctx context.Context, id string, in In) error {
+	run := flowapi.Run{Workflow: w.def.settings.Name, ID: id}
+	if err := run.Check(); err != nil {
+		return err
+	}
+	var err error
+	if run.Input, err = encode("the input", in); err != nil {
+		return err
+	}
+	if _, err := decode[In](run.Input); err != nil {
+		return fmt.Errorf("the input cannot be read back from JSON: %w", err)
+	}
+	return w.def.hosts.call(ctx, true, func(ctx context.Context, e flowapi.Engine) error { return e.Start(ctx, run) })
+}
+
+// Wait returns the result of the run with this id, once it has ended. It works on every instance that has a copy of
+// the cache, and across a take-over. The error wraps [ErrFailed], [ErrGivenUp] or [ErrUnknown], or that of ctx.
+func (w *Workflow[In, Out]) Wait(ctx context.Context, id string) (out Out, err error) {
+	run := flowapi.Run{Workflow: w.def.settings.Name, ID: id}
+	o := flowapi.Outcome{State: flowapi.Running}
+	for err = run.Check(); err == nil && o.State == flowapi.Running; {
+		err = w.def.hosts.call(ctx, false, func(ctx context.Context, e flowapi.Engine) (err error) {
+			o, err = e.Wait(ctx, run)
+			return err
+		})
+		if ctx.Err() != nil && (err != nil || o.State == flowapi.Running) {
+			err = ctx.Err()
+		}
+	}
+	switch {
+	case err != nil:
+	case o.State == flowapi.Done:
+		if out, err = decode[Out](o.Result); err != nil {
+			err = fmt.Errorf("the stored result does not fit the type %T: %w", out, err)
+		}
+	case o.State == flowapi.GivenUp:
+		err = fmt.Errorf("%w: %w", ErrGivenUp, storedError(o.Error))
+	default:
+		err = fmt.Errorf("%w: %w", ErrFailed, storedError(o.Error))
+	}
+	if err != nil {
+		return out, fmt.Errorf("flow: wait for %s %.64q: %w", run.Workflow, id, err)
+	}
+	return out, nil
+}
+
+// encode returns a value as JSON.
+func encode(what string, v any) (json.RawMessage, error) {
+	var buf bytes.Buffer
+	enc := json.NewEncoder(&buf)
+	enc.SetEscapeHTML(false)
+	if err := enc.Encode(v); err != nil {
+		return nil, fmt.Errorf("%s cannot be stored as JSON: %w", what, err)
+	}
+	b := bytes.TrimSpace(buf.Bytes())
+	return b, flowapi.CheckSize(what, b)
+}
+
+// decode reads a stored value. A field that T lacks is an error, because it would be lost without a trace if it was
+// only renamed.
+func decode[T any](b json.RawMessage) (v T, err error) {
+	if len(b) > 0 {
+		dec := json.NewDecoder(bytes.NewReader(b))
+		dec.DisallowUnknownFields()
+		err = dec.Decode(&v)
+	}
+	return v, err
+}
+
+// Option is a setting of a workflow, for [Define].
+type Option interface{ applyTo(*flowapi.Workflow) error }
+
+type option func(*flowapi.Workflow) error
+
+func (o option) applyTo(w *flowapi.Workflow) error { return o(w) }
+
+// StepOption is a setting of a [Step]. Passed to [Define], it is the default for all steps of the workflow, and for
+// errors of its own function.
+type StepOption func(*flowapi.Retry) error
+
+func (o StepOption) applyTo(w *flowapi.Workflow) error { return o(&w.Retry) }
+
+func positive[T int | time.Duration](option string, v T) error {
+	if v <= 0 {
+		return fmt.Errorf("the option %s must be greater than 0, and is %v", option, v)
+	}
+	return nil
+}
+
+// Attempts sets how often a step may fail before its run is given up. The default is 20.
+func Attempts(n int) StepOption {
+	return func(r *flowapi.Retry) error {
+		r.Attempts = n
+		return positive("Attempts", n)
+	}
+}
+
+// Backoff sets the pause after the first failure of a step. It doubles with each further one, up to five minutes. The
+// default is one second.
+func Backoff(first time.Duration) StepOption {
+	return func(r *flowapi.Retry) error {
+		r.BackoffMs = max(1, first.Milliseconds())
+		return positive("Backoff", first)
+	}
+}
+
+// Concurrency sets how many runs of a workflow are in progress at once. The default is 64. A run that sleeps, or waits
+// to try a step again, does not count.
+func Concurrency(n int) Option {
+	return option(func(w *flowapi.Workflow) error {
+		w.Concurrency = n
+		return positive("Concurrency", n)
+	})
+}
+
+// Schedule starts the workflow once for each due time of a cron expression, such as "30 2 * * *", in a time zone,
+// such as "Europe/Berlin". With six fields the first one is the second. The workflow's input must be a time.Time. It
+// is the due time, which is also the run's id, in RFC 3339 and UTC.
+func Schedule(cron, zone string) Option {
+	return option(func(w *flowapi.Workflow) error {
+		if w.Cron != "" || slices.Contains([]string{cron, zone}, "") {
+			return errors.New("a workflow has one schedule at most, with a cron expression and a time zone")
+		}
+		w.Cron, w.Zone = cron, zone
+		return nil
+	})
+}
