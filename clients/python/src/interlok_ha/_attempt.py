@@ -1,0 +1,180 @@
+"""One call of a workflow's function."""
+
+import asyncio
+import collections
+import contextvars
+import threading
+import time
+import traceback
+from typing import Any, NoReturn
+
+from . import _socket
+from ._errors import Error, Permanent, Suspended
+from ._socket import Json
+
+# How many seconds a new step waits until parallel parts of its workflow have reached the steps that completed in
+# earlier attempts. If they do not, the code has changed.
+REPLAY_WAIT = 5.0
+POLL = 0.01
+MAX_ERROR = 4 << 10
+SLEEP = "(sleep)"
+
+current: contextvars.ContextVar["Attempt | None"] = contextvars.ContextVar("interlok_ha.attempt", default=None)
+current_key = contextvars.ContextVar("interlok_ha.key", default="")
+
+
+def key() -> str:
+    """Return the idempotency key of the current step, such as "orders/o-17/charge#1".
+
+    It is the same each time that step runs, and differs from that of every other step.
+    """
+    if not current_key.get():
+        raise Error("key() was called outside of a step")
+    return current_key.get()
+
+
+def run_id() -> str:
+    """Return the id of the current run."""
+    return str(enclosing("run_id()").task["id"])
+
+
+def enclosing(what: str) -> "Attempt":
+    attempt = current.get()
+    if attempt is None:
+        raise Error(
+            f"{what} was called outside of a workflow; begin a run with start(), "
+            "and run threads with contextvars.copy_context()"
+        )
+    return attempt
+
+
+def caller() -> object:
+    """Return the task, or else the thread, that is running."""
+    try:
+        return asyncio.current_task()
+    except RuntimeError:
+        return threading.current_thread()
+
+
+def failure(e: BaseException) -> Json:
+    """Return the report for an exception."""
+    text = str(e) or type(e).__name__
+    if not isinstance(e, Permanent):
+        frame = traceback.extract_tb(e.__traceback__)[-1]
+        text = f"{type(e).__name__}: {e} ({frame.filename}:{frame.lineno})"
+    text = text.encode(errors="replace")[:MAX_ERROR].decode(errors="ignore")
+    return {"op": "fail", "error": text, "permanent": isinstance(e, Permanent)}
+
+
+class Attempt:
+    """The state of one call. Its steps may run in several threads."""
+
+    def __init__(self, task: Json, stopping: threading.Event) -> None:
+        self.task = task
+        self.root: object = None  # the task or thread that runs the function
+        self.abandoned = False  # the instance no longer knows the attempt
+        self.failed_for_good = False  # a step has raised Permanent
+        self.future: object = None  # keeps the task of an async function from being collected
+        self.tasks: set[asyncio.Task[None]] = set()  # the async steps in progress; only the event loop uses it
+        self._stopping = stopping
+        self._lock = threading.Lock()  # guards the fields below
+        self._unreached: dict[str, Json] = dict(task.get("steps", {}))
+        self._calls = collections.Counter[str]()
+        self._open = collections.Counter[str]()  # steps in progress, by name
+        self._suspended = False
+        self._dropped = ""  # a step that the workflow has cancelled
+        self._misfit = ""  # why the run has to be given up
+
+    def suspend(self) -> NoReturn:
+        self._suspended = True
+        raise Suspended
+
+    def give_up(self, why: str) -> NoReturn:
+        self._misfit = self._misfit or why
+        self.suspend()
+
+    def cancelled(self, slot: str) -> None:
+        """Record that the workflow no longer awaits a step. What it does then could not be replayed."""
+        if not self._suspended:
+            self._dropped = self._dropped or slot
+
+    def store(self, what: str, value: object) -> Any:
+        """Return a result as JSON has it, or give the run up, because another try would repeat the effect."""
+        try:
+            return _socket.stored(what, value)
+        except ValueError as e:
+            self.give_up(str(e))
+
+    def enter(self, name: str) -> tuple[str, Json | None]:
+        """Return the slot of the next step with this name, and its outcome if it has one."""
+        if current_key.get():
+            self.give_up(f"{name} was called within the step {current_key.get()}; call it from the workflow")
+        with self._lock:
+            if self._suspended:
+                raise Suspended
+            if self._dropped and not self.failed_for_good:
+                self.give_up(f"the workflow has cancelled the step {self._dropped}; put a timeout inside the step")
+            # The function itself numbers its calls in the same order each time, even if it gathers them.
+            if self._open[name] and name != SLEEP and caller() is not self.root:
+                self.give_up(
+                    f"two steps named {name} run at once, so their results could be swapped; give each its own name"
+                )
+            self._calls[name] += 1
+            slot = f"{name}#{self._calls[name]}"
+            return slot, self._unreached.pop(slot, None)
+
+    def count(self, name: str, change: int) -> None:
+        """Record that a step is in progress, or no longer."""
+        with self._lock:
+            self._open[name] += change
+
+    def busy(self) -> bool:
+        with self._lock:
+            return any(self._open.values())
+
+    def may_begin(self, slot: str, since: float) -> bool:
+        """Return whether a new step may begin, or has to wait until the completed ones were reached."""
+        if self._suspended or self.abandoned or self._stopping.is_set():
+            self.suspend()
+        with self._lock:
+            missing = min(self._unreached, default="")
+        if missing and time.monotonic() - since > REPLAY_WAIT:
+            self.give_up(
+                f"the code has changed: it calls the step {slot}, but not {missing}, which this run has completed; "
+                "finish the run with the earlier code"
+            )
+        return not missing
+
+    def unwrap(self, outcome: Json) -> Any:
+        if outcome["state"] == "failed":
+            self.failed_for_good = True
+            raise Permanent(outcome["error"])
+        return outcome.get("result")
+
+    def close(self, report: Json) -> Json:
+        """Keep further steps from beginning, and return the last report, given that for the function's result."""
+        with self._lock:
+            suspended, self._suspended = self._suspended, True
+        if self._misfit:
+            return {"op": "give-up", "error": self._misfit}
+        if suspended:
+            return {"op": "suspend"}
+        if report["op"] == "fail" and self.failed_for_good:  # the function may have raised another error for it
+            report["permanent"] = True
+        return report
+
+    def send(self, report: Json) -> Json:
+        """Send a report, and suspend the attempt unless the instance lets it proceed."""
+        try:
+            answer = _socket.post("report", {"attempt": self.task["attempt"], **report}, lambda: not self.abandoned)
+        except Error as e:
+            self.give_up(str(e))
+        return answer if answer["proceed"] else self.suspend()
+
+    async def send_async(self, report: Json) -> Json:
+        try:
+            body = {"attempt": self.task["attempt"], **report}
+            answer = await _socket.post_async("report", body, lambda: not self.abandoned)
+        except Error as e:
+            self.give_up(str(e))
+        return answer if answer["proceed"] else self.suspend()

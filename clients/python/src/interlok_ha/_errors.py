@@ -1,0 +1,37 @@
+"""The exceptions of the package."""
+
+
+class Error(Exception):
+    """The instance has refused a request, or cannot be reached."""
+
+
+class NotMaster(Error):
+    """Only the master starts runs."""
+
+
+class Full(Error):
+    """The cache has no room for another run."""
+
+
+class Unknown(Error):
+    """The run was never started, or has ended and is no longer kept."""
+
+
+class Failed(Error):
+    """The run has ended with a permanent error, or was cancelled."""
+
+
+class GivenUp(Error):
+    """The run cannot go on without an operator."""
+
+
+class Permanent(Exception):
+    """Raise this for an error that another try would not mend.
+
+    A step that raises it is not retried. The workflow receives a Permanent with the same text, but of no subclass,
+    and may handle it with further steps. A workflow that raises it has failed.
+    """
+
+
+class Suspended(BaseException):
+    """Ends a call of a workflow's function that is to be resumed later. ``except Exception`` lets it pass."""

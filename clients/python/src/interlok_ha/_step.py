@@ -1,0 +1,154 @@
+"""Steps and sleeps."""
+
+import asyncio
+import functools
+import inspect
+import math
+import time
+from collections.abc import Callable, Coroutine
+from typing import Any, ParamSpec, TypeVar, cast, overload
+
+from ._attempt import POLL, SLEEP, Attempt, current_key, enclosing, failure
+from ._errors import Suspended
+from ._socket import Json
+
+P = ParamSpec("P")
+R = TypeVar("R")
+
+
+def retry_settings(attempts: int | None, backoff: float | None) -> Json:
+    if attempts is not None and attempts < 1 or backoff is not None and not 0 < backoff < 1e9:
+        raise ValueError("attempts and backoff must be greater than 0")
+    return {"attempts": attempts or 0, "backoffMs": math.ceil((backoff or 0) * 1000)}
+
+
+@overload
+def step(
+    fn: Callable[P, R], /, *, name: str = "", attempts: int | None = None, backoff: float | None = None
+) -> Callable[P, R]: ...
+
+
+@overload
+def step(
+    *, name: str = "", attempts: int | None = None, backoff: float | None = None
+) -> Callable[[Callable[P, R]], Callable[P, R]]: ...
+
+
+def step(fn: Any = None, /, *, name: str = "", attempts: int | None = None, backoff: float | None = None) -> Any:
+    """Make a function a step: once a call has completed in a run, later attempts get its result without running it.
+
+    A step is known by its name, which is the function's by default, and by how many calls of it came before. If it
+    raises an exception other than Permanent, it is called again, up to `attempts` times in all. The first pause is
+    `backoff` seconds, and doubles. The defaults are those of the workflow.
+    """
+    if fn is None:
+        return functools.partial(step, name=name, attempts=attempts, backoff=backoff)
+    if not callable(fn):
+        raise TypeError('write @step, or @step(name="...")')
+    retry, name = retry_settings(attempts, backoff), name or fn.__name__
+    is_async = inspect.iscoroutinefunction(fn)
+
+    @functools.wraps(fn)
+    def call(*args: Any, **kwargs: Any) -> Any:
+        # This is no coroutine function, so that the calls are numbered in the order in which they are written.
+        c = _Call(enclosing(f"the step {name}"), name, retry)
+        body = functools.partial(fn, *args, **kwargs)
+        return c.run_async(body) if is_async else c.run(body)
+
+    return call
+
+
+def sleep(seconds: float) -> None:
+    """Pause the run, counted from the first time that it got here. A take-over does not prolong the pause."""
+    _Call(enclosing("sleep()"), SLEEP, {"ms": math.ceil(seconds * 1000)}).run(None)
+
+
+def sleep_async(seconds: float) -> Coroutine[Any, Any, None]:
+    """Do the same as sleep in an async workflow."""
+    return _Call(enclosing("sleep_async()"), SLEEP, {"ms": math.ceil(seconds * 1000)}).run_async(None)
+
+
+class _Call:
+    """One call of a step. Without a body it is a sleep."""
+
+    def __init__(self, attempt: Attempt, name: str, settings: Json) -> None:
+        self.attempt, self.name = attempt, name
+        self.slot, self.outcome = attempt.enter(name)
+        self.fields = {"step": self.slot, **settings}
+
+    def run(self, body: Callable[[], Any] | None) -> Any:
+        attempt, since = self.attempt, time.monotonic()
+        attempt.count(self.name, 1)
+        try:
+            while self.outcome is None:
+                while not attempt.may_begin(self.slot, since):
+                    time.sleep(POLL)
+                if body is None:
+                    attempt.send({"op": "sleep", **self.fields})
+                    return None
+                token = current_key.set(attempt.send({"op": "begin", **self.fields})["key"])
+                try:
+                    report = self._completed(body())
+                except Suspended:
+                    raise
+                except Exception as e:
+                    report = failure(e)
+                finally:
+                    current_key.reset(token)
+                attempt.send({**report, **self.fields})
+                self._settle(report)
+        finally:
+            attempt.count(self.name, -1)
+        return attempt.unwrap(self.outcome)
+
+    async def run_async(self, body: Callable[[], Any] | None) -> Any:
+        attempt, since = self.attempt, time.monotonic()
+        attempt.count(self.name, 1)
+        try:
+            while self.outcome is None:
+                while not attempt.may_begin(self.slot, since):
+                    await asyncio.sleep(POLL)
+                if body is None:
+                    await attempt.send_async({"op": "sleep", **self.fields})
+                    return None
+                # A task group cancels its other tasks when one is suspended, and their results must not be lost.
+                trying = asyncio.ensure_future(self._try_async(body))
+                attempt.count(self.name, 1)
+                trying.add_done_callback(self._tried)
+                await asyncio.shield(trying)
+        except asyncio.CancelledError:
+            attempt.cancelled(self.slot)
+            raise
+        finally:
+            attempt.count(self.name, -1)
+        return attempt.unwrap(self.outcome)
+
+    async def _try_async(self, body: Callable[[], Any]) -> None:
+        attempt = self.attempt
+        current_key.set((await attempt.send_async({"op": "begin", **self.fields}))["key"])
+        attempt.tasks.add(cast("asyncio.Task[None]", asyncio.current_task()))
+        try:
+            report = self._completed(await body())
+        except asyncio.CancelledError as e:
+            if attempt.abandoned:
+                attempt.suspend()
+            report = failure(e)
+        except Exception as e:
+            report = failure(e)
+        await attempt.send_async({**report, **self.fields})
+        self._settle(report)
+
+    def _tried(self, task: "asyncio.Task[None]") -> None:
+        self.attempt.tasks.discard(task)
+        self.attempt.count(self.name, -1)
+        if not task.cancelled():
+            task.exception()  # asyncio would log one that nobody has looked at
+
+    def _completed(self, result: object) -> Json:
+        return {"op": "complete", "result": self.attempt.store(f"the result of the step {self.slot}", result)}
+
+    def _settle(self, report: Json) -> None:
+        if report["op"] == "complete":
+            self.outcome = {"state": "done", "result": report["result"]}
+        elif report["permanent"]:
+            self.outcome = {"state": "failed", "error": report["error"]}

@@ -1,0 +1,177 @@
+"""Receives runs from the instance, and calls their functions."""
+
+import asyncio
+import atexit
+import contextlib
+import inspect
+import json
+import logging
+import os
+import signal
+import socket
+import threading
+import time
+from collections.abc import Callable
+from types import FrameType
+
+from . import _socket
+from ._attempt import POLL, Attempt
+from ._errors import Error
+from ._socket import Json
+from ._workflow import defined
+
+log = logging.getLogger("interlok_ha")
+
+
+def launch() -> "Worker":
+    """Begin to run the workflows that are defined so far, first the runs that the last master has left, and return.
+
+    Each run of a plain function has a thread. Async functions run in the caller's event loop if it has one, and
+    otherwise in one of their own. SIGTERM and the end of the program wait for the steps in progress, so that a planned
+    hand-over takes place between steps.
+    """
+    worker = Worker()
+    atexit.register(worker.stop)
+    if threading.current_thread() is threading.main_thread():
+        worker._catch_sigterm()
+    return worker
+
+
+class Worker:
+    """The running workflows of this program. `launch` returns it."""
+
+    def __init__(self) -> None:
+        self._workflows = dict(defined)
+        self._stopping = threading.Event()
+        self._attempts: dict[str, Attempt] = {}
+        self._pid = os.getpid()
+        self._connect()
+        try:
+            self._loop = asyncio.get_running_loop()
+        except RuntimeError:
+            self._loop = asyncio.new_event_loop()
+            _spawn(self._loop.run_forever)
+        os.register_at_fork(after_in_child=self._forked)
+        _spawn(self._receive)
+
+    def wait(self, timeout: float | None = None) -> bool:
+        """Block until the worker begins to stop or the timeout is over, and return whether it stops."""
+        return self._stopping.wait(timeout)
+
+    def stop(self) -> None:
+        """Begin no further step, and return when those in progress have ended."""
+        self._leave()
+        while self._busy():
+            time.sleep(POLL)
+        self._hang_up()
+
+    async def stop_async(self) -> None:
+        """Do the same as stop. Call it before the event loop ends in which `launch` was called."""
+        await asyncio.to_thread(self._leave)
+        while self._busy():
+            await asyncio.sleep(POLL)
+        self._hang_up()
+
+    def _connect(self) -> None:
+        settings = [w._settings for w in self._workflows.values()]
+        self._conn, self._tasks = _socket.stream("work", {"workflows": settings})
+        self._id = json.loads(self._tasks.readline() or "{}").get("attempt", "")
+
+    def _forked(self) -> None:
+        # A child that kept the connection open would hide the death of its parent from the instance.
+        with contextlib.suppress(OSError):
+            os.close(self._conn.detach())
+
+    def _leave(self) -> None:
+        self._stopping.set()
+        if os.getpid() == self._pid:
+            with contextlib.suppress(Error):
+                _socket.post("report", {"op": "leave", "attempt": self._id})
+
+    def _busy(self) -> bool:
+        attempts = list(self._attempts.values()) if os.getpid() == self._pid else []
+        return any(self._loop.is_running() or not self._is_async(a) for a in attempts)
+
+    def _hang_up(self) -> None:
+        with contextlib.suppress(OSError):
+            self._conn.shutdown(socket.SHUT_RDWR)
+
+    def _catch_sigterm(self) -> None:
+        previous = signal.getsignal(signal.SIGTERM)
+
+        def stop_and_die() -> None:
+            self.stop()
+            os.kill(os.getpid(), signal.SIGTERM)
+
+        def handle(number: int, frame: FrameType | None) -> None:
+            if previous == signal.SIG_DFL:
+                signal.signal(signal.SIGTERM, signal.SIG_DFL)
+            _spawn(stop_and_die if previous == signal.SIG_DFL else self._leave)
+            if callable(previous):
+                previous(number, frame)
+
+        signal.signal(signal.SIGTERM, handle)
+
+    def _receive(self) -> None:
+        while True:
+            with contextlib.suppress(OSError, ValueError), self._tasks, self._conn:
+                for line in self._tasks:
+                    self._handle(json.loads(line))
+            for attempt in list(self._attempts.values()):
+                self._abandon(attempt)
+            if not self._reconnect():
+                return
+
+    def _reconnect(self) -> bool:
+        """Wait for the next term. The steps of the last one end first, so that none runs twice at once."""
+        warned = False
+        while not self._stopping.wait(0.1):
+            try:
+                if not self._busy():
+                    self._connect()
+                    return True
+            except (Error, OSError) as e:
+                if not warned:
+                    log.warning("No workflows run until the instance answers again: %s", e)
+                warned = True
+        return False
+
+    def _is_async(self, attempt: Attempt) -> bool:
+        return inspect.iscoroutinefunction(self._workflows[attempt.task["workflow"]]._fn)
+
+    def _handle(self, task: Json) -> None:
+        if task["type"] == "cancel" and (attempt := self._attempts.get(task["attempt"])):
+            self._abandon(attempt)
+        if task["type"] != "run":
+            return
+        attempt = self._attempts[task["attempt"]] = Attempt(task, self._stopping)
+        try:
+            if self._is_async(attempt):
+                attempt.future = asyncio.run_coroutine_threadsafe(self._run_async(attempt), self._loop)
+            else:
+                _spawn(lambda: self._run(attempt))
+        except RuntimeError as e:  # the event loop is closed, or the program is ending
+            log.warning("No further workflows run in this program: %s", e)
+            del self._attempts[task["attempt"]]
+            _spawn(self.stop)
+
+    def _abandon(self, attempt: Attempt) -> None:
+        attempt.abandoned = True
+        with contextlib.suppress(RuntimeError):  # the event loop is closed
+            self._loop.call_soon_threadsafe(lambda: [task.cancel() for task in attempt.tasks])
+
+    def _run(self, attempt: Attempt) -> None:
+        try:
+            self._workflows[attempt.task["workflow"]]._run(attempt)
+        finally:
+            del self._attempts[attempt.task["attempt"]]
+
+    async def _run_async(self, attempt: Attempt) -> None:
+        try:
+            await self._workflows[attempt.task["workflow"]]._run_async(attempt)
+        finally:
+            del self._attempts[attempt.task["attempt"]]
+
+
+def _spawn(target: Callable[[], object]) -> None:
+    threading.Thread(target=target, name="interlok_ha", daemon=True).start()

@@ -1,0 +1,199 @@
+"""Workflows, and how their runs are started."""
+
+import asyncio
+import contextlib
+import functools
+import inspect
+import time
+from collections.abc import Callable, Coroutine
+from typing import Any, Generic, ParamSpec, Protocol, TypeVar, overload
+
+from . import _socket
+from ._attempt import POLL, Attempt, caller, current, failure
+from ._errors import Failed, GivenUp, Suspended
+from ._socket import Json
+from ._step import retry_settings
+
+P = ParamSpec("P")
+R = TypeVar("R")
+
+defined: dict[str, "Workflow[..., Any]"] = {}
+
+
+class Workflow(Generic[P, R]):
+    """A function whose runs outlive the master. The decorator `workflow` makes one."""
+
+    def __init__(self, fn: Callable[P, Any], settings: Json) -> None:
+        self.name: str = settings["name"]
+        self.__doc__ = fn.__doc__
+        self._fn, self._settings = fn, settings
+        self._signature = inspect.signature(fn)
+
+    def start(self, id: str, /, *args: P.args, **kwargs: P.kwargs) -> None:
+        """Begin the run with this id, and return once its arguments are committed.
+
+        If the workflow has a run with this id already, nothing else happens. So it is safe to call start again after
+        an error. Only the master starts runs; elsewhere start raises NotMaster.
+        """
+        _socket.post(_START, self._start_request(id, args, kwargs))
+
+    async def start_async(self, id: str, /, *args: P.args, **kwargs: P.kwargs) -> None:
+        """Do the same as start without blocking the event loop."""
+        await _socket.post_async(_START, self._start_request(id, args, kwargs))
+
+    def wait(self, id: str, timeout: float | None = None) -> R:
+        """Return the result of a run once it has ended, or raise Failed, GivenUp, Unknown or TimeoutError."""
+        until = None if timeout is None else time.monotonic() + timeout
+        while (answer := _socket.post(_wait_route(until), self._name(id)))["state"] == "running":
+            self._check_time(id, until)
+        return self._result(id, answer)
+
+    async def wait_async(self, id: str, timeout: float | None = None) -> R:
+        """Do the same as wait without blocking the event loop."""
+        until = None if timeout is None else time.monotonic() + timeout
+        while (answer := await _socket.post_async(_wait_route(until), self._name(id)))["state"] == "running":
+            self._check_time(id, until)
+        return self._result(id, answer)
+
+    def _name(self, id: str) -> Json:
+        if not isinstance(id, str):
+            raise TypeError(f"the id of a run must be a str, not {type(id).__name__}")
+        return {"workflow": self.name, "id": id}
+
+    def _start_request(self, id: str, args: tuple[Any, ...], kwargs: Json) -> Json:
+        self._signature.bind(*args, **kwargs)
+        return {**self._name(id), "input": _socket.stored("the input", _pack(args, kwargs))}
+
+    def _check_time(self, id: str, until: float | None) -> None:
+        if until is not None and time.monotonic() >= until:
+            raise TimeoutError(f"the run {id} of {self.name} has not ended in time")
+
+    def _result(self, id: str, answer: Json) -> R:
+        if answer["state"] == "given-up":
+            raise GivenUp(f"the run {id} of {self.name} was given up: {answer['error']}")
+        if answer["state"] != "done":
+            raise Failed(f"the run {id} of {self.name} has failed: {answer['error']}")
+        return answer.get("result")  # type: ignore[return-value]
+
+    def _call(self, attempt: Attempt) -> Any:
+        current.set(attempt)
+        attempt.root = caller()
+        args, kwargs = _unpack(attempt.task.get("input"))
+        if not self._signature.parameters and self._settings["cron"]:
+            args = []  # a scheduled function need not take the due time
+        try:
+            self._signature.bind(*args, **kwargs)
+        except TypeError as e:
+            attempt.give_up(f"the stored input does not fit the function: {e}")
+        return self._fn(*args, **kwargs)
+
+    def _run(self, attempt: Attempt) -> None:
+        try:
+            report = _completed(attempt, self._call(attempt))
+        except BaseException as e:
+            report = failure(e)
+        report = attempt.close(report)
+        while attempt.busy():  # steps of threads that the function has left behind
+            time.sleep(POLL)
+        with contextlib.suppress(Suspended):
+            attempt.send(report)
+
+    async def _run_async(self, attempt: Attempt) -> None:
+        try:
+            report = _completed(attempt, await self._call(attempt))
+        except asyncio.CancelledError:  # the event loop is ending
+            report = {"op": "suspend"}
+        except BaseException as e:
+            report = failure(e)
+        report = attempt.close(report)
+        while attempt.busy():
+            await asyncio.sleep(POLL)
+        with contextlib.suppress(Suspended):
+            await attempt.send_async(report)
+
+
+_START = "start?timeoutMs=30000"
+_PACKED = {"args", "kwargs"}
+
+
+def _pack(args: tuple[Any, ...], kwargs: Json) -> object:
+    """Return the input of a run. A single argument is the input itself, as in other languages."""
+    if len(args) == 1 and not kwargs and not (isinstance(args[0], dict) and set(args[0]) == _PACKED):
+        return args[0]
+    return {"args": args, "kwargs": kwargs}
+
+
+def _unpack(value: Any) -> tuple[Any, Any]:
+    if isinstance(value, dict) and set(value) == _PACKED:
+        return value["args"], value["kwargs"]
+    return [value], {}
+
+
+def _completed(attempt: Attempt, result: object) -> Json:
+    return {"op": "complete", "result": attempt.store("the result of the workflow", result)}
+
+
+def _wait_route(until: float | None) -> str:
+    seconds = 4 if until is None else min(4, until - time.monotonic())
+    return f"wait?timeoutMs={max(1, int(seconds * 1000))}"
+
+
+class _Decorator(Protocol):
+    @overload
+    def __call__(self, fn: Callable[P, Coroutine[Any, Any, R]], /) -> Workflow[P, R]: ...
+
+    @overload
+    def __call__(self, fn: Callable[P, R], /) -> Workflow[P, R]: ...
+
+
+@overload
+def workflow(fn: Callable[P, Coroutine[Any, Any, R]], /) -> Workflow[P, R]: ...
+
+
+@overload
+def workflow(fn: Callable[P, R], /) -> Workflow[P, R]: ...
+
+
+@overload
+def workflow(
+    *,
+    name: str = "",
+    concurrency: int | None = None,
+    attempts: int | None = None,
+    backoff: float | None = None,
+    cron: str = "",
+    zone: str = "",
+) -> _Decorator: ...
+
+
+def workflow(
+    fn: Any = None,
+    /,
+    *,
+    name: str = "",
+    concurrency: int | None = None,
+    attempts: int | None = None,
+    backoff: float | None = None,
+    cron: str = "",
+    zone: str = "",
+) -> Any:
+    """Make a function a workflow. Its runs are stored under `name`, which is the function's by default.
+
+    At most `concurrency` runs are in progress at once (64). A step may fail `attempts` times (20), and the first pause
+    is `backoff` seconds (1). With `cron` and `zone`, such as "30 2 * * *" and "Europe/Berlin", a run is started for
+    each due time. That time, in RFC 3339 and UTC, is its id and its argument.
+    """
+    if fn is None:
+        return functools.partial(
+            workflow, name=name, concurrency=concurrency, attempts=attempts, backoff=backoff, cron=cron, zone=zone
+        )
+    if not callable(fn):
+        raise TypeError('write @workflow, or @workflow(name="...")')
+    name = name or fn.__name__
+    if name in defined:
+        raise ValueError(f"the workflow {name} is defined twice; give each its own name")
+    if concurrency is not None and concurrency < 1:
+        raise ValueError("concurrency must be greater than 0")
+    settings = {"name": name, "concurrency": concurrency or 0, "cron": cron, "zone": zone}
+    defined[name] = Workflow(fn, settings | retry_settings(attempts, backoff))
+    return defined[name]
