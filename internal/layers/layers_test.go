@@ -26,11 +26,11 @@ var layers = [][]string{
 	{"node"},
 	{"ha", "witness/*"}, // a program with package ha has no driver that it does not import
 	{"ha/internal/rig"},
-	{"instance"},
+	{"instance", "flow"},
 	{"instance/internal/control"},
 	{"instance/internal/cacheapi", "instance/internal/history", "instance/internal/protocol"},
 	{"instance/internal/diagnose"},
-	{"instance/internal/events", "instance/internal/steps", "instance/internal/work"},
+	{"instance/internal/events", "instance/internal/runs", "instance/internal/steps", "instance/internal/work"},
 	{"instance/internal/apierror", "instance/internal/async", "instance/internal/endpoint", "instance/internal/roles"},
 	{"config", "instance/internal/early"},
 	{"admin", "workload", "weave"},
@@ -42,7 +42,7 @@ var layers = [][]string{
 	{"cache/internal/gossip", "cache/internal/beacon"},
 	{"cache/internal/port", "cache/internal/secure"},
 	{"cache/internal/frame", "cache/internal/fsync", "cache/internal/timing"},
-	{"internal/mcast", "internal/tcp", "internal/vip", "internal/link"},
+	{"internal/mcast", "internal/tcp", "internal/vip", "internal/link", "internal/flowapi"},
 	{"internal/boottime", "internal/escape", "internal/schemes", "internal/smallfile", "internal/units"},
 }
 
@@ -61,6 +61,7 @@ var only = map[string][]string{
 	"github.com/jackc/pgx/v5":          {"witness/postgres"},
 	"github.com/go-sql-driver/mysql":   {"witness/mysql"},
 	"github.com/hashicorp/golang-lru":  {"cache", "listen"},
+	"github.com/robfig/cron/v3":        {"internal/flowapi"},
 	"github.com/spf13/cobra":           {"cmd/interlok-ha"},
 	"github.com/vishvananda/netlink":   {"internal/vip"},
 	"github.com/godbus/dbus/v5":        {"cmd/interlok-ha/internal/systemd"},
@@ -108,7 +109,8 @@ func isCmd(dir, _ string) bool { return strings.HasPrefix(dir, "cmd/") }
 // mayLook also lets the package that is copied into other programs, and what their main
 // functions need not do.
 func mayLook(dir, file string) bool {
-	return isCmd(dir, file) || dir == "weave/hook" || dir == "ha" || file == "workload/keeper_linux.go"
+	return isCmd(dir, file) || file == "flow/command.go" ||
+		dir == "weave/hook" || dir == "ha" || file == "workload/keeper_linux.go"
 }
 
 // mayRead lets the weaver read whole sources, as the compiler does, and the
