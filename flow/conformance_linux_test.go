@@ -147,7 +147,7 @@ func (r *rig) nextMaster() {
 	r.expect("changed", "given-up calls the step pay#1, but not charge#1", "charge#1 b#1")
 	r.expect("broken", "given-up has failed 2 times", "a#1 b#1 b#1")
 	r.until("the status has the problem", func() bool {
-		for _, p := range r.node.Status().Problems.Items() {
+		for _, p := range r.node.Status().Problems {
 			if p.Code == "workflow" && strings.Contains(p.Text, "flow/script/broken") {
 				return true
 			}

@@ -166,7 +166,8 @@ func (h *hosts) call(ctx context.Context, needsMaster bool, f func(context.Conte
 		if len(all) == 0 {
 			s, err := dial()
 			if err != nil {
-				return errors.New("no instance has this workflow; list it in ha.Config.Workflows, and call ha.Join first")
+				return errors.New("no running instance has this workflow; " +
+					"list it in ha.Config.Workflows, and call it between ha.Join and Close")
 			}
 			return explain(f(ctx, s))
 		}

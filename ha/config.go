@@ -13,6 +13,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/flow"
 	"github.com/interlok-ha/interlok-ha/instance"
 )
 
@@ -51,6 +52,8 @@ type Config struct {
 	// If Work returns nil while this instance is still master, the instance leaves the cluster. If it returns
 	// an error, Work is called again. Jobs and requests are not served between the two calls.
 	Work func(ctx context.Context, m *instance.Master) error
+	// Workflows are run by the master, and resumed by the next one. All instances need the same. See package flow.
+	Workflows []flow.Definition
 	// Log receives the log of this instance. Nil means slog.Default().
 	Log *slog.Logger
 	// Set lists any other settings, each as KEY=VALUE, such as failover.state.dir=/data. Settings can also be
@@ -98,6 +101,9 @@ func (cfg *Config) validate() error {
 		if when {
 			faults = append(faults, fmt.Errorf("ha: "+format, args...))
 		}
+	}
+	if err := flow.Check(cfg.Workflows); len(cfg.Workflows) > 0 {
+		refuse(err != nil, "Config.Workflows: %w", err)
 	}
 	own, err := parseAddr(cfg.Addr)
 	if cfg.Addr != "" {

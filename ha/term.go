@@ -46,6 +46,7 @@ func (c *Cluster) lead(ctx context.Context, m *instance.Master) error {
 	defer cancel()
 	t := &term{Master: m, admits: ctx, lasts: lasts, left: make(chan struct{}, 1)}
 	c.change(func() { c.term, c.master = t, c.self })
+	drain := c.serveWorkflows(ctx, lasts)
 	var err error
 	if c.cfg.Work != nil {
 		err = c.cfg.Work(ctx, m)
@@ -56,7 +57,9 @@ func (c *Cluster) lead(ctx context.Context, m *instance.Master) error {
 	}
 	c.change(func() { c.term = nil })
 	defer time.AfterFunc(c.settings.Workload.StopTimeout, cancel).Stop() // for a Work that has returned by itself
+	drained := drain()
 	c.awaitCalls(t)
+	<-drained
 	return err
 }
 
