@@ -118,7 +118,7 @@ var operations = []operation{
 	{path: "/v1/steps", methods: "POST", summary: "What a workload does with its messages: one step or an array of them. 429 with Retry-After: no room now", params: []string{"timeoutMs"}, body: []Step{},
 		answers: map[int]any{200: StepsAnswer{}}, tries: []try{{"/v1/steps", oneStep, 200}, {"/v1/steps", "[" + oneStep + "]", 200}, {"/v1/steps", "{}", 400}}},
 	{
-		path: flowStart, methods: "POST", summary: "Start a run of a workflow unless it exists, and wait for the commit",
+		path: flowStart, methods: "POST", summary: "Start a run unless it exists, and wait for the commit",
 		params: []string{"timeoutMs"}, body: flowapi.Run{}, answers: map[int]any{200: flowapi.Run{}},
 		tries: []try{{flowStart, `{"workflow":"w","id":"1","input":[1]}`, 200}, {flowStart, `{"x":1}`, 400}},
 	},
@@ -443,7 +443,8 @@ func TestOpenAPIAnswers(t *testing.T) {
 				if op.kind == ndjson {
 					cancel() // it would go on
 				}
-				newAPI(Config{Node: fullNode(), Caches: fullCaches(t), Steps: &fakeSteps{}, Flows: fakeFlows{}}, nil).ServeHTTP(w, r)
+				cfg := Config{Node: fullNode(), Caches: fullCaches(t), Steps: &fakeSteps{}, Flows: fakeFlows{}}
+				newAPI(cfg, nil).ServeHTTP(w, r)
 				cancel()
 				name := method + " " + try.target
 				if !own {

@@ -3,6 +3,7 @@ package flow
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"runtime/debug"
@@ -13,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
@@ -77,7 +79,7 @@ func protect(fn func() (json.RawMessage, error)) (result json.RawMessage, err er
 				err = fmt.Errorf("panic: %v\n%s", p, debug.Stack())
 			}
 		}()
-		err = errExited
+		err = errors.New("it has called runtime.Goexit")
 		result, err = fn()
 	}()
 	<-done
@@ -98,6 +100,9 @@ func reportOf(result json.RawMessage, err error) flowapi.Report {
 func (a *attempt) report(r flowapi.Report) (flowapi.Answer, error) {
 	r.Attempt = a.task.Attempt
 	answer, err := a.engine.Report(a.ctx, r)
+	if kind := admin.KindOf(err); kind == admin.KindUsage || kind == admin.KindTooLarge { // it would be refused again
+		return answer, a.giveUp("the instance has refused a report: %v", err)
+	}
 	if err != nil || !answer.Proceed {
 		return answer, a.suspend()
 	}
@@ -127,8 +132,8 @@ func (a *attempt) enter(name string) (slot string, o flowapi.Outcome, err error)
 	case suspended:
 		return "", o, ErrSuspended
 	case twice:
-		return "", o, a.giveUp("two steps named %s run at once, so their results could be swapped; give each its own name",
-			name)
+		return "", o, a.giveUp("two steps named %s run at once, so their results could be swapped; "+
+			"give each its own name", name)
 	case known:
 		return slot, o, nil
 	}

@@ -5,6 +5,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -16,27 +17,30 @@ import (
 // TestConformance makes the same demands of each language, and of each way to reach the engine.
 func TestConformance(t *testing.T) {
 	system.Test(t)
+	t.Parallel()
 	programs := map[string][]string{
 		"Go":                  nil,
 		"Go as command":       {os.Args[0]},
 		"Python":              {"python3", "testdata/program.py"},
 		"Python with asyncio": {"python3", "testdata/program.py", "async"},
 	}
+	var all sync.WaitGroup // they mostly wait, so the limit of t.Parallel would only cost time
 	for name, command := range programs {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			r := newRig(t, command)
-			r.results()
-			r.errors()
-			r.parallelSteps()
-			r.plannedStop()
-			if command != nil {
-				r.poison()
-			}
-			r.nextMaster()
-			r.schedule()
-		})
+		all.Go(func() { t.Run(name, func(t *testing.T) { newRig(t, command).conform() }) })
 	}
+	all.Wait()
+}
+
+func (r *rig) conform() {
+	r.results()
+	r.errors()
+	r.parallelSteps()
+	r.plannedStop()
+	if r.command != nil {
+		r.poison()
+	}
+	r.nextMaster()
+	r.schedule()
 }
 
 func (r *rig) results() {
@@ -46,7 +50,8 @@ func (r *rig) results() {
 	r.expect("plain", "done >abax/y", "a#1 b#1 a#2 x%2Fy#1")
 
 	r.setScript("relayed", steps("a"))
-	if err := r.engine.Start(r.t.Context(), flowapi.Run{Workflow: "relay", ID: "relayed", Input: []byte(`"<é"`)}); err != nil {
+	relay := flowapi.Run{Workflow: "relay", ID: "relayed", Input: []byte(`"<é"`)}
+	if err := r.engine.Start(r.t.Context(), relay); err != nil {
 		r.t.Fatal(err)
 	}
 	if got := r.outcome("relay", "relayed"); got != "done <éa" {

@@ -66,8 +66,9 @@ func NewHost(cfg HostConfig) (*Host, error) {
 
 // Close ends the calls of Start and Wait that use this host.
 func (h *Host) Close() {
+	isThis := func(o *Host) bool { return o == h }
 	for _, d := range h.byName {
-		d.hosts.change(func(all []*Host) []*Host { return slices.DeleteFunc(all, func(o *Host) bool { return o == h }) })
+		d.hosts.change(func(all []*Host) []*Host { return slices.DeleteFunc(all, isThis) })
 	}
 	h.close()
 }

@@ -3,6 +3,7 @@ package flow_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -92,7 +93,7 @@ func (r *rig) startInstance() {
 	idle := func(ctx context.Context, _ *instance.Master) error { <-ctx.Done(); return nil }
 	node, err := instance.Open(instance.Config{SocketPath: r.socket(), Set: []string{
 		"failover.cluster=" + filepath.Base(r.dir), "failover.name=a", "failover.interface=lo",
-		"failover.state.dir=" + r.dir + "/state", "failover.delay=400", "failover.quorum=1",
+		"failover.state.dir=" + r.dir + "/state", "failover.delay=600", "failover.quorum=1",
 	}}, idle)
 	if err != nil {
 		r.t.Fatal(err)
@@ -123,7 +124,7 @@ func (r *rig) startProgram() {
 			term, end := context.WithCancel(context.Background())
 			defer end()
 			context.AfterFunc(ctx, func() {
-				if context.Cause(ctx) == (signalError{syscall.SIGKILL}) { //nolint:errorlint // it is not wrapped
+				if signalOf(ctx) == syscall.SIGKILL {
 					end()
 				}
 			})
@@ -140,7 +141,7 @@ func (r *rig) startProgram() {
 				"PYTHONPATH=../clients/python/src", "PYTHONDONTWRITEBYTECODE=1")
 			cmd.Stderr = r.t.Output()
 			cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-			cmd.Cancel = func() error { return cmd.Process.Signal(context.Cause(ctx).(signalError).Signal) } //nolint:errorlint
+			cmd.Cancel = func() error { return cmd.Process.Signal(signalOf(ctx)) }
 			_ = cmd.Run()
 		}
 	})
@@ -149,6 +150,12 @@ func (r *rig) startProgram() {
 type signalError struct{ syscall.Signal }
 
 func (s signalError) Error() string { return s.String() }
+
+// signalOf returns the signal with which stopProgram has ended a context.
+func signalOf(ctx context.Context) syscall.Signal {
+	s, _ := errors.AsType[signalError](context.Cause(ctx))
+	return s.Signal
+}
 
 // steps returns a script of plain steps.
 func steps(names ...string) (script []op) {

@@ -3,7 +3,6 @@ package flow
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"time"
 
@@ -19,7 +18,9 @@ import (
 // stored, so errors.Is compares texts, and errors.As finds nothing. The other error of Step is [ErrSuspended].
 //
 // fn may take any time. Its context ends when mastership does, or when the run is cancelled.
-func Step[T any](ctx context.Context, name string, fn func(context.Context) (T, error), options ...StepOption) (T, error) {
+func Step[T any](
+	ctx context.Context, name string, fn func(context.Context) (T, error), options ...StepOption,
+) (T, error) {
 	var zero T
 	a, err := enclosing(ctx, "Step")
 	if err != nil {
@@ -117,7 +118,8 @@ func (a *attempt) runStep(
 		if err != nil {
 			return flowapi.Outcome{}, err
 		}
-		r := reportOf(protect(func() (json.RawMessage, error) { return fn(context.WithValue(ctx, stepKey{}, begun.Key)) }))
+		keyed := context.WithValue(ctx, stepKey{}, begun.Key)
+		r := reportOf(protect(func() (json.RawMessage, error) { return fn(keyed) }))
 		r.Step, r.Retry = slot, retry
 		if r.Op == flowapi.OpFail && (a.ctx.Err() != nil || a.givenUp()) { // the step is not to blame
 			return flowapi.Outcome{}, a.suspend()
@@ -135,6 +137,3 @@ func (a *attempt) runStep(
 		}
 	}
 }
-
-// errExited is the error of a function that has called runtime.Goexit.
-var errExited = errors.New("it has called runtime.Goexit")

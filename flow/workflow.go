@@ -123,7 +123,7 @@ func encode(what string, v any) (json.RawMessage, error) {
 	if err := enc.Encode(v); err != nil {
 		return nil, fmt.Errorf("%s cannot be stored as JSON: %w", what, err)
 	}
-	b := bytes.TrimSpace(buf.Bytes())
+	b := bytes.ToValidUTF8(bytes.TrimSpace(buf.Bytes()), []byte("\uFFFD")) // a json.RawMessage is not checked for that
 	return b, flowapi.CheckSize(what, b)
 }
 

@@ -66,7 +66,8 @@ func TestFence(t *testing.T) {
 					if !ok || m.State != InFlight || !m.Doubt("publish") || m.Workflow != "orders" || string(m.Payload) != "a spoon" {
 						t.Errorf("the slave knows %+v", m)
 					}
-					if d, ok := profiler.Lease(ctx); !ok || time.Until(d) < 50*time.Second || time.Until(d) > time.Minute {
+					d, ok := profiler.Lease(ctx)
+					if !ok || time.Until(d) < 50*time.Second || time.Until(d) > time.Minute {
 						t.Errorf("deadline %v, %v", d, ok)
 					}
 					return nil

@@ -110,7 +110,8 @@ func (w Workflow) Schedule() (*Schedule, error) {
 		err = errors.New("it is never due")
 	}
 	if err != nil {
-		return nil, fmt.Errorf(`the cron expression %.64q is not valid: %w; write for example "30 2 * * *"`, w.Cron, err)
+		return nil, fmt.Errorf(`the cron expression %.64q is not valid: %w; write for example "30 2 * * *"`,
+			w.Cron, err)
 	}
 	return &Schedule{spec, zone}, nil
 }

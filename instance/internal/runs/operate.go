@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
@@ -133,11 +134,13 @@ func (e *Engine) Problems() (all []admin.Finding) {
 		c, q := counts[name], t.queues[name]
 		if c.givenUp > 0 {
 			msg, _ := t.store.get(c.first)
-			add(name, "%d runs of the workflow %s were given up, such as %s: %.300s", c.givenUp, name, c.first, msg.Error)
+			reason, _, _ := strings.Cut(msg.Error, "\n") // a panic is followed by its stack
+			add(name, "%d runs of the workflow %s were given up, such as %s: %.300s",
+				c.givenUp, name, c.first, reason)
 		}
 		if c.open > 0 && len(q.workers) == 0 && time.Since(q.served) > troubleAfter {
-			add(name+" has no program", "%d runs of the workflow %s wait, because no program on the master defines it: "+
-				"start one that does", c.open, name)
+			add(name+" has no program", "%d runs of the workflow %s wait, "+
+				"because no program on the master defines it: start one that does", c.open, name)
 		}
 	}
 	return all

@@ -233,8 +233,8 @@ func (t *term) leave(w *worker) {
 		case t.draining.Load(), w.leaving.Load(): // the program was stopped, so the run is not to blame
 			t.suspend(a)
 		default:
-			_ = t.save(a.run) // it keeps the steps that were in progress
 			t.release(a)
+			_ = t.save(a.run) // it keeps the steps that were in progress
 			a.run.crashes++
 			t.enqueue(a.run, true, 0)
 		}

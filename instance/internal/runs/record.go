@@ -149,7 +149,8 @@ func (s store) journal(r *Record) ([]Event, error) {
 func (s store) save(r *Record) (cache.Pos, error) {
 	for len(r.tail) > pageFrom {
 		size := min(len(r.tail), maxPage)
-		page := mirror.Message{ID: pageKey(r.Message.ID, r.Pages+1), Payload: append([]byte(pageMark), r.tail[:size]...)}
+		page := mirror.Message{ID: pageKey(r.Message.ID, r.Pages+1)}
+		page.Payload = append([]byte(pageMark), r.tail[:size]...)
 		if _, err := s.write(page, r.pinned()); err != nil && len(r.tail) > maxPage {
 			return cache.Pos{}, err
 		} else if err != nil {

@@ -29,7 +29,8 @@ type side struct {
 func newSide(t *testing.T, name string, change func(*cache.Config)) *side {
 	t.Helper()
 	s := &side{t: t, inSync: make(chan struct{}, 16), tasks: make(chan flowapi.Task, 2000)}
-	cfg := cache.Config{Cluster: "test", Name: name, Bind: netip.MustParseAddrPort("127.0.0.1:0"), SocketTimeout: time.Minute}
+	cfg := cache.Config{Cluster: "test", Name: name, SocketTimeout: time.Minute}
+	cfg.Bind = netip.MustParseAddrPort("127.0.0.1:0")
 	cfg.OnEvent = func(e cache.Event) {
 		if e.Type == cache.EventInStep {
 			s.inSync <- struct{}{}
@@ -152,7 +153,9 @@ func TestSuccessorHasWhatWasAcknowledged(t *testing.T) {
 
 // The cost is measured in the bytes that the slave receives. The pages outlast eviction until the run is done.
 func TestLongRunCostsInProportion(t *testing.T) {
-	a, b := pair(t, func(c *cache.Config) { c.Caches = []cache.Spec{{Name: cache.DefaultName, MaxEntries: 3, Eternal: true}} })
+	a, b := pair(t, func(c *cache.Config) {
+		c.Caches = []cache.Spec{{Name: cache.DefaultName, MaxEntries: 3, Eternal: true}}
+	})
 	a.work(flowapi.Workflow{Name: "w"})
 	cost := func(id string, steps int) uint64 {
 		before := a.cfg.Cache.Status().Counters.BytesSent
@@ -210,7 +213,8 @@ func TestSleeperFreesItsPlace(t *testing.T) {
 		t.Fatal("a sleep of an hour is over")
 	}
 	a.report(task, flowapi.Report{Op: flowapi.OpSuspend})
-	if rec, _, _ := a.Read(named("sleeps")); (<-a.tasks).ID != "next" || time.Until(time.UnixMilli(rec.Wake)) < time.Minute {
+	rec, _, _ := a.Read(named("sleeps"))
+	if (<-a.tasks).ID != "next" || time.Until(time.UnixMilli(rec.Wake)) < time.Minute {
 		t.Errorf("the sleeper is %+v", rec)
 	}
 }

@@ -14,8 +14,8 @@ import (
 const (
 	// maxMissed limits how many due times are made up for after a pause. The newest ones count.
 	maxMissed = 1000
-	// cursorEvery is how often a cursor is written without a due time. That keeps it among the newest entries, which are
-	// the last to be evicted. It is not in flight, because it would stay so for ever.
+	// cursorEvery is how often a cursor is written without a due time. That keeps it among the newest entries, which
+	// are the last to be evicted. It is not in flight, because it would stay so for ever.
 	cursorEvery = 10 * time.Second
 )
 

@@ -161,7 +161,9 @@ func (t *term) adopt(keys map[string]bool) {
 			all = append(all, found{key, rec.Header})
 		}
 	}
-	slices.SortFunc(all, func(a, b found) int { return cmp.Or(cmp.Compare(a.Created, b.Created), cmp.Compare(a.key, b.key)) })
+	slices.SortFunc(all, func(a, b found) int {
+		return cmp.Or(cmp.Compare(a.Created, b.Created), cmp.Compare(a.key, b.key))
+	})
 	for _, f := range all {
 		r := t.add(f.key)
 		if r.crashes = f.Crashes; f.Open {
