@@ -104,6 +104,8 @@ func (f *Facts) detail(r reason) string {
 		return "the network interface " + f.CutInterface + ", which a floating address needs, has no carrier"
 	case r.code == "starting" && f.Fencing:
 		return "it does not start its work until the previous master is fenced"
+	case r.code == "starting" && len(f.Settings.Units) > 0:
+		return r.text + ": systemd has not started all units yet, or no health check has passed"
 	case r.code == "starting":
 		return r.text + ": no health check has passed yet, or it has not called interlok-ha wait"
 	case r.code == "disk" && f.DiskFault != "":
