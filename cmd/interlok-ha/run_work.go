@@ -75,10 +75,13 @@ func containerCgroup(name string) (cgroup workload.Cgroup, _ error) {
 	cgroup.Dir = systemd.CgroupFolder(name)
 	if runsIn(name) {
 		return cgroup, usageError("failover.workload.cgroup: this instance runs in "+cgroup.Dir+
-			", and would kill itself and all else there", "name a cgroup for the containers alone, such as orders.slice")
+			", and would kill itself and all else there",
+			"name a cgroup for the containers alone, such as orders.slice")
 	}
 	if twin := dockerTwin(name); twin != "" && !runsIn(twin) {
-		if _, err := os.Stat(systemd.CgroupFolder("system.slice")); err == nil {
+		_, err := os.Stat(systemd.CgroupFolder("system.slice"))
+		// An instance that is not root may have been given the named cgroup alone.
+		if err == nil && (workload.Cgroup{Dir: systemd.CgroupFolder(twin)}).Check() == nil {
 			cgroup.Twin = systemd.CgroupFolder(twin)
 		}
 	}

@@ -44,6 +44,7 @@ func (a *app) unitVerb() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		_ = os.WriteFile("/proc/self/comm", []byte("interlok-gate"), 0) // it would be called exe
 		<-ctx.Done()
 		return gate.Close()
 	}

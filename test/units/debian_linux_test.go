@@ -195,7 +195,8 @@ func TestDisk(t *testing.T) {
 		m.Do("mknod", "/disk", "b", number[0], number[1])
 		m.Write(unitFolder+"srv-data.mount", "[Mount]\nWhat=/disk\nWhere=/srv/data\nType=ext4\n")
 		m.Write(unitFolder+"app.service", "[Unit]\nRequiresMountsFor=/srv/data\n[Service]\n"+
-			"ExecStart=/bin/sh -c 'exec >>/srv/data/log; hostname; exec sleep 100000'\n[Install]\nWantedBy=multi-user.target\n")
+			"ExecStart=/bin/sh -c 'exec >>/srv/data/log; hostname; exec sleep 100000'\n"+
+			"[Install]\nWantedBy=multi-user.target\n")
 		m.Do("systemctl", "enable", "app")
 		if out, err := m.Run("interlok-ha", "unit", "setup", "srv-data.mount", "app"); err == nil ||
 			!strings.Contains(out, "set failover.fence.command") {

@@ -46,7 +46,8 @@ func TestFollow(t *testing.T) {
 	t.Parallel()
 	const mount, folder = `srv-my\x2ddata.mount`, "/srv/my-data"
 	c := newCluster(t, 1, "failover.delay=1000", "failover.retries=10", "failover.interface=lo",
-		"failover.workload.restart.limit=1", "failover.workload.restart.window=600", "failover.workload.stop.timeout=60s")
+		"failover.workload.restart.limit=1", "failover.workload.restart.window=600",
+		"failover.workload.stop.timeout=60s")
 	m := c.Machines[0]
 	m.Write(unitFolder+mount, "[Mount]\nWhat=/opt\nWhere="+folder+"\nType=none\nOptions=bind\n")
 	m.Write(unitFolder+"ip.service", "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/bin/touch /run/ip\n"+
@@ -55,7 +56,8 @@ func TestFollow(t *testing.T) {
 		"ExecStartPre=/bin/sh -c 'until [ -e /run/go ]; do sleep 0.1; done'\nExecStart=/usr/bin/payload 100000\n")
 	m.Write(unitFolder+"interlok-ha.service.d/override.conf", "[Service]\nRestart=no\n")
 	m.Do("cp", "/bin/sleep", "/usr/bin/payload")
-	if out, err := m.Run("interlok-ha", "unit", "setup", "app"); err == nil || !strings.Contains(out, "pulls in "+mount) {
+	out, err := m.Run("interlok-ha", "unit", "setup", "app")
+	if err == nil || !strings.Contains(out, "pulls in "+mount) {
 		t.Fatalf("a service was prepared without its disk: %s", out)
 	}
 	_, setting, _ := strings.Cut(m.Do("interlok-ha", "unit", "setup", "ip", "app", mount), "next: set ")

@@ -64,6 +64,16 @@ func (b *Bus) greet() error {
 	if err == nil && !b.direct {
 		err = b.conn.Hello()
 	}
+	// If systemd reads the first call together with the end of the authentication, it does not process that call
+	// until more data arrives.
+	for answered := !b.direct; err == nil && !answered; {
+		ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
+		err = b.call(ctx, managerPath, "org.freedesktop.DBus.Peer.Ping").Err
+		if answered = ctx.Err() == nil; !answered {
+			err = nil
+		}
+		cancel()
+	}
 	if err != nil {
 		b.Close()
 	}

@@ -29,7 +29,8 @@ func (p *planner) examine(m Member) {
 	case m.is(".mount"):
 		p.examineMount(m.Unit)
 	case ofMachine(m.Unit):
-		p.refuse("name only the units of your service", "%s belongs to the machine, which needs it as a slave too", m.Name)
+		p.refuse("name only the units of your service",
+			"%s belongs to the machine, which needs it as a slave too", m.Name)
 		return
 	case m.is(".service"):
 		p.examineService(m.Unit)
@@ -52,7 +53,8 @@ func (p *planner) examine(m Member) {
 		switch {
 		case p.has(name):
 		case hasType(name, ".automount"):
-			p.refuse("remove it, or x-systemd.automount in /etc/fstab", "%s would mount %s on any machine", name, m.Name)
+			p.refuse("remove it, or x-systemd.automount in /etc/fstab",
+				"%s would mount %s on any machine", name, m.Name)
 		case hasType(name, ".socket", ".timer", ".path"):
 			p.limit("name it too", "%s, which triggers %s, is not prepared and fails on a slave", name, m.Name)
 		}
@@ -120,10 +122,14 @@ func (p *planner) examineCommand(u *Unit, c Command, e escape, main bool) {
 	if found == "" {
 		found, certain = e.find(c.Script), e.certain == inScripts
 	}
+	if found == "" && e.certain == inScripts {
+		found, certain = e.find(c.Nested), false
+	}
 	switch {
 	case found == "":
 	case certain && main:
-		p.refuse(e.remedy, "%s starts its work by `%s`, outside its cgroup, so it can run on two machines", u.Name, found)
+		p.refuse(e.remedy, "%s starts its work by `%s`, outside its cgroup, so it can run on two machines",
+			u.Name, found)
 	default:
 		p.limit(e.remedy, "%s may call `%s`: work that is started so can run on two machines", u.Name, found)
 	}

@@ -99,7 +99,9 @@ type verdict struct {
 
 // judge derives the state of the service from that of its members. hasProcesses is called for units that are
 // active without a main process.
-func judge(members []Member, states map[string]state, courses map[string]*course, hasProcesses func(string) bool) verdict {
+func judge(
+	members []Member, states map[string]state, courses map[string]*course, hasProcesses func(string) bool,
+) verdict {
 	v := verdict{state: units.Running}
 	seen := map[phase]bool{}
 	onlyMounts := !slices.ContainsFunc(members, func(m Member) bool { return m.is(".service") })
@@ -145,6 +147,7 @@ func judge(members []Member, states map[string]state, courses map[string]*course
 // isOnDemand reports whether m runs only when another member triggers it. Its failure is then left to that
 // trigger: a timer runs it again, and a socket fails in the end.
 func isOnDemand(m Member, members []Member) bool {
-	return !m.Listed && slices.ContainsFunc(members, func(t Member) bool { return slices.Contains(t.Triggers, m.Name) }) &&
-		!slices.ContainsFunc(members, func(t Member) bool { return slices.Contains(t.Pulls, m.Name) })
+	triggered := slices.ContainsFunc(members, func(t Member) bool { return slices.Contains(t.Triggers, m.Name) })
+	pulled := slices.ContainsFunc(members, func(t Member) bool { return slices.Contains(t.Pulls, m.Name) })
+	return triggered && !pulled && !m.Listed
 }

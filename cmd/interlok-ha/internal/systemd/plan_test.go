@@ -2,6 +2,8 @@ package systemd
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -142,6 +144,27 @@ func TestEscapes(t *testing.T) {
 		u := app(func(u *Unit) { u.Start = []Command{{Args: names(tt.command), Script: tt.script}} })
 		if p, _ := NewPlan(t.Context(), machineWith{u}, names(u.Name)); !finds(p.Findings, tt.finding) {
 			t.Errorf("%s %q: %+v, want %q", tt.command, tt.script, p.Findings, tt.finding)
+		}
+	}
+}
+
+func TestScriptsAreRead(t *testing.T) {
+	dir := t.TempDir()
+	for name, text := range map[string]string{
+		"inner": "#!/bin/bash\nsu app\n", "outer": "#!/bin/sh\n" + dir + "/inner &\n", "bare": "su app\n",
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for command, finding := range map[string]string{
+		"/usr/bin/env A=1 DIR/inner": "refused `su`", "/bin/sh DIR/bare": "refused `su`", "DIR/outer": "limit `su`",
+		"/bin/app DIR/bare": "",
+	} {
+		u := app(func(u *Unit) { u.Start = runs(strings.ReplaceAll(command, "DIR", dir)) })
+		u.Start[0].readScripts()
+		if p, _ := NewPlan(t.Context(), machineWith{u}, names(u.Name)); !finds(p.Findings, finding) {
+			t.Errorf("%s: %+v, want %q", command, p.Findings, finding)
 		}
 	}
 }

@@ -1,9 +1,9 @@
 package systemd
 
 import (
-	"bytes"
 	"cmp"
 	"context"
+	"os"
 	"path"
 	"regexp"
 	"slices"
@@ -43,7 +43,8 @@ type Unit struct {
 type Command struct {
 	Args    []string
 	MayFail bool   // whether it is written with "-"
-	Script  string // the text of the program, if that is a shell script
+	Script  string // the text of the shell scripts in Args
+	Nested  string // the text of the shell scripts that Script names
 }
 
 // Mount is a mount as its files define it. systemd's own properties are not used for this, because they change
@@ -122,16 +123,37 @@ var shellScript = regexp.MustCompile(`^#![^\n]*[/ ](a|ba|da|k|z)?sh\b`)
 func commands(p properties, name string) (list []Command) {
 	for _, e := range get[[]execProperty](p, name) {
 		c := Command{Args: append([]string{e.Path}, e.Args[min(1, len(e.Args)):]...), MayFail: e.MayFail}
-		if text, _, _ := smallfile.Read(e.Path); shellScript.Match(text) {
-			c.Script = string(text)
-		} else if len(c.Args) > 1 && shellScript.MatchString("#! "+e.Path) {
-			if text, _, _ = smallfile.Read(c.Args[1]); bytes.IndexByte(text, 0) < 0 {
-				c.Script = string(text)
-			}
-		}
+		c.readScripts()
 		list = append(list, c)
 	}
 	return list
+}
+
+var absolutePath = regexp.MustCompile(`(?:^|[\s"'=;&|(])(/[\w./@+-]+)`)
+
+// readScripts reads the shell scripts that the command names, and those that these name in turn.
+func (c *Command) readScripts() {
+	seen := map[string]bool{}
+	read := func(text string) (scripts string) {
+		for _, m := range absolutePath.FindAllStringSubmatch(text, -1) {
+			file := m[1]
+			if seen[file] || slices.Contains([]string{"dev", "proc", "sys"}, strings.Split(file, "/")[1]) {
+				continue
+			}
+			seen[file] = true
+			if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
+				continue
+			}
+			// A script that is given to a shell needs no #! line.
+			forShell := len(c.Args) > 1 && c.Args[1] == file && shellScript.MatchString("#! "+c.Args[0])
+			if b, _, _ := smallfile.Read(file); forShell || shellScript.Match(b) {
+				scripts += string(b) + "\n"
+			}
+		}
+		return scripts
+	}
+	c.Script = read(strings.Join(c.Args, " "))
+	c.Nested = read(comment.ReplaceAllString(c.Script, ""))
 }
 
 func readMount(p properties) Mount {
