@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -215,11 +216,23 @@ func TestDisk(t *testing.T) {
 	if len(confirmed) != 2 || !confirmed["instance frozen"] || !confirmed["cut off"] {
 		t.Errorf("a fence was needed after %v, want only where the master fell silent", confirmed)
 	}
-	master, _ := p.calm()
+	master, slave := p.calm()
 	if log := strings.Fields(master.Do("cat", "/srv/data/log")); len(log) < len(moved) {
 		t.Errorf("the disk has the lines %v", log)
 	}
 	if history := master.Do("interlok-ha", "history"); !strings.Contains(history, "fence confirm") {
 		t.Errorf("the history lacks the confirmation:\n%s", history)
 	}
+
+	// A crash is not reported while the disk is in use, and the restarted instance does not pass for a slave.
+	occupy(master, "/srv/data")
+	signal(syscall.SIGKILL, ours(master, node)...)
+	p.during(func() {
+		p.awaitProblem(slave, admin.ProblemFence, "fails")
+		lab.Wait(t, "the instance does not start", 2*soon, func() bool {
+			return strings.Contains(master.Do("journalctl", "-u", "interlok-ha"), "cannot join the cluster")
+		})
+	})
+	master.Do("systemctl", "stop", "user")
+	p.calm()
 }

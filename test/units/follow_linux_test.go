@@ -41,6 +41,11 @@ func (c *cluster) awaitProblem(m *machine.Machine, code, text string) {
 	lab.Wait(c.t, m.Name()+" has the problem "+text, 2*soon, func() bool { return hasProblem(m, code, text) })
 }
 
+// occupy starts user.service, which keeps a folder open without systemd's knowledge.
+func occupy(m *machine.Machine, folder string) {
+	m.Do("systemd-run", "-u", "user", "-p", "Type=forking", "sh", "-c", "exec 3<"+folder+"; sleep 1000 &")
+}
+
 // TestFollow runs a mount, a oneshot unit and a service on one machine. The steps depend on each other.
 func TestFollow(t *testing.T) {
 	t.Parallel()
@@ -93,7 +98,8 @@ func TestFollow(t *testing.T) {
 	c.awaitWork(m, "running")
 
 	// Restarts by systemd end the term, but not before the disk is unmounted.
-	m.Do("sh", "-c", "systemd-run -u user -p WorkingDirectory=/ sh -c 'exec sleep 1000 <"+folder+"'; rm /run/ip")
+	occupy(m, folder)
+	m.Do("rm", "/run/ip")
 	for restarts := range 2 {
 		lab.Wait(t, "the service runs", soon, func() bool {
 			return statusOf(m).Workload.Restarts == restarts && len(c.payloads(m)) > 0
