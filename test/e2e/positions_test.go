@@ -277,8 +277,9 @@ func TestPositionsBadPeers(t *testing.T) {
 			}
 			return true
 		})
-		if s := i.MustStatus(); s.Instance.State != admin.StateMaster || len(s.Peers) != 1 {
-			t.Errorf("%s is %s with %d peers, want a master with one", i.Name, s.Instance.State, len(s.Peers))
+		// A slave that receives them too leaves the line, and is then no longer listed.
+		if s := i.MustStatus(); s.Instance.State != admin.StateMaster || len(s.Peers) > 1 {
+			t.Errorf("%s is %s with %d peers, want a master with one at most", i.Name, s.Instance.State, len(s.Peers))
 		}
 		if n := i.Count(`"level":"error"`) + i.Count("panic"); n != 0 {
 			t.Errorf("%d errors logged", n)
