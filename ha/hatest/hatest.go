@@ -228,10 +228,14 @@ func (c *Cluster) HandOver() *Instance {
 	old := c.Master()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	// After a timeout the hand-over goes on waiting for a job, and so does the next call of Master.
-	_, err := admin.NewClient(old.socket).Switchover(ctx, "", 0)
-	if err != nil && admin.KindOf(err) != admin.KindTimeout {
-		c.t.Fatalf("hatest: %s cannot hand over: %v", old.Name, err)
+	for {
+		_, err := admin.NewClient(old.socket).Switchover(ctx, "", 0)
+		if next := c.Master(); next != old { // after a timeout of the order, Master waits for the running jobs
+			return next
+		}
+		// The master stays if no slave answers in time, which happens on a busy machine.
+		if ctx.Err() != nil || len(c.running) < 2 {
+			c.t.Fatalf("hatest: %s cannot hand over: %v", old.Name, err)
+		}
 	}
-	return c.Master()
 }
