@@ -84,7 +84,7 @@ func (l *life) beginFault() {
 		until = boottime.Now() + 4*l.lease
 	}
 	l.hits++
-	alone := l.hits == 1 && l.procedure == ""
+	alone := l.alone()
 	l.disturbed = l.disturbed || !alone || !f.harmless && slices.Contains(targets, l.master())
 	l.discards = l.discards || l.quorum == 0 && !(alone && f.crash)
 	for _, h := range targets {
@@ -96,6 +96,9 @@ func (l *life) beginFault() {
 	}
 	l.pause(time.Duration(rng.Float64() * float64(l.lease)))
 }
+
+// alone reports whether the step consists of the one fault that has begun.
+func (l *life) alone() bool { return l.hits == 1 && len(l.waiting) == 0 && l.procedure == "" }
 
 func (l *life) injure(f *injury) {
 	l.active = append(l.active, f)
@@ -247,7 +250,7 @@ func cutLink(both bool) func(*life, *host) func() {
 	return func(l *life, h *host) func() {
 		other := l.hosts[(slices.Index(l.hosts, h)+1)%len(l.hosts)]
 		l.disturbed = l.disturbed || other == l.master()
-		other.shaky = other.shaky || l.hits > 1 || len(l.waiting) > 0 || l.procedure != "" // it may be the one that is needed
+		other.shaky = other.shaky || !l.alone() // together with something else, the link may be needed
 		rules := []*rule{{from: h.port, to: other.port, loss: 100}}
 		if both {
 			rules = append(rules, &rule{from: other.port, to: h.port, loss: 100})

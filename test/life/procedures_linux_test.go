@@ -44,7 +44,7 @@ var procedures = map[string]procedure{
 	"reboot":             {do: rolling((*life).person, (*life).reboot)},
 	"rename":             {do: rolling((*life).person, (*life).rename), excludes: "readme"},
 	"containers":         {do: rolling((*life).orchestrator, (*life).recreate), excludes: "readme unit"},
-	"containers-booted":  {do: allAtOnce(func(l *life, h *host) { l.reboot(h); l.rename(h) }), excludes: "readme unit"},
+	"containers-booted":  {do: allAtOnce((*life).recreateAfterBoot), excludes: "readme unit"},
 	"stop-all":           {do: allAtOnce((*life).reboot)},
 	"upgrade":            {do: (*life).upgrade, excludes: "library unit"},
 	"rekey":              {do: (*life).rekey, excludes: "library"},
@@ -193,6 +193,11 @@ func (l *life) rename(h *host) {
 // recreate makes a container anew: it has another host name, and the same volume and boot id.
 func (l *life) recreate(h *host) {
 	h.powerOff()
+	l.rename(h)
+}
+
+func (l *life) recreateAfterBoot(h *host) {
+	l.reboot(h)
 	l.rename(h)
 }
 
