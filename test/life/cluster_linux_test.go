@@ -91,6 +91,9 @@ func (l *life) setUp() {
 	if l.has("unit") {
 		l.settings["workload.unit"] = "orders.service"
 	}
+	if l.has("busy") {
+		l.settings["cache.max.entries"], l.settings["cache.ring.bytes"] = 30000, 1<<20
+	}
 	if l.has("volatile") {
 		l.settings["cache.persist"] = false
 	}

@@ -135,6 +135,14 @@ func (j *journal) audit(has map[string]bool, at time.Duration) (loss string) {
 	return loss
 }
 
+// forget removes what was acknowledged so far.
+func (j *journal) forget() {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	clear(j.kept)
+	clear(j.register)
+}
+
 // register is the history of one key, by value. No value is written twice, so each read names its write.
 type register map[string]*uses
 

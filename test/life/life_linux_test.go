@@ -35,6 +35,7 @@ var (
 var fixed = []string{
 	"three disk health: cut-off; rekey; kill-instance; deaf/1; new-address",
 	"witness async: power-cut; upgrade/1; reject",
+	"no-quorum async busy: kill-instance; power-cut; kill-both; freeze-instance",
 	"database library: mute; replace; blackout",
 }
 

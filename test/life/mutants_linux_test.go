@@ -79,7 +79,7 @@ var guards = []mutant{
 	{
 		"a fence does not wait for the slaves", "mirror/mirror.go",
 		"err := held(ctx, at)", "_, err := held, error(nil)",
-		"three async: cut-off", "kept",
+		"no-quorum async busy: power-cut; kill-instance", "kept",
 	},
 	{
 		"another address is not seen", "internal/mcast/move.go",

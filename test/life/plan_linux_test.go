@@ -37,7 +37,8 @@ var options = map[string]struct {
 	"failback": {20, ""},
 	"fence":    {20, "no-quorum"},
 	"address":  {15, ""},
-	"volatile": {0, ""}, // the cache is not kept on disk
+	"busy":     {0, "unit library"}, // the service sends hundreds of messages a second, and the cache is small
+	"volatile": {0, ""},             // the cache is not kept on disk
 }
 
 // plan is a life as text: a set-up, and steps. A step has a procedure, up to three faults, or both:

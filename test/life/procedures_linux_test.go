@@ -3,6 +3,7 @@ package life
 import (
 	"context"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"os"
@@ -11,6 +12,7 @@ import (
 	"syscall"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/boottime"
 )
 
 // pending lists the procedures that are known to fail, each with the reason. Seeds draw them only with -pending.
@@ -62,6 +64,7 @@ var procedures = map[string]procedure{
 	"clone-same-name":    {do: (*life).cloneWithName, excludes: "readme unit"},
 	"snapshot":           {do: (*life).revert, excludes: "unit"},
 	"restore":            {do: (*life).restore, excludes: "readme unit"},
+	"soak":               {do: (*life).soak, needs: "busy"},
 	"lose-quorum":        {do: (*life).loseQuorum, needs: "three", excludes: "readme"},
 }
 
@@ -76,12 +79,13 @@ func (l *life) move(format string, args ...any) {
 // stop stops an instance gracefully.
 func (l *life) stop(h *host) {
 	l.move("stop %s", h.name)
-	if h == l.master() {
-		l.allowed++
-	}
+	since := boottime.Now() - l.lease/4
 	h.wanted, h.shaky = false, true
 	h.signal(syscall.SIGTERM)
 	l.await("back", func() string { return unless(h.instance == nil, "%s has not stopped", h.name) })
+	if slices.ContainsFunc(l.runs, func(r run) bool { return r.host == h && r.to > since }) {
+		l.allowed++
+	}
 }
 
 func (l *life) start(h *host) {
@@ -120,18 +124,28 @@ func (l *life) sitOutEmbargo(h *host) {
 
 // orchestrator waits until /readyz answers with 200. A witness is never ready, so a person looks after it.
 func (l *life) orchestrator(h *host) {
-	dial := func(context.Context, string, string) (net.Conn, error) { return net.Dial("unix", h.socket()) }
-	client := http.Client{Timeout: l.lease, Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}
 	if h.witness {
 		l.person(h)
 		return
 	}
 	l.await("back", func() string {
-		answer, err := client.Get("http://instance/readyz")
-		ready := err == nil && answer.Body.Close() == nil && answer.StatusCode == http.StatusOK
+		_, ready := l.get(h, "/readyz")
 		return unless(ready, "%s is not ready: %s", h.name, l.problems())
 	})
 	l.sitOutEmbargo(h)
+}
+
+// get requests a path from the API of an instance, and reports whether the answer is 200.
+func (l *life) get(h *host, path string) (body string, ok bool) {
+	dial := func(context.Context, string, string) (net.Conn, error) { return net.Dial("unix", h.socket()) }
+	client := http.Client{Timeout: l.lease, Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}
+	answer, err := client.Get("http://instance" + path)
+	if err != nil {
+		return "", false
+	}
+	defer answer.Body.Close()
+	text, err := io.ReadAll(answer.Body)
+	return string(text), err == nil && answer.StatusCode == http.StatusOK
 }
 
 // from returns the hosts, beginning with the given one.

@@ -152,7 +152,13 @@ func (w *worker) work(stop context.Context, token string) {
 	repeat(30*time.Millisecond, func(context.Context) { w.say("beat") })
 	repeat(200*time.Millisecond, func(ctx context.Context) { w.write(ctx, unique()) })
 	repeat(200*time.Millisecond, w.useRegister)
-	repeat(300*time.Millisecond, func(ctx context.Context) { w.send(ctx, unique()) })
+	senders, pause := 1, 300*time.Millisecond
+	if os.Getenv("LIFE_BUSY") != "" {
+		senders, pause = 4, 10*time.Millisecond
+	}
+	for range senders {
+		repeat(pause, func(ctx context.Context) { w.send(ctx, unique()) })
+	}
 	repeat(time.Second, w.finishInherited)
 	all.Wait()
 }

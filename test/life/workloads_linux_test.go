@@ -44,6 +44,7 @@ func (l *life) command(h *host, environ []string) *exec.Cmd {
 		cmd.Env = environ
 	case !h.witness:
 		cmd.Args = append(cmd.Args, "--", self, serviceVerb)
+		cmd.Env = []string{"LIFE_BUSY=" + unless(!l.has("busy"), "1")}
 	}
 	return cmd
 }
