@@ -1,7 +1,6 @@
 // Package lab runs real interlok-ha processes for tests: it builds the binary
 // once, starts instances on the loopback interface, reads their logs and their
-// status, and keeps a journal of what their commands did and when. For those that
-// trade, [OpenMarket] is the world outside.
+// status, and keeps a journal of what their commands did and when.
 //
 // Start with [Main] in a TestMain, then [New] and [Cluster.Start].
 //

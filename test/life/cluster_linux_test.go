@@ -164,7 +164,6 @@ func (l *life) launch(h *host) {
 		if h.boot(&l.network, &l.journal); l.has("readme") {
 			h.start(exec.Command(self, clientVerb, h.ip()))
 		}
-		l.owedSince = fairNow() // the test has watched nothing meanwhile
 	}
 	var file string
 	var environ []string
@@ -189,12 +188,13 @@ func (l *life) launch(h *host) {
 	}
 	h.write("key", h.keys)
 	h.write("bootstrap.properties", file)
-	h.instance, h.shaky, h.leaving = h.start(l.command(h, environ)), true, false
+	h.instance, h.shaky, h.leaving, h.answered = h.start(l.command(h, environ)), true, false, false
 }
 
 // tick does what is due, looks at the cluster, and judges it.
 func (l *life) tick() {
 	time.Sleep(l.lease / 8)
+	began := boottime.Now()
 	l.healDue()
 	for len(l.journal.fences) > 0 {
 		l.fence(<-l.journal.fences)
@@ -202,6 +202,9 @@ func (l *life) tick() {
 	for _, h := range l.hosts {
 		l.supervise(h)
 		l.ask(h)
+	}
+	if now := boottime.Now(); now-began > l.lease {
+		l.lastSlowTick = now
 	}
 	l.judge()
 }
@@ -211,7 +214,9 @@ func (l *life) supervise(h *host) {
 	if h.instance != nil && h.instance.ended() {
 		// Package ha ends a process whose work did not return in time, as after a freeze.
 		state := h.instance.ProcessState
-		if late := l.has("library") && (state.ExitCode() == 70 || !state.Exited()); !late && h.wanted && !h.leaving {
+		late := l.has("library") && (state.ExitCode() == 70 || !state.Exited())
+		refused := !h.answered && l.hits > 0 // it does not start without a network card, for example
+		if !late && !refused && h.wanted && !h.leaving {
 			l.fail("back", "the instance %s ended by itself: %v", h.name, state)
 		}
 		h.instance = nil
@@ -232,7 +237,7 @@ func (l *life) ask(h *host) {
 			// The problem flapping is about the past, and rightly outlasts a step.
 			all := len(s.Problems)
 			s.Problems = slices.DeleteFunc(s.Problems, is(admin.ProblemFlapping))
-			h.status, h.flaps = &s, len(s.Problems) < all
+			h.status, h.flaps, h.answered = &s, len(s.Problems) < all, true
 			l.warned = l.warned || s.Cache != nil && s.Cache.Lost != ""
 		}
 	}

@@ -57,6 +57,7 @@ type host struct {
 	held     int           // number of faults that keep the instance down
 	shaky    bool          // it was hit or restarted since the cluster was last whole
 	status   *admin.Status // the latest answer, or nil
+	answered bool          // its instance has answered since its start
 	flaps    bool          // that answer had the problem flapping too
 	since    time.Duration // fair time since which it answers
 	stopped  map[part]int  // number of faults that freeze or starve each part

@@ -59,13 +59,14 @@ func (l *life) fail(check, format string, args ...any) {
 
 // watch is what the judge remembers.
 type watch struct {
-	runs       []run
-	lastPut    time.Duration // time of the last acknowledged put
-	owedSince  time.Duration // fair time since which the service should work, and does not
-	outcome    string        // what is wrong with the service
-	wrongSince time.Duration // fair time of the last change of outcome
-	unguarded  []stretch     // times in which only the token is promised
-	wholeHosts int           // number of hosts when the cluster was last whole
+	runs         []run
+	lastPut      time.Duration // time of the last acknowledged put
+	owedSince    time.Duration // fair time since which the service should work, and does not
+	outcome      string        // what is wrong with the service
+	wrongSince   time.Duration // fair time of the last change of outcome
+	unguarded    []stretch     // times in which only the token is promised
+	lastSlowTick time.Duration // when the test last looked away for a lease, as it does while systemd boots
+	wholeHosts   int           // number of hosts when the cluster was last whole
 }
 
 // stretch is a time in which neither the instance nor the keeper of a host could act.
@@ -175,7 +176,11 @@ func (l *life) judgeHonest() {
 
 func (l *life) stalledSince(at time.Duration) bool { return time.Duration(lastLongStall.Load()) > at }
 
-func (l *life) starved() bool { return l.stalledSince(boottime.Now() - l.lease) }
+// starved reports whether the machine or the judge has just stalled.
+func (l *life) starved() bool {
+	recently := boottime.Now() - l.lease
+	return l.stalledSince(recently) || l.lastSlowTick > recently
+}
 
 func (l *life) problems() (text string) {
 	for _, h := range l.hosts {

@@ -59,7 +59,7 @@ var guards = []mutant{
 	{
 		"who hands over does not wait for its work", "election/handover.go",
 		"m.handover.deadline = 0\n", "m.handover.deadline = m.now\n",
-		"three: switchover; stop", "one",
+		"three address: switchover; stop", "one",
 	},
 	{
 		"a command outlives its keeper", "workload/keeper_linux.go",

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"slices"
+	"strings"
 	"syscall"
 
 	"github.com/interlok-ha/interlok-ha/admin"
@@ -16,14 +17,7 @@ import (
 )
 
 // pending lists the procedures that are known to fail, each with the reason. Seeds draw them only with -pending.
-var pending = map[string]string{
-	"restart":         embargoIsHidden,
-	"restart-readyz":  embargoIsHidden,
-	"clone-same-name": "a clone that has met its original gets no vote after it was renamed",
-}
-
-// While this reason is listed, the other procedures wait for a lease after each start.
-const embargoIsHidden = "a restarted voter is shown as ready before the master counts its vote"
+var pending = map[string]string{}
 
 // procedure is something that the manual tells an operator to do.
 type procedure struct {
@@ -53,7 +47,7 @@ var procedures = map[string]procedure{
 	"change-quorum":      {do: (*life).changeQuorum, needs: "three", excludes: "readme"},
 	"maintenance":        {do: (*life).maintain},
 	"maintenance-sick":   {do: (*life).maintainSick, needs: "health"},
-	"replace":            {do: func(l *life, h *host) { l.replace(h, (*life).person, l.newHost()) }, excludes: "readme"},
+	"replace":            {do: (*life).startFirst, excludes: "readme"},
 	"replace-all":        {do: replaceAll((*life).person), excludes: "readme"},
 	"replace-all-readyz": {do: replaceAll((*life).orchestrator), excludes: "readme"},
 	"replace-at-once":    {do: (*life).replaceAtOnce, excludes: "readme"},
@@ -112,13 +106,8 @@ func (l *life) person(h *host) {
 		seated := s.Votes == nil || s.Votes.Heard >= min(2*s.Votes.Needed-1, len(l.hosts))
 		return unless(!waits && seated, "%s has no copy or no vote: %s", h.name, l.problems())
 	})
-	l.sitOutEmbargo(h)
-}
-
-// sitOutEmbargo waits until a restarted instance votes again, if its program does not show that.
-func (l *life) sitOutEmbargo(h *host) {
-	if h.program != l.program || pending["restart"] != "" && pending[l.procedure] == "" {
-		l.pause(3 * l.lease / 2)
+	if h.program != l.program {
+		l.pause(3 * l.lease / 2) // earlier releases do not show when a restarted instance votes again
 	}
 }
 
@@ -132,7 +121,6 @@ func (l *life) orchestrator(h *host) {
 		_, ready := l.get(h, "/readyz")
 		return unless(ready, "%s is not ready: %s", h.name, l.problems())
 	})
-	l.sitOutEmbargo(h)
 }
 
 // get requests a path from the API of an instance, and reports whether the answer is 200.
@@ -337,8 +325,10 @@ func (l *life) tidyUp() {
 		if h.status == nil {
 			continue
 		}
-		for _, name := range h.status.Missing {
-			if slices.Contains(l.retired, name) {
+		for _, name := range l.retired {
+			if slices.ContainsFunc(h.status.Problems, func(p admin.Finding) bool {
+				return p.Code == admin.ProblemMemberGone && slices.Contains(strings.Fields(p.Text), name)
+			}) {
 				ctx, cancel := context.WithTimeout(context.Background(), l.lease)
 				_, err := h.api().Forget(ctx, name)
 				cancel()
@@ -355,6 +345,8 @@ func (l *life) replace(h *host, wait func(*life, *host), next *host) {
 	l.retire(h)
 	wait(l, next)
 }
+
+func (l *life) startFirst(h *host) { l.replace(h, (*life).person, l.newHost()) }
 
 // stopFirst stops the old machine, and then starts the new one.
 func (l *life) stopFirst(h *host) {

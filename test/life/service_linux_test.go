@@ -44,7 +44,7 @@ var programs = map[string]func(ctx context.Context){
 			_ = os.Setenv(name, strings.Trim(value, `"'`))
 		}
 		api := admin.NewClient(os.Getenv("INTERLOK_HA_SOCKET"))
-		w := worker{api: api, linger: rand.N(200 * time.Millisecond)}
+		w := worker{api: api, linger: rand.N(600 * time.Millisecond)}
 		w.put = func(ctx context.Context, key string, value []byte) error {
 			return api.CachePut(ctx, admin.DefaultCache, key, value, false, writeTimeout)
 		}
