@@ -74,8 +74,8 @@ attack: ## what SECURITY.md names, floods of the group too
 browser: ## the dashboard in chromium; PICTURES=DIR keeps what it looked like
 	go test -count=1 -v ./test/browser $(if $(PICTURES),-picture $(abspath $(PICTURES)))
 
-soak: ## a change of master every 20 s under load for MINUTES=30: nothing is lost, nothing grows
-	go test -count=1 -v -timeout=24h ./test/kill -run=TestSoak -soak=$(or $(MINUTES),30)m
+soak: ## CHANGES=120 changes of master under load: nothing is lost, nothing grows (root)
+	go test -count=1 -v -timeout=0 ./test/life -run=TestLife -life='three async busy: soak' -soak=$(or $(CHANGES),120)
 
 busy: ## all cores busy for MINUTES=10 at a lease of 500 ms: no take-over; nothing else may run
 	go test -count=1 -v -timeout=24h ./test/e2e -run=TestBusy -busy=$(or $(MINUTES),10)m
