@@ -1,9 +1,13 @@
 package witness
 
 import (
+	"context"
+	"errors"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
 // TestCopy: a copy of the register on another server has no vote. A master replaces it by a register with a new id,
@@ -44,6 +48,27 @@ func TestCopy(t *testing.T) {
 	}
 }
 
+// TestInitOnCopy: the register that an operator makes of a copy belongs to its server at once, and skips epochs.
+func TestInitOnCopy(t *testing.T) {
+	store := &copyStore{State{Value: `{"id":"old","epoch":2,"life":"1","server":"one"}`, Server: "two", Life: "2"}}
+	id, err := Init(t.Context(), store)
+	st := store.State
+	if err != nil || id == "old" || st.Home() != "two" || st.HomeLife() != "2" || parse(st.Value).Epoch <= lostEpochs {
+		t.Errorf("the register is %s: %v", st.Value, err)
+	}
+}
+
+// copyStore is a Store with one user.
+type copyStore struct{ State }
+
+func (s *copyStore) Read(context.Context) (State, error) { return s.State, nil }
+func (s *copyStore) Close() error                        { return nil }
+
+func (s *copyStore) Swap(_ context.Context, _, value string) (State, error) {
+	s.Value = value
+	return s.State, nil
+}
+
 // TestRegisterWithoutServer: a register of an earlier release keeps its id and its vote, and learns its server.
 func TestRegisterWithoutServer(t *testing.T) {
 	at := &State{Value: `{"id":"old","epoch":2,"life":"1"}`, Server: "one", Life: "1"}
@@ -67,5 +92,34 @@ func TestStateLost(t *testing.T) {
 	b.passes(3 * time.Second)
 	if err := b.v.Err(); err == nil || !strings.Contains(err.Error(), "state directory was lost") {
 		t.Errorf("got %v", err)
+	}
+}
+
+// TestCopyUnderSameName: a copy that nothing tells from the original is reported, because the master never writes it.
+func TestCopyUnderSameName(t *testing.T) {
+	original := &State{}
+	a := newMachine(t, 'a', original, "")
+	a.reigns(3, 5)
+	b := newMachine(t, 'b', new(*original), a.v.Register())
+	follows := func(master heartbeat.InstanceID) error {
+		for range 15 {
+			a.now += time.Second
+			a.sends(3, true, b.id)
+			a.asks()
+			b.v.Sent(&heartbeat.Packet{State: heartbeat.StateSlave, Voters: a.voters,
+				Master: heartbeat.Sighting{Instance: master}, Heard: []heartbeat.Heard{{Instance: a.id.Prefix()}}})
+			b.passes(time.Second)
+		}
+		return b.v.Err()
+	}
+	if err := follows(heartbeat.InstanceID{}); err != nil {
+		t.Errorf("without a master: %v", err)
+	}
+	if err := follows(a.id); !errors.Is(err, errMasterElsewhere) {
+		t.Errorf("with the copy: %v", err)
+	}
+	b.at = original
+	if err := follows(a.id); err != nil {
+		t.Errorf("with the original: %v", err)
 	}
 }

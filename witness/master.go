@@ -2,6 +2,7 @@ package witness
 
 import (
 	"encoding/hex"
+	"errors"
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
@@ -15,4 +16,17 @@ func (v *Voter) Master() (id heartbeat.InstanceID, name string, epoch uint64) {
 	}
 	_, _ = hex.Decode(id[:], []byte(r.Holder)) // parse has checked it
 	return id, r.Name, r.Reign
+}
+
+var errMasterElsewhere = errors.New("the master sends heartbeats, but does not write to this database. Either it " +
+	"cannot, or it uses another database and this one is a copy, which could vote for a second master. Make " +
+	"failover.witness lead to the same server on all instances, and shut down a server that has been replaced")
+
+// checkMasterWrites fails if a live master has left the register alone for two leases. With any kind of database, that
+// reveals a copy which nothing else tells from the original.
+func (v *Voter) checkMasterWrites() error {
+	if v.read-max(v.since, v.unled) > 2*v.takeoverWait() {
+		return errMasterElsewhere
+	}
+	return nil
 }

@@ -58,6 +58,8 @@ type conn struct {
 	server  string // for witness.State.Server
 	account string // the account that the server has chosen for the user, quoted for SQL
 	mariaDB bool
+	member  bool   // whether the server belongs to a group that decides together
+	schema  string // the database that contains the witness's table
 
 	// check fails if the server no longer is the one that accepts the writes, for a reason other than read_only.
 	check   func(context.Context) error
@@ -94,7 +96,7 @@ func (s *Store) connect(ctx context.Context, server int, addr string) (c *conn, 
 	if err != nil {
 		return nil, err
 	}
-	c = &conn{pool: sql.OpenDB(connector)}
+	c = &conn{pool: sql.OpenDB(connector), schema: s.at.Path}
 	if c.Conn, err = c.pool.Conn(ctx); err != nil {
 		if strings.Contains(err.Error(), "tls: ") || errors.Is(err, mysql.ErrNoTLS) {
 			err = fmt.Errorf("%w; ?ca=FILE names the server's authority, ?tls=skip-verify accepts any certificate, "+

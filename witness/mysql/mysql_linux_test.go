@@ -18,6 +18,7 @@ type product struct {
 	options   []string
 	semiSync  string // beginning of the names of the variables for semi-synchronous replication
 	replicate string // makes a server the replica of the one at a port
+	only      string // limits a replica to one database
 }
 
 // TestStore runs with MariaDB, and also with the MySQL 8.4 whose programs are in the folder MYSQL_BIN.
@@ -28,6 +29,7 @@ func TestStore(t *testing.T) {
 		options:   []string{"--log-bin=bin", "--sql-mode=EMPTY_STRING_IS_NULL"},
 		semiSync:  "rpl_semi_sync_master",
 		replicate: "CHANGE MASTER TO MASTER_HOST='127.0.0.1', MASTER_PORT=%s, MASTER_USER='app'; START SLAVE",
+		only:      "STOP SLAVE; SET GLOBAL replicate_do_db = '%s'; START SLAVE",
 	}}
 	if bin := os.Getenv("MYSQL_BIN"); bin != "" {
 		products["MySQL"] = product{
@@ -36,6 +38,7 @@ func TestStore(t *testing.T) {
 			semiSync: "rpl_semi_sync_source",
 			replicate: "CHANGE REPLICATION SOURCE TO SOURCE_HOST='127.0.0.1', SOURCE_PORT=%s, SOURCE_USER='app'; " +
 				"START REPLICA",
+			only: "STOP REPLICA; CHANGE REPLICATION FILTER REPLICATE_DO_DB = (%s); START REPLICA",
 		}
 	}
 	for name, p := range products {

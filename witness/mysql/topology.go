@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -34,11 +35,8 @@ func (s *Store) open(ctx context.Context, server int, addr string) (*conn, error
 	if err != nil {
 		return nil, err
 	}
-	// A register has only one home, so on that server it is safe to use whatever the others are.
-	if c.missing != "" && st.Home() != c.server {
-		if err := s.checkOthers(ctx, c, server, addr); err != nil {
-			return nil, errors.Join(err, c.Close())
-		}
+	if err := s.checkUnique(ctx, c, st, server, addr); err != nil {
+		return nil, errors.Join(err, c.Close())
 	}
 	if c.copied = st.Copied(); c.copied {
 		return c, link.ErrLastResort
@@ -88,7 +86,7 @@ func (c *conn) identify(ctx context.Context, cluster string) (st witness.State, 
 	case group != "":
 		err = c.identifyGroup(ctx, "the replication group "+group, st.Home())
 	}
-	if err == nil && c.server == "" {
+	if c.member = c.server != ""; err == nil && !c.member {
 		c.server, c.check = "the MySQL server "+v["server_uuid"], c.checkNoReplica
 		if c.mariaDB { // it has no id of its own, and its host name changes with each new container
 			c.server = fmt.Sprintf("the MariaDB with server_id %s in %s", v["server_id"], v["datadir"])
@@ -136,6 +134,7 @@ func (c *conn) identifyGroup(ctx context.Context, group, home string) error {
 func (c *conn) checkNoReplica(ctx context.Context) error {
 	if c.missing == "" {
 		sources, err := c.sources(ctx)
+		sources = slices.DeleteFunc(sources, c.filtersOut)
 		switch {
 		case is(err, noGlobalRight) && strings.Contains(err.Error(), "SLAVE MONITOR"):
 			c.missing = "SLAVE MONITOR"
@@ -157,7 +156,9 @@ func (c *conn) checkNoReplica(ctx context.Context) error {
 	}
 	status, err := c.show(ctx, "STATUS", "Slaves_running") // this needs no right, but misses a replica that is stopped
 	if cmp.Or(status["slaves_running"], "0") != "0" {
-		return replicaOf("another one", "STOP ALL SLAVES; RESET SLAVE ALL")
+		return fmt.Errorf("%w, so it has no vote; name the primary in the URL. If it replicates only other "+
+			"databases, the account has to see that, and an administrator has to run: GRANT %s ON *.* TO %s",
+			errReplica, c.missing, c.account)
 	}
 	return err
 }
@@ -174,16 +175,54 @@ func (c *conn) sources(ctx context.Context) ([]map[string]string, error) {
 	return rows, err
 }
 
+// filtersOut reports whether the filters of a source keep the witness's database out of the replication. It knows only
+// the filters that name whole databases, and in doubt reports false.
+func (c *conn) filtersOut(source map[string]string) bool {
+	if only := source["Replicate_Do_DB"]; only != "" { // this filter overrides Replicate_Ignore_DB
+		return !strings.Contains(strings.ToLower(","+only+","), strings.ToLower(","+c.schema+","))
+	}
+	return slices.Contains(strings.Split(source["Replicate_Ignore_DB"], ","), c.schema)
+}
+
 func replicaOf(source, promote string) error {
 	return fmt.Errorf("%w of %s, so it has no vote. Two servers that replicate from each other have none either, "+
-		"because each could vote for another instance. Name the primary in the URL. Only if this server has "+
+		"because each could vote for another instance. Name the primary in the URL. If this server is to "+
+		"replicate only other databases, say so with replicate_do_db or replicate_ignore_db. Only if it has "+
 		"replaced the primary, an administrator has to run: %s", errReplica, source, promote)
 }
 
-// checkOthers is for a server c that may be a replica, for all that its account can see. It fails unless the URL's
-// other servers are seen not to accept the writes. Only a further address of the same host may be unreachable, as the
-// IPv6 address of a server often is.
-func (s *Store) checkOthers(ctx context.Context, c *conn, server int, addr string) error {
+// checkUnique fails if the server c may be a replica or a copy of another server of the URL that accepts writes. A
+// register has only one home, so on that server it is safe to use whatever the others are.
+func (s *Store) checkUnique(ctx context.Context, c *conn, st witness.State, server int, addr string) error {
+	wroteOn, here := hostOf(st.HomeLife()), hostOf(c.life)
+	switch {
+	case st.Home() != c.server && c.missing != "":
+		if other := s.otherWriter(ctx, c, server, addr); other != "" {
+			return fmt.Errorf("the account may not see whether this server is a replica, and %s may accept writes "+
+				"too; name only the primary in the URL, or an administrator has to run: GRANT %s ON *.* TO %s",
+				other, c.missing, c.account)
+		}
+	// Two servers have the same id if both have MariaDB's defaults, or if the files of one were copied. A new host name
+	// alone proves nothing, because each new container has one.
+	case !c.member && !st.Copied() && wroteOn != "" && wroteOn != here:
+		if other := s.otherWriter(ctx, c, server, addr); other != "" {
+			return fmt.Errorf("the register may be a copy: it was written on the host %s, this is the host %s, and "+
+				"%s may accept writes too. Only if this server has replaced that one for all instances, remove the "+
+				"other from the URL", wroteOn, here, other)
+		}
+	}
+	return nil
+}
+
+// hostOf returns the host name in a result of the query life.
+func hostOf(life string) string {
+	host, _, _ := strings.Cut(life, "/")
+	return host
+}
+
+// otherWriter returns a server of the URL, other than c, that is not seen to refuse the writes, or "" if there is none.
+// Only a further address of the same host may be unreachable, as the IPv6 address of a server often is.
+func (s *Store) otherWriter(ctx context.Context, c *conn, server int, addr string) string {
 	for i, host := range s.at.Servers {
 		addresses, err := link.Addresses(ctx, host)
 		excluded := err == nil
@@ -200,10 +239,8 @@ func (s *Store) checkOthers(ctx context.Context, c *conn, server int, addr strin
 			}
 		}
 		if !excluded {
-			return fmt.Errorf("the account may not see whether this server is a replica, and %s may accept writes "+
-				"too; name only the primary in the URL, or an administrator has to run: GRANT %s ON *.* TO %s",
-				host, c.missing, c.account)
+			return host
 		}
 	}
-	return nil
+	return ""
 }

@@ -1,6 +1,7 @@
 package mysql
 
 import (
+	"fmt"
 	"os"
 	"strconv"
 	"strings"
@@ -76,6 +77,16 @@ func testReplica(t *testing.T, p product, primary *witnesstest.Server) {
 		t.Errorf("without the right it takes the replica's %+v for the original", st)
 	}
 
+	t.Log("A register from another host with the same server id has a vote only if no other server may have it.")
+	elsewhere := "UPDATE orders.interlok_ha_witness SET value = JSON_SET(CONVERT(value USING utf8mb4), '$.life', '%s')"
+	primary.Ctl(fmt.Sprintf(elsewhere, "twin/1"))
+	gone := &witnesstest.Server{Addr: witnesstest.FreeAddr(t)}
+	_ = witnesstest.Await(t, open(t, "app", primary, gone), "written on the host twin")
+	mustRead(t, open(t, "app", primary))
+	mustRead(t, open(t, "app", primary, replica))
+	primary.Ctl(fmt.Sprintf(elsewhere, original.Life))
+	original = mustRead(t, open(t, "app", primary, gone))
+
 	t.Log("Servers that replicate from each other have no vote, also on a connection that is open.")
 	connected := open(t, "app", primary, replica)
 	mustRead(t, connected)
@@ -84,6 +95,12 @@ func testReplica(t *testing.T, p product, primary *witnesstest.Server) {
 	if _, err := connected.Read(t.Context()); err == nil || strings.Count(err.Error(), "is a replica") != 2 {
 		t.Errorf("got %v, want the refusals of both servers", err)
 	}
+
+	t.Log("A server that replicates only other databases has a vote.")
+	primary.Ctl(fmt.Sprintf(p.only, "orders"))
+	_ = witnesstest.Await(t, open(t, "app", primary), "is a replica")
+	primary.Ctl(fmt.Sprintf(p.only, "reports"))
+	mustRead(t, open(t, "app", primary))
 	primary.Ctl(promote)
 
 	t.Log("A promoted replica has a copy, and the original is preferred.")
