@@ -35,7 +35,11 @@ func (m *standing) judge(covers func(*peer) bool) verdict {
 		return doubtful
 	}
 	// A disk that is away has what it acknowledged. Once all copies are here, there is nothing better to wait for.
-	if m.votesBy(func(p *peer) bool { return covers(p) || p.Copy.Flags.Has(heartbeat.CopyNone) }) < m.voters.Total() {
+	strict := m.votersAreHere()
+	here := func(p *peer) bool {
+		return covers(p) && !(strict && m.mayBeClone(p)) || p.Copy.Flags.Has(heartbeat.CopyNone)
+	}
+	if m.votesBy(here) < m.voters.Total() {
 		return lacking
 	}
 	return doubtful
@@ -61,17 +65,28 @@ func (m *standing) missingBorrower(covers func(*peer) bool) *heartbeat.Machine {
 	if !m.on(RuleLoan) {
 		return nil
 	}
+	strict := m.votersAreHere()
 	for _, p := range m.allInstances() {
 		sole := p.Copy.Sole
 		if sole.IsZero() || !m.isHeardVoter(p) {
 			continue
 		}
-		if !m.anyInstance(func(q *peer) bool { return q.seat().Node == sole.Node && covers(q) }) {
+		standsIn := func(q *peer) bool {
+			return q.seat().Machine() == sole || q.seat().Node == sole.Node && !(strict && m.mayBeClone(q))
+		}
+		if !m.anyInstance(func(q *peer) bool { return standsIn(q) && covers(q) }) {
 			return &sole
 		}
 	}
 	return nil
 }
+
+// mayBeClone reports whether p has the state of a voter under a new mark. The original may then have later records.
+func (m *standing) mayBeClone(p *peer) bool { return p.Seniority.Served && !m.isListed(p) }
+
+// votersAreHere reports whether a quorum of the listed voters is heard. If none is, only renamed machines can elect a
+// master, and there is no original to wait for.
+func (m *standing) votersAreHere() bool { return m.votesBy(m.isHeardVoter) >= int(m.voters.Quorum) }
 
 // loanIsOut reports whether a voter has lent its votes, and has not got them back.
 func (m *standing) loanIsOut() bool {
