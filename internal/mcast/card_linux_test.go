@@ -27,7 +27,8 @@ func TestOnACard(t *testing.T) {
 
 // TestOnAChangingCard runs those of what happens to an interface.
 func TestOnAChangingCard(t *testing.T) {
-	onACard(t, "TestAnotherAddress|TestAnotherCard|TestAnotherRoute|TestSeveralInterfaces|TestOtherInterfacesAreNotHeard", 11)
+	onACard(t, "TestAnotherAddress|TestAnotherCard|TestAnotherRoute|TestSeveralInterfaces|TestOtherInterfacesAreNotHeard|"+
+		"TestPeersOnAnotherCard", 12)
 }
 
 func onACard(t *testing.T, tests string, passes int) {
@@ -261,4 +262,37 @@ func TestOtherInterfacesAreNotHeard(t *testing.T) {
 		onlyOwn(a, gotA)
 		onlyOwn(b, gotB)
 	})
+}
+
+// The interface of the peers is used as soon as it is there, and the one of the group stays in use.
+func TestPeersOnAnotherCard(t *testing.T) {
+	onlyOnACard(t)
+	cfg := loopback(t, false)
+	other, gotOther := open(t, loopback(t, false))
+	shell(t, "ip route replace 224.0.0.0/4 dev "+cfg.Interface)
+	private := netip.AddrPortFrom(ip("10.0.0.1"), cfg.Port)
+	cfg.Interface, cfg.Peers = "", []netip.AddrPort{private}
+	a, gotA := open(t, cfg)
+	public := a.LocalAddr()
+	settlesAt := func(want netip.AddrPort) {
+		t.Helper()
+		for from := time.Now(); a.LocalAddr() != want; time.Sleep(10 * time.Millisecond) {
+			if time.Since(from) > 20*time.Second {
+				t.Fatalf("at %v, want %v", a.LocalAddr(), want)
+			}
+		}
+	}
+	shell(t, "ip link add p0 type veth peer name p1; ip link set p1 up; ip link set p0 up multicast off\n"+
+		"ip addr add 10.0.0.1/24 dev p0")
+	settlesAt(private)
+	for _, to := range []netip.AddrPort{private, public} {
+		heard(t, gotA, packet{"to one", other.LocalAddr(), false}, func() { _ = other.Unicast([]byte("to one"), to) })
+	}
+	heard(t, gotA, packet{"to all", public, true}, func() { _ = a.Multicast([]byte("to all")) })
+	a.SetPeers([]netip.AddrPort{private, other.LocalAddr()})
+	if a.Suits(public.Addr()) && a.LocalAddr() == private {
+		t.Error("the cache would stay on the public interface")
+	}
+	settlesAt(public)
+	heard(t, gotOther, packet{"back", public, false}, func() { _ = a.Unicast([]byte("back"), other.LocalAddr()) })
 }

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"os"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -41,7 +42,10 @@ type Config struct {
 	// packets in batches. The load is the rate of calls to [Conn.Wanted]. 0 disables batching. Only Linux
 	// supports it.
 	Rest time.Duration
-	Log  zerolog.Logger
+	// Peers has the addresses of the configured peers, as far as they are known. If it is not nil and Interface is
+	// empty, the Conn also sends and receives on the interface that leads to them.
+	Peers []netip.AddrPort
+	Log   zerolog.Logger
 }
 
 // Interface is a network interface that is used for heartbeats.
@@ -56,7 +60,9 @@ type Interface struct {
 // back or its address changes.
 type Conn struct {
 	links []*link
-	every time.Duration // time between two checks that the interfaces still have their addresses; tests change it
+	peers atomic.Pointer[[]netip.AddrPort]
+	first func(b []byte, from netip.Addr, answer func([]byte)) bool // see Intercept
+	every time.Duration                                             // time between two checks that the interfaces still have their addresses; tests change it
 
 	mu     sync.Mutex // guards the field closed, and changes of link.now
 	closed bool
@@ -64,8 +70,9 @@ type Conn struct {
 
 // link is one of the network interfaces through which a Conn sends and receives.
 type link struct {
-	cfg Config
-	now atomic.Pointer[sockets] // open sockets; nil while the interface cannot be used
+	cfg      Config
+	now      atomic.Pointer[sockets] // open sockets; nil while the interface cannot be used
+	forPeers bool                    // whether this is the link to the peers, which has no socket for the group
 }
 
 // sockets contains the two open sockets of one network interface.
@@ -74,7 +81,7 @@ type sockets struct {
 	to      netip.AddrPort // address and port of the multicast group; for IPv6 the zone names the interface
 	local   netip.AddrPort
 	net     netip.Prefix // network to which the address local belongs
-	group   *net.UDPConn
+	group   *net.UDPConn // nil on the link to the peers
 	unicast *net.UDPConn
 	rest    *rest
 	look    chan struct{} // receives a value when a send failed, so that the interface's address is checked at once
@@ -96,16 +103,25 @@ func Names(list string) []string {
 func Open(cfg Config) (*Conn, error) {
 	cfg.Group = cfg.Group.Unmap()
 	c := &Conn{every: lookEvery}
+	c.SetPeers(cfg.Peers)
+	if cfg.Peers != nil && cfg.Interface == "" {
+		l := &link{cfg: cfg, forPeers: true}
+		if err := c.open(l); err != nil {
+			return nil, err
+		}
+		c.links = append(c.links, l)
+	}
+	reachesPeers := c.LocalAddr().IsValid()
 	var errs []error
 	for _, name := range Names(cfg.Interface) {
 		l := &link{cfg: cfg}
 		l.cfg.Interface = name
-		if err := c.open(l); err != nil {
+		if err := c.open(l); err != nil && !reachesPeers {
 			errs = append(errs, err)
 		}
 		c.links = append(c.links, l)
 	}
-	if len(errs) == len(c.links) {
+	if !c.LocalAddr().IsValid() {
 		return nil, errors.Join(errs...)
 	}
 	for _, err := range errs {
@@ -116,6 +132,9 @@ func Open(cfg Config) (*Conn, error) {
 
 // open opens the sockets of a network interface that has none.
 func (c *Conn) open(l *link) error {
+	if l.forPeers {
+		return c.openForPeers(l)
+	}
 	ifi, err := Choose(l.cfg.Group, l.cfg.Port, l.cfg.Interface, l.cfg.Never...)
 	if err != nil {
 		return err
@@ -257,12 +276,28 @@ func (c *sockets) onLink(a netip.Addr) bool {
 	return c.net.Contains(a)
 }
 
-func (c *sockets) close() error { return errors.Join(c.group.Close(), c.unicast.Close()) }
+// all returns the open sockets.
+func (c *sockets) all() []*net.UDPConn {
+	if c.group == nil {
+		return []*net.UDPConn{c.unicast}
+	}
+	return []*net.UDPConn{c.group, c.unicast}
+}
+
+func (c *sockets) close() (err error) {
+	for _, conn := range c.all() {
+		err = errors.Join(err, conn.Close())
+	}
+	return err
+}
 
 // Multicast sends b to the multicast group through each interface. It returns an error only if this
 // fails on all interfaces. It blocks for 10 ms at most for each.
 func (c *Conn) Multicast(b []byte) error {
 	return c.each(func(s *sockets) error {
+		if s.group == nil {
+			return nil // the peers receive the packet by unicast
+		}
 		if err := s.send(b, s.to); err != nil {
 			return fmt.Errorf("multicast on %s: %w", s.ifi.Name, err)
 		}
@@ -270,12 +305,12 @@ func (c *Conn) Multicast(b []byte) error {
 	})
 }
 
-// Unicast sends b to one address, through the interface whose network has the address. If no network has
-// it, Unicast sends through each interface. It blocks no longer than Multicast.
+// Unicast sends b to one address, through the interface that leads to it. If that is not known,
+// Unicast sends through each interface. It blocks no longer than Multicast.
 func (c *Conn) Unicast(b []byte, to netip.AddrPort) error {
 	to = netip.AddrPortFrom(to.Addr().Unmap(), to.Port())
 	for s := range c.live {
-		if s.onLink(to.Addr()) {
+		if s.onLink(to.Addr()) || s.group == nil && slices.Contains(*c.peers.Load(), to) {
 			return s.send(b, to)
 		}
 	}

@@ -45,6 +45,23 @@ func (c *Conn) Run(ctx context.Context, fn func(b []byte, from netip.AddrPort, m
 	return all.Wait()
 }
 
+// Intercept passes each unicast packet to first before the callback of [Conn.Run] receives it. first returns true
+// if it has used the packet, and may answer it then or later. Call Intercept before Run.
+func (c *Conn) Intercept(first func(b []byte, from netip.Addr, answer func([]byte)) bool) {
+	c.first = first
+}
+
+func (c *Conn) intercepted(s *sockets, fn func([]byte, netip.AddrPort, bool)) func([]byte, netip.AddrPort, bool) {
+	if c.first == nil {
+		return fn
+	}
+	return func(b []byte, from netip.AddrPort, multicast bool) {
+		if multicast || !c.first(b, from.Addr(), func(answer []byte) { _ = s.send(answer, from) }) {
+			fn(b, from, multicast)
+		}
+	}
+}
+
 // serve receives packets on one network interface, and reopens its sockets when necessary. Run calls it in a
 // loop. The failure of an interface is returned as an error only if no other interface works.
 func (c *Conn) serve(ctx context.Context, l *link, fn func(b []byte, from netip.AddrPort, multicast bool)) error {
@@ -58,6 +75,14 @@ func (c *Conn) serve(ctx context.Context, l *link, fn func(b []byte, from netip.
 	to, err := c.receive(ctx, l, s, fn)
 	switch {
 	case ctx.Err() != nil:
+		return nil
+	case l.forPeers:
+		l.now.Store(nil)
+		_ = s.close()
+		if errors.Is(err, net.ErrClosed) {
+			return err
+		}
+		_ = c.open(l) // if this fails, the next call of serve tries again
 		return nil
 	case err == nil:
 		return c.move(ctx, l, s, to)
@@ -78,16 +103,24 @@ func (c *Conn) serve(ctx context.Context, l *link, fn func(b []byte, from netip.
 func (c *Conn) receive(ctx context.Context, l *link, s *sockets, fn func(b []byte, from netip.AddrPort, multicast bool)) (to Interface, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if err := errors.Join(s.group.SetReadDeadline(time.Time{}), s.unicast.SetReadDeadline(time.Time{})); err != nil {
-		return to, fmt.Errorf("cannot receive heartbeats: %w", err)
+	for _, conn := range s.all() {
+		if err := conn.SetReadDeadline(time.Time{}); err != nil {
+			return to, fmt.Errorf("cannot receive heartbeats: %w", err)
+		}
 	}
 	reading, ctx := errgroup.WithContext(ctx)
-	reading.Go(func() error { return s.read(ctx, s.group, true, fn) })
-	reading.Go(func() error { return s.read(ctx, s.unicast, false, fn) })
-	to = c.watch(ctx, l, s)
+	for _, conn := range s.all() {
+		reading.Go(func() error { return s.read(ctx, conn, conn == s.group, c.intercepted(s, fn)) })
+	}
+	if l.forPeers {
+		c.watchForPeers(ctx, l, s)
+	} else {
+		to = c.watch(ctx, l, s)
+	}
 	cancel()
-	_ = s.group.SetReadDeadline(past) // this fails only if the socket is closed, which also ends a blocked read
-	_ = s.unicast.SetReadDeadline(past)
+	for _, conn := range s.all() {
+		_ = conn.SetReadDeadline(past) // this fails only if the socket is closed, which also ends a blocked read
+	}
 	return to, reading.Wait()
 }
 

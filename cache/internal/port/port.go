@@ -3,6 +3,7 @@
 package port
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/timing"
+	"github.com/interlok-ha/interlok-ha/internal/probe"
 )
 
 const (
@@ -29,8 +31,9 @@ const (
 
 // Port has the two sockets. They can be replaced while it is in use. It is safe for concurrent use.
 type Port struct {
-	now  atomic.Pointer[bound]
-	warn func(subject string) *zerolog.Event
+	now   atomic.Pointer[bound]
+	outer atomic.Pointer[netip.AddrPort] // see Advertise
+	warn  func(subject string) *zerolog.Event
 }
 
 // New returns a Port with the given sockets. warn begins a warning about a subject, or returns nil to suppress it.
@@ -76,7 +79,17 @@ func (p *Port) ListenerFile() (*os.File, error) { return listenerFile(p.now.Load
 func (p *Port) Local() netip.AddrPort { return p.now.Load().local }
 
 // Addr returns the address that other instances use.
-func (p *Port) Addr() netip.AddrPort { return p.now.Load().addr }
+func (p *Port) Addr() netip.AddrPort {
+	own := p.now.Load().addr
+	if outer := p.outer.Load(); outer != nil && outer.Addr().IsValid() {
+		return Unzoned(netip.AddrPortFrom(outer.Addr(), cmp.Or(outer.Port(), own.Port())))
+	}
+	return own
+}
+
+// Advertise sets the address that other instances use. Port 0 stands for the port of the sockets, and the zero
+// value for their address.
+func (p *Port) Advertise(at netip.AddrPort) { p.outer.Store(&at) }
 
 // Zoned adds this host's zone to a link-local address. Other instances send such addresses without a
 // zone, because zones differ from host to host.
@@ -146,7 +159,11 @@ func (p *Port) receive(ctx context.Context, from net.PacketConn, do func([]byte,
 		switch {
 		case err == nil:
 			fails = -1
-			do(buf[:n], addr)
+			if pong := probe.Pong(buf[:n]); pong != nil {
+				_, _ = from.WriteTo(pong, addr) // the sender repeats its ping
+			} else {
+				do(buf[:n], addr)
+			}
 		case ctx.Err() != nil:
 			return nil
 		case !p.backOff(ctx, "receive datagrams", err, fails):
