@@ -140,6 +140,21 @@ func parseBind(v string) (netip.AddrPort, *Fault) {
 	return netip.AddrPortFrom(a.Unmap(), uint16(max(port, 0))), bad
 }
 
+// parseAdvertise parses the address at which other instances reach the cache.
+func parseAdvertise(v string) (Peer, *Fault) {
+	const instead = "write the host and the port as the other instances see them, such as 192.0.2.1:2711"
+	h, port, bad := hostPort(v, instead)
+	a, _ := netip.ParseAddr(h)
+	switch {
+	case bad != nil:
+	case h == "" || a.IsUnspecified() || a.IsMulticast():
+		bad = complain(instead, "%s is not the address of a machine", quote(v))
+	case port <= 0:
+		bad = complain(instead, "%s has no port from 1 to 65535", quote(v))
+	}
+	return Peer{Host: h, Port: uint16(max(port, 0))}, bad
+}
+
 const writeFloating = "write ADDRESS/BITS@INTERFACE with ; between them, such as 192.0.2.10/24@eth0"
 
 // parseFloating parses a floating IP address, written as ADDRESS/BITS@INTERFACE.

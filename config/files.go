@@ -70,8 +70,8 @@ func readSecret(name string, user int, instead string) (string, *Fault) {
 	if err != nil {
 		return "", complain(instead, "%v", err)
 	}
-	if mode, ok := forOthers(info.Mode()); ok {
-		return "", complain("run chmod 600 "+name, "others can read %s (mode %04o)", name, mode)
+	if bad := readableByOthers(name, info, user); bad != nil {
+		return "", bad
 	}
 	if bad := ownedByAnother(name, info, user); bad != nil {
 		return "", bad
@@ -81,6 +81,27 @@ func readSecret(name string, user int, instead string) (string, *Fault) {
 		return "", complain("save it as text in UTF-8", "%s has NUL bytes or is UTF-16", name)
 	}
 	return text, nil
+}
+
+// readableByOthers returns a fault if others can read a secret. Kubernetes and systemd hand a secret over as a
+// file of root's with mode 0440, which is accepted if its group is root's or one of this process.
+func readableByOthers(name string, info fs.FileInfo, user int) *Fault {
+	mode, open := forOthers(info.Mode())
+	uid, gid, known := smallfile.Owner(info)
+	groups, _ := os.Getgroups() // after an error only the primary group counts
+	roots := known && uid == 0
+	trusted := gid == 0 || gid == os.Getegid() || slices.Contains(groups, gid) || user == anyUser
+	if !open || roots && mode == 0o440 && trusted {
+		return nil
+	}
+	instead := "run chmod 600 " + name
+	if roots && user > 0 { // this user could no longer read the file
+		instead = fmt.Sprintf("%s and chown %d %s", instead, user, name)
+	}
+	if mounted(info, containerMarks...) {
+		instead += "; a Kubernetes Secret needs defaultMode: 0440, and its pod an fsGroup"
+	}
+	return complain(instead, "others can read %s (mode %04o)", name, mode)
 }
 
 // whyAbsent returns an error message if the file cannot be found, and "" otherwise. The message names only

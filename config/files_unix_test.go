@@ -132,3 +132,30 @@ func TestMounted(t *testing.T) {
 		t.Errorf("outside %v, without a mark %v, inside %v", mounted(outside, "none", "mark"), mounted(outside, "none"), mounted(inside, "mark"))
 	}
 }
+
+// Kubernetes and systemd hand over a secret as a file of root's that a group can read.
+func TestSecretOfRoot(t *testing.T) {
+	if unix.Geteuid() != 0 {
+		t.Skip("only root can give files away")
+	}
+	const user, stranger = 65532, 12345
+	for _, tt := range []struct {
+		mode     uint32
+		uid, gid int
+		want     string // the remedy; empty: the key is accepted
+	}{
+		{0o440, 0, unix.Getegid(), ""},
+		{0o440, 0, stranger, "run chmod 600 key and chown 65532 key"},
+		{0o444, 0, 0, "run chmod 600 key and chown 65532 key"},
+		{0o440, user, 0, "run chmod 600 key"},
+	} {
+		in(t, map[string]string{"key": testKey})
+		if err := errors.Join(unix.Chown("key", tt.uid, tt.gid), unix.Chmod("key", tt.mode)); err != nil {
+			t.Fatal(err)
+		}
+		_, bad := readKeyFile("key", user)
+		if (bad == nil) != (tt.want == "") || bad != nil && !strings.HasPrefix(bad.Instead, tt.want) {
+			t.Errorf("%04o %d:%d: got %v, want %q", tt.mode, tt.uid, tt.gid, bad, tt.want)
+		}
+	}
+}

@@ -122,7 +122,9 @@ func TestRelations(t *testing.T) {
 		{"failover.cache.time.to.live=60 failover.cache.eternal=true", "", "failover.cache.time.to.live: it has no effect without failover.cache.eternal=false"},
 		{"failover.cache.time.to.live=60 failover.cache.eternal=false", "", ""},
 		{"failover.cache.time.to.live=60 failover.cache.eternal=x", "failover.cache.eternal: \"x\" is neither", ""},
-		{"failover.cache.port=4446 failover.cache.max.entries=10 failover.cache.group=230.0.0.3", "", ""},
+		{"failover.cache.max.entries=10", "", ""},
+		{"failover.cache.port=2711", "", "to replicate at a fixed port, write failover.cache.bind=:2711"},
+		{"failover.cache.group=230.0.0.3", "", "failover.cache.group: it has no effect"},
 		{
 			"failover.cache.when.alone=block failover.cache.promote.wait=block", "",
 			"failover.cache.when.alone: it has no effect on puts: no cache is replicated synchronously",
