@@ -118,7 +118,7 @@ func (s *Service) Send(p *heartbeat.Packet) error {
 	for _, to := range peers {
 		if err := s.cfg.Conn.Unicast(b, to); !s.count(Peers, err) {
 			faults = append(faults, fmt.Errorf("to peer %v: %w", to, err))
-			s.lookAgain()
+			s.LookAgain()
 		}
 	}
 	sent := 1 + len(peers) - len(faults)

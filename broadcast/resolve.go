@@ -70,8 +70,8 @@ func (s *Service) publish() {
 	s.peers.Store(&all)
 }
 
-// lookAgain makes Run look up all host names soon. It does not block.
-func (s *Service) lookAgain() {
+// LookAgain makes Run look up all host names soon. It does not block.
+func (s *Service) LookAgain() {
 	for _, n := range s.names {
 		select {
 		case n.again <- struct{}{}:

@@ -43,6 +43,17 @@ func (c *Cache) Move(at netip.Addr) error {
 	return nil
 }
 
+// Advertised returns the address that other instances should dial.
+func (c *Cache) Advertised() netip.AddrPort { return c.port.Zoned(c.port.Addr()) }
+
+// Advertise replaces [Config].Advertise, and announces the new address by gossip.
+func (c *Cache) Advertise(at netip.AddrPort) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.port.Advertise(at)
+	c.gossip.Restart()
+}
+
 // AcceptAt listens on an additional address of this host, with the same port number, so that peers can stay
 // connected when one of two networks fails. A peer dials this address if its [Config].Detour callback returns
 // it.

@@ -78,6 +78,7 @@ func (n *Node) useKeys(keys []config.Secret) error {
 // noteKeys records whether this instance signs its heartbeats, and whether it requires signed heartbeats from
 // its peers. An all-zero key means that no signature is used.
 func (n *Node) noteKeys(keys []config.Secret) {
+	n.keys.Store(new(cacheKeys(keys)))
 	n.authenticated.Store(len(keys) > 0 && !slices.Contains(keys, config.Secret{}))
 	n.signs.Store(len(keys) > 0 && keys[0] != config.Secret{})
 }

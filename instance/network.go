@@ -3,7 +3,6 @@ package instance
 import (
 	"context"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -24,6 +23,7 @@ func (n *Node) openNetwork() error {
 	n.listen = network.Listen
 	n.broadcast = network.Broadcast
 	n.links = network.Links
+	n.answerDoctor()
 	return n.openCache(network.Own)
 }
 
@@ -40,9 +40,9 @@ func (n *Node) watchLinks(ctx context.Context) error {
 	defer accepting.Wait()
 	async.Poll(ctx, n.s.Every(), func() bool {
 		own, addrs := n.own.Load(), n.links.Addrs()
-		n.stuck.Store(own != nil && !slices.Contains(addrs, *own) && !n.moveCache())
+		n.stuck.Store(own != nil && !n.links.Suits(*own) && !n.moveCache())
 		for _, a := range addrs {
-			if _, accepts := further.Load(a); accepts || own == nil || a == *n.own.Load() {
+			if _, accepts := further.Load(a); accepts || own == nil || n.listensEverywhere() || a == *n.own.Load() {
 				continue
 			}
 			further.Store(a, true)
@@ -69,7 +69,10 @@ func (n *Node) watchLinks(ctx context.Context) error {
 // reports whether that succeeded. It logs only the first of consecutive failures.
 func (n *Node) moveCache() bool {
 	to := n.links.LocalAddr().Addr()
-	if err := n.cache.Move(to); err != nil {
+	if !to.IsValid() {
+		return false
+	}
+	if err := n.relocateCache(to); err != nil {
 		if !n.stuck.Load() {
 			n.o.Log.Warn().Err(err).
 				Msg("The network interface has a new address, and the cache cannot listen there yet; trying again")
@@ -78,11 +81,11 @@ func (n *Node) moveCache() bool {
 	}
 	n.own.Store(&to)
 	n.o.Log.Info().Stringer("address", n.cache.Addr()).
-		Msg("The cache now listens at the new address of the network interface, because the old one is gone")
+		Msg("The cache now listens at the new address of the network interface")
 	if n.command != nil {
 		n.command.ReplaceKeeper()
 	}
-	n.tell(election.CacheAt{Addr: n.cache.Addr()})
+	n.tell(election.CacheAt{Addr: n.cache.Advertised()})
 	return true
 }
 

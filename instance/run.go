@@ -183,8 +183,12 @@ func CheckHere(s *config.Settings) (warnings []string) {
 	}
 	for _, name := range names {
 		if name != "" && group.IsValid() {
-			_, err := mcast.Choose(group, port, name, endpoint.Floating(s)...)
+			ifi, err := mcast.Choose(group, port, name, endpoint.Floating(s)...)
 			warn(err != nil, "failover.interface", "on this machine run would %s: %v", what, err)
+			other, elsewhere := mcast.Towards(endpoint.Peers(s), ifi.Addr, endpoint.Floating(s)...)
+			warn(err == nil && elsewhere && len(names) == 1, "failover.interface",
+				"the instance would listen at %v, but failover.peers leads to %v on %s; remove failover.interface",
+				ifi.Addr, other.Addr, other.Name)
 		}
 	}
 	if host, _, err := net.SplitHostPort(s.Admin.Listen); err == nil {

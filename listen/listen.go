@@ -48,7 +48,9 @@ type Config struct {
 	Drop func(from netip.AddrPort, p *heartbeat.Packet) bool
 	// Taken, if not nil, is called for each valid packet.
 	Taken func()
-	Log   zerolog.Logger
+	// CacheAt, if not nil, returns the address at which this instance reaches the cache that a packet announces.
+	CacheAt func(from netip.Addr, announced netip.AddrPort) netip.AddrPort
+	Log     zerolog.Logger
 }
 
 // Received is a valid packet with its sender's address.
@@ -149,6 +151,9 @@ func (s *Service) accept(b []byte, from netip.AddrPort, multicast bool) (c Cause
 	}
 	own := *p
 	own.Heard = slices.Clone(p.Heard)
+	if s.cfg.CacheAt != nil {
+		own.Cache = s.cfg.CacheAt(from.Addr(), p.Cache)
+	}
 	s.push(Received{&own, from, multicast})
 	return 0, false
 }

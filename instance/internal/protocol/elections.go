@@ -25,6 +25,8 @@ type elections struct {
 	cfg   Config
 	conn  *mcast.Conn
 	cache *cache.Cache
+
+	network Network
 }
 
 func (*elections) Features() Features {
@@ -47,8 +49,6 @@ func (p *elections) Configure(cfg *failover.Config) { cfg.Election = p.cfg.Elect
 
 // Observe does nothing: the events have the caches' addresses, and the instance passes them on.
 func (*elections) Observe(election.Event) {}
-
-func (*elections) Upkeep(election.View) {}
 
 func (p *elections) Describe(election.View) diagnose.Protocol {
 	e := p.cfg.Settings.Election
@@ -78,6 +78,10 @@ func (p *elections) Open() (n Network, err error) {
 		return n, err
 	}
 	log.Info().Msg("Creating listener...")
+	var peers []netip.AddrPort
+	if len(s.Network.Peers) > 0 {
+		peers = append([]netip.AddrPort{}, endpoint.Peers(s)...) // not nil, even if no name can be resolved yet
+	}
 	p.conn, err = mcast.Open(mcast.Config{
 		Group:       s.Network.Group,
 		Port:        s.Network.Port,
@@ -85,6 +89,7 @@ func (p *elections) Open() (n Network, err error) {
 		Never:       endpoint.Floating(s),
 		TTL:         s.Network.TTL,
 		RequirePort: len(s.Network.Peers) > 0,
+		Peers:       peers,
 		Rest:        s.Election.Delay / 20,
 		Log:         log,
 	})
@@ -92,8 +97,10 @@ func (p *elections) Open() (n Network, err error) {
 		return n, endpoint.AdviseAnother(err, "failover.port")
 	}
 	n = Network{Links: p.conn, Own: p.conn.LocalAddr().Addr()}
-	n.Listen, err = listen.New(
-		listen.Config{Conn: p.conn, Codec: in, Self: p.cfg.ID, Drop: p.cfg.Drop, Taken: p.conn.Wanted, Log: log})
+	n.Listen, err = listen.New(listen.Config{
+		Conn: p.conn, Codec: in, Self: p.cfg.ID, Drop: p.cfg.Drop, Taken: p.conn.Wanted, Log: log,
+		CacheAt: p.cacheLocator(),
+	})
 	if err != nil {
 		return n, err
 	}
@@ -105,6 +112,7 @@ func (p *elections) Open() (n Network, err error) {
 		IPv6:  s.Network.Group.Is6(),
 		Log:   log,
 	})
+	p.network = n
 	return n, err
 }
 

@@ -1,0 +1,62 @@
+package instance
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/netip"
+
+	"github.com/interlok-ha/interlok-ha/instance/internal/endpoint"
+)
+
+// cacheAddresses returns where the cache listens, and what it announces if that is something else. own is the
+// address of the heartbeats, which stands in wherever the settings name no single address.
+func (n *Node) cacheAddresses(own netip.Addr) (bind, advertise netip.AddrPort, err error) {
+	s := &n.s.Cache
+	at := s.Bind.Addr()
+	if s.Host != "" {
+		found, err := endpoint.Lookup(context.Background(), s.Host, "ip")
+		if err != nil {
+			return bind, advertise, fmt.Errorf("cache: host %s: %w; choose another host with failover.cache.bind",
+				s.Host, err)
+		}
+		at = found[0]
+	}
+	switch {
+	case !at.IsValid():
+		at = own
+		n.own.Store(&own)
+	case at.IsUnspecified():
+		if at = netip.IPv6Unspecified(); own.Is4() {
+			at = netip.IPv4Unspecified()
+		}
+		advertise = netip.AddrPortFrom(own, 0)
+		n.own.Store(&own)
+	}
+	if host := s.Advertise.Host; host != "" {
+		found, err := endpoint.Lookup(context.Background(), host, endpoint.Family(own))
+		if err == nil && found[0].IsLoopback() && !own.IsLoopback() {
+			err = fmt.Errorf("%s is %v here, which no other machine can reach", host, found[0])
+		}
+		if err != nil {
+			return bind, advertise, fmt.Errorf("failover.cache.advertise: %w; write the IP address at which the "+
+				"other instances reach this one", err)
+		}
+		advertise = netip.AddrPortFrom(found[0], s.Advertise.Port)
+	}
+	return netip.AddrPortFrom(at, cmp.Or(s.Bind.Port(), s.Advertise.Port)), advertise, nil
+}
+
+// listensEverywhere reports whether the cache listens at all addresses of this machine.
+func (n *Node) listensEverywhere() bool { return n.cache.Addr().Addr().IsUnspecified() }
+
+// relocateCache makes the cache reachable at a new address of this machine.
+func (n *Node) relocateCache(to netip.Addr) error {
+	if !n.listensEverywhere() {
+		return n.cache.Move(to)
+	}
+	if n.s.Cache.Advertise.Host == "" {
+		n.cache.Advertise(netip.AddrPortFrom(to, 0))
+	}
+	return nil
+}

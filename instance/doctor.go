@@ -1,0 +1,32 @@
+package instance
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/interlok-ha/interlok-ha/internal/probe"
+)
+
+// answerDoctor makes the heartbeat sockets answer the probes of `interlok-ha doctor` on the peers' machines.
+func (n *Node) answerDoctor() {
+	if n.links == nil || !n.protocol.Features().Keys {
+		return
+	}
+	r := &probe.Responder{
+		Keys: func() probe.Keys { return *n.keys.Load() },
+		Listed: func(a netip.Addr) bool {
+			return slices.ContainsFunc(n.broadcast.Targets(), func(p netip.AddrPort) bool { return p.Addr() == a })
+		},
+		Report: func() probe.Report {
+			return probe.Report{
+				Name:     n.s.Name,
+				Version:  n.o.Version,
+				Settings: n.s.Shared(),
+				Cache:    n.cache.Advertised(),
+				Chosen:   n.own.Load() == nil || n.s.Cache.Advertise.Host != "",
+				Own:      n.links.LocalAddr().Addr(),
+			}
+		},
+	}
+	n.links.Intercept(r.Handle)
+}
