@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -78,8 +79,8 @@ func (a *app) configCheckVerb() *cobra.Command {
 		answer := checkResult{File: args[0], Good: true, Faults: config.Faults{}, Warnings: []string{}}
 		loaded, err := a.load(*sets, args, true)
 		var warnings []string
-		if err == nil && loaded.Election.Witness != "" {
-			answer.Witness, warnings, err = inspectWitness(cmd.Context(), loaded, *offline)
+		if err == nil {
+			answer.Witness, warnings, err = inspectHere(cmd.Context(), loaded, args[0], *offline)
 		}
 		faults, faulty := errors.AsType[config.Faults](err)
 		switch {
@@ -88,8 +89,7 @@ func (a *app) configCheckVerb() *cobra.Command {
 		case err != nil:
 			return err
 		default:
-			answer.Warnings = append(answer.Warnings, slices.Concat(loaded.Warnings, loaded.Notes, instance.CheckHere(loaded), warnings)...)
-			answer.Warnings = append(answer.Warnings, checkUnits(cmd.Context(), loaded, args[0])...)
+			answer.Warnings = append(answer.Warnings, slices.Concat(loaded.Warnings, loaded.Notes, warnings)...)
 		}
 		err = a.print(answer, func(out *screen) {
 			for _, f := range faults {
@@ -111,6 +111,17 @@ func (a *app) configCheckVerb() *cobra.Command {
 		return err
 	}
 	return cmd
+}
+
+// inspectHere returns what the witness database answers, and warnings about settings that would not work on this
+// machine. It serves `config check` and `doctor`.
+func inspectHere(ctx context.Context, s *config.Settings, file string, offline bool) (
+	witness string, warnings []string, err error,
+) {
+	if s.Election.Witness != "" {
+		witness, warnings, err = inspectWitness(ctx, s, offline)
+	}
+	return witness, slices.Concat(instance.CheckHere(s), warnings, checkUnits(ctx, s, file)), err
 }
 
 func (a *app) configShowVerb() *cobra.Command {

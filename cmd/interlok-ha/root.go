@@ -100,11 +100,13 @@ find each other by multicast; no server is needed.
 			root.AddCommand(v)
 		}
 	}
-	add("part", a.runVerb(), a.waitVerb(), a.unitVerb(), a.demoVerb())
+	add("part", a.initVerb(), a.joinVerb(), a.runVerb(), a.waitVerb(), a.unitVerb(), a.demoVerb())
+	add("ask", a.doctorVerb())
 	add("ask", a.statusVerb(), a.historyVerb(), a.isMasterVerb(), a.eventsVerb(), a.cacheVerb())
 	add("order", a.switchoverVerb(), a.drainVerb(), a.resumeVerb(), a.promoteVerb(), a.maintenanceVerb(), a.forgetVerb())
 	add("order", a.fenceVerb(), a.acknowledgeVerb())
 	add("help", a.weaveVerb(), a.configVerb(), a.witnessVerb(), a.keygenVerb(), a.versionVerb())
+	root.AddCommand(prepareImageVerb())
 	root.InitDefaultCompletionCmd()
 	addCommonRules(root)
 

@@ -21,6 +21,8 @@ const module = "github.com/interlok-ha/interlok-ha"
 // layers below its own, and none beside it.
 var layers = [][]string{
 	{"cmd/interlok-ha"},
+	{"cmd/interlok-ha/internal/doctor"},
+	{"cmd/interlok-ha/internal/setup"},
 	{"demo", "cmd/interlok-ha/internal/systemd"},
 	{"examples/orders/shop"},
 	{"node"},
@@ -42,7 +44,7 @@ var layers = [][]string{
 	{"cache/internal/gossip", "cache/internal/beacon"},
 	{"cache/internal/port", "cache/internal/secure"},
 	{"cache/internal/frame", "cache/internal/fsync", "cache/internal/timing"},
-	{"internal/mcast", "internal/tcp", "internal/vip", "internal/link", "internal/flowapi"},
+	{"internal/mcast", "internal/tcp", "internal/vip", "internal/link", "internal/flowapi", "internal/probe"},
 	{"internal/boottime", "internal/escape", "internal/schemes", "internal/smallfile", "internal/units"},
 }
 

@@ -1,0 +1,132 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"runtime/debug"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/doctor"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/setup"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/systemd"
+	"github.com/interlok-ha/interlok-ha/config"
+)
+
+// statusTimeout limits the wait for an instance that is frozen.
+const statusTimeout = 5 * time.Second
+
+// doctorResult is the output of `doctor`.
+type doctorResult struct {
+	File   string        `json:"file"`
+	Good   bool          `json:"good"`
+	Checks doctor.Checks `json:"checks"`
+}
+
+func (a *app) doctorVerb() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "doctor [FILE] [--set KEY=VALUE]...",
+		Short: "Find out why a cluster does not work",
+		Long: `Check this machine and its peers, before the first start or after it: settings,
+disk, unit, witness, each port in both directions, keys, versions and clocks.
+It changes nothing, and talks only to failover.peers and failover.witness.
+It exits with 1 if a check fails.
+
+FILE is ` + systemFile + ` unless another is named.`,
+		Args: cobra.MaximumNArgs(1),
+	}
+	sets := settingsFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		r := doctorResult{File: append(args, systemFile)[0]}
+		if _, err := os.Stat(r.File); len(args) == 0 && errors.Is(err, fs.ErrNotExist) && a.hasSettings(*sets) {
+			r.File = ""
+		}
+		r.Checks = a.examine(cmd.Context(), r.File, *sets)
+		failed := r.Checks.Failed()
+		r.Good = failed == 0
+		if err := a.print(r, r.print); err != nil || r.Good {
+			return err
+		}
+		return exit{exitFailed, errors.New(count(failed, "check has", "checks have") + " failed")}
+	}
+	return cmd
+}
+
+// hasSettings reports whether flags or the environment configure an instance, as in a container.
+func (a *app) hasSettings(sets []string) bool {
+	return len(sets) > 0 || slices.ContainsFunc(config.Keys(), func(k config.Key) bool { return a.getenv(k.Env()) != "" })
+}
+
+func (a *app) examine(ctx context.Context, file string, sets []string) doctor.Checks {
+	var files []string
+	if file != "" {
+		files = []string{file}
+	}
+	s, err := a.load(sets, files, true)
+	if err != nil {
+		return doctor.Unreadable(err)
+	}
+	p := doctor.Patient{File: file, Version: readBuild(debug.ReadBuildInfo()).Version}
+	if sameFile(file, systemFile) {
+		p.Service = setup.ServiceProperties(ctx)
+		if its := serviceSettings(ctx); its != nil && len(sets) == 0 {
+			s = its
+		}
+	}
+	p.Settings = s
+	if p.Witness, p.Warnings, err = inspectHere(ctx, s, file, false); err != nil {
+		return doctor.Unreadable(err)
+	}
+	asking, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	found, err := admin.FindAll(a.clientRoot(), s.Cluster, s.Name)
+	if len(found) == 0 && s.Shown("failover.name").Origin == "default" { // the instance may have been given --name
+		found, err = admin.FindAll(a.clientRoot(), s.Cluster, "")
+	}
+	if len(found) == 1 {
+		var status admin.Status
+		if status, err = admin.NewClient(found[0].Path).Status(asking); err == nil {
+			p.Status = &status
+		}
+	}
+	p.StatusError = err
+	return p.Examine(ctx)
+}
+
+// serviceSettings returns the settings that the service of the package starts with, its ARGS included, or nil.
+func serviceSettings(ctx context.Context) *config.Settings {
+	bus, err := systemd.Connect()
+	if err != nil {
+		return nil
+	}
+	defer bus.Close()
+	unit, err := bus.Instance(ctx, setup.Service)
+	if err != nil {
+		return nil
+	}
+	s, _ := settingsOf(unit) // after an error the file alone is examined
+	return s
+}
+
+func (r doctorResult) print(out *screen) {
+	width := 0
+	for _, c := range r.Checks {
+		width = max(width, len(c.Name))
+	}
+	for _, c := range r.Checks {
+		result := map[doctor.Result]string{
+			doctor.OK: out.green("ok  "), doctor.Warning: out.yellow("warn"), doctor.Failed: out.red("FAIL"),
+		}[c.Result]
+		text := c.Text
+		if c.Remedy != "" {
+			text += "; " + out.bold(c.Remedy)
+		}
+		out.line(fmt.Sprintf("%s  %-*s  %s", result, width, c.Name, text))
+	}
+}

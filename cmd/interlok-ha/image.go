@@ -1,0 +1,26 @@
+package main
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+
+	"github.com/spf13/cobra"
+)
+
+// prepareImageVerb makes the folders of the container image, which has no other program to do that. A new named
+// volume inherits the mode of /state, and root, whose state is below /var/lib, finds it there by a link.
+func prepareImageVerb() *cobra.Command {
+	return &cobra.Command{
+		Use:    "image-dirs",
+		Short:  "Make the folders of the container image",
+		Hidden: true,
+		RunE: func(*cobra.Command, []string) error {
+			if err := os.Mkdir("/var", 0o755); err != nil {
+				return usageError("this is not an empty image: "+err.Error(), "only the Dockerfile runs this")
+			}
+			return errors.Join(os.Mkdir("/state", 0o700), os.Chmod("/state", fs.ModeSticky|0o777),
+				os.Symlink("../state", "/var/lib"))
+		},
+	}
+}

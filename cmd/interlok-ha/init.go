@@ -1,0 +1,206 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/setup"
+	"github.com/interlok-ha/interlok-ha/config"
+)
+
+const dirHelp = "write the files to `DIR` in place of " + setup.SystemDir + ", and start nothing"
+
+func (a *app) initVerb() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "init --cluster NAME --peers A,B,C [--unit UNIT] [-- COMMAND ARG...]",
+		Short: "Set up the first machine of a cluster",
+		Long: `Set up the first machine of a cluster: write a key and safe settings, prepare
+what the master runs, and start the service of the package. The token that this
+prints contains key and settings, so keep it secret. Nothing that exists is
+overwritten, and a second run only prints the token again.`,
+		Example: `  interlok-ha init --cluster web --peers 10.0.0.1,10.0.0.2,10.0.0.3 --unit nginx
+  interlok-ha init --cluster orders --peers a,b,w -- /usr/local/bin/orders`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 0 && cmd.ArgsLenAtDash() != 0 {
+				return usageError(fmt.Sprintf("%q is neither a flag nor behind two dashes", args[0]),
+					"write the peers with commas and no spaces, and a COMMAND behind two dashes: -- COMMAND ARG...")
+			}
+			return nil
+		},
+	}
+	var wish setup.Wish
+	f := cmd.Flags()
+	f.StringVar(&wish.Cluster, "cluster", "", "`NAME` of the cluster")
+	f.StringArrayVar(&wish.Peers, "peers", nil, "addresses or names of all machines, this one too, as `A,B,C`")
+	f.StringArrayVar(&wish.Units, "unit", nil, "systemd `UNIT` that the master runs; can be repeated")
+	f.StringArrayVar(&wish.Addresses, "address", nil, "floating `ADDRESS` of the master; can be repeated")
+	f.StringVar(&wish.Witness, "witness-url", "", "`URL` of a database that votes in place of a third machine; "+
+		"one with a password belongs in "+witnessVariable)
+	f.Uint16Var(&wish.Port, "port", 2710, "`PORT` of the heartbeats; the cache has the next one")
+	f.StringArrayVar(&wish.Sets, "set", nil, "a further setting, as `KEY=VALUE`; can be repeated")
+	name := f.String("name", "", "`NAME` of this instance, if not the host name")
+	dir := f.String("dir", "", dirHelp)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		wish.Command, wish.Witness = args, cmp.Or(wish.Witness, a.getenv(witnessVariable))
+		if *name != "" {
+			wish.Sets = append(wish.Sets, "failover.name="+*name)
+		}
+		plan, own, err := wish.Plan()
+		if err != nil {
+			return err
+		}
+		if plan.Key, err = setup.ExistingKey(cmp.Or(*dir, setup.SystemDir)); err == nil && plan.Key == "" {
+			plan.Key, err = config.Keygen(rand.Reader)
+		}
+		if err != nil {
+			return err
+		}
+		return a.setUpMachine(cmd, plan, own, *dir)
+	}
+	return cmd
+}
+
+const witnessVariable = "INTERLOK_HA_FAILOVER_WITNESS"
+
+func (a *app) joinVerb() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "join [--witness] [--dir DIR]",
+		Short: "Set up a further machine with the token that init printed",
+		Long: `Set up a further machine as init did the first one. This asks for the token that
+init printed, or reads it from standard input. It needs no other machine.`,
+		Example: "  interlok-ha join\n  interlok-ha join --witness <token",
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) > 0 { // the error must not repeat what may be the token
+				return usageError("join takes no argument: other users can see arguments, and the token is a secret",
+					"run interlok-ha join and paste the token, or pass it on standard input")
+			}
+			return nil
+		},
+	}
+	f := cmd.Flags()
+	witness := f.Bool("witness", false, "this machine only votes, and never runs the service")
+	sets := f.StringArray("set", nil, "a setting of this machine alone, as `KEY=VALUE`; can be repeated")
+	name := f.String("name", "", "`NAME` of this instance, if not the host name")
+	dir := f.String("dir", "", dirHelp)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if *witness {
+			*sets = append(*sets, "failover.candidate=false")
+		}
+		if *name != "" {
+			*sets = append(*sets, "failover.name="+*name)
+		}
+		own, err := setup.OwnSettings(*sets)
+		if err != nil {
+			return err
+		}
+		f, _ := a.stdin.(*os.File)
+		typed := isTerminal(f)
+		if typed {
+			fmt.Fprint(a.stderr, "Token that init printed: ")
+		}
+		plan, err := setup.ReadToken(a.stdin, typed)
+		if err != nil {
+			return err
+		}
+		return a.setUpMachine(cmd, plan, own, *dir)
+	}
+	return cmd
+}
+
+// machineResult is the output of `init` and `join`.
+type machineResult struct {
+	Token    string         `json:"token,omitempty"`
+	Changed  []string       `json:"changed"` // paths of the files
+	Started  bool           `json:"started"` // whether the service of the package runs
+	Firewall setup.Firewall `json:"firewall"`
+	Notes    []string       `json:"notes"`
+	Next     []string       `json:"next"`
+}
+
+// setUpMachine is what `init` and `join` have in common. Unless it gets as far as the start, it changes nothing.
+func (a *app) setUpMachine(cmd *cobra.Command, plan setup.Plan, own map[string]string, dir string) error {
+	ctx, first := cmd.Context(), cmd.Name() == "init"
+	switch {
+	case dir == "" && cmd.Flags().Changed("dir"): // a script has passed an unset variable
+		return usageError("--dir is empty", "leave it out, or name a folder")
+	case dir == "" && os.Geteuid() != 0:
+		return usageError("only root can write to "+setup.SystemDir, "run this with sudo, or name a folder with --dir")
+	}
+	m, err := setup.Prepare(ctx, plan, setup.Options{Own: own, Dir: dir, First: first})
+	if err != nil {
+		return err
+	}
+	r := machineResult{Firewall: m.Firewall, Notes: m.Notes, Next: []string{}}
+	if r.Changed, err = m.Write(ctx); err != nil {
+		return err
+	}
+	if units := m.Units(); len(units) > 0 && m.Starts {
+		var prepared struct{ Changed []string }
+		if err := a.ask(ctx, &prepared, append([]string{"unit", "setup", "--"}, units...)...); err != nil {
+			m.Undo(ctx)
+			return err
+		}
+		r.Changed = append(r.Changed, prepared.Changed...)
+	}
+	if r.Started = m.Starts; r.Started {
+		if err := setup.Start(ctx); err != nil {
+			return err
+		}
+	}
+	r.Next = append(r.Next, m.Next()...)
+	if first {
+		r.Token = plan.Token()
+		r.Next = append(r.Next, plan.Invitation())
+	}
+	r.Next = append(r.Next, strings.TrimSuffix("interlok-ha doctor "+setup.Quote(m.File), " "+systemFile))
+	return a.print(r, r.print)
+}
+
+var systemFile = filepath.Join(setup.SystemDir, setup.SettingsFile)
+
+func (r machineResult) print(out *screen) {
+	for _, path := range r.Changed {
+		out.line("wrote " + path)
+	}
+	if len(r.Changed) == 0 {
+		out.line("nothing to change")
+	}
+	if r.Started {
+		out.line(setup.Service + " " + out.green("runs") + ", and starts at boot")
+	}
+	for _, note := range r.Notes {
+		out.line(out.yellow("note: ") + note)
+	}
+	out.line("")
+	out.line("A firewall has to admit " + r.Firewall.Needs + ". " + r.Firewall.How)
+	for _, command := range r.Firewall.Commands {
+		out.line("  " + command)
+	}
+	if r.Token != "" {
+		out.line("")
+		out.line("The token for join contains the key, so keep it secret:")
+		out.line("  " + r.Token)
+	}
+	out.line("")
+	for _, step := range r.Next {
+		out.line(out.bold("next: ") + step)
+	}
+}
+
+// ask runs another subcommand in this process, and decodes its output into result, even if it fails.
+func (a *app) ask(ctx context.Context, result any, args ...string) error {
+	var out bytes.Buffer
+	root := (&app{stdout: &out, stderr: a.stderr, environ: a.environ}).root()
+	root.SetArgs(append([]string{"-o", "json"}, args...))
+	err := root.ExecuteContext(ctx)
+	return cmp.Or(err, json.Unmarshal(out.Bytes(), result))
+}

@@ -1,0 +1,173 @@
+// Package doctor has the checks of `interlok-ha doctor`. Start with [Patient.Examine]. What `config check` and
+// `status` find is passed in; this package adds the disk, the service, and the view from and of each peer.
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/config"
+)
+
+// Result says how a check came out.
+type Result string
+
+// The values of [Result].
+const (
+	OK      Result = "ok"
+	Warning Result = "warning" // the cluster can work, or the check has to wait until more instances run
+	Failed  Result = "failed"
+)
+
+// Check is one line of the output.
+type Check struct {
+	Name   string `json:"name"`
+	Result Result `json:"result"`
+	Text   string `json:"text"`
+	Remedy string `json:"remedy,omitempty"`
+}
+
+// Checks is a list of checks.
+type Checks []Check
+
+func (cs *Checks) add(r Result, name, remedy, text string, args ...any) {
+	*cs = append(*cs, Check{Name: name, Result: r, Text: fmt.Sprintf(text, args...), Remedy: remedy})
+}
+
+func (cs *Checks) ok(name, text string, args ...any) { cs.add(OK, name, "", text, args...) }
+
+// Failed returns the number of checks that have failed.
+func (cs Checks) Failed() int {
+	return len(slices.DeleteFunc(slices.Clone(cs), func(c Check) bool { return c.Result != Failed }))
+}
+
+// Patient is what is known about this machine before the examination.
+type Patient struct {
+	Settings    *config.Settings
+	File        string            // path of the settings; empty: they come from the environment
+	Version     string            // of this program
+	Warnings    []string          // of `config check` about this machine
+	Witness     string            // what the witness database has answered
+	Service     map[string]string // properties of the service that reads File; nil: there is none
+	Status      *admin.Status     // nil if no instance answers here
+	StatusError error             // why an instance that may run here does not answer
+}
+
+// Unreadable returns the checks for settings that cannot be loaded.
+func Unreadable(err error) (cs Checks) {
+	faults, _ := errors.AsType[config.Faults](err)
+	for _, f := range faults {
+		if strings.Contains(f.Wrong, fs.ErrPermission.Error()) && os.Geteuid() > 0 {
+			f.Instead = "run doctor as root, or as the user of the instance"
+		}
+		cs.add(Failed, "settings", f.Instead, "%s", strings.TrimSuffix(f.Error(), "; "+f.Instead))
+	}
+	switch {
+	case len(faults) > 0:
+	case errors.Is(err, fs.ErrNotExist):
+		cs.add(Failed, "settings", "run interlok-ha init or join first, or name the FILE that run has", "%v", err)
+	default:
+		cs.add(Failed, "settings", "correct that, or run doctor as the user of the instance", "%v", err)
+	}
+	return cs
+}
+
+// Examine runs all checks.
+func (p Patient) Examine(ctx context.Context) (cs Checks) {
+	p.checkSettings(&cs)
+	p.checkHere(&cs)
+	p.checkDisk(&cs)
+	p.checkInstance(&cs)
+	return append(cs, p.checkPeers(ctx)...)
+}
+
+func (p Patient) checkSettings(cs *Checks) {
+	s := p.Settings
+	cs.ok("settings", "instance %s of cluster %s, quorum %d, lease %v", s.Name, s.Cluster, s.Election.Quorum, s.Down())
+	for _, warning := range s.Warnings {
+		cs.add(Warning, "settings", "", "%s", warning)
+	}
+	if s.Design == config.Design33 || s.Network.Interface == "lo" {
+		return
+	}
+	if s.Election.Quorum == 0 {
+		cs.add(Warning, "quorum", "write failover.quorum=2, with a third machine or failover.witness",
+			"without a quorum, machines that cannot reach each other all run the service")
+	}
+	if len(s.Keys) == 0 {
+		cs.add(Warning, "key", "make one with interlok-ha keygen, and name it in failover.key.file",
+			"without a key, anyone on the network can take mastership")
+	}
+}
+
+// keyOfWarning finds the setting that a warning of `config check` is about.
+var keyOfWarning = regexp.MustCompile(`failover\.([a-z.]+): `)
+
+// checkHere passes on what `config check` has found on this machine.
+func (p Patient) checkHere(cs *Checks) {
+	s, warned := p.Settings, map[string]bool{}
+	for _, warning := range p.Warnings {
+		name, result := "settings", Failed
+		if m := keyOfWarning.FindStringSubmatch(warning); m != nil {
+			name = strings.TrimPrefix(m[1], "workload.")
+		}
+		if name == "votes" || name == "quorum" { // this is about the settings of other machines
+			result = Warning
+		}
+		warned[name] = true
+		cs.add(result, name, "", "%s", warning)
+	}
+	if p.Witness != "" {
+		cs.ok("witness", "%s", p.Witness)
+	}
+	if len(s.Units) > 0 && s.Election.Candidate && !warned["unit"] {
+		cs.ok("unit", "%s can run here, and only on the master", strings.Join(s.Units, " "))
+	}
+	if len(s.Network.Addresses) > 0 && s.Election.Candidate && !warned["address"] {
+		p.checkAddresses(cs)
+	}
+}
+
+// checkInstance says whether the instance runs, and passes on the problems of its status.
+func (p Patient) checkInstance(cs *Checks) {
+	enabled := p.Service["UnitFileState"] == "enabled"
+	p.checkOwner(cs)
+	switch {
+	case p.StatusError != nil:
+		cs.add(Failed, "instance", "run doctor as root; if that is no different, restart the instance",
+			"it does not answer: %v", p.StatusError)
+	case p.Status == nil && p.Service != nil && (enabled || p.Service["ActiveState"] != "inactive"):
+		cs.add(Failed, "instance", "journalctl -u interlok-ha says why; then systemctl start interlok-ha",
+			"it does not run, and its service is %s", p.Service["ActiveState"])
+	case p.Status == nil:
+		cs.add(Warning, "instance", "start it, and run doctor again", "it does not run here yet")
+	case p.Service["ActiveState"] == "active" && p.Service["UnitFileState"] == "disabled":
+		cs.add(Failed, "instance", "run systemctl enable interlok-ha", "it runs, but will not after a reboot")
+	default:
+		cs.ok("instance", "it runs, as %s", p.Status.Instance.Role)
+	}
+	if p.Status == nil {
+		return
+	}
+	for _, problem := range p.Status.Problems {
+		cs.add(Failed, problem.Code, "", "%s", problem.Text)
+	}
+	if info, err := os.Stat(p.File); err == nil && p.startedWithOthers() {
+		cs.add(Warning, "instance", "restart it", "it runs with other settings than %s has since %s", p.File,
+			info.ModTime().Format("2006-01-02 15:04"))
+	}
+}
+
+// startedWithOthers reports whether the timing or the quorum in the status differs from the file's.
+func (p Patient) startedWithOthers() bool {
+	have, want := p.Status.Settings, p.Settings.Election
+	return p.Settings.Design == config.Design306 &&
+		(have.DelayMs != want.Delay.Milliseconds() || have.Retries != want.Retries || have.Quorum != want.Quorum)
+}

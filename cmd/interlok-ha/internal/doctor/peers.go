@@ -1,0 +1,247 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/setup"
+	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/internal/probe"
+)
+
+// maxSkew is how far clocks may differ. Leases do not depend on them, but the expiry of entries and the history do.
+const maxSkew = 2 * time.Second
+
+// visit is what the probes of one peer have shown.
+type visit struct {
+	host      string // as in the settings
+	at        netip.AddrPort
+	cachePort uint16
+	ports     probe.Ports
+	report    *probe.Report // nil if there is none
+	err       error         // why there is no report from an instance that answers pings
+	skew      time.Duration // by how much the peer's clock is at least ahead, or behind if negative
+}
+
+// checkPeers examines all configured peers at the same time.
+func (p Patient) checkPeers(ctx context.Context) (cs Checks) {
+	s := p.Settings
+	if s.Design == config.Design33 || len(s.Network.Peers) == 0 {
+		p.checkHeard(&cs)
+		return cs
+	}
+	var visits []*visit
+	var wg sync.WaitGroup
+	for _, peer := range s.Network.Peers {
+		found, err := setup.Resolve(ctx, s, peer.Host)
+		if err != nil {
+			cs.add(Failed, peer.Host, "correct failover.peers, the name server or /etc/hosts", "%v", err)
+		}
+		for _, a := range found {
+			own := setup.IsOwn(a) && peer.Port == s.Network.Port
+			if advertised := s.Cache.Advertise.Host; own || advertised == peer.Host || advertised == a.String() {
+				continue
+			}
+			v := &visit{host: peer.Host, at: netip.AddrPortFrom(a, peer.Port)}
+			if peer.Port != s.Network.Port {
+				v.host = v.at.String()
+			}
+			visits = append(visits, v)
+			wg.Go(func() { p.visit(ctx, v) })
+		}
+	}
+	wg.Wait()
+	names := map[string]string{p.name(): "this machine"}
+	for _, v := range visits {
+		p.judge(&cs, v)
+		if v.report == nil {
+			continue
+		}
+		if other, taken := names[v.report.Name]; taken {
+			cs.add(Failed, v.host, "give each machine its own host name or failover.name, and list it once",
+				"it has the name %s, like %s", v.report.Name, other)
+		}
+		names[v.report.Name] = v.host
+	}
+	return cs
+}
+
+func (p Patient) name() string {
+	if p.Status != nil {
+		return p.Status.Instance.Name
+	}
+	return p.Settings.Name
+}
+
+// checkHeard lists the peers of the status, where the settings name none that could be probed.
+func (p Patient) checkHeard(cs *Checks) {
+	if p.Status == nil || len(p.Status.Peers) == 0 {
+		cs.add(Warning, "peers", "where the network has no multicast, as in most clouds, name them in failover.peers",
+			"no other instance is known")
+		return
+	}
+	for _, peer := range p.Status.Peers {
+		if peer.State != "silent" {
+			cs.ok(peer.Name, "its heartbeats arrive from %s", peer.Address)
+		}
+	}
+}
+
+// ownCachePort returns the port at which peers reach this machine's cache, or 0 if it is not fixed.
+func (p Patient) ownCachePort() uint16 {
+	return cmp.Or(p.Settings.Cache.Advertise.Port, p.Settings.Cache.Bind.Port())
+}
+
+func (p Patient) visit(ctx context.Context, v *visit) {
+	s := p.Settings
+	q := probe.Query{Port: s.Network.Port}
+	if bound := s.Cache.Bind.Addr(); !bound.IsValid() || bound.IsUnspecified() || p.isListed(bound) {
+		q.CachePort = p.ownCachePort() // otherwise the cache has a network of its own
+	}
+	if v.at.Port() == s.Network.Port { // the peer probably has the same file
+		v.cachePort = q.CachePort
+	}
+	guess := netip.AddrPortFrom(v.at.Addr(), v.cachePort)
+	if v.ports = probe.Reach(ctx, v.at, guess); v.ports.Heartbeat != probe.Answered {
+		return
+	}
+	var keys probe.Keys
+	for _, k := range s.Keys {
+		keys = append(keys, k)
+	}
+	asked := time.Now()
+	r, err := probe.Ask(ctx, v.at, keys, q)
+	if v.err = err; err != nil {
+		return
+	}
+	v.report, v.skew = &r, max(time.Until(r.Time), 0)+min(r.Time.Sub(asked), 0)
+	cache := netip.AddrPortFrom(v.at.Addr(), r.Cache.Port())
+	if r.Chosen {
+		cache = r.Cache
+	}
+	if cache != guess {
+		v.cachePort, v.ports = cache.Port(), probe.Reach(ctx, v.at, cache)
+	}
+}
+
+func (p Patient) isListed(a netip.Addr) bool {
+	return slices.ContainsFunc(p.Settings.Network.Peers, func(peer config.Peer) bool { return peer.Host == a.String() })
+}
+
+// portsWith names the ports that have one of the given outcomes.
+func portsWith(p probe.Ports, port, cachePort uint16, outcomes ...probe.Outcome) string {
+	var names []string
+	add := func(o probe.Outcome, protocol string, number uint16) {
+		if slices.Contains(outcomes, o) {
+			names = append(names, fmt.Sprint(protocol, " ", number))
+		}
+	}
+	add(p.Heartbeat, "UDP", port)
+	add(p.CacheUDP, "UDP", cachePort)
+	add(p.CacheTCP, "TCP", cachePort)
+	return strings.Join(names, ", ")
+}
+
+// heardFrom returns the peer of the status whose heartbeats come from an address, if there is one.
+func (p Patient) heardFrom(at netip.AddrPort) *admin.Peer {
+	if p.Status == nil {
+		return nil
+	}
+	for _, peer := range p.Status.Peers {
+		if peer.Address == at.String() && peer.State != "silent" {
+			return &peer
+		}
+	}
+	return nil
+}
+
+// judge turns a visit into checks.
+func (p Patient) judge(cs *Checks, v *visit) {
+	with := func(outcomes ...probe.Outcome) string {
+		return portsWith(v.ports, v.at.Port(), v.cachePort, outcomes...)
+	}
+	heard := p.heardFrom(v.at)
+	ignoresPings := v.ports.Heartbeat == probe.Silent && v.ports.CacheUDP != probe.Answered && heard != nil &&
+		v.ports.CacheTCP != probe.Silent && heard.Version != p.Status.Instance.Version
+	switch {
+	case ignoresPings:
+		cs.add(Warning, v.host, "upgrade it", "its heartbeats arrive, but its release does not answer doctor")
+	case with(probe.Silent) != "":
+		remedy := "admit this machine in the firewall there and in the cloud's, and see that it is up"
+		if heard != nil && v.ports.Heartbeat == probe.Silent {
+			remedy = "admit this machine in the firewall there, or upgrade it if its release has no doctor"
+		}
+		cs.add(Failed, v.host, remedy, "no answer at %s", with(probe.Silent))
+	case v.ports.Heartbeat == probe.Refused && v.ports.CacheTCP != probe.Answered && p.Status == nil:
+		cs.add(Warning, v.host, "once one runs there, doctor can check the rest",
+			"%s can be reached, and no instance listens yet", with(probe.Refused))
+	case with(probe.Refused) != "":
+		cs.add(Failed, v.host, "start the instance there, with the same ports; a firewall must not reject them",
+			"nothing listens at %s", with(probe.Refused))
+	default:
+		cs.ok(v.host, "it answers at %s", with(probe.Answered))
+	}
+	switch {
+	case errors.Is(v.err, probe.ErrOtherKey):
+		cs.add(Failed, v.host, "give all machines the same key: init runs on one of them, and join on the others",
+			"it has another key")
+	case errors.Is(v.err, probe.ErrNotListed):
+		cs.add(Warning, v.host, "add this machine to failover.peers there",
+			"it has the same key, but does not list this machine, and so reports nothing")
+	case v.err != nil:
+		cs.add(Failed, v.host, "look for lost packets, or too small an MTU", "it sends no report: %v", v.err)
+	case v.report != nil:
+		p.judgeWayBack(cs, v)
+		p.compare(cs, v)
+	}
+}
+
+// judgeWayBack reports how the peer has reached this machine.
+func (p Patient) judgeWayBack(cs *Checks, v *visit) {
+	with := func(outcomes ...probe.Outcome) string {
+		return portsWith(v.report.Back, p.Settings.Network.Port, p.ownCachePort(), outcomes...)
+	}
+	switch {
+	case with(probe.Silent) != "":
+		cs.add(Failed, v.host, "admit it in the firewall here and in the cloud's",
+			"it gets no answer from this machine at %s", with(probe.Silent))
+	case with(probe.Refused) != "" && p.Status != nil:
+		cs.add(Failed, v.host, "see that no firewall here rejects it, and that failover.interface leads to it",
+			"it is refused by this machine at %s", with(probe.Refused))
+	default:
+		cs.ok(v.host, "it reaches this machine at %s", with(probe.Answered, probe.Refused))
+	}
+}
+
+// compare reports what differs between the peer and this machine.
+func (p Patient) compare(cs *Checks, v *visit) {
+	r, own, before := v.report, p.Settings.Shared(), len(*cs)
+	for _, key := range slices.Sorted(maps.Keys(own)) {
+		if there, sent := r.Settings[key]; sent && there != own[key] {
+			cs.add(Failed, v.host, "write the same on both, and restart the instance that changes",
+				"%s is %q there and %q here", key, there, own[key])
+		}
+	}
+	if r.Version != p.Version {
+		cs.add(Warning, v.host, "finish the upgrade", "it runs version %s, and this is %s", r.Version, p.Version)
+	}
+	if v.skew.Abs() > maxSkew {
+		cs.add(Failed, v.host, "synchronize both by NTP", "its clock differs by %v", v.skew.Abs().Round(time.Second))
+	}
+	if !r.Chosen && r.Own.WithZone("") != v.at.Addr().WithZone("") {
+		cs.add(Warning, v.host, fmt.Sprintf("if that is NAT, write failover.cache.advertise=%v there",
+			netip.AddrPortFrom(v.at.Addr(), r.Cache.Port())), "its cache announces another address, %v", r.Cache)
+	}
+	if len(*cs) == before {
+		cs.ok(v.host, "%s has the same key, settings, version and time", r.Name)
+	}
+}

@@ -1,0 +1,236 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"os/user"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/internal/smallfile"
+)
+
+// The places of the files.
+const (
+	SystemDir    = "/etc/interlok-ha"
+	SettingsFile = "bootstrap.properties"
+	KeyFile      = "key"
+
+	argsFile    = "/etc/default/interlok-ha"
+	addressFile = "/etc/systemd/system/" + Service + ".d/floating-address.conf"
+)
+
+// sample is the bootstrap.properties of the package. As long as no key lies beside it, nobody has used it.
+const sample = "failover.cluster  = orders\nfailover.key.file = key\nfailover.quorum   = 2\n"
+
+const addressDropIn = `# Written by interlok-ha init or join, for failover.address.
+[Service]
+CapabilityBoundingSet=CAP_NET_ADMIN CAP_NET_RAW
+AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW
+RestrictAddressFamilies=AF_PACKET
+`
+
+// file is a file to write.
+type file struct {
+	path, text string
+	before     string // its present text; empty: there is none
+	secret     bool
+	owner      *user.User // nil: the user of this process
+}
+
+// read returns the text of a file, or "" if there is none.
+func read(path string) (string, error) {
+	b, _, err := smallfile.Read(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = nil
+	}
+	return string(b), err
+}
+
+// ExistingKey returns the text of the key file in a folder, or "" if there is none.
+func ExistingKey(dir string) (string, error) {
+	text, err := read(filepath.Join(dir, KeyFile))
+	if errors.Is(err, fs.ErrPermission) {
+		err = refuse("run this with sudo, or name another folder with --dir", "%v", err)
+	}
+	return strings.TrimSpace(text), err
+}
+
+func conflict(hint, what string, args ...any) error {
+	return &admin.Error{Kind: admin.KindRefused, Detail: fmt.Sprintf(what, args...) + "; nothing was changed", Mend: hint}
+}
+
+// findFiles lists the files that are missing, and returns an error if one that exists contradicts the plan.
+func (m *Machine) findFiles(dir, serviceUser string) error {
+	var owner *user.User
+	if os.Geteuid() == 0 && strings.HasPrefix(m.File, SystemDir+"/") {
+		if owner, _ = user.Lookup(serviceUser); owner == nil {
+			owner, _ = user.LookupId(serviceUser) // without the package there is no such user
+		}
+	}
+	key, err := ExistingKey(dir)
+	before, failed := read(m.File)
+	if err := errors.Join(err, failed); err != nil {
+		return err
+	}
+	keyPath := filepath.Join(dir, KeyFile)
+	afresh := func(paths ...string) string {
+		return "to set this machine up afresh, stop its instance, remove " + strings.Join(paths, ", ") +
+			", and run this again"
+	}
+	switch key {
+	case "":
+		m.files = append(m.files, file{path: keyPath, text: m.plan.Key + "\n", secret: true, owner: owner})
+	case m.plan.Key:
+	default:
+		return conflict(afresh(keyPath, m.File, "its state directory"),
+			"%s has another key than the token, so this machine belongs to another cluster", keyPath)
+	}
+	switch text := settingsText(m.settings); {
+	case before == "" || before == sample && key == "":
+		f := file{path: m.File, text: text, before: before, secret: m.settings[keyWitness] != ""}
+		if f.secret { // the URL may have a password
+			f.owner = owner
+		}
+		m.files = append(m.files, f)
+	case before != text:
+		if differing := m.differences(); key == "" || differing != "" {
+			return conflict("edit the file on all machines; or, "+afresh(m.File),
+				"%s exists, with other settings%s", m.File, differing)
+		}
+		m.note("%s was edited and stays as it is; the token does not carry what was added", m.File)
+	}
+	if !m.Starts {
+		return nil
+	}
+	return m.findServiceFiles()
+}
+
+func (m *Machine) loadFile() (*config.Settings, error) {
+	return config.Load(config.Source{File: m.File, Hostname: m.loaded.Name, Root: true, Check: true})
+}
+
+// differences names the settings of the plan that the existing file lacks, in brackets.
+func (m *Machine) differences() string {
+	there, err := m.loadFile()
+	if err != nil {
+		return " (interlok-ha config check finds errors in it)"
+	}
+	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(m.settings)), func(key string) bool {
+		return key == keyFile || there.Shown(key).Value == m.loaded.Shown(key).Value
+	})
+	if there.Election.Witness != m.loaded.Election.Witness { // Shown hides it
+		keys = append(keys, keyWitness)
+	}
+	if there.Election.Candidate != m.loaded.Election.Candidate {
+		keys = append(keys, keyCandidate)
+	}
+	if there.KeyFile() != filepath.Join(filepath.Dir(m.File), KeyFile) {
+		keys = append(keys, keyFile)
+	}
+	if slices.Sort(keys); len(keys) == 0 {
+		return ""
+	}
+	return " (" + strings.Join(slices.Compact(keys), ", ") + ")"
+}
+
+var argsPattern = regexp.MustCompile(`(?m)^[ \t]*ARGS=.+$`)
+
+// findServiceFiles adds the files that give the service its command and its capabilities.
+func (m *Machine) findServiceFiles() error {
+	before, err := read(argsFile)
+	if err != nil {
+		return err
+	}
+	want := ""
+	if len(m.plan.Command) > 0 {
+		want = argsLine(m.plan.Command)
+	}
+	switch have := argsPattern.FindString(before); have {
+	case want:
+	case "":
+		text := strings.TrimPrefix(strings.TrimSuffix(before, "\n")+"\n", "\n") + want + "\n"
+		m.files = append(m.files, file{path: argsFile, text: text, before: before})
+	default:
+		return conflict("remove that line, and run this again", "%s has other ARGS", argsFile)
+	}
+	if len(m.loaded.Network.Addresses) == 0 {
+		return nil
+	}
+	if before, err = read(addressFile); before == "" {
+		m.files = append(m.files, file{path: addressFile, text: addressDropIn})
+	}
+	return err
+}
+
+// Write writes the missing files, and returns their paths. After an error it removes them again.
+func (m *Machine) Write(ctx context.Context) ([]string, error) {
+	paths := []string{}
+	for _, f := range m.files {
+		if err := f.write(); err != nil {
+			m.Undo(ctx)
+			return nil, fmt.Errorf("cannot write %s: %w", f.path, err)
+		}
+		m.written, paths = append(m.written, f), append(paths, f.path)
+	}
+	if _, err := m.loadFile(); err != nil { // a key that was there already may be unusable
+		m.Undo(ctx)
+		return nil, err
+	}
+	if m.Starts && len(paths) > 0 {
+		return paths, systemctl(ctx, "daemon-reload")
+	}
+	return paths, nil
+}
+
+// Undo takes back what Write did, as far as it can.
+func (m *Machine) Undo(ctx context.Context) {
+	for _, f := range m.written {
+		if f.before == "" {
+			_ = os.Remove(f.path)
+		} else {
+			_ = file{path: f.path, text: f.before}.write()
+		}
+	}
+	if m.Starts {
+		_ = systemctl(ctx, "daemon-reload")
+	}
+}
+
+// write makes the file appear whole, with its mode and owner, whatever the umask is.
+func (f file) write() error {
+	dir := filepath.Dir(f.path)
+	if _, err := os.Stat(dir); err != nil {
+		//nolint:gosec // the user of the service has to enter the folder, and secrets have a mode of their own
+		if err := errors.Join(os.MkdirAll(dir, 0o755), os.Chmod(dir, 0o755)); err != nil {
+			return err
+		}
+	}
+	part, err := os.CreateTemp(dir, ".interlok-ha-*")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.Remove(part.Name()) }()
+	_, err = part.WriteString(f.text)
+	if !f.secret {
+		err = errors.Join(err, part.Chmod(0o644))
+	}
+	if f.owner != nil {
+		uid, _ := strconv.Atoi(f.owner.Uid)
+		gid, _ := strconv.Atoi(f.owner.Gid)
+		err = errors.Join(err, part.Chown(uid, gid))
+	}
+	if err := errors.Join(err, part.Sync(), part.Close()); err != nil {
+		return err
+	}
+	return os.Rename(part.Name(), f.path)
+}

@@ -1,0 +1,202 @@
+// Package setup does the work of `init` and `join`. [Wish.Plan] turns the flags of init into a [Plan], which is the
+// same for all machines and travels in the token. [Prepare] works out what a plan means on this machine, and
+// [Machine.Write] writes the files.
+package setup
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+)
+
+// Wish is what the user has asked init for.
+type Wish struct {
+	Cluster, Witness        string
+	Peers, Units, Addresses []string // each item may be a list
+	Port                    uint16
+	Sets                    []string // KEY=VALUE
+	Command                 []string
+}
+
+// Plan is what all machines of a cluster have in common.
+type Plan struct {
+	Key      string            `json:"key"` // text of the key file
+	Settings map[string]string `json:"settings"`
+	Command  []string          `json:"command,omitempty"`
+}
+
+const (
+	keyAddress   = "failover.address"
+	keyAdvertise = "failover.cache.advertise"
+	keyBind      = "failover.cache.bind"
+	keyCandidate = "failover.candidate"
+	keyCluster   = "failover.cluster"
+	keyCommit    = "failover.cache.commit"
+	keyDelay     = "failover.delay"
+	keyFile      = "failover.key.file"
+	keyPeers     = "failover.peers"
+	keyPort      = "failover.port"
+	keyQuorum    = "failover.quorum"
+	keyRetries   = "failover.retries"
+	keyUnit      = "failover.workload.unit"
+	keyWitness   = "failover.witness"
+)
+
+// ownKeys are the settings that belong to one machine, and so stay out of the token.
+var ownKeys = []string{
+	"failover.name", keyCandidate, keyAdvertise, "failover.interface", "failover.state.dir", "failover.cache.copy",
+	"failover.slave.position", "failover.secondary.position", "failover.admin.listen", "failover.admin.hosts",
+	"failover.admin.token.file", "failover.admin.tls.cert", "failover.admin.tls.key", "failover.admin.insecure",
+}
+
+// derivedKeys are the settings that --set must not change, each with where its value comes from.
+var derivedKeys = map[string]string{
+	keyCluster: "write --cluster", keyPeers: "write --peers", keyUnit: "write --unit", keyAddress: "write --address",
+	keyWitness: "write --witness-url", keyPort: "write --port", keyBind: "write --port",
+	keyQuorum: "it follows from --peers", "failover.votes": "each machine of --peers has one vote",
+	keyFile: "init makes the key", "failover.key": "init makes the key",
+}
+
+func refuse(hint, what string, args ...any) error {
+	return &admin.Error{Kind: admin.KindUsage, Detail: fmt.Sprintf(what, args...), Mend: hint}
+}
+
+func split(lists ...string) []string {
+	return strings.FieldsFunc(strings.Join(lists, ","), func(r rune) bool { return strings.ContainsRune(",; ", r) })
+}
+
+// Plan returns the plan without its key, and the settings that are for this machine alone.
+func (w Wish) Plan() (p Plan, own map[string]string, err error) {
+	peers := split(w.Peers...)
+	switch {
+	case w.Cluster == "" || len(peers) == 0:
+		return p, nil, refuse("write interlok-ha init --cluster orders --peers 10.0.0.1,10.0.0.2,10.0.0.3",
+			"init needs --cluster and --peers")
+	case len(w.Units) > 0 && len(w.Command) > 0:
+		return p, nil, refuse("keep one of the two", "the master runs either --unit or a COMMAND")
+	case w.Port == 0 || w.Port == 65535:
+		return p, nil, refuse("write a number from 1 to 65534", "--port %d leaves no two ports", w.Port)
+	}
+	if err := checkPeers(peers); err != nil {
+		return p, nil, err
+	}
+	quorum, err := quorumOf(len(peers), w.Witness != "")
+	if err != nil {
+		return p, nil, err
+	}
+	s := map[string]string{
+		keyCluster: w.Cluster,
+		keyFile:    KeyFile,
+		keyPeers:   strings.Join(peers, ";"),
+		keyQuorum:  strconv.Itoa(quorum),
+		keyWitness: w.Witness,
+		keyPort:    fmt.Sprint(w.Port),
+		keyBind:    fmt.Sprint(":", w.Port+1),
+		keyCommit:  "disk",
+		keyDelay:   "200ms",
+		keyRetries: "5",
+		keyUnit:    strings.Join(split(w.Units...), ";"),
+		keyAddress: strings.Join(split(w.Addresses...), ";"),
+	}
+	maps.DeleteFunc(s, func(_, value string) bool { return value == "" })
+	if s[keyAddress] != "" {
+		s[keyDelay] = "600ms" // the kernel needs a lease of 3 s to remove the address of a frozen master in time
+	}
+	if slices.ContainsFunc(peers, isIPv6) {
+		s["failover.group"] = "ff02::2710"
+	}
+	own, err = sortSettings(w.Sets, s)
+	return Plan{Settings: s, Command: w.Command}, own, err
+}
+
+func isIPv6(host string) bool { return strings.Contains(host, ":") }
+
+func checkPeers(peers []string) error {
+	seen := map[string]bool{}
+	for _, peer := range peers {
+		a, err := netip.ParseAddr(peer)
+		id := strings.ToLower(peer)
+		if err == nil {
+			id = a.Unmap().String()
+		}
+		switch {
+		case err != nil && isIPv6(peer):
+			return refuse("leave out port and brackets; --port sets the port of all machines",
+				"--peers: %q is no address or host name", peer)
+		case err != nil && (strings.Trim(peer, "0123456789.") == "" || strings.Contains(peer, "/")):
+			return refuse("write the address of each machine, such as 10.0.0.1", "--peers: %q is no address", peer)
+		case a.IsUnspecified() || a.IsMulticast() || a.IsLoopback() || id == "localhost":
+			return refuse("write the address at which the others reach it; interlok-ha demo runs on one machine",
+				"--peers: other machines cannot reach a machine at %s", peer)
+		case seen[id]:
+			return refuse("name each machine once", "--peers has %s twice", peer)
+		case a.Is4() && slices.ContainsFunc(peers, isIPv6):
+			return refuse("write addresses of one kind", "--peers has both IPv4 and IPv6 addresses")
+		}
+		seen[id] = true
+	}
+	return nil
+}
+
+// quorumOf returns the quorum for a number of machines, and perhaps a database. It refuses an even number of
+// votes, of which two halves could each elect a first master.
+func quorumOf(machines int, database bool) (int, error) {
+	votes := machines
+	if database {
+		votes++
+	}
+	switch {
+	case machines == 1:
+		return 0, refuse("name all machines, such as --peers 10.0.0.1,10.0.0.2,10.0.0.3",
+			"--peers has one machine, from which no other can take over")
+	case votes == 2:
+		return 0, refuse("add a small third machine to --peers and run join --witness there, "+
+			"or name a PostgreSQL, MySQL or etcd that both can reach with --witness-url",
+			"two machines cannot tell a dead partner from a broken network, so both would run the service, or neither")
+	case votes%2 == 0 && database:
+		return 0, refuse("leave out --witness-url", "%d machines have a majority without a database", machines)
+	case votes%2 == 0:
+		return 0, refuse("name one machine more or less, or add --witness-url; a further one can join later as a spare",
+			"%d machines survive no more failures than %d, and can split into equal halves", machines, machines-1)
+	}
+	return votes/2 + 1, nil
+}
+
+// OwnSettings parses the settings that join was given, which must be those of one machine.
+func OwnSettings(sets []string) (map[string]string, error) { return sortSettings(sets, nil) }
+
+// sortSettings returns the settings of one machine, and adds the others to shared. If that is nil, they are refused.
+func sortSettings(sets []string, shared map[string]string) (map[string]string, error) {
+	own := map[string]string{}
+	for _, set := range sets {
+		key, value, ok := strings.Cut(set, "=")
+		key, value = strings.TrimSpace(key), strings.TrimSpace(value)
+		switch {
+		case !ok:
+			return nil, refuse("write --set KEY=VALUE", "a --set has no =")
+		case slices.Contains(ownKeys, key):
+			own[key] = value
+		case shared == nil:
+			return nil, refuse("give it to init, whose token carries it to all machines",
+				"--set %s: that is no setting of one machine", key)
+		case derivedKeys[key] != "":
+			return nil, refuse(derivedKeys[key], "--set cannot change %s", key)
+		default:
+			shared[key] = value
+		}
+	}
+	return own, nil
+}
+
+// Invitation says what to do on the other machines.
+func (p Plan) Invitation() string {
+	if p.Settings[keyWitness] != "" {
+		return "on each other machine: interlok-ha join"
+	}
+	return "on each other machine: interlok-ha join, or join --witness on one that only votes"
+}

@@ -1,0 +1,60 @@
+package setup
+
+import (
+	"os"
+	"reflect"
+	"strings"
+	"testing"
+)
+
+func TestToken(t *testing.T) {
+	p := Plan{Key: "k", Settings: map[string]string{"a": "ü\n"}, Command: []string{"x", ""}}
+	token := p.Token()
+	for _, input := range []string{token, " " + token + "\r\n", "{\n  \"token\": \"" + token + "\",\n"} {
+		if got, err := ReadToken(strings.NewReader(input), false); err != nil || !reflect.DeepEqual(got, p) {
+			t.Errorf("%q: %+v, %v", input, got, err)
+		}
+	}
+	for n := range len(token) {
+		if _, err := ReadToken(strings.NewReader(token[:n]+"\n"+token[n:]), true); err == nil {
+			t.Errorf("a token that is broken after %d characters is accepted", n)
+		}
+	}
+}
+
+// Tokens are kept in vaults and playbooks, so later releases have to read this one.
+func TestTokenOfTheFirstRelease(t *testing.T) {
+	const token = "ilha1-ghEQ2nsia2V5IjoiayIsInNldHRpbmdzIjp7ImEiOiJiIn0sImNvbW1hbmQiOlsiYyJdfQ"
+	p, err := ReadToken(strings.NewReader(token), true)
+	want := Plan{Key: "k", Settings: map[string]string{"a": "b"}, Command: []string{"c"}}
+	if err != nil || !reflect.DeepEqual(p, want) {
+		t.Errorf("%+v, %v", p, err)
+	}
+}
+
+func FuzzReadToken(f *testing.F) {
+	f.Add(Plan{Key: "k", Settings: map[string]string{}}.Token())
+	f.Fuzz(func(t *testing.T, input string) {
+		if p, err := ReadToken(strings.NewReader(input), false); err == nil && p.Key == "" {
+			t.Errorf("%q gives no key", input)
+		}
+	})
+}
+
+func TestQuorum(t *testing.T) {
+	for _, tt := range []struct{ machines, alone, withDatabase int }{ // 0: refused
+		{1, 0, 0}, {2, 0, 2}, {3, 2, 0}, {4, 0, 3}, {5, 3, 0},
+	} {
+		alone, _ := quorumOf(tt.machines, false)
+		withDatabase, _ := quorumOf(tt.machines, true)
+		if alone != tt.alone || withDatabase != tt.withDatabase {
+			t.Errorf("%d machines: %d, and with a database %d", tt.machines, alone, withDatabase)
+		}
+	}
+}
+
+func TestSampleIsThePackages(t *testing.T) {
+	if b, err := os.ReadFile("../../../../packaging/bootstrap.properties"); string(b) != sample {
+		t.Errorf("init would not replace %q (%v)", b, err)
+	}
+}

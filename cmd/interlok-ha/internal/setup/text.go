@@ -1,0 +1,79 @@
+package setup
+
+import (
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/config"
+)
+
+// sections has the order of the settings that init writes, and their comments. Others follow with their help text.
+var sections = []struct {
+	comment string
+	keys    []string
+}{
+	{"The name of the cluster, and the key that signs heartbeats and encrypts the cache.",
+		[]string{keyCluster, keyFile}},
+	{"All machines, and the votes that a master needs. A split network therefore has one master at most.",
+		[]string{keyPeers, keyQuorum, keyWitness}},
+	{"The ports that a firewall has to admit: UDP for heartbeats, TCP and UDP for the cache.",
+		[]string{keyPort, keyBind}},
+	{"A silent master is replaced after delay x retries. Raise the delay if machines or network pause that long.",
+		[]string{keyDelay, keyRetries}},
+	{"With disk, a write to the cache is acknowledged when a majority has synced it to disk.", []string{keyCommit}},
+	{"What the master has and runs.", []string{keyAddress, keyUnit}},
+	{"With false this machine is a witness: it votes, and never runs the service.", []string{keyCandidate}},
+}
+
+var propertyEscaper = strings.NewReplacer(`\`, `\\`, "\n", `\n`, "\r", `\r`, "\t", `\t`, "\f", `\f`)
+
+// settingsText returns the text of bootstrap.properties.
+func settingsText(settings map[string]string) string {
+	var b strings.Builder
+	b.WriteString("# Written by interlok-ha init or join. After a change, restart one instance at a time.\n" +
+		"# `interlok-ha config show FILE` explains all settings, and `interlok-ha doctor` checks them.\n")
+	left := maps.Clone(settings)
+	write := func(comment string, keys ...string) {
+		comment = "\n# " + comment + "\n"
+		for _, key := range keys {
+			if value, ok := left[key]; ok {
+				fmt.Fprintf(&b, "%s%s = %s\n", comment, key, propertyEscaper.Replace(value))
+				comment = ""
+				delete(left, key)
+			}
+		}
+	}
+	for _, s := range sections {
+		write(s.comment, s.keys...)
+	}
+	for _, k := range config.Keys() {
+		first, _, _ := strings.Cut(k.Help, ". ")
+		write(strings.TrimSuffix(first, ".")+".", append(slices.Clone(k.Aliases), k.Name)...)
+	}
+	return b.String()
+}
+
+var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
+
+// Quote joins words for a shell.
+func Quote(words ...string) string { return quote(words, strings.NewReplacer(`'`, `'\''`)) }
+
+func quote(words []string, inQuotes *strings.Replacer) string {
+	quoted := slices.Clone(words)
+	for i, word := range words {
+		if !plainWord.MatchString(word) {
+			quoted[i] = "'" + inQuotes.Replace(word) + "'"
+		}
+	}
+	return strings.Join(quoted, " ")
+}
+
+// argsLine returns the line of /etc/default/interlok-ha for a command. systemd unquotes it twice: when it reads the
+// file, and when it splits $ARGS into words, where a backslash counts within single quotes too.
+func argsLine(command []string) string {
+	words := quote(command, strings.NewReplacer(`\`, `\\`, `'`, `\'`))
+	return `ARGS="-- ` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "`", "\\`", `$`, `\$`).Replace(words) + `"`
+}
