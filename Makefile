@@ -27,6 +27,12 @@ build: ## one static file, bin/interlok-ha
 package: ## dist/ with tar.gz, deb and rpm of this commit; GOARCH=arm64 for another processor
 	bash packaging/build.sh
 
+image: build ## the container image IMAGE=interlok-ha
+	docker build -t $(or $(IMAGE),interlok-ha) .
+
+release: image ## all that a release publishes: the image, and release/ with packages for ARCHES="amd64 arm64"
+	bash packaging/release.sh
+
 java: ## bin/interlok-ha-profiler.jar, by which Interlok reports its messages
 	clients/java/build.sh bin
 
@@ -77,7 +83,7 @@ browser: ## the dashboard in chromium; PICTURES=DIR keeps what it looked like
 soak: ## CHANGES=120 changes of master under load: nothing is lost, nothing grows (root)
 	go test -count=1 -v -timeout=0 ./test/life -run=TestLife -life='three async busy: soak' -soak=$(or $(CHANGES),120)
 
-busy: ## all cores busy for MINUTES=10 at a lease of 500 ms: no take-over; nothing else may run
+busy: ## all cores busy for MINUTES=10 at a lease of 500 ms, and as long with the settings of init: no take-over; nothing else may run
 	go test -count=1 -v -timeout=24h ./test/e2e -run=TestBusy -busy=$(or $(MINUTES),10)m
 
 bench-idle: ## memory and CPU of an idle instance

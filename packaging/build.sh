@@ -25,7 +25,13 @@ rm -rf dist
 mkdir -p "dist/$name/man" "dist/$name/completion"
 GOOS=linux CGO_ENABLED=0 go build -trimpath -buildvcs=true -ldflags='-s -w' -o "dist/$name/interlok-ha" ./cmd/interlok-ha
 cp README.md LICENSE packaging/bootstrap.properties packaging/interlok-ha.default packaging/needrestart.conf packaging/alerts.yml packaging/grafana.json "dist/$name"
-clients/java/build.sh "dist/$name/java"
+if command -v javac >/dev/null; then
+	clients/java/build.sh "dist/$name/java"
+	cp packaging/nfpm.yaml "$tmp"
+else
+	echo "There is no JDK, so the packages lack interlok-ha-profiler.jar, which only Interlok's adapters need." >&2
+	grep -v 'src: java/' packaging/nfpm.yaml >"$tmp/nfpm.yaml"
+fi
 sed -e 's#^Description=.*#Description=interlok-ha: runs a service on one of several machines#' \
 	-e '/^AssertFileIsExecutable=/d' \
 	-e 's#^ExecStart=.*#EnvironmentFile=-/etc/default/interlok-ha\nExecStart=/usr/bin/interlok-ha run /etc/interlok-ha/bootstrap.properties $ARGS#' \
@@ -39,7 +45,7 @@ sed -f packaging/template.sed "dist/$name/interlok-ha.service" >"dist/$name/inte
 	"$tmp/generate" completion zsh >completion/_interlok-ha
 	"$tmp/generate" completion fish >completion/interlok-ha.fish
 	find . -exec touch -d "@$SOURCE_DATE_EPOCH" {} +
-	"$tmp/pack" ../../packaging/nfpm.yaml
+	"$tmp/pack" "$tmp/nfpm.yaml"
 )
 tar -C dist --sort=name --owner=0 --group=0 --numeric-owner -c "$name" | gzip -n9 >"dist/$name.tar.gz"
 rm -r "dist/${name:?}"

@@ -38,18 +38,13 @@ jobs:
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod
-      - name: Packages and checksums
-        run: |
-          mkdir release
-          for arch in amd64 arm64; do
-            GOARCH=$arch make package
-            mv dist/* release/
-          done
-          cd release
-          sha256sum -- * >SHA256SUMS
+      - uses: actions/setup-java@v4
+        with:
+          distribution: temurin
+          java-version: 17
+      - run: make release IMAGE="$IMAGE:$GITHUB_REF_NAME"
       - name: Image
         run: |
-          docker build -t "$IMAGE:$GITHUB_REF_NAME" .
           echo "$GH_TOKEN" | docker login ghcr.io -u "$GITHUB_ACTOR" --password-stdin
           docker push "$IMAGE:$GITHUB_REF_NAME"
       - name: Release
