@@ -16,8 +16,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
-// TestReadme runs the example of three machines on one. Only the environment
-// tells that: names, a port, and lo.
+// TestReadme runs the example of three machines on one. So each has a folder, a name and a port
+// of its own, and they meet on lo.
 func TestReadme(t *testing.T) {
 	system.Test(t)
 	dir := t.TempDir()
@@ -32,14 +32,10 @@ func example(t *testing.T, dir string) {
 	defer runtime.UnlockOSThread()
 
 	readme := read(t, "../../README.md")
-	settings := find(t, readme, "(?s)```properties\n(.*?)```")
-	if want := read(t, "../../packaging/bootstrap.properties"); settings != want {
-		t.Errorf("the packages install other settings than the README has:\n%s", want)
-	}
-	write(t, filepath.Join(dir, "bootstrap.properties"), settings, 0o600)
 	write(t, filepath.Join(dir, "my-service"), "#!/bin/sh\necho \"$INTERLOK_HA_INSTANCE\" >>worked\nexec sleep 600\n", 0o700)
 
 	environ := append(os.Environ(), "PATH="+dir+":"+os.Getenv("PATH"), "XDG_RUNTIME_DIR="+filepath.Join(dir, "run"),
+		"INTERLOK_HA_FAILOVER_DELAY=1s", // the processor may be too busy for a shorter one
 		"INTERLOK_HA_FAILOVER_INTERFACE=lo", "INTERLOK_HA_FAILOVER_PORT="+freePort(t))
 	shell := func(machine, line string) *exec.Cmd {
 		cmd := exec.Command("sh", "-c", "exec "+line)
@@ -56,17 +52,20 @@ func example(t *testing.T, dir string) {
 		}
 		return string(said)
 	}
-	must(find(t, readme, "`(interlok-ha keygen [^`]*)`"))
+	first := find(t, readme, "(?m)^a# (interlok-ha init .*) -- /usr/local/bin/my-service$")
+	must(first + " --dir a -- ./my-service >token")
+	must(find(t, readme, "(?m)^b# (interlok-ha join) ") + " --dir b <token")
+	must(find(t, readme, "(?m)^w# (interlok-ha join --witness)$") + " --dir w <token")
 
 	nodes := map[string]*exec.Cmd{}
-	start := func(machine, line string) {
-		cmd := shell(machine, line)
+	start := func(machine string) {
+		cmd := shell(machine, "interlok-ha run "+machine+"/bootstrap.properties "+
+			"--set failover.peers= --set failover.cache.bind= -- ./my-service")
 		startLogged(t, cmd, filepath.Join(dir, machine+".log"))
 		nodes[machine] = cmd
 	}
-	worker := find(t, readme, "(?m)^(interlok-ha run .*) # on a and on b$")
-	start("a", worker)
-	start("w", find(t, readme, "(?m)^(interlok-ha run .*) # on w$"))
+	start("a")
+	start("w")
 	worked := func(want string) { // last; a busy master may have started it more than once
 		t.Helper()
 		for end := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
@@ -80,7 +79,7 @@ func example(t *testing.T, dir string) {
 		}
 	}
 	worked("a\n")
-	start("b", worker)
+	start("b")
 
 	// The output is the README's but for numbers and the room they take.
 	numbers := regexp.MustCompile(`[0-9][0-9.:]*m?s?|[ -]+`)
