@@ -3,41 +3,45 @@ package install
 import (
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
-// TestPackages builds the packages in two clones, compares them, and runs the
-// README's example with what the deb holds.
+// TestPackages builds the packages in one clone and a release in another, compares them, and uses packages
+// and image as the manual says.
 func TestPackages(t *testing.T) {
 	system.Test(t)
 	clone, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)
 	}
-	var built [2]string
-	for i := range built {
-		dir := filepath.Join(t.TempDir(), strings.Repeat("deeper/", i))
-		command(t, "", "git", "clone", "-q", clone, dir)
-		command(t, dir, "bash", "packaging/build.sh")
-		built[i] = filepath.Join(dir, "dist")
+	startDocker(t)
+	var clones [2]string
+	for i := range clones {
+		clones[i] = filepath.Join(t.TempDir(), strings.Repeat("deeper/", i))
+		command(t, "", "git", "clone", "-q", clone, clones[i])
 	}
-	sums := func(dir string) string { return command(t, dir, "sh", "-c", "sha256sum *") }
-	first, second := sums(built[0]), sums(built[1])
+	command(t, clones[0], "make", "package")
+	command(t, clones[1], "make", "release", "ARCHES="+runtime.GOARCH)
+	built := filepath.Join(clones[0], "dist")
+	first := command(t, built, "sh", "-c", "sha256sum -- *")
+	second := command(t, clones[1], "cat", "release/SHA256SUMS")
 	if first != second || strings.Count(first, "\n") != 2 {
 		t.Errorf("built twice:\n%s\n%s", first, second)
 	}
 
-	t.Run("machines", func(t *testing.T) { onMachines(t, built[0]) })
+	t.Run("machines", func(t *testing.T) { onMachines(t, built) })
+	t.Run("containers", func(t *testing.T) { inContainers(t, clones[1]) })
 	root := t.TempDir()
-	command(t, built[0], "sh", "-c", "dpkg-deb -x *.deb "+root)
+	command(t, built, "sh", "-c", "dpkg-deb -x *.deb "+root)
 	program := filepath.Join(root, "usr/bin/interlok-ha")
 	if got, want := command(t, "", program, "version"), "interlok-ha 0.1.0 ("+command(t, clone, "git", "rev-parse", "--short=12", "HEAD")+") "; !strings.HasPrefix(got, want) {
 		t.Errorf("%q, want %q…", got, want)
 	}
-	inRpm := command(t, built[0], "sh", "-c", "rpm -K --nosignature *.rpm >&2 && rpm -qlp *.rpm")
+	inRpm := command(t, built, "sh", "-c", "rpm -K --nosignature *.rpm >&2 && rpm -qlp *.rpm")
 	for _, file := range []string{
 		"/usr/bin/interlok-ha", "/usr/share/man/man1/interlok-ha-run.1.gz", "/usr/share/bash-completion/completions/interlok-ha",
 		"/usr/lib/systemd/system/interlok-ha.service", "/usr/lib/systemd/system/interlok-ha@.service", "/etc/interlok-ha/bootstrap.properties", "/etc/default/interlok-ha",
