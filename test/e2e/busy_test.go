@@ -23,7 +23,14 @@ func TestBusy(t *testing.T) {
 	if *busyFor == 0 {
 		t.Skip("needs -busy=10m, and the machine for itself")
 	}
-	c := lab.New(t, "failover.delay=100", "failover.retries=5")
+	t.Run("the shortest lease", func(t *testing.T) { busy(t, "failover.delay=100") })
+	t.Run("the settings of init", func(t *testing.T) {
+		busy(t, "failover.delay=200", "failover.quorum=2", "failover.cache.commit=disk")
+	})
+}
+
+func busy(t *testing.T, settings ...string) {
+	c := lab.New(t, append(settings, "failover.retries=5")...)
 	for _, name := range []string{"a", "b", "c"} {
 		c.Start(name, c.Worker()...)
 	}

@@ -46,6 +46,10 @@ func verdict(m map[[2]string]*cell, all bool) (held int, broken []string) {
 			hold(f.name+": never two commands at once", c.together.most() == 0, ms(c.together.most())+" ms at most")
 		}
 	}
+	if a, b := get("interlok-ha-init", "host death"), get("raft-1s", "host death"); a != nil && b != nil {
+		hold("host death with the settings of init: median ≤ 0.8 of hashicorp/raft's at its defaults",
+			a.took.median() <= b.took.median()*8/10, ms(a.took.median())+" ms and "+ms(b.took.median())+" ms")
+	}
 	// Where keepalived's role is taken nothing has to be started, so it is held
 	// against the library, where nothing has either. To start a command takes what
 	// the crashes show, in the same run.

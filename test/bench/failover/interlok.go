@@ -9,6 +9,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"syscall"
+	"strings"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -27,6 +28,7 @@ type interlok struct {
 	delay   time.Duration
 	retries int
 	library bool
+	asInit  bool // whether it has a key, a quorum, peers and commits on disk, as after `interlok-ha init`
 }
 
 func (interlok) missing() string { return "" }
@@ -41,6 +43,10 @@ func (p interlok) start(c *cluster) error {
 			"failover.state.dir=" + filepath.Join(c.dir, "state", name(i)),
 			fmt.Sprintf("failover.delay=%d", p.delay.Milliseconds()),
 			fmt.Sprintf("failover.retries=%d", p.retries),
+		}
+		if p.asInit {
+			set = append(set, "failover.key="+strings.Repeat("bench", 9)[:42]+"A=", "failover.quorum=2",
+				"failover.peers="+addr(1)+";"+addr(2)+";"+addr(3), "failover.cache.bind=:2711", "failover.cache.commit=disk")
 		}
 		var err error
 		if p.library {

@@ -117,9 +117,12 @@ func TestVerdict(t *testing.T) {
 	all := made()
 	for _, tr := range all {
 		tr.err, tr.never, tr.together, tr.took, tr.idle = nil, false, 0, time.Millisecond, time.Millisecond
+		if tr.c.slug == "raft-1s" {
+			tr.took = time.Second
+		}
 	}
-	if held, broken := verdict(cells(all), true); held != 19 || len(broken) > 0 {
-		t.Errorf("%d promises hold, want 19: %q", held, broken)
+	if held, broken := verdict(cells(all), true); held != 20 || len(broken) > 0 {
+		t.Errorf("%d promises hold, want 20: %q", held, broken)
 	}
 	for _, tr := range all {
 		if tr.c.slug == "keepalived-1s-5" {
@@ -129,8 +132,8 @@ func TestVerdict(t *testing.T) {
 	if _, broken := verdict(cells(all), true); len(broken) != 4 || !strings.Contains(broken[0], "keepalived-1s-5, partition: not measured") {
 		t.Errorf("without a peer that is to be measured: %q", broken)
 	}
-	if held, broken := verdict(cells(all), false); len(broken) > 0 || held != 15 {
-		t.Errorf("without a peer %d promises hold, want 15: %q", held, broken)
+	if held, broken := verdict(cells(all), false); len(broken) > 0 || held != 16 {
+		t.Errorf("without a peer %d promises hold, want 16: %q", held, broken)
 	}
 	for _, tr := range all {
 		tr.err = nil
@@ -140,8 +143,8 @@ func TestVerdict(t *testing.T) {
 			tr.together, tr.took, tr.idle = time.Second, time.Minute, time.Minute
 		}
 	}
-	if held, broken := verdict(cells(all), true); held != 0 || len(broken) != 19 {
-		t.Errorf("%d promises hold and %d do not, want none and 19", held, len(broken))
+	if held, broken := verdict(cells(all), true); held != 0 || len(broken) != 20 {
+		t.Errorf("%d promises hold and %d do not, want none and 20", held, len(broken))
 	}
 }
 
