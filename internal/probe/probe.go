@@ -32,8 +32,11 @@ const (
 	kindOtherKey, kindNotListed = 'K', 'L'
 
 	// reachTime is how long a port may be silent before it counts as blocked.
-	reachTime = 3 * time.Second
-	resend    = 400 * time.Millisecond
+	reachTime = 5 * time.Second
+	// pingEvery is short because Linux refuses only one datagram a second from each host, and the heartbeats of
+	// that host compete for the refusal.
+	pingEvery  = 20 * time.Millisecond
+	queryEvery = 400 * time.Millisecond
 )
 
 // Outcome is what became of an attempt to reach a port.
@@ -89,7 +92,7 @@ func Reach(ctx context.Context, heartbeat, cache netip.AddrPort) (p Ports) {
 	ctx, cancel := context.WithTimeout(ctx, reachTime)
 	defer cancel()
 	ping := func(to netip.AddrPort) Outcome {
-		_, err := exchange(ctx, to, newHeader(kindPing))
+		_, err := exchange(ctx, to, newHeader(kindPing), pingEvery)
 		return outcomeOf(err)
 	}
 	var wg sync.WaitGroup
@@ -118,7 +121,7 @@ func outcomeOf(err error) Outcome {
 }
 
 // exchange sends a datagram again and again until it is answered or refused, or until ctx ends.
-func exchange(ctx context.Context, to netip.AddrPort, b []byte) ([]byte, error) {
+func exchange(ctx context.Context, to netip.AddrPort, b []byte, resend time.Duration) ([]byte, error) {
 	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(to))
 	if err != nil {
 		return nil, err

@@ -78,7 +78,7 @@ func (keys Keys) open(b []byte, v any) error {
 func Ask(ctx context.Context, to netip.AddrPort, keys Keys, q Query) (r Report, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 3*reachTime) // a query of another doctor may have to end first
 	defer cancel()
-	b, err := exchange(ctx, to, keys.seal(newHeader(kindQuery), q))
+	b, err := exchange(ctx, to, keys.seal(newHeader(kindQuery), q), queryEvery)
 	switch {
 	case err != nil:
 		return r, err

@@ -3,10 +3,15 @@ package doctor
 import (
 	"errors"
 	"fmt"
+	"io"
+	"net"
+	"net/netip"
 	"os"
 	"os/user"
 	"path/filepath"
 	"strconv"
+	"strings"
+	"syscall"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
@@ -44,6 +49,28 @@ func timeWrite(dir string) (time.Duration, error) {
 	_, err = f.Write(make([]byte, 4096))
 	err = errors.Join(err, f.Sync())
 	return time.Since(began), errors.Join(err, f.Close(), os.Remove(f.Name()))
+}
+
+// checkPortsAreFree binds the ports of an instance that does not run, and releases them at once.
+func (p Patient) checkPortsAreFree(cs *Checks, at netip.Addr) {
+	var taken []string
+	note := func(protocol string, port uint16, socket io.Closer, err error) {
+		if err == nil {
+			_ = socket.Close()
+		} else if errors.Is(err, syscall.EADDRINUSE) {
+			taken = append(taken, fmt.Sprint(protocol, " ", port))
+		}
+	}
+	cache := p.Settings.Cache.Bind.Port()
+	for _, port := range []uint16{p.Settings.Network.Port, cache} {
+		socket, err := net.ListenPacket("udp", netip.AddrPortFrom(at, port).String())
+		note("UDP", port, socket, err)
+	}
+	socket, err := net.Listen("tcp", netip.AddrPortFrom(at, cache).String())
+	if note("TCP", cache, socket, err); len(taken) > 0 {
+		cs.add(Failed, "ports", "stop it (ss -tulpn names it), or choose other ports on all machines",
+			"another program, or an instance that doctor cannot find, has %s", strings.Join(taken, ", "))
+	}
 }
 
 // checkOwner finds a key that root can read, but the user of the service cannot.

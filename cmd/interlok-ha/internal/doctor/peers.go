@@ -48,6 +48,9 @@ func (p Patient) checkPeers(ctx context.Context) (cs Checks) {
 		}
 		for _, a := range found {
 			own := setup.IsOwn(a) && peer.Port == s.Network.Port
+			if own && p.Status == nil && p.StatusError == nil {
+				p.checkPortsAreFree(&cs, a)
+			}
 			if advertised := s.Cache.Advertise.Host; own || advertised == peer.Host || advertised == a.String() {
 				continue
 			}
