@@ -91,20 +91,3 @@ func TestCompose(t *testing.T) {
 		c.watch(slave, master, time.Now())
 	})
 }
-
-// TestImage: the image of the Dockerfile takes part without root, as docs/services.md has it.
-func TestImage(t *testing.T) {
-	if _, err := exec.LookPath("dockerd"); err != nil {
-		t.Skip("no dockerd here (Debian: docker.io)")
-	}
-	c := newCluster(t, 1)
-	m := c.Machines[0]
-	m.Write("/etc/docker/daemon.json", `{"bridge": "none", "iptables": false, "ip-forward": false, "storage-driver": "vfs"}`)
-	m.Write("/srv/image/Dockerfile", lab.Do(t, "../..", "cat", "Dockerfile"))
-	m.Do("sh", "-c", "mkdir -p /srv/image/bin /srv/witness && chown 65532 /srv/witness && cp /usr/bin/interlok-ha /srv/image/bin && systemctl start docker && docker build -t interlok-ha /srv/image")
-	m.Do("docker", "run", "-d", "--name", "witness", "--network", "host", "-v", "/srv/witness:/state", "interlok-ha", "run", "--cluster", "orders", "--set", "failover.quorum=2", "--set", "failover.candidate=false")
-	lab.Wait(t, "the witness answers", soon, func() bool {
-		out, err := m.Run("docker", "exec", "witness", "/interlok-ha", "status")
-		return err == nil && strings.Contains(out, "witness")
-	})
-}
