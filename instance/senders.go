@@ -53,7 +53,7 @@ func (n *Node) silentPeers() []string {
 		return nil
 	}
 	// The list may contain this instance, whose own packets are dropped.
-	n.senders.add(n.cache.Addr().Addr())
+	n.senders.add(n.cache.Advertised().Addr())
 	own, _ := net.InterfaceAddrs() // after an error the next call tries again
 	for _, a := range own {
 		if prefix, err := netip.ParsePrefix(a.String()); err == nil {
