@@ -60,7 +60,8 @@ FILE is ` + systemFile + ` unless another is named.`,
 
 // hasSettings reports whether flags or the environment configure an instance, as in a container.
 func (a *app) hasSettings(sets []string) bool {
-	return len(sets) > 0 || slices.ContainsFunc(config.Keys(), func(k config.Key) bool { return a.getenv(k.Env()) != "" })
+	isSet := func(k config.Key) bool { return a.getenv(k.Env()) != "" }
+	return len(sets) > 0 || slices.ContainsFunc(config.Keys(), isSet)
 }
 
 func (a *app) examine(ctx context.Context, file string, sets []string) doctor.Checks {

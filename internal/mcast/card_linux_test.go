@@ -27,8 +27,8 @@ func TestOnACard(t *testing.T) {
 
 // TestOnAChangingCard runs those of what happens to an interface.
 func TestOnAChangingCard(t *testing.T) {
-	onACard(t, "TestAnotherAddress|TestAnotherCard|TestAnotherRoute|TestSeveralInterfaces|TestOtherInterfacesAreNotHeard|"+
-		"TestPeersOnAnotherCard", 12)
+	onACard(t, "TestAnotherAddress|TestAnotherCard|TestAnotherRoute|TestSeveralInterfaces|"+
+		"TestOtherInterfacesAreNotHeard|TestPeersOnAnotherCard", 12)
 }
 
 func onACard(t *testing.T, tests string, passes int) {

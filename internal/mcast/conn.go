@@ -62,7 +62,8 @@ type Conn struct {
 	links []*link
 	peers atomic.Pointer[[]netip.AddrPort]
 	first func(b []byte, from netip.Addr, answer func([]byte)) bool // see Intercept
-	every time.Duration                                             // time between two checks that the interfaces still have their addresses; tests change it
+
+	every time.Duration // time between two checks that the interfaces still have their addresses; tests change it
 
 	mu     sync.Mutex // guards the field closed, and changes of link.now
 	closed bool

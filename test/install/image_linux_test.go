@@ -49,7 +49,8 @@ func startDocker(t *testing.T) {
 func inContainers(t *testing.T, clone string) {
 	t.Helper()
 	dir := filepath.Join(clone, "packaging")
-	write(t, filepath.Join(dir, ".env"), "KEY="+command(t, dir, "docker", "run", "--rm", "interlok-ha", "keygen"), 0o600)
+	key := command(t, dir, "docker", "run", "--rm", "interlok-ha", "keygen")
+	write(t, filepath.Join(dir, ".env"), "KEY="+key, 0o600)
 	write(t, filepath.Join(dir, "users.yml"), `services: {a: {user: "0"}, b: {user: "12345"}}`, 0o600)
 	compose := func(args ...string) string {
 		return command(t, dir, append([]string{"docker-compose", "-f", "compose.yml", "-f", "users.yml"}, args...)...)

@@ -8,8 +8,8 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
-	"syscall"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -46,7 +46,8 @@ func (p interlok) start(c *cluster) error {
 		}
 		if p.asInit {
 			set = append(set, "failover.key="+strings.Repeat("bench", 9)[:42]+"A=", "failover.quorum=2",
-				"failover.peers="+addr(1)+";"+addr(2)+";"+addr(3), "failover.cache.bind=:2711", "failover.cache.commit=disk")
+				"failover.peers="+addr(1)+";"+addr(2)+";"+addr(3),
+				"failover.cache.bind=:2711", "failover.cache.commit=disk")
 		}
 		var err error
 		if p.library {

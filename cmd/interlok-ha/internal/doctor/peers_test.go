@@ -31,7 +31,8 @@ func TestJudge(t *testing.T) {
 		"failed: nothing listens at UDP 2710, UDP 2711, TCP 2711": func(_ *Patient, v *visit) {
 			v.ports, v.report = all(probe.Refused), nil
 		},
-		"warning: UDP 2710, UDP 2711, TCP 2711 can be reached, and no instance listens yet": func(p *Patient, v *visit) {
+		"warning: UDP 2710, UDP 2711, TCP 2711 can be reached, " +
+			"and no instance listens yet": func(p *Patient, v *visit) {
 			p.Status, v.ports, v.report = nil, all(probe.Refused), nil
 		},
 		"warning: its heartbeats arrive, but its release does not answer doctor": func(p *Patient, v *visit) {

@@ -66,7 +66,7 @@ func ExistingKey(dir string) (string, error) {
 }
 
 func conflict(hint, what string, args ...any) error {
-	return &admin.Error{Kind: admin.KindRefused, Detail: fmt.Sprintf(what, args...) + "; nothing was changed", Mend: hint}
+	return &admin.Error{Kind: admin.KindRefused, Detail: fmt.Sprintf(what+"; nothing was changed", args...), Mend: hint}
 }
 
 // findFiles lists the files that are missing, and returns an error if one that exists contradicts the plan.

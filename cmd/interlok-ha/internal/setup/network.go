@@ -68,8 +68,8 @@ func (m *Machine) checkNetwork(ctx context.Context, o Options) error {
 	case o.First && o.Dir == "":
 		return refuse("name this machine too; "+behindNAT, "this machine has none of the addresses in --peers")
 	default:
-		m.note("this machine has none of the addresses in %s; add it there and to the firewalls on all machines, or, %s",
-			keyPeers, behindNAT)
+		m.note("this machine has none of the addresses in %s; add it there and to the firewalls on all machines, "+
+			"or, %s", keyPeers, behindNAT)
 	}
 	return nil
 }
@@ -170,7 +170,8 @@ func firewallFor(peers []netip.Addr, port, cachePort uint16, tool string) Firewa
 	default:
 		f.How = "With nftables, whose file needs the same rules to outlast a reboot:"
 		from := strings.Join(sources, ", ")
-		add("nft 'insert rule inet filter input %s saddr { %s } udp dport { %d, %d } accept'", match, from, port, cachePort)
+		add("nft 'insert rule inet filter input %s saddr { %s } udp dport { %d, %d } accept'",
+			match, from, port, cachePort)
 		add("nft 'insert rule inet filter input %s saddr { %s } tcp dport %d accept'", match, from, cachePort)
 	}
 	return f
