@@ -21,7 +21,7 @@ const dirHelp = "write the files to `DIR` in place of " + setup.SystemDir + ", a
 
 func (a *app) initVerb() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "init --cluster NAME --peers A,B,C [--unit UNIT] [-- COMMAND ARG...]",
+		Use:   "init --cluster NAME --peers A,B,C [--unit UNIT | -- COMMAND...]",
 		Short: "Set up the first machine of a cluster",
 		Long: `Set up the first machine of a cluster: write a key and safe settings, prepare
 what the master runs, and start the service of the package. The token that this
