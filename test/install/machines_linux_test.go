@@ -24,7 +24,7 @@ func onMachines(t *testing.T, dir string) {
 		m.Boot()
 		m.Do("sh", "-ec", fmt.Sprintf(cloud, m.Number))
 		m.Write("/root/interlok-ha.deb", deb)
-		m.Do("dpkg", "-i", "/root/interlok-ha.deb")
+		m.Do("dpkg", "--force-unsafe-io", "-i", "/root/interlok-ha.deb")
 		if out, _ := m.Run("pgrep", "-u", "interlok-ha"); out != "" {
 			t.Errorf("installed, and it runs: %s", out)
 		}
@@ -101,7 +101,7 @@ func onMachines(t *testing.T, dir string) {
 func upgrade(t *testing.T, m, other *machine.Machine) {
 	t.Helper()
 	before := m.Do("systemctl", "show", "-P", "MainPID", "interlok-ha@orders")
-	m.Do("dpkg", "-i", "/root/interlok-ha.deb")
+	m.Do("dpkg", "--force-unsafe-io", "-i", "/root/interlok-ha.deb")
 	if after := m.Do("systemctl", "show", "-P", "MainPID", "interlok-ha@orders"); after != before {
 		t.Errorf("the installation restarted the instance on %s", m.Name())
 	}
