@@ -58,14 +58,14 @@ func example(t *testing.T, dir string) {
 	must(find(t, readme, "(?m)^w# (interlok-ha join --witness)$") + " --dir w <token")
 
 	nodes := map[string]*exec.Cmd{}
-	start := func(machine string) {
+	start := func(machine, command string) {
 		cmd := shell(machine, "interlok-ha run "+machine+"/bootstrap.properties "+
-			"--set failover.peers= --set failover.cache.bind= -- ./my-service")
+			"--set failover.peers= --set failover.cache.bind= "+command)
 		startLogged(t, cmd, filepath.Join(dir, machine+".log"))
 		nodes[machine] = cmd
 	}
-	start("a")
-	start("w")
+	start("a", "-- ./my-service")
+	start("w", "")
 	worked := func(want string) { // last; a busy master may have started it more than once
 		t.Helper()
 		for end := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
@@ -79,7 +79,7 @@ func example(t *testing.T, dir string) {
 		}
 	}
 	worked("a\n")
-	start("b")
+	start("b", "-- ./my-service")
 
 	// The output is the README's but for numbers and the room they take.
 	numbers := regexp.MustCompile(`[0-9][0-9.:]*m?s?|[ -]+`)
