@@ -307,17 +307,20 @@ func (l *life) pause(d time.Duration) {
 	}
 }
 
-// await waits until missing returns no text. The limit begins anew after a fault or a long stall.
+// await waits until missing returns no text. The limit begins anew after a fault, and stalls do not count.
 func (l *life) await(check string, missing func() string) {
-	since, began := fairNow(), boottime.Now()
+	since, last, began := fairNow(), fairNow(), boottime.Now()
 	for l.tick(); ; l.tick() {
 		text := missing()
 		if text == "" {
 			return
 		}
-		if len(l.active) > 0 || l.starved() {
-			since = fairNow()
+		if now := fairNow(); len(l.active) > 0 {
+			since = now
+		} else if l.starved() {
+			since += now - last
 		}
+		last = fairNow()
 		if boottime.Now()-began > 10*patience {
 			l.fail("starved", "this machine is too busy for a lease of %v, so try a longer -lease: %s", l.lease, text)
 		}

@@ -16,11 +16,15 @@
 //	honest  No status is green once the service has been down or has run twice for three leases, of which the first
 //	        is needed to notice it. Every status is green once all is well.
 //
-// One and kept hold under any load. The bounds of the others are measured by a clock that runs slower when the test
-// itself is woken late. After a stall of 250 ms they begin anew, and calm is not judged in that step.
+// With a quorum, one and kept hold under any load. The bounds of the others are measured by a clock that runs slower
+// when the test itself is woken late. After a stall of 250 ms they begin anew, and calm is not judged in that step. Nor
+// is kept without a quorum, where a master goes on alone when its slaves are late.
 //
 // Each host has its own network card, processes, host name, boot id and disk. The disk is in memory and loses nothing
 // in a power cut; test/porcupine/commit has disks that do. The test needs root, nftables and PostgreSQL.
+//
+// The service is a command, a unit of systemd, a function of package ha, or the README's Go program. That program
+// writes no journal, so a client reports for it, and one is not checked there.
 //
 // Start with plan_linux_test.go for the text of a life, and with the tables of procedures and of faults.
 package life

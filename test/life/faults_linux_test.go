@@ -68,7 +68,7 @@ type injury struct {
 	until time.Duration
 }
 
-// beginFault begins the next fault of the step, and lets up to a lease pass.
+// beginFault begins the next fault of the step, and lets some time pass.
 func (l *life) beginFault() {
 	name, number := split(l.waiting[0])
 	l.waiting = l.waiting[1:]
@@ -80,8 +80,9 @@ func (l *life) beginFault() {
 		targets[0] = l.target(number, l.database)
 	}
 	until := boottime.Now() + time.Duration((0.2+4*rng.Float64())*float64(l.lease))
+	gap := time.Duration(rng.Float64() * float64(l.lease))
 	if number == 0 {
-		until = boottime.Now() + 4*l.lease
+		until, gap = boottime.Now()+4*l.lease, 2*l.lease
 	}
 	l.hits++
 	alone := l.alone()
@@ -94,7 +95,7 @@ func (l *life) beginFault() {
 			l.injure(&injury{f, h, heal, until})
 		}
 	}
-	l.pause(time.Duration(rng.Float64() * float64(l.lease)))
+	l.pause(gap)
 }
 
 // alone reports whether the step consists of the one fault that has begun.

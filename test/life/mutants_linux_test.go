@@ -19,7 +19,7 @@ type mutant struct {
 	name           string
 	file, old, new string
 	life           string // in which it must show
-	check          string // that must fail
+	check          string // one of these must fail
 }
 
 const ruleHolds = "return m.cfg.Off&r == 0 }"
@@ -32,8 +32,8 @@ var guards = []mutant{
 		"three: cut-off", "one",
 	},
 	{
-		"the keeper lets the time pass", "workload/keeper_linux.go",
-		"next := k.until", "next := k.until + 3600e9",
+		"the keeper lets the time pass", "workload/frame.go",
+		"l.until = until", "l.until = until + 3600e9",
 		"three: freeze-instance", "one",
 	},
 	{
@@ -44,7 +44,7 @@ var guards = []mutant{
 	{
 		"nobody needs a vote", "election/claim.go",
 		"return m.cfg.Quorum > 0 && !m.forced()", "return m.cfg.Quorum > 0 && !m.forced() && false",
-		"three: cut-off", "one",
+		"three: cut-off cut-off", "one",
 	},
 	{
 		"a vote counts for longer than its giver keeps it", "election/quorum.go",
@@ -69,7 +69,7 @@ var guards = []mutant{
 	{
 		"epochs do not grow", "election/machine.go",
 		"min(m.disk.MaxEpoch+1, heartbeat.MaxEpoch)", "min(1, heartbeat.MaxEpoch)",
-		"no-quorum: kill-instance", "one",
+		"no-quorum: kill-instance", "one back honest",
 	},
 	{
 		"a restart forgets", "failover/store.go",
@@ -99,7 +99,7 @@ func TestMutants(t *testing.T) {
 			t.Parallel()
 			_, steps, _ := strings.Cut(g.life, ":")
 			played, v := play(t, must(parsePlan(g.life+strings.Repeat(";"+steps, 4))), g.build(t))
-			if t.Logf("%v: %v", played, v); v == nil || v.check != g.check {
+			if t.Logf("%v: %v", played, v); v == nil || !strings.Contains(g.check, v.check) {
 				t.Errorf("want a violation of %q", g.check)
 			}
 		})

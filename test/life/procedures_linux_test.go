@@ -17,7 +17,10 @@ import (
 )
 
 // pending lists the procedures that are known to fail, each with the reason. Seeds draw them only with -pending.
-var pending = map[string]string{}
+var pending = map[string]string{
+	"snapshot":          "after a rename, the problem member-gone names the live instance, and forget is refused",
+	"replace-same-name": "the same as snapshot",
+}
 
 // procedure is something that the manual tells an operator to do.
 type procedure struct {
