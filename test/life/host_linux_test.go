@@ -176,7 +176,10 @@ func (h *host) inside(f func()) {
 // start starts a program on the host, in a session of its own as a service has.
 func (h *host) start(cmd *exec.Cmd) *process {
 	if h.machine != nil {
-		cmd = h.machine.Command(append([]string{filepath.Base(cmd.Path)}, cmd.Args[1:]...)...)
+		if cmd.Path == h.program {
+			cmd.Args[0] = "interlok-ha"
+		}
+		cmd = h.machine.Command(cmd.Args...)
 	}
 	cmd.Env = append(cmd.Env, "PATH=/usr/sbin:/usr/bin:/sbin:/bin")
 	cmd.Dir, cmd.Stdout, cmd.Stderr = cmp.Or(cmd.Dir, "/"), h.log, h.log

@@ -34,7 +34,8 @@ func (p procedure) fits(s plan) bool {
 }
 
 // A person waits between two machines as the manual says. An orchestrator waits only for /readyz. The README's program
-// has the addresses of its peers as arguments, so its machines stay; the disk of a unit's host cannot be copied.
+// has the addresses of its peers as arguments, so its machines stay; a host with systemd boots slowly, and its disk
+// cannot be copied.
 var procedures = map[string]procedure{
 	"switchover":         {do: (*life).switchover},
 	"drain":              {do: (*life).drain},
@@ -47,13 +48,13 @@ var procedures = map[string]procedure{
 	"stop-all":           {do: allAtOnce((*life).reboot)},
 	"upgrade":            {do: (*life).upgrade, excludes: "library unit"},
 	"rekey":              {do: (*life).rekey, excludes: "library"},
-	"change-quorum":      {do: (*life).changeQuorum, needs: "three", excludes: "readme"},
+	"change-quorum":      {do: (*life).changeQuorum, needs: "three", excludes: "readme unit"},
 	"maintenance":        {do: (*life).maintain},
 	"maintenance-sick":   {do: (*life).maintainSick, needs: "health"},
 	"replace":            {do: (*life).startFirst, excludes: "readme"},
-	"replace-all":        {do: replaceAll((*life).person), excludes: "readme"},
-	"replace-all-readyz": {do: replaceAll((*life).orchestrator), excludes: "readme"},
-	"replace-at-once":    {do: (*life).replaceAtOnce, excludes: "readme"},
+	"replace-all":        {do: replaceAll((*life).person), excludes: "readme unit"},
+	"replace-all-readyz": {do: replaceAll((*life).orchestrator), excludes: "readme unit"},
+	"replace-at-once":    {do: (*life).replaceAtOnce, excludes: "readme unit"},
 	"replace-stop-first": {do: (*life).stopFirst, excludes: "readme"},
 	"replace-dead":       {do: replaceDead(false), excludes: "readme"},
 	"replace-same-name":  {do: replaceDead(true)},
