@@ -51,16 +51,17 @@ type host struct {
 	listener net.Listener
 	links    *netlink.Handle
 
-	instance *process      // nil if it was never started, or was ended on purpose
-	wanted   bool          // the operator wants its instance to run
-	leaving  bool          // a fault has told its instance to end
-	held     int           // number of faults that keep the instance down
-	shaky    bool          // it was hit or restarted since the cluster was last whole
-	status   *admin.Status // the latest answer, or nil
-	answered bool          // its instance has answered since its start
-	flaps    bool          // that answer had the problem flapping too
-	since    time.Duration // fair time since which it answers
-	stopped  map[part]int  // number of faults that freeze or starve each part
+	instance   *process      // nil if it was never started, or was ended on purpose
+	wanted     bool          // the operator wants its instance to run
+	leaving    bool          // a fault has told its instance to end
+	held       int           // number of faults that keep the instance down
+	shaky      bool          // it was hit or restarted since the cluster was last whole
+	status     *admin.Status // the latest answer, or nil
+	answered   bool          // its instance has answered since its start
+	flaps      bool          // that answer had the problem flapping too
+	since      time.Duration // fair time since which it answers
+	greenSince time.Duration // fair time since which it has no problem
+	stopped    map[part]int  // number of faults that freeze or starve each part
 }
 
 // process is a program that the test has started.

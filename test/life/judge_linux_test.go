@@ -167,7 +167,10 @@ func (l *life) judgeHonest() {
 	}
 	for _, h := range l.hosts {
 		long := fairNow()-max(l.wrongSince, h.since) > honestLeases*l.lease
-		green := h.status != nil && len(h.status.Problems) == 0 && h.program == l.program
+		if h.status == nil || len(h.status.Problems) > 0 || h.program != l.program {
+			h.greenSince = fairNow()
+		}
+		green := fairNow()-h.greenSince > l.lease // an alarm ends a moment before a new service writes its first line
 		if outcome != "" && long && green && len(l.runs) > 0 {
 			l.fail("honest", "the service %s for %d leases, and %s has no problem", outcome, honestLeases, h.name)
 		}
