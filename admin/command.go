@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"golang.org/x/net/netutil"
 )
@@ -17,6 +18,7 @@ import (
 type CommandPort struct {
 	listener net.Listener
 	token    secret
+	issued   atomic.Value // string with the last result of Renew
 }
 
 // CommandPID is the placeholder process id that [Waiter.Wait] receives for requests through the
@@ -47,6 +49,16 @@ func (p *CommandPort) Renew() string {
 	}
 	token := rand.Text()
 	p.token.set(token)
+	p.issued.Store(token)
+	return token
+}
+
+// Token returns the present token, or "" if there is none yet.
+func (p *CommandPort) Token() string {
+	if p == nil {
+		return ""
+	}
+	token, _ := p.issued.Load().(string)
 	return token
 }
 

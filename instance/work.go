@@ -31,14 +31,14 @@ func (n *Node) openWork() (err error) {
 				Msg("Cannot open a loopback port for the API; the command has to use the Unix socket")
 		}
 	}
+	cfg := n.workConfig()
 	n.notifier = work.NewNotifier(work.NotifierConfig{
-		Settings:   n.s,
-		ID:         n.id,
-		Environ:    n.o.Environ,
-		SocketPath: n.o.SocketPath,
-		Token:      n.protocol.Token,
-		Now:        n.o.Now,
-		Log:        n.o.Log,
+		Settings: n.s,
+		Environ:  n.o.Environ,
+		Term:     cfg.Term,
+		Token:    n.protocol.Token,
+		Now:      n.o.Now,
+		Log:      n.o.Log,
 	})
 	n.fence = work.NewFence(work.FenceConfig{
 		Settings: n.s,
@@ -51,7 +51,7 @@ func (n *Node) openWork() (err error) {
 		Record:   n.history.RecordChange,
 		Log:      n.o.Log,
 	})
-	n.work, err = work.New(n.workConfig())
+	n.work, err = work.New(cfg)
 	n.command, _ = n.work.(*work.Command)
 	return err
 }

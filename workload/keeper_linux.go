@@ -250,7 +250,7 @@ func (k *keeper) runHelper(command []string, timeout time.Duration) {
 	}
 	k.pid, k.reaped, k.poll[2].Fd = 0, false, -1
 	k.pid, _ = syscall.ForkExec(command[0], command, &syscall.ProcAttr{
-		Env: withoutTerm(k.environ), Files: []uintptr{0, 1, 2},
+		Env: k.environ, Files: []uintptr{0, 1, 2},
 		Sys: &syscall.SysProcAttr{Setpgid: true, Pdeathsig: unix.SIGKILL},
 	})
 	for end := boottime.Now() + timeout; k.reap() && !k.reaped && boottime.Now() < end; {

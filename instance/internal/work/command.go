@@ -34,11 +34,10 @@ type Command struct {
 
 	// The fields below need no lock: only functions posted to runner.Queue use them, and these run one at a
 	// time.
-	writes   <-chan struct{} // closed when the last write of the token file has ended; nil before the first
-	barred   bool            // whether this instance cannot become master, so that no keeper has to wait
-	pause    time.Duration   // time before which no new helper process is started in advance
-	admit    func()          // accepts connections of clients again; nil if none are being refused
-	apiToken string          // token with which COMMAND calls the API at Config.Port
+	writes <-chan struct{} // closed when the last write of the token file has ended; nil before the first
+	barred bool            // whether this instance cannot become master, so that no keeper has to wait
+	pause  time.Duration   // time before which no new helper process is started in advance
+	admit  func()          // accepts connections of clients again; nil if none are being refused
 }
 
 // process is the interface of *workload.Process, so that tests can substitute a fake.

@@ -51,7 +51,7 @@ type workCall struct {
 func (r *workCall) lingers() bool { return r.term != nil && r.term.lingers.Load() }
 
 func (w *function) Open(epoch uint64) {
-	w.keeper.Post(w.startKeeper)
+	w.keeper.Post(func() { w.startKeeper(epoch) })
 	w.runner.Open(epoch)
 }
 
@@ -81,9 +81,9 @@ func (w *function) Run(ctx context.Context) error {
 
 // startKeeper starts the helper process that reports crashes. It prefers the one of package early, which does not
 // initialise the user's packages, but can neither remove floating addresses nor run a command.
-func (w *function) startKeeper() {
+func (w *function) startKeeper(epoch uint64) {
 	if s := w.cfg.Settings; len(s.Network.Addresses) > 0 || len(s.Notify) > 0 {
-		w.keeper.start()
+		w.keeper.start(epoch)
 		return
 	}
 	if !w.cfg.Keeper || w.cfg.Listener == nil || w.endEarly != nil {

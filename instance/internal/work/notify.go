@@ -23,13 +23,12 @@ type notice struct{ role, token string }
 
 // NotifierConfig has what a Notifier needs of its instance.
 type NotifierConfig struct {
-	Settings   *config.Settings
-	ID         heartbeat.InstanceID
-	Environ    []string
-	SocketPath string
-	Token      func(epoch uint64) string
-	Now        <-chan struct{} // closed for an immediate shutdown
-	Log        zerolog.Logger
+	Settings *config.Settings
+	Environ  []string
+	Term     func(epoch uint64) workload.Reign // see [Config.Term]
+	Token    func(epoch uint64) string
+	Now      <-chan struct{} // closed for an immediate shutdown
+	Log      zerolog.Logger
 }
 
 // NewNotifier returns a Notifier that has nothing to report yet.
@@ -44,6 +43,7 @@ type Notifier struct {
 	last notice      // last notice that Observe has sent; only the election's goroutine uses it
 	next chan notice // next notice to report; has a buffer for one
 
+	epoch   atomic.Uint64          // of this instance's last term; 0 if it has had none
 	failure atomic.Pointer[string] // see Failure; nil if there is none
 }
 
@@ -54,6 +54,7 @@ func (t *Notifier) Observe(e election.Event) {
 	switch {
 	case e.Type == election.EventEpoch, e.Type == election.EventState && e.State == heartbeat.StateMaster:
 		now = notice{"master", t.cfg.Token(e.Epoch)}
+		t.epoch.Store(e.Epoch)
 	case e.Type == election.EventState && (e.State == heartbeat.StateSlave || e.State == heartbeat.StateFault):
 		now.role = e.State.String()
 	default:
@@ -99,7 +100,7 @@ func (t *Notifier) run(now notice, abort <-chan struct{}) {
 		case <-ctx.Done():
 		}
 	}()
-	environ := identity(t.cfg.Settings, t.cfg.ID, t.cfg.SocketPath).NotifyEnviron(t.cfg.Environ)
+	environ := t.cfg.Term(t.epoch.Load()).NotifyEnviron(t.cfg.Environ)
 	err := workload.Notify(ctx, workload.NotifyTimeout, command, environ)
 	if err == nil {
 		t.failure.Store(nil)
@@ -121,11 +122,6 @@ func (t *Notifier) Failure() string { return *cmp.Or(t.failure.Load(), new("")) 
 
 // Acknowledge clears the result of Failure.
 func (t *Notifier) Acknowledge() { t.failure.Store(nil) }
-
-// identity returns the variables that describe this instance to each of its notifications.
-func identity(s *config.Settings, id heartbeat.InstanceID, socketPath string) workload.Reign {
-	return workload.Reign{Cluster: s.Cluster, Instance: s.Name, ID: id, Socket: socketPath}
-}
 
 // notification returns the command line that reports a change of role: failover.notify.command and its
 // arguments. It returns nil if no such command is configured.

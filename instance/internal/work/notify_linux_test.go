@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/test/system"
 	"github.com/interlok-ha/interlok-ha/workload"
 )
@@ -19,7 +21,7 @@ func TestNoticesAtTheEnd(t *testing.T) {
 	file, hurry := filepath.Join(t.TempDir(), "told"), make(chan struct{})
 	to := NewNotifier(NotifierConfig{
 		Settings: &config.Settings{Notify: []string{"sh", "-c", `echo $1 >>"$0"; test $1 = stopped || sleep 60`, file}},
-		Environ:  os.Environ(), Now: hurry,
+		Environ:  os.Environ(), Now: hurry, Term: alone(&config.Settings{}).Term,
 	})
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
@@ -43,5 +45,22 @@ func TestNoticesAtTheEnd(t *testing.T) {
 	}
 	if told() != "master\nstopped\n" {
 		t.Errorf("told %q", told())
+	}
+}
+
+// A notification gets the variables of the last term of its instance, also after that term has ended.
+func TestNotificationEnvironment(t *testing.T) {
+	system.Test(t)
+	file := filepath.Join(t.TempDir(), "told")
+	script := `echo $1 $INTERLOK_HA_INSTANCE $INTERLOK_HA_TOKEN $INTERLOK_HA_EPOCH >>"$0"`
+	cfg := alone(&config.Settings{Name: "a", Notify: []string{"/bin/sh", "-c", script, file}})
+	n := NewNotifier(NotifierConfig{Settings: cfg.Settings, Token: token, Term: cfg.Term})
+	for _, state := range []heartbeat.State{heartbeat.StateSlave, heartbeat.StateMaster, heartbeat.StateSlave} {
+		n.Observe(election.Event{Type: election.EventState, State: state, Epoch: 7})
+		n.run(<-n.next, nil)
+	}
+	term := " a " + token(7) + " 00000000000000000007\n"
+	if got, _ := os.ReadFile(file); string(got) != "slave a\nmaster"+term+"slave"+term {
+		t.Errorf("the notifications got %q", got)
 	}
 }

@@ -87,7 +87,7 @@ func (w *Command) keeper() (*run, error) {
 	cfg, started := w.cfg.keeperConfig()
 	defer started()
 	warm := w.cfg.Settings.Workload.Standby == config.StandbyWarm
-	w.apiToken = w.cfg.Port.Renew()
+	w.cfg.Port.Renew()
 	term := w.termOf(0)
 	if warm { // COMMAND gets the token later, from interlok-ha wait
 		term.Token = ""
@@ -116,17 +116,9 @@ func (w *Command) keeper() (*run, error) {
 // termOf describes a term of mastership (epoch, fencing token and so on) for COMMAND's environment variables.
 // Pass epoch 0 on a slave.
 func (w *Command) termOf(epoch uint64) workload.Reign {
-	return workload.Reign{
-		Token:     w.cfg.Token(epoch),
-		Epoch:     epoch,
-		Cluster:   w.cfg.Settings.Cluster,
-		Instance:  w.cfg.Settings.Name,
-		ID:        w.cfg.ID,
-		Socket:    w.cfg.SocketPath,
-		TokenFile: w.cfg.TokenFile,
-		URL:       w.cfg.Port.URL(),
-		APIToken:  w.apiToken,
-	}
+	r := w.cfg.Term(epoch)
+	r.Token = w.cfg.Token(epoch) // with the epoch 0 it is a placeholder, which the keeper completes
+	return r
 }
 
 // keeperExited handles the exit of a helper process. If the process was active, this counts as the end of
@@ -137,7 +129,7 @@ func (w *Command) keeperExited(r *run) {
 	case w.proc.Load():
 		w.proc.Store(nil)
 		// The old token is no longer valid, so remaining processes of COMMAND cannot use the API.
-		w.apiToken = w.cfg.Port.Renew()
+		w.cfg.Port.Renew()
 		switch {
 		case r.replaced:
 			result.Cause = workload.CauseStopped

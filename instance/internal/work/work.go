@@ -72,6 +72,27 @@ type Config struct {
 	InMaintenance func() bool // reports whether the cluster is in maintenance
 }
 
+// Term returns the variables that describe this instance and its term with the given epoch. With the epoch 0 they
+// have no token.
+func (c *Config) Term(epoch uint64) workload.Reign {
+	r := workload.Reign{
+		Epoch:    epoch,
+		Cluster:  c.Settings.Cluster,
+		Instance: c.Settings.Name,
+		ID:       c.ID,
+		Socket:   c.SocketPath,
+		URL:      c.Port.URL(),
+		APIToken: c.Port.Token(),
+	}
+	if epoch > 0 {
+		r.Token = c.Token(epoch)
+	}
+	if len(c.Command) > 0 { // the file is written only for a command
+		r.TokenFile = c.TokenFile
+	}
+	return r
+}
+
 // New prepares the command or function. It starts nothing yet.
 func New(cfg Config) (Work, error) {
 	none := &noWork{cfg: &cfg}
@@ -128,9 +149,9 @@ func (*noWork) Epoch(uint64)            {}
 func (*noWork) Abandon() bool           { return true }
 func (*noWork) Status() *admin.Workload { return nil }
 
-func (w *noWork) Open(uint64) {
+func (w *noWork) Open(epoch uint64) {
 	w.cfg.Health.Work(true)
-	w.Post(w.start)
+	w.Post(func() { w.start(epoch) })
 }
 
 func (w *noWork) Stop(bool) {
@@ -155,7 +176,7 @@ func (w *noWork) end() {
 	}
 }
 
-func (w *noWork) start() {
+func (w *noWork) start(epoch uint64) {
 	if !w.cfg.Keeper {
 		return
 	}
@@ -166,7 +187,7 @@ func (w *noWork) start() {
 	}
 	var err error
 	cfg.Env = w.cfg.Environ
-	w.keeper, err = workload.StartBare(cfg, identity(w.cfg.Settings, w.cfg.ID, w.cfg.SocketPath))
+	w.keeper, err = workload.StartBare(cfg, w.cfg.Term(epoch))
 	if err != nil && !errors.Is(err, workload.ErrUnsupported) {
 		w.cfg.Log.Warn().Err(err).
 			Msg("Cannot start the helper process that reports crashes; " +
