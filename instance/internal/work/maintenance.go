@@ -3,16 +3,17 @@ package work
 import (
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/workload"
 )
 
 // next decides what follows the exit of the command or function. During maintenance no other instance takes over,
 // so a restart replaces the hand-over and the shutdown of this instance. A function that has finished is exempt,
-// because its program waits for that.
+// because its program waits for that, and so is work whose settings forbid any restart.
 func (r *runner) next(result workload.Result) workload.Decision {
 	d := r.sup.Next(r.now(), result)
-	isCommand := len(r.cfg.Command) > 0
-	givesUp := d.Action == workload.ActionResign || d.Action == workload.ActionGoodbye && isCommand
+	mayRestart := len(r.cfg.Command) > 0 && r.cfg.Settings.Workload.Restart != config.RestartNo
+	givesUp := d.Action == workload.ActionResign || d.Action == workload.ActionGoodbye && mayRestart
 	if givesUp && r.cfg.InMaintenance() {
 		return workload.Decision{
 			Action: workload.ActionRestart,

@@ -39,3 +39,17 @@ func TestExitDuringMaintenance(t *testing.T) {
 		}
 	}
 }
+
+// A maintenance does not start a command again whose settings forbid that.
+func TestNoRestartDuringMaintenance(t *testing.T) {
+	sup, err := workload.NewSupervisor(workload.Policy{Restart: workload.RestartNo, Window: time.Minute})
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg := &Config{Settings: &config.Settings{}, Command: []string{"serve"}, InMaintenance: func() bool { return true }}
+	cfg.Settings.Workload.Restart = config.RestartNo
+	got := newRunner(cfg, sup, nil).next(workload.Result{Cause: workload.CauseExited, Code: 3})
+	if got.Action != workload.ActionGoodbye || got.Code != 3 {
+		t.Errorf("got %+v, want a goodbye with the code 3", got)
+	}
+}
