@@ -1,6 +1,7 @@
 package position
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/election"
@@ -108,7 +109,7 @@ func (m *Machine) Step(now time.Duration, in election.Input) election.Output {
 		m.promoteByOrder()
 	case election.Stop:
 		m.leaving = true
-		m.beginHandover(election.CauseStop, "stopped")
+		m.beginHandover(cmp.Or(in.Cause, election.CauseStop), "stopped")
 	}
 
 	m.tick()

@@ -31,6 +31,7 @@ type runner struct {
 	wanted  bool // whether the command or function should run: true after Open, false after Stop
 	late    bool // whether a start waits for the next renewal of the permission to work
 	running bool
+	began   time.Duration // when the command or function was last started
 	epoch   uint64
 	timer   *time.Timer // starts the command or function again after a pause
 }
@@ -108,7 +109,7 @@ func (r *runner) start() {
 	if r.late {
 		return
 	}
-	r.running = true
+	r.running, r.began = true, r.now()
 	r.set("running")
 	r.cfg.Health.Work(true)
 	r.task.begin()
@@ -143,10 +144,19 @@ func (r *runner) ended(result workload.Result, detail string, workErr error) {
 		})
 	case workload.ActionGoodbye:
 		r.cfg.Log.Info().Str("result", detail).Msgf("The %v has ended; leaving the cluster", r.task)
+		if r.hasFailed(result) { // as a planned stop, neither the failback nor the problem flapping would count it
+			r.cfg.Tell(election.Stop{Cause: election.CauseWorkload})
+		}
 		r.cfg.Quit(d.Code, workErr)
 	case workload.ActionNone:
 		r.restartStopped(result)
 	}
+}
+
+// hasFailed reports whether an exit is a failure of the service. That includes a command that exits with 0 within
+// a lease, as a daemon does that goes into the background.
+func (r *runner) hasFailed(result workload.Result) bool {
+	return result.Failed() || len(r.cfg.Command) > 0 && r.now()-r.began < r.cfg.Settings.Down()
 }
 
 // restartStopped restarts a command or function that this instance stopped, because the fencing token changed
