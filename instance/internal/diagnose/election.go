@@ -145,7 +145,9 @@ func memberGone(f *Facts, l *findings) {
 		hint = ", and no heartbeats of other instances arrive: check this machine's own network first; otherwise"
 	}
 	for _, name := range f.View.Missing {
-		l.add(!f.NoCarrier, admin.ProblemMemberGone, name,
+		isSuccessor := func(p election.PeerView) bool { return p.Name == name && f.isLive(p) }
+		replaced := name == f.Settings.Name || slices.ContainsFunc(f.View.Peers, isSuccessor)
+		l.add(!f.NoCarrier && !replaced, admin.ProblemMemberGone, name,
 			"%s is gone without a goodbye%s start it again; if it will not return: interlok-ha forget %[1]s", name,
 			hint)
 	}

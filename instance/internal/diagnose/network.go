@@ -40,8 +40,8 @@ func silentPeers(f *Facts, l *findings) {
 	for _, host := range f.SilentPeers {
 		l.add(true, admin.ProblemPeerSilent, host,
 			"no heartbeat has arrived from %s in failover.peers since this instance started: start the instance "+
-				"there, open the firewall, or correct the entry to the address from which that instance sends; "+
-				"if it is this machine behind NAT, set failover.cache.advertise",
+				"there, open the firewall, correct the entry to the address from which that instance sends, or "+
+				"remove it if that will not return; if it is this machine behind NAT, set failover.cache.advertise",
 			host)
 	}
 }

@@ -168,7 +168,8 @@ var problemCases = []struct {
 		f.View.Peers[1].Why = drained
 	}, "redundancy successors", "c: it is drained"},
 	{"one successor", asMaster, func(f *Facts) { f.View.Peers[0].Why = drained }, "", ""},
-	{"gone", nil, func(f *Facts) { f.View.Missing = []string{"c"} }, "member-gone c", "forget c$"},
+	{"gone", nil, func(f *Facts) { f.View.Missing = []string{"d"} }, "member-gone d", "forget d$"},
+	{"gone, and replaced under its name", nil, func(f *Facts) { f.View.Missing = []string{"b"} }, "", ""},
 	{"the witness", nil, func(f *Facts) { f.WitnessErr = errors.New("x") }, "witness", "no vote: x$"},
 	{"unicast only", nil, func(f *Facts) { f.Heard.Group = 3 * lease }, "multicast", "unicast only"},
 	{"nothing arrives now", nil, func(f *Facts) {
@@ -208,7 +209,7 @@ var problemCases = []struct {
 	{"a failed notification", with33, func(f *Facts) { f.NotifyFailure = "x" }, "notify!", "acknowledge$"},
 	{"cable", nil, func(f *Facts) {
 		f.NoCarrier = true
-		f.View.Missing = []string{"c"}
+		f.View.Missing = []string{"d"}
 	}, "interface", "no network interface"},
 	{"a floating address", nil, func(f *Facts) { f.CutInterface = "eth1" }, "interface address", "eth1"},
 	{"a new address", nil, func(f *Facts) { f.StuckAt = netip.MustParseAddr("10.0.0.9") }, "interface!", "10.0.0.9"},
@@ -380,10 +381,10 @@ func TestAges(t *testing.T) {
 	}{
 		{[]string{"x"}, nil, 0},
 		{[]string{"y"}, nil, 1},
-		{nil, []string{"b"}, 0},
-		{nil, []string{"c"}, 0},
-		{nil, []string{"c"}, 1},
-		{nil, []string{"b"}, 0},
+		{nil, []string{"e"}, 0},
+		{nil, []string{"d"}, 0},
+		{nil, []string{"d"}, 1},
+		{nil, []string{"e"}, 0},
 	} {
 		f.Now = f.Now.Add(lease)
 		f.Unresolved = step.unresolved
