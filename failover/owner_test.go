@@ -35,13 +35,13 @@ func (l lodging) editOwner(dir string, edit func(lines []string)) {
 }
 
 // TestRenamedVoter: a voter keeps its id and its list under a new name. It keeps its mark, and so its vote, only if
-// its directory counts as the original.
+// its directory is certainly no copy.
 func TestRenamedVoter(t *testing.T) {
 	for name, tt := range map[string]struct{ chosen, named, booted, copied, keepsVote bool }{
 		"in the same boot":                {keepsVote: true},
 		"after a boot, or a cloned disk":  {booted: true},
 		"a copy":                          {copied: true},
-		"a volume after a boot":           {chosen: true, booted: true, keepsVote: true},
+		"a volume after a boot":           {chosen: true, booted: true},
 		"a copy of a volume":              {chosen: true, copied: true},
 		"a configured name after a boot":  {chosen: true, named: true, booted: true},
 		"a configured name within a boot": {chosen: true, named: true, keepsVote: true},
