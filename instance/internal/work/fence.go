@@ -114,20 +114,23 @@ func (f *Fence) run(ctx context.Context, old admin.Term) {
 	defer f.failed.Store(nil)
 	async.Poll(ctx, time.Second, func() bool {
 		v, err := f.cfg.View()
-		s := findSuspect(old, liveInstances(v, f.cfg.Settings.Name, f.cfg.Settings.Down()))
+		lease := f.cfg.Settings.Down()
+		s := findSuspect(old, liveInstances(v, f.cfg.Settings.Name, lease), lease)
 		if err != nil || ctx.Err() != nil || s.back {
 			return true
 		}
-		if s.name == "" && s.address == "" {
-			if why := unreachableText(old); f.Failure() != why {
+		if s.refusal != "" {
+			why := s.refusal + ": make sure that the old machine is off, and run interlok-ha fence confirm " +
+				old.Instance
+			if f.Failure() != why {
 				f.failed.Store(&why)
 				log.Error().Str("reason", why).
 					Msg("Cannot fence the previous master, so this master does not start its work")
 			}
 			return false
 		}
-		log.Info().Str("address", s.address).Msg("Fencing the previous master")
-		command := append(slices.Clone(f.cfg.Settings.Fence), s.name, s.address)
+		log.Info().Str("address", old.Address).Msg("Fencing the previous master")
+		command := append(slices.Clone(f.cfg.Settings.Fence), old.Instance, old.Address)
 		if err = workload.Notify(ctx, fenceTimeout, command, f.cfg.Environ); err == nil {
 			log.Info().Msg("The previous master is fenced")
 			f.cfg.Record("fence of " + old.Instance + " by failover.fence.command")

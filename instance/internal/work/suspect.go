@@ -9,38 +9,45 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// suspect is an earlier master that may still work, as the fence command can address it. A name or an address that
-// a live instance has taken over is left empty, because the command would switch the wrong machine off.
+// suspect says what to do about an earlier master that may still work. The zero value means that the fence command
+// is run.
 type suspect struct {
-	name, address string
-	back          bool // it runs again and does not work, so it need not be fenced
+	back    bool   // it runs again and does not work, so it need not be fenced
+	refusal string // why the fence command must not be run, or ""
 }
 
 // liveInstances returns the peers that have sent a packet within the lease, and this instance, which has not begun
 // its work.
 func liveInstances(v election.View, name string, lease time.Duration) []election.PeerView {
 	live := slices.DeleteFunc(slices.Clone(v.Peers), func(p election.PeerView) bool { return p.Age >= lease })
-	self := election.PeerView{Name: name, Identity: v.Identity, Cache: v.Cache, State: heartbeat.StateSlave}
-	return append(live, self)
+	return append(live, election.PeerView{
+		Name: name, Identity: v.Identity, Cache: v.Cache, Known: v.Uptime, State: heartbeat.StateSlave,
+	})
 }
 
 // findSuspect compares the master of the term old with the live instances.
-func findSuspect(old admin.Term, live []election.PeerView) suspect {
-	s := suspect{name: old.Instance, address: old.Address}
-	if old.Instance == old.ID { // no instance has learned its name
-		s.name = ""
-	}
+//
+// Nobody knows whether the fence command goes by the name or by the address. So it is not run if a live instance has
+// taken over either, because it could switch the wrong machine off, and report success.
+func findSuspect(old admin.Term, live []election.PeerView, lease time.Duration) (s suspect) {
+	var atAddress []election.PeerView
 	for _, p := range live {
-		if wasMasterOf(old, p) {
+		switch {
+		case wasMasterOf(old, p):
 			s.back = s.back || !mayWork(p.State)
-			continue
+		case p.Name == old.Instance:
+			s.refusal = "another instance has its name now"
+		case hasAddress(p, old.Address):
+			atAddress = append(atAddress, p)
 		}
-		if p.Name == old.Instance {
-			s.name = ""
-		}
-		if hasAddress(p, old.Address) {
-			s.address = ""
-		}
+	}
+	// An instance that already had the address during the term shares the master's machine, and is no successor.
+	shares := func(p election.PeerView) bool { return old.To != nil && p.Known > time.Since(old.To.Time)+lease/2 }
+	switch {
+	case old.Instance == old.ID:
+		s.refusal = "its name is not known"
+	case len(atAddress) > 0 && !slices.ContainsFunc(atAddress, shares):
+		s.refusal = atAddress[0].Name + " has its address now"
 	}
 	return s
 }
@@ -63,13 +70,4 @@ func wasMasterOf(t admin.Term, p election.PeerView) bool {
 func hasAddress(p election.PeerView, address string) bool {
 	at := p.Cache.Addr()
 	return at.String() == address && !at.IsLoopback()
-}
-
-// unreachableText says why the fence command cannot be run for the master of the term old, and what to do.
-func unreachableText(old admin.Term) string {
-	why := "another instance has its name now, and it has no address of its own"
-	if old.Instance == old.ID {
-		why = "its name is not known"
-	}
-	return why + ": make sure that it is off, and run interlok-ha fence confirm " + old.Instance
 }
