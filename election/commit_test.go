@@ -149,6 +149,26 @@ func TestStaleCopyWaitsForTheBorrower(t *testing.T) {
 	}
 }
 
+// A borrower that is back under a new name may be an older clone. The advice must not be to bring it back.
+func TestRenamedBorrowerNeedsAnOperator(t *testing.T) {
+	w, a, b, _ := threeVoters(t, true)
+	a.reports(true, a)
+	w.run(delay)
+	a.frozen = true
+	renamed := w.node(27, committing(1), func(c *election.Config, st *election.State) {
+		c.Name = "renamed"
+		*st, _ = a.disk.Renamed()
+	})
+	renamed.has(5, intactOnDisk)
+	w.run(5 * down)
+	for _, n := range []*node{b, renamed} {
+		n.is(heartbeat.StateSlave)
+		if why := n.commit().Lacking; !strings.HasPrefix(why, "renamed has the state of a machine") {
+			t.Errorf("the reason of %s is %q", n.cfg.Name, why)
+		}
+	}
+}
+
 // Two spares must not both get a vote before one of them has the committed records.
 func TestVotersWaitForACopy(t *testing.T) {
 	w, a, b, c := threeVoters(t, false)

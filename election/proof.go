@@ -197,9 +197,13 @@ func (m *standing) lackingText() string {
 			"bring back the voter that is away" + remedy
 	}
 	name := ""
-	for _, p := range slices.Concat(m.missing, m.peers) {
-		if p.seat().Node == sole.Node {
-			name = p.Name
+	for _, p := range slices.Concat(m.missing, m.allInstances()) {
+		if p.seat().Node != sole.Node {
+			continue
+		}
+		if name = p.Name; m.mayBeClone(p) && m.isPresent(p) && m.canCover(p) {
+			return name + " has the state of a machine that went on alone, under a new name. If it is that machine, " +
+				"run promote --force on it. If it is a clone, bring the original back"
 		}
 	}
 	return cmp.Or(name, "an instance that is away") +

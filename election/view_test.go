@@ -161,6 +161,10 @@ func TestViewOfMissing(t *testing.T) {
 			again.p.Instance[1]++
 			w.run(delay)
 		}, false},
+		"returned with another id": {nil, func(w *world, _, _ *node, f *fake) {
+			w.slave(f.id()[0] + 1).p.Name = f.p.Name
+			w.run(delay)
+		}, false},
 		"forgotten": {nil, func(w *world, _, other *node, f *fake) { other.step(election.Forget{Name: f.p.Name}); w.run(delay) }, false},
 		"dead and forgotten": {func(n, other *node, f *fake) {
 			n.step(election.Died{Obituary: f.obituary()})

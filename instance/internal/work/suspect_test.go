@@ -26,7 +26,8 @@ func TestSuspect(t *testing.T) {
 	neighbour := peer("n", other, here)
 	neighbour.Known = 2 * time.Hour
 	back, fenced := suspect{back: true}, suspect{}
-	byName, byAddress := suspect{refusal: "another instance has its name now"}, suspect{refusal: "n has its address now"}
+	byName := suspect{refusal: "another instance has its name now"}
+	byAddress := suspect{refusal: "n has its address now"}
 	for name, tt := range map[string]struct {
 		peer election.PeerView
 		want suspect
