@@ -26,6 +26,9 @@ type HostConfig struct {
 	Cluster   string
 	Engine    flowapi.Engine
 	Leads     func() bool // reports whether the instance is master
+	// LimitWait returns the context for a call of Wait. It ends with the cause ErrNotMaster if the call keeps the next
+	// master from going on with the run. LimitWait may be nil.
+	LimitWait func(context.Context) (context.Context, context.CancelFunc)
 }
 
 // Check returns an error that lists what is wrong with the workflows.
@@ -185,11 +188,25 @@ func (h *hosts) call(ctx context.Context, needsMaster bool, f func(context.Conte
 		host := all[max(0, i)]
 		bound, cancel := context.WithCancel(ctx)
 		unlink := context.AfterFunc(host.closed, cancel)
-		err := f(bound, host.cfg.Engine)
+		err := host.use(bound, !needsMaster, f)
 		unlink()
 		cancel()
 		return explain(err)
 	}
+}
+
+// use calls f with the host's engine.
+func (h *Host) use(ctx context.Context, waits bool, f func(context.Context, flowapi.Engine) error) error {
+	if waits && h.cfg.LimitWait != nil {
+		var cancel context.CancelFunc
+		ctx, cancel = h.cfg.LimitWait(ctx)
+		defer cancel()
+	}
+	if err := f(ctx, h.cfg.Engine); err != nil || !waits || !errors.Is(context.Cause(ctx), ErrNotMaster) {
+		return err
+	}
+	return fmt.Errorf("%w: the run goes on with the next master, which cannot begin before this job or request has "+
+		"returned; call Wait again later", ErrNotMaster)
 }
 
 // pause waits for the given time, and reports whether ctx is still alive.

@@ -86,6 +86,9 @@ func (w *Workflow[In, Out]) start(ctx context.Context, id string, in In) error {
 
 // Wait returns the result of the run with this id, once it has ended. It works on every instance that has a copy of
 // the cache, and across a take-over. The error wraps [ErrFailed], [ErrGivenUp] or [ErrUnknown], or that of ctx.
+//
+// A job or request of package ha cannot wait across a take-over, because the next master waits for it. There the error
+// wraps [ErrNotMaster], and the run goes on.
 func (w *Workflow[In, Out]) Wait(ctx context.Context, id string) (out Out, err error) {
 	run := flowapi.Run{Workflow: w.def.settings.Name, ID: id}
 	o := flowapi.Outcome{State: flowapi.Running}
@@ -99,7 +102,7 @@ func (w *Workflow[In, Out]) Wait(ctx context.Context, id string) (out Out, err e
 		}
 	}
 	switch {
-	case err != nil:
+	case err != nil && (o.State == flowapi.Running || o.State == ""):
 	case o.State == flowapi.Done:
 		if out, err = decode[Out](o.Result); err != nil {
 			err = fmt.Errorf("the stored result does not fit the type %T: %w", out, err)

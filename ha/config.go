@@ -50,7 +50,7 @@ type Config struct {
 	// when its context ends, which happens when mastership ends or a hand-over begins.
 	//
 	// If Work returns nil while this instance is still master, the instance leaves the cluster. If it returns
-	// an error, Work is called again. Jobs and requests are not served between the two calls.
+	// an error, Work is called again once the running jobs have returned. No job or request begins until then.
 	Work func(ctx context.Context, m *instance.Master) error
 	// Workflows are run by the master, and resumed by the next one. All instances need the same. See package flow.
 	Workflows []flow.Definition

@@ -55,11 +55,14 @@ func (c *Cluster) lead(ctx context.Context, m *instance.Master) error {
 	if c.cfg.Work == nil {
 		<-ctx.Done()
 	}
+	m.Stopping()
 	c.change(func() { c.term = nil })
 	defer time.AfterFunc(c.settings.Workload.StopTimeout, cancel).Stop() // for a Work that has returned by itself
-	drained := drain()
+	<-drain()
+	c.change(func() { c.drained = t })
+	defer context.AfterFunc(lasts, func() { c.change(func() {}) })()
 	c.awaitCalls(t)
-	<-drained
+	c.change(func() { c.drained = nil })
 	return err
 }
 

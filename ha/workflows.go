@@ -9,11 +9,35 @@ import (
 // hostWorkflows connects Config.Workflows to this instance.
 func (c *Cluster) hostWorkflows() (err error) {
 	if len(c.cfg.Workflows) > 0 {
-		cfg := flow.HostConfig{Workflows: c.cfg.Workflows, Cluster: c.settings.Cluster}
+		cfg := flow.HostConfig{Workflows: c.cfg.Workflows, Cluster: c.settings.Cluster, LimitWait: c.limitWait}
 		cfg.Engine, cfg.Leads = c.node.Flows()
 		c.flows, err = flow.NewHost(cfg)
 	}
 	return err
+}
+
+// limitWait returns a context that ends once a call of a workflow's Wait holds up the end of a term. The run would wait
+// for the next master, that master for the call, and the call for the run.
+func (c *Cluster) limitWait(ctx context.Context) (context.Context, context.CancelFunc) {
+	own := ctx.Value(termKey{c})
+	ctx, cancel := context.WithCancelCause(ctx)
+	go func() {
+		for ctx.Err() == nil {
+			c.mu.Lock()
+			t, changed := c.drained, c.changed
+			// A job need not pass its context on, and one of Every has none. So any call may be that of an overdue job.
+			holdsUp := t != nil && (own == t || t.lasts.Err() != nil && t.calls[job] > 0)
+			c.mu.Unlock()
+			if holdsUp {
+				cancel(ErrNotMaster)
+			}
+			select {
+			case <-changed:
+			case <-ctx.Done():
+			}
+		}
+	}()
+	return ctx, func() { cancel(nil) }
 }
 
 // serveWorkflows runs the workflows of a term in the background. The contexts of their steps end with lasts. No step

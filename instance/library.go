@@ -80,6 +80,10 @@ func (m *Master) Cache(name string) (*cache.Named, error) { return m.n.Cache(nam
 // function. The limit after a loss of mastership stays.
 func (m *Master) Linger() { m.term.Linger() }
 
+// Stopping says that the work function takes no more work, and is about to return. From then on the status reports
+// that the service does not work.
+func (m *Master) Stopping() { m.term.Stopping() }
+
 // Profiler returns the profiler, to which the work function reports the begin and end of each message.
 func (m *Master) Profiler() *profiler.Profiler { return m.n.profiler }
 

@@ -216,19 +216,27 @@ func (w *function) watch(r *workCall) {
 
 // Status reports whether Config.Function is running, and the result of its last call.
 func (w *function) Status() *admin.Workload {
-	pid := 0
-	if w.present.Load() != nil {
-		pid = os.Getpid()
+	r := w.present.Load()
+	if r == nil {
+		return w.status([]string{}, 0)
 	}
-	return w.status([]string{}, pid)
+	s := w.status([]string{}, os.Getpid())
+	if r.term != nil && r.term.stopping.Load() {
+		s.State = "stopping"
+	}
+	return s
 }
 
 // Term is passed to each call of Config.Function.
 type Term struct {
-	ctx     context.Context
-	epoch   atomic.Uint64
-	lingers atomic.Bool
+	ctx      context.Context
+	epoch    atomic.Uint64
+	lingers  atomic.Bool
+	stopping atomic.Bool
 }
+
+// Stopping makes the status report that this call no longer works.
+func (t *Term) Stopping() { t.stopping.Store(true) }
 
 // Linger makes a planned hand-over wait for this call for as long as mastership lasts.
 func (t *Term) Linger() { t.lingers.Store(true) }
