@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"sync"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/sorting"
 )
 
 const (
@@ -65,7 +67,7 @@ func (s *Service) publish() {
 			all = append(all, netip.AddrPortFrom(a, n.port))
 		}
 	}
-	slices.SortFunc(all, netip.AddrPort.Compare)
+	sorting.Sort(all, netip.AddrPort.Compare)
 	all = slices.Compact(all) // remove duplicates, because two host names may have the same address
 	s.peers.Store(&all)
 }
@@ -136,7 +138,7 @@ func (s *Service) lookup(ctx context.Context, n *name) error {
 	if len(addrs) == 0 {
 		return fmt.Errorf("cannot look up peer %s: it has no %s address", n.host, network)
 	}
-	slices.SortFunc(addrs, netip.Addr.Compare)
+	sorting.Sort(addrs, netip.Addr.Compare)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !slices.Equal(addrs, n.addrs) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 	"github.com/interlok-ha/interlok-ha/cache/internal/timing"
+	"github.com/interlok-ha/interlok-ha/internal/sorting"
 )
 
 // Copies can only be compared at the same log position, but under load each copy is at a different one. So
@@ -128,7 +129,7 @@ func (n *Named) Compare(ctx context.Context) (*Comparison, error) {
 	for _, m := range c.gossip.Members() {
 		a.Copies = append(a.Copies, ComparedCopy{Instance: m.Name, addr: m.Addr})
 	}
-	slices.SortFunc(a.Copies[1:], func(a, b ComparedCopy) int { return strings.Compare(a.Instance, b.Instance) })
+	sorting.Sort(a.Copies[1:], func(a, b ComparedCopy) int { return strings.Compare(a.Instance, b.Instance) })
 	_ = pollUntil(ctx, func() bool { // the error needs no handling, because each copy that lags gets a Fault below
 		var asked sync.WaitGroup
 		for i := range a.Copies[1:] {
@@ -154,7 +155,7 @@ func (n *Named) Compare(ctx context.Context) (*Comparison, error) {
 	c.mu.Unlock()
 	if !a.Equal {
 		n.differing(ctx, a)
-		slices.SortFunc(a.Differing, func(a, b Difference) int { return strings.Compare(a.Key, b.Key) })
+		sorting.Sort(a.Differing, func(a, b Difference) int { return strings.Compare(a.Key, b.Key) })
 	}
 	return a, nil
 }

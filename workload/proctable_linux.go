@@ -10,6 +10,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/interlok-ha/interlok-ha/internal/sorting"
 )
 
 // proc describes one process, as read from /proc/PID/stat.
@@ -68,7 +70,8 @@ func (t *procTable) scan() error {
 			b = b[size:]
 		}
 	}
-	slices.SortFunc(t.procs, func(a, b proc) int { return byPid(a, b.pid) }) // the kernel already lists them in this order, so this is cheap
+	// The kernel already lists them in this order, so this is cheap.
+	sorting.Sort(t.procs, func(a, b proc) int { return byPid(a, b.pid) })
 	return nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/sorting"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -116,7 +117,7 @@ func (p *Plugin) Rows() (rows []Row, lost uint64) {
 	for _, r := range p.rows {
 		rows = append(rows, *r)
 	}
-	slices.SortFunc(rows, func(a, b Row) int {
+	sorting.Sort(rows, func(a, b Row) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Instance, b.Instance))
 	})
 	return rows, p.lost

@@ -23,6 +23,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
 	"github.com/interlok-ha/interlok-ha/cache/internal/timing"
 	"github.com/interlok-ha/interlok-ha/internal/escape"
+	"github.com/interlok-ha/interlok-ha/internal/sorting"
 )
 
 // With these values, a silent member becomes suspect within a second, and counts as dead two seconds later.
@@ -245,7 +246,9 @@ func (g *Gossip) Members() []Member {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	byID := func(a, b Member) int { return slices.Compare(a.Instance[:], b.Instance[:]) }
-	return slices.SortedFunc(maps.Values(g.there), byID)
+	all := slices.Collect(maps.Values(g.there))
+	sorting.Sort(all, byID)
+	return all
 }
 
 // replaceKeys replaces the keys in memberlist's key ring. The first one is used for sending.

@@ -8,6 +8,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
+	"github.com/interlok-ha/interlok-ha/internal/sorting"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
@@ -127,7 +128,7 @@ func (l *entryPage) add(e *cache.Entry, q *admin.CacheQuery) {
 
 // cut sorts the entries by key and drops those that do not fit on the page.
 func (l *entryPage) cut() {
-	slices.SortStableFunc(l.all, func(a, b keyed) int { return strings.Compare(a.key, b.key) })
+	sorting.Stable(l.all, func(a, b keyed) int { return strings.Compare(a.key, b.key) })
 	if len(l.all) <= l.limit {
 		return
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/sorting"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
@@ -161,7 +161,7 @@ func (t *term) adopt(keys map[string]bool) {
 			all = append(all, found{key, rec.Header})
 		}
 	}
-	slices.SortFunc(all, func(a, b found) int {
+	sorting.Sort(all, func(a, b found) int {
 		return cmp.Or(cmp.Compare(a.Created, b.Created), cmp.Compare(a.key, b.key))
 	})
 	for _, f := range all {
