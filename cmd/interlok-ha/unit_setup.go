@@ -135,7 +135,7 @@ func setUpUnits(ctx context.Context, bus *systemd.Bus, names []string, unit stri
 	if setup.Program, err = os.Executable(); err != nil {
 		return r, err
 	}
-	findings := append(bus.Machine(ctx).Findings(instance), plan.Findings...)
+	findings := slices.Concat(bus.Machine(ctx).Findings(instance), plan.Findings, bus.MountedDisks(ctx, plan))
 	s, err := settingsOf(instance)
 	if err == nil {
 		setup.Needs = instance.Needs(s)

@@ -25,7 +25,7 @@ type Driver interface {
 type Observer struct {
 	// Hold reports whether units that have failed or ended are left to the operator, as in maintenance.
 	Hold func() bool
-	// Changed receives each new state. For Down, why is a sentence that names the unit.
+	// Changed receives each new state. why is a sentence about what is wrong, and never empty for Down.
 	Changed func(state State, why string)
 	// Crashed is called when a unit has failed and systemd starts it again.
 	Crashed func(unit string)

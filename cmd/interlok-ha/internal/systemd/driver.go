@@ -1,6 +1,7 @@
 package systemd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path/filepath"
@@ -19,6 +20,9 @@ import (
 // have ended, a unit may have been edited, or the connection may be back.
 const lookInterval = time.Second
 
+// blindLimit is the time for which systemd may be out of reach before that is a problem.
+const blindLimit = 10 * time.Second
+
 // Driver implements [units.Driver].
 type Driver struct {
 	listed   []string
@@ -32,6 +36,8 @@ type Driver struct {
 	courses map[string]*course
 	crashed func(unit string)
 	strays  strays
+	// released is true if no process has had a disk mounted at the last look, and none was mounted since.
+	released bool
 
 	problems atomic.Pointer[[]string]
 	lasting  atomic.Bool // whether a kill leaves something of the units behind
@@ -211,6 +217,7 @@ func (d *Driver) mount(ctx context.Context, members []Member) error {
 	if len(members) == 0 {
 		return nil
 	}
+	d.released = false
 	if err := d.start(ctx, members); err != nil {
 		return err
 	}
@@ -224,6 +231,7 @@ func (d *Driver) mount(ctx context.Context, members []Member) error {
 // follow reports the state of the units until they are over, or ctx ends.
 func (d *Driver) follow(ctx context.Context, o units.Observer) error {
 	var last verdict
+	answered := time.Now()
 	for refreshed := time.Now(); ctx.Err() == nil; d.await(ctx) {
 		if time.Since(refreshed) >= lookInterval {
 			refreshed = time.Now()
@@ -235,8 +243,13 @@ func (d *Driver) follow(ctx context.Context, o units.Observer) error {
 		// kill them.
 		states, err := d.look(ctx)
 		if err != nil {
+			if ctx.Err() == nil && time.Since(answered) >= blindLimit {
+				last.why = "systemd does not answer, so the units may be down: see systemctl status dbus"
+				o.Changed(cmp.Or(last.state, units.Starting), last.why)
+			}
 			continue
 		}
+		answered = time.Now()
 		members := d.managed()
 		for _, m := range members {
 			if d.courses[m.Name] == nil { // the plan has changed
@@ -244,6 +257,9 @@ func (d *Driver) follow(ctx context.Context, o units.Observer) error {
 			}
 			// The event may have been missed.
 			d.courses[m.Name].started = d.courses[m.Name].started || !states[m.Name].rests() && states[m.Name].job == ""
+			if states[m.Name].sub == "exited" && d.hasProcesses(m.Name) {
+				d.courses[m.Name].sawProcesses(answered)
+			}
 		}
 		v := judge(members, states, d.courses, d.hasProcesses)
 		if v.state != last.state || v.why != last.why {

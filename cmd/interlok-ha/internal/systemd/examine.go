@@ -82,7 +82,7 @@ func (p *planner) examineMount(u *Unit) {
 		p.refuse("write a unit file for it, or a line with noauto in /etc/fstab", "%s is only mounted by hand", u.Name)
 	case ofMachine(u):
 		p.refuse("name a mount for the data of your service", "%s belongs to the machine", u.Name)
-	case m.InFstab && !slices.Contains(m.Options, "noauto"):
+	case m.Auto:
 		p.refuse("add noauto to its line in /etc/fstab", "`mount -a` would mount %s on two machines", m.Where)
 	case m.Lazy && m.Exclusive():
 		p.refuse("remove LazyUnmount=", "%s would count as unmounted while the disk is still in use", u.Name)
@@ -127,6 +127,8 @@ func (p *planner) examineCommand(u *Unit, c Command, e escape, main bool) {
 	}
 	switch {
 	case found == "":
+	case e.lasts && certain:
+		p.refuse(e.remedy, "%s calls `%s`, so a disk can be mounted on two machines", u.Name, found)
 	case certain && main:
 		p.refuse(e.remedy, "%s starts its work by `%s`, outside its cgroup, so it can run on two machines",
 			u.Name, found)
@@ -148,6 +150,7 @@ type escape struct {
 	unless  *regexp.Regexp // arguments with which the processes stay; may be nil
 	certain certainty
 	remedy  string
+	lasts   bool // whether it leaves a mount behind, and not a process
 }
 
 // certainty says where a call of an escape is a reason to refuse a unit. Elsewhere it is a limit.
@@ -162,8 +165,8 @@ const (
 // call matches a program where a shell expects a command, also behind wrappers such as nohup.
 func call(program string) *regexp.Regexp {
 	const (
-		start   = "(?m)(?:^|[;&|({`])[ \t]*"
-		wrapper = `(?:(?:(?:\S*/)?(?:exec|eval|nohup|env|nice|setsid|sudo|timeout|flock|if|then|else|do)|` +
+		start   = "(?m)(?:^|[;&|(){`])[ \t]*"
+		wrapper = `(?:(?:(?:\S*/)?(?:exec|eval|nohup|env|nice|ionice|setsid|sudo|timeout|flock|if|then|else|do)|` +
 			`\w+=\S*|-\S+|\d+\w?|!)[ \t]+)*`
 	)
 	return regexp.MustCompile(start + wrapper + `(?:\S*/)?(` + program + `)((?:[ \t][^\n;&|]*)?)(?:$|[;&|])`)
@@ -192,9 +195,17 @@ var escapes = sync.OnceValue(func() []escape {
 			remedy:  "use a Quadlet, or `podman run --cgroups=split`",
 		},
 		{
-			pattern: call(`systemd-run|(?:systemctl|machinectl)` + anyOptions + `(?:start|restart)`),
+			pattern: call(`systemd-run|(?:systemctl|machinectl|(?:service|invoke-rc\.d) +\S+)` + anyOptions +
+				`(?:start|restart)`),
 			certain: inCommands,
 			remedy:  "name the unit that does the work",
+		},
+		{
+			pattern: call(`mount`),
+			unless:  regexp.MustCompile(`^\s*$|bind|remount|--make-|tmpfs|nfs|cifs`),
+			certain: inCommands,
+			remedy:  "write a .mount unit, and name it too",
+			lasts:   true,
 		},
 	}
 })

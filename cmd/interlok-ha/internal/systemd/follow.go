@@ -1,9 +1,11 @@
 package systemd
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/units"
 )
@@ -16,6 +18,20 @@ type course struct {
 	up      bool // whether it has been active since it was last inactive
 	ran     bool // whether it has had processes as an active unit since then
 	stopped bool // whether its last end was by a job, as `systemctl stop` queues one
+
+	since  time.Time // when it was first seen with processes after its commands had ended
+	daemon bool      // whether these processes have lived for daemonAge
+}
+
+// daemonAge tells a daemon that a oneshot unit has left behind from a short job in the background.
+const daemonAge = 5 * time.Second
+
+// sawProcesses records that the unit has processes although its commands have ended.
+func (c *course) sawProcesses(now time.Time) {
+	if c.since.IsZero() {
+		c.since = now
+	}
+	c.daemon = now.Sub(c.since) >= daemonAge
 }
 
 // observe records the next state of the unit. It reports whether the unit has failed and will be started again.
@@ -26,7 +42,7 @@ func (c *course) observe(s state) (crashed bool) {
 		c.started, c.up, c.stopped = true, true, false
 		c.ran = c.ran || s.sub == "running"
 	case s.sub == "start":
-		c.started, c.stopped = true, false
+		c.started, c.stopped, c.since, c.daemon = true, false, time.Time{}, false
 	case c.up && (s.active == "deactivating" || s.rests()):
 		c.stopped = c.stopped || s.job != "" || c.last.job != ""
 	}
@@ -106,6 +122,7 @@ func judge(
 	seen := map[phase]bool{}
 	onlyMounts := !slices.ContainsFunc(members, func(m Member) bool { return m.is(".service") })
 	started := onlyMounts
+	var gone string // about a daemon that has ended without a failure, which is no reason to end the others
 	for _, m := range members {
 		s := states[m.Name]
 		p, why := phaseOf(m, s, *courses[m.Name])
@@ -116,6 +133,10 @@ func judge(
 			p, why = working, ""
 		case p == holding && m.is(".mount") && !onlyMounts:
 			continue // a mount alone is not the service
+		case p == holding && courses[m.Name].daemon:
+			gone = m.Name + " has lost its processes: restart it, and give it Type=forking so that this is a failure"
+		case p == exited && !isTriggered(m, members):
+			gone = m.Name + " has ended: start it again, or give it Type=oneshot if it is a job"
 		}
 		seen[p] = true
 		started = started || p != skipped && !m.isGroup()
@@ -141,13 +162,17 @@ func judge(
 			v.why = "all units have ended"
 		}
 	}
+	v.why = cmp.Or(v.why, gone)
 	return v
+}
+
+func isTriggered(m Member, members []Member) bool {
+	return slices.ContainsFunc(members, func(t Member) bool { return slices.Contains(t.Triggers, m.Name) })
 }
 
 // isOnDemand reports whether m runs only when another member triggers it. Its failure is then left to that
 // trigger: a timer runs it again, and a socket fails in the end.
 func isOnDemand(m Member, members []Member) bool {
-	triggered := slices.ContainsFunc(members, func(t Member) bool { return slices.Contains(t.Triggers, m.Name) })
 	pulled := slices.ContainsFunc(members, func(t Member) bool { return slices.Contains(t.Pulls, m.Name) })
-	return triggered && !pulled && !m.Listed
+	return isTriggered(m, members) && !pulled && !m.Listed
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 )
 
 // TestJudge plays the events of systemd, each as UNIT:ActiveState/SubState/job.
@@ -37,7 +38,7 @@ func TestJudge(t *testing.T) {
 		up + stop + up + "a:failed/failed/":                "failed",
 		up + stop + "b:active/running/":                    "waiting",
 		up + stop + "ip:active/exited/":                    "ended",
-		up + "a:inactive/dead/ b:active/running/":          "running",
+		up + "a:inactive/dead/ b:active/running/":          "running, with a problem",
 		up + "a:inactive/dead/ disk:active/mounted/":       "ended",
 		up + "disk:active/mounted/ disk:inactive/dead/":    "failed",
 		"a:inactive/dead/start a:inactive/dead/":           "failed",
@@ -72,9 +73,26 @@ func TestJudge(t *testing.T) {
 			got = "ended"
 		case crashes > 0:
 			got += fmt.Sprintf(", %d crashes", crashes)
+		case got == "running" && v.why != "":
+			got += ", with a problem"
 		}
 		if got != want {
 			t.Errorf("%s: %s (%s), want %s", events, got, v.why, want)
+		}
+	}
+}
+
+// TestDaemonOfOneshot has a oneshot unit whose start script leaves a process behind, which ends later.
+func TestDaemonOfOneshot(t *testing.T) {
+	m := Member{Unit: &Unit{Name: "a.service", Type: "oneshot", RemainAfterExit: true}, Listed: true}
+	states := map[string]state{m.Name: {active: "active", sub: "exited"}}
+	for lived, isProblem := range map[time.Duration]bool{time.Second: false, time.Minute: true} {
+		c, now := &course{}, time.Now()
+		c.sawProcesses(now)
+		c.sawProcesses(now.Add(lived))
+		v := judge([]Member{m}, states, map[string]*course{m.Name: c}, func(string) bool { return false })
+		if v.over || (v.why != "") != isProblem {
+			t.Errorf("after %v: %+v", lived, v)
 		}
 	}
 }

@@ -18,11 +18,29 @@ func (mountedError) Is(target error) bool { return target == units.ErrMounted }
 func (d *Driver) Stop(ctx context.Context, scope units.Scope) error {
 	states, err := d.stop(ctx, scope)
 	if err == nil {
+		if err := d.checkDisks(ctx, scope); err != nil {
+			return mountedError{err}
+		}
 		return d.failedStops(ctx, states)
 	}
 	if slices.ContainsFunc(d.plan.Mounts(), func(m Member) bool { return states == nil || !states[m.Name].rests() }) {
 		return mountedError{err}
 	}
+	return err
+}
+
+// checkDisks returns an error if a disk is mounted although its unit has stopped. It reads the mounts of all
+// processes only until they have let go of the disks, because a slave calls it every second.
+func (d *Driver) checkDisks(ctx context.Context, scope units.Scope) error {
+	if scope != units.Leftovers {
+		return nil
+	}
+	tables := allTables
+	if d.released {
+		tables = ownTable
+	}
+	err := d.bus.released(ctx, d.plan, tables)
+	d.released = err == nil
 	return err
 }
 
@@ -50,6 +68,7 @@ func (d *Driver) stop(ctx context.Context, scope units.Scope) (states map[string
 		if !isDue(m, states[m.Name], scope) {
 			continue
 		}
+		d.released = d.released && !m.is(".mount")
 		alone := m.hasState() && states[m.Name].sub != "running"
 		if alone {
 			settle()
@@ -109,7 +128,8 @@ func (d *Driver) stopped(ctx context.Context, members []Member) (map[string]stat
 		switch {
 		case err != nil || states[m.Name].rests():
 		case m.is(".mount"):
-			err = fmt.Errorf("%s cannot be unmounted: end what uses it, which `fuser -vm %[1]s` lists", m.Mount.Where)
+			err = fmt.Errorf("%s cannot be unmounted: end what uses it, which `fuser -vm %[1]s` lists; "+
+				"`umount -l` would only hide that", m.Mount.Where)
 		default:
 			err = fmt.Errorf("%s does not stop: see journalctl -u %s", m.Name, Quote([]string{m.Name}))
 		}

@@ -54,7 +54,7 @@ type Mount struct {
 	Options           []string
 	Lazy              bool
 	Defined           bool // false for a mount that systemd only found
-	InFstab           bool
+	Auto              bool // whether `mount -a` would mount it
 }
 
 // execProperty is an element of a property such as ExecStart.
@@ -159,15 +159,17 @@ func (c *Command) readScripts() {
 func readMount(p properties) Mount {
 	fragment := get[string](p, "FragmentPath")
 	values := assignments(append([]string{fragment}, p.words("DropInPaths")...))
-	return Mount{
+	m := Mount{
 		Where:   get[string](p, "Where"),
 		What:    cmp.Or(values["What"], get[string](p, "What")), // only root may be able to read the files
 		Type:    cmp.Or(values["Type"], get[string](p, "Type")),
 		Options: strings.Split(cmp.Or(values["Options"], get[string](p, "Options")), ","),
 		Lazy:    get[bool](p, "LazyUnmount"),
 		Defined: fragment != "",
-		InFstab: get[string](p, "SourcePath") == "/etc/fstab",
 	}
+	fstab, _, _ := smallfile.Read("/etc/fstab")
+	m.Auto = m.mountedByAll(string(fstab))
+	return m
 }
 
 // assignments returns the last value that the files assign to each name, as in NAME=VALUE. It skips files that

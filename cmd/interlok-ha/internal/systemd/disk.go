@@ -1,0 +1,125 @@
+package systemd
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/internal/smallfile"
+)
+
+// This file finds the mounts of a disk that its unit does not know of. A file system stays in use until its last
+// mount is gone, and a bind mount or a container can outlast the unit.
+
+// These patterns select the mount tables that are searched.
+const (
+	ownTable  = "/proc/self/mountinfo"
+	allTables = "/proc/[0-9]*/mountinfo"
+)
+
+// disks returns the members that mount a block device.
+func (p *Plan) disks() []Member {
+	return slices.DeleteFunc(p.Mounts(), func(m Member) bool { return !m.Mount.Exclusive() })
+}
+
+// MountedDisks returns a refusal for each disk that is mounted although it is not prepared yet. Nothing would keep
+// the first master from mounting it too.
+func (b *Bus) MountedDisks(ctx context.Context, p *Plan) (list []Finding) {
+	for _, m := range p.disks() {
+		if m.prepared(p.Slice) {
+			continue
+		}
+		if where := findMount(allTables, b.deviceNames(ctx, m.Mount.What)); where != "" {
+			list = append(list, Finding{
+				Text:    fmt.Sprintf("%s is mounted %s, and the first master would mount it too", m.Mount.What, where),
+				Remedy:  "stop the service and unmount the disk first",
+				Refusal: true,
+			})
+		}
+	}
+	return list
+}
+
+// released returns an error if one of the given mount tables has a disk of the plan.
+func (b *Bus) released(ctx context.Context, p *Plan, tables string) error {
+	for _, m := range p.disks() {
+		if where := findMount(tables, b.deviceNames(ctx, m.Mount.What)); where != "" {
+			return fmt.Errorf("%s is still mounted %s: unmount it there, or end that process", m.Mount.What, where)
+		}
+	}
+	return nil
+}
+
+// deviceNames returns what a mount table may call a device: its paths, and its number.
+func (b *Bus) deviceNames(ctx context.Context, what string) []string {
+	node, isDevice := strings.CutPrefix(what, "/dev/")
+	if !isDevice {
+		return []string{what}
+	}
+	// The instance has no disks in its /dev, so systemd resolves links such as /dev/disk/by-label/data.
+	var folder string
+	_ = b.call(ctx, pathOf(deviceUnit(what)), propertiesAPI+".Get", busName+".Device", "SysFSPath").Store(&folder)
+	if folder != "" {
+		node = filepath.Base(folder)
+	}
+	number, _, _ := smallfile.Read("/sys/class/block/" + node + "/dev")
+	return []string{what, "/dev/" + node, strings.TrimSpace(string(number))}
+}
+
+// deviceUnit returns the name of a device's unit, as `systemd-escape --path` forms it.
+func deviceUnit(path string) string {
+	var name strings.Builder
+	for _, c := range []byte(strings.TrimPrefix(path, "/")) {
+		switch {
+		case c == '/':
+			name.WriteByte('-')
+		case 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == ':' || c == '_' || c == '.':
+			name.WriteByte(c)
+		default:
+			fmt.Fprintf(&name, `\x%02x`, c)
+		}
+	}
+	return name.String() + ".device"
+}
+
+// findMount says where one of the tables has a device with one of the given names, or returns "". The format of a
+// table is in proc_pid_mountinfo(5).
+func findMount(tables string, names []string) string {
+	files, _ := filepath.Glob(tables) // fails only for a wrong pattern
+	for _, file := range files {
+		table, _ := os.ReadFile(file) // fails for a process that has ended
+		for line := range strings.Lines(string(table)) {
+			f := strings.Fields(line)
+			if len(f) < 10 || !slices.Contains(names, f[2]) && !slices.Contains(names, f[len(f)-2]) {
+				continue
+			}
+			if pid := filepath.Base(filepath.Dir(file)); pid != "1" && pid != "self" {
+				return "at " + f[4] + " for the process " + pid
+			}
+			return "at " + f[4]
+		}
+	}
+	return ""
+}
+
+// fstabTags turns the tags in the first field of /etc/fstab into the paths that a unit has for them.
+var fstabTags = strings.NewReplacer(`"`, "", "PARTUUID=", "/dev/disk/by-partuuid/", "UUID=", "/dev/disk/by-uuid/",
+	"PARTLABEL=", "/dev/disk/by-partlabel/", "LABEL=", "/dev/disk/by-label/", `\040`, " ")
+
+// mountedByAll reports whether `mount -a` would mount m, given the text of /etc/fstab. That command ignores units,
+// so a line counts also if a unit file has taken its place.
+func (m Mount) mountedByAll(fstab string) bool {
+	for line := range strings.Lines(fstab) {
+		f := append(strings.Fields(line), "", "", "", "")
+		if f[1] == "" || strings.HasPrefix(f[0], "#") || slices.Contains(strings.Split(f[3], ","), "noauto") {
+			continue
+		}
+		if filepath.Clean(fstabTags.Replace(f[1])) == m.Where || m.Exclusive() && fstabTags.Replace(f[0]) == m.What {
+			return true
+		}
+	}
+	return false
+}
