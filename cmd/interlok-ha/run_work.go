@@ -29,6 +29,9 @@ func (a *app) workOf(ctx context.Context, s *config.Settings, command []string) 
 	w = masterWork{command: command, environ: a.environ}
 	switch {
 	case !s.Election.Candidate: // a witness ignores the units or the cgroup in the shared settings
+		if err = systemd.CheckWitness(ctx, s.Units); err != nil {
+			err = fmt.Errorf("cannot join the cluster: %w", err)
+		}
 	case len(s.Units) > 0 && len(command) > 0:
 		err = usageError("both a COMMAND and failover.workload.unit are given, but only one of them can run",
 			"keep one of the two")

@@ -186,15 +186,8 @@ func TestDisk(t *testing.T) {
 	}
 	p := newPair(t)
 	p.isActive = func(m *machine.Machine) bool { return m.Mounted("/srv/data") }
-	image := filepath.Join(t.TempDir(), "disk")
-	lab.Do(t, "/", "mkfs.ext4", "-q", image, "16M")
-	loop := strings.TrimSpace(lab.Do(t, "/", "losetup", "--find", "--show", image))
-	t.Cleanup(func() { _ = exec.Command("losetup", "--detach", loop).Run() }) // takes effect with the last unmount
-	number := strings.Fields(lab.Do(t, "/", "stat", "-c", "%Hr %Lr", loop))
+	attachDisk(t, p.Machines...)
 	p.each(func(m *machine.Machine) {
-		// The node is not in /dev, where systemd would wait for udev to announce it.
-		m.Do("mknod", "/disk", "b", number[0], number[1])
-		m.Write(unitFolder+"srv-data.mount", "[Mount]\nWhat=/disk\nWhere=/srv/data\nType=ext4\n")
 		m.Write(unitFolder+"app.service", "[Unit]\nRequiresMountsFor=/srv/data\n[Service]\n"+
 			"ExecStart=/bin/sh -c 'exec >>/srv/data/log; hostname; exec sleep 100000'\n"+
 			"[Install]\nWantedBy=multi-user.target\n")
@@ -235,4 +228,45 @@ func TestDisk(t *testing.T) {
 	})
 	master.Do("systemctl", "stop", "user")
 	p.calm()
+}
+
+// TestDiskHeldElsewhere has a disk that stays mounted after its unit has stopped.
+func TestDiskHeldElsewhere(t *testing.T) {
+	if !lab.Full() {
+		return
+	}
+	c := newCluster(t, 1, "failover.delay=1000", "failover.retries=10", "failover.interface=lo", "failover.quorum=1",
+		"failover.fence.command=/bin/false", "failover.workload.unit=srv-data.mount")
+	m := c.Machines[0]
+	attachDisk(t, m)
+	m.Do("sh", "-c", "systemctl daemon-reload && systemctl start srv-data.mount")
+	if out, err := m.Run("interlok-ha", "unit", "setup", "srv-data.mount"); err == nil {
+		t.Fatalf("a disk was prepared while it was mounted: %s", out)
+	}
+	m.Do("sh", "-c", "umount /srv/data && interlok-ha unit setup srv-data.mount && systemctl start interlok-ha")
+	c.awaitWork(m, "running")
+
+	m.Do("sh", "-c", "mount --bind /srv/data /mnt && systemctl stop --no-block interlok-ha")
+	c.awaitProblem(m, admin.ProblemUnit, "still mounted at /mnt")
+
+	m.Write("/etc/default/interlok-ha", "ARGS=\"--set failover.candidate=false\"\n")
+	signal(syscall.SIGKILL, ours(m, node)...)
+	if _, err := m.Run("systemctl", "restart", "interlok-ha"); err == nil {
+		t.Error("a witness has started while the disk was mounted")
+	}
+	m.Do("sh", "-c", "umount /mnt && systemctl restart interlok-ha")
+}
+
+// attachDisk gives the machines one loop device, and the unit srv-data.mount for it.
+func attachDisk(t *testing.T, machines ...*machine.Machine) {
+	image := filepath.Join(t.TempDir(), "disk")
+	lab.Do(t, "/", "mkfs.ext4", "-q", image, "16M")
+	loop := strings.TrimSpace(lab.Do(t, "/", "losetup", "--find", "--show", image))
+	t.Cleanup(func() { _ = exec.Command("losetup", "--detach", loop).Run() }) // takes effect with the last unmount
+	number := strings.Fields(lab.Do(t, "/", "stat", "-c", "%Hr %Lr", loop))
+	for _, m := range machines {
+		// The node is not in /dev, where systemd would wait for udev to announce it.
+		m.Do("mknod", "/disk", "b", number[0], number[1])
+		m.Write(unitFolder+"srv-data.mount", "[Mount]\nWhat=/disk\nWhere=/srv/data\nType=ext4\n")
+	}
 }

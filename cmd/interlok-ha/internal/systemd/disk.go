@@ -53,6 +53,23 @@ func (b *Bus) released(ctx context.Context, p *Plan, tables string) error {
 	return nil
 }
 
+// CheckWitness returns an error if this instance has left one of the listed disks mounted when it was a candidate.
+// The others take a witness for a machine that has unmounted, and would not fence it.
+func CheckWitness(ctx context.Context, listed []string) error {
+	mounts := slices.DeleteFunc(slices.Clone(listed), func(name string) bool { return !hasType(name, ".mount") })
+	if len(mounts) == 0 {
+		return nil
+	}
+	d, err := Open(ctx, mounts, nil, nil)
+	if err == nil { // a witness need have neither the units nor systemd
+		defer d.Close()
+		if own := filepath.Base(readProcess(os.Getpid()).cgroup); d.plan.Slice == SliceOf(own) {
+			return d.bus.released(ctx, d.plan, allTables)
+		}
+	}
+	return nil
+}
+
 // deviceNames returns what a mount table may call a device: its paths, and its number.
 func (b *Bus) deviceNames(ctx context.Context, what string) []string {
 	node, isDevice := strings.CutPrefix(what, "/dev/")
