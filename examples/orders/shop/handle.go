@@ -27,16 +27,12 @@ type service struct {
 	work func(Order, *Invoice) error
 }
 
-func newSteps(p *profiler.Profiler, unfenced bool) steps {
-	var fence []profiler.StepOption
-	if !unfenced {
-		fence = append(fence, profiler.Fence())
-	}
+func newSteps(p *profiler.Profiler) steps {
 	return steps{
 		orders:   p.Workflow("orders"),
 		receive:  p.Consumer("receive"),
 		services: []service{{p.Service("validate"), validate}, {p.Service("price"), price}, {p.Service("reserve"), reserve}},
-		publish:  p.Producer(Publish, fence...),
+		publish:  p.Producer(Publish, profiler.Fence()),
 	}
 }
 

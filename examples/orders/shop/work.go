@@ -40,9 +40,6 @@ type Work struct {
 	Instance string        // name of this instance, which is sent to the source
 	Workers  int           // number of orders processed concurrently; 0 means 4
 	StepTime time.Duration // average duration of each service
-	// Unfenced makes the master publish without waiting until the slaves have recorded the step. Use it only
-	// to demonstrate what goes wrong then.
-	Unfenced bool
 	// Found and Settled are optional callbacks. Found receives the messages that the previous master left in
 	// flight. Settled is called, possibly concurrently, as each of them is completed.
 	Found   func([]mirror.Message)
@@ -92,7 +89,7 @@ const (
 // Run processes orders until ctx ends or a worker fails. It lets the orders in progress finish, unless
 // mastership is lost: then they are cancelled, and no further publish starts.
 func (w *Work) Run(ctx context.Context) error {
-	w.steps = newSteps(w.Master.Profiler(), w.Unfenced)
+	w.steps = newSteps(w.Master.Profiler())
 	a := Attachment{Token: w.Master.Token(), Instance: w.Instance, PID: os.Getpid(), Started: boottime.Now()}
 	if err := w.Market.Attach(a); err != nil {
 		return ignoreDemotion(ctx, err)
