@@ -19,16 +19,15 @@ import (
 )
 
 var (
-	seed        = flag.Uint64("seed", 1, "seed of the first life")
-	lives       = flag.Int("lives", 0, "number of lives to draw; with 0, the fixed ones are played")
-	steps       = flag.Int("steps", 5, "number of steps of a drawn life")
-	withPending = flag.Bool("pending", false, "also draw the procedures that are known to fail")
-	shrinks     = flag.Bool("shrink", false, "play smaller versions of a red life, and report the smallest red one")
-	program     = flag.String("program", "", "program under test, in place of the one that is built from this source")
-	old         = flag.String("old", "1a2e3ab", "commit or program of the earlier release, for the procedure upgrade")
-	given       []plan
-	lease       time.Duration
-	self        = must(os.Executable())
+	seed    = flag.Uint64("seed", 1, "seed of the first life")
+	lives   = flag.Int("lives", 0, "number of lives to draw; with 0, the fixed ones are played")
+	steps   = flag.Int("steps", 5, "number of steps of a drawn life")
+	shrinks = flag.Bool("shrink", false, "play smaller versions of a red life, and report the smallest red one")
+	program = flag.String("program", "", "program under test, in place of the one that is built from this source")
+	old     = flag.String("old", "1a2e3ab", "commit or program of the earlier release, for the procedure upgrade")
+	given   []plan
+	lease   time.Duration
+	self    = must(os.Executable())
 )
 
 // fixed are the lives that each run of the CI plays.
@@ -95,7 +94,7 @@ func TestLife(t *testing.T) {
 		plans[fmt.Sprint("given-", i+1)] = p
 	}
 	for i := range uint64(*lives) {
-		plans[fmt.Sprint("seed-", *seed+i)] = draw(*seed+i, *steps, *withPending)
+		plans[fmt.Sprint("seed-", *seed+i)] = draw(*seed+i, *steps)
 	}
 	if len(plans) == 0 {
 		for i, text := range fixed {

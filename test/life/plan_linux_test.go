@@ -113,7 +113,7 @@ func (p plan) String() string {
 }
 
 // draw returns the plan of a seed.
-func draw(seed uint64, steps int, withPending bool) plan {
+func draw(seed uint64, steps int) plan {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	pick := func(list []string) string { return list[rng.IntN(len(list))] }
 	action := func(list []string) string { return fmt.Sprint(pick(list), "/", rng.IntN(100)) }
@@ -124,9 +124,7 @@ func draw(seed uint64, steps int, withPending bool) plan {
 			p = more
 		}
 	}
-	possible := slices.DeleteFunc(names(procedures), func(name string) bool {
-		return pending[name] != "" && !withPending || !procedures[name].fits(p)
-	})
+	possible := slices.DeleteFunc(names(procedures), func(name string) bool { return !procedures[name].fits(p) })
 	for range steps {
 		var step []string
 		count := 1 + rng.IntN(3)
@@ -167,8 +165,8 @@ func shrink(p plan, red func(plan) bool) plan {
 
 func TestPlansAreReplayedAndShrunk(t *testing.T) {
 	for seed := range uint64(50) {
-		text := draw(seed, 6, true).String()
-		if p, err := parsePlan(text); err != nil || p.String() != draw(seed, 6, true).String() {
+		text := draw(seed, 6).String()
+		if p, err := parsePlan(text); err != nil || p.String() != draw(seed, 6).String() {
 			t.Errorf("seed %d: %s is read as %v: %v", seed, text, p, err)
 		}
 	}

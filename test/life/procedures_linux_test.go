@@ -16,12 +16,6 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/boottime"
 )
 
-// pending lists the procedures that are known to fail, each with the reason. Seeds draw them only with -pending.
-var pending = map[string]string{
-	"snapshot":          "after a rename, the problem member-gone names the live instance, and forget is refused",
-	"replace-same-name": "the same as snapshot",
-}
-
 // procedure is something that the manual tells an operator to do.
 type procedure struct {
 	do       func(l *life, h *host)
