@@ -18,7 +18,7 @@ func TestCauseOfGoodbye(t *testing.T) {
 		want election.Input
 	}{
 		"it fails":                    {1, time.Hour, failure},
-		"it goes into the background": {0, time.Second, failure},
+		"it goes into the background": {0, 20 * time.Second, failure},
 		"it has finished":             {0, time.Hour, nil},
 	} {
 		sup, err := workload.NewSupervisor(workload.Policy{Restart: workload.RestartNo, Window: time.Minute})
@@ -27,6 +27,7 @@ func TestCauseOfGoodbye(t *testing.T) {
 		}
 		cfg := alone(&config.Settings{})
 		cfg.Settings.Election.Delay, cfg.Settings.Election.Retries = time.Second, 5
+		cfg.Settings.Workload.Window = time.Minute
 		cfg.Command = []string{"serve"}
 		var told election.Input
 		cfg.Tell = func(in election.Input) { told = in }

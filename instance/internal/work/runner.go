@@ -154,9 +154,9 @@ func (r *runner) ended(result workload.Result, detail string, workErr error) {
 }
 
 // hasFailed reports whether an exit is a failure of the service. That includes a command that exits with 0 within
-// a lease, as a daemon does that goes into the background.
+// failover.workload.restart.window, as a start script does that puts its daemon into the background.
 func (r *runner) hasFailed(result workload.Result) bool {
-	return result.Failed() || len(r.cfg.Command) > 0 && r.now()-r.began < r.cfg.Settings.Down()
+	return result.Failed() || len(r.cfg.Command) > 0 && r.now()-r.began < r.cfg.Settings.Workload.Window
 }
 
 // restartStopped restarts a command or function that this instance stopped, because the fencing token changed
