@@ -23,9 +23,20 @@ type Uptime struct {
 	began   time.Time            // the first observation
 	worked  time.Time            // when the service was last known to work
 
-	// A service that fails again on the same master within a lease has not recovered, so its outages count as one.
-	outageSince time.Time // when the first of these outages began; zero if the service has recovered
-	outages     int       // 0 also while a new instance listens, however long its start has taken
+	// A service that soon fails again on the same master has not recovered, so its outages count as one.
+	outageSince time.Time            // when the first of these outages began; zero if the service has recovered
+	outages     int                  // 0 also while a new instance listens, however long its start has taken
+	failedOn    heartbeat.InstanceID // the master on which the last outage began
+}
+
+// minRecovery is how long a service has to work again where it has failed, if the lease is shorter. Many programs
+// need longer than a short lease even to fail.
+const minRecovery = 10 * time.Second
+
+// hasRecovered reports whether the service has worked for long enough since its last outage.
+func (u Uptime) hasRecovered(lease time.Duration) bool {
+	worked := u.worked.Sub(u.since)
+	return u.earlier || worked >= lease && (u.master != u.failedOn || worked >= minRecovery)
 }
 
 // unreachable contains the reasons of a master whose service is of no use to its clients.
@@ -108,10 +119,11 @@ func (f *Facts) NextUptime() Uptime {
 			u.master, u.since = master, f.Now
 		}
 		u.worked = f.Now.Add(-f.View.FollowAge)
-		if u.earlier || u.worked.Sub(u.since) >= f.Settings.Down() {
+		if u.hasRecovered(f.Settings.Down()) {
 			u.outageSince, u.outages = time.Time{}, 0
 		}
 	case didWork:
+		u.failedOn = u.master
 		u.master, u.since, u.earlier = heartbeat.InstanceID{}, u.worked, false
 		u.outageSince = cmp.Or(u.outageSince, u.worked)
 		u.outages++

@@ -104,9 +104,9 @@ func TestDownFromTheStart(t *testing.T) {
 	}
 }
 
-// A service that crashes soon after each start is down even while it runs. One that stays up for a lease is not.
+// A service that crashes soon after each start is down even while it runs. One that stays up is not.
 func TestCrashLoop(t *testing.T) {
-	for runs, want := range map[time.Duration]bool{lease - time.Second: true, lease: false} {
+	for runs, want := range map[time.Duration]bool{minRecovery - time.Second: true, minRecovery: false} {
 		f, down := well(), false
 		watch(f, time.Minute)
 		for range repeatedOutages {
@@ -118,6 +118,22 @@ func TestCrashLoop(t *testing.T) {
 		if down != want || watch(f, lease) {
 			t.Errorf("with runs of %v the problem is %v, and at the end there are %v", runs, down, f.Problems())
 		}
+	}
+}
+
+// After a crash loop, the service has recovered once it has worked for a lease on another master.
+func TestCrashLoopEndsOnAnotherMaster(t *testing.T) {
+	f := well()
+	for range repeatedOutages {
+		masterHas(0)(f)
+		watch(f, time.Second)
+		masterHas(heartbeat.ReasonCommand)(f)
+		watch(f, lease)
+	}
+	f.View.Peers[0].State, f.View.Peers[1].State = heartbeat.StateSlave, heartbeat.StateMaster
+	f.View.Follow.Instance = idB
+	if watch(f, lease) {
+		t.Error(f.Problems())
 	}
 }
 
