@@ -49,6 +49,8 @@ const repeatedOutages = 3
 // whyDown returns why the service does not work at this moment, or "" if a master runs it.
 func (f *Facts) whyDown() string {
 	switch m := roles.Followed(f.View); {
+	case f.isMaster() && f.peerWithWork() != "":
+		return whyIdle(f.Settings.Name, f.View.State, "it has no command, unit or floating address")
 	case f.isMaster():
 		return whyIdle(f.Settings.Name, f.View.State, f.OwnReason(f.Why()&unreachable))
 	case !f.follows():

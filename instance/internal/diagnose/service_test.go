@@ -58,6 +58,33 @@ func TestServiceDown(t *testing.T) {
 	}
 }
 
+// A candidate that has nothing to run beside one that has is a problem before it becomes master, and an outage then.
+func TestCandidateWithoutWork(t *testing.T) {
+	missing := admin.Finding{Code: admin.ProblemStandby, Of: "missing"}
+	for name, tt := range map[string]struct {
+		change func(*Facts)
+		want   bool
+	}{
+		"it has nothing":        {func(*Facts) {}, true},
+		"it has a function":     {func(f *Facts) { f.Work = &admin.Workload{State: "running"} }, false},
+		"it has a health check": {func(f *Facts) { f.Settings.Health.Command = []string{"check"} }, false},
+		"it is a witness":       {func(f *Facts) { f.View.Why = heartbeat.ReasonWitness }, false},
+		"the peer is a witness": {func(f *Facts) { f.View.Peers[0].Why = heartbeat.ReasonWitness }, false},
+		"nobody has a command":  {func(f *Facts) { f.View.Peers[0].Flags = 0 }, false},
+	} {
+		for _, role := range []func(*Facts){func(*Facts) {}, asMaster} {
+			f := well()
+			role(f)
+			f.View.Peers[0].Flags = heartbeat.FlagCommand
+			tt.change(f)
+			found, down := f.find(f.Protocol.Checks.transient).has(missing), watch(f, 2*lease)
+			if found != tt.want || down != (tt.want && f.isMaster()) {
+				t.Errorf("%s, as %v: the problem is %v, and the service is %+v", name, f.View.State, found, f.service())
+			}
+		}
+	}
+}
+
 // A master with a fault that does not stop the service still works, also during maintenance.
 func TestServiceWorks(t *testing.T) {
 	f := well()
