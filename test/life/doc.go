@@ -8,7 +8,7 @@
 // journal and the status of each instance, the test checks five promises:
 //
 //	one     With a quorum two services never work at once, and tokens grow. A host on which both the instance and
-//	        its keeper are frozen is exempt.
+//	        its keeper are frozen is exempt, and so is a function of package ha whose process has stalled.
 //	kept    Nothing acknowledged is lost, and the history of a register is linearizable. Where the manual allows a
 //	        loss with a warning, there is a warning.
 //	back    While a majority and a candidate live, the service works again within ten leases.

@@ -101,6 +101,7 @@ func (l *life) judgeOne() {
 			case a.token == b.token && a.host != b.host:
 				l.fail("one", "%s and %s have the same token %s", a.host.name, b.host.name, a.token)
 			case l.quorum == 0 || l.has("readme") || excused(a.host, b.from) || excused(b.host, b.from):
+			case l.has("library") && b.from <= a.lastLongPause: // nothing ends a function while its process stalls
 			case b.from <= a.to:
 				l.fail("one", "two at work: %s until %s, and %s from %s",
 					a.host.name, stamp(a.to), b.host.name, stamp(b.from))
