@@ -115,7 +115,7 @@ func TestCopyUnderSameName(t *testing.T) {
 	if err := follows(heartbeat.InstanceID{}); err != nil {
 		t.Errorf("without a master: %v", err)
 	}
-	if err := follows(a.id); !errors.Is(err, errMasterElsewhere) {
+	if err := follows(a.id); !errors.Is(err, ErrMasterElsewhere) {
 		t.Errorf("with the copy: %v", err)
 	}
 	b.at = original

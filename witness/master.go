@@ -18,15 +18,17 @@ func (v *Voter) Master() (id heartbeat.InstanceID, name string, epoch uint64) {
 	return id, r.Name, r.Reign
 }
 
-var errMasterElsewhere = errors.New("the master sends heartbeats, but does not write to this database. Either it " +
-	"cannot, or it uses another database and this one is a copy, which could vote for a second master. Make " +
-	"failover.witness lead to the same server on all instances, and shut down a server that has been replaced")
+// ErrMasterElsewhere is the one result of [Voter.Err] with which the witness still has its vote.
+var ErrMasterElsewhere = errors.New("the master sends heartbeats, but does not write to the witness's database that " +
+	"this instance uses. If the master's status has the problem witness, correct that. Otherwise one of the two uses " +
+	"a copy, which could vote for a second master: make failover.witness lead to the same server on all instances, " +
+	"and shut down a server that has been replaced")
 
 // checkMasterWrites fails if a live master has left the register alone for two leases. With any kind of database, that
 // reveals a copy which nothing else tells from the original.
 func (v *Voter) checkMasterWrites() error {
 	if v.read-max(v.since, v.unled) > 2*v.takeoverWait() {
-		return errMasterElsewhere
+		return ErrMasterElsewhere
 	}
 	return nil
 }
