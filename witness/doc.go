@@ -43,4 +43,7 @@ type State struct {
 	// register remembers it, and a copy of the register on another server has no vote. It is empty if the database
 	// itself ensures that replicas accept no writes.
 	Server string
+	// Origin is set if Value may be a copy although Server does not show it, because two servers can have the same id.
+	// It names the place where Value was written. Such a register has no vote, like any other copy.
+	Origin string
 }

@@ -56,6 +56,8 @@ type conn struct {
 
 	life    string // the server's name and start time, for witness.State.Life
 	server  string // for witness.State.Server
+	id      string // the server's own id, also if it belongs to a group or refuses writes; "" if it is not known
+	wasOn   string // an earlier host name of the server, such as that of its last container
 	account string // the account that the server has chosen for the user, quoted for SQL
 	mariaDB bool
 	member  bool   // whether the server belongs to a group that decides together

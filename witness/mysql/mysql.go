@@ -3,6 +3,7 @@
 package mysql
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -113,9 +114,9 @@ func (s *Store) read(ctx context.Context, c *conn) (witness.State, error) {
 	if err != nil {
 		return witness.State{}, err
 	}
-	st := witness.State{Value: value, Life: c.life, Server: c.server}
+	st := c.state(value)
 	if st.Copied() && !c.copied {
-		return witness.State{}, fmt.Errorf("the register has moved to %s", st.Home())
+		return witness.State{}, fmt.Errorf("the register has moved to %s", cmp.Or(st.Origin, st.Home()))
 	}
 	c.copied = st.Copied()
 	return st, nil

@@ -38,19 +38,24 @@ func (s *Store) open(ctx context.Context, server int, addr string) (*conn, error
 	if err := s.checkUnique(ctx, c, st, server, addr); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
-	if c.copied = st.Copied(); c.copied {
+	// A new host name alone proves nothing, because each new container has one.
+	if st.Origin != "" && s.findOther(ctx, c, server, addr, c.hasOtherID) == "" {
+		c.wasOn = hostOf(st.HomeLife())
+	}
+	if c.copied = c.state(st.Value).Copied(); c.copied {
 		return c, link.ErrLastResort
 	}
 	return c, nil
 }
 
 // inspect connects to a server, and returns its register. It fails if the server is seen not to accept the writes.
+// Then c is closed, and still says what was found out.
 func (s *Store) inspect(ctx context.Context, server int, addr string) (c *conn, st witness.State, err error) {
 	if c, err = s.connect(ctx, server, addr); err != nil {
 		return nil, st, err
 	}
 	if st, err = c.identify(ctx, s.cluster); err != nil {
-		return nil, st, errors.Join(err, c.Close())
+		return c, st, errors.Join(err, c.Close())
 	}
 	return c, st, nil
 }
@@ -60,6 +65,17 @@ func (c *conn) identify(ctx context.Context, cluster string) (st witness.State, 
 	// This makes a member of a Galera cluster wait until it has all earlier writes.
 	if _, err = c.ExecContext(ctx, `SET SESSION wsrep_sync_wait = 7`); err != nil && !is(err, noVariable) {
 		return st, err
+	}
+	v, err := c.show(ctx, "VARIABLES",
+		"server_uuid", "server_id", "datadir", "wsrep_on", "wsrep_provider", "group_replication_group_name")
+	if err != nil {
+		return st, err
+	}
+	c.id, c.mariaDB = "the MySQL server "+v["server_uuid"], v["server_uuid"] == ""
+	// MariaDB has no id of its own. Its host name and its server_uid change with each new container, and the creation
+	// time of a table with each chown or OPTIMIZE TABLE.
+	if c.mariaDB {
+		c.id = fmt.Sprintf("the MariaDB with server_id %s in %s", v["server_id"], v["datadir"])
 	}
 	if c.life, err = c.query(ctx, life); err != nil {
 		return st, err
@@ -71,15 +87,11 @@ func (c *conn) identify(ctx context.Context, cluster string) (st witness.State, 
 	at := max(strings.LastIndex(account, "@"), 0)
 	c.account = quote(account[:at]) + "@" + quote(strings.TrimPrefix(account[at:], "@"))
 	// Read reports a missing table or right, together with the remedy.
-	if st.Value, err = c.query(ctx, read, cluster); err != nil && !is(err, noTable, noPrivilege) {
+	value, err := c.query(ctx, read, cluster)
+	if err != nil && !is(err, noTable, noPrivilege) {
 		return st, err
 	}
-	v, err := c.show(ctx, "VARIABLES",
-		"server_uuid", "server_id", "datadir", "wsrep_on", "wsrep_provider", "group_replication_group_name")
-	if err != nil {
-		return st, err
-	}
-	c.mariaDB = v["server_uuid"] == ""
+	st.Value, err = value, nil
 	switch group := v["group_replication_group_name"]; {
 	case cmp.Or(v["wsrep_provider"], "none") != "none" && v["wsrep_on"] != "OFF":
 		err = c.identifyGalera(ctx)
@@ -87,14 +99,23 @@ func (c *conn) identify(ctx context.Context, cluster string) (st witness.State, 
 		err = c.identifyGroup(ctx, "the replication group "+group, st.Home())
 	}
 	if c.member = c.server != ""; err == nil && !c.member {
-		c.server, c.check = "the MySQL server "+v["server_uuid"], c.checkNoReplica
-		if c.mariaDB { // it has no id of its own, and its host name changes with each new container
-			c.server = fmt.Sprintf("the MariaDB with server_id %s in %s", v["server_id"], v["datadir"])
-		}
+		c.server, c.check = c.id, c.checkNoReplica
 		err = c.check(ctx)
 	}
-	st.Server, c.checked = c.server, time.Now()
-	return st, err
+	c.checked = time.Now()
+	return c.state(st.Value), err
+}
+
+// state returns a value that was read from this server. Two servers have the same id if both have MariaDB's defaults,
+// or if the files of one were copied, so a register from another host counts as a copy too.
+func (c *conn) state(value string) witness.State {
+	st := witness.State{Value: value, Life: c.life, Server: c.server}
+	wroteOn, here := hostOf(st.HomeLife()), hostOf(c.life)
+	if !c.member && !st.Copied() && !slices.Contains([]string{"", here, c.wasOn}, wroteOn) {
+		st.Origin = fmt.Sprintf("the host %s and not on %s, and another server of the URL may have the same id",
+			wroteOn, here)
+	}
+	return st
 }
 
 // identifyGalera names a member of a Galera cluster after the cluster.
@@ -191,27 +212,28 @@ func replicaOf(source, promote string) error {
 		"replaced the primary, an administrator has to run: %s", errReplica, source, promote)
 }
 
-// checkUnique fails if the server c may be a replica or a copy of another server of the URL that accepts writes. A
-// register has only one home, so on that server it is safe to use whatever the others are.
+// checkUnique fails if the server c may be a replica of another server of the URL that accepts writes. A register has
+// only one home, so on that server it is safe to use whatever the others are.
 func (s *Store) checkUnique(ctx context.Context, c *conn, st witness.State, server int, addr string) error {
-	wroteOn, here := hostOf(st.HomeLife()), hostOf(c.life)
-	switch {
-	case st.Home() != c.server && c.missing != "":
-		if other := s.otherWriter(ctx, c, server, addr); other != "" {
-			return fmt.Errorf("the account may not see whether this server is a replica, and %s may accept writes "+
-				"too; name only the primary in the URL, or an administrator has to run: GRANT %s ON *.* TO %s",
-				other, c.missing, c.account)
-		}
-	// Two servers have the same id if both have MariaDB's defaults, or if the files of one were copied. A new host name
-	// alone proves nothing, because each new container has one.
-	case !c.member && !st.Copied() && wroteOn != "" && wroteOn != here:
-		if other := s.otherWriter(ctx, c, server, addr); other != "" {
-			return fmt.Errorf("the register may be a copy: it was written on the host %s, this is the host %s, and "+
-				"%s may accept writes too. Only if this server has replaced that one for all instances, remove the "+
-				"other from the URL", wroteOn, here, other)
-		}
+	if st.Home() == c.server || c.missing == "" {
+		return nil
+	}
+	if other := s.findOther(ctx, c, server, addr, refusesWrites); other != "" {
+		return fmt.Errorf("the account may not see whether this server is a replica, and %s may accept writes "+
+			"too; name only the primary in the URL, or an administrator has to run: GRANT %s ON *.* TO %s",
+			other, c.missing, c.account)
 	}
 	return nil
+}
+
+func refusesWrites(_ *conn, err error) bool {
+	return errors.Is(err, errReadOnly) || errors.Is(err, errReplica)
+}
+
+// hasOtherID reports whether a register of c would be a copy on the other server. That it refuses writes now is not
+// enough, because read_only ends with a restart.
+func (c *conn) hasOtherID(other *conn, _ error) bool {
+	return other != nil && other.id != "" && other.id != c.id
 }
 
 // hostOf returns the host name in a result of the query life.
@@ -220,9 +242,12 @@ func hostOf(life string) string {
 	return host
 }
 
-// otherWriter returns a server of the URL, other than c, that is not seen to refuse the writes, or "" if there is none.
-// Only a further address of the same host may be unreachable, as the IPv6 address of a server often is.
-func (s *Store) otherWriter(ctx context.Context, c *conn, server int, addr string) string {
+// findOther returns a server of the URL, other than c, that is not seen to be harmless, or "" if there is none. The
+// function harmless gets the results of inspect. Only a further address of the same host may be unreachable, as the
+// IPv6 address of a server often is.
+func (s *Store) findOther(ctx context.Context, c *conn, server int, addr string,
+	harmless func(*conn, error) bool,
+) string {
 	for i, host := range s.at.Servers {
 		addresses, err := link.Addresses(ctx, host)
 		excluded := err == nil
@@ -232,11 +257,10 @@ func (s *Store) otherWriter(ctx context.Context, c *conn, server int, addr strin
 			}
 			other, _, err := s.inspect(ctx, i, a)
 			if err == nil {
-				excluded = excluded && other.server == c.server && other.life == c.life
 				_ = other.Close()
-			} else if i != server && !errors.Is(err, errReadOnly) && !errors.Is(err, errReplica) {
-				excluded = false
 			}
+			same := err == nil && other.server == c.server && other.life == c.life
+			excluded = excluded && (same || harmless(other, err) || other == nil && i == server)
 		}
 		if !excluded {
 			return host

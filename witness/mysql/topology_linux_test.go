@@ -77,13 +77,23 @@ func testReplica(t *testing.T, p product, primary *witnesstest.Server) {
 		t.Errorf("without the right it takes the replica's %+v for the original", st)
 	}
 
-	t.Log("A register from another host with the same server id has a vote only if no other server may have it.")
+	t.Log("A register from another host is a copy, unless all other servers are seen to have other ids.")
 	elsewhere := "UPDATE orders.interlok_ha_witness SET value = JSON_SET(CONVERT(value USING utf8mb4), '$.life', '%s')"
-	primary.Ctl(fmt.Sprintf(elsewhere, "twin/1"))
 	gone := &witnesstest.Server{Addr: witnesstest.FreeAddr(t)}
-	_ = witnesstest.Await(t, open(t, "app", primary, gone), "written on the host twin")
-	mustRead(t, open(t, "app", primary))
-	mustRead(t, open(t, "app", primary, replica))
+	early := open(t, "app", primary, gone)
+	mustRead(t, early)
+	primary.Ctl(fmt.Sprintf(elsewhere, "twin/1"))
+	_ = witnesstest.Await(t, early, "written on the host twin")
+	for _, s := range []*Store{open(t, "app", primary), open(t, "plain", primary, replica)} {
+		if st := mustRead(t, s); st.Copied() {
+			t.Errorf("a new container has %+v", st)
+		}
+	}
+	if mustInit(t, early) == id {
+		t.Error("the register on the new host has the id of the old one, which may still vote")
+	}
+	_ = witnesstest.Await(t, early, "")
+	id = mustInit(t, early)
 	primary.Ctl(fmt.Sprintf(elsewhere, original.Life))
 	original = mustRead(t, open(t, "app", primary, gone))
 
@@ -122,6 +132,16 @@ func testReplica(t *testing.T, p product, primary *witnesstest.Server) {
 		t.Error("the new register has the id of the old one, which may still vote")
 	}
 	_ = witnesstest.Await(t, s, "")
+}
+
+// TestOtherID: a server with the same id may have the original, even while it is read-only.
+func TestOtherID(t *testing.T) {
+	c := &conn{id: "one"}
+	for other, want := range map[*conn]bool{nil: false, {}: false, {id: "one"}: false, {id: "two"}: true} {
+		if got := c.hasOtherID(other, errReadOnly); got != want {
+			t.Errorf("for %+v it reports %v", other, got)
+		}
+	}
 }
 
 // TestGroups tests servers that decide together.
