@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
+	"github.com/interlok-ha/interlok-ha/witness"
 )
 
 // This file has the checks about masters and votes.
@@ -154,8 +156,12 @@ func memberGone(f *Facts, l *findings) {
 }
 
 func witnessFails(f *Facts, l *findings) {
+	effect := "the witness has no vote: "
+	if errors.Is(f.WitnessErr, witness.ErrMasterElsewhere) {
+		effect = ""
+	}
 	l.add(f.WitnessErr != nil && f.View.State != heartbeat.StateListening, admin.ProblemWitness, "",
-		"the witness has no vote: %v", f.WitnessErr)
+		"%s%v", effect, f.WitnessErr)
 }
 
 // witnessWithoutQuorum finds an instance that is there only to vote, in a cluster that counts no votes.
