@@ -58,6 +58,26 @@ func TestInitOnCopy(t *testing.T) {
 	}
 }
 
+// TestForcedMasterGetsNewRegister: where the database decides alone, the instances learn of a forced master only from
+// the register. So a claim, which cannot win with the new register, must not occupy it.
+func TestForcedMasterGetsNewRegister(t *testing.T) {
+	old := listing(&State{Value: New("old", State{})}, 1)
+	at := &State{Value: New("new", State{})}
+	a, b := newMachine(t, 'a', at, "old"), newMachine(t, 'b', at, "old")
+	a.v.cfg.Quorum, b.v.cfg.Quorum, a.voters, b.voters = 1, 1, old, old
+	for i := range 20 {
+		a.sends(4, false)
+		a.passes(time.Second)
+		if i >= 5 {
+			b.sends(5, true)
+		}
+		b.passes(time.Second)
+	}
+	if parse(at.Value).Holder != b.id.String() {
+		t.Errorf("the register is %s", at.Value)
+	}
+}
+
 // copyStore is a Store with one user.
 type copyStore struct{ State }
 
