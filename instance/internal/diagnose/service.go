@@ -151,7 +151,7 @@ func (f *Facts) service() *admin.Service {
 	case f.View.FollowAge > max(f.Settings.Down()/2, 2*f.Settings.Every()):
 		s.State, s.Why = admin.ServiceUnknown, "the heartbeats of the master "+s.Instance+" have stopped"
 		s.Since, s.OrEarlier = admin.Time{Time: u.worked}, false
-	case f.Protocol.Checks == PositionChecks || m.ID.IsZero() || !f.isLive(m):
+	case f.Protocol.Checks == PositionChecks || m.ID.IsZero() || !f.isLive(m) || f.lacksCommand(m):
 		s.State, s.Why = admin.ServiceUnknown, s.Instance+" is master; its own status says whether the service works"
 	}
 	return s

@@ -85,6 +85,18 @@ func TestCandidateWithoutWork(t *testing.T) {
 	}
 }
 
+// A slave with a command does not say that the service works on a master without one.
+func TestMasterWithoutCommand(t *testing.T) {
+	states := map[heartbeat.Flags]string{0: admin.ServiceUnknown, heartbeat.FlagCommand: admin.ServiceWorks}
+	for flags, want := range states {
+		f := well()
+		f.Work, f.View.Peers[0].Flags = &admin.Workload{Command: []string{"serve"}}, flags
+		if s := f.service(); s.State != want {
+			t.Errorf("with the flags %b the service is %+v", flags, s)
+		}
+	}
+}
+
 // A master with a fault that does not stop the service still works, also during maintenance.
 func TestServiceWorks(t *testing.T) {
 	f := well()

@@ -49,6 +49,12 @@ func (f *Facts) peerWithWork() string {
 	}).Name
 }
 
+// lacksCommand reports whether this instance has a command, and the peer has none. That peer may run a function in its
+// place, which heartbeats do not show.
+func (f *Facts) lacksCommand(p election.PeerView) bool {
+	return f.Work != nil && len(f.Work.Command) > 0 && !p.Flags.Has(heartbeat.FlagCommand)
+}
+
 func lacksWork(f *Facts, l *findings) {
 	peer := f.peerWithWork()
 	l.add(peer != "", admin.ProblemStandby, "missing",
