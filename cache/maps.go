@@ -106,5 +106,13 @@ func (c *Cache) evict(t *table, e *entry) {
 	c.count.Evictions++
 }
 
+// countTrimmed counts the entries that a new master had to leave out when it loaded its copy. They are not lost
+// before that, because a slave gets them again from its master.
+func (c *Cache) countTrimmed() {
+	if r := c.own; r.lost > 0 {
+		c.evicted, r.lost = mapLoss{c.evicted.count + r.lost, c.uptime()}, 0
+	}
+}
+
 // keepsEntries reports whether Maps.NoEviction applies to the table.
 func (t *table) keepsEntries() bool { return t.maps != nil && t.maps.NoEviction }

@@ -134,6 +134,24 @@ func TestMapIsLoadedWhole(t *testing.T) {
 	}
 }
 
+// What a smaller limit costs a map at the start is counted like any other eviction.
+func TestEvictionsAtTheStartCount(t *testing.T) {
+	cfg := Config{Cluster: "test", Name: "a", Bind: netip.MustParseAddrPort("127.0.0.1:0"), Dir: t.TempDir()}
+	asMaps(false)(&cfg)
+	a := start(t, "a", func(c *Config) { *c = cfg; c.MaxBytes *= 4 })
+	a.promote(1)
+	const entries = 500
+	for n := range entries {
+		a.put(fmt.Sprint("k", n), strings.Repeat("x", entrySize))
+	}
+	a.stop()
+	b := opened(t, func(c *Config) { *c = cfg })
+	b.promote(2)
+	if left, evicted := b.named().Len(), int(b.Status().Maps.Evicted.Count); evicted == 0 || left+evicted != entries {
+		t.Errorf("%d of %d entries are left, and %d count as evicted", left, entries, evicted)
+	}
+}
+
 func TestEntryAndMessageWithOneKey(t *testing.T) {
 	for _, id := range []string{"o-17", strings.Repeat("x", MaxKey)} {
 		for _, messageFirst := range []bool{false, true} {

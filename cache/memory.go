@@ -217,6 +217,9 @@ func (r *replica) trim(most int64) {
 			held -= f.e.memory()
 			f.t.remove(f.e)
 			r.trimmed = true
+			if f.t.maps != nil && !f.e.message {
+				r.lost++
+			}
 		} else if f.e.message {
 			f.t.slots.leave(f.e.slot)
 			f.t.slots.join(messageList, f.e.slot)

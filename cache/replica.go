@@ -40,6 +40,7 @@ type replica struct {
 	evicts  []*orphan            // finished entries of deposed masters, in the order in which to evict them; some may no longer exist
 	dropped int                  // how many dropped entries of deposed masters are remembered at most
 	trimmed bool                 // entries were left out when this copy was loaded from disk, for lack of memory
+	lost    uint64               // how many of them were entries of maps, and have not been counted as evicted yet
 	maps    *Maps
 }
 
