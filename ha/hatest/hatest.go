@@ -43,10 +43,12 @@ type Cluster struct {
 }
 
 // New starts n instances with the names a, b, c and so on, and returns when they have a master and are ready. That
-// takes less than a second. The instances end with the test.
+// takes a little more than the lease, so less than a second by default. The instances end with the test.
 //
-// cfg is the configuration of all instances. New chooses Cluster, Name and Addr, and ignores Peers and KeyFile. If
-// Quorum is 0, three or more instances get a majority as their quorum. If Log is nil, warnings go to the test's log.
+// cfg is the configuration of all instances, and may be the program's own. New chooses Cluster, Name and Addr. It
+// ignores Peers, KeyFile, and those settings in Set that reach beyond the test: the state directory, the network, keys,
+// the witness, floating addresses, the HTTP API, and the commands that fence and notify. If Quorum is 0, three or more
+// instances get a majority as their quorum. If Log is nil, warnings go to the test's log.
 //
 // setUp may be nil. It is called each time an instance has joined, and does what the program's main function does
 // after ha.Join: it adds handlers to [Instance.Mux], and starts goroutines.
@@ -55,12 +57,16 @@ func New(t testing.TB, n int, cfg ha.Config, setUp func(*Instance)) *Cluster {
 	if n < 1 || n > 26 {
 		t.Fatalf("hatest: a cluster has 1 to 26 instances, not %d", n)
 	}
+	if cfg.Quorum > n {
+		t.Fatalf("hatest: %d instances never reach the quorum %d; start more, or set Config.Quorum to 0", n, cfg.Quorum)
+	}
 	dir, err := os.MkdirTemp("", "ha") // the path of t.TempDir can be too long for a socket
 	if err != nil {
 		t.Fatalf("hatest: %v", err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	cfg.Cluster, cfg.Peers, cfg.KeyFile = "test-"+rand.Text()[:8], nil, ""
+	cfg.Set = slices.DeleteFunc(slices.Clone(cfg.Set), reachesOutside)
 	if cfg.Log == nil {
 		out := &testLog{out: t.Output()}
 		t.Cleanup(out.close)
@@ -78,6 +84,20 @@ func New(t testing.TB, n int, cfg ha.Config, setUp func(*Instance)) *Cluster {
 	c.start(names...)
 	c.Master()
 	return c
+}
+
+// outside has the settings that reach beyond a test, without "failover.". Each also stands for the keys below it.
+var outside = []string{
+	"state.dir", "interface", "peers", "group", "port", "ttl", "multicast", "socket", "tcp", "key", "witness",
+	"address", "admin", "fence", "notify", "cache.bind", "cache.advertise", "cache.group", "cache.port",
+}
+
+// reachesOutside reports whether a setting, given as KEY=VALUE, is one of those.
+func reachesOutside(set string) bool {
+	key, _, _ := strings.Cut(set, "=")
+	return slices.ContainsFunc(outside, func(o string) bool {
+		return strings.HasPrefix(strings.TrimSpace(key)+".", "failover."+o+".")
+	})
 }
 
 // testLog writes to the log of a test until the test ends. A later write to that log would panic.
