@@ -15,6 +15,10 @@ func (a *app) cacheExportVerb() *cobra.Command {
 each line. Values that are not text are in base64. A slave prints its own copy.`,
 		Example: `  interlok-ha cache export >cache.jsonl`,
 	}, func(cmd *cobra.Command, c *admin.Client, _ string, s admin.CacheStats) error {
+		if s.Copy != nil && s.Copy.NoCopy {
+			return fmt.Errorf("%s keeps no copy of the cache, so the export would be empty; run it on the master, %s",
+				s.Instance, s.Copy.Of)
+		}
 		for _, n := range s.Caches {
 			if err := c.CacheExport(cmd.Context(), n.Name, a.stdout); err != nil {
 				return fmt.Errorf("the export of %s is not complete: %w", n.Name, err)

@@ -38,7 +38,7 @@ type fakeEntry struct {
 
 var _ admin.Caches = (*fakeCache)(nil)
 
-// newFakeCache makes a cache: kind is master, slave, cut, alone, differs or steps.
+// newFakeCache makes a cache: kind is master, slave, cut, alone, nocopy, differs or steps.
 func newFakeCache(kind string) (*fakeCache, error) {
 	message := func(m mirror.Message) []byte {
 		b, err := m.MarshalBinary()
@@ -66,6 +66,8 @@ func newFakeCache(kind string) (*fakeCache, error) {
 		f.stats.Role, f.stats.Copy = "slave", &admin.CacheCopy{Of: "m", Connected: true, Behind: 12, LastContactMs: 40}
 	case "cut":
 		f.stats.Role, f.stats.Copy = "slave", &admin.CacheCopy{Of: "m", Behind: 12, LastContactMs: 61_000}
+	case "nocopy":
+		f.stats.Role, f.stats.Copy = "slave", &admin.CacheCopy{Of: "m", Connected: true, NoCopy: true}
 	case "alone":
 		f.stats.Role, f.stats.Copy = "slave", &admin.CacheCopy{}
 	case "differs":
