@@ -257,7 +257,7 @@ func (d *Driver) follow(ctx context.Context, o units.Observer) error {
 			}
 			// The event may have been missed.
 			d.courses[m.Name].started = d.courses[m.Name].started || !states[m.Name].rests() && states[m.Name].job == ""
-			if states[m.Name].sub == "exited" && d.hasProcesses(m.Name) {
+			if outlivesDaemon(m, states[m.Name]) && d.hasProcesses(m.Name) {
 				d.courses[m.Name].sawProcesses(answered)
 			}
 		}

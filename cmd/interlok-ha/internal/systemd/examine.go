@@ -175,6 +175,9 @@ func call(program string) *regexp.Regexp {
 const (
 	changeUser = "change the user with User=, or with `runuser -u USER --`"
 	anyOptions = `(?:[ \t]+[^\s;&|]+)*?[ \t]+`
+	// mountsNoDisk matches whole options and types of mount(8), because a disk's folder may be called /srv/nfs.
+	mountsNoDisk = `^\s*$|[\s,](?:-[BR]|--make-\S+|(?:--|-o)?(?:r?bind|remount)|[\w.-]+:/\S*|` +
+		`tmpfs|nfs4?|cifs|proc|sysfs|devpts|hugetlbfs)(?:[\s,]|$)`
 )
 
 // escapes returns the well-known ways only. The others are found while the unit runs; see strays.go.
@@ -202,7 +205,7 @@ var escapes = sync.OnceValue(func() []escape {
 		},
 		{
 			pattern: call(`mount`),
-			unless:  regexp.MustCompile(`^\s*$|bind|remount|--make-|tmpfs|nfs|cifs`),
+			unless:  regexp.MustCompile(mountsNoDisk),
 			certain: inCommands,
 			remedy:  "write a .mount unit, and name it too",
 			lasts:   true,

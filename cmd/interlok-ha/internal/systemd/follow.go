@@ -19,14 +19,17 @@ type course struct {
 	ran     bool // whether it has had processes as an active unit since then
 	stopped bool // whether its last end was by a job, as `systemctl stop` queues one
 
-	since  time.Time // when it was first seen with processes after its commands had ended
+	since  time.Time // when it was first seen with processes after its start
 	daemon bool      // whether these processes have lived for daemonAge
 }
 
 // daemonAge tells a daemon that a oneshot unit has left behind from a short job in the background.
 const daemonAge = 5 * time.Second
 
-// sawProcesses records that the unit has processes although its commands have ended.
+// outlivesDaemon reports whether the unit has started, and would stay active if its processes ended.
+func outlivesDaemon(m Member, s state) bool { return m.RemainAfterExit && s.active == "active" }
+
+// sawProcesses records that such a unit has processes.
 func (c *course) sawProcesses(now time.Time) {
 	if c.since.IsZero() {
 		c.since = now
@@ -133,8 +136,12 @@ func judge(
 			p, why = working, ""
 		case p == holding && m.is(".mount") && !onlyMounts:
 			continue // a mount alone is not the service
+		case p == holding && courses[m.Name].daemon && m.Type == "oneshot":
+			gone = m.Name + " has lost its processes: restart it, and give it Type=forking so that this is a " +
+				"failure; if they were a job, let its command wait for them"
 		case p == holding && courses[m.Name].daemon:
-			gone = m.Name + " has lost its processes: restart it, and give it Type=forking so that this is a failure"
+			gone = m.Name + " has lost its processes: restart it, and remove RemainAfterExit=, or give it " +
+				"Type=oneshot if it is a job"
 		case p == exited && !isTriggered(m, members):
 			gone = m.Name + " has ended: start it again, or give it Type=oneshot if it is a job"
 		}

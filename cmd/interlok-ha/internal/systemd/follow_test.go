@@ -96,3 +96,18 @@ func TestDaemonOfOneshot(t *testing.T) {
 		}
 	}
 }
+
+// TestDaemonThatRemains has a daemon that ends well, while RemainAfterExit= keeps its unit active.
+func TestDaemonThatRemains(t *testing.T) {
+	m := Member{Unit: &Unit{Name: "a.service", Type: "simple", RemainAfterExit: true}, Listed: true}
+	c, now := &course{}, time.Now()
+	if outlivesDaemon(m, state{active: "active", sub: "running"}) {
+		c.sawProcesses(now)
+		c.sawProcesses(now.Add(time.Minute))
+	}
+	states := map[string]state{m.Name: {active: "active", sub: "exited"}}
+	v := judge([]Member{m}, states, map[string]*course{m.Name: c}, func(string) bool { return false })
+	if v.over || !strings.Contains(v.why, "remove RemainAfterExit=") {
+		t.Errorf("the verdict is %+v", v)
+	}
+}
