@@ -78,6 +78,20 @@ func TestForcedMasterGetsNewRegister(t *testing.T) {
 	}
 }
 
+// TestNewHostName: a server that only has a new host name needs no new register, and the advice says so.
+func TestNewHostName(t *testing.T) {
+	const advice = "start the other servers"
+	value := register{ID: "id", Server: "one"}.String()
+	for st, want := range map[State]bool{
+		{Value: value, Server: "one", Origin: "the host c1"}: true,
+		{Value: value, Server: "two"}:                        false,
+	} {
+		if _, err := Look(t.Context(), &copyStore{st}); err == nil || strings.Contains(err.Error(), advice) != want {
+			t.Errorf("for %+v the error is %v", st, err)
+		}
+	}
+}
+
 // copyStore is a Store with one user.
 type copyStore struct{ State }
 

@@ -112,8 +112,7 @@ func (c *conn) state(value string) witness.State {
 	st := witness.State{Value: value, Life: c.life, Server: c.server}
 	wroteOn, here := hostOf(st.HomeLife()), hostOf(c.life)
 	if !c.member && !st.Copied() && !slices.Contains([]string{"", here, c.wasOn}, wroteOn) {
-		st.Origin = fmt.Sprintf("the host %s and not on %s, and another server of the URL may have the same id",
-			wroteOn, here)
+		st.Origin = "the host " + wroteOn
 	}
 	return st
 }
