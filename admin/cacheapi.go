@@ -310,6 +310,9 @@ func (a *api) importLines(w http.ResponseWriter, r *http.Request) (any, error) {
 		if err == nil && l.IfAbsent {
 			_, _, missing := a.Caches.Get(into, key, false)
 			there = missing == nil
+			if maps, ok := a.Caches.(replacer); ok {
+				there = maps.Replaces(into, key, value)
+			}
 		}
 		if err == nil && !there {
 			ctx, cancel := context.WithTimeout(r.Context(), timeout)
@@ -423,4 +426,10 @@ func (s CacheStats) withoutNils() CacheStats {
 		s.Counters = map[string]uint64{}
 	}
 	return s
+}
+
+// replacer is a [Caches] in which an entry and a message can have the same key.
+type replacer interface {
+	// Replaces reports whether a put of this value would replace another one.
+	Replaces(name, key string, value []byte) bool
 }

@@ -198,6 +198,21 @@ func TestEntryAndMessageWithOneKey(t *testing.T) {
 	}
 }
 
+// The import of a cache.aside asks Replaces, so that it restores an entry beside a message, and the other way round.
+func TestReplaces(t *testing.T) {
+	a := opened(t, asMaps(false))
+	a.promote(1)
+	values := func(id string) [2][]byte { return [2][]byte{[]byte("paid"), testMessage(id, 0)} }
+	for kept, id := range []string{"entry", "message"} {
+		a.put(id, string(values(id)[kept]))
+		for kind, value := range values(id) {
+			if got := a.named().Replaces(id, value); got != (kind == kept) {
+				t.Errorf("%q replaces the %s: %v", value, id, got)
+			}
+		}
+	}
+}
+
 // A master of an earlier release writes a message under its id, and leaves the side key alone.
 func TestSideKeyAfterAnEarlierRelease(t *testing.T) {
 	a := opened(t, asMaps(false))

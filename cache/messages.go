@@ -91,6 +91,20 @@ func (n *Named) Message(id string) (Entry, bool) {
 	return n.get(n.table().messageKey(id))
 }
 
+// Replaces reports whether a write of this value would replace another one. With Config.Maps an entry does not replace
+// a message with the same key, nor a message an entry.
+func (n *Named) Replaces(key string, value []byte) bool {
+	n.c.mu.Lock()
+	defer n.c.mu.Unlock()
+	t := n.table()
+	if t.isMessage(key, value) {
+		_, ok := n.get(t.messageKey(key))
+		return ok
+	}
+	e, ok := n.get(key)
+	return ok && !t.isMessage(key, e.Value)
+}
+
 // Map returns a view of this cache that has only the entries of a map, and no messages; see [Maps]. Its Watch can
 // still report the eviction or removal of a key that the view does not have.
 func (n *Named) Map() *Named { return &Named{c: n.c, name: n.name, isMap: true} }

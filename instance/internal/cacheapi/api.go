@@ -227,6 +227,12 @@ func (a API) Put(ctx context.Context, name, key string, value []byte, inFlight b
 	return a.writeError(put(ctx, key, value))
 }
 
+// Replaces reports whether a put of this value would replace another one.
+func (a API) Replaces(name, key string, value []byte) bool {
+	n, err := a.named(name)
+	return err == nil && n.Replaces(key, value)
+}
+
 // Remove removes an entry, and returns an error if it does not exist. The removal is replicated in either
 // case, because an earlier attempt may not have reached the slaves.
 func (a API) Remove(ctx context.Context, name, key string) error {
