@@ -157,7 +157,7 @@ func TestRenamedBorrowerNeedsAnOperator(t *testing.T) {
 	a.frozen = true
 	renamed := w.node(27, committing(1), func(c *election.Config, st *election.State) {
 		c.Name = "renamed"
-		*st, _ = a.disk.Renamed()
+		*st, _ = a.disk.Renamed(true)
 	})
 	renamed.has(5, intactOnDisk)
 	w.run(5 * down)

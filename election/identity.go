@@ -31,14 +31,20 @@ func (p *peer) identity() Identity {
 // Renamed returns the state for an instance that has found s under another name, and cannot rule out that s is a
 // copy whose original still runs. keepsID is false if the instance starts under a new id.
 //
-// The instance keeps the list of voters, so it founds no cluster of its own. It draws a new mark, so its vote does
-// not count together with those of the listed voters until a master has admitted it.
-func (s State) Renamed() (_ State, keepsID bool) {
-	if s.Voters.Epoch == 0 {
+// The instance keeps the list of voters, so it founds no cluster of its own. On a machine it gets a new id, and so has
+// no vote until a master has admitted it. A container is renamed whenever it is made, so all voters may come back
+// that way. It keeps its id and draws a new mark, with which it votes only among its like.
+func (s State) Renamed(container bool) (_ State, keepsID bool) {
+	switch {
+	case s.Voters.Epoch == 0:
 		return s.Anonymous(), false
+	case container:
+		s.Mark = 0
+		return s, true
 	}
-	s.Mark = 0
-	return s, true
+	spare := s.Anonymous()
+	spare.Voters, spare.Served = s.Voters, s.Served
+	return spare, false
 }
 
 // Anonymous returns what an instance with another id may take over from s.

@@ -84,7 +84,7 @@ func (m *standing) missingBorrower(covers func(*peer) bool) *heartbeat.Machine {
 // mayBeClone reports whether p has the state of a voter under a new mark. The original may then have later records.
 func (m *standing) mayBeClone(p *peer) bool { return p.Seniority.Served && !m.isListed(p) }
 
-// votersAreHere reports whether a quorum of the listed voters is heard. If none is, only renamed machines can elect a
+// votersAreHere reports whether a quorum of the listed voters is heard. If none is, only renamed containers can elect a
 // master, and there is no original to wait for.
 func (m *standing) votersAreHere() bool { return m.votesBy(m.isHeardVoter) >= int(m.voters.Quorum) }
 
@@ -207,7 +207,8 @@ func (m *standing) lackingText() string {
 		}
 	}
 	return cmp.Or(name, "an instance that is away") +
-		" went on alone, and may be the only one with committed entries of the cache: bring it back" + remedy
+		" went on alone, and may be the only one with committed entries of the cache: bring it back" + remedy +
+		"; if it runs under a new name, run promote --force there"
 }
 
 // showsPast reports whether the packet shows that the cluster had records, or voters, before this instance came. A

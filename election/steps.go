@@ -19,7 +19,7 @@ type step struct {
 // store it. After that it changes the list in small steps, and waits for a majority to store each one.
 //
 // A master without the votes of the listed voters replaces the whole list at once. That happens after a
-// forced promotion, or if it was elected by machines that were reinstalled or renamed.
+// forced promotion, or if it was elected by reinstalled machines or renamed containers.
 func (m *Machine) tendVoters() {
 	decides := m.state.Reigns() || m.state == heartbeat.StateClaiming && !m.on(RuleByMaster)
 	if m.cfg.Quorum == 0 || m.agreed() && !decides {

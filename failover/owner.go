@@ -34,6 +34,13 @@ type owner struct {
 // isAt reports whether dir is certainly the directory that the instance last used, and not a copy of it.
 func (w owner) isAt(dir string) bool { return w.place != "" && w.place == fingerprint(dir) }
 
+// hasInodeOf reports whether dir has the inode of the directory that the instance last used. Files that were copied
+// one by one, as from a backup, hardly ever have it.
+func (w owner) hasInodeOf(dir string) bool {
+	inode := func(place string) string { return place[strings.LastIndexByte(place, ' ')+1:] }
+	return w.place != "" && inode(w.place) == inode(fingerprint(dir))
+}
+
 // readOwner reads which instance the state directory dir is. It returns the zero value if the file is unreadable or
 // missing. The first releases did not write it.
 func readOwner(dir string) owner {

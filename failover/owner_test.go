@@ -34,23 +34,27 @@ func (l lodging) editOwner(dir string, edit func(lines []string)) {
 	}
 }
 
-// TestRenamedVoter: a voter keeps its id and its list under a new name. It keeps its mark, and so its vote, only if
-// its directory is certainly no copy.
+// TestRenamedVoter: a voter keeps its list under a new name. It keeps its mark, and so its vote, only if its
+// directory is certainly no copy. Otherwise only a container on its own volume keeps its id.
 func TestRenamedVoter(t *testing.T) {
-	for name, tt := range map[string]struct{ chosen, named, booted, copied, keepsVote bool }{
-		"in the same boot":                {keepsVote: true},
+	for name, tt := range map[string]struct{ chosen, named, volume, booted, copied, keepsID, keepsVote bool }{
+		"in the same boot":                {keepsID: true, keepsVote: true},
 		"after a boot, or a cloned disk":  {booted: true},
 		"a copy":                          {copied: true},
-		"a volume after a boot":           {chosen: true, booted: true},
-		"a copy of a volume":              {chosen: true, copied: true},
-		"a configured name after a boot":  {chosen: true, named: true, booted: true},
-		"a configured name within a boot": {chosen: true, named: true, keepsVote: true},
+		"a chosen directory after a boot": {chosen: true, booted: true},
+		"a volume after a boot":           {volume: true, booted: true, keepsID: true},
+		"a chosen volume after a boot":    {chosen: true, volume: true, booted: true, keepsID: true},
+		"a copy of a volume":              {chosen: true, volume: true, copied: true},
+		"a configured name after a boot":  {chosen: true, volume: true, named: true, booted: true},
+		"a configured name within a boot": {chosen: true, named: true, keepsID: true, keepsVote: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := lodging{t, t.TempDir()}
 			if !isLocal(l.above) {
 				t.Skip("the temporary directory is not on a local file system")
 			}
+			isVolume = func(string) bool { return tt.volume }
+			defer func() { isVolume = isContainerVolume }()
 			as := func(name string) Named {
 				d := Named{Dir: filepath.Join(l.above, name), Name: name, ByHost: !tt.named, Chosen: tt.chosen}
 				if tt.chosen {
@@ -71,13 +75,17 @@ func TestRenamedVoter(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			want := seated()
-			if !tt.keepsVote {
+			want, id := seated(), "old"
+			switch {
+			case !tt.keepsID:
+				want, id = want.Anonymous(), "new"
+				want.Voters, want.Served = seated().Voters, true
+			case !tt.keepsVote:
 				want.Mark = 0
 			}
 			for start := range 2 { // the second start has the name of the first
 				s, st, o := l.open(as("new"))
-				if st != want || o.Node != "old" {
+				if st != want || o.Node != id {
 					t.Errorf("start %d: %+v, %+v", start, st, o)
 				}
 				_ = s.Close()

@@ -2,7 +2,9 @@ package failover
 
 import (
 	"fmt"
+	"os"
 	"slices"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -26,4 +28,31 @@ func isLocal(dir string) bool {
 	return unix.Statfs(dir, &fs) == nil && slices.Contains([]int64{
 		unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC, unix.F2FS_SUPER_MAGIC, unix.OVERLAYFS_SUPER_MAGIC, unix.TMPFS_MAGIC, 0x2fc12fc1, // ZFS
 	}, int64(fs.Type)) //nolint:unconvert // the field Type is 32 bits wide on some processors
+}
+
+// machineUTS is the inode of the namespace that has the machine's own host name, PROC_UTS_INIT_INO in the kernel.
+const machineUTS = 0xEFFFFFFE
+
+// isContainerVolume reports whether this process has a host name apart from the machine's, and dir was mounted into
+// its file system. The sandbox of a systemd service does both too, and so does not count.
+func isContainerVolume(dir string) bool {
+	var uts unix.Stat_t
+	if os.Getenv("INVOCATION_ID") != "" || unix.Stat("/proc/self/ns/uts", &uts) != nil || uts.Ino == machineUTS {
+		return false
+	}
+	volume, root := mountOf(dir), mountOf("/")
+	return volume != "" && root != "" && volume != root
+}
+
+// mountOf returns the id of the mount that has dir, or "". Unlike the device, it differs for a bind mount.
+func mountOf(dir string) string {
+	fd, err := unix.Open(dir, unix.O_PATH|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return ""
+	}
+	defer func() { _ = unix.Close(fd) }()
+	info, _, _ := smallfile.Read(fmt.Sprint("/proc/self/fdinfo/", fd))
+	_, rest, _ := strings.Cut(string(info), "mnt_id:")
+	id, _, _ := strings.Cut(rest, "\n")
+	return id
 }

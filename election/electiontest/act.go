@@ -60,7 +60,7 @@ func (s *sim) act(a Action) error {
 			}
 		})
 	case "rename":
-		return first(func(n *node) { n.rename(a.Args[1], len(a.Args) > 2) })
+		return first(func(n *node) { n.rename(a.Args[1], strings.Join(a.Args[2:], " ")) })
 	case "clone":
 		return first(func(n *node) { n.cloneTo(s.find(a.Args[1])) })
 	case "damage":

@@ -22,17 +22,17 @@ func (n *node) openDirectory() {
 	}
 	keepsID := d.name != ""
 	if keepsID && d.name != n.name() {
-		n.disk, keepsID = n.disk.Renamed()
+		n.disk, keepsID = n.disk.Renamed(n.container)
 	}
 	if d.name = n.name(); !keepsID {
 		d.id = d.name
 	}
 }
 
-// rename gives the node another name for its next start. If its directory is proved to be no copy, it stays the
-// same voter.
-func (n *node) rename(name string, proved bool) {
-	if n.newName = name; proved {
+// rename gives the node another name for its next start. If its directory is "proved" to be no copy, it stays the
+// same voter. A "container" keeps its id.
+func (n *node) rename(name, how string) {
+	if n.newName, n.container = name, how == "container"; how == "proved" {
 		n.dir.name = name
 	}
 }

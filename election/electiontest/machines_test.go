@@ -178,9 +178,9 @@ func (o *operator) reboot(slot int) {
 
 // rename starts a machine under a new name. Only the machine with two votes needs a proof that it is no copy.
 func (o *operator) rename(slot int) {
-	name, proof := o.running[slot], ""
-	if o.options[slot] == "votes=2" || o.r.IntN(3) == 0 {
-		proof = "proved"
+	name, proof := o.running[slot], "proved"
+	if o.options[slot] != "votes=2" {
+		proof = []string{"proved", "container", ""}[o.r.IntN(3)]
 	}
 	o.do("crash %s", name)
 	o.do("rename %s %s-%d %s", name, name, o.now.Milliseconds(), proof)
@@ -195,6 +195,9 @@ func (o *operator) clone(slot int) {
 	original := o.running[slot]
 	o.running[slot] = o.install(slot)
 	o.do("clone %s %s", original, o.running[slot])
+	if len(o.nodes)%2 == 0 {
+		o.do("rename %[1]s %[1]s container", o.running[slot])
+	}
 	o.split(o.running[slot], original)
 	o.do("start %s", o.running[slot])
 	o.wait(40 * time.Second)

@@ -86,7 +86,7 @@ var verbs = map[string]int{
 	"start":       1, // NODE…: starts, or starts again with what it had saved
 	"amnesia":     1, // NODE…: starts again without what it had saved
 	"corrupt":     1, // NODE…: starts again and knows that it lost its state
-	"rename":      2, // NODE NAME [proved]: its name from its next start on; proved: its disk is surely no copy
+	"rename":      2, // NODE NAME [proved|container]: its name from its next start on; proved: its disk is no copy
 	"clone":       2, // NODE TO: the disk of TO, which is not running, becomes a copy of NODE's
 	"damage":      1, // NODE…: its disk loses the copy of the cache, if it is not running
 	"crash":       1, // NODE…: dies at once, its work too

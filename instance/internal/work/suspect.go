@@ -61,7 +61,7 @@ func wasMasterOf(t admin.Term, p election.PeerView) bool {
 	case was == "" || p.Identity == "": // an earlier release has no identity, or has not recorded it
 		return p.Name == t.Instance
 	}
-	// A directory that was renamed after a boot has a new mark. Its address tells it from a clone.
+	// A container that was renamed after a boot has a new mark. Its address tells it from a clone.
 	renamed := was.SameID(p.Identity) && p.Name != t.Instance && hasAddress(p, t.Address)
 	return p.Identity == was || renamed
 }
