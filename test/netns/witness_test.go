@@ -25,6 +25,10 @@ type pair struct {
 
 const beat = 10 * time.Millisecond
 
+// firstContact is the limit for a new instance to start and to get answers from the store. On a busy machine, one
+// attempt to connect can take longer than soon.
+const firstContact = time.Minute
+
 // storeNode is the one that the store runs on.
 const storeNode = 3
 
@@ -207,11 +211,11 @@ func (p *pair) full() {
 func (p *pair) alone() {
 	c, init := p.another("failover.quorum=2")
 	i := p.start(c, 1)
-	i.WaitStatus("misses the register", soon, func(s admin.Status) bool {
+	i.WaitStatus("misses the register", firstContact, func(s admin.Status) bool {
 		return strings.Contains(problem(s, admin.ProblemWitness), "no register yet")
 	})
 	init()
-	i.WaitState(admin.StateMaster, 2*soon)
+	i.WaitState(admin.StateMaster, firstContact)
 }
 
 // another is a cluster that has made no register yet, and what makes it.
@@ -229,9 +233,11 @@ func (p *pair) storeDecides() {
 	c, init := p.another("failover.quorum=1")
 	init()
 	first := p.start(c, 1, "failover.votes=0")
-	first.WaitState(admin.StateMaster, 2*soon)
+	first.WaitState(admin.StateMaster, firstContact)
 	second := p.start(c, 2, "failover.votes=0")
-	second.WaitStatus("follows it", soon, func(s admin.Status) bool { return s.Master != nil && s.Master.ID == first.MustStatus().Instance.ID })
+	second.WaitStatus("follows it", firstContact, func(s admin.Status) bool {
+		return s.Master != nil && s.Master.ID == first.MustStatus().Instance.ID
+	})
 	lab.Never(p.t, "another is promoted", time.Second, func() bool { return c.Promotions() > 1 })
 	first.KillHard()
 	second.WaitState(admin.StateMaster, 2*soon)
