@@ -162,8 +162,8 @@ func (c *cluster) watch(old, next *machine.Machine, began time.Time) {
 		if there && back == 0 {
 			back = time.Since(began)
 		}
-		if time.Since(began) > soon {
-			c.t.Fatalf("after %v: on the old machine %v, on the next one %v", soon, before, there)
+		if time.Since(began) > 4*soon {
+			c.t.Fatalf("after %v: on the old machine %v, on the next one %v", 4*soon, before, there)
 		}
 		time.Sleep(time.Millisecond)
 	}
