@@ -10,8 +10,6 @@ import (
 	"strconv"
 	"sync"
 	"time"
-
-	"github.com/interlok-ha/interlok-ha/internal/sorting"
 )
 
 const (
@@ -67,7 +65,7 @@ func (s *Service) publish() {
 			all = append(all, netip.AddrPortFrom(a, n.port))
 		}
 	}
-	sorting.Sort(all, netip.AddrPort.Compare)
+	slices.SortFunc(all, netip.AddrPort.Compare)
 	all = slices.Compact(all) // remove duplicates, because two host names may have the same address
 	s.peers.Store(&all)
 }
@@ -138,7 +136,7 @@ func (s *Service) lookup(ctx context.Context, n *name) error {
 	if len(addrs) == 0 {
 		return fmt.Errorf("cannot look up peer %s: it has no %s address", n.host, network)
 	}
-	sorting.Sort(addrs, netip.Addr.Compare)
+	slices.SortFunc(addrs, netip.Addr.Compare)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !slices.Equal(addrs, n.addrs) {

@@ -13,7 +13,6 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 	"github.com/interlok-ha/interlok-ha/cache/internal/timing"
-	"github.com/interlok-ha/interlok-ha/internal/sorting"
 )
 
 // Copies can only be compared at the same log position, but under load each copy is at a different one. So
@@ -129,7 +128,7 @@ func (n *Named) Compare(ctx context.Context) (*Comparison, error) {
 	for _, m := range c.gossip.Members() {
 		a.Copies = append(a.Copies, ComparedCopy{Instance: m.Name, addr: m.Addr})
 	}
-	sorting.Sort(a.Copies[1:], func(a, b ComparedCopy) int { return strings.Compare(a.Instance, b.Instance) })
+	slices.SortFunc(a.Copies[1:], func(a, b ComparedCopy) int { return strings.Compare(a.Instance, b.Instance) })
 	_ = pollUntil(ctx, func() bool { // the error needs no handling, because each copy that lags gets a Fault below
 		var asked sync.WaitGroup
 		for i := range a.Copies[1:] {
@@ -155,7 +154,7 @@ func (n *Named) Compare(ctx context.Context) (*Comparison, error) {
 	c.mu.Unlock()
 	if !a.Equal {
 		n.differing(ctx, a)
-		sorting.Sort(a.Differing, func(a, b Difference) int { return strings.Compare(a.Key, b.Key) })
+		slices.SortFunc(a.Differing, func(a, b Difference) int { return strings.Compare(a.Key, b.Key) })
 	}
 	return a, nil
 }

@@ -7,8 +7,6 @@ import (
 	"encoding/hex"
 	"slices"
 	"strings"
-
-	"github.com/interlok-ha/interlok-ha/internal/sorting"
 )
 
 // Walk copies entries in batches, and releases the lock in between. These are the limits of one batch.
@@ -160,7 +158,7 @@ func (n *Named) List(after string, limit int, keep func(*Entry) bool) []Entry {
 		}
 		return true
 	})
-	sorting.Sort(all, func(a, b Entry) int { return strings.Compare(a.Key, b.Key) })
+	slices.SortFunc(all, func(a, b Entry) int { return strings.Compare(a.Key, b.Key) })
 	if limit > 0 && len(all) > limit {
 		all = all[:limit]
 	}
@@ -193,6 +191,6 @@ func (n *Named) OrphansOf(key string) []Entry {
 	for i := range all { // this needs no lock, because the value of an orphan never changes
 		all[i].Value = bytes.Clone(all[i].Value)
 	}
-	sorting.Sort(all, func(a, b Entry) int { return a.Orphan.compare(*b.Orphan) })
+	slices.SortFunc(all, func(a, b Entry) int { return a.Orphan.compare(*b.Orphan) })
 	return all
 }

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"strings"
-
-	"github.com/interlok-ha/interlok-ha/internal/sorting"
 )
 
 // Status returns the present state of the cache.
@@ -41,7 +39,7 @@ func (c *Cache) Status() Status {
 		}
 		s.Followers = append(s.Followers, slave)
 	}
-	sorting.Sort(s.Followers, func(a, b Follower) int {
+	slices.SortFunc(s.Followers, func(a, b Follower) int {
 		return cmp.Or(strings.Compare(a.Name, b.Name), slices.Compare(a.Instance[:], b.Instance[:]))
 	})
 	if st := &c.stream; !c.leading && c.target != (Reign{}) {

@@ -16,7 +16,6 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/boottime"
-	"github.com/interlok-ha/interlok-ha/internal/sorting"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -365,7 +364,7 @@ func (m *Mirror) InFlight() (all []Message) {
 		return true
 	})
 	m.noteInherited(all)
-	sorting.Stable(all, func(a, b Message) int {
+	slices.SortStableFunc(all, func(a, b Message) int {
 		return cmp.Or(cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.Begun, b.Begun), cmp.Compare(a.ID, b.ID))
 	})
 	return all

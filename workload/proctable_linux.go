@@ -10,8 +10,6 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/interlok-ha/interlok-ha/internal/sorting"
 )
 
 // proc describes one process, as read from /proc/PID/stat.
@@ -70,8 +68,7 @@ func (t *procTable) scan() error {
 			b = b[size:]
 		}
 	}
-	// The kernel already lists them in this order, so this is cheap.
-	sorting.Sort(t.procs, func(a, b proc) int { return byPid(a, b.pid) })
+	slices.SortFunc(t.procs, func(a, b proc) int { return byPid(a, b.pid) }) // the kernel already lists them in this order, so this is cheap
 	return nil
 }
 

@@ -2,11 +2,11 @@ package position
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
-	"github.com/interlok-ha/interlok-ha/internal/sorting"
 )
 
 // View returns the current state of this instance and its peers. The list of peers starts with the master,
@@ -43,7 +43,7 @@ func (m *Machine) View(now time.Duration) election.View {
 			Age: m.now - p.heardAt, Confirmed: true, Eligible: !p.isMaster, Position: p.place,
 		})
 	}
-	sorting.Stable(v.Peers, func(a, b election.PeerView) int { return cmp.Compare(a.Position, b.Position) })
+	slices.SortStableFunc(v.Peers, func(a, b election.PeerView) int { return cmp.Compare(a.Position, b.Position) })
 	return v
 }
 

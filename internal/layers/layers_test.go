@@ -46,7 +46,6 @@ var layers = [][]string{
 	{"cache/internal/frame", "cache/internal/fsync", "cache/internal/timing"},
 	{"internal/mcast", "internal/tcp", "internal/vip", "internal/link", "internal/flowapi", "internal/probe"},
 	{"internal/boottime", "internal/escape", "internal/schemes", "internal/smallfile", "internal/units"},
-	{"internal/sorting"},
 }
 
 // outside are packages that only tests and measurements use: no product package

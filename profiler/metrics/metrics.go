@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/sorting"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -117,7 +116,7 @@ func (p *Plugin) Rows() (rows []Row, lost uint64) {
 	for _, r := range p.rows {
 		rows = append(rows, *r)
 	}
-	sorting.Sort(rows, func(a, b Row) int {
+	slices.SortFunc(rows, func(a, b Row) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Instance, b.Instance))
 	})
 	return rows, p.lost

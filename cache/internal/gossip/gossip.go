@@ -23,7 +23,6 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
 	"github.com/interlok-ha/interlok-ha/cache/internal/timing"
 	"github.com/interlok-ha/interlok-ha/internal/escape"
-	"github.com/interlok-ha/interlok-ha/internal/sorting"
 )
 
 // With these values, a silent member becomes suspect within a second, and counts as dead two seconds later.
@@ -246,9 +245,7 @@ func (g *Gossip) Members() []Member {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	byID := func(a, b Member) int { return slices.Compare(a.Instance[:], b.Instance[:]) }
-	all := slices.Collect(maps.Values(g.there))
-	sorting.Sort(all, byID)
-	return all
+	return slices.SortedFunc(maps.Values(g.there), byID)
 }
 
 // replaceKeys replaces the keys in memberlist's key ring. The first one is used for sending.

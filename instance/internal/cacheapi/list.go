@@ -8,7 +8,6 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
-	"github.com/interlok-ha/interlok-ha/internal/sorting"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
@@ -128,7 +127,7 @@ func (l *entryPage) add(e *cache.Entry, q *admin.CacheQuery) {
 
 // cut sorts the entries by key and drops those that do not fit on the page.
 func (l *entryPage) cut() {
-	sorting.Stable(l.all, func(a, b keyed) int { return strings.Compare(a.key, b.key) })
+	slices.SortStableFunc(l.all, func(a, b keyed) int { return strings.Compare(a.key, b.key) })
 	if len(l.all) <= l.limit {
 		return
 	}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
-	"github.com/interlok-ha/interlok-ha/internal/sorting"
 )
 
 // endOf returns when a term ended, or a time far in the future if the term has not ended.
@@ -34,7 +33,7 @@ func merge(views []admin.History) []admin.Term {
 	}
 	terms := []admin.Term{}
 	for _, all := range slices.Backward(byWorth[:]) {
-		sorting.Stable(all, func(a, b admin.Term) int { return endOf(b).Compare(endOf(a)) })
+		slices.SortStableFunc(all, func(a, b admin.Term) int { return endOf(b).Compare(endOf(a)) })
 		for _, a := range all {
 			i := slices.IndexFunc(terms, func(b admin.Term) bool { return sameTerm(a, b) })
 			if i < 0 {
@@ -56,7 +55,7 @@ func merge(views []admin.History) []admin.Term {
 			}
 		}
 	}
-	sorting.Stable(terms, func(a, b admin.Term) int {
+	slices.SortStableFunc(terms, func(a, b admin.Term) int {
 		return cmp.Or(cmp.Compare(a.Epoch, b.Epoch), a.From.Compare(b.From.Time))
 	})
 	for i, t := range terms {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/election"
-	"github.com/interlok-ha/interlok-ha/internal/sorting"
 )
 
 // Answer returns this instance's history as JSON. It is called when another instance requests it.
@@ -69,7 +68,7 @@ func (h *History) Combined(ctx context.Context) admin.History {
 		Now:      admin.Time{Time: time.Now()},
 	}
 	if !h.cfg.EpochsGrow {
-		sorting.Stable(all.Terms, func(a, b admin.Term) int { return a.From.Compare(b.From.Time) })
+		slices.SortStableFunc(all.Terms, func(a, b admin.Term) int { return a.From.Compare(b.From.Time) })
 	}
 	st := h.cfg.Status()
 	for _, v := range views {
@@ -78,7 +77,7 @@ func (h *History) Combined(ctx context.Context) admin.History {
 		st.Peers = slices.DeleteFunc(st.Peers, func(p admin.Peer) bool { return p.ID == v.ID || p.Name == v.Instance })
 		st.Missing = slices.DeleteFunc(st.Missing, func(name string) bool { return name == v.Instance })
 	}
-	sorting.Stable(all.Changes, func(a, b admin.Change) int { return a.Time.Compare(b.Time.Time) })
+	slices.SortStableFunc(all.Changes, func(a, b admin.Change) int { return a.Time.Compare(b.Time.Time) })
 	all.Unheard = append([]string{}, st.Missing...)
 	for _, p := range st.Peers {
 		all.Unheard = append(all.Unheard, p.Name)

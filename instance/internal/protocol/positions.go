@@ -18,7 +18,6 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
 	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
 	"github.com/interlok-ha/interlok-ha/internal/mcast"
-	"github.com/interlok-ha/interlok-ha/internal/sorting"
 	"github.com/interlok-ha/interlok-ha/internal/tcp"
 )
 
@@ -104,7 +103,7 @@ func (n *positions) promotionOrder(v election.View) []admin.Place {
 			line = append(line, admin.Place{Position: p.Position, Name: p.Name, ID: p.ID.String()})
 		}
 	}
-	sorting.Stable(line, func(a, b admin.Place) int { return cmp.Compare(a.Position, b.Position) })
+	slices.SortStableFunc(line, func(a, b admin.Place) int { return cmp.Compare(a.Position, b.Position) })
 	return line
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -12,7 +13,6 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
-	"github.com/interlok-ha/interlok-ha/internal/sorting"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
@@ -161,7 +161,7 @@ func (t *term) adopt(keys map[string]bool) {
 			all = append(all, found{key, rec.Header})
 		}
 	}
-	sorting.Sort(all, func(a, b found) int {
+	slices.SortFunc(all, func(a, b found) int {
 		return cmp.Or(cmp.Compare(a.Created, b.Created), cmp.Compare(a.key, b.key))
 	})
 	for _, f := range all {
