@@ -109,15 +109,17 @@ var calls = []struct {
 func isCmd(dir, _ string) bool { return strings.HasPrefix(dir, "cmd/") }
 
 // mayLook also lets the package that is copied into other programs, and what their main
-// functions need not do.
+// functions need not do. The state directory's place depends on whether systemd started the process.
 func mayLook(dir, file string) bool {
-	return isCmd(dir, file) || file == "flow/command.go" ||
+	return isCmd(dir, file) || file == "flow/command.go" || file == "failover/place_linux.go" ||
 		dir == "weave/hook" || dir == "ha" || file == "workload/keeper_linux.go"
 }
 
 // mayRead lets the weaver read whole sources, as the compiler does, and the
-// keeper what the kernel says of it.
-func mayRead(dir, file string) bool { return dir == "weave" || file == "workload/slim_linux.go" }
+// keeper what the kernel says of it. A table of mounts must be read whole, however long it is.
+func mayRead(dir, file string) bool {
+	return dir == "weave" || file == "workload/slim_linux.go" || file == "cmd/interlok-ha/internal/systemd/disk.go"
+}
 
 // mayExit also lets the node end a process whose work, a function, would not
 // return when its mastership is over: nothing else ends a goroutine.
