@@ -129,6 +129,7 @@ func (w *hooksWorld) fence(r *hooksRun) {
 		w.t.Errorf("fence of %s: %v, with %d workflows under way", r.id, context.Cause(run), m.runs)
 	} else if !agreed {
 		w.count["refused"]++
+		m.refused = true
 		m.drop(s.truthStep)
 		if m.untold && asked {
 			m.untold = false
@@ -147,7 +148,7 @@ func (w *hooksWorld) fence(r *hooksRun) {
 // producer of that name, or of a workflow.
 func (w *hooksWorld) agreed(id, producer string) {
 	m := w.truth[id]
-	m.untold = false
+	m.untold, m.refused = false, false
 	m.set(mirror.InFlight)
 	m.was = []mirror.State{mirror.InFlight}
 	if msg, _ := w.other().mirror.Get(id); msg.State != mirror.InFlight || producer != "" && !msg.Doubt(producer) {

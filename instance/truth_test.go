@@ -23,6 +23,13 @@ type truth struct {
 	shown  mirror.State   // state, as far as it could be told
 	was    []mirror.State // what it was since all was last written, and is
 	vague  bool           // events of its steps were dropped
+
+	inherited bool // it was in flight when the present attempt began
+	refused   bool // the last fence of the present attempt was refused
+	// A fence overtakes the queue of events, so the mirror may take a message for inherited whose last end is not
+	// written yet. That is the safe side: it stays in flight instead of failing.
+	seemsInherited bool
+	mayStay        bool // it has failed, but may be listed as in flight for that reason
 }
 
 // truthStep is one run of a step.
@@ -50,7 +57,9 @@ func (m *truth) set(s mirror.State) {
 func (m *truth) begin(dropped uint64, untold bool) {
 	m.untold = untold || m.untold && dropped > 0
 	if m.runs+m.asked == 0 {
-		m.completed = false
+		m.completed, m.refused = false, false
+		m.inherited = m.shown == mirror.InFlight
+		m.seemsInherited = m.mayStay || slices.Contains(m.was, mirror.InFlight)
 		m.steps = slices.DeleteFunc(m.steps, func(s *truthStep) bool { return !s.publish() })
 	}
 	m.runs++
@@ -74,12 +83,16 @@ func (m *truth) close(interrupted, told bool) {
 	for _, s := range m.steps {
 		s.late = true
 	}
+	m.mayStay = m.seemsInherited && m.refused && !m.completed
 	switch {
 	case interrupted:
 		m.set(mirror.InFlight)
 	case m.completed:
 		m.steps, m.vague = nil, false
 		m.set(mirror.Done)
+	case m.inherited && m.refused: // no sender may be left to deliver it again
+		m.steps = slices.DeleteFunc(m.steps, func(s *truthStep) bool { return !s.publish() })
+		m.set(mirror.InFlight)
 	default:
 		m.steps = slices.DeleteFunc(m.steps, func(s *truthStep) bool { return !s.publish() })
 		m.set(mirror.Failed)
@@ -144,6 +157,9 @@ func (m *truth) differs(msg mirror.Message, known, seen, listed, flushed bool) s
 	}
 	if m.maybe {
 		may = append(slices.Clone(may), m.state)
+	}
+	if m.mayStay {
+		may = append(slices.Clone(may), mirror.InFlight)
 	}
 	switch {
 	case !slices.Contains(may, msg.State):
