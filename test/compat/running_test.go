@@ -34,6 +34,13 @@ func running(t *testing.T, program string) (facts []string) {
 	b := start("b")
 	a.WaitStatus("a slave in sync", time.Minute, func(s admin.Status) bool { return len(s.Peers) == 1 && s.Cache != nil && len(s.Cache.InSync) == 1 })
 	b.WaitStatus("its master", time.Minute, func(s admin.Status) bool { return s.Master != nil })
+	// Some fields appear only while an instance starts, and one program must not be sampled earlier than the other.
+	for _, i := range []*lab.Instance{a, b} {
+		i.WaitStatus("both are ready", time.Minute, func(s admin.Status) bool {
+			ready := !s.Instance.Starting && len(s.Instance.Unready) == 0
+			return ready && len(s.Peers) == 1 && len(s.Peers[0].Unready) == 0
+		})
+	}
 
 	for _, i := range []*lab.Instance{a, b} {
 		socket := c.Socket(i.Name)
