@@ -283,7 +283,8 @@ func (w *hooksWorld) program(seed uint64) {
 
 // replay says how to have the same again: what came before counts too.
 func (w *hooksWorld) replay() {
-	w.t.Errorf("replay: go test ./instance -run TestHooksModel -program %d -programs %d\n%s", w.first, w.seed-w.first+1, strings.Join(w.log, "\n"))
+	w.t.Errorf("replay: go test ./instance -run TestHooksModel -program %d -programs %d\n%s",
+		w.first, w.seed-w.first+1, strings.Join(w.log, "\n"))
 }
 
 func (w *hooksWorld) note(format string, a ...any) { w.log = append(w.log, fmt.Sprintf(format, a...)) }
