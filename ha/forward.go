@@ -8,9 +8,11 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"net/http/httputil"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"time"
 )
 
@@ -85,6 +87,9 @@ func (c *Cluster) forward(w http.ResponseWriter, r *http.Request, m known, hops 
 		return true
 	}
 	sent = true
+	// The transport repeats some requests by itself, so a dial can fail after the master has received the request.
+	var written atomic.Bool
+	trace := &httptrace.ClientTrace{WroteHeaders: func() { written.Store(true) }}
 	proxy := httputil.ReverseProxy{
 		Transport: c.peers,
 		Rewrite: func(p *httputil.ProxyRequest) {
@@ -104,7 +109,8 @@ func (c *Cluster) forward(w http.ResponseWriter, r *http.Request, m known, hops 
 			return nil
 		},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
-			if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" || errors.Is(err, errUnhandled) {
+			op, ok := errors.AsType[*net.OpError](err)
+			if unsent := ok && op.Op == "dial" && !written.Load(); unsent || errors.Is(err, errUnhandled) {
 				sent = false
 				return
 			}
@@ -118,7 +124,7 @@ func (c *Cluster) forward(w http.ResponseWriter, r *http.Request, m known, hops 
 		defer cancel()
 		c.awaitDeposed(ctx, m.Master)
 	}()
-	out := r.WithContext(ctx)
+	out := r.WithContext(httptrace.WithClientTrace(ctx, trace))
 	if r.Body != nil {
 		out.Body = io.NopCloser(r.Body) // the body stays open for another attempt
 	}
