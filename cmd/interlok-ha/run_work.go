@@ -43,7 +43,7 @@ func (a *app) workOf(ctx context.Context, s *config.Settings, command []string) 
 	return w, err
 }
 
-// useUnits makes `unit run` the command, which keeps the gate open.
+// useUnits sets the command to `unit run`. The units can start only while that process is running.
 func (w *masterWork) useUnits(ctx context.Context, s *config.Settings) error {
 	self, err := os.Executable()
 	if err != nil {

@@ -97,7 +97,8 @@ func isDue(m Member, s state, scope units.Scope) bool {
 
 func (d *Driver) queueStop(ctx context.Context, m Member) error {
 	mode := "replace"
-	// In a shutdown systemd would unmount only after the instance has ended, which waits for the unmount.
+	// During a shutdown, systemd orders the unmount after the end of the instance. The instance waits for the
+	// unmount, so that order has to be ignored.
 	if m.is(".mount") && managerProperty[string](ctx, d.bus, "SystemState") == "stopping" {
 		mode = "ignore-dependencies"
 	}
