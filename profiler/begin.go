@@ -16,8 +16,11 @@ import (
 // If the step was made with [Fence], Begin first waits for the permission of every [Fencer] plugin. If one
 // refuses, the returned context is already cancelled, and context.Cause returns the reason. So check the
 // context before you do the work, or use [Step.Do], which checks it for you.
-func (s *Step) Begin(ctx context.Context, id string) (context.Context, Span) {
-	return s.BeginPayload(ctx, id, nil)
+func (s *Step) Begin(ctx context.Context, id string) (_ context.Context, sp Span) {
+	if s != nil { // the compiler inlines this function, so a disabled step costs no call
+		ctx, sp = s.BeginPayload(ctx, id, nil)
+	}
+	return ctx, sp
 }
 
 // BeginPayload is like Begin, but also takes the message's content. The content is copied and kept only if
