@@ -15,7 +15,7 @@ import (
 )
 
 // releases are the first version and the two latest: what any of them promised is kept.
-var releases = []string{"276abd0", "f237660", "1a2e3ab"}
+var releases = []string{"276abd0", "1a2e3ab", "fa8b8d8"}
 
 func TestMain(m *testing.M) { os.Exit(lab.Main(m, system.Wanted())) }
 
