@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"runtime/debug"
 	"slices"
 	"time"
@@ -47,6 +48,9 @@ FILE is ` + systemFile + ` unless another is named.`,
 		if _, err := os.Stat(r.File); len(args) == 0 && errors.Is(err, fs.ErrNotExist) && a.hasSettings(*sets) {
 			r.File = ""
 		}
+		if info, err := os.Stat(r.File); err == nil && info.IsDir() { // the --dir of init
+			r.File = filepath.Join(r.File, setup.SettingsFile)
+		}
 		r.Checks = a.examine(cmd.Context(), r.File, *sets)
 		failed := r.Checks.Failed()
 		r.Good = failed == 0
@@ -70,6 +74,14 @@ func (a *app) examine(ctx context.Context, file string, sets []string) doctor.Ch
 		files = []string{file}
 	}
 	s, err := a.load(sets, files, true)
+	if err != nil && setup.IsUnused(file) {
+		return doctor.Checks{{
+			Name:   "settings",
+			Result: doctor.Failed,
+			Text:   file + " is still the example of the package, and has no key",
+			Remedy: "run interlok-ha init on the first machine, and join on the others",
+		}}
+	}
 	if err != nil {
 		return doctor.Unreadable(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -26,7 +27,8 @@ func (a *app) initVerb() *cobra.Command {
 		Long: `Set up the first machine of a cluster: write a key and safe settings, prepare
 what the master runs, and start the service of the package. The token that this
 prints contains key and settings, so keep it secret. Nothing that exists is
-overwritten, and a second run only prints the token again.`,
+overwritten. Without flags, init prints the token again, with the key and the
+settings that this machine has today.`,
 		Example: `  interlok-ha init --cluster web --peers 10.0.0.1,10.0.0.2,10.0.0.3 --unit nginx
   interlok-ha init --cluster orders --peers a,b,w -- /usr/local/bin/orders`,
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -50,6 +52,16 @@ overwritten, and a second run only prints the token again.`,
 	name := f.String("name", "", "`NAME` of this instance, if not the host name")
 	dir := f.String("dir", "", dirHelp)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := checkDir(cmd, *dir); err != nil {
+			return err
+		}
+		if !slices.ContainsFunc(wishFlags, f.Changed) {
+			plan, own, err := setup.Again(*dir, args)
+			if err != nil {
+				return err
+			}
+			return a.setUpMachine(cmd, plan, own, *dir)
+		}
 		wish.Command, wish.Witness = args, cmp.Or(wish.Witness, a.getenv(witnessVariable))
 		if *name != "" {
 			wish.Sets = append(wish.Sets, "failover.name="+*name)
@@ -58,6 +70,7 @@ overwritten, and a second run only prints the token again.`,
 		if err != nil {
 			return err
 		}
+		plan.Complete(*dir)
 		if plan.Key, err = setup.ExistingKey(cmp.Or(*dir, setup.SystemDir)); err == nil && plan.Key == "" {
 			plan.Key, err = config.Keygen(rand.Reader)
 		}
@@ -67,6 +80,20 @@ overwritten, and a second run only prints the token again.`,
 		return a.setUpMachine(cmd, plan, own, *dir)
 	}
 	return cmd
+}
+
+// wishFlags are the flags without which init takes everything from the files.
+var wishFlags = []string{"cluster", "peers", "unit", "address", "witness-url", "port", "set", "name"}
+
+// checkDir refuses a folder for the files that cannot be meant, or cannot be written.
+func checkDir(cmd *cobra.Command, dir string) error {
+	switch {
+	case dir == "" && cmd.Flags().Changed("dir"): // a script has passed an unset variable
+		return usageError("--dir is empty", "leave it out, or name a folder")
+	case dir == "" && os.Geteuid() != 0:
+		return usageError("only root can write to "+setup.SystemDir, "run this with sudo, or name a folder with --dir")
+	}
+	return nil
 }
 
 const witnessVariable = "INTERLOK_HA_FAILOVER_WITNESS"
@@ -102,12 +129,14 @@ init printed, or reads it from standard input. It needs no other machine.`,
 		if err != nil {
 			return err
 		}
-		f, _ := a.stdin.(*os.File)
-		typed := isTerminal(f)
-		if typed {
-			fmt.Fprint(a.stderr, "Token that init printed: ")
+		var prompt func(string)
+		if f, _ := a.stdin.(*os.File); isTerminal(f) {
+			prompt = func(text string) { fmt.Fprint(a.stderr, text) }
 		}
-		plan, err := setup.ReadToken(a.stdin, typed)
+		if err := checkDir(cmd, *dir); err != nil { // before anybody has pasted a secret in vain
+			return err
+		}
+		plan, err := setup.ReadToken(a.stdin, prompt)
 		if err != nil {
 			return err
 		}
@@ -129,12 +158,7 @@ type machineResult struct {
 // setUpMachine is what `init` and `join` have in common. Unless it gets as far as the start, it changes nothing.
 func (a *app) setUpMachine(cmd *cobra.Command, plan setup.Plan, own map[string]string, dir string) error {
 	ctx, first := cmd.Context(), cmd.Name() == "init"
-	switch {
-	case dir == "" && cmd.Flags().Changed("dir"): // a script has passed an unset variable
-		return usageError("--dir is empty", "leave it out, or name a folder")
-	case dir == "" && os.Geteuid() != 0:
-		return usageError("only root can write to "+setup.SystemDir, "run this with sudo, or name a folder with --dir")
-	}
+	again := first && !slices.ContainsFunc(wishFlags, cmd.Flags().Changed) // a stopped instance then stays stopped
 	m, err := setup.Prepare(ctx, plan, setup.Options{Own: own, Dir: dir, First: first})
 	if err != nil {
 		return err
@@ -143,7 +167,7 @@ func (a *app) setUpMachine(cmd *cobra.Command, plan setup.Plan, own map[string]s
 	if r.Changed, err = m.Write(ctx); err != nil {
 		return err
 	}
-	if units := m.Units(); len(units) > 0 && m.Starts {
+	if units := m.Units(); len(units) > 0 && m.Starts && !again {
 		var prepared struct{ Changed []string }
 		if err := a.ask(ctx, &prepared, append([]string{"unit", "setup", "--"}, units...)...); err != nil {
 			m.Undo(ctx)
@@ -151,7 +175,7 @@ func (a *app) setUpMachine(cmd *cobra.Command, plan setup.Plan, own map[string]s
 		}
 		r.Changed = append(r.Changed, prepared.Changed...)
 	}
-	if r.Started = m.Starts; r.Started {
+	if r.Started = m.Starts && !again; r.Started {
 		if err := setup.Start(ctx); err != nil {
 			return err
 		}

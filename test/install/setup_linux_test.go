@@ -81,15 +81,19 @@ func threeCommands(t *testing.T, a, b, w *machine.Machine) {
 	diagnosed(t, b, "FAIL +"+a.Addr()+" +it gets no answer from this machine at UDP 2710, UDP 2711, TCP 2711")
 	admit(b, joined)
 
-	// A second init makes a second cluster. Its command shows that systemd passes each word on as it is.
+	// A second init is refused, unless it has a key already. Its command shows that systemd passes each word on
+	// as it is.
 	command := []string{"/bin/echo", `a 'b' "c" \d $HOME ${HOME} %n ` + "`e`", "", ";"}
+	fails(t, w, three+" --unit nginx", "an instance with another key already runs")
+	w.Do("sh", "-c", "rm /etc/interlok-ha/*; interlok-ha keygen --out /etc/interlok-ha/key\n"+
+		"chown interlok-ha /etc/interlok-ha/key")
 	admit(w, w.Do(append(strings.Fields(three+" --"), command...)...))
 	got := w.Do("sh", "-c", "cat /proc/$(systemctl show -P MainPID interlok-ha)/cmdline")
 	if !strings.HasSuffix(got, "--\x00"+strings.Join(command, "\x00")+"\x00") {
 		t.Errorf("the instance was started as %q", got)
 	}
 	diagnosed(t, w, "FAIL +"+a.Addr()+" +it has another key")
-	fails(t, w, "interlok-ha join --witness </root/token", "belongs to another cluster")
+	fails(t, w, "interlok-ha join --witness </root/token", "has another key than the token")
 	w.Do("sh", "-ec", "systemctl stop interlok-ha; rm -r /etc/interlok-ha/* /var/lib/interlok-ha/web\n"+
 		"sed -i /^ARGS/d /etc/default/interlok-ha; interlok-ha join --witness </root/token")
 	diagnosed(t, a, "")

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,49 +66,72 @@ func ExistingKey(dir string) (string, error) {
 	return strings.TrimSpace(text), err
 }
 
+// IsUnused reports whether a file is the example of the package, and has no key beside it.
+func IsUnused(file string) bool {
+	text, _ := read(file) // a file that cannot be read is not known to be the example
+	_, err := os.Stat(filepath.Join(filepath.Dir(file), KeyFile))
+	return text == sample && errors.Is(err, fs.ErrNotExist)
+}
+
 func conflict(hint, what string, args ...any) error {
 	return &admin.Error{Kind: admin.KindRefused, Detail: fmt.Sprintf(what+"; nothing was changed", args...), Mend: hint}
 }
 
-// findFiles lists the files that are missing, and returns an error if one that exists contradicts the plan.
-func (m *Machine) findFiles(dir, serviceUser string) error {
-	var owner *user.User
+// findOwner looks up the user of the package's service, if the files are where that service reads them.
+func (m *Machine) findOwner() {
+	name := "interlok-ha" // the package may be installed in an image that has not booted yet
+	if m.service != nil {
+		name = cmp.Or(m.service["User"], "root")
+	}
 	if os.Geteuid() == 0 && strings.HasPrefix(m.File, SystemDir+"/") {
-		if owner, _ = user.Lookup(serviceUser); owner == nil {
-			owner, _ = user.LookupId(serviceUser) // without the package there is no such user
+		if m.owner, _ = user.Lookup(name); m.owner == nil {
+			m.owner, _ = user.LookupId(name) // without the package there is no such user
 		}
 	}
+}
+
+var keyComment = regexp.MustCompile(`#.*`)
+
+// findFiles lists the files that are missing, and returns an error if one that exists contradicts the plan. The key
+// comes after the settings, so that a run which is interrupted between the two can be repeated.
+func (m *Machine) findFiles(dir string, first bool) error {
 	key, err := ExistingKey(dir)
 	before, failed := read(m.File)
 	if err := errors.Join(err, failed); err != nil {
 		return err
 	}
 	keyPath := filepath.Join(dir, KeyFile)
-	afresh := func(paths ...string) string {
-		return "to set this machine up afresh, stop its instance, remove " + strings.Join(paths, ", ") +
-			", and run this again"
-	}
-	switch key {
-	case "":
-		m.files = append(m.files, file{path: keyPath, text: m.plan.Key + "\n", secret: true, owner: owner})
-	case m.plan.Key:
-	default:
-		return conflict(afresh(keyPath, m.File, "its state directory"),
-			"%s has another key than the token, so this machine belongs to another cluster", keyPath)
+	const afresh = "to set this machine up afresh, stop its instance, remove %s, and run this again"
+	if m.isNew = key == ""; !m.isNew && key != m.plan.Key {
+		return conflict("if the cluster's key has changed, this machine needs no join, and interlok-ha init prints "+
+			"today's token; a second cluster needs --dir; if init ran here by mistake, stop the instance, "+
+			"remove "+keyPath+", "+m.File+" and its state directory, and run this again",
+			"%s has another key than the token", keyPath)
 	}
 	switch text := settingsText(m.settings); {
-	case before == "" || before == sample && key == "":
+	case before == "" || before == sample && m.isNew:
 		f := file{path: m.File, text: text, before: before, secret: m.settings[keyWitness] != ""}
 		if f.secret { // the URL may have a password
-			f.owner = owner
+			f.owner = m.owner
 		}
 		m.files = append(m.files, f)
 	case before != text:
-		if differing := m.differences(); key == "" || differing != "" {
-			return conflict("edit the file on all machines; or, "+afresh(m.File),
+		differing := m.differences()
+		if strings.Contains(differing, keyCluster) {
+			return conflict(secondCluster(m.loaded.Cluster)+"; "+fmt.Sprintf(afresh, m.File+" and "+keyPath),
 				"%s exists, with other settings%s", m.File, differing)
 		}
-		m.note("%s was edited and stays as it is; the token does not carry what was added", m.File)
+		if m.isNew || differing != "" {
+			return conflict("edit the file, and restart the instance; interlok-ha init without flags prints the token "+
+				"for the file as it is; "+fmt.Sprintf(afresh, m.File),
+				"%s exists, with other settings%s", m.File, differing)
+		}
+		if !first {
+			m.note("%s stays as it is, with what it has beyond the token", m.File)
+		}
+	}
+	if m.isNew {
+		m.files = append(m.files, file{path: keyPath, text: m.plan.Key + "\n", secret: true, owner: m.owner})
 	}
 	if !m.Starts {
 		return nil
@@ -126,7 +150,7 @@ func (m *Machine) differences() string {
 		return " (interlok-ha config check finds errors in it)"
 	}
 	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(m.settings)), func(key string) bool {
-		return key == keyFile || there.Shown(key).Value == m.loaded.Shown(key).Value
+		return key == keyFile || slices.Equal(split(there.Shown(key).Value), split(m.loaded.Shown(key).Value))
 	})
 	if there.Election.Witness != m.loaded.Election.Witness { // Shown hides it
 		keys = append(keys, keyWitness)
@@ -161,9 +185,12 @@ func (m *Machine) findServiceFiles() error {
 		text := strings.TrimPrefix(strings.TrimSuffix(before, "\n")+"\n", "\n") + want + "\n"
 		m.files = append(m.files, file{path: argsFile, text: text, before: before})
 	default:
-		return conflict("remove that line, and run this again", "%s has other ARGS", argsFile)
+		if command, ok := parseArgsLine(have); !ok || !slices.Equal(command, m.plan.Command) {
+			return conflict("edit that line and restart the instance, or remove it and run this again",
+				"%s has other ARGS", argsFile)
+		}
 	}
-	if len(m.loaded.Network.Addresses) == 0 {
+	if len(m.loaded.Network.Addresses) == 0 || m.service["ActiveState"] == "active" { // then it has the capabilities
 		return nil
 	}
 	if before, err = read(addressFile); before == "" {

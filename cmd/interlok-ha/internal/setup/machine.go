@@ -6,13 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/netip"
+	"net/url"
 	"os"
-	"os/exec"
+	"os/user"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/instance"
@@ -35,7 +36,12 @@ type Machine struct {
 	plan     Plan
 	settings map[string]string
 	loaded   *config.Settings
-	files    []file // those that have to be written
+	service  map[string]string // properties of the package's service; nil: there is none
+	owner    *user.User        // whom the secrets are for; nil: the user of this process
+	others   []netip.Addr      // addresses of the other machines
+	listed   bool              // whether this machine is among the peers
+	isNew    bool              // whether this machine has no key yet
+	files    []file            // those that have to be written
 	written  []file
 }
 
@@ -48,9 +54,12 @@ func Prepare(ctx context.Context, p Plan, o Options) (_ *Machine, err error) {
 		return nil, err
 	}
 	m.File = filepath.Join(dir, SettingsFile)
-	if strings.EqualFold(m.settings[keyCandidate], "false") { // a witness needs nothing of the work
-		delete(m.settings, keyAddress)
-		delete(m.settings, keyUnit)
+	if isWitness(m.settings) { // it needs nothing of the work, and does not have its programs
+		if m.settings[keyWitness] != "" && len(split(m.settings[keyPeers])) == 2 {
+			return nil, refuse("run join without --witness", "the database is the witness of this cluster, "+
+				"and without this machine no other could take over")
+		}
+		maps.DeleteFunc(m.settings, isAboutWork)
 		m.plan.Command = nil
 	}
 	if err := m.placeAddresses(); err != nil {
@@ -66,13 +75,51 @@ func Prepare(ctx context.Context, p Plan, o Options) (_ *Machine, err error) {
 		}
 		_ = store.Close()
 	}
-	user, installed := ServiceUser(ctx)
-	m.Starts = installed && o.Dir == ""
-	if err := errors.Join(m.checkNetwork(ctx, o), m.checkCommand()); err != nil {
+	m.service = ServiceProperties(ctx)
+	m.Starts = m.service != nil && o.Dir == ""
+	m.findOwner()
+	if err := errors.Join(m.checkNetwork(ctx, o), m.checkCommand(ctx)); err != nil {
+		return nil, err
+	}
+	if err := m.findFiles(dir, o.First); err != nil {
+		return nil, err
+	}
+	if err := m.checkStart(); err != nil {
 		return nil, err
 	}
 	m.explain()
-	return m, m.findFiles(dir, user)
+	if m.isNew && m.listed {
+		return m, m.checkNeighbours(ctx, o.First)
+	}
+	return m, nil
+}
+
+// checkStart refuses new files with which the service would not start, or which it would not read.
+func (m *Machine) checkStart() error {
+	if len(m.files) == 0 {
+		return nil
+	}
+	if m.Starts && m.service["ActiveState"] == "active" {
+		return conflict("systemctl stop interlok-ha, and run this again; do so on one machine at a time",
+			"%s already runs, and would go on without a new %s", Service, m.files[0].path)
+	}
+	for _, warning := range instance.CheckHere(m.loaded) {
+		if warning = strings.TrimPrefix(warning, "--set: "); m.Starts {
+			return refuse("correct that, and run this again", "%s", warning)
+		}
+		m.note("%s", warning)
+	}
+	return nil
+}
+
+// isLocal reports whether the URL of a database names the machine that uses it.
+func isLocal(witness string) bool {
+	u, err := url.Parse(witness)
+	if err != nil {
+		return false
+	}
+	a, _ := netip.ParseAddr(u.Hostname())
+	return a.IsLoopback() || u.Hostname() == "localhost"
 }
 
 // load checks settings as the instance will, but for the key, whose file is not written yet.
@@ -98,28 +145,6 @@ func load(settings map[string]string) (*config.Settings, error) {
 	return s, instance.CheckPlugins(s, nil)
 }
 
-// checkCommand refuses a command that the service of the package could not start.
-func (m *Machine) checkCommand() error {
-	command := m.plan.Command
-	if len(command) == 0 || !m.Starts {
-		return nil
-	}
-	const hint = "install the program on each machine that can be master, for example in /usr/local/bin"
-	path, err := exec.LookPath(command[0])
-	hides := func(dir string) bool { return strings.HasPrefix(path, dir) }
-	switch {
-	case strings.ContainsFunc(strings.Join(command, ""), unicode.IsControl):
-		return refuse("write a script, and name that", "COMMAND has a line break or another control character")
-	case err != nil:
-		return refuse(hint, "COMMAND cannot be run here: %v", err)
-	case !filepath.IsAbs(path):
-		return refuse("write the whole path", "the service would not find %s, because it starts in /", path)
-	case slices.ContainsFunc([]string{"/home/", "/root/", "/tmp/", "/var/tmp/"}, hides):
-		return refuse(hint, "%s hides home and temporary folders, so it would not find %s", Service, path)
-	}
-	return nil
-}
-
 // explain adds the notes about what the user may not expect.
 func (m *Machine) explain() {
 	s := m.loaded
@@ -130,6 +155,10 @@ func (m *Machine) explain() {
 		m.note("a silent master is replaced after %v and not after 1s, because the kernel needs that long to remove "+
 			"a floating address", s.Lease())
 	}
+	if isLocal(s.Election.Witness) {
+		m.note("each machine looks for the witness database on itself; unless that is a proxy, name a database " +
+			"on a third machine in " + keyWitness + ", because all have to use the same one")
+	}
 	if s.Election.Candidate && len(s.Units)+len(m.plan.Command)+len(s.Network.Addresses) == 0 {
 		m.note("the master runs nothing, because init was given no --unit, --address or COMMAND")
 	}
@@ -137,7 +166,7 @@ func (m *Machine) explain() {
 		m.note("the command has the user and the restrictions of %s: systemctl edit interlok-ha gives it folders "+
 			"(ReadWritePaths=), and lets a JVM or Node.js run (MemoryDenyWriteExecute=no)", Service)
 	}
-	if len(s.Units) > 0 && m.Starts {
+	if len(s.Units) > 0 && m.Starts && m.isNew {
 		m.note("%s runs only on the master now, so it is stopped until the machines have elected one",
 			strings.Join(s.Units, " "))
 	}
@@ -155,6 +184,9 @@ func (m *Machine) Next() (commands []string) {
 	if m.Starts {
 		return nil
 	}
+	if m.owner != nil {
+		return m.nextWithPackage()
+	}
 	if units := m.Units(); len(units) > 0 { // they need an instance that systemd runs
 		return []string{
 			"with the package installed, and the files in " + SystemDir + ": interlok-ha unit setup " + Quote(units...),
@@ -166,4 +198,27 @@ func (m *Machine) Next() (commands []string) {
 		run = slices.Concat(run, []string{"--"}, m.plan.Command)
 	}
 	return []string{Quote(run...)}
+}
+
+// nextWithPackage returns the commands that start a service of the package with files in or below SystemDir.
+func (m *Machine) nextWithPackage() (commands []string) {
+	unit, args, dir := Service, argsFile, filepath.Dir(m.File)
+	if name := m.loaded.Cluster; dir != SystemDir {
+		unit, args = "interlok-ha@"+name+".service", argsFile+"-"+name
+		if want := filepath.Join(SystemDir, name); dir != want {
+			commands = append(commands, Quote("mv", "-T", dir, want))
+		}
+	}
+	if len(m.plan.Command) > 0 {
+		commands = append(commands, "add to "+args+": "+argsLine(m.plan.Command))
+	}
+	if len(m.loaded.Network.Addresses) > 0 {
+		_, lines, _ := strings.Cut(strings.TrimSpace(addressDropIn), "[Service]\n")
+		commands = append(commands, "systemctl edit "+unit+", and add to [Service]: "+
+			strings.ReplaceAll(lines, "\n", ", "))
+	}
+	if units := m.Units(); len(units) > 0 {
+		commands = append(commands, "interlok-ha unit setup --instance "+unit+" "+Quote(units...))
+	}
+	return append(commands, "systemctl enable --now "+unit)
 }

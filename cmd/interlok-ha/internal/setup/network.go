@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"os/exec"
 	"slices"
 	"strings"
 	"time"
@@ -31,6 +30,13 @@ func Resolve(ctx context.Context, s *config.Settings, host string) ([]netip.Addr
 	return found, err
 }
 
+func hasIPv6(ctx context.Context, host string) bool {
+	ctx, cancel := context.WithTimeout(ctx, lookupTime)
+	defer cancel()
+	found, _ := net.DefaultResolver.LookupNetIP(ctx, "ip6", host) // an error leaves it empty
+	return len(found) > 0
+}
+
 // IsOwn reports whether this machine has an address. Debian resolves a machine's own name to 127.0.1.1.
 func IsOwn(a netip.Addr) bool {
 	card, _ := mcast.CardOf(a)
@@ -40,17 +46,21 @@ func IsOwn(a netip.Addr) bool {
 // checkNetwork resolves the peers, looks for this machine among them, and makes the firewall's rules.
 func (m *Machine) checkNetwork(ctx context.Context, o Options) error {
 	s := m.loaded
-	var others []netip.Addr
 	own := 0
 	for _, p := range s.Network.Peers {
 		found, err := Resolve(ctx, s, p.Host)
 		switch {
+		case err != nil && !s.Network.Group.Is6() && hasIPv6(ctx, p.Host):
+			return refuse("if all machines have one, give init --set failover.group="+groupIPv6,
+				"%s has only an IPv6 address", p.Host)
 		case err != nil:
 			m.note("%s has no address yet, so the rules for the firewall leave it out", p.Host)
 		case slices.ContainsFunc(found, IsOwn):
 			own++
+		case slices.ContainsFunc(found, func(a netip.Addr) bool { return slices.Contains(m.others, a) }):
+			return refuse("name each machine once", "%s has the same address as another of the peers", p.Host)
 		default:
-			others = append(others, found...)
+			m.others = append(m.others, found...)
 		}
 		for _, a := range s.Network.Addresses {
 			if slices.Contains(found, a.Prefix.Addr()) {
@@ -58,7 +68,8 @@ func (m *Machine) checkNetwork(ctx context.Context, o Options) error {
 			}
 		}
 	}
-	m.Firewall = firewallFor(others, s.Network.Port, s.Cache.Bind.Port(), installedFirewall())
+	m.Firewall = firewallFor(m.others, s.Network.Port, s.Cache.Bind.Port(), filterHere(ctx, s.Network.Group.Is6()))
+	m.listed = own > 0
 	behindNAT := fmt.Sprintf("if one of them is its address behind NAT, add --set %s=ADDRESS:%d", keyAdvertise,
 		s.Cache.Bind.Port())
 	switch {
@@ -92,6 +103,10 @@ func (m *Machine) placeAddresses() error {
 			return refuse("give init the prefix length and the interface too, as in --address 192.0.2.10/24@eth0",
 				"the floating address %v is in no network of this machine", a)
 		}
+		if network := netip.PrefixFrom(a, bits); a.Is4() && bits < 31 && isEdge(network) {
+			return refuse("choose a free address of the network", "--address: %v is the first or last address of %v, "+
+				"which no machine can have", a, network.Masked())
+		}
 		if !hasBits {
 			item = netip.PrefixFrom(a, bits).String()
 		}
@@ -102,6 +117,9 @@ func (m *Machine) placeAddresses() error {
 	}
 	return nil
 }
+
+// isEdge reports whether the address of a prefix is the first or the last one of its network.
+func isEdge(p netip.Prefix) bool { return !p.Contains(p.Addr().Prev()) || !p.Contains(p.Addr().Next()) }
 
 // networkOf returns the interface and the prefix length of the smallest network that contains an address.
 func networkOf(a netip.Addr) (card string, bits int) {
@@ -116,63 +134,4 @@ func networkOf(a netip.Addr) (card string, bits int) {
 		}
 	}
 	return card, bits
-}
-
-// Firewall says what a firewall has to admit.
-type Firewall struct {
-	Needs    string   `json:"needs"`
-	How      string   `json:"how"`
-	Commands []string `json:"commands"`
-}
-
-func installedFirewall() string {
-	for _, tool := range []string{"firewall-cmd", "ufw"} {
-		if _, err := exec.LookPath(tool); err == nil {
-			return tool
-		}
-	}
-	return "nft"
-}
-
-func firewallFor(peers []netip.Addr, port, cachePort uint16, tool string) Firewall {
-	f := Firewall{
-		Needs:    fmt.Sprintf("UDP %d and %d and TCP %[2]d from the other machines", port, cachePort),
-		Commands: []string{},
-	}
-	add := func(text string, args ...any) { f.Commands = append(f.Commands, fmt.Sprintf(text, args...)) }
-	if len(peers) == 0 {
-		return f
-	}
-	match, family := "ip", "ipv4"
-	if peers[0].Is6() {
-		match, family = "ip6", "ipv6"
-	}
-	var sources []string
-	for _, a := range peers {
-		sources = append(sources, a.WithZone("").String())
-	}
-	switch tool {
-	case "ufw":
-		f.How = "With ufw:"
-		for _, a := range sources {
-			add("ufw allow proto udp from %s to any port %d,%d", a, port, cachePort)
-			add("ufw allow proto tcp from %s to any port %d", a, cachePort)
-		}
-	case "firewall-cmd":
-		f.How = "With firewalld:"
-		const rule = `firewall-cmd --permanent --add-rich-rule='rule family="%s" source address="%s" ` +
-			`port port="%s" protocol="%s" accept'`
-		for _, a := range sources {
-			add(rule, family, a, fmt.Sprint(port, "-", cachePort), "udp")
-			add(rule, family, a, fmt.Sprint(cachePort), "tcp")
-		}
-		add("firewall-cmd --reload")
-	default:
-		f.How = "With nftables, whose file needs the same rules to outlast a reboot:"
-		from := strings.Join(sources, ", ")
-		add("nft 'insert rule inet filter input %s saddr { %s } udp dport { %d, %d } accept'",
-			match, from, port, cachePort)
-		add("nft 'insert rule inet filter input %s saddr { %s } tcp dport %d accept'", match, from, cachePort)
-	}
-	return f
 }

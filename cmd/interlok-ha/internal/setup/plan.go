@@ -66,6 +66,21 @@ func refuse(hint, what string, args ...any) error {
 	return &admin.Error{Kind: admin.KindUsage, Detail: fmt.Sprintf(what, args...), Mend: hint}
 }
 
+var errNoWish = refuse("write interlok-ha init --cluster orders --peers 10.0.0.1,10.0.0.2,10.0.0.3",
+	"init needs --cluster and --peers")
+
+const groupIPv6 = "ff02::2710"
+
+func isWitness(settings map[string]string) bool {
+	return strings.EqualFold(settings[keyCandidate], "false")
+}
+
+// isAboutWork reports whether a setting only matters on a machine that can be master.
+func isAboutWork(key, _ string) bool {
+	return slices.ContainsFunc([]string{keyAddress, "failover.workload.", "failover.health.", "failover.fence."},
+		func(prefix string) bool { return strings.HasPrefix(key, prefix) })
+}
+
 func split(lists ...string) []string {
 	return strings.FieldsFunc(strings.Join(lists, ","), func(r rune) bool { return strings.ContainsRune(",; ", r) })
 }
@@ -75,8 +90,9 @@ func (w Wish) Plan() (p Plan, own map[string]string, err error) {
 	peers := split(w.Peers...)
 	switch {
 	case w.Cluster == "" || len(peers) == 0:
-		return p, nil, refuse("write interlok-ha init --cluster orders --peers 10.0.0.1,10.0.0.2,10.0.0.3",
-			"init needs --cluster and --peers")
+		return p, nil, errNoWish
+	case slices.Contains(w.Units, "") || slices.Contains(w.Addresses, ""): // a script has passed an unset variable
+		return p, nil, refuse("leave it out, or give it a value", "--unit or --address is empty")
 	case len(w.Units) > 0 && len(w.Command) > 0:
 		return p, nil, refuse("keep one of the two", "the master runs either --unit or a COMMAND")
 	case w.Port == 0 || w.Port == 65535:
@@ -108,7 +124,7 @@ func (w Wish) Plan() (p Plan, own map[string]string, err error) {
 		s[keyDelay] = "600ms" // the kernel needs a lease of 3 s to remove the address of a frozen master in time
 	}
 	if slices.ContainsFunc(peers, isIPv6) {
-		s["failover.group"] = "ff02::2710"
+		s["failover.group"] = groupIPv6
 	}
 	own, err = sortSettings(w.Sets, s)
 	return Plan{Settings: s, Command: w.Command}, own, err
@@ -133,6 +149,8 @@ func checkPeers(peers []string) error {
 		case a.IsUnspecified() || a.IsMulticast() || a.IsLoopback() || id == "localhost":
 			return refuse("write the address at which the others reach it; interlok-ha demo runs on one machine",
 				"--peers: other machines cannot reach a machine at %s", peer)
+		case a.Is6() && a.IsLinkLocalUnicast() && a.Zone() == "":
+			return refuse("write a global or unique local address", "--peers: %s is valid on one link only", peer)
 		case seen[id]:
 			return refuse("name each machine once", "--peers has %s twice", peer)
 		case a.Is4() && slices.ContainsFunc(peers, isIPv6):

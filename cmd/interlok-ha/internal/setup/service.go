@@ -2,7 +2,6 @@ package setup
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"fmt"
 	"os/exec"
@@ -17,7 +16,7 @@ const Service = "interlok-ha.service"
 // ServiceProperties returns what systemd knows about the service of the package. It returns nil if the package
 // is not installed, or systemd does not run.
 func ServiceProperties(ctx context.Context) map[string]string {
-	const names = "LoadState,User,ActiveState,UnitFileState"
+	const names = "LoadState,User,ActiveState,UnitFileState,ProtectHome,PrivateTmp,WorkingDirectory"
 	out, _ := exec.CommandContext(ctx, "systemctl", "show", "-p", names, Service).Output()
 	values := map[string]string{}
 	for line := range strings.Lines(string(out)) {
@@ -30,20 +29,12 @@ func ServiceProperties(ctx context.Context) map[string]string {
 	return values
 }
 
-// ServiceUser returns the user that the service runs as, and whether systemd has the service.
-func ServiceUser(ctx context.Context) (name string, installed bool) {
-	if p := ServiceProperties(ctx); p != nil {
-		return cmp.Or(p["User"], "root"), true
-	}
-	return "interlok-ha", false // the package may be installed in an image that has not booted yet
-}
-
 // Start enables the service, and returns when its instance takes part.
 func Start(ctx context.Context) error {
 	if err := systemctl(ctx, "enable", "--now", Service); err != nil {
 		return &admin.Error{
 			Detail: "the files are written, but " + err.Error(),
-			Mend:   "interlok-ha doctor or journalctl -u interlok-ha says why; then run this again",
+			Mend:   "interlok-ha doctor or journalctl -u interlok-ha says why; correct that, and run this again",
 		}
 	}
 	return nil

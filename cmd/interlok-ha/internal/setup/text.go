@@ -77,3 +77,22 @@ func argsLine(command []string) string {
 	words := quote(command, strings.NewReplacer(`\`, `\\`, `'`, `\'`))
 	return `ARGS="-- ` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "`", "\\`", `$`, `\$`).Replace(words) + `"`
 }
+
+var (
+	argsValue = regexp.MustCompile(`^\s*ARGS="-- ((?:[^"\\]|\\.)*)"\s*$`)
+	argsWord  = regexp.MustCompile(`'((?:[^'\\]|\\[\\'])*)'( +|$)|([^ '"\\]+)( +|$)`)
+	escaped   = regexp.MustCompile("\\\\([\\\\\"`$])")
+)
+
+// parseArgsLine is the reverse of [argsLine]. It reports false for a line with other arguments or other quotes.
+func parseArgsLine(line string) (command []string, ok bool) {
+	value := argsValue.FindStringSubmatch(line)
+	if value == nil {
+		return nil, false
+	}
+	words := escaped.ReplaceAllString(value[1], "$1")
+	for _, word := range argsWord.FindAllStringSubmatch(words, -1) {
+		command = append(command, strings.NewReplacer(`\\`, `\`, `\'`, `'`).Replace(word[1]+word[3]))
+	}
+	return command, strings.TrimSpace(argsWord.ReplaceAllString(words, "")) == ""
+}

@@ -8,15 +8,21 @@ import (
 	"hash/crc32"
 	"io"
 	"regexp"
+	"strings"
 )
 
 // A token is tokenPrefix and, in base64 for URLs, the CRC-32 of a Plan's JSON followed by that JSON.
 const (
 	tokenPrefix = "ilha1-"
 	maxInput    = 1 << 20
+	maxLines    = 500 // of one token
 )
 
-var tokenPattern = regexp.MustCompile(`\bilha(\d+)-([\w-]{20,})`)
+var (
+	tokenPattern = regexp.MustCompile(`\bilha(\d+)-([\w-]{20,})`)
+	// restPattern matches a further line of a token that an editor, a mail or a terminal has wrapped.
+	restPattern = regexp.MustCompile(`^[\s>]*([\w-]+)`)
+)
 
 // Token returns the plan as one word. It is a secret.
 func (p Plan) Token() string {
@@ -25,29 +31,51 @@ func (p Plan) Token() string {
 	return tokenPrefix + base64.RawURLEncoding.EncodeToString(append(b, body...))
 }
 
-// ReadToken reads up to the first token, so the whole output of init will do. If a person types, it reads one
-// line. Its errors do not repeat the input.
-func ReadToken(r io.Reader, typed bool) (p Plan, _ error) {
-	const hint = "copy the whole token, in one line; the same init command prints it again"
+// ReadToken reads up to the end of the first token, which may be wrapped, so the whole output of init will do. If a
+// person types, prompt is called before each line, and an empty line ends the input. The errors do not repeat it.
+func ReadToken(r io.Reader, prompt func(text string)) (Plan, error) {
+	const hint = "copy the whole token; interlok-ha init, without flags, prints it again where init ran"
 	lines := bufio.NewScanner(io.LimitReader(r, maxInput))
 	lines.Buffer(nil, maxInput)
-	for lines.Scan() {
-		m := tokenPattern.FindSubmatch(lines.Bytes())
-		if m == nil && typed {
+	next := func(question string) (string, bool) {
+		if prompt != nil {
+			prompt(question)
+		}
+		more := lines.Scan()
+		line := strings.ReplaceAll(lines.Text(), "\x00", "") // PowerShell writes files in UTF-16
+		return line, more && (prompt == nil || strings.TrimSpace(line) != "")
+	}
+	var found []string
+	for question := "Token that init printed: "; found == nil; question = "Paste the token, or press Enter: " {
+		line, more := next(question)
+		if !more {
+			return Plan{}, refuse(hint, "standard input has no token, which is a word that begins with %s", tokenPrefix)
+		}
+		found = tokenPattern.FindStringSubmatch(line)
+	}
+	if found[1] != "1" {
+		return Plan{}, refuse("install the release that the first machine has", "the token comes from a later release")
+	}
+	text := found[2]
+	for range maxLines {
+		if p, whole := decode(text); whole {
+			return p, nil
+		}
+		line, _ := next("The token is not complete. Paste the rest, or press Enter: ")
+		rest := restPattern.FindStringSubmatch(line)
+		if rest == nil {
 			break
 		}
-		if m == nil {
-			continue
-		}
-		if string(m[1]) != "1" {
-			return p, refuse("install the release that the first machine has", "the token comes from a later release")
-		}
-		b, err := base64.RawURLEncoding.DecodeString(string(m[2]))
-		whole := err == nil && binary.BigEndian.Uint32(b) == crc32.ChecksumIEEE(b[4:])
-		if !whole || json.Unmarshal(b[4:], &p) != nil || p.Key == "" || p.Settings == nil {
-			return Plan{}, refuse(hint, "the token is incomplete or damaged")
-		}
-		return p, nil
+		text += rest[1]
 	}
-	return p, refuse(hint, "standard input has no token, which is a word that begins with %s", tokenPrefix)
+	return Plan{}, refuse(hint, "the token is incomplete or damaged")
+}
+
+// decode returns the plan in the text behind the prefix of a token, and whether that text is whole.
+func decode(text string) (p Plan, whole bool) {
+	b, err := base64.RawURLEncoding.DecodeString(text)
+	if err != nil || binary.BigEndian.Uint32(b) != crc32.ChecksumIEEE(b[4:]) || json.Unmarshal(b[4:], &p) != nil {
+		return Plan{}, false
+	}
+	return p, p.Key != "" && p.Settings != nil
 }

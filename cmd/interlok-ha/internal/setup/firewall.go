@@ -1,0 +1,131 @@
+package setup
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/netip"
+	"os/exec"
+	"slices"
+	"strings"
+)
+
+// Firewall says what a firewall has to admit.
+type Firewall struct {
+	Needs    string   `json:"needs"`
+	How      string   `json:"how"`
+	Commands []string `json:"commands"`
+}
+
+// filter is the firewall of this machine.
+type filter struct {
+	tool   string
+	chains []string // of nft: family, table and name of each chain that filters what arrives
+	idle   bool     // whether it was not seen to be active
+}
+
+// findFilter returns the firewall that is active, or else one that is installed. Ubuntu, for example, has ufw even
+// where nftables is in use. output returns what a command prints, or "" if it fails.
+func findFilter(ipv6 bool, ufwConf string, output func(command ...string) string) filter {
+	family, iptables := "ip", "iptables"
+	if ipv6 {
+		family, iptables = "ip6", "ip6tables"
+	}
+	if output("firewall-cmd", "--state") != "" {
+		return filter{tool: "firewall-cmd"}
+	}
+	if slices.Contains(strings.Fields(ufwConf), "ENABLED=yes") {
+		return filter{tool: "ufw"}
+	}
+	var list struct {
+		Nftables []struct {
+			Chain struct{ Family, Table, Name, Type, Hook string }
+		}
+	}
+	_ = json.Unmarshal([]byte(output("nft", "-j", "list", "chains")), &list) // without nft there are no chains
+	var f filter
+	for _, item := range list.Nftables {
+		c := item.Chain
+		filtersInput := c.Type == "filter" && c.Hook == "input"
+		ofIptables := c.Family == family && c.Name == "INPUT" // iptables could not read rules that nft has added
+		if filtersInput && !ofIptables && slices.Contains([]string{family, "inet"}, c.Family) {
+			f.tool, f.chains = "nft", append(f.chains, c.Family+" "+c.Table+" "+c.Name)
+		}
+	}
+	if rules := output(iptables, "-S", "INPUT"); rules != "" && rules != "-P INPUT ACCEPT" {
+		f.tool = iptables
+	}
+	if f.tool != "" {
+		return f
+	}
+	for _, tool := range []string{"firewall-cmd", "ufw"} {
+		if _, err := exec.LookPath(tool); err == nil {
+			return filter{tool: tool, idle: true}
+		}
+	}
+	return filter{tool: "nft", chains: []string{"inet filter input"}, idle: true}
+}
+
+func filterHere(ctx context.Context, ipv6 bool) filter {
+	ufwConf, _ := read("/etc/ufw/ufw.conf") // without the file, ufw is off
+	return findFilter(ipv6, ufwConf, func(command ...string) string {
+		out, err := exec.CommandContext(ctx, command[0], command[1:]...).Output()
+		if err != nil {
+			return ""
+		}
+		return strings.TrimSpace(string(out))
+	})
+}
+
+func firewallFor(peers []netip.Addr, port, cachePort uint16, here filter) Firewall {
+	f := Firewall{
+		Needs:    fmt.Sprintf("UDP %d and %d and TCP %[2]d from the other machines", port, cachePort),
+		Commands: []string{},
+	}
+	add := func(text string, args ...any) { f.Commands = append(f.Commands, fmt.Sprintf(text, args...)) }
+	if len(peers) == 0 {
+		return f
+	}
+	match, family := "ip", "ipv4"
+	if peers[0].Is6() {
+		match, family = "ip6", "ipv6"
+	}
+	var sources []string
+	for _, a := range peers {
+		sources = append(sources, a.WithZone("").String())
+	}
+	switch here.tool {
+	case "ufw":
+		f.How = "With ufw:"
+		for _, a := range sources {
+			add("ufw allow proto udp from %s to any port %d,%d", a, port, cachePort)
+			add("ufw allow proto tcp from %s to any port %d", a, cachePort)
+		}
+	case "firewall-cmd":
+		f.How = "With firewalld:"
+		const rule = `firewall-cmd --permanent --add-rich-rule='rule family="%s" source address="%s" ` +
+			`port port="%d" protocol="%s" accept'`
+		for _, a := range sources {
+			add(rule, family, a, port, "udp")
+			add(rule, family, a, cachePort, "udp")
+			add(rule, family, a, cachePort, "tcp")
+		}
+		add("firewall-cmd --reload")
+	case "nft":
+		f.How = "With nftables, whose file needs the same rules to outlast a reboot:"
+	default:
+		f.How = "With " + here.tool + ", whose rules have to be saved to outlast a reboot:"
+		from := strings.Join(sources, ",")
+		add("%s -I INPUT -s %s -p udp -m multiport --dports %d,%d -j ACCEPT", here.tool, from, port, cachePort)
+		add("%s -I INPUT -s %s -p tcp --dport %d -j ACCEPT", here.tool, from, cachePort)
+	}
+	for _, chain := range here.chains { // a packet has to pass each of them
+		rule := fmt.Sprintf("insert rule %s %s saddr { %s }", chain, match, strings.Join(sources, ", "))
+		add("nft %s", Quote(fmt.Sprintf("%s udp dport { %d, %d } accept", rule, port, cachePort)))
+		add("nft %s", Quote(fmt.Sprintf("%s tcp dport %d accept", rule, cachePort)))
+	}
+	if here.idle {
+		f.How = "No active one was seen on this machine. " + f.How
+	}
+	return f
+}

@@ -1,0 +1,123 @@
+package setup
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/internal/probe"
+)
+
+// expect checks that an error contains a text, or that there is none if the text is empty.
+func expect(t *testing.T, what any, err error, text string) {
+	t.Helper()
+	if (err == nil) != (text == "") || !strings.Contains(fmt.Sprint(err), text) {
+		t.Errorf("%v: %v, want %q", what, err, text)
+	}
+}
+
+func TestArgsLineCanBeReadAgain(t *testing.T) {
+	command := []string{"/bin/echo", `a 'b' "c" \d \\ \' $HOME %n ` + "`e`", "", ";", "ü"}
+	if got, ok := parseArgsLine(argsLine(command)); !ok || !slices.Equal(got, command) {
+		t.Errorf("%q, %v", got, ok)
+	}
+	for _, line := range []string{`ARGS="--set failover.name=a -- x"`, `ARGS="-- x \"a b\""`, `ARGS="-- x a'b c'"`} {
+		if got, ok := parseArgsLine(line); ok {
+			t.Errorf("%s is read as %q", line, got)
+		}
+	}
+}
+
+func TestCommandsThatTheServiceCouldNotRun(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux has the service")
+	}
+	dir := t.TempDir()
+	t.Chdir(dir)
+	t.Setenv("PATH", dir+":/usr/bin:/bin")
+	if err := os.WriteFile("orders.sh", nil, 0o700); err != nil { //nolint:gosec // it is a program
+		t.Fatal(err)
+	}
+	for command, want := range map[string]string{
+		"sh,-c,true":          "",
+		"sh -c true":          "there is no program",
+		"sh,orders.sh":        "starts in /",
+		"sh,--file=orders.sh": "starts in /",
+		"orders.sh":           "another PATH",
+	} {
+		m := &Machine{Starts: true, loaded: &config.Settings{}, service: map[string]string{"PrivateTmp": "no"}}
+		m.plan.Command = strings.Split(command, ",")
+		expect(t, command, m.checkCommand(t.Context()), want)
+	}
+	if strings.HasPrefix(dir, "/tmp/") {
+		expect(t, dir, new(Machine).checkArguments([]string{filepath.Join(dir, "orders.sh")}), "hides home")
+	}
+}
+
+func TestRunningServiceWouldIgnoreNewFiles(t *testing.T) {
+	m := &Machine{Starts: true, service: map[string]string{"ActiveState": "active"}}
+	expect(t, "no new file", m.checkStart(), "")
+	m.files = []file{{path: argsFile}}
+	expect(t, "a new command", m.checkStart(), "already runs")
+}
+
+func TestAnswersOfPeers(t *testing.T) {
+	stranger, off := answer{err: probe.ErrOtherKey}, answer{err: errors.New("no answer")}
+	for _, tt := range []struct {
+		answers []answer
+		first   bool
+		want    string
+	}{
+		{[]answer{off, off}, true, ""},
+		{[]answer{off, stranger}, true, "another key already runs"},
+		{[]answer{{name: "a"}, stranger}, false, ""},
+		{[]answer{stranger, stranger}, false, "another key than the token"},
+		{[]answer{{name: "b"}, off}, false, "already has the name b"},
+	} {
+		m := &Machine{loaded: &config.Settings{Name: "b", Election: config.Election{Quorum: 2}}}
+		expect(t, tt, m.judge(tt.answers, tt.first), tt.want)
+	}
+}
+
+func TestRulesAreForTheActiveFirewall(t *testing.T) {
+	const chains = `{"nftables": [{"metainfo": {}},
+		{"chain": {"family": "inet", "table": "fw", "name": "in", "type": "filter", "hook": "input"}},
+		{"chain": {"family": "ip6", "table": "six", "name": "in", "type": "filter", "hook": "input"}},
+		{"chain": {"family": "ip", "table": "filter", "name": "INPUT", "type": "filter", "hook": "input"}}]}`
+	for _, tt := range []struct {
+		ufw     string
+		outputs map[string]string
+		rules   int
+		first   string
+	}{
+		{"ENABLED=no\n", map[string]string{"nft": chains, "iptables": "-P INPUT ACCEPT"}, 2,
+			"nft 'insert rule inet fw in "},
+		{"", map[string]string{"iptables": "-P INPUT DROP"}, 2, "iptables -I INPUT -s 192.0.2.2 "},
+		{"", map[string]string{"nft": chains, "iptables": "-P INPUT DROP"}, 4, "iptables "},
+		{"ENABLED=yes\n", map[string]string{"iptables": "-P INPUT DROP"}, 2, "ufw "},
+		{"", map[string]string{"nft": chains, "firewall-cmd": "running"}, 4, "firewall-cmd "},
+	} {
+		here := findFilter(false, tt.ufw, func(command ...string) string { return tt.outputs[command[0]] })
+		got := firewallFor([]netip.Addr{netip.MustParseAddr("192.0.2.2")}, 2710, 2711, here).Commands
+		if len(got) != tt.rules || !strings.HasPrefix(got[0], tt.first) {
+			t.Errorf("%+v: %q", tt, got)
+		}
+	}
+}
+
+func TestNextStepsOfASecondCluster(t *testing.T) {
+	m := &Machine{File: SystemDir + "/web/" + SettingsFile, loaded: &config.Settings{Cluster: "web"}}
+	m.plan.Command = []string{"/bin/web"}
+	want := []string{`add to /etc/default/interlok-ha-web: ARGS="-- /bin/web"`,
+		"systemctl enable --now interlok-ha@web.service"}
+	if got := m.nextWithPackage(); !slices.Equal(got, want) && runtime.GOOS == "linux" {
+		t.Errorf("%q", got)
+	}
+}

@@ -1,0 +1,97 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/internal/probe"
+)
+
+// askTime limits the wait for peers, which may be off, or behind a firewall that is not open yet.
+const askTime = 1500 * time.Millisecond
+
+func secondCluster(name string) string {
+	return "a second cluster on the same machines needs init --port 2720, and --dir " + SystemDir + "/" + name
+}
+
+// checkNeighbours compares a machine that is new in the cluster with the instances that already run, here and on
+// its peers. It needs none of them to answer.
+func (m *Machine) checkNeighbours(ctx context.Context, first bool) error {
+	s := m.loaded
+	socket, err := net.Listen("tcp", fmt.Sprint(":", s.Cache.Bind.Port()))
+	if err == nil {
+		_ = socket.Close()
+	}
+	if errors.Is(err, syscall.EADDRINUSE) {
+		const taken = "another instance or program on this machine has TCP port %d"
+		if m.Starts {
+			return conflict("stop it, or give init another --port", taken, s.Cache.Bind.Port())
+		}
+		m.note(taken+"; %s", s.Cache.Bind.Port(), secondCluster(s.Cluster))
+	}
+	keyed, err := config.Load(config.Source{
+		Hostname: s.Name,
+		Root:     true,
+		Sets:     []string{"failover.key=" + keyComment.ReplaceAllString(m.plan.Key, "")},
+	})
+	if err != nil {
+		return nil //nolint:nilerr // Write reports what is wrong with the key, and names its file
+	}
+	var keys probe.Keys
+	for _, k := range keyed.Keys {
+		keys = append(keys, k)
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTime)
+	defer cancel()
+	answers := make([]answer, len(m.others))
+	var wg sync.WaitGroup
+	for i, a := range m.others {
+		wg.Go(func() {
+			report, err := probe.Ask(ctx, netip.AddrPortFrom(a, s.Network.Port), keys, probe.Query{})
+			answers[i] = answer{from: a, name: report.Name, err: err}
+		})
+	}
+	wg.Wait()
+	return m.judge(answers, first)
+}
+
+// answer is what a peer has said to a query with the key of the plan.
+type answer struct {
+	from netip.Addr
+	name string
+	err  error
+}
+
+func (m *Machine) judge(answers []answer, first bool) error {
+	var strangers []netip.Addr
+	for _, a := range answers {
+		switch {
+		case errors.Is(a.err, probe.ErrOtherKey):
+			strangers = append(strangers, a.from)
+		case a.err == nil && a.name == m.loaded.Name:
+			return conflict("give this machine another host name, or add --name",
+				"the instance on %v already has the name %s", a.from, a.name)
+		}
+	}
+	switch {
+	case len(strangers) == 0:
+	case first:
+		return conflict("init runs on one machine only: run join here, with the token that interlok-ha init "+
+			"prints there; "+secondCluster(m.loaded.Cluster), "an instance with another key already runs on %v",
+			strangers[0])
+	case len(strangers) >= m.loaded.Election.Quorum:
+		return conflict("interlok-ha init, without flags, prints today's token on a machine of the cluster",
+			"the instances on %v have another key than the token", strangers)
+	default:
+		m.note("the instance on %v has another key than the token: either init ran there too, or the key "+
+			"has changed, and interlok-ha init prints today's token there", strangers[0])
+	}
+	return nil
+}

@@ -1,0 +1,112 @@
+package setup
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"maps"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/config"
+)
+
+// stored returns the settings that the files in a folder have today: those of all machines, and those of this one.
+func stored(dir string) (shared, own map[string]string, _ error) {
+	file, err := filepath.Abs(filepath.Join(dir, SettingsFile))
+	if err != nil {
+		return nil, nil, err
+	}
+	host, _ := os.Hostname() // an error leaves host empty, and config.Load reports that it needs a name
+	s, err := config.Load(config.Source{File: file, Hostname: host, Root: true, Check: true})
+	if err != nil {
+		return nil, nil, err
+	}
+	shared, own = map[string]string{keyFile: KeyFile}, map[string]string{}
+	for _, row := range s.Show() {
+		switch {
+		case !strings.HasPrefix(row.Origin, file+":") || row.Value == "":
+		case row.Key == keyFile || row.Key == "failover.key": // the key travels apart from the settings
+		case row.Key == keyWitness:
+			shared[row.Key] = s.Election.Witness // Show hides it
+		case slices.Contains(ownKeys, row.Key), row.Key == "failover.votes":
+			own[row.Key] = row.Value
+		case row.Key == keyBind && s.Cache.Bind.Addr().IsValid() && !s.Cache.Bind.Addr().IsUnspecified():
+			own[row.Key] = row.Value
+			shared[row.Key] = row.Value[strings.LastIndex(row.Value, ":"):]
+		case row.Key == keyAddress:
+			own[row.Key], shared[row.Key] = row.Value, withoutCards(row.Value)
+		default:
+			shared[row.Key] = row.Value
+		}
+	}
+	return shared, own, nil
+}
+
+// withoutCards removes from floating addresses the interfaces that [Machine.placeAddresses] finds by itself.
+func withoutCards(addresses string) string {
+	list := split(addresses)
+	for i, item := range list {
+		prefix, card, _ := strings.Cut(item, "@")
+		p, _ := netip.ParsePrefix(prefix)
+		if found, _ := networkOf(p.Addr()); found == card {
+			list[i] = prefix
+		}
+	}
+	return strings.Join(list, ";")
+}
+
+// Again returns the plan of a machine that is set up, as its files have it today. An empty dir means SystemDir.
+func Again(dir string, command []string) (p Plan, own map[string]string, err error) {
+	p.Key, err = ExistingKey(cmp.Or(dir, SystemDir))
+	if err == nil && p.Key != "" {
+		p.Settings, own, err = stored(cmp.Or(dir, SystemDir))
+	}
+	switch {
+	case errors.Is(err, fs.ErrNotExist), err == nil && p.Settings[keyPeers] == "":
+		return p, nil, errNoWish
+	case err != nil:
+		return p, nil, err
+	case p.Settings[keyQuorum] == "" || p.Settings[keyBind] == "":
+		return p, nil, refuse("set them on all machines, or copy key and settings by hand",
+			"a token needs %s and %s, and the settings of this machine lack one", keyQuorum, keyBind)
+	case isWitness(own):
+		return p, nil, refuse("run this on a machine that can be master",
+			"this machine is a witness, so its files do not say what the master runs")
+	}
+	if p.Command = command; len(command) == 0 && dir == "" {
+		p.Command, err = storedCommand()
+	}
+	return p, own, err
+}
+
+// Complete adds to a plan what the files of this machine have beyond it, so that the token of a second init never
+// lacks what the first one was given, or what was added by hand. [Prepare] reports files that cannot be read.
+func (p *Plan) Complete(dir string) {
+	shared, _, err := stored(cmp.Or(dir, SystemDir))
+	if err != nil {
+		return
+	}
+	maps.Copy(shared, p.Settings)
+	if p.Settings = shared; len(p.Command)+len(shared[keyUnit]) == 0 && dir == "" {
+		p.Command, _ = storedCommand()
+	}
+}
+
+// storedCommand returns the command that the service of the package is started with.
+func storedCommand() ([]string, error) {
+	text, err := read(argsFile)
+	line := argsPattern.FindString(text)
+	if line == "" {
+		return nil, err
+	}
+	command, ok := parseArgsLine(line)
+	if !ok {
+		return nil, refuse(`write it as ARGS="-- COMMAND ARG...", and settings in `+SettingsFile,
+			"a token cannot carry the ARGS of %s", argsFile)
+	}
+	return command, nil
+}
