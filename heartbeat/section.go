@@ -9,6 +9,7 @@ package heartbeat
 const (
 	sectionCopy      = 1
 	sectionSeniority = 2
+	sectionService   = 3
 )
 
 // Copy says what the sender's copy of the cache proves about committed records, see PROTOCOL.md §6.9. It is zero in
@@ -88,6 +89,22 @@ func (s *Seniority) fields(w *wire) {
 	}
 }
 
+// Service has facts about the sender's service, see PROTOCOL.md §1.5. The election only carries them. They are zero in
+// the packets of earlier releases. Their section has one byte.
+type Service uint8
+
+// The following constants are the facts about a service.
+const (
+	ServiceCommand Service = 1 << iota // as master, the sender runs a command or units
+	ServiceCrashes                     // the sender is master, and its service crashes again and again
+)
+
+// Has reports whether s contains all facts of t.
+func (s Service) Has(t Service) bool { return s&t == t }
+
+// Set adds the facts t to s if cond is true.
+func (s *Service) Set(cond bool, t Service) { set(s, cond, t) }
+
 // sections encodes or decodes the sections at the end of the packet.
 func (p *Packet) sections(w *wire) {
 	if !w.reads {
@@ -98,6 +115,9 @@ func (p *Packet) sections(w *wire) {
 		if p.Seniority.Sent {
 			w.b = append(w.b, sectionSeniority, senioritySize)
 			p.Seniority.fields(w)
+		}
+		if p.Service != 0 {
+			w.b = append(w.b, sectionService, 1, byte(p.Service))
 		}
 		return
 	}
@@ -110,6 +130,8 @@ func (p *Packet) sections(w *wire) {
 			p.Copy.fields(&body)
 		case kind == sectionSeniority && length >= senioritySize:
 			p.Seniority.fields(&body)
+		case kind == sectionService && length >= 1:
+			number(&body, &p.Service)
 		}
 	}
 }

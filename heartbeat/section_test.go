@@ -51,6 +51,23 @@ func TestSenioritySection(t *testing.T) {
 	}
 }
 
+func TestServiceSection(t *testing.T) {
+	p := fullPacket()
+	head := string(p.append(nil))
+	p.Traits, p.Service = TraitSections, ServiceCommand|ServiceCrashes
+	if got := string(p.append(nil)); got != head+"\x80\x03\x01\x03" {
+		t.Errorf("the packet ends with % x", got[len(head):])
+	}
+	c := codec(t, "orders", 3, key1)
+	var got Packet
+	for tail, want := range map[string]Service{"\x80\x03\x01\x03": p.Service, "\x80\x03\x00": 0, "": 0} {
+		got.Service = ServiceCommand // left by the packet before
+		if err := c.Open(envelope(c, []byte(head+tail)), &got); err != nil || got.Service != want {
+			t.Errorf("from % x: %b, %v", tail, got.Service, err)
+		}
+	}
+}
+
 func TestSectionsOfLaterReleases(t *testing.T) {
 	const unknown = "\x63\x03\x01\x07\xff"
 	for name, c := range map[string]struct {
