@@ -18,30 +18,48 @@ func (c *Control) ready(p election.PeerView) bool {
 }
 
 // WatchReadiness reports to the election whenever this instance's readiness changes, until ctx ends. It also
-// hands mastership over to a ready peer if a disk or address fault has lasted for a lease period.
+// hands mastership over to a ready peer if a reason for that has lasted for a lease period.
 func (c *Control) WatchReadiness(ctx context.Context) error {
-	var sent heartbeat.Reasons
+	var sent election.Readiness
 	since := time.Now() // last time at which this master had no reason to hand over
-	async.Watch(ctx, max(c.cfg.Settings.Every(), 50*time.Millisecond), c.cfg.Election.View, func(v election.View) {
+	every := max(c.cfg.Settings.Every(), 50*time.Millisecond)
+	async.Watch(ctx, every, c.cfg.Election.View, func(v election.View) {
 		f := c.cfg.Facts(v)
-		unready := f.Unready()
+		now := election.Readiness{Unready: f.Unready(), Service: f.Service()}
 		if v.State == heartbeat.StateDraining { // the work has stopped on purpose, and may be given back at once
-			unready &^= heartbeat.ReasonCommand
+			now.Unready &^= heartbeat.ReasonCommand
 		}
-		if unready != sent {
-			sent = unready
-			_ = c.cfg.Election.Tell(election.Readiness{Unready: unready}) // fails only while this instance stops
+		if now != sent {
+			sent = now
+			_ = c.cfg.Election.Tell(now) // fails only while this instance stops
 		}
-		switch {
-		case !unready.Has(diagnose.HandOverReasons) || !c.mayGiveWay(f):
+		// A slave without the service stands aside like a witness. If nobody can run the service, the pause runs out.
+		if !v.State.Reigns() && len(f.AbleProviders()) > 0 {
+			pause := c.cfg.Settings.Down() + 2*every
+			_ = c.cfg.Election.Tell(
+				election.Handover{NoClaimFor: pause, Reason: diagnose.NoService, Cause: election.CauseWorkload})
+		}
+		switch handover, successors := reasonToGiveWay(f); {
+		case handover.Reason == "" || !c.mayGiveWay(f):
 			since = time.Now()
-		case time.Since(since) >= c.cfg.Settings.Down() && slices.ContainsFunc(v.Peers, c.ready):
+		case time.Since(since) >= c.cfg.Settings.Down() && slices.ContainsFunc(successors, c.ready):
 			since = time.Now()
-			why := diagnose.Explain(unready & diagnose.HandOverReasons)[0]
-			_ = c.cfg.Election.Tell(election.Handover{Reason: why.Text, Cause: election.Cause(why.Code)})
+			_ = c.cfg.Election.Tell(handover)
 		}
 	})
 	return nil
+}
+
+// reasonToGiveWay returns the hand-over that a master with these facts should begin once one of the returned peers is
+// ready. The hand-over has no reason if the master should stay.
+func reasonToGiveWay(f *diagnose.Facts) (election.Handover, []election.PeerView) {
+	if f.LacksService() {
+		return election.Handover{Reason: diagnose.NoService, Cause: election.CauseWorkload}, f.AbleProviders()
+	}
+	if list := diagnose.Explain(f.Unready() & diagnose.HandOverReasons); len(list) > 0 {
+		return election.Handover{Reason: list[0].Text, Cause: election.Cause(list[0].Code)}, f.View.Peers
+	}
+	return election.Handover{}, nil
 }
 
 // mayGiveWay reports whether this instance is a master that may hand over without an order.

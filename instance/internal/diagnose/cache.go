@@ -26,13 +26,27 @@ func masterCacheUnreachable(f *Facts, l *findings) {
 		return
 	}
 	stream := f.Cache.Following
-	indirect := stream.Reign.Instance != cache.InstanceID(f.View.Follow.Instance)
+	m := roles.Followed(f.View)
+	indirect := m.ID.IsZero() || !f.isLive(m) || stream.Reign.Instance != cache.InstanceID(m.ID)
 	l.add(indirect, admin.ProblemCacheUnreachable, "",
-		"no heartbeats of the master arrive here, although others receive them: its cache is not copied")
+		"no heartbeats of the master arrive here, although %s, so its cache is not copied: repair the network "+
+			"between the two machines, open failover.port for UDP, and without multicast name both in failover.peers",
+		f.signOfMaster())
 	l.add(!indirect && !stream.Connected, admin.ProblemCacheUnreachable, "",
 		"the master's cache at %v cannot be reached: open this port for TCP and UDP; "+
 			"failover.cache.bind sets a fixed port",
 		stream.Addr)
+}
+
+// signOfMaster says how this slave knows of a master whose heartbeats do not arrive.
+func (f *Facts) signOfMaster() string {
+	if f.Settings.Election.Witness == "" {
+		return "others receive them"
+	}
+	if slices.ContainsFunc(f.View.Peers, f.isLive) {
+		return "the witness's database or another instance shows that it lives"
+	}
+	return "the witness's database shows that it lives"
 }
 
 func cacheNotKept(f *Facts, l *findings) {

@@ -221,6 +221,12 @@ var problemCases = []struct {
 		"cache-unreachable",
 		"others receive them",
 	},
+	{"only the database knows the master", alone, func(f *Facts) {
+		f.View.Follow.Instance, f.Settings.Election.Witness = idC, "postgres://db"
+	}, "cache-unreachable", "database shows that it lives, so its cache is not copied: repair the network"},
+	{"the network to a known master is cut", nil, func(f *Facts) {
+		f.View.Peers[0].Age, f.Cache.Following.Connected = lease, false
+	}, "cache-unreachable", "repair the network"},
 	{"no stream", asMaster, func(f *Facts) { f.Cache.Followers = f.Cache.Followers[:1] }, "cache-unreachable c", ""},
 	{"a silent stream", asMaster, func(f *Facts) { f.Cache.Followers[1].Silent = lease }, "cache-unreachable c", ""},
 	{"a slave has died", asMaster, func(f *Facts) {

@@ -19,14 +19,14 @@ var reasons = [...]reason{
 	{code: "mirror", text: "it is a mirror (failover.voters)"},
 	{code: "witness", text: "it is a witness"},
 	{code: "drained", text: "it is drained"},
-	{code: "paused", text: "it pauses after a failure; its own status says which"},
+	{code: "paused", text: "it pauses, for example after a failure; its own status says why"},
 	{code: "health", text: "its health check fails"},
 	{code: "fault", text: "it is at fault; its own status says why"},
 	{code: "isolated", text: "it hears no other instance"},
 	{code: "late", text: "its process was not run in time just now"},
 	{"address", "a network interface that a floating address needs has no carrier", admin.ProblemInterface},
 	{"disk", "its state directory cannot be written", admin.ProblemDisk},
-	{"command", "its command does not run: it fails, or waits for its restart", admin.ProblemStandby},
+	{"command", "its command does not run: it fails, waits for its restart, or is missing", admin.ProblemStandby},
 	{"memory", "its machine has no memory left", admin.ProblemMemory},
 	{code: "starting", text: "its work is still starting"},
 	{code: "copying", text: "its copy of the cache is not whole"},
@@ -50,7 +50,7 @@ func (f *Facts) Unready() (r heartbeat.Reasons) {
 	r.Set(f.DiskFault != "" || f.View.Unsaved || f.TokenLate, heartbeat.ReasonDisk)
 	r.Set(f.MemoryFull, heartbeat.ReasonMemory)
 	r.Set(master && (f.Fencing || f.HealthPending), heartbeat.ReasonStarting)
-	r.Set(!master && f.StandbyFails, heartbeat.ReasonCommand)
+	r.Set(!master && f.StandbyFails || f.LacksService(), heartbeat.ReasonCommand)
 	if w := f.Work; w != nil {
 		starts := w.State == "starting" || master && w.State == "standby"
 		shouldRun := master && !starts && !f.Fencing
@@ -71,6 +71,7 @@ func (f *Facts) copying() heartbeat.Reasons {
 
 // reasonsIn returns the description of each reason in why, the most important first.
 func reasonsIn(why heartbeat.Reasons) (list []reason) {
+	why &= 1<<len(reasons) - 1 // a later release may know more reasons
 	for ; why != 0; why &^= why.First() {
 		list = append(list, reasons[why.First().Number()])
 	}
@@ -100,6 +101,8 @@ func (f *Facts) detail(r reason) string {
 		return "it pauses: " + f.View.Pause
 	case r.code == "fault" && f.View.Fault != "":
 		return f.View.Fault
+	case r.code == "command" && f.LacksService():
+		return NoService
 	case r.code == "address":
 		return "the network interface " + f.CutInterface + ", which a floating address needs, has no carrier"
 	case r.code == "starting" && f.Fencing:

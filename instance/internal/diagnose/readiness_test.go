@@ -101,3 +101,9 @@ func TestUnready(t *testing.T) {
 		}
 	}
 }
+
+func TestUnknownReasonsAreSkipped(t *testing.T) {
+	if list := Explain(heartbeat.ReasonDisk | 3<<14); len(list) != 1 {
+		t.Errorf("the reasons are %v", list)
+	}
+}

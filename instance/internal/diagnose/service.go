@@ -27,6 +27,9 @@ type Uptime struct {
 	outageSince time.Time            // when the first of these outages began; zero if the service has recovered
 	outages     int                  // 0 also while a new instance listens, however long its start has taken
 	failedOn    heartbeat.InstanceID // the master on which the last outage began
+
+	providers []string // see [Facts.providers]; the slice is never changed
+	crashes   crashes
 }
 
 // minRecovery is how long a service has to work again where it has failed, if the lease is shorter. Many programs
@@ -49,8 +52,6 @@ const repeatedOutages = 3
 // whyDown returns why the service does not work at this moment, or "" if a master runs it.
 func (f *Facts) whyDown() string {
 	switch m := roles.Followed(f.View); {
-	case f.isMaster() && f.peerWithWork() != "":
-		return whyIdle(f.Settings.Name, f.View.State, "it has no command, unit or floating address")
 	case f.isMaster():
 		return whyIdle(f.Settings.Name, f.View.State, f.OwnReason(f.Why()&unreachable))
 	case !f.follows():
@@ -109,6 +110,7 @@ func (f *Facts) NextUptime() Uptime {
 	if u.since.IsZero() {
 		u = Uptime{began: f.Now, since: f.Started, earlier: true, outageSince: f.Started}
 	}
+	u.providers, u.crashes = f.providers(), f.nextCrashes()
 	didWork := !u.master.IsZero()
 	if didWork && master != u.master { // the service did not fail on that master, so it had recovered
 		u.outageSince, u.outages = time.Time{}, 0

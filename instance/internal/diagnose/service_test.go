@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -61,27 +62,50 @@ func TestServiceDown(t *testing.T) {
 // A candidate that has nothing to run beside one that has is a problem before it becomes master, and an outage then.
 func TestCandidateWithoutWork(t *testing.T) {
 	missing := admin.Finding{Code: admin.ProblemStandby, Of: "missing"}
+	withAddress := func(f *Facts) { f.Settings.Network.Addresses = slices.Grow(f.Settings.Network.Addresses, 1)[:1] }
 	for name, tt := range map[string]struct {
 		change func(*Facts)
 		want   bool
 	}{
 		"it has nothing":        {func(*Facts) {}, true},
 		"it has a function":     {func(f *Facts) { f.Work = &admin.Workload{State: "running"} }, false},
-		"it has a health check": {func(f *Facts) { f.Settings.Health.Command = []string{"check"} }, false},
+		"it has a health check": {func(f *Facts) { f.Settings.Health.Command = []string{"check"} }, true},
+		"it has an address":     {withAddress, true},
+		"all only an address":   {func(f *Facts) { withAddress(f); f.View.Peers[0].Service = 0 }, false},
+		"an earlier release":    {func(f *Facts) { f.View.Peers[0].Service = 0 }, true},
 		"it is a witness":       {func(f *Facts) { f.View.Why = heartbeat.ReasonWitness }, false},
 		"the peer is a witness": {func(f *Facts) { f.View.Peers[0].Why = heartbeat.ReasonWitness }, false},
-		"nobody has a command":  {func(f *Facts) { f.View.Peers[0].Flags = 0 }, false},
+		"nobody has a command":  {func(f *Facts) { f.View.Peers[0].Flags, f.View.Peers[0].Service = 0, 0 }, false},
 	} {
 		for _, role := range []func(*Facts){func(*Facts) {}, asMaster} {
 			f := well()
 			role(f)
-			f.View.Peers[0].Flags = heartbeat.FlagCommand
+			f.View.Peers[0].Flags, f.View.Peers[0].Service = heartbeat.FlagCommand, heartbeat.ServiceCommand
 			tt.change(f)
 			found, down := f.find(f.Protocol.Checks.transient).has(missing), watch(f, 2*lease)
 			if found != tt.want || down != (tt.want && f.isMaster()) {
 				t.Errorf("%s, as %v: the problem is %v, and the service is %+v", name, f.View.State, found, f.service())
 			}
+			if sent := f.Unready().Has(heartbeat.ReasonCommand); sent != tt.want {
+				t.Errorf("%s, as %v: the peers receive the reasons %b", name, f.View.State, f.Unready())
+			}
 		}
+	}
+}
+
+// An instance lacks the service also after the death of the peer that had it, until that one returns without it.
+func TestProviderIsRemembered(t *testing.T) {
+	f := well()
+	asMaster(f)
+	f.View.Peers[0].Service = heartbeat.ServiceCommand
+	watch(f, 0)
+	f.View.Peers = nil
+	if !watch(f, 2*lease) || len(f.AbleProviders()) > 0 {
+		t.Errorf("without the peer the service is %+v", f.service())
+	}
+	f.View.Peers = []election.PeerView{slave(idB, "b")}
+	if watch(f, 2*lease) {
+		t.Errorf("after its return the service is %+v", f.service())
 	}
 }
 

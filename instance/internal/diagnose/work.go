@@ -4,8 +4,6 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
-	"github.com/interlok-ha/interlok-ha/election"
-	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
 )
 
@@ -37,32 +35,6 @@ func idleMaster(f *Facts, l *findings) {
 		"the service does not work yet: no health check has passed since this instance is master")
 }
 
-// peerWithWork returns the name of a candidate that has a command, a unit or a floating address, if this instance is
-// a candidate too and has nothing to run or check. As master it would then stop the service. Otherwise it returns "".
-func (f *Facts) peerWithWork() string {
-	hasOwn := f.Work != nil || len(f.Settings.Network.Addresses) > 0 || len(f.Settings.Health.Command) > 0
-	if hasOwn || f.View.Why.Has(heartbeat.ReasonWitness) {
-		return ""
-	}
-	return roles.FindPeer(f.View, func(p election.PeerView) bool {
-		return f.isLive(p) && p.Flags.Has(heartbeat.FlagCommand) && !p.Why.Has(heartbeat.ReasonWitness)
-	}).Name
-}
-
-// lacksCommand reports whether this instance has a command, and the peer has none. That peer may run a function in its
-// place, which heartbeats do not show.
-func (f *Facts) lacksCommand(p election.PeerView) bool {
-	return f.Work != nil && len(f.Work.Command) > 0 && !p.Flags.Has(heartbeat.FlagCommand)
-}
-
-func lacksWork(f *Facts, l *findings) {
-	peer := f.peerWithWork()
-	l.add(peer != "", admin.ProblemStandby, "missing",
-		"this instance may become master, but lacks the command, unit or floating address that %s has: "+
-			"give it the same, or make it a witness with failover.candidate = false",
-		peer)
-}
-
 // containerStartTimeout is how long COMMAND may take to start its containers on a new master. After that, an
 // empty cgroup is reported as a problem.
 const containerStartTimeout = time.Minute
@@ -79,6 +51,9 @@ func idleCommand(f *Facts, l *findings) {
 // notReady reports the reasons for being unready that have a problem code.
 func notReady(f *Facts, l *findings) {
 	for _, r := range reasonsIn(f.Unready()) {
+		if r.code == "command" && f.LacksService() { // lacksWork reports that
+			continue
+		}
 		l.add(r.problem != "", r.problem, r.code, "this instance cannot do the work well: %s", f.detail(r))
 	}
 }

@@ -1,0 +1,89 @@
+package diagnose
+
+import (
+	"strings"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
+)
+
+// This file finds a service that crashes again and again, but works in between for too long to count as down. The
+// master counts its restarts and sends the verdict, because a restart can fit between two heartbeats.
+
+// A crash loop consists of at least loopCrashes crashes, each within maxCrashGap of the one before.
+const (
+	loopCrashes = 3
+	maxCrashGap = 2 * time.Minute
+)
+
+// crashes describes the latest series of crashes.
+type crashes struct {
+	count   int
+	last    time.Time
+	longest time.Duration // the longest time between two of them
+
+	// The work had these values at the last observation.
+	restarts int
+	exit     *admin.Exit
+}
+
+// nextCrashes returns the series with the observation of this snapshot added.
+func (f *Facts) nextCrashes() crashes {
+	c := f.Uptime.crashes
+	if !f.isMaster() { // a series goes on under the next master, but only once the service has crashed there too
+		c.count = min(c.count, loopCrashes-1)
+		if f.masterCrashes() {
+			c.count, c.last, c.longest = loopCrashes-1, f.Now, 0
+		}
+	}
+	if f.Work == nil {
+		return c
+	}
+	if added := f.Work.Restarts - c.restarts; added > 0 && !f.endedAsPlanned(c.exit) {
+		if gap := f.Now.Sub(c.last); gap > maxCrashGap {
+			c.count, c.longest = 0, 0
+		} else {
+			c.longest = max(c.longest, gap)
+		}
+		c.count, c.last = c.count+added, f.Now
+	}
+	c.restarts, c.exit = f.Work.Restarts, f.Work.LastExit
+	return c
+}
+
+// endedAsPlanned reports whether the work has ended without an error since the given exit, and is meant to.
+func (f *Facts) endedAsPlanned(before *admin.Exit) bool {
+	exit := f.Work.LastExit
+	isClean := exit != nil && (strings.HasSuffix(exit.Result, ", code 0") || exit.Result == "returned")
+	return isClean && exit != before && f.Settings.Workload.Restart == config.RestartAlways
+}
+
+// inCrashLoop reports whether the service crashes again and again on this master. That ends when the service has
+// stayed up for much longer than between its crashes.
+func (f *Facts) inCrashLoop() bool {
+	c := f.nextCrashes()
+	calm := min(max(4*c.longest, minRecovery), maxCrashGap)
+	return f.isMaster() && c.count >= loopCrashes && f.Now.Sub(c.last) < calm
+}
+
+func (f *Facts) masterCrashes() bool {
+	m := roles.Followed(f.View)
+	return f.follows() && f.isLive(m) && m.Service.Has(heartbeat.ServiceCrashes)
+}
+
+func crashLoop(f *Facts, l *findings) {
+	if f.inCrashLoop() || f.masterCrashes() {
+		l.add(true, admin.ProblemFlapping, "service",
+			"the service crashes and is restarted again and again: read its log on the master %s", f.master().Name)
+	}
+}
+
+// Service returns what this instance's heartbeats say about its service.
+func (f *Facts) Service() (s heartbeat.Service) {
+	s.Set(f.hasCommand(), heartbeat.ServiceCommand)
+	s.Set(f.inCrashLoop(), heartbeat.ServiceCrashes)
+	return s
+}
