@@ -88,9 +88,9 @@ var problemTable = []ProblemEntry{
 	},
 	{
 		Code: ProblemFlapping,
-		Meaning: "Four terms ended by a failure within ten minutes. " +
-			"It ends once no other has followed for as long as these took.",
-		Remedy: "Remove the cause that `interlok-ha history` names.",
+		Meaning: "Four terms ended by a failure within ten minutes, or the service crashed three times with at most " +
+			"two minutes in between. It ends once the failures have stopped for longer than they took to recur.",
+		Remedy: "Remove the cause that `interlok-ha history` or the service's log names.",
 	},
 	{
 		Code:    ProblemNoMaster,
@@ -152,8 +152,8 @@ var problemTable = []ProblemEntry{
 	},
 	{
 		Code:    ProblemCacheUnreachable,
-		Meaning: "Heartbeats of an instance arrive, but its cache's port is closed, so nothing is replicated.",
-		Remedy:  "Open the port for TCP and UDP; `failover.cache.bind` sets a fixed one.",
+		Meaning: "Nothing is replicated: the port of a cache is closed, or the network to the master is cut.",
+		Remedy:  "Repair the network, or open the port for TCP and UDP; `failover.cache.bind` sets a fixed one.",
 	},
 	{
 		Code: ProblemCommit,
@@ -198,8 +198,9 @@ var problemTable = []ProblemEntry{
 	{
 		Code: ProblemStandby,
 		Meaning: "The service does not work on the master: it fails, has passed no health check, " +
-			"has not called `interlok-ha wait`, or nothing runs in its `failover.workload.cgroup` after a minute.",
-		Remedy: "Read the service's log on the master.",
+			"has not called `interlok-ha wait`, or nothing runs in its `failover.workload.cgroup` after a minute. " +
+			"Or this instance lacks the command of the others.",
+		Remedy: "Read the service's log on the master, or add the missing command.",
 		Manual: "services.md#a-compose-project",
 	},
 	{

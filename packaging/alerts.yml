@@ -39,8 +39,8 @@ groups:
             The service has not worked for one and a half leases, whatever the cause, maintenance included.
             The first line of `interlok-ha status` says why.
             {{- else if eq $labels.code "flapping" -}}
-            Four terms ended by a failure within ten minutes. It ends once no other has followed for as long as these took.
-            Remove the cause that `interlok-ha history` names.
+            Four terms ended by a failure within ten minutes, or the service crashed three times with at most two minutes in between. It ends once the failures have stopped for longer than they took to recur.
+            Remove the cause that `interlok-ha history` or the service's log names.
             {{- else if eq $labels.code "no-master" -}}
             No master is known, or no instance may become master.
             Start or resume an instance that may become master.
@@ -72,8 +72,8 @@ groups:
             An instance of this cluster has another key, or none.
             Give all instances the same key. Do not use `promote --force`: the others live.
             {{- else if eq $labels.code "cache-unreachable" -}}
-            Heartbeats of an instance arrive, but its cache's port is closed, so nothing is replicated.
-            Open the port for TCP and UDP; `failover.cache.bind` sets a fixed one.
+            Nothing is replicated: the port of a cache is closed, or the network to the master is cut.
+            Repair the network, or open the port for TCP and UDP; `failover.cache.bind` sets a fixed one.
             {{- else if eq $labels.code "commit" -}}
             Nothing is committed, or less safely than the settings say, or a stale copy waits for the machine that has the committed entries.
             Start or repair the voters that keep a copy. `promote --force` gives up what only they have.
@@ -96,8 +96,8 @@ groups:
             An instance has another `failover.quorum`.
             Set the same value on all instances.
             {{- else if eq $labels.code "standby" -}}
-            The service does not work on the master: it fails, has passed no health check, has not called `interlok-ha wait`, or nothing runs in its `failover.workload.cgroup` after a minute.
-            Read the service's log on the master.
+            The service does not work on the master: it fails, has passed no health check, has not called `interlok-ha wait`, or nothing runs in its `failover.workload.cgroup` after a minute. Or this instance lacks the command of the others.
+            Read the service's log on the master, or add the missing command.
             {{- else if eq $labels.code "disk" -}}
             The state directory cannot be written, the copy of the cache is not kept on disk, or a file with entries was set aside.
             Repair a disk that is full, read-only or too slow. Import a file that was set aside, and remove it.
