@@ -82,7 +82,6 @@ func (n *Node) survey(caches cache.Status) diagnose.Survey {
 	s := diagnose.Survey{
 		Heard:           n.listen.Heard(),
 		Unresolved:      n.broadcast.Unresolved(),
-		SilentPeers:     n.silentPeers(),
 		NoCarrier:       n.links != nil && !n.links.Carrier(),
 		WitnessErr:      n.witness.err(),
 		Terms:           n.history.View().Terms,
@@ -92,6 +91,7 @@ func (n *Node) survey(caches cache.Status) diagnose.Survey {
 		Workflows:       n.runs.Problems(),
 		CertificateEnds: n.admin.CertificateEnds(),
 	}
+	s.SilentPeers, s.Unlisted = n.silentPeers()
 	if n.command != nil {
 		s.WaitNotCalled, s.EmptyCgroup = n.command.Idle()
 	}

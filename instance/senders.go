@@ -1,64 +1,145 @@
 package instance
 
 import (
+	"context"
 	"maps"
 	"net"
 	"net/netip"
 	"slices"
 	"sync"
+	"time"
 
+	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/probe"
 )
 
-// maxSenders limits the source addresses that are remembered. It is far more than any cluster has.
+// maxSenders limits the senders that are remembered. It is far more than any cluster has.
 const maxSenders = 1024
 
-// senders is the set of addresses from which valid packets have arrived. It is safe for concurrent use.
-type senders struct {
-	mu   sync.Mutex // guards seen
-	seen map[netip.Addr]bool
+// probeSilentEvery is the least time between two probes of the silent hosts.
+const probeSilentEvery = 15 * time.Second
+
+// sender is an instance and one of its addresses.
+type sender struct {
+	id   heartbeat.InstanceID
+	addr netip.Addr
 }
 
-func (s *senders) add(a netip.Addr) {
+// senders is the set of senders from which valid packets have arrived. It is safe for concurrent use.
+type senders struct {
+	mu   sync.Mutex // guards seen
+	seen map[sender]bool
+
+	probed time.Time // when the silent hosts were last probed; only Node.silentPeers uses it
+}
+
+func plainAddr(a netip.Addr) netip.Addr { return a.Unmap().WithZone("") }
+
+func (s *senders) add(id heartbeat.InstanceID, a netip.Addr) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.seen == nil || len(s.seen) >= maxSenders { // after a flood the next heartbeats fill the set again
-		s.seen = map[netip.Addr]bool{}
+		s.seen = map[sender]bool{}
 	}
-	s.seen[a.Unmap().WithZone("")] = true
+	s.seen[sender{id, plainAddr(a)}] = true
+}
+
+// from returns the instances that have sent from one of the addresses.
+func (s *senders) from(addrs []netip.Addr) (ids []heartbeat.InstanceID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for seen := range s.seen {
+		if slices.ContainsFunc(addrs, func(a netip.Addr) bool { return plainAddr(a) == seen.addr }) {
+			ids = append(ids, seen.id)
+		}
+	}
+	return ids
 }
 
 // silent returns those of the hosts that have addresses, but have sent nothing from any of them. Loopback addresses
 // are exempt, because many systems resolve their own host name to one.
-func (s *senders) silent(hosts map[string][]netip.Addr) []string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	hasSent := func(a netip.Addr) bool { return a.IsLoopback() || s.seen[a.WithZone("")] }
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(hosts)), func(host string) bool {
-		return len(hosts[host]) == 0 || slices.ContainsFunc(hosts[host], hasSent)
+// It also returns the addresses of the peers that receive this instance's heartbeats, and send from no listed address.
+func (s *senders) silent(hosts map[string][]netip.Addr, peers []election.PeerView) (silent, unlisted []string) {
+	var listed []heartbeat.InstanceID
+	for _, host := range slices.Sorted(maps.Keys(hosts)) {
+		addrs := hosts[host]
+		ids := s.from(addrs)
+		listed = append(listed, ids...)
+		if len(addrs) > 0 && len(ids) == 0 && !slices.ContainsFunc(addrs, netip.Addr.IsLoopback) {
+			silent = append(silent, host)
+		}
+	}
+	for _, p := range peers {
+		if p.Confirmed && !slices.Contains(listed, p.ID) {
+			unlisted = append(unlisted, plainAddr(p.Addr.Addr()).String())
+		}
+	}
+	slices.Sort(unlisted)
+	return silent, slices.Compact(unlisted)
+}
+
+// excuse records the silent hosts that are second addresses of the unlisted peers. Such an address answers a probe, or
+// refuses it if the peer listens only at its first one. In that case the entry is useless, which is harmless only if
+// multicast works. Nobody is excused if more hosts react than there are such peers, because one of them is no peer.
+func (s *senders) excuse(outcomes map[netip.Addr]probe.Outcome, unlisted int, multicast bool) {
+	maps.DeleteFunc(outcomes, func(_ netip.Addr, o probe.Outcome) bool {
+		return o == probe.Silent || o == probe.Refused && !multicast
 	})
+	if len(outcomes) > unlisted {
+		return
+	}
+	for a := range outcomes {
+		s.add(heartbeat.InstanceID{}, a)
+	}
 }
 
 // screenPacket is called for each valid packet of another instance, duplicates included. It records the sender,
 // and reports whether Config.Drop discards the packet.
 func (n *Node) screenPacket(from netip.AddrPort, p *heartbeat.Packet) (drop bool) {
-	n.senders.add(from.Addr())
+	n.senders.add(p.Instance, from.Addr())
 	return n.o.Drop != nil && n.o.Drop(from, p)
 }
 
-// silentPeers returns the hosts in failover.peers from which no heartbeat has arrived since the start.
-func (n *Node) silentPeers() []string {
+// silentPeers returns the hosts in failover.peers from which no heartbeat has arrived since the start, and the
+// addresses of peers that may be these hosts. Only one goroutine may call it.
+func (n *Node) silentPeers() (silent, unlisted []string) {
 	hosts := n.broadcast.Configured()
-	if len(n.senders.silent(hosts)) == 0 {
-		return nil
+	if silent, _ = n.senders.silent(hosts, nil); len(silent) == 0 {
+		return nil, nil
 	}
 	// The list may contain this instance, whose own packets are dropped.
-	n.senders.add(n.cache.Advertised().Addr())
+	n.senders.add(n.id, n.cache.Advertised().Addr())
 	own, _ := net.InterfaceAddrs() // after an error the next call tries again
 	for _, a := range own {
 		if prefix, err := netip.ParsePrefix(a.String()); err == nil {
-			n.senders.add(prefix.Addr())
+			n.senders.add(n.id, prefix.Addr())
 		}
 	}
-	return n.senders.silent(hosts)
+	silent, unlisted = n.senders.silent(hosts, n.view().Peers)
+	if len(silent) > 0 && len(unlisted) > 0 && time.Since(n.senders.probed) >= probeSilentEvery {
+		n.senders.probed = time.Now()
+		targets := slices.DeleteFunc(n.broadcast.Targets(), func(to netip.AddrPort) bool {
+			return !slices.ContainsFunc(silent, func(host string) bool { return hosts[host][0] == to.Addr() })
+		})
+		go n.probeSilent(targets, len(unlisted))
+	}
+	return silent, unlisted
+}
+
+// probeSilent finds out which of the silent hosts belong to unlisted peers. It returns within a few seconds.
+func (n *Node) probeSilent(targets []netip.AddrPort, unlisted int) {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+	defer cancel()
+	results := make([]probe.Outcome, len(targets))
+	var wg sync.WaitGroup
+	for i, to := range targets {
+		wg.Go(func() { results[i] = probe.Reach(ctx, to, netip.AddrPort{}).Heartbeat })
+	}
+	wg.Wait()
+	outcomes := map[netip.Addr]probe.Outcome{}
+	for i, to := range targets {
+		outcomes[to.Addr()] = results[i]
+	}
+	n.senders.excuse(outcomes, unlisted, n.listen.Heard().Group < n.s.Down())
 }

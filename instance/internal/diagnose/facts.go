@@ -76,6 +76,7 @@ type Survey struct {
 	Heard       listen.Heard
 	Unresolved  []string // names in failover.peers for which no address was found
 	SilentPeers []string // hosts in failover.peers from which no heartbeat has arrived since the start
+	Unlisted    []string // addresses of live peers that are not in failover.peers, if some host there is silent
 	NoCarrier   bool     // whether no interface of the heartbeats has a carrier
 	WitnessErr  error    // why the witness has no vote
 

@@ -37,12 +37,16 @@ func unresolved(f *Facts, l *findings) {
 }
 
 func silentPeers(f *Facts, l *findings) {
+	hint := ""
+	if len(f.Unlisted) > 0 {
+		hint = "; heartbeats arrive from " + strings.Join(f.Unlisted, ", ") + ", which the list lacks"
+	}
 	for _, host := range f.SilentPeers {
 		l.add(true, admin.ProblemPeerSilent, host,
 			"no heartbeat has arrived from %s in failover.peers since this instance started: start the instance "+
 				"there, open the firewall, correct the entry to the address from which that instance sends, or "+
-				"remove it if that will not return; if it is this machine behind NAT, set failover.cache.advertise",
-			host)
+				"remove it if that will not return; if it is this machine behind NAT, set failover.cache.advertise%s",
+			host, hint)
 	}
 }
 
