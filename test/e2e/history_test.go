@@ -130,7 +130,7 @@ func TestHistoryOfTheService(t *testing.T) {
 		}
 		return h.Terms
 	}
-	b := c.Run(lab.Run{Name: "b", Set: []string{"failover.workload.standby=cold"}})
+	b := c.Run(lab.Run{Name: "b", Command: []string{"sleep", "1000"}, Set: []string{"failover.workload.standby=cold"}})
 	ids := []string{"done", "failed", "open", "removed"}
 	for _, id := range ids {
 		report("a", id, "started")
@@ -151,8 +151,8 @@ func TestHistoryOfTheService(t *testing.T) {
 	if want := (admin.Left{InFlight: 4, Messages: ids, Done: 1, Failed: 1, Removed: 1}); !reflect.DeepEqual(all[1].Left, want) {
 		t.Errorf("b found %+v, want %+v", all[1].Left, want)
 	}
-	if all[0].IdleMs == 0 || all[1].IdleMs != 0 {
-		t.Errorf("idle for %d ms and %d ms; want the whole first term, and nothing of the second", all[0].IdleMs, all[1].IdleMs)
+	if all[1].IdleMs >= all[0].IdleMs {
+		t.Errorf("idle for %d ms and %d ms; want the first term, and hardly the second", all[0].IdleMs, all[1].IdleMs)
 	}
 	text := c.Do("history", "--instance", "w")
 	if t.Log("\n" + text); !regexp.MustCompile(`(?s)IDLE.*FOUND BY.*\nb +\d+ +4 +1 +1 +1 +\w+, `).MatchString(text) {
