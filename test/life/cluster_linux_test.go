@@ -32,7 +32,7 @@ type life struct {
 	story    *os.File
 	lease    time.Duration
 	network  network
-	journal  journal
+	journal  *journal
 	hosts    []*host // those that belong to the cluster now, without the database
 	made     []*host // all that ever existed
 	database *host
@@ -106,9 +106,12 @@ func (l *life) setUp() {
 	if l.has("address") {
 		l.settings["address"] = floating + "/24@eth0"
 	}
+	if l.has("python") {
+		l.installPython()
+	}
 	if l.has("database") {
 		l.database = l.newHost()
-		l.database.boot(&l.network, &l.journal)
+		l.database.boot(&l.network, l.journal)
 		enter := fmt.Sprintf("--net=/proc/%d/ns/net", l.database.first.Process.Pid)
 		l.settings["witness"] = witnesstest.Postgres(l.t, l.database.ip(), "nsenter", enter).URL
 	}
@@ -116,6 +119,14 @@ func (l *life) setUp() {
 		h := l.newHost()
 		h.witness, h.wanted = i >= s.candidates, true
 		l.hosts = append(l.hosts, h)
+	}
+	if l.has("peers") && !l.has("readme") { // as init writes them: all machines, this one too
+		var peers []string
+		for _, h := range l.hosts {
+			peers = append(peers, h.ip())
+		}
+		l.settings["peers"], l.settings["cache.bind"] = strings.Join(peers, ";"), ":2711"
+		l.network.add(&rule{multicast: true, loss: 100})
 	}
 	l.planned = true
 	l.awaitWhole()
@@ -138,7 +149,7 @@ func (l *life) newHost() *host {
 	check(os.Mkdir(h.dir+"/etc", 0o755))
 	if h.keys = l.keys; l.has("unit") && (l.database != nil || !l.has("database")) {
 		h.machine = machine.New(l.t, 1).Machines[0]
-		h.installUnits()
+		h.installUnits(l.workflowsSetting())
 	}
 	l.made = append(l.made, h)
 	return h
@@ -161,7 +172,7 @@ func (l *life) preferred(h *host) bool { return l.has("failback") && h == l.host
 func (l *life) launch(h *host) {
 	l.note("%s starts on host %d", h.name, h.port)
 	if h.thread == nil {
-		if h.boot(&l.network, &l.journal); l.has("readme") {
+		if h.boot(&l.network, l.journal); l.has("readme") {
 			h.start(exec.Command(self, clientVerb, h.ip()))
 		}
 	}

@@ -10,9 +10,11 @@
 //	one     With a quorum two services never work at once, and tokens grow. A host on which both the instance and
 //	        its keeper are frozen is exempt, and so is a function of package ha whose process has stalled.
 //	kept    Nothing acknowledged is lost, and the history of a register is linearizable. Where the manual allows a
-//	        loss with a warning, there is a warning.
+//	        loss with a warning, there is a warning. Each run of a workflow that was started ends, no completed
+//	        step runs again, and each due time of a schedule has one run.
 //	back    While a majority and a candidate live, the service works again within ten leases.
-//	calm    A procedure restarts the service only when it stops the master, and a slave's fault never does.
+//	calm    A procedure restarts the service only when it stops the master, and a slave's fault never does. A
+//	        planned hand-over repeats no step of a workflow.
 //	honest  No status is green once the service has been down or has run twice for three leases, of which the first
 //	        is needed to notice it. Every status is green once all is well.
 //
@@ -24,7 +26,8 @@
 // in a power cut; test/porcupine/commit has disks that do. The test needs root, nftables and PostgreSQL.
 //
 // The service is a command, a unit of systemd, a function of package ha, or the README's Go program. That program
-// writes no journal, so a client reports for it, and one is not checked there.
+// writes no journal, so a client reports for it, and one is not checked there. The others can run workflows in Go, and
+// a command can run them in Python.
 //
 // Start with plan_linux_test.go for the text of a life, and with the tables of procedures and of faults.
 package life

@@ -286,7 +286,7 @@ func (l *life) cardDown(h *host) func() {
 
 // readdress gives a host another address, for good.
 func (l *life) readdress(h *host) func() {
-	if l.has("readme") { // its arguments have the addresses
+	if l.has("peers") { // the list has the addresses
 		return nil
 	}
 	h.shell("ip addr del %s/24 dev eth0", h.ip())

@@ -24,9 +24,19 @@ type journal struct {
 
 	mu        sync.Mutex // guards the fields below
 	runs      []*run
-	kept      map[string]time.Duration // when each put and each fenced message was acknowledged
+	kept      map[string]time.Duration // when each put, fenced message and run was acknowledged
 	register  register
 	forgotten string // describes a message that was published, and of which a master did not know that
+	progress  progress
+}
+
+func newJournal() *journal {
+	return &journal{
+		fences:   make(chan fenceRequest, 64),
+		kept:     map[string]time.Duration{},
+		register: register{},
+		progress: newProgress(),
+	}
 }
 
 // run is one process of the service, or one call of its function.
@@ -66,9 +76,10 @@ func (j *journal) accept(h *host, l net.Listener) {
 	}
 }
 
+func parseTime(word string) time.Duration { return time.Duration(must(strconv.ParseInt(word, 10, 64))) }
+
 func (j *journal) record(r *run, words []string) {
-	parse := func(word string) time.Duration { return time.Duration(must(strconv.ParseInt(word, 10, 64))) }
-	at := parse(words[0])
+	at := parseTime(words[0])
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	switch words[1] {
@@ -91,7 +102,9 @@ func (j *journal) record(r *run, words []string) {
 	case "written":
 		j.register.of(words[2]).add(0, at)
 	case "read":
-		j.register.of(words[2]).add(parse(words[3]), at)
+		j.register.of(words[2]).add(parseTime(words[3]), at)
+	default:
+		j.recordWorkflow(at, words)
 	}
 	if at-r.to > longStall {
 		r.lastLongPause = at
@@ -123,13 +136,14 @@ func (j *journal) audit(has map[string]bool, at time.Duration) (loss string) {
 		return true
 	})
 	if loss != "" {
-		loss = fmt.Sprintf("%d of %d puts and fenced messages are lost, such as %s", all-len(j.kept), all, loss)
+		loss = fmt.Sprintf("%d of %d puts, fenced messages and runs are lost, such as %s", all-len(j.kept), all, loss)
 	}
 	if j.async {
 		clear(j.register)
 	}
-	if loss = cmp.Or(loss, j.forgotten, j.register.violation()); loss != "" {
+	if loss = cmp.Or(loss, j.forgotten, j.register.violation(), j.progress.wrong); loss != "" {
 		clear(j.register)
+		j.progress = newProgress()
 	}
 	j.forgotten = ""
 	return loss
@@ -189,7 +203,7 @@ func TestAuditJudgesJournals(t *testing.T) {
 		"1 writing a; 2 written a; 3 writing b; 5 read b 4; 7 read a 6":  "not linearizable",
 		"2 read a 1; 3 writing a":                                        "before it was written",
 	} {
-		j := &journal{kept: map[string]time.Duration{}, register: register{}}
+		j := newJournal()
 		for line := range strings.SplitSeq(lines, ";") {
 			j.record(&run{}, strings.Fields(line))
 		}

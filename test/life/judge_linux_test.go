@@ -263,16 +263,21 @@ func (l *life) judgeStep(began time.Duration) {
 		l.fail("calm", "the service was started %d times, and the manual allows %d", starts, l.allowed)
 	}
 	l.judgeKept(stalled)
+	graceful := l.hits == 0 && slices.Contains([]string{"switchover", "drain", "restart"}, l.procedure)
+	if key := l.journal.takeRepeated(); key != "" && graceful && !stalled {
+		l.fail("calm", "the step %s ran twice, though a planned hand-over waits for it", key)
+	}
 	l.await("honest", func() string {
 		h := l.hosts[l.rng.IntN(len(l.hosts))]
 		return unless(l.run(h, "status", "--exit-code") || h.flaps, "status --exit-code fails on %s", h.name)
 	})
 }
 
-// judgeKept checks that the master has all that was acknowledged.
+// judgeKept checks that the master has all that was acknowledged, and that the runs of workflows end.
 func (l *life) judgeKept(stalled bool) {
 	var export bytes.Buffer
 	var at time.Duration
+	has, began := map[string]bool{}, boottime.Now()
 	l.await("kept", func() string {
 		m := l.master()
 		if m == nil {
@@ -283,14 +288,17 @@ func (l *life) judgeKept(stalled bool) {
 		err := m.api().CacheExport(context.Background(), admin.DefaultCache, &export)
 		epoch := m.status.Instance.Epoch
 		l.ask(m)
-		return unless(err == nil && l.master() == m && m.status.Instance.Epoch == epoch, "no export succeeds: %v", err)
+		if err != nil || l.master() != m || m.status.Instance.Epoch != epoch {
+			return fmt.Sprint("no export succeeds: ", err)
+		}
+		clear(has)
+		for text := range bytes.Lines(export.Bytes()) {
+			var line admin.CacheLine
+			check(json.Unmarshal(text, &line))
+			has[line.Key] = true
+		}
+		return unless(!l.has("workflows"), "%s", l.journal.unfinished(has, began))
 	})
-	has := map[string]bool{}
-	for text := range bytes.Lines(export.Bytes()) {
-		var line admin.CacheLine
-		check(json.Unmarshal(text, &line))
-		has[line.Key] = true
-	}
 	switch loss := l.journal.audit(has, at); {
 	case loss == "" || l.discards || l.has("volatile"):
 	case l.has("no-quorum") && stalled:

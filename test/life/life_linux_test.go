@@ -35,7 +35,8 @@ var fixed = []string{
 	"three disk health: cut-off; rekey; kill-instance; deaf/1; new-address",
 	"witness async: power-cut; upgrade/1; reject",
 	"no-quorum async busy: kill-instance; power-cut; kill-both; freeze-instance",
-	"database library: mute; replace; blackout",
+	"database library workflows: mute; replace; blackout",
+	"three disk peers python: kill-instance; switchover",
 }
 
 func TestMain(m *testing.M) {
@@ -133,7 +134,7 @@ func play(t *testing.T, p plan, program string) (played plan, v *violation) {
 	l := &life{plan: p, t: t, program: program, dir: must(os.MkdirTemp("", "ilha-life-"))}
 	l.story = must(os.Create(l.dir + "/story.log"))
 	l.network.ports = map[int]*os.File{}
-	l.journal = journal{fences: make(chan fenceRequest, 64), kept: map[string]time.Duration{}, register: register{}}
+	l.journal = newJournal()
 	defer func() {
 		if cause := recover(); cause != nil {
 			v, _ = cause.(*violation)

@@ -86,6 +86,16 @@ var guards = []mutant{
 		"if err == nil && !there {", "if err == nil && !there && false {",
 		"no-quorum: new-address", "honest",
 	},
+	{
+		"a successor forgets the results of steps", "instance/internal/runs/attempt.go",
+		"task.Steps[e.Step] = flowapi.Outcome{State: flowapi.Done, Result: e.Value}", "",
+		"three python: kill-instance", "kept",
+	},
+	{
+		"a successor leaves out the due times that it has missed", "instance/internal/runs/schedule.go",
+		"s.next = t.firstDue(q, now)", "s.next = s.times.Next(now)",
+		"three workflows: power-cut", "kept",
+	},
 }
 
 // TestMutants shows that the checks can fail: without each guard a life must be red, and for the reason that is meant.

@@ -28,17 +28,20 @@ var options = map[string]struct {
 	chance   int
 	excludes string
 }{
-	"unit":     {5, "address fence library readme"}, // a unit of systemd
-	"library":  {20, "readme"},                      // a function in a program with package ha
-	"readme":   {10, "address database five no-quorum"},
-	"disk":     {50, "no-quorum"},
-	"async":    {50, "disk library"},
-	"health":   {40, "library"},
-	"failback": {20, ""},
-	"fence":    {20, "no-quorum"},
-	"address":  {15, ""},
-	"busy":     {0, "unit library"}, // the service sends hundreds of messages a second, and the cache is small
-	"volatile": {0, ""},             // the cache is not kept on disk
+	"unit":      {5, "address fence library readme"}, // a unit of systemd
+	"library":   {20, "readme"},                      // a function in a program with package ha
+	"readme":    {10, "address database five no-quorum"},
+	"disk":      {50, "no-quorum"},
+	"async":     {50, "disk library"},
+	"health":    {40, "library"},
+	"failback":  {20, ""},
+	"fence":     {20, "no-quorum"},
+	"address":   {15, ""},
+	"peers":     {30, ""},                         // the machines are listed, and the switch drops multicast
+	"workflows": {40, "readme busy"},              // the service runs workflows in Go too
+	"python":    {25, "readme busy library unit"}, // it runs them in Python
+	"busy":      {0, "unit library"},              // hundreds of messages a second, and a small cache
+	"volatile":  {0, ""},                          // the cache is not kept on disk
 }
 
 // plan is a life as text: a set-up, and steps. A step has a procedure, up to three faults, or both:
@@ -88,8 +91,11 @@ func split(action string) (name string, number int) {
 
 func names[T any](m map[string]T) []string { return slices.Sorted(maps.Keys(m)) }
 
+// impliedBy names the option that includes another one.
+var impliedBy = map[string]string{"library": "readme", "peers": "readme", "workflows": "python"}
+
 func (p plan) has(word string) bool {
-	return slices.Contains(p[0], word) || word == "library" && p.has("readme")
+	return slices.Contains(p[0], word) || slices.Contains(p[0], impliedBy[word])
 }
 
 func (p plan) hasAny(words string) bool { return slices.ContainsFunc(strings.Fields(words), p.has) }

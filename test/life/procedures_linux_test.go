@@ -27,9 +27,9 @@ func (p procedure) fits(s plan) bool {
 	return (p.needs == "" || s.has(p.needs)) && !s.hasAny(p.excludes)
 }
 
-// A person waits between two machines as the manual says. An orchestrator waits only for /readyz. The README's program
-// has the addresses of its peers as arguments, so its machines stay; a host with systemd boots slowly, and its disk
-// cannot be copied.
+// A person waits between two machines as the manual says. An orchestrator waits only for /readyz. With a list of
+// peers, which the README's program has too, the machines stay. A host with systemd boots slowly, and its disk cannot
+// be copied. Earlier releases run no workflows.
 var procedures = map[string]procedure{
 	"switchover":         {do: (*life).switchover},
 	"drain":              {do: (*life).drain},
@@ -40,24 +40,24 @@ var procedures = map[string]procedure{
 	"containers":         {do: rolling((*life).orchestrator, (*life).recreate), excludes: "readme unit"},
 	"containers-booted":  {do: allAtOnce((*life).recreateAfterBoot), excludes: "readme unit"},
 	"stop-all":           {do: allAtOnce((*life).reboot)},
-	"upgrade":            {do: (*life).upgrade, excludes: "library unit"},
+	"upgrade":            {do: (*life).upgrade, excludes: "library unit workflows"},
 	"rekey":              {do: (*life).rekey, excludes: "library"},
-	"change-quorum":      {do: (*life).changeQuorum, needs: "three", excludes: "readme unit"},
+	"change-quorum":      {do: (*life).changeQuorum, needs: "three", excludes: "peers unit"},
 	"maintenance":        {do: (*life).maintain},
 	"maintenance-sick":   {do: (*life).maintainSick, needs: "health"},
-	"replace":            {do: (*life).startFirst, excludes: "readme"},
-	"replace-all":        {do: replaceAll((*life).person), excludes: "readme unit"},
-	"replace-all-readyz": {do: replaceAll((*life).orchestrator), excludes: "readme unit"},
-	"replace-at-once":    {do: (*life).replaceAtOnce, excludes: "readme unit"},
-	"replace-stop-first": {do: (*life).stopFirst, excludes: "readme"},
-	"replace-dead":       {do: replaceDead(false), excludes: "readme"},
+	"replace":            {do: (*life).startFirst, excludes: "peers"},
+	"replace-all":        {do: replaceAll((*life).person), excludes: "peers unit"},
+	"replace-all-readyz": {do: replaceAll((*life).orchestrator), excludes: "peers unit"},
+	"replace-at-once":    {do: (*life).replaceAtOnce, excludes: "peers unit"},
+	"replace-stop-first": {do: (*life).stopFirst, excludes: "peers"},
+	"replace-dead":       {do: replaceDead(false), excludes: "peers"},
 	"replace-same-name":  {do: replaceDead(true)},
-	"clone":              {do: (*life).clone, excludes: "readme unit"},
-	"clone-same-name":    {do: (*life).cloneWithName, excludes: "readme unit"},
+	"clone":              {do: (*life).clone, excludes: "peers unit"},
+	"clone-same-name":    {do: (*life).cloneWithName, excludes: "peers unit"},
 	"snapshot":           {do: (*life).revert, excludes: "unit"},
 	"restore":            {do: (*life).restore, excludes: "readme unit"},
 	"soak":               {do: (*life).soak, needs: "busy"},
-	"lose-quorum":        {do: (*life).loseQuorum, needs: "three", excludes: "readme"},
+	"lose-quorum":        {do: (*life).loseQuorum, needs: "three", excludes: "peers"},
 }
 
 // move is called before each move of the operator. A fault of the step may begin there.

@@ -21,6 +21,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/ha"
 	hainstance "github.com/interlok-ha/interlok-ha/instance"
 	"github.com/interlok-ha/interlok-ha/internal/boottime"
+	"github.com/interlok-ha/interlok-ha/mirror"
 	_ "github.com/interlok-ha/interlok-ha/witness/postgres"
 )
 
@@ -44,7 +45,11 @@ var programs = map[string]func(ctx context.Context){
 			_ = os.Setenv(name, strings.Trim(value, `"'`))
 		}
 		api := admin.NewClient(os.Getenv("INTERLOK_HA_SOCKET"))
-		w := worker{api: api, linger: rand.N(600 * time.Millisecond)}
+		flows := defineWorkflows()
+		var serving sync.WaitGroup
+		defer serving.Wait()
+		serving.Go(func() { flows.serve(ctx) })
+		w := worker{api: api, order: flows.start, linger: rand.N(600 * time.Millisecond)}
 		w.put = func(ctx context.Context, key string, value []byte) error {
 			return api.CachePut(ctx, admin.DefaultCache, key, value, false, writeTimeout)
 		}
@@ -54,11 +59,13 @@ var programs = map[string]func(ctx context.Context){
 		api := localAPI()
 		var c *ha.Cluster
 		joined := make(chan struct{})
-		c, err := ha.Join(ctx, ha.Config{Work: func(ctx context.Context, m *hainstance.Master) error {
+		flows := defineWorkflows()
+		work := func(ctx context.Context, m *hainstance.Master) error {
 			<-joined
-			(&worker{api: api, put: c.Put}).work(ctx, m.Token())
+			(&worker{api: api, put: c.Put, order: flows.start}).work(ctx, m.Token())
 			return nil
-		}})
+		}
+		c, err := ha.Join(ctx, ha.Config{Work: work, Workflows: flows.all})
 		if err != nil && ctx.Err() != nil {
 			return
 		}
@@ -123,7 +130,8 @@ func runProgram(program func(context.Context)) {
 type worker struct {
 	api     *admin.Client
 	put     func(ctx context.Context, key string, value []byte) error
-	linger  time.Duration // how long it works on after the signal to stop; a successor has to wait for that
+	order   func(ctx context.Context) // starts a run of a workflow; may be nil
+	linger  time.Duration             // how long it works on after the signal to stop; a successor has to wait for that
 	journal net.Conn
 }
 
@@ -152,6 +160,9 @@ func (w *worker) work(stop context.Context, token string) {
 	repeat(30*time.Millisecond, func(context.Context) { w.say("beat") })
 	repeat(200*time.Millisecond, func(ctx context.Context) { w.write(ctx, unique()) })
 	repeat(200*time.Millisecond, w.useRegister)
+	if w.order != nil {
+		repeat(200*time.Millisecond, w.order)
+	}
 	senders, pause := 1, 300*time.Millisecond
 	if os.Getenv("LIFE_BUSY") != "" {
 		senders, pause = 4, 10*time.Millisecond
@@ -205,6 +216,9 @@ func (w *worker) send(ctx context.Context, id string) {
 func (w *worker) finishInherited(ctx context.Context) {
 	page, _ := w.api.InFlight(ctx, "", admin.CacheQuery{OlderMs: 2 * writeTimeout.Milliseconds()})
 	for _, e := range page.Entries {
+		if e.Todo == admin.TodoWait && strings.HasPrefix(e.Key, mirror.RunPrefix) {
+			continue // it resumes by itself
+		}
 		if e.Todo == admin.TodoRepeat {
 			w.say("unpublished", e.Key)
 		}

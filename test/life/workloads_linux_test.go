@@ -46,17 +46,18 @@ func (l *life) command(h *host, environ []string) *exec.Cmd {
 		cmd.Args = append(cmd.Args, "--", self, serviceVerb)
 		cmd.Env = []string{"LIFE_BUSY=" + unless(!l.has("busy"), "1")}
 	}
+	cmd.Env = append(cmd.Env, l.workflowsSetting())
 	return cmd
 }
 
 // installUnits puts the program, its unit and the unit of the service on a host that will boot systemd. The test is
 // the init system's policy and the network's manager, so neither a restart nor networkd acts by itself.
-func (h *host) installUnits() {
+func (h *host) installUnits(variable string) {
 	const units = "/etc/systemd/system/"
 	m := h.machine
 	m.Write("/usr/bin/interlok-ha", string(must(os.ReadFile(h.program))))
 	m.Write(unitService, string(must(os.ReadFile(self))))
-	m.Write(units+"orders.service", "[Service]\nExecStart="+unitService+" "+serviceVerb+"\n")
+	m.Write(units+"orders.service", "[Service]\nEnvironment="+variable+"\nExecStart="+unitService+" "+serviceVerb+"\n")
 	m.Write(units+"systemd-networkd.service", "")
 	m.Write(units+"systemd-networkd-wait-online.service", "")
 	m.Write(units+"interlok-ha.service", strings.NewReplacer(

@@ -1,0 +1,62 @@
+"""The workflows of a life in Python. workflows_linux_test.go has the same in Go, and explains the journal's lines."""
+
+import random
+import secrets
+import socket
+import threading
+import time
+
+import interlok_ha
+
+journal = socket.socket(socket.AF_UNIX)
+journal.connect("\0life")
+writing = threading.Lock()
+
+
+def now():
+    return time.clock_gettime_ns(time.CLOCK_BOOTTIME)
+
+
+def say(*words):
+    with writing:
+        journal.sendall((" ".join(map(str, (now(), *words))) + "\n").encode())
+
+
+def effect(called):
+    if random.randrange(10) == 0:
+        raise RuntimeError("it fails now and then")
+    value = secrets.token_hex(8)
+    say("effect", interlok_ha.key(), called)
+    time.sleep(random.uniform(0, 0.15))
+    return value
+
+
+def step(workflow, name):
+    value = interlok_ha.step(effect, name=name)(now())
+    say("result", f"{workflow}/{interlok_ha.run_id()}/{name}#1", value)
+
+
+@interlok_ha.workflow(backoff=0.05)
+def orders(_):
+    step("orders", "charge")
+    interlok_ha.sleep(0.3)
+    step("orders", "ship")
+    step("orders", "mail")
+    say("ended", "orders/" + interlok_ha.run_id())
+
+
+@interlok_ha.workflow(backoff=0.05, cron="* * * * * *", zone="UTC")
+def ticks(due):
+    say("due", due)
+    step("ticks", "tick")
+    say("ended", "ticks/" + due)
+
+
+worker = interlok_ha.launch()
+while not worker.wait(random.uniform(0.1, 0.3)):
+    order = secrets.token_hex(8)
+    try:
+        orders.start(order, order)
+    except interlok_ha.Error:
+        continue
+    say("started", "orders/" + order)
