@@ -76,6 +76,9 @@ func (p *play) kill(ctx context.Context, s *scene) error {
 		p.leaveOut("This system has no keeper, the process that reports a crash at once on Linux.\n" +
 			"So the others notice the kill only when the master's heartbeats are missing.")
 	}
+	if err := p.await(ctx, "the workflow's slow step", func() bool { return p.refund.credited != "" }); err != nil {
+		return err
+	}
 	m, k := p.master(s)
 	p.strike("the kill")
 	p.change(func() {
@@ -86,6 +89,9 @@ func (p *play) kill(ctx context.Context, s *scene) error {
 		return err
 	}
 	if err := p.stopped(ctx, k); err != nil {
+		return err
+	}
+	if err := p.await(ctx, "the end of the workflow", func() bool { return p.refund.results != nil }); err != nil {
 		return err
 	}
 	if err := m.start(p.cfg.Environ); err != nil {

@@ -125,6 +125,7 @@ type play struct {
 		at    time.Duration
 	}
 	handOvers []*handOver
+	refund    refundRun
 	torn      bool     // whether the master is cut off; two masters may then work for a moment
 	fatal     error    // set if an instance has exited unexpectedly
 	wrong     []string // see Report.Wrong
@@ -168,6 +169,7 @@ func newPlay(cfg Config, tell *teller, dir string) (*play, error) {
 			board: b, name: name, binary: binary, client: admin.NewClient(socket),
 			args:   append([]string{"demo-node", socket, w.path}, settings(dir, name, cluster, network)...),
 			onView: p.viewed, onEnd: p.endedByItself, onLog: p.logged, onFound: p.found, onSettled: p.settled,
+			onStep: p.progressed,
 		}
 	}
 	p.prologue(network)

@@ -5,7 +5,8 @@
 // Start with [Run]. It runs the order source and the invoice sink of examples/orders (world.go), starts three
 // instances as child processes (instance.go), plays the acts (acts.go) and counts the results (report.go,
 // handover.go). Each child is the same binary, running [NodeMain]: an ordinary instance of package node. The
-// master runs the order processor of examples/orders.
+// master runs the order processor of examples/orders, and a workflow that outlives the first master
+// (workflow.go).
 //
 // Only the network split is simulated, because a real one needs root: the instances drop each
 // other's heartbeats on command. Everything runs on one machine with one clock, so the demo

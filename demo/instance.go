@@ -33,6 +33,7 @@ type instance struct {
 	onLog     func(*instance, string)          // called with each log line
 	onFound   func(*instance, []finding)       // called with the messages found in flight, under board.mu
 	onSettled func(*instance, shop.Settlement) // called with the outcome of each of them, under board.mu
+	onStep    func(*instance, progress)        // called with the progress of the workflow, under board.mu
 	wg        sync.WaitGroup                   // counts the goroutines that start has launched
 
 	// board.mu guards the fields below.
@@ -134,6 +135,11 @@ func (i *instance) readAnswers(life context.Context, r io.ReadCloser) {
 			var s shop.Settlement
 			if json.Unmarshal([]byte(rest), &s) == nil {
 				i.change(func() { i.onSettled(i, s) })
+			}
+		case "workflow":
+			var e progress
+			if json.Unmarshal([]byte(rest), &e) == nil {
+				i.change(func() { i.onStep(i, e) })
 			}
 		case "reigns":
 			i.change(func() { i.reigns[rest]++ })

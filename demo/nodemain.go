@@ -55,10 +55,23 @@ func runNode(args, environ []string, stdin io.Reader, stdout, stderr io.Writer) 
 	c := &cut{reigns: reigns}
 	over := make(chan struct{})
 	say := &statusWriter{out: stdout}
-	n, err := node.New(node.Options{
-		Settings: s, Environ: environ, Stderr: stderr, Log: nodeLog(stderr),
+	var n *node.Node
+	log := nodeLog(stderr)
+	n, err = node.New(node.Options{
+		Settings: s, Environ: environ, Stderr: stderr, Log: log,
 		Now: over, SocketPath: socket, Drop: c.drop, Keeper: hasKeeper,
-		Work: func(ctx context.Context, m *node.Master) error { return reign(ctx, m, s.Name, world, say) },
+		Work: func(ctx context.Context, m *node.Master) error {
+			ctx, cancel := context.WithCancel(ctx)
+			var refund sync.WaitGroup
+			defer refund.Wait()
+			defer cancel()
+			refund.Go(func() {
+				if err := runRefund(ctx, n, m.Token(), s.Name, say); err != nil && ctx.Err() == nil {
+					log.Warn().Err(err).Msg("The demo's workflow has not ended in this term")
+				}
+			})
+			return reign(ctx, m, s.Name, world, say)
+		},
 	})
 	if err != nil {
 		return err

@@ -16,6 +16,8 @@ import (
 type Report struct {
 	Acts []Row `json:"acts"`
 	Sums Sums  `json:"sums"`
+	// Workflow says on which instance each step of the workflow has completed.
+	Workflow []string `json:"workflow,omitempty"`
 	// Seconds is the duration of the whole demo.
 	Seconds float64 `json:"seconds"`
 	// Wrong describes each check that failed. It is empty if the demo succeeded.
@@ -93,7 +95,7 @@ func (p *play) report() *Report {
 		r.Sums.Replayed += row.replayed
 		r.Sums.HandOver.add(row.HandOver)
 	}
-	r.Sums.Made = made
+	r.Workflow, r.Sums.Made = p.refund.results, made
 	r.Sums.Counts = audit(books, 1, made, 0, boottime.Now())
 	for _, e := range books {
 		if e.Verdict == shop.Taken {
@@ -195,6 +197,9 @@ unreported: the old master received it but could not report it to the slaves;
 `,
 		plural(s.Made, "message"), s.Once, s.Lost, s.Doubled,
 		plural(s.RepeatsRefused, "repeat"), plural(s.StaleRefused, "write"), s.StaleTaken)
+	if len(r.Workflow) > 0 {
+		fmt.Fprintf(w, "The workflow has completed: %s.\n", strings.Join(r.Workflow, ", "))
+	}
 	if len(r.Wrong) == 0 {
 		fmt.Fprintf(w, "All went as it should, in %.1f s.\n", r.Seconds)
 		return

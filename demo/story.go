@@ -26,6 +26,9 @@ new master knows which orders were in flight, and how far each had come. The
 sink accepts each invoice once. Each new master has a greater fencing token, and
 source and sink then refuse the older ones.
 
+The master also runs a workflow, a refund in three steps. It is killed during
+the second, and its successor goes on from there.
+
 You can interrupt the demo at any time; it removes all that it started.`,
 		n, delay.Milliseconds(), retries, (delay*retries).Seconds(),
 		time.Second/pace, hands))

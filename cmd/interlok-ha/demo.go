@@ -19,6 +19,7 @@ func (a *app) demoVerb() *cobra.Command {
 and let the master fail: kill it, freeze and wake it, cut it off and reconnect
 it, and hand over on purpose. Messages flow all the time. Each new master
 reports which were in flight, how far each had come, and what it does with it.
+A workflow resumes at the step during which its master was killed.
 
 The demo needs no configuration and no root, takes about 15 seconds, and removes
 its files. It exits with 0 only if no message was lost or done twice, and no
