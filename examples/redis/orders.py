@@ -1,0 +1,64 @@
+"""Runs a workflow for each entry of the Redis stream "orders". main.go does the same in Go.
+
+It needs the packages interlok_ha and redis. Start it on each machine, and add an order:
+
+    REDIS_URL=redis://192.0.2.9 interlok-ha run -- python3 orders.py
+    redis-cli -h 192.0.2.9 XADD orders '*' item book cents 1200
+
+An entry is acknowledged only after start has committed its run, so Redis or the cluster always has the order. If the
+master dies in between, the next one reads the entry again, and start does nothing, because the id is the same. Trim
+only entries that are acknowledged.
+"""
+
+import logging
+import os
+
+import interlok_ha
+import redis
+
+# Redis also stands for the bank and the carrier, which accept each idempotency key once.
+db = redis.from_url(os.environ.get("REDIS_URL", "redis://localhost"), decode_responses=True, socket_timeout=5)
+
+
+@interlok_ha.step
+def charge(order):
+    db.hsetnx("charges", interlok_ha.key(), order["cents"])
+    return interlok_ha.key()
+
+
+@interlok_ha.step
+def ship(payment):
+    db.hsetnx("parcels", interlok_ha.key(), payment)
+    return interlok_ha.key()
+
+
+@interlok_ha.workflow
+def orders(order):
+    return ship(charge(order))
+
+
+def forward():
+    """Start the runs for some entries.
+
+    All masters read as the same consumer, so "0" returns the entries that any of them has left unacknowledged, and
+    ">" returns new ones.
+    """
+    try:
+        db.xgroup_create("orders", "shop", "0", mkstream=True)
+    except redis.ResponseError as e:
+        if "BUSYGROUP" not in str(e):
+            raise
+    for since in "0", ">":
+        for _, entries in db.xreadgroup("shop", "master", {"orders": since}, count=100, block=1000):
+            for entry_id, order in entries:
+                orders.start(entry_id, order)
+                db.xack("orders", "shop", entry_id)
+
+
+worker = interlok_ha.launch()
+while not worker.wait(0):
+    try:
+        forward()
+    except (redis.RedisError, interlok_ha.Error) as e:
+        logging.warning("The orders wait: %s", e)
+        worker.wait(1)
