@@ -238,7 +238,7 @@ func (f file) write() error {
 	dir := filepath.Dir(f.path)
 	if _, err := os.Stat(dir); err != nil {
 		//nolint:gosec // the user of the service has to enter the folder, and secrets have a mode of their own
-		if err := errors.Join(os.MkdirAll(dir, 0o755), os.Chmod(dir, 0o755)); err != nil {
+		if err := cmp.Or(os.MkdirAll(dir, 0o755), os.Chmod(dir, 0o755)); err != nil {
 			return err
 		}
 	}

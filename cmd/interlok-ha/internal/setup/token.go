@@ -56,17 +56,17 @@ func ReadToken(r io.Reader, prompt func(text string)) (Plan, error) {
 	if found[1] != "1" {
 		return Plan{}, refuse("install the release that the first machine has", "the token comes from a later release")
 	}
-	text := found[2]
+	text, question := found[2], "The token is not complete yet. Paste the rest, or press Enter.\n"
 	for range maxLines {
 		if p, whole := decode(text); whole {
 			return p, nil
 		}
-		line, _ := next("The token is not complete. Paste the rest, or press Enter: ")
+		line, _ := next(question)
 		rest := restPattern.FindStringSubmatch(line)
 		if rest == nil {
 			break
 		}
-		text += rest[1]
+		text, question = text+rest[1], ""
 	}
 	return Plan{}, refuse(hint, "the token is incomplete or damaged")
 }
