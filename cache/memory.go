@@ -147,8 +147,10 @@ func (t *table) checkRoom(c *Cache, key string, size, reserved int, message bool
 	// and new entries must leave a sixteenth of the memory free for it to grow.
 	if old := t.peek(key); old != nil && old.inFlight {
 		need -= old.memory()
-	} else if most -= most / 16; len(t.flying)+reserved >= c.cfg.MaxInFlight {
-		return ErrFull
+	} else if !c.cfg.isPart(key) {
+		if most -= most / 16; len(t.flying)+reserved >= c.cfg.MaxInFlight {
+			return ErrFull
+		}
 	}
 	if need <= 0 {
 		return nil
