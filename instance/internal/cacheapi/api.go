@@ -220,6 +220,9 @@ func (a API) Put(ctx context.Context, name, key string, value []byte, inFlight b
 	if err != nil {
 		return err
 	}
+	if keep, err := keepsRun(n, key, value); keep {
+		return err
+	}
 	put := n.Put
 	if inFlight {
 		put = n.PutInFlight

@@ -1,0 +1,32 @@
+package cacheapi
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
+	"github.com/interlok-ha/interlok-ha/mirror"
+)
+
+// keepsRun reports whether a put has to be left out, because it would replace a record of a workflow. An import would
+// set the run back, so that completed steps ran again, and it skips the record. Any other value is an error.
+func keepsRun(n *cache.Named, key string, value []byte) (bool, error) {
+	if !strings.HasPrefix(key, mirror.RunPrefix) && !mirror.IsPart(key) {
+		return false, nil
+	}
+	if old, ok := n.Message(key); !ok || !isFlow(old.Value) || !n.Replaces(key, value) {
+		return false, nil
+	}
+	if isFlow(value) {
+		return true, nil
+	}
+	return true, apierror.New(admin.KindRefused, fmt.Sprintf("the key %q belongs to a run of a workflow", key),
+		"choose a key that does not begin with flow/ or flow-part/")
+}
+
+func isFlow(value []byte) bool {
+	m, err := mirror.Unmarshal(value)
+	return err == nil && m.Flow()
+}
