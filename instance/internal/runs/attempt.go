@@ -319,6 +319,9 @@ func (t *term) admit(r flowapi.Report) (_ flowapi.Answer, wait time.Duration) {
 		t.record(a.run, Event{Type: EventSleep, Step: r.Step, Until: s.due})
 		_ = t.save(a.run) // the next commit tries again
 	}
+	if a.run.removed {
+		return flowapi.Answer{}, 0
+	}
 	wait = time.Until(time.UnixMilli(s.due))
 	stopping := t.stopping() || a.worker.leaving.Load()
 	switch {

@@ -227,9 +227,12 @@ func explain(err error) error {
 	case errors.Is(err, cache.ErrNotMaster), errors.Is(err, cache.ErrClosed):
 		return apierror.New(admin.KindNotMaster, "mastership has ended, and the change may not be committed",
 			"repeat it on the next master", errors.Join(err, cache.ErrNotMaster))
+	case errors.Is(err, cache.ErrNoMemory):
+		return apierror.New(admin.KindFull, "the cache has no memory for another run, because unfinished ones need "+
+			"room to grow", "try again later, or raise failover.cache.max.bytes", err)
 	case errors.Is(err, cache.ErrFull):
 		return apierror.New(admin.KindFull, "the cache has no room for another run",
-			"try again later, or raise failover.cache.max.in.flight or failover.cache.max.bytes", err)
+			"try again later, or raise failover.cache.max.in.flight", err)
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		return apierror.New(admin.KindTimeout, "the change was not committed in time, but may be later: "+err.Error(),
 			"repeat it, and look at: interlok-ha status", err)

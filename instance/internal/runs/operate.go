@@ -2,6 +2,7 @@ package runs
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -111,8 +112,11 @@ func (e *Engine) Problems() (all []admin.Finding) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if s := t.stalled.Load(); s != nil && len(t.runs) > 0 && time.Since(s.since) > troubleAfter {
-		add("", "runs of workflows wait, because their progress cannot be committed (%v): "+
-			"look at interlok-ha cache stats", s.err)
+		advice := "look at interlok-ha cache stats"
+		if errors.Is(s.err, cache.ErrNoMemory) {
+			advice = "raise failover.cache.max.bytes on all instances"
+		}
+		add("", "runs of workflows wait, because their progress cannot be committed (%v): %s", s.err, advice)
 	}
 	type count struct {
 		open, givenUp int

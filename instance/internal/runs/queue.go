@@ -180,20 +180,17 @@ func (t *term) deliver(ctx context.Context, w *worker, send func(flowapi.Task) e
 	tasks := w.tasks
 	w.tasks = nil
 	t.mu.Unlock()
-	committed := false
 	for _, task := range tasks {
 		t.mu.Lock()
 		a := t.attempts[task.Attempt]
-		unsaved := a != nil && a.run.dirty
 		t.mu.Unlock()
 		if a == nil && task.Type == flowapi.TaskRun {
 			continue
 		}
-		if a != nil && (unsaved || !committed) {
+		if a != nil {
 			if err := t.commit(ctx, a.run); err != nil {
 				return err
 			}
-			committed = true
 		}
 		if err := send(task); err != nil {
 			return err
@@ -213,6 +210,9 @@ func (t *term) join(w *worker, work flowapi.Work) {
 			q.schedule = schedule{times: times}
 		}
 		q.settings = f
+		if f.Cron == "" && t.store.has(cursorKey(q)) { // a schedule that returns later begins anew
+			t.writeCursor(q, time.Now())
+		}
 		q.workers = append(q.workers, w)
 		t.dispatch(q)
 	}

@@ -69,6 +69,7 @@ type Record struct {
 	Header
 	Message mirror.Message // its State and Payload follow from the other fields
 	tail    []byte         // the events that are in no page
+	stored  bool           // whether the cache has had the run
 }
 
 func keyOf(r flowapi.Run) string { return mirror.RunPrefix + r.Workflow + "/" + r.ID }
@@ -113,7 +114,7 @@ func (s store) load(key string) (*Record, error) {
 		return nil, nil
 	}
 	line, tail, _ := bytes.Cut(msg.Payload, []byte("\n"))
-	r := &Record{Message: msg, tail: tail}
+	r := &Record{Message: msg, tail: tail, stored: true}
 	if !msg.Flow() || json.Unmarshal(line, &r.Header) != nil {
 		return nil, fmt.Errorf("the message %q is no run of a workflow; choose another id", key)
 	}
@@ -154,7 +155,7 @@ func (s store) save(r *Record) (cache.Pos, error) {
 		if _, err := s.write(page, r.pinned()); err != nil && len(r.tail) > maxPage {
 			return cache.Pos{}, err
 		} else if err != nil {
-			break // a run goes on even if no further entry may be in flight
+			break // the run itself may still fit
 		}
 		r.Pages++
 		r.Paged += size
@@ -193,6 +194,12 @@ func (s store) pin(key string, pinned bool) (err error) {
 		_, err = s.write(page, pinned)
 	}
 	return err
+}
+
+// has reports whether the cache has the message with this id.
+func (s store) has(id string) bool {
+	_, ok := s.named.Message(id)
+	return ok
 }
 
 // pinPages calls pin for all pages of a run.

@@ -2,6 +2,7 @@ package runs
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"sort"
 	"strconv"
@@ -14,16 +15,19 @@ import (
 const (
 	// maxMissed limits how many due times are made up for after a pause. The newest ones count.
 	maxMissed = 1000
-	// cursorEvery is how often a cursor is written without a due time. That keeps it among the newest entries, which
-	// are the last to be evicted. It is not in flight, because it would stay so for ever.
-	cursorEvery = 10 * time.Second
+	// Without a due time a cursor is written again after this time, or this many other records. That keeps it among
+	// the newest entries, which are the last to be evicted. It is not in flight, because it would stay so for ever.
+	cursorEvery   = 10 * time.Second
+	cursorRecords = 1000
 )
 
 // schedule is the state of the schedule of a workflow.
 type schedule struct {
-	times  *flowapi.Schedule // nil if the workflow has no schedule
-	next   time.Time         // the first due time without a run; zero until the cursor was read
-	stored time.Time         // when the cursor was last written
+	times   *flowapi.Schedule // nil if the workflow has no schedule
+	next    time.Time         // the first due time without a run; zero until the cursor was read
+	stored  time.Time         // when the cursor was last written
+	record  uint64            // its number in the log
+	checked time.Time         // when next was last compared with the clock
 }
 
 // cursor is stored as flow-part/schedule/WORKFLOW. It says that all due times before Next have their run.
@@ -40,40 +44,63 @@ func cursorKey(q *queue) string { return mirror.PartPrefix + "schedule/" + q.nam
 // time, so a take-over neither omits nor repeats it.
 func (t *term) startDue(q *queue, now time.Time) {
 	s := &q.schedule
-	if s.times == nil || len(q.workers) == 0 || t.stopping() {
+	if s.times == nil || t.ctx.Err() != nil {
 		return
 	}
+	before := s.next
 	if s.next.IsZero() {
+		s.next = t.readCursor(q, now)
+	}
+	starts := len(q.workers) > 0 && !t.stopping()
+	if starts {
 		s.next = t.firstDue(q, now)
 	}
-	moved := false
-	for !s.next.IsZero() && !s.next.After(now) {
+	for starts && !s.next.IsZero() && !s.next.After(now) {
 		id := s.next.UTC().Format(time.RFC3339)
 		if t.start(flowapi.Run{Workflow: q.name, ID: id, Input: json.RawMessage(strconv.Quote(id))}) != nil {
 			break // the next tick tries again
 		}
-		s.next, moved = s.times.Next(s.next), true
+		s.next = s.times.Next(s.next)
 	}
-	if moved || now.Sub(s.stored) > cursorEvery {
-		payload := appendLine(nil, cursor{format, q.settings.Cron, q.settings.Zone, s.next})
-		if _, err := t.store.write(mirror.Message{ID: cursorKey(q), Payload: payload}, false); err == nil {
-			s.stored = now
-		}
+	records := min(cursorRecords, cmp.Or(t.store.named.Spec().MaxEntries/4, cursorRecords))
+	aged := now.Sub(s.stored).Abs() > cursorEvery || t.cfg.Cache.Pos().N > s.record+uint64(records)
+	if aged || !s.next.Equal(before) {
+		t.writeCursor(q, now)
 	}
 }
 
-// firstDue returns the first due time that has no run yet. A schedule that is new or has changed begins now.
-func (t *term) firstDue(q *queue, now time.Time) time.Time {
-	times := q.schedule.times
+func (t *term) writeCursor(q *queue, now time.Time) {
+	s := &q.schedule
+	payload := appendLine(nil, cursor{format, q.settings.Cron, q.settings.Zone, s.next})
+	if at, err := t.store.write(mirror.Message{ID: cursorKey(q), Payload: payload}, false); err == nil {
+		s.stored, s.record = now, at.N
+	}
+}
+
+// readCursor returns the first due time that has no run yet. A schedule that is new or has changed begins now.
+func (t *term) readCursor(q *queue, now time.Time) time.Time {
 	msg, _ := t.store.get(cursorKey(q))
 	var c cursor
 	err := json.NewDecoder(bytes.NewReader(msg.Payload)).Decode(&c)
-	changed := c.Cron != q.settings.Cron || c.Zone != q.settings.Zone
-	if wrongClock := c.Next.After(times.Next(now.Add(time.Hour))); err != nil || changed || wrongClock {
+	if err != nil || c.Cron != q.settings.Cron || c.Zone != q.settings.Zone {
+		return q.schedule.times.Next(now)
+	}
+	return c.Next
+}
+
+// firstDue returns the next due time to start. That is the cursor's, unless the clock has been set back by more than an
+// hour, or too many were missed.
+func (t *term) firstDue(q *queue, now time.Time) time.Time {
+	s := &q.schedule
+	times, next := s.times, s.next
+	if now.Sub(s.checked).Abs() < time.Minute {
+		return next
+	}
+	if s.checked = now; next.After(times.Next(now.Add(time.Hour))) {
 		return times.Next(now)
 	}
-	after := func(skipped int) time.Time { return c.Next.Add(time.Duration(skipped-1) * time.Second) }
-	skipped := sort.Search(int(now.Sub(c.Next).Seconds()), func(skipped int) bool {
+	after := func(skipped int) time.Time { return next.Add(time.Duration(skipped-1) * time.Second) }
+	skipped := sort.Search(int(now.Sub(next).Seconds()), func(skipped int) bool {
 		due := after(skipped)
 		for range maxMissed + 1 {
 			if due = times.Next(due); due.IsZero() || due.After(now) {
@@ -83,9 +110,9 @@ func (t *term) firstDue(q *queue, now time.Time) time.Time {
 		return false
 	})
 	if skipped <= 0 {
-		return c.Next
+		return next
 	}
-	t.cfg.Log.Warn().Str("workflow", q.name).Time("from", c.Next).Time("to", after(skipped)).
+	t.cfg.Log.Warn().Str("workflow", q.name).Time("from", next).Time("to", after(skipped)).
 		Msgf("A schedule has missed more than %d due times, so the oldest ones are left out", maxMissed)
 	return times.Next(after(skipped))
 }

@@ -21,6 +21,9 @@ const (
 	scanEvery = 3 * time.Second        // how often the cache is searched for runs that came or went by other ways
 )
 
+// importWait is how long a run waits for pages that the cache lacks, before it is given up.
+const importWait = time.Minute
+
 // term has the unfinished runs while this instance is master. Its methods expect that the caller holds mu, unless
 // they say that they lock it.
 type term struct {
@@ -44,11 +47,13 @@ type term struct {
 type run struct {
 	key     string
 	queue   *queue
-	rec     *Record // nil if the cache has it and no attempt needs it, so that waiting runs take little memory
-	dirty   bool    // whether rec has changes that the cache lacks
-	crashes int     // as Header.Crashes will be at the next attempt
+	rec     *Record   // nil if the cache has it and no attempt needs it, so that waiting runs take little memory
+	dirty   bool      // whether rec has changes that the cache lacks
+	saved   cache.Pos // of its last write in this term
+	crashes int       // as Header.Crashes will be at the next attempt
 	attempt *attempt
 	ended   bool
+	removed bool // the cache has lost the run, so it must not be written again
 	end     *end
 	span    span
 }
@@ -109,7 +114,7 @@ func (t *term) tick() {
 		_ = t.save(a.run) // the next commit tries again
 	}
 	for _, q := range t.queues {
-		t.startDue(q, time.Now())
+		t.startDue(q, time.Now().Round(0)) // only the wall clock shows that it was set
 	}
 	t.dispatchAll()
 }
@@ -118,27 +123,25 @@ func (t *term) tick() {
 // and an operator can remove one. It locks mu.
 func (t *term) scan() {
 	stored := map[string]bool{}
-	var pages []string
+	pages := map[string]bool{}
 	for _, key := range t.store.named.InFlightKeys() {
 		key, _, _ = strings.Cut(key, "\x1f") // the cache adds a suffix if a map has an entry with the same key
 		if strings.HasPrefix(key, mirror.RunPrefix) {
 			stored[key] = true
 		} else if mirror.IsPart(key) {
-			pages = append(pages, key)
+			pages[key] = true
 		}
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for key, r := range t.runs {
-		if !stored[key] && r.rec == nil && r.attempt == nil {
-			if _, exists := t.store.get(key); !exists {
-				t.forget(r)
-			}
+		if !stored[key] && t.ctx.Err() == nil && !t.store.has(key) {
+			t.forget(r)
 		}
 		delete(stored, key)
 	}
-	t.adopt(stored)
-	for _, key := range pages { // a master can die between the end of a run and the release of its pages
+	t.adopt(stored, pages)
+	for key := range pages { // a master can die between the end of a run and the release of its pages
 		_, name, _ := strings.Cut(key[len(mirror.PartPrefix):], "/")
 		if t.runs[mirror.RunPrefix+name] != nil || t.ctx.Err() != nil {
 			continue
@@ -149,8 +152,8 @@ func (t *term) scan() {
 	}
 }
 
-// adopt takes over the runs with these keys, the oldest first.
-func (t *term) adopt(keys map[string]bool) {
+// adopt takes over the runs with these keys, the oldest first. It receives the keys of the pinned pages too.
+func (t *term) adopt(keys, pages map[string]bool) {
 	type found struct {
 		key string
 		Header
@@ -169,6 +172,13 @@ func (t *term) adopt(keys map[string]bool) {
 		if r.crashes = f.Crashes; f.Open {
 			r.crashes++
 		}
+		for n := 1; n <= f.Pages; n++ { // an import brings a run and its pages in any order
+			if page := pageKey(f.key, n); !t.store.has(page) {
+				f.Wake = max(f.Wake, time.Now().Add(importWait).UnixMilli())
+			} else if !pages[page] {
+				_ = t.store.pin(page, true) // without room it stays as it is
+			}
+		}
 		if r.ended = f.State == flowapi.GivenUp; !r.ended {
 			t.enqueue(r, f.Open || f.Wake > 0, f.Wake)
 		}
@@ -184,9 +194,16 @@ func (t *term) add(key string) *run {
 
 // forget drops a run that the cache no longer has.
 func (t *term) forget(r *run) {
-	r.ended = true
+	r.ended, r.removed = true, true
+	if a := r.attempt; a != nil {
+		a.worker.post(flowapi.Task{Type: flowapi.TaskCancel, Attempt: a.id})
+		t.release(a)
+	}
 	r.span.end("the run was removed")
-	if delete(t.runs, r.key); r.end != nil && r.end.outcome.State == "" {
+	if t.runs[r.key] == r {
+		delete(t.runs, r.key)
+	}
+	if r.end != nil && r.end.outcome.State == "" {
 		r.end.outcome = flowapi.Outcome{State: flowapi.Cancelled, Error: "it was removed from the cache"}
 		close(r.end.committed)
 	}
@@ -198,9 +215,10 @@ func (t *term) start(n flowapi.Run) error {
 	if rec, err := t.store.load(key); rec != nil || err != nil {
 		return err
 	}
-	if old := t.runs[key]; old != nil && old.rec != nil {
-		return nil
-	} else if old != nil {
+	if !t.store.named.CanDouble() { // runs grow, and none could end in a cache that is full of them
+		return cache.ErrNoMemory
+	}
+	if old := t.runs[key]; old != nil {
 		t.forget(old)
 	}
 	now := time.Now().UnixMilli()
@@ -253,13 +271,22 @@ func (t *term) save(r *run) error {
 	if t.ctx.Err() != nil {
 		return cache.ErrNotMaster
 	}
+	if r.dirty && r.rec.stored && !t.store.has(r.key) {
+		t.forget(r)
+	}
+	if r.removed {
+		r.dirty = false
+		return nil
+	}
 	if r.dirty {
 		if spec := t.store.named.Spec(); spec.LocalPuts || spec.LocalUpdates {
 			return errLocal
 		}
-		if _, err := t.store.save(r.rec); err != nil {
+		at, err := t.store.save(r.rec)
+		if err != nil {
 			return err
 		}
+		r.saved, r.rec.stored = at, true
 	}
 	if r.dirty = false; r.attempt == nil {
 		r.rec = nil
@@ -267,18 +294,13 @@ func (t *term) save(r *run) error {
 	return nil
 }
 
-// commit waits until all that was written so far is committed, together with the changes of r, which may be nil. It
-// tries until ctx or the term ends, because a result must not be dropped while slaves or memory are short. It locks mu.
+// commit waits until the changes of r are committed, or with a nil r all that was written so far. It tries until ctx
+// or the term ends, because a result must not be dropped while slaves or memory are short. It locks mu.
 func (t *term) commit(ctx context.Context, r *run) error {
 	for {
-		var err error
-		if r != nil {
-			t.mu.Lock()
-			err = t.save(r)
-			t.mu.Unlock()
-		}
+		at, err := t.flush(r)
 		if err == nil {
-			err = t.cfg.Cache.HeldOrAlone(ctx, t.cfg.Cache.Pos())
+			err = t.cfg.Cache.HeldOrAlone(ctx, at)
 		}
 		if t.ctx.Err() != nil {
 			return cache.ErrNotMaster
@@ -296,6 +318,17 @@ func (t *term) commit(ctx context.Context, r *run) error {
 			return fmt.Errorf("%w (%v)", ctx.Err(), err) //nolint:errorlint // the last error is only a detail
 		}
 	}
+}
+
+// flush saves r, and returns the position that commit has to wait for. It locks mu.
+func (t *term) flush(r *run) (cache.Pos, error) {
+	if r == nil {
+		return t.cfg.Cache.Pos(), nil
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	err := t.save(r)
+	return r.saved, err
 }
 
 // finish ends a run whose record is loaded. Its waiters learn of that once it is committed.

@@ -1,0 +1,142 @@
+package runs
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/mirror"
+)
+
+// These tests are about a cache that is full, evicts, or is changed by an operator.
+
+func text(size int) string { return `"` + strings.Repeat("x", size) + `"` }
+
+func TestJournalGrowsAtTheLimitOfEntries(t *testing.T) {
+	a, _ := pair(t, func(c *cache.Config) { c.MaxInFlight = 1 })
+	a.work(flowapi.Workflow{Name: "w"})
+	a.start("1")
+	task := <-a.tasks
+	defer time.AfterFunc(time.Minute, a.End).Stop() // a step that cannot be stored waits for ever
+	for n := range 4 {
+		a.step(task, fmt.Sprint("s#", n+1), text(200_000))
+	}
+}
+
+func TestBacklogLeavesRoomToGrow(t *testing.T) {
+	a, _ := pair(t, func(c *cache.Config) { c.MaxBytes, c.RingBytes = 16<<20, 4<<20 })
+	var started int
+	var err error
+	for ; err == nil; started++ {
+		err = a.Start(t.Context(), flowapi.Run{Workflow: "w", ID: fmt.Sprint(started), Input: []byte(text(100_000))})
+	}
+	if admin.KindOf(err) != admin.KindFull {
+		t.Fatal(err)
+	}
+	a.start("0") // an id that is known needs no room
+	a.work(flowapi.Workflow{Name: "w"})
+	defer time.AfterFunc(time.Minute, a.End).Stop() // a step that cannot be stored waits for ever
+	for range started - 1 {
+		a.step(<-a.tasks, "s#1", text(80_000))
+	}
+}
+
+func TestRemovedRunStaysRemoved(t *testing.T) {
+	a, _ := pair(t, nil)
+	a.work(flowapi.Workflow{Name: "w"})
+	a.start("1")
+	task := <-a.tasks
+	a.report(task, flowapi.Report{Op: flowapi.OpBegin, Step: "a#1"})
+	term := a.current()
+	term.mu.Lock()
+	a.must(a.store.named.Remove(t.Context(), "flow/w/1"))
+	term.mu.Unlock()
+	a.report(task, flowapi.Report{Op: flowapi.OpComplete, Step: "a#1"})
+	if a.report(task, flowapi.Report{Op: flowapi.OpBegin, Step: "b#1"}) || a.state("1") != "" {
+		t.Fatalf("the run goes on, and has the state %q", a.state("1"))
+	}
+	a.start("1")
+	if cancel, anew := <-a.tasks, <-a.tasks; cancel.Type != flowapi.TaskCancel || len(anew.Steps) > 0 {
+		t.Errorf("the tasks are %+v and %+v", cancel, anew)
+	}
+}
+
+// An import can bring a page long before its run, or after it.
+func TestImportInAnyOrder(t *testing.T) {
+	from, _ := pair(t, nil)
+	to, _ := pair(t, nil)
+	for _, id := range []string{"early", "late"} {
+		from.must(from.Start(t.Context(), flowapi.Run{Workflow: "w", ID: id, Input: []byte(text(2 * pageFrom))}))
+	}
+	to.start("other") // waits for the term
+	term := to.current()
+	to.work(flowapi.Workflow{Name: "w"})
+	<-to.tasks
+	for _, key := range []string{"flow-part/1/w/early", "flow/w/early", "flow/w/late", "flow-part/1/w/late"} {
+		e, _ := from.store.named.Message(key)
+		to.must(to.store.named.PutInFlight(t.Context(), key, e.Value))
+		term.scan()
+	}
+	if page, _ := to.store.get("flow-part/1/w/early"); page.State != mirror.InFlight {
+		t.Errorf("the page of an unfinished run is %v", page.State)
+	}
+	if state := to.state("late"); state != flowapi.Running {
+		t.Errorf("the run whose page came later is %s", state)
+	}
+}
+
+// hourly returns a queue with an hourly schedule, and a function that counts the runs which a tick starts.
+func hourly(a *side) (q *queue, tick func(hours time.Duration) int) {
+	a.start("other") // waits for the term
+	w := flowapi.Workflow{Name: "w", Cron: "@hourly", Zone: "UTC"}
+	times, _ := w.Schedule()
+	q = &queue{name: "w", settings: w, workers: []*worker{nil}, schedule: schedule{times: times}}
+	term, now := a.current(), time.Date(2030, 1, 1, 0, 30, 0, 0, time.UTC)
+	return q, func(hours time.Duration) int {
+		term.mu.Lock()
+		defer term.mu.Unlock()
+		before := len(term.runs)
+		term.startDue(q, now.Add(hours*time.Hour))
+		return len(term.runs) - before
+	}
+}
+
+func TestCursorOutlastsABusyWorkflow(t *testing.T) {
+	a, _ := pair(t, func(c *cache.Config) {
+		c.Caches = []cache.Spec{{Name: cache.DefaultName, MaxEntries: 20, Eternal: true}}
+	})
+	q, tick := hourly(a)
+	for n := range 100 {
+		tick(0)
+		_, err := a.store.write(mirror.Message{ID: fmt.Sprint(n)}, false)
+		a.must(err)
+	}
+	q.schedule = schedule{times: q.schedule.times} // as on the next master
+	if got := tick(2); got != 2 {
+		t.Errorf("%d due times were made up for, want 2", got)
+	}
+}
+
+func TestScheduleFollowsAClockThatWasWrong(t *testing.T) {
+	a, _ := pair(t, nil)
+	_, tick := hourly(a)
+	if got := [...]int{tick(0), tick(9000), tick(0), tick(1)}; got != [...]int{0, maxMissed, 0, 1} {
+		t.Errorf("the ticks have started %v runs", got)
+	}
+}
+
+func TestScheduleThatReturnsBeginsAnew(t *testing.T) {
+	a, _ := pair(t, nil)
+	q, tick := hourly(a)
+	tick(0)
+	a.work(flowapi.Workflow{Name: "w"})
+	<-a.tasks
+	q.schedule = schedule{times: q.schedule.times}
+	if got := tick(100); got != 0 {
+		t.Errorf("%d due times of the pause were made up for", got)
+	}
+}
