@@ -33,9 +33,9 @@ type attempt struct {
 	replayed      chan struct{}  // closed once task.Steps is empty
 	inProgress    sync.WaitGroup // the steps that have entered; call Add only with mu held
 
-	mu        sync.Mutex      // guards the fields below
-	calls     map[string]int  // how many steps of each name have entered
-	open      map[string]bool // names of the steps in progress
+	mu        sync.Mutex     // guards the fields below
+	calls     map[string]int // how many steps of each name have entered
+	branches  branches
 	suspended bool
 	misfit    string // why the run has to be given up
 }
@@ -49,12 +49,15 @@ func attemptOf(ctx context.Context) *attempt {
 
 // run calls the workflow's function, and reports how it has ended.
 func (a *attempt) run(d *definition) {
-	a.calls, a.open, a.replayed = map[string]int{}, map[string]bool{}, make(chan struct{})
+	a.calls, a.branches, a.replayed = map[string]int{}, newBranches(), make(chan struct{})
 	if len(a.task.Steps) == 0 {
 		close(a.replayed)
 	}
 	ctx := context.WithValue(a.ctx, attemptKey{}, a)
-	r := reportOf(protect(func() (json.RawMessage, error) { return d.call(ctx, a.task.Input) }))
+	r := reportOf(protect(func() (json.RawMessage, error) {
+		a.branches.root = goroutine()
+		return d.call(ctx, a.task.Input)
+	}))
 	suspended := a.stoppedEarly()
 	_ = a.suspend()
 	a.inProgress.Wait() // steps of goroutines that the function has left behind
@@ -109,12 +112,14 @@ func (a *attempt) report(r flowapi.Report) (flowapi.Answer, error) {
 	return answer, nil
 }
 
-// enter returns the slot of the next step with this name, and its outcome if it has one. If it has none, and there is
-// no error, the caller runs the step and then calls exit.
-func (a *attempt) enter(name string) (slot string, o flowapi.Outcome, err error) {
+// enter returns the slot of a call, and its outcome if it has one. If it has none, and there is no error, the caller
+// runs the step and then calls exit.
+func (a *attempt) enter(e *entry) (slot string, o flowapi.Outcome, err error) {
+	name := e.name
 	if err := flowapi.CheckStepName(name); err != nil {
 		return "", o, a.giveUp("%v", err)
 	}
+	e.goroutine = goroutine()
 	a.mu.Lock()
 	a.calls[name]++
 	slot = name + "#" + strconv.Itoa(a.calls[name])
@@ -122,33 +127,46 @@ func (a *attempt) enter(name string) (slot string, o flowapi.Outcome, err error)
 	if delete(a.task.Steps, slot); known && len(a.task.Steps) == 0 {
 		close(a.replayed)
 	}
-	twice, suspended := a.open[name] && name != sleepName, a.suspended
-	if !known && !twice && !suspended {
-		a.open[name] = true
+	e.open = !known
+	refusal, suspended := a.branches.add(e, a.suspended), a.suspended
+	if !known && refusal == "" && !suspended {
 		a.inProgress.Add(1)
 	}
 	a.mu.Unlock()
 	switch {
+	case refusal != "":
+		return "", o, a.giveUp("%s", refusal)
 	case suspended:
 		return "", o, ErrSuspended
-	case twice:
-		return "", o, a.giveUp("two steps named %s run at once, so their results could be swapped; "+
-			"give each its own name", name)
 	case known:
 		return slot, o, nil
 	}
 	if err := a.awaitReplay(slot); err != nil {
-		a.exit(name)
+		a.exit(e)
 		return "", o, err
 	}
 	return slot, o, nil
 }
 
-func (a *attempt) exit(name string) {
+func (a *attempt) exit(e *entry) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	delete(a.open, name)
+	e.open = a.suspended
 	a.inProgress.Done()
+}
+
+// inStep marks this goroutine as that of a step, until the result is called. That finds a nested step even if it was
+// given the context of the workflow.
+func (a *attempt) inStep(key string) (end func()) {
+	g := goroutine()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.branches.inStep[g] = key
+	return func() {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		delete(a.branches.inStep, g)
+	}
 }
 
 // awaitReplay returns an error if the function wants to run a new step, and leaves out one that has completed. That

@@ -79,6 +79,10 @@ func TestErrorsOfGo(t *testing.T) {
 			return step(ctx, func(context.Context) (any, error) { panic("oh") })
 		case "nested":
 			return step(ctx, func(ctx context.Context) (any, error) { return nil, flow.Sleep(ctx, 1) })
+		case "nested with the outer context":
+			return step(ctx, func(context.Context) (any, error) {
+				return flow.Step(ctx, "b", func(context.Context) (any, error) { return 0, nil })
+			})
 		case "channel":
 			return step(ctx, func(context.Context) (any, error) { return make(chan int), nil })
 		case "ignored":
@@ -100,6 +104,8 @@ func TestErrorsOfGo(t *testing.T) {
 		"nested":    {flow.ErrGivenUp, "Sleep was called within the step"},
 		"channel":   {flow.ErrGivenUp, "cannot be stored as JSON"},
 		"own":       {flow.ErrGivenUp, "the workflow has failed 2 times"},
+
+		"nested with the outer context": {flow.ErrGivenUp, "b was called within the step"},
 	} {
 		if err := w.Start(t.Context(), how, how); err != nil {
 			t.Fatal(err)

@@ -77,6 +77,10 @@ func (r *rig) errors() {
 	r.start("broken", []op{{Step: "a"}, {Step: "b", Attempts: 2, Else: "never"}})
 	r.expect("broken", "given-up the step b#1 has failed 2 times", "a#1 b#1 b#1")
 
+	r.on("quits", "a", func(n int) reply { return reply{Result: "a", Quit: n == 1} })
+	r.start("quits", steps("a"))
+	r.expect("quits", "done >a", "a#1 a#1")
+
 	declined := func(int) reply { return reply{Error: "declined", Permanent: true} }
 	r.on("declined", "a", declined)
 	r.start("declined", steps("a", "b"))
@@ -96,6 +100,23 @@ func (r *rig) parallelSteps() {
 	r.on("same", "a", func(int) reply { <-time.After(time.Second); return reply{} })
 	r.start("same", []op{{Parallel: steps("a", "a")}})
 	r.expect("same", "given-up two steps named a run at once", "")
+
+	// The branches use the name b one after the other, and a replay could swap their turns.
+	awaitLate, releaseLate := r.hold("shared", "late")
+	r.on("shared", "early", func(int) reply { awaitLate(); return reply{} })
+	r.on("shared", "last", func(int) reply { releaseLate(); return reply{} })
+	r.start("shared", []op{{Parallel: []op{{Series: steps("late", "b")}, {Series: steps("early", "b", "last")}}}})
+	r.expect("shared", "given-up two steps named b", "")
+
+	awaitLong, releaseLong := r.hold("naps", "long")
+	r.on("naps", "short", func(int) reply { awaitLong(); releaseLong(); return reply{} })
+	nap := func(name string, ms int) op { return op{Series: []op{{Step: name}, {SleepMs: ms}}} }
+	r.start("naps", []op{{Parallel: []op{nap("long", 3_600_000), nap("short", 60_000)}}})
+	r.expect("naps", "given-up these could be swapped", "")
+
+	round := op{Parallel: []op{{Series: steps("a", "a")}, {Series: steps("b", "b")}}}
+	r.start("rounds", []op{round, round, {Step: "a"}})
+	r.expect("rounds", "done >aabbaabba", "")
 }
 
 // A program that is asked to stop finishes its step, and begins no other.

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -29,6 +30,7 @@ type op struct {
 	Else     string // the step that handles a permanent error
 	SleepMs  int
 	Parallel []op
+	Series   []op
 }
 
 // call is one execution of a step, and reply is what the step does.
@@ -37,6 +39,7 @@ type (
 	reply struct {
 		Result, Error   string
 		Permanent, Exit bool
+		Quit            bool // ends the goroutine, or raises SystemExit
 	}
 )
 
@@ -60,14 +63,7 @@ func program(url string) []flow.Definition {
 		if err := p.ask(ctx, "/script", call{Run: flow.ID(ctx)}, &ops); err != nil {
 			return "", err
 		}
-		for _, o := range ops {
-			result, err := p.play(ctx, o)
-			if err != nil {
-				return "", err
-			}
-			text += result
-		}
-		return text, nil
+		return p.playAll(ctx, text, ops)
 	}, flow.Backoff(time.Millisecond))
 	ticks := flow.Define("tick", func(ctx context.Context, _ time.Time) (string, error) {
 		return p.play(ctx, op{Step: "tick"})
@@ -97,7 +93,21 @@ func (p player) ask(ctx context.Context, path string, c call, answer any) error 
 	return json.NewDecoder(resp.Body).Decode(answer)
 }
 
+func (p player) playAll(ctx context.Context, text string, ops []op) (string, error) {
+	for _, o := range ops {
+		result, err := p.play(ctx, o)
+		if err != nil {
+			return "", err
+		}
+		text += result
+	}
+	return text, nil
+}
+
 func (p player) play(ctx context.Context, o op) (string, error) {
+	if len(o.Series) > 0 {
+		return p.playAll(ctx, "", o.Series)
+	}
 	if o.SleepMs > 0 {
 		return "", flow.Sleep(ctx, time.Duration(o.SleepMs)*time.Millisecond)
 	}
@@ -123,6 +133,8 @@ func (p player) play(ctx context.Context, o op) (string, error) {
 		switch {
 		case r.Exit:
 			os.Exit(1)
+		case r.Quit:
+			runtime.Goexit()
 		case r.Permanent:
 			err = flow.Permanent(errors.New(r.Error))
 		case r.Error != "":

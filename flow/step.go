@@ -11,7 +11,7 @@ import (
 
 // Step calls fn, unless this step has completed before in this run, and returns its result. The result is committed
 // before Step returns, and has always passed through JSON. A step is known by its name, and by how many steps of that
-// name came before it. Steps may run in parallel if their names differ.
+// name came before it. Parallel goroutines must not share a name, even if they use it one after the other.
 //
 // If fn returns an error or panics, it is called again after a pause; see [Attempts] and [Backoff]. The workflow sees
 // only an error that was marked as [Permanent], and may handle it with further steps. Only the text of that error is
@@ -32,9 +32,10 @@ func Step[T any](
 			return zero, a.giveUp("the step %s: %v", name, err)
 		}
 	}
-	slot, o, err := a.enter(name)
+	e := &entry{name: name}
+	slot, o, err := a.enter(e)
 	if err == nil && o.State == "" {
-		defer a.exit(name)
+		defer a.exit(e)
 		o, err = a.runStep(ctx, slot, retry, func(ctx context.Context) (json.RawMessage, error) {
 			v, err := fn(ctx)
 			if err != nil {
@@ -62,17 +63,19 @@ const sleepName = "(sleep)"
 
 // Sleep pauses the run for at least d, counted from the first time that it got here. A take-over does not prolong the
 // pause. For all but short ones Sleep returns [ErrSuspended], and nil when the workflow's function is called again.
-// So it pauses parallel parts of the workflow too, once their steps have completed.
+// So it pauses parallel parts of the workflow too, once their steps have completed. Sleeps have no names, so
+// those of parallel goroutines must be equally long.
 func Sleep(ctx context.Context, d time.Duration) error {
 	a, err := enclosing(ctx, "Sleep")
 	if err != nil {
 		return err
 	}
-	slot, o, err := a.enter(sleepName)
+	e := &entry{name: sleepName, sleep: d}
+	slot, o, err := a.enter(e)
 	if err != nil || o.State != "" {
 		return err
 	}
-	defer a.exit(sleepName)
+	defer a.exit(e)
 	_, err = a.report(flowapi.Report{Op: flowapi.OpSleep, Step: slot, Ms: d.Milliseconds()})
 	return err
 }
@@ -119,7 +122,10 @@ func (a *attempt) runStep(
 			return flowapi.Outcome{}, err
 		}
 		keyed := context.WithValue(ctx, stepKey{}, begun.Key)
-		r := reportOf(protect(func() (json.RawMessage, error) { return fn(keyed) }))
+		r := reportOf(protect(func() (json.RawMessage, error) {
+			defer a.inStep(begun.Key)()
+			return fn(keyed)
+		}))
 		r.Step, r.Retry = slot, retry
 		if r.Op == flowapi.OpFail && (a.ctx.Err() != nil || a.givenUp()) { // the step is not to blame
 			return flowapi.Outcome{}, a.suspend()

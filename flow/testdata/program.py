@@ -25,6 +25,8 @@ def effect(name):
     reply = ask("/step", {"Run": ha.run_id(), "Step": name, "Key": ha.key()})
     if reply["Exit"]:
         os._exit(1)
+    if reply["Quit"]:
+        sys.exit(2)
     if reply["Error"]:
         raise (ha.Permanent if reply["Permanent"] else RuntimeError)(reply["Error"])
     return reply["Result"]
@@ -35,6 +37,8 @@ async def effect_async(name):
 
 
 def play(op):
+    if op["Series"]:
+        return "".join([play(o) for o in op["Series"]])
     if op["SleepMs"]:
         ha.sleep(op["SleepMs"] / 1000)
         return ""
@@ -51,6 +55,8 @@ def play(op):
 
 
 async def play_async(op):
+    if op["Series"]:
+        return "".join([await play_async(o) for o in op["Series"]])
     if op["SleepMs"]:
         await ha.sleep_async(op["SleepMs"] / 1000)
         return ""

@@ -6,7 +6,7 @@ import contextvars
 import threading
 import time
 import traceback
-from typing import Any, NoReturn
+from typing import Any, NamedTuple, NoReturn
 
 from . import _socket
 from ._errors import Error, Permanent, Suspended
@@ -18,9 +18,22 @@ REPLAY_WAIT = 5.0
 POLL = 0.01
 MAX_ERROR = 4 << 10
 SLEEP = "(sleep)"
+SLEEP_TOLERANCE_MS = 1000  # by how much parallel sleeps may differ
 
 current: contextvars.ContextVar["Attempt | None"] = contextvars.ContextVar("interlok_ha.attempt", default=None)
 current_key = contextvars.ContextVar("interlok_ha.key", default="")
+
+
+class Entry(NamedTuple):
+    """A call of a step or a sleep."""
+
+    caller: object  # a task or a thread
+    number: int  # counts all calls of the attempt
+    ms: int  # the length of a sleep
+
+
+# The first call in this context. It stands for a branch of the workflow, because a pool uses its threads again.
+first_entry: contextvars.ContextVar[Entry | None] = contextvars.ContextVar("interlok_ha.first", default=None)
 
 
 def key() -> str:
@@ -81,6 +94,8 @@ class Attempt:
         self._unreached: dict[str, Json] = dict(task.get("steps", {}))
         self._calls = collections.Counter[str]()
         self._open = collections.Counter[str]()  # steps in progress, by name
+        self._last: dict[str, tuple[Entry, Entry]] = {}  # for each name, its last call and the first of that branch
+        self._entered = 0
         self._suspended = False
         self._dropped = ""  # a step that the workflow has cancelled
         self._misfit = ""  # why the run has to be given up
@@ -105,23 +120,47 @@ class Attempt:
         except ValueError as e:
             self.give_up(str(e))
 
-    def enter(self, name: str) -> tuple[str, Json | None]:
+    def enter(self, name: str, ms: int) -> tuple[str, Json | None]:
         """Return the slot of the next step with this name, and its outcome if it has one."""
         if current_key.get():
             self.give_up(f"{name} was called within the step {current_key.get()}; call it from the workflow")
         with self._lock:
             if self._suspended:
+                if name == SLEEP:  # the sleep of another branch may be what has suspended the attempt
+                    self._check_order(name, ms)
                 raise Suspended
             if self._dropped and not self.failed_for_good:
                 self.give_up(f"the workflow has cancelled the step {self._dropped}; put a timeout inside the step")
-            # The function itself numbers its calls in the same order each time, even if it gathers them.
-            if self._open[name] and name != SLEEP and caller() is not self.root:
-                self.give_up(
-                    f"two steps named {name} run at once, so their results could be swapped; give each its own name"
-                )
+            self._check_order(name, ms)
             self._calls[name] += 1
             slot = f"{name}#{self._calls[name]}"
             return slot, self._unreached.pop(slot, None)
+
+    def _check_order(self, name: str, ms: int) -> None:
+        """Give the run up if another attempt could number this call differently.
+
+        Parallel branches arrive in another order when completed steps return at once. The function itself makes its
+        calls in the same order each time, even if it gathers them.
+        """
+        self._entered += 1
+        entry, first = Entry(caller(), self._entered, ms), first_entry.get()
+        if first is None or first.caller is not entry.caller:
+            first_entry.set(first := entry)
+        last, branch = self._last.get(name, (entry, first))
+        self._last[name] = entry, first
+        if entry.caller is self.root:
+            return
+        beside = branch is not first and first.number < last.number
+        if name != SLEEP and (beside or self._open[name]):
+            self.give_up(
+                f"two steps named {name} run at once or in parallel tasks, so their results could be swapped; give "
+                f'each its own name, as in step(function, name=f"{name} {{item}}")(item), and start the run anew'
+            )
+        if beside and abs(ms - last.ms) > SLEEP_TOLERANCE_MS:
+            self.give_up(
+                f"parallel tasks sleep for {last.ms / 1000:g} s and {ms / 1000:g} s, and these could be swapped; "
+                "sleep before or after the parallel part, and start the run anew"
+            )
 
     def count(self, name: str, change: int) -> None:
         """Record that a step is in progress, or no longer."""

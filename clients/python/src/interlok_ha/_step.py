@@ -73,7 +73,7 @@ class _Call:
 
     def __init__(self, attempt: Attempt, name: str, settings: Json) -> None:
         self.attempt, self.name = attempt, name
-        self.slot, self.outcome = attempt.enter(name)
+        self.slot, self.outcome = attempt.enter(name, settings.get("ms", 0))
         self.fields = {"step": self.slot, **settings}
 
     def run(self, body: Callable[[], Any] | None) -> Any:
@@ -91,7 +91,7 @@ class _Call:
                     report = self._completed(body())
                 except Suspended:
                     raise
-                except Exception as e:
+                except (Exception, SystemExit) as e:
                     report = failure(e)
                 finally:
                     current_key.reset(token)
@@ -133,7 +133,7 @@ class _Call:
             if attempt.abandoned:
                 attempt.suspend()
             report = failure(e)
-        except Exception as e:
+        except (Exception, SystemExit) as e:  # SystemExit would end the event loop, and with it all runs
             report = failure(e)
         await attempt.send_async({**report, **self.fields})
         self._settle(report)

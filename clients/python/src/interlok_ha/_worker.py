@@ -5,7 +5,7 @@ import atexit
 import contextlib
 import inspect
 import json
-import logging
+import math
 import os
 import signal
 import socket
@@ -18,9 +18,11 @@ from . import _socket
 from ._attempt import POLL, Attempt
 from ._errors import Error
 from ._socket import Json
-from ._workflow import defined
+from ._workflow import defined, launched, log
 
-log = logging.getLogger("interlok_ha")
+# Python handles a signal that arrives just before the main thread blocks only when that thread wakes up. So it must
+# not block for longer than this many seconds.
+SIGNAL_POLL = 0.2
 
 
 def launch() -> "Worker":
@@ -31,6 +33,7 @@ def launch() -> "Worker":
     hand-over takes place between steps.
     """
     worker = Worker()
+    launched.set()
     atexit.register(worker.stop)
     if threading.current_thread() is threading.main_thread():
         worker._catch_sigterm()
@@ -48,15 +51,20 @@ class Worker:
         self._connect()
         try:
             self._loop = asyncio.get_running_loop()
+            self._keep_awake()
         except RuntimeError:
             self._loop = asyncio.new_event_loop()
-            _spawn(self._loop.run_forever)
+            _spawn(self._run_loop)
         os.register_at_fork(after_in_child=self._forked)
         _spawn(self._receive)
 
     def wait(self, timeout: float | None = None) -> bool:
         """Block until the worker begins to stop or the timeout is over, and return whether it stops."""
-        return self._stopping.wait(timeout)
+        until = math.inf if timeout is None else time.monotonic() + timeout
+        while not self._stopping.wait(min(SIGNAL_POLL, until - time.monotonic())):
+            if time.monotonic() >= until:
+                return False
+        return True
 
     def stop(self) -> None:
         """Begin no further step, and return when those in progress have ended."""
@@ -71,6 +79,16 @@ class Worker:
         while self._busy():
             await asyncio.sleep(POLL)
         self._hang_up()
+
+    def _keep_awake(self) -> None:
+        if not self._stopping.is_set():
+            self._loop.call_later(SIGNAL_POLL, self._keep_awake)
+
+    def _run_loop(self) -> None:
+        while True:
+            # A task that raises one of these ends run_forever. Whoever awaits that task receives the exception too.
+            with contextlib.suppress(SystemExit, KeyboardInterrupt):
+                self._loop.run_forever()
 
     def _connect(self) -> None:
         settings = [w._settings for w in self._workflows.values()]

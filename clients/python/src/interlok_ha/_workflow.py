@@ -4,6 +4,8 @@ import asyncio
 import contextlib
 import functools
 import inspect
+import logging
+import threading
 import time
 from collections.abc import Callable, Coroutine
 from typing import Any, Generic, ParamSpec, Protocol, TypeVar, overload
@@ -18,6 +20,8 @@ P = ParamSpec("P")
 R = TypeVar("R")
 
 defined: dict[str, "Workflow[..., Any]"] = {}
+launched = threading.Event()
+log = logging.getLogger("interlok_ha")
 
 
 class Workflow(Generic[P, R]):
@@ -101,8 +105,10 @@ class Workflow(Generic[P, R]):
     async def _run_async(self, attempt: Attempt) -> None:
         try:
             report = _completed(attempt, await self._call(attempt))
-        except asyncio.CancelledError:  # the event loop is ending
-            report = {"op": "suspend"}
+        except asyncio.CancelledError as e:
+            # Either the event loop is ending, or the function has awaited a cancelled task. Python 3.10 cannot tell.
+            ending = getattr(attempt.root, "cancelling", lambda: False)()
+            report = {"op": "suspend"} if ending else failure(e)
         except BaseException as e:
             report = failure(e)
         report = attempt.close(report)
@@ -195,5 +201,7 @@ def workflow(
     if concurrency is not None and concurrency < 1:
         raise ValueError("concurrency must be greater than 0")
     settings = {"name": name, "concurrency": concurrency or 0, "cron": cron, "zone": zone}
+    if launched.is_set():
+        log.warning("The workflow %s does not run in this program, because it is defined after launch()", name)
     defined[name] = Workflow(fn, settings | retry_settings(attempts, backoff))
     return defined[name]
