@@ -176,6 +176,7 @@ type Follower struct {
 	Behind   uint64 // number of log records that the slave has not acknowledged yet
 	InStep   bool
 	NoCopy   bool          // the slave wants no entries, and keeps no copy
+	Short    bool          // the slave may become master, but the entries do not fit into its Config.MaxBytes
 	Snapshot bool          // the master is sending a snapshot to the slave
 	Silent   time.Duration // time since the slave's last acknowledgement
 }

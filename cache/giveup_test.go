@@ -44,7 +44,7 @@ func TestWatcherOfACopyThatIsGivenUp(t *testing.T) {
 	a.Release()
 	a.Cache.mu.Lock()
 	a.cfg.MaxBytes = a.cfg.RingBytes // nothing fits
-	gone := a.discardIfTooLarge()
+	gone := a.stopIfTooLarge()
 	a.Cache.mu.Unlock()
 	if err := <-ended; !gone || !errors.Is(err, ErrLagged) {
 		t.Errorf("given up: %v, the watcher ended with %v", gone, err)
@@ -74,7 +74,7 @@ func TestTheOldCopyGivesWayToTheNewOne(t *testing.T) {
 		b.tables[0].set(nil, fmt.Sprint("k", n), []byte(value), uint64(n+1), 0, false)
 	}
 	c.stream.building = b
-	if c.discardIfTooLarge() || c.stream.building == nil || c.own.tables[0].peek("flight") == nil {
+	if c.stopIfTooLarge() || c.stream.building == nil || c.own.tables[0].peek("flight") == nil {
 		t.Error("the copy is given up, or what was in flight")
 	}
 }
@@ -112,7 +112,7 @@ func TestTheFileOfACopyThatWasGivenUp(t *testing.T) {
 	a.Cache.mu.Lock()
 	most := a.cfg.MaxBytes
 	a.cfg.MaxBytes = a.cfg.RingBytes
-	a.discardIfTooLarge()
+	a.stopIfTooLarge()
 	a.cfg.MaxBytes = most
 	a.Cache.mu.Unlock()
 	a.disk.save(true)

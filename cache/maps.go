@@ -2,6 +2,7 @@ package cache
 
 import (
 	"fmt"
+	"strconv"
 	"time"
 )
 
@@ -32,7 +33,8 @@ type mapFull struct{}
 func (mapFull) Error() string { return "cache: the map is full" }
 func (mapFull) Unwrap() error { return ErrFull }
 
-// MapStatus says what the limits have cost the maps while this instance was master.
+// MapStatus says what the limits have cost the maps. Refused counts the writes on this instance. Evicted counts
+// for the whole cluster if Maps.Internal is set, and otherwise while this instance was master.
 type MapStatus struct {
 	Room             int64 // memory that the entries of all maps may take
 	Evicted, Refused MapLoss
@@ -100,7 +102,7 @@ func (c *Cache) shrinkMaps() {
 // evict evicts an entry or a finished message, and counts that.
 func (c *Cache) evict(t *table, e *entry) {
 	if t.maps != nil && !e.message {
-		c.evicted.add(c.uptime())
+		c.countEvicted(1)
 	}
 	c.drop(t, e, OpEvict)
 	c.count.Evictions++
@@ -110,8 +112,41 @@ func (c *Cache) evict(t *table, e *entry) {
 // before that, because a slave gets them again from its master.
 func (c *Cache) countTrimmed() {
 	if r := c.own; r.lost > 0 {
-		c.evicted, r.lost = mapLoss{c.evicted.count + r.lost, c.uptime()}, 0
+		c.countEvicted(r.lost)
+		r.lost = 0
 	}
+}
+
+// evictedKey is the entry of the cache Maps.Internal that has the number of evicted entries, in decimal. As a part of
+// the log it outlasts the master, as the loss does.
+const evictedKey = "ha/evicted"
+
+// evictions returns how many entries were evicted from maps.
+func (c *Cache) evictions() MapLoss {
+	if t := c.internal(); t != nil && t.peek(evictedKey) != nil {
+		e := t.peek(evictedKey)
+		count, _ := strconv.ParseUint(string(e.value()), 10, 64) // anything else counts as none
+		return MapLoss{count, age(e.created, c.now())}
+	}
+	return c.evicted.export(c.uptime())
+}
+
+// countEvicted adds to the number of entries that were evicted from maps.
+func (c *Cache) countEvicted(more uint64) {
+	c.evicted = mapLoss{c.evictions().Count + more, c.uptime()}
+	if t := c.internal(); t != nil && c.writing {
+		c.store(t, evictedKey, strconv.AppendUint(nil, c.evicted.count, 10), c.now(), false)
+	}
+}
+
+// internal returns the table of the cache Maps.Internal, or nil if the log has none.
+func (c *Cache) internal() *table {
+	if m := c.cfg.Maps; m != nil {
+		if t := c.own.named(m.Internal); t != nil && t.declared {
+			return t
+		}
+	}
+	return nil
 }
 
 // keepsEntries reports whether Maps.NoEviction applies to the table.

@@ -268,3 +268,17 @@ func TestGreeting(t *testing.T) {
 		t.Errorf("the welcome is %x", got)
 	}
 }
+
+// An import has the key under which a message was stored at another time.
+func TestMessageIsWrittenByItsID(t *testing.T) {
+	a := opened(t, asMaps(false))
+	a.promote(1)
+	a.put("o", string(testMessage("o", 1)))
+	if !a.named().Replaces(sideKey("o"), testMessage("o", 2)) {
+		t.Error("the message under its side key counts as another one")
+	}
+	a.put(sideKey("o"), string(testMessage("o", 2)))
+	if e, _ := a.named().Message("o"); !bytes.Equal(e.Value, testMessage("o", 2)) || a.named().Len() != 1 {
+		t.Errorf("the message is %q, among %d values", e.Value, a.named().Len())
+	}
+}

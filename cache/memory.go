@@ -73,39 +73,52 @@ func (c *Cache) updateMemoryLimit() {
 
 var errShort = errors.New("cache: the master's entries do not fit into the memory that the cache may use here")
 
-// discardIfTooLarge discards all entries in this slave's memory if they exceed the memory limit, and reports
-// whether it did. The file on disk is kept.
-func (c *Cache) discardIfTooLarge() bool {
-	all := c.own.totals().memory
-	if b := c.stream.building; b != nil {
-		all += b.totals().memory
+// stopIfTooLarge gives up receiving if this slave's entries exceed the memory limit, and reports whether it did. It
+// discards the entries in memory, unless they are a program's maps. The file on disk is kept.
+//
+// Only a master evicts from maps, because it counts the loss. A slave may have to take over at any time, so it keeps
+// its old copy whole until a snapshot has replaced it, and the limit applies to each of the two by itself.
+func (c *Cache) stopIfTooLarge() bool {
+	coming, keeps := c.stream.building != nil, c.cfg.Maps != nil
+	var all int64
+	if coming {
+		all = c.stream.building.totals().memory
 	}
-	most := 2 * c.cfg.forEntries()
-	// First try to evict finished entries. While a snapshot arrives, evict from any cache, because the
-	// snapshot will replace them all. Otherwise evict only where table.partial is set: such a cache can
-	// accumulate entries that the master has removed.
-	coming := c.stream.building != nil
-	for t := c.own.named(DefaultName); coming && all > most && t != nil && t.messages.done > 0; {
-		e := t.slots.oldestMessage()
-		all -= e.memory()
-		c.drop(t, e, OpEvict)
-	}
-	for t := c.own.fullest(coming); t != nil && all > most; t = c.own.fullest(coming) {
-		e := t.slots.oldest()
-		all -= e.memory()
-		c.drop(t, e, OpEvict)
-	}
-	if all <= most {
+	if most := 2 * c.cfg.forEntries(); coming && keeps {
+		if all <= most {
+			return false
+		}
+	} else if c.evictOwn(most-all, coming) {
 		return false
 	}
 	c.short, c.retryAt = true, c.uptime()+shortRetry
 	c.intact = false
-	c.replace(newReplica(&c.cfg))
+	if !keeps {
+		c.replace(newReplica(&c.cfg))
+	}
 	c.stream.building, c.part = nil, nil
 	return true
 }
 
-// keepsNoCopy reports whether this instance currently stores no entries, because Config.NoCopy is set or
+// evictOwn evicts finished entries from this slave's copy until it fits into most, and reports whether it does. While
+// a snapshot is coming it evicts from any cache, because the snapshot will replace them all. Otherwise it evicts only
+// where table.partial is set: such a cache can accumulate entries that the master has removed.
+func (c *Cache) evictOwn(most int64, coming bool) (fits bool) {
+	held := c.own.totals().memory
+	for t := c.own.fullest(coming); t != nil && held > most; t = c.own.fullest(coming) {
+		e := t.slots.oldest()
+		held -= e.memory()
+		c.drop(t, e, OpEvict)
+	}
+	return held <= most
+}
+
+// lacksRoom reports whether this slave could take over, if only the entries fitted into its memory.
+func (f *follower) lacksRoom() bool {
+	return f.room > 0 && (f.NoCopy || f.c.own.totals().memory > 2*f.room)
+}
+
+// keepsNoCopy reports whether this instance currently receives no entries, because Config.NoCopy is set or
 // memory is short.
 func (c *Cache) keepsNoCopy() bool { return c.cfg.NoCopy || c.short && c.uptime() < c.retryAt }
 

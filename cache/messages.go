@@ -9,6 +9,9 @@ import (
 // With Config.Maps, messages and entries share the default cache, because earlier releases look for both there. A
 // message has its id as its key. Only if an entry needs that key does the message move to a side key. Earlier
 // releases still find it among the messages in flight, because they read the id from the value.
+//
+// So the stored key does not say which value is meant. Whatever writes a value, or compares it with that of another
+// time, has to go by its identity.
 
 // sideSuffix ends each side key.
 const sideSuffix = "\x1fmessage"
@@ -50,6 +53,20 @@ func (m *Maps) isMessage(key string, value []byte) bool {
 	return id != nil && (key == string(id) || key == sideKey(string(id)))
 }
 
+// identity is what makes two values versions of the same thing, under whichever keys they are stored.
+type identity struct {
+	cache, id string // id is the key of an entry, or the id of a message
+	message   bool
+}
+
+// identify returns the identity of a stored value. m may be nil.
+func (m *Maps) identify(cache, key string, value []byte) identity {
+	if m != nil && cache == DefaultName && m.isMessage(key, value) {
+		return identity{cache, string(m.MessageID(value)), true}
+	}
+	return identity{cache, key, false}
+}
+
 // messageKey returns the key under which the message with this id is stored, or is to be stored. If both keys have
 // it, the id counts, because a master of an earlier release has written that one last. An entry in flight is work
 // like a message, so a message with its key continues it.
@@ -75,13 +92,17 @@ func (c *Cache) dropStaleSide(t *table, id string) {
 
 // moveAside copies a message to its side key, because an entry is about to take its place.
 func (c *Cache) moveAside(t *table, e *entry) {
-	key := sideKey(e.key())
-	r := record{op: OpPut, cache: t.code, created: e.created, key: bytesOf(key), value: e.value()}
-	if e.inFlight {
+	c.store(t, sideKey(e.key()), e.value(), e.created, e.inFlight)
+}
+
+// store logs and stores a value that the master writes of its own accord, whatever the limits.
+func (c *Cache) store(t *table, key string, value []byte, created int64, inFlight bool) {
+	r := record{op: OpPut, cache: t.code, created: created, key: bytesOf(key), value: value}
+	if inFlight {
 		r.flags = flagInFlight
 	}
 	c.own.saveDigests(c.own.ring.last)
-	t.set(t.peek(key), key, e.value(), c.own.ring.append(&r), e.created, e.inFlight)
+	t.set(t.peek(key), key, value, c.own.ring.append(&r), created, inFlight)
 }
 
 // Message is like [Named.Get] for the message with this id. With Config.Maps it may be stored under another key.
@@ -97,8 +118,8 @@ func (n *Named) Replaces(key string, value []byte) bool {
 	n.c.mu.Lock()
 	defer n.c.mu.Unlock()
 	t := n.table()
-	if t.isMessage(key, value) {
-		_, ok := n.get(t.messageKey(key))
+	if is := t.maps.identify(n.name, key, value); is.message {
+		_, ok := n.get(t.messageKey(is.id))
 		return ok
 	}
 	e, ok := n.get(key)

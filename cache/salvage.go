@@ -28,18 +28,50 @@ func (c *Cache) Terms() (all []Term) {
 	return all
 }
 
-// Salvaged is the last change of a key in a file, which the cluster's log lacks.
+// Salvaged is the last change of an entry or a message in a file, which the cluster's log lacks.
 type Salvaged struct {
 	Cache string
 	Entry
 	Removed bool // whether the change is a removal
-	Existed bool // whether the key had an entry at the last record that the file and the cluster share
+	Existed bool // whether it existed at the last record that the file and the cluster share
+
+	is     identity
+	maps   *Maps
+	shared uint64
+	was    uint64 // hash of a message's value at the record shared
+}
+
+// Keys returns the keys under which the cluster may have its version. The first one that has it counts.
+func (s *Salvaged) Keys() []string {
+	if s.is.message {
+		return []string{s.is.id, sideKey(s.is.id)}
+	}
+	return []string{s.Key}
+}
+
+// IsVersion reports whether a value that the cluster has under one of [Salvaged.Keys] is a version of the same entry
+// or message.
+func (s *Salvaged) IsVersion(key string, value []byte) bool {
+	return s.maps.identify(s.Cache, key, value) == s.is
+}
+
+// Outdated reports whether the cluster's version, with this value and record, is newer than what the file and the
+// cluster share. A message that has only moved to its side key is not.
+func (s *Salvaged) Outdated(value []byte, n uint64) bool {
+	moved := s.is.message && hashOf(string(value)) == s.was
+	return n > s.shared && !moved
+}
+
+// Salvage is [Maps.Salvage] for a file in which each key has only one kind of value.
+func Salvage(file io.Reader, terms []Term, last uint64) (lost []Salvaged, shared uint64, err error) {
+	return (*Maps)(nil).Salvage(file, terms, last)
 }
 
 // Salvage reads a file like [ReadCopy], and returns the changes that a log with these terms and this last record does
-// not have. shared is the last record that both have, or 0 if they have none in common.
-func Salvage(file io.Reader, terms []Term, last uint64) (lost []Salvaged, shared uint64, err error) {
-	keys := lives{}
+// not have, the removals first. shared is the last record that both have, or 0 if they have none in common. Of m it
+// needs only MessageID.
+func (m *Maps) Salvage(file io.Reader, terms []Term, last uint64) (lost []Salvaged, shared uint64, err error) {
+	keys := &lives{maps: m, of: map[identity]*life{}, under: map[cacheKey]*life{}}
 	f, err := salvageFile(file, keys)
 	if err != nil {
 		return nil, 0, err
@@ -56,25 +88,33 @@ func Salvage(file io.Reader, terms []Term, last uint64) (lost []Salvaged, shared
 		end = max(end, entries[len(entries)-1].n)
 	}
 	shared = fork(history, last, f.history, end)
-	for _, h := range entries {
-		if name, key := h.t.spec.Name, h.e.key(); h.n > shared {
-			e := Entry{Key: key, Value: h.e.value(), N: h.n, InFlight: h.e.inFlight}
-			lost = append(lost, Salvaged{Cache: name, Entry: e, Existed: keys[cacheKey{name, key}].existsAt(shared)})
+	add := func(is identity, e Entry, removed bool) {
+		s := Salvaged{Cache: is.cache, Entry: e, Removed: removed, is: is, maps: m, shared: shared}
+		if l := keys.of[is]; l != nil {
+			s.Existed, s.was = l.existsAt(shared), l.hashAt(shared)
+		}
+		lost = append(lost, s)
+	}
+	for is, l := range keys.of {
+		if l.removed > shared && l.existsAt(shared) {
+			add(is, Entry{Key: l.key, N: l.removed}, true)
 		}
 	}
-	for k, l := range keys {
-		if l.removed > shared && l.existsAt(shared) {
-			e := Entry{Key: k.key, N: l.removed}
-			lost = append(lost, Salvaged{Cache: k.cache, Entry: e, Removed: true, Existed: true})
+	for _, h := range entries {
+		e := Entry{Key: h.e.key(), Value: h.e.value(), N: h.n, InFlight: h.e.inFlight}
+		is := m.identify(h.t.spec.Name, e.Key, e.Value)
+		if l := keys.of[is]; h.n > shared && (l == nil || l.key == e.Key) { // the other key of a message is outdated
+			add(is, e, false)
 		}
 	}
 	return lost, shared, nil
 }
 
 // salvageFile reads what it can of a file. keys may be nil.
-func salvageFile(file io.Reader, keys lives) (fileCopy, error) {
+func salvageFile(file io.Reader, keys *lives) (fileCopy, error) {
 	f := fileCopy{replica: newReplica(&unlimited), salvage: true, keys: keys}
-	if err := f.load(file, &unlimited); f.totals().entries+len(keys) == 0 && !errors.Is(err, io.EOF) {
+	err := f.load(file, &unlimited)
+	if empty := f.totals().entries == 0 && (keys == nil || len(keys.under) == 0); empty && !errors.Is(err, io.EOF) {
 		return f, fmt.Errorf("cannot read the cache file: %w", err)
 	}
 	return f, nil
@@ -85,21 +125,83 @@ var unlimited = Config{RingBytes: segmentSize, MaxBytes: 1 << 62}
 
 type cacheKey struct{ cache, key string }
 
-// lives has the life of each key that the records of a file change.
-type lives map[cacheKey]life
-
-// life says when a key had an entry.
-type life struct {
-	turns   []uint64 // the records that create the entry and end it, in turns
-	removed uint64   // the last of them, if that is a removal, and no eviction or expiry
+// lives has the life of each entry and message that the records of a file change.
+type lives struct {
+	maps  *Maps
+	of    map[identity]*life
+	under map[cacheKey]*life // what was last written under each key that the records name; nil: nothing
 }
 
-func (l life) existsAt(n uint64) bool {
+// life says when an entry or a message existed.
+type life struct {
+	key     string    // the key under which it was last written
+	turns   []uint64  // the records that create it and end it, in turns
+	removed uint64    // the last of them, if that is a removal, and no eviction or expiry
+	writes  []valueAt // the values of a message
+}
+
+// valueAt is the hash of the value that record n has written.
+type valueAt struct{ n, hash uint64 }
+
+func (l *life) hashAt(n uint64) (hash uint64) {
+	for _, w := range l.writes {
+		if w.n <= n {
+			hash = w.hash
+		}
+	}
+	return hash
+}
+
+func (l *life) existsAt(n uint64) bool {
 	return sort.Search(len(l.turns), func(i int) bool { return l.turns[i] > n })%2 == 1
 }
 
+func (l *life) exists() bool { return len(l.turns)%2 == 1 }
+
+// write notes that record n stores a value under a key.
+func (all *lives) write(k cacheKey, value []byte, n uint64) {
+	is := all.maps.identify(k.cache, k.key, value)
+	l := all.of[is]
+	if l == nil {
+		l = &life{}
+		all.of[is] = l
+	}
+	if all.under[k] != l {
+		all.end(k, n, OpRemove)
+	}
+	if !l.exists() {
+		l.turns, l.removed = append(l.turns, n), 0
+	}
+	if is.message {
+		l.writes = append(l.writes, valueAt{n, hashOf(string(value))})
+	}
+	l.key, all.under[k] = k.key, l
+}
+
+// end notes that record n takes the value from a key. A message that has moved to another key lives on.
+func (all *lives) end(k cacheKey, n uint64, op Op) {
+	if l := all.under[k]; l != nil && l.key == k.key {
+		if l.turns = append(l.turns, n); op == OpRemove {
+			l.removed = n
+		}
+	}
+	all.under[k] = nil
+}
+
+// inherit notes what the snapshot in r has under a key, unless a record before n has named that key.
+func (all *lives) inherit(r *replica, k cacheKey, n uint64) {
+	if _, named := all.under[k]; named {
+		return
+	}
+	all.under[k] = nil
+	if t := r.named(k.cache); t != nil && t.peek(k.key) != nil {
+		e := t.peek(k.key)
+		all.write(k, e.value(), min(n, e.n))
+	}
+}
+
 // note adds the records in b, before r applies them. n is the number of the first one.
-func (all lives) note(r *replica, b []byte, n uint64) {
+func (all *lives) note(r *replica, b []byte, n uint64) {
 	var names [MaxCaches]string
 	for i, t := range r.index {
 		names[i] = t.spec.Name
@@ -116,16 +218,15 @@ func (all lives) note(r *replica, b []byte, n uint64) {
 			continue
 		}
 		k := cacheKey{names[rec.cache], string(rec.key)}
-		l := all[k]
-		if t := r.named(k.cache); l.turns == nil && t != nil && t.peek(k.key) != nil {
-			l.turns = []uint64{min(n, t.peek(k.key).n)} // the entry comes from the snapshot
+		if is := all.maps.identify(k.cache, k.key, rec.value); is.message { // the snapshot may have it under either key
+			all.inherit(r, cacheKey{k.cache, sideKey(is.id)}, n)
+			all.inherit(r, cacheKey{k.cache, is.id}, n)
 		}
-		if exists, writes := len(l.turns)%2 == 1, rec.op < OpRemove; exists != writes {
-			l.turns, l.removed = append(l.turns, n), 0
-			if rec.op == OpRemove {
-				l.removed = n
-			}
+		all.inherit(r, k, n)
+		if rec.op < OpRemove {
+			all.write(k, rec.value, n)
+		} else {
+			all.end(k, n, rec.op)
 		}
-		all[k] = l
 	}
 }

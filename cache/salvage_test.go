@@ -2,6 +2,7 @@ package cache
 
 import (
 	"bytes"
+	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -29,5 +30,58 @@ func TestSalvage(t *testing.T) {
 	}
 	if _, _, err := Salvage(strings.NewReader("I am no copy of a cache"), nil, 0); err == nil {
 		t.Error("any text is a copy")
+	}
+}
+
+// An entry and a message with one id are put and removed in each order, and the cluster's log ends after each step.
+// Wherever the message is stored, the lost changes turn what the cluster has into what the file has.
+func TestSalvageByIdentity(t *testing.T) {
+	const steps = 4
+	for story := range 1 << (2 * steps) {
+		a := opened(t, func(cfg *Config) { asMaps(false)(cfg); cfg.Dir = t.TempDir() })
+		a.promote(1)
+		var states [][2]string // the entry and the message after each step; empty: there is none
+		var ends []uint64
+		var now [2]string
+		for step := range steps {
+			kind, removes := story>>(2*step)&1, story>>(2*step)&2 != 0
+			now[kind] = [2]string{fmt.Sprint("paid ", step), string(testMessage("o", step))}[kind]
+			var err error
+			switch m, exists := a.named().Message("o"); {
+			case !removes:
+				_, err = a.named().Write(t.Context(), "o", []byte(now[kind]), kind == 1)
+			case kind == 0:
+				now[kind], err = "", a.named().Map().Remove(t.Context(), "o")
+			case exists && a.cfg.Maps.isMessage(m.Key, m.Value):
+				now[kind], err = "", a.named().Remove(t.Context(), m.Key)
+			default:
+				now[kind] = ""
+			}
+			if err == nil {
+				err = a.disk.write() // the first step is in the snapshot
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			states, ends = append(states, now), append(ends, a.Pos().N)
+		}
+		file := read(t, filepath.Join(a.cfg.Dir, diskName))
+		for step, got := range states {
+			lost, _, err := a.cfg.Maps.Salvage(bytes.NewReader(file), a.Terms(), ends[step])
+			for _, s := range lost {
+				kind := len(s.Keys()) - 1
+				if had := states[step][kind]; s.Existed != (had != "") || s.Existed && !s.IsVersion("o", []byte(had)) {
+					t.Fatalf("%q, from step %d: the cluster has %q, but the change is %+v", states, step, had, s)
+				}
+				if had := []byte(states[step][kind]); s.Existed && s.Outdated(had, ends[steps-1]+1) != (kind == 0) {
+					t.Fatalf("%q, from step %d: only a message can move without a change: %+v", states, step, s)
+				}
+				got[kind] = string(s.Value)
+			}
+			if got != now || err != nil {
+				t.Fatalf("%q, from step %d: the changes give %q, %v", states, step, got, err)
+			}
+		}
+		_ = a.Close()
 	}
 }

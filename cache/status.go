@@ -16,7 +16,7 @@ func (c *Cache) Status() Status {
 		Instance: c.cfg.Instance, Name: c.cfg.Name, Addr: c.Addr(), Master: c.leading,
 		Reign: c.own.reign(), Pos: c.own.pos(), Members: members, RingBytes: c.own.ring.bytes, Short: c.short && !c.leading, Counters: c.count,
 	}
-	s.Maps = MapStatus{Room: c.mapRoom(), Evicted: c.evicted.export(now), Refused: c.refused.export(now)}
+	s.Maps = MapStatus{Room: c.mapRoom(), Evicted: c.evictions(), Refused: c.refused.export(now)}
 	if c.leading && c.quorum.stuckSince > 0 {
 		s.Stalled = now - c.quorum.stuckSince
 	}
@@ -34,6 +34,7 @@ func (c *Cache) Status() Status {
 		}
 		slave := f.Follower
 		slave.Snapshot, slave.Silent = f.walk != nil, now-f.heard
+		slave.Short = f.lacksRoom()
 		if !f.NoCopy {
 			slave.Behind = c.own.ring.last - f.Acked
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/spf13/cobra"
 )
 
@@ -132,9 +133,9 @@ func (i *importer) readAside(ctx context.Context, in io.Reader) error {
 	if err != nil {
 		return err
 	}
-	lost, shared, err := cache.Salvage(in, log.Terms, log.Seq)
+	lost, _, err := (&cache.Maps{MessageID: mirror.ID}).Salvage(in, log.Terms, log.Seq)
 	for _, s := range lost {
-		if err = i.restore(ctx, s, shared); err != nil {
+		if err = i.restore(ctx, s); err != nil {
 			break
 		}
 	}
@@ -144,19 +145,42 @@ func (i *importer) readAside(ctx context.Context, in io.Reader) error {
 	return i.flush(ctx)
 }
 
-// restore makes one lost change, unless the cluster has changed its key after the record shared.
-func (i *importer) restore(ctx context.Context, s cache.Salvaged, shared uint64) error {
+// unchanged returns the key of the cluster's version of s, or "" if the cluster has changed or removed it since.
+func (i *importer) unchanged(ctx context.Context, s *cache.Salvaged) (string, error) {
+	for _, key := range s.Keys() {
+		now, err := i.client.CacheGet(ctx, s.Cache, key, false)
+		if admin.KindOf(err) == admin.KindUnknown {
+			continue
+		}
+		if err != nil {
+			return "", err
+		}
+		switch value, err := now.RawValue(); {
+		case err != nil:
+			return "", err
+		case !s.IsVersion(key, value):
+		case s.Outdated(value, now.Seq):
+			return "", nil
+		default:
+			return key, nil
+		}
+	}
+	return "", nil
+}
+
+// restore makes one lost change, unless the cluster has changed that entry or message since.
+func (i *importer) restore(ctx context.Context, s cache.Salvaged) error {
 	place, name := "key "+shellWord(s.Key), s.Cache
 	if i.into != "" { // what the file's own cache had says nothing about this one
 		name, s.Existed = i.into, s.Existed && i.into == s.Cache
 	}
 	if s.Existed {
-		now, err := i.client.CacheGet(ctx, name, s.Key, false)
-		if admin.KindOf(err) == admin.KindUnknown || err == nil && now.Seq > shared {
+		key, err := i.unchanged(ctx, &s)
+		if err == nil && key == "" {
 			return nil
 		}
-		if err == nil && s.Removed {
-			err = i.client.CacheRemove(ctx, name, s.Key, false, i.timeout)
+		if s.Key = key; err == nil && s.Removed {
+			err = i.client.CacheRemove(ctx, name, key, false, i.timeout)
 		}
 		if err != nil {
 			return i.fail(place, err)

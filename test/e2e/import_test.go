@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
@@ -91,5 +92,53 @@ func TestImportAside(t *testing.T) {
 		if !strings.Contains(export, entry) || strings.Count(export, `"key"`) != len(want) {
 			t.Errorf("the cache lacks %s, or has other keys than %v:\n%s", entry, want, export)
 		}
+	}
+}
+
+// The import of a cache.aside follows a message to its side key and back. The puts are those that a program with
+// package ha makes when an entry needs the key of a message.
+func TestImportAsideFollowsAMessage(t *testing.T) {
+	const side = "\x1fmessage"
+	c := lab.New(t, lab.Fast...)
+	a := c.Start("a")
+	c.Settled(soon)
+	client, file := admin.NewClient(c.Socket("a")), filepath.Join(c.StateDir("a"), "cache.copy")
+	read := func() []byte { b, _ := os.ReadFile(file); return b }
+	report := func(key string, state mirror.State) {
+		value, err := mirror.Message{ID: strings.TrimSuffix(key, side), State: state}.MarshalBinary()
+		if err == nil {
+			err = client.CachePut(t.Context(), admin.DefaultCache, key, value, state == mirror.InFlight, 0)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	put := func(key, value string) {
+		c.Do("cache", "put", key, value)
+		lab.Wait(t, value+" is on disk", soon, func() bool { return bytes.Contains(read(), []byte(value)) })
+	}
+	report("moved-before", mirror.InFlight)
+	report("moved-since", mirror.InFlight)
+	put("first", "value-kept")
+	put("filler", "value-damaged")
+	report("moved-since", mirror.Done)
+	report("moved-before"+side, mirror.InFlight)
+	put("moved-before", "value-lost")
+	a.Signal(syscall.SIGTERM)
+	a.Exit(soon)
+	damaged := bytes.ReplaceAll(read(), []byte("value-damaged"), []byte("value-DAMAGED"))
+	if err := os.WriteFile(file, damaged, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c.Settled(soon, c.Start("a"))
+	report("moved-before", mirror.Done)
+	report("moved-since"+side, mirror.InFlight)
+	put("moved-since", "value-new")
+	if out, err := cacheImport(c, damaged); err != nil {
+		t.Fatal(err, out)
+	}
+	export := c.Do("cache", "export")
+	if strings.Contains(export, `"inFlight":true`) || !strings.Contains(export, "value-new") {
+		t.Errorf("finished work is in flight, or a newer entry is gone:\n%s", export)
 	}
 }
