@@ -75,6 +75,11 @@ func memory(f *Facts, l *findings) {
 	l.add(f.Cache.Short, admin.ProblemMemory, "copy",
 		"the master's cache does not fit into failover.cache.max.bytes here, so this instance has no copy: "+
 			"raise it, or, on a witness, set failover.cache.copy=false")
+	for _, slave := range f.Cache.Followers {
+		l.add(slave.Short, admin.ProblemMemory, "copy "+slave.Name,
+			"nothing is replicated to %s, because the cache does not fit into its failover.cache.max.bytes: "+
+				"raise that there, or remove entries", slave.Name)
+	}
 	l.add(f.MemoryUsed > f.MemoryLimit/5*4, admin.ProblemMemory, "",
 		"this process uses %d MiB of memory, and the kernel ends it at %d MiB: lower failover.cache.max.bytes, "+
 			"or allow it more memory",

@@ -263,6 +263,9 @@ var problemCases = []struct {
 	{"set aside", nil, func(f *Facts) { f.SetAside = []string{"x"} }, "disk x", "import <x"},
 	{"a full machine", nil, func(f *Facts) { f.MemoryFull = true }, "memory memory", ""},
 	{"a full process", nil, func(f *Facts) { f.MemoryUsed = 81 << 20 }, "memory", "81 MiB"},
+	{"a slave is too small", asMaster, func(f *Facts) {
+		f.Cache.Followers = append(f.Cache.Followers, cache.Follower{Name: "c", Short: true})
+	}, "memory copy c", "nothing is replicated to c"},
 	{"a map evicts", asMaster, func(f *Facts) { f.Cache.Maps.Evicted.Count = 7 }, "memory evicted!", "7 so far"},
 	{"a map is full", asMaster, func(f *Facts) { f.Cache.Maps.Refused.Count = 7 }, "memory refused!", "7 so far"},
 	{"no room for a copy", nil, func(f *Facts) { f.Cache.Short = true }, "memory copy", ""},
