@@ -30,7 +30,7 @@ func TestSize(t *testing.T) {
 	if err := os.WriteFile(program+".go", found[1], 0o600); err != nil {
 		t.Fatal(err)
 	}
-	build := exec.CommandContext(t.Context(), "go", "build", "-trimpath", "-ldflags=-s -w", "-o", program, program+".go")
+	build := exec.Command("go", "build", "-trimpath", "-ldflags=-s -w", "-o", program, program+".go")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
