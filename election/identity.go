@@ -2,7 +2,9 @@ package election
 
 import (
 	"cmp"
+	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
@@ -59,6 +61,30 @@ func (s State) Downgraded() State {
 	return s
 }
 
+// wasRenamed reports whether this start has found the directory under a new name, so that it may be a copy.
+func (m *Machine) wasRenamed() bool { return m.former != [4]byte{} }
+
+// noteRename notes that the directory of another peer has a new name, if p is the first packet of an instance that
+// says so. If that peer sends another packet, it is the original of a clone.
+func (m *membership) noteRename(pe *peer, p *heartbeat.Packet) {
+	if pe.Seq == 0 && p.Former != [4]byte{} {
+		for _, q := range slices.Concat(m.peers, m.missing) {
+			q.renamed = q.renamed || q.seat().Node == p.Former
+		}
+	}
+	pe.renamed = false
+}
+
+// twins returns the names of the running peers that have this instance's id under another name.
+func (m *membership) twins() (names []string) {
+	for _, p := range m.peers {
+		if p.Node == m.cfg.Node && p.Name != m.cfg.Name && m.runsBeside(p) {
+			names = append(names, p.Name)
+		}
+	}
+	return names
+}
+
 const cloneText = "another live instance has this name"
 
 // findClone looks for another running instance with this instance's id. If the names differ, one of the two draws a
@@ -79,7 +105,7 @@ func (m *Machine) findClone() (found string) {
 		}
 		if m.cfg.Quorum > 0 && p.State != heartbeat.StateFault && compareForSeat(p, m.self()) < 0 && m.on(RuleClone) {
 			if found = cloneText; p.Mark == m.disk.Mark { // the directory was copied
-				m.changeMark()
+				m.drawMark()
 			}
 		}
 	}
@@ -92,9 +118,15 @@ func (m *membership) runsBeside(p *peer) bool {
 	return m.confirmed(p) || m.sendsSteadily(p) && m.now-m.started >= 2*m.t.Delay
 }
 
-// changeMark makes this instance differ from a copy of it.
-func (m *tenure) changeMark() {
-	m.disk.Mark = 1 + m.disk.Mark%(heartbeat.Vacant-1)
+// drawMark gives this directory a new mark. It comes from the random instance id, so that two copies of one directory
+// draw different ones.
+func (m *tenure) drawMark() {
+	const marks = heartbeat.Vacant - 1
+	mark := 1 + binary.BigEndian.Uint16(m.cfg.Self[14:])%marks
+	if mark == m.disk.Mark {
+		mark = 1 + mark%marks
+	}
+	m.disk.Mark = mark
 	m.store()
 }
 
@@ -108,16 +140,25 @@ func (m *Machine) separateFrom(p *peer) {
 	_, mine := list.Find(me.seat())
 	_, theirs := list.Find(p.seat())
 	stays := cmp.Or(-compareBool(mine, theirs), compareForSeat(me, p)) < 0
+	if !p.cloned {
+		p.cloned = true
+		const text = "another live instance has the same id, so one of the two state directories is a clone; " +
+			"the one that is not the voter goes on as a new instance"
+		m.event(Event{Type: EventClone, Peer: p.Instance, Name: p.Name, Detail: text})
+	}
 	if stays || m.state.Reigns() || m.state == heartbeat.StateStopping {
 		return
 	}
 	if m.state == heartbeat.StateClaiming {
 		m.withdraw("another live instance has its id")
 	}
+	m.drawID()
+}
+
+// drawID makes this instance a new one, which has no vote until a master admits it.
+func (m *tenure) drawID() {
 	m.disk.ID = m.cfg.Name + " " + m.cfg.Self.String()
 	m.disk.Served, m.disk.Since = false, heartbeat.Version{}
 	m.cfg.Node = heartbeat.NewNodeID(m.cfg.Cluster, m.disk.ID)
 	m.store()
-	const text = "another live instance had the same id, so this instance goes on as a new one"
-	m.event(Event{Type: EventClone, Peer: p.Instance, Name: p.Name, Detail: text})
 }

@@ -202,8 +202,8 @@ func (m *standing) lackingText() string {
 			continue
 		}
 		if name = p.Name; m.mayBeClone(p) && m.isPresent(p) && m.canCover(p) {
-			return name + " has the state of a machine that went on alone, under a new name. If it is that machine, " +
-				"run promote --force on it. If it is a clone, bring the original back"
+			return name + " has the state of a machine that went on alone, under a new name or from a snapshot. " +
+				"If it is a clone, bring the original back. Otherwise run promote --force on it"
 		}
 	}
 	return cmp.Or(name, "an instance that is away") +

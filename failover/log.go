@@ -20,7 +20,7 @@ var logLines = map[election.EventType]struct {
 	election.EventIsolated:      {zerolog.WarnLevel, "Isolated"},
 	election.EventAlone:         {zerolog.WarnLevel, "No other instance is heard since the start"},
 	election.EventVoters:        {zerolog.InfoLevel, "The voters have changed"},
-	election.EventClone:         {zerolog.WarnLevel, "Another live instance has this name"},
+	election.EventClone:         {zerolog.WarnLevel, "This instance is not the only one with its name or its state"},
 	election.EventFault:         {zerolog.ErrorLevel, "Taking no part in the election"},
 	election.EventSettings:      {zerolog.WarnLevel, "A peer has other settings"},
 	election.EventEpochJump:     {zerolog.WarnLevel, "The epoch jumped by more than 1000"},

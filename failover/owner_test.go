@@ -85,6 +85,9 @@ func TestRenamedVoter(t *testing.T) {
 			}
 			for start := range 2 { // the second start has the name of the first
 				s, st, o := l.open(as("new"))
+				if want.Former = ""; start == 0 && !tt.keepsVote {
+					want.Former = "old"
+				}
 				if st != want || o.Node != id {
 					t.Errorf("start %d: %+v, %+v", start, st, o)
 				}

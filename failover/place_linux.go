@@ -35,9 +35,12 @@ const machineUTS = 0xEFFFFFFE
 
 // isContainerVolume reports whether this process has a host name apart from the machine's, and dir was mounted into
 // its file system. The sandbox of a systemd service does both too, and so does not count.
-func isContainerVolume(dir string) bool {
+func isContainerVolume(dir string) bool { return isVolumeApartFrom(machineUTS, dir) }
+
+// isVolumeApartFrom implements isContainerVolume, given the inode of the machine's namespace.
+func isVolumeApartFrom(machine uint64, dir string) bool {
 	var uts unix.Stat_t
-	if os.Getenv("INVOCATION_ID") != "" || unix.Stat("/proc/self/ns/uts", &uts) != nil || uts.Ino == machineUTS {
+	if os.Getenv("INVOCATION_ID") != "" || unix.Stat("/proc/self/ns/uts", &uts) != nil || uts.Ino == machine {
 		return false
 	}
 	volume, root := mountOf(dir), mountOf("/")

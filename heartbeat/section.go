@@ -10,6 +10,8 @@ const (
 	sectionCopy      = 1
 	sectionSeniority = 2
 	sectionService   = 3
+	sectionProgress  = 4
+	sectionFormer    = 5
 )
 
 // Copy says what the sender's copy of the cache proves about committed records, see PROTOCOL.md §6.9. It is zero in
@@ -105,6 +107,32 @@ func (s Service) Has(t Service) bool { return s&t == t }
 // Set adds the facts t to s if cond is true.
 func (s *Service) Set(cond bool, t Service) { set(s, cond, t) }
 
+// Progress lets the peers notice a state directory that has gone back in time, see PROTOCOL.md §6.10. It is zero in
+// the packets of releases that do not look for that. Its section has these fields:
+//
+//	| reached: epoch 8, n 8 | stale 4 | stale 4 |
+type Progress struct {
+	// Sent is true if the packet has the section.
+	Sent bool
+	// Reached is the greatest position in the cache's log that the sender has noted in its state directory.
+	Reached LogPos
+	// Stale names instances whose directories have reached less than the sender remembers: by their first bytes, with
+	// the last bit set. An unused entry has zeros.
+	Stale [2][4]byte
+}
+
+const progressSize = 24
+
+func (s *Progress) fields(w *wire) {
+	number(w, &s.Reached.Epoch, &s.Reached.N)
+	for i := range s.Stale {
+		w.bytes(s.Stale[i][:])
+	}
+	if w.reads {
+		s.Sent = true
+	}
+}
+
 // sections encodes or decodes the sections at the end of the packet.
 func (p *Packet) sections(w *wire) {
 	if !w.reads {
@@ -119,6 +147,14 @@ func (p *Packet) sections(w *wire) {
 		if p.Service != 0 {
 			w.b = append(w.b, sectionService, 1, byte(p.Service))
 		}
+		if p.Progress.Sent {
+			w.b = append(w.b, sectionProgress, progressSize)
+			p.Progress.fields(w)
+		}
+		if p.Former != [4]byte{} {
+			w.b = append(w.b, sectionFormer, byte(len(p.Former)))
+			w.bytes(p.Former[:])
+		}
 		return
 	}
 	for len(w.b) >= 2 && len(w.b) >= 2+int(w.b[1]) {
@@ -132,6 +168,10 @@ func (p *Packet) sections(w *wire) {
 			p.Seniority.fields(&body)
 		case kind == sectionService && length >= 1:
 			number(&body, &p.Service)
+		case kind == sectionProgress && length >= progressSize:
+			p.Progress.fields(&body)
+		case kind == sectionFormer && int(length) >= len(p.Former):
+			body.bytes(p.Former[:])
 		}
 	}
 }

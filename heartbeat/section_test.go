@@ -68,6 +68,31 @@ func TestServiceSection(t *testing.T) {
 	}
 }
 
+func TestProgressAndFormerSections(t *testing.T) {
+	const progress = "\x04\x18" + "\x00\x00\x00\x00\x00\x00\x01\x07" + "\x00\x00\x00\x00\x00\x00\x00\x09" + "abcdefgh"
+	p := fullPacket()
+	head := string(p.append(nil))
+	p.Traits, p.Former = TraitSections, [4]byte([]byte("wxyz"))
+	p.Progress = Progress{
+		Sent:    true,
+		Reached: LogPos{Epoch: 0x107, N: 9},
+		Stale:   [2][4]byte{[4]byte([]byte("abcd")), [4]byte([]byte("efgh"))},
+	}
+	if got := string(p.append(nil)); got != head+"\x80"+progress+"\x05\x04wxyz" {
+		t.Errorf("the packet ends with % x", got[len(head):])
+	}
+	c := codec(t, "orders", 3, key1)
+	var got Packet
+	if err := c.Open(envelope(c, p.append(nil)), &got); err != nil || !equal(&got, p) {
+		t.Errorf("got %+v, %v", got, err)
+	}
+	tooShort := []byte(head + "\x80\x04\x17" + progress[2:25] + "\x05\x03wxy")
+	err := c.Open(envelope(c, tooShort), &got)
+	if err != nil || got.Progress.Sent || got.Former != [4]byte{} {
+		t.Errorf("from sections that are too short: %+v, %v", got, err)
+	}
+}
+
 func TestSectionsOfLaterReleases(t *testing.T) {
 	const unknown = "\x63\x03\x01\x07\xff"
 	for name, c := range map[string]struct {
@@ -122,6 +147,11 @@ func TestLongestPacket(t *testing.T) {
 	b, err := c.Seal(nil, p)
 	if left := MaxSize - len(b) + len(copySection); err != nil || left != room {
 		t.Errorf("%d bytes are left, want %d; %v", left, room, err)
+	}
+	p.Seniority.Sent, p.Progress.Sent, p.Former = true, true, [4]byte{1}
+	p.Service = ServiceCommand
+	if b, err = c.Seal(nil, p); err != nil {
+		t.Fatalf("with all sections: %v", err)
 	}
 	var got Packet
 	if err := c.Open(b, &got); err != nil || !equal(&got, p) {

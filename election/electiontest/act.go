@@ -47,7 +47,7 @@ func (s *sim) act(a Action) error {
 		return each(func(n *node) {
 			if !n.up {
 				n.disk, n.register, n.lost = election.State{}, "", true
-				n.kept.voucher, n.dir = voucher{}, directory{}
+				n.kept.voucher, n.dir, n.progress = voucher{}, directory{}, election.Progress{}
 				n.start()
 			}
 		})
@@ -63,6 +63,12 @@ func (s *sim) act(a Action) error {
 		return first(func(n *node) { n.rename(a.Args[1], strings.Join(a.Args[2:], " ")) })
 	case "clone":
 		return first(func(n *node) { n.cloneTo(s.find(a.Args[1])) })
+	case "snapshot":
+		return each((*node).snapshot)
+	case "restore":
+		return each((*node).restore)
+	case "generation":
+		s.generation++
 	case "damage":
 		return each(func(n *node) {
 			if !n.up {

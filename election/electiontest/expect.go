@@ -29,6 +29,8 @@ import (
 //	expect commits yes|no       whether a record was committed within the last delay
 //	expect lent N               the master that works counts so many lent votes
 //	expect voters A,B,C         the latest list of voters has exactly these nodes
+//	expect missing NODE N       the status of NODE names so many instances as gone without a goodbye
+//	expect no-majority NODE W   the status of NODE says that votes are missing, with W in the text
 //	expect gone NODE            NODE does not run
 //	expect event NAME N         so many events of that name at least
 //	expect at-most NAME N       so many events of that name at most
@@ -138,6 +140,17 @@ func (s *sim) expect(a Action) error {
 	case "voters":
 		if got := s.chk.voterNames(); got != arg(0) {
 			s.violate("expect", "the voters are %s, want %s", got, arg(0))
+		}
+		return nil
+	case "missing", "no-majority":
+		for _, n := range s.find(arg(0)) {
+			v := n.machine.View(n.local())
+			if verb == "missing" {
+				return count(len(v.Missing), "missing instances", equal)
+			}
+			if !strings.Contains(v.NoMajority, arg(1)) {
+				s.violate("expect", "%s says %q, want %s in it", n.spec.Name, v.NoMajority, arg(1))
+			}
 		}
 		return nil
 	case "gone":

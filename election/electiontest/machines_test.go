@@ -28,8 +28,9 @@ var fleets = []fleet{
 	{"with a database", "quorum 2\ncache sync\ndurable true\nstore true", "votes=1 votes=1 votes=1", 2},
 }
 
-// TestMachinesChaos replaces, reboots, renames and clones machines, during splits and crashes. There is never a second
-// master (S1), no committed record is lost (S18), the cluster is not stuck (L5), and the voters come to rest (L6).
+// TestMachinesChaos replaces, reboots, renames, clones and restores machines, during splits and crashes. There is never
+// a second master (S1), no committed record is lost (S18), the cluster is not stuck (L5), and the voters come to rest
+// (L6).
 func TestMachinesChaos(t *testing.T) {
 	for _, f := range fleets {
 		t.Run(f.name, func(t *testing.T) {
@@ -62,7 +63,9 @@ func (f fleet) life(seed uint64) *Scenario {
 		o.do("start %s", o.running[slot])
 	}
 	o.now += 45 * time.Second
-	procedures := []func(slot int){o.replace, o.replaceDead, o.rollOut, o.reboot, o.rename, o.clone, o.powerCut}
+	procedures := []func(slot int){
+		o.replace, o.replaceDead, o.rollOut, o.reboot, o.rename, o.clone, o.powerCut, o.restore,
+	}
 	for range 7 {
 		o.do("net loss=%v", []float64{0, 0.05}[o.r.IntN(2)])
 		procedures[o.r.IntN(len(procedures))](o.r.IntN(len(o.running)))
@@ -204,6 +207,24 @@ func (o *operator) clone(slot int) {
 	o.do("heal")
 	o.now += 45 * time.Second
 	o.do("stop %s", original)
+}
+
+// restore puts a machine back to a snapshot, of a time before another one was away for a while.
+func (o *operator) restore(slot int) {
+	if o.options[slot] == "votes=2" { // no majority is left without its votes
+		return
+	}
+	name := o.running[slot]
+	o.do("snapshot %s", name)
+	o.now += 5 * time.Second
+	o.mishap(slot)
+	o.now += 45 * time.Second
+	o.do("crash %s", name)
+	o.do("restore %s", name)
+	o.wait(10 * time.Second)
+	o.do("start %s", name)
+	o.wait(8 * time.Second)
+	o.mishap(slot)
 }
 
 // powerCut crashes all machines, shortly after one has begun to pass its seat on.

@@ -90,6 +90,7 @@ var rules = []rule{
 	{name: "senior", off: election.RuleSenior},
 	{name: "pass-on", off: election.RulePassOn},
 	{name: "separate", off: election.RuleSeparate},
+	{name: "restored", off: election.RuleRestored},
 	{name: "memory", lack: LackMemory},
 	{name: "keeper", lack: LackKeeper},
 	{name: "pull-seal", lack: LackPullSeal},

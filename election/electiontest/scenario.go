@@ -88,6 +88,9 @@ var verbs = map[string]int{
 	"corrupt":     1, // NODE…: starts again and knows that it lost its state
 	"rename":      2, // NODE NAME [proved|container]: its name from its next start on; proved: its disk is no copy
 	"clone":       2, // NODE TO: the disk of TO, which is not running, becomes a copy of NODE's
+	"snapshot":    1, // NODE…: a copy of its disk is kept
+	"restore":     1, // NODE…: its disk goes back to that copy, if it is not running
+	"generation":  0, // is raised for the nodes that start from now on
 	"damage":      1, // NODE…: its disk loses the copy of the cache, if it is not running
 	"crash":       1, // NODE…: dies at once, its work too
 	"die":         1, // NODE…: dies at once, its work too, and the others get the proof

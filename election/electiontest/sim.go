@@ -60,6 +60,8 @@ func (r *Report) Failed(invariant string) bool {
 }
 
 type sim struct {
+	generation uint64 // of the nodes that start from now on
+
 	sc       *Scenario
 	net      Net
 	rng      *rand.Rand

@@ -1,0 +1,162 @@
+package election
+
+import (
+	"slices"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+)
+
+// A state directory that was restored from a snapshot has forgotten records that its votes were counted for, and
+// cannot know that. So each instance notes how far it has come, and its peers remember that. See PROTOCOL.md §6.10.
+
+// Progress is what an instance stores so that an old copy of a state directory is noticed.
+type Progress struct {
+	// Reached is the greatest position that this instance's copy of the cache's log has had. For an instance without
+	// a copy it is that of its master.
+	Reached heartbeat.LogPos
+	Voters  [heartbeat.MaxSeats]VoterProgress
+	// Generation is the Config.Generation in which Voters was noted. Backups are not all of one moment, so what the
+	// restored directories remember of each other is void in another generation.
+	Generation uint64
+}
+
+// VoterProgress is the greatest Progress.Reached that a voter has sent.
+type VoterProgress struct {
+	Voter   heartbeat.Machine
+	Reached heartbeat.LogPos
+}
+
+// progress is the present Progress, and how far it is stored.
+type progress struct {
+	Progress
+	stored Progress
+	saveAt time.Duration // earliest time of the next save
+	stale  bool          // a peer has said that this directory is an old copy
+}
+
+func newProgress(stored Progress, generation uint64) progress {
+	if stored.Generation != generation {
+		stored = Progress{Reached: stored.Reached, Generation: generation}
+	}
+	return progress{Progress: stored, stored: stored}
+}
+
+// noteSaved ignores a report that a later one has overtaken.
+func (p *progress) noteSaved(saved Progress) {
+	if !saved.Reached.Less(p.stored.Reached) {
+		p.stored = saved
+	}
+}
+
+// progressGap is the least time between two saves of the Progress, which changes with each record.
+const progressGap = 500 * time.Millisecond
+
+func (m *membership) notesProgress() bool { return m.commits() && m.on(RuleRestored) }
+
+// tickProgress runs with each heartbeat of this instance.
+func (m *Machine) tickProgress() {
+	if m.now >= m.progress.saveAt {
+		m.saveProgress()
+	}
+}
+
+// saveProgress requests a save if the Progress has changed, or if its last save has failed.
+func (m *Machine) saveProgress() {
+	p, log := &m.progress, m.log
+	if master := m.peer(m.follow.Instance); master != nil && m.copy.Has(heartbeat.CopyNone) {
+		log = master.Log
+	}
+	if p.Reached.Less(log) {
+		p.Reached = log
+	}
+	if m.notesProgress() && p.Progress != p.stored {
+		m.out.Progress, p.saveAt = new(p.Progress), m.now+progressGap
+	}
+}
+
+// publishedProgress returns the section for an outgoing packet. It has only a position that is stored, so a directory
+// never sends less than before, whatever ends its process.
+func (m *Machine) publishedProgress() heartbeat.Progress {
+	if !m.notesProgress() {
+		return heartbeat.Progress{}
+	}
+	out := heartbeat.Progress{Sent: true, Reached: m.progress.stored.Reached}
+	free := out.Stale[:]
+	for _, p := range m.peers {
+		if p.toldAt > 0 && p.echoAt > p.toldAt {
+			p.stale = false // it has received a packet that said so
+		}
+		if !p.stale || !m.isHeard(p) || len(free) == 0 {
+			p.toldAt = 0
+			continue
+		}
+		if p.toldAt == 0 {
+			p.toldAt = m.now
+		}
+		free[0], free = shortID(p.Instance), free[1:]
+	}
+	return out
+}
+
+// noteProgress compares the packet p of the peer pe with what this instance remembers of that voter, and updates it.
+// Only the first packet of a process is compared with those of others, because a clone may run beside it and be ahead.
+func (m *Machine) noteProgress(pe *peer, p *heartbeat.Packet) {
+	if !p.Progress.Sent || !m.notesProgress() {
+		return
+	}
+	seat := heartbeat.Seat{Node: [4]byte(p.Node[:4]), Mark: p.Mark}
+	reached, known := p.Progress.Reached, m.progress.Voters[:]
+	i := slices.IndexFunc(known, func(v VoterProgress) bool { return v.Voter.Node == seat.Node })
+	before := pe.Progress.Reached // a virtual machine can also be put back together with its processes
+	if pe.Seq == 0 && i >= 0 && claimsToBe(p, known[i].Voter) {
+		before = known[i].Reached
+	}
+	pe.stale = pe.stale || reached.Less(before)
+
+	if _, listed := m.voters.Find(seat); !listed {
+		return
+	}
+	if i < 0 {
+		i = slices.IndexFunc(known, func(v VoterProgress) bool {
+			at, _ := m.voters.Find(heartbeat.Seat{Node: v.Voter.Node})
+			return at < 0
+		})
+	}
+	if i >= 0 && (known[i].Voter != seat.Machine() || known[i].Reached.Less(reached)) {
+		known[i] = VoterProgress{Voter: seat.Machine(), Reached: reached}
+	}
+}
+
+// claimsToBe reports whether the sender of p, which has the id of the voter, presents itself as that directory: by its
+// mark, or as a container that was made anew on it.
+func claimsToBe(p *heartbeat.Packet, voter heartbeat.Machine) bool {
+	return p.Mark == voter.Mark || p.Former == voter.Node
+}
+
+// handleStale takes this instance's vote away if the peer p says that its directory is an old copy. A master then
+// admits it like a new one. A renamed container gives its id up too, or it could still vote with another like it.
+//
+// A master that works goes on, because its term has begun with what the directory has.
+func (m *Machine) handleStale(p *peer) {
+	named := m.notesProgress() && slices.Contains(p.Progress.Stale[:], shortID(m.cfg.Self))
+	works := m.state.Reigns() && m.state != heartbeat.StateOpening
+	if !named || m.progress.stale || works {
+		return
+	}
+	m.progress.stale = true
+	const text = "this state directory is older than a peer remembers it, so it is a clone or was restored from a " +
+		"snapshot; it has no vote until a master admits it"
+	m.event(Event{Type: EventClone, Peer: p.Instance, Name: p.Name, Detail: text})
+	if m.state == heartbeat.StateClaiming && !m.forced() {
+		m.withdraw("its state directory is an old copy")
+	}
+	if m.wasRenamed() && !m.isListed(m.self()) {
+		m.drawID()
+	} else {
+		m.drawMark()
+	}
+}
+
+// shortID returns an instance as heartbeat.Progress.Stale names it. The last bit is set, because zeros name nobody.
+func shortID(id heartbeat.InstanceID) [4]byte { return [4]byte{id[0], id[1], id[2], id[3] | 1} }
