@@ -50,7 +50,8 @@ const (
 const (
 	AdviceKeyUnset    = "key-unset"
 	AdviceQuorumUnset = "quorum-unset"
-	AdviceJavaNext    = "java-next" // a Java instance is next, so a hand-over is as slow as a takeover
+	AdviceNameUnset   = "name-unset" // a container without failover.name cannot be told from a clone of its disk
+	AdviceJavaNext    = "java-next"  // a Java instance is next, so a hand-over is as slow as a takeover
 
 	AdviceFailbackWaits = "failback-waits" // a failback has failed, so the next one waits longer
 )

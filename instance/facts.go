@@ -48,6 +48,7 @@ func (n *Node) facts(v election.View) *diagnose.Facts {
 	f := n.localFacts(v)
 	f.Version = n.o.Version
 	f.PID = os.Getpid()
+	f.Unnamed = n.unnamed
 	_, f.RoleSince = n.feed.State()
 	f.Protocol = n.protocol.Describe(v)
 	f.Packets = n.packets()

@@ -48,7 +48,7 @@ func noMajority(f *Facts, l *findings) {
 
 func lostVote(f *Facts, l *findings) {
 	l.add(f.View.Unsure && !f.isMaster() && !f.follows(), admin.ProblemQuorumLost, "",
-		"this voter has lost its saved state, or has a new name and may be a clone: "+
+		"this voter has lost its saved state, was restored from a snapshot, or has a new name and may be a clone: "+
 			"it does not vote until there is a master again; if surely no other instance works: promote --force")
 }
 

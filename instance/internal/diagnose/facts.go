@@ -28,6 +28,7 @@ type Facts struct {
 	ID        heartbeat.InstanceID
 	Version   string
 	PID       int
+	Unnamed   bool // whether this instance votes in a container without failover.name
 	Started   time.Time
 	RoleSince time.Time // when this instance last became, or stopped being, master
 

@@ -37,14 +37,14 @@ var (
 
 // ElectionChecks are the checks of an instance that holds elections.
 var ElectionChecks = &Checks{
-	certain: slices.Concat(certainChecks, []check{noCandidate, commitsStall, lacksCommitted, commitsAlone}),
+	certain: slices.Concat(certainChecks, []check{noCandidate, commitsStall, lacksCommitted, commitsAlone, twins}),
 	transient: slices.Concat([]check{
 		noMaster, votersNotAgreed, noRedundancy, forcedMaster, memberGone, fenceIsSlow, idleMaster, witnessFails,
 		livePeers, masterCacheUnreachable, noMulticast, otherKey, unresolved, noCarrier, commitsInMemory,
 		silentPeers, witnessWithoutQuorum, lacksWork,
 	}, transientChecks),
 	patience: (*config.Settings).Down,
-	advice:   []check{adviseKey, adviseQuorum, adviseFailback},
+	advice:   []check{adviseKey, adviseQuorum, adviseName, adviseFailback},
 }
 
 // PositionChecks are the checks of an instance with protocol 3.3.
