@@ -5,7 +5,6 @@
 #   docker compose exec a /interlok-ha status
 x-instance: &instance
   image: interlok-ha
-  command: run
   restart: unless-stopped
   environment:
     INTERLOK_HA_FAILOVER_CLUSTER: orders
@@ -17,9 +16,9 @@ x-instance: &instance
     INTERLOK_HA_FAILOVER_CACHE_COMMIT: disk
 
 services:
-  a: {<<: *instance, hostname: a, volumes: ["a:/state"]}
-  b: {<<: *instance, hostname: b, volumes: ["b:/state"]}
-  c: {<<: *instance, hostname: c, volumes: ["c:/state"]}
+  a: {<<: *instance, hostname: a, command: run --name a, volumes: ["a:/state"]}
+  b: {<<: *instance, hostname: b, command: run --name b, volumes: ["b:/state"]}
+  c: {<<: *instance, hostname: c, command: run --name c, volumes: ["c:/state"]}
 
 volumes:
   a:
