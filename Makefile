@@ -28,7 +28,7 @@ package: ## dist/ with tar.gz, deb and rpm of this commit; GOARCH=arm64 for anot
 	bash packaging/build.sh
 
 image: build ## the container image IMAGE=interlok-ha
-	docker build -t $(or $(IMAGE),interlok-ha) .
+	docker build --build-arg PROGRAM=prebuilt -t $(or $(IMAGE),interlok-ha) .
 
 release: image ## all that a release publishes: the image, and release/ with packages for ARCHES="amd64 arm64"
 	bash packaging/release.sh
