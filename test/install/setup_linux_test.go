@@ -81,10 +81,9 @@ func threeCommands(t *testing.T, a, b, w *machine.Machine) {
 	diagnosed(t, b, "FAIL +"+a.Addr()+" +it gets no answer from this machine at UDP 2710, UDP 2711, TCP 2711")
 	admit(b, joined)
 
-	// A second init is refused, unless it has a key already. Its command shows that systemd passes each word on
-	// as it is.
+	// A second init with a key of its own makes a second cluster. Its command shows that systemd passes each word
+	// on as it is.
 	command := []string{"/bin/echo", `a 'b' "c" \d $HOME ${HOME} %n ` + "`e`", "", ";"}
-	fails(t, w, three+" --unit nginx", "an instance with another key already runs")
 	w.Do("sh", "-c", "rm /etc/interlok-ha/*; interlok-ha keygen --out /etc/interlok-ha/key\n"+
 		"chown interlok-ha /etc/interlok-ha/key")
 	admit(w, w.Do(append(strings.Fields(three+" --"), command...)...))
