@@ -156,7 +156,8 @@ class Attempt:
                 f"two steps named {name} run at once or in parallel tasks, so their results could be swapped; give "
                 f'each its own name, as in step(function, name=f"{name} {{item}}")(item), and start the run anew'
             )
-        if beside and abs(ms - last.ms) > SLEEP_TOLERANCE_MS:
+        overlaps = self._open[name] and first is not entry  # branches that begin with their sleep keep their order
+        if (beside or overlaps) and abs(ms - last.ms) > SLEEP_TOLERANCE_MS:
             self.give_up(
                 f"parallel tasks sleep for {last.ms / 1000:g} s and {ms / 1000:g} s, and these could be swapped; "
                 "sleep before or after the parallel part, and start the run anew"
@@ -194,13 +195,15 @@ class Attempt:
         """Keep further steps from beginning, and return the last report, given that for the function's result."""
         with self._lock:
             suspended, self._suspended = self._suspended, True
-        if self._misfit:
-            return {"op": "give-up", "error": self._misfit}
         if suspended:
             return {"op": "suspend"}
         if report["op"] == "fail" and self.failed_for_good:  # the function may have raised another error for it
             report["permanent"] = True
         return report
+
+    def last_report(self, report: Json) -> Json:
+        """Return what close has returned, unless the run is given up. A step that was left behind can cause that."""
+        return {"op": "give-up", "error": self._misfit} if self._misfit else report
 
     def send(self, report: Json) -> Json:
         """Send a report, and suspend the attempt unless the instance lets it proceed."""

@@ -100,7 +100,7 @@ class Workflow(Generic[P, R]):
         while attempt.busy():  # steps of threads that the function has left behind
             time.sleep(POLL)
         with contextlib.suppress(Suspended):
-            attempt.send(report)
+            attempt.send(attempt.last_report(report))
 
     async def _run_async(self, attempt: Attempt) -> None:
         try:
@@ -115,7 +115,7 @@ class Workflow(Generic[P, R]):
         while attempt.busy():
             await asyncio.sleep(POLL)
         with contextlib.suppress(Suspended):
-            await attempt.send_async(report)
+            await attempt.send_async(attempt.last_report(report))
 
 
 _START = "start?timeoutMs=30000"
