@@ -2,6 +2,7 @@ package failover
 
 import (
 	"cmp"
+	"strings"
 
 	"github.com/rs/zerolog"
 
@@ -20,7 +21,7 @@ var logLines = map[election.EventType]struct {
 	election.EventIsolated:      {zerolog.WarnLevel, "Isolated"},
 	election.EventAlone:         {zerolog.WarnLevel, "No other instance is heard since the start"},
 	election.EventVoters:        {zerolog.InfoLevel, "The voters have changed"},
-	election.EventClone:         {zerolog.WarnLevel, "This instance is not the only one with its name or its state"},
+	election.EventClone:         {zerolog.WarnLevel, "Another live instance has this name"},
 	election.EventFault:         {zerolog.ErrorLevel, "Taking no part in the election"},
 	election.EventSettings:      {zerolog.WarnLevel, "A peer has other settings"},
 	election.EventEpochJump:     {zerolog.WarnLevel, "The epoch jumped by more than 1000"},
@@ -62,6 +63,9 @@ func (m *Manager) log(e election.Event) {
 		detail = "why"
 	}
 	line := logLines[e.Type] // an event without an entry is logged at level debug, which is the zero value
+	if e.Type == election.EventClone && !strings.EqualFold(e.Detail, line.text) {
+		line.text = "A state directory is a copy of another one"
+	}
 	ev := l.WithLevel(line.level)
 	if e.Name != "" {
 		ev = ev.Str("peer", e.Name)
