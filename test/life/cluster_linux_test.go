@@ -352,6 +352,7 @@ func unless(ok bool, format string, args ...any) string {
 func (l *life) playStep(actions []string) {
 	l.note("STEP %s", strings.Join(actions, " "))
 	began := boottime.Now()
+	l.journal.takeRepeated() // what was repeated so far belongs to the last step
 	l.step = step{rng: mathrand.New(mathrand.NewPCG(0, 0))}
 	l.waiting = slices.DeleteFunc(slices.Clone(actions), func(a string) bool {
 		name, _ := split(a)

@@ -143,9 +143,9 @@ func (j *journal) audit(has map[string]bool, at time.Duration) (loss string) {
 	}
 	if loss = cmp.Or(loss, j.forgotten, j.register.violation(), j.progress.wrong); loss != "" {
 		clear(j.register)
-		j.progress = newProgress()
+		clear(j.progress.results)
 	}
-	j.forgotten = ""
+	j.forgotten, j.progress.wrong = "", ""
 	return loss
 }
 

@@ -118,11 +118,12 @@ func (w *workflows) serve(ctx context.Context) {
 	default:
 		python := exec.Command("python3", where+"/workflows.py")
 		python.Stderr = os.Stderr
-		err := python.Run()
+		check(python.Start())
+		_ = python.Wait() // the signal to stop ends it too
 		select { // the keeper sends its signal to both processes, one after the other
 		case <-ctx.Done():
 		case <-time.After(time.Second):
-			check(fmt.Errorf("the program in Python has ended by itself: %w", err))
+			check(fmt.Errorf("the program in Python has ended by itself: %v", python.ProcessState))
 		}
 	}
 }
