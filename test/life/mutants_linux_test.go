@@ -73,7 +73,7 @@ var guards = []mutant{
 	},
 	{
 		"a restart forgets", "failover/store.go",
-		"best.Voters, best.Mark = s.later.Voters, s.later.Mark", "best = election.State{}",
+		"return best, nil", "return election.State{}, nil",
 		"three volatile: switchover; kill-all", "one",
 	},
 	{
