@@ -131,6 +131,7 @@ func (a *api) routes() []route {
 		{"GET", "/{$}", a.dashboard},
 		{"GET", "/dashboard.css", a.dashboard},
 		{"GET", "/dashboard.js", a.dashboard},
+		{"GET", "/messages.js", a.dashboard},
 	}
 	for path, check := range map[string]func(Status) (probeAnswer, bool){
 		"/healthz": alive, "/readyz": ready, "/slave": isRole(RoleSlave), "/replica": isRole(RoleSlave),
@@ -138,7 +139,7 @@ func (a *api) routes() []route {
 	} { // some load balancers send probes as OPTIONS requests
 		all = append(all, route{"GET", path, a.probe(check)}, route{"OPTIONS", path, a.probe(check)})
 	}
-	return append(all, a.flowRoutes()...)
+	return slices.Concat(all, a.flowRoutes(), a.messageRoutes())
 }
 
 func (a *api) status(http.ResponseWriter, *http.Request) (any, error) {

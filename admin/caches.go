@@ -262,6 +262,8 @@ type CacheEntry struct {
 	Orphan *Orphan `json:"orphan,omitempty"`
 
 	unsettled bool // whether a producer may have failed to publish the message, see mirror.Message.Unsettled
+	run       bool // whether it is the run of a workflow
+	givenUp   bool
 }
 
 // Values of [CacheEntry].Todo, the recommended action for a message in flight.
@@ -271,6 +273,7 @@ const (
 	TodoCheck  = "check"  // a step that publishes it may have begun: process it again unless the receiver already has a message with this id
 	TodoFinish = "finish" // it is published: do only the steps that come after publishing
 	TodoLook   = "look"   // it is not a message: ask whoever wrote the entry
+	TodoRetry  = "retry"  // it is a run that was given up: retry or cancel it
 )
 
 // Advise sets e.Todo, the recommended action for a message in flight. The argument says whether the master is
@@ -278,7 +281,9 @@ const (
 func (e *CacheEntry) Advise(runs bool) {
 	switch {
 	case !e.InFlight:
-	case runs:
+	case e.givenUp:
+		e.Todo = TodoRetry
+	case runs, e.run:
 		e.Todo = TodoWait
 	case e.Orphan != nil:
 		e.Todo = TodoCheck
@@ -321,6 +326,7 @@ func DescribeEntry(key string, value []byte, inFlight bool) CacheEntry {
 		e.State, e.Workflow, e.Step, e.Attempts = m.State.String(), m.Workflow, m.Step, m.Attempts
 		e.Started, e.Instance = timeFromMillis(m.Started), m.Instance
 		e.unsettled = m.Unsettled()
+		e.run, e.givenUp = m.Flow(), m.Flow() && m.State == mirror.Failed
 		e.Digests = m.Digests
 		for _, s := range m.Open() {
 			e.Open = append(e.Open, OpenStep{Step: s.Name, Kind: strings.ToLower(s.Kind.String()), Attempt: s.Attempt})

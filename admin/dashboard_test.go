@@ -59,18 +59,18 @@ func TestDashboardFiles(t *testing.T) {
 			}
 		}
 	}
-	page := text["index.html"]
+	page, scripts := text["index.html"], text["dashboard.js"]+text["messages.js"]
 	for _, inline := range []string{`<style`, `<script>`, `\son[a-z]+=`} {
 		if regexp.MustCompile(inline).MatchString(page) {
 			t.Errorf("the page has %s", inline)
 		}
 	}
-	for _, m := range regexp.MustCompile(`\b(?:at|text|rows|order)\("([a-z-]+)"`).FindAllStringSubmatch(text["dashboard.js"], -1) {
+	for _, m := range regexp.MustCompile(`\b(?:at|text|rows|order)\("([a-z-]+)"`).FindAllStringSubmatch(scripts, -1) {
 		if !strings.Contains(page, `id="`+m[1]+`"`) {
 			t.Errorf("the page has no id %s", m[1])
 		}
 	}
-	for _, m := range regexp.MustCompile(`"(v1/[a-z-]+)`).FindAllStringSubmatch(text["dashboard.js"], -1) {
+	for _, m := range regexp.MustCompile(`"(v1/[a-z-]+)`).FindAllStringSubmatch(scripts, -1) {
 		if _, pattern := newAPI(Config{Node: newFakeNode()}, nil).mux.Handler(httptest.NewRequest("GET", "/"+m[1], nil)); pattern == "/" {
 			t.Errorf("the script asks for %s, which is no path", m[1])
 		}

@@ -73,6 +73,34 @@ var parameters = map[string]object{
 		"description": "with watch: begin after the position of a listing, instead of now",
 		"schema":      object{"type": "string"},
 	},
+	"search": {
+		"description": "only messages with this text in their id, workflow, step or error, in upper or lower case",
+		"schema":      object{"type": "string"},
+	},
+	"newerMs": {
+		"description": "only messages that were changed in the last so many milliseconds",
+		"schema":      object{"type": "integer", "minimum": 1},
+	},
+	"messageState": {
+		"name": "state", "description": "only messages in this state; in-flight includes running and given-up",
+		"schema": object{"type": "string", "enum": MessageStates()},
+	},
+	"messageLimit": {
+		"name": "limit", "description": "how many messages",
+		"schema": object{"type": "integer", "minimum": 1, "maximum": maxMessages, "default": defaultPage},
+	},
+	"id": {
+		"description": "the id of a message, or the key of a run", "required": true,
+		"schema": object{"type": "string"},
+	},
+	"idEncoding": {
+		"description": "base64 if id is given so",
+		"schema":      object{"type": "string", "enum": []string{"base64"}},
+	},
+	"brief": {
+		"description": "previews in place of values, and a long timeline without its middle",
+		"schema":      object{"type": "boolean"},
+	},
 	"terms": {"description": "add the terms of the log", "schema": object{"type": "boolean"}},
 	"lastMs": {
 		"description": "only messages that one instance changed at most so many milliseconds before the newest change",
@@ -137,6 +165,38 @@ var operations = []operation{
 		body: flowapi.Report{}, answers: map[int]any{200: flowapi.Answer{}},
 		tries: []try{{flowReport, `{"attempt":"a","op":"begin","step":"s#1"}`, 200}},
 	},
+	{
+		path: messagesPath, methods: reads, summary: "The messages and runs that were changed last, the newest first",
+		params:  []string{"messageState", "workflow", "search", "olderMs", "newerMs", "messageLimit"},
+		answers: map[int]any{200: MessagePage{}},
+		tries:   []try{{messagesPath + "?state=given-up&limit=1", "", 200}, {messagesPath + "?state=x", "", 400}},
+	},
+	{
+		path: messagesAll, methods: reads, summary: "All messages and runs, one a line, in no order",
+		params:  []string{"messageState", "workflow", "search", "olderMs", "newerMs"},
+		answers: map[int]any{200: Message{}}, kind: ndjson,
+		tries: []try{{messagesAll, "", 200}, {messagesAll + "?limit=1", "", 400}},
+	},
+	{
+		path: messagesShow, methods: reads, summary: "What has happened to one message. 400 if its id is ambiguous",
+		params: []string{"id", "idEncoding", "workflow", "brief"}, answers: map[int]any{200: MessageDetail{}},
+		tries: []try{{messagesShow + "?id=a/..//b&brief=1", "", 200}, {messagesShow, "", 400}},
+	},
+	{
+		path: messagesRetry, methods: "POST", summary: "Resume a run that has failed, was given up or was cancelled",
+		body: messageBody{}, answers: map[int]any{200: Message{}},
+		tries: []try{{messagesRetry, `{"id":"1"}`, 200}, {messagesRetry, "", 400}},
+	},
+	{
+		path: messagesCancel, methods: "POST", summary: "End a run, or a message in flight that nobody works on",
+		body: messageBody{}, answers: map[int]any{200: Message{}},
+		tries: []try{{messagesCancel, `{"id":"1"}`, 200}, {messagesCancel, `{"id":"1","timeoutMs":-1}`, 400}},
+	},
+	{
+		path: "/messages.js", methods: reads, summary: "The dashboard's search, and its page of one message",
+		answers: map[int]any{200: metricsText{}}, kind: dashboardTypes["/messages.js"],
+		tries: []try{{"/messages.js", "", 200}},
+	},
 	{path: "/v1/switchover", methods: "POST", summary: "Hand mastership over, and wait for the new master", body: switchoverBody{},
 		answers: map[int]any{200: switchoverAnswer{}}, tries: []try{{"/v1/switchover", `{"to":"b","timeoutMs":5000}`, 200}, {"/v1/switchover", "", 200}, {"/v1/switchover", "[]", 400}}},
 	{path: "/v1/drain", methods: "POST", summary: "Give the role up and stay out until resume", body: forceBody{}, answers: map[int]any{200: Status{}}, tries: []try{{"/v1/drain", `{"force":true}`, 200}}},
@@ -172,7 +232,7 @@ var enums = map[string][]string{
 	"Instance.role": {RoleMaster, RoleSlave}, "Peer.role": {RoleMaster, RoleSlave}, "Event.role": {RoleMaster, RoleSlave}, "CacheStats.role": {RoleMaster, RoleSlave},
 	"Instance.state":  {StateListening, StateSlave, StateClaiming, StateMaster, StateDraining, StateDrained, StateMaintenance, StateFault},
 	"Service.state":   {ServiceWorks, ServiceDown, ServiceUnknown},
-	"CacheEntry.todo": {TodoWait, TodoRepeat, TodoCheck, TodoFinish, TodoLook},
+	"CacheEntry.todo": {TodoWait, TodoRepeat, TodoCheck, TodoFinish, TodoLook, TodoRetry},
 	"Step.kind":       {StepWorkflow, StepChannel, StepConsumer, StepService, StepProducer}, "Step.phase": {StepStarted, StepCompleted, StepFailed},
 }
 
@@ -444,6 +504,7 @@ func TestOpenAPIAnswers(t *testing.T) {
 					cancel() // it would go on
 				}
 				cfg := Config{Node: fullNode(), Caches: fullCaches(t), Steps: &fakeSteps{}, Flows: fakeFlows{}}
+				cfg.Messages = fakeMessages(1)
 				newAPI(cfg, nil).ServeHTTP(w, r)
 				cancel()
 				name := method + " " + try.target

@@ -245,16 +245,18 @@ var problemTable = []ProblemEntry{
 	},
 	{
 		Code: ProblemInFlight,
-		Meaning: "Hardly any more messages may be in flight, or nobody works on messages that another master began " +
-			"during a split.",
-		Remedy: "Finish what `interlok-ha cache in-flight` lists, or raise `failover.cache.max.in.flight`.",
+		Meaning: "Hardly any more messages may be in flight, or the service does not take up messages that were " +
+			"left in flight: for 45 seconds, or at once after a split.",
+		Remedy: "Deliver again what `interlok-ha messages ls --state in-flight` lists, " +
+			"end it with `interlok-ha messages cancel ID`, or raise `failover.cache.max.in.flight`.",
 		Manual: "hooks.md#what-a-new-master-knows",
 	},
 	{
 		Code: ProblemWorkflow,
 		Meaning: "Runs of a workflow do not go on: they were given up, no program defines their workflow, " +
 			"or their progress cannot be committed.",
-		Remedy: "Mend the cause that the text names. A run that was given up stays until it is retried or removed.",
+		Remedy: "Remove the cause that `interlok-ha messages show ID` names. " +
+			"A run that was given up stays until `interlok-ha messages retry ID` or `cancel ID`.",
 		Manual: "workflows.md#when-a-run-fails",
 	},
 	{

@@ -38,6 +38,8 @@ type Config struct {
 	Steps Steps
 	// Flows runs the workflows of /v1/flow/. It may be nil.
 	Flows flowapi.Engine
+	// Messages answers the requests to /v1/messages. It may be nil.
+	Messages Messages
 	// SocketPath is the path of the Unix socket. The server creates its folder if necessary.
 	SocketPath string
 	// TCP contains the settings of the API over TCP. If it is nil, only the Unix socket is served.

@@ -162,7 +162,8 @@ type Status struct {
 type NamedStatus struct {
 	Spec     Spec
 	Entries  int // number of entries, including those in flight
-	InFlight int
+	InFlight int // number of entries in flight, without the parts
+	Parts    int // number of entries in flight whose keys begin with PartPrefix
 	Orphans  int
 	Bytes    int64 // bytes of all keys and values
 }

@@ -2,6 +2,12 @@ package cache
 
 import "strings"
 
+// PartPrefix begins the keys of entries that belong to another entry, such as the pages of a long journal. They are
+// no work of their own, so [NamedStatus] counts them apart.
+const PartPrefix = "flow-part/"
+
+func isPart(key string) bool { return strings.HasPrefix(key, PartPrefix) }
+
 // InFlightKeys returns the keys of the entries in flight, in no particular order. It is much cheaper than
 // [Named.WalkInFlight]. A write that is not committed yet can make the list too long, but not too short.
 func (n *Named) InFlightKeys() []string {

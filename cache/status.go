@@ -25,7 +25,8 @@ func (c *Cache) Status() Status {
 	}
 	for _, t := range c.own.tables {
 		s.Caches = append(s.Caches, NamedStatus{
-			Spec: t.spec, Entries: t.len(), InFlight: len(t.flying), Orphans: t.diverging, Bytes: t.bytes,
+			Spec: t.spec, Entries: t.len(), Orphans: t.diverging, Bytes: t.bytes,
+			InFlight: len(t.flying) - t.parts, Parts: t.parts,
 		})
 	}
 	for f := range c.followers {

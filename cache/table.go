@@ -14,6 +14,7 @@ type table struct {
 	bytes      int64                // size of all keys and values
 	held       int64                // memory of all entries
 	pinned     int64                // memory of the entries in flight
+	parts      int                  // number of entries in flight whose keys begin with PartPrefix
 	diverged   int64                // memory of all entries that only a deposed master had
 	stuck      int64                // memory of those entries in flight that only a deposed master had
 	diverging  int                  // number of entries that only a deposed master had
@@ -124,6 +125,9 @@ func (t *table) weigh(e *entry, sign int64) {
 	t.held += sign * e.memory()
 	if e.inFlight {
 		t.pinned += sign * e.memory()
+		if isPart(e.key()) {
+			t.parts += int(sign)
+		}
 	}
 	if e.message {
 		t.messages.weigh(e, sign)

@@ -58,12 +58,16 @@ func (n *Node) openAPI() (err error) {
 		Terms:    func() []admin.Term { return n.history.View().Terms },
 		Log:      n.o.Log,
 	})
+	if err := n.openMessages(); err != nil {
+		return err
+	}
 	caches := cacheapi.Config{Cache: n.cache, Status: n.Status, Loss: n.feed.Loss, Runs: n.processes}
 	cfg := admin.Config{
 		Node:       api{n, n.control},
 		Caches:     cacheapi.New(caches),
 		Steps:      n.steps,
 		Flows:      n.runs,
+		Messages:   n.messages,
 		SocketPath: n.o.SocketPath,
 		Command:    n.port,
 		Metrics:    n.writeMetrics,

@@ -90,6 +90,7 @@ func (n *Node) survey(caches cache.Status) diagnose.Survey {
 		MemoryUsed:      total - released,
 		MemoryLimit:     uint64(cache.MemoryLimit()),
 		Workflows:       n.runs.Problems(),
+		Unclaimed:       n.countUnclaimed(),
 		CertificateEnds: n.admin.CertificateEnds(),
 	}
 	s.SilentPeers, s.Unlisted = n.silentPeers()

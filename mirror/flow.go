@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"errors"
 	"strings"
+
+	"github.com/interlok-ha/interlok-ha/cache"
 )
 
 // The engine of package flow stores its records as messages too, and the hooks leave those alone.
@@ -11,7 +13,7 @@ const (
 	// RunPrefix begins the id of each run of a workflow.
 	RunPrefix = "flow/"
 	// PartPrefix begins the ids of the engine's other records, which are no messages to users.
-	PartPrefix = "flow-part/"
+	PartPrefix = cache.PartPrefix
 	// FlowMark begins the payload of all of them.
 	FlowMark = `{"flow":`
 )

@@ -117,11 +117,11 @@ groups:
             The instances have not agreed on the voters yet.
             Start the remaining instances, or set `failover.voters`.
             {{- else if eq $labels.code "in-flight" -}}
-            Hardly any more messages may be in flight, or nobody works on messages that another master began during a split.
-            Finish what `interlok-ha cache in-flight` lists, or raise `failover.cache.max.in.flight`.
+            Hardly any more messages may be in flight, or the service does not take up messages that were left in flight: for 45 seconds, or at once after a split.
+            Deliver again what `interlok-ha messages ls --state in-flight` lists, end it with `interlok-ha messages cancel ID`, or raise `failover.cache.max.in.flight`.
             {{- else if eq $labels.code "workflow" -}}
             Runs of a workflow do not go on: they were given up, no program defines their workflow, or their progress cannot be committed.
-            Mend the cause that the text names. A run that was given up stays until it is retried or removed.
+            Remove the cause that `interlok-ha messages show ID` names. A run that was given up stays until `interlok-ha messages retry ID` or `cancel ID`.
             {{- else if eq $labels.code "producer-waits" -}}
             No producer has got its fence for a lease period, so nothing is published.
             Start a slave, or see in `interlok-ha cache stats` why none is in sync.

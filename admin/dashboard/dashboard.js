@@ -9,6 +9,8 @@ const sureFor = 4000; // ms in which a second click counts
 const mostEvents = 50;
 const mostFlights = 20;
 const mostTerms = 50;
+const day = 86400000;
+const labelSteps = [1, 5, 15, 30, 60, 120, 300, 900, 1800, 3600, 10800, 21600, 43200].map((s) => s * 1000);
 
 const at = (id) => document.getElementById(id);
 const text = (id, value, kind) => {
@@ -41,7 +43,8 @@ async function ask(path, options) {
   const response = await fetch(path, { cache: "no-store", signal: AbortSignal.timeout(patience), ...options });
   if (!response.ok) {
     const problem = await response.json().catch(() => ({}));
-    throw new Error(problem.detail || response.statusText || "status " + response.status);
+    const failed = new Error(problem.detail || response.statusText || "status " + response.status);
+    throw Object.assign(failed, { mend: problem.mend, needsToken: response.status === 401 });
   }
   return response.json();
 }
@@ -158,10 +161,11 @@ function choices(status) {
   to.value = names.includes(chosen) ? chosen : "";
 }
 
-// timeline draws the chosen time, at first the last day, by the clock of the instance: a bar for each term, in the lane of its
+// timeline draws the chosen time, at first all that is recorded, by the clock of the instance: a bar for each term, in the lane of its
 // master, and one across all lanes for each second or more without a master.
 function timeline(history) {
-  const range = at("range").value * 60000, now = Date.parse(history.now), start = now - range, marks = [], table = [];
+  const now = Date.parse(history.now), recorded = history.terms.length ? now - Date.parse(history.terms[0].from) : 0;
+  const range = at("range").value * 60000 || Math.max(recorded, 1000), start = now - range, marks = [], table = [];
   const terms = history.terms.map((t) => ({ ...t, from: Date.parse(t.from), to: t.to ? Date.parse(t.to) : now, over: !!t.to }));
   let changes = 0, nobody = 0;
   terms.forEach((t, i) => {
@@ -203,15 +207,18 @@ function timeline(history) {
     return b;
   }));
   const quiet = (changes ? count(changes, "change") + " of master" : "No change of master") + ", " + (nobody ? span(nobody) + " without one." : "never without one.") +
-    (terms.length && terms[0].from > start ? " The record begins at " + clock(terms[0].from) + "." : "");
+    (terms.length && terms[0].from >= start ? " The record begins at " + clock(terms[0].from) + "." : "");
   chart.dataset.quiet = terms.length ? quiet : "No master is on record yet.";
   const again = bars().find((b) => b.dataset.key === chart.dataset.picked);
   pick(again);
   if (had && again) again.focus();
-  const hours = [], step = range / 4, zone = new Date(now).getTimezoneOffset() * 60000; // labels stand at round local times
+  const step = labelSteps.find((ms) => ms >= range / 4) || Math.ceil(range / 4 / day) * day;
+  const format = step < 60000 ? { timeStyle: "medium" } : step >= day ? { month: "short", day: "numeric" } :
+    { weekday: range > day ? "short" : undefined, hour: "2-digit", minute: "2-digit" };
+  const hours = [], zone = new Date(now).getTimezoneOffset() * 60000; // labels stand at round local times
   for (let t = Math.ceil((start - zone) / step) * step + zone; t < now; t += step) {
-    if (part(t) < 4 || part(t) > 96) continue;
-    const hour = make("span", "", new Date(t).toLocaleString([], step < 86400000 ? { hour: "2-digit", minute: "2-digit" } : { weekday: "short" }));
+    if (part(t) < 4 || part(t) > 92) continue;
+    const hour = make("span", "", new Date(t).toLocaleString([], format));
     hour.style.left = part(t) + "%";
     hours.push(hour);
   }
@@ -278,13 +285,15 @@ async function look() {
 const todo = {
   wait: "nothing: under way", repeat: "begin it anew", check: "look where it was sent, then repeat what is missing",
   finish: "it was published: do only what follows", look: "ask who put it: it is no message",
+  retry: "it was given up: retry or cancel it",
 };
 
 async function lookAtFlights() {
   try {
     const page = await ask("v1/in-flight?limit=" + mostFlights, { headers: headers() });
     rows("flights", page.entries.map((e) => [
-      e.key, todo[e.todo] || e.todo || (known?.master ? "see the page of the master" : "wait for a master"), e.workflow || "",
+      e.attempts || e.workflow ? messageLink(visible(e.key), e.key.replace(/\x1fmessage$/, ""), e.keyEncoding, e.workflow) : visible(e.key),
+      todo[e.todo] || e.todo || (known?.master ? "see the page of the master" : "wait for a master"), e.workflow || "",
       ((e.open || []).map((s) => s.step).join(", ") || e.step || "") + (e.attempts > 1 ? ", attempt " + e.attempts : ""),
       (e.doubt || []).join(", "), (e.published || []).join(", "), span(e.ageMs),
     ]));
@@ -325,8 +334,8 @@ function tell(event) {
   look();
 }
 
-// order asks for a second click, then gives the order.
-function order(id, path, body, what) {
+// order asks for a second click, then gives the order. Its outcome goes to the element with the id "to".
+function order(id, path, body, what, to = "answer") {
   const button = at(id), label = button.textContent;
   let timer = 0;
   const calm = () => {
@@ -343,16 +352,16 @@ function order(id, path, body, what) {
       return;
     }
     calm();
-    text("answer", label + " …", "");
+    text(to, label + " …", "");
     const before = known?.master?.name;
     try {
       const answer = await ask(path, {
         method: "POST", headers: { ...headers(), "Content-Type": "application/json" }, body: JSON.stringify(body()),
         signal: AbortSignal.timeout(60000), // a hand-over lets the work end in its own time
       });
-      text("answer", what(answer, before), "");
+      text(to, what(answer, before), "");
     } catch (failed) {
-      text("answer", label + ": " + failed.message, "bad");
+      text(to, label + ": " + failed.message, "bad");
     }
     look();
   });
@@ -373,6 +382,5 @@ async function round(look, pause) {
   setTimeout(round, pause, look, pause);
 }
 round(look, every);
-round(lookAtFlights, 3 * every);
 round(lookAtHistory, historyEvery);
 follow();

@@ -43,7 +43,8 @@ work that the last master left.
 On the master, TO DO says how to go on. In JSON, todo is wait (it is being
 processed), repeat (no producer had begun), check (a producer had begun: repeat
 the message unless its receiver has it), finish (it is published: do only the
-steps after that) or look (no hook wrote the entry: ask who put it there).`,
+steps after that), retry (a run was given up: see messages retry) or look (no
+hook wrote the entry: ask who put it there).`,
 		Example: `  interlok-ha cache in-flight --workflow orders --older-than 5m`,
 	}, &admin.CacheQuery{State: "in-flight"})
 }
@@ -134,7 +135,7 @@ func fetchPages(q admin.CacheQuery, limit int, request func(admin.CacheQuery) (a
 
 var todoTexts = map[string]string{
 	admin.TodoWait: "nothing: under way", admin.TodoRepeat: "begin it anew", admin.TodoCheck: "look where it was sent",
-	admin.TodoFinish: "do what follows", admin.TodoLook: "ask who put it",
+	admin.TodoFinish: "do what follows", admin.TodoLook: "ask who put it", admin.TodoRetry: "retry or cancel",
 }
 
 // entries prints a table of cache entries, one per row.

@@ -2,14 +2,12 @@ package main
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
 	"iter"
 	"os"
 	"strings"
-	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
 
@@ -39,7 +37,7 @@ func follow[T any](a *app, items iter.Seq2[T, error], head string, line func(T, 
 // encode writes v to standard output in the format selected by --output. JSON uses the given indentation,
 // YAML is preceded by yamlPrefix, and tables are drawn by the callback.
 func (a *app) encode(v any, indent, yamlPrefix string, show func(*screen)) (err error) {
-	s := &screen{style: a.styleOf(a.stdout)}
+	s := &screen{style: a.styleOf(a.stdout), columns: columnsOf(a.stdout)}
 	switch a.output {
 	case "json":
 		err = writeJSON(s, v, indent)
@@ -93,6 +91,7 @@ func plain(n *yaml.Node) {
 type screen struct {
 	bytes.Buffer
 	style
+	columns int // the width that tables have to fit; 0 if there is no limit
 }
 
 // line adds a line to the output. Parts of the text can come from the network, so control characters, which
@@ -104,50 +103,6 @@ func (out *screen) line(text string) {
 // field adds a line that consists of a fixed-width label and a text.
 func (out *screen) field(label, text string) {
 	out.line(out.faint(fmt.Sprintf("%-10s", label)) + text)
-}
-
-// maxColumnWidth limits the width of a table column. A longer cell shifts the rest of its row instead of
-// being truncated, so that users can still copy its text.
-const maxColumnWidth = 50
-
-// table writes a table whose header is rows[0]. A column is right-aligned if its header begins with ">".
-// Empty columns are left out.
-func (out *screen) table(rows [][]string) {
-	length := func(text string) int { return utf8.RuneCountInString(strings.ToValidUTF8(text, "")) } // marks for colours are not valid UTF-8, and have no width
-	lines := make([]string, len(rows))
-	for i := range rows[0] {
-		name, right := strings.CutPrefix(rows[0][i], ">")
-		rows[0][i] = out.faint(name)
-		width, empty := 0, len(rows) > 1
-		for n, row := range rows {
-			empty = empty && (n == 0 || row[i] == "")
-			row[i] = escape.Text(cmp.Or(row[i], "-"), marks)
-			if l := length(row[i]); l <= maxColumnWidth {
-				width = max(width, l)
-			}
-		}
-		for n, row := range rows {
-			pad := strings.Repeat(" ", max(0, width-length(row[i])))
-			switch {
-			case empty:
-			case right:
-				lines[n] += pad + row[i] + "  "
-			default:
-				lines[n] += row[i] + pad + "  "
-			}
-		}
-	}
-	for _, line := range lines {
-		out.line(line)
-	}
-}
-
-// extraTable prints an empty line and a table. It prints nothing if the table has no data rows.
-func (out *screen) extraTable(rows [][]string) {
-	if len(rows) > 1 {
-		out.line("")
-		out.table(rows)
-	}
 }
 
 // number formats a number for a table. It returns "" for 0.
@@ -188,6 +143,7 @@ func (s style) yellow(text string) string { return s.paint(yellowMark, text) }
 // stateColours has the colours of states and events that people should notice.
 var stateColours = map[string]string{
 	"in-flight": yellowMark, "done": greenMark, "failed": redMark,
+	admin.MessageRunning: yellowMark, admin.MessageGivenUp: redMark, "error": redMark, "in-doubt": yellowMark,
 	admin.StateMaster: greenMark, admin.StateFault: redMark,
 	admin.StateDrained: yellowMark, admin.StateDraining: yellowMark, admin.StateMaintenance: yellowMark,
 	admin.EventPromoted: greenMark, admin.EventConflict: redMark, admin.EventClone: redMark, admin.EventCut: redMark,

@@ -101,7 +101,7 @@ find each other by multicast; no server is needed.
 		}
 	}
 	add("part", a.initVerb(), a.joinVerb(), a.runVerb(), a.waitVerb(), a.unitVerb(), a.demoVerb())
-	add("ask", a.doctorVerb())
+	add("ask", a.doctorVerb(), a.messagesVerb())
 	add("ask", a.statusVerb(), a.historyVerb(), a.isMasterVerb(), a.eventsVerb(), a.cacheVerb())
 	add("order", a.switchoverVerb(), a.drainVerb(), a.resumeVerb(), a.promoteVerb(), a.maintenanceVerb(), a.forgetVerb())
 	add("order", a.fenceVerb(), a.acknowledgeVerb())

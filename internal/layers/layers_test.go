@@ -29,7 +29,7 @@ var layers = [][]string{
 	{"ha", "witness/*"}, // a program with package ha has no driver that it does not import
 	{"ha/internal/rig"},
 	{"instance", "flow"},
-	{"instance/internal/control"},
+	{"instance/internal/control", "instance/internal/messages"},
 	{"instance/internal/cacheapi", "instance/internal/history", "instance/internal/protocol"},
 	{"instance/internal/diagnose"},
 	{"instance/internal/events", "instance/internal/runs", "instance/internal/steps", "instance/internal/work"},

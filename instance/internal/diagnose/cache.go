@@ -57,17 +57,22 @@ func cacheNotKept(f *Facts, l *findings) {
 func inFlight(f *Facts, l *findings) {
 	limit := f.Settings.Cache.MaxInFlight
 	for _, c := range f.Cache.Caches {
-		l.add(f.Cache.Master && c.InFlight >= limit-limit/20, admin.ProblemInFlight, c.Spec.Name,
+		l.add(f.Cache.Master && c.InFlight+c.Parts >= limit-limit/20, admin.ProblemInFlight, c.Spec.Name,
 			"%d entries of %s are in flight, and beyond %d new ones are refused: "+
 				"finish those that nobody works on (interlok-ha cache in-flight --older-than 1h), "+
 				"or raise failover.cache.max.in.flight",
-			c.InFlight, c.Spec.Name, limit)
+			c.InFlight+c.Parts, c.Spec.Name, limit)
 	}
 	l.add(f.Abandoned > 0, admin.ProblemInFlight, "diverged",
 		"nobody works on messages that another master began while the network was split (%d of them): "+
 			"interlok-ha cache in-flight lists them; make the service read that list again, "+
 			"for example by a switchover",
 		f.Abandoned)
+	l.add(f.Unclaimed > 0, admin.ProblemInFlight, "unclaimed",
+		"the service does not take up messages that were left in flight (%d of them): "+
+			"interlok-ha messages ls --state in-flight lists them; deliver them again, "+
+			"or end them with interlok-ha messages cancel ID",
+		f.Unclaimed)
 	*l = append(*l, f.Workflows...)
 }
 

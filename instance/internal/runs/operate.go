@@ -139,7 +139,8 @@ func (e *Engine) Problems() (all []admin.Finding) {
 		if c.givenUp > 0 {
 			msg, _ := t.store.get(c.first)
 			reason, _, _ := strings.Cut(msg.Error, "\n") // a panic is followed by its stack
-			add(name, "%d runs of the workflow %s were given up, such as %s: %.300s",
+			add(name, "%d runs of the workflow %s were given up, such as %s: %.300s; "+
+				"see interlok-ha messages ls --state given-up, and messages retry ID or messages cancel ID",
 				c.givenUp, name, c.first, reason)
 		}
 		if c.open > 0 && len(q.workers) == 0 && time.Since(q.served) > troubleAfter {

@@ -1,0 +1,174 @@
+// The search for messages, and the page of one message, whose address is #id=…&workflow=…. It uses the helpers of
+// dashboard.js. Whatever comes from outside is set as text, never as HTML.
+"use strict";
+
+const mostFound = 20;
+const typingPause = 300; // ms without a key, after which the search begins
+
+// visible escapes what would hide, or change the direction of writing. keep has the characters that stay.
+const visible = (value, keep = "") => String(value).replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu,
+  (c) => keep.includes(c) ? c : "\\u" + c.codePointAt(0).toString(16).padStart(4, "0"));
+const query = (fields) => new URLSearchParams(Object.entries(fields).filter(([, value]) => value)).toString();
+const idOf = (m) => visible(m.id) + (m.idEncoding ? " (base64)" : "");
+const kinds = {
+  done: "good", completed: "good", failed: "bad", error: "bad", "given-up": "bad", interrupted: "bad",
+  running: "busy", "in-flight": "busy", "in-progress": "busy", "in-doubt": "busy",
+};
+const stateOf = (state) => make("span", "state " + (kinds[state] || ""), state);
+const sourceOf = (answer) => answer.warning ? "Note: " + answer.warning + "." : answer.copy ? "This is a copy; the master is " + answer.copy.of + "." : "";
+
+// messageLink returns a link to the page of a message.
+function messageLink(label, key, encoding, workflow) {
+  const link = make("a", "", label);
+  link.href = "#" + query({ id: key, idEncoding: encoding, workflow });
+  return link;
+}
+
+// explain returns a sentence about a failed request.
+const explain = (failed) => failed.message + (failed.mend && !failed.needsToken ? "; " + failed.mend : "") +
+  (failed.needsToken ? ". Enter it at the bottom of the page" : "") + ".";
+
+let searches = 0; // only the answer to the last one counts
+async function search() {
+  const number = ++searches;
+  try {
+    const filters = query({ search: at("search").value.trim(), state: at("search-state").value, limit: mostFound });
+    const page = await ask("v1/messages?" + filters, { headers: headers(), signal: AbortSignal.timeout(6 * patience) });
+    if (number !== searches) return;
+    rows("found", page.messages.map((m) => [
+      messageLink(idOf(m), m.key, m.idEncoding, m.workflow), stateOf(m.state), visible(m.workflow), visible(m.step),
+      clock(m.updated), m.state === "cancelled" ? "" : visible((m.error || "").split("\n")[0]),
+    ]));
+    at("found-table").hidden = !page.messages.length;
+    text("found-note", (page.matches > page.messages.length ? "These are the newest " + page.messages.length + " of " + page.matches + ". " :
+      page.matches ? "" : "No message was found. ") + sourceOf(page));
+  } catch (failed) {
+    if (number !== searches) return;
+    at("found-table").hidden = true;
+    text("found-note", "The list is not shown: " + explain(failed));
+  }
+}
+
+let typing = 0;
+const searchSoon = () => {
+  clearTimeout(typing);
+  typing = setTimeout(route, typingPause);
+};
+at("search").addEventListener("input", searchSoon);
+at("token").addEventListener("input", searchSoon);
+at("search-state").addEventListener("change", search);
+at("search-form").addEventListener("submit", (event) => {
+  event.preventDefault();
+  search();
+});
+
+// chosen returns the message that the address names, or null.
+function chosen() {
+  const fields = new URLSearchParams(location.hash.slice(1));
+  return fields.get("id") ? { id: fields.get("id"), idEncoding: fields.get("idEncoding") || "", workflow: fields.get("workflow") || "" } : null;
+}
+
+const exact = (when) => new Date(when).toLocaleString([], {
+  ...(new Date(when).toDateString() === new Date().toDateString() ? {} : { month: "short", day: "numeric" }),
+  hour: "2-digit", minute: "2-digit", second: "2-digit", fractionalSecondDigits: 3, hourCycle: "h23",
+});
+
+// drawEvents draws a row for each event. The bars span the time from the first event to the last, or to now if the
+// message goes on. A wait is drawn only as far as it has come.
+function drawEvents(m) {
+  const timed = m.timeline.filter((e) => e.time), now = Date.parse(m.updated) + m.ageMs;
+  const endOf = (e) => Date.parse(e.time) + (e.tookUs || 0) / 1000;
+  const from = Math.min(...timed.map((e) => Date.parse(e.time)));
+  const to = Math.max(...timed.map(endOf), ["running", "in-flight"].includes(m.state) ? now : from, from + 1);
+  const bar = (kind, begin, end) => {
+    const b = make("i", kind), part = (t) => (Math.min(t, to) - from) / (to - from) * 100;
+    b.style.left = "min(" + part(begin) + "%, 100% - 4px)";
+    b.style.width = part(end) - part(begin) + "%";
+    return b;
+  };
+  text("steps-axis", timed.length ? "Timeline, " + span(to - from) : "Timeline");
+  rows("steps", m.timeline.map((e) => {
+    if (e.type === "omitted") return ["", "", "", count(e.size, "event") + " left out", "", "", "interlok-ha messages show --all has them."];
+    const bars = [];
+    if (e.time && e.until && e.type !== "suspended") bars.push(bar("wait", endOf(e), Date.parse(e.until)));
+    if (e.time) bars.push(bar(kinds[e.type] || "", Date.parse(e.time), endOf(e)));
+    const detail = e.error || e.preview || "", until = e.until ? (e.type === "error" ? "next try at " : "until ") + clock(e.until) : "";
+    const size = !e.error && detail.endsWith("…") ? e.size + " bytes in all" : "";
+    const parts = [detail && make("code", "", visible(detail, "\n\t")), (until || size) && make("p", "quiet", until || size)].filter((p) => p);
+    return [
+      e.time ? exact(e.time) : "", visible(e.instance || ""), visible((e.step || "").replace(/#1$/, "")),
+      e.type === "attempt" ? make("b", "state", "attempt " + e.attempt) : stateOf(e.type),
+      !e.tookUs ? "" : e.tookUs < 1000 ? "<1 ms" : span(e.tookUs / 1000),
+      bars.length ? make("div", "track", ...bars) : "", parts.length ? make("div", "", ...parts) : "",
+    ];
+  }));
+}
+
+let shown = null; // the message on the page
+const canRetry = (m) => m.run && !["running", "done"].includes(m.state);
+
+function showMessage(m) {
+  const same = shown && !m.inFlight && !shown.inFlight && shown.key === m.key && shown.updated === m.updated;
+  shown = m;
+  at("retry").hidden = !canRetry(m);
+  at("cancel").hidden = !m.inFlight;
+  at("message-body").hidden = false;
+  const needs = m.copy ? "Retry and cancel work on the page of the master." : at("token").value ? "" : "The buttons need the token, at the bottom of the page.";
+  at("retry").disabled = at("cancel").disabled = !!needs;
+  text("message-note", [sourceOf(m), canRetry(m) || m.inFlight ? needs : ""].join(" ").trim(), "quiet");
+  const selects = !getSelection().isCollapsed && at("message").contains(getSelection().anchorNode);
+  if (same || selects && at("message-title").textContent === idOf(m)) return; // drawing would end the selection
+  text("message-title", idOf(m));
+  text("message-state", m.state, "badge " + (kinds[m.state] || ""));
+  at("message-facts").replaceChildren(...facts([
+    ["Workflow", visible(m.workflow)],
+    [m.run ? "Started" : "Last attempt", m.started && new Date(m.started).toLocaleString()],
+    ["Changed", new Date(m.updated).toLocaleString()],
+    ["Done by", visible((m.doneBy || []).join(", "))],
+    ["Error", m.state === "cancelled" ? "" : visible(m.error || "", "\n\t")],
+    ["Now", visible(m.now || "")],
+    ["Known", m.run ? "" : "The hooks keep only the last attempt, the open steps and the publishes."],
+  ]));
+  drawEvents(m);
+}
+
+async function lookAtMessage() {
+  const of = chosen(), address = location.hash;
+  if (!of) return;
+  try {
+    const m = await ask("v1/messages/show?" + query({ ...of, brief: true }), { headers: headers() });
+    if (address === location.hash) showMessage(m);
+  } catch (failed) {
+    if (address === location.hash) text("message-note", explain(failed), "bad");
+  }
+}
+
+// route shows the page that the address names.
+function route() {
+  const of = chosen();
+  document.body.classList.toggle("one-message", !!of);
+  at("message").hidden = !of;
+  return of ? lookAtMessage() : search();
+}
+
+function arrive() {
+  shown = null;
+  at("message-body").hidden = true;
+  text("message-title", visible(chosen()?.id || ""));
+  text("message-state", "", "");
+  text("message-note", "");
+  text("message-answer", "");
+  if (chosen()) scrollTo(0, 0);
+  route();
+}
+
+for (const [id, outcome] of [["retry", "It goes on."], ["cancel", "It is cancelled."]]) {
+  order(id, "v1/messages/" + id, () => ({ id: shown.key, idEncoding: shown.idEncoding, workflow: shown.workflow }), () => {
+    lookAtMessage();
+    return outcome;
+  }, "message-answer");
+}
+addEventListener("hashchange", arrive);
+arrive();
+setTimeout(round, 2 * every, lookAtMessage, 2 * every);
+round(lookAtFlights, 3 * every);

@@ -1,0 +1,150 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+)
+
+// Messages answers what has happened to the messages of the hooks and to the runs of workflows. It is safe for
+// concurrent use, and its errors have a kind.
+type Messages interface {
+	// List returns the q.Limit messages that match q and were changed last.
+	List(ctx context.Context, q MessageQuery) MessagePage
+	// Walk calls visit for each message that matches q, in no order and without a limit, until visit returns false.
+	Walk(ctx context.Context, q MessageQuery, visit func(Message) bool)
+	// Show returns all that is known of a message. A brief answer has previews in place of values, and omits the
+	// middle of a long timeline.
+	Show(ctx context.Context, of MessageRef, brief bool) (MessageDetail, error)
+	// Retry resumes a run that has failed, was given up or was cancelled.
+	Retry(ctx context.Context, of MessageRef) (Message, error)
+	// Cancel ends a message that is in flight.
+	Cancel(ctx context.Context, of MessageRef) (Message, error)
+}
+
+// The states of a message. Only the run of a workflow is running or given up, and then it is in flight too.
+const (
+	MessageInFlight  = "in-flight"
+	MessageRunning   = flowapi.Running
+	MessageGivenUp   = flowapi.GivenUp
+	MessageDone      = flowapi.Done
+	MessageFailed    = flowapi.Failed
+	MessageCancelled = flowapi.Cancelled
+)
+
+// MessageStates returns all states of a message.
+func MessageStates() []string {
+	return []string{MessageInFlight, MessageRunning, MessageGivenUp, MessageDone, MessageFailed, MessageCancelled}
+}
+
+// MessageRef names a message.
+type MessageRef struct {
+	ID       string // its id, or the key of a run
+	Workflow string // needed only if several workflows have a message with this id
+}
+
+// MessageQuery selects messages. A field with the zero value selects all.
+type MessageQuery struct {
+	State    string // MessageInFlight selects the runs that are running or given up too
+	Workflow string
+	Search   string // a part of the id, the workflow, the step or the error, in upper or lower case
+	OlderMs  int64  // the last change is at least this old
+	NewerMs  int64  // the last change is at most this old
+	Limit    int
+}
+
+// Message describes a message of the hooks, or a run of a workflow.
+type Message struct {
+	ID string `json:"id"`
+	// Key is the key in the cache: flow/WORKFLOW/ID for a run, and otherwise the id.
+	Key string `json:"key"`
+	// IDEncoding is "base64" if the id is not UTF-8. It applies to Key too.
+	IDEncoding string `json:"idEncoding,omitempty"`
+	Workflow   string `json:"workflow"`
+	// Run reports whether this is the run of a workflow, which resumes by itself.
+	Run      bool   `json:"run"`
+	State    string `json:"state"`
+	InFlight bool   `json:"inFlight"`
+	// Step is the last step that the message has reached, and Instance is where its last attempt began.
+	Step     string `json:"step"`
+	Instance string `json:"instance"`
+	Attempts uint32 `json:"attempts"`
+	// Started is when a run was started, or when the last attempt of another message began.
+	Started *Time `json:"started"`
+	Updated Time  `json:"updated"`
+	AgeMs   int64 `json:"ageMs"` // time since Updated
+	// Wakes is when a run goes on that sleeps, or waits to try a step again.
+	Wakes *Time `json:"wakes,omitempty"`
+	// Todo is as [CacheEntry].Todo. Only the master sets it.
+	Todo string `json:"todo,omitempty"`
+	// Error is the last error. A list has only its beginning.
+	Error string `json:"error,omitempty"`
+}
+
+// SetID sets ID, Key and IDEncoding.
+func (m *Message) SetID(id, key string) {
+	m.ID, m.IDEncoding = encodeKey(id)
+	m.Key, _ = encodeKey(key)
+}
+
+// SortMessages sorts messages by their last change, the newest first.
+func SortMessages(all []Message) {
+	slices.SortFunc(all, func(a, b Message) int {
+		return cmp.Or(b.Updated.Compare(a.Updated.Time), strings.Compare(a.Key, b.Key))
+	})
+}
+
+// MessageSource says how far the answer of an instance can be relied on.
+type MessageSource struct {
+	// Copy says how complete the copy of this slave is. It is nil on the master.
+	Copy *CacheCopy `json:"copy"`
+	// Warning says what may be missing, and why.
+	Warning string `json:"warning,omitempty"`
+}
+
+// MessagePage has the messages that were changed last, the newest first.
+type MessagePage struct {
+	Messages []Message `json:"messages"`
+	// Matches is the number of all messages that match the query.
+	Matches int `json:"matches"`
+	MessageSource
+}
+
+// MessageDetail is all that is known of a message.
+type MessageDetail struct {
+	Message
+	// Now is a sentence that says what a message in flight waits for, or what to do about a message.
+	Now string `json:"now,omitempty"`
+	// Timeline lists what has happened, the oldest first. The hooks keep only the steps that matter to a new master.
+	Timeline []MessageEvent `json:"timeline"`
+	// DoneBy lists the other workflows that have completed a message with this id.
+	DoneBy []string `json:"doneBy,omitempty"`
+	MessageSource
+}
+
+// MessageEvent is one row of the timeline of a message.
+type MessageEvent struct {
+	// Type is started, attempt, completed, error, in-progress, in-doubt, sleep, woke, suspended, interrupted, retried,
+	// omitted, or the state with which the message has ended. More may be added.
+	Type     string `json:"type"`
+	Attempt  uint32 `json:"attempt,omitempty"`
+	Instance string `json:"instance,omitempty"`
+	Step     string `json:"step,omitempty"` // in a run it is NAME#n, where n counts the calls of the step
+	// Time is when the step began, by the clock of Instance. The hooks do not record it.
+	Time   *Time `json:"time,omitempty"`
+	TookUs int64 `json:"tookUs,omitempty"`
+	// Until is the end of a sleep, or the time of the next try.
+	Until *Time  `json:"until,omitempty"`
+	Error string `json:"error,omitempty"`
+	// Value is the input or the result. The payload of a message of the hooks is a string, which is in base64 if
+	// Encoding says so. A brief answer has Preview instead, which is the beginning of the value's JSON.
+	Value    json.RawMessage `json:"value,omitempty"`
+	Encoding string          `json:"encoding,omitempty"`
+	Preview  string          `json:"preview,omitempty"`
+	// Size is the number of bytes in the value's JSON, or the number of omitted events.
+	Size int `json:"size,omitempty"`
+}

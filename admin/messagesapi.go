@@ -1,0 +1,151 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"math"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+)
+
+// The routes of messages. An id is no part of the path, because browsers and proxies remove ".." and "//" from that.
+const (
+	messagesPath   = "/v1/messages"
+	messagesAll    = messagesPath + "/all"
+	messagesShow   = messagesPath + "/show"
+	messagesRetry  = messagesPath + "/retry"
+	messagesCancel = messagesPath + "/cancel"
+)
+
+const (
+	maxMessages       = 1000             // greatest number of messages on a page
+	messageChangeTime = 10 * time.Second // how long retry and cancel wait for an election, and for the commit
+)
+
+func (a *api) messageRoutes() []route {
+	all := []route{
+		{"GET", messagesPath, a.lists.limit(a.listMessages)},
+		{"GET", messagesAll, a.slow.limit(a.streamMessages)},
+		{"GET", messagesShow, a.lists.limit(a.showMessage)},
+		{"POST", messagesRetry, a.waits.limit(a.changeMessage(Messages.Retry))},
+		{"POST", messagesCancel, a.waits.limit(a.changeMessage(Messages.Cancel))},
+	}
+	for i := range all {
+		if a.Messages == nil {
+			all[i].handler = func(http.ResponseWriter, *http.Request) (any, error) { return nil, noCache() }
+		}
+	}
+	return all
+}
+
+// messageFilters returns the parameters that fill q, but for its limit.
+func messageFilters(q *MessageQuery) *flag.FlagSet {
+	params := new(flag.FlagSet)
+	params.Func("state", "", func(text string) error {
+		if q.State = text; !slices.Contains(MessageStates(), text) {
+			return errors.New("the state must be one of " + strings.Join(MessageStates(), ", "))
+		}
+		return nil
+	})
+	params.StringVar(&q.Workflow, "workflow", "", "")
+	params.StringVar(&q.Search, "search", "", "")
+	intParam(params, &q.OlderMs, "olderMs", math.MaxInt64)
+	intParam(params, &q.NewerMs, "newerMs", math.MaxInt64)
+	return params
+}
+
+func (a *api) listMessages(_ http.ResponseWriter, r *http.Request) (any, error) {
+	q := MessageQuery{Limit: defaultPage}
+	params := messageFilters(&q)
+	intParam(params, &q.Limit, "limit", maxMessages)
+	if err := readQuery(r, params); err != nil {
+		return nil, err
+	}
+	return a.Messages.List(r.Context(), q), r.Context().Err()
+}
+
+// streamMessages sends all messages, and keeps none in memory. If it stops early it aborts the response, as export
+// does.
+func (a *api) streamMessages(w http.ResponseWriter, r *http.Request) (any, error) {
+	var q MessageQuery
+	if err := readQuery(r, messageFilters(&q)); err != nil {
+		return nil, err
+	}
+	out, sent := newJSONStream(w, r), true
+	a.Messages.Walk(r.Context(), q, func(m Message) bool {
+		sent = out.write("message", m)
+		return sent
+	})
+	if !sent || r.Context().Err() != nil {
+		_ = out.rc.SetWriteDeadline(time.Now())
+	}
+	return nil, nil
+}
+
+// messageBody names a message in a request.
+type messageBody struct {
+	ID         string `json:"id"`
+	IDEncoding string `json:"idEncoding,omitempty"`
+	Workflow   string `json:"workflow,omitempty"`
+	TimeoutMs  int64  `json:"timeoutMs,omitempty"`
+}
+
+func (b messageBody) ref() (MessageRef, error) {
+	id, err := decodeKey(b.ID, b.IDEncoding)
+	switch {
+	case err != nil:
+	case id == "":
+		err = usage("the id is empty", "interlok-ha messages ls lists the ids")
+	case b.TimeoutMs < 0:
+		err = usage("timeoutMs is negative", fmt.Sprintf("leave it out for %v", messageChangeTime))
+	}
+	return MessageRef{ID: id, Workflow: b.Workflow}, err
+}
+
+func (a *api) showMessage(_ http.ResponseWriter, r *http.Request) (any, error) {
+	var b messageBody
+	var params flag.FlagSet
+	params.StringVar(&b.ID, "id", "", "")
+	params.StringVar(&b.IDEncoding, "idEncoding", "", "")
+	params.StringVar(&b.Workflow, "workflow", "", "")
+	brief := params.Bool("brief", false, "")
+	if err := readQuery(r, &params); err != nil {
+		return nil, err
+	}
+	of, err := b.ref()
+	if err != nil {
+		return nil, err
+	}
+	return a.Messages.Show(r.Context(), of, *brief)
+}
+
+// changeMessage returns the handler of retry or cancel. These are logged, and not added to the history, because anybody
+// may read that.
+func (a *api) changeMessage(change func(Messages, context.Context, MessageRef) (Message, error)) handler {
+	return func(w http.ResponseWriter, r *http.Request) (any, error) {
+		var b messageBody
+		if err := readBody(w, r, &b); err != nil {
+			return nil, err
+		}
+		of, err := b.ref()
+		if err != nil {
+			return nil, err
+		}
+		timeout := messageChangeTime
+		if b.TimeoutMs > 0 {
+			timeout = cappedMillis(b.TimeoutMs)
+		}
+		ctx, cancel := context.WithTimeout(r.Context(), timeout)
+		defer cancel()
+		m, err := change(a.Messages, ctx, of)
+		if err == nil {
+			a.Log.Info().Str("path", r.URL.Path).Str("id", truncate(m.Key)).Str("by", senderOf(r)).
+				Msg("An operator has changed a message")
+		}
+		return m, err
+	}
+}

@@ -1,0 +1,92 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+)
+
+// Messages returns the q.Limit messages that match q and were changed last. If the limit is 0, the instance chooses it.
+func (c *Client) Messages(ctx context.Context, q MessageQuery) (p MessagePage, err error) {
+	path := func(route string, limit int) string {
+		return withQuery(route, "state", q.State, "workflow", q.Workflow, "search", q.Search,
+			"olderMs", q.OlderMs, "newerMs", q.NewerMs, "limit", limit)
+	}
+	err = c.readMessages(ctx, path(messagesPath, min(q.Limit, maxMessages)), func(d *json.Decoder) error {
+		return d.Decode(&p)
+	})
+	if err != nil || len(p.Messages) >= min(p.Matches, q.Limit) {
+		return p, err
+	}
+	p.Messages = p.Messages[:0]
+	err = c.readMessages(ctx, path(messagesAll, 0), func(d *json.Decoder) error {
+		for {
+			var m Message
+			if err := d.Decode(&m); errors.Is(err, io.EOF) {
+				return nil
+			} else if err != nil {
+				return err
+			}
+			p.Messages = append(p.Messages, m)
+		}
+	})
+	SortMessages(p.Messages)
+	p.Matches = len(p.Messages)
+	p.Messages = p.Messages[:min(p.Matches, q.Limit)]
+	return p, err
+}
+
+// Message returns all that is known of a message; see [Messages].
+func (c *Client) Message(ctx context.Context, of MessageRef, brief bool) (m MessageDetail, err error) {
+	id, encoding := encodeKey(of.ID)
+	path := withQuery(messagesShow, "id", id, "idEncoding", encoding, "workflow", of.Workflow, "brief", brief)
+	err = c.readMessages(ctx, path, func(d *json.Decoder) error { return d.Decode(&m) })
+	return m, err
+}
+
+// RetryMessage resumes a run that has failed, was given up or was cancelled. Only the master accepts this. A zero
+// timeout selects the instance's default.
+func (c *Client) RetryMessage(ctx context.Context, of MessageRef, timeout time.Duration) (Message, error) {
+	return c.changeMessage(ctx, messagesRetry, of, timeout)
+}
+
+// CancelMessage ends a message that is in flight. Only the master accepts this.
+func (c *Client) CancelMessage(ctx context.Context, of MessageRef, timeout time.Duration) (Message, error) {
+	return c.changeMessage(ctx, messagesCancel, of, timeout)
+}
+
+func (c *Client) changeMessage(ctx context.Context, path string, of MessageRef, d time.Duration) (Message, error) {
+	body := messageBody{Workflow: of.Workflow, TimeoutMs: timeoutMs(d)}
+	body.ID, body.IDEncoding = encodeKey(of.ID)
+	m, err := call[Message](ctx, c, http.MethodPost, path, body)
+	return m, c.explainEarlierRelease(err)
+}
+
+// readMessages sends a GET request. The answer may be longer than maxAnswer, as the journal of a run can be.
+func (c *Client) readMessages(ctx context.Context, path string, read func(*json.Decoder) error) error {
+	ctx, cancel := context.WithTimeout(ctx, readTime)
+	defer cancel()
+	return c.explainEarlierRelease(c.do(ctx, http.MethodGet, path, nil, func(r io.Reader) error {
+		if err := read(json.NewDecoder(r)); err != nil {
+			return c.noResponseError(err)
+		}
+		return nil
+	}))
+}
+
+// explainEarlierRelease replaces the error of an instance that lacks the routes of messages.
+func (c *Client) explainEarlierRelease(err error) error {
+	if KindOf(err) != KindUnknown || !strings.HasPrefix(err.Error(), "no such path") {
+		return err
+	}
+	return &Error{
+		Kind:   KindRefused,
+		Detail: c.name() + " runs an earlier release, which lacks the subcommand messages",
+		Mend:   "upgrade and restart it; until then use interlok-ha cache in-flight, cache get and cache rm",
+		Err:    err,
+	}
+}

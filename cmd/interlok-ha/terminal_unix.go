@@ -1,0 +1,24 @@
+//go:build unix
+
+package main
+
+import (
+	"cmp"
+	"io"
+	"os"
+
+	"golang.org/x/sys/unix"
+)
+
+// columnsOf returns the width of the terminal w, or 0 if w is none.
+func columnsOf(w io.Writer) int {
+	f, ok := w.(*os.File)
+	if !ok || !isTerminal(w) {
+		return 0
+	}
+	size, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ)
+	if err != nil {
+		return 0
+	}
+	return cmp.Or(int(size.Col), usualColumns)
+}

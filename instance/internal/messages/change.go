@@ -1,0 +1,95 @@
+package messages
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
+	"github.com/interlok-ha/interlok-ha/instance/internal/runs"
+	"github.com/interlok-ha/interlok-ha/mirror"
+)
+
+// pollEvery is how often a change looks whether an election has ended.
+const pollEvery = 50 * time.Millisecond
+
+// Retry resumes a run. It refuses a message of the hooks, because only its service can process that.
+func (a *API) Retry(ctx context.Context, of admin.MessageRef) (admin.Message, error) {
+	return a.change(ctx, of, func(f *found) error {
+		if name, _, ok := runs.HeaderOf(&f.Message); ok {
+			return a.cfg.Runs.Retry(ctx, name)
+		}
+		return apierror.New(admin.KindRefused,
+			fmt.Sprintf("%.200q is no run of a workflow: the hooks only report it, and cannot process it", f.ID),
+			"deliver it to the service again with the same id; interlok-ha messages show says what it has published")
+	})
+}
+
+// Cancel ends a run, or a message of the hooks that nobody works on.
+func (a *API) Cancel(ctx context.Context, of admin.MessageRef) (admin.Message, error) {
+	return a.change(ctx, of, func(f *found) error {
+		if name, _, ok := runs.HeaderOf(&f.Message); ok {
+			return a.cfg.Runs.Cancel(ctx, name)
+		}
+		if f.State != mirror.InFlight {
+			return apierror.New(admin.KindRefused, fmt.Sprintf("the message %.200q has ended already", f.ID), "")
+		}
+		a.cfg.Abandon(ctx, f.ID, mirror.ErrCancelled)
+		err := a.cfg.Mirror.Cancel(f.ID)
+		if errors.Is(err, mirror.ErrRuns) {
+			return apierror.New(admin.KindRefused,
+				fmt.Sprintf("the service is processing the message %.200q, and the hooks cannot stop that", f.ID),
+				"wait for its end; if the service has lost it, cancel it after a switchover")
+		}
+		if err == nil {
+			err = a.cfg.Cache.HeldOrAlone(ctx, a.cfg.Cache.Pos())
+		}
+		if err != nil {
+			return apierror.New(admin.KindTimeout, "the change is not committed, but may be later: "+err.Error(),
+				"look at interlok-ha status, and at interlok-ha messages show on the master", err)
+		}
+		if now, _ := a.get(f.ID); now.State != mirror.InFlight && !now.Cancelled() {
+			return apierror.New(admin.KindRefused, fmt.Sprintf("the message %.200q has just ended", f.ID), "")
+		}
+		return nil
+	})
+}
+
+// change finds a message on the master, calls do with it, and returns its new state.
+func (a *API) change(ctx context.Context, of admin.MessageRef, do func(*found) error) (admin.Message, error) {
+	if err := a.awaitMastership(ctx); err != nil {
+		return admin.Message{}, err
+	}
+	f, err := a.find(of, a.source(ctx))
+	if err == nil {
+		err = do(&f)
+	}
+	if err != nil {
+		return admin.Message{}, err
+	}
+	if now, ok := a.get(f.ID); ok {
+		f = now
+	}
+	return a.describe(&f.entry, &f.Message, true), nil
+}
+
+// awaitMastership returns nil once this instance works as master. It waits while an election may still choose it.
+func (a *API) awaitMastership(ctx context.Context) error {
+	for !a.cfg.Runs.Leads() {
+		st := a.cfg.Status()
+		if m := st.Master; m != nil && m.ID != st.Instance.ID {
+			return apierror.New(admin.KindNotMaster, fmt.Sprintf("master is %s on %s: run it there", m.Name, m.Address),
+				"", cache.ErrNotMaster)
+		}
+		select {
+		case <-time.After(pollEvery):
+		case <-ctx.Done():
+			return apierror.New(admin.KindNotMaster, "no instance works as master now, so nothing was changed",
+				"look at: interlok-ha status", cache.ErrNotMaster)
+		}
+	}
+	return nil
+}

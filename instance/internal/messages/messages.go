@@ -1,0 +1,279 @@
+// Package messages answers what has happened to a message of the hooks or to a run of a workflow, and lets an operator
+// retry or cancel one. It reads this instance's copy of the cache, so slaves answer too.
+//
+// messages.go lists and finds messages, timeline.go describes one, change.go changes one, and unclaimed.go notices
+// those that nobody takes up.
+package messages
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
+	"github.com/interlok-ha/interlok-ha/instance/internal/runs"
+	"github.com/interlok-ha/interlok-ha/mirror"
+)
+
+const (
+	listedError  = 200             // how many bytes of an error a list has
+	readPatience = 2 * time.Second // how long a new master waits until it can say what is committed
+	maxNamed     = 10              // how many messages the error for an ambiguous id names
+)
+
+// Config has what the API needs of its instance.
+type Config struct {
+	Cache  *cache.Cache
+	Mirror *mirror.Mirror
+	Runs   *runs.Engine
+	Status func() admin.Status
+	// Abandon ends the workflow of a message that an exited command left open, and flushes the hooks.
+	Abandon func(ctx context.Context, id string, why error)
+}
+
+// API implements [admin.Messages].
+type API struct {
+	cfg   Config
+	named *cache.Named
+}
+
+// New returns the API of the messages in the default cache.
+func New(cfg Config) (*API, error) {
+	named, err := cfg.Cache.Named(cache.DefaultName)
+	return &API{cfg, named}, err
+}
+
+// decode returns the message in an entry. ok is false for other entries, and for the engine's own records.
+func decode(e *cache.Entry) (m mirror.Message, ok bool) {
+	m, err := mirror.Unmarshal(e.Value)
+	if m.Updated == 0 {
+		m.Updated = time.Now().Add(-e.Age).UnixMilli()
+	}
+	return m, err == nil && !(m.Flow() && mirror.IsPart(m.ID))
+}
+
+// describe converts the message m of the entry e to the form that the API returns.
+func (a *API) describe(e *cache.Entry, m *mirror.Message, master bool) admin.Message {
+	d := admin.Message{
+		Workflow: m.Workflow,
+		State:    m.State.String(),
+		InFlight: e.InFlight,
+		Step:     m.Step,
+		Instance: m.Instance,
+		Attempts: m.Attempts,
+		Started:  timeOf(m.Started),
+		Updated:  *cmp.Or(timeOf(m.Updated), &admin.Time{}),
+		AgeMs:    ageOf(m),
+		Error:    m.Error,
+	}
+	id := m.ID
+	if name, h, ok := runs.HeaderOf(m); ok {
+		id, d.Run, d.State, d.Started = name.ID, true, h.State, timeOf(h.Created)
+		if h.Wake > time.Now().UnixMilli() {
+			d.Wakes = timeOf(h.Wake)
+		}
+		if h.State == admin.MessageRunning && d.Error == mirror.ErrCancelled.Error() { // it was retried since
+			d.Error = ""
+		}
+	} else if m.Cancelled() {
+		d.State = admin.MessageCancelled
+	}
+	d.SetID(id, m.ID)
+	if master && e.InFlight {
+		entry := admin.DescribeEntry(e.Key, e.Value, true)
+		if e.Orphan != nil {
+			entry.Orphan = &admin.Orphan{}
+		}
+		entry.Advise(a.cfg.Mirror.Runs(m.ID))
+		d.Todo = entry.Todo
+	}
+	return d
+}
+
+func ageOf(m *mirror.Message) int64 { return max(0, time.Now().UnixMilli()-m.Updated) }
+
+// timeOf converts milliseconds since 1970. It returns nil for 0, and for times that JSON cannot express.
+func timeOf(ms int64) *admin.Time {
+	t := time.UnixMilli(ms).UTC()
+	if ms <= 0 || t.Year() > 9999 {
+		return nil
+	}
+	return &admin.Time{Time: t}
+}
+
+// cut returns at most n bytes of a text, and marks a cut.
+func cut(text string, n int) string {
+	if len(text) <= n {
+		return text
+	}
+	return strings.ToValidUTF8(text[:n], "") + "…"
+}
+
+// fits reports whether a message matches all filters of q but the state. q.Search is in lower case.
+func fits(q *admin.MessageQuery, m *mirror.Message) bool {
+	if q.Workflow != "" && m.Workflow != q.Workflow {
+		return false
+	}
+	if age := ageOf(m); age < q.OlderMs || q.NewerMs > 0 && age > q.NewerMs {
+		return false
+	}
+	id := m.ID
+	if m.Flow() && !strings.HasPrefix(q.Search, mirror.RunPrefix) { // or else "low" would find all runs
+		id = strings.TrimPrefix(id, mirror.RunPrefix)
+	}
+	has := func(text string) bool { return strings.Contains(strings.ToLower(text), q.Search) }
+	return q.Search == "" || slices.ContainsFunc([]string{id, m.Workflow, m.Step, m.Error}, has)
+}
+
+// Walk calls visit for each message that matches q, until visit returns false or ctx ends.
+func (a *API) Walk(ctx context.Context, q admin.MessageQuery, visit func(admin.Message) bool) {
+	q.Search = strings.ToLower(q.Search)
+	walk, master := a.named.Walk, a.cfg.Cache.Status().Master
+	switch q.State {
+	case admin.MessageInFlight:
+		walk, q.State = a.named.WalkInFlight, ""
+	case admin.MessageRunning, admin.MessageGivenUp:
+		walk = a.named.WalkInFlight
+	}
+	walk("", func(e *cache.Entry) bool {
+		m, ok := decode(e)
+		if !ok || !fits(&q, &m) {
+			return ctx.Err() == nil
+		}
+		m.Error = cut(m.Error, listedError)
+		if d := a.describe(e, &m, master); q.State == "" || d.State == q.State {
+			return visit(d) && ctx.Err() == nil
+		}
+		return ctx.Err() == nil
+	})
+}
+
+// List returns the q.Limit messages that match q and were changed last.
+func (a *API) List(ctx context.Context, q admin.MessageQuery) admin.MessagePage {
+	p := admin.MessagePage{Messages: []admin.Message{}, MessageSource: a.source(ctx)}
+	var oldest time.Time // older messages do not make it onto the page
+	trim := func() {
+		if admin.SortMessages(p.Messages); len(p.Messages) > q.Limit {
+			oldest = p.Messages[q.Limit].Updated.Time
+			p.Messages = p.Messages[:q.Limit]
+		}
+	}
+	a.Walk(ctx, q, func(m admin.Message) bool {
+		if p.Matches++; !m.Updated.Before(oldest) {
+			p.Messages = append(p.Messages, m)
+		}
+		if len(p.Messages) > 2*q.Limit+64 {
+			trim()
+		}
+		return true
+	})
+	trim()
+	return p
+}
+
+// source says how complete this instance's copy is. On a new master it first waits for the commit of the term.
+func (a *API) source(ctx context.Context) (s admin.MessageSource) {
+	ctx, cancel := context.WithTimeout(ctx, readPatience)
+	defer cancel()
+	err := a.cfg.Cache.AwaitTerm(ctx)
+	if c := a.cfg.Status().Cache; c != nil {
+		s.Copy = c.Copy
+	}
+	switch c := s.Copy; {
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, cache.ErrNoReplica):
+		s.Warning = "this master cannot tell yet which changes are committed, so the newest may be missing"
+	case c == nil:
+	case c.NoCopy:
+		s.Warning = "this instance keeps no copy of the cache, so it knows no messages: use another one"
+	case c.Of == "" || !c.Connected:
+		s.Warning = "this copy is not connected to a master, so the newest changes may be missing"
+	case c.Snapshot:
+		s.Warning = "this copy is being fetched anew, so messages may be missing"
+	}
+	return s
+}
+
+// found is a stored message.
+type found struct {
+	entry cache.Entry
+	mirror.Message
+}
+
+// get returns the message with this key.
+func (a *API) get(key string) (f found, ok bool) {
+	if f.entry, ok = a.named.Message(key); ok {
+		f.Message, ok = decode(&f.entry)
+	}
+	return f, ok
+}
+
+// runKeys returns the keys of the runs that may have this id. Without a workflow it has to search the cache.
+func (a *API) runKeys(of admin.MessageRef) (keys []string) {
+	if of.Workflow != "" {
+		return []string{mirror.RunPrefix + of.Workflow + "/" + of.ID}
+	}
+	a.named.Walk("", func(e *cache.Entry) bool {
+		if strings.HasPrefix(e.Key, mirror.RunPrefix) {
+			key := string(mirror.ID(e.Value))
+			if _, id, _ := strings.Cut(strings.TrimPrefix(key, mirror.RunPrefix), "/"); id == of.ID {
+				keys = append(keys, key)
+			}
+		}
+		return true
+	})
+	slices.Sort(keys)
+	return slices.Compact(keys)
+}
+
+// find returns the one message with this id or key. If a workflow has both, the key counts, so that each message can be
+// named.
+func (a *API) find(of admin.MessageRef, source admin.MessageSource) (found, error) {
+	var all []found
+	if f, ok := a.get(of.ID); ok && (of.Workflow == "" || of.Workflow == f.Workflow) {
+		all = append(all, f)
+	}
+	if of.Workflow == "" || len(all) == 0 {
+		for _, key := range a.runKeys(of) {
+			if f, ok := a.get(key); ok && f.Flow() && cmp.Or(of.Workflow, f.Workflow) == f.Workflow {
+				all = append(all, f)
+			}
+		}
+	}
+	switch len(all) {
+	case 0:
+		return found{}, a.unknown(of, source)
+	case 1:
+		return all[0], nil
+	}
+	var names []string
+	for _, f := range all[:min(len(all), maxNamed)] {
+		name := strconv.Quote(cut(f.Workflow, listedError))
+		if slices.Contains(names, name) { // the hooks have a workflow of the same name
+			name = "or write " + strconv.Quote(f.ID) + " for that run"
+		}
+		names = append(names, name)
+	}
+	return found{}, apierror.New(admin.KindUsage, fmt.Sprintf("%d messages have the id %.200q", len(all), of.ID),
+		"choose one with --workflow: "+strings.Join(names, ", "))
+}
+
+func (a *API) unknown(of admin.MessageRef, source admin.MessageSource) error {
+	what := fmt.Sprintf("no message %.200q is known", of.ID)
+	if of.Workflow != "" {
+		what += fmt.Sprintf(" in the workflow %.200q", of.Workflow)
+	}
+	hint := "it never began, or has ended and was evicted; interlok-ha messages ls --search TEXT finds a part of an id"
+	if _, exists := a.get(of.ID); !exists {
+		if _, plain := a.named.Get(of.ID); plain {
+			hint = "an entry has this key, but it is no message: see interlok-ha cache get and cache rm"
+		}
+	}
+	return apierror.New(admin.KindUnknown, what, cmp.Or(source.Warning, hint))
+}

@@ -1,0 +1,317 @@
+package messages
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net/netip"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/instance/internal/runs"
+	"github.com/interlok-ha/interlok-ha/instance/internal/steps"
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/mirror"
+	"github.com/interlok-ha/interlok-ha/profiler"
+)
+
+// master has the parts of a master whose cache has a slave. The test plays the service.
+type master struct {
+	*API
+	t        *testing.T
+	profiler *profiler.Profiler
+	steps    *steps.Tracker
+}
+
+func newMaster(t *testing.T) *master {
+	m, yes := &master{t: t}, func() bool { return true }
+	cfg := cache.Config{Cluster: "test", Bind: netip.MustParseAddrPort("127.0.0.1:0"), SocketTimeout: time.Minute}
+	cfg.Name = "b"
+	slave, err := cache.Open(cfg)
+	m.must(err)
+	inSync := make(chan struct{}, 16)
+	cfg.Name, cfg.OnEvent = "a", func(e cache.Event) {
+		if e.Type == cache.EventInStep {
+			inSync <- struct{}{}
+		}
+	}
+	c, err := cache.Open(cfg)
+	m.must(err)
+	hooks, err := mirror.New(mirror.Config{Cache: c, Instance: "a"})
+	m.must(err)
+	m.profiler, err = profiler.New(profiler.Config{Plugins: []profiler.Plugin{hooks}})
+	m.must(err)
+	engine, err := runs.New(runs.Config{
+		Cache: c, Get: hooks.Get, Instance: "a", Master: yes, Other: func() string { return "" },
+	})
+	m.must(err)
+	m.steps = steps.New(steps.Config{Profiler: m.profiler, MaxOpen: 100, Master: yes, Exited: hooks.LastEnd})
+	m.API, err = New(Config{
+		Cache: c, Mirror: hooks, Runs: engine, Status: func() admin.Status { return admin.Status{} },
+		Abandon: func(ctx context.Context, id string, why error) {
+			m.steps.Abandon(id, why)
+			m.must(m.profiler.Flush(ctx))
+		},
+	})
+	m.must(err)
+	var running sync.WaitGroup
+	running.Go(func() { _ = c.Run(t.Context()) })
+	running.Go(func() { _ = m.profiler.Run(t.Context()) })
+	t.Cleanup(func() { engine.End(); running.Wait() })
+	running.Go(func() { _ = slave.Run(t.Context()) })
+	term := cache.Reign{Epoch: 1, Instance: c.Instance()}
+	m.must(c.Promote(term))
+	slave.Follow(term, c.Addr())
+	<-inSync
+	for m.profiler.Flush(t.Context()) != nil { // it fails until the profiler runs
+		runtime.Gosched()
+	}
+	engine.Open()
+	return m
+}
+
+func (m *master) must(err error) {
+	m.t.Helper()
+	if err != nil {
+		m.t.Fatal(err)
+	}
+}
+
+// report sends one step of a message of the hooks.
+func (m *master) report(id, kind, step, phase string) {
+	m.t.Helper()
+	_, err := m.steps.Report(m.t.Context(), []admin.Step{{ID: id, Kind: kind, Step: step, Phase: phase}})
+	m.must(err)
+	m.must(m.profiler.Flush(m.t.Context()))
+}
+
+func (m *master) start(workflow, id string) {
+	m.t.Helper()
+	m.must(m.cfg.Runs.Start(m.t.Context(), flowapi.Run{Workflow: workflow, ID: id}))
+}
+
+// work defines the workflow w, and returns the channel of its tasks.
+func (m *master) work() <-chan flowapi.Task {
+	tasks, work := make(chan flowapi.Task, 10), flowapi.Work{Workflows: []flowapi.Workflow{{Name: "w"}}}
+	go func() {
+		_ = m.cfg.Runs.Work(m.t.Context(), work, func(t flowapi.Task) error {
+			if t.Type == flowapi.TaskRun {
+				tasks <- t
+			}
+			return nil
+		})
+	}()
+	return tasks
+}
+
+// step begins a step of a run, and ends it with r if that has an op.
+func (m *master) step(task flowapi.Task, slot string, r flowapi.Report) {
+	m.t.Helper()
+	_, err := m.cfg.Runs.Report(m.t.Context(), flowapi.Report{Attempt: task.Attempt, Op: flowapi.OpBegin, Step: slot})
+	m.must(err)
+	if r.Attempt, r.Step = task.Attempt, slot; r.Op != "" {
+		_, err = m.cfg.Runs.Report(m.t.Context(), r)
+		m.must(err)
+	}
+}
+
+func (m *master) show(id string, brief bool) admin.MessageDetail {
+	m.t.Helper()
+	d, err := m.Show(m.t.Context(), admin.MessageRef{ID: id}, brief)
+	m.must(err)
+	return d
+}
+
+// expect compares the state and the timeline of a message.
+func (m *master) expect(id, want string) {
+	m.t.Helper()
+	d := m.show(id, false)
+	got := d.State + " " + d.Todo
+	for _, e := range d.Timeline {
+		row := fmt.Sprint(e.Attempt, " ", e.Type, " ", e.Step, " ", string(e.Value), e.Error)
+		got += "| " + strings.TrimSpace(row)
+	}
+	if got != want {
+		m.t.Errorf("%s:\n got %s\nwant %s", id, got, want)
+	}
+}
+
+func (m *master) refuses(err error, kind admin.Kind, text string) {
+	m.t.Helper()
+	if admin.KindOf(err) != kind || !strings.Contains(err.Error(), text) {
+		m.t.Errorf("got %v, want an error of the kind %s with %q", err, kind, text)
+	}
+}
+
+func TestRunIsGivenUpRetriedAndCancelled(t *testing.T) {
+	m, of := newMaster(t), admin.MessageRef{ID: "a/b c"}
+	tasks := m.work()
+	m.start("w", of.ID)
+	task := <-tasks
+	m.step(task, "charge#1", flowapi.Report{Op: flowapi.OpComplete, Result: []byte(`"ref"`)})
+	_, err := m.Retry(t.Context(), of)
+	m.refuses(err, admin.KindRefused, "running")
+	m.step(task, "ship#1", flowapi.Report{Op: flowapi.OpGiveUp, Error: "no"})
+	const first = `| 0 started  null| 1 attempt| 1 completed charge#1 "ref"`
+	m.expect(of.ID, "given-up retry"+first+"| 1 in-doubt ship#1| 1 given-up  no")
+	if got, err := m.Retry(t.Context(), of); got.State != admin.MessageRunning {
+		t.Fatalf("%+v, %v", got, err)
+	}
+	m.step(<-tasks, "ship#1", flowapi.Report{})
+	if got, err := m.Cancel(t.Context(), of); got.State != admin.MessageCancelled {
+		t.Fatalf("%+v, %v", got, err)
+	}
+	m.expect(of.ID, "cancelled "+first+"| 1 given-up  no| 1 retried| 2 attempt| 2 in-doubt ship#1| 2 cancelled")
+}
+
+func TestLongJournalIsOneMessage(t *testing.T) {
+	m := newMaster(t)
+	tasks := m.work()
+	m.start("w", "1")
+	task, result := <-tasks, []byte(`"`+strings.Repeat("注", 1000)+`"`)
+	for i := range 300 {
+		m.step(task, fmt.Sprint("s#", i+1), flowapi.Report{Op: flowapi.OpComplete, Result: result})
+	}
+	if c := m.cfg.Cache.Status().Caches[0]; c.InFlight != 1 || c.Parts != c.Entries-1 || c.Parts == 0 {
+		t.Errorf("the status counts %+v", c)
+	}
+	if p := m.List(t.Context(), admin.MessageQuery{Limit: 10}); p.Matches != 1 {
+		t.Errorf("the list has %+v", p)
+	}
+	if all := m.show("1", false).Timeline; len(all) != 302 || !slices.Equal(all[301].Value, result) {
+		t.Errorf("the whole timeline has %d events", len(all))
+	}
+	brief := m.show("1", true).Timeline
+	last := brief[len(brief)-1]
+	if len(brief)-1+brief[briefHead].Size != 302 || last.Step != "s#300" || len(brief) > briefHead+briefTail+1 {
+		t.Errorf("the brief timeline has %d events, and omits %d", len(brief), brief[briefHead].Size)
+	}
+	if last.Value != nil || last.Size != len(result) || !strings.HasSuffix(last.Preview, "注…") {
+		t.Errorf("the preview is %+v", last)
+	}
+}
+
+func TestEachMessageCanBeNamed(t *testing.T) {
+	m := newMaster(t)
+	m.start("orders", "1")
+	m.start("refunds", "1")
+	m.start("refunds", "x/2")
+	m.report("1", admin.StepWorkflow, "orders", admin.StepStarted)
+	m.must(m.named.PutInFlight(t.Context(), "entry", []byte("no message")))
+	for of, want := range map[admin.MessageRef]string{
+		{ID: "1"}:                        "3 messages have the id",
+		{ID: "1", Workflow: "refunds"}:   "<flow/refunds/1>",
+		{ID: "1", Workflow: "orders"}:    "<1>",
+		{ID: "flow/orders/1"}:            "<flow/orders/1>",
+		{ID: "x/2"}:                      "<flow/refunds/x/2>",
+		{ID: "2"}:                        "no message",
+		{ID: "2", Workflow: "refunds/x"}: "no message",
+		{ID: "1", Workflow: "other"}:     "no message",
+		{ID: "entry"}:                    "no message",
+	} {
+		if d, err := m.Show(t.Context(), of, true); !strings.Contains(fmt.Sprint("<", d.Key, ">", err), want) {
+			t.Errorf("%+v: got %q, %v; want %s", of, d.Key, err, want)
+		}
+	}
+}
+
+func TestListHasTheNewestMatches(t *testing.T) {
+	m, now := newMaster(t), time.Now()
+	for i := range 500 {
+		msg := mirror.Message{ID: fmt.Sprint("M-", i), Workflow: fmt.Sprint("w", i%2), State: mirror.Done}
+		msg.Updated = now.Add(-time.Duration(i+1) * time.Hour).UnixMilli()
+		if i%100 == 7 {
+			msg.State, msg.Error = mirror.Failed, "Card declined"
+		}
+		b, err := msg.MarshalBinary()
+		m.must(err)
+		m.must(m.named.Put(t.Context(), msg.ID, b))
+	}
+	m.start("orders", "run")
+	const hour = 3_600_000
+	for q, want := range map[admin.MessageQuery]string{
+		{}:                       "501: run M-0 M-1",
+		{Workflow: "w1"}:         "250: M-1 M-3 M-5",
+		{State: "failed"}:        "5: M-7 M-107 M-207",
+		{State: "in-flight"}:     "1: run",
+		{State: "given-up"}:      "0:",
+		{Search: "cARD"}:         "5: M-7 M-107 M-207",
+		{Search: "m-49"}:         "11: M-49 M-490 M-491",
+		{Search: "low"}:          "0:",
+		{Search: "flow/orders/"}: "1: run",
+		{OlderMs: 499 * hour}:    "2: M-498 M-499",
+		{NewerMs: 3 * hour / 2}:  "2: run M-0",
+	} {
+		q.Limit = 3
+		p := m.List(t.Context(), q)
+		got := fmt.Sprint(p.Matches, ":")
+		for _, msg := range p.Messages {
+			got += " " + msg.ID
+		}
+		if got != want {
+			t.Errorf("%+v: got %s, want %s", q, got, want)
+		}
+	}
+}
+
+func TestCancelledMessageOfTheHooksStaysCancelled(t *testing.T) {
+	m, of := newMaster(t), admin.MessageRef{ID: "1"}
+	m.report("1", admin.StepWorkflow, "orders", admin.StepStarted)
+	m.report("1", admin.StepProducer, "charge", admin.StepStarted)
+	m.start("w", "a run")
+	m.must(m.named.PutInFlight(t.Context(), "entry", []byte("no message")))
+	m.expect("1", "in-flight wait| 1 attempt| 1 in-progress charge")
+	_, err := m.Cancel(t.Context(), of)
+	m.refuses(err, admin.KindRefused, "is processing")
+	_, err = m.Retry(t.Context(), of)
+	m.refuses(err, admin.KindRefused, "no run of a workflow")
+	if idle := m.idle(); len(idle) > 0 {
+		t.Errorf("nobody works on %v", idle)
+	}
+
+	m.cfg.Mirror.Ended() // the command has exited
+	m.expect("1", "in-flight check| 1 attempt| 1 in-doubt charge")
+	if idle := m.idle(); !maps.Equal(idle, map[string]bool{"1": true}) {
+		t.Errorf("nobody works on %v", idle)
+	}
+	_, err = m.Cancel(t.Context(), of)
+	m.must(err)
+	m.steps.Forget() // mastership ends
+	m.must(m.profiler.Flush(t.Context()))
+	if d := m.show("1", false); d.State != admin.MessageCancelled || d.Attempts != 1 {
+		t.Errorf("after the term it is %+v", d.Message)
+	}
+	_, err = m.Cancel(t.Context(), of)
+	m.refuses(err, admin.KindRefused, "ended already")
+}
+
+func TestUnclaimed(t *testing.T) {
+	// Each word has the ids that nobody works on. The words are half of claimTime apart.
+	for words, want := range map[string]string{
+		"a a a a -":          "0 0 1 1 0",
+		"abc bc bc c c -":    "0 0 0 0 0 0",
+		"a ab ac ad":         "0 0 2 2",
+		"ab ab ab b - c c c": "0 0 2 1 0 0 0 1",
+		"a b c d":            "0 0 0 0",
+	} {
+		var u Unclaimed
+		var got []string
+		for i, word := range strings.Fields(words) {
+			idle := map[string]bool{}
+			for _, id := range strings.Trim(word, "-") {
+				idle[string(id)] = true
+			}
+			u.observe(time.Unix(0, 0).Add(time.Duration(i)*claimTime/2), idle)
+			got = append(got, fmt.Sprint(u.count))
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("%s: got %v, want %s", words, got, want)
+		}
+	}
+}

@@ -1,0 +1,207 @@
+package messages
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"slices"
+	"time"
+	"unicode/utf8"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/instance/internal/runs"
+	"github.com/interlok-ha/interlok-ha/mirror"
+	"github.com/interlok-ha/interlok-ha/profiler"
+)
+
+// The types of events that no journal has.
+const (
+	eventInProgress = "in-progress" // the step has begun, and its attempt goes on
+	eventInDoubt    = "in-doubt"    // the step has begun, and its attempt is over
+	eventWoke       = "woke"
+	eventOmitted    = "omitted"
+)
+
+// A brief answer has so many events from the beginning and from the end, and so many bytes of a value or an error.
+const (
+	briefHead, briefTail = 20, 180
+	briefText            = 1000
+)
+
+// Show returns all that this instance knows of a message.
+func (a *API) Show(ctx context.Context, of admin.MessageRef, brief bool) (d admin.MessageDetail, err error) {
+	d.MessageSource = a.source(ctx)
+	f, err := a.find(of, d.MessageSource)
+	if err != nil {
+		return d, err
+	}
+	d.Message = a.describe(&f.entry, &f.Message, a.cfg.Cache.Status().Master)
+	if name, h, ok := runs.HeaderOf(&f.Message); ok {
+		rec, events, err := a.cfg.Runs.Read(name)
+		if rec == nil {
+			return d, err
+		}
+		if err != nil {
+			d.Warning = err.Error()
+		}
+		d.Timeline = runTimeline(rec, events)
+		d.Now = runAdvice(&d.Message, h.Open)
+	} else {
+		d.Timeline = hookTimeline(&f.Message, &d)
+		d.Now, d.DoneBy = hookAdvice[d.Todo], f.DoneBy
+	}
+	for i := range d.Timeline {
+		d.Timeline[i].Size = len(d.Timeline[i].Value)
+	}
+	if brief {
+		d.Timeline = shorten(d.Timeline)
+	}
+	return d, nil
+}
+
+// runTimeline converts the journal of a run. Without a journal it returns only how the run has ended.
+func runTimeline(rec *runs.Record, events []runs.Event) []admin.MessageEvent {
+	all := []admin.MessageEvent{}
+	var attempt uint32
+	var instance string
+	if len(events) == 0 && rec.State != admin.MessageRunning {
+		attempt, instance = rec.Message.Attempts, rec.Message.Instance
+		events = []runs.Event{{Type: rec.State, At: rec.Message.Updated, Error: rec.Message.Error}}
+	}
+	sleeps := map[string]bool{}
+	for _, e := range events {
+		if e.Type == runs.EventAttempt {
+			attempt++
+			instance = e.Instance
+		}
+		row := admin.MessageEvent{
+			Type:     e.Type,
+			Attempt:  attempt,
+			Instance: cmp.Or(e.Instance, instance),
+			Step:     e.Step,
+			Time:     timeOf(e.At - e.TookUs/1000),
+			TookUs:   e.TookUs,
+			Until:    timeOf(e.Until),
+			Error:    e.Error,
+			Value:    e.Value,
+		}
+		switch {
+		case e.Type == runs.EventSleep:
+			sleeps[e.Step] = true
+		case e.Type == runs.EventCompleted && sleeps[e.Step]:
+			row.Type = eventWoke
+		case e.Type == admin.MessageDone:
+			row.Value = rec.Result
+		case e.Type == admin.MessageCancelled: // the journal does not say which master did that
+			row.Instance, row.Error = e.Instance, ""
+		}
+		all = append(all, row)
+	}
+	for _, s := range rec.Message.Open() {
+		row := admin.MessageEvent{Type: eventInDoubt, Attempt: attempt, Instance: instance, Step: s.Name}
+		if rec.Open {
+			row.Type, row.Time = eventInProgress, timeOf(rec.Message.Updated)
+			row.TookUs = ageOf(&rec.Message) * 1000
+		}
+		at := len(all)
+		if rec.State != admin.MessageRunning {
+			at-- // the last event is the end of the run
+		}
+		all = slices.Insert(all, at, row)
+	}
+	return all
+}
+
+// runAdvice says what a run waits for. The argument open is true if an attempt has begun and not ended.
+func runAdvice(m *admin.Message, open bool) string {
+	switch {
+	case m.State == admin.MessageDone:
+		return ""
+	case m.State == admin.MessageGivenUp:
+		return "It stays in flight until it is retried or cancelled. A retry keeps its completed steps."
+	case m.State != admin.MessageRunning:
+		return "It can be retried, and keeps its completed steps then."
+	case m.Wakes != nil:
+		return "It waits, and goes on in " + time.Until(m.Wakes.Time).Round(time.Second).String() + "."
+	case open:
+		return "An attempt has begun on " + m.Instance + ". If that is interrupted, the master begins the next."
+	}
+	return "It waits for its turn, or for a program that defines its workflow."
+}
+
+// hookAdvice has a sentence for each value of [admin.Message].Todo.
+var hookAdvice = map[string]string{
+	admin.TodoWait:   "The service is processing it.",
+	admin.TodoRepeat: "Nobody works on it, and no publish is known to have begun. Deliver it again, or cancel it.",
+	admin.TodoCheck:  "Nobody works on it, and it may have been published. Ask its receiver; then repeat or cancel it.",
+	admin.TodoFinish: "Nobody works on it, and it was published. Do only the steps that follow, or cancel it.",
+}
+
+// hookTimeline returns what the hooks keep of a message: its open and its publishing steps, the start of its last
+// attempt, and its end.
+func hookTimeline(m *mirror.Message, d *admin.MessageDetail) []admin.MessageEvent {
+	begin := admin.MessageEvent{Type: runs.EventAttempt, Attempt: m.Attempts, Instance: m.Instance, Time: d.Started}
+	begin.Value, begin.Encoding = payloadValue(m.Payload)
+	all := []admin.MessageEvent{begin}
+	goesOn := d.Todo == admin.TodoWait
+	if d.Copy != nil { // a slave knows only whether the last attempt began on the present master
+		goesOn = d.InFlight && m.Instance == d.Copy.Of
+	}
+	for _, s := range m.Steps {
+		row := admin.MessageEvent{Type: runs.EventError, Attempt: s.Attempt, Step: s.Name}
+		isLast := s.Attempt == m.Attempts
+		if isLast {
+			row.Instance = m.Instance
+		}
+		switch {
+		case s.Phase == profiler.Completed:
+			row.Type = runs.EventCompleted
+		case s.Phase != profiler.Started:
+		case isLast && goesOn:
+			row.Type = eventInProgress
+		default:
+			row.Type = eventInDoubt
+		}
+		all = append(all, row)
+	}
+	slices.SortStableFunc(all, func(a, b admin.MessageEvent) int { return cmp.Compare(a.Attempt, b.Attempt) })
+	if d.InFlight {
+		return all
+	}
+	end := admin.MessageEvent{Type: d.State, Attempt: m.Attempts, Time: &d.Updated}
+	if !m.Cancelled() {
+		end.Instance, end.Error = m.Instance, m.Error
+	}
+	return append(all, end)
+}
+
+// payloadValue returns a payload as a JSON string, or nil if there is none.
+func payloadValue(payload []byte) (value json.RawMessage, encoding string) {
+	if len(payload) == 0 {
+		return nil, ""
+	}
+	text := string(payload)
+	if !utf8.Valid(payload) {
+		text, encoding = base64.StdEncoding.EncodeToString(payload), "base64"
+	}
+	var b bytes.Buffer
+	enc := json.NewEncoder(&b)
+	enc.SetEscapeHTML(false)
+	_ = enc.Encode(text) // a string can always be encoded
+	return bytes.TrimSpace(b.Bytes()), encoding
+}
+
+// shorten omits the middle of a long timeline, and replaces each value by a preview.
+func shorten(all []admin.MessageEvent) []admin.MessageEvent {
+	if omitted := len(all) - briefHead - briefTail; omitted > 1 {
+		all = slices.Replace(all, briefHead, briefHead+omitted, admin.MessageEvent{Type: eventOmitted, Size: omitted})
+	}
+	for i := range all {
+		e := &all[i]
+		e.Preview, e.Value = cut(string(e.Value), briefText), nil
+		e.Error = cut(e.Error, briefText)
+	}
+	return all
+}

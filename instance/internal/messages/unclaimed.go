@@ -1,0 +1,76 @@
+package messages
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/mirror"
+)
+
+// claimTime is for how long a working service may take up none of the messages that were left in flight.
+const claimTime = 45 * time.Second
+
+// A search for such messages is followed by a pause of restFactor times its duration, and at most of maxRest.
+const (
+	restFactor = 100
+	maxRest    = 10 * time.Second
+)
+
+// Unclaimed notices messages of the hooks that were left in flight, and that nobody takes up. One goroutine uses it.
+// The zero value is ready.
+type Unclaimed struct {
+	watched map[string]bool // the ids that have waited longest
+	since   time.Time       // when one of them was last taken up
+	count   int             // of all messages that nobody works on, once that is a problem
+	next    time.Time       // of the next search
+}
+
+// Count returns for how many messages nobody has taken up the work in time. The argument works says whether this
+// instance is master, and its service has started.
+func (u *Unclaimed) Count(a *API, works bool) int {
+	now := time.Now()
+	if !works {
+		*u = Unclaimed{}
+	} else if now.After(u.next) {
+		u.observe(now, a.idle())
+		u.next = now.Add(min(restFactor*time.Since(now), maxRest))
+	}
+	return u.count
+}
+
+// observe takes the ids of the messages that nobody works on now. A service that is working through a long list is no
+// problem. Once there is a problem, it lasts until all the watched messages are gone.
+func (u *Unclaimed) observe(now time.Time, idle map[string]bool) {
+	before := len(u.watched)
+	maps.DeleteFunc(u.watched, func(id string, _ bool) bool { return !idle[id] })
+	switch {
+	case len(u.watched) == 0:
+		u.watched, u.since, u.count = idle, now, 0
+	case len(u.watched) < before && u.count == 0:
+		u.since = now
+	case now.Sub(u.since) >= claimTime:
+		u.count = len(idle)
+	}
+}
+
+// idle returns the ids of the messages of the hooks that are in flight, and that nobody works on. It leaves out
+// diverged messages, which are a problem at once.
+func (a *API) idle() map[string]bool {
+	mayBeIdle := func(key string) bool {
+		return !strings.HasPrefix(key, mirror.RunPrefix) && !mirror.IsPart(key) && !a.cfg.Mirror.Runs(key)
+	}
+	if !slices.ContainsFunc(a.named.InFlightKeys(), mayBeIdle) {
+		return nil
+	}
+	ids := map[string]bool{}
+	a.named.WalkInFlight("", func(e *cache.Entry) bool {
+		if id := string(mirror.ID(e.Value)); id != "" && e.Orphan == nil && mayBeIdle(id) {
+			ids[id] = true
+		}
+		return true
+	})
+	return ids
+}

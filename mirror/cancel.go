@@ -1,0 +1,41 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+// ErrCancelled is the error with which [Mirror.Cancel] ends a message.
+var ErrCancelled = errors.New("it was cancelled")
+
+// ErrRuns says that a message cannot be cancelled, because a workflow is processing it.
+var ErrRuns = errors.New("mirror: a workflow is processing the message")
+
+// Cancelled reports whether [Mirror.Cancel] has ended the message.
+func (m *Message) Cancelled() bool { return m.State == Failed && m.Error == ErrCancelled.Error() }
+
+// Cancel ends a message in flight that no workflow is processing, as failed. It keeps what is known of its publishes,
+// does nothing to a message that has ended, and does not wait for slaves.
+func (m *Mirror) Cancel(id string) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if f := m.book.flights[id]; f != nil && f.startedAt.After(m.ended) {
+		return ErrRuns
+	}
+	msg, _ := m.Get(id)
+	if msg.Flow() {
+		return ErrFlow
+	}
+	if msg.State != InFlight {
+		return nil
+	}
+	delete(m.book.flights, id)
+	m.inherited.Delete(id)
+	msg.State, msg.Error, msg.Updated = Failed, ErrCancelled.Error(), time.Now().UnixMilli()
+	b, err := msg.AppendBinary(nil)
+	if err == nil {
+		_, err = m.named.Write(context.Background(), id, b, false)
+	}
+	return err
+}

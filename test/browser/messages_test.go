@@ -1,0 +1,116 @@
+//go:build linux
+
+package browser
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/test/lab"
+)
+
+// giveUp plays a program whose run charges, and is then given up.
+func giveUp(t *testing.T, socket, id string) {
+	t.Helper()
+	c, tasks := admin.NewFlowClient(socket), make(chan flowapi.Task, 100)
+	t.Cleanup(c.CloseIdleConnections)
+	go func() {
+		work := flowapi.Work{Workflows: []flowapi.Workflow{{Name: "orders"}}}
+		_ = c.Work(t.Context(), work, func(task flowapi.Task) error {
+			if task.Type == flowapi.TaskRun {
+				tasks <- task
+			}
+			return nil
+		})
+	}()
+	if err := c.Start(t.Context(), flowapi.Run{Workflow: "orders", ID: id, Input: []byte(quote(hostile))}); err != nil {
+		t.Fatal(err)
+	}
+	lab.Wait(t, "the run has begun", soon, func() bool { return len(tasks) > 0 })
+	attempt := (<-tasks).Attempt
+	for _, r := range []flowapi.Report{
+		{Op: flowapi.OpBegin, Step: "charge#1"},
+		{Op: flowapi.OpComplete, Step: "charge#1", Result: []byte("12345678901234567890")},
+		{Op: flowapi.OpBegin, Step: "ship#1"},
+		{Op: flowapi.OpFail, Step: "ship#1", Error: "\u202e" + hostile, Retry: flowapi.Retry{Attempts: 1}},
+	} {
+		r.Attempt = attempt
+		if _, err := c.Report(t.Context(), r); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// TestMessages finds a run on a slave, and retries and cancels it on the master, by page and command line.
+func TestMessages(t *testing.T) {
+	if !*browser {
+		t.Skip("needs -browser, and chromium")
+	}
+	const id = "../注文 &#+%" + hostile
+	c := lab.New(t, "failover.delay=200", "failover.retries=15", "failover.admin.listen=127.0.0.1:0")
+	file := filepath.Join(c.Dir, "token")
+	if err := os.WriteFile(file, []byte(token), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	chrome := startChromium(t)
+	set := []string{"failover.admin.token.file=" + file}
+	a := c.Run(lab.Run{Name: "a", Set: set})
+	a.WaitState(admin.StateMaster, soon)
+	b := c.Run(lab.Run{Name: "b", Set: set})
+	c.Settled(soon, a, b)
+	giveUp(t, c.Socket("a"), id)
+	lab.Wait(t, "the slave lists the run", soon, func() bool {
+		return strings.Contains(c.Do("messages", "ls", "--state", "given-up", "--instance", "b"), "orders")
+	})
+	got := c.Do("messages", "show", id, "--instance", "b")
+	if !strings.Contains(got, "completed: 12345678901234567890") {
+		t.Errorf("show on the slave:\n%s", got)
+	}
+	if got := c.CLI("messages", "retry", id, "--instance", "b"); !strings.Contains(got.Stderr, "master is a") {
+		t.Errorf("retry on the slave: %+v", got)
+	}
+
+	p := chrome.open(url(t, b))
+	p.see("found", id)
+	p.write("search", "nothing")
+	p.see("found-note", "No message was found.")
+	p.write("search", "注文")
+	p.see("found-note", "This is a copy")
+	p.see("found", id)
+	p.fits()
+	p.picture("search")
+	p.eval("document.querySelector('#found a').click()")
+	p.see("message-title", id)
+	p.see("steps", "12345678901234567890")
+	p.see("steps", `\u202e`+hostile)
+	p.see("message-note", "on the page of the master")
+	p.fits()
+	p.picture("message")
+	const spans = `[...document.querySelectorAll('.track i')].map((i) => i.getBoundingClientRect().right -
+		i.parentNode.getBoundingClientRect().right).reduce((a, b) => Math.max(a, b))`
+	if beyond := p.number(spans); beyond < -1 || beyond > 1 {
+		t.Errorf("the last bar ends %v pixels from the end of the timeline", beyond)
+	}
+
+	master := chrome.open(url(t, a) + "/" + p.eval("location.hash"))
+	master.see("message-note", "need the token")
+	master.write("token", token)
+	lab.Wait(t, "the button works", soon, func() bool {
+		return master.eval("document.getElementById('retry').disabled") == "false"
+	})
+	master.confirm("retry")
+	master.see("message-answer", "It goes on.")
+	p.see("steps", "attempt 2")
+	c.Do("messages", "cancel", id, "--instance", "a")
+	p.see("message-state", "cancelled")
+	if got := append(p.faults(url(t, b)), master.faults(url(t, a))...); len(got) > 0 {
+		t.Errorf("the pages: %q", got)
+	}
+	if got := p.eval("document.images.length"); got != "0" {
+		t.Errorf("the page has %s images", got)
+	}
+}
