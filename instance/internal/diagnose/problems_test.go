@@ -246,6 +246,10 @@ var problemCases = []struct {
 	{"the master fails", nil, func(f *Facts) { f.View.Peers[0].Why = heartbeat.ReasonCommand }, "standby m", ""},
 	{"the master lacks memory", nil, func(f *Facts) { f.View.Peers[0].Why = heartbeat.ReasonMemory }, "", ""},
 	{"no health check", asMaster, func(f *Facts) { f.HealthPending = true }, "standby health", ""},
+	{"a hand-over waits for the work", asMaster, func(f *Facts) {
+		f.View.State = heartbeat.StateDraining
+		f.Work = &admin.Workload{State: "stopping"}
+	}, "", ""},
 	{"no wait", asMaster, func(f *Facts) { f.WaitNotCalled = true }, "standby", "interlok-ha wait"},
 	{"no container", asMaster, func(f *Facts) {
 		f.EmptyCgroup = "/x"

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
 )
 
@@ -50,7 +51,11 @@ func idleCommand(f *Facts, l *findings) {
 
 // notReady reports the reasons for being unready that have a problem code.
 func notReady(f *Facts, l *findings) {
-	for _, r := range reasonsIn(f.Unready()) {
+	why := f.Unready()
+	if f.View.State == heartbeat.StateDraining { // the work is asked to stop, and may be finishing a step
+		why &^= heartbeat.ReasonCommand
+	}
+	for _, r := range reasonsIn(why) {
 		if r.code == "command" && f.LacksService() { // lacksWork reports that
 			continue
 		}
