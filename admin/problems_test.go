@@ -30,18 +30,6 @@ func generated(t *testing.T, file, from, to, want string) {
 	}
 }
 
-func TestProblemsInTheManual(t *testing.T) {
-	var rows string
-	for _, p := range ProblemTable() {
-		code := "`" + p.Code + "`"
-		if p.Manual != "" {
-			code = fmt.Sprintf("[%s](%s)", code, strings.TrimPrefix(p.Manual, "operating.md"))
-		}
-		rows += fmt.Sprintf("\n| %s | %s | %s |", code, p.Meaning, p.Remedy)
-	}
-	generated(t, "../docs/operating.md", "| code | meaning | remedy |\n|---|---|---|", "\n\n", rows)
-}
-
 func TestProblemsInTheAlerts(t *testing.T) {
 	const indent = "\n            "
 	var branches string

@@ -1,45 +1,55 @@
 package config
 
 import (
-	"flag"
-	"fmt"
-	"os"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/interlok-ha/interlok-ha/test/manual"
 )
 
-var update = flag.Bool("update", false, "write docs/settings.md anew")
+const protocol33 = "Protocol 3.3"
 
-// TestSettingsPage: docs/settings.md is the table of keys.
-func TestSettingsPage(t *testing.T) {
-	const page = "../docs/settings.md"
-	var b strings.Builder
-	b.WriteString(`# Settings
+// subjects are the sections of the page. A key belongs to the first one that has a prefix of its name.
+var subjects = []struct{ title, guide, prefixes string }{
+	{"Names and state", "machines.md", "cluster name state."},
+	{"Network", "network.md", "group port interface peers ttl address"},
+	{"Keys", "keys.md", "key"},
+	{"Election", "running.md",
+		"delay retries candidate quorum vote witness isolation trust. alone. on. slave. failback"},
+	{"The service", "command.md", "workload. health. notify. fence."},
+	{"HTTP API", "monitor.md", "admin."},
+	{"Cache", "cache.md", "cache."},
+	{"Messages and workflows", "hooks.md", "profiler. flow. com.adaptris.profiler."},
+	{protocol33, "migrating-from-interlok.md#two-protocols", ""},
+}
 
-All keys, as ` + "`interlok-ha config show`" + ` lists them with their present values. [How they are given](running.md#settings). This page is written by ` + "`go test ./config -run TestSettingsPage -update`" + `.
+func subjectOf(k Key) string {
+	if k.Design == Design33 {
+		return protocol33
+	}
+	begins := func(prefix string) bool { return strings.HasPrefix(strings.TrimPrefix(k.Name, "failover."), prefix) }
+	for _, s := range subjects {
+		if slices.ContainsFunc(strings.Fields(s.prefixes), begins) {
+			return s.title
+		}
+	}
+	return ""
+}
 
-| key | default | value | meaning |
-|---|---|---|---|
-`)
-	cell := strings.NewReplacer("|", `\|`, "<", "&lt;")
+func TestReference(t *testing.T) {
+	rows := map[string]string{}
 	for _, k := range Keys() {
-		meaning := k.Help
-		if k.Design == Design33 {
-			meaning += " (3.3 design)"
-		}
-		d := k.Default
-		if d != "" {
-			d = "`" + d + "`"
-		}
-		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", k.Name, d, cell.Replace(k.Kind()), cell.Replace(meaning))
+		rows[subjectOf(k)] += manual.Row(manual.Code(k.Name), manual.Code(k.Default), k.Kind(), k.Help)
 	}
-	if *update {
-		if err := os.WriteFile(page, []byte(b.String()), 0o644); err != nil {
-			t.Fatal(err)
-		}
+	if rows[""] != "" {
+		t.Errorf("add a prefix to subjects for these keys:\n%s", rows[""])
 	}
-	got, err := os.ReadFile(page)
-	if err != nil || string(got) != b.String() {
-		t.Errorf("%s does not say what the table of keys says; write it anew with -update (%v)", page, err)
+	page := "# Settings\n\nA setting comes from [a file, the environment or `--set`](running.md#settings). " +
+		"`interlok-ha config show` lists the values in effect, and where each came from.\n"
+	for _, s := range subjects {
+		page += "\n## " + s.title + "\n\nSee also [the guide](" + s.guide + ").\n" +
+			manual.Header("key", "default", "value", "meaning") + rows[s.title]
 	}
+	manual.Generated(t, "docs/settings.md", page)
 }

@@ -5,11 +5,10 @@ package attack
 import (
 	"flag"
 	"os"
-	"slices"
-	"strings"
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/test/lab"
+	"github.com/interlok-ha/interlok-ha/test/manual"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
@@ -90,21 +89,13 @@ func TestAttackers(t *testing.T) {
 	}
 }
 
-// SECURITY.md tells of each row, and by what it is seen. A cell may name several,
-// separated by semicolons.
-func TestDocumented(t *testing.T) {
-	b, err := os.ReadFile("../../SECURITY.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	lines := slices.Collect(strings.Lines(string(b)))
+func TestReference(t *testing.T) {
+	page := "# Tested attacks\n\n`make attack` runs these against real processes. After each one the same instance " +
+		"is master, no instance has crashed or grown by more than 32 MiB, and the metric has counted the attack. " +
+		"A flood has 100,000 packets a second. [SECURITY.md](../../SECURITY.md#threats) explains the protections.\n" +
+		manual.Header("attack", "metric")
 	for _, a := range attackers {
-		shows := strings.TrimPrefix(a.shows, "interlok_ha_")
-		if !slices.ContainsFunc(lines, func(l string) bool {
-			first, rest, _ := strings.Cut(strings.TrimPrefix(l, "| "), " |")
-			return slices.Contains(strings.Split(first, "; "), a.name) && strings.Contains(rest, shows)
-		}) {
-			t.Errorf("SECURITY.md has no line for %q that names %s", a.name, shows)
-		}
+		page += manual.Row(a.name, manual.Code(a.shows))
 	}
+	manual.Generated(t, "docs/reference/attacks.md", page)
 }

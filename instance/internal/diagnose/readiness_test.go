@@ -1,9 +1,6 @@
 package diagnose
 
 import (
-	"os"
-	"regexp"
-	"strings"
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/admin"
@@ -33,45 +30,6 @@ func TestReasonsAsSent(t *testing.T) {
 		if got != want {
 			t.Errorf("flags %b, reasons %b: %q, want %q", p.Flags, p.Reasons, got, want)
 		}
-	}
-}
-
-// TestReasonsDocumented compares the table of docs/operating.md with what the code makes
-// of each reason.
-func TestReasonsDocumented(t *testing.T) {
-	text, err := os.ReadFile("../../../docs/operating.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, table, _ := strings.Cut(string(text), "### Can it do the work?")
-	rows := regexp.MustCompile("(?m)^\\| `([a-z]+)` \\|.*\\|$").FindAllStringSubmatch(table, len(reasons)+1)
-	for i, row := range rows[:min(len(rows), len(reasons))] {
-		cells := strings.Split(row[0], "|")
-		for i := range cells {
-			cells[i] = strings.TrimSpace(cells[i])
-		}
-		why := heartbeat.Reasons(1) << i
-		successor, order := "after ready ones", "exit 1"
-		if why.Has(heartbeat.Barring) {
-			successor = "never"
-		} else if why.Has(heartbeat.Hindering) {
-			successor = "last"
-		}
-		if why.Has(heartbeat.Passing) {
-			order = "waits"
-		}
-		if row[1] != reasons[i].code || cells[3] != successor || cells[4] != order || cells[5] != "503" {
-			t.Errorf("the row is %s, and the code has %s, %s, %s", row[0], reasons[i].code, successor, order)
-		}
-		if gives := cells[6] == "hands over to a ready one"; gives != why.Has(HandOverReasons) {
-			t.Errorf("the row is %s, and a master gives way to a ready one: %v", row[0], !gives)
-		}
-		if master := cells[7]; master != "" && !why.Has(heartbeat.Barring) && (master == "200") == why.Has(NotWorking) {
-			t.Errorf("the row is %s, and the code says otherwise of /master", row[0])
-		}
-	}
-	if len(rows) != len(reasons) {
-		t.Errorf("%d rows, want one for each of %d reasons", len(rows), len(reasons))
 	}
 }
 

@@ -1,0 +1,89 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/interlok-ha/interlok-ha/test/manual"
+)
+
+func TestReference(t *testing.T) {
+	root := new(app).root()
+	page := "# Commands\n\n`interlok-ha SUBCOMMAND --help` prints the same text. " +
+		"`COMMAND` always means the [service that the master runs](../command.md).\n"
+	var sections string
+	for _, group := range root.Groups() {
+		page += manual.Header(strings.TrimSuffix(group.Title, ":"), "")
+		for _, cmd := range root.Commands() {
+			if cmd.GroupID == group.ID && cmd.IsAvailableCommand() {
+				page += manual.Row(fmt.Sprintf("[`%s`](#%[1]s)", cmd.Name()), cmd.Short)
+				sections += describeCommand(cmd, "##")
+			}
+		}
+	}
+	page += "\n## Global flags\n" + describeFlags(root.PersistentFlags())
+	page += "\n## Exit codes\n" + manual.Header("code", "meaning") +
+		manual.Row(fmt.Sprint(exitDone), "The subcommand succeeded. For `is-master`, the instance is master.") +
+		manual.Row(fmt.Sprint(exitFailed), "It failed. For `is-master`, the instance is a slave; "+
+			"for `status --exit-code` and `doctor`, there is a problem.") +
+		manual.Row(fmt.Sprint(exitUsage), "An argument or a setting is wrong, or several instances match.") +
+		manual.Row(fmt.Sprint(exitNotReached), "No instance answered. For `is-master`, the role is not known.") +
+		manual.Row(fmt.Sprint(exitFaults), "`config check` found errors.") +
+		manual.Row("70", "The instance aborted, because it could not stop its service in time.") +
+		"\nIf `run` ends because COMMAND has ended, it exits with the exit code of COMMAND.\n"
+	manual.Generated(t, "docs/reference/commands.md", page+sections)
+}
+
+// describeCommand returns the section about a subcommand, followed by those about its own subcommands.
+func describeCommand(cmd *cobra.Command, level string) string {
+	name := strings.TrimPrefix(cmd.CommandPath(), "interlok-ha ")
+	text := fmt.Sprintf("\n%s %s\n\n%s.\n", level, name, cmd.Short)
+	if name == "completion" { // cobra's own help, which has the steps for each shell
+		return text + "`interlok-ha completion bash --help` says how to load it; zsh, fish and powershell work alike.\n"
+	}
+	help := cmd.Long
+	if !cmd.HasSubCommands() {
+		help = cmd.UseLine() + "\n\n" + help
+	}
+	if cmd.Example != "" {
+		help = strings.TrimSpace(help) + "\n\nExamples:\n" + cmd.Example
+	}
+	if help != "" {
+		text += "\n```text\n" + strings.TrimSpace(help) + "\n```\n"
+	}
+	text += describeFlags(cmd.LocalFlags())
+	for _, sub := range cmd.Commands() {
+		if sub.IsAvailableCommand() {
+			text += describeCommand(sub, level+"#")
+		}
+	}
+	return text
+}
+
+func describeFlags(flags *pflag.FlagSet) string {
+	var rows string
+	flags.VisitAll(func(f *pflag.Flag) {
+		if f.Hidden {
+			return
+		}
+		value, usage := pflag.UnquoteUsage(f)
+		name := strings.TrimSpace("--" + f.Name + " " + value)
+		if f.Shorthand != "" {
+			name = "-" + f.Shorthand + ", " + name
+		}
+		switch f.DefValue {
+		case "", "false", "0", "0s", "[]":
+		default:
+			usage += " (default: " + f.DefValue + ")"
+		}
+		rows += manual.Row(manual.Code(name), usage)
+	})
+	if rows == "" {
+		return ""
+	}
+	return manual.Header("flag", "meaning") + rows
+}

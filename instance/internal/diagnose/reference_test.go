@@ -1,0 +1,68 @@
+package diagnose
+
+import (
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/test/manual"
+)
+
+func TestReference(t *testing.T) {
+	page := "# Problems\n\n`status` shows problems as alarms, and `status -o json` has their codes in `problems`. " +
+		"Each code is also a series of the metric `interlok_ha_problem`. " +
+		"If you have a symptom and no code, begin with [troubleshooting](../troubleshooting.md).\n" +
+		manual.Header("code", "meaning", "remedy")
+	for _, p := range admin.ProblemTable() {
+		remedy := p.Remedy
+		if p.Manual != "" {
+			remedy += " [More](../" + p.Manual + ")."
+		}
+		page += manual.Row(manual.Code(p.Code), p.Meaning, remedy)
+	}
+	page += "\n## Why an instance is not ready\n\n" +
+		"Each instance sends these reasons with its heartbeats, so `status` shows them for all instances " +
+		"(`unready` in JSON). A slave that has one answers `/readyz` with 503. " +
+		"In protocol 3.3 an instance knows only its own reasons.\n" +
+		manual.Header("reason", "meaning", "the slave takes over", "`switchover --to` it", "a master")
+	for i, r := range reasons {
+		why := heartbeat.Reasons(1) << i
+		switchover := "fails"
+		if why.Has(heartbeat.Passing) {
+			switchover = "waits"
+		}
+		page += manual.Row(manual.Code(r.code), r.text, effectOnSlave(why), switchover, effectOnMaster(why))
+	}
+	page += "\nA switchover waits for `failover.workload.stop.timeout`. If the instance is not ready by then, " +
+		"the master keeps working, and the exit code is 1. With a quorum, a master that cannot store its own vote " +
+		"hands over only if the others have enough votes without it.\n\n" +
+		"`disk` includes a write that takes 5 s, and is tested every 10 s. `memory` means that less than 2 % of " +
+		"memory and swap is left. `late` lasts for one delay.\n\n" +
+		"An instance also reports `joining` about itself while its vote does not count: " +
+		"for one lease after its start, and until the master has admitted it.\n"
+	manual.Generated(t, "docs/reference/problems.md", page)
+}
+
+func effectOnSlave(why heartbeat.Reasons) string {
+	switch {
+	case why.Has(heartbeat.Barring):
+		return "never"
+	case why.Has(heartbeat.Hindering):
+		return "as the last resort"
+	}
+	return "if no ready one can"
+}
+
+func effectOnMaster(why heartbeat.Reasons) string {
+	switch {
+	case why.Has(heartbeat.ReasonDrained | heartbeat.ReasonPaused | heartbeat.ReasonHealth):
+		return "hands over, and `/master` is 503"
+	case why.Has(HandOverReasons):
+		return "hands over if another instance is ready"
+	case why.Has(NotWorking):
+		return "stays, and `/master` is 503"
+	case why.Has(heartbeat.ReasonLate | heartbeat.ReasonMemory):
+		return "keeps working"
+	}
+	return ""
+}

@@ -1,0 +1,73 @@
+package instance
+
+import (
+	"context"
+	"io"
+	"maps"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/test/manual"
+)
+
+// TestReference describes the metrics of a master that has a slave, and has finished a message.
+func TestReference(t *testing.T) {
+	t.Parallel()
+	c, addr := newCluster(t), freePort(t)
+	const calm = "failover.retries=20" // a lease that a busy machine keeps
+	a := c.start("a", func(ctx context.Context, m *Master) error {
+		err := m.Profiler().Workflow("orders").Do(ctx, "o-1", func(context.Context) error { return nil })
+		<-ctx.Done()
+		return err
+	}, calm, "failover.admin.listen="+addr, "com.adaptris.profiler.plugin.factory=failover,metrics")
+	expect(t, "a's mastership", a.masters)
+	c.start("b", idle, calm)
+
+	late := []string{"replication_lag_records", "steps_total", "admin_requests_total"} // these have no sample at first
+	var text string
+	lacking := func(name string) bool { return !strings.Contains(text, "\ninterlok_ha_"+name+"{") }
+	for end := time.Now().Add(patience); slices.ContainsFunc(late, lacking); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("one of %v has no sample:\n%s", late, text)
+		}
+		text = scrape(t, addr)
+	}
+
+	page := "# Metrics\n\n`/metrics` has these in the text format of Prometheus; [monitor.md](../monitor.md) " +
+		"says how to use them. Each name begins with `interlok_ha_`. Those that go on with `step` need the " +
+		"[plugin](../hooks.md#settings) `metrics`. `interlok-ha run` also has the counter `log_dropped_total`, " +
+		"for log lines that could not be written.\n" + manual.Header("name", "type", "labels", "meaning")
+	family := regexp.MustCompile(`^interlok_ha_(\w+) (.*)\n# TYPE \w+ (\w+)\n(.*)`)
+	label := regexp.MustCompile(`[{,](\w+)="`)
+	rows := map[string]string{}
+	for _, part := range strings.Split(text, "# HELP ")[1:] {
+		m := family.FindStringSubmatch(part)
+		var labels []string
+		for _, l := range label.FindAllStringSubmatch(m[4], -1) {
+			labels = append(labels, l[1])
+		}
+		rows[m[1]] = manual.Row(manual.Code(m[1]), m[3], manual.Code(labels...), m[2])
+	}
+	for _, name := range slices.Sorted(maps.Keys(rows)) {
+		page += rows[name]
+	}
+	manual.Generated(t, "docs/reference/metrics.md", page)
+}
+
+func scrape(t *testing.T, addr string) string {
+	t.Helper()
+	resp, err := http.Get("http://" + addr + "/metrics")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = resp.Body.Close() }()
+	text, err := io.ReadAll(resp.Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
