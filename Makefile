@@ -1,7 +1,7 @@
 # What the CI runs is .ci/run; most targets call its steps.
 # System tests run with each target but `test`.
 export SYSTEM_TESTS = 1
-test: export SYSTEM_TESTS =
+test reference: export SYSTEM_TESTS =
 
 .DEFAULT_GOAL = help
 .PHONY: $(shell sed -n 's/^\([a-z0-9-]*\):.*##.*/\1/p' Makefile)
@@ -23,6 +23,11 @@ demo: ## interlok-ha demo of this tree
 
 build: ## one static file, bin/interlok-ha
 	CGO_ENABLED=0 go build -trimpath -ldflags='-s -w' -o bin/interlok-ha ./cmd/interlok-ha
+
+reference: ## write the generated pages of the manual, openapi.json and the alert rules again
+	UPDATE_GOLDEN=1 go test -count=1 ./admin -run 'OpenAPI|TestProblems'
+	UPDATE_GOLDEN=1 go test -count=1 -run TestReference ./cmd/interlok-ha ./config ./instance \
+		./instance/internal/diagnose ./internal/layers ./test/attack ./test/manual
 
 package: ## dist/ with tar.gz, deb and rpm of this commit; GOARCH=arm64 for another processor
 	bash packaging/build.sh

@@ -78,8 +78,8 @@ func Problems() []string {
 }
 
 // problemTable is the only list of problems. The metric interlok_ha_problem has a series for each entry. After a
-// change, `UPDATE_GOLDEN=1 go test ./admin` writes openapi.json, packaging/alerts.yml and the table in
-// docs/operating.md anew. Package instance/internal/diagnose finds the problems.
+// change, `make reference` writes openapi.json, packaging/alerts.yml and docs/reference/problems.md again.
+// Package instance/internal/diagnose finds the problems.
 var problemTable = []ProblemEntry{
 	{
 		Code:    ProblemServiceDown,
