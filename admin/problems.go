@@ -97,7 +97,7 @@ var problemTable = []ProblemEntry{
 		Code:    ProblemNoMaster,
 		Meaning: "No master is known, or no instance may become master.",
 		Remedy:  "Start or resume an instance that may become master.",
-		Manual:  "operating.md#can-it-do-the-work",
+		Manual:  "troubleshooting.md",
 	},
 	{
 		Code:    ProblemTwoMasters,
@@ -109,19 +109,19 @@ var problemTable = []ProblemEntry{
 		Code:    ProblemQuorumLost,
 		Meaning: "Too few votes arrive, so nobody works, or a master works by `promote --force`.",
 		Remedy:  "Start the missing voters, or repair the network.",
-		Manual:  "operating.md#recover",
+		Manual:  "recover.md",
 	},
 	{
 		Code:    ProblemRedundancy,
 		Meaning: "One more failure stops the service: there are just enough votes, or no slave can do the work.",
 		Remedy:  "Start the missing voter, or repair a slave.",
-		Manual:  "operating.md#can-it-do-the-work",
+		Manual:  "troubleshooting.md",
 	},
 	{
 		Code:    ProblemMemberGone,
 		Meaning: "An instance is gone and did not announce it.",
 		Remedy:  "Start it, or run `interlok-ha forget NAME` if it will not return.",
-		Manual:  "operating.md#recover",
+		Manual:  "recover.md",
 	},
 	{
 		Code:    ProblemWitness,
@@ -136,20 +136,20 @@ var problemTable = []ProblemEntry{
 	},
 	{
 		Code:    ProblemUnresolved,
-		Meaning: "A name in `failover.peers` has no address. In the 3.3 design, no ping comes from a peer.",
+		Meaning: "A name in `failover.peers` has no address. In protocol 3.3, no ping comes from a peer.",
 		Remedy:  "Correct the name, or add each instance to `failover.tcp.peers` of the others.",
 	},
 	{
 		Code:    ProblemPeerSilent,
 		Meaning: "No heartbeat has arrived from a host in `failover.peers` since this instance started.",
 		Remedy:  "Start the instance there, open the firewall, or write the address from which it sends.",
-		Manual:  "running.md#network-and-firewall",
+		Manual:  "network.md",
 	},
 	{
 		Code:    ProblemKey,
 		Meaning: "An instance of this cluster has another key, or none.",
 		Remedy:  "Give all instances the same key. Do not use `promote --force`: the others live.",
-		Manual:  "running.md#keys",
+		Manual:  "keys.md",
 	},
 	{
 		Code:    ProblemCacheUnreachable,
@@ -161,13 +161,13 @@ var problemTable = []ProblemEntry{
 		Meaning: "Nothing is committed, or less safely than the settings say, " +
 			"or a stale copy waits for the machine that has the committed entries.",
 		Remedy: "Start or repair the voters that keep a copy. `promote --force` gives up what only they have.",
-		Manual: "cache.md#what-a-put-promises",
+		Manual: "guarantees.md#what-a-put-promises",
 	},
 	{
 		Code:    ProblemEntriesLost,
 		Meaning: "When this instance became master, entries of the cache were lost, or may have been.",
 		Remedy:  "Check what depended on them, then run `interlok-ha acknowledge` on this instance.",
-		Manual:  "cache.md#what-a-put-promises",
+		Manual:  "guarantees.md#what-a-put-promises",
 	},
 	{
 		Code: ProblemInterface,
@@ -182,12 +182,12 @@ var problemTable = []ProblemEntry{
 	},
 	{
 		Code:    ProblemFault,
-		Meaning: "This instance stands aside, or cannot save its state.",
+		Meaning: "This instance cannot take part in the election, or cannot save its state.",
 		Remedy:  "Remove the cause that `interlok-ha status` names.",
 	},
 	{
 		Code:    ProblemPositions,
-		Meaning: "In the 3.3 design, two instances have one position, or Java instances do not understand each other.",
+		Meaning: "In protocol 3.3, two instances have one position, or Java instances do not understand each other.",
 		Remedy:  "Give each instance its own position. Do not mix Interlok before 3.8 with later versions.",
 		Manual:  "migrating-from-interlok.md",
 	},
@@ -202,7 +202,7 @@ var problemTable = []ProblemEntry{
 			"has not called `interlok-ha wait`, or nothing runs in its `failover.workload.cgroup` after a minute. " +
 			"Or this instance lacks the command of the others.",
 		Remedy: "Read the service's log on the master, or add the missing command.",
-		Manual: "services.md#a-compose-project",
+		Manual: "command.md",
 	},
 	{
 		Code: ProblemDisk,
@@ -223,7 +223,7 @@ var problemTable = []ProblemEntry{
 		Meaning: "The service waits, because `failover.fence.command` fails or still runs.",
 		Remedy: "Repair the command, start the previous master again, " +
 			"or switch it off and run `interlok-ha fence confirm NAME`.",
-		Manual: "operating.md#fence-the-last-master",
+		Manual: "fencing.md#the-fence-command",
 	},
 	{
 		Code:    ProblemUnit,
@@ -235,7 +235,7 @@ var problemTable = []ProblemEntry{
 		Code:    ProblemNotify,
 		Meaning: "The last run of `failover.notify.command` on this instance failed. It is not repeated.",
 		Remedy:  "Do by hand what it does, then run `interlok-ha acknowledge` on this instance.",
-		Manual:  "running.md#notifications",
+		Manual:  "monitor.md#notifications",
 	},
 	{
 		Code:    ProblemVoters,
@@ -263,7 +263,7 @@ var problemTable = []ProblemEntry{
 		Code:    ProblemProducerWaits,
 		Meaning: "No producer has got its fence for a lease period, so nothing is published.",
 		Remedy:  "Start a slave, or see in `interlok-ha cache stats` why none is in sync.",
-		Manual:  "hooks.md#the-fence",
+		Manual:  "hooks.md#the-publish-fence",
 	},
 	{
 		Code:    ProblemCertificate,
@@ -274,6 +274,6 @@ var problemTable = []ProblemEntry{
 		Code:    ProblemVersion,
 		Meaning: "Another instance has run another version for a day.",
 		Remedy:  "Upgrade all instances.",
-		Manual:  "operating.md#upgrade-or-change-settings",
+		Manual:  "upgrade.md",
 	},
 }

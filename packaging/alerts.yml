@@ -63,7 +63,7 @@ groups:
             No heartbeat has arrived since the start, or they arrive by unicast only.
             Make the switch forward the group (IGMP snooping needs a querier), or set `failover.peers`.
             {{- else if eq $labels.code "unresolved" -}}
-            A name in `failover.peers` has no address. In the 3.3 design, no ping comes from a peer.
+            A name in `failover.peers` has no address. In protocol 3.3, no ping comes from a peer.
             Correct the name, or add each instance to `failover.tcp.peers` of the others.
             {{- else if eq $labels.code "peer-silent" -}}
             No heartbeat has arrived from a host in `failover.peers` since this instance started.
@@ -87,10 +87,10 @@ groups:
             Two live instances have one name.
             Give one of them another `failover.name`.
             {{- else if eq $labels.code "fault" -}}
-            This instance stands aside, or cannot save its state.
+            This instance cannot take part in the election, or cannot save its state.
             Remove the cause that `interlok-ha status` names.
             {{- else if eq $labels.code "positions" -}}
-            In the 3.3 design, two instances have one position, or Java instances do not understand each other.
+            In protocol 3.3, two instances have one position, or Java instances do not understand each other.
             Give each instance its own position. Do not mix Interlok before 3.8 with later versions.
             {{- else if eq $labels.code "quorum-differs" -}}
             An instance has another `failover.quorum`.
