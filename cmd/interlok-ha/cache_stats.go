@@ -17,7 +17,7 @@ func (a *app) cacheStatsVerb() *cobra.Command {
 		Use:   "stats [--cache NAME]",
 		Short: "Show the size of the caches, and how far each slave is behind",
 		Long: `Show the size of the caches, and how far each slave is behind the master. Each
-record of the log has the epoch of the master that wrote it. In the 3.3 design
+record of the log has the epoch of the master that wrote it. In protocol 3.3
 masters have no epochs, so the caches count epochs of their own.`,
 	}, func(_ *cobra.Command, _ *admin.Client, _ string, s admin.CacheStats) error {
 		return a.print(s, func(out *screen) { out.caches(s) })

@@ -70,7 +70,7 @@ type checkResult struct {
 func (a *app) configCheckVerb() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check FILE [--set KEY=VALUE]...",
-		Short: "List all faults in a configuration file; exit with 4 if it has any",
+		Short: "List all errors in a configuration file; exit with 4 if it has any",
 		Args:  cobra.ExactArgs(1),
 	}
 	sets := settingsFlags(cmd)

@@ -45,7 +45,7 @@ func (a *app) switchoverVerb() *cobra.Command {
 		Short: "Hand over to another instance, and wait until it is master",
 		Long: `Hand mastership over. The master stops its work and becomes a slave; then the
 other instance becomes master. With failover.key any instance accepts this
-order, without a key only the master. In the 3.3 design --to can only be the
+request, without a key only the master. In protocol 3.3, --to can only be the
 slave at position 1, by its host:port or its id.`,
 	}, func(cmd *cobra.Command, c *admin.Client) error {
 		a.warnOfJavaNext(cmd, c)

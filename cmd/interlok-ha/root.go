@@ -113,7 +113,7 @@ find each other by multicast; no server is needed.
 	// Override cobra's help command, which exits with 0 even for an unknown subcommand.
 	root.InitDefaultHelpCmd()
 	help, _, _ := root.Find([]string{"help"})
-	help.Short, help.Long = "Show the help of a verb", ""
+	help.Short, help.Long = "Show the help of a subcommand", ""
 	help.RunE = func(_ *cobra.Command, args []string) error {
 		cmd, rest, _ := root.Find(args)
 		if len(rest) > 0 {
@@ -134,7 +134,7 @@ func noSuchVerb(cmd *cobra.Command, args []string) error {
 	if near := cmd.SuggestionsFor(args[0]); len(near) > 0 {
 		hint = "did you mean `" + cmd.CommandPath() + " " + near[0] + "`?"
 	}
-	return usageError(fmt.Sprintf("there is no verb %q", args[0]), hint)
+	return usageError(fmt.Sprintf("there is no subcommand %q", args[0]), hint)
 }
 
 // addCommonRules sets up argument checking for cmd and all its subcommands. They accept no arguments unless
@@ -164,7 +164,7 @@ func addCommonRules(cmd *cobra.Command) {
 	}
 	if !cmd.Runnable() {
 		cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-			return badUsage(cmd, errors.New(cmd.Name()+" needs a verb"))
+			return badUsage(cmd, errors.New(cmd.Name()+" needs a subcommand"))
 		}
 	}
 }
@@ -191,7 +191,7 @@ func completeFlag(cmd *cobra.Command, flag string, words func(*cobra.Command) []
 	})
 }
 
-// wrapUsage formats cobra's usage text for 80 columns. It also replaces "command" with "verb", because
+// wrapUsage formats cobra's usage text for 80 columns. It also replaces "command" with "subcommand", because
 // COMMAND in our help means the user's program.
 //
 // It edits the finished text instead of setting a cobra template. Using text/template would stop the linker
@@ -203,7 +203,9 @@ func wrapUsage(usage func(*cobra.Command) error) func(*cobra.Command) error {
 		cmd.SetOut(&b)
 		err := usage(cmd)
 		cmd.SetOut(out)
-		text := strings.NewReplacer("[command]", "VERB", "Available Commands", "Verbs", "a command.", "a verb.").Replace(b.String())
+		text := strings.NewReplacer(
+			"[command]", "SUBCOMMAND", "Available Commands", "Subcommands", " about a command.", ".",
+		).Replace(b.String())
 		for _, f := range []*pflag.FlagSet{cmd.LocalFlags(), cmd.InheritedFlags()} {
 			if wide := strings.TrimSpace(f.FlagUsages()); wide != "" {
 				text = strings.Replace(text, wide, strings.TrimSpace(f.FlagUsagesWrapped(80)), 1)

@@ -19,9 +19,9 @@ func (a *app) waitVerb() *cobra.Command {
 		Short: "Wait until this instance is master (called by COMMAND)",
 		Long: `For a COMMAND that takes long to start. With failover.workload.standby=warm
 every instance starts COMMAND at once. COMMAND prepares itself and then calls
-this verb, which returns when the instance is master, and prints the new
+wait, which returns when the instance is master, and prints the new
 variables as shell commands, for eval. A COMMAND that begins its work before
-this verb returns, or after it fails, works at the same time as the master.`,
+wait returns, or after it fails, works at the same time as the master.`,
 		Example: `  #!/bin/sh
   load-the-catalogue
   vars=$(interlok-ha wait) || exit
