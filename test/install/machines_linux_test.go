@@ -97,7 +97,7 @@ func onMachines(t *testing.T, dir string) {
 }
 
 // upgrade installs the package on m while orders come in, and restarts the instance, as
-// docs/operating.md says.
+// docs/upgrade.md says.
 func upgrade(t *testing.T, m, other *machine.Machine) {
 	t.Helper()
 	before := m.Do("systemctl", "show", "-P", "MainPID", "interlok-ha@orders")

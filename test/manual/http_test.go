@@ -82,7 +82,7 @@ func TestReference(t *testing.T) {
 		"\n## Routes\n"
 	for _, path := range slices.Sorted(maps.Keys(api.Paths)) {
 		for _, method := range []string{"get", "put", "post", "delete"} {
-			if op, ok := api.Paths[path][method]; ok && !strings.HasPrefix(path, "/dashboard.") {
+			if op, ok := api.Paths[path][method]; ok && !isAsset(path) {
 				page += fmt.Sprintf("\n### %s %s\n\n%s", strings.ToUpper(method), path, op.describe())
 			}
 		}
@@ -107,6 +107,9 @@ func TestReference(t *testing.T) {
 	}
 	Generated(t, "docs/reference/http.md", page)
 }
+
+// isAsset reports whether a path is a script or the style sheet of the dashboard.
+func isAsset(path string) bool { return slices.Contains([]string{".js", ".css"}, filepath.Ext(path)) }
 
 func (op operation) describe() string {
 	text := op.Summary + ".\n" + op.RequestBody.describe("Request") + op.Responses["200"].describe("Response")
