@@ -70,6 +70,9 @@ func (f *Fence) Confirm(name string) error {
 	case len(others) > 0:
 		return apierror.New(admin.KindRefused, "this master does not wait for the fence of "+name,
 			"it waits for that of "+strings.Join(others, ", "))
+	case master == name && !roles.IsMaster(v.State):
+		return apierror.New(admin.KindRefused, name+" is still master, so nobody waits for its fence",
+			"see what `interlok-ha status` says there")
 	case master != "" && !roles.IsMaster(v.State):
 		return apierror.New(admin.KindRefused, "only the master waits for a fence", "confirm it on "+master)
 	default:

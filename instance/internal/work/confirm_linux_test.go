@@ -14,6 +14,18 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 )
 
+func TestConfirmOnASlave(t *testing.T) {
+	master := election.PeerView{ID: heartbeat.InstanceID{1}, Name: "a"}
+	v := election.View{State: heartbeat.StateSlave, Peers: []election.PeerView{master}}
+	v.Follow.Instance = master.ID
+	f := NewFence(FenceConfig{View: func() (election.View, error) { return v, nil }})
+	for name, want := range map[string]string{"a": "a is still master", "b": "only the master waits"} {
+		if err := f.Confirm(name); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("confirmation of %s: %v, want %q", name, err, want)
+		}
+	}
+}
+
 // TestConfirm has a fence command that succeeds for b only.
 func TestConfirm(t *testing.T) {
 	s := &config.Settings{Name: "m", Fence: []string{"/bin/sh", "-c", `[ "$0" = b ]`}}
