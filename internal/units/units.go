@@ -13,7 +13,8 @@ type Driver interface {
 	// ended or ctx ends. It leaves the units as they are. The gate must be open: see workload.Cgroup.
 	Run(ctx context.Context, o Observer) error
 	// Stop stops units in the reverse order of their start, and waits for that until ctx ends. It returns an
-	// error as long as one is active, or the stop of one has failed and nobody has reset it.
+	// error as long as one is active, or the stop of one has failed and nobody has reset it. With
+	// Leftovers it also returns one while the units could not be started.
 	Stop(ctx context.Context, scope Scope) error
 	// Problems returns a sentence for each way in which the units could work on two machines. It does not block.
 	Problems() []string
