@@ -58,15 +58,38 @@ func removeUnits(ctx context.Context, names []string) (setupResult, error) {
 		Changed: slices.Sorted(maps.Keys(before)),
 		Next:    "remove " + strings.Join(names, " ") + " from failover.workload.unit, then restart the instance",
 	}
-	if err != nil || len(before) == 0 {
+	if err != nil {
 		return r, err
 	}
 	bus, err := systemd.Connect()
-	if err != nil {
+	switch {
+	case err != nil && len(before) == 0:
+		return r, nil
+	case err != nil:
 		return r, fmt.Errorf("the files are deleted, but systemd was not reloaded: %w", err)
 	}
 	defer bus.Close()
-	return r, bus.Reload(ctx)
+	if len(before) > 0 {
+		if err := bus.Reload(ctx); err != nil {
+			return r, err
+		}
+	}
+	return r, checkRemoved(ctx, bus, names)
+}
+
+// checkRemoved returns an error for a unit that was prepared by another name: an alias, or a unit that it is part of.
+func checkRemoved(ctx context.Context, bus *systemd.Bus, names []string) error {
+	for _, name := range names {
+		u, err := bus.Unit(ctx, name)
+		if err != nil {
+			return err
+		}
+		if root := systemd.PreparedAs(u.Name); root != "" {
+			return usageError(name+" is still prepared, because `unit setup` was run for "+root,
+				"interlok-ha unit remove "+systemd.Quote([]string{root}))
+		}
+	}
+	return nil
 }
 
 // unitChange changes the files of the named units.
@@ -151,9 +174,14 @@ func setUpUnits(ctx context.Context, bus *systemd.Bus, names []string, unit stri
 	}
 	before, err := writeSetup(ctx, bus, setup, names)
 	r.Changed = slices.Sorted(maps.Keys(before))
+	// A unit that the settings have and that stays prepared would start nowhere if it were left out.
+	listed := slices.DeleteFunc(slices.Clone(s.Units), func(name string) bool {
+		return slices.Contains(names, name) || len(systemd.Existing([]string{name})) == 0
+	})
 	// In a properties file a backslash has to be doubled.
-	r.Next = "set failover.workload.unit=" + strings.ReplaceAll(strings.Join(names, ";"), `\`, `\\`) +
-		", then systemctl restart " + systemd.Quote([]string{instance.Name})
+	value := strings.ReplaceAll(strings.Join(append(listed, names...), ";"), `\`, `\\`)
+	r.Next = "set failover.workload.unit=" + value + ", then systemctl restart " +
+		systemd.Quote([]string{instance.Name})
 	return r, err
 }
 
@@ -199,6 +227,7 @@ func settingsOf(instance *systemd.Instance) (*config.Settings, error) {
 	}
 	own := &cobra.Command{FParseErrWhitelist: cobra.FParseErrWhitelist{UnknownFlags: true}}
 	sets := settingsFlags(own)
+	settingFlag(own, sets, "unit", "failover.workload.unit=", "")
 	if err := own.ParseFlags(args); err != nil {
 		return nil, err
 	}
@@ -218,7 +247,7 @@ func checkUnits(ctx context.Context, s *config.Settings, file string) (warnings 
 			return []string{"failover.workload.unit: on this machine run would fail: " + err.Error()}
 		}
 		defer driver.Close()
-		for _, problem := range driver.Problems() {
+		for _, problem := range slices.Concat(driver.Problems(), driver.Plan().Forgotten()) {
 			warnings = append(warnings, "failover.workload.unit: "+problem)
 		}
 	}

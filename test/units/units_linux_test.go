@@ -246,6 +246,10 @@ func TestSetup(t *testing.T) {
 	if out, _ := m.Run("systemctl", "is-active", "one", "two"); out != "inactive\ninactive" {
 		t.Errorf("started without leave: %s", out)
 	}
+	out, err := m.Run("interlok-ha", "unit", "remove", "one")
+	if err == nil || !strings.Contains(out, "remove app.target") {
+		t.Errorf("a unit that stays prepared counts as removed: %s", out)
+	}
 	m.Do("interlok-ha", "unit", "remove", "app.target")
 	if after := m.Do("find", "/etc/systemd", "/etc/polkit-1"); after != before {
 		t.Errorf("left behind:\n%s\nthere was:\n%s", after, before)
@@ -280,6 +284,27 @@ func TestOddUnits(t *testing.T) {
 	first := c.payloads(m)[0]
 	signal(syscall.SIGKILL, ours(m, keeper)...)
 	lab.Wait(t, "the service runs anew", soon, func() bool { now := c.payloads(m); return len(now) == 1 && now[0] != first })
+
+	// A unit that is prepared later does not push the first one out, and is not forgotten.
+	m.Write(unitFolder+"late.service", "[Service]\nExecStart=/bin/sleep 1000\n")
+	if out := m.Do("interlok-ha", "unit", "setup", "late"); !strings.Contains(out, "=alias.service;late.service,") {
+		t.Errorf("the advice leaves a unit out: %s", out)
+	}
+	out, _ := m.Run("interlok-ha", "config", "check", "/etc/interlok-ha/bootstrap.properties",
+		"--set", "failover.workload.unit=alias")
+	if !strings.Contains(out, "late.service is prepared but not listed") || strings.Contains(out, "app.service") {
+		t.Errorf("config check says: %s", out)
+	}
+
+	// An edit undoes the preparation. It takes effect without a reload, once systemd has forgotten the unit.
+	m.Do("sh", "-c", "systemctl stop interlok-ha; echo 'ARGS=\"--unit late\"' >/etc/default/interlok-ha")
+	m.Do("systemctl", "start", "interlok-ha")
+	c.awaitWork(m, "running")
+	m.Write(unitFolder+"late.service.d/override.conf", "[Service]\nSlice=other.slice\n")
+	m.Do("systemctl", "kill", "-s", "KILL", "late")
+	lab.Wait(t, "the instance stands aside", soon, func() bool {
+		return strings.Contains(fmt.Sprint(statusOf(m).Instance.Unready), "it pauses: late.service is not prepared")
+	})
 }
 
 // TestUnit has each fault happen to a master that runs a unit which systemd always restarts,

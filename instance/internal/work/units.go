@@ -35,7 +35,7 @@ type unitWork struct {
 	pending atomic.Int32 // number of functions in calls
 
 	state   atomic.Pointer[unitState] // nil outside a term
-	failure atomic.Pointer[string]    // why the units are not stopped, or nil
+	failure atomic.Pointer[string]    // why the units are not stopped or cannot start, or nil
 }
 
 type unitState struct {
@@ -89,7 +89,7 @@ func (u *unitWork) problems() []string {
 		return nil
 	}
 	list := slices.Clone(u.cfg.Units.Problems())
-	if failure := u.failure.Load(); failure != nil {
+	if failure := u.failure.Load(); failure != nil && !slices.Contains(list, *failure) {
 		list = append(list, *failure)
 	}
 	if s := u.state.Load(); s != nil && s.why != "" {

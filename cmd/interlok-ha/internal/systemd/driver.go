@@ -3,6 +3,7 @@ package systemd
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -20,6 +21,10 @@ import (
 // have ended, a unit may have been edited, or the connection may be back.
 const lookInterval = time.Second
 
+// planAge is the time after which stopped units are read again although systemd was not reloaded. systemd forgets
+// an inactive unit, and reads its files at the next use. So an edit can take effect without a reload.
+const planAge = 30 * time.Second
+
 // blindLimit is the time for which systemd may be out of reach before that is a problem.
 const blindLimit = 10 * time.Second
 
@@ -32,7 +37,9 @@ type Driver struct {
 	// Only Run and Stop use these fields.
 	bus     *Bus
 	plan    *Plan
-	loaded  uint64 // when systemd had last read its files at the time of plan
+	loaded  uint64    // when systemd had last read its files at the time of plan
+	read    time.Time // when the units were last read
+	lost    error     // why a listed unit can no longer be loaded, or nil
 	courses map[string]*course
 	crashed func(unit string)
 	strays  strays
@@ -89,16 +96,57 @@ func (d *Driver) refresh(ctx context.Context) error {
 		loaded = uint64(time.Now().Unix() / 60)
 	}
 	if loaded != d.loaded {
-		plan, err := NewPlan(ctx, d.bus, d.listed)
-		switch {
-		case err == nil:
-			d.plan, d.loaded = plan, loaded
-		case d.plan == nil:
+		if err := d.replan(ctx, d.bus); err == nil {
+			d.loaded, d.read = loaded, time.Now()
+		} else if d.plan == nil {
 			return err
 		}
 	}
 	d.publish()
 	return d.bus.watch(ctx, d.plan.Members)
+}
+
+// replan reads the units. After an error the last plan stays.
+func (d *Driver) replan(ctx context.Context, from Definitions) error {
+	plan, err := NewPlan(ctx, from, d.listed)
+	if err == nil {
+		d.plan, d.lost = plan, nil
+	} else if _, ok := errors.AsType[*NoUnitError](err); ok {
+		d.lost = fmt.Errorf("%w; unmask or restore it, and run systemctl daemon-reload", err)
+	}
+	return err
+}
+
+// reread reads the units again, and returns why this machine cannot run them, or nil.
+func (d *Driver) reread(ctx context.Context) error {
+	d.loaded = 0
+	if err := d.refresh(ctx); err != nil {
+		return err
+	}
+	return d.unfit()
+}
+
+// unfit returns why this machine cannot run the units, or nil. The text is one of [Driver.Problems].
+func (d *Driver) unfit() error {
+	if d.lost != nil {
+		return d.lost
+	}
+	if err := d.plan.Startable(); err != nil {
+		if unprepared := d.plan.Unprepared(); len(unprepared) > 0 {
+			return errors.New(d.notPrepared(unprepared[0]))
+		}
+		return err
+	}
+	if unsafe := d.plan.CheckSettings(d.settings); len(unsafe) > 0 {
+		return errors.New(unsafe[0].String())
+	}
+	return nil
+}
+
+func (d *Driver) setUpAgain() string { return "; as root: interlok-ha unit setup " + Quote(d.listed) }
+
+func (d *Driver) notPrepared(m Member) string {
+	return m.Name + " is not prepared, so it can be active on two machines" + d.setUpAgain()
 }
 
 // publish updates the results of Problems and Cleanup.
@@ -107,13 +155,15 @@ func (d *Driver) publish() {
 	for _, f := range append(d.plan.Refusals(), d.plan.CheckSettings(d.settings)...) {
 		problems = append(problems, f.String())
 	}
-	again := "; as root: interlok-ha unit setup " + Quote(d.listed)
+	if d.lost != nil {
+		problems = append(problems, d.lost.Error())
+	}
 	for _, m := range d.plan.Unprepared() {
-		problems = append(problems, m.Name+" is not prepared, so it can be active on two machines"+again)
+		problems = append(problems, d.notPrepared(m))
 	}
 	for _, m := range d.plan.Members {
 		if m.Persistent {
-			problems = append(problems, m.Name+" has Persistent=, so a new master repeats its last job"+again)
+			problems = append(problems, m.Name+" has Persistent=, so a new master repeats its last job"+d.setUpAgain())
 		}
 	}
 	problems = append(problems, d.strays.problems()...)
@@ -172,11 +222,13 @@ func (d *Driver) run(ctx context.Context, o units.Observer) error {
 	if err := d.Stop(ctx, units.Leftovers); err != nil {
 		return err
 	}
-	if err := d.plan.Startable(); err != nil {
-		return err
+	for _, m := range d.managed() {
+		// This also resets the start limit. It fails for a unit that systemd has unloaded.
+		_ = d.bus.manager(ctx, "ResetFailedUnit", m.Name)
 	}
-	if unsafe := d.plan.CheckSettings(d.settings); len(unsafe) > 0 {
-		return fmt.Errorf("%v", unsafe[0])
+	// Now systemd has forgotten the failed units too. What starts must be what was examined.
+	if err := d.reread(ctx); err != nil {
+		return err
 	}
 	d.courses, d.crashed = map[string]*course{}, o.Crashed
 	members := d.managed()
@@ -186,8 +238,6 @@ func (d *Driver) run(ctx context.Context, o units.Observer) error {
 		if m.is(".mount") {
 			mounted = i + 1
 		}
-		// This also resets the start limit. It fails for a unit that systemd has unloaded.
-		_ = d.bus.manager(ctx, "ResetFailedUnit", m.Name)
 	}
 	if err := d.mount(ctx, members[:mounted]); err != nil {
 		return err

@@ -44,6 +44,9 @@ func (p *planner) examine(m Member) {
 	if m.NoOrders {
 		p.refuse("remove RefuseManualStart= and RefuseManualStop=", "the instance could not start and stop %s", m.Name)
 	}
+	if m.OnlyIfNeeded && len(m.PulledBy) == 0 {
+		p.refuse("remove StopWhenUnneeded=", "systemd would stop %s at once, because no unit needs it", m.Name)
+	}
 	for _, name := range m.Pulls {
 		if u := p.units[name]; u != nil && u.LoadState == "loaded" && !p.has(u.Name) && !ofMachine(u) {
 			p.examineNeighbour(m.Unit, u)
@@ -100,6 +103,7 @@ func (p *planner) examineService(u *Unit) {
 		p.refuse("remove PAMName=; User= is enough to change the user",
 			"%s opens a login session (PAMName=), which leaves its cgroup and can run on two machines", u.Name)
 	}
+	p.examineRemain(u)
 	// With systemd 257 only the first ExecStart= has to pass the gate.
 	if len(u.Start) > 1 && slices.ContainsFunc(u.Start[:len(u.Start)-1], func(c Command) bool { return c.MayFail }) {
 		p.refuse("make that command an ExecStartPre=, or put all commands into one script",
@@ -112,6 +116,26 @@ func (p *planner) examineService(u *Unit) {
 		for _, c := range u.Around {
 			p.examineCommand(u, c, e, false)
 		}
+	}
+}
+
+// inBackground matches a line of a shell script that leaves a process behind.
+var inBackground = regexp.MustCompile(`(?m)(?:^|[^&>])&[ \t]*$|\b(?:nohup|daemonize|start-stop-daemon)\b`)
+
+// examineRemain examines a service that stays active when its daemon has ended. Its end cannot count as a failure,
+// because it looks the same as the end of a job.
+func (p *planner) examineRemain(u *Unit) {
+	detaches := slices.ContainsFunc(u.Start, func(c Command) bool {
+		return inBackground.MatchString(strings.Join(c.Args, " ") + "\n" + comment.ReplaceAllString(c.Script, ""))
+	})
+	switch {
+	case !u.RemainAfterExit || u.Type == "forking":
+	case u.Type != "oneshot":
+		p.refuse("remove RemainAfterExit=, or give it Type=oneshot if it is a job",
+			"%s stays active when its process ends, so no other machine would take over", u.Name)
+	case detaches:
+		p.limit("if that is a daemon, give the unit Type=forking",
+			"%s may leave a process in the background, at whose end no other machine takes over", u.Name)
 	}
 }
 

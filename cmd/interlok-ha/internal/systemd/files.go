@@ -32,13 +32,41 @@ func Existing(roots []string) Files {
 		found, _ := filepath.Glob(pattern) // fails only for a wrong pattern
 		for _, path := range found {
 			b, _, _ := smallfile.Read(path)
-			line, _, _ := strings.Cut(string(b), "\n")
-			if _, root, ours := strings.Cut(line, setupMark); ours && slices.Contains(roots, root) {
+			if slices.Contains(roots, rootOf(b)) {
 				files[path] = string(b)
 			}
 		}
 	}
 	return files
+}
+
+// rootOf returns the unit for which `unit setup` has written a file, or "".
+func rootOf(text []byte) string {
+	line, _, _ := strings.Cut(string(text), "\n")
+	_, root, _ := strings.Cut(line, setupMark)
+	return root
+}
+
+func dropInOf(unit string) string { return filepath.Join(unitFolder, unit+".d", "interlok-ha.conf") }
+
+// PreparedAs returns the name by which `unit setup` has prepared a unit, or "".
+func PreparedAs(unit string) string {
+	text, _, _ := smallfile.Read(dropInOf(unit))
+	return rootOf(text)
+}
+
+// Forgotten returns a sentence for each unit that is prepared for the plan's instance, and is not in the plan.
+func (p *Plan) Forgotten() (list []string) {
+	found, _ := filepath.Glob(dropInOf("*")) // fails only for a wrong pattern
+	for _, path := range found {
+		unit := strings.TrimSuffix(filepath.Base(filepath.Dir(path)), ".d")
+		text, _, _ := smallfile.Read(path)
+		if !p.has(unit) && strings.Contains(string(text), "="+CgroupOf(p.Slice).Gate+"\n") {
+			list = append(list, fmt.Sprintf("%s is prepared but not listed, so no machine starts it; list it, or as "+
+				"root: interlok-ha unit remove %s", unit, Quote([]string{rootOf(text)})))
+		}
+	}
+	return list
 }
 
 // Setup has what the files for a plan depend on.
@@ -56,7 +84,7 @@ func (s Setup) Files() Files {
 	for _, m := range s.Plan.Members {
 		if m.Root != "" {
 			byRoot[m.Root] = append(byRoot[m.Root], m)
-			files[filepath.Join(unitFolder, m.Name+".d", "interlok-ha.conf")] = s.memberDropIn(m)
+			files[dropInOf(m.Name)] = s.memberDropIn(m)
 		}
 	}
 	for root, members := range byRoot {

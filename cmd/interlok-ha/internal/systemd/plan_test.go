@@ -42,6 +42,10 @@ func app(change func(u *Unit)) Unit {
 
 func pulling(list string) Unit { return app(func(u *Unit) { u.Pulls = names(list) }) }
 
+func remaining(kind, command string) Unit {
+	return app(func(u *Unit) { u.Type, u.RemainAfterExit, u.Start = kind, true, runs(command) })
+}
+
 func disk(change func(u *Unit)) Unit {
 	u := Unit{Name: "srv.mount", Mount: Mount{Where: "/srv", What: "/dev/sdb", Defined: true}}
 	change(&u)
@@ -90,8 +94,16 @@ func TestPlan(t *testing.T) {
 			machineWith{disk(func(u *Unit) { u.PulledBy = names("srv.automount") })}},
 		{"a login session", "app.service", "app.service", "refused PAMName",
 			machineWith{app(func(u *Unit) { u.PAMName = "login" })}},
+		{"a daemon whose end is hidden", "app.service", "app.service", "refused RemainAfterExit=",
+			machineWith{app(func(u *Unit) { u.RemainAfterExit = true })}},
+		{"an init script", "app.service", "app.service", "", machineWith{remaining("forking", "/bin/sh -c app &")}},
+		{"a start script", "app.service", "app.service", "limit Type=forking",
+			machineWith{remaining("oneshot", "/bin/sh -c app &")}},
+		{"a job", "app.service", "app.service", "", machineWith{remaining("oneshot", "/bin/sh -c a 2>&1 && b")}},
 		{"a unit that refuses a stop", "app.service", "app.service", "refused RefuseManualStop",
 			machineWith{app(func(u *Unit) { u.NoOrders = true })}},
+		{"a unit that nothing needs", "app.service", "app.service", "refused StopWhenUnneeded",
+			machineWith{app(func(u *Unit) { u.OnlyIfNeeded = true })}},
 		{"a second command", "app.service", "app.service", "refused next ExecStart=",
 			machineWith{app(func(u *Unit) { u.Start = runs("-/bin/a", "/bin/b") })}},
 		{"a last command that may fail", "app.service", "app.service", "",

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/units"
 )
@@ -21,7 +22,13 @@ func (d *Driver) Stop(ctx context.Context, scope units.Scope) error {
 		if err := d.checkDisks(ctx, scope); err != nil {
 			return mountedError{err}
 		}
-		return d.failedStops(ctx, states)
+		if err := d.failedStops(ctx, states); err != nil || scope != units.Leftovers {
+			return err
+		}
+		if time.Since(d.read) >= planAge { // not before the stop, because a script may lie on a mount that hangs
+			return d.reread(ctx)
+		}
+		return d.unfit()
 	}
 	if slices.ContainsFunc(d.plan.Mounts(), func(m Member) bool { return states == nil || !states[m.Name].rests() }) {
 		return mountedError{err}

@@ -93,8 +93,12 @@ func (s *strays) problems() (list []string) {
 	maps.DeleteFunc(s.found, func(_ string, p process) bool { return readProcess(p.pid).born != p.born })
 	for _, unit := range slices.Sorted(maps.Keys(s.found)) {
 		p := s.found[unit]
+		remedy := "start it without a login session and without a daemon"
+		if strings.HasSuffix(p.cgroup, "/"+unit) { // it was started while the unit was not prepared
+			remedy = "as root: systemctl restart " + Quote([]string{unit})
+		}
 		list = append(list, fmt.Sprintf("the process %d (%q) of %s has left for the cgroup %s, so it can run on two "+
-			"machines; start it without a login session and without a daemon", p.pid, p.name, unit, p.cgroup))
+			"machines; %s", p.pid, p.name, unit, p.cgroup, remedy))
 	}
 	return list
 }

@@ -14,10 +14,11 @@ import (
 
 // Unit is the definition of a unit, as far as the guarantee depends on it.
 type Unit struct {
-	Name      string // the real name, not an alias
-	LoadState string
-	NoOrders  bool // whether it refuses to be started or stopped by request
-	Special   bool // whether systemd.special(7) describes it, as it does network-online.target
+	Name         string // the real name, not an alias
+	LoadState    string
+	NoOrders     bool // whether it refuses to be started or stopped by request
+	OnlyIfNeeded bool // whether it has StopWhenUnneeded=
+	Special      bool // whether systemd.special(7) describes it, as it does network-online.target
 
 	Pulls    []string // units that systemd starts with this one
 	PulledBy []string // units that start or trigger this one
@@ -81,6 +82,7 @@ func (b *Bus) Unit(ctx context.Context, name string) (*Unit, error) {
 		LoadState:       get[string](p, "LoadState"),
 		Special:         slices.Contains(p.words("Documentation"), "man:systemd.special(7)"),
 		NoOrders:        get[bool](p, "RefuseManualStart") || get[bool](p, "RefuseManualStop"),
+		OnlyIfNeeded:    get[bool](p, "StopWhenUnneeded"),
 		Pulls:           p.words("Requires", "BindsTo", "Wants", "Upholds", "OnSuccess"),
 		PulledBy:        p.words("RequiredBy", "BoundBy", "WantedBy", "UpheldBy", "TriggeredBy"),
 		Parts:           p.words("ConsistsOf"),
