@@ -54,7 +54,8 @@ func asReceived(r *http.Request, secret string) *http.Request {
 		return r
 	}
 	signature, text, _ := strings.Cut(r.Header.Get(clientHeader), " ")
-	r = r.Clone(r.Context())
+	r = r.WithContext(r.Context()) // Clone would copy the trailers before they have arrived
+	r.Header = r.Header.Clone()
 	r.Header.Del(forwardedHeader)
 	r.Header.Del(clientHeader)
 	original, err := url.ParseQuery(text)

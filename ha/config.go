@@ -40,7 +40,7 @@ type Config struct {
 	// instances.
 	Lease time.Duration
 
-	// Maps are the names of additional maps. They have to be the same on all instances. See
+	// Maps are the names of up to 62 additional maps. They have to be the same on all instances. See
 	// [Cluster.Map].
 	Maps []string
 	// NoEviction makes a write fail with [ErrFull] when the maps are full. By default the entries that were not used
@@ -72,6 +72,12 @@ var defaults = []string{
 const (
 	leaseBeats = 5
 	leastLease = leaseBeats * 10 * time.Millisecond
+)
+
+// Limits of Config.Maps.
+const (
+	maxMaps    = cache.MaxCaches - 2 // the default map and the addresses are caches too
+	maxMapName = 255
 )
 
 // field is a field of Config, and a setting that it stands for.
@@ -112,7 +118,11 @@ func (cfg *Config) validate() error {
 	for i, name := range cfg.Maps {
 		refuse(name == "" || name == addresses || name == cache.DefaultName || slices.Contains(cfg.Maps[:i], name),
 			"Config.Maps: the name %q is empty, reserved or there twice; choose another", name)
+		refuse(len(name) > maxMapName, "Config.Maps: the name %.20q... has more than %d bytes; choose a shorter one",
+			name, maxMapName)
 	}
+	refuse(len(cfg.Maps) > maxMaps, "Config.Maps: %d maps are more than %d; let some share a map, with a prefix in "+
+		"their keys", len(cfg.Maps), maxMaps)
 	refuse(cfg.Lease != 0 && cfg.Lease < leastLease,
 		"Config.Lease: %v is less than %v; write a duration such as time.Second", cfg.Lease, leastLease)
 	for _, peer := range cfg.Peers {

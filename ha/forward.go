@@ -32,12 +32,18 @@ const (
 // OnMaster returns a handler that calls h on the master. On other instances it forwards each request to the master,
 // at its [Config.Addr]. The request is forwarded with its original URL, so the master's server has to route it to the
 // same handler, and middleware in front of OnMaster must not consume the body. h sees the same path, headers and
-// RemoteAddr whichever instance has received the request.
+// RemoteAddr whichever instance has received the request, except for headers about the connection. Answers can be
+// streams, and WebSocket works, but [http.ResponseController.EnableFullDuplex] does not.
 //
 // A planned hand-over waits for running calls of h, as [http.Server.Shutdown] does. Their contexts end after
 // failover.workload.stop.timeout (ten seconds), and a second later the hand-over goes on without them. If mastership
 // is lost, their contexts end at once. Work that must never run beside the next master belongs in [Cluster.Do].
 //
+// New requests wait during a hand-over, so a stream must not hold it up. The context of a WebSocket, or of a GET that
+// accepts only text/event-stream, therefore ends as soon as a hand-over begins, which waits a second for it. Any other
+// handler that runs for long should return once [Cluster.Master] is false.
+//
+// h is called at most once for a request.
 // If no master can be reached within ten seconds, the answer is 503 Service Unavailable, and h was not called. The
 // answer 502 Bad Gateway means that the master received the request and may have handled it, but then failed, or did
 // not finish its answer within ten seconds after it had lost mastership.
@@ -48,13 +54,16 @@ func (c *Cluster) OnMaster(h http.Handler) http.Handler {
 		serve := func(ctx context.Context) { h.ServeHTTP(w, r.WithContext(ctx)) }
 		patience, cancel := context.WithTimeout(r.Context(), reachTimeout)
 		defer cancel()
+		var obstacle error
 		for patience.Err() == nil {
 			m, changed := c.present()
-			if c.hold(r.Context(), request, serve) {
+			if c.hold(r.Context(), kindOf(r), serve) {
 				return
 			}
-			if m.Addr != "" && m.Addr != c.cfg.Addr && len(hops) < maxHops && c.forward(w, r, m, hops) {
-				return
+			if m.Addr != "" && m.Addr != c.cfg.Addr && len(hops) < maxHops {
+				if obstacle = c.forward(w, r, m, hops); obstacle == nil {
+					return
+				}
 			}
 			select {
 			case <-changed:
@@ -65,8 +74,12 @@ func (c *Cluster) OnMaster(h http.Handler) http.Handler {
 			}
 		}
 		m := c.Who()
-		text := fmt.Sprintf("ha: the request was not handled: no master was elected in time, "+
-			"or it cannot be reached at its Config.Addr (master %q, address %q)", m.Name, m.Addr)
+		text := fmt.Sprintf("ha: the request was not handled: no master was elected in time, a hand-over waits for "+
+			"a job or request, or the master cannot be reached at its Config.Addr (master %q, address %q)",
+			m.Name, m.Addr)
+		if obstacle != nil {
+			text += ": " + obstacle.Error()
+		}
 		if len(hops) > 0 {
 			w.Header().Set(unhandledHeader, "true")
 		}
@@ -74,28 +87,36 @@ func (c *Cluster) OnMaster(h http.Handler) http.Handler {
 	})
 }
 
+// kindOf tells a request that lasts as long as its client likes from one that ends by itself.
+func kindOf(r *http.Request) kind {
+	events := r.Method == http.MethodGet && r.Header.Get("Accept") == "text/event-stream"
+	if events || strings.EqualFold(r.Header.Get("Upgrade"), "websocket") {
+		return stream
+	}
+	return request
+}
+
 // forward sends a request to the master's HTTP server and copies the answer to w. hops names the instances that have
-// forwarded it before. If the request was not handled and can be sent again, forward writes nothing and returns false.
-func (c *Cluster) forward(w http.ResponseWriter, r *http.Request, m known, hops []string) (sent bool) {
+// forwarded it before. If the request was not handled and can be sent again, forward writes nothing and returns why.
+func (c *Cluster) forward(w http.ResponseWriter, r *http.Request, m known, hops []string) (obstacle error) {
 	target, err := parseAddr(m.Addr)
 	if err != nil {
-		return false
+		return err
 	}
 	rewind, err := keepBody(r)
 	if err != nil {
-		http.Error(w, "ha: cannot read the request: "+err.Error(), http.StatusBadRequest)
-		return true
+		fail(w, "cannot read the request", err, http.StatusBadRequest)
+		return nil
 	}
-	sent = true
-	// The transport repeats some requests by itself, so a dial can fail after the master has received the request.
-	var written atomic.Bool
-	trace := &httptrace.ClientTrace{WroteHeaders: func() { written.Store(true) }}
+	var sent atomic.Bool // whether the master may have received the request
+	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { sent.Store(true) }}
 	proxy := httputil.ReverseProxy{
 		Transport: c.peers,
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.Out.URL = originalURL(p.In)
 			p.Out.URL.Scheme, p.Out.URL.Host = target.Scheme, target.Host
 			p.Out.Header[forwardedHeader] = append(hops[:len(hops):len(hops)], c.self.Name)
+			p.Out.Trailer = p.In.Trailer // gets its values at the end of the body
 			describeClient(p, m.secret)
 		},
 		ModifyResponse: func(answer *http.Response) error {
@@ -109,13 +130,11 @@ func (c *Cluster) forward(w http.ResponseWriter, r *http.Request, m known, hops 
 			return nil
 		},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
-			op, ok := errors.AsType[*net.OpError](err)
-			if unsent := ok && op.Op == "dial" && !written.Load(); unsent || errors.Is(err, errUnhandled) {
-				sent = false
+			if !sent.Load() || errors.Is(err, errUnhandled) {
+				obstacle = err
 				return
 			}
-			text := "ha: the master may have handled the request, but did not answer: " + err.Error()
-			http.Error(w, text, http.StatusBadGateway)
+			fail(w, "the master may have handled the request, but did not answer", err, http.StatusBadGateway)
 		},
 	}
 	ctx, cancel := context.WithCancel(r.Context())
@@ -124,7 +143,7 @@ func (c *Cluster) forward(w http.ResponseWriter, r *http.Request, m known, hops 
 		defer cancel()
 		c.awaitDeposed(ctx, m.Master)
 	}()
-	out := r.WithContext(httptrace.WithClientTrace(ctx, trace))
+	out := r.WithContext(httptrace.WithClientTrace(context.WithValue(ctx, sentKey{}, &sent), trace))
 	if r.Body != nil {
 		out.Body = io.NopCloser(r.Body) // the body stays open for another attempt
 	}
@@ -132,10 +151,33 @@ func (c *Cluster) forward(w http.ResponseWriter, r *http.Request, m known, hops 
 	if rewind != nil {
 		rewind()
 	}
-	return sent
+	return obstacle
 }
 
-var errUnhandled = errors.New("the master has not handled the request")
+// fail answers with an error. If the cause is the program's own limit for bodies, the status says that instead.
+func fail(w http.ResponseWriter, what string, err error, status int) {
+	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
+		what, status = "cannot read the request", http.StatusRequestEntityTooLarge
+	}
+	http.Error(w, "ha: "+what+": "+err.Error(), status)
+}
+
+var (
+	errUnhandled = errors.New("the master has not handled the request")
+	errBroken    = errors.New("the connection broke")
+)
+
+// sentKey is the key under which the context of a forwarded request says whether it was sent.
+type sentKey struct{}
+
+// refuseRepeat keeps the transport from sending a request again. It would do so with a GET, for example, on each of its
+// idle connections in turn, if the handler panics. Transport.Proxy is the only hook that can refuse an attempt.
+func refuseRepeat(r *http.Request) (*url.URL, error) {
+	if sent, ok := r.Context().Value(sentKey{}).(*atomic.Bool); ok && sent.Load() {
+		return nil, errBroken
+	}
+	return nil, nil
+}
 
 // keepBody reads a small body into memory, and returns a function that makes r.Body begin again. The function is nil
 // if the body is too large, or of unknown size.
@@ -182,6 +224,7 @@ func newTransport() *http.Transport {
 	keepAlive := net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 5}
 	dialer := net.Dialer{Timeout: time.Second, KeepAliveConfig: keepAlive}
 	return &http.Transport{
+		Proxy:               refuseRepeat,
 		DialContext:         dialer.DialContext,
 		IdleConnTimeout:     time.Minute,
 		MaxIdleConnsPerHost: 100,

@@ -1,8 +1,11 @@
 package ha
 
 import (
+	"io"
 	"net/http"
 	"net/http/httptest"
+	"strings"
+	"sync/atomic"
 	"testing"
 )
 
@@ -31,8 +34,81 @@ func TestForwardToAMasterThatDiesInTheHandler(t *testing.T) {
 	} {
 		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, tt.path, nil)
 		r.Header.Set("Idempotency-Key", "1")
-		if sent := c.forward(w, r, known{Master: Master{Addr: server.URL}}, nil); sent != tt.sent || w.Code != tt.code {
+		sent := c.forward(w, r, known{Master: Master{Addr: server.URL}}, nil) == nil
+		if sent != tt.sent || w.Code != tt.code {
 			t.Errorf("%s: sent is %v with status %d, want %v with %d", tt.path, sent, w.Code, tt.sent, tt.code)
+		}
+	}
+}
+
+// The master lives on after a panic, so the transport's second attempt would reach the handler.
+func TestForwardToAHandlerThatPanics(t *testing.T) {
+	var calls atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/panic" {
+			calls.Add(1)
+			panic(http.ErrAbortHandler)
+		}
+	}))
+	defer server.Close()
+	c := &Cluster{peers: newTransport()}
+	c.peers.MaxConnsPerHost = 1 // the second request reuses the connection of the first
+	defer c.peers.CloseIdleConnections()
+	for _, path := range []string{"/live", "/panic"} {
+		r := httptest.NewRequest(http.MethodGet, path, nil)
+		if err := c.forward(httptest.NewRecorder(), r, known{Master: Master{Addr: server.URL}}, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if calls.Load() != 1 {
+		t.Errorf("the handler was called %d times", calls.Load())
+	}
+}
+
+func TestForwardToAnUnknownCertificate(t *testing.T) {
+	server := httptest.NewTLSServer(http.NotFoundHandler())
+	defer server.Close()
+	c := &Cluster{peers: newTransport()}
+	w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/", nil)
+	if err := c.forward(w, r, known{Master: Master{Addr: server.URL}}, nil); err == nil {
+		t.Errorf("a request that was never sent has the answer %d %s", w.Code, w.Body)
+	}
+}
+
+func TestForwardedBody(t *testing.T) {
+	master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r = asReceived(r, "")
+		_, _ = io.Copy(io.Discard, r.Body)
+		w.Header().Set("Sum", r.Trailer.Get("Sum"))
+	}))
+	defer master.Close()
+	c := &Cluster{peers: newTransport()}
+	defer c.peers.CloseIdleConnections()
+	slave := httptest.NewServer(http.MaxBytesHandler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_ = c.forward(w, r, known{Master: Master{Addr: master.URL}}, nil) // the test sees that in the answer
+	}), 5))
+	defer slave.Close()
+	for _, tt := range []struct {
+		body, sum string
+		length    int64
+		code      int
+	}{
+		{"small", "1", -1, http.StatusOK},
+		{"too large", "", -1, http.StatusRequestEntityTooLarge},
+		{"too large", "", 9, http.StatusRequestEntityTooLarge},
+	} {
+		r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, slave.URL, strings.NewReader(tt.body))
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.ContentLength, r.Trailer = tt.length, http.Header{"Sum": {"1"}}
+		answer, err := slave.Client().Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = answer.Body.Close()
+		if sum := answer.Header.Get("Sum"); answer.StatusCode != tt.code || sum != tt.sum {
+			t.Errorf("%+v: the status is %d, and the handler saw the trailer %q", tt, answer.StatusCode, sum)
 		}
 	}
 }

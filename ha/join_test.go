@@ -30,6 +30,8 @@ func TestJoinRefuses(t *testing.T) {
 		{ha.Config{Cluster: "try", Name: "a", KeyFile: "/no/such/key"}, "ha: Config.KeyFile: "},
 		{ha.Config{Cluster: "try", Name: "a", Lease: 1}, "ha: Config.Lease: 1ns is less"},
 		{ha.Config{Cluster: "try", Quorum: 2, Set: []string{"failover.quorum=3"}}, "also set by Config.Quorum"},
+		{ha.Config{Cluster: "try", Maps: []string{strings.Repeat("x", 256)}}, "ha: Config.Maps: the name "},
+		{ha.Config{Cluster: "try", Maps: make([]string, 63)}, "ha: Config.Maps: 63 maps are more than 62"},
 		{ha.Config{Cluster: "try", Name: "a", Addr: ":8080"}, "such as 192.0.2.1:8080"},
 		{ha.Config{Cluster: "try", Name: "a", Addr: "0.0.0.0:8080"}, "such as 192.0.2.1:8080"},
 	} {

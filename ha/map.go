@@ -12,7 +12,8 @@ import (
 // show a Put before it is committed. A slave's copy can be some milliseconds behind the master's, or
 // show a Put that is not committed yet. A new master first waits until what it has taken over is
 // committed; if ctx ends or too few slaves are in sync, it answers as a slave does. An instance
-// that keeps no copy (failover.cache.copy=false) finds nothing.
+// that keeps no copy (failover.cache.copy=false) finds nothing. One that is cut off from
+// the master, has too little memory or has left the cluster answers with what it had, however old.
 func (c *Cluster) Get(ctx context.Context, key string) (value []byte, ok bool) {
 	if ctx == nil { // earlier releases did not use it
 		ctx = context.Background()
@@ -21,7 +22,8 @@ func (c *Cluster) Get(ctx context.Context, key string) (value []byte, ok bool) {
 	return e.Value, ok
 }
 
-// Put writes an entry to the map. Only the master can write; other instances get [ErrNotMaster].
+// Put writes an entry to the map. Only the master can write; other instances get [ErrNotMaster], or
+// [cache.ErrClosed] once they have left the cluster. A key has 1 to 1024 bytes, and a value at most 1 MiB.
 //
 // With a quorum, Put returns when the entry is committed: voters with a quorum have it on disk,
 // and every later master has it, even after a power cut of all machines. If there are two copies and a
@@ -36,7 +38,7 @@ func (c *Cluster) Get(ctx context.Context, key string) (value []byte, ok bool) {
 // status report that. With [Config.NoEviction] it returns [ErrFull] instead.
 func (c *Cluster) Put(ctx context.Context, key string, value []byte) error {
 	err := c.data.Put(ctx, key, value)
-	if errors.Is(err, ErrNotMaster) {
+	if errors.Is(err, ErrNotMaster) && !errors.Is(err, cache.ErrOutcome) {
 		return fmt.Errorf("ha: put %q: %w; call Put in a handler of OnMaster, in Do or Every, "+
 			"or in Config.Work", key, err)
 	}
@@ -46,6 +48,8 @@ func (c *Cluster) Put(ctx context.Context, key string, value []byte) error {
 // Map returns one of the maps in [Config.Maps]. An empty name selects the default map, which Get and Put use.
 // The returned map also has Remove, Swap (compare and swap), and Listing and WatchFrom to follow all changes. Its
 // method Read corresponds to [Cluster.Get]; its own Get does not wait for a new master's first commit.
+//
+// WatchFrom can end with [cache.ErrLagged] at any time, for example after a take-over. Begin again with Listing then.
 func (c *Cluster) Map(name string) (*cache.Named, error) {
 	m, err := c.node.Cache(name)
 	if err != nil {

@@ -25,7 +25,7 @@ func TestForwardToDeadMachine(t *testing.T) {
 		}}
 		time.AfterFunc(time.Minute, func() { c.change(func() { c.master.Name = "b" }) })
 		begun, w := time.Now(), httptest.NewRecorder()
-		sent := c.forward(w, httptest.NewRequest(http.MethodPut, "/k", nil), dead, nil)
+		sent := c.forward(w, httptest.NewRequest(http.MethodPut, "/k", nil), dead, nil) == nil
 		if took := time.Since(begun); !sent || w.Code != http.StatusBadGateway || took < time.Minute || took > time.Minute+reachTimeout {
 			t.Errorf("sent %v, answered %d after %v", sent, w.Code, took)
 		}

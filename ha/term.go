@@ -16,6 +16,7 @@ type kind int
 const (
 	job     kind = iota // until it returns
 	request             // until requestPatience after the end of its context
+	stream              // as for a request, but its context ends as soon as no new call is admitted
 	kinds
 )
 
@@ -44,7 +45,9 @@ func (c *Cluster) lead(ctx context.Context, m *instance.Master) error {
 	publisher.Go(func() { c.publishAddr(lasts) })
 	defer publisher.Wait()
 	defer cancel()
-	t := &term{Master: m, admits: ctx, lasts: lasts, left: make(chan struct{}, 1)}
+	admits, refuse := context.WithCancel(ctx)
+	defer refuse()
+	t := &term{Master: m, admits: admits, lasts: lasts, left: make(chan struct{}, 1)}
 	c.change(func() { c.term, c.master = t, c.self })
 	drain := c.serveWorkflows(ctx, lasts)
 	var err error
@@ -57,6 +60,7 @@ func (c *Cluster) lead(ctx context.Context, m *instance.Master) error {
 	}
 	m.Stopping()
 	c.change(func() { c.term = nil })
+	refuse()
 	defer time.AfterFunc(c.settings.Workload.StopTimeout, cancel).Stop() // for a Work that has returned by itself
 	<-drain()
 	c.change(func() { c.drained = t })
@@ -70,18 +74,21 @@ func (c *Cluster) lead(ctx context.Context, m *instance.Master) error {
 func (c *Cluster) awaitCalls(t *term) {
 	poll := time.NewTicker(10 * time.Millisecond) // nothing signals a loss of mastership once t.lasts has ended
 	defer poll.Stop()
-	for lasted := time.Now(); ; {
+	begun := time.Now()
+	for lasted := begun; ; {
 		if t.lasts.Err() == nil {
 			lasted = time.Now()
 		}
-		patient := t.Open() && time.Since(lasted) < requestPatience
 		c.mu.Lock()
 		calls := t.calls
 		c.mu.Unlock()
-		if calls[job] == 0 && (calls[request] == 0 || !patient) {
-			if calls[request] > 0 && t.Open() {
+		awaits := func(k kind, ended time.Time) bool {
+			return calls[k] > 0 && t.Open() && time.Since(ended) < requestPatience
+		}
+		if calls[job] == 0 && !awaits(request, lasted) && !awaits(stream, begun) {
+			if handlers := calls[request] + calls[stream]; handlers > 0 && t.Open() {
 				c.log.Warn("Handlers of OnMaster still run after their contexts have ended; the hand-over goes on",
-					"handlers", calls[request])
+					"handlers", handlers)
 			}
 			return
 		}
@@ -102,6 +109,9 @@ func (c *Cluster) hold(ctx context.Context, k kind, f func(context.Context)) boo
 	ctx, cancel := context.WithCancelCause(context.WithValue(ctx, termKey{c}, t))
 	defer cancel(nil)
 	defer context.AfterFunc(t.lasts, func() { cancel(ErrNotMaster) })()
+	if k == stream {
+		defer context.AfterFunc(t.admits, func() { cancel(ErrNotMaster) })()
+	}
 	f(ctx)
 	return true
 }
