@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"time"
 
@@ -95,7 +96,7 @@ func TestNotReadyWhileFailedWorkWaitsForAJob(t *testing.T) {
 		lab.Wait(t, "the master says that it is not ready", time.Minute, func() bool {
 			answer := httptest.NewRecorder()
 			a.Ready().ServeHTTP(answer, new(http.Request))
-			return answer.Code == http.StatusServiceUnavailable
+			return answer.Code == http.StatusServiceUnavailable && strings.Contains(answer.Body.String(), "is ending")
 		})
 		return nil
 	}))

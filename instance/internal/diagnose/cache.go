@@ -78,7 +78,7 @@ func inFlight(f *Facts, l *findings) {
 
 func memory(f *Facts, l *findings) {
 	l.add(f.Cache.Short, admin.ProblemMemory, "copy",
-		"the master's cache does not fit into failover.cache.max.bytes here, so this instance has no copy: "+
+		"the master's cache does not fit into failover.cache.max.bytes here, so this instance receives nothing: "+
 			"raise it, or, on a witness, set failover.cache.copy=false")
 	for _, slave := range f.Cache.Followers {
 		l.add(slave.Short, admin.ProblemMemory, "copy "+slave.Name,

@@ -103,6 +103,8 @@ func (f *Facts) detail(r reason) string {
 		return f.View.Fault
 	case r.code == "command" && f.LacksService():
 		return NoService
+	case r.code == "command" && f.Work != nil && f.Work.State == "stopping":
+		return "its work is ending, and takes nothing new"
 	case r.code == "address":
 		return "the network interface " + f.CutInterface + ", which a floating address needs, has no carrier"
 	case r.code == "starting" && f.Fencing:
