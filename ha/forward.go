@@ -43,8 +43,9 @@ const (
 // accepts only text/event-stream, therefore ends as soon as a hand-over begins, which waits a second for it. Any other
 // handler that runs for long should return once [Cluster.Master] is false.
 //
-// h is called at most once for a request.
-// If no master can be reached within ten seconds, the answer is 503 Service Unavailable, and h was not called. The
+// h is called at most once for a request. The answer 503 Service Unavailable means that h was not called, so the client
+// can try again: no master could be reached within ten seconds, or this instance has left the cluster. A master that
+// stops can leave before it knows its successor, and then gives that answer to its own clients that were waiting. The
 // answer 502 Bad Gateway means that the master received the request and may have handled it, but then failed, or did
 // not finish its answer within ten seconds after it had lost mastership.
 func (c *Cluster) OnMaster(h http.Handler) http.Handler {
@@ -73,18 +74,27 @@ func (c *Cluster) OnMaster(h http.Handler) http.Handler {
 			case <-patience.Done():
 			}
 		}
-		m := c.Who()
-		text := fmt.Sprintf("ha: the request was not handled: no master was elected in time, a hand-over waits for "+
-			"a job or request, or the master cannot be reached at its Config.Addr (master %q, address %q)",
-			m.Name, m.Addr)
-		if obstacle != nil {
-			text += ": " + obstacle.Error()
-		}
 		if len(hops) > 0 {
 			w.Header().Set(unhandledHeader, "true")
 		}
-		http.Error(w, text, http.StatusServiceUnavailable)
+		http.Error(w, "ha: the request was not handled: "+c.whyUnhandled(obstacle), http.StatusServiceUnavailable)
 	})
+}
+
+// whyUnhandled says why OnMaster has given up. obstacle is why the last attempt to forward has failed, or nil.
+func (c *Cluster) whyUnhandled(obstacle error) string {
+	select {
+	case <-c.done:
+		return "this instance has left the cluster; send it to another one"
+	default:
+	}
+	m := c.Who()
+	text := fmt.Sprintf("no master was elected in time, a hand-over waits for a job or request, "+
+		"or the master cannot be reached at its Config.Addr (master %q, address %q)", m.Name, m.Addr)
+	if obstacle != nil {
+		text += ": " + obstacle.Error()
+	}
+	return text
 }
 
 // kindOf tells a request that lasts as long as its client likes from one that ends by itself.

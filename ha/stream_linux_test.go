@@ -2,8 +2,9 @@ package ha_test
 
 import (
 	"net/http"
+	"net/http/httptest"
+	"strings"
 	"testing"
-	"time"
 
 	"github.com/interlok-ha/interlok-ha/ha"
 	"github.com/interlok-ha/interlok-ha/ha/hatest"
@@ -13,8 +14,8 @@ import (
 func TestStreamsDoNotHoldUpAHandOver(t *testing.T) {
 	t.Parallel()
 	ended := make(chan bool, 1)
-	cfg := ha.Config{Lease: 2 * time.Second, Set: []string{"failover.workload.stop.timeout=300000"}}
-	c := hatest.New(t, 2, cfg, func(i *hatest.Instance) {
+	cfg := ha.Config{Set: []string{"failover.workload.stop.timeout=300000"}}
+	c := cluster(t, 2, cfg, func(i *hatest.Instance) {
 		i.Mux.Handle("/", i.OnMaster(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			_ = http.NewResponseController(w).Flush()
 			if r.Header.Get("Upgrade") != "" {
@@ -42,4 +43,15 @@ func TestStreamsDoNotHoldUpAHandOver(t *testing.T) {
 	}
 	c.HandOver()
 	<-ended
+}
+
+func TestRequestAfterClose(t *testing.T) {
+	t.Parallel()
+	a := cluster(t, 1, ha.Config{}, nil).Master()
+	must(t, a.Close())
+	w := httptest.NewRecorder()
+	a.OnMaster(http.NotFoundHandler()).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/", nil))
+	if w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), "has left the cluster") {
+		t.Errorf("the answer is %d %s", w.Code, w.Body)
+	}
 }
