@@ -181,7 +181,7 @@ func (s *shell) console(text string) {
 }
 
 // varying matches what differs between runs: numbers, the first master, and which of b and c takes over.
-var varying = regexp.MustCompile(`\d[\d.:-]*( ?(ms|s|min|h)\b)?|\b[bc]\b|works on [abc]`)
+var varying = regexp.MustCompile(`<?\d[\d.:m-]*( ?(ms|s|min|h)\b)?|\b[bc]\b|works on [abc]`)
 
 func blur(text string) string {
 	return strings.Join(strings.Fields(varying.ReplaceAllString(text, "#")), " ")
