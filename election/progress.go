@@ -112,7 +112,8 @@ func (m *Machine) noteProgress(pe *peer, p *heartbeat.Packet) {
 	if pe.Seq == 0 && i >= 0 && claimsToBe(p, known[i].Voter) {
 		before = known[i].Reached
 	}
-	pe.stale = pe.stale || reached.Less(before)
+	// The log can be ahead of what was noted, such as after it has caught up under an earlier release.
+	pe.stale = pe.stale || reached.Less(before) && p.Log.Less(before)
 
 	if _, listed := m.voters.Find(seat); !listed {
 		return

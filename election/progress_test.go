@@ -69,6 +69,21 @@ func TestOldCopy(t *testing.T) {
 	}
 }
 
+// A directory whose log has come as far as a peer remembers has forgotten nothing. It has noted less if it was restored,
+// and has then caught up under an earlier release.
+func TestLongLogIsNoOldCopy(t *testing.T) {
+	for record, events := range map[uint64]int{4: 1, 5: 0} {
+		w := newWorld(t)
+		w.node(me, seatedAs(me, 5))
+		n := w.node(low, seatedAs(low, 0))
+		n.step(election.LogAt{Log: heartbeat.LogPos{Epoch: 1, N: record}})
+		w.run(4 * delay)
+		if got := countEvents(n, election.EventClone); got != events {
+			t.Errorf("with a log up to record %d there are %d events clone, want %d", record, got, events)
+		}
+	}
+}
+
 // An instance sends only a position that is stored, and never less than before.
 func TestProgressIsSentOnceStored(t *testing.T) {
 	w := newWorld(t)
