@@ -36,8 +36,8 @@ func (s *Store) loadProgress() election.Progress {
 
 // SaveProgress stores p. When it returns nil, p survives a crash of the machine.
 func (s *Store) SaveProgress(p election.Progress) error {
-	s.saving.Lock()
-	defer s.saving.Unlock()
+	s.noting.Lock()
+	defer s.noting.Unlock()
 	next := progressSlot{Counter: s.progressCounter + 1, Progress: p}
 	_, err := s.lock.Stat() // fails after Close
 	if err == nil {

@@ -3,6 +3,7 @@ package failover
 import (
 	"os"
 	"testing"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
@@ -41,5 +42,27 @@ func TestProgressIsKept(t *testing.T) {
 	}
 	if run(at(4)).SaveProgress(at(6)) == nil {
 		t.Error("a closed store has saved")
+	}
+}
+
+// TestProgressIsSavedApart: the state and the progress do not wait for each other, so a slow disk delays a vote by one
+// write, and not by two.
+func TestProgressIsSavedApart(t *testing.T) {
+	s, _, err := OpenStore(t.TempDir(), 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = s.Close() }()
+	s.saving.Lock() // as during a write of the state
+	defer s.saving.Unlock()
+	saved := make(chan error, 1)
+	go func() { saved <- s.SaveProgress(election.Progress{}) }()
+	select {
+	case err := <-saved:
+		if err != nil {
+			t.Error(err)
+		}
+	case <-time.After(30 * time.Second):
+		t.Error("the progress waits for the state")
 	}
 }
