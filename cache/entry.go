@@ -15,6 +15,7 @@ type entry struct {
 	slot     uint32 // index in table.slots; 0: the entry was removed
 	size     uint32 // bytes of the value
 	room     uint32 // bytes allocated for the value
+	ordinal  uint32 // counts the finished messages of its workflow, see shares; 0: it is none of them
 	keySize  uint16
 	sum      [3]byte // checksum of key, value and flags, if the entry is in the log
 	reported uint8   // the period in which the master last reported a read to the slaves, see table.readPeriod

@@ -197,7 +197,7 @@ func (c *Cache) shrink(t *table) (more bool) {
 			}
 			if all.done > 0 && c.writing {
 				full := c.own.named(DefaultName)
-				c.evict(full, full.slots.oldestMessage())
+				c.evict(full, full.nextMessage())
 				continue
 			}
 			full := c.own.fullest(c.writing)
@@ -211,7 +211,7 @@ func (c *Cache) shrink(t *table) (more bool) {
 			if full == nil {
 				return false
 			}
-			t, e = full, full.slots.oldest()
+			t, e = full, full.nextEntry()
 		}
 		c.evict(t, e)
 	}

@@ -42,11 +42,13 @@ type replica struct {
 	trimmed bool                 // entries were left out when this copy was loaded from disk, for lack of memory
 	lost    uint64               // how many of them were entries of maps, and have not been counted as evicted yet
 	maps    *Maps
+
+	workflowOf func(value []byte) []byte
 }
 
 func newReplica(cfg *Config) *replica {
 	r := &replica{ring: ring{limit: cfg.RingBytes}, orphans: map[orphanID]*orphan{}, dropped: int(min(maxDropped, cfg.forEntries()/4096))}
-	r.maps = cfg.Maps
+	r.maps, r.workflowOf = cfg.Maps, cfg.WorkflowOf
 	for _, s := range cfg.Caches {
 		t := r.newTable(s)
 		t.configured = true
@@ -60,6 +62,9 @@ func (r *replica) newTable(spec Spec) *table {
 	t := newTable(spec)
 	if r.maps != nil && spec.Name != r.maps.Internal {
 		t.maps = r.maps
+	}
+	if spec.Name == DefaultName {
+		t.shares = shares{r.workflowOf, map[string]*uint32{}}
 	}
 	return t
 }

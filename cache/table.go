@@ -28,6 +28,7 @@ type table struct {
 
 	maps     *Maps // nil unless this cache is a map
 	messages messageTotals
+	shares   shares
 }
 
 func newTable(spec Spec) *table {
@@ -96,6 +97,7 @@ func (t *table) set(old *entry, key string, value []byte, n uint64, created int6
 		}
 	}
 	e.setValue(value)
+	t.shares.number(e)
 	t.bytes += int64(len(value))
 	e.n, e.created, e.used = n, created, created
 	e.reported = t.readPeriod(created)
@@ -183,9 +185,9 @@ func (t *table) overfull() *entry {
 	switch most := t.spec.MaxEntries; {
 	case most == 0:
 	case t.messages.doneCount > most:
-		return t.slots.oldestMessage()
+		return t.nextMessage()
 	case t.finishedEntries() > most && !t.keepsEntries():
-		return t.slots.oldest()
+		return t.nextEntry()
 	}
 	return nil
 }

@@ -205,22 +205,38 @@ func Unmarshal(b []byte) (Message, error) {
 // ID returns the id of the message that is encoded in b, or nil if b is no message. It decodes nothing else, and the
 // result shares the memory of b.
 func ID(b []byte) []byte {
+	id, _ := cutID(b)
+	return id
+}
+
+// WorkflowOf is like [ID] for the name of the message's workflow.
+func WorkflowOf(b []byte) []byte {
+	_, rest := cutID(b)
+	name, _ := cutText(rest, 0)
+	return name
+}
+
+func cutID(b []byte) (id, rest []byte) {
 	if len(b) < 4 || b[0] != mark0 || b[1] != mark1 || b[2] != version {
-		return nil
+		return nil, nil
 	}
+	return cutText(b[4:], 3) // attempts, started and updated come first
+}
+
+// cutText skips the given count of numbers, and returns the text that follows them.
+func cutText(b []byte, numbers int) (text, rest []byte) {
 	var size uint64
-	b = b[4:]
-	for range 4 { // attempts, started, updated, and the length of the id
+	for range numbers + 1 {
 		var n int
 		if size, n = binary.Uvarint(b); n <= 0 {
-			return nil
+			return nil, nil
 		}
 		b = b[n:]
 	}
 	if size > uint64(len(b)) {
-		return nil
+		return nil, nil
 	}
-	return b[:size]
+	return b[:size], b[size:]
 }
 
 // fields encodes or decodes the fields that follow the version.
