@@ -26,3 +26,17 @@ func (n *Named) InFlightKeys() []string {
 	}
 	return keys
 }
+
+// KeysWithPrefix returns the keys that begin with prefix, committed or not, in no particular order. It looks at all
+// keys, but at no value.
+func (n *Named) KeysWithPrefix(prefix string) (keys []string) {
+	n.c.mu.Lock()
+	defer n.c.mu.Unlock()
+	for i := uint32(0); i < n.table().slots.end; i++ {
+		if e := n.table().slots.at(i).e; e != nil && strings.HasPrefix(e.key(), prefix) {
+			keys = append(keys, strings.Clone(e.key()))
+		}
+		n.c.yieldLock(i)
+	}
+	return keys
+}

@@ -140,3 +140,62 @@ func TestScheduleThatReturnsBeginsAnew(t *testing.T) {
 		t.Errorf("%d due times of the pause were made up for", got)
 	}
 }
+
+// The ids of a quiet workflow stay known on the next master too, and are forgotten in order.
+func TestBusyWorkflowLeavesAQuietOneItsShare(t *testing.T) {
+	for name, maps := range map[string]*cache.Maps{"command": nil, "package ha": {MessageID: mirror.ID}} {
+		t.Run(name, func(t *testing.T) {
+			a, b := pair(t, func(c *cache.Config) {
+				c.Caches, c.Maps = []cache.Spec{{Name: cache.DefaultName, MaxEntries: 40, Eternal: true}}, maps
+			})
+			finish := func(s *side, workflow string, from, to int) {
+				for n := from; n < to; n++ {
+					_, err := s.store.write(mirror.Message{ID: fmt.Sprint(workflow, n), Workflow: workflow}, false)
+					s.must(err)
+				}
+				s.must(s.cfg.Cache.HeldOrAlone(t.Context(), s.cfg.Cache.Pos()))
+			}
+			finish(a, "quiet", 0, 8)
+			finish(a, "busy", 0, 100)
+			b.lead(2, a)
+			finish(b, "quiet", 8, 15)
+			finish(b, "busy", 100, 200)
+			for n := range 15 {
+				if known := b.mirror.Completed("quiet", fmt.Sprint("quiet", n)); known != (n >= 5) {
+					t.Errorf("quiet%d is known: %v", n, known)
+				}
+			}
+			if n := b.store.named.Len(); n != 40 || !b.store.has("busy170") {
+				t.Errorf("the cache has %d entries, and not the 30 newest of the busy workflow", n)
+			}
+		})
+	}
+}
+
+func TestScheduleThatTheMasterLacksIsAProblem(t *testing.T) {
+	a, b := pair(t, nil)
+	payload := appendLine(nil, cursor{format, "@hourly", "UTC", time.Now().Add(-time.Hour)})
+	_, err := a.store.write(mirror.Message{ID: cursorPrefix + "report", Payload: payload}, false)
+	a.must(err)
+	a.start("1") // waits for the commit
+	b.lead(2, a)
+	b.start("1") // waits for the term
+	term := b.current()
+	problems := func() string {
+		term.mu.Lock()
+		term.queue("report").served = time.Time{}
+		term.mu.Unlock()
+		return fmt.Sprint(b.Problems())
+	}
+	for began := time.Now(); !strings.Contains(problems(), `cache rm "flow-part/schedule/report"`); {
+		if !pause(t.Context(), time.Millisecond) || time.Since(began) > time.Minute {
+			t.Fatalf("the problems are %s", problems())
+		}
+	}
+	term.mu.Lock()
+	b.must(b.store.named.Remove(t.Context(), cursorPrefix+"report"))
+	term.mu.Unlock()
+	if term.tick(); strings.Contains(problems(), "report") || b.store.has(cursorPrefix+"report") {
+		t.Errorf("after the remedy the problems are %s", problems())
+	}
+}

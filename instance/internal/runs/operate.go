@@ -134,7 +134,7 @@ func (e *Engine) Problems() (all []admin.Finding) {
 		}
 		counts[r.queue.name] = c
 	}
-	for _, name := range slices.Sorted(maps.Keys(counts)) {
+	for _, name := range slices.Sorted(maps.Keys(t.queues)) {
 		c, q := counts[name], t.queues[name]
 		if c.givenUp > 0 {
 			msg, _ := t.store.get(c.first)
@@ -143,7 +143,15 @@ func (e *Engine) Problems() (all []admin.Finding) {
 				"see interlok-ha messages ls --state given-up, and messages retry ID or messages cancel ID",
 				c.givenUp, name, c.first, reason)
 		}
-		if c.open > 0 && len(q.workers) == 0 && time.Since(q.served) > troubleAfter {
+		if len(q.workers) > 0 || time.Since(q.served) <= troubleAfter {
+			continue
+		}
+		if q.schedule.overdue() {
+			add(name+" is due", "the schedule of the workflow %s waits since %s, because no program on the master "+
+				"defines it: start one that does, or end the schedule with interlok-ha cache rm %q",
+				name, q.schedule.next.UTC().Format(time.RFC3339), cursorKey(q))
+		}
+		if c.open > 0 {
 			add(name+" has no program", "%d runs of the workflow %s wait, "+
 				"because no program on the master defines it: start one that does", c.open, name)
 		}

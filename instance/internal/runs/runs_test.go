@@ -30,6 +30,7 @@ func newSide(t *testing.T, name string, change func(*cache.Config)) *side {
 	t.Helper()
 	s := &side{t: t, inSync: make(chan struct{}, 16), tasks: make(chan flowapi.Task, 2000)}
 	cfg := cache.Config{Cluster: "test", Name: name, SocketTimeout: time.Minute, PartPrefix: mirror.PartPrefix}
+	cfg.WorkflowOf = mirror.WorkflowOf
 	cfg.Bind = netip.MustParseAddrPort("127.0.0.1:0")
 	cfg.OnEvent = func(e cache.Event) {
 		if e.Type == cache.EventInStep {

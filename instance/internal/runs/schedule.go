@@ -38,13 +38,38 @@ type cursor struct {
 	Next   time.Time `json:"next"`
 }
 
-func cursorKey(q *queue) string { return mirror.PartPrefix + "schedule/" + q.name }
+const cursorPrefix = mirror.PartPrefix + "schedule/"
+
+func cursorKey(q *queue) string { return cursorPrefix + q.name }
+
+// adoptSchedules takes over the schedules that no program has defined in this term so far. That keeps their cursors
+// from eviction, and makes it a problem when one is due. It locks mu.
+func (t *term) adoptSchedules() {
+	keys := t.store.named.KeysWithPrefix(cursorPrefix)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, key := range keys {
+		q := t.queue(key[len(cursorPrefix):])
+		c := t.loadCursor(q)
+		settings := flowapi.Workflow{Name: q.name, Cron: c.Cron, Zone: c.Zone}
+		if times, _ := settings.Schedule(); times != nil && q.settings.Name == "" {
+			q.settings, q.schedule = settings, schedule{times: times, next: c.Next, stored: time.Now()}
+		}
+	}
+}
+
+// overdue reports whether a due time of the schedule has passed without a run.
+func (s *schedule) overdue() bool { return !s.next.IsZero() && s.next.Before(time.Now()) }
 
 // startDue starts the runs of a schedule that are due. A run precedes its cursor in the log, and its id is the due
 // time, so a take-over neither omits nor repeats it.
 func (t *term) startDue(q *queue, now time.Time) {
 	s := &q.schedule
 	if s.times == nil || t.ctx.Err() != nil {
+		return
+	}
+	if len(q.workers) == 0 && !s.stored.IsZero() && !t.store.has(cursorKey(q)) { // an operator has ended the schedule
+		q.settings.Cron, q.settings.Zone, q.schedule = "", "", schedule{}
 		return
 	}
 	before := s.next
@@ -77,12 +102,19 @@ func (t *term) writeCursor(q *queue, now time.Time) {
 	}
 }
 
+// loadCursor returns the stored cursor. It is empty if there is none.
+func (t *term) loadCursor(q *queue) (c cursor) {
+	msg, _ := t.store.get(cursorKey(q))
+	if json.NewDecoder(bytes.NewReader(msg.Payload)).Decode(&c) != nil {
+		return cursor{}
+	}
+	return c
+}
+
 // readCursor returns the first due time that has no run yet. A schedule that is new or has changed begins now.
 func (t *term) readCursor(q *queue, now time.Time) time.Time {
-	msg, _ := t.store.get(cursorKey(q))
-	var c cursor
-	err := json.NewDecoder(bytes.NewReader(msg.Payload)).Decode(&c)
-	if err != nil || c.Cron != q.settings.Cron || c.Zone != q.settings.Zone {
+	c := t.loadCursor(q)
+	if c.Cron != q.settings.Cron || c.Zone != q.settings.Zone {
 		return q.schedule.times.Next(now)
 	}
 	return c.Next

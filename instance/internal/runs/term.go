@@ -87,6 +87,7 @@ func newTerm(cfg *Config, s store) *term {
 func (t *term) run() {
 	t.scan()
 	t.loaded.Store(true)
+	t.adoptSchedules()
 	for scanned := time.Now(); pause(t.ctx, tickEvery); {
 		t.tick()
 		if time.Since(scanned) > scanEvery {
