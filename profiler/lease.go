@@ -9,10 +9,10 @@ import (
 // without having been renewed. The function until returns the present end of the lease.
 //
 // The lease is not the context's deadline, because a deadline never moves: gRPC would send it to the server, and
-// context.WithTimeout would ignore a longer timeout.
+// context.WithTimeout would ignore a longer timeout. Only once the lease has expired is there a deadline, in the past.
 func WithLease(ctx context.Context, until func() time.Time, cause error) context.Context {
 	inner, cancel := context.WithCancelCause(ctx)
-	l := &lease{Context: inner, until: until, expire: func() { cancel(cause) }}
+	l := &lease{Context: inner, until: until, expire: func() { cancel(cause) }, began: time.Now()}
 	l.watch()
 	return l
 }
@@ -37,6 +37,7 @@ type lease struct {
 	context.Context
 	until  func() time.Time
 	expire func()
+	began  time.Time
 }
 
 type leaseKey struct{}
@@ -47,6 +48,15 @@ func (l *lease) Err() error {
 		l.expire()
 	}
 	return l.Context.Err()
+}
+
+// Deadline lies in the past once the lease has expired, for code that checks nothing else before it sends.
+func (l *lease) Deadline() (time.Time, bool) {
+	if time.Until(l.until()) <= 0 {
+		l.expire()
+		return l.began, true
+	}
+	return l.Context.Deadline()
 }
 
 // Value returns the lease itself for leaseKey.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"testing"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/profiler"
@@ -27,4 +28,14 @@ func ExampleLease() {
 	_, hasDeadline := ctx.Deadline()
 	fmt.Println(time.Until(until).Round(time.Hour), ok, hasDeadline)
 	// Output: 1h0m0s true false
+}
+
+// A process that was frozen gets to its next check before any timer has fired.
+func TestExpiredLeaseIsADeadline(t *testing.T) {
+	until := time.Now().Add(time.Hour)
+	ctx := profiler.WithLease(t.Context(), func() time.Time { return until }, nil)
+	until = time.Time{}
+	if end, ok := ctx.Deadline(); !ok || end.IsZero() || end.After(time.Now()) {
+		t.Errorf("the deadline is %v, %v", end, ok)
+	}
 }
