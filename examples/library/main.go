@@ -12,12 +12,15 @@ package main
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/signal"
 	"syscall"
+	"time"
 
+	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/node"
 	"github.com/interlok-ha/interlok-ha/profiler"
@@ -39,7 +42,9 @@ func run(ctx context.Context, cfg node.Config, orders shop) error {
 	return node.Run(ctx, cfg, func(ctx context.Context, m *node.Master) error {
 		handle := profiler.Wrap(m.Profiler().Workflow("orders"), orders.handle) // replicated to the slaves
 		for _, left := range m.InFlight() {                                     // what the last master did not finish
-			_ = handle(ctx, orders.again(left))
+			for errors.Is(handle(ctx, orders.again(left)), cache.ErrNoReplica) && ctx.Err() == nil {
+				time.Sleep(time.Second) // fences are refused until a slave is back
+			}
 		}
 		return orders.consume(ctx, handle) // ctx ends with mastership
 	})
