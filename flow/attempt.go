@@ -54,10 +54,7 @@ func (a *attempt) run(d *definition) {
 		close(a.replayed)
 	}
 	ctx := context.WithValue(a.ctx, attemptKey{}, a)
-	r := reportOf(protect(func() (json.RawMessage, error) {
-		a.branches.root = goroutine()
-		return d.call(ctx, a.task.Input)
-	}))
+	r := reportOf(protect(asWorkflow, func() (json.RawMessage, error) { return d.call(ctx, a.task.Input) }))
 	suspended := a.stoppedEarly()
 	_ = a.suspend()
 	a.inProgress.Wait() // steps of goroutines that the function has left behind
@@ -72,8 +69,8 @@ func (a *attempt) run(d *definition) {
 	_, _ = a.report(r) // if this fails, the engine has ended the attempt
 }
 
-// protect calls fn, and returns an error if it panics or calls runtime.Goexit.
-func protect(fn func() (json.RawMessage, error)) (result json.RawMessage, err error) {
+// protect calls fn through as in a new goroutine, and returns an error if it panics or calls runtime.Goexit.
+func protect(as func(func()), fn func() (json.RawMessage, error)) (result json.RawMessage, err error) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -83,7 +80,7 @@ func protect(fn func() (json.RawMessage, error)) (result json.RawMessage, err er
 			}
 		}()
 		err = errors.New("it has called runtime.Goexit")
-		result, err = fn()
+		as(func() { result, err = fn() })
 	}()
 	<-done
 	return result, err
@@ -153,20 +150,6 @@ func (a *attempt) exit(e *entry) {
 	defer a.mu.Unlock()
 	e.open = a.suspended
 	a.inProgress.Done()
-}
-
-// inStep marks this goroutine as that of a step, until the result is called. That finds a nested step even if it was
-// given the context of the workflow.
-func (a *attempt) inStep(key string) (end func()) {
-	g := goroutine()
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.branches.inStep[g] = key
-	return func() {
-		a.mu.Lock()
-		defer a.mu.Unlock()
-		delete(a.branches.inStep, g)
-	}
 }
 
 // awaitReplay returns an error if the function wants to run a new step, and leaves out one that has completed. That

@@ -2,8 +2,6 @@ package flow
 
 import (
 	"fmt"
-	"runtime"
-	"strings"
 	"time"
 )
 
@@ -13,11 +11,9 @@ const sleepTolerance = time.Second
 // branches finds calls that another attempt could number differently. The calls of one name are numbered as they
 // arrive, and parallel goroutines arrive in another order when completed steps return at once.
 type branches struct {
-	root   string            // the goroutine of the workflow's function
-	count  int               // calls so far
-	first  map[string]int    // for each goroutine, the number of its first call
-	last   map[string]*entry // for each name, its last call
-	inStep map[string]string // the goroutines that run the function of a step, with its key
+	count int               // calls so far
+	first map[string]int    // for each goroutine, the number of its first call
+	last  map[string]*entry // for each name, its last call
 }
 
 // entry is a call of Step or Sleep.
@@ -30,17 +26,17 @@ type entry struct {
 }
 
 func newBranches() branches {
-	return branches{first: map[string]int{}, last: map[string]*entry{}, inStep: map[string]string{}}
+	return branches{first: map[string]int{}, last: map[string]*entry{}}
 }
 
 // add records a call, and returns why it must be refused, or "". Once the attempt is suspended the function is
 // unwinding, perhaps through deferred steps, so only a sleep of another branch than the root still counts.
 func (b *branches) add(e *entry, suspended bool) string {
-	if suspended && (e.name != sleepName || e.goroutine == b.root) {
+	if suspended && (e.name != sleepName || e.goroutine == ofWorkflow) {
 		return ""
 	}
-	if key := b.inStep[e.goroutine]; key != "" {
-		return fmt.Sprintf("%s was called within the step %s; call it from the workflow", e.name, key)
+	if e.goroutine == ofStep {
+		return e.name + " was called within another step; call it from the workflow"
 	}
 	b.count++
 	if e.number = b.count; b.first[e.goroutine] == 0 {
@@ -63,12 +59,5 @@ func (b *branches) add(e *entry, suspended bool) string {
 
 // livedBeside reports whether a goroutine had made a call before the given one. The root waits for the others.
 func (b *branches) livedBeside(goroutine string, e *entry) bool {
-	return goroutine != b.root && b.first[goroutine] < e.number
-}
-
-// goroutine returns the number of the calling goroutine. Contexts cannot tell goroutines apart, because they share one.
-func goroutine() string {
-	var buf [32]byte
-	number, _, _ := strings.Cut(strings.TrimPrefix(string(buf[:runtime.Stack(buf[:], false)]), "goroutine "), " ")
-	return number
+	return goroutine != ofWorkflow && b.first[goroutine] < e.number
 }

@@ -105,7 +105,7 @@ func TestErrorsOfGo(t *testing.T) {
 		"channel":   {flow.ErrGivenUp, "cannot be stored as JSON"},
 		"own":       {flow.ErrGivenUp, "the workflow has failed 2 times"},
 
-		"nested with the outer context": {flow.ErrGivenUp, "b was called within the step"},
+		"nested with the outer context": {flow.ErrGivenUp, "b was called within another step"},
 	} {
 		if err := w.Start(t.Context(), how, how); err != nil {
 			t.Fatal(err)
@@ -134,5 +134,38 @@ func TestInvalidDefinitions(t *testing.T) {
 	t.Setenv("INTERLOK_HA_SOCKET", "")
 	if err := flow.Define("w", fn).Start(t.Context(), "1", 1); !strings.Contains(fmt.Sprint(err), "Config.Workflows") {
 		t.Errorf("a workflow that no instance has: %v", err)
+	}
+}
+
+// The awaited run cannot end during a hand-over. What the step makes of that error must not count.
+func TestWaitInAStepEndsWithTheHandOver(t *testing.T) {
+	child := flow.Define("child", func(ctx context.Context, _ int) (int, error) {
+		return 0, flow.Sleep(ctx, time.Hour)
+	})
+	waits, ended := make(chan struct{}, 9), make(chan error, 9)
+	parent := flow.Define("parent", func(ctx context.Context, _ int) (int, error) {
+		return flow.Step(ctx, "call", func(ctx context.Context) (int, error) {
+			if err := child.Start(ctx, "1", 0); err != nil {
+				return 0, err
+			}
+			waits <- struct{}{}
+			_, err := child.Wait(ctx, "1")
+			ended <- errors.Join(err, ctx.Err())
+			return 0, nil
+		})
+	})
+	c := cluster(t, 2, parent, child)
+	if err := parent.Start(t.Context(), "1", 0); err != nil {
+		t.Fatal(err)
+	}
+	<-waits
+	c.Master().Stop()
+	if err := <-ended; !errors.Is(err, flow.ErrSuspended) || errors.Is(err, context.Canceled) {
+		t.Errorf("Wait has returned %v", err)
+	}
+	select {
+	case <-waits:
+	case <-time.After(time.Minute):
+		t.Error("the next master has not repeated the step")
 	}
 }

@@ -119,10 +119,14 @@ func (r *rig) parallelSteps() {
 	r.expect("rounds", "done >aabbaabba", "")
 }
 
-// A program that is asked to stop finishes its step, and begins no other.
+// A program that is asked to stop finishes its step, and begins no other. A step that waits for that run ends too.
 func (r *rig) plannedStop() {
 	await, release := r.hold("stopped", "b")
-	r.start("stopped", steps("a", "b", "c"))
+	r.setScript("stopped", steps("a", "b", "c"))
+	relay := flowapi.Run{Workflow: "relay", ID: "stopped", Input: []byte(`">"`)}
+	if err := r.engine.Start(r.t.Context(), relay); err != nil {
+		r.t.Fatal(err)
+	}
 	await()
 	stopped := make(chan struct{})
 	go func() { r.stopProgram(syscall.SIGTERM); close(stopped) }()
@@ -138,6 +142,9 @@ func (r *rig) plannedStop() {
 	}
 	r.startProgram()
 	r.expect("stopped", "done >abc", "a#1 b#1 c#1")
+	if got := r.outcome("relay", "stopped"); got != "done >abc" {
+		r.t.Errorf("the run that has waited: %q", got)
+	}
 }
 
 // A run that kills its program is given up, and the one that was in progress beside it is not.

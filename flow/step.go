@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
@@ -82,11 +83,19 @@ func Sleep(ctx context.Context, d time.Duration) error {
 
 type stepKey struct{}
 
+// running is a step in progress, as its context has it.
+type running struct {
+	key      string
+	cutShort atomic.Bool // whether a hand-over has ended its Wait, so that what it returns does not count
+}
+
 // Key returns the idempotency key of the step with this context, such as "orders/o-17/charge#1". It is the same each
 // time that step runs, and differs from that of every other step. Outside of a step, Key returns "".
 func Key(ctx context.Context) string {
-	key, _ := ctx.Value(stepKey{}).(string)
-	return key
+	if s, ok := ctx.Value(stepKey{}).(*running); ok {
+		return s.key
+	}
+	return ""
 }
 
 // ID returns the id of the run with this context, or "" outside of a workflow.
@@ -109,6 +118,27 @@ func enclosing(ctx context.Context, function string) (*attempt, error) {
 	return a, nil
 }
 
+// untilDrain returns the context for a Wait. Within a run it ends when no further step may begin, because the awaited
+// run could not end then. Pass the error of the Wait through end.
+func untilDrain(ctx context.Context) (_ context.Context, end func(error) error) {
+	a := attemptOf(ctx)
+	if a == nil {
+		return ctx, func(err error) error { return err }
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	unlink := context.AfterFunc(a.drain, cancel)
+	return ctx, func(err error) error {
+		defer cancel()
+		if unlink() || err == nil {
+			return err
+		}
+		if s, ok := ctx.Value(stepKey{}).(*running); ok {
+			s.cutShort.Store(true)
+		}
+		return a.suspend()
+	}
+}
+
 // runStep calls fn until it has completed or failed permanently, or the attempt is suspended.
 func (a *attempt) runStep(
 	ctx context.Context, slot string, retry flowapi.Retry, fn func(context.Context) (json.RawMessage, error),
@@ -121,13 +151,12 @@ func (a *attempt) runStep(
 		if err != nil {
 			return flowapi.Outcome{}, err
 		}
-		keyed := context.WithValue(ctx, stepKey{}, begun.Key)
-		r := reportOf(protect(func() (json.RawMessage, error) {
-			defer a.inStep(begun.Key)()
-			return fn(keyed)
-		}))
+		s := &running{key: begun.Key}
+		keyed := context.WithValue(ctx, stepKey{}, s)
+		r := reportOf(protect(asStep, func() (json.RawMessage, error) { return fn(keyed) }))
 		r.Step, r.Retry = slot, retry
-		if r.Op == flowapi.OpFail && (a.ctx.Err() != nil || a.givenUp()) { // the step is not to blame
+		blameless := r.Op == flowapi.OpFail && (a.ctx.Err() != nil || a.givenUp())
+		if blameless || s.cutShort.Load() {
 			return flowapi.Outcome{}, a.suspend()
 		}
 		_, err = a.report(r)

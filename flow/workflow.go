@@ -88,10 +88,11 @@ func (w *Workflow[In, Out]) start(ctx context.Context, id string, in In) error {
 // the cache, and across a take-over. The error wraps [ErrFailed], [ErrGivenUp] or [ErrUnknown], or that of ctx.
 //
 // A job or request of package ha cannot wait across a take-over, because the next master waits for it. There the error
-// wraps [ErrNotMaster], and the run goes on.
+// wraps [ErrNotMaster], and the run goes on. In a step it wraps [ErrSuspended], and the next master repeats the step.
 func (w *Workflow[In, Out]) Wait(ctx context.Context, id string) (out Out, err error) {
 	run := flowapi.Run{Workflow: w.def.settings.Name, ID: id}
 	o := flowapi.Outcome{State: flowapi.Running}
+	ctx, end := untilDrain(ctx)
 	for err = run.Check(); err == nil && o.State == flowapi.Running; {
 		err = w.def.hosts.call(ctx, false, func(ctx context.Context, e flowapi.Engine) (err error) {
 			o, err = e.Wait(ctx, run)
@@ -101,7 +102,7 @@ func (w *Workflow[In, Out]) Wait(ctx context.Context, id string) (out Out, err e
 			err = ctx.Err()
 		}
 	}
-	switch {
+	switch err = end(err); {
 	case err != nil && (o.State == flowapi.Running || o.State == ""):
 	case o.State == flowapi.Done:
 		if out, err = decode[Out](o.Result); err != nil {

@@ -23,6 +23,8 @@ def ask(path, body):
 
 def effect(name):
     reply = ask("/step", {"Run": ha.run_id(), "Step": name, "Key": ha.key()})
+    with concurrent.futures.ThreadPoolExecutor() as pool:  # this fails once Python has begun to shut down
+        pool.submit(int)
     if reply["Exit"]:
         os._exit(1)
     if reply["Quit"]:

@@ -172,9 +172,14 @@ class Attempt:
         with self._lock:
             return any(self._open.values())
 
+    def suspend_if_stopping(self) -> None:
+        if self.abandoned or self._stopping.is_set():
+            self.suspend()
+
     def may_begin(self, slot: str, since: float) -> bool:
         """Return whether a new step may begin, or has to wait until the completed ones were reached."""
-        if self._suspended or self.abandoned or self._stopping.is_set():
+        self.suspend_if_stopping()
+        if self._suspended:
             self.suspend()
         with self._lock:
             missing = min(self._unreached, default="")

@@ -2,6 +2,7 @@
 
 import asyncio
 import atexit
+import concurrent.futures.thread  # noqa: F401 - its exit handler must be registered before ours
 import contextlib
 import inspect
 import json
@@ -48,6 +49,7 @@ class Worker:
         self._stopping = threading.Event()
         self._attempts: dict[str, Attempt] = {}
         self._pid = os.getpid()
+        self._terminated = False  # SIGTERM has arrived
         self._connect()
         try:
             self._loop = asyncio.get_running_loop()
@@ -122,6 +124,7 @@ class Worker:
             os.kill(os.getpid(), signal.SIGTERM)
 
         def handle(number: int, frame: FrameType | None) -> None:
+            self._terminated = True
             if previous == signal.SIG_DFL:
                 signal.signal(signal.SIGTERM, signal.SIG_DFL)
             _spawn(stop_and_die if previous == signal.SIG_DFL else self._leave)
@@ -129,6 +132,10 @@ class Worker:
                 previous(number, frame)
 
         signal.signal(signal.SIGTERM, handle)
+        # Python shuts its pools of threads down before atexit, and steps need them, if only to resolve a name.
+        if register := getattr(threading, "_register_atexit", None):
+            with contextlib.suppress(RuntimeError):  # the program is ending already
+                register(lambda: self.stop() if self._terminated else None)
 
     def _receive(self) -> None:
         while True:

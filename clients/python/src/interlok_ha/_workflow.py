@@ -69,6 +69,8 @@ class Workflow(Generic[P, R]):
         return {**self._name(id), "input": _socket.stored("the input", _pack(args, kwargs))}
 
     def _check_time(self, id: str, until: float | None) -> None:
+        if attempt := current.get():  # during a hand-over the awaited run cannot end
+            attempt.suspend_if_stopping()
         if until is not None and time.monotonic() >= until:
             raise TimeoutError(f"the run {id} of {self.name} has not ended in time")
 
@@ -140,7 +142,8 @@ def _completed(attempt: Attempt, result: object) -> Json:
 
 
 def _wait_route(until: float | None) -> str:
-    seconds = 4 if until is None else min(4, until - time.monotonic())
+    longest = 0.5 if current.get() else 4
+    seconds = longest if until is None else min(longest, until - time.monotonic())
     return f"wait?timeoutMs={max(1, int(seconds * 1000))}"
 
 

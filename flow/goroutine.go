@@ -1,0 +1,45 @@
+package flow
+
+import (
+	"runtime"
+	"slices"
+	"strings"
+)
+
+// Contexts cannot tell goroutines apart, because they share one. The number of a goroutine costs a printed stack, so
+// the two usual kinds are known by a function that is on their stacks.
+const (
+	ofWorkflow = "workflow"
+	ofStep     = "step"
+)
+
+//go:noinline
+func asWorkflow(fn func()) { fn() }
+
+//go:noinline
+func asStep(fn func()) { fn() }
+
+var workflowPC, stepPC = returnAddress(asWorkflow), returnAddress(asStep)
+
+// returnAddress returns what the stack has while as calls its argument.
+func returnAddress(as func(func())) uintptr {
+	var pc [1]uintptr
+	as(func() { runtime.Callers(2, pc[:]) })
+	return pc[0]
+}
+
+// goroutine returns ofWorkflow, ofStep, or else the number of the calling goroutine.
+func goroutine() string {
+	var pcs [64]uintptr
+	for skip, n := 0, len(pcs); n == len(pcs); skip += n {
+		switch n = runtime.Callers(skip, pcs[:]); {
+		case slices.Contains(pcs[:n], workflowPC):
+			return ofWorkflow
+		case slices.Contains(pcs[:n], stepPC):
+			return ofStep
+		}
+	}
+	buf := make([]byte, 32)
+	number, _, _ := strings.Cut(strings.TrimPrefix(string(buf[:runtime.Stack(buf, false)]), "goroutine "), " ")
+	return number
+}
