@@ -69,8 +69,8 @@ func TestOldCopy(t *testing.T) {
 	}
 }
 
-// A directory whose log has come as far as a peer remembers has forgotten nothing. It has noted less if it was restored,
-// and has then caught up under an earlier release.
+// A directory whose log has come as far as a peer remembers has forgotten nothing. It has noted less if it was
+// restored, and has then caught up under an earlier release.
 func TestLongLogIsNoOldCopy(t *testing.T) {
 	for record, events := range map[uint64]int{4: 1, 5: 0} {
 		w := newWorld(t)
