@@ -50,10 +50,10 @@ func (c *Control) FailbackWait() time.Duration {
 }
 
 // failbackWait returns the configured wait, prolonged for each failback that has failed since the last successful
-// one and the last switchover. Every instance computes it from the terms that it has seen, so it does not matter
-// which one is master next, or whether that one was restarted.
+// one, the last switchover, and the last term that has proved the preferred machine. Every instance computes it from
+// the terms that it has seen, so it does not matter which one is master next, or whether that one was restarted.
 func failbackWait(configured time.Duration, terms []admin.Term) time.Duration {
-	wait := configured
+	wait, preferred := configured, ""
 	for i := 1; i < len(terms); i++ {
 		before, t := terms[i-1], terms[i]
 		switch election.Cause(before.Cause) {
@@ -65,9 +65,20 @@ func failbackWait(configured time.Duration, terms []admin.Term) time.Duration {
 			} else {
 				wait = configured
 			}
+			if t.Instance != before.Instance {
+				preferred = t.Instance
+			}
+		}
+		if t.Instance == preferred && passedProbation(t) { // it may also have become master by a failover
+			wait = configured
 		}
 	}
 	return wait
+}
+
+// passedProbation reports whether a term has ended in which the service worked for long enough.
+func passedProbation(t admin.Term) bool {
+	return t.To != nil && t.Worked && t.To.Sub(t.From.Time)-time.Duration(t.IdleMs)*time.Millisecond >= probation
 }
 
 // serviceFailed reports whether a term has ended before the service worked, or soon and by a failure of the service.

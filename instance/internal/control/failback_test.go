@@ -86,6 +86,9 @@ func TestFailbackLearns(t *testing.T) {
 		failed + "b:switchover a:crash b":     configured,
 		failed + "b:failback a:stop+ b":       configured,
 		failed + "b:failback a:switchover- b": configured,
+		failed + "b:crash a:stop+ b":          configured,
+		failed + "b:crash a:stop b":           10 * time.Minute,
+		failed + "b:crash c:stop+ b":          10 * time.Minute,
 		failed + "b:failback a":               configured,
 	} {
 		if got := failbackWait(configured, termsOf(story)); got != want {

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
 )
 
 // This file has the checks about past events, which stay in the status until an operator reacts.
@@ -19,8 +20,13 @@ func notifyFailed(f *Facts, l *findings) {
 		f.NotifyFailure)
 }
 
+// adviseFailback says nothing while the preferred instance is master, because a switchover would lead away from it.
 func adviseFailback(f *Facts, l *findings) {
-	l.add(f.FailbackWait > f.Settings.Failback, admin.AdviceFailbackWaits, "",
+	isBack := roles.Followed(f.View).Set == 1
+	if f.isMaster() {
+		isBack = f.Settings.Election.Position == 1
+	}
+	l.add(f.FailbackWait > f.Settings.Failback && !isBack, admin.AdviceFailbackWaits, "",
 		"the service failed on the preferred machine after the last failback, so the next one waits until that "+
 			"machine has been ready for %v; once it is repaired: interlok-ha switchover",
 		f.FailbackWait.Round(time.Second))
