@@ -53,8 +53,8 @@ func (c *Control) WatchReadiness(ctx context.Context) error {
 // reasonToGiveWay returns the hand-over that a master with these facts should begin once one of the returned peers is
 // ready. The hand-over has no reason if the master should stay.
 func reasonToGiveWay(f *diagnose.Facts) (election.Handover, []election.PeerView) {
-	if f.LacksService() {
-		return election.Handover{Reason: diagnose.NoService, Cause: election.CauseWorkload}, f.AbleProviders()
+	if f.LacksService() { // no command has failed, so the end of this term does not count as flapping
+		return election.Handover{Reason: diagnose.NoService, Cause: election.CauseResignation}, f.AbleProviders()
 	}
 	if list := diagnose.Explain(f.Unready() & diagnose.HandOverReasons); len(list) > 0 {
 		return election.Handover{Reason: list[0].Text, Cause: election.Cause(list[0].Code)}, f.View.Peers
