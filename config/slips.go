@@ -14,7 +14,12 @@ var placeholder = regexp.MustCompile(`\$\{[^}]*\}?|\$[A-Za-z_]\w*|\{\{.*`)
 // do not support. Settings that contain a command line are exempt, because the command may expand variables
 // itself.
 func unexpanded(k *Key, value, path string) *Fault {
-	if variable := placeholder.FindString(value); variable != "" && k.kind.name != commandKind {
+	variable := placeholder.FindString(value)
+	if variable != "" && k.Secret { // what looks like a variable may be a part of a password
+		return complain("write the value itself, and in a URL $ as %24 and { as %7B",
+			"it seems to contain a variable, which is not expanded")
+	}
+	if variable != "" && k.kind.name != commandKind {
 		return complain("write the value itself, or give it with --set or "+k.Env(), "%s is not expanded", quote(variable))
 	}
 	if k.kind.name == pathKind && strings.HasPrefix(value+"/", "~/") {

@@ -141,6 +141,8 @@ func TestSlips(t *testing.T) {
 		{"failover.name=node-$HOSTNAME", "", `"$HOSTNAME" is not expanded`},
 		{"failover.cluster={{ cluster }}", "", "is not expanded"},
 		{"failover.peers=a;${PEER}:2710", "", "is not expanded"},
+		{"failover.witness=mysql://app:Pa$sword@db/orders", "", "a variable, which is not expanded; write the value " +
+			"itself, and in a URL $ as %24"},
 		{"failover.state.dir=$HOME/state", "", "is not expanded"},
 		{"failover.state.dir=~/state", "", "~ is not expanded; write the whole path"},
 		{"failover.state.dir=~", "", "~ is not expanded"},
