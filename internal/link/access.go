@@ -30,6 +30,12 @@ type Access struct {
 	files    url.Values
 }
 
+// escapes says how to write a password in a URL.
+const escapes = "percent-encode all but letters and digits, such as @ as %40, / as %2F, # as %23 and % as %25"
+
+// ErrUnescaped refuses a URL in which a part of the password would count as the host or the path.
+var ErrUnescaped = errors.New("the password in the URL seems to contain unescaped characters; " + escapes)
+
 // Parse parses the URL of a database. Hosts without a port get the given one.
 func Parse(text, port string) (*Access, error) {
 	scheme, rest, _ := strings.Cut(text, "://")
@@ -42,11 +48,15 @@ func Parse(text, port string) (*Access, error) {
 		hosts, path = before, "?"+query+strings.TrimPrefix(rest, user+hosts)
 	}
 	u, err := url.Parse(scheme + "://" + user + "host/" + path) // replace the list of hosts, because url.Parse accepts only one
-	if err != nil || hosts == "" || u.Host != "host" {
-		return nil, errors.New("the text is not a valid URL") // do not add err, which may contain the password
+	invalid := err != nil || u.Host != "host"                   // do not return err, which may contain the password
+	if invalid && at >= 0 {
+		return nil, fmt.Errorf("the text is not a valid URL; in user and password, %s", escapes)
+	}
+	if invalid || hosts == "" {
+		return nil, errors.New("the text is not a valid URL")
 	}
 	if _, noHost := url.Parse("//" + hosts); (at >= 0 || noHost != nil) && strings.Contains(path, "@") {
-		return nil, errors.New("the password in the URL seems to contain unescaped characters; write @ as %40, / as %2F and : as %3A")
+		return nil, ErrUnescaped
 	}
 	a := &Access{User: u.User.Username(), Path: strings.Trim(u.Path, "/")}
 	a.password, _ = u.User.Password()

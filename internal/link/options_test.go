@@ -37,6 +37,8 @@ func TestRefusedOptions(t *testing.T) {
 		"one/db?tls=false&ca=file": "contradicts",
 		"one/db?tls;secret":        "malformed",
 		"app:12?secret@one/db":     "not a valid URL",
+		"app:a#secret@one/db":      "# as %23",
+		"app:a%secret@one/db":      "% as %25",
 	} {
 		_, err := Parse("mysql://"+rest, "1")
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {

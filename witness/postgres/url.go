@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/interlok-ha/interlok-ha/internal/link"
 )
 
 // server is one of the hosts in a URL.
@@ -33,8 +35,7 @@ func parse(url string) (*pgconn.Config, []server, error) {
 	}
 	passwordInPath := strings.Contains(cfg.Database, "@") && strings.Contains(cfg.Database, "/")
 	if strings.LastIndex(cfg.Host, "@") > 0 || passwordInPath {
-		return nil, nil, errors.New(
-			"the password in the URL seems to contain unescaped characters; write @ as %40, / as %2F and : as %3A")
+		return nil, nil, link.ErrUnescaped
 	}
 	if mode := cfg.RuntimeParams["gssencmode"]; mode != "" && mode != "disable" && mode != "prefer" {
 		return nil, nil, errors.New("the option gssencmode can only be disable or prefer; encrypt with sslmode")
