@@ -16,6 +16,7 @@ import (
 
 // Error numbers of MySQL.
 const (
+	accessDenied  = 1045
 	syntaxError   = 1064
 	unknownError  = 1105
 	notOnline     = 1123 // a function of group replication was called outside the group's majority
@@ -103,6 +104,10 @@ func (s *Store) connect(ctx context.Context, server int, addr string) (c *conn, 
 		if strings.Contains(err.Error(), "tls: ") || errors.Is(err, mysql.ErrNoTLS) {
 			err = fmt.Errorf("%w; ?ca=FILE names the server's authority, ?tls=skip-verify accepts any certificate, "+
 				"and ?tls=false does without TLS", err)
+		}
+		if is(err, accessDenied) && s.at.Encryption == link.Off { // the server answers as for a wrong password
+			err = fmt.Errorf("%w; if the password is right, the server or the account may require TLS, "+
+				"which the URL switches off", err)
 		}
 		return nil, errors.Join(err, c.pool.Close())
 	}

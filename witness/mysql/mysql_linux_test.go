@@ -105,6 +105,12 @@ func testAlone(t *testing.T, p product, server *witnesstest.Server) {
 		})
 	}
 
+	t.Run("an account that requires TLS", func(t *testing.T) {
+		server.Ctl("CREATE USER careful REQUIRE SSL")
+		store := witnesstest.Open(t, "mysql://careful@"+server.Addr+"/orders?tls=false", "test")
+		_ = witnesstest.Await(t, store, "may require TLS")
+	})
+
 	// config check sends only one request, so that one has to go on to the next server.
 	t.Run("a read-only server is passed over", func(t *testing.T) {
 		server.Full(true)
