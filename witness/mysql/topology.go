@@ -39,13 +39,31 @@ func (s *Store) open(ctx context.Context, server int, addr string) (*conn, error
 		return nil, errors.Join(err, c.Close())
 	}
 	// A new host name alone proves nothing, because each new container has one.
-	if st.Origin != "" && s.findOther(ctx, c, server, addr, c.hasOtherID) == "" {
-		c.wasOn = hostOf(st.HomeLife())
+	if st.Origin != "" {
+		loaded, err := c.hasLoadedTable(ctx)
+		if err != nil {
+			return nil, errors.Join(err, c.Close())
+		}
+		if !loaded && s.findOther(ctx, c, server, addr, c.hasOtherID) == "" {
+			c.wasOn = hostOf(st.HomeLife())
+		}
 	}
 	if c.copied = c.state(st.Value).Copied(); c.copied {
 		return c, link.ErrLastResort
 	}
 	return c, nil
+}
+
+// hasLoadedTable reports whether MariaDB has created the witness's table since its start, as it does when it loads a
+// dump. A new container finds the table on its volume. A chown resets the time too, but precedes the start.
+func (c *conn) hasLoadedTable(ctx context.Context) (bool, error) {
+	if !c.mariaDB { // MySQL that loads a dump has its own server_uuid
+		return false, nil
+	}
+	_, started, _ := strings.Cut(c.life, "/")
+	count, err := c.query(ctx, `SELECT COUNT(*), 0 FROM information_schema.tables WHERE table_schema = DATABASE()
+		AND table_name = 'interlok_ha_witness' AND UNIX_TIMESTAMP(create_time) > ?`, started)
+	return count != "0", err
 }
 
 // inspect connects to a server, and returns its register. It fails if the server is seen not to accept the writes.

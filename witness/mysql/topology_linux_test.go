@@ -47,6 +47,11 @@ func awaitOutput(t *testing.T, s *witnesstest.Server, statement, want string) {
 // account app may see whether a server is a replica, and the account plain may not.
 func testReplica(t *testing.T, p product, primary *witnesstest.Server) {
 	primary.Ctl("DROP TABLE IF EXISTS orders.interlok_ha_witness")
+	mariaDB := p.bin == ""
+	if mariaDB { // as in a new container, the table is older than the server's start
+		mustRead(t, open(t, "app", primary))
+		primary = primary.Restart()
+	}
 	replica := p.start(t, 2)
 	for _, s := range []*witnesstest.Server{primary, replica} {
 		s.Ctl("SET sql_log_bin = 0; CREATE USER plain; GRANT ALL ON orders.* TO plain")
@@ -87,6 +92,15 @@ func testReplica(t *testing.T, p product, primary *witnesstest.Server) {
 	for _, s := range []*Store{open(t, "app", primary), open(t, "plain", primary, replica)} {
 		if st := mustRead(t, s); st.Copied() {
 			t.Errorf("a new container has %+v", st)
+		}
+	}
+	if mariaDB {
+		t.Log("A register from another host is a copy if a dump has created its table, even if the URL has one server.")
+		primary.Ctl("USE orders; DO SLEEP(1); " + // the time of a table has whole seconds
+			"RENAME TABLE interlok_ha_witness TO dump; " + Table + "; " +
+			"INSERT INTO interlok_ha_witness SELECT * FROM dump; DROP TABLE dump")
+		if st := mustRead(t, open(t, "app", primary)); !st.Copied() {
+			t.Errorf("a loaded dump has %+v", st)
 		}
 	}
 	if mustInit(t, early) == id {

@@ -21,7 +21,9 @@ type Server struct {
 	Addr    string // host:port, or the path of a Unix socket
 	network string
 	cmd     *exec.Cmd
-	ctl     *exec.Cmd // never run; has the command line of the server's own client
+	ctl     *exec.Cmd     // never run; has the command line of the server's own client
+	ready   string        // the text in the log with which the server has started
+	gone    chan struct{} // is closed when the server has ended
 	t       testing.TB
 }
 
@@ -157,7 +159,7 @@ func Etcd(t testing.TB, secure bool, addr string, prefix ...string) *Server {
 
 // start starts the server. It waits until the server's log contains the text that is passed as ready.
 func start(t testing.TB, cmd *exec.Cmd, ready, url string) *Server {
-	s := &Server{URL: url, cmd: cmd, t: t}
+	s := &Server{URL: url, cmd: cmd, ready: ready, gone: make(chan struct{}), t: t}
 	out, err := cmd.StderrPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -165,7 +167,7 @@ func start(t testing.TB, cmd *exec.Cmd, ready, url string) *Server {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	up, gone := make(chan struct{}), make(chan struct{})
+	up, gone := make(chan struct{}), s.gone
 	var said strings.Builder
 	go func() {
 		defer close(gone)
@@ -216,3 +218,12 @@ func (s *Server) Thaw() { s.signal(syscall.SIGCONT) }
 
 // Kill kills the server.
 func (s *Server) Kill() { s.signal(syscall.SIGKILL) }
+
+// Restart kills the server, and returns a new one with the same files and address.
+func (s *Server) Restart() *Server {
+	s.Kill()
+	<-s.gone
+	next := start(s.t, command(s.cmd.Args), s.ready, s.URL)
+	next.Addr, next.network, next.ctl = s.Addr, s.network, s.ctl
+	return next
+}
