@@ -97,8 +97,9 @@ type Service uint8
 
 // The following constants are the facts about a service.
 const (
-	ServiceCommand Service = 1 << iota // as master, the sender runs a command or units
+	ServiceCommand Service = 1 << iota // as master, the sender runs a command, units or a function
 	ServiceCrashes                     // the sender is master, and its service crashes again and again
+	ServiceAddress                     // as master, the sender has a floating address
 )
 
 // Has reports whether s contains all facts of t.
