@@ -83,7 +83,8 @@ func crashLoop(f *Facts, l *findings) {
 
 // Service returns what this instance's heartbeats say about its service.
 func (f *Facts) Service() (s heartbeat.Service) {
-	s.Set(f.hasCommand(), heartbeat.ServiceCommand)
+	s.Set(f.Work != nil && !f.CacheOnly, heartbeat.ServiceCommand)
+	s.Set(len(f.Settings.Network.Addresses) > 0, heartbeat.ServiceAddress)
 	s.Set(f.inCrashLoop(), heartbeat.ServiceCrashes)
 	return s
 }

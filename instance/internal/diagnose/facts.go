@@ -67,6 +67,7 @@ type Local struct {
 	HealthPending bool   // whether no health check has passed since the work last started or stopped
 
 	Work         *admin.Workload // nil if there is no command or function
+	CacheOnly    bool            // whether the function belongs to a program that only uses the cache
 	StandbyFails bool            // whether the keeper that should wait for the next term has ended, or does not start
 	TokenLate    bool            // whether the token file still has to be written
 }
