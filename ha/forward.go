@@ -49,6 +49,7 @@ const (
 // answer 502 Bad Gateway means that the master received the request and may have handled it, but then failed, or did
 // not finish its answer within ten seconds after it had lost mastership.
 func (c *Cluster) OnMaster(h http.Handler) http.Handler {
+	c.hasJobs.Store(true)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		hops := r.Header.Values(forwardedHeader)
 		r = asReceived(r.WithContext(r.Context()), c.self.secret) // a copy, because forward replaces the body

@@ -70,6 +70,11 @@ func (c *Cluster) lead(ctx context.Context, m *instance.Master) error {
 	return err
 }
 
+// cacheOnly reports whether the program has given the master nothing to do so far.
+func (c *Cluster) cacheOnly() bool {
+	return c.cfg.Work == nil && len(c.cfg.Workflows) == 0 && !c.hasJobs.Load()
+}
+
 // awaitCalls waits for the calls of a term that admits no new ones.
 func (c *Cluster) awaitCalls(t *term) {
 	poll := time.NewTicker(10 * time.Millisecond) // nothing signals a loss of mastership once t.lasts has ended
@@ -161,6 +166,7 @@ func (c *Cluster) Master() bool {
 // fifth of the lease, and at most failover.workload.fence.timeout (half a second). Otherwise the process exits with
 // status 70, because the next master is about to begin.
 func (c *Cluster) Do(ctx context.Context, f func(ctx context.Context) error) error {
+	c.hasJobs.Store(true)
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -185,6 +191,7 @@ func (c *Cluster) Do(ctx context.Context, f func(ctx context.Context) error) err
 // come early, or up to one interval late. For a daily task, use a shorter interval, and let job keep the time
 // of the task's last run in the map.
 func (c *Cluster) Every(ctx context.Context, interval time.Duration, job func()) {
+	c.hasJobs.Store(true)
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
 	for {

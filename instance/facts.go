@@ -36,6 +36,7 @@ func (n *Node) localFacts(v election.View) *diagnose.Facts {
 	f.Fencing = n.fence.Waiting()
 	f.HealthPending = !n.health.Passed()
 	f.Work = n.work.Status()
+	f.CacheOnly = n.o.CacheOnly != nil && n.o.CacheOnly()
 	if n.command != nil {
 		f.StandbyFails = n.command.StandbyFails()
 		f.TokenLate = n.command.TokenLate()

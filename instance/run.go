@@ -68,6 +68,9 @@ type Config struct {
 	// Maps and Greeting are for package ha. [cache.Config] explains them.
 	Maps     *cache.Maps
 	Greeting string
+	// CacheOnly is for package ha too. It reports whether the program has nothing for a master to do, so that a peer
+	// without work may be master in its place.
+	CacheOnly func() bool
 
 	// Command and Work say what to run while this instance is master: a program or a function. Set at most
 	// one of them. These and all later fields are only for callers of [New].
