@@ -200,8 +200,8 @@ var problemTable = []ProblemEntry{
 		Code: ProblemStandby,
 		Meaning: "The service does not work on the master: it fails, has passed no health check, " +
 			"has not called `interlok-ha wait`, or nothing runs in its `failover.workload.cgroup` after a minute. " +
-			"Or this instance lacks the command of the others.",
-		Remedy: "Read the service's log on the master, or add the missing command.",
+			"Or an instance lacks the command or floating address of the others.",
+		Remedy: "Read the service's log on the master, or add what is missing.",
 		Manual: "command.md",
 	},
 	{
