@@ -60,8 +60,14 @@ func (c *Cache) holdUnlock(ctx context.Context, n uint64, alone bool) error {
 // endHolds ends the holds whose records are committed, and those that have no prospect of it. held is the last
 // record that all slaves in sync have.
 func (c *Cache) endHolds(held uint64) {
+	var last *group // holdError reads the clock, and is the same for all holds of one kind
 	c.holds = slices.DeleteFunc(c.holds, func(h *group) bool {
-		h.err = c.holdError(h)
+		if last != nil && last.alone == h.alone {
+			h.err = last.err
+		} else {
+			h.err = c.holdError(h)
+		}
+		last = h
 		over := h.err != nil || c.isHeld(h.n, held)
 		if over {
 			close(h.done)
