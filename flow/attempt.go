@@ -156,6 +156,11 @@ func (a *attempt) exit(e *entry) {
 // step may have been renamed, and would take effect twice.
 func (a *attempt) awaitReplay(slot string) error {
 	select {
+	case <-a.replayed: // the usual case needs no timer
+		return nil
+	default:
+	}
+	select {
 	case <-a.replayed:
 		return nil
 	case <-a.drain.Done():
