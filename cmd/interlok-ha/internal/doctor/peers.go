@@ -198,7 +198,7 @@ func (p Patient) judge(cs *Checks, v *visit) {
 		cs.add(Failed, v.host, "give all machines the same key: init runs on one of them, and join on the others",
 			"it has another key")
 	case errors.Is(v.err, probe.ErrNotListed):
-		cs.add(Warning, v.host, "add this machine to failover.peers there",
+		cs.add(Warning, v.host, "add this machine to failover.peers there, and restart that instance",
 			"it has the same key, but does not list this machine, and so reports nothing")
 	case v.err != nil:
 		cs.add(Failed, v.host, "look for lost packets, or too small an MTU", "it sends no report: %v", v.err)
