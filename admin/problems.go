@@ -177,8 +177,8 @@ var problemTable = []ProblemEntry{
 	},
 	{
 		Code:    ProblemClone,
-		Meaning: "Two live instances have one name.",
-		Remedy:  "Give one of them another `failover.name`.",
+		Meaning: "Two live instances have one name, or copies of one state directory.",
+		Remedy:  "Give one of them another `failover.name`, or remove the clone's state directory.",
 	},
 	{
 		Code:    ProblemFault,

@@ -84,8 +84,8 @@ groups:
             An interface of the heartbeats or of a floating address has no carrier, or the cache cannot listen at a new address.
             Check the link. The log says why the cache cannot listen.
             {{- else if eq $labels.code "clone" -}}
-            Two live instances have one name.
-            Give one of them another `failover.name`.
+            Two live instances have one name, or copies of one state directory.
+            Give one of them another `failover.name`, or remove the clone's state directory.
             {{- else if eq $labels.code "fault" -}}
             This instance cannot take part in the election, or cannot save its state.
             Remove the cause that `interlok-ha status` names.
