@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
@@ -100,7 +99,8 @@ func refuse(key string, rec *Record, why string) error {
 // troubleAfter is for how long runs may lack a program or a commit before that is a problem.
 const troubleAfter = 15 * time.Second
 
-// Problems returns what keeps runs from going on, as findings with the code [admin.ProblemWorkflow].
+// Problems returns what keeps runs from going on, as findings with the code [admin.ProblemWorkflow]. Anybody
+// may read the status, so they have neither the id nor the error of a run.
 func (e *Engine) Problems() (all []admin.Finding) {
 	t := e.current()
 	if t == nil {
@@ -118,30 +118,22 @@ func (e *Engine) Problems() (all []admin.Finding) {
 		}
 		add("", "runs of workflows wait, because their progress cannot be committed (%v): %s", s.err, advice)
 	}
-	type count struct {
-		open, givenUp int
-		first         string
-	}
+	type count struct{ open, givenUp int }
 	counts := map[string]count{}
-	for key, r := range t.runs {
+	for _, r := range t.runs {
 		c := counts[r.queue.name]
 		if !r.ended {
 			c.open++
 		} else if r.end == nil || r.end.outcome.State == flowapi.GivenUp {
-			if c.givenUp++; c.first == "" || key < c.first {
-				c.first = key
-			}
+			c.givenUp++
 		}
 		counts[r.queue.name] = c
 	}
 	for _, name := range slices.Sorted(maps.Keys(t.queues)) {
 		c, q := counts[name], t.queues[name]
 		if c.givenUp > 0 {
-			msg, _ := t.store.get(c.first)
-			reason, _, _ := strings.Cut(msg.Error, "\n") // a panic is followed by its stack
-			add(name, "%d runs of the workflow %s were given up, such as %s: %.300s; "+
-				"see interlok-ha messages ls --state given-up, and messages retry ID or messages cancel ID",
-				c.givenUp, name, c.first, reason)
+			add(name, "%d runs of the workflow %s were given up: see interlok-ha messages ls --state given-up, "+
+				"and messages show ID, retry ID or cancel ID", c.givenUp, name)
 		}
 		if len(q.workers) > 0 || time.Since(q.served) <= troubleAfter {
 			continue

@@ -243,8 +243,10 @@ func TestRetryAndCancel(t *testing.T) {
 	a.step(task, "a#1", "1")
 	a.report(task, flowapi.Report{Op: flowapi.OpBegin, Step: "b#1"})
 	a.report(task, flowapi.Report{Op: flowapi.OpFail, Step: "b#1", Error: "down"})
-	if p := a.Problems(); a.state("1") != flowapi.GivenUp || len(p) != 1 || !strings.Contains(p[0].Text, "down") {
+	if p := a.Problems(); a.state("1") != flowapi.GivenUp || len(p) != 1 {
 		t.Fatalf("it is %s, with the problems %v", a.state("1"), p)
+	} else if strings.Contains(p[0].Text, "down") || strings.Contains(p[0].Text, "w/1") {
+		t.Errorf("the status, which anybody may read, has: %s", p[0].Text)
 	}
 	a.must(a.Retry(t.Context(), named("1")))
 	if task = <-a.tasks; len(task.Steps) != 1 || len(a.Problems()) > 0 {
