@@ -58,12 +58,7 @@ func nameOf(slot string) string { return slot[:max(0, strings.LastIndexByte(slot
 func (t *term) begin(r *run, w *worker) *attempt {
 	rec := r.rec
 	if rec.Open {
-		rec.Crashes++
-		e := Event{Type: EventInterrupted}
-		if open := rec.Message.Open(); len(open) > 0 {
-			e.Step = open[0].Name
-		}
-		t.record(r, e)
+		t.interrupt(r)
 	}
 	events, err := t.store.journal(rec)
 	if err == nil && rec.Crashes >= maxCrashes {
@@ -81,8 +76,11 @@ func (t *term) begin(r *run, w *worker) *attempt {
 	if r.crashes = rec.Crashes; r.crashes >= suspectFrom {
 		t.suspect = a
 	}
-	rec.Open, rec.Wake = true, 0
 	m := &rec.Message
+	for _, s := range m.Open() {
+		t.record(r, Event{Type: EventInDoubt, Step: s.Name, Began: rec.Began[s.Name]})
+	}
+	rec.Open, rec.Wake, rec.Began = true, 0, map[string]int64{}
 	m.Attempts++
 	m.Instance, m.Epoch, m.Started, m.Steps = t.cfg.Instance, t.cfg.Cache.Pos().Epoch, a.began.UnixMilli(), nil
 	t.record(r, Event{Type: EventAttempt, Instance: t.cfg.Instance})
@@ -91,6 +89,13 @@ func (t *term) begin(r *run, w *worker) *attempt {
 	}
 	w.post(a.replay(events))
 	return a
+}
+
+// interrupt records that the last attempt of a run has ended with its program or term. The next one is due at once.
+func (t *term) interrupt(r *run) {
+	r.rec.Open, r.rec.Wake = false, 1
+	r.rec.Crashes++
+	t.record(r, Event{Type: EventInterrupted})
 }
 
 // replay reads the journal, and returns the task for the attempt.
@@ -243,6 +248,7 @@ func (a *attempt) endStep(slot, failure string) (took int64) {
 	s.began = time.Time{}
 	s.span.end(failure)
 	m.Steps = slices.DeleteFunc(m.Steps, func(open mirror.Step) bool { return open.Name == slot })
+	delete(a.run.rec.Began, slot)
 	m.Error = failure
 	return took
 }
@@ -349,6 +355,7 @@ func (t *term) beginStep(a *attempt, slot string) {
 	if len(m.Steps) < mirror.MaxSteps {
 		open := mirror.Step{Name: slot, Kind: profiler.Producer, Phase: profiler.Started, Attempt: m.Attempts}
 		m.Steps = append(m.Steps, open)
+		a.run.rec.Began[slot] = s.began.UnixMilli()
 	}
 	m.Updated = s.began.UnixMilli()
 	a.run.dirty = true

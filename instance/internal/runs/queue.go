@@ -234,6 +234,7 @@ func (t *term) leave(w *worker) {
 			t.suspend(a)
 		default:
 			t.release(a)
+			t.interrupt(a.run)
 			_ = t.save(a.run) // it keeps the steps that were in progress
 			a.run.crashes++
 			t.enqueue(a.run, true, 0)

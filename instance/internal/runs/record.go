@@ -37,6 +37,8 @@ type Header struct {
 	Pages   int             `json:"pages,omitempty"`
 	Paged   int             `json:"paged,omitempty"` // bytes in all pages
 	Result  json.RawMessage `json:"result,omitempty"`
+
+	Began map[string]int64 `json:"began,omitempty"` // when each of the message's open steps began
 }
 
 // The types of an Event. The event that ends a run has the run's state as its type, such as "done".
@@ -47,7 +49,8 @@ const (
 	EventError       = "error"       // Step, or the function itself, has failed; it is tried again at Until
 	EventSleep       = "sleep"       // Step sleeps until Until
 	EventSuspended   = "suspended"   // the attempt has ended, to wait or for a hand-over
-	EventInterrupted = "interrupted" // the attempt has ended with its program or term; Step was in progress, if known
+	EventInterrupted = "interrupted" // the attempt has ended with its program or term
+	EventInDoubt     = "in-doubt"    // Step began at Began in the last attempt, which has ended without its outcome
 	EventRetried     = "retried"     // somebody has resumed the run after its end
 )
 
@@ -62,6 +65,7 @@ type Event struct {
 	Error     string          `json:"error,omitempty"`
 	Permanent bool            `json:"permanent,omitempty"`
 	Until     int64           `json:"until,omitempty"`
+	Began     int64           `json:"began,omitempty"`
 }
 
 // Record is a run as it is stored.

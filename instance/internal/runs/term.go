@@ -340,7 +340,7 @@ func (t *term) finish(r *run, o flowapi.Outcome) *end {
 	rec := r.rec
 	rec.State, rec.Result, rec.Message.Error = o.State, o.Result, o.Error
 	rec.Open, rec.Wake = false, 0
-	t.record(r, Event{Type: o.State, Error: o.Error})
+	t.record(r, Event{Type: o.State, Instance: t.cfg.Instance, Error: o.Error})
 	r.span.end(o.Error)
 	if o.State == flowapi.GivenUp {
 		t.cfg.Log.Warn().Str("run", r.key).Str("reason", o.Error).Msg("A run of a workflow was given up")
