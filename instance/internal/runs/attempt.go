@@ -108,25 +108,24 @@ func (a *attempt) replay(events []Event) flowapi.Task {
 		ID:       a.run.key[len(mirror.RunPrefix)+len(name)+1:],
 		Steps:    map[string]flowapi.Outcome{},
 	}
-	var unhandled []string // steps that have failed permanently since one last completed
+	failed := unhandled{}
 	for _, e := range events {
+		failed.note(&e)
 		switch {
 		case e.Type == EventStarted:
 			task.Input = e.Value
 		case e.Type == EventCompleted:
 			task.Steps[e.Step] = flowapi.Outcome{State: flowapi.Done, Result: e.Value}
 			delete(a.steps, e.Step)
-			unhandled = nil
 		case e.Type == EventError && e.Permanent:
 			task.Steps[e.Step] = flowapi.Outcome{State: flowapi.Failed, Error: e.Error}
-			unhandled = append(unhandled, e.Step)
 		case e.Type == EventError:
 			a.step(e.Step).failures++
 			a.step(e.Step).due = e.Until
 		case e.Type == EventSleep:
 			a.step(e.Step).due = e.Until
 		case e.Type == EventRetried:
-			for _, slot := range unhandled {
+			for slot := range failed {
 				delete(task.Steps, slot)
 			}
 			for _, s := range a.steps {
