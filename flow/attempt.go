@@ -27,6 +27,7 @@ type attempt struct {
 	task   flowapi.Task // its Steps are those that the function has not reached yet; guarded by mu
 	engine flowapi.Engine
 	ctx    context.Context // ends with mastership, or when the run is cancelled
+	term   context.Context // ends with mastership
 	drain  context.Context // ends when no further step may begin
 
 	failedForGood atomic.Bool    // whether a step has returned a permanent error
@@ -66,7 +67,8 @@ func (a *attempt) run(d *definition) {
 	case r.Op == flowapi.OpFail && a.failedForGood.Load(): // the function may have wrapped the error with %v
 		r.Permanent = true
 	}
-	_, _ = a.report(r) // if this fails, the engine has ended the attempt
+	r.Attempt = a.task.Attempt
+	_, _ = a.engine.Report(a.term, r) // a retry of a cancelled run waits for this; it fails with the term
 }
 
 // protect calls fn through as in a new goroutine, and returns an error if it panics or calls runtime.Goexit.

@@ -138,7 +138,7 @@ func (s *session) handle(t flowapi.Task) {
 	case flowapi.TaskRun:
 		ctx, cancel := context.WithCancel(s.term)
 		s.cancels[t.Attempt] = cancel
-		a := &attempt{task: t, engine: s.host.cfg.Engine, ctx: ctx, drain: s.drain}
+		a := &attempt{task: t, engine: s.host.cfg.Engine, ctx: ctx, term: s.term, drain: s.drain}
 		go func() {
 			a.run(s.host.byName[t.Workflow])
 			cancel()

@@ -179,11 +179,16 @@ func (e *Engine) Report(ctx context.Context, r flowapi.Report) (flowapi.Answer, 
 	}
 	t.mu.Lock()
 	a := t.attempts[r.Attempt]
+	if a != nil {
+		t.apply(a, r)
+	}
+	if r.Step == "" { // the function has returned, and its steps have
+		delete(t.stray, r.Attempt)
+	}
 	if a == nil {
 		t.mu.Unlock()
 		return flowapi.Answer{}, nil
 	}
-	t.apply(a, r)
 	t.dispatch(a.run.queue)
 	goesOn := a.run.attempt == a
 	t.mu.Unlock()

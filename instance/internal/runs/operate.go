@@ -21,6 +21,13 @@ func (e *Engine) Retry(ctx context.Context, n flowapi.Run) error {
 		if rec.State == flowapi.Running || rec.State == flowapi.Done {
 			return nil, refuse(key, rec, "only a run that has failed, was given up or was cancelled can be retried")
 		}
+		for _, a := range t.stray {
+			if a.run.key == key {
+				return nil, apierror.New(admin.KindRefused,
+					fmt.Sprintf("a step of the run %q is still in progress, and would run twice at once", key),
+					"retry when it has returned; if it hangs, restart its program, for example by a switchover")
+			}
+		}
 		if _, err := t.store.journal(rec); err != nil {
 			return nil, explain(err)
 		}

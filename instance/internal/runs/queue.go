@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -227,6 +228,7 @@ func (t *term) leave(w *worker) {
 			q.workers, q.served = slices.Delete(q.workers, i, i+1), time.Now()
 		}
 	}
+	maps.DeleteFunc(t.stray, func(_ string, a *attempt) bool { return a.worker == w })
 	for _, a := range t.attempts {
 		switch {
 		case a.worker != w:

@@ -264,6 +264,20 @@ func TestRetryAndCancel(t *testing.T) {
 	}
 }
 
+func TestRetryWaitsForTheStepOfACancelledRun(t *testing.T) {
+	a, _ := pair(t, nil)
+	a.work(flowapi.Workflow{Name: "w"})
+	a.start("1")
+	task := <-a.tasks
+	a.report(task, flowapi.Report{Op: flowapi.OpBegin, Step: "a#1"})
+	a.must(a.Cancel(t.Context(), named("1")))
+	if err := a.Retry(t.Context(), named("1")); admin.KindOf(err) != admin.KindRefused {
+		t.Fatalf("a retry while the step runs: %v", err)
+	}
+	a.report(task, flowapi.Report{Op: flowapi.OpSuspend})
+	a.must(a.Retry(t.Context(), named("1")))
+}
+
 // A loop that resumes all messages in flight with the plain hooks must not damage a run.
 func TestHooksLeaveRunsAlone(t *testing.T) {
 	a, _ := pair(t, nil)

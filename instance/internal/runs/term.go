@@ -39,7 +39,8 @@ type term struct {
 	runs     map[string]*run // by key
 	queues   map[string]*queue
 	attempts map[string]*attempt
-	suspect  *attempt // the one attempt that may be of a run which kills its process
+	stray    map[string]*attempt // by id: the attempts whose runs have ended while a step was in progress
+	suspect  *attempt            // the one attempt that may be of a run which kills its process
 	spans    spans
 }
 
@@ -77,6 +78,7 @@ func newTerm(cfg *Config, s store) *term {
 		runs:     map[string]*run{},
 		queues:   map[string]*queue{},
 		attempts: map[string]*attempt{},
+		stray:    map[string]*attempt{},
 		spans:    spans{profiler: cfg.Profiler},
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
@@ -334,8 +336,11 @@ func (t *term) flush(r *run) (cache.Pos, error) {
 
 // finish ends a run whose record is loaded. Its waiters learn of that once it is committed.
 func (t *term) finish(r *run, o flowapi.Outcome) *end {
-	if r.attempt != nil {
-		t.release(r.attempt)
+	if a := r.attempt; a != nil {
+		if len(r.rec.Began) > 0 {
+			t.stray[a.id] = a
+		}
+		t.release(a)
 	}
 	rec := r.rec
 	rec.State, rec.Result, rec.Message.Error = o.State, o.Result, o.Error
