@@ -6,16 +6,19 @@
 //
 // An entry is acknowledged only after Start has committed its run, so Redis or the cluster always has the order. If
 // the master dies in between, the next one reads the entry again, and Start does nothing, because the id is the same.
-// Trim only entries that are acknowledged.
+// Trim only entries that are acknowledged. The id of an entry that is no order goes to the set "rejected", because
+// it would otherwise hold up all later ones.
 package main
 
 import (
 	"context"
 	"errors"
 	"flag"
+	"fmt"
 	"log"
 	"os"
 	"os/signal"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -30,9 +33,9 @@ import (
 // db also stands for the bank and the carrier, which accept each idempotency key once.
 var db *redis.Client
 
-var orders = flow.Define("orders", func(ctx context.Context, order map[string]any) (string, error) {
+var orders = flow.Define("orders", func(ctx context.Context, cents int64) (string, error) {
 	payment, err := flow.Step(ctx, "charge", func(ctx context.Context) (string, error) {
-		return flow.Key(ctx), db.HSetNX(ctx, "charges", flow.Key(ctx), order["cents"]).Err()
+		return flow.Key(ctx), db.HSetNX(ctx, "charges", flow.Key(ctx), cents).Err()
 	})
 	if err != nil {
 		return "", err
@@ -87,6 +90,17 @@ func consume(ctx context.Context, _ *instance.Master) error {
 	return nil
 }
 
+// accept starts the run for an entry, or rejects it. It passes on only what it has checked, because Start refuses a
+// large input each time.
+func accept(ctx context.Context, conn *redis.Client, entry redis.XMessage) error {
+	cents, err := strconv.ParseInt(fmt.Sprint(entry.Values["cents"]), 10, 64)
+	if err != nil {
+		log.Printf("the entry %s is rejected, because its cents are no number", entry.ID)
+		return conn.SAdd(ctx, "rejected", entry.ID).Err()
+	}
+	return orders.Start(ctx, entry.ID, cents)
+}
+
 // forward starts the runs for some entries. All masters read as the same consumer, so "0" returns the entries that any
 // of them has left unacknowledged, and ">" returns new ones.
 func forward(ctx context.Context, conn *redis.Client) error {
@@ -104,7 +118,7 @@ func forward(ctx context.Context, conn *redis.Client) error {
 			return err
 		}
 		for _, entry := range streams[0].Messages {
-			if err := orders.Start(ctx, entry.ID, entry.Values); err != nil {
+			if err := accept(ctx, conn, entry); err != nil {
 				return err
 			}
 			if err := conn.XAck(ctx, "orders", "shop", entry.ID).Err(); err != nil {

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -72,8 +73,10 @@ func loseNoOrder(t *testing.T, db *redis.Client, endMaster func()) {
 	}
 	_, err := db.TxPipelined(ctx, func(p redis.Pipeliner) error { // one read returns all orders
 		p.Set(ctx, "parcels", "no hash, so that shipping fails", 0)
+		p.XAdd(ctx, &redis.XAddArgs{Stream: "orders", Values: []string{"cents", "\xff"}})
+		item := strings.Repeat("x", 300<<10) // too large for the input of a run
 		for range placed {
-			p.XAdd(ctx, &redis.XAddArgs{Stream: "orders", Values: []string{"item", "book", "cents", "1200"}})
+			p.XAdd(ctx, &redis.XAddArgs{Stream: "orders", Values: []string{"item", item, "cents", "1200"}})
 		}
 		return nil
 	})
@@ -86,6 +89,9 @@ func loseNoOrder(t *testing.T, db *redis.Client, endMaster func()) {
 		t.Fatal(err)
 	}
 	await(placed, placed, 0)
+	if n := db.SCard(ctx, "rejected").Val(); n != 1 {
+		t.Errorf("%d entries were rejected, want 1", n)
+	}
 }
 
 func startRedis(t *testing.T) *redis.Client {

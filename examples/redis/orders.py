@@ -7,7 +7,8 @@ It needs the packages interlok_ha and redis. Start it on each machine, and add a
 
 An entry is acknowledged only after start has committed its run, so Redis or the cluster always has the order. If the
 master dies in between, the next one reads the entry again, and start does nothing, because the id is the same. Trim
-only entries that are acknowledged.
+only entries that are acknowledged. The id of an entry that is no order goes to the set "rejected", because it would
+otherwise hold up all later ones.
 """
 
 import logging
@@ -17,12 +18,12 @@ import interlok_ha
 import redis
 
 # Redis also stands for the bank and the carrier, which accept each idempotency key once.
-db = redis.from_url(os.environ.get("REDIS_URL", "redis://localhost"), decode_responses=True, socket_timeout=5)
+db = redis.from_url(os.environ.get("REDIS_URL", "redis://localhost"), socket_timeout=5)
 
 
 @interlok_ha.step
-def charge(order):
-    db.hsetnx("charges", interlok_ha.key(), order["cents"])
+def charge(cents):
+    db.hsetnx("charges", interlok_ha.key(), cents)
     return interlok_ha.key()
 
 
@@ -33,8 +34,19 @@ def ship(payment):
 
 
 @interlok_ha.workflow
-def orders(order):
-    return ship(charge(order))
+def orders(cents):
+    return ship(charge(cents))
+
+
+def accept(entry_id, fields):
+    """Start the run for an entry, or reject it. Pass on only what was checked, because start refuses a large input."""
+    try:
+        cents = int(fields.get(b"cents", b""))
+    except ValueError:
+        logging.warning("The entry %s is rejected, because its cents are no number", entry_id)
+        db.sadd("rejected", entry_id)
+    else:
+        orders.start(entry_id, cents)
 
 
 def forward():
@@ -50,8 +62,8 @@ def forward():
             raise
     for since in "0", ">":
         for _, entries in db.xreadgroup("shop", "master", {"orders": since}, count=100, block=1000):
-            for entry_id, order in entries:
-                orders.start(entry_id, order)
+            for entry_id, fields in entries:
+                accept(entry_id.decode(), fields or {})
                 db.xack("orders", "shop", entry_id)
 
 
