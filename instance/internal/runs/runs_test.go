@@ -146,7 +146,7 @@ func TestSuccessorHasWhatWasAcknowledged(t *testing.T) {
 	for _, e := range events {
 		told = append(told, e.Type+" "+e.Instance+e.Step)
 	}
-	want := "started a,attempt a,completed charge#1,interrupted ,attempt b,done "
+	want := "started a,attempt a,completed charge#1,interrupted ,attempt b,done b"
 	if got := strings.Join(told, ","); got != want || err != nil {
 		t.Errorf("the journal is %q, %v; want %q", got, err, want)
 	}
