@@ -114,8 +114,9 @@ func (a *app) messagesRetryVerb() *cobra.Command {
 		Use:   "retry ID [--workflow NAME]",
 		Short: "Resume a run that did not succeed (on the master only)",
 		Long: `Resume a run that has failed, was given up or was cancelled. Its completed steps
-do not run again, and the others keep their keys. A message that hooks report
-cannot be retried from here: deliver it to the service again.`,
+do not run again, and the others keep their keys. A permanent error stays if the
+workflow has gone on after it. A message that hooks report cannot be retried
+from here: deliver it to the service again.`,
 	}, (*admin.Client).RetryMessage, "goes on")
 }
 
@@ -124,7 +125,8 @@ func (a *app) messagesCancelVerb() *cobra.Command {
 		Use:   "cancel ID [--workflow NAME]",
 		Short: "End a message that is in flight (on the master only)",
 		Long: `End a run that is running, sleeping or given up. No further step begins, and
-nothing is undone. A step in progress is asked to stop, but may take effect.
+nothing is undone. A step in progress may take effect: in Go its context ends,
+and in Python it is cancelled if it is async, and otherwise runs to its end.
 
 A message that hooks report can be cancelled only while nobody works on it. The
 next master then does not find it in flight.`,

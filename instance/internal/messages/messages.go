@@ -76,6 +76,10 @@ func (a *API) describe(e *cache.Entry, m *mirror.Message, master bool) admin.Mes
 	id := m.ID
 	if name, h, ok := runs.HeaderOf(m); ok {
 		id, d.Run, d.State, d.Started = name.ID, true, h.State, timeOf(h.Created)
+		if open := m.Open(); len(open) > 0 { // a parallel step may have begun later, and ended
+			slot := open[len(open)-1].Name
+			d.Step = slot[:max(0, strings.LastIndexByte(slot, '#'))]
+		}
 		if h.Wake > time.Now().UnixMilli() {
 			d.Wakes = timeOf(h.Wake)
 		}

@@ -27,6 +27,7 @@ type master struct {
 	t        *testing.T
 	profiler *profiler.Profiler
 	steps    *steps.Tracker
+	lead     func(epoch uint64) // begins a term
 }
 
 func newMaster(t *testing.T) *master {
@@ -65,14 +66,17 @@ func newMaster(t *testing.T) *master {
 	running.Go(func() { _ = m.profiler.Run(t.Context()) })
 	t.Cleanup(func() { engine.End(); running.Wait() })
 	running.Go(func() { _ = slave.Run(t.Context()) })
-	term := cache.Reign{Epoch: 1, Instance: c.Instance()}
-	m.must(c.Promote(term))
-	slave.Follow(term, c.Addr())
-	<-inSync
+	m.lead = func(epoch uint64) {
+		term := cache.Reign{Epoch: epoch, Instance: c.Instance()}
+		m.must(c.Promote(term))
+		slave.Follow(term, c.Addr())
+		<-inSync
+		engine.Open()
+	}
 	for m.profiler.Flush(t.Context()) != nil { // it fails until the profiler runs
 		runtime.Gosched()
 	}
-	engine.Open()
+	m.lead(1)
 	return m
 }
 
@@ -132,13 +136,22 @@ func (m *master) show(id string, brief bool) admin.MessageDetail {
 func (m *master) expect(id, want string) {
 	m.t.Helper()
 	d := m.show(id, false)
-	got := d.State + " " + d.Todo
+	state, rows, _ := strings.Cut(want, "|")
+	if got := d.State + " " + d.Todo; got != state {
+		m.t.Errorf("%s is %q, want %q", id, got, state)
+	}
+	m.expectTimeline(&d, "|"+rows)
+}
+
+func (m *master) expectTimeline(d *admin.MessageDetail, want string) {
+	m.t.Helper()
+	got := ""
 	for _, e := range d.Timeline {
 		row := fmt.Sprint(e.Attempt, " ", e.Type, " ", e.Step, " ", string(e.Value), e.Error)
 		got += "| " + strings.TrimSpace(row)
 	}
 	if got != want {
-		m.t.Errorf("%s:\n got %s\nwant %s", id, got, want)
+		m.t.Errorf("%s:\n got %s\nwant %s", d.ID, got, want)
 	}
 }
 
@@ -157,7 +170,9 @@ func TestRunIsGivenUpRetriedAndCancelled(t *testing.T) {
 	m.step(task, "charge#1", flowapi.Report{Op: flowapi.OpComplete, Result: []byte(`"ref"`)})
 	_, err := m.Retry(t.Context(), of)
 	m.refuses(err, admin.KindRefused, "running")
-	m.step(task, "ship#1", flowapi.Report{Op: flowapi.OpGiveUp, Error: "no"})
+	m.step(task, "ship#1", flowapi.Report{})
+	_, err = m.cfg.Runs.Report(t.Context(), flowapi.Report{Attempt: task.Attempt, Op: flowapi.OpGiveUp, Error: "no"})
+	m.must(err)
 	const first = `| 0 started  null| 1 attempt| 1 completed charge#1 "ref"`
 	m.expect(of.ID, "given-up retry"+first+"| 1 in-doubt ship#1| 1 given-up  no")
 	if got, err := m.Retry(t.Context(), of); got.State != admin.MessageRunning {
@@ -167,7 +182,45 @@ func TestRunIsGivenUpRetriedAndCancelled(t *testing.T) {
 	if got, err := m.Cancel(t.Context(), of); got.State != admin.MessageCancelled {
 		t.Fatalf("%+v, %v", got, err)
 	}
-	m.expect(of.ID, "cancelled "+first+"| 1 given-up  no| 1 retried| 2 attempt| 2 in-doubt ship#1| 2 cancelled")
+	m.expect(of.ID, "cancelled "+first+"| 1 in-doubt ship#1| 1 given-up  no| 1 retried"+
+		"| 2 attempt| 2 in-doubt ship#1| 2 cancelled")
+	if all := m.show(of.ID, false).Timeline; all[len(all)-1].Instance != "a" {
+		t.Errorf("the cancel is %+v", all[len(all)-1])
+	}
+}
+
+func TestParallelStepsThroughATakeover(t *testing.T) {
+	m := newMaster(t)
+	tasks := m.work()
+	m.start("w", "1")
+	task := <-tasks
+	m.step(task, "a#1", flowapi.Report{})
+	m.step(task, "b#1", flowapi.Report{})
+	for begun := time.Now().UnixMilli(); time.Now().UnixMilli() == begun; {
+		runtime.Gosched()
+	}
+	m.step(task, "c#1", flowapi.Report{Op: flowapi.OpComplete})
+	const first = "| 0 started  null| 1 attempt| 1 completed c#1"
+	expect := func(want string) {
+		t.Helper()
+		d := m.show("1", false)
+		if a, c := d.Timeline[3], d.Timeline[2]; a.Time == nil || !a.Time.Before(c.Time.Time) || d.Step == "c" && d.Attempts == 1 {
+			t.Errorf("at the step %s, a began at %v, and c at %v", d.Step, a.Time, c.Time)
+		}
+		m.expectTimeline(&d, first+want)
+	}
+	expect("| 1 in-progress a#1| 1 in-progress b#1")
+
+	m.cfg.Runs.End()
+	m.cfg.Cache.Release()
+	m.lead(2)
+	const over = "| 1 in-doubt a#1| 1 in-doubt b#1| 1 interrupted"
+	expect(over) // no program has taken the run up
+	<-m.work()
+	expect(over + "| 2 attempt")
+	if e := m.show("1", false).Timeline[5]; e.Time != nil {
+		t.Errorf("nobody knows when it was interrupted, but it is %+v", e)
+	}
 }
 
 func TestLongJournalIsOneMessage(t *testing.T) {
@@ -271,13 +324,13 @@ func TestCancelledMessageOfTheHooksStaysCancelled(t *testing.T) {
 	m.refuses(err, admin.KindRefused, "is processing")
 	_, err = m.Retry(t.Context(), of)
 	m.refuses(err, admin.KindRefused, "no run of a workflow")
-	if idle := m.idle(); len(idle) > 0 {
+	if idle, _ := m.idle(); len(idle) > 0 {
 		t.Errorf("nobody works on %v", idle)
 	}
 
 	m.cfg.Mirror.Ended() // the command has exited
 	m.expect("1", "in-flight check| 1 attempt| 1 in-doubt charge")
-	if idle := m.idle(); !maps.Equal(idle, map[string]bool{"1": true}) {
+	if idle, _ := m.idle(); !maps.Equal(idle, map[string]bool{"1": true}) {
 		t.Errorf("nobody works on %v", idle)
 	}
 	_, err = m.Cancel(t.Context(), of)
@@ -291,23 +344,39 @@ func TestCancelledMessageOfTheHooksStaysCancelled(t *testing.T) {
 	m.refuses(err, admin.KindRefused, "ended already")
 }
 
+func TestServiceIsBusyWithAMessageThatWasLeft(t *testing.T) {
+	m := newMaster(t)
+	m.report("1", admin.StepWorkflow, "orders", admin.StepStarted)
+	m.report("2", admin.StepWorkflow, "orders", admin.StepStarted)
+	m.cfg.Mirror.Ended() // the command has exited
+	for _, id := range []string{"new", "1"} {
+		m.report(id, admin.StepWorkflow, "orders", admin.StepStarted)
+		if idle, busy := m.idle(); !idle["2"] || busy != (id == "1") {
+			t.Errorf("after the start of %s, nobody works on %v, and busy is %v", id, idle, busy)
+		}
+	}
+}
+
 func TestUnclaimed(t *testing.T) {
-	// Each word has the ids that nobody works on. The words are half of claimTime apart.
+	// Each word has the ids that nobody works on. The words are half of claimTime apart. A * says that the service
+	// processes a message that it has taken up.
 	for words, want := range map[string]string{
-		"a a a a -":          "0 0 1 1 0",
-		"abc bc bc c c -":    "0 0 0 0 0 0",
-		"a ab ac ad":         "0 0 2 2",
-		"ab ab ab b - c c c": "0 0 2 1 0 0 0 1",
-		"a b c d":            "0 0 0 0",
+		"a a a a -":                   "0 0 1 1 0",
+		"abc bc bc c c -":             "0 0 0 0 0 0",
+		"a ab ac ad":                  "0 0 2 2",
+		"ab ab ab b - c c c":          "0 0 2 1 0 0 0 1",
+		"a b c d":                     "0 0 0 0",
+		"bc* bc* bc* bc c* c* c* c c": "0 0 0 0 0 0 0 0 1",
+		strings.Repeat("b* ", 41):     strings.Repeat("0 ", 40) + "1",
 	} {
 		var u Unclaimed
 		var got []string
 		for i, word := range strings.Fields(words) {
 			idle := map[string]bool{}
-			for _, id := range strings.Trim(word, "-") {
+			for _, id := range strings.Trim(word, "-*") {
 				idle[string(id)] = true
 			}
-			u.observe(time.Unix(0, 0).Add(time.Duration(i)*claimTime/2), idle)
+			u.observe(time.Unix(0, 0).Add(time.Duration(i)*claimTime/2), idle, strings.HasSuffix(word, "*"))
 			got = append(got, fmt.Sprint(u.count))
 		}
 		if strings.Join(got, " ") != want {

@@ -19,7 +19,6 @@ import (
 // The types of events that no journal has.
 const (
 	eventInProgress = "in-progress" // the step has begun, and its attempt goes on
-	eventInDoubt    = "in-doubt"    // the step has begun, and its attempt is over
 	eventWoke       = "woke"
 	eventOmitted    = "omitted"
 )
@@ -38,7 +37,7 @@ func (a *API) Show(ctx context.Context, of admin.MessageRef, brief bool) (d admi
 		return d, err
 	}
 	d.Message = a.describe(&f.entry, &f.Message, a.cfg.Cache.Status().Master)
-	if name, h, ok := runs.HeaderOf(&f.Message); ok {
+	if name, _, ok := runs.HeaderOf(&f.Message); ok {
 		rec, events, err := a.cfg.Runs.Read(name)
 		if rec == nil {
 			return d, err
@@ -46,8 +45,9 @@ func (a *API) Show(ctx context.Context, of admin.MessageRef, brief bool) (d admi
 		if err != nil {
 			d.Warning = err.Error()
 		}
-		d.Timeline = runTimeline(rec, events)
-		d.Now = runAdvice(&d.Message, h.Open)
+		goesOn := a.goesOn(rec, d.Copy)
+		d.Timeline = runTimeline(rec, events, goesOn)
+		d.Now = runAdvice(&d.Message, goesOn, runs.Handled(events))
 	} else {
 		d.Timeline = hookTimeline(&f.Message, &d)
 		d.Now, d.DoneBy = hookAdvice[d.Todo], f.DoneBy
@@ -62,7 +62,7 @@ func (a *API) Show(ctx context.Context, of admin.MessageRef, brief bool) (d admi
 }
 
 // runTimeline converts the journal of a run. Without a journal it returns only how the run has ended.
-func runTimeline(rec *runs.Record, events []runs.Event) []admin.MessageEvent {
+func runTimeline(rec *runs.Record, events []runs.Event, goesOn bool) []admin.MessageEvent {
 	all := []admin.MessageEvent{}
 	var attempt uint32
 	var instance string
@@ -94,39 +94,69 @@ func runTimeline(rec *runs.Record, events []runs.Event) []admin.MessageEvent {
 			row.Type = eventWoke
 		case e.Type == admin.MessageDone:
 			row.Value = rec.Result
-		case e.Type == admin.MessageCancelled: // the journal does not say which master did that
+		case e.Type == admin.MessageCancelled: // earlier releases did not record which master did that
 			row.Instance, row.Error = e.Instance, ""
+		case e.Type == runs.EventInterrupted: // it may have been recorded much later, and on another machine
+			row.Time = nil
+		case e.Type == runs.EventInDoubt:
+			row.Time = timeOf(e.Began)
+			all = insertStep(all, row)
+			continue
 		}
 		all = append(all, row)
 	}
 	for _, s := range rec.Message.Open() {
-		row := admin.MessageEvent{Type: eventInDoubt, Attempt: attempt, Instance: instance, Step: s.Name}
-		if rec.Open {
-			row.Type, row.Time = eventInProgress, timeOf(rec.Message.Updated)
-			row.TookUs = ageOf(&rec.Message) * 1000
+		row := admin.MessageEvent{Type: runs.EventInDoubt, Attempt: attempt, Instance: instance, Step: s.Name}
+		if row.Time = timeOf(rec.Began[s.Name]); goesOn {
+			row.Type = eventInProgress
 		}
-		at := len(all)
-		if rec.State != admin.MessageRunning {
-			at-- // the last event is the end of the run
+		if goesOn && row.Time != nil {
+			row.TookUs = max(1, time.Since(row.Time.Time).Microseconds())
 		}
-		all = slices.Insert(all, at, row)
+		all = insertStep(all, row)
+	}
+	if rec.Open && !goesOn { // the next attempt will record this
+		all = append(all, admin.MessageEvent{Type: runs.EventInterrupted, Attempt: attempt, Instance: instance})
 	}
 	return all
 }
 
-// runAdvice says what a run waits for. The argument open is true if an attempt has begun and not ended.
-func runAdvice(m *admin.Message, open bool) string {
+// insertStep adds the row of a step that has not ended. It belongs before the end of its attempt, and before the end
+// and the retries of the run.
+func insertStep(all []admin.MessageEvent, row admin.MessageEvent) []admin.MessageEvent {
+	follows := append(admin.MessageStates(), runs.EventSuspended, runs.EventInterrupted, runs.EventRetried)
+	at := len(all)
+	for at > 0 && slices.Contains(follows, all[at-1].Type) {
+		at--
+	}
+	return slices.Insert(all, at, row)
+}
+
+// goesOn reports whether an attempt of a run is in progress. One that an earlier master began is not, although the
+// record says so until a program takes the run up.
+func (a *API) goesOn(rec *runs.Record, source *admin.CacheCopy) bool {
+	if source != nil && source.Of != rec.Message.Instance {
+		return false
+	}
+	return rec.Open && rec.Message.Epoch >= a.cfg.Cache.Pos().Epoch
+}
+
+// runAdvice says what a run waits for. The argument handled is as [runs.Handled] returns it.
+func runAdvice(m *admin.Message, goesOn bool, handled string) string {
 	switch {
 	case m.State == admin.MessageDone:
 		return ""
 	case m.State == admin.MessageGivenUp:
 		return "It stays in flight until it is retried or cancelled. A retry keeps its completed steps."
+	case m.State == admin.MessageFailed && handled != "":
+		return "A retry does not run " + handled + " again, because the workflow has gone on after its error. " +
+			"To do it all again, start a run with a new id."
 	case m.State != admin.MessageRunning:
 		return "It can be retried, and keeps its completed steps then."
 	case m.Wakes != nil:
 		return "It waits, and goes on in " + time.Until(m.Wakes.Time).Round(time.Second).String() + "."
-	case open:
-		return "An attempt has begun on " + m.Instance + ". If that is interrupted, the master begins the next."
+	case goesOn:
+		return "An attempt is in progress on " + m.Instance + "."
 	}
 	return "It waits for its turn, or for a program that defines its workflow."
 }
@@ -162,7 +192,7 @@ func hookTimeline(m *mirror.Message, d *admin.MessageDetail) []admin.MessageEven
 		case isLast && goesOn:
 			row.Type = eventInProgress
 		default:
-			row.Type = eventInDoubt
+			row.Type = runs.EventInDoubt
 		}
 		all = append(all, row)
 	}

@@ -10,8 +10,12 @@ import (
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
-// claimTime is for how long a working service may take up none of the messages that were left in flight.
-const claimTime = 45 * time.Second
+// A working service may take up none of the messages that were left in flight for claimTime. While it processes one,
+// the others may wait for up to queueTime.
+const (
+	claimTime = 45 * time.Second
+	queueTime = 15 * time.Minute
+)
 
 // A search for such messages is followed by a pause of restFactor times its duration, and at most of maxRest.
 const (
@@ -24,6 +28,7 @@ const (
 type Unclaimed struct {
 	watched map[string]bool // the ids that have waited longest
 	since   time.Time       // when one of them was last taken up
+	busy    time.Time       // when the service was last seen to process a message that it had taken up
 	count   int             // of all messages that nobody works on, once that is a problem
 	next    time.Time       // of the next search
 }
@@ -35,7 +40,8 @@ func (u *Unclaimed) Count(a *API, works bool) int {
 	if !works {
 		*u = Unclaimed{}
 	} else if now.After(u.next) {
-		u.observe(now, a.idle())
+		idle, busy := a.idle()
+		u.observe(now, idle, busy)
 		u.next = now.Add(min(restFactor*time.Since(now), maxRest))
 	}
 	return u.count
@@ -43,7 +49,10 @@ func (u *Unclaimed) Count(a *API, works bool) int {
 
 // observe takes the ids of the messages that nobody works on now. A service that is working through a long list is no
 // problem. Once there is a problem, it lasts until all the watched messages are gone.
-func (u *Unclaimed) observe(now time.Time, idle map[string]bool) {
+func (u *Unclaimed) observe(now time.Time, idle map[string]bool, busy bool) {
+	if busy {
+		u.busy = now
+	}
 	before := len(u.watched)
 	maps.DeleteFunc(u.watched, func(id string, _ bool) bool { return !idle[id] })
 	switch {
@@ -51,26 +60,31 @@ func (u *Unclaimed) observe(now time.Time, idle map[string]bool) {
 		u.watched, u.since, u.count = idle, now, 0
 	case len(u.watched) < before && u.count == 0:
 		u.since = now
+	case u.count == 0 && now.Sub(u.busy) < claimTime && now.Sub(u.since) < queueTime:
 	case now.Sub(u.since) >= claimTime:
 		u.count = len(idle)
 	}
 }
 
 // idle returns the ids of the messages of the hooks that are in flight, and that nobody works on. It leaves out
-// diverged messages, which are a problem at once.
-func (a *API) idle() map[string]bool {
+// diverged messages, which are a problem at once. If there are any, busy reports whether the service is processing
+// another message that an earlier attempt has left.
+func (a *API) idle() (ids map[string]bool, busy bool) {
 	mayBeIdle := func(key string) bool {
 		return !strings.HasPrefix(key, mirror.RunPrefix) && !mirror.IsPart(key) && !a.cfg.Mirror.Runs(key)
 	}
 	if !slices.ContainsFunc(a.named.InFlightKeys(), mayBeIdle) {
-		return nil
+		return nil, false
 	}
-	ids := map[string]bool{}
+	ids = map[string]bool{}
 	a.named.WalkInFlight("", func(e *cache.Entry) bool {
 		if id := string(mirror.ID(e.Value)); id != "" && e.Orphan == nil && mayBeIdle(id) {
 			ids[id] = true
+		} else if !busy && a.cfg.Mirror.Runs(id) {
+			m, ok := decode(e)
+			busy = ok && !m.Flow() && m.Attempts > 1
 		}
 		return true
 	})
-	return ids
+	return ids, busy
 }
