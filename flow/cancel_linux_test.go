@@ -1,0 +1,21 @@
+package flow_test
+
+import "github.com/interlok-ha/interlok-ha/admin"
+
+// cancelAndRetry checks that the program reports the end of a cancelled attempt, for which a retry waits.
+func (r *rig) cancelAndRetry() {
+	c, of := admin.NewClient(r.socket()), admin.MessageRef{ID: "cancelled", Workflow: "script"}
+	await, release := r.hold(of.ID, "b")
+	r.start(of.ID, steps("a", "b", "c"))
+	await()
+	if _, err := c.CancelMessage(r.t.Context(), of, 0); err != nil {
+		r.t.Fatal(err)
+	}
+	release()
+	r.expect(of.ID, "cancelled ", "a#1 b#1")
+	r.until("the retry is accepted", func() bool {
+		_, err := c.RetryMessage(r.t.Context(), of, 0)
+		return err == nil
+	})
+	r.expect(of.ID, "done >abc", "a#1 b#1 b#1 c#1")
+}
