@@ -117,7 +117,7 @@ groups:
             The instances have not agreed on the voters yet.
             Start the remaining instances, or set `failover.voters`.
             {{- else if eq $labels.code "in-flight" -}}
-            Hardly any more messages may be in flight, or the service does not take up messages that were left in flight: for 45 seconds, or at once after a split.
+            Hardly any more messages may be in flight, or the service does not take up messages that were left in flight: for 45 seconds, for 15 minutes while it processes one of them, or at once after a split.
             Deliver again what `interlok-ha messages ls --state in-flight` lists, end it with `interlok-ha messages cancel ID`, or raise `failover.cache.max.in.flight`.
             {{- else if eq $labels.code "workflow" -}}
             Runs of a workflow do not go on: they were given up, no program defines their workflow, or their progress cannot be committed.
