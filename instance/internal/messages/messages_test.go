@@ -204,8 +204,12 @@ func TestParallelStepsThroughATakeover(t *testing.T) {
 	expect := func(want string) {
 		t.Helper()
 		d := m.show("1", false)
-		if a, c := d.Timeline[3], d.Timeline[2]; a.Time == nil || !a.Time.Before(c.Time.Time) || d.Step == "c" && d.Attempts == 1 {
-			t.Errorf("at the step %s, a began at %v, and c at %v", d.Step, a.Time, c.Time)
+		a, c := d.Timeline[3], d.Timeline[2]
+		if a.Time == nil || !a.Time.Before(c.Time.Time) {
+			t.Errorf("a began at %v, and c at %v", a.Time, c.Time)
+		}
+		if d.Attempts == 1 && d.Step != "b" {
+			t.Errorf("the run is at the step %s, which is not open", d.Step)
 		}
 		m.expectTimeline(&d, first+want)
 	}
