@@ -19,6 +19,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/gossip"
+	"github.com/interlok-ha/interlok-ha/test/leaks"
 )
 
 // gossipNet is a network in memory for a synctest bubble. Datagrams to nowhere
@@ -340,7 +341,7 @@ func gossipPass(d time.Duration) {
 func gossipLeaks(t *testing.T) {
 	t.Helper()
 	before := goleak.IgnoreCurrent()
-	t.Cleanup(func() { goleak.VerifyNone(t, before) })
+	t.Cleanup(func() { goleak.VerifyNone(t, append(leaks.Gossip(), before)...) })
 }
 
 // gossipUntil waits, in real time, for what another goroutine does.

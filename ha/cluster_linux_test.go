@@ -21,6 +21,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/ha"
 	"github.com/interlok-ha/interlok-ha/test/lab"
+	"github.com/interlok-ha/interlok-ha/test/leaks"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
@@ -34,7 +35,7 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
-	goleak.VerifyTestMain(m)
+	goleak.VerifyTestMain(m, leaks.Gossip()...)
 }
 
 // instance is a program as a user writes it. It takes the flags of interlok-ha run, and -dir: there

@@ -5,6 +5,9 @@
 //
 // The lease is half a second. On an overloaded machine the master can therefore change without a request; ask
 // [Cluster.Master] again rather than keep its result, or set a longer ha.Config.Lease.
+//
+// Two goroutines of the gossip library can outlive an instance by some seconds. Have goleak ignore the functions
+// (*Memberlist).probeNode and (*Memberlist).handleIndirectPing.func2 of github.com/hashicorp/memberlist.
 package hatest
 
 import (
