@@ -257,9 +257,12 @@ func TestWatchFromAListing(t *testing.T) {
 func TestGreeting(t *testing.T) {
 	a := start(t, "a", func(cfg *Config) { cfg.Greeting = "hello" })
 	a.promote(1)
-	b := start(t, "b", func(cfg *Config) { cfg.NoCopy = true })
+	b := start(t, "b", func(cfg *Config) { cfg.NoCopy, cfg.Greeting = true, "hi" })
 	b.Follow(a.reign(1), a.Addr())
 	await(t, "b has caught up", b.CaughtUp)
+	if got := a.SlaveGreetings(); len(got) != 1 || got[0] != "hi" {
+		t.Errorf("the greetings of the slaves are %q", got)
+	}
 	if got, other := b.Greeting(a.Instance()), b.Greeting(InstanceID{1}); got != "hello" || other != "" {
 		t.Errorf("the greeting is %q, and that of another instance %q", got, other)
 	}

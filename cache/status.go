@@ -105,5 +105,17 @@ func (c *Cache) Greeting(master InstanceID) string {
 	return ""
 }
 
+// SlaveGreetings returns the Config.Greeting of each connected slave that has sent one. Earlier releases send none.
+func (c *Cache) SlaveGreetings() (all []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for f := range c.followers {
+		if f.greeting != "" && !f.gone {
+			all = append(all, f.greeting)
+		}
+	}
+	return all
+}
+
 // catchesUp reports whether this slave still receives what the master wrote before the stream began.
 func (c *Cache) catchesUp() bool { return !c.stream.idle && c.own.ring.last < c.stream.catchUp }

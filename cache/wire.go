@@ -149,6 +149,8 @@ type hello struct {
 	idle     bool  // the sender wants no entries; masters of earlier releases send them nevertheless
 	room     int64 // the sender's memory limit for all entries, in bytes; 0: not known, or the master can ignore it
 	repeats  bool  // the sender can read frame.Repeat; true for each hello that has the two fields above
+
+	greeting string // Config.Greeting of the sender; set for modeFollow only
 }
 
 func (h *hello) fields(c *codec) {
@@ -162,6 +164,7 @@ func (h *hello) fields(c *codec) {
 	if c.more(&h.resumes); h.resumes && (h.repeats || !c.write && len(c.b) >= 9) {
 		c.fixed(&h.idle, &h.room)
 		h.repeats = true
+		c.greeting(&h.greeting)
 	}
 }
 
@@ -235,7 +238,7 @@ const (
 	maxGreeting = 1 << 10
 )
 
-// greeting is the codec for the optional end of a welcome, which earlier releases skip (PROTOCOL.md §10.2).
+// greeting is the codec for the optional end of a hello or welcome, which earlier releases skip (PROTOCOL.md §10.2).
 //
 //	| greetingTag 1 | length 2 | text |
 func (c *codec) greeting(text *string) {

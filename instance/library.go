@@ -102,6 +102,9 @@ func (n *Node) Greeting(id string) string {
 	return n.cache.Greeting(master)
 }
 
+// SlaveGreetings returns the Config.Greeting of each slave that is connected to this master and has sent one.
+func (n *Node) SlaveGreetings() []string { return n.cache.SlaveGreetings() }
+
 // abortWait limits how long an abort waits for its error message to be written.
 const abortWait = time.Second
 
