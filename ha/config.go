@@ -68,10 +68,11 @@ var defaults = []string{
 	"INTERLOK_HA_FAILOVER_CACHE_MAX_ENTRIES=0",
 }
 
-// Config.Lease is divided into leaseBeats heartbeats, which have to be at least 10 ms apart.
+// Config.Lease is divided into leaseBeats heartbeats, which have to be 10 ms to an hour apart.
 const (
 	leaseBeats = 5
 	leastLease = leaseBeats * 10 * time.Millisecond
+	mostLease  = leaseBeats * time.Hour
 )
 
 // Limits of Config.Maps.
@@ -125,13 +126,18 @@ func (cfg *Config) validate() error {
 		"their keys", len(cfg.Maps), maxMaps)
 	refuse(cfg.Lease != 0 && cfg.Lease < leastLease,
 		"Config.Lease: %v is less than %v; write a duration such as time.Second", cfg.Lease, leastLease)
+	refuse(cfg.Lease > mostLease, "Config.Lease: %v is more than %v; write a duration such as time.Second",
+		cfg.Lease, mostLease)
 	for _, peer := range cfg.Peers {
 		refuse(err == nil && strings.HasSuffix(peer, ":"+own.Port()),
 			"Config.Peers: %q has the port of the HTTP server; write the host alone", peer)
 	}
 	for _, f := range cfg.fields() {
 		overrides := f.name == "Config.Cluster" || f.name == "Config.Name" // as in earlier releases
-		inSet := slices.ContainsFunc(cfg.Set, func(s string) bool { return strings.HasPrefix(s, f.key+"=") })
+		inSet := slices.ContainsFunc(cfg.Set, func(s string) bool {
+			key, _, _ := strings.Cut(s, "=")
+			return strings.TrimSpace(key) == f.key
+		})
 		refuse(inSet && !overrides, "Config.Set: %s is also set by %s; keep one of the two", f.key, f.name)
 	}
 	return errors.Join(faults...)
@@ -153,6 +159,16 @@ func (cfg *Config) load(environ []string) (*config.Settings, error) {
 	})
 	if err != nil {
 		return nil, err
+	}
+	for i := range s.Warnings {
+		for _, f := range cfg.fields() {
+			s.Warnings[i] = strings.Replace(s.Warnings[i], "--set: "+f.key+":", f.name+":", 1)
+		}
+		s.Warnings[i] = strings.Replace(s.Warnings[i], "--set:", "Config.Set:", 1)
+	}
+	if own, err := parseAddr(cfg.Addr); err == nil && own.Port() == "0" { // harmless for an instance that is alone
+		s.Warnings = append(s.Warnings, "Config.Addr: no request can be forwarded to port 0; listen first, and "+
+			"write the address of the listener")
 	}
 	if commitsOnDisk(s) {
 		s.Cache.Commit = config.CommitDisk

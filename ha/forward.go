@@ -2,6 +2,7 @@ package ha
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"net/http/httptrace"
 	"net/http/httputil"
 	"net/url"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -27,13 +29,20 @@ const (
 	maxRepeated     = 64 << 10
 	// reachTimeout is how long OnMaster tries to reach a master before it fails the request.
 	reachTimeout = 10 * time.Second
+	// returnTimeout replaces reachTimeout for a forwarded request that its sender can repeat.
+	returnTimeout = 500 * time.Millisecond
+	// farewell is how long an instance goes on forwarding after it has left the cluster.
+	farewell = 3 * time.Second
+	// idleTimeout is shorter than that of any usual server. A request that meets a connection which the master is
+	// closing cannot be told from one that made the handler panic, so it gets 502.
+	idleTimeout = 500 * time.Millisecond
 )
 
 // OnMaster returns a handler that calls h on the master. On other instances it forwards each request to the master,
 // at its [Config.Addr]. The request is forwarded with its original URL, so the master's server has to route it to the
-// same handler, and middleware in front of OnMaster must not consume the body. h sees the same path, headers and
-// RemoteAddr whichever instance has received the request, except for headers about the connection. Answers can be
-// streams, and WebSocket works, but [http.ResponseController.EnableFullDuplex] does not.
+// same handler. Middleware in front of OnMaster must not consume the body, and can see a request several times. h sees
+// the same path, headers and RemoteAddr whichever instance has received the request, except for headers about the
+// connection. Answers can be streams, and WebSocket works, but [http.ResponseController.EnableFullDuplex] does not.
 //
 // A planned hand-over waits for running calls of h, as [http.Server.Shutdown] does. Their contexts end after
 // failover.workload.stop.timeout (ten seconds), and a second later the hand-over goes on without them. If mastership
@@ -44,34 +53,44 @@ const (
 // handler that runs for long should return once [Cluster.Master] is false.
 //
 // h is called at most once for a request. The answer 503 Service Unavailable means that h was not called, so the client
-// can try again: no master could be reached within ten seconds, or this instance has left the cluster. A master that
-// stops can leave before it knows its successor, and then gives that answer to its own clients that were waiting. The
-// answer 502 Bad Gateway means that the master received the request and may have handled it, but then failed, or did
-// not finish its answer within ten seconds after it had lost mastership.
+// can try again: no master could be reached within ten seconds, or this instance has left the cluster. The answer 502
+// Bad Gateway means that the request was sent to the master, which may have handled it, but then failed, or did not
+// finish its answer within ten seconds after it had lost mastership or this instance had left.
+//
+// An instance that has left goes on forwarding for three seconds, so that a restart fails no request. Call
+// [http.Server.Shutdown] after [Cluster.Close], and give it five seconds. Requests are forwarded by HTTP/1.1, so the
+// server has to accept that, and must keep idle connections open for at least a second, or not at all.
 func (c *Cluster) OnMaster(h http.Handler) http.Handler {
 	c.hasJobs.Store(true)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		hops := r.Header.Values(forwardedHeader)
+		// The sender gets such a request back, because a detour over a former master would end when that one stops.
+		returnable := r.Header.Get(clientHeader) != "" && repeatable(r)
 		r = asReceived(r.WithContext(r.Context()), c.self.secret) // a copy, because forward replaces the body
 		serve := func(ctx context.Context) { h.ServeHTTP(w, r.WithContext(ctx)) }
-		patience, cancel := context.WithTimeout(r.Context(), reachTimeout)
+		limit := reachTimeout
+		if returnable {
+			limit = returnTimeout
+		}
+		patience, cancel := context.WithTimeout(r.Context(), limit)
 		defer cancel()
 		var obstacle error
 		for patience.Err() == nil {
-			m, changed := c.present()
+			targets, changed, over := c.targets()
 			if c.hold(r.Context(), kindOf(r), serve) {
 				return
 			}
-			if m.Addr != "" && m.Addr != c.cfg.Addr && len(hops) < maxHops {
-				if obstacle = c.forward(w, r, m, hops); obstacle == nil {
+			if over || returnable && len(targets) > 0 {
+				break
+			}
+			for i := 0; i < len(targets) && len(hops) < maxHops; i++ {
+				if obstacle = c.forward(w, r, targets[i], hops); obstacle == nil {
 					return
 				}
 			}
 			select {
 			case <-changed:
 			case <-time.After(50 * time.Millisecond): // no change is announced if a lease is renewed or a server starts
-			case <-c.done:
-				cancel()
 			case <-patience.Done():
 			}
 		}
@@ -84,10 +103,11 @@ func (c *Cluster) OnMaster(h http.Handler) http.Handler {
 
 // whyUnhandled says why OnMaster has given up. obstacle is why the last attempt to forward has failed, or nil.
 func (c *Cluster) whyUnhandled(obstacle error) string {
-	select {
-	case <-c.done:
+	c.mu.Lock()
+	left := c.left
+	c.mu.Unlock()
+	if left {
 		return "this instance has left the cluster; send it to another one"
-	default:
 	}
 	m := c.Who()
 	text := fmt.Sprintf("no master was elected in time, a hand-over waits for a job or request, "+
@@ -190,13 +210,16 @@ func refuseRepeat(r *http.Request) (*url.URL, error) {
 	return nil, nil
 }
 
+// repeatable reports whether the body of a request is small enough to be kept for another attempt.
+func repeatable(r *http.Request) bool { return r.ContentLength >= 0 && r.ContentLength <= maxRepeated }
+
 // keepBody reads a small body into memory, and returns a function that makes r.Body begin again. The function is nil
 // if the body is too large, or of unknown size.
 func keepBody(r *http.Request) (rewind func(), err error) {
 	if r.ContentLength == 0 || r.Body == nil {
 		return func() {}, nil
 	}
-	if r.ContentLength < 0 || r.ContentLength > maxRepeated {
+	if !repeatable(r) {
 		return nil, nil
 	}
 	body := make([]byte, r.ContentLength)
@@ -234,10 +257,13 @@ func originalURL(r *http.Request) *url.URL {
 func newTransport() *http.Transport {
 	keepAlive := net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 5}
 	dialer := net.Dialer{Timeout: time.Second, KeepAliveConfig: keepAlive}
+	var protocols http.Protocols
+	protocols.SetHTTP1(true) // HTTP/2 repeats requests without asking refuseRepeat
 	return &http.Transport{
+		Protocols:           &protocols,
 		Proxy:               refuseRepeat,
 		DialContext:         dialer.DialContext,
-		IdleConnTimeout:     time.Minute,
+		IdleConnTimeout:     idleTimeout,
 		MaxIdleConnsPerHost: 100,
 		DisableCompression:  true, // otherwise it would add Accept-Encoding to requests
 	}
@@ -250,12 +276,26 @@ func parseAddr(addr string) (*url.URL, error) {
 		whole = "http://" + addr
 	}
 	u, err := url.Parse(whole)
-	if err == nil && (u.Hostname() == "" || u.Path != "" || net.ParseIP(u.Hostname()).IsUnspecified()) {
-		err = errors.New("the address needs a specific host, and must not have a path")
+	if err == nil {
+		err = checkAddr(u)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("ha: Config.Addr: %q: %w; "+
 			"write the address of this program's HTTP server, such as 192.0.2.1:8080", addr, err)
 	}
 	return u, nil
+}
+
+// checkAddr returns why no request could be forwarded to an address, or nil.
+func checkAddr(u *url.URL) error {
+	_, badPort := strconv.ParseUint(cmp.Or(u.Port(), "80"), 10, 16)
+	switch {
+	case u.Hostname() == "" || u.Path != "" || net.ParseIP(u.Hostname()).IsUnspecified():
+		return errors.New("the address needs a specific host, and must not have a path")
+	case u.Scheme != "http" && u.Scheme != "https":
+		return errors.New("the scheme must be http or https")
+	case badPort != nil:
+		return errors.New("the port is above 65535")
+	}
+	return nil
 }

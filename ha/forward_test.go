@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
-	"sync/atomic"
 	"testing"
 )
 
@@ -38,30 +37,6 @@ func TestForwardToAMasterThatDiesInTheHandler(t *testing.T) {
 		if sent != tt.sent || w.Code != tt.code {
 			t.Errorf("%s: sent is %v with status %d, want %v with %d", tt.path, sent, w.Code, tt.sent, tt.code)
 		}
-	}
-}
-
-// The master lives on after a panic, so the transport's second attempt would reach the handler.
-func TestForwardToAHandlerThatPanics(t *testing.T) {
-	var calls atomic.Int32
-	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/panic" {
-			calls.Add(1)
-			panic(http.ErrAbortHandler)
-		}
-	}))
-	defer server.Close()
-	c := &Cluster{peers: newTransport()}
-	c.peers.MaxConnsPerHost = 1 // the second request reuses the connection of the first
-	defer c.peers.CloseIdleConnections()
-	for _, path := range []string{"/live", "/panic"} {
-		r := httptest.NewRequest(http.MethodGet, path, nil)
-		if err := c.forward(httptest.NewRecorder(), r, known{Master: Master{Addr: server.URL}}, nil); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if calls.Load() != 1 {
-		t.Errorf("the handler was called %d times", calls.Load())
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -111,10 +112,49 @@ func (c *Cluster) lookUpMaster() (complete bool) {
 		m, complete = c.locate(now.ID, now.Name)
 	}
 	if m != c.master {
-		c.master = m
+		c.master, c.since = m, time.Now()
+		if m.id != "" && m != c.self {
+			c.others = []known{m}
+		}
 		c.announce()
 	}
 	return complete
+}
+
+// noteSlaves remembers the slaves at the end of a term. A master that stops leaves before one of them is elected.
+func (c *Cluster) noteSlaves() {
+	var slaves []known
+	for _, greeting := range c.node.SlaveGreetings() {
+		secret, addr, _ := strings.Cut(greeting, " ")
+		slaves = append(slaves, known{Master: Master{Addr: addr}, secret: secret})
+	}
+	c.change(func() {
+		if c.master.id == "" || c.master == c.self { // otherwise the next master is known already
+			c.others = slaves
+		}
+	})
+}
+
+// noteLeft notes that this instance has left the cluster. The caller holds the mutex.
+func (c *Cluster) noteLeft() {
+	if c.master.id == "" && time.Since(c.since) > reachTimeout {
+		c.others = nil // their addresses may belong to something else by now
+	}
+	c.master, c.since, c.left = known{}, time.Now(), true
+}
+
+// targets returns the instances to which a request can be forwarded now, and a channel that is closed at the next
+// change. That is the master, or for a short time after this instance has left, those that may be master. over reports
+// that there will be none again.
+func (c *Cluster) targets() (all []known, changed <-chan struct{}, over bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	all = []known{c.master}
+	if c.left && time.Since(c.since) < farewell {
+		all = slices.Clone(c.others)
+	}
+	all = slices.DeleteFunc(all, func(m known) bool { return m.Addr == "" || m.Addr == c.cfg.Addr })
+	return all, c.changed, c.left && len(all) == 0
 }
 
 // locate returns the address of another instance that is master, if it has arrived here.

@@ -66,6 +66,7 @@ func (c *Cluster) lead(ctx context.Context, m *instance.Master) error {
 	c.change(func() { c.drained = t })
 	defer context.AfterFunc(lasts, func() { c.change(func() {}) })()
 	c.awaitCalls(t)
+	c.noteSlaves()
 	c.change(func() { c.drained = nil })
 	return err
 }
