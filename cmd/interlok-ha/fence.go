@@ -14,7 +14,12 @@ func (a *app) fenceVerb() *cobra.Command {
 failover.fence.command cannot find that out. Run it on the master that waits for
 the fence, which then starts its work. If the machine is in fact running, both
 may write to a shared disk and destroy its file system.`,
-		Args: cobra.ExactArgs(1),
+		Args: cobra.MatchAll(cobra.ExactArgs(1), func(_ *cobra.Command, args []string) error {
+			if args[0] == "" {
+				return usageError("NAME is empty", "name the previous master, as `interlok-ha status` shows it")
+			}
+			return nil
+		}),
 	}, func(cmd *cobra.Command, c *admin.Client) (admin.Status, string, error) {
 		name := cmd.Flags().Arg(0)
 		s, err := c.ConfirmFence(cmd.Context(), name)

@@ -99,15 +99,14 @@ type unitChange func(ctx context.Context, names []string) (setupResult, error)
 func (a *app) changeUnits(cmd *cobra.Command, change unitChange) *cobra.Command {
 	cmd.Args = cobra.MinimumNArgs(1)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		// This checks the names, and adds .service where it is missing.
-		s, err := a.load([]string{"failover.workload.unit=" + strings.Join(args, ";")}, nil, true)
+		names, err := a.unitNames(args)
 		if err != nil {
 			return err
 		}
 		if os.Geteuid() != 0 {
 			return usageError("only root can prepare units", "sudo interlok-ha unit ...")
 		}
-		r, err := change(cmd.Context(), s.Units)
+		r, err := change(cmd.Context(), names)
 		if err != nil {
 			return withUnitHint(err)
 		}
@@ -118,6 +117,22 @@ func (a *app) changeUnits(cmd *cobra.Command, change unitChange) *cobra.Command 
 		return a.print(r, r.print)
 	}
 	return cmd
+}
+
+// unitNames checks the names of units in arguments, and adds .service where it is missing.
+func (a *app) unitNames(args []string) ([]string, error) {
+	const key = "failover.workload.unit"
+	s, err := a.load([]string{key + "=" + strings.Join(args, ";")}, nil, true)
+	faults, _ := errors.AsType[config.Faults](err)
+	switch i := slices.IndexFunc(faults, func(f config.Fault) bool { return f.Key == key }); {
+	case i >= 0:
+		return nil, usageError(faults[i].Wrong, faults[i].Instead)
+	case err != nil:
+		return nil, err
+	case len(s.Units) == 0:
+		return nil, usageError("UNIT is empty", "name a unit, such as nginx.service")
+	}
+	return s.Units, nil
 }
 
 func (r setupResult) print(out *screen) {

@@ -271,6 +271,9 @@ func TestOddUnits(t *testing.T) {
 	for want, command := range map[string]string{
 		"the instance itself":   "interlok-ha unit setup multi-user.target",
 		"this instance runs in": "systemd-run -q --wait --pipe --slice=own.slice timeout 20 interlok-ha run --set failover.interface=lo --set failover.workload.cgroup=own.slice -- true",
+		"UNIT is empty":         "interlok-ha unit setup ''",
+		"NAME is empty":         "interlok-ha fence confirm ''",
+		`ha: "a@" is not`:       "interlok-ha unit setup a@",
 		"on two machines":       "interlok-ha unit setup containers; interlok-ha unit remove containers",
 	} {
 		if out, _ := m.Run("sh", "-c", command); !strings.Contains(out, want) {
@@ -305,6 +308,22 @@ func TestOddUnits(t *testing.T) {
 	lab.Wait(t, "the instance stands aside", soon, func() bool {
 		return strings.Contains(fmt.Sprint(statusOf(m).Instance.Unready), "it pauses: late.service is not prepared")
 	})
+
+	// A unit that is restarted without its preparation would outlive a crash of the instance.
+	m.Do("sh", "-c", "rm "+unitFolder+"late.service.d/override.conf; systemctl daemon-reload")
+	m.Do("systemctl", "restart", "interlok-ha")
+	c.awaitWork(m, "running")
+	m.Do("sh", "-c", "systemctl revert late && systemctl restart late")
+	lab.Wait(t, "the unit is stopped", soon, func() bool { return len(m.Processes("system.slice/late.service")) == 0 })
+
+	// Neither a daemon that was started by hand nor a missing polkit goes unnoticed on a slave.
+	m.Do("systemctl", "stop", "interlok-ha")
+	m.Write(unitFolder+"late.service", "[Service]\nPIDFile=/run/late.pid\nExecStart=/bin/sleep 1000\n")
+	m.Do("interlok-ha", "unit", "setup", "late")
+	m.Do("systemd-run", "-u", "hand", "sh", "-c", "echo $$$$ >/run/late.pid; exec sleep 1000")
+	m.Do("sh", "-c", "systemctl mask --now polkit; systemctl reset-failed; systemctl start interlok-ha")
+	c.awaitProblem(m, admin.ProblemUnit, "in the PID file of late.service")
+	c.awaitProblem(m, admin.ProblemUnit, "polkit does not let this instance start late.service")
 }
 
 // TestUnit has each fault happen to a master that runs a unit which systemd always restarts,

@@ -8,8 +8,10 @@ package systemd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -97,6 +99,29 @@ func (b *Bus) manager(ctx context.Context, method string, args ...any) *dbus.Cal
 func managerProperty[T any](ctx context.Context, b *Bus, name string) (value T) {
 	_ = b.call(ctx, managerPath, propertiesAPI+".Get", busName+".Manager", name).Store(&value)
 	return value
+}
+
+// serviceProperty returns a property of a service, or the zero value if systemd does not answer.
+func serviceProperty[T any](ctx context.Context, b *Bus, unit, name string) (value T) {
+	_ = b.call(ctx, pathOf(unit), propertiesAPI+".Get", busName+".Service", name).Store(&value)
+	return value
+}
+
+// denials are the errors of systemd for an order that polkit refuses, or about which it cannot be asked.
+var denials = []string{
+	"org.freedesktop.DBus.Error.AccessDenied",
+	"org.freedesktop.DBus.Error.InteractiveAuthorizationRequired",
+	busName + ".UnitMasked",
+}
+
+// denies returns an error if this process certainly may not give orders for a unit. A slow answer is no denial.
+// It changes nothing: systemd asks polkit first, and then rejects the order, because only a start can isolate.
+func (b *Bus) denies(ctx context.Context, unit string) error {
+	err := b.manager(ctx, "StopUnit", unit, "isolate").Err
+	if e, ok := errors.AsType[dbus.Error](err); ok && slices.Contains(denials, e.Name) {
+		return err
+	}
+	return nil
 }
 
 // Reload makes systemd read its unit files again.

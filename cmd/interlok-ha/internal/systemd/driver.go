@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -40,6 +41,7 @@ type Driver struct {
 	loaded  uint64    // when systemd had last read its files at the time of plan
 	read    time.Time // when the units were last read
 	lost    error     // why a listed unit can no longer be loaded, or nil
+	asked   time.Time // when polkit last had no objection
 	courses map[string]*course
 	crashed func(unit string)
 	strays  strays
@@ -140,6 +142,25 @@ func (d *Driver) unfit() error {
 	if unsafe := d.plan.CheckSettings(d.settings); len(unsafe) > 0 {
 		return errors.New(unsafe[0].String())
 	}
+	return nil
+}
+
+// permitted returns an error if polkit would not let this instance start the units. After a refusal each call asks
+// again, so that a restart of polkit does not keep the machine aside for long.
+func (d *Driver) permitted(ctx context.Context) error {
+	if d.settings == nil || time.Since(d.asked) < planAge { // a helper process starts nothing later
+		return nil
+	}
+	for _, m := range d.managed() {
+		if !m.Listed {
+			continue
+		}
+		if err := d.bus.denies(ctx, m.Name); err != nil {
+			return fmt.Errorf("polkit does not let this instance start %s (%w); see systemctl status polkit, and if "+
+				"it runs%s", m.Name, err, strings.Replace(d.setUpAgain(), ";", ",", 1))
+		}
+	}
+	d.asked = time.Now()
 	return nil
 }
 
@@ -255,6 +276,7 @@ func (d *Driver) start(ctx context.Context, members []Member) error {
 			continue
 		}
 		if err := d.bus.manager(ctx, "StartUnit", m.Name, "replace").Err; err != nil {
+			d.asked = time.Time{}
 			return fmt.Errorf("cannot start %s: %w", m.Name, err)
 		}
 	}
@@ -287,6 +309,9 @@ func (d *Driver) follow(ctx context.Context, o units.Observer) error {
 			refreshed = time.Now()
 			if d.refresh(ctx) == nil {
 				d.strays.search(ctx, d.bus, d.plan)
+				if err := d.stopEscaped(ctx, o); err != nil {
+					return err
+				}
 			}
 		}
 		// A lost connection ends nothing: the units work on while the bus restarts, and the keeper can still
@@ -317,6 +342,22 @@ func (d *Driver) follow(ctx context.Context, o units.Observer) error {
 		}
 		if last = v; v.over && !o.Hold() {
 			return v.err
+		}
+	}
+	return nil
+}
+
+// stopEscaped stops a service that runs outside the slice, because it was restarted while it was not prepared. It
+// would outlive a crash of the instance. The error is the reason to end the run, so there is none if the service
+// may not be stopped: a successor would start it a second time.
+func (d *Driver) stopEscaped(ctx context.Context, o units.Observer) error {
+	for _, m := range d.managed() {
+		if !m.is(".service") || o.Hold() {
+			continue
+		}
+		cgroup := serviceProperty[string](ctx, d.bus, m.Name, "ControlGroup")
+		if cgroup != "" && !strings.Contains(cgroup, "/"+slicePrefix) && d.queueStop(ctx, m) == nil {
+			return fmt.Errorf("%s was stopped, because it ran in the cgroup %s, which no keeper kills", m.Name, cgroup)
 		}
 	}
 	return nil

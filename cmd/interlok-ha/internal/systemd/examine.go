@@ -142,6 +142,9 @@ func (p *planner) examineRemain(u *Unit) {
 // examineCommand looks for the escape e in a command of the service u. It refuses only what is in ExecStart=,
 // because the other commands usually end by themselves.
 func (p *planner) examineCommand(u *Unit, c Command, e escape, main bool) {
+	if e.redirects && e.find(strings.Join(c.Args, " ")) != "" && !isShell(c.Args[0]) {
+		return
+	}
 	found, certain := e.find(commandLines(c.Args)), e.certain != nowhere
 	if found == "" {
 		found, certain = e.find(c.Script), e.certain == inScripts
@@ -161,12 +164,14 @@ func (p *planner) examineCommand(u *Unit, c Command, e escape, main bool) {
 	}
 }
 
+func isShell(program string) bool { return shellScript.MatchString("#! " + program) }
+
 // commandLines returns a command as text for [escape.find]. The argument of a shell's -c gets a line of its own.
 func commandLines(args []string) string {
 	return shellOption.ReplaceAllString(strings.Join(args, " "), "sh -c\n")
 }
 
-var shellOption = regexp.MustCompile(`sh( -\w+)* -\w*c\w* `)
+var shellOption = regexp.MustCompile(`\b\w{0,2}sh( -\w+)* -\w*c\w* `)
 
 // escape is a program that starts processes outside the cgroup of its caller.
 type escape struct {
@@ -175,6 +180,8 @@ type escape struct {
 	certain certainty
 	remedy  string
 	lasts   bool // whether it leaves a mount behind, and not a process
+	// redirects is true for a program that does the work itself when systemd calls it, and else calls systemctl.
+	redirects bool
 }
 
 // certainty says where a call of an escape is a reason to refuse a unit. Elsewhere it is a limit.
@@ -199,10 +206,20 @@ func call(program string) *regexp.Regexp {
 const (
 	changeUser = "change the user with User=, or with `runuser -u USER --`"
 	anyOptions = `(?:[ \t]+[^\s;&|]+)*?[ \t]+`
+	useCgroup  = "run it as COMMAND, with failover.workload.cgroup"
+	// startsContainer matches the arguments of Docker and its like.
+	startsContainer = anyOptions + `(?:run|start|restart|up)`
 	// mountsNoDisk matches whole options and types of mount(8), because a disk's folder may be called /srv/nfs.
 	mountsNoDisk = `^\s*$|[\s,](?:-[BR]|--make-\S+|(?:--|-o)?(?:r?bind|remount)|[\w.-]+:/\S*|` +
 		`tmpfs|nfs4?|cifs|proc|sysfs|devpts|hugetlbfs)(?:[\s,]|$)`
 )
+
+// containerClient returns the programs that have a daemon start containers.
+var containerClient = sync.OnceValue(func() escape {
+	return escape{
+		pattern: call(`(?:docker(?:-compose)?|nerdctl)` + startsContainer), certain: inScripts, remedy: useCgroup,
+	}
+})
 
 // escapes returns the well-known ways only. The others are found while the unit runs; see strays.go.
 var escapes = sync.OnceValue(func() []escape {
@@ -210,13 +227,21 @@ var escapes = sync.OnceValue(func() []escape {
 		{pattern: call(`su`), certain: inScripts, remedy: changeUser},
 		{pattern: call(`runuser` + anyOptions + `(?:-|-l|--login)`), certain: inScripts, remedy: changeUser},
 		{pattern: call(`sudo`), remedy: changeUser},
+		{pattern: call(`at` + anyOptions + `(?:now|\d\S*)`), remedy: "start the job directly, or by a timer"},
+		containerClient(),
+		{pattern: call(`"?\$\{?\w*(?i:docker|compose)\w*\}?"?` + startsContainer), remedy: useCgroup},
 		{
-			pattern: call(`docker(?:-compose)?` + anyOptions + `(?:run|start|restart|up)`),
-			certain: inScripts,
-			remedy:  "run it as COMMAND, with failover.workload.cgroup",
+			pattern: call(`(?:virsh|lxc|incus)` + anyOptions + `start`),
+			certain: inCommands,
+			remedy:  "run the guest in the foreground of the unit, as qemu-system or systemd-nspawn do",
 		},
 		{
-			pattern: call(`podman(?:-compose)?` + anyOptions + `(?:run|start|restart|up)`),
+			pattern:   call(`(?:pg_ctlcluster|/etc/init\.d/\S+)` + anyOptions + `(?:start|restart)`),
+			remedy:    "it calls systemctl, so name the unit that does the work",
+			redirects: true,
+		},
+		{
+			pattern: call(`podman(?:-compose)?` + startsContainer),
 			unless:  regexp.MustCompile(`--cgroups[= ](split|disabled)`),
 			certain: inScripts,
 			remedy:  "use a Quadlet, or `podman run --cgroups=split`",
@@ -237,12 +262,18 @@ var escapes = sync.OnceValue(func() []escape {
 	}
 })
 
+// staysInUnit matches the ways to keep a program from calling systemctl.
+var staysInUnit = regexp.MustCompile(`--foreground|--skip-systemctl-redirect|SYSTEMCTL_SKIP_REDIRECT=`)
+
 var comment = regexp.MustCompile(`(?m)(^|[ \t])#.*$`)
 
 // find returns the first call of the program in the text of a shell script, or "".
 func (e escape) find(text string) string {
 	text = comment.ReplaceAllString(strings.ReplaceAll(text, "\\\n", " "), "")
 	for _, m := range e.pattern.FindAllStringSubmatch(text, -1) {
+		if e.redirects && staysInUnit.MatchString(m[0]) {
+			continue
+		}
 		if e.unless == nil || !e.unless.MatchString(m[2]) {
 			words := strings.Fields(m[1])
 			return strings.Join(slices.Compact([]string{words[0], words[len(words)-1]}), " ")

@@ -25,15 +25,25 @@ func (d *Driver) Stop(ctx context.Context, scope units.Scope) error {
 		if err := d.failedStops(ctx, states); err != nil || scope != units.Leftovers {
 			return err
 		}
-		if time.Since(d.read) >= planAge { // not before the stop, because a script may lie on a mount that hangs
-			return d.reread(ctx)
-		}
-		return d.unfit()
+		return d.checkMachine(ctx)
 	}
 	if slices.ContainsFunc(d.plan.Mounts(), func(m Member) bool { return states == nil || !states[m.Name].rests() }) {
 		return mountedError{err}
 	}
 	return err
+}
+
+// checkMachine returns why this machine could not start the units, which are stopped.
+func (d *Driver) checkMachine(ctx context.Context) error {
+	d.strays.searchPIDFiles(d.plan)
+	err := d.unfit()
+	if time.Since(d.read) >= planAge { // not before the stop, because a script may lie on a mount that hangs
+		err = d.reread(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	return d.permitted(ctx)
 }
 
 // checkDisks returns an error if a disk is mounted although its unit has stopped. It reads the mounts of all

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/boottime"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 
@@ -23,6 +24,8 @@ type process struct {
 	name        string
 	born        string // tells this process from a later one with the same id
 	cgroup      string
+	call        string // the call by which it has a daemon start containers, or ""
+	byHand      bool   // whether only its PID file shows that it belongs to a unit
 }
 
 // readProcess reads an entry of the process table. The result is zero for a process that has ended.
@@ -56,18 +59,77 @@ func (s *strays) search(ctx context.Context, bus *Bus, plan *Plan) {
 	entries, _ := os.ReadDir("/proc")
 	for _, e := range entries {
 		if pid, err := strconv.Atoi(e.Name()); err == nil {
-			table[pid] = readProcess(pid)
+			p := readProcess(pid)
+			if strings.HasPrefix(p.cgroup, "/"+plan.Slice+"/") {
+				p.call = containerCall(p)
+			}
+			table[pid] = p
 		}
 	}
 	main := map[int]string{}
 	for _, m := range plan.Members {
-		var pid uint32
 		if m.is(".service") && m.Slice == plan.Slice {
-			_ = bus.call(ctx, pathOf(m.Name), propertiesAPI+".Get", busName+".Service", "MainPID").Store(&pid)
-			main[int(pid)] = m.Name
+			main[int(serviceProperty[uint32](ctx, bus, m.Name, "MainPID"))] = m.Name
 		}
 	}
 	s.add(table, main, plan.Slice)
+	s.searchPIDFiles(plan)
+}
+
+// containerCall returns the call by which a process has a daemon start containers, or "".
+func containerCall(p process) string {
+	if !slices.Contains([]string{"docker", "docker-compose", "nerdctl"}, p.name) {
+		return ""
+	}
+	line, _, _ := smallfile.Read(fmt.Sprintf("/proc/%d/cmdline", p.pid))
+	_, args, _ := strings.Cut(string(line), "\x00") // the first may be an interpreter
+	return containerClient().find(p.name + " " + strings.ReplaceAll(args, "\x00", " "))
+}
+
+// searchPIDFiles finds daemons that were started without systemd, as by `pg_ctl start`. Only files in /run count,
+// because another machine may have written one elsewhere.
+func (s *strays) searchPIDFiles(plan *Plan) {
+	for _, m := range plan.Members {
+		if !strings.HasPrefix(m.PIDFile, "/run/") || !m.prepared(plan.Slice) {
+			continue
+		}
+		if p := writerOf(m.PIDFile); p.isOutside(plan.Slice) {
+			p.byHand = true
+			s.record(m.Name, p)
+		}
+	}
+}
+
+// writerOf returns the process that a PID file names. The result is zero if the file was left by a killed process,
+// even if a later one has its id.
+func writerOf(file string) process {
+	text, info, err := smallfile.Read(file)
+	var pid int
+	if _, wrong := fmt.Sscan(string(text), &pid); err != nil || wrong != nil {
+		return process{}
+	}
+	p := readProcess(pid)
+	ticks, _ := strconv.ParseInt(p.born, 10, 64)
+	const tick = 10 * time.Millisecond // USER_HZ is 100
+	if age := boottime.Now() - time.Duration(ticks)*tick; age+time.Second < time.Since(info.ModTime()) {
+		return process{}
+	}
+	return p
+}
+
+// isOutside reports whether p lives outside the slice. A process that systemd has just forked is in init.scope for
+// a moment.
+func (p process) isOutside(slice string) bool {
+	return p.pid != 0 && !strings.HasPrefix(p.cgroup, "/"+slice+"/") && p.cgroup != "/init.scope"
+}
+
+func (s *strays) record(unit string, p process) {
+	if s.found == nil {
+		s.found = map[string]process{}
+	}
+	if _, known := s.found[unit]; !known {
+		s.found[unit] = p
+	}
 }
 
 // add records the strays in a process table. main has the unit of each main process.
@@ -77,13 +139,11 @@ func (s *strays) add(table map[int]process, main map[int]string, slice string) {
 		if below, inside := strings.CutPrefix(table[p.parent].cgroup, "/"+slice+"/"); inside {
 			unit, _, _ = strings.Cut(below, "/")
 		}
-		// A process that systemd has just forked is in init.scope for a moment.
-		outside := p.pid != 0 && !strings.HasPrefix(p.cgroup, "/"+slice+"/") && p.cgroup != "/init.scope"
-		if _, known := s.found[unit]; unit != "" && outside && !known {
-			if s.found == nil {
-				s.found = map[string]process{}
-			}
-			s.found[unit] = p
+		if p.call != "" {
+			unit, _, _ = strings.Cut(strings.TrimPrefix(p.cgroup, "/"+slice+"/"), "/")
+			s.record(unit, p)
+		} else if unit != "" && p.isOutside(slice) {
+			s.record(unit, p)
 		}
 	}
 }
@@ -92,13 +152,23 @@ func (s *strays) add(table map[int]process, main map[int]string, slice string) {
 func (s *strays) problems() (list []string) {
 	maps.DeleteFunc(s.found, func(_ string, p process) bool { return readProcess(p.pid).born != p.born })
 	for _, unit := range slices.Sorted(maps.Keys(s.found)) {
-		p := s.found[unit]
-		remedy := "start it without a login session and without a daemon"
-		if strings.HasSuffix(p.cgroup, "/"+unit) { // it was started while the unit was not prepared
-			remedy = "as root: systemctl restart " + Quote([]string{unit})
-		}
-		list = append(list, fmt.Sprintf("the process %d (%q) of %s has left for the cgroup %s, so it can run on two "+
-			"machines; %s", p.pid, p.name, unit, p.cgroup, remedy))
+		list = append(list, s.found[unit].problem(unit))
 	}
 	return list
+}
+
+func (p process) problem(unit string) string {
+	remedy := "start it without a login session and without a daemon"
+	switch {
+	case p.call != "":
+		return fmt.Sprintf("%s calls `%s`, whose containers lie outside its cgroup, so they can run on two "+
+			"machines; %s", unit, p.call, useCgroup)
+	case strings.HasSuffix(p.cgroup, "/"+unit): // it was started while the unit was not prepared
+		remedy = "as root: systemctl restart " + Quote([]string{unit})
+	case p.byHand:
+		return fmt.Sprintf("the process %d (%q) in the PID file of %s was not started by that unit, so it can run on "+
+			"two machines; end it", p.pid, p.name, unit)
+	}
+	return fmt.Sprintf("the process %d (%q) of %s has left for the cgroup %s, so it can run on two machines; %s",
+		p.pid, p.name, unit, p.cgroup, remedy)
 }

@@ -3,7 +3,6 @@ package systemd
 import (
 	"cmp"
 	"context"
-	"os"
 	"path"
 	"regexp"
 	"slices"
@@ -31,6 +30,7 @@ type Unit struct {
 
 	// These fields describe a service.
 	Type, User, PAMName string
+	PIDFile             string
 	RemainAfterExit     bool
 	Start, Around       []Command // ExecStart=, and ExecStartPre= with ExecStartPost=
 	HasStop             bool      // whether it has an ExecStop=
@@ -91,6 +91,7 @@ func (b *Bus) Unit(ctx context.Context, name string) (*Unit, error) {
 		Slice:           get[string](p, "Slice"),
 		User:            get[string](p, "User"),
 		PAMName:         get[string](p, "PAMName"),
+		PIDFile:         get[string](p, "PIDFile"),
 		RemainAfterExit: get[bool](p, "RemainAfterExit"),
 		Start:           commands(p, "ExecStart"),
 		Around:          append(commands(p, "ExecStartPre"), commands(p, "ExecStartPost")...),
@@ -143,12 +144,9 @@ func (c *Command) readScripts() {
 				continue
 			}
 			seen[file] = true
-			if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
-				continue
-			}
 			// A script that is given to a shell needs no #! line.
-			forShell := len(c.Args) > 1 && c.Args[1] == file && shellScript.MatchString("#! "+c.Args[0])
-			if b, _, _ := smallfile.Read(file); forShell || shellScript.Match(b) {
+			forShell := len(c.Args) > 1 && c.Args[1] == file && isShell(c.Args[0])
+			if b := scriptFiles.read(file); forShell || shellScript.Match(b) {
 				scripts += string(b) + "\n"
 			}
 		}

@@ -1,0 +1,47 @@
+package systemd
+
+import (
+	"os"
+	"sync"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/smallfile"
+)
+
+// scriptFiles reads the files that the commands of units name.
+var scriptFiles = impatientReader{patience: 2 * time.Second, open: readRegular}
+
+// impatientReader reads files without hanging on one. A script may merely mention a path on a file server that is
+// down. That is the same on all machines, and must not keep them from starting the service.
+type impatientReader struct {
+	patience time.Duration
+	open     func(file string) []byte
+	reading  sync.Map // has the files whose read has not returned yet
+}
+
+// read returns the content of a file, or nil. It does not try a file again on which an earlier read still hangs.
+func (r *impatientReader) read(file string) []byte {
+	if _, hangs := r.reading.LoadOrStore(file, true); hangs {
+		return nil
+	}
+	result := make(chan []byte, 1)
+	go func() {
+		content := r.open(file)
+		r.reading.Delete(file)
+		result <- content
+	}()
+	select {
+	case content := <-result:
+		return content
+	case <-time.After(r.patience):
+		return nil
+	}
+}
+
+// readRegular does not even open anything but a regular file, because that could wake the writer of a pipe.
+func readRegular(file string) (content []byte) {
+	if info, err := os.Stat(file); err == nil && info.Mode().IsRegular() {
+		content, _, _ = smallfile.Read(file)
+	}
+	return content
+}
