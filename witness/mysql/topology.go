@@ -55,14 +55,17 @@ func (s *Store) open(ctx context.Context, server int, addr string) (*conn, error
 }
 
 // hasLoadedTable reports whether MariaDB has created the witness's table since its start, as it does when it loads a
-// dump. A new container finds the table on its volume. A chown resets the time too, but precedes the start.
+// dump. A new container finds the table on its volume. The table's time alone is no proof, because chown and
+// OPTIMIZE TABLE reset it too.
 func (c *conn) hasLoadedTable(ctx context.Context) (bool, error) {
 	if !c.mariaDB { // MySQL that loads a dump has its own server_uuid
 		return false, nil
 	}
 	_, started, _ := strings.Cut(c.life, "/")
 	count, err := c.query(ctx, `SELECT COUNT(*), 0 FROM information_schema.tables WHERE table_schema = DATABASE()
-		AND table_name = 'interlok_ha_witness' AND UNIX_TIMESTAMP(create_time) > ?`, started)
+		AND table_name = 'interlok_ha_witness' AND UNIX_TIMESTAMP(create_time) > ? AND EXISTS (SELECT *
+		FROM information_schema.global_status WHERE variable_name = 'Com_create_table' AND variable_value <> '0')`,
+		started)
 	return count != "0", err
 }
 

@@ -95,9 +95,13 @@ func testReplica(t *testing.T, p product, primary *witnesstest.Server) {
 		}
 	}
 	if mariaDB {
+		t.Log("A table that was only rebuilt is no dump.")
+		primary.Ctl("DO SLEEP(1); OPTIMIZE TABLE orders.interlok_ha_witness") // the time of a table has whole seconds
+		if st := mustRead(t, open(t, "app", primary)); st.Copied() {
+			t.Errorf("an optimized table has %+v", st)
+		}
 		t.Log("A register from another host is a copy if a dump has created its table, even if the URL has one server.")
-		primary.Ctl("USE orders; DO SLEEP(1); " + // the time of a table has whole seconds
-			"RENAME TABLE interlok_ha_witness TO dump; " + Table + "; " +
+		primary.Ctl("USE orders; RENAME TABLE interlok_ha_witness TO dump; " + Table + "; " +
 			"INSERT INTO interlok_ha_witness SELECT * FROM dump; DROP TABLE dump")
 		if st := mustRead(t, open(t, "app", primary)); !st.Copied() {
 			t.Errorf("a loaded dump has %+v", st)
