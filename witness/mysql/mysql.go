@@ -57,6 +57,9 @@ func New(text, cluster string) (*Store, error) {
 	if at.Path == "" {
 		return nil, errors.New("the URL has no database name; write mysql://USER@HOST/DATABASE")
 	}
+	if strings.Contains(at.Path, "@") && strings.Contains(at.Path, "/") { // the password begins like a port
+		return nil, link.ErrUnescaped
+	}
 	s := &Store{at: at, cluster: cluster}
 	s.link = link.Link[*conn]{Servers: at.Servers, Open: s.open}
 	return s, nil

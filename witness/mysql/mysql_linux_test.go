@@ -1,12 +1,14 @@
 package mysql
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"os"
 	"strings"
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/internal/link"
 	"github.com/interlok-ha/interlok-ha/test/system"
 	"github.com/interlok-ha/interlok-ha/witness"
 	"github.com/interlok-ha/interlok-ha/witness/witnesstest"
@@ -47,6 +49,12 @@ func TestStore(t *testing.T) {
 			t.Run("alone", func(t *testing.T) { testAlone(t, p, server) })
 			t.Run("with a replica", func(t *testing.T) { testReplica(t, p, server) })
 		})
+	}
+}
+
+func TestPasswordThatBeginsLikeAPort(t *testing.T) {
+	if _, err := New("mysql://app:12/secret@192.0.2.3/orders", "test"); !errors.Is(err, link.ErrUnescaped) {
+		t.Errorf("got %v", err)
 	}
 }
 

@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/interlok-ha/interlok-ha/internal/link"
 	"github.com/interlok-ha/interlok-ha/test/system"
 	"github.com/interlok-ha/interlok-ha/witness"
 	"github.com/interlok-ha/interlok-ha/witness/witnesstest"
@@ -204,6 +206,11 @@ func TestPasswordRotated(t *testing.T) {
 func TestPasswordInURL(t *testing.T) {
 	for password, good := range map[string]bool{"p@ss": false, "p@ss/w": false, "12/ss": false, "p%40ss%2Fw": true} {
 		if _, err := New("postgres://app:"+password+"@192.0.2.3/orders", "test"); (err == nil) != good || err != nil && strings.Contains(err.Error(), "ss@") {
+			t.Errorf("%s: %v", password, err)
+		}
+	}
+	for _, password := range []string{"a/secret", "a/%secret", "a@b?secret"} {
+		if _, err := New("postgres://app:"+password+"@192.0.2.3/orders", "test"); !errors.Is(err, link.ErrUnescaped) {
 			t.Errorf("%s: %v", password, err)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -27,9 +28,19 @@ var needless = []string{
 	"fallback_application_name", "sslcompression", "gssencmode",
 }
 
+var (
+	// brokenPassword matches a URL whose password may end early. Then pgconn's errors would quote the rest of it.
+	brokenPassword = regexp.MustCompile(`^\w+://[^/]*:.*[/@].*@`)
+	// malformed matches those errors of pgconn that concern the form of the URL.
+	malformed = regexp.MustCompile(`failed to parse as URL|invalid port`)
+)
+
 // parse reads a URL in libpq's format. Its errors do not contain the password.
 func parse(url string) (*pgconn.Config, []server, error) {
 	cfg, err := pgconn.ParseConfig(url)
+	if err != nil && brokenPassword.MatchString(url) && malformed.MatchString(err.Error()) {
+		return nil, nil, link.ErrUnescaped
+	}
 	if err != nil {
 		return nil, nil, err
 	}
