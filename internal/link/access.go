@@ -49,7 +49,7 @@ func Parse(text, port string) (*Access, error) {
 	}
 	u, err := url.Parse(scheme + "://" + user + "host/" + path) // replace the list of hosts, because url.Parse accepts only one
 	invalid := err != nil || u.Host != "host"                   // do not return err, which may contain the password
-	if invalid && at >= 0 {
+	if invalid && strings.Contains(rest, "@") {
 		return nil, fmt.Errorf("the text is not a valid URL; in user and password, %s", escapes)
 	}
 	if invalid || hosts == "" {
@@ -105,10 +105,10 @@ func (a *Access) Config(server int) (*tls.Config, error) {
 		return nil, nil
 	}
 	host, _, _ := net.SplitHostPort(a.Servers[server])
-	if a.Encryption != Verified {
-		return UnverifiedTLS(host), nil
-	}
 	cfg := &tls.Config{ServerName: host, MinVersion: tls.VersionTLS12}
+	if a.Encryption != Verified {
+		cfg = UnverifiedTLS(host)
+	}
 	if file := a.files.Get("ca"); file != "" {
 		ca, _, err := smallfile.Read(file)
 		if err != nil {

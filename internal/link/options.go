@@ -51,8 +51,8 @@ func (a *Access) setOptions(query string) (err error) {
 	var unknown []string
 	for _, name := range slices.Sorted(maps.Keys(a.files)) {
 		switch {
-		case name == "passfile":
-		case name == "ca" || name == "cert" || name == "key":
+		case name == "passfile" || name == "cert" || name == "key":
+		case name == "ca":
 			err = a.setEncryption(name, "true")
 		case slices.Contains(tlsOptions, normalize(name)):
 			err = a.setEncryption(name, a.files[name]...)
@@ -65,8 +65,16 @@ func (a *Access) setOptions(query string) (err error) {
 			return err
 		}
 	}
+	// A client's certificate switches verification on, unless the URL says skip-verify. The certificate that MySQL
+	// makes for itself has no host name, and cannot be verified.
+	identifies := a.files.Has("cert") || a.files.Has("key")
+	if identifies && a.Encryption != Unverified {
+		if err := a.setEncryption("cert", "true"); err != nil {
+			return err
+		}
+	}
 	// Earlier releases ignored unknown options beside those that switch TLS on, so such a URL has to go on working.
-	if len(unknown) > 0 && a.Encryption != Verified {
+	if len(unknown) > 0 && a.Encryption != Verified && !identifies {
 		return fmt.Errorf("the URL has the unknown option %q; the options are tls, ca, cert, key and passfile",
 			unknown[0])
 	}

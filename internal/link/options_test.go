@@ -1,6 +1,14 @@
 package link
 
 import (
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"net/url"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -39,10 +47,42 @@ func TestRefusedOptions(t *testing.T) {
 		"app:12?secret@one/db":     "not a valid URL",
 		"app:a#secret@one/db":      "# as %23",
 		"app:a%secret@one/db":      "% as %25",
+		"app:a/%secret@one/db":     "% as %25",
+		"one/db?tls=0&cert=file":   "contradicts",
 	} {
 		_, err := Parse("mysql://"+rest, "1")
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s: %v", rest, err)
+		}
+	}
+}
+
+// TestClientCertificate: the certificate is always sent, and the server is verified unless the URL says otherwise.
+func TestClientCertificate(t *testing.T) {
+	private := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	template := &x509.Certificate{}
+	cert, certErr := x509.CreateCertificate(rand.Reader, template, template, private.Public(), private)
+	key, keyErr := x509.MarshalPKCS8PrivateKey(private)
+	text := slices.Concat(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}),
+		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}))
+	path := filepath.Join(t.TempDir(), "client.pem")
+	if err := errors.Join(certErr, keyErr, os.WriteFile(path, text, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	file := url.QueryEscape(path)
+	for options, verified := range map[string]bool{
+		"":                            true,
+		"&tls=preferred":              true,
+		"&tls=skip-verify":            false,
+		"&tls=skip-verify&autoRetry":  false, // earlier releases accepted this URL
+		"&tls=skip-verify&ca=" + file: true,
+	} {
+		a, err := Parse("mysql://app@one/db?cert="+file+"&key="+file+options, "1")
+		if err != nil {
+			t.Fatalf("%s: %v", options, err)
+		}
+		if cfg, err := a.Config(0); err != nil || len(cfg.Certificates) != 1 || cfg.InsecureSkipVerify == verified {
+			t.Errorf("%s: %+v, %v", options, cfg, err)
 		}
 	}
 }

@@ -102,8 +102,8 @@ func (s *Store) connect(ctx context.Context, server int, addr string) (c *conn, 
 	c = &conn{pool: sql.OpenDB(connector), schema: s.at.Path}
 	if c.Conn, err = c.pool.Conn(ctx); err != nil {
 		if strings.Contains(err.Error(), "tls: ") || errors.Is(err, mysql.ErrNoTLS) {
-			err = fmt.Errorf("%w; ?ca=FILE names the server's authority, ?tls=skip-verify accepts any certificate, "+
-				"and ?tls=false does without TLS", err)
+			err = fmt.Errorf("%w; ?ca=FILE names the server's authority, ?tls=skip-verify without ca accepts any "+
+				"certificate, and ?tls=false does without TLS", err)
 		}
 		if is(err, accessDenied) && s.at.Encryption == link.Off { // the server answers as for a wrong password
 			err = fmt.Errorf("%w; if the password is right, the server or the account may require TLS, "+
