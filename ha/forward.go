@@ -148,6 +148,9 @@ func (c *Cluster) forward(w http.ResponseWriter, r *http.Request, m known, hops 
 			p.Out.URL.Scheme, p.Out.URL.Host = target.Scheme, target.Host
 			p.Out.Header[forwardedHeader] = append(hops[:len(hops):len(hops)], c.self.Name)
 			p.Out.Trailer = p.In.Trailer // gets its values at the end of the body
+			if len(p.In.Trailer) > 0 && p.Out.Body != nil {
+				p.Out.ContentLength = -1 // unlike HTTP/2, HTTP/1.1 has trailers only in a body of unknown size
+			}
 			describeClient(p, m.secret)
 		},
 		ModifyResponse: func(answer *http.Response) error {
@@ -210,11 +213,13 @@ func refuseRepeat(r *http.Request) (*url.URL, error) {
 	return nil, nil
 }
 
-// repeatable reports whether the body of a request is small enough to be kept for another attempt.
-func repeatable(r *http.Request) bool { return r.ContentLength >= 0 && r.ContentLength <= maxRepeated }
+// repeatable reports whether the body of a request can be kept for another attempt.
+func repeatable(r *http.Request) bool {
+	return r.ContentLength >= 0 && r.ContentLength <= maxRepeated && len(r.Trailer) == 0
+}
 
 // keepBody reads a small body into memory, and returns a function that makes r.Body begin again. The function is nil
-// if the body is too large, or of unknown size.
+// if the body is too large, of unknown size, or followed by trailers.
 func keepBody(r *http.Request) (rewind func(), err error) {
 	if r.ContentLength == 0 || r.Body == nil {
 		return func() {}, nil

@@ -87,3 +87,29 @@ func TestForwardedBody(t *testing.T) {
 		}
 	}
 }
+
+// HTTP/2 has trailers after a body of known size too.
+func TestTrailerOfHTTP2(t *testing.T) {
+	master := serveBy(t, "HTTP/1", func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		w.Header().Set("Sum", r.Trailer.Get("Sum"))
+	})
+	c := &Cluster{peers: newTransport()}
+	defer c.peers.CloseIdleConnections()
+	slave := serveBy(t, "HTTP/2", func(w http.ResponseWriter, r *http.Request) {
+		_ = c.forward(w, r, known{Master: Master{Addr: master.URL}}, nil) // the test sees that in the answer
+	})
+	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, slave.URL, strings.NewReader("body"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Trailer = http.Header{"Sum": {"1"}}
+	answer, err := slave.Client().Do(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = answer.Body.Close()
+	if sum := answer.Header.Get("Sum"); sum != "1" {
+		t.Errorf("the status is %d, and the handler saw the trailer %q", answer.StatusCode, sum)
+	}
+}
