@@ -199,3 +199,20 @@ func TestScheduleThatTheMasterLacksIsAProblem(t *testing.T) {
 		t.Errorf("after the remedy the problems are %s", problems())
 	}
 }
+
+func TestScheduleThatCannotStartItsRunIsAProblem(t *testing.T) {
+	a, _ := pair(t, func(c *cache.Config) {
+		c.Caches = []cache.Spec{{Name: cache.DefaultName, Eternal: true, LocalUpdates: true}}
+	})
+	term, err := a.awaitTerm(t.Context())
+	a.must(err)
+	report := flowapi.Workflow{Name: "report", Cron: "@hourly", Zone: "UTC"}
+	term.join(&worker{}, flowapi.Work{Workflows: []flowapi.Workflow{report}})
+	term.mu.Lock()
+	term.queue("report").schedule.next = time.Now().Add(-time.Hour)
+	term.mu.Unlock()
+	term.tick()
+	if got := fmt.Sprint(a.Problems()); !strings.Contains(got, "allow both in its settings") {
+		t.Errorf("the problems are %s", got)
+	}
+}

@@ -122,6 +122,8 @@ func (e *Engine) Problems() (all []admin.Finding) {
 		advice := "look at interlok-ha cache stats"
 		if errors.Is(s.err, cache.ErrNoMemory) {
 			advice = "raise failover.cache.max.bytes on all instances"
+		} else if errors.Is(s.err, cache.ErrNoReplica) {
+			advice = "start another instance that keeps a copy, or find in interlok-ha status why it is not in sync"
 		}
 		add("", "runs of workflows wait, because their progress cannot be committed (%v): %s", s.err, advice)
 	}
@@ -141,6 +143,11 @@ func (e *Engine) Problems() (all []admin.Finding) {
 		if c.givenUp > 0 {
 			add(name, "%d runs of the workflow %s were given up: see interlok-ha messages ls --state given-up, "+
 				"and messages show ID, retry ID or cancel ID", c.givenUp, name)
+		}
+		if s := &q.schedule; s.refusal != nil && time.Since(s.next) > troubleAfter {
+			why, _ := errors.AsType[*admin.Error](explain(s.refusal))
+			add(name+" cannot start", "the schedule of the workflow %s waits since %s: %s",
+				name, s.next.UTC().Format(time.RFC3339), strings.TrimSuffix(why.Detail+"; "+why.Mend, "; "))
 		}
 		if len(q.workers) > 0 || time.Since(q.served) <= troubleAfter {
 			continue

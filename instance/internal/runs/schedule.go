@@ -28,6 +28,7 @@ type schedule struct {
 	stored  time.Time         // when the cursor was last written
 	record  uint64            // its number in the log
 	checked time.Time         // when next was last compared with the clock
+	refusal error             // why the run for next could not be started; nil if it was not tried
 }
 
 // cursor is stored as flow-part/schedule/WORKFLOW. It says that all due times before Next have their run.
@@ -82,7 +83,8 @@ func (t *term) startDue(q *queue, now time.Time) {
 	}
 	for starts && !s.next.IsZero() && !s.next.After(now) {
 		id := s.next.UTC().Format(time.RFC3339)
-		if t.start(flowapi.Run{Workflow: q.name, ID: id, Input: json.RawMessage(strconv.Quote(id))}) != nil {
+		s.refusal = t.start(flowapi.Run{Workflow: q.name, ID: id, Input: json.RawMessage(strconv.Quote(id))})
+		if s.refusal != nil {
 			break // the next tick tries again
 		}
 		s.next = s.times.Next(s.next)
