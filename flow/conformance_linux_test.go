@@ -40,6 +40,9 @@ func (r *rig) conform() {
 	if r.command != nil {
 		r.poison()
 	}
+	if slices.Contains(r.command, "async") {
+		r.mistakes()
+	}
 	r.nextMaster()
 	r.schedule()
 }
@@ -118,6 +121,25 @@ func (r *rig) parallelSteps() {
 	round := op{Parallel: []op{{Series: steps("a", "a")}, {Series: steps("b", "b")}}}
 	r.start("rounds", []op{round, round, {Step: "a"}})
 	r.expect("rounds", "done >aabbaabba", "")
+}
+
+// A mistake with asyncio gives the run up. It neither leaves a step out, nor blocks all runs. A fork is none.
+func (r *rig) mistakes() {
+	for kind, says := range map[string]string{
+		"forgotten": "nothing#1 was never awaited",
+		"left":      "nothing#1 was never awaited",
+		"lambda":    "is a coroutine; await it",
+		"forks":     "the child exits with 0",
+		"blocks":    "await wait_async() instead",
+	} {
+		run := flowapi.Run{Workflow: "mistake", ID: kind, Input: []byte(`"` + kind + `"`)}
+		if err := r.engine.Start(r.t.Context(), run); err != nil {
+			r.t.Fatal(err)
+		}
+		if got := r.outcome("mistake", kind); !strings.Contains(got, says) || r.called(kind) != "" {
+			r.t.Errorf("%s: %q after the steps %q, want %q", kind, got, r.called(kind), says)
+		}
+	}
 }
 
 // A program that is asked to stop finishes its step, and begins no other. A step that waits for that run ends too.

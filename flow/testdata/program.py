@@ -8,6 +8,7 @@ import concurrent.futures
 import contextvars
 import json
 import os
+import signal
 import sys
 import urllib.request
 
@@ -98,6 +99,29 @@ def relay(text):
         return asyncio.run(scripts.wait_async(ha.run_id()))
 
     return start()
+
+
+@ha.step
+async def nothing():
+    pass
+
+
+@ha.workflow(attempts=1)
+async def mistake(kind):
+    """Make a mistake that only Python allows."""
+    if kind == "forgotten":
+        nothing()
+        await ha.step(effect_async)("next")
+    if kind == "left":
+        asyncio.create_task(nothing())
+    if kind == "lambda":
+        ha.step(lambda: asyncio.sleep(0))()
+    if kind == "forks":  # multiprocessing does this, and waits for ever if the child has lost the signal
+        if (child := os.fork()) == 0:
+            os._exit(0 if signal.getsignal(signal.SIGTERM) == signal.SIG_DFL else 1)
+        return f"the child exits with {os.waitpid(child, 0)[1]}"
+    if kind == "blocks":
+        mistake.wait(ha.run_id())
 
 
 async def main():

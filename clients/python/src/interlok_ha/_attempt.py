@@ -3,6 +3,7 @@
 import asyncio
 import collections
 import contextvars
+import inspect
 import threading
 import time
 import traceback
@@ -79,6 +80,10 @@ def failure(e: BaseException) -> Json:
     return {"op": "fail", "error": text, "permanent": isinstance(e, Permanent)}
 
 
+def never_awaited(slot: str) -> str:
+    return f"the async step {slot} was never awaited, so it has not run; await it in an async workflow"
+
+
 class Attempt:
     """The state of one call. Its steps may run in several threads."""
 
@@ -89,6 +94,7 @@ class Attempt:
         self.failed_for_good = False  # a step has raised Permanent
         self.future: object = None  # keeps the task of an async function from being collected
         self.tasks: set[asyncio.Task[None]] = set()  # the async steps in progress; only the event loop uses it
+        self.unawaited: set[str] = set()  # the async steps that were called, and whose coroutines have not begun
         self._stopping = stopping
         self._lock = threading.Lock()  # guards the fields below
         self._unreached: dict[str, Json] = dict(task.get("steps", {}))
@@ -98,6 +104,7 @@ class Attempt:
         self._entered = 0
         self._suspended = False
         self._dropped = ""  # a step that the workflow has cancelled
+        self._forgotten = ""  # a step whose coroutine was thrown away
         self._misfit = ""  # why the run has to be given up
 
     def suspend(self) -> NoReturn:
@@ -113,8 +120,16 @@ class Attempt:
         if not self._suspended:
             self._dropped = self._dropped or slot
 
+    def freed(self, slot: str) -> None:
+        """Record that the coroutine of a step is gone. The garbage collector calls this, so it takes no lock."""
+        if slot in self.unawaited:
+            self._forgotten = self._forgotten or slot
+
     def store(self, what: str, value: object) -> Any:
         """Return a result as JSON has it, or give the run up, because another try would repeat the effect."""
+        if inspect.iscoroutine(value):
+            value.close()
+            self.give_up(f"{what} is a coroutine; await it in an async def, also in a decorator or instead of a lambda")
         try:
             return _socket.stored(what, value)
         except ValueError as e:
@@ -131,6 +146,8 @@ class Attempt:
                 raise Suspended
             if self._dropped and not self.failed_for_good:
                 self.give_up(f"the workflow has cancelled the step {self._dropped}; put a timeout inside the step")
+            if self._forgotten and not self.failed_for_good:
+                self.give_up(never_awaited(self._forgotten))
             self._check_order(name, ms)
             self._calls[name] += 1
             slot = f"{name}#{self._calls[name]}"
@@ -202,6 +219,8 @@ class Attempt:
             suspended, self._suspended = self._suspended, True
         if suspended:
             return {"op": "suspend"}
+        if report["op"] == "complete" and self.unawaited and not self.failed_for_good:
+            return {"op": "give-up", "error": never_awaited(min(self.unawaited.copy()))}
         if report["op"] == "fail" and self.failed_for_good:  # the function may have raised another error for it
             report["permanent"] = True
         return report

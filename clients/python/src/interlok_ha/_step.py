@@ -5,6 +5,7 @@ import functools
 import inspect
 import math
 import time
+import weakref
 from collections.abc import Callable, Coroutine
 from typing import Any, ParamSpec, TypeVar, cast, overload
 
@@ -45,7 +46,9 @@ def step(fn: Any = None, /, *, name: str = "", attempts: int | None = None, back
         return functools.partial(step, name=name, attempts=attempts, backoff=backoff)
     if not callable(fn):
         raise TypeError('write @step, or @step(name="...")')
-    retry, name = retry_settings(attempts, backoff), name or fn.__name__
+    retry, name = retry_settings(attempts, backoff), name or getattr(fn, "__name__", "")
+    if not name:
+        raise TypeError(f'a {type(fn).__name__} has no name; write step(function, name="...")')
     is_async = inspect.iscoroutinefunction(fn)
 
     @functools.wraps(fn)
@@ -53,7 +56,7 @@ def step(fn: Any = None, /, *, name: str = "", attempts: int | None = None, back
         # This is no coroutine function, so that the calls are numbered in the order in which they are written.
         c = _Call(enclosing(f"the step {name}"), name, retry)
         body = functools.partial(fn, *args, **kwargs)
-        return c.run_async(body) if is_async else c.run(body)
+        return c.coroutine(body) if is_async else c.run(body)
 
     return call
 
@@ -65,7 +68,7 @@ def sleep(seconds: float) -> None:
 
 def sleep_async(seconds: float) -> Coroutine[Any, Any, None]:
     """Do the same as sleep in an async workflow."""
-    return _Call(enclosing("sleep_async()"), SLEEP, {"ms": math.ceil(seconds * 1000)}).run_async(None)
+    return _Call(enclosing("sleep_async()"), SLEEP, {"ms": math.ceil(seconds * 1000)}).coroutine(None)
 
 
 class _Call:
@@ -101,8 +104,16 @@ class _Call:
             attempt.count(self.name, -1)
         return attempt.unwrap(self.outcome)
 
-    async def run_async(self, body: Callable[[], Any] | None) -> Any:
+    def coroutine(self, body: Callable[[], Any] | None) -> Coroutine[Any, Any, Any]:
+        """Return the call as a coroutine, and see to it that the run does not go on without it."""
+        if self.outcome is None:
+            self.attempt.unawaited.add(self.slot)
+            weakref.finalize(self, self.attempt.freed, self.slot).atexit = False
+        return self._run_async(body)
+
+    async def _run_async(self, body: Callable[[], Any] | None) -> Any:
         attempt, since = self.attempt, time.monotonic()
+        attempt.unawaited.discard(self.slot)
         attempt.count(self.name, 1)
         try:
             while self.outcome is None:

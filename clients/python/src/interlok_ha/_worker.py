@@ -10,16 +10,18 @@ import math
 import os
 import signal
 import socket
+import sys
 import threading
 import time
 from collections.abc import Callable
 from types import FrameType
+from typing import Any
 
 from . import _socket
-from ._attempt import POLL, Attempt
+from ._attempt import POLL, Attempt, caller
 from ._errors import Error
 from ._socket import Json
-from ._workflow import defined, launched, log
+from ._workflow import defined, launched, log, loops
 
 # Python handles a signal that arrives just before the main thread blocks only when that thread wakes up. So it must
 # not block for longer than this many seconds.
@@ -57,6 +59,7 @@ class Worker:
         except RuntimeError:
             self._loop = asyncio.new_event_loop()
             _spawn(self._run_loop)
+        loops.add(self._loop)
         os.register_at_fork(after_in_child=self._forked)
         _spawn(self._receive)
 
@@ -66,6 +69,9 @@ class Worker:
         while not self._stopping.wait(min(SIGNAL_POLL, until - time.monotonic())):
             if time.monotonic() >= until:
                 return False
+        # Python 3.12 may start no thread once the main one has ended, and the steps in progress may need one.
+        if sys.version_info[:2] == (3, 12) and self._terminated and caller() is threading.main_thread():
+            self.stop()
         return True
 
     def stop(self) -> None:
@@ -132,10 +138,16 @@ class Worker:
                 previous(number, frame)
 
         signal.signal(signal.SIGTERM, handle)
+        _keep_from_children(handle, previous)
         # Python shuts its pools of threads down before atexit, and steps need them, if only to resolve a name.
         if register := getattr(threading, "_register_atexit", None):
             with contextlib.suppress(RuntimeError):  # the program is ending already
-                register(lambda: self.stop() if self._terminated else None)
+                register(self._main_has_ended)
+
+    def _main_has_ended(self) -> None:
+        last = all(t.daemon or t is threading.main_thread() for t in threading.enumerate())
+        if (self._terminated or last) and os.getpid() == self._pid:
+            self.stop()
 
     def _receive(self) -> None:
         while True:
@@ -196,6 +208,27 @@ class Worker:
             await self._workflows[attempt.task["workflow"]]._run_async(attempt)
         finally:
             del self._attempts[attempt.task["attempt"]]
+
+
+def _keep_from_children(handler: object, previous: Any) -> None:
+    """Give a forked child the previous handler of SIGTERM, with which multiprocessing ends its pools.
+
+    Python drops a signal that a child catches before it runs, so SIGTERM is blocked until then.
+    """
+    forking = threading.local()
+
+    def block() -> None:
+        forking.mask = signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+
+    def unblock() -> None:
+        signal.pthread_sigmask(signal.SIG_SETMASK, forking.mask)
+
+    def in_child() -> None:
+        if signal.getsignal(signal.SIGTERM) is handler and previous is not None:
+            signal.signal(signal.SIGTERM, previous)
+        unblock()
+
+    os.register_at_fork(before=block, after_in_parent=unblock, after_in_child=in_child)
 
 
 def _spawn(target: Callable[[], object]) -> None:

@@ -12,7 +12,7 @@ from typing import Any, Generic, ParamSpec, Protocol, TypeVar, overload
 
 from . import _socket
 from ._attempt import POLL, Attempt, caller, current, failure
-from ._errors import Failed, GivenUp, Suspended
+from ._errors import Error, Failed, GivenUp, Suspended
 from ._socket import Json
 from ._step import retry_settings
 
@@ -20,6 +20,7 @@ P = ParamSpec("P")
 R = TypeVar("R")
 
 defined: dict[str, "Workflow[..., Any]"] = {}
+loops: set[asyncio.AbstractEventLoop] = set()  # those in which async workflows run
 launched = threading.Event()
 log = logging.getLogger("interlok_ha")
 
@@ -50,6 +51,8 @@ class Workflow(Generic[P, R]):
         until = None if timeout is None else time.monotonic() + timeout
         while (answer := _socket.post(_wait_route(until), self._name(id)))["state"] == "running":
             self._check_time(id, until)
+            if until is None and self._would_run_here():
+                raise Error(f"wait() blocks the event loop in which {self.name} has to run; await wait_async() instead")
         return self._result(id, answer)
 
     async def wait_async(self, id: str, timeout: float | None = None) -> R:
@@ -58,6 +61,10 @@ class Workflow(Generic[P, R]):
         while (answer := await _socket.post_async(_wait_route(until), self._name(id)))["state"] == "running":
             self._check_time(id, until)
         return self._result(id, answer)
+
+    def _would_run_here(self) -> bool:
+        task = caller()
+        return isinstance(task, asyncio.Task) and task.get_loop() in loops and inspect.iscoroutinefunction(self._fn)
 
     def _name(self, id: str) -> Json:
         if not isinstance(id, str):
