@@ -120,7 +120,7 @@ func (w *workflows) serve(ctx context.Context) {
 		python.Stderr = os.Stderr
 		check(python.Start())
 		_ = python.Wait() // the signal to stop ends it too
-		select { // the keeper sends its signal to both processes, one after the other
+		select {          // the keeper sends its signal to both processes, one after the other
 		case <-ctx.Done():
 		case <-time.After(time.Second):
 			check(fmt.Errorf("the program in Python has ended by itself: %v", python.ProcessState))
