@@ -216,3 +216,20 @@ func TestScheduleThatCannotStartItsRunIsAProblem(t *testing.T) {
 		t.Errorf("the problems are %s", got)
 	}
 }
+
+func TestRemovedRunDoesNotStartBesideItsStep(t *testing.T) {
+	a, _ := pair(t, nil)
+	a.work(flowapi.Workflow{Name: "w"})
+	a.start("1")
+	task := <-a.tasks
+	a.report(task, flowapi.Report{Op: flowapi.OpBegin, Step: "a#1"})
+	term := a.current()
+	term.mu.Lock()
+	a.must(a.store.named.Remove(t.Context(), "flow/w/1"))
+	term.mu.Unlock()
+	if err := a.Start(t.Context(), named("1")); !strings.Contains(fmt.Sprint(err), "twice at once") {
+		t.Errorf("while the step is in progress, Start returns %v", err)
+	}
+	a.report(task, flowapi.Report{Op: flowapi.OpSuspend})
+	a.start("1")
+}

@@ -222,8 +222,8 @@ func unknown(key string) error {
 // explain converts an error of the cache to an API error with advice.
 func explain(err error) error {
 	switch {
-	case err == nil:
-		return nil
+	case err == nil, errors.As(err, new(*admin.Error)):
+		return err
 	case errors.Is(err, cache.ErrNotMaster), errors.Is(err, cache.ErrClosed):
 		return apierror.New(admin.KindNotMaster, "mastership has ended, and the change may not be committed",
 			"repeat it on the next master", errors.Join(err, cache.ErrNotMaster))

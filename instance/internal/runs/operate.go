@@ -22,12 +22,8 @@ func (e *Engine) Retry(ctx context.Context, n flowapi.Run) error {
 		if rec.State == flowapi.Running || rec.State == flowapi.Done {
 			return nil, refuse(key, rec, "only a run that has failed, was given up or was cancelled can be retried")
 		}
-		for _, a := range t.stray {
-			if a.run.key == key {
-				return nil, apierror.New(admin.KindRefused,
-					fmt.Sprintf("a step of the run %q is still in progress, and would run twice at once", key),
-					"retry when it has returned; if it hangs, restart its program, for example by a switchover")
-			}
+		if err := t.checkStray(key); err != nil {
+			return nil, err
 		}
 		if _, err := t.store.journal(rec); err != nil {
 			return nil, explain(err)
@@ -98,6 +94,18 @@ func (e *Engine) operate(ctx context.Context, n flowapi.Run, change func(*term, 
 		return err
 	}
 	return explain(t.commit(ctx, changed))
+}
+
+// checkStray returns an error if a step of the run with this key has outlived that run.
+func (t *term) checkStray(key string) error {
+	for _, a := range t.stray {
+		if a.run.key == key {
+			return apierror.New(admin.KindRefused,
+				fmt.Sprintf("a step of the run %q is still in progress, and would run twice at once", key),
+				"retry when it has returned; if it hangs, restart its program, for example by a switchover")
+		}
+	}
+	return nil
 }
 
 func refuse(key string, rec *Record, why string) error {

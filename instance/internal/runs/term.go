@@ -200,7 +200,7 @@ func (t *term) forget(r *run) {
 	r.ended, r.removed = true, true
 	if a := r.attempt; a != nil {
 		a.worker.post(flowapi.Task{Type: flowapi.TaskCancel, Attempt: a.id})
-		t.release(a)
+		t.abandon(a)
 	}
 	r.span.end("the run was removed")
 	if t.runs[r.key] == r {
@@ -210,6 +210,16 @@ func (t *term) forget(r *run) {
 		r.end.outcome = flowapi.Outcome{State: flowapi.Cancelled, Error: "it was removed from the cache"}
 		close(r.end.committed)
 	}
+}
+
+// abandon releases an attempt whose run has ended or was removed, and remembers it if a step is still in progress.
+func (t *term) abandon(a *attempt) {
+	for _, s := range a.steps {
+		if !s.began.IsZero() {
+			t.stray[a.id] = a
+		}
+	}
+	t.release(a)
 }
 
 // start stores a new run. It does nothing if the run exists.
@@ -223,6 +233,9 @@ func (t *term) start(n flowapi.Run) error {
 	}
 	if old := t.runs[key]; old != nil {
 		t.forget(old)
+	}
+	if err := t.checkStray(key); err != nil {
+		return err
 	}
 	now := time.Now().UnixMilli()
 	r := t.add(key)
@@ -337,10 +350,7 @@ func (t *term) flush(r *run) (cache.Pos, error) {
 // finish ends a run whose record is loaded. Its waiters learn of that once it is committed.
 func (t *term) finish(r *run, o flowapi.Outcome) *end {
 	if a := r.attempt; a != nil {
-		if len(r.rec.Began) > 0 {
-			t.stray[a.id] = a
-		}
-		t.release(a)
+		t.abandon(a)
 	}
 	rec := r.rec
 	rec.State, rec.Result, rec.Message.Error = o.State, o.Result, o.Error
