@@ -161,7 +161,7 @@ func benchmark(args []string) error {
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	h := b.header(*runs, *workers)
+	h := newHeader(*runs, *workers)
 	var prompt, other []*trial
 	for _, t := range todo {
 		if t.f.prompt || t.c.interval <= 100*time.Millisecond {

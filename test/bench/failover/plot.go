@@ -40,7 +40,8 @@ func plot(h header, all []*trial, m map[[2]string]*cell) []byte {
 	p(`<style>.h{font-weight:bold;font-size:13px}.t{font-weight:bold;font-size:16px}.s{fill:#666;font-size:11px}.o{font-weight:bold}.n{fill:#333}</style>`)
 	p(`<rect width="%d" height="%d" fill="#fff"/>`, plotWide, high)
 	text(12, 24, "t", "start", "From the fault to the next master's first act")
-	text(12, 42, "s", "start", fmt.Sprintf("each dot a run, the bar their median; commit %s, %d runs each, load %s", h.commit, h.runs, h.loadBefore))
+	text(12, 42, "s", "start",
+		fmt.Sprintf("each dot a run, the bar their median; %d runs each, load %s", h.runs, h.loadBefore))
 	text(plotRight+34, 42, "s", "end", "ms")
 	text(plotRight+40, 42, "s", "start", "two at once, ms: median, most")
 	bottom := high - 40

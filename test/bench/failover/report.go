@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -17,29 +16,13 @@ import (
 
 // header says how and on what was measured.
 type header struct {
-	commit                string
 	began                 time.Time
 	loadBefore, loadAfter string
 	runs, workers         int
 }
 
-func (b *bench) header(runs, workers int) header {
-	return header{commit: b.commit(), began: time.Now(), loadBefore: load(), runs: runs, workers: workers}
-}
-
-// commit is what the tree stands at.
-func (b *bench) commit() string {
-	rev, err := exec.Command("git", "-C", b.root, "rev-parse", "--short", "HEAD").Output()
-	if err != nil {
-		return "unknown"
-	}
-	// What this command itself writes does not count as a change.
-	diff, _ := exec.Command("git", "-C", b.root, "status", "--porcelain", "--untracked-files=no", "--", ".", ":!docs/results").Output()
-	commit := string(bytes.TrimSpace(rev))
-	if len(diff) > 0 {
-		commit += " and changes"
-	}
-	return commit
+func newHeader(runs, workers int) header {
+	return header{began: time.Now(), loadBefore: load(), runs: runs, workers: workers}
 }
 
 // load is the load average of 1 and 5 minutes.
@@ -136,9 +119,10 @@ func used(all []*trial) []contender {
 func markdown(h header, all []*trial, m map[[2]string]*cell, missing []string, held int, broken []string) string {
 	var s strings.Builder
 	p := func(format string, args ...any) { fmt.Fprintf(&s, format, args...) }
-	p("# Take-over times\n\n")
-	p("Written by `make bench-failover`. Commit %s, %s, %d cores, load %s before and %s after; %d runs of each kind, %d at once.\n\n",
-		h.commit, h.began.UTC().Format(time.DateOnly), runtime.NumCPU(), h.loadBefore, h.loadAfter, h.runs, h.workers)
+	p("# Takeover times\n\n")
+	p("Written by `make bench-failover` on %s: %d cores, "+
+		"load %s before and %s after; %d runs of each kind, %d at once.\n\n",
+		h.began.UTC().Format(time.DateOnly), runtime.NumCPU(), h.loadBefore, h.loadAfter, h.runs, h.workers)
 	p("![take-over times](failover.svg)\n\n")
 	p("Three nodes, each in its own network namespace. A time runs from just before the fault until another node acts as master. [failover.csv](failover.csv) has every run.\n\n")
 	p("## Beside keepalived\n\n")

@@ -79,10 +79,11 @@ func TestPlan(t *testing.T) {
 func TestReport(t *testing.T) {
 	all := made()
 	m := cells(all)
-	h := header{commit: "abc1234", runs: 2, workers: 3, loadBefore: "0.10, 0.20"}
+	h := header{runs: 2, workers: 3, loadBefore: "0.10, 0.20"}
 	md := markdown(h, all, m, []string{"etcd: not measured, no etcd here"}, 3, []string{"crash: too late"})
 	for _, want := range []string{
-		"abc1234", "load 0.10, 0.20", "nobody took over in 1 runs", "1 runs not measured", "no etcd here", "4 changes of master before the fault",
+		"load 0.10, 0.20", "nobody took over in 1 runs", "1 runs not measured",
+		"no etcd here", "4 changes of master before the fault",
 		"3 of the 4 promises", "**does not hold**: crash: too late", "\n| partition, 0.1 s × 5 | ",
 	} {
 		if !strings.Contains(md, want) {

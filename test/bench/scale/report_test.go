@@ -5,7 +5,6 @@ package main
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"runtime"
 	"slices"
 	"strings"
@@ -21,8 +20,10 @@ func report(t *testing.T, all []result) {
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "# Many instances on one machine\n\n")
-	fmt.Fprintf(&b, "Written by `make bench-scale`. Commit %s, %s, %d cores, %s, load %s at the end. Instances without a command, in one network namespace. A cluster that would send more than %d packets a second to each core gets a longer delay.\n\n",
-		commit(), time.Now().UTC().Format(time.DateOnly), runtime.NumCPU(), runtime.Version(), load(), perCore)
+	fmt.Fprintf(&b, "Written by `make bench-scale` on %s: %d cores, %s, load %s at the end. "+
+		"The instances have no command, and share one network namespace. "+
+		"A cluster that would send more than %d packets a second to each core gets a longer delay.\n\n",
+		time.Now().UTC().Format(time.DateOnly), runtime.NumCPU(), runtime.Version(), load(), perCore)
 	line := func(what string, value func(r result) string) {
 		fmt.Fprintf(&b, "| %s |", what)
 		for _, r := range all {
@@ -66,15 +67,6 @@ func spread(list []time.Duration) string {
 	}
 	slices.Sort(list)
 	return fmt.Sprintf("%s; %s", seconds(middle(list)), seconds(list[len(list)-1]))
-}
-
-// commit is what is measured, as git names it.
-func commit() string {
-	out, err := exec.Command("git", "describe", "--always", "--dirty=, with changes", "--exclude=*").Output()
-	if err != nil {
-		return "unknown"
-	}
-	return strings.TrimSpace(string(out))
 }
 
 func load() string {
