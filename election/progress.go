@@ -96,8 +96,16 @@ func (m *Machine) publishedProgress() heartbeat.Progress {
 		}
 		free[0], free = shortID(p.Instance), free[1:]
 	}
+	for _, p := range m.peers {
+		if m.isKnownDouble(p) && len(free) > 0 {
+			free[0], free = shortID(p.Instance), free[1:]
+		}
+	}
 	return out
 }
+
+// isKnownDouble reports whether p runs on an old copy whose original may still run, and has been told so.
+func (m *membership) isKnownDouble(p *peer) bool { return p.double && !p.stale && m.isHeard(p) }
 
 // noteProgress compares the packet p of the peer pe with what this instance remembers of that voter, and updates it.
 // Only the first packet of a process is compared with those of others, because a clone may run beside it and be ahead.
@@ -115,7 +123,18 @@ func (m *Machine) noteProgress(pe *peer, p *heartbeat.Packet) {
 	// The log can be ahead of what was noted, such as after it has caught up under an earlier release.
 	pe.stale = pe.stale || reached.Less(before) && p.Log.Less(before)
 
-	if _, listed := m.voters.Find(seat); !listed {
+	at, listed := m.voters.Find(seat)
+	if pe.Seq == 0 {
+		pe.double = slices.ContainsFunc(m.peers, func(q *peer) bool {
+			original := pe.stale && q.expected() && m.isListed(q)
+			restarted := q.double && q.Mark == p.Mark
+			return q.Node == p.Node && (original || restarted)
+		})
+	}
+	if at < 0 || listed && !pe.stale {
+		pe.double = false
+	}
+	if !listed {
 		return
 	}
 	if i < 0 {
@@ -129,6 +148,16 @@ func (m *Machine) noteProgress(pe *peer, p *heartbeat.Packet) {
 	}
 }
 
+// isDouble reports whether this instance or a peer knows that p runs on an old copy. Its vote then does not count with
+// those of other unlisted voters, because the originals may have a master beyond a split.
+func (m *membership) isDouble(p *peer) bool {
+	return p.double || slices.ContainsFunc(m.peers, func(q *peer) bool { return q.namesStale(p.Instance) })
+}
+
+func (p *peer) namesStale(id heartbeat.InstanceID) bool {
+	return slices.Contains(p.Progress.Stale[:], shortID(id))
+}
+
 // claimsToBe reports whether the sender of p, which has the id of the voter, presents itself as that directory: by its
 // mark, or as a container that was made anew on it.
 func claimsToBe(p *heartbeat.Packet, voter heartbeat.Machine) bool {
@@ -140,7 +169,7 @@ func claimsToBe(p *heartbeat.Packet, voter heartbeat.Machine) bool {
 //
 // A master that works goes on, because its term has begun with what the directory has.
 func (m *Machine) handleStale(p *peer) {
-	named := m.notesProgress() && slices.Contains(p.Progress.Stale[:], shortID(m.cfg.Self))
+	named := m.notesProgress() && p.namesStale(m.cfg.Self)
 	works := m.state.Reigns() && m.state != heartbeat.StateOpening
 	if !named || m.progress.stale || works {
 		return
