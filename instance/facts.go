@@ -83,6 +83,7 @@ func (n *Node) survey(caches cache.Status) diagnose.Survey {
 	total, released, _ := ownMemory()
 	s := diagnose.Survey{
 		Heard:           n.listen.Heard(),
+		Foreign:         n.listen.Foreign(n.s.Down()),
 		Unresolved:      n.broadcast.Unresolved(),
 		NoCarrier:       n.links != nil && !n.links.Carrier(),
 		WitnessErr:      n.witness.err(),

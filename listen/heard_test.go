@@ -29,3 +29,19 @@ func TestHeard(t *testing.T) {
 		}
 	})
 }
+
+// Only a packet that another cluster sends to this instance alone shows a mistake in the settings.
+func TestForeign(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, other := service(t, nil), seal(t, codec(t, "other"), packet(peerB, 1))
+		s.handle(other, addrA, false)
+		s.handle(other, addrB, true)
+		if got := s.Foreign(time.Second); got != addrA.Addr() {
+			t.Errorf("the foreign sender is %v, want %v", got, addrA.Addr())
+		}
+		time.Sleep(time.Second)
+		if got := s.Foreign(time.Second); got.IsValid() {
+			t.Errorf("%v is still reported", got)
+		}
+	})
+}

@@ -124,6 +124,9 @@ func (s *Service) accept(b []byte, from netip.AddrPort, multicast bool) (c Cause
 		if c == Key || c == Unsigned || c == Forged {
 			s.heard.stranger, s.heard.from = time.Now(), from.Addr()
 		}
+		if c == Cluster && !multicast {
+			s.heard.foreign, s.heard.foreignFrom = time.Now(), from.Addr()
+		}
 		return s.drop(c, from)
 	}
 	if p.Instance == s.cfg.Self {
@@ -194,6 +197,8 @@ func (s *Service) SetCodec(c Codec) {
 type heard struct {
 	group, alone, stranger time.Time
 	from                   netip.Addr // source address of the last packet that had a wrong signature or none at all
+	foreign                time.Time  // when the last unicast packet of another cluster or generation arrived
+	foreignFrom            netip.Addr
 }
 
 // Heard contains how long ago the last packet of each kind arrived. If there was none, the duration is
@@ -203,6 +208,17 @@ type Heard struct {
 	Alone    time.Duration // time since the last packet that another instance sent to this one alone
 	Stranger time.Duration // time since the last packet of this cluster that had a wrong signature or none at all
 	From     netip.Addr    // source address of that last packet with a wrong signature or none
+}
+
+// Foreign returns the sender of the last unicast packet of another cluster or generation, if that arrived within d.
+// Multicast does not count, because clusters may share a group.
+func (s *Service) Foreign(d time.Duration) netip.Addr {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if time.Since(s.heard.foreign) >= d {
+		return netip.Addr{}
+	}
+	return s.heard.foreignFrom
 }
 
 // Heard returns how long ago the last packet of each kind arrived.

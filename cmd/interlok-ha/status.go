@@ -56,7 +56,7 @@ func (out *screen) status(s admin.Status) {
 		out.field("master", fmt.Sprintf("%s  epoch %d", out.bold(m.Name), m.Epoch))
 	}
 	if v := s.Votes; v != nil && v.Voters != "" {
-		out.field("voters", votersText(v))
+		out.field("voters", votersText(v, s))
 	}
 	if until := s.Instance.MaintenanceUntil; until != nil {
 		out.field("", out.yellow("maintenance until "+until.Local().Format(time.DateTime)+": nobody claims"))
@@ -143,7 +143,16 @@ func sinceText(t time.Time) string {
 	return fmt.Sprintf("%s (%s)", t.Local().Format(layout), age)
 }
 
-func votersText(v *admin.Votes) string {
+// absence describes a voter whose vote is not heard. It may be running, such as while it waits to be admitted.
+func absence(s admin.Status, name string) string {
+	runs := func(p admin.Peer) bool { return p.Name == name && p.State != "silent" }
+	if name == s.Instance.Name || slices.ContainsFunc(s.Peers, runs) {
+		return "not counted"
+	}
+	return "silent"
+}
+
+func votersText(v *admin.Votes, s admin.Status) string {
 	var names []string
 	for _, voter := range v.Voters.Items() {
 		name := cmp.Or(voter.Name, "one that is not heard")
@@ -151,7 +160,7 @@ func votersText(v *admin.Votes) string {
 			name += fmt.Sprintf(" with %d votes", voter.Votes)
 		}
 		if !voter.Heard && voter.Name != "" {
-			name += " (silent)"
+			name += " (" + absence(s, voter.Name) + ")"
 		}
 		names = append(names, name)
 	}

@@ -33,7 +33,7 @@ func noMajority(f *Facts, l *findings) {
 	if text == "" {
 		return
 	}
-	if f.seesOtherKey() {
+	if f.seesOtherKey() || f.seesOtherCluster() {
 		text = strings.TrimSuffix(text, election.ByForce)
 	}
 	if !v.Agreed && v.Needed > e.Quorum {
@@ -124,8 +124,16 @@ func votersNotAgreed(f *Facts, l *findings) {
 		e.Quorum, remedy)
 }
 
+// quorumInEffect returns the quorum of the agreed voters. It differs from the setting while that is being changed.
+func (f *Facts) quorumInEffect() int {
+	if f.View.Agreed && f.View.Needed > 0 {
+		return f.View.Needed
+	}
+	return f.Settings.Election.Quorum
+}
+
 func noRedundancy(f *Facts, l *findings) {
-	v, needed := f.View, f.Settings.Election.Quorum
+	v, needed := f.View, f.quorumInEffect()
 	l.add(needed > 1 && v.Votes == needed && v.NoMajority == "", admin.ProblemRedundancy, "",
 		"one more failure stops the service: %d votes are present, and a master needs all of them", v.Votes)
 	unready, all := f.allSlavesUnready(^heartbeat.ReasonCopying)
@@ -134,7 +142,7 @@ func noRedundancy(f *Facts, l *findings) {
 }
 
 func forcedMaster(f *Facts, l *findings) {
-	votes, needed := f.View.Votes, f.Settings.Election.Quorum
+	votes, needed := f.View.Votes, f.quorumInEffect()
 	l.add(f.isMaster() && votes < needed, admin.ProblemQuorumLost, "",
 		"this instance is master by promote --force, with %d of the %d votes that a master needs: "+
 			"the other instances could elect another master",

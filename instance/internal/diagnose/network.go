@@ -36,16 +36,24 @@ func unresolved(f *Facts, l *findings) {
 		"no address was found for these names in failover.peers: %s", strings.Join(f.Unresolved, ", "))
 }
 
+// seesOtherCluster reports whether a silent peer may run with another cluster name or generation.
+func (f *Facts) seesOtherCluster() bool { return f.Foreign.IsValid() && len(f.SilentPeers) > 0 }
+
 func silentPeers(f *Facts, l *findings) {
 	hint := ""
 	if len(f.Unlisted) > 0 {
 		hint = "; heartbeats arrive from " + strings.Join(f.Unlisted, ", ") + ", which the list lacks"
 	}
+	if f.seesOtherCluster() {
+		hint += "; " + f.Foreign.String() + " sends heartbeats with another failover.cluster or " +
+			"failover.cluster.generation: set the same on all instances"
+	}
 	for _, host := range f.SilentPeers {
 		l.add(true, admin.ProblemPeerSilent, host,
 			"no heartbeat has arrived from %s in failover.peers since this instance started: start the instance "+
 				"there, open the firewall, correct the entry to the address from which that instance sends, or "+
-				"remove it if that will not return; if it is this machine behind NAT, set failover.cache.advertise%s",
+				"remove it if that will not return, and restart after a change; if it is this machine behind NAT, "+
+				"set failover.cache.advertise%s",
 			host, hint)
 	}
 }

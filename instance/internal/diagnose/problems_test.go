@@ -196,6 +196,14 @@ var problemCases = []struct {
 	}, "key", ""},
 	{"DNS", nil, func(f *Facts) { f.Unresolved = []string{"x"} }, "unresolved", ": x$"},
 	{"a typo", nil, func(f *Facts) { f.SilentPeers = []string{"192.0.2.9"} }, "peer-silent 192.0.2.9", "192.0.2.9 in"},
+	{"another generation", alone, func(f *Facts) {
+		f.SilentPeers, f.Foreign = []string{"192.0.2.9"}, netip.MustParseAddr("192.0.2.9")
+		f.View.NoMajority = tooFew
+	}, "peer-silent 192.0.2.9, quorum-lost!", "are needed$"},
+	{"a greater quorum that does not count yet", nil, func(f *Facts) {
+		f.Settings.Election.Quorum, f.View.Needed, f.View.Votes = 3, 2, 3
+		f.View.Peers[0].Quorum, f.View.Peers[1].Quorum = 3, 3
+	}, "", ""},
 	{"a witness", nil, func(f *Facts) { f.View.Peers[1].Why = heartbeat.ReasonWitness }, "", ""},
 	{"a witness without a quorum", nil, func(f *Facts) {
 		f.Settings.Election.Quorum = 0

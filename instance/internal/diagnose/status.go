@@ -133,7 +133,7 @@ func (f *Facts) votes() *admin.Votes {
 	return &admin.Votes{
 		Needed:  cmp.Or(v.Needed, e.Quorum),
 		Heard:   v.Votes,
-		Missing: max(0, 2*e.Quorum-1-v.Votes),
+		Missing: max(0, 2*f.quorumInEffect()-1-v.Votes),
 		Agreed:  v.Agreed || len(e.Voters) > 0,
 		Spares:  admin.ListOf(v.Spares),
 		Voters:  admin.ListOf(voters),
