@@ -112,7 +112,12 @@ func (m *standing) keepsCommitted(v heartbeat.Voters) bool {
 	if !m.commits() || !m.on(RuleCatchUp) {
 		return true
 	}
-	lacking := v.Total()
+	lacking := 0
+	for _, s := range v.Seats {
+		if s.Mark != heartbeat.Vacant { // nobody votes with the listed voters in a vacant seat
+			lacking += int(s.Votes)
+		}
+	}
 	for _, p := range m.allInstances() {
 		i, sure := v.Find(p.seat())
 		if sure && m.isPresent(p) && m.answersForCommitted(p) {
