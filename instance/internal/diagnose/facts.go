@@ -79,10 +79,10 @@ type Survey struct {
 	Unresolved  []string // names in failover.peers for which no address was found
 	SilentPeers []string // hosts in failover.peers from which no heartbeat has arrived since the start
 	Unlisted    []string // addresses of live peers that are not in failover.peers, if some host there is silent
+	NoCarrier   bool     // whether no interface of the heartbeats has a carrier
+	WitnessErr  error    // why the witness has no vote
 
-	Foreign    netip.Addr // an instance of another cluster or generation that sends its heartbeats to this one
-	NoCarrier  bool       // whether no interface of the heartbeats has a carrier
-	WitnessErr error      // why the witness has no vote
+	Foreign netip.Addr // an instance of another cluster or generation that sends its heartbeats to this one
 
 	WaitNotCalled bool   // whether the master's command is in warm standby, and has not called interlok-ha wait
 	EmptyCgroup   string // path of the cgroup in which the working command has no process

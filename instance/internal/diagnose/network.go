@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -36,17 +37,23 @@ func unresolved(f *Facts, l *findings) {
 		"no address was found for these names in failover.peers: %s", strings.Join(f.Unresolved, ", "))
 }
 
-// seesOtherCluster reports whether a silent peer may run with another cluster name or generation.
-func (f *Facts) seesOtherCluster() bool { return f.Foreign.IsValid() && len(f.SilentPeers) > 0 }
+// otherCluster ends the text of a silent peer if packets of another cluster or generation arrive.
+const otherCluster = " sends heartbeats with another failover.cluster or failover.cluster.generation: " +
+	"set the same on all instances"
+
+// seesOtherCluster reports whether a silent peer may run with another cluster name or generation. It may be master
+// already, so nobody is advised to use force.
+func (f *Facts) seesOtherCluster() bool {
+	return slices.ContainsFunc(f.Lasting, func(p admin.Finding) bool { return strings.HasSuffix(p.Text, otherCluster) })
+}
 
 func silentPeers(f *Facts, l *findings) {
 	hint := ""
 	if len(f.Unlisted) > 0 {
 		hint = "; heartbeats arrive from " + strings.Join(f.Unlisted, ", ") + ", which the list lacks"
 	}
-	if f.seesOtherCluster() {
-		hint += "; " + f.Foreign.String() + " sends heartbeats with another failover.cluster or " +
-			"failover.cluster.generation: set the same on all instances"
+	if f.Foreign.IsValid() {
+		hint += "; " + f.Foreign.String() + otherCluster
 	}
 	for _, host := range f.SilentPeers {
 		l.add(true, admin.ProblemPeerSilent, host,
