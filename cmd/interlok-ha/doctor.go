@@ -86,9 +86,14 @@ func (a *app) examine(ctx context.Context, file string, sets []string) doctor.Ch
 		return doctor.Unreadable(err)
 	}
 	p := doctor.Patient{File: file, Version: readBuild(debug.ReadBuildInfo()).Version}
+	unit := setup.ServiceOf(file)
 	if sameFile(file, systemFile) {
-		p.Service = setup.ServiceProperties(ctx)
-		if its := serviceSettings(ctx); its != nil && len(sets) == 0 {
+		unit = setup.Service
+	}
+	if unit != "" {
+		p.Service = setup.ServiceProperties(ctx, unit)
+		var its *config.Settings
+		if its, p.Command = serviceSettings(ctx, unit); its != nil && len(sets) == 0 {
 			s = its
 		}
 	}
@@ -112,19 +117,23 @@ func (a *app) examine(ctx context.Context, file string, sets []string) doctor.Ch
 	return p.Examine(ctx)
 }
 
-// serviceSettings returns the settings that the service of the package starts with, its ARGS included, or nil.
-func serviceSettings(ctx context.Context) *config.Settings {
+// serviceSettings returns the settings and the command that a service of the package starts with, its ARGS
+// included. Each may be nil.
+func serviceSettings(ctx context.Context, name string) (_ *config.Settings, command []string) {
 	bus, err := systemd.Connect()
 	if err != nil {
-		return nil
+		return nil, nil
 	}
 	defer bus.Close()
-	unit, err := bus.Instance(ctx, setup.Service)
+	unit, err := bus.Instance(ctx, name)
 	if err != nil {
-		return nil
+		return nil, nil
+	}
+	if dash := slices.Index(unit.Args, "--"); dash >= 0 {
+		command = unit.Args[dash+1:]
 	}
 	s, _ := settingsOf(unit) // after an error the file alone is examined
-	return s
+	return s, command
 }
 
 func (r doctorResult) print(out *screen) {

@@ -56,6 +56,7 @@ type Patient struct {
 	Warnings    []string          // of `config check` about this machine
 	Witness     string            // what the witness database has answered
 	Service     map[string]string // properties of the service that reads File; nil: there is none
+	Command     []string          // that this service gives to the instance
 	Status      *admin.Status     // nil if no instance answers here
 	StatusError error             // why an instance that may run here does not answer
 }
@@ -83,6 +84,7 @@ func Unreadable(err error) (cs Checks) {
 func (p Patient) Examine(ctx context.Context) (cs Checks) {
 	p.checkSettings(&cs)
 	p.checkHere(&cs)
+	p.checkCommand(ctx, &cs)
 	p.checkDisk(&cs)
 	p.checkInstance(&cs)
 	return append(cs, p.checkPeers(ctx)...)
@@ -90,7 +92,8 @@ func (p Patient) Examine(ctx context.Context) (cs Checks) {
 
 func (p Patient) checkSettings(cs *Checks) {
 	s := p.Settings
-	cs.ok("settings", "instance %s of cluster %s, quorum %d, lease %v", s.Name, s.Cluster, s.Election.Quorum, s.Down())
+	cs.ok("settings", "instance %s of cluster %s, quorum %d, lease %v", p.name(), s.Cluster, s.Election.Quorum,
+		s.Down())
 	for _, warning := range s.Warnings {
 		cs.add(Warning, "settings", "", "%s", warning)
 	}
@@ -137,19 +140,19 @@ func (p Patient) checkHere(cs *Checks) {
 
 // checkInstance says whether the instance runs, and passes on the problems of its status.
 func (p Patient) checkInstance(cs *Checks) {
-	enabled := p.Service["UnitFileState"] == "enabled"
+	enabled, unit := p.Service["UnitFileState"] == "enabled", strings.TrimSuffix(p.Service["Id"], ".service")
 	p.checkOwner(cs)
 	switch {
 	case p.StatusError != nil:
 		cs.add(Failed, "instance", "run doctor as root; if that is no different, restart the instance",
 			"it does not answer: %v", p.StatusError)
 	case p.Status == nil && p.Service != nil && (enabled || p.Service["ActiveState"] != "inactive"):
-		cs.add(Failed, "instance", "journalctl -u interlok-ha says why; then systemctl start interlok-ha",
+		cs.add(Failed, "instance", fmt.Sprintf("journalctl -u %s says why; then systemctl start %[1]s", unit),
 			"it does not run, and its service is %s", p.Service["ActiveState"])
 	case p.Status == nil:
 		cs.add(Warning, "instance", "start it, and run doctor again", "it does not run here yet")
 	case p.Service["ActiveState"] == "active" && p.Service["UnitFileState"] == "disabled":
-		cs.add(Failed, "instance", "run systemctl enable interlok-ha", "it runs, but will not after a reboot")
+		cs.add(Failed, "instance", "run systemctl enable "+unit, "it runs, but will not after a reboot")
 	default:
 		cs.ok("instance", "it runs, as %s", p.Status.Instance.Role)
 	}
@@ -158,6 +161,10 @@ func (p Patient) checkInstance(cs *Checks) {
 	}
 	for _, problem := range p.Status.Problems {
 		cs.add(Failed, problem.Code, "", "%s", problem.Text)
+	}
+	if p.version() != p.Version {
+		cs.add(Warning, "instance", "restart it, one machine at a time",
+			"it runs version %s, and this program has %s", p.version(), p.Version)
 	}
 	if info, err := os.Stat(p.File); err == nil && p.startedWithOthers() {
 		cs.add(Warning, "instance", "restart it", "it runs with other settings than %s has since %s", p.File,

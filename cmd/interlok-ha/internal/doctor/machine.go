@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -14,9 +15,25 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/setup"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 	"github.com/interlok-ha/interlok-ha/internal/vip"
 )
+
+// checkCommand looks for the files of the command, which a slave would otherwise miss only when it takes over.
+func (p Patient) checkCommand(ctx context.Context, cs *Checks) {
+	command := p.Command
+	if len(command) == 0 && p.Status != nil && p.Status.Workload != nil {
+		command = p.Status.Workload.Command
+	}
+	if len(command) == 0 || !p.Settings.Election.Candidate {
+		return
+	}
+	if wrong, ok := errors.AsType[*admin.Error](setup.CheckInstalled(ctx, p.Service, command)); ok {
+		cs.add(Failed, "command", wrong.Mend, "%s", wrong.Detail)
+	}
+}
 
 // checkDisk writes a file where the state directory is or will be, and removes it again.
 func (p Patient) checkDisk(cs *Checks) {
@@ -68,7 +85,8 @@ func (p Patient) checkPortsAreFree(cs *Checks, at netip.Addr) {
 	}
 	socket, err := net.Listen("tcp", netip.AddrPortFrom(at, cache).String())
 	if note("TCP", cache, socket, err); len(taken) > 0 {
-		cs.add(Failed, "ports", "stop it (ss -tulpn names it), or choose other ports on all machines",
+		cs.add(Failed, "ports", "if that is the instance's container, run doctor in it; otherwise stop it "+
+			"(ss -tulpn names it), or choose other ports on all machines",
 			"another program, or an instance that doctor cannot find, has %s", strings.Join(taken, ", "))
 	}
 }

@@ -75,7 +75,41 @@ func (p Patient) checkPeers(ctx context.Context) (cs Checks) {
 		}
 		names[v.report.Name] = v.host
 	}
+	if !slices.ContainsFunc(visits, func(v *visit) bool { return v.report == nil }) {
+		p.checkUnlisted(&cs, names)
+	}
 	return cs
+}
+
+// checkUnlisted names the instances that are heard, and are not among those that have reported.
+func (p Patient) checkUnlisted(cs *Checks, reported map[string]string) {
+	if p.Status == nil {
+		return
+	}
+	for _, peer := range p.Status.Peers {
+		if _, ok := reported[peer.Name]; !ok && peer.State != "silent" {
+			cs.add(Warning, peer.Name, "add it there", "its heartbeats arrive from %s, but it was not checked, "+
+				"because failover.peers does not lead to it", peer.Address)
+		}
+	}
+}
+
+// version returns that of the instance which runs here, or else that of this program.
+func (p Patient) version() string {
+	if p.Status == nil {
+		return p.Version
+	}
+	return cmp.Or(p.Status.Instance.Version, p.Version)
+}
+
+// ignoresPings reports whether an instance is silent because its release is older than doctor. Its TCP port then
+// still shows that the way is open.
+func (p Patient) ignoresPings(version string, ports probe.Ports) bool {
+	if p.Status == nil || p.Status.Instance.Version == "" { // the instances of a Go program state no version
+		return false
+	}
+	silent := ports.Heartbeat == probe.Silent && ports.CacheUDP != probe.Answered && ports.CacheTCP != probe.Silent
+	return silent && slices.Contains([]string{"", "(devel)", "0.1.0"}, version)
 }
 
 func (p Patient) name() string {
@@ -173,17 +207,12 @@ func (p Patient) judge(cs *Checks, v *visit) {
 		return portsWith(v.ports, v.at.Port(), v.cachePort, outcomes...)
 	}
 	heard := p.heardFrom(v.at)
-	ignoresPings := v.ports.Heartbeat == probe.Silent && v.ports.CacheUDP != probe.Answered && heard != nil &&
-		v.ports.CacheTCP != probe.Silent && heard.Version != p.Status.Instance.Version
 	switch {
-	case ignoresPings:
+	case heard != nil && p.ignoresPings(heard.Version, v.ports):
 		cs.add(Warning, v.host, "upgrade it", "its heartbeats arrive, but its release does not answer doctor")
 	case with(probe.Silent) != "":
-		remedy := "admit this machine in the firewall there and in the cloud's, and see that it is up"
-		if heard != nil && v.ports.Heartbeat == probe.Silent {
-			remedy = "admit this machine in the firewall there, or upgrade it if its release has no doctor"
-		}
-		cs.add(Failed, v.host, remedy, "no answer at %s", with(probe.Silent))
+		cs.add(Failed, v.host, "admit this machine in the firewall there and in the cloud's, and see that it is up",
+			"no answer at %s", with(probe.Silent))
 	case v.ports.Heartbeat == probe.Refused && v.ports.CacheTCP != probe.Answered && p.Status == nil:
 		cs.add(Warning, v.host, "once one runs there, doctor can check the rest",
 			"%s can be reached, and no instance listens yet", with(probe.Refused))
@@ -214,6 +243,9 @@ func (p Patient) judgeWayBack(cs *Checks, v *visit) {
 		return portsWith(v.report.Back, p.Settings.Network.Port, p.ownCachePort(), outcomes...)
 	}
 	switch {
+	case p.ignoresPings(p.version(), v.report.Back):
+		cs.add(Warning, v.host, "restart the instance here with the new release",
+			"it cannot check its way to this machine, whose instance does not answer doctor")
 	case with(probe.Silent) != "":
 		cs.add(Failed, v.host, "admit it in the firewall here and in the cloud's",
 			"it gets no answer from this machine at %s", with(probe.Silent))
@@ -234,8 +266,8 @@ func (p Patient) compare(cs *Checks, v *visit) {
 				"%s is %q there and %q here", key, there, own[key])
 		}
 	}
-	if r.Version != p.Version {
-		cs.add(Warning, v.host, "finish the upgrade", "it runs version %s, and this is %s", r.Version, p.Version)
+	if r.Version != p.version() && r.Version != "" {
+		cs.add(Warning, v.host, "finish the upgrade", "it runs version %s, and this is %s", r.Version, p.version())
 	}
 	if v.skew.Abs() > maxSkew {
 		cs.add(Failed, v.host, "synchronize both by NTP", "its clock differs by %v", v.skew.Abs().Round(time.Second))

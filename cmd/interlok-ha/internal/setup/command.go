@@ -1,8 +1,10 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"io/fs"
 	"os"
 	"os/exec"
 	"os/user"
@@ -27,38 +29,79 @@ func (m *Machine) checkCommand(ctx context.Context) error {
 	}
 	path, err := exec.LookPath(command[0])
 	if !m.Starts {
-		if err != nil {
+		if err := cmp.Or(err, findScript(command)); err != nil {
 			m.note("COMMAND cannot be run here yet: %v", err)
 		}
 		return nil
 	}
-	const hint = "install it on each machine that can be master, for example in /usr/local/bin"
 	switch {
 	case strings.ContainsFunc(strings.Join(command, ""), unicode.IsControl):
 		return refuse("write a script, and name that", "COMMAND has a line break or another control character")
 	case err != nil && strings.Contains(command[0], " "):
 		return refuse("put no quotes around COMMAND and its arguments", "there is no program %q", command[0])
 	case err != nil:
-		return refuse(hint+"; a machine that only votes needs join --witness", "COMMAND cannot be run here: %v", err)
-	case m.hidden(path) != "":
-		return refuse(hint, "%s hides home and temporary folders, so it would not find %s", Service, m.hidden(path))
+		return refuse(installHint+witnessHint, "COMMAND cannot be run here: %v", err)
 	case !filepath.IsAbs(path):
 		return refuse("write the whole path", "the service would not find %s, because it starts in /", path)
 	case path != command[0] && !inServicePath(command[0]):
 		return refuse("write "+path, "the service would not find %s, because it has another PATH", command[0])
-	case !mayRun(ctx, m.service["User"], path):
-		return refuse("chmod o+rx the program and its folders", "%s runs as the user %s, who may not run %s",
-			Service, m.service["User"], path)
 	}
-	return m.checkArguments(command[1:])
+	return cmp.Or(CheckInstalled(ctx, m.service, append([]string{path}, command[1:]...)), m.checkArguments(command[1:]))
+}
+
+const (
+	installHint = "install it on each machine that can be master, for example in /usr/local/bin"
+	witnessHint = "; a machine that only votes needs join --witness"
+)
+
+// CheckInstalled returns an error if the program of a command or its script is missing, or out of reach for the
+// service with the given properties, which may be nil. It judges only whole paths, so its folder and its PATH do
+// not matter.
+func CheckInstalled(ctx context.Context, service map[string]string, command []string) error {
+	if err := findScript(command); err != nil {
+		return refuse("copy it to each machine that can be master", "the script of COMMAND is missing: %v", err)
+	}
+	path := command[0]
+	if !filepath.IsAbs(path) {
+		return nil
+	}
+	switch _, err := exec.LookPath(path); {
+	case err != nil:
+		return refuse(installHint, "COMMAND cannot be run here: %v", err)
+	case service == nil:
+	case hidden(service, path) != "":
+		return refuse(installHint, "%s hides home and temporary folders, so it would not find %s", service["Id"],
+			hidden(service, path))
+	case !mayRun(ctx, service, path):
+		return refuse("chmod o+rx the program and its folders", "%s runs as the user %s, who may not run %s",
+			service["Id"], service["User"], path)
+	}
+	return nil
+}
+
+var scriptEndings = []string{".jar", ".js", ".php", ".pl", ".py", ".rb", ".sh"}
+
+// findScript returns an error if the first operand of a command is the whole path of a script that does not exist.
+// Other arguments may name a file that the command makes, or one in a container.
+func findScript(command []string) error {
+	i := 1 + slices.IndexFunc(command[1:], func(arg string) bool { return !strings.HasPrefix(arg, "-") })
+	if i == 0 || !filepath.IsAbs(command[i]) || !slices.Contains(scriptEndings, filepath.Ext(command[i])) {
+		return nil
+	}
+	isLine := strings.Contains(command[i], " ") // as in sh -c
+	if _, err := os.Stat(command[i]); errors.Is(err, fs.ErrNotExist) && !isLine {
+		return err
+	}
+	return nil
 }
 
 // checkArguments refuses arguments that name a file which the service would not see.
 func (m *Machine) checkArguments(args []string) error {
-	for _, arg := range args {
+	for i, arg := range args {
 		name := arg[strings.LastIndex(arg, "=")+1:]
 		info, err := os.Stat(name)
-		if err != nil || !info.Mode().IsRegular() {
+		isWord := i > 0 && !strings.ContainsAny(name, "./") // a queue, for example, may have the name of the program
+		if err != nil || !info.Mode().IsRegular() || isWord {
 			continue
 		}
 		if !filepath.IsAbs(name) {
@@ -66,21 +109,24 @@ func (m *Machine) checkArguments(args []string) error {
 				return refuse("write the whole path; if it means no file, run this in another folder",
 					"the service would not find %s, because it starts in /", name)
 			}
-		} else if hidden := m.hidden(name); hidden != "" {
+		} else if path := hidden(m.service, name); path != "" {
 			return refuse("move it, for example to /srv or /etc, on each machine that can be master",
-				"%s hides home and temporary folders, so COMMAND would not find %s", Service, hidden)
+				"%s hides home and temporary folders, so COMMAND would not find %s", Service, path)
 		}
 	}
 	return nil
 }
 
 // hidden returns the path of a file, or of the target of its links, if the service cannot see it.
-func (m *Machine) hidden(path string) string {
+func hidden(service map[string]string, path string) string {
+	if service["BindPaths"]+service["BindReadOnlyPaths"] != "" { // the administrator has chosen what it sees
+		return ""
+	}
 	var dirs []string
-	if home := m.service["ProtectHome"]; home == "yes" || home == "tmpfs" {
+	if home := service["ProtectHome"]; home == "yes" || home == "tmpfs" {
 		dirs = append(dirs, "/home/", "/root/")
 	}
-	if m.service["PrivateTmp"] != "no" {
+	if service["PrivateTmp"] != "no" {
 		dirs = append(dirs, "/tmp/", "/var/tmp/")
 	}
 	path, _ = filepath.Abs(path)
@@ -100,14 +146,21 @@ func inServicePath(program string) bool {
 	})
 }
 
-// mayRun reports whether a user may execute a file. It returns true if that cannot be found out.
-func mayRun(ctx context.Context, name, path string) bool {
-	account, err := user.Lookup(name)
+// mayRun reports whether a service may execute a file. It returns true if that cannot be found out.
+func mayRun(ctx context.Context, service map[string]string, path string) bool {
+	account, err := user.Lookup(service["User"])
 	if err != nil {
 		return true
 	}
-	out, err := exec.CommandContext(ctx, "setpriv", "--reuid", account.Uid, "--regid", account.Gid, "--init-groups",
-		"test", "-x", path).CombinedOutput()
+	groups, _ := account.GroupIds() // after an error the account has only its own group
+	for _, name := range strings.Fields(service["Group"] + " " + service["SupplementaryGroups"]) {
+		if group, err := user.LookupGroup(name); err == nil {
+			name = group.Gid
+		}
+		groups = append(groups, name)
+	}
+	out, err := exec.CommandContext(ctx, "setpriv", "--reuid", account.Uid, "--regid", account.Gid,
+		"--groups", strings.Join(groups, ","), "test", "-x", path).CombinedOutput()
 	_, denied := errors.AsType[*exec.ExitError](err)
 	return !denied || len(out) > 0
 }

@@ -75,7 +75,7 @@ func Prepare(ctx context.Context, p Plan, o Options) (_ *Machine, err error) {
 		}
 		_ = store.Close()
 	}
-	m.service = ServiceProperties(ctx)
+	m.service = ServiceProperties(ctx, Service)
 	m.Starts = m.service != nil && o.Dir == ""
 	m.findOwner()
 	if err := errors.Join(m.checkNetwork(ctx, o), m.checkCommand(ctx)); err != nil {
@@ -88,7 +88,7 @@ func Prepare(ctx context.Context, p Plan, o Options) (_ *Machine, err error) {
 		return nil, err
 	}
 	m.explain()
-	if m.isNew && m.listed {
+	if m.isNew && (m.listed || m.Starts) {
 		return m, m.checkNeighbours(ctx, o.First)
 	}
 	return m, nil

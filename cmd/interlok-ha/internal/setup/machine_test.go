@@ -42,15 +42,23 @@ func TestCommandsThatTheServiceCouldNotRun(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
 	t.Setenv("PATH", dir+":/usr/bin:/bin")
-	if err := os.WriteFile("orders.sh", nil, 0o700); err != nil { //nolint:gosec // it is a program
-		t.Fatal(err)
+	for _, name := range []string{"orders.sh", "orders"} {
+		if err := os.WriteFile(name, nil, 0o700); err != nil { //nolint:gosec // it is a program
+			t.Fatal(err)
+		}
 	}
 	for command, want := range map[string]string{
 		"sh,-c,true":          "",
+		"sh,-c,/bin/sh /a.sh": "",
 		"sh -c true":          "there is no program",
 		"sh,orders.sh":        "starts in /",
 		"sh,--file=orders.sh": "starts in /",
 		"orders.sh":           "another PATH",
+		"sh,orders":           "starts in /",
+		"echo,--queue,orders": "",
+		"sh,-e,/no/such.sh":   "script of COMMAND is missing",
+		"echo,run,/app/in.py": "",
+		"echo,/var/new.log":   "",
 	} {
 		m := &Machine{Starts: true, loaded: &config.Settings{}, service: map[string]string{"PrivateTmp": "no"}}
 		m.plan.Command = strings.Split(command, ",")
@@ -58,6 +66,21 @@ func TestCommandsThatTheServiceCouldNotRun(t *testing.T) {
 	}
 	if strings.HasPrefix(dir, "/tmp/") {
 		expect(t, dir, new(Machine).checkArguments([]string{filepath.Join(dir, "orders.sh")}), "hides home")
+		bound := map[string]string{"BindReadOnlyPaths": dir}
+		expect(t, bound, CheckInstalled(t.Context(), bound, []string{filepath.Join(dir, "orders.sh")}), "")
+	}
+}
+
+func TestServiceOf(t *testing.T) {
+	for file, want := range map[string]string{
+		"/etc/interlok-ha/bootstrap.properties":     Service,
+		"/etc/interlok-ha/web/bootstrap.properties": "interlok-ha@web.service",
+		"/etc/interlok-ha/other.properties":         "",
+		"/srv/web/bootstrap.properties":             "",
+	} {
+		if got := ServiceOf(file); got != want && runtime.GOOS == "linux" {
+			t.Errorf("%s: %q", file, got)
+		}
 	}
 }
 

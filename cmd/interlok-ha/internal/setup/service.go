@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"os/exec"
+	"path/filepath"
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/admin"
@@ -13,11 +14,25 @@ import (
 // Service is the unit of the package.
 const Service = "interlok-ha.service"
 
-// ServiceProperties returns what systemd knows about the service of the package. It returns nil if the package
+// ServiceOf returns the service of the package that reads a file of settings, or "" if none does.
+func ServiceOf(file string) string {
+	file, _ = filepath.Abs(file) // after an error it is in no folder
+	switch dir := filepath.Dir(file); {
+	case filepath.Base(file) != SettingsFile:
+	case dir == SystemDir:
+		return Service
+	case filepath.Dir(dir) == SystemDir:
+		return "interlok-ha@" + filepath.Base(dir) + ".service"
+	}
+	return ""
+}
+
+// ServiceProperties returns what systemd knows about a service of the package. It returns nil if the package
 // is not installed, or systemd does not run.
-func ServiceProperties(ctx context.Context) map[string]string {
-	const names = "LoadState,User,ActiveState,UnitFileState,ProtectHome,PrivateTmp,WorkingDirectory"
-	out, _ := exec.CommandContext(ctx, "systemctl", "show", "-p", names, Service).Output()
+func ServiceProperties(ctx context.Context, unit string) map[string]string {
+	const names = "Id,LoadState,ActiveState,UnitFileState,User,Group,SupplementaryGroups,WorkingDirectory," +
+		"ProtectHome,PrivateTmp,BindPaths,BindReadOnlyPaths"
+	out, _ := exec.CommandContext(ctx, "systemctl", "show", "-p", names, unit).Output()
 	values := map[string]string{}
 	for line := range strings.Lines(string(out)) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
