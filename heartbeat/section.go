@@ -92,15 +92,41 @@ func (s *Seniority) fields(w *wire) {
 }
 
 // Service has facts about the sender's service, see PROTOCOL.md §1.5. The election only carries them. They are zero in
-// the packets of earlier releases. Their section has one byte.
-type Service uint8
+// the packets of earlier releases. Their section has these fields, of which the flags are the lowest byte of a Service:
+//
+//	| flags 1 | addresses and units 1 | checksum 2 |
+type Service uint32
 
 // The following constants are the facts about a service.
 const (
-	ServiceCommand Service = 1 << iota // as master, the sender runs a command, units or a function
-	ServiceCrashes                     // the sender is master, and its service crashes again and again
-	ServiceAddress                     // as master, the sender has a floating address
+	ServiceCommand  Service = 1 << iota // as master, the sender runs a command, units or a function
+	ServiceCrashes                      // the sender is master, and its service crashes again and again
+	ServiceFunction                     // the sender is a Go program, so its work is a function
+	ServiceLacking                      // the sender lacks a part of the service that another candidate has
+	ServiceListed                       // the sender describes its addresses and units, even if it has none
 )
+
+const serviceSize = 4
+
+// ServiceOf describes the floating addresses and units of a candidate by their numbers and a checksum of their names.
+func ServiceOf(addresses, units int, checksum uint16) Service {
+	return ServiceListed | Service(min(addresses, 15))<<28 | Service(min(units, 15))<<24 | Service(checksum)<<8
+}
+
+// Size orders services by the number of their addresses, and then by that of their units.
+func (s Service) Size() uint8 { return uint8(s >> 24) }
+
+// Checksum returns the checksum that [ServiceOf] was given.
+func (s Service) Checksum() uint16 { return uint16(s >> 8) }
+
+func (s *Service) fields(w *wire) {
+	flags, size, checksum := uint8(*s), s.Size(), s.Checksum()
+	number(w, &flags, &size)
+	number(w, &checksum)
+	if w.reads {
+		*s = Service(size)<<24 | Service(checksum)<<8 | Service(flags)
+	}
+}
 
 // Has reports whether s contains all facts of t.
 func (s Service) Has(t Service) bool { return s&t == t }
@@ -146,7 +172,8 @@ func (p *Packet) sections(w *wire) {
 			p.Seniority.fields(w)
 		}
 		if p.Service != 0 {
-			w.b = append(w.b, sectionService, 1, byte(p.Service))
+			w.b = append(w.b, sectionService, serviceSize)
+			p.Service.fields(w)
 		}
 		if p.Progress.Sent {
 			w.b = append(w.b, sectionProgress, progressSize)
@@ -167,8 +194,8 @@ func (p *Packet) sections(w *wire) {
 			p.Copy.fields(&body)
 		case kind == sectionSeniority && length >= senioritySize:
 			p.Seniority.fields(&body)
-		case kind == sectionService && length >= 1:
-			number(&body, &p.Service)
+		case kind == sectionService && length >= serviceSize:
+			p.Service.fields(&body)
 		case kind == sectionProgress && length >= progressSize:
 			p.Progress.fields(&body)
 		case kind == sectionFormer && int(length) >= len(p.Former):

@@ -54,13 +54,14 @@ func TestSenioritySection(t *testing.T) {
 func TestServiceSection(t *testing.T) {
 	p := fullPacket()
 	head := string(p.append(nil))
-	p.Traits, p.Service = TraitSections, ServiceCommand|ServiceCrashes
-	if got := string(p.append(nil)); got != head+"\x80\x03\x01\x03" {
+	p.Traits, p.Service = TraitSections, ServiceCommand|ServiceCrashes|ServiceOf(1, 40, 0xabcd)
+	const section = "\x80\x03\x04\x13\x1f\xab\xcd"
+	if got := string(p.append(nil)); got != head+section {
 		t.Errorf("the packet ends with % x", got[len(head):])
 	}
 	c := codec(t, "orders", 3, key1)
 	var got Packet
-	for tail, want := range map[string]Service{"\x80\x03\x01\x03": p.Service, "\x80\x03\x00": 0, "": 0} {
+	for tail, want := range map[string]Service{section: p.Service, "\x80\x03\x00": 0, "": 0} {
 		got.Service = ServiceCommand // left by the packet before
 		if err := c.Open(envelope(c, []byte(head+tail)), &got); err != nil || got.Service != want {
 			t.Errorf("from % x: %b, %v", tail, got.Service, err)
