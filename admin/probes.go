@@ -59,8 +59,14 @@ func isRole(role string) func(Status) (probeAnswer, bool) {
 	}
 }
 
-// ready reports whether the instance is a working master, or a slave that could take over.
+// UnreadyLacking is the code in Instance.Unready of a candidate that lacks a part of the others' service.
+const UnreadyLacking = "lacking"
+
+// ready reports whether the instance is a working master, or a slave that could take over. It may lack a part of the
+// others' service, because a rollout that changes the service has to go on.
 func ready(s Status) (probeAnswer, bool) {
+	isLacking := func(f Finding) bool { return f.Code == UnreadyLacking }
+	s.Instance.Unready = ListOf(slices.DeleteFunc(s.Instance.Unready.Items(), isLacking))
 	if reason := unready(s); reason != "" {
 		return probeAnswer{Status: "not ready", Reason: reason}, false
 	}

@@ -21,6 +21,9 @@ func TestReady(t *testing.T) {
 		{func(s *Status) { s.Instance.State = StateDraining }, "draining"},
 		{func(s *Status) { s.Instance.State = StateFault }, "fault"},
 		{func(s *Status) { s.Instance.State = StateSlave }, ""},
+		{func(s *Status) {
+			s.Instance.State, s.Instance.Unready = StateSlave, ListOf([]Finding{{Code: UnreadyLacking}})
+		}, ""},
 		{func(s *Status) { s.Instance.State = StateMaintenance }, "maintenance"},
 		{func(s *Status) {
 			s.Instance.State, s.Instance.Unready = StateSlave, ListOf([]Finding{{Code: "witness", Text: "it is a witness"}})

@@ -200,8 +200,8 @@ var problemTable = []ProblemEntry{
 		Code: ProblemStandby,
 		Meaning: "The service does not work on the master: it fails, has passed no health check, " +
 			"has not called `interlok-ha wait`, or nothing runs in its `failover.workload.cgroup` after a minute. " +
-			"Or an instance lacks the command or floating address of the others.",
-		Remedy: "Read the service's log on the master, or add what is missing.",
+			"Or the candidates differ in having a command, or in their units or floating addresses.",
+		Remedy: "Read the service's log on the master, or give all candidates the same service.",
 		Manual: "command.md",
 	},
 	{
