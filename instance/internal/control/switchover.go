@@ -45,6 +45,9 @@ func (c *Control) Switchover(ctx context.Context, to string) (string, error) {
 		if err := c.cfg.Election.HandOver(peer, "switchover"); err != nil {
 			return "", cmp.Or(c.cfg.Protocol.CheckSuccessor(v, peer, to), handOverError(err, to))
 		}
+	case v.Follow.Instance.IsZero() && v.Maintenance > 0:
+		return "", apierror.New(admin.KindRefused, "no master is known here, and during maintenance none is elected",
+			"interlok-ha maintenance off")
 	case v.Follow.Instance.IsZero():
 		return "", apierror.New(admin.KindRefused, "no master is known here",
 			"wait for one, or look at: interlok-ha status")
