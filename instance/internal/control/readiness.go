@@ -23,6 +23,7 @@ func (c *Control) WatchReadiness(ctx context.Context) error {
 	var sent election.Readiness
 	since := time.Now() // last time at which this master had no reason to hand over
 	every := max(c.cfg.Settings.Every(), 50*time.Millisecond)
+	aside := standingAside{hadMaster: time.Now()}
 	async.Watch(ctx, every, c.cfg.Election.View, func(v election.View) {
 		f := c.cfg.Facts(v)
 		now := election.Readiness{Unready: f.Unready(), Service: f.Service()}
@@ -33,31 +34,58 @@ func (c *Control) WatchReadiness(ctx context.Context) error {
 			sent = now
 			_ = c.cfg.Election.Tell(now) // fails only while this instance stops
 		}
-		// A slave without the service stands aside like a witness. If nobody can run the service, the pause runs out.
-		if !v.State.Reigns() && len(f.AbleProviders()) > 0 {
+		if aside.pauses(f) {
 			pause := c.cfg.Settings.Down() + 2*every
 			_ = c.cfg.Election.Tell(
 				election.Handover{NoClaimFor: pause, Reason: diagnose.NoService, Cause: election.CauseWorkload})
 		}
-		switch handover, successors := reasonToGiveWay(f); {
+		switch handover, successors := aside.reasonToGiveWay(f); {
 		case handover.Reason == "" || !c.mayGiveWay(f):
 			since = time.Now()
 		case time.Since(since) >= c.cfg.Settings.Down() && slices.ContainsFunc(successors, c.ready):
 			since = time.Now()
+			aside.tried = successors
 			_ = c.cfg.Election.Tell(handover)
 		}
 	})
 	return nil
 }
 
+// asideLeases is for how many leases without a master an instance stands aside.
+const asideLeases = 3
+
+// standingAside decides when an instance that lacks the service of the others leaves mastership to them.
+type standingAside struct {
+	hadMaster time.Time           // when a master was last known
+	tried     []election.PeerView // the peers to which this instance last tried to hand over
+}
+
+// pauses reports whether this slave stands aside like a witness. It does not for long if the others elect no master,
+// whatever keeps them from it.
+func (a *standingAside) pauses(f *diagnose.Facts) bool {
+	reigns := f.View.State.Reigns()
+	if reigns || !f.View.Follow.Instance.IsZero() {
+		a.hadMaster = f.Now
+	}
+	isPatient := f.Now.Sub(a.hadMaster) < asideLeases*f.Settings.Down()
+	isReplaceable := f.RunsNothing() && len(f.AbleProviders()) > 0
+	return !reigns && isPatient && isReplaceable
+}
+
 // reasonToGiveWay returns the hand-over that a master with these facts should begin once one of the returned peers is
 // ready. The hand-over has no reason if the master should stay.
-func reasonToGiveWay(f *diagnose.Facts) (election.Handover, []election.PeerView) {
-	if f.LacksService() { // no command has failed, so the end of this term does not count as flapping
-		return election.Handover{Reason: diagnose.NoService, Cause: election.CauseResignation}, f.AbleProviders()
-	}
+func (a *standingAside) reasonToGiveWay(f *diagnose.Facts) (election.Handover, []election.PeerView) {
 	if list := diagnose.Explain(f.Unready() & diagnose.HandOverReasons); len(list) > 0 {
 		return election.Handover{Reason: list[0].Text, Cause: election.Cause(list[0].Code)}, f.View.Peers
+	}
+	providers := f.AbleProviders()
+	// A part of the service is better than a whole that fails, so it is not stopped twice for the same process.
+	isNew := func(p election.PeerView) bool {
+		return !slices.ContainsFunc(a.tried, func(old election.PeerView) bool { return old.ID == p.ID })
+	}
+	if f.RunsNothing() || slices.ContainsFunc(providers, isNew) {
+		// No command has failed, so the end of this term does not count as flapping.
+		return election.Handover{Reason: diagnose.NoService, Cause: election.CauseResignation}, providers
 	}
 	return election.Handover{}, nil
 }

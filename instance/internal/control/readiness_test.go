@@ -4,19 +4,55 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
 )
 
+// besideProvider returns the facts of an instance without a service, whose peer has a command and an address.
+func besideProvider() *diagnose.Facts {
+	service := heartbeat.ServiceOf(1, 1, 7) | heartbeat.ServiceCommand
+	return &diagnose.Facts{
+		Now:      time.Now(),
+		Settings: &config.Settings{Election: config.Election{Delay: time.Second, Retries: 5}},
+		View:     election.View{State: heartbeat.StateSlave, Peers: []election.PeerView{{Name: "a", Service: service}}},
+	}
+}
+
 // A master without a command gives way with a cause that neither blames a command nor counts as flapping.
 func TestMasterWithoutCommandResigns(t *testing.T) {
-	handover, successors := reasonToGiveWay(&diagnose.Facts{
-		Settings: &config.Settings{Election: config.Election{Delay: time.Second, Retries: 5}},
-		View:     election.View{Peers: []election.PeerView{{Name: "a", Service: heartbeat.ServiceCommand}}},
-	})
+	f := besideProvider()
+	aside := standingAside{tried: f.View.Peers}
+	handover, successors := aside.reasonToGiveWay(f)
 	if handover.Cause != election.CauseResignation || len(successors) != 1 {
 		t.Errorf("the hand-over is %+v, to one of %v", handover, successors)
+	}
+}
+
+// A master with a part of the service does not stop it again and again for a peer on which the whole fails.
+func TestPartialMasterGivesWayOnce(t *testing.T) {
+	f, aside := besideProvider(), standingAside{}
+	f.Work = &admin.Workload{Command: []string{"serve"}}
+	for _, want := range []string{diagnose.NoService, ""} {
+		handover, successors := aside.reasonToGiveWay(f)
+		if aside.tried = successors; handover.Reason != want {
+			t.Errorf("the hand-over is %+v, want the reason %q", handover, want)
+		}
+	}
+}
+
+func TestStandingAsideEndsWithoutMaster(t *testing.T) {
+	f := besideProvider()
+	aside := standingAside{hadMaster: f.Now}
+	if !aside.pauses(f) {
+		t.Error("it does not stand aside during an election")
+	}
+	if f.Now = f.Now.Add(asideLeases * f.Settings.Down()); aside.pauses(f) {
+		t.Error("it stands aside although nobody else becomes master")
+	}
+	if f.View.Follow.Instance[0] = 1; !aside.pauses(f) {
+		t.Error("it does not stand aside for the next master")
 	}
 }

@@ -82,9 +82,9 @@ func crashLoop(f *Facts, l *findings) {
 }
 
 // Service returns what this instance's heartbeats say about its service.
-func (f *Facts) Service() (s heartbeat.Service) {
-	s.Set(f.Work != nil && !f.CacheOnly, heartbeat.ServiceCommand)
-	s.Set(len(f.Settings.Network.Addresses) > 0, heartbeat.ServiceAddress)
+func (f *Facts) Service() heartbeat.Service {
+	s := f.ownService()
+	s.Set(f.LacksService(), heartbeat.ServiceLacking)
 	s.Set(f.inCrashLoop(), heartbeat.ServiceCrashes)
 	return s
 }

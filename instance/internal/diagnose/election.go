@@ -100,7 +100,7 @@ func (f *Facts) allSlavesUnready(some heartbeat.Reasons) (list []string, all boo
 		case !p.Why.Has(some):
 			return nil, false
 		case len(list) < mostNamed:
-			list = append(list, p.Name+": "+Reason(p.Why))
+			list = append(list, p.Name+": "+PeerReason(p))
 		}
 	}
 	return list, true

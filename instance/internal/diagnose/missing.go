@@ -1,7 +1,10 @@
 package diagnose
 
 import (
+	"cmp"
+	"hash/crc32"
 	"slices"
+	"strings"
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/election"
@@ -9,52 +12,150 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
 )
 
-// This file finds a candidate that was started without the service of the others. Only an instance itself can say so,
-// because the heartbeats of earlier releases do not show what their sender runs.
+// This file finds candidates whose services differ: in having a command or function, in their floating addresses, or in
+// their units. Each instance decides by [Facts.outranks] whether it is the one that lacks something, and tells its
+// peers. Such an instance is the last resort, and the service counts as down while it is master.
 
 // NoService is the reason why an instance is not ready if [Facts.LacksService] is true.
-const NoService = "it lacks the command, unit or floating address of the others"
+const NoService = "it lacks the command, a unit or a floating address of the others"
 
-// provides reports whether a peer is a candidate that has a service which this instance lacks.
-func (f *Facts) provides(p election.PeerView) bool {
-	if f.Work != nil || p.Why.Has(heartbeat.ReasonWitness) {
-		return false
+func lackingIf(lacks bool) string {
+	if lacks {
+		return NoService
 	}
-	// FlagCommand is all that earlier releases send. It may also stand for a floating address without a command.
-	hasNothing := len(f.Settings.Network.Addresses) == 0 && len(f.Settings.Health.Command) == 0
-	return p.Service.Has(heartbeat.ServiceCommand) || hasNothing && p.Flags.Has(heartbeat.FlagCommand)
+	return ""
 }
 
-// providers returns the names of the peers that have a service which this instance lacks. A peer that has died or
-// left stays in the list until it returns without the service, because this instance still cannot replace it.
-func (f *Facts) providers() []string {
-	names := slices.Clone(f.Uptime.providers)
+// ownService describes what this instance runs as master.
+func (f *Facts) ownService() heartbeat.Service {
+	names, units := slices.Clone(f.Settings.Units), 0
+	for _, a := range f.Settings.Network.Addresses {
+		names = append(names, a.Prefix.Addr().String()) // the interface may have another name on each machine
+	}
+	slices.Sort(names)
+	if f.Work != nil && !f.CacheOnly {
+		units = max(1, len(f.Settings.Units))
+	}
+	checksum := crc32.ChecksumIEEE([]byte(strings.Join(names, ";")))
+	s := heartbeat.ServiceOf(len(f.Settings.Network.Addresses), units, uint16(checksum))
+	s.Set(units > 0, heartbeat.ServiceCommand)
+	s.Set(f.Work != nil && !f.hasCommand() && len(f.Settings.Units) == 0, heartbeat.ServiceFunction)
+	return s
+}
+
+// size orders services: one with a command comes before any without, and then the one with more addresses and units.
+// Go programs count alike among themselves, because a program may give its master work only when that is needed.
+func size(s, other heartbeat.Service) int {
+	switch {
+	case (s & other).Has(heartbeat.ServiceFunction):
+		return int(s.Size() >> 4)
+	case s.Has(heartbeat.ServiceCommand):
+		return 1<<8 + int(s.Size())
+	}
+	return int(s.Size())
+}
+
+// differ reports whether two services are known to differ.
+func differ(s, t heartbeat.Service) bool {
+	return (s & t).Has(heartbeat.ServiceListed) && (size(s, t) != size(t, s) || s.Checksum() != t.Checksum())
+}
+
+// liveCandidates returns this instance and its live peers, without the witnesses.
+func (f *Facts) liveCandidates() []election.PeerView {
+	self := election.PeerView{Name: f.Settings.Name, Why: f.View.Why, Service: f.ownService()}
+	return slices.DeleteFunc(append([]election.PeerView{self}, f.View.Peers...), func(p election.PeerView) bool {
+		return !f.isLive(p) || p.Why.Has(heartbeat.ReasonWitness)
+	})
+}
+
+// rival is another candidate whose service differs from that of this instance.
+type rival struct {
+	name      string
+	service   heartbeat.Service // zero for an earlier release
+	wasMaster bool              // whether it was seen as master with this service, and not as the last resort
+}
+
+// hasNothing reports whether this instance does nothing at all as master.
+func (f *Facts) hasNothing() bool {
+	return f.Work == nil && len(f.Settings.Network.Addresses) == 0 && len(f.Settings.Health.Command) == 0
+}
+
+// rivals returns the rivals of this instance. One that has died or left stays in the list until it returns with
+// another service, because this instance still cannot replace it.
+func (f *Facts) rivals() []rival {
+	if f.View.Why.Has(heartbeat.ReasonWitness) || len(f.Uptime.rivals)+len(f.View.Peers) == 0 {
+		return nil
+	}
+	list, own := slices.Clone(f.Uptime.rivals), f.ownService()
 	for _, p := range f.View.Peers {
 		if !f.isLive(p) {
 			continue
 		}
-		names = slices.DeleteFunc(names, func(name string) bool { return name == p.Name })
-		if f.provides(p) {
-			names = append(names, p.Name)
+		r := rival{name: p.Name, service: p.Service}
+		r.wasMaster = roles.IsMaster(p.State) && !p.Service.Has(heartbeat.ServiceLacking)
+		if i := slices.IndexFunc(list, func(old rival) bool { return old.name == p.Name }); i >= 0 {
+			r.wasMaster = r.wasMaster || list[i].wasMaster && !differ(list[i].service, r.service)
+			list = slices.Delete(list, i, i+1)
+		}
+		// FlagCommand is all that earlier releases send. It stands for a command or a floating address.
+		hasMore := f.hasNothing() && p.Flags.Has(heartbeat.FlagCommand)
+		if !p.Why.Has(heartbeat.ReasonWitness) && (hasMore || differ(own, p.Service)) {
+			list = append(list, r)
 		}
 	}
-	slices.Sort(names)
-	return names
+	slices.SortFunc(list, func(a, b rival) int { return cmp.Compare(a.name, b.name) })
+	return list
 }
 
-// LacksService reports whether this instance may become master, but would not run the service of the others.
-func (f *Facts) LacksService() bool {
-	return !f.View.Why.Has(heartbeat.ReasonWitness) && len(f.providers()) > 0
+// outranks reports whether the service of a rival counts as the cluster's, rather than that of this instance: because
+// it is larger, or else because more live candidates have it, or else because the rival has been master with it.
+func (f *Facts) outranks(r rival) bool {
+	own := f.ownService()
+	if !r.service.Has(heartbeat.ServiceListed) {
+		return true
+	}
+	if order := size(r.service, own) - size(own, r.service); order != 0 {
+		return order > 0
+	}
+	lead, isLive := 0, false
+	for _, p := range f.liveCandidates() {
+		isLive = isLive || p.Name == r.name
+		switch {
+		case !p.Service.Has(heartbeat.ServiceListed):
+		case !differ(p.Service, r.service):
+			lead++
+		case !differ(p.Service, own):
+			lead--
+		}
+	}
+	if !isLive {
+		lead++
+	}
+	return lead > 0 || lead == 0 && r.wasMaster
+}
+
+// providers returns the rivals that have something which this instance lacks.
+func (f *Facts) providers() []rival {
+	return slices.DeleteFunc(f.rivals(), func(r rival) bool { return !f.outranks(r) })
+}
+
+// LacksService reports whether this instance may become master, but would not run the whole service of the others.
+func (f *Facts) LacksService() bool { return len(f.providers()) > 0 }
+
+// RunsNothing reports whether this instance lacks not only a part of the others' service, but all that matters.
+func (f *Facts) RunsNothing() bool {
+	return slices.ContainsFunc(f.providers(), func(r rival) bool {
+		return f.hasNothing() || (r.service &^ f.ownService()).Has(heartbeat.ServiceCommand)
+	})
 }
 
 // AbleProviders returns the live peers that may be master, and have the service that this instance lacks.
 func (f *Facts) AbleProviders() []election.PeerView {
-	if !f.LacksService() {
-		return nil
-	}
 	const unable = heartbeat.Barring &^ heartbeat.ReasonLate // a peer is late only for a moment
+	providers := f.providers()
 	return slices.DeleteFunc(slices.Clone(f.View.Peers), func(p election.PeerView) bool {
-		return !f.isLive(p) || !f.provides(p) || p.Why.Has(unable)
+		provides := slices.ContainsFunc(providers, func(r rival) bool { return r.name == p.Name })
+		return !f.isLive(p) || !provides || p.Why.Has(unable)
 	})
 }
 
@@ -67,38 +168,37 @@ func (f *Facts) lacksCommand(p election.PeerView) bool {
 func (f *Facts) hasCommand() bool { return f.Work != nil && len(f.Work.Command) > 0 }
 
 func lacksWork(f *Facts, l *findings) {
-	if !f.LacksService() {
+	providers := f.providers()
+	if len(providers) == 0 {
 		return
 	}
-	names := f.providers()
-	name, removal := names[0], "restart this instance"
-	isLive := func(p election.PeerView) bool { return f.isLive(p) && slices.Contains(names, p.Name) }
-	if p := roles.FindPeer(f.View, isLive); p.Name != "" {
-		name, removal = p.Name, "restart "+p.Name+" without it too"
+	name, removal := providers[0].name, "restart this instance"
+	for _, r := range providers {
+		isLive := func(p election.PeerView) bool { return p.Name == r.name && f.isLive(p) }
+		if slices.ContainsFunc(f.View.Peers, isLive) {
+			name, removal = r.name, "restart "+r.name+" without it too"
+			break
+		}
 	}
 	l.add(true, admin.ProblemStandby, "missing",
 		"this instance may become master, but lacks the command, function, unit or floating address that %s has: "+
 			"give it the same, or make it a witness with failover.candidate = false; "+
-			"if no instance is to have one any more, %s",
+			"if no instance is to have that any more, %s",
 		name, removal)
 }
 
-// lacksAddress finds the candidates that have the service, but no floating address, although another one has. They
-// stay candidates, because the address may be added or removed one machine at a time.
-func lacksAddress(f *Facts, l *findings) {
-	self := election.PeerView{Name: f.Settings.Name, Why: f.View.Why, Service: f.Service()}
-	candidates := slices.DeleteFunc(append([]election.PeerView{self}, f.View.Peers...), func(p election.PeerView) bool {
-		return !f.isLive(p) || p.Why.Has(heartbeat.ReasonWitness) || !p.Service.Has(heartbeat.ServiceCommand)
+// servicesDiffer reports a difference on the instances that lack nothing themselves, so that monitoring may ask any.
+func servicesDiffer(f *Facts, l *findings) {
+	candidates := slices.DeleteFunc(f.liveCandidates(), func(p election.PeerView) bool {
+		return !p.Service.Has(heartbeat.ServiceListed)
 	})
-	hasAddress := func(p election.PeerView) bool { return p.Service.Has(heartbeat.ServiceAddress) }
-	i := slices.IndexFunc(candidates, hasAddress)
-	if i < 0 {
+	isOther := func(p election.PeerView) bool { return differ(candidates[0].Service, p.Service) }
+	i := slices.IndexFunc(candidates, isOther)
+	if i < 0 || f.LacksService() {
 		return
 	}
-	for _, p := range candidates {
-		l.add(!hasAddress(p), admin.ProblemStandby, "address "+p.Name,
-			"%s lacks the floating address that %s has, so nothing answers at that address while %[1]s is master: "+
-				"set the same failover.address on all instances, and restart them one at a time",
-			p.Name, candidates[i].Name)
-	}
+	l.add(true, admin.ProblemStandby, "differs",
+		"%s and %s would not run the same service as master: give all candidates a command, if one has it, and the "+
+			"same failover.address and failover.workload.unit, and restart them one at a time",
+		candidates[0].Name, candidates[i].Name)
 }

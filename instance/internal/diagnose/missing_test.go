@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/vip"
 )
 
 // The function of a Go program is a service that a peer can lack, unless the program only uses the cache.
@@ -25,7 +27,7 @@ func TestFunctionIsAService(t *testing.T) {
 // The advice for removing a command names the instance whose restart ends the problem.
 func TestAdviceForRemoval(t *testing.T) {
 	f := well()
-	f.View.Peers[0].Service = heartbeat.ServiceCommand
+	f.View.Peers[0].Service = serviceOf("serve")
 	watch(f, 0)
 	for _, want := range []string{"restart m without it too", "restart this instance"} {
 		if l := f.find([]check{lacksWork}); len(l) != 1 || !strings.HasSuffix(l[0].Text, want) {
@@ -35,31 +37,89 @@ func TestAdviceForRemoval(t *testing.T) {
 	}
 }
 
-func TestCandidateWithoutAddress(t *testing.T) {
-	const without, with = heartbeat.ServiceCommand, heartbeat.ServiceCommand | heartbeat.ServiceAddress
-	for name, tt := range map[string]struct {
-		own, master heartbeat.Service
-		witness     bool
-		want        bool
-	}{
-		"this instance lacks it":    {own: without, master: with, want: true},
-		"the master lacks it":       {own: with, master: without, want: true},
-		"both have it":              {own: with, master: with},
-		"neither has it":            {own: without, master: without},
-		"an earlier release":        {own: with},
-		"a witness does not use it": {own: without, master: with, witness: true},
+// equip gives an instance the service that the words describe.
+func equip(f *Facts, words string) {
+	for word := range strings.FieldsSeq(words) {
+		switch addr, err := netip.ParseAddr(word); {
+		case err == nil:
+			a := vip.Address{Prefix: netip.PrefixFrom(addr, 24)}
+			f.Settings.Network.Addresses = append(f.Settings.Network.Addresses, a)
+		case word == "check":
+			f.Settings.Health.Command = []string{word}
+		case word == "function" || word == "maps":
+			f.Work, f.CacheOnly = &admin.Workload{State: "running"}, word == "maps"
+		default:
+			f.Work = &admin.Workload{Command: []string{word}, State: "running"}
+			if strings.HasSuffix(word, ".service") {
+				f.Settings.Units = append(f.Settings.Units, word)
+			}
+		}
+	}
+}
+
+func serviceOf(words string) heartbeat.Service {
+	f := well()
+	equip(f, words)
+	return f.Service()
+}
+
+// A master that lacks something is an outage. Any other difference is a problem, and leaves the master alone.
+func TestServicesDiffer(t *testing.T) {
+	const same, differs, lacksPart, lacksAll = "same", "differs", "lacks a part", "lacks all"
+	for _, tt := range []struct{ own, b, c, want string }{
+		{"serve 10.0.0.1 10.0.0.2", "other 10.0.0.2 10.0.0.1", "function 10.0.0.1 10.0.0.2", same},
+		{"maps", "function", "maps", same},
+		{"maps", "", "", same},
+		{"maps", "serve", "maps", lacksAll},
+		{"10.0.0.1", "serve", "serve", lacksAll},
+		{"serve", "10.0.0.1", "10.0.0.1", differs},
+		{"serve", "serve 10.0.0.1", "serve", lacksPart},
+		{"check", "check 10.0.0.1", "check", lacksPart},
+		{"serve 10.0.0.1", "serve", "serve", differs},
+		{"serve 10.0.0.1", "serve 10.0.0.2", "serve 10.0.0.2", lacksPart},
+		{"serve 10.0.0.1", "serve 10.0.0.2", "serve 10.0.0.1", differs},
+		{"serve 10.0.0.1", "serve 10.0.0.2", "serve 10.0.0.3", differs},
+		{"a.service", "a.service b.service", "a.service", lacksPart},
+		{"a.service", "b.service", "b.service", lacksPart},
 	} {
 		f := well()
-		f.Work, f.View.Peers[0].Service = &admin.Workload{Command: []string{"serve"}}, tt.master
-		f.View.Why.Set(tt.witness, heartbeat.ReasonWitness)
-		if tt.own == with {
-			f.Settings.Network.Addresses = slices.Grow(f.Settings.Network.Addresses, 1)[:1]
+		asMaster(f)
+		equip(f, tt.own)
+		f.View.Peers[0].Service, f.View.Peers[1].Service = serviceOf(tt.b), serviceOf(tt.c)
+		down, got := watch(f, 2*lease), same
+		switch {
+		case down && f.Why().Has(NotWorking):
+			got = lacksAll
+		case down:
+			got = lacksPart
+		case len(f.find([]check{servicesDiffer})) > 0:
+			got = differs
 		}
-		l := f.find(f.Protocol.Checks.transient)
-		isAddress := func(p admin.Finding) bool { return strings.HasPrefix(p.Of, "address ") }
-		if slices.ContainsFunc(l, isAddress) != tt.want {
-			t.Errorf("%s: the problems are %v", name, l)
+		slave := well()
+		slave.View.Peers[0].Service = f.Service()
+		if got != tt.want || watch(slave, 2*lease) != down {
+			t.Errorf("%+v: got %q, and a slave says %+v", tt, got, slave.service())
 		}
+	}
+}
+
+// Of two candidates with different addresses, the one that has been master has the right one, also after its death.
+func TestFormerMasterOutranks(t *testing.T) {
+	f := well()
+	equip(f, "serve 10.0.0.2")
+	f.View.Peers[0].Service = serviceOf("serve 10.0.0.1")
+	watch(f, 0)
+	if unready := f.instance().Unready.Items(); !slices.Equal(unready, []admin.Finding{lacking}) {
+		t.Errorf("the slave has the reasons %v", unready)
+	}
+	asMaster(f)
+	if !watch(f, 2*lease) {
+		t.Errorf("after the takeover the service is %+v", f.service())
+	}
+	returned := well()
+	equip(returned, "serve 10.0.0.1")
+	if returned.View.Peers[0].Service = f.Service(); returned.LacksService() {
+		t.Error("the former master cannot take the service back")
 	}
 }
 

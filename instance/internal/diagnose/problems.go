@@ -41,7 +41,7 @@ var ElectionChecks = &Checks{
 	transient: slices.Concat([]check{
 		noMaster, votersNotAgreed, noRedundancy, forcedMaster, memberGone, fenceIsSlow, idleMaster, witnessFails,
 		livePeers, masterCacheUnreachable, noMulticast, otherKey, unresolved, noCarrier, commitsInMemory,
-		silentPeers, witnessWithoutQuorum, lacksWork, lacksAddress,
+		silentPeers, witnessWithoutQuorum, lacksWork, servicesDiffer,
 	}, transientChecks),
 	patience: (*config.Settings).Down,
 	advice:   []check{adviseKey, adviseQuorum, adviseName, adviseFailback},

@@ -1,7 +1,10 @@
 package diagnose
 
 import (
+	"slices"
+
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
@@ -45,12 +48,20 @@ func (f *Facts) Why() heartbeat.Reasons { return f.View.Why | f.Unready() }
 // Unready returns the local reasons why this instance is not ready to work as master, such as a failed disk.
 // Why adds the election's own reasons, such as a drain.
 func (f *Facts) Unready() (r heartbeat.Reasons) {
+	r = f.localReasons()
+	// A master with a part of the service keeps answering /master, because load balancers have nowhere else to go.
+	r.Set(!f.isMaster() && f.LacksService() || f.RunsNothing(), heartbeat.ReasonCommand)
+	return r
+}
+
+// localReasons returns the reasons of Unready that do not depend on the settings of the peers.
+func (f *Facts) localReasons() (r heartbeat.Reasons) {
 	master := f.isMaster()
 	r.Set(f.CutInterface != "", heartbeat.ReasonAddress)
 	r.Set(f.DiskFault != "" || f.View.Unsaved || f.TokenLate, heartbeat.ReasonDisk)
 	r.Set(f.MemoryFull, heartbeat.ReasonMemory)
 	r.Set(master && (f.Fencing || f.HealthPending), heartbeat.ReasonStarting)
-	r.Set(!master && f.StandbyFails || f.LacksService(), heartbeat.ReasonCommand)
+	r.Set(!master && f.StandbyFails, heartbeat.ReasonCommand)
 	if w := f.Work; w != nil {
 		starts := w.State == "starting" || master && w.State == "standby"
 		shouldRun := master && !starts && !f.Fencing
@@ -89,10 +100,35 @@ func Explain(why heartbeat.Reasons) (list []admin.Finding) {
 // explainOwn is like Explain for this instance. It adds local details, such as the text of a disk error.
 func (f *Facts) explainOwn(why heartbeat.Reasons) (list []admin.Finding) {
 	for _, r := range reasonsIn(why) {
-		list = append(list, admin.Finding{Code: r.code, Text: f.detail(r)})
+		isAside := r.code == "paused" && f.View.Pause == NoService
+		onlyLacks := r.code == "command" && !f.localReasons().Has(heartbeat.ReasonCommand)
+		switch {
+		case !isAside && !onlyLacks:
+			list = append(list, admin.Finding{Code: r.code, Text: f.detail(r)})
+		case !slices.Contains(list, lacking):
+			list = append(list, lacking)
+		}
 	}
 	return list
 }
+
+// lacking is the reason that the status shows in place of "paused" and "command" if [Facts.LacksService] causes them.
+var lacking = admin.Finding{Code: admin.UnreadyLacking, Text: NoService}
+
+// explainPeer is like Explain, but also uses what the peer says about its service.
+func explainPeer(p election.PeerView) []admin.Finding {
+	if !p.Service.Has(heartbeat.ServiceLacking) || !p.Why.Has(heartbeat.ReasonCommand) {
+		return Explain(p.Why)
+	}
+	p.Why &^= heartbeat.ReasonCommand
+	if !p.Service.Has(heartbeat.ServiceCommand) { // it has no work whose failure could make it pause
+		p.Why &^= heartbeat.ReasonPaused
+	}
+	return append(Explain(p.Why), lacking)
+}
+
+// PeerReason returns the sentence for the most important reason why a peer is not ready, or "" if there is none.
+func PeerReason(p election.PeerView) string { return firstText(explainPeer(p)) }
 
 // detail returns the sentence for a reason why this instance is not ready.
 func (f *Facts) detail(r reason) string {
@@ -101,8 +137,6 @@ func (f *Facts) detail(r reason) string {
 		return "it pauses: " + f.View.Pause
 	case r.code == "fault" && f.View.Fault != "":
 		return f.View.Fault
-	case r.code == "command" && f.LacksService():
-		return NoService
 	case r.code == "command" && f.Work != nil && f.Work.State == "stopping":
 		return "its work is ending, and takes nothing new"
 	case r.code == "address":

@@ -39,7 +39,9 @@ func TestReference(t *testing.T) {
 		"`disk` includes a write that takes 5 s, and is tested every 10 s. `memory` means that less than 2 % of " +
 		"memory and swap is left. `late` lasts for one delay.\n\n" +
 		"An instance also reports `joining` about itself while its vote does not count: " +
-		"for one lease after its start, and until the master has admitted it.\n"
+		"for one lease after its start, and until the master has admitted it.\n\n" +
+		"`lacking` takes the place of `command` on a candidate that lacks a part of the [others' service]" +
+		"(../running.md). It is the only reason that leaves `/readyz` at 200, so that a rollout can go on.\n"
 	manual.Generated(t, "docs/reference/problems.md", page)
 }
 

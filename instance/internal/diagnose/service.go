@@ -28,8 +28,8 @@ type Uptime struct {
 	outages     int                  // 0 also while a new instance listens, however long its start has taken
 	failedOn    heartbeat.InstanceID // the master on which the last outage began
 
-	providers []string // see [Facts.providers]; the slice is never changed
-	crashes   crashes
+	rivals  []rival // see [Facts.rivals]; the slice is never changed
+	crashes crashes
 }
 
 // minRecovery is how long a service has to work again where it has failed, if the lease is shorter. Many programs
@@ -53,13 +53,15 @@ const repeatedOutages = 3
 func (f *Facts) whyDown() string {
 	switch m := roles.Followed(f.View); {
 	case f.isMaster():
-		return whyIdle(f.Settings.Name, f.View.State, f.OwnReason(f.Why()&unreachable))
+		reason := cmp.Or(f.OwnReason(f.Why()&unreachable), lackingIf(f.LacksService()))
+		return whyIdle(f.Settings.Name, f.View.State, reason)
 	case !f.follows():
 		return f.whyNoMaster()
 	case m.ID.IsZero() || !f.isLive(m): // only other instances receive the master's heartbeats
 		return ""
 	default:
-		return whyIdle(m.Name, m.State, Reason(m.Why&unreachable))
+		m.Why &= unreachable
+		return whyIdle(m.Name, m.State, cmp.Or(PeerReason(m), lackingIf(m.Service.Has(heartbeat.ServiceLacking))))
 	}
 }
 
@@ -110,7 +112,7 @@ func (f *Facts) NextUptime() Uptime {
 	if u.since.IsZero() {
 		u = Uptime{began: f.Now, since: f.Started, earlier: true, outageSince: f.Started}
 	}
-	u.providers, u.crashes = f.providers(), f.nextCrashes()
+	u.rivals, u.crashes = f.rivals(), f.nextCrashes()
 	didWork := !u.master.IsZero()
 	if didWork && master != u.master { // the service did not fail on that master, so it had recovered
 		u.outageSince, u.outages = time.Time{}, 0

@@ -80,7 +80,7 @@ func TestCandidateWithoutWork(t *testing.T) {
 		for _, role := range []func(*Facts){func(*Facts) {}, asMaster} {
 			f := well()
 			role(f)
-			f.View.Peers[0].Flags, f.View.Peers[0].Service = heartbeat.FlagCommand, heartbeat.ServiceCommand
+			f.View.Peers[0].Flags, f.View.Peers[0].Service = heartbeat.FlagCommand, serviceOf("serve")
 			tt.change(f)
 			found, down := f.find(f.Protocol.Checks.transient).has(missing), watch(f, 2*lease)
 			if found != tt.want || down != (tt.want && f.isMaster()) {
@@ -97,7 +97,7 @@ func TestCandidateWithoutWork(t *testing.T) {
 func TestProviderIsRemembered(t *testing.T) {
 	f := well()
 	asMaster(f)
-	f.View.Peers[0].Service = heartbeat.ServiceCommand
+	f.View.Peers[0].Service = serviceOf("serve")
 	watch(f, 0)
 	f.View.Peers = nil
 	if !watch(f, 2*lease) || len(f.AbleProviders()) > 0 {

@@ -164,9 +164,9 @@ func (f *Facts) peer(p election.PeerView, master *admin.Master) admin.Peer {
 	if !f.isSilent(p) {
 		peer.Role = roles.Name(p.State)
 		peer.State = roles.StateWord(p.State, p.Flags.Has(heartbeat.FlagDrained), f.View.Maintenance > 0)
-		peer.Unready = admin.ListOf(Explain(p.Why))
+		peer.Unready = admin.ListOf(explainPeer(p))
 		if !roles.IsMaster(p.State) {
-			peer.Barred = Reason(p.Why)
+			peer.Barred = PeerReason(p)
 		}
 	}
 	peer.Version, peer.URL = parseAbout(f.About[p.ID], p.Addr.Addr())

@@ -30,8 +30,9 @@ func producerWaits(f *Facts, l *findings) {
 // idleMaster runs on slaves too, so that monitoring may ask any instance.
 func idleMaster(f *Facts, l *findings) {
 	m := roles.Followed(f.View)
-	l.add(m.Why.Has(NotWorking), admin.ProblemStandby, m.Name,
-		"the service does not work on the master %s: %s", m.Name, Reason(m.Why&NotWorking))
+	m.Why &= NotWorking
+	l.add(m.Why != 0, admin.ProblemStandby, m.Name,
+		"the service does not work on the master %s: %s", m.Name, PeerReason(m))
 	l.add(f.isMaster() && f.HealthPending, admin.ProblemStandby, "health",
 		"the service does not work yet: no health check has passed since this instance is master")
 }
@@ -51,14 +52,11 @@ func idleCommand(f *Facts, l *findings) {
 
 // notReady reports the reasons for being unready that have a problem code.
 func notReady(f *Facts, l *findings) {
-	why := f.Unready()
+	why := f.localReasons()
 	if f.View.State == heartbeat.StateDraining { // the work is asked to stop, and may be finishing a step
 		why &^= heartbeat.ReasonCommand
 	}
 	for _, r := range reasonsIn(why) {
-		if r.code == "command" && f.LacksService() { // lacksWork reports that
-			continue
-		}
 		l.add(r.problem != "", r.problem, r.code, "this instance cannot do the work well: %s", f.detail(r))
 	}
 }

@@ -175,7 +175,8 @@ func (*elections) FindSuccessor(v election.View, name string) (id heartbeat.Inst
 			"give one of them another name with --name")
 	}
 	p := list[0]
-	why := diagnose.Reason(p.Why &^ heartbeat.Passing)
+	p.Why &^= heartbeat.Passing
+	why := diagnose.PeerReason(p)
 	if why == "" && !p.Confirmed {
 		why = "it does not hear this instance"
 	}
