@@ -104,6 +104,8 @@ const (
 	ServiceFunction                     // the sender is a Go program, so its work is a function
 	ServiceLacking                      // the sender lacks a part of the service that another candidate has
 	ServiceListed                       // the sender describes its addresses and units, even if it has none
+	ServiceWorkflow                     // the sender is master, and has the problem workflow
+	ServiceInFlight                     // the sender is master, and has the problem in-flight
 )
 
 const serviceSize = 4

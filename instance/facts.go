@@ -24,6 +24,9 @@ func (n *Node) localFacts(v election.View) *diagnose.Facts {
 	if uptime := n.uptime.Load(); uptime != nil {
 		f.Uptime = *uptime
 	}
+	if lasting := n.lasting.Load(); lasting != nil {
+		f.Lasting = *lasting
+	}
 	f.CutInterface = n.floating.Cut()
 	if fault := n.machine.disk.Load(); fault != nil {
 		f.DiskFault = *fault
@@ -71,9 +74,6 @@ func (n *Node) facts(v election.View) *diagnose.Facts {
 	f.FailbackWait = n.control.FailbackWait()
 	if n.stuck.Load() {
 		f.StuckAt = *n.own.Load()
-	}
-	if lasting := n.lasting.Load(); lasting != nil {
-		f.Lasting = *lasting
 	}
 	return f
 }

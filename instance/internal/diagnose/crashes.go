@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -86,5 +87,9 @@ func (f *Facts) Service() heartbeat.Service {
 	s := f.ownService()
 	s.Set(f.LacksService(), heartbeat.ServiceLacking)
 	s.Set(f.inCrashLoop(), heartbeat.ServiceCrashes)
+	for _, r := range relayed {
+		isRelayed := func(p admin.Finding) bool { return p.Code == r.code }
+		s.Set(f.isMaster() && slices.ContainsFunc(f.Lasting, isRelayed), r.fact)
+	}
 	return s
 }

@@ -1,0 +1,25 @@
+package diagnose
+
+import (
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
+)
+
+// relayed lists the problems of the service's work that only the master can find. Its heartbeats carry them, so that
+// monitoring may ask any instance.
+var relayed = []struct {
+	fact       heartbeat.Service
+	code, text string
+}{
+	{heartbeat.ServiceWorkflow, admin.ProblemWorkflow, "runs of a workflow do not go on"},
+	{heartbeat.ServiceInFlight, admin.ProblemInFlight, "messages stay in flight"},
+}
+
+func masterProblems(f *Facts, l *findings) {
+	m := roles.Followed(f.View)
+	for _, r := range relayed {
+		l.add(f.follows() && f.isLive(m) && m.Service.Has(r.fact), r.code, "master",
+			"%s: interlok-ha status on the master %s says why, and what to do", r.text, m.Name)
+	}
+}
