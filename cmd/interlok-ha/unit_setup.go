@@ -32,9 +32,10 @@ func (a *app) unitSetupVerb() *cobra.Command {
 		Use:   "setup UNIT...",
 		Short: "Make systemd units start only through interlok-ha (needs root)",
 		Long: `Prepare units on this machine for run --unit: from then on they start only while
-the instance is master, and it can kill all their processes. Units that could
-still work on two machines are refused, and nothing is changed. Otherwise this
-writes systemd drop-ins and a polkit rule; unit remove deletes them.`,
+the instance is master, and it can kill all their processes. A unit that is
+seen to work outside its cgroup is refused, and nothing is changed. Not every
+way to hand work to another daemon can be seen, and such work is not covered.
+This writes systemd drop-ins and a polkit rule; unit remove deletes them.`,
 	}
 	instance := cmd.Flags().String("instance", defaultInstance, "systemd `UNIT` that runs the instance")
 	return a.changeUnits(cmd, func(ctx context.Context, names []string) (setupResult, error) {
@@ -147,6 +148,9 @@ func (r setupResult) print(out *screen) {
 		out.line("covered, with " + count(len(r.Limits), "limit", "limits") + ": " + strings.Join(r.Units, " "))
 	case len(r.Units) > 0:
 		out.line("covered: " + strings.Join(r.Units, " "))
+	}
+	if len(r.Units) > 0 {
+		out.line("note: work that a unit hands to another daemon, such as cron or sshd, is not covered")
 	}
 	out.line("next: " + r.Next)
 }

@@ -41,6 +41,7 @@ type Driver struct {
 	loaded  uint64    // when systemd had last read its files at the time of plan
 	read    time.Time // when the units were last read
 	lost    error     // why a listed unit can no longer be loaded, or nil
+	missing []string  // see [Plan.lostParts]
 	asked   time.Time // when polkit last had no objection
 	courses map[string]*course
 	crashed func(unit string)
@@ -98,7 +99,7 @@ func (d *Driver) refresh(ctx context.Context) error {
 		loaded = uint64(time.Now().Unix() / 60)
 	}
 	if loaded != d.loaded {
-		if err := d.replan(ctx, d.bus); err == nil {
+		if err := d.replan(ctx, d.bus, Existing(d.listed)); err == nil {
 			d.loaded, d.read = loaded, time.Now()
 		} else if d.plan == nil {
 			return err
@@ -108,15 +109,22 @@ func (d *Driver) refresh(ctx context.Context) error {
 	return d.bus.watch(ctx, d.plan.Members)
 }
 
-// replan reads the units. After an error the last plan stays.
-func (d *Driver) replan(ctx context.Context, from Definitions) error {
+// replan reads the units. files are those of `unit setup`. After an error the last plan stays.
+func (d *Driver) replan(ctx context.Context, from Definitions, files Files) error {
 	plan, err := NewPlan(ctx, from, d.listed)
-	if err == nil {
-		d.plan, d.lost = plan, nil
-	} else if _, ok := errors.AsType[*NoUnitError](err); ok {
+	if _, ok := errors.AsType[*NoUnitError](err); ok {
 		d.lost = fmt.Errorf("%w; unmask or restore it, and run systemctl daemon-reload", err)
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	missing := plan.lostParts(files)
+	if len(missing) > 0 && plan.isHollow() {
+		d.plan, d.lost, d.missing = cmp.Or(d.plan, plan), errors.New(missing[0]), missing[1:]
+		return d.lost
+	}
+	d.plan, d.lost, d.missing = plan, nil, missing
+	return nil
 }
 
 // reread reads the units again, and returns why this machine cannot run them, or nil.
@@ -179,6 +187,7 @@ func (d *Driver) publish() {
 	if d.lost != nil {
 		problems = append(problems, d.lost.Error())
 	}
+	problems = append(problems, d.missing...)
 	for _, m := range d.plan.Unprepared() {
 		problems = append(problems, d.notPrepared(m))
 	}

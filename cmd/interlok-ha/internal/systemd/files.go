@@ -61,12 +61,19 @@ func (p *Plan) Forgotten() (list []string) {
 	for _, path := range found {
 		unit := strings.TrimSuffix(filepath.Base(filepath.Dir(path)), ".d")
 		text, _, _ := smallfile.Read(path)
-		if !p.has(unit) && strings.Contains(string(text), "="+CgroupOf(p.Slice).Gate+"\n") {
+		if p.forgets(unit, text) {
 			list = append(list, fmt.Sprintf("%s is prepared but not listed, so no machine starts it; list it, or as "+
 				"root: interlok-ha unit remove %s", unit, Quote([]string{rootOf(text)})))
 		}
 	}
 	return list
+}
+
+// forgets reports whether a unit with the given drop-in was left out of the settings. A former part of a listed
+// unit was not, and `unit remove` would unprepare the whole; see [Plan.lostParts].
+func (p *Plan) forgets(unit string, dropIn []byte) bool {
+	isPart := slices.ContainsFunc(p.Members, func(m Member) bool { return m.Listed && m.Root == rootOf(dropIn) })
+	return !p.has(unit) && !isPart && strings.Contains(string(dropIn), "="+CgroupOf(p.Slice).Gate+"\n")
 }
 
 // Setup has what the files for a plan depend on.

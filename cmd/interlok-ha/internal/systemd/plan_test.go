@@ -72,6 +72,8 @@ func TestPlan(t *testing.T) {
 			Name: "all.service", Type: "oneshot", Start: runs("/bin/true"), Parts: names("db.service"),
 			After: names("db.service"),
 		}}},
+		{"a service that stands for nothing", "app.service", "app.service", "limit starts nothing",
+			machineWith{remaining("oneshot", "/bin/true")}},
 		{"a target in a target", "a.target", "a.target b.target db.service", "", machineWith{
 			{Name: "a.target", Pulls: names("b.target")}, {Name: "b.target", Pulls: names("db.service")}, db,
 		}},
