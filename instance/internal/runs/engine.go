@@ -179,12 +179,24 @@ func (e *Engine) Wait(ctx context.Context, r flowapi.Run) (flowapi.Outcome, erro
 			return flowapi.Outcome{}, explain(err)
 		case rec == nil && (t != nil || time.Since(began) > copyLag):
 			return flowapi.Outcome{}, unknown(key)
-		case rec != nil && rec.State != flowapi.Running:
+		case rec != nil && e.hasEnded(ctx, t, rec):
 			return rec.outcome(), nil
 		case !pause(ctx, min(10*pollEvery, pollEvery+time.Since(began)/10)):
 			return flowapi.Outcome{State: flowapi.Running}, nil
 		}
 	}
+}
+
+// hasEnded reports whether a run has an end that its master has committed, or that a later master has taken over.
+// t is nil unless this instance is master.
+func (e *Engine) hasEnded(ctx context.Context, t *term, rec *Record) bool {
+	switch {
+	case rec.State == flowapi.Running:
+		return false
+	case rec.Unsure == 0 || rec.Unsure != e.cfg.Cache.Pos().Epoch:
+		return true
+	}
+	return t != nil && t.commit(ctx, nil) == nil
 }
 
 // Read returns the record of a run and its journal from this instance's copy. If only the journal cannot be read, it

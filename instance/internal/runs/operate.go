@@ -31,7 +31,7 @@ func (e *Engine) Retry(ctx context.Context, n flowapi.Run) error {
 		if err := t.store.pinPages(key, rec.Pages, true); err != nil {
 			return nil, explain(err)
 		}
-		rec.State, rec.Crashes = flowapi.Running, 0
+		rec.State, rec.Crashes, rec.Unsure = flowapi.Running, 0, 0
 		rec.add(Event{Type: EventRetried, Instance: t.cfg.Instance})
 		if _, err := t.store.save(rec); err != nil {
 			return nil, explain(err)
@@ -55,9 +55,7 @@ func (e *Engine) Cancel(ctx context.Context, n flowapi.Run) error {
 		if r == nil {
 			r = t.add(key)
 		}
-		if a := r.attempt; a != nil {
-			a.worker.post(flowapi.Task{Type: flowapi.TaskCancel, Attempt: a.id})
-		}
+		t.cancelSteps(r)
 		r.rec = rec
 		t.finish(r, flowapi.Outcome{State: flowapi.Cancelled, Error: "it was cancelled"})
 		return r, nil

@@ -39,6 +39,10 @@ type Header struct {
 	Result  json.RawMessage `json:"result,omitempty"`
 
 	Began map[string]int64 `json:"began,omitempty"` // when each of the message's open steps began
+
+	// Unsure is the epoch in which the run was cancelled or given up, until that is committed. The next master could
+	// go on with such a run. Other ends follow from committed steps, so it would come to the same.
+	Unsure uint64 `json:"unsure,omitempty"`
 }
 
 // The types of an Event. The event that ends a run has the run's state as its type, such as "done".

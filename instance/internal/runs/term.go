@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -198,8 +199,8 @@ func (t *term) add(key string) *run {
 // forget drops a run that the cache no longer has.
 func (t *term) forget(r *run) {
 	r.ended, r.removed = true, true
+	t.cancelSteps(r)
 	if a := r.attempt; a != nil {
-		a.worker.post(flowapi.Task{Type: flowapi.TaskCancel, Attempt: a.id})
 		t.abandon(a)
 	}
 	r.span.end("the run was removed")
@@ -209,6 +210,15 @@ func (t *term) forget(r *run) {
 	if r.end != nil && r.end.outcome.State == "" {
 		r.end.outcome = flowapi.Outcome{State: flowapi.Cancelled, Error: "it was removed from the cache"}
 		close(r.end.committed)
+	}
+}
+
+// cancelSteps asks the programs to end the steps of a run, also those that have outlived it.
+func (t *term) cancelSteps(r *run) {
+	for _, a := range append(slices.Collect(maps.Values(t.stray)), r.attempt) {
+		if a != nil && a.run.key == r.key {
+			a.worker.post(flowapi.Task{Type: flowapi.TaskCancel, Attempt: a.id})
+		}
 	}
 }
 
@@ -354,7 +364,11 @@ func (t *term) finish(r *run, o flowapi.Outcome) *end {
 	}
 	rec := r.rec
 	rec.State, rec.Result, rec.Message.Error = o.State, o.Result, o.Error
-	rec.Open, rec.Wake = false, 0
+	rec.Open, rec.Wake, rec.Unsure = false, 0, 0
+	unsure := o.State == flowapi.Cancelled || o.State == flowapi.GivenUp
+	if unsure {
+		rec.Unsure = t.cfg.Cache.Pos().Epoch
+	}
 	t.record(r, Event{Type: o.State, Instance: t.cfg.Instance, Error: o.Error})
 	r.span.end(o.Error)
 	if o.State == flowapi.GivenUp {
@@ -373,6 +387,9 @@ func (t *term) finish(r *run, o flowapi.Outcome) *end {
 		}
 		t.mu.Lock()
 		defer t.mu.Unlock()
+		if unsure && t.runs[r.key] == r && r.end == e {
+			t.confirm(r.key)
+		}
 		if o.State != flowapi.GivenUp && t.runs[r.key] == r && t.ctx.Err() == nil {
 			delete(t.runs, r.key)
 			_ = t.store.pinPages(r.key, rec.Pages, false) // the next scan tries again
@@ -380,6 +397,14 @@ func (t *term) finish(r *run, o flowapi.Outcome) *end {
 		close(e.committed)
 	}()
 	return e
+}
+
+// confirm tells the slaves that the end of a run is committed.
+func (t *term) confirm(key string) {
+	if rec, _ := t.store.load(key); rec != nil && t.ctx.Err() == nil {
+		rec.Unsure = 0
+		_, _ = t.store.save(rec) // the record shrinks, so this fails only with the term
+	}
 }
 
 // endOf returns the end of a run, which may lie in the future. It returns nil if t is nil, or only the cache can

@@ -1,0 +1,47 @@
+package runs
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+)
+
+// A master that has lost its slave cannot commit a cancel, and the slave goes on with the run.
+func TestWaitDoesNotReturnACancelThatIsNotCommitted(t *testing.T) {
+	a, b := pair(t, func(c *cache.Config) { c.SocketTimeout = 5 * time.Second })
+	a.start("1")
+	a.start("2")
+	a.must(a.Cancel(t.Context(), named("2")))
+	if o, err := b.Wait(t.Context(), named("2")); o.State != flowapi.Cancelled {
+		t.Fatalf("a committed cancel on the slave: %+v, %v", o, err)
+	}
+	b.cfg.Cache.Release()
+	over, cancel := context.WithCancel(t.Context())
+	cancel()
+	if a.Cancel(over, named("1")) == nil {
+		t.Fatal("the cancel was committed")
+	}
+	a.End()
+	if o, err := a.Wait(over, named("1")); o.State != flowapi.Running {
+		t.Errorf("the former master says %+v, %v, and its successor has the run as %s", o, err, b.state("1"))
+	}
+}
+
+// Without the cancel, a step that waits for its context would keep the run from a retry for ever.
+func TestCancelReachesAStepThatOutlivesItsRun(t *testing.T) {
+	a, _ := pair(t, nil)
+	a.work(flowapi.Workflow{Name: "w", Retry: flowapi.Retry{Attempts: 1}})
+	a.start("1")
+	task := <-a.tasks
+	a.report(task, flowapi.Report{Op: flowapi.OpBegin, Step: "slow#1"})
+	a.report(task, flowapi.Report{Op: flowapi.OpBegin, Step: "bad#1"})
+	a.report(task, flowapi.Report{Op: flowapi.OpFail, Step: "bad#1"})
+	a.must(a.Cancel(t.Context(), named("1")))
+	a.start("2")
+	if got := <-a.tasks; got.Type != flowapi.TaskCancel || got.Attempt != task.Attempt {
+		t.Errorf("the next task is %+v", got)
+	}
+}
