@@ -31,6 +31,7 @@ type attempt struct {
 	drain  context.Context // ends when no further step may begin
 
 	failedForGood atomic.Bool    // whether a step has returned a permanent error
+	resumes       atomic.Bool    // whether the attempt was suspended before the function had returned
 	replayed      chan struct{}  // closed once task.Steps is empty
 	inProgress    sync.WaitGroup // the steps that have entered; call Add only with mu held
 
@@ -39,6 +40,12 @@ type attempt struct {
 	branches  branches
 	suspended bool
 	misfit    string // why the run has to be given up
+
+	keys       map[string]bool     // of the steps whose functions are running
+	refused    map[string]refusals // by goroutine
+	returned   bool                // whether the function has returned
+	done       bool                // whether it has succeeded, and all its steps have returned
+	unfinished string              // a step that it has left behind, and that has no outcome
 }
 
 type attemptKey struct{}
@@ -51,18 +58,17 @@ func attemptOf(ctx context.Context) *attempt {
 // run calls the workflow's function, and reports how it has ended.
 func (a *attempt) run(d *definition) {
 	a.calls, a.branches, a.replayed = map[string]int{}, newBranches(), make(chan struct{})
+	a.keys, a.refused = map[string]bool{}, map[string]refusals{}
 	if len(a.task.Steps) == 0 {
 		close(a.replayed)
 	}
 	ctx := context.WithValue(a.ctx, attemptKey{}, a)
 	r := reportOf(protect(asWorkflow, func() (json.RawMessage, error) { return d.call(ctx, a.task.Input) }))
-	suspended := a.stoppedEarly()
-	_ = a.suspend()
-	a.inProgress.Wait() // steps of goroutines that the function has left behind
+	a.close(r.Op == flowapi.OpComplete)
 	switch {
 	case a.givenUp():
 		r = flowapi.Report{Op: flowapi.OpGiveUp, Error: a.misfit}
-	case suspended, r.Op == flowapi.OpFail && a.ctx.Err() != nil:
+	case a.resumes.Load(), r.Op == flowapi.OpFail && a.ctx.Err() != nil:
 		r = flowapi.Report{Op: flowapi.OpSuspend}
 	case r.Op == flowapi.OpFail && a.failedForGood.Load(): // the function may have wrapped the error with %v
 		r.Permanent = true
@@ -113,7 +119,7 @@ func (a *attempt) report(r flowapi.Report) (flowapi.Answer, error) {
 
 // enter returns the slot of a call, and its outcome if it has one. If it has none, and there is no error, the caller
 // runs the step and then calls exit.
-func (a *attempt) enter(e *entry) (slot string, o flowapi.Outcome, err error) {
+func (a *attempt) enter(ctx context.Context, e *entry) (slot string, o flowapi.Outcome, err error) {
 	name := e.name
 	if err := flowapi.CheckStepName(name); err != nil {
 		return "", o, a.giveUp("%v", err)
@@ -136,38 +142,50 @@ func (a *attempt) enter(e *entry) (slot string, o flowapi.Outcome, err error) {
 	case refusal != "":
 		return "", o, a.giveUp("%s", refusal)
 	case suspended:
-		return "", o, ErrSuspended
+		return "", o, a.refuse(ctx, e)
 	case known:
 		return slot, o, nil
 	}
-	if err := a.awaitReplay(slot); err != nil {
-		a.exit(e)
+	if err := a.awaitReplay(ctx, slot); err != nil {
+		a.exit(ctx, e, err)
 		return "", o, err
 	}
 	return slot, o, nil
 }
 
-func (a *attempt) exit(e *entry) {
+// exit ends a call. err is nil if it has an outcome.
+func (a *attempt) exit(ctx context.Context, e *entry, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if err != nil {
+		a.noteUnfinished(ctx, e.name)
+	}
 	e.open = a.suspended
 	a.inProgress.Done()
 }
 
 // awaitReplay returns an error if the function wants to run a new step, and leaves out one that has completed. That
 // step may have been renamed, and would take effect twice.
-func (a *attempt) awaitReplay(slot string) error {
+func (a *attempt) awaitReplay(ctx context.Context, slot string) error {
 	select {
 	case <-a.replayed: // the usual case needs no timer
 		return nil
 	default:
 	}
-	select {
-	case <-a.replayed:
-		return nil
-	case <-a.drain.Done():
-		return a.suspend()
-	case <-time.After(replayWait):
+	for cancelled, late := ctx.Done(), time.After(replayWait); late != nil; {
+		select {
+		case <-a.replayed:
+			return nil
+		case <-a.drain.Done():
+			return a.suspend()
+		case <-cancelled:
+			if err := a.dropped(ctx); err != nil {
+				return err
+			}
+			cancelled = nil
+		case <-late:
+			late = nil
+		}
 	}
 	a.mu.Lock()
 	missing := slices.Sorted(maps.Keys(a.task.Steps))
@@ -193,7 +211,9 @@ func (a *attempt) encode(what string, v any) (json.RawMessage, error) {
 func (a *attempt) suspend() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.suspended = true
+	if a.suspended = true; !a.returned {
+		a.resumes.Store(true)
+	}
 	return ErrSuspended
 }
 

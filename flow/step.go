@@ -1,6 +1,7 @@
 package flow
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -16,9 +17,11 @@ import (
 //
 // If fn returns an error or panics, it is called again after a pause; see [Attempts] and [Backoff]. The workflow sees
 // only an error that was marked as [Permanent], and may handle it with further steps. Only the text of that error is
-// stored, so errors.Is compares texts, and errors.As finds nothing. The other error of Step is [ErrSuspended].
+// stored, so errors.Is compares texts, and errors.As finds nothing. Step also returns [ErrSuspended].
 //
-// fn may take any time. Its context ends when mastership does, or when the run is cancelled.
+// fn may take any time. Its context ends when mastership does, when the run is cancelled, or with ctx, unless that is
+// cancelled because the run is suspended. If ctx is cancelled after a permanent error, as that of an errgroup is, the
+// step is not tried again, and Step returns [context.Canceled].
 func Step[T any](
 	ctx context.Context, name string, fn func(context.Context) (T, error), options ...StepOption,
 ) (T, error) {
@@ -34,9 +37,9 @@ func Step[T any](
 		}
 	}
 	e := &entry{name: name}
-	slot, o, err := a.enter(e)
+	slot, o, err := a.enter(ctx, e)
 	if err == nil && o.State == "" {
-		defer a.exit(e)
+		defer func() { a.exit(ctx, e, err) }()
 		o, err = a.runStep(ctx, slot, retry, func(ctx context.Context) (json.RawMessage, error) {
 			v, err := fn(ctx)
 			if err != nil {
@@ -72,12 +75,14 @@ func Sleep(ctx context.Context, d time.Duration) error {
 		return err
 	}
 	e := &entry{name: sleepName, sleep: d}
-	slot, o, err := a.enter(e)
+	slot, o, err := a.enter(ctx, e)
 	if err != nil || o.State != "" {
 		return err
 	}
-	defer a.exit(e)
-	_, err = a.report(flowapi.Report{Op: flowapi.OpSleep, Step: slot, Ms: d.Milliseconds()})
+	if err = a.dropped(ctx); err == nil {
+		_, err = a.report(flowapi.Report{Op: flowapi.OpSleep, Step: slot, Ms: d.Milliseconds()})
+	}
+	a.exit(ctx, e, err)
 	return err
 }
 
@@ -94,6 +99,9 @@ type running struct {
 func Key(ctx context.Context) string {
 	if s, ok := ctx.Value(stepKey{}).(*running); ok {
 		return s.key
+	}
+	if a := attemptOf(ctx); a != nil && goroutine() == ofStep {
+		return a.ownKey()
 	}
 	return ""
 }
@@ -112,7 +120,7 @@ func enclosing(ctx context.Context, function string) (*attempt, error) {
 	switch {
 	case a == nil:
 		return nil, fmt.Errorf("flow: %s needs the context of a workflow; begin a run with Start", function)
-	case Key(ctx) != "":
+	case ctx.Value(stepKey{}) != nil:
 		return nil, a.giveUp("%s was called within the step %s; call it from the workflow", function, Key(ctx))
 	}
 	return a, nil
@@ -144,7 +152,7 @@ func (a *attempt) runStep(
 	ctx context.Context, slot string, retry flowapi.Retry, fn func(context.Context) (json.RawMessage, error),
 ) (flowapi.Outcome, error) {
 	for {
-		if err := a.stopped(); err != nil {
+		if err := cmp.Or(a.stopped(), a.dropped(ctx)); err != nil {
 			return flowapi.Outcome{}, err
 		}
 		begun, err := a.report(flowapi.Report{Op: flowapi.OpBegin, Step: slot})
@@ -152,12 +160,19 @@ func (a *attempt) runStep(
 			return flowapi.Outcome{}, err
 		}
 		s := &running{key: begun.Key}
-		keyed := context.WithValue(ctx, stepKey{}, s)
-		r := reportOf(protect(asStep, func() (json.RawMessage, error) { return fn(keyed) }))
+		r := reportOf(protect(asStep, func() (json.RawMessage, error) {
+			ctx, release := a.stepContext(ctx)
+			defer release()
+			defer a.hold(s.key)()
+			return fn(context.WithValue(ctx, stepKey{}, s))
+		}))
 		r.Step, r.Retry = slot, retry
 		blameless := r.Op == flowapi.OpFail && (a.ctx.Err() != nil || a.givenUp())
 		if blameless || s.cutShort.Load() {
 			return flowapi.Outcome{}, a.suspend()
+		}
+		if err := a.dropped(ctx); err != nil && r.Op == flowapi.OpFail && !r.Permanent {
+			return flowapi.Outcome{}, err
 		}
 		_, err = a.report(r)
 		switch {
