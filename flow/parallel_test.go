@@ -128,3 +128,18 @@ func TestKeyWithTheContextOfTheWorkflow(t *testing.T) {
 		t.Errorf("%s, %v, want %s", got, err, want)
 	}
 }
+
+func TestResultOfASuspendedCallIsIgnored(t *testing.T) {
+	w := flow.Define("w", func(ctx context.Context, _ int) (float64, error) {
+		_ = flow.Sleep(ctx, 2*time.Second)
+		count, _ := flow.Step(ctx, "count", func(context.Context) (float64, error) { return 2, nil })
+		return 1 / count, nil
+	})
+	cluster(t, 1, w)
+	if err := w.Start(t.Context(), "1", 0); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := w.Wait(t.Context(), "1"); got != 0.5 {
+		t.Errorf("%v, %v", got, err)
+	}
+}

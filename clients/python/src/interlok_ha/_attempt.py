@@ -189,6 +189,10 @@ class Attempt:
         with self._lock:
             return any(self._open.values())
 
+    def check_suspended(self) -> None:
+        if self._suspended:
+            self.suspend()
+
     def suspend_if_stopping(self) -> None:
         if self.abandoned or self._stopping.is_set():
             self.suspend()
@@ -196,8 +200,7 @@ class Attempt:
     def may_begin(self, slot: str, since: float) -> bool:
         """Return whether a new step may begin, or has to wait until the completed ones were reached."""
         self.suspend_if_stopping()
-        if self._suspended:
-            self.suspend()
+        self.check_suspended()
         with self._lock:
             missing = min(self._unreached, default="")
         if missing and time.monotonic() - since > REPLAY_WAIT:

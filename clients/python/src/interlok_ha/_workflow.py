@@ -145,6 +145,7 @@ def _unpack(value: Any) -> tuple[Any, Any]:
 
 
 def _completed(attempt: Attempt, result: object) -> Json:
+    attempt.check_suspended()  # the result does not count then, and gather may have put Suspended into it
     return {"op": "complete", "result": attempt.store("the result of the workflow", result)}
 
 
