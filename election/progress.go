@@ -123,18 +123,9 @@ func (m *Machine) noteProgress(pe *peer, p *heartbeat.Packet) {
 	// The log can be ahead of what was noted, such as after it has caught up under an earlier release.
 	pe.stale = pe.stale || reached.Less(before) && p.Log.Less(before)
 
-	at, listed := m.voters.Find(seat)
-	if pe.Seq == 0 {
-		pe.double = slices.ContainsFunc(m.peers, func(q *peer) bool {
-			original := pe.stale && q.expected() && m.isListed(q)
-			restarted := q.double && q.Mark == p.Mark
-			return q.Node == p.Node && (original || restarted)
-		})
-	}
-	if at < 0 || listed && !pe.stale {
-		pe.double = false
-	}
-	if !listed {
+	m.noteDouble(pe, p, seat)
+
+	if _, listed := m.voters.Find(seat); !listed {
 		return
 	}
 	if i < 0 {
@@ -145,6 +136,29 @@ func (m *Machine) noteProgress(pe *peer, p *heartbeat.Packet) {
 	}
 	if i >= 0 && (known[i].Voter != seat.Machine() || known[i].Reached.Less(reached)) {
 		known[i] = VoterProgress{Voter: seat.Machine(), Reached: reached}
+	}
+}
+
+// noteDouble notes whether the sender of p runs on an old copy whose original may still run. The copy's marks are
+// remembered apart from its processes, because it may be switched off for any time.
+func (m *Machine) noteDouble(pe *peer, p *heartbeat.Packet, seat heartbeat.Seat) {
+	known := slices.Index(m.doubles, seat.Machine())
+	if pe.Seq == 0 {
+		original := func(q *peer) bool { return q.Node == p.Node && q.expected() && m.isListed(q) }
+		pe.double = known >= 0 || pe.stale && slices.ContainsFunc(m.peers, original)
+	}
+	at, listed := m.voters.Find(seat)
+	if _, admitted := p.Voters.Find(seat); admitted && m.voters.Older(&p.Voters) {
+		listed = true // this instance has missed the admission
+	}
+	if at < 0 || listed && !pe.stale {
+		pe.double = false
+	}
+	switch {
+	case !pe.double && known >= 0:
+		m.doubles = slices.Delete(m.doubles, known, known+1)
+	case pe.double && known < 0 && !listed:
+		m.doubles = append(m.doubles[max(0, len(m.doubles)+1-maxMissing):], seat.Machine())
 	}
 }
 
