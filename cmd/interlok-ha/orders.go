@@ -173,8 +173,9 @@ func (a *app) forgetVerb() *cobra.Command {
 		Use:   "forget NAME",
 		Short: "Stop waiting for an instance that is gone for good",
 		Long: `Declare that a silent instance will not return, because its machine is gone or
-its name was changed. The cluster then no longer waits for its vote, or for its
-copy of the cache. If it does return, it joins again.`,
+its name was changed. The cluster then no longer waits for its copy of the
+cache, unless only that may have committed entries. A majority of the votes is
+still needed. If the instance does return, it joins again.`,
 		Args: cobra.ExactArgs(1),
 	}, func(cmd *cobra.Command, c *admin.Client) (admin.Status, string, error) {
 		name := cmd.Flags().Arg(0)
