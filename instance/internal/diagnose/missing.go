@@ -72,7 +72,7 @@ func (f *Facts) liveCandidates() []election.PeerView {
 type rival struct {
 	name      string
 	service   heartbeat.Service // zero for an earlier release
-	wasMaster bool              // whether it was seen as master with this service, and not as the last resort
+	wasMaster bool              // whether it was seen as master with this service, and has not given way since
 }
 
 // hasNothing reports whether this instance does nothing at all as master.
@@ -92,11 +92,13 @@ func (f *Facts) rivals() []rival {
 			continue
 		}
 		r := rival{name: p.Name, service: p.Service}
-		r.wasMaster = roles.IsMaster(p.State) && !p.Service.Has(heartbeat.ServiceLacking)
+		r.wasMaster = roles.IsMaster(p.State)
 		if i := slices.IndexFunc(list, func(old rival) bool { return old.name == p.Name }); i >= 0 {
 			r.wasMaster = r.wasMaster || list[i].wasMaster && !differ(list[i].service, r.service)
 			list = slices.Delete(list, i, i+1)
 		}
+		// A rival that gives way loses its precedence, or two former masters would each give way to the other.
+		r.wasMaster = r.wasMaster && !p.Service.Has(heartbeat.ServiceLacking)
 		// FlagCommand is all that earlier releases send. It stands for a command or a floating address.
 		hasMore := f.hasNothing() && p.Flags.Has(heartbeat.FlagCommand)
 		if !p.Why.Has(heartbeat.ReasonWitness) && (hasMore || differ(own, p.Service)) {

@@ -123,6 +123,22 @@ func TestFormerMasterOutranks(t *testing.T) {
 	}
 }
 
+// A former master that has given way to a new address does not get its precedence back when a slave stops.
+func TestFormerMasterThatGaveWay(t *testing.T) {
+	f := well()
+	equip(f, "serve 10.0.0.2")
+	f.View.Peers[0].Service = serviceOf("serve 10.0.0.1")
+	watch(f, 0)
+	former := f.View.Peers[0]
+	former.State = heartbeat.StateSlave
+	former.Service.Set(true, heartbeat.ServiceLacking)
+	asMaster(f)
+	f.View.Peers = append(f.View.Peers[:0], former)
+	if watch(f, 2*lease) {
+		t.Errorf("the service is %+v", f.service())
+	}
+}
+
 // No switchover is advised while the preferred instance is master.
 func TestNoFailbackAdviceOnPreferred(t *testing.T) {
 	follower, master := well(), well()
