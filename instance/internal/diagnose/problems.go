@@ -69,7 +69,11 @@ func (f *Facts) find(checks []check) (l findings) {
 func (f *Facts) Problems() []admin.Finding {
 	l := findings{}
 	serviceDown(f, &l)
-	return append(append(l, f.Lasting...), f.find(f.Protocol.Checks.certain)...)
+	// Lasting is a moment old, and must not advise a forget that the operator has just run.
+	l = slices.DeleteFunc(append(l, f.Lasting...), func(p admin.Finding) bool {
+		return p.Code == admin.ProblemMemberGone && !slices.Contains(f.View.Missing, p.Of)
+	})
+	return append(l, f.find(f.Protocol.Checks.certain)...)
 }
 
 // findings is a list of problems or recommendations. Each has a code for scripts and alerts, a subject such

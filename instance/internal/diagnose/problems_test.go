@@ -429,3 +429,14 @@ func TestJavaNext(t *testing.T) {
 		}
 	}
 }
+
+// The advice to forget an instance ends with the order, and not only at the next periodic check.
+func TestForgottenAtOnce(t *testing.T) {
+	f := well()
+	f.View.Missing = []string{"x", "y"}
+	f.Lasting = f.find([]check{memberGone})
+	f.View.Missing = []string{"y"}
+	if l := f.Problems(); len(l) != 1 || l[0].Of != "y" {
+		t.Errorf("the problems are %v", l)
+	}
+}
