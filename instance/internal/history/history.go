@@ -132,7 +132,8 @@ func (h *History) Observe(e election.Event) {
 		h.last().Identity = string(e.Identity)
 	case election.EventMaster:
 		if e.Peer.IsZero() {
-			h.end(e.Cause, e.Ago)
+			// Without a cause the master has become a slave without resigning, as it does when its lease runs out.
+			h.end(cmp.Or(e.Cause, election.CauseLease), e.Ago)
 		} else {
 			h.begin(e.Peer, cmp.Or(e.Name, e.Peer.String()), e.Epoch, e.Cause == election.CauseOperator)
 			h.identify(e)

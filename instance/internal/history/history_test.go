@@ -57,6 +57,7 @@ func TestHistoryHears(t *testing.T) {
 		{"its host refuses", events{follow(1), state(heartbeat.StateClaiming, election.CauseRefusal), opened},
 			"b crash, a+ crash"},
 		{"it was silent for a while only", events{follow(1), lost(election.CauseSilence), follow(1)}, "b+ start"},
+		{"it lost its lease, but was still heard", events{follow(1), lost(""), follow(2)}, "b silence, b+ silence"},
 		{"by force", events{follow(1), lost(election.CauseSilence), state(heartbeat.StateClaiming,
 			election.CauseOperator), opened}, "b silence, a+ forced"},
 		{"this master is drained", events{opened, {Type: election.EventStopWork, Cause: election.CauseDrain},
