@@ -140,6 +140,7 @@ func (n *Named) Compare(ctx context.Context) (*Comparison, error) {
 		c.mu.Unlock()
 		return a.align(start)
 	})
+	a.dropReplaced()
 	for i := range a.Copies {
 		switch p := &a.Copies[i]; {
 		case p.Digest != "":
@@ -157,6 +158,16 @@ func (n *Named) Compare(ctx context.Context) (*Comparison, error) {
 		slices.SortFunc(a.Differing, func(a, b Difference) int { return strings.Compare(a.Key, b.Key) })
 	}
 	return a, nil
+}
+
+// dropReplaced removes each copy that could not be asked, if another process with its name has answered. Gossip lists
+// a killed process for a few seconds beside the one that has replaced it.
+func (a *Comparison) dropReplaced() {
+	answered := map[string]bool{}
+	for _, p := range a.Copies {
+		answered[p.Instance] = answered[p.Instance] || p.Fault == ""
+	}
+	a.Copies = slices.DeleteFunc(a.Copies, func(p ComparedCopy) bool { return p.Fault != "" && answered[p.Instance] })
 }
 
 // pollUntil polls until the callback returns true. It gives up with an error after compareTries attempts.

@@ -123,6 +123,17 @@ func TestCompare(t *testing.T) {
 	}
 }
 
+// A dead process is no fault once its successor answers.
+func TestCompareAfterRestart(t *testing.T) {
+	a := Comparison{Equal: true, Copies: []ComparedCopy{
+		{Instance: "a"}, {Instance: "a", Fault: "dead"}, {Instance: "b", Fault: "dead"}, {Instance: "b"},
+		{Instance: "c", Fault: "dead"},
+	}}
+	if a.dropReplaced(); len(a.Copies) != 3 || a.text() != "equal true; c: dead" {
+		t.Errorf("the copies are %+v", a.Copies)
+	}
+}
+
 // Of a cache with more entries than a sender remembers, those that are alike are sent
 // too, and make no difference.
 func TestCompareMany(t *testing.T) {
