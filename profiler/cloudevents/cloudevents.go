@@ -52,6 +52,10 @@ func Responder(step *profiler.Step, id func(event.Event) string, fn func(context
 		if dup := profiler.Duplicate(ctx); dup != nil {
 			return nil, dup.Settle()
 		}
+		if step.Fenced() && ctx.Err() != nil {
+			err = context.Cause(ctx)
+			return nil, err
+		}
 		answer, result := fn(ctx, e)
 		err = failureOf(result)
 		return answer, result

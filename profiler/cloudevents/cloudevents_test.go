@@ -228,3 +228,12 @@ func TestOnce(t *testing.T) {
 		t.Errorf("handled %d times, and delivered again: %v", handled, again)
 	}
 }
+
+func TestHandlerDoesNotRunIfItsFenceIsRefused(t *testing.T) {
+	p := profilertest.Listen(t, &profilertest.Ear{Shut: profilertest.ErrShut})
+	next := func(context.Context, event.Event) protocol.Result { return nil }
+	handle := Receiver(p.Workflow("w", profiler.Fence()), nil, next)
+	if err := handle(t.Context(), order("1")); !errors.Is(err, profilertest.ErrShut) {
+		t.Errorf("got %v", err)
+	}
+}

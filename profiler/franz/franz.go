@@ -36,6 +36,9 @@ func Workflow(step *profiler.Step, id func(*kgo.Record) string, fn func(context.
 		if dup := profiler.Duplicate(ctx); dup != nil {
 			return dup.Settle()
 		}
+		if step.Fenced() && ctx.Err() != nil {
+			return span.Run(func() error { return context.Cause(ctx) })
+		}
 		d := &delivery{span: span, open: 1}
 		var err error
 		_ = span.Run(func() error { // always returns nil, because Run would end the step after an error, before its produced records are delivered

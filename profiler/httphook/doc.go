@@ -16,7 +16,7 @@
 //
 // On the client, a request is a step, usually a producer, of the message in its context. A request outside of
 // any workflow is reported under the id in its Message-Id header. The step ends when the response headers
-// arrive; reading the body is not part of it. A transport error or a status of 400 or more counts as Failed.
+// arrive; reading the body is not part of it. A transport error or one of those statuses counts as Failed.
 // Each redirect is a step of its own.
 //
 // # Ids

@@ -2,6 +2,8 @@ package httphook
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -43,7 +45,8 @@ func setID(r *http.Request, id string) {
 //
 // The id function extracts the message id from a request; if it is nil, [ID] is used. See package profiler
 // for the meaning of an empty id. If step was made with [profiler.Once], a duplicate message gets 409
-// Conflict. If step is nil, Handler returns next. The handler is safe for concurrent use if next is.
+// Conflict. If its [profiler.Fence] is refused, the request gets 503. If step is nil, Handler returns next. The
+// handler is safe for concurrent use if next is.
 func Handler(step *profiler.Step, id func(*http.Request) string, next http.Handler) http.Handler {
 	if step == nil {
 		return next
@@ -57,6 +60,11 @@ func Handler(step *profiler.Step, id func(*http.Request) string, next http.Handl
 		defer span.End(&err)
 		if dup := profiler.Duplicate(ctx); dup != nil {
 			http.Error(w, dup.Error(), http.StatusConflict)
+			return
+		}
+		if step.Fenced() && ctx.Err() != nil {
+			err = context.Cause(ctx)
+			http.Error(w, "the request was not processed; send it again", http.StatusServiceUnavailable)
 			return
 		}
 		rec := &recorder{ResponseWriter: w}
@@ -98,11 +106,16 @@ func (rec *recorder) wrote(err error) error {
 	return err
 }
 
+// unprocessed reports whether a status says that the request was not processed, and may come again with the same id.
+func unprocessed(status int) bool {
+	return status >= 400 || status == http.StatusTemporaryRedirect || status == http.StatusPermanentRedirect
+}
+
 func (rec *recorder) fault() error {
 	switch {
-	case rec.status >= 400, rec.status == http.StatusTemporaryRedirect, rec.status == http.StatusPermanentRedirect:
+	case unprocessed(rec.status):
 		return fmt.Errorf("status %d %s", rec.status, http.StatusText(rec.status))
-	case rec.err != nil:
+	case rec.err != nil && !errors.Is(rec.err, http.ErrBodyNotAllowed): // a 204 arrives, only without its body
 		return fmt.Errorf("write response: %w", rec.err)
 	}
 	return nil

@@ -70,6 +70,10 @@ func TestHandler(t *testing.T) {
 			io.WriteString(w, "ab")
 			io.WriteString(w, "c")
 		}},
+		{"a body that is left out", "completed", 204, func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(http.StatusNoContent)
+			io.WriteString(w, "null")
+		}},
 		{"panic", "panicked", 0, func(http.ResponseWriter, *http.Request) { panic("out of cheese") }},
 		{"abort", "panicked", 0, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }},
 	} {
@@ -182,5 +186,13 @@ func TestOnce(t *testing.T) {
 	done, _, _ := get(t, s, "done")
 	if handled != 1 || first != http.StatusOK || again != http.StatusConflict || done != http.StatusConflict {
 		t.Errorf("handled %d times: status %d; again %d; done %d", handled, first, again, done)
+	}
+}
+
+func TestHandlerDoesNotRunIfItsFenceIsRefused(t *testing.T) {
+	p := listen(t, &ear{shut: errShut})
+	s := serve(t, Handler(p.Workflow("orders", profiler.Fence()), nil, http.NotFoundHandler()))
+	if code, body, err := get(t, s, "m1"); code != http.StatusServiceUnavailable {
+		t.Errorf("%d %q %v", code, body, err)
 	}
 }

@@ -31,7 +31,7 @@ func (t *transport) RoundTrip(r *http.Request) (resp *http.Response, err error) 
 	refused := t.step.Do(r.Context(), cmp.Or(profiler.ID(r.Context()), ID(r)), func(ctx context.Context) error {
 		sent = true
 		resp, err = t.send(ctx, r) //nolint:bodyclose // the caller of RoundTrip closes the body
-		if err == nil && resp.StatusCode >= 400 {
+		if err == nil && unprocessed(resp.StatusCode) {
 			return fmt.Errorf("status %s", resp.Status)
 		}
 		return err

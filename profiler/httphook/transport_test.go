@@ -25,6 +25,8 @@ func sink(w http.ResponseWriter, r *http.Request) {
 		<-r.Context().Done()
 	case "/again":
 		http.Redirect(w, r, "/", http.StatusSeeOther)
+	case "/elsewhere":
+		http.Redirect(w, r, "/", http.StatusTemporaryRedirect)
 	case "/switch":
 		c, rw, err := w.(http.Hijacker).Hijack()
 		if err != nil {
@@ -53,6 +55,7 @@ func TestTransport(t *testing.T) {
 		{"/", "mine", []string{"m1 publish completed"}, 200},
 		{"/refuse", "", []string{"m1 publish failed: status 409 Conflict"}, 409},
 		{"/abort", "", []string{"m1 publish failed: EOF"}, 0},
+		{"/elsewhere", "", []string{"m1 publish failed: status 307 Temporary Redirect", "m1 publish completed"}, 200},
 		{"/again", "", []string{"m1 publish completed", "m1 publish completed"}, 200},
 	} {
 		for _, opts := range [][]profiler.StepOption{nil, {profiler.Fence()}} {

@@ -47,6 +47,9 @@ func Middleware(step *profiler.Step, id func(*message.Message) string) message.H
 			if dup := profiler.Duplicate(ctx); dup != nil {
 				return nil, dup.Settle()
 			}
+			if step.Fenced() && ctx.Err() != nil {
+				return nil, span.Run(func() error { return context.Cause(ctx) })
+			}
 			msg.SetContext(ctx)
 			var out []*message.Message
 			err := span.Run(func() (err error) {

@@ -391,3 +391,12 @@ func TestOnce(t *testing.T) {
 		t.Errorf("handled %d times, and delivered again: %v", handled, again)
 	}
 }
+
+func TestHandlerDoesNotRunIfItsFenceIsRefused(t *testing.T) {
+	p := profilertest.Listen(t, &profilertest.Ear{Shut: profilertest.ErrShut})
+	next := func(*message.Message) ([]*message.Message, error) { return nil, nil }
+	handle := Middleware(p.Workflow("w", profiler.Fence()), nil)(next)
+	if _, err := handle(message.NewMessage("m1", nil)); !errors.Is(err, profilertest.ErrShut) {
+		t.Errorf("got %v", err)
+	}
+}
