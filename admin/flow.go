@@ -80,6 +80,8 @@ func (a *api) reportAttempt(c flowCall[flowapi.Report]) (any, error) {
 
 // work streams the tasks of a program. When it hangs up, its attempts count as interrupted.
 func (a *api) work(c flowCall[flowapi.Work]) (any, error) {
+	// The first release of package flow is known only by its lack of a name of its own.
+	c.body.Silent = strings.HasPrefix(c.r.UserAgent(), "Go-http-client/")
 	var out *jsonStream
 	err := a.Flows.Work(c.r.Context(), c.body, func(t flowapi.Task) error {
 		if out == nil {

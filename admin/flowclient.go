@@ -104,6 +104,7 @@ func (c *FlowClient) postOnce(ctx context.Context, path string, body []byte, rea
 	if err != nil {
 		return fmt.Errorf("cannot build the request: %w", err)
 	}
+	req.Header.Set("User-Agent", "interlok-ha-flow") // see api.work
 	resp, err := c.http.Do(req)
 	if err == nil {
 		defer resp.Body.Close()

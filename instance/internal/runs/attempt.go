@@ -34,6 +34,7 @@ type attempt struct {
 	began  time.Time
 	steps  map[string]*step // the steps that have begun or wait; "" is the function itself
 	wake   int64            // when the earliest step for which the function was suspended is due
+	silent bool             // whether it was cancelled, and its program will not report its end
 }
 
 // step is what an attempt knows of a step that has not completed.
