@@ -33,6 +33,7 @@ type attempt struct {
 	failedForGood atomic.Bool    // whether a step has returned a permanent error
 	resumes       atomic.Bool    // whether the attempt was suspended before the function had returned
 	replayed      chan struct{}  // closed once task.Steps is empty
+	stuck         chan struct{}  // receives a value if the function may wait for a goroutine that was ended
 	inProgress    sync.WaitGroup // the steps that have entered; call Add only with mu held
 
 	mu        sync.Mutex     // guards the fields below
@@ -42,7 +43,7 @@ type attempt struct {
 	misfit    string // why the run has to be given up
 
 	keys       map[string]bool     // of the steps whose functions are running
-	refused    map[string]refusals // by goroutine
+	refused    map[string]refusals // by goroutine, and by name unless that is the workflow's own
 	returned   bool                // whether the function has returned
 	done       bool                // whether it has succeeded, and all its steps have returned
 	unfinished string              // a step that it has left behind, and that has no outcome
@@ -58,12 +59,12 @@ func attemptOf(ctx context.Context) *attempt {
 // run calls the workflow's function, and reports how it has ended.
 func (a *attempt) run(d *definition) {
 	a.calls, a.branches, a.replayed = map[string]int{}, newBranches(), make(chan struct{})
-	a.keys, a.refused = map[string]bool{}, map[string]refusals{}
+	a.keys, a.refused, a.stuck = map[string]bool{}, map[string]refusals{}, make(chan struct{}, 1)
 	if len(a.task.Steps) == 0 {
 		close(a.replayed)
 	}
 	ctx := context.WithValue(a.ctx, attemptKey{}, a)
-	r := reportOf(protect(asWorkflow, func() (json.RawMessage, error) { return d.call(ctx, a.task.Input) }))
+	r := reportOf(protect(asWorkflow, a.stuck, func() (json.RawMessage, error) { return d.call(ctx, a.task.Input) }))
 	a.close(r.Op == flowapi.OpComplete)
 	switch {
 	case a.givenUp():
@@ -78,7 +79,10 @@ func (a *attempt) run(d *definition) {
 }
 
 // protect calls fn through as in a new goroutine, and returns an error if it panics or calls runtime.Goexit.
-func protect(as func(func()), fn func() (json.RawMessage, error)) (result json.RawMessage, err error) {
+// It leaves fn behind if stuck receives a value.
+func protect(as func(func()), stuck <-chan struct{}, fn func() (json.RawMessage, error)) (json.RawMessage, error) {
+	var result json.RawMessage
+	var err error
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -90,8 +94,12 @@ func protect(as func(func()), fn func() (json.RawMessage, error)) (result json.R
 		err = errors.New("it has called runtime.Goexit")
 		as(func() { result, err = fn() })
 	}()
-	<-done
-	return result, err
+	select {
+	case <-done:
+		return result, err
+	case <-stuck:
+		return nil, ErrSuspended
+	}
 }
 
 // reportOf returns the report for what a function has returned.

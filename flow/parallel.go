@@ -30,12 +30,13 @@ func (a *attempt) stepContext(ctx context.Context) (_ context.Context, release f
 }
 
 // dropped returns the error of ctx if the workflow has cancelled it after a permanent error, as an errgroup does. Each
-// attempt would do so, so a step with that context is not tried again.
+// attempt would do so, so a step with that context is not tried again. The workflow's own goroutine is excepted,
+// because it may call a refund with the group's context, which must not be skipped in silence.
 func (a *attempt) dropped(ctx context.Context) error {
 	if !errors.Is(ctx.Err(), context.Canceled) || a.ctx.Err() != nil {
 		return nil
 	}
-	if a.failedForGood.Load() || isPermanent(context.Cause(ctx)) {
+	if (a.failedForGood.Load() || isPermanent(context.Cause(ctx))) && goroutine() != ofWorkflow {
 		return ctx.Err()
 	}
 	return nil
@@ -92,15 +93,25 @@ func (a *attempt) refuse(ctx context.Context, e *entry) error {
 	if e.open {
 		a.noteUnfinished(ctx, e.name)
 	}
-	r := a.refused[e.goroutine]
+	loop := e.goroutine
+	if loop != ofWorkflow { // a worker of a pool has a name for each item, and ends by itself
+		loop += " " + e.name
+	}
+	r := a.refused[loop]
 	if r.count++; r.count <= ignoredAfter {
 		r.since = time.Now()
 	}
-	a.refused[e.goroutine] = r
+	a.refused[loop] = r
 	a.mu.Unlock()
 	if r.count > ignoredAfter && time.Since(r.since) > ignoredFor {
 		slog.Warn("flow: a goroutine is ended, because it ignores ErrSuspended; return the errors of Step and Sleep",
 			"workflow", a.task.Workflow, "id", a.task.ID, "step", e.name)
+		time.AfterFunc(ignoredFor, func() { // the function has that long to return without this goroutine
+			select {
+			case a.stuck <- struct{}{}:
+			default:
+			}
+		})
 		runtime.Goexit()
 	}
 	return ErrSuspended

@@ -143,3 +143,62 @@ func TestResultOfASuspendedCallIsIgnored(t *testing.T) {
 		t.Errorf("%v, %v", got, err)
 	}
 }
+
+// A program that shadows its context with that of an errgroup calls its refund with a cancelled one.
+func TestRefundWithTheContextOfTheGroupIsNotSkipped(t *testing.T) {
+	var refunds atomic.Int32
+	_, err := outcomeOf(t, func(ctx context.Context) (string, error) {
+		ctx, cancel := context.WithCancelCause(ctx)
+		failure := do(ctx, "hotel", func(context.Context) error { return flow.Permanent(errors.New("full")) })
+		cancel(failure)
+		return "", errors.Join(failure, do(ctx, "refund", func(context.Context) error { refunds.Add(1); return nil }))
+	})
+	if !errors.Is(err, flow.ErrFailed) || refunds.Load() != 1 {
+		t.Errorf("%d refunds, and %v", refunds.Load(), err)
+	}
+}
+
+// The worker collects its errors, and takes more than 2 s to work through the items of a suspended call.
+func TestSlowWorkerIsNotEnded(t *testing.T) {
+	var calls, returns atomic.Int32
+	_, err := outcomeOf(t, func(ctx context.Context) (string, error) {
+		calls.Add(1)
+		result := make(chan error)
+		go func() {
+			err := flow.Sleep(ctx, 2*time.Second)
+			for item := range 13 {
+				if err = errors.Join(err, do(ctx, fmt.Sprint("send ", item), nothing)); err != nil && item == 10 {
+					time.Sleep(2100 * time.Millisecond)
+				}
+			}
+			returns.Add(1)
+			result <- err
+		}()
+		return "", <-result
+	})
+	if err != nil || calls.Load() != returns.Load() {
+		t.Errorf("%d of %d workers have returned, and %v", returns.Load(), calls.Load(), err)
+	}
+}
+
+func nothing(context.Context) error { return nil }
+
+func TestRunResumesAlthoughItWaitsForAnEndedGoroutine(t *testing.T) {
+	_, err := outcomeOf(t, func(ctx context.Context) (string, error) {
+		result := make(chan string)
+		go func() {
+			for flow.Sleep(ctx, 2*time.Second) != nil {
+				time.Sleep(time.Millisecond)
+			}
+			result <- ""
+		}()
+		select {
+		case <-result:
+		case <-t.Context().Done():
+		}
+		return "", nil
+	})
+	if err != nil {
+		t.Error(err)
+	}
+}

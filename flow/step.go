@@ -20,8 +20,8 @@ import (
 // stored, so errors.Is compares texts, and errors.As finds nothing. Step also returns [ErrSuspended].
 //
 // fn may take any time. Its context ends when mastership does, when the run is cancelled, or with ctx, unless that is
-// cancelled because the run is suspended. If ctx is cancelled after a permanent error, as that of an errgroup is, the
-// step is not tried again, and Step returns [context.Canceled].
+// cancelled because the run is suspended. If ctx is cancelled after a permanent error, as that of an errgroup is, a
+// step of a parallel goroutine is not tried again, and Step returns [context.Canceled].
 func Step[T any](
 	ctx context.Context, name string, fn func(context.Context) (T, error), options ...StepOption,
 ) (T, error) {
@@ -160,7 +160,7 @@ func (a *attempt) runStep(
 			return flowapi.Outcome{}, err
 		}
 		s := &running{key: begun.Key}
-		r := reportOf(protect(asStep, func() (json.RawMessage, error) {
+		r := reportOf(protect(asStep, nil, func() (json.RawMessage, error) {
 			ctx, release := a.stepContext(ctx)
 			defer release()
 			defer a.hold(s.key)()
