@@ -174,6 +174,7 @@ func (a *app) setUpMachine(cmd *cobra.Command, plan setup.Plan, own map[string]s
 			return err
 		}
 		r.Changed = append(r.Changed, prepared.Changed...)
+		r.Notes = append(r.Notes, unseenWork)
 	}
 	if r.Started = m.Starts && !again; r.Started {
 		if err := setup.Start(ctx); err != nil {

@@ -19,6 +19,9 @@ import (
 // defaultInstance is the unit of the package.
 const defaultInstance = "interlok-ha.service"
 
+// unseenWork is the limit that holds for all units, because `unit setup` cannot find every case of it.
+const unseenWork = "work that a unit hands to another daemon, such as cron or sshd, is not covered"
+
 // setupResult is the output of `unit setup` and `unit remove`.
 type setupResult struct {
 	Units   []string `json:"units,omitempty"`  // all that are prepared, in the order of their start
@@ -150,7 +153,7 @@ func (r setupResult) print(out *screen) {
 		out.line("covered: " + strings.Join(r.Units, " "))
 	}
 	if len(r.Units) > 0 {
-		out.line("note: work that a unit hands to another daemon, such as cron or sshd, is not covered")
+		out.line("note: " + unseenWork)
 	}
 	out.line("next: " + r.Next)
 }

@@ -76,6 +76,9 @@ func threeCommands(t *testing.T, a, b, w *machine.Machine) {
 	w.Write("/root/token", token)
 	fails(t, b, "head -c 200 /root/token | interlok-ha join", "incomplete")
 	joined := b.Do("sh", "-c", "interlok-ha join </root/token")
+	if note := "hands to another daemon"; !strings.Contains(printed, note) || !strings.Contains(joined, note) {
+		t.Errorf("init or join does not say what unit setup cannot see; join says:\n%s", joined)
+	}
 	diagnosed(t, b, "FAIL +"+a.Addr()+" +no answer at UDP 2710, UDP 2711, TCP 2711")
 	admit(a, printed)
 	diagnosed(t, b, "FAIL +"+a.Addr()+" +it gets no answer from this machine at UDP 2710, UDP 2711, TCP 2711")
