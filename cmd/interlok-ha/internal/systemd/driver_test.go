@@ -56,9 +56,9 @@ func TestLostParts(t *testing.T) {
 		{"both are masked at the start", machineWith{group("a.service b.service")}, 2, 1, true},
 		{"both are there", machineWith{group("a.service b.service"), a, b}, 0, 3, false},
 		{"one is masked", machineWith{group("a.service b.service"), a}, 1, 2, false},
-		{"one was dropped", machineWith{group("a.service"), a}, 0, 2, false},
+		{"one is disabled", machineWith{group("a.service"), a}, 1, 2, false},
 		{"the last one is disabled, and still followed", machineWith{group(""), a}, 2, 2, true},
-		{"it is back", machineWith{group("a.service"), a}, 0, 2, false},
+		{"it is back", machineWith{group("a.service"), a}, 1, 2, false},
 	} {
 		_ = d.replan(t.Context(), step.units, files) // the error is the subject of unfit
 		d.publish()
@@ -66,6 +66,10 @@ func TestLostParts(t *testing.T) {
 		if len(problems) != step.problems || len(members) != step.members || (err != nil) != step.unfit {
 			t.Errorf("%s: problems %q, members %q, unfit: %v", step.what, problems, members, err)
 		}
+	}
+	withDisk := &Driver{listed: names("srv.mount all.service")}
+	if err := withDisk.replan(t.Context(), machineWith{disk(func(*Unit) {}), group("")}, files); err == nil {
+		t.Error("a machine with nothing but the disk may become master")
 	}
 	for root, want := range map[string]bool{"all.service": false, "b.service": true} {
 		dropIn := "#" + setupMark + root + "\nConditionPathExists=" + CgroupOf(slice).Gate + "\n"

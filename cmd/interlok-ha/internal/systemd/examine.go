@@ -41,6 +41,9 @@ func (p *planner) examine(m Member) {
 		p.limit("", "%s runs without Persistent=, which would repeat a job on each new master: a job that falls due "+
 			"while there is no master is left out, and OnBootSec= and OnActiveSec= apply on each new master", m.Name)
 	}
+	if m.isGroup() && !slices.ContainsFunc(m.parts(), p.has) {
+		p.limit("if it stands for other units, enable them and run this again", "%s starts nothing that works", m.Name)
+	}
 	if m.NoOrders {
 		p.refuse("remove RefuseManualStart= and RefuseManualStop=", "the instance could not start and stop %s", m.Name)
 	}

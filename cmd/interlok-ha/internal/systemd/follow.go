@@ -125,7 +125,7 @@ func judge(
 	seen := map[phase]bool{}
 	onlyMounts := !slices.ContainsFunc(members, func(m Member) bool { return m.is(".service") })
 	started := onlyMounts
-	var gone string // about a daemon that has ended without a failure, which is no reason to end the others
+	var gone string // about a daemon that is missing without a failure, which is no reason to end the others
 	for _, m := range members {
 		s := states[m.Name]
 		p, why := phaseOf(m, s, *courses[m.Name])
@@ -142,6 +142,11 @@ func judge(
 		case p == holding && courses[m.Name].daemon:
 			gone = m.Name + " has lost its processes: restart it, and remove RemainAfterExit=, or give it " +
 				"Type=oneshot if it is a job"
+		case p == holding && m.Type == "forking": // an init script often reports success whatever happens
+			gone = m.Name + " is active without a process: see journalctl -u " + Quote([]string{m.Name}) +
+				" and restart it, or give it Type=oneshot if it has no daemon"
+		case p == skipped && mustStart(m, members, states):
+			gone = m.Name + " has not started: enable and start it, or see journalctl -u " + Quote([]string{m.Name})
 		case p == exited && !isTriggered(m, members):
 			gone = m.Name + " has ended: start it again, or give it Type=oneshot if it is a job"
 		}

@@ -11,20 +11,17 @@ import (
 // A group such as Debian's postgresql.service starts well without its parts, and a part that is masked or no longer
 // pulled in is no member of the plan. Only its drop-in shows that it is missing.
 
-// isHollow reports whether none of the members does any work.
+// isHollow reports whether none of the members does any work. A mount alone is not the service.
 func (p *Plan) isHollow() bool {
-	return !slices.ContainsFunc(p.Members, func(m Member) bool { return !m.isGroup() })
+	return !slices.ContainsFunc(p.Members, func(m Member) bool { return !m.isGroup() && !m.is(".mount") })
 }
 
 // lostParts returns a sentence for each missing unit that `unit setup` has prepared as a part of a listed one.
-// files are those that it has written. While other members work, only a part that is still pulled in counts.
+// files are those that it has written.
 func (p *Plan) lostParts(files Files) (list []string) {
 	for _, path := range slices.Sorted(maps.Keys(files)) {
 		part := strings.TrimSuffix(filepath.Base(filepath.Dir(path)), ".d")
-		if path != dropInOf(part) || p.has(part) {
-			continue
-		}
-		if p.isHollow() || slices.ContainsFunc(p.Members, func(m Member) bool { return m.pullsPart(part) }) {
+		if path == dropInOf(part) && !p.has(part) {
 			root := rootOf([]byte(files[path]))
 			list = append(list, fmt.Sprintf("%s would not start %s, which is masked, missing or disabled; restore it, "+
 				"or if it is no longer needed, as root: interlok-ha unit setup %s", root, part, Quote([]string{root})))
@@ -33,6 +30,12 @@ func (p *Plan) lostParts(files Files) (list []string) {
 	return list
 }
 
-func (m Member) pullsPart(name string) bool {
-	return slices.Contains(m.Pulls, name) || slices.Contains(m.Triggers, name)
+// parts returns the units that a group stands for. A disabled one is among them for as long as systemd has it loaded.
+func (u *Unit) parts() []string { return slices.Concat(u.Pulls, u.Parts) }
+
+// mustStart reports whether the member m is a part of an active group, and has no reason of its own to be skipped.
+func mustStart(m Member, members []Member, states map[string]state) bool {
+	return !m.Optional && m.Type != "oneshot" && slices.ContainsFunc(members, func(g Member) bool {
+		return g.isGroup() && slices.Contains(g.parts(), m.Name) && states[g.Name].active == "active"
+	})
 }

@@ -88,10 +88,6 @@ func NewPlan(ctx context.Context, from Definitions, listed []string) (*Plan, err
 	for _, m := range p.Members {
 		p.examine(m)
 	}
-	if p.isHollow() {
-		p.limit("if it stands for other units, enable them and run this again", "%s starts nothing that works",
-			strings.Join(listed, " "))
-	}
 	p.sort()
 	return &p.Plan, nil
 }

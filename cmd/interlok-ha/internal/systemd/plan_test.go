@@ -74,6 +74,8 @@ func TestPlan(t *testing.T) {
 		}}},
 		{"a service that stands for nothing", "app.service", "app.service", "limit starts nothing",
 			machineWith{remaining("oneshot", "/bin/true")}},
+		{"the same beside a disk", "srv.mount app.service", "srv.mount app.service", "limit starts nothing",
+			machineWith{srv, remaining("oneshot", "/bin/true")}},
 		{"a target in a target", "a.target", "a.target b.target db.service", "", machineWith{
 			{Name: "a.target", Pulls: names("b.target")}, {Name: "b.target", Pulls: names("db.service")}, db,
 		}},

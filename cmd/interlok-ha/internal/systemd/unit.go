@@ -27,6 +27,7 @@ type Unit struct {
 
 	Slice      string
 	Conditions []string // paths that must exist for a start
+	Optional   bool     // whether it has a condition besides that of `unit setup`
 
 	// These fields describe a service.
 	Type, User, PAMName string
@@ -113,6 +114,7 @@ func (b *Bus) Unit(ctx context.Context, name string) (*Unit, error) {
 			u.Conditions = append(u.Conditions, c.Argument)
 		}
 	}
+	u.Optional = len(get[[]condition](p, "Conditions")) > 1 || len(get[[]execProperty](p, "ExecCondition")) > 0
 	if u.is(".mount") {
 		u.Mount = readMount(p)
 	} else {
