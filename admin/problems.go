@@ -178,7 +178,7 @@ var problemTable = []ProblemEntry{
 	{
 		Code:    ProblemClone,
 		Meaning: "Two live instances have one name, or copies of one state directory.",
-		Remedy:  "Give one of them another `failover.name`, or remove the clone's state directory.",
+		Remedy:  "Give each its own `failover.name`. If the names differ, remove the clone's state directory.",
 	},
 	{
 		Code:    ProblemFault,

@@ -85,7 +85,7 @@ groups:
             Check the link. The log says why the cache cannot listen.
             {{- else if eq $labels.code "clone" -}}
             Two live instances have one name, or copies of one state directory.
-            Give one of them another `failover.name`, or remove the clone's state directory.
+            Give each its own `failover.name`. If the names differ, remove the clone's state directory.
             {{- else if eq $labels.code "fault" -}}
             This instance cannot take part in the election, or cannot save its state.
             Remove the cause that `interlok-ha status` names.
