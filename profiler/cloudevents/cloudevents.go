@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/http"
 
 	"github.com/cloudevents/sdk-go/v2/client"
 	"github.com/cloudevents/sdk-go/v2/event"
 	"github.com/cloudevents/sdk-go/v2/protocol"
+	cehttp "github.com/cloudevents/sdk-go/v2/protocol/http"
 
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
@@ -26,7 +28,8 @@ func ID(e event.Event) string {
 // The id argument extracts an event's id; nil means [ID]. If step is nil, nothing is recorded.
 //
 // If step was made with profiler.Once, fn is not called for duplicates. A duplicate is acknowledged if the
-// original is done, and fails if the original is still being processed.
+// original is done, and fails if the original is still being processed. It is not called either if a
+// profiler.Fence is refused. Over HTTP, both failures have the status 503.
 func Receiver(step *profiler.Step, id func(event.Event) string, fn func(context.Context, event.Event) protocol.Result) func(context.Context, event.Event) protocol.Result {
 	respond := Responder(step, id, func(ctx context.Context, e event.Event) (*event.Event, protocol.Result) {
 		return nil, fn(ctx, e)
@@ -50,16 +53,24 @@ func Responder(step *profiler.Step, id func(event.Event) string, fn func(context
 		var err error
 		defer span.End(&err)
 		if dup := profiler.Duplicate(ctx); dup != nil {
-			return nil, dup.Settle()
+			return nil, sendAgain(dup.Settle())
 		}
 		if step.Fenced() && ctx.Err() != nil {
 			err = context.Cause(ctx)
-			return nil, err
+			return nil, sendAgain(err)
 		}
 		answer, result := fn(ctx, e)
 		err = failureOf(result)
 		return answer, result
 	}
+}
+
+// sendAgain gives a refusal the status 503, because the SDK's sender does not retry the 500 of a plain error.
+func sendAgain(refusal error) protocol.Result {
+	if refusal == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: %w", cehttp.NewResult(http.StatusServiceUnavailable, "send the event again"), refusal)
 }
 
 // failureOf returns result as an error, or nil if it is an ACK. The CloudEvents SDK represents even an ACK as

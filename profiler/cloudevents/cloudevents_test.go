@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -12,6 +14,7 @@ import (
 	"github.com/cloudevents/sdk-go/v2/event"
 	"github.com/cloudevents/sdk-go/v2/protocol"
 	"github.com/cloudevents/sdk-go/v2/protocol/gochan"
+	cehttp "github.com/cloudevents/sdk-go/v2/protocol/http"
 
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/profiler/profilertest"
@@ -235,5 +238,28 @@ func TestHandlerDoesNotRunIfItsFenceIsRefused(t *testing.T) {
 	handle := Receiver(p.Workflow("w", profiler.Fence()), nil, next)
 	if err := handle(t.Context(), order("1")); !errors.Is(err, profilertest.ErrShut) {
 		t.Errorf("got %v", err)
+	}
+}
+
+// The SDK's sender repeats a request after 503, but not after the 500 that a plain error becomes.
+func TestRefusedFenceAsksAnHTTPSenderToRetry(t *testing.T) {
+	p := profilertest.Listen(t, &profilertest.Ear{Shut: profilertest.ErrShut})
+	next := func(context.Context, event.Event) protocol.Result { return nil }
+	transport, err := cehttp.New()
+	if err != nil {
+		t.Fatal(err)
+	}
+	fn := Receiver(p.Workflow("w", profiler.Fence()), nil, next)
+	handler, err := client.NewHTTPReceiveHandler(t.Context(), transport, fn)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, err := cehttp.NewHTTPRequestFromEvent(t.Context(), "/", order("1"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := httptest.NewRecorder()
+	if handler.ServeHTTP(w, r); w.Code != http.StatusServiceUnavailable {
+		t.Errorf("status %d: %s", w.Code, w.Body)
 	}
 }
