@@ -19,6 +19,10 @@
 // waiting, that is after the client's Flush. After a crash between end and commit, the
 // record is delivered again with the same id, and Seen reports it as done.
 //
+// An error does not make Kafka deliver a record again, and a commit of any later offset skips it for good. The wrapper
+// returns errors even if the handler never does: for a refused fence, and for a duplicate in progress. So use
+// kgo.DisableAutoCommit, and after an error either call the wrapper again or close the client without a commit.
+//
 // The step of a produced record starts when the client accepts the record, before
 // anything is sent. It ends just before the record's promise is called. Failed means
 // that no broker acknowledged the record. It may have arrived all the same, as the

@@ -23,7 +23,7 @@ func (printer) Observe(batch []profiler.Event) {
 }
 
 // A group takes orders from one topic and produces to another, without waiting
-// for each record; it commits when the brokers have them.
+// for each record; it commits when the brokers have them, and not after an error.
 func Example() {
 	p, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{printer{}}})
 	if err != nil {
@@ -54,8 +54,9 @@ func Example() {
 	}
 	defer cl.Close()
 
+	var produced kgo.FirstErrPromise
 	price := franz.Workflow(p.Workflow("price"), nil, func(ctx context.Context, r *kgo.Record) error {
-		cl.Produce(ctx, &kgo.Record{Topic: "priced", Value: append(r.Value, " 10 €"...)}, nil)
+		cl.Produce(ctx, &kgo.Record{Topic: "priced", Value: append(r.Value, " 10 €"...)}, produced.Promise())
 		return nil
 	})
 	order := kgo.StringRecord("cheese")
@@ -69,10 +70,16 @@ func Example() {
 	for r := range fetches.RecordsAll() {
 		if err := price(r.Context, r); err != nil {
 			fmt.Println(err)
+			return // without a commit, so that the next consumer gets the record
 		}
 	}
 	if err := cl.Flush(ctx); err != nil { // every workflow has ended
 		fmt.Println(err)
+		return
+	}
+	if err := produced.Err(); err != nil {
+		fmt.Println(err)
+		return
 	}
 	if err := cl.CommitUncommittedOffsets(ctx); err != nil {
 		fmt.Println(err)
