@@ -21,7 +21,7 @@ import (
 //
 // fn may take any time. Its context ends when mastership does, when the run is cancelled, or with ctx, unless that is
 // cancelled because the run is suspended. If ctx is cancelled after a permanent error, as that of an errgroup is, a
-// step of a parallel goroutine is not tried again, and Step returns [context.Canceled].
+// step of a parallel goroutine is not begun or tried again, and Step returns [context.Canceled].
 func Step[T any](
 	ctx context.Context, name string, fn func(context.Context) (T, error), options ...StepOption,
 ) (T, error) {
