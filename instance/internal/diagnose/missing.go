@@ -80,6 +80,11 @@ func (f *Facts) hasNothing() bool {
 	return f.Work == nil && len(f.Settings.Network.Addresses) == 0 && len(f.Settings.Health.Command) == 0
 }
 
+// isUndescribed reports whether a peer may yet describe its service, which the first heartbeats after a start do not.
+func (f *Facts) isUndescribed(p election.PeerView) bool {
+	return p.Service == 0 && p.Known < f.Settings.Down()
+}
+
 // rivals returns the rivals of this instance. One that has died or left stays in the list until it returns with
 // another service, because this instance still cannot replace it.
 func (f *Facts) rivals() []rival {
@@ -94,6 +99,9 @@ func (f *Facts) rivals() []rival {
 		r := rival{name: p.Name, service: p.Service}
 		r.wasMaster = roles.IsMaster(p.State)
 		if i := slices.IndexFunc(list, func(old rival) bool { return old.name == p.Name }); i >= 0 {
+			if list[i].service != 0 && f.isUndescribed(p) {
+				continue
+			}
 			r.wasMaster = r.wasMaster || list[i].wasMaster && !differ(list[i].service, r.service)
 			list = slices.Delete(list, i, i+1)
 		}
@@ -119,19 +127,15 @@ func (f *Facts) outranks(r rival) bool {
 	if order := size(r.service, own) - size(own, r.service); order != 0 {
 		return order > 0
 	}
-	lead, isLive := 0, false
+	lead := 1 // the rival itself counts whether it is live or not
 	for _, p := range f.liveCandidates() {
-		isLive = isLive || p.Name == r.name
 		switch {
-		case !p.Service.Has(heartbeat.ServiceListed):
+		case p.Name == r.name || !p.Service.Has(heartbeat.ServiceListed):
 		case !differ(p.Service, r.service):
 			lead++
 		case !differ(p.Service, own):
 			lead--
 		}
-	}
-	if !isLive {
-		lead++
 	}
 	return lead > 0 || lead == 0 && r.wasMaster
 }

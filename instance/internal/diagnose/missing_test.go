@@ -116,6 +116,10 @@ func TestFormerMasterOutranks(t *testing.T) {
 	if !watch(f, 2*lease) {
 		t.Errorf("after the takeover the service is %+v", f.service())
 	}
+	f.View.Peers[0].Name = "m" // it has returned, and its first heartbeat does not describe its service
+	if watch(f, 0); !f.LacksService() {
+		t.Error("the first heartbeat of the former master has made the other address the right one")
+	}
 	returned := well()
 	equip(returned, "serve 10.0.0.1")
 	if returned.View.Peers[0].Service = f.Service(); returned.LacksService() {

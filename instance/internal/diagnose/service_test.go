@@ -104,6 +104,7 @@ func TestProviderIsRemembered(t *testing.T) {
 		t.Errorf("without the peer the service is %+v", f.service())
 	}
 	f.View.Peers = []election.PeerView{slave(idB, "b")}
+	f.View.Peers[0].Known = lease
 	if watch(f, 2*lease) {
 		t.Errorf("after its return the service is %+v", f.service())
 	}
