@@ -76,11 +76,10 @@ const (
 // phaseOf returns the phase of a member that is not triggered by another. For a unit that does not work, why
 // completes a sentence that begins with its name.
 func phaseOf(m Member, s state, c course) (p phase, why string) {
-	isJob := m.Type == "oneshot" && !m.RemainAfterExit
 	switch {
 	case s.awaitsRestart():
 		return interrupted, "has ended, and waits for its restart"
-	case isJob && s.sub == "start":
+	case m.isJob() && s.sub == "start":
 		return working, ""
 	case s.active == "deactivating" || s.job == "stop":
 		return interrupted, "is stopping"
@@ -146,7 +145,8 @@ func judge(
 			gone = m.Name + " is active without a process: see journalctl -u " + Quote([]string{m.Name}) +
 				" and restart it, or give it Type=oneshot if it has no daemon"
 		case p == skipped && mustStart(m, members, states):
-			gone = m.Name + " has not started: enable and start it, or see journalctl -u " + Quote([]string{m.Name})
+			gone = m.Name + " has not started: enable and start it, or see journalctl -u " + Quote([]string{m.Name}) +
+				"; if it is to run only now and then, remove its PartOf="
 		case p == exited && !isTriggered(m, members):
 			gone = m.Name + " has ended: start it again, or give it Type=oneshot if it is a job"
 		}

@@ -35,7 +35,7 @@ func (u *Unit) parts() []string { return slices.Concat(u.Pulls, u.Parts) }
 
 // mustStart reports whether the member m is a part of an active group, and has no reason of its own to be skipped.
 func mustStart(m Member, members []Member, states map[string]state) bool {
-	return !m.Optional && m.Type != "oneshot" && slices.ContainsFunc(members, func(g Member) bool {
+	return !m.Optional && !m.isJob() && slices.ContainsFunc(members, func(g Member) bool {
 		return g.isGroup() && slices.Contains(g.parts(), m.Name) && states[g.Name].active == "active"
 	})
 }

@@ -197,6 +197,9 @@ func hasType(name string, types ...string) bool { return slices.Contains(types, 
 
 func (u *Unit) isTrigger() bool { return u.is(".socket", ".timer", ".path") }
 
+// isJob reports whether the unit is inactive again when it has done its work.
+func (u *Unit) isJob() bool { return u.Type == "oneshot" && !u.RemainAfterExit }
+
 // isGroup reports whether the unit has no work of its own, and only stands for others. That is so for a target,
 // and for a service such as Debian's postgresql.service.
 func (u *Unit) isGroup() bool {
