@@ -114,8 +114,8 @@ func (a *app) messagesRetryVerb() *cobra.Command {
 		Use:   "retry ID [--workflow NAME]",
 		Short: "Resume a run that did not succeed (on the master only)",
 		Long: `Resume a run that has failed, was given up or was cancelled. Its completed steps
-do not run again, and the others keep their keys. A permanent error stays if the
-workflow has gone on after it. A message that hooks report cannot be retried
+do not run again, and the others keep their keys. A permanent error stays if a
+later step may have taken effect. A message that hooks report cannot be retried
 from here: deliver it to the service again.`,
 	}, (*admin.Client).RetryMessage, "goes on")
 }

@@ -78,12 +78,12 @@ func (t *term) begin(r *run, w *worker) *attempt {
 		t.suspect = a
 	}
 	m := &rec.Message
-	for _, s := range m.Open() {
-		t.record(r, Event{Type: EventInDoubt, Step: s.Name, Began: rec.Began[s.Name]})
+	for _, e := range rec.takeDoubts() {
+		t.record(r, e)
 	}
 	rec.Open, rec.Wake, rec.Began = true, 0, map[string]int64{}
 	m.Attempts++
-	m.Instance, m.Epoch, m.Started, m.Steps = t.cfg.Instance, t.cfg.Cache.Pos().Epoch, a.began.UnixMilli(), nil
+	m.Instance, m.Epoch, m.Started = t.cfg.Instance, t.cfg.Cache.Pos().Epoch, a.began.UnixMilli()
 	t.record(r, Event{Type: EventAttempt, Instance: t.cfg.Instance})
 	if r.span.ctx == nil {
 		r.span = t.spans.begin(context.Background(), profiler.Workflow, r.queue.name, r.key)
@@ -112,6 +112,9 @@ func (a *attempt) replay(events []Event) flowapi.Task {
 	failed := unhandled{}
 	for _, e := range events {
 		failed.note(&e)
+		if e.leavesOpen() && task.Steps[e.Step].State == flowapi.Failed { // an earlier release has run it again
+			delete(task.Steps, e.Step)
+		}
 		switch {
 		case e.Type == EventStarted:
 			task.Input = e.Value

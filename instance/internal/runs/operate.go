@@ -32,6 +32,9 @@ func (e *Engine) Retry(ctx context.Context, n flowapi.Run) error {
 			return nil, explain(err)
 		}
 		rec.State, rec.Crashes, rec.Unsure = flowapi.Running, 0, 0
+		for _, e := range rec.takeDoubts() { // they decide which permanent errors stay
+			rec.add(e)
+		}
 		rec.add(Event{Type: EventRetried, Instance: t.cfg.Instance})
 		if _, err := t.store.save(rec); err != nil {
 			return nil, explain(err)

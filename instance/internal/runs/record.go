@@ -102,6 +102,15 @@ func (r *Record) add(e Event) {
 	r.tail = appendLine(r.tail, e)
 }
 
+// takeDoubts forgets the steps that the last attempt has left open, and returns an event for each.
+func (r *Record) takeDoubts() (events []Event) {
+	for _, s := range r.Message.Open() {
+		events = append(events, Event{Type: EventInDoubt, Step: s.Name, Began: r.Began[s.Name]})
+	}
+	r.Message.Steps, r.Began = nil, nil
+	return events
+}
+
 // pinned reports whether the run may still go on, so that it must not be evicted.
 func (h *Header) pinned() bool { return h.State == flowapi.Running || h.State == flowapi.GivenUp }
 

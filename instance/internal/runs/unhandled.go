@@ -1,10 +1,13 @@
 package runs
 
-import "maps"
+import (
+	"cmp"
+	"maps"
+)
 
 // unhandled has the steps that have failed permanently, and that a retry runs again, with the times of their errors.
-// The workflow has handled an error once a step that began after it has completed, such as a refund. A step that
-// already ran in parallel does not count.
+// The workflow has handled an error once a step that began after it may have taken effect, such as a refund. A step
+// that already ran in parallel does not count, nor one that has only failed permanently.
 type unhandled map[string]int64
 
 // note takes the next event of a journal.
@@ -12,14 +15,22 @@ func (u unhandled) note(e *Event) {
 	switch {
 	case e.Type == EventError && e.Permanent:
 		u[e.Step] = e.At
-	case e.Type == EventCompleted:
-		began := e.At - e.TookUs/1000
+	case e.Type == EventCompleted, e.leavesOpen():
+		began := cmp.Or(e.Began, e.At-e.TookUs/1000)
 		maps.DeleteFunc(u, func(slot string, at int64) bool { return at <= began || slot == e.Step })
 	case e.Type == EventAttempt: // all that follows begins later, by whichever clock
 		for slot := range u {
 			u[slot] = 0
 		}
 	}
+}
+
+// leavesOpen reports whether the event is of a step that has run, and has no outcome yet.
+func (e *Event) leavesOpen() bool {
+	if e.Type == EventError {
+		return e.Step != "" && !e.Permanent
+	}
+	return e.Type == EventInDoubt
 }
 
 // Handled returns the last step that has failed permanently if a retry would not run it again, and otherwise "".
@@ -29,7 +40,7 @@ func Handled(events []Event) (slot string) {
 		failed.note(&e)
 		if e.Type == EventError && e.Permanent {
 			slot = e.Step
-		} else if e.Type == EventCompleted && e.Step == slot {
+		} else if e.Step == slot && (e.Type == EventCompleted || e.leavesOpen()) {
 			slot = ""
 		}
 	}
