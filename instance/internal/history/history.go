@@ -54,6 +54,7 @@ type History struct {
 	why     election.Cause  // why this instance last tried to become master, or why its term ends
 	left    map[string]bool // ids of the messages that the previous master left, and that have not ended yet
 	wasIdle bool            // whether the master's service did not work at the last check
+	wasOpen bool            // whether the master of the newest term was seen to have finished taking over
 	waits   bool            // whether a call of save is already queued
 }
 
@@ -133,7 +134,11 @@ func (h *History) Observe(e election.Event) {
 	case election.EventMaster:
 		if e.Peer.IsZero() {
 			// Without a cause the master has become a slave without resigning, as it does when its lease runs out.
-			h.end(cmp.Or(e.Cause, election.CauseLease), e.Ago)
+			// One that is still taking over does so also when it is stopped or drained, which is no failure.
+			if e.Cause == "" && h.wasOpen {
+				e.Cause = election.CauseLease
+			}
+			h.end(e.Cause, e.Ago)
 		} else {
 			h.begin(e.Peer, cmp.Or(e.Name, e.Peer.String()), e.Epoch, e.Cause == election.CauseOperator)
 			h.identify(e)
@@ -223,7 +228,7 @@ func (h *History) begin(id heartbeat.InstanceID, name string, epoch uint64, forc
 	if t.Forced {
 		t.Cause = admin.CauseForced
 	}
-	h.left = nil
+	h.left, h.wasOpen = nil, false
 	h.Terms = append(h.Terms, t)
 	h.Terms = h.Terms[max(0, len(h.Terms)-maxTerms):]
 	h.write()

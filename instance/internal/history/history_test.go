@@ -57,7 +57,6 @@ func TestHistoryHears(t *testing.T) {
 		{"its host refuses", events{follow(1), state(heartbeat.StateClaiming, election.CauseRefusal), opened},
 			"b crash, a+ crash"},
 		{"it was silent for a while only", events{follow(1), lost(election.CauseSilence), follow(1)}, "b+ start"},
-		{"it lost its lease, but was still heard", events{follow(1), lost(""), follow(2)}, "b silence, b+ silence"},
 		{"by force", events{follow(1), lost(election.CauseSilence), state(heartbeat.StateClaiming,
 			election.CauseOperator), opened}, "b silence, a+ forced"},
 		{"this master is drained", events{opened, {Type: election.EventStopWork, Cause: election.CauseDrain},
@@ -73,6 +72,24 @@ func TestHistoryHears(t *testing.T) {
 		h.Close() // or it writes into a directory that the test removes
 		if got := told(h); got != tt.want {
 			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
+		}
+	}
+}
+
+// A master that becomes a slave without resigning has lost its lease, unless it was still taking over.
+func TestEndWithoutResignation(t *testing.T) {
+	b := heartbeat.InstanceID{2}
+	h := open(t.TempDir(), "a", heartbeat.InstanceID{1})
+	defer h.Close()
+	for i, tt := range []struct {
+		state heartbeat.State
+		want  string
+	}{{heartbeat.StateMaster, admin.CauseSilence}, {heartbeat.StateOpening, ""}} {
+		h.Observe(election.Event{Type: election.EventMaster, Peer: b, Name: "b", Epoch: uint64(i + 1)})
+		h.recordService(election.PeerView{ID: b, State: tt.state}, time.Second, time.Hour)
+		h.Observe(election.Event{Type: election.EventMaster})
+		if got := h.View().Terms[i]; got.To == nil || got.Cause != tt.want {
+			t.Errorf("in the state %v the term ended at %v by %q, want %q", tt.state, got.To, got.Cause, tt.want)
 		}
 	}
 }

@@ -59,8 +59,13 @@ func (h *History) recordService(master election.PeerView, interval, lease time.D
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	isIdle := master.Why.Has(diagnose.NotWorking)
-	switch last := h.last(); {
-	case last == nil || last.To != nil || last.ID != master.ID.String():
+	last := h.last()
+	isCurrent := last != nil && last.To == nil && last.ID == master.ID.String()
+	if isCurrent && master.State == heartbeat.StateMaster {
+		h.wasOpen = true
+	}
+	switch {
+	case !isCurrent:
 	case isIdle:
 		last.IdleMs += interval.Milliseconds()
 	// Ignore heartbeats sent during the term's first lease period or during a hand-over. They can report a
