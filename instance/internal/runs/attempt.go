@@ -110,6 +110,8 @@ func (a *attempt) replay(events []Event) flowapi.Task {
 		Steps:    map[string]flowapi.Outcome{},
 	}
 	failed := unhandled{}
+	unsure := false     // whether a step may have followed an error without leaving a trace, because its master died
+	var sleeps []string // those that followed an error; once that is gone, their numbers may belong to other sleeps
 	for _, e := range events {
 		failed.note(&e)
 		if e.leavesOpen() && task.Steps[e.Step].State == flowapi.Failed { // an earlier release has run it again
@@ -128,10 +130,23 @@ func (a *attempt) replay(events []Event) flowapi.Task {
 			a.step(e.Step).due = e.Until
 		case e.Type == EventSleep:
 			a.step(e.Step).due = e.Until
-		case e.Type == EventRetried:
-			for slot := range failed {
-				delete(task.Steps, slot)
+			if len(failed) > 0 {
+				sleeps = append(sleeps, e.Step)
 			}
+		case e.Type == EventInterrupted:
+			unsure = len(failed) > 0
+		case e.Type == flowapi.Failed: // the function has called all steps that follow the error
+			unsure = false
+		case e.Type == EventRetried:
+			if !unsure && len(failed) > 0 {
+				for slot := range failed {
+					delete(task.Steps, slot)
+				}
+				for _, slot := range sleeps {
+					delete(a.steps, slot)
+				}
+			}
+			sleeps = nil
 			for _, s := range a.steps {
 				if s.failures > 0 {
 					*s = step{}

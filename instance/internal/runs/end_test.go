@@ -2,6 +2,8 @@ package runs
 
 import (
 	"context"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -55,4 +57,16 @@ func TestRetryDoesNotWaitForAProgramThatNeverReportsACancel(t *testing.T) {
 	a.report(<-a.tasks, flowapi.Report{Op: flowapi.OpBegin, Step: "slow#1"})
 	a.must(a.Cancel(t.Context(), named("1")))
 	a.must(a.Retry(t.Context(), named("1")))
+}
+
+func TestProblemOfOneRunIsInTheSingular(t *testing.T) {
+	a, _ := pair(t, nil)
+	a.work(flowapi.Workflow{Name: "w"})
+	for i, want := range []string{"1 run of the workflow w was given up", "2 runs of the workflow w were given up"} {
+		a.start(strconv.Itoa(i))
+		a.report(<-a.tasks, flowapi.Report{Op: flowapi.OpGiveUp})
+		if p := a.Problems(); len(p) != 1 || !strings.HasPrefix(p[0].Text, want) {
+			t.Errorf("the problems are %+v, want %q", p, want)
+		}
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -60,6 +61,9 @@ func (e *Engine) Cancel(ctx context.Context, n flowapi.Run) error {
 		}
 		t.cancelSteps(r)
 		r.rec = rec
+		if rec.Open && r.attempt == nil { // a retry has to know that the last master may have begun a step
+			t.interrupt(r)
+		}
 		t.finish(r, flowapi.Outcome{State: flowapi.Cancelled, Error: "it was cancelled"})
 		return r, nil
 	})
@@ -113,6 +117,14 @@ func refuse(key string, rec *Record, why string) error {
 	return apierror.New(admin.KindRefused, fmt.Sprintf("the run %q has the state %s: %s", key, rec.State, why), "")
 }
 
+// counted returns one if n is 1, and otherwise many, with n in the place of a %d.
+func counted(n int, one, many string) string {
+	if n == 1 {
+		return one
+	}
+	return strings.Replace(many, "%d", strconv.Itoa(n), 1)
+}
+
 // troubleAfter is for how long runs may lack a program or a commit before that is a problem.
 const troubleAfter = 15 * time.Second
 
@@ -151,8 +163,9 @@ func (e *Engine) Problems() (all []admin.Finding) {
 	for _, name := range slices.Sorted(maps.Keys(t.queues)) {
 		c, q := counts[name], t.queues[name]
 		if c.givenUp > 0 {
-			add(name, "%d runs of the workflow %s were given up: see interlok-ha messages ls --state given-up, "+
-				"and messages show ID, retry ID or cancel ID", c.givenUp, name)
+			add(name, "%s of the workflow %s %s given up: see interlok-ha messages ls --state given-up, "+
+				"and messages show ID, retry ID or cancel ID",
+				counted(c.givenUp, "1 run", "%d runs"), name, counted(c.givenUp, "was", "were"))
 		}
 		if s := &q.schedule; s.refusal != nil && time.Since(s.next) > troubleAfter {
 			why, _ := errors.AsType[*admin.Error](explain(s.refusal))
@@ -168,8 +181,9 @@ func (e *Engine) Problems() (all []admin.Finding) {
 				name, q.schedule.next.UTC().Format(time.RFC3339), cursorKey(q))
 		}
 		if c.open > 0 {
-			add(name+" has no program", "%d runs of the workflow %s wait, "+
-				"because no program on the master defines it: start one that does", c.open, name)
+			add(name+" has no program", "%s of the workflow %s %s, "+
+				"because no program on the master defines it: start one that does",
+				counted(c.open, "1 run", "%d runs"), name, counted(c.open, "waits", "wait"))
 		}
 	}
 	return all

@@ -71,3 +71,39 @@ func TestStepThatAnEarlierReleaseHasRetriedGoesOn(t *testing.T) {
 		}
 	}
 }
+
+// A refund that began just before its master died is not in the journal, so only the function can tell of it.
+func TestRetryKeepsAnErrorUntilTheInterruptedFunctionHasFailed(t *testing.T) {
+	a, b := pair(t, nil)
+	w := flowapi.Workflow{Name: "w"}
+	a.work(w)
+	a.start("1")
+	task := <-a.tasks
+	a.report(task, flowapi.Report{Op: flowapi.OpBegin, Step: "ship#1"})
+	a.report(task, flowapi.Report{Op: flowapi.OpFail, Step: "ship#1", Permanent: true})
+	b.lead(2, a)
+	b.must(b.Cancel(t.Context(), named("1")))
+	b.work(w)
+	b.must(b.Retry(t.Context(), named("1")))
+	if task = <-b.tasks; task.Steps["ship#1"].State != flowapi.Failed {
+		t.Fatalf("the retry ships again: %+v", task.Steps)
+	}
+	b.report(task, flowapi.Report{Op: flowapi.OpFail, Permanent: true})
+	b.must(b.Retry(t.Context(), named("1")))
+	if task = <-b.tasks; len(task.Steps) != 0 {
+		t.Errorf("there was no refund, but the error stays: %+v", task.Steps)
+	}
+}
+
+func TestRetryForgetsOnlyASleepThatFollowedTheError(t *testing.T) {
+	a := &attempt{run: &run{key: "flow/w/1", queue: &queue{name: "w"}}, steps: map[string]*step{}}
+	a.replay([]Event{
+		{Type: EventSleep, Step: "sleep#1", Until: 7},
+		{Type: EventError, Step: "ship#1", Permanent: true, At: 1},
+		{Type: EventSleep, Step: "sleep#2", Until: 8},
+		{Type: EventRetried},
+	})
+	if before, after := a.step("sleep#1").due, a.step("sleep#2").due; before != 7 || after != 0 {
+		t.Errorf("the sleeps are due at %d and %d, want 7 and 0", before, after)
+	}
+}
