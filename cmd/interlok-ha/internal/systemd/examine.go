@@ -51,8 +51,13 @@ func (p *planner) examine(m Member) {
 		p.refuse("remove StopWhenUnneeded=", "systemd would stop %s at once, because no unit needs it", m.Name)
 	}
 	for _, name := range m.Pulls {
-		if u := p.units[name]; u != nil && u.LoadState == "loaded" && !p.has(u.Name) && !ofMachine(u) {
+		switch u := p.units[name]; {
+		case u == nil || p.has(u.Name) || ofMachine(u):
+		case u.LoadState == "loaded":
 			p.examineNeighbour(m.Unit, u)
+		case m.isGroup():
+			p.limit("if it is needed, install, unmask or correct it, and run this again",
+				"%s will not start %s, whose state is %s", m.Name, name, u.LoadState)
 		}
 	}
 	for _, name := range m.PulledBy {

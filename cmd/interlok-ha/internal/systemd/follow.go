@@ -125,6 +125,7 @@ func judge(
 	onlyMounts := !slices.ContainsFunc(members, func(m Member) bool { return m.is(".service") })
 	started := onlyMounts
 	var gone string // about a daemon that is missing without a failure, which is no reason to end the others
+	var idle string // about a daemon that was skipped, which matters if nothing else works
 	for _, m := range members {
 		s := states[m.Name]
 		p, why := phaseOf(m, s, *courses[m.Name])
@@ -147,6 +148,9 @@ func judge(
 		case p == skipped && mustStart(m, members, states):
 			gone = m.Name + " has not started: enable and start it, or see journalctl -u " + Quote([]string{m.Name}) +
 				"; if it is to run only now and then, remove its PartOf="
+		case p == skipped && m.is(".service") && m.Type != "oneshot":
+			idle = m.Name + " has not started, and no other unit has a process: see systemctl status " +
+				Quote([]string{m.Name}) + "; if it is not needed, disable it"
 		case p == exited && !isTriggered(m, members):
 			gone = m.Name + " has ended: start it again, or give it Type=oneshot if it is a job"
 		}
@@ -173,6 +177,8 @@ func judge(
 		if v.why == "" {
 			v.why = "all units have ended"
 		}
+	default:
+		gone = cmp.Or(gone, idle)
 	}
 	v.why = cmp.Or(v.why, gone)
 	return v

@@ -58,6 +58,7 @@ func TestJudge(t *testing.T) {
 		"all:active/active/ a:active/running/ part:inactive/dead/":      "running, with a problem",
 		"all:active/active/ a:active/running/ extra:inactive/dead/":     "running",
 		"both:active/active/ a:active/running/ addr:inactive/dead/":     "running, with a problem",
+		"all:active/active/ ip:active/exited/ extra:inactive/dead/":     "running, with a problem",
 		"both:active/active/ a:active/running/ once:inactive/dead/":     "running",
 		"all:inactive/dead/start a:active/running/ part:inactive/dead/": "starting",
 		"group:active/active/ a:active/running/ part:inactive/dead/":    "running",

@@ -79,6 +79,8 @@ func TestPlan(t *testing.T) {
 		{"a target in a target", "a.target", "a.target b.target db.service", "", machineWith{
 			{Name: "a.target", Pulls: names("b.target")}, {Name: "b.target", Pulls: names("db.service")}, db,
 		}},
+		{"a part that is missing", "a.target", "a.target db.service", "limit will not start gone.service",
+			machineWith{{Name: "a.target", Pulls: names("db.service gone.service")}, db}},
 		{"a helper that nothing would stop", "app.service", "app.service", "refused pulls in db.service",
 			machineWith{pulling("db.service"), db}},
 		{"a helper that is named", "app.service db.service", "app.service db.service", "",
