@@ -164,7 +164,9 @@ func (p *trial) jobs() []string {
 // acknowledged is on all instances, and the jobs of two instances never mix.
 func TestCluster(t *testing.T) {
 	system.Test(t)
-	p := &trial{Cluster: lab.New(t, append([]string{"failover.quorum=2"}, lab.Fast...)...), t: t, dir: t.TempDir(), client: http.Client{Timeout: 15 * time.Second}}
+	// A master that wakes has a fifth of the lease to end its handlers, or else its process ends.
+	cluster := lab.New(t, "failover.quorum=2", "failover.delay=100", "failover.retries=25")
+	p := &trial{Cluster: cluster, t: t, dir: t.TempDir(), client: http.Client{Timeout: 15 * time.Second}}
 	defer p.client.CloseIdleConnections()
 	names := []string{"a", "b", "c"}
 	for _, name := range names {

@@ -17,9 +17,9 @@ import (
 )
 
 // node makes an instance that does not run yet.
-func (c *cluster) node(name string, work func(ctx context.Context, m *Master) error) *Node {
+func (c *cluster) node(name string, work func(ctx context.Context, m *Master) error, set ...string) *Node {
 	c.t.Helper()
-	cfg := c.config(name)
+	cfg := c.config(name, set...)
 	s, err := config.Load(config.Source{Environ: cfg.Environ, Sets: cfg.Set, Hostname: "test"})
 	if err != nil {
 		c.t.Fatal(err)

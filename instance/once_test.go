@@ -19,7 +19,8 @@ func TestTakenIsKept(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	masters := make(chan *Master, 8)
-	n := c.node("a", func(ctx context.Context, m *Master) error { masters <- m; return idle(ctx, m) })
+	work := func(ctx context.Context, m *Master) error { masters <- m; return idle(ctx, m) }
+	n := c.node("a", work, "failover.retries=25") // filling the cache can stall a busy machine for a short lease
 	cfg := n.stepsConfig()
 	cfg.MaxPayload = 100
 	n.steps = steps.New(cfg)

@@ -46,7 +46,7 @@ func TestInvalidWorkflows(t *testing.T) {
 		"no fixed due times": {{Name: "a", Cron: "@every 1h", Zone: "UTC"}},
 		"above maximum":      {{Name: "a", Cron: "61 * * * *", Zone: "UTC"}},
 	} {
-		if err := (Work{w}).Check(); err == nil || !strings.Contains(err.Error(), says) {
+		if err := (Work{Workflows: w}).Check(); err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("%+v: %v, want %q", w, err, says)
 		}
 	}

@@ -230,6 +230,9 @@ func TestFullCacheRefusesOnlyNewRuns(t *testing.T) {
 	task := <-a.tasks
 	a.step(task, "large#1", `"`+strings.Repeat("x", 3*pageFrom)+`"`)
 	a.finish(task)
+	if _, err := a.Wait(t.Context(), named("1")); err != nil { // its pages are in flight until its end is committed
+		t.Fatal(err)
+	}
 	if a.start("2"); (<-a.tasks).ID != "2" {
 		t.Error("the refused run has left something behind")
 	}
