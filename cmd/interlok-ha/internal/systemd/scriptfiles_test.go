@@ -16,7 +16,8 @@ func TestFileThatHangs(t *testing.T) {
 			<-back
 			return []byte("text")
 		}}
-		if r.read("a") != nil || r.read("a") != nil || opened.Load() != 1 {
+		first, second := r.read("a"), r.read("a")
+		if first != nil || second != nil || opened.Load() != 1 {
 			t.Errorf("a file that hangs was read, or opened %d times", opened.Load())
 		}
 		close(back)
