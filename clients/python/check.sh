@@ -1,6 +1,6 @@
 #!/bin/bash
 # Checks the format and the types of the package, and that it installs as a wheel. Its behaviour is tested by
-# TestConformance of package flow.
+# TestConformance of package flow, except for what only asyncio has.
 set -euo pipefail
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -12,6 +12,7 @@ pip install -q ruff==0.17.8 mypy==2.5.0
 ruff format --check -q .
 ruff check -q .
 mypy src
+PYTHONPATH=src python3 -m unittest discover -q tests
 pip wheel -q --wheel-dir "$work/wheels" .
 pip install -q --no-index "$work"/wheels/*.whl
 cd "$work"

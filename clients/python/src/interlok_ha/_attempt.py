@@ -91,7 +91,8 @@ class Attempt:
         self.task = task
         self.root: object = None  # the task or thread that runs the function
         self.abandoned = False  # the instance no longer knows the attempt
-        self.failed_for_good = False  # a step has raised Permanent
+        self.failed_for_good = 0  # how many steps have raised Permanent
+        self.replays_error = any(o["state"] == "failed" for o in task.get("steps", {}).values())
         self.future: object = None  # keeps the task of an async function from being collected
         self.tasks: set[asyncio.Task[None]] = set()  # the async steps in progress; only the event loop uses it
         self.unawaited: set[str] = set()  # the async steps that were called, and whose coroutines have not begun
@@ -212,7 +213,7 @@ class Attempt:
 
     def unwrap(self, outcome: Json) -> Any:
         if outcome["state"] == "failed":
-            self.failed_for_good = True
+            self.failed_for_good += 1
             raise Permanent(outcome["error"])
         return outcome.get("result")
 

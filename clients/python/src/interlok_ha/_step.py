@@ -115,9 +115,12 @@ class _Call:
         attempt, since = self.attempt, time.monotonic()
         attempt.unawaited.discard(self.slot)
         attempt.count(self.name, 1)
+        trying, errors = None, attempt.failed_for_good
         try:
             while self.outcome is None:
                 while not attempt.may_begin(self.slot, since):
+                    await asyncio.sleep(POLL)
+                if attempt.replays_error:  # a task group that has cancelled this step for that error does so again
                     await asyncio.sleep(POLL)
                 if body is None:
                     await attempt.send_async({"op": "sleep", **self.fields})
@@ -129,6 +132,8 @@ class _Call:
                 await asyncio.shield(trying)
         except asyncio.CancelledError:
             attempt.cancelled(self.slot)
+            if trying and attempt.failed_for_good > errors:  # the refund must not overtake this step
+                await asyncio.wait([trying])
             raise
         finally:
             attempt.count(self.name, -1)
