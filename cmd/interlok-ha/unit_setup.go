@@ -180,7 +180,8 @@ func setUpUnits(ctx context.Context, bus *systemd.Bus, names []string, unit stri
 	if setup.Program, err = os.Executable(); err != nil {
 		return r, err
 	}
-	findings := slices.Concat(bus.Machine(ctx).Findings(instance), plan.Findings, bus.MountedDisks(ctx, plan))
+	findings := slices.Concat(
+		bus.Machine(ctx).Findings(instance), plan.Findings, plan.Unnamed(), bus.MountedDisks(ctx, plan))
 	s, err := settingsOf(instance)
 	if err == nil {
 		setup.Needs = instance.Needs(s)

@@ -233,6 +233,9 @@ func TestSetup(t *testing.T) {
 	}
 	before := m.Do("find", "/etc/systemd", "/etc/polkit-1")
 	out := m.Do("interlok-ha", "unit", "setup", "app.target")
+	if !strings.Contains(out, "is fully watched") {
+		t.Errorf("setup does not warn of the parts that are not named:\n%s", out)
+	}
 	for _, unit := range []string{"app.target", "one.service", "two.socket", "two.service"} {
 		if !strings.Contains(out, "/"+unit+".d/interlok-ha.conf\n") {
 			t.Errorf("%s is not prepared: %s", unit, out)

@@ -30,6 +30,26 @@ func (p *Plan) lostParts(files Files) (list []string) {
 	return list
 }
 
+// Unnamed returns the limit of the members that are not listed, because nothing says whether they have to run. It
+// leaves out jobs and what a trigger starts: listing these would start them once more in each term.
+func (p *Plan) Unnamed() []Finding {
+	var names []string
+	for _, m := range p.Members {
+		stays := !m.isJob() && !m.isGroup() && !m.is(".mount") // a mount is started and watched in any case
+		if stays && !m.Listed && !isOnDemand(m, p.Members) {
+			names = append(names, m.Name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return []Finding{{
+		Text: "only a unit that failover.workload.unit names is fully watched; another can be missing without a " +
+			"failover or an alarm",
+		Remedy: "add those that must always run to the setting and to `unit setup`: " + Quote(names),
+	}}
+}
+
 // parts returns the units that a group stands for. A disabled one is among them for as long as systemd has it loaded.
 func (u *Unit) parts() []string { return slices.Concat(u.Pulls, u.Parts) }
 
