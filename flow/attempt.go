@@ -40,7 +40,8 @@ type attempt struct {
 	calls     map[string]int // how many steps of each name have entered
 	branches  branches
 	suspended bool
-	misfit    string // why the run has to be given up
+	misfit    string    // why the run has to be given up
+	erred     time.Time // when a step has last returned an error of an earlier attempt
 
 	keys       map[string]bool     // of the steps whose functions are running
 	refused    map[string]refusals // by goroutine, and by name unless that is the workflow's own
@@ -137,6 +138,9 @@ func (a *attempt) enter(ctx context.Context, e *entry) (slot string, o flowapi.O
 	a.calls[name]++
 	slot = name + "#" + strconv.Itoa(a.calls[name])
 	o, known := a.task.Steps[slot]
+	if o.State == flowapi.Failed {
+		a.erred = time.Now()
+	}
 	if delete(a.task.Steps, slot); known && len(a.task.Steps) == 0 {
 		close(a.replayed)
 	}
@@ -158,6 +162,7 @@ func (a *attempt) enter(ctx context.Context, e *entry) (slot string, o flowapi.O
 		a.exit(ctx, e, err)
 		return "", o, err
 	}
+	a.awaitGroup(ctx)
 	return slot, o, nil
 }
 

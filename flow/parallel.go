@@ -42,6 +42,28 @@ func (a *attempt) dropped(ctx context.Context) error {
 	return nil
 }
 
+// groupWait is how long a group has to cancel its context, once a step has returned an error of an earlier attempt.
+const groupWait = time.Second
+
+// awaitGroup gives a group the time to cancel ctx. If it has done so in an earlier attempt, a refund may have taken
+// effect since, and the step that was skipped then must not begin now.
+func (a *attempt) awaitGroup(ctx context.Context) {
+	a.mu.Lock()
+	wait := groupWait - min(time.Since(a.erred), groupWait)
+	a.mu.Unlock()
+	if wait == 0 || ctx.Done() == a.ctx.Done() || goroutine() == ofWorkflow {
+		return
+	}
+	if deadline, ok := ctx.Deadline(); ok { // the step needs most of that time itself
+		wait = min(wait, time.Until(deadline)/10)
+	}
+	select {
+	case <-ctx.Done():
+	case <-a.drain.Done():
+	case <-time.After(wait):
+	}
+}
+
 // noteUnfinished takes note of a call that ends without an outcome, if the function has returned without waiting for
 // it and without cancelling it. The caller holds mu.
 func (a *attempt) noteUnfinished(ctx context.Context, name string) {
