@@ -125,7 +125,7 @@ var unlimited = Config{RingBytes: segmentSize, MaxBytes: 1 << 62}
 
 type cacheKey struct{ cache, key string }
 
-// lives has the life of each entry and message that the records of a file change.
+// lives tracks how the records of a file change each entry and message.
 type lives struct {
 	maps  *Maps
 	of    map[identity]*life

@@ -118,7 +118,7 @@ func (c *Cluster) whyUnhandled(obstacle error) string {
 	return text
 }
 
-// kindOf tells a request that lasts as long as its client likes from one that ends by itself.
+// kindOf classifies a request: a stream lasts until its client ends it, and other requests end by themselves.
 func kindOf(r *http.Request) kind {
 	events := r.Method == http.MethodGet && r.Header.Get("Accept") == "text/event-stream"
 	if events || strings.EqualFold(r.Header.Get("Upgrade"), "websocket") {

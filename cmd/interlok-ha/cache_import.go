@@ -168,7 +168,7 @@ func (i *importer) unchanged(ctx context.Context, s *cache.Salvaged) (string, er
 	return "", nil
 }
 
-// restore makes one lost change, unless the cluster has changed that entry or message since.
+// restore applies one lost change, unless the cluster has changed that entry or message since.
 func (i *importer) restore(ctx context.Context, s cache.Salvaged) error {
 	place, name := "key "+shellWord(s.Key), s.Cache
 	if i.into != "" { // what the file's own cache had says nothing about this one
