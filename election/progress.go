@@ -12,8 +12,8 @@ import (
 
 // Progress is what an instance stores so that an old copy of a state directory is noticed.
 type Progress struct {
-	// Reached is the greatest position that this instance's copy of the cache's log has had. For an instance without
-	// a copy it is that of its master.
+	// Reached is the furthest position in the cache's log that this instance has ever reached. An instance without
+	// a copy of the cache uses its master's position.
 	Reached heartbeat.LogPos
 	Voters  [heartbeat.MaxSeats]VoterProgress
 	// Generation is the Config.Generation in which Voters was noted. Backups are not all of one moment, so what the

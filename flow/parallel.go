@@ -64,8 +64,8 @@ func (a *attempt) awaitGroup(ctx context.Context) {
 	}
 }
 
-// noteUnfinished takes note of a call that ends without an outcome, if the function has returned without waiting for
-// it and without cancelling it. The caller holds mu.
+// noteUnfinished records a step or sleep that the workflow has abandoned: its function has returned, and has neither
+// waited for the call nor cancelled it. The caller holds mu.
 func (a *attempt) noteUnfinished(ctx context.Context, name string) {
 	cancelled := ctx.Err() != nil && ctx.Done() != a.ctx.Done()
 	switch {

@@ -88,7 +88,7 @@ func Sleep(ctx context.Context, d time.Duration) error {
 
 type stepKey struct{}
 
-// running is a step in progress, as its context has it.
+// running describes a step in progress. It is stored in the step's context.
 type running struct {
 	key      string
 	cutShort atomic.Bool // whether a hand-over has ended its Wait, so that what it returns does not count

@@ -71,7 +71,7 @@ func ReadToken(r io.Reader, prompt func(text string)) (Plan, error) {
 	return Plan{}, refuse(hint, "the token is incomplete or damaged")
 }
 
-// decode returns the plan in the text behind the prefix of a token, and whether that text is whole.
+// decode parses a token without its prefix. It reports false if the token is cut short or damaged.
 func decode(text string) (p Plan, whole bool) {
 	b, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil || binary.BigEndian.Uint32(b) != crc32.ChecksumIEEE(b[4:]) || json.Unmarshal(b[4:], &p) != nil {

@@ -29,7 +29,7 @@ const daemonAge = 5 * time.Second
 // outlivesDaemon reports whether the unit has started, and would stay active if its processes ended.
 func outlivesDaemon(m Member, s state) bool { return m.RemainAfterExit && s.active == "active" }
 
-// sawProcesses records that such a unit has processes.
+// sawProcesses records that a unit with RemainAfterExit= has processes, and whether they count as a daemon yet.
 func (c *course) sawProcesses(now time.Time) {
 	if c.since.IsZero() {
 		c.since = now
