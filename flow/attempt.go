@@ -5,34 +5,29 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"runtime/debug"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
-// replayWait is how long a new step waits until parallel parts of its workflow have reached the steps that completed
-// in earlier attempts. If they do not, the code has changed.
-const replayWait = 5 * time.Second
-
 // attempt is one call of a workflow's function.
 type attempt struct {
-	task   flowapi.Task // its Steps are those that the function has not reached yet; guarded by mu
+	task   flowapi.Task // its Steps and Begun are those that the function has not reached yet; guarded by mu
 	engine flowapi.Engine
 	ctx    context.Context // ends with mastership, or when the run is cancelled
 	term   context.Context // ends with mastership
 	drain  context.Context // ends when no further step may begin
 
 	failedForGood atomic.Bool    // whether a step has returned a permanent error
+	skipped       atomic.Bool    // whether a parallel step was skipped for a permanent error
 	resumes       atomic.Bool    // whether the attempt was suspended before the function had returned
 	replayed      chan struct{}  // closed once task.Steps is empty
+	caughtUp      chan struct{}  // closed once task.Begun is empty too
 	stuck         chan struct{}  // receives a value if the function may wait for a goroutine that was ended
 	inProgress    sync.WaitGroup // the steps that have entered; call Add only with mu held
 
@@ -40,8 +35,7 @@ type attempt struct {
 	calls     map[string]int // how many steps of each name have entered
 	branches  branches
 	suspended bool
-	misfit    string    // why the run has to be given up
-	erred     time.Time // when a step has last returned an error of an earlier attempt
+	misfit    string // why the run has to be given up
 
 	keys       map[string]bool     // of the steps whose functions are running
 	refused    map[string]refusals // by goroutine, and by name unless that is the workflow's own
@@ -59,11 +53,10 @@ func attemptOf(ctx context.Context) *attempt {
 
 // run calls the workflow's function, and reports how it has ended.
 func (a *attempt) run(d *definition) {
-	a.calls, a.branches, a.replayed = map[string]int{}, newBranches(), make(chan struct{})
+	a.calls, a.branches = map[string]int{}, newBranches()
+	a.replayed, a.caughtUp = make(chan struct{}), make(chan struct{})
 	a.keys, a.refused, a.stuck = map[string]bool{}, map[string]refusals{}, make(chan struct{}, 1)
-	if len(a.task.Steps) == 0 {
-		close(a.replayed)
-	}
+	a.reach("")
 	ctx := context.WithValue(a.ctx, attemptKey{}, a)
 	r := reportOf(protect(asWorkflow, a.stuck, func() (json.RawMessage, error) { return d.call(ctx, a.task.Input) }))
 	a.close(r.Op == flowapi.OpComplete)
@@ -138,12 +131,7 @@ func (a *attempt) enter(ctx context.Context, e *entry) (slot string, o flowapi.O
 	a.calls[name]++
 	slot = name + "#" + strconv.Itoa(a.calls[name])
 	o, known := a.task.Steps[slot]
-	if o.State == flowapi.Failed {
-		a.erred = time.Now()
-	}
-	if delete(a.task.Steps, slot); known && len(a.task.Steps) == 0 {
-		close(a.replayed)
-	}
+	a.reach(slot)
 	e.open = !known
 	refusal, suspended := a.branches.add(e, a.suspended), a.suspended
 	if !known && refusal == "" && !suspended {
@@ -158,11 +146,10 @@ func (a *attempt) enter(ctx context.Context, e *entry) (slot string, o flowapi.O
 	case known:
 		return slot, o, nil
 	}
-	if err := a.awaitReplay(ctx, slot); err != nil {
+	if err := a.awaitReplay(ctx, slot, e.goroutine != ofWorkflow); err != nil {
 		a.exit(ctx, e, err)
 		return "", o, err
 	}
-	a.awaitGroup(ctx)
 	return slot, o, nil
 }
 
@@ -175,40 +162,6 @@ func (a *attempt) exit(ctx context.Context, e *entry, err error) {
 	}
 	e.open = a.suspended
 	a.inProgress.Done()
-}
-
-// awaitReplay returns an error if the function wants to run a new step, and leaves out one that has completed. That
-// step may have been renamed, and would take effect twice.
-func (a *attempt) awaitReplay(ctx context.Context, slot string) error {
-	select {
-	case <-a.replayed: // the usual case needs no timer
-		return nil
-	default:
-	}
-	for cancelled, late := ctx.Done(), time.After(replayWait); late != nil; {
-		select {
-		case <-a.replayed:
-			return nil
-		case <-a.drain.Done():
-			return a.suspend()
-		case <-cancelled:
-			if err := a.dropped(ctx); err != nil {
-				return err
-			}
-			cancelled = nil
-		case <-late:
-			late = nil
-		}
-	}
-	a.mu.Lock()
-	missing := slices.Sorted(maps.Keys(a.task.Steps))
-	suspended := a.suspended
-	a.mu.Unlock()
-	if len(missing) == 0 || suspended {
-		return a.stopped()
-	}
-	return a.giveUp("the code has changed: it calls the step %s, but not %s, which this run has completed; "+
-		"finish the run with the earlier code", slot, missing[0])
 }
 
 // encode returns a result as JSON. If that fails the run is given up, because another try would repeat the effect.

@@ -37,31 +37,10 @@ func (a *attempt) dropped(ctx context.Context) error {
 		return nil
 	}
 	if (a.failedForGood.Load() || isPermanent(context.Cause(ctx))) && goroutine() != ofWorkflow {
+		a.skipped.Store(true)
 		return ctx.Err()
 	}
 	return nil
-}
-
-// groupWait is how long a group has to cancel its context, once a step has returned an error of an earlier attempt.
-const groupWait = time.Second
-
-// awaitGroup gives a group the time to cancel ctx. If it has done so in an earlier attempt, a refund may have taken
-// effect since, and the step that was skipped then must not begin now.
-func (a *attempt) awaitGroup(ctx context.Context) {
-	a.mu.Lock()
-	wait := groupWait - min(time.Since(a.erred), groupWait)
-	a.mu.Unlock()
-	if wait == 0 || ctx.Done() == a.ctx.Done() || goroutine() == ofWorkflow {
-		return
-	}
-	if deadline, ok := ctx.Deadline(); ok { // the step needs most of that time itself
-		wait = min(wait, time.Until(deadline)/10)
-	}
-	select {
-	case <-ctx.Done():
-	case <-a.drain.Done():
-	case <-time.After(wait):
-	}
 }
 
 // noteUnfinished records a step or sleep that the workflow has abandoned: its function has returned, and has neither

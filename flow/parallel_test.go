@@ -202,38 +202,3 @@ func TestRunResumesAlthoughItWaitsForAnEndedGoroutine(t *testing.T) {
 		t.Error(err)
 	}
 }
-
-// The refund is resumed in a second attempt, in which the stored error comes back at once and the group lags behind.
-func TestStepThatAGroupHasSkippedDoesNotRunAfterTheRefundHasBegun(t *testing.T) {
-	var refunds atomic.Int32
-	_, err := outcomeOf(t, func(ctx context.Context) (string, error) {
-		shipped := make(chan struct{})
-		failure := group(ctx, func(ctx context.Context) error {
-			err := do(ctx, "reserve", func(context.Context) error { return flow.Permanent(errors.New("sold out")) })
-			select {
-			case <-shipped:
-			case <-time.After(20 * time.Millisecond):
-			}
-			return err
-		}, func(ctx context.Context) error {
-			defer close(shipped)
-			return do(ctx, "ship", func(ctx context.Context) error {
-				if refunds.Load() > 0 {
-					t.Error("the order is shipped after its refund")
-				}
-				<-ctx.Done()
-				return ctx.Err()
-			})
-		})
-		_, err := flow.Step(ctx, "refund", func(context.Context) (any, error) {
-			if refunds.Add(1) == 1 {
-				return nil, errors.New("no answer")
-			}
-			return nil, nil
-		}, flow.Attempts(2), flow.Backoff(1500*time.Millisecond))
-		return "", errors.Join(err, failure)
-	})
-	if !errors.Is(err, flow.ErrFailed) || refunds.Load() != 2 {
-		t.Errorf("after %d tries of the refund: %v", refunds.Load(), err)
-	}
-}

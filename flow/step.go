@@ -80,7 +80,8 @@ func Sleep(ctx context.Context, d time.Duration) error {
 		return err
 	}
 	if err = a.dropped(ctx); err == nil {
-		_, err = a.report(flowapi.Report{Op: flowapi.OpSleep, Step: slot, Ms: d.Milliseconds()})
+		r := flowapi.Report{Op: flowapi.OpSleep, Step: slot, Ms: d.Milliseconds(), Permanent: a.skipped.Load()}
+		_, err = a.report(r)
 	}
 	a.exit(ctx, e, err)
 	return err
@@ -155,7 +156,7 @@ func (a *attempt) runStep(
 		if err := cmp.Or(a.stopped(), a.dropped(ctx)); err != nil {
 			return flowapi.Outcome{}, err
 		}
-		begun, err := a.report(flowapi.Report{Op: flowapi.OpBegin, Step: slot})
+		begun, err := a.report(flowapi.Report{Op: flowapi.OpBegin, Step: slot, Permanent: a.skipped.Load()})
 		if err != nil {
 			return flowapi.Outcome{}, err
 		}

@@ -92,6 +92,9 @@ type Task struct {
 	Input    json.RawMessage `json:"input,omitempty"`
 	// Steps has the steps that are done, or have failed permanently. The n-th call of a step is NAME#n.
 	Steps map[string]Outcome `json:"steps,omitempty"`
+	// Begun is the step that began last, if it has no outcome and followed a permanent error, as a refund does.
+	// Parallel steps wait until the function has reached it, because they may have been skipped for that error.
+	Begun string `json:"begun,omitempty"`
 }
 
 // The types of a Report. Without a step, OpComplete and OpFail are about the workflow's function, and end the attempt.
@@ -112,7 +115,7 @@ type Report struct {
 	Step      string          `json:"step,omitempty"` // NAME#n
 	Result    json.RawMessage `json:"result,omitempty"`
 	Error     string          `json:"error,omitempty"`
-	Permanent bool            `json:"permanent,omitempty"`
+	Permanent bool            `json:"permanent,omitempty"` // with OpBegin and OpSleep: a parallel step was skipped
 	Ms        int64           `json:"ms,omitempty"`
 	Retry                     // for OpFail: overrides the settings of the workflow
 }

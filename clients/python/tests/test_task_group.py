@@ -1,59 +1,119 @@
-"""A refund after a task group. The instance is replaced, so that the tests decide the order of events."""
+"""A refund after parallel steps. The instance is replaced, so that the tests decide the order of events."""
 
 import asyncio
+import contextvars
 import sys
 import threading
+import time
 import unittest
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import interlok_ha
-from interlok_ha._attempt import Attempt, current
+from interlok_ha._attempt import Attempt, caller, current
+from interlok_ha._errors import Suspended
+
+SOLD_OUT = {"reserve#1": {"state": "failed", "error": "sold out"}}
+REFUND = ["begin refund#1", "complete refund#1"]
 
 
 class Recorded(Attempt):
-    def __init__(self, steps: dict[str, Any]) -> None:
-        super().__init__({"steps": steps}, threading.Event())
+    def __init__(self, task: dict[str, Any]) -> None:
+        super().__init__(task, threading.Event())
         self.reports: list[str] = []
+        self.root = caller()
+        current.set(self)
 
-    async def send_async(self, report: dict[str, Any]) -> dict[str, Any]:
+    def send(self, report: dict[str, Any]) -> dict[str, Any]:
         self.reports.append(f"{report['op']} {report['step']}")
         return {"proceed": True, "key": report["step"]}
 
+    async def send_async(self, report: dict[str, Any]) -> dict[str, Any]:
+        return self.send(report)
 
-async def order(steps: dict[str, Any]) -> list[str]:
-    """Run one attempt, in which ship is in progress when reserve fails, and return its reports."""
-    current.set(attempt := Recorded(steps))
-    shipping = asyncio.Event()
+
+async def task_group(*parts: Any) -> None:
+    async with asyncio.TaskGroup() as group:
+        for part in parts:
+            group.create_task(part)
+
+
+async def order(parallel: Callable[..., Any], task: dict[str, Any], plain: bool = False) -> list[str]:
+    """Run one attempt, in which pack is in progress when reserve fails, and return its reports."""
+    attempt, packing = Recorded(task), asyncio.Event()
 
     @interlok_ha.step
-    async def ship() -> None:
-        shipping.set()
-        for _ in range(100):  # gives the refund time to overtake
-            await asyncio.sleep(0)
+    async def pack() -> None:
+        packing.set()
+        await asyncio.sleep(0.1)  # gives the refund time to overtake
 
     @interlok_ha.step
     async def reserve() -> None:
-        await shipping.wait()
+        await packing.wait()
         raise interlok_ha.Permanent("sold out")
 
-    @interlok_ha.step
-    async def refund() -> None:
+    async def nothing() -> None:
         pass
 
+    async def deliver() -> None:
+        await pack()
+        await interlok_ha.step(nothing, name="ship")()
+
+    async def reserve_and_clean_up() -> None:
+        try:
+            await reserve()
+        finally:
+            await asyncio.sleep(0.05)
+
     try:
-        async with asyncio.TaskGroup() as group:
-            group.create_task(ship())
-            group.create_task(reserve())
+        await parallel(reserve_and_clean_up(), deliver())
     except Exception:
-        await refund()
+        if plain:
+            interlok_ha.step(lambda: None, name="refund")()
+        else:
+            await interlok_ha.step(nothing, name="refund")()
     return attempt.reports
 
 
 @unittest.skipIf(sys.version_info < (3, 11), "task groups need Python 3.11")
 class TaskGroupTest(unittest.TestCase):
     def test_refund_waits_for_a_step_in_progress(self) -> None:
-        self.assertEqual(asyncio.run(order({}))[-3:], ["complete ship#1", "begin refund#1", "complete refund#1"])
+        self.assertEqual(asyncio.run(order(task_group, {}))[-3:], ["complete pack#1", *REFUND])
 
-    def test_cancelled_step_does_not_run_in_the_next_attempt(self) -> None:
-        reports = asyncio.run(order({"reserve#1": {"state": "failed", "error": "sold out"}}))
-        self.assertEqual(reports, ["begin refund#1", "complete refund#1"])
+    def test_cancelled_step_does_not_run_once_the_refund_has_begun(self) -> None:
+        self.assertEqual(asyncio.run(order(task_group, {"steps": SOLD_OUT, "begun": "refund#1"})), REFUND)
+
+
+class GatherTest(unittest.TestCase):
+    def test_refund_waits_for_the_parts_that_go_on(self) -> None:
+        for task in {}, {"steps": SOLD_OUT}:
+            self.assertEqual(asyncio.run(order(asyncio.gather, task))[-3:], ["complete ship#1", *REFUND])
+
+    def test_plain_refund_is_refused_while_parts_go_on(self) -> None:
+        with self.assertRaises(Suspended):
+            asyncio.run(order(asyncio.gather, {}, plain=True))
+
+
+class PoolTest(unittest.TestCase):
+    def test_refund_waits_for_the_threads_that_go_on(self) -> None:
+        self.assertEqual(contextvars.copy_context().run(self.order)[-3:], ["complete ship#1", *REFUND])
+
+    def order(self) -> list[str]:
+        attempt, shipping = Recorded({}), threading.Event()
+
+        @interlok_ha.step
+        def ship() -> None:
+            shipping.set()
+            time.sleep(0.1)  # gives the refund time to overtake
+
+        @interlok_ha.step
+        def reserve() -> None:
+            shipping.wait()
+            raise interlok_ha.Permanent("sold out")
+
+        with ThreadPoolExecutor() as pool:
+            parts = [pool.submit(contextvars.copy_context().run, part) for part in (reserve, ship)]
+            if parts[0].exception():
+                interlok_ha.step(lambda: None, name="refund")()
+        return attempt.reports

@@ -35,6 +35,8 @@ type attempt struct {
 	steps  map[string]*step // the steps that have begun or wait; "" is the function itself
 	wake   int64            // when the earliest step for which the function was suspended is due
 	silent bool             // whether it was cancelled, and its program will not report its end
+	erred  bool             // whether the run has met a permanent error, so that the order of its steps matters
+	latest int64            // the time of the last such error, or of the last step that has begun since
 }
 
 // step is what an attempt knows of a step that has not completed.
@@ -42,6 +44,7 @@ type step struct {
 	failures int
 	due      int64     // it does not begin, or sleeps, until this time
 	began    time.Time // zero unless it is in progress
+	stamp    int64     // see attempt.stamp
 	span     span
 }
 
@@ -80,6 +83,7 @@ func (t *term) begin(r *run, w *worker) *attempt {
 	m := &rec.Message
 	for _, e := range rec.takeDoubts() {
 		t.record(r, e)
+		events = append(events, e)
 	}
 	rec.Open, rec.Wake, rec.Began = true, 0, map[string]int64{}
 	m.Attempts++
@@ -88,7 +92,11 @@ func (t *term) begin(r *run, w *worker) *attempt {
 	if r.span.ctx == nil {
 		r.span = t.spans.begin(context.Background(), profiler.Workflow, r.queue.name, r.key)
 	}
-	w.post(a.replay(events))
+	task := a.replay(events)
+	if a.erred = rec.Skipped || hasError(task.Steps); a.erred {
+		task.Begun = lastBegun(events, task.Steps)
+	}
+	w.post(task)
 	return a
 }
 
@@ -277,7 +285,8 @@ func (a *attempt) endStep(slot, failure string) (took int64) {
 }
 
 func (t *term) complete(a *attempt, slot string, result json.RawMessage) {
-	t.record(a.run, Event{Type: EventCompleted, Step: slot, TookUs: a.endStep(slot, ""), Value: result})
+	took := a.endStep(slot, "")
+	t.record(a.run, Event{Type: EventCompleted, Step: slot, TookUs: took, Value: result, Began: a.step(slot).stamp})
 	delete(a.steps, slot)
 	a.run.rec.Crashes, a.run.crashes = 0, 0
 	if t.suspect == a {
@@ -291,6 +300,7 @@ func (t *term) fail(a *attempt, r flowapi.Report, what, text string) {
 	s, settings := a.step(r.Step), a.run.queue.settings
 	s.failures++
 	e := Event{Type: EventError, Step: r.Step, TookUs: a.endStep(r.Step, text), Error: text, Permanent: r.Permanent}
+	e.Began = s.stamp
 	last := s.failures >= cmp.Or(r.Attempts, settings.Attempts, defaultAttempts)
 	if !r.Permanent && !last {
 		s.due = time.Now().UnixMilli() + backoff(cmp.Or(r.BackoffMs, settings.BackoffMs), s.failures)
@@ -299,6 +309,7 @@ func (t *term) fail(a *attempt, r flowapi.Report, what, text string) {
 	t.record(a.run, e)
 	switch {
 	case r.Permanent:
+		a.erred, a.latest = true, max(a.latest, a.run.rec.Message.Updated)
 	case last:
 		t.giveUp(a, fmt.Sprintf("%s has failed %d times, the last time with: %s", what, s.failures, text))
 	case r.Step == "":
@@ -316,16 +327,30 @@ func backoff(first int64, failures int) int64 {
 	return max(first, min(first<<min(failures-1, 20), maxBackoff.Milliseconds()))
 }
 
-// await answers whether a step may begin, or whether a sleep is over. It waits if that is soon. It locks mu.
+// await answers whether a step may begin, or whether a sleep is over. It waits if that is soon. After a permanent
+// error the beginning of a step is committed first, because later attempts depend on it. It locks mu.
 func (t *term) await(ctx context.Context, r flowapi.Report) flowapi.Answer {
 	for {
 		t.mu.Lock()
 		answer, wait := t.admit(r)
+		a := t.attempts[r.Attempt]
+		matters := answer.Key != "" && a.erred
 		t.mu.Unlock()
+		if matters && !t.commitBegin(a) {
+			return flowapi.Answer{}
+		}
 		if wait <= 0 || !pause(ctx, min(wait, tickEvery)) {
 			return answer
 		}
 	}
+}
+
+// commitBegin commits the run of an attempt, and reports whether the attempt still goes on. It locks mu.
+func (t *term) commitBegin(a *attempt) bool {
+	err := t.commit(t.ctx, a.run)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return err == nil && a.run.attempt == a
 }
 
 var escapeStep = strings.NewReplacer("%", "%25", "/", "%2F")
@@ -343,9 +368,12 @@ func (t *term) admit(r flowapi.Report) (_ flowapi.Answer, wait time.Duration) {
 		return flowapi.Answer{}, 0
 	}
 	rec.Message.Step = nameOf(r.Step)
+	if r.Permanent {
+		rec.Skipped, a.erred = true, true
+	}
 	if r.Op == flowapi.OpSleep && s.due == 0 {
 		s.due = time.Now().UnixMilli() + 1 + min(max(0, r.Ms), maxWaitMs)
-		t.record(a.run, Event{Type: EventSleep, Step: r.Step, Until: s.due})
+		t.record(a.run, Event{Type: EventSleep, Step: r.Step, Until: s.due, Began: a.stamp()})
 		_ = t.save(a.run) // the next commit tries again
 	}
 	if a.run.removed {
@@ -370,15 +398,19 @@ func (t *term) admit(r flowapi.Report) (_ flowapi.Answer, wait time.Duration) {
 	return flowapi.Answer{Proceed: true, Key: a.run.key[len(mirror.RunPrefix):] + "/" + escapeStep.Replace(r.Step)}, 0
 }
 
-// beginStep records that a step is in progress. That is only for people, so it is stored with the next tick.
+// beginStep records that a step is in progress. That is stored with the next tick or commit.
 func (t *term) beginStep(a *attempt, slot string) {
 	s, m := a.step(slot), &a.run.rec.Message
-	s.began = time.Now()
+	s.began, s.stamp = time.Now(), a.stamp()
 	s.span = t.spans.begin(a.run.span.ctx, profiler.Producer, nameOf(slot), a.run.key)
+	if a.erred && len(m.Steps) >= mirror.MaxSteps { // skipped steps stay open, and must not crowd out a refund
+		delete(a.run.rec.Began, m.Steps[0].Name)
+		m.Steps = slices.Delete(m.Steps, 0, 1)
+	}
 	if len(m.Steps) < mirror.MaxSteps {
 		open := mirror.Step{Name: slot, Kind: profiler.Producer, Phase: profiler.Started, Attempt: m.Attempts}
 		m.Steps = append(m.Steps, open)
-		a.run.rec.Began[slot] = s.began.UnixMilli()
+		a.run.rec.Began[slot] = cmp.Or(s.stamp, s.began.UnixMilli())
 	}
 	m.Updated = s.began.UnixMilli()
 	a.run.dirty = true

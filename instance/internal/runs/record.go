@@ -40,6 +40,10 @@ type Header struct {
 
 	Began map[string]int64 `json:"began,omitempty"` // when each of the message's open steps began
 
+	// Skipped is set once the program has skipped a parallel step for a permanent error. That error need not be in the
+	// journal, because the function itself can return one.
+	Skipped bool `json:"skipped,omitempty"`
+
 	// Unsure is the epoch in which the run was cancelled or given up, until that is committed. The next master could
 	// go on with such a run. Other ends follow from committed steps, so it would come to the same.
 	Unsure uint64 `json:"unsure,omitempty"`
@@ -69,7 +73,7 @@ type Event struct {
 	Error     string          `json:"error,omitempty"`
 	Permanent bool            `json:"permanent,omitempty"`
 	Until     int64           `json:"until,omitempty"`
-	Began     int64           `json:"began,omitempty"`
+	Began     int64           `json:"began,omitempty"` // always set for a step that followed a permanent error
 }
 
 // Record is a run as it is stored.

@@ -16,14 +16,16 @@ func (u unhandled) note(e *Event) {
 	case e.Type == EventError && e.Permanent:
 		u[e.Step] = e.At
 	case e.Type == EventCompleted, e.leavesOpen():
-		began := cmp.Or(e.Began, e.At-e.TookUs/1000)
-		maps.DeleteFunc(u, func(slot string, at int64) bool { return at <= began || slot == e.Step })
+		maps.DeleteFunc(u, func(slot string, at int64) bool { return at <= e.began() || slot == e.Step })
 	case e.Type == EventAttempt: // all that follows begins later, by whichever clock
 		for slot := range u {
 			u[slot] = 0
 		}
 	}
 }
+
+// began returns when the step of the event began.
+func (e *Event) began() int64 { return cmp.Or(e.Began, e.At-e.TookUs/1000) }
 
 // leavesOpen reports whether the event is of a step that has run, and has no outcome yet.
 func (e *Event) leavesOpen() bool {

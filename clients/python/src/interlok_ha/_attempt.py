@@ -13,8 +13,8 @@ from . import _socket
 from ._errors import Error, Permanent, Suspended
 from ._socket import Json
 
-# How many seconds a new step waits until parallel parts of its workflow have reached the steps that completed in
-# earlier attempts. If they do not, the code has changed.
+# How many seconds a new step waits until parallel parts of its workflow have reached the steps of earlier attempts.
+# If they do not, the code has changed.
 REPLAY_WAIT = 5.0
 POLL = 0.01
 MAX_ERROR = 4 << 10
@@ -80,6 +80,13 @@ def failure(e: BaseException) -> Json:
     return {"op": "fail", "error": text, "permanent": isinstance(e, Permanent)}
 
 
+def has_raised(part: object) -> bool:
+    """Return whether a task has ended with an exception. Of a thread that is not known, so it may have."""
+    if not isinstance(part, asyncio.Task):
+        return True
+    return part.done() and (part.cancelled() or part.exception() is not None)
+
+
 def never_awaited(slot: str) -> str:
     return f"the async step {slot} was never awaited, so it has not run; await it in an async workflow"
 
@@ -92,13 +99,15 @@ class Attempt:
         self.root: object = None  # the task or thread that runs the function
         self.abandoned = False  # the instance no longer knows the attempt
         self.failed_for_good = 0  # how many steps have raised Permanent
-        self.replays_error = any(o["state"] == "failed" for o in task.get("steps", {}).values())
         self.future: object = None  # keeps the task of an async function from being collected
         self.tasks: set[asyncio.Task[None]] = set()  # the async steps in progress; only the event loop uses it
         self.unawaited: set[str] = set()  # the async steps that were called, and whose coroutines have not begun
         self._stopping = stopping
         self._lock = threading.Lock()  # guards the fields below
         self._unreached: dict[str, Json] = dict(task.get("steps", {}))
+        self._begun: str = task.get("begun", "")  # a refund of an earlier attempt, until the function reaches it
+        self._erred: list[object] = []  # the parallel tasks and threads in which a step has raised Permanent
+        self._beside = 0  # steps in progress, without those that wait for the others
         self._calls = collections.Counter[str]()
         self._open = collections.Counter[str]()  # steps in progress, by name
         self._last: dict[str, tuple[Entry, Entry]] = {}  # for each name, its last call and the first of that branch
@@ -152,7 +161,16 @@ class Attempt:
             self._check_order(name, ms)
             self._calls[name] += 1
             slot = f"{name}#{self._calls[name]}"
+            if slot == self._begun:
+                self._begun = ""
             return slot, self._unreached.pop(slot, None)
+
+    def handles_error(self) -> bool:
+        """Return whether the function itself is calling, and may have received the error of a parallel part.
+
+        The other parts of an asyncio.gather or a thread pool go on then, and a refund must not overtake them.
+        """
+        return caller() is self.root and any(map(has_raised, self._erred))
 
     def _check_order(self, name: str, ms: int) -> None:
         """Give the run up if another attempt could number this call differently.
@@ -181,10 +199,21 @@ class Attempt:
                 "sleep before or after the parallel part, and start the run anew"
             )
 
-    def count(self, name: str, change: int) -> None:
-        """Record that a step is in progress, or no longer."""
+    def count(self, name: str, change: int, waits: bool) -> None:
+        """Record that a step is in progress, or no longer, and whether it waits for the others."""
         with self._lock:
             self._open[name] += change
+            self._beside += 0 if waits else change
+
+    def others_busy(self) -> bool:
+        return self._beside > 0
+
+    def refuse_overtaking(self, slot: str) -> None:
+        if self.others_busy():
+            self.give_up(
+                f"the plain step {slot} follows an error while parallel steps go on, and could overtake them; "
+                "make it async, or pass return_exceptions=True to gather"
+            )
 
     def busy(self) -> bool:
         with self._lock:
@@ -199,14 +228,20 @@ class Attempt:
             self.suspend()
 
     def may_begin(self, slot: str, since: float) -> bool:
-        """Return whether a new step may begin, or has to wait until the completed ones were reached."""
+        """Return whether a new step may begin, or has to wait until those of earlier attempts were reached.
+
+        A parallel step also waits for a refund that has begun, because a task group may have cancelled it before that
+        refund, and is then about to do so again.
+        """
         self.suspend_if_stopping()
         self.check_suspended()
         with self._lock:
-            missing = min(self._unreached, default="")
+            missing, did = min(self._unreached, default=""), "completed"
+            if not missing and self._begun and caller() is not self.root:
+                missing, did = self._begun, "begun after an error"
         if missing and time.monotonic() - since > REPLAY_WAIT:
             self.give_up(
-                f"the code has changed: it calls the step {slot}, but not {missing}, which this run has completed; "
+                f"the code has changed: it calls the step {slot}, but not {missing}, which this run has {did}; "
                 "finish the run with the earlier code"
             )
         return not missing
@@ -214,6 +249,8 @@ class Attempt:
     def unwrap(self, outcome: Json) -> Any:
         if outcome["state"] == "failed":
             self.failed_for_good += 1
+            if caller() is not self.root:
+                self._erred.append(caller())
             raise Permanent(outcome["error"])
         return outcome.get("result")
 

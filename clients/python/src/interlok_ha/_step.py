@@ -9,7 +9,7 @@ import weakref
 from collections.abc import Callable, Coroutine
 from typing import Any, ParamSpec, TypeVar, cast, overload
 
-from ._attempt import POLL, SLEEP, Attempt, current_key, enclosing, failure
+from ._attempt import POLL, SLEEP, Attempt, caller, current_key, enclosing, failure
 from ._errors import Suspended
 from ._socket import Json
 
@@ -78,13 +78,27 @@ class _Call:
         self.attempt, self.name = attempt, name
         self.slot, self.outcome = attempt.enter(name, settings.get("ms", 0))
         self.fields = {"step": self.slot, **settings}
+        self.waits = attempt.handles_error()
+        self.quiet = 0  # how often in a row it has seen no other step in progress
+
+    def count(self, change: int) -> None:
+        self.attempt.count(self.name, change, self.waits)
+
+    def may_begin(self, since: float) -> bool:
+        ready = self.attempt.may_begin(self.slot, since)
+        if not self.waits or self.quiet > 1:  # a single look could fall between two steps of a parallel part
+            return ready
+        self.quiet = 0 if self.attempt.others_busy() else self.quiet + 1
+        return False
 
     def run(self, body: Callable[[], Any] | None) -> Any:
         attempt, since = self.attempt, time.monotonic()
-        attempt.count(self.name, 1)
+        if self.waits and self.outcome is None and isinstance(caller(), asyncio.Task):
+            attempt.refuse_overtaking(self.slot)  # it cannot wait, because it blocks the event loop of the others
+        self.count(1)
         try:
             while self.outcome is None:
-                while not attempt.may_begin(self.slot, since):
+                while not self.may_begin(since):
                     time.sleep(POLL)
                 if body is None:
                     attempt.send({"op": "sleep", **self.fields})
@@ -101,7 +115,7 @@ class _Call:
                 attempt.send({**report, **self.fields})
                 self._settle(report)
         finally:
-            attempt.count(self.name, -1)
+            self.count(-1)
         return attempt.unwrap(self.outcome)
 
     def coroutine(self, body: Callable[[], Any] | None) -> Coroutine[Any, Any, Any]:
@@ -114,29 +128,27 @@ class _Call:
     async def _run_async(self, body: Callable[[], Any] | None) -> Any:
         attempt, since = self.attempt, time.monotonic()
         attempt.unawaited.discard(self.slot)
-        attempt.count(self.name, 1)
-        trying, errors = None, attempt.failed_for_good
+        self.count(1)
+        trying = None
         try:
             while self.outcome is None:
-                while not attempt.may_begin(self.slot, since):
-                    await asyncio.sleep(POLL)
-                if attempt.replays_error:  # a task group that has cancelled this step for that error does so again
+                while not self.may_begin(since):
                     await asyncio.sleep(POLL)
                 if body is None:
                     await attempt.send_async({"op": "sleep", **self.fields})
                     return None
                 # A task group cancels its other tasks when one is suspended, and their results must not be lost.
                 trying = asyncio.ensure_future(self._try_async(body))
-                attempt.count(self.name, 1)
+                self.count(1)
                 trying.add_done_callback(self._tried)
                 await asyncio.shield(trying)
         except asyncio.CancelledError:
             attempt.cancelled(self.slot)
-            if trying and attempt.failed_for_good > errors:  # the refund must not overtake this step
+            if trying and attempt.failed_for_good:  # the refund must not overtake this step
                 await asyncio.wait([trying])
             raise
         finally:
-            attempt.count(self.name, -1)
+            self.count(-1)
         return attempt.unwrap(self.outcome)
 
     async def _try_async(self, body: Callable[[], Any]) -> None:
@@ -156,7 +168,7 @@ class _Call:
 
     def _tried(self, task: "asyncio.Task[None]") -> None:
         self.attempt.tasks.discard(task)
-        self.attempt.count(self.name, -1)
+        self.count(-1)
         if not task.cancelled():
             task.exception()  # asyncio would log one that nobody has looked at
 

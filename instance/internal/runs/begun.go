@@ -1,0 +1,83 @@
+package runs
+
+import (
+	"cmp"
+	"maps"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+)
+
+// A group of parallel steps skips some of them when one fails permanently, and a refund may follow. Which ones it skips
+// is a matter of timing, so a later attempt could run one of them after the refund. A completed refund prevents that,
+// because no step begins until the function has reached all completed ones. This file finds a refund that has only
+// begun, so that the program can treat it alike.
+
+// stamp returns the time that the journal records for a step that begins now, or 0 if its order does not matter. The
+// stamps of an attempt grow, even if the clock is set back.
+func (a *attempt) stamp() int64 {
+	if !a.erred {
+		return 0
+	}
+	a.latest = max(a.latest+1, time.Now().UnixMilli())
+	return a.latest
+}
+
+func hasError(outcomes map[string]flowapi.Outcome) bool {
+	for _, o := range outcomes {
+		if o.State == flowapi.Failed {
+			return true
+		}
+	}
+	return false
+}
+
+// trace is the last that a journal says of a step.
+type trace struct {
+	attempt int
+	at      int64 // when the step began, or failed permanently
+	open    bool  // whether it has begun, and has no outcome
+	sleep   bool
+}
+
+func (t trace) before(u trace) bool {
+	return cmp.Or(cmp.Compare(t.attempt, u.attempt), cmp.Compare(t.at, u.at)) < 0
+}
+
+// traces returns the trace of each step in a journal.
+func traces(events []Event) map[string]trace {
+	all, attempt := map[string]trace{}, 0
+	for _, e := range events {
+		switch {
+		case e.Type == EventAttempt:
+			attempt++
+		case e.Type == EventRetried: // the error that a sleep has followed may be gone
+			maps.DeleteFunc(all, func(_ string, t trace) bool { return t.sleep })
+		case e.Type == EventError && e.Permanent:
+			all[e.Step] = trace{attempt: attempt, at: e.At}
+		case e.Type == EventCompleted && all[e.Step].sleep: // it began with its other event
+		case e.Type == EventCompleted:
+			all[e.Step] = trace{attempt: attempt, at: e.began()}
+		case e.Type == EventSleep, e.leavesOpen():
+			all[e.Step] = trace{attempt: attempt, at: e.began(), open: true, sleep: e.Type == EventSleep}
+		}
+	}
+	return all
+}
+
+// lastBegun returns the step that began last, if it has no outcome, and no permanent error has followed.
+func lastBegun(events []Event, outcomes map[string]flowapi.Outcome) (slot string) {
+	var open, settled trace
+	for name, t := range traces(events) {
+		_, known := outcomes[name]
+		if known && settled.before(t) {
+			settled = t
+		} else if !known && t.open && open.before(t) {
+			slot, open = name, t
+		}
+	}
+	if open.before(settled) {
+		return ""
+	}
+	return slot
+}
