@@ -134,6 +134,12 @@ func (o *operator) replace(slot int) {
 		o.wait(2 * time.Second)
 		o.mishap(slot)
 	}
+	if strings.Contains(o.slots, "nocopy") { // it may have continued alone, and the others then ask for its copy
+		o.now += 30 * time.Second
+		o.do("start %s", old)
+		o.now += 30 * time.Second
+		o.do("stop %s", old)
+	}
 }
 
 // replaceDead replaces a machine that was lost with its disk.

@@ -14,8 +14,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
-// releases are the first version and the two latest: what any of them promised is kept.
-var releases = []string{"276abd0", "1a2e3ab", "fa8b8d8"}
+// releases are the first version, the last with a number, and the latest: what any of them promised is kept.
+var releases = []string{"276abd0", "1a2e3ab", "8c60a1e"}
 
 func TestMain(m *testing.M) { os.Exit(lab.Main(m, system.Wanted())) }
 
