@@ -22,6 +22,9 @@ func (c *Cache) Held(ctx context.Context, at Pos) error { return c.hold(ctx, at,
 func (c *Cache) HeldOrAlone(ctx context.Context, at Pos) error { return c.hold(ctx, at, true) }
 
 func (c *Cache) hold(ctx context.Context, at Pos, alone bool) error {
+	if !c.commitsAloneOnDisk() {
+		c.noteReliance()
+	}
 	c.mu.Lock()
 	if c.leading && (at.N < c.ledFrom || c.own.wroteAt(at.N).Epoch != at.Epoch) {
 		c.mu.Unlock()

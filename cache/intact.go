@@ -22,6 +22,7 @@ type Integrity struct {
 	Intact  bool // this copy has all that was committed with this instance's votes
 	Durable bool // Config.Durable is set; after Config.Downgraded, only once this copy is intact on disk
 	None    bool // this instance keeps no copy, because of Config.NoCopy or for lack of memory
+	Relied  bool // no cache is synchronous, but callers may have waited for commits, now or before a restart
 	// Fault says why a copy with Config.Durable cannot be written, so that its votes count for no further record.
 	Fault string
 }
@@ -31,6 +32,7 @@ func (c *Cache) Integrity() Integrity {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	is := Integrity{Intact: c.intact, None: c.cfg.NoCopy || c.short && !c.leading}
+	is.Relied = c.relied.noted.Load() && !c.sync
 	if c.cfg.Durable {
 		is.Durable = c.disk.vouched || !c.cfg.Downgraded
 		is.Fault = c.disk.fault

@@ -29,6 +29,8 @@ type table struct {
 	maps     *Maps // nil unless this cache is a map
 	messages messageTotals
 	shares   shares
+
+	hadInFlight bool // some entry has been in flight
 }
 
 func newTable(spec Spec) *table {
@@ -143,6 +145,7 @@ func (t *table) enlist(e *entry) {
 	case e.inFlight:
 		t.slots.at(e.slot).newer = uint32(len(t.flying))
 		t.flying = append(t.flying, e.slot)
+		t.hadInFlight = true
 	case e.message:
 		t.slots.join(messageList, e.slot)
 	default:

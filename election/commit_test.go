@@ -97,6 +97,41 @@ func TestDamagedCopyDoesNotVouch(t *testing.T) {
 	}
 }
 
+// The successor was away when the first fence was committed, so only the other voter has noted that there are any.
+func TestRelianceOfAnotherVoter(t *testing.T) {
+	for flags, want := range map[heartbeat.CopyFlags]bool{0: false, heartbeat.CopyRelied: true} {
+		w, a, b, c := threeVoters(t, false)
+		a.step(election.LogAt{Log: pos(1, 5), Async: true, Copy: heartbeat.CopyIntact})
+		b.step(election.LogAt{Log: pos(1, 5), Async: true, Copy: heartbeat.CopyIntact})
+		c.step(election.LogAt{Log: pos(1, 5), Async: true, Copy: flags})
+		w.run(2 * delay)
+		a.frozen = true
+		b.until(heartbeat.StateMaster, 3*down)
+		if b.warned() != want {
+			t.Errorf("with the flags %b the events are %q", flags, b.eventTypes())
+		}
+	}
+}
+
+func TestRelianceWithoutAQuorum(t *testing.T) {
+	relied := election.LogAt{Log: pos(7, 5), Async: true, Copy: heartbeat.CopyRelied}
+	for at, want := range map[election.LogAt]bool{relied: true, {Log: pos(7, 5), Async: true}: false} {
+		n := newWorld(t).node(me)
+		n.step(at)
+		n.until(master, 3*down)
+		if n.warned() != want {
+			t.Errorf("after a start with %+v the events are %q", at, n.eventTypes())
+		}
+	}
+	_, n, m := following(t)
+	n.step(relied)
+	m.live = false
+	n.until(master, 3*down)
+	if n.warned() {
+		t.Errorf("after a takeover the events are %q", n.eventTypes())
+	}
+}
+
 func TestWinnerThatCannotPullGivesUp(t *testing.T) {
 	w, a, b, c := threeVoters(t, false)
 	c.step(election.Drain{})

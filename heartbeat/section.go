@@ -47,6 +47,7 @@ const (
 	CopyNone                          // the sender keeps no copy, so it can lend its votes to the master's copy
 	CopyBorrow                        // the sender is master, and requests the votes of the voters without a copy
 	CopyReturn                        // the sender is master, and returns those votes
+	CopyRelied                        // callers may have waited for commits in the sender's asynchronous cache
 )
 
 // Has reports whether f contains all flags of g.

@@ -28,6 +28,7 @@ func (n *Node) logAt() election.LogAt {
 	at.Copy.Set(integrity.Intact, heartbeat.CopyIntact)
 	at.Copy.Set(integrity.Durable, heartbeat.CopyDurable)
 	at.Copy.Set(integrity.None, heartbeat.CopyNone)
+	at.Copy.Set(integrity.Relied, heartbeat.CopyRelied)
 	return at
 }
 

@@ -15,6 +15,7 @@ import (
 type volume struct {
 	log     wlog
 	voucher voucher
+	relied  bool // see heartbeat.CopyRelied
 }
 
 // voucher says why the log on a disk is intact.
@@ -109,9 +110,13 @@ func (n *node) copyFlags() (f heartbeat.CopyFlags) {
 		f.Set(n.c.intact, heartbeat.CopyIntact)
 		f.Set(n.durable(), heartbeat.CopyDurable)
 		f.Set(n.spec.NoCopy, heartbeat.CopyNone)
+		f.Set(n.kept.relied, heartbeat.CopyRelied)
 	}
 	return f
 }
+
+// noteReliance stores that a fence may count on this node's copy.
+func (n *node) noteReliance() { n.kept.relied = n.s.sc.Cache == CacheFenced }
 
 func (n *node) setHolders(h election.Holders) {
 	n.c.tally.holders = h
@@ -161,6 +166,7 @@ func (n *node) keptByQuorum(lent int) (end uint64, holders []holder) {
 // commit acknowledges the records that a quorum has, and all slaves in sync.
 func (n *node) commit() {
 	c := &n.c
+	n.noteReliance()
 	end, holders := n.keptByQuorum(c.tally.holders.Lent)
 	if c.tally.holders.Forced {
 		end, holders = n.counted(), []holder{{n, n.boot}}
@@ -170,8 +176,8 @@ func (n *node) commit() {
 			end = min(end, m.acked)
 		}
 	}
-	// A caller learns of a commit only while the lease lasts. In an asynchronous cache nobody waits for one.
-	if end > c.acked && n.s.sc.Cache == CacheSync && n.guard.Open(n.local()) {
+	// A caller learns of a commit only while the lease lasts. An asynchronous put waits for none.
+	if end > c.acked && n.s.sc.Cache.awaited() && n.guard.Open(n.local()) {
 		c.acked = end
 		n.s.chk.acked(n, end, holders)
 	}
@@ -189,7 +195,7 @@ func (n *node) reportCommits() {
 	} else if late {
 		r.Lagging = true
 	}
-	r.Needed = r.Lagging && n.s.sc.Cache == CacheSync
+	r.Needed = r.Lagging && n.s.sc.Cache.awaited()
 	if n.counted() >= t.from {
 		r.Complete = append(r.Complete, n.id)
 	}

@@ -69,14 +69,18 @@ func (c commitCluster) chaos(seed uint64, durable, damage bool) *Scenario {
 }
 
 // TestCommitChaos: on disk, no committed record is lost and no master warns of a loss (S18, S19). In memory, and
-// with damaged disks, each loss is reported (S13).
+// with damaged disks, each loss is reported (S13), also of what a fence has committed in an asynchronous cache.
 func TestCommitChaos(t *testing.T) {
 	for _, c := range commitClusters {
-		for _, kind := range []string{"disk", "damaged", "memory"} {
+		for _, kind := range []string{"disk", "damaged", "memory", "fenced"} {
 			t.Run(fmt.Sprint(c, ", ", kind), func(t *testing.T) {
 				sum := new(total)
 				inParallel(t, max(1, int(*hours/2)), func(i uint64) *Scenario {
-					return c.chaos(i, kind != "memory", kind == "damaged")
+					sc := c.chaos(i, kind == "disk" || kind == "damaged", kind == "damaged")
+					if kind == "fenced" {
+						sc.Cache = CacheFenced
+					}
+					return sc
 				}, sum.add)
 				if sum.acked == 0 {
 					t.Error("nothing was committed")
@@ -115,5 +119,35 @@ func TestSilentMasterWithSynchronousCache(t *testing.T) {
 					cluster, durable, sync, async)
 			}
 		}
+	}
+}
+
+// TestLossInAsynchronousCache: a master warns if it cannot prove that it has what fences have committed in memory. It
+// does not warn if it can, or if nobody has waited for a commit.
+func TestLossInAsynchronousCache(t *testing.T) {
+	for _, c := range []struct {
+		name, cache, story string
+		warnings           int
+	}{
+		{"all crash", "fenced", "30s crash all; 40s start all", 1},
+		{"all crash, then stop gracefully", "fenced", "30s crash all; 40s start all; 41s stop all; 45s start all", 1},
+		{"all stop gracefully", "fenced", "30s stop all; 50s start all", 0},
+		{"the master crashes", "fenced", "30s crash master", 0},
+		{"all crash without a fence", "async", "30s crash all; 40s start all", 0},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := mustRun(t, parse(`quorum 2
+				seed 1
+				cache %s
+				%s
+				0s start all
+				%s
+				90s expect event cache.maybe-lost %[4]d
+				90s expect at-most cache.maybe-lost %[4]d`,
+				c.cache, nodes(3), strings.ReplaceAll(c.story, "; ", "\n"), c.warnings))
+			if len(r.Violations) > 0 {
+				t.Error(r.Violations[0])
+			}
+		})
 	}
 }

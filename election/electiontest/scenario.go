@@ -194,8 +194,10 @@ func (s *Scenario) line(f []string) (err error) {
 			s.Cache = CacheAsync
 		case "sync":
 			s.Cache = CacheSync
+		case "fenced":
+			s.Cache = CacheFenced
 		default:
-			err = fmt.Errorf("want off, async or sync")
+			err = fmt.Errorf("want off, async, sync or fenced")
 		}
 	case "durable":
 		s.Durable, err = strconv.ParseBool(f[1])
@@ -325,7 +327,7 @@ func (s *Scenario) String() string {
 	p("barrier %v", s.Barrier)
 	p("workend %v", s.WorkEnd)
 	p("key %v", s.Key)
-	p("cache %s", [...]string{"off", "async", "sync"}[s.Cache])
+	p("cache %s", [...]string{"off", "async", "sync", "fenced"}[s.Cache])
 	p("durable %v", s.Durable)
 	p("put %v", s.Put)
 	p("snapshot %v", s.Snapshot)

@@ -58,6 +58,7 @@ type step struct {
 	mayLose   bool      // the manual says that entries can be lost, with a warning
 	discards  bool      // the step can lose entries without a warning
 	warned    bool      // a master has warned of a loss
+	alarmed   bool      // the problem entries-lost was raised in this very step
 }
 
 func (l *life) note(format string, args ...any) {

@@ -16,7 +16,8 @@
 //	calm    A procedure restarts the service only when it stops the master, and a slave's fault never does. A
 //	        planned hand-over repeats no step of a workflow.
 //	honest  No status is green once the service has been down or has run twice for three leases, of which the first
-//	        is needed to notice it. Every status is green once all is well.
+//	        is needed to notice it. Every status is green once all is well. With a quorum, a procedure
+//	        without faults raises no warning of a loss.
 //
 // With a quorum, one and kept hold under any load. The bounds of the others are measured by a clock that runs slower
 // when the test itself is woken late. After a stall of 250 ms they begin anew, and calm is not judged in that step. Nor

@@ -263,6 +263,9 @@ func (l *life) judgeStep(began time.Duration) {
 		l.fail("calm", "the service was started %d times, and the manual allows %d", starts, l.allowed)
 	}
 	l.judgeKept(stalled)
+	if l.alarmed && l.keepsAll() && !stalled {
+		l.fail("honest", "a master warned of a loss, though every instance was stopped gracefully")
+	}
 	graceful := l.hits == 0 && slices.Contains([]string{"switchover", "drain", "restart"}, l.procedure)
 	if key := l.journal.takeRepeated(); key != "" && graceful && !stalled {
 		l.fail("calm", "the step %s ran twice, though a planned hand-over waits for it", key)
@@ -271,6 +274,12 @@ func (l *life) judgeStep(began time.Duration) {
 		h := l.hosts[l.rng.IntN(len(l.hosts))]
 		return unless(l.run(h, "status", "--exit-code") || h.flaps, "status --exit-code fails on %s", h.name)
 	})
+}
+
+// keepsAll reports whether the step is a procedure without faults, after which a quorum proves that nothing is lost.
+func (l *life) keepsAll() bool {
+	forgets := l.mayLose || l.discards || l.has("volatile")
+	return l.quorum > 0 && l.hits == 0 && !forgets
 }
 
 // judgeKept checks that the master has all that was acknowledged, and that the runs of workflows end.

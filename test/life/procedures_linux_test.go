@@ -317,7 +317,7 @@ func (l *life) remove(h *host) int {
 func (l *life) tidyUp() {
 	for _, h := range l.hosts {
 		if h.status != nil && slices.ContainsFunc(h.status.Problems, is(admin.ProblemEntriesLost)) {
-			l.warned = true
+			l.warned, l.alarmed = true, true
 			l.run(h, "acknowledge")
 		}
 		if h.status == nil {
