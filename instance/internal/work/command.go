@@ -29,6 +29,7 @@ type Command struct {
 	ready     atomic.Pointer[run]  // keeper that waits to start COMMAND in the next term, or nil
 	proc      atomic.Pointer[run]  // helper process that runs COMMAND while this instance is master, or nil
 	failing   atomic.Bool          // see StandbyFails
+	missing   atomic.Bool          // the last result of lacksProgram
 	tokenLate atomic.Bool          // whether the token file still has to be written
 	disk      async.Queue          // writes the token file in the background, because the disk may not answer
 

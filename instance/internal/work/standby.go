@@ -30,11 +30,19 @@ func (w *Command) Maintain(why heartbeat.Reasons) {
 		} else {
 			w.prepare()
 		}
+		w.missing.Store(w.lacksProgram())
 		// On a slave too, which is not ready until the file can be written.
 		if w.tokenLate.Load() && (w.writes == nil || async.Within(w.writes, 0)) {
 			w.writeToken()
 		}
 	})
+}
+
+// lacksProgram reports whether a keeper waits to start a program that has been removed since, or is no longer
+// executable. In warm standby the program runs already.
+func (w *Command) lacksProgram() bool {
+	cold := w.ready.Load() != nil && w.cfg.Settings.Workload.Standby != config.StandbyWarm
+	return cold && w.units == nil && workload.Config{Command: w.cfg.Command}.Check() != nil
 }
 
 // Idle reports whether the master's COMMAND has not called interlok-ha wait yet. If COMMAND works and has no
@@ -215,5 +223,6 @@ func (w *Command) runOf(pid int) *run {
 // outdated.
 func (w *Command) ReplaceKeeper() { w.Post(w.retire) }
 
-// StandbyFails reports whether the keeper that should wait to start COMMAND has ended, or could not be started.
-func (w *Command) StandbyFails() bool { return w.failing.Load() }
+// StandbyFails reports whether the keeper that should wait to start COMMAND has ended or could not be started,
+// or whether the program is missing.
+func (w *Command) StandbyFails() bool { return w.failing.Load() || w.missing.Load() }

@@ -201,6 +201,23 @@ func TestWarmStandbyThatDoesNotWait(t *testing.T) {
 	}
 }
 
+// A slave cannot take over while its program is missing.
+func TestProgramThatIsRemoved(t *testing.T) {
+	program := filepath.Join(t.TempDir(), "service")
+	install := func() error { return os.WriteFile(program, []byte("#!/bin/sh\n"), 0o700) }
+	remove := func() error { return os.Remove(program) }
+	w, seen, _ := running(t, config.StandbyCold, program)
+	for i, change := range []func() error{install, remove, install} {
+		if err := change(); err != nil {
+			t.Fatal(err)
+		}
+		w.Maintain(0)
+		if waits, want := seen() != nil, i == 1; !waits || w.StandbyFails() != want {
+			t.Errorf("change %d: a keeper waits %v, and fails %v, want %v", i, waits, w.StandbyFails(), want)
+		}
+	}
+}
+
 // What ends in standby is started again, later each time, and is no failure of a term.
 func TestStandbyThatEnds(t *testing.T) {
 	w, seen, _ := running(t, config.StandbyWarm, "false")
