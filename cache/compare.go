@@ -140,6 +140,7 @@ func (n *Named) Compare(ctx context.Context) (*Comparison, error) {
 		c.mu.Unlock()
 		return a.align(start)
 	})
+	a.Copies[0].addr = c.Advertised()
 	a.dropReplaced()
 	for i := range a.Copies {
 		switch p := &a.Copies[i]; {
@@ -160,14 +161,17 @@ func (n *Named) Compare(ctx context.Context) (*Comparison, error) {
 	return a, nil
 }
 
-// dropReplaced removes each copy that could not be asked, if another process with its name has answered. Gossip lists
-// a killed process for a few seconds beside the one that has replaced it.
+// dropReplaced removes each copy that could not be asked, if another process with its name has answered at the same IP
+// address. Gossip lists a killed process for a few seconds beside the one that has replaced it. A process at another
+// address may be a clone.
 func (a *Comparison) dropReplaced() {
-	answered := map[string]bool{}
-	for _, p := range a.Copies {
-		answered[p.Instance] = answered[p.Instance] || p.Fault == ""
-	}
-	a.Copies = slices.DeleteFunc(a.Copies, func(p ComparedCopy) bool { return p.Fault != "" && answered[p.Instance] })
+	all := slices.Clone(a.Copies)
+	a.Copies = slices.DeleteFunc(a.Copies, func(p ComparedCopy) bool {
+		replaces := func(q ComparedCopy) bool {
+			return q.Fault == "" && q.Instance == p.Instance && q.addr.Addr() == p.addr.Addr()
+		}
+		return p.Fault != "" && slices.ContainsFunc(all, replaces)
+	})
 }
 
 // pollUntil polls until the callback returns true. It gives up with an error after compareTries attempts.

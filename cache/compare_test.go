@@ -123,13 +123,13 @@ func TestCompare(t *testing.T) {
 	}
 }
 
-// A dead process is no fault once its successor answers.
+// A dead process is no fault once its successor answers, but a clone on another machine is.
 func TestCompareAfterRestart(t *testing.T) {
 	a := Comparison{Equal: true, Copies: []ComparedCopy{
 		{Instance: "a"}, {Instance: "a", Fault: "dead"}, {Instance: "b", Fault: "dead"}, {Instance: "b"},
-		{Instance: "c", Fault: "dead"},
+		{Instance: "c", Fault: "dead"}, {Instance: "b", Fault: "a clone", addr: netip.MustParseAddrPort("10.0.0.9:1")},
 	}}
-	if a.dropReplaced(); len(a.Copies) != 3 || a.text() != "equal true; c: dead" {
+	if a.dropReplaced(); len(a.Copies) != 4 || a.text() != "equal true; c: dead; b: a clone" {
 		t.Errorf("the copies are %+v", a.Copies)
 	}
 }
