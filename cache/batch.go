@@ -1,25 +1,32 @@
 package cache
 
-import "runtime"
+import (
+	"runtime"
+	"slices"
+)
 
 // A durable master commits in batches, because a sync costs the same for one record as for hundreds. It sends a
-// batch to the slaves and writes it to its own disk at the same time, and collects further puts until that batch is
-// committed.
+// batch to the slaves and writes it to its own disk at the same time, and collects further writes until that batch
+// is committed. This serves synchronous puts, and the holds of fences and workflows too.
 
 // batches reports whether the senders decide when this instance writes to its disk. A single writer gains nothing
 // by that, so its records are written at once.
 func (c *Cache) batches() bool { return c.quorum.crowded && c.cfg.Durable && c.members > 0 }
 
-// awaitsCommit reports whether the sender holds new records back, because puts wait for those that it has sent.
+// awaitsCommit reports whether the sender holds new records back, because callers wait for those that it has sent.
 func (f *follower) awaitsCommit() bool {
 	c := f.c
-	return c.batches() && len(c.groups) > 0 && c.groups[0].n <= f.cur.n
+	if !c.batches() || f.cur.n < c.setN { // nothing is committed before the slaves have the record setN
+		return false
+	}
+	sent := func(g *group) bool { return g.n <= f.cur.n }
+	return slices.ContainsFunc(c.groups, sent) || slices.ContainsFunc(c.holds, sent)
 }
 
-// nextBatch wakes the senders after a commit. released is the number of callers that have waited for it.
+// nextBatch wakes the senders after a commit. released is the number of writes whose callers waited for it.
 func (c *Cache) nextBatch(released int) {
 	batched := c.batches()
-	c.quorum.crowded = released > 1 || len(c.groups) > 0
+	c.quorum.crowded = released > 1 || len(c.groups)+len(c.holds) > 0
 	if !batched {
 		return
 	}

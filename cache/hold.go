@@ -51,6 +51,11 @@ func (c *Cache) holdUnlock(ctx context.Context, n uint64, alone bool) error {
 		return c.refusal()
 	}
 	h := &group{n: n, waits: 1, alone: alone, done: make(chan struct{})}
+	if c.holdError(h) == nil && c.isHeld(n, c.held()) { // a caller that need not wait must not end the batching
+		c.mu.Unlock()
+		close(h.done)
+		return c.awaitAcks(ctx, h, nil)
+	}
 	c.holds = append(c.holds, h)
 	if c.endPuts(); len(c.holds) == 1 {
 		c.hurry.raise()
@@ -61,8 +66,8 @@ func (c *Cache) holdUnlock(ctx context.Context, n uint64, alone bool) error {
 }
 
 // endHolds ends the holds whose records are committed, and those that have no prospect of it. held is the last
-// record that all slaves in sync have.
-func (c *Cache) endHolds(held uint64) {
+// record that all slaves in sync have. It returns how many have ended; neighbours with the same record count as one.
+func (c *Cache) endHolds(held uint64) (ended int) {
 	var last *group // holdError reads the clock, and is the same for all holds of one kind
 	c.holds = slices.DeleteFunc(c.holds, func(h *group) bool {
 		if last != nil && last.alone == h.alone {
@@ -70,16 +75,18 @@ func (c *Cache) endHolds(held uint64) {
 		} else {
 			h.err = c.holdError(h)
 		}
-		last = h
 		over := h.err != nil || c.isHeld(h.n, held)
 		if over {
 			close(h.done)
+			ended += int(boolByte(last == nil || last.n != h.n))
 		}
+		last = h
 		return over
 	})
 	if c.holdsWaitForDisk() {
 		c.disk.wake.raise()
 	}
+	return ended
 }
 
 // holdError returns why the hold h cannot succeed, or nil.
