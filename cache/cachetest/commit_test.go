@@ -38,7 +38,7 @@ func TestCommitModel(t *testing.T) {
 	}
 	t.Log(total)
 	needed := []string{"terms", "puts", "swaps", "Get", "Walk", "Len", "Watch", "failed writes", "unsynced bytes lost"}
-	for _, what := range needed {
+	for _, what := range append(needed, "holds") {
 		if total[what] == 0 && runs >= 12 {
 			t.Errorf("no schedule had any %s", what)
 		}
@@ -78,6 +78,7 @@ type member struct {
 	volume *volume
 	cache  *cache.Cache // nil: it is down
 	named  *cache.Named
+	async  *cache.Named // has the keys of the clients that wait with Held
 	stop   func()
 	depose func() // ends the clients of its term
 }
@@ -239,7 +240,7 @@ func (m *commitModel) start(p *member) {
 		Cluster:   "lab",
 		Name:      p.name,
 		Bind:      netip.AddrPortFrom(host.Addr(), Port),
-		Caches:    []cache.Spec{{Name: "sync", Eternal: true, Synchronous: true}},
+		Caches:    []cache.Spec{{Name: "sync", Eternal: true, Synchronous: true}, {Name: "async", Eternal: true}},
 		RingBytes: 1 << 20,
 		Dir:       p.volume.dir,
 		Quorum:    true,
@@ -249,6 +250,9 @@ func (m *commitModel) start(p *member) {
 	})
 	if err == nil {
 		p.named, err = c.Named("sync")
+	}
+	if err == nil {
+		p.async, err = c.Named("async")
 	}
 	if err != nil {
 		m.t.Fatal(err)
@@ -402,7 +406,11 @@ func (m *commitModel) check() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, key := range slices.Sorted(maps.Keys(m.committed)) {
-		if e, _ := m.master.named.Get(key); number(e.Value) < m.committed[key] {
+		named := m.master.named
+		if strings.HasPrefix(key, "holds") {
+			named = m.master.async
+		}
+		if e, _ := named.Get(key); number(e.Value) < m.committed[key] {
 			m.t.Errorf("%s = %d was committed, and the master %s has %q", key, m.committed[key], m.master.name, e.Value)
 			return
 		}
@@ -422,13 +430,14 @@ func number(value []byte) int {
 func (m *commitModel) serve(p *member) {
 	ctx, cancel := context.WithCancel(context.Background())
 	p.depose = cancel
-	c, named := p.cache, p.named
+	c, named, async := p.cache, p.named, p.async
 	m.clients.Go(func() {
 		if c.AwaitTerm(ctx) != nil {
 			return
 		}
-		m.clients.Go(func() { m.write(ctx, named, "puts") })
-		m.clients.Go(func() { m.write(ctx, named, "swaps") })
+		m.clients.Go(func() { m.write(ctx, c, named, "puts") })
+		m.clients.Go(func() { m.write(ctx, c, named, "swaps") })
+		m.clients.Go(func() { m.write(ctx, c, async, "holds") })
 		m.clients.Go(func() { m.read(ctx, named) })
 		_ = named.Watch(ctx, func(changes []cache.Change) { // it ends with the term
 			for _, ch := range changes {
@@ -443,7 +452,7 @@ func (m *commitModel) serve(p *member) {
 // keyOf returns the key to which a client writes the value n. Each key gets a few values.
 func keyOf(how string, n int) string { return fmt.Sprint(how, n/16) }
 
-func (m *commitModel) write(ctx context.Context, named *cache.Named, how string) {
+func (m *commitModel) write(ctx context.Context, c *cache.Cache, named *cache.Named, how string) {
 	for ; ctx.Err() == nil; time.Sleep(40 * time.Millisecond) {
 		m.mu.Lock()
 		m.written++
@@ -451,10 +460,16 @@ func (m *commitModel) write(ctx context.Context, named *cache.Named, how string)
 		m.mu.Unlock()
 		call, cancel := context.WithTimeout(ctx, 150*time.Millisecond)
 		var err error
-		if how == "swaps" {
+		switch how {
+		case "swaps":
 			old, _ := named.Get(key)
 			err = named.Swap(call, key, old.Value, value)
-		} else {
+		case "holds":
+			var at cache.Pos
+			if at, err = named.Write(call, key, value, false); err == nil {
+				err = c.Held(call, at)
+			}
+		default:
 			err = named.Put(call, key, value)
 		}
 		cancel()
