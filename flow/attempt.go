@@ -24,9 +24,10 @@ type attempt struct {
 	drain  context.Context // ends when no further step may begin
 
 	failedForGood atomic.Bool    // whether a step has returned a permanent error
+	partFailed    atomic.Bool    // whether that was in a parallel goroutine
 	skipped       atomic.Bool    // whether a parallel step was skipped for a permanent error
 	resumes       atomic.Bool    // whether the attempt was suspended before the function had returned
-	replayed      chan struct{}  // closed once task.Steps is empty
+	replayed      chan struct{}  // closed once no more of task.Steps is awaited
 	caughtUp      chan struct{}  // closed once task.Begun is empty too
 	stuck         chan struct{}  // receives a value if the function may wait for a goroutine that was ended
 	inProgress    sync.WaitGroup // the steps that have entered; call Add only with mu held
@@ -56,7 +57,7 @@ func (a *attempt) run(d *definition) {
 	a.calls, a.branches = map[string]int{}, newBranches()
 	a.replayed, a.caughtUp = make(chan struct{}), make(chan struct{})
 	a.keys, a.refused, a.stuck = map[string]bool{}, map[string]refusals{}, make(chan struct{}, 1)
-	a.reach("")
+	a.reach("", false)
 	ctx := context.WithValue(a.ctx, attemptKey{}, a)
 	r := reportOf(protect(asWorkflow, a.stuck, func() (json.RawMessage, error) { return d.call(ctx, a.task.Input) }))
 	a.close(r.Op == flowapi.OpComplete)
@@ -131,7 +132,7 @@ func (a *attempt) enter(ctx context.Context, e *entry) (slot string, o flowapi.O
 	a.calls[name]++
 	slot = name + "#" + strconv.Itoa(a.calls[name])
 	o, known := a.task.Steps[slot]
-	a.reach(slot)
+	a.reach(slot, e.goroutine != ofWorkflow)
 	e.open = !known
 	refusal, suspended := a.branches.add(e, a.suspended), a.suspended
 	if !known && refusal == "" && !suspended {

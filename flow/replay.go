@@ -12,18 +12,26 @@ import (
 const replayWait = 5 * time.Second
 
 // reach records that the function has called a step. The caller holds mu.
-func (a *attempt) reach(slot string) {
+//
+// An error that comes back at once can end a group before it has reached its completed steps. So they are no longer
+// awaited once the function itself has got past the group to the step that began last, such as a refund.
+func (a *attempt) reach(slot string, parallel bool) {
 	delete(a.task.Steps, slot)
+	all := len(a.task.Steps) == 0
 	if slot == a.task.Begun {
 		a.task.Begun = ""
+		all = all || !parallel && a.groupErred()
 	}
-	if len(a.task.Steps) == 0 && !isClosed(a.replayed) {
+	if all && !isClosed(a.replayed) {
 		close(a.replayed)
 	}
 	if isClosed(a.replayed) && a.task.Begun == "" && !isClosed(a.caughtUp) {
 		close(a.caughtUp)
 	}
 }
+
+// groupErred reports whether a parallel goroutine has met a permanent error.
+func (a *attempt) groupErred() bool { return a.partFailed.Load() || a.skipped.Load() }
 
 func isClosed(c <-chan struct{}) bool {
 	select {
@@ -76,6 +84,11 @@ func (a *attempt) refuseChange(slot string, reached <-chan struct{}) error {
 	if over {
 		return a.stopped()
 	}
-	return a.giveUp("the code has changed: it calls the step %s, but not %s, which this run has %s; "+
-		"finish the run with the earlier code", slot, missing, did)
+	advice := "finish the run with the earlier code"
+	if a.groupErred() {
+		advice += "; if the code is the same, a parallel part has stopped early after an error, " +
+			"so let it call all its steps"
+	}
+	return a.giveUp("the code has changed: it calls the step %s, but not %s, which this run has %s; %s",
+		slot, missing, did, advice)
 }

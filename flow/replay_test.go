@@ -82,3 +82,38 @@ func TestRefundWithoutAnOutcomeCanBeRenamed(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// In a later attempt the error comes back at once, so a goroutine that heeds its group misses its completed step.
+func TestRefundResumesAlthoughItsGroupEndsEarlier(t *testing.T) {
+	var tries atomic.Int32
+	packed := make(chan struct{})
+	_, err := outcomeOf(t, func(ctx context.Context) (string, error) {
+		_ = group(ctx, func(ctx context.Context) error {
+			return do(ctx, "reserve", func(context.Context) error {
+				<-packed
+				return flow.Permanent(errors.New("sold out"))
+			})
+		}, func(ctx context.Context) error {
+			if tries.Load() > 0 {
+				<-ctx.Done()
+				return ctx.Err()
+			}
+			defer close(packed)
+			return do(ctx, "pack", func(context.Context) error { return nil })
+		})
+		for _, name := range []string{"refund", "mail"} {
+			if err := do(ctx, name, func(context.Context) error {
+				if name == "refund" && tries.Add(1) == 1 {
+					return errors.New("no answer")
+				}
+				return nil
+			}); err != nil {
+				return "", err
+			}
+		}
+		return "", nil
+	}, flow.Attempts(2), flow.Backoff(1500*time.Millisecond))
+	if err != nil {
+		t.Error(err)
+	}
+}

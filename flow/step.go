@@ -53,6 +53,9 @@ func Step[T any](
 		return zero, err
 	case o.State == flowapi.Failed:
 		a.failedForGood.Store(true)
+		if e.goroutine != ofWorkflow {
+			a.partFailed.Store(true)
+		}
 		return zero, Permanent(storedError(o.Error))
 	}
 	v, err := decode[T](o.Result)

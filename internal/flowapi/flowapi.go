@@ -92,7 +92,7 @@ type Task struct {
 	Input    json.RawMessage `json:"input,omitempty"`
 	// Steps has the steps that are done, or have failed permanently. The n-th call of a step is NAME#n.
 	Steps map[string]Outcome `json:"steps,omitempty"`
-	// Begun is the step that began last, if it has no outcome and followed a permanent error, as a refund does.
+	// Begun is the step that began last, such as a refund. It is set only after a permanent error.
 	// Parallel steps wait until the function has reached it, because they may have been skipped for that error.
 	Begun string `json:"begun,omitempty"`
 }

@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import interlok_ha
-from interlok_ha._attempt import Attempt, caller, current
+from interlok_ha._attempt import Attempt, caller, current, failure
 from interlok_ha._errors import Suspended
 
 SOLD_OUT = {"reserve#1": {"state": "failed", "error": "sold out"}}
@@ -85,7 +85,34 @@ class TaskGroupTest(unittest.TestCase):
         self.assertEqual(asyncio.run(order(task_group, {"steps": SOLD_OUT, "begun": "refund#1"})), REFUND)
 
 
+class FailureTest(unittest.TestCase):
+    def test_exception_without_a_text_is_reported(self) -> None:
+        class Status(Exception):
+            def __str__(self) -> Any:
+                return 404
+
+        try:
+            raise Status
+        except Status as e:
+            self.assertIn("Status", failure(e)["error"])
+
+
 class GatherTest(unittest.TestCase):
+    def test_step_after_a_handled_error_does_not_wait_for_the_background(self) -> None:
+        async def run() -> list[str]:
+            attempt, invoiced = Recorded({"steps": SOLD_OUT}), asyncio.Event()
+            payment = asyncio.create_task(interlok_ha.step(invoiced.wait, name="payment")())
+            await asyncio.gather(interlok_ha.step(invoiced.wait, name="reserve")(), return_exceptions=True)
+            interlok_ha.step(invoiced.set, name="invoice")()
+            await payment
+            return attempt.reports
+
+        self.assertEqual(asyncio.run(run())[-1], "complete payment#1")
+
+    def test_refund_resumes_although_completed_parts_were_left_out(self) -> None:
+        task = {"steps": {**SOLD_OUT, "label#1": {"state": "done"}}, "begun": "refund#1"}
+        self.assertEqual(asyncio.run(order(asyncio.gather, task))[-2:], REFUND)
+
     def test_refund_waits_for_the_parts_that_go_on(self) -> None:
         for task in {}, {"steps": SOLD_OUT}:
             self.assertEqual(asyncio.run(order(asyncio.gather, task))[-3:], ["complete ship#1", *REFUND])
@@ -114,6 +141,8 @@ class PoolTest(unittest.TestCase):
 
         with ThreadPoolExecutor() as pool:
             parts = [pool.submit(contextvars.copy_context().run, part) for part in (reserve, ship)]
-            if parts[0].exception():
+            try:
+                parts[0].result()
+            except interlok_ha.Permanent:
                 interlok_ha.step(lambda: None, name="refund")()
         return attempt.reports

@@ -65,19 +65,20 @@ func traces(events []Event) map[string]trace {
 	return all
 }
 
-// lastBegun returns the step that began last, if it has no outcome, and no permanent error has followed.
+// lastBegun returns the step that began last, or one that has failed permanently since.
 func lastBegun(events []Event, outcomes map[string]flowapi.Outcome) (slot string) {
 	var open, settled trace
+	var lastSettled string
 	for name, t := range traces(events) {
 		_, known := outcomes[name]
 		if known && settled.before(t) {
-			settled = t
+			lastSettled, settled = name, t
 		} else if !known && t.open && open.before(t) {
 			slot, open = name, t
 		}
 	}
 	if open.before(settled) {
-		return ""
+		return lastSettled
 	}
 	return slot
 }

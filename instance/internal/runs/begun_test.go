@@ -19,16 +19,18 @@ func TestLastBegun(t *testing.T) {
 		events []Event
 		want   string
 	}{
-		"no step follows the error": {[]Event{failure, skipped}, ""},
+		"no step follows the error": {[]Event{failure, skipped}, "reserve#1"},
 		"a refund":                  {[]Event{failure, refund, skipped, late}, "refund#1"},
-		"a completed refund":        {[]Event{failure, {Type: EventCompleted, Step: "refund#1", At: 12}, late}, ""},
+		"a completed refund": {
+			[]Event{failure, {Type: EventCompleted, Step: "refund#1", At: 12}, late}, "refund#1",
+		},
 		"a master with a late clock": {
 			[]Event{failure, late, {Type: EventAttempt}, {Type: EventInDoubt, Step: "refund#1", Began: 1}}, "refund#1",
 		},
 		"a sleep":               {[]Event{failure, sleep, late}, "sleep#1"},
 		"a sleep and a retry":   {[]Event{failure, sleep, {Type: EventRetried}}, ""},
 		"a refund and a retry":  {[]Event{failure, refund, {Type: EventRetried}}, "refund#1"},
-		"a later error follows": {[]Event{refund, {Type: EventError, Step: "x#1", Permanent: true, At: 30}}, ""},
+		"a later error follows": {[]Event{refund, {Type: EventError, Step: "x#1", Permanent: true, At: 30}}, "x#1"},
 	} {
 		a := &attempt{run: &run{key: "flow/w/1", queue: &queue{name: "w"}}, steps: map[string]*step{}}
 		if got := lastBegun(c.events, a.replay(c.events).Steps); got != c.want {

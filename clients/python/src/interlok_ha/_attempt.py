@@ -4,6 +4,7 @@ import asyncio
 import collections
 import contextvars
 import inspect
+import sys
 import threading
 import time
 import traceback
@@ -20,6 +21,7 @@ POLL = 0.01
 MAX_ERROR = 4 << 10
 SLEEP = "(sleep)"
 SLEEP_TOLERANCE_MS = 1000  # by how much parallel sleeps may differ
+LEFT_OUT = "; if the code is the same, a parallel part has stopped early after an error, so let it call all its steps"
 
 current: contextvars.ContextVar["Attempt | None"] = contextvars.ContextVar("interlok_ha.attempt", default=None)
 current_key = contextvars.ContextVar("interlok_ha.key", default="")
@@ -72,10 +74,14 @@ def caller() -> object:
 
 def failure(e: BaseException) -> Json:
     """Return the report for an exception."""
-    text = str(e) or type(e).__name__
+    try:
+        said = str(e)
+    except Exception:  # its method __str__ is faulty, and the error must be reported all the same
+        said = traceback.format_exception_only(e)[0].strip()
+    text = said or type(e).__name__
     if not isinstance(e, Permanent):
         frame = traceback.extract_tb(e.__traceback__)[-1]
-        text = f"{type(e).__name__}: {e} ({frame.filename}:{frame.lineno})"
+        text = f"{type(e).__name__}: {said} ({frame.filename}:{frame.lineno})"
     text = text.encode(errors="replace")[:MAX_ERROR].decode(errors="ignore")
     return {"op": "fail", "error": text, "permanent": isinstance(e, Permanent)}
 
@@ -105,7 +111,8 @@ class Attempt:
         self._stopping = stopping
         self._lock = threading.Lock()  # guards the fields below
         self._unreached: dict[str, Json] = dict(task.get("steps", {}))
-        self._begun: str = task.get("begun", "")  # a refund of an earlier attempt, until the function reaches it
+        self._begun: str = task.get("begun", "")  # the step that began last, until the function reaches it
+        self._caught_up = False  # whether it has reached that step after an error, so that the unreached were left out
         self._erred: list[object] = []  # the parallel tasks and threads in which a step has raised Permanent
         self._beside = 0  # steps in progress, without those that wait for the others
         self._calls = collections.Counter[str]()
@@ -163,14 +170,17 @@ class Attempt:
             slot = f"{name}#{self._calls[name]}"
             if slot == self._begun:
                 self._begun = ""
+                self._caught_up = caller() is self.root and bool(self._erred)
             return slot, self._unreached.pop(slot, None)
 
     def handles_error(self) -> bool:
-        """Return whether the function itself is calling, and may have received the error of a parallel part.
+        """Return whether the function itself is calling from an except or finally block, after a parallel part's error.
 
-        The other parts of an asyncio.gather or a thread pool go on then, and a refund must not overtake them.
+        The other parts of an asyncio.gather or a thread pool go on then, and a refund must not overtake them. Later
+        steps must not wait, because a task in the background may be waiting for them.
         """
-        return caller() is self.root and any(map(has_raised, self._erred))
+        handling = caller() is self.root and sys.exc_info()[1] is not None
+        return handling and any(map(has_raised, self._erred))
 
     def _check_order(self, name: str, ms: int) -> None:
         """Give the run up if another attempt could number this call differently.
@@ -236,13 +246,13 @@ class Attempt:
         self.suspend_if_stopping()
         self.check_suspended()
         with self._lock:
-            missing, did = min(self._unreached, default=""), "completed"
+            missing, did = "" if self._caught_up else min(self._unreached, default=""), "completed"
             if not missing and self._begun and caller() is not self.root:
                 missing, did = self._begun, "begun after an error"
         if missing and time.monotonic() - since > REPLAY_WAIT:
             self.give_up(
                 f"the code has changed: it calls the step {slot}, but not {missing}, which this run has {did}; "
-                "finish the run with the earlier code"
+                "finish the run with the earlier code" + (LEFT_OUT if self._erred else "")
             )
         return not missing
 
