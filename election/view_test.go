@@ -64,6 +64,9 @@ func TestViewOfSlave(t *testing.T) {
 		v.Follow != (heartbeat.Sighting{Instance: m.id(), Epoch: 7, Seq: m.p.Seq}) {
 		t.Errorf("view %+v", v)
 	}
+	if v.FollowLease != m.p.Lease() {
+		t.Errorf("the master's lease is %v, want %v", v.FollowLease, m.p.Lease())
+	}
 	n.step(election.Drain{})
 	if v := n.m.View(w.now); !v.Drained || v.Position != 0 {
 		t.Errorf("drained: %+v", v)

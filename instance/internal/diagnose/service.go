@@ -152,7 +152,7 @@ func (f *Facts) service() *admin.Service {
 	s.State, s.Instance = admin.ServiceWorks, f.master().Name
 	switch m := roles.Followed(f.View); {
 	case f.isMaster():
-	case f.View.FollowAge > max(f.Settings.Down()/2, 2*f.Settings.Every()):
+	case f.View.FollowAge > max(f.Settings.Down()/2, 2*f.Settings.Every(), f.View.FollowLease/2):
 		s.State, s.Why = admin.ServiceUnknown, "the heartbeats of the master "+s.Instance+" have stopped"
 		s.Since, s.OrEarlier = admin.Time{Time: u.worked}, false
 	case f.Protocol.Checks == PositionChecks || m.ID.IsZero() || !f.isLive(m) || f.lacksCommand(m):

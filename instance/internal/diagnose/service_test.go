@@ -133,6 +133,16 @@ func TestServiceWorks(t *testing.T) {
 	}
 }
 
+// While the lease is being raised, the master's heartbeats are rarer than this instance's own.
+func TestMasterWithLongerLease(t *testing.T) {
+	f := well()
+	watch(f, time.Minute)
+	f.View.FollowAge, f.View.FollowLease = lease, 5*lease
+	if watch(f, 0) || f.service().State != admin.ServiceWorks {
+		t.Errorf("between two heartbeats the service is %+v", f.service())
+	}
+}
+
 // An outage begins with the master's last heartbeat, and ends as soon as the service works again.
 func TestSilentMaster(t *testing.T) {
 	f := well()
