@@ -68,7 +68,7 @@ func readSecret(name string, user int, instead string) (string, *Fault) {
 	}
 	b, info, err := smallfile.Read(name)
 	if err != nil {
-		return "", complain(instead, "%v", err)
+		return "", complain(adviceFor(err, instead), "%v", err)
 	}
 	if bad := readableByOthers(name, info, user); bad != nil {
 		return "", bad
@@ -81,6 +81,15 @@ func readSecret(name string, user int, instead string) (string, *Fault) {
 		return "", complain("save it as text in UTF-8", "%s has NUL bytes or is UTF-16", name)
 	}
 	return text, nil
+}
+
+// adviceFor returns the advice for a file that cannot be read. If only the permission is missing, the usual advice
+// would have the user replace a good file.
+func adviceFor(err error, usual string) string {
+	if errors.Is(err, fs.ErrPermission) {
+		return "give the file to the instance's user with chown, and run this as that user or as root"
+	}
+	return usual
 }
 
 // readableByOthers returns a fault if others can read a secret. Kubernetes and systemd hand a secret over as a

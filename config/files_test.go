@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -95,5 +96,15 @@ func TestSecretInPlaceOfFile(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+func TestAdviceForUnreadableFile(t *testing.T) {
+	denied := &fs.PathError{Op: "open", Path: "key", Err: fs.ErrPermission}
+	if got := adviceFor(denied, "make a new key"); !strings.Contains(got, "chown") {
+		t.Errorf("without the permission, the advice is %q", got)
+	}
+	if got := adviceFor(io.ErrUnexpectedEOF, "make a new key"); got != "make a new key" {
+		t.Errorf("for a damaged file, the advice is %q", got)
 	}
 }

@@ -151,7 +151,12 @@ func (l *loader) crossCheckTakeover() {
 	}
 	floats := len(s.Network.Addresses) > 0 && s.Election.Candidate && s.Network.Interface != "lo"
 	if floats && s.Down() < minFloatingTimeout && l.valid("failover.delay", "failover.retries", "failover.instance.timeout.seconds") {
-		l.conflict("failover.address", fmt.Sprintf("make all instances wait %v or more before a takeover, or remove the address", minFloatingTimeout),
+		timeout := "failover.delay x failover.retries"
+		if s.Design == Design33 {
+			timeout = "failover.instance.timeout.seconds"
+		}
+		l.conflict("failover.address",
+			fmt.Sprintf("raise %s to %v on all instances, or remove the address", timeout, minFloatingTimeout),
 			"another instance takes over after %v, when a machine whose instance was killed may still have the address", s.Down())
 	}
 }
@@ -254,6 +259,7 @@ func (l *loader) crossCheckTLS(cert, key string) {
 		return
 	}
 	if _, err := smallfile.KeyPair(l.s.Admin.TLSCert, l.s.Admin.TLSKey); err != nil {
-		l.conflict(cert, "name a PEM certificate and the PEM key that belongs to it", "%s and %s cannot be used: %v", l.given[cert].value, name, err)
+		instead := adviceFor(err, "name a PEM certificate and the PEM key that belongs to it")
+		l.conflict(cert, instead, "%s and %s cannot be used: %v", l.given[cert].value, name, err)
 	}
 }

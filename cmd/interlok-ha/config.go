@@ -106,7 +106,7 @@ func (a *app) configCheckVerb() *cobra.Command {
 			}
 		})
 		if err == nil && faulty {
-			err = exit{exitFaults, fmt.Errorf("%s in %s", count(len(faults), "fault", "faults"), args[0])}
+			err = exit{exitFaults, fmt.Errorf("%s in %s", count(len(faults), "error", "errors"), args[0])}
 		}
 		return err
 	}

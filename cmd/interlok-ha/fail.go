@@ -66,7 +66,7 @@ func (a *app) fail(err error) int {
 	}
 	if faults, ok := errors.AsType[config.Faults](err); ok {
 		fmt.Fprintln(a.errors(), faults.Error())
-		code, err = exitUsage, errors.New(count(len(faults), "fault", "faults")+" in the settings")
+		code, err = exitUsage, errors.New(count(len(faults), "error", "errors")+" in the settings")
 	}
 	for line := range strings.Lines(strings.TrimSpace(err.Error())) {
 		printLine(a.errors(), "interlok-ha: "+strings.TrimSuffix(line, "\n"))
@@ -77,7 +77,7 @@ func (a *app) fail(err error) int {
 	return code
 }
 
-// count returns a number with the matching noun, such as "1 fault" or "2 faults".
+// count returns a number with the matching noun, such as "1 error" or "2 errors".
 func count[T int | uint64](n T, one, more string) string {
 	if n == 1 {
 		more = one

@@ -184,7 +184,7 @@ func (a *app) setUpMachine(cmd *cobra.Command, plan setup.Plan, own map[string]s
 	r.Next = append(r.Next, m.Next()...)
 	if first {
 		r.Token = plan.Token()
-		r.Next = append(r.Next, plan.Invitation())
+		r.Next = append(r.Next, plan.Invitation(dir))
 	}
 	r.Next = append(r.Next, strings.TrimSuffix("interlok-ha doctor "+setup.Quote(m.File), " "+systemFile))
 	return a.print(r, r.print)

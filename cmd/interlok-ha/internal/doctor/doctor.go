@@ -86,6 +86,7 @@ func (p Patient) Examine(ctx context.Context) (cs Checks) {
 	p.checkHere(&cs)
 	p.checkCommand(ctx, &cs)
 	p.checkDisk(&cs)
+	p.checkSecrets(ctx, &cs)
 	p.checkInstance(&cs)
 	return append(cs, p.checkPeers(ctx)...)
 }
@@ -141,7 +142,6 @@ func (p Patient) checkHere(cs *Checks) {
 // checkInstance says whether the instance runs, and passes on the problems of its status.
 func (p Patient) checkInstance(cs *Checks) {
 	enabled, unit := p.Service["UnitFileState"] == "enabled", strings.TrimSuffix(p.Service["Id"], ".service")
-	p.checkOwner(cs)
 	switch {
 	case p.StatusError != nil:
 		cs.add(Failed, "instance", "run doctor as root; if that is no different, restart the instance",
@@ -161,6 +161,11 @@ func (p Patient) checkInstance(cs *Checks) {
 	}
 	for _, problem := range p.Status.Problems {
 		cs.add(Failed, problem.Code, "", "%s", problem.Text)
+	}
+	for _, reason := range p.Status.Instance.Unready.Items() {
+		if reason.Code == "health" && p.Settings.Election.Candidate { // on a slave this is no problem of the status
+			cs.add(Failed, "health", "the instance's log has the output of failover.health.command", "%s", reason.Text)
+		}
 	}
 	if p.version() != p.Version {
 		cs.add(Warning, "instance", "restart it, one machine at a time",

@@ -91,9 +91,21 @@ func (p Patient) checkPortsAreFree(cs *Checks, at netip.Addr) {
 	}
 }
 
-// checkOwner finds a key that root can read, but the user of the service cannot.
-func (p Patient) checkOwner(cs *Checks) {
-	name, file := p.Service["User"], p.Settings.KeyFile()
+// checkSecrets finds files that root can read, but the user of the service cannot.
+func (p Patient) checkSecrets(ctx context.Context, cs *Checks) {
+	p.checkOwner(cs, "key", p.Settings.KeyFile())
+	p.checkOwner(cs, "token", p.Settings.TokenFile())
+	for _, file := range []string{p.Settings.Admin.TLSCert, p.Settings.Admin.TLSKey} {
+		if file != "" && !setup.MayRead(ctx, p.Service, file) {
+			cs.add(Failed, "certificate", "give it to that user or one of its groups, in a folder that it may enter",
+				"the service runs as %s, who may not read %s", p.Service["User"], file)
+		}
+	}
+}
+
+// checkOwner checks a file that must belong to the user of the service, or to root and that user's group.
+func (p Patient) checkOwner(cs *Checks, check, file string) {
+	name := p.Service["User"]
 	account, err := user.Lookup(name)
 	info, missing := os.Stat(file)
 	if name == "" || err != nil || missing != nil {
@@ -102,7 +114,7 @@ func (p Patient) checkOwner(cs *Checks) {
 	uid, gid, _ := smallfile.Owner(info)
 	byGroup := uid == 0 && strconv.Itoa(gid) == account.Gid && info.Mode()&0o040 != 0
 	if strconv.Itoa(uid) != account.Uid && !byGroup {
-		cs.add(Failed, "key", fmt.Sprintf("run chown %s %s", name, file),
+		cs.add(Failed, check, fmt.Sprintf("run chown %s %s", name, file),
 			"the service runs as %s, and %s belongs to another user", name, file)
 	}
 }

@@ -146,8 +146,18 @@ func inServicePath(program string) bool {
 	})
 }
 
-// mayRun reports whether a service may execute a file. It returns true if that cannot be found out.
+// MayRead reports whether a service may read a file. It returns true if that cannot be found out.
+func MayRead(ctx context.Context, service map[string]string, path string) bool {
+	return passesTest(ctx, service, "-r", path)
+}
+
+// mayRun is like [MayRead], for executing the file.
 func mayRun(ctx context.Context, service map[string]string, path string) bool {
+	return passesTest(ctx, service, "-x", path)
+}
+
+// passesTest runs test(1) with the user and the groups of a service.
+func passesTest(ctx context.Context, service map[string]string, flag, path string) bool {
 	account, err := user.Lookup(service["User"])
 	if err != nil {
 		return true
@@ -160,7 +170,7 @@ func mayRun(ctx context.Context, service map[string]string, path string) bool {
 		groups = append(groups, name)
 	}
 	out, err := exec.CommandContext(ctx, "setpriv", "--reuid", account.Uid, "--regid", account.Gid,
-		"--groups", strings.Join(groups, ","), "test", "-x", path).CombinedOutput()
+		"--groups", strings.Join(groups, ","), "test", flag, path).CombinedOutput()
 	_, denied := errors.AsType[*exec.ExitError](err)
 	return !denied || len(out) > 0
 }

@@ -211,10 +211,14 @@ func sortSettings(sets []string, shared map[string]string) (map[string]string, e
 	return own, nil
 }
 
-// Invitation says what to do on the other machines.
-func (p Plan) Invitation() string {
-	if p.Settings[keyWitness] != "" {
-		return "on each other machine: interlok-ha join"
+// Invitation says what to do on the other machines. dir is the value of --dir, which may be empty.
+func (p Plan) Invitation(dir string) string {
+	text := "on each other machine: interlok-ha join"
+	if dir != "" {
+		text += " --dir " + Quote(dir)
 	}
-	return "on each other machine: interlok-ha join, or join --witness on one that only votes"
+	if p.Settings[keyWitness] != "" {
+		return text
+	}
+	return text + ", with --witness on one that only votes"
 }
