@@ -81,8 +81,8 @@ func TestHandoverWaitsForSuccessor(t *testing.T) {
 	}
 }
 
-// Where all are stopped at once the last master has nobody to vote for it: its work
-// ends in order, before the lease has it killed.
+// Where all are stopped at once the last master has nobody to vote for it. It waits for no successor, so
+// that its work has the rest of the lease to stop.
 func TestHandoverWaitsWhileVotesLast(t *testing.T) {
 	w, n, a, b := reigning(t, quorum(2), func(c *election.Config, _ *election.State) { c.HandoverWait = 4 * down })
 	w.run(2 * delay)
@@ -92,7 +92,18 @@ func TestHandoverWaitsWhileVotesLast(t *testing.T) {
 	}
 	n.holdWork = true
 	n.step(election.Stop{})
-	n.is(master) // they may be back at once
+	n.is(draining)
+	w.run(n.m.Timers().Lease / 2)
+	n.is(draining)
+
+	// Voters that fall silent may be back at once, so the master waits until a quarter of its lease is left.
+	w, n, a, b = reigning(t, quorum(2), func(c *election.Config, _ *election.State) { c.HandoverWait = 4 * down })
+	w.run(2 * delay)
+	a.send(heartbeat.KindLeave)
+	a.live, a.grants, b.live, b.grants = false, false, false, false
+	n.holdWork = true
+	n.step(election.Stop{})
+	n.is(master)
 	n.until(draining, down)
 	w.run(n.m.Timers().Lease / 8)
 	n.is(draining)
