@@ -9,6 +9,7 @@ import unittest
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
+from unittest import mock
 
 import interlok_ha
 from interlok_ha._attempt import Attempt, caller, current, failure
@@ -116,6 +117,11 @@ class GatherTest(unittest.TestCase):
     def test_refund_waits_for_the_parts_that_go_on(self) -> None:
         for task in {}, {"steps": SOLD_OUT}:
             self.assertEqual(asyncio.run(order(asyncio.gather, task))[-3:], ["complete ship#1", *REFUND])
+
+    def test_long_wait_is_logged_once(self) -> None:
+        with mock.patch("interlok_ha._step.WARN_AFTER", 0), self.assertLogs("interlok_ha") as logs:
+            asyncio.run(order(asyncio.gather, {}))
+        self.assertEqual(len(logs.output), 1)
 
     def test_plain_refund_is_refused_while_parts_go_on(self) -> None:
         with self.assertRaises(Suspended):

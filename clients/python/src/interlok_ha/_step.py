@@ -3,6 +3,7 @@
 import asyncio
 import functools
 import inspect
+import logging
 import math
 import time
 import weakref
@@ -15,6 +16,8 @@ from ._socket import Json
 
 P = ParamSpec("P")
 R = TypeVar("R")
+
+WARN_AFTER = 10.0  # how many seconds a step waits for the others before that is logged
 
 
 def retry_settings(attempts: int | None, backoff: float | None) -> Json:
@@ -80,6 +83,7 @@ class _Call:
         self.fields = {"step": self.slot, **settings}
         self.waits = attempt.handles_error()
         self.quiet = 0  # how often in a row it has seen no other step in progress
+        self.warn_at = time.monotonic() + WARN_AFTER
 
     def count(self, change: int) -> None:
         self.attempt.count(self.name, change, self.waits)
@@ -89,6 +93,14 @@ class _Call:
         if not self.waits or self.quiet > 1:  # a single look could fall between two steps of a parallel part
             return ready
         self.quiet = 0 if self.attempt.others_busy() else self.quiet + 1
+        if time.monotonic() >= self.warn_at:
+            self.warn_at = math.inf
+            logging.getLogger("interlok_ha").warning(
+                "The step %s of the run %s follows an error, and waits until no parallel step is in progress; "
+                "if one is endless or waits for it, call it after the except or finally block",
+                self.slot,
+                self.attempt.task.get("id"),
+            )
         return False
 
     def run(self, body: Callable[[], Any] | None) -> Any:
