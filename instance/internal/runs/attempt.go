@@ -370,6 +370,7 @@ func (t *term) admit(r flowapi.Report) (_ flowapi.Answer, wait time.Duration) {
 	rec.Message.Step = nameOf(r.Step)
 	if r.Permanent {
 		rec.Skipped, a.erred = true, true
+		a.latest = max(a.latest, time.Now().UnixMilli()) // a skipped step may have begun in this millisecond
 	}
 	if r.Op == flowapi.OpSleep && s.due == 0 {
 		s.due = time.Now().UnixMilli() + 1 + min(max(0, r.Ms), maxWaitMs)
