@@ -36,7 +36,7 @@ type attempt struct {
 	wake   int64            // when the earliest step for which the function was suspended is due
 	silent bool             // whether it was cancelled, and its program will not report its end
 	erred  bool             // whether the run has met a permanent error, so that the order of its steps matters
-	latest int64            // the time of the last such error, or of the last step that has begun since
+	latest int64            // the time of the last such error, or at which the last step began
 }
 
 // step is what an attempt knows of a step that has not completed.
@@ -370,7 +370,6 @@ func (t *term) admit(r flowapi.Report) (_ flowapi.Answer, wait time.Duration) {
 	rec.Message.Step = nameOf(r.Step)
 	if r.Permanent {
 		rec.Skipped, a.erred = true, true
-		a.latest = max(a.latest, time.Now().UnixMilli()) // a skipped step may have begun in this millisecond
 	}
 	if r.Op == flowapi.OpSleep && s.due == 0 {
 		s.due = time.Now().UnixMilli() + 1 + min(max(0, r.Ms), maxWaitMs)

@@ -16,10 +16,12 @@ import (
 // stamp returns the time that the journal records for a step that begins now, or 0 if its order does not matter. The
 // stamps of an attempt grow, even if the clock is set back.
 func (a *attempt) stamp() int64 {
+	now := time.Now().UnixMilli()
 	if !a.erred {
+		a.latest = max(a.latest, now)
 		return 0
 	}
-	a.latest = max(a.latest+1, time.Now().UnixMilli())
+	a.latest = max(a.latest+1, now)
 	return a.latest
 }
 

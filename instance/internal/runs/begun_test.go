@@ -3,6 +3,7 @@ package runs
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
@@ -66,4 +67,14 @@ func TestRefundFollowsItsErrorAlthoughTheClockWasSetBack(t *testing.T) {
 	if got := Handled([]Event{failure, refund}); got != failure.Step {
 		t.Errorf("the handled error is %q", got)
 	}
+}
+
+func TestRefundIsLaterThanASkippedStepOfTheSameMillisecond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := &attempt{}
+		a.stamp()
+		if a.erred = true; a.stamp() <= time.Now().UnixMilli() {
+			t.Error("the refund is not later")
+		}
+	})
 }
