@@ -14,6 +14,7 @@ from unittest import mock
 import interlok_ha
 from interlok_ha._attempt import Attempt, caller, current, failure
 from interlok_ha._errors import Suspended
+from interlok_ha._step import _Call
 
 SOLD_OUT = {"reserve#1": {"state": "failed", "error": "sold out"}}
 REFUND = ["begin refund#1", "complete refund#1"]
@@ -129,6 +130,13 @@ class GatherTest(unittest.TestCase):
 
 
 class PoolTest(unittest.TestCase):
+    def test_threads_that_call_one_step_in_the_same_moment_are_refused(self) -> None:
+        attempt = contextvars.copy_context().run(Recorded, {})
+        with ThreadPoolExecutor(1) as one, ThreadPoolExecutor(1) as other:
+            one.submit(_Call, attempt, "send", {}, plain=True).result()
+            with self.assertRaises(Suspended):
+                other.submit(_Call, attempt, "send", {}, plain=True).result()
+
     def test_refund_waits_for_the_threads_that_go_on(self) -> None:
         self.assertEqual(contextvars.copy_context().run(self.order)[-3:], ["complete ship#1", *REFUND])
 

@@ -109,7 +109,7 @@ class Attempt:
         self.tasks: set[asyncio.Task[None]] = set()  # the async steps in progress; only the event loop uses it
         self.unawaited: set[str] = set()  # the async steps that were called, and whose coroutines have not begun
         self._stopping = stopping
-        self._lock = threading.Lock()  # guards the fields below
+        self.lock = threading.RLock()  # guards the fields below
         self._unreached: dict[str, Json] = dict(task.get("steps", {}))
         self._begun: str = task.get("begun", "")  # the step that began last, until the function reaches it
         self._caught_up = False  # whether it has reached that step after an error, so that the unreached were left out
@@ -156,7 +156,7 @@ class Attempt:
         """Return the slot of the next step with this name, and its outcome if it has one."""
         if current_key.get():
             self.give_up(f"{name} was called within the step {current_key.get()}; call it from the workflow")
-        with self._lock:
+        with self.lock:
             if self._suspended:
                 if name == SLEEP:  # the sleep of another branch may be what has suspended the attempt
                     self._check_order(name, ms)
@@ -211,7 +211,7 @@ class Attempt:
 
     def count(self, name: str, change: int, waits: bool) -> None:
         """Record that a step is in progress, or no longer, and whether it waits for the others."""
-        with self._lock:
+        with self.lock:
             self._open[name] += change
             self._beside += 0 if waits else change
 
@@ -226,7 +226,7 @@ class Attempt:
             )
 
     def busy(self) -> bool:
-        with self._lock:
+        with self.lock:
             return any(self._open.values())
 
     def check_suspended(self) -> None:
@@ -245,7 +245,7 @@ class Attempt:
         """
         self.suspend_if_stopping()
         self.check_suspended()
-        with self._lock:
+        with self.lock:
             missing, did = "" if self._caught_up else min(self._unreached, default=""), "completed"
             if not missing and self._begun and caller() is not self.root:
                 missing, did = self._begun, "begun after an error"
@@ -266,7 +266,7 @@ class Attempt:
 
     def close(self, report: Json) -> Json:
         """Keep further steps from beginning, and return the last report, given that for the function's result."""
-        with self._lock:
+        with self.lock:
             suspended, self._suspended = self._suspended, True
         if suspended:
             return {"op": "suspend"}

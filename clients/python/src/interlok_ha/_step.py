@@ -57,7 +57,7 @@ def step(fn: Any = None, /, *, name: str = "", attempts: int | None = None, back
     @functools.wraps(fn)
     def call(*args: Any, **kwargs: Any) -> Any:
         # This is no coroutine function, so that the calls are numbered in the order in which they are written.
-        c = _Call(enclosing(f"the step {name}"), name, retry)
+        c = _Call(enclosing(f"the step {name}"), name, retry, plain=not is_async)
         body = functools.partial(fn, *args, **kwargs)
         return c.coroutine(body) if is_async else c.run(body)
 
@@ -66,22 +66,24 @@ def step(fn: Any = None, /, *, name: str = "", attempts: int | None = None, back
 
 def sleep(seconds: float) -> None:
     """Pause the run, counted from the first time that it got here. A take-over does not prolong the pause."""
-    _Call(enclosing("sleep()"), SLEEP, {"ms": math.ceil(seconds * 1000)}).run(None)
+    _Call(enclosing("sleep()"), SLEEP, {"ms": math.ceil(seconds * 1000)}, plain=True).run(None)
 
 
 def sleep_async(seconds: float) -> Coroutine[Any, Any, None]:
     """Do the same as sleep in an async workflow."""
-    return _Call(enclosing("sleep_async()"), SLEEP, {"ms": math.ceil(seconds * 1000)}).coroutine(None)
+    return _Call(enclosing("sleep_async()"), SLEEP, {"ms": math.ceil(seconds * 1000)}, plain=False).coroutine(None)
 
 
 class _Call:
     """One call of a step. Without a body it is a sleep."""
 
-    def __init__(self, attempt: Attempt, name: str, settings: Json) -> None:
-        self.attempt, self.name = attempt, name
-        self.slot, self.outcome = attempt.enter(name, settings.get("ms", 0))
+    def __init__(self, attempt: Attempt, name: str, settings: Json, *, plain: bool) -> None:
+        self.attempt, self.name, self.waits = attempt, name, attempt.handles_error()
+        with attempt.lock:  # a plain call is in progress at once, or another thread could use its name unnoticed
+            self.slot, self.outcome = attempt.enter(name, settings.get("ms", 0))
+            if plain:
+                self.count(1)
         self.fields = {"step": self.slot, **settings}
-        self.waits = attempt.handles_error()
         self.quiet = 0  # how often in a row it has seen no other step in progress
         self.warn_at = time.monotonic() + WARN_AFTER
 
@@ -105,10 +107,9 @@ class _Call:
 
     def run(self, body: Callable[[], Any] | None) -> Any:
         attempt, since = self.attempt, time.monotonic()
-        if self.waits and self.outcome is None and isinstance(caller(), asyncio.Task):
-            attempt.refuse_overtaking(self.slot)  # it cannot wait, because it blocks the event loop of the others
-        self.count(1)
         try:
+            if self.waits and self.outcome is None and isinstance(caller(), asyncio.Task):
+                attempt.refuse_overtaking(self.slot)  # it cannot wait, because it blocks the event loop of the others
             while self.outcome is None:
                 while not self.may_begin(since):
                     time.sleep(POLL)
