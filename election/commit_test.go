@@ -132,6 +132,22 @@ func TestRelianceWithoutAQuorum(t *testing.T) {
 	}
 }
 
+// The winner was stopped gracefully before the others crashed, so only they know of the crash.
+func TestCrashOfOthersWithoutAQuorum(t *testing.T) {
+	caughtUp := heartbeat.CopyRelied | heartbeat.CopyIntact
+	for flags, want := range map[heartbeat.CopyFlags]bool{0: false, heartbeat.CopyRelied: true, caughtUp: false} {
+		w := newWorld(t)
+		winner, other := w.node(me), w.node(me+1)
+		winner.step(election.LogAt{Log: pos(7, 5), Async: true})
+		other.step(election.LogAt{Log: pos(7, 5), Async: true, Copy: flags})
+		other.step(election.Drain{})
+		winner.until(master, 3*down)
+		if winner.warned() != want {
+			t.Errorf("with the flags %b the events are %q", flags, winner.eventTypes())
+		}
+	}
+}
+
 func TestWinnerThatCannotPullGivesUp(t *testing.T) {
 	w, a, b, c := threeVoters(t, false)
 	c.step(election.Drain{})

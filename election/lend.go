@@ -147,7 +147,10 @@ func (m *Machine) loanStored() {
 // ownCopy returns what this instance says about its copy of the cache and its loan.
 func (m *tenure) ownCopy() heartbeat.Copy {
 	if !m.commits() {
-		return heartbeat.Copy{}
+		// The peers need to know only of a crash, after which this copy has not caught up with a master yet.
+		var c heartbeat.Copy
+		c.Flags.Set(m.copy.Has(heartbeat.CopyRelied) && !m.copy.Has(heartbeat.CopyIntact), heartbeat.CopyRelied)
+		return c
 	}
 	c := heartbeat.Copy{Flags: m.copy | heartbeat.CopyCommits, Sole: m.disk.Loan.To}
 	if c.Flags.Has(heartbeat.CopyNone) {

@@ -41,7 +41,7 @@ type CopyFlags uint8
 
 // The following constants are the flags of a [Copy].
 const (
-	CopyCommits CopyFlags = 1 << iota // the sender commits by a quorum of voters; every such section has this flag
+	CopyCommits CopyFlags = 1 << iota // the sender commits by a quorum of voters; otherwise it sets only CopyRelied
 	CopyIntact                        // the sender has forgotten nothing that its votes were counted for
 	CopyDurable                       // the sender's votes count only for records that are on its disk
 	CopyNone                          // the sender keeps no copy, so it can lend its votes to the master's copy
