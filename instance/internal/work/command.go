@@ -29,7 +29,7 @@ type Command struct {
 	ready     atomic.Pointer[run]  // keeper that waits to start COMMAND in the next term, or nil
 	proc      atomic.Pointer[run]  // helper process that runs COMMAND while this instance is master, or nil
 	failing   atomic.Bool          // see StandbyFails
-	missing   atomic.Bool          // the last result of lacksProgram
+	program   programSearch        // see lookForProgram
 	tokenLate atomic.Bool          // whether the token file still has to be written
 	disk      async.Queue          // writes the token file in the background, because the disk may not answer
 
@@ -71,6 +71,7 @@ func newCommand(cfg *Config, sup, spare *workload.Supervisor) *Command {
 	// Start no helper process before the first call of Command.Maintain has found out whether one is needed.
 	c := &Command{spare: spare, barred: true}
 	c.launch = func(c workload.Config, r workload.Reign) (process, error) { return workload.Prepare(c, r) }
+	c.program.find = func() error { return workload.Config{Command: cfg.Command}.Check() }
 	c.runner = newRunner(cfg, sup, c)
 	if cfg.Units != nil {
 		c.units = &unitWork{cfg: cfg, crashed: c.unitCrashed}

@@ -3,6 +3,8 @@ package work
 import (
 	"context"
 	"strings"
+	"sync/atomic"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/config"
@@ -30,7 +32,7 @@ func (w *Command) Maintain(why heartbeat.Reasons) {
 		} else {
 			w.prepare()
 		}
-		w.missing.Store(w.lacksProgram())
+		w.lookForProgram()
 		// On a slave too, which is not ready until the file can be written.
 		if w.tokenLate.Load() && (w.writes == nil || async.Within(w.writes, 0)) {
 			w.writeToken()
@@ -38,11 +40,32 @@ func (w *Command) Maintain(why heartbeat.Reasons) {
 	})
 }
 
-// lacksProgram reports whether a keeper waits to start a program that has been removed since, or is no longer
+// programSearch is the periodic check that the program is still there. It runs in the background, because a
+// directory on a network disk may not answer.
+type programSearch struct {
+	find    func() error
+	missing atomic.Bool // the last search has failed, or takes too long
+
+	// Only functions in runner.Queue use the fields below.
+	queue async.Queue
+	done  <-chan struct{} // closed when the last search has ended; nil before the first
+	began time.Duration
+}
+
+// lookForProgram finds out whether a keeper waits to start a program that has been removed since, or is no longer
 // executable. In warm standby the program runs already.
-func (w *Command) lacksProgram() bool {
+func (w *Command) lookForProgram() {
+	s := &w.program
 	cold := w.ready.Load() != nil && w.cfg.Settings.Workload.Standby != config.StandbyWarm
-	return cold && w.units == nil && workload.Config{Command: w.cfg.Command}.Check() != nil
+	switch {
+	case !cold || w.units != nil:
+		s.missing.Store(false)
+	case s.done == nil || async.Within(s.done, 0):
+		s.began = w.now()
+		s.done = s.queue.Post(func() { s.missing.Store(s.find() != nil) })
+	case w.now()-s.began > startTimeout:
+		s.missing.Store(true)
+	}
 }
 
 // Idle reports whether the master's COMMAND has not called interlok-ha wait yet. If COMMAND works and has no
@@ -225,4 +248,4 @@ func (w *Command) ReplaceKeeper() { w.Post(w.retire) }
 
 // StandbyFails reports whether the keeper that should wait to start COMMAND has ended or could not be started,
 // or whether the program is missing.
-func (w *Command) StandbyFails() bool { return w.failing.Load() || w.missing.Load() }
+func (w *Command) StandbyFails() bool { return w.failing.Load() || w.program.missing.Load() }

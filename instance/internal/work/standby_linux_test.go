@@ -212,9 +212,30 @@ func TestProgramThatIsRemoved(t *testing.T) {
 			t.Fatal(err)
 		}
 		w.Maintain(0)
-		if waits, want := seen() != nil, i == 1; !waits || w.StandbyFails() != want {
+		waits := seen() != nil
+		<-w.program.done
+		if want := i == 1; !waits || w.StandbyFails() != want {
 			t.Errorf("change %d: a keeper waits %v, and fails %v, want %v", i, waits, w.StandbyFails(), want)
 		}
+	}
+}
+
+// A directory of PATH on a network disk that does not answer makes a slave not ready, but it can still take over.
+func TestSearchForProgramThatHangs(t *testing.T) {
+	w, seen, _ := running(t, config.StandbyCold, "sleep", "60")
+	hangs, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	w.program.find = func() error { <-hangs.Done(); return nil }
+	w.Maintain(0)
+	w.Post(func() { w.program.began -= 2 * startTimeout })
+	w.Maintain(0)
+	waiting := seen()
+	if waiting == nil || !w.StandbyFails() {
+		t.Fatalf("the keeper is %v, and fails %v", waiting, w.StandbyFails())
+	}
+	w.Open(5)
+	if seen(); w.proc.Load() != waiting || hangs.Err() != nil {
+		t.Error("the term waits for the disk")
 	}
 }
 
