@@ -200,8 +200,9 @@ var problemTable = []ProblemEntry{
 		Code: ProblemStandby,
 		Meaning: "The service does not work on the master: it fails, has passed no health check, " +
 			"has not called `interlok-ha wait`, or nothing runs in its `failover.workload.cgroup` after a minute. " +
+			"Or a slave cannot start its command, for example because the program is missing. " +
 			"Or the candidates differ in having a command, or in their units or floating addresses.",
-		Remedy: "Read the service's log on the master, or give all candidates the same service.",
+		Remedy: "Read the log of the instance that reports it, or give all candidates the same service.",
 		Manual: "command.md",
 	},
 	{

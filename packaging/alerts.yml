@@ -96,8 +96,8 @@ groups:
             An instance has another `failover.quorum`.
             Set the same value on all instances.
             {{- else if eq $labels.code "standby" -}}
-            The service does not work on the master: it fails, has passed no health check, has not called `interlok-ha wait`, or nothing runs in its `failover.workload.cgroup` after a minute. Or the candidates differ in having a command, or in their units or floating addresses.
-            Read the service's log on the master, or give all candidates the same service.
+            The service does not work on the master: it fails, has passed no health check, has not called `interlok-ha wait`, or nothing runs in its `failover.workload.cgroup` after a minute. Or a slave cannot start its command, for example because the program is missing. Or the candidates differ in having a command, or in their units or floating addresses.
+            Read the log of the instance that reports it, or give all candidates the same service.
             {{- else if eq $labels.code "disk" -}}
             The state directory cannot be written, the copy of the cache is not kept on disk, or a file with entries was set aside.
             Repair a disk that is full, read-only or too slow. Import a file that was set aside, and remove it.
