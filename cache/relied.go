@@ -19,8 +19,9 @@ const reliedName = "relied"
 
 // reliance records that callers may rely on the commits of an asynchronous cache.
 type reliance struct {
-	noted atomic.Bool
-	once  sync.Once // creates the file
+	noted    atomic.Bool
+	once     sync.Once   // creates the file
+	unstored atomic.Bool // the file could not be created, so the disk's writer tries again
 }
 
 // loadReliance reads what an earlier start has noted.
@@ -42,10 +43,9 @@ func (c *Cache) noteReliance() {
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
-			err := cmp.Or(os.WriteFile(filepath.Join(c.cfg.Dir, reliedName), nil, 0o600), syncDir(c.cfg.Dir))
-			if err != nil {
+			if err := c.storeReliance(); err != nil {
 				c.cfg.Log.Warn().Err(err).
-					Msg("Cannot write to the state directory, so a crash of most machines may lose entries unnoticed")
+					Msg("Until the state directory can be written, a crash of most machines may lose entries unnoticed")
 			}
 		}()
 		select {
@@ -53,6 +53,20 @@ func (c *Cache) noteReliance() {
 		case <-time.After(c.cfg.SocketTimeout / 2):
 		}
 	})
+}
+
+// storeReliance creates the file "relied".
+func (c *Cache) storeReliance() error {
+	err := cmp.Or(os.WriteFile(filepath.Join(c.cfg.Dir, reliedName), nil, 0o600), syncDir(c.cfg.Dir))
+	c.relied.unstored.Store(err != nil)
+	return err
+}
+
+// retryReliance creates the file "relied" if that has failed so far, for example because the disk was full.
+func (c *Cache) retryReliance() {
+	if c.relied.unstored.Load() {
+		_ = c.storeReliance() // the first failure was logged
+	}
 }
 
 // commitsAloneOnDisk reports whether this master has no slave, so that a hold waits for its own disk.

@@ -1,6 +1,8 @@
 package cache
 
 import (
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 )
@@ -37,6 +39,21 @@ func TestRelianceOutlastsACrash(t *testing.T) {
 		t.Fatal(err)
 	}
 	want("after a fence", true)
+}
+
+// A note that could not be written is written once the state directory allows it.
+func TestRelianceAfterAFullDisk(t *testing.T) {
+	dir := t.TempDir()
+	a := start(t, "a", func(cfg *Config) { cfg.Dir, cfg.SocketTimeout = dir, time.Minute })
+	name := filepath.Join(dir, reliedName)
+	if err := os.Mkdir(name, 0o700); err != nil { // the file cannot be created, not even by root
+		t.Fatal(err)
+	}
+	a.noteReliance()
+	if err := os.Remove(name); err != nil {
+		t.Fatal(err)
+	}
+	await(t, "the note is written", func() bool { _, err := os.Stat(name); return err == nil })
 }
 
 // Without a quorum the note says that the instance has crashed since, unless it has committed alone on its disk.
