@@ -12,7 +12,7 @@ from typing import Any
 from unittest import mock
 
 import interlok_ha
-from interlok_ha._attempt import Attempt, caller, current, failure
+from interlok_ha._attempt import Attempt, failure
 from interlok_ha._errors import Suspended
 from interlok_ha._step import _Call
 
@@ -24,8 +24,7 @@ class Recorded(Attempt):
     def __init__(self, task: dict[str, Any]) -> None:
         super().__init__(task, threading.Event())
         self.reports: list[str] = []
-        self.root = caller()
-        current.set(self)
+        self.bind()
 
     def send(self, report: dict[str, Any]) -> dict[str, Any]:
         self.reports.append(f"{report['op']} {report['step']}")
@@ -110,6 +109,10 @@ class GatherTest(unittest.TestCase):
             return attempt.reports
 
         self.assertEqual(asyncio.run(run())[-1], "complete payment#1")
+        try:
+            asyncio.get_running_loop()
+        except RuntimeError:  # the workflow sees this exception too, but is not handling it
+            self.assertEqual(asyncio.run(run())[-1], "complete payment#1")
 
     def test_refund_resumes_although_completed_parts_were_left_out(self) -> None:
         task = {"steps": {**SOLD_OUT, "label#1": {"state": "done"}}, "begun": "refund#1"}

@@ -109,6 +109,7 @@ class Attempt:
         self.tasks: set[asyncio.Task[None]] = set()  # the async steps in progress; only the event loop uses it
         self.unawaited: set[str] = set()  # the async steps that were called, and whose coroutines have not begun
         self._stopping = stopping
+        self._outer: BaseException | None = None  # what the program was handling when it started the event loop
         self.lock = threading.RLock()  # guards the fields below
         self._unreached: dict[str, Json] = dict(task.get("steps", {}))
         self._begun: str = task.get("begun", "")  # the step that began last, until the function reaches it
@@ -123,6 +124,11 @@ class Attempt:
         self._dropped = ""  # a step that the workflow has cancelled
         self._forgotten = ""  # a step whose coroutine was thrown away
         self._misfit = ""  # why the run has to be given up
+
+    def bind(self) -> None:
+        """Record that the calling task or thread runs the function."""
+        current.set(self)
+        self.root, self._outer = caller(), sys.exc_info()[1]
 
     def suspend(self) -> NoReturn:
         self._suspended = True
@@ -179,7 +185,7 @@ class Attempt:
         The other parts of an asyncio.gather or a thread pool go on then, and a refund must not overtake them. Later
         steps must not wait, because a task in the background may be waiting for them.
         """
-        handling = caller() is self.root and sys.exc_info()[1] is not None
+        handling = caller() is self.root and sys.exc_info()[1] is not self._outer
         return handling and any(map(has_raised, self._erred))
 
     def _check_order(self, name: str, ms: int) -> None:

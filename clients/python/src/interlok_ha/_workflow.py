@@ -89,8 +89,7 @@ class Workflow(Generic[P, R]):
         return answer.get("result")  # type: ignore[return-value]
 
     def _call(self, attempt: Attempt) -> Any:
-        current.set(attempt)
-        attempt.root = caller()
+        attempt.bind()
         args, kwargs = _unpack(attempt.task.get("input"))
         if not self._signature.parameters and self._settings["cron"]:
             args = []  # a scheduled function need not take the due time
