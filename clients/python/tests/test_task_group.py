@@ -87,6 +87,12 @@ class TaskGroupTest(unittest.TestCase):
 
 
 class FailureTest(unittest.TestCase):
+    def test_error_names_the_line_of_the_program(self) -> None:
+        try:
+            interlok_ha.key()
+        except interlok_ha.Error as e:
+            self.assertIn(__file__, failure(e)["error"])
+
     def test_exception_without_a_text_is_reported(self) -> None:
         class Status(Exception):
             def __str__(self) -> Any:

@@ -4,6 +4,7 @@ import asyncio
 import collections
 import contextvars
 import inspect
+import os
 import sys
 import threading
 import time
@@ -80,7 +81,9 @@ def failure(e: BaseException) -> Json:
         said = traceback.format_exception_only(e)[0].strip()
     text = said or type(e).__name__
     if not isinstance(e, Permanent):
-        frame = traceback.extract_tb(e.__traceback__)[-1]
+        frames = traceback.extract_tb(e.__traceback__)
+        of_user = [f for f in frames if os.path.dirname(f.filename) != os.path.dirname(__file__)]
+        frame = (of_user or frames)[-1]
         text = f"{type(e).__name__}: {said} ({frame.filename}:{frame.lineno})"
     text = text.encode(errors="replace")[:MAX_ERROR].decode(errors="ignore")
     return {"op": "fail", "error": text, "permanent": isinstance(e, Permanent)}
