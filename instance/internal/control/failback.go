@@ -60,7 +60,7 @@ func failbackWait(configured time.Duration, terms []admin.Term) time.Duration {
 		case election.CauseSwitchover:
 			wait = configured
 		case election.CauseFailback:
-			if t.Instance == before.Instance || serviceFailed(t) { // in the first case the successor never took over
+			if t.Instance == before.Instance || stayFailed(terms[i:]) { // in the first case nobody else took over
 				wait = max(configured, min(max(wait*failbackFactor, minFailbackRetry), maxFailbackRetry))
 			} else {
 				wait = configured
@@ -79,6 +79,22 @@ func failbackWait(configured time.Duration, terms []admin.Term) time.Duration {
 // passedProbation reports whether a term has ended in which the service worked for long enough.
 func passedProbation(t admin.Term) bool {
 	return t.To != nil && t.Worked && t.To.Sub(t.From.Time)-time.Duration(t.IdleMs)*time.Millisecond >= probation
+}
+
+// stayFailed reports whether the service failed in the first of the terms, or in one that the same instance began
+// right after it, for example because it had lost its lease for a moment. The probation counts from the first term.
+func stayFailed(terms []admin.Term) bool {
+	first := terms[0]
+	for _, t := range terms {
+		if t.Instance != first.Instance {
+			break
+		}
+		t.From, t.Worked = first.From, t.Worked || first.Worked
+		if serviceFailed(t) {
+			return true
+		}
+	}
+	return false
 }
 
 // serviceFailed reports whether a term has ended before the service worked, or soon and by a failure of the service.
