@@ -51,6 +51,7 @@ type step struct {
 	waiting   []string  // faults that have not begun
 	active    []*injury // faults that last
 	procedure string    // its name, or empty
+	erased    string    // the name under which a switched-off machine returns without its state, or empty
 	disturbed bool      // a fault has hit the master or the whole cluster, or several faults have begun
 	hits      int       // number of faults that have begun
 	allowed   int       // how often the manual lets the service start anew
@@ -214,6 +215,7 @@ func (l *life) tick() {
 	for _, h := range l.hosts {
 		l.supervise(h)
 		l.ask(h)
+		l.confirmFence(h)
 	}
 	if now := boottime.Now(); now-began > l.lease {
 		l.lastSlowTick = now
@@ -373,7 +375,9 @@ func (l *life) playStep(actions []string) {
 	l.judgeStep(began)
 }
 
-// signal sends a signal to the instance of a host, if it runs.
-func (h *host) signal(s syscall.Signal) {
-	signalAll(processes(h, []part{instance}), s)
+// signal sends a signal to the instance of a host, and reports whether it has a process.
+func (h *host) signal(s syscall.Signal) bool {
+	list := processes(h, []part{instance})
+	signalAll(list, s)
+	return len(list) > 0
 }

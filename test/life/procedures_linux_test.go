@@ -73,8 +73,11 @@ func (l *life) stop(h *host) {
 	l.move("stop %s", h.name)
 	since := boottime.Now() - l.lease/4
 	h.wanted, h.shaky = false, true
-	h.signal(syscall.SIGTERM)
-	l.await("back", func() string { return unless(h.instance == nil, "%s has not stopped", h.name) })
+	signaled := h.signal(syscall.SIGTERM)
+	l.await("back", func() string {
+		signaled = signaled || h.signal(syscall.SIGTERM) // systemd may still have been starting the process
+		return unless(h.instance == nil, "%s has not stopped", h.name)
+	})
 	if slices.ContainsFunc(l.runs, func(r run) bool { return r.host == h && r.to > since }) {
 		l.allowed++
 	}
@@ -385,7 +388,7 @@ func replaceDead(sameName bool) func(*life, *host) {
 		next := l.newHost()
 		next.witness = h.witness
 		if sameName {
-			next.name, next.addr = h.name, h.addr
+			next.name, next.addr, l.erased = h.name, h.addr, h.name
 		}
 		place := l.remove(h)
 		l.pause(l.lease * 3)
@@ -432,7 +435,22 @@ func (l *life) revert(h *host) {
 	l.crashed()
 	l.reboot(h)
 	check(os.RemoveAll(h.disk() + "/interlok-ha"))
+	l.erased = h.name
 	l.person(h)
+}
+
+// confirmFence follows the remedy of a master that does not run the fence command, because a new instance has the name
+// of the previous master. The operator confirms only for the machine that this step has switched off.
+func (l *life) confirmFence(h *host) {
+	asks := func(p admin.Finding) bool {
+		return p.Code == admin.ProblemFence && strings.HasSuffix(p.Text, "fence confirm "+l.erased)
+	}
+	if h.status != nil && slices.ContainsFunc(h.status.Problems, asks) {
+		ctx, cancel := context.WithTimeout(context.Background(), l.lease)
+		defer cancel()
+		_, err := h.api().ConfirmFence(ctx, l.erased)
+		l.note("fence confirm %s on %s: %v", l.erased, h.name, err)
+	}
 }
 
 // restore puts all state directories back from a backup, and raises the generation.
