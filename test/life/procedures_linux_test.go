@@ -471,7 +471,7 @@ func (l *life) restore(first *host) {
 	l.discards = true
 }
 
-// loseQuorum loses two of three machines for good, goes on by force, and adds two new ones.
+// loseQuorum loses two of three machines for good, goes on by force, and adds two new ones, one at a time.
 func (l *life) loseQuorum(survivor *host) {
 	l.planned, l.discards = true, true
 	l.allowed += 2
@@ -482,7 +482,7 @@ func (l *life) loseQuorum(survivor *host) {
 	l.await("back", func() string { return unless(len(l.active) == 0, "a fault lasts") })
 	l.order(survivor, "promote", "--force", "--yes")
 	for range 2 {
-		l.install(l.newHost(), len(l.hosts))
+		l.person(l.install(l.newHost(), len(l.hosts)))
 	}
 	l.planned = false
 }
