@@ -147,7 +147,7 @@ func (l *life) cutPower(h *host) func() {
 
 func (l *life) terminate(h *host) func() {
 	h.signal(syscall.SIGTERM)
-	h.leaving = h.running()
+	h.leaving = h.leaving || h.running() // it may just have ended by an earlier fault
 	return holdDown(h)
 }
 
