@@ -50,7 +50,10 @@ func Towards(peers []netip.AddrPort, usual netip.Addr, exclude ...netip.Addr) (I
 	if len(peers) == 0 {
 		return Interface{}, false
 	}
-	here, _ := thisHost(exclude...) // after an error there are no interfaces, and none is found
+	here, err := thisHost(exclude...)
+	if err != nil {
+		return Interface{}, false
+	}
 	return here.towards(peers, usual)
 }
 
@@ -90,7 +93,10 @@ func (c *Conn) watchForPeers(ctx context.Context, l *link, s *sockets) {
 		case <-s.look:
 		}
 		if ifi, _ := c.wantedForPeers(l); ifi != s.ifi {
-			return
+			// Without file descriptors no interface is found, and the link could not be opened again either.
+			if _, err := thisHost(); err == nil {
+				return
+			}
 		}
 		sleep(ctx, lookPause)
 	}
