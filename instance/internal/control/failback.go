@@ -78,7 +78,13 @@ func failbackWait(configured time.Duration, terms []admin.Term) time.Duration {
 
 // passedProbation reports whether a term has ended in which the service worked for long enough.
 func passedProbation(t admin.Term) bool {
-	return t.To != nil && t.Worked && t.To.Sub(t.From.Time)-time.Duration(t.IdleMs)*time.Millisecond >= probation
+	return t.To != nil && t.Worked && workingTime(t) >= probation
+}
+
+// workingTime returns how long the service worked in a term that has ended. A term can last much longer, because
+// during maintenance a master whose service fails keeps its role.
+func workingTime(t admin.Term) time.Duration {
+	return t.To.Sub(t.From.Time) - time.Duration(t.IdleMs)*time.Millisecond
 }
 
 // stayFailed reports whether the service failed in the first of the terms, or in one that the same instance began
@@ -103,7 +109,7 @@ func serviceFailed(t admin.Term) bool {
 	if t.To == nil || slices.Contains([]election.Cause{"", admin.CauseEpoch, election.CauseDrain}, cause) {
 		return false
 	}
-	return !t.Worked || slices.Contains(serviceFailures, cause) && t.To.Sub(t.From.Time) < probation
+	return !t.Worked || slices.Contains(serviceFailures, cause) && workingTime(t) < probation
 }
 
 // failBack hands mastership back to the preferred instance (failover.slave.position = 1) once that instance

@@ -132,3 +132,13 @@ func TestFailbackAfterFailure(t *testing.T) {
 		}
 	})
 }
+
+// During maintenance a master keeps its role long after its service has failed.
+func TestFailbackLearnsOfAFailureThatOutlastsTheProbation(t *testing.T) {
+	const configured = 10 * time.Second
+	terms := termsOf("b:failback a:health+ b")
+	terms[1].IdleMs = (24*time.Hour - time.Minute).Milliseconds()
+	if got := failbackWait(configured, terms); got != 10*time.Minute {
+		t.Errorf("the service worked for a minute, and the next failback waits %v", got)
+	}
+}
