@@ -242,7 +242,7 @@ func (c *sockets) openUnicast(cfg Config, port uint16) error {
 	}
 	conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(addr, port)))
 	if err != nil && cfg.RequirePort {
-		return fmt.Errorf("cannot bind to %v port %d for the heartbeats of failover.peers: %w; choose another failover.port", c.ifi.Addr, port, err)
+		return fmt.Errorf("cannot bind to %v port %d for the heartbeats of failover.peers: %w", c.ifi.Addr, port, err)
 	}
 	if err != nil {
 		conn, err = net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(addr, 0)))

@@ -234,10 +234,8 @@ func TestRequirePort(t *testing.T) {
 	if err == nil {
 		t.Fatal("a second instance got a port that is taken")
 	}
-	for _, want := range []string{fmt.Sprint(cfg.Port), "choose another failover.port"} {
-		if !strings.Contains(err.Error(), want) {
-			t.Errorf("%q does not say %q", err, want)
-		}
+	if text := err.Error(); !strings.Contains(text, fmt.Sprint(cfg.Port)) || strings.Contains(text, "choose another") {
+		t.Errorf("%q must name the port, and leave the advice to the caller", err)
 	}
 }
 
