@@ -52,6 +52,24 @@ func TestReadinessIsSent(t *testing.T) {
 	}
 }
 
+// The peers must not take a new master's service for working before its health check has passed.
+func TestNewMasterAwaitsItsCheck(t *testing.T) {
+	slaves, slave, _ := following(t)
+	slave.step(election.Readiness{AwaitsCheck: true})
+	slaves.run(2 * delay)
+	if got := slave.last(heartbeat.KindHeartbeat).Reasons; got != 0 {
+		t.Errorf("a slave sent the reasons %b", got)
+	}
+	w, n, _, _ := reigning(t)
+	for _, awaits := range []bool{true, false} {
+		n.step(election.Readiness{AwaitsCheck: awaits})
+		w.run(2 * delay)
+		if got := n.last(heartbeat.KindHeartbeat).Reasons.Has(heartbeat.ReasonStarting); got != awaits {
+			t.Errorf("the master awaits its check: %v; it says that it is starting: %v", awaits, got)
+		}
+	}
+}
+
 // TestUnreadyClaimsLast: a claim carries no reasons, so one of an instance that cannot do the
 // work well has the last place, and gives way to that of any other.
 func TestUnreadyClaimsLast(t *testing.T) {
