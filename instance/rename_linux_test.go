@@ -1,6 +1,7 @@
 package instance
 
 import (
+	"context"
 	"errors"
 	"io/fs"
 	"net"
@@ -10,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/election"
 )
 
 // TestRenamedStartFailsOnTheAPI: the host is renamed while its instance runs, and a second start finds the API's port
@@ -22,19 +24,7 @@ func TestRenamedStartFailsOnTheAPI(t *testing.T) {
 	defer func() { _ = taken.Close() }()
 	c := newCluster(t)
 	open := func(host string) *Node {
-		cfg := c.config(host, "failover.admin.listen="+taken.Addr().String())
-		sets := slices.DeleteFunc(cfg.Set, func(set string) bool {
-			return strings.HasPrefix(set, "failover.name=") || strings.HasPrefix(set, "failover.state.dir=")
-		})
-		s, err := config.Load(config.Source{Environ: cfg.Environ, Sets: sets, Hostname: host})
-		if err != nil {
-			t.Fatal(err)
-		}
-		n, err := New(Config{Settings: s, Environ: cfg.Environ, SocketPath: cfg.SocketPath})
-		if err != nil {
-			t.Fatal(err)
-		}
-		return n
+		return openOnHost(t, c.config(host, "failover.admin.listen="+taken.Addr().String()), host)
 	}
 	old := open("old")
 	defer old.close()
@@ -44,5 +34,54 @@ func TestRenamedStartFailsOnTheAPI(t *testing.T) {
 	}
 	if _, err := os.Lstat(renamed.s.StateDir); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the empty directory is left: %v", err)
+	}
+}
+
+// openOnHost returns an instance that has its name and its state directory from the host's name.
+func openOnHost(t *testing.T, cfg Config, host string) *Node {
+	t.Helper()
+	sets := slices.DeleteFunc(cfg.Set, func(set string) bool {
+		return strings.HasPrefix(set, "failover.name=") || strings.HasPrefix(set, "failover.state.dir=")
+	})
+	s, err := config.Load(config.Source{Environ: cfg.Environ, Sets: sets, Hostname: host})
+	if err != nil {
+		t.Fatal(err)
+	}
+	n, err := New(Config{Settings: s, Environ: cfg.Environ, SocketPath: cfg.SocketPath})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return n
+}
+
+// TestStateThatIsLeftBehindIsReported: a rename raises no alarm, but a start beside a directory that is not used does.
+func TestStateThatIsLeftBehindIsReported(t *testing.T) {
+	c := newCluster(t)
+	lead := func(host string) (dir, loss string) {
+		n := openOnHost(t, c.config(host), host)
+		ctx, stop := context.WithCancel(t.Context())
+		events, ended := n.Subscribe(ctx), make(chan error)
+		go func() { ended <- n.Run(ctx) }()
+		for e := range events {
+			if e.Type == election.EventOpened.String() {
+				stop()
+			}
+		}
+		stop()
+		if err := <-ended; err != nil {
+			t.Fatal(err)
+		}
+		return n.s.StateDir, n.loss.Text()
+	}
+	lead("old")
+	dir, loss := lead("new")
+	if strings.Contains(loss, "left behind") {
+		t.Errorf("after a rename: %s", loss)
+	}
+	if err := os.Rename(dir, dir+".bak"); err != nil {
+		t.Fatal(err)
+	}
+	if _, loss = lead("newer"); !strings.Contains(loss, "left behind in "+dir+".bak") {
+		t.Errorf("beside a directory that is not used: %q", loss)
 	}
 }
