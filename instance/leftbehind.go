@@ -20,7 +20,7 @@ func (n *Node) checkLeftBehind(epoch uint64) {
 	left := n.leftBehind
 	n.leftBehind = leftBehind{}
 	continues := func(t cache.Term) bool { return left.epoch <= t.Epoch && t.Epoch < epoch }
-	if left.epoch == 0 || slices.ContainsFunc(n.cache.Terms(), continues) {
+	if left.epoch == 0 || !n.s.Cache.Persist || slices.ContainsFunc(n.cache.Terms(), continues) {
 		return
 	}
 	n.o.Log.Warn().Str("dir", left.dir).Uint64("epoch", left.epoch).

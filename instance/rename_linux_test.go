@@ -57,8 +57,8 @@ func openOnHost(t *testing.T, cfg Config, host string) *Node {
 // TestStateThatIsLeftBehindIsReported: a rename raises no alarm, but a start beside a directory that is not used does.
 func TestStateThatIsLeftBehindIsReported(t *testing.T) {
 	c := newCluster(t)
-	lead := func(host string) (dir, loss string) {
-		n := openOnHost(t, c.config(host), host)
+	lead := func(host string, set ...string) (dir, loss string) {
+		n := openOnHost(t, c.config(host, set...), host)
 		ctx, stop := context.WithCancel(t.Context())
 		events, ended := n.Subscribe(ctx), make(chan error)
 		go func() { ended <- n.Run(ctx) }()
@@ -83,5 +83,14 @@ func TestStateThatIsLeftBehindIsReported(t *testing.T) {
 	}
 	if _, loss = lead("newer"); !strings.Contains(loss, "left behind in "+dir+".bak") {
 		t.Errorf("beside a directory that is not used: %q", loss)
+	}
+
+	c = newCluster(t)
+	dir, _ = lead("old", "failover.cache.persist=false")
+	if err := os.Rename(dir, dir+".bak"); err != nil {
+		t.Fatal(err)
+	}
+	if _, loss = lead("new", "failover.cache.persist=false"); strings.Contains(loss, "left behind") {
+		t.Errorf("with a cache that is not kept on disk: %s", loss)
 	}
 }
