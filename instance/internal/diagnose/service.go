@@ -28,8 +28,33 @@ type Uptime struct {
 	outages     int                  // 0 also while a new instance listens, however long its start has taken
 	failedOn    heartbeat.InstanceID // the master on which the last outage began
 
+	rumour  rumour
 	rivals  []rival // see [Facts.rivals]; the slice is never changed
 	crashes crashes
+}
+
+// rumour is the first news, during an outage, of a master whose own heartbeats do not arrive. It does not end the
+// outage, because the first read of a witness database can name a master that has died long ago.
+type rumour struct {
+	master heartbeat.InstanceID
+	at     time.Time
+}
+
+// nextRumour returns the rumour of the followed master.
+func (f *Facts) nextRumour() rumour {
+	if r := f.Uptime.rumour; r.master == f.View.Follow.Instance {
+		return r
+	}
+	return rumour{f.View.Follow.Instance, f.Now.Add(-f.View.FollowAge)}
+}
+
+// whyOnlyRumoured returns why an outage goes on beside a master that is known through others, or "" if it does not.
+func (f *Facts) whyOnlyRumoured() string {
+	isDown := f.Uptime.outages > 0 && f.Uptime.master.IsZero()
+	if isDown && f.Now.Add(-f.View.FollowAge).Sub(f.nextRumour().at) < f.Settings.Every()/2 {
+		return "a master is known only through others, and has given no new sign of life"
+	}
+	return ""
 }
 
 // minRecovery is how long a service has to work again where it has failed, if the lease is shorter. Many programs
@@ -58,7 +83,7 @@ func (f *Facts) whyDown() string {
 	case !f.follows():
 		return f.whyNoMaster()
 	case m.ID.IsZero() || !f.isLive(m): // only other instances receive the master's heartbeats
-		return ""
+		return f.whyOnlyRumoured()
 	default:
 		m.Why &= unreachable
 		return whyIdle(m.Name, m.State, cmp.Or(PeerReason(m), lackingIf(m.Service.Has(heartbeat.ServiceLacking))))
@@ -112,7 +137,7 @@ func (f *Facts) NextUptime() Uptime {
 	if u.since.IsZero() {
 		u = Uptime{began: f.Now, since: f.Started, earlier: true, outageSince: f.Started}
 	}
-	u.rivals, u.crashes = f.rivals(), f.nextCrashes()
+	u.rivals, u.crashes, u.rumour = f.rivals(), f.nextCrashes(), f.nextRumour()
 	didWork := !u.master.IsZero()
 	if didWork && master != u.master { // the service did not fail on that master, so it had recovered
 		u.outageSince, u.outages = time.Time{}, 0

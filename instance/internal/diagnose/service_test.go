@@ -59,6 +59,24 @@ func TestServiceDown(t *testing.T) {
 	}
 }
 
+// After a cut, the first read of a witness database can name a dead master. Only further news of it ends an outage.
+func TestRumourOfAMasterDoesNotEndAnOutage(t *testing.T) {
+	f := well()
+	follow := f.View.Follow
+	alone(f)
+	watch(f, 2*lease)
+	f.View.Follow, f.View.Peers = follow, nil
+	for f.View.FollowAge = 0; f.View.FollowAge < lease; f.View.FollowAge += time.Second {
+		if !watch(f, 0) {
+			t.Fatalf("%v after the only news, the service is %+v", f.View.FollowAge, f.service())
+		}
+		f.Now = f.Now.Add(time.Second)
+	}
+	if f.View.FollowAge = 0; watch(f, 0) {
+		t.Errorf("after further news the service is %+v", f.service())
+	}
+}
+
 // A candidate that has nothing to run beside one that has is a problem before it becomes master, and an outage then.
 func TestCandidateWithoutWork(t *testing.T) {
 	missing := admin.Finding{Code: admin.ProblemStandby, Of: "missing"}
