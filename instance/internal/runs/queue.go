@@ -69,6 +69,7 @@ func (w *worker) post(task flowapi.Task) {
 
 func (t *term) queue(workflow string) *queue {
 	if t.queues[workflow] == nil {
+		t.noteUse()
 		t.queues[workflow] = &queue{name: workflow, served: time.Now()}
 	}
 	return t.queues[workflow]

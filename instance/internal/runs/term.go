@@ -34,6 +34,8 @@ type term struct {
 	cancel   context.CancelFunc
 	loaded   atomic.Bool // whether the inherited runs are known
 	draining atomic.Bool
+	used     chan struct{}         // closed once the term has a workflow; until then there is nothing to tick for
+	noteUse  func()                // closes used
 	stalled  atomic.Pointer[stall] // why commits fail; nil if the last one succeeded
 
 	mu       sync.Mutex      // guards the fields below, and all that they point to
@@ -76,6 +78,7 @@ func newTerm(cfg *Config, s store) *term {
 	t := &term{
 		cfg:      cfg,
 		store:    s,
+		used:     make(chan struct{}),
 		runs:     map[string]*run{},
 		queues:   map[string]*queue{},
 		attempts: map[string]*attempt{},
@@ -83,6 +86,7 @@ func newTerm(cfg *Config, s store) *term {
 		spans:    spans{profiler: cfg.Profiler},
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
+	t.noteUse = sync.OnceFunc(func() { close(t.used) })
 	return t
 }
 
@@ -91,7 +95,7 @@ func (t *term) run() {
 	t.scan()
 	t.loaded.Store(true)
 	t.adoptSchedules()
-	for scanned := time.Now(); pause(t.ctx, tickEvery); {
+	for scanned := time.Now(); t.awaitTick(); {
 		t.tick()
 		if time.Since(scanned) > scanEvery {
 			t.scan()
@@ -108,6 +112,16 @@ func (t *term) run() {
 	}
 	clear(t.runs)
 	clear(t.queues)
+}
+
+// awaitTick waits for the next tick, and reports whether the term goes on. Without workflows it only wakes to scan.
+func (t *term) awaitTick() bool {
+	select {
+	case <-t.used:
+	case <-t.ctx.Done():
+	case <-time.After(scanEvery):
+	}
+	return pause(t.ctx, tickEvery)
 }
 
 // tick locks mu.
