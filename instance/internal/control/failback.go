@@ -90,12 +90,13 @@ func workingTime(t admin.Term) time.Duration {
 // stayFailed reports whether the service failed in the first of the terms, or in one that the same instance began
 // right after it, for example because it had lost its lease for a moment. The probation counts from the first term.
 func stayFailed(terms []admin.Term) bool {
-	first := terms[0]
+	first, idleMs := terms[0], int64(0)
 	for _, t := range terms {
 		if t.Instance != first.Instance {
 			break
 		}
-		t.From, t.Worked = first.From, t.Worked || first.Worked
+		idleMs += t.IdleMs
+		t.From, t.Worked, t.IdleMs = first.From, t.Worked || first.Worked, idleMs
 		if serviceFailed(t) {
 			return true
 		}

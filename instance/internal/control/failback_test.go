@@ -142,3 +142,14 @@ func TestFailbackLearnsOfAFailureThatOutlastsTheProbation(t *testing.T) {
 		t.Errorf("the service worked for a minute, and the next failback waits %v", got)
 	}
 }
+
+// A master that loses its lease during such a maintenance takes the role again, in a new term.
+func TestFailbackCountsTheIdleTimeOfEarlierTerms(t *testing.T) {
+	terms := termsOf("b:failback a:silence+ a:health+ b")
+	terms[1].IdleMs = (24*time.Hour - time.Minute).Milliseconds()
+	terms[2].From = *terms[1].To
+	terms[2].To.Time = terms[2].From.Add(time.Minute)
+	if got := failbackWait(10*time.Second, terms); got != 10*time.Minute {
+		t.Errorf("the service worked for two minutes, and the next failback waits %v", got)
+	}
+}
