@@ -42,7 +42,7 @@ func (c *Control) Switchover(ctx context.Context, to string) (string, error) {
 		if isSelf {
 			return c.cfg.Settings.Name, nil
 		}
-		if err := c.cfg.Election.HandOver(peer, "switchover"); err != nil {
+		if err := c.handOver(ctx, v, peer); err != nil {
 			return "", cmp.Or(c.cfg.Protocol.CheckSuccessor(v, peer, to), handOverError(err, to))
 		}
 	case v.Follow.Instance.IsZero() && v.Maintenance > 0:
@@ -78,6 +78,19 @@ func (c *Control) Switchover(ctx context.Context, to string) (string, error) {
 			"look at: interlok-ha status")
 	}
 	return master, err
+}
+
+// handOver begins a switchover on the master. A peer that has just started is listed as a slave up to an interval
+// before it has acknowledged a heartbeat, so the lack of a successor counts only after that time.
+func (c *Control) handOver(ctx context.Context, v election.View, to heartbeat.InstanceID) (err error) {
+	grace, from := 2*c.cfg.Settings.Every(), boottime.Now()
+	hasNewPeer := slices.ContainsFunc(v.Peers, func(p election.PeerView) bool { return p.Known < grace })
+	async.Poll(ctx, grace/20, func() bool {
+		err = c.cfg.Election.HandOver(to, "switchover")
+		lacksPeer := errors.Is(err, election.ErrNoHeir) || errors.Is(err, election.ErrNoPeer)
+		return !lacksPeer || !hasNewPeer || boottime.Now()-from >= grace
+	})
+	return err
 }
 
 // settled returns the election's state once a master is known, or after a short timeout. The wait bridges the

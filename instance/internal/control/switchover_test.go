@@ -33,6 +33,8 @@ type play struct {
 	now    int
 	asked  time.Duration
 	local  diagnose.Local
+
+	refusals int // how often a hand-over still finds no successor
 }
 
 func (p *play) Step(now time.Duration, in election.Input) (out election.Output) {
@@ -54,8 +56,14 @@ func (p *play) WakeAt() time.Duration {
 	return p.asked + p.scenes[p.now+1].at
 }
 
-func (p *play) View(time.Duration) election.View                      { return p.scenes[p.now].view }
-func (p *play) CanHandOver(time.Duration, heartbeat.InstanceID) error { return nil }
+func (p *play) View(time.Duration) election.View { return p.scenes[p.now].view }
+
+func (p *play) CanHandOver(time.Duration, heartbeat.InstanceID) error {
+	if p.refusals--; p.refusals >= 0 {
+		return election.ErrNoHeir
+	}
+	return nil
+}
 
 // The answer names the instance that works now, not one that was about to.
 func TestSwitchoverNamesTheMaster(t *testing.T) {
@@ -112,6 +120,22 @@ func TestSwitchoverNamesTheMaster(t *testing.T) {
 					t.Errorf("%q, %v; want %s", got, err, tt.want)
 				}
 			})
+		})
+	}
+}
+
+// A slave that has just started is listed before it has acknowledged a heartbeat. Only such a slave is waited for.
+func TestSwitchoverWaitsForASlaveThatHasJustStarted(t *testing.T) {
+	for known, succeeds := range map[time.Duration]bool{0: true, time.Hour: false} {
+		b := election.PeerView{ID: heartbeat.InstanceID{2}, Name: "b", State: heartbeat.StateSlave, Known: known}
+		before := election.View{State: heartbeat.StateMaster, Peers: []election.PeerView{b}}
+		b.State = heartbeat.StateMaster
+		after := election.View{Follow: heartbeat.Sighting{Instance: b.ID}, Peers: []election.PeerView{b}}
+		synctest.Test(t, func(t *testing.T) {
+			p := &play{scenes: []scene{{view: before}, {at: time.Millisecond, view: after}}, refusals: 3}
+			if got, err := switchover(t, p, ""); (got == "b") != succeeds {
+				t.Errorf("with a slave that is known for %v: %q, %v", known, got, err)
+			}
 		})
 	}
 }
