@@ -37,6 +37,7 @@ func TestStepThatAGroupHasSkippedDoesNotRunAfterTheRefundHasBegun(t *testing.T) 
 			w := flow.Define("w", func(ctx context.Context, _ int) (any, error) {
 				failure := group(ctx, func(ctx context.Context) error {
 					err := c.reserve(ctx)
+					// In the resumed attempt this part is slow to return its error, so the group is cancelled late.
 					time.Sleep(time.Duration(refunds.Load()) * 1500 * time.Millisecond)
 					return err
 				}, func(ctx context.Context) error {

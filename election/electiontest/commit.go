@@ -115,7 +115,7 @@ func (n *node) copyFlags() (f heartbeat.CopyFlags) {
 	return f
 }
 
-// noteReliance stores that a fence may count on this node's copy.
+// noteReliance records on the simulated disk that publish fences may have relied on this node's copy of the cache.
 func (n *node) noteReliance() { n.kept.relied = n.s.sc.Cache == CacheFenced }
 
 func (n *node) setHolders(h election.Holders) {

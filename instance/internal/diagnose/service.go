@@ -48,7 +48,8 @@ func (f *Facts) nextRumour() rumour {
 	return rumour{f.View.Follow.Instance, f.Now.Add(-f.View.FollowAge)}
 }
 
-// whyOnlyRumoured returns why an outage goes on beside a master that is known through others, or "" if it does not.
+// whyOnlyRumoured applies while only peers or the database report the master. During an outage it returns a reason
+// why the service still counts as down, until a second report shows that this master lives. Otherwise it returns "".
 func (f *Facts) whyOnlyRumoured() string {
 	isDown := f.Uptime.outages > 0 && f.Uptime.master.IsZero()
 	if isDown && f.Now.Add(-f.View.FollowAge).Sub(f.nextRumour().at) < f.Settings.Every()/2 {

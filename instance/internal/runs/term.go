@@ -114,7 +114,8 @@ func (t *term) run() {
 	clear(t.queues)
 }
 
-// awaitTick waits for the next tick, and reports whether the term goes on. Without workflows it only wakes to scan.
+// awaitTick waits for the next tick, and returns false if the term has ended. While the term has no workflow, a tick
+// comes only when the next scan of the cache is due.
 func (t *term) awaitTick() bool {
 	select {
 	case <-t.used:
