@@ -15,7 +15,7 @@ import (
 )
 
 // releases are the first version, the last with a number, and the latest: what any of them promised is kept.
-var releases = []string{"276abd0", "1a2e3ab", "8c60a1e"}
+var releases = []string{"276abd0", "1a2e3ab", "273b7fc"}
 
 func TestMain(m *testing.M) { os.Exit(lab.Main(m, system.Wanted())) }
 
