@@ -1,0 +1,100 @@
+package cache
+
+import (
+	"encoding/binary"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+)
+
+// CompareDir compares the log of this copy with the cache file in another directory. shared is the last record that
+// both have, or 0 if they have no term in common. written is the file's last record that writes or removes an entry,
+// so this log lacks something if written is above shared. This log's last term counts as complete, because its master
+// has the rest.
+//
+// Both are 0 if dir has no file of this cluster, or one that ends before the first term that this log remembers. A
+// damaged file counts up to its first broken frame. The entries are not loaded, so the file can have any size.
+func (c *Cache) CompareDir(dir string) (shared, written uint64, err error) {
+	file, err := os.Open(filepath.Join(dir, diskName))
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, 0, nil
+	}
+	if err != nil {
+		return 0, 0, err
+	}
+	defer func() { _ = file.Close() }()
+	o := readOutline(file, c.cfg.Cluster)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if tooOldToCompare(c.own.history, o.history) {
+		return 0, 0, nil
+	}
+	return fork(c.own.history, o.last, o.history, o.last), o.written, nil
+}
+
+// outline is a cache file without its entries.
+type outline struct {
+	history []span
+	last    uint64 // number of the last record
+	written uint64 // number of the last record that writes or removes an entry
+}
+
+// readOutline returns the outline of the readable part of a file. It is zero if the file is not one of that cluster.
+func readOutline(file io.Reader, cluster string) (o outline) {
+	tag := clusterTag(cluster)
+	want := diskMagic + string(tag[:])
+	head := make([]byte, len(want))
+	if _, err := io.ReadFull(file, head); err != nil || string(head) != want {
+		return o
+	}
+	for in := frame.NewReader(file, maxFrame); ; {
+		kind, body, err := in.Next()
+		if err != nil || o.addFrame(kind, body) != nil {
+			return o
+		}
+	}
+}
+
+func (o *outline) addFrame(kind frame.Kind, body []byte) (err error) {
+	switch kind {
+	case frame.Welcome:
+		var w welcome
+		if err = w.unmarshal(body); err == nil {
+			o.history, o.last = w.history, w.base
+		}
+	case frame.Snapshot:
+		for len(body) > 8 && err == nil { // each record follows its number
+			body, err = o.addRecord(binary.BigEndian.Uint64(body), body[8:])
+		}
+	case frame.Live:
+		var l live
+		l, body, err = parseLive(body)
+		for n := l.first; len(body) > 0 && err == nil; n++ {
+			body, err = o.addRecord(n, body)
+		}
+	}
+	return err
+}
+
+// addRecord adds the first record of b, which has the number n, and returns the rest of b.
+func (o *outline) addRecord(n uint64, b []byte) (rest []byte, err error) {
+	var rec record
+	if rest, err = rec.parse(b); err != nil {
+		return nil, err
+	}
+	switch rec.op {
+	case OpPut, OpUpdate, OpRemove:
+		o.written, o.last = max(o.written, n), max(o.last, n)
+	case opReign:
+		if len(rec.key) != len(InstanceID{}) || len(rec.value) != 8 {
+			return nil, errMalformed
+		}
+		term := Reign{Epoch: binary.BigEndian.Uint64(rec.value), Instance: InstanceID(rec.key)}
+		o.history, o.last = append(o.history, span{term, n}), max(o.last, n)
+	}
+	return rest, nil
+}

@@ -1,0 +1,108 @@
+package cache
+
+import (
+	"bytes"
+	"net/netip"
+	"path/filepath"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+)
+
+func TestCompareDir(t *testing.T) {
+	a := notRun(t, t.TempDir())
+	backup := func() string {
+		a.disk.save(true)
+		return dirWithFileOf(t, a.cfg.Dir)
+	}
+	a.promote(1)
+	a.put("k", "in the snapshot")
+	early, atEarly := backup(), a.Pos().N
+	a.put("k", "in the log")
+	late, atLate := backup(), a.Pos().N
+	a.promote(2)
+	idle := backup()
+	if err := a.named().Remove(t.Context(), "k"); err != nil {
+		t.Fatal(err)
+	}
+	removed, atRemoved := backup(), a.Pos().N
+
+	fromEarly, fromLate, fresh := notRun(t, dirWithFileOf(t, early)), notRun(t, dirWithFileOf(t, late)), notRun(t, t.TempDir())
+	following := notRun(t, dirWithFileOf(t, early))
+	fromEarly.promote(2)
+	fromLate.promote(3)
+	fresh.promote(1)
+	forgetful := notRun(t, dirWithFileOf(t, late))
+	for epoch := range uint64(maxHistory) {
+		forgetful.promote(2 + epoch)
+	}
+	other, err := Open(Config{Cluster: "other", Name: "a", Bind: netip.MustParseAddrPort("127.0.0.1:0")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = other.Close() }()
+
+	for _, c := range []struct {
+		name            string
+		log             *Cache
+		dir             string
+		shared, written uint64
+	}{
+		{"a backup", a.Cache, early, atEarly, atEarly},
+		{"the rest of the present term", following.Cache, late, atLate, atLate},
+		{"the rest of an earlier term", fromEarly.Cache, late, atEarly, atLate},
+		{"a term without writes", fromLate.Cache, idle, atLate, atLate},
+		{"a removal in a later term", fromLate.Cache, removed, atLate, atRemoved},
+		{"the same epoch of another master", fresh.Cache, early, 0, atEarly},
+		{"a backup from before the oldest known term", forgetful.Cache, early, 0, 0},
+		{"another cluster", other, late, 0, 0},
+		{"no file", a.Cache, t.TempDir(), 0, 0},
+	} {
+		shared, written, err := c.log.CompareDir(c.dir)
+		if shared != c.shared || written != c.written || err != nil {
+			t.Errorf("%s: shared %d, written %d, %v; want %d, %d", c.name, shared, written, err, c.shared, c.written)
+		}
+	}
+}
+
+// dirWithFileOf returns a new directory with the cache file of dir.
+func dirWithFileOf(t *testing.T, dir string) string {
+	to := t.TempDir()
+	write(t, filepath.Join(to, diskName), read(t, filepath.Join(dir, diskName)))
+	return to
+}
+
+// A file that is cut anywhere has the same outline as the copy that is loaded from it.
+func TestOutlineOfACutFile(t *testing.T) {
+	a := notRun(t, t.TempDir())
+	for epoch := range uint64(3) {
+		a.promote(epoch + 1)
+		a.put("k", "v")
+		a.disk.save(true)
+	}
+	file := read(t, filepath.Join(a.cfg.Dir, diskName))
+	for size := range len(file) + 1 {
+		f := fileCopy{replica: newReplica(&unlimited)}
+		_ = f.load(bytes.NewReader(file[:size]), &unlimited) // it always ends with an error
+		var written uint64
+		for _, h := range f.entries() {
+			written = h.n
+		}
+		o := readOutline(bytes.NewReader(file[:size]), "test")
+		if o.written != written || len(o.history) != len(f.history) {
+			t.Fatalf("at %d bytes the outline is %+v, want record %d and the terms %v", size, o, written, f.history)
+		}
+	}
+}
+
+func FuzzOutline(f *testing.F) {
+	f.Add(byte(frame.Live), append(make([]byte, liveHeader+recordHeader), 1))
+	f.Add(byte(frame.Snapshot), append(make([]byte, 8), append([]byte{byte(opReign)}, make([]byte, recordHeader)...)...))
+	f.Fuzz(func(t *testing.T, kind byte, body []byte) {
+		var o outline
+		_ = o.addFrame(frame.Kind(kind), body)
+		if o.written > o.last {
+			t.Errorf("a write lies behind the last record: %+v", o)
+		}
+	})
+}
