@@ -51,3 +51,13 @@ func lockDir(name string, wait time.Duration) (*os.File, error) {
 		time.Sleep(10 * time.Millisecond) // flock(2) cannot wait with a time limit
 	}
 }
+
+// isLocked reports whether a process has locked the file at the given path.
+func isLocked(name string) bool {
+	f, err := os.OpenFile(name, os.O_RDONLY|noFollow, 0)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = f.Close() }()
+	return errors.Is(unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB), unix.EWOULDBLOCK)
+}

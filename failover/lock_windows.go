@@ -19,3 +19,6 @@ func lockDir(name string, _ time.Duration) (*os.File, error) {
 	}
 	return f, nil
 }
+
+// isLocked returns false, because lockDir does not lock.
+func isLocked(string) bool { return false }

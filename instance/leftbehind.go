@@ -1,30 +1,70 @@
 package instance
 
 import (
+	"context"
 	"fmt"
-	"slices"
+	"path/filepath"
+	"strings"
+	"time"
 
-	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/failover"
+	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 )
 
-// leftBehind is a state directory beside this instance's own that has seen a later term. Which directory belongs to a
-// renamed host is a guess, and a wrong one costs nothing as long as another instance has the cache of that term.
-type leftBehind struct {
-	dir   string
-	epoch uint64 // 0 if there is none
+// The default state directory depends on the instance's name, so after a rename an instance can start with another
+// directory than the one that has its latest entries. That costs nothing if the cluster has them too. The check in this
+// file compares the logs, and so does not depend on how the directory was chosen.
+
+// start describes how this instance has found its state directory.
+type start struct {
+	named     failover.Named
+	inherited bool // it has taken over the directory of another name
 }
 
-// checkLeftBehind reports a loss if this instance begins its first term, with the given epoch, on a cache that is older
-// than a directory beside its own.
-func (n *Node) checkLeftBehind(epoch uint64) {
-	left := n.leftBehind
-	n.leftBehind = leftBehind{}
-	continues := func(t cache.Term) bool { return left.epoch <= t.Epoch && t.Epoch < epoch }
-	if left.epoch == 0 || !n.s.Cache.Persist || slices.ContainsFunc(n.cache.Terms(), continues) {
+// lookForMaster is the interval at which checkLeftBehind tests whether this instance has a master's log.
+const lookForMaster = 250 * time.Millisecond
+
+// checkLeftBehind waits until this instance has a master's log. It then reports a loss if a state directory beside its
+// own has writes that this log lacks. empty says whether the instance has started without a copy of the cache.
+func (n *Node) checkLeftBehind(ctx context.Context, empty bool) {
+	keepsCopy := n.s.Cache.Copy && n.s.Cache.Persist
+	// Under a chosen name, the directories beside its own usually belong to other instances.
+	mayBeRenamed := n.start.named.ByHost || empty
+	if !keepsCopy || !mayBeRenamed || !async.Poll(ctx, lookForMaster, n.hasMastersLog) {
 		return
 	}
-	n.o.Log.Warn().Str("dir", left.dir).Uint64("epoch", left.epoch).
-		Msg("The cache lacks a term that a state directory beside this instance's own has seen")
-	n.loss.Set(fmt.Sprintf("entries may have been left behind in %s: it has seen the epoch %d, which the cache lacks",
-		left.dir, left.epoch))
+	var found []string
+	for _, dir := range n.start.named.Idle() {
+		if text := n.leftIn(dir); text != "" {
+			found = append(found, text)
+		}
+	}
+	if len(found) == 0 {
+		return
+	}
+	text := fmt.Sprintf("entries may have been left behind in %s; move what no instance uses out of %s",
+		strings.Join(found, ", and in "), filepath.Dir(n.s.StateDir))
+	n.o.Log.Warn().Msg("Beside this instance's state directory, " + text)
+	n.loss.Set(text)
+}
+
+// hasMastersLog reports whether this instance is the master, or has received the beginning of its master's term.
+func (n *Node) hasMastersLog() bool {
+	s := n.cache.Status()
+	return s.Master || s.Following.Connected && s.Reign == s.Following.Reign
+}
+
+// leftIn names dir and the reason why entries may have been left in it, or returns "".
+func (n *Node) leftIn(dir string) string {
+	shared, written, err := n.cache.CompareDir(dir)
+	switch {
+	case err != nil && n.start.inherited:
+		return dir + ", which this instance cannot read"
+	case written <= shared:
+		return ""
+	case shared > 0 && !n.start.named.ByHost: // another instance of this cluster, whose last writes the election judges
+		return ""
+	}
+	return fmt.Sprintf("%s, which has writes that the cluster lacks (to restore them, give its file cache.copy to "+
+		"`interlok-ha cache import` on the master)", dir)
 }

@@ -1,7 +1,6 @@
 package instance
 
 import (
-	"context"
 	"errors"
 	"io/fs"
 	"net"
@@ -11,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/config"
-	"github.com/interlok-ha/interlok-ha/election"
 )
 
 // TestRenamedStartFailsOnTheAPI: the host is renamed while its instance runs, and a second start finds the API's port
@@ -40,9 +38,14 @@ func TestRenamedStartFailsOnTheAPI(t *testing.T) {
 // openOnHost returns an instance that has its name and its state directory from the host's name.
 func openOnHost(t *testing.T, cfg Config, host string) *Node {
 	t.Helper()
-	sets := slices.DeleteFunc(cfg.Set, func(set string) bool {
-		return strings.HasPrefix(set, "failover.name=") || strings.HasPrefix(set, "failover.state.dir=")
-	})
+	cfg.Set = slices.DeleteFunc(cfg.Set, func(set string) bool { return strings.HasPrefix(set, "failover.name=") })
+	return openInDefaultDir(t, cfg, host)
+}
+
+// openInDefaultDir returns an instance that has the default state directory.
+func openInDefaultDir(t *testing.T, cfg Config, host string) *Node {
+	t.Helper()
+	sets := slices.DeleteFunc(cfg.Set, func(set string) bool { return strings.HasPrefix(set, "failover.state.dir=") })
 	s, err := config.Load(config.Source{Environ: cfg.Environ, Sets: sets, Hostname: host})
 	if err != nil {
 		t.Fatal(err)
@@ -52,45 +55,4 @@ func openOnHost(t *testing.T, cfg Config, host string) *Node {
 		t.Fatal(err)
 	}
 	return n
-}
-
-// TestStateThatIsLeftBehindIsReported: a rename raises no alarm, but a start beside a directory that is not used does.
-func TestStateThatIsLeftBehindIsReported(t *testing.T) {
-	c := newCluster(t)
-	lead := func(host string, set ...string) (dir, loss string) {
-		n := openOnHost(t, c.config(host, set...), host)
-		ctx, stop := context.WithCancel(t.Context())
-		events, ended := n.Subscribe(ctx), make(chan error)
-		go func() { ended <- n.Run(ctx) }()
-		for e := range events {
-			if e.Type == election.EventOpened.String() {
-				stop()
-			}
-		}
-		stop()
-		if err := <-ended; err != nil {
-			t.Fatal(err)
-		}
-		return n.s.StateDir, n.loss.Text()
-	}
-	lead("old")
-	dir, loss := lead("new")
-	if strings.Contains(loss, "left behind") {
-		t.Errorf("after a rename: %s", loss)
-	}
-	if err := os.Rename(dir, dir+".bak"); err != nil {
-		t.Fatal(err)
-	}
-	if _, loss = lead("newer"); !strings.Contains(loss, "left behind in "+dir+".bak") {
-		t.Errorf("beside a directory that is not used: %q", loss)
-	}
-
-	c = newCluster(t)
-	dir, _ = lead("old", "failover.cache.persist=false")
-	if err := os.Rename(dir, dir+".bak"); err != nil {
-		t.Fatal(err)
-	}
-	if _, loss = lead("new", "failover.cache.persist=false"); strings.Contains(loss, "left behind") {
-		t.Errorf("with a cache that is not kept on disk: %s", loss)
-	}
 }

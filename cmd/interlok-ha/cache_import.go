@@ -36,8 +36,9 @@ invalid line ends the import with an error that names it; correct it, and import
 the file again.
 
 The input can also be a cache.aside, a file that an instance could not load at
-its start. Only the changes that the cluster has lost are made again, and a key
-that was written or removed since then stays as it is.`,
+its start, or the cache.copy of a state directory that was left behind. Only the
+changes that the cluster has lost are made again, and a key that was written or
+removed since then stays as it is.`,
 		Example: `  interlok-ha cache import <cache.jsonl`,
 	}, func(cmd *cobra.Command, c *admin.Client, _ string, _ admin.CacheStats) (err error) {
 		i := &importer{client: c, into: cmd.Flag("cache").Value.String(), timeout: timeout}

@@ -1,0 +1,106 @@
+package instance
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+)
+
+// during runs n while do runs, and returns the loss that the check of the directories has found before that.
+func during(t *testing.T, n *Node, do func()) (loss string) {
+	t.Helper()
+	empty := n.cache.Status().Pos.N == 0
+	ctx, stop := context.WithCancel(t.Context())
+	ended := make(chan error)
+	go func() { ended <- n.Run(ctx) }()
+	async.Poll(ctx, lookForMaster/10, n.hasMastersLog)
+	n.checkLeftBehind(ctx, empty) // Run calls it too, but at a time that the test cannot wait for
+	loss = n.loss.Text()
+	do()
+	stop()
+	if err := <-ended; err != nil {
+		t.Fatal(err)
+	}
+	return loss
+}
+
+// writeAs runs n as the master, writes an entry, and returns its state directory and the loss that it has reported.
+func writeAs(t *testing.T, n *Node) (dir, loss string) {
+	t.Helper()
+	return n.s.StateDir, during(t, n, func() {
+		entries, _ := n.Cache("")
+		if !async.Poll(t.Context(), lookForMaster/10, func() bool { return entries.Put(t.Context(), "k", nil) == nil }) {
+			t.Error("the entry was not written")
+		}
+	})
+}
+
+func openNamed(t *testing.T, c *cluster, name string, set ...string) *Node {
+	t.Helper()
+	return openInDefaultDir(t, c.config(name, set...), "host")
+}
+
+func move(t *testing.T, from, to string) {
+	t.Helper()
+	if err := os.Rename(from, to); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func wantLeft(t *testing.T, when, loss, dir string) {
+	t.Helper()
+	if strings.Contains(loss, "left behind") != (dir != "") || !strings.Contains(loss, dir) {
+		t.Errorf("%s the loss is %q, want the directory %q", when, loss, dir)
+	}
+}
+
+// A rename beside a backup raises no alarm, but a return to that backup does.
+func TestLeftBehindByARename(t *testing.T) {
+	c := newCluster(t)
+	lead := func(host string) (dir, loss string) { return writeAs(t, openOnHost(t, c.config(host), host)) }
+	old, _ := lead("old")
+	if err := os.CopyFS(old+".bak", os.DirFS(old)); err != nil {
+		t.Fatal(err)
+	}
+	dir, loss := lead("new")
+	wantLeft(t, "after a rename", loss, "")
+	move(t, old+".bak", old)
+	if err := os.Chmod(old, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	_, loss = lead("old")
+	wantLeft(t, "after the return", loss, dir)
+}
+
+// Only a slave has the directory with the cluster's earlier entries, and the new master uses the same epoch again.
+func TestLeftBehindOnASlave(t *testing.T) {
+	c := newCluster(t)
+	dir, _ := writeAs(t, openOnHost(t, c.config("b"), "b"))
+	move(t, dir, dir+".bak")
+	elsewhere := c.config("a")
+	elsewhere.Environ = []string{"HOME=" + c.dir, "XDG_STATE_HOME=" + filepath.Join(c.dir, "elsewhere")}
+	loss := during(t, openOnHost(t, elsewhere, "a"), func() {
+		wantLeft(t, "on the slave", during(t, openOnHost(t, c.config("c"), "c"), func() {}), dir+".bak")
+	})
+	wantLeft(t, "on the master", loss, "")
+}
+
+// An instance that gets a name starts empty. It reports the directory of its host's name once.
+func TestLeftBehindByAChosenName(t *testing.T) {
+	c := newCluster(t)
+	dir, _ := writeAs(t, openOnHost(t, c.config("host"), "host"))
+	named := openNamed(t, c, "a")
+	_, loss := writeAs(t, named)
+	wantLeft(t, "at the first start", loss, dir)
+	if err := named.loss.Clear(); err != nil {
+		t.Fatal(err)
+	}
+	_, loss = writeAs(t, openNamed(t, c, "a"))
+	wantLeft(t, "at the second start", loss, "")
+	_, loss = writeAs(t, openNamed(t, c, "b", "failover.cache.persist=false"))
+	wantLeft(t, "without a copy on disk", loss, "")
+}
