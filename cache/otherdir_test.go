@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"net/netip"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
@@ -27,12 +28,12 @@ func TestCompareDir(t *testing.T) {
 	}
 	removed, atRemoved := backup(), a.Pos().N
 
-	fromEarly, fromLate, fresh := notRun(t, dirWithFileOf(t, early)), notRun(t, dirWithFileOf(t, late)), notRun(t, t.TempDir())
-	following := notRun(t, dirWithFileOf(t, early))
+	from := func(dir string) *instance { return notRun(t, dirWithFileOf(t, dir)) }
+	fromEarly, fromLate, following, fresh := from(early), from(late), from(early), notRun(t, t.TempDir())
 	fromEarly.promote(2)
 	fromLate.promote(3)
 	fresh.promote(1)
-	forgetful := notRun(t, dirWithFileOf(t, late))
+	forgetful := from(late)
 	for epoch := range uint64(maxHistory) {
 		forgetful.promote(2 + epoch)
 	}
@@ -97,7 +98,7 @@ func TestOutlineOfACutFile(t *testing.T) {
 
 func FuzzOutline(f *testing.F) {
 	f.Add(byte(frame.Live), append(make([]byte, liveHeader+recordHeader), 1))
-	f.Add(byte(frame.Snapshot), append(make([]byte, 8), append([]byte{byte(opReign)}, make([]byte, recordHeader)...)...))
+	f.Add(byte(frame.Snapshot), slices.Concat(make([]byte, 8), []byte{byte(opReign)}, make([]byte, recordHeader)))
 	f.Fuzz(func(t *testing.T, kind byte, body []byte) {
 		var o outline
 		_ = o.addFrame(frame.Kind(kind), body)

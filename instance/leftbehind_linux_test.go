@@ -33,7 +33,8 @@ func writeAs(t *testing.T, n *Node) (dir, loss string) {
 	t.Helper()
 	return n.s.StateDir, during(t, n, func() {
 		entries, _ := n.Cache("")
-		if !async.Poll(t.Context(), lookForMaster/10, func() bool { return entries.Put(t.Context(), "k", nil) == nil }) {
+		written := func() bool { return entries.Put(t.Context(), "k", nil) == nil }
+		if !async.Poll(t.Context(), lookForMaster/10, written) {
 			t.Error("the entry was not written")
 		}
 	})
