@@ -15,7 +15,7 @@
 //	 16   1  kind
 //	 17   1  state of the sender
 //	 18   2  flags
-//	 20  16  node id: SHA-256(cluster, 0, name), first 16 bytes
+//	 20  16  node id: SHA-256(cluster, 0, id of the state directory), first 16 bytes
 //	 36  16  instance: 128 random bits per start of the process
 //	 52   8  sequence number, grows with each packet of the instance
 //	 60   8  epoch of the sender's term or claim, 0 for a slave
@@ -46,7 +46,7 @@
 //	      7  each: first bytes of the node id 4, mark 2, votes 1
 //	      2  with trait 6: the reasons for which the sender cannot do the work
 //	      1  with trait 5: why the resigned term ended
-//	      …  fields of later versions, which are skipped
+//	      …  with trait 7: sections, see section.go
 //	     16  tag, only if the key id is not 0:
 //	         HMAC-SHA256 over all bytes before it, first 16 bytes
 //
