@@ -7,7 +7,7 @@
 The program packs each row of the table orders: it takes a piece from the stock and puts
 a parcel into the outbox. Then it sends the parcel to a carrier, by HTTP. The program or
 its machine may die at any line: the next master loses no order and processes none twice.
-The numbers (1) to (4) in the comments refer to the list of parts in docs/hooks.md.
+The numbers (1) to (4) in the comments mark the four parts that ensure this.
 
 Needs psycopg 3: apt install python3-psycopg. Put the database password into the file
 that PGPASSFILE names, because the log and the status show the command's arguments.
