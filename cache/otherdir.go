@@ -7,33 +7,46 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 )
 
-// CompareDir compares the log of this copy with the cache file in another directory. shared is the last record that
-// both have, or 0 if they have no term in common. written is the file's last record that writes or removes an entry,
-// so this log lacks something if written is above shared. This log's last term counts as complete, because its master
-// has the rest.
+// Gap says which writes of a cache file a log lacks. A removal counts as a write.
+type Gap int
+
+// The results of [Cache.CompareDir].
+const (
+	NoGap      Gap = iota
+	GapInTerm      // the log has the term of the file's last write, but not that write
+	GapOfTerms     // the log lacks the whole term of the file's last write
+)
+
+// CompareDir compares the log of this copy with the cache file in another directory. This log's last term counts as
+// complete, because its master has the rest.
 //
-// Both are 0 if dir has no file of this cluster, or one that ends before the first term that this log remembers. A
-// damaged file counts up to its first broken frame. The entries are not loaded, so the file can have any size.
-func (c *Cache) CompareDir(dir string) (shared, written uint64, err error) {
+// There is no gap if dir has no file of this cluster, or one that ends before the first term that this log remembers.
+// A damaged file counts up to its first broken frame. The entries are not loaded, so the file can have any size.
+func (c *Cache) CompareDir(dir string) (Gap, error) {
 	file, err := os.Open(filepath.Join(dir, diskName))
 	if errors.Is(err, fs.ErrNotExist) {
-		return 0, 0, nil
+		return NoGap, nil
 	}
 	if err != nil {
-		return 0, 0, err
+		return NoGap, err
 	}
 	defer func() { _ = file.Close() }()
 	o := readOutline(file, c.cfg.Cluster)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if tooOldToCompare(c.own.history, o.history) {
-		return 0, 0, nil
+	own := c.own.history
+	switch {
+	case tooOldToCompare(own, o.history), o.written <= fork(own, o.last, o.history, o.last):
+		return NoGap, nil
+	case slices.Contains(own, o.termOfLastWrite()):
+		return GapInTerm, nil
 	}
-	return fork(c.own.history, o.last, o.history, o.last), o.written, nil
+	return GapOfTerms, nil
 }
 
 // outline is a cache file without its entries.
@@ -41,6 +54,16 @@ type outline struct {
 	history []span
 	last    uint64 // number of the last record
 	written uint64 // number of the last record that writes or removes an entry
+}
+
+// termOfLastWrite returns the zero span if the file no longer remembers that term.
+func (o *outline) termOfLastWrite() (term span) {
+	for _, s := range o.history {
+		if s.from <= o.written {
+			term = s
+		}
+	}
+	return term
 }
 
 // readOutline returns the outline of the readable part of a file. It is zero if the file is not one of that cluster.

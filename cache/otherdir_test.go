@@ -18,15 +18,15 @@ func TestCompareDir(t *testing.T) {
 	}
 	a.promote(1)
 	a.put("k", "in the snapshot")
-	early, atEarly := backup(), a.Pos().N
+	early := backup()
 	a.put("k", "in the log")
-	late, atLate := backup(), a.Pos().N
+	late := backup()
 	a.promote(2)
 	idle := backup()
 	if err := a.named().Remove(t.Context(), "k"); err != nil {
 		t.Fatal(err)
 	}
-	removed, atRemoved := backup(), a.Pos().N
+	removed := backup()
 
 	from := func(dir string) *instance { return notRun(t, dirWithFileOf(t, dir)) }
 	fromEarly, fromLate, following, fresh := from(early), from(late), from(early), notRun(t, t.TempDir())
@@ -44,24 +44,24 @@ func TestCompareDir(t *testing.T) {
 	defer func() { _ = other.Close() }()
 
 	for _, c := range []struct {
-		name            string
-		log             *Cache
-		dir             string
-		shared, written uint64
+		name string
+		log  *Cache
+		dir  string
+		want Gap
 	}{
-		{"a backup", a.Cache, early, atEarly, atEarly},
-		{"the rest of the present term", following.Cache, late, atLate, atLate},
-		{"the rest of an earlier term", fromEarly.Cache, late, atEarly, atLate},
-		{"a term without writes", fromLate.Cache, idle, atLate, atLate},
-		{"a removal in a later term", fromLate.Cache, removed, atLate, atRemoved},
-		{"the same epoch of another master", fresh.Cache, early, 0, atEarly},
-		{"a backup from before the oldest known term", forgetful.Cache, early, 0, 0},
-		{"another cluster", other, late, 0, 0},
-		{"no file", a.Cache, t.TempDir(), 0, 0},
+		{"a backup", a.Cache, early, NoGap},
+		{"the rest of the present term", following.Cache, late, NoGap},
+		{"the rest of an earlier term", fromEarly.Cache, late, GapInTerm},
+		{"a term without writes", fromLate.Cache, idle, NoGap},
+		{"the rest of a term, and one without writes", fromEarly.Cache, idle, GapInTerm},
+		{"a removal in a later term", fromLate.Cache, removed, GapOfTerms},
+		{"the same epoch of another master", fresh.Cache, early, GapOfTerms},
+		{"a backup from before the oldest known term", forgetful.Cache, early, NoGap},
+		{"another cluster", other, late, NoGap},
+		{"no file", a.Cache, t.TempDir(), NoGap},
 	} {
-		shared, written, err := c.log.CompareDir(c.dir)
-		if shared != c.shared || written != c.written || err != nil {
-			t.Errorf("%s: shared %d, written %d, %v; want %d, %d", c.name, shared, written, err, c.shared, c.written)
+		if got, err := c.log.CompareDir(c.dir); got != c.want || err != nil {
+			t.Errorf("%s: the gap is %d, %v; want %d", c.name, got, err, c.want)
 		}
 	}
 }

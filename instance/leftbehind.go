@@ -2,11 +2,11 @@ package instance
 
 import (
 	"context"
-	"fmt"
 	"path/filepath"
 	"strings"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/failover"
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 )
@@ -25,25 +25,27 @@ type start struct {
 const lookForMaster = 250 * time.Millisecond
 
 // checkLeftBehind waits until this instance has a master's log. It then reports a loss if a state directory beside its
-// own has writes that this log lacks. empty says whether the instance has started without a copy of the cache.
-func (n *Node) checkLeftBehind(ctx context.Context, empty bool) {
+// own has writes that this log lacks.
+func (n *Node) checkLeftBehind(ctx context.Context) {
 	keepsCopy := n.s.Cache.Copy && n.s.Cache.Persist
-	// Under a chosen name, the directories beside its own usually belong to other instances.
-	mayBeRenamed := n.start.named.ByHost || empty
-	if !keepsCopy || !mayBeRenamed || !async.Poll(ctx, lookForMaster, n.hasMastersLog) {
+	if !keepsCopy || !async.Poll(ctx, lookForMaster, n.hasMastersLog) {
 		return
 	}
-	var found []string
+	var ahead, unreadable []string
 	for _, dir := range n.start.named.Idle() {
-		if text := n.leftIn(dir); text != "" {
-			found = append(found, text)
+		switch gap, err := n.cache.CompareDir(dir); {
+		case err != nil && n.start.inherited:
+			unreadable = append(unreadable, dir)
+		case gap == cache.GapOfTerms,
+			// Under a chosen name, the end of a term belongs to another instance, and the election judges its loss.
+			gap == cache.GapInTerm && n.start.named.ByHost:
+			ahead = append(ahead, dir)
 		}
 	}
-	if len(found) == 0 {
+	if len(ahead)+len(unreadable) == 0 {
 		return
 	}
-	text := fmt.Sprintf("entries may have been left behind in %s; move what no instance uses out of %s",
-		strings.Join(found, ", and in "), filepath.Dir(n.s.StateDir))
+	text := leftBehindText(ahead, unreadable) + "; move what no instance uses out of " + filepath.Dir(n.s.StateDir)
 	n.o.Log.Warn().Msg("Beside this instance's state directory, " + text)
 	n.loss.Set(text)
 }
@@ -54,17 +56,20 @@ func (n *Node) hasMastersLog() bool {
 	return s.Master || s.Following.Connected && s.Reign == s.Following.Reign
 }
 
-// leftIn names dir and the reason why entries may have been left in it, or returns "".
-func (n *Node) leftIn(dir string) string {
-	shared, written, err := n.cache.CompareDir(dir)
-	switch {
-	case err != nil && n.start.inherited:
-		return dir + ", which this instance cannot read"
-	case written <= shared:
-		return ""
-	case shared > 0 && !n.start.named.ByHost: // another instance of this cluster, whose last writes the election judges
-		return ""
+// leftBehindText advises the import of only the first directory of ahead, which was written last. An older one may be
+// its backup, whose import would bring back old values and finished messages.
+func leftBehindText(ahead, unreadable []string) string {
+	var parts []string
+	if len(ahead) > 0 {
+		parts = append(parts, ahead[0]+", which has writes that the cluster lacks (unless you have done so before, "+
+			"give its file cache.copy to `interlok-ha cache import` on the master)")
 	}
-	return fmt.Sprintf("%s, which has writes that the cluster lacks (to restore them, give its file cache.copy to "+
-		"`interlok-ha cache import` on the master)", dir)
+	if len(ahead) > 1 {
+		parts = append(parts, "the older "+strings.Join(ahead[1:], ", ")+
+			" (an import from there can bring back what was removed or finished)")
+	}
+	if len(unreadable) > 0 {
+		parts = append(parts, strings.Join(unreadable, ", ")+", which this instance cannot read")
+	}
+	return "entries may have been left behind in " + strings.Join(parts, ", and in ")
 }

@@ -13,12 +13,11 @@ import (
 // during runs n while do runs, and returns the loss that the check of the directories has found before that.
 func during(t *testing.T, n *Node, do func()) (loss string) {
 	t.Helper()
-	empty := n.cache.Status().Pos.N == 0
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error)
 	go func() { ended <- n.Run(ctx) }()
 	async.Poll(ctx, lookForMaster/10, n.hasMastersLog)
-	n.checkLeftBehind(ctx, empty) // Run calls it too, but at a time that the test cannot wait for
+	n.checkLeftBehind(ctx) // Run calls it too, but at a time that the test cannot wait for
 	loss = n.loss.Text()
 	do()
 	stop()
@@ -90,18 +89,16 @@ func TestLeftBehindOnASlave(t *testing.T) {
 	wantLeft(t, "on the master", loss, "")
 }
 
-// An instance that gets a name starts empty. It reports the directory of its host's name once.
+// An instance that gets a name starts empty, and one that returns to a name starts with that name's stale cache.
 func TestLeftBehindByAChosenName(t *testing.T) {
 	c := newCluster(t)
 	dir, _ := writeAs(t, openOnHost(t, c.config("host"), "host"))
-	named := openNamed(t, c, "a")
-	_, loss := writeAs(t, named)
+	_, loss := writeAs(t, openNamed(t, c, "a"))
 	wantLeft(t, "at the first start", loss, dir)
-	if err := named.loss.Clear(); err != nil {
-		t.Fatal(err)
-	}
+	latest, _ := writeAs(t, openNamed(t, c, "z"))
 	_, loss = writeAs(t, openNamed(t, c, "a"))
-	wantLeft(t, "at the second start", loss, "")
+	wantLeft(t, "after the return", loss, "left behind in "+latest+", which has writes")
+	wantLeft(t, "after the return", loss, "the older "+dir)
 	_, loss = writeAs(t, openNamed(t, c, "b", "failover.cache.persist=false"))
 	wantLeft(t, "without a copy on disk", loss, "")
 }
