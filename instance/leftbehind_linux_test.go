@@ -30,13 +30,16 @@ func during(t *testing.T, n *Node, do func()) (loss string) {
 // writeAs runs n as the master, writes an entry, and returns its state directory and the loss that it has reported.
 func writeAs(t *testing.T, n *Node) (dir, loss string) {
 	t.Helper()
-	return n.s.StateDir, during(t, n, func() {
-		entries, _ := n.Cache("")
-		written := func() bool { return entries.Put(t.Context(), "k", nil) == nil }
-		if !async.Poll(t.Context(), lookForMaster/10, written) {
-			t.Error("the entry was not written")
-		}
-	})
+	return n.s.StateDir, during(t, n, func() { writeEntry(t, n) })
+}
+
+func writeEntry(t *testing.T, n *Node) {
+	t.Helper()
+	entries, _ := n.Cache("")
+	written := func() bool { return entries.Put(t.Context(), "k", nil) == nil }
+	if !async.Poll(t.Context(), lookForMaster/10, written) {
+		t.Error("the entry was not written")
+	}
 }
 
 func openNamed(t *testing.T, c *cluster, name string, set ...string) *Node {
@@ -101,4 +104,27 @@ func TestLeftBehindByAChosenName(t *testing.T) {
 	wantLeft(t, "after the return", loss, "the older "+dir)
 	_, loss = writeAs(t, openNamed(t, c, "b", "failover.cache.persist=false"))
 	wantLeft(t, "without a copy on disk", loss, "")
+}
+
+// A slave stops, and later leads without the rest of that term. Under chosen names that is a neighbour's ordinary loss.
+func TestLeftBehindInATerm(t *testing.T) {
+	for _, byHost := range []bool{true, false} {
+		c := newCluster(t)
+		open := func(name string) *Node {
+			if byHost {
+				return openOnHost(t, c.config(name), name)
+			}
+			return openNamed(t, c, name)
+		}
+		a := open("a")
+		during(t, a, func() {
+			during(t, open("b"), func() {})
+			writeEntry(t, a)
+		})
+		want := ""
+		if byHost {
+			want = a.s.StateDir
+		}
+		wantLeft(t, "without the end of the term", during(t, open("b"), func() {}), want)
+	}
 }
