@@ -27,7 +27,8 @@ type Config struct {
 	Addr string
 
 	// Quorum is how many instances a master needs, itself included: 2 of three, 3 of five. It has to be the same
-	// on all instances. With 0, each side of a split network has a master.
+	// on all instances. With 0, each side of a split network has a master. With a quorum, writes are committed on
+	// disk, unless failover.cache.commit or another setting rules that out.
 	Quorum int
 	// Peers are the hosts of the other instances, for networks without multicast. The list may include this one.
 	// Leave the port out: it is that of the heartbeats (failover.port), not that of Addr.

@@ -96,6 +96,9 @@ func (s *Seniority) fields(w *wire) {
 // the packets of earlier releases. Their section has these fields, of which the flags are the lowest byte of a Service:
 //
 //	| flags 1 | addresses and units 1 | checksum 2 |
+//
+// The second byte has the number of addresses in its high four bits, and that of units in the low ones. A number above
+// 15 is sent as 15.
 type Service uint32
 
 // The following constants are the facts about a service.

@@ -1,7 +1,7 @@
 // Package frame writes and reads the frames of which the cache's streams and its file consist. It does not
 // interpret their bodies.
 //
-// Each frame has this header (PROTOCOL.md §10.2):
+// Each frame has this header, in which numbers are big endian (PROTOCOL.md §10.2):
 //
 //	offset  size  content
 //	0       1     XOR of the three length bytes and 0xa5
