@@ -13,6 +13,7 @@ linters:
     - misspell
     - nolintlint
     - revive
+    - staticcheck
     - unconvert
     - unused
   settings:
@@ -23,6 +24,8 @@ linters:
     nolintlint:
       require-explanation: true
       require-specific: true
+    staticcheck:
+      checks: [all, -QF*] # the quick fixes are for editors
     revive:
       rules:
         - name: blank-imports

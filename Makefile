@@ -48,8 +48,8 @@ size: ## lines of product code: no comments, blank lines, tests, test helpers, b
 race: ## the packages' tests with the race detector
 	bash .ci/run race
 
-lint: ## gofmt, width of new lines, vet, types on other systems, staticcheck, golangci-lint
-	bash .ci/run format vet staticcheck lint
+lint: ## gofmt, width of new lines, types on other systems, golangci-lint
+	bash .ci/run format vet lint
 
 fuzz: ## the parsers
 	bash .ci/run fuzz
@@ -106,8 +106,8 @@ bench-workflows: ## workflows beside DBOS Transact (needs postgresql); SHORT=1 f
 bench-hooks: ## CPU time of a step with our hooks, beside their peers
 	go -C test/bench test -count=1 -v -timeout=30m ./hooks -measure
 
-bench-scale: ## 50, 100 and 200 instances, beside bare receivers; writes docs/results/scale.md
-	go -C test/bench test -count=1 -v -timeout=60m ./scale -measure -results $(CURDIR)/docs/results/scale.md
+bench-scale: ## SIZES=50,100,200 instances, beside bare receivers; writes docs/results/scale.md
+	go -C test/bench test -count=1 -v -timeout=60m ./scale -measure $(if $(SIZES),-sizes=$(SIZES)) -results $(CURDIR)/docs/results/scale.md
 
 bench-address: ## a floating address beside keepalived's (root)
 	bash test/bench/address.sh

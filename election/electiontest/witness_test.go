@@ -143,7 +143,7 @@ func TestStoreTakeover(t *testing.T) {
 				return fmt.Sprintf("seed %d\nquorum 2\nstore true\nnet drift=0.001\nbarrier 10ms\nnode a position=1\nnode b\n0s start all\n", seed)
 			}
 			inParallel(t, 1, func(seed uint64) *Scenario { return parse("%s30s expect master a", scenario(seed)) }, func(r *Report) { start = r.None })
-			inParallel(t, 50, func(seed uint64) *Scenario {
+			inParallel(t, *failovers/5+1, func(seed uint64) *Scenario {
 				return parse("%s%s\n60s expect master %s", scenario(seed), c.what, c.after)
 			}, func(r *Report) { none = max(none, r.None-start) })
 			if none > c.none+50*time.Millisecond { // the starts differ
@@ -164,7 +164,7 @@ func TestStoreOnly(t *testing.T) {
 		{"no interface is up", votes + "0s start all\n30s expect one\n30s nosend a\n30s nosend b\n60s expect one\n60s crash master\n90s expect one"},
 	} {
 		t.Run(c.what, func(t *testing.T) {
-			inParallel(t, 50, func(seed uint64) *Scenario {
+			inParallel(t, *failovers/5+1, func(seed uint64) *Scenario {
 				return parse("seed %d\nstore true\nnet drift=0.001\nbarrier 10ms\n%s", seed, c.text)
 			}, func(*Report) {})
 		})

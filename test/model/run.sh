@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Checks the models of the election.
-#   run.sh            what the CI runs: full rules, witnesses, mutants of the log and the voters (a minute)
-#   run.sh full       adds all mutants and the big exhaustive searches
+#   run.sh            what the CI runs: the full rules and the witnesses
+#   run.sh full       adds the mutants and the big exhaustive searches
 #   run.sh trail NAME prints the shortest way into the mutant or witness NAME
 # A full-rules run must find no error and must not be cut short; a mutant (one rule
 # taken away) and a witness (something good that must be reachable) must end in the
@@ -123,23 +123,23 @@ check by-re-epoch     lease reached "-DWITNESS -DNO_TICK -DNO_RELEASE -DCR=0 -DR
 check in-step         log      reached "-DWITNESS"
 check newcomer        voters   reached "-DWITNESS"
 
-# --- mutants: the cache's log, S13 to S16 must break ---
-check late-put        log      S13 "-DLATE_PUT"
-check open-below      log      S13 "-DOPEN_BELOW"
-check no-margin       log      S13 "-DNO_MARGIN"
-check sure-silent     log      S13 "-DSURE_SILENT"
-check no-behind       log      S15 "-DNO_BEHIND"
-check no-pull-seal    log      S16 "-DNO_PULL_SEAL"
-
-# --- mutants: the list of voters, S1 (two masters) must break ---
-check unlisted        voters   S1 "-DUNLISTED"
-check replace         voters   S1 "-DREPLACE"
-check no-wait         voters   S1 "-DNO_WAIT"
-check any-store       voters   S1 "-DANY_STORE"
-check no-stamp        voters   S1 "-DNO_STAMP"
-check no-learn        voters   S1 "-DNO_LEARN"
-
 if [ "$mode" != quick ]; then
+	# --- mutants: the cache's log, S13 to S16 must break ---
+	check late-put        log      S13 "-DLATE_PUT"
+	check open-below      log      S13 "-DOPEN_BELOW"
+	check no-margin       log      S13 "-DNO_MARGIN"
+	check sure-silent     log      S13 "-DSURE_SILENT"
+	check no-behind       log      S15 "-DNO_BEHIND"
+	check no-pull-seal    log      S16 "-DNO_PULL_SEAL"
+
+	# --- mutants: the list of voters, S1 (two masters) must break ---
+	check unlisted        voters   S1 "-DUNLISTED"
+	check replace         voters   S1 "-DREPLACE"
+	check no-wait         voters   S1 "-DNO_WAIT"
+	check any-store       voters   S1 "-DANY_STORE"
+	check no-stamp        voters   S1 "-DNO_STAMP"
+	check no-learn        voters   S1 "-DNO_LEARN"
+
 	# --- mutants: one rule taken away, S1 (two open guards) must break ---
 	check lease-too-long  lease S1 "-DONLY_S1 -DCR=0 -DTL=3"
 	check no-embargo      lease S1 "-DONLY_S1 -DEMB=0"

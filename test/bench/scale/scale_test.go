@@ -29,7 +29,7 @@ const soon = 2 * time.Minute
 // perCore is how many packets a second each core has to take in, at most: with
 // more the machine would be measured, and not what runs on it. So many instances
 // on few cores get a longer delay.
-const perCore = 7000
+const perCore = 3000
 
 // startEach is what the start of one may take of a machine that starts many.
 const startEach = 50 * time.Millisecond
