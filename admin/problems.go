@@ -164,11 +164,11 @@ var problemTable = []ProblemEntry{
 		Manual: "guarantees.md#what-a-put-promises",
 	},
 	{
-		Code:    ProblemEntriesLost,
+		Code: ProblemEntriesLost,
 		Meaning: "When this instance became master, entries of the cache were lost, or may have been. " +
 			"Or a state directory beside its own has writes that the cluster lacks.",
-		Remedy:  "Check what depended on them, then run `interlok-ha acknowledge` on this instance.",
-		Manual:  "guarantees.md#what-a-put-promises",
+		Remedy: "Check what depended on them, then run `interlok-ha acknowledge` on this instance.",
+		Manual: "guarantees.md#what-a-put-promises",
 	},
 	{
 		Code: ProblemInterface,

@@ -123,7 +123,7 @@ func StreamServer(step *profiler.Step, id func(ctx context.Context, request any,
 // duplicateToStatus converts a profiler.DuplicateError to the gRPC status AlreadyExists. It returns other
 // errors unchanged.
 func duplicateToStatus(err error) error {
-	if dup, ok := err.(*profiler.DuplicateError); ok {
+	if dup, ok := err.(*profiler.DuplicateError); ok { //nolint:errorlint // a wrapped one is the handler's own error
 		return status.Error(codes.AlreadyExists, dup.Error())
 	}
 	return err

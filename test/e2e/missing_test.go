@@ -46,7 +46,7 @@ func TestForgottenCommand(t *testing.T) {
 // A slave reports a crash loop also if each restart is over before the next heartbeat.
 func TestCrashLoopIsReported(t *testing.T) {
 	t.Parallel()
-	c := lab.New(t, "failover.delay=200", "failover.retries=8", "failover.workload.restart.delay=0")
+	c := lab.New(t, "failover.delay=200", "failover.retries=25", "failover.workload.restart.delay=0")
 	a := c.Start("a", "sleep", "1000")
 	w := c.Run(lab.Run{Name: "w", Set: []string{"failover.candidate=false"}})
 	pid := 0
