@@ -20,12 +20,12 @@ func main() {
 	}
 }
 
-func check(old, new string) error {
+func check(old, current string) error {
 	was, err := load(old)
 	if err != nil {
 		return err
 	}
-	is, err := load(new)
+	is, err := load(current)
 	if err != nil {
 		return err
 	}
