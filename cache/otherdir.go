@@ -17,9 +17,12 @@ type Gap int
 
 // The results of [Cache.CompareDir].
 const (
-	NoGap      Gap = iota
-	GapInTerm      // the log has the term of the file's last write, but not that write
-	GapOfTerms     // the log lacks the whole term of the file's last write
+	NoGap Gap = iota
+	// GapOfWrites says that the log lacks the file's last write.
+	GapOfWrites
+	// GapOfLaterTerm says that the log lacks the whole term of that write, and that this copy has begun with an
+	// older one, or empty.
+	GapOfLaterTerm
 )
 
 // CompareDir compares the log of this copy with the cache file in another directory. This log's last term counts as
@@ -39,14 +42,14 @@ func (c *Cache) CompareDir(dir string) (Gap, error) {
 	o := readOutline(file, c.cfg.Cluster)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	own := c.own.history
+	own, term := c.own.history, o.termOfLastWrite()
 	switch {
 	case tooOldToCompare(own, o.history), o.written <= fork(own, o.last, o.history, o.last):
 		return NoGap, nil
-	case slices.Contains(own, o.termOfLastWrite()):
-		return GapInTerm, nil
+	case slices.Contains(own, term), c.disk != nil && term.reign.Epoch <= c.disk.loaded.Epoch:
+		return GapOfWrites, nil
 	}
-	return GapOfTerms, nil
+	return GapOfLaterTerm, nil
 }
 
 // outline is a cache file without its entries.

@@ -36,9 +36,9 @@ func (n *Node) checkLeftBehind(ctx context.Context) {
 		switch gap, err := n.cache.CompareDir(dir); {
 		case err != nil && n.start.inherited:
 			unreadable = append(unreadable, dir)
-		case gap == cache.GapOfTerms,
-			// Under a chosen name, the end of a term belongs to another instance, and the election judges its loss.
-			gap == cache.GapInTerm && n.start.named.ByHost:
+		case gap == cache.GapOfLaterTerm,
+			// Under a chosen name, such a directory usually belongs to another instance, or has long been given up.
+			gap == cache.GapOfWrites && n.start.named.ByHost:
 			ahead = append(ahead, dir)
 		}
 	}

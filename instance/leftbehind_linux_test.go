@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // during runs n while do runs, and returns the loss that the check of the directories has found before that.
@@ -63,6 +64,8 @@ func wantLeft(t *testing.T, when, loss, dir string) {
 
 // A rename beside a backup raises no alarm, but a return to that backup does.
 func TestLeftBehindByARename(t *testing.T) {
+	system.Test(t)
+	t.Parallel()
 	c := newCluster(t)
 	lead := func(host string) (dir, loss string) { return writeAs(t, openOnHost(t, c.config(host), host)) }
 	old, _ := lead("old")
@@ -81,6 +84,8 @@ func TestLeftBehindByARename(t *testing.T) {
 
 // Only a slave has the directory with the cluster's earlier entries, and the new master uses the same epoch again.
 func TestLeftBehindOnASlave(t *testing.T) {
+	system.Test(t)
+	t.Parallel()
 	c := newCluster(t)
 	dir, _ := writeAs(t, openOnHost(t, c.config("b"), "b"))
 	move(t, dir, dir+".bak")
@@ -94,20 +99,31 @@ func TestLeftBehindOnASlave(t *testing.T) {
 
 // An instance that gets a name starts empty, and one that returns to a name starts with that name's stale cache.
 func TestLeftBehindByAChosenName(t *testing.T) {
+	system.Test(t)
+	t.Parallel()
 	c := newCluster(t)
 	dir, _ := writeAs(t, openOnHost(t, c.config("host"), "host"))
 	_, loss := writeAs(t, openNamed(t, c, "a"))
 	wantLeft(t, "at the first start", loss, dir)
 	latest, _ := writeAs(t, openNamed(t, c, "z"))
-	_, loss = writeAs(t, openNamed(t, c, "a"))
+	returned := openNamed(t, c, "a")
+	_, loss = writeAs(t, returned)
 	wantLeft(t, "after the return", loss, "left behind in "+latest+", which has writes")
-	wantLeft(t, "after the return", loss, "the older "+dir)
+	if err := returned.loss.Clear(); err != nil {
+		t.Fatal(err)
+	}
+	_, loss = writeAs(t, openNamed(t, c, "a"))
+	wantLeft(t, "at the next start", loss, "")
+	_, loss = writeAs(t, openNamed(t, c, "new"))
+	wantLeft(t, "under a new name", loss, "the older "+latest+", "+dir)
 	_, loss = writeAs(t, openNamed(t, c, "b", "failover.cache.persist=false"))
 	wantLeft(t, "without a copy on disk", loss, "")
 }
 
 // A slave stops, and later leads without the rest of that term. Under chosen names that is a neighbour's ordinary loss.
 func TestLeftBehindInATerm(t *testing.T) {
+	system.Test(t)
+	t.Parallel()
 	for _, byHost := range []bool{true, false} {
 		c := newCluster(t)
 		open := func(name string) *Node {

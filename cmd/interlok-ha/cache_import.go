@@ -37,8 +37,9 @@ the file again.
 
 The input can also be a cache.aside, a file that an instance could not load at
 its start, or the cache.copy of a state directory that was left behind. Only the
-changes that the cluster has lost are made again, and a key that was written or
-removed since then stays as it is.`,
+changes that the cluster has lost are made again, and a key that the cluster has
+written since stays as it is. Import such a file only once, because a second
+import brings back entries that were removed after the first.`,
 		Example: `  interlok-ha cache import <cache.jsonl`,
 	}, func(cmd *cobra.Command, c *admin.Client, _ string, _ admin.CacheStats) (err error) {
 		i := &importer{client: c, into: cmd.Flag("cache").Value.String(), timeout: timeout}
