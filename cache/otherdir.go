@@ -25,31 +25,32 @@ const (
 	GapOfLaterTerm
 )
 
-// CompareDir compares the log of this copy with the cache file in another directory. This log's last term counts as
-// complete, because its master has the rest.
+// CompareDir compares the log of this copy with the cache file in another directory, and also returns the position of
+// that file's last write. This log's last term counts as complete, because its master has the rest.
 //
 // There is no gap if dir has no file of this cluster, or one that ends before the first term that this log remembers.
 // A damaged file counts up to its first broken frame. The entries are not loaded, so the file can have any size.
-func (c *Cache) CompareDir(dir string) (Gap, error) {
+func (c *Cache) CompareDir(dir string) (Gap, Pos, error) {
 	file, err := os.Open(filepath.Join(dir, diskName))
 	if errors.Is(err, fs.ErrNotExist) {
-		return NoGap, nil
+		return NoGap, Pos{}, nil
 	}
 	if err != nil {
-		return NoGap, err
+		return NoGap, Pos{}, err
 	}
 	defer func() { _ = file.Close() }()
 	o := readOutline(file, c.cfg.Cluster)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	own, term := c.own.history, o.termOfLastWrite()
+	written := Pos{term.reign.Epoch, o.written}
 	switch {
 	case tooOldToCompare(own, o.history), o.written <= fork(own, o.last, o.history, o.last):
-		return NoGap, nil
+		return NoGap, written, nil
 	case slices.Contains(own, term), c.disk != nil && term.reign.Epoch <= c.disk.loaded.Epoch:
-		return GapOfWrites, nil
+		return GapOfWrites, written, nil
 	}
-	return GapOfLaterTerm, nil
+	return GapOfLaterTerm, written, nil
 }
 
 // outline is a cache file without its entries.

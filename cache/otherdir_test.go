@@ -60,7 +60,7 @@ func TestCompareDir(t *testing.T) {
 		{"another cluster", other, late, NoGap},
 		{"no file", a.Cache, t.TempDir(), NoGap},
 	} {
-		if got, err := c.log.CompareDir(c.dir); got != c.want || err != nil {
+		if got, _, err := c.log.CompareDir(c.dir); got != c.want || err != nil {
 			t.Errorf("%s: the gap is %d, %v; want %d", c.name, got, err, c.want)
 		}
 	}

@@ -2,11 +2,13 @@ package instance
 
 import (
 	"context"
+	"fmt"
 	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/failover"
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 )
@@ -28,26 +30,38 @@ const lookForMaster = 250 * time.Millisecond
 // own has writes that this log lacks.
 func (n *Node) checkLeftBehind(ctx context.Context) {
 	keepsCopy := n.s.Cache.Copy && n.s.Cache.Persist
-	if !keepsCopy || !async.Poll(ctx, lookForMaster, n.hasMastersLog) {
+	if !keepsCopy || !n.awaitMastersLog(ctx, n.cache.Status().Reign) {
 		return
 	}
+	// Under a chosen name, a directory without a later term usually belongs to another instance, or has long been given
+	// up. But in protocol 3.3 an empty start uses the same epochs again, so they do not say which term is later.
+	anyGap := n.start.named.ByHost || n.s.Design == config.Design33
 	var ahead, unreadable []string
+	var newest cache.Pos
 	for _, dir := range n.start.named.Idle() {
-		switch gap, err := n.cache.CompareDir(dir); {
+		switch gap, written, err := n.cache.CompareDir(dir); {
 		case err != nil && n.start.inherited:
 			unreadable = append(unreadable, dir)
-		case gap == cache.GapOfLaterTerm,
-			// Under a chosen name, such a directory usually belongs to another instance, or has long been given up.
-			gap == cache.GapOfWrites && n.start.named.ByHost:
+		case gap == cache.GapOfLaterTerm, gap == cache.GapOfWrites && anyGap:
+			if len(ahead) == 0 {
+				newest = written
+			}
 			ahead = append(ahead, dir)
 		}
 	}
 	if len(ahead)+len(unreadable) == 0 {
 		return
 	}
-	text := leftBehindText(ahead, unreadable) + "; move what no instance uses out of " + filepath.Dir(n.s.StateDir)
+	text := leftBehindText(ahead, newest, unreadable) +
+		"; move what no instance uses out of " + filepath.Dir(n.s.StateDir)
 	n.o.Log.Warn().Msg("Beside this instance's state directory, " + text)
 	n.loss.Set(text)
+}
+
+// awaitMastersLog reports whether this instance gets a master's log before ctx ends. first is the term with which it
+// has started. A run can end between two looks, and must be checked too, because the next one starts with the new term.
+func (n *Node) awaitMastersLog(ctx context.Context, first cache.Reign) bool {
+	return async.Poll(ctx, lookForMaster, n.hasMastersLog) || n.cache.Status().Reign != first
 }
 
 // hasMastersLog reports whether this instance is the master, or has received the beginning of its master's term.
@@ -57,12 +71,15 @@ func (n *Node) hasMastersLog() bool {
 }
 
 // leftBehindText advises the import of only the first directory of ahead, which was written last. An older one may be
-// its backup, whose import would bring back old values and finished messages.
-func leftBehindText(ahead, unreadable []string) string {
+// its backup, whose import would bring back old values and finished messages. So may that of a slave on another
+// machine, and therefore the text gives newest, the position of that directory's last write.
+func leftBehindText(ahead []string, newest cache.Pos, unreadable []string) string {
 	var parts []string
 	if len(ahead) > 0 {
-		parts = append(parts, ahead[0]+", which has writes that the cluster lacks (unless you have done so before, "+
-			"give its file cache.copy to `interlok-ha cache import` on the master)")
+		parts = append(parts, fmt.Sprintf("%s, which has writes that the cluster lacks, up to epoch %d, record %d "+
+			"(if several instances report this, take only the directory with the latest; unless you have done so "+
+			"before, give its file cache.copy to `interlok-ha cache import` on the master)",
+			ahead[0], newest.Epoch, newest.N))
 	}
 	if len(ahead) > 1 {
 		parts = append(parts, "the older "+strings.Join(ahead[1:], ", ")+

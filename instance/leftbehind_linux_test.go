@@ -2,6 +2,7 @@ package instance
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -115,6 +116,7 @@ func TestLeftBehindByAChosenName(t *testing.T) {
 	_, loss = writeAs(t, openNamed(t, c, "a"))
 	wantLeft(t, "at the next start", loss, "")
 	_, loss = writeAs(t, openNamed(t, c, "new"))
+	wantLeft(t, "under a new name", loss, "up to epoch 5, record ")
 	wantLeft(t, "under a new name", loss, "the older "+latest+", "+dir)
 	_, loss = writeAs(t, openNamed(t, c, "b", "failover.cache.persist=false"))
 	wantLeft(t, "without a copy on disk", loss, "")
@@ -143,4 +145,42 @@ func TestLeftBehindInATerm(t *testing.T) {
 		}
 		wantLeft(t, "without the end of the term", during(t, open("b"), func() {}), want)
 	}
+}
+
+// A run that ends before the check has seen its master is checked at its end, and one without a master is not.
+func TestLeftBehindAfterAShortRun(t *testing.T) {
+	system.Test(t)
+	t.Parallel()
+	n := openNamed(t, newCluster(t), "a")
+	ended, end := context.WithCancel(t.Context())
+	end()
+	first := n.cache.Status().Reign
+	if n.awaitMastersLog(ended, first) {
+		t.Error("an instance that has had no master is checked")
+	}
+	writeAs(t, n)
+	if n.hasMastersLog() || !n.awaitMastersLog(ended, first) {
+		t.Error("an instance that was master is not checked at its end")
+	}
+}
+
+// In protocol 3.3 the directory of a new name uses the same epochs as that of the former one.
+func TestLeftBehindInProtocol33(t *testing.T) {
+	system.Test(t)
+	t.Parallel()
+	c := newCluster(t)
+	lead := func(name string) (dir, loss string) {
+		cfg := c.config(name)
+		cfg.Set = []string{
+			"failover.name=" + name, fmt.Sprint("failover.cluster=run-", c.port), "failover.interface=lo",
+			"failover.multicast.group=239.201.3.3", fmt.Sprint("failover.multicast.port=", c.port),
+			"failover.cache.group=239.201.3.4", fmt.Sprint("failover.cache.port=", c.port-1),
+			"failover.ping.interval.seconds=200ms", "failover.instance.timeout.seconds=1s",
+		}
+		return writeAs(t, openInDefaultDir(t, cfg, "host"))
+	}
+	lead("a")
+	latest, _ := lead("b")
+	_, loss := lead("a")
+	wantLeft(t, "after the return", loss, latest)
 }
