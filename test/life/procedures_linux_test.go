@@ -376,6 +376,10 @@ func (l *life) replaceAtOnce(first *host) {
 		l.orchestrator(next)
 	}
 	for _, h := range before {
+		l.await("back", func() string {
+			follows := h.instance != nil && h.status != nil && h.status.Master != nil
+			return unless(follows, "%s has no master that could pass its vote on: %s", h.name, l.problems())
+		})
 		l.retire(h)
 	}
 }
