@@ -17,12 +17,9 @@ type Gap int
 
 // The results of [Cache.CompareDir].
 const (
-	NoGap Gap = iota
-	// GapOfWrites says that the log lacks the file's last write.
-	GapOfWrites
-	// GapOfLaterTerm says that the log lacks the whole term of that write, and that this copy has begun with an
-	// older one, or empty.
-	GapOfLaterTerm
+	NoGap      Gap = iota
+	GapInTerm      // the log has the term of the file's last write, but not that write
+	GapOfTerms     // the log lacks the whole term of the file's last write
 )
 
 // CompareDir compares the log of this copy with the cache file in another directory, and also returns the position of
@@ -47,10 +44,10 @@ func (c *Cache) CompareDir(dir string) (Gap, Pos, error) {
 	switch {
 	case tooOldToCompare(own, o.history), o.written <= fork(own, o.last, o.history, o.last):
 		return NoGap, written, nil
-	case slices.Contains(own, term), c.disk != nil && term.reign.Epoch <= c.disk.loaded.Epoch:
-		return GapOfWrites, written, nil
+	case slices.Contains(own, term):
+		return GapInTerm, written, nil
 	}
-	return GapOfLaterTerm, written, nil
+	return GapOfTerms, written, nil
 }
 
 // outline is a cache file without its entries.

@@ -2,6 +2,7 @@ package instance
 
 import (
 	"context"
+	"errors"
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
@@ -34,7 +35,7 @@ func (a api) ConfirmFence(_ context.Context, name string) error { return a.fence
 // Acknowledge implements `interlok-ha acknowledge`.
 func (a api) Acknowledge(context.Context) error {
 	a.notifier.Acknowledge()
-	if err := a.loss.Clear(); err != nil {
+	if err := errors.Join(a.loss.Clear(), a.left.Clear()); err != nil {
 		return apierror.New(admin.KindRefused, err.Error(), "repair the state directory, and try again", err)
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 	"os"
 	"runtime"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
@@ -69,7 +70,7 @@ func (n *Node) facts(v election.View) *diagnose.Facts {
 	f.Cache = n.cache.Status()
 	f.Copy = n.cache.Copy()
 	f.CacheLoss = n.feed.Loss()
-	f.OpenLoss = n.loss.Text()
+	f.OpenLoss = strings.Trim(n.loss.Text()+"; "+n.left.Text(), "; ")
 	f.NotifyFailure = n.notifier.Failure()
 	f.FailbackWait = n.control.FailbackWait()
 	if n.stuck.Load() {

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/failover"
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 )
@@ -30,19 +29,18 @@ const lookForMaster = 250 * time.Millisecond
 // own has writes that this log lacks.
 func (n *Node) checkLeftBehind(ctx context.Context) {
 	keepsCopy := n.s.Cache.Copy && n.s.Cache.Persist
-	if !keepsCopy || !n.awaitMastersLog(ctx, n.cache.Status().Reign) {
+	if !keepsCopy || !async.Poll(ctx, lookForMaster, n.hasMastersLog) {
 		return
 	}
-	// Under a chosen name, a directory without a later term usually belongs to another instance, or has long been given
-	// up. But in protocol 3.3 an empty start uses the same epochs again, so they do not say which term is later.
-	anyGap := n.start.named.ByHost || n.s.Design == config.Design33
 	var ahead, unreadable []string
 	var newest cache.Pos
 	for _, dir := range n.start.named.Idle() {
 		switch gap, written, err := n.cache.CompareDir(dir); {
 		case err != nil && n.start.inherited:
 			unreadable = append(unreadable, dir)
-		case gap == cache.GapOfLaterTerm, gap == cache.GapOfWrites && anyGap:
+		case gap == cache.GapOfTerms,
+			// Under a chosen name, the end of a term belongs to another instance, and the election judges its loss.
+			gap == cache.GapInTerm && n.start.named.ByHost:
 			if len(ahead) == 0 {
 				newest = written
 			}
@@ -55,13 +53,7 @@ func (n *Node) checkLeftBehind(ctx context.Context) {
 	text := leftBehindText(ahead, newest, unreadable) +
 		"; move what no instance uses out of " + filepath.Dir(n.s.StateDir)
 	n.o.Log.Warn().Msg("Beside this instance's state directory, " + text)
-	n.loss.Set(text)
-}
-
-// awaitMastersLog reports whether this instance gets a master's log before ctx ends. first is the term with which it
-// has started. A run can end between two looks, and must be checked too, because the next one starts with the new term.
-func (n *Node) awaitMastersLog(ctx context.Context, first cache.Reign) bool {
-	return async.Poll(ctx, lookForMaster, n.hasMastersLog) || n.cache.Status().Reign != first
+	n.left.SetOnce(text)
 }
 
 // hasMastersLog reports whether this instance is the master, or has received the beginning of its master's term.

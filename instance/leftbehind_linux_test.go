@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
@@ -20,7 +21,7 @@ func during(t *testing.T, n *Node, do func()) (loss string) {
 	go func() { ended <- n.Run(ctx) }()
 	async.Poll(ctx, lookForMaster/10, n.hasMastersLog)
 	n.checkLeftBehind(ctx) // Run calls it too, but at a time that the test cannot wait for
-	loss = n.loss.Text()
+	loss = n.facts(election.View{}).OpenLoss
 	do()
 	stop()
 	if err := <-ended; err != nil {
@@ -110,7 +111,8 @@ func TestLeftBehindByAChosenName(t *testing.T) {
 	returned := openNamed(t, c, "a")
 	_, loss = writeAs(t, returned)
 	wantLeft(t, "after the return", loss, "left behind in "+latest+", which has writes")
-	if err := returned.loss.Clear(); err != nil {
+	wantLeft(t, "after the return", loss, "the older "+dir)
+	if err := returned.left.Clear(); err != nil {
 		t.Fatal(err)
 	}
 	_, loss = writeAs(t, openNamed(t, c, "a"))
@@ -144,23 +146,6 @@ func TestLeftBehindInATerm(t *testing.T) {
 			want = a.s.StateDir
 		}
 		wantLeft(t, "without the end of the term", during(t, open("b"), func() {}), want)
-	}
-}
-
-// A run that ends before the check has seen its master is checked at its end, and one without a master is not.
-func TestLeftBehindAfterAShortRun(t *testing.T) {
-	system.Test(t)
-	t.Parallel()
-	n := openNamed(t, newCluster(t), "a")
-	ended, end := context.WithCancel(t.Context())
-	end()
-	first := n.cache.Status().Reign
-	if n.awaitMastersLog(ended, first) {
-		t.Error("an instance that has had no master is checked")
-	}
-	writeAs(t, n)
-	if n.hasMastersLog() || !n.awaitMastersLog(ended, first) {
-		t.Error("an instance that was master is not checked at its end")
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -25,9 +24,9 @@ type LossRecord struct {
 // diskPatience is how long Clear waits for the disk.
 const diskPatience = 5 * time.Second
 
-// OpenLossRecord returns the record in the state directory dir.
-func OpenLossRecord(dir string) *LossRecord {
-	r := &LossRecord{path: filepath.Join(dir, "lost")}
+// OpenLossRecord returns the record in the file at path.
+func OpenLossRecord(path string) *LossRecord {
+	r := &LossRecord{path: path}
 	text := ""
 	if b, _, err := smallfile.Read(r.path); err == nil { // a power cut can leave the file empty
 		text = cmp.Or(strings.TrimSpace(string(b)), "entries were lost with an earlier master")
@@ -43,6 +42,18 @@ func (r *LossRecord) Text() string { return *r.text.Load() }
 func (r *LossRecord) Set(text string) {
 	r.text.Store(&text)
 	r.disk.Post(func() { _ = os.WriteFile(r.path, []byte(text+"\n"), 0o600) })
+}
+
+// SetOnce is like Set for a loss that each start finds again. It does nothing if its last call had the same text, even
+// in an earlier process, so that an acknowledgement lasts. It reads the disk.
+func (r *LossRecord) SetOnce(text string) {
+	last := r.path + ".last"
+	if b, _, err := smallfile.Read(last); err == nil && string(b) == text {
+		return
+	}
+	r.Set(text)
+	// If this write fails, the next start reports the loss again.
+	r.disk.Post(func() { _ = os.WriteFile(last, []byte(text), 0o600) })
 }
 
 // Clear removes the record. A loss that is recorded meanwhile stays.
