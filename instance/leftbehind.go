@@ -4,10 +4,13 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/failover"
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 )
@@ -32,28 +35,35 @@ func (n *Node) checkLeftBehind(ctx context.Context) {
 	if !keepsCopy || !async.Poll(ctx, lookForMaster, n.hasMastersLog) {
 		return
 	}
-	var ahead, unreadable []string
+	var ahead, unreadable, findings []string
 	var newest cache.Pos
+	// The files' times order only the directories of protocol 3.3, in which an empty start uses the same epochs again.
+	// They also change with a start that writes no entry.
+	epochsGrow := n.s.Design != config.Design33
 	for _, dir := range n.start.named.Idle() {
 		switch gap, written, err := n.cache.CompareDir(dir); {
 		case err != nil && n.start.inherited:
 			unreadable = append(unreadable, dir)
+			findings = append(findings, strconv.Quote(dir))
 		case gap == cache.GapOfTerms,
 			// Under a chosen name, the end of a term belongs to another instance, and the election judges its loss.
 			gap == cache.GapInTerm && n.start.named.ByHost:
-			if len(ahead) == 0 {
-				newest = written
+			if len(ahead) == 0 || epochsGrow && newest.Less(written) {
+				ahead, newest = slices.Insert(ahead, 0, dir), written
+			} else {
+				ahead = append(ahead, dir)
 			}
-			ahead = append(ahead, dir)
+			findings = append(findings, fmt.Sprintf("%q %d %d", dir, written.Epoch, written.N))
 		}
 	}
-	if len(ahead)+len(unreadable) == 0 {
+	if len(findings) == 0 {
 		return
 	}
 	text := leftBehindText(ahead, newest, unreadable) +
 		"; move what no instance uses out of " + filepath.Dir(n.s.StateDir)
-	n.o.Log.Warn().Msg("Beside this instance's state directory, " + text)
-	n.left.SetOnce(text)
+	if n.left.SetOnce(text, findings) {
+		n.o.Log.Warn().Msg("Beside this instance's state directory, " + text)
+	}
 }
 
 // hasMastersLog reports whether this instance is the master, or has received the beginning of its master's term.

@@ -124,6 +124,26 @@ func TestLeftBehindByAChosenName(t *testing.T) {
 	wantLeft(t, "without a copy on disk", loss, "")
 }
 
+// The advice never turns to the older of two directories: not after a start that has used it without a write, and not
+// when the newer one has been moved away.
+func TestLeftBehindInTwoDirectories(t *testing.T) {
+	system.Test(t)
+	t.Parallel()
+	c := newCluster(t)
+	older, _ := writeAs(t, openNamed(t, c, "a"))
+	newer, _ := writeAs(t, openNamed(t, c, "b"))
+	during(t, openNamed(t, c, "a"), func() {})
+	n := openNamed(t, c, "c")
+	loss := during(t, n, func() {})
+	wantLeft(t, "at the first start", loss, "left behind in "+newer+", which has writes")
+	wantLeft(t, "at the first start", loss, "the older "+older)
+	if err := n.left.Clear(); err != nil {
+		t.Fatal(err)
+	}
+	move(t, newer, filepath.Join(c.dir, "imported"))
+	wantLeft(t, "at the next start", during(t, openNamed(t, c, "c"), func() {}), "")
+}
+
 // A slave stops, and later leads without the rest of that term. Under chosen names that is a neighbour's ordinary loss.
 func TestLeftBehindInATerm(t *testing.T) {
 	system.Test(t)
@@ -165,7 +185,10 @@ func TestLeftBehindInProtocol33(t *testing.T) {
 		return writeAs(t, openInDefaultDir(t, cfg, "host"))
 	}
 	lead("a")
+	lead("a")
 	latest, _ := lead("b")
-	_, loss := lead("a")
+	_, loss := lead("c")
+	wantLeft(t, "under a third name", loss, "left behind in "+latest)
+	_, loss = lead("a")
 	wantLeft(t, "after the return", loss, latest)
 }

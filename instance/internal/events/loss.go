@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -44,16 +45,20 @@ func (r *LossRecord) Set(text string) {
 	r.disk.Post(func() { _ = os.WriteFile(r.path, []byte(text+"\n"), 0o600) })
 }
 
-// SetOnce is like Set for a loss that each start finds again. It does nothing if its last call had the same text, even
-// in an earlier process, so that an acknowledgement lasts. It reads the disk.
-func (r *LossRecord) SetOnce(text string) {
+// SetOnce is like Set for a loss that each start finds again. Each of findings is one line that identifies a part of
+// the loss. SetOnce returns false and does nothing if the last loss that it recorded had them all, even in an earlier
+// process, so that an acknowledgement lasts while the parts are cleared away. It reads the disk.
+func (r *LossRecord) SetOnce(text string, findings []string) bool {
 	last := r.path + ".last"
-	if b, _, err := smallfile.Read(last); err == nil && string(b) == text {
-		return
+	b, _, _ := smallfile.Read(last) // without the file, every finding is new
+	known := strings.Split(string(b), "\n")
+	if !slices.ContainsFunc(findings, func(f string) bool { return !slices.Contains(known, f) }) {
+		return false
 	}
 	r.Set(text)
 	// If this write fails, the next start reports the loss again.
-	r.disk.Post(func() { _ = os.WriteFile(last, []byte(text), 0o600) })
+	r.disk.Post(func() { _ = os.WriteFile(last, []byte(strings.Join(findings, "\n")), 0o600) })
+	return true
 }
 
 // Clear removes the record. A loss that is recorded meanwhile stays.

@@ -2,6 +2,7 @@ package events
 
 import (
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -23,12 +24,14 @@ func TestLossRecord(t *testing.T) {
 	}
 }
 
-// A loss that each start finds again is recorded only once, unless it changes.
+// A loss that each start finds again is recorded only once, unless it has a new part.
 func TestLossIsSetOnce(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "left")
-	for _, start := range []struct{ finds, want string }{{"a", "a"}, {"a", ""}, {"b", "b"}, {"a", "a"}} {
+	for _, start := range []struct{ finds, want string }{
+		{"a", "a"}, {"a", ""}, {"b", "b"}, {"a b", "a b"}, {"a", ""}, {"b a", ""},
+	} {
 		r := OpenLossRecord(path)
-		r.SetOnce(start.finds)
+		r.SetOnce(start.finds, strings.Fields(start.finds))
 		<-r.disk.Post(func() {})
 		if got := OpenLossRecord(path).Text(); got != start.want {
 			t.Errorf("after finding %q the record is %q, want %q", start.finds, got, start.want)
