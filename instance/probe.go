@@ -42,7 +42,7 @@ func (p *probes) run(peer heartbeat.InstanceID, master bool, probe func()) {
 // crashed, a helper process that outlives it answers on that port and reports the death.
 func (n *Node) probe(peer heartbeat.InstanceID, addr netip.AddrPort) {
 	c, err := net.DialTimeout("tcp", addr.String(), n.s.Down()/4)
-	if errors.Is(err, syscall.ECONNREFUSED) {
+	if errors.Is(err, syscall.ECONNREFUSED) && !n.refusesItself(addr) {
 		n.tell(election.Refused{Peer: peer})
 	}
 	if err != nil {
@@ -54,6 +54,10 @@ func (n *Node) probe(peer heartbeat.InstanceID, addr netip.AddrPort) {
 		n.died(o)
 	}
 }
+
+// refusesItself reports whether a refused connection to addr comes from this machine's own firewall. It then says
+// nothing about the peer.
+func (n *Node) refusesItself(addr netip.AddrPort) bool { return n.broadcast.Denied(addr.Addr()) }
 
 // died reports a peer's death to the election.
 func (n *Node) died(o cache.Obituary) { n.tell(death(o, now())) }

@@ -37,6 +37,7 @@ var fixed = []string{
 	"no-quorum async busy: kill-instance; power-cut; kill-both; freeze-instance",
 	"database library workflows: mute; replace; blackout",
 	"three disk peers python: kill-instance; switchover",
+	"no-quorum peers async: reject/93",
 }
 
 func TestMain(m *testing.M) {
