@@ -4,13 +4,10 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
-	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/failover"
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 )
@@ -35,32 +32,23 @@ func (n *Node) checkLeftBehind(ctx context.Context) {
 	if !keepsCopy || !async.Poll(ctx, lookForMaster, n.hasMastersLog) {
 		return
 	}
-	var ahead, unreadable, findings []string
-	var newest cache.Pos
-	// The files' times order only the directories of protocol 3.3, in which an empty start uses the same epochs again.
-	// They also change with a start that writes no entry.
-	epochsGrow := n.s.Design != config.Design33
+	var findings []string
 	for _, dir := range n.start.named.Idle() {
 		switch gap, written, err := n.cache.CompareDir(dir); {
 		case err != nil && n.start.inherited:
-			unreadable = append(unreadable, dir)
-			findings = append(findings, strconv.Quote(dir))
+			findings = append(findings, fmt.Sprintf("%q (unreadable)", dir))
 		case gap == cache.GapOfTerms,
 			// Under a chosen name, the end of a term belongs to another instance, and the election judges its loss.
 			gap == cache.GapInTerm && n.start.named.ByHost:
-			if len(ahead) == 0 || epochsGrow && newest.Less(written) {
-				ahead, newest = slices.Insert(ahead, 0, dir), written
-			} else {
-				ahead = append(ahead, dir)
-			}
-			findings = append(findings, fmt.Sprintf("%q %d %d", dir, written.Epoch, written.N))
+			last := fmt.Sprintf("last write: epoch %d, record %d", written.Epoch, written.N)
+			findings = append(findings, fmt.Sprintf("%q (%s)", dir, last))
 		}
 	}
-	if len(findings) == 0 {
-		return
-	}
-	text := leftBehindText(ahead, newest, unreadable) +
-		"; move what no instance uses out of " + filepath.Dir(n.s.StateDir)
+	// Only the operator can choose among the directories: those of other machines may be later, and epochs can repeat.
+	text := fmt.Sprintf("entries may have been left behind in %s; `interlok-ha cache import <DIR/cache.copy` on the "+
+		"master restores them, but import only the latest directory of all machines, and only once, or finished "+
+		"messages return; then move what no instance uses out of %s",
+		strings.Join(findings, " and "), filepath.Dir(n.s.StateDir))
 	if n.left.SetOnce(text, findings) {
 		n.o.Log.Warn().Msg("Beside this instance's state directory, " + text)
 	}
@@ -70,25 +58,4 @@ func (n *Node) checkLeftBehind(ctx context.Context) {
 func (n *Node) hasMastersLog() bool {
 	s := n.cache.Status()
 	return s.Master || s.Following.Connected && s.Reign == s.Following.Reign
-}
-
-// leftBehindText advises the import of only the first directory of ahead, which was written last. An older one may be
-// its backup, whose import would bring back old values and finished messages. So may that of a slave on another
-// machine, and therefore the text gives newest, the position of that directory's last write.
-func leftBehindText(ahead []string, newest cache.Pos, unreadable []string) string {
-	var parts []string
-	if len(ahead) > 0 {
-		parts = append(parts, fmt.Sprintf("%s, which has writes that the cluster lacks, up to epoch %d, record %d "+
-			"(if several instances report this, take only the directory with the latest; unless you have done so "+
-			"before, give its file cache.copy to `interlok-ha cache import` on the master)",
-			ahead[0], newest.Epoch, newest.N))
-	}
-	if len(ahead) > 1 {
-		parts = append(parts, "the older "+strings.Join(ahead[1:], ", ")+
-			" (an import from there can bring back what was removed or finished)")
-	}
-	if len(unreadable) > 0 {
-		parts = append(parts, strings.Join(unreadable, ", ")+", which this instance cannot read")
-	}
-	return "entries may have been left behind in " + strings.Join(parts, ", and in ")
 }

@@ -110,22 +110,20 @@ func TestLeftBehindByAChosenName(t *testing.T) {
 	latest, _ := writeAs(t, openNamed(t, c, "z"))
 	returned := openNamed(t, c, "a")
 	_, loss = writeAs(t, returned)
-	wantLeft(t, "after the return", loss, "left behind in "+latest+", which has writes")
-	wantLeft(t, "after the return", loss, "the older "+dir)
+	wantLeft(t, "after the return", loss, latest+`" (last write: epoch 3`)
+	wantLeft(t, "after the return", loss, dir+`" (last write: epoch 1`)
 	if err := returned.left.Clear(); err != nil {
 		t.Fatal(err)
 	}
 	_, loss = writeAs(t, openNamed(t, c, "a"))
 	wantLeft(t, "at the next start", loss, "")
 	_, loss = writeAs(t, openNamed(t, c, "new"))
-	wantLeft(t, "under a new name", loss, "up to epoch 5, record ")
-	wantLeft(t, "under a new name", loss, "the older "+latest+", "+dir)
+	wantLeft(t, "under a new name", loss, `/a" (last write: epoch 5`)
 	_, loss = writeAs(t, openNamed(t, c, "b", "failover.cache.persist=false"))
 	wantLeft(t, "without a copy on disk", loss, "")
 }
 
-// The advice never turns to the older of two directories: not after a start that has used it without a write, and not
-// when the newer one has been moved away.
+// A start without a write does not make a directory seem later, and moving one of two away raises no new alarm.
 func TestLeftBehindInTwoDirectories(t *testing.T) {
 	system.Test(t)
 	t.Parallel()
@@ -135,8 +133,8 @@ func TestLeftBehindInTwoDirectories(t *testing.T) {
 	during(t, openNamed(t, c, "a"), func() {})
 	n := openNamed(t, c, "c")
 	loss := during(t, n, func() {})
-	wantLeft(t, "at the first start", loss, "left behind in "+newer+", which has writes")
-	wantLeft(t, "at the first start", loss, "the older "+older)
+	wantLeft(t, "at the first start", loss, newer+`" (last write: epoch 2`)
+	wantLeft(t, "at the first start", loss, older+`" (last write: epoch 1`)
 	if err := n.left.Clear(); err != nil {
 		t.Fatal(err)
 	}
@@ -188,7 +186,7 @@ func TestLeftBehindInProtocol33(t *testing.T) {
 	lead("a")
 	latest, _ := lead("b")
 	_, loss := lead("c")
-	wantLeft(t, "under a third name", loss, "left behind in "+latest)
+	wantLeft(t, "under a third name", loss, latest)
 	_, loss = lead("a")
 	wantLeft(t, "after the return", loss, latest)
 }
