@@ -46,8 +46,8 @@ func (n *Node) checkLeftBehind(ctx context.Context) {
 	}
 	// Only the operator can choose among the directories: those of other machines may be later, and epochs can repeat.
 	text := fmt.Sprintf("entries may have been left behind in %s; `interlok-ha cache import <DIR/cache.copy` on the "+
-		"master restores them, but import only the latest directory of all machines, and only once, or finished "+
-		"messages return; then move what no instance uses out of %s",
+		"master restores missing ones, but may not repeat updates and removals; import only the latest directory of "+
+		"all machines, and only once, or finished messages return; then move what no instance uses out of %s",
 		strings.Join(findings, " and "), filepath.Dir(n.s.StateDir))
 	if n.left.SetOnce(text, findings) {
 		n.o.Log.Warn().Msg("Beside this instance's state directory, " + text)
