@@ -38,15 +38,19 @@ the file again.
 The input can also be a cache.aside, a file that an instance could not load at
 its start, or the cache.copy of a state directory that was left behind. Only the
 changes that the cluster has lost are made again, and a key that the cluster has
-written since stays as it is. Import such a file only once, because a second
-import brings back entries that were removed after the first.`,
+written since stays as it is. If the file shares no term with the cluster, only
+missing keys are added. Import such a file only once, because a second import
+brings back entries that were removed after the first.`,
 		Example: `  interlok-ha cache import <cache.jsonl`,
 	}, func(cmd *cobra.Command, c *admin.Client, _ string, _ admin.CacheStats) (err error) {
 		i := &importer{client: c, into: cmd.Flag("cache").Value.String(), timeout: timeout}
 		in, done := bufio.NewReader(a.stdin), " written"
 		if first, _ := in.Peek(1); string(first) == "I" { // a cache.aside begins with I, an export with a brace
 			done = " written, or there already; the cluster has the rest of the file, or newer changes"
-			err = i.readAside(cmd.Context(), in)
+			if err = i.readAside(cmd.Context(), in); i.unrelated {
+				done = " written, or there already; the file shares no term with the cluster, " +
+					"so no entry was changed or removed"
+			}
 		} else {
 			err = i.readExport(cmd.Context(), in)
 		}
@@ -68,6 +72,8 @@ type importer struct {
 	batch   []byte
 	places  []string // where each line of the batch is in the input
 	written int
+
+	unrelated bool // the cache file shares no record with the cluster's log
 }
 
 func (i *importer) entries() string { return count(i.written, "entry", "entries") }
@@ -135,7 +141,8 @@ func (i *importer) readAside(ctx context.Context, in io.Reader) error {
 	if err != nil {
 		return err
 	}
-	lost, _, err := (&cache.Maps{MessageID: mirror.ID}).Salvage(in, log.Terms, log.Seq)
+	lost, shared, err := (&cache.Maps{MessageID: mirror.ID}).Salvage(in, log.Terms, log.Seq)
+	i.unrelated = shared == 0
 	for _, s := range lost {
 		if err = i.restore(ctx, s); err != nil {
 			break

@@ -82,8 +82,13 @@ func TestImportAside(t *testing.T) {
 	c.Do("cache", "put", "overtaken", "value-new")
 	c.Do("cache", "rm", "finished")
 	c.Do("cache", "rm", "removed-since")
-	if out, err := cacheImport(c, damaged); err != nil {
+	if out, err := cacheImport(c, damaged); err != nil || strings.Contains(out, "shares no term") {
 		t.Fatal(err, out)
+	}
+	other := lab.New(t, lab.Fast...)
+	other.Settled(soon, other.Start("a"))
+	if out, err := cacheImport(other, damaged); err != nil || !strings.Contains(out, "shares no term") {
+		t.Error("into another cluster:", err, out)
 	}
 	export := c.Do("cache", "export")
 	want := map[string]string{"updated": "value-lost", "created": "value-lost", "overtaken": "value-new"}
