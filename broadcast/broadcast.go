@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"net"
 	"net/netip"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -107,8 +106,8 @@ func New(cfg Config) (*Service, error) {
 }
 
 // Send sends p to the multicast group and to each configured peer. It returns an error only if no packet
-// could be sent at all, or if the own firewall has let none leave this machine. If some packets could not be sent,
-// Send counts this, and logs it once a minute at most.
+// could be sent at all. If some packets could not be sent, Send counts this, and logs it once a minute at
+// most.
 func (s *Service) Send(p *heartbeat.Packet) error {
 	b, err := (*s.codec.Load()).Seal(s.buf[:0], p)
 	if err != nil {
@@ -118,7 +117,7 @@ func (s *Service) Send(p *heartbeat.Packet) error {
 	if err := s.cfg.Conn.Multicast(b); !s.count(Multicast, err) {
 		faults = append(faults, err)
 	}
-	peers, toGroup := *s.peers.Load(), len(faults) == 0
+	peers := *s.peers.Load()
 	for _, to := range peers {
 		if err := s.unicast(b, to); !s.count(Peers, err) {
 			faults = append(faults, fmt.Errorf("to peer %v: %w", to, err))
@@ -129,7 +128,7 @@ func (s *Service) Send(p *heartbeat.Packet) error {
 	switch err = errors.Join(faults...); {
 	case err == nil:
 		return nil
-	case sent == 0, !toGroup && s.isShutIn(peers):
+	case sent == 0:
 		return fmt.Errorf("broadcast: the packet could not be sent to any address: %w", err)
 	}
 	if now := time.Now(); now.Sub(s.warned) >= warnEvery {
@@ -165,23 +164,6 @@ func (s *Service) unicast(b []byte, to netip.AddrPort) error {
 func (s *Service) Denied(host netip.Addr) bool {
 	_, denied := s.denied.Load(host.Unmap())
 	return denied
-}
-
-// isShutIn reports whether the own firewall stops the packets for all of peers that are on other machines, and there is
-// such a peer. The list usually has this instance too, and a packet to itself must not pass for a claim that was sent.
-func (s *Service) isShutIn(peers []netip.AddrPort) bool {
-	open := slices.DeleteFunc(slices.Clone(peers), func(to netip.AddrPort) bool { return s.Denied(to.Addr()) })
-	isRemote := func(to netip.AddrPort) bool { return !isOwn(to.Addr()) }
-	return len(open) < len(peers) && !slices.ContainsFunc(open, isRemote)
-}
-
-// isOwn reports whether host is known to be an address of this machine.
-func isOwn(host netip.Addr) bool {
-	addrs, _ := net.InterfaceAddrs() // without the list, only loopback addresses are known
-	return host.IsLoopback() || slices.ContainsFunc(addrs, func(a net.Addr) bool {
-		own, ok := a.(*net.IPNet)
-		return ok && own.IP.Equal(host.AsSlice())
-	})
 }
 
 func (s *Service) count(p Path, err error) (sent bool) {

@@ -30,36 +30,23 @@ func TestDenied(t *testing.T) {
 	}
 }
 
-// firewall is a Conn that lets packets pass only to the addresses in the map. The group is the zero address.
-type firewall map[netip.AddrPort]bool
+// loopbackOnly is a Conn behind a firewall that stops all packets for other machines.
+type loopbackOnly struct{}
 
-func (f firewall) Multicast(b []byte) error { return f.Unicast(b, netip.AddrPort{}) }
+func (loopbackOnly) Multicast([]byte) error { return syscall.EPERM }
 
-func (f firewall) Unicast(_ []byte, to netip.AddrPort) error {
-	if f[to] {
+func (loopbackOnly) Unicast(_ []byte, to netip.AddrPort) error {
+	if to.Addr().IsLoopback() {
 		return nil
 	}
 	return syscall.EPERM
 }
 
-// A packet that the firewall lets reach only this machine is not sent.
-func TestSendToItselfOnly(t *testing.T) {
-	self := netip.MustParseAddrPort("127.0.0.1:2710")
-	remote := netip.MustParseAddrPort("203.0.113.77:2710")
-	for _, c := range []struct {
-		name  string
-		peers []string
-		open  firewall
-		sent  bool
-	}{
-		{"shut in", []string{self.String(), remote.String()}, firewall{self: true}, false},
-		{"the group is open", []string{self.String(), remote.String()}, firewall{self: true, {}: true}, true},
-		{"a peer is open", []string{addr1.String(), remote.String()}, firewall{remote: true}, true},
-		{"all are on this machine", []string{self.String()}, firewall{self: true}, true},
-	} {
-		s := service(t, c.open, func(cfg *Config) { cfg.Peers = c.peers })
-		if err := s.Send(packet(1)); (err == nil) != c.sent {
-			t.Errorf("%s: Send returns %v", c.name, err)
-		}
+// A replaced machine leaves the firewall at once, but the list of peers only at the next restart. Until then, a master
+// that is alone must still be able to renew its lease.
+func TestSendWhileFormerPeerIsDenied(t *testing.T) {
+	s := service(t, loopbackOnly{}, func(cfg *Config) { cfg.Peers = []string{"127.0.0.1:2710", "203.0.113.77:2710"} })
+	if err := s.Send(packet(1)); err != nil {
+		t.Error(err)
 	}
 }
