@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net"
 	"net/netip"
 	"sync"
@@ -80,8 +79,6 @@ type Service struct {
 	peers  atomic.Pointer[[]netip.AddrPort] // present addresses of all peers; each change stores a new slice
 	mu     sync.Mutex                       // guards name.addrs, and the replacement of peers
 	counts [paths]struct{ sent, errors atomic.Uint64 }
-
-	denied sync.Map // the hosts for which Denied is true
 }
 
 // New creates a Service. It can send at once to the multicast group and to peers given by address.
@@ -119,7 +116,7 @@ func (s *Service) Send(p *heartbeat.Packet) error {
 	}
 	peers := *s.peers.Load()
 	for _, to := range peers {
-		if err := s.unicast(b, to); !s.count(Peers, err) {
+		if err := s.cfg.Conn.Unicast(b, to); !s.count(Peers, err) {
 			faults = append(faults, fmt.Errorf("to peer %v: %w", to, err))
 			s.LookAgain()
 		}
@@ -144,26 +141,10 @@ func (s *Service) SendTo(p *heartbeat.Packet, to netip.AddrPort) error {
 	if err != nil {
 		return fmt.Errorf("broadcast: %w", err)
 	}
-	if err := s.unicast(b, to); !s.count(Direct, err) {
+	if err := s.cfg.Conn.Unicast(b, to); !s.count(Direct, err) {
 		return fmt.Errorf("broadcast: cannot send a packet to %v: %w", to, err)
 	}
 	return nil
-}
-
-func (s *Service) unicast(b []byte, to netip.AddrPort) error {
-	err := s.cfg.Conn.Unicast(b, to)
-	if errors.Is(err, fs.ErrPermission) {
-		s.denied.Store(to.Addr().Unmap(), true)
-	} else {
-		s.denied.Delete(to.Addr().Unmap())
-	}
-	return err
-}
-
-// Denied reports whether this machine's own firewall has stopped the last packet for host.
-func (s *Service) Denied(host netip.Addr) bool {
-	_, denied := s.denied.Load(host.Unmap())
-	return denied
 }
 
 func (s *Service) count(p Path, err error) (sent bool) {

@@ -2,6 +2,7 @@ package instance
 
 import (
 	"errors"
+	"io/fs"
 	"net"
 	"net/netip"
 	"sync"
@@ -42,7 +43,7 @@ func (p *probes) run(peer heartbeat.InstanceID, master bool, probe func()) {
 // crashed, a helper process that outlives it answers on that port and reports the death.
 func (n *Node) probe(peer heartbeat.InstanceID, addr netip.AddrPort) {
 	c, err := net.DialTimeout("tcp", addr.String(), n.s.Down()/4)
-	if errors.Is(err, syscall.ECONNREFUSED) && !n.refusesItself(addr) {
+	if errors.Is(err, syscall.ECONNREFUSED) && !refusesItself(addr) {
 		n.tell(election.Refused{Peer: peer})
 	}
 	if err != nil {
@@ -56,8 +57,16 @@ func (n *Node) probe(peer heartbeat.InstanceID, addr netip.AddrPort) {
 }
 
 // refusesItself reports whether a refused connection to addr comes from this machine's own firewall. It then says
-// nothing about the peer.
-func (n *Node) refusesItself(addr netip.AddrPort) bool { return n.broadcast.Denied(addr.Addr()) }
+// nothing about the peer. A connection does not tell who has refused it, but the sender of a datagram gets an error
+// from its own firewall at once.
+func refusesItself(addr netip.AddrPort) bool {
+	c, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(addr))
+	if err == nil {
+		_, err = c.Write(nil)
+		_ = c.Close()
+	}
+	return errors.Is(err, fs.ErrPermission)
+}
 
 // died reports a peer's death to the election.
 func (n *Node) died(o cache.Obituary) { n.tell(death(o, now())) }
