@@ -43,7 +43,7 @@ func (p *probes) run(peer heartbeat.InstanceID, master bool, probe func()) {
 // crashed, a helper process that outlives it answers on that port and reports the death.
 func (n *Node) probe(peer heartbeat.InstanceID, addr netip.AddrPort) {
 	c, err := net.DialTimeout("tcp", addr.String(), n.s.Down()/4)
-	if errors.Is(err, syscall.ECONNREFUSED) && !refusesItself(addr) {
+	if errors.Is(err, syscall.ECONNREFUSED) && !n.refusesItself(addr) {
 		n.tell(election.Refused{Peer: peer})
 	}
 	if err != nil {
@@ -58,8 +58,14 @@ func (n *Node) probe(peer heartbeat.InstanceID, addr netip.AddrPort) {
 
 // refusesItself reports whether a refused connection to addr comes from this machine's own firewall. It then says
 // nothing about the peer. A connection does not tell who has refused it, but the sender of a datagram gets an error
-// from its own firewall at once.
-func refusesItself(addr netip.AddrPort) bool {
+// from its own firewall at once. A firewall that lets heartbeats out does not cut this machine off, even if it stops
+// datagrams to the cache's port.
+func (n *Node) refusesItself(addr netip.AddrPort) bool {
+	return isFiltered(addr) && isFiltered(netip.AddrPortFrom(addr.Addr(), n.s.Network.Port))
+}
+
+// isFiltered reports whether this machine's own firewall stops an empty datagram to addr.
+func isFiltered(addr netip.AddrPort) bool {
 	c, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(addr))
 	if err == nil {
 		_, err = c.Write(nil)
