@@ -10,7 +10,7 @@ func twins(f *Facts, l *findings) {
 	for _, name := range f.View.Twins {
 		l.add(true, admin.ProblemClone, name,
 			"%s and this instance run on copies of one state directory: "+
-				"stop the clone, remove its state directory, and start it again", name)
+				"stop the clone, remove all its state directories, and start it again", name)
 	}
 }
 
