@@ -242,6 +242,8 @@ func newFake(root string, args []string) (*fake, string, error) {
 			state, why, _ := strings.Cut(value, "|")
 			n.status.Service = &admin.Service{State: state, Instance: name, Since: since, Why: why}
 			n.status.Service.OrEarlier = why == ""
+		case "earlier":
+			n.status.Service.OrEarlier = true
 		case "java":
 			n.status.Advice = []admin.Finding{{Code: admin.AdviceKeyUnset, Text: "no key"}, {Code: admin.AdviceJavaNext, Text: "a Java instance is next"}}
 		case "evil":

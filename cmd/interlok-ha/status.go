@@ -42,7 +42,7 @@ func (out *screen) status(s admin.Status) {
 		since = sinceText(t)
 	}
 	if s.Service != nil {
-		out.field("service", out.serviceText(*s.Service))
+		out.field("service", out.serviceText(*s.Service, len(s.Problems) > 0))
 	}
 	out.field("cluster", out.bold(s.Cluster)+"  "+settingsText(s))
 	role := out.byState(s.Instance.State, roleText(admin.Peer{Role: s.Instance.Role, State: s.Instance.State}))
@@ -119,8 +119,9 @@ func (out *screen) status(s admin.Status) {
 	fmt.Fprintln(out)
 }
 
-// serviceText says whether the service works, and since when.
-func (out *screen) serviceText(s admin.Service) string {
+// serviceText says whether the service works, and since when. A start or a takeover is no problem unless it lasts,
+// so "down" is kept for a status with problems, for which --exit-code fails.
+func (out *screen) serviceText(s admin.Service, hasProblems bool) string {
 	since := "since " + sinceText(s.Since.Time)
 	if s.OrEarlier {
 		since += " or earlier"
@@ -129,7 +130,14 @@ func (out *screen) serviceText(s admin.Service) string {
 	case admin.ServiceWorks:
 		return out.green("works") + " on " + out.bold(s.Instance) + " " + since
 	case admin.ServiceDown:
-		return out.red("down") + " " + since + ": " + s.Why
+		if hasProblems {
+			return out.red("down") + " " + since + ": " + s.Why
+		}
+		state := "interrupted"
+		if s.OrEarlier { // this instance has never seen it work
+			state = "starting"
+		}
+		return out.yellow(state) + " " + since + ": " + s.Why + "; this becomes a problem if it lasts"
 	}
 	return out.yellow("not known here") + ": " + s.Why
 }
