@@ -19,13 +19,14 @@ type Firewall struct {
 
 // filter is the firewall of this machine.
 type filter struct {
-	tool   string
+	tool   string   // empty if there is none that would accept rules
 	chains []string // of nft: family, table and name of each chain that filters what arrives
 	idle   bool     // whether it was not seen to be active
 }
 
-// findFilter returns the firewall that is active, or else one that is installed. Ubuntu, for example, has ufw even
-// where nftables is in use. output returns what a command prints, or "" if it fails.
+// findFilter returns the firewall that is active, or else ufw if that is installed, because it alone accepts rules
+// while it is off. Ubuntu has ufw even where nftables is in use. output returns what a command prints, or "" if it
+// fails.
 func findFilter(ipv6 bool, ufwConf string, output func(command ...string) string) filter {
 	family, iptables := "ip", "iptables"
 	if ipv6 {
@@ -58,12 +59,10 @@ func findFilter(ipv6 bool, ufwConf string, output func(command ...string) string
 	if f.tool != "" {
 		return f
 	}
-	for _, tool := range []string{"firewall-cmd", "ufw"} {
-		if _, err := exec.LookPath(tool); err == nil {
-			return filter{tool: tool, idle: true}
-		}
+	if _, err := exec.LookPath("ufw"); err == nil {
+		return filter{tool: "ufw", idle: true}
 	}
-	return filter{tool: "nft", chains: []string{"inet filter input"}, idle: true}
+	return filter{idle: true}
 }
 
 func filterHere(ctx context.Context, ipv6 bool) filter {
@@ -95,6 +94,8 @@ func firewallFor(peers []netip.Addr, port, cachePort uint16, here filter) Firewa
 		sources = append(sources, a.WithZone("").String())
 	}
 	switch here.tool {
+	case "":
+		f.How = "Unless there is one that only root can see, no rules are needed here."
 	case "ufw":
 		f.How = "With ufw:"
 		for _, a := range sources {

@@ -135,6 +135,22 @@ func TestRulesAreForTheActiveFirewall(t *testing.T) {
 	}
 }
 
+// nft refuses rules for a table that does not exist, and firewall-cmd all rules while firewalld is stopped.
+func TestNoRulesWithoutAnActiveFirewall(t *testing.T) {
+	for _, installed := range []string{"nft", "firewall-cmd"} {
+		dir := t.TempDir()
+		t.Setenv("PATH", dir)
+		if err := os.WriteFile(filepath.Join(dir, installed), nil, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		here := findFilter(false, "", func(...string) string { return "" })
+		got := firewallFor([]netip.Addr{netip.MustParseAddr("192.0.2.2")}, 2710, 2711, here)
+		if len(got.Commands) > 0 || !strings.Contains(got.How, "no rules are needed") {
+			t.Errorf("with %s installed: %+v", installed, got)
+		}
+	}
+}
+
 func TestNextStepsOfASecondCluster(t *testing.T) {
 	m := &Machine{File: SystemDir + "/web/" + SettingsFile, loaded: &config.Settings{Cluster: "web"}}
 	m.plan.Command = []string{"/bin/web"}
