@@ -88,11 +88,16 @@ type Schedule struct {
 
 // Schedule parses the schedule of a workflow. It returns nil if there is none.
 func (w Workflow) Schedule() (*Schedule, error) {
-	if w.Cron == "" && w.Zone == "" {
+	switch {
+	case w.Cron == "" && w.Zone == "":
 		return nil, nil
+	case w.Zone == "":
+		return nil, errors.New(`the schedule has no time zone; add one such as zone="UTC" or zone="Europe/Berlin"`)
+	case w.Cron == "":
+		return nil, errors.New(`the schedule has only a time zone; add an expression such as cron="30 2 * * *"`)
 	}
 	zone, err := time.LoadLocation(w.Zone)
-	if err != nil || w.Zone == "" || w.Zone == "Local" { // the machines may differ in their local zone
+	if err != nil || w.Zone == "Local" { // the machines may differ in their local zone
 		return nil, fmt.Errorf("the time zone %.64q is not known here; write a name such as UTC or Europe/Berlin, "+
 			"and install tzdata", w.Zone)
 	}
