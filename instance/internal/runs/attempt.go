@@ -247,6 +247,10 @@ func (t *term) apply(a *attempt, r flowapi.Report) {
 		what = "the step " + r.Step
 	}
 	tooLarge := flowapi.CheckSize("the result of "+what, r.Result)
+	hasFailed := r.Op == flowapi.OpFail || r.Op == flowapi.OpGiveUp || tooLarge != nil
+	if r.Step == "" && hasFailed {
+		a.run.rec.Message.Step = t.stepBehind(a.run.rec, text)
+	}
 	switch {
 	case r.Op == flowapi.OpSuspend:
 		t.suspend(a)
@@ -264,6 +268,19 @@ func (t *term) apply(a *attempt, r flowapi.Report) {
 	default:
 		t.fail(a, r, what, text)
 	}
+}
+
+// stepBehind returns the name of the step whose permanent error the function has passed on in the given error. It
+// returns "" if the error is the function's own.
+func (t *term) stepBehind(rec *Record, text string) string {
+	events, _ := t.store.journal(rec) // without a journal no step is named
+	for _, e := range slices.Backward(events) {
+		start := e.Error[:min(len(e.Error), flowapi.MaxError/2)] // wrapping a long error cuts off its end
+		if e.Type == EventError && e.Permanent && strings.Contains(text, start) {
+			return nameOf(e.Step)
+		}
+	}
+	return ""
 }
 
 func (t *term) giveUp(a *attempt, why string) {
@@ -311,6 +328,7 @@ func (t *term) fail(a *attempt, r flowapi.Report, what, text string) {
 	case r.Permanent:
 		a.erred, a.latest = true, max(a.latest, a.run.rec.Message.Updated)
 	case last:
+		a.run.rec.Message.Step = nameOf(r.Step) // a parallel step may have begun later
 		t.giveUp(a, fmt.Sprintf("%s has failed %d times, the last time with: %s", what, s.failures, text))
 	case r.Step == "":
 		a.wake = s.due

@@ -70,3 +70,35 @@ func TestProblemOfOneRunIsInTheSingular(t *testing.T) {
 		}
 	}
 }
+
+func TestFailedRunNamesOnlyAStepThatHasFailed(t *testing.T) {
+	a, _ := pair(t, nil)
+	a.work(flowapi.Workflow{Name: "w", Retry: flowapi.Retry{BackoffMs: time.Hour.Milliseconds()}})
+	once := flowapi.Retry{Attempts: 1}
+	for i, c := range []struct {
+		end  flowapi.Report
+		want string
+	}{
+		{flowapi.Report{Op: flowapi.OpFail, Error: "a bug"}, ""},
+		{flowapi.Report{Op: flowapi.OpFail, Error: "a bug", Retry: once}, ""},
+		{flowapi.Report{Op: flowapi.OpFail, Error: "a bug", Permanent: true}, ""},
+		{flowapi.Report{Op: flowapi.OpGiveUp, Error: "the code has changed"}, ""},
+		{flowapi.Report{Op: flowapi.OpFail, Error: "order 7: sold out", Permanent: true}, "reserve"},
+		{flowapi.Report{Op: flowapi.OpFail, Step: "mail#1", Retry: once}, "mail"},
+	} {
+		id := strconv.Itoa(i)
+		a.start(id)
+		task := <-a.tasks
+		a.report(task, flowapi.Report{Op: flowapi.OpBegin, Step: "reserve#1"})
+		a.report(task, flowapi.Report{Op: flowapi.OpFail, Step: "reserve#1", Error: "sold out", Permanent: true})
+		if c.end.Step != "" {
+			a.report(task, flowapi.Report{Op: flowapi.OpBegin, Step: c.end.Step})
+		}
+		a.step(task, "refund#1", "null")
+		a.report(task, c.end)
+		rec, _, err := a.Read(named(id))
+		if a.must(err); rec.Message.Step != c.want {
+			t.Errorf("after %+v the step is %q, want %q", c.end, rec.Message.Step, c.want)
+		}
+	}
+}
