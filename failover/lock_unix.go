@@ -61,3 +61,11 @@ func isLocked(name string) bool {
 	defer func() { _ = f.Close() }()
 	return errors.Is(unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB), unix.EWOULDBLOCK)
 }
+
+// checkWritable returns an error if the permissions keep the current user from writing to a file or directory.
+func checkWritable(name string) error {
+	if err := unix.Faccessat(unix.AT_FDCWD, name, unix.W_OK, unix.AT_EACCESS); errors.Is(err, unix.EACCES) {
+		return &os.PathError{Op: "write", Path: name, Err: err}
+	}
+	return nil
+}

@@ -4,8 +4,13 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/internal/probe"
 )
+
+// CheckState returns the error with which [New] would refuse, for the current user, the instance's state directory or
+// one beside it. It changes nothing on the disk.
+func CheckState(s *config.Settings) error { return namedBy(s).Check() }
 
 // answerDoctor makes the heartbeat sockets answer the probes of `interlok-ha doctor` on the peers' machines.
 func (n *Node) answerDoctor() {

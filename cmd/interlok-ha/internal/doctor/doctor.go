@@ -86,6 +86,7 @@ func (p Patient) Examine(ctx context.Context) (cs Checks) {
 	p.checkHere(&cs)
 	p.checkCommand(ctx, &cs)
 	p.checkDisk(&cs)
+	p.checkState(&cs)
 	p.checkSecrets(ctx, &cs)
 	p.checkInstance(&cs)
 	return append(cs, p.checkPeers(ctx)...)

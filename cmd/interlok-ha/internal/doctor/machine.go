@@ -37,10 +37,7 @@ func (p Patient) checkCommand(ctx context.Context, cs *Checks) {
 
 // checkDisk writes a file where the state directory is or will be, and removes it again.
 func (p Patient) checkDisk(cs *Checks) {
-	dir := p.Settings.StateDir
-	for _, err := os.Stat(dir); err != nil && dir != filepath.Dir(dir); _, err = os.Stat(dir) {
-		dir = filepath.Dir(dir)
-	}
+	dir := nearestExisting(p.Settings.StateDir)
 	const other = "choose another failover.state.dir"
 	took, err := timeWrite(dir)
 	switch {
@@ -55,6 +52,14 @@ func (p Patient) checkDisk(cs *Checks) {
 	default:
 		cs.ok("disk", "a synced write to %s takes %v", dir, took.Round(100*time.Microsecond))
 	}
+}
+
+// nearestExisting returns dir, or the nearest directory above it that exists.
+func nearestExisting(dir string) string {
+	for _, err := os.Stat(dir); err != nil && dir != filepath.Dir(dir); _, err = os.Stat(dir) {
+		dir = filepath.Dir(dir)
+	}
+	return dir
 }
 
 func timeWrite(dir string) (time.Duration, error) {

@@ -162,6 +162,14 @@ func passesTest(ctx context.Context, service map[string]string, flag, path strin
 	if err != nil {
 		return true
 	}
+	out, err := exec.CommandContext(ctx, "setpriv", "--reuid", account.Uid, "--regid", account.Gid,
+		"--groups", strings.Join(groupsOf(account, service), ","), "test", flag, path).CombinedOutput()
+	_, denied := errors.AsType[*exec.ExitError](err)
+	return !denied || len(out) > 0
+}
+
+// groupsOf returns the ids of the groups of a service that runs under the given account.
+func groupsOf(account *user.User, service map[string]string) []string {
 	groups, _ := account.GroupIds() // after an error the account has only its own group
 	for _, name := range strings.Fields(service["Group"] + " " + service["SupplementaryGroups"]) {
 		if group, err := user.LookupGroup(name); err == nil {
@@ -169,8 +177,5 @@ func passesTest(ctx context.Context, service map[string]string, flag, path strin
 		}
 		groups = append(groups, name)
 	}
-	out, err := exec.CommandContext(ctx, "setpriv", "--reuid", account.Uid, "--regid", account.Gid,
-		"--groups", strings.Join(groups, ","), "test", flag, path).CombinedOutput()
-	_, denied := errors.AsType[*exec.ExitError](err)
-	return !denied || len(out) > 0
+	return groups
 }

@@ -1,0 +1,60 @@
+package doctor
+
+import (
+	"errors"
+	"os"
+	"os/user"
+	"path/filepath"
+	"strconv"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/config"
+)
+
+// The state directory of the host's former name is judged as the user of the service would find it, not as root does.
+func TestFormerStateDirectory(t *testing.T) {
+	account, err := user.Lookup("nobody")
+	if os.Geteuid() != 0 || err != nil {
+		t.Skip("this needs root and the user nobody")
+	}
+	nobody, _ := strconv.Atoi(account.Uid)
+	service := map[string]string{"User": "nobody", "StateDirectory": "interlok-ha/default"}
+	chowning := map[string]string{"User": "nobody"}
+	defer func(was string) { serviceStateHome = was }(serviceStateHome)
+	for name, tt := range map[string]struct {
+		owner   int
+		patient Patient
+		want    Result
+	}{
+		"root has restored it":    {0, Patient{Service: service}, Failed},
+		"it is the service's":     {nobody, Patient{Service: service}, ""},
+		"the instance runs":       {0, Patient{Service: service, Status: &admin.Status{}}, ""},
+		"the start corrects root": {0, Patient{Service: chowning}, ""},
+		"and a stranger":          {12345, Patient{Service: chowning}, ""},
+		"the user is not known":   {nobody, Patient{}, Warning},
+	} {
+		home := t.TempDir()
+		serviceStateHome = home
+		s, err := config.Load(config.Source{Hostname: "new", Environ: []string{"XDG_STATE_HOME=" + home}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		above := filepath.Dir(s.StateDir)
+		former, lock := filepath.Join(above, "old"), filepath.Join(above, "old", "lock")
+		err = errors.Join(os.MkdirAll(former, 0o700), os.WriteFile(lock, nil, 0o600),
+			os.Chown(former, tt.owner, -1), os.Chown(lock, tt.owner, -1))
+		for dir := above; dir != filepath.Dir(home); dir = filepath.Dir(dir) {
+			err = errors.Join(err, os.Chown(dir, nobody, -1))
+		}
+		if err = errors.Join(err, os.Chmod(filepath.Dir(home), 0o755)); err != nil {
+			t.Fatal(err)
+		}
+		var cs Checks
+		tt.patient.Settings = s
+		tt.patient.checkState(&cs)
+		if got := append(cs, Check{})[0]; got.Result != tt.want {
+			t.Errorf("%s: %+v, want %q", name, got, tt.want)
+		}
+	}
+}

@@ -1,0 +1,44 @@
+package failover
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+)
+
+// Check returns the error with which [Named.Open] would refuse a directory that exists: the instance's own, or the one
+// that it would take over. It changes nothing on the disk. It does not report that the own directory is in use, nor
+// that it cannot be written.
+func (d Named) Check() error {
+	dir := d.Dir
+	if _, err := os.Lstat(dir); errors.Is(err, fs.ErrNotExist) {
+		if !d.ByHost {
+			return nil
+		}
+		_, o, err := takeOver(d.siblings(), time.Now(), checkInherit)
+		if o.From == "" {
+			return err
+		}
+		dir = filepath.Join(filepath.Dir(dir), o.From)
+	}
+	if err := checkUsable(dir); err != nil {
+		return err
+	}
+	_, err := (&Store{dir: dir}).load()
+	return err
+}
+
+// checkInherit returns the error that [Named.inherit] would, without inheriting dir. It never returns a lock.
+func checkInherit(dir string, _ time.Duration) (*os.File, error) {
+	lock := filepath.Join(dir, "lock")
+	if err := cmp.Or(errors.Join(checkDir(dir), checkFiles(dir)), checkWritable(lock)); err != nil {
+		return nil, err
+	}
+	if isLocked(lock) {
+		return nil, ErrRunning
+	}
+	return nil, checkWritable(filepath.Dir(dir))
+}
