@@ -123,8 +123,11 @@ func TestTakeover(t *testing.T) {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	const messages = 300 // of each workflow
-	command = append(command, dir, strconv.Itoa(messages))
+	// The queues have no end yet, so that each master is under load, however long its successor takes to start.
+	if err := os.WriteFile(filepath.Join(dir, "endless"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	command = append(command, dir, "100")
 	master := c.Start("a", command...)
 	master.WaitState(admin.StateMaster, soon)
 	held := []string{"validate", "weigh", "to-shop", "label", "to-carrier"}
@@ -188,13 +191,17 @@ func TestTakeover(t *testing.T) {
 		master = next
 	}
 	c.Start("d", command...)
-	if err := os.WriteFile(filepath.Join(dir, "release"), nil, 0o600); err != nil {
+	if err := os.Rename(filepath.Join(dir, "endless"), filepath.Join(dir, "release")); err != nil {
 		t.Fatal(err)
 	}
 	lab.Wait(t, "the queues are empty", 2*soon, func() bool { return count(journal(t, dir)[before:], "idle") == 4+len(held) })
 	lab.Wait(t, "nothing is in flight", soon, func() bool { return len(inFlight(t, c, master.Name)) <= len(stays) })
-	out := map[string]int{}
+	out, begun, want := map[string]int{}, map[string]bool{}, 0
 	for _, l := range journal(t, dir) {
+		if l.what == "begun" && !begun[l.message] {
+			begun[l.message] = true
+			want += map[string]int{"orders": 2, "parts": 3}[l.where]
+		}
 		if l.what == "published" && !strings.HasPrefix(l.where, "many") { // those have more than can be told apart
 			out[l.message+" "+l.where]++
 		}
@@ -204,7 +211,7 @@ func TestTakeover(t *testing.T) {
 			t.Errorf("published %d times: %s", n, what)
 		}
 	}
-	if want := 2*messages + 2*len(held) + 3*(messages/4); len(out) != want {
+	if len(out) != want {
 		t.Errorf("%d publishes, want %d", len(out), want)
 	}
 }

@@ -13,15 +13,15 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.Paths;
 import java.nio.file.StandardOpenOption;
-import java.util.ArrayList;
 import java.util.Collections;
 import java.util.HashSet;
-import java.util.List;
 import java.util.Set;
+import java.util.function.IntFunction;
+import java.util.function.IntPredicate;
 
 /**
  * An adapter with classes that have Interlok's names and methods. Main FOLDER MESSAGES: each of the workflows has so many messages in its queue, and
- * what it confirms comes no more.
+ * what it confirms comes no more. While FOLDER/endless exists, further messages follow.
  *
  * <p>FOLDER/journal gets a line for all that happens. A message "…!STEP" stays in that step until FOLDER/release exists.
  */
@@ -39,9 +39,9 @@ public class Main {
     consume("quiet", new Step("look"), new NullMessageProducer(), messages, confirmed);
     Service[] many = new Service[240]; // more publishes than interlok-ha keeps apart
     for (int i = 0; i < many.length; i++) many[i] = new Producing(files("many-" + i % 8));
-    consume("many", new Sequence("all", many), new NullMessageProducer(), 1, confirmed);
+    consume("many", new Sequence("all", many), new NullMessageProducer(), i -> "many-0", i -> i < 1, confirmed);
     for (String step : new String[] {"validate", "weigh", "to-shop", "label", "to-carrier"})
-      consume("orders", new Sequence("all", new Step("validate"), list), files("to-carrier"), "held!" + step, confirmed);
+      consume("orders", new Sequence("all", new Step("validate"), list), files("to-carrier"), i -> "held!" + step, i -> i < 1, confirmed);
     Thread.currentThread().join(); // an adapter does not end by itself
   }
 
@@ -70,16 +70,18 @@ public class Main {
   }
 
   static void consume(String workflow, Service services, AdaptrisMessageProducer producer, int messages, Set<String> confirmed) {
-    List<String> names = new ArrayList<>();
-    for (int i = 0; i < messages; i++) names.add(workflow + "-" + i + (i % 50 == 7 ? "?" : ""));
-    consume(workflow, services, producer, String.join(" ", names), confirmed);
+    IntFunction<String> names = i -> workflow + "-" + i + (i % 50 == 7 ? "?" : "");
+    // A predecessor may have begun the message that follows the last one that it confirmed.
+    IntPredicate exists = i -> i < messages || confirmed.contains(names.apply(i - 1)) || Files.exists(folder.resolve("endless"));
+    consume(workflow, services, producer, names, exists, confirmed);
   }
 
-  static void consume(String workflow, Service services, AdaptrisMessageProducer producer, String names, Set<String> confirmed) {
+  static void consume(String workflow, Service services, AdaptrisMessageProducer producer, IntFunction<String> names, IntPredicate exists, Set<String> confirmed) {
     WorkflowImp w = new WorkflowImp(workflow, services, producer);
     new Thread(
             () -> {
-              for (String name : names.split(" ")) {
+              for (int i = 0; exists.test(i); i++) {
+                String name = names.apply(i);
                 if (confirmed.contains(name)) continue;
                 AdaptrisMessage m = new DefaultAdaptrisMessageImp(name);
                 m.addMetadata("name", name.startsWith("held") ? name + " \"\\\t" + String.join("", Collections.nCopies(150, "\ud83d\ude00")) : name);
