@@ -137,6 +137,9 @@ func (n *Named) copyBatch(list []Entry, buf []byte, found []place) ([]Entry, []b
 			continue
 		}
 		at := len(buf)
+		if end := at + len(seen.Value); end > cap(buf) {
+			buf = make([]byte, at, 2*end) // the earlier values stay where they are, so they need no copy
+		}
 		buf = append(buf, seen.Value...)
 		seen.Value = buf[at:len(buf):len(buf)]
 		list = append(list, seen)
