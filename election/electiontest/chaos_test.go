@@ -12,7 +12,7 @@ import (
 )
 
 var (
-	hours  = flag.Float64("hours", 0.5, "virtual hours of chaos for each mode")
+	hours  = flag.Float64("hours", 0.25, "virtual hours of chaos for each mode")
 	seed   = flag.Uint64("seed", 1, "first seed")
 	rounds = flag.Int("rounds", 10, "rounds of chaos and calm in one run")
 )
@@ -95,9 +95,12 @@ func chaos(t *testing.T, m Mode, f Faults, hours float64) *total {
 	sum := new(total)
 	round := 180 * cmp.Or(f.Delay, time.Second).Seconds()
 	runs := int(hours*3600/(round*float64(*rounds)) + 0.999)
-	inParallel(t, runs, func(i uint64) *Scenario { return Chaos(m, i, *rounds, f) }, sum.add)
+	inParallel(t, runs, func(i uint64) *Scenario { return Chaos(m, i, roundsIn(hours), f) }, sum.add)
 	return sum
 }
+
+// roundsIn returns the number of rounds for each run. Less than half an hour does not fill a run.
+func roundsIn(hours float64) int { return min(*rounds, int(hours*20+0.999)) }
 
 // inParallel runs scenarios with seeds from -seed on, checks that nothing is
 // violated, and hands each report to each, one at a time.

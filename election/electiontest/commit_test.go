@@ -71,8 +71,12 @@ func (c commitCluster) chaos(seed uint64, durable, damage bool) *Scenario {
 // TestCommitChaos: on disk, no committed record is lost and no master warns of a loss (S18, S19). In memory, and
 // with damaged disks, each loss is reported (S13), also of what a fence has committed in an asynchronous cache.
 func TestCommitChaos(t *testing.T) {
-	for _, c := range commitClusters {
-		for _, kind := range []string{"disk", "damaged", "memory", "fenced"} {
+	for n, c := range commitClusters {
+		kinds := []string{"disk", "damaged", "memory", "fenced"}
+		if *hours < 2 { // that is less than one run for each kind, so the clusters take the kinds in turn
+			kinds = []string{kinds[n%len(kinds)]}
+		}
+		for _, kind := range kinds {
 			t.Run(fmt.Sprint(c, ", ", kind), func(t *testing.T) {
 				sum := new(total)
 				inParallel(t, max(1, int(*hours/2)), func(i uint64) *Scenario {

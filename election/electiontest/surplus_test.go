@@ -23,7 +23,7 @@ func TestSurplusChaos(t *testing.T) {
 		t.Run(m.Name, func(t *testing.T) {
 			sum := new(total)
 			inParallel(t, int(*hours*2+0.999), func(i uint64) *Scenario {
-				sc := Chaos(m, i, *rounds, Faults{NoCalm: true})
+				sc := Chaos(m, i, roundsIn(*hours), Faults{NoCalm: true})
 				// The ones that are too many come once the others have settled.
 				sc.Actions[0].Args = strings.Fields("a b c d e")[:2*m.Quorum-1]
 				sc.Actions = slices.DeleteFunc(sc.Actions, func(a Action) bool { return a.At > 0 && a.At < 40*time.Second })

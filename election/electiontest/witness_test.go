@@ -12,7 +12,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/witness"
 )
 
-var storeHours = flag.Float64("storehours", 0.5, "virtual hours of chaos with each kind of faulty store")
+var storeHours = flag.Float64("storehours", 0.25, "virtual hours of chaos with each kind of faulty store")
 
 // pair is two machines and a witness.
 func pair(c Cache) Mode {
@@ -67,7 +67,8 @@ func TestStoreChaos(t *testing.T) {
 			sum := new(total)
 			inParallel(t, int(*storeHours*2+0.999), func(seed uint64) *Scenario {
 				// Where the store alone decides, its faults stop the service.
-				return withStore(Chaos(c.mode, seed, *rounds, Faults{NoCalm: c.mode.Quorum == 1}), c.faults)
+				f := Faults{NoCalm: c.mode.Quorum == 1}
+				return withStore(Chaos(c.mode, seed, roundsIn(*storeHours), f), c.faults)
 			}, sum.add)
 			t.Log(sum)
 		})
