@@ -5,6 +5,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -38,13 +39,26 @@ func (w *network) plug(port int) *os.File {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.ports[port] = cable
-	go func() {
-		buffer := make([]byte, 1<<16)
-		for n, err := cable.Read(buffer); err == nil; n, err = cable.Read(buffer) {
-			w.forward(port, slices.Clone(buffer[:n]))
-		}
-	}()
+	go w.serve(port, must(cable.SyscallConn()))
 	return cable
+}
+
+// serve forwards the frames of one cable until it is closed. A switch that cannot keep up delays all frames, which
+// the plan has not asked for, so that counts as a stall of this machine.
+func (w *network) serve(port int, cable syscall.RawConn) {
+	buffer := make([]byte, 1<<16)
+	_ = cable.Read(func(fd uintptr) (done bool) {
+		for began := boottime.Now(); ; {
+			n, err := unix.Read(int(fd), buffer)
+			if err != nil {
+				return err != unix.EAGAIN
+			}
+			w.forward(port, slices.Clone(buffer[:n]))
+			if now := boottime.Now(); now-began > longStall {
+				lastLongStall.Store(int64(now))
+			}
+		}
+	})
 }
 
 // forward delivers a frame. The last byte of a card's hardware address is its port.
