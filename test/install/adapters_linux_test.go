@@ -20,7 +20,7 @@ func fromClone(t *testing.T) {
 	for name, value := range map[string]string{
 		"GOPROXY":    "file://" + command(t, "", "go", "env", "GOMODCACHE") + "/cache/download," + command(t, "", "go", "env", "GOPROXY"),
 		"GOMODCACHE": filepath.Join(t.TempDir(), "mod"),
-		"GOFLAGS":    "-modcacherw -trimpath",
+		"GOFLAGS":    os.Getenv("GOFLAGS") + " -modcacherw -trimpath",
 		"GOPRIVATE":  "github.com/interlok-ha",
 		"GOSUMDB":    "off",
 		"GOWORK":     "off",

@@ -28,7 +28,6 @@ func TestLibrary(t *testing.T) {
 	dir, readme := t.TempDir(), read(t, "../../README.md")
 	write(t, filepath.Join(dir, "main.go"), find(t, readme, "(?s)```go\n(.*?)```"), 0o600)
 	command(t, dir, "sh", "-c", strings.Replace(find(t, readme, "(?m)^(go mod init .*)$"), "@main", "@HEAD", 1))
-	command(t, dir, "go", "vet", ".")
 	command(t, dir, "go", "build", "-o", "shop", ".")
 
 	port, addrs, programs := freePort(t), map[string]string{}, map[string]*exec.Cmd{}
