@@ -1,6 +1,7 @@
 package instance
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"net"
@@ -12,6 +13,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
+	"github.com/interlok-ha/interlok-ha/internal/mcast"
 )
 
 // When a peer's heartbeats stop, this instance tries to connect to the peer's cache port. A refusal means
@@ -43,7 +46,7 @@ func (p *probes) run(peer heartbeat.InstanceID, master bool, probe func()) {
 // crashed, a helper process that outlives it answers on that port and reports the death.
 func (n *Node) probe(peer heartbeat.InstanceID, addr netip.AddrPort) {
 	c, err := net.DialTimeout("tcp", addr.String(), n.s.Down()/4)
-	if errors.Is(err, syscall.ECONNREFUSED) && !n.refusesItself(addr) {
+	if errors.Is(err, syscall.ECONNREFUSED) && !n.refusesItself(peer, addr) {
 		n.tell(election.Refused{Peer: peer})
 	}
 	if err != nil {
@@ -56,22 +59,40 @@ func (n *Node) probe(peer heartbeat.InstanceID, addr netip.AddrPort) {
 	}
 }
 
-// refusesItself reports whether a refused connection to addr comes from this machine's own firewall. It then says
-// nothing about the peer. A connection does not tell who has refused it, but the sender of a datagram gets an error
-// from its own firewall at once. A firewall that lets heartbeats out does not cut this machine off, even if it stops
-// datagrams to the cache's port.
-func (n *Node) refusesItself(addr netip.AddrPort) bool {
-	return isFiltered(addr) && isFiltered(netip.AddrPortFrom(addr.Addr(), n.s.Network.Port))
+// refusesItself reports whether a refused connection to addr, the cache of peer, comes from this machine's own
+// firewall. It then says nothing about the peer.
+func (n *Node) refusesItself(peer heartbeat.InstanceID, addr netip.AddrPort) bool {
+	v, _ := n.manager.View()
+	known := roles.FindPeer(v, func(p election.PeerView) bool { return p.ID == peer }).Addr
+	return isShutIn(n.links, addr, cmp.Or(known, netip.AddrPortFrom(addr.Addr(), n.s.Network.Port)))
 }
 
-// isFiltered reports whether this machine's own firewall stops an empty datagram to addr.
-func isFiltered(addr netip.AddrPort) bool {
-	c, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(addr))
-	if err == nil {
-		_, err = c.Write(nil)
-		_ = c.Close()
+// isShutIn reports whether the own firewall stops both a peer's cache and the heartbeats for it. A connection does not
+// tell who has refused it, but the sender of a datagram gets an error from its own firewall at once. Heartbeats that go
+// by TCP have no links, and the rules for UDP say nothing about them.
+func isShutIn(links *mcast.Conn, cacheAt, heartbeatsAt netip.AddrPort) bool {
+	if isStopped, _ := askFirewall(cacheAt); links == nil || !isStopped {
+		return false
 	}
-	return errors.Is(err, fs.ErrPermission)
+	// A firewall may pass the heartbeats as an established flow, and reject all that is new. One that only drops a new
+	// socket's datagram, perhaps for its source port, proves nothing.
+	_, isRejected := askFirewall(heartbeatsAt)
+	return isRejected || errors.Is(links.Unicast(nil, heartbeatsAt), fs.ErrPermission)
+}
+
+// askFirewall reports whether this machine's own firewall stops an empty datagram from a new socket to addr, and
+// whether it does so by rejecting it.
+func askFirewall(addr netip.AddrPort) (isStopped, isRejected bool) {
+	c, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(addr))
+	if err != nil {
+		return errors.Is(err, fs.ErrPermission), false
+	}
+	defer func() { _ = c.Close() }()
+	if _, err := c.Write(nil); !errors.Is(err, fs.ErrPermission) {
+		return false, false
+	}
+	_, err = c.Write(nil) // this returns the answer to the first one, if there was any
+	return true, errors.Is(err, syscall.ECONNREFUSED)
 }
 
 // died reports a peer's death to the election.

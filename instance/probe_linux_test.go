@@ -8,32 +8,46 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/internal/mcast"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // A refusal is the own firewall's only if that stops both the cache's port and the heartbeats.
-func TestRefusesItself(t *testing.T) {
+func TestIsShutIn(t *testing.T) {
 	system.Test(t)
 	runtime.LockOSThread() // never unlocked, so the thread ends with the test, and its network namespace with it
 	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 		t.Skip("a network namespace needs root: ", err)
 	}
-	n := &Node{s: &config.Settings{}}
-	n.s.Network.Port = 2710
+	if out, err := exec.CommandContext(t.Context(), "ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	links, err := mcast.Open(mcast.Config{Group: netip.MustParseAddr("230.0.0.1"), Port: 2710, Interface: "lo"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = links.Close() }()
+	cacheAt, heartbeatsAt := netip.MustParseAddrPort("127.0.0.1:2721"), netip.MustParseAddrPort("127.0.0.1:2720")
 	for rule, want := range map[string]bool{
-		"accept":                false,
-		"udp dport 2711 drop":   false,
-		"udp dport 2710 reject": false,
-		"reject":                true,
+		"accept":                   false,
+		"udp dport 2721 drop":      false,
+		"udp dport 2720 reject":    false,
+		"udp dport != 2720 drop":   false,
+		"udp sport != 2710 drop":   false,
+		"udp sport != 2710 reject": true,
+		"drop":                     true,
+		"reject":                   true,
 	} {
-		script := "ip link set lo up && nft 'table inet t; delete table inet t; table inet t { " +
+		script := "nft 'table inet t; delete table inet t; table inet t { " +
 			"chain o { type filter hook output priority 0; " + rule + "; }; }'"
 		if out, err := exec.CommandContext(t.Context(), "sh", "-c", script).CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
-		if got := n.refusesItself(netip.MustParseAddrPort("127.0.0.1:2711")); got != want {
-			t.Errorf("with the rule %q, refusesItself is %v", rule, got)
+		if got := isShutIn(links, cacheAt, heartbeatsAt); got != want {
+			t.Errorf("with the rule %q, isShutIn is %v", rule, got)
+		}
+		if isShutIn(nil, cacheAt, heartbeatsAt) {
+			t.Errorf("the rule %q counts for heartbeats that go by TCP", rule)
 		}
 	}
 }
