@@ -3,6 +3,7 @@ package failover
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -11,10 +12,14 @@ import (
 
 // Check returns the error with which [Named.Open] would refuse a directory that exists: the instance's own, or the one
 // that it would take over. It changes nothing on the disk. It does not report that the own directory is in use, nor
-// that it cannot be written.
+// that it cannot be created.
 func (d Named) Check() error {
 	dir := d.Dir
-	if _, err := os.Lstat(dir); errors.Is(err, fs.ErrNotExist) {
+	switch _, err := os.Lstat(dir); {
+	case errors.Is(err, fs.ErrPermission):
+		return fmt.Errorf("cannot reach the state directory: %w; let the user that runs interlok-ha enter the "+
+			"directories above it, or choose another with failover.state.dir", err)
+	case errors.Is(err, fs.ErrNotExist):
 		if !d.ByHost {
 			return nil
 		}
@@ -26,6 +31,13 @@ func (d Named) Check() error {
 	}
 	if err := checkUsable(dir); err != nil {
 		return err
+	}
+	lock := filepath.Join(dir, "lock")
+	if _, err := os.Lstat(lock); err != nil { // a start would create it
+		lock = dir
+	}
+	if err := checkWritable(lock); err != nil {
+		return withOwnerRemedy(fmt.Errorf("cannot lock the state directory: %w", err))
 	}
 	_, err := (&Store{dir: dir}).load()
 	return err

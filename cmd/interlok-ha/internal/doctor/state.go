@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"os"
@@ -22,7 +23,11 @@ var serviceStateHome = "/var/lib"
 func (p Patient) checkState(cs *Checks) {
 	nearest := nearestExisting(p.Settings.StateDir)
 	runs := p.Status != nil || p.StatusError != nil
-	mayBeOtherUser := p.Service == nil && os.Geteuid() == 0 && ownerOf(nearest) != "0"
+	if runs && p.Service["ActiveState"] != "active" { // something else has started it, perhaps as another user
+		p.Service = nil
+	}
+	owner, _ := ownerOf(nearest)
+	mayBeOtherUser := p.Service == nil && os.Geteuid() == 0 && owner != "0"
 	if runs && (nearest != p.Settings.StateDir || mayBeOtherUser) { // it runs under another name, or as another user
 		return
 	}
@@ -33,30 +38,46 @@ func (p Patient) checkState(cs *Checks) {
 	case mayBeOtherUser:
 		cs.add(Warning, "state", "if the instance has another user, run doctor as that one",
 			"a start as root would be refused: %v", err)
+	case p.Service["User"] != "":
+		cs.add(Failed, "state", "", "a start would be refused for the service's user %s: %v", p.Service["User"], err)
 	default:
 		cs.add(Failed, "state", "", "a start would be refused: %v", err)
 	}
 }
 
 // startCorrectsOwners reports whether the service gives the state directories to its user when it starts.
-// interlok-ha.service always does. For a StateDirectory=, systemd does so only if its top has another owner.
+// interlok-ha.service always does. For a StateDirectory=, systemd does so only if its top has another user or group.
 func (p Patient) startCorrectsOwners() bool {
-	top := filepath.Join(serviceStateHome, "interlok-ha")
-	if own := p.Service["StateDirectory"]; own != "" {
-		top = filepath.Join(serviceStateHome, own)
-		if account, err := user.Lookup(p.Service["User"]); err == nil && ownerOf(top) == account.Uid {
-			return false
+	isBelow := func(top string) bool { return strings.HasPrefix(p.Settings.StateDir+"/", top+"/") }
+	for name := range strings.FieldsSeq(p.Service["StateDirectory"]) { // a drop-in may add some for the command
+		if top := filepath.Join(serviceStateHome, name); isBelow(top) {
+			return !p.belongsToService(top)
 		}
 	}
-	return p.Service != nil && strings.HasPrefix(p.Settings.StateDir+"/", top+"/")
+	isTemplate := strings.Contains(p.Service["Id"], "@")
+	return p.Service != nil && !isTemplate && isBelow(filepath.Join(serviceStateHome, "interlok-ha"))
 }
 
-// ownerOf returns the id of the user to whom a file belongs, or "" if it cannot be found.
-func ownerOf(path string) string {
+// belongsToService reports whether a file has both the user and the group of the service.
+func (p Patient) belongsToService(path string) bool {
+	account, err := user.Lookup(cmp.Or(p.Service["User"], "root"))
+	if err != nil {
+		return false
+	}
+	wantGroup := cmp.Or(p.Service["Group"], account.Gid)
+	if group, err := user.LookupGroup(wantGroup); err == nil {
+		wantGroup = group.Gid
+	}
+	uid, gid := ownerOf(path)
+	return uid == account.Uid && gid == wantGroup
+}
+
+// ownerOf returns the ids of the user and the group to whom a file belongs. They are empty if it cannot be found.
+func ownerOf(path string) (uid, gid string) {
 	info, err := os.Stat(path)
 	if err != nil {
-		return ""
+		return "", ""
 	}
-	uid, _, _ := smallfile.Owner(info)
-	return strconv.Itoa(uid)
+	u, g, _ := smallfile.Owner(info)
+	return strconv.Itoa(u), strconv.Itoa(g)
 }

@@ -19,8 +19,11 @@ func TestFormerStateDirectory(t *testing.T) {
 		t.Skip("this needs root and the user nobody")
 	}
 	nobody, _ := strconv.Atoi(account.Uid)
-	service := map[string]string{"User": "nobody", "StateDirectory": "interlok-ha/default"}
-	chowning := map[string]string{"User": "nobody"}
+	service := map[string]string{
+		"User": "nobody", "Group": "0", "StateDirectory": "app interlok-ha/default", "ActiveState": "active",
+	}
+	regrouping := map[string]string{"User": "nobody", "StateDirectory": "app interlok-ha/default"}
+	chowning := map[string]string{"User": "nobody", "StateDirectory": "app"}
 	defer func(was string) { serviceStateHome = was }(serviceStateHome)
 	for name, tt := range map[string]struct {
 		owner   int
@@ -31,6 +34,7 @@ func TestFormerStateDirectory(t *testing.T) {
 		"it is the service's":     {nobody, Patient{Service: service}, ""},
 		"the instance runs":       {0, Patient{Service: service, Status: &admin.Status{}}, ""},
 		"the start corrects root": {0, Patient{Service: chowning}, ""},
+		"systemd corrects groups": {0, Patient{Service: regrouping}, ""},
 		"and a stranger":          {12345, Patient{Service: chowning}, ""},
 		"the user is not known":   {nobody, Patient{}, Warning},
 	} {
@@ -55,6 +59,26 @@ func TestFormerStateDirectory(t *testing.T) {
 		tt.patient.checkState(&cs)
 		if got := append(cs, Check{})[0]; got.Result != tt.want {
 			t.Errorf("%s: %+v, want %q", name, got, tt.want)
+		}
+	}
+}
+
+// A directory of root's that all may read cannot be locked by the service. That does not matter while the instance runs
+// without the service.
+func TestStateDirectoryOfRoot(t *testing.T) {
+	if _, err := user.Lookup("nobody"); os.Geteuid() != 0 || err != nil {
+		t.Skip("this needs root and the user nobody")
+	}
+	dir := t.TempDir()
+	if err := errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Chmod(dir, 0o755)); err != nil {
+		t.Fatal(err)
+	}
+	service := map[string]string{"User": "nobody", "ActiveState": "inactive"}
+	for status, want := range map[*admin.Status]int{nil: 1, {}: 0} {
+		var cs Checks
+		Patient{Settings: &config.Settings{StateDir: dir}, Service: service, Status: status}.checkState(&cs)
+		if len(cs) != want || cs.Failed() != want {
+			t.Errorf("running: %v, and the checks are %+v", status != nil, cs)
 		}
 	}
 }
