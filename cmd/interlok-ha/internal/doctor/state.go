@@ -3,10 +3,12 @@ package doctor
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"os/user"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -25,6 +27,13 @@ func (p Patient) checkState(cs *Checks) {
 	runs := p.Status != nil || p.StatusError != nil
 	if runs && p.Service["ActiveState"] != "active" { // something else has started it, perhaps as another user
 		p.Service = nil
+	}
+	isChosen := p.Settings.Shown("failover.state.dir").Origin != "default" // the default differs between users
+	if !runs && isChosen && p.isReadOnlyForService() {
+		remedy := fmt.Sprintf("create it for the service's user, and add it to ReadWritePaths= with: systemctl edit %s",
+			p.Service["Id"])
+		cs.add(Warning, "state", remedy, "%s is not among the places where the service may write", p.Settings.StateDir)
+		return
 	}
 	owner, _ := ownerOf(nearest)
 	mayBeOtherUser := p.Service == nil && os.Geteuid() == 0 && owner != "0"
@@ -45,17 +54,32 @@ func (p Patient) checkState(cs *Checks) {
 	}
 }
 
+// isReadOnlyForService reports whether the unit protects all files, and names no exception for the state directory.
+func (p Patient) isReadOnlyForService() bool {
+	writable := strings.Fields(p.Service["ReadWritePaths"] + " " + p.Service["BindPaths"])
+	for name := range strings.FieldsSeq(p.Service["StateDirectory"]) {
+		writable = append(writable, filepath.Join(serviceStateHome, name))
+	}
+	return p.Service["ProtectSystem"] == "strict" && !slices.ContainsFunc(writable, func(entry string) bool {
+		return slices.ContainsFunc(strings.Split(strings.TrimLeft(entry, "-+"), ":"), p.hasStateBelow)
+	})
+}
+
+// hasStateBelow reports whether the state directory is top, or is inside it.
+func (p Patient) hasStateBelow(top string) bool {
+	return strings.HasPrefix(p.Settings.StateDir+"/", strings.TrimSuffix(top, "/")+"/")
+}
+
 // startCorrectsOwners reports whether the service gives the state directories to its user when it starts.
 // interlok-ha.service always does. For a StateDirectory=, systemd does so only if its top has another user or group.
 func (p Patient) startCorrectsOwners() bool {
-	isBelow := func(top string) bool { return strings.HasPrefix(p.Settings.StateDir+"/", top+"/") }
 	for name := range strings.FieldsSeq(p.Service["StateDirectory"]) { // a drop-in may add some for the command
-		if top := filepath.Join(serviceStateHome, name); isBelow(top) {
+		if top := filepath.Join(serviceStateHome, name); p.hasStateBelow(top) {
 			return !p.belongsToService(top)
 		}
 	}
 	isTemplate := strings.Contains(p.Service["Id"], "@")
-	return p.Service != nil && !isTemplate && isBelow(filepath.Join(serviceStateHome, "interlok-ha"))
+	return p.Service != nil && !isTemplate && p.hasStateBelow(filepath.Join(serviceStateHome, "interlok-ha"))
 }
 
 // belongsToService reports whether a file has both the user and the group of the service.

@@ -82,3 +82,25 @@ func TestStateDirectoryOfRoot(t *testing.T) {
 		}
 	}
 }
+
+// The units of the package protect all files, so a state directory elsewhere needs an exception.
+func TestStateDirectoryOutsideTheUnit(t *testing.T) {
+	for _, tt := range []struct {
+		property, value string
+		warnings        int
+	}{
+		{"ReadWritePaths", "-/var/lib/interlok-ha -/run/interlok-ha", 1},
+		{"ReadWritePaths", "/nowhere/st", 1},
+		{"ReadWritePaths", "-/var/lib/interlok-ha -/nowhere/", 0},
+		{"BindPaths", "/data:/nowhere/state:rbind", 0},
+		{"ProtectSystem", "full", 0},
+	} {
+		service := map[string]string{"ProtectSystem": "strict"}
+		service[tt.property] = tt.value
+		var cs Checks
+		Patient{Settings: &config.Settings{StateDir: "/nowhere/state"}, Service: service}.checkState(&cs)
+		if len(cs) != tt.warnings || cs.Failed() > 0 {
+			t.Errorf("%s=%s: %+v, want %d warnings", tt.property, tt.value, cs, tt.warnings)
+		}
+	}
+}
