@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -464,8 +465,14 @@ func (l *life) restore(first *host) {
 	}
 	l.switchover(first)
 	l.awaitWhole()
+	isTorn := l.rng.IntN(2) == 0 // the backup has read the file intact later than the cache
 	allAtOnce(func(l *life, h *host) {
 		l.reboot(h)
+		for _, name := range must(filepath.Glob(h.disk() + "/interlok-ha/*/*/intact")) {
+			if saved := strings.Replace(name, h.disk(), h.dir+"/backup", 1); isTorn {
+				_ = os.WriteFile(saved, must(os.ReadFile(name)), 0o600) // the backup may lack the directory
+			}
+		}
 		check(os.RemoveAll(h.disk() + "/interlok-ha"))
 		copyDisk(h.dir+"/backup/interlok-ha", h.disk()+"/interlok-ha")
 		check(os.RemoveAll(h.dir + "/backup"))
@@ -473,6 +480,29 @@ func (l *life) restore(first *host) {
 	})(l, first)
 	l.allowed++
 	l.discards = true
+	l.forceIfIncomplete()
+}
+
+// forceIfIncomplete waits for a master, and forces a promotion if no copy of the cache counts as intact.
+func (l *life) forceIfIncomplete() {
+	waits := func(h *host) bool {
+		if h.witness {
+			return false
+		}
+		has := func(code string) bool { return slices.ContainsFunc(h.status.Problems, is(code)) }
+		return h.status != nil && has(admin.ProblemCommit) && has(admin.ProblemNoMaster)
+	}
+	l.planned = true
+	l.await("back", func() string {
+		if l.master() != nil {
+			return ""
+		}
+		if i := slices.IndexFunc(l.hosts, waits); i >= 0 && len(l.active) == 0 {
+			return unless(l.run(l.hosts[i], "promote", "--force", "--yes"), "the forced promotion fails")
+		}
+		return "there is no master: " + l.problems()
+	})
+	l.planned = false
 }
 
 // loseQuorum loses two of three machines for good, goes on by force, and adds two new ones, one at a time.
