@@ -198,8 +198,8 @@ type Settings struct {
 // Workload describes the command that runs only on the master.
 type Workload struct {
 	Command []string `json:"command"`
-	// State is "stopped", "running", "stopping", or "waiting" for a restart. In warm standby it can
-	// also be "starting" or "standby".
+	// State is "stopped", "running", "stopping", or "waiting" for a restart. It can also be
+	// "starting", and in warm standby "standby".
 	State    string `json:"state"`
 	PID      int    `json:"pid,omitempty"`
 	Restarts int    `json:"restarts"`

@@ -146,7 +146,7 @@ func (f *Facts) detail(r reason) string {
 	case r.code == "starting" && len(f.Settings.Units) > 0:
 		return r.text + ": systemd has not started all units yet, or no health check has passed"
 	case r.code == "starting":
-		return r.text + ": no health check has passed yet, or it has not called interlok-ha wait"
+		return r.text + ": it does not run yet, has passed no health check, or has not called interlok-ha wait"
 	case r.code == "disk" && f.DiskFault != "":
 		return r.text + ": " + f.DiskFault
 	}

@@ -62,6 +62,7 @@ type run struct {
 	process
 	waits    atomic.Bool  // whether COMMAND has called interlok-ha wait
 	works    atomic.Bool  // whether COMMAND may work; without warm standby this is always true
+	begun    atomic.Int64 // when it was told to start COMMAND, on CLOCK_BOOTTIME; 0 while it waits for that
 	silent   atomic.Int64 // when the helper process was found not to answer, on CLOCK_BOOTTIME; 0 if it answers
 	reported atomic.Bool  // whether the log says already that the helper process does not answer
 	replaced bool         // whether it was stopped to start a new one; only functions in runner.Queue use this
@@ -208,6 +209,8 @@ func (w *Command) Status() *admin.Workload {
 	st := w.status(w.cfg.Command, r.Pid())
 	st.State = w.units.refine(st.State)
 	switch {
+	case st.State == "running" && w.isOverdue(r, w.now()):
+		st.State = "starting"
 	case r.works.Load() || st.State == "stopping":
 	case r.waits.Load():
 		st.State = "standby"
@@ -215,6 +218,13 @@ func (w *Command) Status() *admin.Workload {
 		st.State = "starting"
 	}
 	return st
+}
+
+// isOverdue reports whether the helper process has still not started COMMAND, although it was told so before the last
+// heartbeat. The usual few milliseconds are not worth telling the peers.
+func (w *Command) isOverdue(r *run, now time.Duration) bool {
+	begun := time.Duration(r.begun.Load())
+	return begun > 0 && now-begun > w.cfg.Settings.Every() && !async.Within(r.Started(), 0)
 }
 
 // begin runs COMMAND for the present epoch. If no helper process was started in advance, begin starts one
@@ -245,6 +255,7 @@ func (w *Command) begin() {
 	if !r.works.Load() {
 		w.cfg.Health.Hold()
 	}
+	r.begun.Store(int64(w.now()))
 	w.proc.Store(r)
 	w.ready.Store(nil)
 	// This helper process was about to be replaced, so end it at once; Command.keeperExited then starts a new

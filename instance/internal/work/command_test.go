@@ -62,6 +62,31 @@ func TestDeafKeeper(t *testing.T) {
 	}
 }
 
+// A master whose keeper is frozen before it starts the command must not pass for one that works.
+func TestCommandThatHasNotStarted(t *testing.T) {
+	s := &config.Settings{}
+	s.Election.Delay, s.Election.Retries = time.Second, 5
+	w, k := newCommand(alone(s), nil, nil), &fakeKeeper{started: make(chan struct{})}
+	p := &run{process: k}
+	p.works.Store(true)
+	w.proc.Store(p)
+	w.set("running")
+	stateIfBegun := func(at time.Duration) string {
+		p.begun.Store(int64(at))
+		return w.Status().State
+	}
+	if got := stateIfBegun(now() + time.Hour); got != "running" {
+		t.Errorf("at first it is %s", got)
+	}
+	if got := stateIfBegun(1); got != "starting" {
+		t.Errorf("long after the order it is %s", got)
+	}
+	close(k.started)
+	if got := stateIfBegun(1); got != "running" {
+		t.Errorf("once it runs it is %s", got)
+	}
+}
+
 func (k *fakeKeeper) Pid() int { return 1 }
 
 func now() time.Duration { return boottime.Now() }
