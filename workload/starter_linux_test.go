@@ -73,6 +73,10 @@ func TestLateFork(t *testing.T) {
 	if said, err := io.ReadAll(r); err != nil || strings.Count(string(said), "started") > 1 {
 		t.Errorf("started more than once: %q, %v", said, err)
 	}
+	// The late starter was killed. Its successor starts here, because other tests count the new children.
+	if err := Once(t.Context(), []string{"true"}, os.Environ()); err != nil {
+		t.Errorf("the next program does not start: %v", err)
+	}
 }
 
 // TestStarterPassesBytes: arguments and variables arrive as they are, also if they are not UTF-8, or more than a
