@@ -43,8 +43,9 @@ func (w *network) plug(port int) *os.File {
 	return cable
 }
 
-// serve forwards the frames of one cable until it is closed. A switch that cannot keep up delays all frames, which
-// the plan has not asked for, so that counts as a stall of this machine.
+// serve forwards the frames of one cable until it is closed. If the switch cannot keep up, that counts as a stall of
+// this machine, because the plan has not asked for it. The switch then drops its backlog, as a real one does. It would
+// otherwise never catch up, because instances send more packets while the answers take longer than a lease.
 func (w *network) serve(port int, cable syscall.RawConn) {
 	buffer := make([]byte, 1<<16)
 	_ = cable.Read(func(fd uintptr) (done bool) {
@@ -53,10 +54,11 @@ func (w *network) serve(port int, cable syscall.RawConn) {
 			if err != nil {
 				return err != unix.EAGAIN
 			}
-			w.forward(port, slices.Clone(buffer[:n]))
 			if now := boottime.Now(); now-began > longStall {
 				lastLongStall.Store(int64(now))
+				continue
 			}
+			w.forward(port, slices.Clone(buffer[:n]))
 		}
 	})
 }
