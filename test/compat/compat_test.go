@@ -3,6 +3,7 @@
 package compat
 
 import (
+	"flag"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -14,8 +15,17 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
-// releases are the first version, the last with a number, and the latest: what any of them promised is kept.
-var releases = []string{"276abd0", "1a2e3ab", "273b7fc"}
+var all = flag.Bool("all", false, "compare with the earlier releases too, and not only with the latest")
+
+// releases returns the commits to compare with. The latest release has kept the promises of those before it, so a daily
+// run needs no other.
+func releases() []string {
+	const latest = "eef1ea9"
+	if *all {
+		return []string{"276abd0", "1a2e3ab", latest}
+	}
+	return []string{latest}
+}
 
 func TestMain(m *testing.M) { os.Exit(lab.Main(m, system.Wanted())) }
 
@@ -80,7 +90,7 @@ func TestGone(t *testing.T) {
 // instances with a command.
 func TestProgram(t *testing.T) {
 	system.Test(t)
-	for _, released := range releases {
+	for _, released := range releases() {
 		t.Run(released, func(t *testing.T) { compareProgram(t, released) })
 	}
 }
@@ -114,7 +124,7 @@ func TestAPI(t *testing.T) {
 	}
 	apicheck := filepath.Join(t.TempDir(), "apicheck")
 	lab.Do(t, filepath.Join(root, "test", "tools"), "go", "build", "-o", apicheck, "./apicheck")
-	for _, released := range releases {
+	for _, released := range releases() {
 		t.Run(released, func(t *testing.T) { compareAPI(t, root, apicheck, released) })
 	}
 }

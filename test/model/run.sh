@@ -107,7 +107,6 @@ run() {
 [ "$mode" = trail ] || printf '%-17s %-9s %-52s %10s %6s  %-8s %s\n' name model flags states time expected result
 
 # --- full rules: nothing may be found ---
-check core            lease    none "-DCR=1"
 check re-epoch        lease    none "-DCR=0 -DREEP"
 check together        lease    none "-DDISK -DREEP -DDUP -DTP=1 -DTL=1"
 check heir            handover none "-DLOSS=2"
@@ -167,6 +166,7 @@ fi
 
 # --- the big searches ---
 if [ "$mode" = full ]; then
+	check core          lease none "-DCR=1"
 	check repeated      lease none "-DCR=1 -DDUP"
 	check saving        lease none "-DCR=1 -DDISK"
 	check re-epoch-3    lease none "-DCR=0 -DREEP -DEMAX=3"
