@@ -69,8 +69,8 @@ type Message struct {
 	Run      bool   `json:"run"`
 	State    string `json:"state"`
 	InFlight bool   `json:"inFlight"`
-	// Step is the last step that the message has reached, and Instance is where its last attempt began. After an
-	// error of a workflow's function, Step is the step whose error that passes on, or else empty.
+	// Step is the last step that the message has reached, and Instance is where its last attempt began. If a workflow
+	// has returned an error, Step names the step that the error came from, and is empty if it came from none.
 	Step     string `json:"step"`
 	Instance string `json:"instance"`
 	Attempts uint32 `json:"attempts"`

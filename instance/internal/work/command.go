@@ -220,8 +220,8 @@ func (w *Command) Status() *admin.Workload {
 	return st
 }
 
-// isOverdue reports whether the helper process has still not started COMMAND, although it was told so before the last
-// heartbeat. The usual few milliseconds are not worth telling the peers.
+// isOverdue reports whether the keeper was told to start COMMAND more than one heartbeat interval ago, and has not done
+// so. A start usually takes a few milliseconds, and the peers need not hear of such a short wait.
 func (w *Command) isOverdue(r *run, now time.Duration) bool {
 	begun := time.Duration(r.begun.Load())
 	return begun > 0 && now-begun > w.cfg.Settings.Every() && !async.Within(r.Started(), 0)

@@ -70,8 +70,9 @@ func (p Patient) hasStateBelow(top string) bool {
 	return strings.HasPrefix(p.Settings.StateDir+"/", strings.TrimSuffix(top, "/")+"/")
 }
 
-// startCorrectsOwners reports whether the service gives the state directories to its user when it starts.
-// interlok-ha.service always does. For a StateDirectory=, systemd does so only if its top has another user or group.
+// startCorrectsOwners reports whether starting the service makes its user the owner of the state directory and its
+// files. interlok-ha.service does that at every start. For a directory named in StateDirectory=, systemd does it only
+// if that directory itself has the wrong user or group.
 func (p Patient) startCorrectsOwners() bool {
 	for name := range strings.FieldsSeq(p.Service["StateDirectory"]) { // a drop-in may add some for the command
 		if top := filepath.Join(serviceStateHome, name); p.hasStateBelow(top) {
