@@ -15,7 +15,7 @@ test: ## what a busy machine cannot break
 check: ## all that must pass before a change goes in (.ci/run)
 	bash .ci/run
 
-nightly: ## the same with full counts and measurements: hours
+nightly: ## the same with full counts and measurements: most of a day on two cores
 	bash .ci/run nightly
 
 demo: ## interlok-ha demo of this tree
