@@ -29,10 +29,18 @@ func (p Patient) checkState(cs *Checks) {
 		p.Service = nil
 	}
 	isChosen := p.Settings.Shown("failover.state.dir").Origin != "default" // the default differs between users
-	if !runs && isChosen && p.isReadOnlyForService() {
+	_, lockErr := os.Stat(filepath.Join(p.Settings.StateDir, "lock"))
+	mayBeInUse := runs && !errors.Is(lockErr, fs.ErrNotExist) // otherwise it is the directory of the next start
+	isNext := isChosen && !mayBeInUse
+	if isNext && p.isReadOnlyForService() {
 		remedy := fmt.Sprintf("create it for the service's user, and add it to ReadWritePaths= with: systemctl edit %s",
 			p.Service["Id"])
 		cs.add(Warning, "state", remedy, "%s is not among the places where the service may write", p.Settings.StateDir)
+		return
+	}
+	if isNext && p.cannotCreateState(nearest) {
+		cs.add(Failed, "state", "create it, and give it to that user", "the service's user %s cannot create %s",
+			p.Service["User"], p.Settings.StateDir)
 		return
 	}
 	owner, _ := ownerOf(nearest)
@@ -52,6 +60,17 @@ func (p Patient) checkState(cs *Checks) {
 	default:
 		cs.add(Failed, "state", "", "a start would be refused: %v", err)
 	}
+}
+
+// cannotCreateState reports whether the state directory is missing, and the service's user may not write to nearest,
+// the last directory on its path that exists.
+func (p Patient) cannotCreateState(nearest string) bool {
+	if nearest == p.Settings.StateDir || p.Service["User"] == "" || p.startCorrectsOwners() {
+		return false
+	}
+	var err error
+	setup.AsUserOf(p.Service, func() { _, err = timeWrite(nearest) })
+	return errors.Is(err, fs.ErrPermission)
 }
 
 // isReadOnlyForService reports whether the unit protects all files, and names no exception for the state directory.

@@ -104,3 +104,40 @@ func TestStateDirectoryOutsideTheUnit(t *testing.T) {
 		}
 	}
 }
+
+// A new failover.state.dir is examined before the restart, while the instance still runs with the former one.
+func TestStateDirectoryOfTheNextStart(t *testing.T) {
+	if _, err := user.Lookup("nobody"); os.Geteuid() != 0 || err != nil {
+		t.Skip("this needs root and the user nobody")
+	}
+	for name, tt := range map[string]struct {
+		mode       os.FileMode // of the parent, which is root's
+		protection string
+		isInUse    bool
+		want       Result
+	}{
+		"the unit protects it":      {0o777, "strict", false, Warning},
+		"the user cannot create it": {0o755, "full", false, Failed},
+		"the user can create it":    {0o777, "full", false, ""},
+		"the instance uses it":      {0o777, "strict", true, ""},
+	} {
+		parent := t.TempDir()
+		dir := filepath.Join(parent, "state")
+		err := errors.Join(os.Chmod(filepath.Dir(parent), 0o755), os.Chmod(parent, tt.mode))
+		if lock := filepath.Join(dir, "lock"); tt.isInUse {
+			err = errors.Join(err, os.Mkdir(dir, 0o700), os.WriteFile(lock, nil, 0o600))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		service := map[string]string{"User": "nobody", "ActiveState": "active", "ProtectSystem": tt.protection}
+		if tt.isInUse {
+			service["User"] = "root"
+		}
+		var cs Checks
+		Patient{Settings: &config.Settings{StateDir: dir}, Service: service, Status: &admin.Status{}}.checkState(&cs)
+		if got := append(cs, Check{})[0].Result; got != tt.want {
+			t.Errorf("if %s, the checks are %+v, want %q", name, cs, tt.want)
+		}
+	}
+}
