@@ -267,7 +267,8 @@ const maxMaintenance = 49 * 24 * time.Hour
 func ParseMaintenance(text string) (time.Duration, error) {
 	d, err := time.ParseDuration(text)
 	if err != nil || d <= 0 || d > maxMaintenance {
-		return 0, usage(fmt.Sprintf("%q is not a duration above zero and up to 49 days (%.0fh)", text, maxMaintenance.Hours()), "write for example 30m or 2h")
+		wrong := fmt.Sprintf("%q is not a duration above zero and up to 49 days (%.0fh)", text, maxMaintenance.Hours())
+		return 0, usage(wrong, "write for example 30m or 2h; there is no unit for days, so a week is 168h")
 	}
 	return d, nil
 }
