@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -198,6 +199,8 @@ func TestHealthCommand(t *testing.T) {
 	reaping.Go(func() { ReapOrphans(ctx) })
 	defer reaping.Wait()
 	defer cancel()
+	// A process shows no environment while it loads a program, and these do little else.
+	const execChains = "for i in $(seq 20); do setsid $(yes env | head -n 50) sleep 60 & done; "
 	for _, tt := range []struct {
 		script string
 		want   string // part of the error; empty = healthy
@@ -209,6 +212,7 @@ func TestHealthCommand(t *testing.T) {
 		{"sleep 60 & exit 0", ""}, // what it left is killed, and nobody waits for it
 		{"setsid sleep 60 & exit 0", ""},
 		{"timeout 60 sleep 60 & setsid setsid sleep 60 & exit 0", ""},
+		{execChains + "exit 0", ""},
 		{"setsid sleep 60 & : >$UP; timeout 60 sleep 60", "canceled"},
 		{"echo flood; : >$UP; while :; do echo flood flood flood; done", `canceled: "flood`},
 		{"kill -KILL $$", "signal: killed"},
@@ -304,5 +308,25 @@ func TestScanAllocatesNothing(t *testing.T) {
 	table.procs = slices.Grow(table.procs, 1000) // others may start meanwhile
 	if n := testing.AllocsPerRun(20, func() { _ = table.scan() }); n > 0 {
 		t.Errorf("%v allocations per scan", n)
+	}
+}
+
+// A process that really has no environment must not hold up each sweep.
+func TestProcessWithoutEnvironment(t *testing.T) {
+	for _, env := range [][]string{{}, {"A=1"}} {
+		cmd := exec.Command("/bin/sh", "-c", "echo loaded; read line")
+		cmd.Env = env
+		in, _ := cmd.StdinPipe()
+		out, _ := cmd.StdoutPipe()
+		if err := cmd.Start(); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := out.Read(make([]byte, 1)); err != nil {
+			t.Error(err)
+		}
+		if got := new(procTable).mayHaveEnvironment(cmd.Process.Pid); got != (len(env) > 0) {
+			t.Errorf("with the environment %q the answer is %v", env, got)
+		}
+		_, _ = in.Close(), cmd.Wait()
 	}
 }

@@ -95,6 +95,18 @@ func (t *procTable) name(pid int) (name [16]byte) {
 	return name
 }
 
+// mayHaveEnvironment reports whether it is worth reading again the environment of a process that has just shown none.
+// The kernel shows none in the middle of execve(2), and sets the end of the program's code only after the environment.
+func (t *procTable) mayHaveEnvironment(pid int) bool {
+	const state, codeEnd, envStart, envEnd = 3, 27, 50, 51 // numbers of the fields in proc_pid_stat(5)
+	line := t.stat[:t.slurp(pid, "/stat", t.stat[:])]
+	fields := bytes.Fields(line[bytes.LastIndexByte(line, ')')+1:])
+	if len(fields) <= envEnd-state {
+		return false
+	}
+	return string(fields[codeEnd-state]) == "0" || !bytes.Equal(fields[envStart-state], fields[envEnd-state])
+}
+
 // parseStat decodes the content of /proc/PID/stat. The second field is the name in parentheses and may
 // contain any character, so parsing starts after the last parenthesis.
 func parseStat(pid int, line []byte) (proc, bool) {

@@ -77,6 +77,7 @@ type sweeper struct {
 	session int
 	table   procTable
 	environ []byte
+	unknown int // number of adopted processes that the last round could not judge, because they were loading a program
 }
 
 func newSweeper(run string, born uint64) *sweeper {
@@ -87,18 +88,23 @@ func newSweeper(run string, born uint64) *sweeper {
 	}
 }
 
+// patientRounds is the number of rounds that a sweep makes in about two seconds.
+const patientRounds = 40
+
 // sweep kills the command's leftover processes, and returns when all are gone. If some still live after about
-// two seconds, it calls the callback once with their number.
+// two seconds, it calls the callback once with their number. It waits no longer than that for a process that it
+// cannot judge.
 func (s *sweeper) sweep(stuck func(left int)) {
 	for pause, tries := time.Millisecond, 1; ; pause, tries = min(2*pause, 50*time.Millisecond), tries+1 {
 		left := s.round()
-		if left == 0 {
+		isPatient := tries < patientRounds
+		if left == 0 && (s.unknown == 0 || !isPatient) {
 			return
 		}
-		if tries == 40 { // about two seconds
+		if tries == patientRounds {
 			stuck(left)
 		}
-		if tries >= 40 {
+		if !isPatient {
 			pause = time.Second
 		}
 		// Poll, because wait(2) works only for children of this process, and a pidfd for each process would
@@ -116,6 +122,7 @@ func (s *sweeper) round() int {
 		return 1 // the caller tries again, because perhaps no file descriptor was free
 	}
 	left := 0
+	s.unknown = 0
 	for _, p := range s.table.procs {
 		if !s.shouldKill(p) {
 			continue
@@ -150,7 +157,7 @@ func (s *sweeper) shouldKill(p proc) bool {
 		// A child in another session is assumed to be an adopted orphan. This guess can miss descendants of a
 		// COMMAND that uses the terminal. It is also wrong if the program that imports this package started
 		// the child itself while COMMAND ran.
-		if s.check == 0 && p.ppid == s.self && p.session != s.session || s.marked(p.pid) {
+		if s.check == 0 && p.ppid == s.self && p.session != s.session || s.marked(p) {
 			return true
 		}
 		parent, ok := s.table.find(p.ppid)
@@ -164,8 +171,11 @@ func (s *sweeper) shouldKill(p proc) bool {
 
 // marked reports whether the environment of a process contains the random value that marks this run of
 // COMMAND.
-func (s *sweeper) marked(pid int) bool {
-	n := s.table.slurp(pid, "/environ", s.environ)
+func (s *sweeper) marked(p proc) bool {
+	n := s.table.slurp(p.pid, "/environ", s.environ)
+	if isAdopted := p.ppid == s.self && p.state != 'Z'; n == 0 && isAdopted && s.table.mayHaveEnvironment(p.pid) {
+		s.unknown++
+	}
 	at := bytes.Index(s.environ[:n], s.mark)
 	return at == 0 || at > 0 && s.environ[at-1] == 0
 }
