@@ -20,7 +20,7 @@ var all = flag.Bool("all", false, "compare with the earlier releases too, and no
 // releases returns the commits to compare with. The latest release has kept the promises of those before it, so a daily
 // run needs no other.
 func releases() []string {
-	const latest = "eef1ea9"
+	const latest = "47c3188"
 	if *all {
 		return []string{"276abd0", "1a2e3ab", latest}
 	}
