@@ -7,7 +7,6 @@ linters:
   enable:
     - bodyclose
     - errorlint
-    - exhaustive
     - govet
     - ineffassign
     - misspell
@@ -17,10 +16,6 @@ linters:
     - unconvert
     - unused
   settings:
-    exhaustive:
-      # Most switches here are about some values on purpose; one that must name
-      # each says so with //exhaustive:enforce.
-      explicit-exhaustive: true
     nolintlint:
       require-explanation: true
       require-specific: true

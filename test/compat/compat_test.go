@@ -3,6 +3,7 @@
 package compat
 
 import (
+	_ "embed"
 	"flag"
 	"os"
 	"path/filepath"
@@ -17,10 +18,15 @@ import (
 
 var all = flag.Bool("all", false, "compare with the earlier releases too, and not only with the latest")
 
+// latestRelease is the commit of the latest release. It is in a file, because .ci/run reads it too.
+//
+//go:embed testdata/latest
+var latestRelease string
+
 // releases returns the commits to compare with. The latest release has kept the promises of those before it, so a daily
 // run needs no other.
 func releases() []string {
-	const latest = "47c3188"
+	latest := strings.TrimSpace(latestRelease)
 	if *all {
 		return []string{"276abd0", "1a2e3ab", latest}
 	}
