@@ -199,22 +199,29 @@ func (c *Control) Promote(ctx context.Context, force bool) error {
 	}
 	// The error is ignored, because the call of c.until below returns it too.
 	_ = c.cfg.Election.Tell(election.Promote{Force: force})
+	order := c.newForcedOrder()
 	err = c.until(ctx, "the promotion", func(now election.View) bool {
 		v = now
 		promoted := roles.IsMaster(v.State)
 		for len(events) > 0 { // the events also show mastership that lasted only for a moment
 			promoted = (<-events).Type == admin.EventPromoted || promoted
 		}
+		if force && !promoted {
+			order.repeatIfDropped(v)
+		}
 		return promoted
 	})
-	if late, ok := errors.AsType[*admin.Error](err); ok && late.Kind == admin.KindTimeout {
-		if force {
-			v.NoMajority = "" // this text advises to use force, which was done
-		}
-		f := c.cfg.Facts(v)
-		if why := cmp.Or(v.NoMajority, f.OwnReason(f.Why())); why != "" {
-			late.Detail += ": " + why
-		}
+	late, ok := errors.AsType[*admin.Error](err)
+	if !ok || late.Kind != admin.KindTimeout {
+		return err
+	}
+	f := c.cfg.Facts(v)
+	why := cmp.Or(v.NoMajority, f.OwnReason(f.Why()))
+	if force {
+		why = order.obstacle(v, f)
+	}
+	if why != "" {
+		late.Detail += ": " + why
 	}
 	return err
 }

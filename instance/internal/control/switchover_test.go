@@ -1,9 +1,11 @@
 package control
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -34,13 +36,17 @@ type play struct {
 	asked  time.Duration
 	local  diagnose.Local
 
-	refusals int // how often a hand-over still finds no successor
+	refusals   int          // how often a hand-over still finds no successor
+	promotions atomic.Int32 // how often a promotion was ordered
 }
 
 func (p *play) Step(now time.Duration, in election.Input) (out election.Output) {
 	switch in.(type) {
-	case election.Handover, election.Request, election.Promote:
+	case election.Handover, election.Request:
 		p.asked = now
+	case election.Promote:
+		p.asked = cmp.Or(p.asked, now)
+		p.promotions.Add(1)
 	}
 	for p.asked > 0 && p.now+1 < len(p.scenes) && now >= p.asked+p.scenes[p.now+1].at {
 		p.now++
