@@ -101,7 +101,7 @@ func Explain(why heartbeat.Reasons) (list []admin.Finding) {
 func (f *Facts) explainOwn(why heartbeat.Reasons) (list []admin.Finding) {
 	for _, r := range reasonsIn(why) {
 		isAside := r.code == "paused" && f.View.Pause == NoService
-		onlyLacks := r.code == "command" && !f.localReasons().Has(heartbeat.ReasonCommand)
+		onlyLacks := r.code == "command" && f.LacksService() && !f.localReasons().Has(heartbeat.ReasonCommand)
 		switch {
 		case !isAside && !onlyLacks:
 			list = append(list, admin.Finding{Code: r.code, Text: f.detail(r)})
