@@ -35,10 +35,10 @@ func (e *events) put(ev Event) {
 	e.wake.raise()
 }
 
-// electionEvents are the event types that the election depends on. They are never dropped.
+// electionEvents are the event types that the election or an alarm depends on. They are never dropped.
 var electionEvents = []EventType{
 	EventConnected, EventBroken, EventObituary, EventRefused, EventLost, EventDeposed, EventSealed,
-	EventCommits,
+	EventCommits, EventMaybeLost,
 }
 
 // run calls Config.OnEvent for each queued event, until ctx has ended and the queue is empty.

@@ -78,7 +78,7 @@ groups:
             Nothing is committed, or less safely than the settings say, or a stale copy waits for the machine that has the committed entries.
             Start or repair the voters that keep a copy. `promote --force` gives up what only they have.
             {{- else if eq $labels.code "entries-lost" -}}
-            When this instance became master, entries of the cache were lost, or may have been. Or a state directory beside its own has writes that the cluster lacks.
+            When this instance became master, entries of the cache were lost, or may have been. Or the cluster lacks writes that this instance brought along, or that a state directory beside its own has.
             Check what depended on them, then run `interlok-ha acknowledge` on this instance.
             {{- else if eq $labels.code "interface" -}}
             An interface of the heartbeats or of a floating address has no carrier, or the cache cannot listen at a new address.

@@ -253,7 +253,7 @@ func (l *Lab) checkAcked(m *Instance) {
 			l.Count["lost, with an event: no slave was in sync"]++
 		case l.isOrphan(m, op, value):
 			l.Count["lost, and kept as an orphan"]++
-		case l.told(cache.EventLost) || l.told(cache.EventMaybeLost):
+		case l.told(cache.EventLost):
 			l.Count["lost, with an event"]++
 		case unsure(m.at, at):
 			l.Count["lost, and the next master knew that it may lack something"]++

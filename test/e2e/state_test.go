@@ -4,8 +4,10 @@ package e2e
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -148,6 +150,34 @@ func fill(t *testing.T, name string) {
 		}
 	}
 	t.Fatal("the file system does not fill")
+}
+
+// TestSurvivorComesLast has two machines of three lose their state directories and found an empty cluster. Only the
+// third can know that entries are missing.
+func TestSurvivorComesLast(t *testing.T) {
+	t.Parallel()
+	c := lab.New(t, append([]string{"failover.quorum=2", "failover.cache.commit=disk", "failover.voters=a;b;s"},
+		lab.Fast...)...)
+	first := []*lab.Instance{c.Start("a"), c.Start("b"), c.Start("s")}
+	c.Do("cache", "put", "k", "v", "--instance", c.Settled(2*soon).Name)
+	lab.Wait(t, "s has the entry", soon, func() bool { return c.CLI("cache", "get", "k", "--instance", "s").Code == 0 })
+	first[0].KillHard()
+	first[1].KillHard()
+	first[2].Signal(syscall.SIGTERM) // it saves its copy
+	first[2].Exit(4 * soon)
+	if err := errors.Join(os.RemoveAll(c.StateDir("a")), os.RemoveAll(c.StateDir("b"))); err != nil {
+		t.Fatal(err)
+	}
+	c.Settled(4*soon, c.Start("a"), c.Start("b"))
+	reportsLoss := func(s admin.Status) bool {
+		return slices.ContainsFunc(s.Problems, func(p admin.Finding) bool { return p.Code == admin.ProblemEntriesLost })
+	}
+	survivor := c.Start("s")
+	survivor.WaitStatus("reports the loss", soon, reportsLoss)
+	c.Do("acknowledge", "--instance", "s")
+	if reportsLoss(survivor.MustStatus()) {
+		t.Error("the loss is still reported after it was acknowledged")
+	}
 }
 
 // TestSpoiledMajority has the voter lose its state whose vote every majority
