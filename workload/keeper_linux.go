@@ -441,6 +441,9 @@ func (k *keeper) killTree() {
 			for p := range k.table.descendants {
 				k.table.signal(p, unix.SIGKILL)
 			}
+			for pid := range k.table.ownChildren {
+				_ = unix.Kill(pid, unix.SIGKILL) // the keeper then adopts its children, which the next round kills
+			}
 		}
 		k.doze(pause)
 	}
