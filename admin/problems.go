@@ -166,7 +166,8 @@ var problemTable = []ProblemEntry{
 	{
 		Code: ProblemEntriesLost,
 		Meaning: "When this instance became master, entries of the cache were lost, or may have been. " +
-			"Or the cluster lacks writes that this instance brought along, or that a state directory beside its own has.",
+			"Or the cluster lacks writes that this instance brought along, " +
+			"or that a state directory beside its own has.",
 		Remedy: "Check what depended on them, then run `interlok-ha acknowledge` on this instance.",
 		Manual: "guarantees.md#what-a-put-promises",
 	},
