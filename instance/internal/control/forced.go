@@ -1,6 +1,7 @@
 package control
 
 import (
+	"context"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/election"
@@ -13,19 +14,25 @@ import (
 type forcedOrder struct {
 	c         *Control
 	given     time.Time // when the operator gave the order
-	told      time.Time // when the election was last told of it
-	sawMaster bool      // a master has been heard since the order was given
+	looked    time.Time // when repeatIfDropped last ran
+	next      time.Time // the order is not repeated before this time
+	sawMaster bool      // a master has been heard since the order was given, or may have been missed in a stall
 }
 
 func (c *Control) newForcedOrder() *forcedOrder {
 	now := time.Now()
-	return &forcedOrder{c: c, given: now, told: now}
+	return &forcedOrder{c: c, given: now, looked: now, next: now.Add(c.cfg.Settings.Every())}
 }
 
 // repeatIfDropped gives the order again if the election has dropped it, at most once in a heartbeat interval. It
 // does not once a master has been heard, because the operator may have wrongly believed that one to be dead.
-func (o *forcedOrder) repeatIfDropped(v election.View) {
-	now := time.Now()
+func (o *forcedOrder) repeatIfDropped(ctx context.Context, v election.View) {
+	now, every := time.Now(), o.c.cfg.Settings.Every()
+	if now.Sub(o.looked) > every {
+		// After a stall it takes a moment to learn that the operator has given up, or that there is a new master.
+		o.next = now.Add(every)
+	}
+	o.looked = now
 	if !v.Follow.Instance.IsZero() {
 		o.sawMaster = o.sawMaster || v.FollowAge < now.Sub(o.given)
 		return
@@ -35,8 +42,8 @@ func (o *forcedOrder) repeatIfDropped(v election.View) {
 	if o.sawMaster || v.Drained || mayWin {
 		return
 	}
-	if now.Sub(o.told) >= o.c.cfg.Settings.Every() && o.c.cfg.Protocol.Features().Voting {
-		o.told = now
+	if ctx.Err() == nil && !now.Before(o.next) && o.c.cfg.Protocol.Features().Voting {
+		o.next = now.Add(every)
 		// The error is ignored, because the next call of View returns it too.
 		_ = o.c.cfg.Election.Tell(election.Promote{Force: true})
 	}
@@ -52,7 +59,7 @@ func (o *forcedOrder) obstacle(v election.View, f *diagnose.Facts) string {
 		}
 		return why
 	case o.sawMaster && !v.State.Reigns():
-		return "a master still worked after the order; if it is surely dead now, run the command again"
+		return "a master may have worked after the order; if it is surely dead now, run the command again"
 	}
 	return f.OwnReason(f.Why() & (heartbeat.ReasonDrained | heartbeat.ReasonDisk)) // force overrules the other reasons
 }

@@ -1,6 +1,7 @@
 package control
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"testing"
@@ -46,6 +47,34 @@ func TestForcedOrderIsRepeated(t *testing.T) {
 			})
 			if n := p.promotions.Load(); (n > 1) != tt.isRepeated {
 				t.Errorf("if %s, the order is given %d times", name, n)
+			}
+		})
+	}
+}
+
+// A process that wakes from a stall does not know yet whether its operator has given up meanwhile.
+func TestForcedOrderEndsWithItsOperator(t *testing.T) {
+	for name, operatorWaits := range map[string]bool{"still waits": true, "has given up": false} {
+		synctest.Test(t, func(t *testing.T) {
+			slave := election.View{State: heartbeat.StateSlave}
+			p := &play{scenes: []scene{{view: slave}}}
+			ask(t, p, nil, func(a *Control) {
+				ctx, giveUp := context.WithCancel(t.Context())
+				defer giveUp()
+				order := a.newForcedOrder()
+				time.Sleep(time.Minute) // the stall
+				order.repeatIfDropped(ctx, slave)
+				if !operatorWaits {
+					giveUp()
+				}
+				for range 15 {
+					time.Sleep(a.cfg.Settings.Every() / 10)
+					order.repeatIfDropped(ctx, slave)
+				}
+				synctest.Wait()
+			})
+			if n := p.promotions.Load(); (n > 0) != operatorWaits {
+				t.Errorf("if the operator %s, the order is repeated %d times", name, n)
 			}
 		})
 	}

@@ -207,7 +207,7 @@ func (c *Control) Promote(ctx context.Context, force bool) error {
 			promoted = (<-events).Type == admin.EventPromoted || promoted
 		}
 		if force && !promoted {
-			order.repeatIfDropped(v)
+			order.repeatIfDropped(ctx, v)
 		}
 		return promoted
 	})
