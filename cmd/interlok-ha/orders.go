@@ -122,7 +122,10 @@ replace a master that runs; only switchover does.
 
 With --force --yes the instance needs no votes. Use this when a quorum is lost
 for good. A master that the instance can reach hands over to it. If other
-instances still run and only the network is down, there are two masters.`,
+instances still run and only the network is down, there are two masters.
+
+An instance that is frozen or out of reach may still carry the order out after
+you have interrupted the command. Stop it before you force another.`,
 		PreRunE: func(*cobra.Command, []string) error {
 			switch {
 			case force && !yes:

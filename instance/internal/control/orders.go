@@ -197,17 +197,14 @@ func (c *Control) Promote(ctx context.Context, force bool) error {
 		return apierror.New(admin.KindRefused, "during maintenance nobody becomes master",
 			"interlok-ha maintenance off")
 	}
-	// The error is ignored, because the call of c.until below returns it too.
+	// The order is never repeated: an operator whose connection was cut may have given up unnoticed, and forced
+	// another instance. The error is ignored, because the call of c.until below returns it too.
 	_ = c.cfg.Election.Tell(election.Promote{Force: force})
-	order := c.newForcedOrder()
 	err = c.until(ctx, "the promotion", func(now election.View) bool {
 		v = now
 		promoted := roles.IsMaster(v.State)
 		for len(events) > 0 { // the events also show mastership that lasted only for a moment
 			promoted = (<-events).Type == admin.EventPromoted || promoted
-		}
-		if force && !promoted {
-			order.repeatIfDropped(ctx, v)
 		}
 		return promoted
 	})
@@ -218,12 +215,29 @@ func (c *Control) Promote(ctx context.Context, force bool) error {
 	f := c.cfg.Facts(v)
 	why := cmp.Or(v.NoMajority, f.OwnReason(f.Why()))
 	if force {
-		why = order.obstacle(v, f)
+		why = obstacleToForce(v, f)
 	}
 	if why != "" {
 		late.Detail += ": " + why
 	}
 	return err
+}
+
+// obstacleToForce says why a forced promotion has not made this instance master, or returns "" if that is not known.
+func obstacleToForce(v election.View, f *diagnose.Facts) string {
+	if !v.Follow.Instance.IsZero() {
+		why := "there is a master, which has not handed over to this instance"
+		if own := f.OwnReason(f.Why()); own != "" {
+			why += ": " + own
+		}
+		return why
+	}
+	own := f.OwnReason(f.Why() & (heartbeat.ReasonDrained | heartbeat.ReasonDisk)) // force overrules the other reasons
+	if own != "" || v.State.Reigns() {
+		return own
+	}
+	return "the order lapsed, as it does during a master's lease or a stall; " +
+		"if the others are surely dead, run the command again"
 }
 
 // Maintenance prevents every instance of the cluster from becoming master for the duration d. With 0 it ends
