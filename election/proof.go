@@ -177,11 +177,24 @@ func (m *Machine) mayOpen() bool {
 		inSight := func(p *peer) bool { return m.canCover(p) || m.anyDurable() && p.keepsNoCopy() }
 		return !refuses && m.judge(inSight) <= v
 	}
-	if refuses {
+	if refuses = refuses || m.givesWay(); refuses {
 		m.lose(CauseCache, "committed records of the cache may be missing here", heartbeat.InstanceID{})
 		m.backoffUntil = m.now + 2*m.t.Down
 	}
 	return !refuses
+}
+
+// givesWay reports whether a new master that could not copy a candidate's records leaves the term to that candidate.
+// It does so only once for the records of a term, because the candidate may be unable to become master.
+func (m *Machine) givesWay() bool {
+	for _, p := range m.peers {
+		hasMore := m.log.Less(p.Log) && p.Log.Epoch > m.gaveWayFor
+		if hasMore && m.confirmed(p) && eligible(p) {
+			m.gaveWayFor = p.Log.Epoch
+			return true
+		}
+	}
+	return false
 }
 
 // lackingText says why this slave does not claim although there is no master, or "" if no record keeps it from

@@ -1,6 +1,10 @@
 package electiontest
 
-import "github.com/interlok-ha/interlok-ha/heartbeat"
+import (
+	"slices"
+
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+)
 
 // sent looks at each packet that leaves.
 func (c *checker) sent(n *node, p *heartbeat.Packet) {
@@ -62,7 +66,10 @@ func (c *checker) expectHeir(id heartbeat.InstanceID) {
 		return
 	}
 	for _, n := range s.nodes {
-		if n.id == id && n.up && n.diskSlow == 0 {
+		if n.id != id || slices.ContainsFunc(s.nodes, func(o *node) bool { return s.rejected[[2]int{n.i, o.i}] }) {
+			continue // an heir behind a firewall may have records to wait for
+		}
+		if n.up && n.diskSlow == 0 {
 			c.heirBy = c.workEnd + n.delay()/5 + n.delay() + 3*c.delta() + s.sc.Barrier + s.diskTime()
 		}
 	}
