@@ -14,6 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/work"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // node makes an instance that does not run yet.
@@ -53,6 +54,7 @@ func (c *cluster) running(n *Node) (stop func()) {
 // said so: what the work leaves is in flight, and when the guard is renewed the
 // work is called again and told of it.
 func TestExpiredKeepsInFlight(t *testing.T) {
+	system.Test(t)
 	t.Parallel()
 	for _, tt := range []struct {
 		name  string
@@ -82,7 +84,7 @@ func TestExpiredKeepsInFlight(t *testing.T) {
 					}
 					return context.Cause(ctx)
 				})
-			})
+			}, "failover.retries=50") // a real stall must not end the term, which could then record no error
 			c.running(n)
 			expect(t, "the first call", begun)
 			for expired := false; !expired; { // the election renews it meanwhile
