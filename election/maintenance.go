@@ -8,7 +8,18 @@ import "github.com/interlok-ha/interlok-ha/heartbeat"
 // in the last known term is exempt, because it changes nothing by taking its role back. A restarted instance has
 // another id, so it is not exempt.
 func (m *Machine) barredByMaintenance() bool {
-	return m.inMaintenance() && (m.reignedBy != m.cfg.Self || m.leaving)
+	exempt := m.reignedBy == m.cfg.Self || m.successorGaveWay()
+	return m.inMaintenance() && (!exempt || m.leaving)
+}
+
+// successorGaveWay reports whether this process was the last master that worked, and its successor is a slave again
+// without having copied all its records. If this process did not take its role back, they would be lost.
+func (m *Machine) successorGaveWay() bool {
+	p := m.peer(m.follow.Instance)
+	if p == nil || m.lastTerm == 0 || m.log.Epoch != m.lastTerm {
+		return false
+	}
+	return m.confirmed(p) && p.State == heartbeat.StateSlave && p.Log.Less(m.log)
 }
 
 // defersHealth reports whether this master stays although its health check has just failed. A hand-over would stop
