@@ -105,9 +105,10 @@ func stayFailed(terms []admin.Term) bool {
 }
 
 // serviceFailed reports whether a term has ended before the service worked, or soon and by a failure of the service.
+// The cause may be unknown, as when a new master gives its term up because it cannot copy the cache.
 func serviceFailed(t admin.Term) bool {
 	cause := election.Cause(t.Cause)
-	if t.To == nil || slices.Contains([]election.Cause{"", admin.CauseEpoch, election.CauseDrain}, cause) {
+	if t.To == nil || slices.Contains([]election.Cause{admin.CauseEpoch, election.CauseDrain}, cause) {
 		return false
 	}
 	return !t.Worked || slices.Contains(serviceFailures, cause) && workingTime(t) < probation

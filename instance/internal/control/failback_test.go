@@ -86,6 +86,8 @@ func TestFailbackLearns(t *testing.T) {
 		"b:failback a:stop a:stop- b":         configured,
 		"b:failback a:stop b:health c":        configured,
 		"b:failback b":                        10 * time.Minute,
+		"b:failback a:- b":                    10 * time.Minute, // it gave way, for lack of records
+		"b:failback a: b":                     configured,
 		failed + failed + "b":                 100 * time.Minute,
 		strings.Repeat(failed, 100) + "b":     24 * time.Hour,
 		failed + "b:switchover a:crash b":     configured,
