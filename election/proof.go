@@ -187,6 +187,9 @@ func (m *Machine) mayOpen() bool {
 // givesWay reports whether a new master that could not copy a candidate's records leaves the term to that candidate.
 // It does so only once for the records of a term, because the candidate may be unable to become master.
 func (m *Machine) givesWay() bool {
+	if !m.reportsDoubt() { // nobody has waited for a commit, so nothing was promised
+		return false
+	}
 	for _, p := range m.peers {
 		hasMore := m.log.Less(p.Log) && p.Log.Epoch > m.gaveWayFor
 		if hasMore && m.confirmed(p) && eligible(p) {
