@@ -91,11 +91,16 @@ func workingTime(t admin.Term) time.Duration {
 // right after it, for example because it had lost its lease for a moment. The probation counts from the first term.
 func stayFailed(terms []admin.Term) bool {
 	first, idleMs := terms[0], int64(0)
-	for _, t := range terms {
+	for i, t := range terms {
 		if t.Instance != first.Instance {
 			break
 		}
 		idleMs += t.IdleMs
+		// The cause is also unknown if this instance was away. That shows no failure unless another one took over.
+		replaced := i+1 < len(terms) && terms[i+1].Instance != first.Instance
+		if t.Cause == "" && !replaced {
+			continue
+		}
 		t.From, t.Worked, t.IdleMs = first.From, t.Worked || first.Worked, idleMs
 		if serviceFailed(t) {
 			return true

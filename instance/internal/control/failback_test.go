@@ -88,6 +88,8 @@ func TestFailbackLearns(t *testing.T) {
 		"b:failback b":                        10 * time.Minute,
 		"b:failback a:- b":                    10 * time.Minute, // it gave way, for lack of records
 		"b:failback a: b":                     configured,
+		"b:failback a:- a:- b":                10 * time.Minute,
+		"b:failback a:- a:stop b":             configured, // this instance was away at the end of the first term
 		failed + failed + "b":                 100 * time.Minute,
 		strings.Repeat(failed, 100) + "b":     24 * time.Hour,
 		failed + "b:switchover a:crash b":     configured,
