@@ -49,8 +49,8 @@ func TestResignationFreesTheVoteOnlyAtFirst(t *testing.T) {
 	b := successor(t, 2)
 	old := *b.at
 	b.getsVote()
-	*b.at = State{Value: old.Value, Life: "restored"}
-	if b.now += time.Second; b.getsVote() {
+	*b.at = old
+	if b.now += 4500 * time.Millisecond; b.getsVote() {
 		t.Error("the resignation frees the vote a second time")
 	}
 	b = successor(t, 2)
