@@ -184,8 +184,9 @@ func (m *Machine) mayOpen() bool {
 	return !refuses
 }
 
-// givesWay reports whether a new master that could not copy a candidate's records leaves the term to that candidate.
-// It does so only once for the records of a term, because the candidate may be unable to become master.
+// givesWay reports whether this new master steps down because it could not copy the records that another candidate has.
+// That candidate may be unable to become master. So givesWay notes the term of those records, and returns false when
+// it meets records of the same term again.
 func (m *Machine) givesWay() bool {
 	if !m.reportsDoubt() { // nobody has waited for a commit, so nothing was promised
 		return false

@@ -8,9 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ownChildren yields the ids of the first thread's children, which include the orphans that a subreaper has adopted.
-// Unlike a scan, it also finds those that /proc hides if it is mounted with hidepid, such as ssh-agent. It may leave
-// some out, so the caller repeats it. An id stays valid until this process reaps that child.
+// ownChildren yields the ids of the keeper's children, including the orphans that it has adopted. It reads the kernel's
+// list of the main thread's children, so it also finds processes that the mount option hidepid hides from a scan of
+// /proc. That list can be incomplete, so the caller has to ask again. An id stays valid until the keeper reaps it.
 func (t *procTable) ownChildren(yield func(pid int) bool) {
 	var name [32]byte
 	self := os.Getpid()
@@ -21,7 +21,7 @@ func (t *procTable) ownChildren(yield func(pid int) bool) {
 			return
 		}
 		list = rest
-		// Ask the kernel whether it is a child, because /proc may belong to another pid namespace.
+		// Check that the id is a child's. If /proc belongs to another pid namespace, it may be a stranger's.
 		const peek = unix.WEXITED | unix.WNOHANG | unix.WNOWAIT | unix.WALL
 		if pid := number(id); unix.Waitid(unix.P_PID, pid, nil, peek, nil) == nil && !yield(pid) {
 			return

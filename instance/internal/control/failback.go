@@ -96,7 +96,8 @@ func stayFailed(terms []admin.Term) bool {
 			break
 		}
 		idleMs += t.IdleMs
-		// The cause is also unknown if this instance was away. That shows no failure unless another one took over.
+		// An empty cause may only mean that this instance was away when the term ended. Such a term counts as
+		// failed only if a different instance was master next.
 		replaced := i+1 < len(terms) && terms[i+1].Instance != first.Instance
 		if t.Cause == "" && !replaced {
 			continue
