@@ -18,8 +18,8 @@ import (
 
 // This file takes the snapshots that package diagnose reads.
 
-// localFacts returns a snapshot with only the facts that decide whether this instance is ready, and whether
-// the service works.
+// localFacts returns a snapshot with only the facts that decide whether this instance is ready, whether
+// the service works, and whether force may be advised.
 func (n *Node) localFacts(v election.View) *diagnose.Facts {
 	f := &diagnose.Facts{Now: time.Now(), Settings: n.s, View: v, ID: n.id, Started: n.started}
 	if uptime := n.uptime.Load(); uptime != nil {
@@ -28,6 +28,7 @@ func (n *Node) localFacts(v election.View) *diagnose.Facts {
 	if lasting := n.lasting.Load(); lasting != nil {
 		f.Lasting = *lasting
 	}
+	f.OtherKey = n.listen.Heard().Stranger < n.s.Down()
 	f.CutInterface = n.floating.Cut()
 	if fault := n.machine.disk.Load(); fault != nil {
 		f.DiskFault = *fault

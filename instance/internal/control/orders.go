@@ -213,7 +213,7 @@ func (c *Control) Promote(ctx context.Context, force bool) error {
 		return err
 	}
 	f := c.cfg.Facts(v)
-	why := cmp.Or(v.NoMajority, f.OwnReason(f.Why()))
+	why := cmp.Or(f.VotesMissing(), f.OwnReason(f.Why()))
 	if force {
 		why = obstacleToForce(v, f)
 	}

@@ -21,20 +21,23 @@ func ownFault(f *Facts, l *findings) {
 		"the state directory cannot be written, so a restart would forget the epoch and a drain: is the disk full?")
 }
 
-// seesOtherKey reports whether an instance with another key is known. It may be master already, so nobody is
-// advised to use force.
-func (f *Facts) seesOtherKey() bool {
-	return findings(f.Lasting).has(admin.Finding{Code: admin.ProblemKey})
+// mayMissMaster reports whether an instance with another key, cluster name or generation is known. It may be master
+// already, so nobody is advised to use force.
+func (f *Facts) mayMissMaster() bool { return f.OtherKey || f.seesOtherCluster() }
+
+// VotesMissing says why there are too few votes to elect a master, or returns "" if there are enough.
+func (f *Facts) VotesMissing() string {
+	if f.mayMissMaster() {
+		return strings.TrimSuffix(f.View.NoMajority, election.ByForce)
+	}
+	return f.View.NoMajority
 }
 
 func noMajority(f *Facts, l *findings) {
 	v, e := f.View, f.Settings.Election
-	text := v.NoMajority
+	text := f.VotesMissing()
 	if text == "" {
 		return
-	}
-	if f.seesOtherKey() || f.seesOtherCluster() {
-		text = strings.TrimSuffix(text, election.ByForce)
 	}
 	if !v.Agreed && v.Needed > e.Quorum {
 		heard, _, _ := strings.Cut(text, ",")
@@ -47,14 +50,17 @@ func noMajority(f *Facts, l *findings) {
 }
 
 func lostVote(f *Facts, l *findings) {
-	l.add(f.View.Unsure && !f.isMaster() && !f.follows(), admin.ProblemQuorumLost, "",
-		"this voter has lost its saved state, was restored from a snapshot, or has a new name and may be a clone: "+
-			"it does not vote until there is a master again; if surely no other instance works: promote --force")
+	text := "this voter has lost its saved state, was restored from a snapshot, " +
+		"or has a new name and may be a clone: it does not vote until there is a master again"
+	if !f.mayMissMaster() {
+		text += "; if surely no other instance works: promote --force"
+	}
+	l.add(f.View.Unsure && !f.isMaster() && !f.follows(), admin.ProblemQuorumLost, "", "%s", text)
 }
 
 func isolated(f *Facts, l *findings) {
 	text := "no heartbeats of other instances arrive any more; if the others are really gone: promote --force"
-	if f.seesOtherKey() {
+	if f.OtherKey {
 		text = "no heartbeats arrive any more from a peer with the same key as this instance"
 	}
 	l.add(f.View.Isolated, admin.ProblemNoMaster, "", "%s", text)

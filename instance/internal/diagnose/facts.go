@@ -37,6 +37,7 @@ type Facts struct {
 	Protocol      Protocol
 	Packets       Packets
 	Authenticated bool                            // whether only signed heartbeats are accepted
+	OtherKey      bool                            // whether a heartbeat with another key has arrived within a lease
 	About         map[heartbeat.InstanceID]string // how each peer describes itself; see [About]
 	FenceError    string                          // why the last run of failover.fence.command failed
 	UnitProblems  []string                        // a sentence for each problem of the units in failover.workload.unit

@@ -16,7 +16,7 @@ func noMulticast(f *Facts, l *findings) {
 		return
 	}
 	mayBeOneOfTwo := f.isMaster() && s.Election.Quorum == 0 && s.Network.Interface != "lo"
-	nothingArrived := f.Packets.Received == 0 && f.Heard.Stranger >= lease
+	nothingArrived := f.Packets.Received == 0 && !f.OtherKey
 	l.add(nothingArrived && (f.View.NoMajority != "" || mayBeOneOfTwo), admin.ProblemMulticast, "",
 		"no heartbeats of other instances have arrived since the start: do the others run, "+
 			"with the same failover.cluster? Without multicast, as in most clouds, name them in failover.peers")
@@ -27,7 +27,7 @@ func noMulticast(f *Facts, l *findings) {
 }
 
 func otherKey(f *Facts, l *findings) {
-	l.add(f.Heard.Stranger < f.Settings.Down(), admin.ProblemKey, "",
+	l.add(f.OtherKey, admin.ProblemKey, "",
 		"an instance of this cluster at %v has another key, or none: give all instances the same failover.key.file",
 		f.Heard.From)
 }
@@ -41,8 +41,7 @@ func unresolved(f *Facts, l *findings) {
 const otherCluster = " sends heartbeats with another failover.cluster or failover.cluster.generation: " +
 	"set the same on all instances"
 
-// seesOtherCluster reports whether a silent peer may run with another cluster name or generation. It may be master
-// already, so nobody is advised to use force.
+// seesOtherCluster reports whether a silent peer may run with another cluster name or generation.
 func (f *Facts) seesOtherCluster() bool {
 	return slices.ContainsFunc(f.Lasting, func(p admin.Finding) bool { return strings.HasSuffix(p.Text, otherCluster) })
 }

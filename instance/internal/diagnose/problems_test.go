@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"errors"
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -36,7 +37,6 @@ func well() *Facts {
 	f.View.Peers = []election.PeerView{slave(idM, "m"), slave(idB, "b")}
 	f.View.Peers[0].State = heartbeat.StateMaster
 	f.View.Follow.Instance = idM
-	f.Heard.Stranger = time.Hour
 	f.Packets.Received = 1
 	f.MemoryLimit = 100 << 20
 	f.Cache.Following.Reign.Instance = cache.InstanceID(idM)
@@ -110,7 +110,7 @@ var problemCases = []struct {
 	{"isolated", alone, func(f *Facts) { f.View.Isolated = true }, "no-master!", "promote --force"},
 	{"isolated by the key", alone, func(f *Facts) {
 		f.View.Isolated = true
-		f.Heard.Stranger = 0
+		f.OtherKey = true
 	}, "key, no-master!", "same key as this instance$"},
 	{
 		"all are drained",
@@ -141,7 +141,7 @@ var problemCases = []struct {
 	{"no majority", alone, func(f *Facts) { f.View.NoMajority = tooFew }, "quorum-lost!", "promote --force"},
 	{"no majority by the key", alone, func(f *Facts) {
 		f.View.NoMajority = tooFew
-		f.Heard.Stranger = 0
+		f.OtherKey = true
 	}, "key, quorum-lost!", "are needed$"},
 	{"a new cluster", alone, func(f *Facts) {
 		f.View.NoMajority = tooFew
@@ -192,7 +192,7 @@ var problemCases = []struct {
 	{"only another key arrives", asMaster, func(f *Facts) {
 		f.Settings.Election.Quorum = 0
 		f.Packets.Received = 0
-		f.Heard.Stranger = 0
+		f.OtherKey = true
 	}, "key", ""},
 	{"DNS", nil, func(f *Facts) { f.Unresolved = []string{"x"} }, "unresolved", ": x$"},
 	{"a typo", nil, func(f *Facts) { f.SilentPeers = []string{"192.0.2.9"} }, "peer-silent 192.0.2.9", "192.0.2.9 in"},
@@ -438,5 +438,25 @@ func TestForgottenAtOnce(t *testing.T) {
 	f.View.Missing = []string{"y"}
 	if l := f.Problems(); len(l) != 1 || l[0].Of != "y" {
 		t.Errorf("the problems are %v", l)
+	}
+}
+
+// Force is not advised from the first heartbeat with another key on, although the key itself is reported later.
+func TestNoForceBesideAnotherKey(t *testing.T) {
+	for _, view := range []func(*election.View){
+		func(v *election.View) { v.NoMajority = tooFew },
+		func(v *election.View) { v.Isolated = true },
+		func(v *election.View) { v.Unsure = true },
+	} {
+		for _, otherKey := range []bool{false, true} {
+			f := well()
+			alone(f)
+			view(&f.View)
+			f.OtherKey = otherKey
+			said := fmt.Sprint(f.Status())
+			if strings.Contains(said, "promote --force") == otherKey {
+				t.Errorf("another key: %v, but the status is %s", otherKey, said)
+			}
+		}
 	}
 }
