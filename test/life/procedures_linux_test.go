@@ -366,6 +366,7 @@ func replaceAll(wait func(*life, *host)) func(*life, *host) {
 }
 
 // replaceAtOnce starts all new machines, waits until they are ready, and then stops the old ones.
+// A voter may have left before a spare got its vote, so the operator counts the votes before each stop.
 func (l *life) replaceAtOnce(first *host) {
 	before := l.from(first)
 	for _, h := range before {
@@ -379,7 +380,8 @@ func (l *life) replaceAtOnce(first *host) {
 	for _, h := range before {
 		l.await("back", func() string {
 			follows := h.instance != nil && h.status != nil && h.status.Master != nil
-			return unless(follows, "%s has no master that could pass its vote on: %s", h.name, l.problems())
+			mayStop := follows && (h.status.Votes == nil || h.status.Votes.Heard > h.status.Votes.Needed)
+			return unless(mayStop, "%s has no master, or no more votes than needed: %s", h.name, l.problems())
 		})
 		l.retire(h)
 	}
