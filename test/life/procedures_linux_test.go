@@ -258,8 +258,18 @@ func (l *life) maintainSick(h *host) {
 func (l *life) upgrade(first *host) {
 	for _, program := range []string{*old, l.program} {
 		l.mayLose = l.mayLose || len(l.waiting) > 0 || l.hits > 0 // the earlier release commits in memory
-		rolling((*life).person, func(_ *life, h *host) { h.program = program })(l, first)
+		rolling((*life).person, func(_ *life, h *host) {
+			if h.program == *old && l.mayLose && h.loggedPossibleLoss() {
+				l.warned = true
+			}
+			h.program = program
+		})(l, first)
 	}
+}
+
+// loggedPossibleLoss reports whether the log warns of a possible loss. Release 0.1.0 does not show that in its status.
+func (h *host) loggedPossibleLoss() bool {
+	return strings.Contains(string(must(os.ReadFile(h.log.Name()))), "Acknowledged records of the cache may be lost")
 }
 
 // rekey changes the key in three rounds, without a restart. The operator compares the instances after each round.
