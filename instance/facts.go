@@ -19,7 +19,7 @@ import (
 // This file takes the snapshots that package diagnose reads.
 
 // localFacts returns a snapshot with only the facts that decide whether this instance is ready, whether
-// the service works, and whether force may be advised.
+// the service works, and whether it is safe to advise promote --force.
 func (n *Node) localFacts(v election.View) *diagnose.Facts {
 	f := &diagnose.Facts{Now: time.Now(), Settings: n.s, View: v, ID: n.id, Started: n.started}
 	if uptime := n.uptime.Load(); uptime != nil {

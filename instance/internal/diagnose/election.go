@@ -21,8 +21,8 @@ func ownFault(f *Facts, l *findings) {
 		"the state directory cannot be written, so a restart would forget the epoch and a drain: is the disk full?")
 }
 
-// mayMissMaster reports whether an instance with another key, cluster name or generation is known. It may be master
-// already, so nobody is advised to use force.
+// mayMissMaster reports whether an instance with another key, cluster name or generation is known. That instance may
+// be master already, so advice to use promote --force could make a second master.
 func (f *Facts) mayMissMaster() bool { return f.OtherKey || f.seesOtherCluster() }
 
 // VotesMissing says why there are too few votes to elect a master, or returns "" if there are enough.

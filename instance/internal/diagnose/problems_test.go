@@ -441,7 +441,7 @@ func TestForgottenAtOnce(t *testing.T) {
 	}
 }
 
-// Force is not advised from the first heartbeat with another key on, although the key itself is reported later.
+// One heartbeat with another key ends the advice to use promote --force, even before the key is reported.
 func TestNoForceBesideAnotherKey(t *testing.T) {
 	for _, view := range []func(*election.View){
 		func(v *election.View) { v.NoMajority = tooFew },
