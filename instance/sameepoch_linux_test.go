@@ -1,0 +1,75 @@
+package instance
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+	"github.com/interlok-ha/interlok-ha/test/system"
+)
+
+// A copy on disk was written in epoch 1 of a cluster that no longer exists, and the present master has epoch 1 too.
+// The old master's id is the lowest, so its term is the one that the copy prefers.
+func TestCopyOfAnotherMasterWithTheSameEpoch(t *testing.T) {
+	system.Test(t)
+	t.Parallel()
+	for _, tt := range []struct {
+		name     string
+		founders []string
+		set      []string
+	}{
+		{"without a quorum", []string{"a"}, nil},
+		{"with a quorum", []string{"a", "b"}, []string{"failover.quorum=2", "failover.voters=a;b;late"}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			c := newCluster(t)
+			works := make(chan struct{}, 8)
+			work := func(ctx context.Context, m *Master) error { works <- struct{}{}; return idle(ctx, m) }
+			var founder *Node
+			for _, name := range tt.founders {
+				founder = c.node(name, work, tt.set...)
+				c.running(founder)
+			}
+			expect(t, "a master", works)
+			leaveCopy(t, founder.s.Cluster, filepath.Join(c.dir, "late"), cache.Reign{Epoch: 1, Instance: cache.InstanceID{15: 1}})
+			late := c.node("late", work, tt.set...)
+			c.running(late)
+			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			defer cancel()
+			if !async.Poll(ctx, 10*time.Millisecond, func() bool { return late.facts(election.View{}).OpenLoss != "" }) {
+				t.Errorf("the instance has not taken the master's log and reported its own entry; its copy is at %v", late.cache.Pos())
+			}
+		})
+	}
+}
+
+// leaveCopy saves a copy of the cache in dir, with one entry that was written in the given term.
+func leaveCopy(t *testing.T, cluster, dir string, term cache.Reign) {
+	t.Helper()
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	c, err := cache.Open(cache.Config{
+		Cluster: cluster, Name: "gone", Instance: term.Instance, Dir: dir, Bind: netip.MustParseAddrPort("127.0.0.1:0"),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	entries, _ := c.Named(cache.DefaultName)
+	ctx, stop := context.WithCancel(t.Context())
+	ended := make(chan error)
+	go func() { ended <- c.Run(ctx) }()
+	err = errors.Join(c.Promote(term), entries.Put(ctx, "k", []byte("v")))
+	stop()
+	if err := errors.Join(err, <-ended); err != nil {
+		t.Fatal(err)
+	}
+}
