@@ -39,13 +39,15 @@ func TestCopyOfAnotherMasterWithTheSameEpoch(t *testing.T) {
 				c.running(founder)
 			}
 			expect(t, "a master", works)
-			leaveCopy(t, founder.s.Cluster, filepath.Join(c.dir, "late"), cache.Reign{Epoch: 1, Instance: cache.InstanceID{15: 1}})
+			old := cache.Reign{Epoch: 1, Instance: cache.InstanceID{15: 1}}
+			leaveCopy(t, founder.s.Cluster, filepath.Join(c.dir, "late"), old)
 			late := c.node("late", work, tt.set...)
 			c.running(late)
 			ctx, cancel := context.WithTimeout(t.Context(), patience)
 			defer cancel()
-			if !async.Poll(ctx, 10*time.Millisecond, func() bool { return late.facts(election.View{}).OpenLoss != "" }) {
-				t.Errorf("the instance has not taken the master's log and reported its own entry; its copy is at %v", late.cache.Pos())
+			reportsLoss := func() bool { return late.facts(election.View{}).OpenLoss != "" }
+			if !async.Poll(ctx, 10*time.Millisecond, reportsLoss) {
+				t.Errorf("the instance does not report its entry as lost; its copy is at %v", late.cache.Pos())
 			}
 		})
 	}
