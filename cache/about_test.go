@@ -7,6 +7,7 @@ import (
 
 // What an instance sets reaches those that know it already, and no more than gossip can carry.
 func TestAbout(t *testing.T) {
+	mostlyWaits(t)
 	a, b, c := three(t, nil)
 	texts := map[string]string{"blue": "blue", strings.Repeat("x", 1000): strings.Repeat("x", 200)}
 	for text, want := range texts {

@@ -4,6 +4,7 @@ import "testing"
 
 // One that has no answer, as those of an earlier release, is passed over.
 func TestAsk(t *testing.T) {
+	mostlyWaits(t)
 	a, _, _ := three(t, func(cfg *Config) {
 		if name := cfg.Name; name != "c" {
 			cfg.Answer = func() []byte { return []byte("I am " + name) }

@@ -90,6 +90,7 @@ func (i *instance) compare() *Comparison {
 }
 
 func TestCompare(t *testing.T) {
+	mostlyWaits(t)
 	a, b, c := three(t, nil)
 	for i := range 1000 {
 		a.put(fmt.Sprintf("k%03d", i), "value")
@@ -137,6 +138,7 @@ func TestCompareAfterRestart(t *testing.T) {
 // Of a cache with more entries than a sender remembers, those that are alike are sent
 // too, and make no difference.
 func TestCompareMany(t *testing.T) {
+	mostlyWaits(t)
 	was := maxNumbers
 	maxNumbers = 0
 	t.Cleanup(func() { maxNumbers = was }) // when the instances are closed
@@ -154,6 +156,7 @@ func TestCompareMany(t *testing.T) {
 // While the master writes, the copies are compared at a record that all have had,
 // and only what differs for good is named.
 func TestCompareUnderLoad(t *testing.T) {
+	mostlyWaits(t)
 	a, b, c := three(t, nil)
 	for i := range 3000 {
 		a.put(fmt.Sprintf("k%04d", i), "value")
@@ -229,6 +232,7 @@ func TestCompareOlder(t *testing.T) {
 
 // An instance that no master has reached yet has an empty copy, which lags.
 func TestCompareNewcomer(t *testing.T) {
+	mostlyWaits(t)
 	a := start(t, "a", nil)
 	if _, err := a.named().Compare(t.Context()); err == nil || !strings.Contains(err.Error(), "no master") {
 		t.Errorf("before the first master: %v", err)

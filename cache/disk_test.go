@@ -216,6 +216,7 @@ func flip(b []byte, at int) []byte {
 // The next file begins when the log in one has become long, also when puts never
 // pause, and takes its place.
 func TestNextFile(t *testing.T) {
+	mostlyWaits(t)
 	dir := t.TempDir()
 	a := notRun(t, dir)
 	a.promote(1)

@@ -87,6 +87,7 @@ func TestHoldWithoutSlaves(t *testing.T) {
 
 // In an asynchronous cache only a fence makes the master borrow votes.
 func TestHeldNeedsALoan(t *testing.T) {
+	mostlyWaits(t)
 	a := start(t, "a", func(cfg *Config) {
 		cfg.Quorum = true
 		cfg.SocketTimeout = 20 * time.Millisecond

@@ -19,6 +19,7 @@ func blocking(cfg *Config) {
 // PROTOCOL.md §10.6: who was pulled from takes nothing more from an older
 // master, although its stream to it is open.
 func TestAPullSealsASlave(t *testing.T) {
+	mostlyWaits(t)
 	a, b, c := start(t, "a", blocking), start(t, "b", blocking), start(t, "c", blocking)
 	a.promote(1)
 	b.Follow(a.reign(1), a.Addr())

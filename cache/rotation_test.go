@@ -4,6 +4,7 @@ import "testing"
 
 // TestRotation: streams go on for as long as their key is among the keys.
 func TestRotation(t *testing.T) {
+	mostlyWaits(t)
 	keyed := func(cfg *Config) { cfg.Keys = [][32]byte{keyA} }
 	a, b := start(t, "a", keyed), start(t, "b", keyed)
 	a.promote(1)

@@ -11,6 +11,7 @@ import (
 // The master keeps to what the smallest instance can hold that may take over. One that
 // never does goes without a copy if the entries do not fit, and says so.
 func TestTheSmallestInstance(t *testing.T) {
+	mostlyWaits(t)
 	specs := []Spec{{Name: DefaultName, Eternal: true, Synchronous: true}}
 	large := func(cfg *Config) { cfg.Caches, cfg.MaxBytes = specs, 8*leastBytes }
 	small := func(follower bool) func(*Config) {

@@ -47,6 +47,7 @@ func TestSlaveKeepsItsMapsBesideASnapshot(t *testing.T) {
 
 // A slave that restarts with too little memory keeps what it has. The master reports it, until the entries fit again.
 func TestSlaveThatIsTooSmall(t *testing.T) {
+	mostlyWaits(t)
 	dir := t.TempDir()
 	a, b := start(t, "a", withMaps(true, 8, "")), start(t, "b", withMaps(true, 8, dir))
 	a.promote(1)

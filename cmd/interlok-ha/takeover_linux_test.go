@@ -16,6 +16,7 @@ func init() { lab.Command() }
 // long it takes depends on the machine; the time given only ends a test that
 // hangs, with a word about what it waited for.
 func TestTakeOver(t *testing.T) {
+	t.Parallel()
 	program, err := exec.LookPath("interlok-ha") // this binary, by testscript.Main
 	if err != nil {
 		t.Fatal(err)

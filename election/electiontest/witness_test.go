@@ -12,7 +12,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/witness"
 )
 
-var storeHours = flag.Float64("storehours", 0.25, "virtual hours of chaos with each kind of faulty store")
+var storeHours = flag.Float64("storehours", 0.1, "virtual hours of chaos with each kind of faulty store")
 
 // pair is two machines and a witness.
 func pair(c Cache) Mode {

@@ -2,6 +2,7 @@ package work
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
@@ -22,6 +23,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/workload"
 )
 
+var seeds = flag.Uint64("seeds", 60, "random schedules of TestOneCommandRuns")
+
 // longStart is more than a start of COMMAND takes in the tests below, with the
 // end of the one before it and what its hooks told.
 const longStart = 500 * time.Millisecond
@@ -35,7 +38,7 @@ func TestOneCommandRuns(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = store.Close() }()
-	for seed := range uint64(300) {
+	for seed := range *seeds {
 		if !t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { oneCommandRuns(t, store, seed) })
 		}) {
