@@ -108,7 +108,6 @@ run() {
 
 # --- full rules: nothing may be found ---
 check re-epoch        lease    none "-DCR=0 -DREEP"
-check together        lease    none "-DDISK -DREEP -DDUP -DTP=1 -DTL=1"
 check heir            handover none "-DLOSS=2"
 check log             log      none "-DCR=1"
 check log-two-die     log      none "-DCR=2 -DMAX=4"
@@ -170,6 +169,7 @@ if [ "$mode" = full ]; then
 	check repeated      lease none "-DCR=1 -DDUP"
 	check saving        lease none "-DCR=1 -DDISK"
 	check re-epoch-3    lease none "-DCR=0 -DREEP -DEMAX=3"
+	check together      lease none "-DDISK -DREEP -DDUP -DTP=1 -DTL=1"
 	check together-late lease none "-DDISK -DREEP -DDUP -DLATE -DTP=1 -DTL=1"
 	check embargo-end   lease none "-DCR=1 -DEMB_END"
 	check two-changes   voters none "-DCHANGES=2"
