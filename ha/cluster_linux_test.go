@@ -84,8 +84,20 @@ func instance(args []string) error {
 	if err != nil {
 		return err
 	}
-	c.Every(ctx, 50*time.Millisecond, func() { fmt.Fprintln(jobs, cfg.Name) })
+	c.Every(ctx, 50*time.Millisecond, func() {
+		fmt.Fprintln(jobs, cfg.Name)
+		if held := filepath.Join(*dir, "held"); os.Rename(filepath.Join(*dir, "hold"), held) == nil { // see freeze
+			for exists(held) {
+				time.Sleep(time.Millisecond)
+			}
+		}
+	})
 	return c.Close()
+}
+
+func exists(file string) bool {
+	_, err := os.Stat(file)
+	return err == nil
 }
 
 // trial is three instances, to which puts go all the time.
@@ -154,6 +166,23 @@ func (p *trial) more(puts int) {
 	lab.Wait(p.t, "puts and jobs go on", time.Minute, func() bool { return count() >= want && len(p.jobs()) > ran })
 }
 
+// freeze stops the master at the end of a job, and returns a function that wakes it. At another moment a job may have
+// been admitted already. Its line would then come after those of the next master, which nothing can prevent.
+func (p *trial) freeze(master *lab.Instance) (wake func()) {
+	held := filepath.Join(p.dir, "held")
+	if err := os.WriteFile(filepath.Join(p.dir, "hold"), nil, 0o600); err != nil {
+		p.t.Fatal(err)
+	}
+	lab.Wait(p.t, "a job waits at its end", time.Minute, func() bool { return exists(held) })
+	master.Signal(syscall.SIGSTOP)
+	return func() {
+		if err := os.Remove(held); err != nil {
+			p.t.Fatal(err)
+		}
+		master.Signal(syscall.SIGCONT)
+	}
+}
+
 // jobs are the names of the instances that have run a job, in that order.
 func (p *trial) jobs() []string {
 	text, _ := os.ReadFile(filepath.Join(p.dir, "jobs"))
@@ -185,6 +214,7 @@ func TestCluster(t *testing.T) {
 		p.more(100)
 		begun := time.Now()
 		others := p.Others(master)
+		var wake func()
 		switch fault {
 		case "killed":
 			master.KillHard()
@@ -194,16 +224,14 @@ func TestCluster(t *testing.T) {
 				t.Errorf("stopped, it exits with %d", code)
 			}
 		case "frozen":
-			ran := len(p.jobs())
-			lab.Wait(t, "a job has just run", time.Minute, func() bool { return len(p.jobs()) > ran }) // not in the middle of one
-			master.Signal(syscall.SIGSTOP)
+			wake = p.freeze(master)
 		}
 		next := p.Settled(time.Minute, others...)
 		t.Logf("%s was %s, %s is master after %v", master.Name, fault, next.Name, time.Since(begun).Round(time.Millisecond))
 		takeovers++
 		if fault == "frozen" {
 			p.more(100) // the new one works when the old one wakes
-			master.Signal(syscall.SIGCONT)
+			wake()
 		} else {
 			p.start(master.Name)
 			p.waitReady(master.Name)
