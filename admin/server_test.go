@@ -444,8 +444,21 @@ func dial(t *testing.T, path string) net.Conn {
 	return c
 }
 
+// Other users have only so many connections. The server is new, because an earlier request could free its
+// connection at any time.
+func TestOtherUsersHaveFewConnections(t *testing.T) {
+	node := newFakeNode()
+	path, _ := serve(t, node, func(s *Server) { s.everybody, s.allowed = true, func(int) bool { return false } })
+	for range maxStrangers {
+		defer dial(t, path).Close()
+	}
+	if _, err := NewClient(path).Status(t.Context()); err == nil {
+		t.Errorf("there is no end of the connections that others may have")
+	}
+}
+
 // Other users of the machine may ask who is master, if the service's folder is open. They give no
-// orders, read no messages, and leave connections to those who do.
+// orders, and read no messages.
 func TestOtherUsersAsk(t *testing.T) {
 	node := newFakeNode()
 	path, stop := serve(t, node, func(s *Server) { s.everybody, s.allowed = true, func(int) bool { return false } })
@@ -466,16 +479,6 @@ func TestOtherUsersAsk(t *testing.T) {
 		if info, err := os.Lstat(file); err != nil || info.Mode().Perm() != want {
 			t.Errorf("%s: %v, %v, want mode %#o", file, info.Mode(), err, want)
 		}
-	}
-	for range maxStrangers {
-		held, err := net.Dial("unix", path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer held.Close()
-	}
-	if _, err := c.Status(t.Context()); err == nil {
-		t.Errorf("there is no end of the connections that others may have")
 	}
 	if err := stop(); err != nil {
 		t.Error(err)
