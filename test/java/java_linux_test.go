@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -59,7 +58,6 @@ func adapter(t *testing.T, class string, args ...string) []string {
 
 // line is one of the adapter's journal.
 type line struct {
-	at                   time.Time
 	what, message, where string
 }
 
@@ -71,8 +69,7 @@ func journal(t *testing.T, dir string) (all []line) {
 	}
 	for l := range strings.Lines(string(b)) {
 		if f := strings.Fields(l); len(f) == 4 && strings.HasSuffix(l, "\n") { // else it is being written
-			ms, _ := strconv.ParseInt(f[0], 10, 64)
-			all = append(all, line{time.UnixMilli(ms), f[1], f[2], f[3]})
+			all = append(all, line{f[1], f[2], f[3]})
 		}
 	}
 	return all
@@ -114,6 +111,17 @@ func inFlight(t *testing.T, c *lab.Cluster, name string) map[string]admin.CacheE
 	return all
 }
 
+// confirmedIn returns the names of the messages that the adapter has confirmed to their senders.
+func confirmedIn(lines []line) map[string]bool {
+	names := map[string]bool{}
+	for _, l := range lines {
+		if l.what == "confirmed" {
+			names[l.message] = true
+		}
+	}
+	return names
+}
+
 // TestTakeover kills masters under load: the next one lists each message that was
 // under way with its step, and its adapter repeats no publish that is known to be out.
 func TestTakeover(t *testing.T) {
@@ -145,11 +153,20 @@ func TestTakeover(t *testing.T) {
 			known := inFlight(t, c, name)
 			return !slices.ContainsFunc(held, func(step string) bool { return known["held!"+step].Step != step })
 		})
+		// Reports wait in a queue, so the slave learns of an end the later, the busier the machine is.
+		early := confirmedIn(journal(t, dir))
+		lab.Wait(t, "the slave knows of the ends so far", soon, func() bool {
+			for key := range inFlight(t, c, name) {
+				if whole, _, _ := strings.Cut(key, "/"); early[whole] && !stays[key] {
+					return false
+				}
+			}
+			return true
+		})
 		// The next adapter begins only when this test has looked.
 		if err := os.WriteFile(filepath.Join(dir, "wait"), nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		killed := time.Now()
 		master.KillHard()
 		next.WaitState(admin.StateMaster, soon)
 		all, known := journal(t, dir), inFlight(t, c, name)
@@ -160,26 +177,17 @@ func TestTakeover(t *testing.T) {
 				t.Errorf("held in %s, and listed in %q: %+v", step, e.Step, e)
 			}
 		}
-		confirmed := map[string]time.Time{}
-		for _, l := range all {
-			if l.what == "confirmed" {
-				confirmed[l.message] = l.at
-			}
-		}
+		confirmed := confirmedIn(all)
 		for key, e := range known {
-			whole, _, _ := strings.Cut(key, "/")
-			if at, done := confirmed[whole]; done && !stays[key] {
+			if whole, _, _ := strings.Cut(key, "/"); confirmed[whole] {
 				stays[key] = true
-				if killed.Sub(at) > time.Second {
-					t.Errorf("%s was done %v before, and is listed: %+v", key, killed.Sub(at), e)
-				}
 			}
 			for _, producer := range e.Doubt {
 				maybe[key+" "+producer] = true
 			}
 		}
 		for _, l := range all {
-			_, done := confirmed[l.message]
+			done := confirmed[l.message]
 			e, listed := known[l.message]
 			if l.what == "published" && !done && !strings.ContainsAny(l.message, "?/") && !(listed && (slices.Contains(e.Published, l.where) || slices.Contains(e.Doubt, l.where))) {
 				t.Errorf("%s was published by %s, and nothing is known of it: %+v", l.message, l.where, e)
