@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -57,6 +58,8 @@ func running(t *testing.T, program string) (facts []string) {
 		}
 		facts = append(facts, metrics(get(t, socket, "/metrics"))...)
 	}
+	// Whether an instance has seen the service begin depends on timing. The schema still has this field.
+	facts = slices.DeleteFunc(facts, func(f string) bool { return strings.HasSuffix(f, ".service.orEarlier bool") })
 	var doc map[string]any
 	if err := json.Unmarshal([]byte(get(t, c.Socket("a"), "/v1/openapi.json")), &doc); err != nil {
 		t.Fatal(err)
