@@ -1,0 +1,46 @@
+package cache
+
+import "testing"
+
+// a and b share the first term. Then a writes without b, and later takes the copy of b, which went on without a.
+func TestLostTerms(t *testing.T) {
+	commitAlone := func(a *instance) {
+		a.promote(2)
+		a.SetVoters(alone())
+		a.put("k", "v")
+	}
+	for _, tt := range []struct {
+		name   string
+		config func(*Config)
+		write  func(a *instance)
+		want   int
+	}{
+		{"a term with commits", byQuorum, commitAlone, 1},
+		{"no quorum", synchronous, commitAlone, 0},
+		{"nobody relies on commits", func(cfg *Config) { cfg.Quorum = true }, commitAlone, 0},
+		{"the end of a known term", byQuorum, func(a *instance) { a.put("k", "v") }, 0},
+		{"a term without commits", byQuorum, func(a *instance) {
+			a.SetVoters(withVoters())
+			a.promote(2)
+			a.SetVoters(withVoters())
+			a.pendingPut("k", "v")
+		}, 0},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			a, b := start(t, "a", tt.config), start(t, "b", tt.config)
+			a.promote(1)
+			a.SetVoters(alone())
+			a.lead(1, b)
+			b.Release()
+			await(t, "b has left", func() bool { return len(a.Status().Followers) == 0 })
+			tt.write(a)
+			b.promote(3)
+			a.Follow(b.reign(3), b.Addr())
+			await(t, "the entry has diverged", func() bool { return a.saw(EventOrphans) > 0 })
+			if got := a.saw(EventMaybeLost); got != tt.want {
+				t.Errorf("%d warnings of a loss, want %d", got, tt.want)
+			}
+		})
+	}
+}
