@@ -24,6 +24,7 @@ const (
 	ProblemUnresolved       = "unresolved"
 	ProblemPeerSilent       = "peer-silent"
 	ProblemKey              = "key"
+	ProblemGeneration       = "generation"
 	ProblemCacheUnreachable = "cache-unreachable"
 	ProblemCommit           = "commit"
 	ProblemEntriesLost      = "entries-lost"
@@ -150,6 +151,14 @@ var problemTable = []ProblemEntry{
 		Meaning: "An instance of this cluster has another key, or none.",
 		Remedy:  "Give all instances the same key. Do not use `promote --force`: the others live.",
 		Manual:  "keys.md",
+	},
+	{
+		Code: ProblemGeneration,
+		Meaning: "An instance of this cluster has another `failover.cluster.generation`, " +
+			"so the service may run on both sides.",
+		Remedy: "Stop the instances with the lower generation, and give them the higher one. " +
+			"Do not use `promote --force`.",
+		Manual: "recover.md#tokens-went-back",
 	},
 	{
 		Code:    ProblemCacheUnreachable,

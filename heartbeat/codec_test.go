@@ -138,7 +138,9 @@ func TestOpenRefuses(t *testing.T) {
 		{"shorter than it says", codec(t, "orders", 3), plain[:len(plain)-1], ErrLength},
 		{"more than MaxSize", codec(t, "orders", 3), long, ErrLength},
 		{"another cluster", codec(t, "default", 3), plain, ErrCluster},
-		{"another generation", codec(t, "orders", 4), plain, ErrCluster},
+		{"a distant generation", codec(t, "orders", 12), plain, ErrCluster},
+		{"a later generation", codec(t, "orders", 11), plain, ErrGeneration},
+		{"an earlier generation", codec(t, "orders", 0), plain, ErrGeneration},
 		{"another cluster, signed", codec(t, "default", 3, key1), signed, ErrCluster},
 		{"not signed", codec(t, "orders", 3, key1), plain, ErrUnsigned},
 		{"signature taken off", codec(t, "orders", 3, key1), edit(signed, func(b []byte) []byte {

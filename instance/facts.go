@@ -29,6 +29,7 @@ func (n *Node) localFacts(v election.View) *diagnose.Facts {
 		f.Lasting = *lasting
 	}
 	f.OtherKey = n.listen.Heard().Stranger < n.s.Down()
+	f.OtherGeneration = n.listen.OtherGeneration(n.s.Down())
 	f.CutInterface = n.floating.Cut()
 	if fault := n.machine.disk.Load(); fault != nil {
 		f.DiskFault = *fault

@@ -45,3 +45,23 @@ func TestForeign(t *testing.T) {
 		}
 	})
 }
+
+// Clusters may share a group, but generations of one cluster must not run at the same time.
+func TestOtherGeneration(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		raised, err := heartbeat.NewCodec("c", 1, key)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := service(t, nil)
+		s.handle(seal(t, raised, packet(peerA, 1)), addrA, true)
+		s.handle(seal(t, codec(t, "other"), packet(peerB, 1)), addrB, true)
+		if got := s.OtherGeneration(time.Second); got != addrA.Addr() {
+			t.Errorf("the sender of another generation is %v, want %v", got, addrA.Addr())
+		}
+		time.Sleep(time.Second)
+		if got := s.OtherGeneration(time.Second); got.IsValid() {
+			t.Errorf("%v is still reported", got)
+		}
+	})
+}

@@ -127,6 +127,9 @@ func (s *Service) accept(b []byte, from netip.AddrPort, multicast bool) (c Cause
 		if c == Cluster && !multicast {
 			s.heard.foreign, s.heard.foreignFrom = time.Now(), from.Addr()
 		}
+		if errors.Is(err, heartbeat.ErrGeneration) {
+			s.heard.generation, s.heard.generationFrom = time.Now(), from.Addr()
+		}
 		return s.drop(c, from)
 	}
 	if p.Instance == s.cfg.Self {
@@ -199,6 +202,8 @@ type heard struct {
 	from                   netip.Addr // source address of the last packet that had a wrong signature or none at all
 	foreign                time.Time  // when the last unicast packet of another cluster or generation arrived
 	foreignFrom            netip.Addr
+	generation             time.Time // when the last packet of this cluster in another generation arrived
+	generationFrom         netip.Addr
 }
 
 // Heard contains how long ago the last packet of each kind arrived. If there was none, the duration is
@@ -219,6 +224,17 @@ func (s *Service) Foreign(d time.Duration) netip.Addr {
 		return netip.Addr{}
 	}
 	return s.heard.foreignFrom
+}
+
+// OtherGeneration returns the sender of the last packet that the codec refused with [heartbeat.ErrGeneration], if that
+// arrived within d.
+func (s *Service) OtherGeneration(d time.Duration) netip.Addr {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if time.Since(s.heard.generation) >= d {
+		return netip.Addr{}
+	}
+	return s.heard.generationFrom
 }
 
 // Heard returns how long ago the last packet of each kind arrived.

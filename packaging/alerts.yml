@@ -71,6 +71,9 @@ groups:
             {{- else if eq $labels.code "key" -}}
             An instance of this cluster has another key, or none.
             Give all instances the same key. Do not use `promote --force`: the others live.
+            {{- else if eq $labels.code "generation" -}}
+            An instance of this cluster has another `failover.cluster.generation`, so the service may run on both sides.
+            Stop the instances with the lower generation, and give them the higher one. Do not use `promote --force`.
             {{- else if eq $labels.code "cache-unreachable" -}}
             Nothing is replicated: the port of a cache is closed, or the network to the master is cut.
             Repair the network, or open the port for TCP and UDP; `failover.cache.bind` sets a fixed one.

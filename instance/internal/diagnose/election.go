@@ -23,7 +23,9 @@ func ownFault(f *Facts, l *findings) {
 
 // mayMissMaster reports whether an instance with another key, cluster name or generation is known. That instance may
 // be master already, so advice to use promote --force could make a second master.
-func (f *Facts) mayMissMaster() bool { return f.OtherKey || f.seesOtherCluster() }
+func (f *Facts) mayMissMaster() bool {
+	return f.OtherKey || f.OtherGeneration.IsValid() || f.seesOtherCluster()
+}
 
 // VotesMissing says why there are too few votes to elect a master, or returns "" if there are enough.
 func (f *Facts) VotesMissing() string {
@@ -62,6 +64,9 @@ func isolated(f *Facts, l *findings) {
 	text := "no heartbeats of other instances arrive any more; if the others are really gone: promote --force"
 	if f.OtherKey {
 		text = "no heartbeats arrive any more from a peer with the same key as this instance"
+	}
+	if f.OtherGeneration.IsValid() {
+		text = "no heartbeats arrive any more from a peer with the same generation as this instance"
 	}
 	l.add(f.View.Isolated, admin.ProblemNoMaster, "", "%s", text)
 }

@@ -34,13 +34,14 @@ type Facts struct {
 
 	Uptime Uptime // the last result of [Facts.NextUptime]
 
-	Protocol      Protocol
-	Packets       Packets
-	Authenticated bool                            // whether only signed heartbeats are accepted
-	OtherKey      bool                            // whether a heartbeat with another key has arrived within a lease
-	About         map[heartbeat.InstanceID]string // how each peer describes itself; see [About]
-	FenceError    string                          // why the last run of failover.fence.command failed
-	UnitProblems  []string                        // a sentence for each problem of the units in failover.workload.unit
+	Protocol        Protocol
+	Packets         Packets
+	Authenticated   bool                            // whether only signed heartbeats are accepted
+	OtherKey        bool                            // whether a heartbeat with another key has arrived within a lease
+	OtherGeneration netip.Addr                      // the sender of a heartbeat of another generation, within a lease
+	About           map[heartbeat.InstanceID]string // how each peer describes itself; see [About]
+	FenceError      string                          // why the last run of failover.fence.command failed
+	UnitProblems    []string                        // one sentence per problem of the units in failover.workload.unit
 
 	ProducerWait time.Duration // for how long producers have requested a fence in vain
 	FailbackWait time.Duration // how long the preferred instance has to be ready before the next failback

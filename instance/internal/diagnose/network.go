@@ -16,7 +16,7 @@ func noMulticast(f *Facts, l *findings) {
 		return
 	}
 	mayBeOneOfTwo := f.isMaster() && s.Election.Quorum == 0 && s.Network.Interface != "lo"
-	nothingArrived := f.Packets.Received == 0 && !f.OtherKey
+	nothingArrived := f.Packets.Received == 0 && !f.OtherKey && !f.OtherGeneration.IsValid()
 	l.add(nothingArrived && (f.View.NoMajority != "" || mayBeOneOfTwo), admin.ProblemMulticast, "",
 		"no heartbeats of other instances have arrived since the start: do the others run, "+
 			"with the same failover.cluster? Without multicast, as in most clouds, name them in failover.peers")
@@ -30,6 +30,13 @@ func otherKey(f *Facts, l *findings) {
 	l.add(f.OtherKey, admin.ProblemKey, "",
 		"an instance of this cluster at %v has another key, or none: give all instances the same failover.key.file",
 		f.Heard.From)
+}
+
+func otherGeneration(f *Facts, l *findings) {
+	l.add(f.OtherGeneration.IsValid(), admin.ProblemGeneration, "",
+		"an instance of this cluster at %v has another failover.cluster.generation than %d, so the service may run "+
+			"on both sides: stop those with the lower one, and give them the higher",
+		f.OtherGeneration, f.Settings.Generation)
 }
 
 func unresolved(f *Facts, l *findings) {

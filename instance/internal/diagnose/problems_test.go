@@ -108,6 +108,10 @@ var problemCases = []struct {
 	{"just started", alone, func(f *Facts) { f.View.State = heartbeat.StateListening }, "", ""},
 	{"maintenance", alone, func(f *Facts) { f.View.Maintenance = time.Hour }, "", ""},
 	{"isolated", alone, func(f *Facts) { f.View.Isolated = true }, "no-master!", "promote --force"},
+	{"isolated by the generation", alone, func(f *Facts) {
+		f.View.Isolated = true
+		f.OtherGeneration = netip.MustParseAddr("192.0.2.9")
+	}, "no-master!, generation!", "192.0.2.9 has another failover.cluster.generation"},
 	{"isolated by the key", alone, func(f *Facts) {
 		f.View.Isolated = true
 		f.OtherKey = true
