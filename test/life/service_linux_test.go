@@ -133,6 +133,7 @@ type worker struct {
 	order   func(ctx context.Context) // starts a run of a workflow; may be nil
 	linger  time.Duration             // how long it works on after the signal to stop; a successor has to wait for that
 	journal net.Conn
+	own     *sync.Map // has the ids that this run is sending, with false, and those that it has just sent, with true
 }
 
 func (w *worker) say(words ...any) {
@@ -142,6 +143,7 @@ func (w *worker) say(words ...any) {
 func (w *worker) work(stop context.Context, token string) {
 	w.journal = must(net.Dial("unix", journalSocket))
 	defer w.journal.Close()
+	w.own = new(sync.Map)
 	w.say("start", token)
 	ctx, cancel := context.WithCancel(context.Background())
 	context.AfterFunc(stop, func() { time.AfterFunc(w.linger, cancel) })
@@ -200,16 +202,26 @@ func (w *worker) useRegister(ctx context.Context) {
 	}
 }
 
-// send publishes a message behind the fence.
+// send publishes a message behind the fence, unless this run has done so or is doing so. The list of messages in flight
+// lags, and a finished message that begins again is a new one, of whose earlier publish no master has to know.
 func (w *worker) send(ctx context.Context, id string) {
+	own := w.own
 	workflow := admin.Step{ID: id, Kind: admin.StepWorkflow, Step: "orders", Phase: admin.StepStarted}
 	producer := admin.Step{ID: id, Kind: admin.StepProducer, Step: "publish", Phase: admin.StepStarted, Fence: true}
-	if _, err := w.api.Report(ctx, writeTimeout, workflow, producer); err != nil {
-		return // the message stays in flight
+	switch sent, known := own.LoadOrStore(id, false); {
+	case !known:
+		if _, err := w.api.Report(ctx, writeTimeout, workflow, producer); err != nil {
+			own.Delete(id)
+			return // the message stays in flight
+		}
+		w.say("sent", id)
+		own.Store(id, true)
+		time.AfterFunc(time.Minute, func() { own.Delete(id) })
+	case !sent.(bool):
+		return
 	}
-	w.say("sent", id)
 	workflow.Phase, producer.Phase, producer.Fence = admin.StepCompleted, admin.StepCompleted, false
-	_, _ = w.api.Report(ctx, writeTimeout, producer, workflow) // if this fails, finishInherited sends it again
+	_, _ = w.api.Report(ctx, writeTimeout, producer, workflow) // if this fails, finishInherited reports it again
 }
 
 // finishInherited sends the messages that a predecessor or a failed attempt has left in flight.
