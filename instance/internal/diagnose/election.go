@@ -21,15 +21,16 @@ func ownFault(f *Facts, l *findings) {
 		"the state directory cannot be written, so a restart would forget the epoch and a drain: is the disk full?")
 }
 
-// mayMissMaster reports whether an instance with another key, cluster name or generation is known. That instance may
-// be master already, so advice to use promote --force could make a second master.
-func (f *Facts) mayMissMaster() bool {
-	return f.OtherKey || f.OtherGeneration.IsValid() || f.seesOtherCluster()
+// advisesForce reports whether a problem may advise promote --force. A witness instance would refuse that. And an
+// instance with another key, cluster name or generation may be master already, so it could make a second master.
+func (f *Facts) advisesForce() bool {
+	mayMissMaster := f.OtherKey || f.OtherGeneration.IsValid() || f.seesOtherCluster()
+	return !mayMissMaster && !f.View.Why.Has(heartbeat.ReasonWitness)
 }
 
 // VotesMissing says why there are too few votes to elect a master, or returns "" if there are enough.
 func (f *Facts) VotesMissing() string {
-	if f.mayMissMaster() {
+	if !f.advisesForce() {
 		return strings.TrimSuffix(f.View.NoMajority, election.ByForce)
 	}
 	return f.View.NoMajority
@@ -54,14 +55,17 @@ func noMajority(f *Facts, l *findings) {
 func lostVote(f *Facts, l *findings) {
 	text := "this voter has lost its saved state, was restored from a snapshot, " +
 		"or has a new name and may be a clone: it does not vote until there is a master again"
-	if !f.mayMissMaster() {
+	if f.advisesForce() {
 		text += "; if surely no other instance works: promote --force"
 	}
 	l.add(f.View.Unsure && !f.isMaster() && !f.follows(), admin.ProblemQuorumLost, "", "%s", text)
 }
 
 func isolated(f *Facts, l *findings) {
-	text := "no heartbeats of other instances arrive any more; if the others are really gone: promote --force"
+	text := "no heartbeats of other instances arrive any more"
+	if f.advisesForce() {
+		text += "; if the others are really gone: promote --force"
+	}
 	if f.OtherKey {
 		text = "no heartbeats arrive any more from a peer with the same key as this instance"
 	}

@@ -445,21 +445,23 @@ func TestForgottenAtOnce(t *testing.T) {
 	}
 }
 
-// One heartbeat with another key ends the advice to use promote --force, even before the key is reported.
-func TestNoForceBesideAnotherKey(t *testing.T) {
+// One heartbeat with another key ends the advice to use promote --force, even before the key is reported. A witness
+// instance never gives that advice, because it would refuse the command.
+func TestNoAdviceToForce(t *testing.T) {
 	for _, view := range []func(*election.View){
 		func(v *election.View) { v.NoMajority = tooFew },
 		func(v *election.View) { v.Isolated = true },
 		func(v *election.View) { v.Unsure = true },
 	} {
-		for _, otherKey := range []bool{false, true} {
+		for _, obstacle := range []string{"", "another key", "witness"} {
 			f := well()
 			alone(f)
 			view(&f.View)
-			f.OtherKey = otherKey
+			f.OtherKey = obstacle == "another key"
+			f.View.Why.Set(obstacle == "witness", heartbeat.ReasonWitness)
 			said := fmt.Sprint(f.Status())
-			if strings.Contains(said, "promote --force") == otherKey {
-				t.Errorf("another key: %v, but the status is %s", otherKey, said)
+			if strings.Contains(said, "promote --force") != (obstacle == "") {
+				t.Errorf("the obstacle is %q, but the status is %s", obstacle, said)
 			}
 		}
 	}
