@@ -166,7 +166,7 @@ func TestWitness(t *testing.T) {
 	}
 	c.Hears(w1, a)
 	refused(t, c.CLI("switchover", "--instance", "a", "--to", "w1"), "w1 may not become master: it is a witness")
-	refused(t, c.CLI("promote", "--instance", "w1"), "witness")
+	refused(t, c.CLI("promote", "--instance", "w1"), "promote an instance that is no witness")
 	for _, p := range a.MustStatus().Peers {
 		if p.Candidate == nil || *p.Candidate {
 			t.Errorf("%s is shown as a candidate", p.Name)

@@ -188,7 +188,8 @@ func (c *Control) Promote(ctx context.Context, force bool) error {
 	case roles.IsMaster(v.State):
 		return nil
 	case v.Why.Has(heartbeat.ReasonWitness):
-		return apierror.Ineligible(c.cfg.Settings.Name, diagnose.Reason(v.Why))
+		return apierror.New(admin.KindIneligible, c.cfg.Settings.Name+" may not become master: "+diagnose.Reason(v.Why),
+			"promote an instance that is no witness; if none is left, start a new one and promote that")
 	case v.Drained:
 		return apierror.New(admin.KindIneligible, "this instance is drained", "interlok-ha resume")
 	case !v.Follow.Instance.IsZero() && (!force || !c.cfg.Protocol.Features().Voting):
