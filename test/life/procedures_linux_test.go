@@ -79,7 +79,8 @@ func (l *life) stop(h *host) {
 		signaled = signaled || h.signal(syscall.SIGTERM) // systemd may still have been starting the process
 		return unless(h.instance == nil, "%s has not stopped", h.name)
 	})
-	if slices.ContainsFunc(l.runs, func(r run) bool { return r.host == h && r.to > since }) {
+	// The master may have stopped the service for a failback to this host, so that it must start again elsewhere.
+	if l.preferred(h) || slices.ContainsFunc(l.runs, func(r run) bool { return r.host == h && r.to > since }) {
 		l.allowed++
 	}
 }
