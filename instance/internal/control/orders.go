@@ -189,7 +189,7 @@ func (c *Control) Promote(ctx context.Context, force bool) error {
 		return nil
 	case v.Why.Has(heartbeat.ReasonWitness):
 		return apierror.New(admin.KindIneligible, c.cfg.Settings.Name+" may not become master: "+diagnose.Reason(v.Why),
-			"promote an instance that is no witness; if none is left, start a new one and promote that")
+			"promote an instance that is no witness; if all are lost for good, start a new one and force it")
 	case v.Drained:
 		return apierror.New(admin.KindIneligible, "this instance is drained", "interlok-ha resume")
 	case !v.Follow.Instance.IsZero() && (!force || !c.cfg.Protocol.Features().Voting):
