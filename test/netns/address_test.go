@@ -309,7 +309,18 @@ func TestInterfaceReturns(t *testing.T) {
 func TestAddressesComeAndGo(t *testing.T) {
 	t.Parallel()
 	system.Test(t)
-	runtime.LockOSThread() // and not unlocked: the thread ends with its namespace
+	// The thread must return and live on. The instances of other tests die with the thread that started them.
+	runtime.LockOSThread()
+	home, err := netns.Get()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() {
+		if err := errors.Join(netns.Set(home), home.Close()); err != nil {
+			t.Fatal(err)
+		}
+		runtime.UnlockOSThread()
+	}()
 	ns, err := netns.New()
 	if err != nil {
 		t.Fatal(err)
@@ -319,6 +330,7 @@ func TestAddressesComeAndGo(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	defer other.Close()
 	lo, err := other.LinkByName("lo")
 	if err != nil {
 		t.Fatal(err)
