@@ -142,6 +142,9 @@ func (c *Cluster) remains() (left, keepers map[int]string) {
 // end stops everything and tells what happened if the test failed.
 func (c *Cluster) end() {
 	for _, i := range c.instances {
+		if c.t.Failed() && i.Ended() {
+			c.t.Logf("%s (pid %d) had ended with the code %d", i.Name, i.PID, i.code)
+		}
 		i.kill()
 	}
 	deadline := time.Now().Add(time.Minute)
