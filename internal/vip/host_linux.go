@@ -75,7 +75,7 @@ func (a Address) addr(index, ones int) *netlink.Addr {
 	return &netlink.Addr{IPNet: &net.IPNet{IP: ip.AsSlice(), Mask: net.CIDRMask(ones, ip.BitLen())}, LinkIndex: index}
 }
 
-func (h host) set(a Address, life time.Duration) error {
+func (h host) set(a Address, life time.Duration, late func() bool) error {
 	ifi, err := net.InterfaceByName(a.Interface)
 	if err != nil {
 		return fmt.Errorf("%v: %w", a, err)
@@ -102,7 +102,7 @@ func (h host) set(a Address, life time.Duration) error {
 	if n == alone {
 		n.Flags |= unix.IFA_F_NOPREFIXROUTE
 	}
-	err = netlink.AddrReplace(nil, n)
+	err = replace(n, late)
 	if err == nil && route && ip.Is4() {
 		err = netlink.RouteReplace(&netlink.Route{LinkIndex: ifi.Index, Scope: netlink.SCOPE_LINK, Src: n.IP, Priority: routeMetric,
 			Dst: &net.IPNet{IP: a.Prefix.Masked().Addr().AsSlice(), Mask: net.CIDRMask(a.Prefix.Bits(), 32)}})
@@ -111,6 +111,20 @@ func (h host) set(a Address, life time.Duration) error {
 		return fmt.Errorf("add %v: %w", a, err)
 	}
 	return nil
+}
+
+// replace adds or renews an address, unless it is too late for that. It opens its socket first, so that nothing
+// that can block lies between the check and the request.
+func replace(n *netlink.Addr, late func() bool) error {
+	kernel, err := netlink.NewHandle(unix.NETLINK_ROUTE)
+	if err != nil {
+		return err
+	}
+	defer kernel.Close()
+	if late() {
+		return errLate
+	}
+	return kernel.AddrReplace(nil, n)
 }
 
 // remove removes a floating address from this machine. It tries both the host prefix (/32 or /128) and the
@@ -131,21 +145,21 @@ func (host) remove(a Address) error {
 // announce tells the local network that this machine has the floating address, by gratuitous ARP or an IPv6
 // neighbour advertisement. If probe is true, it checks for an address conflict instead, and returns the other
 // machine's MAC address.
-func (host) announce(a Address, probe bool) (net.HardwareAddr, error) {
+func (host) announce(a Address, probe bool, late func() bool) (net.HardwareAddr, error) {
 	ifi, err := net.InterfaceByName(a.Interface)
 	if err != nil || len(ifi.HardwareAddr) != 6 { // loopback and tunnels have no neighbours to inform
 		return nil, err
 	}
 	if a.Prefix.Addr().Is4() {
-		return announce4(ifi, a.Prefix.Addr(), probe)
+		return announce4(ifi, a.Prefix.Addr(), probe, late)
 	}
-	return announce6(ifi, a.Prefix.Addr(), probe)
+	return announce6(ifi, a.Prefix.Addr(), probe, late)
 }
 
 // answerTime is how long to wait for another machine to answer that it has an address.
 const answerTime = time.Second
 
-func announce4(ifi *net.Interface, ip netip.Addr, probe bool) (net.HardwareAddr, error) {
+func announce4(ifi *net.Interface, ip netip.Addr, probe bool, late func() bool) (net.HardwareAddr, error) {
 	c, err := arp.Dial(ifi)
 	if err != nil {
 		return nil, err
@@ -157,6 +171,9 @@ func announce4(ifi *net.Interface, ip netip.Addr, probe bool) (net.HardwareAddr,
 		sender = netip.IPv4Unspecified()
 	}
 	p, err := arp.NewPacket(arp.OperationRequest, ifi.HardwareAddr, sender, make(net.HardwareAddr, 6), ip)
+	if late() {
+		return nil, errLate
+	}
 	if err == nil {
 		err = c.WriteTo(p, net.HardwareAddr{0xff, 0xff, 0xff, 0xff, 0xff, 0xff})
 	}
@@ -178,7 +195,7 @@ func announce4(ifi *net.Interface, ip netip.Addr, probe bool) (net.HardwareAddr,
 //	24   1  option type: 1 = hardware address of the sender, 2 = hardware address of the target
 //	25   1  option length: 1, in units of 8 bytes
 //	26   6  the hardware address
-func announce6(ifi *net.Interface, ip netip.Addr, probe bool) (net.HardwareAddr, error) {
+func announce6(ifi *net.Interface, ip netip.Addr, probe bool, late func() bool) (net.HardwareAddr, error) {
 	c, err := net.ListenIP("ip6:ipv6-icmp", nil)
 	if err != nil {
 		return nil, err
@@ -191,9 +208,13 @@ func announce6(ifi *net.Interface, ip netip.Addr, probe bool) (net.HardwareAddr,
 		b[0], b[4], b[24] = 135, 0, 1
 		to.IP = append(net.ParseIP("ff02::1:ff00:0")[:13], ip.AsSlice()[13:]...) // the group that each owner of the address has joined
 	}
-	if err = ipv6.NewPacketConn(c).SetMulticastHopLimit(255); err == nil { // neighbours ignore all other hop limits
-		_, err = c.WriteTo(b, to)
+	if err = ipv6.NewPacketConn(c).SetMulticastHopLimit(255); err != nil { // neighbours ignore all other hop limits
+		return nil, err
 	}
+	if late() {
+		return nil, errLate
+	}
+	_, err = c.WriteTo(b, to)
 	for n := 0; probe && err == nil; {
 		if n, err = c.Read(b); n == len(b) && b[0] == 136 && netip.AddrFrom16([16]byte(b[8:])) == ip && b[24] == 2 && !isOwn(b[26:]) {
 			return b[26:], nil

@@ -1,6 +1,7 @@
 package vip
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
 	"runtime"
@@ -67,7 +68,20 @@ func TestNeverTheMachinesOwn(t *testing.T) {
 	own4, _ := netlink.ParseAddr("192.0.2.1/24")
 	own6, _ := netlink.ParseAddr("2001:db8::1/64")
 	own6.Flags = unix.IFA_F_NODAD
-	set := func(a Address) func() error { return func() error { return h.set(a, time.Minute) } }
+	inTime := func() bool { return false }
+	set := func(a Address) func() error { return func() error { return h.set(a, time.Minute, inTime) } }
+
+	for _, a := range []Address{v4, v6} {
+		late := func() bool { return true }
+		if err := h.set(a, time.Minute, late); !errors.Is(err, errLate) || look() != "" {
+			t.Errorf("%v was set too late: the error is %v, and the machine has %q", a, err, look())
+		}
+		must(h.set(a, time.Minute, inTime))
+		if _, err := h.announce(a, false, late); !errors.Is(err, errLate) {
+			t.Errorf("%v was announced too late: the error is %v", a, err)
+		}
+		must(h.remove(a))
+	}
 
 	step("the only address", set(v4), "192.0.2.10/32, from 192.0.2.10")
 	step("which has left", func() error { return h.remove(v4) }, "")
@@ -86,11 +100,11 @@ func TestNeverTheMachinesOwn(t *testing.T) {
 
 	// A renewal does not take the address away for a moment.
 	single := Address{netip.MustParsePrefix("2001:db8:1::10/128"), "eth0"}
-	must(h.set(single, time.Minute))
+	must(h.set(single, time.Minute, inTime))
 	changes, done := make(chan netlink.AddrUpdate, 16), make(chan struct{})
 	defer close(done)
 	must(netlink.AddrSubscribe(changes, done))
-	must(h.set(single, time.Minute))
+	must(h.set(single, time.Minute, inTime))
 	must(netlink.AddrAdd(eth0, own4))
 	for change := <-changes; !change.LinkAddress.IP.Equal(own4.IP); change = <-changes {
 		if !change.NewAddr {

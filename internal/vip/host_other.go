@@ -12,7 +12,9 @@ var errUnsupported = errors.New("floating addresses need Linux")
 
 type host struct{ own map[Address]bool }
 
-func check([]Address) error                                   { return errUnsupported }
-func (host) set(Address, time.Duration) error                 { return errUnsupported }
-func (host) remove(Address) error                             { return errUnsupported }
-func (host) announce(Address, bool) (net.HardwareAddr, error) { return nil, errUnsupported }
+func check([]Address) error                                { return errUnsupported }
+func (host) set(Address, time.Duration, func() bool) error { return errUnsupported }
+func (host) remove(Address) error                          { return errUnsupported }
+func (host) announce(Address, bool, func() bool) (net.HardwareAddr, error) {
+	return nil, errUnsupported
+}

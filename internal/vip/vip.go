@@ -5,8 +5,9 @@
 // removes the address even if the instance is killed or frozen, at most [Config.Over] after the master's
 // lease has ended.
 //
-// The exception is a suspended machine. The kernel's clock stops too, so the address is removed only after
-// the machine resumes.
+// There are two exceptions. On a suspended machine the kernel's clock stops too, so the address is removed only
+// after the machine resumes. And a process that is frozen between its last look at the clock and the system call
+// adds the address when it wakes. It then removes the address at once, and does not announce it.
 package vip
 
 import (
@@ -57,15 +58,20 @@ type Config struct {
 	Log    zerolog.Logger
 }
 
+// errLate means that a floating address was not set or announced, because it may belong to a successor by now.
+var errLate = errors.New("too late to use the floating address")
+
 // system is the interface to the operating system's network stack. Tests replace it with a fake.
 type system interface {
 	// set adds a floating address with a lifetime that begins now. If the address is there already, set
-	// only changes its lifetime.
-	set(a Address, life time.Duration) error
+	// only changes its lifetime. It calls late as its last step before that, and returns errLate instead if the
+	// result is true.
+	set(a Address, life time.Duration, late func() bool) error
 	remove(a Address) error
 	// announce advertises the floating address on the local network. If probe is true, it only checks whether
-	// the address is in use elsewhere, and returns the MAC address of the machine that uses it.
-	announce(a Address, probe bool) (rival net.HardwareAddr, err error)
+	// the address is in use elsewhere, and returns the MAC address of the machine that uses it. It calls late as
+	// set does.
+	announce(a Address, probe bool, late func() bool) (rival net.HardwareAddr, err error)
 }
 
 // Holder keeps the floating addresses on this machine from the call of Hold to that of Release. A nil
@@ -120,7 +126,8 @@ func (h *Holder) Hold() {
 	for _, a := range h.cfg.Addresses {
 		go func() {
 			<-there // wait for the address, because an interface without one cannot send the query
-			if mac, _ := h.sys.announce(a, true); mac != nil && ctx.Err() == nil {
+			released := func() bool { return ctx.Err() != nil }
+			if mac, _ := h.sys.announce(a, true, released); mac != nil && !released() {
 				h.cfg.Log.Error().Stringer("address", a).Stringer("by", mac).Msg("The floating address is in use elsewhere too; check whether another machine or another cluster is configured with it")
 			}
 		}()
@@ -144,11 +151,13 @@ func (h *Holder) renew() time.Duration {
 	if life <= 0 { // let the addresses expire, because the right to work has ended or is about to end
 		return lookAgain
 	}
+	// The kernel counts a lifetime from the moment when it is set, and this process can be frozen before that.
+	late := func() bool { return h.now()+life > h.cfg.Until()+h.cfg.Over }
 	var err error
 	for _, a := range h.cfg.Addresses {
-		err = errors.Join(err, h.sys.set(a, life))
+		err = errors.Join(err, h.sys.set(a, life, late))
 	}
-	if h.now()+life > h.cfg.Until()+h.cfg.Over { // this process was frozen before it set the lifetime, which would now end too late
+	if errors.Is(err, errLate) || late() {
 		_ = h.remove()
 		return lookAgain
 	}
@@ -165,7 +174,11 @@ func (h *Holder) renew() time.Duration {
 			if h.next == 0 {
 				h.cfg.Log.Info().Stringer("address", a).Msg("Floating address added")
 			}
-			if _, err := h.sys.announce(a, false); err != nil && h.next == 0 {
+			_, err := h.sys.announce(a, false, late)
+			if errors.Is(err, errLate) {
+				return lookAgain
+			}
+			if err != nil && h.next == 0 {
 				h.cfg.Log.Warn().Err(err).Stringer("address", a).Msg("The other machines of the network cannot be informed that the floating address is here")
 			}
 		}

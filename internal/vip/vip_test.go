@@ -20,16 +20,25 @@ type kernel struct {
 	mu            sync.Mutex
 	until         map[Address]time.Duration // when an address is dropped at the latest
 	gaps, removed int
-	stall         time.Duration // before the next address is set
+	stall         time.Duration // before the next check of the time
+	stallAfter    time.Duration // between that check and the request
+	stallAnnounce time.Duration // before the next announcement
+	sets          int
 	told          []time.Duration
 	broken        error
 }
 
-func (k *kernel) set(a Address, life time.Duration) error {
+func (k *kernel) set(a Address, life time.Duration, late func() bool) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	time.Sleep(k.stall)
 	k.stall = 0
+	if late() {
+		return errLate
+	}
+	time.Sleep(k.stallAfter)
+	k.stallAfter = 0
+	k.sets++
 	if k.broken != nil {
 		return k.broken
 	}
@@ -57,12 +66,17 @@ func (k *kernel) remove(a Address) error {
 	return k.broken
 }
 
-func (k *kernel) announce(_ Address, ask bool) (net.HardwareAddr, error) {
+func (k *kernel) announce(_ Address, ask bool, late func() bool) (net.HardwareAddr, error) {
 	if ask {
 		return nil, nil
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	time.Sleep(k.stallAnnounce)
+	k.stallAnnounce = 0
+	if late() {
+		return nil, errLate
+	}
 	k.told = append(k.told, k.now())
 	return nil, nil
 }
@@ -235,20 +249,50 @@ func TestThereBeforeTheWork(t *testing.T) {
 	})
 }
 
-// TestLate: the kernel counts from when it is asked. What was frozen just before takes
-// its address back when it wakes, be it that nobody tells it to.
+// TestLate freezes a master during a renewal. When it wakes, it sets no address. If it was frozen just after its
+// last check of the time, it sets that one address and removes it again.
 func TestLate(t *testing.T) {
+	for _, tt := range []struct {
+		name          string
+		before, after time.Duration
+		stallAnnounce time.Duration // before the next announcement
+		sets          int
+	}{
+		{name: "before the check", before: time.Minute},
+		{name: "after the check", after: time.Minute, sets: 1},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(time.Second, 5*time.Second)
+			w.Hold()
+			w.work(10 * time.Second)
+			w.k.mu.Lock()
+			w.k.stall, w.k.stallAfter, w.k.told, w.k.sets = tt.before, tt.after, nil, 0
+			w.k.mu.Unlock()
+			time.Sleep(time.Minute + 3*time.Second)
+			if at := w.k.latest(); at > 0 || len(w.k.told) > 0 {
+				t.Errorf("%s: it may be there until %v after the last heartbeat, and was announced %d times",
+					tt.name, at-w.beat(), len(w.k.told))
+			}
+			if w.k.sets != tt.sets || w.failed.Load() != 0 {
+				t.Errorf("%s: %d addresses were set, want %d; %d failures were reported",
+					tt.name, w.k.sets, tt.sets, w.failed.Load())
+			}
+			w.Release()
+		})
+	}
+}
+
+// TestLateAnnouncement freezes a master just before it announces its addresses. When it wakes, it must not draw
+// its neighbours away from the successor.
+func TestLateAnnouncement(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(time.Second, 5*time.Second)
+		w.k.stallAnnounce = time.Minute
 		w.Hold()
-		w.work(10 * time.Second)
-		w.k.mu.Lock()
-		w.k.stall, w.k.told = time.Minute, nil
-		w.k.mu.Unlock()
-		time.Sleep(time.Minute + 3*time.Second)
-		if at := w.k.latest(); at > 0 || len(w.k.told) > 0 {
-			t.Errorf("it may be there until %v after the last heartbeat, and was announced %d times", at-w.beat(), len(w.k.told))
-		}
+		time.Sleep(2 * time.Minute)
 		w.Release()
+		if len(w.k.told) > 0 || w.k.sets != len(both) {
+			t.Errorf("%d announcements of %d addresses, want none of %d", len(w.k.told), w.k.sets, len(both))
+		}
 	})
 }
