@@ -29,6 +29,7 @@ func TestOnACard(t *testing.T) {
 func TestOnAChangingCard(t *testing.T) {
 	onACard(t, "TestAnotherAddress|TestAnotherCard|TestAnotherRoute|TestSeveralInterfaces|"+
 		"TestOtherInterfacesAreNotHeard|TestPeersOnAnotherCard", 12)
+	onACard(t, "TestPeersKeepTheirCard", 6) // the others leave interfaces behind, which would change the choice
 }
 
 func onACard(t *testing.T, tests string, passes int) {
@@ -295,4 +296,40 @@ func TestPeersOnAnotherCard(t *testing.T) {
 	}
 	settlesAt(public)
 	heard(t, gotOther, packet{"back", public, false}, func() { _ = a.Unicast([]byte("back"), other.LocalAddr()) })
+}
+
+// The peers reach a machine on its private interface, whatever happens to the public one and to the group's route.
+func TestPeersKeepTheirCard(t *testing.T) {
+	onlyOnACard(t)
+	const route, private, public = "ip route replace 224.0.0.0/4 dev ", "192.0.2.1", "198.51.100.1"
+	for _, tt := range []struct {
+		name, before, change string
+		group                string // where the group is heard afterwards, if anywhere
+	}{
+		{"the public one goes down", route + "e0", "ip link set e0 down", ""},
+		{"the public one is removed", route + "e0", "ip link del e0", ""},
+		{"there is no route, and the public one is removed", "true", "ip link del e0", private},
+		{"the route moves to the private one", route + "e0", route + "d0", private},
+		{"the route moves to the public one", route + "d0", route + "e0", public},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			shell(t, `ip link del d0; ip link del e0 || true; `+card0+`
+				ip link add e0 type veth peer name e1; ip link set e1 up multicast off; ip link set d1 multicast off
+				ip link set e0 up; ip addr add `+public+`/24 dev e0; `+tt.before)
+			other, _ := open(t, loopback(t, false))
+			cfg := loopback(t, false)
+			at := netip.AddrPortFrom(ip(private), cfg.Port)
+			cfg.Interface, cfg.Peers, cfg.RequirePort = "", []netip.AddrPort{at}, true
+			a, gotA := open(t, cfg)
+			shell(t, tt.change)
+			if tt.group != "" {
+				want := packet{"to all", netip.AddrPortFrom(ip(tt.group), cfg.Port), true}
+				heard(t, gotA, want, func() { _ = a.Multicast([]byte("to all")) })
+			} else if _, stays := a.wantedForPeers(a.links[0]); !stays { // it may not have looked yet, so ask it
+				t.Error("the link to the peers gives way to a link of the group that does not come")
+			}
+			want := packet{"to one", other.LocalAddr(), false}
+			heard(t, gotA, want, func() { _ = other.Unicast([]byte("to one"), at) })
+		})
+	}
 }

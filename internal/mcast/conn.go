@@ -63,6 +63,9 @@ type Conn struct {
 	peers atomic.Pointer[[]netip.AddrPort]
 	first func(b []byte, from netip.Addr, answer func([]byte)) bool // see Intercept
 
+	usual   atomic.Pointer[netip.Addr] // the address that the link of the group has claimed; see claim
+	claimed chan struct{}              // receives a value when that address is claimed anew
+
 	every time.Duration // time between two checks that the interfaces still have their addresses; tests change it
 
 	mu     sync.Mutex // guards the field closed, and changes of link.now
@@ -103,9 +106,11 @@ func Names(list string) []string {
 // needs no privileges.
 func Open(cfg Config) (*Conn, error) {
 	cfg.Group = cfg.Group.Unmap()
-	c := &Conn{every: lookEvery}
+	c := &Conn{every: lookEvery, claimed: make(chan struct{}, 1)}
 	c.SetPeers(cfg.Peers)
 	if cfg.Peers != nil && cfg.Interface == "" {
+		usual, _ := Choose(cfg.Group, cfg.Port, "", cfg.Never...) // the link of the group is about to claim it
+		c.usual.Store(&usual.Addr)
 		l := &link{cfg: cfg, forPeers: true}
 		if err := c.open(l); err != nil {
 			return nil, err
@@ -117,13 +122,16 @@ func Open(cfg Config) (*Conn, error) {
 	for _, name := range Names(cfg.Interface) {
 		l := &link{cfg: cfg}
 		l.cfg.Interface = name
-		if err := c.open(l); err != nil && !reachesPeers {
+		if err := c.open(l); err != nil {
 			errs = append(errs, err)
 		}
 		c.links = append(c.links, l)
 	}
 	if !c.LocalAddr().IsValid() {
 		return nil, errors.Join(errs...)
+	}
+	if reachesPeers { // the group is not needed then
+		return c, nil
 	}
 	for _, err := range errs {
 		cfg.Log.Warn().Err(err).Msg("A network interface cannot be used; trying again")
@@ -144,7 +152,7 @@ func (c *Conn) open(l *link) error {
 	if l.cfg.LeavePort {
 		own = 0
 	}
-	s, err := openSockets(l.cfg, ifi, own)
+	s, err := c.openForGroup(l, ifi, own)
 	if err != nil {
 		return err
 	}

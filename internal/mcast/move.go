@@ -80,7 +80,7 @@ func (i Interface) network() (p netip.Prefix, there bool, err error) {
 func (c *Conn) move(ctx context.Context, l *link, s *sockets, to Interface) error {
 	_ = s.close() // close the old sockets first, because the new ones need the same port
 	for told := false; ; told = true {
-		next, err := openSockets(l.cfg, to, s.local.Port())
+		next, err := c.openForGroup(l, to, s.local.Port())
 		if err == nil {
 			if err := c.use(l, next); err != nil {
 				return err

@@ -62,8 +62,34 @@ func (c *Conn) SetPeers(peers []netip.AddrPort) { c.peers.Store(&peers) }
 
 // wantedForPeers returns the interface on which the link to the peers should be open, if any.
 func (c *Conn) wantedForPeers(l *link) (Interface, bool) {
-	usual, _ := Choose(l.cfg.Group, l.cfg.Port, "", l.cfg.Never...)
-	return Towards(*c.peers.Load(), usual.Addr, l.cfg.Never...)
+	return Towards(*c.peers.Load(), *c.usual.Load(), l.cfg.Never...)
+}
+
+// openForGroup opens the sockets of a link of the group, which may need the port of the link to the peers.
+func (c *Conn) openForGroup(l *link, ifi Interface, port uint16) (*sockets, error) {
+	c.claim(ifi.Addr)
+	s, err := openSockets(l.cfg, ifi, port)
+	if err != nil {
+		c.claim(netip.Addr{})
+	}
+	return s, err
+}
+
+// claim notes the address at which the link of the group opens, or none. If the link to the peers has that
+// address, claim closes it. That link never gives way earlier, because the other might not come.
+func (c *Conn) claim(a netip.Addr) {
+	if len(c.links) == 0 || !c.links[0].forPeers {
+		return
+	}
+	l := c.links[0]
+	c.usual.Store(&a)
+	if s := l.now.Load(); s != nil && s.ifi.Addr == a && l.now.CompareAndSwap(s, nil) {
+		_ = s.close()
+	}
+	select {
+	case c.claimed <- struct{}{}:
+	default: // the link to the peers is already asked to look
+	}
 }
 
 // openForPeers opens the link to the peers, if it is needed.
@@ -91,6 +117,7 @@ func (c *Conn) watchForPeers(ctx context.Context, l *link, s *sockets) {
 			return
 		case <-tick.C:
 		case <-s.look:
+		case <-c.claimed:
 		}
 		if ifi, _ := c.wantedForPeers(l); ifi != s.ifi {
 			// Without file descriptors no interface is found, and the link could not be opened again either.

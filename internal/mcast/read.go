@@ -67,9 +67,17 @@ func (c *Conn) intercepted(s *sockets, fn func([]byte, netip.AddrPort, bool)) fu
 func (c *Conn) serve(ctx context.Context, l *link, fn func(b []byte, from netip.AddrPort, multicast bool)) error {
 	s := l.now.Load()
 	if s == nil {
-		if sleep(ctx, c.every) {
-			_ = c.open(l) // if this fails, the next call of serve tries again
+		var claimed <-chan struct{}
+		if l.forPeers { // it may be needed as soon as the link of the group has moved
+			claimed = c.claimed
 		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(c.every):
+		case <-claimed:
+		}
+		_ = c.open(l) // if this fails, the next call of serve tries again
 		return nil
 	}
 	to, err := c.receive(ctx, l, s, fn)
@@ -77,9 +85,9 @@ func (c *Conn) serve(ctx context.Context, l *link, fn func(b []byte, from netip.
 	case ctx.Err() != nil:
 		return nil
 	case l.forPeers:
-		l.now.Store(nil)
+		taken := !l.now.CompareAndSwap(s, nil) // by the link of the group
 		_ = s.close()
-		if errors.Is(err, net.ErrClosed) {
+		if errors.Is(err, net.ErrClosed) && !taken {
 			return err
 		}
 		_ = c.open(l) // if this fails, the next call of serve tries again
