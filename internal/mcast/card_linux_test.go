@@ -1,6 +1,7 @@
 package mcast
 
 import (
+	"context"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -30,6 +31,7 @@ func TestOnAChangingCard(t *testing.T) {
 	onACard(t, "TestAnotherAddress|TestAnotherCard|TestAnotherRoute|TestSeveralInterfaces|"+
 		"TestOtherInterfacesAreNotHeard|TestPeersOnAnotherCard", 12)
 	onACard(t, "TestPeersKeepTheirCard", 6) // the others leave interfaces behind, which would change the choice
+	onACard(t, "TestPeersAddressReturns", 1)
 }
 
 func onACard(t *testing.T, tests string, passes int) {
@@ -331,5 +333,39 @@ func TestPeersKeepTheirCard(t *testing.T) {
 			want := packet{"to one", other.LocalAddr(), false}
 			heard(t, gotA, want, func() { _ = other.Unicast([]byte("to one"), at) })
 		})
+	}
+}
+
+// The link to the peers outlasts a short gap in its address, and gives up after a long one.
+func TestPeersAddressReturns(t *testing.T) {
+	onlyOnACard(t)
+	shell(t, `ip link add e0 type veth peer name e1; ip link set e1 up; ip link set e0 up
+		ip addr add 198.51.100.1/24 dev e0; ip route add default dev e0`)
+	cfg := loopback(t, false)
+	cfg.Interface, cfg.Peers = "", []netip.AddrPort{netip.AddrPortFrom(ip("192.0.2.2"), cfg.Port)}
+	c, err := Open(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	l := c.links[0]
+	givesUp := func(patience, within time.Duration) bool {
+		ctx, cancel := context.WithTimeout(t.Context(), within)
+		defer cancel()
+		c.every = patience
+		_ = c.Unicast([]byte("fails"), cfg.Peers[0]) // a failed send makes the link look at once
+		c.watchForPeers(ctx, l, l.now.Load())
+		return ctx.Err() == nil
+	}
+	shell(t, "ip addr del 192.0.2.1/24 dev d0")
+	if givesUp(time.Hour, 3*lookPause) {
+		t.Error("the link gives up at once")
+	}
+	if !givesUp(time.Millisecond, 10*time.Second) {
+		t.Error("the link waits for its address for ever")
+	}
+	shell(t, "ip addr add 192.0.2.11/24 dev d0")
+	if !givesUp(time.Hour, 10*time.Second) {
+		t.Error("the link does not follow a new address")
 	}
 }

@@ -111,6 +111,7 @@ func (c *Conn) openForPeers(l *link) error {
 func (c *Conn) watchForPeers(ctx context.Context, l *link, s *sockets) {
 	tick := time.NewTicker(c.every)
 	defer tick.Stop()
+	var gone time.Time // when the address was first missed
 	for {
 		select {
 		case <-ctx.Done():
@@ -119,11 +120,18 @@ func (c *Conn) watchForPeers(ctx context.Context, l *link, s *sockets) {
 		case <-s.look:
 		case <-c.claimed:
 		}
-		if ifi, _ := c.wantedForPeers(l); ifi != s.ifi {
-			// Without file descriptors no interface is found, and the link could not be opened again either.
-			if _, err := thisHost(); err == nil {
-				return
-			}
+		ifi, wanted := c.wantedForPeers(l)
+		_, there, err := s.ifi.network()
+		switch {
+		case ifi == s.ifi:
+			gone = time.Time{}
+		case err != nil: // without file descriptors no interface is found, and the link could not be opened again
+		case wanted || there:
+			return
+		case gone.IsZero(): // the address may return soon, for example during the renewal of a DHCP lease
+			gone = time.Now()
+		case time.Since(gone) >= c.every:
+			return
 		}
 		sleep(ctx, lookPause)
 	}
