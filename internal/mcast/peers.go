@@ -65,7 +65,8 @@ func (c *Conn) wantedForPeers(l *link) (Interface, bool) {
 	return Towards(*c.peers.Load(), *c.usual.Load(), l.cfg.Never...)
 }
 
-// openForGroup opens the sockets of a link of the group, which may need the port of the link to the peers.
+// openForGroup opens the multicast and unicast sockets on an interface. If the link to the peers listens at that
+// interface's address, openForGroup closes it first, because both need the same port.
 func (c *Conn) openForGroup(l *link, ifi Interface, port uint16) (*sockets, error) {
 	c.claim(ifi.Addr)
 	s, err := openSockets(l.cfg, ifi, port)
@@ -75,8 +76,9 @@ func (c *Conn) openForGroup(l *link, ifi Interface, port uint16) (*sockets, erro
 	return s, err
 }
 
-// claim notes the address at which the link of the group opens, or none. If the link to the peers has that
-// address, claim closes it. That link never gives way earlier, because the other might not come.
+// claim reserves the local address a for the multicast link, and closes the link to the peers if it listens there.
+// The zero address cancels the reservation. The link to the peers stays open until this call, because a change of
+// the routes does not prove that the multicast link will replace it.
 func (c *Conn) claim(a netip.Addr) {
 	if len(c.links) == 0 || !c.links[0].forPeers {
 		return

@@ -69,8 +69,8 @@ type system interface {
 	set(a Address, life time.Duration, late func() bool) error
 	remove(a Address) error
 	// announce advertises the floating address on the local network. If probe is true, it only checks whether
-	// the address is in use elsewhere, and returns the MAC address of the machine that uses it. It calls late as
-	// set does.
+	// the address is in use elsewhere, and returns the MAC address of the machine that uses it. If late returns
+	// true just before the packet would be sent, announce returns errLate and sends nothing.
 	announce(a Address, probe bool, late func() bool) (rival net.HardwareAddr, err error)
 }
 
