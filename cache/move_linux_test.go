@@ -2,9 +2,11 @@ package cache
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
+	"syscall"
 	"testing"
 	"time"
 
@@ -148,5 +150,37 @@ func TestMoveToFurtherAddress(t *testing.T) {
 	})
 	if err := a.Move(on(31)); err != nil || a.Addr().Port() != was {
 		t.Errorf("moved to %v, %v; want port %d", a.Addr(), err, was)
+	}
+}
+
+// A keeper has a copy of the listener. That copy must not keep the cache from its port when the address returns.
+func TestMoveBackWhileAKeeperHasTheListener(t *testing.T) {
+	a := start(t, "a", func(cfg *Config) { cfg.Bind = netip.AddrPortFrom(on(41), 0) })
+	was := a.Addr()
+	for range 2 { // the second copy is of a socket that was bound by number, which the kernel treats differently
+		keeper, err := a.ListenerFile()
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = keeper.Close() })
+		for _, to := range []netip.Addr{on(42), on(41)} {
+			if err := a.Move(to); err != nil || a.Addr() != netip.AddrPortFrom(to, was.Port()) {
+				t.Fatalf("moved to %v, %v; want %v with port %d", a.Addr(), err, to, was.Port())
+			}
+		}
+	}
+}
+
+// A port that the configuration names is never exchanged for another.
+func TestMoveKeepsANamedPort(t *testing.T) {
+	l, p, err := port.Host{}.Listen(netip.AddrPortFrom(on(52), 0))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _, _ = l.Close(), p.Close() }()
+	named := netip.AddrPortFrom(on(51), l.Addr().(*net.TCPAddr).AddrPort().Port())
+	a := start(t, "a", func(cfg *Config) { cfg.Bind = named })
+	if err := a.Move(on(52)); !errors.Is(err, syscall.EADDRINUSE) || a.Addr() != named {
+		t.Errorf("moved to %v, %v; want to stay at %v because the port is in use", a.Addr(), err, named)
 	}
 }

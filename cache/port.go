@@ -11,8 +11,8 @@ import (
 )
 
 // Move makes the cache listen at another address of this host, for example after its address was removed. It
-// keeps the entries, and the port number if that is free. Open connections are closed, and the slaves
-// reconnect. After an error the cache still listens at the old address.
+// keeps the entries and the port number. If that port is in use and [Config].Bind names none, it takes a free one.
+// Open connections are closed, and the slaves reconnect. After an error the cache still listens at the old address.
 //
 // Gossip announces the new address to the peers, and [Cache.Addr] returns it.
 func (c *Cache) Move(at netip.Addr) error {
@@ -24,9 +24,7 @@ func (c *Cache) Move(at netip.Addr) error {
 		_ = further.Close()
 	}
 	l, p, err := c.cfg.Network.Listen(bind)
-	if errors.Is(err, syscall.EADDRINUSE) {
-		// If the cache has used this address before, the helper process that announces this instance's death
-		// may still have the old listener open. Fall back to any free port.
+	if errors.Is(err, syscall.EADDRINUSE) && c.cfg.Bind.Port() == 0 { // a firewall may admit only a port that is named
 		l, p, err = c.cfg.Network.Listen(netip.AddrPortFrom(at, 0))
 	}
 	if err != nil {

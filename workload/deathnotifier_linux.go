@@ -44,7 +44,9 @@ func (h *deathNotifier) inherit() error {
 	if n, _ := unix.Read(fdNodeConn, h.deathProof[:]); n < deathProofSize {
 		return errors.New("keeper: this process received no secret for the death notice; it is started by interlok-ha run, not by hand")
 	}
-	if on, err := unix.GetsockoptInt(fdListener, unix.SOL_SOCKET, unix.SO_ACCEPTCONN); err != nil || on == 0 {
+	// The socket need not listen any more, because the instance may just have moved to another address.
+	kind, err := unix.GetsockoptInt(fdListener, unix.SOL_SOCKET, unix.SO_TYPE)
+	if err != nil || kind != unix.SOCK_STREAM {
 		return fmt.Errorf("keeper: file descriptor %d is not a listening socket", fdListener)
 	}
 	if err := unix.SetNonblock(fdListener, true); err != nil {

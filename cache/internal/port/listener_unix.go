@@ -32,3 +32,11 @@ func listenerFile(l net.Listener) (*os.File, error) {
 	}
 	return os.NewFile(uintptr(copied), "listener"), nil
 }
+
+// stopListening makes a socket refuse connections in every process that has it. Linux then lets a new listener have
+// its address. Other systems return an error, which does not matter because no keeper runs there.
+func stopListening(socket *os.File) {
+	if raw, err := socket.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { _ = unix.Shutdown(int(fd), unix.SHUT_RDWR) })
+	}
+}

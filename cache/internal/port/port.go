@@ -58,9 +58,16 @@ func newBound(l net.Listener, p net.PacketConn) *bound {
 
 func (b *bound) close() error { return errors.Join(b.listener.Close(), b.packets.Close()) }
 
-// Replace closes the sockets, and uses the given ones from now on.
+// Replace closes the sockets, and uses the given ones from now on. The copies that ListenerFile has returned stop
+// listening too, so that the old address can be used again.
 func (p *Port) Replace(l net.Listener, packets net.PacketConn) {
-	_ = p.now.Swap(newBound(l, packets)).close()
+	old := p.now.Swap(newBound(l, packets))
+	shared, err := listenerFile(old.listener)
+	_ = old.close()
+	if err == nil {
+		stopListening(shared)
+		_ = shared.Close()
+	}
 }
 
 // Close closes both sockets.
