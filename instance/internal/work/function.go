@@ -203,6 +203,9 @@ func (w *function) watch(r *workCall) {
 		budget = w.cfg.Settings.StopBudget()
 		why = "in time after mastership was lost, so this process ends: make it return when its context ends, " +
 			"or raise failover.workload.fence.timeout"
+		if budget == w.cfg.Settings.Down()/5 {
+			why += "; that counts only up to a fifth of the lease, so raise failover.delay first"
+		}
 	}
 	// Mark the start of the shutdown: messages that fail after it stay in flight for the next master. If the
 	// lease has expired, use the expiry time, because Config.Function may have noticed the expiry first.
