@@ -94,10 +94,9 @@ func (p *play) kill(ctx context.Context, s *scene) error {
 	if err := p.await(ctx, "the end of the workflow", func() bool { return p.refund.results != nil }); err != nil {
 		return err
 	}
-	if err := m.start(p.cfg.Environ); err != nil {
+	if err := p.restart(m); err != nil {
 		return err
 	}
-	p.change(func() { p.note(m.name, plain, "started again") })
 	return p.becomesSlave(ctx, m)
 }
 
@@ -118,8 +117,7 @@ func (p *play) freeze(ctx context.Context, s *scene) error {
 		return err
 	}
 	before := p.masterPackets(m.name)
-	p.change(func() { p.note(m.name, plain, "woken with SIGCONT") })
-	if err := m.signal(thaw); err != nil {
+	if err := p.wake(ctx, m); err != nil {
 		return err
 	}
 	if err := p.becomesSlave(ctx, m); err != nil {
@@ -135,6 +133,37 @@ func (p *play) freeze(ctx context.Context, s *scene) error {
 		return fmt.Errorf("the old master %s still sent heartbeats as master after it was unfrozen; its peers received %d of them", m.name, n)
 	}
 	p.change(func() { p.note(m.name, plain, "has sent nothing as master since it woke, the others report") })
+	return nil
+}
+
+// wake wakes a frozen master, and waits until its work has stopped. On a busy machine that can take longer than a
+// fifth of the demo's short lease. The instance then ends its process, and wake starts it again as systemd would.
+func (p *play) wake(ctx context.Context, m *instance) error {
+	p.change(func() {
+		m.woken = true
+		p.note(m.name, plain, "woken with SIGCONT")
+	})
+	if err := m.signal(thaw); err != nil {
+		return err
+	}
+	var ended bool
+	err := p.await(ctx, m.name+" to stop its work", func() bool {
+		ended = !m.up
+		return ended || m.view.State == admin.StateSlave
+	})
+	p.change(func() { m.woken = false })
+	if err != nil || !ended {
+		return err
+	}
+	return p.restart(m)
+}
+
+// restart starts an instance whose process has ended.
+func (p *play) restart(i *instance) error {
+	if err := i.start(p.cfg.Environ); err != nil {
+		return err
+	}
+	p.change(func() { p.note(i.name, plain, "started again") })
 	return nil
 }
 

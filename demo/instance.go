@@ -21,6 +21,9 @@ import (
 // keptLines is how many of an instance's last log lines are kept. They are printed if the demo fails.
 const keptLines = 15
 
+// exitWorkRemains is the exit code of an instance whose work has not returned in time.
+const exitWorkRemains = 70
+
 // instance controls the child process of one cluster member. The process can be restarted.
 type instance struct {
 	*board
@@ -29,7 +32,7 @@ type instance struct {
 	args      []string // arguments, without the name of the binary
 	client    *admin.Client
 	onView    func(*instance, admin.Event)     // called with each API event, under board.mu
-	onEnd     func(*instance)                  // called if the process exits unexpectedly, under board.mu
+	onEnd     func(*instance)                  // called if the process exits by itself, under board.mu
 	onLog     func(*instance, string)          // called with each log line
 	onFound   func(*instance, []finding)       // called with the messages found in flight, under board.mu
 	onSettled func(*instance, shop.Settlement) // called with the outcome of each of them, under board.mu
@@ -43,6 +46,7 @@ type instance struct {
 	gone   chan struct{}  // closed when the process has been waited for
 	up     bool           // whether the process runs and was not asked to stop
 	frozen bool           // set when the demo freezes the process; cleared when it reports the stall
+	woken  bool           // set from the end of a freeze until the process is a slave or has exited
 	view   admin.Event    // latest event from the instance's API
 	drops  string         // peers whose packets the instance has confirmed that it drops
 	reigns map[string]int // number of received packets that claim mastership, by sender
@@ -89,7 +93,7 @@ func (i *instance) start(environ []string) error {
 	i.wg.Go(func() { i.readLog(logR) })
 	i.wg.Go(func() { i.readAnswers(life, outR) })
 	i.wg.Go(func() {
-		_ = cmd.Wait() // the exit status does not matter
+		_ = cmd.Wait() // the exit status is in cmd.ProcessState
 		end()
 		close(gone)
 		i.change(func() {

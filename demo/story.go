@@ -84,6 +84,10 @@ func (p *play) viewed(i *instance, e admin.Event) {
 }
 
 func (p *play) endedByItself(i *instance) {
+	if i.woken && i.cmd.ProcessState.ExitCode() == exitWorkRemains {
+		p.note(i.name, plain, "has ended itself as it must, because its work did not stop in time")
+		return
+	}
 	p.note(i.name, bad, "ended by itself")
 	p.fatal = fmt.Errorf("instance %s ended by itself", i.name)
 }
