@@ -70,13 +70,13 @@ func testMortal(how, lock string) {
 		var vain *Process
 		vain, err = Prepare(cfg, reign)
 		fail(err)
-		fail(vain.keeper.Signal(unix.SIGSTOP))
+		fail(system.Freeze(vain.keeper.Pid))
 		vain.Kill()
 		fmt.Println("pid", vain.keeper.Pid)
 		p, err = Start(cfg, reign, boottime.Now()+time.Hour)
 		fail(err)
 		<-p.Started()
-		fail(p.keeper.Signal(unix.SIGSTOP))
+		fail(system.Freeze(p.keeper.Pid))
 		fail(unix.Kill(os.Getpid(), unix.SIGKILL))
 	case "early": // perhaps the keeper has not come to COMMAND
 		cfg.Command = []string{"/proc/self/exe", "test-tree"}
@@ -198,6 +198,14 @@ func isKeeper(pid int) bool {
 func (m *mortal) signal(fd int, sig unix.Signal) {
 	m.t.Helper()
 	if err := unix.PidfdSendSignal(fd, sig, nil, 0); err != nil {
+		m.t.Fatal(err)
+	}
+}
+
+// freeze stops processes, and waits until they have stopped.
+func (m *mortal) freeze(pids ...int) {
+	m.t.Helper()
+	if err := system.Freeze(pids...); err != nil {
 		m.t.Fatal(err)
 	}
 }

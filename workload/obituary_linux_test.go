@@ -143,7 +143,7 @@ func TestNoObituaryOfTheUnneeded(t *testing.T) {
 func TestNoObituaryOfTheFrozen(t *testing.T) {
 	m := bear(t, "bare")
 	c := m.dial()
-	m.signal(m.pid, unix.SIGSTOP)
+	m.freeze(m.cmd.Process.Pid)
 	silent(t, c)
 	m.signal(m.pid, unix.SIGKILL)
 	if _, err := hear(c); err != nil {
@@ -159,8 +159,7 @@ func TestNoObituaryWithoutKeeper(t *testing.T) {
 			m := bear(t, how)
 			c := m.dial()
 			// Neither acts between the two blows.
-			m.signal(m.pid, unix.SIGSTOP)
-			m.signal(m.keeper, unix.SIGSTOP)
+			m.freeze(m.cmd.Process.Pid, m.number)
 			m.signal(m.pid, unix.SIGKILL)
 			m.signal(m.keeper, unix.SIGKILL)
 			gone(t, []int{m.pid, m.keeper})

@@ -49,7 +49,7 @@ func TestKeeperKilled(t *testing.T) {
 
 func TestKeeperFrozen(t *testing.T) {
 	p, tree := tree(t)
-	if err := p.keeper.Signal(unix.SIGSTOP); err != nil {
+	if err := system.Freeze(p.keeper.Pid); err != nil {
 		t.Fatal(err)
 	}
 	// The pipe fills up; Feed says so and does not block.

@@ -289,10 +289,10 @@ func (c *crashLab) held(m *lab.Instance, f func()) {
 func killBoth(t *testing.T, m *lab.Instance, keeper int) {
 	t.Helper()
 	// Stopped first: a keeper with real-time priority may run between the two.
-	stopped := syscall.Kill(keeper, syscall.SIGSTOP)
+	lab.Freeze(t, keeper)
 	m.Signal(syscall.SIGKILL)
-	if err := syscall.Kill(keeper, syscall.SIGKILL); err != nil || stopped != nil {
-		t.Fatal(err, stopped)
+	if err := syscall.Kill(keeper, syscall.SIGKILL); err != nil {
+		t.Fatal(err)
 	}
 	m.Exit(soon)
 	lab.Wait(t, "the keeper is dead", soon, func() bool { return !lab.Alive(keeper) })
@@ -400,9 +400,7 @@ func TestFrozenKeeper(t *testing.T) {
 	c.WaitSpans(3)
 	keeper := m.Keeper()
 	_, next := c.crash(m, func() {
-		if err := syscall.Kill(keeper, syscall.SIGSTOP); err != nil {
-			t.Fatal(err)
-		}
+		lab.Freeze(t, keeper)
 		m.KillHard()
 		lab.Never(t, "another reigns while the command works", byTimer/3, func() bool { return c.Promotions() > 1 })
 		if err := syscall.Kill(keeper, syscall.SIGCONT); err != nil {

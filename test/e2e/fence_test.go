@@ -41,8 +41,7 @@ func TestFence(t *testing.T) {
 	}
 
 	keeper := m.Keeper() // frozen with the instance, it cannot prove anything
-	_ = syscall.Kill(keeper, syscall.SIGSTOP)
-	m.Signal(syscall.SIGSTOP)
+	m.FreezeWith(keeper)
 	failsTwice := func() {
 		t.Helper()
 		_ = os.Remove(told)

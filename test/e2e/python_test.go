@@ -222,8 +222,7 @@ func (s *shop) freeze(stop func(worker int), late bool) {
 	keeper := m.Keeper()
 	worker := m.WaitStatus("a worker", soon, func(st admin.Status) bool { return st.Workload != nil && st.Workload.PID != 0 }).Workload.PID
 	stop(worker)
-	m.Signal(syscall.SIGSTOP)
-	_ = syscall.Kill(keeper, syscall.SIGSTOP)
+	m.FreezeWith(keeper)
 	s.Settled(soon, s.Others(m)...)
 	s.sent()
 	stock := s.number(`SELECT pieces FROM stock`)
@@ -241,12 +240,12 @@ func (s *shop) freeze(stop func(worker int), late bool) {
 // betweenOrders stops a worker that has orders in hand, and no transaction open.
 func (s *shop) betweenOrders(worker int) {
 	s.t.Helper()
-	_ = syscall.Kill(worker, syscall.SIGSTOP)
+	lab.Freeze(s.t, worker)
 	s.order()
 	lab.Wait(s.t, "the worker is between two orders", soon, func() bool {
 		_ = syscall.Kill(worker, syscall.SIGCONT)
 		time.Sleep(time.Millisecond) // it works on for so long
-		_ = syscall.Kill(worker, syscall.SIGSTOP)
+		lab.Freeze(s.t, worker)
 		return s.number(`SELECT count(*) FROM outbox`) > 0 && s.number(`SELECT count(*) FROM orders WHERE NOT packed`) > 0 &&
 			s.number(`SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend' AND pid <> pg_backend_pid() AND state <> 'idle'`) == 0
 	})
@@ -267,7 +266,7 @@ func (s *shop) withinOrder(worker int) {
 	lab.Wait(s.t, "the worker waits for the stock", soon, func() bool {
 		return s.number(`SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock'`) > 0
 	})
-	_ = syscall.Kill(worker, syscall.SIGSTOP)
+	lab.Freeze(s.t, worker)
 }
 
 // end counts.

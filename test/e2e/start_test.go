@@ -97,9 +97,7 @@ func TestLockOutlivesItsHolder(t *testing.T) {
 	c.Settled(soon)
 	c.WaitSpans(1)
 	keeper := parent(t, c.Spans()[0].PID)
-	if err := syscall.Kill(keeper, syscall.SIGSTOP); err != nil {
-		t.Fatal(err)
-	}
+	lab.Freeze(t, keeper)
 	a.KillHard()
 	early := c.Start("a", c.Worker()...)
 	if code := early.Exit(soon); code != 1 || early.Count("a already runs here") == 0 {

@@ -199,9 +199,13 @@ func (i *Instance) WaitState(state string, within time.Duration) admin.Status {
 	return i.WaitStatus("state "+state, within, func(s admin.Status) bool { return s.Instance.State == state })
 }
 
-// Signal signals the node, and nothing else.
+// Signal signals the node, and nothing else. After SIGSTOP it waits until the node has stopped.
 func (i *Instance) Signal(sig syscall.Signal) {
 	i.c.t.Helper()
+	if sig == syscall.SIGSTOP {
+		i.FreezeWith()
+		return
+	}
 	if sig != syscall.SIGCONT {
 		i.Promotions() // while it can still tell
 	}
@@ -210,7 +214,20 @@ func (i *Instance) Signal(sig syscall.Signal) {
 	}
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	i.frozen = sig == syscall.SIGSTOP || i.frozen && sig != syscall.SIGCONT
+	i.frozen = i.frozen && sig != syscall.SIGCONT
+}
+
+// FreezeWith stops the node together with other processes, such as its keeper, and waits until all have stopped.
+func (i *Instance) FreezeWith(others ...int) {
+	i.c.t.Helper()
+	i.Promotions() // A frozen node cannot be asked for them.
+	if i.Ended() {
+		i.c.t.Fatalf("%s cannot be frozen, because it has ended", i.Name)
+	}
+	Freeze(i.c.t, append([]int{i.PID}, others...)...)
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.frozen = true
 }
 
 // KillHard ends the node with SIGKILL and waits for that.

@@ -9,8 +9,19 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
+
+// Freeze stops processes, and waits until they have stopped.
+func Freeze(t testing.TB, pids ...int) {
+	t.Helper()
+	if err := system.Freeze(pids...); err != nil {
+		t.Fatal(err)
+	}
+}
 
 // Descendants are the live processes that run for an instance of the cluster:
 // keepers, commands and all they started. They are known by their environment.

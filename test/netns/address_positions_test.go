@@ -18,7 +18,7 @@ func TestPositionsFloatingAddress(t *testing.T) {
 	}{
 		{"switchover", func(c *lab.Cluster, m *lab.Instance, _ int) { c.Do("switchover", "--instance", m.Name) }},
 		{"node killed", func(_ *lab.Cluster, m *lab.Instance, _ int) { m.KillHard() }},
-		{"node and keeper frozen", func(_ *lab.Cluster, m *lab.Instance, keeper int) { freeze(m, keeper) }},
+		{"node and keeper frozen", func(_ *lab.Cluster, m *lab.Instance, keeper int) { m.FreezeWith(keeper) }},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			w, c, all := newLine(t, addressSetting)

@@ -134,11 +134,6 @@ func (s *sightings) apart() {
 	}
 }
 
-func freeze(m *lab.Instance, keeper int) {
-	m.Signal(syscall.SIGSTOP)
-	_ = syscall.Kill(keeper, syscall.SIGSTOP)
-}
-
 func thaw(m *lab.Instance, keeper int) {
 	_ = syscall.Kill(keeper, syscall.SIGCONT)
 	m.Signal(syscall.SIGCONT)
@@ -155,12 +150,12 @@ func TestFloatingAddress(t *testing.T) {
 	}{
 		{"switchover", func(_ *network, c *lab.Cluster, m *lab.Instance, _ int) { c.Do("switchover", "--instance", m.Name) }},
 		{"node killed", func(_ *network, _ *lab.Cluster, m *lab.Instance, _ int) { m.KillHard() }},
-		{"node and keeper killed", func(_ *network, _ *lab.Cluster, m *lab.Instance, keeper int) {
-			_ = syscall.Kill(keeper, syscall.SIGSTOP) // it could run between the two
+		{"node and keeper killed", func(w *network, _ *lab.Cluster, m *lab.Instance, keeper int) {
+			lab.Freeze(w.t, keeper) // it could run between the two
 			m.KillHard()
 			_ = syscall.Kill(keeper, syscall.SIGKILL)
 		}},
-		{"node and keeper frozen", func(_ *network, _ *lab.Cluster, m *lab.Instance, keeper int) { freeze(m, keeper) }},
+		{"node and keeper frozen", func(_ *network, _ *lab.Cluster, m *lab.Instance, keeper int) { m.FreezeWith(keeper) }},
 		{"cut off", func(w *network, _ *lab.Cluster, m *lab.Instance, _ int) { w.cut(number(m)) }},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

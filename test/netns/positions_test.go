@@ -99,7 +99,7 @@ func TestPositionsAddress(t *testing.T) {
 	m, _ := c.SettledLine(all...)
 	lab.Wait(t, "the master has the addresses", soon, func() bool { return seen.only(number(m)) })
 	keeper := m.Keeper()
-	freeze(m, keeper)
+	m.FreezeWith(keeper)
 	next, _ := c.SettledLine(c.Others(m)...)
 	lab.Wait(t, "the next master alone has the addresses", soon, func() bool { return seen.only(number(next)) })
 	thaw(m, keeper)

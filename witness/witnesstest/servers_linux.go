@@ -13,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // Server is a database server that a test has started. It is killed when the test ends.
@@ -211,7 +213,12 @@ func (s *Server) signal(sig syscall.Signal) {
 }
 
 // Freeze stops the server's processes. Its connections stay open, but it does not answer.
-func (s *Server) Freeze() { s.signal(syscall.SIGSTOP) }
+func (s *Server) Freeze() {
+	if err := system.Freeze(s.cmd.Process.Pid); err != nil {
+		s.t.Error(err)
+	}
+	s.signal(syscall.SIGSTOP) // This reaches the children too, and the stopped server starts no new ones.
+}
 
 // Thaw lets a frozen server run again.
 func (s *Server) Thaw() { s.signal(syscall.SIGCONT) }
