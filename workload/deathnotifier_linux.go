@@ -97,6 +97,9 @@ func (h *deathNotifier) serve() (succeeded bool) {
 		_, _ = unix.Poll(set[:], 100) // a signal interrupts Poll, and arrives in h.asked a moment later
 		now = boottime.Now()
 		succeeded = set[1].Revents != 0
+		if set[0].Revents&unix.POLLHUP != 0 {
+			break // The instance shut the listener down when its address changed, so no peer can connect.
+		}
 		for n := 0; set[0].Revents != 0 && n < maxConns && h.notifyPeer(); n++ { // answer all peers that are waiting, because the loop may end after this
 			last, end = now, min(limit, now+quietPeriod)
 		}

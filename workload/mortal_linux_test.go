@@ -55,7 +55,7 @@ func testMortal(how, lock string) {
 	fmt.Println("port", l.Addr().(*net.TCPAddr).Port)
 	var p *Process
 	switch how {
-	case "bare", "bare-exec", "brief", "notify":
+	case "bare", "bare-exec", "brief", "notify", "moved":
 		if how == "brief" || how == "notify" {
 			cfg.Obituary.Linger = 200 * time.Millisecond
 		}
@@ -65,6 +65,9 @@ func testMortal(how, lock string) {
 		p, err = StartBare(cfg, reign)
 		fail(err)
 		<-p.Started()
+		if how == "moved" { // The cache does this when the machine's address changes.
+			fail(unix.Shutdown(int(copied.Fd()), unix.SHUT_RD))
+		}
 	case "twice": // a keeper that was prepared in vain, and is slow to go, beside the one of COMMAND
 		cfg.Command = []string{"/proc/self/exe", "test-tree"}
 		var vain *Process

@@ -64,6 +64,13 @@ func TestObituary(t *testing.T) {
 	}
 }
 
+// A keeper does not wait for peers at a listener that has been shut down, because none can come.
+func TestNoLingeringAfterAMove(t *testing.T) {
+	m := bear(t, "moved")
+	m.signal(m.pid, unix.SIGKILL)
+	gone(t, []int{m.keeper})
+}
+
 // What the notification of the node's death leaves in the background goes on, as a mail
 // that is being sent does.
 func TestNotifyInBackground(t *testing.T) {
