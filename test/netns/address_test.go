@@ -155,7 +155,9 @@ func TestFloatingAddress(t *testing.T) {
 			m.KillHard()
 			_ = syscall.Kill(keeper, syscall.SIGKILL)
 		}},
-		{"node and keeper frozen", func(_ *network, _ *lab.Cluster, m *lab.Instance, keeper int) { m.FreezeWith(keeper) }},
+		{"node and keeper frozen", func(_ *network, _ *lab.Cluster, m *lab.Instance, keeper int) {
+			m.FreezeWith(keeper)
+		}},
 		{"cut off", func(w *network, _ *lab.Cluster, m *lab.Instance, _ int) { w.cut(number(m)) }},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
