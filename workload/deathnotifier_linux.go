@@ -98,7 +98,8 @@ func (h *deathNotifier) serve() (succeeded bool) {
 		now = boottime.Now()
 		succeeded = set[1].Revents != 0
 		if set[0].Revents&unix.POLLHUP != 0 {
-			break // The instance shut the listener down when its address changed, so no peer can connect.
+			// The instance shut the listener down when its address changed. Only a new instance can still come.
+			set[0] = unix.PollFd{Fd: -1}
 		}
 		for n := 0; set[0].Revents != 0 && n < maxConns && h.notifyPeer(); n++ { // answer all peers that are waiting, because the loop may end after this
 			last, end = now, min(limit, now+quietPeriod)

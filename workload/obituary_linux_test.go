@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -64,11 +65,33 @@ func TestObituary(t *testing.T) {
 	}
 }
 
-// A keeper does not wait for peers at a listener that has been shut down, because none can come.
-func TestNoLingeringAfterAMove(t *testing.T) {
+// No peer can come to a listener that has been shut down. The keeper still waits for a new instance, but it sleeps.
+func TestKeeperSleepsAfterAMove(t *testing.T) {
 	m := bear(t, "moved")
 	m.signal(m.pid, unix.SIGKILL)
-	gone(t, []int{m.keeper})
+	gone(t, []int{m.pid})
+	start, before := time.Now(), wakeUps(m.number)
+	if ended(m.keeper, time.Second) {
+		t.Fatal("the keeper did not wait for a new instance")
+	}
+	rate := float64(wakeUps(m.number)-before) / time.Since(start).Seconds()
+	t.Logf("the keeper woke %.0f times a second", rate)
+	if rate > 500 {
+		t.Error("the keeper keeps polling the listener")
+	}
+}
+
+// wakeUps returns how often the threads of a process have gone to sleep so far.
+func wakeUps(pid int) (sum int) {
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", pid))
+	for _, file := range threads {
+		status, _ := os.ReadFile(file)
+		_, rest, _ := strings.Cut(string(status), "\nvoluntary_ctxt_switches:")
+		var n int
+		_, _ = fmt.Sscan(rest, &n) // It stays 0 if the thread has ended.
+		sum += n
+	}
+	return sum
 }
 
 // What the notification of the node's death leaves in the background goes on, as a mail
