@@ -95,7 +95,10 @@ func ExampleNew() {
 }
 
 func ExampleProfiler_Run() {
-	p, _ := profiler.New(profiler.Config{Plugins: []profiler.Plugin{printer{}}})
+	p, _ := profiler.New(profiler.Config{
+		Plugins: []profiler.Plugin{printer{}},
+		Flush:   time.Hour, // In this example the events wait until Run ends.
+	})
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error)
 	go func() { done <- p.Run(ctx) }()

@@ -33,6 +33,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/weave/hook"
@@ -53,7 +54,8 @@ type S struct{}
 func (S) DoService(ctx context.Context, m M) error { return nil }
 
 func main() {
-	p, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{say{}}})
+	// A step that outlasts Flush would also report its start.
+	p, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{say{}}, Flush: time.Hour})
 	if err != nil {
 		panic(err)
 	}
