@@ -76,12 +76,17 @@ func announce(proof []byte, linger int64) {
 	_ = syscall.SetNonblock(fdListener, true)
 	var conns []int
 	var answered int64
+	listener := fdListener
 	for end := died + linger; now() < end; {
-		connects, succeeded := await(end, fdListener, successor)
+		connects, succeeded := await(end, listener, successor)
 		if succeeded && !connects {
 			break
 		}
 		fd, _, err := syscall.Accept4(fdListener, syscall.SOCK_NONBLOCK|syscall.SOCK_CLOEXEC)
+		if err == syscall.EINVAL { // The instance shut the listener down when its address changed.
+			listener = -1
+			continue
+		}
 		if err != nil { // the peer has gone, or no file descriptor is free
 			await(now()+second/1000, -1, -1)
 			continue
