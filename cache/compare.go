@@ -295,7 +295,10 @@ func (n *Named) differing(ctx context.Context, a *Comparison) {
 		}
 		for j := range other.slots.end {
 			if e := other.slots.at(j).e; e != nil && e.n <= a.Seq && e.version() != t.peek(e.key()).version() {
-				note(i, e, e.version())
+				// Beyond maxNumbers the peer also sends entries that were alike when the search began.
+				if _, alike := slices.BinarySearchFunc(own, e.contentHash(), compareReused); !alike {
+					note(i, e, e.version())
+				}
 			}
 			c.yieldLock(j)
 		}

@@ -135,13 +135,18 @@ func TestCompareAfterRestart(t *testing.T) {
 	}
 }
 
-// Of a cache with more entries than a sender remembers, those that are alike are sent
-// too, and make no difference.
-func TestCompareMany(t *testing.T) {
-	mostlyWaits(t)
+// rememberFew lets a sender remember only one frame of numbers. The limit holds for the whole process, so the
+// test must not run beside others.
+func rememberFew(t *testing.T) {
 	was := maxNumbers
 	maxNumbers = 0
 	t.Cleanup(func() { maxNumbers = was }) // when the instances are closed
+}
+
+// Of a cache with more entries than a sender remembers, those that are alike are sent
+// too, and make no difference.
+func TestCompareMany(t *testing.T) {
+	rememberFew(t)
 	a, b, c := three(t, nil)
 	for i := range 10_000 { // more than one frame of numbers
 		a.put(fmt.Sprintf("k%04d", i), "value")
@@ -157,6 +162,16 @@ func TestCompareMany(t *testing.T) {
 // and only what differs for good is named.
 func TestCompareUnderLoad(t *testing.T) {
 	mostlyWaits(t)
+	compareUnderLoad(t)
+}
+
+// An entry that is sent although it is alike is no difference, even if the master has changed it since.
+func TestCompareManyUnderLoad(t *testing.T) {
+	rememberFew(t)
+	compareUnderLoad(t)
+}
+
+func compareUnderLoad(t *testing.T) {
 	a, b, c := three(t, nil)
 	for i := range 3000 {
 		a.put(fmt.Sprintf("k%04d", i), "value")
