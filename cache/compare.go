@@ -39,7 +39,7 @@ type Comparison struct {
 	Copies []ComparedCopy `json:"copies"`
 	// Differing lists up to 1000 entries that are not the same in all copies. More is true if the list was
 	// cut off. The list can be empty although Equal is false, if a snapshot has repaired a copy in the
-	// meantime.
+	// meantime. Beyond 8 million entries it may leave out entries that another copy lacks.
 	Differing []Difference `json:"differing"`
 	More      bool         `json:"more,omitempty"`
 }

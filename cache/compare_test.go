@@ -198,6 +198,8 @@ func compareUnderLoad(t *testing.T) {
 	}
 	await(t, "b has k0001", func() bool { _, ok := b.named().Get("k0001"); return ok })
 	b.plant("k0001", "another")
+	planted := b.Pos().N // A copy that lags could compare at a record from before the change.
+	await(t, "c is past the change", func() bool { return c.Pos().N > planted })
 	for i, want := range map[*instance]string{a: "equal false; k0001 a5 b7 c5", b: "equal false; k0001 b7 a5 c5", c: "equal false; k0001 c5 a5 b7"} {
 		if got := i.compare().text(); got != want {
 			t.Errorf("%s: %.1000s, want %s", i.cfg.Name, got, want)

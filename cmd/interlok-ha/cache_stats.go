@@ -76,7 +76,7 @@ func (a *app) cacheVerifyVerb() *cobra.Command {
 		Long: `Compare the copies of all instances after the same record of the log, and list
 the entries that differ. The cache stays in use meanwhile. Exit code 0: all
 copies are equal; 1: they differ; 3: not all instances answered, and the other
-copies are equal.`,
+copies are equal. An instance that was stopped gracefully is not asked.`,
 		PreRun: a.reserveExitCode1,
 	}, func(cmd *cobra.Command, c *admin.Client, name string, _ admin.CacheStats) error {
 		all, err := c.CacheVerify(cmd.Context(), name)
