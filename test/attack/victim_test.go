@@ -71,6 +71,7 @@ func newVictim(t *testing.T, s site) *victim {
 		v.delay, v.set = 500*time.Millisecond, []string{"failover.delay=500", "failover.retries=4"}
 	}
 	v.c = lab.New(t, v.set...)
+	v.c.TellApart(ownKey, newKey, strangerKey)
 	v.keyFile = filepath.Join(v.c.Dir, "key")
 	v.tokenFile = filepath.Join(v.c.Dir, "token")
 	write(t, v.tokenFile, token)

@@ -13,7 +13,10 @@ import (
 // master and counts what it hears of the other.
 func TestNeighbours(t *testing.T) {
 	t.Parallel()
-	const key1, key2 = "failover.key=AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=", "failover.key=/wECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8="
+	const (
+		text1, text2 = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=", "/wECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8="
+		key1, key2   = "failover.key=" + text1, "failover.key=" + text2
+	)
 	for _, tt := range []struct {
 		name     string
 		sameName bool
@@ -29,6 +32,7 @@ func TestNeighbours(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			one := lab.New(t, append(tt.one, lab.Fast...)...)
+			one.TellApart(one.Key(text1), one.Key(text2))
 			two := one.Beside(t, append(tt.two, lab.Fast...)...)
 			if tt.sameName {
 				two.Name = one.Name

@@ -24,6 +24,7 @@ func TestRotation(t *testing.T) {
 		newKey = "AQECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8="
 	)
 	c := lab.New(t, lab.Fast...)
+	c.TellApart(c.Key(oldKey), c.Key(newKey))
 	file := func(name string) string { return filepath.Join(c.Dir, "key-"+name) }
 	write := func(name, text string) {
 		t.Helper()

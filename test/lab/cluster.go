@@ -5,7 +5,6 @@ package lab
 import (
 	"bytes"
 	"context"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"net"
@@ -71,11 +70,7 @@ func New(t testing.TB, set ...string) *Cluster {
 	}
 	for _, kv := range set {
 		if v, ok := strings.CutPrefix(kv, "failover.key="); ok {
-			b, err := base64.StdEncoding.DecodeString(v)
-			if err != nil || len(b) != len(heartbeat.Key{}) {
-				t.Fatalf("key %q: %v", v, err)
-			}
-			c.keys = append(c.keys, heartbeat.Key(b))
+			c.keys = append(c.keys, c.Key(v))
 		}
 	}
 	if err := os.Mkdir(filepath.Join(dir, "run"), 0o700); err != nil {
