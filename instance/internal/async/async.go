@@ -29,9 +29,11 @@ func (q *Queue) Post(f func()) <-chan struct{} {
 
 // Within waits until c is closed. It returns false if that takes longer than patience.
 func Within(c <-chan struct{}, patience time.Duration) bool {
-	select {
-	case <-c:
-	case <-time.After(patience):
+	if patience > 0 {
+		select {
+		case <-c:
+		case <-time.After(patience):
+		}
 	}
 	select {
 	case <-c: // c may have been closed just as the time ended
