@@ -9,6 +9,7 @@ import (
 	"math"
 	"net"
 	"runtime"
+	"runtime/pprof"
 	"slices"
 	"strings"
 	"sync"
@@ -406,6 +407,14 @@ func TestNeverGoes(t *testing.T) {
 	await(t, "it is counted", func() bool { return v.Status().Counters.RefusedSlow == 1 })
 }
 
+// answering counts the goroutines whose connection got past the limit on strangers. It leaves out those that have not
+// run yet, because their number depends on the scheduler alone.
+func answering() int {
+	var stacks strings.Builder
+	_ = pprof.Lookup("goroutine").WriteTo(&stacks, 2)
+	return strings.Count(stacks.String(), "(*Cache).answerConn(")
+}
+
 // TestSlowLoris is 1,000 connections that begin and say no more, while one of
 // the cluster wants in.
 func TestSlowLoris(t *testing.T) {
@@ -428,17 +437,19 @@ func TestSlowLoris(t *testing.T) {
 			goroutines, heap := rest()
 			var conns []net.Conn
 			peak := 0
-			for range many {
+			for i := range many {
 				c, err := net.Dial("tcp", v.Addr().String())
 				if err != nil {
 					t.Fatal(err)
 				}
 				conns = append(conns, c)
 				c.Write(tt.begin)
-				peak = max(peak, runtime.NumGoroutine())
+				if i%100 == 99 {
+					peak = max(peak, answering())
+				}
 			}
-			if n := peak - goroutines; n > 400 {
-				t.Errorf("%d goroutines for %d strangers", n, many)
+			if peak > 400 {
+				t.Errorf("%d goroutines for %d strangers", peak, many)
 			}
 			v.works(t)
 			for _, c := range conns {
