@@ -9,7 +9,6 @@ import (
 	"math"
 	"net"
 	"runtime"
-	"runtime/pprof"
 	"slices"
 	"strings"
 	"sync"
@@ -175,8 +174,8 @@ func until(c net.Conn, b []byte) {
 
 // TestHostile: what a stranger can send is refused, counted by its cause, and
 // told of in one line. The master works on, and nothing of it stays.
+// It counts the goroutines of the process, so it does not run in parallel.
 func TestHostile(t *testing.T) {
-	t.Parallel()
 	secret := [][32]byte{keyA}
 	forever := bytes.Repeat([]byte{0}, 64<<10)
 	for _, tt := range []struct {
@@ -407,18 +406,10 @@ func TestNeverGoes(t *testing.T) {
 	await(t, "it is counted", func() bool { return v.Status().Counters.RefusedSlow == 1 })
 }
 
-// answering counts the goroutines whose connection got past the limit on strangers. It leaves out those that have not
-// run yet, because their number depends on the scheduler alone.
-func answering() int {
-	var stacks strings.Builder
-	_ = pprof.Lookup("goroutine").WriteTo(&stacks, 2)
-	return strings.Count(stacks.String(), "(*Cache).answerConn(")
-}
-
 // TestSlowLoris is 1,000 connections that begin and say no more, while one of
-// the cluster wants in.
+// the cluster wants in. It counts the goroutines of the process, so it does not
+// run in parallel.
 func TestSlowLoris(t *testing.T) {
-	t.Parallel()
 	for name, tt := range map[string]struct {
 		keys  [][32]byte
 		begin []byte
@@ -437,19 +428,17 @@ func TestSlowLoris(t *testing.T) {
 			goroutines, heap := rest()
 			var conns []net.Conn
 			peak := 0
-			for i := range many {
+			for range many {
 				c, err := net.Dial("tcp", v.Addr().String())
 				if err != nil {
 					t.Fatal(err)
 				}
 				conns = append(conns, c)
 				c.Write(tt.begin)
-				if i%100 == 99 {
-					peak = max(peak, answering())
-				}
+				peak = max(peak, runtime.NumGoroutine())
 			}
-			if peak > 400 {
-				t.Errorf("%d goroutines for %d strangers", peak, many)
+			if n := peak - goroutines; n > 400 {
+				t.Errorf("%d goroutines for %d strangers", n, many)
 			}
 			v.works(t)
 			for _, c := range conns {

@@ -70,5 +70,5 @@ func (c *Cache) AcceptAt(ctx context.Context, at netip.Addr) error {
 	c.mu.Unlock()
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	return c.port.AcceptOn(ctx, l, func(conn net.Conn) { wg.Go(func() { c.serve(ctx, conn) }) })
+	return c.port.AcceptOn(ctx, l, func(conn net.Conn) { c.accept(ctx, conn, wg.Go) })
 }

@@ -3,10 +3,12 @@ package cache
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"net/netip"
 	"os"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -56,6 +58,60 @@ func TestPortSilence(t *testing.T) {
 		}
 		if w := x.log.warnings(t); len(w) != 2 {
 			t.Errorf("%d lines for 66 refusals of two kinds: %s", len(w), w)
+		}
+	})
+}
+
+// Gossip checks the key only after it has read a whole message, so its connections count as strangers' until they end.
+func TestPortLimitsGossip(t *testing.T) {
+	gossipBubble(t, func(t *testing.T, n *gossipNet) {
+		x := gossipStart(t, n.host(1), 1, nil)
+		defer x.stop()
+		from := n.host(2)
+		crowd := func(size int) (open int) {
+			var ended atomic.Int64
+			for range size {
+				c, err := from.Dial(t.Context(), x.host.addr())
+				if err != nil {
+					t.Fatal(err)
+				}
+				go func() {
+					_, _ = c.Write([]byte{secure.FirstGossip})
+					_, _ = io.Copy(io.Discard, c)
+					ended.Add(1)
+				}()
+				gossipPass(time.Millisecond)
+			}
+			return size - int(ended.Load())
+		}
+		const many = 10 * secure.MaxStrangers
+		if open := crowd(many); open != secure.MaxStrangers {
+			t.Errorf("%d of %d connections are open, want %d", open, many, secure.MaxStrangers)
+		}
+		gossipPass(time.Minute)
+		if open := crowd(secure.MaxStrangers); open != secure.MaxStrangers {
+			t.Errorf("after the first crowd has ended, %d connections are open, want %d", open, secure.MaxStrangers)
+		}
+		if got, want := x.Status().Counters.RefusedBusy, uint64(many-secure.MaxStrangers); got != want {
+			t.Errorf("RefusedBusy is %d, want %d", got, want)
+		}
+		gossipPass(time.Minute)
+	})
+}
+
+// A connection that is refused gets no goroutine, so a burst cannot pile up in front of the limit.
+func TestPortRefusesAtOnce(t *testing.T) {
+	gossipBubble(t, func(t *testing.T, n *gossipNet) {
+		x := gossipStart(t, n.host(1), 1, nil)
+		defer x.stop()
+		started := 0
+		for range 2 * secure.MaxStrangers {
+			here, there := net.Pipe()
+			defer there.Close()
+			x.accept(t.Context(), here, func(func()) { started++ })
+		}
+		if started != secure.MaxStrangers {
+			t.Errorf("%d connections got a goroutine, want %d", started, secure.MaxStrangers)
 		}
 	})
 }

@@ -14,9 +14,6 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
 )
 
-// errGossip is not a failure. It signals that a connection carries gossip, and was handed over to memberlist.
-var errGossip = errors.New("not a stream")
-
 // rejectLog counts and logs refused connections. So that attackers cannot fill the disk, it logs each cause
 // and address once a minute, and at most maxWarned lines a minute. It is safe for concurrent use.
 type rejectLog struct {

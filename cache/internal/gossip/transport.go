@@ -18,14 +18,28 @@ func (g *Gossip) Deliver(b []byte, from net.Addr) {
 	}
 }
 
-// Serve hands over an incoming connection, which gossip then closes. It fails only if ctx ends first.
+// Serve hands over an incoming connection, and waits until gossip has closed it. It fails only if ctx ends first.
 func (g *Gossip) Serve(ctx context.Context, conn net.Conn) error {
+	open, closed := context.WithCancel(ctx)
+	defer closed()
 	select {
-	case g.conns <- conn:
-		return nil
+	case g.conns <- watchedConn{conn, closed}:
+		<-open.Done()
 	case <-ctx.Done():
-		return ctx.Err()
 	}
+	return ctx.Err()
+}
+
+// watchedConn is a connection that reports when it is closed.
+type watchedConn struct {
+	net.Conn
+	closed func()
+}
+
+// Close implements net.Conn.
+func (c watchedConn) Close() error {
+	defer c.closed()
+	return c.Conn.Close()
 }
 
 // transport lets one instance of memberlist use the port.

@@ -127,7 +127,7 @@ func (p *Port) backOff(ctx context.Context, what string, err error, fails int) b
 }
 
 // Accept accepts connections until the TCP socket is closed, and passes each one to the callback, which must not
-// block.
+// wait for the other end.
 func (p *Port) Accept(ctx context.Context, do func(net.Conn)) error {
 	return p.withSockets(func(b *bound) error { return p.AcceptOn(ctx, b.listener, do) })
 }
