@@ -30,7 +30,7 @@ func TestPortSilence(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			gossipPass(time.Millisecond)
+			gossipPass(time.Microsecond)
 			return c
 		}
 		var silent []net.Conn
@@ -57,7 +57,7 @@ func TestPortSilence(t *testing.T) {
 			t.Errorf("with the one that was pushed out and the one that said too little: %+v", got)
 		}
 		if w := x.log.warnings(t); len(w) != 2 {
-			t.Errorf("%d lines for 66 refusals of two kinds: %s", len(w), w)
+			t.Errorf("%d lines for refusals of two kinds: %s", len(w), w)
 		}
 	})
 }

@@ -15,7 +15,7 @@ import (
 const (
 	StrangerTime = 2 * time.Second        // how long the other end may take for each of its first messages
 	fairTime     = 100 * time.Millisecond // enough for a handshake on a busy machine
-	MaxStrangers = 64
+	MaxStrangers = 256                    // enough for a stream and a gossip connection from each of 100 instances
 )
 
 // Errors of [Guard.Track].
