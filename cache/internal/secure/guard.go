@@ -10,8 +10,8 @@ import (
 )
 
 // These limits keep idle connections from locking out real peers. At most MaxStrangers incoming connections may be in
-// the handshake at once. At the limit, a new connection replaces the oldest one, or is refused if all are younger than
-// fairTime.
+// the handshake or carry gossip at once. At the limit, a new connection replaces the oldest one, or is refused if all
+// are younger than fairTime.
 const (
 	StrangerTime = 2 * time.Second        // how long the other end may take for each of its first messages
 	fairTime     = 100 * time.Millisecond // enough for a handshake on a busy machine
@@ -72,7 +72,7 @@ func (g *Guard) admits(c *Conn) bool {
 }
 
 // Track registers a connection, so that other goroutines can close it. It also enforces MaxStrangers, the limit on
-// incoming connections that are still in the handshake.
+// incoming connections that [Guard.Admit] has not admitted.
 func (g *Guard) Track(c *Conn) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
