@@ -9,7 +9,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// Key decodes a key as the setting failover.key has it.
+// Key decodes a key from base64, the format of the setting failover.key.
 func (c *Cluster) Key(text string) heartbeat.Key {
 	c.t.Helper()
 	b, err := base64.StdEncoding.DecodeString(text)
