@@ -15,16 +15,16 @@ import (
 // dropping unused methods, such as reflect's MethodByName or the execution of a template.
 const largestProgram = 17_000_000
 
-// TestSize links the README's program, without cgo and symbols.
+// TestSize links the program in docs/library.md, without cgo and symbols.
 func TestSize(t *testing.T) {
 	system.Test(t)
 	if runtime.GOARCH != "amd64" {
 		t.Skip("the limit is for amd64")
 	}
-	readme, err := os.ReadFile("../README.md")
-	found := regexp.MustCompile("(?s)```go\n(package main\n.*?)```").FindSubmatch(readme)
+	page, err := os.ReadFile("../docs/library.md")
+	found := regexp.MustCompile("(?s)```go\n(package main\n.*?)```").FindSubmatch(page)
 	if found == nil {
-		t.Fatalf("the README has no Go program: %v", err)
+		t.Fatalf("the page has no Go program: %v", err)
 	}
 	program := filepath.Join(t.TempDir(), "shop")
 	if err := os.WriteFile(program+".go", found[1], 0o600); err != nil {

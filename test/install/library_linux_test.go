@@ -18,16 +18,16 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
-// TestLibrary makes the README's Go program with the README's commands in an empty folder, and
+// TestLibrary makes the program in docs/library.md with that page's commands in an empty folder, and
 // runs three instances of it. The newest commit of this clone stands in for the branch main.
 func TestLibrary(t *testing.T) {
 	system.Test(t)
 	runtime.LockOSThread() // children die with the thread that started them
 	defer runtime.UnlockOSThread()
 	fromClone(t)
-	dir, readme := t.TempDir(), read(t, "../../README.md")
-	write(t, filepath.Join(dir, "main.go"), find(t, readme, "(?s)```go\n(.*?)```"), 0o600)
-	command(t, dir, "sh", "-c", strings.Replace(find(t, readme, "(?m)^(go mod init .*)$"), "@main", "@HEAD", 1))
+	dir, page := t.TempDir(), read(t, "../../docs/library.md")
+	write(t, filepath.Join(dir, "main.go"), find(t, page, "(?s)```go\n(package main\n.*?)```"), 0o600)
+	command(t, dir, "sh", "-c", strings.Replace(find(t, page, "(?m)^(go mod init .*)$"), "@main", "@HEAD", 1))
 	command(t, dir, "go", "build", "-o", "shop", ".")
 
 	port, addrs, programs := freePort(t), map[string]string{}, map[string]*exec.Cmd{}
