@@ -327,6 +327,7 @@ func (l *loader) fillIn() {
 	}
 	if !l.has("failover.cache.promote.wait") {
 		s.Cache.PromoteWait, s.Cache.PromoteWaitForever = s.Down(), false
+		s.Cache.PromoteWaitUnset = true
 		l.key("failover.cache.promote.wait").Default = strconv.FormatInt(s.Down().Milliseconds(), 10)
 	}
 	for i := range s.Network.Peers {

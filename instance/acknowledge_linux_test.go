@@ -26,10 +26,19 @@ func TestLossIsAProblem(t *testing.T) {
 	n := newCluster(t).node("a", idle)
 	defer n.close()
 	status := func() admin.Status { return n.facts(election.View{}).Status() }
-	for _, loss := range []election.EventType{election.EventMaybeLost, election.EventLogLost} {
-		n.observe(election.Event{Type: loss})
-		if !hasProblem(status(), admin.ProblemEntriesLost) {
-			t.Errorf("after the event %v: %v", loss, status().Problems)
+	for _, tt := range []struct {
+		event   election.EventType
+		quorum  int
+		problem bool
+	}{
+		{election.EventMaybeLost, 0, false},
+		{election.EventMaybeLost, 2, true},
+		{election.EventLogLost, 0, true},
+	} {
+		n.s.Election.Quorum = tt.quorum
+		n.observe(election.Event{Type: tt.event})
+		if hasProblem(status(), admin.ProblemEntriesLost) != tt.problem {
+			t.Errorf("after %+v: %v", tt, status().Problems)
 		}
 		err := api{Node: n}.Acknowledge(t.Context())
 		if err != nil || hasProblem(status(), admin.ProblemEntriesLost) {
