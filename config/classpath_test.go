@@ -1,0 +1,45 @@
+package config
+
+import (
+	"path/filepath"
+	"testing"
+)
+
+func TestFilesOnTheClassPath(t *testing.T) {
+	const (
+		ours    = `<ehcache><cache name="FAILOVER_CACHE" maxEntriesLocalHeap="10"/></ehcache>`
+		plugins = pluginFactory + "=com.adaptris.failover.plugin.FailoverInterlokPluginFactory,log"
+	)
+	load := func(t *testing.T, files map[string]string, sets ...string) *Settings {
+		t.Helper()
+		in(t, files)
+		src := source(sets...)
+		src.File = "bootstrap.properties"
+		s, err := Load(src)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s
+	}
+	for _, dirs := range [][2]string{{".", "."}, {".", "config"}, {"config", "."}, {"config", "config"}} {
+		s := load(t, map[string]string{
+			filepath.Join(dirs[0], "bootstrap.properties"):    "failover.retries=7",
+			filepath.Join(dirs[1], "ehcache.xml"):             ours,
+			filepath.Join(dirs[1], "adp-profiler.properties"): plugins,
+		})
+		if s.Election.Retries != 7 || len(s.Profiler.Plugins) != 2 {
+			t.Errorf("in %q: %d retries, plugins %q", dirs, s.Election.Retries, s.Profiler.Plugins)
+		}
+		if c := s.Cache; c.MaxEntries != 10 || c.MaxMessages != 100_000 {
+			t.Errorf("in %q: %d entries, %d messages", dirs, c.MaxEntries, c.MaxMessages)
+		}
+	}
+	s := load(t, map[string]string{"bootstrap.properties": "", "config/ehcache.xml": "<config/>"})
+	if s.Cache.ConfigFile != "" {
+		t.Errorf("%s was read, which belongs to another program", s.Cache.ConfigFile)
+	}
+	both := map[string]string{"bootstrap.properties": "", "ehcache.xml": ours, "config/ehcache.xml": ours}
+	if c := load(t, both, cacheEntries+"=5").Cache; c.ConfigFile != "ehcache.xml" || c.MaxMessages != 0 {
+		t.Errorf("with two files and the setting: read %s, %d messages", c.ConfigFile, c.MaxMessages)
+	}
+}
