@@ -25,6 +25,8 @@ type Integrity struct {
 	Relied  bool // no cache is synchronous, but callers may have waited for commits, now or before a restart
 	// Fault says why a copy with Config.Durable cannot be written, so that its votes count for no further record.
 	Fault string
+	// Concluded is true if this copy has the whole log of a master that ended with [Cache.Conclude].
+	Concluded bool
 }
 
 // Integrity returns what this copy proves about committed records.
@@ -33,6 +35,7 @@ func (c *Cache) Integrity() Integrity {
 	defer c.mu.Unlock()
 	is := Integrity{Intact: c.intact, None: c.cfg.NoCopy || c.short && !c.leading}
 	is.Relied = c.relied.noted.Load() && !c.sync
+	is.Concluded = c.own.concluded()
 	if c.cfg.Durable {
 		is.Durable = c.disk.vouched || !c.cfg.Downgraded
 		is.Fault = c.disk.fault
@@ -74,9 +77,9 @@ func (v voucher) marshal() []byte {
 	return binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b))
 }
 
-// readVoucher reads the file "intact". One that is missing or damaged vouches for nothing.
-func (d *disk) readVoucher() (v voucher, ok bool) {
-	b, _, err := smallfile.Read(filepath.Join(d.dir, voucherName))
+// readVoucher reads the file "intact" or "committed". One that is missing or damaged vouches for nothing.
+func (d *disk) readVoucher(name string) (v voucher, ok bool) {
+	b, _, err := smallfile.Read(filepath.Join(d.dir, name))
 	if err == nil {
 		_, err = binary.Decode(b, binary.BigEndian, &v)
 	}
@@ -87,7 +90,7 @@ func (d *disk) readVoucher() (v voucher, ok bool) {
 // checkVoucher decides whether the copy that was loaded without loss is intact. The position is zero if there is no
 // such copy.
 func (d *disk) checkVoucher(loaded Pos) {
-	v, ok := d.readVoucher()
+	v, ok := d.readVoucher(voucherName)
 	if _, err := os.Lstat(filepath.Join(d.dir, voucherName)); !ok && err == nil {
 		d.c.emit(Event{Type: EventDisk, Detail: "the file " + voucherName + " is damaged, so this copy does not " +
 			"count in elections until it has caught up with a master"})

@@ -20,7 +20,8 @@ func keptBy(dir string, durable bool) func(*Config) {
 func crashed(t *testing.T, dir string) string {
 	t.Helper()
 	to := t.TempDir()
-	for _, name := range []string{reliedName, voucherName, diskName} { // in this order, as the files may be growing
+	// The order matters, as the files may be growing.
+	for _, name := range []string{reliedName, committedName, voucherName, diskName} {
 		if b, err := os.ReadFile(filepath.Join(dir, name)); err == nil {
 			write(t, filepath.Join(to, name), b)
 		}

@@ -106,7 +106,7 @@ func (c *Cache) stopIfTooLarge() bool {
 func (c *Cache) evictOwn(most int64, coming bool) (fits bool) {
 	held := c.own.totals().memory
 	for t := c.own.fullest(coming); t != nil && held > most; t = c.own.fullest(coming) {
-		e := t.slots.oldest()
+		e := t.nextForMemory()
 		held -= e.memory()
 		c.drop(t, e, OpEvict)
 	}
@@ -211,7 +211,7 @@ func (c *Cache) shrink(t *table) (more bool) {
 			if full == nil {
 				return false
 			}
-			t, e = full, full.nextEntry()
+			t, e = full, full.nextForMemory()
 		}
 		c.evict(t, e)
 	}
@@ -224,7 +224,7 @@ func (r *replica) trim(most int64) {
 	all := r.totals()
 	held, done := all.memory, all.done
 	for _, f := range slices.DeleteFunc(r.entries(), func(f reused) bool { return f.e.inFlight }) {
-		if f.e.message {
+		if f.e.message && f.t.maps != nil {
 			done -= f.e.memory()
 		}
 		// An entry of a map goes only if evicting the later messages is not enough.
@@ -236,8 +236,7 @@ func (r *replica) trim(most int64) {
 				r.lost++
 			}
 		} else if f.e.message {
-			f.t.slots.leave(f.e.slot)
-			f.t.slots.join(messageList, f.e.slot)
+			f.t.slots.useMessage(f.e.slot)
 		} else {
 			f.t.slots.use(f.e.slot)
 		}
@@ -248,7 +247,7 @@ func (r *replica) trim(most int64) {
 // Unless anyCache is set, it considers only tables for which the master does not replicate all operations.
 func (r *replica) fullest(anyCache bool) (t *table) {
 	for _, o := range r.tables {
-		if (anyCache || o.partial) && o.finishedEntries() > 0 && (t == nil || o.evictable() > t.evictable()) {
+		if (anyCache || o.partial) && o.evictable() > 0 && (t == nil || o.evictable() > t.evictable()) {
 			t = o
 		}
 	}
@@ -256,4 +255,9 @@ func (r *replica) fullest(anyCache bool) (t *table) {
 }
 
 // evictable returns the memory of the finished entries, without the messages in a map.
-func (t *table) evictable() int64 { return t.held - t.pinned - t.messages.done }
+func (t *table) evictable() int64 {
+	if t.maps == nil {
+		return t.held - t.pinned
+	}
+	return t.held - t.pinned - t.messages.done
+}

@@ -43,12 +43,15 @@ type replica struct {
 	lost    uint64               // how many of them were entries of maps, and have not been counted as evicted yet
 	maps    *Maps
 
-	workflowOf func(value []byte) []byte
+	committed uint64 // this log is known to be committed up to this record
+
+	workflowOf  func(value []byte) []byte
+	maxMessages int
 }
 
 func newReplica(cfg *Config) *replica {
 	r := &replica{ring: ring{limit: cfg.RingBytes}, orphans: map[orphanID]*orphan{}, dropped: int(min(maxDropped, cfg.forEntries()/4096))}
-	r.maps, r.workflowOf = cfg.Maps, cfg.WorkflowOf
+	r.maps, r.workflowOf, r.maxMessages = cfg.Maps, cfg.WorkflowOf, cfg.MaxMessages
 	for _, s := range cfg.Caches {
 		t := r.newTable(s)
 		t.configured = true
@@ -65,6 +68,7 @@ func (r *replica) newTable(spec Spec) *table {
 	}
 	if spec.Name == DefaultName {
 		t.shares = shares{r.workflowOf, map[string]*uint32{}}
+		t.maxMessages = r.maxMessages
 	}
 	return t
 }

@@ -47,11 +47,22 @@ func (t *table) nextEntry() *entry {
 	return t.slots.oldest()
 }
 
-// nextMessage returns the finished message of a map to evict next, or nil.
+// nextMessage returns the finished message to evict next among those that count apart, or nil.
 func (t *table) nextMessage() *entry {
 	for e := t.slots.oldestMessage(); t.shares.spares(e, t.messages.doneCount); e = t.slots.oldestMessage() {
-		t.slots.leave(e.slot)
-		t.slots.join(messageList, e.slot)
+		t.slots.useMessage(e.slot)
 	}
 	return t.slots.oldestMessage()
+}
+
+// nextForMemory returns what to evict next for lack of memory: the next entry, or outside maps an older message.
+func (t *table) nextForMemory() *entry {
+	e := t.nextEntry()
+	if t.maps != nil {
+		return e
+	}
+	if m := t.nextMessage(); e == nil || m != nil && m.used <= e.used {
+		return m
+	}
+	return e
 }

@@ -24,7 +24,7 @@ const (
 	slotPage = 256
 	useBatch = 64
 
-	// These slots are the sentinels of the LRU list, and of the finished messages of a map in the order of their end.
+	// These slots are the sentinels of the LRU list, and of the finished messages that count apart.
 	entryList   = 0
 	messageList = 1
 )
@@ -65,13 +65,19 @@ func (s *slots) use(i uint32) {
 	}
 }
 
+// useMessage makes slot i the newest of the finished messages.
+func (s *slots) useMessage(i uint32) {
+	s.leave(i)
+	s.join(messageList, i)
+}
+
 // oldest returns the least recently used entry that is not in flight, or nil.
 func (s *slots) oldest() *entry {
 	s.settle()
 	return s.at(s.at(0).newer).e
 }
 
-// oldestMessage returns the message of a map that has been finished for longest, or nil.
+// oldestMessage returns the first of the finished messages that count apart, or nil.
 func (s *slots) oldestMessage() *entry { return s.at(s.at(messageList).newer).e }
 
 // newest returns the most recently used entry that is not in flight, or nil.

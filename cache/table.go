@@ -1,5 +1,7 @@
 package cache
 
+import "cmp"
+
 // table has the entries of one named cache. Entries in flight are never evicted and never expire. A table
 // does no locking of its own.
 type table struct {
@@ -30,6 +32,7 @@ type table struct {
 	messages messageTotals
 	shares   shares
 
+	maxMessages int  // see Config.MaxMessages
 	hadInFlight bool // some entry has been in flight
 }
 
@@ -59,8 +62,12 @@ func (t *table) get(key string) *entry { return t.find(hashOf(key), key) }
 // find looks up a key whose hash is already known, and marks the entry as recently used.
 func (t *table) find(hash uint64, key string) *entry {
 	e := t.index.find(hash, key)
-	if e != nil && !e.inFlight && !e.message {
+	switch {
+	case e == nil || e.inFlight:
+	case !e.message:
 		t.slots.use(e.slot)
+	case t.maps == nil: // the messages of a map stay in the order of their end
+		t.slots.useMessage(e.slot)
 	}
 	return e
 }
@@ -78,7 +85,7 @@ func (t *table) count(e *entry, sign int) {
 // set stores a value and returns its entry. The caller passes the key's current entry as old, or nil for a
 // new key. That entry is reused if the value fits into it.
 func (t *table) set(old *entry, key string, value []byte, n uint64, created int64, inFlight bool) *entry {
-	e, message := old, t.isMessage(key, value)
+	e, message := old, t.countsApart(key, value)
 	if e == nil {
 		e = newEntry(key, len(value))
 		e.inFlight, e.message = inFlight, message
@@ -179,17 +186,25 @@ func (t *table) remove(e *entry) {
 // finished returns the number of entries that are not in flight.
 func (t *table) finished() int { return t.len() - len(t.flying) }
 
-// finishedEntries is like finished, but does not count the messages in a map.
+// finishedEntries is like finished, but without the messages that count apart.
 func (t *table) finishedEntries() int { return t.finished() - t.messages.doneCount }
 
-// overfull returns the entry to evict next if the table has more than Spec.MaxEntries, or nil. A map can have that
-// many finished messages besides.
+// countsApart reports whether a value is a message with a limit of its own, so that it does not count as an entry.
+func (t *table) countsApart(key string, value []byte) bool {
+	if t.maps != nil {
+		return t.isMessage(key, value)
+	}
+	return t.maxMessages > 0 && t.shares.workflowOf(value) != nil
+}
+
+// overfull returns the entry to evict next if the table has more than Spec.MaxEntries, or nil. It can have
+// Config.MaxMessages finished messages besides. If that is not set, a map can have as many as entries.
 func (t *table) overfull() *entry {
-	switch most := t.spec.MaxEntries; {
-	case most == 0:
-	case t.messages.doneCount > most:
+	entries, messages := t.spec.MaxEntries, cmp.Or(t.maxMessages, t.spec.MaxEntries)
+	switch {
+	case messages > 0 && t.messages.doneCount > messages:
 		return t.nextMessage()
-	case t.finishedEntries() > most && !t.keepsEntries():
+	case entries > 0 && t.finishedEntries() > entries && !t.keepsEntries():
 		return t.nextEntry()
 	}
 	return nil

@@ -3,6 +3,8 @@ package election_test
 import (
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/election"
 )
 
 func TestTakeoverFromASilentMaster(t *testing.T) {
@@ -28,5 +30,24 @@ func TestTakeoverFromASilentMaster(t *testing.T) {
 				t.Errorf("claims after %v, want a wait: %v", took, tt.waits)
 			}
 		})
+	}
+}
+
+func TestRestartWithoutAQuorum(t *testing.T) {
+	for name, tt := range map[string]struct {
+		concluded bool
+		lastTerm  uint64
+		warns     bool
+	}{
+		"a graceful stop": {true, 7, false},
+		"a crash":         {false, 7, true},
+		"a later term":    {true, 8, true},
+	} {
+		n := newWorld(t).node(me, saved(election.State{Reigned: tt.lastTerm, MaxEpoch: tt.lastTerm}))
+		n.step(election.LogAt{Log: pos(7, 5), Sync: true, Concluded: tt.concluded})
+		n.until(master, 4*down)
+		if n.warned() != tt.warns {
+			t.Errorf("after %s the events are %q", name, n.eventTypes())
+		}
 	}
 }

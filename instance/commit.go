@@ -24,6 +24,7 @@ func (n *Node) logAt() election.LogAt {
 		Async:     slices.ContainsFunc(n.s.Cache.Caches, func(c config.CacheSpec) bool { return !c.Synchronous }),
 		SureUntil: sureUntil,
 		Copying:   n.cache.Copy().Copying,
+		Concluded: integrity.Concluded,
 	}
 	at.Copy.Set(integrity.Intact, heartbeat.CopyIntact)
 	at.Copy.Set(integrity.Durable, heartbeat.CopyDurable)

@@ -118,7 +118,9 @@ func (f *Facts) CacheSection(rest admin.Status) *admin.Cache {
 		}
 	}
 	if f.Cache.Master {
-		s.Lost = f.CacheLoss
+		if !f.lossIsOnlyPossible() { // the advice says that
+			s.Lost = f.CacheLoss
+		}
 		return s
 	}
 	s.Copy = CopyOf(f.Cache, rest)

@@ -14,6 +14,18 @@ func entriesLost(f *Facts, l *findings) {
 		"%s; check what depended on them, then run on this instance: interlok-ha acknowledge", f.OpenLoss)
 }
 
+// lossIsOnlyPossible reports whether this master can neither rule a loss out, for lack of a quorum, nor has evidence.
+func (f *Facts) lossIsOnlyPossible() bool {
+	return f.CacheLoss != "" && f.OpenLoss == "" && !f.Settings.Commits()
+}
+
+func adviseUnconfirmed(f *Facts, l *findings) {
+	l.add(f.lossIsOnlyPossible(), "entries-unconfirmed", "",
+		"without a quorum nothing confirms that this instance has the last writes of the previous master; "+
+			"start that one again, and it reports any further entries that it has saved; "+
+			"to end this advice: interlok-ha acknowledge")
+}
+
 func notifyFailed(f *Facts, l *findings) {
 	l.add(f.NotifyFailure != "", admin.ProblemNotify, "",
 		"%s; it is not repeated: do by hand what it does, then run on this instance: interlok-ha acknowledge",

@@ -128,6 +128,13 @@ func (f *Feed) Loss() string {
 	return ""
 }
 
+// ForgetLoss makes Loss return "" until the next sign of a loss.
+func (f *Feed) ForgetLoss() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.lost, f.doubted = time.Time{}, time.Time{}
+}
+
 // Subscribe returns a channel that receives the present state, and then each event, until ctx ends.
 func (f *Feed) Subscribe(ctx context.Context) <-chan admin.Event { return f.out.Subscribe(ctx) }
 
