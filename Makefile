@@ -69,8 +69,8 @@ e2e: ## real processes on lo
 netns: ## real processes in network namespaces (root)
 	go test -count=1 ./test/netns -skip=TestWitness
 
-life: ## procedures and faults at random (root); LIVES=10 SEED=1, or LIFE='three: drain deaf' as a red run prints it
-	go test -count=1 -v -timeout=0 ./test/life -run TestLife -parallel=3 -shrink \
+life: ## procedures and faults at random (root); LIVES=10 SEED=1 AT_ONCE=3, or LIFE='three: drain deaf'
+	go test -count=1 -v -timeout=0 ./test/life -run TestLife -parallel=$(or $(AT_ONCE),3) -shrink \
 		$(if $(LIFE),-life='$(LIFE)',-lives=$(or $(LIVES),10) -seed=$(or $(SEED),1))
 
 commit: ## nothing acknowledged is lost in FAULTS=500 faults, power cuts among them (root); SEED=1

@@ -40,6 +40,14 @@ type life struct {
 	settings map[string]any
 	keys     string
 	retired  []string // names of instances that will not return
+	tally    *tally
+
+	// These are for a cluster that init has made.
+	token, tokenFor  string   // the latest output of init, and the tokenFacts of that time
+	id               string   // failover.cluster.id, once the operator has had to note it
+	rekeyed          int      // how often the key was changed
+	gone             []string // names of the machines that wait for members rm
+	restoreMulticast func()
 
 	step
 	watch
@@ -60,6 +68,7 @@ type step struct {
 	discards  bool      // the step can lose entries without a warning
 	warned    bool      // a master has warned of a loss
 	alarmed   bool      // the problem entries-lost was raised in this very step
+	excused   bool      // a stall has excused a violation
 }
 
 func (l *life) note(format string, args ...any) {
@@ -80,7 +89,7 @@ func (l *life) setUp() {
 	}
 	ms := l.lease.Milliseconds()
 	l.settings = map[string]any{
-		"cluster": "shop", "key.file": etc + "key", "delay": ms / 6, "retries": 6, "alone.wait": 3 * ms,
+		"delay": ms / 6, "retries": 6, "alone.wait": 3 * ms,
 		"cache.socket.timeout":   ms / 3,
 		"workload.restart.delay": 100, "workload.restart.window": 3, "workload.stop.timeout": 3 * ms,
 	}
@@ -89,7 +98,9 @@ func (l *life) setUp() {
 		l.settings["health.start"] = ms
 	}
 	l.journal.async = l.has("async")
-	l.settings["cache.replicate.asynchronously"] = l.journal.async
+	if !l.has("init") {
+		l.settings["cache.replicate.asynchronously"] = l.journal.async
+	}
 	if l.has("unit") {
 		l.settings["workload.unit"] = "orders.service"
 	}
@@ -120,18 +131,27 @@ func (l *life) setUp() {
 	for i := range s.candidates + s.witnesses {
 		h := l.newHost()
 		h.witness, h.wanted = i >= s.candidates, true
+		if l.has("released") && i != 1 { // one machine uses that release's token with today's join
+			h.program, h.nextProgram = *old, *old
+		}
 		l.hosts = append(l.hosts, h)
 	}
-	if l.has("peers") && !l.has("readme") { // as init writes them: all machines, this one too
-		var peers []string
-		for _, h := range l.hosts {
-			peers = append(peers, h.ip())
-		}
-		l.settings["peers"], l.settings["cache.bind"] = strings.Join(peers, ";"), ":2711"
-		l.network.add(&rule{multicast: true, loss: 100})
+	switch {
+	case l.has("init"):
+		l.dropMulticast()
+		l.runInit()
+	case l.has("peers") && !l.has("readme"):
+		l.dropMulticast()
+		l.settings["peers"], l.settings["cache.bind"] = strings.Join(l.addresses(), ";"), ":2711"
 	}
 	l.planned = true
 	l.awaitWhole()
+	if l.has("released") {
+		began := l.beginStep("the upgrade from the latest release")
+		l.leaveRelease(l.target(1))
+		l.awaitWhole()
+		l.judgeStep(began)
+	}
 }
 
 func newKey() string {
@@ -145,6 +165,7 @@ func (l *life) newHost() *host {
 	n := len(l.made) + 1
 	h := &host{port: n, addr: n, name: fmt.Sprint("h", n), bootID: newBootID(), program: l.program, shaky: true}
 	h.dir, h.stopped = fmt.Sprint(l.dir, "/", n), map[part]int{}
+	h.nextProgram, h.container = h.program, !l.has("init") || l.has("container")
 	h.log = must(os.OpenFile(h.dir+".log", os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600))
 	check(os.MkdirAll(h.disk(), 0o755))
 	check(unix.Mount("tmpfs", h.disk(), "tmpfs", 0, "mode=0755,size="+diskSize))
@@ -170,37 +191,35 @@ func (l *life) tearDown() {
 // preferred reports whether failback returns to this host.
 func (l *life) preferred(h *host) bool { return l.has("failback") && h == l.hosts[0] }
 
-// launch starts the instance of a host with the present settings.
-func (l *life) launch(h *host) {
-	l.note("%s starts on host %d", h.name, h.port)
-	if h.thread == nil {
-		if h.boot(&l.network, l.journal); l.has("readme") {
-			h.start(exec.Command(self, clientVerb, h.ip()))
-		}
+// switchOn boots a host unless it is on.
+func (l *life) switchOn(h *host) {
+	if h.thread != nil {
+		return
 	}
-	var file string
-	var environ []string
-	set := func(key string, value any) {
-		if h.program == *old && !strings.Contains(oldKeys(), "failover."+key+" ") {
+	h.boot(&l.network, l.journal)
+	switch h.installProgram(); {
+	case l.has("readme"):
+		h.start(exec.Command(self, clientVerb, h.ip()))
+	case l.has("unit") && !l.has("init"):
+		h.shell("interlok-ha unit setup orders.service")
+	}
+}
+
+// launch starts the instance of a host with the present settings. A host that still has to join needs several calls.
+func (l *life) launch(h *host) {
+	if l.switchOn(h); l.has("init") {
+		if !l.join(h) {
 			return
 		}
-		file += fmt.Sprintf("failover.%s = %v\n", key, value)
-		variable := strings.ToUpper(strings.ReplaceAll(key, ".", "_"))
-		environ = append(environ, fmt.Sprintf("INTERLOK_HA_FAILOVER_%s=%v", variable, value))
+		l.editSettings(h)
 	}
-	for _, key := range names(l.settings) {
-		set(key, l.settings[key])
+	h.program = h.nextProgram
+	h.installProgram()
+	var environ []string
+	if !l.has("init") {
+		environ = l.configure(h)
 	}
-	set("quorum", l.quorum)
-	set("candidate", !h.witness)
-	if l.preferred(h) {
-		set("slave.position", 1)
-	}
-	if l.has("disk") && l.quorum > 0 {
-		set("cache.commit", "disk")
-	}
-	h.write("key", h.keys)
-	h.write("bootstrap.properties", file)
+	l.note("%s starts on host %d", h.name, h.port)
 	h.instance, h.shaky, h.leaving, h.answered = h.start(l.command(h, environ)), true, false, false
 }
 
@@ -321,25 +340,26 @@ func (l *life) pause(d time.Duration) {
 	}
 }
 
-// await waits until missing returns no text. The limit begins anew after a fault, and stalls do not count.
+// await waits until missing returns no text. The limit begins anew after a fault, and stalls excuse their own length.
 func (l *life) await(check string, missing func() string) {
 	since, last, began := fairNow(), fairNow(), boottime.Now()
+	var stalls time.Duration
 	for l.tick(); ; l.tick() {
 		text := missing()
 		if text == "" {
 			return
 		}
 		if now := fairNow(); len(l.active) > 0 {
-			since = now
+			since, stalls = now, 0
 		} else if l.starved() {
-			since += now - last
+			stalls += now - last
 		}
 		last = fairNow()
 		if boottime.Now()-began > 10*patience {
 			l.fail("starved", "this machine is too busy for a lease of %v, so try a longer -lease: %s", l.lease, text)
 		}
 		if fairNow()-since > patience {
-			l.fail(check, "after %v without a fault, %s", patience, text)
+			l.failUnless(fairNow()-since-stalls <= patience, check, "after %v without a fault, %s", patience, text)
 		}
 	}
 }
@@ -351,12 +371,17 @@ func unless(ok bool, format string, args ...any) string {
 	return fmt.Sprintf(format, args...)
 }
 
-// playStep plays a procedure and faults, waits until the cluster is whole, and judges the step.
-func (l *life) playStep(actions []string) {
-	l.note("STEP %s", strings.Join(actions, " "))
-	began := boottime.Now()
+// beginStep resets the state of the step, and returns the time.
+func (l *life) beginStep(text string) time.Duration {
+	l.note("STEP %s", text)
 	l.journal.takeRepeated() // what was repeated so far belongs to the last step
 	l.step = step{rng: mathrand.New(mathrand.NewPCG(0, 0))}
+	return boottime.Now()
+}
+
+// playStep plays a procedure and faults, waits until the cluster is whole, and judges the step.
+func (l *life) playStep(actions []string) {
+	began := l.beginStep(strings.Join(actions, " "))
 	l.waiting = slices.DeleteFunc(slices.Clone(actions), func(a string) bool {
 		name, _ := split(a)
 		return faults[name].begin == nil

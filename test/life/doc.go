@@ -20,13 +20,18 @@
 //	        without faults raises no warning of a loss.
 //
 // With a quorum, one and kept hold under any load. The bounds of the others are measured by a clock that runs slower
-// when the test itself is woken late. After a stall of 250 ms they begin anew, and calm is not judged in that step. Nor
-// is kept without a quorum, where a master goes on alone when its slaves are late.
+// when the test itself is woken late. A stall of 250 ms excuses a bound that it falls into, and calm in its step. It
+// excuses kept without a quorum, where a master goes on alone when its slaves are late. A step that needs such an
+// excuse is not judged. The test prints how many are, and a series of drawn lives is red below nine tenths.
+//
+// Three of four drawn lives are set up by the program's own init and join, some by those of the latest release. Nobody
+// edits their failover.peers, and after each step members ls has to show their machines. In the others the test writes
+// the settings, without a cluster id.
 //
 // Each host has its own network card, processes, host name, boot id and disk. The disk is in memory and loses nothing
 // in a power cut; test/porcupine/commit has disks that do. The test needs root, nftables and PostgreSQL.
 //
-// The service is a command, a unit of systemd, a function of package ha, or the README's Go program. That program
+// The service is a command, a unit of systemd, a function of package ha, or the program of docs/library.md. That
 // writes no journal, so a client reports for it, and one is not checked there. The others can run workflows in Go, and
 // a command can run them in Python.
 //

@@ -126,7 +126,7 @@ func (l *life) healDue() {
 // crashed notes that an instance has lost its memory. Together with a second event, that can lose commits in memory.
 func (l *life) crashed() {
 	onDisk := l.has("library") || l.has("disk") && !slices.ContainsFunc(l.hosts, func(h *host) bool {
-		return h.program == *old
+		return h.program == *oldest
 	})
 	others := slices.ContainsFunc(l.made, func(h *host) bool { return h.shaky })
 	l.mayLose = l.mayLose || !onDisk && (others || l.procedure != "" || len(l.waiting) > 0)
@@ -286,7 +286,7 @@ func (l *life) cardDown(h *host) func() {
 
 // readdress gives a host another address, for good.
 func (l *life) readdress(h *host) func() {
-	if l.has("peers") { // the list has the addresses
+	if l.hasAny("peers init") { // the list has the addresses
 		return nil
 	}
 	h.shell("ip addr del %s/24 dev eth0", h.ip())

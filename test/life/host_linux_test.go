@@ -3,6 +3,7 @@ package life
 import (
 	"cmp"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -39,7 +40,11 @@ type host struct {
 	dir          string // has the folders disk, etc and run
 	witness      bool   // its instance only votes
 	keys         string
+	container    bool // it has no network card of its own, and no init system
+	joined       bool // init or join has written its files
 	program      string
+	nextProgram  string           // replaces program at the next start
+	installed    string           // the program that is on the disk of machine
 	machine      *machine.Machine // nil unless the host boots systemd
 	log          *os.File
 
@@ -47,6 +52,7 @@ type host struct {
 	thread   chan func() // runs functions in the host's namespaces
 	run      string      // path of its /run
 	first    *process
+	joining  *process // the latest call of join, or nil
 	cable    *os.File
 	listener net.Listener
 	links    *netlink.Handle
@@ -105,7 +111,7 @@ func (h *host) boot(w *network, j *journal) {
 	}
 	go j.accept(h, h.listener)
 	check(h.links.LinkSetUp(must(h.links.LinkByName("lo"))))
-	check(h.links.LinkSetHardwareAddr(h.card(), net.HardwareAddr{2, 0, 0, 0, 0, byte(h.port)}))
+	check(h.links.LinkSetHardwareAddr(h.card(), h.mac()))
 	h.connect()
 }
 
@@ -115,12 +121,19 @@ func (h *host) bootBare(plug func()) {
 	check(os.RemoveAll(h.run))
 	check(os.Mkdir(h.run, 0o755))
 	check(os.WriteFile(h.run+"/boot_id", []byte(h.bootID+"\n"), 0o444))
+	cards := h.run + "/cards"
+	check(os.Mkdir(cards, 0o755))
+	if !h.container { // a TAP device does not look like hardware
+		check(os.MkdirAll(cards+"/eth0/device", 0o755))
+		check(os.WriteFile(cards+"/eth0/address", fmt.Appendln(nil, h.mac()), 0o444))
+	}
 	h.inside(func() {
 		check(unix.Unshare(unix.CLONE_FS | unix.CLONE_NEWNS | unix.CLONE_NEWNET | unix.CLONE_NEWUTS))
 		check(unix.Sethostname([]byte(h.name)))
 		check(unix.Mount(h.disk(), "/var/lib", "", unix.MS_BIND, ""))
 		check(unix.Mount(h.dir+"/etc", etc, "", unix.MS_BIND, ""))
 		check(unix.Mount(h.run, "/run", "", unix.MS_BIND, ""))
+		check(unix.Mount(cards, "/sys/class/net", "", unix.MS_BIND, ""))
 		plug()
 	})
 	first := exec.Command("env", "--ignore-signal=CHLD", "sleep", "infinity")
@@ -143,6 +156,8 @@ func (h *host) connect() {
 	}
 }
 
+func (h *host) mac() net.HardwareAddr { return net.HardwareAddr{2, 0, 0, 0, 0, byte(h.port)} }
+
 func (h *host) card() netlink.Link { return must(h.links.LinkByName("eth0")) }
 
 // powerOff ends the host at once. The card goes first, so that its peers notice only silence.
@@ -159,7 +174,7 @@ func (h *host) powerOff() {
 		<-h.first.done
 	}
 	close(h.thread)
-	h.thread, h.links, h.first, h.instance, h.status = nil, nil, nil, nil, nil
+	h.thread, h.links, h.first, h.joining, h.instance, h.status = nil, nil, nil, nil, nil, nil
 }
 
 // inside runs a function in the host's namespaces. A panic is passed on to the caller.
@@ -180,10 +195,13 @@ func (h *host) start(cmd *exec.Cmd) *process {
 		if cmd.Path == h.program {
 			cmd.Args[0] = "interlok-ha"
 		}
-		cmd = h.machine.Command(cmd.Args...)
+		entering := h.machine.Command(cmd.Args...)
+		cmd.Path, cmd.Args, cmd.Err = entering.Path, entering.Args, entering.Err
+	} else if !h.container {
+		cmd.Env = append(cmd.Env, "INVOCATION_ID=1") // as systemd sets it
 	}
 	cmd.Env = append(cmd.Env, "PATH=/usr/sbin:/usr/bin:/sbin:/bin")
-	cmd.Dir, cmd.Stdout, cmd.Stderr = cmp.Or(cmd.Dir, "/"), h.log, h.log
+	cmd.Dir, cmd.Stdout, cmd.Stderr = cmp.Or(cmd.Dir, "/"), cmp.Or[io.Writer](cmd.Stdout, h.log), h.log
 	if cmd.SysProcAttr == nil {
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	}
@@ -204,17 +222,6 @@ func (h *host) shell(format string, args ...any) {
 	p := h.start(exec.Command("sh", "-ec", fmt.Sprintf(format, args...)))
 	if <-p.done; !p.ProcessState.Success() {
 		check(fmt.Errorf("%s on %s: %v", p.Args[2], h.name, p.ProcessState))
-	}
-}
-
-// write replaces a file of the settings.
-func (h *host) write(name, text string) {
-	path := filepath.Join(h.dir, "etc", name)
-	check(os.WriteFile(path+".new", []byte(text), 0o600))
-	check(os.Rename(path+".new", path))
-	if h.machine != nil && h.thread != nil {
-		h.machine.Write(etc+name, text)
-		h.shell("chown daemon %s; chmod 600 %[1]s", etc+name)
 	}
 }
 

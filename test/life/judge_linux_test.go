@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"os/exec"
 	"slices"
 	"strings"
@@ -62,6 +63,7 @@ type watch struct {
 	runs         []run
 	lastPut      time.Duration // time of the last acknowledged put
 	owedSince    time.Duration // fair time since which the service should work, and does not
+	lastStarved  time.Duration // fair time at which this machine or the judge last stalled
 	outcome      string        // what is wrong with the service
 	wrongSince   time.Duration // fair time of the last change of outcome
 	unguarded    []stretch     // times in which only the token is promised
@@ -83,6 +85,9 @@ func (l *life) working() []run {
 
 func (l *life) judge() {
 	l.runs = l.journal.allRuns()
+	if l.starved() {
+		l.lastStarved = fairNow()
+	}
 	l.judgeOne()
 	l.judgeBack()
 	l.judgeHonest()
@@ -145,11 +150,12 @@ func (l *life) judgeBack() {
 	for _, r := range l.runs {
 		l.lastPut = max(l.lastPut, r.put)
 	}
-	if l.lastPut > before || !l.able() || l.starved() {
+	if l.lastPut > before || !l.able() {
 		l.owedSince = fairNow()
 	}
 	if fairNow()-l.owedSince > backLeases*l.lease {
-		l.fail("back", "no put succeeded for %d leases, though enough machines live: %s", backLeases, l.problems())
+		l.failUnless(fairNow()-l.lastStarved <= backLeases*l.lease, "back",
+			"no put succeeded for %d leases, though enough machines live: %s", backLeases, l.problems())
 	}
 }
 
@@ -163,7 +169,7 @@ func (l *life) judgeHonest() {
 	case n == 0 && !slices.ContainsFunc(l.hosts, func(h *host) bool { return h.stopped[service] > 0 }):
 		outcome = "has been down"
 	}
-	if outcome != l.outcome || l.starved() {
+	if outcome != l.outcome {
 		l.outcome, l.wrongSince = outcome, fairNow()
 	}
 	for _, h := range l.hosts {
@@ -173,7 +179,8 @@ func (l *life) judgeHonest() {
 		}
 		green := fairNow()-h.greenSince > l.lease // an alarm ends a moment before a new service writes its first line
 		if outcome != "" && long && green && len(l.runs) > 0 {
-			l.fail("honest", "the service %s for %d leases, and %s has no problem", outcome, honestLeases, h.name)
+			l.failUnless(fairNow()-l.lastStarved <= honestLeases*l.lease, "honest",
+				"the service %s for %d leases, and %s has no problem", outcome, honestLeases, h.name)
 		}
 	}
 }
@@ -225,6 +232,7 @@ func (l *life) flaw() string {
 func (l *life) awaitWhole() {
 	var since time.Duration
 	runs := 0
+	l.dismiss()
 	l.await("honest", func() string {
 		l.tidyUp()
 		flaw := l.flaw()
@@ -255,25 +263,25 @@ func (l *life) judgeStep(began time.Duration) {
 	if l.has("failback") {
 		l.allowed *= 2 // the role may have returned just before the operator's next move
 	}
-	switch {
-	case l.disturbed || starts <= l.allowed:
-	case stalled:
-		l.t.Logf("calm is not judged in a step with %d starts of the service, because this machine stalled", starts)
-	default:
-		l.fail("calm", "the service was started %d times, and the manual allows %d", starts, l.allowed)
+	if !l.disturbed && starts > l.allowed {
+		l.failUnless(stalled, "calm", "the service was started %d times, and the manual allows %d", starts, l.allowed)
 	}
 	l.judgeKept(stalled)
-	if l.alarmed && l.keepsAll() && !stalled {
-		l.fail("honest", "a master warned of a loss, though every instance was stopped gracefully")
+	if l.alarmed && l.keepsAll() {
+		l.failUnless(stalled, "honest", "a master warned of a loss, though every instance was stopped gracefully")
 	}
 	graceful := l.hits == 0 && slices.Contains([]string{"switchover", "drain", "restart"}, l.procedure)
-	if key := l.journal.takeRepeated(); key != "" && graceful && !stalled {
-		l.fail("calm", "the step %s ran twice, though a planned hand-over waits for it", key)
+	if key := l.journal.takeRepeated(); key != "" && graceful {
+		l.failUnless(stalled, "calm", "the step %s ran twice, though a planned hand-over waits for it", key)
 	}
 	l.await("honest", func() string {
-		h := l.hosts[l.rng.IntN(len(l.hosts))]
+		h := l.anyHost()
 		return unless(l.run(h, "status", "--exit-code") || h.flaps, "status --exit-code fails on %s", h.name)
 	})
+	if l.storesMembers() {
+		l.judgeMembers()
+	}
+	l.tally.add(l.stalledSince(began), l.excused)
 }
 
 // keepsAll reports whether the step is a procedure without faults, after which a quorum proves that nothing is lost.
@@ -310,24 +318,31 @@ func (l *life) judgeKept(stalled bool) {
 	})
 	switch loss := l.journal.audit(has, at); {
 	case loss == "" || l.discards || l.has("volatile"):
-	case l.has("no-quorum") && stalled:
-		l.t.Logf("without a quorum and while this machine stalled, %s", loss)
 	case !l.mayLose:
-		l.fail("kept", "%s", loss)
+		l.failUnless(stalled && l.quorum == 0, "kept", "%s", loss)
 	case !l.warned:
-		l.fail("honest", "%s, and no master warned of it", loss)
+		l.failUnless(stalled && l.quorum == 0, "honest", "%s, and no master warned of it", loss)
 	}
 }
 
 // run runs a subcommand on a host, and reports whether it succeeded.
 func (l *life) run(h *host, args ...string) bool {
+	_, ok := l.call(h, exec.Command(h.program, args...))
+	return ok
+}
+
+// call runs a command on a host whose instance runs. It returns the output, and whether the command succeeded.
+func (l *life) call(h *host, cmd *exec.Cmd) (output string, ok bool) {
 	if !h.running() {
-		return false
+		return "", false
 	}
-	p := h.start(exec.Command(h.program, args...))
+	var out bytes.Buffer
+	args := cmd.Args[1:]
+	cmd.Stdout = io.MultiWriter(&out, h.log)
+	p := h.start(cmd)
 	for !p.ended() {
 		l.tick()
 	}
 	l.note("%s on %s: %v", strings.Join(args, " "), h.name, p.ProcessState)
-	return p.ProcessState.Success()
+	return out.String(), p.ProcessState.Success()
 }

@@ -8,8 +8,6 @@ import (
 	"os/exec"
 	"runtime"
 	"runtime/debug"
-	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -24,7 +22,6 @@ var (
 	steps   = flag.Int("steps", 5, "number of steps of a drawn life")
 	shrinks = flag.Bool("shrink", false, "play smaller versions of a red life, and report the smallest red one")
 	program = flag.String("program", "", "program under test, in place of the one that is built from this source")
-	old     = flag.String("old", "1a2e3ab", "commit or program of the earlier release, for the procedure upgrade")
 	given   []plan
 	lease   time.Duration
 	self    = must(os.Executable())
@@ -33,7 +30,7 @@ var (
 // fixed are the lives that each run of the CI plays.
 var fixed = []string{
 	"three disk health: cut-off; rekey; kill-instance; deaf/1; new-address",
-	"witness async: power-cut; upgrade/1; reject",
+	"witness async: power-cut; upgrade-oldest/1; reject",
 	"no-quorum async busy: kill-instance; power-cut; kill-both; freeze-instance",
 	"database library workflows: mute; replace; blackout",
 	"three disk peers python: kill-instance; switchover",
@@ -77,18 +74,6 @@ func needRoot(t *testing.T) {
 	}
 }
 
-// buildOld replaces the commit in the flag -old by its program.
-func buildOld(t *testing.T) {
-	if _, err := os.Stat(*old); err != nil {
-		source := lab.Source(t, *old)
-		lab.Do(t, source, "go", "build", "-trimpath", "-o", "built", "./cmd/interlok-ha")
-		*old = source + "/built"
-	}
-}
-
-// oldKeys returns a text with the settings that the earlier release accepts.
-var oldKeys = sync.OnceValue(func() string { return string(must(exec.Command(*old, "config", "show").Output())) })
-
 func TestLife(t *testing.T) {
 	needRoot(t)
 	plans := map[string]plan{}
@@ -103,24 +88,28 @@ func TestLife(t *testing.T) {
 			plans[fmt.Sprint("fixed-", i+1)] = must(parsePlan(text))
 		}
 	}
-	for _, name := range names(plans) {
-		if strings.Contains(plans[name].String(), "upgrade") {
-			buildOld(t)
+	var series tally
+	t.Cleanup(func() {
+		if t.Log(&series); *lives > 0 && series.excusesTooMany() {
+			t.Error("stalls excused more than a tenth of the steps; use a quiet machine, or a lower -parallel")
 		}
+	})
+	for _, name := range names(plans) {
+		buildReleases(t, plans[name])
 		if plans[name].has("readme") {
 			buildReadme(t)
 		}
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			t.Log(plans[name])
-			played, v := play(t, plans[name], lab.Binary())
+			played, v := play(t, plans[name], lab.Binary(), &series)
 			if v == nil {
 				return
 			}
 			t.Errorf("%v\nplay it again: make life LIFE='%v'", v, played)
 			if *shrinks {
 				t.Errorf("shrunk: make life LIFE='%v'", shrink(played, func(p plan) bool {
-					_, again := play(t, p, lab.Binary())
+					_, again := play(t, p, lab.Binary(), new(tally))
 					return again != nil && again.check == v.check
 				}))
 			}
@@ -129,10 +118,10 @@ func TestLife(t *testing.T) {
 }
 
 // play plays a life. It returns the part that was played, and the violation that ended it, if any.
-func play(t *testing.T, p plan, program string) (played plan, v *violation) {
+func play(t *testing.T, p plan, program string, count *tally) (played plan, v *violation) {
 	runtime.LockOSThread() // the database dies with the thread that starts it, and hosts end their threads
 	defer runtime.UnlockOSThread()
-	l := &life{plan: p, t: t, program: program, dir: must(os.MkdirTemp("", "ilha-life-"))}
+	l := &life{plan: p, t: t, program: program, tally: count, dir: must(os.MkdirTemp("", "ilha-life-"))}
 	l.story = must(os.Create(l.dir + "/story.log"))
 	l.network.ports = map[int]*os.File{}
 	l.journal = newJournal()

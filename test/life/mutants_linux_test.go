@@ -108,7 +108,7 @@ func TestMutants(t *testing.T) {
 		t.Run(g.name, func(t *testing.T) {
 			t.Parallel()
 			_, steps, _ := strings.Cut(g.life, ":")
-			played, v := play(t, must(parsePlan(g.life+strings.Repeat(";"+steps, 4))), g.build(t))
+			played, v := play(t, must(parsePlan(g.life+strings.Repeat(";"+steps, 4))), g.build(t), new(tally))
 			if t.Logf("%v: %v", played, v); v == nil || !strings.Contains(g.check, v.check) {
 				t.Errorf("want a violation of %q", g.check)
 			}

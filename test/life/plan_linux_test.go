@@ -28,9 +28,13 @@ var options = map[string]struct {
 	chance   int
 	excludes string
 }{
-	"unit":      {5, "address fence library readme"}, // a unit of systemd
-	"library":   {20, "readme"},                      // a function in a program with package ha
-	"readme":    {10, "address database five no-quorum"},
+	"init":      {0, "no-quorum library peers volatile"}, // init and join make the cluster; see draw
+	"released":  {20, ""},                                // those of the latest release do, and an upgrade follows
+	"container": {15, "unit"},                            // they do so in containers
+
+	"unit":      {20, "address fence library readme"}, // a unit of systemd
+	"library":   {40, ""},                             // a function in a program with package ha
+	"readme":    {25, "address database five no-quorum"},
 	"disk":      {50, "no-quorum"},
 	"async":     {50, "disk library"},
 	"health":    {40, "library"},
@@ -91,19 +95,27 @@ func split(action string) (name string, number int) {
 
 func names[T any](m map[string]T) []string { return slices.Sorted(maps.Keys(m)) }
 
-// impliedBy names the option that includes another one.
-var impliedBy = map[string]string{"library": "readme", "peers": "readme", "workflows": "python"}
+// impliedBy names the options that include another one.
+var impliedBy = map[string]string{
+	"library": "readme", "peers": "readme", "workflows": "python", "disk": "init", "init": "released container",
+}
 
-func (p plan) has(word string) bool {
-	return slices.Contains(p[0], word) || slices.Contains(p[0], impliedBy[word])
+func (p plan) has(word string) bool { return slices.Contains(p[0], word) || p.hasAny(impliedBy[word]) }
+
+// plays reports whether a step has the procedure or the fault.
+func (p plan) plays(name string) bool {
+	return slices.ContainsFunc(slices.Concat(p[1:]...), func(action string) bool {
+		found, _ := split(action)
+		return found == name
+	})
 }
 
 func (p plan) hasAny(words string) bool { return slices.ContainsFunc(strings.Fields(words), p.has) }
 
 // conflict returns an option that does not go with the rest of the set-up, or "".
 func (p plan) conflict() string {
-	for _, word := range p[0][1:] {
-		if p.hasAny(options[word].excludes) {
+	for _, word := range names(options) {
+		if p.has(word) && p.hasAny(options[word].excludes) {
 			return word
 		}
 	}
@@ -118,24 +130,48 @@ func (p plan) String() string {
 	return parts[0] + ": " + strings.Join(parts[1:], "; ")
 }
 
-// draw returns the plan of a seed.
+// draw returns the plan of a seed. Of four seeds in a row, three have a cluster that init makes. Those take turns at
+// the procedures, so that every series of 60 lives plays all of them.
 func draw(seed uint64, steps int) plan {
 	rng := rand.New(rand.NewPCG(seed, 0))
+	all := proceduresAfterInit()
+	byInit, due := seed%4 != 0, all[(seed-seed/4)%uint64(len(all))]
+	for {
+		if p := drawAny(rng, steps, byInit); !byInit || steps <= 0 || p.plays(due) {
+			return p
+		}
+	}
+}
+
+// proceduresAfterInit returns the procedures that can be drawn for a cluster that init has made.
+func proceduresAfterInit() []string {
+	return plan{{"three", "init", "health"}}.procedures()
+}
+
+// procedures returns those that fit the set-up.
+func (p plan) procedures() []string {
+	return slices.DeleteFunc(names(procedures), func(name string) bool { return !procedures[name].fits(p) })
+}
+
+func drawAny(rng *rand.Rand, steps int, byInit bool) plan {
 	pick := func(list []string) string { return list[rng.IntN(len(list))] }
 	action := func(list []string) string { return fmt.Sprint(pick(list), "/", rng.IntN(100)) }
 	p := plan{{pick(names(shapes))}}
+	for byInit && (!p.has("init") || p.conflict() != "") {
+		p = plan{{pick(names(shapes)), "init"}}
+	}
 	for _, option := range slices.Backward(names(options)) {
 		more := plan{append(slices.Clone(p[0]), option)}
-		if rng.IntN(100) < options[option].chance && more.conflict() == "" {
+		fits := !p.has(option) && more.conflict() == "" && more.has("init") == p.has("init")
+		if rng.IntN(100) < options[option].chance && fits {
 			p = more
 		}
 	}
-	possible := slices.DeleteFunc(names(procedures), func(name string) bool { return !procedures[name].fits(p) })
 	for range steps {
 		var step []string
 		count := 1 + rng.IntN(3)
 		if rng.IntN(3) > 0 {
-			step, count = []string{action(possible)}, rng.IntN(2)
+			step, count = []string{action(p.procedures())}, rng.IntN(2)
 		}
 		for range count {
 			step = append(step, action(names(faults)))
@@ -149,7 +185,7 @@ func draw(seed uint64, steps int) plan {
 // action and each option.
 func shrink(p plan, red func(plan) bool) plan {
 	try := func(smaller plan) {
-		if red(smaller) {
+		if _, err := parsePlan(smaller.String()); err == nil && red(smaller) {
 			p = smaller
 		}
 	}
@@ -167,6 +203,30 @@ func shrink(p plan, red func(plan) bool) plan {
 		}
 	}
 	return p
+}
+
+func TestMostLivesAreMadeByInit(t *testing.T) {
+	const series = 60
+	var made []plan
+	for seed := range uint64(series) {
+		if p := draw(1+seed, 5); p.has("init") {
+			made = append(made, p)
+		}
+	}
+	if 3*len(made) < 2*series {
+		t.Errorf("init makes only %d of %d lives", len(made), series)
+	}
+	for word := range strings.FieldsSeq("unit workflows python released container") {
+		if !slices.ContainsFunc(made, func(p plan) bool { return p.has(word) }) {
+			t.Errorf("none of them has %s", word)
+		}
+	}
+	for name := range procedures {
+		exempt := name == "soak" || name == "upgrade-oldest"
+		if !exempt && !slices.ContainsFunc(made, func(p plan) bool { return p.plays(name) }) {
+			t.Errorf("none of them plays %s", name)
+		}
+	}
 }
 
 func TestPlansAreReplayedAndShrunk(t *testing.T) {

@@ -29,8 +29,8 @@ func (p procedure) fits(s plan) bool {
 }
 
 // A person waits between two machines as the manual says. An orchestrator waits only for /readyz. With a list of
-// peers, which the README's program has too, the machines stay. A host with systemd boots slowly, and its disk cannot
-// be copied. Earlier releases run no workflows.
+// peers that init has not written, the machines stay. A host with systemd boots slowly, and its disk cannot be copied.
+// The copy of a container's volume is the same member. The oldest release has no init, and runs no workflows.
 var procedures = map[string]procedure{
 	"switchover":         {do: (*life).switchover},
 	"drain":              {do: (*life).drain},
@@ -41,7 +41,8 @@ var procedures = map[string]procedure{
 	"containers":         {do: rolling((*life).orchestrator, (*life).recreate), excludes: "readme unit"},
 	"containers-booted":  {do: allAtOnce((*life).recreateAfterBoot), excludes: "readme unit"},
 	"stop-all":           {do: allAtOnce((*life).reboot)},
-	"upgrade":            {do: (*life).upgrade, excludes: "library unit workflows"},
+	"upgrade":            {do: upgrade(old), excludes: "library"},
+	"upgrade-oldest":     {do: upgrade(oldest), excludes: "init library unit workflows"},
 	"rekey":              {do: (*life).rekey, excludes: "library"},
 	"change-quorum":      {do: (*life).changeQuorum, needs: "three", excludes: "peers unit"},
 	"maintenance":        {do: (*life).maintain},
@@ -53,12 +54,17 @@ var procedures = map[string]procedure{
 	"replace-stop-first": {do: (*life).stopFirst, excludes: "peers"},
 	"replace-dead":       {do: replaceDead(false), excludes: "peers"},
 	"replace-same-name":  {do: replaceDead(true)},
-	"clone":              {do: (*life).clone, excludes: "peers unit"},
-	"clone-same-name":    {do: (*life).cloneWithName, excludes: "peers unit"},
+	"clone":              {do: (*life).clone, excludes: "peers unit container"},
+	"clone-same-name":    {do: (*life).cloneWithName, excludes: "peers unit container"},
 	"snapshot":           {do: (*life).revert, excludes: "unit"},
 	"restore":            {do: (*life).restore, excludes: "readme unit"},
 	"soak":               {do: (*life).soak, needs: "busy"},
 	"lose-quorum":        {do: (*life).loseQuorum, needs: "three", excludes: "peers"},
+	"join-firewalled":    {do: (*life).joinBehindFirewall, needs: "init"},
+	"reinstall-two":      {do: (*life).reinstallTwo, needs: "init", excludes: "database spare five"},
+	"rename-at-boot":     {do: (*life).renameAtBoot, needs: "init"},
+	"replace-in-turn":    {do: (*life).replaceInTurn, needs: "init", excludes: "database spare five"},
+	"removed-returns":    {do: (*life).returnRemoved, needs: "init"},
 }
 
 // move is called before each move of the operator. A fault of the step may begin there.
@@ -255,27 +261,10 @@ func (l *life) maintainSick(h *host) {
 	l.endMaintenance(h)
 }
 
-// upgrade puts the instances back to the earlier release one at a time, and upgrades them again.
-func (l *life) upgrade(first *host) {
-	for _, program := range []string{*old, l.program} {
-		l.mayLose = l.mayLose || len(l.waiting) > 0 || l.hits > 0 // the earlier release commits in memory
-		rolling((*life).person, func(_ *life, h *host) {
-			if h.program == *old && l.mayLose && h.loggedPossibleLoss() {
-				l.warned = true
-			}
-			h.program = program
-		})(l, first)
-	}
-}
-
-// loggedPossibleLoss reports whether the log warns of a possible loss. Release 0.1.0 does not show that in its status.
-func (h *host) loggedPossibleLoss() bool {
-	return strings.Contains(string(must(os.ReadFile(h.log.Name()))), "Acknowledged records of the cache may be lost")
-}
-
 // rekey changes the key in three rounds, without a restart. The operator compares the instances after each round.
 func (l *life) rekey(first *host) {
 	before, after := l.keys, newKey()
+	l.rekeyed++
 	for _, l.keys = range []string{before + after, after + before, after} {
 		for _, h := range l.from(first) {
 			l.move("reload the keys of %s", h.name)
@@ -293,9 +282,7 @@ func (l *life) changeQuorum(first *host) {
 	restart := rolling((*life).person, func(*life, *host) {})
 	added := []*host{l.newHost(), l.newHost()}
 	for _, h := range added {
-		l.hosts = append(l.hosts, h)
-		l.start(h)
-		l.person(h)
+		l.person(l.install(h, len(l.hosts)))
 	}
 	for _, l.quorum = range []int{3, 2} {
 		restart(l, first)
@@ -309,6 +296,9 @@ func (l *life) changeQuorum(first *host) {
 
 // install starts a new machine in the place of one that was removed.
 func (l *life) install(h *host, place int) *host {
+	if l.has("init") && !h.joined {
+		l.printToken()
+	}
 	l.hosts = slices.Insert(l.hosts, place, h)
 	l.start(h)
 	return h
@@ -322,7 +312,7 @@ func (l *life) retire(h *host) int {
 
 func (l *life) remove(h *host) int {
 	h.powerOff()
-	h.wanted, l.retired = false, append(l.retired, h.name)
+	h.wanted, l.retired, l.gone = false, append(l.retired, h.name), append(l.gone, h.name)
 	place := slices.Index(l.hosts, h)
 	l.hosts = slices.Delete(l.hosts, place, place+1)
 	return place
@@ -335,7 +325,7 @@ func (l *life) tidyUp() {
 			l.warned, l.alarmed = true, true
 			l.run(h, "acknowledge")
 		}
-		if h.status == nil {
+		if h.status == nil || l.storesMembers() {
 			continue
 		}
 		for _, name := range l.retired {
@@ -356,6 +346,7 @@ func (l *life) replace(h *host, wait func(*life, *host), next *host) {
 	next.witness = h.witness
 	wait(l, l.install(next, len(l.hosts)))
 	l.retire(h)
+	l.dismiss()
 	wait(l, next)
 }
 
@@ -410,7 +401,9 @@ func replaceDead(sameName bool) func(*life, *host) {
 		}
 		place := l.remove(h)
 		l.pause(l.lease * 3)
-		l.person(l.install(next, place))
+		l.install(next, place)
+		l.dismiss()
+		l.person(next)
 	}
 }
 
@@ -420,10 +413,17 @@ func copyDisk(from, to string) {
 	_ = exec.Command("cp", "-a", from+"/.", to).Run() // a temporary file may vanish meanwhile
 }
 
+// copyFrom gives a new host the state and the settings of another.
+func (h *host) copyFrom(original *host) {
+	copyDisk(original.disk(), h.disk())
+	copyDisk(original.file(""), h.file(""))
+	h.joined = original.joined
+}
+
 // clone replaces a machine by a copy of its disk under another name, which starts beside the original.
 func (l *life) clone(h *host) {
 	next := l.newHost()
-	copyDisk(h.disk(), next.disk())
+	next.copyFrom(h)
 	l.replace(h, (*life).person, next)
 }
 
@@ -431,7 +431,7 @@ func (l *life) clone(h *host) {
 func (l *life) cloneWithName(*host) {
 	h, next := l.target(1), l.newHost()
 	next.name, next.witness = h.name, h.witness
-	copyDisk(h.disk(), next.disk())
+	next.copyFrom(h)
 	later := l.waiting // two voters with one identity are no promise under faults
 	l.waiting = nil
 	l.install(next, len(l.hosts))

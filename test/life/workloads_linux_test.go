@@ -20,7 +20,9 @@ var readme string
 func buildReadme(t *testing.T) {
 	if readme == "" {
 		dir := t.TempDir()
-		source := regexp.MustCompile("(?s)```go\n(.*?)```").FindSubmatch(must(os.ReadFile("../../README.md")))[1]
+		page, _ := os.ReadFile("../../docs/library.md")
+		page = append(page, must(os.ReadFile("../../README.md"))...)
+		source := regexp.MustCompile("```go\n(package main[^`]*ha\\.Join\\([^`]*)```").FindSubmatch(page)[1]
 		check(os.WriteFile(dir+"/main.go", source, 0o600))
 		readme = dir + "/shop"
 		lab.Do(t, "../..", "go", "build", "-trimpath", "-o", readme, dir+"/main.go")
@@ -50,19 +52,18 @@ func (l *life) command(h *host, environ []string) *exec.Cmd {
 	return cmd
 }
 
-// installUnits puts the program, its unit and the unit of the service on a host that will boot systemd. The test is
+// installUnits puts the service, its unit and the unit of the instance on a host that will boot systemd. The test is
 // the init system's policy and the network's manager, so neither a restart nor networkd acts by itself.
 func (h *host) installUnits(variable string) {
 	const units = "/etc/systemd/system/"
 	m := h.machine
-	m.Write("/usr/bin/interlok-ha", string(must(os.ReadFile(h.program))))
 	m.Write(unitService, string(must(os.ReadFile(self))))
 	m.Write(units+"orders.service", "[Service]\nEnvironment="+variable+"\nExecStart="+unitService+" "+serviceVerb+"\n")
 	m.Write(units+"systemd-networkd.service", "")
 	m.Write(units+"systemd-networkd-wait-online.service", "")
 	m.Write(units+"interlok-ha.service", strings.NewReplacer(
 		" -- /usr/local/bin/orders", "", "/usr/local/bin/orders", unitService, "/usr/local/bin/", "/usr/bin/",
-		"/etc/interlok-ha/bootstrap", etc+"bootstrap", "User=orders", "User=daemon", "\nRestart=always", "",
+		"User=orders", "User=daemon", "\nRestart=always", "",
 	).Replace(string(must(os.ReadFile("../../docs/interlok-ha.service")))))
 }
 
@@ -80,7 +81,18 @@ func (h *host) bootSystemd(plug func()) {
 	h.machine.Write("/etc/hostname", h.name)
 	h.machine.Boot()
 	h.run = fmt.Sprintf("/proc/%d/root/run", h.machine.Processes("init.scope")[0])
-	h.shell("chmod 755 /usr/bin/interlok-ha %s; interlok-ha unit setup orders.service", unitService)
+	check(os.Chmod(h.root()+unitService, 0o755))
+}
+
+// root returns the path of the files of a host on which systemd runs.
+func (h *host) root() string { return filepath.Dir(h.run) }
+
+// installProgram copies the program to a host with systemd, as a package does.
+func (h *host) installProgram() {
+	if h.machine != nil && h.installed != h.program {
+		check(exec.Command("install", h.program, h.root()+"/usr/bin/interlok-ha").Run())
+		h.installed = h.program
+	}
 }
 
 // findInUnits returns the process id of a part on a host with systemd, or 0.
