@@ -55,6 +55,8 @@ const (
 	AdviceJavaNext    = "java-next"  // a Java instance is next, so a hand-over is as slow as a takeover
 
 	AdviceFailbackWaits = "failback-waits" // a failback has failed, so the next one waits longer
+
+	AdviceEntriesUnconfirmed = "entries-unconfirmed" // without a quorum, a new master cannot rule a loss out
 )
 
 // ProblemEntry explains one problem code.

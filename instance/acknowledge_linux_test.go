@@ -26,6 +26,9 @@ func TestLossIsAProblem(t *testing.T) {
 	n := newCluster(t).node("a", idle)
 	defer n.close()
 	status := func() admin.Status { return n.facts(election.View{}).Status() }
+	advised := func() bool {
+		return hasProblem(admin.Status{Problems: status().Advice}, admin.AdviceEntriesUnconfirmed)
+	}
 	for _, tt := range []struct {
 		event   election.EventType
 		quorum  int
@@ -37,11 +40,11 @@ func TestLossIsAProblem(t *testing.T) {
 	} {
 		n.s.Election.Quorum = tt.quorum
 		n.observe(election.Event{Type: tt.event})
-		if hasProblem(status(), admin.ProblemEntriesLost) != tt.problem {
-			t.Errorf("after %+v: %v", tt, status().Problems)
+		if hasProblem(status(), admin.ProblemEntriesLost) != tt.problem || advised() == tt.problem {
+			t.Errorf("after %+v: %v, advice %v", tt, status().Problems, status().Advice)
 		}
 		err := api{Node: n}.Acknowledge(t.Context())
-		if err != nil || hasProblem(status(), admin.ProblemEntriesLost) {
+		if err != nil || hasProblem(status(), admin.ProblemEntriesLost) || advised() {
 			t.Errorf("after the acknowledgement: %v, %v", status().Problems, err)
 		}
 	}

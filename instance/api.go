@@ -35,6 +35,9 @@ func (a api) ConfirmFence(_ context.Context, name string) error { return a.fence
 // Acknowledge implements `interlok-ha acknowledge`.
 func (a api) Acknowledge(context.Context) error {
 	a.notifier.Acknowledge()
+	if !a.s.Commits() {
+		a.feed.ForgetLoss() // ends the advice about a possible loss
+	}
 	if err := errors.Join(a.loss.Clear(), a.left.Clear()); err != nil {
 		return apierror.New(admin.KindRefused, err.Error(), "repair the state directory, and try again", err)
 	}

@@ -93,7 +93,8 @@ func (out *screen) status(s admin.Status) {
 		} else if c.Commit != "" {
 			out.field("commit", c.Commit)
 		}
-		if c.Lost != "" {
+		saysTheSame := func(f admin.Finding) bool { return f.Code == admin.AdviceEntriesUnconfirmed }
+		if c.Lost != "" && !slices.ContainsFunc(s.Advice, saysTheSame) {
 			out.field("", out.yellow(c.Lost))
 		}
 	}

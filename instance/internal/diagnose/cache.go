@@ -118,9 +118,7 @@ func (f *Facts) CacheSection(rest admin.Status) *admin.Cache {
 		}
 	}
 	if f.Cache.Master {
-		if !f.lossIsOnlyPossible() { // the advice says that
-			s.Lost = f.CacheLoss
-		}
+		s.Lost = f.CacheLoss
 		return s
 	}
 	s.Copy = CopyOf(f.Cache, rest)

@@ -46,7 +46,7 @@ var ElectionChecks = &Checks{
 		silentPeers, witnessWithoutQuorum, lacksWork, servicesDiffer,
 	}, transientChecks),
 	patience: (*config.Settings).Down,
-	advice:   []check{adviseKey, adviseQuorum, adviseName, adviseFailback},
+	advice:   []check{adviseKey, adviseQuorum, adviseName, adviseFailback, adviseUnconfirmed},
 }
 
 // PositionChecks are the checks of an instance with protocol 3.3.
