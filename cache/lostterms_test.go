@@ -1,6 +1,9 @@
 package cache
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
 
 // a and b share the first term. Then a writes without b, and later takes the copy of b, which went on without a.
 func TestLostTerms(t *testing.T) {
@@ -57,7 +60,8 @@ func TestLostTerms(t *testing.T) {
 func TestSlaveStoresTheCommitPoint(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	a, b := start(t, "a", byQuorum), start(t, "b", durableIn(dir))
+	neverIdle := func(cfg *Config) { byQuorum(cfg); cfg.SocketTimeout = time.Hour }
+	a, b := start(t, "a", neverIdle), start(t, "b", durableIn(dir))
 	a.SetVoters(withVoters(b))
 	a.promote(1)
 	a.lead(1, b)

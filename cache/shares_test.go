@@ -42,7 +42,7 @@ func TestMessagesWithTheirOwnLimitKeepToTheMemory(t *testing.T) {
 	for i := range 15 {
 		a.put(fmt.Sprint("m", i), "message"+strings.Repeat(".", 900<<10))
 	}
-	a.put("new", "plain")
+	a.put("new", strings.Repeat(".", 900<<10))
 	if all := a.contents(); len(all) > 8 || all["m14"] == "" || all["new"] == "" {
 		t.Errorf("%d values are left, want only the newest", len(all))
 	}
