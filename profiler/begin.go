@@ -47,12 +47,21 @@ func (s *Step) enter(ctx context.Context, id string, payload []byte) (context.Co
 	}
 	var sp Span
 	var err error
+	if s.p.failover != nil {
+		if id, err = s.p.failover.prepare(ctx, s, id); err != nil {
+			return ctx, Span{}, unchecked(id, err) // adapters do not call the handler after this kind of error
+		}
+		at = time.Since(s.p.base)
+	}
 	if s.kind == Workflow {
 		if ctx, sp, err = s.open(ctx, id, payload, at); s.once && err != nil && !errors.Is(err, ErrUntold) {
 			return ctx, Span{}, err
 		}
 	} else if sp, err = s.join(ctx, id, at); (s.nest || s.fenced) && err == nil && sp.r.ev.Parent > 0 {
 		ctx = &scope{Context: ctx, m: sp.r.m, order: sp.r.ev.Order}
+	}
+	if s.p.failover != nil && sp.r != nil {
+		ctx = s.p.failover.begin(ctx, sp.r)
 	}
 	if !s.fenced {
 		if s.kind == Workflow && sp.r != nil && sp.r.ev.Parent == 0 {
@@ -122,6 +131,7 @@ func (s *Step) join(ctx context.Context, id string, at time.Duration) (Span, err
 //     ErrNoFencer, ErrNoID, ErrEnded or ErrUntold.
 //   - The step is a workflow made with [Once], and the message is a duplicate, or ctx ends before that is
 //     known.
+//   - The program is in warm standby, and it or ctx ends before the instance is master.
 func (s *Step) Do(ctx context.Context, id string, fn func(ctx context.Context) error) error {
 	if s == nil {
 		return fn(ctx)

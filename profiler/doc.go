@@ -4,7 +4,18 @@
 // machines, one of which takes over if this one fails. The package needs nothing but
 // the standard library.
 //
-// Start with [New] and [Profiler.Run]. Create each step once, with
+// Start with [Open], [New] and [Profiler.Run], and run the program with
+// `interlok-ha run -- PROGRAM`:
+//
+//	plugins, err := profiler.Open("failover", profiler.PluginConfig{})
+//	p, err := profiler.New(profiler.Config{Plugins: plugins})
+//	go p.Run(ctx)
+//	left, err := profiler.Inherited(ctx) // what the previous master did not finish
+//
+// A program with package node or ha is its own instance, and gets a running profiler
+// from Master.Profiler instead.
+//
+// Create each step once, with
 // [Profiler.Workflow], [Profiler.Service] or [Profiler.Producer]. Then call the step
 // in the code that processes messages. These calls are the hooks. There are three
 // kinds, which all report the same events:
@@ -37,9 +48,20 @@
 // therefore processed at least once, and exactly once if the producers are fenced and
 // the receiving system accepts each id or token only once.
 //
+// # Under interlok-ha run
+//
+// A workflow waits for the local instance at its start and at its end, so the program
+// may exit as soon as the workflow has returned. In warm standby, workflows and fenced
+// steps wait until the instance is master.
+//
+// The instance lists a fenced step of any kind as a producer. Runs of one step that
+// overlap within a message count as one, which has completed only if all have. An id
+// must be UTF-8 of at most 1 KiB. Any other message is not reported, and [Fence] and
+// [Once] refuse it.
+//
 // # What goes wrong
 //
-// Hooks never make a workflow fail, except for a fence that is refused.
+// On a master, hooks never make a workflow fail, unless [Fence] or [Once] refuses it.
 //
 //   - A step that panics is reported as Panicked, with the panic's text. The panic
 //     waits until the plugins have processed this event, 100 ms at most, and goes
@@ -82,7 +104,8 @@
 // A step, start and end, costs about two readings of the clock and two short
 // locks, and allocates nothing. Each workflow allocates its message. An error's
 // text, a fenced step and [Nest] need allocations too. A nil [Profiler] makes
-// nil steps, which cost little more than a call.
+// nil steps, which cost little more than a call. The reports to an instance in another
+// process cost more: two round trips on a Unix socket for each message.
 //
 // # Not promised
 //

@@ -591,3 +591,13 @@ func ExampleDuplicateError_Settle() {
 	// <nil>
 	// the message "4711" is under way
 }
+
+func ExampleInherited() {
+	left, err := profiler.Inherited(context.Background())
+	if err != nil {
+		fmt.Println(err) // the program is not a command of interlok-ha run
+	}
+	for _, m := range left {
+		fmt.Println(m.ID, "had reached", m.Step, "and may have been published by", m.Doubt)
+	}
+}

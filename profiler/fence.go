@@ -10,7 +10,7 @@ import (
 // Errors of this package. Callers can compare them with errors.Is.
 var (
 	ErrNotRunning = errors.New("profiler: not running: Run was not called, or has returned")
-	ErrNoFencer   = errors.New("profiler: a fenced step was refused: no plugin implements Fencer")
+	ErrNoFencer   = errors.New(`profiler: a fenced step was refused: no plugin implements Fencer; see Open("failover")`)
 	ErrNoID       = errors.New("profiler: a fenced step was refused: its message has no id")
 	ErrEnded      = errors.New("profiler: a fenced step was refused: the processing of its message has already ended")
 	ErrUntold     = errors.New("profiler: a fenced step was refused: too many messages are in flight")
@@ -24,7 +24,7 @@ func (sp Span) fence(ctx context.Context) (context.Context, error) {
 		return nil, ErrNoID
 	}
 	ctx, r.cancel = context.WithCancel(ctx)
-	ctx, err := r.sh.p.askFencers(ctx, r.ev)
+	ctx, err := r.sh.p.askFencers(ctx, r.ev, r.remote)
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +53,7 @@ func (sp Span) Fence(ctx context.Context) (context.Context, error) {
 		sh.mu.Unlock()
 		return nil, ErrEnded
 	}
-	ev := r.ev
+	ev, remote := r.ev, r.remote
 	// The message must not end while the Fencer plugins decide, so register a second, dummy run of the step.
 	// Normally the dummy is discarded without an event. If the step or the whole processing of the message
 	// ends during the wait, the dummy is reported as a refused step.
@@ -62,7 +62,7 @@ func (sp Span) Fence(ctx context.Context) (context.Context, error) {
 	seq := again.seq
 	sh.mu.Unlock()
 
-	next, err := sh.p.askFencers(ctx, ev)
+	next, err := sh.p.askFencers(ctx, ev, remote)
 	sh.mu.Lock()
 	if m.runs > 0 && r.seq == sp.seq {
 		m.waits--
@@ -75,9 +75,12 @@ func (sp Span) Fence(ctx context.Context) (context.Context, error) {
 	return nil, ErrEnded
 }
 
-func (p *Profiler) askFencers(ctx context.Context, ev Event) (context.Context, error) {
+func (p *Profiler) askFencers(ctx context.Context, ev Event, remote *remoteSpan) (context.Context, error) {
 	if len(p.fencers) == 0 {
 		return nil, ErrNoFencer
+	}
+	if p.failover != nil {
+		ctx = context.WithValue(ctx, remoteKey{}, remote)
 	}
 	for _, f := range p.fencers {
 		next, err := callFence(ctx, f, ev)

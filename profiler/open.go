@@ -24,8 +24,10 @@ func (s *Step) open(ctx context.Context, id string, payload []byte, at time.Dura
 	d := p.keep(payload)
 	sh := p.shard(id)
 	once := s.once && around == nil
+	var remote *remoteSpan
 	if once {
-		if err := sh.reserve(ctx, s.name, id); err != nil {
+		var err error
+		if remote, err = sh.reserve(ctx, s, id, d); err != nil {
 			return ctx, Span{}, err
 		}
 	}
@@ -36,7 +38,7 @@ func (s *Step) open(ctx context.Context, id string, payload []byte, at time.Dura
 		delete(sh.reserved, id)
 		if began {
 			sh.mu.Unlock()
-			return ctx, Span{}, &DuplicateError{ID: id}
+			return ctx, Span{}, remote.abandon(&DuplicateError{ID: id})
 		}
 	}
 	m := sh.open[id]
@@ -47,11 +49,12 @@ func (s *Step) open(ctx context.Context, id string, payload []byte, at time.Dura
 		if m.ended {
 			sh.untold++
 			sh.mu.Unlock()
-			return &m.scope, Span{}, ErrUntold
+			return &m.scope, Span{}, remote.abandon(ErrUntold)
 		}
 		m.mute = p.behind.Load() > 0
 	}
 	r := sh.acquire(s, m, id, at, s.fenced)
+	r.remote = remote
 	if around != nil && around.m == m { // this workflow runs within another workflow of the same message, so it is a step of that workflow
 		r.ev.Parent = around.order
 	} else {
@@ -179,32 +182,42 @@ func Duplicate(ctx context.Context) *DuplicateError {
 
 // reserve is the duplicate check of a workflow made with Once. It reserves the id for that workflow, or
 // returns a DuplicateError if the message is done or being processed. It calls plugins, so the caller must
-// not hold sh.mu.
-func (sh *shard) reserve(ctx context.Context, workflow, id string) error {
+// not hold sh.mu. An instance in another process checks and begins the workflow at once; remote is then its span.
+func (sh *shard) reserve(ctx context.Context, s *Step, id string, d *Detail) (remote *remoteSpan, _ error) {
 	sh.mu.Lock()
 	if _, asked := sh.reserved[id]; asked || sh.open[id] != nil {
 		sh.mu.Unlock()
-		return &DuplicateError{ID: id}
+		return nil, &DuplicateError{ID: id}
 	}
 	sh.reserved[id] = false
 	sh.mu.Unlock()
 	err := sh.p.flush(ctx, true) // if the message ended just now, the plugins must receive that event before Seen is called
 	if errors.Is(err, ErrNotRunning) {
 		err = nil
-	} else if err != nil { // the message may be done, so a caller of Begin has to refuse it too
-		err = fmt.Errorf("the check for duplicates did not finish, so the profiler assumes that %w: %w", &DuplicateError{ID: id}, err)
+	} else if err != nil {
+		err = unchecked(id, err)
 	}
 	for _, pl := range sh.p.cfg.Plugins {
-		if err == nil && completed(pl, workflow, id) {
+		if err == nil && completed(pl, s.name, id) {
 			err = &DuplicateError{ID: id, Done: true}
 		}
+	}
+	if err == nil {
+		remote, err = sh.p.failover.beginOnce(ctx, s, id, d)
 	}
 	if err != nil {
 		sh.mu.Lock()
 		delete(sh.reserved, id)
 		sh.mu.Unlock()
 	}
-	return err
+	return remote, err
+}
+
+// unchecked returns the error for a message that may be done or in progress elsewhere, so that a caller of Begin
+// refuses it too.
+func unchecked(id string, cause error) error {
+	return fmt.Errorf("the check for duplicates did not finish, so the profiler assumes that %w: %w",
+		&DuplicateError{ID: id}, cause)
 }
 
 // completed reports whether a plugin has recorded that the workflow has completed the message.

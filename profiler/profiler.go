@@ -72,6 +72,7 @@ type Profiler struct {
 	shards   []shard // the buffers for events; their number is a power of two
 	fencers  []Fencer
 	resumers []Resumer
+	failover *failover // nil unless the steps are reported to an instance in another process
 	queues   []*pluginQueue
 	wake     chan struct{}      // receives a value when a shard is no longer empty
 	hurry    chan struct{}      // receives a value when a shard is half full
@@ -116,6 +117,10 @@ func New(cfg Config) (*Profiler, error) {
 		sh.open, sh.failed, sh.reserved = map[string]*message{}, map[string]uint16{}, map[string]bool{}
 	}
 	for _, pl := range cfg.Plugins {
+		if f, ok := pl.(*failover); ok {
+			p.failover = f
+			f.attached.Store(true)
+		}
 		if f, ok := pl.(Fencer); ok {
 			p.fencers = append(p.fencers, f)
 		}

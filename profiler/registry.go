@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/interlok-ha/interlok-ha/internal/report"
 )
 
 // FailoverFactory is an alias for "failover" in a list of plugins. It is the class name of the failover
@@ -55,8 +57,11 @@ func (e *UnknownError) Error() string {
 }
 
 // Instead returns a hint for the user that lists the available plugins. If the unknown plugin is "otel", the
-// hint also says which package to import.
+// hint also says which package to import. For "failover" it says how to start an instance.
 func (e *UnknownError) Instead() string {
+	if e.Name == "failover" {
+		return needsInstance
+	}
 	text := "known are " + strings.Join(e.Known, ", ")
 	if e.Name == "otel" {
 		text += "; otel is a module of its own: a Go program has it that imports github.com/interlok-ha/interlok-ha/profiler/otel"
@@ -83,6 +88,12 @@ func lookUp(name string, extraNames []string) (Factory, error) {
 	if factory := registry.factories[name]; factory != nil {
 		return factory, nil
 	}
+	if report.Socket() != "" { // it is not registered, so that a program can register its own under that name
+		if name == "failover" {
+			return openFailover, nil
+		}
+		extraNames = append(slices.Clip(extraNames), "failover")
+	}
 	known := slices.AppendSeq(slices.Clone(extraNames), maps.Keys(registry.factories))
 	slices.Sort(known)
 	return nil, &UnknownError{Name: name, Known: slices.Compact(known)}
@@ -105,6 +116,9 @@ func split(names string) []string {
 
 // Open creates the plugins in a comma-separated list of names, each once and in that order. For an
 // unknown name it returns an [*UnknownError].
+//
+// In a command of `interlok-ha run`, the name "failover" is known without being registered or given. That plugin
+// reports to the instance, and logs its first failure with cfg.Log, or else to standard error.
 func Open(names string, cfg PluginConfig) ([]Plugin, error) {
 	var plugins []Plugin
 	for _, name := range split(names) {

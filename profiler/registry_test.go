@@ -68,3 +68,14 @@ func TestRegistry(t *testing.T) {
 		}
 	}
 }
+
+func TestFailoverNeedsAnInstance(t *testing.T) {
+	t.Setenv("INTERLOK_HA_SOCKET", "")
+	_, open := profiler.Open(profiler.FailoverFactory, profiler.PluginConfig{})
+	_, list := profiler.Inherited(t.Context())
+	for _, err := range []error{open, list} {
+		if err == nil || !strings.Contains(err.Error(), "interlok-ha run -- PROGRAM") {
+			t.Errorf("the error does not say how to start an instance: %v", err)
+		}
+	}
+}

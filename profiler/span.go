@@ -30,6 +30,7 @@ type run struct {
 	ev     Event              // event for the start of the step, without Detail
 	m      *message           // the message that the step processes; nil: outside of any workflow
 	cancel context.CancelFunc // ends the context of a step made with Fence; nil for others
+	remote *remoteSpan        // nil unless the step is reported to an instance in another process
 	index  int32              // index of the start event in the shard's buffer; -1: the start is not reported
 	gen    uint32             // value of shard.gen when the start event was added; if it differs now, the event is no longer in the buffer
 	waits  bool               // whether a Fencer has not answered yet
@@ -69,6 +70,7 @@ func (sh *shard) acquire(s *Step, m *message, id string, at time.Duration, await
 func (sh *shard) release(r *run) {
 	r.seq++
 	r.ev.ID, r.ev.Step, r.m, r.cancel, r.waits = "", nil, nil, nil, false
+	r.remote = nil
 	r.next, sh.free = sh.free, r
 }
 
@@ -172,6 +174,10 @@ func (sp Span) finish(phase Phase, text string, checkStack bool) {
 		}
 		n = r.recordEnd(phase, message, now, d)
 	}
+	var reported func()
+	if r.remote != nil { // under the lock, so that the end is sent before the start of the next delivery
+		reported = r.remote.end(failureOf(phase, d))
+	}
 	cancel := r.cancel
 	sh.release(r)
 	sh.mu.Unlock()
@@ -179,6 +185,20 @@ func (sp Span) finish(phase Phase, text string, checkStack bool) {
 	if cancel != nil {
 		cancel()
 	}
+	if reported != nil {
+		reported()
+	}
+}
+
+// failureOf returns why a step did not complete, or "" if it did.
+func failureOf(phase Phase, d *Detail) string {
+	switch {
+	case phase == Completed:
+		return ""
+	case d != nil:
+		return d.Err
+	}
+	return phase.String()
 }
 
 // recordEnd writes the step's end event to the shard's buffer, if possible in place of its start event. It

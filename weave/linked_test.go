@@ -74,4 +74,16 @@ func main() {
 	if out := mustRun(t, dir, environ(), "go", r.Args...); out != "m-1 SERVICE S completed\n" {
 		t.Errorf("printed %q", out)
 	}
+
+	// A program that is named by its files gets no copy either, which would not share messages with its profiler.
+	source, _ := os.ReadFile(filepath.Join(dir, "main.go"))
+	unhooked := strings.NewReplacer(`"`+hookPath+`"`, "", "hook.Context(ctx, p)", "ctx").Replace(string(source))
+	if err := os.WriteFile(filepath.Join(dir, "main.go"), []byte(unhooked), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	r = weaveFor(t, dir, false, "build", "-o", "m", "main.go")
+	mustRun(t, dir, environ(), "go", r.Args...)
+	if built, _ := os.ReadFile(filepath.Join(dir, "m")); !strings.Contains(string(built), hookPath) {
+		t.Error("the program does not use our package hook")
+	}
 }

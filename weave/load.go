@@ -77,6 +77,12 @@ func (l *loader) load(ctx context.Context) ([]*source, error) {
 	if err != nil {
 		return nil, err
 	}
+	usesProfiler := slices.ContainsFunc(all, func(p *listed) bool { return p.ImportPath == profilerPath })
+	if usesProfiler && !slices.Contains(args, hookPath) {
+		// The go command cannot list files and a package together. An error only means that a copy is needed.
+		hook, _ := l.goList(ctx, "-json=ImportPath,Dir,Error", "--", hookPath)
+		l.linked = len(hook) == 1 && hook[0].Error == nil && hook[0].Dir != ""
+	}
 	var own []*source
 	var outside []string // packages that the main module imports from other modules and the standard library
 	byPath := map[string]*source{}

@@ -254,7 +254,7 @@ func TestNoFenceNoProducer(t *testing.T) {
 	}
 	// An instance that is gone.
 	out := mustRun(t, "", environ("INTERLOK_HA_SOCKET="+i.socket+"-gone"), woven, "-n", "1")
-	if !strings.Contains(out, "order-1 failed: interlok-ha: report a fenced step: connect") {
+	if !strings.Contains(out, "order-1 failed: interlok-ha: report a step: connect") {
 		t.Errorf("printed %q", out)
 	}
 }

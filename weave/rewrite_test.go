@@ -170,7 +170,7 @@ func TestCopyKeepsOthers(t *testing.T) {
 	l := &loader{cfg: Config{Temp: program(t, "-- hook/mine.go --\npackage mine\n")}}
 	for range 2 {
 		overlay := map[string]string{}
-		if err := l.copyHook("d", overlay); err != nil {
+		if err := l.copyHook("d", "m/d", overlay); err != nil {
 			t.Fatal(err)
 		}
 		if b, err := os.ReadFile(overlay[filepath.Join("d", "step.go")]); err != nil || len(b) == 0 {

@@ -1,6 +1,7 @@
 package weave
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"embed"
@@ -10,16 +11,20 @@ import (
 	"go/ast"
 	"go/token"
 	"go/types"
+	"io/fs"
 	"maps"
 	"os"
 	"path"
 	"path/filepath"
 	"slices"
+
+	"github.com/interlok-ha/interlok-ha/internal/report"
 )
 
 const (
 	hookPath     = "github.com/interlok-ha/interlok-ha/weave/hook"
 	profilerPath = "github.com/interlok-ha/interlok-ha/profiler"
+	reportPath   = "github.com/interlok-ha/interlok-ha/internal/report"
 	// hookDir is where package hook is copied to, within the module of a program that does not depend on
 	// interlok-ha. It is under testdata, so that patterns such as ./... skip it.
 	hookDir = "testdata/interlok-ha/hook"
@@ -28,7 +33,7 @@ const (
 // hookSource contains the files of package hook that are copied into a program. It omits profiler.go, which
 // imports from interlok-ha, and orchestrion.go, which only the Orchestrion tool uses.
 //
-//go:embed hook/doc.go hook/step.go hook/report.go hook/dial_linux.go hook/dial_others.go
+//go:embed hook/doc.go hook/step.go
 var hookSource embed.FS
 
 // Config contains the arguments of Weave.
@@ -120,7 +125,7 @@ func (l *loader) write(ctx context.Context, pkgs []*source, points []*Point, ove
 			return err
 		}
 		hook = path.Join(m.Path, hookDir)
-		if err := l.copyHook(filepath.Join(m.Dir, filepath.FromSlash(hookDir)), overlay); err != nil {
+		if err := l.copyHook(filepath.Join(m.Dir, filepath.FromSlash(hookDir)), hook, overlay); err != nil {
 			return err
 		}
 	}
@@ -163,16 +168,28 @@ func (l *loader) hookModule(ctx context.Context, pkgs []*source) (*module, error
 	return nil, errors.New("the program belongs to no module: weaving needs a go.mod")
 }
 
-func (l *loader) copyHook(dir string, overlay map[string]string) error {
-	on, err := os.MkdirTemp(l.cfg.Temp, "copy") // a new folder, because Temp already contains changed source files
+// copyHook adds package hook to overlay, in dir and with the given import path, and package report below it.
+func (l *loader) copyHook(dir, importPath string, overlay map[string]string) error {
+	hook, err := fs.Sub(hookSource, "hook")
 	if err != nil {
 		return err
 	}
-	entries, err := hookSource.ReadDir("hook")
-	for _, e := range entries {
-		overlay[filepath.Join(dir, e.Name())] = filepath.Join(on, "hook", e.Name())
+	for dir, files := range map[string]fs.FS{dir: hook, filepath.Join(dir, "report"): report.Source} {
+		on, err := os.MkdirTemp(l.cfg.Temp, "copy") // a new folder, because Temp already contains changed source files
+		if err != nil {
+			return err
+		}
+		names, _ := fs.Glob(files, "*.go") // the pattern is valid
+		for _, name := range names {
+			text, _ := fs.ReadFile(files, name) // an embedded file can always be read
+			text = bytes.ReplaceAll(text, []byte(reportPath), []byte(importPath+"/report"))
+			if err := os.WriteFile(filepath.Join(on, name), text, 0o600); err != nil {
+				return err
+			}
+			overlay[filepath.Join(dir, name)] = filepath.Join(on, name)
+		}
 	}
-	return errors.Join(err, os.CopyFS(on, hookSource))
+	return nil
 }
 
 func mainFunc(f *file) *ast.FuncDecl {

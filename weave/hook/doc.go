@@ -3,8 +3,9 @@
 // import only a small part of the standard library. A program that is built with DataDog's Orchestrion
 // imports the package instead of a copy.
 //
-// To report steps by hand, use package profiler. A program can do both: if an instrumented function runs with
-// a context from [Context], its step is reported to the program's own profiler.
+// To report steps by hand, use package profiler. A program can do both, and steps of both kinds can belong to
+// one message. If an instrumented function runs with a context from [Context], its step is reported to the
+// program's own profiler.
 //
 // All other steps are reported to the instance of interlok-ha that started the program, on the socket that
 // INTERLOK_HA_SOCKET names (Linux only). Without that variable a hook does nothing.

@@ -20,14 +20,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/report"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"go.uber.org/goleak"
 )
 
-// A reporter lives as long as its program.
-func TestMain(m *testing.M) {
-	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/interlok-ha/interlok-ha/weave/hook.(*reporter).run"))
-}
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // server answers each request with what answer says; it writes down the bodies.
 type server struct {
@@ -73,7 +71,7 @@ func use(t *testing.T, answer func(int, http.ResponseWriter)) *server {
 	srv := &http.Server{Handler: s}
 	done := make(chan struct{})
 	go func() { defer close(done); _ = srv.Serve(l) }() // ends with ErrServerClosed
-	r := newReporter(l.Addr().String())
+	r := report.New(l.Addr().String())
 	set(t, r)
 	t.Cleanup(func() {
 		srv.Close()
@@ -83,10 +81,10 @@ func use(t *testing.T, answer func(int, http.ResponseWriter)) *server {
 	return s
 }
 
-func set(t *testing.T, r *reporter) {
+func set(t *testing.T, r *report.Reporter) {
 	t.Helper()
 	old := theReporter
-	theReporter = func() *reporter { return r }
+	theReporter = func() *report.Reporter { return r }
 	t.Cleanup(func() { theReporter = old })
 }
 
@@ -159,63 +157,6 @@ func TestFence(t *testing.T) {
 	}
 }
 
-// TestAnswers: what becomes of a fence and the two steps before it.
-func TestAnswers(t *testing.T) {
-	problem := func(status, taken int, kind string) func(http.ResponseWriter) {
-		return func(w http.ResponseWriter) {
-			w.WriteHeader(status)
-			fmt.Fprintf(w, `{"status":%d,"detail":"no, \"%s\"","kind":%q,"taken":%d}`, status, kind, kind, taken)
-		}
-	}
-	busy := func(w http.ResponseWriter) {
-		w.Header().Set("Retry-After", "0")
-		problem(429, 1, "busy")(w)
-	}
-	for _, tt := range []struct {
-		name     string
-		first    func(http.ResponseWriter)
-		refused  bool
-		requests []int // steps of each
-	}{
-		{"taken", func(w http.ResponseWriter) { ok(0, w) }, false, []int{3}},
-		{"another cannot be", problem(409, 1, "refused"), false, []int{3, 1}},
-		{"it cannot be", problem(409, 2, "refused"), true, []int{3}},
-		{"no room for another", problem(503, 0, "full"), false, []int{3, 2}},
-		{"no replica", problem(503, 2, "no-replica"), true, []int{3}},
-		{"too slow", problem(504, 2, "timeout"), true, []int{3}},
-		{"not master", problem(409, 1, "not-master"), true, []int{3}},
-		{"busy", busy, false, []int{3, 2}},
-		{"no time left", func(w http.ResponseWriter) {
-			fmt.Fprint(w, `{"taken":3,"late":0,"fence":{"token":"t","forMs":0}}`)
-		}, true, []int{3}},
-		{"no such path", func(w http.ResponseWriter) { http.NotFound(w, nil) }, true, []int{3}},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			s := use(t, func(n int, w http.ResponseWriter) {
-				if n == 1 {
-					tt.first(w)
-				} else {
-					ok(n, w)
-				}
-			})
-			answer := make(chan verdict, 1)
-			step := New(Producer, "p", true)
-			theReporter().report([]event{{id: "1", step: step, phase: started}, {id: "2", step: step, phase: started},
-				{id: "3", step: step, phase: started, fence: answer}})
-			if v := <-answer; (v.err != nil) != tt.refused {
-				t.Errorf("refused: %v", v.err)
-			}
-			var got []int
-			for _, b := range s.seen() {
-				got = append(got, strings.Count(b, `"id"`))
-			}
-			if !slices.Equal(got, tt.requests) {
-				t.Errorf("requests of %v steps, want %v", got, tt.requests)
-			}
-		})
-	}
-}
-
 // TestTakenTooLate: a step that the instance knows as started, and that does
 // not run, is told to have failed.
 func TestTakenTooLate(t *testing.T) {
@@ -235,7 +176,7 @@ func TestTakenTooLate(t *testing.T) {
 
 // TestGone: an instance that is gone stops nobody, but for a fence.
 func TestGone(t *testing.T) {
-	set(t, newReporter(filepath.Join(t.TempDir(), "nobody")))
+	set(t, report.New(filepath.Join(t.TempDir(), "nobody")))
 	ctx, sp := New(Workflow, "w", false).Begin(t.Context(), id("m"))
 	sp.End(nil)
 	_, fenced := New(Producer, "p", true).Begin(ctx, nil)
@@ -277,7 +218,7 @@ func TestHangup(t *testing.T) {
 			c.Close()
 		}
 	}()
-	set(t, newReporter(l.Addr().String()))
+	set(t, report.New(l.Addr().String()))
 	_, _ = New(Service, "s", false).Begin(t.Context(), id("m"))
 	Flush()
 	if a, b := <-got, <-got; a != b || !strings.Contains(a, `"id":"m"`) {
@@ -286,42 +227,25 @@ func TestHangup(t *testing.T) {
 	<-done
 }
 
-// TestOverflow: what is too much is forgotten, and nobody waits.
-func TestOverflow(t *testing.T) {
-	r := &reporter{wake: make(chan struct{}, 1)} // nobody sends
-	s := New(Service, "s", false)
-	for range maxQueue + 5 {
-		r.add(event{id: "m", step: s, phase: started})
-	}
-	r.add(event{id: "m", step: s, phase: started, fence: make(chan verdict, 1)})
-	if len(r.queue) != maxQueue+1 {
-		t.Errorf("%d wait, want %d and the fence", len(r.queue), maxQueue)
-	}
-	if n := len(r.nextBatch()); n != maxBatch {
-		t.Errorf("a batch of %d", n)
-	}
-}
-
 // A full queue accepts the end of a step whose start it has accepted. Otherwise the message would stay in
 // flight for ever.
 func TestOverflowKeepsEnds(t *testing.T) {
-	r := &reporter{wake: make(chan struct{}, 1)} // nobody sends
-	was := theReporter
-	theReporter = func() *reporter { return r }
-	defer func() { theReporter = was }()
+	const messages = 20_000
+	full := make(chan struct{})
+	instance := use(t, func(n int, w http.ResponseWriter) { <-full; ok(n, w) })
 	s := New(Workflow, "orders", false)
 	_, first := s.Begin(t.Context(), id("first"))
-	for range maxQueue {
+	for range messages {
 		_, sp := s.Begin(t.Context(), id("more"))
 		sp.End(nil)
 	}
 	first.End(nil)
-	open := 0
-	for _, e := range r.queue {
-		open += map[string]int{started: 1, completed: -1}[e.phase]
-	}
-	if open != 0 || len(r.queue) > maxQueue+2 {
-		t.Errorf("%d events wait, and %d workflows among them have no end", len(r.queue), open)
+	close(full)
+	theReporter().Flush(time.Minute)
+	all := strings.Join(instance.seen(), "")
+	starts, ends := strings.Count(all, report.Started), strings.Count(all, report.Completed)
+	if starts > ends || starts > messages/2 || strings.Count(all, "first") != 2 {
+		t.Errorf("%d starts and %d ends were sent, %d of the first message", starts, ends, strings.Count(all, "first"))
 	}
 }
 

@@ -34,7 +34,7 @@ func begin(ctx context.Context, s *Step, id func() string) (context.Context, *Sp
 		return ctx, nil
 	}
 	ctx, span := b.step(s).Begin(ctx, messageID(id))
-	sp := &Span{step: s}
+	sp := new(Span)
 	if s.fenced && ctx.Err() != nil {
 		sp.refused = context.Cause(ctx)
 	}

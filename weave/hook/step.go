@@ -7,9 +7,12 @@ import (
 	"os"
 	"runtime"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 	"unicode/utf8"
+
+	"github.com/interlok-ha/interlok-ha/internal/report"
 )
 
 // These are the kinds of steps that [New] accepts.
@@ -21,10 +24,16 @@ const (
 	Producer = "producer"
 )
 
-const (
-	maxName = 1 << 10 // largest length of a message's id, in bytes
-	maxText = 8 << 10 // largest length of an error's text, in bytes
-)
+// maxText is the largest length of an error's text, in bytes.
+const maxText = 8 << 10
+
+// theReporter returns the program's connection to its instance, or nil if no instance has started it.
+var theReporter = sync.OnceValue(func() *report.Reporter {
+	if socket := report.Socket(); socket != "" {
+		return report.New(socket)
+	}
+	return nil
+})
 
 // String is an alias for string. Inserted code uses it because the program may have redeclared
 // the name string.
@@ -56,16 +65,14 @@ func New(kind, name string, fenced bool) *Step {
 
 // Span is one run of a step with one message. A nil Span does nothing.
 type Span struct {
-	step    *Step
-	id      string
+	start   report.Event
+	message *report.Message
 	refused error
 	dropped bool // whether the start of the step was dropped, because the queue was full
 	cancel  context.CancelFunc
-	other   func(err *error, how string) // reports the end of the step to the profiler in the context; nil if the context contains no profiler
+	// other reports the end of the step to the profiler in the context. It is nil if there is none.
+	other func(err *error, how string)
 }
-
-// idKey is the key of a message's id in a context.
-type idKey struct{}
 
 // beginInProfiler starts a step in the profiler that [Context] stored in ctx. Without such a profiler it
 // returns a nil Span.
@@ -91,62 +98,53 @@ func (s *Step) Begin(ctx context.Context, id func() string) (context.Context, *S
 	if ctx == nil {
 		ctx = context.Background()
 	}
-	outer, _ := ctx.Value(idKey{}).(string)
-	sp := &Span{step: s, id: cmp.Or(messageID(id), outer)}
-	if sp.id == "" && s.kind == Workflow {
-		sp.id = unnamed()
+	m := report.From(ctx)
+	e := report.Event{ID: cmp.Or(messageID(id), m.ID), Kind: s.kind, Step: s.name, Phase: report.Started}
+	if e.ID == "" && s.kind == Workflow {
+		e.ID = unnamed()
 	}
-	if sp.id == "" {
+	if e.ID == "" {
 		if s.fenced {
-			sp.refused = errors.New("interlok-ha: " + s.name + " is fenced, and its message has no id")
-			return ctx, sp
+			return ctx, &Span{refused: errors.New("interlok-ha: " + s.name + " is fenced, and its message has no id")}
 		}
 		return ctx, nil
 	}
-	if sp.id != outer {
-		ctx = context.WithValue(ctx, idKey{}, sp.id)
+	if s.kind == Workflow && m.InWorkflow(e.ID) && m.Reporter != r {
+		e.Kind = Service // package profiler has begun the message, and will end it
 	}
-	e := event{id: sp.id, step: s, phase: started}
-	if !s.fenced {
-		sp.dropped = !r.add(e)
-		return ctx, sp
+	if e.ID != m.ID || e.Kind == Workflow {
+		m = &report.Message{ID: e.ID, Reporter: r}
+		m.Open.Store(e.Kind == Workflow)
+		ctx = report.With(ctx, m)
 	}
-	from := time.Now()
-	left, err := r.fence(ctx, e)
-	if err != nil {
-		sp.refused = err
-		return ctx, sp
+	sp := &Span{start: e, message: m}
+	if s.fenced {
+		return sp.fence(ctx), sp
 	}
-	ctx, sp.cancel = r.renew(ctx, e, from.Add(left))
+	sp.dropped = !m.Reporter.Add(e)
 	return ctx, sp
 }
 
-// renew returns the context of a fenced step whose permission lasts until the given time. It requests the permission
-// again and again, and ends the context if that fails in time. After stop has returned it sends nothing more.
-func (r *reporter) renew(ctx context.Context, e event, until time.Time) (_ context.Context, stop func()) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	expiry := time.AfterFunc(time.Until(until), func() { cancel(errNoTime) })
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		defer expiry.Stop()
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-time.After(time.Until(until)/2 + every):
-			}
-			from := time.Now()
-			if v := r.request(ctx, e); v.err == nil {
-				until = from.Add(v.left)
-				expiry.Reset(time.Until(until))
-			}
+// fence waits for the instance's permission, and returns a context that ends when the permission does.
+func (sp *Span) fence(ctx context.Context) context.Context {
+	permit, recorded, err := sp.message.Reporter.Fence(ctx, sp.start)
+	if err != nil {
+		if sp.refused = err; recorded {
+			sp.reportEnd(report.Failed, err.Error())
 		}
-	}()
-	return ctx, func() {
-		cancel(nil)
-		<-done
+		return ctx
 	}
+	sp.cancel = permit.Stop
+	return permit.Context
+}
+
+func (sp *Span) reportEnd(phase, text string) {
+	e := sp.start
+	e.Phase, e.Error, e.Owed = phase, text, !sp.dropped
+	if e.Kind == Workflow {
+		sp.message.Open.Store(false)
+	}
+	sp.message.Reporter.Add(e)
 }
 
 // Refused returns nil if the step may run. For a fenced step (see [New]) that got no permission, it returns
@@ -176,16 +174,16 @@ func (sp *Span) End(err *error) {
 	if sp.refused != nil {
 		return
 	}
-	e := event{id: sp.id, step: sp.step, phase: completed, owed: !sp.dropped}
-	if how != "" {
-		e.phase, e.text = failed, how
-	} else if err != nil && *err != nil {
-		e.phase, e.text = failed, textOf(*err)
+	switch {
+	case how != "":
+		sp.reportEnd(report.Failed, how)
+	case err != nil && *err != nil:
+		sp.reportEnd(report.Failed, textOf(*err))
+	default:
+		sp.reportEnd(report.Completed, "")
 	}
-	r := theReporter()
-	r.add(e)
 	if how == "panic" {
-		r.flush(100 * time.Millisecond)
+		sp.message.Reporter.Flush(100 * time.Millisecond)
 	}
 }
 
@@ -216,7 +214,7 @@ func messageID(id func() string) (text string) {
 			text = ""
 		}
 	}()
-	if text = id(); len(text) > maxName || !utf8.ValidString(text) {
+	if text = id(); len(text) > report.MaxName || !utf8.ValidString(text) {
 		return ""
 	}
 	return text
@@ -247,6 +245,6 @@ func unnamed() string {
 // program's main function defer a call to Flush.
 func Flush() {
 	if r := theReporter(); r != nil {
-		r.flush(100 * time.Millisecond)
+		r.Flush(100 * time.Millisecond)
 	}
 }

@@ -1,0 +1,96 @@
+package report
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+)
+
+// ErrNoTime means that the instance permitted a step, but the permission has expired.
+var ErrNoTime = errors.New("interlok-ha: the mastership ends too soon to run this step")
+
+// Permit is the permission for a fenced step to run. It renews itself until its context ends.
+type Permit struct {
+	// Context is the step's context. It ends with ErrNoTime if the permission is not renewed in time.
+	Context context.Context
+	cancel  context.CancelCauseFunc
+
+	mu    sync.Mutex // guards until, and is held while a renewal is queued
+	until time.Time
+}
+
+// Fence reports the start of a producer, and waits until the instance permits it to run. If recorded is true, the
+// instance may consider the step running, so the caller must report its end even after an error.
+func (r *Reporter) Fence(ctx context.Context, e Event) (_ *Permit, recorded bool, _ error) {
+	e.fence = true
+	from := time.Now()
+	v := await(ctx, r.request(e))
+	if refusal, ok := v.err.(*Error); ok { //nolint:errorlint // a verdict does not wrap it
+		return nil, false, &Error{Kind: refusal.Kind, Detail: e.Step + " must not run: " + refusal.Detail}
+	}
+	if v.err != nil {
+		return nil, true, v.err
+	}
+	p := &Permit{until: from.Add(v.left)}
+	if v.left > 0 && time.Until(p.until) < v.left/2 {
+		// The commit was slow, and its time counts against the permission. A renewal waits for no commit.
+		from = time.Now()
+		p.until = from.Add(await(ctx, r.request(e)).left)
+	}
+	if time.Until(p.until) <= 0 {
+		return nil, true, ErrNoTime
+	}
+	p.Context, p.cancel = context.WithCancelCause(ctx)
+	go p.renew(r, e)
+	return p, true, nil
+}
+
+func await(ctx context.Context, answer <-chan verdict) verdict {
+	select {
+	case v := <-answer:
+		return v
+	case <-ctx.Done():
+		return verdict{err: ctx.Err()}
+	}
+}
+
+// Until returns when the permission expires unless it is renewed.
+func (p *Permit) Until() time.Time {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.until
+}
+
+// Stop ends the context. No renewal is queued after it has returned, because that would begin the step again.
+func (p *Permit) Stop() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.cancel(nil)
+}
+
+// renew requests the permission again whenever half of its remaining time has passed.
+func (p *Permit) renew(r *Reporter, e Event) {
+	expiry := time.AfterFunc(time.Until(p.Until()), func() { p.cancel(ErrNoTime) })
+	defer expiry.Stop()
+	for {
+		select {
+		case <-p.Context.Done():
+		case <-time.After(time.Until(p.Until())/2 + every):
+		}
+		p.mu.Lock()
+		if p.Context.Err() != nil {
+			p.mu.Unlock()
+			return
+		}
+		from := time.Now()
+		answer := r.request(e)
+		p.mu.Unlock()
+		if v := await(p.Context, answer); v.left > 0 {
+			p.mu.Lock()
+			p.until = from.Add(v.left)
+			p.mu.Unlock()
+			expiry.Reset(time.Until(p.Until()))
+		}
+	}
+}

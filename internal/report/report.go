@@ -1,0 +1,229 @@
+// Package report sends the steps of a program to the instance that started it, over that instance's Unix socket.
+// Woven programs and the plugin failover of package profiler both use it. Start reading at [Reporter].
+//
+// Package weave copies it into programs, so it imports only a small part of the standard library.
+package report
+
+import (
+	"errors"
+	"os"
+	"sync"
+	"time"
+)
+
+const (
+	maxQueue = 16384                // how many events may wait to be sent, apart from those that are owed or awaited
+	maxBatch = 500                  // largest number of events in one request
+	maxBytes = 800 << 10            // largest estimated size of one request, in bytes
+	every    = 2 * time.Millisecond // how long an event waits, so that others join its request
+)
+
+// MaxName is the largest length of a message's id and of a step's name, in bytes.
+const MaxName = 1 << 10
+
+// The phases of a step, with their names in the API.
+const (
+	Started   = "started"
+	Completed = "completed"
+	Failed    = "failed"
+)
+
+// Event is the start or end of a step. The fields up to Once are those of a step in the API.
+type Event struct {
+	ID, Kind, Step, Instance string
+	Phase                    string // empty for the marker of Flush, which is not sent
+	Error                    string
+	Payload                  string // in base64
+	Alone, Once              bool
+
+	// Owed marks the end of a step whose start was queued. It is queued even if the queue is full.
+	Owed bool
+
+	fence  bool
+	answer chan<- verdict // receives the instance's answer; has a buffer of 1; nil if no goroutine waits for it
+}
+
+// Error is an error response of the instance.
+type Error struct {
+	Kind   string // such as "duplicate" or "not-master"
+	State  string // of a duplicate: "in-flight" or "done"
+	Detail string
+}
+
+// Error returns what the instance has refused, and why.
+func (e *Error) Error() string { return "interlok-ha: " + e.Detail }
+
+// verdict is the instance's answer to an event: how long a fenced step may take, or why the event is refused.
+type verdict struct {
+	left time.Duration
+	err  error
+}
+
+// Reporter sends events to the instance over one connection, in the order in which they were added. It has a
+// goroutine only while there are events to send.
+type Reporter struct {
+	c      client
+	urgent chan struct{} // receives a value when a goroutine waits for an answer, so that events are sent at once
+
+	mu      sync.Mutex // guards the fields below
+	queue   []Event
+	sending bool // whether the goroutine runs
+}
+
+// Socket returns the path of the socket of the instance that started this program, or "" if there is none.
+func Socket() string {
+	if !canDial {
+		return ""
+	}
+	return os.Getenv("INTERLOK_HA_SOCKET")
+}
+
+// Standby reports whether an instance may have started this program in warm standby, where there is no fencing token
+// yet. Protocol 3.3 never has a token, and there the wait for mastership ends at once on a master.
+func Standby() bool {
+	return os.Getenv("INTERLOK_HA_INSTANCE") != "" && os.Getenv("INTERLOK_HA_TOKEN") == ""
+}
+
+// New returns a Reporter, which connects to the socket for its first event.
+func New(socket string) *Reporter {
+	return &Reporter{c: client{socket: socket}, urgent: make(chan struct{}, 1)}
+}
+
+// Add queues an event, and reports whether there was room for it.
+func (r *Reporter) Add(e Event) (queued bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.queue) >= maxQueue && e.answer == nil && !e.Owed {
+		return false
+	}
+	r.queue = append(r.queue, e)
+	if e.answer != nil {
+		poke(r.urgent)
+	}
+	if !r.sending {
+		r.sending = true
+		go r.run()
+	}
+	return true
+}
+
+func poke(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// Send queues an event. The returned function, which may be called once, waits until the instance has accepted or
+// refused it.
+func (r *Reporter) Send(e Event) (wait func() error) {
+	answer := r.request(e)
+	return func() error { return (<-answer).err }
+}
+
+// request queues an event, and returns the channel that receives the instance's answer.
+func (r *Reporter) request(e Event) <-chan verdict {
+	answer := make(chan verdict, 1)
+	e.answer = answer
+	r.Add(e)
+	return answer
+}
+
+// Flush waits until all queued events have been sent, or until the timeout expires.
+func (r *Reporter) Flush(timeout time.Duration) {
+	select {
+	case <-r.request(Event{}):
+	case <-time.After(timeout):
+	}
+}
+
+func (r *Reporter) run() {
+	select {
+	case <-time.After(every):
+	case <-r.urgent:
+	}
+	for batch := r.nextBatch(); len(batch) > 0; batch = r.nextBatch() {
+		r.report(batch)
+	}
+}
+
+// nextBatch removes the events for one request from the queue. A response can permit only one step to run, so
+// the batch ends after the first event that requests such a permission. After an empty batch the goroutine must end.
+func (r *Reporter) nextBatch() []Event {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	n, bytes, last := 0, 0, false
+	for n < len(r.queue) && n < maxBatch && !last {
+		e := &r.queue[n]
+		last = e.fence || e.Phase == ""
+		bytes += 200 + 6*(len(e.ID)+len(e.Step)+len(e.Instance)+len(e.Error)) + len(e.Payload)
+		if bytes > maxBytes && n > 0 {
+			break
+		}
+		n++
+	}
+	r.sending = n > 0
+	batch := r.queue[:n:n]
+	if r.queue = r.queue[n:]; len(r.queue) == 0 {
+		r.queue = nil
+	}
+	return batch
+}
+
+// report sends a batch of events to the interlok-ha instance, and retries until each event is
+// accepted or refused. It drops the batch after several failed attempts to reach the instance, or
+// after an unexpected error response.
+func (r *Reporter) report(batch []Event) {
+	if last := len(batch) - 1; batch[last].Phase == "" { // the marker of Flush
+		defer answer(batch[last:], verdict{})
+		batch = batch[:last]
+	}
+	for tries := 0; len(batch) > 0; {
+		a, err := r.c.post(batch)
+		if err != nil {
+			if tries++; tries > 5 {
+				answer(batch, verdict{err: errors.New("interlok-ha: report a step: " + err.Error())})
+				return
+			}
+			time.Sleep(every << tries)
+			continue
+		}
+		taken := min(a.taken, len(batch))
+		if a.status == 200 {
+			taken = len(batch)
+		}
+		answer(batch[:taken], verdict{left: a.left})
+		if batch = batch[taken:]; len(batch) == 0 {
+			return
+		}
+		no := verdict{err: &a.problem}
+		switch {
+		case a.status == 429:
+			time.Sleep(a.after)
+		case concernsOneEvent(a.problem.Kind):
+			// The instance refused batch[0] and did not process the events after it. Send those again.
+			answer(batch[:1], no)
+			batch = batch[1:]
+		default:
+			answer(batch, no)
+			return
+		}
+	}
+}
+
+// concernsOneEvent reports whether an error of this kind says nothing about the later events of its request.
+func concernsOneEvent(kind string) bool {
+	switch kind {
+	case "refused", "no-replica", "timeout", "full", "duplicate", "too-large":
+		return true
+	}
+	return false
+}
+
+func answer(batch []Event, v verdict) {
+	for _, e := range batch {
+		if e.answer != nil {
+			e.answer <- v
+		}
+	}
+}

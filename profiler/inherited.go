@@ -1,0 +1,125 @@
+package profiler
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/report"
+)
+
+// Unfinished is a message that a previous master, or an earlier run of this program, has left in flight.
+type Unfinished struct {
+	ID        string
+	Workflow  string
+	Step      string    // the last step that it reached
+	Attempts  int       // how often its workflow has begun
+	Started   time.Time // when its last attempt began
+	Published []string  // the producers that have published it
+	Doubt     []string  // the producers that may have published it
+	Diverged  bool      // whether the other master of a split had it too, so that any producer may have published it
+	Payload   []byte    // nil unless both Config.Payload and the setting failover.profiler.payload were true
+}
+
+// Inherited returns the messages that are in flight although nobody processes them, the oldest first. Pass each one
+// to its workflow again before you accept new messages. Runs of package flow are left out, because they resume by
+// themselves. In warm standby, Inherited first waits until the instance is master.
+//
+// It is for a command of `interlok-ha run`. A program with package node or ha calls Master.InFlight instead.
+func Inherited(ctx context.Context) ([]Unfinished, error) {
+	list, err := inherited(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("profiler: list the inherited messages: %w", err)
+	}
+	slices.SortStableFunc(list, func(a, b Unfinished) int { return a.Started.Compare(b.Started) })
+	return list, nil
+}
+
+func inherited(ctx context.Context) (list []Unfinished, _ error) {
+	if report.Socket() == "" {
+		return nil, errors.New(needsInstance)
+	}
+	if report.Standby() {
+		if err := awaitMastership(ctx); err != nil {
+			return nil, err
+		}
+	}
+	for query := (url.Values{"limit": {"10000"}}); ; {
+		var page struct {
+			Entries            []inFlightEntry
+			Next, NextEncoding string
+		}
+		if err := getJSON(ctx, "/v1/in-flight?"+query.Encode(), &page); err != nil {
+			return nil, err
+		}
+		for _, e := range page.Entries {
+			switch e.Todo {
+			case "":
+				return nil, errors.New("the instance is not master")
+			case "wait", "retry", "look": // it is being processed, is a run of package flow, or is no message
+				continue
+			}
+			m, err := e.complete(ctx)
+			if err != nil {
+				return nil, fmt.Errorf("read %.64q: %w", e.Key, err)
+			}
+			list = append(list, m)
+		}
+		if page.Next == "" {
+			return list, nil
+		}
+		query.Set("after", page.Next)
+		query.Set("afterEncoding", page.NextEncoding)
+	}
+}
+
+// inFlightEntry is an entry of GET /v1/in-flight.
+type inFlightEntry struct {
+	Unfinished
+	Key, KeyEncoding string
+	Todo             string
+	Orphan           *struct{}
+}
+
+// complete returns the message with its payload, which the list does not contain.
+func (e inFlightEntry) complete(ctx context.Context) (Unfinished, error) {
+	m := e.Unfinished
+	id, err := decodeText(e.Key, e.KeyEncoding)
+	if err != nil {
+		return m, err
+	}
+	m.ID, m.Diverged = string(id), e.Orphan != nil
+	var item struct {
+		Message struct{ Payload, PayloadEncoding string }
+	}
+	path := "/v1/cache/FAILOVER_CACHE/" + strings.ReplaceAll(url.PathEscape(m.ID), ".", "%2E")
+	err = getJSON(ctx, path, &item)
+	if missing, ok := errors.AsType[*report.Error](err); ok && missing.Kind == "unknown" {
+		return m, nil // the entry was removed since it was listed
+	}
+	if err == nil && item.Message.Payload != "" {
+		m.Payload, err = decodeText(item.Message.Payload, item.Message.PayloadEncoding)
+	}
+	return m, err
+}
+
+func decodeText(text, encoding string) ([]byte, error) {
+	if encoding == "base64" {
+		return base64.StdEncoding.DecodeString(text)
+	}
+	return []byte(text), nil
+}
+
+func getJSON(ctx context.Context, path string, into any) error {
+	body, err := report.Get(ctx, report.Socket(), path)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(body, into)
+}

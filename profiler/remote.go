@@ -1,0 +1,304 @@
+package profiler
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/interlok-ha/interlok-ha/internal/report"
+)
+
+// This file translates spans into reports for the instance. Its API has one open workflow for each message and one
+// open step of each name, and it fences only producers. So runs that overlap end together, and a fenced step of any
+// kind is reported as a producer.
+
+// maxRemotePayload is the largest payload that an instance accepts, in bytes.
+const maxRemotePayload = 256 << 10
+
+// remoteMessage is a message id that has reports under way.
+type remoteMessage struct {
+	connection *connection
+	users      int
+	flight     *remoteFlight // nil if no workflow is running
+}
+
+// remoteFlight lasts from the start of a message's first workflow to the end of its last one.
+type remoteFlight struct {
+	*report.Message
+	runs      int                          // how many workflows are running
+	starts    int                          // how many workflows have begun
+	accepted  int                          // number of the last of them that the instance has accepted
+	err       error                        // why the instance has refused one
+	failure   string                       // the last error of a workflow
+	workflow  report.Event                 // start of the workflow that the instance considers open
+	completed map[report.Event]bool        // the workflows that have completed, by their start
+	steps     map[report.Event]*remoteStep // the steps that are running, by their start
+}
+
+// remoteStep stands for the overlapping runs of one step with one message.
+type remoteStep struct {
+	runs     int
+	recorded bool   // whether the instance may have received a start
+	failure  string // the first error of a run
+}
+
+// remoteSpan is the part of a Span that concerns the instance. It is a workflow, a step, or with a fence both.
+type remoteSpan struct {
+	f      *failover
+	flight *remoteFlight
+	err    error // why the instance has not recorded the workflow
+
+	workflow report.Event // its ID is empty unless the span began a workflow
+	start    report.Event // its ID is empty unless the span is a step
+	alone    bool
+	recorded bool // whether the instance may have received the start of the step
+	permit   *report.Permit
+}
+
+// startOf returns the report for the start of a step.
+func startOf(s *Step, kind Kind, id string) report.Event {
+	fit := func(name string) string { return strings.ToValidUTF8(name[:min(len(name), report.MaxName)], "") }
+	if kind < Channel || kind > Producer {
+		kind = Service
+	}
+	return report.Event{
+		ID:       id,
+		Kind:     strings.ToLower(kind.String()),
+		Step:     cmp.Or(fit(s.name), "unnamed"),
+		Instance: fit(s.instance),
+		Phase:    report.Started,
+	}
+}
+
+// endOf returns the report for the end of a step, which has completed if failure is empty.
+func endOf(start report.Event, failure string) report.Event {
+	start.Phase, start.Error, start.Owed = report.Completed, failure, true
+	if failure != "" {
+		start.Phase = report.Failed
+	}
+	return start
+}
+
+// prepare waits until a step may begin, and returns the id of its message, which may come from a woven function.
+func (f *failover) prepare(ctx context.Context, s *Step, id string) (string, error) {
+	if id == "" && scopeOf(ctx) == nil {
+		id = report.From(ctx).ID
+	}
+	if s.kind == Workflow || s.fenced {
+		return id, f.standby.wait(ctx)
+	}
+	return id, nil
+}
+
+// beginOnce begins a workflow made with Once, unless the instance refuses it. It returns nil without an error if the
+// workflow is not one that the instance would record.
+func (f *failover) beginOnce(ctx context.Context, s *Step, id string, d *Detail) (*remoteSpan, error) {
+	if f == nil || s.stored || report.From(ctx).InWorkflow(id) {
+		return nil, nil
+	}
+	rs := f.beginWorkflow(s, id, d, true)
+	if rs.err == nil {
+		return rs, nil
+	}
+	rs.end(rs.err.Error())()
+	if e, ok := errors.AsType[*report.Error](rs.err); ok && e.Kind == "duplicate" {
+		return nil, &DuplicateError{ID: id, Done: e.State == "done"}
+	}
+	return nil, unchecked(id, rs.err)
+}
+
+// begin reports the start of r, and returns the context for the steps inside it.
+func (f *failover) begin(ctx context.Context, r *run) context.Context {
+	s, id, outer := r.ev.Step, r.ev.ID, report.From(ctx)
+	if id == "" || s.stored {
+		return ctx
+	}
+	beginsMessage := r.m != nil && r.ev.Parent == 0 && !outer.InWorkflow(id)
+	if beginsMessage && r.remote == nil {
+		r.remote = f.beginWorkflow(s, id, r.m.detail, false)
+		f.warn(r.remote.err)
+	}
+
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	switch m := f.messages[id]; {
+	case r.remote != nil:
+		if r.remote.err != nil {
+			return ctx
+		}
+		if ctx = report.With(ctx, r.remote.flight.Message); !s.fenced {
+			return ctx
+		}
+	case m != nil && m.flight != nil:
+		r.remote = &remoteSpan{f: f, flight: m.flight}
+	case outer.InWorkflow(id): // a woven function has begun the message
+		r.remote = &remoteSpan{f: f, flight: newRemoteFlight(outer)}
+	default:
+		return ctx
+	}
+	r.remote.beginStep(s)
+	return ctx
+}
+
+func newRemoteFlight(m *report.Message) *remoteFlight {
+	return &remoteFlight{Message: m, completed: map[report.Event]bool{}, steps: map[report.Event]*remoteStep{}}
+}
+
+// beginWorkflow reports that s begins a message, and waits for the answer.
+func (f *failover) beginWorkflow(s *Step, id string, d *Detail, once bool) *remoteSpan {
+	rs := &remoteSpan{f: f, workflow: startOf(s, Workflow, id)}
+	e := rs.workflow
+	e.Once = once
+	if d != nil && len(d.Payload) <= maxRemotePayload {
+		e.Payload = base64.StdEncoding.EncodeToString(d.Payload)
+	}
+
+	f.mu.Lock()
+	m := f.acquire(id)
+	if m.flight == nil {
+		m.flight = newRemoteFlight(&report.Message{ID: id, Reporter: m.connection.reporter})
+	}
+	fl := m.flight
+	rs.flight = fl
+	fl.runs++
+	fl.starts++
+	number := fl.starts
+	answer := func() error {
+		return fmt.Errorf("the id %.64q must be UTF-8 of at most %d bytes; encode or hash it", id, report.MaxName)
+	}
+	if len(id) <= report.MaxName && utf8.ValidString(id) {
+		answer = fl.Reporter.Send(e)
+	}
+	f.mu.Unlock()
+
+	rs.err = answer()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if rs.err != nil {
+		fl.err = rs.err
+	} else if number > fl.accepted {
+		fl.workflow, fl.accepted = rs.workflow, number
+		fl.Open.Store(true)
+	}
+	return rs
+}
+
+// beginStep reports the start of s, or leaves that to fence. The caller holds f.mu.
+func (rs *remoteSpan) beginStep(s *Step) {
+	fl, kind := rs.flight, s.kind
+	if !fl.Open.Load() {
+		rs.err = cmp.Or(fl.err, ErrEnded)
+		return
+	}
+	if s.fenced {
+		kind = Producer
+	} else if kind == Workflow { // inside another workflow
+		kind = Service
+	}
+	rs.start, rs.alone = startOf(s, kind, fl.ID), s.alone
+	if fl.steps[rs.start] == nil {
+		fl.steps[rs.start] = new(remoteStep)
+	}
+	fl.steps[rs.start].runs++
+	rs.recorded = !s.fenced && fl.Reporter.Add(rs.start)
+}
+
+// fence returns the step's permission, and requests it first if the step has none yet.
+func (rs *remoteSpan) fence(ctx context.Context) (*report.Permit, error) {
+	rs.f.mu.Lock()
+	permit := rs.permit
+	rs.f.mu.Unlock()
+	switch {
+	case rs.err != nil:
+		return nil, fmt.Errorf("profiler: a fenced step was refused: its message was not recorded: %w", rs.err)
+	case permit != nil && time.Until(permit.Until()) <= 0:
+		return nil, report.ErrNoTime
+	case permit != nil:
+		return permit, nil
+	case ParseKind(rs.start.Kind) != Producer:
+		return nil, errors.New("profiler: only a producer, or a step made with Fence, can wait at the fence")
+	}
+	e := rs.start
+	e.Alone = rs.alone
+	permit, recorded, err := rs.flight.Reporter.Fence(ctx, e)
+	rs.f.mu.Lock()
+	defer rs.f.mu.Unlock()
+	rs.permit, rs.recorded = permit, rs.recorded || recorded
+	return permit, err
+}
+
+// end queues the end of the span, which has completed if failure is empty, and does not block. The caller must call
+// the returned function, which for a workflow waits until the instance has answered.
+func (rs *remoteSpan) end(failure string) (wait func()) {
+	rs.f.mu.Lock()
+	defer rs.f.mu.Unlock()
+	if rs.start.ID != "" {
+		rs.endStep(failure)
+	}
+	if rs.workflow.ID == "" {
+		return func() {}
+	}
+	answers := rs.endWorkflow(failure)
+	return func() {
+		defer rs.f.release(rs.workflow.ID)
+		for _, answer := range answers {
+			rs.f.warn(answer())
+		}
+	}
+}
+
+// abandon ends a workflow that the profiler has refused after the instance accepted it, and returns why.
+func (rs *remoteSpan) abandon(why error) error {
+	if rs != nil {
+		rs.end(why.Error())()
+	}
+	return why
+}
+
+// endStep reports the end of the step if this was its last run. The caller holds f.mu.
+func (rs *remoteSpan) endStep(failure string) {
+	if rs.permit != nil {
+		rs.permit.Stop()
+	}
+	fl := rs.flight
+	step := fl.steps[rs.start]
+	step.recorded = step.recorded || rs.recorded
+	step.failure = cmp.Or(step.failure, failure)
+	if step.runs--; step.runs > 0 {
+		return
+	}
+	delete(fl.steps, rs.start)
+	if step.recorded && fl.Open.Load() {
+		fl.Reporter.Add(endOf(rs.start, step.failure))
+	}
+}
+
+// endWorkflow reports the end of the message if this was its last workflow. The caller holds f.mu.
+func (rs *remoteSpan) endWorkflow(failure string) (answers []func() error) {
+	fl := rs.flight
+	if failure == "" {
+		fl.completed[rs.workflow] = true
+	}
+	fl.failure = cmp.Or(failure, fl.failure)
+	if fl.runs--; fl.runs > 0 {
+		return nil
+	}
+	rs.f.messages[fl.ID].flight = nil
+	if !fl.Open.Swap(false) {
+		return nil
+	}
+	if fl.completed[fl.workflow] {
+		fl.failure = ""
+	}
+	answers = append(answers, fl.Reporter.Send(endOf(fl.workflow, fl.failure)))
+	delete(fl.completed, fl.workflow)
+	for other := range fl.completed {
+		answers = append(answers, fl.Reporter.Send(endOf(other, "")))
+	}
+	return answers
+}

@@ -1,0 +1,54 @@
+package profiler
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	"github.com/interlok-ha/interlok-ha/internal/report"
+)
+
+// standby keeps a command that was started in warm standby from working before its instance is master. It is nil if
+// no wait is needed. One request is enough, because such a command is stopped at the end of the term.
+type standby struct {
+	request sync.Once
+	over    chan struct{} // closed when the instance has answered
+	err     error
+}
+
+func newStandby() *standby {
+	if !report.Standby() {
+		return nil
+	}
+	return &standby{over: make(chan struct{})}
+}
+
+// wait returns nil once the command may work.
+func (s *standby) wait(ctx context.Context) error {
+	if s == nil {
+		return nil
+	}
+	s.request.Do(func() {
+		go func() {
+			defer close(s.over)
+			s.err = awaitMastership(context.WithoutCancel(ctx))
+		}()
+	})
+	select {
+	case <-s.over:
+	case <-ctx.Done():
+	}
+	select {
+	case <-s.over:
+		return s.err
+	default:
+		return fmt.Errorf("wait for mastership: %w", ctx.Err())
+	}
+}
+
+func awaitMastership(ctx context.Context) error {
+	if _, err := report.Get(ctx, report.Socket(), "/v1/wait"); err != nil {
+		return fmt.Errorf("wait for mastership: %w", err)
+	}
+	return nil
+}

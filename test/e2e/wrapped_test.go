@@ -1,0 +1,251 @@
+//go:build linux
+
+package e2e
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/profiler/httphook"
+	"github.com/interlok-ha/interlok-ha/test/lab"
+	"github.com/interlok-ha/interlok-ha/weave/hook"
+)
+
+// The tests in this file start themselves again as the command of an instance, and use package profiler there.
+
+func isCommand() bool { return os.Getenv("INTERLOK_HA_SOCKET") != "" }
+
+// startAsCommand starts an instance that runs this test, and stays master afterwards. The returned function waits
+// until the test has passed there.
+func startAsCommand(t *testing.T, c *lab.Cluster, name string) (_ *lab.Instance, passed func()) {
+	out := filepath.Join(c.Dir, name+".out")
+	script := `env -u SYSTEM_TESTS "$0" -test.run="^$1\$" >"$2" 2>&1; echo "exit $?" >>"$2"; exec sleep 600`
+	return c.Start(name, "sh", "-c", script, os.Args[0], t.Name(), out), func() {
+		t.Helper()
+		var text []byte
+		lab.Wait(t, "the command ends", 2*soon, func() bool {
+			text, _ = os.ReadFile(out)
+			return strings.Contains(string(text), "exit ")
+		})
+		if !strings.HasSuffix(string(text), "exit 0\n") {
+			t.Fatalf("on %s:\n%s", name, text)
+		}
+	}
+}
+
+// openProfiler does not call Run, because `go p.Run(ctx)` may begin at any later time.
+func openProfiler(t *testing.T) *profiler.Profiler {
+	plugins, err := profiler.Open("failover", profiler.PluginConfig{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, err := profiler.New(profiler.Config{Plugins: plugins, Payload: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return p
+}
+
+// wantStored waits until the cache has a message with this state, workflow, attempts, publishes and doubts.
+func wantStored(t *testing.T, id, want string) {
+	t.Helper()
+	client, got := admin.NewClient(os.Getenv("INTERLOK_HA_SOCKET")), ""
+	defer func() {
+		if got != want {
+			t.Logf("it is %s", got)
+		}
+	}()
+	lab.Wait(t, id+" is "+want, soon/4, func() bool {
+		e, _ := client.CacheGet(t.Context(), "FAILOVER_CACHE", id, false)
+		got = fmt.Sprintf("%s %s %d %v %v", e.State, e.Workflow, e.Attempts, e.Published, e.Doubt)
+		return got == want
+	})
+}
+
+func succeed(context.Context) error { return nil }
+
+func TestWrapped(t *testing.T) {
+	t.Parallel()
+	if !isCommand() {
+		_, passed := startAsCommand(t, lab.New(t, "failover.delay=250", "failover.retries=10"), "a")
+		passed()
+		return
+	}
+	p, broken := openProfiler(t), errors.New("broken")
+	orders, once := p.Workflow("orders"), p.Workflow("orders", profiler.Once())
+	send := p.Producer("send", profiler.Fence(), profiler.Alone())
+
+	t.Run("once", func(t *testing.T) {
+		var sent atomic.Int32
+		var workers sync.WaitGroup
+		for range 100 {
+			workers.Go(func() {
+				for i := range 200 {
+					_ = once.Do(t.Context(), fmt.Sprint("o-", i), func(ctx context.Context) error {
+						return send.Do(ctx, "", func(context.Context) error { sent.Add(1); return nil })
+					})
+				}
+			})
+		}
+		workers.Wait()
+		duplicate, _ := errors.AsType[*profiler.DuplicateError](once.Do(t.Context(), "o-7", succeed))
+		if sent.Load() != 200 || duplicate == nil || !duplicate.Done {
+			t.Errorf("200 orders were sent %d times, and a further delivery returns %v", sent.Load(), duplicate)
+		}
+		wantStored(t, "o-7", "done orders 1 [] []")
+	})
+	t.Run("a duplicate leaves another process's message open", func(t *testing.T) {
+		openProfiler(t).Workflow("orders").Begin(t.Context(), "taken")
+		for range 2 {
+			if ctx, _ := once.Begin(t.Context(), "taken"); profiler.Duplicate(ctx) == nil {
+				t.Error("it runs twice")
+			}
+		}
+	})
+	t.Run("a refused fence leaves no doubt", func(t *testing.T) {
+		err := once.Do(t.Context(), "refused", func(ctx context.Context) error {
+			return p.Producer("send", profiler.Fence()).Do(ctx, "", succeed)
+		})
+		if !strings.Contains(fmt.Sprint(err), "start a slave") {
+			t.Errorf("the error is %v", err)
+		}
+		wantStored(t, "refused", "failed orders 1 [] []")
+	})
+	t.Run("a publish outside a workflow outlasts its first lease", func(t *testing.T) {
+		ctx, span := send.Begin(t.Context(), "slow")
+		first, _ := profiler.Lease(ctx)
+		select {
+		case <-ctx.Done():
+		case <-time.After(time.Until(first)):
+		}
+		if _, err := span.Fence(ctx); err != nil || ctx.Err() != nil {
+			t.Error(err, context.Cause(ctx))
+		}
+		wantStored(t, "slow", "in-flight send 1 [] [send]")
+		span.End(nil)
+		wantStored(t, "slow", "done send 1 [] []")
+	})
+	t.Run("overlapping publishes", func(t *testing.T) {
+		ctx, _ := orders.Begin(t.Context(), "parts")
+		_, first := send.Begin(ctx, "")
+		_, second := send.Begin(ctx, "")
+		first.End(nil)
+		_ = p.Producer("log").Do(ctx, "", succeed)
+		wantStored(t, "parts", "in-flight orders 1 [log] [send]")
+		second.End(nil)
+		wantStored(t, "parts", "in-flight orders 1 [send log] []")
+	})
+	t.Run("overlapping and nested workflows", func(t *testing.T) {
+		_, first := orders.Begin(t.Context(), "twice")
+		ctx, second := orders.Begin(t.Context(), "twice")
+		first.End(nil)
+		_ = p.Workflow("inner").Do(ctx, "", succeed)
+		_ = send.Do(ctx, "", succeed)
+		wantStored(t, "twice", "in-flight orders 2 [send] []")
+		second.End(&broken)
+		wantStored(t, "twice", "done orders 2 [] []")
+	})
+	t.Run("woven outside", func(t *testing.T) {
+		ctx, _ := hook.New(hook.Workflow, "woven", false).Begin(t.Context(), func() string { return "outside" })
+		_ = send.Do(ctx, "", succeed)
+		wantStored(t, "outside", "in-flight woven 1 [send] []")
+	})
+	t.Run("woven inside", func(t *testing.T) {
+		ctx, span := orders.Begin(t.Context(), "inside")
+		for _, kind := range []string{hook.Workflow, hook.Producer} {
+			_, woven := hook.New(kind, "woven", false).Begin(ctx, nil)
+			woven.End(nil)
+		}
+		span.End(&broken)
+		wantStored(t, "inside", "failed orders 1 [woven] []")
+	})
+	t.Run("adapter with a fenced workflow", func(t *testing.T) {
+		step := p.Workflow("web", profiler.Once(), profiler.Fence(), profiler.Alone())
+		handler := httphook.Handler(step, nil, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+		for _, want := range []int{http.StatusOK, http.StatusConflict} {
+			w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/", nil)
+			r.Header.Set(httphook.Header, "request")
+			if handler.ServeHTTP(w, r); w.Code != want {
+				t.Errorf("status %d, want %d", w.Code, want)
+			}
+		}
+	})
+	t.Run("bad ids", func(t *testing.T) {
+		for _, id := range []string{"\xff", strings.Repeat("x", 1025)} {
+			err := orders.Do(t.Context(), id, func(ctx context.Context) error { return send.Do(ctx, "", succeed) })
+			if !strings.Contains(fmt.Sprint(err), "encode or hash it") {
+				t.Errorf("%.9q: %v", id, err)
+			}
+		}
+	})
+	t.Run("the program's own plugin of that name", func(t *testing.T) {
+		_ = profiler.Register("failover", func(profiler.PluginConfig) (profiler.Plugin, error) { return nil, broken })
+		if _, err := profiler.Open("failover", profiler.PluginConfig{}); !errors.Is(err, broken) {
+			t.Errorf("Open returns %v", err)
+		}
+	})
+}
+
+// A warm standby works only once it is master. It inherits what its predecessor left open, but not the message that
+// was completed directly before the exit.
+func TestWrappedStandby(t *testing.T) {
+	t.Parallel()
+	if !isCommand() {
+		c := lab.New(t, "failover.delay=250", "failover.retries=10", "failover.workload.standby=warm",
+			"failover.profiler.payload=true")
+		a, passed := startAsCommand(t, c, "a")
+		passed()
+		b, passed := startAsCommand(t, c, "b")
+		b.WaitStatus("b waits", soon, func(s admin.Status) bool {
+			return s.Workload != nil && s.Workload.State == "standby"
+		})
+		a.WaitStatus("b is in sync", soon, func(s admin.Status) bool { return len(s.Cache.InSync) == 1 })
+		a.KillHard()
+		passed()
+		return
+	}
+	p, ids := openProfiler(t), []string{"..", "a/b?c", "digest"}
+	orders := p.Workflow("orders", profiler.Once())
+	if os.Getenv("INTERLOK_HA_INSTANCE") == "a" {
+		for _, id := range ids {
+			ctx, _ := orders.BeginPayload(t.Context(), id, []byte("\xff"+id))
+			_ = p.Producer("charge").Do(ctx, "", succeed)
+			p.Producer("send", profiler.Fence(), profiler.Alone()).Begin(ctx, "")
+		}
+		_ = orders.Do(t.Context(), "last", succeed)
+		os.Exit(0)
+	}
+	var early sync.WaitGroup
+	early.Go(func() {
+		if ctx, _ := orders.Begin(t.Context(), "new"); ctx.Err() != nil {
+			t.Error(context.Cause(ctx))
+		}
+	})
+	left, err := profiler.Inherited(t.Context())
+	early.Wait()
+	if err != nil || len(left) != len(ids) {
+		t.Fatalf("inherited %+v, %v", left, err)
+	}
+	for i, m := range left {
+		got := fmt.Sprintln(m.ID, m.Workflow, m.Step, m.Attempts, m.Published, m.Doubt, string(m.Payload))
+		if want := ids[i] + " orders send 1 [charge] [send] \xff" + ids[i] + "\n"; got != want {
+			t.Errorf("inherited %q, want %q", got, want)
+		}
+		if err := orders.Do(t.Context(), m.ID, succeed); err != nil {
+			t.Error(err)
+		}
+	}
+	wantStored(t, "last", "done orders 1 [] []")
+}
