@@ -15,19 +15,21 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/test/lab"
+	"github.com/interlok-ha/interlok-ha/test/manual"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // TestLibrary makes the program in docs/library.md with that page's commands in an empty folder, and
-// runs three instances of it. The newest commit of this clone stands in for the branch main.
+// runs three instances of it.
 func TestLibrary(t *testing.T) {
 	system.Test(t)
 	runtime.LockOSThread() // children die with the thread that started them
 	defer runtime.UnlockOSThread()
-	fromClone(t)
 	dir, page := t.TempDir(), read(t, "../../docs/library.md")
 	write(t, filepath.Join(dir, "main.go"), find(t, page, "(?s)```go\n(package main\n.*?)```"), 0o600)
-	command(t, dir, "sh", "-c", strings.Replace(find(t, page, "(?m)^(go mod init .*)$"), "@main", "@HEAD", 1))
+	setUp := find(t, page, "(?s)```sh\n(go mod init .*?)```")
+	t.Setenv("GOSUMDB", "off")
+	command(t, dir, "sh", "-ec", strings.Replace(setUp, "$HOME/interlok-ha", manual.Root(t), 1))
 	command(t, dir, "go", "build", "-o", "shop", ".")
 
 	port, addrs, programs := freePort(t), map[string]string{}, map[string]*exec.Cmd{}

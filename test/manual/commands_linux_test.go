@@ -25,7 +25,7 @@ func TestCommands(t *testing.T) {
 	runtime.LockOSThread() // the shell dies with the thread that started it
 	defer runtime.UnlockOSThread()
 	sh := newShell(t)
-	sh.follow("tutorial.md", "Write a service", "Start a cluster")
+	sh.follow("tutorial.md", "Tutorial: a failover on one machine", "Write a service", "Start a cluster")
 
 	// The guides are written for one instance on each machine, and begin on the master a.
 	sh.must(`export INTERLOK_HA_SOCKET=$(find "$XDG_RUNTIME_DIR" -name a.sock)`)
@@ -83,7 +83,10 @@ func newShell(t *testing.T) *shell {
 		}
 	}
 	dir := t.TempDir()
-	build := exec.Command("go", "build", "-o", dir, "../../cmd/interlok-ha")
+	check(os.Symlink(filepath.Join(Root(t), "clients"), filepath.Join(dir, "clients"))) // as in a clone
+	install, _, _ := strings.Cut(blocks(t, readme, "interlok-ha")[0].text, "\n")
+	build := exec.Command("sh", "-c", install)
+	build.Dir, build.Env = Root(t), append(os.Environ(), "GOBIN="+dir)
 	build.Stderr = os.Stderr
 	check(build.Run())
 	free, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
@@ -96,7 +99,6 @@ func newShell(t *testing.T) *shell {
 	cmd.Env = append(os.Environ(),
 		"PATH="+dir+":"+os.Getenv("PATH"),
 		"XDG_RUNTIME_DIR="+filepath.Join(dir, "run"),
-		"PYTHONPATH="+filepath.Join(Root(t), "clients/python/src"),
 		"PYTHONDONTWRITEBYTECODE=1",
 		fmt.Sprint("INTERLOK_HA_FAILOVER_PORT=", port),
 		"INTERLOK_HA_FAILOVER_DELAY=500ms", // the processor may be too busy for a shorter one
@@ -113,7 +115,7 @@ func newShell(t *testing.T) *shell {
 		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
 		_ = cmd.Wait()
 		_ = output.Close()
-		logs, _ := filepath.Glob(filepath.Join(dir, "tutorial", "*.log")) // the tutorial's end removes them
+		logs, _ := filepath.Glob(filepath.Join(dir, "*", "*.log")) // the last command of a page removes them
 		for _, name := range logs {
 			text, _ := os.ReadFile(name)
 			t.Logf("%s:\n%s", filepath.Base(name), text)
@@ -161,7 +163,7 @@ func (s *shell) follow(page string, titles ...string) {
 }
 
 // looks matches the commands that change nothing. A reader repeats them until the cluster has got that far.
-var looks = regexp.MustCompile(`^(cat|interlok-ha (status|history|messages (ls|show))) `)
+var looks = regexp.MustCompile(`^(cat|interlok-ha (status|history|cache in-flight|messages (ls|show))) `)
 
 // console runs each line that begins with "$ ". It must succeed, and print the lines below it, if there are any.
 func (s *shell) console(text string) {

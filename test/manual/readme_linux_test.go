@@ -1,0 +1,56 @@
+package manual
+
+import (
+	"fmt"
+	"regexp"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
+)
+
+const readme = "../README.md" // seen from docs
+
+// The README's Go code is a part of the program that its commands run.
+func TestReadmeQuotesTheExample(t *testing.T) {
+	code := regexp.MustCompile("(?s)```go\n(.*?)```").FindStringSubmatch(read(t, "README.md"))[1]
+	if !strings.Contains(strings.ReplaceAll(read(t, "examples/wrapped/main.go"), "\n\t", "\n"), code) {
+		t.Errorf("examples/wrapped/main.go does not contain\n%s", code)
+	}
+}
+
+// TestCommandsOfTheReadme runs a wrapped workflow on three standalone nodes, and kills the master inside a producer.
+func TestCommandsOfTheReadme(t *testing.T) {
+	system.Test(t)
+	runtime.LockOSThread() // the shell dies with the thread that started it
+	defer runtime.UnlockOSThread()
+	sh := newShell(t)
+	sh.must("unset INTERLOK_HA_FAILOVER_DELAY; export INTERLOK_HA_FAILOVER_CLUSTER=readme-$$")
+	// The shell is not in the clone, so that the test writes nothing there.
+	start := strings.Replace(blocks(t, readme, "Run standalone failover nodes")[0].text,
+		"go build -o ", fmt.Sprintf("go -C %q build -o $PWD/", Root(t)), 1)
+	sh.must(start)
+	sh.follow(readme, "Inspect the replicated cache")
+
+	// The README's settings are those of Interlok's guide. Now the guide's ehcache.xml is there too, and the master's
+	// machine dies, so that not even its keeper reports anything.
+	sh.must(fmt.Sprintf("mkdir try && cp %q try/ehcache.xml", Root(t)+"/config/testdata/seed-ehcache.xml"))
+	sh.must(start)
+	sh.console("$ cat a.log\n… a ships o-17 …\n$ interlok-ha status --instance a\n… in sync: b, c …")
+	sh.must("machine=$(cat a.pid /proc/$(cat a.pid)/task/*/children)")
+	// Two more heartbeats make sure that the slaves have received one that lists them as in sync.
+	sh.must(`sent() { interlok-ha status --instance a | awk '$1 == "packets" { print $2 }'; }
+		before=$(sent); until [ $(sent) -gt $((before + 1)) ]; do sleep 0.4; done`)
+	defer sh.run("kill -9 $(cat a.pid); kill -CONT $machine; kill $(cat b.pid c.pid); wait")
+	sh.must("sleep 0.4; kill -STOP $machine") // midway between two heartbeats, which leaves a busy machine some room
+	died := time.Now()
+	sh.must("for _ in {1..1000}; do next=$(grep -l 'ships o-17' b.log c.log) && break; sleep 0.02; done")
+	took := time.Since(died)
+	t.Log("the next master worked after", took)
+	if took > 5500*time.Millisecond {
+		t.Error("that is more than five intervals and a half")
+	}
+	sh.console("$ interlok-ha cache in-flight --instance ${next%.log}\n… o-17 in-flight orders ship …")
+}
