@@ -123,6 +123,8 @@ func (a *api) routes() []route {
 		{"POST", "/v1/promote", operationHandler(a, func(ctx context.Context, b promoteBody) (any, error) { return a.respond(a.Node.Promote(ctx, b.Force)) })},
 		{"POST", "/v1/maintenance", operationHandler(a, a.maintenance)},
 		{"POST", "/v1/forget", operationHandler(a, a.forget)},
+		{"GET", "/v1/members", a.members},
+		{"POST", "/v1/members/rm", operationHandler(a, a.removeMember)},
 		{"POST", "/v1/fence/confirm", operationHandler(a, a.confirmFence)},
 		{"POST", "/v1/acknowledge", operationHandler(a, a.acknowledge)},
 		{"GET", "/v1/wait", a.workers.limit(a.wait)},

@@ -31,6 +31,7 @@ type authMiddleware struct {
 // skip the Host header check, because load balancers may send any host name.
 var public = map[string]bool{
 	"/": false, "/dashboard.css": false, "/dashboard.js": false, "/v1/status": false, "/v1/history": false, "/v1/openapi.json": false, "/metrics": false,
+	"/v1/members":  false,
 	"/messages.js": false,
 
 	"/healthz": true, "/readyz": true, "/master": true, "/primary": true, "/leader": true, "/slave": true, "/replica": true,
@@ -40,7 +41,7 @@ var public = map[string]bool{
 // over TCP is logged.
 var operationPaths = map[string]bool{
 	"/v1/switchover": true, "/v1/drain": true, "/v1/resume": true, "/v1/promote": true, "/v1/maintenance": true,
-	"/v1/forget": true, "/v1/acknowledge": true, "/v1/fence/confirm": true,
+	"/v1/forget": true, "/v1/acknowledge": true, "/v1/fence/confirm": true, "/v1/members/rm": true,
 	messagesRetry: true, messagesCancel: true,
 }
 

@@ -15,6 +15,8 @@
 //	POST /v1/resume                                      Status
 //	POST /v1/promote      {"force":false}                Status
 //	POST /v1/maintenance  {"on":true,"for":"30m"}        Status; for is 30m by default
+//	GET  /v1/members                    Members
+//	POST /v1/members/rm   {"name":"c"}                   Members; c is removed for good
 //	POST /v1/forget       {"name":"c"}                   Status; c is silent and will not return
 //	POST /v1/fence/confirm {"name":"a"}                  Status; the machine of the earlier master a is off
 //	POST /v1/acknowledge                                 Status; clears the problems entries-lost and notify

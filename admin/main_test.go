@@ -105,6 +105,12 @@ func (n *fakeNode) History(context.Context) History {
 
 func (n *fakeNode) Acknowledge(context.Context) error { return n.order("acknowledge") }
 
+func (*fakeNode) Members() Members { return Members{Members: []Member{}} }
+
+func (n *fakeNode) RemoveMember(_ context.Context, name string, _ bool) error {
+	return n.order("remove " + name)
+}
+
 func (n *fakeNode) Forget(_ context.Context, name string) error { return n.order("forget " + name) }
 
 func (n *fakeNode) ConfirmFence(_ context.Context, name string) error {

@@ -16,6 +16,7 @@ const (
 	ProblemFlapping         = "flapping"
 	ProblemNoMaster         = "no-master"
 	ProblemTwoMasters       = "two-masters"
+	ProblemTwoClusters      = "two-clusters"
 	ProblemQuorumLost       = "quorum-lost"
 	ProblemRedundancy       = "redundancy"
 	ProblemMemberGone       = "member-gone"
@@ -52,6 +53,8 @@ const (
 	AdviceKeyUnset    = "key-unset"
 	AdviceQuorumUnset = "quorum-unset"
 	AdviceNameUnset   = "name-unset" // a container without failover.name cannot be told from a clone of its disk
+	AdviceIDUnset     = "id-unset"   // the settings have a quorum, but no failover.cluster.id
+	AdviceQuorumLow   = "quorum-low" // there are enough spares for a greater quorum
 	AdviceJavaNext    = "java-next"  // a Java instance is next, so a hand-over is as slow as a takeover
 
 	AdviceFailbackWaits = "failback-waits" // a failback has failed, so the next one waits longer
@@ -109,6 +112,12 @@ var problemTable = []ProblemEntry{
 		Manual:  "running.md#who-votes",
 	},
 	{
+		Code:    ProblemTwoClusters,
+		Meaning: "Two clusters were founded with one name and key. Each keeps its cache, and each may run the service.",
+		Remedy:  "Stop the instances of the one that is to go, move their state directories away, and start them.",
+		Manual:  "recover.md",
+	},
+	{
 		Code:    ProblemQuorumLost,
 		Meaning: "Too few votes arrive, so nobody works, or a master works by `promote --force`.",
 		Remedy:  "Start the missing voters, or repair the network.",
@@ -123,7 +132,7 @@ var problemTable = []ProblemEntry{
 	{
 		Code:    ProblemMemberGone,
 		Meaning: "An instance is gone and did not announce it.",
-		Remedy:  "Start it, or run `interlok-ha forget NAME` if it will not return.",
+		Remedy:  "Start it, or run `interlok-ha members rm NAME` if it will not return.",
 		Manual:  "recover.md",
 	},
 	{
@@ -144,9 +153,10 @@ var problemTable = []ProblemEntry{
 	},
 	{
 		Code:    ProblemPeerSilent,
-		Meaning: "No heartbeat has arrived from a host in `failover.peers` since this instance started.",
-		Remedy:  "Start the instance there, open the firewall, or write the address from which it sends.",
-		Manual:  "network.md",
+		Meaning: "No heartbeat has arrived from a member, or a host in `failover.peers`, since this instance started.",
+		Remedy: "Start the instance there, open the firewall, or write the address from which it sends. " +
+			"If a member will not return, run `interlok-ha members rm NAME`.",
+		Manual: "network.md",
 	},
 	{
 		Code:    ProblemKey,

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -321,7 +322,7 @@ func (l *loader) fillIn() {
 		l.key("failover.name").Default = s.Name
 	}
 	if !l.has("failover.state.dir") && l.valid("failover.name", "failover.cluster") {
-		s.StateDir = filepath.Join(l.stateHome(), "interlok-ha", s.Cluster, s.Name)
+		s.StateDir = filepath.Join(l.stateHome(), "interlok-ha", s.Cluster, cmp.Or(s.ClusterID, s.Name))
 		l.key("failover.state.dir").Default = s.StateDir
 	}
 	if !l.has("failover.tcp.host") && s.Design == Design33 {

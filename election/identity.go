@@ -78,7 +78,7 @@ func (m *membership) noteRename(pe *peer, p *heartbeat.Packet) {
 // twins returns the names of the running peers that have this instance's id under another name.
 func (m *membership) twins() (names []string) {
 	for _, p := range m.peers {
-		if p.Node == m.cfg.Node && p.Name != m.cfg.Name && m.runsBeside(p) {
+		if p.Node == m.cfg.Node && p.Name != m.cfg.Name && m.runsBeside(p) && !m.isRemoved(p.seat()) {
 			names = append(names, p.Name)
 		}
 	}
@@ -91,8 +91,11 @@ const cloneText = "another live instance has this name"
 // new id. Otherwise only one may vote, and compareForSeat decides which. If this instance loses, findClone returns a
 // message, and otherwise "".
 func (m *Machine) findClone() (found string) {
+	if m.wasRemoved() { // a new id or mark would make it a member again
+		return ""
+	}
 	for _, p := range m.peers {
-		if p.Node != m.cfg.Node || !m.runsBeside(p) {
+		if p.Node != m.cfg.Node || !m.runsBeside(p) || m.isRemoved(p.seat()) {
 			continue
 		}
 		if p.Name != m.cfg.Name && len(m.cfg.Voters) == 0 && m.on(RuleSeparate) { // listed voters go by their names

@@ -185,7 +185,7 @@ func claimsToBe(p *heartbeat.Packet, voter heartbeat.Machine) bool {
 func (m *Machine) handleStale(p *peer) {
 	named := m.notesProgress() && p.namesStale(m.cfg.Self)
 	works := m.state.Reigns() && m.state != heartbeat.StateOpening
-	if !named || m.progress.stale || works {
+	if !named || m.progress.stale || works || m.wasRemoved() {
 		return
 	}
 	m.progress.stale = true

@@ -38,12 +38,19 @@ func (m *tenure) wantedVoters() heartbeat.Voters {
 		all += int(p.seat().Votes)
 	}
 	for _, p := range contenders { // a voter that is about to stop is still of more use than a silent one
-		if i, same := present.Find(p.seat()); same {
+		if i, same := present.Find(p.seat()); same && !m.isRemoved(p.seat()) {
 			v.Add(present.Seats[i])
 		}
 	}
 	for _, s := range present.Seats {
-		v.Add(s)
+		if !m.isRemoved(s) {
+			v.Add(s)
+		}
+	}
+	for _, s := range present.Seats { // a removed voter stays while the others alone are no quorum
+		if v.Total() < int(v.Quorum) {
+			v.Add(s)
+		}
 	}
 	full := v.Seats[len(v.Seats)-1].Votes > 0
 	if full && v.Total() < int(v.Quorum) && all >= int(v.Quorum) {
@@ -60,7 +67,7 @@ func (m *tenure) contends(p *peer) bool {
 	switch {
 	case p == &m.me:
 		return true
-	case p.Node == m.cfg.Node || !m.isVoter(p.Node) || p.State == heartbeat.StateFault:
+	case p.Node == m.cfg.Node || !m.isVoter(p.Node) || p.State == heartbeat.StateFault || m.isRemoved(p.seat()):
 		return false
 	case !m.agreed():
 		return m.confirmed(p) || p.expected() && !m.state.Reigns()
@@ -120,7 +127,7 @@ func (m *tenure) seniority(p *peer) heartbeat.Version {
 		return first
 	case !p.Seniority.Sent && m.isListed(p), p.isWitness() && p.Promise.Instance == m.cfg.Self:
 		return first
-	case p.Seniority.Since == first:
+	case p.Seniority.Since == first, m.lostSeniority(p):
 		return heartbeat.Version{Epoch: math.MaxUint64}
 	}
 	return p.Seniority.Since
@@ -158,7 +165,7 @@ func compareForSeat(p, q *peer) int {
 func (m *tenure) noteSeated() {
 	since := m.disk.Since
 	switch {
-	case m.cfg.Votes == 0:
+	case m.cfg.Votes == 0, m.lostSeniority(m.self()) && !m.isMember(m.self()):
 		since = heartbeat.Version{}
 	case since.Epoch == 0 && m.isMember(m.self()):
 		since = m.voters.Version()

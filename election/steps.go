@@ -51,7 +51,7 @@ func (m *Machine) tendVoters() {
 	if own && next.Same(m.voters) {
 		return
 	}
-	if next.Epoch, next.N = m.epoch(), 0; own {
+	if next.Epoch, next.N = m.epoch(), m.firstListNumber(); own {
 		next.N = m.voters.N + 1
 	}
 	m.setVoters(next)

@@ -19,7 +19,7 @@ func TestStoreOfOthers(t *testing.T) {
 	}{
 		{0o700, ""}, {0o755, ""}, {0o777 | os.ModeSticky, ""},
 		{0o770, "other users can modify the files in"}, {0o702, "run chmod 0700"},
-		{0o770 | os.ModeSetgid, "fsGroupChangePolicy: OnRootMismatch"},
+		{0o770 | os.ModeSetgid, ""}, {0o777 | os.ModeSetgid, "run chmod 0700"}, // the first is the volume of a pod
 	} {
 		dir := t.TempDir()
 		if err := os.Chmod(dir, tt.mode); err != nil {

@@ -7,3 +7,5 @@ func fingerprint(string) string { return "" }
 func isLocal(string) bool { return false }
 
 func isContainerVolume(string) bool { return false }
+
+func networkCards() []string { return nil }

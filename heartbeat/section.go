@@ -12,7 +12,10 @@ const (
 	sectionService   = 3
 	sectionProgress  = 4
 	sectionFormer    = 5
+	sectionMembers   = 6
 )
+
+const membersSize = 4
 
 // Copy says what the sender's copy of the cache proves about committed records, see PROTOCOL.md §6.9. It is zero in
 // the packets of releases that do not commit by a quorum. Its section has these fields:
@@ -189,6 +192,10 @@ func (p *Packet) sections(w *wire) {
 			w.b = append(w.b, sectionFormer, byte(len(p.Former)))
 			w.bytes(p.Former[:])
 		}
+		if p.Members != 0 {
+			w.b = append(w.b, sectionMembers, membersSize)
+			number(w, &p.Members)
+		}
 		return
 	}
 	for len(w.b) >= 2 && len(w.b) >= 2+int(w.b[1]) {
@@ -206,6 +213,8 @@ func (p *Packet) sections(w *wire) {
 			p.Progress.fields(&body)
 		case kind == sectionFormer && int(length) >= len(p.Former):
 			body.bytes(p.Former[:])
+		case kind == sectionMembers && length >= membersSize:
+			number(&body, &p.Members)
 		}
 	}
 }

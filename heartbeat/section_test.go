@@ -159,3 +159,15 @@ func TestLongestPacket(t *testing.T) {
 		t.Errorf("got %+v, %v", got, err)
 	}
 }
+
+func TestMembersSection(t *testing.T) {
+	c, p := codec(t, "default", 0, key1), fullPacket()
+	p.Traits, p.Members = TraitSections, 0x01020304
+	if b := p.append(nil); !strings.HasSuffix(string(b), "\x06\x04\x01\x02\x03\x04") {
+		t.Errorf("the packet ends with %x", b[len(b)-6:])
+	}
+	var got Packet
+	if b, err := c.Seal(nil, p); err != nil || c.Open(b, &got) != nil || got.Members != p.Members {
+		t.Errorf("got %x, %v", got.Members, err)
+	}
+}

@@ -20,7 +20,8 @@ func (n *Node) answerDoctor() {
 	r := &probe.Responder{
 		Keys: func() probe.Keys { return *n.keys.Load() },
 		Listed: func(a netip.Addr) bool {
-			return slices.ContainsFunc(n.broadcast.Targets(), func(p netip.AddrPort) bool { return p.Addr() == a })
+			isAt := func(p netip.AddrPort) bool { return p.Addr() == a }
+			return slices.ContainsFunc(n.broadcast.Targets(), isAt) || n.isMemberAt(a)
 		},
 		Report: func() probe.Report {
 			return probe.Report{

@@ -56,6 +56,7 @@ func (n *Node) facts(v election.View) *diagnose.Facts {
 	f.Version = n.o.Version
 	f.PID = os.Getpid()
 	f.Unnamed = n.unnamed
+	f.Members = n.members.List()
 	_, f.RoleSince = n.feed.State()
 	f.Protocol = n.protocol.Describe(v)
 	f.Packets = n.packets()
@@ -98,6 +99,7 @@ func (n *Node) survey(caches cache.Status) diagnose.Survey {
 		Unclaimed:       n.countUnclaimed(),
 		CertificateEnds: n.admin.CertificateEnds(),
 	}
+	s.Unheard = n.members.Unheard()
 	s.SilentPeers, s.Unlisted = n.silentPeers()
 	if n.command != nil {
 		s.WaitNotCalled, s.EmptyCgroup = n.command.Idle()

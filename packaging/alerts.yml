@@ -47,6 +47,9 @@ groups:
             {{- else if eq $labels.code "two-masters" -}}
             Another instance is master too.
             Repair the network between the two, and set `failover.quorum`.
+            {{- else if eq $labels.code "two-clusters" -}}
+            Two clusters were founded with one name and key. Each keeps its cache, and each may run the service.
+            Stop the instances of the one that is to go, move their state directories away, and start them.
             {{- else if eq $labels.code "quorum-lost" -}}
             Too few votes arrive, so nobody works, or a master works by `promote --force`.
             Start the missing voters, or repair the network.
@@ -55,7 +58,7 @@ groups:
             Start the missing voter, or repair a slave.
             {{- else if eq $labels.code "member-gone" -}}
             An instance is gone and did not announce it.
-            Start it, or run `interlok-ha forget NAME` if it will not return.
+            Start it, or run `interlok-ha members rm NAME` if it will not return.
             {{- else if eq $labels.code "witness" -}}
             The database gives no vote, or a witness runs in a cluster without a quorum.
             Make the database reachable and writable, or set `failover.quorum`.
@@ -66,8 +69,8 @@ groups:
             A name in `failover.peers` has no address. In protocol 3.3, no ping comes from a peer.
             Correct the name, or add each instance to `failover.tcp.peers` of the others.
             {{- else if eq $labels.code "peer-silent" -}}
-            No heartbeat has arrived from a host in `failover.peers` since this instance started.
-            Start the instance there, open the firewall, or write the address from which it sends.
+            No heartbeat has arrived from a member, or a host in `failover.peers`, since this instance started.
+            Start the instance there, open the firewall, or write the address from which it sends. If a member will not return, run `interlok-ha members rm NAME`.
             {{- else if eq $labels.code "key" -}}
             An instance of this cluster has another key, or none.
             Give all instances the same key. Do not use `promote --force`: the others live.

@@ -36,7 +36,7 @@ func (a *app) doctorVerb() *cobra.Command {
 		Short: "Find out why a cluster does not work",
 		Long: `Check this machine and its peers, before the first start or after it: settings,
 disk, unit, witness, each port in both directions, keys, versions and clocks.
-It changes nothing, and talks only to failover.peers and failover.witness.
+It changes nothing, and talks only to the peers and to failover.witness.
 It exits with 1 if a check fails.
 
 FILE is ` + systemFile + ` unless another is named.`,
@@ -111,6 +111,8 @@ func (a *app) examine(ctx context.Context, file string, sets []string) doctor.Ch
 		var status admin.Status
 		if status, err = admin.NewClient(found[0].Path).Status(asking); err == nil {
 			p.Status = &status
+			list, _ := admin.NewClient(found[0].Path).Members(asking) // an instance of 0.2.0 has none
+			p.Members = list.Members
 		}
 	}
 	p.StatusError = err

@@ -27,8 +27,8 @@ func (a *app) initVerb() *cobra.Command {
 		Long: `Set up the first machine of a cluster: write a key and safe settings, prepare
 what the master runs, and start the service of the package. The token that this
 prints contains key and settings, so keep it secret. Nothing that exists is
-overwritten. Without flags, init prints the token again, with the key and the
-settings that this machine has today.`,
+overwritten. Without flags, init prints the token again, with the key, the
+settings and the members that this machine has today.`,
 		Example: `  interlok-ha init --cluster web --peers 10.0.0.1,10.0.0.2,10.0.0.3 --unit nginx
   interlok-ha init --cluster orders --peers a,b,w -- /usr/local/bin/orders`,
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -114,7 +114,7 @@ init printed, or reads it from standard input. It needs no other machine.`,
 		},
 	}
 	f := cmd.Flags()
-	witness := f.Bool("witness", false, "this machine only votes, and never runs the service")
+	witness := f.Bool("witness", false, "this machine votes and stores a copy, but never runs the service")
 	sets := f.StringArray("set", nil, "a setting of this machine alone, as `KEY=VALUE`; can be repeated")
 	name := f.String("name", "", "`NAME` of this instance, if not the host name")
 	dir := f.String("dir", "", dirHelp)
@@ -159,11 +159,11 @@ type machineResult struct {
 func (a *app) setUpMachine(cmd *cobra.Command, plan setup.Plan, own map[string]string, dir string) error {
 	ctx, first := cmd.Context(), cmd.Name() == "init"
 	again := first && !slices.ContainsFunc(wishFlags, cmd.Flags().Changed) // a stopped instance then stays stopped
-	m, err := setup.Prepare(ctx, plan, setup.Options{Own: own, Dir: dir, First: first})
+	m, err := setup.Prepare(ctx, plan, setup.Options{Own: own, Dir: dir, First: first, Environ: a.environ})
 	if err != nil {
 		return err
 	}
-	r := machineResult{Firewall: m.Firewall, Notes: m.Notes, Next: []string{}}
+	r := machineResult{Firewall: m.Firewall, Next: []string{}}
 	if r.Changed, err = m.Write(ctx); err != nil {
 		return err
 	}
@@ -174,7 +174,12 @@ func (a *app) setUpMachine(cmd *cobra.Command, plan setup.Plan, own map[string]s
 			return err
 		}
 		r.Changed = append(r.Changed, prepared.Changed...)
-		r.Notes = append(r.Notes, unseenWork)
+		m.Notes = append(m.Notes, unseenWork)
+	}
+	m.CreateState(first)
+	r.Notes = m.Notes
+	if first {
+		r.Token = m.Invite(ctx, plan).Token()
 	}
 	if r.Started = m.Starts && !again; r.Started {
 		if err := setup.Start(ctx); err != nil {
@@ -183,7 +188,6 @@ func (a *app) setUpMachine(cmd *cobra.Command, plan setup.Plan, own map[string]s
 	}
 	r.Next = append(r.Next, m.Next()...)
 	if first {
-		r.Token = plan.Token()
 		r.Next = append(r.Next, plan.Invitation(dir))
 	}
 	r.Next = append(r.Next, strings.TrimSuffix("interlok-ha doctor "+setup.Quote(m.File), " "+systemFile))

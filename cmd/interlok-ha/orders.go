@@ -178,7 +178,8 @@ func (a *app) forgetVerb() *cobra.Command {
 		Long: `Declare that a silent instance will not return, because its machine is gone or
 its name was changed. The cluster then no longer waits for its copy of the
 cache, unless only that may have committed entries. A majority of the votes is
-still needed. If the instance does return, it joins again.`,
+still needed. If the instance does return, it joins again, and with
+failover.cluster.id it does so as a spare. To keep it out, use members rm.`,
 		Args: cobra.ExactArgs(1),
 	}, func(cmd *cobra.Command, c *admin.Client) (admin.Status, string, error) {
 		name := cmd.Flags().Arg(0)

@@ -59,6 +59,10 @@ func (s *sim) act(a Action) error {
 				n.start()
 			}
 		})
+	case "wipe":
+		return each((*node).wipe)
+	case "remove":
+		return first(func(n *node) { s.remove(n, len(a.Args) == 1) })
 	case "rename":
 		return first(func(n *node) { n.rename(a.Args[1], strings.Join(a.Args[2:], " ")) })
 	case "clone":

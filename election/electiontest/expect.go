@@ -31,6 +31,8 @@ import (
 //	expect voters A,B,C         the latest list of voters has exactly these nodes
 //	expect missing NODE N       the status of NODE names so many instances as gone without a goodbye
 //	expect no-majority NODE W   the status of NODE says that votes are missing, with W in the text
+//	expect strangers NODE N     the status of NODE names so many instances of another cluster
+//	expect first-record NODE BY the log of NODE begins with a record of the first run of BY
 //	expect gone NODE            NODE does not run
 //	expect event NAME N         so many events of that name at least
 //	expect at-most NAME N       so many events of that name at most
@@ -151,6 +153,15 @@ func (s *sim) expect(a Action) error {
 			if !strings.Contains(v.NoMajority, arg(1)) {
 				s.violate("expect", "%s says %q, want %s in it", n.spec.Name, v.NoMajority, arg(1))
 			}
+		}
+		return nil
+	case "strangers":
+		n := s.find(arg(0))[0]
+		return count(len(n.machine.View(n.local()).Strangers), verb, equal)
+	case "first-record":
+		n, by := s.find(arg(0))[0], s.find(arg(1))[0]
+		if n.c.log.pos().N == 0 || n.c.log.segOf(1).by != instanceID(s.sc.Seed, by.i, 1) {
+			s.violate("expect", "the log of %s does not begin with a record of %s", arg(0), arg(1))
 		}
 		return nil
 	case "gone":

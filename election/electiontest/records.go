@@ -62,6 +62,7 @@ func (c *checker) logOpened(n *node, epoch uint64) {
 				n.spec.Name, pos, p.n, p.seg.epoch)
 		case !alone || !c.quorum() && !c.together(n, p.by, p.since): // a partition: two logs
 		case !c.quorum() && n.c.gave.contains(p.seg, p.n): // two logs, and it told which one it gave up
+		case c.lossy && p.by.list.Epoch == 0 && n.list.Epoch > 0 && p.by.boot == 1: // new machines founded a cluster
 		case n.commits() && c.forced: // a forced master commits without a quorum, and later ones cannot know
 		case !n.c.lost:
 			s.violate("S13", "%s opens at %v without record %d of epoch %d, and says nothing", n.spec.Name, pos, p.n, p.seg.epoch)
@@ -73,7 +74,7 @@ func (c *checker) logOpened(n *node, epoch uint64) {
 	if !alone {
 		return
 	}
-	if n.c.lost && c.keepsAll(n) && s.sc.Cache == CacheSync {
+	if n.c.lost && c.keepsAll(n) && s.sc.Cache == CacheSync && !s.anyWiped() {
 		s.violate("S19", "%s warns of a loss, though none is possible", n.spec.Name)
 	}
 	for _, o := range s.nodes {

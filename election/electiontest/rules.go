@@ -91,6 +91,8 @@ var rules = []rule{
 	{name: "pass-on", off: election.RulePassOn},
 	{name: "separate", off: election.RuleSeparate},
 	{name: "restored", off: election.RuleRestored},
+	{name: "founding", off: election.RuleFounding},
+	{name: "stranger", off: election.RuleStranger},
 	{name: "memory", lack: LackMemory},
 	{name: "keeper", lack: LackKeeper},
 	{name: "pull-seal", lack: LackPullSeal},

@@ -54,6 +54,7 @@ type Node struct {
 	Command  bool   // a refused connection to it says nothing
 	Old      bool   // knows the rules of the first release only
 	NoCopy   bool   // keeps no copy of the cache, and is no candidate
+	Setup    string // how it was set up, see founding; "" = by hand
 }
 
 // Net is how the network treats packets.
@@ -85,6 +86,8 @@ func (a Action) String() string {
 var verbs = map[string]int{
 	"start":       1, // NODE…: starts, or starts again with what it had saved
 	"amnesia":     1, // NODE…: starts again without what it had saved
+	"wipe":        1, // NODE…: loses its whole disk, if it is not running
+	"remove":      1, // NODE [forget]: all others learn that it is removed, or only forgotten
 	"corrupt":     1, // NODE…: starts again and knows that it lost its state
 	"rename":      2, // NODE NAME [proved|container]: its name from its next start on; proved: its disk is no copy
 	"clone":       2, // NODE TO: the disk of TO, which is not running, becomes a copy of NODE's
@@ -271,6 +274,8 @@ func parseNode(f []string) (Node, error) {
 			n.Old = true
 		case "voters":
 			n.Voters = v
+		case "setup":
+			n.Setup = v
 		case "as":
 			n.As = v
 		default:
@@ -377,6 +382,9 @@ func (s *Scenario) String() string {
 		}
 		if n.Voters != "" {
 			line += " voters=" + n.Voters
+		}
+		if n.Setup != "" {
+			line += " setup=" + n.Setup
 		}
 		if n.As != "" {
 			line += " as=" + n.As

@@ -16,7 +16,10 @@ import (
 // This file has the checks about masters and votes.
 
 func ownFault(f *Facts, l *findings) {
-	l.add(f.View.Fault != "", admin.ProblemFault, "", "%s", f.View.Fault)
+	l.add(f.View.Removed, admin.ProblemFault, "removed",
+		"this instance was removed from the cluster: stop and disable it; to make it a member again, %s",
+		f.startAfresh())
+	l.add(f.View.Fault != "" && !f.View.Removed, admin.ProblemFault, "", "%s", f.View.Fault)
 	l.add(f.View.Unsaved, admin.ProblemFault, "",
 		"the state directory cannot be written, so a restart would forget the epoch and a drain: is the disk full?")
 }
@@ -24,14 +27,21 @@ func ownFault(f *Facts, l *findings) {
 // advisesForce reports whether a problem may advise promote --force. A witness instance would refuse that. And an
 // instance with another key, cluster name or generation may be master already, so it could make a second master.
 func (f *Facts) advisesForce() bool {
-	mayMissMaster := f.OtherKey || f.OtherGeneration.IsValid() || f.seesOtherCluster()
+	mayMissMaster := f.OtherKey || f.OtherGeneration.IsValid() || f.seesOtherCluster() || len(f.View.Strangers) > 0
 	return !mayMissMaster && !f.View.Why.Has(heartbeat.ReasonWitness)
 }
 
 // VotesMissing says why there are too few votes to elect a master, or returns "" if there are enough.
 func (f *Facts) VotesMissing() string {
+	if f.View.Awaits {
+		return f.awaitsText()
+	}
 	if !f.advisesForce() {
 		return strings.TrimSuffix(f.View.NoMajority, election.ByForce)
+	}
+	if text, ok := strings.CutSuffix(f.View.NoMajority, election.ByForce); ok && f.Settings.ClusterID != "" {
+		return text + "; if the missing voters surely run nowhere else, run this on one machine: " +
+			"interlok-ha promote --force --yes"
 	}
 	return f.View.NoMajority
 }
@@ -42,7 +52,7 @@ func noMajority(f *Facts, l *findings) {
 	if text == "" {
 		return
 	}
-	if !v.Agreed && v.Needed > e.Quorum {
+	if !v.Agreed && !v.Awaits && v.Needed > e.Quorum {
 		heard, _, _ := strings.Cut(text, ",")
 		text = fmt.Sprintf(
 			"%s, and the first master of a new cluster needs %d: start the other instances, or wait: "+
@@ -58,7 +68,8 @@ func lostVote(f *Facts, l *findings) {
 	if f.advisesForce() {
 		text += "; if surely no other instance works: promote --force"
 	}
-	l.add(f.View.Unsure && !f.isMaster() && !f.follows(), admin.ProblemQuorumLost, "", "%s", text)
+	isExplained := f.Settings.ClusterID != "" && f.View.NoMajority != ""
+	l.add(f.View.Unsure && !f.isMaster() && !f.follows() && !isExplained, admin.ProblemQuorumLost, "", "%s", text)
 }
 
 func isolated(f *Facts, l *findings) {
@@ -79,7 +90,7 @@ func isolated(f *Facts, l *findings) {
 // maintenance explains that.
 func (f *Facts) lacksMaster() bool {
 	v := f.View
-	explained := v.Fault != "" || v.Isolated || v.Maintenance > 0
+	explained := v.Fault != "" || v.Isolated || v.Maintenance > 0 || v.Awaits
 	return !f.isMaster() && !f.follows() && !explained
 }
 
@@ -173,8 +184,8 @@ func memberGone(f *Facts, l *findings) {
 		isSuccessor := func(p election.PeerView) bool { return p.Name == name && f.isLive(p) }
 		replaced := name == f.Settings.Name || slices.ContainsFunc(f.View.Peers, isSuccessor)
 		l.add(!f.NoCarrier && !replaced, admin.ProblemMemberGone, name,
-			"%s is gone without a goodbye%s start it again; if it will not return: interlok-ha forget %[1]s", name,
-			hint)
+			"%s is gone without a goodbye%s start it again; if it will not return: interlok-ha %s %[1]s", name,
+			hint, f.removeCommand())
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
+	"github.com/interlok-ha/interlok-ha/internal/statedir"
 	"github.com/interlok-ha/interlok-ha/listen"
 )
 
@@ -31,6 +32,8 @@ type Facts struct {
 	Unnamed   bool // whether this instance votes in a container without failover.name
 	Started   time.Time
 	RoleSince time.Time // when this instance last became, or stopped being, master
+
+	Members statedir.List
 
 	Uptime Uptime // the last result of [Facts.NextUptime]
 
@@ -83,6 +86,8 @@ type Survey struct {
 	Unlisted    []string // addresses of live peers that are not in failover.peers, if some host there is silent
 	NoCarrier   bool     // whether no interface of the heartbeats has a carrier
 	WitnessErr  error    // why the witness has no vote
+
+	Unheard []statedir.Member // members from which no heartbeat has arrived since the start
 
 	Foreign netip.Addr // an instance of another cluster or generation that sends its heartbeats to this one
 

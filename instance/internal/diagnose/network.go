@@ -40,7 +40,7 @@ func otherGeneration(f *Facts, l *findings) {
 }
 
 func unresolved(f *Facts, l *findings) {
-	l.add(len(f.Unresolved) > 0, admin.ProblemUnresolved, "",
+	l.add(len(f.Unresolved) > 0 && !f.knowsMembers(), admin.ProblemUnresolved, "",
 		"no address was found for these names in failover.peers: %s", strings.Join(f.Unresolved, ", "))
 }
 
@@ -54,6 +54,9 @@ func (f *Facts) seesOtherCluster() bool {
 }
 
 func silentPeers(f *Facts, l *findings) {
+	if f.knowsMembers() {
+		return
+	}
 	hint := ""
 	if len(f.Unlisted) > 0 {
 		hint = "; heartbeats arrive from " + strings.Join(f.Unlisted, ", ") + ", which the list lacks"

@@ -43,10 +43,12 @@ var ElectionChecks = &Checks{
 	transient: slices.Concat([]check{
 		noMaster, votersNotAgreed, noRedundancy, forcedMaster, memberGone, fenceIsSlow, idleMaster, witnessFails,
 		livePeers, masterCacheUnreachable, noMulticast, otherKey, unresolved, noCarrier, commitsInMemory,
-		silentPeers, witnessWithoutQuorum, lacksWork, servicesDiffer,
+		silentPeers, witnessWithoutQuorum, lacksWork, servicesDiffer, silentMembers, strangers,
 	}, transientChecks),
 	patience: (*config.Settings).Down,
-	advice:   []check{adviseKey, adviseQuorum, adviseName, adviseFailback, adviseUnconfirmed},
+	advice: []check{
+		adviseKey, adviseQuorum, adviseName, adviseFailback, adviseUnconfirmed, adviseGreaterQuorum, adviseID,
+	},
 }
 
 // PositionChecks are the checks of an instance with protocol 3.3.
@@ -73,7 +75,7 @@ func (f *Facts) Problems() []admin.Finding {
 	serviceDown(f, &l)
 	// Lasting is a moment old, and must not advise a forget that the operator has just run.
 	l = slices.DeleteFunc(append(l, f.Lasting...), func(p admin.Finding) bool {
-		return p.Code == admin.ProblemMemberGone && !slices.Contains(f.View.Missing, p.Of)
+		return p.Code == admin.ProblemMemberGone && !slices.Contains(f.View.Missing, p.Of) || f.isAboutRemoved(p)
 	})
 	return append(l, f.find(f.Protocol.Checks.certain)...)
 }

@@ -104,6 +104,15 @@ var problemCases = []struct {
 }{
 	{"a slave", nil, nil, "", ""},
 	{"a master", asMaster, nil, "", ""},
+	{"new", alone, func(f *Facts) { f.View.Awaits = true }, "quorum-lost!", "promote --force --yes$"},
+	{"removed", nil, func(f *Facts) { f.View.Removed, f.View.Fault = true, "x" }, "fault removed!", "member again"},
+	{"two clusters", nil, func(f *Facts) {
+		f.View.Strangers = []election.Stranger{{Name: "d", Master: true}}
+	}, "two-clusters", "the service runs in both"},
+	{"an outdated failover.peers", withMembers, func(f *Facts) {
+		f.SilentPeers, f.Unresolved = []string{"10.0.0.9"}, []string{"old"}
+	}, "", ""},
+	{"a silent member", withMembers, func(f *Facts) { f.Unheard = f.Members.Members }, "peer-silent x", "rm x$"},
 	{"no master", alone, nil, "no-master", "no master is known"},
 	{"just started", alone, func(f *Facts) { f.View.State = heartbeat.StateListening }, "", ""},
 	{"maintenance", alone, func(f *Facts) { f.View.Maintenance = time.Hour }, "", ""},

@@ -128,7 +128,9 @@ func (f *Facts) votes() *admin.Votes {
 	}
 	var voters []admin.Voter
 	for _, voter := range v.Voters {
-		voters = append(voters, admin.Voter(voter))
+		stored, _ := f.Members.Find(voter.Member)
+		name := cmp.Or(voter.Name, stored.Name)
+		voters = append(voters, admin.Voter{Name: name, Votes: voter.Votes, Heard: voter.Heard})
 	}
 	return &admin.Votes{
 		Needed:  cmp.Or(v.Needed, e.Quorum),

@@ -10,12 +10,6 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 )
 
-// Answer returns this instance's history as JSON. It is called when another instance requests it.
-func (h *History) Answer() []byte {
-	b, _ := json.Marshal(h.View()) // numbers and text can always be encoded
-	return b
-}
-
 // parseView decodes the history that another instance has sent. The parameter asked is the time at which the
 // request was sent. If the clock of that instance differs from the clock here, parseView corrects all times.
 func parseView(answer []byte, asked time.Time) (v admin.History, err error) {

@@ -58,6 +58,7 @@ type Patient struct {
 	Service     map[string]string // properties of the service that reads File; nil: there is none
 	Command     []string          // that this service gives to the instance
 	Status      *admin.Status     // nil if no instance answers here
+	Members     []admin.Member    // as that instance has stored them
 	StatusError error             // why an instance that may run here does not answer
 }
 

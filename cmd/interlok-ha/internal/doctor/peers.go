@@ -32,7 +32,21 @@ type visit struct {
 	skew      time.Duration // by how much the peer's clock is at least ahead, or behind if negative
 }
 
-// checkPeers examines all configured peers at the same time.
+// peers returns whom to examine. With a cluster id, failover.peers is outdated once the voters are agreed on.
+func (p Patient) peers() (list []config.Peer) {
+	agreed := p.Status != nil && p.Status.Votes != nil && p.Status.Votes.Agreed
+	if p.Settings.ClusterID == "" || !agreed || len(p.Members) == 0 {
+		return p.Settings.Network.Peers
+	}
+	for _, m := range p.Members {
+		if at, err := netip.ParseAddrPort(m.Address); err == nil && m.Name != p.name() {
+			list = append(list, config.Peer{Host: at.Addr().String(), Port: at.Port()})
+		}
+	}
+	return list
+}
+
+// checkPeers examines all peers at the same time.
 func (p Patient) checkPeers(ctx context.Context) (cs Checks) {
 	s := p.Settings
 	if s.Design == config.Design33 || len(s.Network.Peers) == 0 {
@@ -41,7 +55,7 @@ func (p Patient) checkPeers(ctx context.Context) (cs Checks) {
 	}
 	var visits []*visit
 	var wg sync.WaitGroup
-	for _, peer := range s.Network.Peers {
+	for _, peer := range p.peers() {
 		found, err := setup.Resolve(ctx, s, peer.Host)
 		if err != nil {
 			cs.add(Failed, peer.Host, "correct failover.peers, the name server or /etc/hosts", "%v", err)

@@ -36,7 +36,7 @@ func TestFormerStateDirectory(t *testing.T) {
 		"the start corrects root": {0, Patient{Service: chowning}, ""},
 		"systemd corrects groups": {0, Patient{Service: regrouping}, ""},
 		"and a stranger":          {12345, Patient{Service: chowning}, ""},
-		"the user is not known":   {nobody, Patient{}, Warning},
+		"it is another user's":    {nobody, Patient{}, ""},
 	} {
 		home := t.TempDir()
 		serviceStateHome = home

@@ -92,6 +92,13 @@ func (m *Machine) findOwner() {
 
 var keyComment = regexp.MustCompile(`#.*`)
 
+// idLines matches the settings that depend on the key or on the token's age, with their comments.
+var idLines = regexp.MustCompile(`\n#.*\n(` + keyID + `|` + keyFounded + `) = .*\n`)
+
+func sameButForID(a, b string) bool {
+	return idLines.ReplaceAllString(a, "") == idLines.ReplaceAllString(b, "")
+}
+
 // findFiles lists the files that are missing, and returns an error if one that exists contradicts the plan. The key
 // comes after the settings, so that a run which is interrupted between the two can be repeated.
 func (m *Machine) findFiles(dir string, first bool) error {
@@ -109,13 +116,13 @@ func (m *Machine) findFiles(dir string, first bool) error {
 			"%s has another key than the token", keyPath)
 	}
 	switch text := settingsText(m.settings); {
-	case before == "" || before == sample && m.isNew:
+	case before == "" || m.isNew && (before == sample || before != text && sameButForID(before, text)):
 		f := file{path: m.File, text: text, before: before, secret: m.settings[keyWitness] != ""}
 		if f.secret { // the URL may have a password
 			f.owner = m.owner
 		}
 		m.files = append(m.files, f)
-	case before != text:
+	case !sameButForID(before, text):
 		differing := m.differences()
 		if strings.Contains(differing, keyCluster) {
 			return conflict(secondCluster(m.loaded.Cluster)+"; "+fmt.Sprintf(afresh, m.File+" and "+keyPath),

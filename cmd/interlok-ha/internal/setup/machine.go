@@ -24,6 +24,8 @@ type Options struct {
 	Own   map[string]string // settings of this machine alone
 	Dir   string            // where the files go; empty: SystemDir, and the service of the package is started
 	First bool              // whether the plan was made here, so that it can still be corrected
+
+	Environ []string
 }
 
 // Machine is what a plan means on this machine.
@@ -41,13 +43,15 @@ type Machine struct {
 	others   []netip.Addr      // addresses of the other machines
 	listed   bool              // whether this machine is among the peers
 	isNew    bool              // whether this machine has no key yet
-	files    []file            // those that have to be written
+	wasSetUp bool              // whether it has settings that can be loaded
+	environ  []string
+	files    []file // those that have to be written
 	written  []file
 }
 
 // Prepare checks a plan against this machine and its files. It changes nothing.
 func Prepare(ctx context.Context, p Plan, o Options) (_ *Machine, err error) {
-	m := &Machine{plan: p, settings: maps.Clone(p.Settings), Notes: []string{}}
+	m := &Machine{plan: p, settings: maps.Clone(p.Settings), Notes: []string{}, environ: o.Environ}
 	maps.Copy(m.settings, o.Own)
 	dir, err := filepath.Abs(cmp.Or(o.Dir, SystemDir))
 	if err != nil {
@@ -62,6 +66,8 @@ func Prepare(ctx context.Context, p Plan, o Options) (_ *Machine, err error) {
 		maps.DeleteFunc(m.settings, isAboutWork)
 		m.plan.Command = nil
 	}
+	m.addMembership(dir)
+	m.separateState()
 	if err := m.placeAddresses(); err != nil {
 		return nil, err
 	}
@@ -88,6 +94,9 @@ func Prepare(ctx context.Context, p Plan, o Options) (_ *Machine, err error) {
 		return nil, err
 	}
 	m.explain()
+	if m.isNew && !o.First {
+		m.explainSpare()
+	}
 	if m.isNew && (m.listed || m.Starts) {
 		return m, m.checkNeighbours(ctx, o.First)
 	}

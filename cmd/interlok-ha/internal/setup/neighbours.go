@@ -10,7 +10,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/internal/probe"
 )
 
@@ -36,17 +35,12 @@ func (m *Machine) checkNeighbours(ctx context.Context, first bool) error {
 		}
 		m.note(taken+"; %s", s.Cache.Bind.Port(), secondCluster(s.Cluster))
 	}
-	keyed, err := config.Load(config.Source{
-		Hostname: s.Name,
-		Root:     true,
-		Sets:     []string{"failover.key=" + keyComment.ReplaceAllString(m.plan.Key, "")},
-	})
-	if err != nil {
-		return nil //nolint:nilerr // Write reports what is wrong with the key, and names its file
-	}
 	var keys probe.Keys
-	for _, k := range keyed.Keys {
+	for _, k := range keysOf(m.plan.Key) {
 		keys = append(keys, k)
+	}
+	if len(keys) == 0 {
+		return nil // Write reports what is wrong with the key, and names its file
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()

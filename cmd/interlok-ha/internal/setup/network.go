@@ -76,10 +76,11 @@ func (m *Machine) checkNetwork(ctx context.Context, o Options) error {
 	case own > 1 && o.Dir == "":
 		return refuse("name each machine once", "%d of the peers are this machine", own)
 	case own > 0 || s.Cache.Advertise.Host != "":
+	case o.First && m.wasSetUp: // it has joined later
 	case o.First && o.Dir == "":
 		return refuse("name this machine too; "+behindNAT, "this machine has none of the addresses in --peers")
 	default:
-		m.note("this machine has none of the addresses in %s; add it there and to the firewalls on all machines, "+
+		m.note("this machine has none of the addresses in %s; admit it in the firewalls of the other machines, "+
 			"or, %s", keyPeers, behindNAT)
 	}
 	return nil

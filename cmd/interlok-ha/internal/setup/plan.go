@@ -28,6 +28,11 @@ type Plan struct {
 	Key      string            `json:"key"` // text of the key file
 	Settings map[string]string `json:"settings"`
 	Command  []string          `json:"command,omitempty"`
+
+	// These fields are apart from Settings, so that the join of 0.2.0 ignores them.
+	ID      string   `json:"id,omitempty"`
+	Founded bool     `json:"founded,omitempty"` // whether the cluster has had a master
+	Members []string `json:"members,omitempty"` // replaces failover.peers
 }
 
 const (
@@ -39,6 +44,10 @@ const (
 	keyCommit    = "failover.cache.commit"
 	keyDelay     = "failover.delay"
 	keyFile      = "failover.key.file"
+	keyFounded   = "failover.cluster.founded"
+	keyID        = "failover.cluster.id"
+	keyName      = "failover.name"
+	keyStateDir  = "failover.state.dir"
 	keyPeers     = "failover.peers"
 	keyPort      = "failover.port"
 	keyQuorum    = "failover.quorum"
@@ -59,7 +68,8 @@ var derivedKeys = map[string]string{
 	keyCluster: "write --cluster", keyPeers: "write --peers", keyUnit: "write --unit", keyAddress: "write --address",
 	keyWitness: "write --witness-url", keyPort: "write --port", keyBind: "write --port",
 	keyQuorum: "it follows from --peers", "failover.votes": "each machine of --peers has one vote",
-	keyFile: "init makes the key", "failover.key": "init makes the key",
+	keyFounded: "init makes a new cluster",
+	keyFile:    "init makes the key", "failover.key": "init makes the key",
 }
 
 func refuse(hint, what string, args ...any) error {
@@ -220,5 +230,5 @@ func (p Plan) Invitation(dir string) string {
 	if p.Settings[keyWitness] != "" {
 		return text
 	}
-	return text + ", with --witness on one that only votes"
+	return text + ", with --witness on one that is never to run the service"
 }

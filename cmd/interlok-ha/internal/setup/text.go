@@ -17,7 +17,9 @@ var sections = []struct {
 }{
 	{"The name of the cluster, and the key that signs heartbeats and encrypts the cache.",
 		[]string{keyCluster, keyFile}},
-	{"All machines, and the votes that a master needs. A split network therefore has one master at most.",
+	{"The id names the state directory. Never change it.", []string{keyID}},
+	{"This machine joined a running cluster, so it never founds one.", []string{keyFounded}},
+	{"The first machines to contact, and the votes that a master needs. A split network has one master at most.",
 		[]string{keyPeers, keyQuorum, keyWitness}},
 	{"The ports that a firewall has to admit: UDP for heartbeats, TCP and UDP for the cache.",
 		[]string{keyPort, keyBind}},

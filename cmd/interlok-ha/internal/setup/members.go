@@ -1,0 +1,122 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"net/netip"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/internal/statedir"
+)
+
+// This file carries the cluster's id and its present members from a token to the settings, and back.
+
+// keysOf returns the keys in the text of a key file, or none if the text is wrong. [Machine.Write] reports that.
+func keysOf(text string) []config.Secret {
+	s, err := config.Load(config.Source{
+		Hostname: "any",
+		Root:     true,
+		Sets:     []string{"failover.key=" + keyComment.ReplaceAllString(text, "")},
+	})
+	if err != nil {
+		return nil
+	}
+	return s.Keys
+}
+
+// addMembership adds the id and the members of the plan to the settings. A machine that is set up keeps its own.
+func (m *Machine) addMembership(dir string) {
+	if shared, _, err := stored(dir); err == nil {
+		m.wasSetUp = true
+		if m.plan.Founded && shared[keyPeers] != "" { // they are only where the search begins
+			m.settings[keyPeers] = shared[keyPeers]
+		}
+		return
+	}
+	p := m.plan
+	m.settings[keyID] = cmp.Or(m.settings[keyID], p.ID, statedir.ClusterID(m.settings[keyCluster], keysOf(p.Key)))
+	if p.Founded {
+		m.settings[keyFounded] = "true"
+	}
+	if len(p.Members) > 0 {
+		m.settings[keyPeers] = strings.Join(p.Members, ";")
+	}
+}
+
+// Invite returns the plan for the token of this machine, once its files are written.
+func (m *Machine) Invite(ctx context.Context, p Plan) Plan {
+	s, err := m.loadAsUser()
+	if err != nil {
+		s = m.loaded
+	}
+	delete(p.Settings, keyID)
+	delete(p.Settings, keyFounded)
+	list := statedir.ReadList(s.StateDir)
+	p.ID = s.ClusterID
+	if p.Founded = s.Founded || hasHadTerm(s.StateDir); p.Founded && len(list.Members) > 0 {
+		p.Members = presentPeers(ctx, s, list)
+	}
+	return p
+}
+
+// presentPeers returns failover.peers without the removed members, and with the later ones. Host names stay names.
+func presentPeers(ctx context.Context, s *config.Settings, list statedir.List) (peers []string) {
+	var covered []netip.Addr
+	for _, entry := range split(s.Shown(keyPeers).Value) {
+		found, _ := Resolve(ctx, s, entry) // a name that has no address now stays in the list
+		isAt := func(m statedir.Member) bool { return slices.Contains(found, m.Addr.Addr()) }
+		removed := slices.ContainsFunc(list.Removals, func(r statedir.Removal) bool {
+			return isAt(r.Member) || r.Name == entry
+		})
+		if removed && !slices.ContainsFunc(list.Members, isAt) {
+			continue
+		}
+		peers, covered = append(peers, entry), append(covered, found...)
+	}
+	for _, m := range list.Members {
+		a := m.Addr.Addr()
+		isCovered := slices.Contains(covered, a) || IsOwn(a) && slices.ContainsFunc(covered, IsOwn)
+		if !isCovered && a.IsGlobalUnicast() {
+			peers, covered = append(peers, a.String()), append(covered, a)
+		}
+	}
+	return peers
+}
+
+// explainSpare adds a note if this machine is one more than can vote.
+func (m *Machine) explainSpare() {
+	s := m.loaded
+	votes, quorum := len(s.Network.Peers), s.Election.Quorum
+	if !m.listed && s.Cache.Advertise.Host == "" {
+		votes++
+	}
+	if s.Election.Witness != "" {
+		votes++
+	}
+	if votes >= 2*quorum {
+		m.note("only %d votes count, so this machine is a spare while all voters run; if it replaces a machine, "+
+			"run interlok-ha members rm NAME; once there are %d votes, set %s = %d on all machines, and restart "+
+			"them one at a time", 2*quorum-1, 2*quorum+1, keyQuorum, quorum+1)
+	}
+}
+
+// separateState gives a named instance its own state directory if another name has that of the id, as when several
+// instances of one cluster share a machine or a volume.
+func (m *Machine) separateState() {
+	name := m.settings[keyName]
+	if m.wasSetUp || name == "" || m.settings[keyStateDir] != "" {
+		return
+	}
+	src := m.userSource()
+	src.Sets = []string{keyCluster + "=" + m.settings[keyCluster], keyID + "=" + m.settings[keyID]}
+	s, err := config.Load(src)
+	if err != nil {
+		return
+	}
+	if labels := statedir.Labels(s.StateDir); len(labels) > 0 && !slices.Contains(labels, name) {
+		m.settings[keyStateDir] = filepath.Join(filepath.Dir(s.StateDir), m.settings[keyID]+"."+name)
+	}
+}

@@ -1,0 +1,108 @@
+package setup
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+
+	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/failover"
+	"github.com/interlok-ha/interlok-ha/internal/smallfile"
+	"github.com/interlok-ha/interlok-ha/internal/statedir"
+)
+
+// userSource describes an instance that the present user starts. The default state directory depends on the user.
+func (m *Machine) userSource() config.Source {
+	host, _ := os.Hostname() // an error leaves host empty, and config.Load reports that it needs a name
+	return config.Source{Environ: m.environ, Hostname: host, Root: os.Geteuid() == 0, Check: true}
+}
+
+func (m *Machine) loadAsUser() (*config.Settings, error) {
+	src := m.userSource()
+	src.File = m.File
+	return config.Load(src)
+}
+
+func hasHadTerm(stateDir string) bool { return failover.Named{Dir: stateDir}.KnowsTerm() }
+
+// CreateState creates the state directory of a new member, so that the instance takes over no other, and lets the
+// machine of init found the cluster. A token of 0.2.0 has no id, and the machine may have the state of its cluster.
+func (m *Machine) CreateState(first bool) {
+	if !m.isNew || !first && m.plan.ID == "" {
+		return
+	}
+	s, err := m.loadAsUser()
+	if err != nil {
+		return
+	}
+	isMember := m.listed || m.Starts || s.Cache.Advertise.Host != ""
+	isDefault := s.Shown(keyStateDir).Origin == "default"
+	_, unused := os.Stat(filepath.Dir(s.StateDir))
+	switch {
+	case first && !isMember, !first && !isDefault, !isMember && unused != nil:
+		return
+	}
+	uid, gid, err := m.stateOwner(s.StateDir)
+	if err == nil {
+		err = makeOwnDir(s.StateDir, uid, gid)
+	}
+	if err == nil && isDefault {
+		statedir.Label(s.StateDir, s.Name)
+	}
+	if permit := statedir.Founder(s.StateDir); err == nil && first {
+		err = errors.Join(smallfile.Replace(permit, nil), giveTo(permit, uid, gid))
+	}
+	if err != nil && first {
+		m.note("the first master is elected once all machines of --peers run, because init cannot prepare the state "+
+			"directory: %v", err)
+	}
+}
+
+// stateOwner returns the user and group for a new state directory: those of the package's service, or else those of
+// the nearest directory that exists.
+func (m *Machine) stateOwner(dir string) (uid, gid int, _ error) {
+	if m.owner != nil {
+		uid, _ = strconv.Atoi(m.owner.Uid)
+		gid, _ = strconv.Atoi(m.owner.Gid)
+		return uid, gid, nil
+	}
+	info, err := os.Stat(dir)
+	if errors.Is(err, fs.ErrNotExist) && dir != filepath.Dir(dir) {
+		return m.stateOwner(filepath.Dir(dir))
+	}
+	if err != nil {
+		return 0, 0, err
+	}
+	uid, gid, _ = smallfile.Owner(info)
+	if uid == 0 && os.Geteuid() == 0 && info.Mode().Perm()&0o022 != 0 {
+		return 0, 0, errors.New("several users share " + dir + ", and it is not known which one runs the instance")
+	}
+	return uid, gid, nil
+}
+
+// makeOwnDir creates dir and its missing parents for a user. The folder of all clusters stays root's, and open to the
+// users of other services.
+func makeOwnDir(dir string, uid, gid int) error {
+	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) || dir == filepath.Dir(dir) {
+		return err
+	}
+	if err := makeOwnDir(filepath.Dir(dir), uid, gid); err != nil {
+		return err
+	}
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		return err
+	}
+	if dir == "/var/lib/interlok-ha" {
+		return os.Chmod(dir, 0o755) //nolint:gosec // each cluster has a closed folder in it
+	}
+	return giveTo(dir, uid, gid)
+}
+
+func giveTo(path string, uid, gid int) error {
+	if os.Geteuid() != 0 {
+		return nil
+	}
+	return os.Lchown(path, uid, gid)
+}

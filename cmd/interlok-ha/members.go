@@ -1,0 +1,63 @@
+package main
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+)
+
+func (a *app) membersVerb() *cobra.Command {
+	ls := a.instanceCommand(&cobra.Command{
+		Use:   "ls",
+		Short: "List the members, the silent ones too",
+	}, func(cmd *cobra.Command, c *admin.Client) error {
+		list, err := c.Members(cmd.Context())
+		if err != nil {
+			return err
+		}
+		return a.print(list, func(out *screen) { printMembers(out, list) })
+	})
+	var yes bool
+	rm := a.instanceCommand(&cobra.Command{
+		Use:   "rm NAME [--yes]",
+		Short: "Remove a member for good",
+		Long: `Remove a member for good, whether it is dead or running. Its vote goes to a
+spare, or to the next machine that joins. A running master hands over first.
+If the machine returns, it neither votes nor runs the service. It still has the
+cluster's key, so change that if you no longer trust the machine.`,
+		Args: cobra.ExactArgs(1),
+	}, func(cmd *cobra.Command, c *admin.Client) error {
+		name := cmd.Flags().Arg(0)
+		list, err := c.RemoveMember(cmd.Context(), name, yes)
+		if err != nil {
+			return err
+		}
+		return a.print(list, func(out *screen) {
+			out.line(out.bold(name) + " is removed; if its instance still runs, stop and disable it")
+			out.line("")
+			printMembers(out, list)
+		})
+	})
+	rm.Flags().BoolVar(&yes, "yes", false, "remove a running member although no spare can take its place")
+	cmd := &cobra.Command{Use: "members", Short: "List the machines of the cluster, or remove one"}
+	cmd.AddCommand(ls, rm)
+	return cmd
+}
+
+func printMembers(out *screen, list admin.Members) {
+	rows := [][]string{{"NAME", "ADDRESS", "VOTE", "VERSION", "LAST CONTACT"}}
+	for _, m := range list.Members {
+		vote, contact := "no", "now"
+		if m.Vote {
+			vote = "yes"
+		}
+		if !m.Live {
+			contact = out.yellow(m.LastContact.Local().Format(time.DateTime))
+		}
+		rows = append(rows, []string{m.Name, m.Address, vote, cmp.Or(m.Version, "-"), contact})
+	}
+	out.table(rows)
+}

@@ -1,0 +1,137 @@
+package election
+
+import (
+	"encoding/binary"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+)
+
+// Empty instances that are cut off may found a second cluster with the same name and key. Epochs and logs of two
+// clusters cannot be compared, so agreed voters take no part in the other one. See PROTOCOL.md §6.11.
+
+// Stranger is an instance of a cluster that was founded separately from this instance's.
+type Stranger struct {
+	Name   string
+	Addr   netip.AddrPort
+	Master bool
+	Agreed bool // its cluster has agreed on its voters
+
+	heardAt time.Duration
+}
+
+// lineage returns the high half of a list's number. The founder draws it, and all later lists inherit it. It is 0 in
+// a list that a master of 0.2.0 or earlier has made.
+func lineage(v *heartbeat.Voters) uint32 { return v.N &^ 0xffff }
+
+// firstListNumber returns the number of the first list of voters in this master's epoch.
+func (m *tenure) firstListNumber() uint32 {
+	if inherited := lineage(&m.voters); inherited != 0 {
+		return inherited
+	}
+	const lineages = 0xf000 // the rest is room for the number to grow
+	return (1 + uint32(binary.BigEndian.Uint16(m.cfg.Self[12:]))%lineages) << 16
+}
+
+// areRelated reports whether two agreed lists belong to one cluster.
+func areRelated(v, w *heartbeat.Voters) bool {
+	return lineage(v) == lineage(w) || slices.ContainsFunc(v.Seats[:], func(s heartbeat.Seat) bool {
+		_, shared := w.Find(s)
+		return shared
+	})
+}
+
+// isForeign reports whether the sender of p has a past in which this instance's agreed voters had no part.
+func (m *tenure) isForeign(p *heartbeat.Packet) bool {
+	if _, listed := m.voters.Find(heartbeat.Seat{Node: [4]byte(p.Node[:4]), Mark: p.Mark}); listed {
+		return false
+	}
+	if p.Voters.Epoch > 0 {
+		return !areRelated(&m.voters, &p.Voters)
+	}
+	return hasPast(p.State, p.MaxEpoch, p.Log)
+}
+
+// hasPast reports whether an instance is master, or has records of a term that it remembers.
+func hasPast(state heartbeat.State, lastEpoch uint64, log heartbeat.LogPos) bool {
+	return state.Reigns() || lastEpoch > 0 && log != heartbeat.LogPos{}
+}
+
+// screenStranger notes whether the packet p comes from another cluster, and reports whether it has to be dropped.
+func (m *Machine) screenStranger(p *heartbeat.Packet, from netip.AddrPort) (drop bool) {
+	hasLists := m.lendsSeats() && p.Traits.Has(heartbeat.TraitVoters)
+	if !hasLists || !from.IsValid() || !m.on(RuleStranger) { // the database has a rule of its own
+		return false
+	}
+	m.strangers = slices.DeleteFunc(m.strangers, func(s Stranger) bool { return s.Addr == from })
+	switch {
+	case !m.agreed():
+		if m.isOutsideOf(p) {
+			m.noteStranger(p, from)
+			m.giveWayToVoters()
+		}
+		return false
+	case !m.isForeign(p), p.State.Reigns() && p.Flags.Has(heartbeat.FlagForced):
+		return false
+	case m.hasNothingToLose() && p.State.Reigns() && p.Voters.Epoch > 0:
+		m.setVoters(p.Voters)
+		return false
+	}
+	m.noteStranger(p, from)
+	if p.Voters.Epoch == 0 { // the stranger will follow the master here, whose epoch has to exceed those of its log
+		m.learnEpochs(p)
+	}
+	return true
+}
+
+// hasNothingToLose reports whether this instance has only picked up a list of voters, perhaps from a stranger.
+func (m *standing) hasNothingToLose() bool {
+	return !m.disk.Served && !m.followed && !hasPast(m.state, m.disk.Reigned, m.log)
+}
+
+// isOutsideOf reports whether this instance, which has no agreed list, is a stranger to the voters in p. That ends
+// when the log of their master has replaced its own.
+func (m *standing) isOutsideOf(p *heartbeat.Packet) bool {
+	_, listed := p.Voters.Find(m.self().seat())
+	hasMastersLog := p.Master.Instance == m.follow.Instance && p.Master.Epoch == m.log.Epoch &&
+		m.log.Epoch >= m.disk.Reigned
+	return p.Voters.Epoch > 0 && !listed && hasPast(m.state, m.disk.Reigned, m.log) && !hasMastersLog
+}
+
+// isOutside reports whether this instance has no agreed list, and receives the packets of voters that reject it.
+func (m *tenure) isOutside() bool { return !m.agreed() && len(m.strangers) > 0 }
+
+// giveWayToVoters ends a claim or a term that the agreed voters of the cluster have no part in.
+func (m *Machine) giveWayToVoters() {
+	const why = "the cluster has agreed on other voters"
+	switch {
+	case m.forced():
+	case m.state.Reigns():
+		m.lose(CauseConflict, why, heartbeat.InstanceID{})
+	case m.state == heartbeat.StateClaiming:
+		m.withdraw(why)
+	}
+}
+
+func (m *membership) noteStranger(p *heartbeat.Packet, from netip.AddrPort) {
+	if len(m.strangers) == maxUnconfirmed || p.Kind == heartbeat.KindLeave {
+		return
+	}
+	m.strangers = append(m.strangers, Stranger{
+		Name:    p.Name,
+		Addr:    from,
+		Master:  p.State.Reigns(),
+		Agreed:  p.Voters.Epoch > 0,
+		heardAt: m.now,
+	})
+}
+
+// appendStrangers forgets the silent strangers, and adds the others to the recipients of the next packet.
+func (m *Machine) appendStrangers() {
+	m.strangers = slices.DeleteFunc(m.strangers, func(s Stranger) bool { return m.now-s.heardAt > 2*m.t.Down })
+	for _, s := range m.strangers {
+		m.to = append(m.to, s.Addr)
+	}
+}

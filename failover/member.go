@@ -1,0 +1,123 @@
+package failover
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/internal/smallfile"
+	"github.com/interlok-ha/interlok-ha/internal/statedir"
+)
+
+// With a cluster id the state directory is the member, and the name is a label. See PROTOCOL.md §6.4.
+
+// homeFile says where a state directory belongs. Its first line has the cluster's id, and its second the hardware
+// addresses of the machine's network cards. 0.2.0 and earlier releases ignore it.
+const homeFile = "home"
+
+// ownCards is a variable, so that tests need no hardware.
+var ownCards = networkCards
+
+// home is the content of homeFile. It is zero if the directory was never used with an id.
+type home struct{ cluster, cards string }
+
+func readHome(dir string) (h home) {
+	b, _, _ := smallfile.Read(filepath.Join(dir, homeFile))
+	h.cluster, h.cards, _ = strings.Cut(strings.TrimSuffix(string(b), "\n"), "\n")
+	return h
+}
+
+// isElsewhere reports whether all the given cards are new, as a hypervisor gives them to a clone. A container has none.
+func (h home) isElsewhere(cards []string) bool {
+	isKnown := func(card string) bool { return slices.Contains(strings.Fields(h.cards), card) }
+	return h.cards != "" && len(cards) > 0 && !slices.ContainsFunc(cards, isKnown)
+}
+
+// checkHome refuses a directory of another cluster.
+func (d Named) checkHome() error {
+	if was := readHome(d.Dir).cluster; d.ClusterID != "" && was != "" && was != d.ClusterID {
+		return fmt.Errorf("%s has the state of another cluster, whose failover.cluster.id is %q; move the directory "+
+			"away, or choose another with failover.state.dir", d.Dir, was)
+	}
+	return nil
+}
+
+// openMember implements [Named.Open] for a cluster with an id.
+func (d Named) openMember(wait time.Duration) (_ *Store, st election.State, o Origin, err error) {
+	if err := d.checkHome(); err != nil {
+		return nil, st, o, err
+	}
+	var lock *os.File
+	if d.mayMigrate() {
+		if lock, o, err = d.migrate(wait); err != nil {
+			return nil, st, o, err
+		}
+	}
+	s, saved, err := openStore(d.Dir, lock, wait)
+	if err != nil {
+		return nil, st, o, err
+	}
+	was, before, cards := readOwner(d.Dir), readHome(d.Dir), ownCards()
+	renamed, elsewhere := was.name != "" && was.name != d.Name, before.isElsewhere(cards)
+	if before.cluster != "" && renamed && !elsewhere {
+		was.name = d.Name
+	}
+	if o.Clone = renamed && elsewhere; o.Clone {
+		d.ByHost, was.place = false, "" // it is no container, and not the original
+	}
+	if st, o.Node = d.identify(saved, was, o.From != "", s.earlier); o.Node == "" {
+		o.Node = d.Name
+	}
+	s.adopt(d.ownerWith(o.Node), st, saved)
+	// A clone may start under its original's name first, so new cards count as known only together with a new name.
+	if now := (home{d.ClusterID, strings.Join(cards, " ")}); now != before && (renamed || !elsewhere) {
+		// After an error the next start tries again, and the election reports a directory that cannot be written.
+		_ = smallfile.Replace(filepath.Join(d.Dir, homeFile), []byte(now.cluster+"\n"+now.cards+"\n"))
+	}
+	if !d.Chosen {
+		statedir.Label(d.Dir, d.Name)
+	}
+	return s, st, o, nil
+}
+
+// mayMigrate reports whether this may be the first start after the id was added to the settings.
+func (d Named) mayMigrate() bool {
+	_, err := os.Lstat(d.Dir)
+	return d.ClusterID != "" && !d.Chosen && errors.Is(err, fs.ErrNotExist)
+}
+
+// withoutID returns d as it was before the id was added to the settings.
+func (d Named) withoutID() Named {
+	d.Dir, d.ClusterID = filepath.Join(filepath.Dir(d.Dir), d.Name), ""
+	return d
+}
+
+// migrate moves the directory that the instance would use without the id to d.Dir, and returns its lock, if any.
+func (d Named) migrate(wait time.Duration) (lock *os.File, o Origin, err error) {
+	old := d.withoutID()
+	hasID := func(dir string) bool { return readHome(dir).cluster != "" }
+	if _, err := os.Stat(old.Dir); err != nil || hasID(old.Dir) {
+		if !d.ByHost {
+			return nil, o, nil
+		}
+		return takeOver(slices.DeleteFunc(old.siblings(), hasID), time.Now().Add(wait), d.inherit)
+	}
+	if err := checkUsable(old.Dir); err != nil {
+		return nil, o, err
+	}
+	if lock, err = lockDir(filepath.Join(old.Dir, "lock"), wait); err != nil {
+		return nil, o, withOwnerRemedy(err)
+	}
+	if err := moveDir(old.Dir, d.Dir); err != nil {
+		_ = lock.Close()
+		return nil, o, fmt.Errorf("cannot move the state to the directory of failover.cluster.id: %w; "+
+			"to leave it where it is, set failover.state.dir = %s", err, old.Dir)
+	}
+	return lock, o, nil
+}

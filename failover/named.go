@@ -1,0 +1,103 @@
+package failover
+
+import (
+	"os"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/election"
+)
+
+// Named describes an instance's name and state directory. [Named.Open] uses it to find the state even if the
+// name has changed since the last start, as the host name of a recreated container does.
+type Named struct {
+	Dir    string
+	Name   string // name of the instance
+	ByHost bool   // whether Name is the host name
+	Chosen bool   // whether the user has set Dir; otherwise Dir has the default path, which ends with the name of the instance
+	Listed bool   // whether the settings list the voters by their names
+
+	// ClusterID is the setting failover.cluster.id. If it is set, the default path ends with it.
+	ClusterID string
+}
+
+// These are variables, so that tests need no container.
+var (
+	isVolume = isContainerVolume
+	moveDir  = os.Rename
+)
+
+// Origin holds the earlier names of a renamed instance, as found by [Named.Open].
+type Origin struct {
+	Node   string // id by which the voters know the instance, which is usually the first name that it had
+	From   string // older name whose state the instance has taken over; empty: none
+	Unused error  // why the instance starts empty although another state directory is beside its own, or nil
+	Clone  bool   // with a ClusterID: whether the directory has a new name, and is on a machine with new cards
+
+	// Later is a directory beside the instance's own that has seen a later term, or empty. LaterEpoch is that term's.
+	// Equal terms do not prove that the caches are equal; for that, compare the directories of [Named.Idle].
+	Later      string
+	LaterEpoch uint64
+}
+
+// Open is like [OpenStore], but also recovers the instance's state after its host name has changed.
+//
+// An instance is its state directory, under any name. But a directory that appears under a new name may be a copy,
+// so unless that is ruled out, the state is passed through [election.State.Renamed].
+func (d Named) Open(wait time.Duration) (*Store, election.State, Origin, error) {
+	if d.ClusterID != "" {
+		return d.openMember(wait)
+	}
+	return d.openByName(wait)
+}
+
+// KnowsTerm reports whether the state in Dir shows that its cluster has had a master. The instance may be running.
+func (d Named) KnowsTerm() bool {
+	st, _ := (&Store{dir: d.Dir}).load() // returns the zero state if the files cannot be read
+	return st.Reigned > 0
+}
+
+func (d Named) ownerWith(node string) owner {
+	return owner{node: node, name: d.Name, place: fingerprint(d.Dir), movable: d.ByHost && !d.Chosen}
+}
+
+// adopt records a new owner together with the state st that goes with it; saved is the state on the disk. It ignores
+// errors, because the election saves the state again and reports them.
+func (s *Store) adopt(w owner, st, saved election.State) {
+	if s.owner = w; st != saved {
+		_ = s.Save(st)
+	} else {
+		s.saveOwner(&st, !s.earlier)
+	}
+}
+
+// isRenamed reports whether the directory has another name than was gave it, and may be a copy. After a boot, the disk
+// of a cloned machine looks like the original.
+func (d Named) isRenamed(was owner) bool {
+	return was != owner{} && was.name != d.Name && !was.isAt(d.Dir)
+}
+
+// IsUnnamedContainer reports whether the instance runs in a container, on a volume, under its host name. Such a
+// container keeps its id when it is made anew, and so does one on a clone of its disk.
+func (d Named) IsUnnamedContainer() bool { return d.ByHost && !d.Listed && isVolume(d.Dir) }
+
+// identify returns the state and the id with which this instance continues in a directory that was has left. The id
+// is empty for a new instance. earlier is [Store.Earlier].
+func (d Named) identify(st election.State, was owner, fresh, earlier bool) (_ election.State, id string) {
+	st.Served, st.Since = was.served, was.since
+	if was.current && earlier { // a release that knows neither this file nor the voters has run here since
+		st = st.Downgraded()
+	}
+	switch {
+	case was == owner{} && !fresh:
+		return st, ""
+	case was == owner{}, d.Listed && was.node != d.Name:
+		return st.Anonymous(), ""
+	case !d.isRenamed(was):
+		return st, was.node
+	}
+	st, keepsID := st.Renamed(d.IsUnnamedContainer() && was.hasInodeOf(d.Dir))
+	if !keepsID {
+		return st, ""
+	}
+	return st, was.node
+}

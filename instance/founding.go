@@ -1,0 +1,49 @@
+package instance
+
+import (
+	"context"
+	"net/netip"
+	"os"
+	"slices"
+
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+	"github.com/interlok-ha/interlok-ha/internal/mcast"
+	"github.com/interlok-ha/interlok-ha/internal/statedir"
+)
+
+// founding returns when this instance may found its cluster.
+func (n *Node) founding() election.Founding {
+	switch _, err := os.Stat(statedir.Founder(n.s.StateDir)); {
+	case !n.hasClusterID(), err == nil:
+		return election.FoundByVotes
+	case n.s.Founded:
+		return election.FoundNever
+	}
+	return election.FoundWithAll
+}
+
+// watchFounding passes the present addresses of failover.peers to the election until the cluster is founded.
+func (n *Node) watchFounding(ctx context.Context) error {
+	founded := n.hasClusterID() && async.Poll(ctx, n.s.Every(), func() bool {
+		n.tell(n.founders())
+		return n.view().Founded
+	})
+	if founded {
+		_ = os.Remove(statedir.Founder(n.s.StateDir)) // only the machine of init has the file
+	}
+	return nil
+}
+
+func (n *Node) founders() (f election.Founders) {
+	isOwn := func(a netip.Addr) bool {
+		card, _ := mcast.CardOf(a)
+		return card != "" || a.IsLoopback() || a == n.cache.Advertised().Addr()
+	}
+	for _, addrs := range n.broadcast.Configured() {
+		if !slices.ContainsFunc(addrs, isOwn) {
+			f.Others = append(f.Others, addrs)
+		}
+	}
+	return f
+}

@@ -1,0 +1,126 @@
+package diagnose
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/internal/statedir"
+)
+
+// This file has the checks about founding a cluster, and about its stored members.
+
+// VersionIn returns the version in a peer's description of itself; see [About].
+func VersionIn(about string) string {
+	version, _ := parseAbout(about, netip.Addr{})
+	return version
+}
+
+// awaitsText says why a new instance does not found its cluster.
+func (f *Facts) awaitsText() string {
+	text := "this instance is new, and waits for the machine on which init ran, for one that has the cluster's " +
+		"state, or for all of failover.peers: start them, or open the firewall"
+	if f.Settings.Founded {
+		text = "this instance is new, and waits for a machine that has the cluster's state: start one, or open the " +
+			"firewall"
+	}
+	if f.advisesForce() {
+		text += "; only if no machine has that state, begin with an empty cache: interlok-ha promote --force --yes"
+	}
+	return text
+}
+
+// startAfresh is the remedy for an instance whose state keeps it out of the cluster.
+func (f *Facts) startAfresh() string {
+	return "stop it, move " + f.Settings.StateDir + " away, and start it again"
+}
+
+func strangers(f *Facts, l *findings) {
+	v := f.View
+	if len(v.Strangers) == 0 {
+		return
+	}
+	var names []string
+	for _, s := range v.Strangers {
+		names = append(names, s.Name+" at "+s.Addr.Addr().String())
+	}
+	slices.Sort(names)
+	effect := "neither takes over the other's cache"
+	if (f.isMaster() || f.follows()) && slices.ContainsFunc(v.Strangers, isMasterOf(v)) {
+		effect = "the service runs in both"
+	}
+	l.add(true, admin.ProblemTwoClusters, "",
+		"two clusters were founded with this name and key, and %s; the other one has %s: compare interlok-ha cache "+
+			"stats and history on both sides, stop all instances of the one that is to go, move their state "+
+			"directories away (here it is %s), and start them again",
+		effect, strings.Join(names[:min(len(names), mostNamed)], ", "), f.Settings.StateDir)
+}
+
+// isMasterOf returns a test for a second master. Without agreed voters, an instance follows the strangers' master.
+func isMasterOf(v election.View) func(election.Stranger) bool {
+	return func(s election.Stranger) bool { return s.Master && v.Agreed }
+}
+
+// knowsMembers reports whether the stored members have taken the place of failover.peers. Until the list of voters
+// has been full, a silent entry there is a machine that is yet to come.
+func (f *Facts) knowsMembers() bool {
+	votes := 0
+	for _, v := range f.View.Voters {
+		votes += v.Votes
+	}
+	wasFull := votes >= 2*f.View.Needed-1 || len(f.Members.Removals) > 0
+	return f.Settings.ClusterID != "" && f.View.Agreed && wasFull
+}
+
+// silentMembers finds the members that have not been in contact since the start. memberGone finds the other ones.
+func silentMembers(f *Facts, l *findings) {
+	if !f.knowsMembers() {
+		return
+	}
+	hint := ""
+	if f.Foreign.IsValid() {
+		hint = "; " + f.Foreign.String() + otherCluster
+	}
+	for _, m := range f.Unheard {
+		l.add(true, admin.ProblemPeerSilent, m.Name,
+			"no heartbeat has arrived from the member %s at %v since this instance started: start it, or open the "+
+				"firewall; if it will not return: interlok-ha members rm %[1]s%[3]s", m.Name, m.Addr.Addr(), hint)
+	}
+}
+
+// isAboutRemoved reports whether a problem concerns a silent member that has been removed since it was found.
+func (f *Facts) isAboutRemoved(p admin.Finding) bool {
+	isNamed := func(m statedir.Member) bool { return m.Name == p.Of }
+	return p.Code == admin.ProblemPeerSilent && f.knowsMembers() && !slices.ContainsFunc(f.Members.Members, isNamed)
+}
+
+// removeCommand returns the subcommand for an instance that will not return.
+func (f *Facts) removeCommand() string {
+	if f.Settings.ClusterID != "" {
+		return "members rm"
+	}
+	return "forget"
+}
+
+func adviseGreaterQuorum(f *Facts, l *findings) {
+	votes := f.View.Votes + len(f.View.Spares)
+	best := (votes + 1) / 2
+	l.add(f.View.Agreed && best > max(f.View.Needed, f.Settings.Election.Quorum), admin.AdviceQuorumLow, "",
+		"%d votes could survive %d failures at once, but only %d count: set failover.quorum = %d on all machines, "+
+			"and restart them one at a time", votes, best-1, f.View.Votes, best)
+}
+
+// adviseID proposes an id that all instances with the same key compute alike. Instances on loopback share one machine,
+// and so would share the directory that the id names.
+func adviseID(f *Facts, l *findings) {
+	s := f.Settings
+	if s.ClusterID != "" || !f.View.Agreed || f.View.Cache.Addr().IsLoopback() {
+		return
+	}
+	l.add(true, admin.AdviceIDUnset, "",
+		"without failover.cluster.id, new machines that are cut off can found a second cluster, and a renamed one "+
+			"loses its vote: set failover.cluster.id = %s on all machines, and restart them one at a time",
+		statedir.ClusterID(s.Cluster, s.Keys))
+}

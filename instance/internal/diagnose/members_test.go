@@ -1,0 +1,38 @@
+package diagnose
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/internal/statedir"
+)
+
+// withMembers gives the cluster an id, a full list of voters, and the stored member x.
+func withMembers(f *Facts) {
+	f.Settings.ClusterID, f.View.Needed = "0a", 2
+	f.View.Voters = []election.VoterView{{Votes: 1}, {Votes: 1}, {Votes: 1}}
+	f.Members.Members = []statedir.Member{{Name: "x"}}
+}
+
+func TestAdviceOnMembers(t *testing.T) {
+	for _, tt := range []struct{ id, spares, code, want string }{
+		{"0a", "d", admin.AdviceQuorumLow, ""},
+		{"0a", "d e", admin.AdviceQuorumLow, "failover.quorum = 3"},
+		{"0a", "", admin.AdviceIDUnset, ""},
+		{"", "", admin.AdviceIDUnset, "set failover.cluster.id = "},
+	} {
+		f, got := well(), ""
+		withMembers(f)
+		f.Settings.ClusterID, f.View.Spares = tt.id, strings.Fields(tt.spares)
+		for _, a := range f.Status().Advice {
+			if a.Code == tt.code {
+				got = a.Text
+			}
+		}
+		if (got == "") != (tt.want == "") || !strings.Contains(got, tt.want) {
+			t.Errorf("%+v: the advice is %q", tt, got)
+		}
+	}
+}

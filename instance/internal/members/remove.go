@@ -1,0 +1,179 @@
+package members
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
+	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+)
+
+// spreadTime is how long the peers may need to store a removal, in addition to three leases.
+const spreadTime = 10 * time.Second
+
+// Remove implements `members rm`. It returns when all peers in contact have stored the removal, and the member has
+// lost its vote. Removing a member again does no harm.
+func (r *Roster) Remove(ctx context.Context, name string, confirmed bool) error {
+	v, err := r.cfg.View()
+	if err != nil {
+		return apierror.Unavailable(err)
+	}
+	gone, running := r.named(v, name)
+	switch {
+	case len(gone) > 0: // a running machine of the same name is the replacement
+		running = nil
+	case len(running) > 0:
+		gone = running
+	default:
+		for _, old := range r.List().Removals {
+			if old.Name == name {
+				gone = append(gone, old.Member)
+			}
+		}
+	}
+	if len(gone) == 0 {
+		return apierror.New(admin.KindUnknown, "no member is named "+name, "the names are in: interlok-ha members ls")
+	}
+	if err := checkRemoval(v, name, running, confirmed); err != nil {
+		return err
+	}
+	if err := r.declareGone(gone, Removal{Final: true, List: v.List}); err != nil {
+		return err
+	}
+	r.cfg.Tell(election.Forget{Name: name}) // peers that run 0.2.0 understand only this
+	return r.awaitRemoval(ctx, name, gone)
+}
+
+// Forget takes the silent members of a name off the list until they return, and reports whether there were any. With
+// endsSeniority they return as spares.
+func (r *Roster) Forget(v election.View, name string, endsSeniority bool) (found bool, _ error) {
+	silent, _ := r.named(v, name)
+	if len(silent) == 0 {
+		return false, nil
+	}
+	var kind Removal
+	if endsSeniority {
+		kind.List = v.List
+	}
+	return true, r.declareGone(silent, kind)
+}
+
+// named returns the members of a name.
+func (r *Roster) named(v election.View, name string) (silent, running []Member) {
+	present := r.present(v)
+	for _, m := range r.List().Observe(present).Members {
+		switch {
+		case m.Name != name:
+		case slices.ContainsFunc(present, func(p Member) bool { return p.ID == m.ID }):
+			running = append(running, m)
+		default:
+			silent = append(silent, m)
+		}
+	}
+	return silent, running
+}
+
+func (r *Roster) declareGone(gone []Member, kind Removal) error {
+	if err := r.update(func(l List) List { return l.Remove(gone, kind, time.Now()) }); err != nil {
+		return apierror.New(admin.KindRefused, "cannot store the members: "+err.Error(),
+			"repair the state directory, or run this on another instance", err)
+	}
+	return nil
+}
+
+func includes(list []Member, id heartbeat.Machine) bool {
+	return slices.ContainsFunc(list, func(m Member) bool { return m.ID == id })
+}
+
+// checkRemoval refuses a removal that the cluster could not carry out, or would not survive. running has the members
+// to remove that are in contact.
+func checkRemoval(v election.View, name string, running []Member, confirmed bool) error {
+	const joinFirst = "first run interlok-ha join on another machine"
+	if v.Follow.Instance.IsZero() && !v.State.Reigns() {
+		return apierror.New(admin.KindRefused, "there is no master, and only a master can take the vote of "+name,
+			"interlok-ha status says how to get one")
+	}
+	if len(running) == 0 {
+		return nil
+	}
+	votes, candidates := remaining(v, name, running)
+	switch {
+	case votes < v.Needed:
+		return apierror.New(admin.KindRefused,
+			fmt.Sprintf("a master needs %d votes, and without %s only %d would be present", v.Needed, name, votes),
+			joinFirst+", or lower failover.quorum on all machines")
+	case candidates == 0:
+		return apierror.New(admin.KindRefused, "without "+name+" no instance could be master", joinFirst)
+	case confirmed:
+	case votes < v.Votes, candidates == 1:
+		return apierror.New(admin.KindRefused,
+			name+" is running, and no spare can take its place, so the cluster would survive fewer failures",
+			joinFirst+", or add --yes")
+	}
+	return nil
+}
+
+// remaining counts the votes and the candidates that are present without the members gone. A spare counts as one vote.
+func remaining(v election.View, name string, gone []Member) (votes, candidates int) {
+	for _, s := range v.Voters {
+		if s.Heard && !includes(gone, s.Member) {
+			votes += s.Votes
+		}
+	}
+	for _, spare := range v.Spares {
+		if spare != name {
+			votes++
+		}
+	}
+	self := election.PeerView{Member: v.Member, Confirmed: true, Why: v.Why}
+	for _, p := range append([]election.PeerView{self}, v.Peers...) {
+		if p.Confirmed && !p.Why.Has(heartbeat.Barring&^heartbeat.ReasonLate) && !includes(gone, p.Member) {
+			candidates++
+		}
+	}
+	return votes, candidates
+}
+
+func (r *Roster) awaitRemoval(ctx context.Context, name string, gone []Member) error {
+	ctx, cancel := context.WithTimeout(ctx, spreadTime+3*r.cfg.Lease)
+	defer cancel()
+	var pending string
+	done := async.Poll(ctx, r.cfg.Interval/4, func() bool {
+		v, err := r.cfg.View()
+		pending = r.pending(v, gone)
+		return err == nil && pending == ""
+	})
+	if done {
+		return nil
+	}
+	return apierror.New(admin.KindTimeout, "the removal of "+name+" is stored here and goes on, but "+pending,
+		"look at: interlok-ha status", ctx.Err())
+}
+
+// pending says what a removal still waits for, or returns "".
+func (r *Roster) pending(v election.View, gone []Member) string {
+	if names := r.differing(v); len(names) > 0 {
+		return "these instances have not stored it yet: " + strings.Join(names, ", ")
+	}
+	master := election.PeerView{Member: v.Member, Digest: r.List().Digest()}
+	if i := slices.IndexFunc(v.Peers, func(p election.PeerView) bool { return p.ID == v.Follow.Instance }); i >= 0 {
+		master = v.Peers[i]
+	} else if !v.State.Reigns() {
+		return "there is no master yet"
+	}
+	isGone := func(s election.VoterView) bool { return includes(gone, s.Member) }
+	switch {
+	case includes(gone, master.Member):
+		return "it has not handed over yet"
+	case master.Digest == 0, v.Votes < v.Needed: // a master of 0.2.0, or a forced one, waits for a spare
+	case slices.ContainsFunc(v.Voters, isGone):
+		return "the master has not taken its vote yet"
+	}
+	return ""
+}

@@ -1,0 +1,53 @@
+package members
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+)
+
+func idOf(name rune) heartbeat.Machine { return heartbeat.Machine{Node: [4]byte{byte(name)}, Mark: 1} }
+
+// viewWith returns the view of the master a with the given live peers. s is a spare, and v and w are witnesses.
+func viewWith(peers string) election.View {
+	v := election.View{State: heartbeat.StateMaster, Member: idOf('a'), Needed: 2, Votes: 1}
+	v.Voters = []election.VoterView{{Member: v.Member, Votes: 1, Heard: true}}
+	for _, name := range peers {
+		p := election.PeerView{Member: idOf(name), Confirmed: true}
+		p.Why.Set(name >= 'v', heartbeat.ReasonWitness)
+		if v.Peers = append(v.Peers, p); name == 's' {
+			v.Spares = []string{"s"}
+			continue
+		}
+		v.Votes++
+		v.Voters = append(v.Voters, election.VoterView{Member: p.Member, Votes: 1, Heard: true})
+	}
+	return v
+}
+
+func TestRemovingARunningMember(t *testing.T) {
+	for _, tt := range []struct {
+		peers     string
+		gone      rune
+		confirmed bool
+		want      string
+	}{
+		{"bcs", 'a', false, "<nil>"},
+		{"bcs", 's', false, "<nil>"},
+		{"bc", 'c', false, "fewer failures"},
+		{"bc", 'c', true, "<nil>"},
+		{"b", 'b', true, "needs 2 votes"},
+		{"vw", 'a', true, "no instance could be master"},
+	} {
+		err := checkRemoval(viewWith(tt.peers), string(tt.gone), []Member{{ID: idOf(tt.gone)}}, tt.confirmed)
+		if !strings.Contains(fmt.Sprint(err), tt.want) {
+			t.Errorf("%+v: %v", tt, err)
+		}
+	}
+	if err := checkRemoval(election.View{}, "c", nil, true); !strings.Contains(fmt.Sprint(err), "no master") {
+		t.Errorf("without a master: %v", err)
+	}
+}

@@ -1,0 +1,235 @@
+// Package members stores who belongs to the cluster, and replicates that list. Each instance adds the peers that it
+// is in contact with, and merges the list of any peer whose heartbeats have another digest. So the list needs no
+// master, and has no bearing on who may be elected, except for its removals. See PROTOCOL.md §6.12.
+package members
+
+import (
+	"context"
+	"encoding/json"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+	"github.com/interlok-ha/interlok-ha/internal/statedir"
+)
+
+type (
+	// List is what the state directory has about the members.
+	List = statedir.List
+	// Member is an entry of a List.
+	Member = statedir.Member
+	// Removal is a member that was declared gone.
+	Removal = statedir.Removal
+)
+
+// Config has what a Roster needs of its instance.
+type Config struct {
+	Dir      string // the state directory
+	Stored   List   // what Dir had at the start
+	Name     string
+	Version  string
+	Port     uint16 // of the heartbeats
+	Interval time.Duration
+	Lease    time.Duration
+	// Contacts says whether heartbeats go to the stored addresses too.
+	Contacts bool
+
+	View func() (election.View, error)
+	Tell func(election.Input)
+	// Ask returns what [Roster.AddTo] returns on each peer.
+	Ask       func(context.Context) <-chan []byte
+	VersionOf func(election.PeerView) string
+}
+
+// Roster keeps the list of one instance up to date. Its methods are safe for concurrent use.
+type Roster struct {
+	cfg     Config
+	current atomic.Pointer[List] // readers never wait for the disk
+
+	heard sync.Map // ids of the nodes whose heartbeats have arrived since the start
+
+	mu     sync.Mutex // serializes the changes, and guards stored
+	stored List
+}
+
+// New returns the roster of an instance.
+func New(cfg Config) *Roster {
+	r := &Roster{cfg: cfg, stored: cfg.Stored}
+	r.current.Store(&cfg.Stored)
+	return r
+}
+
+// List returns the present list. It is empty without a quorum, where instances have no lasting identity.
+func (r *Roster) List() List { return *r.current.Load() }
+
+// Unheard returns the members from which no heartbeat has arrived since the start.
+func (r *Roster) Unheard() []Member {
+	return slices.DeleteFunc(slices.Clone(r.List().Members), func(m Member) bool {
+		_, heard := r.heard.Load(m.ID.Node)
+		return heard
+	})
+}
+
+// Run records the peers and merges their lists, until ctx ends.
+func (r *Roster) Run(ctx context.Context) error {
+	r.contact(r.List())
+	var asked time.Time
+	var differed time.Duration // for how long asking has not made the digests equal
+	async.Watch(ctx, r.cfg.Interval, r.cfg.View, func(v election.View) {
+		if v.Identity == "" {
+			return
+		}
+		r.heard.Store(v.Member.Node, true)
+		for _, p := range v.Peers {
+			r.heard.Store(p.Member.Node, true)
+		}
+		// The problem disk reports a directory that cannot be written, and the next look tries again.
+		_ = r.update(func(l List) List { return l.Observe(r.present(v)) })
+		if len(r.differing(v)) == 0 {
+			differed = 0
+			return
+		}
+		differed += r.cfg.Interval
+		if differed > r.cfg.Interval && time.Since(asked) >= min(differed/4, maxPause) {
+			r.fetch(ctx)
+			asked = time.Now()
+		}
+	})
+	return nil
+}
+
+// maxPause is the longest time between two requests for a list that differs, as behind a closed port.
+const maxPause = 10 * time.Second
+
+// present returns this instance and the peers that it is in contact with.
+func (r *Roster) present(v election.View) []Member {
+	now := time.Now().Round(0)
+	own := netip.AddrPortFrom(v.Cache.Addr(), r.cfg.Port)
+	list := []Member{{ID: v.Member, Name: r.cfg.Name, Addr: own, Version: r.cfg.Version, Seen: now}}
+	for _, p := range v.Peers {
+		if p.Confirmed && p.State != heartbeat.StateFault {
+			list = append(list, Member{
+				ID:      p.Member,
+				Name:    p.Name,
+				Addr:    p.Addr,
+				Version: r.cfg.VersionOf(p),
+				Seen:    now.Add(-p.Age),
+			})
+		}
+	}
+	return list
+}
+
+// differing returns the names of the peers that have stored another list.
+func (r *Roster) differing(v election.View) (names []string) {
+	digest := r.List().Digest()
+	for _, p := range v.Peers {
+		if p.Confirmed && p.Digest != 0 && p.Digest != digest {
+			names = append(names, p.Name)
+		}
+	}
+	return names
+}
+
+// answer is what an instance adds to the history that its peers request. 0.2.0 ignores it.
+type answer struct {
+	ID      string `json:"id"`
+	Members List   `json:"members"`
+}
+
+// AddTo returns a history and the list as one JSON object.
+func (r *Roster) AddTo(h admin.History) []byte {
+	b, _ := json.Marshal(struct { // numbers and text can always be encoded
+		admin.History
+		Members List `json:"members"`
+	}{h, r.List()})
+	return b
+}
+
+// fetch merges the lists of the peers. Gossip may know instances of a separately founded cluster, which it skips.
+func (r *Roster) fetch(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, max(r.cfg.Lease, time.Second))
+	defer cancel()
+	for b := range r.cfg.Ask(ctx) {
+		var a answer
+		v, err := r.cfg.View()
+		isSender := func(p election.PeerView) bool { return p.Confirmed && p.ID.String() == a.ID }
+		if err != nil || json.Unmarshal(b, &a) != nil || !slices.ContainsFunc(v.Peers, isSender) {
+			continue
+		}
+		_ = r.update(func(l List) List { return l.Merge(a.Members).Observe(r.present(v)) }) // see Run
+		if len(r.differing(v)) == 0 {
+			return
+		}
+	}
+}
+
+// update changes the list. The election and the peers learn of a change only after it is stored.
+func (r *Roster) update(change func(List) List) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	l := change(r.List())
+	if r.needsSave(l) {
+		if err := l.Write(r.cfg.Dir); err != nil {
+			return err
+		}
+		r.stored = l
+		r.cfg.Tell(l.ForElection())
+		r.contact(l)
+	}
+	r.current.Store(&l)
+	return nil
+}
+
+// A time of contact is saved when it is saveSeenAfter later than the stored one, or when the member has fallen silent.
+// A new address waits for saveAddrAfter, because a peer with two networks sends from both.
+const (
+	saveSeenAfter = 10 * time.Minute
+	saveAddrAfter = 2 * time.Second
+)
+
+func (r *Roster) needsSave(l List) bool {
+	return l.Digest() != r.stored.Digest() || slices.ContainsFunc(l.Members, func(m Member) bool {
+		old, _ := r.stored.Find(m.ID)
+		advance := m.Seen.Sub(old.Seen)
+		relabelled := m.ID != old.ID || m.Name != old.Name || m.Version != old.Version
+		moved := m.Addr != old.Addr && advance > saveAddrAfter
+		fellSilent := advance > time.Second && time.Since(m.Seen) > 2*r.cfg.Lease
+		return relabelled || moved || fellSilent || advance > saveSeenAfter
+	})
+}
+
+// contact makes the election send heartbeats to the addresses of the other members.
+func (r *Roster) contact(l List) {
+	for _, m := range l.Members {
+		if r.cfg.Contacts && m.Name != r.cfg.Name {
+			r.cfg.Tell(election.Hint{Addr: m.Addr})
+		}
+	}
+}
+
+// Show returns the members for `members ls`.
+func (r *Roster) Show(v election.View) admin.Members {
+	shown, present := admin.Members{Members: []admin.Member{}}, r.present(v)
+	list := present
+	if v.Identity != "" {
+		list = r.List().Observe(present).Members
+	}
+	for _, m := range list {
+		shown.Members = append(shown.Members, admin.Member{
+			Name:        m.Name,
+			Address:     m.Addr.String(),
+			Vote:        slices.ContainsFunc(v.Voters, func(s election.VoterView) bool { return s.Member == m.ID }),
+			Version:     m.Version,
+			LastContact: admin.Time{Time: m.Seen},
+			Live:        slices.ContainsFunc(present, func(p Member) bool { return p.ID == m.ID }),
+		})
+	}
+	return shown
+}

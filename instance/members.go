@@ -1,0 +1,70 @@
+package instance
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
+	"github.com/interlok-ha/interlok-ha/instance/internal/members"
+	"github.com/interlok-ha/interlok-ha/internal/statedir"
+)
+
+// hasClusterID reports whether the rules for a cluster with failover.cluster.id apply.
+func (n *Node) hasClusterID() bool { return n.s.ClusterID != "" && n.s.Election.Quorum > 0 }
+
+// openMembers loads the stored members. A clone starts without them, because it may be meant for a test network.
+func (n *Node) openMembers(isClone bool) {
+	cfg := members.Config{
+		Dir:      n.s.StateDir,
+		Name:     n.s.Name,
+		Version:  n.o.Version,
+		Port:     n.s.Network.Port,
+		Interval: n.s.Every(),
+		Lease:    n.s.Down(),
+		Contacts: n.hasClusterID(),
+		View:     n.electionView,
+		Tell:     n.tell,
+		Ask:      func(ctx context.Context) <-chan []byte { return n.cache.Ask(ctx) },
+		VersionOf: func(p election.PeerView) string {
+			return diagnose.VersionIn(n.cache.About(cache.InstanceID(p.ID)))
+		},
+	}
+	if !isClone && n.s.Election.Quorum > 0 {
+		cfg.Stored = statedir.ReadList(n.s.StateDir)
+	}
+	n.members = members.New(cfg)
+}
+
+// isMemberAt reports whether a stored member has the address.
+func (n *Node) isMemberAt(a netip.Addr) bool {
+	return n.hasClusterID() && slices.ContainsFunc(n.members.List().Members, func(m statedir.Member) bool {
+		return plainAddr(m.Addr.Addr()) == plainAddr(a)
+	})
+}
+
+// Members implements `interlok-ha members ls`.
+func (a api) Members() admin.Members { return a.members.Show(a.view()) }
+
+// RemoveMember implements `interlok-ha members rm`. Without a quorum there is no vote to take away.
+func (a api) RemoveMember(ctx context.Context, name string, confirmed bool) error {
+	if a.s.Election.Quorum == 0 {
+		return a.Control.Forget(ctx, name)
+	}
+	return a.members.Remove(ctx, name, confirmed)
+}
+
+// Forget implements `interlok-ha forget`. The election knows only the peers of this run, and the roster knows all.
+func (a api) Forget(ctx context.Context, name string) error {
+	err := a.Control.Forget(ctx, name)
+	if err != nil && admin.KindOf(err) != admin.KindUnknown {
+		return err
+	}
+	if found, failed := a.members.Forget(a.view(), name, a.hasClusterID()); found {
+		return failed
+	}
+	return err
+}
