@@ -13,7 +13,7 @@ type Named struct {
 	Dir    string
 	Name   string // name of the instance
 	ByHost bool   // whether Name is the host name
-	Chosen bool   // whether the user has set Dir; otherwise Dir has the default path, which ends with the name of the instance
+	Chosen bool   // whether the user has set Dir; otherwise it has the default path, which ends with Name
 	Listed bool   // whether the settings list the voters by their names
 
 	// ClusterID is the setting failover.cluster.id. If it is set, the default path ends with it.

@@ -43,7 +43,7 @@ type List struct {
 	Removals []Removal `json:"removals,omitempty"`
 }
 
-// ReadList returns the list of a state directory. It is empty if the file is missing or damaged; the peers then fill it.
+// ReadList returns the list of a state directory. It is empty if the file is missing or damaged.
 func ReadList(dir string) List {
 	var l List
 	if b, _, err := smallfile.Read(filepath.Join(dir, membersFile)); err != nil || json.Unmarshal(b, &l) != nil {
@@ -67,6 +67,11 @@ func (r Removal) ends(m Member) bool {
 	return r.Final && r.ID == m.ID || r.ID.Node == m.ID.Node && !m.Seen.After(r.Seen)
 }
 
+// isSameMachine reports whether two entries describe one machine. A renamed machine that loses its state has a new id.
+func (m Member) isSameMachine(other Member) bool {
+	return m.ID.Node == other.ID.Node || m.Name == other.Name && m.Addr == other.Addr
+}
+
 // Merge returns the union of two lists. A machine that was installed anew under its name replaces its old entry.
 func (l List) Merge(other List) (sum List) {
 	removals := slices.Concat(l.Removals, other.Removals)
@@ -85,7 +90,7 @@ func (l List) Merge(other List) (sum List) {
 	slices.SortStableFunc(members, func(a, b Member) int { return b.Seen.Compare(a.Seen) })
 	for _, m := range members {
 		ended := slices.ContainsFunc(sum.Removals, func(r Removal) bool { return r.ends(m) })
-		if _, known := sum.Find(m.ID); !ended && !known && len(sum.Members) < maxEntries {
+		if !ended && !slices.ContainsFunc(sum.Members, m.isSameMachine) && len(sum.Members) < maxEntries {
 			sum.Members = append(sum.Members, m)
 		}
 	}

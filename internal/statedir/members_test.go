@@ -21,18 +21,21 @@ func TestRemovalLasts(t *testing.T) {
 	before := List{}.Observe(c)
 	removed := before.Remove(c, Removal{Final: true}, time.Unix(50, 0)) // by a clock that is behind
 	forgotten := before.Remove(c, Removal{}, time.Unix(900, 0))
+	renamed := member('x', 1, 10)
+	renamed[0].Name = "c"
 	for name, tt := range map[string]struct {
 		list List
 		want int
 	}{
-		"a peer has missed the removal":  {before.Merge(removed), 0},
-		"it has missed a reinstall too":  {List{Members: member('c', 1, 10)}.Merge(removed), 0},
-		"the removed one returns":        {removed.Observe(member('c', 2, 200)), 0},
-		"it was forgotten elsewhere too": {removed.Merge(forgotten).Observe(member('c', 2, 999)), 0},
-		"it is installed anew":           {removed.Observe(member('c', 3, 20)), 1},
-		"a forgotten one stays away":     {forgotten.Merge(before), 0},
-		"a forgotten one returns":        {forgotten.Observe(member('c', 2, 200)), 1},
-		"a member is installed anew":     {before.Observe(member('c', 3, 200)), 1},
+		"a peer has missed the removal":   {before.Merge(removed), 0},
+		"it has missed a reinstall too":   {List{Members: member('c', 1, 10)}.Merge(removed), 0},
+		"the removed one returns":         {removed.Observe(member('c', 2, 200)), 0},
+		"it was forgotten elsewhere too":  {removed.Merge(forgotten).Observe(member('c', 2, 999)), 0},
+		"it is installed anew":            {removed.Observe(member('c', 3, 20)), 1},
+		"a forgotten one stays away":      {forgotten.Merge(before), 0},
+		"a forgotten one returns":         {forgotten.Observe(member('c', 2, 200)), 1},
+		"a renamed one is installed anew": {List{Members: renamed}.Observe(c), 1},
+		"a member is installed anew":      {before.Observe(member('c', 3, 200)), 1},
 	} {
 		if len(tt.list.Members) != tt.want {
 			t.Errorf("%s: %+v", name, tt.list)

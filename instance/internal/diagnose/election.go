@@ -40,8 +40,8 @@ func (f *Facts) VotesMissing() string {
 		return strings.TrimSuffix(f.View.NoMajority, election.ByForce)
 	}
 	if text, ok := strings.CutSuffix(f.View.NoMajority, election.ByForce); ok && f.Settings.ClusterID != "" {
-		return text + "; if the missing voters surely run nowhere else, run this on one machine: " +
-			"interlok-ha promote --force --yes"
+		return text + "; if the missing voters surely run nowhere else, run this on " + f.furthestCandidate() +
+			": interlok-ha promote --force --yes"
 	}
 	return f.View.NoMajority
 }

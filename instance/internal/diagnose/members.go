@@ -7,6 +7,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 )
 
@@ -123,4 +124,16 @@ func adviseID(f *Facts, l *findings) {
 		"without failover.cluster.id, new machines that are cut off can found a second cluster, and a renamed one "+
 			"loses its vote: set failover.cluster.id = %s on all machines, and restart them one at a time",
 		statedir.ClusterID(s.Cluster, s.Keys))
+}
+
+// furthestCandidate returns the live instance with the longest log that may be master, so that all name the same one.
+func (f *Facts) furthestCandidate() string {
+	name, log := f.Settings.Name, f.View.Log
+	for _, p := range f.View.Peers {
+		isBetter := log.Less(p.Log) || log == p.Log && p.Name < name
+		if isBetter && f.isLive(p) && !p.Why.Has(heartbeat.Barring) {
+			name, log = p.Name, p.Log
+		}
+	}
+	return name
 }

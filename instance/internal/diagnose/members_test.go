@@ -36,3 +36,12 @@ func TestAdviceOnMembers(t *testing.T) {
 		}
 	}
 }
+
+func TestForceIsAdvisedWhereTheLogIsLongest(t *testing.T) {
+	f := well()
+	withMembers(f)
+	f.View.NoMajority, f.View.Peers[1].Log.N = tooFew, 7
+	if got := f.VotesMissing(); !strings.HasSuffix(got, "run this on b: interlok-ha promote --force --yes") {
+		t.Error(got)
+	}
+}
