@@ -3,7 +3,7 @@ module github.com/interlok-ha/interlok-ha/profiler/franz
 go 1.26.0
 
 require (
-	github.com/interlok-ha/interlok-ha v0.0.0-20261226090526-c5a4335b3b88
+	github.com/interlok-ha/interlok-ha v0.0.0-20261229064304-2c4959ba6079
 	github.com/twmb/franz-go v1.22.2
 	github.com/twmb/franz-go/pkg/kfake v0.0.0-20260918054303-01f206a7e32c
 	github.com/twmb/franz-go/pkg/kmsg v1.15.0

@@ -3,7 +3,7 @@ module github.com/interlok-ha/interlok-ha/profiler/otel
 go 1.26.0
 
 require (
-	github.com/interlok-ha/interlok-ha v0.0.0-20261225192759-8d1303d9020f
+	github.com/interlok-ha/interlok-ha v0.0.0-20261229064304-2c4959ba6079
 	go.opentelemetry.io/otel v1.47.0
 	go.opentelemetry.io/otel/sdk v1.47.0
 	go.opentelemetry.io/otel/trace v1.47.0
