@@ -66,6 +66,7 @@ type step struct {
 	planned   bool      // the manual says that nobody works now
 	mayLose   bool      // the manual says that entries can be lost, with a warning
 	discards  bool      // the step can lose entries without a warning
+	unproved  bool      // a majority has lost its disks, so nobody can prove that nothing is lost
 	warned    bool      // a master has warned of a loss
 	alarmed   bool      // the problem entries-lost was raised in this very step
 	excused   bool      // a stall has excused a violation
@@ -211,7 +212,9 @@ func (l *life) launch(h *host) {
 		if !l.join(h) {
 			return
 		}
-		l.editSettings(h)
+		if !l.has("guide") {
+			l.editSettings(h)
+		}
 	}
 	h.program = h.nextProgram
 	h.installProgram()

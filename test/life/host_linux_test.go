@@ -41,6 +41,7 @@ type host struct {
 	witness      bool   // its instance only votes
 	keys         string
 	container    bool // it has no network card of its own, and no init system
+	renamed      bool // its state directory may have begun under another name
 	joined       bool // init or join has written its files
 	program      string
 	nextProgram  string           // replaces program at the next start

@@ -286,7 +286,7 @@ func (l *life) judgeStep(began time.Duration) {
 
 // keepsAll reports whether the step is a procedure without faults, after which a quorum proves that nothing is lost.
 func (l *life) keepsAll() bool {
-	forgets := l.mayLose || l.discards || l.has("volatile")
+	forgets := l.mayLose || l.discards || l.unproved || l.has("volatile")
 	return l.quorum > 0 && l.hits == 0 && !forgets
 }
 
@@ -336,6 +336,11 @@ func (l *life) call(h *host, cmd *exec.Cmd) (output string, ok bool) {
 	if !h.running() {
 		return "", false
 	}
+	return l.finish(h, cmd)
+}
+
+// finish is like call, for any host that is on.
+func (l *life) finish(h *host, cmd *exec.Cmd) (output string, ok bool) {
 	var out bytes.Buffer
 	args := cmd.Args[1:]
 	cmd.Stdout = io.MultiWriter(&out, h.log)

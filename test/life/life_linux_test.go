@@ -33,7 +33,9 @@ var fixed = []string{
 	"witness async: power-cut; upgrade-oldest/1; reject",
 	"no-quorum async busy: kill-instance; power-cut; kill-both; freeze-instance",
 	"database library workflows: mute; replace; blackout",
-	"three disk peers python: kill-instance; switchover",
+	"three init python: kill-instance; switchover; join-firewalled; reinstall-two; rename-at-boot",
+	"witness released workflows: removed-returns; upgrade",
+	"three guide: guide-add; guide-remove; guide-replace; guide-grow",
 	"no-quorum peers async: reject/93",
 }
 

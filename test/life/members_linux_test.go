@@ -152,6 +152,25 @@ func (l *life) reinstallTwo(*host) {
 	}
 	l.watchFounding(added)
 	l.start(all[0])
+	l.unproved = true
+	if all[1].renamed || all[2].renamed { // an empty directory gets a vote back only under the member's first name
+		l.forceAsAdvised(all[0])
+	}
+}
+
+// forceAsAdvised waits for a master. If none comes, and the status of the host advises it, it forces that host.
+func (l *life) forceAsAdvised(h *host) {
+	advises := func(p admin.Finding) bool { return strings.Contains(p.Text, "promote --force") }
+	since := fairNow()
+	l.await("back", func() string {
+		if len(l.active) > 0 || h.status == nil || !slices.ContainsFunc(h.status.Problems, advises) {
+			since = fairNow()
+		}
+		if l.master() == nil && fairNow()-since > foundingLeases*l.lease {
+			l.run(h, "promote", "--force", "--yes")
+		}
+		return unless(l.master() != nil, "there is no master: %s", l.problems())
+	})
 }
 
 // renameAtBoot gives all machines but one their full host names after a power cut, as DHCP does.

@@ -31,6 +31,7 @@ var options = map[string]struct {
 	"init":      {0, "no-quorum library peers volatile"}, // init and join make the cluster; see draw
 	"released":  {20, ""},                                // those of the latest release do, and an upgrade follows
 	"container": {15, "unit"},                            // they do so in containers
+	"guide":     {0, "released"},                         // the operator types docs/machines.md
 
 	"unit":      {20, "address fence library readme"}, // a unit of systemd
 	"library":   {40, ""},                             // a function in a program with package ha
@@ -97,7 +98,8 @@ func names[T any](m map[string]T) []string { return slices.Sorted(maps.Keys(m)) 
 
 // impliedBy names the options that include another one.
 var impliedBy = map[string]string{
-	"library": "readme", "peers": "readme", "workflows": "python", "disk": "init", "init": "released container",
+	"library": "readme", "peers": "readme", "workflows": "python", "disk": "init",
+	"init": "released container guide", "unit": "guide",
 }
 
 func (p plan) has(word string) bool { return slices.Contains(p[0], word) || p.hasAny(impliedBy[word]) }
@@ -222,7 +224,7 @@ func TestMostLivesAreMadeByInit(t *testing.T) {
 		}
 	}
 	for name := range procedures {
-		exempt := name == "soak" || name == "upgrade-oldest"
+		exempt := name == "soak" || name == "upgrade-oldest" || procedures[name].needs == "guide"
 		if !exempt && !slices.ContainsFunc(made, func(p plan) bool { return p.plays(name) }) {
 			t.Errorf("none of them plays %s", name)
 		}

@@ -65,6 +65,10 @@ var procedures = map[string]procedure{
 	"rename-at-boot":     {do: (*life).renameAtBoot, needs: "init"},
 	"replace-in-turn":    {do: (*life).replaceInTurn, needs: "init", excludes: "database spare five"},
 	"removed-returns":    {do: (*life).returnRemoved, needs: "init"},
+	"guide-add":          guide("Add", 4, 2),
+	"guide-remove":       guide("Remove", 3, 2),
+	"guide-replace":      guide("Replace", 3, 2),
+	"guide-grow":         guide("Grow", 5, 3),
 }
 
 // move is called before each move of the operator. A fault of the step may begin there.
@@ -197,7 +201,7 @@ func (l *life) reboot(h *host) {
 // rename gives the host a new host name, which is the name of its instance too.
 func (l *life) rename(h *host) {
 	l.retired = append(l.retired, h.name)
-	h.name = fmt.Sprintf("h%d-%d", h.port, len(l.retired))
+	h.name, h.renamed = fmt.Sprintf("h%d-%d", h.port, len(l.retired)), true
 	h.shell("hostname %s", h.name)
 }
 
@@ -417,7 +421,7 @@ func copyDisk(from, to string) {
 func (h *host) copyFrom(original *host) {
 	copyDisk(original.disk(), h.disk())
 	copyDisk(original.file(""), h.file(""))
-	h.joined = original.joined
+	h.joined, h.renamed = original.joined, true
 }
 
 // clone replaces a machine by a copy of its disk under another name, which starts beside the original.

@@ -1,9 +1,11 @@
 package life
 
 import (
+	"encoding/json"
 	"flag"
 	"os"
 	"os/exec"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -71,23 +73,36 @@ func (h *host) loggedPossibleLoss() bool {
 	return strings.Contains(string(must(os.ReadFile(h.log.Name()))), "Acknowledged records of the cache may be lost")
 }
 
-// leaveRelease upgrades a cluster that the latest release has set up, and then adds the cluster's id.
+var advisedID = regexp.MustCompile(`failover\.cluster\.id = (\S+)`)
+
+// leaveRelease upgrades a cluster that the latest release has set up, and then adds the id that status advises.
 func (l *life) leaveRelease(first *host) {
+	l.rollOut(l.program, first)
+	if !l.storesMembers() {
+		return
+	}
+	l.await("honest", func() string {
+		for _, h := range l.hosts {
+			if found := advisedID.FindSubmatch(must(json.Marshal(h.status))); found != nil {
+				l.id = string(found[1])
+			}
+		}
+		return unless(l.id != "", "no status advises an id")
+	})
 	l.rollOut(l.program, first)
 }
 
-// suitRelease prepares the settings of a host for the program that it starts next. Release 0.2.0 has no
-// failover.cluster.id, and gets the state directory in its place.
+// suitRelease prepares the settings of a host for the program that it starts next. Release 0.2.0 refuses
+// failover.cluster.id and failover.cluster.founded.
 func (l *life) suitRelease(h *host) {
 	switch id := h.setting("cluster.id"); {
 	case !accepts(h.nextProgram, "cluster.id"):
 		if id != "" {
 			l.id = id
-			h.set("state.dir", h.stateDir())
 			h.set("cluster.id", nil)
+			h.set("cluster.founded", nil)
 		}
 	case id == "" && l.id != "":
 		h.set("cluster.id", l.id)
-		h.set("state.dir", nil)
 	}
 }

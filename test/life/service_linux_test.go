@@ -82,7 +82,7 @@ var programs = map[string]func(ctx context.Context){
 	},
 }
 
-// useReadme is the service for the README's program, which writes no journal. It sends its puts to that program while
+// useReadme is the service for the manual's program, which writes no journal. It sends its puts to that program while
 // the status says that it is master, so the beginning and the end of a run are not exact.
 func useReadme(ctx context.Context) {
 	var w worker

@@ -2,7 +2,6 @@ package life
 
 import (
 	"bytes"
-	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -161,19 +160,6 @@ func (h *host) set(key string, value any) {
 		rest := settingLine(key).ReplaceAllString(h.read(settingsFile), "")
 		h.write(settingsFile, rest+unless(value == nil, "failover.%s = %v\n", key, value))
 	}
-}
-
-// stateDir asks the program of a host for its state directory.
-func (h *host) stateDir() string {
-	var shown []struct{ Key, Value string }
-	text := h.output(exec.Command(h.program, "config", "show", "-o", "json", h.etc()+settingsFile))
-	check(json.Unmarshal([]byte(text), &shown))
-	for _, row := range shown {
-		if row.Key == "failover.state.dir" {
-			return row.Value
-		}
-	}
-	panic("config show has no state directory: " + text)
 }
 
 // output runs a program that must succeed, and returns what it has printed.

@@ -14,14 +14,13 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
-// readme is the path of the README's Go program, once it is built.
+// readme is the path of the program of docs/library.md, once it is built.
 var readme string
 
 func buildReadme(t *testing.T) {
 	if readme == "" {
 		dir := t.TempDir()
-		page, _ := os.ReadFile("../../docs/library.md")
-		page = append(page, must(os.ReadFile("../../README.md"))...)
+		page := must(os.ReadFile("../../docs/library.md"))
 		source := regexp.MustCompile("```go\n(package main[^`]*ha\\.Join\\([^`]*)```").FindSubmatch(page)[1]
 		check(os.WriteFile(dir+"/main.go", source, 0o600))
 		readme = dir + "/shop"
