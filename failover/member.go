@@ -68,7 +68,7 @@ func (d Named) openMember(wait time.Duration) (_ *Store, st election.State, o Or
 	if before.cluster != "" && renamed && !elsewhere {
 		was.name = d.Name
 	}
-	if o.Clone = renamed && elsewhere; o.Clone {
+	if renamed && elsewhere {
 		d.ByHost, was.place = false, "" // it is no container, and not the original
 	}
 	if st, o.Node = d.identify(saved, was, o.From != "", s.earlier); o.Node == "" {

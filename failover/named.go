@@ -31,7 +31,6 @@ type Origin struct {
 	Node   string // id by which the voters know the instance, which is usually the first name that it had
 	From   string // older name whose state the instance has taken over; empty: none
 	Unused error  // why the instance starts empty although another state directory is beside its own, or nil
-	Clone  bool   // with a ClusterID: whether the directory has a new name, and is on a machine with new cards
 
 	// Later is a directory beside the instance's own that has seen a later term, or empty. LaterEpoch is that term's.
 	// Equal terms do not prove that the caches are equal; for that, compare the directories of [Named.Idle].

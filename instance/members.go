@@ -16,8 +16,8 @@ import (
 // hasClusterID reports whether the rules for a cluster with failover.cluster.id apply.
 func (n *Node) hasClusterID() bool { return n.s.ClusterID != "" && n.s.Election.Quorum > 0 }
 
-// openMembers loads the stored members. A clone starts without them, because it may be meant for a test network.
-func (n *Node) openMembers(isClone bool) {
+// openMembers loads the stored members.
+func (n *Node) openMembers() {
 	cfg := members.Config{
 		Dir:      n.s.StateDir,
 		Name:     n.s.Name,
@@ -33,7 +33,7 @@ func (n *Node) openMembers(isClone bool) {
 			return diagnose.VersionIn(n.cache.About(cache.InstanceID(p.ID)))
 		},
 	}
-	if !isClone && n.s.Election.Quorum > 0 {
+	if n.s.Election.Quorum > 0 {
 		cfg.Stored = statedir.ReadList(n.s.StateDir)
 	}
 	n.members = members.New(cfg)
