@@ -11,9 +11,18 @@ import (
 // has orphans sends them to the current master, each as a cache name and a log record. The master appends
 // them to its replication log, so that all slaves receive them.
 
+// divergence is the part of a Cache that brings diverged entries into the present master's log.
+type divergence struct {
+	*master
+
+	pending map[orphanID]*orphan // diverged entries stay here until the present master has them
+	adopted [2]Event             // events to send: how many diverged entries this master has kept, and has refused
+	revived bool                 // reviveAll has finished in this term
+}
+
 // keepPending queues a deposed master's entries for delivery to the current master. It calls pause() in
 // between, which may release c.mu. If pause() returns false, keepPending stops and returns false.
-func (c *Cache) keepPending(all []*orphan, pause func() bool) bool {
+func (c *divergence) keepPending(all []*orphan, pause func() bool) bool {
 	for _, o := range all {
 		if !pause() {
 			return false
@@ -49,7 +58,7 @@ func (o *orphan) append(b []byte) []byte {
 
 // adopt decodes a deposed master's entries, which a slave has sent, and appends them to the replication log.
 // While writing is stopped by [Cache.Seal], it queues up to maxOrphans of them instead.
-func (c *Cache) adopt(body []byte) error {
+func (c *divergence) adopt(body []byte) error {
 	var all []*orphan
 	var rec record
 	for len(body) > 0 {
@@ -77,7 +86,7 @@ func (c *Cache) adopt(body []byte) error {
 }
 
 // logOrphans appends a deposed master's entries to the replication log. It skips duplicates.
-func (c *Cache) logOrphans(all []*orphan) {
+func (c *divergence) logOrphans(all []*orphan) {
 	kept, refused := &c.adopted[0], &c.adopted[1]
 	for _, o := range all {
 		t := c.own.named(o.table)
@@ -103,7 +112,7 @@ func (c *Cache) logOrphans(all []*orphan) {
 
 // forgetPending removes an entry from c.pending if the current master already has it. The callback pause may
 // release the lock; if it returns false, forgetPending stops and returns false.
-func (c *Cache) forgetPending(pause func() bool) bool {
+func (c *divergence) forgetPending(pause func() bool) bool {
 	for id, o := range c.pending {
 		if !pause() {
 			return false
@@ -117,7 +126,7 @@ func (c *Cache) forgetPending(pause func() bool) bool {
 
 // adoptPending moves the entries in c.pending to the replication log, if this instance is the master. It
 // releases the lock between batches, so code that must keep the lock, such as Promote, cannot call it.
-func (c *Cache) adoptPending() {
+func (c *divergence) adoptPending() {
 	if c.writing && !c.revived {
 		c.reviveAll()
 	}

@@ -11,7 +11,7 @@ import (
 
 // batches reports whether the senders decide when this instance writes to its disk. A single writer gains nothing
 // by that, so its records are written at once.
-func (c *Cache) batches() bool { return c.quorum.crowded && c.cfg.Durable && c.members > 0 }
+func (c *master) batches() bool { return c.quorum.crowded && c.cfg.Durable && c.members > 0 }
 
 // awaitsCommit reports whether the sender holds new records back, because callers wait for those that it has sent.
 func (f *follower) awaitsCommit() bool {
@@ -24,7 +24,7 @@ func (f *follower) awaitsCommit() bool {
 }
 
 // nextBatch wakes the senders after a commit. released is the number of writes whose callers waited for it.
-func (c *Cache) nextBatch(released int) {
+func (c *master) nextBatch(released int) {
 	batched := c.batches()
 	c.quorum.crowded = released > 1 || len(c.groups)+len(c.holds) > 0
 	if !batched {
@@ -49,7 +49,7 @@ const gatherTurns = 8
 
 // gather lets the callers that the last commit has released add their next puts to the batch. Otherwise they would
 // miss it by microseconds, and wait for two syncs. The caller holds the mutex, which gather releases meanwhile.
-func (c *Cache) gather() {
+func (c *master) gather() {
 	if !c.batches() {
 		return
 	}

@@ -98,7 +98,7 @@ func (r *replica) allMarks(t *table) []digest { return append(slices.Clone(t.mar
 
 // serveCompare prepares stream f for a peer that wants to compare its copy of a cache with the local one. The
 // peer is not treated as a slave.
-func (c *Cache) serveCompare(f *follower, index uint64) (*welcome, error) {
+func (c *master) serveCompare(f *follower, index uint64) (*welcome, error) {
 	r, marks := c.own, []digest{{}} // the digest of an empty cache, for a copy that does not have this cache
 	f.from, f.pull, f.cur = r, true, r.ring.at(r.ring.last)
 	if index < uint64(len(r.index)) {
@@ -345,7 +345,7 @@ func (n *Named) fetchDiff(ctx context.Context, addr netip.AddrPort, own []reused
 
 // yieldLock briefly releases the cache's lock, so that a long loop does not block writers. i is the loop
 // counter: the lock is released once every chunkEntries iterations.
-func (c *Cache) yieldLock(i uint32) {
+func (c *core) yieldLock(i uint32) {
 	if i%chunkEntries == 0 {
 		c.mu.Unlock()
 		c.mu.Lock()

@@ -61,7 +61,7 @@ func (e *events) run(ctx context.Context) {
 }
 
 // emit queues an event for Config.OnEvent. The caller may hold the lock.
-func (c *Cache) emit(e Event) { c.events.put(e) }
+func (c *core) emit(e Event) { c.events.put(e) }
 
 // bytesOf returns the bytes of s without a copy. They must not be changed or kept.
 func bytesOf(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }

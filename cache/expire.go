@@ -113,7 +113,7 @@ func (c *Cache) runExpiry(ctx context.Context) {
 
 // expireDue removes one batch of expired entries from a table, and reports whether it is done. The caller
 // releases the lock between batches.
-func (c *Cache) expireDue(t *table) (done bool) {
+func (c *master) expireDue(t *table) (done bool) {
 	defer c.wake()
 	var expire func(*entry)
 	if c.writing || t.partial { // the master does not replicate all removals of a partial cache
@@ -142,7 +142,7 @@ func (t *table) readPeriod(now int64) uint8 {
 
 // recordRead resets an entry's idle time on the master. It also replicates the read, but at most once every
 // Spec.TimeToIdle/8.
-func (c *Cache) recordRead(t *table, e *entry, now int64) {
+func (c *master) recordRead(t *table, e *entry, now int64) {
 	e.used = now
 	if w := t.readPeriod(now); w != e.reported && e.n != 0 && !e.inFlight {
 		e.reported = w

@@ -14,6 +14,31 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache/internal/timing"
 )
 
+// slave is the part of a Cache that receives the log from a master.
+type slave struct {
+	*storage
+
+	target  Reign          // term of the master to follow; zero: none
+	at      netip.AddrPort // address of the master's cache
+	retarg  signal         // wakes the goroutine that follows the master, because target or at has changed
+	stream  stream
+	greeted greeting           // of the master that this slave has connected to last
+	part    *replica           // incomplete snapshot from a stream that broke; the next stream completes it
+	stop    context.CancelFunc // ends the stream to the master, or a running call of Barrier
+	short   bool               // the master's entries do not fit into this instance's memory
+	retryAt time.Duration      // when to request a copy again, if short is set
+}
+
+// unfollow stops receiving log records: it closes the stream from the master and cancels a running Barrier.
+func (c *slave) unfollow() {
+	c.target, c.at = Reign{}, netip.AddrPort{}
+	c.stop()
+	if conn := c.stream.conn; conn != nil { // closed here, so that no further record is applied
+		_ = conn.Close()
+	}
+	c.retarg.raise()
+}
+
 // stream is the state of the connection on which this instance receives log records. A slave receives them
 // from the master, and a new master from a peer while it catches up ([Cache.Barrier]). The cache's mutex
 // guards the fields.
@@ -141,7 +166,7 @@ func (c *Cache) copyFrom(ctx context.Context, s *session, pull bool) error {
 
 // attach makes s the current incoming stream. It saves any partial snapshot of the previous stream in c.part,
 // so that a later stream can resume the transfer.
-func (c *Cache) attach(s stream) {
+func (c *slave) attach(s stream) {
 	old := &c.stream
 	if old.building != nil {
 		c.part = old.building
@@ -212,7 +237,7 @@ func (c *Cache) prepare(w *welcome, b *replica, kept []reused) error {
 // setClock sets the clock of a replica to the sender's time. Only the first frame of a stream may set the
 // clock back, because a new master's clock can differ. In later frames, an earlier time just means that the
 // frame was delayed.
-func (c *Cache) setClock(log *replica, now int64) {
+func (c *slave) setClock(log *replica, now int64) {
 	if offset := now - c.uptime().Milliseconds(); offset > log.offset || !c.stream.timed {
 		log.offset = offset
 	}
@@ -220,7 +245,7 @@ func (c *Cache) setClock(log *replica, now int64) {
 }
 
 // streamClosed notes that the stream over conn has ended.
-func (c *Cache) streamClosed(conn *secure.Conn) {
+func (c *slave) streamClosed(conn *secure.Conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.stream.conn != conn {

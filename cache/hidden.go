@@ -47,10 +47,10 @@ const versionExtra = 256
 func (v *prior) memory() int64 { return int64(len(v.key)+len(v.entry.Value)) + versionExtra }
 
 // hides reports whether writes to the table t that wait for their commit are hidden until then.
-func (c *Cache) hides(t *table) bool { return c.cfg.Quorum && t.spec.Synchronous }
+func (c *master) hides(t *table) bool { return c.cfg.Quorum && t.spec.Synchronous }
 
 // hide keeps the entry old, which record n is about to replace or remove. old is nil if the key has no entry.
-func (c *Cache) hide(t *table, key string, old *entry, n uint64, now int64) {
+func (c *master) hide(t *table, key string, old *entry, n uint64, now int64) {
 	h := &c.hidden
 	v := h.newVersion()
 	v.hiddenKey = hiddenKey{t, key}
@@ -101,12 +101,12 @@ func (h *hidden) index() map[hiddenKey]*prior {
 }
 
 // reveal drops the versions that committed records have replaced.
-func (c *Cache) reveal() {
+func (c *master) reveal() {
 	h := &c.hidden
 	if h.first == nil {
 		return
 	}
-	for v := h.first; v != nil && v.until <= c.safe; v = h.first {
+	for v := h.first; v != nil && c.isCommitted(v.until, forPut); v = h.first {
 		switch {
 		case v == h.unmapped:
 			h.unmapped = v.next
@@ -132,7 +132,7 @@ func (c *Cache) reveal() {
 }
 
 // revealAll ends all hiding, because this instance follows another master's log now.
-func (c *Cache) revealAll() {
+func (c *master) revealAll() {
 	c.hidden = hidden{}
 	c.grown.announce()
 }

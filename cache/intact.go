@@ -44,7 +44,7 @@ func (c *Cache) Integrity() Integrity {
 }
 
 // becomeIntact notes that this copy has all records that are committed.
-func (c *Cache) becomeIntact() {
+func (c *storage) becomeIntact() {
 	if c.intact {
 		return
 	}

@@ -61,7 +61,8 @@ func TestOrphansAreCopies(t *testing.T) {
 	if err := x.keepOrphan(x.tables[0], rec, 1); err != nil {
 		t.Fatal(err)
 	}
-	n := &Named{c: &Cache{own: x}, name: x.tables[0].spec.Name}
+	n := &Named{c: newCache(Config{}), name: x.tables[0].spec.Name}
+	n.c.own = x
 	for _, list := range []func() []Entry{n.Orphans, func() []Entry { return n.OrphansOf("k") }} {
 		list()[0].Value[0] = 'x'
 		if got := list(); len(got) != 1 || string(got[0].Value) != "v" {

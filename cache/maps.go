@@ -57,7 +57,7 @@ func (l *mapLoss) add(now time.Duration) { *l = mapLoss{l.count + 1, now} }
 func (l mapLoss) export(now time.Duration) MapLoss { return MapLoss{l.count, now - l.at} }
 
 // mapRoom returns how much memory the entries of all maps may take.
-func (c *Cache) mapRoom() int64 {
+func (c *master) mapRoom() int64 {
 	if m := c.cfg.Maps; m != nil && m.Reserve {
 		return c.forAll - c.forAll/messageShare
 	}
@@ -65,7 +65,7 @@ func (c *Cache) mapRoom() int64 {
 }
 
 // checkMapRoom returns an error if the map t must refuse an entry. old is what the key has now, or nil.
-func (c *Cache) checkMapRoom(t *table, old *entry, key string, size int) error {
+func (c *master) checkMapRoom(t *table, old *entry, key string, size int) error {
 	need, isNew := entryMemory(len(key), size), old == nil || old.message
 	if !isNew {
 		if need -= old.memory(); need <= 0 || old.fits(size) {
@@ -89,7 +89,7 @@ func (c *Cache) checkMapRoom(t *table, old *entry, key string, size int) error {
 }
 
 // shrinkMaps evicts one batch of entries if a write has made the maps larger than their room.
-func (c *Cache) shrinkMaps() {
+func (c *master) shrinkMaps() {
 	for i := 0; i < sweepBatch && c.own.totals().mapped > c.mapRoom(); i++ {
 		t := c.own.fullest(true)
 		if t == nil {
@@ -100,7 +100,7 @@ func (c *Cache) shrinkMaps() {
 }
 
 // evict evicts an entry or a finished message, and counts that.
-func (c *Cache) evict(t *table, e *entry) {
+func (c *master) evict(t *table, e *entry) {
 	if t.maps != nil && !e.message {
 		c.countEvicted(1)
 	}
@@ -110,7 +110,7 @@ func (c *Cache) evict(t *table, e *entry) {
 
 // countTrimmed counts the entries that a new master had to leave out when it loaded its copy. They are not lost
 // before that, because a slave gets them again from its master.
-func (c *Cache) countTrimmed() {
+func (c *master) countTrimmed() {
 	if r := c.own; r.lost > 0 {
 		c.countEvicted(r.lost)
 		r.lost = 0
@@ -122,7 +122,7 @@ func (c *Cache) countTrimmed() {
 const evictedKey = "ha/evicted"
 
 // evictions returns how many entries were evicted from maps.
-func (c *Cache) evictions() MapLoss {
+func (c *master) evictions() MapLoss {
 	if t := c.internal(); t != nil && t.peek(evictedKey) != nil {
 		e := t.peek(evictedKey)
 		count, _ := strconv.ParseUint(string(e.value()), 10, 64) // anything else counts as none
@@ -132,7 +132,7 @@ func (c *Cache) evictions() MapLoss {
 }
 
 // countEvicted adds to the number of entries that were evicted from maps.
-func (c *Cache) countEvicted(more uint64) {
+func (c *master) countEvicted(more uint64) {
 	c.evicted = mapLoss{c.evictions().Count + more, c.uptime()}
 	if t := c.internal(); t != nil && c.writing {
 		c.store(t, evictedKey, strconv.AppendUint(nil, c.evicted.count, 10), c.now(), false)
@@ -140,7 +140,7 @@ func (c *Cache) countEvicted(more uint64) {
 }
 
 // internal returns the table of the cache Maps.Internal, or nil if the log has none.
-func (c *Cache) internal() *table {
+func (c *core) internal() *table {
 	if m := c.cfg.Maps; m != nil {
 		if t := c.own.named(m.Internal); t != nil && t.declared {
 			return t

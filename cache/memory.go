@@ -62,7 +62,7 @@ func (cfg *Config) forEntries() int64 { return (cfg.MaxBytes - cfg.RingBytes) / 
 
 // updateMemoryLimit recomputes the memory limit for entries after a slave has connected or disconnected. It
 // uses the lowest limit among the master and its possible successors, so that the entries fit on all of them.
-func (c *Cache) updateMemoryLimit() {
+func (c *master) updateMemoryLimit() {
 	c.forAll = c.cfg.forEntries()
 	for f := range c.followers {
 		if f.room > 0 && !f.pull {
@@ -120,7 +120,7 @@ func (f *follower) lacksRoom() bool {
 
 // keepsNoCopy reports whether this instance currently receives no entries, because Config.NoCopy is set or
 // memory is short.
-func (c *Cache) keepsNoCopy() bool { return c.cfg.NoCopy || c.short && c.uptime() < c.retryAt }
+func (c *slave) keepsNoCopy() bool { return c.cfg.NoCopy || c.short && c.uptime() < c.retryAt }
 
 // totals contains entry counts and memory use, summed over all named caches of a replica.
 type totals struct {
@@ -154,7 +154,7 @@ func (r *replica) totals() (s totals) {
 // checkRoom returns an error if putting key in flight would exceed Config.MaxInFlight or the memory limit.
 // reserved is the number of other entries that the caller is about to put in flight. A message in a map gets
 // only the room that the entries leave.
-func (t *table) checkRoom(c *Cache, key string, size, reserved int, message bool) error {
+func (t *table) checkRoom(c *master, key string, size, reserved int, message bool) error {
 	need, most := entryMemory(len(key), size), c.forAll
 	// Running work must be able to finish. So an entry in flight can always be rewritten at the same size,
 	// and new entries must leave a sixteenth of the memory free for it to grow.
@@ -181,13 +181,13 @@ func (n *Named) Room(key string, size, others int) error {
 	n.c.mu.Lock()
 	defer n.c.mu.Unlock()
 	t := n.table()
-	return t.checkRoom(n.c, t.messageKey(key), size, others, t.hasMessages())
+	return t.checkRoom(&n.c.master, t.messageKey(key), size, others, t.hasMessages())
 }
 
 // shrink evicts entries until the table's entry limit and the overall memory limit are met. It works in
 // batches, so that the caller can release the lock in between, and returns true if there may be more to
 // evict.
-func (c *Cache) shrink(t *table) (more bool) {
+func (c *master) shrink(t *table) (more bool) {
 	for range sweepBatch {
 		e := t.overfull()
 		if e == nil {

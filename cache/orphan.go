@@ -127,7 +127,7 @@ func (r *replica) obsolete(o *orphan) bool { return o.dropped || r.orphans[o.orp
 
 // evictOrphan frees memory by dropping all orphans of one key. It picks the key with the oldest orphan, but
 // skips keys that have one in flight. It returns false if there was nothing to drop.
-func (c *Cache) evictOrphan() bool {
+func (c *master) evictOrphan() bool {
 	r := c.own
 	for len(r.evicts) > 0 {
 		o := r.evicts[0]
@@ -208,7 +208,7 @@ func (r *replica) findOrphans(newer *replica, forked uint64, pause func() bool) 
 //
 // After a revival the orphan stays listed until the work is finished. This warns users that two masters may
 // have processed the entry.
-func (c *Cache) revive(t *table, o *orphan) {
+func (c *divergence) revive(t *table, o *orphan) {
 	if !o.inFlight || t.spec.LocalPuts || t.spec.LocalUpdates {
 		return
 	}
@@ -233,7 +233,7 @@ func (c *Cache) revive(t *table, o *orphan) {
 
 // reviveAll calls revive for the newest orphan of each key. This is needed if the previous master ran an
 // older release, which did not revive orphans. reviveAll releases the lock periodically.
-func (c *Cache) reviveAll() {
+func (c *divergence) reviveAll() {
 	reign, looked := c.own.reign(), uint32(0)
 	for _, t := range c.own.tables {
 		for _, of := range t.orphans {
@@ -251,7 +251,7 @@ func (c *Cache) reviveAll() {
 }
 
 // clearOrphans removes all orphans of a key, and replicates the removal.
-func (c *Cache) clearOrphans(t *table, key string) {
+func (c *master) clearOrphans(t *table, key string) {
 	if len(t.orphans[key]) > 0 {
 		t.dropOrphans(key)
 		c.logRemoval(t, key, opDropOrphan)
@@ -260,7 +260,7 @@ func (c *Cache) clearOrphans(t *table, key string) {
 
 // dropInFlightOrphans drops the orphans of a key that are in flight, and keeps the others for users to
 // inspect. The log has no operation for that, so it drops them all and then adds the others again.
-func (c *Cache) dropInFlightOrphans(t *table, key string) {
+func (c *divergence) dropInFlightOrphans(t *table, key string) {
 	var stay []*record
 	for _, o := range t.orphans[key] {
 		if !o.inFlight {

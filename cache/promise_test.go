@@ -289,7 +289,7 @@ func TestASetThatChangesCountsOnceItIsKnown(t *testing.T) {
 
 func TestOfEqualOrphansTheNewestIsKept(t *testing.T) {
 	id, other, table := orphanID{"c", "k", Reign{1, InstanceID{1}}}, orphanID{"c", "k", Reign{2, InstanceID{1}}}, orphanID{"d", "k", Reign{1, InstanceID{1}}}
-	c := &Cache{pending: map[orphanID]*orphan{}}
+	c := newCache(Config{})
 	c.keepPending([]*orphan{{orphanID: id, n: 5}, {orphanID: id, n: 7}, {orphanID: other, n: 1}, {orphanID: id, n: 6}, {orphanID: table, n: 2}}, func() bool { return true })
 	if got := c.pending; len(got) != 3 || got[id].n != 7 || got[other].n != 1 || got[table].n != 2 {
 		t.Fatalf("%+v", got)

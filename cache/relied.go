@@ -25,14 +25,14 @@ type reliance struct {
 }
 
 // loadReliance reads what an earlier start has noted.
-func (c *Cache) loadReliance() {
+func (c *storage) loadReliance() {
 	_, err := os.Lstat(filepath.Join(c.cfg.Dir, reliedName))
 	c.relied.noted.Store(err == nil)
 }
 
 // noteReliance is called before a master waits for a commit in memory, and before a slave acknowledges an entry in
 // flight. It waits for the disk once, and so briefly that a slave stays in sync. The caller does not hold the mutex.
-func (c *Cache) noteReliance() {
+func (c *storage) noteReliance() {
 	if c.sync {
 		return
 	}
@@ -56,21 +56,21 @@ func (c *Cache) noteReliance() {
 }
 
 // storeReliance creates the file "relied".
-func (c *Cache) storeReliance() error {
+func (c *storage) storeReliance() error {
 	err := cmp.Or(os.WriteFile(filepath.Join(c.cfg.Dir, reliedName), nil, 0o600), syncDir(c.cfg.Dir))
 	c.relied.unstored.Store(err != nil)
 	return err
 }
 
 // retryReliance creates the file "relied" if that has failed so far, for example because the disk was full.
-func (c *Cache) retryReliance() {
+func (c *storage) retryReliance() {
 	if c.relied.unstored.Load() {
 		_ = c.storeReliance() // the first failure was logged
 	}
 }
 
 // commitsAloneOnDisk reports whether this master has no slave, so that a hold waits for its own disk.
-func (c *Cache) commitsAloneOnDisk() bool {
+func (c *master) commitsAloneOnDisk() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.followers) == 0 && c.keepsOnDisk()

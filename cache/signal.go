@@ -34,7 +34,7 @@ func (n *news) announce() {
 
 // await blocks until n.announce is called or ctx ends. Like sync.Cond.Wait, it releases the cache's mutex
 // while it waits.
-func (c *Cache) await(ctx context.Context, n *news) error {
+func (c *core) await(ctx context.Context, n *news) error {
 	next := n.next()
 	c.mu.Unlock()
 	defer c.mu.Lock()

@@ -118,4 +118,4 @@ func (c *Cache) SlaveGreetings() (all []string) {
 }
 
 // catchesUp reports whether this slave still receives what the master wrote before the stream began.
-func (c *Cache) catchesUp() bool { return !c.stream.idle && c.own.ring.last < c.stream.catchUp }
+func (c *slave) catchesUp() bool { return !c.stream.idle && c.own.ring.last < c.stream.catchUp }

@@ -84,7 +84,7 @@ func (c *Cache) WatchFrom(ctx context.Context, at Pos, do func([]Change)) error 
 
 // awaitVisible waits until a watcher of the copy r may see the first of the changes, and returns how many it may
 // see. It returns 0 if ctx ends.
-func (c *Cache) awaitVisible(ctx context.Context, r *replica, changes []Change) (int, error) {
+func (c *master) awaitVisible(ctx context.Context, r *replica, changes []Change) (int, error) {
 	if !c.cfg.Quorum {
 		return len(changes), nil
 	}

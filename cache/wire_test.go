@@ -111,7 +111,7 @@ func FuzzMaster(f *testing.F) {
 		var w welcome
 		_ = w.unmarshal(body)
 		cfg := Config{Cluster: "c", Name: "n", Caches: []Spec{{Name: DefaultName, Eternal: true}}, RingBytes: 1 << 20, MaxBytes: leastBytes, Now: func() time.Duration { return 0 }}
-		c := &Cache{cfg: cfg, own: newReplica(&cfg), base: time.Now(), events: new(events), followers: map[*follower]struct{}{}}
+		c := newCache(cfg)
 		twice := bytes.Repeat(frame.New(frame.Kind(kind), body), 2)
 		conn := secure.NewConn(&script{in: bytes.NewReader(twice)}, false)
 		c.stream = stream{conn: conn, connected: true}
