@@ -19,7 +19,7 @@ func (a *api) acknowledge(ctx context.Context, _ struct{}) (any, error) {
 	return a.respond(node.Acknowledge(ctx))
 }
 
-// Acknowledge clears the problems entries-lost and notify of the instance.
+// Acknowledge clears the problems entries-lost, notify and stop-timeout of the instance.
 func (c *Client) Acknowledge(ctx context.Context) (Status, error) {
 	return call[Status](ctx, c, http.MethodPost, "/v1/acknowledge", struct{}{})
 }

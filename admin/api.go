@@ -128,6 +128,7 @@ func (a *api) routes() []route {
 		{"POST", "/v1/fence/confirm", operationHandler(a, a.confirmFence)},
 		{"POST", "/v1/acknowledge", operationHandler(a, a.acknowledge)},
 		{"GET", "/v1/wait", a.workers.limit(a.wait)},
+		{"POST", declarePath, a.declare},
 		{"GET", "/v1/openapi.json", a.openAPI},
 		{"GET", "/metrics", a.sendMetrics},
 		{"GET", "/{$}", a.dashboard},
@@ -238,12 +239,17 @@ func (a *api) maintenance(ctx context.Context, body struct {
 
 func (a *api) wait(_ http.ResponseWriter, r *http.Request) (any, error) {
 	node, ok := a.Node.(Waiter)
-	from, _, _ := strings.Cut(r.RemoteAddr, " ")
-	pid, err := strconv.Atoi(from)
+	pid, err := callerPID(r)
 	if !ok || err != nil {
 		return nil, &Error{Kind: KindRefused, Detail: "only the command started by this instance may wait for it to become master"}
 	}
 	return node.Wait(r.Context(), pid)
+}
+
+// callerPID returns the process that has sent a request. It fails for a request from the network.
+func callerPID(r *http.Request) (int, error) {
+	from, _, _ := strings.Cut(r.RemoteAddr, " ")
+	return strconv.Atoi(from)
 }
 
 func (a *api) forget(ctx context.Context, body forgetBody) (any, error) {

@@ -77,7 +77,7 @@ func (p *CommandPort) restrict(next http.Handler) http.Handler {
 		switch {
 		case p.token.authorize(r) != nil:
 			writeProblem(w, &Error{Kind: KindUnauthorized, Detail: "this request needs the API token that the instance passed to its current command", Mend: "send the header Authorization: Bearer $INTERLOK_HA_API_TOKEN"})
-		case !safe(r.Method) && !changesOnlyData(r.URL.Path):
+		case !safe(r.Method) && !changesOnlyData(r.URL.Path) && r.URL.Path != declarePath:
 			writeProblem(w, &Error{
 				Kind:   KindForbidden,
 				Detail: "this API token allows only reading, writing entries and reporting steps",

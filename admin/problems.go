@@ -40,6 +40,7 @@ const (
 	ProblemFence            = "fence"
 	ProblemUnit             = "unit"
 	ProblemNotify           = "notify"
+	ProblemStopTimeout      = "stop-timeout"
 	ProblemVoters           = "voters"
 	ProblemInFlight         = "in-flight"
 	ProblemWorkflow         = "workflow"
@@ -260,6 +261,13 @@ var problemTable = []ProblemEntry{
 		Meaning: "The last run of `failover.notify.command` on this instance failed. It is not repeated.",
 		Remedy:  "Do by hand what it does, then run `interlok-ha acknowledge` on this instance.",
 		Manual:  "monitor.md#notifications",
+	},
+	{
+		Code:    ProblemStopTimeout,
+		Meaning: "The service on this instance did not stop in time, and was killed or cancelled.",
+		Remedy: "Check what it left unfinished. Raise `failover.workload.stop.timeout`, " +
+			"or run `interlok-ha acknowledge` on this instance.",
+		Manual: "command.md#how-it-ends",
 	},
 	{
 		Code:    ProblemVoters,

@@ -205,6 +205,8 @@ type Workload struct {
 	Restarts int    `json:"restarts"`
 	// LastExit describes how and when the command last ended on this instance.
 	LastExit *Exit `json:"lastExit,omitempty"`
+	// Declared is what the running command has last said about its state, if anything.
+	Declared *Declaration `json:"declared,omitempty"`
 }
 
 // Exit describes the end of a run of the command.

@@ -45,6 +45,7 @@ func (n *Node) localFacts(v election.View) *diagnose.Facts {
 	f.CacheOnly = n.o.CacheOnly != nil && n.o.CacheOnly()
 	if n.command != nil {
 		f.StandbyFails = n.command.StandbyFails()
+		f.StartFailure = n.command.StartFailure()
 		f.TokenLate = n.command.TokenLate()
 	}
 	return f
@@ -75,6 +76,7 @@ func (n *Node) facts(v election.View) *diagnose.Facts {
 	f.CacheLoss = n.feed.Loss()
 	f.OpenLoss = strings.Trim(n.loss.Text()+"; "+n.left.Text(), "; ")
 	f.NotifyFailure = n.notifier.Failure()
+	f.StopTimeout = n.history.StopTimeout()
 	f.FailbackWait = n.control.FailbackWait()
 	if n.stuck.Load() {
 		f.StuckAt = *n.own.Load()

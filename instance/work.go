@@ -90,6 +90,9 @@ func (n *Node) workConfig() work.Config {
 		Abort:      n.abort,
 
 		InMaintenance: func() bool { return n.view().Maintenance > 0 },
+		HasSuccessor:  n.hasSuccessor,
+		Record:        n.history.RecordChange,
+		TimedOut:      n.stopTimedOut,
 	}
 	if n.o.Work != nil {
 		cfg.Function = func(ctx context.Context, term *work.Term) error {
@@ -104,6 +107,28 @@ func (n *Node) workConfig() work.Config {
 		cfg.Listener = n.cache.ListenerFile
 	}
 	return cfg
+}
+
+// hasSuccessor reports whether a live peer may become master.
+func (n *Node) hasSuccessor() bool {
+	return slices.ContainsFunc(n.view().Peers, func(p election.PeerView) bool {
+		return n.protocol.Serves(p) && p.Age < n.s.Down()
+	})
+}
+
+// stopTimedOut records a stop that took too long. It waits briefly for the disk, because a function that does not
+// return ends this process next. That wait never outlasts the permission to work.
+func (n *Node) stopTimedOut(how string, after time.Duration) {
+	n.history.RecordStopTimeout(how, after)
+	n.history.Flush(min(flushTime, (n.manager.Guard().Until()-now())/2))
+}
+
+// Declare implements [admin.Declarer].
+func (a api) Declare(pid int, d admin.Declaration) (answer admin.DeclarationAnswer, err error) {
+	if a.s.Profiler.Payload {
+		answer.MaxPayload = maxPayload
+	}
+	return answer, a.command.Declare(pid, d)
 }
 
 // stdFile returns f if it is an *os.File, and otherwise nil.

@@ -119,6 +119,9 @@ groups:
             {{- else if eq $labels.code "notify" -}}
             The last run of `failover.notify.command` on this instance failed. It is not repeated.
             Do by hand what it does, then run `interlok-ha acknowledge` on this instance.
+            {{- else if eq $labels.code "stop-timeout" -}}
+            The service on this instance did not stop in time, and was killed or cancelled.
+            Check what it left unfinished. Raise `failover.workload.stop.timeout`, or run `interlok-ha acknowledge` on this instance.
             {{- else if eq $labels.code "voters" -}}
             The instances have not agreed on the voters yet.
             Start the remaining instances, or set `failover.voters`.

@@ -65,7 +65,7 @@
 //	          from the keeper: 0 echo of a feed, unchanged
 //	                           16 started value = process id
 //	                           17 failed  value = errno of the start
-//	                           18 ended   value = cause << 32 | wait status
+//	                           18 ended   value = timed out << 63 | cause << 32 | wait status
 //	                           19 left    seq   = process id of a descendant that outlived COMMAND;
 //	                                      epoch and value = its name
 //	seq       counts the node's frames

@@ -44,6 +44,8 @@ type keeper struct {
 	cause  Cause           // why COMMAND has to end; 0 = it may go on
 	errno  syscall.Errno   // why COMMAND could not be started
 
+	timedOut bool // see Result.TimedOut
+
 	notifier *deathNotifier  // announces the death of the instance to its peers; nil without Config.Obituary
 	sched    *unix.SchedAttr // the scheduling priority for COMMAND; nil = unknown
 
@@ -317,7 +319,10 @@ func (k *keeper) judge(now time.Duration, alive bool) {
 		k.end(CauseExpired)
 	case k.stopAt == 0 && k.reaped:
 		k.end(CauseExited)
-	case k.stopAt != 0 && (now >= k.stopAt || !alive || k.order.StopMain && k.reaped):
+	case k.stopAt != 0 && (!alive || k.order.StopMain && k.reaped):
+		k.end(CauseStopped)
+	case k.stopAt != 0 && now >= k.stopAt:
+		k.timedOut = true
 		k.end(CauseStopped)
 	}
 }
@@ -454,6 +459,9 @@ func (k *keeper) reportEnd() {
 	status := uint64(noStatus)
 	if k.reaped {
 		status = uint64(uint32(k.status))
+	}
+	if k.timedOut {
+		status |= timedOutBit
 	}
 	if k.cause == CauseNotStarted {
 		k.reportReliably(frame{kind: kindFailed, value: uint64(k.errno)})

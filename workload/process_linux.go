@@ -219,7 +219,7 @@ func outcome(value uint64, startErr error) Result {
 	if startErr != nil {
 		return FailedStart(startErr)
 	}
-	r := Result{Cause: Cause(value >> 32), Code: -1}
+	r := Result{Cause: Cause(value &^ timedOutBit >> 32), Code: -1, TimedOut: value&timedOutBit != 0}
 	if value&noStatus == noStatus {
 		return r
 	}
@@ -240,6 +240,7 @@ func (p *Process) lost() Result {
 	defer p.mu.Unlock()
 	r := Result{Cause: cmp.Or(p.asked, CauseKeeperLost), Code: -1}
 	if p.pid.Load() != 0 {
+		r.TimedOut = p.asked == CauseStopped
 		r.Signal = int(unix.SIGKILL)
 		r.Code = 128 + r.Signal
 	}

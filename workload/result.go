@@ -35,6 +35,9 @@ type Result struct {
 	Code   int   // exit code; 128 + Signal after a signal; -1 if unknown
 	Signal int   // the signal that ended COMMAND's own process, or 0
 	Err    error // why COMMAND could not be started, or what else is known about its failure; may be nil
+
+	// TimedOut is true if processes were killed because they had outlived the grace period of [Process.Stop].
+	TimedOut bool
 }
 
 // FailedStart converts an error of [Start] to a Result. The exit code is the one that shells use: 127 if the
@@ -70,6 +73,9 @@ func (r Result) String() string {
 	}
 	return r.Cause.String()
 }
+
+// timedOutBit carries Result.TimedOut in the keeper's last report.
+const timedOutBit = 1 << 63
 
 // noStatus is the wait status that the helper process reports if it has no real one, for example because
 // COMMAND never started.

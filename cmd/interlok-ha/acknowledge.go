@@ -10,8 +10,8 @@ func (a *app) acknowledgeVerb() *cobra.Command {
 	return a.orderCommand(&cobra.Command{
 		Use:   "acknowledge",
 		Short: "Clear the problems that report a past event",
-		Long: `Clear the problems entries-lost and notify of this instance, once you have dealt
-with their consequences. All other problems end with their causes.`,
+		Long: `Clear the problems entries-lost, notify and stop-timeout of this instance, once
+you have dealt with their consequences. Other problems end with their causes.`,
 	}, func(cmd *cobra.Command, c *admin.Client) (admin.Status, string, error) {
 		s, err := c.Acknowledge(cmd.Context())
 		return s, "has cleared the problems that report a past event", err

@@ -112,8 +112,16 @@ func (a *app) runInstance(ctx context.Context, s *config.Settings, command []str
 	workload.Slim()
 	go workload.ReapOrphans(running)
 	go a.notifySystemd(running, n.Status)
-	defer context.AfterFunc(ctx, func() { a.extendStop(systemd.StopTime(s)) })()
+	defer context.AfterFunc(ctx, func() { a.extendStop(stopTime(s, n.Status().Workload)) })()
 	return n.Run(ctx)
+}
+
+// stopTime returns how long the instance may need to stop. w is nil if it has no command.
+func stopTime(s *config.Settings, w *admin.Workload) time.Duration {
+	if w != nil && w.Declared != nil {
+		return systemd.StopTime(s) + s.StopLimit() - s.Workload.StopTimeout
+	}
+	return systemd.StopTime(s)
 }
 
 // echoTime is the window in which a repeated signal is ignored as a duplicate. Tools such as timeout(1)

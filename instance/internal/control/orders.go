@@ -59,12 +59,29 @@ type Control struct {
 // New returns the Control of an instance.
 func New(cfg Config) *Control { return &Control{cfg: cfg} }
 
-// patience adds a deadline to ctx if it has none. The deadline allows for a complete change of master.
+// patience limits ctx if it has no deadline. The limit allows for a complete change of master, and is extended while
+// the master's service is stopping and may still do so.
 func (c *Control) patience(ctx context.Context) (context.Context, context.CancelFunc) {
 	if _, ok := ctx.Deadline(); ok {
 		return ctx, func() {}
 	}
-	return context.WithTimeout(ctx, c.cfg.Settings.Workload.StopTimeout+c.cfg.Settings.Down()+c.cfg.Settings.Every())
+	s := c.cfg.Settings
+	takeover := s.Down() + s.Every()
+	ctx, cancel := context.WithTimeout(ctx, s.StopLimit()+takeover)
+	go func() {
+		defer cancel()
+		if !async.Within(ctx.Done(), s.Workload.StopTimeout) {
+			async.Poll(ctx, s.Every(), func() bool { return !c.masterStops() })
+			async.Within(ctx.Done(), takeover)
+		}
+	}()
+	return ctx, cancel
+}
+
+// masterStops reports whether the master is stopping its service.
+func (c *Control) masterStops() bool {
+	v, err := c.cfg.Election.View()
+	return err == nil && (v.State == heartbeat.StateDraining || roles.Followed(v).State == heartbeat.StateDraining)
 }
 
 // until polls the election's state until done returns true. If ctx ends first, it returns a timeout error

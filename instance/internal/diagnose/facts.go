@@ -51,6 +51,7 @@ type Facts struct {
 
 	OpenLoss      string // a sentence about a loss of entries that no operator has acknowledged
 	NotifyFailure string // a sentence about the last notification, if that has failed
+	StopTimeout   string // a sentence about a stop that took too long, until an operator has reacted
 
 	Cache     cache.Status
 	Copy      cache.CopyProgress
@@ -74,6 +75,7 @@ type Local struct {
 	Work         *admin.Workload // nil if there is no command or function
 	CacheOnly    bool            // whether the function belongs to a program that only uses the cache
 	StandbyFails bool            // whether the keeper that should wait for the next term has ended, or does not start
+	StartFailure string          // a sentence about the last run of the command, if that declared a failed start
 	TokenLate    bool            // whether the token file still has to be written
 }
 

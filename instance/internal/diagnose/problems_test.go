@@ -227,6 +227,7 @@ var problemCases = []struct {
 		f.View.Why = heartbeat.ReasonWitness
 	}, "witness quorum", "a is a witness"},
 	{"a loss", nil, func(f *Facts) { f.OpenLoss = "x" }, "entries-lost!", "acknowledge$"},
+	{"a stop that took too long", with33, func(f *Facts) { f.StopTimeout = "x" }, "stop-timeout!", "acknowledge$"},
 	{"a failed notification", with33, func(f *Facts) { f.NotifyFailure = "x" }, "notify!", "acknowledge$"},
 	{"cable", nil, func(f *Facts) {
 		f.NoCarrier = true

@@ -139,12 +139,16 @@ func (f *Facts) detail(r reason) string {
 		return f.View.Fault
 	case r.code == "command" && f.Work != nil && f.Work.State == "stopping":
 		return "its work is ending, and takes nothing new"
+	case r.code == "command" && f.StartFailure != "":
+		return f.StartFailure
 	case r.code == "address":
 		return "the network interface " + f.CutInterface + ", which a floating address needs, has no carrier"
 	case r.code == "starting" && f.Fencing:
 		return "it does not start its work until the previous master is fenced"
 	case r.code == "starting" && len(f.Settings.Units) > 0:
 		return r.text + ": systemd has not started all units yet, or no health check has passed"
+	case r.code == "starting" && f.declaredWait() != "":
+		return r.text + ": " + f.declaredWait()
 	case r.code == "starting":
 		return r.text + ": it does not run yet, has passed no health check, or has not called interlok-ha wait"
 	case r.code == "disk" && f.DiskFault != "":

@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
@@ -25,6 +26,19 @@ func fenceIsSlow(f *Facts, l *findings) {
 func producerWaits(f *Facts, l *findings) {
 	l.add(f.isMaster() && f.ProducerWait >= f.Settings.Down(), admin.ProblemProducerWaits, "",
 		"nothing is published, because producers wait for their fence: start a slave, or see: interlok-ha cache stats")
+}
+
+func stopTimedOut(f *Facts, l *findings) {
+	l.add(f.StopTimeout != "", admin.ProblemStopTimeout, "",
+		"%s, or run on this instance: interlok-ha acknowledge", f.StopTimeout)
+}
+
+// declaredWait returns what the start of the command is waiting for, if it has declared that.
+func (f *Facts) declaredWait() string {
+	if f.Work == nil || f.Work.Declared == nil || f.Work.Declared.State != admin.DeclaredStarting {
+		return ""
+	}
+	return cmp.Or(f.Work.Declared.Reason, "it has not declared that it has started")
 }
 
 // idleMaster runs on slaves too, so that monitoring may ask any instance.

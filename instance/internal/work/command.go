@@ -33,6 +33,8 @@ type Command struct {
 	tokenLate atomic.Bool          // whether the token file still has to be written
 	disk      async.Queue          // writes the token file in the background, because the disk may not answer
 
+	startFailure atomic.Pointer[string] // see StartFailure
+
 	// The fields below need no lock: only functions posted to runner.Queue use them, and these run one at a
 	// time.
 	writes <-chan struct{} // closed when the last write of the token file has ended; nil before the first
@@ -66,6 +68,11 @@ type run struct {
 	silent   atomic.Int64 // when the helper process was found not to answer, on CLOCK_BOOTTIME; 0 if it answers
 	reported atomic.Bool  // whether the log says already that the helper process does not answer
 	replaced bool         // whether it was stopped to start a new one; only functions in runner.Queue use this
+	hurried  bool         // whether it was stopped because mastership was lost; only those functions use this
+
+	declared   atomic.Pointer[admin.Declaration] // nil unless COMMAND declares its state
+	stopped    atomic.Int64                      // when its planned stop began, on CLOCK_BOOTTIME, or 0
+	stopsUntil atomic.Int64                      // when its last declaration of a stop expires, on CLOCK_BOOTTIME
 }
 
 func newCommand(cfg *Config, sup, spare *workload.Supervisor) *Command {
@@ -160,17 +167,19 @@ func (w *Command) Epoch(epoch uint64) {
 		}
 		w.writeToken()
 		if restart {
-			p.Stop(w.cfg.Settings.Workload.StopTimeout)
+			w.stop(p)
 		}
 	})
 }
 
 func (w *Command) end(planned bool) {
-	grace := w.cfg.Settings.StopBudget()
+	r := w.proc.Load()
 	if planned {
-		grace = w.cfg.Settings.Workload.StopTimeout
+		w.stop(r)
+		return
 	}
-	w.proc.Load().Stop(grace)
+	r.hurried = true
+	r.Stop(w.cfg.Settings.StopBudget())
 }
 
 func (w *Command) stopped() {
@@ -208,9 +217,12 @@ func (w *Command) Status() *admin.Workload {
 	}
 	st := w.status(w.cfg.Command, r.Pid())
 	st.State = w.units.refine(st.State)
+	st.Declared = r.declared.Load()
 	switch {
 	case st.State == "running" && w.isOverdue(r, w.now()):
 		st.State = "starting"
+	case st.State == "running" && r.works.Load():
+		st.State = r.refine()
 	case r.works.Load() || st.State == "stopping":
 	case r.waits.Load():
 		st.State = "standby"

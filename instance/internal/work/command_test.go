@@ -108,6 +108,8 @@ func alone(s *config.Settings) *Config {
 		GiveUp:   func(string, election.Cause) {},
 
 		InMaintenance: func() bool { return false },
+		Record:        func(string) {},
+		TimedOut:      func(string, time.Duration) {},
 	}
 }
 

@@ -174,6 +174,7 @@ func (w *function) watch(r *workCall) {
 		if stopDeadline > 0 && at >= stopDeadline && r.lingers() {
 			stopDeadline = math.MaxInt64
 			r.cancel(errHandedOver)
+			w.cfg.TimedOut("cancelled", w.cfg.Settings.Workload.StopTimeout)
 			w.cfg.Log.Warn().Msg("The hand-over has waited for failover.workload.stop.timeout; " +
 				"the contexts of all jobs end now, and the hand-over goes on when the jobs have returned")
 		}
@@ -199,7 +200,8 @@ func (w *function) watch(r *workCall) {
 		}
 	}
 	budget := time.Duration(0)
-	if stopDeadline == 0 || w.now() < stopDeadline {
+	timedOut := stopDeadline > 0 && w.now() >= stopDeadline
+	if !timedOut {
 		budget = w.cfg.Settings.StopBudget()
 		why = "in time after mastership was lost, so this process ends: make it return when its context ends, " +
 			"or raise failover.workload.fence.timeout"
@@ -212,6 +214,9 @@ func (w *function) watch(r *workCall) {
 	w.cfg.Ending.beginAt(time.Now().Add(min(0, leaseEnd-w.now())))
 	r.cancel(cache.ErrNotMaster)
 	if !async.Within(r.done, budget) {
+		if timedOut {
+			w.cfg.TimedOut("killed", w.cfg.Settings.Workload.StopTimeout)
+		}
 		w.cfg.Abort(fmt.Sprintf("the work of %s did not return %s", w.cfg.Settings.Name, why))
 		<-r.done
 	}

@@ -1,6 +1,7 @@
 package work
 
 import (
+	"errors"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/config"
@@ -12,6 +13,10 @@ import (
 // because its program waits for that, and so is work whose settings forbid any restart.
 func (r *runner) next(result workload.Result) workload.Decision {
 	d := r.sup.Next(r.now(), result)
+	// A start that has failed would probably fail here again, and each attempt can take minutes.
+	if d.Action == workload.ActionRestart && errors.Is(result.Err, errStartFailed) && r.cfg.HasSuccessor() {
+		d = workload.Decision{Action: workload.ActionResign, NoClaimFor: r.cfg.Settings.Workload.Window}
+	}
 	mayRestart := len(r.cfg.Command) > 0 && r.cfg.Settings.Workload.Restart != config.RestartNo
 	givesUp := d.Action == workload.ActionResign || d.Action == workload.ActionGoodbye && mayRestart
 	if givesUp && r.cfg.InMaintenance() {

@@ -2,6 +2,7 @@ package work
 
 import (
 	"cmp"
+	"errors"
 	"sync/atomic"
 	"time"
 
@@ -136,10 +137,14 @@ func (r *runner) ended(result workload.Result, detail string, workErr error) {
 		r.set("waiting")
 		r.timer = time.AfterFunc(d.After, func() { r.Post(r.start) })
 	case workload.ActionResign:
-		r.cfg.Log.Error().Str("result", detail).Msgf("The %v fails too often; giving mastership up", r.task)
+		what, reason := "fails too often", "the "+r.task.String()+" fails too often"
+		if errors.Is(result.Err, errStartFailed) {
+			what, reason = "has failed to start", result.Err.Error()
+		}
+		r.cfg.Log.Error().Str("result", detail).Msgf("The %v %s; giving mastership up", r.task, what)
 		r.cfg.Tell(election.Handover{
 			NoClaimFor: d.NoClaimFor,
-			Reason:     "the " + r.task.String() + " fails too often",
+			Reason:     reason,
 			Cause:      election.CauseWorkload,
 		})
 	case workload.ActionGoodbye:

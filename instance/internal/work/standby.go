@@ -155,16 +155,18 @@ func (w *Command) termOf(epoch uint64) workload.Reign {
 // keeperExited handles the exit of a helper process. If the process was active, this counts as the end of
 // COMMAND. If it was on standby, it is replaced after a pause.
 func (w *Command) keeperExited(r *run) {
-	result := r.Result()
+	result := w.resultOf(r)
 	switch r {
 	case w.proc.Load():
 		w.proc.Store(nil)
 		// The old token is no longer valid, so remaining processes of COMMAND cannot use the API.
 		w.cfg.Port.Renew()
+		w.reportKill(r)
+		hasStarted := r.works.Load() && r.declaration().State != admin.DeclaredStarting
 		switch {
 		case r.replaced:
 			result.Cause = workload.CauseStopped
-		case !r.works.Load() && result.Cause == workload.CauseExited:
+		case !hasStarted && result.Cause == workload.CauseExited:
 			// Exit code 0 counts as a failure too, because COMMAND never began to work.
 			result.Code = max(result.Code, 1)
 		}

@@ -166,7 +166,9 @@ func (r *unitRun) Done() <-chan struct{} { return r.done }
 
 func (r *unitRun) Result() workload.Result {
 	if outcome := r.outcome.Load(); outcome != nil {
-		return *outcome
+		result := *outcome
+		result.TimedOut = r.process.Result().TimedOut
+		return result
 	}
 	return r.process.Result()
 }

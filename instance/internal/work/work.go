@@ -70,6 +70,10 @@ type Config struct {
 	Abort   func(why string)                       // ends the process, because Function does not return
 
 	InMaintenance func() bool // reports whether the cluster is in maintenance
+	HasSuccessor  func() bool // reports whether a peer could take over
+
+	Record   func(what string)                     // adds an event to the history
+	TimedOut func(how string, after time.Duration) // records that a planned stop took too long
 }
 
 // Term returns the variables that describe this instance and its term with the given epoch. With the epoch 0 they

@@ -1,0 +1,15 @@
+package config
+
+import "time"
+
+// defaultStopLimit is above the four minutes that Interlok allows for a shutdown and the forced one after it.
+const defaultStopLimit = 5 * time.Minute
+
+// StopLimit returns how long a planned stop may take if the command declares that it is still stopping. That is
+// failover.workload.stop.timeout if the user has set it, and otherwise five minutes.
+func (s *Settings) StopLimit() time.Duration {
+	if s.Shown("failover.workload.stop.timeout").Origin == "default" {
+		return max(defaultStopLimit, s.Workload.StopTimeout)
+	}
+	return s.Workload.StopTimeout
+}

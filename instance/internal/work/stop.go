@@ -1,0 +1,46 @@
+package work
+
+import (
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+)
+
+// stopRenewal is for how long a declaration that COMMAND is stopping puts off its kill.
+const stopRenewal = 5 * time.Second
+
+// stop begins a planned stop of COMMAND. One that declares its state may exceed the stop timeout for as long as it
+// repeats that it is stopping, so a frozen one delays no hand-over. The keeper enforces the limit and the lease.
+func (w *Command) stop(r *run) {
+	if async.Within(r.Done(), 0) {
+		return
+	}
+	r.stopped.CompareAndSwap(0, int64(w.now()))
+	timeout := w.cfg.Settings.Workload.StopTimeout
+	if r.declared.Load() == nil {
+		r.Stop(timeout)
+		return
+	}
+	r.Stop(w.cfg.Settings.StopLimit())
+	go func() {
+		for left := timeout; left > 0; left = time.Duration(r.stopsUntil.Load()) - w.now() {
+			if async.Within(r.Done(), left) {
+				return
+			}
+		}
+		r.Stop(0)
+	}()
+}
+
+// reportKill reports a run that was killed because its planned stop took too long.
+func (w *Command) reportKill(r *run) {
+	took := w.cfg.Settings.Workload.StopTimeout
+	isWanted := took == 0 // the user has asked for an immediate kill
+	if !r.Result().TimedOut || r.hurried || isWanted {
+		return
+	}
+	if since := r.stopped.Load(); since > 0 && r.declared.Load() != nil {
+		took = max(took, (w.now() - time.Duration(since)).Truncate(time.Second))
+	}
+	w.cfg.TimedOut("killed", took)
+}

@@ -1,0 +1,114 @@
+package work
+
+import (
+	"errors"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/workload"
+)
+
+// stubborn is a command that ends only when its keeper kills it.
+type stubborn struct {
+	process
+	done chan struct{}
+	once sync.Once
+}
+
+func (p *stubborn) Done() <-chan struct{} { return p.done }
+
+func (p *stubborn) Stop(grace time.Duration) {
+	time.AfterFunc(grace, func() { p.once.Do(func() { close(p.done) }) })
+}
+
+func (*stubborn) Result() workload.Result {
+	return workload.Result{Cause: workload.CauseStopped, TimedOut: true}
+}
+
+// stubbornCommand returns a Command that runs a stubborn program. Call it in a bubble of synctest.
+func stubbornCommand(t *testing.T, sets ...string) (*Command, *run) {
+	t.Helper()
+	s, err := config.Load(config.Source{Hostname: "test", Environ: []string{"HOME=" + t.TempDir()}, Sets: sets})
+	if err != nil {
+		t.Fatal(err)
+	}
+	sup, _ := workload.NewSupervisor(workload.DefaultPolicy())
+	w, began := newCommand(alone(s), sup, nil), time.Now()
+	w.now = func() time.Duration { return time.Hour + time.Since(began) }
+	r := &run{process: &stubborn{done: make(chan struct{})}}
+	w.proc.Store(r)
+	return w, r
+}
+
+func declare(t *testing.T, w *Command, state string) {
+	t.Helper()
+	if err := w.Declare(admin.CommandPID, admin.Declaration{State: state}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestTimeToStop(t *testing.T) {
+	const s = time.Second
+	for _, tt := range []struct {
+		name             string
+		sets             []string
+		renewals         int // one a second
+		lost             bool
+		killed, reported time.Duration
+	}{
+		{name: "frozen", killed: 10 * s, reported: 10 * s},
+		{name: "freezes while it stops", renewals: 31, killed: 35 * s, reported: 35 * s},
+		{name: "stops for ever", renewals: 400, killed: 300 * s, reported: 300 * s},
+		{"the user's timeout", []string{"failover.workload.stop.timeout=20000"}, 400, false, 20 * s, 20 * s},
+		{name: "no time is wanted", sets: []string{"failover.workload.stop.timeout=0"}},
+		{name: "mastership is lost", renewals: 400, lost: true, killed: s / 2},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w, r := stubbornCommand(t, tt.sets...)
+				var killed, reported time.Duration
+				w.cfg.TimedOut = func(_ string, after time.Duration) { reported = after }
+				declare(t, w, admin.DeclaredStarted)
+				began := time.Now()
+				w.end(!tt.lost)
+				var wg sync.WaitGroup
+				wg.Go(func() {
+					<-r.Done()
+					killed = time.Since(began)
+					w.reportKill(r)
+				})
+				for range tt.renewals {
+					declare(t, w, admin.DeclaredStopping)
+					time.Sleep(s)
+				}
+				wg.Wait()
+				if killed != tt.killed || reported != tt.reported {
+					t.Errorf("killed after %v, reported %v; want %v and %v", killed, reported, tt.killed, tt.reported)
+				}
+			})
+		})
+	}
+}
+
+// A command that stays after its failed start is ended. It is restarted only if nobody else could work.
+func TestFailedStart(t *testing.T) {
+	for hasSuccessor, want := range map[bool]workload.Action{
+		true: workload.ActionResign, false: workload.ActionRestart,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w, r := stubbornCommand(t)
+			w.cfg.HasSuccessor = func() bool { return hasSuccessor }
+			declare(t, w, admin.DeclaredFailed)
+			declare(t, w, admin.DeclaredStopping)
+			<-r.Done()
+			result := w.resultOf(r)
+			if got := w.next(result).Action; got != want || !errors.Is(result.Err, errStartFailed) {
+				t.Errorf("%v after %v, want %v", got, result, want)
+			}
+		})
+	}
+}
