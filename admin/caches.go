@@ -7,7 +7,6 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -15,7 +14,6 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/mirror"
-	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
 // DefaultCache is the name of the default cache. If no cache has this name, the first one is the
@@ -248,7 +246,8 @@ type CacheEntry struct {
 	// Open contains the steps that have begun and, as far as is known, have not ended.
 	Open []OpenStep `json:"open,omitempty"`
 	// Published lists the producer steps that have certainly published the message, in any attempt. Doubt
-	// lists those that may have published it: they failed, or their outcome is unknown.
+	// lists those that may have published it: they failed, or their outcome is unknown. It also lists the steps that
+	// an adapter of Interlok will repeat.
 	Published []string `json:"published,omitempty"`
 	Doubt     []string `json:"doubt,omitempty"`
 	// Digests lists the [Step].Digest of each publish that has completed. They stay when the message is done.
@@ -325,21 +324,12 @@ func DescribeEntry(key string, value []byte, inFlight bool) CacheEntry {
 	if m, err := mirror.Unmarshal(value); err == nil {
 		e.State, e.Workflow, e.Step, e.Attempts = m.State.String(), m.Workflow, m.Step, m.Attempts
 		e.Started, e.Instance = timeFromMillis(m.Started), m.Instance
-		e.unsettled = m.Unsettled()
 		e.run, e.givenUp = m.Flow(), m.Flow() && m.State == mirror.Failed
 		e.Digests = m.Digests
 		for _, s := range m.Open() {
 			e.Open = append(e.Open, OpenStep{Step: s.Name, Kind: strings.ToLower(s.Kind.String()), Attempt: s.Attempt})
 		}
-		for _, s := range m.Steps {
-			to := &e.Doubt
-			if s.Phase == profiler.Completed {
-				to = &e.Published
-			}
-			if s.Publish() && !slices.Contains(*to, s.Name) {
-				*to = append(*to, s.Name)
-			}
-		}
+		e.addPublishes(&m)
 	}
 	if inFlight {
 		e.State = mirror.InFlight.String()

@@ -141,9 +141,9 @@ func shellWord(key string) string {
 }
 
 func (a *app) cacheGetVerb() *cobra.Command {
-	var orphan bool
+	var orphan, payload bool
 	cmd := a.cacheCommand(&cobra.Command{
-		Use:   "get KEY [--cache NAME] [--orphan]",
+		Use:   "get KEY [--cache NAME] [--orphan] [--payload]",
 		Short: "Show one entry",
 		Long: `Show one entry. A file or a pipe receives only the value, byte for byte. A
 terminal, and -o table, also show the state of the entry. If the entry is a
@@ -155,6 +155,9 @@ message, they show its payload, with control characters escaped.`,
 			return err
 		}
 		value, err := item.RawValue()
+		if payload {
+			value, err = payloadOf(item)
+		}
 		if err != nil {
 			return err
 		}
@@ -175,7 +178,21 @@ message, they show its payload, with control characters escaped.`,
 		})
 	})
 	cmd.Flags().BoolVar(&orphan, "orphan", false, "show the orphan of KEY, an entry that only a former master had; the newest if there are several")
+	cmd.Flags().BoolVar(&payload, "payload", false, "write only the payload of a message to a file or a pipe")
 	return cmd
+}
+
+// payloadOf returns the payload of the message in an entry.
+func payloadOf(item admin.CacheItem) ([]byte, error) {
+	m := item.Message
+	if m == nil || m.Payload == "" {
+		return nil, &admin.Error{
+			Kind:   admin.KindRefused,
+			Detail: "this entry has no payload",
+			Mend:   "failover.profiler.payload = true keeps those of messages, up to 256 KiB",
+		}
+	}
+	return admin.CacheItem{Value: m.Payload, Encoding: m.PayloadEncoding}.RawValue()
 }
 
 // valueText formats a value for a terminal: it keeps line ends and tabs, escapes other control characters,

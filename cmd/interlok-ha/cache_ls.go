@@ -37,7 +37,7 @@ work that the last master left.
 
   ON         the instance that worked on the message
   OPEN       steps that began, and whose end was not reported
-  DOUBT      producers that may have published; only the receiver knows
+  DOUBT      steps that may have published, or that Interlok will repeat
   PUBLISHED  producers that have published
 
 On the master, TO DO says how to go on. In JSON, todo is wait (it is being

@@ -1,0 +1,38 @@
+package admin
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/mirror"
+	"github.com/interlok-ha/interlok-ha/profiler"
+)
+
+// The jar for Interlok marks the steps that the next adapter repeats, with the last character of their names.
+const (
+	markRepeated = "*" // a publish that the jar cannot leave out
+	markUnknown  = "?" // a service of which the jar does not know whether it has had an effect
+)
+
+// adapterID matches the ids that the jar makes. The marks mean nothing in the messages of other programs.
+var adapterID = regexp.MustCompile(`~[0-9a-f]{8}\.[0-9a-z]{8}(/|$)`)
+
+// addPublishes fills Published and Doubt.
+func (e *CacheEntry) addPublishes(m *mirror.Message) {
+	e.unsettled = m.Unsettled()
+	for _, s := range m.Steps {
+		if !s.Publish() {
+			continue
+		}
+		has := func(mark string) bool { return strings.HasSuffix(s.Name, mark) && adapterID.MatchString(m.ID) }
+		completed, repeats := s.Phase == profiler.Completed, has(markRepeated) || has(markUnknown)
+		if completed && !has(markUnknown) && !slices.Contains(e.Published, s.Name) {
+			e.Published = append(e.Published, s.Name)
+		}
+		if (repeats || !completed) && !slices.Contains(e.Doubt, s.Name) {
+			e.Doubt = append(e.Doubt, s.Name)
+		}
+		e.unsettled = e.unsettled || repeats
+	}
+}
