@@ -178,6 +178,9 @@ func TestProof(t *testing.T) {
 		"just-done":      1,
 		"same-jms-id":    1,
 		"pooled":         2, // parts
+		"appends-by-id":  2,
+		"data-by-id":     4, // the two files of a part must have the same id
+		"marker-by-id":   4,
 		"after-failure":  1,
 		"before-failure": 2, // the retry repeats it
 		"long-ago":       2,

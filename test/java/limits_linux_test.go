@@ -56,6 +56,9 @@ func TestProducerGoesOn(t *testing.T) {
 			return http.StatusOK, "{}"
 		}},
 		{"an earlier release", "publish", func(r *http.Request, body string) (int, string) {
+			if r.URL.Path == "/v1/service" {
+				return http.StatusForbidden, `{"kind":"forbidden"}`
+			}
 			if r.URL.Query().Has("lastMs") {
 				return http.StatusBadRequest, `{"kind":"usage"}`
 			}
@@ -89,7 +92,8 @@ func TestJavaEnds(t *testing.T) {
 	}{
 		{"start", "-Dport.taken=true", 1, "the adapter has failed to start"},
 		{"channel", "-Dnone", 1, "all its channels have failed"},
-		{"stop", "-Dnone", 0, "the adapter was stopped"},
+		{"unreadable", "-Dhandler=misspelt", 1, "ClassNotFoundException: misspelt"},
+		{"stop", "-Dhandler=failover-event-handler", 0, "the adapter was stopped"},
 		{"restart", "-Dnone", 7, ""},
 	} {
 		t.Run(tt.which, func(t *testing.T) {

@@ -62,6 +62,8 @@ public class Inherited {
         .onAdaptrisMessage(Cases.message("m"));
     Cases.workflow("pooled", new RandomAdapter.Splitter("split", Cases.to("pooled"), true))
         .onAdaptrisMessage(Cases.message("m"));
+    splitById("by-id", Cases.to("appends-by-id"));
+    splitById("two-by-id", Cases.to("data-by-id"), Cases.to("marker-by-id"));
 
     WorkflowImp retried = Cases.workflow("retried", Cases.to("before-failure"), new Flaky(), Cases.to("after-failure"));
     retried.onAdaptrisMessage(Cases.message("m"));
@@ -80,6 +82,18 @@ public class Inherited {
 
   static void deliver(String name, AdaptrisMessage m, Service... before) {
     Cases.workflow(name, new Main.Sequence("before", before), Cases.to(name)).onAdaptrisMessage(m);
+  }
+
+  /** Splits a message into parts whose files are named after their ids, as they are by default. */
+  static void splitById(String workflow, Service... producers) {
+    Service each = new Main.Sequence("each", producers) {
+      @Override
+      public void doService(AdaptrisMessage m) throws Exception {
+        m.addMetadata("by-id", "true");
+        super.doService(m);
+      }
+    };
+    Cases.workflow(workflow, new RandomAdapter.Splitter("split", each, true)).onAdaptrisMessage(Cases.message("m"));
   }
 
   static AdaptrisMessage inFolder(String folder) {

@@ -1,5 +1,9 @@
 import com.adaptris.core.Adapter;
 import com.adaptris.core.AdaptrisMessage;
+import com.adaptris.core.DefaultAdaptrisMessageImp;
+import com.adaptris.core.Service;
+import com.adaptris.core.WorkflowImp;
+import com.adaptris.core.jdbc.JdbcService;
 import com.adaptris.core.management.UnifiedBootstrap;
 import com.adaptris.core.services.splitter.MessageSplitterImp;
 import java.nio.file.Paths;
@@ -8,6 +12,7 @@ import java.nio.file.Paths;
 public class Limits {
   public static void main(String[] args) throws Exception {
     Main.folder = Paths.get(args[0]);
+    if (args[1].equals("slow-stop")) Runtime.getRuntime().addShutdownHook(new Thread(Limits::stopSlowly));
     try {
       Main.boot();
     } catch (IllegalStateException e) {
@@ -22,6 +27,15 @@ public class Limits {
         break;
       case "publish":
         Cases.workflow("small", Cases.to("small")).onAdaptrisMessage(Cases.message("small"));
+        break;
+      case "effects":
+        holdAfter(new JdbcService("a database"), Cases.message("connected"));
+        holdAfter(new Foreign(), Cases.message("foreign"));
+        holdAfter(new Main.Splitter(Cases.to("part")), Cases.message("split"));
+        AdaptrisMessage large = new DefaultAdaptrisMessageImp(new String(new char[300_000]));
+        large.addMetadata("name", "large");
+        holdAfter(new Main.Step("look"), large);
+        holdAfter(new JdbcService(null), Cases.message("pure"));
         break;
       case "channel":
         new Thread(adapter.channel::start).start();
@@ -39,6 +53,20 @@ public class Limits {
       default:
     }
     Thread.currentThread().join();
+  }
+
+  /** Waits for the test, and then passes a message to the error handler. */
+  static void stopSlowly() {
+    Main.awaitFile("stopped");
+    WorkflowImp failing = Cases.workflow("failing", new Cases.Failing());
+    failing.handler.limit = 0;
+    failing.handler.service = Cases.to("errors");
+    failing.onAdaptrisMessage(Cases.message("stored"));
+    UnifiedBootstrap.adapter.close();
+  }
+
+  static void holdAfter(Service service, AdaptrisMessage m) {
+    Cases.untilReached(Cases.workflow("effects", service, new Cases.Stuck("waits")), m);
   }
 
   /** Makes very many parts that publish nothing. */

@@ -7,6 +7,8 @@ import java.util.Map;
 public interface AdaptrisMessage extends Cloneable {
   String getUniqueId();
 
+  void setUniqueId(String id);
+
   String getMetadataValue(String key);
 
   void addMetadata(String key, String value);

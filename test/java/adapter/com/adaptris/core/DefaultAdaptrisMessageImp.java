@@ -9,7 +9,7 @@ import java.util.UUID;
 
 /** Has a new id each time that it comes in, as in Interlok. */
 public class DefaultAdaptrisMessageImp implements AdaptrisMessage {
-  private final String id;
+  private String id;
   private String content;
   private Map<String, String> metadata = new HashMap<>();
   private Map<Object, Object> objects = new HashMap<>();
@@ -25,6 +25,10 @@ public class DefaultAdaptrisMessageImp implements AdaptrisMessage {
 
   public String getUniqueId() {
     return id;
+  }
+
+  public void setUniqueId(String id) {
+    this.id = id;
   }
 
   public String getMetadataValue(String key) {

@@ -1,7 +1,10 @@
 package com.adaptris.failover.plugin;
 
+import java.lang.reflect.Method;
+import java.util.concurrent.TimeoutException;
 import org.aspectj.lang.ProceedingJoinPoint;
 import org.aspectj.lang.annotation.AfterReturning;
+import org.aspectj.lang.annotation.AfterThrowing;
 import org.aspectj.lang.annotation.Around;
 import org.aspectj.lang.annotation.Aspect;
 import org.aspectj.lang.annotation.Before;
@@ -12,6 +15,9 @@ public class AdapterAspect {
   private static final String ADAPTER = "execution(void com.adaptris.core.Adapter.";
   private static final String CHANNEL = "execution(void com.adaptris.core.Channel.";
   private static final String REGISTRY = "execution(* com.adaptris.core.runtime.AdapterRegistry.";
+  private static final String MANAGEMENT = "execution(* com.adaptris.core.management.";
+
+  private volatile Thread booting; // the thread that starts the adapter for the first time
 
   @Before("staticinitialization(com.adaptris.core.WorkflowImp)")
   public void woven() {
@@ -24,15 +30,51 @@ public class AdapterAspect {
   }
 
   /**
+   * Reads the event handler of Interlok's own failover as the default one. It only adds a hand-over after a stop, which
+   * {@link Lifecycle} causes too, and it throws an exception where that failover does not run.
+   */
+  @AfterReturning(
+      value = "execution(* com.adaptris.core.AdapterXStreamMarshallerFactory.configureXStream(..))",
+      returning = "xstream")
+  public void replaceEventHandler(Object xstream) {
+    try {
+      Class<?> handler =
+          Class.forName("com.adaptris.core.DefaultEventHandler", false, xstream.getClass().getClassLoader());
+      Method alias = xstream.getClass().getMethod("alias", String.class, Class.class);
+      alias.invoke(xstream, "com.adaptris.failover.FailoverEventHandler", handler);
+      alias.invoke(xstream, "failover-event-handler", handler);
+      alias.invoke(xstream, "default-event-handler", handler); // XStream writes the last alias
+    } catch (ReflectiveOperationException e) {
+      Log.rarely("alias", "if adapter.xml has a failover-event-handler, remove it; it cannot be replaced: " + e);
+    }
+  }
+
+  /** By default Interlok discards the reason why it cannot read its configuration, and Java ends with 0. */
+  @AfterThrowing(
+      value = MANAGEMENT + "UnifiedBootstrap.createAdapter()) || " + MANAGEMENT + "*Bootstrap.standardBoot())",
+      throwing = "e")
+  public void unreadable(Throwable e) {
+    Lifecycle.exitFailed(Log.reason(e));
+  }
+
+  /** Interlok would now try to close the adapter, which waits for the hanging start for just as long again. */
+  @AfterThrowing(value = "execution(void com.adaptris.core.runtime.*.requestStart(long)) && args(ms)", throwing = "e")
+  public void timedOut(long ms, Throwable e) {
+    if (Thread.currentThread() != booting || !(e instanceof TimeoutException)) return;
+    Lifecycle.exitFailed("the operationTimeout of " + ms + " ms has passed, and " + Lifecycle.awaited());
+  }
+
+  /**
    * Everything is loaded by now, and no connection is open. The adapter has a time limit for its own start, so the wait
    * is before that. By default Interlok only logs a failure of this method.
    */
   @Around("execution(void com.adaptris.core.management.UnifiedBootstrap.start())")
   public Object boot(ProceedingJoinPoint call) throws Throwable {
+    booting = Thread.currentThread();
     try {
       return starting(call);
     } catch (Throwable e) {
-      Lifecycle.exitFailed(e.toString());
+      Lifecycle.exitFailed(Log.reason(e));
       throw e;
     }
   }
@@ -70,7 +112,14 @@ public class AdapterAspect {
     } catch (Throwable e) {
       Lifecycle.channelFailed(channel);
       throw e;
+    } finally {
+      Lifecycle.channelEnds(channel);
     }
+  }
+
+  @Before(ADAPTER + "start()) || " + CHANNEL + "start())")
+  public void consumes() {
+    Lifecycle.mayHaveMessages = true;
   }
 
   /** Reading a new configuration can take long, and no adapter works meanwhile. */

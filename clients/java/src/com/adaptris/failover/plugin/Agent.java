@@ -7,5 +7,7 @@ package com.adaptris.failover.plugin;
 public final class Agent {
   private Agent() {}
 
-  public static void premain(String options) {}
+  public static void premain(String options) {
+    Declarations.sendFirst();
+  }
 }

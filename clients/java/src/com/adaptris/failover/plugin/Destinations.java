@@ -21,7 +21,8 @@ final class Destinations {
   static File file(Object producer, AdaptrisMessage m, Object[] args) {
     if (!is(producer, "fs.FsProducer") || Getters.value(producer, "getEncoder") != null) return null;
     Object worker = Getters.value(producer, "getFsWorker");
-    if (worker == null || !WHOLE_FILE_WORKERS.contains(worker.getClass().getName())) return null;
+    boolean writesWhole = worker != null && WHOLE_FILE_WORKERS.contains(worker.getClass().getName());
+    if (!writesWhole && !appends(producer)) return null;
     Object creator = Getters.value(producer, "getFilenameCreator");
     if (!is(creator, "FormattedFilenameCreator") && !is(creator, "MetadataFileNameCreator")) return null;
     try {
@@ -34,6 +35,22 @@ final class Destinations {
     } catch (ReflectiveOperationException | IOException | RuntimeException e) {
       return null;
     }
+  }
+
+  static boolean appends(Object producer) {
+    Object worker = Getters.value(producer, "getFsWorker");
+    return worker != null && worker.getClass().getName().equals("com.adaptris.fs.AppendingFsWorker");
+  }
+
+  /** Reports whether the name of a file, which may be null, contains an id that Interlok made up for the message. */
+  static boolean isNamedAfter(File file, AdaptrisMessage m) {
+    String id = file == null ? null : m.getUniqueId();
+    return id != null && file.getName().contains(id) && Names.GENERATED.matcher(id).matches();
+  }
+
+  /** Returns the file that the message would be written to if it had the given id. */
+  static File withId(File file, AdaptrisMessage m, String id) {
+    return new File(file.getParentFile(), file.getName().replace(m.getUniqueId(), id));
   }
 
   /** Sets the metadata that the producer sets when it writes the file. */

@@ -97,6 +97,14 @@ final class Inheritance {
     return supported ? new HashSet<>(items(entry(id), "digests")) : Collections.emptySet();
   }
 
+  /** Returns the digest of a message's only publish, or an empty text if it has none, or may have had more. */
+  static String onlyDigest(String id) {
+    Instance.Answer entry = entry(id);
+    Collection<?> digests = items(entry, "digests");
+    boolean hasOthers = !items(entry, "doubt").isEmpty() || items(entry, "published").size() > 1;
+    return digests.size() == 1 && !hasOthers ? digests.iterator().next().toString() : "";
+  }
+
   private static String prefix(String name, String hash) {
     return name + "~" + hash.substring(0, 8);
   }

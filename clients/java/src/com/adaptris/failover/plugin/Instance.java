@@ -86,7 +86,8 @@ final class Instance {
     if (interrupted) Thread.currentThread().interrupt();
   }
 
-  private static Answer request(String path, String body, int timeoutMs) {
+  /** Sends a request once: a GET if the body is null, and otherwise a POST. The timeout 0 means none. */
+  static Answer request(String path, String body, int timeoutMs) {
     Answer a = new Answer();
     try {
       HttpURLConnection c = (HttpURLConnection) new URL(ADDRESS + path).openConnection(Proxy.NO_PROXY);

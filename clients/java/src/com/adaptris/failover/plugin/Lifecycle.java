@@ -1,5 +1,6 @@
 package com.adaptris.failover.plugin;
 
+import java.util.ArrayList;
 import java.util.Collections;
 import java.util.IdentityHashMap;
 import java.util.List;
@@ -8,22 +9,30 @@ import java.util.Set;
 import java.util.WeakHashMap;
 import java.util.concurrent.TimeUnit;
 
-/** Ends Java when no adapter works in it. Otherwise its instance would stay master, and nobody would work. */
+/**
+ * Follows the adapter's state, declares it, and ends Java when no adapter works in it. Otherwise its instance would
+ * stay master, and nobody would work.
+ */
 final class Lifecycle {
   /** How long no adapter may work. A restart or a new configuration begins within this time. */
   private static final long GRACE_SECONDS = 5;
   /** How long Interlok's shutdown hook may take when this class ends Java. */
   private static final long SHUTDOWN_MS = 10_000;
+  /** How long that hook may take if nothing was ever started. It would wait for a connection that never opens. */
+  private static final long EMPTY_SHUTDOWN_MS = 2000;
   /** How long a stop of the adapter may take. */
   private static final long STOP_SECONDS = 300;
 
   private static final Object BEGIN = new Object(); // guards begun
   private static boolean begun;
-  private static volatile boolean ending;
+  static volatile boolean ending; // whether Java is shutting down
+  private static volatile int exitStatus = 143; // Java's status after SIGTERM, unless this class ends it
+  static volatile boolean mayHaveMessages; // whether an adapter or a channel has got beyond its initialisation
 
   // The fields below are guarded by the class.
   private static final Set<Object> STARTED = Collections.newSetFromMap(new IdentityHashMap<>()); // adapters
   private static final Map<Object, Long> FAILED = new WeakHashMap<>(); // System.nanoTime, by channel
+  private static final Set<Object> OPENING = Collections.newSetFromMap(new IdentityHashMap<>()); // channels
   private static int stops; // how many are under way
   private static long stopAt; // when the last one began
   private static int changes; // how many starts, stops and reloads are under way
@@ -40,13 +49,12 @@ final class Lifecycle {
         Log.refuseStart("interlok-ha did not start it, so no publish can be fenced. "
             + "Use interlok-ha run, or start Java without AspectJ's agent");
       }
+      Declarations.send(Declarations.STARTING, "");
       Instance.awaitMastership();
       Inheritance.load();
       Reports.start();
-      Runtime.getRuntime().addShutdownHook(new Thread(() -> {
-        ending = true;
-        Reports.flush();
-      }));
+      Runtime.getRuntime().addShutdownHook(new Thread(Lifecycle::shutDown));
+      spawn(Lifecycle::declare);
       spawn(Lifecycle::watch);
       begun = true;
     }
@@ -78,6 +86,17 @@ final class Lifecycle {
 
   static synchronized void channelBegins(Object channel) {
     FAILED.remove(channel);
+    OPENING.add(channel);
+  }
+
+  static synchronized void channelEnds(Object channel) {
+    OPENING.remove(channel);
+  }
+
+  /** Returns what a start is waiting for. */
+  static synchronized String awaited() {
+    if (OPENING.isEmpty()) return "the adapter has not started";
+    return "the channel " + Names.step(OPENING.iterator().next()) + " has not started";
   }
 
   static synchronized void channelFailed(Object channel) {
@@ -85,12 +104,60 @@ final class Lifecycle {
   }
 
   static synchronized void failed(Throwable e) {
-    failure = e.toString();
+    failure = Log.reason(e);
   }
 
   /** Ends Java with an error, so that the instance starts it again or hands over. */
   static void exitFailed(String why) {
+    if (!ending) Declarations.send(Declarations.FAILED, why);
     exit(1, "the adapter has failed to start, so Java ends: " + why);
+  }
+
+  /** Runs beside Interlok's shutdown hook. */
+  private static void shutDown() {
+    ending = true;
+    spawn(() -> {
+      Instance.pause(EMPTY_SHUTDOWN_MS);
+      if (!mayHaveMessages) Runtime.getRuntime().halt(exitStatus);
+    });
+    Reports.flush();
+  }
+
+  /** Declares the state until Java has ended, and so also while the shutdown hooks run. */
+  private static void declare() {
+    for (; ; ) {
+      String state = state();
+      Declarations.send(state, state.equals(Declarations.STARTING) ? awaited() : "");
+      Instance.pause(state.equals(Declarations.STARTING) ? 20 : 250);
+    }
+  }
+
+  private static synchronized String state() {
+    if (ending) return Declarations.STOPPING;
+    if (!STARTED.isEmpty()) return lacksChannel() ? Declarations.STARTING : Declarations.STARTED;
+    return stops > 0 || changes == 0 ? Declarations.STOPPING : Declarations.STARTING;
+  }
+
+  /** Reports whether channels start on threads of their own, and none of them has succeeded. */
+  private static synchronized boolean lacksChannel() {
+    if (OPENING.isEmpty() && FAILED.isEmpty()) return false;
+    return channels().stream().noneMatch(Lifecycle::isStarted);
+  }
+
+  /** Returns the channels of the adapters that have started. */
+  private static synchronized List<Object> channels() {
+    List<Object> all = new ArrayList<>();
+    for (Object adapter : STARTED) {
+      Object list = Getters.value(adapter, "getChannelList");
+      Object channels = list == null ? null : Getters.value(list, "getChannels");
+      if (channels instanceof List) all.addAll((List<?>) channels);
+    }
+    return all;
+  }
+
+  private static boolean isStarted(Object channel) {
+    Object state = Getters.value(channel, "retrieveComponentState");
+    return state != null && state.getClass().getSimpleName().equals("StartedState");
   }
 
   private static void watch() {
@@ -115,20 +182,14 @@ final class Lifecycle {
   private static synchronized boolean allChannelsFailed() {
     if (FAILED.isEmpty()) return false;
     boolean any = false;
-    for (Object adapter : STARTED) {
-      Object list = Getters.value(adapter, "getChannelList");
-      Object channels = list == null ? null : Getters.value(list, "getChannels");
-      if (!(channels instanceof List)) return false;
-      for (Object channel : ((List<?>) channels).toArray()) {
-        if (Boolean.FALSE.equals(Getters.value(channel, "shouldStart"))) {
-          Object state = Getters.value(channel, "retrieveComponentState");
-          if (state != null && state.getClass().getSimpleName().equals("StartedState")) return false; // by hand
-          continue;
-        }
-        Long at = FAILED.get(channel);
-        if (at == null || System.nanoTime() - at < TimeUnit.SECONDS.toNanos(GRACE_SECONDS)) return false;
-        any = true;
+    for (Object channel : channels()) {
+      if (Boolean.FALSE.equals(Getters.value(channel, "shouldStart"))) {
+        if (isStarted(channel)) return false; // by hand
+        continue;
       }
+      Long at = FAILED.get(channel);
+      if (at == null || System.nanoTime() - at < TimeUnit.SECONDS.toNanos(GRACE_SECONDS)) return false;
+      any = true;
     }
     return any;
   }
@@ -141,6 +202,7 @@ final class Lifecycle {
   private static void exit(int status, String why) {
     if (ending) return;
     ending = true;
+    exitStatus = status;
     Log.line(why);
     spawn(() -> {
       Instance.pause(SHUTDOWN_MS);

@@ -23,10 +23,21 @@ final class Log {
     line(text);
   }
 
+  /** Returns an exception and its causes in one line. */
+  static String reason(Throwable e) {
+    String text = e.toString();
+    Throwable cause = e.getCause();
+    for (int depth = 0; cause != null && depth < 10; depth++, cause = cause.getCause()) {
+      if (!text.contains(cause.toString())) text += ": " + cause;
+    }
+    return text.replaceAll("\\s+", " ");
+  }
+
   /** Ends this process at once, because an exception could be caught. */
   static void refuseStart(String why) {
     line("the adapter does not start: " + why);
     System.err.flush();
+    Declarations.send(Declarations.FAILED, why);
     Runtime.getRuntime().halt(1);
   }
 }

@@ -64,7 +64,7 @@ public class MessageAspect {
     if (r == null || !r.waits()) r = Run.arrive(w.obtainWorkflowId(), m);
     r.replyProducer = Getters.value(w, "getReplyProducer");
     r.begin();
-    Reports.runStarted(r);
+    Reports.runStarted(r, Payloads.of(r, m));
   }
 
   @Before(WORKFLOW + "handleBadMessage(" + MESSAGE + ")) && args(m)")
@@ -109,6 +109,8 @@ public class MessageAspect {
   private void end(Run r) {
     if (r.ended) return;
     r.ended = true;
+    // A message that fails during a stop stays listed, although its error handler may store it or send it on.
+    if (r.failure != null && r.whole == null && Lifecycle.ending) Reports.ended(r, "producer", "error-handler?", null);
     Reports.ended(r, "workflow", r.workflow, r.failure);
   }
 
@@ -119,6 +121,7 @@ public class MessageAspect {
     Run r = enter(m);
     if (r == null) return call.proceed();
     String step = Names.step(s);
+    if (Effects.arePossible(s)) Effects.fence(r, step);
     return proceed(call, r, m, Reports.serviceStarted(r, step) ? "service" : null, step);
   }
 
@@ -144,11 +147,29 @@ public class MessageAspect {
         return proceed(call, r, m, Reports.serviceStarted(r, step) ? "service" : null, step);
       }
       File file = request ? null : Destinations.file(p, m, call.getArgs());
-      String effect = file == null ? null : Hashes.of(file.getPath(), Hashes.payload(m));
+      if (r.whole != null && Destinations.isNamedAfter(file, m)) return publishUnderId(call, r, m, step, file);
+      boolean isFinal = file != null && !Destinations.appends(p);
+      String effect = isFinal ? Hashes.of(file.getPath(), Hashes.payload(m)) : null;
       return publish(call, r, m, r.nextPublish(step, effect), file);
     } finally {
       publishing.set(outer);
     }
+  }
+
+  /**
+   * Publishes a part into a file that is named after the part's id, which is new at each split. If an earlier run of
+   * the command has written that file and done nothing else, the part continues under the id that it had then.
+   */
+  private Object publishUnderId(ProceedingJoinPoint call, Run r, AdaptrisMessage m, String step, File file)
+      throws Throwable {
+    String pattern = Destinations.withId(file, m, "*").getPath();
+    Run.Publish p = r.nextPublish(step, Hashes.of(pattern, Hashes.payload(m)));
+    String earlier = r.earlierId(p);
+    if (earlier != null && Hashes.hasPayload(Destinations.withId(file, m, earlier), m)) {
+      file = Destinations.withId(file, m, earlier);
+      m.setUniqueId(earlier);
+    }
+    return publish(call, r, m, p.underId(m.getUniqueId()), file);
   }
 
   private Object publish(ProceedingJoinPoint call, Run r, AdaptrisMessage m, Run.Publish p, File file)
@@ -160,6 +181,7 @@ public class MessageAspect {
       leave(r, null);
       return null;
     }
+    Effects.fenceWhole(r);
     Reports.fence(r, p);
     boolean interrupted = Thread.interrupted(); // else a file would be left empty, and the message passed for bad
     try {
@@ -206,7 +228,7 @@ public class MessageAspect {
     Run r = find(m);
     if (r != null && r.enter() && r.whole != null) {
       r.beginPart(m);
-      Reports.runStarted(r);
+      Reports.runStarted(r, "");
     }
     return r;
   }

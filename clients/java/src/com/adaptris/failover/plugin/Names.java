@@ -10,7 +10,7 @@ import java.util.regex.Pattern;
 /** Finds names for messages and steps that are the same in the adapter of the next master. */
 final class Names {
   private static final Attachments<String> JMS_IDS = new Attachments<>();
-  private static final Pattern GENERATED = Pattern.compile("[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}");
+  static final Pattern GENERATED = Pattern.compile("[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}");
   private static final Set<String> WARNED = ConcurrentHashMap.newKeySet(); // workflows that lacked a lasting id
 
   private Names() {}

@@ -23,11 +23,13 @@ final class Reports {
   private static final int SHED_MESSAGES = 10_000;
   private static final int MAX_STEPS = 300; // in one request
   private static final int MAX_CHARS = 300_000; // of one request, which then has less than 1 MiB
+  private static final int MAX_PAYLOAD_CHARS = 16 << 20; // of all queued reports
   private static final String IDLE = "[{\"id\":\"interlok-ha-profiler/idle\",\"kind\":\"workflow\","
       + "\"step\":\"interlok-ha-profiler\",\"phase\":\"completed\"}]";
 
   private static final Object LOCK = new Object(); // guards the queue and all outboxes
   private static final Set<Report> QUEUE = new LinkedHashSet<>(); // a report stays until the instance has answered
+  private static int payloadChars; // in the queue
 
   private Reports() {}
 
@@ -37,7 +39,7 @@ final class Reports {
     private Thread sender; // whose request has reports of this run now
     private boolean started; // whether the start of the run was queued
     private volatile boolean known; // whether the instance has answered that report
-    private volatile boolean publishes; // whether the run has come to a fence
+    volatile boolean publishes; // whether the run has come to a fence
   }
 
   /** The start or the end of a step. */
@@ -47,6 +49,7 @@ final class Reports {
     final String step;
     final String phase;
     final String error;
+    String payload = ""; // in base64
 
     Report(Run run, String kind, String step, String phase, String error) {
       this.run = run;
@@ -59,7 +62,8 @@ final class Reports {
     /** Returns the JSON object without its closing brace. */
     String fields() {
       return "{\"id\":" + Json.quote(run.id) + ",\"kind\":\"" + kind + "\",\"step\":" + Json.quote(step)
-          + ",\"phase\":\"" + phase + '"' + (error == null ? "" : ",\"error\":" + Json.quote(error));
+          + ",\"phase\":\"" + phase + '"' + (error == null ? "" : ",\"error\":" + Json.quote(error))
+          + (payload.isEmpty() ? "" : ",\"payloadEncoding\":\"base64\",\"payload\":\"" + payload + '"');
     }
   }
 
@@ -70,10 +74,14 @@ final class Reports {
     sender.start();
   }
 
-  /** Reports the start of a message or a part, unless the queue is too long. */
-  static void runStarted(Run r) {
+  /** Reports the start of a message or a part, unless the queue is too long. The payload may be empty. */
+  static void runStarted(Run r, String payload) {
     synchronized (LOCK) {
-      if (hasRoom(r.whole == null ? SHED_MESSAGES : SHED_SERVICES)) addStart(r);
+      if (!hasRoom(r.whole == null ? SHED_MESSAGES : SHED_SERVICES)) return;
+      boolean fits = payloadChars + payload.length() <= MAX_PAYLOAD_CHARS;
+      Report start = addStart(r);
+      start.payload = fits ? payload : Payloads.leaveOut(r, "payloads come faster than the instance records them");
+      payloadChars += start.payload.length();
     }
   }
 
@@ -153,9 +161,11 @@ final class Reports {
     return false;
   }
 
-  private static void addStart(Run r) {
+  private static Report addStart(Run r) {
     r.outbox.started = true;
-    add(new Report(r, "workflow", r.workflow, "started", null));
+    Report start = new Report(r, "workflow", r.workflow, "started", null);
+    add(start);
+    return start;
   }
 
   private static void add(Report report) {
@@ -239,6 +249,7 @@ final class Reports {
     boolean add(Report r) {
       if (reports.size() == MAX_STEPS || chars > MAX_CHARS) return false;
       chars += 100 + 2 * (r.run.id.length() + r.step.length() + (r.error == null ? 0 : r.error.length()));
+      chars += r.payload.length();
       r.run.outbox.sender = Thread.currentThread();
       return reports.add(r);
     }
@@ -268,6 +279,7 @@ final class Reports {
       synchronized (LOCK) {
         for (Report r : reports.subList(0, handled)) {
           QUEUE.remove(r);
+          payloadChars -= r.payload.length();
           r.run.outbox.queued.remove();
           r.run.outbox.known = true;
         }

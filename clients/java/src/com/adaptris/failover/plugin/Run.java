@@ -2,6 +2,7 @@ package com.adaptris.failover.plugin;
 
 import com.adaptris.core.AdaptrisMessage;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.Map;
 import java.util.Set;
 
@@ -24,6 +25,8 @@ final class Run {
   final Run root; // the message that came into the workflow
   private final boolean inherited; // whether an earlier run of the command may have had it, and this one has not
   final Reports.Outbox outbox = new Reports.Outbox();
+  final Set<String> fencedSplitters = new HashSet<>(); // see Effects.fenceWhole; guarded by itself
+  volatile String splitter; // the step that made this part
   volatile boolean ended; // whether its end has been reported
   volatile String failure; // of this attempt; from then on the error handler has the message
   volatile String service; // the innermost step on the owner's thread
@@ -51,6 +54,11 @@ final class Run {
     Publish(String step, String digest) {
       this.step = step;
       this.digest = digest;
+    }
+
+    /** Returns this publish with Interlok's id of the part in its digest, which may have 64 bytes. */
+    Publish underId(String id) {
+      return digest == null ? this : new Publish(step, digest.substring(0, 28) + id);
     }
   }
 
@@ -143,6 +151,7 @@ final class Run {
     String path = id.substring(root.id.length()) + "/" + service + ":" + n;
     Run part = new Run(root.id + Names.fit(path, 84), workflow, this, inherited && first); // at most 1 KiB
     part.hash = hash == null ? "" : hash; // the parts of a very large message are known by their own content
+    part.splitter = service == null ? workflow : service;
     part.splitKey = splitKey;
     return part;
   }
@@ -164,6 +173,19 @@ final class Run {
     named++;
     String digest = Hashes.of(content, contents.merge(content, 1, Integer::sum).toString());
     return new Publish(n == 1 ? producer : producer + "#" + n, digest);
+  }
+
+  /**
+   * Returns the id under which an earlier run of the command made this publish. It returns null if either run is known
+   * to have had another effect, because that may contain an id too.
+   */
+  synchronized String earlierId(Publish p) {
+    boolean isFirst = out == null && !outbox.publishes;
+    if (!inherited || !isFirst || p.digest == null) return null;
+    String prefix = p.underId("").digest;
+    String only = Inheritance.onlyDigest(id);
+    String earlier = only.startsWith(prefix) ? only.substring(prefix.length()) : "";
+    return Names.GENERATED.matcher(earlier).matches() ? earlier : null;
   }
 
   /**

@@ -3,6 +3,7 @@ package com.adaptris.core.fs;
 import com.adaptris.core.AdaptrisMessage;
 import com.adaptris.core.AdaptrisMessageProducer;
 import com.adaptris.core.MetadataFileNameCreator;
+import com.adaptris.fs.AppendingFsWorker;
 import com.adaptris.fs.NioWorker;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -34,7 +35,7 @@ public class FsProducer implements AdaptrisMessageProducer {
   }
 
   public NioWorker getFsWorker() {
-    return id.equals("appends") ? new NioWorker() {} : new NioWorker();
+    return id.startsWith("appends") ? new AppendingFsWorker() : new NioWorker();
   }
 
   public String endpoint(AdaptrisMessage m) {

@@ -1,0 +1,3 @@
+package com.adaptris.core;
+
+public class DefaultEventHandler {}

@@ -1,0 +1,3 @@
+package com.adaptris.fs;
+
+public class AppendingFsWorker extends NioWorker {}
