@@ -35,9 +35,10 @@ func TestDeclaredStates(t *testing.T) {
 	declares := func(state string) func(admin.Status) bool {
 		return func(s admin.Status) bool { return s.Workload.Declared != nil && s.Workload.Declared.State == state }
 	}
-	s := b.WaitStatus("the slave's adapter has started", soon, declares(admin.DeclaredStarted))
-	if restarts := a.MustStatus().Workload.Restarts; s.Service.State != admin.ServiceWorks || restarts > 0 {
-		t.Errorf("the service is %+v after %d restarts", s.Service, restarts)
+	b.WaitStatus("the slave's adapter has started", soon, declares(admin.DeclaredStarted))
+	b.WaitStatus("the service works", soon, func(s admin.Status) bool { return s.Service.State == admin.ServiceWorks })
+	if restarts := a.MustStatus().Workload.Restarts; restarts > 0 {
+		t.Errorf("the failed start was repeated %d times", restarts)
 	}
 	if out := c.Do("history", "--cluster", c.Name, "--instance", "a"); !strings.Contains(out, "operationTimeout") {
 		t.Errorf("the history lacks the reason:\n%s", out)
@@ -58,7 +59,7 @@ func TestAdvice(t *testing.T) {
 	a.WaitState(admin.StateMaster, soon)
 	b := c.Start("b")
 	b.WaitState(admin.StateSlave, soon)
-	lab.Wait(t, "the slave has the last message", soon, func() bool { return inFlight(t, c, "b")["pure"].Step == "waits" })
+	lab.Wait(t, "b has the last message", soon, func() bool { return inFlight(t, c, "b")["pure"].Step == "waits" })
 	a.KillHard()
 	b.WaitState(admin.StateMaster, 2*soon)
 	known := inFlight(t, c, "b")
@@ -73,7 +74,8 @@ func TestAdvice(t *testing.T) {
 			t.Errorf("%s: %+v, want %q", name, e, want)
 		}
 	}
-	if got := c.Do("cache", "get", "--payload", known["pure"].Key, "--cluster", c.Name, "--instance", "b"); got != "pure" {
+	got := c.Do("cache", "get", "--payload", known["pure"].Key, "--cluster", c.Name, "--instance", "b")
+	if got != "pure" {
 		t.Errorf("the payload is %q", got)
 	}
 }
