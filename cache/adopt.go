@@ -17,7 +17,8 @@ type divergence struct {
 
 	pending map[orphanID]*orphan // diverged entries stay here until the present master has them
 	adopted [2]Event             // events to send: how many diverged entries this master has kept, and has refused
-	revived bool                 // reviveAll has finished in this term
+	endings endings
+	revived bool // reviveAll has finished in this term
 }
 
 // keepPending queues a deposed master's entries for delivery to the current master. It calls pause() in
@@ -100,6 +101,11 @@ func (c *divergence) logOrphans(all []*orphan) {
 			*refused = Event{Type: EventOrphans, Count: refused.Count + 1, Detail: fmt.Sprintf("refused: there are already %d entries of deposed masters in flight; drop those whose work is done", maxOrphans)}
 			continue
 		}
+		if o.inFlight && c.unacknowledged(t, o) && !c.hasEnded(t, o) {
+			listed := *o
+			listed.inFlight = false // so it can be evicted, and no master of any release revives it
+			o = &listed
+		}
 		rec := o.record(t.code)
 		_ = c.own.keepOrphan(t, rec, c.own.ring.append(rec)) // cannot fail, because rec was encoded above
 		c.revive(t, o)
@@ -130,7 +136,14 @@ func (c *divergence) adoptPending() {
 	if c.writing && !c.revived {
 		c.reviveAll()
 	}
+	if c.uptime()-c.endings.usedAt > endingsKept {
+		c.endings = endings{}
+	}
 	for c.writing && len(c.pending) > 0 {
+		if !c.indexEndings() {
+			c.yieldLock(0)
+			continue
+		}
 		var some []*orphan
 		size := 0
 		for id, o := range c.pending {

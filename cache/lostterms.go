@@ -3,14 +3,18 @@ package cache
 import "slices"
 
 // reportLostEntries warns if the snapshot that replaces this copy lacks entries that callers have relied on. The
-// masters that went on without them cannot know of that loss. Entries in flight are not lost, because the master
-// revives them.
+// masters that went on without them cannot know of that loss. Entries in flight are not lost if the master revives them.
 func (c *Cache) reportLostEntries(snapshot *replica, missing []*orphan) {
 	if tooOldToCompare(snapshot.history, c.own.history) {
 		return
 	}
 	detail := "the cluster was founded without the entries of this instance"
-	lost := func(o *orphan) bool { return !o.inFlight }
+	// The last write of an entry in flight may be uncommitted, although earlier ones were committed.
+	lostCommits := c.stream.fork == 0 || c.own.committed > c.stream.fork
+	onlyListed := func(o *orphan) bool {
+		return !o.inFlight || lostCommits && c.unacknowledged(c.own.named(o.table), o)
+	}
+	lost := onlyListed
 	if fork := c.stream.fork; fork > 0 {
 		if !c.sync && !c.relied.noted.Load() {
 			return // an asynchronous put promises nothing
@@ -19,7 +23,7 @@ func (c *Cache) reportLostEntries(snapshot *replica, missing []*orphan) {
 		detail = "the cluster went on without the last entries of this instance"
 		lost = func(o *orphan) bool {
 			internal := c.cfg.Maps != nil && o.table == c.cfg.Maps.Internal
-			return !o.inFlight && !internal && o.n > fork && terms[o.reign]
+			return onlyListed(o) && !internal && o.n > fork && terms[o.reign]
 		}
 	}
 	if slices.ContainsFunc(missing, lost) {

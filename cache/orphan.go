@@ -15,6 +15,9 @@ type orphanHead struct {
 	Flags uint8
 }
 
+// flagCommitted is orphan.committed in orphanHead.Flags. Releases up to 0.2.0 ignore it.
+const flagCommitted = 2
+
 const orphanHeader = 33 // size of an encoded orphanHead in bytes
 
 const (
@@ -35,18 +38,20 @@ type orphanID struct {
 // orphan is an entry that only a deposed master had.
 type orphan struct {
 	orphanID
-	value    []byte
-	n        uint64 // number of its record in the deposed master's log
-	kept     uint64 // number of the log record that wrote this entry into the present log; 0 if not known
-	created  int64
-	inFlight bool
-	dropped  bool // the entry was removed, and is only remembered so that no slave brings it back
+	value     []byte
+	n         uint64 // number of its record in the deposed master's log
+	kept      uint64 // number of the log record that wrote this entry into the present log; 0 if not known
+	created   int64
+	inFlight  bool
+	committed bool // its write is known to have been committed
+	dropped   bool // the entry was removed, and is only remembered so that no slave brings it back
 }
 
 // record encodes an orphan (an entry that only a deposed master had) as a record for the log or a snapshot. A
 // dropped orphan becomes a tombstone (opTaken), which only snapshots contain.
 func (o *orphan) record(cache uint8) *record {
-	v, _ := binary.Append(make([]byte, 0, orphanHeader+len(o.value)), binary.BigEndian, orphanHead{o.reign, o.n, boolByte(o.inFlight) * flagInFlight})
+	head := orphanHead{o.reign, o.n, boolByte(o.inFlight)*flagInFlight | boolByte(o.committed)*flagCommitted}
+	v, _ := binary.Append(make([]byte, 0, orphanHeader+len(o.value)), binary.BigEndian, head)
 	rec := &record{op: OpOrphan, cache: cache, created: o.created, key: []byte(o.key), value: append(v, o.value...)}
 	if o.dropped {
 		rec.op = opTaken
@@ -61,7 +66,7 @@ func parseOrphan(table string, rec *record) (*orphan, error) {
 	}
 	return &orphan{
 		orphanID: orphanID{table, string(rec.key), h.Reign}, n: h.N, inFlight: h.Flags&flagInFlight != 0, dropped: rec.op == opTaken,
-		created: rec.created, value: bytes.Clone(rec.value[orphanHeader:]),
+		created: rec.created, value: bytes.Clone(rec.value[orphanHeader:]), committed: h.Flags&flagCommitted != 0,
 	}, nil
 }
 
@@ -187,7 +192,10 @@ func (r *replica) findOrphans(newer *replica, forked uint64, pause func() bool) 
 				e := t.slots.at(i).e
 				if e != nil && e.inFlight == flying && e.n > forked && (flying || len(all) < maxOrphans) && (same == nil || !same.holds(e.key(), e.value(), flying)) {
 					id := orphanID{t.spec.Name, strings.Clone(e.key()), r.wroteAt(e.n)}
-					add(&orphan{orphanID: id, value: bytes.Clone(e.value()), n: e.n, created: e.created, inFlight: e.inFlight})
+					add(&orphan{
+						orphanID: id, value: bytes.Clone(e.value()), n: e.n, created: e.created,
+						inFlight: e.inFlight, committed: e.n <= r.committed,
+					})
 				}
 			}
 		}
@@ -200,54 +208,7 @@ func (r *replica) findOrphans(newer *replica, forked uint64, pause func() bool) 
 			add(o)
 		}
 	}
-	return all, true
-}
-
-// revive stores an orphan as a regular entry if the deposed master had not finished processing it, so that
-// the work is not lost. If a later write has marked the key as finished, revive drops the orphan instead.
-//
-// After a revival the orphan stays listed until the work is finished. This warns users that two masters may
-// have processed the entry.
-func (c *divergence) revive(t *table, o *orphan) {
-	if !o.inFlight || t.spec.LocalPuts || t.spec.LocalUpdates {
-		return
-	}
-	key := o.key
-	if t.isMessage(key, o.value) {
-		key = t.messageKey(key)
-	}
-	e := t.peek(key)
-	switch {
-	case e != nil && e.inFlight:
-	case e != nil && (e.created > o.created || c.own.wroteAt(e.n).Outranks(o.reign)): // if the times are equal, the deposed master's entry may be the later one
-		c.dropInFlightOrphans(t, o.key)
-	default:
-		op := OpPut
-		if e != nil {
-			op = OpUpdate
-		}
-		r := record{op: op, cache: t.code, flags: flagInFlight, created: o.created, key: bytesOf(key), value: o.value}
-		t.set(e, key, o.value, c.own.ring.append(&r), o.created, true)
-	}
-}
-
-// reviveAll calls revive for the newest orphan of each key. This is needed if the previous master ran an
-// older release, which did not revive orphans. reviveAll releases the lock periodically.
-func (c *divergence) reviveAll() {
-	reign, looked := c.own.reign(), uint32(0)
-	for _, t := range c.own.tables {
-		for _, of := range t.orphans {
-			looked++
-			if c.yieldLock(looked); !c.writing || c.own.reign() != reign {
-				return
-			}
-			if t.declared && len(of) > 0 {
-				c.revive(t, of[len(of)-1])
-			}
-		}
-	}
-	c.revived = true
-	c.wake()
+	return r.withoutEnded(all, newer, forked, pause)
 }
 
 // clearOrphans removes all orphans of a key, and replicates the removal.
@@ -255,20 +216,5 @@ func (c *master) clearOrphans(t *table, key string) {
 	if len(t.orphans[key]) > 0 {
 		t.dropOrphans(key)
 		c.logRemoval(t, key, opDropOrphan)
-	}
-}
-
-// dropInFlightOrphans drops the orphans of a key that are in flight, and keeps the others for users to
-// inspect. The log has no operation for that, so it drops them all and then adds the others again.
-func (c *divergence) dropInFlightOrphans(t *table, key string) {
-	var stay []*record
-	for _, o := range t.orphans[key] {
-		if !o.inFlight {
-			stay = append(stay, o.record(t.code))
-		}
-	}
-	c.clearOrphans(t, key)
-	for _, rec := range stay {
-		_ = c.own.keepOrphan(t, rec, c.own.ring.append(rec)) // cannot fail, because rec was encoded above
 	}
 }
