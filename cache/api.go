@@ -166,6 +166,10 @@ type NamedStatus struct {
 	Parts    int // number of entries in flight whose keys begin with PartPrefix
 	Orphans  int
 	Bytes    int64 // bytes of all keys and values
+	// Retention is how far back the ids of finished messages are recognised. If Forgets is true, eviction limits it.
+	// Otherwise it is the age of the finished entry that would be evicted first.
+	Retention time.Duration
+	Forgets   bool
 }
 
 // Follower is the state of one slave, as the master sees it.

@@ -104,6 +104,7 @@ func (c *master) evict(t *table, e *entry) {
 	if t.maps != nil && !e.message {
 		c.countEvicted(1)
 	}
+	t.noteEviction(e)
 	c.drop(t, e, OpEvict)
 	c.count.Evictions++
 }

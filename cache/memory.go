@@ -230,17 +230,17 @@ func (r *replica) trim(most int64) {
 		// An entry of a map goes only if evicting the later messages is not enough.
 		if f.e.message && held > most || held-done > most && !f.t.keepsEntries() {
 			held -= f.e.memory()
+			f.t.noteEviction(f.e)
 			f.t.remove(f.e)
 			r.trimmed = true
 			if f.t.maps != nil && !f.e.message {
 				r.lost++
 			}
-		} else if f.e.message {
-			f.t.slots.useMessage(f.e.slot)
 		} else {
-			f.t.slots.use(f.e.slot)
+			f.t.makeNewest(f.e)
 		}
 	}
+	r.orderDiverged()
 }
 
 // fullest returns the table in which eviction can free the most memory, or nil if nothing can be evicted.

@@ -249,6 +249,9 @@ func (r *replica) apply(rec *record, n uint64) error {
 		}
 	case OpRemove, OpEvict, OpExpire:
 		if e := t.peek(rec.text()); e != nil && e.n < n {
+			if rec.op == OpEvict {
+				t.noteEviction(e)
+			}
 			t.remove(e)
 		}
 	case OpOrphan, opTaken:

@@ -24,9 +24,10 @@ func (c *Cache) Status() Status {
 		s.DiskFault = c.disk.fault
 	}
 	for _, t := range c.own.tables {
+		retention, forgets := t.retention(c.now())
 		s.Caches = append(s.Caches, NamedStatus{
 			Spec: t.spec, Entries: t.len(), Orphans: t.diverging, Bytes: t.bytes,
-			InFlight: len(t.flying) - t.parts, Parts: t.parts,
+			InFlight: len(t.flying) - t.parts, Parts: t.parts, Retention: retention, Forgets: forgets,
 		})
 	}
 	for f := range c.followers {

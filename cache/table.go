@@ -32,8 +32,10 @@ type table struct {
 	messages messageTotals
 	shares   shares
 
-	maxMessages int  // see Config.MaxMessages
-	hadInFlight bool // some entry has been in flight
+	maxMessages int   // see Config.MaxMessages
+	forgets     bool  // a finished message has been evicted
+	forgotten   int64 // when the newest of the evicted messages was finished
+	hadInFlight bool  // some entry has been in flight
 }
 
 func newTable(spec Spec) *table {
