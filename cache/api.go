@@ -152,6 +152,8 @@ type Status struct {
 	RingBytes int64      // memory that the newest part of the log takes
 	DiskFault string     // error that keeps the copy from being written to disk; empty if there is none
 	Short     bool       // this slave has no copy, because the master's entries do not fit into Config.MaxBytes
+	// DiskWarning says why the file cannot be compacted, now or soon, although it can still be written.
+	DiskWarning string
 	// Stalled is for how long callers have waited on this master without any commit. It needs Config.Quorum.
 	Stalled  time.Duration
 	Counters Counters

@@ -52,6 +52,8 @@ type ComparedCopy struct {
 	// could not be compared, and Fault then says why.
 	Digest string `json:"digest"`
 	Fault  string `json:"fault,omitempty"`
+	// FileFault says what is wrong with the copy on disk. Releases up to 0.2.0 do not read theirs.
+	FileFault string `json:"fileFault,omitempty"`
 
 	addr  netip.AddrPort
 	marks []digest
@@ -108,8 +110,8 @@ func (c *master) serveCompare(f *follower, index uint64) (*welcome, error) {
 	return &welcome{instance: c.cfg.Instance, name: c.cfg.Name, reign: r.reign(), last: r.ring.last, resumes: true, marks: marks}, nil
 }
 
-// Compare compares the copies of this cache on all instances that gossip knows. It is cheap if the copies are
-// equal: each instance keeps its digest up to date, and entries are read only if the digests differ.
+// Compare compares the copies of this cache on all instances that gossip knows. Each instance keeps its digest up to
+// date, so entries are sent only if the digests differ. Each instance also reads its file, and replaces a damaged one.
 func (n *Named) Compare(ctx context.Context) (*Comparison, error) {
 	c := n.c
 	c.mu.Lock()
@@ -158,6 +160,7 @@ func (n *Named) Compare(ctx context.Context) (*Comparison, error) {
 		n.differing(ctx, a)
 		slices.SortFunc(a.Differing, func(a, b Difference) int { return strings.Compare(a.Key, b.Key) })
 	}
+	c.checkFiles(ctx, a.Copies)
 	return a, nil
 }
 

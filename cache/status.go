@@ -21,7 +21,7 @@ func (c *Cache) Status() Status {
 		s.Stalled = now - c.quorum.stuckSince
 	}
 	if c.disk != nil {
-		s.DiskFault = c.disk.fault
+		s.DiskFault, s.DiskWarning = c.disk.fault, c.disk.warning
 	}
 	for _, t := range c.own.tables {
 		retention, forgets := t.retention(c.now())

@@ -74,9 +74,10 @@ func (a *app) cacheVerifyVerb() *cobra.Command {
 		Use:   "verify [--cache NAME]",
 		Short: "Compare the copies of all instances",
 		Long: `Compare the copies of all instances after the same record of the log, and list
-the entries that differ. The cache stays in use meanwhile. Exit code 0: all
-copies are equal; 1: they differ; 3: not all instances answered, and the other
-copies are equal. An instance that was stopped gracefully is not asked.`,
+the entries that differ. Each instance also reads its file, and writes a damaged
+one anew. The cache stays in use meanwhile. Exit code 0: all copies are equal;
+1: they differ, or a file is damaged; 3: not all instances answered, and the
+other copies are equal. An instance that was stopped gracefully is not asked.`,
 		PreRun: a.reserveExitCode1,
 	}, func(cmd *cobra.Command, c *admin.Client, name string, _ admin.CacheStats) error {
 		all, err := c.CacheVerify(cmd.Context(), name)
@@ -88,6 +89,12 @@ copies are equal. An instance that was stopped gracefully is not asked.`,
 		}
 		if !all.Equal {
 			return exit{exitFailed, fmt.Errorf("the copies of %s differ", name)}
+		}
+		for _, p := range all.Copies {
+			if p.FileFault != "" {
+				err := fmt.Errorf("on %s, %s; check that disk, and verify again", p.Instance, p.FileFault)
+				return exit{exitFailed, err}
+			}
 		}
 		for _, p := range all.Copies {
 			if p.Fault != "" {
@@ -109,7 +116,7 @@ func (out *screen) comparison(all *cache.Comparison) {
 		if p.Fault != "" {
 			entries = "?"
 		}
-		rows = append(rows, []string{p.Instance, entries, digest, p.Fault})
+		rows = append(rows, []string{p.Instance, entries, digest, cmp.Or(p.Fault, p.FileFault)})
 		head = append(head, "ON "+p.Instance)
 	}
 	out.table(rows)

@@ -1,0 +1,127 @@
+package cache
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+)
+
+// An instance reads its file only when it starts, which is too late to find damage. So a comparison makes each
+// instance read it, and write it anew from memory if it is damaged. See PROTOCOL.md §10.9.
+
+// checkTime is how long an instance may take to read its file.
+const checkTime = time.Minute
+
+// checkFiles sets FileFault for each copy that has answered. The first copy is this instance's.
+func (c *Cache) checkFiles(ctx context.Context, copies []ComparedCopy) {
+	var asked sync.WaitGroup
+	for i := range copies[1:] {
+		p := &copies[i+1]
+		if p.Fault != "" {
+			continue
+		}
+		asked.Go(func() {
+			s, err := c.dial(ctx, p.addr, modeCompare, Reign{Instance: c.cfg.Instance}, checkTime+dialTime)
+			if err != nil {
+				p.Fault = "its file was not read: " + err.Error()
+				return
+			}
+			c.guard.Drop(s.conn)
+			p.FileFault = s.w.greeting
+		})
+	}
+	copies[0].FileFault = c.checkFile(ctx)
+	asked.Wait()
+}
+
+// checkFile returns what is wrong with this instance's file, or "". The caller does not hold the mutex.
+func (c *storage) checkFile(ctx context.Context) string {
+	if !c.keepsOnDisk() {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, checkTime)
+	defer cancel()
+	select {
+	case r := <-c.disk.checks.DoChan("", func() (any, error) { return nil, c.disk.check() }):
+		if r.Err != nil {
+			return r.Err.Error()
+		}
+		return ""
+	case <-ctx.Done():
+		return "the disk is too slow to read " + diskName + " in time"
+	}
+}
+
+// check returns an error unless cache.copy has all records that were synced to it.
+func (d *disk) check() error {
+	c := d.c
+	c.mu.Lock()
+	of, stored, fault := c.own, c.storedHere(), d.fault
+	c.mu.Unlock()
+	if fault != "" {
+		return fmt.Errorf("%s cannot be written: %s", diskName, fault)
+	}
+	if stored == 0 {
+		return nil
+	}
+	err := readUpTo(filepath.Join(d.dir, diskName), clusterTag(c.cfg.Cluster), stored)
+	c.mu.Lock()
+	replaced := c.own != of // the file may have another log by now
+	c.mu.Unlock()
+	if err == nil || replaced {
+		return nil
+	}
+	d.noteDamage(err)
+	return fmt.Errorf("%w; the instance writes it anew", err)
+}
+
+// noteDamage makes the disk's writer begin a new file.
+func (d *disk) noteDamage(err error) {
+	d.c.emit(Event{Type: EventDisk, Detail: "the copy on disk is written anew: " + err.Error()})
+	d.damaged.Store(true)
+	d.wake.raise()
+}
+
+// readUpTo verifies the frames of a file, up to the end of its snapshot and to record n. It keeps none in memory.
+func readUpTo(name string, cluster [8]byte, n uint64) error {
+	file, err := os.Open(name)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = file.Close() }()
+	uncache(file)
+	head := make([]byte, len(diskMagic)+len(cluster))
+	if _, err := io.ReadFull(file, head); err != nil || string(head) != diskMagic+string(cluster[:]) {
+		return fmt.Errorf("%s is damaged at its beginning", name)
+	}
+	in, at := frame.NewReader(file, maxFrame), int64(len(head))
+	for last, whole := uint64(0), false; !whole || last < n; {
+		kind, body, err := in.Next()
+		switch {
+		case err != nil:
+		case kind == frame.Welcome:
+			var w welcome
+			err = w.unmarshal(body)
+			last = w.base
+		case kind == frame.Live:
+			l, _, _ := parseLive(body)
+			if l.first != last+1 {
+				err = errMalformed
+			}
+			last += l.count
+		case kind == frame.Snapped:
+			whole = true
+		}
+		if err != nil {
+			return fmt.Errorf("%s is damaged after byte %d (%w)", name, at, err)
+		}
+		at += int64(frame.HeaderSize + len(body))
+	}
+	return nil
+}
