@@ -77,7 +77,7 @@ func (d *disk) compactionDue() bool {
 	case p.failure != nil:
 		return d.c.uptime() >= p.tryAt && p.fits()
 	case p.measured && p.free < p.wanted()+diskMargin:
-		return p.fits() && p.surveyed-p.need > max(p.need/4, diskReserve) && log > 0
+		return p.fits() && p.surveyed-p.need > p.need/4 && log > diskReserve
 	}
 	return log > max(d.whole, diskLog)
 }

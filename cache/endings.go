@@ -2,7 +2,6 @@ package cache
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 	"time"
 )
@@ -76,18 +75,19 @@ func (c *divergence) lastEnding(t *table, key string) ending {
 	return c.endings.last[endingKey(t.code, key)]
 }
 
-// withoutEnded leaves out the diverged entries that have been in flight since before the fork, and that the newer copy
-// lacks. Such an entry is never evicted, so the cluster has ended it, however long ago. For pause, see findOrphans.
-func (r *replica) withoutEnded(all []*orphan, newer *replica, fork uint64, pause func() bool) ([]*orphan, bool) {
+// markEnded finds the diverged entries that have been in flight since before the fork, and that the newer copy lacks.
+// Such an entry is never evicted, so the cluster has ended it, however long ago. It is listed and not dropped, because
+// the memory may lack the record that began it. For pause and the result, see findOrphans.
+func (r *replica) markEnded(all []*orphan, newer *replica, fork uint64, pause func() bool) bool {
 	if len(all) == 0 || fork == 0 || !r.ring.holds(fork) {
-		return all, true
+		return true
 	}
 	type work struct{ over, begunSince bool }
 	lacking := map[uint64]*work{}
 	of := map[*orphan]*work{}
 	for _, o := range all {
 		own, other := r.named(o.table), newer.named(o.table)
-		inThisLog := o.n > fork && r.wroteAt(o.n) == o.reign
+		inThisLog := r.orphans[o.orphanID] != o
 		replicated := other != nil && other.declared && !other.partial && !own.partial
 		if o.inFlight && inThisLog && replicated && other.peek(other.keyFor(o)) == nil {
 			key := endingKey(own.code, o.key)
@@ -106,8 +106,11 @@ func (r *replica) withoutEnded(all []*orphan, newer *replica, fork uint64, pause
 			}
 		})
 		if !pause() {
-			return nil, false
+			return false
 		}
 	}
-	return slices.DeleteFunc(all, func(o *orphan) bool { return of[o] != nil && !of[o].begunSince }), true
+	for o, w := range of {
+		o.inFlight, o.ended = w.begunSince, !w.begunSince
+	}
+	return true
 }

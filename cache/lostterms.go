@@ -12,7 +12,10 @@ func (c *Cache) reportLostEntries(snapshot *replica, missing []*orphan) {
 	// The last write of an entry in flight may be uncommitted, although earlier ones were committed.
 	lostCommits := c.stream.fork == 0 || c.own.committed > c.stream.fork
 	onlyListed := func(o *orphan) bool {
-		return !o.inFlight || lostCommits && c.unacknowledged(c.own.named(o.table), o)
+		if !o.inFlight {
+			return !o.ended
+		}
+		return lostCommits && c.unacknowledged(c.own.named(o.table), o)
 	}
 	lost := onlyListed
 	if fork := c.stream.fork; fork > 0 {

@@ -44,6 +44,7 @@ type orphan struct {
 	created   int64
 	inFlight  bool
 	committed bool // its write is known to have been committed
+	ended     bool // markEnded has cleared inFlight, so nothing is lost with this entry; it is not sent
 	dropped   bool // the entry was removed, and is only remembered so that no slave brings it back
 }
 
@@ -208,7 +209,7 @@ func (r *replica) findOrphans(newer *replica, forked uint64, pause func() bool) 
 			add(o)
 		}
 	}
-	return r.withoutEnded(all, newer, forked, pause)
+	return all, r.markEnded(all, newer, forked, pause)
 }
 
 // clearOrphans removes all orphans of a key, and replicates the removal.
