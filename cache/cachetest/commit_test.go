@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -30,6 +31,9 @@ func TestCommitModel(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := newCommitModel(t, *seed+n)
 				m.run()
+				for _, p := range m.members {
+					total["torn sectors"] += p.volume.torn
+				}
 				for what, n := range m.count {
 					total[what] += n
 				}
@@ -38,7 +42,10 @@ func TestCommitModel(t *testing.T) {
 	}
 	t.Log(total)
 	needed := []string{"terms", "puts", "swaps", "Get", "Walk", "Len", "Watch", "failed writes", "unsynced bytes lost"}
-	for _, what := range append(needed, "holds") {
+	if runtime.GOOS == "linux" {
+		needed = append(needed, "torn sectors")
+	}
+	for _, what := range append(needed, "holds", "ended work", "evicted work") {
 		if total[what] == 0 && runs >= 12 {
 			t.Errorf("no schedule had any %s", what)
 		}
@@ -65,8 +72,9 @@ type commitModel struct {
 	// committed has the greatest value of each key that was acknowledged or read. The values of a key only grow,
 	// and no key is removed.
 	committed map[string]int
-	length    int // the greatest result of Len
-	written   int // the last value that a client has taken
+	ended     map[string]uint64 // for keys of the cache "work", the epoch in which their end was committed
+	length    int               // the greatest result of Len
+	written   int               // the last value that a client has taken
 	count     map[string]int
 	log       []string
 }
@@ -92,6 +100,7 @@ func newCommitModel(t *testing.T, seed uint64) *commitModel {
 		quorum:    2 + int(seed%3/2),
 		durable:   seed%4 > 0,
 		committed: map[string]int{},
+		ended:     map[string]uint64{},
 		count:     map[string]int{},
 	}
 	m.fabric.SetLink(Link{Delay: time.Millisecond, Jitter: time.Millisecond})
@@ -237,10 +246,14 @@ func (m *commitModel) start(p *member) {
 	m.fabric.On(p.name)
 	host := m.fabric.Host(p.name)
 	c, err := cache.Open(cache.Config{
-		Cluster:   "lab",
-		Name:      p.name,
-		Bind:      netip.AddrPortFrom(host.Addr(), Port),
-		Caches:    []cache.Spec{{Name: "sync", Eternal: true, Synchronous: true}, {Name: "async", Eternal: true}},
+		Cluster: "lab",
+		Name:    p.name,
+		Bind:    netip.AddrPortFrom(host.Addr(), Port),
+		Caches: []cache.Spec{
+			{Name: "sync", Eternal: true, Synchronous: true},
+			{Name: "async", Eternal: true},
+			{Name: "work", Eternal: true, Synchronous: m.durable, MaxEntries: 2},
+		},
 		RingBytes: 1 << 20,
 		Dir:       p.volume.dir,
 		Quorum:    true,
@@ -312,8 +325,8 @@ func (m *commitModel) damage(p *member) {
 	}
 	m.crash(true, p)
 	name := filepath.Join(p.volume.dir, "cache.copy")
-	if info, err := os.Stat(name); err == nil && m.rng.IntN(2) == 0 {
-		p.volume.must(os.Truncate(name, m.rng.Int64N(info.Size())))
+	if b, err := os.ReadFile(name); err == nil && m.rng.IntN(2) == 0 {
+		p.volume.must(os.Truncate(name, m.rng.Int64N(int64(len(withoutReserve(b))))))
 	} else {
 		p.volume.must(os.Remove(name))
 	}
@@ -438,6 +451,7 @@ func (m *commitModel) serve(p *member) {
 		m.clients.Go(func() { m.write(ctx, c, named, "puts") })
 		m.clients.Go(func() { m.write(ctx, c, named, "swaps") })
 		m.clients.Go(func() { m.write(ctx, c, async, "holds") })
+		m.clients.Go(func() { m.work(ctx, c) })
 		m.clients.Go(func() { m.read(ctx, named) })
 		_ = named.Watch(ctx, func(changes []cache.Change) { // it ends with the term
 			for _, ch := range changes {

@@ -1,7 +1,9 @@
 package cachetest
 
 import (
+	"bytes"
 	"errors"
+	"io"
 	"io/fs"
 	"math/rand/v2"
 	"os"
@@ -20,6 +22,7 @@ type volume struct {
 	mu      sync.Mutex // guards the fields below
 	latency time.Duration
 	failing bool
+	torn    int // sectors of reserved room that power cuts have left unwritten
 	synced  int // bytes of cache.copy that outlast a power cut
 }
 
@@ -54,7 +57,7 @@ func syncOnVolume(f *os.File, sync func(*os.File) error) error {
 		return sync(f)
 	}
 	v := found.(*volume)
-	info, err := f.Stat()
+	size, err := written(f)
 	if err != nil {
 		return err
 	}
@@ -67,12 +70,31 @@ func syncOnVolume(f *os.File, sync func(*os.File) error) error {
 	if v.failing {
 		return syscall.EIO
 	}
-	v.synced = int(info.Size()) // if the file is cache.next, the cache renames it at once
+	v.synced = size // if the file is cache.next, the cache renames it at once
 	return nil
 }
 
+// written returns the size of a file without the room that is reserved at its end.
+func written(f *os.File) (int, error) {
+	if at, err := f.Seek(0, io.SeekCurrent); at > 0 || err != nil {
+		return int(at), err
+	}
+	b, err := os.ReadFile(f.Name()) // the file was opened only to be synced
+	return len(withoutReserve(b)), err
+}
+
+const sector = 512
+
+func withoutReserve(file []byte) []byte {
+	if bytes.HasSuffix(file, make([]byte, sector)) {
+		return bytes.TrimRight(file, "\x00")
+	}
+	return file
+}
+
 // freeze notes what the files have at the moment of a crash. The function that it returns undoes what the ending
-// process has written since. A power cut also drops the bytes that were not synced, or some of them.
+// process has written since. A power cut also drops the bytes that were not synced, or some of them: in
+// reserved room any sectors, and otherwise the end.
 func (v *volume) freeze(power bool, rng *rand.Rand) (thaw func() (dropped bool)) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -83,8 +105,16 @@ func (v *volume) freeze(power bool, rng *rand.Rand) (thaw func() (dropped bool))
 		files[name] = b
 	}
 	safe := min(v.synced, len(files["cache.copy"]))
-	unsynced := len(files["cache.copy"]) - safe
-	if power {
+	used := withoutReserve(files["cache.copy"])
+	unsynced := len(used) - safe
+	if power && len(used) < len(files["cache.copy"]) {
+		for at := safe; at < len(used); at += sector - at%sector {
+			if rng.IntN(2) == 0 {
+				clear(used[at:min(len(used), at+sector-at%sector)])
+				v.torn++
+			}
+		}
+	} else if power {
 		files["cache.copy"] = files["cache.copy"][:safe+rng.IntN(2)*rng.IntN(unsynced+1)]
 	}
 	return func() bool {

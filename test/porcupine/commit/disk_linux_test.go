@@ -48,9 +48,22 @@ func (c change) apply(b []byte) []byte {
 	return b
 }
 
+const sector = 512
+
+// scatter applies a random share of those sectors of a write that lie within the file b. It returns how many bytes it
+// has dropped.
+func (c change) scatter(b []byte, share float64) (dropped int) {
+	dropped = len(c.data)
+	for at := c.offset; at < min(len(b), c.offset+len(c.data)); at += sector - at%sector {
+		if rand.Float64() < share {
+			dropped -= copy(b[at:min(len(b), at+sector-at%sector)], c.data[at-c.offset:])
+		}
+	}
+	return dropped
+}
+
 // torn returns the first bytes of a write to a file of this size. A sector is overwritten wholly or not at all.
 func (c change) torn(keep, size int) change {
-	const sector = 512
 	if end := c.offset + keep; end < size {
 		keep = max(0, keep-end%sector)
 	}
@@ -112,13 +125,21 @@ func (d *disk) powerOff() (killed func()) {
 	return func() { close(off) }
 }
 
-// powerOn drops what was not synced, except for the first bytes of each file: share says how many, from 0 to 1.
+// powerOn drops what was not synced, except for the first bytes of each file: share says how many, from 0 to 1. A file
+// with reserved room keeps that share of its unsynced sectors instead, whichever they are.
 func (d *disk) powerOn(share float64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.off = nil
 	d.names = maps.Clone(d.synced)
 	for _, f := range d.names {
+		if bytes.HasSuffix(f.synced, make([]byte, sector)) {
+			for _, c := range f.pending {
+				d.dropped += c.scatter(f.synced, share)
+			}
+			f.settled += len(f.pending)
+			f.pending = nil
+		}
 		unsynced := 0
 		for _, c := range f.pending {
 			unsynced += len(c.data)
@@ -188,5 +209,18 @@ func TestPowerCutDropsWhatWasNotSynced(t *testing.T) {
 		if len(d.names) != 1 || d.names["old"] != f || string(f.data) != want {
 			t.Errorf("share %v: the disk has %v with %q, want old with %q", share, d.names, f.data, want)
 		}
+	}
+}
+
+func TestPowerCutLeavesHolesInReservedRoom(t *testing.T) {
+	d, f := newDisk(0), &file{}
+	d.names["log"] = f
+	_ = (&fileNode{disk: d, file: f}).Allocate(t.Context(), nil, 0, 200*sector, 0)
+	_ = d.syncFile(f)
+	_ = d.syncNames()
+	d.change(f, change{0, bytes.Repeat([]byte("x"), 100*sector)})
+	d.powerOn(0.5)
+	if len(f.data) != 200*sector || !bytes.Contains(f.data, []byte("\x00x")) {
+		t.Errorf("the file has %d bytes, want all that were reserved, and data after a hole", len(f.data))
 	}
 }

@@ -20,10 +20,11 @@
 // A state directory is a FUSE file system in the test's memory, so the product needs no hook. A sync takes some
 // milliseconds there. A power cut drops
 //
-//   - what was written to a file since its last sync: all of it, or all after a random byte,
+//   - what was written to a file since its last sync: all of it, or all after a random byte, or in reserved room
+//     any of its sectors,
 //   - every creation, renaming and removal since the last sync of the directory.
 //
 // Unsynced data survives a kill -9, as in a page cache, and a later power cut still drops it. A power cut does not
-// reorder the unsynced writes of a file, overwrite half a sector, damage synced data, or change the kernel's boot id.
+// reorder the writes that extend a file, overwrite half a sector, damage synced data, or change the kernel's boot id.
 // The database of the witness is cut off by splits, but never loses power.
 package commit

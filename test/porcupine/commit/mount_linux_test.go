@@ -140,3 +140,12 @@ func (n *fileNode) Write(_ context.Context, _ fs.FileHandle, data []byte, offset
 func (n *fileNode) Fsync(context.Context, fs.FileHandle, uint32) syscall.Errno {
 	return n.disk.syncFile(n.file)
 }
+
+// Allocate extends the file with zeros.
+func (n *fileNode) Allocate(_ context.Context, _ fs.FileHandle, offset, size uint64, mode uint32) syscall.Errno {
+	if mode != 0 {
+		return syscall.EOPNOTSUPP
+	}
+	n.disk.change(n.file, change{int(offset + size), []byte{}})
+	return 0
+}
