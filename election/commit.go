@@ -38,7 +38,7 @@ type Committed struct {
 	Complete []heartbeat.InstanceID
 	// Lagging is true if the copies do not reach the quorum without borrowed votes.
 	Lagging bool
-	// Needed is true if a caller has waited for a commit since the copies began to lag, and may go on alone.
+	// Needed is true if a caller has waited for the slaves since the copies began to lag, and may go on alone.
 	Needed bool
 }
 

@@ -149,6 +149,8 @@ func writeCache(m *admin.Metrics, st cache.Status) {
 		func(c cache.NamedStatus) float64 { return float64(c.Orphans) })
 	each("cache_bytes", "Bytes of keys and values.",
 		func(c cache.NamedStatus) float64 { return float64(c.Bytes) })
+	each("cache_retention_seconds", "How far back the ids of finished runs and messages are recognised.",
+		func(c cache.NamedStatus) float64 { return c.Retention.Seconds() })
 	m.OneGauge("cache_seq", "Number of the last record of the cache's log on this instance.", float64(st.Pos.N))
 	m.OneGauge("cache_members", "Instances whose caches know each other, including this one.", float64(st.Members))
 	m.OneGauge("cache_ring_bytes", "Memory with records that a slave which lags behind may still need.",
