@@ -53,10 +53,11 @@ const (
 const (
 	AdviceKeyUnset    = "key-unset"
 	AdviceQuorumUnset = "quorum-unset"
-	AdviceNameUnset   = "name-unset" // a container without failover.name cannot be told from a clone of its disk
-	AdviceIDUnset     = "id-unset"   // the settings have a quorum, but no failover.cluster.id
-	AdviceQuorumLow   = "quorum-low" // there are enough spares for a greater quorum
-	AdviceJavaNext    = "java-next"  // a Java instance is next, so a hand-over is as slow as a takeover
+	AdviceNameUnset   = "name-unset"   // a container without failover.name cannot be told from a clone of its disk
+	AdviceIDUnset     = "id-unset"     // the settings have a quorum, but no failover.cluster.id
+	AdviceQuorumLow   = "quorum-low"   // there are enough spares for a greater quorum
+	AdviceRemovedRuns = "removed-runs" // a removed member has not been stopped
+	AdviceJavaNext    = "java-next"    // a Java instance is next, so a hand-over is as slow as a takeover
 
 	AdviceFailbackWaits = "failback-waits" // a failback has failed, so the next one waits longer
 

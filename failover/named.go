@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
 // Named describes an instance's name and state directory. [Named.Open] uses it to find the state even if the
@@ -53,6 +54,13 @@ func (d Named) Open(wait time.Duration) (*Store, election.State, Origin, error) 
 func (d Named) KnowsTerm() bool {
 	st, _ := (&Store{dir: d.Dir}).load() // returns the zero state if the files cannot be read
 	return st.Reigned > 0
+}
+
+// Member returns the state directory Dir as the voters of a cluster name it. The instance may be running.
+func (d Named) Member(cluster string) heartbeat.Machine {
+	st, _ := (&Store{dir: d.Dir}).load() // returns the zero state if the files cannot be read
+	id := heartbeat.NewNodeID(cluster, readOwner(d.Dir).node)
+	return heartbeat.Machine{Node: [4]byte(id[:4]), Mark: st.Mark}
 }
 
 func (d Named) ownerWith(node string) owner {

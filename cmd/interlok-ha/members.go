@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -36,12 +37,18 @@ cluster's key, so change that if you no longer trust the machine.`,
 			return err
 		}
 		return a.print(list, func(out *screen) {
-			out.line(out.bold(name) + " is removed; if its instance still runs, stop and disable it")
+			text := out.bold(name) + " is removed; if its instance still runs, stop and disable it"
+			if slices.ContainsFunc(list.Members, func(m admin.Member) bool { return m.Name == name }) {
+				text = "the former " + out.bold(name) + " is removed, and the one that runs now stays; " +
+					"to remove that too, add --yes"
+			}
+			out.line(text)
 			out.line("")
 			printMembers(out, list)
 		})
 	})
-	rm.Flags().BoolVar(&yes, "yes", false, "remove a running member although no spare can take its place")
+	rm.Flags().BoolVar(&yes, "yes", false,
+		"remove a running member although it has no spare, or has replaced one of the same name")
 	cmd := &cobra.Command{Use: "members", Short: "List the machines of the cluster, or remove one"}
 	cmd.AddCommand(ls, rm)
 	return cmd

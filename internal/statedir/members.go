@@ -28,6 +28,8 @@ type Member struct {
 	Addr    netip.AddrPort    `json:"address"`
 	Version string            `json:"version,omitempty"`
 	Seen    time.Time         `json:"seen"`
+	// Replaces is the directory that the machine had before it was installed anew or replaced under the same name.
+	Replaces heartbeat.Machine `json:"replaces,omitzero"`
 }
 
 // Removal is a member that an operator has declared gone. Its field Seen is when that was.
@@ -90,7 +92,13 @@ func (l List) Merge(other List) (sum List) {
 	slices.SortStableFunc(members, func(a, b Member) int { return b.Seen.Compare(a.Seen) })
 	for _, m := range members {
 		ended := slices.ContainsFunc(sum.Removals, func(r Removal) bool { return r.ends(m) })
-		if !ended && !slices.ContainsFunc(sum.Members, m.isSameMachine) && len(sum.Members) < maxEntries {
+		switch i := slices.IndexFunc(sum.Members, m.isSameMachine); {
+		case ended:
+		case i >= 0 && sum.Members[i].ID != m.ID:
+			sum.Members[i].Replaces = cmp.Or(sum.Members[i].Replaces, m.ID)
+		case i >= 0:
+			sum.Members[i].Replaces = cmp.Or(sum.Members[i].Replaces, m.Replaces)
+		case len(sum.Members) < maxEntries:
 			sum.Members = append(sum.Members, m)
 		}
 	}
@@ -138,7 +146,7 @@ func (l List) Find(m heartbeat.Machine) (_ Member, known bool) {
 func (l List) Digest() uint32 {
 	var lines []string
 	for _, m := range l.Members {
-		lines = append(lines, fmt.Sprint(m.ID.Node))
+		lines = append(lines, fmt.Sprint(m.ID.Node, m.Replaces.IsZero()))
 	}
 	for _, r := range l.Removals {
 		lines = append(lines, fmt.Sprint(r.ID, r.Final, r.List))

@@ -16,7 +16,11 @@ import (
 // This file has the checks about masters and votes.
 
 func ownFault(f *Facts, l *findings) {
-	l.add(f.View.Removed, admin.ProblemFault, "removed",
+	isOwn := func(s election.VoterView) bool { return s.Member == f.View.Member }
+	isNeeded := f.isMaster() || slices.ContainsFunc(f.View.Voters, isOwn)
+	l.add(f.View.Removed && isNeeded, admin.ProblemFault, "removed",
+		"this instance was removed from the cluster, and goes on until the others can do without it")
+	l.add(f.View.Removed && !isNeeded, admin.ProblemFault, "removed",
 		"this instance was removed from the cluster: stop and disable it; to make it a member again, %s",
 		f.startAfresh())
 	l.add(f.View.Fault != "" && !f.View.Removed, admin.ProblemFault, "", "%s", f.View.Fault)
@@ -217,7 +221,7 @@ func witnessWithoutQuorum(f *Facts, l *findings) {
 func livePeers(f *Facts, l *findings) {
 	names, needed := map[string]bool{f.Settings.Name: true}, f.Settings.Election.Quorum
 	for _, p := range f.View.Peers {
-		if !f.isLive(p) {
+		if !f.isLive(p) || p.Removed && !roles.IsMaster(p.State) {
 			continue
 		}
 		l.add(names[p.Name], admin.ProblemClone, p.Name,

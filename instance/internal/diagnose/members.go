@@ -137,3 +137,11 @@ func (f *Facts) furthestCandidate() string {
 	}
 	return name
 }
+
+func adviseStop(f *Facts, l *findings) {
+	for _, p := range f.View.Peers {
+		votes := slices.ContainsFunc(f.View.Voters, func(s election.VoterView) bool { return s.Member == p.Member })
+		l.add(p.Removed && f.isLive(p) && !votes, admin.AdviceRemovedRuns, p.Name,
+			"%s at %v was removed, but still runs and copies the cache: stop and disable it", p.Name, p.Addr.Addr())
+	}
+}

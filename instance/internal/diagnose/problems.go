@@ -48,6 +48,7 @@ var ElectionChecks = &Checks{
 	patience: (*config.Settings).Down,
 	advice: []check{
 		adviseKey, adviseQuorum, adviseName, adviseFailback, adviseUnconfirmed, adviseGreaterQuorum, adviseID,
+		adviseStop,
 	},
 }
 

@@ -24,26 +24,14 @@ func (r *Roster) Remove(ctx context.Context, name string, confirmed bool) error 
 	if err != nil {
 		return apierror.Unavailable(err)
 	}
-	gone, running := r.named(v, name)
-	switch {
-	case len(gone) > 0: // a running machine of the same name is the replacement
-		running = nil
-	case len(running) > 0:
-		gone = running
-	default:
-		for _, old := range r.List().Removals {
-			if old.Name == name {
-				gone = append(gone, old.Member)
-			}
-		}
-	}
+	gone, running := r.meant(v, name, confirmed)
 	if len(gone) == 0 {
 		return apierror.New(admin.KindUnknown, "no member is named "+name, "the names are in: interlok-ha members ls")
 	}
 	if err := checkRemoval(v, name, running, confirmed); err != nil {
 		return err
 	}
-	if err := r.declareGone(gone, Removal{Final: true, List: v.List}); err != nil {
+	if err := r.declareGone(v, gone, Removal{Final: true, List: v.List}); err != nil {
 		return err
 	}
 	r.cfg.Tell(election.Forget{Name: name}) // peers that run 0.2.0 understand only this
@@ -61,7 +49,28 @@ func (r *Roster) Forget(v election.View, name string, endsSeniority bool) (found
 	if endsSeniority {
 		kind.List = v.List
 	}
-	return true, r.declareGone(silent, kind)
+	return true, r.declareGone(v, silent, kind)
+}
+
+// meant returns the members that `members rm` removes, and those of them that are running. A running machine that has
+// replaced another of the same name is meant only if the operator has confirmed that.
+func (r *Roster) meant(v election.View, name string, confirmed bool) (gone, running []Member) {
+	silent, running := r.named(v, name)
+	gone = silent
+	for _, m := range slices.Concat(silent, running) {
+		if !m.Replaces.IsZero() && !includes(r.present(v), m.Replaces) {
+			gone = append(gone, Member{ID: m.Replaces, Name: name})
+		}
+	}
+	for _, old := range r.List().Removals {
+		if old.Name == name && !includes(r.List().Members, old.ID) {
+			gone = append(gone, old.Member)
+		}
+	}
+	if len(gone) == 0 || confirmed && len(silent) == 0 {
+		return append(gone, running...), running
+	}
+	return gone, nil
 }
 
 // named returns the members of a name.
@@ -79,8 +88,9 @@ func (r *Roster) named(v election.View, name string) (silent, running []Member) 
 	return silent, running
 }
 
-func (r *Roster) declareGone(gone []Member, kind Removal) error {
-	if err := r.update(func(l List) List { return l.Remove(gone, kind, time.Now()) }); err != nil {
+func (r *Roster) declareGone(v election.View, gone []Member, kind Removal) error {
+	remove := func(l List) List { return l.Remove(gone, kind, time.Now()).Observe(r.present(v)) }
+	if err := r.update(remove); err != nil {
 		return apierror.New(admin.KindRefused, "cannot store the members: "+err.Error(),
 			"repair the state directory, or run this on another instance", err)
 	}
@@ -133,7 +143,8 @@ func remaining(v election.View, name string, gone []Member) (votes, candidates i
 	}
 	self := election.PeerView{Member: v.Member, Confirmed: true, Why: v.Why}
 	for _, p := range append([]election.PeerView{self}, v.Peers...) {
-		if p.Confirmed && !p.Why.Has(heartbeat.Barring&^heartbeat.ReasonLate) && !includes(gone, p.Member) {
+		stays := !p.Removed && !includes(gone, p.Member)
+		if stays && p.Confirmed && !p.Why.Has(heartbeat.Barring&^heartbeat.ReasonLate) {
 			candidates++
 		}
 	}

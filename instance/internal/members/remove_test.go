@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/statedir"
 )
 
 func idOf(name rune) heartbeat.Machine { return heartbeat.Machine{Node: [4]byte{byte(name)}, Mark: 1} }
@@ -49,5 +51,29 @@ func TestRemovingARunningMember(t *testing.T) {
 	}
 	if err := checkRemoval(election.View{}, "c", nil, true); !strings.Contains(fmt.Sprint(err), "no master") {
 		t.Errorf("without a master: %v", err)
+	}
+}
+
+func TestReplacementUnderTheSameName(t *testing.T) {
+	old, v := Member{ID: idOf('c'), Name: "c"}, viewWith("bc")
+	old.ID.Mark, v.Peers[1].Name = 7, "c"
+	r := New(Config{
+		Dir:       t.TempDir(),
+		Name:      "a",
+		Stored:    List{Members: []Member{old}},
+		View:      func() (election.View, error) { return v, nil },
+		Tell:      func(election.Input) {},
+		VersionOf: func(election.PeerView) string { return "" },
+		Interval:  time.Second,
+	})
+	for range 2 {
+		err := r.Remove(t.Context(), "c", false)
+		l := statedir.ReadList(r.cfg.Dir)
+		if err != nil || len(l.Removals) != 1 || l.Removals[0].ID != old.ID || !includes(l.Members, idOf('c')) {
+			t.Fatalf("%v: %+v", err, l)
+		}
+	}
+	if _, running := r.meant(v, "c", true); !includes(running, idOf('c')) {
+		t.Error("--yes does not mean the running machine")
 	}
 }

@@ -101,7 +101,13 @@ func (p Patient) checkUnlisted(cs *Checks, reported map[string]string) {
 		return
 	}
 	for _, peer := range p.Status.Peers {
-		if _, ok := reported[peer.Name]; !ok && peer.State != "silent" {
+		isMember := slices.ContainsFunc(p.Members, func(m admin.Member) bool { return m.Name == peer.Name })
+		switch _, ok := reported[peer.Name]; {
+		case ok, peer.State == "silent":
+		case len(p.Members) > 0 && !isMember:
+			cs.add(Warning, peer.Name, "if it was removed, stop and disable it", "it runs at %s, but is no member",
+				peer.Address)
+		default:
 			cs.add(Warning, peer.Name, "add it there", "its heartbeats arrive from %s, but it was not checked, "+
 				"because failover.peers does not lead to it", peer.Address)
 		}

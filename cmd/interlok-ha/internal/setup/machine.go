@@ -90,7 +90,7 @@ func Prepare(ctx context.Context, p Plan, o Options) (_ *Machine, err error) {
 	if err := m.findFiles(dir, o.First); err != nil {
 		return nil, err
 	}
-	if err := m.checkStart(); err != nil {
+	if err := cmp.Or(m.checkNotRemoved(), m.checkStart()); err != nil {
 		return nil, err
 	}
 	m.explain()

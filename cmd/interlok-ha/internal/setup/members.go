@@ -31,7 +31,9 @@ func keysOf(text string) []config.Secret {
 func (m *Machine) addMembership(dir string) {
 	if shared, _, err := stored(dir); err == nil {
 		m.wasSetUp = true
-		if m.plan.Founded && shared[keyPeers] != "" { // they are only where the search begins
+		s, err := m.loadAsUser()
+		isRunning := m.plan.Founded || err == nil && s.ClusterID != "" && hasHadTerm(s.StateDir)
+		if isRunning && shared[keyPeers] != "" { // they are only where the search begins
 			m.settings[keyPeers] = shared[keyPeers]
 		}
 		return
@@ -69,7 +71,7 @@ func presentPeers(ctx context.Context, s *config.Settings, list statedir.List) (
 		found, _ := Resolve(ctx, s, entry) // a name that has no address now stays in the list
 		isAt := func(m statedir.Member) bool { return slices.Contains(found, m.Addr.Addr()) }
 		removed := slices.ContainsFunc(list.Removals, func(r statedir.Removal) bool {
-			return isAt(r.Member) || r.Name == entry
+			return isAt(r.Member) || len(found) == 0 && shortName(r.Name) == shortName(entry)
 		})
 		if removed && !slices.ContainsFunc(list.Members, isAt) {
 			continue
@@ -84,6 +86,11 @@ func presentPeers(ctx context.Context, s *config.Settings, list statedir.List) (
 		}
 	}
 	return peers
+}
+
+func shortName(host string) string {
+	name, _, _ := strings.Cut(host, ".")
+	return strings.ToLower(name)
 }
 
 // explainSpare adds a note if this machine is one more than can vote.

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 
 	"github.com/interlok-ha/interlok-ha/config"
@@ -26,6 +27,21 @@ func (m *Machine) loadAsUser() (*config.Settings, error) {
 }
 
 func hasHadTerm(stateDir string) bool { return failover.Named{Dir: stateDir}.KnowsTerm() }
+
+// checkNotRemoved refuses to set up a machine whose state directory was removed from the cluster.
+func (m *Machine) checkNotRemoved() error {
+	s, err := m.loadAsUser()
+	if err != nil {
+		return nil //nolint:nilerr // the machine is not set up
+	}
+	own := failover.Named{Dir: s.StateDir}.Member(s.Cluster)
+	isOwn := func(r statedir.Removal) bool { return r.Final && r.ID == own }
+	if !slices.ContainsFunc(statedir.ReadList(s.StateDir).Removals, isOwn) {
+		return nil
+	}
+	return conflict("to make it a member again, stop its instance, move "+s.StateDir+" away, and run this again",
+		"this machine was removed from the cluster")
+}
 
 // CreateState creates the state directory of a new member, so that the instance takes over no other, and lets the
 // machine of init found the cluster. A token of 0.2.0 has no id, and the machine may have the state of its cluster.
