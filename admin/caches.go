@@ -188,6 +188,8 @@ type NamedCache struct {
 	TimeToIdleSeconds int64 `json:"timeToIdleSeconds"`
 	TimeToLiveSeconds int64 `json:"timeToLiveSeconds"`
 	Synchronous       bool  `json:"synchronous"`
+	// RetentionMs is how far back the ids of finished runs and messages are recognised.
+	RetentionMs int64 `json:"retentionMs,omitempty"`
 }
 
 // CacheCopy describes a slave's copy of the cache, and the replication stream from the master.

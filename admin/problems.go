@@ -61,6 +61,8 @@ const (
 
 	AdviceFailbackWaits = "failback-waits" // a failback has failed, so the next one waits longer
 
+	AdviceRetentionShort = "retention-short" // finished runs or messages are evicted within an hour
+
 	AdviceEntriesUnconfirmed = "entries-unconfirmed" // without a quorum, a new master cannot rule a loss out
 )
 
@@ -233,7 +235,7 @@ var problemTable = []ProblemEntry{
 	{
 		Code: ProblemDisk,
 		Meaning: "The state directory cannot be written, the copy of the cache is not kept on disk, " +
-			"or a file with entries was set aside.",
+			"its file cannot be compacted, or a file with entries was set aside.",
 		Remedy: "Repair a disk that is full, read-only or too slow. Import a file that was set aside, and remove it.",
 		Manual: "cache.md#on-disk",
 	},

@@ -48,7 +48,7 @@ var ElectionChecks = &Checks{
 	patience: (*config.Settings).Down,
 	advice: []check{
 		adviseKey, adviseQuorum, adviseName, adviseFailback, adviseUnconfirmed, adviseGreaterQuorum, adviseID,
-		adviseStop,
+		adviseStop, adviseRetention,
 	},
 }
 
@@ -57,7 +57,7 @@ var PositionChecks = &Checks{
 	certain:   slices.Concat(certainChecks, []check{cannotPing, missingPings}),
 	transient: slices.Concat([]check{samePosition, mixedJava}, transientChecks),
 	patience:  func(*config.Settings) time.Duration { return time.Minute },
-	advice:    []check{adviseNoKey, adviseJavaNext},
+	advice:    []check{adviseNoKey, adviseJavaNext, adviseRetention},
 }
 
 // find runs the checks.

@@ -1,0 +1,23 @@
+package diagnose
+
+import (
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
+)
+
+func TestAdviceOnRetention(t *testing.T) {
+	for c, want := range map[cache.NamedStatus]bool{
+		{Retention: time.Minute}:                false,
+		{Retention: time.Minute, Forgets: true}: true,
+		{Retention: time.Hour, Forgets: true}:   false,
+	} {
+		f := well()
+		f.Cache.Caches = []cache.NamedStatus{c}
+		if got := findings(f.Status().Advice).has(admin.Finding{Code: admin.AdviceRetentionShort}); got != want {
+			t.Errorf("%+v: advice %v, want %v", c, got, want)
+		}
+	}
+}
