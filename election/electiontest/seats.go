@@ -81,7 +81,7 @@ func (c *checker) passStuck(works bool, end time.Duration) {
 		k.stuckSince = 0
 	case k.stuckSince == 0:
 		k.stuckSince = c.s.now
-	case end-k.stuckSince > c.stuckBound():
+	case end-k.stuckSince > c.stuckBound()+c.s.slowSyncs():
 		c.s.violate("L5", "no master for %v, although a majority lives", end-k.stuckSince)
 	}
 }

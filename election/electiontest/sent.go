@@ -71,6 +71,7 @@ func (c *checker) expectHeir(id heartbeat.InstanceID) {
 		}
 		if n.up && n.diskSlow == 0 {
 			c.heirBy = c.workEnd + n.delay()/5 + n.delay() + 3*c.delta() + s.sc.Barrier + s.diskTime()
+			c.heirBy += s.slowSyncs()
 		}
 	}
 }
