@@ -22,8 +22,8 @@ type machine struct {
 const (
 	// lookAtMachine is the interval at which watchMachine tests the state directory and the free memory.
 	lookAtMachine = 10 * time.Second
-	// diskPatience is how long a test write may take before the disk counts as faulty.
-	diskPatience = 5 * time.Second
+	// diskPatience is how long a test write may take before the disk counts as faulty, and not just as slow.
+	diskPatience = 7 * time.Second
 )
 
 // watchMachine periodically tests whether the state directory can be written and whether this machine has

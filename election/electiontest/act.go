@@ -59,6 +59,8 @@ func (s *sim) act(a Action) error {
 				n.start()
 			}
 		})
+	case "backup":
+		return each((*node).fromBackup)
 	case "wipe":
 		return each((*node).wipe)
 	case "remove":

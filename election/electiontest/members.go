@@ -36,6 +36,14 @@ func (n *node) wipe() {
 	}
 }
 
+// fromBackup leaves on the disk what the subcommand restore does.
+func (n *node) fromBackup() {
+	const epoch = 1000
+	n.disk = election.State{MaxEpoch: epoch, Reigned: epoch, Restored: epoch, Solo: true}
+	n.kept.log = wlog{segs: []seg{{epoch: epoch, by: instanceID(n.s.sc.Seed, n.i, 1)}}, end: 100}
+	n.kept.voucher = voucher{valid: true, durable: true, pos: n.kept.log.pos()}
+}
+
 func (s *sim) anyWiped() bool {
 	return slices.ContainsFunc(s.nodes, func(n *node) bool { return n.wiped })
 }

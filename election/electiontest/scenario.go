@@ -87,6 +87,7 @@ var verbs = map[string]int{
 	"start":       1, // NODE…: starts, or starts again with what it had saved
 	"amnesia":     1, // NODE…: starts again without what it had saved
 	"wipe":        1, // NODE…: loses its whole disk, if it is not running
+	"backup":      1, // NODE: a backup is restored there, before its first start
 	"remove":      1, // NODE [forget]: all others learn that it is removed, or only forgotten
 	"corrupt":     1, // NODE…: starts again and knows that it lost its state
 	"rename":      2, // NODE NAME [proved|container]: its name from its next start on; proved: its disk is no copy

@@ -47,8 +47,8 @@ func (p Patient) checkDisk(cs *Checks) {
 	case inMemory(dir):
 		cs.add(Warning, "disk", other, "%s is in memory, so a reboot loses votes and cache", p.Settings.StateDir)
 	case took > p.Settings.Down()/4:
-		cs.add(Warning, "disk", "raise failover.delay on all machines, or "+other,
-			"a synced write to %s takes %v, which delays elections", dir, took.Round(time.Millisecond))
+		cs.add(Warning, "disk", "find out what keeps the disk busy, or "+other,
+			"a synced write to %s takes %v, which delays takeovers and commits", dir, took.Round(time.Millisecond))
 	default:
 		cs.ok("disk", "a synced write to %s takes %v", dir, took.Round(100*time.Microsecond))
 	}

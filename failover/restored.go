@@ -1,0 +1,40 @@
+package failover
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/internal/smallfile"
+)
+
+// restoredFile has election.State.Restored, and a checksum. 0.2.0 and earlier releases ignore it.
+const restoredFile = "restored"
+
+// SaveRestored stores the first state of a directory that has received a backup as the log of the given epoch.
+func SaveRestored(dir string, epoch uint64) error {
+	first := newSlot(1, &election.State{MaxEpoch: epoch, Reigned: epoch, Solo: true})
+	return errors.Join(
+		write(filepath.Join(dir, restoredFile), pack(epoch)),
+		write((&Store{dir: dir}).slot(first.Counter), pack(first)))
+}
+
+// RestoringDir is the folder in a state directory that has the files of an unfinished restore.
+const RestoringDir = "restoring"
+
+// checkRestored keeps an instance from founding an empty cluster in place of the restored one.
+func checkRestored(dir string) error {
+	if _, err := os.Lstat(filepath.Join(dir, RestoringDir)); err == nil {
+		return fmt.Errorf("a restore into %s has not finished; if it was interrupted, remove that directory, "+
+			"and restore again", dir)
+	}
+	return nil
+}
+
+func (s *Store) loadRestored() (epoch uint64) {
+	b, _, _ := smallfile.Read(filepath.Join(s.dir, restoredFile)) // most directories have no such file
+	unpack(b, &epoch)
+	return epoch
+}
