@@ -234,7 +234,7 @@ var problemTable = []ProblemEntry{
 	},
 	{
 		Code: ProblemDisk,
-		Meaning: "The state directory cannot be written, the copy of the cache is not kept on disk, " +
+		Meaning: "The state directory is slow or cannot be written, the copy of the cache is not kept on disk, " +
 			"its file cannot be compacted, or a file with entries was set aside.",
 		Remedy: "Repair a disk that is full, read-only or too slow. Import a file that was set aside, and remove it.",
 		Manual: "cache.md#on-disk",

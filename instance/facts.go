@@ -38,6 +38,9 @@ func (n *Node) localFacts(v election.View) *diagnose.Facts {
 		f.DiskFault = n.cache.Integrity().Fault
 	}
 	f.DiskHangs = n.machine.hangs.Load()
+	if n.store != nil {
+		f.SyncTime = n.store.SyncTime()
+	}
 	f.MemoryFull = n.machine.full.Load()
 	f.Fencing = n.fence.Waiting()
 	f.HealthPending = !n.health.Passed()

@@ -65,12 +65,13 @@ type Facts struct {
 
 // Local holds the facts that, together with Settings and View, decide whether this instance is ready.
 type Local struct {
-	CutInterface  string // interfaces that a floating address needs, and that have no carrier
-	DiskFault     string // why the state directory cannot be written
-	DiskHangs     bool   // whether a write to the state directory has not returned in time
-	MemoryFull    bool   // whether this machine has hardly any memory left
-	Fencing       bool   // whether this master waits for an earlier master to be fenced
-	HealthPending bool   // whether no health check has passed since the work last started or stopped
+	CutInterface  string        // interfaces that a floating address needs, and that have no carrier
+	SyncTime      time.Duration // of the last synced write to the state directory
+	DiskFault     string        // why the state directory cannot be written
+	DiskHangs     bool          // whether a write to the state directory has not returned in time
+	MemoryFull    bool          // whether this machine has hardly any memory left
+	Fencing       bool          // whether this master waits for an earlier master to be fenced
+	HealthPending bool          // whether no health check has passed since the work last started or stopped
 
 	Work         *admin.Workload // nil if there is no command or function
 	CacheOnly    bool            // whether the function belongs to a program that only uses the cache
