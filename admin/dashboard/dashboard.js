@@ -98,7 +98,7 @@ function instances(status) {
     const idle = i.unready?.find((r) => ["starting", "command", "health"].includes(r.code));
     const [ready, kind] = away ? [role === "gone" ? "left without a goodbye" : "not heard any more", "bad"] :
       i.role === "master" ? idle ? ["does not work: " + idle.text, "bad"] : why ? ["runs the service, but " + why, "busy"] : ["runs the service", "good"] :
-      role === "witness" ? ["only votes", ""] : role === "mirror" ? ["only keeps a copy", ""] :
+      role === "witness" ? ["votes, stores a copy", ""] : role === "mirror" ? ["only keeps a copy", ""] :
       why ? ["cannot take over: " + why, "busy"] :
       status.votes?.heard < status.votes?.needed ? ["cannot take over: too few votes are heard", "busy"] :
       i.state && i.state !== "slave" ? [i.state, "busy"] : ["ready to take over", "good"];

@@ -163,7 +163,7 @@ func TestDashboardOfACluster(t *testing.T) {
 	}
 	seeCard(master.Name, "runs the service")
 	seeCard(slave.Name, "ready to take over")
-	seeCard("w", "only votes")
+	seeCard("w", "votes, stores a copy")
 	if got, want := p.eval(card(slave.Name)+".querySelector('a').href"), url(t, slave)+"/"; got != want {
 		t.Errorf("the link to %s goes to %s, not %s", slave.Name, got, want)
 	}

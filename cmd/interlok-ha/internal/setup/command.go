@@ -51,7 +51,7 @@ func (m *Machine) checkCommand(ctx context.Context) error {
 
 const (
 	installHint = "install it on each machine that can be master, for example in /usr/local/bin"
-	witnessHint = "; a machine that only votes needs join --witness"
+	witnessHint = "; a machine that only votes and stores a copy needs join --witness"
 )
 
 // CheckInstalled returns an error if the program of a command or its script is missing, or out of reach for the
