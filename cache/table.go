@@ -36,6 +36,7 @@ type table struct {
 	forgets     bool  // a finished message has been evicted
 	forgotten   int64 // when the newest of the evicted messages was finished
 	hadInFlight bool  // some entry has been in flight
+	images      int   // number of open images, which share the entries
 }
 
 func newTable(spec Spec) *table {
@@ -87,7 +88,7 @@ func (t *table) count(e *entry, sign int) {
 // set stores a value and returns its entry. The caller passes the key's current entry as old, or nil for a
 // new key. That entry is reused if the value fits into it.
 func (t *table) set(old *entry, key string, value []byte, n uint64, created int64, inFlight bool) *entry {
-	e, message := old, t.countsApart(key, value)
+	e, message := t.unshared(old), t.countsApart(key, value)
 	if e == nil {
 		e = newEntry(key, len(value))
 		e.inFlight, e.message = inFlight, message
@@ -118,6 +119,17 @@ func (t *table) set(old *entry, key string, value []byte, n uint64, created int6
 	t.count(e, 1)
 	t.schedule(e)
 	return e
+}
+
+// unshared returns an entry that may be overwritten in place of e. Its value is undefined.
+func (t *table) unshared(e *entry) *entry {
+	if t.images == 0 || e == nil {
+		return e
+	}
+	header := *e
+	moved := t.move(e, int(e.room))
+	*moved = header
+	return moved
 }
 
 // move replaces an entry by a new allocation that has room for a value of the given size. It does not copy
