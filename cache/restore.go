@@ -1,0 +1,153 @@
+package cache
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+)
+
+// BackupReader reads what [Cache.Backup] has written, in constant memory. Call either Verify or Restore, once. The
+// header can be trusted only after that.
+type BackupReader struct {
+	BackupHeader
+	names  welcome
+	frames *frame.Reader
+	sum    hash.Hash
+	offset int // of the next frame
+}
+
+// NewBackupReader reads the beginning of a backup.
+func NewBackupReader(in io.Reader) (*BackupReader, error) {
+	b := &BackupReader{frames: frame.NewReader(in, maxFrame), sum: sha256.New()}
+	head := make([]byte, len(backupMagic)+binary.Size(b.BackupHeader))
+	_, err := io.ReadFull(in, head)
+	switch {
+	case err != nil && !isEnd(err):
+		return nil, err
+	case !bytes.HasPrefix(head, []byte(backupMagic[:len(backupMagic)-1])):
+		return nil, errors.New("this is not a backup")
+	case err != nil:
+		return nil, b.damaged(err)
+	case !bytes.HasPrefix(head, []byte(backupMagic)):
+		return nil, errors.New("the backup has the format of a later release")
+	}
+	b.offset, _ = b.sum.Write(head)
+	_, _ = binary.Decode(head[len(backupMagic):], binary.BigEndian, &b.BackupHeader) // head has its size
+	kind, body, err := b.next()
+	if err == nil && (kind != frame.Welcome || b.names.unmarshal(body) != nil) {
+		err = b.damaged(errMalformed)
+	}
+	return b, err
+}
+
+func isEnd(err error) bool { return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) }
+
+func (b *BackupReader) damaged(err error) error {
+	switch {
+	case isEnd(err):
+		return fmt.Errorf("the backup is cut short after byte %d", b.offset)
+	case errors.Is(err, frame.ErrChecksum), errors.Is(err, frame.ErrTooLarge), errors.Is(err, errMalformed):
+		return fmt.Errorf("the backup is damaged after byte %d", b.offset)
+	}
+	return err
+}
+
+func (b *BackupReader) next() (frame.Kind, []byte, error) {
+	kind, body, err := b.frames.Next()
+	if err != nil {
+		return 0, nil, b.damaged(err)
+	}
+	if b.offset += frame.HeaderSize + len(body); kind != frame.Snapped {
+		b.sum.Write(body)
+	}
+	return kind, body, nil
+}
+
+// Verify reads the backup to its end, and returns an error unless it is complete and undamaged.
+func (b *BackupReader) Verify() error { return b.copyEntries(io.Discard) }
+
+func (b *BackupReader) copyEntries(w io.Writer) error {
+	kind, body, err := b.next()
+	for ; err == nil && kind == frame.Snapshot; kind, body, err = b.next() {
+		if err := writeFrame(w, kind, body); err != nil {
+			return err
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if kind != frame.Snapped || !bytes.Equal(body, b.sum.Sum(nil)) {
+		return errors.New("the backup is damaged: its checksum is wrong")
+	}
+	if _, _, err := b.frames.Next(); !errors.Is(err, io.EOF) {
+		return b.damaged(errMalformed)
+	}
+	return nil
+}
+
+// Restore writes the backup to cfg.Dir as the intact copy of cfg.Cluster. Its log has a single term, with the given
+// epoch. The caller ensures that the directory is not in use. Restore refuses entries that exceed cfg.MaxBytes, because
+// loading them would evict some.
+func (b *BackupReader) Restore(cfg Config, epoch uint64) error {
+	cfg.MaxBytes = cmp.Or(cfg.MaxBytes, DefaultMaxBytes())
+	ring := cmp.Or(cfg.RingBytes, 64<<20)
+	if cfg.RingBytes = min(ring, cfg.MaxBytes/ringShare); b.Memory > cfg.forEntries() {
+		return cmp.Or(b.Verify(), fmt.Errorf("the entries need failover.cache.max.bytes = %d or more on all "+
+			"machines, and it is %d here", 2*b.Memory+ring, cfg.MaxBytes))
+	}
+	w := b.names
+	w.reign, w.last, w.base = Reign{Epoch: epoch}, b.Pos.N, b.Pos.N
+	w.history = []span{{w.reign, 1}}
+	w.now += max(0, time.Now().UnixMilli()-b.UnixMilli)
+	tag := clusterTag(cfg.Cluster)
+	head := slices.Concat([]byte(diskMagic), tag[:], frame.New(frame.Welcome, w.marshal()))
+
+	next, intact := filepath.Join(cfg.Dir, diskNext), filepath.Join(cfg.Dir, voucherName)
+	if err := b.writeCopy(next, head); err != nil {
+		return err
+	}
+	v := voucher{Durable: true, Pos: Pos{Epoch: epoch, N: b.Pos.N}}
+	if err := cmp.Or(os.WriteFile(intact, v.marshal(), 0o600), syncFile(intact)); err != nil {
+		return err
+	}
+	return cmp.Or(os.Rename(next, filepath.Join(cfg.Dir, diskName)), syncDir(cfg.Dir))
+}
+
+// writeCopy writes a file in the format of cache.copy, and removes it after an error.
+func (b *BackupReader) writeCopy(name string, head []byte) error {
+	file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	if _, err = file.Write(head); err == nil {
+		err = b.copyEntries(file)
+	}
+	if err == nil {
+		err = cmp.Or(writeFrame(file, frame.Snapped, binary.BigEndian.AppendUint64(nil, b.Pos.N)), file.Sync())
+	}
+	if err = cmp.Or(err, file.Close()); err != nil {
+		_ = os.Remove(name)
+	}
+	return err
+}
+
+// BeginPut is [Named.Put] or [Named.PutInFlight] in two halves, so that the puts of an import share their commits.
+// Unless it fails, the caller has to call wait, which returns the outcome.
+func (n *Named) BeginPut(
+	ctx context.Context, key string, value []byte, inFlight bool,
+) (wait func(context.Context) error, err error) {
+	_, g, err := n.write(ctx, key, value, inFlight, true, nil)
+	return func(ctx context.Context) error { return n.c.awaitAcks(ctx, g, nil) }, err
+}
