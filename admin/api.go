@@ -115,6 +115,8 @@ func (a *api) routes() []route {
 		{"GET", "/v1/cache/{cache}/{key...}", a.entryHandler(a.cacheGet)},
 		{"PUT", "/v1/cache/{cache}/{key...}", a.waits.limit(a.entryHandler(a.cacheWrite))},
 		{"DELETE", "/v1/cache/{cache}/{key...}", a.waits.limit(a.entryHandler(a.cacheWrite))},
+		{"GET", "/v1/export", a.streams.limit(a.exportAll)},
+		{"GET", "/v1/backup", a.slow.limit(a.backup)},
 		{"GET", "/v1/in-flight", a.withCache(a.inFlight)},
 		{"POST", "/v1/steps", a.waits.limit(a.report)},
 		{"POST", "/v1/switchover", operationHandler(a, a.switchover)},

@@ -1,8 +1,6 @@
 package admin
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -267,64 +265,21 @@ func (a *api) cacheWrite(w http.ResponseWriter, r *http.Request, name, key strin
 	return answer, err
 }
 
-// export streams all entries of a cache. If it stops early, it aborts the chunked response, so that the
-// client cannot mistake a partial export for a complete one.
+// export streams all entries of a cache.
 func (a *api) export(w http.ResponseWriter, r *http.Request) (any, error) {
 	c, ok := a.Caches.(Exporter)
 	if !ok {
 		return nil, noCache()
 	}
-	name, out, gone := r.PathValue("cache"), newJSONStream(w, r), false
-	err := c.Export(name, func(e *cache.Entry) bool {
-		gone = r.Context().Err() != nil || !out.write("entry", NewCacheLine(name, e))
-		return !gone
+	name := r.PathValue("cache")
+	return nil, streamEntries(w, r, func(visit func(string, *cache.Entry) bool) error {
+		return c.Export(name, func(e *cache.Entry) bool { return visit(name, e) })
 	})
-	if gone {
-		_ = out.rc.SetWriteDeadline(time.Now()) // makes net/http omit the last chunk, so that the client reports an error
-	}
-	return nil, err
 }
 
 // imported is the response body for a cache import.
 type imported struct {
 	Written int `json:"written"`
-}
-
-// importLines writes the entries from the lines of an export, and stops at the first error. The error then
-// contains the number of lines written before.
-func (a *api) importLines(w http.ResponseWriter, r *http.Request) (any, error) {
-	var params flag.FlagSet
-	name := params.String("cache", "", "")
-	timeout, b, err := readWriteRequest(w, r, &params, maxImportBody)
-	if err != nil {
-		return nil, err
-	}
-	n := 0
-	for line := range bytes.Lines(b) {
-		if len(bytes.TrimSpace(line)) == 0 {
-			continue
-		}
-		var l CacheLine
-		key, value, err := l.parse(line)
-		into, there := cmp.Or(*name, l.Cache), false
-		if err == nil && l.IfAbsent {
-			_, _, missing := a.Caches.Get(into, key, false)
-			there = missing == nil
-			if maps, ok := a.Caches.(replacer); ok {
-				there = maps.Replaces(into, key, value)
-			}
-		}
-		if err == nil && !there {
-			ctx, cancel := context.WithTimeout(r.Context(), timeout)
-			err = a.Caches.Put(ctx, into, key, value, l.InFlight)
-			cancel()
-		}
-		if err != nil {
-			return nil, partialError{err, n}
-		}
-		n++
-	}
-	return imported{n}, nil
 }
 
 // watch streams the changes of a cache until the client hangs up or is too slow, or until the server

@@ -104,15 +104,6 @@ func (a API) Compare(ctx context.Context, name string) (*cache.Comparison, error
 	return all, nil
 }
 
-// Export calls visit for every entry of a cache, with its value, until visit returns false.
-func (a API) Export(name string, visit func(*cache.Entry) bool) error {
-	n, err := a.named(name)
-	if err == nil && !n.IsInternal() {
-		n.Walk("", visit)
-	}
-	return err
-}
-
 // Get returns the entry with the given key, and its value. If orphan is true, it returns the newest diverged
 // entry instead: one that a deposed master wrote and the current master never received.
 func (a API) Get(name, key string, orphan bool) (admin.CacheEntry, []byte, error) {

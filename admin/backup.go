@@ -1,0 +1,90 @@
+package admin
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache"
+)
+
+// backupTaker is a [Node] that can write a backup.
+type backupTaker interface {
+	Backup(ctx context.Context, w io.Writer) error
+}
+
+// wholeExporter is a [Caches] that can export all caches at one position.
+type wholeExporter interface {
+	ExportAll(visit func(name string, e *cache.Entry) bool) error
+}
+
+// backupPatience is how long the reader of a backup may pause, as it does while its own disk is busy.
+const backupPatience = time.Minute
+
+// download is the body of a long answer.
+type download struct {
+	w     http.ResponseWriter
+	begun bool
+}
+
+func (d *download) Write(b []byte) (int, error) {
+	d.begun = true
+	_ = http.NewResponseController(d.w).SetWriteDeadline(time.Now().Add(backupPatience))
+	return d.w.Write(b)
+}
+
+func (a *api) backup(w http.ResponseWriter, r *http.Request) (any, error) {
+	node, ok := a.Node.(backupTaker)
+	if !ok {
+		return nil, &Error{Kind: KindRefused, Detail: "this instance takes no backups"}
+	}
+	w.Header().Set("Content-Type", "application/octet-stream")
+	w.Header().Set("Cache-Control", "no-store")
+	if r.Method == http.MethodHead {
+		return nil, nil
+	}
+	body := &download{w: w}
+	if err := node.Backup(r.Context(), body); !body.begun {
+		return nil, err
+	}
+	return nil, nil // a later error is one of the connection
+}
+
+// exportAll is like export for all caches.
+func (a *api) exportAll(w http.ResponseWriter, r *http.Request) (any, error) {
+	c, ok := a.Caches.(wholeExporter)
+	if !ok {
+		return nil, &Error{Kind: KindUnknown, Detail: "this instance exports only one cache at a time"}
+	}
+	return nil, streamEntries(w, r, c.ExportAll)
+}
+
+// streamEntries sends the entries that export visits. If it stops early, it aborts the chunked response, so that the
+// client cannot mistake a partial export for a complete one.
+func streamEntries(w http.ResponseWriter, r *http.Request, export func(func(string, *cache.Entry) bool) error) error {
+	out, gone := newJSONStream(w, r), false
+	err := export(func(name string, e *cache.Entry) bool {
+		gone = r.Context().Err() != nil || !out.write("entry", NewCacheLine(name, e))
+		return !gone
+	})
+	if gone {
+		_ = out.rc.SetWriteDeadline(time.Now()) // makes net/http omit the last chunk
+	}
+	return err
+}
+
+// Backup passes a backup of all caches to read. [cache.NewBackupReader] can verify it. An instance that is not in sync
+// refuses.
+func (c *Client) Backup(ctx context.Context, read func(io.Reader) error) error {
+	return c.do(ctx, http.MethodGet, "/v1/backup", nil, read)
+}
+
+// CacheExportAll is like [Client.CacheExport] for all caches, at one position. 0.2.0 and earlier releases answer with
+// [KindUnknown].
+func (c *Client) CacheExportAll(ctx context.Context, w io.Writer) error {
+	return c.do(ctx, http.MethodGet, "/v1/export", nil, func(r io.Reader) error {
+		_, err := io.Copy(w, r)
+		return err
+	})
+}

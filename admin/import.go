@@ -1,0 +1,84 @@
+package admin
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"flag"
+	"net/http"
+	"time"
+)
+
+// commitWait waits for the commit of a put. It is nil if there is nothing to wait for.
+type commitWait = func(context.Context) error
+
+// batcher is a [Caches] whose puts can share a commit.
+type batcher interface {
+	BeginPut(ctx context.Context, name, key string, value []byte, inFlight bool) (commitWait, error)
+}
+
+// importLines writes the entries from the lines of an export, and then waits for their commits. It stops at the first
+// error, which contains the number of lines that were committed before.
+func (a *api) importLines(w http.ResponseWriter, r *http.Request) (any, error) {
+	var params flag.FlagSet
+	name := params.String("cache", "", "")
+	timeout, b, err := readWriteRequest(w, r, &params, maxImportBody)
+	if err != nil {
+		return nil, err
+	}
+	var waits []commitWait
+	for line := range bytes.Lines(b) {
+		if len(bytes.TrimSpace(line)) == 0 {
+			continue
+		}
+		var wait commitWait
+		if wait, err = a.importLine(r.Context(), *name, line, timeout); err != nil {
+			break
+		}
+		waits = append(waits, wait)
+	}
+	n, uncommitted := awaitCommits(r.Context(), waits, timeout)
+	if err = cmp.Or(uncommitted, err); err != nil {
+		return nil, partialError{err, n}
+	}
+	return imported{n}, nil
+}
+
+func (a *api) importLine(ctx context.Context, into string, line []byte, timeout time.Duration) (commitWait, error) {
+	var l CacheLine
+	key, value, err := l.parse(line)
+	if into = cmp.Or(into, l.Cache); err != nil || l.IfAbsent && a.wouldReplace(into, key, value) {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if c, ok := a.Caches.(batcher); ok {
+		return c.BeginPut(ctx, into, key, value, l.InFlight)
+	}
+	return nil, a.Caches.Put(ctx, into, key, value, l.InFlight)
+}
+
+func (a *api) wouldReplace(name, key string, value []byte) bool {
+	if maps, ok := a.Caches.(replacer); ok {
+		return maps.Replaces(name, key, value)
+	}
+	_, _, missing := a.Caches.Get(name, key, false)
+	return missing == nil
+}
+
+// awaitCommits returns the first error, and how many puts came before it. Later puts are given up at once.
+func awaitCommits(ctx context.Context, waits []commitWait, timeout time.Duration) (committed int, err error) {
+	for _, wait := range waits {
+		if wait != nil {
+			ctx, cancel := context.WithTimeout(ctx, timeout)
+			err = cmp.Or(err, wait(ctx))
+			cancel()
+		}
+		if err != nil {
+			timeout = 0
+		} else {
+			committed++
+		}
+	}
+	return committed, err
+}

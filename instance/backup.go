@@ -1,0 +1,23 @@
+package instance
+
+import (
+	"context"
+	"errors"
+	"io"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
+)
+
+// Backup implements `interlok-ha backup`.
+func (a api) Backup(ctx context.Context, w io.Writer) error {
+	err := a.cache.Backup(ctx, w, a.s.Generation)
+	if errors.Is(err, cache.ErrNotInSync) {
+		return apierror.New(admin.KindRefused, "no backup is taken, because"+strings.TrimPrefix(err.Error(), "cache:"),
+			"run it on the master, or on a slave that interlok-ha status shows as in sync; "+
+				"interlok-ha cache export saves this copy as it is", err)
+	}
+	return err
+}

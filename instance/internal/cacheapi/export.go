@@ -1,0 +1,46 @@
+package cacheapi
+
+import (
+	"context"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
+)
+
+// Export calls visit for every entry that a cache has at one position, until visit returns false.
+func (a API) Export(name string, visit func(*cache.Entry) bool) error {
+	if _, err := a.named(name); err != nil {
+		return err
+	}
+	return a.export(name, func(_ string, e *cache.Entry) bool { return visit(e) })
+}
+
+// ExportAll is like Export for all caches.
+func (a API) ExportAll(visit func(name string, e *cache.Entry) bool) error {
+	return a.export("", visit)
+}
+
+func (a API) export(name string, visit func(string, *cache.Entry) bool) error {
+	if c := a.cfg.Cache; c.Pos() == (cache.Pos{}) || c.Integrity().None {
+		return apierror.New(admin.KindRefused, "this instance has no copy of the cache, so the export would be empty",
+			"run it on the master, or on a slave that interlok-ha status shows as in sync")
+	}
+	a.cfg.Cache.Export(name, visit)
+	return nil
+}
+
+// BeginPut is like Put, but leaves the wait for the commit to the function that it returns, if there is one.
+func (a API) BeginPut(
+	ctx context.Context, name, key string, value []byte, inFlight bool,
+) (func(context.Context) error, error) {
+	n, err := a.named(name)
+	if err != nil {
+		return nil, err
+	}
+	if keep, err := keepsRun(n, key, value); keep {
+		return nil, err
+	}
+	wait, err := n.BeginPut(ctx, key, value, inFlight)
+	return func(ctx context.Context) error { return a.writeError(wait(ctx)) }, a.writeError(err)
+}
