@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/interlok-ha/interlok-ha/admin"
@@ -12,19 +13,33 @@ func (a *app) cacheExportVerb() *cobra.Command {
 		Use:   "export [--cache NAME]",
 		Short: "Print all entries as JSON, one on each line",
 		Long: `Print all entries of all caches, or of one, for cache import: one JSON object on
-each line. Values that are not text are in base64. A slave prints its own copy.`,
+each line. Values that are not text are in base64. A slave prints its own copy.
+All entries are of one moment. To guard against losing the cluster, use backup.`,
 		Example: `  interlok-ha cache export >cache.jsonl`,
 	}, func(cmd *cobra.Command, c *admin.Client, _ string, s admin.CacheStats) error {
 		if s.Copy != nil && s.Copy.NoCopy {
 			return fmt.Errorf("%s keeps no copy of the cache, so the export would be empty; run it on the master, %s",
 				s.Instance, s.Copy.Of)
 		}
-		for _, n := range s.Caches {
-			if err := c.CacheExport(cmd.Context(), n.Name, a.stdout); err != nil {
-				return fmt.Errorf("the export of %s is not complete: %w", n.Name, err)
-			}
+		if err := a.export(cmd.Context(), c, s.Caches); err != nil {
+			return fmt.Errorf("the export is not complete: %w", err)
 		}
 		a.note(copyText(s.Copy))
 		return nil
 	})
+}
+
+// export prints the given caches, which are one or all. An instance of 0.2.0 exports only one at a time.
+func (a *app) export(ctx context.Context, c *admin.Client, caches []admin.NamedCache) error {
+	if len(caches) > 1 {
+		if err := c.CacheExportAll(ctx, a.stdout); admin.KindOf(err) != admin.KindUnknown {
+			return err
+		}
+	}
+	for _, n := range caches {
+		if err := c.CacheExport(ctx, n.Name, a.stdout); err != nil {
+			return err
+		}
+	}
+	return nil
 }

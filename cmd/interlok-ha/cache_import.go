@@ -45,6 +45,9 @@ brings back entries that were removed after the first.`,
 	}, func(cmd *cobra.Command, c *admin.Client, _ string, _ admin.CacheStats) (err error) {
 		i := &importer{client: c, into: cmd.Flag("cache").Value.String(), timeout: timeout}
 		in, done := bufio.NewReader(a.stdin), " written"
+		if magic, _ := in.Peek(len("ILHBACK")); string(magic) == "ILHBACK" {
+			return usageError("this is a backup, not an export", "interlok-ha restore begins a new cluster with it")
+		}
 		if first, _ := in.Peek(1); string(first) == "I" { // a cache.aside begins with I, an export with a brace
 			done = " written, or there already; the cluster has the rest of the file, or newer changes"
 			if err = i.readAside(cmd.Context(), in); i.unrelated {

@@ -49,6 +49,7 @@ settings and the members that this machine has today.`,
 		"one with a password belongs in "+witnessVariable)
 	f.Uint16Var(&wish.Port, "port", 2710, "`PORT` of the heartbeats; the cache has the next one")
 	f.StringArrayVar(&wish.Sets, "set", nil, "a further setting, as `KEY=VALUE`; can be repeated")
+	f.String("restore", "", "begin with the entries of this backup `FILE`")
 	name := f.String("name", "", "`NAME` of this instance, if not the host name")
 	dir := f.String("dir", "", dirHelp)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -153,6 +154,7 @@ type machineResult struct {
 	Firewall setup.Firewall `json:"firewall"`
 	Notes    []string       `json:"notes"`
 	Next     []string       `json:"next"`
+	Restored *backupResult  `json:"restored,omitempty"`
 }
 
 // setUpMachine is what `init` and `join` have in common. Unless it gets as far as the start, it changes nothing.
@@ -167,9 +169,16 @@ func (a *app) setUpMachine(cmd *cobra.Command, plan setup.Plan, own map[string]s
 	if r.Changed, err = m.Write(ctx); err != nil {
 		return err
 	}
+	if r.Restored, err = a.restoreForInit(cmd, m); err != nil {
+		m.Undo(ctx)
+		return err
+	}
 	if units := m.Units(); len(units) > 0 && m.Starts && !again {
 		var prepared struct{ Changed []string }
 		if err := a.ask(ctx, &prepared, append([]string{"unit", "setup", "--"}, units...)...); err != nil {
+			if r.Restored != nil {
+				m.UndoRestore()
+			}
 			m.Undo(ctx)
 			return err
 		}
@@ -200,7 +209,9 @@ func (r machineResult) print(out *screen) {
 	for _, path := range r.Changed {
 		out.line("wrote " + path)
 	}
-	if len(r.Changed) == 0 {
+	if r.Restored != nil {
+		out.line("restored " + r.Restored.String())
+	} else if len(r.Changed) == 0 {
 		out.line("nothing to change")
 	}
 	if r.Started {

@@ -105,6 +105,7 @@ find each other by multicast; no server is needed.
 	add("ask", a.statusVerb(), a.historyVerb(), a.isMasterVerb(), a.eventsVerb(), a.cacheVerb())
 	add("order", a.switchoverVerb(), a.drainVerb(), a.resumeVerb(), a.promoteVerb(), a.maintenanceVerb(), a.forgetVerb())
 	add("order", a.fenceVerb(), a.acknowledgeVerb(), a.membersVerb())
+	add("order", a.backupVerb(), a.restoreVerb())
 	add("help", a.weaveVerb(), a.configVerb(), a.witnessVerb(), a.keygenVerb(), a.versionVerb())
 	root.AddCommand(prepareImageVerb())
 	root.InitDefaultCompletionCmd()

@@ -1,0 +1,122 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
+)
+
+// backupResult is the output of `backup` and `restore`.
+type backupResult struct {
+	File     string     `json:"file"`
+	Entries  int64      `json:"entries"`
+	Bytes    int64      `json:"bytes"`
+	Position string     `json:"position"`
+	Taken    admin.Time `json:"taken"`
+}
+
+func (r backupResult) String() string {
+	return fmt.Sprintf("%s (%s) as of %s",
+		count(int(r.Entries), "entry", "entries"), sizeText(r.Bytes), r.Taken.UTC().Format(time.RFC3339))
+}
+
+func (a *app) backupVerb() *cobra.Command {
+	return a.instanceCommand(&cobra.Command{
+		Use:   "backup FILE",
+		Short: "Save all caches and runs to a file",
+		Long: `Save all caches, with the runs of workflows, as they are at one committed
+position. Run it on the master or on a slave that is in sync; the service goes on
+meanwhile. FILE is replaced only when the new backup is complete and verified.
+It is not encrypted, and has neither the key nor the settings.`,
+		Example: "  interlok-ha backup /srv/backups/orders.backup",
+		Args:    cobra.ExactArgs(1),
+	}, func(cmd *cobra.Command, c *admin.Client) error {
+		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
+		defer stop()
+		name := cmd.Flags().Arg(0)
+		var r backupResult
+		err := replaceFile(name, func(w io.Writer) error {
+			return c.Backup(ctx, func(in io.Reader) (err error) {
+				r, err = a.readBackup(ctx, name, io.TeeReader(in, w), (*cache.BackupReader).Verify)
+				return err
+			})
+		})
+		if admin.KindOf(err) == admin.KindUnknown {
+			return &admin.Error{Kind: admin.KindRefused, Detail: "the instance runs a release without backups",
+				Mend: "restart it with this release"}
+		}
+		if err != nil {
+			return err
+		}
+		return a.print(r, func(out *screen) { out.line("saved " + r.String()) })
+	})
+}
+
+// readBackup passes a backup to use, and shows the progress.
+func (a *app) readBackup(
+	ctx context.Context, name string, in io.Reader, use func(*cache.BackupReader) error,
+) (backupResult, error) {
+	p := a.progressOf(ctx, in)
+	defer p.clear()
+	b, err := cache.NewBackupReader(p)
+	if err == nil {
+		p.total = b.Bytes
+		err = use(b)
+	}
+	if err != nil {
+		return backupResult{}, fmt.Errorf("%s: %w", name, err)
+	}
+	return backupResult{
+		File:     name,
+		Entries:  b.Entries,
+		Bytes:    p.read,
+		Position: admin.FormatPosition(b.Pos),
+		Taken:    admin.Time{Time: time.UnixMilli(b.UnixMilli)},
+	}, nil
+}
+
+// replaceFile gives a file the content that fill writes, or leaves it as it is. Only its owner can read it.
+func replaceFile(name string, fill func(io.Writer) error) error {
+	if info, err := os.Lstat(name); name == "" || name == "-" || err == nil && !info.Mode().IsRegular() {
+		return usageError(fmt.Sprintf("%q is not a regular file", name), "name a file, such as orders.backup")
+	}
+	file, err := os.CreateTemp(filepath.Dir(name), "."+filepath.Base(name)+".*")
+	if err != nil {
+		return fmt.Errorf("cannot write %s: %w", name, err)
+	}
+	if err = cmp.Or(fill(&syncingFile{file: file}), file.Sync(), file.Close()); err == nil {
+		err = os.Rename(file.Name(), name)
+	}
+	if err != nil {
+		_ = os.Remove(file.Name())
+	} else if dir, failed := os.Open(filepath.Dir(name)); failed == nil {
+		_ = dir.Sync() // some systems cannot sync a directory
+		_ = dir.Close()
+	}
+	return err
+}
+
+// syncingFile syncs a few megabytes at a time. Commits on the same disk would wait behind one sync of a gigabyte.
+type syncingFile struct {
+	file     *os.File
+	unsynced int
+}
+
+func (f *syncingFile) Write(b []byte) (int, error) {
+	n, err := f.file.Write(b)
+	if f.unsynced += n; err == nil && f.unsynced >= 8<<20 {
+		f.unsynced, err = 0, f.file.Sync()
+	}
+	return n, err
+}

@@ -1,0 +1,135 @@
+package setup
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/failover"
+	"github.com/interlok-ha/interlok-ha/internal/statedir"
+)
+
+// restoredEpoch returns an epoch above all that were used after a backup, by its own cluster or by one that was
+// restored earlier. Nobody knows those, but no cluster uses epochs as fast as the clock counts microseconds. If the
+// clock is wrong, there is still room for nine forced promotions.
+func restoredEpoch(backup uint64, now time.Time) uint64 {
+	return max(backup+10_000_000, uint64(max(0, now.UnixMicro())))
+}
+
+// Settings returns the settings that [Machine.Write] has written.
+func (m *Machine) Settings() (*config.Settings, error) { return m.loadAsUser() }
+
+// Restore fills the unused state directory of the settings from a backup, or leaves it unused. file is the path of the
+// settings, and service has the properties of the package's service.
+func Restore(b *cache.BackupReader, s *config.Settings, file string, service map[string]string) error {
+	if err := checkRestore(b, s); err != nil {
+		return err
+	}
+	m := &Machine{File: file, service: service}
+	m.findOwner()
+	uid, gid, err := m.stateOwner(s.StateDir)
+	if err == nil {
+		err = makeOwnDir(s.StateDir, uid, gid)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot create %s: %w; create it for the user of the instance", s.StateDir, err)
+	}
+	// Creating this folder is exclusive, and no instance starts while it exists.
+	stage := filepath.Join(s.StateDir, failover.RestoringDir)
+	if err := os.Mkdir(stage, 0o700); err != nil {
+		return err
+	}
+	if err := writeState(b, s, stage); err != nil {
+		defer removeIfEmpty(s)
+		return errors.Join(err, os.RemoveAll(stage))
+	}
+	return moveUp(stage, uid, gid)
+}
+
+// UndoRestore empties the state directory after a successful [Restore], unless an instance has used it since.
+func (m *Machine) UndoRestore() {
+	s, err := m.Settings()
+	if err != nil {
+		return
+	}
+	if files, _ := stateFiles(s.StateDir); !slices.Contains(files, "lock") {
+		for _, name := range files {
+			_ = os.Remove(filepath.Join(s.StateDir, name))
+		}
+	}
+	removeIfEmpty(s)
+}
+
+// removeIfEmpty removes an empty state directory with the default path, because the next init draws another id.
+func removeIfEmpty(s *config.Settings) {
+	if s.Shown(keyStateDir).Origin == "default" {
+		_ = os.Remove(s.StateDir)
+	}
+}
+
+// stateFiles returns the names in dir that an unused state directory does not have.
+func stateFiles(dir string) (names []string, _ error) {
+	files, err := os.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	for _, f := range files {
+		if f.Name() != statedir.Founder("") && f.Name() != "lost+found" {
+			names = append(names, f.Name())
+		}
+	}
+	return names, err
+}
+
+func checkRestore(b *cache.BackupReader, s *config.Settings) error {
+	switch {
+	case !s.Election.Candidate || !s.Cache.Copy:
+		return conflict("restore on the machine of init", "this machine cannot become master")
+	case !s.Cache.Persist:
+		return conflict("set failover.cache.persist = true", "these settings keep no cache on disk")
+	case s.Generation < b.Generation:
+		if err := b.Verify(); err != nil {
+			return err
+		}
+		return conflict(fmt.Sprintf("set failover.cluster.generation=%d on all machines, as init --set does",
+			b.Generation), "the backup is of a later generation, so fencing tokens would go back")
+	}
+	files, err := stateFiles(s.StateDir)
+	if len(files) > 0 {
+		return conflict("a backup is restored into a new cluster: stop all instances, and move the state "+
+			"directory of each to another place", "%s has state already, such as %s", s.StateDir, files[0])
+	}
+	return err
+}
+
+func writeState(b *cache.BackupReader, s *config.Settings, dir string) error {
+	epoch := restoredEpoch(b.Pos.Epoch, time.Now())
+	cfg := cache.Config{Dir: dir, Cluster: s.Cluster, MaxBytes: s.Cache.MaxBytes, RingBytes: s.Cache.RingBytes}
+	if err := b.Restore(cfg, epoch); err != nil {
+		return err
+	}
+	return failover.SaveRestored(dir, epoch)
+}
+
+// moveUp gives the files of dir to a user, moves them to the parent directory, and removes dir.
+func moveUp(dir string, uid, gid int) error {
+	files, err := os.ReadDir(dir)
+	for _, f := range files {
+		from := filepath.Join(dir, f.Name())
+		err = errors.Join(err, giveTo(from, uid, gid), os.Rename(from, filepath.Join(dir, "..", f.Name())))
+	}
+	if err == nil {
+		err = os.Remove(dir)
+	}
+	if parent, failed := os.Open(filepath.Dir(dir)); failed == nil {
+		_ = parent.Sync() // some systems cannot; if a power cut brings dir back, the instance refuses to start
+		_ = parent.Close()
+	}
+	return err
+}

@@ -1,0 +1,46 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+)
+
+// progress is a reader that shows on a terminal how much has been read, and ends when its verb is interrupted.
+type progress struct {
+	in          io.Reader
+	interrupted func() error
+	terminal    io.Writer // nil: nothing is shown
+	read, total int64     // nothing is shown while total is 0
+	shown       time.Time
+}
+
+func (a *app) progressOf(ctx context.Context, in io.Reader) *progress {
+	p := &progress{in: in, interrupted: ctx.Err}
+	if isTerminal(a.stderr) {
+		p.terminal = a.stderr
+	}
+	return p
+}
+
+const clearLine = "\r\x1b[K"
+
+func (p *progress) Read(b []byte) (int, error) {
+	if err := p.interrupted(); err != nil {
+		return 0, err
+	}
+	n, err := p.in.Read(b)
+	p.read += int64(n)
+	if p.terminal != nil && p.total > 0 && time.Since(p.shown) >= 100*time.Millisecond {
+		p.shown = time.Now()
+		fmt.Fprintf(p.terminal, "%s%d%% of %s", clearLine, min(100, 100*p.read/p.total), sizeText(p.total))
+	}
+	return n, err
+}
+
+func (p *progress) clear() {
+	if !p.shown.IsZero() {
+		fmt.Fprint(p.terminal, clearLine)
+	}
+}

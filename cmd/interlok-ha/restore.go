@@ -1,0 +1,84 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/setup"
+	"github.com/interlok-ha/interlok-ha/config"
+)
+
+func (a *app) restoreVerb() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "restore FILE [SETTINGS] [--set KEY=VALUE]...",
+		Short: "Begin a new cluster with the entries of a backup",
+		Long: `Fill the state directory from a backup. Run it on the machine of init, before
+its first start. The other machines join, and copy the entries. All later
+fencing tokens are greater than those of the old cluster. A damaged FILE and
+existing state are refused. Where init starts the instance, use init --restore.
+
+SETTINGS is ` + systemFile + ` unless another is named.`,
+		Example: "  interlok-ha restore orders.backup conf/bootstrap.properties",
+		Args:    cobra.RangeArgs(1, 2),
+	}
+	sets := settingsFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		file := append(args, systemFile)[1]
+		files := []string{file}
+		if info, err := os.Stat(file); err == nil && info.IsDir() { // the --dir of init
+			file = filepath.Join(file, setup.SettingsFile)
+			files[0] = file
+		} else if err != nil && len(args) == 1 && a.hasSettings(*sets) {
+			file, files = "", nil
+		}
+		s, err := a.load(*sets, files, true)
+		if err != nil {
+			return err
+		}
+		r, err := a.restore(cmd.Context(), args[0], s, file)
+		if err != nil {
+			return err
+		}
+		return a.print(r, func(out *screen) {
+			out.line("restored " + r.String() + " to " + s.StateDir)
+			out.line(out.bold("next: ") + "start this instance, and then the others")
+		})
+	}
+	return cmd
+}
+
+// restore restores the backup with the given name for the settings s, which were read from file.
+func (a *app) restore(ctx context.Context, name string, s *config.Settings, file string) (backupResult, error) {
+	in, err := os.Open(name)
+	if err != nil {
+		return backupResult{}, fmt.Errorf("cannot read the backup: %w", err)
+	}
+	defer func() { _ = in.Close() }()
+	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	var service map[string]string
+	if unit := setup.ServiceOf(file); unit != "" {
+		service = setup.ServiceProperties(ctx, unit)
+	}
+	return a.readBackup(ctx, name, in, func(b *cache.BackupReader) error { return setup.Restore(b, s, file, service) })
+}
+
+// restoreForInit carries out `init --restore`, once the settings are written. It returns nil without that flag.
+func (a *app) restoreForInit(cmd *cobra.Command, m *setup.Machine) (*backupResult, error) {
+	if !cmd.Flags().Changed("restore") {
+		return nil, nil
+	}
+	s, err := m.Settings()
+	if err != nil {
+		return nil, err
+	}
+	r, err := a.restore(cmd.Context(), cmd.Flag("restore").Value.String(), s, m.File)
+	return &r, err
+}

@@ -1,0 +1,98 @@
+package manual
+
+import (
+	"os"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
+)
+
+// threeMachines makes network namespaces that end with the shell. The program runs on machine $M, with its files in
+// the folder $SITE. The function start does what the service of the package would.
+const threeMachines = `exec unshare --net --mount bash
+unset INTERLOK_HA_FAILOVER_PORT
+mount -t tmpfs none /run && ip link add br0 up type bridge
+for M in 1 2 3; do
+	ip netns add $M && ip link add v$M up master br0 type veth peer name eth0 netns $M
+	ip -n $M addr add 192.0.2.$M/24 dev eth0 && ip -n $M link set eth0 up && ip -n $M link set lo up
+done
+enter() {
+	export XDG_RUNTIME_DIR=/run/$SITE$M INTERLOK_HA_FAILOVER_STATE_DIR=$PWD/$SITE$M/state
+	exec nsenter --net=/run/netns/$M interlok-ha "$@"
+}
+interlok-ha() {
+	case $1 in
+	init) (enter "$@" --dir $SITE$M --name m$M) && (enter init --dir $SITE$M -o json >token) ;;
+	join) (enter "$@" --dir $SITE$M --name m$M <token) ;;
+	*) (enter "$@") ;;
+	esac
+}
+start() { enter run $SITE$M/bootstrap.properties -- sh -c "$WORK" </dev/null >$SITE$M/run.log 2>&1 & }
+WORK='echo $INTERLOK_HA_TOKEN >>tokens; exec sleep 600'`
+
+// TestBackup types the procedures of backup.md, and then restores the same file again, after the token was printed.
+func TestBackup(t *testing.T) {
+	if system.Test(t); os.Geteuid() != 0 {
+		t.Skip("network namespaces need root")
+	}
+	runtime.LockOSThread() // the shell dies with the thread that started it
+	defer runtime.UnlockOSThread()
+	const peers = "192.0.2.1,192.0.2.2,192.0.2.3"
+	const initialize = "interlok-ha init --cluster orders --peers " + peers
+	sh := newShell(t)
+	sh.must(threeMachines)
+	step := func(title string, n int) {
+		text := "\n" + blocks(t, "backup.md", title)[n].text
+		sh.console(strings.NewReplacer("\n   ", "\n", "a,b,c", peers).Replace(text))
+	}
+	refused := func(command, why string) {
+		t.Helper()
+		if printed, ok := sh.run(command); ok || !strings.Contains(printed, why) {
+			t.Fatalf("%s (succeeded: %v) printed\n%s\nwant %q", command, ok, printed, why)
+		}
+	}
+	awaitCluster := func() {
+		for _, m := range []string{"1", "2", "3"} {
+			sh.must("M=" + m)
+			sh.console("$ interlok-ha status --exit-code\nservice works on … 3 of 3 votes …")
+		}
+		sh.must("for M in 1 2 3; do interlok-ha is-master -q && break; done")
+		sh.console("$ interlok-ha status --exit-code\n… in sync: m2, m3 …")
+	}
+	compareAndStop := func() {
+		sh.must("interlok-ha cache export | cmp - entries && { kill $(jobs -p); wait; }")
+	}
+
+	sh.must("SITE=old M=1; " + initialize + " && start && for M in 2 3; do interlok-ha join && start; done")
+	awaitCluster()
+	sh.must(`seq -f '{"cache":"FAILOVER_CACHE","key":"%g","value":"v"}' 1204 | interlok-ha cache import`)
+	sh.must("interlok-ha cache export >entries && M=$((M % 3 + 1))")
+	step("Back up", 0)
+	refused("interlok-ha restore orders.backup old$M", "has state already")
+	compareAndStop()
+
+	sh.must("SITE=new M=1; head -c -1 orders.backup >short")
+	refused(initialize+" --restore short", "cut short")
+	step("Restore", 0)
+	for _, m := range []string{"2", "3"} {
+		sh.must("start; M=" + m)
+		step("Restore", 1)
+	}
+	sh.must("start")
+	awaitCluster()
+	step("Restore", 2)
+	compareAndStop()
+
+	sh.must("SITE=again M=1; " + initialize + " && for M in 2 3; do interlok-ha join && start; done")
+	sh.console("$ interlok-ha status -o json\n")
+	refused("interlok-ha backup orders.backup", "not in sync")
+	refused("interlok-ha cache export", "no copy")
+	sh.must("M=1; mkdir again1/state/restoring")
+	refused("interlok-ha run again1/bootstrap.properties", "has not finished")
+	sh.must("rmdir again1/state/restoring && interlok-ha restore orders.backup again1 && start")
+	awaitCluster()
+	compareAndStop()
+	sh.must("cat tokens && test $(wc -l <tokens) -ge 3 && LC_ALL=C sort -uc tokens")
+}
