@@ -40,6 +40,11 @@ func (out *screen) caches(s admin.CacheStats) {
 		}
 	}
 	out.field("counted", strings.Join(counted, ", "))
+	for _, c := range s.Caches {
+		if c.Name == cache.DefaultName && c.RetentionMs > 0 {
+			out.field("finished", "ids of the last "+ageText(c.RetentionMs)+" are recognised")
+		}
+	}
 
 	fmt.Fprintln(out)
 	rows := [][]string{{"CACHE", ">ENTRIES", ">AT MOST", ">IN FLIGHT", ">ORPHANS", ">SIZE", ">IDLE S", ">LIVE S", "PUTS"}}

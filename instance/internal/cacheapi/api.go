@@ -51,6 +51,7 @@ func (a API) Stats() admin.CacheStats {
 			MaxEntries:        c.Spec.MaxEntries,
 			Eternal:           c.Spec.Eternal,
 			Synchronous:       c.Spec.Synchronous,
+			RetentionMs:       c.Retention.Milliseconds(),
 			TimeToIdleSeconds: int64(c.Spec.TimeToIdle / time.Second),
 			TimeToLiveSeconds: int64(c.Spec.TimeToLive / time.Second),
 		})
