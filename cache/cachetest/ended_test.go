@@ -22,8 +22,9 @@ func (m *commitModel) work(ctx context.Context, c *cache.Cache) {
 		n := m.written
 		m.mu.Unlock()
 		keys := append(named.InFlightKeys(), fmt.Sprintf("work%09d", n))
+		value := fmt.Appendf(nil, "%*d", sector, n) // so that a power cut can leave a hole in its frame
 		for _, key := range keys {
-			_, _ = named.Write(ctx, key, fmt.Append(nil, n), true) // fails only at the end of the term
+			_, _ = named.Write(ctx, key, value, true) // fails only at the end of the term
 		}
 		if len(keys) > 3 {
 			m.end(ctx, c, named, slices.Min(keys), n%2 == 0)
