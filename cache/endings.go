@@ -36,22 +36,6 @@ func (r *record) writes() bool { return r.op == OpPut || r.op == OpUpdate }
 // ends reports whether the record finishes or removes an entry.
 func (r *record) ends() bool { return r.op == OpRemove || r.writes() && r.flags&flagInFlight == 0 }
 
-// scan visits at most one segment of the records after the given one, without those that have left the memory. It
-// returns the number of the last one.
-func (r *ring) scan(after uint64, visit func(rec *record, n uint64)) uint64 {
-	if r.oldest == nil || after >= r.last {
-		return r.last
-	}
-	cur := r.at(max(after, r.oldest.first-1))
-	b, first, count, _ := r.read(&cur)
-	var rec record
-	for i := range count {
-		b, _ = rec.parse(b) // cannot fail, because the ring has only valid records
-		visit(&rec, first+i)
-	}
-	return cur.n
-}
-
 // indexEndings adds a part of the log to the index, and reports whether the index is complete.
 func (c *divergence) indexEndings() (done bool) {
 	x := &c.endings

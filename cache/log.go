@@ -89,6 +89,22 @@ func (l *ring) holds(n uint64) bool {
 	return n == l.last || n < l.last && l.oldest != nil && l.oldest.first <= n+1
 }
 
+// scan visits at most one segment of the records after the given one, without those that have left the memory. It
+// returns the number of the last one.
+func (l *ring) scan(after uint64, visit func(rec *record, n uint64)) uint64 {
+	if l.oldest == nil || after >= l.last {
+		return l.last
+	}
+	cur := l.at(max(after, l.oldest.first-1))
+	b, first, count, _ := l.read(&cur)
+	var rec record
+	for i := range count {
+		b, _ = rec.parse(b) // cannot fail, because the ring has only valid records
+		visit(&rec, first+i)
+	}
+	return cur.n
+}
+
 // cursor is the position of a reader in the log.
 type cursor struct {
 	seg  *segment

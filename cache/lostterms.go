@@ -3,7 +3,8 @@ package cache
 import "slices"
 
 // reportLostEntries warns if the snapshot that replaces this copy lacks entries that callers have relied on. The
-// masters that went on without them cannot know of that loss. Entries in flight are not lost if the master revives them.
+// masters that went on without them cannot know of that loss. Entries in flight are not lost if the master
+// revives them.
 func (c *Cache) reportLostEntries(snapshot *replica, missing []*orphan) {
 	if tooOldToCompare(snapshot.history, c.own.history) {
 		return

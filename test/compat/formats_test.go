@@ -47,7 +47,8 @@ func TestCommitPointBesideRelease020(t *testing.T) {
 		})
 		do("a", fmt.Sprintf("cache put k%d v", round))
 		received := stats("b").Counters["bytesReceived"]
-		lab.Wait(t, "some pings", time.Minute, func() bool { return stats("b").Counters["bytesReceived"] > received+500 })
+		pinged := func() bool { return stats("b").Counters["bytesReceived"] > received+500 }
+		lab.Wait(t, "some pings", time.Minute, pinged)
 		if programs[0] == now {
 			lab.Wait(t, "a new commit point", time.Minute, func() bool { return note() != before })
 		}
