@@ -81,14 +81,15 @@ type commitModel struct {
 
 // member is a host, and its process if it has one.
 type member struct {
-	name   string
-	votes  int
-	volume *volume
-	cache  *cache.Cache // nil: it is down
-	named  *cache.Named
-	async  *cache.Named // has the keys of the clients that wait with Held
-	stop   func()
-	depose func() // ends the clients of its term
+	name    string
+	votes   int
+	volume  *volume
+	cache   *cache.Cache // nil: it is down
+	named   *cache.Named
+	async   *cache.Named // has the keys of the clients that wait with Held
+	damaged bool         // the model has damaged its file at some time
+	stop    func()
+	depose  func() // ends the clients of its term
 }
 
 func newCommitModel(t *testing.T, seed uint64) *commitModel {
@@ -270,6 +271,10 @@ func (m *commitModel) start(p *member) {
 	if err != nil {
 		m.t.Fatal(err)
 	}
+	_, err = os.Stat(filepath.Join(p.volume.dir, "intact"))
+	if vouched := m.durable && err == nil; vouched && !p.damaged && !c.Integrity().Intact {
+		m.t.Errorf("a crash or a power cut has cost %s its intact copy", p.name)
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { _ = c.Run(ctx) }) // it fails when the fabric kills it
@@ -331,6 +336,7 @@ func (m *commitModel) damage(p *member) {
 		p.volume.must(os.Remove(name))
 	}
 	m.logf("the copy of %s is damaged", p.name)
+	p.damaged = true
 	m.note("damaged copies")
 }
 
