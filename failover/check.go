@@ -14,14 +14,14 @@ import (
 // that it would take over. It changes nothing on the disk. It does not report that the own directory is in use, nor
 // that it cannot be created.
 func (d Named) Check() error {
+	if err := d.checkHome(); err != nil {
+		return err
+	}
 	if old := d.withoutID(); d.mayMigrate() {
 		if _, err := os.Stat(old.Dir); err != nil || readHome(old.Dir).cluster != "" {
 			return nil //nolint:nilerr // there is nothing to move
 		}
 		return old.Check()
-	}
-	if err := d.checkHome(); err != nil {
-		return err
 	}
 	dir := d.Dir
 	switch _, err := os.Lstat(dir); {

@@ -39,11 +39,16 @@ func (h home) isElsewhere(cards []string) bool {
 	return h.cards != "" && len(cards) > 0 && !slices.ContainsFunc(cards, isKnown)
 }
 
-// checkHome refuses a directory of another cluster.
+// checkHome refuses a directory of another cluster, and an id that was changed by hand.
 func (d Named) checkHome() error {
 	if was := readHome(d.Dir).cluster; d.ClusterID != "" && was != "" && was != d.ClusterID {
 		return fmt.Errorf("%s has the state of another cluster, whose failover.cluster.id is %q; move the directory "+
 			"away, or choose another with failover.state.dir", d.Dir, was)
+	}
+	link := d.withoutID().Dir
+	if was := readHome(link).cluster; d.mayMigrate() && was != "" && was != d.ClusterID {
+		return fmt.Errorf("failover.cluster.id was %s at the last start, and with another id this instance would "+
+			"lose its state; set that id again, or to begin without the state, remove the link %s", was, link)
 	}
 	return nil
 }
@@ -82,6 +87,7 @@ func (d Named) openMember(wait time.Duration) (_ *Store, st election.State, o Or
 	}
 	if !d.Chosen {
 		statedir.Label(d.Dir, d.Name)
+		statedir.Redeem(d.Dir)
 	}
 	return s, st, o, nil
 }

@@ -1,11 +1,13 @@
 package failover
 
 import (
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/internal/statedir"
 )
 
 func (l lodging) member(id, name string) Named {
@@ -80,11 +82,32 @@ func TestStateOfAnotherID(t *testing.T) {
 	l := lodging{t, t.TempDir()}
 	l.boot(l.member("trial", "a"), "1")
 	d := l.member("real", "a")
+	if _, _, _, err := d.Open(0); err == nil || !strings.Contains(err.Error(), "was trial") || d.Check() == nil {
+		t.Errorf("the id was changed by hand: %v", err)
+	}
+	if err := os.Mkdir(d.Dir, 0o700); err != nil { // as join does
+		t.Fatal(err)
+	}
 	if st, _ := l.boot(d, "1"); st != (election.State{}) || len(d.Idle()) > 0 {
 		t.Errorf("beside a trial: %+v, %v", st, d.Idle())
 	}
 	d.Dir, d.Chosen = filepath.Join(l.above, "trial"), true
 	if _, _, _, err := d.Open(0); err == nil || !strings.Contains(err.Error(), "another cluster") || d.Check() == nil {
 		t.Errorf("in the trial's directory: %v", err)
+	}
+}
+
+func TestPermitIsLostWithTheState(t *testing.T) {
+	l := lodging{t, filepath.Join(t.TempDir(), "orders")}
+	d := l.member("id", "a")
+	if err := statedir.Reserve(d.Dir, "a", true); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []bool{true, false} {
+		l.boot(d, "")
+		if _, err := os.Stat(statedir.Founder(d.Dir)); (err == nil) != want {
+			t.Errorf("want a permit: %v, got %v", want, err)
+		}
+		_ = os.RemoveAll(d.Dir)
 	}
 }

@@ -26,6 +26,7 @@ func (n *Node) answerDoctor() {
 		Report: func() probe.Report {
 			return probe.Report{
 				Name:     n.s.Name,
+				Founded:  n.founded.Load(),
 				Version:  n.o.Version,
 				Settings: n.s.Shared(),
 				Cache:    n.cache.Advertised(),

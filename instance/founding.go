@@ -29,7 +29,7 @@ func (n *Node) watchFounding(ctx context.Context) error {
 		n.tell(n.founders())
 		return n.view().Founded
 	})
-	if founded {
+	if n.founded.Store(founded); founded {
 		_ = os.Remove(statedir.Founder(n.s.StateDir)) // only the machine of init has the file
 	}
 	return nil

@@ -30,6 +30,7 @@ type Report struct {
 	Own      netip.Addr        `json:"own"`      // address of its heartbeats, as it sees it
 	Back     Ports             `json:"back"`     // how it reached the machine that sent the query
 	Time     time.Time         `json:"time"`     // its clock when it sent the report
+	Founded  bool              `json:"founded"`  // whether it knows of a term; it says so only with a cluster id
 }
 
 // The errors of [Ask] for an instance that does not report.

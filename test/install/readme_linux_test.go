@@ -57,6 +57,12 @@ func example(t *testing.T, dir string) {
 	must(find(t, readme, "(?m)^b# (interlok-ha join) ") + " --dir b <token")
 	must(find(t, readme, "(?m)^w# (interlok-ha join --witness)$") + " --dir w <token")
 
+	// This machine is not among the README's peers, so the test leaves the permit that init leaves on a.
+	if err := os.MkdirAll(filepath.Join(dir, "state", "a"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	write(t, filepath.Join(dir, "state", "a", "founder"), "", 0o600)
+
 	nodes := map[string]*exec.Cmd{}
 	start := func(machine, command string) {
 		cmd := shell(machine, "interlok-ha run "+machine+"/bootstrap.properties "+

@@ -84,8 +84,7 @@ func newShell(t *testing.T) *shell {
 	}
 	dir := t.TempDir()
 	check(os.Symlink(filepath.Join(Root(t), "clients"), filepath.Join(dir, "clients"))) // as in a clone
-	install, _, _ := strings.Cut(blocks(t, readme, "interlok-ha")[0].text, "\n")
-	build := exec.Command("sh", "-c", install)
+	build := exec.Command("go", "install", "./cmd/interlok-ha")
 	build.Dir, build.Env = Root(t), append(os.Environ(), "GOBIN="+dir)
 	build.Stderr = os.Stderr
 	check(build.Run())

@@ -143,6 +143,9 @@ func votersNotAgreed(f *Facts, l *findings) {
 		"start more instances until %d votes are present at the same time, or name the voters on each instance: "+
 			"failover.voters = a;b;c",
 		e.Quorum+1)
+	if f.Settings.ClusterID != "" { // with failover.voters, no later member would get a vote
+		remedy, _, _ = strings.Cut(remedy, ", or name")
+	}
 	if f.View.Votes > e.Quorum {
 		remedy = "upgrade the instances of an earlier release"
 	} else if f.WitnessErr != nil {

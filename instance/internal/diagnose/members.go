@@ -86,8 +86,9 @@ func silentMembers(f *Facts, l *findings) {
 	}
 	for _, m := range f.Unheard {
 		l.add(true, admin.ProblemPeerSilent, m.Name,
-			"no heartbeat has arrived from the member %s at %v since this instance started: start it, or open the "+
-				"firewall; if it will not return: interlok-ha members rm %[1]s%[3]s", m.Name, m.Addr.Addr(), hint)
+			"no heartbeat has arrived from the member %s at %v since this instance started: start it, open the "+
+				"firewall, or write its new address into failover.peers and restart; if it will not return: "+
+				"interlok-ha members rm %[1]s%[3]s", m.Name, m.Addr.Addr(), hint)
 	}
 }
 
@@ -122,7 +123,8 @@ func adviseID(f *Facts, l *findings) {
 	}
 	l.add(true, admin.AdviceIDUnset, "",
 		"without failover.cluster.id, new machines that are cut off can found a second cluster, and a renamed one "+
-			"loses its vote: set failover.cluster.id = %s on all machines, and restart them one at a time",
+			"loses its vote: set failover.cluster.id = %s on each machine that has no id yet, and restart them "+
+			"one at a time",
 		statedir.ClusterID(s.Cluster, s.Keys))
 }
 

@@ -24,6 +24,10 @@ func (r *Roster) Remove(ctx context.Context, name string, confirmed bool) error 
 	if err != nil {
 		return apierror.Unavailable(err)
 	}
+	if at := r.runningAt(v, name); len(at) > 1 {
+		return apierror.New(admin.KindRefused, "instances named "+name+" run at "+strings.Join(at, " and "),
+			"stop the one that is to go, and run this again")
+	}
 	gone, running := r.meant(v, name, confirmed)
 	if len(gone) == 0 {
 		return apierror.New(admin.KindUnknown, "no member is named "+name, "the names are in: interlok-ha members ls")
@@ -50,6 +54,19 @@ func (r *Roster) Forget(v election.View, name string, endsSeniority bool) (found
 		kind.List = v.List
 	}
 	return true, r.declareGone(v, silent, kind)
+}
+
+// runningAt returns the addresses of the instances of a name that are in contact, and were not removed.
+func (r *Roster) runningAt(v election.View, name string) (at []string) {
+	if name == r.cfg.Name && !v.Removed {
+		at = append(at, v.Cache.Addr().String())
+	}
+	for _, p := range v.Peers {
+		if p.Name == name && p.Confirmed && !p.Removed {
+			at = append(at, p.Addr.Addr().String())
+		}
+	}
+	return at
 }
 
 // meant returns the members that `members rm` removes, and those of them that are running. A running machine that has

@@ -76,4 +76,8 @@ func TestReplacementUnderTheSameName(t *testing.T) {
 	if _, running := r.meant(v, "c", true); !includes(running, idOf('c')) {
 		t.Error("--yes does not mean the running machine")
 	}
+	v.Peers[0].Name = "c"
+	if err := r.Remove(t.Context(), "c", true); !strings.Contains(fmt.Sprint(err), "instances named c run") {
+		t.Errorf("two run under the name: %v", err)
+	}
 }

@@ -3,8 +3,8 @@ package setup
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/netip"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -57,23 +57,31 @@ func (m *Machine) Invite(ctx context.Context, p Plan) Plan {
 	delete(p.Settings, keyID)
 	delete(p.Settings, keyFounded)
 	list := statedir.ReadList(s.StateDir)
-	p.ID = s.ClusterID
-	if p.Founded = s.Founded || hasHadTerm(s.StateDir); p.Founded && len(list.Members) > 0 {
+	p.ID = strings.TrimSuffix(s.ClusterID, nameSuffix(s.Name))
+	p.Founded = s.Founded || hasHadTerm(s.StateDir) || m.peersHaveHadTerm(ctx)
+	if p.Founded && len(list.Members) > 0 {
 		p.Members = presentPeers(ctx, s, list)
 	}
 	return p
 }
 
-// presentPeers returns failover.peers without the removed members, and with the later ones. Host names stay names.
+// peersHaveHadTerm asks the peers of a member, whose own state may be in a container or belong to another user.
+func (m *Machine) peersHaveHadTerm(ctx context.Context) bool {
+	return m.wasSetUp && m.isMember() && slices.ContainsFunc(m.askPeers(ctx), func(a answer) bool { return a.founded })
+}
+
+// presentPeers returns failover.peers without the outdated entries, and with the later members. Names stay names.
 func presentPeers(ctx context.Context, s *config.Settings, list statedir.List) (peers []string) {
 	var covered []netip.Addr
+	allHaveCome := len(list.Members) >= 2*s.Election.Quorum-1
 	for _, entry := range split(s.Shown(keyPeers).Value) {
 		found, _ := Resolve(ctx, s, entry) // a name that has no address now stays in the list
 		isAt := func(m statedir.Member) bool { return slices.Contains(found, m.Addr.Addr()) }
 		removed := slices.ContainsFunc(list.Removals, func(r statedir.Removal) bool {
 			return isAt(r.Member) || len(found) == 0 && shortName(r.Name) == shortName(entry)
 		})
-		if removed && !slices.ContainsFunc(list.Members, isAt) {
+		_, err := netip.ParseAddr(entry)
+		if (removed || allHaveCome && err == nil) && !slices.ContainsFunc(list.Members, isAt) {
 			continue
 		}
 		peers, covered = append(peers, entry), append(covered, found...)
@@ -110,8 +118,8 @@ func (m *Machine) explainSpare() {
 	}
 }
 
-// separateState gives a named instance its own state directory if another name has that of the id, as when several
-// instances of one cluster share a machine or a volume.
+// separateState gives a named instance its own id, and so its own state directory, if another name has that of the
+// token. That happens when several instances of one cluster share a machine or a volume.
 func (m *Machine) separateState() {
 	name := m.settings[keyName]
 	if m.wasSetUp || name == "" || m.settings[keyStateDir] != "" {
@@ -123,7 +131,13 @@ func (m *Machine) separateState() {
 	if err != nil {
 		return
 	}
-	if labels := statedir.Labels(s.StateDir); len(labels) > 0 && !slices.Contains(labels, name) {
-		m.settings[keyStateDir] = filepath.Join(filepath.Dir(s.StateDir), m.settings[keyID]+"."+name)
+	names := statedir.Labels(s.StateDir)
+	if reserved, _ := statedir.Reserved(s.StateDir); reserved != "" {
+		names = append(names, reserved)
+	}
+	if len(names) > 0 && !slices.Contains(names, name) {
+		m.settings[keyID] += nameSuffix(name)
 	}
 }
+
+func nameSuffix(name string) string { return fmt.Sprintf(".%.20s", name) }

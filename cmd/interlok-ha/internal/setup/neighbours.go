@@ -35,6 +35,12 @@ func (m *Machine) checkNeighbours(ctx context.Context, first bool) error {
 		}
 		m.note(taken+"; %s", s.Cache.Bind.Port(), secondCluster(s.Cluster))
 	}
+	return m.judge(m.askPeers(ctx), first)
+}
+
+// askPeers queries the instances on the other machines.
+func (m *Machine) askPeers(ctx context.Context) []answer {
+	s := m.loaded
 	var keys probe.Keys
 	for _, k := range keysOf(m.plan.Key) {
 		keys = append(keys, k)
@@ -49,18 +55,19 @@ func (m *Machine) checkNeighbours(ctx context.Context, first bool) error {
 	for i, a := range m.others {
 		wg.Go(func() {
 			report, err := probe.Ask(ctx, netip.AddrPortFrom(a, s.Network.Port), keys, probe.Query{})
-			answers[i] = answer{from: a, name: report.Name, err: err}
+			answers[i] = answer{from: a, name: report.Name, founded: report.Founded, err: err}
 		})
 	}
 	wg.Wait()
-	return m.judge(answers, first)
+	return answers
 }
 
 // answer is what a peer has said to a query with the key of the plan.
 type answer struct {
-	from netip.Addr
-	name string
-	err  error
+	from    netip.Addr
+	name    string
+	founded bool
+	err     error
 }
 
 func (m *Machine) judge(answers []answer, first bool) error {

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"os"
@@ -53,27 +54,41 @@ func (m *Machine) CreateState(first bool) {
 	if err != nil {
 		return
 	}
-	isMember := m.listed || m.Starts || s.Cache.Advertise.Host != ""
 	isDefault := s.Shown(keyStateDir).Origin == "default"
 	_, unused := os.Stat(filepath.Dir(s.StateDir))
 	switch {
-	case first && !isMember, !first && !isDefault, !isMember && unused != nil:
+	case first && !m.isMember(), !first && !isDefault, !m.isMember() && unused != nil:
 		return
 	}
-	uid, gid, err := m.stateOwner(s.StateDir)
-	if err == nil {
-		err = makeOwnDir(s.StateDir, uid, gid)
-	}
-	if err == nil && isDefault {
-		statedir.Label(s.StateDir, s.Name)
-	}
-	if permit := statedir.Founder(s.StateDir); err == nil && first {
-		err = errors.Join(smallfile.Replace(permit, nil), giveTo(permit, uid, gid))
-	}
-	if err != nil && first {
+	if err := m.prepareState(s, first); err != nil && first {
 		m.note("the first master is elected once all machines of --peers run, because init cannot prepare the state "+
 			"directory: %v", err)
 	}
+}
+
+// isMember reports whether the files are surely for this machine, and not made here for another one.
+func (m *Machine) isMember() bool { return m.listed || m.Starts || m.loaded.Cache.Advertise.Host != "" }
+
+func (m *Machine) prepareState(s *config.Settings, founds bool) error {
+	dir, isDefault := s.StateDir, s.Shown(keyStateDir).Origin == "default"
+	_, missing := os.Stat(filepath.Dir(dir))
+	if userIsUnknown := m.owner == nil && os.Geteuid() == 0; userIsUnknown && missing != nil {
+		if !isDefault {
+			return missing
+		}
+		return cmp.Or(makeOwnDir(filepath.Dir(filepath.Dir(dir)), 0, 0), statedir.Reserve(dir, s.Name, founds))
+	}
+	uid, gid, err := m.stateOwner(dir)
+	if err == nil {
+		err = makeOwnDir(dir, uid, gid)
+	}
+	if err == nil && isDefault && m.isMember() {
+		statedir.Label(dir, s.Name)
+	}
+	if err == nil && founds {
+		err = statedir.WritePublic(statedir.Founder(dir), "")
+	}
+	return err
 }
 
 // stateOwner returns the user and group for a new state directory: those of the package's service, or else those of
