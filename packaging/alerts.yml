@@ -105,7 +105,7 @@ groups:
             The service does not work on the master: it fails, has passed no health check, has not called `interlok-ha wait`, or nothing runs in its `failover.workload.cgroup` after a minute. Or a slave cannot start its command, for example because the program is missing. Or the candidates differ in having a command, or in their units or floating addresses.
             Read the log of the instance that reports it, or give all candidates the same service.
             {{- else if eq $labels.code "disk" -}}
-            The state directory cannot be written, the copy of the cache is not kept on disk, or a file with entries was set aside.
+            The state directory is slow or cannot be written, the copy of the cache is not kept on disk, its file cannot be compacted, or a file with entries was set aside.
             Repair a disk that is full, read-only or too slow. Import a file that was set aside, and remove it.
             {{- else if eq $labels.code "memory" -}}
             This machine or its cgroup has no memory left, or too little for a copy of the cache, or the maps of a Go program were full in the last ten minutes.
