@@ -161,7 +161,8 @@ func (t *table) checkRoom(c *master, key string, size, reserved int, message boo
 	if old := t.peek(key); old != nil && old.inFlight {
 		need -= old.memory()
 	} else if !c.cfg.isPart(key) {
-		if most -= most / 16; len(t.flying)+reserved >= c.cfg.MaxInFlight {
+		awaited := c.cfg.Awaited != nil && c.cfg.Awaited(key)
+		if most -= most / 16; len(t.flying)+reserved >= c.cfg.MaxInFlight && !awaited {
 			return ErrFull
 		}
 	}

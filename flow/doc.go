@@ -21,5 +21,6 @@
 // returns the errors of Step and [Sleep], because they also end an attempt that is to be resumed later. The step that
 // is in progress when a master dies runs again; pass its [Key] to the receiver. Inputs and results are stored as JSON.
 //
-// docs/workflows.md has the limits, and says what happens to a run that keeps failing.
+// [Map] and [All] run branches in parallel, a [Signal] brings an event from outside, and [Workflow.Call] runs a child.
+// docs/workflows.md has the rules, and says what happens to a run that keeps failing.
 package flow

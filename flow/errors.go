@@ -6,6 +6,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
 // Errors that callers can test for with errors.Is.
@@ -21,6 +22,9 @@ var (
 	ErrGivenUp = errors.New("the run was given up")
 	// ErrUnknown is returned by Wait for a run that was never started, or has ended and is no longer kept.
 	ErrUnknown = errors.New("the run is not known")
+
+	// ErrCancelled is returned by the steps and waits of a cancelled run; see [ReturnCancelled].
+	ErrCancelled = errors.New(flowapi.CancelledText)
 
 	// ErrSuspended is returned by Step and Sleep when the workflow's function has to return, for example for a
 	// hand-over or a long wait. No further step runs in this call, and what the function returns is ignored.

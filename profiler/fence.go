@@ -23,7 +23,11 @@ func (sp Span) fence(ctx context.Context) (context.Context, error) {
 	if r.ev.ID == "" {
 		return nil, ErrNoID
 	}
-	ctx, r.cancel = context.WithCancel(ctx)
+	if d := r.ev.Step.timeout; d > 0 {
+		ctx, r.cancel = context.WithTimeout(ctx, d)
+	} else {
+		ctx, r.cancel = context.WithCancel(ctx)
+	}
 	ctx, err := r.sh.p.askFencers(ctx, r.ev, r.remote)
 	if err != nil {
 		return nil, err

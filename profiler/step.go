@@ -1,11 +1,19 @@
 package profiler
 
+import (
+	"time"
+)
+
 // StepOption is an option for a new step.
 type StepOption func(*Step)
 
 // Fence makes a step wait, each time before it runs, until every [Fencer] among the plugins
 // has agreed. The section "Fence" of the package comment says what this guarantees and costs.
 func Fence() StepOption { return func(s *Step) { s.fenced = true } }
+
+// Timeout ends the context of a step made with [Fence] after d, which includes the wait for the fence. Without it, that
+// context lasts as long as mastership does.
+func Timeout(d time.Duration) StepOption { return func(s *Step) { s.timeout = d } }
 
 // Alone lets a step made with [Fence] run on a master that has no slave in sync, once its start is on that
 // master's own disk. It matters only in a cluster without a quorum, where the fence is refused otherwise. The
@@ -33,6 +41,7 @@ type Step struct {
 	fenced, nest   bool
 	once, alone    bool
 	stored         bool
+	timeout        time.Duration
 }
 
 // Channel creates a step that stands for a group of workflows, like a channel in Interlok. Begin it without a

@@ -2,6 +2,7 @@ package flowapi
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"strings"
@@ -152,4 +153,14 @@ func (s *Schedule) instant(wall time.Time) time.Time {
 	}
 	_, before := at.Add(-24 * time.Hour).Zone()
 	return time.Date(year, month, day, hour, minute, second, 0, time.FixedZone("", before))
+}
+
+// FitStepName returns a valid name for a step whose name is too long or is not plain text. It keeps all other names.
+func FitStepName(name string) string {
+	if name == "" || CheckStepName(name) == nil {
+		return name
+	}
+	start := strings.ToValidUTF8(name[:min(len(name), 160)], "")
+	sum := sha256.Sum256([]byte(name))
+	return fmt.Sprintf("%s~%x", strings.Join(strings.FieldsFunc(start, unicode.IsControl), ""), sum[:16])
 }

@@ -129,7 +129,7 @@ class GatherTest(unittest.TestCase):
             self.assertEqual(asyncio.run(order(asyncio.gather, task))[-3:], ["complete ship#1", *REFUND])
 
     def test_long_wait_is_logged_once(self) -> None:
-        with mock.patch("interlok_ha._step.WARN_AFTER", 0), self.assertLogs("interlok_ha") as logs:
+        with mock.patch("interlok_ha._inferred.WARN_AFTER", 0), self.assertLogs("interlok_ha") as logs:
             asyncio.run(order(asyncio.gather, {}))
         self.assertEqual(len(logs.output), 1)
 

@@ -8,6 +8,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
+// This file serves programs for release 0.2.0, whose parallel steps are in no declared branches. It gets no new rule.
+//
 // A group of parallel steps skips some of them when one fails permanently, and a refund may follow. Which ones it skips
 // is a matter of timing, so a later attempt could run one of them after the refund. A completed refund prevents that,
 // because no step begins until the function has reached all completed ones. This file finds a refund that has only

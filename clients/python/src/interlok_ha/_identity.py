@@ -1,0 +1,135 @@
+"""What identifies a program, a function and a call, so that a stored result goes to no other call."""
+
+import contextlib
+import dataclasses
+import datetime
+import decimal
+import enum
+import functools
+import hashlib
+import inspect
+import os
+import pathlib
+import re
+import sys
+import uuid
+from collections.abc import Mapping
+from typing import Any
+
+from ._socket import Json
+
+MAX_NAME = 200
+MAX_DEPTH = 8  # how many levels of a value count
+_SCALARS = (str, bytes, int, float, decimal.Decimal, uuid.UUID, pathlib.PurePath, enum.Enum, range)
+_TIMES = (datetime.date, datetime.time, datetime.timedelta)
+_NO_TEXT = re.compile(r"[\x00-\x1f\x7f-\x9f\ud800-\udfff]")
+
+_functions: set[str] = set()  # those that were made steps or workflows
+
+
+def _hash(text: str) -> str:
+    return hashlib.sha256(text.encode(errors="surrogatepass")).hexdigest()
+
+
+def fit_name(name: str) -> str:
+    """Return a valid name for a step whose name is too long or is not plain text. All other names are kept."""
+    if not _NO_TEXT.search(name) and len(name.encode()) <= MAX_NAME:
+        return name
+    start = name.encode(errors="ignore")[:160].decode(errors="ignore")
+    return f"{_NO_TEXT.sub('', start)}~{_hash(name)[:32]}"
+
+
+def _name_of(fn: Any) -> str:
+    while isinstance(fn, functools.partial):
+        fn = fn.func
+    return fit_name(f"{getattr(fn, '__module__', '')}:{getattr(fn, '__qualname__', type(fn).__qualname__)}")
+
+
+def register(fn: object) -> str:
+    """Record that this program defines a function, and return the name under which the journal has it."""
+    _functions.add(name := _name_of(fn))
+    return name
+
+
+def _is_defined(function: str) -> bool:
+    module, _, path = function.partition(":")
+    found: object = sys.modules.get(module)
+    for part in path.split("."):
+        found = getattr(found, part, None)
+    return function in _functions or _name_of(found) == function
+
+
+def fingerprint() -> str:
+    """Return a digest of the loaded modules. An installed package counts only if it has a step or a workflow."""
+    packages = {function.partition(":")[0].partition(".")[0] for function in _functions.copy()}
+    standard, sums = os.path.dirname(os.__file__) + os.sep, set()
+    for name, module in sys.modules.copy().items():
+        path = str(inspect.getattr_static(module, "__file__", ""))
+        installed = path.startswith(standard) or "-packages" + os.sep in path
+        if not installed or name.partition(".")[0] in packages:
+            with contextlib.suppress(OSError):
+                sums.add(hashlib.sha256(pathlib.Path(path).read_bytes()).hexdigest())
+    return _hash("".join(sorted(sums)))[:16]
+
+
+def digest(value: object) -> str:
+    """Return a digest of the data in a value, which is the same in each process."""
+    return _hash(_describe(value, ()))[:16]
+
+
+def _describe(value: Any, outer: tuple[int, ...]) -> str:
+    if len(outer) > MAX_DEPTH or id(value) in outer:
+        return ""
+    outer, kind = (*outer, id(value)), type(value)  # isinstance would evaluate a lazy proxy
+    if issubclass(kind, _TIMES):
+        return str(value)
+    if value is None or issubclass(kind, _SCALARS):
+        return hex(value) if kind is int else repr(value)
+    if issubclass(kind, list | tuple):
+        return f"[{','.join(_describe(v, outer) for v in value)}]"
+    if issubclass(kind, dict):
+        parts = [f"{_describe(k, outer)}:{_describe(v, outer)}" for k, v in list(value.items())]
+    elif issubclass(kind, set | frozenset):
+        parts = [_describe(v, outer) for v in list(value)]
+    else:
+        parts = [f"{k}:{_describe(v, outer)}" for k, v in _fields(value).items() if v is not None]
+    return f"{{{','.join(sorted(parts))}}}"
+
+
+def _fields(value: Any) -> Mapping[str, object]:
+    """Return the fields of a record. Any other object may be a client or a connection, so only its scalars count."""
+    if dataclasses.is_dataclass(type(value)):
+        return {f.name: getattr(value, f.name, None) for f in dataclasses.fields(value)}
+    fields = {name: getattr(value, name, None) for name in getattr(type(value), "__slots__", ()) if name[:2] != "__"}
+    fields.update(getattr(value, "__dict__", {}))
+    if hasattr(type(value), "model_fields"):  # a model of pydantic
+        return fields
+    return {k: v for k, v in fields.items() if issubclass(type(v), _SCALARS + _TIMES)}
+
+
+class Calls:
+    """Compares the calls of an attempt with the recorded ones.
+
+    Arguments may differ, as a time does. But if one call lacks its record, and that record lies at the position of
+    another call, their order has changed.
+    """
+
+    def __init__(self) -> None:
+        # Both have slots by the step's name with its branch, and by digest.
+        self._calls: dict[tuple[str, str], str] = {}  # the calls that have not found their record
+        self._records: dict[tuple[str, str], str] = {}  # the records that have gone to other arguments
+
+    def check(self, slot: str, call: Json, outcome: Json) -> str:
+        """Return how a call contradicts the journal, or "". The outcome is empty for a new call."""
+        function = outcome.get("function", call["function"])
+        if function != call["function"] and _is_defined(function):
+            return f"it calls {call['function']} as the step {slot}, where this run has called {function}"
+        if outcome.get("digest") == call["digest"]:
+            return ""
+        series = slot.rstrip("0123456789")
+        own, recorded = (series, call["digest"]), (series, outcome.get("digest", ""))
+        self._calls[own] = self._records[recorded] = slot
+        for key in own, recorded:
+            if key in self._calls and key in self._records:
+                return f"it calls the step {self._calls[key]} with the arguments that {self._records[key]} had"
+        return ""

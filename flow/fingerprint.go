@@ -1,0 +1,39 @@
+package flow
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"io"
+	"os"
+	"runtime/debug"
+	"sync"
+)
+
+// fingerprint identifies the code of this program. The linker puts the build id, which is a hash of all code, near the
+// beginning of the executable. A program that cannot read itself uses its build information.
+var fingerprint = sync.OnceValue(func() string {
+	sum := sha256.New()
+	if info, ok := debug.ReadBuildInfo(); ok {
+		sum.Write([]byte(info.String()))
+	}
+	path, _ := os.Executable()
+	for _, name := range []string{"/proc/self/exe", path} { // a deployment may have replaced the file at path
+		if f, err := os.Open(name); err == nil {
+			_, _ = io.CopyN(sum, f, 64<<10)
+			_ = f.Close()
+			break
+		}
+	}
+	return hex.EncodeToString(sum.Sum(nil)[:8])
+})
+
+// mismatch adds the cause and the remedy to a difference between the function's calls and the journal.
+func (a *attempt) mismatch(format string, args ...any) string {
+	what := fmt.Sprintf(format, args...)
+	if a.task.Code != "" && a.task.Code != fingerprint() {
+		return "the code has changed: " + what + "; finish the run with the earlier code"
+	}
+	return "the workflow does not repeat its calls: " + what +
+		"; read what can change inside a step, and use flow.Map or flow.All for parallel parts"
+}

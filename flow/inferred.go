@@ -1,0 +1,251 @@
+package flow
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"runtime"
+	"slices"
+	"time"
+)
+
+// This file serves programs for release 0.2.0, which call steps from plain goroutines, as with an errgroup. It infers
+// their structure, and gets no new rule. Map and All declare theirs; see scope.go.
+
+// sleepTolerance is by how much parallel sleeps may differ.
+const sleepTolerance = time.Second
+
+// branches finds calls that another attempt could number differently. The calls of one name are numbered as they
+// arrive, and parallel goroutines arrive in another order when completed steps return at once.
+type branches struct {
+	count int               // calls so far
+	first map[string]int    // for each goroutine, the number of its first call
+	last  map[string]*entry // for each name, its last call
+}
+
+// entry is a call of Step or Sleep.
+type entry struct {
+	name      string
+	sleep     time.Duration
+	goroutine string
+	number    int
+	open      bool // it has no outcome yet
+}
+
+func newBranches() branches {
+	return branches{first: map[string]int{}, last: map[string]*entry{}}
+}
+
+// add records a call, and returns why it must be refused, or "". Once the attempt is suspended the function is
+// unwinding, perhaps through deferred steps, so only a sleep of another branch than the root still counts.
+func (b *branches) add(e *entry, suspended bool) string {
+	if suspended && (e.name != sleepName || e.goroutine == ofWorkflow) {
+		return ""
+	}
+	if e.goroutine == ofStep {
+		return e.name + " was called within another step; call it from the workflow"
+	}
+	b.count++
+	if e.number = b.count; b.first[e.goroutine] == 0 {
+		b.first[e.goroutine] = e.number
+	}
+	last := b.last[e.name]
+	b.last[e.name] = e
+	switch {
+	case last == nil || last.goroutine == e.goroutine || !last.open && !b.livedBeside(e.goroutine, last):
+		return ""
+	case e.name != sleepName:
+		return fmt.Sprintf("two steps named %s run at once or in parallel goroutines, so their results could be "+
+			"swapped; use flow.Map or flow.All, and start the run anew", e.name)
+	case (e.sleep - last.sleep).Abs() > sleepTolerance:
+		return fmt.Sprintf("parallel goroutines sleep for %v and %v, and these could be swapped; "+
+			"use flow.Map or flow.All, and start the run anew", last.sleep, e.sleep)
+	}
+	return ""
+}
+
+// livedBeside reports whether a goroutine had made a call before the given one. The root waits for the others.
+func (b *branches) livedBeside(goroutine string, e *entry) bool {
+	return goroutine != ofWorkflow && b.first[goroutine] < e.number
+}
+
+// replayWait is how long a new step waits until parallel parts of its workflow have reached the steps of earlier
+// attempts.
+const replayWait = 5 * time.Second
+
+// reach records that the function has called a step. The caller holds mu.
+//
+// An error that comes back at once can end a group before it has reached its completed steps. So they are no longer
+// awaited once the function itself has got past the group to the step that began last, such as a refund.
+func (a *attempt) reach(slot string, parallel bool) {
+	delete(a.task.Steps, slot)
+	all := len(a.task.Steps) == 0
+	if slot == a.task.Begun {
+		a.task.Begun = ""
+		all = all || !parallel && a.groupErred()
+	}
+	if all && !isClosed(a.replayed) {
+		close(a.replayed)
+	}
+	if isClosed(a.replayed) && a.task.Begun == "" && !isClosed(a.caughtUp) {
+		close(a.caughtUp)
+	}
+}
+
+// groupErred reports whether a parallel goroutine has met a permanent error.
+func (a *attempt) groupErred() bool { return a.partFailed.Load() || a.skipped.Load() }
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
+// awaitReplay returns an error if the function wants to run a new step, and leaves out one that has completed. That
+// step may have been renamed, and would take effect twice. A parallel step also waits for a refund that has begun,
+// because its group may have skipped it before that refund, and is then about to do so again.
+func (a *attempt) awaitReplay(ctx context.Context, slot string, parallel bool) error {
+	reached := a.replayed
+	if parallel {
+		reached = a.caughtUp
+	}
+	if isClosed(reached) { // the usual case needs no timer
+		return nil
+	}
+	for cancelled, late := ctx.Done(), time.After(replayWait); ; {
+		select {
+		case <-reached:
+			return nil
+		case <-a.drain.Done():
+			return a.suspend()
+		case <-cancelled:
+			if err := a.dropped(ctx); err != nil {
+				return err
+			}
+			if cancelled = nil; a.stoppedEarly() {
+				return a.suspend()
+			}
+		case <-late:
+			return a.stopAwaiting(slot, parallel, reached)
+		}
+	}
+}
+
+// stopAwaiting decides on a new step that has waited in vain. In unchanged code the other goroutines are only held up,
+// for example by a semaphore or a rate limit, so it may begin, unless it could follow a refund.
+func (a *attempt) stopAwaiting(slot string, parallel bool, reached <-chan struct{}) error {
+	a.mu.Lock()
+	missing, did := a.task.Begun, "begun after an error"
+	if len(a.task.Steps) > 0 {
+		missing, did = slices.Min(slices.Collect(maps.Keys(a.task.Steps))), "completed"
+	}
+	heldUp := a.task.Code == fingerprint() && (parallel || len(a.branches.first) > 1)
+	if heldUp && a.task.Begun == "" && !isClosed(a.replayed) {
+		close(a.replayed)
+		a.reach("", true)
+	}
+	over := a.suspended || isClosed(reached) || heldUp && !parallel
+	a.mu.Unlock()
+	if over {
+		return a.stopped()
+	}
+	return a.giveUp("%s", a.mismatch("it calls the step %s, but not %s, which this run has %s", slot, missing, did))
+}
+
+// stepContext returns the context for a step that is called with ctx. An errgroup cancels ctx as soon as one of its
+// goroutines returns ErrSuspended. That must not reach the steps of the others, which would then fail in each attempt.
+func (a *attempt) stepContext(ctx context.Context) (_ context.Context, release func()) {
+	if ctx.Done() == a.ctx.Done() {
+		return ctx, func() {}
+	}
+	own, stopTimer := context.WithoutCancel(ctx), func() {}
+	if deadline, ok := ctx.Deadline(); ok {
+		own, stopTimer = context.WithDeadline(own, deadline)
+	}
+	own, cancel := context.WithCancelCause(own)
+	pass := func() {
+		if errors.Is(ctx.Err(), context.Canceled) && !a.resumes.Load() {
+			cancel(context.Cause(ctx))
+		}
+	}
+	pass()
+	unlink, unlinkRun := context.AfterFunc(ctx, pass), context.AfterFunc(a.ctx, func() { cancel(context.Cause(a.ctx)) })
+	return own, func() { unlink(); unlinkRun(); cancel(nil); stopTimer() }
+}
+
+// dropped returns the error of ctx if the workflow has cancelled it after a permanent error, as an errgroup does. Each
+// attempt would do so, so a step with that context is not tried again. The workflow's own goroutine is excepted,
+// because it may call a refund with the group's context, which must not be skipped in silence.
+func (a *attempt) dropped(ctx context.Context) error {
+	if !errors.Is(ctx.Err(), context.Canceled) || a.ctx.Err() != nil {
+		return nil
+	}
+	if (a.failedForGood.Load() || isPermanent(context.Cause(ctx))) && goroutine() != ofWorkflow {
+		a.skipped.Store(true)
+		return ctx.Err()
+	}
+	return nil
+}
+
+// noteUnfinished records a step or sleep that the workflow has abandoned: its function has returned, and has neither
+// waited for the call nor cancelled it. The caller holds mu.
+func (a *attempt) noteUnfinished(ctx context.Context, name string) {
+	cancelled := ctx.Err() != nil && ctx.Done() != a.ctx.Done()
+	switch {
+	case !a.returned || a.resumes.Load() || cancelled:
+	case a.done:
+		slog.Error("flow: a step has not run, because its workflow had returned; wait for each goroutine",
+			"workflow", a.task.Workflow, "id", a.task.ID, "step", name)
+	case a.unfinished == "":
+		a.unfinished = name
+	}
+}
+
+// close waits for the steps of goroutines that the function has left behind. If the run would be done although one of
+// them has not completed, it is given up.
+func (a *attempt) close(succeeded bool) {
+	a.mu.Lock()
+	a.returned, a.suspended = true, true
+	a.mu.Unlock()
+	runtime.Gosched() // lets a goroutine that was only just started reach its step
+	a.inProgress.Wait()
+	a.mu.Lock()
+	a.done = succeeded && !a.failedForGood.Load()
+	refused, name := a.done && a.unfinished != "", a.unfinished
+	a.mu.Unlock()
+	if refused {
+		_ = a.giveUp("the workflow has returned without waiting for the step %s, which has not completed; "+
+			"use flow.Map or flow.All, which wait for their branches", name)
+	}
+}
+
+// ownKey returns the key of the calling step, which has passed the context of its workflow instead of its own.
+func (a *attempt) ownKey() string {
+	a.mu.Lock()
+	count, key := len(a.keys), ""
+	for k := range a.keys {
+		key = k
+	}
+	a.mu.Unlock()
+	if count > 1 { // the step must not go on to its effect
+		panic(a.giveUp("a parallel step has called Key with the context of the workflow; pass the step's own context"))
+	}
+	return key
+}
+
+// hold records the key of a step until release is called.
+func (a *attempt) hold(key string) (release func()) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.keys[key] = true
+	return func() {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		delete(a.keys, key)
+	}
+}

@@ -1,0 +1,100 @@
+package flow
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding"
+	"encoding/hex"
+	"fmt"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// itemsName is the name of the step in which Map records its items.
+const itemsName = "(items)"
+
+// matchItems returns the index of the item for each branch. The first attempt records the digests of the items, so that
+// each keeps its branch, and with it its keys and results, if the list comes in another order.
+func matchItems[T any](ctx context.Context, items []T) ([]int, error) {
+	a, _, err := ownScope(ctx, len(items))
+	if err != nil {
+		return nil, err
+	}
+	digests, places := make([]string, len(items)), map[string][]int{}
+	for i, item := range items {
+		sum := sha256.Sum256([]byte(describeValue(reflect.ValueOf(item), 0)))
+		digests[i] = hex.EncodeToString(sum[:8])
+		places[digests[i]] = append(places[digests[i]], i)
+	}
+	record := func(context.Context) ([]string, error) { return digests, nil }
+	recorded, err := Step(ctx, itemsName, record, Compensation())
+	if err != nil {
+		return nil, err
+	}
+	var order []int
+	for _, digest := range recorded {
+		if left := places[digest]; len(left) > 0 {
+			order, places[digest] = append(order, left[0]), left[1:]
+		}
+	}
+	if len(order) != len(recorded) || len(order) != len(items) {
+		return nil, a.giveUp("%s", a.mismatch("Map has %d items, of which %d are among the %d that were recorded",
+			len(items), len(order), len(recorded)))
+	}
+	return order, nil
+}
+
+// maxDepth is how many levels of an item count. It ends cycles too.
+const maxDepth = 8
+
+// describeValue returns the data of an item as a text that is the same in each process. Unlike JSON it includes
+// unexported fields, and leaves out empty ones, so that a release can add a field. It does not follow unexported
+// pointers, behind which clients and connections keep their changing state.
+func describeValue(v reflect.Value, depth int) string {
+	if !v.IsValid() || v.IsZero() || depth > maxDepth {
+		return ""
+	}
+	if v.CanInterface() && v.Kind() != reflect.Interface {
+		if m, ok := v.Interface().(encoding.TextMarshaler); ok {
+			text, _ := m.MarshalText() // a value without a text counts as empty
+			return strconv.Quote(string(text))
+		}
+	}
+	switch v.Kind() {
+	case reflect.Func, reflect.Chan, reflect.UnsafePointer:
+		return ""
+	case reflect.Pointer, reflect.Interface:
+		if v.Kind() == reflect.Pointer && !v.CanInterface() {
+			return ""
+		}
+		return describeValue(v.Elem(), depth+1)
+	case reflect.Struct, reflect.Map, reflect.Slice, reflect.Array:
+		return "{" + strings.Join(describeParts(v, depth+1), ",") + "}"
+	default:
+		return fmt.Sprintf("%#v", v)
+	}
+}
+
+func describeParts(v reflect.Value, depth int) (parts []string) {
+	switch v.Kind() {
+	case reflect.Struct:
+		for i := range v.NumField() {
+			if text := describeValue(v.Field(i), depth); text != "" {
+				parts = append(parts, v.Type().Field(i).Name+":"+text)
+			}
+		}
+	case reflect.Map:
+		for it := v.MapRange(); it.Next(); {
+			parts = append(parts, describeValue(it.Key(), depth)+":"+describeValue(it.Value(), depth))
+		}
+	default:
+		for i := range v.Len() {
+			parts = append(parts, describeValue(v.Index(i), depth))
+		}
+		return parts
+	}
+	slices.Sort(parts)
+	return parts
+}

@@ -1,0 +1,51 @@
+package flow
+
+import (
+	"context"
+	"log/slog"
+	"runtime"
+	"time"
+)
+
+// A goroutine ignores ErrSuspended if it has received that so often, and still calls steps so long afterwards.
+const (
+	ignoredAfter = 10
+	ignoredFor   = 2 * time.Second
+)
+
+// refusals are the calls of one goroutine that have returned ErrSuspended.
+type refusals struct {
+	count int
+	since time.Time // of the call with the number ignoredAfter
+}
+
+// refuse returns ErrSuspended for a call in a suspended attempt. It ends a goroutine that ignores this error, such as
+// one that polls in a loop, because the run could never resume.
+func (a *attempt) refuse(ctx context.Context, e *entry) error {
+	a.mu.Lock()
+	if e.open {
+		a.noteUnfinished(ctx, e.name)
+	}
+	loop := e.goroutine
+	if loop != ofWorkflow { // a worker of a pool has a name for each item, and ends by itself
+		loop += " " + e.name
+	}
+	r := a.refused[loop]
+	if r.count++; r.count <= ignoredAfter {
+		r.since = time.Now()
+	}
+	a.refused[loop] = r
+	a.mu.Unlock()
+	if r.count > ignoredAfter && time.Since(r.since) > ignoredFor {
+		slog.Warn("flow: a goroutine is ended, because it ignores ErrSuspended; return the errors of Step and Sleep",
+			"workflow", a.task.Workflow, "id", a.task.ID, "step", e.name)
+		time.AfterFunc(ignoredFor, func() { // the function has that long to return without this goroutine
+			select {
+			case a.stuck <- struct{}{}:
+			default:
+			}
+		})
+		runtime.Goexit()
+	}
+	return ErrSuspended
+}

@@ -1,0 +1,117 @@
+package runs
+
+import (
+	"context"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+)
+
+// Cancel ends a run that is running or was given up, and its children. The context of a step in progress ends. A run
+// that compensates receives the first cancel as an error instead, and ends by itself.
+func (e *Engine) Cancel(ctx context.Context, n flowapi.Run) error {
+	return e.operate(ctx, n, func(t *term, rec *Record) (*run, error) {
+		did, err := t.cancelTree(rec)
+		if !did && err == nil {
+			err = refuse(keyOf(n), rec, "it has ended already")
+		}
+		return t.runs[keyOf(n)], explain(err)
+	})
+}
+
+// cancelTree reports whether it has cancelled a run. A parent comes first, or it would act on the end of its child.
+func (t *term) cancelTree(rec *Record) (did bool, err error) {
+	children := t.children(rec)
+	if did = rec.pinned(); did {
+		err = t.cancelRun(rec)
+	}
+	for _, c := range children {
+		if child, _ := t.newest(c.key); child != nil && err == nil {
+			var also bool
+			also, err = t.cancelTree(child)
+			did = did || also
+		}
+	}
+	return did, err
+}
+
+func (t *term) cancelRun(rec *Record) error {
+	r := t.runs[rec.Message.ID]
+	known := r != nil
+	if !known {
+		r = t.add(rec.Message.ID)
+	}
+	if rec.Compensates && !rec.Cancelling {
+		return t.beginCancelling(r, rec, r.ended || !known)
+	}
+	t.cancelSteps(r)
+	r.rec = rec
+	if rec.Open && r.attempt == nil { // a retry has to know that the last master may have begun a step
+		t.interrupt(r)
+	}
+	t.finish(r, cancelledAfter(""))
+	return nil
+}
+
+// beginCancelling makes a run receive its cancel soon. A stopped run is in no queue and has no timer.
+func (t *term) beginCancelling(r *run, rec *Record, stopped bool) error {
+	if err := t.checkStray(r.key); err != nil { // a compensation must not overtake that step
+		t.cancelSteps(r)
+		return err
+	}
+	rec.Cancelling, rec.Format = true, formatScopes
+	if stopped {
+		return t.resume(rec, EventCancelling)
+	}
+	r.rec = rec
+	t.record(r, Event{Type: EventCancelling, Instance: t.cfg.Instance})
+	if r.attempt != nil {
+		r.attempt.wake = 1 // it may be about to suspend itself for a sleep
+	} else {
+		t.wake(r)
+	}
+	return t.save(r)
+}
+
+// cancelledAfter returns the end of a cancelled run. It keeps another error, such as that of a compensation.
+func cancelledAfter(failure string) flowapi.Outcome {
+	o := flowapi.Outcome{State: flowapi.Cancelled, Error: "it was cancelled"}
+	if strings.TrimSpace(strings.ReplaceAll(failure, flowapi.CancelledText, "")) != "" {
+		o.Error += ", and has ended with: " + errorText(failure)
+	}
+	return o
+}
+
+// cancels reports whether a step or a wait has to receive the cancel of its run.
+func (a *attempt) cancels(s *step) bool {
+	return a.run.rec.Cancelling && !s.policy.Compensation && s.began.IsZero()
+}
+
+// raiseCancel makes a step fail permanently. That is in the journal, so each later attempt takes the same way.
+func (t *term) raiseCancel(a *attempt, slot string) flowapi.Answer {
+	s := a.step(slot)
+	switch {
+	case s.verdict.State != "": // the report was repeated
+	case a.cancelled[flowapi.PathOf(slot)]:
+		t.giveUp(a, "it calls "+slot+" after its cancel; mark that step with flow.Compensation() or "+
+			"compensation=True and retry the run, or cancel it again to end it")
+		return flowapi.Answer{}
+	default:
+		s.verdict = flowapi.Outcome{State: flowapi.Failed, Error: flowapi.CancelledText}
+		t.fail(a, flowapi.Report{Step: slot, Permanent: true}, "", flowapi.CancelledText)
+		a.noteCancelled(slot)
+	}
+	return flowapi.Answer{Proceed: true, Outcome: s.verdict}
+}
+
+func (a *attempt) noteCancelled(slot string) {
+	if a.cancelled == nil {
+		a.cancelled = map[string]bool{"": true}
+	}
+	path := flowapi.PathOf(slot)
+	for i := range path {
+		if path[i] == '.' {
+			a.cancelled[path[:i+1]] = true
+		}
+	}
+}

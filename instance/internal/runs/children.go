@@ -1,0 +1,142 @@
+package runs
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+)
+
+// startChild starts a run, and records it in the journal of its parent.
+func (t *term) startChild(n flowapi.Run) error {
+	key := keyOf(n)
+	parent, signal := parentOf(key)
+	if rec, err := t.newest(parent); rec == nil {
+		return cmp.Or(err, unknown(parent))
+	} else if !rec.pinned() || rec.Cancelling {
+		return refuse(parent, rec, "a run that has ended or is being cancelled starts no child")
+	}
+	if err := t.create(n); err != nil {
+		return err
+	}
+	return t.expect(parent, Event{Type: EventChild, Step: signal, Key: key})
+}
+
+// expect records that a parent awaits the end of the child e.Key. If the child has ended, it repeats that end.
+func (t *term) expect(parent string, e Event) error {
+	r, err := t.open(parent)
+	if r == nil {
+		return err
+	}
+	r.rec.Format, r.rec.Parent = formatScopes, true
+	t.record(r, e)
+	if err := t.save(r); err != nil {
+		return err
+	}
+	child, err := t.newest(e.Key)
+	if child == nil || child.pinned() {
+		return err
+	}
+	if e.Type == EventRecalled && child.State != flowapi.Done { // it is about to be retried
+		return nil
+	}
+	return t.reportEnd(child)
+}
+
+// reportEnd sends the end of a child to its parent.
+func (t *term) reportEnd(child *Record) error {
+	parent, signal := parentOf(child.Message.ID)
+	return t.signal(parent, Event{Type: EventSignal, Step: signal, Value: child.Result, Error: child.Message.Error})
+}
+
+// reportRemoved sends an error to the parent of a child that the cache no longer has.
+func (t *term) reportRemoved(child string) {
+	parent, signal := parentOf(child)
+	if t.signal(parent, Event{Type: EventSignal, Step: signal, Error: "it was removed from the cache"}) != nil {
+		t.inherited = append(t.inherited, inherited{parent, time.Now()})
+	}
+}
+
+// inherited is a parent that may have missed the removal of a child, because its master died just then.
+type inherited struct {
+	key   string
+	since time.Time
+}
+
+// checkInherited looks for the children of some such parents. It waits first, because an import has no order.
+func (t *term) checkInherited() {
+	const perTick = 20
+	for range perTick {
+		if len(t.inherited) == 0 || time.Since(t.inherited[0].since) < importWait {
+			return
+		}
+		rec, _ := t.newest(t.inherited[0].key)
+		t.inherited = t.inherited[1:]
+		for _, c := range t.children(rec) {
+			if !c.ended && !t.store.has(c.key) {
+				t.reportRemoved(c.key)
+			}
+		}
+	}
+}
+
+// child is what the journal of a parent says of a child.
+type child struct {
+	key, signal   string
+	ended, failed bool
+	handled       bool // the parent has gone on after the failure, so that a retry must not undo it
+}
+
+// children returns the children of a run, which may be nil, in the order of their starts.
+func (t *term) children(rec *Record) (all []*child) {
+	if rec == nil || !rec.Parent {
+		return nil
+	}
+	events, _ := t.store.journal(rec) // without its journal the run cannot go on anyway
+	for _, s := range rec.Message.Open() {
+		events = append(events, Event{Type: EventInDoubt, Step: s.Name, Began: rec.Began[s.Name]})
+	}
+	bySignal, byWait, failures := map[string]*child{}, map[string]*child{}, unhandled{}
+	for _, e := range events {
+		switch c := bySignal[cmp.Or(nameOf(e.Signal), e.Step)]; {
+		case c == nil && e.Type == EventChild:
+			bySignal[e.Step] = &child{key: e.Key, signal: e.Step}
+			all = append(all, bySignal[e.Step])
+		case c == nil:
+		case e.Type == EventRecalled:
+			c.ended, c.failed = false, false
+		case e.Type == EventSignal && !c.ended:
+			c.ended, c.failed = true, e.Error != ""
+		case e.Signal != "" && c.failed: // the wait counts like a step that has failed
+			byWait[e.Step], e.Type, e.Permanent = c, EventError, true
+		}
+		failures.note(&e)
+	}
+	for slot, c := range byWait {
+		_, open := failures[slot]
+		c.handled = c.handled || !open
+	}
+	return all
+}
+
+// retryChildren retries the children that a run still needs, and reports whether there was one.
+func (t *term) retryChildren(parent *Record) (retried bool, _ error) {
+	for _, c := range t.children(parent) {
+		settled := c.ended && (!c.failed || c.handled || parent.State == flowapi.Running)
+		if settled || !t.store.has(c.key) {
+			continue
+		}
+		if c.failed {
+			e := Event{Type: EventRecalled, Step: c.signal, Key: c.key}
+			if err := t.expect(parent.Message.ID, e); err != nil {
+				return false, err
+			}
+		}
+		did, err := t.retry(c.key)
+		if err != nil {
+			return false, err
+		}
+		retried = retried || did
+	}
+	return retried, nil
+}

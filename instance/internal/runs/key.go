@@ -1,0 +1,49 @@
+package runs
+
+import (
+	"fmt"
+	"net/url"
+	"strings"
+	"unicode"
+
+	"github.com/interlok-ha/interlok-ha/mirror"
+)
+
+var escapeStep = strings.NewReplacer("%", "%25", "/", "%2F")
+
+// stepKey returns the idempotency key of a step. A key that is no valid HTTP header is percent-encoded, and begins with
+// a slash, which no other key does. A run that release 0.2.0 has stored, or may take over, keeps that release's keys.
+func (r *Record) stepKey(slot string) string {
+	key := r.Message.ID[len(mirror.RunPrefix):] + "/" + escapeStep.Replace(slot)
+	valid := key[0] != ' ' && !strings.ContainsFunc(key, func(c rune) bool { return c > unicode.MaxASCII })
+	if valid || !r.ASCIIKeys {
+		return key
+	}
+	encoded := []byte{'/'}
+	for _, c := range []byte(key) {
+		if c > unicode.MaxASCII || c == '%' {
+			encoded = fmt.Appendf(encoded, "%%%02X", c)
+		} else {
+			encoded = append(encoded, c)
+		}
+	}
+	return string(encoded)
+}
+
+// parentOf returns the key of a child's parent, and the signal with which that receives the child's end. The id of a
+// child is the key of the step that has started it.
+func parentOf(child string) (parent, signal string) {
+	_, id, _ := strings.Cut(child[len(mirror.RunPrefix):], "/")
+	cut := strings.LastIndexByte(id, '/')
+	parent, encoded := strings.CutPrefix(id[:max(0, cut)], "/")
+	if encoded {
+		parent, _ = url.PathUnescape(parent) // a malformed id names no run
+	}
+	return mirror.RunPrefix + parent, id[cut+1:]
+}
+
+// IsChild reports whether a key of the cache has the form of a child's, flow/WORKFLOW/PARENT/(WORKFLOW)#n.
+func IsChild(key string) bool {
+	last := key[strings.LastIndexByte(key, '/')+1:]
+	return strings.HasPrefix(key, mirror.RunPrefix) && strings.HasPrefix(last, "(") && strings.Contains(last, ")#")
+}

@@ -1,0 +1,175 @@
+package runs
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+)
+
+// counted returns one if n is 1, and otherwise many, with n in the place of a %d.
+func counted(n int, one, many string) string {
+	if n == 1 {
+		return one
+	}
+	return strings.Replace(many, "%d", strconv.Itoa(n), 1)
+}
+
+// troubleAfter is for how long runs may lack a program or a commit before that is a problem.
+const troubleAfter = 15 * time.Second
+
+// Problems returns what keeps runs from going on, as findings with the code [admin.ProblemWorkflow]. Anybody
+// may read the status, so they have neither the id nor the error of a run.
+func (e *Engine) Problems() (all []admin.Finding) {
+	t := e.current()
+	if t == nil {
+		return nil
+	}
+	add := func(subject, format string, args ...any) {
+		all = append(all, finding(subject, format, args...))
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if s := t.stalled.Load(); s != nil && len(t.runs) > 0 && time.Since(s.since) > troubleAfter {
+		advice := "look at interlok-ha cache stats"
+		if errors.Is(s.err, cache.ErrNoMemory) {
+			advice = "raise failover.cache.max.bytes on all instances"
+		} else if errors.Is(s.err, cache.ErrNoReplica) {
+			advice = "start another instance that keeps a copy, or find in interlok-ha status why it is not in sync"
+		}
+		add("", "runs of workflows wait, because their progress cannot be committed (%v): %s", s.err, advice)
+	}
+	type count struct{ open, givenUp int }
+	counts := map[string]count{}
+	for _, r := range t.runs {
+		c := counts[r.queue.name]
+		if !r.ended {
+			c.open++
+		} else if r.end == nil || r.end.outcome.State == flowapi.GivenUp {
+			c.givenUp++
+		}
+		counts[r.queue.name] = c
+	}
+	for _, name := range slices.Sorted(maps.Keys(t.queues)) {
+		c, q := counts[name], t.queues[name]
+		if c.givenUp > 0 {
+			add(name, "%s of the workflow %s %s given up: see interlok-ha messages ls --state given-up, "+
+				"and messages show ID, retry ID or cancel ID",
+				counted(c.givenUp, "1 run", "%d runs"), name, counted(c.givenUp, "was", "were"))
+		}
+		if s := &q.schedule; s.refusal != nil && time.Since(s.next) > troubleAfter {
+			why, _ := errors.AsType[*admin.Error](explain(s.refusal))
+			add(name+" cannot start", "the schedule of the workflow %s waits since %s: %s",
+				name, s.next.UTC().Format(time.RFC3339), strings.TrimSuffix(why.Detail+"; "+why.Mend, "; "))
+		}
+		if len(q.workers) > 0 || time.Since(q.served) <= troubleAfter {
+			continue
+		}
+		if q.schedule.overdue() {
+			add(name+" is due", "the schedule of the workflow %s waits since %s, because no program on the master "+
+				"defines it: start one that does, or end the schedule with interlok-ha cache rm %q",
+				name, q.schedule.next.UTC().Format(time.RFC3339), cursorKey(q))
+		}
+		if c.open > 0 {
+			add(name+" has no program", "%s of the workflow %s %s, "+
+				"because no program on the master defines it: start one that does",
+				counted(c.open, "1 run", "%d runs"), name, counted(c.open, "waits", "wait"))
+		}
+	}
+	return slices.Concat(all, t.blockedQueues(), t.longSteps(), t.outdatedCandidates())
+}
+
+func finding(subject, format string, args ...any) admin.Finding {
+	return admin.Finding{Code: admin.ProblemWorkflow, Of: subject, Text: fmt.Sprintf(format, args...)}
+}
+
+// LongStep is for how long a step without a timeout may be open before that is a problem.
+const LongStep = 15 * time.Minute
+
+// blockedAfter is for how long runs may wait for a slot while nothing completes, and a step may exceed its timeout.
+const blockedAfter = time.Minute
+
+// blockedQueues reports the workflows whose slots are all taken by runs that make no progress.
+func (t *term) blockedQueues() (all []admin.Finding) {
+	bounded := map[*queue]bool{} // a step has declared that it may take this long
+	for _, a := range t.attempts {
+		for _, s := range a.steps {
+			if time.Since(s.began).Milliseconds() < s.policy.TimeoutMs {
+				bounded[a.run.queue] = true
+			}
+		}
+	}
+	waits := func(r *run) bool { return !r.ended }
+	for _, name := range slices.Sorted(maps.Keys(t.queues)) {
+		q := t.queues[name]
+		if time.Since(q.moved) <= blockedAfter || bounded[q] {
+			continue
+		}
+		if slices.ContainsFunc(q.fresh, waits) || slices.ContainsFunc(q.resumed, waits) {
+			all = append(all, finding(name+" is blocked", "runs of the workflow %s wait for a slot, and no step has "+
+				"completed since %s: find the open steps with interlok-ha messages ls, and give them a timeout, "+
+				"or raise the concurrency", name, q.moved.UTC().Format(time.RFC3339)))
+		}
+	}
+	return all
+}
+
+// overdue reports whether a step has been in progress for too long.
+func (s *step) overdue() bool {
+	if s.policy.TimeoutMs > 0 {
+		return !s.began.IsZero() && (time.Since(s.began)-blockedAfter).Milliseconds() > s.policy.TimeoutMs
+	}
+	return !s.began.IsZero() && time.Since(s.began) > LongStep
+}
+
+// longSteps reports the oldest overdue step of each workflow.
+func (t *term) longSteps() (all []admin.Finding) {
+	slots, since := map[string]string{}, map[string]time.Time{}
+	for _, a := range slices.AppendSeq(slices.Collect(maps.Values(t.attempts)), maps.Values(t.stray)) {
+		for slot, s := range a.steps {
+			if name := a.run.queue.name; s.overdue() && (slots[name] == "" || s.began.Before(since[name])) {
+				slots[name], since[name] = slot, s.began
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(slots)) {
+		all = append(all, OpenStep(name, nameOf(slots[name]), since[name]))
+	}
+	return all
+}
+
+// OpenStep returns the problem of a step that has been open for too long.
+func OpenStep(workflow, step string, since time.Time) admin.Finding {
+	return finding(workflow+" has an open step", "the step %.64q of the workflow %.64q has been open since %s: "+
+		"find it with interlok-ha messages ls; if it hangs, restart its program by a switchover, and give it a timeout",
+		step, workflow, since.UTC().Format(time.RFC3339))
+}
+
+func (t *term) outdated() []string {
+	if t.cfg.Outdated == nil {
+		return nil
+	}
+	return t.cfg.Outdated()
+}
+
+// outdatedCandidates reports the candidates that could not resume some of the present runs.
+func (t *term) outdatedCandidates() []admin.Finding {
+	names := t.outdated()
+	if len(names) == 0 {
+		return nil
+	}
+	for _, r := range t.runs {
+		if r.scoped {
+			return []admin.Finding{finding("outdated candidates", "runs with branches, signals or children would "+
+				"wait under a master of release 0.2.0 or earlier: upgrade %s", strings.Join(names, ", "))}
+		}
+	}
+	return nil
+}
