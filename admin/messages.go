@@ -130,6 +130,7 @@ type MessageDetail struct {
 // MessageEvent is one row of the timeline of a message.
 type MessageEvent struct {
 	// Type is started, attempt, completed, error, in-progress, in-doubt, sleep, woke, suspended, interrupted, retried,
+	// signal, child, recalled, cancelling,
 	// omitted, or the state with which the message has ended. More may be added.
 	Type     string `json:"type"`
 	Attempt  uint32 `json:"attempt,omitempty"`

@@ -289,7 +289,8 @@ var problemTable = []ProblemEntry{
 	{
 		Code: ProblemWorkflow,
 		Meaning: "Runs of a workflow do not go on: they were given up, no program defines their workflow, " +
-			"or their progress cannot be committed.",
+			"their progress cannot be committed, or they wait for a slot while nothing completes. " +
+			"Or a step has been open for very long, or a candidate is too old to resume them.",
 		Remedy: "Remove the cause that `interlok-ha messages show ID` names. " +
 			"A run that was given up stays until `interlok-ha messages retry ID` or `cancel ID`.",
 		Manual: "workflows.md#when-a-run-fails",

@@ -17,5 +17,10 @@ func (r *rig) cancelAndRetry() {
 		_, err := c.RetryMessage(r.t.Context(), of, 0)
 		return err == nil
 	})
-	r.expect(of.ID, "done >abc", "a#1 b#1 b#1 c#1")
+	r.expect(of.ID, "done >abc", "")
+	// A thread of Python returns its result despite the cancel. Any other step may have been cut off.
+	threads := len(r.command) == 2
+	if got := r.called(of.ID); got != "a#1 b#1 c#1" && (threads || got != "a#1 b#1 b#1 c#1") {
+		r.t.Errorf("after a cancel and a retry the steps were %q", got)
+	}
 }

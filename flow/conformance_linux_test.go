@@ -35,6 +35,9 @@ func (r *rig) conform() {
 	r.results()
 	r.errors()
 	r.parallelSteps()
+	r.branchesAndSignals()
+	r.children()
+	r.compensations()
 	r.cancelAndRetry()
 	r.plannedStop()
 	if r.command != nil {
@@ -128,6 +131,7 @@ func (r *rig) mistakes() {
 	for kind, says := range map[string]string{
 		"forgotten": "nothing#1 was never awaited",
 		"left":      "nothing#1 was never awaited",
+		"deadline":  "would outlast the asyncio timeout",
 		"lambda":    "is a coroutine; await it",
 		"forks":     "the child exits with 0",
 		"blocks":    "await wait_async() instead",

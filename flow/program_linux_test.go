@@ -31,6 +31,11 @@ type op struct {
 	SleepMs  int
 	Parallel []op
 	Series   []op
+	Each     []op   // a branch for each
+	Receive  string // a signal, with SleepMs as its timeout
+	Child    bool
+	LimitMs  int  // the timeout of a step whose last error reaches the workflow
+	Undoes   bool // the step is a compensation
 }
 
 // call is one execution of a step, and reply is what the step does.
@@ -58,13 +63,15 @@ func TestMain(m *testing.M) {
 // program returns the workflows for the test at this URL.
 func program(url string) []flow.Definition {
 	p := player(url)
-	scripts := flow.Define("script", func(ctx context.Context, text string) (string, error) {
+	script := func(ctx context.Context, text string) (string, error) {
 		var ops []op
 		if err := p.ask(ctx, "/script", call{Run: flow.ID(ctx)}, &ops); err != nil {
 			return "", err
 		}
 		return p.playAll(ctx, text, ops)
-	}, flow.Backoff(time.Millisecond))
+	}
+	scripts := flow.Define("script", script, flow.Backoff(time.Millisecond))
+	sagas := flow.Define("saga", script, flow.ReturnCancelled())
 	ticks := flow.Define("tick", func(ctx context.Context, _ time.Time) (string, error) {
 		return p.play(ctx, op{Step: "tick"})
 	}, flow.Schedule("* * * * * *", "UTC"))
@@ -76,7 +83,7 @@ func program(url string) []flow.Definition {
 			return scripts.Wait(ctx, flow.ID(ctx))
 		})
 	})
-	return []flow.Definition{scripts, ticks, relay}
+	return []flow.Definition{scripts, ticks, relay, sagas}
 }
 
 // player is the URL of the test.
@@ -105,6 +112,23 @@ func (p player) playAll(ctx context.Context, text string, ops []op) (string, err
 }
 
 func (p player) play(ctx context.Context, o op) (string, error) {
+	result, err := p.try(ctx, o)
+	if err != nil && o.Else != "" {
+		return p.try(ctx, op{Step: o.Else, Undoes: true})
+	}
+	return result, err
+}
+
+func (p player) try(ctx context.Context, o op) (string, error) {
+	switch {
+	case len(o.Each) > 0:
+		results, err := flow.Map(ctx, o.Each, 2, p.play)
+		return strings.Join(results, ""), err
+	case o.Receive != "":
+		return flow.Signal[string](o.Receive).Receive(ctx, time.Duration(o.SleepMs)*time.Millisecond)
+	case o.Child:
+		return flow.Define[string, string]("script", nil).Call(ctx, "+")
+	}
 	if len(o.Series) > 0 {
 		return p.playAll(ctx, "", o.Series)
 	}
@@ -127,7 +151,13 @@ func (p player) play(ctx context.Context, o op) (string, error) {
 	if o.Attempts > 0 {
 		options = append(options, flow.Attempts(o.Attempts))
 	}
-	result, err := flow.Step(ctx, o.Step, func(ctx context.Context) (string, error) {
+	if o.LimitMs > 0 {
+		options = append(options, flow.Timeout(time.Duration(o.LimitMs)*time.Millisecond), flow.ReturnExhausted())
+	}
+	if o.Undoes {
+		options = append(options, flow.Compensation())
+	}
+	return flow.Step(ctx, o.Step, func(ctx context.Context) (string, error) {
 		var r reply
 		err := p.ask(ctx, "/step", call{flow.ID(ctx), o.Step, flow.Key(ctx)}, &r)
 		switch {
@@ -142,8 +172,4 @@ func (p player) play(ctx context.Context, o op) (string, error) {
 		}
 		return r.Result, err
 	}, options...)
-	if err != nil && o.Else != "" {
-		return p.play(ctx, op{Step: o.Else})
-	}
-	return result, err
 }

@@ -1,6 +1,10 @@
 package instance
 
 import (
+	"slices"
+
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
 	"github.com/interlok-ha/interlok-ha/instance/internal/runs"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
@@ -15,9 +19,25 @@ func (n *Node) openRuns() (err error) {
 		Instance: n.s.Name,
 		Master:   func() bool { return n.manager.Guard().Open() },
 		Other:    func() string { return roles.Followed(n.view()).Name },
+		Outdated: n.outdatedCandidates,
 		Log:      n.o.Log,
 	})
 	return err
+}
+
+// outdatedCandidates returns the names of the peers that may become master, and run release 0.2.0 or an earlier one.
+func (n *Node) outdatedCandidates() (names []string) {
+	ids := n.cache.Outdated()
+	if len(ids) == 0 { // each start of a run asks, so the usual case must not wait for the election
+		return nil
+	}
+	for _, p := range n.view().Peers {
+		if p.Flags.Has(heartbeat.FlagCandidate) && slices.Contains(ids, cache.InstanceID(p.ID)) {
+			names = append(names, p.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
 }
 
 // processes reports whether the hooks or the engine of workflows are working on a message.

@@ -39,7 +39,27 @@ async def effect_async(name):
     return await asyncio.to_thread(effect, name)
 
 
+def options(op):
+    limit = {"timeout": op["LimitMs"] / 1000, "exhausted": "raise"} if op["LimitMs"] else {}
+    return {"name": op["Step"], "attempts": op["Attempts"] or None, **limit}
+
+
 def play(op):
+    try:
+        return attempt(op)
+    except ha.Permanent:
+        if not op["Else"]:
+            raise
+        return ha.step(effect, name=op["Else"], compensation=True)(op["Else"])
+
+
+def attempt(op):
+    if op["Each"]:
+        return "".join(ha.each(play, op["Each"], limit=2))
+    if op["Receive"]:
+        return ha.receive(op["Receive"], op["SleepMs"] / 1000)
+    if op["Child"]:
+        return scripts.call("+")
     if op["Series"]:
         return "".join([play(o) for o in op["Series"]])
     if op["SleepMs"]:
@@ -49,15 +69,25 @@ def play(op):
         with concurrent.futures.ThreadPoolExecutor() as pool:
             parts = [pool.submit(contextvars.copy_context().run, play, o) for o in op["Parallel"]]
         return "".join(part.result() for part in parts)
-    try:
-        return ha.step(effect, name=op["Step"], attempts=op["Attempts"] or None)(op["Step"])
-    except ha.Permanent:
-        if not op["Else"]:
-            raise
-        return ha.step(effect, name=op["Else"])(op["Else"])
+    return ha.step(effect, **options(op))(op["Step"])
 
 
 async def play_async(op):
+    try:
+        return await attempt_async(op)
+    except ha.Permanent:
+        if not op["Else"]:
+            raise
+        return await ha.step(effect_async, name=op["Else"], compensation=True)(op["Else"])
+
+
+async def attempt_async(op):
+    if op["Each"]:
+        return "".join(await ha.each_async(play_async, op["Each"], limit=2))
+    if op["Receive"]:
+        return await ha.receive_async(op["Receive"], op["SleepMs"] / 1000)
+    if op["Child"]:
+        return await scripts.call_async("+")
     if op["Series"]:
         return "".join([await play_async(o) for o in op["Series"]])
     if op["SleepMs"]:
@@ -65,12 +95,7 @@ async def play_async(op):
         return ""
     if op["Parallel"]:
         return "".join(await asyncio.gather(*map(play_async, op["Parallel"])))
-    try:
-        return await ha.step(effect_async, name=op["Step"], attempts=op["Attempts"] or None)(op["Step"])
-    except ha.Permanent:
-        if not op["Else"]:
-            raise
-        return await ha.step(effect_async, name=op["Else"])(op["Else"])
+    return await ha.step(effect_async, **options(op))(op["Step"])
 
 
 def script(text):
@@ -86,6 +111,7 @@ def tick(due):
 
 
 scripts = ha.workflow(name="script", backoff=0.001)(script_async if "async" in sys.argv else script)
+ha.workflow(name="saga", cancelled="raise")(script_async if "async" in sys.argv else script)
 ha.workflow(name="tick", cron="* * * * * *", zone="UTC")(tick)
 
 
@@ -114,6 +140,8 @@ async def mistake(kind):
         await ha.step(effect_async)("next")
     if kind == "left":
         asyncio.create_task(nothing())
+    if kind == "deadline":
+        await asyncio.wait_for(ha.sleep_async(600), 300)
     if kind == "lambda":
         ha.step(lambda: asyncio.sleep(0))()
     if kind == "forks":  # multiprocessing does this, and waits for ever if the child has lost the signal

@@ -21,12 +21,20 @@ import (
 // workflowsVariable makes the service run workflows. Its value is "go", or the folder with the program in Python.
 const workflowsVariable = "LIFE_WORKFLOWS"
 
+// branchesMode ends that value if the orders have branches, signals and children, which release 0.2.0 cannot run.
+const branchesMode = "+branches"
+
+func workflowsMode() (where string, branches bool) {
+	return strings.CutSuffix(os.Getenv(workflowsVariable), branchesMode)
+}
+
 // workflowsSetting returns the assignment of workflowsVariable for this life.
 func (l *life) workflowsSetting() string {
+	mode := unless(l.has("released") || l.plays("upgrade"), branchesMode)
 	if l.has("python") {
-		return workflowsVariable + "=" + l.dir + "/python"
+		return workflowsVariable + "=" + l.dir + "/python" + mode
 	}
-	return workflowsVariable + "=" + unless(!l.has("workflows"), "go")
+	return workflowsVariable + "=" + unless(!l.has("workflows"), "go%s", mode)
 }
 
 // installPython copies the program and the package to a place that all hosts see.
@@ -51,13 +59,36 @@ type workflows struct {
 // defineWorkflows returns an empty list of workflows unless this life has some in Go.
 func defineWorkflows() *workflows {
 	w := &workflows{}
-	if os.Getenv(workflowsVariable) != "go" {
+	where, branches := workflowsMode()
+	if where != "go" {
 		return w
 	}
 	w.journal = must(net.Dial("unix", journalSocket))
 	backoff := flow.Backoff(50 * time.Millisecond)
+	const packed = flow.Signal[string]("packed")
+	parcels := flow.Define("parcels", func(ctx context.Context, order string) (bool, error) {
+		if err := w.steps(ctx, "parcels", "pack"); err != nil {
+			return false, err
+		}
+		return flow.Step(ctx, "notify", func(ctx context.Context) (bool, error) {
+			return true, packed.Send(ctx, w.orders, order, flow.Key(ctx), order)
+		})
+	}, backoff)
+	pack := func(ctx context.Context) error {
+		_, err := parcels.Call(ctx, flow.ID(ctx))
+		return err
+	}
+	label := func(ctx context.Context) error {
+		if _, err := packed.Receive(ctx, flow.Forever); err != nil {
+			return err
+		}
+		return w.stepsIn(ctx, "orders", "1.2.", "label")
+	}
 	w.orders = flow.Define("orders", func(ctx context.Context, _ string) (bool, error) {
 		err := w.steps(ctx, "orders", "charge")
+		if err == nil && branches {
+			err = flow.All(ctx, pack, label)
+		}
 		if err == nil {
 			err = flow.Sleep(ctx, 300*time.Millisecond)
 		}
@@ -70,11 +101,15 @@ func defineWorkflows() *workflows {
 		w.say("due", due.Format(time.RFC3339))
 		return w.end(ctx, "ticks", w.steps(ctx, "ticks", "tick"))
 	}, backoff, flow.Schedule("* * * * * *", "UTC"))
-	w.all = []flow.Definition{w.orders, ticks}
+	w.all = []flow.Definition{w.orders, ticks, parcels}
 	return w
 }
 
 func (w *workflows) steps(ctx context.Context, workflow string, names ...string) error {
+	return w.stepsIn(ctx, workflow, "", names...)
+}
+
+func (w *workflows) stepsIn(ctx context.Context, workflow, branch string, names ...string) error {
 	for _, name := range names {
 		called := int64(boottime.Now())
 		value, err := flow.Step(ctx, name, func(ctx context.Context) (string, error) {
@@ -88,7 +123,7 @@ func (w *workflows) steps(ctx context.Context, workflow string, names ...string)
 		if err != nil {
 			return err
 		}
-		w.say("result", workflow+"/"+flow.ID(ctx)+"/"+name+"#1", value)
+		w.say("result", workflow+"/"+flow.ID(ctx)+"/"+name+"#"+branch+"1", value)
 	}
 	return nil
 }
@@ -111,7 +146,7 @@ func (w *workflows) start(ctx context.Context) {
 
 // serve runs the workflows of a command until it is stopped. Like a real program, the service ends if they fail.
 func (w *workflows) serve(ctx context.Context) {
-	switch where := os.Getenv(workflowsVariable); where {
+	switch where, _ := workflowsMode(); where {
 	case "":
 	case "go":
 		check(flow.Run(ctx, w.all...))

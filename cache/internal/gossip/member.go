@@ -38,6 +38,7 @@ type Member struct {
 	gossip netip.AddrPort
 	leaves bool // the member has said goodbye, because it ends on purpose
 	about  string
+	early  bool // it runs release 0.2.0 or an earlier one
 }
 
 // delegate implements memberlist's callbacks. They must not block, because memberlist calls some of them with
@@ -46,11 +47,11 @@ type delegate struct{ *Gossip }
 
 // NodeMeta implements memberlist.Delegate.
 func (d *delegate) NodeMeta(int) []byte {
-	m := metaHead{Tag: d.cfg.Tag, Port: d.cfg.Port.Addr().Port()}
+	m := metaHead{Flags: flagLater, Tag: d.cfg.Tag, Port: d.cfg.Port.Addr().Port()}
 	master, term := d.cfg.Role()
 	m.Term = term
 	if master {
-		m.Flags = flagMaster
+		m.Flags |= flagMaster
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -161,6 +162,7 @@ func (g *Gossip) parseMember(n *memberlist.Node) (m Member, err error) {
 		Master:   h.Flags&flagMaster != 0,
 		Term:     h.Term,
 		gossip:   at,
+		early:    h.Flags&flagLater == 0,
 		about:    string(n.Meta[metaMin+int(h.NameSize):]),
 	}, nil
 }
@@ -186,4 +188,16 @@ func (g *Gossip) About(id ID) string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.there[id].about
+}
+
+// Outdated returns the members that run release 0.2.0 or an earlier one.
+func (g *Gossip) Outdated() (ids []ID) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for id, m := range g.there {
+		if m.early {
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }

@@ -16,7 +16,7 @@ import (
 //
 //	 0  1  version, 1
 //	 1  8  cluster tag
-//	 9  1  flags: 1 master
+//	 9  1  flags: 1 master, 2 later than 0.2.0
 //	10  8  epoch of the term
 //	18 16  master of the term
 //	34  2  port of streams
@@ -40,6 +40,7 @@ const (
 	nameMax     = 63
 
 	flagMaster = 1
+	flagLater  = 2
 )
 
 var (

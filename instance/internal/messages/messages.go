@@ -80,7 +80,7 @@ func (a *API) describe(e *cache.Entry, m *mirror.Message, master bool) admin.Mes
 			slot := open[len(open)-1].Name
 			d.Step = slot[:max(0, strings.LastIndexByte(slot, '#'))]
 		}
-		if h.Wake > time.Now().UnixMilli() {
+		if h.Wake > time.Now().UnixMilli() && !runs.Endless(h.Wake) {
 			d.Wakes = timeOf(h.Wake)
 		}
 		if h.State == admin.MessageRunning && d.Error == mirror.ErrCancelled.Error() { // it was retried since

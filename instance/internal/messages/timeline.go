@@ -48,6 +48,9 @@ func (a *API) Show(ctx context.Context, of admin.MessageRef, brief bool) (d admi
 		goesOn := a.goesOn(rec, d.Copy)
 		d.Timeline = runTimeline(rec, events, goesOn)
 		d.Now = runAdvice(&d.Message, goesOn, runs.Handled(events))
+		if rec.Listens && rec.Wake > time.Now().UnixMilli() {
+			d.Now = "It waits for a signal or a child."
+		}
 	} else {
 		d.Timeline = hookTimeline(&f.Message, &d)
 		d.Now, d.DoneBy = hookAdvice[d.Todo], f.DoneBy
@@ -86,6 +89,9 @@ func runTimeline(rec *runs.Record, events []runs.Event, goesOn bool) []admin.Mes
 			Until:    timeOf(e.Until),
 			Error:    e.Error,
 			Value:    e.Value,
+		}
+		if runs.Endless(e.Until) {
+			row.Until = nil
 		}
 		switch {
 		case e.Type == runs.EventSleep:

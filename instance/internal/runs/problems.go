@@ -35,6 +35,7 @@ func (e *Engine) Problems() (all []admin.Finding) {
 	add := func(subject, format string, args ...any) {
 		all = append(all, finding(subject, format, args...))
 	}
+	all = e.longHooks(longStep)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if s := t.stalled.Load(); s != nil && len(t.runs) > 0 && time.Since(s.since) > troubleAfter {
@@ -90,8 +91,8 @@ func finding(subject, format string, args ...any) admin.Finding {
 	return admin.Finding{Code: admin.ProblemWorkflow, Of: subject, Text: fmt.Sprintf(format, args...)}
 }
 
-// LongStep is for how long a step without a timeout may be open before that is a problem.
-const LongStep = 15 * time.Minute
+// longStep is for how long a step without a timeout may be open before that is a problem.
+const longStep = 15 * time.Minute
 
 // blockedAfter is for how long runs may wait for a slot while nothing completes, and a step may exceed its timeout.
 const blockedAfter = time.Minute
@@ -126,7 +127,7 @@ func (s *step) overdue() bool {
 	if s.policy.TimeoutMs > 0 {
 		return !s.began.IsZero() && (time.Since(s.began)-blockedAfter).Milliseconds() > s.policy.TimeoutMs
 	}
-	return !s.began.IsZero() && time.Since(s.began) > LongStep
+	return !s.began.IsZero() && time.Since(s.began) > longStep
 }
 
 // longSteps reports the oldest overdue step of each workflow.
@@ -140,13 +141,29 @@ func (t *term) longSteps() (all []admin.Finding) {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(slots)) {
-		all = append(all, OpenStep(name, nameOf(slots[name]), since[name]))
+		all = append(all, openStep(name, nameOf(slots[name]), since[name]))
 	}
 	return all
 }
 
-// OpenStep returns the problem of a step that has been open for too long.
-func OpenStep(workflow, step string, since time.Time) admin.Finding {
+// longHooks reports an open step for each workflow of the hooks in which a message has not changed for so long.
+func (e *Engine) longHooks(limit time.Duration) (all []admin.Finding) {
+	const mostRead = 1000
+	ids, seen := e.cfg.Profiler.OpenLongerThan(limit), map[string]bool{}
+	slices.Sort(ids)
+	for _, id := range ids[:min(len(ids), mostRead)] {
+		m, _ := e.cfg.Get(id)
+		open, since := m.Open(), time.UnixMilli(m.Updated)
+		if len(open) > 0 && time.Since(since) > limit && !seen[m.Workflow] {
+			seen[m.Workflow] = true
+			all = append(all, openStep(m.Workflow, open[len(open)-1].Name, since))
+		}
+	}
+	return all
+}
+
+// openStep returns the problem of a step that has been open for too long.
+func openStep(workflow, step string, since time.Time) admin.Finding {
 	return finding(workflow+" has an open step", "the step %.64q of the workflow %.64q has been open since %s: "+
 		"find it with interlok-ha messages ls; if it hangs, restart its program by a switchover, and give it a timeout",
 		step, workflow, since.UTC().Format(time.RFC3339))

@@ -1,5 +1,6 @@
 """The workflows of a life in Python. workflows_linux_test.go has the same in Go, and explains the journal's lines."""
 
+import os
 import random
 import secrets
 import socket
@@ -31,14 +32,32 @@ def effect(called):
     return value
 
 
-def step(workflow, name):
+def step(workflow, name, branch=""):
     value = interlok_ha.step(effect, name=name)(now())
-    say("result", f"{workflow}/{interlok_ha.run_id()}/{name}#1", value)
+    say("result", f"{workflow}/{interlok_ha.run_id()}/{name}#{branch}1", value)
+
+
+@interlok_ha.step
+def notify(order):
+    orders.send(order, "packed", order, key=interlok_ha.key())
+
+
+@interlok_ha.workflow(backoff=0.05)
+def parcels(order):
+    step("parcels", "pack")
+    notify(order)
+
+
+def label():
+    interlok_ha.receive("packed")
+    step("orders", "label", "1.2.")
 
 
 @interlok_ha.workflow(backoff=0.05)
 def orders(_):
     step("orders", "charge")
+    if os.environ["LIFE_WORKFLOWS"].endswith("+branches"):
+        interlok_ha.parallel(lambda: parcels.call(interlok_ha.run_id()), label)
     interlok_ha.sleep(0.3)
     step("orders", "ship")
     step("orders", "mail")

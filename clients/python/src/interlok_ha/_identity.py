@@ -121,7 +121,7 @@ class Calls:
 
     def check(self, slot: str, call: Json, outcome: Json) -> str:
         """Return how a call contradicts the journal, or "". The outcome is empty for a new call."""
-        function = outcome.get("function", call["function"])
+        function = str(outcome.get("function", call["function"]))
         if function != call["function"] and _is_defined(function):
             return f"it calls {call['function']} as the step {slot}, where this run has called {function}"
         if outcome.get("digest") == call["digest"]:
