@@ -2,6 +2,7 @@ package runs
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
@@ -84,7 +85,8 @@ func (t *term) checkInherited() {
 type child struct {
 	key, signal   string
 	ended, failed bool
-	handled       bool // the parent has gone on after the failure, so that a retry must not undo it
+	waits         []string // those that have received its error
+	handled       bool     // the parent has gone on after the failure, so that a retry must not undo it
 }
 
 // children returns the children of a run, which may be nil, in the order of their starts.
@@ -96,25 +98,33 @@ func (t *term) children(rec *Record) (all []*child) {
 	for _, s := range rec.Message.Open() {
 		events = append(events, Event{Type: EventInDoubt, Step: s.Name, Began: rec.Began[s.Name]})
 	}
-	bySignal, byWait, failures := map[string]*child{}, map[string]*child{}, unhandled{}
+	bySignal, failures := map[string]*child{}, unhandled{}
+	var cancels []string // the steps and waits that have received a cancel
 	for _, e := range events {
 		switch c := bySignal[cmp.Or(nameOf(e.Signal), e.Step)]; {
 		case c == nil && e.Type == EventChild:
 			bySignal[e.Step] = &child{key: e.Key, signal: e.Step}
 			all = append(all, bySignal[e.Step])
+		case e.Type == EventError && e.Error == flowapi.CancelledText:
+			cancels = append(cancels, e.Step)
 		case c == nil:
 		case e.Type == EventRecalled:
 			c.ended, c.failed = false, false
 		case e.Type == EventSignal && !c.ended:
 			c.ended, c.failed = true, e.Error != ""
 		case e.Signal != "" && c.failed: // the wait counts like a step that has failed
-			byWait[e.Step], e.Type, e.Permanent = c, EventError, true
+			c.waits, e.Type, e.Permanent = append(c.waits, e.Step), EventError, true
 		}
 		failures.note(&e)
 	}
-	for slot, c := range byWait {
+	handled := func(slot string) bool {
 		_, open := failures[slot]
-		c.handled = c.handled || !open
+		return !open
+	}
+	// A run that has failed or compensated no longer needs a child whose error it has not received.
+	needless := rec.State == flowapi.Failed || slices.ContainsFunc(cancels, handled)
+	for _, c := range all {
+		c.handled = slices.ContainsFunc(c.waits, handled) || needless && len(c.waits) == 0
 	}
 	return all
 }

@@ -280,3 +280,21 @@ func TestLoopOverChildrenIsNotReplayedForEach(t *testing.T) {
 		}
 	})
 }
+
+func TestRetryLeavesTheChildOfARunThatHasCompensated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var s ledger
+		child := define("c", seq(nap, s.step("ship", nil)))
+		l := newLab(t, 1, nil, child, define("w", func(ctx context.Context) error {
+			_, err := child.Call(ctx, 0)
+			return errors.Join(err, do("refund", seq(), flow.Compensation())(ctx))
+		}, flow.ReturnCancelled()))
+		l.start("0")
+		time.Sleep(time.Second)
+		l.must(l.master().Cancel(t.Context(), named("1")))
+		l.expect(&s, "cancelled", "")
+		l.must(l.master().Retry(t.Context(), named("1")))
+		time.Sleep(2 * time.Minute)
+		l.expect(&s, "cancelled", "")
+	})
+}

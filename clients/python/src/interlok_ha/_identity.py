@@ -20,6 +20,7 @@ from ._socket import Json
 
 MAX_NAME = 200
 MAX_DEPTH = 8  # how many levels of a value count
+MAX_PARTS = 1000  # how many parts of an argument count
 _SCALARS = (str, bytes, int, float, decimal.Decimal, uuid.UUID, pathlib.PurePath, enum.Enum, range)
 _TIMES = (datetime.date, datetime.time, datetime.timedelta)
 _NO_TEXT = re.compile(r"[\x00-\x1f\x7f-\x9f\ud800-\udfff]")
@@ -74,25 +75,40 @@ def fingerprint() -> str:
 
 def digest(value: object) -> str:
     """Return a digest of the data in a value, which is the same in each process."""
-    return _hash(_describe(value, ()))[:16]
+    return _hash(_describe(value, (), sys.maxsize))[:16]
 
 
-def _describe(value: Any, outer: tuple[int, ...]) -> str:
+def digest_call(args: tuple[object, ...], kwargs: Json) -> str:
+    """Do the same for arguments. A large one counts by its length, because a loop may pass it to each of its steps."""
+    given = [*enumerate(args), *sorted(kwargs.items())]
+    return _hash(",".join(f"{k}={_describe(v, (), MAX_PARTS)}" for k, v in given))[:16]
+
+
+def _describe(value: Any, outer: tuple[int, ...], room: int) -> str:
     if len(outer) > MAX_DEPTH or id(value) in outer:
         return ""
-    outer, kind = (*outer, id(value)), type(value)  # isinstance would evaluate a lazy proxy
+    try:
+        return _describe_data(value, (*outer, id(value)), room)
+    except Exception:  # a step accepts any argument, also one that cannot be inspected
+        return ""
+
+
+def _describe_data(value: Any, outer: tuple[int, ...], room: int) -> str:
+    kind = type(value)  # isinstance would evaluate a lazy proxy
     if issubclass(kind, _TIMES):
         return str(value)
+    if issubclass(kind, str | bytes):
+        return f"{len(value)}{value[: room + MAX_PARTS]!r}"
     if value is None or issubclass(kind, _SCALARS):
-        return hex(value) if kind is int else repr(value)
-    if issubclass(kind, list | tuple):
-        return f"[{','.join(_describe(v, outer) for v in value)}]"
-    if issubclass(kind, dict):
-        parts = [f"{_describe(k, outer)}:{_describe(v, outer)}" for k, v in list(value.items())]
-    elif issubclass(kind, set | frozenset):
-        parts = [_describe(v, outer) for v in list(value)]
-    else:
-        parts = [f"{k}:{_describe(v, outer)}" for k, v in _fields(value).items() if v is not None]
+        return repr(value)
+    if not issubclass(kind, list | tuple | dict | set | frozenset):
+        value = {k: v for k, v in _fields(value).items() if v is not None}
+    if not 0 < len(value) <= room:
+        return f"<{len(value)}>"
+    part = functools.partial(_describe, outer=outer, room=room // len(value))
+    if isinstance(value, list | tuple):
+        return f"[{','.join(map(part, value))}]"
+    parts = [f"{part(k)}:{part(v)}" for k, v in value.items()] if isinstance(value, dict) else map(part, value)
     return f"{{{','.join(sorted(parts))}}}"
 
 
