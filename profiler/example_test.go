@@ -601,3 +601,25 @@ func ExampleInherited() {
 		fmt.Println(m.ID, "had reached", m.Step, "and may have been published by", m.Doubt)
 	}
 }
+
+func ExampleTimeout() {
+	p, stop := listen(&guard{open: true})
+	out := p.Producer("publish", profiler.Fence(), profiler.Timeout(10*time.Millisecond))
+	err := out.Do(context.Background(), "4711", func(ctx context.Context) error {
+		<-ctx.Done() // the broker does not answer
+		return ctx.Err()
+	})
+	fmt.Println(errors.Is(err, context.DeadlineExceeded))
+	stop()
+	// Output: true
+}
+
+func ExampleProfiler_OpenLongerThan() {
+	p, stop := listen()
+	_, span := p.Workflow("orders").Begin(context.Background(), "4711")
+	time.Sleep(2 * time.Millisecond)
+	fmt.Println(p.OpenLongerThan(time.Millisecond), p.OpenLongerThan(time.Hour))
+	span.End(nil)
+	stop()
+	// Output: [4711] []
+}
