@@ -129,7 +129,7 @@ groups:
             Hardly any more messages may be in flight, or the service does not take up messages that were left in flight: for 45 seconds, for 15 minutes while it processes one of them, or at once after a split.
             Deliver again what `interlok-ha messages ls --state in-flight` lists, end it with `interlok-ha messages cancel ID`, or raise `failover.cache.max.in.flight`.
             {{- else if eq $labels.code "workflow" -}}
-            Runs of a workflow do not go on: they were given up, no program defines their workflow, or their progress cannot be committed.
+            Runs of a workflow do not go on: they were given up, no program defines their workflow, their progress cannot be committed, or they wait for a slot while nothing completes. Or a step has been open for very long, or a candidate is too old to resume them.
             Remove the cause that `interlok-ha messages show ID` names. A run that was given up stays until `interlok-ha messages retry ID` or `cancel ID`.
             {{- else if eq $labels.code "producer-waits" -}}
             No producer has got its fence for a lease period, so nothing is published.
