@@ -106,8 +106,9 @@ func threeCommands(t *testing.T, a, b, w *machine.Machine) {
 	w.Do("sh", "-c", "chown interlok-ha /etc/interlok-ha/key; systemctl enable interlok-ha\n"+
 		"sed -i 's/^failover.quorum.*/failover.quorum = 2/' /etc/interlok-ha/bootstrap.properties")
 
+	// The cluster has had a master, so the token is another one, which founds none.
 	if again := a.Do("sh", "-c", three+" --unit nginx.service"); !strings.Contains(again, "nothing to change") ||
-		!strings.Contains(again, token) {
+		!strings.Contains(again, "ilha1-") || strings.Contains(again, token) {
 		t.Errorf("a second init says:\n%s", again)
 	}
 	for _, m := range []*machine.Machine{a, b, w} {
