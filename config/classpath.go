@@ -13,7 +13,10 @@ import (
 // Interlok finds its files on Java's class path, which in its guides has the folder of the installation and the folder
 // config in it. This file looks in the same two places.
 
-const configFolder = "config"
+const (
+	configFolder = "config"
+	ehcacheName  = "ehcache.xml"
+)
 
 // findBootstrap returns the path of the bootstrap file. The guides start Interlok with the argument
 // bootstrap.properties, although that file is in the folder config.
@@ -25,19 +28,17 @@ func findBootstrap(name string) string {
 	return name
 }
 
-// findCompanion returns the path at which to read a file that accompanies the bootstrap file. One beside it comes
-// first. One in the other folder of the class path may belong to another program, so it has to contain mark.
-func findCompanion(bootstrap, name, mark string) string {
-	dir := filepath.Dir(bootstrap)
-	beside, other := filepath.Join(dir, name), filepath.Join(dir, configFolder, name)
+// warnOfUnreadEhcache warns of an ehcache.xml for failover in the other folder of the class path. Release 0.2.0 did not
+// read it, so applying it would evict stored entries at an upgrade, and could change the addresses of the caches.
+func (l *loader) warnOfUnreadEhcache() {
+	dir := filepath.Dir(l.src.File)
+	other := filepath.Join(dir, configFolder, ehcacheName)
 	if full, err := filepath.Abs(dir); err == nil && filepath.Base(full) == configFolder {
-		other = filepath.Join(dir, "..", name)
+		other = filepath.Join(dir, "..", ehcacheName)
 	}
-	if exists(beside) || !exists(other) {
-		return beside
+	if b, _, err := smallfile.Read(other); err == nil && bytes.Contains(b, []byte(failoverCache)) {
+		full, _ := filepath.Abs(other)
+		l.warnAt(other, "", "it is not read, because it is not beside the settings; to apply it, "+
+			"with limits that may evict stored entries, write %s=%s", cacheConfig, filepath.ToSlash(full))
 	}
-	if b, _, err := smallfile.Read(other); err == nil && bytes.Contains(b, []byte(mark)) {
-		return other
-	}
-	return beside
 }

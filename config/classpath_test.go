@@ -2,6 +2,7 @@ package config
 
 import (
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -27,6 +28,13 @@ func TestFilesOnTheClassPath(t *testing.T) {
 			filepath.Join(dirs[1], "ehcache.xml"):             ours,
 			filepath.Join(dirs[1], "adp-profiler.properties"): plugins,
 		})
+		if dirs[0] != dirs[1] { // release 0.2.0 did not read these files
+			warns := strings.Contains(strings.Join(s.Warnings, "\n"), cacheConfig+"=")
+			if !warns || s.Cache.MaxEntries != 100_000 || len(s.Profiler.Plugins) != 1 {
+				t.Errorf("in %q: %d entries, plugins %q, %q", dirs, s.Cache.MaxEntries, s.Profiler.Plugins, s.Warnings)
+			}
+			continue
+		}
 		if s.Election.Retries != 7 || len(s.Profiler.Plugins) != 2 {
 			t.Errorf("in %q: %d retries, plugins %q", dirs, s.Election.Retries, s.Profiler.Plugins)
 		}
@@ -35,8 +43,8 @@ func TestFilesOnTheClassPath(t *testing.T) {
 		}
 	}
 	s := load(t, map[string]string{"bootstrap.properties": "", "config/ehcache.xml": "<config/>"})
-	if s.Cache.ConfigFile != "" {
-		t.Errorf("%s was read, which belongs to another program", s.Cache.ConfigFile)
+	if len(s.Warnings) > 0 {
+		t.Errorf("the file of another program causes %q", s.Warnings)
 	}
 	both := map[string]string{"bootstrap.properties": "", "ehcache.xml": ours, "config/ehcache.xml": ours}
 	if c := load(t, both, cacheEntries+"=5").Cache; c.ConfigFile != "ehcache.xml" || c.MaxMessages != 0 {

@@ -35,7 +35,7 @@ type Source struct {
 // ehcache.xml (for the caches only), adp-profiler.properties or interlok-profiler.properties (for the plugin
 // factory only), the bootstrap file, the environment, and --set.
 //
-// As on Interlok's class path, each of these files may be in a folder, or in the folder config within it.
+// As on Interlok's class path, a bootstrap file that is named without a folder may be in the folder config.
 //
 // Load chooses protocol version 3.3 if failover.multicast.group, failover.multicast.port, failover.socket.mode
 // or any failover.tcp.* key is set, and otherwise 3.0.6.
@@ -146,8 +146,8 @@ func (l *loader) readFiles() error {
 		return nil
 	}
 	for _, name := range profilerFiles {
-		found := findCompanion(l.src.File, name, "FailoverInterlokPluginFactory")
-		err := l.readProperties(found, func(key string) bool { return key == pluginFactory })
+		beside := filepath.Join(filepath.Dir(l.src.File), name)
+		err := l.readProperties(beside, func(key string) bool { return key == pluginFactory })
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
