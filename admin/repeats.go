@@ -20,12 +20,14 @@ var adapterID = regexp.MustCompile(`~[0-9a-f]{8}\.[0-9a-z]{8}(/|$)`)
 
 // addPublishes fills Published and Doubt.
 func (e *CacheEntry) addPublishes(m *mirror.Message) {
-	e.unsettled = m.Unsettled()
+	// Any service or error handler of an adapter may have had an effect, and only producers are fenced.
+	ofAdapter := adapterID.MatchString(m.ID)
+	e.unsettled = ofAdapter || m.Unsettled()
 	for _, s := range m.Steps {
 		if !s.Publish() {
 			continue
 		}
-		has := func(mark string) bool { return strings.HasSuffix(s.Name, mark) && adapterID.MatchString(m.ID) }
+		has := func(mark string) bool { return strings.HasSuffix(s.Name, mark) && ofAdapter }
 		completed, repeats := s.Phase == profiler.Completed, has(markRepeated) || has(markUnknown)
 		if completed && !has(markUnknown) && !slices.Contains(e.Published, s.Name) {
 			e.Published = append(e.Published, s.Name)
@@ -33,6 +35,5 @@ func (e *CacheEntry) addPublishes(m *mirror.Message) {
 		if (repeats || !completed) && !slices.Contains(e.Doubt, s.Name) {
 			e.Doubt = append(e.Doubt, s.Name)
 		}
-		e.unsettled = e.unsettled || repeats
 	}
 }

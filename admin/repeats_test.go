@@ -11,7 +11,7 @@ import (
 func TestRepeatedStepsAreInDoubt(t *testing.T) {
 	const ofJar = "orders@files/o-1~5be0a7c1.k3x90f2a"
 	for _, tt := range []struct{ id, step, want string }{
-		{ofJar, "file", "[file] [] finish"},
+		{ofJar, "file", "[file] [] check"},
 		{ofJar, "queue*", "[queue*] [queue*] check"},
 		{ofJar + "/split:1", "insert?", "[] [insert?] check"},
 		{"o-1", "orders.*", "[orders.*] [] finish"},

@@ -65,10 +65,10 @@ func TestAdvice(t *testing.T) {
 	known := inFlight(t, c, "b")
 	for name, want := range map[string]string{
 		"connected": "check JdbcService?",
-		"foreign":   "check Foreign?",
+		"foreign":   "check ",
 		"split":     "check split?",
-		"large":     "repeat ",
-		"pure":      "repeat ",
+		"large":     "check ",
+		"pure":      "check ",
 	} {
 		if e := known[name]; e.Todo+" "+strings.Join(e.Doubt, ",") != want || len(e.Published) > 0 {
 			t.Errorf("%s: %+v, want %q", name, e, want)

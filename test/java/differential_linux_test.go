@@ -180,6 +180,7 @@ func TestProof(t *testing.T) {
 		"pooled":         2, // parts
 		"appends-by-id":  2,
 		"data-by-id":     4, // the two files of a part must have the same id
+		"stored-id":      4, // a service may have stored the new id
 		"marker-by-id":   4,
 		"after-failure":  1,
 		"before-failure": 2, // the retry repeats it

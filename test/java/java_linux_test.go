@@ -53,8 +53,7 @@ func adapter(t *testing.T, class string, args ...string) []string {
 	}
 	jar := built + "/interlok-ha-profiler.jar"
 	return append([]string{"java", "-XX:TieredStopAtLevel=1", "-javaagent:" + *weaver, "-Dorg.aspectj.weaver.loadtime.configuration=META-INF/profiler-aop.xml",
-		"-javaagent:" + jar, "-Dinterlok.ha.id=name", "-Dinterlok.ha.pure=Main,Cases,Inherited,Limits,RandomAdapter",
-		"-cp", built + ":" + jar, class}, args...)
+		"-javaagent:" + jar, "-Dinterlok.ha.id=name", "-cp", built + ":" + jar, class}, args...)
 }
 
 // line is one of the adapter's journal.

@@ -9,6 +9,8 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/test/lab"
@@ -46,6 +48,12 @@ func TestProducerGoesOn(t *testing.T) {
 			}
 			if strings.Contains(body, "big/") || strings.Contains(body, "many/") {
 				return http.StatusConflict, `{"kind":"not-master"}` // the fence must not depend on other messages
+			}
+			return http.StatusOK, granted
+		}},
+		{"services are not fenced", "services", func(_ *http.Request, body string) (int, string) {
+			if strings.Contains(body, `"fence"`) && !strings.Contains(body, `"producer","step":"small`) {
+				return http.StatusServiceUnavailable, `{"kind":"no-replica"}`
 			}
 			return http.StatusOK, granted
 		}},
@@ -92,6 +100,7 @@ func TestJavaEnds(t *testing.T) {
 	}{
 		{"start", "-Dport.taken=true", 1, "the adapter has failed to start"},
 		{"channel", "-Dnone", 1, "all its channels have failed"},
+		{"no-broker", "-DoperationTimeout=500", 1, "500 ms has passed, and the channel"},
 		{"unreadable", "-Dhandler=misspelt", 1, "ClassNotFoundException: misspelt"},
 		{"stop", "-Dhandler=failover-event-handler", 0, "the adapter was stopped"},
 		{"restart", "-Dnone", 7, ""},
@@ -107,5 +116,27 @@ func TestJavaEnds(t *testing.T) {
 				t.Errorf("%v, want the status %d and %q\n%s", err, tt.status, tt.text, out)
 			}
 		})
+	}
+}
+
+func TestStopAtARefusedFenceIsNotProlonged(t *testing.T) {
+	var fences, stops atomic.Int32
+	cmd := mockInstance(t, t.TempDir(), "stop-at-fence", func(_ *http.Request, body string) (int, string) {
+		if strings.Contains(body, `"fence"`) {
+			fences.Add(1)
+			return http.StatusServiceUnavailable, `{"kind":"no-replica"}`
+		}
+		if strings.Contains(body, `"stopping"`) && fences.Load() > 0 {
+			stops.Add(1)
+		}
+		return http.StatusOK, "{}"
+	})
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	lab.Wait(t, "the producer waits", 2*soon, func() bool { return fences.Load() > 1 })
+	_, _ = cmd.Process.Signal(syscall.SIGTERM), cmd.Wait()
+	if n := stops.Load(); n != 1 {
+		t.Errorf("the stop was declared %d times, want once", n)
 	}
 }

@@ -63,6 +63,7 @@ public class Inherited {
     Cases.workflow("pooled", new RandomAdapter.Splitter("split", Cases.to("pooled"), true))
         .onAdaptrisMessage(Cases.message("m"));
     splitById("by-id", Cases.to("appends-by-id"));
+    splitById("stored-id", new Foreign(), Cases.to("stored-id"));
     splitById("two-by-id", Cases.to("data-by-id"), Cases.to("marker-by-id"));
 
     WorkflowImp retried = Cases.workflow("retried", Cases.to("before-failure"), new Flaky(), Cases.to("after-failure"));

@@ -40,6 +40,17 @@ public class Limits {
       case "channel":
         new Thread(adapter.channel::start).start();
         break;
+      case "no-broker":
+        new Thread(adapter.channel::init).start();
+        break;
+      case "services":
+        Cases.workflow("small", new Foreign(), new JdbcService("a database"), Cases.to("small"))
+            .onAdaptrisMessage(Cases.message("small"));
+        break;
+      case "stop-at-fence":
+        Runtime.getRuntime().addShutdownHook(new Thread(() -> Main.sleep(1500))); // six rounds of declarations
+        Cases.workflow("small", Cases.to("small")).onAdaptrisMessage(Cases.message("small"));
+        break;
       case "stop":
         adapter.stop();
         break;

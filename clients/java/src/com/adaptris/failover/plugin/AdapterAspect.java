@@ -16,6 +16,7 @@ public class AdapterAspect {
   private static final String CHANNEL = "execution(void com.adaptris.core.Channel.";
   private static final String REGISTRY = "execution(* com.adaptris.core.runtime.AdapterRegistry.";
   private static final String MANAGEMENT = "execution(* com.adaptris.core.management.";
+  private static final String REQUEST_START = "execution(void com.adaptris.core.runtime.*.requestStart(long))";
 
   private volatile Thread booting; // the thread that starts the adapter for the first time
 
@@ -57,11 +58,15 @@ public class AdapterAspect {
     Lifecycle.exitFailed(Log.reason(e));
   }
 
+  @Before(REQUEST_START + " && args(ms)")
+  public void limitStart(long ms) {
+    if (Thread.currentThread() == booting) Lifecycle.startLimitMs = ms;
+  }
+
   /** Interlok would now try to close the adapter, which waits for the hanging start for just as long again. */
-  @AfterThrowing(value = "execution(void com.adaptris.core.runtime.*.requestStart(long)) && args(ms)", throwing = "e")
-  public void timedOut(long ms, Throwable e) {
-    if (Thread.currentThread() != booting || !(e instanceof TimeoutException)) return;
-    Lifecycle.exitFailed("the operationTimeout of " + ms + " ms has passed, and " + Lifecycle.awaited());
+  @AfterThrowing(value = REQUEST_START, throwing = "e")
+  public void timedOut(Throwable e) {
+    if (Thread.currentThread() == booting && e instanceof TimeoutException) Lifecycle.startTimedOut();
   }
 
   /**

@@ -23,10 +23,11 @@ final class Declarations {
 
   private Declarations() {}
 
-  /** Sends a state once, unless the instance has it already. A stop is always sent, because that prolongs it. */
+  /** Sends a state once, unless the instance has it already. A stop is sent again to prolong it. */
   static synchronized void send(String state, String reason) {
+    boolean prolongs = state.equals(STOPPING) && !Lifecycle.waitsAtFence();
     String body = "{\"state\":\"" + state + "\",\"reason\":" + Json.quote(Names.fit(reason, 600)) + "}";
-    if (unsupported || body.equals(accepted) && !state.equals(STOPPING)) return;
+    if (unsupported || body.equals(accepted) && !prolongs) return;
     Instance.Answer a = Instance.request(PATH, body, TIMEOUT_MS);
     if (a.status == 200) {
       accepted = body;

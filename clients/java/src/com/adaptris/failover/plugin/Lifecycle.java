@@ -28,11 +28,14 @@ final class Lifecycle {
   static volatile boolean ending; // whether Java is shutting down
   private static volatile int exitStatus = 143; // Java's status after SIGTERM, unless this class ends it
   static volatile boolean mayHaveMessages; // whether an adapter or a channel has got beyond its initialisation
+  static volatile long startLimitMs = 120_000; // Interlok's operationTimeout
+  private static volatile long refusedUntil = System.nanoTime(); // by when a refused fence is requested again
 
   // The fields below are guarded by the class.
   private static final Set<Object> STARTED = Collections.newSetFromMap(new IdentityHashMap<>()); // adapters
   private static final Map<Object, Long> FAILED = new WeakHashMap<>(); // System.nanoTime, by channel
   private static final Set<Object> OPENING = Collections.newSetFromMap(new IdentityHashMap<>()); // channels
+  private static Long startedAt; // when an adapter last started; null once a channel has too
   private static int stops; // how many are under way
   private static long stopAt; // when the last one began
   private static int changes; // how many starts, stops and reloads are under way
@@ -71,6 +74,7 @@ final class Lifecycle {
 
   static synchronized void started(Object adapter) {
     STARTED.add(adapter);
+    startedAt = System.nanoTime();
     failure = null;
   }
 
@@ -105,6 +109,19 @@ final class Lifecycle {
 
   static synchronized void failed(Throwable e) {
     failure = Log.reason(e);
+  }
+
+  static void fenceRefused() {
+    refusedUntil = System.nanoTime() + TimeUnit.SECONDS.toNanos(2);
+  }
+
+  /** Reports whether a producer waits at a refused fence. A stop waits for it in vain, however long it is prolonged. */
+  static boolean waitsAtFence() {
+    return refusedUntil - System.nanoTime() > 0;
+  }
+
+  static void startTimedOut() {
+    exitFailed("the operationTimeout of " + startLimitMs + " ms has passed, and " + awaited());
   }
 
   /** Ends Java with an error, so that the instance starts it again or hands over. */
@@ -163,6 +180,7 @@ final class Lifecycle {
   private static void watch() {
     while (!isDown()) {
       if (allChannelsFailed()) exitFailed("all its channels have failed");
+      if (startHangs()) startTimedOut();
       if (stopHangs()) exit(1, "the adapter has not stopped within " + STOP_SECONDS + " s, so Java ends");
       Instance.pause(250);
     }
@@ -172,6 +190,17 @@ final class Lifecycle {
     }
     if (why != null) exitFailed(why);
     else exit(0, "the adapter was stopped, so Java ends and the next instance takes over");
+  }
+
+  /** Applies Interlok's time limit to channels that start on threads of their own, which Interlok does not. */
+  private static synchronized boolean startHangs() {
+    if (startedAt == null || STARTED.isEmpty()) return false;
+    if (channels().stream().anyMatch(Lifecycle::isStarted)) {
+      startedAt = null;
+      return false;
+    }
+    if (!lacksChannel()) startedAt = System.nanoTime(); // no channel has tried yet
+    return System.nanoTime() - startedAt > TimeUnit.MILLISECONDS.toNanos(startLimitMs);
   }
 
   private static synchronized boolean stopHangs() {

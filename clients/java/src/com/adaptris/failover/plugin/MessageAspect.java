@@ -121,8 +121,12 @@ public class MessageAspect {
     Run r = enter(m);
     if (r == null) return call.proceed();
     String step = Names.step(s);
-    if (Effects.arePossible(s)) Effects.fence(r, step);
-    return proceed(call, r, m, Reports.serviceStarted(r, step) ? "service" : null, step);
+    if (Effects.isConnected(s)) Effects.report(r, step);
+    try {
+      return proceed(call, r, m, Reports.serviceStarted(r, step) ? "service" : null, step);
+    } finally {
+      if (r.inherited && Effects.mayStoreId(s)) r.keepsId = true;
+    }
   }
 
   @Around("execution(void " + PRODUCER + "produce(" + MESSAGE + ", ..))" + PRODUCING)
@@ -181,7 +185,7 @@ public class MessageAspect {
       leave(r, null);
       return null;
     }
-    Effects.fenceWhole(r);
+    if (r.whole != null) Effects.report(r, r.splitter);
     Reports.fence(r, p);
     boolean interrupted = Thread.interrupted(); // else a file would be left empty, and the message passed for bad
     try {

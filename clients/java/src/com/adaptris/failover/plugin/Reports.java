@@ -138,6 +138,7 @@ final class Reports {
       } else {
         if (!a.toString().equals(logged)) Log.line(p.step + " waits with " + r.id + ": " + a);
         logged = a.toString();
+        Lifecycle.fenceRefused();
         Instance.pause(pause);
       }
     }

@@ -2,9 +2,9 @@ package com.adaptris.failover.plugin;
 
 import com.adaptris.core.AdaptrisMessage;
 import java.util.HashMap;
-import java.util.HashSet;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 
 /**
  * A message on its way through a workflow, or a part that a splitter made of it.
@@ -23,9 +23,10 @@ final class Run {
   final String workflow;
   final Run whole; // null if this is no part
   final Run root; // the message that came into the workflow
-  private final boolean inherited; // whether an earlier run of the command may have had it, and this one has not
+  final boolean inherited; // whether an earlier run of the command may have had it, and this one has not
   final Reports.Outbox outbox = new Reports.Outbox();
-  final Set<String> fencedSplitters = new HashSet<>(); // see Effects.fenceWhole; guarded by itself
+  final Set<String> doubted = ConcurrentHashMap.newKeySet(); // the steps that Effects has reported
+  volatile boolean keepsId; // whether a service may have stored Interlok's present id of the message
   volatile String splitter; // the step that made this part
   volatile boolean ended; // whether its end has been reported
   volatile String failure; // of this attempt; from then on the error handler has the message
@@ -180,7 +181,7 @@ final class Run {
    * to have had another effect, because that may contain an id too.
    */
   synchronized String earlierId(Publish p) {
-    boolean isFirst = out == null && !outbox.publishes;
+    boolean isFirst = out == null && !outbox.publishes && !keepsId;
     if (!inherited || !isFirst || p.digest == null) return null;
     String prefix = p.underId("").digest;
     String only = Inheritance.onlyDigest(id);

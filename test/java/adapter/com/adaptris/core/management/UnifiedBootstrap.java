@@ -18,7 +18,7 @@ public class UnifiedBootstrap {
 
   public void start() throws Exception {
     try {
-      new AdapterManager().requestStart(120_000);
+      new AdapterManager().requestStart(Long.getLong("operationTimeout", 120_000));
     } catch (TimeoutException e) {
       Thread.currentThread().join(); // closing the adapter waits for its start
     }
