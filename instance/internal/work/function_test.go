@@ -55,6 +55,8 @@ func TestFunctionWatch(t *testing.T) {
 			r := &workCall{cancel: cancel, drain: cancel, ends: make(chan bool, 2), done: make(chan struct{})}
 			cfg := alone(s)
 			cfg.Abort = func(why string) { aborted <- why; close(r.done) }
+			reported := ""
+			cfg.TimedOut = func(how string, after time.Duration) { reported = how + " after " + after.String() }
 			w := newFunction(cfg, nil, nil)
 			w.Guard(election.Guard{Epoch: 1, Until: now() + tt.guard})
 			if tt.returns {
@@ -66,6 +68,13 @@ func TestFunctionWatch(t *testing.T) {
 			w.watch(r)
 			if cause := context.Cause(ctx); tt.cause != nil && !errors.Is(cause, tt.cause) {
 				t.Errorf("the context ended with %v, want %v", cause, tt.cause)
+			}
+			want := ""
+			if tt.set != nil { // only that case reaches the stop timeout
+				want = "killed after 20ms"
+			}
+			if reported != want {
+				t.Errorf("reported %q, want %q", reported, want)
 			}
 			if r.expired != tt.expired || (len(aborted) > 0) != tt.abort {
 				t.Errorf("expired %v, aborted %v; want %v, %v", r.expired, len(aborted) > 0, tt.expired, tt.abort)

@@ -112,3 +112,20 @@ func TestFailedStart(t *testing.T) {
 		})
 	}
 }
+
+// The kill is reported also if a unit had ended by itself before the others were stopped.
+func TestKillOfUnitsIsReported(t *testing.T) {
+	for _, outcome := range []*workload.Result{nil, {Err: errors.New("a unit has failed")}} {
+		synctest.Test(t, func(t *testing.T) {
+			w, r := stubbornCommand(t)
+			units := &unitRun{process: r.process}
+			units.outcome.Store(outcome)
+			var reported time.Duration
+			w.cfg.TimedOut = func(_ string, after time.Duration) { reported = after }
+			w.reportKill(&run{process: units})
+			if reported != 10*time.Second {
+				t.Errorf("with the outcome %v, a kill after %v is reported", outcome, reported)
+			}
+		})
+	}
+}
