@@ -54,3 +54,10 @@ func TestCommandsOfTheReadme(t *testing.T) {
 	}
 	sh.console("$ interlok-ha cache in-flight --instance ${next%.log}\n… o-17 in-flight orders ship …")
 }
+
+// A quiet loop would hide why it never ends, for example that another cluster has an instance of the same name.
+func TestReadmeDoesNotWaitSilently(t *testing.T) {
+	if loop := regexp.MustCompile(`until interlok-ha [^;]* -q\b`).FindString(read(t, "README.md")); loop != "" {
+		t.Errorf("%q hides its errors", loop)
+	}
+}
