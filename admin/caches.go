@@ -265,6 +265,8 @@ type CacheEntry struct {
 	unsettled bool // whether a producer may have failed to publish the message, see mirror.Message.Unsettled
 	run       bool // whether it is the run of a workflow
 	givenUp   bool
+
+	epoch uint64 // in which the last attempt began
 }
 
 // Values of [CacheEntry].Todo, the recommended action for a message in flight.
@@ -299,6 +301,14 @@ func (e *CacheEntry) Advise(runs bool) {
 	}
 }
 
+// DoubtBefore turns [TodoRepeat] into [TodoCheck] if the last attempt began before the epoch. A master calls it with
+// its own epoch unless a quorum proves that it has all fences of its predecessors, which may have published alone.
+func (e *CacheEntry) DoubtBefore(epoch uint64) {
+	if e.Todo == TodoRepeat && e.epoch < epoch {
+		e.Todo = TodoCheck
+	}
+}
+
 // OpenStep is a step that has begun and not ended.
 type OpenStep struct {
 	Step string `json:"step"`
@@ -327,7 +337,7 @@ func DescribeEntry(key string, value []byte, inFlight bool) CacheEntry {
 		e.State, e.Workflow, e.Step, e.Attempts = m.State.String(), m.Workflow, m.Step, m.Attempts
 		e.Started, e.Instance = timeFromMillis(m.Started), m.Instance
 		e.run, e.givenUp = m.Flow(), m.Flow() && m.State == mirror.Failed
-		e.Digests = m.Digests
+		e.Digests, e.epoch = m.Digests, m.Epoch
 		for _, s := range m.Open() {
 			e.Open = append(e.Open, OpenStep{Step: s.Name, Kind: strings.ToLower(s.Kind.String()), Attempt: s.Attempt})
 		}

@@ -14,6 +14,12 @@ func (n *Node) openMessages() (err error) {
 		Mirror: n.mirror,
 		Runs:   n.runs,
 		Status: n.Status,
+		ProvenSince: func() uint64 {
+			if n.s.Commits() && n.feed.Loss() == "" {
+				return 0
+			}
+			return n.feed.Epoch()
+		},
 		Abandon: func(ctx context.Context, id string, why error) {
 			n.steps.Abandon(id, why)
 			_ = n.profiler.Flush(ctx) // if a plugin is slow, the event cancels the message a second time

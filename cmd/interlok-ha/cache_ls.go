@@ -41,7 +41,7 @@ work that the last master left.
   PUBLISHED  producers that have published
 
 On the master, TO DO says how to go on. In JSON, todo is wait (it is being
-processed), repeat (no producer had begun), check (a producer had begun: repeat
+processed), repeat (no producer had begun), check (one may have begun: repeat
 the message unless its receiver has it), finish (it is published: do only the
 steps after that), retry (a run was given up: see messages retry) or look (no
 hook wrote the entry: ask who put it there).`,

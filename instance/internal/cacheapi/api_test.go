@@ -365,6 +365,7 @@ func TestListAdvises(t *testing.T) {
 			State:    mirror.InFlight,
 			Attempts: 1,
 			Steps:    tt.steps,
+			Epoch:    2,
 			Instance: "b",
 		}.MarshalBinary()
 		if err == nil {
@@ -386,8 +387,23 @@ func TestListAdvises(t *testing.T) {
 		}
 		return got
 	}
-	if got := list(); !maps.Equal(got, want) {
-		t.Errorf("got %v, want %v", got, want)
+	for _, tt := range []struct {
+		name  string
+		epoch uint64
+		cache admin.Cache
+		todo  string
+	}{
+		{"begun in this term", 2, admin.Cache{}, admin.TodoRepeat},
+		{"inherited with a quorum", 3, admin.Cache{Commit: "memory"}, admin.TodoRepeat},
+		{"inherited with a loss", 3, admin.Cache{Commit: "memory", Lost: "some"}, admin.TodoCheck},
+		{"inherited without a quorum", 3, admin.Cache{}, admin.TodoCheck},
+	} {
+		status := admin.Status{Master: &admin.Master{Epoch: tt.epoch}, Cache: &tt.cache}
+		a.cfg.Status = func() admin.Status { return status }
+		want["not begun"] = tt.todo
+		if got := list(); !maps.Equal(got, want) {
+			t.Errorf("%s: got %v, want %v", tt.name, got, want)
+		}
 	}
 	a.cfg.Cache.Release() // a slave does not know what runs
 	if got := list(); got["runs"] != "" || len(got) != len(want) {

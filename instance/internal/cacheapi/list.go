@@ -2,6 +2,7 @@ package cacheapi
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"strings"
 
@@ -68,10 +69,22 @@ func (a API) List(name string, q admin.CacheQuery) ([]admin.CacheEntry, error) {
 		}
 		if master && !q.Orphans {
 			e.Advise(a.cfg.Runs(e.id))
+			e.DoubtBefore(provenSince(&known))
 		}
 		list[i] = e.CacheEntry
 	}
 	return list, nil
+}
+
+// provenSince returns the first epoch of which the master with this status surely has all fences.
+func provenSince(s *admin.Status) uint64 {
+	switch {
+	case s.Cache != nil && s.Cache.Commit != "" && s.Cache.Lost == "":
+		return 0
+	case s.Master == nil:
+		return math.MaxUint64
+	}
+	return s.Master.Epoch
 }
 
 // lastChanges returns the filter for [admin.CacheQuery].LastMs. It compares only times that one instance wrote, because

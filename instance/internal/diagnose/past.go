@@ -22,7 +22,7 @@ func (f *Facts) lossIsOnlyPossible() bool {
 func adviseUnconfirmed(f *Facts, l *findings) {
 	l.add(f.lossIsOnlyPossible(), admin.AdviceEntriesUnconfirmed, "",
 		"without a quorum nothing confirms that this instance has the last writes of the previous master; "+
-			"start that one again, and it reports any further entries that it has saved; "+
+			"if that was another instance, start it, and it reports any further entries that it has saved; "+
 			"to end this advice: interlok-ha acknowledge")
 }
 

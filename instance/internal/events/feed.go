@@ -114,6 +114,13 @@ func (f *Feed) State() (state heartbeat.State, since time.Time) {
 	return f.state, f.since
 }
 
+// Epoch returns the epoch of the present master.
+func (f *Feed) Epoch() uint64 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.epoch
+}
+
 // Loss returns a sentence about lost entries of the cache, or "" if there is no sign of a loss.
 func (f *Feed) Loss() string {
 	f.mu.Lock()
