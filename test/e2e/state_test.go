@@ -152,8 +152,8 @@ func fill(t *testing.T, name string) {
 	t.Fatal("the file system does not fill")
 }
 
-// TestSurvivorComesLast has two machines of three lose their state directories and found an empty cluster. Only the
-// third can know that entries are missing.
+// TestSurvivorComesLast has two machines of three lose their state directories and found an empty cluster. The third
+// keeps its entries, and the cluster has them again after the remedy that its status names.
 func TestSurvivorComesLast(t *testing.T) {
 	t.Parallel()
 	c := lab.New(t, append([]string{"failover.quorum=2", "failover.cache.commit=disk", "failover.voters=a;b;s"},
@@ -168,16 +168,19 @@ func TestSurvivorComesLast(t *testing.T) {
 	if err := errors.Join(os.RemoveAll(c.StateDir("a")), os.RemoveAll(c.StateDir("b"))); err != nil {
 		t.Fatal(err)
 	}
-	c.Settled(4*soon, c.Start("a"), c.Start("b"))
-	reportsLoss := func(s admin.Status) bool {
-		return slices.ContainsFunc(s.Problems, func(p admin.Finding) bool { return p.Code == admin.ProblemEntriesLost })
-	}
+	empty := []*lab.Instance{c.Start("a"), c.Start("b")}
+	c.Settled(4*soon, empty...)
 	survivor := c.Start("s")
-	survivor.WaitStatus("reports the loss", soon, reportsLoss)
-	c.Do("acknowledge", "--instance", "s")
-	if reportsLoss(survivor.MustStatus()) {
-		t.Error("the loss is still reported after it was acknowledged")
+	survivor.WaitStatus("reports the other cluster", soon, func(s admin.Status) bool {
+		return slices.ContainsFunc(s.Problems, func(p admin.Finding) bool { return p.Code == admin.ProblemTwoClusters })
+	})
+	for _, i := range empty {
+		i.KillHard()
+		if err := os.RemoveAll(c.StateDir(i.Name)); err != nil {
+			t.Fatal(err)
+		}
 	}
+	c.Do("cache", "get", "k", "--instance", c.Settled(4*soon, survivor, c.Start("a"), c.Start("b")).Name)
 }
 
 // TestSpoiledMajority has the voter lose its state whose vote every majority
