@@ -108,6 +108,9 @@ func (l *life) setUp() {
 	if l.has("busy") {
 		l.settings["cache.max.entries"], l.settings["cache.ring.bytes"] = 30000, 1<<20
 	}
+	if l.has("evicts") {
+		l.settings["cache.max.entries"] = smallCache
+	}
 	if l.has("volatile") {
 		l.settings["cache.persist"] = false
 	}

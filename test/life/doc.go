@@ -4,14 +4,16 @@
 // life, and a red run prints it as text, which plays it again. The text decides the targets and the times, but not
 // how processes are scheduled, so a rare violation may need several runs. It keeps the logs; begin with story.log.
 //
-// The service writes a journal: that it runs, and which puts, reads and fenced messages were acknowledged. By that
-// journal and the status of each instance, the test checks five promises:
+// The service writes a journal: that it runs, and which puts, removals, reads and fenced messages were acknowledged.
+// By that journal and the status of each instance, the test checks six promises:
 //
 //	one     With a quorum two services never work at once, and tokens grow. A host on which both the instance and
 //	        its keeper are frozen is exempt, and so is a function of package ha whose process has stalled.
 //	kept    Nothing acknowledged is lost, and the history of a register is linearizable. Where the manual allows a
 //	        loss with a warning, there is a warning. Each run of a workflow that was started ends, no completed
 //	        step runs again, and each due time of a schedule has one run.
+//	gone    With a quorum and synchronous puts, a removed entry or an evicted run never returns, even if a deposed
+//	        master does. Steps that may lose entries are exempt, and so are lives with an earlier release.
 //	back    While a majority and a candidate live, the service works again within ten leases.
 //	calm    A procedure restarts the service only when it stops the master, and a slave's fault never does. A
 //	        planned hand-over repeats no step of a workflow.
@@ -19,7 +21,7 @@
 //	        is needed to notice it. Every status is green once all is well. With a quorum, a procedure
 //	        without faults raises no warning of a loss.
 //
-// With a quorum, one and kept hold under any load. The bounds of the others are measured by a clock that runs slower
+// With a quorum, one, kept and gone hold under any load. The other bounds are measured by a clock that runs slower
 // when the test itself is woken late. A stall of 250 ms excuses a bound that it falls into, and calm in its step. It
 // excuses kept without a quorum, where a master goes on alone when its slaves are late. A step that needs such an
 // excuse is not judged. The test prints how many are, and a series of drawn lives is red below nine tenths.

@@ -25,6 +25,7 @@ type journal struct {
 	mu        sync.Mutex // guards the fields below
 	runs      []*run
 	kept      map[string]time.Duration // when each put, fenced message and run was acknowledged
+	gone      map[string]time.Duration // when each removal was acknowledged, or a run was seen to be evicted
 	register  register
 	forgotten string // describes a message that was published, and of which a master did not know that
 	progress  progress
@@ -34,6 +35,7 @@ func newJournal() *journal {
 	return &journal{
 		fences:   make(chan fenceRequest, 64),
 		kept:     map[string]time.Duration{},
+		gone:     map[string]time.Duration{},
 		register: register{},
 		progress: newProgress(),
 	}
@@ -90,6 +92,8 @@ func (j *journal) record(r *run, words []string) {
 		if r.put = at; !j.async {
 			j.kept[words[2]] = at
 		}
+	case "removed":
+		j.gone[words[2]] = at
 	case "sent":
 		j.kept[words[2]], r.sent = at, at
 	case "unpublished":

@@ -308,14 +308,10 @@ func (l *life) judgeKept(stalled bool) {
 		if err != nil || l.master() != m || m.status.Instance.Epoch != epoch {
 			return fmt.Sprint("no export succeeds: ", err)
 		}
-		clear(has)
-		for text := range bytes.Lines(export.Bytes()) {
-			var line admin.CacheLine
-			check(json.Unmarshal(text, &line))
-			has[line.Key] = true
-		}
+		has = exportedKeys(export.Bytes())
 		return unless(!l.has("workflows"), "%s", l.journal.unfinished(has, began))
 	})
+	l.judgeGone(has, at)
 	switch loss := l.journal.audit(has, at); {
 	case loss == "" || l.discards || l.has("volatile"):
 	case !l.mayLose:
@@ -323,6 +319,16 @@ func (l *life) judgeKept(stalled bool) {
 	case !l.warned:
 		l.failUnless(stalled && l.quorum == 0, "honest", "%s, and no master warned of it", loss)
 	}
+}
+
+func exportedKeys(export []byte) map[string]bool {
+	has := map[string]bool{}
+	for text := range bytes.Lines(export) {
+		var line admin.CacheLine
+		check(json.Unmarshal(text, &line))
+		has[line.Key] = true
+	}
+	return has
 }
 
 // run runs a subcommand on a host, and reports whether it succeeded.

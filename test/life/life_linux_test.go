@@ -36,6 +36,7 @@ var fixed = []string{
 	"three init python: kill-instance; switchover; join-firewalled; reinstall-two; rename-at-boot",
 	"witness released workflows: removed-returns; upgrade",
 	"three guide: guide-add; guide-remove; guide-replace; guide-grow",
+	"witness init evicts: repair",
 	"no-quorum peers async: reject/93",
 }
 

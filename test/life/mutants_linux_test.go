@@ -88,7 +88,7 @@ var guards = []mutant{
 	},
 	{
 		"a successor forgets the results of steps", "instance/internal/runs/attempt.go",
-		"task.Steps[e.Step] = flowapi.Outcome{State: flowapi.Done, Result: e.Value}", "",
+		"task.Steps[e.Step] = flowapi.Outcome{State: flowapi.Done, Result: e.Value, Call: e.Call}", "",
 		"three python: kill-instance", "kept",
 	},
 	{

@@ -46,6 +46,7 @@ var options = map[string]struct {
 	"workflows": {40, "readme busy"},              // the service runs workflows in Go too
 	"python":    {25, "readme busy library unit"}, // it runs them in Python
 	"busy":      {0, "unit library"},              // hundreds of messages a second, and a small cache
+	"evicts":    {0, "no-quorum library"},         // workflows, commits on disk, and a cache that repair can fill
 	"volatile":  {0, ""},                          // the cache is not kept on disk
 }
 
@@ -98,7 +99,7 @@ func names[T any](m map[string]T) []string { return slices.Sorted(maps.Keys(m)) 
 
 // impliedBy names the options that include another one.
 var impliedBy = map[string]string{
-	"library": "readme", "peers": "readme", "workflows": "python", "disk": "init",
+	"library": "readme", "peers": "readme", "workflows": "python evicts", "disk": "init evicts",
 	"init": "released container guide", "unit": "guide",
 }
 
@@ -224,7 +225,7 @@ func TestMostLivesAreMadeByInit(t *testing.T) {
 		}
 	}
 	for name := range procedures {
-		exempt := name == "soak" || name == "upgrade-oldest" || procedures[name].needs == "guide"
+		exempt := name == "soak" || name == "repair" || name == "upgrade-oldest" || procedures[name].needs == "guide"
 		if !exempt && !slices.ContainsFunc(made, func(p plan) bool { return p.plays(name) }) {
 			t.Errorf("none of them plays %s", name)
 		}

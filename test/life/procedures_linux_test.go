@@ -59,6 +59,7 @@ var procedures = map[string]procedure{
 	"snapshot":           {do: (*life).revert, excludes: "unit"},
 	"restore":            {do: (*life).restore, excludes: "readme unit"},
 	"soak":               {do: (*life).soak, needs: "busy"},
+	"repair":             {do: (*life).repair, needs: "evicts"},
 	"lose-quorum":        {do: (*life).loseQuorum, needs: "three", excludes: "peers"},
 	"join-firewalled":    {do: (*life).joinBehindFirewall, needs: "init"},
 	"reinstall-two":      {do: (*life).reinstallTwo, needs: "init", excludes: "database spare five"},

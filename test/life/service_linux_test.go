@@ -162,6 +162,7 @@ func (w *worker) work(stop context.Context, token string) {
 	repeat(30*time.Millisecond, func(context.Context) { w.say("beat") })
 	repeat(200*time.Millisecond, func(ctx context.Context) { w.write(ctx, unique()) })
 	repeat(200*time.Millisecond, w.useRegister)
+	repeat(500*time.Millisecond, w.writeAndRemove)
 	if w.order != nil {
 		repeat(200*time.Millisecond, w.order)
 	}
