@@ -3,6 +3,7 @@ package setup
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -140,4 +141,4 @@ func (m *Machine) separateState() {
 	}
 }
 
-func nameSuffix(name string) string { return fmt.Sprintf(".%.20s", name) }
+func nameSuffix(name string) string { return fmt.Sprintf(".%.4x", sha256.Sum256([]byte(name))) }

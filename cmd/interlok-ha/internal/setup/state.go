@@ -76,6 +76,10 @@ func (m *Machine) prepareState(s *config.Settings, founds bool) error {
 		if !isDefault {
 			return missing
 		}
+		if founds {
+			m.note("if the instance runs as another user or in a container, the first master may need all machines " +
+				"of --peers")
+		}
 		return cmp.Or(makeOwnDir(filepath.Dir(filepath.Dir(dir)), 0, 0), statedir.Reserve(dir, s.Name, founds))
 	}
 	uid, gid, err := m.stateOwner(dir)
