@@ -13,7 +13,7 @@ func TestSlowDisks(t *testing.T) {
 		{"crash with a witness", "node c witness", "6s crash a\n18s expect master b"},
 		{"crash", "node c", "6s crash a\n28s expect one"},
 		{"death", "node c", "6s die a\n28s expect one"},
-		{"switchover", "node c", "6s switchover a b\n23s expect master b"},
+		{"switchover", "node c", "6s switchover a b\n28s expect master b"},
 		{"stop", "node c witness", "6s stop a\n28s expect master b"},
 		{"power cut", "node c", "6s crash all\n7s start all\n38s expect one"},
 	} {
@@ -35,7 +35,10 @@ func TestHungDisk(t *testing.T) {
 	const start = "0s start all\n5s expect master a\n5s slowdisk b 1h\n"
 	for name, story := range map[string]string{
 		"of the first in line delays no takeover": "6s crash a\n7500ms expect one",
-		"of the successor is given up":            "6s switchover a b\n34s expect one",
+		"of the named successor stops no work":    "6s switchover a b\n8s expect master a\n34s expect promotions 1",
+		"ends the hand-over":                      "6s switchover a b\n20s switchover a c\n20100ms expect master c",
+		"is passed over by a drain":               "6s drain a\n7500ms expect promotions 2",
+		"is passed over by a stop":                "6s stop a\n7500ms expect promotions 2",
 	} {
 		sc := parse("delay 200ms\nquorum 3\nnode a position=1\nnode b position=2\nnode c\nnode d\nnode e\n%s%s",
 			start, story)
