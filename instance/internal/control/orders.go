@@ -66,7 +66,7 @@ func (c *Control) patience(ctx context.Context) (context.Context, context.Cancel
 		return ctx, func() {}
 	}
 	s := c.cfg.Settings
-	const syncs = 4 * 5 * time.Second // a hand-over may need four in a row, of 5 s each on a slow disk
+	const syncs = 5 * 5 * time.Second // a hand-over may need five in a row, of 5 s each on a slow disk
 	takeover := s.Down() + s.Every() + syncs
 	ctx, cancel := context.WithTimeout(ctx, s.StopLimit()+takeover)
 	go func() {

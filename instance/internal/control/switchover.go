@@ -71,7 +71,7 @@ func (c *Control) Switchover(ctx context.Context, to string) (string, error) {
 		_ = c.cfg.Election.Tell(election.Request{To: peer}) // the error is ignored, because newMaster returns it too
 		what += " after a request to the present one"
 	}
-	master, err := c.newMaster(ctx, events, v, what)
+	master, err := c.newMaster(ctx, events, v, peer, what)
 	named := to != "" && c.cfg.Protocol.Features().Successors
 	if err == nil && named && master != to {
 		return "", apierror.New(admin.KindTimeout, to+" did not take over, "+master+" is master",
@@ -110,7 +110,7 @@ func (c *Control) settled(ctx context.Context) (v election.View, err error) {
 // newMaster waits until a new master has taken over, and returns its name. v is the election's state from
 // before the hand-over. After a timeout, the error says "<awaited> was not seen in time".
 func (c *Control) newMaster(
-	ctx context.Context, events <-chan admin.Event, v election.View, awaited string,
+	ctx context.Context, events <-chan admin.Event, v election.View, to heartbeat.InstanceID, awaited string,
 ) (name string, err error) {
 	old, was := v.Follow.Instance, roles.IsMaster(v.State)
 	var failed error
@@ -129,9 +129,25 @@ func (c *Control) newMaster(
 		if p := roles.Followed(v); p.ID != old && roles.IsMaster(p.State) {
 			name = p.Name
 		}
+		if name == "" && v.Follow.Instance == old {
+			failed = cmp.Or(failed, c.diskRefusal(v, to))
+		}
 		return failed != nil || name != ""
 	})
 	return name, cmp.Or(failed, err)
+}
+
+// diskRefusal returns an error if the followed master goes on working, and the successor reports a faulty disk. The
+// master does not inform a slave that its request has failed.
+func (c *Control) diskRefusal(v election.View, to heartbeat.InstanceID) error {
+	p := roles.FindPeer(v, func(p election.PeerView) bool { return p.ID == to })
+	if to == c.cfg.ID {
+		p.Name, p.Why = c.cfg.Settings.Name, v.Why
+	}
+	if v.Needed == 0 || roles.Followed(v).State != heartbeat.StateMaster || !p.Why.Has(heartbeat.ReasonDisk) {
+		return nil
+	}
+	return apierror.Ineligible(p.Name, "its disk does not complete writes to the state directory")
 }
 
 // hasSuccessor reports whether this slave or another live slave could take over from the master.
