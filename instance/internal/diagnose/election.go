@@ -169,6 +169,10 @@ func noRedundancy(f *Facts, l *findings) {
 	v, needed := f.View, f.quorumInEffect()
 	l.add(needed > 1 && v.Votes == needed && v.NoMajority == "", admin.ProblemRedundancy, "",
 		"one more failure stops the service: %d votes are present, and a master needs all of them", v.Votes)
+	names, lost := f.votersWithoutDisk()
+	l.add(needed > 1 && v.Votes > needed && v.Votes-lost <= needed, admin.ProblemRedundancy, "",
+		"one more failure stops the service: a master needs %d of the %d votes, and %s cannot store a vote: "+
+			"check the disk there", needed, v.Votes, strings.Join(names, ", "))
 	unready, all := f.allSlavesUnready(^heartbeat.ReasonCopying)
 	l.add(f.isMaster() && all && len(unready) > 0, admin.ProblemRedundancy, "successors",
 		"one more failure stops the service: no other instance can do the work now (%s)", strings.Join(unready, ", "))

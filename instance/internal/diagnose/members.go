@@ -48,6 +48,15 @@ func strangers(f *Facts, l *findings) {
 		names = append(names, s.Name+" at "+s.Addr.Addr().String())
 	}
 	slices.Sort(names)
+	others := strings.Join(names[:min(len(names), mostNamed)], ", ")
+	if v.Restored {
+		l.add(true, admin.ProblemTwoClusters, "",
+			"this machine was restored from a backup, but the old cluster still runs on %s, and may have newer "+
+				"entries: to go on from the backup, stop all of those, move their state directories away, and only "+
+				"then start them again; to keep the old cluster, give up this instance's copy: %s",
+			others, f.startAfresh())
+		return
+	}
 	effect := "neither takes over the other's cache"
 	if (f.isMaster() || f.follows()) && slices.ContainsFunc(v.Strangers, isMasterOf(v)) {
 		effect = "the service runs in both"
@@ -56,7 +65,7 @@ func strangers(f *Facts, l *findings) {
 		"two clusters were founded with this name and key, and %s; the other one has %s: compare interlok-ha cache "+
 			"stats and history on both sides, stop all instances of the one that is to go, move their state "+
 			"directories away (here it is %s), and start them again",
-		effect, strings.Join(names[:min(len(names), mostNamed)], ", "), f.Settings.StateDir)
+		effect, others, f.Settings.StateDir)
 }
 
 // isMasterOf returns a test for a second master. Without agreed voters, an instance follows the strangers' master.

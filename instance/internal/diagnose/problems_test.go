@@ -109,6 +109,9 @@ var problemCases = []struct {
 	{"two clusters", nil, func(f *Facts) {
 		f.View.Strangers = []election.Stranger{{Name: "d", Master: true}}
 	}, "two-clusters", "the service runs in both"},
+	{"restored beside the old cluster", nil, func(f *Facts) {
+		f.View.Restored, f.View.Strangers = true, []election.Stranger{{Name: "d"}}
+	}, "two-clusters", "restored from a backup, but the old cluster still runs on d"},
 	{"an outdated failover.peers", withMembers, func(f *Facts) {
 		f.SilentPeers, f.Unresolved = []string{"10.0.0.9"}, []string{"old"}
 	}, "", ""},
@@ -176,6 +179,14 @@ var problemCases = []struct {
 	{"another quorum", nil, func(f *Facts) { f.View.Peers[1].Quorum = 3 }, "quorum-differs b", ""},
 	{"two have started", nil, func(f *Facts) { f.View.Agreed = false }, "voters", "upgrade"},
 	{"one vote to lose", nil, func(f *Facts) { f.View.Votes = 2 }, "redundancy", ""},
+	{"a voter cannot store", asMaster, func(f *Facts) {
+		f.View.Voters = []election.VoterView{{Name: "b", Votes: 1, Heard: true}}
+		f.View.Peers[0].Why = heartbeat.ReasonDisk
+	}, "redundancy", "b cannot store a vote"},
+	{"a spare cannot store", asMaster, func(f *Facts) {
+		f.View.Voters = []election.VoterView{{Name: "c", Votes: 1, Heard: true}}
+		f.View.Peers[0].Why = heartbeat.ReasonDisk
+	}, "", ""},
 	{"no successor", asMaster, func(f *Facts) {
 		f.View.Peers[0].Why = drained
 		f.View.Peers[1].Why = drained

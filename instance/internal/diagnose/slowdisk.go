@@ -1,13 +1,30 @@
 package diagnose
 
 import (
+	"slices"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
 // slowSync is the time from which a sync is a problem. A healthy disk stays far below it, even under load.
 const slowSync = time.Second
+
+// votersWithoutDisk returns the voters that are present but cannot store a vote, and the sum of their votes.
+func (f *Facts) votersWithoutDisk() (names []string, votes int) {
+	for _, v := range f.View.Voters {
+		isFaulty := func(p election.PeerView) bool {
+			return p.Name == v.Name && f.isLive(p) && p.Why.Has(heartbeat.ReasonDisk)
+		}
+		isOwnFault := v.Name == f.Settings.Name && f.View.Why.Has(heartbeat.ReasonDisk)
+		if v.Heard && (isOwnFault || slices.ContainsFunc(f.View.Peers, isFaulty)) {
+			names, votes = append(names, v.Name), votes+v.Votes
+		}
+	}
+	return names, votes
+}
 
 func slowDisk(f *Facts, l *findings) {
 	l.add(f.SyncTime >= slowSync && f.DiskFault == "", admin.ProblemDisk, "slow",
