@@ -42,7 +42,7 @@ written since stays as it is. If the file shares no term with the cluster, only
 missing keys are added. Import such a file only once, because a second import
 brings back entries that were removed after the first.`,
 		Example: `  interlok-ha cache import <cache.jsonl`,
-	}, func(cmd *cobra.Command, c *admin.Client, _ string, _ admin.CacheStats) (err error) {
+	}, func(cmd *cobra.Command, c *admin.Client, _ string, before admin.CacheStats) (err error) {
 		i := &importer{client: c, into: cmd.Flag("cache").Value.String(), timeout: timeout}
 		in, done := bufio.NewReader(a.stdin), " written"
 		if magic, _ := in.Peek(len("ILHBACK")); string(magic) == "ILHBACK" {
@@ -60,7 +60,14 @@ brings back entries that were removed after the first.`,
 		if err != nil {
 			return err
 		}
-		return a.print(map[string]int{"written": i.written}, func(out *screen) { out.line(i.entries() + done) })
+		result := map[string]int{"written": i.written}
+		if n := i.evictedSince(cmd.Context(), before); n > 0 {
+			result["evicted"] = n
+			done += ", but the cache is full and has evicted " + count(n, "entry", "entries") +
+				"; to keep all, raise failover.cache.max.entries (or failover.cache.max.bytes, if memory is the " +
+				"limit) on all machines, restart them, and import again"
+		}
+		return a.print(result, func(out *screen) { out.line(i.entries() + done) })
 	})
 	timeoutFlag(cmd, &timeout, writeTimeout)
 	return cmd
@@ -80,6 +87,12 @@ type importer struct {
 }
 
 func (i *importer) entries() string { return count(i.written, "entry", "entries") }
+
+// evictedSince returns how many entries the instance has evicted since it reported before, or 0 if that is unknown.
+func (i *importer) evictedSince(ctx context.Context, before admin.CacheStats) int {
+	now, _ := i.client.CacheStats(ctx) // the import has succeeded, even if the instance stops now
+	return max(0, int(now.Counters["evictions"])-int(before.Counters["evictions"]))
+}
 
 // fail returns the error for an import that has ended at a place of the input.
 func (i *importer) fail(place string, err error) error {

@@ -55,6 +55,18 @@ func TestImportAndWatch(t *testing.T) {
 	}
 }
 
+func TestImportReportsEvictions(t *testing.T) {
+	c := lab.New(t, append([]string{"failover.cache.max.entries=1"}, lab.Fast...)...)
+	c.Settled(soon, c.Start("a"))
+	for _, key := range []string{"first", "second", "third"} {
+		out, err := cacheImport(c, fmt.Appendf(nil, `{"cache":"FAILOVER_CACHE","key":%q,"value":"v"}`, key))
+		warns := strings.Contains(out, "evicted 1 entry; to keep all, raise failover.cache.max.entries")
+		if err != nil || warns == (key == "first") {
+			t.Errorf("the %s import: %v: %s", key, err, out)
+		}
+	}
+}
+
 // The import of a cache.aside restores what was lost, and undoes nothing that has happened since.
 func TestImportAside(t *testing.T) {
 	c := lab.New(t, lab.Fast...)
