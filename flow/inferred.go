@@ -210,7 +210,8 @@ func (a *attempt) noteUnfinished(ctx context.Context, name string) {
 // them has not completed, it is given up.
 func (a *attempt) close(succeeded bool) {
 	a.mu.Lock()
-	a.returned, a.suspended = true, true
+	a.returned = true
+	a.halt()
 	a.mu.Unlock()
 	runtime.Gosched() // lets a goroutine that was only just started reach its step
 	a.inProgress.Wait()

@@ -113,13 +113,13 @@ func TestResultOfAStepThatOutlivesItsRunIsKept(t *testing.T) {
 	})
 }
 
-func TestDeadlineAroundSleepsIsRefusedOnceItWouldFire(t *testing.T) {
-	for limit, want := range map[time.Duration]string{90 * time.Second: "(sleep)#2 would outlast", time.Hour: "done"} {
+func TestDeadlineAroundSleepsIsRefusedOnceItIsMissed(t *testing.T) {
+	for limit, want := range map[time.Duration]string{90 * time.Second: "(sleep)#3 would outlast", time.Hour: "done"} {
 		synctest.Test(t, func(t *testing.T) {
 			l, _, _ := deployed(t, func(ctx context.Context) error {
 				ctx, cancel := context.WithTimeout(ctx, limit)
 				defer cancel()
-				return seq(nap, nap)(ctx)
+				return seq(nap, nap, nap)(ctx)
 			})
 			l.expect(&ledger{}, want, "")
 		})
