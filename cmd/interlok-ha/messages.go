@@ -117,7 +117,7 @@ func (a *app) messagesRetryVerb() *cobra.Command {
 do not run again, and the others keep their keys. A permanent error stays if a
 later step may have taken effect. A message that hooks report cannot be retried
 from here: deliver it to the service again.`,
-	}, (*admin.Client).RetryMessage, "goes on")
+	}, (*admin.Client).RetryMessage, func(admin.Message) string { return "goes on" })
 }
 
 func (a *app) messagesCancelVerb() *cobra.Command {
@@ -127,16 +127,28 @@ func (a *app) messagesCancelVerb() *cobra.Command {
 		Long: `End a run that is running, sleeping or given up. No further step begins, and
 nothing is undone. A step in progress may take effect: in Go its context ends,
 and in Python it is cancelled if it is async, and otherwise runs to its end.
+A workflow that receives its cancel runs its compensations first, unless it is
+cancelled a second time.
 
 A message that hooks report can be cancelled only while nobody works on it. The
 next master then does not find it in flight.`,
-	}, (*admin.Client).CancelMessage, "is cancelled")
+	}, (*admin.Client).CancelMessage, cancelOutcome)
+}
+
+// cancelOutcome says what a cancel has done to a message.
+func cancelOutcome(m admin.Message) string {
+	if m.Run && m.InFlight {
+		return "is being cancelled, and ends after its compensations; a second cancel cuts them off"
+	}
+	return "is cancelled"
 }
 
 // messageChange is a method of the client that changes a message.
 type messageChange func(*admin.Client, context.Context, admin.MessageRef, time.Duration) (admin.Message, error)
 
-func (a *app) changeCommand(cmd *cobra.Command, change messageChange, outcome string) *cobra.Command {
+func (a *app) changeCommand(
+	cmd *cobra.Command, change messageChange, outcome func(admin.Message) string,
+) *cobra.Command {
 	var timeout time.Duration
 	timeoutFlag(cmd, &timeout, "`TIME` to wait for a master and for the commit (default: 10s)")
 	return a.messageCommand(cmd, func(ctx context.Context, c *admin.Client, of admin.MessageRef) error {
@@ -144,6 +156,6 @@ func (a *app) changeCommand(cmd *cobra.Command, change messageChange, outcome st
 		if err != nil {
 			return err
 		}
-		return a.print(m, func(out *screen) { out.wrapped("", keyText(m.ID, m.IDEncoding)+" "+outcome) })
+		return a.print(m, func(out *screen) { out.wrapped("", keyText(m.ID, m.IDEncoding)+" "+outcome(m)) })
 	})
 }

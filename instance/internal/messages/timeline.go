@@ -51,6 +51,9 @@ func (a *API) Show(ctx context.Context, of admin.MessageRef, brief bool) (d admi
 		if rec.Listens && rec.Wake > time.Now().UnixMilli() {
 			d.Now = "It waits for a signal or a child."
 		}
+		if rec.Cancelling && rec.State == admin.MessageRunning {
+			d.Now = "It is being cancelled, and ends after its compensations. " + d.Now
+		}
 	} else {
 		d.Timeline = hookTimeline(&f.Message, &d)
 		d.Now, d.DoneBy = hookAdvice[d.Todo], f.DoneBy

@@ -1,8 +1,11 @@
 package runs
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
@@ -11,7 +14,7 @@ import (
 // that compensates receives the first cancel as an error instead, and ends by itself.
 func (e *Engine) Cancel(ctx context.Context, n flowapi.Run) error {
 	return e.operate(ctx, n, func(t *term, rec *Record) (*run, error) {
-		did, err := t.cancelTree(rec)
+		did, err := t.cancelTree(rec, rec.Cancelling || rec.State == flowapi.Cancelled)
 		if !did && err == nil {
 			err = refuse(keyOf(n), rec, "it has ended already")
 		}
@@ -20,15 +23,16 @@ func (e *Engine) Cancel(ctx context.Context, n flowapi.Run) error {
 }
 
 // cancelTree reports whether it has cancelled a run. A parent comes first, or it would act on the end of its child.
-func (t *term) cancelTree(rec *Record) (did bool, err error) {
+// Only a cancel that is repeated cuts off compensations.
+func (t *term) cancelTree(rec *Record, repeated bool) (did bool, err error) {
 	children := t.children(rec)
-	if did = rec.pinned(); did {
+	if did = rec.pinned(); did && (repeated || !rec.Cancelling) {
 		err = t.cancelRun(rec)
 	}
 	for _, c := range children {
 		if child, _ := t.newest(c.key); child != nil && err == nil {
 			var also bool
-			also, err = t.cancelTree(child)
+			also, err = t.cancelTree(child, repeated)
 			did = did || also
 		}
 	}
@@ -93,8 +97,15 @@ func (t *term) raiseCancel(a *attempt, slot string) flowapi.Answer {
 	switch {
 	case s.verdict.State != "": // the report was repeated
 	case a.cancelled[flowapi.PathOf(slot)]:
-		t.giveUp(a, "it calls "+slot+" after its cancel; mark that step with flow.Compensation() or "+
-			"compensation=True and retry the run, or cancel it again to end it")
+		advice := "mark that step with flow.Compensation() or compensation=True"
+		if strings.HasPrefix(slot, "(") {
+			advice = "a child, a sleep or a wait cannot compensate, so do that work in a step that is a compensation"
+		}
+		t.giveUp(a, "it calls "+slot+" after its cancel; "+advice+" and retry the run, or cancel it again to end it")
+		return flowapi.Answer{}
+	case len(a.cancelled) == 0 && (a.run.rec.Listens || t.childCompensates(a.run.rec)):
+		// Work is undone in reverse order, so the run is suspended until the end of that child wakes it.
+		a.run.rec.Listens, a.wake = true, cmp.Or(a.wake, time.Now().UnixMilli()+maxWaitMs)
 		return flowapi.Answer{}
 	default:
 		s.verdict = flowapi.Outcome{State: flowapi.Failed, Error: flowapi.CancelledText}
@@ -103,6 +114,19 @@ func (t *term) raiseCancel(a *attempt, slot string) flowapi.Answer {
 	}
 	return flowapi.Answer{Proceed: true, Outcome: s.verdict}
 }
+
+// childCompensates reports whether a child of a run was cancelled, and has yet to end.
+func (t *term) childCompensates(parent *Record) bool {
+	return slices.ContainsFunc(t.children(parent), func(c *child) bool {
+		if c.ended {
+			return false
+		}
+		rec, _ := t.newest(c.key)
+		return rec != nil && rec.compensating()
+	})
+}
+
+func (h *Header) compensating() bool { return h.Cancelling && h.pinned() }
 
 func (a *attempt) noteCancelled(slot string) {
 	if a.cancelled == nil {

@@ -1,6 +1,7 @@
 package runs
 
 import (
+	"bytes"
 	"cmp"
 	"slices"
 	"time"
@@ -12,15 +13,62 @@ import (
 func (t *term) startChild(n flowapi.Run) error {
 	key := keyOf(n)
 	parent, signal := parentOf(key)
-	if rec, err := t.newest(parent); rec == nil {
+	rec, err := t.newest(parent)
+	if rec == nil {
 		return cmp.Or(err, unknown(parent))
 	} else if !rec.pinned() || rec.Cancelling {
 		return refuse(parent, rec, "a run that has ended or is being cancelled starts no child")
 	}
-	if err := t.create(n); err != nil {
+	if old, _ := t.newest(key); old != nil && t.obsolete(old, rec, n) {
+		err = t.replaceChild(old, n)
+	} else {
+		err = t.create(n)
+	}
+	if err != nil {
 		return err
 	}
 	return t.expect(parent, Event{Type: EventChild, Step: signal, Key: key})
+}
+
+// obsolete reports whether a child was left by a removed run with the id of this parent, and cannot serve as n.
+func (t *term) obsolete(old, parent *Record, n flowapi.Run) bool {
+	if old.Created >= parent.Created {
+		return false
+	}
+	events, _ := t.store.journal(old) // without a journal its input counts as another
+	sameInput := len(events) > 0 && bytes.Equal(appendLine(nil, events[0].Value), appendLine(nil, n.Input))
+	if sameInput && (old.State == flowapi.Done || old.State == flowapi.Running && !old.Cancelling) {
+		return false
+	}
+	// The clocks of two masters may differ, so the journal has the last word.
+	return !slices.ContainsFunc(t.children(parent), func(c *child) bool { return c.key == old.Message.ID })
+}
+
+// replaceChild cancels an obsolete child, and starts n in its place. It fails until that child has come to rest.
+func (t *term) replaceChild(old *Record, n flowapi.Run) error {
+	key := keyOf(n)
+	if old.pinned() {
+		if _, err := t.cancelTree(old, false); err != nil {
+			return err
+		}
+	}
+	if old.pinned() {
+		return refuse(key, old, "it is the child of a removed run, and has to finish its compensations first")
+	}
+	parent, signal := parentOf(key)
+	r, err := t.open(parent)
+	if r == nil {
+		return cmp.Or(err, unknown(parent))
+	}
+	r.rec.Format = formatScopes
+	t.record(r, Event{Type: EventRecalled, Step: signal, Key: key}) // its end may have reached the new parent
+	if r.attempt != nil {
+		r.attempt.inbox.recall(signal)
+	}
+	if err := t.save(r); err != nil {
+		return err
+	}
+	return t.overwrite(n)
 }
 
 // expect records that a parent awaits the end of the child e.Key. If the child has ended, it repeats that end.

@@ -31,7 +31,7 @@ func (t *term) retry(key string) (bool, error) {
 	if err := t.checkStray(key); err != nil {
 		return false, err
 	}
-	compensating := rec.Cancelling && rec.pinned()
+	compensating := rec.compensating()
 	var did bool
 	if !compensating {
 		did, err = t.retryChildren(rec)
@@ -41,6 +41,12 @@ func (t *term) retry(key string) (bool, error) {
 	}
 	if rec, err = t.newest(key); rec == nil {
 		return false, err
+	}
+	if rec.State == flowapi.Failed && !did {
+		events, _ := t.store.journal(rec)            // resume reports the error
+		for _, slot := range fatalTimeouts(events) { // a retry repeats what has failed permanently
+			rec.add(Event{Type: EventError, Step: slot, Permanent: true, Error: "nothing has come in time"})
+		}
 	}
 	rec.Cancelling = compensating
 	return true, t.resume(rec, EventRetried)

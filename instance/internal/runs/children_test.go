@@ -1,0 +1,86 @@
+package runs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/flow"
+)
+
+func (l *lab) succeed(err error) {
+	if l.t.Helper(); err != nil {
+		l.t.Fatal(err)
+	}
+}
+
+func TestChildCompensatesBeforeItsParent(t *testing.T) {
+	for cancels, want := range map[string]string{"1": "10", "w/1/(w)#1 1": "10", "1 1": ""} {
+		synctest.Test(t, func(t *testing.T) {
+			undone := make(chan int, 9)
+			var w *flow.Workflow[int, int]
+			w = flow.Define("w", func(ctx context.Context, depth int) (_ int, failure error) {
+				if depth == 0 {
+					_, failure = w.Call(ctx, 1)
+				} else {
+					failure = nap(ctx)
+				}
+				_, err := flow.Step(ctx, "undo", func(ctx context.Context) (int, error) {
+					if pause(ctx, time.Duration(depth)*5*time.Second) {
+						undone <- depth
+					}
+					return 0, ctx.Err()
+				}, flow.Compensation())
+				return 0, errors.Join(failure, err)
+			}, flow.ReturnCancelled())
+			l := newLab(t, 1, nil, w)
+			l.start("0")
+			for id := range strings.FieldsSeq(cancels) {
+				time.Sleep(time.Second)
+				l.succeed(l.master().Cancel(t.Context(), named(id)))
+			}
+			l.expect(&ledger{}, "cancelled", "")
+			var got string
+			for time.Sleep(time.Minute); len(undone) > 0; {
+				got += fmt.Sprint(<-undone)
+			}
+			if got != want {
+				t.Errorf("after cancelling %s the levels %q are undone, want %q", cancels, got, want)
+			}
+		})
+	}
+}
+
+func TestChildAsACompensationIsRefusedWithAdvice(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var w *flow.Workflow[int, int]
+		w = flow.Define("w", func(ctx context.Context, _ int) (int, error) {
+			_ = nap(ctx)
+			return w.Call(ctx, 1)
+		}, flow.ReturnCancelled())
+		l := newLab(t, 1, nil, w)
+		l.start("0")
+		time.Sleep(time.Second)
+		l.succeed(l.master().Cancel(t.Context(), named("1")))
+		l.expect(&ledger{}, "do that work in a step", "")
+	})
+}
+
+// The old child is still running, or is done.
+func TestParentThatIsStartedAnewWithAnotherInputGetsANewChild(t *testing.T) {
+	for _, after := range []time.Duration{time.Second, 2 * time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			child := flow.Define("child", func(ctx context.Context, n int) (int, error) { return n, nap(ctx) })
+			l := newLab(t, 1, nil, child, flow.Define("w", child.Call))
+			l.start("1")
+			time.Sleep(after)
+			l.succeed(l.master().store.named.Remove(t.Context(), "flow/w/1"))
+			l.start("7")
+			l.expect(&ledger{}, "done 7", "")
+		})
+	}
+}
