@@ -8,6 +8,8 @@ import (
 	"os"
 	"runtime/debug"
 	"sync"
+
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
 // fingerprint identifies the code of this program. The linker puts the build id, which is a hash of all code, near the
@@ -28,10 +30,15 @@ var fingerprint = sync.OnceValue(func() string {
 	return hex.EncodeToString(sum.Sum(nil)[:8])
 })
 
+// codeFits reports whether this program has begun the run's last step, or an operator has accepted it.
+func (a *attempt) codeFits() bool {
+	return a.task.Code == fingerprint() || a.task.Code == flowapi.AnyCode
+}
+
 // mismatch adds the cause and the remedy to a difference between the function's calls and the journal.
 func (a *attempt) mismatch(format string, args ...any) string {
 	what := fmt.Sprintf(format, args...)
-	if a.task.Code != "" && a.task.Code != fingerprint() {
+	if a.task.Code != "" && !a.codeFits() {
 		return "the code has changed: " + what + "; finish the run with the earlier code"
 	}
 	return "the workflow does not repeat its calls: " + what +

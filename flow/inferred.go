@@ -9,6 +9,8 @@ import (
 	"runtime"
 	"slices"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
 // This file serves programs for release 0.2.0, which call steps from plain goroutines, as with an errgroup. It infers
@@ -144,7 +146,12 @@ func (a *attempt) stopAwaiting(slot string, parallel bool, reached <-chan struct
 	if len(a.task.Steps) > 0 {
 		missing, did = slices.Min(slices.Collect(maps.Keys(a.task.Steps))), "completed"
 	}
-	heldUp := a.task.Code == fingerprint() && (parallel || len(a.branches.first) > 1)
+	hasParts := parallel || len(a.branches.first) > 1
+	heldUp := hasParts && a.codeFits()
+	var advice string
+	if hasParts && a.task.Level >= flowapi.Level && (a.task.Begun == "" || !parallel) {
+		advice = flowapi.AcceptAdvice
+	}
 	if heldUp && a.task.Begun == "" && !isClosed(a.replayed) {
 		close(a.replayed)
 		a.reach("", true)
@@ -154,7 +161,8 @@ func (a *attempt) stopAwaiting(slot string, parallel bool, reached <-chan struct
 	if over {
 		return a.stopped()
 	}
-	return a.giveUp("%s", a.mismatch("it calls the step %s, but not %s, which this run has %s", slot, missing, did))
+	why := a.mismatch("it calls the step %s, but not %s, which this run has %s", slot, missing, did)
+	return a.giveUp("%s%s", why, advice)
 }
 
 // stepContext returns the context for a step that is called with ctx. An errgroup cancels ctx as soon as one of its

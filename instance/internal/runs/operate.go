@@ -3,6 +3,7 @@ package runs
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
@@ -47,6 +48,9 @@ func (t *term) retry(key string) (bool, error) {
 		for _, slot := range fatalTimeouts(events) { // a retry repeats what has failed permanently
 			rec.add(Event{Type: EventError, Step: slot, Permanent: true, Error: "nothing has come in time"})
 		}
+	}
+	if rec.State == flowapi.GivenUp && strings.HasSuffix(rec.Message.Error, flowapi.AcceptAdvice) {
+		rec.Code = flowapi.AnyCode
 	}
 	rec.Cancelling = compensating
 	return true, t.resume(rec, EventRetried)

@@ -2,6 +2,7 @@ package runs
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -85,6 +86,30 @@ func TestRetryWaitsAgainUnlessAStepHasFollowedTheTimeout(t *testing.T) {
 			time.Sleep(time.Second)
 			_ = approved.Send(t.Context(), w, "1", "k", 1) // a run that has failed again refuses it
 			l.expect(&s, want, ran)
+		})
+	}
+}
+
+// The run was stored by release 0.2.0, or by another program. A rate limit holds its replay up.
+func TestRetryAcceptsThePresentCode(t *testing.T) {
+	for _, code := range []string{"", "earlier"} {
+		synctest.Test(t, func(t *testing.T) {
+			var s ledger
+			replayed := seq(s.step("a", nil), nap)
+			l, _, deploy := deployed(t, replayed)
+			time.Sleep(time.Second)
+			rec, _ := l.master().store.load("flow/w/1")
+			rec.Code = code
+			_, err := l.master().store.save(rec)
+			l.succeed(err)
+			deploy(func(ctx context.Context) error {
+				done := make(chan error)
+				go func() { done <- s.step("b", nil)(ctx) }()
+				return errors.Join(<-done, replayed(ctx))
+			})
+			l.expect(&s, "accepts the present code", "a#1")
+			l.succeed(l.master().Retry(t.Context(), named("1")))
+			l.expect(&s, "done", "a#1 b#1")
 		})
 	}
 }
