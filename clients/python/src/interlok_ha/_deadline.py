@@ -2,11 +2,19 @@
 
 import asyncio
 import collections
+import contextlib
 import contextvars
+import ctypes
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future
 from typing import Any
+
+IN_PLACE_MS = 1000  # the instance serves a wait up to this length without ending the attempt
+
+
+class _Interrupted(BaseException):
+    """Ends the thread of a step that has exceeded its timeout."""
 
 
 def _too_late(ms: int) -> TimeoutError:
@@ -14,22 +22,35 @@ def _too_late(ms: int) -> TimeoutError:
 
 
 def call_within(ms: int, body: Callable[[], Any]) -> Any:
-    """Call body, or raise TimeoutError unless ms is 0. Python cannot end a thread, so a late one is left behind."""
+    """Call body, or raise TimeoutError unless ms is 0.
+
+    A late body must not overtake its retry or its compensation, so an exception is raised in its thread. If that is
+    blocked outside of Python, it receives the exception when the blocking call returns.
+    """
     if not ms:
         return body()
     result = Future[Any]()
+    alive = threading.Lock()  # keeps the thread from ending, because another one could receive its id
 
     def run() -> None:
-        try:
-            result.set_result(body())
-        except BaseException as e:
-            result.set_exception(e)
+        with contextlib.suppress(_Interrupted):
+            try:
+                value = body()
+                with alive:
+                    result.set_result(value)
+            except _Interrupted:
+                raise
+            except BaseException as e:
+                with alive:
+                    result.set_exception(e)
 
     thread = threading.Thread(target=contextvars.copy_context().run, args=(run,), name="interlok_ha", daemon=True)
     thread.start()
     thread.join(ms / 1000)
-    if not result.done():
-        raise _too_late(ms)
+    with alive:
+        if not result.done():
+            ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread.ident or 0), ctypes.py_object(_Interrupted))
+            raise _too_late(ms)
     return result.result()
 
 
@@ -53,16 +74,22 @@ class Deadlines:
     """
 
     def __init__(self) -> None:
-        self._waited = collections.Counter[tuple[float, object]]()  # milliseconds, by deadline and branch
+        self._skipped = collections.Counter[tuple[float, object]]()  # milliseconds, by deadline and branch
+
+    def skip(self, ms: int, branch: object, tasks: set[object]) -> None:
+        """Count the part of a wait that has passed before this attempt, so that the deadlines have missed it."""
+        for deadline in _deadlines(tasks):
+            self._skipped[deadline, branch] += max(0, ms)
 
     def exceeded(self, ms: int, branch: object, tasks: set[object]) -> bool:
-        """Count a wait, replayed or not, and return whether those under a deadline of the tasks add up to more."""
-        loop, exceeded = asyncio.get_running_loop(), False
-        for timer in getattr(loop, "_scheduled", ()):
-            if not timer.cancelled() and any(_limits(timer, task) for task in tasks):
-                self._waited[timer.when(), branch] += ms
-                exceeded |= self._waited[timer.when(), branch] / 1000 > timer.when() - loop.time()
-        return exceeded
+        """Return whether a wait would end the attempt, and outlast a deadline of the tasks."""
+        end = asyncio.get_running_loop().time() + ms / 1000
+        return ms > IN_PLACE_MS and any(end + self._skipped[d, branch] / 1000 > d for d in _deadlines(tasks))
+
+
+def _deadlines(tasks: set[object]) -> set[float]:
+    timers = getattr(asyncio.get_running_loop(), "_scheduled", ())
+    return {t.when() for t in timers if not t.cancelled() and any(_limits(t, task) for task in tasks)}
 
 
 def _limits(timer: Any, task: object) -> bool:
