@@ -1,9 +1,11 @@
 """A stored result goes to no other call."""
 
 import dataclasses
+import types
 import unittest
 
-from interlok_ha._identity import Calls, digest, register
+from interlok_ha._calls import Calls
+from interlok_ha._identity import digest, digest_call, register
 
 
 @dataclasses.dataclass
@@ -13,10 +15,9 @@ class Person:
 
 def replay(recorded: str, called: str) -> str:
     """Return the first objection to calls of one step. Each letter stands for arguments, and a dash for no record."""
-    calls = Calls()
-    for n, (old, new) in enumerate(zip(recorded, called, strict=True), 1):
-        outcome = {} if old == "-" else {"function": "f", "digest": old}
-        if wrong := calls.check(f"pay#{n}", {"function": "f", "digest": new}, outcome):
+    calls = Calls({"steps": {f"pay#{n}": {"digest": old} for n, old in enumerate(recorded, 1) if old != "-"}})
+    for n, new in enumerate(called, 1):
+        if wrong := calls.check(f"pay#{n}", {"function": "f", "digest": new}):
             return wrong
     return ""
 
@@ -32,8 +33,17 @@ class Identity(unittest.TestCase):
 
     def test_another_function_counts_only_while_it_is_defined(self) -> None:
         call = {"function": "sms:send", "digest": "a"}
-        self.assertIn("sms:send", Calls().check("send#1", call, {"function": register(replay), "digest": "a"}))
-        self.assertEqual("", Calls().check("send#1", call, {"function": "moved:send", "digest": "a"}))
+        self.assertIn("sms:send", Calls({"steps": {"send#1": {"function": register(replay)}}}).check("send#1", call))
+        self.assertEqual("", Calls({"steps": {"send#1": {"function": "moved:send"}}}).check("send#1", call))
+
+    def test_the_state_of_a_client_does_not_count(self) -> None:
+        self.assertEqual(*(digest_call((types.SimpleNamespace(requests=n),), {}) for n in (1, 2)))
+        self.assertNotEqual(*(digest_call((types.SimpleNamespace(id=n),), {}) for n in (1, 2)))
+
+    def test_a_new_field_with_a_default_does_not_count(self) -> None:
+        later = dataclasses.make_dataclass("Person", ["name", ("gift", bool, False)])
+        self.assertEqual(digest(Person("x")), digest(later("x")))
+        self.assertNotEqual(digest(Person("x")), digest(later("x", True)))
 
     def test_a_digest_depends_only_on_data(self) -> None:
         self.assertEqual(digest({"a": object(), "b": Person("x")}), digest({"b": Person("x"), "a": object()}))

@@ -52,7 +52,7 @@ def register(fn: object) -> str:
     return name
 
 
-def _is_defined(function: str) -> bool:
+def is_defined(function: str) -> bool:
     module, _, path = function.partition(":")
     found: object = sys.modules.get(module)
     for part in path.split("."):
@@ -75,25 +75,32 @@ def fingerprint() -> str:
 
 def digest(value: object) -> str:
     """Return a digest of the data in a value, which is the same in each process."""
-    return _hash(_describe(value, (), sys.maxsize))[:16]
+    return _hash(_describe(value, (), sys.maxsize, objects=True))[:16]
 
 
 def digest_call(args: tuple[object, ...], kwargs: Json) -> str:
     """Do the same for arguments. A large one counts by its length, because a loop may pass it to each of its steps."""
     given = [*enumerate(args), *sorted(kwargs.items())]
-    return _hash(",".join(f"{k}={_describe(v, (), MAX_PARTS)}" for k, v in given))[:16]
+    return _hash(",".join(f"{k}={_describe(v, (), MAX_PARTS, objects=False)}" for k, v in given))[:16]
 
 
-def _describe(value: Any, outer: tuple[int, ...], room: int) -> str:
+def digest_function(fn: Any) -> str:
+    """Return a digest of what a branch calls, and of the arguments that are bound to it."""
+    parts = [getattr(fn, name, None) for name in ("args", "keywords", "__defaults__")]
+    code = [getattr(getattr(fn, "__code__", None), name, None) for name in ("co_names", "co_consts")]
+    return digest_call((_name_of(fn), *parts, *code), {})
+
+
+def _describe(value: Any, outer: tuple[int, ...], room: int, objects: bool) -> str:
     if len(outer) > MAX_DEPTH or id(value) in outer:
         return ""
     try:
-        return _describe_data(value, (*outer, id(value)), room)
+        return _describe_data(value, (*outer, id(value)), room, objects)
     except Exception:  # a step accepts any argument, also one that cannot be inspected
         return ""
 
 
-def _describe_data(value: Any, outer: tuple[int, ...], room: int) -> str:
+def _describe_data(value: Any, outer: tuple[int, ...], room: int, objects: bool) -> str:
     kind = type(value)  # isinstance would evaluate a lazy proxy
     if issubclass(kind, _TIMES):
         return str(value)
@@ -102,50 +109,36 @@ def _describe_data(value: Any, outer: tuple[int, ...], room: int) -> str:
     if value is None or issubclass(kind, _SCALARS):
         return repr(value)
     if not issubclass(kind, list | tuple | dict | set | frozenset):
-        value = {k: v for k, v in _fields(value).items() if v is not None}
+        value = {k: v for k, v in _fields(value, objects).items() if v is not None}
     if not 0 < len(value) <= room:
         return f"<{len(value)}>"
-    part = functools.partial(_describe, outer=outer, room=room // len(value))
+    part = functools.partial(_describe, outer=outer, room=room // len(value), objects=objects)
     if isinstance(value, list | tuple):
         return f"[{','.join(map(part, value))}]"
     parts = [f"{part(k)}:{part(v)}" for k, v in value.items()] if isinstance(value, dict) else map(part, value)
     return f"{{{','.join(sorted(parts))}}}"
 
 
-def _fields(value: Any) -> Mapping[str, object]:
-    """Return the fields of a record. Any other object may be a client or a connection, so only its scalars count."""
-    if dataclasses.is_dataclass(type(value)):
-        return {f.name: getattr(value, f.name, None) for f in dataclasses.fields(value)}
-    fields = {name: getattr(value, name, None) for name in getattr(type(value), "__slots__", ()) if name[:2] != "__"}
-    fields.update(getattr(value, "__dict__", {}))
-    if hasattr(type(value), "model_fields"):  # a model of pydantic
-        return fields
-    return {k: v for k, v in fields.items() if issubclass(type(v), _SCALARS + _TIMES)}
+def _fields(value: Any, objects: bool) -> Mapping[str, object]:
+    """Return the fields of a record, without those that have their default, because a release may add such a field.
 
-
-class Calls:
-    """Compares the calls of an attempt with the recorded ones.
-
-    Arguments may differ, as a time does. But if one call lacks its record, and that record lies at the position of
-    another call, their order has changed.
+    Any other object may be a client or a connection. Only its id counts, or with `objects` all its scalars.
     """
+    kind: Any = type(value)
+    if dataclasses.is_dataclass(kind):
+        return _without_defaults(value, {f.name: f for f in dataclasses.fields(value)})
+    if hasattr(kind, "model_fields"):  # a model of pydantic
+        return _without_defaults(value, kind.model_fields)
+    fields = {name: getattr(value, name, None) for name in getattr(kind, "__slots__", ()) if name[:2] != "__"}
+    fields.update(getattr(value, "__dict__", {}))
+    return {k: v for k, v in fields.items() if (objects or k == "id") and issubclass(type(v), _SCALARS + _TIMES)}
 
-    def __init__(self) -> None:
-        # Both have slots by the step's name with its branch, and by digest.
-        self._calls: dict[tuple[str, str], str] = {}  # the calls that have not found their record
-        self._records: dict[tuple[str, str], str] = {}  # the records that have gone to other arguments
 
-    def check(self, slot: str, call: Json, outcome: Json) -> str:
-        """Return how a call contradicts the journal, or "". The outcome is empty for a new call."""
-        function = str(outcome.get("function", call["function"]))
-        if function != call["function"] and _is_defined(function):
-            return f"it calls {call['function']} as the step {slot}, where this run has called {function}"
-        if outcome.get("digest") == call["digest"]:
-            return ""
-        series = slot.rstrip("0123456789")
-        own, recorded = (series, call["digest"]), (series, outcome.get("digest", ""))
-        self._calls[own] = self._records[recorded] = slot
-        for key in own, recorded:
-            if key in self._calls and key in self._records:
-                return f"it calls the step {self._calls[key]} with the arguments that {self._records[key]} had"
-        return ""
+def _without_defaults(record: object, declared: Mapping[str, Any]) -> Mapping[str, object]:
+    fields = {}
+    for name, field in declared.items():
+        value = getattr(record, name, None)
+        default = field.default_factory() if field.default_factory in (list, dict, set) else field.default
+        if type(value) is not type(default) or value != default:
+            fields[name] = value
+    return fields

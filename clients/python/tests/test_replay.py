@@ -1,0 +1,150 @@
+"""Later attempts of a run. A dictionary stands in for the journal of the instance."""
+
+import asyncio
+import contextlib
+import functools
+import threading
+import unittest
+from typing import Any
+from unittest import mock
+
+import interlok_ha as ha
+from interlok_ha._attempt import Attempt
+from interlok_ha._deadline import call_within
+from interlok_ha._errors import Suspended
+
+
+@ha.step
+async def pay(who: object) -> None:
+    pass
+
+
+async def pay_all(people: str) -> None:
+    for who in people:
+        await pay(who)
+
+
+def next_process() -> Any:
+    return mock.patch("interlok_ha._calls._PROCESS", "next")
+
+
+class Replay(unittest.TestCase):
+    def setUp(self) -> None:
+        self.steps: dict[str, Any] = {}
+        self.stopping = threading.Event()
+
+    async def post(self, route: str, report: dict[str, Any], _: object) -> dict[str, Any]:
+        if report.get("signals"):
+            return {"proceed": False, "parked": True}
+        if report["op"] == "begin":
+            self.begun.append(report["step"])
+        else:
+            self.steps[report["step"]] = report | {"state": "done"}
+        return {"proceed": True, "key": report["step"]}
+
+    def play(self, fn: Any, *args: object, **task: object) -> str:
+        """Run an attempt, and return why it gives the run up, or else its last op."""
+        self.begun: list[str] = []
+        self.attempt = attempt = Attempt({"attempt": "a", "level": 2, "steps": dict(self.steps), **task}, self.stopping)
+
+        async def call() -> None:
+            attempt.bind()
+            with contextlib.suppress(Suspended):
+                await fn(*args)
+
+        async def watch() -> None:
+            _, stuck = await asyncio.wait([asyncio.create_task(call())], timeout=10)
+            self.assertFalse(stuck)
+
+        with mock.patch("interlok_ha._socket.post_async", self.post):
+            asyncio.run(watch())
+        report = attempt.last_report(attempt.close({"op": "complete"}))
+        return str(report.get("error", report["op"]))
+
+    def test_a_new_step_may_have_the_lock_that_a_replay_needs(self) -> None:
+        lock = asyncio.Lock()
+
+        async def one(who: str) -> None:
+            async with lock:
+                await pay(who)
+
+        self.play(ha.each_async, one, "ab")
+        del self.steps["pay#1.1.1"]
+        self.assertEqual(("complete", ["pay#1.1.1"]), (self.play(ha.each_async, one, "ab"), self.begun))
+
+    def test_a_branch_skips_no_step_of_its_own_or_of_its_parent(self) -> None:
+        for slot in "old#1.1.1", "old#1.1.1.1.1", "old#1", "old#2.1.1":
+            self.steps = {}
+            self.play(ha.each_async, pay, "ab")
+            self.steps[slot] = self.steps.pop("pay#1.1.1")
+            self.assertIn(f"does not call the step {slot},", self.play(ha.each_async, pay, "ab"))
+
+    def test_the_end_of_an_attempt_wakes_the_branch_that_has_a_lock(self) -> None:
+        lock = asyncio.Lock()
+
+        async def wait() -> None:
+            async with lock:
+                await ha.receive_async("never")
+
+        async def stop() -> None:
+            self.stopping.set()
+            await pay("a")
+
+        self.assertEqual("suspend", self.play(ha.parallel_async, wait, wait, stop))
+
+    def test_only_a_sleep_that_ends_the_attempt_is_refused(self) -> None:
+        async def naps(seconds: float) -> None:
+            for _ in range(100):
+                await ha.sleep_async(seconds)
+
+        self.assertEqual("complete", self.play(asyncio.wait_for, naps(1), 60))
+        self.steps = {}
+        self.assertIn("would outlast", self.play(asyncio.wait_for, naps(2), 60))
+
+    def test_arguments_that_vary_within_a_process_replay_in_the_next_one_too(self) -> None:
+        self.play(pay_all, "a")
+        with next_process():
+            self.assertIn("with the arguments that", self.play(pay_all, "ba"))
+        with self.assertLogs("interlok_ha"):
+            self.assertEqual("complete", self.play(pay_all, "ba"))
+        with next_process():
+            self.assertEqual("complete", self.play(pay_all, "bba"))
+
+    def test_parallel_calls_must_keep_their_order_within_a_process(self) -> None:
+        self.play(lambda: asyncio.create_task(pay_all("a")))
+        self.assertIn("with the arguments that", self.play(lambda: asyncio.create_task(pay_all("ba"))))
+
+    def test_neither_result_nor_key_goes_to_another_item(self) -> None:
+        self.play(pay_all, "a", input=["a", "b"])
+        for journal in {}, {"steps": {}, "tried": self.steps}:
+            with next_process():
+                self.assertIn("another item", self.play(pay_all, "b", input=["a", "b"], **journal))
+            self.assertEqual([], self.begun)
+
+    def test_parallel_keeps_its_functions(self) -> None:
+        for names, says in ("ab", "complete"), ("ab", "complete"), ("cab", "has 3"), ("ba", "another order"):
+            self.assertIn(says, self.play(ha.parallel_async, *(functools.partial(pay, n) for n in names)))
+
+    @mock.patch("interlok_ha._step.REPLAY_WAIT", 0)
+    def test_a_release_stops_parallel_parts_only_if_it_may_have_replaced_a_step(self) -> None:
+        async def parts(**people: str) -> None:
+            for name, who in people.items():
+                await ha.step(pay.__wrapped__, name=name)(who)
+
+        def release(**people: str) -> str:
+            return self.play(lambda: asyncio.create_task(parts(**people)), code="earlier")
+
+        release(second="b")
+        self.assertIn("the code has changed", release(renamed="b"))
+        self.assertEqual("complete", release(first="a", second="b"))
+
+
+class Timeout(unittest.TestCase):
+    def test_a_late_plain_step_does_not_go_on(self) -> None:
+        answered, booked, before = threading.Event(), threading.Event(), set(threading.enumerate())
+        with self.assertRaises(TimeoutError):
+            call_within(50, lambda: answered.wait() and booked.set())
+        answered.set()
+        for thread in set(threading.enumerate()) - before:
+            thread.join()
+        self.assertFalse(booked.is_set())

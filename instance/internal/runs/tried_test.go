@@ -1,0 +1,30 @@
+package runs
+
+import (
+	"maps"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+)
+
+func TestSuccessorReceivesTheCallsWithoutAnOutcome(t *testing.T) {
+	a, b := pair(t, nil)
+	w := flowapi.Workflow{Name: "w"}
+	a.work(w)
+	a.start("1")
+	task := <-a.tasks
+	report := func(op, slot string) {
+		a.report(task, flowapi.Report{Op: op, Step: slot, Call: flowapi.Call{Digest: slot}})
+	}
+	for _, slot := range []string{"open#1", "failed#1", "done#1"} {
+		report(flowapi.OpBegin, slot)
+	}
+	report(flowapi.OpFail, "failed#1")
+	report(flowapi.OpComplete, "done#1")
+	b.lead(2, a)
+	b.work(w)
+	want := map[string]flowapi.Call{"open#1": {Digest: "open#1"}, "failed#1": {Digest: "failed#1"}}
+	if task = <-b.tasks; !maps.Equal(task.Tried, want) {
+		t.Errorf("the tried calls are %v, want %v", task.Tried, want)
+	}
+}
