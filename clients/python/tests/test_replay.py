@@ -31,10 +31,11 @@ def next_process() -> Any:
 class Replay(unittest.TestCase):
     def setUp(self) -> None:
         self.steps: dict[str, Any] = {}
-        self.stopping = threading.Event()
+        self.stopping, self.parked = threading.Event(), asyncio.Event()
 
     async def post(self, route: str, report: dict[str, Any], _: object) -> dict[str, Any]:
         if report.get("signals"):
+            self.parked.set()
             return {"proceed": False, "parked": True}
         if report["op"] == "begin":
             self.begun.append(report["step"])
@@ -45,7 +46,7 @@ class Replay(unittest.TestCase):
     def play(self, fn: Any, *args: object, **task: object) -> str:
         """Run an attempt, and return why it gives the run up, or else its last op."""
         self.begun: list[str] = []
-        self.attempt = attempt = Attempt({"attempt": "a", "level": 2, "steps": dict(self.steps), **task}, self.stopping)
+        attempt = Attempt({"attempt": "a", "level": 2, "steps": dict(self.steps), **task}, self.stopping)
 
         async def call() -> None:
             attempt.bind()
@@ -53,8 +54,9 @@ class Replay(unittest.TestCase):
                 await fn(*args)
 
         async def watch() -> None:
-            _, stuck = await asyncio.wait([asyncio.create_task(call())], timeout=10)
+            done, stuck = await asyncio.wait([asyncio.create_task(call())], timeout=10)
             self.assertFalse(stuck)
+            done.pop().result()
 
         with mock.patch("interlok_ha._socket.post_async", self.post):
             asyncio.run(watch())
@@ -68,7 +70,7 @@ class Replay(unittest.TestCase):
             async with lock:
                 await pay(who)
 
-        self.play(ha.each_async, one, "ab")
+        self.play(ha.each_async, pay, "ab")
         del self.steps["pay#1.1.1"]
         self.assertEqual(("complete", ["pay#1.1.1"]), (self.play(ha.each_async, one, "ab"), self.begun))
 
@@ -87,6 +89,7 @@ class Replay(unittest.TestCase):
                 await ha.receive_async("never")
 
         async def stop() -> None:
+            await self.parked.wait()
             self.stopping.set()
             await pay("a")
 
@@ -131,12 +134,13 @@ class Replay(unittest.TestCase):
             for name, who in people.items():
                 await ha.step(pay.__wrapped__, name=name)(who)
 
-        def release(**people: str) -> str:
-            return self.play(lambda: asyncio.create_task(parts(**people)), code="earlier")
+        def release(code: str = "earlier", **people: str) -> str:
+            return self.play(lambda: asyncio.create_task(parts(**people)), code=code)
 
         release(second="b")
-        self.assertIn("the code has changed", release(renamed="b"))
+        self.assertRegex(release(renamed="b"), "^the code has changed.*accepts the present code$")
         self.assertEqual("complete", release(first="a", second="b"))
+        self.assertEqual("complete", release("*", renamed="b"))
 
 
 class Timeout(unittest.TestCase):

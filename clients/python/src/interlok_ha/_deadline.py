@@ -49,7 +49,9 @@ def call_within(ms: int, body: Callable[[], Any]) -> Any:
     thread.join(ms / 1000)
     with alive:
         if not result.done():
-            ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread.ident or 0), ctypes.py_object(_Interrupted))
+            ctypes.pythonapi.PyThreadState_SetAsyncExc(
+                ctypes.c_ulong(thread.ident or 0), ctypes.py_object(_Interrupted)
+            )
             raise _too_late(ms)
     return result.result()
 

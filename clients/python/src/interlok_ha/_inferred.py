@@ -129,6 +129,10 @@ class Parts:
         with self.lock:
             return any(self._open.values())
 
+    def excusable(self) -> bool:
+        """Return whether an excuse would end the caller's wait; see awaited."""
+        return self._parallel and (not self._begun or caller() is self.root)
+
     def awaited(self, excuse: bool) -> str:
         """Describe a step of an earlier attempt for which a new step has to wait, or return "".
 
