@@ -51,7 +51,7 @@ func TestProducerGoesOn(t *testing.T) {
 			}
 			return http.StatusOK, granted
 		}},
-		{"services are not fenced", "services", func(_ *http.Request, body string) (int, string) {
+		{"unconnected services", "services", func(_ *http.Request, body string) (int, string) {
 			if strings.Contains(body, `"fence"`) && !strings.Contains(body, `"producer","step":"small`) {
 				return http.StatusServiceUnavailable, `{"kind":"no-replica"}`
 			}
@@ -88,6 +88,19 @@ func TestProducerGoesOn(t *testing.T) {
 				return count(journal(t, dir), "published") == 1
 			})
 		})
+	}
+}
+
+func TestConnectedServiceIsFencedOnceForAllParts(t *testing.T) {
+	var fences atomic.Int32
+	out, err := mockInstance(t, t.TempDir(), "connected", func(_ *http.Request, body string) (int, string) {
+		if strings.Contains(body, `"fence"`) && fences.Add(1) == 1 {
+			return http.StatusServiceUnavailable, `{"kind":"no-replica"}`
+		}
+		return http.StatusOK, `{"fence":{"token":"t","forMs":1000}}`
+	}).CombinedOutput()
+	if n := fences.Load(); err != nil || n != 2 {
+		t.Errorf("%v, %d fences, want one that is refused and one that is granted\n%s", err, n, out)
 	}
 }
 

@@ -44,8 +44,13 @@ public class Limits {
         new Thread(adapter.channel::init).start();
         break;
       case "services":
-        Cases.workflow("small", new Foreign(), new JdbcService("a database"), Cases.to("small"))
+        Cases.workflow("small", new Foreign(), new JdbcService(null), Cases.to("small"))
             .onAdaptrisMessage(Cases.message("small"));
+        break;
+      case "connected":
+        Cases.workflow("rows", new Main.Splitter(new JdbcService("a database")))
+            .onAdaptrisMessage(Cases.message("rows"));
+        System.exit(0);
         break;
       case "stop-at-fence":
         Runtime.getRuntime().addShutdownHook(new Thread(() -> Main.sleep(1500))); // six rounds of declarations

@@ -2,7 +2,7 @@ package com.adaptris.failover.plugin;
 
 /**
  * Recognises services that may change something outside the adapter. Any service may, so no advice depends on this
- * class, and it fences nothing.
+ * class. Only a service with a connection is fenced.
  */
 final class Effects {
   private static final String CORE = "com.adaptris.core.";
@@ -36,6 +36,19 @@ final class Effects {
       if (name.startsWith(prefix)) return true;
     }
     return !name.startsWith(CORE) || isConnected(service);
+  }
+
+  /**
+   * Waits until the next master would list a service as in doubt. One fence of the root message serves all its parts,
+   * except those that outlive it.
+   */
+  static void fence(Run r, String step) {
+    Run listed = r.root.ended ? r : r.root;
+    synchronized (listed.fenced) { // parts on other threads have to wait for this fence too
+      if (listed.ended || !listed.fenced.add(step)) return;
+      Reports.fence(listed, new Run.Publish(step + "?", null));
+      Reports.ended(listed, "producer", step + "?", null);
+    }
   }
 
   /** Lists a step as in doubt, once. It goes to the root message, because a finished part is not listed. */

@@ -121,7 +121,7 @@ public class MessageAspect {
     Run r = enter(m);
     if (r == null) return call.proceed();
     String step = Names.step(s);
-    if (Effects.isConnected(s)) Effects.report(r, step);
+    if (Effects.isConnected(s)) Effects.fence(r, step);
     try {
       return proceed(call, r, m, Reports.serviceStarted(r, step) ? "service" : null, step);
     } finally {

@@ -2,6 +2,7 @@ package com.adaptris.failover.plugin;
 
 import com.adaptris.core.AdaptrisMessage;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
@@ -26,6 +27,7 @@ final class Run {
   final boolean inherited; // whether an earlier run of the command may have had it, and this one has not
   final Reports.Outbox outbox = new Reports.Outbox();
   final Set<String> doubted = ConcurrentHashMap.newKeySet(); // the steps that Effects has reported
+  final Set<String> fenced = new HashSet<>(); // the services that Effects has fenced; guarded by itself
   volatile boolean keepsId; // whether a service may have stored Interlok's present id of the message
   volatile String splitter; // the step that made this part
   volatile boolean ended; // whether its end has been reported
