@@ -23,6 +23,7 @@ func TestKillAtStopTimeoutIsShown(t *testing.T) {
 	lab.Wait(t, "the command ignores SIGTERM", patience, func() bool { _, err := os.Stat(ready); return err == nil })
 	a.Signal(syscall.SIGTERM)
 	a.Exit(patience)
+	a.WaitLog("in time; raise failover.workload.stop.timeout", 1, patience)
 	c.Start("a").WaitState(admin.StateMaster, patience)
 	shows := func(subcommand string) bool {
 		out := c.Do(subcommand, "--cluster", c.Name, "--instance", "a")

@@ -42,5 +42,7 @@ func (w *Command) reportKill(r *run) {
 	if since := r.stopped.Load(); since > 0 && r.declared.Load() != nil {
 		took = max(took, (w.now() - time.Duration(since)).Truncate(time.Second))
 	}
+	w.cfg.Log.Warn().Stringer("after", took).
+		Msg("The command was killed because it had not stopped in time; raise failover.workload.stop.timeout")
 	w.cfg.TimedOut("killed", took)
 }
