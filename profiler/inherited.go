@@ -25,6 +25,9 @@ type Unfinished struct {
 	Doubt     []string  // the producers that may have published it
 	Diverged  bool      // whether the other master of a split had it too, so that any producer may have published it
 	Payload   []byte    // nil unless both Config.Payload and the setting failover.profiler.payload were true
+	// Unsure is true if the receiver must be asked before the message is repeated, which the API calls "check".
+	// Doubt can be empty then, for example because this instance was away when the last master died.
+	Unsure bool
 }
 
 // Inherited returns the messages that are in flight although nobody processes them, the oldest first. Pass each one
@@ -87,14 +90,20 @@ type inFlightEntry struct {
 	Orphan           *struct{}
 }
 
-// complete returns the message with its payload, which the list does not contain.
-func (e inFlightEntry) complete(ctx context.Context) (Unfinished, error) {
+// message returns the message without its payload.
+func (e inFlightEntry) message() (Unfinished, error) {
 	m := e.Unfinished
 	id, err := decodeText(e.Key, e.KeyEncoding)
+	m.ID, m.Diverged, m.Unsure = string(id), e.Orphan != nil, e.Todo == "check"
+	return m, err
+}
+
+// complete returns the message with its payload, which the list does not contain.
+func (e inFlightEntry) complete(ctx context.Context) (Unfinished, error) {
+	m, err := e.message()
 	if err != nil {
 		return m, err
 	}
-	m.ID, m.Diverged = string(id), e.Orphan != nil
 	var item struct {
 		Message struct{ Payload, PayloadEncoding string }
 	}
