@@ -302,7 +302,7 @@ func (e *CacheEntry) Advise(runs bool) {
 }
 
 // DoubtBefore turns [TodoRepeat] into [TodoCheck] if the last attempt began before the epoch. A master calls it with
-// its own epoch unless a quorum proves that it has all fences of its predecessors, which may have published alone.
+// the epoch in which it took over with a copy that may lack fences of its predecessor.
 func (e *CacheEntry) DoubtBefore(epoch uint64) {
 	if e.Todo == TodoRepeat && e.epoch < epoch {
 		e.Todo = TodoCheck

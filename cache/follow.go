@@ -27,6 +27,9 @@ type slave struct {
 	stop    context.CancelFunc // ends the stream to the master, or a running call of Barrier
 	short   bool               // the master's entries do not fit into this instance's memory
 	retryAt time.Duration      // when to request a copy again, if short is set
+
+	streamed level   // with the master that this slave has connected to last
+	compared []level // with the peers of the last barrier
 }
 
 // unfollow stops receiving log records: it closes the stream from the master and cancels a running Barrier.
@@ -153,6 +156,9 @@ func (c *Cache) copyFrom(ctx context.Context, s *session, pull bool) error {
 	}
 	c.attach(stream{idle: s.asked.idle, conn: s.conn, from: s.w.instance, epoch: s.w.reign.Epoch, connected: !pull, heard: c.uptime(), last: s.w.last})
 	if !pull {
+		if c.streamed.id != s.w.instance {
+			c.streamed = level{id: s.w.instance, name: s.w.name}
+		}
 		c.greeted = greeting{s.w.instance, s.w.greeting}
 		c.emit(Event{Type: EventConnected, Peer: s.w.instance, Name: s.w.name, Addr: s.addr, Epoch: s.w.reign.Epoch, RoundTrip: s.took})
 	}

@@ -66,7 +66,9 @@ func (n *Node) openAPI() (err error) {
 	if err := n.openMessages(); err != nil {
 		return err
 	}
-	caches := cacheapi.Config{Cache: n.cache, Status: n.Status, Loss: n.feed.Loss, Runs: n.processes}
+	caches := cacheapi.Config{
+		Cache: n.cache, Status: n.Status, Loss: n.feed.Loss, Runs: n.processes, TrustedSince: n.trustedSince.Load,
+	}
 	cfg := admin.Config{
 		Node:       api{n, n.control},
 		Caches:     cacheapi.New(caches),

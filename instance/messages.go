@@ -10,16 +10,11 @@ import (
 // openMessages creates the part that lists, shows, retries and cancels messages.
 func (n *Node) openMessages() (err error) {
 	n.messages, err = messages.New(messages.Config{
-		Cache:  n.cache,
-		Mirror: n.mirror,
-		Runs:   n.runs,
-		Status: n.Status,
-		ProvenSince: func() uint64 {
-			if n.s.Commits() && n.feed.Loss() == "" {
-				return 0
-			}
-			return n.feed.Epoch()
-		},
+		Cache:        n.cache,
+		Mirror:       n.mirror,
+		Runs:         n.runs,
+		Status:       n.Status,
+		TrustedSince: n.trustedSince.Load,
 		Abandon: func(ctx context.Context, id string, why error) {
 			n.steps.Abandon(id, why)
 			_ = n.profiler.Flush(ctx) // if a plugin is slow, the event cancels the message a second time

@@ -22,6 +22,8 @@ type Config struct {
 	Status func() admin.Status  // returns the status, which has the names of all instances
 	Loss   func() string        // returns a sentence about lost entries, or ""
 	Runs   func(id string) bool // reports whether a workflow of this instance is processing the message with this id
+	// TrustedSince returns the epoch before which this copy may lack fences.
+	TrustedSince func() uint64
 }
 
 // API implements [admin.Caches], [admin.CacheLog], [admin.Comparer] and [admin.Exporter].

@@ -45,10 +45,12 @@ func openCache(t *testing.T, name string, change func(*cache.Config)) API {
 		}
 	})
 	return New(Config{
-		Runs:   func(string) bool { return false },
-		Cache:  c,
-		Status: func() admin.Status { return admin.Status{} },
-		Loss:   func() string { return "" },
+		Runs: func(string) bool { return false },
+
+		TrustedSince: func() uint64 { return 0 },
+		Cache:        c,
+		Status:       func() admin.Status { return admin.Status{} },
+		Loss:         func() string { return "" },
 	})
 }
 
@@ -387,22 +389,11 @@ func TestListAdvises(t *testing.T) {
 		}
 		return got
 	}
-	for _, tt := range []struct {
-		name  string
-		epoch uint64
-		cache admin.Cache
-		todo  string
-	}{
-		{"begun in this term", 2, admin.Cache{}, admin.TodoRepeat},
-		{"inherited with a quorum", 3, admin.Cache{Commit: "memory"}, admin.TodoRepeat},
-		{"inherited with a loss", 3, admin.Cache{Commit: "memory", Lost: "some"}, admin.TodoCheck},
-		{"inherited without a quorum", 3, admin.Cache{}, admin.TodoCheck},
-	} {
-		status := admin.Status{Master: &admin.Master{Epoch: tt.epoch}, Cache: &tt.cache}
-		a.cfg.Status = func() admin.Status { return status }
-		want["not begun"] = tt.todo
+	for since, todo := range map[uint64]string{0: admin.TodoRepeat, 2: admin.TodoRepeat, 3: admin.TodoCheck} {
+		a.cfg.TrustedSince = func() uint64 { return since }
+		want["not begun"] = todo
 		if got := list(); !maps.Equal(got, want) {
-			t.Errorf("%s: got %v, want %v", tt.name, got, want)
+			t.Errorf("trusted since %d: got %v, want %v", since, got, want)
 		}
 	}
 	a.cfg.Cache.Release() // a slave does not know what runs

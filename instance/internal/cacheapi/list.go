@@ -2,7 +2,6 @@ package cacheapi
 
 import (
 	"cmp"
-	"math"
 	"slices"
 	"strings"
 
@@ -69,22 +68,11 @@ func (a API) List(name string, q admin.CacheQuery) ([]admin.CacheEntry, error) {
 		}
 		if master && !q.Orphans {
 			e.Advise(a.cfg.Runs(e.id))
-			e.DoubtBefore(provenSince(&known))
+			e.DoubtBefore(a.cfg.TrustedSince())
 		}
 		list[i] = e.CacheEntry
 	}
 	return list, nil
-}
-
-// provenSince returns the first epoch of which the master with this status surely has all fences.
-func provenSince(s *admin.Status) uint64 {
-	switch {
-	case s.Cache != nil && s.Cache.Commit != "" && s.Cache.Lost == "":
-		return 0
-	case s.Master == nil:
-		return math.MaxUint64
-	}
-	return s.Master.Epoch
 }
 
 // lastChanges returns the filter for [admin.CacheQuery].LastMs. It compares only times that one instance wrote, because

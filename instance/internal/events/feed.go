@@ -114,11 +114,11 @@ func (f *Feed) State() (state heartbeat.State, since time.Time) {
 	return f.state, f.since
 }
 
-// Epoch returns the epoch of the present master.
-func (f *Feed) Epoch() uint64 {
+// Doubt makes Loss report a possible loss for the present term.
+func (f *Feed) Doubt() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.epoch
+	f.doubted = time.Now()
 }
 
 // Loss returns a sentence about lost entries of the cache, or "" if there is no sign of a loss.

@@ -34,8 +34,8 @@ type Config struct {
 	Mirror *mirror.Mirror
 	Runs   *runs.Engine
 	Status func() admin.Status
-	// ProvenSince returns the first epoch of which this master surely has all fences.
-	ProvenSince func() uint64
+	// TrustedSince returns the epoch before which this copy may lack fences.
+	TrustedSince func() uint64
 	// Abandon ends the workflow of a message that an exited command left open, and flushes the hooks.
 	Abandon func(ctx context.Context, id string, why error)
 }
@@ -98,7 +98,7 @@ func (a *API) describe(e *cache.Entry, m *mirror.Message, master bool) admin.Mes
 			entry.Orphan = &admin.Orphan{}
 		}
 		entry.Advise(a.cfg.Mirror.Runs(m.ID))
-		entry.DoubtBefore(a.cfg.ProvenSince())
+		entry.DoubtBefore(a.cfg.TrustedSince())
 		d.Todo = entry.Todo
 	}
 	return d

@@ -54,7 +54,7 @@ func newMaster(t *testing.T) *master {
 	m.must(err)
 	m.steps = steps.New(steps.Config{Profiler: m.profiler, MaxOpen: 100, Master: yes, Exited: hooks.LastEnd})
 	m.API, err = New(Config{
-		ProvenSince: func() uint64 { return 0 },
+		TrustedSince: func() uint64 { return 0 },
 
 		Cache: c, Mirror: hooks, Runs: engine, Status: func() admin.Status { return admin.Status{} },
 		Abandon: func(ctx context.Context, id string, why error) {
