@@ -6,3 +6,9 @@ const AcceptAdvice = "; if no step was renamed or removed, retry the run, which 
 
 // AnyCode is a Task.Code that fits every program.
 const AnyCode = "*"
+
+// If the reason of an OpGiveUp ends with one of these, a retry sets Task.ByPosition or Task.AnySleep for good.
+const (
+	PositionAdvice = "retry the run, which accepts replay by position"
+	SleepAdvice    = "retry the run, which accepts the sleep"
+)

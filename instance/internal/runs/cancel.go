@@ -103,9 +103,7 @@ func (t *term) raiseCancel(a *attempt, slot string) flowapi.Answer {
 		}
 		t.giveUp(a, "it calls "+slot+" after its cancel; "+advice+" and retry the run, or cancel it again to end it")
 		return flowapi.Answer{}
-	case len(a.cancelled) == 0 && (a.run.rec.Listens || t.childCompensates(a.run.rec)):
-		// Work is undone in reverse order, so the run is suspended until the end of that child wakes it.
-		a.run.rec.Listens, a.wake = true, cmp.Or(a.wake, time.Now().UnixMilli()+maxWaitMs)
+	case len(a.cancelled) == 0 && t.awaitDescendants(a):
 		return flowapi.Answer{}
 	default:
 		s.verdict = flowapi.Outcome{State: flowapi.Failed, Error: flowapi.CancelledText}
@@ -115,15 +113,61 @@ func (t *term) raiseCancel(a *attempt, slot string) flowapi.Answer {
 	return flowapi.Answer{Proceed: true, Outcome: s.verdict}
 }
 
-// childCompensates reports whether a child of a run was cancelled, and has yet to end.
-func (t *term) childCompensates(parent *Record) bool {
-	return slices.ContainsFunc(t.children(parent), func(c *child) bool {
-		if c.ended {
-			return false
+// strayCheck is how often a run looks for a step of a cancelled descendant, which may vanish with its program or term.
+const strayCheck = 30 * time.Second
+
+// awaitDescendants reports whether an attempt has to suspend itself, because work is undone in reverse order.
+func (t *term) awaitDescendants(a *attempt) bool {
+	pause := func(ms int64) bool {
+		a.run.rec.Listens, a.wake = true, cmp.Or(a.wake, time.Now().UnixMilli()+ms)
+		return true
+	}
+	if a.run.rec.Listens {
+		return pause(maxWaitMs)
+	}
+	return t.anyDescendant(a.run.rec, func(rec *Record) bool {
+		if t.checkStray(rec.Message.ID) != nil {
+			return pause(strayCheck.Milliseconds())
 		}
-		rec, _ := t.newest(c.key)
-		return rec != nil && rec.compensating()
+		return rec.compensating() && pause(maxWaitMs)
 	})
+}
+
+// anyDescendant calls found for the descendants of a run until it returns true.
+func (t *term) anyDescendant(parent *Record, found func(*Record) bool) bool {
+	return slices.ContainsFunc(t.children(parent), func(c *child) bool {
+		rec, _ := t.newest(c.key)
+		return rec != nil && (found(rec) || t.anyDescendant(rec, found))
+	})
+}
+
+// wakeAncestors wakes the runs that may be waiting in awaitDescendants for the run with this key.
+func (t *term) wakeAncestors(key string) {
+	for IsChild(key) {
+		key, _ = parentOf(key)
+		if rec, _ := t.newest(key); rec == nil || !rec.compensating() || !rec.Listens {
+			continue
+		}
+		switch r, _ := t.open(key); {
+		case r == nil:
+		case r.attempt != nil:
+			r.attempt.wake = 1
+		case !r.ended:
+			t.wake(r)
+			_ = t.save(r) // the next commit tries again
+		}
+	}
+}
+
+// retryCompensations retries the descendants that were given up in a compensation, and reports whether there was one.
+func (t *term) retryCompensations(parent *Record) (did bool, err error) {
+	t.anyDescendant(parent, func(rec *Record) bool {
+		if rec.compensating() && rec.State == flowapi.GivenUp {
+			did, err = t.retry(rec.Message.ID)
+		}
+		return err != nil
+	})
+	return did, err
 }
 
 func (h *Header) compensating() bool { return h.Cancelling && h.pinned() }

@@ -95,12 +95,14 @@ func (t *term) expect(parent string, e Event) error {
 // reportEnd sends the end of a child to its parent.
 func (t *term) reportEnd(child *Record) error {
 	parent, signal := parentOf(child.Message.ID)
+	t.wakeAncestors(parent)
 	return t.signal(parent, Event{Type: EventSignal, Step: signal, Value: child.Result, Error: child.Message.Error})
 }
 
 // reportRemoved sends an error to the parent of a child that the cache no longer has.
 func (t *term) reportRemoved(child string) {
 	parent, signal := parentOf(child)
+	t.wakeAncestors(parent)
 	if t.signal(parent, Event{Type: EventSignal, Step: signal, Error: "it was removed from the cache"}) != nil {
 		t.inherited = append(t.inherited, inherited{parent, time.Now()})
 	}

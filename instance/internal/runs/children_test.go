@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -81,6 +82,47 @@ func TestParentThatIsStartedAnewWithAnotherInputGetsANewChild(t *testing.T) {
 			l.succeed(l.master().store.named.Remove(t.Context(), "flow/w/1"))
 			l.start("7")
 			l.expect(&ledger{}, "done 7", "")
+		})
+	}
+}
+
+func TestCompensationWaitsForAGrandchild(t *testing.T) {
+	for _, state := range []string{"in a step", "compensating", "given up"} {
+		synctest.Test(t, func(t *testing.T) {
+			var mended, ended, undone atomic.Bool
+			work := do("work", func(context.Context) error {
+				if state == "given up" && !mended.Load() {
+					return errors.New("down")
+				}
+				time.Sleep(5 * time.Second)
+				ended.Store(true)
+				return nil
+			}, flow.Compensation(), flow.Attempts(1))
+			leaf := flow.Define("leaf", func(ctx context.Context, _ int) (int, error) { return 0, work(ctx) })
+			if state != "in a step" {
+				leaf = flow.Define("leaf", func(ctx context.Context, _ int) (int, error) {
+					return 0, errors.Join(nap(ctx), work(ctx))
+				}, flow.ReturnCancelled())
+			}
+			mid := flow.Define("mid", leaf.Call)
+			undo := do("undo", func(context.Context) error {
+				undone.Store(ended.Load())
+				return nil
+			}, flow.Compensation())
+			l := newLab(t, 1, nil, leaf, mid, define("w", func(ctx context.Context) error {
+				_, err := mid.Call(ctx, 0)
+				return errors.Join(err, undo(ctx))
+			}, flow.ReturnCancelled()))
+			l.start("0")
+			time.Sleep(time.Second)
+			l.succeed(l.master().Cancel(t.Context(), named("1")))
+			if time.Sleep(time.Second); state == "given up" {
+				mended.Store(true)
+				l.succeed(l.master().Retry(t.Context(), named("1")))
+			}
+			if time.Sleep(10 * time.Second); !undone.Load() {
+				t.Errorf("the compensation has not followed a grandchild that was %s", state)
+			}
 		})
 	}
 }

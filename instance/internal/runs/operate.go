@@ -34,7 +34,9 @@ func (t *term) retry(key string) (bool, error) {
 	}
 	compensating := rec.compensating()
 	var did bool
-	if !compensating {
+	if compensating {
+		did, err = t.retryCompensations(rec)
+	} else {
 		did, err = t.retryChildren(rec)
 	}
 	if err != nil || rec.State == flowapi.Running {
@@ -49,8 +51,14 @@ func (t *term) retry(key string) (bool, error) {
 			rec.add(Event{Type: EventError, Step: slot, Permanent: true, Error: "nothing has come in time"})
 		}
 	}
-	if rec.State == flowapi.GivenUp && strings.HasSuffix(rec.Message.Error, flowapi.AcceptAdvice) {
+	switch why := rec.Message.Error; {
+	case rec.State != flowapi.GivenUp:
+	case strings.HasSuffix(why, flowapi.AcceptAdvice):
 		rec.Code = flowapi.AnyCode
+	case strings.HasSuffix(why, flowapi.PositionAdvice):
+		rec.ByPosition = true
+	case strings.HasSuffix(why, flowapi.SleepAdvice):
+		rec.AnySleep = true
 	}
 	rec.Cancelling = compensating
 	return true, t.resume(rec, EventRetried)

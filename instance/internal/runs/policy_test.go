@@ -113,17 +113,15 @@ func TestResultOfAStepThatOutlivesItsRunIsKept(t *testing.T) {
 	})
 }
 
-func TestDeadlineAroundSleepsIsRefusedOnceItIsMissed(t *testing.T) {
-	for limit, want := range map[time.Duration]string{90 * time.Second: "(sleep)#3 would outlast", time.Hour: "done"} {
-		synctest.Test(t, func(t *testing.T) {
-			l, _, _ := deployed(t, func(ctx context.Context) error {
-				ctx, cancel := context.WithTimeout(ctx, limit)
-				defer cancel()
-				return seq(nap, nap, nap)(ctx)
-			})
-			l.expect(&ledger{}, want, "")
+func TestDeadlineAroundSleepsDoesNotStopTheRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, _, _ := deployed(t, func(ctx context.Context) error {
+			ctx, cancel := context.WithTimeout(ctx, 90*time.Second)
+			defer cancel()
+			return seq(nap, nap, nap)(ctx)
 		})
-	}
+		l.expect(&ledger{}, "done", "")
+	})
 }
 
 func TestCancelledRunCompensatesDespiteAFaultAtEachWrite(t *testing.T) {

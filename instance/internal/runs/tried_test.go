@@ -28,3 +28,19 @@ func TestSuccessorReceivesTheCallsWithoutAnOutcome(t *testing.T) {
 		t.Errorf("the tried calls are %v, want %v", task.Tried, want)
 	}
 }
+
+func TestRetryAcceptsWhatItsAdviceSays(t *testing.T) {
+	a, _ := pair(t, nil)
+	a.work(flowapi.Workflow{Name: "w"})
+	a.start("1")
+	task := <-a.tasks
+	for i, why := range []string{"another reason", flowapi.PositionAdvice, flowapi.SleepAdvice} {
+		a.report(task, flowapi.Report{Op: flowapi.OpGiveUp, Error: why})
+		if err := a.Retry(t.Context(), named("1")); err != nil {
+			t.Fatal(err)
+		}
+		if task = <-a.tasks; task.ByPosition != (i > 0) || task.AnySleep != (i > 1) {
+			t.Errorf("after %q the task is %+v", why, task)
+		}
+	}
+}
