@@ -141,7 +141,13 @@ async def mistake(kind):
     if kind == "left":
         asyncio.create_task(nothing())
     if kind == "deadline":
-        await asyncio.wait_for(ha.sleep_async(600), 300)
+
+        async def poll():
+            while True:
+                await ha.step(asyncio.sleep)(0, "pending")
+                await ha.sleep_async(1.5)
+
+        await asyncio.wait_for(poll(), 2.9)
     if kind == "lambda":
         ha.step(lambda: asyncio.sleep(0))()
     if kind == "forks":  # multiprocessing does this, and waits for ever if the child has lost the signal

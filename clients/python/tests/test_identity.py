@@ -14,31 +14,30 @@ class Person:
 
 
 def replay(recorded: str, called: str) -> str:
-    """Return the first objection to calls of one step. Each letter stands for arguments, and a dash for no record."""
+    """Return the positions of calls, or ! for a stop. Each letter stands for arguments, and a dash for no record."""
     calls = Calls({"steps": {f"pay#{n}": {"digest": old} for n, old in enumerate(recorded, 1) if old != "-"}})
-    for n, new in enumerate(called, 1):
-        if wrong := calls.check(f"pay#{n}", {"function": "f", "digest": new}):
-            return wrong
-    return ""
+    places = [calls.place("pay#", {"digest": new}) for new in called]
+    return "".join("!" if repeats else slot[-1] for slot, repeats in places)
 
 
 class Identity(unittest.TestCase):
-    def test_another_order_stops_the_run(self) -> None:
-        for recorded, called in ("ab", "ba"), ("a-", "ba"), ("-a", "ab"):
-            self.assertIn("with the arguments that", replay(recorded, called))
+    def test_a_call_finds_its_result_and_is_not_repeated(self) -> None:
+        for recorded, called, want in ("ab", "bac", "213"), ("a", "ba", "1!"), ("abc", "cdez", "3124"):
+            self.assertEqual(want, replay(recorded, called))
+        self.assertIn("!", replay("axbxcx", "cxdxexaxbx"))
 
     def test_equal_or_merely_different_arguments_replay(self) -> None:
-        for recorded, called in ("aa-", "aaa"), ("-a", "aa"), ("ab-", "xyz"):
-            self.assertEqual("", replay(recorded, called))
+        for recorded, called in ("aa", "aaa"), ("a", "aaa"), ("ab", "xyz"), ("ab", "aab"):
+            self.assertEqual("123", replay(recorded, called))
 
     def test_another_function_counts_only_while_it_is_defined(self) -> None:
         call = {"function": "sms:send", "digest": "a"}
         self.assertIn("sms:send", Calls({"steps": {"send#1": {"function": register(replay)}}}).check("send#1", call))
         self.assertEqual("", Calls({"steps": {"send#1": {"function": "moved:send"}}}).check("send#1", call))
 
-    def test_the_state_of_a_client_does_not_count(self) -> None:
-        self.assertEqual(*(digest_call((types.SimpleNamespace(requests=n),), {}) for n in (1, 2)))
-        self.assertNotEqual(*(digest_call((types.SimpleNamespace(id=n),), {}) for n in (1, 2)))
+    def test_the_fields_of_an_object_count_unless_it_is_self(self) -> None:
+        self.assertEqual(*(digest_call((types.SimpleNamespace(requests=n),), {}, method=True) for n in (1, 2)))
+        self.assertNotEqual(*(digest_call((types.SimpleNamespace(name=n),), {}) for n in "ab"))
 
     def test_a_new_field_with_a_default_does_not_count(self) -> None:
         later = dataclasses.make_dataclass("Person", ["name", ("gift", bool, False)])

@@ -95,19 +95,38 @@ class Replay(unittest.TestCase):
 
         self.assertEqual("suspend", self.play(ha.parallel_async, wait, wait, stop))
 
-    def test_only_a_sleep_that_ends_the_attempt_is_refused(self) -> None:
-        async def naps(seconds: float) -> None:
-            for _ in range(100):
+    def test_only_a_poll_is_refused_for_its_timeout(self) -> None:
+        async def naps(seconds: float, answer: object) -> None:
+            for _ in range(4):
+                await ha.step(asyncio.sleep)(0, answer)
                 await ha.sleep_async(seconds)
 
-        self.assertEqual("complete", self.play(asyncio.wait_for, naps(1), 60))
-        self.steps = {}
-        self.assertIn("would outlast", self.play(asyncio.wait_for, naps(2), 60))
+        self.assertRegex(self.play(asyncio.wait_for, naps(25, False), 60), "would outlast.*accepts the sleep$")
+        for seconds, answer, accepted in (25, False, True), (25, None, False), (90, False, False):
+            with self.assertLogs("interlok_ha"):
+                end = self.play(asyncio.wait_for, naps(seconds, answer), 60, steps={}, anySleep=accepted)
+            self.assertEqual("complete", end)
+
+    def test_arguments_may_vary_after_a_gather(self) -> None:
+        async def gathers(people: str) -> None:
+            await asyncio.gather(pay(1), pay(2))
+            await pay_all(people)
+
+        self.play(gathers, "a")
+        with self.assertLogs("interlok_ha"):
+            self.assertEqual("complete", self.play(gathers, "ba"))
+
+    def test_closures_keep_their_order_and_their_values_may_differ(self) -> None:
+        def job(who: str, at: int) -> Any:
+            return lambda: pay((who, at))
+
+        for at, (names, says) in enumerate([("ab", "complete"), ("bc", "complete"), ("ba", "another order")]):
+            self.assertIn(says, self.play(ha.parallel_async, *(job(n, at) for n in names)))
 
     def test_arguments_that_vary_within_a_process_replay_in_the_next_one_too(self) -> None:
         self.play(pay_all, "a")
         with next_process():
-            self.assertIn("with the arguments that", self.play(pay_all, "ba"))
+            self.assertIn("has the arguments that", self.play(pay_all, "ba"))
         with self.assertLogs("interlok_ha"):
             self.assertEqual("complete", self.play(pay_all, "ba"))
         with next_process():
@@ -115,14 +134,19 @@ class Replay(unittest.TestCase):
 
     def test_parallel_calls_must_keep_their_order_within_a_process(self) -> None:
         self.play(lambda: asyncio.create_task(pay_all("a")))
-        self.assertIn("with the arguments that", self.play(lambda: asyncio.create_task(pay_all("ba"))))
+        self.assertIn("has the arguments that", self.play(lambda: asyncio.create_task(pay_all("ba"))))
 
-    def test_neither_result_nor_key_goes_to_another_item(self) -> None:
-        self.play(pay_all, "a", input=["a", "b"])
-        for journal in {}, {"steps": {}, "tried": self.steps}:
-            with next_process():
-                self.assertIn("another item", self.play(pay_all, "b", input=["a", "b"], **journal))
+    def test_an_item_is_not_repeated_unless_a_retry_accepts_that(self) -> None:
+        async def stamped(people: str, at: int) -> None:
+            for who in people:
+                await ha.step(asyncio.sleep)(-at, who)
+
+        self.play(stamped, "a", 1, input=["a", "b"])
+        with next_process():
+            self.assertEqual("complete", self.play(stamped, "b", 2, input=["a", "b"]))
+            self.assertRegex(self.play(stamped, "ba", 3, input=["a", "b"]), "accepts replay by position$")
             self.assertEqual([], self.begun)
+            self.assertEqual("complete", self.play(stamped, "ba", 4, input=["a", "b"], byPosition=True))
 
     def test_parallel_keeps_its_functions(self) -> None:
         for names, says in ("ab", "complete"), ("ab", "complete"), ("cab", "has 3"), ("ba", "another order"):

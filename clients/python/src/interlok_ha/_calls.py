@@ -1,5 +1,6 @@
 """Compares the calls of an attempt with the recorded ones."""
 
+import collections
 import logging
 import os
 from collections.abc import Iterable
@@ -15,27 +16,39 @@ def _series(slot: str) -> str:
     return slot.rstrip("0123456789")
 
 
+def _marks(series: str, call: Json) -> list[tuple[str, str]]:
+    """Return what a call is recognised by: all its arguments, or else the one that is an item of a list."""
+    return [(series, call[field]) for field in ("digest", "item") if call.get(field)]
+
+
 class Calls:
-    """Finds calls whose order has changed. The attempt's lock guards it.
+    """Gives each call its position in the journal. The attempt's lock guards it.
 
-    Arguments may differ, as a time does. A call has moved if its record lies at the position of another call, or if
-    its position was recorded for another item of the same list in the run's data.
+    A call takes the unused result that alone was recorded for its arguments, and otherwise the first unused position,
+    because arguments may differ, as a time does. It is stopped only if it would run, and another has its record.
 
-    A random choice among a few servers looks the same. But a set keeps its order within a process, and only parallel
-    parts end in another order. If neither explains a move, the step is recorded as one whose arguments vary.
+    A random choice among a few servers looks like another order. But a set has each item once and keeps its order
+    within a process, and only parallel parts end in another order. If neither explains a move, the step is recorded as
+    one whose arguments vary, and replays by position.
     """
 
     def __init__(self, task: Json) -> None:
-        self.parallel = False  # whether a call has run outside of the function's own task or thread
-        self._run = task.get("id")
+        self.parallel = False  # whether the function may have seen in which order parallel calls have ended
+        self.moved = False  # whether a call has taken a result from another position
+        self._run, self._by_position = task.get("id"), task.get("byPosition")
         self._steps: dict[str, Json] = task.get("steps", {})
         self._recorded: dict[str, Json] = task.get("tried", {}) | self._steps
         self._varying = {_series(slot) for slot, call in self._recorded.items() if call.get("varies")}
         self._replayed: set[str] = set()  # the functions whose results were replayed
         self._lists: dict[str, str] = {}  # for each text in a list of the input or of a result, where that list is
-        # Both have slots by series and digest.
-        self._calls: dict[tuple[str, str], str] = {}  # the calls that have not found their record
-        self._records: dict[tuple[str, str], str] = {}  # the records that have gone to other arguments
+        self._taken: dict[str, Json] = {}  # the calls of this attempt, by slot
+        self._passed = collections.Counter[str]()  # up to which number the slots of a series are taken
+        self._seen = collections.Counter[tuple[str, str]]()  # the calls of this attempt, by series and digest
+        self._had = collections.Counter((_series(slot), call.get("digest")) for slot, call in self._recorded.items())
+        self._origins: dict[tuple[str, str], str] = {}  # the slot that has a mark, or "" if several have it
+        for slot, call in self._recorded.items():
+            for mark in _marks(_series(slot), call):
+                self._origins[mark] = "" if mark in self._origins else slot
         given = task.get("input")
         if isinstance(given, dict) and isinstance(given.get("args"), list):  # arguments are no items of a list
             given = given | {"args": dict(enumerate(given["args"]))}
@@ -52,40 +65,52 @@ class Calls:
             for name, field in value.items():
                 self.note_data(field, f"{place}/{name!s:.64}", listed, depth + 1)
 
-    def check(self, slot: str, call: Json, args: Iterable[object] = ()) -> str:
-        """Complete the description of a call, and return how it contradicts the journal, or ""."""
+    def place(self, series: str, call: Json, args: Iterable[object] = ()) -> tuple[str, str]:
+        """Complete the description of a call, and return its slot and the step that it would repeat, or ""."""
+        while (slot := f"{series}{self._passed[series] + 1}") in self._taken:
+            self._passed[series] += 1
+        origin = ""
+        if call:
+            call["process"] = f"{_PROCESS}{os.getpid():x}"
+            if item := next((a for a in args if type(a) is str and a in self._lists), ""):
+                call["item"] = f"{digest(self._lists[item])[:8]}:{digest(item)}"
+            origin = self._origin(series, slot, call)
+            self._seen[series, call["digest"]] += 1
+            if series in self._varying:
+                call["varies"], origin = True, ""
+        if origin in self._steps and origin not in self._taken:
+            slot, self.moved = origin, True
+        self._taken[slot] = call
+        return slot, origin if origin in self._taken and slot not in self._steps else ""
+
+    def _origin(self, series: str, slot: str, call: Json) -> str:
+        """Return another slot that was recorded for this call and has not gone to an equal one, or ""."""
+        if self._by_position or series in self._varying:
+            return ""
+        here = _marks(series, self._recorded.get(slot, {}))
+        mark = next((m for m in _marks(series, call) if m in self._origins), (series, ""))
+        if mark in here:
+            return ""
+        origin = self._origins.get(mark, "")
+        if mark in _marks(series, self._taken.get(origin, {})):
+            origin = ""
+        repeated = here and self._seen[series, call["digest"]] >= max(1, self._had[series, call["digest"]])
+        if not self.parallel and (repeated or origin and self._recorded[origin].get("process") == call["process"]):
+            self._varying.add(series)
+            logging.getLogger("interlok_ha").warning(
+                "The run %s replays %s by position, although its arguments vary; if the order matters, use each()",
+                self._run,
+                slot,
+            )
+        return origin
+
+    def check(self, slot: str, call: Json) -> str:
+        """Return how the function of a call contradicts the journal, or ""."""
         if function := self._steps.get(slot, {}).get("function"):
             if function != call["function"] and is_defined(function):
                 return f"it calls {call['function']} as the step {slot}, where this run has called {function}"
             self._replayed.add(function)
-        call["process"] = f"{_PROCESS}{os.getpid():x}"
-        if item := next((a for a in args if type(a) is str and a in self._lists), ""):
-            call["item"] = f"{digest(self._lists[item])[:8]}:{digest(item)}"
-        if _series(slot) not in self._varying:
-            origin, how = self._move(slot, call)
-            if not how or self.parallel or self._recorded[origin].get("process") != call["process"]:
-                return how
-            self._varying.add(_series(slot))
-            logging.getLogger("interlok_ha").warning(
-                "The run %s replays by position, although %s; if the order matters, use each()", self._run, how
-            )
-        call["varies"] = True
         return ""
-
-    def _move(self, slot: str, call: Json) -> tuple[str, str]:
-        """Return the slot of a record that has gone to another call, and a description. Both may be empty."""
-        record = self._recorded.get(slot, {})
-        if record.get("digest") == call["digest"]:
-            return "", ""
-        was, now = record.get("item", ""), call.get("item", "")
-        if was != now and was.partition(":")[0] == now.partition(":")[0]:
-            return slot, f"it calls the step {slot} for another item of the list than before"
-        own, recorded = (_series(slot), call["digest"]), (_series(slot), record.get("digest", ""))
-        self._calls[own] = self._records[recorded] = slot
-        for key in own, recorded:
-            if key in self._calls and (origin := self._records.get(key)):
-                return origin, f"it calls the step {self._calls[key]} with the arguments that {origin} had"
-        return "", ""
 
     def replaces_none(self, call: Json, unreached: Iterable[Json]) -> bool:
         """Return whether the journal shows that a release has not put this new call in the place of a completed one."""

@@ -77,6 +77,21 @@ class Deadlines:
 
     def __init__(self) -> None:
         self._skipped = collections.Counter[tuple[float, object]]()  # milliseconds, by deadline and branch
+        self._last: dict[object, object] = {}  # the last call of each branch, with its result
+        self._unchanged: dict[object, bool] = {}  # whether the one before it was the same
+
+    def note(self, branch: object, call: object, result: object) -> None:
+        """Record the result of a step."""
+        self._unchanged[branch] = result is not None and self._last.get(branch) == (call, result)
+        self._last[branch] = call, result
+
+    def polls(self, ms: int, branch: object, tasks: set[object]) -> bool:
+        """Return whether a branch repeats a call with the same result, so that only a deadline may end its loop.
+
+        A deadline that not even one sleep fits is not meant for that.
+        """
+        end = asyncio.get_running_loop().time() + ms / 1000
+        return self._unchanged.get(branch, False) and all(end < d for d in _deadlines(tasks))
 
     def skip(self, ms: int, branch: object, tasks: set[object]) -> None:
         """Count the part of a wait that has passed before this attempt, so that the deadlines have missed it."""

@@ -12,6 +12,7 @@ import os
 import pathlib
 import re
 import sys
+import types
 import uuid
 from collections.abc import Mapping
 from typing import Any
@@ -78,17 +79,30 @@ def digest(value: object) -> str:
     return _hash(_describe(value, (), sys.maxsize, objects=True))[:16]
 
 
-def digest_call(args: tuple[object, ...], kwargs: Json) -> str:
+def is_method(fn: Any) -> bool:
+    code = getattr(inspect.unwrap(fn), "__code__", None)
+    return not inspect.ismethod(fn) and getattr(code, "co_varnames", ())[:1] == ("self",)
+
+
+def digest_call(args: tuple[object, ...], kwargs: Json, method: bool = False) -> str:
     """Do the same for arguments. A large one counts by its length, because a loop may pass it to each of its steps."""
+    if method and args and not dataclasses.is_dataclass(type(args[0])) and not hasattr(type(args[0]), "model_fields"):
+        args = (inspect.getattr_static(args[0], "id", None), *args[1:])  # self may be a client, whose state changes
     given = [*enumerate(args), *sorted(kwargs.items())]
     return _hash(",".join(f"{k}={_describe(v, (), MAX_PARTS, objects=False)}" for k, v in given))[:16]
 
 
 def digest_function(fn: Any) -> str:
-    """Return a digest of what a branch calls, and of the arguments that are bound to it."""
+    """Return a digest of what a branch calls with its bound arguments, and after colons one of each captured value."""
     parts = [getattr(fn, name, None) for name in ("args", "keywords", "__defaults__")]
     code = [getattr(getattr(fn, "__code__", None), name, None) for name in ("co_names", "co_consts")]
-    return digest_call((_name_of(fn), *parts, *code), {})
+    inner = fn.func if isinstance(fn, functools.partial) else fn
+    captured = [inner.__self__] if inspect.ismethod(inner) else []
+    for cell in getattr(inspect.unwrap(inner), "__closure__", None) or ():
+        with contextlib.suppress(ValueError):  # the variable has no value yet
+            captured.append(cell.cell_contents)
+    values = [digest_call((_name_of(v) if type(v) is types.FunctionType else v,), {})[:8] for v in captured]
+    return ":".join([digest_call((_name_of(fn), *parts, *code), {}), *values])
 
 
 def _describe(value: Any, outer: tuple[int, ...], room: int, objects: bool) -> str:
@@ -122,7 +136,7 @@ def _describe_data(value: Any, outer: tuple[int, ...], room: int, objects: bool)
 def _fields(value: Any, objects: bool) -> Mapping[str, object]:
     """Return the fields of a record, without those that have their default, because a release may add such a field.
 
-    Any other object may be a client or a connection. Only its id counts, or with `objects` all its scalars.
+    Of any other object the scalars count. Without `objects`, an id stands for them all.
     """
     kind: Any = type(value)
     if dataclasses.is_dataclass(kind):
@@ -131,7 +145,8 @@ def _fields(value: Any, objects: bool) -> Mapping[str, object]:
         return _without_defaults(value, kind.model_fields)
     fields = {name: getattr(value, name, None) for name in getattr(kind, "__slots__", ()) if name[:2] != "__"}
     fields.update(getattr(value, "__dict__", {}))
-    return {k: v for k, v in fields.items() if (objects or k == "id") and issubclass(type(v), _SCALARS + _TIMES)}
+    scalars = {k: v for k, v in fields.items() if issubclass(type(v), _SCALARS + _TIMES)}
+    return {"id": scalars["id"]} if "id" in scalars and not objects else scalars
 
 
 def _without_defaults(record: object, declared: Mapping[str, Any]) -> Mapping[str, object]:
