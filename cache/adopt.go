@@ -89,6 +89,7 @@ func (c *divergence) adopt(body []byte) error {
 // logOrphans appends a deposed master's entries to the replication log. It skips duplicates.
 func (c *divergence) logOrphans(all []*orphan) {
 	kept, refused := &c.adopted[0], &c.adopted[1]
+	reported := false
 	for _, o := range all {
 		t := c.own.named(o.table)
 		switch {
@@ -101,7 +102,12 @@ func (c *divergence) logOrphans(all []*orphan) {
 			*refused = Event{Type: EventOrphans, Count: refused.Count + 1, Detail: fmt.Sprintf("refused: there are already %d entries of deposed masters in flight; drop those whose work is done", maxOrphans)}
 			continue
 		}
-		if o.inFlight && c.unacknowledged(t, o) && !c.hasEnded(t, o) {
+		if o.inFlight && !c.hasEnded(t, o) && (c.unacknowledged(t, o) || c.mayHaveEnded(t, o)) {
+			if !c.unacknowledged(t, o) && !reported {
+				reported = true
+				const detail = "finished ids were evicted, so work that may be done is not resumed from an instance"
+				c.emit(Event{Type: EventMaybeLost, Peer: o.reign.Instance, Detail: detail})
+			}
 			listed := *o
 			listed.inFlight = false // so it can be evicted, and no master of any release revives it
 			o = &listed

@@ -1,10 +1,13 @@
 package cache
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // A master revives the work that only a deposed master had in flight, with two exceptions. With a quorum, a write that
-// was never acknowledged is only listed. And in any cluster, work that has ended since is dropped. See PROTOCOL.md
-// §10.4.
+// was never acknowledged is only listed. And in any cluster, work that has ended since is dropped, or is listed
+// if that cannot be known any more. See PROTOCOL.md §10.4.
 
 // unacknowledged reports whether the writer of a diverged entry waited for a quorum, and is not known to have got it.
 func (c *core) unacknowledged(t *table, o *orphan) bool {
@@ -32,6 +35,18 @@ func (c *divergence) hasEnded(t *table, o *orphan) bool {
 	}
 	// If the times are equal, the deposed master's entry may be the later one.
 	return last != ending{} && (last.at > o.created || c.own.wroteAt(last.n).Outranks(o.reign))
+}
+
+// mayHaveEnded reports whether the key of o may have been finished and evicted in records that have left the memory.
+func (c *divergence) mayHaveEnded(t *table, o *orphan) bool {
+	next := slices.IndexFunc(c.own.history, func(s span) bool { return s.reign.Outranks(o.reign) })
+	if t.peek(t.keyFor(o)) != nil || next >= 0 && c.own.ring.holds(c.own.history[next].from) {
+		return false
+	}
+	if t.forgets {
+		return t.forgotten >= o.created
+	}
+	return t.spec.MaxEntries > 0 && t.logged >= uint64(t.spec.MaxEntries) // it may have evicted before this start
 }
 
 // revive stores an orphan as a regular entry if the deposed master had not finished processing it, so that

@@ -3,6 +3,7 @@ package cache
 import (
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"testing"
 )
 
@@ -175,4 +176,26 @@ func TestDivergedEntryWithTheSameValue(t *testing.T) {
 	if got, want := b.flying(), []string{"backup=daily*", "other=daily*"}; !slices.Equal(got, want) {
 		t.Errorf("in flight are %q, want %q", got, want)
 	}
+}
+
+// A master returns after the cluster has finished its work, evicted the entry, and overwritten that part of the ring.
+func TestWorkOfLongAgoIsOnlyListed(t *testing.T) {
+	var warned atomic.Bool
+	a := start(t, "a", func(cfg *Config) {
+		cfg.Caches, cfg.RingBytes = []Spec{{Name: DefaultName, MaxEntries: 10}}, 4<<20
+		cfg.OnEvent = func(e Event) { warned.CompareAndSwap(false, e.Type == EventMaybeLost) }
+	})
+	a.promote(2)
+	a.put("o-1", "done")
+	for n := range 100 {
+		a.put(fmt.Sprint("later-", n), string(make([]byte, 100_000)))
+	}
+	o := &orphan{orphanID: orphanID{DefaultName, "o-1", Reign{1, InstanceID{9}}}, n: 5, inFlight: true}
+	if err := a.adopt(o.append(nil)); err != nil {
+		t.Fatal(err)
+	}
+	if flying, listed := a.flying(), a.named().Orphans(); len(flying) > 0 || len(listed) != 1 {
+		t.Fatalf("in flight are %q, and %d are listed", flying, len(listed))
+	}
+	await(t, "the warning", warned.Load)
 }

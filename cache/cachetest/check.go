@@ -171,6 +171,9 @@ func (i *Instance) finished(name string) int {
 	return n
 }
 
+// onlyListed counts the warnings of masters that list diverged work as finished, because it may have been evicted.
+const onlyListed = "diverged, and only listed"
+
 // checkOrphans checks that the master has an orphan for each entry that a living instance has lost.
 func (l *Lab) checkOrphans(m *Instance, name string, have []cache.Entry) {
 	for _, o := range l.expect {
@@ -182,8 +185,9 @@ func (l *Lab) checkOrphans(m *Instance, name string, have []cache.Entry) {
 		}
 		l.Count["orphans expected"]++
 		kept := slices.ContainsFunc(have, func(e cache.Entry) bool {
+			stateFits := e.InFlight == o.inFlight || o.inFlight && l.Count[onlyListed] > 0
 			return e.Key == o.key && e.From == o.wrote.of.Instance && e.Orphan.Epoch == o.wrote.of.Epoch &&
-				(e.Orphan.N > o.n || e.Orphan.N == o.n && bytes.Equal(e.Value, o.value) && e.InFlight == o.inFlight)
+				(e.Orphan.N > o.n || e.Orphan.N == o.n && bytes.Equal(e.Value, o.value) && stateFits)
 		})
 		if now, ok := m.shadow[name][o.key]; !kept && o.inFlight && ok && bytes.Equal(now.value, o.value) {
 			kept = true // the log that was cut off had put the same entry in flight again

@@ -13,6 +13,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"testing/synctest"
 	"time"
@@ -275,6 +276,9 @@ func (i *Instance) event(e cache.Event) {
 		i.between = append(i.between, status)
 	}
 	i.events[e.Type]++
+	if e.Type == cache.EventMaybeLost && strings.Contains(e.Detail, "evicted") {
+		l.Count[onlyListed]++
+	}
 	l.Count[e.Type.String()]++
 	switch e.Type {
 	case cache.EventAlone:

@@ -170,9 +170,13 @@ func noRedundancy(f *Facts, l *findings) {
 	l.add(needed > 1 && v.Votes == needed && v.NoMajority == "", admin.ProblemRedundancy, "",
 		"one more failure stops the service: %d votes are present, and a master needs all of them", v.Votes)
 	names, lost := f.votersWithoutDisk()
+	effect := "one more failure stops the service"
+	if v.Votes-lost < needed {
+		effect = "no other master can be elected, and nothing can be committed on disk"
+	}
 	l.add(needed > 1 && v.Votes > needed && v.Votes-lost <= needed, admin.ProblemRedundancy, "",
-		"one more failure stops the service: a master needs %d of the %d votes, and %s cannot store a vote: "+
-			"check the disk there", needed, v.Votes, strings.Join(names, ", "))
+		"%s: a master needs %d of the %d votes, and %s cannot store a vote: "+
+			"check the disk there", effect, needed, v.Votes, strings.Join(names, ", "))
 	unready, all := f.allSlavesUnready(^heartbeat.ReasonCopying)
 	l.add(f.isMaster() && all && len(unready) > 0, admin.ProblemRedundancy, "successors",
 		"one more failure stops the service: no other instance can do the work now (%s)", strings.Join(unready, ", "))
