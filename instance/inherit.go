@@ -29,7 +29,11 @@ func (n *Node) sawLastTermEnd() bool {
 	if last.To != nil {
 		end = last.To.Time
 	}
-	return ok && (last.Instance == n.s.Name || n.cache.WasLevel(last.ID, last.Instance, end))
+	if ok && last.Instance == n.s.Name {
+		// The history cannot show a term of a peer that began and ended while this instance was down.
+		return last.ID == n.id.String() || !n.start.hadPeers || n.listen.Accepted() > 0
+	}
+	return ok && n.cache.WasLevel(last.ID, last.Instance, end)
 }
 
 // noteLoss records a loss that the election reports. Without a quorum no takeover from a dead machine can rule a loss

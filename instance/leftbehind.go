@@ -20,6 +20,7 @@ import (
 type start struct {
 	named     failover.Named
 	inherited bool // it has taken over the directory of another name
+	hadPeers  bool // an earlier run may have known other instances
 }
 
 // lookForMaster is the interval at which checkLeftBehind tests whether this instance has a master's log.

@@ -57,7 +57,7 @@ func checkAdvice(t *testing.T, c *lab.Cluster) {
 	want("after a hand-over", "d", d, admin.TodoRepeat)
 	stop(d)
 	d = c.Start("d")
-	want("after a restart", "d", d, admin.TodoRepeat)
+	want("after a restart without its peers", "d", d, admin.TodoCheck)
 	stop(join("b", d))
 	d.KillHard()
 	b = c.Start("b")
