@@ -24,8 +24,16 @@ func (i *instance) returnTo(m *instance) []string {
 }
 
 func TestEndedWorkIsNotRevived(t *testing.T) {
+	t.Run("evicted", func(t *testing.T) { checkRevived(t, 1, 1, "again=a*", "new=a*") })
+	t.Run("beyond the ring", func(t *testing.T) { checkRevived(t, 100, MaxValue, "again=a*", "new=a*") })
+	// Nothing shows any more whether the cluster has finished these two as well.
+	t.Run("evicted beyond the ring", func(t *testing.T) { checkRevived(t, 1, MaxValue) })
+}
+
+// checkRevived lets a deposed master return to a cache of so many entries, which has written three values of a size.
+func checkRevived(t *testing.T, entries, size int, want ...string) {
 	small := func(cfg *Config) {
-		cfg.Caches, cfg.RingBytes = []Spec{{Name: DefaultName, MaxEntries: 1, Eternal: true}}, 1<<20
+		cfg.Caches, cfg.RingBytes = []Spec{{Name: DefaultName, MaxEntries: entries, Eternal: true}}, 1<<20
 	}
 	a, b := start(t, "a", small), start(t, "b", small)
 	a.promote(1)
@@ -35,14 +43,16 @@ func TestEndedWorkIsNotRevived(t *testing.T) {
 	b.Release()
 	b.promote(2)
 	a.write("a", true, "long ago", "removed", "evicted", "again", "new")
-	b.put("long ago", "done")
-	b.write(string(make([]byte, MaxValue)), false, "1", "2", "3") // the log in memory forgets that
+	if err := b.named().Remove(t.Context(), "long ago"); err != nil {
+		t.Fatal(err)
+	}
+	b.write(string(make([]byte, size)), false, "1", "2", "3") // large ones make the log in memory forget that
 	b.write("b", true, "removed")
 	if err := b.named().Remove(t.Context(), "removed"); err != nil {
 		t.Fatal(err)
 	}
 	b.write("done", false, "evicted", "4")
-	if got, want := a.returnTo(b), []string{"again=a*", "new=a*"}; !slices.Equal(got, want) {
+	if got := a.returnTo(b); !slices.Equal(got, want) {
 		t.Errorf("in flight are %q, want %q", got, want)
 	}
 }
