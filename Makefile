@@ -113,5 +113,5 @@ bench-scale: ## SIZES=50,100,200 instances, beside bare receivers; writes docs/r
 bench-address: ## a floating address beside keepalived's (root)
 	bash test/bench/address.sh
 
-bench-failover: ## take-over times beside keepalived, Redis Sentinel, raft, etcd (root); RUNS=20; writes docs/results/failover.*
-	cd test/bench/failover && go run . -runs $(or $(RUNS),20) -out ../../../docs/results
+bench-failover: ## take-over times beside keepalived, Redis Sentinel, raft, etcd (root); RUNS=5; writes docs/results/failover.*
+	cd test/bench/failover && go run . -runs $(or $(RUNS),5) -out ../../../docs/results

@@ -7,10 +7,10 @@
 //
 // Start with `make bench-failover`, as root, or
 //
-//	go run . -runs 20 -out ../../../docs/results
+//	go run . -out ../../../docs/results
 //
 // Everything runs in network namespaces that it makes itself, three nodes on a
-// bridge for each trial, several trials at once; most of the time all wait.
+// bridge for each trial, one trial at a time.
 // What is not installed is named in the table, and left out.
 //
 // All are measured alike. Whoever believes to be master writes the time

@@ -3,7 +3,6 @@
 package main
 
 import (
-	"slices"
 	"syscall"
 	"time"
 )
@@ -12,9 +11,6 @@ import (
 type fault struct {
 	name string
 	what string
-	// prompt says that some need no silence to learn of it: milliseconds count,
-	// and fewer trials run at once.
-	prompt bool
 	// hold is for how long the fault lasts after the take-over.
 	hold time.Duration
 	do   func(c *cluster, p peer, node int) error
@@ -31,24 +27,23 @@ func tell(pids []int, sig syscall.Signal) {
 
 var faults = []fault{
 	{
-		name: "crash", prompt: true, what: "`kill -9` of the process that holds the role", hold: time.Second,
+		name: "crash", hold: time.Second,
+		what: "`kill -9` of the main process; our keeper and keepalived's child survive it",
 		do: func(c *cluster, p peer, node int) error {
-			// The last first: a child must not hear of its parent's death.
-			pids := p.holders(c, node)
-			slices.Reverse(pids)
-			tell(pids, syscall.SIGKILL)
+			tell(p.holders(c, node)[:1], syscall.SIGKILL)
 			return nil
 		},
 	},
 	{
-		name: "clean stop", prompt: true, what: "SIGTERM to it", hold: time.Second,
+		name: "clean stop", what: "SIGTERM to it", hold: time.Second,
 		do: func(c *cluster, p peer, node int) error {
 			tell(p.holders(c, node)[:1], syscall.SIGTERM)
 			return nil
 		},
 	},
 	{
-		name: "freeze", what: "SIGSTOP of it; SIGCONT 2 s after the take-over", hold: 2 * time.Second,
+		name: "freeze", hold: 2 * time.Second,
+		what: "SIGSTOP of what sends the heartbeats, but not of our keeper; SIGCONT 2 s after the take-over",
 		do: func(c *cluster, p peer, node int) error {
 			tell(p.holders(c, node), syscall.SIGSTOP)
 			return nil

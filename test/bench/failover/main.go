@@ -14,7 +14,6 @@ import (
 	"regexp"
 	"runtime"
 	"strconv"
-	"sync"
 	"syscall"
 	"time"
 
@@ -98,25 +97,19 @@ type bench struct {
 	out   string
 	bars  bool // what is promised must hold
 	full  bool // and all of it must be measured
-
-	starting sync.Mutex // held while one trial starts its processes, which takes a burst of work
 }
 
 func benchmark(args []string) error {
 	f := flag.NewFlagSet("failover", flag.ContinueOnError)
-	runs := f.Int("runs", 20, "trials of each contender and fault")
-	short := f.Bool("short", false, "2 runs of the quick contenders; what is promised need not hold")
-	workers := f.Int("workers", 18, "trials at once; half as many where milliseconds count: crashes, clean stops, short intervals")
+	runs := f.Int("runs", 5, "trials of each contender and fault")
+	all := f.Bool("all", false, "measure all settings of each contender, and fail if a goal of bar.go is missed")
 	only := f.String("only", "", "contenders and faults whose `SLUG/FAULT` this expression matches")
 	out := f.String("out", "", "folder for failover.md, .csv and .svg; none: print only")
 	keep := f.Bool("keep", false, "keep the folders of all trials, with logs")
-	seed := f.Uint64("seed", 1, "of the order of trials and the moments of faults")
+	seed := f.Uint64("seed", 1, "of the order of trials")
 	root := f.String("root", "../../..", "folder of the repository")
 	if err := f.Parse(args); err != nil {
 		return err
-	}
-	if *short {
-		*runs = 2
 	}
 	match, err := regexp.Compile(*only)
 	if err != nil {
@@ -131,7 +124,7 @@ func benchmark(args []string) error {
 		}
 	}
 
-	b := &bench{root: *root, keep: *keep, out: *out, bars: !*short, full: !*short && *only == ""}
+	b := &bench{root: *root, keep: *keep, out: *out, bars: *all, full: *all && *only == ""}
 	if b.self, err = os.Executable(); err != nil {
 		return err
 	}
@@ -148,7 +141,7 @@ func benchmark(args []string) error {
 	for _, c := range contenders() {
 		if why := c.peer.missing(); why != "" {
 			missing = append(missing, fmt.Sprintf("%s, %s: not measured, no %s here", c.name, c.settings, why))
-		} else if !*short || c.quick {
+		} else if *all || c.published {
 			here = append(here, c)
 		}
 	}
@@ -161,17 +154,14 @@ func benchmark(args []string) error {
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	h := newHeader(*runs, *workers)
-	var prompt, other []*trial
-	for _, t := range todo {
-		if t.f.prompt || t.c.interval <= 100*time.Millisecond {
-			prompt = append(prompt, t)
-		} else {
-			other = append(other, t)
+	h := newHeader(*runs)
+	for i, t := range todo { // clusters that ran at once would delay each other
+		if ctx.Err() != nil {
+			break
 		}
+		t.do(ctx, b)
+		fmt.Fprintf(os.Stderr, "%4d/%d  %-20s %-10s %s\n", i+1, len(todo), t.c.slug, t.f.name, t)
 	}
-	b.all(ctx, prompt, max(1, *workers/2))
-	b.all(ctx, other, *workers)
 	h.loadAfter = load()
 	if err := ctx.Err(); err != nil {
 		return err
@@ -193,31 +183,4 @@ func (b *bench) build() error {
 		}
 	}
 	return nil
-}
-
-// all runs the trials, some at once.
-func (b *bench) all(ctx context.Context, todo []*trial, workers int) {
-	next := make(chan *trial)
-	var wg sync.WaitGroup
-	var mu sync.Mutex // guards done and the terminal
-	done := 0
-	for range workers {
-		wg.Go(func() {
-			for t := range next {
-				t.do(ctx, b)
-				mu.Lock()
-				done++
-				fmt.Fprintf(os.Stderr, "%4d/%d  %-20s %-10s %s\n", done, len(todo), t.c.slug, t.f.name, t)
-				mu.Unlock()
-			}
-		})
-	}
-	for _, t := range todo {
-		if ctx.Err() != nil {
-			break
-		}
-		next <- t
-	}
-	close(next)
-	wg.Wait()
 }

@@ -2,7 +2,10 @@
 
 package main
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // peer is one of those that are compared.
 type peer interface {
@@ -32,11 +35,11 @@ type contender struct {
 	// interval is between two of its heartbeats: the fault comes at any moment
 	// of it.
 	interval time.Duration
-	// quick contenders are in the short run.
-	quick bool
-	ours  bool
-	how   string // what acts, and when it begins
-	peer  peer
+	// published contenders have the settings with which a failure is noticed after about a second.
+	published bool
+	ours      bool
+	how       string // what acts, and when it begins
+	peer      peer
 }
 
 func contenders() []contender {
@@ -45,7 +48,7 @@ func contenders() []contender {
 			peer: interlok{delay: time.Second, retries: 5}},
 		{name: "interlok-ha", slug: "interlok-ha-1s-3", interval: time.Second, ours: true, settings: "1 s × 3",
 			peer: interlok{delay: time.Second, retries: 3}},
-		{name: "interlok-ha", slug: "interlok-ha-100ms-5", interval: 100 * time.Millisecond, ours: true, quick: true, settings: "0.1 s × 5",
+		{name: "interlok-ha", slug: "interlok-ha-100ms-5", interval: 100 * time.Millisecond, ours: true, settings: "0.1 s × 5",
 			peer: interlok{delay: 100 * time.Millisecond, retries: 5}},
 		{name: "interlok-ha", slug: "interlok-ha-init", interval: 200 * time.Millisecond, ours: true,
 			settings: "0.2 s × 5 with a quorum, as init writes",
@@ -60,19 +63,23 @@ func contenders() []contender {
 			peer: keepalived{advert: time.Second, misses: 5}},
 		{name: "keepalived", slug: "keepalived-1s-3", interval: time.Second, settings: "1 s × 3, the defaults",
 			peer: keepalived{advert: time.Second, misses: 3}},
-		{name: "keepalived", slug: "keepalived-100ms-5", interval: 100 * time.Millisecond, quick: true, settings: "0.1 s × 5",
+		{name: "keepalived", slug: "keepalived-100ms-5", interval: 100 * time.Millisecond, settings: "0.1 s × 5",
 			peer: keepalived{advert: 100 * time.Millisecond, misses: 5}},
+		{name: "keepalived", slug: "keepalived-200ms-5", interval: 200 * time.Millisecond, settings: "0.2 s × 5",
+			peer: keepalived{advert: 200 * time.Millisecond, misses: 5}},
 		{name: "hashicorp/raft", slug: "raft-1s", interval: 100 * time.Millisecond, settings: "heartbeat timeout 1 s, the default",
 			peer: raftPeer{timeout: time.Second}},
-		{name: "hashicorp/raft", slug: "raft-300ms", interval: 30 * time.Millisecond, quick: true, settings: "heartbeat timeout 0.3 s",
+		{name: "hashicorp/raft", slug: "raft-300ms", interval: 30 * time.Millisecond, settings: "heartbeat timeout 0.3 s",
 			peer: raftPeer{timeout: 300 * time.Millisecond}},
-		{name: "Redis Sentinel", slug: "redis-1s", interval: time.Second, quick: true, settings: "down after 1 s",
+		{name: "Redis Sentinel", slug: "redis-1s", interval: time.Second, settings: "down after 1 s",
 			peer: redis{downAfter: time.Second}},
-		{name: "etcd election", slug: "etcd-1s", interval: 300 * time.Millisecond, quick: true, settings: "TTL 1 s",
+		{name: "etcd election", slug: "etcd-1s", interval: 300 * time.Millisecond, settings: "TTL 1 s",
 			peer: etcd{ttl: time.Second}},
 	}
+	published := []string{"interlok-ha-init", "keepalived-200ms-5", "raft-1s", "redis-1s", "etcd-1s"}
 	for i := range list {
 		list[i].how = hows[list[i].name]
+		list[i].published = slices.Contains(published, list[i].slug)
 	}
 	return list
 }
@@ -81,7 +88,7 @@ func contenders() []contender {
 var hows = map[string]string{
 	"interlok-ha":              "the command of `interlok-ha run`, so its times include the start of a process.",
 	"interlok-ha as a library": "a Go function, as with raft and etcd; nothing has to be started. One that was frozen acts until it is scheduled and told; only the token stops that.",
-	"keepalived":               "a running process that reads the notify FIFO; nothing has to be started, and nothing ends it when keepalived is killed or frozen. VRRPv3, priorities 250, 240 and 230, which keep the skew short.",
+	"keepalived":               "a running process that reads the notify FIFO; nothing has to be started, and nothing ends it when keepalived is frozen. VRRPv3, priorities 250, 240 and 230, which keep the skew short.",
 	"Redis Sentinel":           "a client on each node, while its server takes writes. Three servers and three Sentinels, quorum 2, no persistence, no minimum of replicas. The default is down after 30 s. Redis does not hand over when it is stopped.",
 	"etcd election":            "a program, from when Campaign returns until its session is done. It knows all three members; crash, stop and freeze hit the program, not a member. The server makes 2 s of a TTL of 1 s; the default is 60 s.",
 	"hashicorp/raft":           "a program, while LeaderCh says true; log in memory. Stopped, it hands the leadership over.",

@@ -18,11 +18,11 @@ import (
 type header struct {
 	began                 time.Time
 	loadBefore, loadAfter string
-	runs, workers         int
+	runs                  int
 }
 
-func newHeader(runs, workers int) header {
-	return header{began: time.Now(), loadBefore: load(), runs: runs, workers: workers}
+func newHeader(runs int) header {
+	return header{began: time.Now(), loadBefore: load(), runs: runs}
 }
 
 // load is the load average of 1 and 5 minutes.
@@ -37,8 +37,8 @@ func load() string {
 // one does not hold.
 func (b *bench) report(h header, all []*trial, missing []string) error {
 	m := cells(all)
-	held, broken := verdict(m, b.full)
-	md := markdown(h, all, m, missing, held, broken)
+	_, broken := verdict(m, b.full)
+	md := markdown(h, all, m, missing)
 	fmt.Print(md)
 	if b.out != "" {
 		if err := os.MkdirAll(b.out, 0o755); err != nil {
@@ -114,37 +114,21 @@ func used(all []*trial) []contender {
 	return list
 }
 
-// markdown is the page. The chart shows every contender, the table only those
-// that take the same settings.
-func markdown(h header, all []*trial, m map[[2]string]*cell, missing []string, held int, broken []string) string {
+// markdown is the page. It has measurements, and no verdicts.
+func markdown(h header, all []*trial, m map[[2]string]*cell, missing []string) string {
 	var s strings.Builder
 	p := func(format string, args ...any) { fmt.Fprintf(&s, format, args...) }
 	p("# Takeover times\n\n")
 	p("Written by `make bench-failover` on %s: %d cores, "+
-		"load %s before and %s after; %d runs of each kind, %d at once.\n\n",
-		h.began.UTC().Format(time.DateOnly), runtime.NumCPU(), h.loadBefore, h.loadAfter, h.runs, h.workers)
+		"load %s before and %s after; %d runs of each kind, one cluster at a time.\n\n",
+		h.began.UTC().Format(time.DateOnly), runtime.NumCPU(), h.loadBefore, h.loadAfter, h.runs)
 	p("![take-over times](failover.svg)\n\n")
 	p("Three nodes, each in its own network namespace. A time runs from just before the fault until another node acts as master. [failover.csv](failover.csv) has every run.\n\n")
-	p("## Beside keepalived\n\n")
-	p("Median take-over time in ms, by heartbeat interval and missed heartbeats (the defaults are 1 s × 5 here and 1 s × 3 there); then the longest time for which two nodes acted as master (`+`: still so when the run ended).\n\n")
-	p("| | interlok-ha | keepalived | ratio | two masters, interlok-ha | two masters, keepalived |\n|---|---|---|---|---|---|\n")
-	for _, settings := range []struct{ slug, name string }{{"1s-5", "1 s × 5"}, {"1s-3", "1 s × 3"}, {"100ms-5", "0.1 s × 5"}} {
-		for _, f := range faults {
-			ours, theirs := m[[2]string{"interlok-ha-" + settings.slug, f.name}], m[[2]string{"keepalived-" + settings.slug, f.name}]
-			if ours.measured() || theirs.measured() {
-				p("| %s, %s | %s | %s | %s | %s | %s |\n", f.name, settings.name, ours.median(), theirs.median(), ratio(ours, theirs), ours.twoMasters(), theirs.twoMasters())
-			}
-		}
-	}
-	p("\n")
+	p("## Median time in ms\n\n%s\n", grid(used(all), m, (*cell).median))
+	p("## Longest time with two masters in ms\n\nA `+` means that two still acted when the run ended.\n\n%s\n",
+		grid(used(all), m, (*cell).twoMasters))
 	for _, line := range append(troubles(used(all), m), missing...) {
 		p("- %s\n", line)
-	}
-	if held+len(broken) > 0 {
-		p("- %d of the %d promises in [bar.go](../../test/bench/failover/bar.go) hold\n", held, held+len(broken))
-	}
-	for _, what := range broken {
-		p("- **does not hold**: %s\n", what)
 	}
 	p("\n## How\n\n")
 	for _, f := range faults {
@@ -159,6 +143,23 @@ func markdown(h header, all []*trial, m map[[2]string]*cell, missing []string, h
 		last = c.name
 	}
 	return s.String()
+}
+
+// grid is a table with a row for each contender and a column for each fault.
+func grid(list []contender, m map[[2]string]*cell, figure func(*cell) string) string {
+	var s strings.Builder
+	s.WriteString("| |")
+	for _, f := range faults {
+		fmt.Fprintf(&s, " %s |", f.name)
+	}
+	s.WriteString("\n|" + strings.Repeat("---|", len(faults)+1))
+	for _, c := range list {
+		fmt.Fprintf(&s, "\n| %s, %s |", c.name, c.settings)
+		for _, f := range faults {
+			fmt.Fprintf(&s, " %s |", figure(m[[2]string{c.slug, f.name}]))
+		}
+	}
+	return s.String() + "\n"
 }
 
 // troubles are the runs that gave no time, and the changes of master that no

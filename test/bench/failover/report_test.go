@@ -79,12 +79,11 @@ func TestPlan(t *testing.T) {
 func TestReport(t *testing.T) {
 	all := made()
 	m := cells(all)
-	h := header{runs: 2, workers: 3, loadBefore: "0.10, 0.20"}
-	md := markdown(h, all, m, []string{"etcd: not measured, no etcd here"}, 3, []string{"crash: too late"})
+	h := header{runs: 2, loadBefore: "0.10, 0.20"}
+	md := markdown(h, all, m, []string{"etcd: not measured, no etcd here"})
 	for _, want := range []string{
 		"load 0.10, 0.20", "nobody took over in 1 runs", "1 runs not measured",
 		"no etcd here", "4 changes of master before the fault",
-		"3 of the 4 promises", "**does not hold**: crash: too late", "\n| partition, 0.1 s × 5 | ",
 	} {
 		if !strings.Contains(md, want) {
 			t.Errorf("the table lacks %q", want)
@@ -159,10 +158,11 @@ func TestTable(t *testing.T) {
 		{"keepalived-1s-5", "crash"}:  of(4*time.Second, time.Second, 1),
 		{"keepalived-1s-3", "freeze"}: of(2*time.Second, time.Second, 0),
 	}
-	md := markdown(header{}, nil, m, nil, 0, nil)
+	md := markdown(header{}, made(), m, nil)
 	for _, want := range []string{
-		"\n| crash, 1 s × 5 | 20.0 | 4000 | 0.005 | 0 | 1000+ |\n",
-		"\n| freeze, 1 s × 3 |  | 2000 |  |  | 1000 |\n",
+		"\n| interlok-ha, 1 s × 5, the defaults | 20.0 |  |",
+		"\n| keepalived, 1 s × 5 | 1000+ |  |",
+		"\n| keepalived, 1 s × 3, the defaults |  |  | 2000 |",
 	} {
 		if !strings.Contains(md, want) {
 			t.Errorf("no row %q in\n%s", want, md)

@@ -50,14 +50,6 @@ func (c *cell) twoMasters() string {
 	return ms(c.together.most())
 }
 
-// ratio is how many times as long one takes as the other.
-func ratio(a, b *cell) string {
-	if !a.measured() || !b.measured() {
-		return ""
-	}
-	return fmt.Sprintf("%.2g", float64(a.took.median())/float64(b.took.median()))
-}
-
 // cells groups the trials by contender and fault.
 func cells(all []*trial) map[[2]string]*cell {
 	m := map[[2]string]*cell{}

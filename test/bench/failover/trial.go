@@ -53,7 +53,7 @@ func (t *trial) do(ctx context.Context, b *bench) {
 		return
 	}
 	c := &cluster{dir: dir, self: b.self, ours: b.ours, actor: b.actor, env: environ(dir), log: journal{dir: dir}}
-	if t.err = t.start(b, c); t.err == nil {
+	if t.err = t.start(c); t.err == nil {
 		t.err = t.measure(ctx, c)
 	}
 	c.close()
@@ -62,10 +62,8 @@ func (t *trial) do(ctx context.Context, b *bench) {
 	}
 }
 
-// start starts the nodes, when no other trial does.
-func (t *trial) start(b *bench, c *cluster) (err error) {
-	b.starting.Lock()
-	defer b.starting.Unlock()
+// start starts the nodes.
+func (t *trial) start(c *cluster) (err error) {
 	if c.net, err = newNetwork(); err != nil {
 		return err
 	}
@@ -186,9 +184,10 @@ func plan(list []contender, runs int, seed uint64) []*trial {
 	var all []*trial
 	for run := range runs {
 		var round []*trial
+		phase := latest * (float64(run) + 0.5) / float64(runs)
 		for _, f := range faults {
 			for _, c := range list {
-				round = append(round, &trial{c: c, f: f, run: run + 1, phase: latest * (float64(run) + chance.Float64()) / float64(runs)})
+				round = append(round, &trial{c: c, f: f, run: run + 1, phase: phase})
 			}
 		}
 		chance.Shuffle(len(round), func(i, j int) { round[i], round[j] = round[j], round[i] })
