@@ -64,6 +64,9 @@ func (n *Node) openWitness() error {
 		return errors.New(
 			"failover.witness needs failover.quorum, which is 0: set it to 2 for two instances and a witness")
 	}
+	for _, warning := range schemes.Warnings(n.o.Witness) {
+		n.o.Log.Warn().Msg(warning)
+	}
 	w := &witnessed{
 		Sender: n.broadcast,
 		store:  n.o.Witness,

@@ -10,6 +10,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/instance"
 	_ "github.com/interlok-ha/interlok-ha/node" // imports all drivers for failover.witness
+	"github.com/interlok-ha/interlok-ha/internal/schemes"
 	"github.com/interlok-ha/interlok-ha/witness"
 )
 
@@ -66,11 +67,7 @@ func inspectWitness(ctx context.Context, s *config.Settings, offline bool) (foun
 	defer func() { _ = store.Close() }()
 	ctx, cancel := context.WithTimeout(ctx, witnessTimeout)
 	defer cancel()
-	if url, ok := store.(interface{ Ignored() []string }); ok {
-		for _, name := range url.Ignored() {
-			warnings = append(warnings, fmt.Sprintf("failover.witness: the option %q has no effect; remove it", name))
-		}
-	}
+	warnings = append(warnings, schemes.Warnings(store)...)
 	if found, err = witness.Look(ctx, store); err != nil {
 		return "", append(warnings, "failover.witness: from here it has no vote: "+err.Error()), nil
 	}

@@ -17,7 +17,7 @@ import (
 
 // Access is the parsed URL of a database: SCHEME://[USER:PASSWORD@]HOST:PORT,…/PATH. If ?tls or
 // ?ca=FILE&cert=FILE&key=FILE follows, the connection is encrypted and the server is verified. ?tls=skip-verify only
-// encrypts, and ?tls=false does neither. ?passfile=FILE names a file with passwords in libpq's format. The files are
+// encrypts, and ?tls=false needs no TLS. ?passfile=FILE names a file with passwords in libpq's format. The files are
 // read again for each connection, because passwords and certificates may change.
 type Access struct {
 	Servers    []string // address of each server, as host:port
@@ -28,6 +28,7 @@ type Access struct {
 
 	password string
 	files    url.Values
+	addedCA  string // file of an authority that counts beside those of the system
 }
 
 // escapes says how to write a password in a URL.
@@ -60,9 +61,7 @@ func Parse(text, port string) (*Access, error) {
 	}
 	a := &Access{User: u.User.Username(), Path: strings.Trim(u.Path, "/")}
 	a.password, _ = u.User.Password()
-	if err := a.setOptions(u.RawQuery); err != nil {
-		return nil, err
-	}
+	a.setOptions(u.RawQuery)
 	for host := range strings.SplitSeq(hosts, ",") {
 		if _, _, err := net.SplitHostPort(host); err != nil {
 			host = net.JoinHostPort(strings.Trim(host, "[]"), port)
@@ -101,7 +100,7 @@ func (a *Access) Password(server int) (string, error) {
 // Config returns the TLS settings for the connection to a server, given by its index, or nil if the
 // connection is not encrypted.
 func (a *Access) Config(server int) (*tls.Config, error) {
-	if a.Encryption <= Off {
+	if a.Encryption == Unset {
 		return nil, nil
 	}
 	host, _, _ := net.SplitHostPort(a.Servers[server])
@@ -109,15 +108,9 @@ func (a *Access) Config(server int) (*tls.Config, error) {
 	if a.Encryption != Verified {
 		cfg = UnverifiedTLS(host)
 	}
-	if file := a.files.Get("ca"); file != "" {
-		ca, _, err := smallfile.Read(file)
-		if err != nil {
-			return nil, err
-		}
-		cfg.RootCAs = x509.NewCertPool()
-		if !cfg.RootCAs.AppendCertsFromPEM(ca) {
-			return nil, fmt.Errorf("%s has no certificate in PEM format", file)
-		}
+	var err error
+	if cfg.RootCAs, err = a.authorities(); err != nil {
+		return nil, err
 	}
 	if a.files.Get("cert") == "" {
 		return cfg, nil
@@ -129,6 +122,33 @@ func (a *Access) Config(server int) (*tls.Config, error) {
 	cfg.Certificates = []tls.Certificate{pair}
 	return cfg, nil
 }
+
+// authorities returns who may sign the server's certificate. Nil stands for the system's authorities.
+func (a *Access) authorities() (*x509.CertPool, error) {
+	if file := a.files.Get("ca"); file != "" {
+		pool := x509.NewCertPool()
+		return pool, addAuthority(pool, file)
+	}
+	if a.addedCA == "" {
+		return nil, nil
+	}
+	pool, err := x509.SystemCertPool()
+	if err != nil {
+		return nil, err
+	}
+	return pool, addAuthority(pool, a.addedCA)
+}
+
+func addAuthority(pool *x509.CertPool, file string) error {
+	ca, _, err := smallfile.Read(file)
+	if err == nil && !pool.AppendCertsFromPEM(ca) {
+		err = fmt.Errorf("%s has no certificate in PEM format", file)
+	}
+	return err
+}
+
+// isAuthority reports whether the instance can read a certificate from a file, which may be the service's.
+func isAuthority(file string) bool { return addAuthority(x509.NewCertPool(), file) == nil }
 
 // UnverifiedTLS returns settings that accept any certificate. They also offer the key exchange by RSA, which Go leaves
 // out by default, because it is the only one that Go and Oracle's builds of MySQL 5.7 have in common.

@@ -24,9 +24,17 @@ func TestOptions(t *testing.T) {
 		"?tls":                      {Verified, nil},
 		"?passfile=/etc/pass":       {Unset, nil},
 		"/db?sslMode=VERIFY_CA":     {Verified, nil},
-		"/db?useSSL=false":          {Off, nil},
+		"/db?useSSL=false":          {Preferred, nil},
 		"/db?tls=skip-verify":       {Unverified, nil},
-		"/db?charset=utf8mb4":       {Unset, []string{"charset"}},
+		"/db?charset=utf8mb4":       {Preferred, []string{"charset"}},
+		"/db?tls=custom":            {Verified, nil},
+		"/db?sslaccept=strict":      {Verified, []string{"sslaccept"}},
+		"/db?ssl_ca=/none":          {Verified, []string{"ssl_ca"}},
+		"/db?ssl=1&requireSSL=0":    {Verified, nil},
+		"/db?ssl=0&tlsVersions=2":   {Preferred, []string{"tlsVersions"}},
+		"/db?cachePrepStmts=true":   {Preferred, []string{"cachePrepStmts"}},
+		"/db?password=100%":         {Unset, []string{"(malformed)"}},
+		"/db?tls;secret":            {Verified, []string{"(malformed)"}},
 		"/db?tls=true&autoRetry=on": {Verified, []string{"autoRetry"}}, // as in earlier releases
 	} {
 		a, err := Parse("mysql://app@one"+tail, "1")
@@ -37,18 +45,13 @@ func TestOptions(t *testing.T) {
 	}
 }
 
-// TestRefusedOptions: an error names the option, and never shows what may be a password.
-func TestRefusedOptions(t *testing.T) {
+// TestRefusedURLs: an error names the remedy, and never shows what may be a password.
+func TestRefusedURLs(t *testing.T) {
 	for rest, want := range map[string]string{
-		"one/db?password=secret":   `"password"`,
-		"one/db?tls=secret":        `"tls"`,
-		"one/db?tls=false&ca=file": "contradicts",
-		"one/db?tls;secret":        "malformed",
-		"app:12?secret@one/db":     "not a valid URL",
-		"app:a#secret@one/db":      "# as %23",
-		"app:a%secret@one/db":      "% as %25",
-		"app:a/%secret@one/db":     "% as %25",
-		"one/db?tls=0&cert=file":   "contradicts",
+		"app:12?secret@one/db": "not a valid URL",
+		"app:a#secret@one/db":  "# as %23",
+		"app:a%secret@one/db":  "% as %25",
+		"app:a/%secret@one/db": "% as %25",
 	} {
 		_, err := Parse("mysql://"+rest, "1")
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {

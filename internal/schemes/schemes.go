@@ -57,6 +57,17 @@ func ImportHint() string {
 	return fmt.Sprintf("add the line import _ %q to the program, or the same with %s", parent+drivers[0].pkg, others)
 }
 
+// Warnings names the options of a store's URL that its driver does not apply.
+func Warnings(store any) (warnings []string) {
+	if url, ok := store.(interface{ Ignored() []string }); ok {
+		for _, name := range url.Ignored() {
+			warnings = append(warnings, fmt.Sprintf("failover.witness: the option %q has no effect, except that it "+
+				"can switch TLS on; replace it with tls, or with tls=preferred if TLS is optional", name))
+		}
+	}
+	return warnings
+}
+
 func all() []driver {
 	mu.Lock()
 	defer mu.Unlock()

@@ -29,9 +29,6 @@ func New(text, cluster string) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	if at.Encryption == link.Preferred {
-		return nil, errors.New("etcd cannot negotiate TLS, as tls=preferred requests; write tls=true or tls=false")
-	}
 	s := &Store{at: at, key: at.Path + "/" + cluster}
 	s.link = link.Link[*client]{Servers: at.Servers, Open: s.open}
 	return s, nil
@@ -48,6 +45,9 @@ func (s *Store) open(ctx context.Context, server int, addr string) (*client, err
 		return nil, err
 	}
 	c, err := s.connect(ctx, s.at.Servers[server], addr, cfg)
+	if err != nil && s.at.Encryption == link.Preferred && ctx.Err() == nil { // only a try shows whether etcd has TLS
+		c, err = s.connect(ctx, s.at.Servers[server], addr, nil)
+	}
 	if err != nil {
 		return nil, err
 	}

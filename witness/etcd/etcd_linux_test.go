@@ -29,8 +29,8 @@ func TestStore(t *testing.T) {
 			server.Freeze()
 			return server.Thaw
 		}},
-		Works:   []string{"tls=false", "timeout=5s"},
-		Refused: []string{"tls=true", "tls=preferred", "tls=maybe", "pasfile=x"},
+		Works:   []string{"tls=false", "timeout=5s", "tls=preferred", "retries=3"},
+		Refused: []string{"tls=true", "tls=custom"},
 		Restricted: func() string {
 			for _, words := range []string{
 				"user add root:secret", "user grant-role root root", "user add my-app:secret", "role add ROLE",
@@ -99,6 +99,12 @@ func TestProofKeepsNothing(t *testing.T) {
 func TestUser(t *testing.T) {
 	system.Test(t)
 	server := witnesstest.Etcd(t, true, "")
+	plain, options, _ := strings.Cut(server.URL, "?")
+	for _, option := range []string{"timeout=5s", "tls=false", strings.Replace(options, "ca=", "cacert=", 1)} {
+		if _, err := open(t, plain+"?"+option).Read(t.Context()); err != nil {
+			t.Errorf("%s: %v", option, err)
+		}
+	}
 	for _, words := range [][]string{{"user", "add", "root:p@ss"}, {"user", "grant-role", "root", "root"}, {"auth", "enable"}} {
 		server.Ctl(words...)
 	}

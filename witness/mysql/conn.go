@@ -2,9 +2,11 @@ package mysql
 
 import (
 	"context"
+	"crypto/tls"
 	"database/sql"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -16,7 +18,6 @@ import (
 
 // Error numbers of MySQL.
 const (
-	accessDenied  = 1045
 	syntaxError   = 1064
 	unknownError  = 1105
 	notOnline     = 1123 // a function of group replication was called outside the group's majority
@@ -78,21 +79,45 @@ func (c *conn) Close() error {
 }
 
 // connect logs in to a server at one of its addresses.
-func (s *Store) connect(ctx context.Context, server int, addr string) (c *conn, err error) {
+func (s *Store) connect(ctx context.Context, server int, addr string) (*conn, error) {
+	secure, err := s.at.Config(server)
+	if err != nil {
+		return nil, err
+	}
+	if s.at.Encryption == link.Unset {
+		secure = link.UnverifiedTLS("")
+	}
+	c, err := s.login(ctx, server, addr, secure)
+	_, refused := errors.AsType[*mysql.MySQLError](err)
+	switch {
+	case errors.Is(err, mysql.ErrCleartextPassword) && secure.InsecureSkipVerify:
+		secure.ServerName, _, _ = net.SplitHostPort(s.at.Servers[server])
+		secure.InsecureSkipVerify, secure.CipherSuites = false, nil
+		return s.login(ctx, server, addr, secure)
+	case s.at.Encryption == link.Preferred && err != nil && !refused && ctx.Err() == nil: // its TLS may be too old
+		return s.login(ctx, server, addr, nil)
+	case isAboutTLS(err):
+		err = fmt.Errorf("%w; ?ca=FILE names the server's authority, ?tls=skip-verify without ca accepts any "+
+			"certificate, and ?tls=false also works without TLS", err)
+	}
+	return c, err
+}
+
+func isAboutTLS(err error) bool {
+	return err != nil && (strings.Contains(err.Error(), "tls: ") || errors.Is(err, mysql.ErrNoTLS))
+}
+
+// login makes one attempt to connect. If secure is nil, the connection is not encrypted.
+func (s *Store) login(ctx context.Context, server int, addr string, secure *tls.Config) (c *conn, err error) {
 	cfg := mysql.NewConfig()
 	cfg.Net, cfg.Addr, cfg.DBName, cfg.User = "tcp", addr, s.at.Path, s.at.User
 	if cfg.Passwd, err = s.at.Password(server); err != nil {
 		return nil, err
 	}
-	if cfg.TLS, err = s.at.Config(server); err != nil {
-		return nil, err
-	}
-	if s.at.Encryption == link.Unset {
-		cfg.TLS = link.UnverifiedTLS("")
-	}
-	cfg.AllowFallbackToPlaintext = s.at.Encryption == link.Unset || s.at.Encryption == link.Preferred
+	verified := secure != nil && !secure.InsecureSkipVerify
+	cfg.TLS, cfg.AllowFallbackToPlaintext = secure, !verified && s.at.Encryption <= link.Preferred
 	// Some cloud accounts need their password in clear text, which only a verified server may receive.
-	cfg.AllowCleartextPasswords = s.at.Encryption == link.Verified
+	cfg.AllowCleartextPasswords = verified
 	cfg.DialFunc, cfg.InterpolateParams, cfg.Logger = s.link.Dial, true, &mysql.NopLogger{}
 	cfg.Params = session
 	connector, err := mysql.NewConnector(cfg)
@@ -101,14 +126,6 @@ func (s *Store) connect(ctx context.Context, server int, addr string) (c *conn, 
 	}
 	c = &conn{pool: sql.OpenDB(connector), schema: s.at.Path}
 	if c.Conn, err = c.pool.Conn(ctx); err != nil {
-		if strings.Contains(err.Error(), "tls: ") || errors.Is(err, mysql.ErrNoTLS) {
-			err = fmt.Errorf("%w; ?ca=FILE names the server's authority, ?tls=skip-verify without ca accepts any "+
-				"certificate, and ?tls=false does without TLS", err)
-		}
-		if is(err, accessDenied) && s.at.Encryption == link.Off { // the server answers as for a wrong password
-			err = fmt.Errorf("%w; if the password is right, the server or the account may require TLS, "+
-				"which the URL switches off", err)
-		}
 		return nil, errors.Join(err, c.pool.Close())
 	}
 	return c, nil

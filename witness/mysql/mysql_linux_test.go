@@ -92,8 +92,8 @@ func testAlone(t *testing.T, p product, server *witnesstest.Server) {
 				return func() { server.Ctl("SET GLOBAL " + p.semiSync + "_enabled = 0") }
 			},
 		},
-		Works:   []string{"tls=false", "ssl-mode=DISABLED", "tls=preferred", "charset=utf8mb4&parseTime=true"},
-		Refused: []string{"tls=true", "tls=maybe", "pasfile=x"},
+		Works:   []string{"tls=false", "ssl-mode=DISABLED", "tls=preferred", "charset=utf8mb4&reconnect=true"},
+		Refused: []string{"tls=true", "tls=custom"},
 		Restricted: func() string {
 			const account = "'my-`app'@'127.0.0.0/255.0.0.0'"
 			server.Ctl("CREATE DATABASE `my-db`; CREATE USER " + account + "; GRANT DELETE ON `my-db`.* TO " + account)
@@ -112,12 +112,6 @@ func testAlone(t *testing.T, p product, server *witnesstest.Server) {
 			_ = witnesstest.Await(t, open(t, "app", server), "Lock wait timeout")
 		})
 	}
-
-	t.Run("an account that requires TLS", func(t *testing.T) {
-		server.Ctl("CREATE USER careful REQUIRE SSL")
-		store := witnesstest.Open(t, "mysql://careful@"+server.Addr+"/orders?tls=false", "test")
-		_ = witnesstest.Await(t, store, "may require TLS")
-	})
 
 	// config check sends only one request, so that one has to go on to the next server.
 	t.Run("a read-only server is passed over", func(t *testing.T) {
