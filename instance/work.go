@@ -91,6 +91,7 @@ func (n *Node) workConfig() work.Config {
 
 		InMaintenance: func() bool { return n.view().Maintenance > 0 },
 		HasSuccessor:  n.hasSuccessor,
+		AwaitSteps:    func() <-chan struct{} { return n.runs.AwaitSteps() },
 		Record:        n.history.RecordChange,
 		TimedOut:      n.stopTimedOut,
 	}

@@ -68,7 +68,7 @@ func (c *Control) patience(ctx context.Context) (context.Context, context.Cancel
 	s := c.cfg.Settings
 	const syncs = 5 * 5 * time.Second // a hand-over may need five in a row, of 5 s each on a slow disk
 	takeover := s.Down() + s.Every() + syncs
-	ctx, cancel := context.WithTimeout(ctx, s.StopLimit()+takeover)
+	ctx, cancel := context.WithTimeout(ctx, s.Workload.StopTimeout+s.StopLimit()+takeover) // steps end first
 	go func() {
 		defer cancel()
 		if !async.Within(ctx.Done(), s.Workload.StopTimeout) {

@@ -175,7 +175,7 @@ func (w *Command) Epoch(epoch uint64) {
 func (w *Command) end(planned bool) {
 	r := w.proc.Load()
 	if planned {
-		w.stop(r)
+		w.stopAfterSteps(r)
 		return
 	}
 	r.hurried = true

@@ -9,6 +9,32 @@ import (
 // stopRenewal is for how long a declaration that COMMAND is stopping puts off its kill.
 const stopRenewal = 5 * time.Second
 
+// stopAfterSteps stops COMMAND once the steps of workflows have ended, or the stop timeout is over. The signal would
+// end the subprocesses of a step, and a web server exits without regard to steps. The wait is not deducted from the
+// time that COMMAND has after the signal.
+func (w *Command) stopAfterSteps(r *run) {
+	timeout := w.cfg.Settings.Workload.StopTimeout
+	if w.cfg.AwaitSteps == nil || timeout == 0 {
+		w.stop(r)
+		return
+	}
+	go func() {
+		select {
+		case <-r.Done():
+		case <-w.cfg.AwaitSteps():
+		case <-time.After(timeout):
+			w.cfg.Log.Warn().Stringer("after", timeout).
+				Msg("Stopping the command although a step has not ended; raise failover.workload.stop.timeout")
+			defer w.cfg.TimedOut("interrupted in a step", timeout)
+		}
+		w.Post(func() {
+			if !r.hurried {
+				w.stop(r)
+			}
+		})
+	}()
+}
+
 // stop begins a planned stop of COMMAND. One that declares its state may exceed the stop timeout for as long as it
 // repeats that it is stopping, so a frozen one delays no hand-over. The keeper enforces the limit and the lease.
 func (w *Command) stop(r *run) {

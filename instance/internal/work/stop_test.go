@@ -94,6 +94,41 @@ func TestTimeToStop(t *testing.T) {
 	}
 }
 
+// The signal follows the last step, and the command then has its whole timeout.
+func TestStepsEndBeforeTheSignal(t *testing.T) {
+	const s = time.Second
+	for _, tt := range []struct {
+		name               string
+		step, lost, killed time.Duration
+		reported           bool
+	}{
+		{name: "no step", killed: 10 * s},
+		{name: "a short step", step: 4 * s, killed: 14 * s},
+		{name: "a step that hangs", step: time.Hour, killed: 20 * s, reported: true},
+		{name: "mastership is lost meanwhile", step: time.Hour, lost: 2 * s, killed: 2*s + s/2},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w, r := stubbornCommand(t)
+				ended, began, reported := make(chan struct{}), time.Now(), false
+				time.AfterFunc(tt.step, func() { close(ended) })
+				w.cfg.AwaitSteps = func() <-chan struct{} { return ended }
+				w.cfg.TimedOut = func(string, time.Duration) { reported = true }
+				w.end(true)
+				if tt.lost > 0 {
+					time.Sleep(tt.lost)
+					w.Post(func() { w.end(false) })
+				}
+				<-r.Done()
+				synctest.Wait()
+				if killed := time.Since(began); killed != tt.killed || reported != tt.reported {
+					t.Errorf("killed after %v, reported %v; want %v and %v", killed, reported, tt.killed, tt.reported)
+				}
+			})
+		})
+	}
+}
+
 // A command that stays after its failed start is ended. It is restarted only if nobody else could work.
 func TestFailedStart(t *testing.T) {
 	for hasSuccessor, want := range map[bool]workload.Action{

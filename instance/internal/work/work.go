@@ -72,6 +72,9 @@ type Config struct {
 	InMaintenance func() bool // reports whether the cluster is in maintenance
 	HasSuccessor  func() bool // reports whether a peer could take over
 
+	// AwaitSteps returns a channel that is closed once no step of a workflow is in progress. It may be nil.
+	AwaitSteps func() <-chan struct{}
+
 	Record   func(what string)                     // adds an event to the history
 	TimedOut func(how string, after time.Duration) // records that a planned stop took too long
 }
