@@ -33,6 +33,8 @@ type HealthConfig struct {
 	// Failures is how many failures in a row make the workload unhealthy. One success makes it healthy
 	// again.
 	Failures int
+	// OnlyWork suspends the checks while the workload does not run. Nothing is reported in that time.
+	OnlyWork bool
 	// OnChange is called when the workload is first found healthy or unhealthy, and each time that this
 	// changes. Run calls it synchronously, so no check starts until it returns.
 	OnChange func(Verdict)
@@ -182,6 +184,10 @@ func (h *Health) Run(ctx context.Context) error {
 				}
 				continue
 			}
+		}
+		if h.cfg.OnlyWork && !w.runs {
+			starting, wait = time.Time{}, h.cfg.Interval
+			continue
 		}
 		next := time.Now().Add(pause)
 		err := h.once(ctx)
