@@ -59,6 +59,8 @@ const (
 	AdviceRemovedRuns = "removed-runs" // a removed member has not been stopped
 	AdviceJavaNext    = "java-next"    // a Java instance is next, so a hand-over is as slow as a takeover
 
+	AdviceRestartDue = "restart-due" // the file of the settings differs from the running ones
+
 	AdviceFailbackWaits = "failback-waits" // a failback has failed, so the next one waits longer
 
 	AdviceRetentionShort = "retention-short" // finished runs or messages are evicted within an hour
@@ -254,10 +256,11 @@ var problemTable = []ProblemEntry{
 		Manual: "fencing.md#the-fence-command",
 	},
 	{
-		Code:    ProblemUnit,
-		Meaning: "A unit of systemd does not work, cannot be stopped, or could be active on two machines.",
-		Remedy:  "Do what `interlok-ha status` says on that machine.",
-		Manual:  "services.md#while-it-runs",
+		Code: ProblemUnit,
+		Meaning: "A unit of systemd does not work, cannot be stopped, or could be active on two machines. " +
+			"Or the job of a timer was cut off.",
+		Remedy: "Do what `interlok-ha status` says on that machine.",
+		Manual: "services.md#while-it-runs",
 	},
 	{
 		Code:    ProblemNotify,

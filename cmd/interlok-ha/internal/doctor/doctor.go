@@ -173,7 +173,13 @@ func (p Patient) checkInstance(cs *Checks) {
 		cs.add(Warning, "instance", "restart it, one machine at a time",
 			"it runs version %s, and this program has %s", p.version(), p.Version)
 	}
-	if info, err := os.Stat(p.File); err == nil && p.startedWithOthers() {
+	for _, advice := range p.Status.Advice {
+		if advice.Code == admin.AdviceRestartDue {
+			cs.add(Warning, "instance", "", "%s", advice.Text)
+			return
+		}
+	}
+	if info, err := os.Stat(p.File); err == nil && p.startedWithOthers() { // 0.2.0 does not compare its file
 		cs.add(Warning, "instance", "restart it", "it runs with other settings than %s has since %s", p.File,
 			info.ModTime().Format("2006-01-02 15:04"))
 	}
