@@ -1,0 +1,319 @@
+"""Stands in for the engine of an instance. TestConformance of package flow makes the same demands of both."""
+
+import collections
+import dataclasses
+import itertools
+import math
+import threading
+import time
+import urllib.parse
+from collections.abc import Callable
+
+from .._attempt import LEVEL
+from .._errors import CANCELLED
+from .._socket import Json
+
+ENDLESS = 1 << 50  # the milliseconds of a wait without a timeout
+MAX_STEPS = 10_000  # of one run, so that an endless loop fails its test
+MAX_REPLAYS = 50  # after so many attempts a sleep no longer ends the attempt, because each replays the whole journal
+STOP = {"proceed": False}
+ADVICE = "read the time, random values and all else that can change inside a step"
+
+Post = Callable[[Json], None]  # passes a task to a program, and does not block
+
+
+class Refusal(Exception):
+    """The error of a request. Its arguments are the kind and the text."""
+
+
+@dataclasses.dataclass
+class Step:
+    """A step, sleep or wait that has no outcome yet."""
+
+    due: float = 0
+    failures: int = 0
+    waits: bool = False
+    signals: list[str] = dataclasses.field(default_factory=list)
+
+
+class Run:
+    """The state of a run."""
+
+    def __init__(self, workflow: str, id: str, given: object, parent: "Run | None") -> None:
+        self.workflow, self.id, self.input, self.parent = workflow, id, given, parent
+        self.outcome: Json = {"state": "running"}
+        self.steps: dict[str, Json] = {}  # the outcomes, in their order
+        self.open = collections.defaultdict[str, Step](Step)  # "" is the function itself
+        self.letters: dict[str, Json] = {}  # the signals by NAME#n, in their order
+        self.keys = collections.defaultdict[str, set[str]](set)  # of the signals, by name
+        self.attempts = 0
+        self.attempt = ""  # the one in progress
+        self.post: Post = lambda task: None  # to the program of that attempt
+        self.settings: Json = {}
+        self.rehearsed: dict[str, object] = {}  # see Engine._rehearse
+        self.compensates = self.cancelling = False
+        self.cancelled: set[str] = set()  # the paths of the branches that have received the cancel
+
+    @property
+    def running(self) -> bool:
+        return bool(self.outcome["state"] == "running")
+
+    def winner(self, step: Step) -> str:
+        return next((name for name in self.letters if name in step.signals), "")
+
+    def ready_at(self, step: Step) -> float:
+        return 0 if self.winner(step) else step.due
+
+    def wake(self) -> float:
+        """Return when the next attempt is due."""
+        return min((self.ready_at(step) for step in self.open.values() if step.waits), default=0)
+
+    def key(self, slot: str) -> str:
+        key = f"{self.workflow}/{self.id}/" + slot.replace("%", "%25").replace("/", "%2F")
+        if key.isascii() and key[0] != " ":
+            return key
+        return "/" + urllib.parse.quote(key, safe=bytes(range(128)).replace(b"%", b""))
+
+
+class Engine:
+    """Has the runs of one test. Its callers hold `changed`, and call `dispatch` after a change."""
+
+    def __init__(self, place: Callable[[Run], tuple[Json, Post] | None], replay: bool) -> None:
+        self.changed = threading.Condition()
+        self.runs: dict[tuple[str, str], Run] = {}
+        self.attempts: dict[str, Run] = {}
+        self.awaited: list[Run] = []  # the clock jumps while one of these has not ended
+        self.closed = False
+        self._place, self._replay = place, replay  # place returns the settings and the program for a run
+        self._numbers = itertools.count(1)
+        self._skipped = 0.0
+        self._starters: dict[str, Run] = {}  # by the key of each step that has begun
+
+    def now(self) -> float:
+        return time.monotonic() * 1000 + self._skipped
+
+    def skip_to(self, due: float) -> None:
+        self._skipped += max(0, due - self.now() + 1)
+
+    def next_due(self) -> float:
+        resting = (run for run in self.runs.values() if run.running and not run.attempt)
+        return min((run.wake() for run in resting if self._place(run)), default=math.inf)
+
+    def _hurried(self) -> bool:
+        return any(run.running for run in self.awaited)
+
+    def dispatch(self) -> None:
+        """Begin the attempts and wake the branches that are due."""
+        if not self.attempts and self._hurried() and (due := self.next_due()) < math.inf:
+            self.skip_to(due)
+        for run in self.runs.values():
+            if run.attempt:
+                self._wake_branches(run)
+            elif run.running and not self.closed and run.wake() <= self.now():
+                self._begin(run)
+        self.changed.notify_all()
+
+    def _wake_branches(self, run: Run) -> None:
+        for slot, step in run.open.items():
+            if step.waits and step.due > 0 and run.ready_at(step) <= self.now():
+                step.due = -1  # it stays ready, and is woken only once
+                run.post({"type": "wake", "attempt": run.attempt, "step": slot})
+
+    def _begin(self, run: Run) -> None:
+        if not (place := self._place(run)):
+            return
+        run.settings, run.post = place
+        active = sum(other.workflow == run.workflow for other in self.attempts.values())
+        if active >= (run.settings.get("concurrency") or 64):
+            return
+        run.attempt, run.attempts = str(next(self._numbers)), run.attempts + 1
+        self.attempts[run.attempt] = run
+        for step in run.open.values():
+            step.waits = False
+        task = {"type": "run", "level": LEVEL, "attempt": run.attempt, "workflow": run.workflow, "id": run.id}
+        run.post(task | {"input": run.input, "steps": dict(run.steps)})
+
+    def release(self, run: Run) -> None:
+        """End the attempt of a run."""
+        self.attempts.pop(run.attempt, None)
+        run.attempt = ""
+
+    def find(self, request: Json) -> Run:
+        if run := self.runs.get((request["workflow"], request["id"])):
+            return run
+        raise Refusal("unknown", f"the run {request['id']} of {request['workflow']} was never started")
+
+    def start(self, request: Json) -> None:
+        workflow, id = request["workflow"], request["id"]
+        if not 0 < len(id.encode()) <= 700 or any(c < " " or "\x7f" <= c <= "\x9f" for c in id):
+            raise Refusal("usage", f"the id {id!r:.64} must be 1 to 700 bytes of UTF-8 without control characters")
+        parent = self._starters[id] if request.get("child") else None
+        self.runs.setdefault((workflow, id), Run(workflow, id, request.get("input"), parent))
+
+    def send(self, request: Json) -> None:
+        run, name, key = self.find(request), request["name"], request["key"]
+        if not key or not name or "#" in name:
+            raise Refusal("usage", "a signal needs a key, and a name without #")
+        if run.outcome["state"] not in ("running", "given-up") and key not in run.keys[name]:
+            raise Refusal("unknown", f"the run {run.id} of {run.workflow} has ended, and takes no signal")
+        self._deliver(run, name, key, {"result": request.get("value")})
+
+    def cancel(self, run: Run) -> None:
+        if run.compensates and not run.cancelling:
+            run.cancelling, run.outcome = True, {"state": "running"}
+            for step in run.open.values():
+                step.due, step.failures = 1, 0
+        else:
+            if run.attempt:
+                run.post({"type": "cancel", "attempt": run.attempt})
+            self._finish(run, "cancelled", error="it was cancelled")
+        for child in self.runs.values():
+            if child.parent is run and child.running:
+                self.cancel(child)
+
+    def _deliver(self, run: Run, name: str, key: str, content: Json) -> None:
+        if key not in run.keys[name]:
+            run.keys[name].add(key)
+            signal = f"{name}#{len(run.keys[name])}"
+            run.letters[signal] = content | {"state": "done", "signal": signal}
+
+    def _finish(self, run: Run, state: str, **content: object) -> Json:
+        self.release(run)
+        run.outcome = {"state": state, **content}
+        if run.parent and state != "given-up":
+            self._deliver(run.parent, run.id.rpartition("/")[2], "", content)
+        return STOP
+
+    def report(self, report: Json) -> Json:
+        run, op, slot = self.attempts.get(report["attempt"]), report["op"], report.get("step", "")
+        if run is None:
+            return STOP
+        if op in ("begin", "sleep"):
+            return self._admit(run, slot, report)
+        if op == "give-up":
+            return self._finish(run, "given-up", error=report["error"])
+        if op in ("suspend", "idle"):
+            for name, step in run.open.items():  # only an idle attempt waits for its parked branches
+                step.waits &= op == "idle" or not _parks(name, step)
+            self.release(run)
+            return STOP
+        if op == "fail" and not report.get("permanent"):
+            return self._fail(run, slot, report)
+        if not slot:
+            return self._end(run, report)
+        self._settle(run, slot, report)
+        return {"proceed": True}
+
+    def _settle(self, run: Run, slot: str, report: Json) -> Json:
+        kept = ("result", "error", "signal", "function", "digest", "item", "process", "varies")
+        run.open.pop(slot, None)
+        run.steps[slot] = {field: report[field] for field in kept if field in report}
+        run.steps[slot]["state"] = "failed" if report.get("op") == "fail" else "done"
+        return {"proceed": True, "outcome": run.steps[slot]}
+
+    def _end(self, run: Run, report: Json) -> Json:
+        if run.cancelled:
+            return self._finish(run, "cancelled", error="it was cancelled")
+        if self._rehearse(run, "", (report["op"], report.get("result"))):
+            self.release(run)
+            return STOP
+        if report["op"] == "fail":
+            return self._finish(run, "failed", error=report["error"])
+        erred = any(outcome.get("error") for outcome in run.steps.values())  # parallel steps are skipped then
+        if not erred and (lost := [s for s in run.rehearsed if s and s not in run.steps and not _path(s)]):
+            return self._differs(run, f"it does not call {lost[0]}")
+        return self._finish(run, "done", result=report.get("result"))
+
+    def _rehearse(self, run: Run, slot: str, what: object) -> bool:
+        """Return whether the attempt has to end. With `replay`, a call counts only once a replay has repeated it."""
+        if not self._replay:
+            return False
+        if slot not in run.rehearsed:
+            run.rehearsed[slot] = what
+            run.open[""].waits = True  # the replay does not wait for the sleep of a parallel part
+            return True
+        if run.rehearsed[slot] != what:
+            self._differs(run, f"it calls {slot} with other arguments" if slot else "it has another result")
+        return not run.running
+
+    def _differs(self, run: Run, how: str) -> Json:
+        return self._finish(run, "given-up", error=f"the workflow is not deterministic: in a replay {how}; {ADVICE}")
+
+    def _fail(self, run: Run, slot: str, report: Json) -> Json:
+        step = run.open[slot]
+        step.failures += 1
+        if step.failures >= (report.get("attempts") or run.settings.get("attempts") or 20):
+            if slot and report.get("raiseExhausted"):
+                return self._settle(run, slot, report)
+            what = f"the step {slot}" if slot else "the workflow"
+            why = f"{what} has failed {step.failures} times, the last time with: {report['error']}"
+            return self._finish(run, "given-up", error=why)
+        first = report.get("backoffMs") or run.settings.get("backoffMs") or 1000
+        step.due = self.now() + max(first, min(first << min(step.failures - 1, 20), 300_000))
+        if not slot:
+            step.waits = True
+            self.release(run)
+        return {"proceed": bool(slot)}
+
+    def _admit(self, run: Run, slot: str, report: Json) -> Json:
+        if len(run.steps) >= MAX_STEPS:
+            why = f"a run in a test may have {MAX_STEPS} steps; test an endless one with Instance.advance()"
+            return self._finish(run, "given-up", error=why)
+        if self.closed or self._rehearse(run, slot, report.get("digest")):
+            return STOP
+        step, sleeps = run.open[slot], report["op"] == "sleep"
+        step.signals, run.compensates = report.get("signals", []), report.get("raiseCancelled", False)
+        if run.cancelling and not report.get("compensation"):
+            return self._raise_cancel(run, slot)
+        if sleeps and not step.due:
+            step.due = self.now() + ms if (ms := max(0, report.get("ms", 0))) < ENDLESS else math.inf
+        if self._passes_in_place(run, slot):
+            self.skip_to(step.due)
+        step.waits = run.ready_at(step) > self.now()
+        if step.waits:
+            return STOP | {"parked": _parks(slot, step)}
+        if sleeps:
+            return self._settle(run, slot, run.letters.get(run.winner(step), {}))
+        self._starters[run.key(slot)] = run
+        return {"proceed": True, "key": run.key(slot)}
+
+    def _passes_in_place(self, run: Run, slot: str) -> bool:
+        if run.attempts <= MAX_REPLAYS or not self._hurried() or _path(slot):
+            return False
+        alone = len(self.attempts) == 1 and run.open.keys() <= {"", slot}
+        return alone and 0 < run.ready_at(run.open[slot]) < self.next_due()
+
+    def _raise_cancel(self, run: Run, slot: str) -> Json:
+        if any(path.startswith(_path(slot)) for path in run.cancelled):
+            why = f"it calls {slot} after its cancel; do that work in a step with compensation=True"
+            return self._finish(run, "given-up", error=why)
+        if children := [c.id.rpartition("/")[2] + "#1" for c in self.runs.values() if c.parent is run and c.running]:
+            run.open[slot] = Step(due=math.inf, waits=True, signals=children)  # work is undone in reverse order
+            return STOP | {"parked": True}
+        run.cancelled.add(_path(slot))
+        return self._settle(run, slot, {"op": "fail", "error": CANCELLED})
+
+    def deadlock(self) -> str:
+        """Return why no run can go on without the test, or "" if one can."""
+        if self.attempts or self.next_due() < math.inf:
+            return ""
+        reasons = []
+        for run in self.runs.values():
+            name = f"the run {run.id} of {run.workflow}"
+            signals = [s.rpartition("#")[0] for step in run.open.values() for s in step.signals if s[0] != "("]
+            if run.outcome["state"] == "given-up":
+                reasons.append(f"{name} was given up: {run.outcome['error']}")
+            elif run.running and not self._place(run):
+                reasons.append(f"{name} has no function; import the module that defines it")
+            elif run.running and signals:
+                remedy = f'pass signals={{"{signals[0]}": VALUE}} to run(), or call send()'
+                reasons.append(f"{name} waits for the signal {' or '.join(signals)}; {remedy}")
+        return "; ".join(reasons)
+
+
+def _path(slot: str) -> str:
+    return slot.rpartition("#")[2].rstrip("0123456789")
+
+
+def _parks(slot: str, step: Step) -> bool:
+    return bool(_path(slot) or step.signals)

@@ -1,0 +1,124 @@
+"""Tests of interlok_ha.testing. TestConformance of package flow compares its engine with the real one."""
+
+import asyncio
+import itertools
+import logging
+import os
+import threading
+import unittest
+
+import interlok_ha as ha
+from interlok_ha import testing
+
+DAY = 86400
+effects = []
+counter = itertools.count()
+
+
+@ha.step
+def note(what):
+    effects.append(what)
+    return what
+
+
+@ha.step
+async def loop_id():
+    return id(asyncio.get_running_loop())
+
+
+@ha.workflow
+def invoice(timeout=7 * DAY):
+    note("sent")
+    ha.sleep(DAY)
+    note("reminded")
+    try:
+        return ha.receive("paid", timeout)
+    except ha.Timeout:
+        return "overdue"
+
+
+@ha.workflow
+async def nap(days):
+    await ha.sleep_async(days * DAY)
+    return await loop_id()
+
+
+@ha.workflow
+def unsteady(what):
+    if what == "arguments":
+        note(next(counter))
+    if what == "calls" and not effects:
+        effects.append("seen")
+        note("once")
+    return next(counter) if what == "result" else None
+
+
+class Testing(unittest.TestCase):
+    def setUp(self):
+        effects.clear()
+        logging.disable()
+        self.addCleanup(logging.disable, logging.NOTSET)
+
+    def test_signals_and_timeouts(self):
+        self.assertEqual(testing.run(invoice, signals={"paid": 5}, replay=True), 5)
+        self.assertEqual(effects, ["sent", "reminded"])
+        self.assertEqual(testing.run(invoice), "overdue")
+        with self.assertRaisesRegex(ha.Error, "waits for the signal paid"):
+            testing.run(invoice, timeout=None)
+        self.assertNotIn("INTERLOK_HA_SOCKET", os.environ)
+
+    def test_steps_run_in_the_thread_or_loop_of_the_test(self):
+        async def test():
+            self.assertEqual(await testing.run_async(nap, 1), id(asyncio.get_running_loop()))
+
+        self.assertEqual(testing.run(ha.step(lambda: threading.get_ident())), threading.get_ident())
+        self.assertIsInstance(testing.run(loop_id), int)
+        asyncio.run(test())
+
+    def test_retries(self):
+        with self.assertRaisesRegex(ha.GivenUp, "3 times.*ZeroDivisionError"):
+            testing.run(ha.step(lambda: 1 / 0, attempts=3, backoff=DAY))
+
+    def test_time_passes_in_order(self):
+        def race():
+            ha.each(lambda days: (ha.sleep(days * DAY), note(days)), [3, 1, 2])
+            slow, quick = nap.spawn(2), nap.spawn(1)
+            return ha.select(slow, quick, timeout=3 * DAY)[0] == quick
+
+        self.assertTrue(testing.run(race, replay=True))
+        self.assertEqual(effects, [1, 2, 3])
+
+    def test_a_long_loop_is_not_replayed_each_time(self):
+        testing.run(lambda: (effects.append("attempt"), [ha.sleep(DAY) for _ in range(200)]))
+        self.assertLess(len(effects), 60)
+
+    def test_replay_shows_what_varies(self):
+        for what, says in {"arguments": "note#1 with other", "result": "another result", "calls": "not call"}.items():
+            testing.run(unsteady, what)
+            effects.clear()
+            with self.assertRaisesRegex(ha.GivenUp, says):
+                testing.run(unsteady, what, replay=True)
+
+    def test_the_application_starts_runs(self):
+        with testing.Instance() as instance:
+            invoice.start("1")
+            instance.advance(DAY - 3600)
+            self.assertRaises(TimeoutError, invoice.wait, "1", timeout=0)
+            self.assertEqual(effects, ["sent"])
+            instance.advance(3600)
+            self.assertEqual(effects, ["sent", "reminded"])
+            invoice.send("1", "paid", 5, key="k")
+            self.assertEqual(invoice.wait("1"), 5)
+        with testing.Instance():
+            self.assertRaises(ha.Unknown, invoice.wait, "1")
+
+    def test_each_test_can_launch(self):
+        async def serve():
+            worker = ha.launch()
+            await nap.start_async("1", 1)
+            self.assertEqual(await nap.wait_async("1"), id(asyncio.get_running_loop()))
+            await worker.stop_async()
+
+        for _ in range(2):
+            with testing.Instance():
+                asyncio.run(serve())
