@@ -1,0 +1,140 @@
+"""What part this process has in a web server or in multiprocessing.
+
+These load a program in several processes, and so call launch() in some that must run no workflow. None of them declares
+the part of a process, so this module reads it from the stack. A process that it does not recognise runs workflows.
+"""
+
+import itertools
+import linecache
+import multiprocessing
+import os
+import signal
+import sys
+import threading
+import time
+from collections.abc import Awaitable, Callable, Iterator
+from types import FrameType
+from typing import Any
+
+_POOLS = {"multiprocessing.pool:worker", "concurrent.futures.process:_process_worker"}
+_IMPORTS = {"importlib._bootstrap:_find_and_load", "django.apps.registry:populate"}
+_RELOADERS = {"werkzeug._reloader:restart_with_reloader", "django.utils.autoreload:restart_with_reloader"}
+_UVICORN_SUPERVISORS = {"uvicorn.supervisors.basereload:run", "uvicorn.supervisors.multiprocess:run"}
+_GUNICORN_FORK = "gunicorn.arbiter:spawn_worker"
+
+
+def _frames(frame: FrameType | None) -> Iterator[tuple[str, FrameType]]:
+    """Yield a frame and those of its callers, each with its name as MODULE:FUNCTION."""
+    while frame:
+        yield f"{frame.f_globals.get('__name__')}:{frame.f_code.co_name}", frame
+        frame = frame.f_back
+
+
+def _callers() -> list[str]:
+    return [name for name, _ in _frames(sys._getframe())]
+
+
+def repeats_main() -> bool:
+    """Return whether a child of multiprocessing is running the main module again, to find its functions."""
+    return _inherits() and "__mp_main__:<module>" in _callers()
+
+
+def _inherits() -> bool:
+    return getattr(multiprocessing.current_process(), "_inheriting", False)
+
+
+def imports_for_child() -> bool:
+    """Return whether the caller runs only because a child of multiprocessing imports its module."""
+    callers = _callers()
+    within_pool = list(itertools.takewhile(lambda name: name not in _POOLS, callers))
+    return _inherits() or within_pool != callers and not _IMPORTS.isdisjoint(within_pool)
+
+
+def when_serving(start: Callable[[], None]) -> None:
+    """Call start now, later, in other processes or never, so that workflows run where the application does."""
+    callers = _callers()
+    if imports_for_child():
+        if _inherits() and "multiprocessing.spawn:spawn_main" in callers:
+            threading.Thread(target=_start_with_uvicorn, args=(start,), name="interlok_ha", daemon=True).start()
+    elif "gunicorn.arbiter:setup" in callers:
+        # With --preload this is the arbiter. It forks at any time, and takes the exit codes of a step's subprocesses.
+        arbiter = os.getpid()
+        os.register_at_fork(after_in_child=lambda: _start_with_gunicorn(arbiter, start))
+    else:
+        start()
+
+
+def _start_with_gunicorn(arbiter: int, start: Callable[[], None]) -> None:
+    """Start once a new worker has set its signals, and has applied the patches of gevent."""
+    frame = dict(_frames(sys._getframe())).get(_GUNICORN_FORK)
+    if frame is None or os.getppid() != arbiter:
+        return
+    worker = frame.f_locals["worker"]
+    run = worker.run
+
+    def start_and_run() -> None:
+        start()
+        run()
+
+    worker.run = start_and_run
+
+
+def _start_with_uvicorn(start: Callable[[], None]) -> None:
+    """Start if this child turns out to be a server, which does not import a loaded module again."""
+    while multiprocessing.parent_process() is None:
+        time.sleep(0.02)
+    target = getattr(multiprocessing.current_process(), "_target", None)
+    if str(getattr(target, "__module__", "")).startswith("uvicorn."):
+        while not getattr(_uvicorn(), "started", False):
+            time.sleep(0.02)
+        start()
+
+
+def _uvicorn() -> Any:
+    """Return the server of uvicorn that handles the signals of this process, or None."""
+    server = getattr(signal.getsignal(signal.SIGINT), "__self__", None)
+    return server if isinstance(server, getattr(sys.modules.get("uvicorn"), "Server", ())) else None
+
+
+def before_shutdown(stop: Callable[[Callable[[], bool]], Awaitable[None]]) -> None:
+    """Make a running uvicorn await stop first, because it ends its loop and its process without any exit handler.
+
+    The argument of stop returns whether the user has pressed Ctrl-C again.
+    """
+    if (server := _uvicorn()) is None:
+        return
+    shutdown = server.shutdown
+
+    async def stop_and_shut_down(*args: Any, **kwargs: Any) -> None:
+        await stop(lambda: server.force_exit)
+        await shutdown(*args, **kwargs)
+
+    server.shutdown = stop_and_shut_down
+
+
+class Supervision:
+    """Finds out that the process has gone on to supervise copies of the program, which have the newer code."""
+
+    def __init__(self) -> None:
+        self._due = 0.0
+        modules = [(n, f.f_code.co_filename, f.f_lineno) for n, f in _frames(sys._getframe()) if n.endswith("<module>")]
+        name, path, line = modules[0] if modules else ("", "", 0)
+        # The children of uvicorn skip what stands under `if __name__ == "__main__"`.
+        guarded = not name or name == "__main__:<module>" and linecache.getline(path, line)[:1].isspace()
+        self._functions = _RELOADERS if guarded else _RELOADERS | _UVICORN_SUPERVISORS
+
+    def has_begun(self) -> bool:
+        if time.monotonic() < self._due:
+            return False
+        self._due = time.monotonic() + 0.1  # no copy starts faster
+        main = sys._current_frames().get(threading.main_thread().ident or 0)
+        return any(name in self._functions for name, _ in _frames(main))
+
+
+def start_native_thread(target: Callable[[], object]) -> None:
+    """Start a thread of the system, also under gevent. An event loop counts as running in all greenlets of its own."""
+    monkey = sys.modules.get("gevent.monkey")
+    if monkey and monkey.is_module_patched("threading"):
+        monkey.get_original("_thread", "start_new_thread")(target, ())
+    else:
+        threading.Thread(target=target, name="interlok_ha", daemon=True).start()
