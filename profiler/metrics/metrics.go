@@ -18,7 +18,8 @@ import (
 // come from outside the program.
 const MaxSteps = 1000
 
-// Other is the name of the counters that all steps beyond MaxSteps share.
+// Other is the name of the counters that all steps beyond MaxSteps share. So do the steps of runs whose names may
+// contain data.
 const Other = "other"
 
 // bounds contains the upper bounds of the histogram's buckets in Row.Classes. The last bucket has no upper
@@ -51,11 +52,12 @@ type key struct {
 
 // Plugin records how often each step ran and how long it took. It is safe for concurrent use.
 type Plugin struct {
-	mu   sync.Mutex // guards the fields below
-	rows map[key]*Row
-	last *profiler.Step // step of the previous event, whose counters are in row; the next event is often for the same step
-	row  *Row
-	lost uint64
+	mu    sync.Mutex // guards the fields below
+	rows  map[key]*Row
+	last  *profiler.Step // step of the previous event, whose counters are in row; the next event is often for the same step
+	row   *Row
+	lost  uint64
+	steps runSteps
 }
 
 var (
@@ -64,7 +66,10 @@ var (
 )
 
 // New creates a plugin whose counters are 0.
-func New() *Plugin { return &Plugin{rows: map[key]*Row{}} }
+func New() *Plugin {
+	steps := runSteps{shown: map[string]bool{}, candidates: map[string][]string{}}
+	return &Plugin{rows: map[key]*Row{}, steps: steps}
+}
 
 // Observe updates the counters for each event in the batch that reports a finished step.
 func (p *Plugin) Observe(batch []profiler.Event) {
@@ -75,7 +80,7 @@ func (p *Plugin) Observe(batch []profiler.Event) {
 		if e.Phase == profiler.Started || int(e.Phase) >= len(Row{}.Ended) {
 			continue
 		}
-		r := p.of(e.Step)
+		r := p.of(e.Step, e.ID)
 		r.Ended[e.Phase]++
 		r.Took += e.Took
 		c, _ := slices.BinarySearch(bounds[:], e.Took)
@@ -90,11 +95,14 @@ func (p *Plugin) Lost(events uint64) {
 	p.lost += events
 }
 
-func (p *Plugin) of(s *profiler.Step) *Row {
-	if s == p.last {
+func (p *Plugin) of(s *profiler.Step, id string) *Row {
+	if s == p.last && !s.Stored() {
 		return p.row
 	}
 	k := key{s.Kind(), s.Name(), s.Instance()}
+	if s.Stored() && k.kind != profiler.Workflow && !p.steps.shows(k.name, id) {
+		k.name = Other
+	}
 	r := p.rows[k]
 	if r == nil && len(p.rows) >= MaxSteps {
 		k = key{s.Kind(), Other, ""}

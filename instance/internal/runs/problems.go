@@ -11,6 +11,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/escape"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
@@ -88,7 +89,8 @@ func (e *Engine) Problems() (all []admin.Finding) {
 }
 
 func finding(subject, format string, args ...any) admin.Finding {
-	return admin.Finding{Code: admin.ProblemWorkflow, Of: subject, Text: fmt.Sprintf(format, args...)}
+	text := escape.Text(fmt.Sprintf(format, args...), "") // users choose the names in it
+	return admin.Finding{Code: admin.ProblemWorkflow, Of: escape.Text(subject, ""), Text: text}
 }
 
 // longStep is for how long a step without a timeout may be open before that is a problem.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/interlok-ha/interlok-ha/internal/escape"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -36,7 +37,7 @@ func (s *spans) begin(ctx context.Context, kind profiler.Kind, name, key string)
 		n.name = "(other)"
 	}
 	if s.steps[n] == nil {
-		s.steps[n] = s.profiler.Step(kind, n.name, profiler.Stored())
+		s.steps[n] = s.profiler.Step(kind, escape.Text(n.name, ""), profiler.Stored())
 	}
 	ctx, sp := s.steps[n].Begin(ctx, key)
 	return span{ctx, sp}
