@@ -136,6 +136,7 @@ func (a *api) routes() []route {
 		{"GET", "/{$}", a.dashboard},
 		{"GET", "/dashboard.css", a.dashboard},
 		{"GET", "/dashboard.js", a.dashboard},
+		{"GET", "/trace.js", a.dashboard},
 		{"GET", "/messages.js", a.dashboard},
 	}
 	for path, check := range map[string]func(Status) (probeAnswer, bool){

@@ -18,6 +18,7 @@ const dashboardPolicy = "default-src 'none'; script-src 'self'; style-src 'self'
 var dashboardTypes = map[string]string{
 	"/":              "text/html; charset=utf-8",
 	"/dashboard.css": "text/css; charset=utf-8",
+	"/trace.js":      "text/javascript; charset=utf-8",
 	"/messages.js":   "text/javascript; charset=utf-8",
 	"/dashboard.js":  "text/javascript; charset=utf-8",
 }

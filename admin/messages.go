@@ -45,6 +45,8 @@ func MessageStates() []string {
 type MessageRef struct {
 	ID       string // its id, or the key of a run
 	Workflow string // needed only if several workflows have a message with this id
+	// Once makes a cancel leave alone a run that is cancelled already, so that its compensations go on.
+	Once bool
 }
 
 // MessageQuery selects messages. A field with the zero value selects all.
@@ -55,6 +57,7 @@ type MessageQuery struct {
 	OlderMs  int64  // the last change is at least this old
 	NewerMs  int64  // the last change is at most this old
 	Limit    int
+	Phase    string
 }
 
 // Message describes a message of the hooks, or a run of a workflow.
@@ -69,6 +72,10 @@ type Message struct {
 	Run      bool   `json:"run"`
 	State    string `json:"state"`
 	InFlight bool   `json:"inFlight"`
+	// Phase is set for a run that is running: working, queued, sleeping, retrying, or waiting for a signal or a child.
+	Phase string `json:"phase,omitempty"`
+	// Parent is the key of the run that has started this one.
+	Parent string `json:"parent,omitempty"`
 	// Step is the last step that the message has reached, and Instance is where its last attempt began. If a workflow
 	// has returned an error, Step names the step that the error came from, and is empty if it came from none.
 	Step     string `json:"step"`
@@ -149,4 +156,7 @@ type MessageEvent struct {
 	Preview  string          `json:"preview,omitempty"`
 	// Size is the number of bytes in the value's JSON, or the number of omitted events.
 	Size int `json:"size,omitempty"`
+	// Child is the key of the child that was started, and Signal names what has ended a wait, as NAME#n.
+	Child  string `json:"child,omitempty"`
+	Signal string `json:"signal,omitempty"`
 }

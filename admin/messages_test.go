@@ -42,6 +42,10 @@ func (n fakeMessages) Cancel(ctx context.Context, of MessageRef) (Message, error
 	return n.Retry(ctx, of)
 }
 
+func (fakeMessages) Workflows(context.Context, bool) (WorkflowList, error) {
+	return WorkflowList{Workflows: []WorkflowSummary{{Name: "w", Counts: map[string]int{"done": 1}}}}, nil
+}
+
 // clientOf returns a client whose requests go to h.
 func clientOf(t *testing.T, h http.Handler) *Client {
 	s := httptest.NewServer(h)

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
 // The routes of messages. An id is no part of the path, because browsers and proxies remove ".." and "//" from that.
@@ -30,6 +32,7 @@ func (a *api) messageRoutes() []route {
 	all := []route{
 		{"GET", messagesPath, a.lists.limit(a.listMessages)},
 		{"GET", messagesAll, a.slow.limit(a.streamMessages)},
+		{"GET", messagesWorkflows, a.lists.limit(a.listWorkflows)},
 		{"GET", messagesShow, a.lists.limit(a.showMessage)},
 		{"POST", messagesRetry, a.waits.limit(a.changeMessage(Messages.Retry))},
 		{"POST", messagesCancel, a.waits.limit(a.changeMessage(Messages.Cancel))},
@@ -50,6 +53,10 @@ func messageFilters(q *MessageQuery) *flag.FlagSet {
 			return errors.New("the state must be one of " + strings.Join(MessageStates(), ", "))
 		}
 		return nil
+	})
+	params.Func("phase", "", func(text string) error {
+		q.Phase = text
+		return flowapi.CheckPhase(text)
 	})
 	params.StringVar(&q.Workflow, "workflow", "", "")
 	params.StringVar(&q.Search, "search", "", "")
@@ -92,6 +99,7 @@ type messageBody struct {
 	IDEncoding string `json:"idEncoding,omitempty"`
 	Workflow   string `json:"workflow,omitempty"`
 	TimeoutMs  int64  `json:"timeoutMs,omitempty"`
+	Once       bool   `json:"once,omitempty"`
 }
 
 func (b messageBody) ref() (MessageRef, error) {
@@ -103,7 +111,7 @@ func (b messageBody) ref() (MessageRef, error) {
 	case b.TimeoutMs < 0:
 		err = usage("timeoutMs is negative", fmt.Sprintf("leave it out for %v", messageChangeTime))
 	}
-	return MessageRef{ID: id, Workflow: b.Workflow}, err
+	return MessageRef{ID: id, Workflow: b.Workflow, Once: b.Once}, err
 }
 
 func (a *api) showMessage(_ http.ResponseWriter, r *http.Request) (any, error) {

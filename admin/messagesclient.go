@@ -14,7 +14,7 @@ import (
 func (c *Client) Messages(ctx context.Context, q MessageQuery) (p MessagePage, err error) {
 	path := func(route string, limit int) string {
 		return withQuery(route, "state", q.State, "workflow", q.Workflow, "search", q.Search,
-			"olderMs", q.OlderMs, "newerMs", q.NewerMs, "limit", limit)
+			"olderMs", q.OlderMs, "newerMs", q.NewerMs, "phase", q.Phase, "limit", limit)
 	}
 	err = c.readMessages(ctx, path(messagesPath, min(q.Limit, maxMessages)), func(d *json.Decoder) error {
 		return d.Decode(&p)
@@ -60,7 +60,7 @@ func (c *Client) CancelMessage(ctx context.Context, of MessageRef, timeout time.
 }
 
 func (c *Client) changeMessage(ctx context.Context, path string, of MessageRef, d time.Duration) (Message, error) {
-	body := messageBody{Workflow: of.Workflow, TimeoutMs: timeoutMs(d)}
+	body := messageBody{Workflow: of.Workflow, TimeoutMs: timeoutMs(d), Once: of.Once}
 	body.ID, body.IDEncoding = encodeKey(of.ID)
 	m, err := call[Message](ctx, c, http.MethodPost, path, body)
 	return m, c.explainEarlierRelease(err)
@@ -85,7 +85,7 @@ func (c *Client) explainEarlierRelease(err error) error {
 	}
 	return &Error{
 		Kind:   KindRefused,
-		Detail: c.name() + " runs an earlier release, which lacks the subcommand messages",
+		Detail: c.name() + " runs an earlier release, which lacks this subcommand",
 		Mend:   "upgrade and restart it; until then use interlok-ha cache in-flight, cache get and cache rm",
 		Err:    err,
 	}

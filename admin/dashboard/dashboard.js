@@ -8,20 +8,25 @@ const patience = 5000; // ms for an answer
 const sureFor = 4000; // ms in which a second click counts
 const mostEvents = 50;
 const mostFlights = 20;
+const smallCache = 2000; // entries; a larger cache is not searched again and again
+const pausePerFlight = 0.5; // ms; each list sorts all messages in flight, so a long one is requested less often
 const mostTerms = 50;
 const day = 86400000;
 const labelSteps = [1, 5, 15, 30, 60, 120, 300, 900, 1800, 3600, 10800, 21600, 43200].map((s) => s * 1000);
 
+// visible escapes what would hide, or change the direction of writing. keep has the characters that stay.
+const visible = (value, keep = "") => String(value).replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu,
+  (c) => keep.includes(c) ? c : "\\u" + c.codePointAt(0).toString(16).padStart(4, "0"));
 const at = (id) => document.getElementById(id);
 const text = (id, value, kind) => {
-  at(id).textContent = value;
+  at(id).textContent = visible(value);
   if (kind !== undefined) at(id).className = kind;
 };
 // make returns an element with a text or with children.
 const make = (tag, kind, ...inside) => {
   const element = document.createElement(tag);
   element.className = kind;
-  element.append(...inside);
+  element.append(...inside.map((part) => typeof part === "string" ? visible(part, "\n\t") : part));
   return element;
 };
 const list = (id, items) => at(id).replaceChildren(...items.map((item) => make("li", "", item)));
@@ -59,7 +64,7 @@ function rows(id, list) {
   }))));
 }
 
-const facts = (pairs) => pairs.filter(([, value]) => value || value === 0).flatMap(([name, value]) => [make("dt", "", name), make("dd", "", String(value))]);
+const facts = (pairs) => pairs.filter(([, value]) => value || value === 0).flatMap(([name, value]) => [make("dt", "", name), make("dd", "", value)]);
 
 let known; // the last status
 function show(status) {
@@ -288,9 +293,12 @@ const todo = {
   retry: "it was given up: retry or cancel it",
 };
 
+let flightsListed = 0; // when
 async function lookAtFlights() {
+  if (chosen() || Date.now() - flightsListed < known?.cache?.inFlight * pausePerFlight) return;
   try {
     const page = await ask("v1/in-flight?limit=" + mostFlights, { headers: headers() });
+    flightsListed = Date.now();
     rows("flights", page.entries.map((e) => [
       e.attempts || e.workflow ? messageLink(visible(e.key), e.key.replace(/\x1fmessage$/, ""), e.keyEncoding, e.workflow) : visible(e.key),
       todo[e.todo] || e.todo || (known?.master ? "see the page of the master" : "wait for a master"), e.workflow || "",
@@ -298,7 +306,7 @@ async function lookAtFlights() {
       (e.doubt || []).join(", "), (e.published || []).join(", "), span(e.ageMs),
     ]));
     at("flights-table").hidden = !page.entries.length;
-    text("flights-note", page.next ? "These are the first " + mostFlights + "." : "");
+    text("flights-note", page.next ? "These are " + mostFlights + " of them." : "");
   } catch (failed) {
     at("flights-table").hidden = true;
     text("flights-note", "The list is not shown: " + failed.message + ".");

@@ -5,15 +5,13 @@
 const mostFound = 20;
 const typingPause = 300; // ms without a key, after which the search begins
 
-// visible escapes what would hide, or change the direction of writing. keep has the characters that stay.
-const visible = (value, keep = "") => String(value).replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu,
-  (c) => keep.includes(c) ? c : "\\u" + c.codePointAt(0).toString(16).padStart(4, "0"));
 const query = (fields) => new URLSearchParams(Object.entries(fields).filter(([, value]) => value)).toString();
 const idOf = (m) => visible(m.id) + (m.idEncoding ? " (base64)" : "");
 const kinds = {
   done: "good", completed: "good", failed: "bad", error: "bad", "given-up": "bad", interrupted: "bad",
-  running: "busy", "in-flight": "busy", "in-progress": "busy", "in-doubt": "busy",
+  running: "busy", "in-flight": "busy", "in-progress": "busy", "in-doubt": "busy", retrying: "bad",
 };
+const phases = ["working", "queued", "sleeping", "retrying", "waiting"];
 const stateOf = (state) => make("span", "state " + (kinds[state] || ""), state);
 const sourceOf = (answer) => answer.warning ? "Note: " + answer.warning + "." : answer.copy ? "This is a copy; the master is " + answer.copy.of + "." : "";
 
@@ -32,11 +30,16 @@ let searches = 0; // only the answer to the last one counts
 async function search() {
   const number = ++searches;
   try {
-    const filters = query({ search: at("search").value.trim(), state: at("search-state").value, limit: mostFound });
+    const word = at("search-state").value;
+    const filters = query({
+      search: at("search").value.trim(), [phases.includes(word) ? "phase" : "state"]: word,
+      workflow: at("search-workflow").value, limit: mostFound,
+    });
     const page = await ask("v1/messages?" + filters, { headers: headers(), signal: AbortSignal.timeout(6 * patience) });
     if (number !== searches) return;
     rows("found", page.messages.map((m) => [
-      messageLink(idOf(m), m.key, m.idEncoding, m.workflow), stateOf(m.state), visible(m.workflow), visible(m.step),
+      messageLink(idOf(m), m.key, m.idEncoding, m.workflow), stateOf(m.phase || m.state),
+      visible(m.workflow), visible(m.step),
       clock(m.updated), m.state === "cancelled" ? "" : visible((m.error || "").split("\n")[0]),
     ]));
     at("found-table").hidden = !page.messages.length;
@@ -57,10 +60,48 @@ const searchSoon = () => {
 at("search").addEventListener("input", searchSoon);
 at("token").addEventListener("input", searchSoon);
 at("search-state").addEventListener("change", search);
+at("search-workflow").addEventListener("change", search);
 at("search-form").addEventListener("submit", (event) => {
   event.preventDefault();
   search();
 });
+
+// countButton returns a number of runs, which lists them when it is clicked.
+function countButton(w, word) {
+  if (!w.counts[word]) return "";
+  const button = make("button", kinds[word] || "", w.counts[word].toLocaleString());
+  button.addEventListener("click", () => {
+    at("search").value = "";
+    at("search-workflow").value = w.name;
+    at("search-state").value = word;
+    search().then(() => at("search-form").scrollIntoView());
+  });
+  return button;
+}
+
+let counted = "[]"; // the workflows on the page, as JSON
+async function lookAtWorkflows() {
+  if (chosen()) return;
+  try {
+    const options = { headers: headers(), signal: AbortSignal.timeout(6 * patience) };
+    const { workflows, ageMs, warning } = await ask("v1/messages/workflows?reuse=1", options);
+    at("workflows-box").hidden = !workflows.length;
+    text("workflows-note", (ageMs > 5 * every ? "Counted " + span(ageMs) + " ago. " : "") + sourceOf({ warning }));
+    if (counted === JSON.stringify(workflows)) return; // drawing would take the focus away
+    counted = JSON.stringify(workflows);
+    rows("workflows", workflows.map((w) => [
+      make("div", "", visible(w.name), make("p", "quiet bad", w.noProgram ? "no program defines it" : "")),
+      ...[...phases, "given-up", "done", "failed", "cancelled"].map((word) => countButton(w, word)),
+      w.nextDue ? make("div", "", new Date(w.nextDue).toLocaleString(), make("p", "quiet", w.cron + ", " + w.zone)) : "",
+    ]));
+    const choice = at("search-workflow");
+    const missing = workflows.filter((w) => ![...choice.options].some((o) => o.value === w.name));
+    choice.append(...missing.map((w) => new Option(visible(w.name), w.name)));
+    if (known?.cache?.entries <= smallCache) search();
+  } catch (failed) {
+    text("workflows-note", "The numbers are out of date: " + explain(failed));
+  }
+}
 
 // chosen returns the message that the address names, or null.
 function chosen() {
@@ -73,33 +114,19 @@ const exact = (when) => new Date(when).toLocaleString([], {
   hour: "2-digit", minute: "2-digit", second: "2-digit", fractionalSecondDigits: 3, hourCycle: "h23",
 });
 
-// drawEvents draws a row for each event. The bars span the time from the first event to the last, or to now if the
-// message goes on. A wait is drawn only as far as it has come.
+// drawEvents draws a row for each event.
 function drawEvents(m) {
-  const timed = m.timeline.filter((e) => e.time), now = Date.parse(m.updated) + m.ageMs;
-  const endOf = (e) => Date.parse(e.time) + (e.tookUs || 0) / 1000;
-  const from = Math.min(...timed.map((e) => Date.parse(e.time)));
-  const to = Math.max(...timed.map(endOf), ["running", "in-flight"].includes(m.state) ? now : from, from + 1);
-  const bar = (kind, begin, end) => {
-    const b = make("i", kind), part = (t) => (Math.min(t, to) - from) / (to - from) * 100;
-    b.style.left = "min(" + part(begin) + "%, 100% - 4px)";
-    b.style.width = part(end) - part(begin) + "%";
-    return b;
-  };
-  text("steps-axis", timed.length ? "Timeline, " + span(to - from) : "Timeline");
   rows("steps", m.timeline.map((e) => {
-    if (e.type === "omitted") return ["", "", "", count(e.size, "event") + " left out", "", "", "interlok-ha messages show --all has them."];
-    const bars = [];
-    if (e.time && e.until && e.type !== "suspended") bars.push(bar("wait", endOf(e), Date.parse(e.until)));
-    if (e.time) bars.push(bar(kinds[e.type] || "", Date.parse(e.time), endOf(e)));
-    const detail = e.error || e.preview || "", until = e.until ? (e.type === "error" ? "next try at " : "until ") + clock(e.until) : "";
+    if (e.type === "omitted") return ["", "", "", count(e.size, "event") + " left out", "", "interlok-ha messages show --all has them."];
+    const detail = e.error || e.preview || e.child || "";
+    const until = e.until ? (e.type === "error" ? "next try at " : "until ") + clock(e.until) : "";
     const size = !e.error && detail.endsWith("…") ? e.size + " bytes in all" : "";
     const parts = [detail && make("code", "", visible(detail, "\n\t")), (until || size) && make("p", "quiet", until || size)].filter((p) => p);
     return [
       e.time ? exact(e.time) : "", visible(e.instance || ""), visible((e.step || "").replace(/#1$/, "")),
       e.type === "attempt" ? make("b", "state", "attempt " + e.attempt) : stateOf(e.type),
       !e.tookUs ? "" : e.tookUs < 1000 ? "<1 ms" : span(e.tookUs / 1000),
-      bars.length ? make("div", "track", ...bars) : "", parts.length ? make("div", "", ...parts) : "",
+      parts.length ? make("div", "", ...parts) : "",
     ];
   }));
 }
@@ -122,6 +149,8 @@ function showMessage(m) {
   text("message-state", m.state, "badge " + (kinds[m.state] || ""));
   at("message-facts").replaceChildren(...facts([
     ["Workflow", visible(m.workflow)],
+    ["Phase", m.phase],
+    ["Parent", m.parent && messageLink(visible(m.parent.replace("flow/", "")), m.parent, "", m.parent.split("/")[1])],
     [m.run ? "Started" : "Last attempt", m.started && new Date(m.started).toLocaleString()],
     ["Changed", new Date(m.updated).toLocaleString()],
     ["Done by", visible((m.doneBy || []).join(", "))],
@@ -129,6 +158,7 @@ function showMessage(m) {
     ["Now", visible(m.now || "")],
     ["Known", m.run ? "" : "The hooks keep only the last attempt, the open steps and the publishes."],
   ]));
+  drawTrace(m);
   drawEvents(m);
 }
 
@@ -172,3 +202,4 @@ addEventListener("hashchange", arrive);
 arrive();
 setTimeout(round, 2 * every, lookAtMessage, 2 * every);
 round(lookAtFlights, 3 * every);
+round(lookAtWorkflows, 2 * every);

@@ -58,6 +58,8 @@ func (out *screen) message(m *admin.MessageDetail) {
 	field("id", out.bold(keyText(m.ID, m.IDEncoding)))
 	field("workflow", m.Workflow)
 	field("state", out.byState(m.State, m.State))
+	field("phase", m.Phase)
+	field("parent", m.Parent)
 	if m.State != admin.MessageDone {
 		field("step", m.Step)
 	}
@@ -122,7 +124,7 @@ func (out *screen) eventText(e *admin.MessageEvent, all bool) string {
 		wait := ageText(e.Until.Sub(e.Time.Time).Milliseconds() - e.TookUs/1000)
 		text += cmp.Or(map[string]string{"error": ", next try in "}[e.Type], " for ") + wait
 	}
-	detail := cmp.Or(e.Error, string(e.Value), e.Preview)
+	detail := cmp.Or(e.Error, string(e.Value), e.Preview, e.Child, strings.TrimSuffix(e.Signal, "#1"))
 	if !all {
 		first, _, _ := strings.Cut(detail, "\n")
 		if short := fmt.Sprintf("%.*s", shownText, first); short != detail {

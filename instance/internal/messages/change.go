@@ -31,7 +31,13 @@ func (a *API) Retry(ctx context.Context, of admin.MessageRef) (admin.Message, er
 // Cancel ends a run, or a message of the hooks that nobody works on.
 func (a *API) Cancel(ctx context.Context, of admin.MessageRef) (admin.Message, error) {
 	return a.change(ctx, of, func(f *found) error {
-		if name, _, ok := runs.HeaderOf(&f.Message); ok {
+		if name, _, ok := runs.HeaderOf(&f.Message); ok && of.Once {
+			answer, err := a.cfg.Runs.CancelOnce(ctx, name)
+			if err == nil && !answer.Cancelled {
+				err = apierror.New(admin.KindRefused, fmt.Sprintf("the run %.200q has ended already", f.ID), "")
+			}
+			return err
+		} else if ok {
 			return a.cfg.Runs.Cancel(ctx, name)
 		}
 		if f.State != mirror.InFlight {

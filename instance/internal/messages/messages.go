@@ -1,8 +1,8 @@
 // Package messages answers what has happened to a message of the hooks or to a run of a workflow, and lets an operator
 // retry or cancel one. It reads this instance's copy of the cache, so slaves answer too.
 //
-// messages.go lists and finds messages, timeline.go describes one, change.go changes one, and unclaimed.go notices
-// those that nobody takes up.
+// messages.go lists and finds messages, timeline.go describes one, change.go changes one, workflows.go counts
+// runs, and unclaimed.go notices those that nobody takes up.
 package messages
 
 import (
@@ -42,14 +42,15 @@ type Config struct {
 
 // API implements [admin.Messages].
 type API struct {
-	cfg   Config
-	named *cache.Named
+	cfg    Config
+	named  *cache.Named
+	census census
 }
 
 // New returns the API of the messages in the default cache.
 func New(cfg Config) (*API, error) {
 	named, err := cfg.Cache.Named(cache.DefaultName)
-	return &API{cfg, named}, err
+	return &API{cfg: cfg, named: named}, err
 }
 
 // decode returns the message in an entry. ok is false for other entries, and for the engine's own records.
@@ -82,8 +83,9 @@ func (a *API) describe(e *cache.Entry, m *mirror.Message, master bool) admin.Mes
 			slot := open[len(open)-1].Name
 			d.Step = slot[:max(0, strings.LastIndexByte(slot, '#'))]
 		}
-		if h.Wake > time.Now().UnixMilli() && !runs.Endless(h.Wake) {
-			d.Wakes = timeOf(h.Wake)
+		d.Phase, d.Wakes = a.cfg.Runs.PhaseOf(m, &h), timeOf(h.WakesAt())
+		if h.Child {
+			d.Parent = runs.ParentOf(m.ID)
 		}
 		if h.State == admin.MessageRunning && d.Error == mirror.ErrCancelled.Error() { // it was retried since
 			d.Error = ""
@@ -123,7 +125,7 @@ func cut(text string, n int) string {
 	return strings.ToValidUTF8(text[:n], "") + "…"
 }
 
-// fits reports whether a message matches all filters of q but the state. q.Search is in lower case.
+// fits reports whether a message matches all filters of q but the state and the phase. q.Search is in lower case.
 func fits(q *admin.MessageQuery, m *mirror.Message) bool {
 	if q.Workflow != "" && m.Workflow != q.Workflow {
 		return false
@@ -155,7 +157,8 @@ func (a *API) Walk(ctx context.Context, q admin.MessageQuery, visit func(admin.M
 			return ctx.Err() == nil
 		}
 		m.Error = cut(m.Error, listedError)
-		if d := a.describe(e, &m, master); q.State == "" || d.State == q.State {
+		d := a.describe(e, &m, master)
+		if cmp.Or(q.State, d.State) == d.State && cmp.Or(q.Phase, d.Phase) == d.Phase {
 			return visit(d) && ctx.Err() == nil
 		}
 		return ctx.Err() == nil

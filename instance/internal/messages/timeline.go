@@ -12,6 +12,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/instance/internal/runs"
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
@@ -48,9 +49,6 @@ func (a *API) Show(ctx context.Context, of admin.MessageRef, brief bool) (d admi
 		goesOn := a.goesOn(rec, d.Copy)
 		d.Timeline = runTimeline(rec, events, goesOn)
 		d.Now = runAdvice(&d.Message, goesOn, runs.Handled(events))
-		if rec.Listens && rec.Wake > time.Now().UnixMilli() {
-			d.Now = "It waits for a signal or a child."
-		}
 		if rec.Cancelling && rec.State == admin.MessageRunning {
 			d.Now = "It is being cancelled, and ends after its compensations. " + d.Now
 		}
@@ -100,7 +98,9 @@ func runTimeline(rec *runs.Record, events []runs.Event, goesOn bool) []admin.Mes
 		case e.Type == runs.EventSleep:
 			sleeps[e.Step] = true
 		case e.Type == runs.EventCompleted && sleeps[e.Step]:
-			row.Type = eventWoke
+			row.Type, row.Signal = eventWoke, e.Signal
+		case e.Type == runs.EventChild:
+			row.Child = e.Key
 		case e.Type == admin.MessageDone:
 			row.Value = rec.Result
 		case e.Type == admin.MessageCancelled: // earlier releases did not record which master did that
@@ -162,6 +162,8 @@ func runAdvice(m *admin.Message, goesOn bool, handled string) string {
 			"To do it all again, start a run with a new id."
 	case m.State != admin.MessageRunning:
 		return "It can be retried, and keeps its completed steps then."
+	case m.Phase == flowapi.Waiting:
+		return "It waits for a signal or a child."
 	case m.Wakes != nil:
 		return "It waits, and goes on in " + time.Until(m.Wakes.Time).Round(time.Second).String() + "."
 	case goesOn:

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
@@ -20,6 +21,26 @@ func (e *Engine) Cancel(ctx context.Context, n flowapi.Run) error {
 		}
 		return t.runs[keyOf(n)], explain(err)
 	})
+}
+
+// kindEnded is how the master answers a request to cancel a run that is done or has failed.
+const kindEnded admin.Kind = "ended"
+
+// CancelOnce is like Cancel, but works on every instance, and can be repeated without cutting off compensations.
+func (e *Engine) CancelOnce(ctx context.Context, n flowapi.Run) (flowapi.Cancellation, error) {
+	err := e.onMaster(ctx, request{Cancel: &n})
+	if admin.KindOf(err) == kindEnded {
+		return flowapi.Cancellation{}, nil
+	}
+	return flowapi.Cancellation{Cancelled: err == nil}, err
+}
+
+func (t *term) cancelOnce(rec *Record) (*run, error) {
+	if rec.State == flowapi.Done || rec.State == flowapi.Failed {
+		return nil, &admin.Error{Kind: kindEnded}
+	}
+	_, err := t.cancelTree(rec, false)
+	return t.runs[rec.Message.ID], explain(err)
 }
 
 // cancelTree reports whether it has cancelled a run. A parent comes first, or it would act on the end of its child.

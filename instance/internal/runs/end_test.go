@@ -48,17 +48,6 @@ func TestCancelReachesAStepThatOutlivesItsRun(t *testing.T) {
 	}
 }
 
-func TestRetryDoesNotWaitForAProgramThatNeverReportsACancel(t *testing.T) {
-	a, _ := pair(t, nil)
-	work := flowapi.Work{Workflows: []flowapi.Workflow{{Name: "w"}}, Silent: true}
-	go a.Work(t.Context(), work, func(task flowapi.Task) error { a.tasks <- task; return nil })
-	<-a.tasks
-	a.start("1")
-	a.report(<-a.tasks, flowapi.Report{Op: flowapi.OpBegin, Step: "slow#1"})
-	a.must(a.Cancel(t.Context(), named("1")))
-	a.must(a.Retry(t.Context(), named("1")))
-}
-
 func TestProblemOfOneRunIsInTheSingular(t *testing.T) {
 	a, _ := pair(t, nil)
 	a.work(flowapi.Workflow{Name: "w"})

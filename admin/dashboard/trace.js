@@ -1,0 +1,134 @@
+// The chart on the page of a run: a row for each call of a step, grouped by branch, on one time axis. It uses the
+// helpers of dashboard.js and messages.js.
+"use strict";
+
+const shortestCut = 2000; // ms; a pause below this is always drawn to scale
+const ownSteps = { "(sleep)": "sleep", "(wait)": "wait" };
+const endings = ["done", "failed", "given-up", "cancelled"];
+
+// slotOf splits "ship#2.7.1" into the name, the branch [2, 7], and the number of the call.
+function slotOf(step) {
+  const cut = step.lastIndexOf("#"), numbers = step.slice(cut + 1).split(".");
+  return { name: step.slice(0, cut), call: numbers.pop(), path: numbers };
+}
+
+// traceRows returns the rows of a run. Each has bars, and a bar without a length is an event.
+function traceRows(m, end) {
+  const all = new Map(), pauses = new Map(); // by step; a pause lasts until the step's next event
+  const rowOf = (key, label, path = []) => all.get(key) || all.set(key, { label, path, bars: [], tries: 0 }).get(key);
+  const stepRow = (step) => {
+    const { name, call, path } = slotOf(step);
+    return rowOf(step, (name.startsWith("(") && ownSteps[name] || name) + (call === "1" ? "" : " #" + call), path);
+  };
+  const endPause = (step, when) => {
+    if (pauses.has(step)) pauses.get(step).to = Math.max(pauses.get(step).from, when);
+    pauses.delete(step);
+  };
+  const pause = (row, step, from, kind, words) => {
+    pauses.set(step, { kind: "wait " + kind, from, to: end, words });
+    row.bars.push(pauses.get(step));
+  };
+  const run = rowOf("", m.workflow);
+  let machine = "", last = Date.parse(m.started);
+  run.bars.push({ kind: "whole " + (kinds[m.state] || ""), from: last, to: end, words: m.phase || m.state });
+  for (const e of m.timeline) {
+    const from = e.time ? Date.parse(e.time) : last, to = last = from + (e.tookUs || 0) / 1000;
+    const bar = { kind: kinds[e.type] || "", from, to, words: e.type + (e.error ? ": " + e.error.split("\n")[0] : "") };
+    if (e.type === "omitted" || endings.includes(e.type)) [...pauses.keys()].forEach((step) => endPause(step, from));
+    if (e.type === "attempt") {
+      if (machine && machine !== e.instance) run.bars.push({ ...bar, kind: "mark", words: "resumed on " + e.instance });
+      machine = e.instance;
+    } else if (!e.step) {
+      if (["error", "retried", "cancelling"].includes(e.type)) run.bars.push({ ...bar, kind: "mark " + bar.kind });
+    } else if (e.type === "signal" && !e.step.includes("#")) {
+      rowOf("signal " + e.step, "signal " + e.step).bars.push({ ...bar, kind: "mark" });
+    } else if (!e.step.startsWith("(items)#")) {
+      const row = stepRow(e.step);
+      if (e.type === "child" || e.type === "recalled") {
+        row.child ||= e.child;
+        endPause(e.step, from);
+        pause(row, e.step, from, "busy", "the child runs");
+      } else if (e.type === "sleep") {
+        pause(row, e.step, from, "", e.until ? "waits until " + clock(e.until) : "waits");
+      } else if (e.type === "signal") { // the end of a child
+        Object.assign(pauses.get(e.step) || {}, { kind: "wait " + (e.error ? "bad" : "good"), words: e.error || "done" });
+        endPause(e.step, from);
+      } else if (e.type === "woke") {
+        if (e.signal) row.label += " for " + e.signal.split("#")[0];
+        endPause(e.step, from);
+      } else if (!row.child) {
+        endPause(e.step, from);
+        row.tries++;
+        row.bars.push({ ...bar, works: true, words: "on " + e.instance + ", " + bar.words });
+        if (e.until) pause(row, e.step, to, "bad", "next try at " + clock(e.until));
+      }
+    }
+  }
+  return [...all.values()].filter((row) => row.bars.length);
+}
+
+// byBranch puts the rows of each branch together, below a heading. A scope stands where its first step began.
+function byBranch(list, depth = 0) {
+  const scopes = new Set();
+  return list.flatMap((row) => {
+    const scope = row.path[2 * depth];
+    if (!scope) return [{ ...row, depth }];
+    if (scopes.has(scope)) return [];
+    scopes.add(scope);
+    const inside = list.filter((r) => r.path[2 * depth] === scope), branchOf = (r) => r.path[2 * depth + 1];
+    return [...new Set(inside.map(branchOf))].sort((a, b) => a - b).flatMap((n) => {
+      const own = inside.filter((r) => branchOf(r) === n);
+      const whole = { kind: "whole", words: "branch " + n, ...extent(own.flatMap((r) => r.bars)) };
+      return [{ label: "branch " + n, heading: true, depth, bars: [whole] }, ...byBranch(own, depth + 1)];
+    });
+  });
+}
+
+const extent = (list) => ({ from: Math.min(...list.map((b) => b.from)), to: Math.max(...list.map((b) => b.to)) });
+
+// timeAxis maps times to percent. It shortens long pauses, or a sleep of a day would leave no room for any step.
+function timeAxis(list) {
+  const times = [...new Set(list.flatMap((b) => [b.from, b.to]))].sort((a, b) => a - b);
+  const parts = times.slice(1).map((to, i) => ({ from: times[i], to, width: to - times[i] }));
+  const total = (some) => some.reduce((sum, p) => sum + p.width, 0);
+  const idle = (p) => p.width > shortestCut && !list.some((b) => b.works && b.from < p.to && b.to > p.from);
+  const busy = Math.max(1, total(parts.filter((p) => !idle(p))));
+  const cuts = parts.filter((p) => idle(p) && p.width > busy);
+  cuts.forEach((p) => p.width = busy / Math.max(4, cuts.length));
+  const place = (t) => parts.reduce((sum, p) =>
+    sum + p.width * Math.min(1, Math.max(0, (t - p.from) / (p.to - p.from))), 0) / (total(parts) || 1) * 100;
+  const ticks = [times.at(-1)], apart = innerWidth < 700 ? 45 : 12; // percent between two labels
+  for (const t of times) if (ticks.every((other) => Math.abs(place(t) - place(other)) >= apart)) ticks.push(t);
+  return { place, cuts, ticks, start: times[0] };
+}
+
+function drawTrace(m) {
+  at("trace").hidden = !m.run;
+  if (!m.run) return;
+  const list = byBranch(traceRows(m, Date.parse(m.updated) + (m.state === "running" ? m.ageMs : 0)));
+  const axis = timeAxis(list.flatMap((row) => row.bars));
+  const draw = (b) => {
+    const i = make("i", b.kind || "cut");
+    i.style.left = "min(" + axis.place(b.from) + "%, 100% - 4px)";
+    if (b.to > b.from) i.style.width = axis.place(b.to) - axis.place(b.from) + "%";
+    i.title = exact(b.from) + ", " + (b.to > b.from ? span(b.to - b.from) + ", " : "") + visible(b.words || "shortened");
+    return i;
+  };
+  const scale = make("div", "scale", ...axis.ticks.map((t) => {
+    const tick = make("span", "", span(t - axis.start));
+    tick.style.left = axis.place(t) + "%";
+    return tick;
+  }));
+  at("trace-rows").replaceChildren(make("li", "", make("span", ""), scale), ...list.map((row) => {
+    const name = row.child ? messageLink(visible(row.label), row.child, "", row.child.split("/")[1]) : visible(row.label);
+    const label = make("span", row.heading ? "quiet" : "", make("bdi", "", name)), { from, to } = extent(row.bars);
+    label.style.paddingLeft = row.depth * .8 + "rem";
+    label.title = visible(row.label);
+    if (row.tries > 1) label.append(make("small", "bad", " " + row.tries + " tries"));
+    const track = make("div", "track", ...[...axis.cuts, ...row.bars].map(draw));
+    return make("li", "", label, track, make("span", "quiet", to > from ? span(to - from) : ""));
+  }));
+  const omitted = m.timeline.find((e) => e.type === "omitted");
+  text("trace-note", "Pale bars are waits. " + (axis.cuts.length ? "Hatched pauses are drawn shorter. " : "") +
+    (omitted ? count(omitted.size, "event") + " in the middle are left out." : ""));
+}

@@ -1,0 +1,53 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"flag"
+	"net/http"
+)
+
+const messagesWorkflows = messagesPath + "/workflows"
+
+// WorkflowList has the workflows that an instance knows, in the order of their names.
+type WorkflowList struct {
+	Workflows []WorkflowSummary `json:"workflows"`
+	AgeMs     int64             `json:"ageMs"` // time since the runs were counted
+	MessageSource
+}
+
+// WorkflowSummary has the numbers of a workflow's runs, and its schedule.
+type WorkflowSummary struct {
+	Name string `json:"name"`
+	// Counts has the number of stored runs in each state and in each phase. The phases add up to "running".
+	Counts  map[string]int `json:"counts"`
+	Cron    string         `json:"cron,omitempty"`
+	Zone    string         `json:"zone,omitempty"`
+	NextDue *Time          `json:"nextDue,omitempty"`
+	// NoProgram says that no program defines the workflow now. Only the master sets it.
+	NoProgram bool `json:"noProgram,omitempty"`
+}
+
+// workflowLister is a [Messages] that can count runs. With reuse it may return an earlier count.
+type workflowLister interface {
+	Workflows(ctx context.Context, reuse bool) (WorkflowList, error)
+}
+
+func (a *api) listWorkflows(_ http.ResponseWriter, r *http.Request) (any, error) {
+	var params flag.FlagSet
+	reuse := params.Bool("reuse", false, "")
+	if err := readQuery(r, &params); err != nil {
+		return nil, err
+	}
+	lister, ok := a.Messages.(workflowLister)
+	if !ok {
+		return nil, noWorkflows()
+	}
+	return lister.Workflows(r.Context(), *reuse)
+}
+
+// Workflows returns each workflow with the numbers of its runs, and its next due time.
+func (c *Client) Workflows(ctx context.Context) (l WorkflowList, err error) {
+	err = c.readMessages(ctx, messagesWorkflows, func(d *json.Decoder) error { return d.Decode(&l) })
+	return l, err
+}

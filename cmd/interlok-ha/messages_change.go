@@ -1,0 +1,203 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+)
+
+// changesAtOnce is how many messages are changed in parallel, so that they share commits.
+const changesAtOnce = 16
+
+const filterHelp = `
+
+In place of ids, --state or --phase selects the messages, and the other flags
+narrow that. Run messages ls with the same flags to see them first.`
+
+func (a *app) messagesRetryVerb() *cobra.Command {
+	return a.changeCommand(&cobra.Command{
+		Use:   "retry {ID... | --state STATE} [--workflow NAME]",
+		Short: "Resume runs that did not succeed (on the master only)",
+		Long: `Resume a run that has failed, was given up or was cancelled. Its completed steps
+do not run again, and the others keep their keys. A permanent error stays if a
+later step may have taken effect. A message that hooks report cannot be retried
+from here: deliver it to the service again.`,
+		Example: `  interlok-ha messages retry o-17 o-18
+  interlok-ha messages retry --state given-up --search 'carrier is closed'`,
+	}, messageChange{(*admin.Client).RetryMessage, func(admin.Message) string { return "goes on" }, retriable})
+}
+
+func (a *app) messagesCancelVerb() *cobra.Command {
+	return a.changeCommand(&cobra.Command{
+		Use:   "cancel {ID... | --state STATE | --phase PHASE}",
+		Short: "End messages that are in flight (on the master only)",
+		Long: `End a run that is running, sleeping or given up. No further step begins, and
+nothing is undone. A step in progress may take effect: in Go its context ends,
+and in Python it is cancelled if it is async, and otherwise runs to its end.
+A workflow that receives its cancel runs its compensations first, unless it is
+cancelled a second time by its id alone.
+
+A message that hooks report can be cancelled only while nobody works on it. The
+next master then does not find it in flight.`,
+		Example: `  interlok-ha messages cancel --workflow orders --phase waiting --older-than 72h`,
+	}, messageChange{(*admin.Client).CancelMessage, cancelOutcome, cancellable})
+}
+
+// cancelOutcome says what a cancel has done to a message.
+func cancelOutcome(m admin.Message) string {
+	if m.Run && m.InFlight {
+		return "is being cancelled, and ends after its compensations; a second cancel cuts them off"
+	}
+	return "is cancelled"
+}
+
+// messageChange is a retry or a cancel.
+type messageChange struct {
+	send    func(*admin.Client, context.Context, admin.MessageRef, time.Duration) (admin.Message, error)
+	outcome func(admin.Message) string
+	// choose returns those of the messages that a filter has found for which a request is sent.
+	choose func([]admin.Message) []admin.Message
+}
+
+// retriable keeps the runs that can be retried. A child is left to its parent, which retries it only if it needs it.
+func retriable(found []admin.Message) []admin.Message {
+	keys := map[string]bool{}
+	for _, m := range found {
+		keys[m.Key] = m.Run && m.State != admin.MessageRunning && m.State != admin.MessageDone
+	}
+	return slices.DeleteFunc(found, func(m admin.Message) bool { return !keys[m.Key] || keys[m.Parent] })
+}
+
+// cancellable keeps the messages in flight.
+func cancellable(found []admin.Message) []admin.Message {
+	return slices.DeleteFunc(found, func(m admin.Message) bool { return !m.InFlight })
+}
+
+func (a *app) changeCommand(cmd *cobra.Command, change messageChange) *cobra.Command {
+	var timeout time.Duration
+	var q messageFilter
+	timeoutFlag(cmd, &timeout, "`TIME` to wait for a master and for each commit (default: 10s)")
+	q.addFlags(cmd)
+	cmd.Long += filterHelp
+	cmd.Args = q.checkSelection
+	return a.instanceCommand(cmd, func(cmd *cobra.Command, c *admin.Client) error {
+		ids := cmd.Flags().Args()
+		show := func(out *screen, m admin.Message) {
+			out.wrapped("", keyText(m.ID, m.IDEncoding)+" "+change.outcome(m))
+		}
+		if len(ids) == 1 {
+			m, err := change.send(c, cmd.Context(), admin.MessageRef{ID: ids[0], Workflow: q.Workflow}, timeout)
+			if err != nil {
+				return err
+			}
+			return a.print(m, func(out *screen) { show(out, m) })
+		}
+		all, err := change.selected(cmd.Context(), c, ids, q.MessageQuery)
+		if err != nil {
+			return err
+		}
+		if len(all) == 0 {
+			a.note("the filter finds nothing to " + cmd.Name())
+		}
+		changed, err := change.sendAll(cmd.Context(), c, all, timeout)
+		return errors.Join(err, a.print(changed, func(out *screen) {
+			for _, m := range changed {
+				show(out, m)
+			}
+		}))
+	})
+}
+
+// checkSelection accepts either ids or a filter. An unset variable in a script must not widen the selection.
+func (q *messageFilter) checkSelection(cmd *cobra.Command, ids []string) error {
+	filters := []string{"state", "phase", "search", "older-than", "newer-than"}
+	isEmpty := func(name string) bool { return cmd.Flags().Changed(name) && cmd.Flag(name).Value.String() == "" }
+	switch {
+	case len(ids) > 0 && slices.ContainsFunc(filters, cmd.Flags().Changed):
+		return usageError("ids and a filter exclude each other", "leave out the ids, or all filters but --workflow")
+	case len(ids) > 0:
+		return nil
+	case q.State == "" && q.Phase == "":
+		return usageError("neither an id nor --state or --phase is given", "write for example --state given-up")
+	case slices.ContainsFunc(filters, isEmpty), isEmpty("workflow"):
+		return usageError("a flag of the filter is empty", "give it a value, or leave it out")
+	}
+	return q.complete(cmd)
+}
+
+// selected returns the messages with these ids, or without ids those that match q. A cancel reaches the children of a
+// run, so each is cancelled only once.
+func (change messageChange) selected(
+	ctx context.Context, c *admin.Client, ids []string, q admin.MessageQuery,
+) (all []admin.MessageRef, _ error) {
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
+		all = append(all, admin.MessageRef{ID: id, Workflow: q.Workflow, Once: true})
+	}
+	if len(ids) > 0 {
+		return all, nil
+	}
+	q.Limit = math.MaxInt
+	page, err := c.Messages(ctx, q)
+	for _, m := range slices.Backward(change.choose(page.Messages)) {
+		all = append(all, admin.MessageRef{ID: rawKey(m.Key, m.IDEncoding), Workflow: m.Workflow, Once: true})
+	}
+	return all, err
+}
+
+// sendAll changes the messages, and returns their new states. It goes on after an error that concerns only one.
+func (change messageChange) sendAll(
+	ctx context.Context, c *admin.Client, all []admin.MessageRef, timeout time.Duration,
+) ([]admin.Message, error) {
+	changed := []admin.Message{}
+	var refusals []error
+	var fatal error
+	for _, batch := range batches(all) {
+		states, errs := make([]admin.Message, len(batch)), make([]error, len(batch))
+		var requests sync.WaitGroup
+		for i, of := range batch {
+			requests.Go(func() { states[i], errs[i] = change.send(c, ctx, of, timeout) })
+		}
+		requests.Wait()
+		for i, err := range errs {
+			switch kind := admin.KindOf(err); {
+			case err == nil:
+				changed = append(changed, states[i])
+			case kind == admin.KindRefused, kind == admin.KindUnknown, kind == admin.KindUsage:
+				refusals = append(refusals, err)
+			default:
+				fatal = err
+			}
+		}
+		if fatal != nil {
+			break
+		}
+	}
+	if err := errors.Join(fatal, errors.Join(refusals...)); err != nil {
+		return changed, fmt.Errorf("%w\n%d of %d messages were changed", err, len(changed), len(all))
+	}
+	return changed, nil
+}
+
+// batches groups the messages that can be changed in parallel. Parents precede their children, whose keys have more
+// slashes, because a parent would take the cancel of its child for a failure.
+func batches(all []admin.MessageRef) (groups [][]admin.MessageRef) {
+	byDepth := map[int][]admin.MessageRef{}
+	for _, of := range all {
+		depth := strings.Count(of.ID, "/")
+		byDepth[depth] = append(byDepth[depth], of)
+	}
+	for _, depth := range slices.Sorted(maps.Keys(byDepth)) {
+		groups = slices.AppendSeq(groups, slices.Chunk(byDepth[depth], changesAtOnce))
+	}
+	return groups
+}

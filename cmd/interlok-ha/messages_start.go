@@ -1,0 +1,122 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+)
+
+// copyLag is how long a slave may take to receive a run that was just started.
+const copyLag = time.Second
+
+// startResult is the output of messages start.
+type startResult struct {
+	Workflow string `json:"workflow"`
+	ID       string `json:"id"`
+	Existed  bool   `json:"existed"`
+}
+
+func (a *app) messagesStartVerb() *cobra.Command {
+	return a.instanceCommand(&cobra.Command{
+		Use:   "start WORKFLOW ID [JSON]",
+		Short: "Start a run of a workflow",
+		Long: `Start a run with JSON as its input, and return once that is committed. If the
+workflow has a run with this id already, nothing changes. For a Python function
+with several parameters, write {"args": [...], "kwargs": {...}}.`,
+		Example: `  interlok-ha messages start orders o-17 '{"item": "kettle"}'`,
+		Args:    cobra.RangeArgs(2, 3),
+	}, func(cmd *cobra.Command, c *admin.Client) (err error) {
+		args := cmd.Flags().Args()
+		run := flowapi.Run{Workflow: args[0], ID: args[1], Forward: true}
+		if run.Input, err = jsonArgument("the input", args[2:]); err != nil {
+			return err
+		}
+		old, err := c.Message(cmd.Context(), admin.MessageRef{ID: run.ID, Workflow: run.Workflow}, true)
+		if err != nil && admin.KindOf(err) != admin.KindUnknown {
+			return err
+		}
+		engine := admin.NewFlowClient(c.Path())
+		defer engine.CloseIdleConnections()
+		if err := engine.Start(cmd.Context(), run); err != nil {
+			return err
+		}
+		outcome := " is started"
+		if old.Run {
+			outcome = " exists already (" + old.State + "), so nothing was started"
+		}
+		return a.print(startResult{run.Workflow, run.ID, old.Run}, func(out *screen) {
+			out.wrapped("", keyText(run.ID, "")+outcome)
+		})
+	})
+}
+
+func (a *app) messagesSendVerb() *cobra.Command {
+	var s flowapi.Signal
+	cmd := a.instanceCommand(&cobra.Command{
+		Use:   "send ID SIGNAL [JSON]",
+		Short: "Send a signal to a run",
+		Long: `Send a signal with JSON as its value, and return once that is committed. The
+run keeps the signal until it waits for it. Each call sends another signal,
+unless it repeats the --key of an earlier one.`,
+		Example: `  interlok-ha messages send o-17 approved '{"by": "ann"}'`,
+		Args:    cobra.RangeArgs(2, 3),
+	}, func(cmd *cobra.Command, c *admin.Client) (err error) {
+		args := cmd.Flags().Args()
+		s.ID, s.Name, s.Key = args[0], args[1], cmp.Or(s.Key, rand.Text())
+		if s.Value, err = jsonArgument("the value", args[2:]); err != nil {
+			return err
+		}
+		if s.Workflow == "" {
+			m, err := findRun(cmd.Context(), c, s.ID)
+			if err != nil {
+				return err
+			}
+			s.Workflow, s.ID = m.Workflow, m.ID
+		}
+		engine := admin.NewFlowClient(c.Path())
+		defer engine.CloseIdleConnections()
+		if err := engine.Send(cmd.Context(), s); err != nil {
+			if kind := admin.KindOf(err); kind != admin.KindUsage && kind != admin.KindUnknown {
+				return fmt.Errorf("%w; with --key %s a repeated signal counts once", err, s.Key)
+			}
+			return err
+		}
+		return a.print(s, func(out *screen) { out.wrapped("", s.Name+" is sent to "+keyText(s.ID, "")) })
+	})
+	cmd.Flags().StringVar(&s.Workflow, "workflow", "", "`NAME` of the workflow, if several have a run with this id")
+	cmd.Flags().StringVar(&s.Key, "key", "", "`KEY` by which a repeated signal is recognised")
+	return cmd
+}
+
+// findRun returns the one run with this id.
+func findRun(ctx context.Context, c *admin.Client, id string) (admin.MessageDetail, error) {
+	for began := time.Now(); ; time.Sleep(copyLag / 10) {
+		m, err := c.Message(ctx, admin.MessageRef{ID: id}, true)
+		if err == nil && !m.Run {
+			err = fmt.Errorf("%q is a message that hooks report, and only the run of a workflow receives signals", id)
+		}
+		if admin.KindOf(err) != admin.KindUnknown || time.Since(began) > copyLag {
+			return m, err
+		}
+	}
+}
+
+// jsonArgument returns an optional argument that has to be JSON. Its default is null.
+func jsonArgument(what string, args []string) (value json.RawMessage, _ error) {
+	if len(args) == 0 {
+		return json.RawMessage("null"), nil
+	}
+	if err := json.Unmarshal([]byte(args[0]), &value); err != nil {
+		return nil, usageError(fmt.Sprintf("%s %.64q is not JSON: %v", what, args[0], err),
+			`quote it for the shell, as in '{"item": "kettle"}' or '"a text"'`)
+	}
+	return value, nil
+}

@@ -1,0 +1,59 @@
+package main
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+)
+
+func (a *app) messagesWorkflowsVerb() *cobra.Command {
+	return a.instanceCommand(&cobra.Command{
+		Use:   "workflows",
+		Short: "Count the runs of each workflow, and show its next due time",
+		Long: `Count the runs of each workflow by phase and state, and show when its schedule
+is due next. A run that has ended counts until the cache evicts it. A column
+without any run is left out.`,
+	}, func(cmd *cobra.Command, c *admin.Client) error {
+		l, err := c.Workflows(cmd.Context())
+		if err != nil {
+			return err
+		}
+		err = a.print(l, func(out *screen) { out.workflows(l.Workflows) })
+		for _, w := range l.Workflows {
+			if w.NoProgram {
+				a.note("no program defines the workflow " + w.Name)
+			}
+		}
+		a.noteSource(l.MessageSource)
+		return err
+	})
+}
+
+// workflows prints a table of workflows.
+func (out *screen) workflows(list []admin.WorkflowSummary) {
+	columns := slices.DeleteFunc(slices.Concat(flowapi.Phases(), flowapi.States()), func(word string) bool {
+		used := slices.ContainsFunc(list, func(w admin.WorkflowSummary) bool { return w.Counts[word] > 0 })
+		return !used || word == flowapi.Running
+	})
+	head := []string{"WORKFLOW"}
+	for _, word := range columns {
+		head = append(head, ">"+strings.ToUpper(word))
+	}
+	rows := [][]string{append(head, "NEXT DUE")}
+	for _, w := range list {
+		row, due := []string{w.Name}, ""
+		for _, word := range columns {
+			row = append(row, out.byState(word, number(w.Counts[word])))
+		}
+		if w.NextDue != nil {
+			due = w.NextDue.Local().Format(time.DateTime + " MST")
+		}
+		rows = append(rows, append(row, due))
+	}
+	out.table(rows)
+}

@@ -1,0 +1,172 @@
+package runs
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/mirror"
+)
+
+var _ flowapi.Console = (*Engine)(nil)
+
+// State returns a run with its completed steps. A slave waits a moment for a run that it has not received.
+func (e *Engine) State(ctx context.Context, r flowapi.Run) (s flowapi.RunState, err error) {
+	if err := r.Check(); err != nil {
+		return s, invalid(err)
+	}
+	key := keyOf(r)
+	for began := time.Now(); !e.store.has(key) && !e.Leads() && time.Since(began) < copyLag; {
+		if !pause(ctx, pollEvery) {
+			break
+		}
+	}
+	m, _ := e.store.get(key)
+	_, h, ok := HeaderOf(&m)
+	if !ok {
+		return s, unknown(key)
+	}
+	s = e.stateOf(r.ID, &m, &h)
+	_, tail, _ := bytes.Cut(m.Payload, []byte("\n"))
+	events, err := e.store.journal(&Record{Header: h, Message: m, tail: tail})
+	s.Result, s.Partial = h.Result, err != nil
+	for _, event := range events {
+		switch {
+		case event.Type == EventStarted:
+			s.Input = event.Value
+		case event.Type == EventCompleted && !slices.Contains(ownSteps, nameOf(event.Step)):
+			s.Steps = append(s.Steps, flowapi.CompletedStep{
+				Name:    nameOf(event.Step),
+				Branch:  strings.TrimSuffix(flowapi.PathOf(event.Step), "."),
+				Result:  event.Value,
+				EndedMs: event.At,
+				TookUs:  event.TookUs,
+			})
+		}
+	}
+	return s, nil
+}
+
+// ownSteps are the steps that the libraries record for their own use.
+var ownSteps = []string{"(sleep)", "(wait)", "(items)"}
+
+func (e *Engine) stateOf(id string, m *mirror.Message, h *Header) flowapi.RunState {
+	s := flowapi.RunState{
+		ID:        id,
+		State:     h.State,
+		Phase:     e.PhaseOf(m, h),
+		Error:     m.Error,
+		StartedMs: h.Created,
+		UpdatedMs: m.Updated,
+		WakesMs:   h.WakesAt(),
+	}
+	if s.State == flowapi.Running && s.Phase != flowapi.Retrying { // the run has got past that error
+		s.Error = ""
+	}
+	return s
+}
+
+// WalkRuns calls visit for each run of a workflow in this instance's copy, or of all workflows if the name is empty.
+func (e *Engine) WalkRuns(ctx context.Context, workflow string, visit func(string, flowapi.RunState)) error {
+	prefix := mirror.RunPrefix
+	if workflow != "" {
+		prefix += workflow + "/"
+	}
+	e.store.named.Walk("", func(entry *cache.Entry) bool {
+		if strings.HasPrefix(entry.Key, prefix) {
+			m, _ := mirror.Unmarshal(entry.Value) // what is no message has no header either
+			if name, h, ok := HeaderOf(&m); ok {
+				visit(name.Workflow, e.stateOf(name.ID, &m, &h))
+			}
+		}
+		return ctx.Err() == nil
+	})
+	return ctx.Err()
+}
+
+// List returns the runs that match q, the one that was started last first.
+func (e *Engine) List(ctx context.Context, q flowapi.RunQuery) (l flowapi.RunList, err error) {
+	if err := q.Check(); err != nil {
+		return l, invalid(err)
+	}
+	var after flowapi.RunState
+	if q.After != "" {
+		if after, err = e.State(ctx, flowapi.Run{Workflow: q.Workflow, ID: q.After}); err != nil {
+			return l, err
+		}
+	}
+	l.Runs = []flowapi.RunState{}
+	limit := cmp.Or(q.Limit, flowapi.DefaultListed)
+	trim := func() {
+		slices.SortFunc(l.Runs, newestFirst)
+		l.Runs = l.Runs[:min(limit, len(l.Runs))]
+	}
+	err = e.WalkRuns(ctx, q.Workflow, func(_ string, s flowapi.RunState) {
+		matches := cmp.Or(q.State, s.State) == s.State && cmp.Or(q.Phase, s.Phase) == s.Phase
+		if matches && (q.After == "" || newestFirst(after, s) < 0) {
+			l.Runs = append(l.Runs, s)
+		}
+		if len(l.Runs) > 2*limit {
+			trim()
+		}
+	})
+	trim()
+	return l, err
+}
+
+func newestFirst(a, b flowapi.RunState) int {
+	return cmp.Or(cmp.Compare(b.StartedMs, a.StartedMs), strings.Compare(b.ID, a.ID))
+}
+
+// Due is the stored schedule of a workflow.
+type Due struct {
+	Cron, Zone string
+	Next       time.Time
+}
+
+// Scheduled returns the workflows that have a stored schedule. It searches the whole cache.
+func (e *Engine) Scheduled() (names []string) {
+	for _, key := range e.store.named.KeysWithPrefix(cursorPrefix) {
+		if name := key[len(cursorPrefix):]; e.DueOf(name).Cron != "" {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// DueOf returns the schedule of a workflow from this instance's copy. It is empty if there is none.
+func (e *Engine) DueOf(workflow string) Due {
+	var c cursor
+	m, _ := e.store.get(cursorPrefix + workflow)
+	_ = json.Unmarshal(m.Payload, &c) // most workflows have no cursor
+	return Due{c.Cron, c.Zone, c.Next}
+}
+
+// Defined returns the workflows that a program defines now. It returns nil unless this instance is master.
+func (e *Engine) Defined() map[string]bool {
+	t := e.current()
+	if t == nil {
+		return nil
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	names := map[string]bool{}
+	for name, q := range t.queues {
+		if len(q.workers) > 0 {
+			names[name] = true
+		}
+	}
+	return names
+}
+
+// ParentOf returns the key of the run that has started the child with this key.
+func ParentOf(child string) string {
+	parent, _ := parentOf(child)
+	return parent
+}

@@ -1,0 +1,64 @@
+package runs
+
+import (
+	"bytes"
+	"encoding/json"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/mirror"
+)
+
+// PhaseOf returns the phase of the run that m stores, or "" if that is not running. The phase follows from the stored
+// record, so slaves have it too, whichever release the master runs.
+func (e *Engine) PhaseOf(m *mirror.Message, h *Header) string {
+	switch {
+	case h.State != flowapi.Running:
+		return ""
+	case h.Open && m.Epoch >= e.cfg.Cache.Pos().Epoch:
+		return flowapi.Working
+	case h.Open, h.Wake <= time.Now().UnixMilli(): // the attempt of an earlier master has to be resumed
+		return flowapi.Queued
+	case e.awaitsTry(m, h):
+		return flowapi.Retrying
+	case h.Listens:
+		return flowapi.Waiting
+	}
+	return flowapi.Sleeping
+}
+
+// awaitsTry reports whether the journal has an error whose next try is in the future. A list calls it for each waiting
+// run, so it decodes only the lines that may matter.
+func (e *Engine) awaitsTry(m *mirror.Message, h *Header) (awaits bool) {
+	_, lines, _ := bytes.Cut(m.Payload, []byte("\n"))
+	var paged []byte
+	for n := 1; n <= h.Pages; n++ {
+		page, _ := e.store.get(pageKey(m.ID, n))
+		paged = append(paged, bytes.TrimPrefix(page.Payload, []byte(pageMark))...)
+	}
+	if paged != nil {
+		lines = append(paged, lines...)
+	}
+	for line := range bytes.Lines(lines) {
+		if !bytes.Contains(line, []byte(EventError)) && !bytes.Contains(line, []byte(EventRetried)) {
+			continue
+		}
+		var event Event
+		_ = json.Unmarshal(line, &event) // a line that cannot be read has no type
+		switch event.Type {
+		case EventError:
+			awaits = awaits || event.Until > time.Now().UnixMilli()
+		case EventRetried: // that has ended all pauses
+			awaits = false
+		}
+	}
+	return awaits
+}
+
+// WakesAt returns when a waiting run goes on by itself, or 0 if there is no such time.
+func (h *Header) WakesAt() int64 {
+	if h.Wake <= time.Now().UnixMilli() || Endless(h.Wake) {
+		return 0
+	}
+	return h.Wake
+}
