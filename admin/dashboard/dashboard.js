@@ -17,22 +17,24 @@ const labelSteps = [1, 5, 15, 30, 60, 120, 300, 900, 1800, 3600, 10800, 21600, 4
 // visible escapes what would hide, or change the direction of writing. keep has the characters that stay.
 const visible = (value, keep = "") => String(value).replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu,
   (c) => keep.includes(c) ? c : "\\u" + c.codePointAt(0).toString(16).padStart(4, "0"));
+const harmless = "\n\t\u200e\u200f"; // the dates of some languages contain these marks
 const at = (id) => document.getElementById(id);
 const text = (id, value, kind) => {
-  at(id).textContent = visible(value);
+  at(id).textContent = visible(value, harmless);
   if (kind !== undefined) at(id).className = kind;
 };
 // make returns an element with a text or with children.
 const make = (tag, kind, ...inside) => {
   const element = document.createElement(tag);
   element.className = kind;
-  element.append(...inside.map((part) => typeof part === "string" ? visible(part, "\n\t") : part));
+  element.append(...inside.map((part) => typeof part === "string" ? visible(part, harmless) : part));
   return element;
 };
 const list = (id, items) => at(id).replaceChildren(...items.map((item) => make("li", "", item)));
 const count = (n, one, many) => n + " " + (n === 1 ? one : many || one + "s");
 const clock = (when) => {
   const t = new Date(when), today = t.toDateString() === new Date().toDateString();
+  if (Math.abs(t - Date.now()) > 6 * day) return t.toLocaleString();
   return t.toLocaleString([], { weekday: today ? undefined : "short", hour: "2-digit", minute: "2-digit", second: "2-digit" });
 };
 const span = (ms) => {

@@ -54,7 +54,7 @@ function traceRows(m, end) {
         Object.assign(pauses.get(e.step) || {}, { kind: "wait " + (e.error ? "bad" : "good"), words: e.error || "done" });
         endPause(e.step, from);
       } else if (e.type === "woke") {
-        if (e.signal) row.label += " for " + e.signal.split("#")[0];
+        if (e.signal) row.label = "wait for " + e.signal.split("#")[0];
         endPause(e.step, from);
       } else if (!row.child) {
         endPause(e.step, from);
