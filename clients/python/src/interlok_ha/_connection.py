@@ -40,30 +40,32 @@ class _Pool:
 
     def __init__(self, blocking: bool) -> None:
         self._blocking = blocking
-        self._idle: list[socket.socket] = []
+        self._idle: list[tuple[str, socket.socket]] = []  # each with its path, which changes in unit tests
         atexit.register(self.close)
         if hasattr(os, "register_at_fork"):
             os.register_at_fork(after_in_child=self.close)  # a child must not read the answers of its parent
 
-    def get(self) -> tuple[socket.socket, bool]:
+    def get(self, to: str) -> tuple[socket.socket, bool]:
         """Return a connection, and whether it was used before."""
         try:
-            return self._idle.pop(), True
+            while (idle := self._idle.pop())[0] != to:
+                idle[1].close()
+            return idle[1], True
         except IndexError:
             pass
         return connect(self._blocking), False
 
-    def put(self, conn: socket.socket, reusable: bool) -> None:
+    def put(self, to: str, conn: socket.socket, reusable: bool) -> None:
         # A socket of gevent works only in the thread that has made it.
         if reusable and len(self._idle) < MAX_IDLE and socket.socket.__module__ == "socket":
-            self._idle.append(conn)
+            self._idle.append((to, conn))
         else:
             conn.close()
 
     def close(self) -> None:
         with contextlib.suppress(IndexError):
             while True:
-                self._idle.pop().close()
+                self._idle.pop()[1].close()
 
 
 _plain, _async = _Pool(blocking=True), _Pool(blocking=False)
@@ -81,7 +83,7 @@ def exchange(request: bytes) -> bytes:
     The instance closes idle connections. If a kept one fails, the request is repeated, which all routes allow.
     """
     while True:
-        conn, kept = _plain.get()
+        conn, kept = _plain.get(to := path())
         response, whole = b"", False
         try:
             conn.sendall(request, _NO_SIGPIPE)
@@ -92,7 +94,7 @@ def exchange(request: bytes) -> bytes:
             if not kept:
                 raise
         finally:
-            _plain.put(conn, whole)
+            _plain.put(to, conn, whole)
         if response or not kept:
             return response
 
@@ -101,7 +103,7 @@ async def exchange_async(request: bytes) -> bytes:
     """Do the same as exchange without blocking the event loop."""
     loop = asyncio.get_running_loop()
     while True:
-        conn, kept = _async.get()
+        conn, kept = _async.get(to := path())
         response, whole = b"", False
         try:
             if rest := request[conn.send(request, _NO_SIGPIPE) :]:
@@ -116,7 +118,7 @@ async def exchange_async(request: bytes) -> bytes:
             if not kept:
                 raise
         finally:
-            _async.put(conn, whole)
+            _async.put(to, conn, whole)
         if response or not kept:
             return response
 
