@@ -1,6 +1,7 @@
 """Kept connections, against a server that answers with its name and the number of the connection."""
 
 import asyncio
+import contextlib
 import os
 import socket
 import tempfile
@@ -25,7 +26,7 @@ class Plain(unittest.TestCase):
         self.addCleanup(environ.stop)
 
         def answer(number):
-            with listener.accept()[0] as conn, conn.makefile("rb") as reader:
+            with contextlib.suppress(OSError), listener.accept()[0] as conn, conn.makefile("rb") as reader:
                 threading.Thread(target=answer, args=(number + 1,), daemon=True).start()
                 self.conn = conn
                 for line in reader:

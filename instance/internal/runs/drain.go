@@ -1,13 +1,9 @@
 package runs
 
-import (
-	"slices"
-
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
-)
+import "github.com/interlok-ha/interlok-ha/internal/flowapi"
 
 // AwaitSteps returns a channel that is closed once no step is in progress, or the term has ended. Call it after Drain.
-// The programs receive flowapi.TaskDrain, because a step that waits for another run would wait in vain.
+// The programs receive flowapi.TaskDrain, because a step or a request that waits for a run would wait in vain.
 func (e *Engine) AwaitSteps() <-chan struct{} {
 	done, t := make(chan struct{}), e.current()
 	if t == nil {
@@ -16,7 +12,13 @@ func (e *Engine) AwaitSteps() <-chan struct{} {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, w := range t.workersWithSteps() {
+	workers := map[*worker]bool{}
+	for _, q := range t.queues {
+		for _, w := range q.workers {
+			workers[w] = true
+		}
+	}
+	for w := range workers {
 		w.post(flowapi.Task{Type: flowapi.TaskDrain})
 	}
 	go func() {
@@ -28,23 +30,18 @@ func (e *Engine) AwaitSteps() <-chan struct{} {
 	return done
 }
 
-// hasSteps reports whether a step is in progress. It locks mu.
+// hasSteps reports whether a step is in progress, also one that has outlived its run. It locks mu.
 func (t *term) hasSteps() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return len(t.workersWithSteps()) > 0
-}
-
-// workersWithSteps returns the workers in which a step is in progress, also one that has outlived its run.
-func (t *term) workersWithSteps() (workers []*worker) {
 	for _, attempts := range []map[string]*attempt{t.attempts, t.stray} {
 		for _, a := range attempts {
 			for _, s := range a.steps {
-				if !s.began.IsZero() && !slices.Contains(workers, a.worker) {
-					workers = append(workers, a.worker)
+				if !s.began.IsZero() {
+					return true
 				}
 			}
 		}
 	}
-	return workers
+	return false
 }

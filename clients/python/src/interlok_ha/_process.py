@@ -16,11 +16,15 @@ from collections.abc import Awaitable, Callable, Iterator
 from types import FrameType
 from typing import Any
 
+from ._errors import NotMaster
+
 _POOLS = {"multiprocessing.pool:worker", "concurrent.futures.process:_process_worker"}
 _IMPORTS = {"importlib._bootstrap:_find_and_load", "django.apps.registry:populate"}
 _RELOADERS = {"werkzeug._reloader:restart_with_reloader", "django.utils.autoreload:restart_with_reloader"}
 _UVICORN_SUPERVISORS = {"uvicorn.supervisors.basereload:run", "uvicorn.supervisors.multiprocess:run"}
 _GUNICORN_FORK = "gunicorn.arbiter:spawn_worker"
+
+handing_over = threading.Event()  # the instance has announced a hand-over, and no later term has begun
 
 
 def _frames(frame: FrameType | None) -> Iterator[tuple[str, FrameType]]:
@@ -94,6 +98,12 @@ def _uvicorn() -> Any:
     """Return the server of uvicorn that handles the signals of this process, or None."""
     server = getattr(signal.getsignal(signal.SIGINT), "__self__", None)
     return server if isinstance(server, getattr(sys.modules.get("uvicorn"), "Server", ())) else None
+
+
+def check_wait() -> None:
+    """Refuse to go on waiting for a run if a hand-over waits for this server, which waits for its requests."""
+    if handing_over.is_set() and (_uvicorn() or "gunicorn.workers.base" in sys.modules):
+        raise NotMaster("the run goes on with the next master, which waits for this request to end; wait again there")
 
 
 def before_shutdown(stop: Callable[[Callable[[], bool]], Awaitable[None]]) -> None:
