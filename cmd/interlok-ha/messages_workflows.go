@@ -37,8 +37,7 @@ without any run is left out.`,
 // workflows prints a table of workflows.
 func (out *screen) workflows(list []admin.WorkflowSummary) {
 	columns := slices.DeleteFunc(slices.Concat(flowapi.Phases(), flowapi.States()), func(word string) bool {
-		used := slices.ContainsFunc(list, func(w admin.WorkflowSummary) bool { return w.Counts[word] > 0 })
-		return !used || word == flowapi.Running
+		return word == flowapi.Running // its phases stand for it
 	})
 	head := []string{"WORKFLOW"}
 	for _, word := range columns {
