@@ -51,7 +51,8 @@ function traceRows(m, end) {
       } else if (e.type === "sleep") {
         pause(row, e.step, from, "", e.until ? "waits until " + clock(e.until) : "waits");
       } else if (e.type === "signal") { // the end of a child
-        Object.assign(pauses.get(e.step) || {}, { kind: "wait " + (e.error ? "bad" : "good"), words: e.error || "done" });
+        const outcome = { kind: "wait " + (e.error ? "bad" : "good"), words: e.error || "done" };
+        Object.assign(pauses.get(e.step) || {}, outcome);
         endPause(e.step, from);
       } else if (e.type === "woke") {
         if (e.signal) row.label = "wait for " + e.signal.split("#")[0];
@@ -111,7 +112,8 @@ function drawTrace(m) {
     const i = make("i", b.kind || "cut");
     i.style.left = "min(" + axis.place(b.from) + "%, 100% - 4px)";
     if (b.to > b.from) i.style.width = axis.place(b.to) - axis.place(b.from) + "%";
-    i.title = exact(b.from) + ", " + (b.to > b.from ? span(b.to - b.from) + ", " : "") + visible(b.words || "shortened");
+    i.title = exact(b.from) + ", " + (b.to > b.from ? span(b.to - b.from) + ", " : "") +
+      visible(b.words || "shortened");
     return i;
   };
   const scale = make("div", "scale", ...axis.ticks.map((t) => {
@@ -120,7 +122,8 @@ function drawTrace(m) {
     return tick;
   }));
   at("trace-rows").replaceChildren(make("li", "", make("span", ""), scale), ...list.map((row) => {
-    const name = row.child ? messageLink(visible(row.label), row.child, "", row.child.split("/")[1]) : visible(row.label);
+    const name = row.child ? messageLink(visible(row.label), row.child, "", row.child.split("/")[1]) :
+      visible(row.label);
     const label = make("span", row.heading ? "quiet" : "", make("bdi", "", name)), { from, to } = extent(row.bars);
     label.style.paddingLeft = row.depth * .8 + "rem";
     label.title = visible(row.label);

@@ -54,7 +54,7 @@ type key struct {
 type Plugin struct {
 	mu    sync.Mutex // guards the fields below
 	rows  map[key]*Row
-	last  *profiler.Step // step of the previous event, whose counters are in row; the next event is often for the same step
+	last  *profiler.Step // step of the previous event, counted in row; the next event often has that step too
 	row   *Row
 	lost  uint64
 	steps runSteps
