@@ -12,8 +12,9 @@ from typing import Any
 from unittest import mock
 
 import interlok_ha
-from interlok_ha._attempt import Attempt, failure
+from interlok_ha._attempt import Attempt
 from interlok_ha._errors import Suspended
+from interlok_ha._failure import failure
 from interlok_ha._step import _Call
 
 SOLD_OUT = {"reserve#1": {"state": "failed", "error": "sold out"}}
@@ -91,7 +92,7 @@ class FailureTest(unittest.TestCase):
         try:
             interlok_ha.key()
         except interlok_ha.Error as e:
-            self.assertIn(__file__, failure(e)["error"])
+            self.assertIn(__file__, failure(e, {})["error"])
 
     def test_exception_without_a_text_is_reported(self) -> None:
         class Status(Exception):
@@ -101,7 +102,7 @@ class FailureTest(unittest.TestCase):
         try:
             raise Status
         except Status as e:
-            self.assertIn("Status", failure(e)["error"])
+            self.assertIn("Status", failure(e, {})["error"])
 
 
 class GatherTest(unittest.TestCase):
@@ -131,7 +132,7 @@ class GatherTest(unittest.TestCase):
     def test_long_wait_is_logged_once(self) -> None:
         with mock.patch("interlok_ha._inferred.WARN_AFTER", 0), self.assertLogs("interlok_ha") as logs:
             asyncio.run(order(asyncio.gather, {}))
-        self.assertEqual(len(logs.output), 1)
+        self.assertEqual(sum("waits until" in line for line in logs.output), 1)
 
     def test_plain_refund_is_refused_while_parts_go_on(self) -> None:
         with self.assertRaises(Suspended):

@@ -27,6 +27,7 @@ _TIMES = (datetime.date, datetime.time, datetime.timedelta)
 _NO_TEXT = re.compile(r"[\x00-\x1f\x7f-\x9f\ud800-\udfff]")
 
 _functions: set[str] = set()  # those that were made steps or workflows
+_packages: set[str] = set()  # those that have such a function
 
 
 def _hash(text: str) -> str:
@@ -44,12 +45,18 @@ def fit_name(name: str) -> str:
 def _name_of(fn: Any) -> str:
     while isinstance(fn, functools.partial):
         fn = fn.func
-    return fit_name(f"{getattr(fn, '__module__', '')}:{getattr(fn, '__qualname__', type(fn).__qualname__)}")
+    module = getattr(fn, "__module__", "")
+    if module in ("__main__", "__mp_main__"):  # a server may import the script again, and its functions stay the same
+        main = sys.modules.get(module)
+        script = pathlib.Path(getattr(main, "__file__", module)).stem
+        module = getattr(getattr(main, "__spec__", None), "name", script)
+    return fit_name(f"{module}:{getattr(fn, '__qualname__', type(fn).__qualname__)}")
 
 
 def register(fn: object) -> str:
     """Record that this program defines a function, and return the name under which the journal has it."""
     _functions.add(name := _name_of(fn))
+    _packages.add(name.partition(":")[0].partition(".")[0])
     return name
 
 
@@ -61,14 +68,27 @@ def is_defined(function: str) -> bool:
     return function in _functions or _name_of(found) == function
 
 
+def is_users(module: str, path: str) -> bool:
+    """Return whether a module is no library. An installed package counts only if it has a step or a workflow."""
+    if "-packages" + os.sep in path:
+        return module.partition(".")[0] in _packages
+    return not path.startswith(os.path.dirname(os.__file__) + os.sep)
+
+
+def source_of(fn: Any) -> tuple[object, ...]:
+    """Return the file and the name of a function, and what differs between two imports of that file."""
+    fn = inspect.unwrap(fn)
+    if not inspect.isfunction(fn):
+        return fn, None
+    return (os.path.realpath(fn.__code__.co_filename), fn.__qualname__), fn.__globals__, fn.__globals__.get("__spec__")
+
+
 def fingerprint() -> str:
-    """Return a digest of the loaded modules. An installed package counts only if it has a step or a workflow."""
-    packages = {function.partition(":")[0].partition(".")[0] for function in _functions.copy()}
-    standard, sums = os.path.dirname(os.__file__) + os.sep, set()
+    """Return a digest of the user's modules that are loaded."""
+    sums = set()
     for name, module in sys.modules.copy().items():
         path = str(inspect.getattr_static(module, "__file__", ""))
-        installed = path.startswith(standard) or "-packages" + os.sep in path
-        if not installed or name.partition(".")[0] in packages:
+        if is_users(name, path):
             with contextlib.suppress(OSError):
                 sums.add(hashlib.sha256(pathlib.Path(path).read_bytes()).hexdigest())
     return _hash("".join(sorted(sums)))[:16]

@@ -1,0 +1,187 @@
+"""Makes a value from its JSON and its annotation."""
+
+import collections
+import collections.abc as abc
+import contextlib
+import dataclasses
+import enum
+import json
+import sys
+import types
+from typing import Any, Literal
+
+from . import _hints
+from ._scalars import SCALARS, scalar_of
+
+# A value that its annotation would not bring back is stored as {TAG: "module:Class", "value": ...}.
+TAG = "$python"
+AS_IT_IS = "json"  # the tag of plain data whose annotation names another type
+PAIRS = "pairs"  # the tag of a dict whose keys cannot be those of a JSON object
+
+PLAIN = (str, int, float, bool, types.NoneType)
+# The class that is made for each annotation of a collection.
+COLLECTIONS: dict[Any, type] = {
+    **{kind: kind for kind in (list, tuple, set, frozenset, collections.deque)},
+    **dict.fromkeys((abc.Sequence, abc.MutableSequence, abc.Collection, abc.Iterable), list),
+    **dict.fromkeys((abc.Set, abc.MutableSet), set),
+}
+
+
+class NotLoaded(ValueError):
+    """A tag names a class that this program does not have."""
+
+    def __init__(self, tag: str) -> None:
+        super().__init__(f"the class {tag:.200} is not loaded, and no annotation names another one")
+        self.module = tag.partition(":")[0]
+
+
+def is_converted(kind: Any) -> bool:
+    """Return whether a class is a scalar, an enum or a record, which only fitting data can become."""
+    is_record = dataclasses.is_dataclass(kind) or _hints.is_model(kind)
+    return is_record or _hints.derives(kind, enum.Enum) or scalar_of(kind) is not None
+
+
+def decode(data: Any, hint: Any, exact: bool = False) -> Any:
+    """Return the value for data. The types of JSON are checked only if `exact`, which picks the member of a union."""
+    if type(data) is dict and TAG in data:
+        return _tagged(data, hint)
+    if data is None or type(data) in PLAIN and (hint is Any or hint is type(data)):
+        return data
+    kind, args = _hints.split(hint)
+    if kind is types.UnionType:
+        return _union(data, args, exact)
+    if is_converted(kind):
+        return _convert(data, kind, args, exact)
+    if kind is Literal and (equal := [a for a in args if getattr(a, "value", a) == data]):
+        return equal[0]
+    if type(data) is list and (kind in COLLECTIONS or _hints.is_named_tuple(kind)):
+        items = [decode(d, h, exact) for d, h in zip(data, _hints.items(kind, args, len(data)), strict=True)]
+        return COLLECTIONS[kind](items) if kind in COLLECTIONS else kind(*items)
+    if type(data) is dict and _hints.is_mapping(kind):
+        return _mapping(data, kind, args, exact)
+    if exact and kind not in (object, type(data)) and (kind, type(data)) != (float, int):
+        raise ValueError(f"a {type(data).__name__} is no {hint}")
+    return data if type(data) in PLAIN else decode(data, type(data))
+
+
+def _convert(data: Any, kind: Any, args: tuple[Any, ...], exact: bool) -> Any:
+    if _hints.derives(kind, enum.Enum):
+        return kind(data) if has_plain_values(kind) else kind[data]
+    if scalar := scalar_of(kind):
+        try:
+            return SCALARS[scalar][1](data)
+        except (ValueError, TypeError, AttributeError, ArithmeticError):
+            raise ValueError(f"{data!r:.64} is no {scalar.__name__}") from None
+    if _hints.is_model(kind):
+        return kind.model_validate_json(json.dumps(data))
+    if type(data) is not dict:
+        raise ValueError(f"a {type(data).__name__} is no {kind.__name__}")
+    hints, fields = _hints.fields(kind, args), {}
+    for name in filter(data.__contains__, hints):
+        fields[name] = decode(data[name], hints[name], exact)
+    try:
+        record = kind(**{f.name: fields[f.name] for f in dataclasses.fields(kind) if f.init and f.name in fields})
+    except TypeError:  # its constructor may take other arguments than its fields
+        if len(fields) < len(hints):
+            raise
+        record = kind.__new__(kind)
+    for name, field in fields.items():  # __post_init__ must not change a field a second time
+        object.__setattr__(record, name, field)
+    return record
+
+
+def has_plain_values(kind: Any) -> bool:
+    """Return whether the members of an enum are stored by value. Otherwise they are stored by name."""
+    return all(type(member.value) in PLAIN and member.value is not None for member in kind)
+
+
+def _union(data: Any, members: tuple[Any, ...], exact: bool) -> Any:
+    members = tuple(m for m in members if m is not types.NoneType)
+    if len(members) == 1:
+        return decode(data, members[0], exact)
+
+    def misfit(member: Any) -> int:
+        kind, args = _hints.split(member)
+        if type(data) is dict and (fields := _hints.fields(kind, args)):
+            return len(data.keys() - fields.keys())
+        return -1 if kind is type(data) else 0
+
+    errors = []
+    for member in sorted(members, key=misfit):
+        try:
+            return decode(data, member, exact=True)
+        except NotLoaded:
+            raise
+        except Exception as e:  # a constructor may raise anything
+            errors.append(e)
+    if exact or any(is_converted(_hints.split(m)[0]) for m in members):
+        raise errors[0]
+    return decode(data, Any)
+
+
+def _mapping(data: dict[str, Any], kind: Any, args: tuple[Any, ...], exact: bool) -> Any:
+    fields, keys, values = entries(kind, args)
+    made = {decode_key(k, keys): decode(v, fields.get(k, values), exact) for k, v in data.items()}
+    return kind(made) if kind in (collections.Counter, collections.OrderedDict) else made
+
+
+def entries(kind: Any, args: tuple[Any, ...]) -> tuple[dict[str, Any], Any, Any]:
+    """Return the annotations of a mapping: those of its named fields, of its keys, and of its other values."""
+    if _hints.is_typed_dict(kind):
+        return _hints.fields(kind, args), Any, Any
+    keys, values, *_ = *args, Any, Any
+    return {}, keys, values
+
+
+def decode_key(text: str, hint: Any) -> Any:
+    with contextlib.suppress(ValueError, KeyError):
+        return decode(text, hint, exact=True)
+    with contextlib.suppress(ValueError, KeyError):
+        return decode(json.loads(text), hint, exact=True)
+    return text
+
+
+def _tagged(data: dict[str, Any], hint: Any) -> Any:
+    tag = data[TAG]
+    if tag == AS_IT_IS:
+        return decode(data["value"], Any)
+    if tag == PAIRS:
+        return {decode(k, Any): decode(v, Any) for k, v in data["value"]}
+    kind = _find(tag) or _hints.split(hint)[0]
+    if kind is float:
+        return float(data["value"])
+    if not _may_be_tagged(kind):
+        raise NotLoaded(tag)
+    if "fields" in data:
+        hints = _hints.fields(kind)
+        fields = {name: decode(field, hints.get(name, Any)) for name, field in data["fields"].items()}
+        return kind.model_construct(**fields)
+    return decode(data["value"], kind)
+
+
+def _may_be_tagged(kind: Any) -> bool:
+    return kind is float or kind in COLLECTIONS or is_converted(kind) or _hints.is_named_tuple(kind)
+
+
+def tag_of(kind: type) -> str:
+    module = kind.__module__.partition(".")[0] if kind in SCALARS else kind.__module__
+    return f"{module}:{kind.__qualname__}"
+
+
+def _find(tag: str) -> Any:
+    """Return the class of a tag, or None. Nothing is imported, because the data may come from another program."""
+    module, _, path = tag.partition(":")
+    found: Any = sys.modules.get(module)
+    for name in path.split("."):
+        found = getattr(found, "__dict__", {}).get(name)
+    if isinstance(found, type):
+        return found
+    # A class that a function has made is in no module. The newest one counts.
+    todo, seen, found = [object], {id(object)}, None
+    for base in todo:
+        for kind in type.__subclasses__(base):
+            if id(kind) not in seen:
+                seen.add(id(kind))
+                todo.append(kind)
+                found = kind if kind.__qualname__ == path and kind.__module__ == module else found
+    return found

@@ -1,0 +1,134 @@
+"""The stored values of a function: its arguments and its result."""
+
+import contextlib
+import functools
+import importlib
+import inspect
+import types
+from collections.abc import Callable, Iterable
+from typing import Any, Literal
+
+from . import _hints, _socket
+from ._decode import COLLECTIONS, PLAIN, TAG, NotLoaded, decode, is_converted
+from ._encode import encode
+from ._errors import log
+from ._socket import Json
+
+_LOST = "lost"  # the tag that stands for the result of a step that has completed, if that result cannot be stored
+_PACKED = {"args", "kwargs"}
+REFIT_ADVICE = "; make the type accept it, for example by a default for a new field, and retry the run"
+
+
+def dump(what: str, value: object, hint: Any) -> Any:
+    """Return a value as the cache has it, or raise ValueError."""
+    try:
+        data = encode(value, hint)
+    except Exception as e:  # a property may raise anything
+        raise ValueError(f"{what} cannot be stored as JSON: {e}") from None
+    return _socket.stored(what, data)
+
+
+def load(what: str, data: object, hint: Any) -> Any:
+    """Return the value for stored data, or raise ValueError."""
+    try:
+        return decode(data, hint)
+    except Exception as e:  # a constructor may raise anything
+        raise ValueError(f"{what} does not fit its type: {e!s:.1000}") from e
+
+
+def unstorable(hint: Any, seen: list[Any], in_model: bool = False) -> str:
+    """Return the name of a class in an annotation whose instances cannot be stored, or ""."""
+    kind, args = _hints.split(hint)
+    if kind in (object, Literal, *PLAIN) or hint in seen:
+        return ""
+    seen.append(hint)
+    if hasattr(kind, "get_secret_value") or not (in_model or _may_be_data(kind)):
+        return str(kind.__qualname__)
+    inner = [*args, *_hints.fields(kind).values()]
+    return next(filter(None, (unstorable(h, seen, in_model or _hints.is_model(kind)) for h in inner)), "")
+
+
+def _may_be_data(kind: Any) -> bool:
+    if kind is types.UnionType or kind in COLLECTIONS or _hints.is_mapping(kind):
+        return True
+    is_interface = getattr(kind, "_is_protocol", False) or any(map(is_converted, type.__subclasses__(kind)))
+    return is_interface or is_converted(kind) or issubclass(kind, (*PLAIN, list, tuple))
+
+
+@functools.lru_cache(maxsize=1024)  # a step may be defined anew for each call
+def _warn(what: str, place: str, kind: str) -> None:
+    log.warning("%s%s cannot be stored, because it has a %s; use a dataclass, a model or an id", what, place, kind)
+
+
+class Values:
+    """Converts by the annotations of a function. They are read at their first use, when its module is complete."""
+
+    def __init__(self, fn: Any) -> None:
+        self._fn = fn
+        self.hint = functools.cache(functools.partial(_hints.of_function, fn))
+
+    def check(self, parameters: Iterable[str] = ()) -> None:
+        """Log each annotation that cannot be stored. It is no error, because release 0.2.0 has read none."""
+        for name in *parameters, "return":
+            if kind := unstorable(_hints.of_function(self._fn, name), []):
+                code = getattr(inspect.unwrap(self._fn), "__code__", None)
+                place = f" of {code.co_name} ({code.co_filename}:{code.co_firstlineno})" if code else ""
+                _warn("The result" if name == "return" else f"The parameter {name}", place, kind)
+        _hints.forget()
+
+    def dump_step(self, slot: str, result: object) -> Any:
+        """Return what records that a step has completed. That never fails, or a retry would repeat the effect."""
+        try:
+            return dump(f"the result of the step {slot}", result, self.hint("return"))
+        except ValueError as e:
+            return {TAG: _LOST, "value": str(e)[:1000].encode(errors="replace").decode()}
+
+    def load_step(self, slot: str, data: object) -> Any:
+        """Return the result of a step, or raise ValueError."""
+        if isinstance(data, dict) and data.get(TAG) == _LOST:
+            if self.hint("return") is types.NoneType:
+                return None
+            raise ValueError(
+                f"{data['value']}; the step has taken effect, and is not repeated: "
+                "annotate it with -> None and retry the run, which goes on without the result, or cancel the run"
+            )
+        imported = set()
+        while True:
+            try:
+                return load(f"the stored result of the step {slot}", data, self.hint("return"))
+            except ValueError as e:
+                if not isinstance(cause := e.__cause__, NotLoaded) or cause.module in imported:
+                    raise ValueError(f"{e}{REFIT_ADVICE}") from None
+                imported.add(cause.module)
+                with contextlib.suppress(ImportError):  # the body of the step may be what imports it
+                    importlib.import_module(cause.module)
+
+    @functools.cached_property
+    def signature(self) -> inspect.Signature:
+        return _hints.signature(self._fn)
+
+    def dump_input(self, args: tuple[Any, ...], kwargs: Json) -> Any:
+        """Return the input of a run. A single argument is the input itself, as in other languages."""
+        data, named = self._convert(functools.partial(dump, "the input"), args, kwargs)
+        if len(data) == 1 and not named and not _is_packed(data[0]):
+            return data[0]
+        return _socket.stored("the input", {"args": data, "kwargs": named})
+
+    def load_input(self, data: Any) -> tuple[list[Any], Json]:
+        args, kwargs = (data["args"], data["kwargs"]) if _is_packed(data) else ([data], {})
+        return self._convert(functools.partial(load, "the stored input"), args, kwargs)
+
+    def _convert(self, convert: Callable[[Any, Any], Any], args: Any, kwargs: Json) -> tuple[list[Any], Json]:
+        """Convert each argument by its parameter. Raise TypeError if the function does not take them."""
+        self.signature.bind(*args, **kwargs)
+        parameters = self.signature.parameters
+        places = [p.name for p in parameters.values() if p.kind <= p.VAR_POSITIONAL]
+        rest = next(reversed(parameters), "")
+        return (
+            [convert(arg, self.hint(places[min(i, len(places) - 1)])) for i, arg in enumerate(args)],
+            {name: convert(arg, self.hint(name if name in parameters else rest)) for name, arg in kwargs.items()},
+        )
+
+
+def _is_packed(data: object) -> bool:
+    return isinstance(data, dict) and set(data) == _PACKED
