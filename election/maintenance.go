@@ -1,15 +1,32 @@
 package election
 
-import "github.com/interlok-ha/interlok-ha/heartbeat"
+import (
+	"net/netip"
+
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+)
 
 // This file has the rules by which a maintenance leaves the master where it is, see PROTOCOL.md §4.3.
 
-// barredByMaintenance reports whether a maintenance keeps this instance from claiming. The process that was master
-// in the last known term is exempt, because it changes nothing by taking its role back. A restarted instance has
-// another id, so it is not exempt.
+// barredByMaintenance reports whether a maintenance keeps this instance from claiming. The master of the last
+// known term is exempt, because it changes nothing by taking its role back.
 func (m *Machine) barredByMaintenance() bool {
-	exempt := m.reignedBy == m.cfg.Self || m.successorGaveWay()
+	exempt := m.reignedBy == m.cfg.Self || m.restartedAsMaster() || m.successorGaveWay()
 	return m.inMaintenance() && (!exempt || m.leaving)
+}
+
+// restartedAsMaster reports whether an earlier run of this instance was master in the last known term, and this one
+// has found the cluster running. A cluster that starts as a whole waits for the end of the maintenance.
+func (m *Machine) restartedAsMaster() bool {
+	return m.ownTerm > 0 && m.ownTerm == m.disk.Reigned && m.othersRan
+}
+
+// noteRunningPeer notes whether p is the first packet of an instance that had started before this one heard it. A
+// store is no instance, and has no address.
+func (m *Machine) noteRunningPeer(pe *peer, p *heartbeat.Packet, from netip.AddrPort) {
+	if pe.Seq == 0 && p.State == heartbeat.StateSlave && from.IsValid() {
+		m.othersRan = true
+	}
 }
 
 // successorGaveWay reports whether this process was the last master that worked, and its successor is a slave again

@@ -36,6 +36,7 @@ type Machine struct {
 	javaAt       time.Duration // when the last ping of a Java instance arrived; 0 = never
 	pauseUntil   time.Duration // this instance does not become master before this time, see the method pause
 	pauseWhy     string        // reason why this instance does not become master before pauseUntil; shown in the status
+	healthPause  time.Duration // see election.Health.NoClaimFor
 
 	unhealthy bool
 	leaving   bool
@@ -98,6 +99,7 @@ func (m *Machine) Step(now time.Duration, in election.Input) election.Output {
 	case election.WorkStopped:
 		m.workStopped()
 	case election.Health:
+		m.healthPause = in.NoClaimFor
 		m.health(in.OK)
 	case election.Handover:
 		m.handOver(in)
@@ -157,6 +159,10 @@ func (m *Machine) tick() {
 		m.left = true
 		m.event(election.Event{Type: election.EventStopped})
 		return
+	}
+	if m.unhealthy && m.healthPause > 0 && m.idle() {
+		m.unhealthy = false
+		m.pause(m.healthPause, "the health check has failed")
 	}
 	m.purge()
 	m.tickYield()

@@ -22,7 +22,7 @@ func (m *Machine) View(now time.Duration) election.View {
 	v.Why.Set(m.unhealthy, heartbeat.ReasonHealth)
 	v.Why.Set(m.now < m.pauseUntil, heartbeat.ReasonPaused)
 	if m.now < m.pauseUntil {
-		v.Pause = m.pauseWhy
+		v.Pause, v.PauseLeft = m.pauseWhy, m.pauseUntil-m.now
 	}
 	if m.state == heartbeat.StateSlave {
 		v.Position = m.place.n
