@@ -45,11 +45,10 @@ type Source struct {
 func Load(src Source) (*Settings, error) {
 	src.File = findBootstrap(src.File)
 	l := newLoader(src)
-	if err := l.readFiles(); err != nil {
+	if err := l.read(); err != nil {
 		return nil, err
 	}
-	l.readEnviron()
-	l.readSets()
+	l.s.loaded = l.snapshot()
 	if !l.noText {
 		l.readSecrets()
 		l.readCaches()
@@ -140,6 +139,16 @@ func (l *loader) where(key string) (place, written string) {
 // profilerFiles are the two names of the file that chooses the profiler's plugins. Versions of Interlok before
 // 3.8 use the first name.
 var profilerFiles = []string{"adp-profiler.properties", "interlok-profiler.properties"}
+
+// read reads the values from all places.
+func (l *loader) read() error {
+	if err := l.readFiles(); err != nil {
+		return err
+	}
+	l.readEnviron()
+	l.readSets()
+	return nil
+}
 
 func (l *loader) readFiles() error {
 	if l.src.File == "" {

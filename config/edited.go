@@ -1,0 +1,58 @@
+package config
+
+import (
+	"cmp"
+	"os"
+)
+
+// loaded records what [Load] has read, so that later edits of the file can be found.
+type loaded struct {
+	src    Source
+	values map[string]string // by Key.Name
+}
+
+// snapshot returns what the loader has read, or nil without a file that can be read again, which a pipe cannot. It
+// must be called before the defaults are filled in.
+func (l *loader) snapshot() *loaded {
+	if info, err := os.Stat(l.src.File); err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	s := &loaded{src: l.src, values: map[string]string{}}
+	for _, k := range l.keys {
+		s.values[k.Name] = l.valueOf(k)
+	}
+	return s
+}
+
+func (l *loader) valueOf(k Key) string {
+	return cmp.Or(l.given[k.Name].value, k.Default)
+}
+
+// File returns the path of the regular file from which the settings were loaded, or "".
+func (s *Settings) File() string {
+	if s.loaded == nil {
+		return ""
+	}
+	return s.loaded.src.File
+}
+
+// Edited reads [Settings.File] again, and returns the keys that now have another value. A key that the environment or
+// --set overrides is not among them. It returns an error if the file cannot be read or has a wrong line.
+func (s *Settings) Edited() (keys []string, err error) {
+	if s.loaded == nil {
+		return nil, nil
+	}
+	l := newLoader(s.loaded.src)
+	if err := l.read(); err != nil {
+		return nil, err
+	}
+	if len(l.faults) > 0 {
+		return nil, l.faults
+	}
+	for _, k := range l.keys {
+		if l.valueOf(k) != s.loaded.values[k.Name] {
+			keys = append(keys, k.Name)
+		}
+	}
+	return keys, nil
+}
