@@ -72,6 +72,7 @@ func (n *Node) facts(v election.View) *diagnose.Facts {
 	if n.command != nil {
 		f.UnitProblems = n.command.UnitProblems()
 	}
+	f.CutJobs = n.jobs.CutOff()
 	f.FenceError = n.fence.Failure()
 	f.ProducerWait = n.mirror.FenceWait()
 	f.Cache = n.cache.Status()

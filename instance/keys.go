@@ -19,6 +19,9 @@ func (n *Node) watchReload(ctx context.Context) error {
 			if !ok {
 				return nil
 			}
+			if edits := n.edits.look(n.s); edits != "" {
+				n.o.Log.Warn().Msg("A reload reads only the keys and the token; " + edits)
+			}
 			if err := n.reload(); err != nil {
 				n.reloads.failed.Add(1)
 				n.o.Log.Error().Err(err).Msg("Not reloaded; the old ones stay in use (cluster keys and API token)")

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 	"github.com/interlok-ha/interlok-ha/instance/internal/work"
@@ -31,7 +32,12 @@ func (n *Node) openWork() (err error) {
 				Msg("Cannot open a loopback port for the API; the command has to use the Unix socket")
 		}
 	}
+	n.jobs = work.OpenJobs(n.s.StateDir, n.history.RecordChange)
 	cfg := n.workConfig()
+	whileFencing := n.health
+	if n.s.Health.On == config.HealthOnMaster { // the service does not run before the fence has succeeded
+		whileFencing = nil
+	}
 	n.notifier = work.NewNotifier(work.NotifierConfig{
 		Settings: n.s,
 		Environ:  n.o.Environ,
@@ -43,7 +49,7 @@ func (n *Node) openWork() (err error) {
 	n.fence = work.NewFence(work.FenceConfig{
 		Settings: n.s,
 		Environ:  n.o.Environ,
-		Health:   n.health,
+		Health:   whileFencing,
 		View:     n.electionView,
 		Epoch:    func() uint64 { return n.manager.Guard().Epoch() },
 		Unfenced: n.history.Unfenced,
@@ -66,6 +72,7 @@ func (n *Node) workConfig() work.Config {
 		Environ:    n.o.Environ,
 		Cgroup:     n.o.Cgroup,
 		Units:      n.o.Units,
+		Jobs:       n.jobs,
 		Stdin:      stdFile(n.o.Stdin),
 		Stdout:     stdFile(n.o.Stdout),
 		Stderr:     stdFile(n.o.Stderr),
@@ -150,14 +157,18 @@ func (n *Node) openHealth() (err error) {
 	if len(h.Command) == 0 {
 		return nil
 	}
+	var pause time.Duration
+	if h.On == config.HealthOnMaster {
+		pause = max(n.s.Workload.Window, n.s.Down())
+	}
 	n.health, err = workload.NewHealth(workload.HealthConfig{
-		Command: h.Command, Env: n.environ(),
+		Command: h.Command, Env: n.environ(), OnlyWork: h.On == config.HealthOnMaster,
 		Interval: h.Interval, Timeout: h.Timeout, Start: h.Start, Failures: h.Failures, Log: n.o.Log,
 		OnChange: func(v workload.Verdict) {
 			if !v.Healthy {
 				n.o.Log.Warn().AnErr("reason", v.Reason).Msg("The health check fails")
 			}
-			n.tell(election.Health{OK: v.Healthy})
+			n.tell(election.Health{OK: v.Healthy, NoClaimFor: pause})
 		},
 	})
 	return err

@@ -53,13 +53,21 @@ func (a *app) unitVerb() *cobra.Command {
 		signal.Ignore(syscall.SIGTERM) // systemd sends it to all that a crashed instance has left
 		ctx, cancel := context.WithTimeout(cmd.Context(), leftoverTimeout)
 		defer cancel()
+		// After `unit remove` a unit is the machine's own again.
+		if names = slices.DeleteFunc(names, isRemoved); len(names) == 0 {
+			return nil
+		}
 		driver, err := systemd.Open(ctx, names, nil, nil)
 		if err != nil {
 			return err
 		}
 		defer driver.Close()
-		if err := driver.Plan().Startable(); err != nil { // after `unit remove` they are the machine's own again
+		if err := driver.Plan().Startable(); err != nil {
 			return err
+		}
+		// An instance that refuses its first start must leave the service running. systemd sets the variable.
+		if a.getenv("SERVICE_RESULT") == "exit-code" && !driver.OutlastsKill() {
+			return nil
 		}
 		return driver.Stop(ctx, units.Leftovers)
 	}
@@ -69,6 +77,11 @@ func (a *app) unitVerb() *cobra.Command {
 	cmd := &cobra.Command{Use: "unit", Short: "Prepare systemd units to run only on the master (run --unit)"}
 	cmd.AddCommand(a.unitSetupVerb(), a.unitRemoveVerb(), run, stop)
 	return cmd
+}
+
+// isRemoved reports whether no file of `unit setup` exists for a unit.
+func isRemoved(name string) bool {
+	return systemd.PreparedAs(name) == "" && len(systemd.Existing([]string{name})) == 0
 }
 
 // openUnits checks that `unit setup` was run for the units in the settings. The setup permits this instance to

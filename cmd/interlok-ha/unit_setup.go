@@ -28,6 +28,9 @@ type setupResult struct {
 	Limits  []string `json:"limits,omitempty"` // what the guarantee does not cover
 	Changed []string `json:"changed"`          // paths of the files
 	Next    string   `json:"next"`
+
+	Restarted []string `json:"restarted,omitempty"` // see [systemd.Bus.Adopt]
+	Stopped   []string `json:"stopped,omitempty"`   // see [systemd.Release]
 }
 
 func (a *app) unitSetupVerb() *cobra.Command {
@@ -38,7 +41,9 @@ func (a *app) unitSetupVerb() *cobra.Command {
 the instance is master, and it can kill all their processes. A unit that is
 seen to work outside its cgroup is refused, and nothing is changed. Not every
 way to hand work to another daemon can be seen, and such work is not covered.
-This writes systemd drop-ins and a polkit rule; unit remove deletes them.`,
+This writes systemd drop-ins and a polkit rule; unit remove deletes them.
+On a running cluster, a new unit that is active is restarted on the master, and
+stopped on a slave.`,
 	}
 	instance := cmd.Flags().String("instance", defaultInstance, "systemd `UNIT` that runs the instance")
 	return a.changeUnits(cmd, func(ctx context.Context, names []string) (setupResult, error) {
@@ -57,10 +62,17 @@ func (a *app) unitRemoveVerb() *cobra.Command {
 }
 
 func removeUnits(ctx context.Context, names []string) (setupResult, error) {
-	before, err := systemd.Replace(systemd.Existing(names), nil)
+	stopped, err := systemd.Release(ctx, names)
+	if err != nil {
+		return setupResult{}, fmt.Errorf("no file was deleted: %w", err)
+	}
+	files := systemd.Existing(names)
+	before, err := systemd.Replace(files, systemd.KeepNeeds(files))
 	r := setupResult{
 		Changed: slices.Sorted(maps.Keys(before)),
-		Next:    "remove " + strings.Join(names, " ") + " from failover.workload.unit, then restart the instance",
+		Stopped: stopped,
+		Next: "if failover.workload.unit still has " + strings.Join(names, " ") + ", remove that and restart the " +
+			"instance; unless it is to run on this machine by itself: systemctl disable " + systemd.Quote(names),
 	}
 	if err != nil {
 		return r, err
@@ -146,6 +158,12 @@ func (r setupResult) print(out *screen) {
 	if len(r.Changed) == 0 {
 		out.line("nothing to change")
 	}
+	for _, name := range r.Restarted {
+		out.line("restarted " + name + ", so that it ends with this master's term")
+	}
+	for _, name := range r.Stopped {
+		out.line("stopped " + name)
+	}
 	switch {
 	case len(r.Limits) > 0:
 		out.line("covered, with " + count(len(r.Limits), "limit", "limits") + ": " + strings.Join(r.Units, " "))
@@ -195,7 +213,13 @@ func setUpUnits(ctx context.Context, bus *systemd.Bus, names []string, unit stri
 	if r.Limits, err = sortFindings(append(findings, plan.CheckSettings(s)...)); err != nil {
 		return r, err
 	}
+	added := slices.DeleteFunc(slices.Clone(plan.Members), func(m systemd.Member) bool {
+		return m.Root == "" || !isRemoved(m.Root)
+	})
 	before, err := writeSetup(ctx, bus, setup, names)
+	if err == nil {
+		r.Restarted, err = bus.Adopt(ctx, systemd.SliceOf(instance.Name), added)
+	}
 	r.Changed = slices.Sorted(maps.Keys(before))
 	// A unit that the settings have and that stays prepared would start nowhere if it were left out.
 	listed := slices.DeleteFunc(slices.Clone(s.Units), func(name string) bool {

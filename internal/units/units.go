@@ -7,11 +7,16 @@ import (
 	"errors"
 )
 
-// Driver starts, follows and stops the units of one instance. Calls of Run and Stop must not overlap.
+// Driver starts, follows and stops the units of one instance. Calls of Run, FinishJobs and Stop must not overlap.
+//
+// Stop covers every unit that is prepared for the instance, even one that its settings do not list.
 type Driver interface {
 	// Run starts the units and follows them. It returns an error when one has failed, and nil when all have
 	// ended or ctx ends. It leaves the units as they are. The gate must be open: see workload.Cgroup.
 	Run(ctx context.Context, o Observer) error
+	// FinishJobs stops the timers, and waits until their running jobs have ended, or ctx ends. It goes on calling
+	// Observer.Jobs of the last Run.
+	FinishJobs(ctx context.Context)
 	// Stop stops units in the reverse order of their start, and waits for that until ctx ends. It returns an
 	// error as long as one is active, or the stop of one has failed and nobody has reset it. With
 	// Leftovers it also returns one while the units could not be started.
@@ -30,6 +35,9 @@ type Observer struct {
 	Changed func(state State, why string)
 	// Crashed is called when a unit has failed and systemd starts it again.
 	Crashed func(unit string)
+	// Jobs receives the services that timers have started and that have not ended by themselves, whenever that list
+	// changes. So the last list of a run has the jobs that were cut off. Jobs may be nil.
+	Jobs func(units []string)
 }
 
 // State says whether the units work. The values are those of admin.Workload.State.

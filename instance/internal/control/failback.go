@@ -128,6 +128,9 @@ func (c *Control) failBack(v election.View, since time.Time) time.Time {
 	if !roles.IsMaster(v.State) || v.Maintenance > 0 || preferred.Set == 0 {
 		return time.Time{}
 	}
+	if preferred.Service != 0 && c.cfg.Facts(v).AwaitsChangeOf(preferred.Name) {
+		return time.Time{}
+	}
 	if since.IsZero() || time.Since(since) < c.FailbackWait() {
 		return cmp.Or(since, time.Now())
 	}

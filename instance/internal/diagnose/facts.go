@@ -50,6 +50,8 @@ type Facts struct {
 	FailbackWait time.Duration // how long the preferred instance has to be ready before the next failback
 
 	OpenLoss      string // a sentence about a loss of entries that no operator has acknowledged
+	CutJobs       string // a sentence about jobs of timers that were cut off, until an operator acknowledges it
+	Edits         string // a sentence about settings that wait for a restart
 	NotifyFailure string // a sentence about the last notification, if that has failed
 	StopTimeout   string // a sentence about a stop that took too long, until an operator has reacted
 

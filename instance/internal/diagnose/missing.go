@@ -117,12 +117,38 @@ func (f *Facts) rivals() []rival {
 	return list
 }
 
+// alike returns the names of the peers that have had the same service as this instance at some time.
+func (f *Facts) alike() []string {
+	names, own := slices.Clip(f.Uptime.alike), f.ownService()
+	for _, p := range f.View.Peers {
+		if p.Service.Has(heartbeat.ServiceListed) && !differ(own, p.Service) && !slices.Contains(names, p.Name) {
+			names = append(names, p.Name)
+		}
+	}
+	return names
+}
+
+// isRollingOut reports whether the service of a rival is a change that has not reached this working master yet. The
+// operator decides when it takes effect, because this machine may not be prepared for it.
+func (f *Facts) isRollingOut(r rival) bool {
+	works := f.View.State.Reigns() && !f.hasNothing()
+	return works && !r.wasMaster && slices.Contains(f.Uptime.alike, r.name)
+}
+
+// AwaitsChangeOf reports whether the named peer has a changed service that has not reached this master yet.
+func (f *Facts) AwaitsChangeOf(name string) bool {
+	return slices.ContainsFunc(f.rivals(), func(r rival) bool { return r.name == name && f.isRollingOut(r) })
+}
+
 // outranks reports whether the service of a rival counts as the cluster's, rather than that of this instance: because
 // it is larger, or else because more live candidates have it, or else because the rival has been master with it.
 func (f *Facts) outranks(r rival) bool {
 	own := f.ownService()
 	if !r.service.Has(heartbeat.ServiceListed) {
 		return true
+	}
+	if f.isRollingOut(r) {
+		return false
 	}
 	if order := size(r.service, own) - size(own, r.service); order != 0 {
 		return order > 0

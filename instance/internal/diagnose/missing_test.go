@@ -156,3 +156,23 @@ func TestNoFailbackAdviceOnPreferred(t *testing.T) {
 		}
 	}
 }
+
+// A list that changes on the slaves is reported, and leaves the working master alone.
+func TestChangeOnSlavesKeepsTheMaster(t *testing.T) {
+	for before, after := range map[string]string{
+		"a.service": "a.service b.service", "b.service": "c.service", "10.0.0.1": "10.0.0.1 a.service",
+	} {
+		f := well()
+		asMaster(f)
+		equip(f, before)
+		for _, words := range []string{before, after} {
+			f.View.Peers[0].Service, f.View.Peers[1].Service = serviceOf(words), serviceOf(words)
+			if watch(f, 2*lease) || len(f.AbleProviders()) > 0 {
+				t.Errorf("a master with %s gives way to %s", before, words)
+			}
+		}
+		if len(f.find([]check{servicesDiffer})) != 1 {
+			t.Errorf("the change to %s is not reported", after)
+		}
+	}
+}

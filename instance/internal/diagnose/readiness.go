@@ -133,6 +133,9 @@ func PeerReason(p election.PeerView) string { return firstText(explainPeer(p)) }
 // detail returns the sentence for a reason why this instance is not ready.
 func (f *Facts) detail(r reason) string {
 	switch {
+	case r.code == "paused" && f.View.PauseLeft > 0:
+		return "it pauses: " + f.View.Pause + " (when that is corrected, `interlok-ha resume` on " + f.Settings.Name +
+			" ends the pause)"
 	case r.code == "paused":
 		return "it pauses: " + f.View.Pause
 	case r.code == "fault" && f.View.Fault != "":

@@ -29,7 +29,8 @@ type Uptime struct {
 	failedOn    heartbeat.InstanceID // the master on which the last outage began
 
 	rumour  rumour
-	rivals  []rival // see [Facts.rivals]; the slice is never changed
+	rivals  []rival  // see [Facts.rivals]; the slice is never changed
+	alike   []string // see [Facts.alike]; the slice is never changed
 	crashes crashes
 }
 
@@ -139,6 +140,7 @@ func (f *Facts) NextUptime() Uptime {
 		u = Uptime{began: f.Now, since: f.Started, earlier: true, outageSince: f.Started}
 	}
 	u.rivals, u.crashes, u.rumour = f.rivals(), f.nextCrashes(), f.nextRumour()
+	u.alike = f.alike()
 	didWork := !u.master.IsZero()
 	if didWork && master != u.master { // the service did not fail on that master, so it had recovered
 		u.outageSince, u.outages = time.Time{}, 0

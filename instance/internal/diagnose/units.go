@@ -7,4 +7,6 @@ func unitFails(f *Facts, l *findings) {
 	for _, text := range f.UnitProblems {
 		l.add(true, admin.ProblemUnit, text, "%s", text)
 	}
+	l.add(f.CutJobs != "", admin.ProblemUnit, "job", "%s; then run on %s: interlok-ha acknowledge",
+		f.CutJobs, f.Settings.Name)
 }

@@ -140,6 +140,8 @@ func (r *runner) ended(result workload.Result, detail string, workErr error) {
 		what, reason := "fails too often", "the "+r.task.String()+" fails too often"
 		if errors.Is(result.Err, errStartFailed) {
 			what, reason = "has failed to start", result.Err.Error()
+		} else if r.cfg.Units != nil && result.Err != nil { // the error names the unit
+			reason = result.Err.Error()
 		}
 		r.cfg.Log.Error().Str("result", detail).Msgf("The %v %s; giving mastership up", r.task, what)
 		r.cfg.Tell(election.Handover{

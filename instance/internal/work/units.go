@@ -127,6 +127,7 @@ func (u *unitWork) launch(cfg workload.Config, start func(workload.Config) (proc
 	r.finish = sync.OnceFunc(func() { close(r.done) })
 	r.alive, r.died = context.WithCancel(context.Background())
 	r.wanted, r.unwanted = context.WithCancel(r.alive)
+	r.patient, r.hurry = context.WithCancel(r.alive)
 	go func() {
 		<-keeper.Done()
 		r.died()
@@ -144,7 +145,9 @@ type unitRun struct {
 
 	alive, wanted  context.Context // end with the keeper, and when the units have to stop
 	died, unwanted func()
-	begun, hurried atomic.Bool
+	patient        context.Context // ends when there is no time for a planned stop
+	hurry          func()
+	begun          atomic.Bool
 	outcome        atomic.Pointer[workload.Result] // set if the units have failed or ended by themselves
 	done           chan struct{}
 	finish         func() // closes done
@@ -157,7 +160,11 @@ func (r *unitRun) Begin(epoch uint64, until time.Duration) bool {
 }
 
 func (r *unitRun) Stop(grace time.Duration) {
-	r.hurried.Store(grace < r.cfg.Settings.Workload.StopTimeout)
+	if timeout := r.cfg.Settings.Workload.StopTimeout; grace < timeout {
+		r.hurry()
+	} else if r.begun.Load() {
+		grace += timeout // finishJobs takes back what the jobs have not needed
+	}
 	r.process.Stop(grace)
 	r.unwanted()
 }
@@ -186,8 +193,9 @@ func (r *unitRun) run() {
 	defer r.finish()
 	if async.Poll(r.wanted, time.Millisecond, r.gateIsOpen) {
 		r.follow()
+		r.finishJobs()
 		scope := units.All
-		if r.hurried.Load() {
+		if r.patient.Err() != nil {
 			scope = units.Processes
 		}
 		// systemd may not answer for a moment. What still fails is tried again after the kill.
@@ -197,6 +205,7 @@ func (r *unitRun) run() {
 	}
 	r.Signal(syscall.SIGTERM)
 	<-r.alive.Done()
+	r.cfg.Jobs.endRun()
 	r.state.Store(&unitState{State: "stopping"})
 	if r.cfg.Units.Cleanup() == nil { // nothing is left that a successor would have to wait for
 		r.state.Store(nil)
@@ -209,6 +218,16 @@ func (r *unitRun) run() {
 	r.state.Store(nil)
 }
 
+// finishJobs gives the running jobs of timers the stop timeout. The other units work meanwhile, because a job may need
+// them, and get their own stop timeout afterwards.
+func (r *unitRun) finishJobs() {
+	timeout := r.cfg.Settings.Workload.StopTimeout
+	ctx, cancel := context.WithTimeout(r.patient, timeout)
+	defer cancel()
+	r.cfg.Units.FinishJobs(ctx)
+	r.process.Stop(timeout)
+}
+
 func (r *unitRun) gateIsOpen() bool {
 	select {
 	case <-r.Started():
@@ -219,12 +238,13 @@ func (r *unitRun) gateIsOpen() bool {
 	}
 }
 
-// follow runs the units until they have to stop. If they fail or end before that, it begins the stop itself.
+// follow runs the units until they have to stop. If they fail or end before that, it records the outcome.
 func (r *unitRun) follow() {
 	err := r.cfg.Units.Run(r.wanted, units.Observer{
 		Hold:    r.cfg.InMaintenance,
 		Changed: func(state units.State, why string) { r.state.Store(&unitState{state, why}) },
 		Crashed: r.crashed,
+		Jobs:    r.cfg.Jobs.setRunning,
 	})
 	if r.wanted.Err() != nil {
 		r.state.Store(&unitState{State: "stopping"})
@@ -235,7 +255,6 @@ func (r *unitRun) follow() {
 		outcome.Code = 1
 	}
 	r.outcome.Store(&outcome)
-	r.process.Stop(r.cfg.Settings.Workload.StopTimeout)
 }
 
 // unitCrashed counts a restart by systemd like one by this instance, and hands over if there are too many.
@@ -256,4 +275,10 @@ func (w *Command) unitCrashed(unit string) {
 }
 
 // UnitProblems returns a sentence for each problem of the units in failover.workload.unit.
-func (w *Command) UnitProblems() []string { return w.units.problems() }
+func (w *Command) UnitProblems() []string {
+	list := w.units.problems()
+	if s := w.status(nil, 0); w.units != nil && s.State == "waiting" && s.LastExit != nil {
+		list = append(list, "the units wait for their restart ("+s.LastExit.Result+")")
+	}
+	return list
+}

@@ -40,6 +40,7 @@ type Config struct {
 	Environ               []string
 	Cgroup                workload.Cgroup
 	Units                 units.Driver // nil unless Command is the gate of systemd's units
+	Jobs                  *Jobs        // must be set with Units
 	Stdin, Stdout, Stderr *os.File
 	Forward               <-chan os.Signal // signals to pass on
 	Now                   <-chan struct{}  // closed for an immediate shutdown

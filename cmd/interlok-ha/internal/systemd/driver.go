@@ -49,6 +49,10 @@ type Driver struct {
 	// released is true if no process has had a disk mounted at the last look, and none was mounted since.
 	released bool
 
+	unlisted    []Member             // see readUnlisted
+	jobs        []string             // the last argument of jobsChanged
+	jobsChanged func(units []string) // see [units.Observer]
+
 	problems atomic.Pointer[[]string]
 	lasting  atomic.Bool // whether a kill leaves something of the units behind
 }
@@ -76,9 +80,12 @@ func (d *Driver) Plan() *Plan { return d.plan }
 // Problems implements [units.Driver].
 func (d *Driver) Problems() []string { return *d.problems.Load() }
 
+// OutlastsKill reports whether a kill leaves something of the units behind.
+func (d *Driver) OutlastsKill() bool { return d.lasting.Load() }
+
 // Cleanup implements [units.Driver].
 func (d *Driver) Cleanup() []string {
-	if !d.lasting.Load() {
+	if !d.OutlastsKill() {
 		return nil
 	}
 	return d.cleanup
@@ -104,9 +111,12 @@ func (d *Driver) refresh(ctx context.Context) error {
 		} else if d.plan == nil {
 			return err
 		}
+		if d.readUnlisted(ctx) != nil {
+			d.loaded = 0 // the next call tries again
+		}
 	}
 	d.publish()
-	return d.bus.watch(ctx, d.plan.Members)
+	return d.bus.watch(ctx, d.watched())
 }
 
 // replan reads the units. files are those of `unit setup`. After an error the last plan stays.
@@ -175,7 +185,8 @@ func (d *Driver) permitted(ctx context.Context) error {
 func (d *Driver) setUpAgain() string { return "; as root: interlok-ha unit setup " + Quote(d.listed) }
 
 func (d *Driver) notPrepared(m Member) string {
-	return m.Name + " is not prepared, so it can be active on two machines" + d.setUpAgain()
+	return m.Name + " is not prepared, so it can be active on two machines; restart this instance without it in " +
+		"failover.workload.unit, or prepare it" + d.setUpAgain()
 }
 
 // publish updates the results of Problems and Cleanup.
@@ -198,7 +209,7 @@ func (d *Driver) publish() {
 	}
 	problems = append(problems, d.strays.problems()...)
 	d.problems.Store(&problems)
-	d.lasting.Store(len(problems) > 0 || slices.ContainsFunc(d.plan.Members, Member.outlastsKill))
+	d.lasting.Store(len(problems) > 0 || slices.ContainsFunc(d.watched(), Member.outlastsKill))
 }
 
 // managed returns the members that this instance may start and stop.
@@ -210,7 +221,7 @@ func (d *Driver) managed() []Member {
 
 // look returns the present state of the members, after it has processed all earlier events.
 func (d *Driver) look(ctx context.Context) (map[string]state, error) {
-	states, err := d.bus.states(ctx, d.plan.Members)
+	states, err := d.bus.states(ctx, d.watched())
 	for len(d.bus.signals) > 0 {
 		d.observe(<-d.bus.signals)
 	}
@@ -240,6 +251,7 @@ func (d *Driver) await(ctx context.Context) {
 
 // Run implements [units.Driver].
 func (d *Driver) Run(ctx context.Context, o units.Observer) error {
+	d.jobs, d.jobsChanged = nil, o.Jobs
 	err := d.run(ctx, o)
 	d.courses = nil
 	if ctx.Err() != nil {
@@ -334,6 +346,7 @@ func (d *Driver) follow(ctx context.Context, o units.Observer) error {
 			continue
 		}
 		answered = time.Now()
+		d.noteJobs(ctx, states)
 		members := d.managed()
 		for _, m := range members {
 			if d.courses[m.Name] == nil { // the plan has changed
@@ -364,8 +377,7 @@ func (d *Driver) stopEscaped(ctx context.Context, o units.Observer) error {
 		if !m.is(".service") || o.Hold() {
 			continue
 		}
-		cgroup := serviceProperty[string](ctx, d.bus, m.Name, "ControlGroup")
-		if cgroup != "" && !strings.Contains(cgroup, "/"+slicePrefix) && d.queueStop(ctx, m) == nil {
+		if cgroup := d.bus.foreignCgroup(ctx, m.Name); cgroup != "" && d.queueStop(ctx, m) == nil {
 			return fmt.Errorf("%s was stopped, because it ran in the cgroup %s, which no keeper kills", m.Name, cgroup)
 		}
 	}

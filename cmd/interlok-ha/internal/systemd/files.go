@@ -57,11 +57,9 @@ func PreparedAs(unit string) string {
 
 // Forgotten returns a sentence for each unit that is prepared for the plan's instance, and is not in the plan.
 func (p *Plan) Forgotten() (list []string) {
-	found, _ := filepath.Glob(dropInOf("*")) // fails only for a wrong pattern
-	for _, path := range found {
-		unit := strings.TrimSuffix(filepath.Base(filepath.Dir(path)), ".d")
-		text, _, _ := smallfile.Read(path)
-		if p.forgets(unit, text) {
+	dropIns := preparedFor(p.Slice)
+	for _, unit := range slices.Sorted(maps.Keys(dropIns)) {
+		if text := dropIns[unit]; p.forgets(unit, text) {
 			list = append(list, fmt.Sprintf("%s is prepared but not listed, so no machine starts it; list it, or as "+
 				"root: interlok-ha unit remove %s", unit, Quote([]string{rootOf(text)})))
 		}
@@ -145,16 +143,8 @@ ReadWritePaths=%[3]s -%[4]s
 ExecStartPre=+/bin/sh -c 'chown %[5]s %[3]s/cgroup.kill && install -d -g %[6]s -m 710 %[7]s && install -d -m 1777 %[4]s'
 ExecStopPost=+/bin/sh -c 'rm -f %[8]s; echo 1 >%[3]s/cgroup.kill'
 `, setupMark+root, slice, cgroup.Dir, gate, s.Instance.User, s.Instance.GID, filepath.Dir(gate), cgroup.Gate)
-	if slices.ContainsFunc(s.Plan.Members, Member.outlastsKill) { // for the case that the keeper is killed too
-		var roots []string
-		for _, m := range s.Plan.Members {
-			if m.Listed {
-				roots = append(roots, m.Name)
-			}
-		}
-		words := strings.ReplaceAll(strings.Join(roots, " "), `\`, `\\`)
-		text += fmt.Sprintf("ExecStopPost=-+%s unit stop %s\n", s.Program, words)
-	}
+	// This is for the cases that the keeper is killed too, and that the running instance has no units yet.
+	text += fmt.Sprintf("ExecStopPost=-+%s unit stop %s\n", s.Program, strings.Join(s.roots(), " "))
 	// The unit lacks nothing that the old drop-in gives it, so those lines stay.
 	lines := map[string]string{}
 	for _, line := range append(neededLine.FindAllString(old, -1), s.Needs...) {
@@ -162,6 +152,16 @@ ExecStopPost=+/bin/sh -c 'rm -f %[8]s; echo 1 >%[3]s/cgroup.kill'
 		lines[name] = line + "\n"
 	}
 	return text + strings.Join(slices.Sorted(maps.Values(lines)), "")
+}
+
+// roots returns the listed units, escaped for a command in a unit file.
+func (s Setup) roots() (words []string) {
+	for _, m := range s.Plan.Members {
+		if m.Listed {
+			words = append(words, strings.ReplaceAll(m.Name, `\`, `\\`))
+		}
+	}
+	return words
 }
 
 func (s Setup) rule(root string, members []Member) string {

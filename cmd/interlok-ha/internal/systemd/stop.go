@@ -1,6 +1,7 @@
 package systemd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,7 +28,8 @@ func (d *Driver) Stop(ctx context.Context, scope units.Scope) error {
 		}
 		return d.checkMachine(ctx)
 	}
-	if slices.ContainsFunc(d.plan.Mounts(), func(m Member) bool { return states == nil || !states[m.Name].rests() }) {
+	mayBeMounted := func(m Member) bool { return m.is(".mount") && (states == nil || !states[m.Name].rests()) }
+	if slices.ContainsFunc(d.watched(), mayBeMounted) || d.checkDisks(ctx, scope) != nil {
 		return mountedError{err}
 	}
 	return err
@@ -61,27 +63,39 @@ func (d *Driver) checkDisks(ctx context.Context, scope units.Scope) error {
 	return err
 }
 
-// stop stops the members and returns their last known states, or nil.
+// stop stops all units of this instance, and returns their last known states, or nil.
+func (d *Driver) stop(ctx context.Context, scope units.Scope) (map[string]state, error) {
+	if err := d.refresh(ctx); err != nil {
+		return nil, err
+	}
+	return d.stopMembers(ctx, d.stoppable(), scope)
+}
+
+// stopMembers stops the members, which are in the order of their start. It returns their last known states, or nil,
+// and the first error. After an error it goes on, and leaves out only what a file system needs that stays mounted.
 //
 // Daemons stop side by side, as far as their After= allows. A unit with state stops alone: after all that started
 // later, and before all that started earlier.
-func (d *Driver) stop(ctx context.Context, scope units.Scope) (states map[string]state, err error) {
-	if err = d.refresh(ctx); err == nil {
-		states, err = d.look(ctx)
+func (d *Driver) stopMembers(ctx context.Context, members []Member, scope units.Scope) (map[string]state, error) {
+	states, failure := d.look(ctx)
+	if failure != nil {
+		return nil, failure
 	}
-	members := d.managed()
-	slices.Reverse(members)
-	// Triggers go first, so that they start nothing anew.
-	order := slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return !m.isTrigger() })
-	order = append(order, slices.DeleteFunc(members, Member.isTrigger)...)
 	var queued []Member
 	settle := func() {
-		if err == nil && len(queued) > 0 {
-			states, err = d.stopped(ctx, queued)
+		if len(queued) > 0 {
+			now, err := d.stopped(ctx, queued)
+			if queued, failure = nil, cmp.Or(failure, err); now != nil {
+				states = now
+			}
 		}
-		queued = nil
 	}
-	for _, m := range order {
+	var needed []string
+	for _, m := range stopOrder(members) {
+		if slices.Contains(needed, m.Name) {
+			needed = append(needed, m.After...)
+			continue
+		}
 		if !isDue(m, states[m.Name], scope) {
 			continue
 		}
@@ -90,15 +104,24 @@ func (d *Driver) stop(ctx context.Context, scope units.Scope) (states map[string
 		if alone {
 			settle()
 		}
-		if err == nil {
-			err = d.queueStop(ctx, m)
-		}
+		failure = cmp.Or(failure, d.queueStop(ctx, m))
 		if queued = append(queued, m); alone {
 			settle()
 		}
+		if m.is(".mount") && !states[m.Name].rests() {
+			needed = append(needed, m.After...)
+		}
 	}
 	settle()
-	return states, err
+	return states, failure
+}
+
+// stopOrder returns the members in reverse. Triggers go first, so that they start nothing anew.
+func stopOrder(members []Member) []Member {
+	members = slices.Clone(members)
+	slices.Reverse(members)
+	triggers := slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return !m.isTrigger() })
+	return append(triggers, slices.DeleteFunc(members, Member.isTrigger)...)
 }
 
 // isDue reports whether a member in the state s has to be stopped.

@@ -1,0 +1,68 @@
+package systemd
+
+import (
+	"context"
+	"slices"
+)
+
+// This file follows the jobs of timers. No other machine repeats one that is cut off.
+
+// isTimerJob reports whether m runs only when a timer among the members starts it.
+func isTimerJob(m Member, members []Member) bool {
+	return m.is(".service") && isOnDemand(m, members) && slices.ContainsFunc(members, func(t Member) bool {
+		return t.is(".timer") && slices.Contains(t.Triggers, m.Name)
+	})
+}
+
+// noteJobs passes the unfinished jobs to the observer, and reports whether one still runs.
+func (d *Driver) noteJobs(ctx context.Context, states map[string]state) (running bool) {
+	var jobs []string
+	members := d.stoppable()
+	for _, m := range members {
+		if !isTimerJob(m, members) {
+			continue
+		}
+		s := states[m.Name]
+		runs := s.job == "start" || !s.rests() && s.sub != "exited"
+		if runs || slices.Contains(d.jobs, m.Name) && d.cutsOff(ctx) {
+			jobs = append(jobs, m.Name)
+		}
+		running = running || runs
+	}
+	if !slices.Equal(jobs, d.jobs) && d.jobsChanged != nil {
+		d.jobsChanged(jobs)
+	}
+	d.jobs = jobs
+	return running
+}
+
+// cutsOff reports whether the keeper or a shutdown is ending the units. The keeper removes the gate before its kill.
+func (d *Driver) cutsOff(ctx context.Context) bool {
+	return !gateIsOpen(d.plan.Slice) ||
+		managerProperty[string](context.WithoutCancel(ctx), d.bus, "SystemState") == "stopping"
+}
+
+// FinishJobs implements [units.Driver].
+func (d *Driver) FinishJobs(ctx context.Context) {
+	timers := slices.DeleteFunc(d.stoppable(), func(m Member) bool { return !m.is(".timer") })
+	if len(timers) == 0 {
+		return
+	}
+	for _, m := range timers {
+		if !takesJobAlong(m) {
+			_ = d.queueStop(ctx, m) // Stop tries again, and returns the error
+		}
+	}
+	for ; ctx.Err() == nil; d.await(ctx) {
+		if states, err := d.look(ctx); err != nil || !d.noteJobs(ctx, states) {
+			return
+		}
+	}
+}
+
+// takesJobAlong reports whether systemd may stop the job of a timer together with that timer.
+func takesJobAlong(timer Member) bool {
+	return slices.ContainsFunc(timer.Triggers, func(job string) bool {
+		return slices.Contains(timer.Parts, job) || slices.Contains(timer.PulledBy, job)
+	})
+}

@@ -1,0 +1,137 @@
+package systemd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/internal/smallfile"
+	"github.com/interlok-ha/interlok-ha/internal/units"
+)
+
+// This file deals with the time in which a unit is being added or removed. The prepared units then differ from those
+// in the running settings, and another machine may list them already, or still.
+
+// preparedFor returns the drop-ins of the units that are prepared for a slice, by the unit's name.
+func preparedFor(slice string) map[string][]byte {
+	dropIns := map[string][]byte{}
+	found, _ := filepath.Glob(dropInOf("*")) // fails only for a wrong pattern
+	for _, path := range found {
+		if text, _, _ := smallfile.Read(path); strings.Contains(string(text), "="+CgroupOf(slice).Gate+"\n") {
+			dropIns[unitOf(path)] = text
+		}
+	}
+	return dropIns
+}
+
+// unitOf returns the unit to which a drop-in belongs.
+func unitOf(path string) string { return strings.TrimSuffix(filepath.Base(filepath.Dir(path)), ".d") }
+
+// readUnlisted reads the units that are prepared for this instance, and are not in its plan.
+func (d *Driver) readUnlisted(ctx context.Context) error {
+	var list []Member
+	for _, name := range slices.Sorted(maps.Keys(preparedFor(d.plan.Slice))) {
+		if d.plan.has(name) {
+			continue
+		}
+		u, err := d.bus.Unit(ctx, name)
+		if err != nil {
+			return err
+		}
+		list = append(list, Member{Unit: u})
+	}
+	d.unlisted = list
+	return nil
+}
+
+// watched returns the units whose states the driver reads.
+func (d *Driver) watched() []Member { return slices.Concat(d.plan.Members, d.unlisted) }
+
+// stoppable returns the units that must not be active outside a term, in the order of their start.
+func (d *Driver) stoppable() []Member {
+	if len(d.unlisted) == 0 {
+		return d.managed()
+	}
+	p := planner{Plan: Plan{Members: append(d.managed(), d.unlisted...)}}
+	p.sort()
+	return p.Members
+}
+
+// gateIsOpen reports whether the instance with the given slice runs its units now.
+func gateIsOpen(slice string) bool {
+	_, err := os.Lstat(CgroupOf(slice).Gate)
+	return err == nil
+}
+
+// Adopt restarts the running services among the members, if the instance with the given slice runs its units now. Only
+// a restart moves a newly prepared service into the slice, where a crash of the instance ends it. Adopt returns their
+// names.
+func (b *Bus) Adopt(ctx context.Context, slice string, members []Member) (names []string, _ error) {
+	for _, m := range members {
+		isDaemon := m.is(".service") && !m.isJob() && !isTimerJob(m, members)
+		if !isDaemon || !gateIsOpen(slice) || b.foreignCgroup(ctx, m.Name) == "" {
+			continue
+		}
+		if err := b.manager(ctx, "TryRestartUnit", m.Name, "replace").Err; err != nil {
+			return names, fmt.Errorf("cannot restart %s: %w", m.Name, err)
+		}
+		names = append(names, m.Name)
+	}
+	return names, nil
+}
+
+// foreignCgroup returns the cgroup of a service that runs where no keeper kills it, or "".
+func (b *Bus) foreignCgroup(ctx context.Context, service string) string {
+	if cgroup := serviceProperty[string](ctx, b, service, "ControlGroup"); !strings.Contains(cgroup, "/"+slicePrefix) {
+		return cgroup
+	}
+	return ""
+}
+
+// Release stops the units that were prepared under the given names, if their instance runs them now. Without the
+// files of `unit setup` that instance may no longer stop them, and could only kill them. Release returns their names.
+func Release(ctx context.Context, roots []string) (names []string, failures error) {
+	for _, root := range slices.Backward(roots) {
+		d, err := Open(ctx, []string{root}, nil, nil)
+		if err != nil { // the files of a unit that is gone must be removable
+			continue
+		}
+		if gateIsOpen(d.plan.Slice) && len(Existing([]string{root})) > 0 {
+			own := slices.DeleteFunc(d.managed(), func(m Member) bool { return PreparedAs(m.Name) != root })
+			_, err = d.stopMembers(ctx, own, units.All)
+			names, failures = append(names, Names(own)...), errors.Join(failures, err)
+		}
+		d.Close()
+	}
+	return names, failures
+}
+
+// KeepNeeds returns the instance's drop-ins for its other units, with the lines of [Instance.Needs] that would
+// otherwise be lost with the given files. `unit setup` writes such a line only for the first unit.
+func KeepNeeds(removed Files) Files {
+	files := Files{}
+	for path, old := range removed {
+		needs := neededLine.FindAllString(old, -1)
+		entries, _ := os.ReadDir(filepath.Dir(path)) // the removal reports a folder that cannot be read
+		for _, entry := range entries {
+			other := filepath.Join(filepath.Dir(path), entry.Name())
+			b, _, _ := smallfile.Read(other)
+			if removed[other] != "" || rootOf(b) == "" {
+				continue
+			}
+			for _, line := range needs {
+				name, _, _ := strings.Cut(line, "=")
+				if text := cmp.Or(files[other], string(b)); !strings.Contains(text, "\n"+name+"=") {
+					files[other] = text + line + "\n"
+				}
+			}
+		}
+	}
+	return files
+}

@@ -1,0 +1,92 @@
+package work
+
+import (
+	"encoding/json"
+	"errors"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+	"github.com/interlok-ha/interlok-ha/internal/smallfile"
+)
+
+// Jobs remembers which jobs of timers were cut off, until an operator acknowledges that. It stores the running jobs
+// too, so that the next start finds those that a crash or a power cut has ended.
+type Jobs struct {
+	path   string
+	record func(what string)
+	disk   async.Queue // writes the file in the background, because the disk may not answer
+
+	mu    sync.Mutex // guards lists, and the order of the writes
+	lists struct {
+		Running []string `json:"running,omitempty"`
+		Cut     []string `json:"cut,omitempty"`
+	}
+}
+
+// OpenJobs reads the file jobs in a state directory. record adds an event to the history.
+func OpenJobs(dir string, record func(what string)) *Jobs {
+	j := &Jobs{path: filepath.Join(dir, "jobs"), record: record}
+	if b, _, err := smallfile.Read(j.path); err == nil && json.Unmarshal(b, &j.lists) == nil {
+		j.endRun()
+	}
+	return j
+}
+
+// change changes the lists and stores them. The returned function waits for the disk, at most for the given time. If
+// the file cannot be written, the lists last until the next restart.
+func (j *Jobs) change(edit func()) (wait func(time.Duration) error) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	edit()
+	b, err := json.Marshal(j.lists)
+	done := j.disk.Post(func() { err = smallfile.Replace(j.path, b) })
+	return func(patience time.Duration) error {
+		if !async.Within(done, patience) {
+			return errors.New("cannot write " + j.path + ": the disk does not answer")
+		}
+		return err
+	}
+}
+
+func (j *Jobs) read() (running, cut []string) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.lists.Running, j.lists.Cut
+}
+
+func (j *Jobs) setRunning(units []string) { j.change(func() { j.lists.Running = units }) }
+
+// endRun records the running jobs as cut off. It waits briefly for the disk, because this process may end next, and
+// a job that has just finished must not count as running at the next start.
+func (j *Jobs) endRun() {
+	if running, _ := j.read(); len(running) > 0 {
+		j.change(func() {
+			all := slices.Sorted(slices.Values(slices.Concat(j.lists.Cut, running)))
+			j.lists.Running, j.lists.Cut = nil, slices.Compact(all)
+		})
+		j.record("the job of a timer was cut off: " + strings.Join(running, " "))
+	}
+	async.Within(j.disk.Post(func() {}), time.Second)
+}
+
+// CutOff returns a sentence about the jobs that were cut off, or "".
+func (j *Jobs) CutOff() string {
+	_, cut := j.read()
+	if len(cut) == 0 {
+		return ""
+	}
+	return "the job of a timer was cut off when the service stopped here; to repeat it, run on the master: " +
+		"systemctl start " + strings.ReplaceAll(strings.Join(cut, " "), `\`, `\\`)
+}
+
+// Acknowledge clears the result of CutOff.
+func (j *Jobs) Acknowledge() error {
+	if j.CutOff() == "" {
+		return nil
+	}
+	return j.change(func() { j.lists.Cut = nil })(5 * time.Second)
+}

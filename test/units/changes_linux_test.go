@@ -1,0 +1,159 @@
+package units
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/test/lab"
+	"github.com/interlok-ha/interlok-ha/test/machine"
+)
+
+const settingsFile = "/etc/interlok-ha/bootstrap.properties"
+
+// saver is a service that makes the file /run/NAME.saved when it is stopped gracefully. It fails to start while
+// /run/NAME.wrong exists.
+const saver = `[Service]
+Type=notify
+NotifyAccess=all
+ExecStartPre=/bin/sh -c 'rm -f /run/%N.saved; ! test -e /run/%N.wrong'
+ExecStart=/bin/sh -c 'trap ": >/run/%N.saved; exit 0" TERM; systemd-notify --ready; sleep 1000 & wait'
+KillMode=mixed
+[Install]
+WantedBy=multi-user.target
+`
+
+// alone returns a cluster of one machine with the savers store and web. Its instance is not started yet.
+func alone(t *testing.T, settings ...string) (*cluster, *machine.Machine) {
+	t.Parallel()
+	c := newCluster(t, 1, append(settings, "failover.interface=lo")...)
+	m := c.Machines[0]
+	m.Write(unitFolder+"store.service", saver)
+	m.Write(unitFolder+"web.service", saver)
+	return c, m
+}
+
+// until waits until a script succeeds.
+func (c *cluster) until(m *machine.Machine, script string) {
+	c.t.Helper()
+	lab.Wait(c.t, script, soon, func() bool {
+		_, err := m.Run("sh", "-ec", script)
+		return err == nil
+	})
+}
+
+// obey runs the command that a message advises. The pattern finds it.
+func (c *cluster) obey(m *machine.Machine, message any, pattern string) {
+	c.t.Helper()
+	command := regexp.MustCompile(pattern).FindString(fmt.Sprint(message))
+	if command == "" {
+		c.t.Fatalf("%s is not advised in: %v", pattern, message)
+	}
+	m.Do("sh", "-ec", command)
+}
+
+func list(m *machine.Machine, units string) {
+	m.Do("sh", "-ec", `sed -i /workload.unit/d $0; echo "failover.workload.unit=$1" >>$0`, settingsFile, units)
+}
+
+// TestChangeUnits adds and removes a unit while the instance runs with the old list.
+func TestChangeUnits(t *testing.T) {
+	c, m := alone(t, "failover.workload.unit=web", "failover.workload.stop.timeout=60s")
+	m.Do("sh", "-ec", "interlok-ha unit setup web; systemctl start store interlok-ha")
+	c.awaitWork(m, "running")
+
+	// A running unit moves to where a crash ends it, and stops gracefully with the term although it is not listed.
+	next := m.Do("interlok-ha", "unit", "setup", "store")
+	c.until(m, "systemctl show -P ControlGroup store | grep "+c.slice+"; systemctl is-active store")
+	list(m, "web;store")
+	for _, subcommand := range []string{"status", "doctor"} {
+		out, _ := m.Run("interlok-ha", subcommand)
+		if !strings.Contains(strings.Join(strings.Fields(out), " "), "to apply failover.workload.unit") {
+			t.Errorf("%s does not name the edit:\n%s", subcommand, out)
+		}
+	}
+	m.Do("sh", "-ec", "systemctl stop interlok-ha; test -e /run/store.saved")
+	c.obey(m, next, `systemctl restart \S+`)
+	c.awaitWork(m, "running")
+
+	// A unit that is removed first stops gracefully. When it runs again, the refusal of its stop skips no other.
+	next = m.Do("interlok-ha", "unit", "remove", "store")
+	m.Do("sh", "-ec", "test -e /run/store.saved; systemctl start store")
+	c.obey(m, next, `systemctl disable \S+`)
+	c.awaitProblem(m, admin.ProblemUnit, "store.service is not prepared")
+	m.Do("sh", "-c", "echo failover.retries=many >>"+settingsFile)
+	status := statusOf(m)
+	m.Do("sed", "-i", "/=many/d", settingsFile)
+	c.obey(m, status.Advice, `interlok-ha config check [\w/.-]+`)
+	m.Do("sh", "-ec", "systemctl stop interlok-ha; test -e /run/web.saved; systemctl is-active store")
+
+	// What the instance's unit needs does not leave with the first unit.
+	c.obey(m, status.Problems, `interlok-ha unit setup [\w. ]+`)
+	m.Do("interlok-ha", "unit", "remove", "web")
+	if got := m.Do("systemctl", "show", "-P", "TimeoutStopUSec", "interlok-ha"); !strings.HasPrefix(got, "2min") {
+		t.Errorf("the instance has %s to stop", got)
+	}
+}
+
+// TestPauses lets a unit fail, and then a health check that could never pass on a slave.
+func TestPauses(t *testing.T) {
+	c, m := alone(t, "failover.workload.unit=web;store", "failover.workload.restart.limit=1",
+		"failover.workload.restart.delay=100", "failover.workload.restart.window=600",
+		"failover.health.on=master", "failover.health.interval=200",
+		"failover.health.command=sh -c 'systemctl is-active web && test ! -e /run/sick'")
+	m.Do("sh", "-ec", "interlok-ha unit setup web store; touch /run/store.wrong; systemctl start interlok-ha")
+	recoverFrom := func(reason string) {
+		c.awaitProblem(m, admin.ProblemNoMaster, "it pauses: "+reason)
+		m.Do("rm", "-f", "/run/store.wrong", "/run/sick")
+		c.obey(m, statusOf(m).Problems, "interlok-ha resume")
+		lab.Wait(t, "the service works", soon, func() bool {
+			s := statusOf(m).Service
+			return s != nil && s.State == admin.ServiceWorks
+		})
+	}
+	c.awaitProblem(m, admin.ProblemNoMaster, "journalctl")
+	c.obey(m, statusOf(m).Problems, `journalctl -u store\S+`)
+	recoverFrom("store.service has failed")
+	m.Do("touch", "/run/sick")
+	recoverFrom("the health check has failed")
+}
+
+// TestTimerJob stops the instance while a job runs that needs another unit.
+func TestTimerJob(t *testing.T) {
+	c, m := alone(t, "failover.workload.unit=store;job.timer", "failover.workload.stop.timeout=5s")
+	m.Write(unitFolder+"job.timer", "[Timer]\nOnCalendar=2199-01-01\n")
+	m.Write(unitFolder+"job.service", "[Service]\nType=oneshot\nExecStart=/bin/sh -ec '"+
+		"while systemctl -q is-active job.timer || test -e /run/slow; do test ! -e /run/quick || exit 0; "+
+		"sleep 0.3; done; sleep 0.3; systemctl is-active store; touch /run/done'\n")
+	m.Do("sh", "-ec", "interlok-ha unit setup store job.timer; systemctl start interlok-ha")
+	interrupt := func(by func()) {
+		c.awaitWork(m, "running")
+		m.Do("sh", "-ec", "rm -f /run/quick; systemctl start --no-block job")
+		c.until(m, "grep running /var/lib/interlok-ha/*/*/jobs")
+		by()
+		m.Do("systemctl", "restart", "interlok-ha")
+		c.awaitWork(m, "running")
+	}
+	stop := func() { m.Do("sh", "-ec", "systemctl stop interlok-ha; test -e /run/store.saved") }
+	interrupt(stop)
+	m.Do("sh", "-ec", "test -e /run/done; touch /run/slow")
+	cuts := []func(){func() { signal(syscall.SIGKILL, ours(m, node)...) }}
+	if lab.Full() {
+		cuts = append(cuts, stop)
+	}
+	for _, cut := range cuts {
+		if hasProblem(m, admin.ProblemUnit, "cut off") {
+			t.Fatal("a job that has finished is reported")
+		}
+		interrupt(cut)
+		m.Do("touch", "/run/quick")
+		c.obey(m, statusOf(m).Problems, `systemctl start [\w.]+`)
+		c.obey(m, statusOf(m).Problems, "interlok-ha acknowledge")
+	}
+	if hasProblem(m, admin.ProblemUnit, "cut off") {
+		t.Error("the problem outlasts its acknowledgement")
+	}
+}
