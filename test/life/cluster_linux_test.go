@@ -103,7 +103,7 @@ func (l *life) setUp() {
 		l.settings["cache.replicate.asynchronously"] = l.journal.async
 	}
 	if l.has("unit") {
-		l.settings["workload.unit"] = "orders.service"
+		l.settings["workload.unit"] = firstUnit
 	}
 	if l.has("busy") {
 		l.settings["cache.max.entries"], l.settings["cache.ring.bytes"] = 30000, 1<<20
@@ -205,7 +205,7 @@ func (l *life) switchOn(h *host) {
 	case l.has("readme"):
 		h.start(exec.Command(self, clientVerb, h.ip()))
 	case l.has("unit") && !l.has("init"):
-		h.shell("interlok-ha unit setup orders.service")
+		h.shell("interlok-ha unit setup '%s'", l.settings["workload.unit"])
 	}
 }
 

@@ -34,7 +34,7 @@ var fixed = []string{
 	"no-quorum async busy: kill-instance; power-cut; kill-both; freeze-instance",
 	"database library workflows: mute; replace; blackout",
 	"three init python: kill-instance; switchover; join-firewalled; reinstall-two; rename-at-boot",
-	"witness released workflows: removed-returns; upgrade",
+	"witness released workflows: removed-returns; upgrade-in-place",
 	"three guide: guide-add; guide-remove; guide-replace; guide-grow",
 	"witness init evicts: repair",
 	"no-quorum peers async: reject/93",

@@ -148,7 +148,7 @@ func draw(seed uint64, steps int) plan {
 
 // proceduresAfterInit returns the procedures that can be drawn for a cluster that init has made.
 func proceduresAfterInit() []string {
-	return plan{{"three", "init", "health"}}.procedures()
+	return append(plan{{"three", "init", "health"}}.procedures(), "add-unit", "remove-unit")
 }
 
 // procedures returns those that fit the set-up.

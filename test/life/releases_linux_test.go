@@ -30,7 +30,7 @@ func buildReleases(t *testing.T, p plan) {
 	if *old == "" {
 		*old = strings.TrimSpace(string(must(os.ReadFile("../compat/testdata/latest"))))
 	}
-	if p.has("released") || p.plays("upgrade") {
+	if p.has("released") || p.plays("upgrade") || p.plays("upgrade-in-place") {
 		build(old)
 	}
 	if p.plays("upgrade-oldest") {

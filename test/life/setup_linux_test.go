@@ -89,7 +89,8 @@ func (h *host) finishSetUp() {
 
 // tokenFacts returns a text that changes whenever a token becomes outdated.
 func (l *life) tokenFacts() string {
-	return fmt.Sprint(l.rekeyed, l.quorum, l.settings["cluster.generation"], l.addresses())
+	return fmt.Sprint(l.rekeyed, l.quorum, l.settings["cluster.generation"], l.addresses(),
+		l.settings["workload.unit"], l.settings["workload.restart.delay"])
 }
 
 // printToken gets today's token from a candidate.
@@ -134,6 +135,9 @@ func (l *life) join(h *host) bool {
 func (l *life) editSettings(h *host) {
 	h.set("quorum", l.quorum)
 	h.set("cluster.generation", l.settings["cluster.generation"])
+	if !h.witness {
+		h.set("workload.unit", l.settings["workload.unit"])
+	}
 	if l.preferred(h) {
 		h.set("slave.position", 1)
 	} else {
