@@ -18,7 +18,8 @@ var clients sync.Map
 func dial() (*admin.FlowClient, error) {
 	path := os.Getenv("INTERLOK_HA_SOCKET")
 	if path == "" {
-		return nil, errors.New("INTERLOK_HA_SOCKET is not set; start this program with: interlok-ha run -- PROGRAM")
+		return nil, errors.New("INTERLOK_HA_SOCKET is not set; start this program with: interlok-ha run -- PROGRAM, " +
+			"or while you develop it: interlok-ha dev -- PROGRAM")
 	}
 	c, ok := clients.Load(path)
 	if !ok {

@@ -1,0 +1,91 @@
+package flowtest
+
+import (
+	"fmt"
+	"sync"
+
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+)
+
+// maxFutile is how many attempts in a row may call only new steps. Parallel branches can cause a few.
+const maxFutile = 200
+
+// replays lets a step begin, or a run end, only when a second attempt has come to the same.
+type replays struct {
+	mu        sync.Mutex // guards the maps, and all that they point to
+	byRun     map[[2]string]*rehearsal
+	byAttempt map[string]*rehearsal
+}
+
+// rehearsal has what the attempts of one run have requested.
+type rehearsal struct {
+	repeated map[string]bool // by step
+	end      string
+	futile   int  // attempts since a step was last repeated
+	erred    bool // a step has failed, so parallel ones may be skipped
+}
+
+func newReplays() *replays {
+	return &replays{byRun: map[[2]string]*rehearsal{}, byAttempt: map[string]*rehearsal{}}
+}
+
+func (p *replays) begin(t flowapi.Task) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	run := [2]string{t.Workflow, t.ID}
+	if p.byRun[run] == nil {
+		p.byRun[run] = &rehearsal{repeated: map[string]bool{}}
+	}
+	p.byAttempt[t.Attempt] = p.byRun[run]
+	p.byRun[run].futile++
+	for _, o := range t.Steps {
+		p.byRun[run].erred = p.byRun[run].erred || o.Error != ""
+	}
+}
+
+// admit returns whether the engine is to receive a report, which it may replace.
+func (p *replays) admit(r *flowapi.Report) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch h := p.byAttempt[r.Attempt]; {
+	case r.Op == flowapi.OpBegin, r.Op == flowapi.OpSleep:
+		_, seen := h.repeated[r.Step]
+		h.repeated[r.Step] = seen
+		if seen {
+			h.futile = 0
+		} else if h.futile > maxFutile {
+			*r = differs(*r, "it calls another step each time, such as "+r.Step)
+			return true
+		}
+		return seen
+	case r.Step == "" && (r.Op == flowapi.OpComplete || r.Permanent):
+		*r = h.checkEnd(*r)
+	}
+	return true
+}
+
+func (h *rehearsal) checkEnd(r flowapi.Report) flowapi.Report {
+	end := "an error"
+	if r.Op == flowapi.OpComplete {
+		end = string(r.Result)
+	}
+	if h.end == "" {
+		h.end = end
+		return flowapi.Report{Attempt: r.Attempt, Op: flowapi.OpSuspend}
+	}
+	if h.end != end {
+		return differs(r, fmt.Sprintf("it returns %.200s, and not %.200s", end, h.end))
+	}
+	for slot, repeated := range h.repeated {
+		if !repeated && !h.erred && r.Op == flowapi.OpComplete {
+			return differs(r, "it does not call "+slot)
+		}
+	}
+	return r
+}
+
+func differs(r flowapi.Report, how string) flowapi.Report {
+	why := "the workflow is not deterministic: in a replay " + how +
+		"; read the time, random values and all else that can change inside a step"
+	return flowapi.Report{Attempt: r.Attempt, Op: flowapi.OpGiveUp, Error: why}
+}

@@ -1,0 +1,25 @@
+package flow
+
+import (
+	"log/slog"
+
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+)
+
+// logFailure logs the error in a report, if it has one. A replay sends no reports, so each error is logged once.
+func (a *attempt) logFailure(r flowapi.Report) {
+	level, text := slog.LevelError, "flow: a workflow has failed"
+	switch {
+	case r.Op == flowapi.OpGiveUp:
+		text = "flow: a run is given up"
+	case r.Op != flowapi.OpFail, r.Error == flowapi.CancelledText:
+		return
+	case r.Step != "":
+		level, text = slog.LevelWarn, "flow: a step has failed"
+	}
+	log := slog.With("workflow", a.task.Workflow, "id", a.task.ID)
+	if r.Step != "" {
+		log = log.With("step", r.Step)
+	}
+	log.Log(a.ctx, level, text, "permanent", r.Permanent, "error", r.Error)
+}

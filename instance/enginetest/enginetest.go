@@ -1,0 +1,68 @@
+// Package enginetest opens the engine of workflows in memory. It is for package flowtest, which cannot import the parts
+// of an instance, and may change in any release.
+package enginetest
+
+import (
+	"errors"
+	"net/netip"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/cache/cachetest"
+	"github.com/interlok-ha/interlok-ha/instance/internal/runs"
+	"github.com/interlok-ha/interlok-ha/mirror"
+)
+
+// Engine is the engine of a master that has no peers, sockets or files.
+type Engine struct {
+	runs.Skipping
+	cache *cache.Cache
+}
+
+// Open returns an engine whose term has begun.
+func Open() (*Engine, error) {
+	host, began := cachetest.NewFabric(1).Host("test"), time.Now()
+	c, err := cache.Open(cache.Config{
+		Cluster:     "test",
+		Name:        "test",
+		Network:     host,
+		Bind:        netip.AddrPortFrom(host.Addr(), 0),
+		MaxBytes:    1 << 30,
+		MaxInFlight: 100_000,
+		RingBytes:   1 << 20,
+		Awaited:     runs.IsChild,
+		PartPrefix:  mirror.PartPrefix,
+		Now:         func() time.Duration { return time.Since(began) },
+	})
+	if err != nil {
+		return nil, err
+	}
+	e, err := engineOn(c)
+	if err != nil {
+		return nil, errors.Join(err, c.Close())
+	}
+	return &Engine{e.OpenSkipping(), c}, nil
+}
+
+func engineOn(c *cache.Cache) (*runs.Engine, error) {
+	if err := c.Promote(cache.Reign{Epoch: 1, Instance: c.Instance()}); err != nil {
+		return nil, err
+	}
+	m, err := mirror.New(mirror.Config{Cache: c})
+	if err != nil {
+		return nil, err
+	}
+	return runs.New(runs.Config{
+		Cache:    c,
+		Get:      m.Get,
+		Instance: "test",
+		Master:   func() bool { return true },
+		Other:    func() string { return "" },
+	})
+}
+
+// Close ends the term, and drops all runs.
+func (e *Engine) Close() error {
+	e.End()
+	return e.cache.Close()
+}

@@ -1,0 +1,140 @@
+package runs
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+)
+
+// Skipping is an engine whose time can be skipped, for the unit tests of users. It leaves the clock alone, and moves
+// the times in the runs back instead.
+type Skipping struct{ *Engine }
+
+// OpenSkipping begins the term of an engine whose cache does not run. Each write counts as committed.
+func (e *Engine) OpenSkipping() Skipping {
+	e.store.held = func(context.Context, cache.Pos) error { return nil }
+	e.Open()
+	return Skipping{e}
+}
+
+// Report suspends the function even for a short wait, because time is skipped only between attempts.
+func (e Skipping) Report(ctx context.Context, r flowapi.Report) (flowapi.Answer, error) {
+	impatient, cancel := context.WithCancel(ctx)
+	cancel()
+	answer, err := e.Engine.Report(impatient, r)
+	answer.LingerMs = 0
+	t, waits := e.current(), r.Op == flowapi.OpBegin || r.Op == flowapi.OpSleep
+	if t == nil || !waits || answer.Proceed || answer.Parked {
+		return answer, err
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if a := t.attempts[r.Attempt]; a != nil && !a.cancels(a.step(r.Step)) {
+		s := a.step(r.Step)
+		if s.parked = flowapi.PathOf(r.Step) != "" || len(r.Signals) > 0; !s.parked {
+			a.wake = min(cmp.Or(a.wake, s.due), s.due)
+		}
+		answer.Parked = s.parked
+	}
+	return answer, err
+}
+
+// Skip lets time pass until the next run is due, but no more than most. It does nothing and returns busy while a run
+// can go on. If no run will ever be due, the error says what each one waits for.
+func (e Skipping) Skip(most time.Duration) (skipped time.Duration, busy bool, _ error) {
+	t := e.current()
+	if t == nil {
+		return 0, true, nil
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if len(t.attempts) > 0 {
+		return 0, true, nil
+	}
+	sleepers, stuck := t.sleepers()
+	if len(sleepers) == 0 {
+		return most, false, stuck
+	}
+	ms := most.Milliseconds()
+	for _, rec := range sleepers {
+		if ms = min(ms, rec.Wake-time.Now().UnixMilli()); ms < 0 {
+			ms, busy = 0, true
+		}
+	}
+	for r, rec := range sleepers {
+		if err := t.age(r, rec, ms); err != nil {
+			return 0, false, err
+		}
+	}
+	return time.Duration(ms) * time.Millisecond, busy || len(t.attempts) > 0, nil
+}
+
+// sleepers returns the runs that go on by themselves, and why the others do not.
+func (t *term) sleepers() (_ map[*run]*Record, stuck error) {
+	all := map[*run]*Record{}
+	for key, r := range t.runs {
+		rec, err := t.newest(key)
+		switch {
+		case rec == nil || !rec.pinned():
+		case rec.State == flowapi.GivenUp:
+			err = fmt.Errorf("%s was given up: %s", key, rec.Message.Error)
+		case len(r.queue.workers) == 0:
+			err = fmt.Errorf("%s has no function; add its workflow with flowtest.With", key)
+		case Endless(rec.Wake):
+			err = fmt.Errorf("%s waits for a child, or for a signal that the test has to send", key)
+		default:
+			all[r] = rec
+		}
+		stuck = errors.Join(stuck, err)
+	}
+	return all, stuck
+}
+
+// age rewrites a run as if all had happened so many milliseconds earlier, and wakes it if it is due then.
+func (t *term) age(r *run, rec *Record, ms int64) error {
+	if rec.Wake <= 1 { // it is in its queue
+		return nil
+	}
+	events, err := t.store.journal(rec)
+	if err != nil {
+		return err
+	}
+	rec.Pages, rec.Paged, rec.tail = 0, 0, nil
+	for _, e := range events {
+		for _, at := range []*int64{&e.At, &e.Until, &e.Began} {
+			if *at > 1 {
+				*at -= ms
+			}
+		}
+		rec.tail = appendLine(rec.tail, e)
+	}
+	r.rec, r.dirty = rec, true
+	if rec.Wake -= ms; rec.Wake <= time.Now().UnixMilli() {
+		t.wake(r)
+	}
+	return t.save(r)
+}
+
+// Serving reports whether a program has begun to receive runs.
+func (e Skipping) Serving() bool {
+	t := e.current()
+	if t == nil {
+		return false
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, q := range t.queues {
+		if len(q.workers) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// Unfinished reports whether a run exists, and has neither ended nor been given up.
+func (e Skipping) Unfinished(r flowapi.Run) bool { return e.Runs(keyOf(r)) }
