@@ -23,7 +23,7 @@ func (r *rig) show(workflow, id string) admin.MessageDetail {
 }
 
 func (r *rig) awaitRest(workflow, id string) {
-	r.until(id+" waits", func() bool { return strings.Contains(r.show(workflow, id).Now, "for a signal") })
+	r.until(id+" waits", func() bool { return r.state(workflow, id).Phase == flowapi.Waiting })
 }
 
 // The items change their order while the run waits, and each keeps its branch.
@@ -49,6 +49,9 @@ func (r *rig) children() {
 	r.start("parent", []op{{Child: true}, {Child: true, Else: "release"}})
 	r.expect("parent", "done >+arelease", "release#1")
 
+	if r.standsIn() { // it does not save attempts
+		return
+	}
 	r.start("loop", slices.Repeat([]op{{Child: true}}, 100))
 	r.expect("loop", "done >"+strings.Repeat("+", 100), "")
 	if attempts := r.show("script", "loop").Attempts; attempts > 60 {
@@ -65,7 +68,7 @@ func (r *rig) compensations() {
 	r.setScript("trip", []op{{Receive: "paid", SleepMs: hourMs, Else: "undo"}})
 	r.must(r.engine.Start(r.t.Context(), flowapi.Run{Workflow: "saga", ID: "trip", Input: []byte(`""`), Forward: true}))
 	r.awaitRest("saga", "trip")
-	_, err := admin.NewClient(r.socket()).CancelMessage(r.t.Context(), admin.MessageRef{ID: "trip"}, 0)
+	_, err := r.engine.(flowapi.Console).CancelOnce(r.t.Context(), flowapi.Run{Workflow: "saga", ID: "trip"})
 	r.must(err)
 	if got := r.outcome("saga", "trip") + " " + r.called("trip"); got != "cancelled it was cancelled saga/trip/undo#1" {
 		r.t.Errorf("a cancelled saga: %q", got)

@@ -49,8 +49,12 @@ func newRig(t *testing.T, command []string) *rig {
 	r.scripts, r.replies, r.calls = map[string][]op{}, map[string]func(int) reply{}, map[string][]call{}
 	server := httptest.NewServer(r)
 	r.url = server.URL
-	r.startInstance()
-	r.startProgram()
+	if r.standsIn() {
+		r.startStandIn()
+	} else {
+		r.startInstance()
+		r.startProgram()
+	}
 	t.Cleanup(func() {
 		r.stopProgram(syscall.SIGKILL)
 		r.stopInstance()
@@ -209,6 +213,9 @@ func (r *rig) outcome(workflow, id string) string {
 	ctx, cancel := context.WithTimeout(r.t.Context(), 2*time.Minute)
 	defer cancel()
 	o, err := r.engine.Wait(ctx, flowapi.Run{Workflow: workflow, ID: id})
+	for err == nil && o.State == flowapi.Running && ctx.Err() == nil { // a wait over the socket ends earlier
+		o, err = r.engine.Wait(ctx, flowapi.Run{Workflow: workflow, ID: id})
+	}
 	if err != nil {
 		r.t.Fatal(err)
 	}

@@ -10,9 +10,11 @@ import json
 import os
 import signal
 import sys
+import tempfile
 import urllib.request
 
 import interlok_ha as ha
+from interlok_ha import testing
 
 http = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
@@ -163,7 +165,14 @@ async def main():
     await asyncio.Event().wait()
 
 
-if "async" in sys.argv:
+if "testing" in sys.argv:
+    expected = os.environ["INTERLOK_HA_SOCKET"]
+    tempfile.tempdir = os.path.dirname(expected)  # the test kills this program, and removes that folder
+    with testing.Instance():
+        os.symlink(os.environ["INTERLOK_HA_SOCKET"], expected)
+        while True:
+            signal.pause()
+elif "async" in sys.argv:
     asyncio.run(main())
 else:
     ha.launch().wait()

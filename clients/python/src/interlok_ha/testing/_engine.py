@@ -16,6 +16,7 @@ from .._socket import Json
 ENDLESS = 1 << 50  # the milliseconds of a wait without a timeout
 MAX_STEPS = 10_000  # of one run, so that an endless loop fails its test
 MAX_REPLAYS = 50  # after so many attempts a sleep no longer ends the attempt, because each replays the whole journal
+MAX_FUTILE = 200  # replays in a row that call only new steps; parallel branches can cause a few
 STOP = {"proceed": False}
 ADVICE = "read the time, random values and all else that can change inside a step"
 
@@ -31,7 +32,9 @@ class Step:
     """A step, sleep or wait that has no outcome yet."""
 
     due: float = 0
+    began: float = 0
     failures: int = 0
+    error: str = ""
     waits: bool = False
     signals: list[str] = dataclasses.field(default_factory=list)
 
@@ -39,8 +42,10 @@ class Step:
 class Run:
     """The state of a run."""
 
-    def __init__(self, workflow: str, id: str, given: object, parent: "Run | None") -> None:
+    def __init__(self, workflow: str, id: str, given: object, parent: "Run | None", now: float) -> None:
         self.workflow, self.id, self.input, self.parent = workflow, id, given, parent
+        self.started = self.updated = now
+        self.completed: list[Json] = []  # the steps as state() shows them
         self.outcome: Json = {"state": "running"}
         self.steps: dict[str, Json] = {}  # the outcomes, in their order
         self.open = collections.defaultdict[str, Step](Step)  # "" is the function itself
@@ -51,6 +56,7 @@ class Run:
         self.post: Post = lambda task: None  # to the program of that attempt
         self.settings: Json = {}
         self.rehearsed: dict[str, object] = {}  # see Engine._rehearse
+        self.repeated = 0  # the last attempt that has repeated a call
         self.compensates = self.cancelling = False
         self.cancelled: set[str] = set()  # the paths of the branches that have received the cancel
 
@@ -86,7 +92,7 @@ class Engine:
         self.closed = False
         self._place, self._replay = place, replay  # place returns the settings and the program for a run
         self._numbers = itertools.count(1)
-        self._skipped = 0.0
+        self._skipped = (time.time() - time.monotonic()) * 1000
         self._starters: dict[str, Run] = {}  # by the key of each step that has begun
 
     def now(self) -> float:
@@ -148,7 +154,7 @@ class Engine:
         if not 0 < len(id.encode()) <= 700 or any(c < " " or "\x7f" <= c <= "\x9f" for c in id):
             raise Refusal("usage", f"the id {id!r:.64} must be 1 to 700 bytes of UTF-8 without control characters")
         parent = self._starters[id] if request.get("child") else None
-        self.runs.setdefault((workflow, id), Run(workflow, id, request.get("input"), parent))
+        self.runs.setdefault((workflow, id), Run(workflow, id, request.get("input"), parent, self.now()))
 
     def send(self, request: Json) -> None:
         run, name, key = self.find(request), request["name"], request["key"]
@@ -158,8 +164,10 @@ class Engine:
             raise Refusal("unknown", f"the run {run.id} of {run.workflow} has ended, and takes no signal")
         self._deliver(run, name, key, {"result": request.get("value")})
 
-    def cancel(self, run: Run) -> None:
-        if run.compensates and not run.cancelling:
+    def cancel(self, run: Run) -> bool:
+        if run.cancelling or run.outcome["state"] not in ("running", "given-up"):
+            return run.outcome["state"] not in ("done", "failed")
+        if run.compensates:
             run.cancelling, run.outcome = True, {"state": "running"}
             for step in run.open.values():
                 step.due, step.failures = 1, 0
@@ -168,8 +176,9 @@ class Engine:
                 run.post({"type": "cancel", "attempt": run.attempt})
             self._finish(run, "cancelled", error="it was cancelled")
         for child in self.runs.values():
-            if child.parent is run and child.running:
+            if child.parent is run:
                 self.cancel(child)
+        return True
 
     def _deliver(self, run: Run, name: str, key: str, content: Json) -> None:
         if key not in run.keys[name]:
@@ -188,6 +197,7 @@ class Engine:
         run, op, slot = self.attempts.get(report["attempt"]), report["op"], report.get("step", "")
         if run is None:
             return STOP
+        run.updated = self.now()
         if op in ("begin", "sleep"):
             return self._admit(run, slot, report)
         if op == "give-up":
@@ -201,6 +211,10 @@ class Engine:
             return self._fail(run, slot, report)
         if not slot:
             return self._end(run, report)
+        if op == "complete" and not slot.startswith("(items)#"):
+            times = {"endedMs": int(run.updated), "tookUs": int((run.updated - run.open[slot].began) * 1000)}
+            place = {"name": slot.rpartition("#")[0], "branch": _path(slot)[:-1]}
+            run.completed.append(place | times | {"result": report.get("result")})
         self._settle(run, slot, report)
         return {"proceed": True}
 
@@ -220,7 +234,7 @@ class Engine:
         if report["op"] == "fail":
             return self._finish(run, "failed", error=report["error"])
         erred = any(outcome.get("error") for outcome in run.steps.values())  # parallel steps are skipped then
-        if not erred and (lost := [s for s in run.rehearsed if s and s not in run.steps and not _path(s)]):
+        if not erred and (lost := [s for s in run.rehearsed if s and s not in run.steps]):
             return self._differs(run, f"it does not call {lost[0]}")
         return self._finish(run, "done", result=report.get("result"))
 
@@ -228,10 +242,13 @@ class Engine:
         """Return whether the attempt has to end. With `replay`, a call counts only once a replay has repeated it."""
         if not self._replay:
             return False
+        if run.attempts - run.repeated > MAX_FUTILE:
+            self._differs(run, f"it calls another step each time, such as {slot}")
         if slot not in run.rehearsed:
             run.rehearsed[slot] = what
             run.open[""].waits = True  # the replay does not wait for the sleep of a parallel part
             return True
+        run.repeated = run.attempts
         if run.rehearsed[slot] != what:
             self._differs(run, f"it calls {slot} with other arguments" if slot else "it has another result")
         return not run.running
@@ -241,7 +258,7 @@ class Engine:
 
     def _fail(self, run: Run, slot: str, report: Json) -> Json:
         step = run.open[slot]
-        step.failures += 1
+        step.failures, step.error = step.failures + 1, report["error"]
         if step.failures >= (report.get("attempts") or run.settings.get("attempts") or 20):
             if slot and report.get("raiseExhausted"):
                 return self._settle(run, slot, report)
@@ -274,7 +291,7 @@ class Engine:
             return STOP | {"parked": _parks(slot, step)}
         if sleeps:
             return self._settle(run, slot, run.letters.get(run.winner(step), {}))
-        self._starters[run.key(slot)] = run
+        step.began, self._starters[run.key(slot)] = self.now(), run
         return {"proceed": True, "key": run.key(slot)}
 
     def _passes_in_place(self, run: Run, slot: str) -> bool:

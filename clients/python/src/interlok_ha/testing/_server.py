@@ -14,6 +14,7 @@ from collections.abc import Callable
 from typing import Any
 
 from .._socket import Json, encode
+from . import _console
 from ._engine import Engine, Post, Refusal, Run
 
 TICK = 0.05  # seconds between two looks at the clock
@@ -95,7 +96,11 @@ class Server:
             elif route == "send":
                 engine.send(request)
             elif route == "cancel":
-                engine.cancel(engine.find(request))
+                answer = {"cancelled": engine.cancel(engine.find(request))}
+            elif route == "state":
+                answer = _console.state(engine, engine.find(request))
+            elif route == "list":
+                answer = _console.listing(engine, request)
             elif route == "report":
                 self._workers.pop(request["attempt"], None)  # only the report "leave" has a worker's id
                 answer = engine.report(request)
