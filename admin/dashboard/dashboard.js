@@ -386,6 +386,13 @@ at("token").addEventListener("input", () => {
   for (const id of ["switchover", "drain", "resume"]) at(id).disabled = !at("token").value;
 });
 
+// The link that `interlok-ha dev` prints has the token, which must not stay in the address bar.
+if (location.hash.startsWith("#token=")) {
+  at("token").value = new URLSearchParams(location.hash.slice(1)).get("token");
+  at("token").dispatchEvent(new Event("input"));
+  window.history.replaceState(null, "", location.pathname);
+}
+
 // round looks again and again, but not at a page that nobody sees.
 async function round(look, pause) {
   if (!document.hidden) await look();

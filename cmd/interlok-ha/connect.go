@@ -52,7 +52,9 @@ func (a *app) client(cmd *cobra.Command) (*admin.Client, error) {
 	case strings.Contains(chosen, "/"):
 		return nil, usageError("--instance and --cluster are names, and must not contain a slash", "a path goes to --socket")
 	case socket == "" && chosen == "":
-		socket = a.getenv("INTERLOK_HA_SOCKET")
+		if socket = a.getenv("INTERLOK_HA_SOCKET"); socket == "" {
+			socket = a.runningDev()
+		}
 	}
 	if socket != "" {
 		return admin.NewClient(socket), admin.CheckSocketPath(socket)

@@ -67,6 +67,7 @@ others are slaves, one of which takes over when the master fails. The instances
 find each other by multicast; no server is needed.
 
   interlok-ha demo                    watch failovers on this machine
+  interlok-ha dev -- ./my-service     develop with one local instance
   interlok-ha run -- ./my-service     on each machine: join the cluster
   interlok-ha status                  show the master and the slaves
   interlok-ha switchover              hand over to another machine`,
@@ -102,6 +103,7 @@ find each other by multicast; no server is needed.
 	}
 	add("part", a.initVerb(), a.joinVerb(), a.runVerb(), a.waitVerb(), a.unitVerb(), a.demoVerb())
 	add("ask", a.doctorVerb(), a.messagesVerb())
+	add("part", a.devVerb())
 	add("ask", a.statusVerb(), a.historyVerb(), a.isMasterVerb(), a.eventsVerb(), a.cacheVerb())
 	add("order", a.switchoverVerb(), a.drainVerb(), a.resumeVerb(), a.promoteVerb(), a.maintenanceVerb(), a.forgetVerb())
 	add("order", a.fenceVerb(), a.acknowledgeVerb(), a.membersVerb())

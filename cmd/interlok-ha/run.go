@@ -68,17 +68,19 @@ SIGHUP it reads failover.key.file and failover.admin.token.file again.`,
 		for _, warning := range loaded.Warnings {
 			log.Warn().Msg(warning)
 		}
-		return a.runInstance(cmd.Context(), loaded, command, log)
+		socket, err := config.SocketPath(a.socketRoot(loaded.Cluster), loaded.Cluster, loaded.Name)
+		if err != nil {
+			return err
+		}
+		return a.runInstance(cmd.Context(), loaded, socket, command, log)
 	}
 	return cmd
 }
 
 // runInstance runs the instance until it ends by itself or because of a signal.
-func (a *app) runInstance(ctx context.Context, s *config.Settings, command []string, log zerolog.Logger) error {
-	socket, err := config.SocketPath(a.socketRoot(s.Cluster), s.Cluster, s.Name)
-	if err != nil {
-		return err
-	}
+func (a *app) runInstance(
+	ctx context.Context, s *config.Settings, socket string, command []string, log zerolog.Logger,
+) error {
 	running, stop := context.WithCancel(context.WithoutCancel(ctx)) // lasts through the hand-over at the end
 	defer stop()
 	ctx, now, reload := a.untilSignalled(ctx, running.Done(), log)
