@@ -100,3 +100,12 @@ func Schedule(cron, zone string) Option {
 		return nil
 	})
 }
+
+// SkipMissed keeps a [Schedule] from making up for the due times at which no master ran the program. A due time is left
+// out once it is a minute old, or the next one has come.
+func SkipMissed() Option {
+	return option(func(w *flowapi.Workflow) error {
+		w.SkipMissed = true
+		return nil
+	})
+}

@@ -90,6 +90,8 @@ type Schedule struct {
 // Schedule parses the schedule of a workflow. It returns nil if there is none.
 func (w Workflow) Schedule() (*Schedule, error) {
 	switch {
+	case w.Cron == "" && w.SkipMissed:
+		return nil, errors.New("it skips missed due times, but has no schedule; add one, or remove that option")
 	case w.Cron == "" && w.Zone == "":
 		return nil, nil
 	case w.Zone == "":
@@ -99,13 +101,13 @@ func (w Workflow) Schedule() (*Schedule, error) {
 	}
 	zone, err := time.LoadLocation(w.Zone)
 	if err != nil || w.Zone == "Local" { // the machines may differ in their local zone
-		return nil, fmt.Errorf("the time zone %.64q is not known here; write a name such as UTC or Europe/Berlin, "+
-			"and install tzdata", w.Zone)
+		return nil, fmt.Errorf("the time zone %.64q is not known here; write a name such as UTC or Europe/Berlin",
+			w.Zone)
 	}
 	const fields = cron.SecondOptional | cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.Descriptor
 	var parsed cron.Schedule
 	if err = errors.New("the time zone is given separately"); !strings.Contains(w.Cron, "=") {
-		parsed, err = cron.NewParser(fields).Parse(w.Cron)
+		parsed, err = cron.NewParser(fields).Parse(withSundayAsZero(w.Cron))
 	}
 	spec, ok := parsed.(*cron.SpecSchedule)
 	switch {

@@ -15,6 +15,8 @@ import (
 const (
 	// maxMissed limits how many due times are made up for after a pause. The newest ones count.
 	maxMissed = 1000
+	// maxLate is how late a run still starts if missed times are skipped. A take-over is no reason to skip one.
+	maxLate = time.Minute
 	// Without a due time a cursor is written again after this time, or this many other records. That keeps it among
 	// the newest entries, which are the last to be evicted. It is not in flight, because it would stay so for ever.
 	cursorEvery   = 10 * time.Second
@@ -28,6 +30,7 @@ type schedule struct {
 	stored  time.Time         // when the cursor was last written
 	record  uint64            // its number in the log
 	checked time.Time         // when next was last compared with the clock
+	warned  bool              // whether the expression was checked for a likely mistake
 	refusal error             // why the run for next could not be started; nil if it was not tried
 }
 
@@ -79,6 +82,8 @@ func (t *term) startDue(q *queue, now time.Time) {
 	}
 	starts := len(q.workers) > 0 && !t.stopping()
 	if starts {
+		t.warnOnce(q, now)
+		t.skipMissed(q, now)
 		s.next = t.firstDue(q, now)
 	}
 	for starts && !s.next.IsZero() && !s.next.After(now) {
@@ -93,6 +98,43 @@ func (t *term) startDue(q *queue, now time.Time) {
 	aged := now.Sub(s.stored).Abs() > cursorEvery || t.cfg.Cache.Pos().N > s.record+uint64(records)
 	if aged || !s.next.Equal(before) {
 		t.writeCursor(q, now)
+	}
+}
+
+// warnOnce logs a warning if the expression of a schedule probably has another meaning than was intended.
+func (t *term) warnOnce(q *queue, now time.Time) {
+	if q.schedule.warned {
+		return
+	}
+	q.schedule.warned = true
+	why := q.settings.ScheduleWarning()
+	if why == "" {
+		return
+	}
+	zone, _ := time.LoadLocation(q.settings.Zone) // the schedule has loaded it before
+	var next []string
+	for due := q.schedule.times.Next(now); !due.IsZero() && len(next) < 5; due = q.schedule.times.Next(due) {
+		next = append(next, due.In(cmp.Or(zone, time.UTC)).Format("Mon 2006-01-02 15:04:05 MST"))
+	}
+	t.cfg.Log.Warn().Str("workflow", q.name).Str("cron", q.settings.Cron).Strs("next", next).
+		Msg("A schedule may not mean what you intend: " + why)
+}
+
+// skipMissed moves a schedule past its missed due times, if its workflow has that option.
+func (t *term) skipMissed(q *queue, now time.Time) {
+	s, from := &q.schedule, q.schedule.next
+	if !q.settings.SkipMissed || from.IsZero() || from.After(now) {
+		return
+	}
+	if now.Sub(from) > maxLate {
+		s.next = s.times.Next(now.Add(-maxLate))
+	}
+	for due := s.next; !due.IsZero() && !due.After(now); due = s.times.Next(due) {
+		s.next = due
+	}
+	if !s.next.Equal(from) {
+		t.cfg.Log.Info().Str("workflow", q.name).Time("from", from).Time("next", s.next).
+			Msg("A schedule skips the due times that it has missed")
 	}
 }
 
