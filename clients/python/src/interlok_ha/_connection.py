@@ -19,7 +19,7 @@ def path() -> str:
     if not found:
         raise Error(
             "INTERLOK_HA_SOCKET is not set; start this program with: interlok-ha run -- PROGRAM, "
-            "or while you develop it: interlok-ha dev -- PROGRAM"
+            "or while you develop it: interlok-ha dev -- PROGRAM; in a test use interlok_ha.testing.Instance"
         )
     return found
 
