@@ -8,26 +8,30 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
+
+// restPerEntry is for how long a count is reused. It is about 100 times what reading an entry of the cache takes.
+const restPerEntry = 600 * time.Microsecond
 
 // census has the last count of all runs. Counting reads the whole cache, so those who poll share one.
 type census struct {
 	mu     sync.Mutex                // guards the fields below, and lets one request count at a time
 	counts map[string]map[string]int // by workflow, then by state and phase; never changed once it is stored
 	at     time.Time
-	took   time.Duration
+	rest   time.Duration // for how long they are reused
 }
 
-// count returns the numbers of runs, and their age. With reuse, counting takes at most 1/restFactor of the time.
+// count returns the numbers of runs, and their age. With reuse, they may be from an earlier call.
 func (a *API) count(ctx context.Context, reuse bool) (map[string]map[string]int, time.Duration, error) {
 	c := &a.census
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if age := time.Since(c.at); reuse && age < restFactor*c.took {
+	if age := time.Since(c.at); reuse && age < c.rest {
 		return c.counts, age, nil
 	}
-	began, counts := time.Now(), map[string]map[string]int{}
+	counts := map[string]map[string]int{}
 	for _, name := range a.cfg.Runs.Scheduled() {
 		counts[name] = map[string]int{}
 	}
@@ -40,7 +44,12 @@ func (a *API) count(ctx context.Context, reuse bool) (map[string]map[string]int,
 			counts[workflow][s.Phase]++
 		}
 	})
-	c.counts, c.at, c.took = counts, time.Now(), time.Since(began)
+	c.counts, c.at, c.rest = counts, time.Now(), 0
+	for _, named := range a.cfg.Cache.Status().Caches {
+		if named.Spec.Name == cache.DefaultName {
+			c.rest = time.Duration(named.Entries) * restPerEntry
+		}
+	}
 	return counts, 0, err
 }
 
