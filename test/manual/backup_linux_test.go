@@ -44,8 +44,7 @@ func TestBackup(t *testing.T) {
 	sh := newShell(t)
 	sh.must(threeMachines)
 	step := func(title string, n int) {
-		text := "\n" + blocks(t, "backup.md", title)[n].text
-		sh.console(strings.NewReplacer("\n   ", "\n", "a,b,c", peers).Replace(text))
+		sh.console(strings.ReplaceAll(blocks(t, "backup.md", title)[n].text, "a,b,c", peers))
 	}
 	refused := func(command, why string) {
 		t.Helper()

@@ -35,7 +35,7 @@ func TestCommands(t *testing.T) {
 	sh.follow("operating.md", "Hand over", "Maintenance")
 
 	sh.must("mkdir -p etc/interlok-ha && cp key etc/interlok-ha")
-	sh.must("(" + strings.ReplaceAll(blocks(t, "keys.md", "Create and change the key")[0].text, "/etc/", "etc/") + ")")
+	sh.must("(" + strings.ReplaceAll(blocks(t, "keys.md", "Change the key")[0].text, "/etc/", "etc/") + ")")
 	for file, keys := range map[string]int{"step1": 2, "step2": 2, "new": 1} {
 		sh.must(fmt.Sprintf("test $(wc -l <%s) = %d", file, keys))
 		sh.must("interlok-ha config check shop.properties --set failover.key.file=$PWD/" + file)
@@ -56,8 +56,9 @@ func blocks(t *testing.T, page, title string) (list []block) {
 	t.Helper()
 	_, section, _ := strings.Cut(read(t, "docs/"+page), "# "+title+"\n")
 	section, _, _ = strings.Cut(section, "\n## ")
-	for _, m := range regexp.MustCompile("(?s)```(sh|console)\n(.*?)```").FindAllStringSubmatch(section, -1) {
-		list = append(list, block{m[1], m[2]})
+	for _, m := range regexp.MustCompile("(?s)( *)```(sh|console)(\n.*?)```").FindAllStringSubmatch(section, -1) {
+		indent, language, text := m[1], m[2], m[3]
+		list = append(list, block{language, strings.ReplaceAll(text, "\n"+indent, "\n")[1:]})
 	}
 	if len(list) == 0 {
 		t.Fatalf("%s has no commands under %q", page, title)
