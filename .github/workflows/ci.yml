@@ -1,4 +1,4 @@
-# Each change passes .ci/run. A tag like v0.2.0 also makes a release: packages, image, checksums.
+# Each change passes .ci/run. A tag like v0.2.0 also makes a release: packages, wheel, image, checksums.
 name: CI
 on:
   push:
@@ -14,14 +14,18 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.26-bookworm # the latest patch release
       options: --privileged # the tests make network namespaces
+    outputs:
+      go: ${{ steps.go.outputs.version }}
     steps:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # .ci/run compares with released commits
       - run: git config --global --add safe.directory '*' # the checkout belongs to another user
       - run: bash .ci/run
+      - id: go
+        run: go env GOVERSION | sed 's/^go/version=/' >>"$GITHUB_OUTPUT"
 
   release:
     if: startsWith(github.ref, 'refs/tags/v')
@@ -32,20 +36,32 @@ jobs:
       packages: write
     env:
       GH_TOKEN: ${{ github.token }}
-      IMAGE: ghcr.io/${{ github.repository }}
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5
         with:
-          go-version-file: go.mod
+          go-version: ${{ needs.check.outputs.go }} # go.mod names the oldest Go, which lacks security fixes
       - uses: actions/setup-java@v4
         with:
           distribution: temurin
           java-version: 17
-      - run: make release IMAGE="$IMAGE:$GITHUB_REF_NAME"
+      - uses: docker/setup-qemu-action@v3 # the Dockerfile runs the program once
+      - name: Packages
+        run: bash packaging/release.sh
+      - name: Wheel
+        run: |
+          # pip builds inside the folder, and Go would mark the image's program as modified.
+          cp -r clients/python "$RUNNER_TEMP/python"
+          python3 -m pip wheel --no-deps --wheel-dir release "$RUNNER_TEMP/python"
+          cd release && sha256sum -- *.whl >>SHA256SUMS
       - name: Image
         run: |
           echo "$GH_TOKEN" | docker login ghcr.io -u "$GITHUB_ACTOR" --password-stdin
-          docker push "$IMAGE:$GITHUB_REF_NAME"
+          image=ghcr.io/${GITHUB_REPOSITORY,,}:$GITHUB_REF_NAME
+          for arch in amd64 arm64; do
+            GOARCH=$arch DOCKER_DEFAULT_PLATFORM=linux/$arch make image IMAGE="$image-$arch"
+            docker push "$image-$arch"
+          done
+          docker buildx imagetools create --tag "$image" "$image-amd64" "$image-arm64"
       - name: Release
         run: gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes release/*

@@ -1,0 +1,43 @@
+# Runs the parts of `.ci/run nightly` side by side, because a job may take six hours at most. The steps that measure
+# speed (hooks, scale, bench, failover, idle and busy) need a machine of their own, and are left out.
+name: Nightly
+on:
+  schedule:
+    - cron: '17 1 * * *'
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  part:
+    strategy:
+      fail-fast: false
+      matrix:
+        steps:
+          - sim
+          - model
+          - fuzz
+          - race
+          - cachemodel
+          - hooksmodel
+          - life
+          - porcupine commit soak
+          - e2e netns attack
+          - witness python java
+          - units package
+          - compat adapters weave cover portable
+    runs-on: ubuntu-24.04
+    timeout-minutes: 360
+    container:
+      image: golang:1.26-bookworm
+      options: --privileged # the tests make network namespaces
+    env:
+      SEED: ${{ github.run_number }}0000000 # the first seed; no step uses ten million, so no night repeats another
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # .ci/run compares with released commits
+      - run: git config --global --add safe.directory '*' # the checkout belongs to another user
+      - name: SEED=${{ env.SEED }} .ci/run nightly ${{ matrix.steps }}
+        run: bash .ci/run nightly tools ${{ matrix.steps }}
