@@ -9,14 +9,14 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
-// threeMachines makes network namespaces that end with the shell. The program runs on machine $M, with its files in
+// fiveMachines makes network namespaces that end with the shell. The program runs on machine $M, with its files in
 // the folder $SITE. The function start does what the service of the package would.
-const threeMachines = `exec unshare --net --mount bash
+const fiveMachines = `exec unshare --net --mount bash
 unset INTERLOK_HA_FAILOVER_PORT
 mount -t tmpfs none /run && ip link add br0 up type bridge
-for M in 1 2 3; do
-	ip netns add $M && ip link add v$M up master br0 type veth peer name eth0 netns $M
-	ip -n $M addr add 192.0.2.$M/24 dev eth0 && ip -n $M link set eth0 up && ip -n $M link set lo up
+n=0; for M in a b c d e; do
+	ip netns add $M && ip link add veth-$M up master br0 type veth peer name eth0 netns $M
+	ip -n $M addr add 192.0.2.$((++n))/24 dev eth0 && ip -n $M link set eth0 up && ip -n $M link set lo up
 done
 enter() {
 	export XDG_RUNTIME_DIR=/run/$SITE$M INTERLOK_HA_FAILOVER_STATE_DIR=$PWD/$SITE$M/state
@@ -24,8 +24,8 @@ enter() {
 }
 interlok-ha() {
 	case $1 in
-	init) (enter "$@" --dir $SITE$M --name m$M) && (enter init --dir $SITE$M -o json >token) ;;
-	join) (enter "$@" --dir $SITE$M --name m$M <token) ;;
+	init) (enter "$@" --dir $SITE$M ${2:+--name $M}) && (enter init --dir $SITE$M -o json >token) ;;
+	join) (enter "$@" --dir $SITE$M --name $M <token) ;;
 	*) (enter "$@") ;;
 	esac
 }
@@ -37,12 +37,13 @@ func TestBackup(t *testing.T) {
 	if system.Test(t); os.Geteuid() != 0 {
 		t.Skip("network namespaces need root")
 	}
+	t.Parallel()
 	runtime.LockOSThread() // the shell dies with the thread that started it
 	defer runtime.UnlockOSThread()
 	const peers = "192.0.2.1,192.0.2.2,192.0.2.3"
 	const initialize = "interlok-ha init --cluster orders --peers " + peers
 	sh := newShell(t)
-	sh.must(threeMachines)
+	sh.must(fiveMachines)
 	step := func(title string, n int) {
 		sh.console(strings.ReplaceAll(blocks(t, "backup.md", title)[n].text, "a,b,c", peers))
 	}
@@ -53,29 +54,29 @@ func TestBackup(t *testing.T) {
 		}
 	}
 	awaitCluster := func() {
-		for _, m := range []string{"1", "2", "3"} {
+		for _, m := range []string{"a", "b", "c"} {
 			sh.must("M=" + m)
 			sh.console("$ interlok-ha status --exit-code\nservice works on … 3 of 3 votes …")
 		}
-		sh.must("for M in 1 2 3; do interlok-ha is-master -q && break; done")
-		sh.console("$ interlok-ha status --exit-code\n… in sync: m2, m3 …")
+		sh.must("for M in a b c; do interlok-ha is-master -q && break; done")
+		sh.must("until interlok-ha status | grep 'in sync: ., .'; do sleep 0.1; done")
 	}
 	compareAndStop := func() {
 		sh.must("interlok-ha cache export | cmp - entries && { kill $(jobs -p); wait; }")
 	}
 
-	sh.must("SITE=old M=1; " + initialize + " && start && for M in 2 3; do interlok-ha join && start; done")
+	sh.must("SITE=old M=a; " + initialize + " && start && for M in b c; do interlok-ha join && start; done")
 	awaitCluster()
 	sh.must(`seq -f '{"cache":"FAILOVER_CACHE","key":"%g","value":"v"}' 1204 | interlok-ha cache import`)
-	sh.must("interlok-ha cache export >entries && M=$((M % 3 + 1))")
+	sh.must("interlok-ha cache export >entries && M=$(tr abc bca <<<$M)")
 	step("Back up", 0)
 	refused("interlok-ha restore orders.backup old$M", "has state already")
 	compareAndStop()
 
-	sh.must("SITE=new M=1; head -c -1 orders.backup >short")
+	sh.must("SITE=new M=a; head -c -1 orders.backup >short")
 	refused(initialize+" --restore short", "cut short")
 	step("Restore", 0)
-	for _, m := range []string{"2", "3"} {
+	for _, m := range []string{"b", "c"} {
 		sh.must("start; M=" + m)
 		step("Restore", 1)
 	}
@@ -84,13 +85,13 @@ func TestBackup(t *testing.T) {
 	step("Restore", 2)
 	compareAndStop()
 
-	sh.must("SITE=again M=1; " + initialize + " && for M in 2 3; do interlok-ha join && start; done")
+	sh.must("SITE=again- M=a; " + initialize + " && for M in b c; do interlok-ha join && start; done")
 	sh.console("$ interlok-ha status -o json\n")
 	refused("interlok-ha backup orders.backup", "not in sync")
 	refused("interlok-ha cache export", "no copy")
-	sh.must("M=1; mkdir again1/state/restoring")
-	refused("interlok-ha run again1/bootstrap.properties", "has not finished")
-	sh.must("rmdir again1/state/restoring && interlok-ha restore orders.backup again1 && start")
+	sh.must("M=a; mkdir again-a/state/restoring")
+	refused("interlok-ha run again-a/bootstrap.properties", "has not finished")
+	sh.must("rmdir again-a/state/restoring && interlok-ha restore orders.backup again-a && start")
 	awaitCluster()
 	compareAndStop()
 	sh.must("cat tokens && test $(wc -l <tokens) -ge 3 && LC_ALL=C sort -uc tokens")

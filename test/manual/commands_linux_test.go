@@ -163,7 +163,7 @@ func (s *shell) follow(page string, titles ...string) {
 }
 
 // looks matches the commands that change nothing. A reader repeats them until the cluster has got that far.
-var looks = regexp.MustCompile(`^(cat|interlok-ha (status|history|cache in-flight|messages (ls|show))) `)
+var looks = regexp.MustCompile(`^(cat|interlok-ha (status|history|cache in-flight|messages (ls|show)))\b`)
 
 // console runs each line that begins with "$ ". It must succeed, and print the lines below it, if there are any.
 func (s *shell) console(text string) {
@@ -182,11 +182,14 @@ func (s *shell) console(text string) {
 	}
 }
 
-// varying matches what differs between runs: numbers, the first master, and which of b and c takes over.
-var varying = regexp.MustCompile(`<?\d[\d.:m-]*( ?(ms|s|min|h)\b)?|\b[bc]\b|works on [abc]`)
+// varying matches what differs between runs: numbers, and which of b and c is master.
+var varying = regexp.MustCompile(`<?\d[\d.:m-]*( ?(ms|s|min|h)\b)?|\b[bc]\b`)
+
+// settled prepares a text for varying. The first master may be a too, and the number of votes has to be exact.
+var settled = strings.NewReplacer("works on a", "works on b", "3 of 3 votes", "all votes", "1 of 3 votes", "one vote")
 
 func blur(text string) string {
-	return strings.Join(strings.Fields(varying.ReplaceAllString(text, "#")), " ")
+	return strings.Join(strings.Fields(varying.ReplaceAllString(settled.Replace(text), "#")), " ")
 }
 
 // pattern matches the blurred output that the manual shows, in which "…" stands for any text.
