@@ -3,8 +3,7 @@ package cache
 import "hash/maphash"
 
 // index is a hash table from keys to entries, with linear probing. It is faster than a Go map because it
-// compares hashes before keys, and points directly to the entries. A put used to spend half its time in a
-// map.
+// compares hashes before keys, and points directly to the entries.
 //
 // The table has 256 shards (parts) that grow independently, so a put never waits for a full rehash.
 type index struct {

@@ -23,7 +23,7 @@ jobs:
           - hooksmodel
           - life
           - porcupine commit soak
-          - e2e netns attack
+          - e2e netns attack recover
           - witness python java
           - units package
           - compat adapters weave cover portable
