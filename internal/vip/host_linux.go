@@ -37,6 +37,11 @@ func check(list []Address) error {
 	if err := unix.Capget(&hdr, &caps[0]); err == nil && caps[0].Effective&need != need {
 		return errors.New("floating addresses need the capabilities CAP_NET_ADMIN and CAP_NET_RAW; run as root, or use systemctl edit to add these lines to [Service]: 'AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW', 'CapabilityBoundingSet=CAP_NET_ADMIN CAP_NET_RAW' and 'RestrictAddressFamilies=AF_PACKET'")
 	}
+	return CheckPlace(list)
+}
+
+// CheckPlace returns an error if this machine lacks the interface of a floating address, or has it as a regular one.
+func CheckPlace(list []Address) error {
 	there, err := addresses()
 	if err != nil {
 		return fmt.Errorf("cannot list the addresses of this machine: %w", err)

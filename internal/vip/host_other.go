@@ -18,3 +18,6 @@ func (host) remove(Address) error                          { return errUnsupport
 func (host) announce(Address, bool, func() bool) (net.HardwareAddr, error) {
 	return nil, errUnsupported
 }
+
+// CheckPlace returns an error, because floating addresses need Linux.
+func CheckPlace(list []Address) error { return check(list) }

@@ -18,6 +18,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -85,6 +86,9 @@ type Holder struct {
 	stop  context.CancelFunc // ends the goroutines that Hold has started; nil = there are no addresses to keep
 	there chan struct{}      // closed when the addresses have been added, or could not be added
 
+	// rivals maps an Address to the hardware address of another machine that answers for it. Each Hold has a new map.
+	rivals atomic.Pointer[sync.Map]
+
 	sets    sync.WaitGroup // waits for the goroutine that Hold starts; only that goroutine uses the fields below
 	expires time.Duration  // when the kernel will have removed the addresses, unless they are renewed
 	next    time.Duration  // when to inform the machines of the network again
@@ -123,13 +127,12 @@ func (h *Holder) Hold() {
 			}
 		}
 	})
+	rivals := &sync.Map{}
+	h.rivals.Store(rivals)
 	for _, a := range h.cfg.Addresses {
 		go func() {
 			<-there // wait for the address, because an interface without one cannot send the query
-			released := func() bool { return ctx.Err() != nil }
-			if mac, _ := h.sys.announce(a, true, released); mac != nil && !released() {
-				h.cfg.Log.Error().Stringer("address", a).Stringer("by", mac).Msg("The floating address is in use elsewhere too; check whether another machine or another cluster is configured with it")
-			}
+			h.watch(ctx, a, rivals)
 		}()
 	}
 }
@@ -198,6 +201,7 @@ func (h *Holder) Release() {
 		return
 	}
 	h.stop()
+	h.rivals.Store(nil)
 	h.sets.Wait()
 	h.stop = nil
 	if err := h.remove(); err != nil {
