@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/setup"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/spf13/cobra"
 )
@@ -59,11 +60,37 @@ func (a *app) client(cmd *cobra.Command) (*admin.Client, error) {
 	if socket != "" {
 		return admin.NewClient(socket), admin.CheckSocketPath(socket)
 	}
-	f, err := admin.Find(a.clientRoot(), cluster, instance)
+	root := a.clientRoot()
+	if cluster == "" && root == systemSockets {
+		running, _ := admin.FindAll(root, "", instance) // Find reports the error
+		switch meant := setup.OfFirstCluster("/", running); {
+		case len(meant) == 1:
+			return admin.NewClient(meant[0].Path), nil
+		case len(meant) == 0 && len(running) > 0 && instance == "":
+			return nil, &admin.Error{
+				Kind:   admin.KindNotReached,
+				Detail: "the instance of " + setup.Service + " does not run",
+				Mend:   "start it, or address the other cluster with --cluster " + running[0].Cluster,
+			}
+		}
+	}
+	f, err := admin.Find(root, cluster, instance)
 	if e, ok := errors.AsType[*admin.Error](err); ok && errors.Is(err, fs.ErrPermission) {
 		e.Mend = "instances of another user may run here: run this as that user, or as root"
 	}
 	return admin.NewClient(f.Path), err
+}
+
+// systemSockets is the folder in which system services have their sockets.
+const systemSockets = "/run/interlok-ha"
+
+// instancesWith returns the instances below root that may have been started with the given settings.
+func instancesWith(root string, s *config.Settings) ([]admin.Found, error) {
+	found, err := admin.FindAll(root, s.Cluster, s.Name)
+	if len(found) == 0 && s.Shown("failover.name").Origin == "default" { // the instance may have been given --name
+		return admin.FindAll(root, s.Cluster, "")
+	}
+	return found, err
 }
 
 // socketRoot returns the folder that holds the sockets of all clusters; see config.SocketRoot.
@@ -80,7 +107,7 @@ func (a *app) clientRoot() string {
 	if dir := a.getenv("XDG_RUNTIME_DIR"); dir != "" && !strings.HasPrefix(dir, "/run/user/") {
 		return a.socketRoot("")
 	}
-	return firstInUse(a.socketRoot(""), "/run/interlok-ha")
+	return firstInUse(a.socketRoot(""), systemSockets)
 }
 
 // firstInUse returns the first of roots that contains the socket of a live instance, or roots[0] if none

@@ -103,10 +103,7 @@ func (a *app) examine(ctx context.Context, file string, sets []string) doctor.Ch
 	}
 	asking, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	found, err := admin.FindAll(a.clientRoot(), s.Cluster, s.Name)
-	if len(found) == 0 && s.Shown("failover.name").Origin == "default" { // the instance may have been given --name
-		found, err = admin.FindAll(a.clientRoot(), s.Cluster, "")
-	}
+	found, err := instancesWith(a.clientRoot(), s)
 	if len(found) == 1 {
 		var status admin.Status
 		if status, err = admin.NewClient(found[0].Path).Status(asking); err == nil {

@@ -47,6 +47,7 @@ settings and the members that this machine has today.`,
 	f.StringArrayVar(&wish.Addresses, "address", nil, "floating `ADDRESS` of the master; can be repeated")
 	f.StringVar(&wish.Witness, "witness-url", "", "`URL` of a database that votes in place of a third machine; "+
 		"one with a password belongs in "+witnessVariable)
+	f.StringVar(&wish.Health, "health", "", "`COMMAND` that checks the service on the master, in one argument")
 	f.Uint16Var(&wish.Port, "port", 2710, "`PORT` of the heartbeats; the cache has the next one")
 	f.StringArrayVar(&wish.Sets, "set", nil, "a further setting, as `KEY=VALUE`; can be repeated")
 	f.String("restore", "", "begin with the entries of this backup `FILE`")
@@ -62,6 +63,9 @@ settings and the members that this machine has today.`,
 				return err
 			}
 			return a.setUpMachine(cmd, plan, own, *dir)
+		}
+		if f.Changed("health") && strings.TrimSpace(wish.Health) == "" { // a script has passed an unset variable
+			return usageError("--health is empty", "leave it out, or name a command")
 		}
 		wish.Command, wish.Witness = args, cmp.Or(wish.Witness, a.getenv(witnessVariable))
 		if *name != "" {
@@ -84,7 +88,7 @@ settings and the members that this machine has today.`,
 }
 
 // wishFlags are the flags without which init takes everything from the files.
-var wishFlags = []string{"cluster", "peers", "unit", "address", "witness-url", "port", "set", "name"}
+var wishFlags = []string{"cluster", "peers", "unit", "address", "witness-url", "health", "port", "set", "name"}
 
 // checkDir refuses a folder for the files that cannot be meant, or cannot be written.
 func checkDir(cmd *cobra.Command, dir string) error {
@@ -165,6 +169,12 @@ func (a *app) setUpMachine(cmd *cobra.Command, plan setup.Plan, own map[string]s
 	if err != nil {
 		return err
 	}
+	if a.output == "table" { // a person reads them before anything is written, and even if that fails
+		if err := a.print(nil, func(out *screen) { printNotes(out, m.Notes) }); err != nil {
+			return err
+		}
+		m.Notes = nil
+	}
 	r := machineResult{Firewall: m.Firewall, Next: []string{}}
 	if r.Changed, err = m.Write(ctx); err != nil {
 		return err
@@ -217,9 +227,7 @@ func (r machineResult) print(out *screen) {
 	if r.Started {
 		out.line(setup.Service + " " + out.green("runs") + ", and starts at boot")
 	}
-	for _, note := range r.Notes {
-		out.line(out.yellow("note: ") + note)
-	}
+	printNotes(out, r.Notes)
 	out.line("")
 	out.line("A firewall has to admit " + r.Firewall.Needs + ". " + r.Firewall.How)
 	for _, command := range r.Firewall.Commands {
@@ -233,6 +241,12 @@ func (r machineResult) print(out *screen) {
 	out.line("")
 	for _, step := range r.Next {
 		out.line(out.bold("next: ") + step)
+	}
+}
+
+func printNotes(out *screen, notes []string) {
+	for _, note := range notes {
+		out.line(out.yellow("note: ") + note)
 	}
 }
 

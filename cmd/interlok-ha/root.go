@@ -101,7 +101,7 @@ find each other by multicast; no server is needed.
 			root.AddCommand(v)
 		}
 	}
-	add("part", a.initVerb(), a.joinVerb(), a.runVerb(), a.waitVerb(), a.unitVerb(), a.demoVerb())
+	add("part", a.initVerb(), a.joinVerb(), a.leaveVerb(), a.runVerb(), a.waitVerb(), a.unitVerb(), a.demoVerb())
 	add("ask", a.doctorVerb(), a.messagesVerb())
 	add("part", a.devVerb())
 	add("ask", a.statusVerb(), a.historyVerb(), a.isMasterVerb(), a.eventsVerb(), a.cacheVerb())

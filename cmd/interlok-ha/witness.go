@@ -9,8 +9,8 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/instance"
-	_ "github.com/interlok-ha/interlok-ha/node" // imports all drivers for failover.witness
 	"github.com/interlok-ha/interlok-ha/internal/schemes"
+	_ "github.com/interlok-ha/interlok-ha/node" // imports all drivers for failover.witness
 	"github.com/interlok-ha/interlok-ha/witness"
 )
 

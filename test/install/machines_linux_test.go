@@ -55,6 +55,9 @@ func onMachines(t *testing.T, dir string) {
 			return (one+other == "masterslave" || one+other == "slavemaster") && err == nil
 		})
 	}
+	if got := w.Do("interlok-ha", "status", "-o", "json"); !strings.Contains(got, `"cluster": "web"`) {
+		t.Errorf("a subcommand does not address the first cluster:\n%s", got)
+	}
 	for _, unit := range []string{"interlok-ha", "interlok-ha@orders"} {
 		w.Do("systemctl", "reload", unit)
 		lab.Wait(t, unit+" has read its keys again", time.Minute, func() bool {
@@ -87,7 +90,11 @@ func onMachines(t *testing.T, dir string) {
 
 	a = nginxFailsOver(t, a, b, w)
 	key := a.Do("cat", "/etc/interlok-ha/key")
-	a.Do("dpkg", "--remove", "interlok-ha")
+	a.Do("interlok-ha", "leave", "--purge", "--yes", "--force", "--dir", "/etc/interlok-ha/orders")
+	a.Do("sh", "-ec", "test ! -e /etc/interlok-ha/orders; test ! -e /var/lib/interlok-ha/orders; interlok-ha is-master")
+	if said := a.Do("dpkg", "--remove", "interlok-ha"); !strings.Contains(said, "nginx.service cannot start") {
+		t.Errorf("the removal does not name the blocked unit:\n%s", said)
+	}
 	if out, _ := a.Run("pgrep", "-f", "/srv/|nginx"); out != "" {
 		t.Errorf("removed, and a command runs: %s", out)
 	}

@@ -96,8 +96,7 @@ func threeCommands(t *testing.T, a, b, w *machine.Machine) {
 	}
 	diagnosed(t, w, "FAIL +"+a.Addr()+" +it has another key")
 	fails(t, w, "interlok-ha join --witness </root/token", "has another key than the token")
-	w.Do("sh", "-ec", "systemctl stop interlok-ha; rm -r /etc/interlok-ha/* /var/lib/interlok-ha/web\n"+
-		"sed -i /^ARGS/d /etc/default/interlok-ha; interlok-ha join --witness </root/token")
+	w.Do("sh", "-ec", "interlok-ha leave --purge --yes; interlok-ha join --witness </root/token")
 	diagnosed(t, a, "")
 
 	w.Do("sh", "-c", "chown root /etc/interlok-ha/key; systemctl disable interlok-ha\n"+

@@ -35,6 +35,19 @@ func (p Patient) checkCommand(ctx context.Context, cs *Checks) {
 	}
 }
 
+// foresee adds the checks that init and join run too. It skips those that `config check` has already decided.
+func (p Patient) foresee(ctx context.Context, cs *Checks) {
+	var done []string
+	for _, c := range *cs {
+		done = append(done, c.Name)
+	}
+	results := map[setup.Weight]Result{setup.Fact: OK, setup.Risk: Warning, setup.Obstacle: Failed}
+	site := setup.Site{Settings: p.Settings, Service: p.Service, Command: p.Command}
+	for _, f := range site.Foresee(ctx, done...) {
+		cs.add(results[f.Weight], f.Check, f.Remedy, "%s", f.Text)
+	}
+}
+
 // checkDisk writes a file where the state directory is or will be, and removes it again.
 func (p Patient) checkDisk(cs *Checks) {
 	dir := nearestExisting(p.Settings.StateDir)

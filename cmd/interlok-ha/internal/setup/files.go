@@ -27,7 +27,8 @@ const (
 	KeyFile      = "key"
 
 	argsFile    = "/etc/default/interlok-ha"
-	addressFile = "/etc/systemd/system/" + Service + ".d/floating-address.conf"
+	unitDir     = "/etc/systemd/system"
+	addressFile = unitDir + "/" + Service + ".d/floating-address.conf"
 )
 
 // sample is the bootstrap.properties of the package. As long as no key lies beside it, nobody has used it.
@@ -108,11 +109,14 @@ func (m *Machine) findFiles(dir string, first bool) error {
 		return err
 	}
 	keyPath := filepath.Join(dir, KeyFile)
-	const afresh = "to set this machine up afresh, stop its instance, remove %s, and run this again"
+	afresh := "to set this machine up afresh, run " + purgeCommand(m.File) + ", and then this again"
+	if key == "" || !strings.Contains(before, writtenBy) {
+		afresh = "to set this machine up afresh, stop its instance, remove " + m.File + " and " + keyPath +
+			", and run this again"
+	}
 	if m.isNew = key == ""; !m.isNew && key != m.plan.Key {
 		return conflict("if the cluster's key has changed, this machine needs no join, and interlok-ha init prints "+
-			"today's token; a second cluster needs --dir; if init ran here by mistake, stop the instance, "+
-			"remove "+keyPath+", "+m.File+" and its state directory, and run this again",
+			"today's token; a second cluster needs --dir; "+afresh,
 			"%s has another key than the token", keyPath)
 	}
 	switch text := settingsText(m.settings); {
@@ -125,12 +129,12 @@ func (m *Machine) findFiles(dir string, first bool) error {
 	case !sameButForID(before, text):
 		differing := m.differences()
 		if strings.Contains(differing, keyCluster) {
-			return conflict(secondCluster(m.loaded.Cluster)+"; "+fmt.Sprintf(afresh, m.File+" and "+keyPath),
+			return conflict(secondCluster(m.loaded.Cluster)+"; "+afresh,
 				"%s exists, with other settings%s", m.File, differing)
 		}
 		if m.isNew || differing != "" {
 			return conflict("edit the file, and restart the instance; interlok-ha init without flags prints the token "+
-				"for the file as it is; "+fmt.Sprintf(afresh, m.File),
+				"for the file as it is; "+afresh,
 				"%s exists, with other settings%s", m.File, differing)
 		}
 		if !first {

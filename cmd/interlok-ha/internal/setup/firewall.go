@@ -21,6 +21,7 @@ type Firewall struct {
 type filter struct {
 	tool   string   // empty if there is none that would accept rules
 	chains []string // of nft: family, table and name of each chain that filters what arrives
+	zones  string   // of firewalld: the active ones; see zoneOf
 	idle   bool     // whether it was not seen to be active
 }
 
@@ -33,7 +34,7 @@ func findFilter(ipv6 bool, ufwConf string, output func(command ...string) string
 		family, iptables = "ip6", "ip6tables"
 	}
 	if output("firewall-cmd", "--state") != "" {
-		return filter{tool: "firewall-cmd"}
+		return filter{tool: "firewall-cmd", zones: output("firewall-cmd", "--get-active-zones")}
 	}
 	if slices.Contains(strings.Fields(ufwConf), "ENABLED=yes") {
 		return filter{tool: "ufw"}
@@ -67,13 +68,16 @@ func findFilter(ipv6 bool, ufwConf string, output func(command ...string) string
 
 func filterHere(ctx context.Context, ipv6 bool) filter {
 	ufwConf, _ := read("/etc/ufw/ufw.conf") // without the file, ufw is off
-	return findFilter(ipv6, ufwConf, func(command ...string) string {
-		out, err := exec.CommandContext(ctx, command[0], command[1:]...).Output()
-		if err != nil {
-			return ""
-		}
-		return strings.TrimSpace(string(out))
-	})
+	return findFilter(ipv6, ufwConf, func(command ...string) string { return outputOf(ctx, command...) })
+}
+
+// outputOf returns what a command prints, or "" if it fails.
+func outputOf(ctx context.Context, command ...string) string {
+	out, err := exec.CommandContext(ctx, command[0], command[1:]...).Output()
+	if err != nil {
+		return ""
+	}
+	return strings.TrimSpace(string(out))
 }
 
 func firewallFor(peers []netip.Addr, port, cachePort uint16, here filter) Firewall {
@@ -104,12 +108,16 @@ func firewallFor(peers []netip.Addr, port, cachePort uint16, here filter) Firewa
 		}
 	case "firewall-cmd":
 		f.How = "With firewalld:"
-		const rule = `firewall-cmd --permanent --add-rich-rule='rule family="%s" source address="%s" ` +
+		const rule = `firewall-cmd --permanent%s --add-rich-rule='rule family="%s" source address="%s" ` +
 			`port port="%d" protocol="%s" accept'`
-		for _, a := range sources {
-			add(rule, family, a, port, "udp")
-			add(rule, family, a, cachePort, "udp")
-			add(rule, family, a, cachePort, "tcp")
+		for i, a := range sources {
+			zone := zoneOf(here.zones, peers[i], cardTowards(peers[i]))
+			if zone != "" {
+				zone = " --zone=" + Quote(zone)
+			}
+			add(rule, zone, family, a, port, "udp")
+			add(rule, zone, family, a, cachePort, "udp")
+			add(rule, zone, family, a, cachePort, "tcp")
 		}
 		add("firewall-cmd --reload")
 	case "nft":

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
-	"net/url"
 	"os"
 	"os/user"
 	"path/filepath"
@@ -93,6 +92,11 @@ func Prepare(ctx context.Context, p Plan, o Options) (_ *Machine, err error) {
 	if err := cmp.Or(m.checkNotRemoved(), m.checkStart()); err != nil {
 		return nil, err
 	}
+	if len(m.files) > 0 {
+		if err := m.foresee(ctx, o.First); err != nil {
+			return nil, err
+		}
+	}
 	m.explain()
 	if m.isNew && !o.First {
 		m.explainSpare()
@@ -119,16 +123,6 @@ func (m *Machine) checkStart() error {
 		m.note("%s", warning)
 	}
 	return nil
-}
-
-// isLocal reports whether the URL of a database names the machine that uses it.
-func isLocal(witness string) bool {
-	u, err := url.Parse(witness)
-	if err != nil {
-		return false
-	}
-	a, _ := netip.ParseAddr(u.Hostname())
-	return a.IsLoopback() || u.Hostname() == "localhost"
 }
 
 // load checks settings as the instance will, but for the key, whose file is not written yet.
@@ -164,16 +158,16 @@ func (m *Machine) explain() {
 		m.note("a silent master is replaced after %v and not after 1s, because the kernel needs that long to remove "+
 			"a floating address", s.Lease())
 	}
-	if isLocal(s.Election.Witness) {
-		m.note("each machine looks for the witness database on itself; unless that is a proxy, name a database " +
-			"on a third machine in " + keyWitness + ", because all have to use the same one")
-	}
 	if s.Election.Candidate && len(s.Units)+len(m.plan.Command)+len(s.Network.Addresses) == 0 {
 		m.note("the master runs nothing, because init was given no --unit, --address or COMMAND")
 	}
 	if len(m.plan.Command) > 0 && m.Starts {
 		m.note("the command has the user and the restrictions of %s: systemctl edit interlok-ha gives it folders "+
 			"(ReadWritePaths=), and lets a JVM or Node.js run (MemoryDenyWriteExecute=no)", Service)
+	}
+	if unit := ServiceOf(m.File); unit != "" && unit != Service && exists(filepath.Join(SystemDir, KeyFile)) {
+		m.note("subcommands keep addressing the first cluster of this machine; for this one add --cluster %s",
+			s.Cluster)
 	}
 	if len(s.Units) > 0 && m.Starts && m.isNew {
 		m.note("%s runs only on the master now, so it is stopped until the machines have elected one",

@@ -1,9 +1,10 @@
 // Package setup does the work of `init` and `join`. [Wish.Plan] turns the flags of init into a [Plan], which is the
 // same for all machines and travels in the token. [Prepare] works out what a plan means on this machine, and
-// [Machine.Write] writes the files.
+// [Machine.Write] writes the files. [Site.Foresee] has the checks that `doctor` shares, and [Leave] undoes it all.
 package setup
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -18,6 +19,7 @@ import (
 type Wish struct {
 	Cluster, Witness        string
 	Peers, Units, Addresses []string // each item may be a list
+	Health                  string   // the command of a check that runs on the master only
 	Port                    uint16
 	Sets                    []string // KEY=VALUE
 	Command                 []string
@@ -43,10 +45,14 @@ const (
 	keyCluster   = "failover.cluster"
 	keyCommit    = "failover.cache.commit"
 	keyDelay     = "failover.delay"
+	keyFence     = "failover.fence.command"
 	keyFile      = "failover.key.file"
 	keyFounded   = "failover.cluster.founded"
+	keyHealth    = "failover.health.command"
+	keyHealthOn  = "failover.health.on"
 	keyID        = "failover.cluster.id"
 	keyName      = "failover.name"
+	keyNotify    = "failover.notify.command"
 	keyStateDir  = "failover.state.dir"
 	keyPeers     = "failover.peers"
 	keyPort      = "failover.port"
@@ -137,6 +143,12 @@ func (w Wish) Plan() (p Plan, own map[string]string, err error) {
 		s["failover.group"] = groupIPv6
 	}
 	own, err = sortSettings(w.Sets, s)
+	if w.Health != "" {
+		if s[keyHealth] != "" {
+			return p, nil, refuse("keep one of the two", "--health and --set both name a health check")
+		}
+		s[keyHealth], s[keyHealthOn] = strings.TrimSpace(w.Health), cmp.Or(s[keyHealthOn], "master")
+	}
 	return Plan{Settings: s, Command: w.Command}, own, err
 }
 

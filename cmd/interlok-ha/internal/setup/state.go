@@ -32,16 +32,17 @@ func hasHadTerm(stateDir string) bool { return failover.Named{Dir: stateDir}.Kno
 // checkNotRemoved refuses to set up a machine whose state directory was removed from the cluster.
 func (m *Machine) checkNotRemoved() error {
 	s, err := m.loadAsUser()
-	if err != nil {
-		return nil //nolint:nilerr // the machine is not set up
+	if err != nil || !wasRemoved(s) {
+		return nil //nolint:nilerr // after an error the machine is not set up
 	}
+	return conflict("to make it a member again, run "+purgeCommand(m.File)+", and then join",
+		"this machine was removed from the cluster")
+}
+
+func wasRemoved(s *config.Settings) bool {
 	own := failover.Named{Dir: s.StateDir}.Member(s.Cluster)
 	isOwn := func(r statedir.Removal) bool { return r.Final && r.ID == own }
-	if !slices.ContainsFunc(statedir.ReadList(s.StateDir).Removals, isOwn) {
-		return nil
-	}
-	return conflict("to make it a member again, stop its instance, move "+s.StateDir+" away, and run this again",
-		"this machine was removed from the cluster")
+	return slices.ContainsFunc(statedir.ReadList(s.StateDir).Removals, isOwn)
 }
 
 // CreateState creates the state directory of a new member, so that the instance takes over no other, and lets the

@@ -32,10 +32,13 @@ var sections = []struct {
 
 var propertyEscaper = strings.NewReplacer(`\`, `\\`, "\n", `\n`, "\r", `\r`, "\t", `\t`, "\f", `\f`)
 
+// writtenBy begins the settings that init or join has written.
+const writtenBy = "# Written by interlok-ha init or join."
+
 // settingsText returns the text of bootstrap.properties.
 func settingsText(settings map[string]string) string {
 	var b strings.Builder
-	b.WriteString("# Written by interlok-ha init or join. After a change, restart one instance at a time.\n" +
+	b.WriteString(writtenBy + " After a change, restart one instance at a time.\n" +
 		"# `interlok-ha config show FILE` explains all settings, and `interlok-ha doctor` checks them.\n")
 	left := maps.Clone(settings)
 	write := func(comment string, keys ...string) {

@@ -1,0 +1,119 @@
+package setup
+
+import (
+	"context"
+	"os"
+	"os/user"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/systemd"
+)
+
+// This file finds the directories of the service that do not move with it.
+
+// withoutData are the directories in which a service keeps nothing that its successor needs.
+var withoutData = []string{
+	"/dev", "/etc", "/proc", "/run", "/sys", "/tmp", "/usr", "/var/cache", "/var/lib/interlok-ha", "/var/lock",
+	"/var/log", "/var/run", "/var/tmp",
+}
+
+func (s Site) dataStaysBehind(ctx context.Context) []Finding {
+	if len(s.Settings.Units)+len(s.Command) == 0 {
+		return nil
+	}
+	var dirs, moving []string
+	if len(s.Command) > 0 {
+		dirs = dataDirs(s.Service)
+	}
+	for _, m := range s.members(ctx) {
+		if m.Mount.Where != "" {
+			moving = append(moving, m.Mount.Where)
+		} else if strings.HasSuffix(m.Name, ".service") {
+			dirs = append(dirs, dataDirs(ServiceProperties(ctx, m.Name))...)
+		}
+	}
+	mounts, _ := read("/proc/self/mounts") // without it, all count as local
+	if dirs = localDirs(dirs, moving, mounts); len(dirs) == 0 {
+		return finding(Fact, "", "files that the service writes to this machine's disk are not replicated")
+	}
+	return finding(Risk, "keep what the next master needs in a database, on shared storage or in the cache",
+		"the service's files in %s are not replicated, and stay behind when another machine takes over",
+		strings.Join(dirs, ", "))
+}
+
+// members returns the listed units and those that they start. [Site.unitsCanRun] reports why there are none.
+func (s Site) members(ctx context.Context) []systemd.Member {
+	if len(s.Settings.Units) == 0 || s.Offline {
+		return nil
+	}
+	bus, err := systemd.Connect()
+	if err != nil {
+		return nil
+	}
+	defer bus.Close()
+	plan, err := systemd.NewPlan(ctx, bus, s.Settings.Units)
+	if err != nil {
+		return nil
+	}
+	return plan.Members
+}
+
+// dataDirs returns the directories that a service declares. The units of distributions often declare none, so it adds
+// those in /var/lib that are named after the service or its user, and that user's home.
+func dataDirs(service map[string]string) (dirs []string) {
+	for entry := range strings.FieldsSeq(service["StateDirectory"]) {
+		name, _, _ := strings.Cut(entry, ":")
+		dirs = append(dirs, filepath.Join("/var/lib", name))
+	}
+	for entry := range strings.FieldsSeq(service["ReadWritePaths"] + " " + service["BindPaths"]) {
+		path, _, _ := strings.Cut(strings.TrimLeft(entry, "-+"), ":")
+		dirs = append(dirs, path)
+	}
+	if service["ProtectSystem"] == "strict" { // it can write nowhere else
+		return dirs
+	}
+	name, _, _ := strings.Cut(strings.TrimSuffix(service["Id"], ".service"), "@")
+	usual := []string{"/var/lib/" + name, "/var/lib/" + service["User"]}
+	if account, err := user.Lookup(service["User"]); err == nil && account.Uid != "0" {
+		usual = append(usual, account.HomeDir)
+	}
+	for _, dir := range append(usual, strings.TrimLeft(service["WorkingDirectory"], "!-")) {
+		if info, err := os.Stat(dir); err == nil && info.IsDir() && dir != "/var/lib/" {
+			dirs = append(dirs, dir)
+		}
+	}
+	return dirs
+}
+
+// localDirs returns those of dirs that may have data, and are neither below a mount that moves with the service nor on
+// shared storage. mounts has the format of /proc/mounts.
+func localDirs(dirs, moving []string, mounts string) []string {
+	slices.Sort(dirs)
+	return slices.DeleteFunc(slices.Compact(dirs), func(dir string) bool {
+		if target, err := filepath.EvalSymlinks(dir); err == nil {
+			dir = target
+		}
+		contains := func(top string) bool { return isBelow(dir, top) }
+		return dir == "/" || slices.ContainsFunc(slices.Concat(withoutData, moving), contains) || isShared(dir, mounts)
+	})
+}
+
+func isBelow(path, top string) bool {
+	return strings.HasPrefix(path+"/", strings.TrimSuffix(top, "/")+"/")
+}
+
+var networkFileSystems = []string{
+	"nfs", "nfs4", "cifs", "smb3", "ceph", "lustre", "gfs2", "ocfs2", "fuse.glusterfs", "fuse.sshfs", "fuse.ceph-fuse",
+}
+
+func isShared(dir, mounts string) bool {
+	var where, kind string
+	for line := range strings.Lines(mounts) {
+		if f := strings.Fields(line); len(f) > 2 && isBelow(dir, f[1]) && len(f[1]) >= len(where) {
+			where, kind = f[1], f[2]
+		}
+	}
+	return slices.Contains(networkFileSystems, kind)
+}

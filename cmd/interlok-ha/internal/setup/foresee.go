@@ -1,0 +1,190 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/systemd"
+	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/internal/vip"
+)
+
+// Site is a machine with the settings that it has, or is about to get.
+type Site struct {
+	Settings *config.Settings
+	Service  map[string]string // properties of the service that runs the instance; nil: there is none
+	Command  []string
+	Offline  bool // whether the settings may be for another machine, so that this one's network says nothing
+	Founding bool // whether the cluster is new, so that no master can have the floating addresses
+}
+
+// Weight says what init, join and doctor do with a [Finding].
+type Weight int
+
+// The values of [Weight].
+const (
+	Fact     Weight = iota // they print it
+	Risk                   // they warn of it
+	Obstacle               // doctor fails, and init and join refuse to start the instance
+)
+
+// Finding is something that a check foresees.
+type Finding struct {
+	Check        string
+	Weight       Weight
+	Text, Remedy string
+}
+
+func finding(w Weight, remedy, text string, args ...any) []Finding {
+	return []Finding{{Weight: w, Text: fmt.Sprintf(text, args...), Remedy: remedy}}
+}
+
+// checks is the list that init, join and doctor share. No check changes anything.
+var checks = []struct {
+	name   string
+	ofWork bool // whether it concerns only a machine that can be master
+	find   func(Site, context.Context) []Finding
+}{
+	{"unit", true, Site.unitsCanRun},
+	{"data", true, Site.dataStaysBehind},
+	{"address", true, Site.addressesAreFree},
+	{"health.on", true, Site.healthOnSlaves},
+	{"health.command", true, program(keyHealth, Obstacle, func(s Site) []string { return s.Settings.Health.Command })},
+	{"fence.command", true, program(keyFence, Obstacle, func(s Site) []string { return s.Settings.Fence })},
+	{"notify.command", false, program(keyNotify, Risk, func(s Site) []string { return s.Settings.Notify })},
+	{"majority", false, Site.votesShareMachine},
+	{"witness", false, Site.witnessAnswers},
+	{"witness.files", false, Site.witnessFiles},
+	{"firewall", false, Site.firewallZones},
+}
+
+// Foresee runs the checks, except those whose names are in done.
+func (s Site) Foresee(ctx context.Context, done ...string) (list []Finding) {
+	for _, c := range checks {
+		if slices.Contains(done, c.name) || c.ofWork && !s.Settings.Election.Candidate {
+			continue
+		}
+		for _, f := range c.find(s, ctx) {
+			f.Check = c.name
+			list = append(list, f)
+		}
+	}
+	return list
+}
+
+// foresee turns the findings into notes, or into one refusal that has all obstacles.
+func (m *Machine) foresee(ctx context.Context, first bool) error {
+	site := Site{Settings: m.loaded, Command: m.plan.Command, Offline: !m.isMember(), Founding: first && m.isNew}
+	if m.Starts {
+		site.Service = m.service
+		if len(m.loaded.Units) > 0 { // the user may have edited a unit, as an earlier refusal advised
+			if err := systemctl(ctx, "daemon-reload"); err != nil {
+				return err
+			}
+		}
+	}
+	var obstacles []string
+	for _, f := range site.Foresee(ctx) {
+		text := strings.TrimSuffix(f.Text+"; "+f.Remedy, "; ")
+		if f.Weight == Obstacle && m.Starts {
+			obstacles = append(obstacles, text)
+		} else {
+			m.note("%s", text)
+		}
+	}
+	if len(obstacles) > 0 {
+		return refuse("nothing was changed; correct that, and run this again", "%s", strings.Join(obstacles, "\n"))
+	}
+	return nil
+}
+
+// unitsCanRun finds the units that are missing, and what the machine lacks to run them, such as polkit.
+func (s Site) unitsCanRun(ctx context.Context) (list []Finding) {
+	if len(s.Settings.Units) == 0 || s.Service == nil {
+		return nil
+	}
+	bus, err := systemd.Connect()
+	if err != nil {
+		return finding(Obstacle, "", "%v", err)
+	}
+	defer bus.Close()
+	plan, err := systemd.NewPlan(ctx, bus, s.Settings.Units)
+	if err != nil {
+		list = finding(Obstacle, "install the service on each machine that can be master"+witnessHint, "%v", err)
+		plan = &systemd.Plan{}
+	}
+	found := plan.Findings
+	if unit, err := bus.Instance(ctx, s.Service["Id"]); err == nil {
+		found = append(found, bus.Machine(ctx).Findings(unit)...)
+	}
+	for _, f := range found {
+		if f.Refusal {
+			list = append(list, finding(Obstacle, f.Remedy, "refused: %s", f.Text)...)
+		}
+	}
+	return list
+}
+
+func (s Site) addressesAreFree(context.Context) (list []Finding) {
+	if s.Offline {
+		return nil
+	}
+	for _, a := range s.Settings.Network.Addresses {
+		if err := vip.CheckPlace([]vip.Address{a}); err != nil {
+			list = append(list, finding(Obstacle, "", "%v", err)...)
+		} else if !s.Founding {
+			continue // the master probes, and the status has the result
+		} else if mac := vip.Probe(a); mac != nil {
+			list = append(list, finding(Risk, "remove it there before the next machine joins",
+				"another machine (%v) answers for the floating address %v", mac, a.Prefix.Addr())...)
+		}
+	}
+	return list
+}
+
+func (s Site) healthOnSlaves(context.Context) []Finding {
+	if len(s.Settings.Health.Command) == 0 || s.Settings.Shown(keyHealthOn).Origin != "default" {
+		return nil
+	}
+	return finding(Risk, "for such a check set "+keyHealthOn+" = master, as init --health does, and otherwise = all",
+		"the health check runs on slaves too, where the service is stopped, so a check that needs the service "+
+			"prevents every takeover")
+}
+
+// program returns a check that the instance can run the command of a setting.
+func program(key string, w Weight, commandOf func(Site) []string) func(Site, context.Context) []Finding {
+	return func(s Site, ctx context.Context) []Finding {
+		command := commandOf(s)
+		if len(command) == 0 {
+			return nil
+		}
+		path, err := exec.LookPath(command[0])
+		if err != nil && !filepath.IsAbs(command[0]) { // the instance may have another PATH or folder
+			return finding(Risk, "install it, or write its whole path", "%s cannot be run here: %v", key, err)
+		}
+		if !inServicePath(command[0]) {
+			command = append([]string{cmp.Or(path, command[0])}, command[1:]...)
+		}
+		if wrong, ok := errors.AsType[*admin.Error](CheckInstalled(ctx, s.Service, command)); ok {
+			return finding(w, wrong.Mend, "%s: %s", key, strings.Replace(wrong.Detail, "COMMAND", "the command", 1))
+		}
+		return nil
+	}
+}
+
+// peerAddresses returns the addresses of the machines in failover.peers, as far as they have any.
+func (s Site) peerAddresses(ctx context.Context) (list []netip.Addr) {
+	for _, p := range s.Settings.Network.Peers {
+		found, _ := Resolve(ctx, s.Settings, p.Host)
+		list = append(list, found...)
+	}
+	return list
+}

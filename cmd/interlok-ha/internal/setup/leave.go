@@ -1,0 +1,210 @@
+package setup
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/systemd"
+	"github.com/interlok-ha/interlok-ha/config"
+)
+
+// Leave is a request to undo init or join. Call [Leave.Check], and then [Leave.Run].
+type Leave struct {
+	File         string            // path of the settings
+	Settings     *config.Settings  // nil: the file is gone, or was never used
+	Service      map[string]string // properties of the service that reads File; nil: there is none
+	Instance     *admin.Client     // nil: none runs
+	Purge, Force bool
+
+	standing standing
+	units    []string // those that are prepared for the service
+	result   Left
+}
+
+// Left is the output of `leave`.
+type Left struct {
+	Done    []string `json:"done"`
+	Changed []string `json:"changed"` // paths that were removed or edited
+	Notes   []string `json:"notes"`
+	Next    []string `json:"next"`
+}
+
+func add(list *[]string, text string, args ...any) { *list = append(*list, fmt.Sprintf(text, args...)) }
+
+// Check returns what Run would do, in sentences for the user, or a refusal. It changes nothing.
+func (l *Leave) Check(ctx context.Context) (effects []string, _ error) {
+	if l.Service != nil {
+		l.units, _ = systemd.PreparedBy(l.Service["Id"])
+	}
+	if l.Settings != nil {
+		if err := l.look(ctx); err != nil {
+			return nil, err
+		}
+		add(&effects, "This machine leaves the cluster %s.", l.Settings.Cluster)
+	}
+	switch harm, remedy := l.standing.harm(); {
+	case harm != "" && !l.Force:
+		return nil, conflict(remedy+"; to leave anyway, or to take the cluster apart, add --force", "%s", harm)
+	case harm != "":
+		add(&effects, "It is forced to, although %s.", harm)
+	case l.standing.isLastReserve():
+		add(&effects, "The rest of the cluster may not survive the failure of another machine.")
+	}
+	if l.standing.isMaster() {
+		add(&effects, "It is the master, so the service stops here.")
+	}
+	if units := strings.Join(l.units, " "); units != "" && l.standing.isLast() {
+		add(&effects, "These units are stopped and given back: %s", units)
+	} else if units != "" {
+		add(&effects, "These units are stopped, disabled and given back: %s", units)
+	}
+	if l.Purge && l.Settings != nil {
+		add(&effects, "%s, its key and the state in %s are deleted.", l.File, l.Settings.StateDir)
+	}
+	return effects, nil
+}
+
+// look finds the standing of this machine, and refuses files and instances that may not be those of init or join.
+func (l *Leave) look(ctx context.Context) error {
+	s := l.Settings
+	if text, _ := read(l.File); l.Purge && !strings.Contains(text, writtenBy) {
+		return conflict("leave out --purge, and delete the settings, the key and "+s.StateDir+" by hand",
+			"%s was not written by init or join", l.File)
+	}
+	if l.Instance != nil && !isInUse(s.StateDir) {
+		if l.Instance = nil; !l.Force {
+			return conflict("run this as the user of that instance; if it has other settings, add --force",
+				"an instance of %s runs here, but does not use %s", s.Cluster, s.StateDir)
+		}
+	}
+	l.standing = standingOf(ctx, s, l.Instance)
+	l.standing.start = "start it"
+	if l.Service != nil {
+		l.standing.start = "systemctl restart " + l.Service["Id"]
+	}
+	return nil
+}
+
+// Run leaves the cluster. After an error it returns what it has done, and a second call does the rest.
+func (l *Leave) Run(ctx context.Context) (Left, error) {
+	l.result = Left{Done: []string{}, Changed: []string{}, Notes: []string{}, Next: []string{}}
+	for _, step := range []func(context.Context) error{l.resign, l.stop, l.giveBack, l.purge} {
+		if err := step(ctx); err != nil {
+			return l.result, err
+		}
+	}
+	return l.result, nil
+}
+
+// resign ends the membership. With Force, it leaves to the user what it cannot do.
+func (l *Leave) resign(ctx context.Context) error {
+	s := l.standing
+	if !s.member {
+		return nil
+	}
+	harm, _ := s.harm()
+	if harm == "" {
+		err := l.handOverAndRemove(ctx)
+		if err == nil || !l.Force || ctx.Err() != nil {
+			return err
+		}
+		harm = err.Error()
+	}
+	if !s.isLast() {
+		add(&l.result.Notes, "the others still count this machine as a member: %s", harm)
+		add(&l.result.Next, "if the cluster goes on, on one of its machines: interlok-ha members rm %s", Quote(s.name))
+	}
+	return nil
+}
+
+func (l *Leave) handOverAndRemove(ctx context.Context) error {
+	s := l.standing
+	if s.isMaster() { // a removal would hand over too, but cannot be taken back if that fails
+		master, err := l.handOver(ctx)
+		if err != nil {
+			return fmt.Errorf("this machine stays a member, because it cannot hand over: %w", err)
+		}
+		add(&l.result.Done, "handed over to %s", master)
+	}
+	if s.status.Votes == nil { // without a quorum, an instance that stops is no member any more
+		return nil
+	}
+	rest, err := l.Instance.RemoveMember(ctx, s.name, true)
+	if err == nil && slices.ContainsFunc(rest.Members, func(m admin.Member) bool { return m.Name == s.name }) {
+		_, err = l.Instance.RemoveMember(ctx, s.name, true) // the first call has removed a predecessor of that name
+	}
+	if err != nil {
+		return err
+	}
+	add(&l.result.Done, "%s is no longer a member of %s", s.name, l.Settings.Cluster)
+	if s.isLastReserve() {
+		add(&l.result.Notes, "until another machine joins, the cluster may not survive the next failure")
+	}
+	return nil
+}
+
+// handOver returns the new master. If the service has worked here, it waits until the service works there.
+func (l *Leave) handOver(ctx context.Context) (master string, err error) {
+	master, err = l.Instance.Switchover(ctx, "", 0)
+	if err != nil || !serviceIs(admin.ServiceWorks, *l.standing.status) {
+		return master, err
+	}
+	lease := l.Settings.Down()
+	since, end := time.Now(), time.Now().Add(l.Settings.Health.Start+3*lease)
+	for ; time.Now().Before(end); time.Sleep(lease / 10) {
+		now, err := l.Instance.Status(ctx)
+		if err != nil {
+			return "", err
+		}
+		if now.Instance.Role == admin.RoleMaster { // the successor has given up
+			break
+		}
+		if !serviceIs(admin.ServiceWorks, now) {
+			since = time.Now()
+		} else if time.Since(since) > lease { // a service that fails at its start works for a moment
+			return now.Service.Instance, nil
+		}
+	}
+	return "", &admin.Error{
+		Kind:   admin.KindRefused,
+		Detail: "the service does not work on " + master,
+		Mend:   "interlok-ha status on that machine says why",
+	}
+}
+
+// stop stops and disables the instance.
+func (l *Leave) stop(ctx context.Context) error {
+	rests := l.Service["ActiveState"] == "inactive" && l.Service["UnitFileState"] != "enabled"
+	if unit := l.Service["Id"]; unit != "" && !rests && (l.Settings != nil || len(l.units) > 0) {
+		if err := systemctl(ctx, "disable", "--now", unit); err != nil {
+			return err
+		}
+		_ = systemctl(ctx, "reset-failed", unit) // this fails if systemd has unloaded the unit
+		add(&l.result.Done, "stopped and disabled %s", unit)
+	}
+	switch {
+	case l.Settings == nil || !isInUse(l.Settings.StateDir):
+	case l.Purge || len(l.units) > 0:
+		return &admin.Error{
+			Kind:   admin.KindRefused,
+			Detail: "no file was deleted, because an instance that the package has not started still runs",
+			Mend:   "stop it, and run this again",
+		}
+	default:
+		add(&l.result.Next, "stop the instance, and see that nothing starts it again")
+	}
+	return nil
+}
+
+// purgeCommand returns the command that removes the settings in a file, with their key and their state.
+func purgeCommand(file string) string {
+	if dir := filepath.Dir(file); dir != SystemDir {
+		return "interlok-ha leave --purge --dir " + Quote(dir)
+	}
+	return "interlok-ha leave --purge"
+}

@@ -1,0 +1,141 @@
+package setup
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/internal/statedir"
+)
+
+// statusTime limits the wait for an instance that is frozen.
+const statusTime = 5 * time.Second
+
+// standing is what this machine means to its cluster. It decides whether the machine may leave.
+type standing struct {
+	name    string
+	member  bool          // whether it has seen a master, and was not removed since
+	founder bool          // whether init ran here, and the cluster has had no master yet
+	others  int           // number of the other members that it has stored
+	needed  int           // number of machines that can elect a master
+	status  *admin.Status // nil if its instance does not answer
+	start   string        // how the user starts that instance
+}
+
+func standingOf(ctx context.Context, settings *config.Settings, instance *admin.Client) standing {
+	s := standing{name: settings.Name, needed: max(1, settings.Election.Quorum)}
+	if settings.Election.Witness != "" {
+		s.needed = max(1, s.needed-1)
+	}
+	if instance != nil {
+		ctx, cancel := context.WithTimeout(ctx, statusTime)
+		defer cancel()
+		if status, err := instance.Status(ctx); err == nil {
+			s.status, s.name = &status, status.Instance.Name
+		}
+	}
+	dir := settings.StateDir
+	if isOfOtherCluster(settings) {
+		return s
+	}
+	s.others = len(statedir.ReadList(dir).Members) - 1
+	if s.others < 0 { // 0.2.0 stores no members
+		s.others = s.needed
+	}
+	hadTerm := hasHadTerm(dir) || s.status != nil && s.status.Master != nil
+	s.founder = !hadTerm && exists(statedir.Founder(dir))
+	s.member = hadTerm && (!wasRemoved(settings) || s.isMaster() || s.votes())
+	return s
+}
+
+func (s standing) isMaster() bool {
+	return s.status != nil && s.status.Instance.Role == admin.RoleMaster
+}
+
+func (s standing) votes() bool {
+	isOwn := func(v admin.Voter) bool { return v.Name == s.name }
+	return s.status != nil && s.status.Votes != nil && slices.ContainsFunc(s.status.Votes.Voters.Items(), isOwn)
+}
+
+// harm says what the cluster would lose without this machine, and how to prevent that. Both are empty if it may leave.
+func (s standing) harm() (what, remedy string) {
+	const (
+		needed    = ", so the others may need its vote or its copy of the cache"
+		joinFirst = "first start the other instances, or run interlok-ha join on another machine"
+	)
+	switch status := s.status; {
+	case !s.member:
+	case status == nil:
+		return "the instance of this machine does not answer" + needed, s.start + ", and run this again"
+	case status.Master == nil:
+		return "this machine knows no master" + needed, "interlok-ha status says how to get one"
+	case s.surplus() < 0:
+		return fmt.Sprintf("the cluster loses its majority without %s: a master needs %d votes", s.name,
+			status.Votes.Needed), joinFirst
+	case s.isOnlyFallback():
+		return "the service is down on " + status.Master.Name + ", and only this machine could take it over",
+			"interlok-ha status says why"
+	case !s.isMaster():
+	case status.Cache != nil && !slices.ContainsFunc(status.Cache.InSync, func(n string) bool { return n != s.name }):
+		return s.name + " has the only complete copy of the cache", joinFirst
+	case s.candidates() == 0:
+		return "no other machine can take the service over", joinFirst
+	}
+	return "", ""
+}
+
+// isOnlyFallback reports whether the service is down on the master, and this is the only other candidate.
+func (s standing) isOnlyFallback() bool {
+	isCandidate := s.status.Instance.Candidate == nil || *s.status.Instance.Candidate
+	return isCandidate && !s.isMaster() && s.candidates() < 2 && serviceIs(admin.ServiceDown, *s.status)
+}
+
+func serviceIs(state string, s admin.Status) bool {
+	return s.Service != nil && s.Service.State == state
+}
+
+// surplus returns how many more votes than a master needs are present without this machine. A spare counts as one.
+func (s standing) surplus() int {
+	votes := s.status.Votes
+	if votes == nil {
+		return len(s.livePeers())
+	}
+	n := len(slices.DeleteFunc(votes.Spares.Items(), func(name string) bool { return name == s.name }))
+	for _, v := range votes.Voters.Items() {
+		if v.Heard && v.Name != s.name {
+			n += v.Votes
+		}
+	}
+	return n - votes.Needed
+}
+
+func (s standing) livePeers() []admin.Peer {
+	return slices.DeleteFunc(slices.Clone(s.status.Peers), func(p admin.Peer) bool { return p.State == "silent" })
+}
+
+// candidates returns the number of peers that are master, or may become it.
+func (s standing) candidates() (n int) {
+	for _, p := range s.livePeers() {
+		if p.Barred == "" && (p.Candidate == nil || *p.Candidate) {
+			n++
+		}
+	}
+	return n
+}
+
+// isLastReserve reports whether one more failure could stop the service once this machine has left.
+func (s standing) isLastReserve() bool {
+	return s.member && s.status != nil && (s.surplus() < 1 || s.candidates() < 2)
+}
+
+// isLast reports whether the cluster surely does not go on without this machine. Silence does not show that, so the
+// stored members must also be too few to elect a master.
+func (s standing) isLast() bool {
+	if !s.member || s.status == nil {
+		return s.founder
+	}
+	return s.status.Votes != nil && s.others < s.needed && len(s.livePeers()) == 0
+}
