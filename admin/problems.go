@@ -29,6 +29,7 @@ const (
 	ProblemCacheUnreachable = "cache-unreachable"
 	ProblemCommit           = "commit"
 	ProblemEntriesLost      = "entries-lost"
+	ProblemAddressInUse     = "address-in-use"
 	ProblemInterface        = "interface"
 	ProblemClone            = "clone"
 	ProblemFault            = "fault"
@@ -197,6 +198,12 @@ var problemTable = []ProblemEntry{
 			"or that a state directory beside its own has.",
 		Remedy: "Check what depended on them, then run `interlok-ha acknowledge` on this instance.",
 		Manual: "guarantees.md#what-a-put-promises",
+	},
+	{
+		Code:    ProblemAddressInUse,
+		Meaning: "Another machine answers for a floating address, so clients may not reach the master.",
+		Remedy:  "Remove the address from that machine. The master's status has its hardware address.",
+		Manual:  "addresses.md",
 	},
 	{
 		Code: ProblemInterface,

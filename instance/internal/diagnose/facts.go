@@ -16,6 +16,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
+	"github.com/interlok-ha/interlok-ha/internal/vip"
 	"github.com/interlok-ha/interlok-ha/listen"
 )
 
@@ -93,6 +94,8 @@ type Survey struct {
 	WitnessErr  error    // why the witness has no vote
 
 	Unheard []statedir.Member // members from which no heartbeat has arrived since the start
+
+	Rivals []vip.Rival // other machines that answer for the floating addresses of this master
 
 	Foreign netip.Addr // an instance of another cluster or generation that sends its heartbeats to this one
 

@@ -32,7 +32,7 @@ var (
 	}
 	transientChecks = []check{
 		flapping, certificateEnds, otherVersion, idleCommand, notReady, cacheNotKept, inFlight, memory, setAside,
-		slowDisk,
+		slowDisk, addressInUse,
 	}
 )
 

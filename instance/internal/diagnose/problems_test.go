@@ -14,6 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/vip"
 )
 
 const lease = 5 * time.Second
@@ -244,6 +245,12 @@ var problemCases = []struct {
 		f.NoCarrier = true
 		f.View.Missing = []string{"d"}
 	}, "interface", "no network interface"},
+	{"a floating address on another machine", nil, func(f *Facts) {
+		f.Rivals = []vip.Rival{{
+			Address:  vip.Address{Prefix: netip.MustParsePrefix("192.0.2.10/24")},
+			Hardware: []byte{2, 0, 0, 0, 0, 1},
+		}}
+	}, "address-in-use 192.0.2.10", "02:00:00:00:00:01"},
 	{"a floating address", nil, func(f *Facts) { f.CutInterface = "eth1" }, "interface address", "eth1"},
 	{"a new address", nil, func(f *Facts) { f.StuckAt = netip.MustParseAddr("10.0.0.9") }, "interface!", "10.0.0.9"},
 	{"a closed port", nil, func(f *Facts) { f.Cache.Following.Connected = false }, "cache-unreachable", "10.0.0.1:1"},
