@@ -79,6 +79,13 @@ class Testing(unittest.TestCase):
         with self.assertRaisesRegex(ha.GivenUp, "3 times.*ZeroDivisionError"):
             testing.run(ha.step(lambda: 1 / 0, attempts=3, backoff=DAY))
 
+    def test_ctrl_c_ends_the_test(self):
+        @ha.step
+        def interrupted():
+            raise KeyboardInterrupt
+
+        self.assertRaises(KeyboardInterrupt, testing.run, interrupted)
+
     def test_time_passes_in_order(self):
         def race():
             ha.each(lambda days: (ha.sleep(days * DAY), note(days)), [3, 1, 2])

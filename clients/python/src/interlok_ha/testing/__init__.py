@@ -19,6 +19,7 @@ import asyncio
 import collections
 import contextlib
 import contextvars
+import copy
 import datetime
 import inspect
 import json
@@ -30,7 +31,7 @@ from typing import Any, TypeVar, overload
 from .. import _worker
 from .._attempt import Attempt
 from .._branch import caller
-from .._errors import Error
+from .._errors import Error, Suspended
 from .._socket import Json, encode
 from .._workflow import Workflow, defined, launched
 from ._engine import Post, Run
@@ -136,7 +137,7 @@ class Instance:
             attempt.future = future
             future.add_done_callback(lambda _: self._attempts.pop(attempt.task["attempt"]))
         else:
-            contextvars.copy_context().run(workflow._run, attempt)
+            contextvars.copy_context().run(_run_plain, workflow, attempt)
             del self._attempts[attempt.task["attempt"]]
 
     def _event_loop(self) -> asyncio.AbstractEventLoop:
@@ -188,6 +189,26 @@ class Instance:
                     raise Error(why)
                 engine.changed.wait()
             return self._inline.popleft() if self._inline else None
+
+
+def _run_plain(workflow: Workflow[..., Any], attempt: Attempt) -> None:
+    """Run an attempt. Ctrl-C and the outcomes of pytest end the test, whereas a worker would try again."""
+    interrupts = []
+
+    def call(*args: Any, **kwargs: Any) -> Any:
+        try:
+            return workflow._fn(*args, **kwargs)
+        except (Exception, Suspended, SystemExit):
+            raise
+        except BaseException as e:
+            interrupts.append(e)
+            raise
+
+    watched = copy.copy(workflow)
+    watched._fn = call
+    watched._run(attempt)
+    if interrupts:
+        raise interrupts[0]
 
 
 def _around(fn: Callable[..., Any], args: tuple[Any, ...], kwargs: Json, results: list[object]) -> Workflow[..., Any]:
