@@ -16,6 +16,7 @@ import urllib.request
 import interlok_ha as ha
 from interlok_ha import testing
 
+ha._deadline.LATE_WAIT = 0.1  # the step that hangs in these tests never returns
 http = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 

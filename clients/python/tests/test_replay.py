@@ -171,7 +171,7 @@ class Timeout(unittest.TestCase):
     def test_a_late_plain_step_does_not_go_on(self) -> None:
         answered, booked, before = threading.Event(), threading.Event(), set(threading.enumerate())
         with self.assertRaises(TimeoutError):
-            call_within(50, lambda: answered.wait() and booked.set())
+            call_within(50, lambda: answered.wait() and booked.set(), "1 of trips", "book#1")
         answered.set()
         for thread in set(threading.enumerate()) - before:
             thread.join()

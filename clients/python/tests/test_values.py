@@ -157,6 +157,8 @@ class Conversion(unittest.TestCase):
 
         aliased = model(Decimal, alias="It")
         self.assertEqual([{"It": "1.50"}], self.returns([aliased(It=ONE)], list[aliased]))
+        patches = model(list[model(int | None, default=None)])
+        self.assertEqual({"it": [{}, {"it": None}]}, self.returns(patches(it=[{}, {"it": None}]), patches))
         for hint, options, value in [
             (pydantic.HttpUrl, {"serialization_alias": "It"}, "http://localhost/"),
             (int, {"exclude": True, "default": 0}, 1),

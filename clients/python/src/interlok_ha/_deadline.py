@@ -6,22 +6,46 @@ import contextlib
 import contextvars
 import ctypes
 import threading
+import time
 from collections.abc import Callable
 from concurrent.futures import Future
 from typing import Any
 
+from ._errors import log
+
 IN_PLACE_MS = 1000  # the instance serves a wait up to this length without ending the attempt
+LATE_WAIT = 10.0  # for how many seconds after its timeout a blocked try holds the compensations of its run back
+
+_late: dict[threading.Thread, tuple[str, float]] = {}  # for each such try, its run and the time of its timeout
 
 
 class _Interrupted(BaseException):
     """Ends the thread of a step that has exceeded its timeout."""
 
 
-def _too_late(ms: int) -> TimeoutError:
-    return TimeoutError(f"the step has not returned within {ms / 1000:g} s")
+def _too_late(ms: int, more: str = "") -> TimeoutError:
+    return TimeoutError(f"the step has not returned within {ms / 1000:g} s{more}")
 
 
-def call_within(ms: int, body: Callable[[], Any]) -> Any:
+def holds_back(run: str) -> bool:
+    """Return whether a compensation has to wait for a late try. That may never return, so the wait has a limit."""
+    return any(its == run and time.monotonic() - since < LATE_WAIT for its, since in _late.copy().values())
+
+
+def _watch(thread: threading.Thread, slot: str) -> None:
+    thread.join()
+    run, since = _late[thread]
+    log.error(
+        "The step %s of the run %s has returned %.1f s after its timeout, and may have taken effect after its retry or "
+        "compensation; check its receiver, and give its blocking call a shorter timeout",
+        slot,
+        run,
+        time.monotonic() - since,
+    )
+    del _late[thread]
+
+
+def call_within(ms: int, body: Callable[[], Any], run: str, slot: str) -> Any:
     """Call body, or raise TimeoutError unless ms is 0.
 
     A late body must not overtake its retry or its compensation, so an exception is raised in its thread. If that is
@@ -32,7 +56,7 @@ def call_within(ms: int, body: Callable[[], Any]) -> Any:
     result = Future[Any]()
     alive = threading.Lock()  # keeps the thread from ending, because another one could receive its id
 
-    def run() -> None:
+    def call() -> None:
         with contextlib.suppress(_Interrupted):
             try:
                 value = body()
@@ -44,16 +68,19 @@ def call_within(ms: int, body: Callable[[], Any]) -> Any:
                 with alive:
                     result.set_exception(e)
 
-    thread = threading.Thread(target=contextvars.copy_context().run, args=(run,), name="interlok_ha", daemon=True)
+    thread = threading.Thread(target=contextvars.copy_context().run, args=(call,), name="interlok_ha", daemon=True)
     thread.start()
     thread.join(ms / 1000)
     with alive:
-        if not result.done():
-            ctypes.pythonapi.PyThreadState_SetAsyncExc(
-                ctypes.c_ulong(thread.ident or 0), ctypes.py_object(_Interrupted)
-            )
-            raise _too_late(ms)
-    return result.result()
+        if result.done():
+            return result.result()
+        ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread.ident or 0), ctypes.py_object(_Interrupted))
+    thread.join(0.05)  # a thread that is not blocked ends at once
+    if not thread.is_alive():
+        raise _too_late(ms)
+    _late[thread] = run, time.monotonic()
+    threading.Thread(target=_watch, args=(thread, slot), name="interlok_ha", daemon=True).start()
+    raise _too_late(ms, "; it is blocked in a call that may still take effect")
 
 
 async def await_within(ms: int, body: Callable[[], Any]) -> Any:

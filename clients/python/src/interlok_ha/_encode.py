@@ -124,11 +124,24 @@ def _model(value: Any, tagged: bool) -> Any:
     kind = type(value)
     for by_alias in True, False:
         with contextlib.suppress(Exception):  # validators and serializers may raise anything
-            text = value.model_dump_json(by_alias=by_alias, round_trip=True, warnings=False)
+            text = value.model_dump_json(
+                by_alias=by_alias, exclude=_unset(value) or None, round_trip=True, warnings=False
+            )
             if _fields_of(kind.model_validate_json(text)) == _fields_of(value) and f'"{TAG}"' not in text:
                 return {TAG: tag_of(kind), "value": json.loads(text)} if tagged else json.loads(text)
     hints = _hints.fields(kind)
     return {TAG: tag_of(kind), "fields": {k: encode(v, hints.get(k, Any)) for k, v in _fields_of(value).items()}}
+
+
+def _unset(value: Any) -> dict[Any, Any]:
+    """Return the fields that are None only by default. They are left out, so that a partial update stays partial."""
+    if isinstance(value, list):
+        return {i: inner for i, item in enumerate(value) if (inner := _unset(item))}
+    if not _hints.is_model(type(value)):
+        return {}
+    given = value.model_fields_set
+    unset = {name: name not in given if field is None else _unset(field) for name, field in _fields_of(value).items()}
+    return {name: inner for name, inner in unset.items() if inner}
 
 
 def _fields_of(model: Any) -> dict[str, Any]:

@@ -59,14 +59,30 @@ class Parts:
         self._open = collections.Counter[str]()  # steps in progress, by name
         self._last: dict[str, tuple[Entry, Entry]] = {}  # for each name, its last call and the first of that branch
         self._entered = 0
+        self._advanced = 0.0  # when the function last reached a completed step, or the search began
+        self.searching = False
 
     def bind(self) -> None:
         self.root, self._outer = caller(), sys.exc_info()[1]
 
     def reach(self, slot: str) -> None:
+        if slot in self._unreached:
+            self._advanced = time.monotonic()
         if slot == self._begun:
             self._begun = ""
             self._caught_up |= caller() is self.root and bool(self._erred)
+
+    def advances(self) -> bool:
+        """Return whether the function may still be on its way to further completed steps."""
+        return bool(self._unreached) and time.monotonic() - self._advanced < REPLAY_WAIT
+
+    def search(self) -> None:
+        """Prepare to end an attempt whose code may have changed.
+
+        New steps raise Suspended, which frees their locks, and completed ones still replay. The run is given up only
+        if the parallel parts do not call them all even then.
+        """
+        self.searching, self._advanced = True, time.monotonic()
 
     def note_error(self) -> None:
         if caller() is not self.root:
@@ -127,7 +143,7 @@ class Parts:
 
     def busy(self) -> bool:
         with self.lock:
-            return any(self._open.values())
+            return any(self._open.values()) or self.searching and self.advances()
 
     def excusable(self) -> bool:
         """Return whether an excuse would end the caller's wait; see awaited."""

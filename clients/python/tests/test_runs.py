@@ -1,0 +1,124 @@
+"""Whole attempts of a workflow. A dictionary stands in for the journal of the instance."""
+
+import asyncio
+import contextvars
+import inspect
+import json
+import runpy
+import tempfile
+import threading
+import unittest
+from datetime import date, timedelta
+from decimal import Decimal
+from typing import Any
+from unittest import mock
+
+import interlok_ha as ha
+from interlok_ha._attempt import Attempt
+from interlok_ha._deadline import holds_back
+from interlok_ha._signal import Signal
+from interlok_ha._workflow import Workflow, defined
+
+
+class Runs(unittest.TestCase):
+    def setUp(self) -> None:
+        self.steps: dict[str, Any] = {}
+        self.reports: list[Any] = []
+
+    def post(self, route: str, report: dict[str, Any], *_: object) -> dict[str, Any]:
+        self.reports.append(report)
+        if report.get("op") == "complete" and "step" in report:
+            self.steps[report["step"]] = report | {"state": "done"}
+        if "signals" in report:
+            return {"proceed": True, "outcome": {"state": "done", "signal": report["signals"][0], "result": "1.5"}}
+        if report.get("op") == "fail":
+            return {"proceed": True, "outcome": {}}
+        return {"proceed": True, "key": "w/1/key", "id": "w/1/key"}
+
+    def play(self, fn: Any, given: object = None, code: str = "") -> Any:
+        """Run an attempt, and return its last report."""
+        self.reports = []
+        task = {"attempt": "a", "id": "1", "workflow": "w", "level": 2, "input": given, "code": code}
+        attempt = Attempt(task | {"steps": dict(self.steps)}, threading.Event(), "present")
+        workflow = Workflow(fn, {"name": "w", "cron": ""})
+        with mock.patch.multiple("interlok_ha._socket", post=self.post, post_async=mock.AsyncMock(wraps=self.post)):
+            if inspect.iscoroutinefunction(fn):
+                asyncio.run(workflow._run_async(attempt))
+            else:
+                contextvars.copy_context().run(workflow._run, attempt)
+        return self.reports[-1]
+
+    def test_inputs_signals_and_children_have_their_types(self) -> None:
+        def fee(day: date) -> Decimal: ...
+
+        def bill(day: date) -> tuple[int, Decimal]:
+            paid = ha.receive(Signal("paid", Decimal), timeout=timedelta(minutes=1))
+            return day.month, paid + Workflow(fee, {"name": "fee"}).call(day)
+
+        self.assertEqual([3, "3.0"], self.play(bill, "2026-03-01")["result"])
+        self.assertEqual(60_000, self.reports[0]["ms"])
+
+    def test_a_step_whose_result_cannot_be_stored_is_not_repeated(self) -> None:
+        effects = []
+
+        def charge() -> Any:
+            return effects.append(1) or object()
+
+        for _ in range(2):
+            with self.assertLogs("interlok_ha"):
+                self.assertIn("with -> None", self.play(lambda _: ha.step(charge)())["error"])
+        charge.__annotations__["return"] = None
+        self.assertEqual(("complete", [1]), (self.play(lambda _: ha.step(charge)())["op"], effects))
+
+    def test_an_error_names_the_line_of_the_user(self) -> None:
+        with self.assertLogs("interlok_ha") as logs:
+            self.assertIn(f"({__file__}:", self.play(lambda _: json.loads(""))["error"])
+        self.assertRegex(logs.output[0], r"(?s)run 1 of w.*Traceback.*decoder.py")
+
+    def test_only_another_import_may_define_a_workflow_again(self) -> None:
+        with mock.patch.dict(defined), tempfile.NamedTemporaryFile("w", suffix=".py") as file:
+            print("import interlok_ha\n@interlok_ha.workflow\ndef twice(): ...", file=file, flush=True)
+            for name in "__main__", "__mp_main__", "shop":
+                last = runpy.run_path(file.name, run_name=name)["twice"]
+            self.assertIs(last, defined["twice"])
+            self.assertRaisesRegex(ValueError, "defined twice", ha.workflow(name="twice"), lambda: None)
+            print("@interlok_ha.workflow\ndef twice(): ...", file=file, flush=True)
+            self.assertRaisesRegex(ValueError, "defined twice", runpy.run_path, file.name)
+
+    @mock.patch("interlok_ha._step.REPLAY_WAIT", 0)
+    def test_a_lock_gives_no_run_of_release_0_2_0_up(self) -> None:
+        async def pages(_: None) -> None:
+            lock = asyncio.Lock()
+
+            async def part(*names: str) -> None:
+                async with lock:
+                    for name in names:
+                        await ha.step(asyncio.sleep, name=name)(0)
+
+            await asyncio.gather(part("new"), part("a", "b"))
+
+        self.steps = {slot: {"state": "done"} for slot in ("a#1", "b#1", "renamed#1")}
+        with self.assertLogs("interlok_ha"), mock.patch("interlok_ha._inferred.REPLAY_WAIT", 0):
+            self.assertEqual("give-up", self.play(pages)["op"])
+        del self.steps["renamed#1"]
+        self.play(pages)
+        self.assertEqual([{"attempt": "a", "op": "suspend", "code": "present"}], self.reports)
+        self.assertEqual("complete", self.play(pages, code="present")["op"])
+
+    def test_a_compensation_waits_for_a_blocked_try(self) -> None:
+        answered = threading.Event()
+        self.addCleanup(answered.set)
+
+        def answer_when_awaited(run: str) -> bool:
+            if held := holds_back(run):
+                answered.set()
+            return held
+
+        def trip(_: None) -> object:
+            with self.assertRaisesRegex(ha.Permanent, "may still take effect"):
+                ha.step(answered.wait, timeout=0.2, exhausted="raise")()
+            return ha.step(answered.is_set, compensation=True)()
+
+        with self.assertLogs("interlok_ha") as logs, mock.patch("interlok_ha._step.holds_back", answer_when_awaited):
+            self.assertIs(True, self.play(trip)["result"])
+        self.assertIn("wait#1 of the run 1 of w has returned", logs.output[-1])
