@@ -119,6 +119,7 @@ func (a *attempt) awaitReplay(ctx context.Context, slot string, parallel bool) e
 	if isClosed(reached) { // the usual case needs no timer
 		return nil
 	}
+	left := a.leftToReplay()
 	for cancelled, late := ctx.Done(), time.After(replayWait); ; {
 		select {
 		case <-reached:
@@ -133,9 +134,35 @@ func (a *attempt) awaitReplay(ctx context.Context, slot string, parallel bool) e
 				return a.suspend()
 			}
 		case <-late:
-			return a.stopAwaiting(slot, parallel, reached)
+			if a.codeFits() || a.leftToReplay() == left {
+				return a.stopAwaiting(slot, parallel, reached)
+			}
+			left, late = a.leftToReplay(), time.After(replayWait) // the replay is slow, and advances
 		}
 	}
+}
+
+// leftToReplay returns how many completed steps the function has not called yet.
+func (a *attempt) leftToReplay() int {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return len(a.task.Steps)
+}
+
+// search ends an attempt whose code may have changed. New steps return ErrSuspended, which frees their locks, and
+// completed ones still replay. The run is given up only if the function returns without having called them all.
+func (a *attempt) search() {
+	a.mu.Lock()
+	a.searching = true
+	a.mu.Unlock()
+	_ = a.suspend() // the caller returns an error of its own
+}
+
+// foundAll reports whether a search has shown that no completed step was renamed or removed.
+func (a *attempt) foundAll() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.searching && len(a.task.Steps) == 0
 }
 
 // stopAwaiting decides on a new step that has waited in vain. In unchanged code the other goroutines are only held up,
@@ -160,6 +187,9 @@ func (a *attempt) stopAwaiting(slot string, parallel bool, reached <-chan struct
 	a.mu.Unlock()
 	if over {
 		return a.stopped()
+	}
+	if advice != "" && !a.codeFits() {
+		a.search()
 	}
 	why := a.mismatch("it calls the step %s, but not %s, which this run has %s", slot, missing, did)
 	return a.giveUp("%s%s", why, advice)

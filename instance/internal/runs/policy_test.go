@@ -72,7 +72,7 @@ func TestMapMatchesItsItems(t *testing.T) {
 	}
 }
 
-func TestSlowReplayIsGivenUpOnlyIfTheCodeHasChanged(t *testing.T) {
+func TestSlowReplayGoesOnWhetherOrNotTheCodeHasChanged(t *testing.T) {
 	for _, changed := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			var s ledger
@@ -88,14 +88,13 @@ func TestSlowReplayIsGivenUpOnlyIfTheCodeHasChanged(t *testing.T) {
 				g.Go(func() error { return s.step("second", nil)(ctx) })
 				return g.Wait()
 			})
-			want := "has failed 2 times"
 			if time.Sleep(30 * time.Second); changed {
 				rec, _ := l.master().store.load("flow/w/1")
-				rec.Code, want = "earlier", "the code has changed"
+				rec.Code = "earlier"
 				_, err := l.master().store.save(rec)
 				l.must(err)
 			}
-			l.expect(&s, want, "second#1")
+			l.expect(&s, "has failed 2 times", "second#1")
 		})
 	}
 }

@@ -2,7 +2,6 @@ package runs
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -90,7 +89,7 @@ func TestRetryWaitsAgainUnlessAStepHasFollowedTheTimeout(t *testing.T) {
 	}
 }
 
-// The run was stored by release 0.2.0, or by another program. A rate limit holds its replay up.
+// The run was stored by release 0.2.0, or by another program. It gets no further without its new step.
 func TestRetryAcceptsThePresentCode(t *testing.T) {
 	for _, code := range []string{"", "earlier"} {
 		synctest.Test(t, func(t *testing.T) {
@@ -105,7 +104,10 @@ func TestRetryAcceptsThePresentCode(t *testing.T) {
 			deploy(func(ctx context.Context) error {
 				done := make(chan error)
 				go func() { done <- s.step("b", nil)(ctx) }()
-				return errors.Join(<-done, replayed(ctx))
+				if err := <-done; err != nil {
+					return err
+				}
+				return replayed(ctx)
 			})
 			l.expect(&s, "accepts the present code", "a#1")
 			l.succeed(l.master().Retry(t.Context(), named("1")))
