@@ -69,7 +69,7 @@ func (n *Node) workConfig() work.Config {
 		ID:         n.id,
 		Log:        n.o.Log,
 		Command:    n.o.Command,
-		Environ:    n.o.Environ,
+		Environ:    withHashSeed(n.o.Environ, n.s.Keys),
 		Cgroup:     n.o.Cgroup,
 		Units:      n.o.Units,
 		Jobs:       n.jobs,
