@@ -14,6 +14,10 @@ func (n *Named) InFlightKeys() []string {
 	n.c.mu.Lock()
 	defer n.c.mu.Unlock()
 	n.c.adoptPending()
+	return n.inFlightKeys()
+}
+
+func (n *Named) inFlightKeys() []string {
 	t := n.table()
 	keys := make([]string, 0, len(t.flying))
 	for _, slot := range t.flying {

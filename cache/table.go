@@ -37,6 +37,8 @@ type table struct {
 	forgotten   int64 // when the newest of the evicted messages was finished
 	hadInFlight bool  // some entry has been in flight
 	images      int   // number of open images, which share the entries
+
+	flightLog *flightLog // nil while nobody reads it
 }
 
 func newTable(spec Spec) *table {
@@ -88,6 +90,9 @@ func (t *table) count(e *entry, sign int) {
 // set stores a value and returns its entry. The caller passes the key's current entry as old, or nil for a
 // new key. That entry is reused if the value fits into it.
 func (t *table) set(old *entry, key string, value []byte, n uint64, created int64, inFlight bool) *entry {
+	if was := old != nil && old.inFlight; was != inFlight {
+		t.noteFlight(key)
+	}
 	e, message := t.unshared(old), t.countsApart(key, value)
 	if e == nil {
 		e = newEntry(key, len(value))
@@ -190,6 +195,9 @@ func (t *table) delist(e *entry) {
 
 // remove removes an entry from the table.
 func (t *table) remove(e *entry) {
+	if e.inFlight {
+		t.noteFlight(e.key())
+	}
 	t.delist(e)
 	t.index.remove(e)
 	t.slots.remove(e)
