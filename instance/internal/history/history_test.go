@@ -309,7 +309,7 @@ func TestHistoryCountsOutcomes(t *testing.T) {
 	h := open(t.TempDir(), "a", heartbeat.InstanceID{1})
 	defer h.Close()
 	h.Observe(election.Event{Type: election.EventOpened, Epoch: 3})
-	h.recordInFlight(len(ids), ids)
+	h.RecordLeftovers(c)
 	m, _ := mirror.New(mirror.Config{Cache: c})
 	err = errors.Join(err, entries.Put(ctx, "plain", []byte("finished")), m.Settle("done", mirror.Done),
 		m.Settle("failed", mirror.Failed), entries.Remove(ctx, "removed"))

@@ -79,7 +79,7 @@ func TestImportInAnyOrder(t *testing.T) {
 	for _, key := range []string{"flow-part/1/w/early", "flow/w/early", "flow/w/late", "flow-part/1/w/late"} {
 		e, _ := from.store.named.Message(key)
 		to.must(to.store.named.PutInFlight(t.Context(), key, e.Value))
-		term.scan()
+		term.reconcile()
 	}
 	if page, _ := to.store.get("flow-part/1/w/early"); page.State != mirror.InFlight {
 		t.Errorf("the page of an unfinished run is %v", page.State)

@@ -1,0 +1,216 @@
+package runs
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/mirror"
+)
+
+// A term inherits runs from the last master. Runs also arrive from the other side of a split and by an import, and an
+// operator can remove one. The cache reports all that as changes to what is in flight.
+
+// importWait is how long a run waits for pages that the cache lacks, before it is given up.
+const importWait = time.Minute
+
+// adoptAtOnce is how many sleeping runs are read without releasing term.mu.
+const adoptAtOnce = 64
+
+// flight is what a term knows of the cache's entries in flight.
+type flight struct {
+	cursor cache.FlightCursor
+	pages  map[string]map[string]bool // the keys of the pinned pages, by the key of their run
+	unsure map[string]bool            // keys of runs to compare with the cache, even if that reports no change
+}
+
+// inherit adopts the runs of the last master. The term begins its work before those that sleep are read. It locks mu.
+func (t *term) inherit() {
+	t.mu.Lock()
+	var awake, asleep []string
+	now := time.Now().UnixMilli()
+	for _, key := range t.readChanges() {
+		if msg, _ := t.store.get(key); wakeOf(msg.Payload) > now {
+			asleep = append(asleep, key)
+		} else {
+			awake = append(awake, key)
+		}
+	}
+	t.adoptAll(awake)
+	t.mu.Unlock()
+	t.loaded.Store(true)
+	for keys := range slices.Chunk(asleep, adoptAtOnce) {
+		t.mu.Lock()
+		t.adoptAll(keys)
+		t.mu.Unlock()
+	}
+	t.reconcile()
+}
+
+// wakeOf returns Header.Wake of a stored run, much faster than its header can be decoded. It only decides how soon
+// the run is read, so it may be wrong for a payload that no engine wrote.
+func wakeOf(payload []byte) int64 {
+	line, _, _ := bytes.Cut(payload, []byte("\n"))
+	_, rest, ok := bytes.Cut(line, []byte(`,"wake":`))
+	if !ok {
+		return 0
+	}
+	wake, _ := strconv.ParseInt(string(rest[:max(0, bytes.IndexAny(rest, ",}"))]), 10, 64)
+	return wake
+}
+
+// reconcile makes the known runs agree with the cache. It locks mu.
+func (t *term) reconcile() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	arrived, unsure := t.readChanges(), t.flight.unsure
+	t.flight.unsure = map[string]bool{}
+	for key := range unsure {
+		e, exists := t.store.named.Message(key)
+		switch r := t.runs[key]; {
+		case t.ctx.Err() != nil:
+			return
+		case r == nil && e.InFlight:
+			arrived = append(arrived, key)
+		case r != nil && !exists:
+			t.forget(r)
+		case r != nil && !e.InFlight: // its end is about to be committed, or else it may be evicted
+			t.flight.unsure[key] = true
+		}
+		t.releasePages(key)
+	}
+	t.adoptAll(arrived)
+}
+
+// readChanges updates t.flight, and returns the keys of the runs in flight that the term does not know.
+func (t *term) readChanges() (arrived []string) {
+	f := &t.flight
+	changes := t.store.named.FlightChanges(&f.cursor)
+	if changes.Complete {
+		clear(f.pages)
+		for key := range t.runs {
+			if !t.store.has(key) {
+				f.unsure[key] = true
+			}
+		}
+	}
+	for _, stored := range changes.Ended {
+		if key, page := ownerOf(stored); page != "" {
+			if delete(f.pages[key], page); len(f.pages[key]) == 0 {
+				delete(f.pages, key)
+			}
+		} else if t.runs[key] != nil || f.pages[key] != nil {
+			f.unsure[key] = true
+		}
+	}
+	for _, stored := range changes.InFlight {
+		if key, page := ownerOf(stored); page != "" {
+			if f.pages[key] == nil {
+				f.pages[key] = map[string]bool{}
+			}
+			f.pages[key][page], f.unsure[key] = true, true
+		} else if key != "" && t.runs[key] == nil {
+			arrived = append(arrived, key)
+		}
+	}
+	return arrived
+}
+
+// ownerOf returns the key of the run that an entry of the cache belongs to, if any, and the id if it is a page.
+func ownerOf(stored string) (key, page string) {
+	id, _, _ := strings.Cut(stored, "\x1f") // the cache adds a suffix if a map has an entry with the same key
+	switch {
+	case strings.HasPrefix(id, mirror.RunPrefix):
+		return id, ""
+	case mirror.IsPart(id):
+		_, name, _ := strings.Cut(id[len(mirror.PartPrefix):], "/")
+		return mirror.RunPrefix + name, id
+	}
+	return "", ""
+}
+
+// releasePages unpins the pages of a run that has ended or is gone. A master can die before it has done that.
+func (t *term) releasePages(key string) {
+	if t.runs[key] != nil || t.flight.pages[key] == nil {
+		return
+	}
+	t.flight.unsure[key] = true // until the cache reports that the pages have ended
+	if rec, err := t.store.load(key); err == nil && (rec == nil || !rec.pinned()) {
+		for page := range t.flight.pages[key] {
+			_ = t.store.pin(page, false)
+		}
+	}
+}
+
+// adoptAll takes over the runs with these keys, the oldest first. It skips those that are known.
+func (t *term) adoptAll(keys []string) {
+	type found struct {
+		*run
+		created int64
+		resumed bool
+	}
+	all := make([]found, 0, len(keys))
+	for _, key := range keys {
+		if t.runs[key] != nil {
+			continue
+		}
+		if r, h := t.adopt(key); r == nil {
+			t.flight.unsure[key] = true
+		} else if !r.ended {
+			all = append(all, found{r, h.Created, h.Open || r.wake > 0})
+		}
+	}
+	slices.SortFunc(all, func(a, b found) int {
+		return cmp.Or(cmp.Compare(a.created, b.created), strings.Compare(a.key, b.key))
+	})
+	for _, f := range all {
+		t.enqueue(f.run, f.resumed, f.wake)
+	}
+}
+
+// adopt adds a stored run to the term, but to no queue. It returns nil if the cache has no such run that may go on.
+func (t *term) adopt(key string) (*run, *Header) {
+	if t.ctx.Err() != nil {
+		return nil, nil
+	}
+	rec, _ := t.store.load(key)
+	if rec == nil || !rec.pinned() {
+		return nil, nil
+	}
+	r := t.add(key)
+	r.noteStored(&rec.Header)
+	if rec.Parent {
+		t.inherited = append(t.inherited, inherited{key, time.Now()})
+	}
+	if r.wake, r.crashes = rec.Wake, rec.Crashes; rec.Open {
+		r.crashes++
+	}
+	for n := 1; n <= rec.Pages; n++ { // an import brings a run and its pages in any order
+		if page := pageKey(key, n); !t.store.has(page) {
+			r.wake = max(r.wake, time.Now().Add(importWait).UnixMilli())
+		} else if !t.flight.pages[key][page] {
+			_ = t.store.pin(page, true) // without room it stays as it is
+		}
+	}
+	if rec.State == flowapi.GivenUp {
+		t.markEnded(r)
+	}
+	return r, &rec.Header
+}
+
+// find returns the run with this key, or nil. It adopts a run that the term has not read yet, because a signal or a
+// cancel has to wake that too. It begins no attempt, so the records that its caller has loaded stay valid.
+func (t *term) find(key string) *run {
+	r := t.runs[key]
+	if r == nil {
+		if r, _ = t.adopt(key); r != nil && !r.ended {
+			t.sleep(r, r.wake)
+		}
+	}
+	return r
+}

@@ -1,0 +1,83 @@
+package runs
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/mirror"
+)
+
+// unreadTerm returns a term that has read nothing yet. Its cache has the run "open", and the runs "0", "1" and so on,
+// which wait for a signal and have a page each.
+func unreadTerm(t *testing.T, sleepers int) (*side, *term) {
+	t.Parallel()
+	a, _ := pair(t, nil)
+	a.End()
+	save := func(id string, h Header) {
+		h.Format, h.State = formatScopes, flowapi.Running
+		rec := &Record{Header: h, Message: mirror.Message{ID: keyOf(named(id)), Workflow: "w"}}
+		rec.add(Event{Type: EventStarted, Value: []byte(text(pageFrom))})
+		_, err := a.store.save(rec)
+		a.must(err)
+	}
+	for i := range sleepers {
+		save(fmt.Sprint(i), Header{Wake: time.Now().Add(time.Hour).UnixMilli(), Listens: true})
+	}
+	save("open", Header{Open: true})
+	term := newTerm(&a.cfg, a.store)
+	t.Cleanup(term.cancel)
+	return a, term
+}
+
+func TestSleepersAreAdoptedLastAndThenLeftAlone(t *testing.T) {
+	const sleepers = adoptAtOnce + 1
+	a, term := unreadTerm(t, sleepers)
+	knownAtFirst := 0
+	term.store.get = func(id string) (mirror.Message, bool) {
+		if knownAtFirst == 0 && term.loaded.Load() {
+			knownAtFirst = len(term.runs)
+		}
+		return a.store.get(id)
+	}
+	term.inherit()
+	if open := term.tallies()["w"].open; knownAtFirst != 1 || open != sleepers+1 || term.queue("w").len() != 1 {
+		t.Errorf("the work began with %d of %d runs, and %d are due", knownAtFirst, open, term.queue("w").len())
+	}
+	if arrived := term.readChanges(); len(arrived)+len(term.flight.unsure) > 0 {
+		t.Errorf("nothing has changed, but %v and %v are to be read", arrived, term.flight.unsure)
+	}
+}
+
+func TestSignalWakesARunThatWasNotReadYet(t *testing.T) {
+	a, term := unreadTerm(t, 1)
+	a.must(term.send(flowapi.Signal{Workflow: "w", ID: "0", Name: "paid", Key: "k", Value: []byte("1")}))
+	term.inherit()
+	if due := term.queue("w").len(); due != 2 {
+		t.Errorf("%d runs are due, want the open one and the one with the signal", due)
+	}
+}
+
+// After many other changes the cache reports only what is still in flight.
+func TestRemovedSleeperIsForgotten(t *testing.T) {
+	for _, others := range []int{0, 2000} {
+		t.Run(fmt.Sprint(others, " other changes"), func(t *testing.T) {
+			a, term := unreadTerm(t, 2)
+			term.inherit()
+			a.must(a.store.named.Remove(t.Context(), "flow/w/0"))
+			for i := range others {
+				_, err := a.store.put(t.Context(), "other", nil, i%2 == 0)
+				a.must(err)
+			}
+			term.reconcile()
+			page, _ := a.store.get(pageKey("flow/w/0", 1))
+			if open := term.tallies()["w"].open; open != 2 || page.State != mirror.Done {
+				t.Errorf("%d runs are open, and the page of the removed one is %v", open, page.State)
+			}
+			if term.reconcile(); len(term.flight.unsure) > 0 || len(term.flight.pages) != 2 {
+				t.Errorf("the term keeps %v and %v", term.flight.unsure, term.flight.pages)
+			}
+		})
+	}
+}
