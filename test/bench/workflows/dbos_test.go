@@ -20,15 +20,20 @@ func countWithDBOS(ctx dbos.Context, steps int) (int, error) {
 	})
 }
 
-// startDBOS starts PostgreSQL, and DBOS in this process.
-func startDBOS(t *testing.T) *contestant {
+// startPostgres returns the URL of a new server.
+func startPostgres(t *testing.T) string {
 	server := witnesstest.Postgres(t, "")
 	for _, setting := range []string{"fsync", "synchronous_commit"} {
 		if value := strings.TrimSpace(server.Ctl("SHOW " + setting)); value != "on" {
 			t.Fatalf("PostgreSQL has %s = %s, so it is not durable", setting, value)
 		}
 	}
-	url := server.URL
+	return server.URL
+}
+
+// startDBOS starts PostgreSQL, and DBOS in this process.
+func startDBOS(t *testing.T) *contestant {
+	url := startPostgres(t)
 	if *connections > 0 {
 		url += fmt.Sprint("&pool_max_conns=", *connections)
 	}

@@ -1,4 +1,4 @@
-// Package workflows measures workflows of package flow beside DBOS Transact for Go on PostgreSQL, in one run.
+// Package workflows measures workflows in Go and Python beside DBOS Transact on PostgreSQL, in one run.
 //
 //	make bench-workflows
 //
@@ -6,9 +6,10 @@
 // which two must have synced. DBOS has one PostgreSQL server with its default settings, on a Unix socket and without
 // a replica. The steps do nothing, and each caller starts a run and waits for its result.
 //
-// The two sides take short turns, and the bars apply to the medians of the ratios within each round. They do not tell
-// what another disk reaches, nor what a network between the instances costs.
+// The two sides take short turns, and each ratio is the median of the ratios within the rounds. They do not show what
+// another disk reaches, nor what a network between the instances costs. The first run installs DBOS for Python with
+// pip. Last, a cluster with 100,000 sleeping runs idles, and loses its master.
 //
-// Without -measure only our side runs, briefly, and nothing is judged by time. With -short there are few rounds, and
-// only a result far below its bar fails. -profile DIR keeps CPU profiles of our master.
+// Without -measure only our side runs, briefly. With -short there are fewer rounds and no sleeping runs. -profile DIR
+// keeps CPU profiles of our master.
 package workflows

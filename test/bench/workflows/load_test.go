@@ -11,17 +11,20 @@ import (
 	"time"
 )
 
-// load is one turn of a contestant. Each caller does at least one run.
+// load is one turn of a contestant. Each caller does at least one run. Without callers our master idles.
 type load struct {
 	Callers, Steps int
 	For            time.Duration
 	Profile        string // file for a CPU profile of our master
+	Sleepers       int    // if set, the callers only start this many runs that sleep
+	StepFile       string // the input of one more such run; see sleeps
 }
 
 // result is what a turn has measured.
 type result struct {
 	Rate     float64       // runs a second
 	P50, P99 time.Duration // from the start of a run to its result
+	CPU      time.Duration // that our idle master has used
 	Err      string
 }
 

@@ -26,7 +26,10 @@ import (
 // With this first argument, the test's binary is an instance. The other arguments are its settings.
 const instanceArgument = "bench-instance"
 
-const voters = 3
+const (
+	voters = 3
+	lease  = 3 * time.Second
+)
 
 var counts = flow.Define("counts", func(ctx context.Context, steps int) (int, error) {
 	return count(steps, func(name string, fn func(context.Context) (int, error)) (int, error) {
@@ -43,7 +46,7 @@ func runOurs(ctx context.Context, id string, steps int) (int, error) {
 
 // serve joins the cluster, and answers each load on standard input with its result.
 func serve(settings []string) error {
-	cfg := ha.Config{Quorum: 2, Workflows: []flow.Definition{counts}, Set: settings, Log: errorLog}
+	cfg := ha.Config{Quorum: 2, Lease: lease, Workflows: []flow.Definition{counts, sleeps}, Set: settings, Log: errorLog}
 	if _, err := ha.Join(context.Background(), cfg); err != nil {
 		return err
 	}
@@ -54,15 +57,29 @@ func serve(settings []string) error {
 		} else if err != nil {
 			return err
 		}
-		r, err := profiled(l)
+		r, err := answer(l)
 		if err = errors.Join(err, json.NewEncoder(os.Stdout).Encode(r)); err != nil {
 			return err
 		}
 	}
 }
 
-func profiled(l load) (result, error) {
-	if l.Profile == "" {
+// cpuTime returns the processor time that this process has used.
+func cpuTime() time.Duration {
+	var u syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // it fails only for wrong arguments
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+}
+
+func answer(l load) (result, error) {
+	switch {
+	case l.Sleepers > 0:
+		return result{}, l.startSleepers()
+	case l.Callers == 0:
+		before := cpuTime()
+		time.Sleep(l.For)
+		return result{CPU: cpuTime() - before}, nil
+	case l.Profile == "":
 		return l.apply(runOurs), nil
 	}
 	file, err := os.Create(l.Profile)
@@ -77,68 +94,87 @@ func profiled(l load) (result, error) {
 	return r, file.Close()
 }
 
-// instance is a child process that runs serve.
-type instance struct {
-	api     *admin.Client
+// process is a child that answers loads with results.
+type process struct {
+	*os.Process
 	loads   *json.Encoder
 	results *json.Decoder
 }
 
-// startOurs starts three instances. Each turn begins once a master commits on disk and has both slaves in sync.
-func startOurs(t *testing.T) *contestant {
+func (p *process) turn(l load) (r result) {
+	if err := errors.Join(p.loads.Encode(l), p.results.Decode(&r)); err != nil {
+		r.Err = "the process does not answer: " + err.Error()
+	}
+	return r
+}
+
+// instance is a process that runs serve.
+type instance struct {
+	*process
+	socket string
+	api    *admin.Client
+}
+
+type cluster []*instance
+
+// startCluster starts three instances.
+func startCluster(t *testing.T, settings ...string) (all cluster) {
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
 	dir, err := os.MkdirTemp("", "ilha") // the paths of t.TempDir are too long for sockets
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	port, cachePort := freePort(t), freePort(t)
-	cluster := fmt.Sprint("bench-", port)
-	var all []*instance
+	clusterName := fmt.Sprint("bench-", port)
 	for i := range voters {
 		name := fmt.Sprint("n", i)
-		all = append(all, spawn(t, dir,
-			"failover.cluster="+cluster,
+		cmd := exec.Command(self, instanceArgument,
+			"failover.cluster="+clusterName,
 			"failover.name="+name,
 			"failover.interface=lo",
 			fmt.Sprint("failover.port=", port),
 			fmt.Sprint("failover.cache.port=", cachePort),
 			"failover.cache.commit=disk",
 			"failover.state.dir="+filepath.Join(dir, name),
-		))
-		all[i].api = admin.NewClient(filepath.Join(dir, "interlok-ha", cluster, name+".sock"))
+		)
+		cmd.Args = append(cmd.Args, settings...)
+		socket := filepath.Join(dir, "interlok-ha", clusterName, name+".sock")
+		all = append(all, &instance{spawn(t, cmd, "XDG_RUNTIME_DIR="+dir), socket, admin.NewClient(socket)})
 	}
-	return &contestant{name: "interlok-ha", turn: func(l load) (r result) {
-		var master *instance
-		lab.Wait(t, "a master that commits on disk, with two slaves in sync", 2*time.Minute, func() bool {
-			for _, i := range all {
-				if i.leads(t.Context()) {
-					master = i
-				}
-			}
-			return master != nil
-		})
-		if err := errors.Join(master.loads.Encode(l), master.results.Decode(&r)); err != nil {
-			t.Fatal("the master does not answer:", err)
-		}
-		return r
-	}}
+	return all
 }
 
-func (i *instance) leads(ctx context.Context) bool {
+func (c cluster) contestant(t *testing.T) *contestant {
+	return &contestant{name: "interlok-ha", turn: func(l load) result { return c.master(t).turn(l) }}
+}
+
+// master waits until an instance commits on disk and has all others in sync.
+func (c cluster) master(t *testing.T) (master *instance) {
+	lab.Wait(t, "a master that commits on disk, with its slaves in sync", 2*time.Minute, func() bool {
+		for _, i := range c {
+			if i.leads(t.Context(), len(c)-1) {
+				master = i
+			}
+		}
+		return master != nil
+	})
+	return master
+}
+
+func (i *instance) leads(ctx context.Context, slaves int) bool {
 	s, err := i.api.Status(ctx)
 	if err != nil || s.Instance.State != admin.StateMaster {
 		return false
 	}
-	return len(s.Cache.InSync) == voters-1 && s.Cache.Commit == "disk"
+	return len(s.Cache.InSync) == slaves && s.Cache.Commit == "disk"
 }
 
-func spawn(t *testing.T, sockets string, settings ...string) *instance {
-	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	cmd := exec.Command(self, append([]string{instanceArgument}, settings...)...)
-	cmd.Env, cmd.Stderr = append(os.Environ(), "XDG_RUNTIME_DIR="+sockets), os.Stderr
+func spawn(t *testing.T, cmd *exec.Cmd, env ...string) *process {
+	cmd.Env, cmd.Stderr = append(os.Environ(), env...), os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	in, inErr := cmd.StdinPipe()
 	out, outErr := cmd.StdoutPipe()
@@ -146,7 +182,7 @@ func spawn(t *testing.T, sockets string, settings ...string) *instance {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
-	return &instance{loads: json.NewEncoder(in), results: json.NewDecoder(out)}
+	return &process{cmd.Process, json.NewEncoder(in), json.NewDecoder(out)}
 }
 
 func freePort(t *testing.T) int {

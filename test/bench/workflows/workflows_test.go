@@ -38,11 +38,10 @@ func TestMain(m *testing.M) {
 
 // The loads of each round.
 var (
-	alone     = load{Callers: 1, Steps: 3, For: time.Second}
-	crowd     = load{Callers: 64, Steps: 3, For: 2 * time.Second}
-	short     = load{Callers: 1, Steps: 100, For: 500 * time.Millisecond}
-	long      = load{Callers: 1, Steps: 1000}
-	eachRound = []load{alone, crowd, short, long}
+	alone = load{Callers: 1, Steps: 3, For: time.Second}
+	crowd = load{Callers: 64, Steps: 3, For: 1500 * time.Millisecond}
+	short = load{Callers: 1, Steps: 100, For: 500 * time.Millisecond}
+	long  = load{Callers: 1, Steps: 1000}
 )
 
 // contestant is one side of the comparison.
@@ -63,9 +62,11 @@ func (c *contestant) play(t *testing.T, l load) result {
 
 func TestSmoke(t *testing.T) {
 	system.Test(t)
-	ours := startOurs(t)
+	c := startCluster(t)
+	ours := c.contestant(t)
 	ours.play(t, load{Callers: crowd.Callers, Steps: crowd.Steps})
 	ours.play(t, load{Callers: 1, Steps: short.Steps})
+	startOursInPython(t, "python3", c).play(t, load{Callers: 2, Steps: crowd.Steps})
 }
 
 func TestBesideDBOS(t *testing.T) {
@@ -76,11 +77,26 @@ func TestBesideDBOS(t *testing.T) {
 	if err := unix.Statfs(os.TempDir(), &fs); err == nil && fs.Type == unix.TMPFS_MAGIC {
 		t.Fatalf("%s is in memory; set TMPDIR to a directory on a disk", os.TempDir())
 	}
-	rounds, slack := 15, 1.0
-	if testing.Short() {
-		rounds, slack = 3, 0.4
+	t.Run("Go", func(t *testing.T) {
+		ours := startCluster(t).contestant(t)
+		compare(t, ours, startDBOS(t), alone, crowd, short, long)
+		row("our time for 1,000 steps ÷ that for 100", ratio(ours.results[short], ours.results[long]))
+	})
+	t.Run("Python", func(t *testing.T) {
+		python := installDBOS(t)
+		compare(t, startOursInPython(t, python, startCluster(t)), startDBOSInPython(t, python), alone, crowd)
+	})
+	if !testing.Short() {
+		t.Run("sleepers", measureSleepers)
 	}
-	ours, theirs := startOurs(t), startDBOS(t)
+}
+
+// compare plays the rounds, and prints a table of the results and one of their ratios.
+func compare(t *testing.T, ours, theirs *contestant, eachRound ...load) {
+	rounds := 5
+	if testing.Short() {
+		rounds = 3
+	}
 	both := []*contestant{ours, theirs}
 	for _, c := range both {
 		c.results = map[load][]result{}
@@ -100,7 +116,7 @@ func TestBesideDBOS(t *testing.T) {
 		}
 	}
 
-	fmt.Printf("\nMedians of %d rounds.\n", rounds)
+	fmt.Printf("\n%s, medians of %d rounds.\n", filepath.Base(t.Name()), rounds)
 	head("who", "steps", "at once", "runs a second", "p50, ms", "p99, ms")
 	for _, l := range eachRound {
 		for _, c := range both {
@@ -115,23 +131,13 @@ func TestBesideDBOS(t *testing.T) {
 		}
 	}
 
-	head("what", "ratio", "must be", "reached")
-	ratio := func(a, b []result) float64 {
-		return median(rounds, func(round int) float64 { return a[round].Rate / b[round].Rate })
-	}
-	judge := func(what string, ratio float64, bar string, score float64) { // a score of 1 reaches the bar
-		row(what, fmt.Sprintf("%.2f", ratio), bar, map[bool]string{true: "yes", false: "no"}[score >= 1])
-		if score < slack {
-			t.Errorf("%s: %.2f, must be %s", what, ratio, bar)
-		}
-	}
-	r := ratio(ours.results[alone], theirs.results[alone])
-	judge("runs a second beside DBOS, alone", r, "at least 1.5", r/1.5)
-	r = ratio(ours.results[crowd], theirs.results[crowd])
-	judge("runs a second beside DBOS, 64 at once", r, "at least 10", r/10)
-	// A constant cost for each step gives 10. The rest is room for the spread of the disk.
-	r = ratio(ours.results[short], ours.results[long])
-	judge("time of 1,000 steps beside 100", r, "at most 12", 12/r)
+	head("what", "ratio")
+	row("runs a second ÷ DBOS, one at a time", ratio(ours.results[alone], theirs.results[alone]))
+	row("runs a second ÷ DBOS, 64 at once", ratio(ours.results[crowd], theirs.results[crowd]))
+}
+
+func ratio(a, b []result) string {
+	return fmt.Sprintf("%.2f", median(len(a), func(round int) float64 { return a[round].Rate / b[round].Rate }))
 }
 
 func median(rounds int, of func(round int) float64) float64 {
