@@ -330,13 +330,14 @@ func TestCancelledMessageOfTheHooksStaysCancelled(t *testing.T) {
 	m.refuses(err, admin.KindRefused, "is processing")
 	_, err = m.Retry(t.Context(), of)
 	m.refuses(err, admin.KindRefused, "no run of a workflow")
-	if idle, _ := m.idle(); len(idle) > 0 {
+	keys := new(hookKeys)
+	if idle, _ := m.idle(keys); len(idle) > 0 {
 		t.Errorf("nobody works on %v", idle)
 	}
 
 	m.cfg.Mirror.Ended() // the command has exited
 	m.expect("1", "in-flight check| 1 attempt| 1 in-doubt charge")
-	if idle, _ := m.idle(); !maps.Equal(idle, map[string]bool{"1": true}) {
+	if idle, _ := m.idle(keys); !maps.Equal(idle, map[string]bool{"1": true}) {
 		t.Errorf("nobody works on %v", idle)
 	}
 	_, err = m.Cancel(t.Context(), of)
@@ -357,7 +358,7 @@ func TestServiceIsBusyWithAMessageThatWasLeft(t *testing.T) {
 	m.cfg.Mirror.Ended() // the command has exited
 	for _, id := range []string{"new", "1"} {
 		m.report(id, admin.StepWorkflow, "orders", admin.StepStarted)
-		if idle, busy := m.idle(); !idle["2"] || busy != (id == "1") {
+		if idle, busy := m.idle(new(hookKeys)); !idle["2"] || busy != (id == "1") {
 			t.Errorf("after the start of %s, nobody works on %v, and busy is %v", id, idle, busy)
 		}
 	}

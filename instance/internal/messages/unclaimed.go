@@ -31,6 +31,34 @@ type Unclaimed struct {
 	busy    time.Time       // when the service was last seen to process a message that it had taken up
 	count   int             // of all messages that nobody works on, once that is a problem
 	next    time.Time       // of the next search
+	keys    hookKeys
+}
+
+// hookKeys follows the keys in flight that belong to no run of a workflow.
+type hookKeys struct {
+	cursor cache.FlightCursor
+	set    map[string]bool
+}
+
+// read returns the present keys.
+func (k *hookKeys) read(named *cache.Named) []string {
+	changes := named.FlightChanges(&k.cursor)
+	if changes.Complete {
+		k.set = map[string]bool{}
+	}
+	for _, key := range changes.Ended {
+		delete(k.set, key)
+	}
+	for _, key := range changes.InFlight {
+		if !belongsToRun(key) {
+			k.set[key] = true
+		}
+	}
+	return slices.Collect(maps.Keys(k.set))
+}
+
+func belongsToRun(key string) bool {
+	return strings.HasPrefix(key, mirror.RunPrefix) || mirror.IsPart(key)
 }
 
 // Count returns for how many messages nobody has taken up the work in time. The argument works says whether this
@@ -40,7 +68,7 @@ func (u *Unclaimed) Count(a *API, works bool) int {
 	if !works {
 		*u = Unclaimed{}
 	} else if now.After(u.next) {
-		idle, busy := a.idle()
+		idle, busy := a.idle(&u.keys)
 		u.observe(now, idle, busy)
 		u.next = now.Add(min(restFactor*time.Since(now), maxRest))
 	}
@@ -69,11 +97,11 @@ func (u *Unclaimed) observe(now time.Time, idle map[string]bool, busy bool) {
 // idle returns the ids of the messages of the hooks that are in flight, and that nobody works on. It leaves out
 // diverged messages, which are a problem at once. If there are any, busy reports whether the service is processing
 // another message that an earlier attempt has left.
-func (a *API) idle() (ids map[string]bool, busy bool) {
+func (a *API) idle(keys *hookKeys) (ids map[string]bool, busy bool) {
 	mayBeIdle := func(key string) bool {
-		return !strings.HasPrefix(key, mirror.RunPrefix) && !mirror.IsPart(key) && !a.cfg.Mirror.Runs(key)
+		return !belongsToRun(key) && !a.cfg.Mirror.Runs(key)
 	}
-	if !slices.ContainsFunc(a.named.InFlightKeys(), mayBeIdle) {
+	if !slices.ContainsFunc(keys.read(a.named), mayBeIdle) {
 		return nil, false
 	}
 	ids = map[string]bool{}

@@ -12,7 +12,6 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/escape"
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
 // counted returns one if n is 1, and otherwise many, with n in the place of a %d.
@@ -48,17 +47,7 @@ func (e *Engine) Problems() (all []admin.Finding) {
 		}
 		add("", "runs of workflows wait, because their progress cannot be committed (%v): %s", s.err, advice)
 	}
-	type count struct{ open, givenUp int }
-	counts := map[string]count{}
-	for _, r := range t.runs {
-		c := counts[r.queue.name]
-		if !r.ended {
-			c.open++
-		} else if r.end == nil || r.end.outcome.State == flowapi.GivenUp {
-			c.givenUp++
-		}
-		counts[r.queue.name] = c
-	}
+	counts := t.tallies()
 	for _, name := range slices.Sorted(maps.Keys(t.queues)) {
 		c, q := counts[name], t.queues[name]
 		if c.givenUp > 0 {
