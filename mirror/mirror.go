@@ -351,14 +351,14 @@ func (m *Mirror) Left(id string) bool {
 // programs wrote to the same cache, with the entry's value as Payload. It leaves out the runs of package flow.
 func (m *Mirror) InFlight() (all []Message) {
 	m.named.WalkInFlight("", func(e *cache.Entry) bool {
-		value := bytes.Clone(e.Value)
-		msg, err := Unmarshal(value)
+		msg, err := Unmarshal(e.Value)
 		if err != nil {
-			msg = Message{Payload: value}
+			msg = Message{Payload: e.Value}
 		}
 		if msg.Flow() {
 			return true
 		}
+		msg.Payload = bytes.Clone(msg.Payload)
 		msg.ID, msg.State, msg.Diverged = cmp.Or(msg.ID, e.Key), InFlight, e.Orphan != nil
 		all = append(all, msg)
 		return true
