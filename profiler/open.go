@@ -119,6 +119,7 @@ func (s *Step) newMessage(sh *shard, id string, at time.Duration) *message {
 		m.ended, m.mute = true, true
 	} else {
 		sh.open[id] = m
+		sh.unstored = sh.unstored || !s.Stored()
 	}
 	return m
 }

@@ -10,14 +10,25 @@ func (p *Profiler) OpenLongerThan(d time.Duration) (ids []string) {
 	}
 	before := time.Since(p.base) - d
 	for i := range p.shards {
-		sh := &p.shards[i]
-		sh.mu.Lock()
-		for id, m := range sh.open {
-			if m.began < before && !m.flow.Stored() {
-				ids = append(ids, id)
-			}
+		ids = p.shards[i].appendBegunBefore(ids, before)
+	}
+	return ids
+}
+
+func (sh *shard) appendBegunBefore(ids []string, before time.Duration) []string {
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	if !sh.unstored { // very many stored runs may sleep
+		return ids
+	}
+	sh.unstored = false
+	for id, m := range sh.open {
+		if m.flow.Stored() {
+			continue
 		}
-		sh.mu.Unlock()
+		if sh.unstored = true; m.began < before {
+			ids = append(ids, id)
+		}
 	}
 	return ids
 }

@@ -20,6 +20,7 @@ type shard struct {
 	gen      uint32     // how often buf and spare were swapped; shows whether an event is still in buf
 	closed   bool       // whether Run has ended, so that no more events are accepted
 	open     map[string]*message
+	unstored bool              // false only if all messages in open are of workflows made with Stored
 	failed   map[string]uint16 // number of the last attempt for each failed message, by the message's id
 	reserved map[string]bool   // ids of messages that workflows made with Once are about to begin; true if another workflow began first
 	flight   uint32            // value of Event.Flight for the newest message
