@@ -46,7 +46,8 @@ func runOurs(ctx context.Context, id string, steps int) (int, error) {
 
 // serve joins the cluster, and answers each load on standard input with its result.
 func serve(settings []string) error {
-	cfg := ha.Config{Quorum: 2, Lease: lease, Workflows: []flow.Definition{counts, sleeps}, Set: settings, Log: errorLog}
+	workflows := []flow.Definition{counts, sleeps}
+	cfg := ha.Config{Quorum: 2, Lease: lease, Workflows: workflows, Set: settings, Log: errorLog}
 	if _, err := ha.Join(context.Background(), cfg); err != nil {
 		return err
 	}
@@ -57,7 +58,7 @@ func serve(settings []string) error {
 		} else if err != nil {
 			return err
 		}
-		r, err := answer(l)
+		r, err := profiled(l)
 		if err = errors.Join(err, json.NewEncoder(os.Stdout).Encode(r)); err != nil {
 			return err
 		}
@@ -79,8 +80,13 @@ func answer(l load) (result, error) {
 		before := cpuTime()
 		time.Sleep(l.For)
 		return result{CPU: cpuTime() - before}, nil
-	case l.Profile == "":
-		return l.apply(runOurs), nil
+	}
+	return l.apply(runOurs), nil
+}
+
+func profiled(l load) (result, error) {
+	if l.Profile == "" {
+		return answer(l)
 	}
 	file, err := os.Create(l.Profile)
 	if err == nil {
@@ -89,9 +95,9 @@ func answer(l load) (result, error) {
 	if err != nil {
 		return result{}, err
 	}
-	r := l.apply(runOurs)
+	r, err := answer(l)
 	pprof.StopCPUProfile()
-	return r, file.Close()
+	return r, errors.Join(err, file.Close())
 }
 
 // process is a child that answers loads with results.

@@ -62,7 +62,11 @@ func awaitStep(t *testing.T, file string) time.Time {
 func (i *instance) idleShare(t *testing.T) string {
 	const settle, watch = 2 * time.Second, 10 * time.Second
 	time.Sleep(settle)
-	r := (&contestant{name: "idle master", turn: i.turn}).play(t, load{For: watch})
+	l := load{For: watch}
+	if *profile != "" {
+		l.Profile = filepath.Join(*profile, fmt.Sprintf("idle-%d.pprof", i.Pid))
+	}
+	r := (&contestant{name: "idle master", turn: i.turn}).play(t, l)
 	return fmt.Sprintf("%.1f", 100*r.CPU.Seconds()/watch.Seconds())
 }
 
