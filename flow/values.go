@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
+	"unicode/utf8"
 
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
@@ -17,7 +18,10 @@ func encode(what string, v any) (json.RawMessage, error) {
 	if err := enc.Encode(v); err != nil {
 		return nil, fmt.Errorf("%s cannot be stored as JSON: %w", what, err)
 	}
-	b := bytes.ToValidUTF8(bytes.TrimSpace(buf.Bytes()), []byte("\uFFFD")) // a json.RawMessage is not checked for that
+	b := bytes.TrimSpace(buf.Bytes())
+	if !utf8.Valid(b) { // a json.RawMessage is not checked for that
+		b = bytes.ToValidUTF8(b, []byte("\uFFFD"))
+	}
 	return b, flowapi.CheckSize(what, b)
 }
 
@@ -26,6 +30,10 @@ func encode(what string, v any) (json.RawMessage, error) {
 func decode[T any](b json.RawMessage) (v T, err error) {
 	if len(b) == 0 {
 		return v, nil
+	}
+	if bytes.IndexByte(b, '{') < 0 { // it has no fields, and a Decoder would allocate 2 KiB for it
+		err = json.Unmarshal(b, &v)
+		return v, err
 	}
 	dec := json.NewDecoder(bytes.NewReader(b))
 	dec.DisallowUnknownFields()
