@@ -58,6 +58,9 @@ func (l *life) enter(h *host, command string) {
 			return unless(ok, "%s fails on %s: %s", command, h.name, l.problems())
 		})
 		return
+	case says("interlok-ha leave"):
+		l.leave(h, command)
+		return
 	case says("systemctl"):
 		if h.wanted, h.shaky = false, true; h == l.master() {
 			l.allowed++

@@ -35,7 +35,7 @@ var fixed = []string{
 	"database library workflows: mute; replace; blackout",
 	"three init python: kill-instance; switchover; join-firewalled; reinstall-two; rename-at-boot",
 	"witness released workflows: removed-returns; upgrade-in-place",
-	"three guide: guide-add; guide-remove; guide-replace; guide-grow",
+	"three guide: guide-add; guide-leave; guide-replace; guide-grow",
 	"witness init evicts: repair",
 	"no-quorum peers async: reject/93",
 }

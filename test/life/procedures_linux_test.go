@@ -72,6 +72,8 @@ var procedures = map[string]procedure{
 	"removed-returns":    {do: (*life).returnRemoved, needs: "init"},
 	"guide-add":          guide("Add", 4, 2),
 	"guide-remove":       guide("Remove", 3, 2),
+	"guide-leave":        guide("Leave", 3, 2),
+	"leave":              {do: (*life).leaveAndReplace, needs: "guide"},
 	"guide-replace":      guide("Replace", 3, 2),
 	"guide-grow":         guide("Grow", 5, 3),
 }
