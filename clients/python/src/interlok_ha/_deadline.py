@@ -4,7 +4,6 @@ import asyncio
 import collections
 import contextlib
 import contextvars
-import ctypes
 import threading
 import time
 from collections.abc import Callable
@@ -12,6 +11,7 @@ from concurrent.futures import Future
 from typing import Any
 
 from ._errors import log
+from ._process import interrupter
 
 IN_PLACE_MS = 1000  # the instance serves a wait up to this length without ending the attempt
 LATE_WAIT = 10.0  # for how many seconds after its timeout a blocked try holds the compensations of its run back
@@ -53,12 +53,13 @@ def call_within(ms: int, body: Callable[[], Any], run: str, slot: str) -> Any:
     """
     if not ms:
         return body()
-    result = Future[Any]()
+    result, interrupt = Future[Any](), Future[Callable[[], object]]()
     alive = threading.Lock()  # keeps the thread from ending, because another one could receive its id
 
     def call() -> None:
         with contextlib.suppress(_Interrupted):
             try:
+                interrupt.set_result(interrupter(_Interrupted))
                 value = body()
                 with alive:
                     result.set_result(value)
@@ -74,7 +75,7 @@ def call_within(ms: int, body: Callable[[], Any], run: str, slot: str) -> Any:
     with alive:
         if result.done():
             return result.result()
-        ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread.ident or 0), ctypes.py_object(_Interrupted))
+        interrupt.result()()
     thread.join(0.05)  # a thread that is not blocked ends at once
     if not thread.is_alive():
         raise _too_late(ms)

@@ -4,6 +4,7 @@ These load a program in several processes, and so call launch() in some that mus
 the part of a process, so this module reads it from the stack. A process that it does not recognise runs workflows.
 """
 
+import ctypes
 import itertools
 import linecache
 import multiprocessing
@@ -141,10 +142,24 @@ class Supervision:
         return any(name in self._functions for name, _ in _frames(main))
 
 
+def _gevent() -> Any:
+    """Return the module gevent if it has turned threads into greenlets, and otherwise None."""
+    monkey = sys.modules.get("gevent.monkey")
+    return sys.modules["gevent"] if monkey and monkey.is_module_patched("threading") else None
+
+
+def interrupter(error: type[BaseException]) -> Callable[[], object]:
+    """Return a function that raises an error in the calling thread, which must still be alive then."""
+    if gevent := _gevent():
+        greenlet = gevent.getcurrent()
+        return lambda: gevent.kill(greenlet, error)
+    thread = ctypes.c_ulong(threading.get_ident())
+    return lambda: ctypes.pythonapi.PyThreadState_SetAsyncExc(thread, ctypes.py_object(error))
+
+
 def start_native_thread(target: Callable[[], object]) -> None:
     """Start a thread of the system, also under gevent. An event loop counts as running in all greenlets of its own."""
-    monkey = sys.modules.get("gevent.monkey")
-    if monkey and monkey.is_module_patched("threading"):
-        monkey.get_original("_thread", "start_new_thread")(target, ())
+    if gevent := _gevent():
+        gevent.monkey.get_original("_thread", "start_new_thread")(target, ())
     else:
         threading.Thread(target=target, name="interlok_ha", daemon=True).start()
