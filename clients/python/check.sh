@@ -1,14 +1,18 @@
 #!/bin/bash
 # Checks the format and the types of the package, and that it installs as a wheel. Its behaviour is tested by
-# TestConformance of package flow, except for what only asyncio has.
+# TestConformance of package flow, except for what only asyncio has. Then it checks examples/fastapi with that wheel,
+# and runs test/web, which receives the arguments, such as -full.
 set -euo pipefail
+root=$(cd "$(dirname "$0")/../.." && pwd)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 cp -r "$(dirname "$0")" "$work/package"
 cd "$work/package"
 python3 -m venv "$work/venv"
 PATH=$work/venv/bin:$PATH
-pip install -q ruff==0.17.8 mypy==2.5.0
+tools=(ruff==0.17.8 mypy==2.5.0 flask==3.1.3 gevent==26.9.0 gunicorn==27.0.1)
+[[ " $* " != *" -full "* ]] || tools+=(django==5.2.20)
+pip install -q --no-compile "${tools[@]}" -r "$root/examples/fastapi/requirements.txt"
 ruff format --check -q .
 ruff check -q .
 mypy src
@@ -23,3 +27,11 @@ async def double(n: int) -> int: return 2 * n
 result: int = double.wait("1")
 double.start("1", "two")  # type: ignore[arg-type]
 '
+cp -r "$root/examples/fastapi" "$work/shop"
+cd "$work/shop"
+ruff format --check -q --config ../package/pyproject.toml .
+ruff check -q --config ../package/pyproject.toml .
+mypy --strict --cache-dir ../.mypy_cache .
+pytest -q
+cd "$root"
+SYSTEM_TESTS=1 WEB_PYTHON=$work/venv/bin/python go test -count=1 -parallel=5 ./test/web "$@"
