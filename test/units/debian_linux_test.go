@@ -79,6 +79,9 @@ func (p *pair) calm() (master, slave *machine.Machine) {
 			if master, slave = p.Machines[0], p.Machines[1]; !p.isActive(master) {
 				master, slave = slave, master
 			}
+			if hasProblem(slave, admin.ProblemUnit, "was cut off") { // a job that runs for ever always is
+				slave.Do("interlok-ha", "acknowledge")
+			}
 			s := statusOf(master)
 			works := s.Workload != nil && s.Workload.State == "running" && p.isActive(master)
 			return works && len(s.Problems) == 0 && waits(slave) && len(statusOf(slave).Problems) == 0 &&
