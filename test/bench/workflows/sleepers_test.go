@@ -60,7 +60,7 @@ func awaitStep(t *testing.T, file string) time.Time {
 
 // idleShare returns the percentage of a core that an instance uses without a load.
 func (i *instance) idleShare(t *testing.T) string {
-	const settle, watch = 2 * time.Second, 10 * time.Second
+	const settle, watch = 5 * time.Second, 10 * time.Second // a new master first reads the sleeping runs
 	time.Sleep(settle)
 	l := load{For: watch}
 	if *profile != "" {
