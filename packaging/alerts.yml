@@ -86,6 +86,9 @@ groups:
             {{- else if eq $labels.code "entries-lost" -}}
             When this instance became master, entries of the cache were lost, or may have been. Or the cluster lacks writes that this instance brought along, or that a state directory beside its own has.
             Check what depended on them, then run `interlok-ha acknowledge` on this instance.
+            {{- else if eq $labels.code "address-in-use" -}}
+            Another machine answers for a floating address, so clients may not reach the master.
+            Remove the address from that machine. The master's status has its hardware address.
             {{- else if eq $labels.code "interface" -}}
             An interface of the heartbeats or of a floating address has no carrier, or the cache cannot listen at a new address.
             Check the link. The log says why the cache cannot listen.
@@ -114,7 +117,7 @@ groups:
             The service waits, because `failover.fence.command` fails or still runs.
             Repair the command, start the previous master again, or switch it off and run `interlok-ha fence confirm NAME`.
             {{- else if eq $labels.code "unit" -}}
-            A unit of systemd does not work, cannot be stopped, or could be active on two machines.
+            A unit of systemd does not work, cannot be stopped, or could be active on two machines. Or the job of a timer was cut off.
             Do what `interlok-ha status` says on that machine.
             {{- else if eq $labels.code "notify" -}}
             The last run of `failover.notify.command` on this instance failed. It is not repeated.
