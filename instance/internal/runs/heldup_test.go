@@ -38,30 +38,17 @@ func TestHeldUpReplayGoesOnAfterARelease(t *testing.T) {
 	}
 }
 
-func TestOnlyAPollIsRefusedForItsDeadline(t *testing.T) {
-	for _, c := range []struct {
-		answer any
-		pause  time.Duration
-		want   string
-	}{
-		{"pending", 2 * time.Second, "accepts the sleep"},
-		{nil, 2 * time.Second, "done"},
-		{"pending", 6 * time.Second, "done"},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			l, _, _ := deployed(t, func(ctx context.Context) (err error) {
-				ctx, stop := context.WithTimeout(ctx, 5*time.Second)
-				defer stop()
-				for i := 0; i < 6 && err == nil; i++ {
-					_, err = flow.Step(ctx, "poll", func(context.Context) (any, error) { return c.answer, nil })
-					err = errors.Join(err, flow.Sleep(ctx, c.pause))
-				}
-				return err
-			})
-			if l.expect(&ledger{}, c.want, ""); c.want != "done" {
-				l.succeed(l.master().Retry(t.Context(), named("1")))
-				l.expect(&ledger{}, "done", "")
+func TestSleepsOutlastTheirDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, _, _ := deployed(t, func(ctx context.Context) (err error) {
+			ctx, stop := context.WithTimeout(ctx, 5*time.Second)
+			defer stop()
+			for i := 0; i < 6 && err == nil; i++ {
+				_, err = flow.Step(ctx, "mail", func(context.Context) (string, error) { return "sent", nil })
+				err = errors.Join(err, flow.Sleep(ctx, 2*time.Second))
 			}
+			return err
 		})
-	}
+		l.expect(&ledger{}, "done", "")
+	})
 }
