@@ -45,9 +45,9 @@ func CheckSize(what string, value []byte) error {
 	return nil
 }
 
-// Check returns an error if the name or the id is not valid.
+// Check returns an error if the name, the id or the form is not valid.
 func (r Run) Check() error {
-	return cmp.Or(checkWorkflowName(r.Workflow), checkText("the id", r.ID, maxID))
+	return cmp.Or(checkWorkflowName(r.Workflow), checkText("the id", r.ID, maxID), checkForm(r.Form))
 }
 
 // Check returns an error if a setting is not valid.

@@ -8,6 +8,8 @@ import runpy
 import tempfile
 import threading
 import unittest
+import uuid
+from dataclasses import dataclass, field, make_dataclass
 from datetime import date, timedelta
 from decimal import Decimal
 from typing import Any
@@ -23,6 +25,7 @@ from interlok_ha._workflow import Workflow, defined
 class Runs(unittest.TestCase):
     def setUp(self) -> None:
         self.steps: dict[str, Any] = {}
+        self.signals: dict[str, Any] = {}
         self.reports: list[Any] = []
 
     def post(self, route: str, report: dict[str, Any], *_: object) -> dict[str, Any]:
@@ -30,15 +33,17 @@ class Runs(unittest.TestCase):
         if report.get("op") == "complete" and "step" in report:
             self.steps[report["step"]] = report | {"state": "done"}
         if "signals" in report:
-            return {"proceed": True, "outcome": {"state": "done", "signal": report["signals"][0], "result": "1.5"}}
+            signal = report["signals"][0]
+            outcome = {"state": "done", "signal": signal, "result": self.signals.get(signal, "1.5")}
+            return {"proceed": True, "outcome": outcome | ({} if "paid" in signal else {"form": "objects"})}
         if report.get("op") == "fail":
             return {"proceed": True, "outcome": {}}
         return {"proceed": True, "key": "w/1/key", "id": "w/1/key"}
 
-    def play(self, fn: Any, given: object = None, code: str = "") -> Any:
+    def play(self, fn: Any, given: object = None, code: str = "", **more: object) -> Any:
         """Run an attempt, and return its last report."""
         self.reports = []
-        task = {"attempt": "a", "id": "1", "workflow": "w", "level": 2, "input": given, "code": code}
+        task = {"attempt": "a", "id": "1", "workflow": "w", "level": 2, "input": given, "code": code, **more}
         attempt = Attempt(task | {"steps": dict(self.steps)}, threading.Event(), "present")
         workflow = Workflow(fn, {"name": "w", "cron": ""})
         with mock.patch.multiple("interlok_ha._socket", post=self.post, post_async=mock.AsyncMock(wraps=self.post)):
@@ -55,8 +60,60 @@ class Runs(unittest.TestCase):
             paid = ha.receive(Signal("paid", Decimal), timeout=timedelta(minutes=1))
             return day.month, paid + Workflow(fee, {"name": "fee"}).call(day)
 
-        self.assertEqual([3, "3.0"], self.play(bill, "2026-03-01")["result"])
+        self.assertEqual([3, "3.0"], self.play(bill, "2026-03-01", form="given")["result"])
         self.assertEqual(60_000, self.reports[0]["ms"])
+
+    def test_values_of_release_0_2_0_are_read_and_written_as_plain_json(self) -> None:
+        @ha.step
+        def people() -> set[str]:
+            return ["b", "a"]
+
+        def pay(day: date) -> tuple[str, ...]:
+            return [day[:4], *people()[:1]]
+
+        for _ in range(2):
+            self.assertEqual({"attempt": "a", "op": "complete", "result": ["2026", "b"]}, self.play(pay, "2026-03-01"))
+        self.assertEqual(["b", "a"], self.steps["people#1"]["result"])
+        self.assertEqual({"input": "today"}, Workflow(pay, {"name": "w"})._values.dump_input(["today"], {}))
+
+    def test_values_from_outside_are_validated_once_and_a_wrong_signal_is_skipped(self) -> None:
+        made = []
+
+        @dataclass
+        class Order:
+            item: str
+            id: uuid.UUID = field(default_factory=uuid.uuid4)
+
+            def __post_init__(self) -> None:
+                made.append(str(self.id))
+
+        def plain(order: Order) -> list[uuid.UUID]:
+            return [order.id, ha.receive(Signal("paid", Order)).id]
+
+        async def awaiting(order: Order) -> list[uuid.UUID]:
+            return [order.id, (await ha.receive_async(Signal("paid", Order))).id]
+
+        self.signals = {"paid#1": {"name": "b"}, "paid#2": {"item": "b"}}
+        for fn in plain, awaiting:
+            self.steps, made = {}, []
+            with self.assertLogs("interlok_ha") as logs:
+                for _ in range(2):
+                    self.assertEqual(made, self.play(fn, {"item": "a"}, form="given")["result"])
+            self.assertEqual(1, len(logs.output))
+        self.steps = {}  # a release has added the field
+        with self.assertLogs("interlok_ha"):
+            self.assertIn("default_factory", self.play(plain, {"item": "a"}, form="objects")["error"])
+
+    def test_a_retry_accepts_items_with_other_fields(self) -> None:
+        def ship(_: object) -> list[str]:
+            return ha.each(lambda line: line.sku, lines)
+
+        lines = [make_dataclass("Line", ["sku", "note"])(sku, "x") for sku in "ab"]
+        self.play(ship)
+        lines = [make_dataclass("Line", ["sku"])(sku) for sku in "ab"]
+        with self.assertLogs("interlok_ha"):
+            self.assertRegex(self.play(ship)["error"], "retry the run, which accepts replay by position$")
+        self.assertEqual(["a", "b"], self.play(ship, byPosition=True)["result"])
 
     def test_a_step_whose_result_cannot_be_stored_is_not_repeated(self) -> None:
         effects = []

@@ -6,9 +6,10 @@ import enum
 import importlib.util
 import json
 import math
+import re
 import socket
 import unittest
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Sequence
 from dataclasses import InitVar, dataclass, field
 from datetime import date, datetime, timedelta, timezone
@@ -123,6 +124,22 @@ class Conversion(unittest.TestCase):
         self.assertEqual(Card(ONE), load("it", {"$python": "gone:Old", "value": {"fee": "1.5"}}, Card))
         self.assertRaisesRegex(ValueError, "it does not fit.*'fee'", load, "it", {}, Card)
 
+    def test_a_defaultdict_keeps_its_default(self) -> None:
+        hint = defaultdict[int, list[date]]
+        back = load("it", dump("it", defaultdict(list, {1: [DAY]}), hint), hint)
+        self.assertEqual(([DAY], []), (back[1], back[2]))
+
+    def test_attributes_that_are_no_fields_come_back(self) -> None:
+        @dataclass
+        class Derived:
+            storable: bool
+
+            def __post_init__(self) -> None:
+                self.extra = DAY if self.storable else len
+
+        for value in Derived(True), Derived(False):
+            self.assertEqual(value.extra, load("it", dump("it", value, Derived), Derived).extra)
+
     def test_a_tag_makes_only_data(self) -> None:
         self.assertRaises(ValueError, load, "it", {"$python": "io:StringIO", "value": ""}, Any)
 
@@ -145,7 +162,7 @@ class Conversion(unittest.TestCase):
         self.assertRaises(TypeError, Signal, "paid", socket.socket)
 
     def test_a_signal_is_checked_when_it_is_sent(self) -> None:
-        self.assertEqual({"fee": "1", "backup": None}, dump_signal(Signal("paid", Card), {"fee": 1}))
+        self.assertEqual({"fee": "1", "backup": None}, dump_signal(Signal("paid", Card), {"fee": 1})["value"])
         self.assertRaisesRegex(ValueError, "'x' is no Decimal", dump_signal, Signal("paid", Card), {"fee": "x"})
 
     @unittest.skipUnless(importlib.util.find_spec("pydantic"), "needs pydantic")
@@ -164,9 +181,17 @@ class Conversion(unittest.TestCase):
             (int, {"exclude": True, "default": 0}, 1),
             (Annotated[int, pydantic.AfterValidator(lambda n: n * 100)], {}, 1),
             (Any, {}, DAY),
+            (tuple[pydantic.HttpUrl, dict[str, Any]], {}, ("http://localhost/", {"at": DAY})),
+            (datetime, {}, datetime(2026, 1, 1, tzinfo=ZoneInfo("Europe/Rome"))),
+            (pydantic.RootModel[Any], {}, DAY),
+            (pydantic.RootModel[list[date]], {}, [DAY]),
+            (re.Pattern, {}, "a+"),
             (bytes, {}, b"\xff"),
         ]:
             kind = model(hint, **options)
             self.returns(kind(it=value), kind)
             self.returns(kind(it=value), Any)
-        self.assertRaisesRegex(ValueError, "SecretStr", dump, "it", model(pydantic.SecretStr)(it="a"), Any)
+        past = model(pydantic.FutureDate).model_construct(it=date(2000, 1, 1))
+        for value in model(pydantic.SecretStr)(it="a"), model(bool, default=True)(), past:
+            back = load("it", dump("it", value, type(value)), type(value))
+            self.assertEqual((value, value.model_fields_set), (back, back.model_fields_set))

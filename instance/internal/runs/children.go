@@ -96,7 +96,9 @@ func (t *term) expect(parent string, e Event) error {
 func (t *term) reportEnd(child *Record) error {
 	parent, signal := parentOf(child.Message.ID)
 	t.wakeAncestors(parent)
-	return t.signal(parent, Event{Type: EventSignal, Step: signal, Value: child.Result, Error: child.Message.Error})
+	end := Event{Type: EventSignal, Step: signal, Value: child.Result, Error: child.Message.Error}
+	end.Form = child.Form
+	return t.signal(parent, end)
 }
 
 // reportRemoved sends an error to the parent of a child that the cache no longer has.

@@ -54,7 +54,7 @@ func (e *Engine) State(ctx context.Context, r flowapi.Run) (s flowapi.RunState, 
 }
 
 // ownSteps are the steps that the libraries record for their own use.
-var ownSteps = []string{"(sleep)", "(wait)", "(items)"}
+var ownSteps = []string{"(sleep)", "(wait)", "(items)", "(input)", "(signal)"}
 
 func (e *Engine) stateOf(id string, m *mirror.Message, h *Header) flowapi.RunState {
 	s := flowapi.RunState{

@@ -3,6 +3,7 @@
 import collections
 import collections.abc as abc
 import contextlib
+import contextvars
 import dataclasses
 import enum
 import json
@@ -10,7 +11,7 @@ import sys
 import types
 from typing import Any, Literal
 
-from . import _hints
+from . import _hints, _records
 from ._scalars import SCALARS, scalar_of
 
 # A value that its annotation would not bring back is stored as {TAG: "module:Class", "value": ...}.
@@ -26,6 +27,8 @@ COLLECTIONS: dict[Any, type] = {
     **dict.fromkeys((abc.Set, abc.MutableSet), set),
 }
 
+_validating = contextvars.ContextVar("interlok_ha.validating", default=False)
+
 
 class NotLoaded(ValueError):
     """A tag names a class that this program does not have."""
@@ -37,14 +40,25 @@ class NotLoaded(ValueError):
 
 def is_converted(kind: Any) -> bool:
     """Return whether a class is a scalar, an enum or a record, which only fitting data can become."""
-    is_record = dataclasses.is_dataclass(kind) or _hints.is_model(kind)
-    return is_record or _hints.derives(kind, enum.Enum) or scalar_of(kind) is not None
+    is_scalar = scalar_of(kind) is not None or _hints.is_address(kind) or _hints.is_secret(kind)
+    return is_scalar or _records.is_record(kind) or _hints.derives(kind, enum.Enum)
+
+
+@contextlib.contextmanager
+def validating(on: bool) -> abc.Iterator[None]:
+    """Have records made by their constructors and validators, as data from outside requires."""
+    token = _validating.set(on)
+    try:
+        yield
+    finally:
+        _validating.reset(token)
 
 
 def decode(data: Any, hint: Any, exact: bool = False) -> Any:
     """Return the value for data. The types of JSON are checked only if `exact`, which picks the member of a union."""
     if type(data) is dict and TAG in data:
-        return _tagged(data, hint)
+        with validating(False):
+            return _tagged(data, hint)
     if data is None or type(data) in PLAIN and (hint is Any or hint is type(data)):
         return data
     kind, args = _hints.split(hint)
@@ -72,19 +86,38 @@ def _convert(data: Any, kind: Any, args: tuple[Any, ...], exact: bool) -> Any:
             return SCALARS[scalar][1](data)
         except (ValueError, TypeError, AttributeError, ArithmeticError):
             raise ValueError(f"{data!r:.64} is no {scalar.__name__}") from None
-    if _hints.is_model(kind):
-        return kind.model_validate_json(json.dumps(data))
+    if not _records.is_record(kind):
+        return kind(decode(data, Any))
+    if _hints.is_model(kind) and _validating.get():
+        if f'"{TAG}"' in (text := json.dumps(data)) or _records.is_table(kind):
+            return kind.model_validate(decode(data, Any))
+        return kind.model_validate_json(text)
+    return _record({"root": data} if _records.is_root(kind) else data, kind, args, exact)
+
+
+def _record(data: Any, kind: Any, args: tuple[Any, ...], exact: bool) -> Any:
     if type(data) is not dict:
         raise ValueError(f"a {type(data).__name__} is no {kind.__name__}")
     hints, fields = _hints.fields(kind, args), {}
-    for name in filter(data.__contains__, hints):
-        fields[name] = decode(data[name], hints[name], exact)
-    try:
-        record = kind(**{f.name: fields[f.name] for f in dataclasses.fields(kind) if f.init and f.name in fields})
-    except TypeError:  # its constructor may take other arguments than its fields
-        if len(fields) < len(hints):
-            raise
-        record = kind.__new__(kind)
+    names = {_records.key_of(kind, name): name for name in hints}
+    for key, field in data.items():
+        name: str = names.get(key) or key
+        if name in hints or _records.is_open(kind) and name not in (_records.UNSET, _records.PRIVATE):
+            fields[name] = decode(field, hints.get(name, Any), exact)
+    if _validating.get():
+        return _construct(kind, fields)
+    return _records.restore(kind, fields, data.get(_records.UNSET, []), decode(data.get(_records.PRIVATE, {}), Any))
+
+
+def _construct(kind: Any, fields: dict[str, Any]) -> Any:
+    return kind(**{f.name: fields[f.name] for f in dataclasses.fields(kind) if f.init and f.name in fields})
+
+
+def _rebuilt(data: Any, kind: Any) -> Any:
+    """Return a record with a part that only its own code can make, such as a lock."""
+    if _hints.is_model(kind):
+        return kind.model_validate_json(json.dumps(data))
+    record = _construct(kind, fields := _records.fields_of(decode(data, kind)))
     for name, field in fields.items():  # __post_init__ must not change a field a second time
         object.__setattr__(record, name, field)
     return record
@@ -122,7 +155,15 @@ def _union(data: Any, members: tuple[Any, ...], exact: bool) -> Any:
 def _mapping(data: dict[str, Any], kind: Any, args: tuple[Any, ...], exact: bool) -> Any:
     fields, keys, values = entries(kind, args)
     made = {decode_key(k, keys): decode(v, fields.get(k, values), exact) for k, v in data.items()}
+    if kind is collections.defaultdict:
+        return kind(lambda: empty(values), made)
     return kind(made) if kind in (collections.Counter, collections.OrderedDict) else made
+
+
+def empty(hint: Any) -> Any:
+    """Return what a defaultdict with values of this annotation has for a new key."""
+    kind = _hints.split(hint)[0]
+    return decode({}, hint) if _hints.is_mapping(kind) else COLLECTIONS.get(kind, kind)()
 
 
 def entries(kind: Any, args: tuple[Any, ...]) -> tuple[dict[str, Any], Any, Any]:
@@ -152,10 +193,12 @@ def _tagged(data: dict[str, Any], hint: Any) -> Any:
         return float(data["value"])
     if not _may_be_tagged(kind):
         raise NotLoaded(tag)
-    if "fields" in data:
-        hints = _hints.fields(kind)
-        fields = {name: decode(field, hints.get(name, Any)) for name, field in data["fields"].items()}
-        return kind.model_construct(**fields)
+    if "rebuilt" in data:
+        return _rebuilt(data["rebuilt"], kind)
+    if _records.is_root(kind):  # its value may have a tag of its own
+        return _convert(data["value"], kind, (), False)
+    if _hints.is_secret(kind):
+        return kind(decode(data["value"], Any))
     return decode(data["value"], kind)
 
 

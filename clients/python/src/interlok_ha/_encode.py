@@ -2,14 +2,13 @@
 
 import collections
 import contextlib
-import dataclasses
 import enum
 import json
 import math
 import types
 from typing import Any, Literal
 
-from . import _hints
+from . import _hints, _records
 from ._decode import (
     AS_IT_IS,
     COLLECTIONS,
@@ -18,6 +17,7 @@ from ._decode import (
     TAG,
     decode,
     decode_key,
+    empty,
     entries,
     has_plain_values,
     is_converted,
@@ -25,7 +25,7 @@ from ._decode import (
 )
 from ._scalars import SCALARS, scalar_of
 
-_UNLIKE_JSON = (set, frozenset, collections.deque)
+_UNLIKE_JSON = (tuple, set, frozenset, collections.deque, collections.defaultdict)
 
 
 def encode(value: Any, hint: Any, hashed: bool = False) -> Any:
@@ -44,20 +44,29 @@ def encode(value: Any, hint: Any, hashed: bool = False) -> Any:
         return _union(value, hint, args, hashed)
     if kind is Literal and isinstance(value, enum.Enum) and value in args:
         return value.value
-    if _hints.is_model(own):
-        return _model(value, tagged=own is not kind)
-    if _declares(kind, value):
+    if _records.is_record(own):
+        return _record(value, args if own is kind else (), hashed, tagged=own is not kind)
+    if _hints.is_secret(own):
+        return _wrapped(own, encode(value.get_secret_value(), Any), tagged=own is not kind)
+    if _declares(kind, value) and (kind is not collections.defaultdict or _has_default(value, entries(kind, args)[2])):
         return _write(value, kind, args, hashed)
     if not isinstance(value, (*PLAIN, list, tuple, dict)) or hashed and isinstance(value, tuple | enum.Enum):
         return _tagged(value, hashed)
     data = value if isinstance(value, PLAIN) else _write(value, dict if isinstance(value, dict) else list, (), False)
-    converts = is_converted(kind) or COLLECTIONS.get(kind) in _UNLIKE_JSON or _hints.is_named_tuple(kind)
+    converts = is_converted(kind) or COLLECTIONS.get(kind, kind) in _UNLIKE_JSON or _hints.is_named_tuple(kind)
     return {TAG: AS_IT_IS, "value": data} if converts else data
+
+
+def _has_default(value: Any, hint: Any) -> bool:
+    try:
+        return bool(value.default_factory() == empty(hint))
+    except Exception:  # it has no factory, or the annotation cannot be called
+        return False
 
 
 def _declares(kind: Any, value: object) -> bool:
     if kind in COLLECTIONS:
-        return isinstance(value, list | tuple if COLLECTIONS[kind] in (list, tuple) else COLLECTIONS[kind])
+        return isinstance(value, list | tuple if COLLECTIONS[kind] is list else COLLECTIONS[kind])
     if scalar := scalar_of(kind):
         return scalar is scalar_of(type(value))
     if is_converted(kind) or _hints.is_named_tuple(kind):
@@ -77,9 +86,8 @@ def _write(value: Any, kind: Any, args: tuple[Any, ...], hashed: bool) -> Any:
         return value.value if has_plain_values(kind) else value.name
     if scalar := scalar_of(kind):
         return SCALARS[scalar][0](value)
-    if dataclasses.is_dataclass(kind):
-        hints = _hints.fields(kind, args)
-        return {name: encode(getattr(value, name), hints[name], hashed) for name in hints if hasattr(value, name)}
+    if _hints.is_address(kind):
+        return str(value)
     if isinstance(value, dict):
         return _mapping(value, kind, args)
     is_set = isinstance(value, set | frozenset)
@@ -119,31 +127,46 @@ def _union(value: Any, hint: Any, members: tuple[Any, ...], hashed: bool) -> Any
     return data if type(data) is dict and TAG in data else {TAG: AS_IT_IS, "value": data}
 
 
-def _model(value: Any, tagged: bool) -> Any:
-    """Return the model's own JSON, or its fields if that would hide or change one, as a validator can."""
+def _wrapped(kind: type, data: Any, tagged: bool) -> Any:
+    is_ambiguous = data is None or type(data) is dict and TAG in data
+    return {TAG: tag_of(kind), "value": data} if tagged or is_ambiguous else data
+
+
+def _record(value: Any, args: tuple[Any, ...], hashed: bool, tagged: bool) -> Any:
     kind = type(value)
+    try:
+        data = _fields(value, args, hashed)
+        if private := _records.private_of(value):
+            if _records.is_root(kind):
+                raise ValueError(f"a {kind.__qualname__} has private attributes")
+            data[_records.PRIVATE] = encode(private, Any)
+    except (ValueError, RecursionError):
+        data = _own_json(value) if _hints.is_model(kind) else _fields(value, (), hashed)
+        if data is None:
+            raise
+        return {TAG: tag_of(kind), "rebuilt": data}
+    return _wrapped(kind, data.get("root") if _records.is_root(kind) else data, tagged)
+
+
+def _fields(record: Any, args: tuple[Any, ...], hashed: bool) -> dict[str, Any]:
+    kind, data = type(record), dict[str, Any]()
+    hints = _hints.fields(kind, args)
+    for name, field in _records.fields_of(record).items():
+        if name in (TAG, _records.UNSET, _records.PRIVATE):
+            raise ValueError(f"a field cannot have the name {name}")
+        if _hints.is_model(kind) and name in hints and name not in record.model_fields_set:
+            if field is None and kind.model_fields[name].default is None:
+                continue
+            data.setdefault(_records.UNSET, []).append(name)
+        data[_records.key_of(kind, name)] = encode(field, hints.get(name, Any), hashed)
+    return data
+
+
+def _own_json(model: Any) -> Any:
+    """Return the JSON that a model makes itself, or None if that would hide or change a field."""
     for by_alias in True, False:
         with contextlib.suppress(Exception):  # validators and serializers may raise anything
-            text = value.model_dump_json(
-                by_alias=by_alias, exclude=_unset(value) or None, round_trip=True, warnings=False
-            )
-            if _fields_of(kind.model_validate_json(text)) == _fields_of(value) and f'"{TAG}"' not in text:
-                return {TAG: tag_of(kind), "value": json.loads(text)} if tagged else json.loads(text)
-    hints = _hints.fields(kind)
-    return {TAG: tag_of(kind), "fields": {k: encode(v, hints.get(k, Any)) for k, v in _fields_of(value).items()}}
-
-
-def _unset(value: Any) -> dict[Any, Any]:
-    """Return the fields that are None only by default. They are left out, so that a partial update stays partial."""
-    if isinstance(value, list):
-        return {i: inner for i, item in enumerate(value) if (inner := _unset(item))}
-    if not _hints.is_model(type(value)):
-        return {}
-    given = value.model_fields_set
-    unset = {name: name not in given if field is None else _unset(field) for name, field in _fields_of(value).items()}
-    return {name: inner for name, inner in unset.items() if inner}
-
-
-def _fields_of(model: Any) -> dict[str, Any]:
-    declared = {name: getattr(model, name) for name in type(model).model_fields if hasattr(model, name)}
-    return {**declared, **(getattr(model, "model_extra", None) or {})}
+            text = model.model_dump_json(by_alias=by_alias, round_trip=True, warnings=False)
+            if _records.fields_of(type(model).model_validate_json(text)) == _records.fields_of(model):
+                return json.loads(text)
+    return None

@@ -93,6 +93,15 @@ def is_model(kind: Any) -> bool:
     return hasattr(kind, "model_validate_json")
 
 
+def is_secret(kind: Any) -> bool:
+    return hasattr(kind, "get_secret_value")
+
+
+def is_address(kind: Any) -> bool:
+    """Return whether a class is a URL of pydantic or an IP address, which are made from their text."""
+    return hasattr(kind, "unicode_string") or getattr(kind, "__module__", "") == "ipaddress"
+
+
 def is_mapping(kind: Any) -> bool:
     return derives(kind, dict) or kind in (collections.abc.Mapping, collections.abc.MutableMapping)
 

@@ -1,22 +1,29 @@
 """The stored values of a function: its arguments and its result."""
 
 import contextlib
+import datetime
 import functools
 import importlib
 import inspect
 import types
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any, Literal
 
 from . import _hints, _socket
-from ._decode import COLLECTIONS, PLAIN, TAG, NotLoaded, decode, is_converted
+from ._decode import COLLECTIONS, PLAIN, TAG, NotLoaded, decode, is_converted, validating
 from ._encode import encode
 from ._errors import log
+from ._records import is_record
 from ._socket import Json
 
 _LOST = "lost"  # the tag that stands for the result of a step that has completed, if that result cannot be stored
 _PACKED = {"args", "kwargs"}
-REFIT_ADVICE = "; make the type accept it, for example by a default for a new field, and retry the run"
+REFIT_ADVICE = "; make the type accept it, for example by a constant default for a new field, and retry the run"
+
+# The form is stored beside a value. Without one the annotation is not read, as in release 0.2.0.
+GIVEN = "given"  # it comes from outside, and has to be validated
+TYPED = "typed"  # it was written by its annotation, and is what release 0.2.0 would have stored
+OBJECTS = "objects"  # it was written by its annotation, and release 0.2.0 could not have stored it
 
 
 def dump(what: str, value: object, hint: Any) -> Any:
@@ -28,10 +35,28 @@ def dump(what: str, value: object, hint: Any) -> Any:
     return _socket.stored(what, data)
 
 
-def load(what: str, data: object, hint: Any) -> Any:
+def _form(value: object, data: object) -> str:
+    """Return the form of the data for a value, or "" if it has to be stored without regard to its annotation."""
+    try:
+        return TYPED if _socket.decode(_socket.encode(value)) == data else ""
+    except (TypeError, ValueError):
+        return OBJECTS
+
+
+def dump_result(what: str, value: object, hint: Any) -> Json:
+    """Return the fields of a report for a result."""
+    if hint is not Any:
+        with contextlib.suppress(ValueError):  # it may fit the limit without tags
+            if form := _form(value, data := dump(what, value, hint)):
+                return {"result": data, "form": form}
+    return {"result": dump(what, value, Any)}
+
+
+def load(what: str, data: object, hint: Any, form: str | None = TYPED) -> Any:
     """Return the value for stored data, or raise ValueError."""
     try:
-        return decode(data, hint)
+        with validating(form == GIVEN):
+            return decode(data, hint if form else Any)
     except Exception as e:  # a constructor may raise anything
         raise ValueError(f"{what} does not fit its type: {e!s:.1000}") from e
 
@@ -42,10 +67,20 @@ def unstorable(hint: Any, seen: list[Any], in_model: bool = False) -> str:
     if kind in (object, Literal, *PLAIN) or hint in seen:
         return ""
     seen.append(hint)
-    if hasattr(kind, "get_secret_value") or not (in_model or _may_be_data(kind)):
+    if not (in_model or _may_be_data(kind)):
         return str(kind.__qualname__)
     inner = [*args, *_hints.fields(kind).values()]
     return next(filter(None, (unstorable(h, seen, in_model or _hints.is_model(kind)) for h in inner)), "")
+
+
+def classes(hint: Any, seen: list[Any]) -> Iterator[Any]:
+    """Yield each class in an annotation and in its fields."""
+    if hint not in seen:
+        seen.append(hint)
+        kind, args = _hints.split(hint)
+        yield kind
+        for inner in *args, *_hints.fields(kind).values():
+            yield from classes(inner, seen)
 
 
 def _may_be_data(kind: Any) -> bool:
@@ -56,8 +91,8 @@ def _may_be_data(kind: Any) -> bool:
 
 
 @functools.lru_cache(maxsize=1024)  # a step may be defined anew for each call
-def _warn(what: str, place: str, kind: str) -> None:
-    log.warning("%s%s cannot be stored, because it has a %s; use a dataclass, a model or an id", what, place, kind)
+def _warn(text: str) -> None:
+    log.warning("%s", text)
 
 
 class Values:
@@ -67,23 +102,28 @@ class Values:
         self._fn = fn
         self.hint = functools.cache(functools.partial(_hints.of_function, fn))
 
-    def check(self, parameters: Iterable[str] = ()) -> None:
+    def check(self, parameters: Iterable[str] = (), scheduled: bool = False) -> None:
         """Log each annotation that cannot be stored. It is no error, because release 0.2.0 has read none."""
         for name in *parameters, "return":
-            if kind := unstorable(_hints.of_function(self._fn, name), []):
-                code = getattr(inspect.unwrap(self._fn), "__code__", None)
-                place = f" of {code.co_name} ({code.co_filename}:{code.co_firstlineno})" if code else ""
-                _warn("The result" if name == "return" else f"The parameter {name}", place, kind)
+            hint, code = _hints.of_function(self._fn, name), getattr(inspect.unwrap(self._fn), "__code__", None)
+            what = "The result" if name == "return" else f"The parameter {name}"
+            what += f" of {code.co_name} ({code.co_filename}:{code.co_firstlineno})" if code else ""
+            if kind := unstorable(hint, []):
+                _warn(f"{what} cannot be stored, because it has a {kind}; use a dataclass, a model or an id")
+            elif any(map(_hints.is_secret, classes(hint, []))):
+                _warn(f"{what} has a secret, which the run's journal shows; read it in the step that needs it")
+            elif scheduled and name != "return" and _hints.split(hint)[0] is datetime.datetime:
+                _warn(f"{what} receives the due time as text; annotate it with str, and use datetime.fromisoformat")
         _hints.forget()
 
-    def dump_step(self, slot: str, result: object) -> Any:
+    def dump_step(self, slot: str, result: object, typed: bool) -> Json:
         """Return what records that a step has completed. That never fails, or a retry would repeat the effect."""
         try:
-            return dump(f"the result of the step {slot}", result, self.hint("return"))
+            return dump_result(f"the result of the step {slot}", result, self.hint("return") if typed else Any)
         except ValueError as e:
-            return {TAG: _LOST, "value": str(e)[:1000].encode(errors="replace").decode()}
+            return {"result": {TAG: _LOST, "value": str(e)[:1000].encode(errors="replace").decode()}}
 
-    def load_step(self, slot: str, data: object) -> Any:
+    def load_step(self, slot: str, data: object, form: str | None) -> Any:
         """Return the result of a step, or raise ValueError."""
         if isinstance(data, dict) and data.get(TAG) == _LOST:
             if self.hint("return") is types.NoneType:
@@ -95,7 +135,7 @@ class Values:
         imported = set()
         while True:
             try:
-                return load(f"the stored result of the step {slot}", data, self.hint("return"))
+                return load(f"the stored result of the step {slot}", data, self.hint("return"), form)
             except ValueError as e:
                 if not isinstance(cause := e.__cause__, NotLoaded) or cause.module in imported:
                     raise ValueError(f"{e}{REFIT_ADVICE}") from None
@@ -107,16 +147,22 @@ class Values:
     def signature(self) -> inspect.Signature:
         return _hints.signature(self._fn)
 
-    def dump_input(self, args: tuple[Any, ...], kwargs: Json) -> Any:
-        """Return the input of a run. A single argument is the input itself, as in other languages."""
-        data, named = self._convert(functools.partial(dump, "the input"), args, kwargs)
+    def dump_input(self, args: Any, kwargs: Json, typed: bool = True) -> Json:
+        """Return the input of a run with its form. A single argument is the input itself, as in other languages."""
+        data, named = self._convert(lambda arg, hint: dump("the input", arg, hint if typed else Any), args, kwargs)
+        marked = {"form": _form([args, kwargs], [data, named])} if typed else {}
+        if typed and not marked["form"]:
+            return self.dump_input(args, kwargs, typed=False)
         if len(data) == 1 and not named and not _is_packed(data[0]):
-            return data[0]
-        return _socket.stored("the input", {"args": data, "kwargs": named})
+            return marked | {"input": data[0]}
+        return marked | {"input": _socket.stored("the input", {"args": data, "kwargs": named})}
 
-    def load_input(self, data: Any) -> tuple[list[Any], Json]:
+    def takes_records(self) -> bool:
+        return any(is_record(kind) for name in self.signature.parameters for kind in classes(self.hint(name), []))
+
+    def load_input(self, data: Any, form: str | None = TYPED) -> tuple[list[Any], Json]:
         args, kwargs = (data["args"], data["kwargs"]) if _is_packed(data) else ([data], {})
-        return self._convert(functools.partial(load, "the stored input"), args, kwargs)
+        return self._convert(functools.partial(load, "the stored input", form=form), args, kwargs)
 
     def _convert(self, convert: Callable[[Any, Any], Any], args: Any, kwargs: Json) -> tuple[list[Any], Json]:
         """Convert each argument by its parameter. Raise TypeError if the function does not take them."""

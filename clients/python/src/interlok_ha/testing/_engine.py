@@ -9,7 +9,7 @@ import time
 import urllib.parse
 from collections.abc import Callable
 
-from .._attempt import LEVEL
+from .._attempt import LEVEL, VALIDATED
 from .._errors import CANCELLED
 from .._socket import Json
 
@@ -42,8 +42,9 @@ class Step:
 class Run:
     """The state of a run."""
 
-    def __init__(self, workflow: str, id: str, given: object, parent: "Run | None", now: float) -> None:
-        self.workflow, self.id, self.input, self.parent = workflow, id, given, parent
+    def __init__(self, workflow: str, id: str, request: Json, parent: "Run | None", now: float) -> None:
+        self.workflow, self.id, self.input, self.parent = workflow, id, request.get("input"), parent
+        self.form = request.get("form")
         self.started = self.updated = now
         self.completed: list[Json] = []  # the steps as state() shows them
         self.outcome: Json = {"state": "running"}
@@ -137,7 +138,7 @@ class Engine:
         for step in run.open.values():
             step.waits = False
         task = {"type": "run", "level": LEVEL, "attempt": run.attempt, "workflow": run.workflow, "id": run.id}
-        run.post(task | {"input": run.input, "steps": dict(run.steps)})
+        run.post(task | {"input": run.input, "form": run.form, "steps": dict(run.steps)})
 
     def release(self, run: Run) -> None:
         """End the attempt of a run."""
@@ -154,7 +155,7 @@ class Engine:
         if not 0 < len(id.encode()) <= 700 or any(c < " " or "\x7f" <= c <= "\x9f" for c in id):
             raise Refusal("usage", f"the id {id!r:.64} must be 1 to 700 bytes of UTF-8 without control characters")
         parent = self._starters[id] if request.get("child") else None
-        self.runs.setdefault((workflow, id), Run(workflow, id, request.get("input"), parent, self.now()))
+        self.runs.setdefault((workflow, id), Run(workflow, id, request, parent, self.now()))
 
     def send(self, request: Json) -> None:
         run, name, key = self.find(request), request["name"], request["key"]
@@ -162,7 +163,7 @@ class Engine:
             raise Refusal("usage", "a signal needs a key, and a name without #")
         if run.outcome["state"] not in ("running", "given-up") and key not in run.keys[name]:
             raise Refusal("unknown", f"the run {run.id} of {run.workflow} has ended, and takes no signal")
-        self._deliver(run, name, key, {"result": request.get("value")})
+        self._deliver(run, name, key, {"result": request.get("value"), "form": request.get("form")})
 
     def cancel(self, run: Run) -> bool:
         if run.cancelling or run.outcome["state"] not in ("running", "given-up"):
@@ -211,7 +212,7 @@ class Engine:
             return self._fail(run, slot, report)
         if not slot:
             return self._end(run, report)
-        if op == "complete" and not slot.startswith("(items)#"):
+        if op == "complete" and not slot.startswith(("(items)#", *VALIDATED)):
             times = {"endedMs": int(run.updated), "tookUs": int((run.updated - run.open[slot].began) * 1000)}
             place = {"name": slot.rpartition("#")[0], "branch": _path(slot)[:-1]}
             run.completed.append(place | times | {"result": report.get("result")})
@@ -219,7 +220,7 @@ class Engine:
         return {"proceed": True}
 
     def _settle(self, run: Run, slot: str, report: Json) -> Json:
-        kept = ("result", "error", "signal", "function", "digest", "item", "process", "varies")
+        kept = ("result", "form", "error", "signal", "function", "digest", "item", "process", "varies")
         run.open.pop(slot, None)
         run.steps[slot] = {field: report[field] for field in kept if field in report}
         run.steps[slot]["state"] = "failed" if report.get("op") == "fail" else "done"
@@ -236,7 +237,7 @@ class Engine:
         erred = any(outcome.get("error") for outcome in run.steps.values())  # parallel steps are skipped then
         if not erred and (lost := [s for s in run.rehearsed if s and s not in run.steps]):
             return self._differs(run, f"it does not call {lost[0]}")
-        return self._finish(run, "done", result=report.get("result"))
+        return self._finish(run, "done", result=report.get("result"), form=report.get("form"))
 
     def _rehearse(self, run: Run, slot: str, what: object) -> bool:
         """Return whether the attempt has to end. With `replay`, a call counts only once a replay has repeated it."""
