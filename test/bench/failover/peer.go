@@ -94,7 +94,11 @@ var hows = map[string]string{
 	"keepalived": "a running process that reads the notify FIFO; nothing has " +
 		"to be started, and nothing ends it when keepalived is frozen. " +
 		"VRRPv3, priorities 250, 240 and 230, which keep the skew short.",
-	"Redis Sentinel": "a client on each node, while its server takes writes. Three servers and three Sentinels, quorum 2, no persistence, no minimum of replicas. The default is down after 30 s. Redis does not hand over when it is stopped.",
-	"etcd election":  "a program, from when Campaign returns until its session is done. It knows all three members; crash, stop and freeze hit the program, not a member. The server makes 2 s of a TTL of 1 s; the default is 60 s.",
+	"Redis Sentinel": "a client on each node, while its server takes writes. " +
+		"Three servers and three Sentinels, quorum 2, no persistence, no minimum of replicas. " +
+		"The default is down after 30 s. Redis does not hand over when it is stopped.",
+	"etcd election": "a program, from when Campaign returns until its session is done. " +
+		"It knows all three members; crash, stop and freeze hit the program, not a member. " +
+		"The server makes 2 s of a TTL of 1 s; the default is 60 s.",
 	"hashicorp/raft": "a program, while LeaderCh says true; log in memory. Stopped, it hands the leadership over.",
 }
