@@ -18,7 +18,7 @@ import (
 // come from outside the program.
 const MaxSteps = 1000
 
-// Other is the name of the counters that all steps beyond MaxSteps share. So do the steps of runs whose names may
+// Other is the name of the counters that all steps beyond MaxSteps share. So do the steps of runs whose names plainly
 // contain data.
 const Other = "other"
 
@@ -52,12 +52,11 @@ type key struct {
 
 // Plugin records how often each step ran and how long it took. It is safe for concurrent use.
 type Plugin struct {
-	mu    sync.Mutex // guards the fields below
-	rows  map[key]*Row
-	last  *profiler.Step // step of the previous event, counted in row; the next event often has that step too
-	row   *Row
-	lost  uint64
-	steps runSteps
+	mu   sync.Mutex // guards the fields below
+	rows map[key]*Row
+	last *profiler.Step // step of the previous event, counted in row; the next event often has that step too
+	row  *Row
+	lost uint64
 }
 
 var (
@@ -66,10 +65,7 @@ var (
 )
 
 // New creates a plugin whose counters are 0.
-func New() *Plugin {
-	steps := runSteps{shown: map[string]bool{}, candidates: map[string][]string{}}
-	return &Plugin{rows: map[key]*Row{}, steps: steps}
-}
+func New() *Plugin { return &Plugin{rows: map[key]*Row{}} }
 
 // Observe updates the counters for each event in the batch that reports a finished step.
 func (p *Plugin) Observe(batch []profiler.Event) {
@@ -100,10 +96,11 @@ func (p *Plugin) of(s *profiler.Step, id string) *Row {
 		return p.row
 	}
 	k := key{s.Kind(), s.Name(), s.Instance()}
-	if s.Stored() && k.kind != profiler.Workflow && !p.steps.shows(k.name, id) {
-		k.name = Other
-	}
 	r := p.rows[k]
+	if r == nil && s.Stored() && k.kind != profiler.Workflow && containsData(k.name, id) {
+		k.name = Other
+		r = p.rows[k]
+	}
 	if r == nil && len(p.rows) >= MaxSteps {
 		k = key{s.Kind(), Other, ""}
 		r = p.rows[k]

@@ -2,50 +2,26 @@ package metrics
 
 import (
 	"regexp"
-	"slices"
+	"strings"
+	"unicode"
 )
 
-// A workflow can build the name of a step from its data, such as "mail ann@example.org", and anybody may read the
-// metrics. So only names that come from its code get counters of their own.
-const (
-	maxRunSteps   = 200  // how many such names there may be
-	commonFrom    = 20   // how many runs must share a name of several words
-	maxCandidates = 1000 // how many names of several words are watched at once
-	maxName       = 64   // in bytes
-)
+// minID is the length from which the id of a run does not occur in a name by chance, as 1 does in step_1.
+const minID = 3
 
-// word matches the name of a function, such as charge or upload_s3, and no number or address.
-const word = `[\pL_]*\pL[0-9]?[\pL_]*`
+// plainData matches a mail address, a number of six digits or more, a UUID and a hash.
+var plainData = regexp.MustCompile(`@|\d([-. ]?\d){5}|[[:xdigit:]]{8}(-?[[:xdigit:]]{4}){2}`)
 
-var (
-	oneWord      = regexp.MustCompile(`^\(?` + word + `\)?$`)
-	severalWords = regexp.MustCompile(`^\(?` + word + `([-.:/ ]` + word + `)+\)?$`)
-)
-
-// runSteps decides which steps of runs are counted under their own names.
-type runSteps struct {
-	shown      map[string]bool
-	candidates map[string][]string // the runs that have used each name
+// containsData reports whether a workflow has plainly built the name of a step from its data, as in
+// "mail ann@example.org". Anybody may read the metrics. The key of a run is flow/WORKFLOW/ID.
+func containsData(name, runKey string) bool {
+	workflow, id, _ := strings.Cut(strings.TrimPrefix(runKey, "flow/"), "/")
+	hasID := len(id) >= minID && id != workflow && strings.Contains(words(name), words(id))
+	return hasID || plainData.MatchString(name)
 }
 
-// shows reports whether a name may become a label, now that the given run has used it.
-func (s *runSteps) shows(name, run string) bool {
-	if s.shown[name] || len(s.shown) >= maxRunSteps || len(name) > maxName {
-		return s.shown[name]
-	}
-	if oneWord.MatchString(name) || severalWords.MatchString(name) && s.isCommon(name, run) {
-		s.shown[name] = true
-	}
-	return s.shown[name]
-}
-
-// isCommon notes the use of a name, and reports whether enough runs share it.
-func (s *runSteps) isCommon(name, run string) bool {
-	if len(s.candidates) >= maxCandidates {
-		clear(s.candidates)
-	}
-	if !slices.Contains(s.candidates[name], run) {
-		s.candidates[name] = append(s.candidates[name], run)
-	}
-	return len(s.candidates[name]) >= commonFrom
+// words returns the words and numbers of a text, each between spaces.
+func words(text string) string {
+	separates := func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }
+	return " " + strings.Join(strings.FieldsFunc(text, separates), " ") + " "
 }

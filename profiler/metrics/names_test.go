@@ -1,39 +1,29 @@
 package metrics
 
 import (
-	"fmt"
-	"slices"
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
-func TestStepsOfRunsShowOnlyNamesFromTheCode(t *testing.T) {
-	p, pr := New(), newProfiler(t)
-	use := func(run int, names ...string) (shown []string) {
-		for _, name := range names {
-			e := ended(pr.Step(profiler.Producer, name, profiler.Stored()), profiler.Completed, 0)
-			e.ID = fmt.Sprint(run)
-			p.Observe([]profiler.Event{e})
+func TestStepsOfRunsKeepTheirNamesUnlessTheseContainData(t *testing.T) {
+	pr := newProfiler(t)
+	check := func(id, name, want string) {
+		p, e := New(), ended(pr.Step(profiler.Producer, name, profiler.Stored()), profiler.Completed, 0)
+		e.ID = "flow/charge/" + id
+		p.Observe([]profiler.Event{e})
+		if rows, _ := p.Rows(); rows[0].Name != want {
+			t.Errorf("%q of the run %s has the label %q, want %q", name, id, rows[0].Name, want)
 		}
-		rows, _ := p.Rows()
-		for _, r := range rows {
-			shown = append(shown, r.Name)
+	}
+	for _, name := range []string{"sign_x509", "step_1", "charge-card", "send invoice", "iso20022", "(child)"} {
+		for _, id := range []string{"1", "509", "charge"} {
+			check(id, name, name)
 		}
-		return shown
 	}
-	for run := range 50 {
-		use(run, "send-mail", "mail ann@example.org", "card 4111", fmt.Sprint("charge_", run))
-		use(0, "greet ann")
-	}
-	want := []string{"(child)", Other, "send-mail", "upload_s3"}
-	if got := use(0, "upload_s3", "(child)"); !slices.Equal(got, want) {
-		t.Errorf("the labels are %q, want %q", got, want)
-	}
-	for i := range rune(2 * maxRunSteps) {
-		use(0, string('一'+i))
-	}
-	if got := len(use(0)); got != maxRunSteps+1 {
-		t.Errorf("there are %d labels", got)
+	for _, name := range []string{
+		"ship_o-17", "mail ann@example.org", "card 4111 1111", "get f47ac10b-58cc-4a72-a567-0e02b2c3d479",
+	} {
+		check("o-17", name, Other)
 	}
 }
