@@ -26,7 +26,7 @@ func encode(what string, v any) (json.RawMessage, error) {
 }
 
 // decode reads a stored value. A field that T lacks is an error, because it would be lost without a trace if it was
-// only renamed. That does not apply to a type which writes more fields than it reads.
+// only renamed. That does not apply to the fields which a MarshalJSON method adds.
 func decode[T any](b json.RawMessage) (v T, err error) {
 	if len(b) == 0 {
 		return v, nil
@@ -39,7 +39,9 @@ func decode[T any](b json.RawMessage) (v T, err error) {
 	dec.DisallowUnknownFields()
 	if err = dec.Decode(&v); err != nil && addsFields(reflect.TypeFor[T](), map[reflect.Type]bool{}) {
 		v = *new(T)
-		err = json.Unmarshal(b, &v)
+		if err = json.Unmarshal(b, &v); err == nil {
+			err = checkFields(treeOf(b), reflect.TypeFor[T]())
+		}
 	}
 	return v, err
 }

@@ -24,3 +24,27 @@ func TestComputedFieldsAreReadBack(t *testing.T) {
 		t.Error("a field was lost without an error")
 	}
 }
+
+func TestComputedFieldsHideNoRenamedOne(t *testing.T) {
+	type base struct {
+		Count int `json:"n,omitempty"`
+	}
+	type order struct {
+		base
+		Price *price
+		Parts map[string][]order
+		Extra any
+	}
+	for stored, lost := range map[string]bool{
+		`{"price":{"Cents":1,"text":"","sale":true},"n":0,"Extra":{"Amount":5}}`: false,
+
+		`{"Price":{"Cents":1,"text":""},"Amount":5}`: true,
+		`{"Parts":{"a":[{"Amount":5}]}}`:             true,
+		`{"Price":{"Amount":5,"text":""}}`:           true,
+	} {
+		_, err := decode[order]([]byte(stored))
+		if (err != nil) != lost || lost && err.Error() != `json: unknown field "Amount"` {
+			t.Errorf("%s: %v", stored, err)
+		}
+	}
+}

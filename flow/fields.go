@@ -1,0 +1,119 @@
+package flow
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+)
+
+// treeOf returns JSON as maps and slices, or nil if it is not valid.
+func treeOf(b []byte) (tree any) {
+	dec := json.NewDecoder(bytes.NewReader(b))
+	dec.UseNumber()
+	_ = dec.Decode(&tree)
+	return tree
+}
+
+func unknownField(name string) error { return fmt.Errorf("json: unknown field %q", name) }
+
+// checkFields returns an error if a stored tree has a field that t lacks, and that no MarshalJSON method has added.
+func checkFields(stored any, t reflect.Type) (err error) {
+	object, _ := stored.(map[string]any)
+	list, _ := stored.([]any)
+	switch {
+	case len(object)+len(list) == 0, reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()):
+	case t.Kind() == reflect.Pointer:
+		return checkFields(stored, t.Elem())
+	case reflect.PointerTo(t).Implements(reflect.TypeFor[json.Marshaler]()):
+		return checkRenamed(stored, rewritten(stored, t))
+	case t.Kind() == reflect.Struct:
+		for _, name := range slices.Sorted(maps.Keys(object)) {
+			field := fieldType(t, name)
+			if field == nil {
+				return unknownField(name)
+			}
+			err = cmp.Or(err, checkFields(object[name], field))
+		}
+	case t.Kind() == reflect.Map, t.Kind() == reflect.Slice, t.Kind() == reflect.Array:
+		for _, item := range slices.AppendSeq(list, maps.Values(object)) {
+			err = cmp.Or(err, checkFields(item, t.Elem()))
+		}
+	}
+	return err
+}
+
+// fieldType returns the type of the field into which encoding/json reads a name, or nil if the struct t has none.
+func fieldType(t reflect.Type, name string) (found reflect.Type) {
+	structs := []reflect.Type{t}
+	for i := 0; i < len(structs); i++ { // it grows by the embedded ones
+		for field := range structs[i].Fields() {
+			tag, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+			inner := field.Type
+			if inner.Kind() == reflect.Pointer {
+				inner = inner.Elem()
+			}
+			switch embedded := field.Anonymous && inner.Kind() == reflect.Struct; {
+			case field.Tag.Get("json") == "-", !field.IsExported() && !embedded:
+			case embedded && tag == "":
+				if !slices.Contains(structs, inner) {
+					structs = append(structs, inner)
+				}
+			case cmp.Or(tag, field.Name) == name:
+				return inner
+			case strings.EqualFold(cmp.Or(tag, field.Name), name):
+				found = cmp.Or(found, inner)
+			}
+		}
+	}
+	return found
+}
+
+// rewritten returns what t writes after it has read a stored tree, or nil if that fails.
+func rewritten(stored any, t reflect.Type) any {
+	defer func() { _ = recover() }() // the method may rely on unexported fields, which are not stored
+	v := reflect.New(t).Interface()
+	b, _ := json.Marshal(stored)
+	_ = json.Unmarshal(b, v) // the whole value was read before
+	b, _ = json.Marshal(v)
+	return treeOf(b)
+}
+
+// checkRenamed returns an error if a type now writes another field in place of a stored one. A field that is merely
+// absent is no error, because a method may add it only at times.
+func checkRenamed(stored, now any) (err error) {
+	switch stored := stored.(type) {
+	case []any:
+		now, _ := now.([]any)
+		for i := range min(len(stored), len(now)) {
+			err = cmp.Or(err, checkRenamed(stored[i], now[i]))
+		}
+	case map[string]any:
+		now, _ := now.(map[string]any)
+		if lost := onlyIn(stored, now); lost != "" && onlyIn(now, stored) != "" {
+			return unknownField(lost)
+		}
+		for name, value := range stored {
+			err = cmp.Or(err, checkRenamed(value, now[name]))
+		}
+	}
+	return err
+}
+
+// onlyIn returns a name that a has and b lacks in any case of its letters, or "".
+func onlyIn(a, b map[string]any) (found string) {
+	has := map[string]bool{}
+	for name := range b {
+		has[strings.ToLower(name)] = true
+	}
+	for name := range a {
+		if !has[strings.ToLower(name)] {
+			found = max(found, name)
+		}
+	}
+	return found
+}
