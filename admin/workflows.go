@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"flag"
 	"net/http"
+	"strconv"
 )
 
 const messagesWorkflows = messagesPath + "/workflows"
@@ -24,6 +25,8 @@ type WorkflowSummary struct {
 	Cron    string         `json:"cron,omitempty"`
 	Zone    string         `json:"zone,omitempty"`
 	NextDue *Time          `json:"nextDue,omitempty"`
+	// ScheduleWarning says why Cron probably has another meaning than was intended.
+	ScheduleWarning string `json:"scheduleWarning,omitempty"`
 	// NoProgram says that no program defines the workflow now. Only the master sets it.
 	NoProgram bool `json:"noProgram,omitempty"`
 }
@@ -46,8 +49,10 @@ func (a *api) listWorkflows(_ http.ResponseWriter, r *http.Request) (any, error)
 	return lister.Workflows(r.Context(), *reuse)
 }
 
-// Workflows returns each workflow with the numbers of its runs, and its next due time.
-func (c *Client) Workflows(ctx context.Context) (l WorkflowList, err error) {
-	err = c.readMessages(ctx, messagesWorkflows, func(d *json.Decoder) error { return d.Decode(&l) })
+// Workflows returns each workflow with the numbers of its runs, and its next due time. With reuse the numbers may be
+// from an earlier count, which is much faster if there are many runs.
+func (c *Client) Workflows(ctx context.Context, reuse bool) (l WorkflowList, err error) {
+	path := messagesWorkflows + "?reuse=" + strconv.FormatBool(reuse)
+	err = c.readMessages(ctx, path, func(d *json.Decoder) error { return d.Decode(&l) })
 	return l, err
 }

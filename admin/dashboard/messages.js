@@ -79,6 +79,12 @@ function countButton(w, word) {
   return button;
 }
 
+function dueCell(w) {
+  const due = new Date(w.nextDue).toLocaleString([], { timeZoneName: "short" });
+  const warning = make("p", "quiet bad", w.scheduleWarning ?? "");
+  return make("div", "", due, make("p", "quiet", w.cron + ", " + w.zone), warning);
+}
+
 let counted = "[]"; // the workflows on the page, as JSON
 async function lookAtWorkflows() {
   if (chosen()) return;
@@ -92,7 +98,7 @@ async function lookAtWorkflows() {
     rows("workflows", workflows.map((w) => [
       make("div", "", visible(w.name), make("p", "quiet bad", w.noProgram ? "no program defines it" : "")),
       ...[...phases, "given-up", "done", "failed", "cancelled"].map((word) => countButton(w, word)),
-      w.nextDue ? make("div", "", new Date(w.nextDue).toLocaleString(), make("p", "quiet", w.cron + ", " + w.zone)) : "",
+      w.nextDue ? dueCell(w) : "",
     ]));
     const choice = at("search-workflow");
     const missing = workflows.filter((w) => ![...choice.options].some((o) => o.value === w.name));

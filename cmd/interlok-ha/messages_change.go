@@ -131,6 +131,9 @@ func (q *messageFilter) checkSelection(cmd *cobra.Command, ids []string) error {
 		return usageError("neither an id nor --state or --phase is given", "write for example --state given-up")
 	case slices.ContainsFunc(filters, isEmpty), isEmpty("workflow"):
 		return usageError("a flag of the filter is empty", "give it a value, or leave it out")
+	case cmd.Name() == "retry" && (q.Phase != "" || q.State == admin.MessageRunning):
+		return usageError("the filter selects runs that are still running, and these go on by themselves",
+			"retry takes --state given-up, failed or cancelled; messages show ID says when a run goes on")
 	}
 	return q.complete(cmd)
 }

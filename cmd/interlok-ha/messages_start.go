@@ -51,11 +51,36 @@ with several parameters, write {"args": [...], "kwargs": {...}}.`,
 		outcome := " is started"
 		if old.Run {
 			outcome = " exists already (" + old.State + "), so nothing was started"
+		} else if seemsUndefined(cmd.Context(), c, run) {
+			outcome += ", but no program has begun it. If " + keyText(run.Workflow, "") +
+				" is misspelt, cancel the run; messages workflows lists the names."
 		}
 		return a.print(startResult{run.Workflow, run.ID, old.Run}, func(out *screen) {
 			out.wrapped("", keyText(run.ID, "")+outcome)
 		})
 	})
+}
+
+// seemsUndefined reports whether nothing shows that a program defines the workflow of a new run. Only the master knows
+// the programs, so for a workflow without earlier work it waits a moment for the run to begin.
+func seemsUndefined(ctx context.Context, c *admin.Client, run flowapi.Run) bool {
+	l, err := c.Workflows(ctx, true)
+	if err != nil { // the run is started all the same
+		return false
+	}
+	for _, w := range l.Workflows {
+		begun := w.Counts[flowapi.Running] - w.Counts[flowapi.Queued] + w.Counts[flowapi.Done]
+		if w.Name == run.Workflow && (w.NoProgram || begun > 0) {
+			return w.NoProgram
+		}
+	}
+	for began := time.Now(); time.Since(began) < copyLag; time.Sleep(copyLag / 20) {
+		m, err := c.Message(ctx, admin.MessageRef{ID: run.ID, Workflow: run.Workflow}, true)
+		if m.Attempts > 0 || err != nil && admin.KindOf(err) != admin.KindUnknown {
+			return false
+		}
+	}
+	return true
 }
 
 func (a *app) messagesSendVerb() *cobra.Command {

@@ -19,12 +19,15 @@ func (a *app) messagesWorkflowsVerb() *cobra.Command {
 is due next. A run that has ended counts until the cache evicts it. A column
 without any run is left out.`,
 	}, func(cmd *cobra.Command, c *admin.Client) error {
-		l, err := c.Workflows(cmd.Context())
+		l, err := c.Workflows(cmd.Context(), false)
 		if err != nil {
 			return err
 		}
 		err = a.print(l, func(out *screen) { out.workflows(l.Workflows) })
 		for _, w := range l.Workflows {
+			if w.ScheduleWarning != "" {
+				a.note("check the schedule of " + w.Name + ": " + w.ScheduleWarning)
+			}
 			if w.NoProgram {
 				a.note("no program defines the workflow " + w.Name)
 			}
@@ -51,6 +54,9 @@ func (out *screen) workflows(list []admin.WorkflowSummary) {
 		}
 		if w.NextDue != nil {
 			due = w.NextDue.Local().Format(time.DateTime + " MST")
+		}
+		if w.ScheduleWarning != "" {
+			due += " (see below)"
 		}
 		rows = append(rows, append(row, due))
 	}

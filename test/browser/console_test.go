@@ -53,9 +53,10 @@ func TestConsole(t *testing.T) {
 		expect("b", "start orders "+id+" []", 0, "is started")
 	}
 	expect("b", "start stock now", 0, "is started")
-	expect("b", "start ty\u202epo 1", 0, "is started")
+	expect("b", "start ty\u202epo 1", 0, "is started, but no program")
 	expect("b", "start orders o-5 kettle", 2, "is not JSON")
 	await("ls --phase waiting", `(o-\d .* waiting\n){4}`)
+	await("show o-1", `It waits for: approved\.`)
 	expect("b", "start orders o-1", 0, "exists already")
 	expect("b", "send o-1 approved", 0, "approved is sent to o-1")
 	expect("b", `send o-2 approved "express"`, 0, "is sent")
@@ -106,6 +107,7 @@ func TestConsole(t *testing.T) {
 	expect("b", "retry --state given-up", 1, "master is a")
 	expect("a", "retry --state given-up --search carrier", 0, `^(o-[23] goes on\n){2}$`)
 	expect("a", "retry --state done -o json", 0, `^\[\]`)
+	expect("a", "retry --phase retrying", 2, "go on by themselves")
 	expect("a", "cancel --phase retrying", 0, "^now is cancelled\n$")
 	expect("a", "cancel o-1 none o-4", 1, `(?s)o-1 is cancelled.*o-4 is cancelled.*"none".*2 of 3`)
 }

@@ -7,6 +7,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"slices"
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -48,7 +49,7 @@ func (a *API) Show(ctx context.Context, of admin.MessageRef, brief bool) (d admi
 		}
 		goesOn := a.goesOn(rec, d.Copy)
 		d.Timeline = runTimeline(rec, events, goesOn)
-		d.Now = runAdvice(&d.Message, goesOn, runs.Handled(events))
+		d.Now = runAdvice(&d.Message, goesOn, events)
 		if rec.Cancelling && rec.State == admin.MessageRunning {
 			d.Now = "It is being cancelled, and ends after its compensations. " + d.Now
 		}
@@ -150,8 +151,9 @@ func (a *API) goesOn(rec *runs.Record, source *admin.CacheCopy) bool {
 	return rec.Open && rec.Message.Epoch >= a.cfg.Cache.Pos().Epoch
 }
 
-// runAdvice says what a run waits for. The argument handled is as [runs.Handled] returns it.
-func runAdvice(m *admin.Message, goesOn bool, handled string) string {
+// runAdvice says what a run waits for.
+func runAdvice(m *admin.Message, goesOn bool, events []runs.Event) string {
+	handled, awaited := runs.Handled(events), runs.Awaited(events)
 	switch {
 	case m.State == admin.MessageDone:
 		return ""
@@ -162,6 +164,8 @@ func runAdvice(m *admin.Message, goesOn bool, handled string) string {
 			"To do it all again, start a run with a new id."
 	case m.State != admin.MessageRunning:
 		return "It can be retried, and keeps its completed steps then."
+	case m.Phase == flowapi.Waiting && len(awaited) > 0:
+		return "It waits for: " + strings.Join(awaited, ", ") + "."
 	case m.Phase == flowapi.Waiting:
 		return "It waits for a signal or a child."
 	case m.Wakes != nil:

@@ -71,6 +71,7 @@ func (a *API) Workflows(ctx context.Context, reuse bool) (admin.WorkflowList, er
 			NextDue:   timeOf(due.Next.UnixMilli()),
 			NoProgram: defined != nil && !defined[name],
 		}
+		w.ScheduleWarning = flowapi.Workflow{Cron: due.Cron}.ScheduleWarning()
 		for _, word := range slices.Concat(flowapi.States(), flowapi.Phases()) {
 			w.Counts[word] = counts[name][word]
 		}

@@ -3,6 +3,7 @@ package runs
 import (
 	"bytes"
 	"encoding/json"
+	"slices"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
@@ -53,6 +54,36 @@ func (e *Engine) awaitsTry(m *mirror.Message, h *Header) (awaits bool) {
 		}
 	}
 	return awaits
+}
+
+// firstFew shortens a list of signals. A loop that waits for any of n children would otherwise store n² names.
+func firstFew(signals []string) []string {
+	const most = 4
+	if len(signals) <= most {
+		return signals
+	}
+	return append(signals[:most:most], "others#1")
+}
+
+// Awaited returns the names of the first few signals that the open waits of a journal wait for. A child appears as
+// (WORKFLOW). Release 0.2.0 did not record them.
+func Awaited(events []Event) (names []string) {
+	var open []string
+	ended := map[string]bool{}
+	for _, e := range slices.Backward(events) {
+		if e.Type == EventCompleted || e.Type == EventError {
+			ended[e.Step] = true
+		}
+		for _, signal := range e.Awaits {
+			if !ended[e.Step] {
+				open = append(open, signal)
+			}
+		}
+	}
+	for _, signal := range firstFew(open) {
+		names = append(names, nameOf(signal))
+	}
+	return slices.Compact(names)
 }
 
 // WakesAt returns when a waiting run goes on by itself, or 0 if there is no such time.
