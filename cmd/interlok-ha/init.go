@@ -36,7 +36,7 @@ settings and the members that this machine has today.`,
 				return usageError(fmt.Sprintf("%q is neither a flag nor behind two dashes", args[0]),
 					"write the peers with commas and no spaces, and a COMMAND behind two dashes: -- COMMAND ARG...")
 			}
-			return nil
+			return refuseMisplacedRestore(args)
 		},
 	}
 	var wish setup.Wish
@@ -168,6 +168,9 @@ func (a *app) setUpMachine(cmd *cobra.Command, plan setup.Plan, own map[string]s
 	m, err := setup.Prepare(ctx, plan, setup.Options{Own: own, Dir: dir, First: first, Environ: a.environ})
 	if err != nil {
 		return err
+	}
+	if len(restoreArguments(cmd.Flags().Args())) > 0 && !cmd.Flags().Changed("restore") {
+		m.Notes = append(m.Notes, misplacedRestore)
 	}
 	if a.output == "table" { // a person reads them before anything is written, and even if that fails
 		if err := a.print(nil, func(out *screen) { printNotes(out, m.Notes) }); err != nil {

@@ -3,9 +3,11 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
 	"path/filepath"
+	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -81,4 +83,47 @@ func (a *app) restoreForInit(cmd *cobra.Command, m *setup.Machine) (*backupResul
 	}
 	r, err := a.restore(cmd.Context(), cmd.Flag("restore").Value.String(), s, m.File)
 	return &r, err
+}
+
+const misplacedRestore = "--restore stands behind the two dashes, so it goes to your command, and init restores nothing"
+
+// refuseMisplacedRestore refuses a command to which init's flag --restore was appended, because the cluster would start
+// empty. A service may have a flag of that name too, so only a flag that names one of our backups is refused.
+func refuseMisplacedRestore(command []string) error {
+	for _, file := range restoreArguments(command) {
+		if isBackup(file) {
+			return usageError(misplacedRestore, "write it first: interlok-ha init --restore FILE ... -- COMMAND")
+		}
+	}
+	return nil
+}
+
+// restoreArguments returns the values of all flags named --restore in a command.
+func restoreArguments(command []string) (files []string) {
+	for i, arg := range command {
+		if file, ok := strings.CutPrefix(arg, "--restore="); ok {
+			files = append(files, file)
+		} else if arg == "--restore" && i+1 < len(command) {
+			files = append(files, command[i+1])
+		}
+	}
+	return files
+}
+
+// backupPrefix begins the backups of every release.
+const backupPrefix = "ILHBACK"
+
+// isBackup reports whether a file begins like a backup. The rest of the file may be damaged.
+func isBackup(name string) bool {
+	if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() { // opening a pipe could block
+		return false
+	}
+	in, err := os.Open(name)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = in.Close() }()
+	head := make([]byte, len(backupPrefix))
+	_, err = io.ReadFull(in, head)
+	return err == nil && string(head) == backupPrefix
 }

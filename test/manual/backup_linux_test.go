@@ -24,7 +24,7 @@ enter() {
 }
 interlok-ha() {
 	case $1 in
-	init) (enter "$@" --dir $SITE$M ${2:+--name $M}) && (enter init --dir $SITE$M -o json >token) ;;
+	init) (enter init --dir $SITE$M ${2:+--name $M} "${@:2}") && (enter init --dir $SITE$M -o json >token) ;;
 	join) (enter "$@" --dir $SITE$M --name $M <token) ;;
 	*) (enter "$@") ;;
 	esac
@@ -45,7 +45,8 @@ func TestBackup(t *testing.T) {
 	sh := newShell(t)
 	sh.must(fiveMachines)
 	step := func(title string, n int) {
-		sh.console(strings.ReplaceAll(blocks(t, "backup.md", title)[n].text, "a,b,c", peers))
+		here := strings.NewReplacer("10.0.0.", "192.0.2.", "/usr/local/bin/orders", "/bin/sleep 600")
+		sh.console(here.Replace(blocks(t, "backup.md", title)[n].text))
 	}
 	refused := func(command, why string) {
 		t.Helper()
@@ -75,6 +76,8 @@ func TestBackup(t *testing.T) {
 
 	sh.must("SITE=new M=a; head -c -1 orders.backup >short")
 	refused(initialize+" --restore short", "cut short")
+	refused(initialize+" -- /bin/true --restore orders.backup", "behind the two dashes")
+	sh.console("$ SITE=typo " + initialize + " -- /bin/true --restore odrers.backup\n… behind the two dashes…")
 	step("Restore", 0)
 	for _, m := range []string{"b", "c"} {
 		sh.must("start; M=" + m)
