@@ -37,9 +37,9 @@ func normalize(word string) string {
 func encryptionOf(values []string) (e Encryption) {
 	for _, value := range values {
 		switch normalize(value) {
-		case "false", "0", "no", "off", "disable", "disabled", "preferred", "prefer":
+		case "false", "0", "no", "off", "disable", "disabled", "preferred", "prefer", "allow":
 			e = max(e, Preferred)
-		case "skipverify":
+		case "skipverify", "acceptinvalidcerts":
 			e = max(e, Unverified)
 		default:
 			e = Verified
@@ -64,16 +64,20 @@ func (a *Access) setOptions(query string) {
 	}
 	a.files, _ = url.ParseQuery(query) // it returns the other options
 	for _, name := range slices.Sorted(maps.Keys(a.files)) {
-		switch word := normalize(name); {
+		switch word, asked := normalize(name), encryptionOf(a.files[name]); {
 		case name == "passfile" || name == "cert" || name == "key":
 		case name == "ca":
 			stated = Verified
 		case slices.Contains(tlsOptions, word):
-			stated = max(stated, encryptionOf(a.files[name]))
+			stated = max(stated, asked)
+		case word == "verifyservercertificate" && asked == Verified, word == "sslaccept" && asked == Unverified:
+			stated = max(stated, asked)
+		case word == "ssldisabled" && asked == Verified: // the value is true
+			stated = max(stated, Preferred)
 		case slices.Contains(caOptions, word) && isAuthority(a.files.Get(name)):
 			implied, a.addedCA = Verified, a.files.Get(name)
 		case aboutTLS.MatchString(word):
-			implied, a.Ignored = max(implied, encryptionOf(a.files[name])), append(a.Ignored, name)
+			implied, a.Ignored = max(implied, asked), append(a.Ignored, name)
 		default:
 			implied, a.Ignored = max(implied, Preferred), append(a.Ignored, name)
 		}

@@ -36,6 +36,12 @@ func TestOptions(t *testing.T) {
 		"/db?password=100%":         {Unset, []string{"(malformed)"}},
 		"/db?tls;secret":            {Verified, []string{"(malformed)"}},
 		"/db?tls=true&autoRetry=on": {Verified, []string{"autoRetry"}}, // as in earlier releases
+
+		"?ssl_disabled=true":                             {Preferred, nil},
+		"?ssl_disabled=false&ssl_ca=/none":               {Verified, []string{"ssl_ca", "ssl_disabled"}},
+		"?sslmode=allow":                                 {Preferred, nil},
+		"?sslaccept=accept_invalid_certs":                {Unverified, nil},
+		"?requireSSL=false&verifyServerCertificate=true": {Verified, nil},
 	} {
 		a, err := Parse("mysql://app@one"+tail, "1")
 		if err != nil || a.Encryption != want.encryption || !slices.Equal(a.Ignored, want.ignored) ||
