@@ -158,14 +158,19 @@ func (i *importer) readAside(ctx context.Context, in io.Reader) error {
 		return err
 	}
 	lost, shared, err := (&cache.Maps{MessageID: mirror.ID}).Salvage(in, log.Terms, log.Seq)
-	i.unrelated = shared == 0
-	for _, s := range lost {
-		if err = i.restore(ctx, s); err != nil {
-			break
+	if err != nil {
+		return &admin.Error{
+			Kind:   admin.KindRefused,
+			Detail: err.Error() + "; nothing was imported",
+			Mend: "if a newer release wrote the file, import it with that one; otherwise it is too damaged: " +
+				"delete it, and if the cluster lacks entries, import an export or another machine's cache.aside",
 		}
 	}
-	if err != nil {
-		return err
+	i.unrelated = shared == 0
+	for _, s := range lost {
+		if err := i.restore(ctx, s); err != nil {
+			return err
+		}
 	}
 	return i.flush(ctx)
 }

@@ -97,6 +97,11 @@ func TestImportAside(t *testing.T) {
 	if out, err := cacheImport(c, damaged); err != nil || strings.Contains(out, "shares no term") {
 		t.Fatal(err, out)
 	}
+	unreadable := bytes.Clone(damaged)
+	unreadable[20] ^= 1
+	if out, err := cacheImport(c, unreadable); err == nil || !strings.Contains(out, "delete it") {
+		t.Error("damaged near its start:", err, out)
+	}
 	other := lab.New(t, lab.Fast...)
 	other.Settled(soon, other.Start("a"))
 	if out, err := cacheImport(other, damaged); err != nil || !strings.Contains(out, "shares no term") {
