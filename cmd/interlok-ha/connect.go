@@ -67,11 +67,7 @@ func (a *app) client(cmd *cobra.Command) (*admin.Client, error) {
 		case len(meant) == 1:
 			return admin.NewClient(meant[0].Path), nil
 		case len(meant) == 0 && len(running) > 0 && instance == "":
-			return nil, &admin.Error{
-				Kind:   admin.KindNotReached,
-				Detail: "the instance of " + setup.Service + " does not run",
-				Mend:   "start it, or address the other cluster with --cluster " + running[0].Cluster,
-			}
+			return nil, setup.NotRunning(running[0].Cluster)
 		}
 	}
 	f, err := admin.Find(root, cluster, instance)

@@ -34,9 +34,44 @@ func (o operator) awaits(command string) {
 	})
 }
 
+// TestLeaveBesideOthers leaves on a machine that has a second cluster, and a unit that wants the service.
+func TestLeaveBesideOthers(t *testing.T) {
+	t.Parallel()
+	const (
+		ok, fails = true, false
+		service   = "[Service]\nExecStart=/bin/sleep infinity\n[Install]\nWantedBy=multi-user.target default.target\n"
+		mail      = "/etc/interlok-ha/mail"
+	)
+	a := operator{newCluster(t, 1).Machines[0], t}
+	peers := " --peers " + a.Addr() + "," + a.Addr() + "1," + a.Addr() + "2"
+	a.Write("/etc/systemd/system/shop.service", service)
+	a.Write("/etc/systemd/system/exporter.service", "[Unit]\nWants=shop.service\n"+service)
+	a.types(ok, "rm /etc/interlok-ha/*; systemctl enable shop exporter", "")
+	a.types(ok, "interlok-ha init --cluster shop --unit shop --set 'failover.fence.command=/bin/sh /opt/later.sh'"+
+		peers, "note: .*later.sh")
+	a.types(ok, "echo true >/opt/later.sh; interlok-ha init --cluster mail --port 2720 --dir "+mail+peers, "")
+	a.awaits("interlok-ha promote --force --yes")
+	a.Write("/root/template.sed", lab.Do(t, "../..", "cat", "packaging/template.sed"))
+	a.types(ok, "sed -f /root/template.sed $(systemctl show -P FragmentPath interlok-ha) "+
+		">/usr/lib/systemd/system/interlok-ha@.service", "")
+	a.types(ok, "systemctl stop interlok-ha; systemctl start interlok-ha@mail; interlok-ha status --cluster mail", "")
+
+	a.types(ok, a.types(fails, "interlok-ha leave --yes", `(?s)exporter.service would start.*, or run (.*?);`), "")
+	a.types(fails, "interlok-ha leave --yes", "^interlok-ha: the instance of this machine does not answer")
+	purge := a.types(ok, "interlok-ha leave --yes --force", `key and state: (.*)`)
+	a.types(fails, "interlok-ha leave --yes --purge", "(?s)has left.*this with --force")
+	a.types(ok, purge+" --yes", "")
+	a.types(fails, "interlok-ha is-master", "(?s)has left its first cluster.*--cluster mail")
+	a.types(ok, "interlok-ha leave --yes --purge --dir "+mail, "")
+	a.types(ok, "ls -A /etc/interlok-ha", "^$")
+}
+
 // TestLeave starts over after a wrong init, lets machines leave and return, and takes the cluster apart. It runs each
 // command that a message advises.
 func TestLeave(t *testing.T) {
+	if !lab.Full() {
+		t.Skip("this takes over a minute, so it runs only with -full")
+	}
 	t.Parallel()
 	const (
 		ok, fails = true, false
@@ -60,7 +95,7 @@ func TestLeave(t *testing.T) {
 	floating := a.Addr() + "00"
 	right := found + " --cluster shop --unit shop --address " + floating
 
-	a.types(fails, found+" --cluster shop --unit shpo --set failover.fence.command=/no/fence", `(?s)shpo.*/no/fence`)
+	a.types(fails, found+" --cluster shop --unit shpo", "shpo")
 	a.types(ok, files, asBefore)
 	a.types(ok, found+" --cluster wrong -- /bin/sleep 99", "")
 	a.types(ok, "echo y | "+a.types(fails, right, `afresh, run (.*?),`), "")
@@ -78,13 +113,12 @@ func TestLeave(t *testing.T) {
 	w.Do("ip", "addr", "del", floating+"/32", "dev", "eth0")
 	a.awaits(green)
 
-	if lab.Full() { // The master stays while the service fails on its successor.
-		b.Do("touch", "/run/broken")
-		a.types(fails, "interlok-ha leave --yes", "stays a member.*does not work on m2")
-		a.awaits("systemctl is-active shop")
-		b.types(ok, "rm /run/broken; interlok-ha resume", "")
-		lab.Wait(t, "b can take over", soon, func() bool { return hasSuccessor(a.Machine) })
-	}
+	// The master stays while the service fails on its successor.
+	b.Do("touch", "/run/broken")
+	a.types(fails, "interlok-ha leave --yes", "stays a member.*does not work on m2")
+	a.awaits("systemctl is-active shop")
+	b.types(ok, "rm /run/broken; interlok-ha resume", "")
+	lab.Wait(t, "b can take over", soon, func() bool { return hasSuccessor(a.Machine) })
 
 	// The master leaves and returns.
 	a.types(fails, "interlok-ha leave </dev/null", "Go on")

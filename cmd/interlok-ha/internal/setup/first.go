@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -10,16 +11,24 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 )
 
+// leftFile in SystemDir records that the machine has left its first cluster while it had another.
+const leftFile = "first-cluster-left"
+
+const leftText = `# Written by interlok-ha leave. While this file exists, subcommands need --cluster for the other
+# clusters of this machine. Delete it once no script of the first cluster calls is-master here.
+`
+
 var clusterLine = regexp.MustCompile(`(?m)^[ \t]*failover\.cluster[ \t=:]+(\S+)`)
 
 // OfFirstCluster returns those of the running instances that a subcommand may mean if it names no cluster. If the
-// service of the package is set up, that is never the instance of a later cluster, even while the first is stopped.
-// The caller need not be allowed to read the settings. root is "/", except in tests.
+// service of the package is set up, that is never the instance of a later cluster, even if the first is stopped or was
+// left. The caller need not be allowed to read the settings. root is "/", except in tests.
 func OfFirstCluster(root string, running []admin.Found) []admin.Found {
 	dir := filepath.Join(root, SystemDir)
 	text, closed := read(filepath.Join(dir, SettingsFile))
 	isEnabled := exists(filepath.Join(root, unitDir, "multi-user.target.wants", Service))
-	if closed == nil && !isEnabled && !strings.Contains(text, writtenBy) {
+	wasSetUp := strings.Contains(text, writtenBy) || exists(filepath.Join(dir, leftFile))
+	if closed == nil && !isEnabled && !wasSetUp {
 		return running
 	}
 	line := clusterLine.FindStringSubmatch(text)
@@ -30,6 +39,44 @@ func OfFirstCluster(root string, running []admin.Found) []admin.Found {
 	return slices.DeleteFunc(slices.Clone(running), func(f admin.Found) bool {
 		return exists(filepath.Join(dir, f.Cluster))
 	})
+}
+
+// NotRunning returns the error for a subcommand that means the first cluster, while only another one runs.
+func NotRunning(other string) error {
+	e := &admin.Error{Kind: admin.KindNotReached, Mend: "address the other cluster with --cluster " + other}
+	if exists(filepath.Join(SystemDir, leftFile)) && !exists(filepath.Join(SystemDir, SettingsFile)) {
+		e.Detail = "this machine has left its first cluster"
+	} else {
+		e.Detail, e.Mend = "the instance of "+Service+" does not run", "start it, or "+e.Mend
+	}
+	return e
+}
+
+func hasLaterCluster() bool {
+	found, _ := filepath.Glob(filepath.Join(SystemDir, "*", SettingsFile)) // fails only for a wrong pattern
+	return len(found) > 0
+}
+
+// markLeft prevents that a later cluster answers the scripts of the first, such as cron jobs that call is-master.
+func (l *Leave) markLeft(context.Context) error {
+	path := filepath.Join(SystemDir, leftFile)
+	isFirst := l.Settings != nil && ServiceOf(l.File) == Service
+	if !isFirst || !hasLaterCluster() || exists(path) {
+		return nil
+	}
+	if err := (file{path: path, text: leftText}).write(); err != nil {
+		return err
+	}
+	l.result.Changed = append(l.result.Changed, path)
+	add(&l.result.Notes, "subcommands still need --cluster for the other clusters of this machine")
+	return nil
+}
+
+// unmarkLeft removes the file of markLeft together with the last of the later clusters.
+func (l *Leave) unmarkLeft() {
+	if path := filepath.Join(SystemDir, leftFile); !hasLaterCluster() && os.Remove(path) == nil {
+		l.result.Changed = append(l.result.Changed, path)
+	}
 }
 
 func exists(path string) bool {

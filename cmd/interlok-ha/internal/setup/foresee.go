@@ -57,9 +57,9 @@ var checks = []struct {
 	{"data", true, Site.dataStaysBehind},
 	{"address", true, Site.addressesAreFree},
 	{"health.on", true, Site.healthOnSlaves},
-	{"health.command", true, program(keyHealth, Obstacle, func(s Site) []string { return s.Settings.Health.Command })},
-	{"fence.command", true, program(keyFence, Obstacle, func(s Site) []string { return s.Settings.Fence })},
-	{"notify.command", false, program(keyNotify, Risk, func(s Site) []string { return s.Settings.Notify })},
+	{"health.command", true, program(keyHealth, func(s Site) []string { return s.Settings.Health.Command })},
+	{"fence.command", true, program(keyFence, func(s Site) []string { return s.Settings.Fence })},
+	{"notify.command", false, program(keyNotify, func(s Site) []string { return s.Settings.Notify })},
 	{"majority", false, Site.votesShareMachine},
 	{"witness", false, Site.witnessAnswers},
 	{"witness.files", false, Site.witnessFiles},
@@ -159,8 +159,9 @@ func (s Site) healthOnSlaves(context.Context) []Finding {
 			"prevents every takeover")
 }
 
-// program returns a check that the instance can run the command of a setting.
-func program(key string, w Weight, commandOf func(Site) []string) func(Site, context.Context) []Finding {
+// program returns a check that the instance can run the command of a setting. It only warns, because a script may
+// deploy that command after init or join.
+func program(key string, commandOf func(Site) []string) func(Site, context.Context) []Finding {
 	return func(s Site, ctx context.Context) []Finding {
 		command := commandOf(s)
 		if len(command) == 0 {
@@ -174,7 +175,7 @@ func program(key string, w Weight, commandOf func(Site) []string) func(Site, con
 			command = append([]string{cmp.Or(path, command[0])}, command[1:]...)
 		}
 		if wrong, ok := errors.AsType[*admin.Error](CheckInstalled(ctx, s.Service, command)); ok {
-			return finding(w, wrong.Mend, "%s: %s", key, strings.Replace(wrong.Detail, "COMMAND", "the command", 1))
+			return finding(Risk, wrong.Mend, "%s: %s", key, strings.Replace(wrong.Detail, "COMMAND", "the command", 1))
 		}
 		return nil
 	}

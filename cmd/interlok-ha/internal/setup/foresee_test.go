@@ -41,6 +41,9 @@ func TestForesee(t *testing.T) {
 		var got []string
 		for _, f := range (Site{Settings: settingsWith(t, tt[1:]...), Offline: true}).Foresee(t.Context(), "firewall") {
 			got = append(got, f.Check)
+			if f.Weight == Obstacle {
+				t.Errorf("%v is refused, but release 0.2.0 has accepted it", tt[1:])
+			}
 		}
 		if strings.Join(got, " ") != tt[0] {
 			t.Errorf("%v: found %v, want %q", tt[1:], got, tt[0])

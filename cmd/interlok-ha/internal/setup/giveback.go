@@ -51,6 +51,16 @@ func (l *Leave) giveBack(ctx context.Context) error {
 	return nil
 }
 
+// isGivenBack reports whether the instance is disabled, and cannot start because its drop-ins were removed.
+func (l *Leave) isGivenBack() bool {
+	isOff := l.Service["UnitFileState"] == "disabled" && l.standing.status == nil
+	if !isOff || l.Settings == nil || len(l.units) > 0 {
+		return false
+	}
+	lacksAddress := len(l.Settings.Network.Addresses) > 0 && l.Service["Id"] == Service && !exists(addressFile)
+	return len(l.Settings.Units) > 0 || lacksAddress
+}
+
 // rest stops a unit, and disables it if the cluster may go on elsewhere.
 func (l *Leave) rest(ctx context.Context, unit string) error {
 	if ServiceProperties(ctx, unit) == nil { // it was uninstalled or masked
@@ -59,6 +69,8 @@ func (l *Leave) rest(ctx context.Context, unit string) error {
 	if err := systemctl(ctx, "stop", "--", unit); err != nil {
 		return err
 	}
+	// A master that has lost its majority has killed the unit. This fails if systemd has unloaded it.
+	_ = systemctl(ctx, "reset-failed", "--", unit)
 	if l.standing.isLast() || outputOf(ctx, "systemctl", "is-enabled", "--", unit) != "enabled" {
 		add(&l.result.Done, "stopped %s", unit)
 		return nil
@@ -75,12 +87,60 @@ func (l *Leave) rest(ctx context.Context, unit string) error {
 	return nil
 }
 
+// startersOf returns the units outside the service that start one of its units.
+func (l *Leave) startersOf(ctx context.Context, unit string) []string {
+	const starters = "WantedBy,RequiredBy,BoundBy,UpheldBy,TriggeredBy"
+	by := strings.Fields(outputOf(ctx, "systemctl", "show", "--value", "-p", starters, "--", unit))
+	slices.Sort(by)
+	return slices.DeleteFunc(slices.Compact(by), func(name string) bool {
+		return name == l.Service["Id"] || slices.Contains(l.units, name)
+	})
+}
+
+// checkStarters says which units would start the service beside the master's once it is given back and disabled.
+func (l *Leave) checkStarters(ctx context.Context) (harms, remedies []string) {
+	if l.standing.isLast() {
+		return nil, nil
+	}
+	for _, unit := range l.units {
+		for _, by := range l.startersOf(ctx, unit) {
+			p := ServiceProperties(ctx, by)
+			isOff := p["UnitFileState"] == "disabled" && p["ActiveState"] == "inactive"
+			if isOff || isEnabledFor(ctx, unit, by) {
+				continue
+			}
+			add(&harms, "%s would start %s here while the master runs it too", by, unit)
+			remedy := "remove the dependency of " + by + " on " + unit + " and run systemctl daemon-reload"
+			if p["UnitFileState"] == "enabled" {
+				remedy += ", or run systemctl disable --now " + Quote(by)
+			}
+			remedies = append(remedies, remedy)
+		}
+	}
+	return harms, remedies
+}
+
+// isEnabledFor reports whether a starter depends on a unit through a link that [Leave.rest] removes.
+func isEnabledFor(ctx context.Context, unit, starter string) bool {
+	if outputOf(ctx, "systemctl", "is-enabled", "--", unit) != "enabled" {
+		return false
+	}
+	// The link may be under an alias, such as default.target.
+	aliases := strings.Fields(outputOf(ctx, "systemctl", "show", "--value", "-p", "Names", "--", starter))
+	for _, name := range append(aliases, starter) {
+		for _, kind := range []string{".wants", ".requires", ".upholds"} {
+			if exists(filepath.Join(unitDir, name+kind, unit)) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // noteStarters names the units that start one of the service's although that is disabled.
 func (l *Leave) noteStarters(ctx context.Context) {
-	const starters = "WantedBy,RequiredBy,BoundBy,UpheldBy,TriggeredBy"
 	for _, unit := range l.units {
-		by := strings.Fields(outputOf(ctx, "systemctl", "show", "--value", "-p", starters, "--", unit))
-		if by = slices.DeleteFunc(by, func(name string) bool { return slices.Contains(l.units, name) }); len(by) > 0 {
+		if by := l.startersOf(ctx, unit); len(by) > 0 {
 			add(&l.result.Notes, "%s can still start %s here while the master runs it too; remove that dependency",
 				strings.Join(by, " "), unit)
 		}

@@ -47,7 +47,14 @@ func (l *Leave) Check(ctx context.Context) (effects []string, _ error) {
 		}
 		add(&effects, "This machine leaves the cluster %s.", l.Settings.Cluster)
 	}
-	switch harm, remedy := l.standing.harm(); {
+	harms, remedies := l.checkStarters(ctx)
+	if harm, remedy := l.standing.harm(); harm != "" {
+		harms, remedies = append(harms, harm), append(remedies, remedy)
+	}
+	switch harm, remedy := strings.Join(harms, ", and "), strings.Join(remedies, "; "); {
+	case harm != "" && !l.Force && l.isGivenBack():
+		return nil, conflict("run interlok-ha members rm "+Quote(l.standing.name)+" on one of them if the cluster "+
+			"goes on, and then this with --force", "this machine has left, but the others may still count it")
 	case harm != "" && !l.Force:
 		return nil, conflict(remedy+"; to leave anyway, or to take the cluster apart, add --force", "%s", harm)
 	case harm != "":
@@ -83,7 +90,7 @@ func (l *Leave) look(ctx context.Context) error {
 		}
 	}
 	l.standing = standingOf(ctx, s, l.Instance)
-	l.standing.start = "start it"
+	l.standing.start = "restart it with this program"
 	if l.Service != nil {
 		l.standing.start = "systemctl restart " + l.Service["Id"]
 	}
@@ -93,7 +100,7 @@ func (l *Leave) look(ctx context.Context) error {
 // Run leaves the cluster. After an error it returns what it has done, and a second call does the rest.
 func (l *Leave) Run(ctx context.Context) (Left, error) {
 	l.result = Left{Done: []string{}, Changed: []string{}, Notes: []string{}, Next: []string{}}
-	for _, step := range []func(context.Context) error{l.resign, l.stop, l.giveBack, l.purge} {
+	for _, step := range []func(context.Context) error{l.resign, l.markLeft, l.stop, l.giveBack, l.purge} {
 		if err := step(ctx); err != nil {
 			return l.result, err
 		}
@@ -118,6 +125,10 @@ func (l *Leave) resign(ctx context.Context) error {
 	if !s.isLast() {
 		add(&l.result.Notes, "the others still count this machine as a member: %s", harm)
 		add(&l.result.Next, "if the cluster goes on, on one of its machines: interlok-ha members rm %s", Quote(s.name))
+		if s.status == nil || s.status.Master == nil || s.surplus() < 0 {
+			add(&l.result.Notes, "members rm needs a master; if too few votes remain to elect one, "+
+				"interlok-ha status on the other machines says where to force one first")
+		}
 	}
 	return nil
 }
@@ -141,7 +152,12 @@ func (l *Leave) handOverAndRemove(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	add(&l.result.Done, "%s is no longer a member of %s", s.name, l.Settings.Cluster)
+	if standingOf(ctx, l.Settings, l.Instance).votes() {
+		add(&l.result.Done, "%s has withdrawn, but stays a voter until another machine joins and gets its vote, "+
+			"because a master that runs 0.2.0, or was forced, cannot remove a voter", s.name)
+	} else {
+		add(&l.result.Done, "%s is no longer a member of %s", s.name, l.Settings.Cluster)
+	}
 	if s.isLastReserve() {
 		add(&l.result.Notes, "until another machine joins, the cluster may not survive the next failure")
 	}

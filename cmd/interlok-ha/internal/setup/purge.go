@@ -25,7 +25,11 @@ func (l *Leave) purge(context.Context) error {
 	}
 	if !l.Purge {
 		if text, _ := read(l.File); strings.Contains(text, writtenBy) {
-			add(&l.result.Next, "to delete settings, key and state: %s", purgeCommand(l.File))
+			command := purgeCommand(l.File)
+			if l.standing.member && !wasRemoved(l.Settings) { // its stopped instance cannot show that it may go
+				command += " --force"
+			}
+			add(&l.result.Next, "to delete settings, key and state: %s", command)
 		}
 		return nil
 	}
@@ -46,6 +50,7 @@ func (l *Leave) purge(context.Context) error {
 	}
 	if filepath.Dir(dir) == SystemDir {
 		removeEmptyDir(dir)
+		l.unmarkLeft()
 	}
 	return nil
 }

@@ -22,6 +22,7 @@ type standing struct {
 	others  int           // number of the other members that it has stored
 	needed  int           // number of machines that can elect a master
 	status  *admin.Status // nil if its instance does not answer
+	old     bool          // whether that instance runs 0.2.0 or earlier, which cannot remove a member
 	start   string        // how the user starts that instance
 }
 
@@ -35,6 +36,8 @@ func standingOf(ctx context.Context, settings *config.Settings, instance *admin.
 		defer cancel()
 		if status, err := instance.Status(ctx); err == nil {
 			s.status, s.name = &status, status.Instance.Name
+			_, err = instance.Members(ctx)
+			s.old = admin.KindOf(err) == admin.KindUnknown
 		}
 	}
 	dir := settings.StateDir
@@ -70,6 +73,9 @@ func (s standing) harm() (what, remedy string) {
 	case !s.member:
 	case status == nil:
 		return "the instance of this machine does not answer" + needed, s.start + ", and run this again"
+	case s.old && status.Votes != nil:
+		return "the instance of this machine still runs an earlier release, which cannot end its membership",
+			s.start + ", and run this again"
 	case status.Master == nil:
 		return "this machine knows no master" + needed, "interlok-ha status says how to get one"
 	case s.surplus() < 0:
