@@ -21,8 +21,9 @@ from ._errors import NotMaster
 
 _POOLS = {"multiprocessing.pool:worker", "concurrent.futures.process:_process_worker"}
 _IMPORTS = {"importlib._bootstrap:_find_and_load", "django.apps.registry:populate"}
-_RELOADERS = {"werkzeug._reloader:restart_with_reloader", "django.utils.autoreload:restart_with_reloader"}
-_UVICORN_SUPERVISORS = {"uvicorn.supervisors.basereload:run", "uvicorn.supervisors.multiprocess:run"}
+# Each reloader sets its variable to "true" in the copies that it starts.
+_RELOADERS = {"werkzeug._reloader": "WERKZEUG_RUN_MAIN", "django.utils.autoreload": "RUN_MAIN"}
+_UVICORN_SUPERVISORS = {"uvicorn.supervisors.basereload", "uvicorn.supervisors.multiprocess"}
 _GUNICORN_FORK = "gunicorn.arbiter:spawn_worker"
 
 handing_over = threading.Event()  # the instance has announced a hand-over, and no later term has begun
@@ -127,19 +128,17 @@ class Supervision:
     """Finds out that the process has gone on to supervise copies of the program, which have the newer code."""
 
     def __init__(self) -> None:
-        self._due = 0.0
         modules = [(n, f.f_code.co_filename, f.f_lineno) for n, f in _frames(sys._getframe()) if n.endswith("<module>")]
         name, path, line = modules[0] if modules else ("", "", 0)
         # The children of uvicorn skip what stands under `if __name__ == "__main__"`.
         guarded = not name or name == "__main__:<module>" and linecache.getline(path, line)[:1].isspace()
-        self._functions = _RELOADERS if guarded else _RELOADERS | _UVICORN_SUPERVISORS
+        reloaders = {module for module, variable in _RELOADERS.items() if os.environ.get(variable) != "true"}
+        self._modules = reloaders if guarded else reloaders | _UVICORN_SUPERVISORS
 
     def has_begun(self) -> bool:
-        if time.monotonic() < self._due:
-            return False
-        self._due = time.monotonic() + 0.1  # no copy starts faster
-        main = sys._current_frames().get(threading.main_thread().ident or 0)
-        return any(name in self._functions for name, _ in _frames(main))
+        # Each supervisor sets a handler before it starts a copy. The stack of the main thread would show it too, but
+        # reading that from another thread can deadlock with the garbage collector of Python 3.11.
+        return getattr(signal.getsignal(signal.SIGTERM), "__module__", None) in self._modules
 
 
 def _gevent() -> Any:
