@@ -112,6 +112,7 @@ func (w Workflow) Schedule() (*Schedule, error) {
 	spec, ok := parsed.(*cron.SpecSchedule)
 	switch {
 	case err != nil:
+		err = explainCron(w.Cron, err)
 	case !ok:
 		err = errors.New("an interval has no fixed due times")
 	case spec.Next(time.Date(2024, 1, 1, 0, 0, 0, 0, time.UTC)).IsZero():

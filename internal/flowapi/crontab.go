@@ -1,6 +1,7 @@
 package flowapi
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -57,6 +58,39 @@ func splitStep(item string) (span string, step int) {
 	return span, step
 }
 
+const noYear = "with six fields the first is the second, and there is no year; leave the year out"
+
+// endsWithYear reports whether an expression has the form of AWS, with a question mark for the day or the weekday.
+func endsWithYear(fields []string) bool {
+	return len(fields) == 6 && (fields[2] == "?" || fields[4] == "?")
+}
+
+// explainCron replaces an error of the parser by one with a remedy, if the mistake is a common one.
+func explainCron(expression string, err error) error {
+	const names = "sunday monday tuesday wednesday thursday friday saturday " +
+		"january february march april june july august september october november december"
+	fields := strings.Fields(expression)
+	rest, unread := strings.CutPrefix(err.Error(), "failed to parse int from ") // the parser has no types of errors
+	word, _, _ := strings.Cut(rest, ": ")
+	switch {
+	case endsWithYear(fields):
+		return errors.New(noYear)
+	case len(fields) > 6:
+		return errors.New("it has too many fields; leave out the year, the user and the command")
+	case strings.Contains(rest, "beyond end of range"):
+		return errors.New("a range runs backwards; split it in two, as in 22-23,0-2 or FRI-SUN,MON")
+	case !unread:
+		return err
+	case slices.Contains(strings.Fields(names), strings.ToLower(word)):
+		return fmt.Errorf("names have three letters; replace %s by %s", word, strings.ToUpper(word[:3]))
+	case strings.Contains(word, "#"), slices.Contains([]string{"L", "W", "LW"}, strings.Trim(word, "0123456789")):
+		return errors.New("there is no L, W or #; list the possible days, as in 28-31, and check in the workflow")
+	case len(fields) == 6 && word == fields[5]:
+		return fmt.Errorf("%.64q is no weekday; leave out the user and the command of a crontab line", word)
+	}
+	return fmt.Errorf("%.64q is neither a number nor a name that its field accepts", word)
+}
+
 // ScheduleWarning returns why a valid cron expression probably means something else than it was meant to, or "".
 func (w Workflow) ScheduleWarning() string {
 	fields := strings.Fields(w.Cron)
@@ -65,11 +99,11 @@ func (w Workflow) ScheduleWarning() string {
 	} else if len(fields) == 5 {
 		fields = slices.Insert(fields, 0, "0")
 	}
-	day, month, weekdays := fields[3], fields[4], fields[5]
+	day, weekdays := fields[3], fields[5]
 	restricts := func(field string) bool { return !slices.Contains([]string{"*", "?", "*/1"}, field) }
 	switch {
-	case month == "?":
-		return "with six fields the first is the second, and there is no year; leave the year out"
+	case endsWithYear(strings.Fields(w.Cron)):
+		return noYear
 	case day == "?" && strings.ContainsAny(weekdays, "1234567"):
 		return "weekday 1 is Monday here, whereas it is Sunday in Quartz; write names such as MON-FRI"
 	case restricts(day) && restricts(weekdays):
@@ -79,7 +113,7 @@ func (w Workflow) ScheduleWarning() string {
 	return stepWarning(fields)
 }
 
-// stepWarning looks for a step that is too long to give equal intervals, such as */45 or */90 in the minutes.
+// stepWarning looks for a step that gives no equal intervals, such as */25 or */90 in the minutes.
 func stepWarning(fields []string) string {
 	periods := []struct {
 		name string
@@ -87,7 +121,10 @@ func stepWarning(fields []string) string {
 	}{{"minute", 60}, {"hour", 60}, {"day", 24}, {"month", 31}, {"year", 12}, {"week", 7}}
 	for i, period := range periods {
 		for item := range strings.SplitSeq(fields[i], ",") {
-			if _, step := splitStep(item); step > period.size/2 && step != period.size {
+			span, step := splitStep(item)
+			tooLong := step > period.size/2 && step != period.size
+			uneven := step > 0 && period.size%step != 0 && !strings.Contains(span, "-") // a range has a gap on purpose
+			if tooLong || uneven {
 				return fmt.Sprintf("%s is no interval, because the count begins anew in each %s; "+
 					"list the times that you mean", item, period.name)
 			}
