@@ -62,7 +62,7 @@ func (r Retry) Check() error {
 func (w Work) Check() error {
 	var faults []error
 	if len(w.Workflows) == 0 {
-		return errors.New("no workflow is defined")
+		return errors.New("no workflow is defined; define the workflows, or import their modules, before launching")
 	}
 	seen := map[string]bool{}
 	for _, f := range w.Workflows {

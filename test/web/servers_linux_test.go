@@ -132,3 +132,17 @@ func TestChildrenOfPoolsRunNoWorkflows(t *testing.T) {
 		t.Errorf("the main module has not started exactly one run:\n%s", list)
 	}
 }
+
+func TestWorkflowsBeforeAndAfterTheServerStarts(t *testing.T) {
+	s := newSite(t, "-m gunicorn -b 127.0.0.1:PORT --preload loading:wsgi")
+	s.visit()
+	if s.start("where", 1)() == fmt.Sprint(s.pid()) {
+		t.Fatal("the arbiter still runs workflows")
+	}
+	result := s.start("later", 1)
+	lab.Wait(t, "the step", patience, func() bool { return s.begun() > 0 })
+	s.hangUp()
+	if got := result(); got != "3" {
+		t.Errorf("the step of a workflow that was defined later has returned %s, want 3", got)
+	}
+}

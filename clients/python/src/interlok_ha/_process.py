@@ -4,6 +4,7 @@ These load a program in several processes, and so call launch() in some that mus
 the part of a process, so this module reads it from the stack. A process that it does not recognise runs workflows.
 """
 
+import contextlib
 import ctypes
 import itertools
 import linecache
@@ -27,6 +28,7 @@ _UVICORN_SUPERVISORS = {"uvicorn.supervisors.basereload", "uvicorn.supervisors.m
 _GUNICORN_FORK = "gunicorn.arbiter:spawn_worker"
 
 handing_over = threading.Event()  # the instance has announced a hand-over, and no later term has begun
+_on_wait: list[Callable[[], None]] = []  # see before_wait
 
 
 def _frames(frame: FrameType | None) -> Iterator[tuple[str, FrameType]]:
@@ -56,9 +58,24 @@ def imports_for_child() -> bool:
     return _inherits() or within_pool != callers and not _IMPORTS.isdisjoint(within_pool)
 
 
-def when_serving(start: Callable[[], None]) -> None:
-    """Call start now, later, in other processes or never, so that workflows run where the application does."""
+def _only_inspects(callers: list[str]) -> bool:
+    """Return whether a test or a command such as `flask routes` loads the application, without an instance."""
+    by_tool = any(name.startswith(("_pytest.", "unittest.", "flask.cli:")) for name in callers)
+    return by_tool and "flask.cli:run_command" not in callers and not os.environ.get("INTERLOK_HA_SOCKET")
+
+
+def is_importing(module: str) -> bool:
+    return getattr(getattr(sys.modules.get(module), "__spec__", None), "_initializing", False)
+
+
+def when_serving(start: Callable[[], None], stand_in: Callable[[], Callable[[], None]]) -> None:
+    """Call start now, later, in other processes or never, so that workflows run where the application does.
+
+    If the application waits for a run before those processes exist, stand_in runs workflows until its result is called.
+    """
     callers = _callers()
+    if _only_inspects(callers):
+        return
     if imports_for_child():
         if _inherits() and "multiprocessing.spawn:spawn_main" in callers:
             threading.Thread(target=_start_with_uvicorn, args=(start,), name="interlok_ha", daemon=True).start()
@@ -66,8 +83,31 @@ def when_serving(start: Callable[[], None]) -> None:
         # With --preload this is the arbiter. It forks at any time, and takes the exit codes of a step's subprocesses.
         arbiter = os.getpid()
         os.register_at_fork(after_in_child=lambda: _start_with_gunicorn(arbiter, start))
+        _stand_in_while_preloading(stand_in)
     else:
         start()
+
+
+def _stand_in_while_preloading(stand_in: Callable[[], Callable[[], None]]) -> None:
+    arbiter = dict(_frames(sys._getframe()))["gunicorn.arbiter:setup"].f_locals["self"]
+    start, started = arbiter.start, contextlib.ExitStack()
+
+    def begin() -> None:
+        started.callback(stand_in())
+
+    def stop_and_start() -> None:
+        _on_wait.clear()
+        started.close()
+        start()
+
+    _on_wait[:] = [begin]
+    arbiter.start = stop_and_start
+
+
+def before_wait() -> None:
+    """See to it that workflows run, because the caller is about to ask for the end of a run."""
+    with contextlib.suppress(IndexError):
+        _on_wait.pop()()
 
 
 def _start_with_gunicorn(arbiter: int, start: Callable[[], None]) -> None:

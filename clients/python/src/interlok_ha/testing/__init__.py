@@ -28,12 +28,12 @@ import threading
 from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping
 from typing import Any, TypeVar, overload
 
-from .. import _worker
+from .. import _django, _worker
 from .._attempt import Attempt
 from .._branch import caller
 from .._errors import Error, Suspended
 from .._socket import Json, encode
-from .._workflow import Workflow, defined, launched
+from .._workflow import Workflow, defined
 from ._engine import Post, Run
 from ._server import Server, spawn
 
@@ -64,14 +64,13 @@ class Instance:
         self._server = Server(self._place, self._replay)
         self._engine, self._cleanup = self._server.engine, contextlib.ExitStack()
         self._previous, os.environ[_SOCKET] = os.environ.get(_SOCKET), self._server.path
+        self._cleanup.enter_context(_django.guard_transactions())
         self._earlier = _worker._latest
         return self
 
     def __exit__(self, *error: object) -> None:
         if _worker._latest and _worker._latest is not self._earlier:  # it would serve the next test too
             _worker._latest._retire()
-        if not _worker._latest or _worker._latest._stopping.is_set():
-            launched.clear()
         self._server.close()
         for attempt in list(self._attempts.values()):
             attempt.abandoned = True
