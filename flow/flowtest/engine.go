@@ -1,9 +1,11 @@
 package flowtest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/flow"
@@ -65,8 +67,13 @@ func (e *engine) Work(ctx context.Context, w flowapi.Work, send func(flowapi.Tas
 	})
 }
 
-// Report holds a report back until a replay has repeated it, if that option is set.
+// Report holds a report back until a replay has repeated it, if that option is set. It gives a run up after t.Fatal.
 func (e *engine) Report(ctx context.Context, r flowapi.Report) (flowapi.Answer, error) {
+	if r.Op == flowapi.OpFail && strings.HasSuffix(r.Error, "has called runtime.Goexit") {
+		why := cmp.Or(r.Step, "the workflow") + " has ended its goroutine, as t.Fatal does"
+		_, err := e.Engine.Report(ctx, flowapi.Report{Op: flowapi.OpGiveUp, Attempt: r.Attempt, Error: why})
+		return flowapi.Answer{}, err
+	}
 	if e.replays != nil && !e.replays.admit(&r) {
 		return flowapi.Answer{}, nil
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -118,5 +119,17 @@ func TestTheApplicationStartsRuns(t *testing.T) {
 	}
 	if got, err := invoice.Wait(i.Context(), "early"); got != 5 {
 		t.Error(got, err)
+	}
+}
+
+func TestFatalInAStepIsNotRetried(t *testing.T) {
+	t.Parallel()
+	calls := 0
+	w := flow.Define("w", func(ctx context.Context, _ int) (int, error) {
+		return flow.Step(ctx, "mock", func(context.Context) (int, error) { calls++; runtime.Goexit(); return 0, nil })
+	})
+	_, err := flowtest.Run(t, w, 0)
+	if wantError(t, err, "mock#1 has ended its goroutine"); calls != 1 {
+		t.Errorf("the step was called %d times", calls)
 	}
 }
