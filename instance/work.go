@@ -99,6 +99,7 @@ func (n *Node) workConfig() work.Config {
 		InMaintenance: func() bool { return n.view().Maintenance > 0 },
 		HasSuccessor:  n.hasSuccessor,
 		AwaitSteps:    func() <-chan struct{} { return n.runs.AwaitSteps() },
+		WatchSteps:    func() func() bool { return n.runs.WatchSteps() },
 		Record:        n.history.RecordChange,
 		TimedOut:      n.stopTimedOut,
 	}

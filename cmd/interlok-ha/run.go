@@ -120,10 +120,11 @@ func (a *app) runInstance(
 
 // stopTime returns how long the instance may need to stop. w is nil if it has no command.
 func stopTime(s *config.Settings, w *admin.Workload) time.Duration {
+	needed := 2*s.Workload.StopTimeout + systemd.StopTime(s) // it first waits for a successor, and then for steps
 	if w != nil && w.Declared != nil {
-		return systemd.StopTime(s) + s.StopLimit() - s.Workload.StopTimeout
+		return needed + s.StopLimit() - s.Workload.StopTimeout
 	}
-	return systemd.StopTime(s)
+	return needed
 }
 
 // echoTime is the window in which a repeated signal is ignored as a duplicate. Tools such as timeout(1)
@@ -162,8 +163,11 @@ func (a *app) untilSignalled(parent context.Context, quit <-chan struct{}, log z
 func (a *app) handleSignals(stop <-chan os.Signal, quit <-chan struct{}, reload chan os.Signal, log zerolog.Logger, first, second func()) {
 	var last os.Signal
 	var at time.Time
+	var slow <-chan time.Time
 	for n := 0; ; {
 		select {
+		case <-slow:
+			log.Warn().Msg("Waiting for the steps in progress and the command to end; Ctrl-C again stops at once")
 		case sig := <-a.hung:
 			if a.terminal && !hasTerminal() {
 				first()
@@ -180,7 +184,11 @@ func (a *app) handleSignals(stop <-chan os.Signal, quit <-chan struct{}, reload 
 				last, at = sig, time.Now()
 				first() // called before the log line is written, because that can take long
 				log.Info().Stringer("signal", sig).Msg("Stopping; a second signal stops at once")
+				if sig == os.Interrupt && log.GetLevel() > zerolog.InfoLevel { // that line is hidden, as under dev
+					slow = time.After(time.Second)
+				}
 			case 2:
+				slow = nil
 				second()
 				log.Warn().Stringer("signal", sig).Msg("Stopping at once")
 			}

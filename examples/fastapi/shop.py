@@ -14,8 +14,8 @@ from fastapi import FastAPI, Header, HTTPException, Request
 from fastapi.responses import JSONResponse
 from pydantic import BaseModel, Field
 
-# The bank and the carrier. partner.py stands in for them.
-partner = httpx.Client(base_url=os.environ.get("PARTNER_URL", "http://127.0.0.1:8001"), timeout=30)
+# The bank and the carrier. partner.py stands in for them. A request has to end within the 10 s of a planned stop.
+partner = httpx.Client(base_url=os.environ.get("PARTNER_URL", "http://127.0.0.1:8001"), timeout=5)
 
 
 class Order(BaseModel):

@@ -1,6 +1,10 @@
 package runs
 
-import "github.com/interlok-ha/interlok-ha/internal/flowapi"
+import (
+	"slices"
+
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+)
 
 // AwaitSteps returns a channel that is closed once no step is in progress, or the term has ended. Call it after Drain.
 // The programs receive flowapi.TaskDrain, because a step or a request that waits for a run would wait in vain.
@@ -30,14 +34,46 @@ func (e *Engine) AwaitSteps() <-chan struct{} {
 	return done
 }
 
-// hasSteps reports whether a step is in progress, also one that has outlived its run. It locks mu.
+// WatchSteps returns a function that reports whether a step that is in progress now has still not completed.
+func (e *Engine) WatchSteps() (unfinished func() bool) {
+	t := e.current()
+	if t == nil {
+		return func() bool { return false }
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	var checks []func() bool
+	for _, a := range t.attempts {
+		for slot, s := range a.steps {
+			if !s.began.IsZero() {
+				checks = append(checks, func() bool { return a.steps[slot] == s })
+			}
+		}
+	}
+	for _, a := range t.stray {
+		for _, s := range a.steps {
+			checks = append(checks, func() bool { return !s.began.IsZero() })
+		}
+	}
+	return func() bool {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		return slices.ContainsFunc(checks, func(isOpen func() bool) bool { return isOpen() })
+	}
+}
+
+// needsSignal reports whether the program has a package of release 0.2.0, which sends no fingerprint. It learns of a
+// hand-over only by the signal, and then waits for its steps itself.
+func (a *attempt) needsSignal() bool { return a.run.rec != nil && a.run.rec.Code == "" }
+
+// hasSteps reports whether a hand-over has to wait for a step, also one that has outlived its run. It locks mu.
 func (t *term) hasSteps() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, attempts := range []map[string]*attempt{t.attempts, t.stray} {
 		for _, a := range attempts {
 			for _, s := range a.steps {
-				if !s.began.IsZero() {
+				if !s.began.IsZero() && !a.needsSignal() {
 					return true
 				}
 			}

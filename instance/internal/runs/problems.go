@@ -60,7 +60,7 @@ func (e *Engine) Problems() (all []admin.Finding) {
 			add(name+" cannot start", "the schedule of the workflow %s waits since %s: %s",
 				name, s.next.UTC().Format(time.RFC3339), strings.TrimSuffix(why.Detail+"; "+why.Mend, "; "))
 		}
-		if len(q.workers) > 0 || time.Since(q.served) <= troubleAfter {
+		if len(q.workers) > 0 || t.stopping() || time.Since(q.served) <= troubleAfter {
 			continue
 		}
 		if q.schedule.overdue() {

@@ -69,6 +69,7 @@ type run struct {
 	reported atomic.Bool  // whether the log says already that the helper process does not answer
 	replaced bool         // whether it was stopped to start a new one; only functions in runner.Queue use this
 	hurried  bool         // whether it was stopped because mastership was lost; only those functions use this
+	cutOff   func() bool  // the result of Config.WatchSteps if the signal came during a step; only they use this
 
 	declared   atomic.Pointer[admin.Declaration] // nil unless COMMAND declares its state
 	stopped    atomic.Int64                      // when its planned stop began, on CLOCK_BOOTTIME, or 0

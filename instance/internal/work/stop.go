@@ -19,16 +19,18 @@ func (w *Command) stopAfterSteps(r *run) {
 		return
 	}
 	go func() {
+		var cutOff func() bool
 		select {
 		case <-r.Done():
 		case <-w.cfg.AwaitSteps():
 		case <-time.After(timeout):
 			w.cfg.Log.Warn().Stringer("after", timeout).
 				Msg("Stopping the command although a step has not ended; raise failover.workload.stop.timeout")
-			defer w.cfg.TimedOut("interrupted in a step", timeout)
+			cutOff = w.cfg.WatchSteps()
 		}
 		w.Post(func() {
 			if !r.hurried {
+				r.cutOff = cutOff
 				w.stop(r)
 			}
 		})
@@ -58,11 +60,14 @@ func (w *Command) stop(r *run) {
 	}()
 }
 
-// reportKill reports a run that was killed because its planned stop took too long.
+// reportKill reports a run that was killed, or has lost a step, because its planned stop took too long.
 func (w *Command) reportKill(r *run) {
 	took := w.cfg.Settings.Workload.StopTimeout
 	isWanted := took == 0 // the user has asked for an immediate kill
 	if !r.Result().TimedOut || r.hurried || isWanted {
+		if r.cutOff != nil && r.cutOff() {
+			w.cfg.TimedOut("interrupted in a step", took)
+		}
 		return
 	}
 	if since := r.stopped.Load(); since > 0 && r.declared.Load() != nil {

@@ -29,6 +29,11 @@ func (*stubborn) Result() workload.Result {
 	return workload.Result{Cause: workload.CauseStopped, TimedOut: true}
 }
 
+// obedient is a command that has ended without a kill.
+type obedient struct{ process }
+
+func (obedient) Result() workload.Result { return workload.Result{Cause: workload.CauseStopped} }
+
 // stubbornCommand returns a Command that runs a stubborn program. Call it in a bubble of synctest.
 func stubbornCommand(t *testing.T, sets ...string) (*Command, *run) {
 	t.Helper()
@@ -104,6 +109,7 @@ func TestStepsEndBeforeTheSignal(t *testing.T) {
 	}{
 		{name: "no step", killed: 10 * s},
 		{name: "a short step", step: 4 * s, killed: 14 * s},
+		{name: "a step that ends after the signal", step: 11 * s, killed: 20 * s},
 		{name: "a step that hangs", step: time.Hour, killed: 20 * s, reported: true},
 		{name: "mastership is lost meanwhile", step: time.Hour, lost: 2 * s, killed: 2*s + s/2},
 	} {
@@ -113,6 +119,7 @@ func TestStepsEndBeforeTheSignal(t *testing.T) {
 				ended, began, reported := make(chan struct{}), time.Now(), false
 				time.AfterFunc(tt.step, func() { close(ended) })
 				w.cfg.AwaitSteps = func() <-chan struct{} { return ended }
+				w.cfg.WatchSteps = func() func() bool { return func() bool { return time.Since(began) < tt.step } }
 				w.cfg.TimedOut = func(string, time.Duration) { reported = true }
 				w.end(true)
 				if tt.lost > 0 {
@@ -121,6 +128,7 @@ func TestStepsEndBeforeTheSignal(t *testing.T) {
 				}
 				<-r.Done()
 				synctest.Wait()
+				w.reportKill(&run{process: obedient{}, cutOff: r.cutOff})
 				if killed := time.Since(began); killed != tt.killed || reported != tt.reported {
 					t.Errorf("killed after %v, reported %v; want %v and %v", killed, reported, tt.killed, tt.reported)
 				}

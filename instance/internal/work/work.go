@@ -75,6 +75,8 @@ type Config struct {
 
 	// AwaitSteps returns a channel that is closed once no step of a workflow is in progress. It may be nil.
 	AwaitSteps func() <-chan struct{}
+	// WatchSteps returns a function that reports whether a step that is in progress now has still not completed.
+	WatchSteps func() (unfinished func() bool)
 
 	Record   func(what string)                     // adds an event to the history
 	TimedOut func(how string, after time.Duration) // records that a planned stop took too long
