@@ -95,10 +95,11 @@ func Problems() []string {
 // Package instance/internal/diagnose finds the problems.
 var problemTable = []ProblemEntry{
 	{
-		Code:    ProblemServiceDown,
-		Meaning: "The service has not worked for one and a half leases, whatever the cause, maintenance included.",
-		Remedy:  "The first line of `interlok-ha status` says why.",
-		Manual:  "operating.md#see-the-state",
+		Code: ProblemServiceDown,
+		Meaning: "The service has not worked for one and a half leases, whatever the cause, maintenance included. " +
+			"A planned stop may take twice `failover.workload.stop.timeout` before that.",
+		Remedy: "The first line of `interlok-ha status` says why.",
+		Manual: "operating.md#see-the-state",
 	},
 	{
 		Code: ProblemFlapping,
