@@ -37,7 +37,7 @@ func (s *Settings) File() string {
 }
 
 // Edited reads [Settings.File] again, and returns the keys that now have another value. A key that the environment or
-// --set overrides is not among them. It returns an error if the file cannot be read or has a wrong line.
+// --set overrides is not among them. It returns an error if [Load] would reject the edited file.
 func (s *Settings) Edited() (keys []string, err error) {
 	if s.loaded == nil {
 		return nil, nil
@@ -52,6 +52,11 @@ func (s *Settings) Edited() (keys []string, err error) {
 	for _, k := range l.keys {
 		if l.valueOf(k) != s.loaded.values[k.Name] {
 			keys = append(keys, k.Name)
+		}
+	}
+	if len(keys) > 0 {
+		if _, err := Load(s.loaded.src); err != nil {
+			return nil, err
 		}
 	}
 	return keys, nil

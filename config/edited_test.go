@@ -26,6 +26,7 @@ func TestEdited(t *testing.T) {
 		first + "failover.port = 4000":    "", // overridden
 		first + "failover.name = b":       "failover.name",
 		"failover.health.command = true":  "failover.retries failover.health.command",
+		"failover.key.file = missing":     "error",
 		"failover.retries = many":         "error",
 	} {
 		save(text)
