@@ -216,6 +216,9 @@ func setUpUnits(ctx context.Context, bus *systemd.Bus, names []string, unit stri
 	added := slices.DeleteFunc(slices.Clone(plan.Members), func(m systemd.Member) bool {
 		return m.Root == "" || !isRemoved(m.Root)
 	})
+	if err := checkUpgraded(ctx, s, added); err != nil {
+		return r, err
+	}
 	before, err := writeSetup(ctx, bus, setup, names)
 	if err == nil {
 		r.Restarted, err = bus.Adopt(ctx, systemd.SliceOf(instance.Name), added)

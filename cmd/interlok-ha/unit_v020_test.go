@@ -1,0 +1,30 @@
+package main
+
+import (
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/systemd"
+)
+
+func TestNoUnitIsAddedToAMixedCluster(t *testing.T) {
+	for _, tt := range []struct {
+		own, peer, unit  string
+		witness, refused bool
+	}{
+		{own: version, peer: version, unit: "new.service"},
+		{own: version, peer: "0.2.0", unit: "new.service", refused: true},
+		{own: "0.2.0", peer: version, unit: "new.service", refused: true},
+		{own: version, peer: "0.2.0", unit: "new.service", witness: true},
+		{own: "0.2.0", peer: "0.2.0", unit: "web.service"},
+	} {
+		err := refuseMixed(admin.Status{
+			Instance: admin.Instance{Version: tt.own},
+			Peers:    []admin.Peer{{Version: tt.peer, Candidate: new(!tt.witness)}},
+			Workload: &admin.Workload{Command: []string{"interlok-ha", "unit", "run", "web.service"}},
+		}, []systemd.Member{{Root: tt.unit}})
+		if (err != nil) != tt.refused {
+			t.Errorf("%+v: %v", tt, err)
+		}
+	}
+}
