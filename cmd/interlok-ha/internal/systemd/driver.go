@@ -42,6 +42,7 @@ type Driver struct {
 	read    time.Time // when the units were last read
 	lost    error     // why a listed unit can no longer be loaded, or nil
 	missing []string  // see [Plan.lostParts]
+	removed []string  // see planRest
 	asked   time.Time // when polkit last had no objection
 	courses map[string]*course
 	crashed func(unit string)
@@ -121,7 +122,7 @@ func (d *Driver) refresh(ctx context.Context) error {
 
 // replan reads the units. files are those of `unit setup`. After an error the last plan stays.
 func (d *Driver) replan(ctx context.Context, from Definitions, files Files) error {
-	plan, err := NewPlan(ctx, from, d.listed)
+	plan, removed, err := d.planRest(ctx, from, files)
 	if _, ok := errors.AsType[*NoUnitError](err); ok {
 		d.lost = fmt.Errorf("%w; unmask or restore it, and run systemctl daemon-reload", err)
 	}
@@ -133,7 +134,7 @@ func (d *Driver) replan(ctx context.Context, from Definitions, files Files) erro
 		d.plan, d.lost, d.missing = cmp.Or(d.plan, plan), errors.New(missing[0]), missing[1:]
 		return d.lost
 	}
-	d.plan, d.lost, d.missing = plan, nil, missing
+	d.plan, d.lost, d.missing, d.removed = plan, nil, missing, removed
 	return nil
 }
 
@@ -153,7 +154,7 @@ func (d *Driver) unfit() error {
 	}
 	if err := d.plan.Startable(); err != nil {
 		if unprepared := d.plan.Unprepared(); len(unprepared) > 0 {
-			return errors.New(d.notPrepared(unprepared[0]))
+			return errors.New(d.notPrepared(unprepared[0].Name))
 		}
 		return err
 	}
@@ -184,8 +185,8 @@ func (d *Driver) permitted(ctx context.Context) error {
 
 func (d *Driver) setUpAgain() string { return "; as root: interlok-ha unit setup " + Quote(d.listed) }
 
-func (d *Driver) notPrepared(m Member) string {
-	return m.Name + " is not prepared, so it can be active on two machines; restart this instance without it in " +
+func (d *Driver) notPrepared(unit string) string {
+	return unit + " is not prepared, so it can be active on two machines; restart this instance without it in " +
 		"failover.workload.unit, or prepare it" + d.setUpAgain()
 }
 
@@ -199,8 +200,8 @@ func (d *Driver) publish() {
 		problems = append(problems, d.lost.Error())
 	}
 	problems = append(problems, d.missing...)
-	for _, m := range d.plan.Unprepared() {
-		problems = append(problems, d.notPrepared(m))
+	for _, unit := range append(Names(d.plan.Unprepared()), d.removed...) {
+		problems = append(problems, d.notPrepared(unit))
 	}
 	for _, m := range d.plan.Members {
 		if m.Persistent {

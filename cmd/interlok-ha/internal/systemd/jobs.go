@@ -2,6 +2,7 @@ package systemd
 
 import (
 	"context"
+	"fmt"
 	"slices"
 )
 
@@ -14,6 +15,23 @@ func isTimerJob(m Member, members []Member) bool {
 	})
 }
 
+func (s state) runsJob() bool { return s.job == "start" || !s.rests() && s.sub != "exited" }
+
+// checkIdle returns an error if the job of a timer among the members runs.
+func (d *Driver) checkIdle(ctx context.Context, members []Member) error {
+	states, err := d.look(ctx)
+	if err != nil {
+		return err
+	}
+	for _, m := range members {
+		if isTimerJob(m, members) && states[m.Name].runsJob() {
+			return fmt.Errorf("the job %s would be cut off; run this again when it has ended, or end it first: "+
+				"systemctl stop %s", m.Name, Quote([]string{m.Name}))
+		}
+	}
+	return nil
+}
+
 // noteJobs passes the unfinished jobs to the observer, and reports whether one still runs.
 func (d *Driver) noteJobs(ctx context.Context, states map[string]state) (running bool) {
 	var jobs []string
@@ -22,8 +40,7 @@ func (d *Driver) noteJobs(ctx context.Context, states map[string]state) (running
 		if !isTimerJob(m, members) {
 			continue
 		}
-		s := states[m.Name]
-		runs := s.job == "start" || !s.rests() && s.sub != "exited"
+		runs := states[m.Name].runsJob()
 		if runs || slices.Contains(d.jobs, m.Name) && d.cutsOff(ctx) {
 			jobs = append(jobs, m.Name)
 		}

@@ -96,7 +96,21 @@ func (b *Bus) foreignCgroup(ctx context.Context, service string) string {
 
 // Release stops the units that were prepared under the given names, if their instance runs them now. Without the
 // files of `unit setup` that instance may no longer stop them, and could only kill them. Release returns their names.
-func Release(ctx context.Context, roots []string) (names []string, failures error) {
+// It stops nothing while the job of a timer among them runs.
+func Release(ctx context.Context, roots []string) (names []string, err error) {
+	if err := forRunning(ctx, roots, func(d *Driver, own []Member) error { return d.checkIdle(ctx, own) }); err != nil {
+		return nil, err
+	}
+	err = forRunning(ctx, roots, func(d *Driver, own []Member) error {
+		names = append(names, Names(own)...)
+		_, err := d.stopMembers(ctx, own, units.All)
+		return err
+	})
+	return names, err
+}
+
+// forRunning calls do with the units that were prepared under each of the names, if their instance runs them now.
+func forRunning(ctx context.Context, roots []string, do func(*Driver, []Member) error) (failures error) {
 	for _, root := range slices.Backward(roots) {
 		d, err := Open(ctx, []string{root}, nil, nil)
 		if err != nil { // the files of a unit that is gone must be removable
@@ -104,12 +118,48 @@ func Release(ctx context.Context, roots []string) (names []string, failures erro
 		}
 		if gateIsOpen(d.plan.Slice) && len(Existing([]string{root})) > 0 {
 			own := slices.DeleteFunc(d.managed(), func(m Member) bool { return PreparedAs(m.Name) != root })
-			_, err = d.stopMembers(ctx, own, units.All)
-			names, failures = append(names, Names(own)...), errors.Join(failures, err)
+			failures = errors.Join(failures, do(d, own))
 		}
 		d.Close()
 	}
-	return names, failures
+	return failures
+}
+
+// planRest plans the listed units without those that `unit remove` has given back since the instance started, and
+// returns their names too. It leaves none out if no service would remain.
+func (d *Driver) planRest(ctx context.Context, from Definitions, files Files) (_ *Plan, removed []string, _ error) {
+	var rest []string
+	for _, name := range d.listed {
+		if d.plan != nil && d.mayLeaveOut(name, files) {
+			removed = append(removed, name)
+		} else {
+			rest = append(rest, name)
+		}
+	}
+	if len(removed) > 0 && len(rest) > 0 {
+		plan, err := NewPlan(ctx, from, rest)
+		if err != nil || slices.ContainsFunc(plan.Members, func(m Member) bool { return m.is(".service") }) {
+			return plan, removed, err
+		}
+	}
+	plan, err := NewPlan(ctx, from, d.listed)
+	return plan, nil, err
+}
+
+// mayLeaveOut reports whether all files of a listed unit are gone, and the other units may run without it. Without a
+// mount they would write to the folder below it, and a unit that they pull in would run where no keeper kills it.
+func (d *Driver) mayLeaveOut(root string, files Files) bool {
+	for _, text := range files {
+		if rootOf([]byte(text)) == root {
+			return false
+		}
+	}
+	return PreparedAs(root) == "" && !slices.ContainsFunc(d.plan.Members, func(m Member) bool {
+		if m.Root == root {
+			return m.is(".mount") || PreparedAs(m.Name) != ""
+		}
+		return slices.Contains(m.Pulls, root)
+	})
 }
 
 // KeepNeeds returns the instance's drop-ins for its other units, with the lines of [Instance.Needs] that would
