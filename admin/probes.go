@@ -51,13 +51,18 @@ func alive(Status) (probeAnswer, bool) { return probeAnswer{Status: "ok"}, true 
 
 func isRole(role string) func(Status) (probeAnswer, bool) {
 	return func(s Status) (probeAnswer, bool) {
-		answer, works := probeAnswer{Role: s.Instance.Role}, !s.Instance.Starting && s.Instance.State != StateDraining
+		isJob := func(f Finding) bool { return f.Code == UnreadyJob }
+		stops := s.Instance.State == StateDraining && !slices.ContainsFunc(s.Instance.Unready.Items(), isJob)
+		answer, works := probeAnswer{Role: s.Instance.Role}, !s.Instance.Starting && !stops
 		if answer.Role == role && !works {
 			answer.Reason = unready(s)
 		}
 		return answer, answer.Role == role && works
 	}
 }
+
+// UnreadyJob is the code in Instance.Unready of a master whose service works on until the job of a timer has ended.
+const UnreadyJob = "job"
 
 // UnreadyLacking is the code in Instance.Unready of a candidate that lacks a part of the others' service.
 const UnreadyLacking = "lacking"

@@ -46,12 +46,14 @@ func (m *standing) defersHealth() bool {
 	return m.maintenance.deferred
 }
 
-// tickDeferred begins the hand-over that a maintenance has deferred, if the health check still fails at its end.
+// tickDeferred begins the hand-over that a maintenance has deferred, if the health check still fails after its end.
 func (m *Machine) tickDeferred() {
 	switch {
 	case !m.unhealthy || !m.state.Reigns():
 		m.maintenance.deferred = false
-	case m.maintenance.deferred && !m.inMaintenance() && m.state != heartbeat.StateDraining:
+	case m.inMaintenance():
+		m.recheckBy = m.now + m.recheck
+	case m.maintenance.deferred && m.now >= m.recheckBy && m.state != heartbeat.StateDraining:
 		m.health(false)
 	}
 }

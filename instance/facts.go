@@ -49,6 +49,7 @@ func (n *Node) localFacts(v election.View) *diagnose.Facts {
 	if n.command != nil {
 		f.StandbyFails = n.command.StandbyFails()
 		f.StartFailure = n.command.StartFailure()
+		f.AwaitedJobs = n.command.AwaitedJobs()
 		f.TokenLate = n.command.TokenLate()
 	}
 	return f

@@ -81,6 +81,7 @@ type work struct {
 	runs   bool
 	waits  bool        // whether COMMAND was started in standby, so that it runs but does not work yet
 	passed atomic.Bool // whether a check has passed since the workload was started
+	fails  atomic.Bool // whether the last verdict is that the workload is unhealthy
 }
 
 const (
@@ -154,6 +155,9 @@ func (h *Health) Passed() bool {
 	return h == nil || h.work.Load().passed.Load()
 }
 
+// Fails reports whether the present run of the workload is unhealthy. On a nil Health it returns false.
+func (h *Health) Fails() bool { return h != nil && h.work.Load().fails.Load() }
+
 // Run runs the checks until ctx is cancelled, and then returns nil. A check that is running at that
 // time is killed and does not count.
 func (h *Health) Run(ctx context.Context) error {
@@ -207,6 +211,7 @@ func (h *Health) Run(ctx context.Context) error {
 			if w.runs {
 				patience = h.cfg.Start
 			}
+			w.fails.Store(false)
 			report(Verdict{Healthy: true})
 		default:
 			h.cfg.Log.Debug().Err(err).Int("inARow", failures+1).Msg("Health check failed")
@@ -217,6 +222,7 @@ func (h *Health) Run(ctx context.Context) error {
 				if !starting.IsZero() {
 					patience, starting = max(h.cfg.Start, min(2*patience, maxStart)), time.Time{}
 				}
+				w.fails.Store(true)
 				report(Verdict{Reason: err})
 			}
 		}

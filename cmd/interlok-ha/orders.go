@@ -1,7 +1,9 @@
 package main
 
 import (
+	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
@@ -37,6 +39,31 @@ func (a *app) warnOfJavaNext(cmd *cobra.Command, c *admin.Client) {
 	}
 }
 
+// explainWait prints one line if the master waits for the job of a timer before stop is called.
+func (a *app) explainWait(ctx context.Context, c *admin.Client) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(time.Second):
+			}
+			s, _ := c.Status(ctx) // the order itself reports an instance that does not answer
+			for _, p := range append(s.Peers, admin.Peer{Name: s.Instance.Name, Unready: s.Instance.Unready}) {
+				for _, why := range p.Unready.Items() {
+					if why.Code == admin.UnreadyJob {
+						printLine(a.stderr, "interlok-ha: waiting for "+p.Name+": "+why.Text)
+						return
+					}
+				}
+			}
+		}
+	})
+	return func() { cancel(); watching.Wait() }
+}
+
 func (a *app) switchoverVerb() *cobra.Command {
 	var to string
 	var timeout time.Duration
@@ -49,7 +76,9 @@ request, without a key only the master. In protocol 3.3, --to can only be the
 slave at position 1, by its host:port or its id.`,
 	}, func(cmd *cobra.Command, c *admin.Client) error {
 		a.warnOfJavaNext(cmd, c)
+		stop := a.explainWait(cmd.Context(), c)
 		master, err := c.Switchover(cmd.Context(), to, timeout)
+		stop()
 		if err != nil {
 			return err
 		}
@@ -95,6 +124,7 @@ become master until resume, not even after a restart. The last instance that
 could be master refuses, since the work would stop; --force overrules that.`,
 	}, func(cmd *cobra.Command, c *admin.Client) (admin.Status, string, error) {
 		a.warnOfJavaNext(cmd, c)
+		defer a.explainWait(cmd.Context(), c)()
 		s, err := c.Drain(cmd.Context(), force)
 		return s, "stays out until `interlok-ha resume`", err
 	})

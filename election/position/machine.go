@@ -162,7 +162,7 @@ func (m *Machine) tick() {
 	}
 	if m.unhealthy && m.healthPause > 0 && m.idle() {
 		m.unhealthy = false
-		m.pause(m.healthPause, "the health check has failed")
+		m.pause(m.healthPause, election.PauseHealth)
 	}
 	m.purge()
 	m.tickYield()

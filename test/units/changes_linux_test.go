@@ -84,6 +84,8 @@ func TestChangeUnits(t *testing.T) {
 	m.Do("sh", "-ec", "test -e /run/store.saved; systemctl start store")
 	c.obey(m, next, `systemctl disable \S+`)
 	c.awaitProblem(m, admin.ProblemUnit, "store.service is not prepared")
+	m.Do("sh", "-ec", "systemctl show -P InvocationID web >/run/old; systemctl kill -s KILL web") // it still recovers
+	c.until(m, "systemctl show -P InvocationID web | grep -vf /run/old; systemctl is-active web")
 	m.Do("sh", "-c", "echo failover.retries=many >>"+settingsFile)
 	status := statusOf(m)
 	m.Do("sed", "-i", "/=many/d", settingsFile)
@@ -118,7 +120,9 @@ func TestPauses(t *testing.T) {
 	c.obey(m, statusOf(m).Problems, `journalctl -u store\S+`)
 	recoverFrom("store.service has failed")
 	m.Do("touch", "/run/sick")
-	recoverFrom("the health check has failed")
+	c.awaitProblem(m, admin.ProblemStandby, "it pauses: the health check has failed")
+	m.Do("rm", "/run/sick")
+	c.awaitWork(m, "running") // without a successor the pause is short
 }
 
 // TestTimerJob stops the instance while a job runs that needs another unit.
@@ -126,7 +130,7 @@ func TestTimerJob(t *testing.T) {
 	c, m := alone(t, "failover.workload.unit=store;job.timer", "failover.workload.stop.timeout=5s")
 	m.Write(unitFolder+"job.timer", "[Timer]\nOnCalendar=2199-01-01\n")
 	m.Write(unitFolder+"job.service", "[Service]\nType=oneshot\nExecStart=/bin/sh -ec '"+
-		"while systemctl -q is-active job.timer || test -e /run/slow; do test ! -e /run/quick || exit 0; "+
+		"while ! interlok-ha status | grep -q stop.job.service || test -e /run/slow; do test ! -e /run/quick || exit 0; "+
 		"sleep 0.3; done; sleep 0.3; systemctl is-active store; touch /run/done'\n")
 	m.Do("sh", "-ec", "interlok-ha unit setup store job.timer; systemctl start interlok-ha")
 	interrupt := func(by func()) {
@@ -155,5 +159,34 @@ func TestTimerJob(t *testing.T) {
 	}
 	if hasProblem(m, admin.ProblemUnit, "cut off") {
 		t.Error("the problem outlasts its acknowledgement")
+	}
+}
+
+// TestWaitForJob checks that the service works, and is watched, while a hand-over waits for a job.
+func TestWaitForJob(t *testing.T) {
+	c, m := alone(t, "failover.workload.unit=web;job.timer", "failover.workload.stop.timeout=1h",
+		"failover.health.on=master", "failover.health.interval=200", "failover.health.command=test ! -e /run/sick")
+	m.Write(unitFolder+"job.timer", "[Timer]\nOnCalendar=2199-01-01\n")
+	m.Write(unitFolder+"job.service", "[Service]\nType=oneshot\nExecStart=/bin/sleep 1000\n")
+	m.Do("sh", "-ec", "interlok-ha unit setup web job.timer; systemctl start interlok-ha")
+	for _, failure := range []string{"", "systemctl kill -s KILL web", "touch /run/sick"} {
+		c.until(m, "interlok-ha status | grep 'service  *works'")
+		m.Do("systemctl", "start", "--no-block", "job")
+		c.until(m, "grep running /var/lib/interlok-ha/*/*/jobs")
+		if out, err := m.Run("interlok-ha", "unit", "remove", "job.timer"); err == nil {
+			t.Fatalf("the timer of a running job was removed: %s", out)
+		}
+		m.Do("sh", "-c", ": >/run/said; interlok-ha drain --force >/run/said 2>&1 &")
+		c.until(m, "grep job.service /run/said")
+		m.Do("sh", "-ec", "systemctl is-active job.timer; interlok-ha status | grep 'service  *works'; "+
+			"curl -f --unix-socket /run/interlok-ha/*/*.sock http://localhost/master; "+failure)
+		if failure == "" {
+			c.obey(m, m.Do("cat", "/run/said"), `systemctl stop \S+`)
+		}
+		c.awaitWork(m, "stopped")
+		if cut := hasProblem(m, admin.ProblemUnit, "cut off"); cut != (failure != "") {
+			t.Errorf("after %q, the report of the job is %v", failure, cut)
+		}
+		m.Do("sh", "-ec", "interlok-ha acknowledge; interlok-ha resume")
 	}
 }

@@ -45,6 +45,7 @@ type Facts struct {
 	OtherGeneration netip.Addr                      // the sender of a heartbeat of another generation, within a lease
 	About           map[heartbeat.InstanceID]string // how each peer describes itself; see [About]
 	FenceError      string                          // why the last run of failover.fence.command failed
+	AwaitedJobs     []string                        // the jobs of timers for which a planned stop waits
 	UnitProblems    []string                        // one sentence per problem of the units in failover.workload.unit
 
 	ProducerWait time.Duration // for how long producers have requested a fence in vain

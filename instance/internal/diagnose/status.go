@@ -64,7 +64,7 @@ func (f *Facts) instance() admin.Instance {
 		PID:       f.PID,
 		Version:   f.Version,
 		Candidate: new(!v.Why.Has(heartbeat.ReasonWitness)),
-		Unready:   admin.ListOf(f.explainOwn(why)),
+		Unready:   admin.ListOf(append(f.explainOwn(why), f.awaitedJobs()...)),
 	}
 	if v.Maintenance > 0 {
 		i.MaintenanceUntil = &admin.Time{Time: f.Now.Add(v.Maintenance)}
@@ -166,7 +166,7 @@ func (f *Facts) peer(p election.PeerView, master *admin.Master) admin.Peer {
 	if !f.isSilent(p) {
 		peer.Role = roles.Name(p.State)
 		peer.State = roles.StateWord(p.State, p.Flags.Has(heartbeat.FlagDrained), f.View.Maintenance > 0)
-		peer.Unready = admin.ListOf(explainPeer(p))
+		peer.Unready = admin.ListOf(append(explainPeer(p), awaitedJobsOf(p)...))
 		if !roles.IsMaster(p.State) {
 			peer.Barred = PeerReason(p)
 		}

@@ -2,9 +2,11 @@ package diagnose
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
 )
@@ -73,4 +75,12 @@ func notReady(f *Facts, l *findings) {
 	for _, r := range reasonsIn(why) {
 		l.add(r.problem != "", r.problem, r.code, "this instance cannot do the work well: %s", f.detail(r))
 	}
+}
+
+// pausesAfterFailure reports the pause that follows a failure of the health check or of a unit.
+func pausesAfterFailure(f *Facts, l *findings) {
+	v := f.View
+	hasFailed := v.Pause == election.PauseHealth || len(f.Settings.Units) > 0 && v.Pause != NoService
+	l.add(v.PauseLeft > 0 && hasFailed && !slices.Contains(f.UnitProblems, v.Pause), admin.ProblemStandby, "paused",
+		"this instance cannot take over, because %s", f.OwnReason(heartbeat.ReasonPaused))
 }

@@ -22,6 +22,8 @@ const (
 	minStopTime = 10 * time.Second
 	// unmountPause is the time between two attempts to unmount a file system that is in use.
 	unmountPause = time.Second
+	// lastJobTime is how long the job of a timer may still run once the units have to stop.
+	lastJobTime = time.Second
 )
 
 // unitWork runs units of systemd as the work of a Command. COMMAND is then a process that only keeps the gate open,
@@ -36,6 +38,9 @@ type unitWork struct {
 
 	state   atomic.Pointer[unitState] // nil outside a term
 	failure atomic.Pointer[string]    // why the units are not stopped or cannot start, or nil
+
+	awaitsJobs atomic.Bool // see [unitRun.awaitJobs]
+	crashLoop  atomic.Bool // whether a unit has failed too often in this run
 }
 
 type unitState struct {
@@ -100,7 +105,7 @@ func (u *unitWork) problems() []string {
 
 // refine returns the state of the work for the API, given that of COMMAND.
 func (u *unitWork) refine(state string) string {
-	if u == nil || state != "running" {
+	if u == nil || state != "running" && !u.awaitsJobs.Load() {
 		return state
 	}
 	if s := u.state.Load(); s != nil {
@@ -128,6 +133,7 @@ func (u *unitWork) launch(cfg workload.Config, start func(workload.Config) (proc
 	r.alive, r.died = context.WithCancel(context.Background())
 	r.wanted, r.unwanted = context.WithCancel(r.alive)
 	r.patient, r.hurry = context.WithCancel(r.alive)
+	r.staying, r.leave = context.WithCancel(r.wanted)
 	go func() {
 		<-keeper.Done()
 		r.died()
@@ -146,7 +152,8 @@ type unitRun struct {
 	alive, wanted  context.Context // end with the keeper, and when the units have to stop
 	died, unwanted func()
 	patient        context.Context // ends when there is no time for a planned stop
-	hurry          func()
+	staying        context.Context // ends when a stop is requested, which may yet wait for jobs
+	hurry, leave   func()
 	begun          atomic.Bool
 	outcome        atomic.Pointer[workload.Result] // set if the units have failed or ended by themselves
 	done           chan struct{}
@@ -155,6 +162,7 @@ type unitRun struct {
 
 func (r *unitRun) Begin(epoch uint64, until time.Duration) bool {
 	r.begun.Store(true)
+	r.crashLoop.Store(false)
 	r.post(r.run)
 	return r.process.Begin(epoch, until)
 }
@@ -162,11 +170,12 @@ func (r *unitRun) Begin(epoch uint64, until time.Duration) bool {
 func (r *unitRun) Stop(grace time.Duration) {
 	if timeout := r.cfg.Settings.Workload.StopTimeout; grace < timeout {
 		r.hurry()
+		defer r.unwanted()
 	} else if r.begun.Load() {
 		grace += timeout // finishJobs takes back what the jobs have not needed
 	}
 	r.process.Stop(grace)
-	r.unwanted()
+	r.leave()
 }
 
 func (r *unitRun) Done() <-chan struct{} { return r.done }
@@ -191,8 +200,12 @@ func (r *unitRun) LastEcho() time.Duration {
 // run runs the units, stops them, and after the kill stops what is left.
 func (r *unitRun) run() {
 	defer r.finish()
-	if async.Poll(r.wanted, time.Millisecond, r.gateIsOpen) {
+	if async.Poll(r.staying, time.Millisecond, r.gateIsOpen) {
+		var waiting sync.WaitGroup
+		waiting.Go(r.awaitJobs)
 		r.follow()
+		r.unwanted()
+		waiting.Wait()
 		r.finishJobs()
 		scope := units.All
 		if r.patient.Err() != nil {
@@ -218,11 +231,10 @@ func (r *unitRun) run() {
 	r.state.Store(nil)
 }
 
-// finishJobs gives the running jobs of timers the stop timeout. The other units work meanwhile, because a job may need
-// them, and get their own stop timeout afterwards.
+// finishJobs stops the timers, and notes which jobs are cut off. The stop timeout of the units begins afterwards.
 func (r *unitRun) finishJobs() {
 	timeout := r.cfg.Settings.Workload.StopTimeout
-	ctx, cancel := context.WithTimeout(r.patient, timeout)
+	ctx, cancel := context.WithTimeout(r.patient, min(timeout, lastJobTime))
 	defer cancel()
 	r.cfg.Units.FinishJobs(ctx)
 	r.process.Stop(timeout)
@@ -262,9 +274,11 @@ func (w *Command) unitCrashed(unit string) {
 	w.Post(func() {
 		w.restarts.Add(1)
 		w.cfg.Log.Warn().Str("unit", unit).Msg("The unit has failed; systemd starts it again")
-		if !w.wanted || w.cfg.InMaintenance() || !w.sup.Exceeded(w.now()) {
+		works := w.wanted || w.units.awaitsJobs.Load()
+		if !works || w.cfg.InMaintenance() || !w.sup.Exceeded(w.now()) {
 			return
 		}
+		w.units.crashLoop.Store(true)
 		w.cfg.Log.Error().Str("unit", unit).Msg("The unit fails too often; giving mastership up")
 		w.cfg.Tell(election.Handover{
 			NoClaimFor: w.cfg.Settings.Workload.Window,

@@ -1,0 +1,43 @@
+package diagnose
+
+import (
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+)
+
+// This file describes a master whose hand-over waits for the job of a timer.
+
+const worksOn = "it works on until the job of a timer has ended"
+
+// awaitedJobs returns a sentence about the jobs for which this master waits, or nil.
+func (f *Facts) awaitedJobs() (l findings) {
+	l.add(len(f.AwaitedJobs) > 0, admin.UnreadyJob, "", "%s, for at most %v; to end the job now, run on %s: "+
+		"systemctl stop %s", worksOn, f.Settings.Workload.StopTimeout, f.Settings.Name,
+		strings.ReplaceAll(strings.Join(f.AwaitedJobs, " "), `\`, `\\`))
+	return l
+}
+
+// awaitedJobsOf is like awaitedJobs for a peer.
+func awaitedJobsOf(p election.PeerView) (l findings) {
+	l.add(p.Flags.Has(heartbeat.FlagAwaitsJob), admin.UnreadyJob, "", "%s; its own status names the job", worksOn)
+	return l
+}
+
+// workState returns the state of this instance as its clients see it: a hand-over that waits for a job has not begun.
+func (f *Facts) workState() heartbeat.State {
+	if f.isMaster() && len(f.AwaitedJobs) > 0 {
+		return heartbeat.StateMaster
+	}
+	return f.View.State
+}
+
+// workStateOf is like workState for a peer.
+func workStateOf(p election.PeerView) heartbeat.State {
+	if p.Flags.Has(heartbeat.FlagAwaitsJob) {
+		return heartbeat.StateMaster
+	}
+	return p.State
+}

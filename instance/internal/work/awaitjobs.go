@@ -1,0 +1,47 @@
+package work
+
+import (
+	"context"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+	"github.com/interlok-ha/interlok-ha/internal/units"
+)
+
+// awaitJobs puts a planned stop off until no job of a timer runs, for at most the stop timeout. All units work and are
+// followed meanwhile, the timers too. A service that does not work is not kept down for the sake of a job.
+func (r *unitRun) awaitJobs() {
+	<-r.staying.Done()
+	defer r.unwanted()
+	defer r.awaitsJobs.Store(false)
+	ctx, cancel := context.WithTimeout(r.wanted, r.cfg.Settings.Workload.StopTimeout)
+	defer cancel()
+	worked := time.Now()
+	async.Poll(ctx, 20*time.Millisecond, func() bool {
+		if s := r.state.Load(); s != nil && s.State == units.Running {
+			worked = time.Now()
+		}
+		staysDown := time.Since(worked) > r.cfg.Settings.Down() // a quick restart by systemd cuts no job off
+		jobs, _ := r.cfg.Jobs.read()
+		if len(jobs) == 0 || staysDown || r.isBroken() {
+			return true
+		}
+		if ctx.Err() == nil && !r.awaitsJobs.Swap(true) {
+			r.cfg.Log.Info().Strs("jobs", jobs).Msg("The units work on until the jobs of their timers have ended")
+		}
+		return false
+	})
+}
+
+// isBroken reports whether the service is of no use to its clients, even if its units are active.
+func (u *unitWork) isBroken() bool {
+	return u.crashLoop.Load() || u.cfg.Health.Fails() || u.cfg.Floating.Cut() != ""
+}
+
+// AwaitedJobs returns the jobs of timers for which a planned stop waits.
+func (w *Command) AwaitedJobs() (jobs []string) {
+	if w.units != nil && w.units.awaitsJobs.Load() {
+		jobs, _ = w.cfg.Jobs.read()
+	}
+	return jobs
+}
