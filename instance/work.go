@@ -158,10 +158,6 @@ func (n *Node) openHealth() (err error) {
 	if len(h.Command) == 0 {
 		return nil
 	}
-	var pause time.Duration
-	if h.On == config.HealthOnMaster {
-		pause = max(n.s.Workload.Window, n.s.Down())
-	}
 	n.health, err = workload.NewHealth(workload.HealthConfig{
 		Command: h.Command, Env: n.environ(), OnlyWork: h.On == config.HealthOnMaster,
 		Interval: h.Interval, Timeout: h.Timeout, Start: h.Start, Failures: h.Failures, Log: n.o.Log,
@@ -169,10 +165,22 @@ func (n *Node) openHealth() (err error) {
 			if !v.Healthy {
 				n.o.Log.Warn().AnErr("reason", v.Reason).Msg("The health check fails")
 			}
-			n.tell(election.Health{OK: v.Healthy, NoClaimFor: pause})
+			n.tell(election.Health{OK: v.Healthy, NoClaimFor: n.healthPause(), Recheck: h.Interval + h.Timeout})
 		},
 	})
 	return err
+}
+
+// healthPause returns for how long this instance pauses if its health check fails now. Without a successor, a long
+// pause would only keep the service down.
+func (n *Node) healthPause() time.Duration {
+	switch {
+	case n.s.Health.On != config.HealthOnMaster:
+		return 0
+	case n.hasSuccessor():
+		return max(n.s.Workload.Window, n.s.Down())
+	}
+	return n.s.Down()
 }
 
 // flushTime limits the wait for the last hook events of a finished command or function to reach the cache.

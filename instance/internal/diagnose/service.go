@@ -82,13 +82,14 @@ func (f *Facts) whyDown() string {
 	switch m := roles.Followed(f.View); {
 	case f.isMaster():
 		reason := cmp.Or(f.OwnReason(f.Why()&unreachable), lackingIf(f.LacksService()))
-		return whyIdle(f.Settings.Name, f.View.State, reason)
+		return whyIdle(f.Settings.Name, f.workState(), reason)
 	case !f.follows():
 		return f.whyNoMaster()
 	case m.ID.IsZero() || !f.isLive(m): // only other instances receive the master's heartbeats
 		return f.whyOnlyRumoured()
 	default:
 		m.Why &= unreachable
+		m.State = workStateOf(m)
 		return whyIdle(m.Name, m.State, cmp.Or(PeerReason(m), lackingIf(m.Service.Has(heartbeat.ServiceLacking))))
 	}
 }
@@ -126,9 +127,9 @@ func (f *Facts) whyNoMaster() string {
 func (f *Facts) settledMaster() heartbeat.InstanceID {
 	m := roles.Followed(f.View)
 	switch {
-	case f.View.State == heartbeat.StateMaster:
+	case f.workState() == heartbeat.StateMaster:
 		return f.ID
-	case m.State == heartbeat.StateMaster || !f.isLive(m) || m.ID.IsZero():
+	case workStateOf(m) == heartbeat.StateMaster || !f.isLive(m) || m.ID.IsZero():
 		return f.View.Follow.Instance
 	}
 	return heartbeat.InstanceID{}
