@@ -130,7 +130,8 @@ func TestTimerJob(t *testing.T) {
 	c, m := alone(t, "failover.workload.unit=store;job.timer", "failover.workload.stop.timeout=5s")
 	m.Write(unitFolder+"job.timer", "[Timer]\nOnCalendar=2199-01-01\n")
 	m.Write(unitFolder+"job.service", "[Service]\nType=oneshot\nExecStart=/bin/sh -ec '"+
-		"while ! interlok-ha status | grep -q stop.job.service || test -e /run/slow; do test ! -e /run/quick || exit 0; "+
+		"while ! interlok-ha status | grep -q stop.job.service || test -e /run/slow; "+
+		"do test ! -e /run/quick || exit 0; "+
 		"sleep 0.3; done; sleep 0.3; systemctl is-active store; touch /run/done'\n")
 	m.Do("sh", "-ec", "interlok-ha unit setup store job.timer; systemctl start interlok-ha")
 	interrupt := func(by func()) {
