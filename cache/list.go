@@ -49,13 +49,20 @@ func walkStart(after string) place {
 
 // WalkInFlight is like [Named.Walk], but visits only entries in flight. It does not scan the others.
 func (n *Named) WalkInFlight(after string, each func(*Entry) bool) {
+	n.WalkInFlightExcept(after, func([]byte) bool { return false }, each)
+}
+
+// WalkInFlightExcept is like [Named.WalkInFlight], but neither sorts, copies nor visits the entries for whose value
+// skip returns true. The cache may be locked while skip runs, so skip must be quick, must not call the cache, and must
+// neither change nor retain the value.
+func (n *Named) WalkInFlightExcept(after string, skip func(value []byte) bool, each func(*Entry) bool) {
 	var found []place
 	n.c.mu.Lock()
 	n.c.adoptPending()
 	for i, slot := range slices.Clone(n.table().flying) {
 		n.c.yieldLock(uint32(i))
 		if t := n.table(); slot < t.slots.end { // a snapshot may have replaced the table
-			if e := t.slots.at(slot).e; e != nil && e.inFlight {
+			if e := t.slots.at(slot).e; e != nil && e.inFlight && !skip(e.value()) {
 				found = append(found, place{hashOf(e.key()), e})
 			}
 		}
@@ -64,7 +71,7 @@ func (n *Named) WalkInFlight(after string, each func(*Entry) bool) {
 	n.c.mu.Unlock()
 	from := walkStart(after)
 	found = slices.DeleteFunc(found, func(p place) bool { return p.compare(from) <= 0 })
-	n.visit(found, func(e *Entry) bool { return !e.InFlight || each(e) })
+	n.visit(found, func(e *Entry) bool { return !e.InFlight || skip(e.Value) || each(e) })
 }
 
 // visit sorts a batch of entries and passes them to Walk's callback. It returns false if the callback stopped

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/binary"
 	"errors"
@@ -214,6 +215,21 @@ func WorkflowOf(b []byte) []byte {
 	_, rest := cutID(b)
 	name, _ := cutText(rest, 0)
 	return name
+}
+
+// FlowPayload is like [ID] for the payload of a message, but returns nil unless [Message.Flow] is true for it.
+func FlowPayload(b []byte) (payload []byte) {
+	id, rest := cutID(b)
+	if !bytes.HasPrefix(id, []byte(RunPrefix)) && !bytes.HasPrefix(id, []byte(PartPrefix)) {
+		return nil
+	}
+	for range 4 { // workflow, step and error come first
+		payload, rest = cutText(rest, 0)
+	}
+	if !bytes.HasPrefix(payload, []byte(FlowMark)) {
+		return nil
+	}
+	return payload
 }
 
 func cutID(b []byte) (id, rest []byte) {

@@ -350,13 +350,11 @@ func (m *Mirror) Left(id string) bool {
 // work, these are the messages that its predecessor left. The result includes in-flight entries that other
 // programs wrote to the same cache, with the entry's value as Payload. It leaves out the runs of package flow.
 func (m *Mirror) InFlight() (all []Message) {
-	m.named.WalkInFlight("", func(e *cache.Entry) bool {
+	isFlow := func(value []byte) bool { return FlowPayload(value) != nil }
+	m.named.WalkInFlightExcept("", isFlow, func(e *cache.Entry) bool {
 		msg, err := Unmarshal(e.Value)
 		if err != nil {
 			msg = Message{Payload: e.Value}
-		}
-		if msg.Flow() {
-			return true
 		}
 		msg.Payload = bytes.Clone(msg.Payload)
 		msg.ID, msg.State, msg.Diverged = cmp.Or(msg.ID, e.Key), InFlight, e.Orphan != nil

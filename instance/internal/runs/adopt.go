@@ -32,24 +32,29 @@ type flight struct {
 // inherit adopts the runs of the last master. The term begins its work before those that sleep are read. It locks mu.
 func (t *term) inherit() {
 	t.mu.Lock()
-	var awake, asleep []string
-	now := time.Now().UnixMilli()
-	for _, key := range t.readChanges() {
-		if msg, _ := t.store.get(key); wakeOf(msg.Payload) > now {
-			asleep = append(asleep, key)
-		} else {
-			awake = append(awake, key)
-		}
-	}
-	t.adoptAll(awake)
+	all := t.readChanges()
+	t.adoptAll(t.store.awake())
 	t.mu.Unlock()
 	t.loaded.Store(true)
-	for keys := range slices.Chunk(asleep, adoptAtOnce) {
+	for keys := range slices.Chunk(all, adoptAtOnce) {
 		t.mu.Lock()
 		t.adoptAll(keys)
 		t.mu.Unlock()
 	}
 	t.reconcile()
+}
+
+// awake returns the keys of the runs in flight that do not sleep.
+func (s store) awake() (keys []string) {
+	now := time.Now().UnixMilli()
+	sleeps := func(value []byte) bool { return wakeOf(mirror.FlowPayload(value)) > now }
+	s.named.WalkInFlightExcept("", sleeps, func(e *cache.Entry) bool {
+		if key, page := ownerOf(e.Key); key != "" && page == "" {
+			keys = append(keys, key)
+		}
+		return true
+	})
+	return keys
 }
 
 // wakeOf returns Header.Wake of a stored run, much faster than its header can be decoded. It only decides how soon
