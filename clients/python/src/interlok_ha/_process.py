@@ -18,6 +18,7 @@ from collections.abc import Awaitable, Callable, Iterator
 from types import FrameType
 from typing import Any
 
+from . import _greenlets
 from ._errors import NotMaster
 
 _POOLS = {"multiprocessing.pool:worker", "concurrent.futures.process:_process_worker"}
@@ -185,6 +186,15 @@ def _gevent() -> Any:
     """Return the module gevent if it has turned threads into greenlets, and otherwise None."""
     monkey = sys.modules.get("gevent.monkey")
     return sys.modules["gevent"] if monkey and monkey.is_module_patched("threading") else None
+
+
+def leave_greenlets_behind(in_run: bool) -> None:
+    """Treat greenlets as threads, which do not live on in a child that a run or multiprocessing has forked."""
+    if gevent := _gevent():
+        callers = _callers()
+        executes = "gevent.subprocess:_execute_child" in callers  # it replaces the program at once
+        if not executes and (in_run or "multiprocessing.popen_fork:_launch" in callers):
+            _greenlets.freeze_others(gevent)
 
 
 def interrupter(error: type[BaseException]) -> Callable[[], object]:
