@@ -19,7 +19,9 @@ def path() -> str:
     if not found:
         raise Error(
             "INTERLOK_HA_SOCKET is not set; start this program with: interlok-ha run -- PROGRAM, "
-            "or while you develop it: interlok-ha dev -- PROGRAM; in a test use interlok_ha.testing.Instance"
+            "or while you develop it: interlok-ha dev -- PROGRAM; in a test use interlok_ha.testing.Instance; "
+            "to reach a running instance from a shell, set it to that instance's socket, "
+            "which is usually interlok-ha/CLUSTER/NAME.sock in /run or in $XDG_RUNTIME_DIR"
         )
     return found
 
