@@ -120,7 +120,8 @@ class Conversion(unittest.TestCase):
             self.assertEqual(json.loads(json.dumps(value)), dump("it", value, hint))
 
     def test_a_release_may_change_a_class(self) -> None:
-        self.assertEqual(Card(ONE), load("it", {"fee": 1.5, "removed": 1}, Card))
+        self.assertEqual(Card(ONE), load("it", {"fee": 1.5}, Card))
+        self.assertEqual(Card(ONE), load("it", dump("it", Card(ONE), Card) | {"removed": 1}, Card))
         self.assertEqual(Card(ONE), load("it", {"$python": "gone:Old", "value": {"fee": "1.5"}}, Card))
         self.assertRaisesRegex(ValueError, "it does not fit.*'fee'", load, "it", {}, Card)
 
@@ -175,7 +176,8 @@ class Conversion(unittest.TestCase):
         aliased = model(Decimal, alias="It")
         self.assertEqual([{"It": "1.50"}], self.returns([aliased(It=ONE)], list[aliased]))
         patches = model(list[model(int | None, default=None)])
-        self.assertEqual({"it": [{}, {"it": None}]}, self.returns(patches(it=[{}, {"it": None}]), patches))
+        stored = {"it": [{"$unset": ["it"]}, {"it": None}]}
+        self.assertEqual(stored, self.returns(patches(it=[{}, {"it": None}]), patches))
         for hint, options, value in [
             (pydantic.HttpUrl, {"serialization_alias": "It"}, "http://localhost/"),
             (int, {"exclude": True, "default": 0}, 1),

@@ -7,16 +7,17 @@ import contextvars
 import dataclasses
 import enum
 import json
-import sys
 import types
 from typing import Any, Literal
 
 from . import _hints, _records
 from ._scalars import SCALARS, scalar_of
+from ._tags import find
 
 # A value that its annotation would not bring back is stored as {TAG: "module:Class", "value": ...}.
 TAG = "$python"
 AS_IT_IS = "json"  # the tag of plain data whose annotation names another type
+UNCHECKED = "unchecked"  # the tag of a field that did not fit its annotation when it was stored
 PAIRS = "pairs"  # the tag of a dict whose keys cannot be those of a JSON object
 
 PLAIN = (str, int, float, bool, types.NoneType)
@@ -55,7 +56,7 @@ def validating(on: bool) -> abc.Iterator[None]:
 
 
 def decode(data: Any, hint: Any, exact: bool = False) -> Any:
-    """Return the value for data. The types of JSON are checked only if `exact`, which picks the member of a union."""
+    """Return the value for data. The types of JSON are checked in records, and if `exact`, as for a union."""
     if type(data) is dict and TAG in data:
         with validating(False):
             return _tagged(data, hint)
@@ -76,6 +77,55 @@ def decode(data: Any, hint: Any, exact: bool = False) -> Any:
     if exact and kind not in (object, type(data)) and (kind, type(data)) != (float, int):
         raise ValueError(f"a {type(data).__name__} is no {hint}")
     return data if type(data) in PLAIN else decode(data, type(data))
+
+
+def fits(data: Any, hint: Any) -> bool:
+    """Return whether data has the types of JSON that an annotation asks for. What is converted checks itself."""
+    if hint is Any or hint is type(data) and hint in PLAIN:
+        return True
+    kind, args = _hints.split(hint)
+    if kind is types.UnionType:
+        return any(fits(data, member) for member in args)
+    if type(data) is dict and TAG in data:
+        return not _validating.get() or _tag_fits(data, hint)
+    if kind is Literal:
+        return any(getattr(a, "value", a) == data for a in args)
+    if is_converted(kind):
+        return data is not None
+    if kind in COLLECTIONS or _hints.is_named_tuple(kind):
+        return type(data) is list and all(map(fits, data, _hints.items(kind, args, len(data))))
+    if _hints.is_mapping(kind):
+        fields, _, values = entries(kind, args)
+        return type(data) is dict and all(fits(v, fields.get(k, values)) for k, v in data.items())
+    if kind in (int, float):
+        return isinstance(data, int | kind) and not isinstance(data, bool)
+    return kind not in PLAIN or isinstance(data, kind)
+
+
+def _tag_fits(data: dict[str, Any], hint: Any) -> bool:
+    tag, (kind, args) = str(data[TAG]), _hints.split(hint)
+    if kind is Literal:
+        return decode(data, Any) in args
+    if getattr(kind, "_is_protocol", False) or kind is object:
+        return True
+    if tag in (PAIRS, AS_IT_IS, UNCHECKED):
+        return tag == PAIRS and _hints.is_mapping(kind)
+    if (found := find(tag)) is None:  # the annotation stands in for it
+        return is_converted(kind)
+    if found in COLLECTIONS and not fits(data["value"], hint):
+        return False
+    base = getattr(kind, "__pydantic_generic_metadata__", {}).get("origin") or scalar_of(kind) or kind
+    return not _hints.is_typed_dict(kind) and issubclass(found, base)
+
+
+def field_fits(kind: Any, name: str, data: Any, hint: Any) -> bool:
+    """Do the same as fits for a field, which may also be None if that is its default."""
+    return fits(data, hint) or data is None and _records.declared_by(kind)[name].default is None
+
+
+def describe_misfit(data: Any, hint: Any) -> str:
+    shown = f"a {data[TAG]!s:.200}" if type(data) is dict and TAG in data else f"{data!r:.64}"
+    return f"{shown} is no {hint.__name__ if isinstance(hint, type) else hint}"
 
 
 def _convert(data: Any, kind: Any, args: tuple[Any, ...], exact: bool) -> Any:
@@ -99,14 +149,23 @@ def _record(data: Any, kind: Any, args: tuple[Any, ...], exact: bool) -> Any:
     if type(data) is not dict:
         raise ValueError(f"a {type(data).__name__} is no {kind.__name__}")
     hints, fields = _hints.fields(kind, args), {}
-    names = {_records.key_of(kind, name): name for name in hints}
+    names = _records.names_by_key(kind, data)
     for key, field in data.items():
         name: str = names.get(key) or key
         if name in hints or _records.is_open(kind) and name not in (_records.UNSET, _records.PRIVATE):
+            if name in hints and not field_fits(kind, name, field, hints[name]):
+                raise ValueError(f"in the field {name!r} of {kind.__name__}, {describe_misfit(field, hints[name])}")
             fields[name] = decode(field, hints.get(name, Any), exact)
     if _validating.get():
         return _construct(kind, fields)
-    return _records.restore(kind, fields, data.get(_records.UNSET, []), decode(data.get(_records.PRIVATE, {}), Any))
+    unset = [name if name in hints else names.get(name, name) for name in data.get(_records.UNSET, [])]
+    unknown = data.keys() - {*names, *fields, *unset, _records.UNSET, _records.PRIVATE}
+    if unknown and (missing := hints.keys() - {*fields, *unset}):
+        raise ValueError(
+            f"the stored field {min(unknown)!r} of {kind.__name__} is unknown and {min(missing)!r} is missing, "
+            "as after a renaming; keep the old field, or name it in the validation_alias of a model's new field"
+        )
+    return _records.restore(kind, fields, unset, decode(data.get(_records.PRIVATE, {}), Any))
 
 
 def _construct(kind: Any, fields: dict[str, Any]) -> Any:
@@ -186,9 +245,11 @@ def _tagged(data: dict[str, Any], hint: Any) -> Any:
     tag = data[TAG]
     if tag == AS_IT_IS:
         return decode(data["value"], Any)
+    if tag == UNCHECKED:
+        return decode(data["value"], hint)
     if tag == PAIRS:
         return {decode(k, Any): decode(v, Any) for k, v in data["value"]}
-    kind = _find(tag) or _hints.split(hint)[0]
+    kind = find(tag) or _hints.split(hint)[0]
     if kind is float:
         return float(data["value"])
     if not _may_be_tagged(kind):
@@ -204,27 +265,3 @@ def _tagged(data: dict[str, Any], hint: Any) -> Any:
 
 def _may_be_tagged(kind: Any) -> bool:
     return kind is float or kind in COLLECTIONS or is_converted(kind) or _hints.is_named_tuple(kind)
-
-
-def tag_of(kind: type) -> str:
-    module = kind.__module__.partition(".")[0] if kind in SCALARS else kind.__module__
-    return f"{module}:{kind.__qualname__}"
-
-
-def _find(tag: str) -> Any:
-    """Return the class of a tag, or None. Nothing is imported, because the data may come from another program."""
-    module, _, path = tag.partition(":")
-    found: Any = sys.modules.get(module)
-    for name in path.split("."):
-        found = getattr(found, "__dict__", {}).get(name)
-    if isinstance(found, type):
-        return found
-    # A class that a function has made is in no module. The newest one counts.
-    todo, seen, found = [object], {id(object)}, None
-    for base in todo:
-        for kind in type.__subclasses__(base):
-            if id(kind) not in seen:
-                seen.add(id(kind))
-                todo.append(kind)
-                found = kind if kind.__qualname__ == path and kind.__module__ == module else found
-    return found

@@ -15,15 +15,17 @@ from ._decode import (
     PAIRS,
     PLAIN,
     TAG,
+    UNCHECKED,
     decode,
     decode_key,
     empty,
     entries,
+    field_fits,
     has_plain_values,
     is_converted,
-    tag_of,
 )
 from ._scalars import SCALARS, scalar_of
+from ._tags import tag_of
 
 _UNLIKE_JSON = (tuple, set, frozenset, collections.deque, collections.defaultdict)
 
@@ -155,10 +157,14 @@ def _fields(record: Any, args: tuple[Any, ...], hashed: bool) -> dict[str, Any]:
         if name in (TAG, _records.UNSET, _records.PRIVATE):
             raise ValueError(f"a field cannot have the name {name}")
         if _hints.is_model(kind) and name in hints and name not in record.model_fields_set:
+            data.setdefault(_records.UNSET, []).append(name)
             if field is None and kind.model_fields[name].default is None:
                 continue
-            data.setdefault(_records.UNSET, []).append(name)
-        data[_records.key_of(kind, name)] = encode(field, hints.get(name, Any), hashed)
+        written = encode(field, hint := hints.get(name, Any), hashed)
+        fitting = field_fits(kind, name, written, hint)
+        data[_records.key_of(kind, name)] = written if fitting else {TAG: UNCHECKED, "value": written}
+    if absent := [name for name in hints if not hasattr(record, name)]:
+        data.setdefault(_records.UNSET, []).extend(absent)
     return data
 
 

@@ -4,6 +4,7 @@ import logging
 import os
 import traceback
 
+from ._attempt import current
 from ._errors import Cancelled, Permanent, Suspended, log
 from ._identity import is_users
 from ._socket import Json
@@ -20,6 +21,11 @@ def failure(e: BaseException, task: Json, slot: str = "") -> Json:
     text, place = said or type(e).__name__, ""
     if not isinstance(e, Permanent):
         text, place = f"{type(e).__name__}: {said}", f" ({_place(e)})"
+    if isinstance(e, AttributeError | TypeError) and (attempt := current.get()) and attempt.unconverted:
+        place += (
+            f"; the stored result of {attempt.unconverted} is plain JSON, because it predates the step's annotation "
+            "or did not fit it; if that is the cause, let the workflow accept both"
+        )
     text = _cut(text, MAX_ERROR - len(place.encode(errors="replace"))) + _cut(place, MAX_ERROR)
     if not _is_planned(e):
         level, what = (logging.WARNING, f"The step {slot} of the run") if slot else (logging.ERROR, "The run")

@@ -8,7 +8,7 @@ from typing import Any
 
 from . import _hints
 
-UNSET = "$unset"  # lists the fields of a model that have their value by default
+UNSET = "$unset"  # lists the fields that were never set, which tells them from those that a release has added
 PRIVATE = "$private"  # has the attributes that are no fields
 
 
@@ -29,6 +29,23 @@ def key_of(kind: Any, name: str) -> str:
     return getattr(kind.model_fields.get(name), "alias", None) or name if _hints.is_model(kind) else name
 
 
+def declared_by(kind: Any) -> Any:
+    return kind.model_fields if _hints.is_model(kind) else {f.name: f for f in dataclasses.fields(kind)}
+
+
+def names_by_key(kind: Any, data: dict[str, Any]) -> dict[str, str]:
+    """Return the field for each key. A field that the data lacks is looked for under its validation_alias."""
+    declared = declared_by(kind)
+    names = {key_of(kind, name): name for name in declared}
+    for key, name in list(names.items()):
+        if key not in data and name not in data and (alias := getattr(declared[name], "validation_alias", None)):
+            for old in getattr(alias, "choices", [alias]):
+                if isinstance(old, str) and old in data and old not in names and old not in declared:
+                    names[old] = name
+                    break
+    return names
+
+
 def fields_of(record: Any) -> dict[str, Any]:
     declared = {name: getattr(record, name) for name in _hints.fields(type(record)) if hasattr(record, name)}
     return {**declared, **(getattr(record, "model_extra", None) or {})}
@@ -45,7 +62,7 @@ def private_of(record: Any) -> dict[str, Any]:
 
 def restore(kind: Any, stored: dict[str, Any], unset: list[str], private: dict[str, Any]) -> Any:
     is_model = _hints.is_model(kind)
-    declared: Any = kind.model_fields if is_model else {f.name: f for f in dataclasses.fields(kind)}
+    declared = declared_by(kind)
     fields = {}
     for name, field in declared.items():
         if name in stored:
@@ -54,7 +71,7 @@ def restore(kind: Any, stored: dict[str, Any], unset: list[str], private: dict[s
             fields[name] = _constant(kind, name, field.default_factory)
         elif not (field.is_required() if is_model else field.default is dataclasses.MISSING):
             fields[name] = copy.deepcopy(field.default)
-        elif is_model or field.init:
+        elif is_model or field.init or name not in unset:
             raise ValueError(f"the field {name!r} of {kind.__name__} is missing")
     if is_table(kind):
         record, state = kind(**{k: v for k, v in fields.items() if is_model or declared[k].init}), dict(fields)

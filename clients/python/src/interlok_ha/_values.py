@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any, Literal
 
 from . import _hints, _socket
-from ._decode import COLLECTIONS, PLAIN, TAG, NotLoaded, decode, is_converted, validating
+from ._decode import COLLECTIONS, PLAIN, TAG, NotLoaded, decode, describe_misfit, fits, is_converted, validating
 from ._encode import encode
 from ._errors import log
 from ._records import is_record
@@ -52,10 +52,12 @@ def dump_result(what: str, value: object, hint: Any) -> Json:
     return {"result": dump(what, value, Any)}
 
 
-def load(what: str, data: object, hint: Any, form: str | None = TYPED) -> Any:
-    """Return the value for stored data, or raise ValueError."""
+def load(what: str, data: object, hint: Any, form: str | None = TYPED, strict: bool = False) -> Any:
+    """Return the value for stored data, or raise ValueError. Unless `strict`, plain data may have any annotation."""
     try:
         with validating(form == GIVEN):
+            if strict and not fits(data, hint):
+                raise ValueError(describe_misfit(data, hint))
             return decode(data, hint if form else Any)
     except Exception as e:  # a constructor may raise anything
         raise ValueError(f"{what} does not fit its type: {e!s:.1000}") from e
@@ -142,6 +144,13 @@ class Values:
                 imported.add(cause.module)
                 with contextlib.suppress(ImportError):  # the body of the step may be what imports it
                     importlib.import_module(cause.module)
+
+    def is_unconverted(self, outcome: Json) -> bool:
+        """Return whether a stored result stays plain JSON although the annotation names a class."""
+        data = outcome.get("result")
+        if outcome.get("form") or data is None or isinstance(data, dict) and TAG in data:
+            return False
+        return any(map(is_converted, classes(self.hint("return"), [])))
 
     @functools.cached_property
     def signature(self) -> inspect.Signature:

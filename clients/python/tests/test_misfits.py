@@ -1,0 +1,96 @@
+"""A value that does not fit its type is refused, and one that never did comes back as it was."""
+
+import importlib.util
+import sys
+import threading
+import types
+import unittest
+from contextvars import copy_context
+from dataclasses import field, make_dataclass
+from typing import Any, Literal
+from unittest import mock
+
+import interlok_ha as ha
+from interlok_ha._attempt import Attempt
+from interlok_ha._failure import failure
+from interlok_ha._signal import dump_signal
+from interlok_ha._values import GIVEN, dump, load
+
+MISFITS = [("2", int), ("a", list[str]), ([1], list[str]), (None, int), ("b", Literal["a"]), ({}, bool | None)]
+
+
+def record(*fields: Any) -> Any:
+    return make_dataclass("Record", fields)
+
+
+def reread(value: object, kind: Any) -> Any:
+    return load("it", dump("it", value, type(value)), kind)
+
+
+class Misfits(unittest.TestCase):
+    def test_a_field_with_another_type(self) -> None:
+        for value, hint in [*MISFITS, (("a",), tuple[int])]:
+            kind = record(("it", hint))
+            self.assertRaisesRegex(ValueError, "field 'it' of Record", reread, record("it")(value), kind)
+            self.assertEqual(kind(value), reread(kind(value), kind))
+        self.assertEqual(1, reread(record(("it", int))(1), record(("it", float | None))).it)
+        self.assertIsNone(load("it", {"it": None}, record(("it", int, None)), GIVEN).it)
+        for value, hint in MISFITS:  # release 0.2.0 allows any annotation of a parameter
+            self.assertEqual(value, load("it", value, hint, GIVEN))
+
+    def test_a_renamed_field(self) -> None:
+        kind = record(("new", int, 0))
+        self.assertRaisesRegex(ValueError, "'old'.*'new'", reread, record("old")(5), kind)
+        self.assertEqual(kind(), load("it", {"old": 5}, kind, GIVEN))
+
+    @unittest.skipUnless(importlib.util.find_spec("pydantic"), "needs pydantic")
+    def test_a_renamed_field_of_a_model(self) -> None:
+        from pydantic import AliasChoices, Field, create_model
+
+        def model(**fields: Any) -> Any:
+            return create_model("Model", note=(str | None, None), **fields)
+
+        old = model(old=(int, 0))(old=5)
+        for alias in "old", AliasChoices("new", "old"):
+            self.assertEqual(5, reread(old, model(new=(int, Field(0, validation_alias=alias)))).new)
+        self.assertRaises(ValueError, reread, old, model(new=(int | None, None)))
+        self.assertIsNone(reread(old, model()).note)
+
+    def test_a_new_field_that_the_constructor_does_not_take(self) -> None:
+        kind = record(("gross", int, field(init=False)))
+        self.assertRaisesRegex(ValueError, "'gross'", reread, record()(), kind)
+        self.assertFalse(hasattr(reread(kind(), kind), "gross"))
+
+    def test_signals(self) -> None:
+        kind, other = make_dataclass("Approval", [("ok", bool)]), record()
+        records = [(None, kind), (other(), kind), ([other()], list[kind]), ({"ok": "no"}, kind), (other(), bool)]
+        for value, hint in [*MISFITS, ("false", bool), ({"1"}, set[int]), (other(), Literal["a"]), *records]:
+            self.assertRaises(ValueError, dump_signal, ha.Signal("s", hint), value)
+        for value, hint in (None, kind | None), (type("Sub", (kind,), {})(True), kind), (1, float), ({1}, set[int]):
+            self.assertEqual(value, load("it", dump_signal(ha.Signal("s", hint), value)["value"], hint))
+
+    def test_a_script_becomes_a_module_and_back(self) -> None:
+        def loaded_as(name: str) -> Any:
+            kind = type("Order", (record(),), {"__module__": name})
+            return mock.patch.dict(sys.modules, {name: types.SimpleNamespace(Order=kind, __file__="/srv/shop.py")})
+
+        for first, second in ("__main__", "shop"), ("shop", "__main__"):
+            with loaded_as(first):
+                data = dump("it", sys.modules[first].Order(), Any)
+            with loaded_as(second):
+                self.assertIsInstance(load("it", data, Any), sys.modules[second].Order)
+
+    def test_an_error_names_a_result_that_predates_its_annotation(self) -> None:
+        kind = record("ok")
+
+        @ha.step(name="fetch")
+        def fetch() -> kind: ...
+
+        def error() -> str:
+            Attempt({"steps": {"fetch#1": {"state": "done", "result": {"ok": 1}}}}, threading.Event()).bind()
+            with self.assertRaises(AttributeError) as caught:
+                _ = fetch().ok
+            return failure(caught.exception, {})["error"]
+
+        with self.assertLogs("interlok_ha"):
+            self.assertRegex(copy_context().run(error), "fetch#1.*predates")
