@@ -51,6 +51,7 @@ func (c *Client) Message(ctx context.Context, of MessageRef, brief bool) (m Mess
 // RetryMessage resumes a run that has failed, was given up or was cancelled. Only the master accepts this. A zero
 // timeout selects the instance's default.
 func (c *Client) RetryMessage(ctx context.Context, of MessageRef, timeout time.Duration) (Message, error) {
+	of.Once = false // it has no meaning for a retry, and 0.2.0 rejects it
 	return c.changeMessage(ctx, messagesRetry, of, timeout)
 }
 
@@ -78,8 +79,16 @@ func (c *Client) readMessages(ctx context.Context, path string, read func(*json.
 	}))
 }
 
-// explainEarlierRelease replaces the error of an instance that lacks the routes of messages.
+// explainEarlierRelease replaces the error of an instance that lacks a route of messages, or a field of it.
 func (c *Client) explainEarlierRelease(err error) error {
+	if KindOf(err) == KindUsage && strings.HasPrefix(err.Error(), unknownField) {
+		return &Error{
+			Kind:   KindRefused,
+			Detail: c.name() + " runs an earlier release, which lacks this form of the subcommand",
+			Mend:   "upgrade and restart it; until then name one id at a time",
+			Err:    err,
+		}
+	}
 	if KindOf(err) != KindUnknown || !strings.HasPrefix(err.Error(), "no such path") {
 		return err
 	}
