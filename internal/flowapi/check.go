@@ -81,6 +81,8 @@ func (w Work) Check() error {
 	return errors.Join(faults...)
 }
 
+const cronFields = cron.SecondOptional | cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.Descriptor
+
 // Schedule is a cron expression in a time zone.
 type Schedule struct {
 	spec *cron.SpecSchedule
@@ -104,10 +106,9 @@ func (w Workflow) Schedule() (*Schedule, error) {
 		return nil, fmt.Errorf("the time zone %.64q is not known here; write a name such as UTC or Europe/Berlin",
 			w.Zone)
 	}
-	const fields = cron.SecondOptional | cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.Descriptor
 	var parsed cron.Schedule
 	if err = errors.New("the time zone is given separately"); !strings.Contains(w.Cron, "=") {
-		parsed, err = cron.NewParser(fields).Parse(withSundayAsZero(w.Cron))
+		parsed, err = cron.NewParser(cronFields).Parse(withSundayAsZero(w.Cron))
 	}
 	spec, ok := parsed.(*cron.SpecSchedule)
 	switch {

@@ -167,11 +167,18 @@ func (t *term) outdated() []string {
 	return t.cfg.Outdated()
 }
 
-// outdatedCandidates reports the candidates that could not resume some of the present runs.
+// outdatedCandidates reports the candidates that would reject a schedule, or could not resume some of the runs.
 func (t *term) outdatedCandidates() []admin.Finding {
 	names := t.outdated()
 	if len(names) == 0 {
 		return nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(t.queues)) {
+		if t.queues[name].settings.RejectedBy020() {
+			return []admin.Finding{finding("outdated candidates", "the service would fail under a master of release "+
+				"0.2.0 or earlier, which rejects the schedule of the workflow %s: upgrade %s",
+				name, strings.Join(names, ", "))}
+		}
 	}
 	for _, r := range t.runs {
 		if r.scoped {
