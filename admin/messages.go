@@ -91,6 +91,8 @@ type Message struct {
 	Todo string `json:"todo,omitempty"`
 	// Error is the last error. A list has only its beginning.
 	Error string `json:"error,omitempty"`
+	// KeepsCancel is set in the answer to a retry if the run has begun to compensate, and only finishes that.
+	KeepsCancel bool `json:"keepsCancel,omitempty"`
 }
 
 // SetID sets ID, Key and IDEncoding.
@@ -127,6 +129,8 @@ type MessageDetail struct {
 	Message
 	// Now is a sentence that says what a message in flight waits for, or what to do about a message.
 	Now string `json:"now,omitempty"`
+	// Awaits names the first few signals that a waiting run waits for. A child appears as (WORKFLOW).
+	Awaits []string `json:"awaits,omitempty"`
 	// Timeline lists what has happened, the oldest first. The hooks keep only the steps that matter to a new master.
 	Timeline []MessageEvent `json:"timeline"`
 	// DoneBy lists the other workflows that have completed a message with this id.
@@ -143,6 +147,8 @@ type MessageEvent struct {
 	Attempt  uint32 `json:"attempt,omitempty"`
 	Instance string `json:"instance,omitempty"`
 	Step     string `json:"step,omitempty"` // in a run it is NAME#n, where n counts the calls of the step
+	// Label is what to show in place of the Step of a wait, such as "wait for paid".
+	Label string `json:"label,omitempty"`
 	// Time is when the step began, by the clock of Instance. The hooks do not record it.
 	Time   *Time `json:"time,omitempty"`
 	TookUs int64 `json:"tookUs,omitempty"`

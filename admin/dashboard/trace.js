@@ -44,6 +44,7 @@ function traceRows(m, end) {
       rowOf("signal " + e.step, "signal " + e.step).bars.push({ ...bar, kind: "mark" });
     } else if (!e.step.startsWith("(items)#")) {
       const row = stepRow(e.step);
+      row.label = e.label || row.label;
       if (e.type === "child" || e.type === "recalled") {
         row.child ||= e.child;
         endPause(e.step, from);

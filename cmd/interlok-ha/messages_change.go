@@ -34,7 +34,7 @@ later step may have taken effect. A message that hooks report cannot be retried
 from here: deliver it to the service again.`,
 		Example: `  interlok-ha messages retry o-17 o-18
   interlok-ha messages retry --state given-up --search 'carrier is closed'`,
-	}, messageChange{(*admin.Client).RetryMessage, func(admin.Message) string { return "goes on" }, retriable})
+	}, messageChange{(*admin.Client).RetryMessage, retryOutcome, retriable})
 }
 
 func (a *app) messagesCancelVerb() *cobra.Command {
@@ -51,6 +51,14 @@ A message that hooks report can be cancelled only while nobody works on it. The
 next master then does not find it in flight.`,
 		Example: `  interlok-ha messages cancel --workflow orders --phase waiting --older-than 72h`,
 	}, messageChange{(*admin.Client).CancelMessage, cancelOutcome, cancellable})
+}
+
+// retryOutcome says what a retry has done to a run.
+func retryOutcome(m admin.Message) string {
+	if m.KeepsCancel {
+		return "keeps its cancel, and runs only the compensations that are left; to do its work again, start a new run"
+	}
+	return "goes on"
 }
 
 // cancelOutcome says what a cancel has done to a message.

@@ -92,7 +92,7 @@ func (out *screen) timeline(events []admin.MessageEvent, all bool) {
 		if e.Time != nil {
 			at = e.Time.Local().Format(layout)
 		}
-		step := strings.TrimSuffix(e.Step, "#1")
+		step := cmp.Or(e.Label, strings.TrimSuffix(e.Step, "#1"))
 		rows = append(rows, []string{at, e.Instance, step, tookText(e.TookUs), out.eventText(&e, all)})
 	}
 	out.extraTable(rows)

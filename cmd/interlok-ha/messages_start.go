@@ -6,6 +6,8 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -99,12 +101,14 @@ unless it repeats the --key of an earlier one.`,
 		if s.Value, err = jsonArgument("the value", args[2:]); err != nil {
 			return err
 		}
+		var m admin.MessageDetail
 		if s.Workflow == "" {
-			m, err := findRun(cmd.Context(), c, s.ID)
-			if err != nil {
+			if m, err = findRun(cmd.Context(), c, s.ID); err != nil {
 				return err
 			}
 			s.Workflow, s.ID = m.Workflow, m.ID
+		} else { // the master may have a run that this instance lacks
+			m, _ = c.Message(cmd.Context(), admin.MessageRef{ID: s.ID, Workflow: s.Workflow}, true)
 		}
 		engine := admin.NewFlowClient(c.Path())
 		defer engine.CloseIdleConnections()
@@ -114,7 +118,11 @@ unless it repeats the --key of an earlier one.`,
 			}
 			return err
 		}
-		return a.print(s, func(out *screen) { out.wrapped("", s.Name+" is sent to "+keyText(s.ID, "")) })
+		outcome := s.Name + " is sent to " + keyText(s.ID, "")
+		if len(m.Awaits) > 0 && !slices.Contains(m.Awaits, s.Name) {
+			outcome += ", but it waits for: " + strings.Join(m.Awaits, ", ")
+		}
+		return a.print(s, func(out *screen) { out.wrapped("", outcome) })
 	})
 	cmd.Flags().StringVar(&s.Workflow, "workflow", "", "`NAME` of the workflow, if several have a run with this id")
 	cmd.Flags().StringVar(&s.Key, "key", "", "`KEY` by which a repeated signal is recognised")

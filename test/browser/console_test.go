@@ -57,8 +57,10 @@ func TestConsole(t *testing.T) {
 	expect("b", "start orders o-5 kettle", 2, "is not JSON")
 	await("ls --phase waiting", `(o-\d .* waiting\n){4}`)
 	await("show o-1", `It waits for: approved\.`)
+	expect("b", "send o-4 approve", 0, "but it waits for: approved")
+	await("show o-4", `(?s)wait for approved.* a +approve +- +signal`)
 	expect("b", "start orders o-1", 0, "exists already")
-	expect("b", "send o-1 approved", 0, "approved is sent to o-1")
+	expect("b", "send o-1 approved", 0, "approved is sent to o-1\n")
 	expect("b", `send o-2 approved "express"`, 0, "is sent")
 	expect("b", `send o-3 approved "express" --workflow orders`, 0, "is sent")
 	await("workflows", `QUEUED +SLEEPING +RETRYING +WAITING +GIVEN-UP +DONE +NEXT DUE\ninvoices[ -]+4 +-\n`+

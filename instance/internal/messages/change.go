@@ -18,14 +18,20 @@ const pollEvery = 50 * time.Millisecond
 
 // Retry resumes a run. It refuses a message of the hooks, because only its service can process that.
 func (a *API) Retry(ctx context.Context, of admin.MessageRef) (admin.Message, error) {
-	return a.change(ctx, of, func(f *found) error {
+	var keepsCancel bool
+	m, err := a.change(ctx, of, func(f *found) error {
 		if name, _, ok := runs.HeaderOf(&f.Message); ok {
-			return a.cfg.Runs.Retry(ctx, name)
+			err := a.cfg.Runs.Retry(ctx, name)
+			_, events, _ := a.cfg.Runs.Read(name) // Retry has reported a journal that cannot be read
+			keepsCancel = err == nil && runs.KeepsCancel(events)
+			return err
 		}
 		return apierror.New(admin.KindRefused,
 			fmt.Sprintf("%.200q is no run of a workflow: the hooks only report it, and cannot process it", f.ID),
 			"deliver it to the service again with the same id; interlok-ha messages show says what it has published")
 	})
+	m.KeepsCancel = keepsCancel
+	return m, err
 }
 
 // Cancel ends a run, or a message of the hooks that nobody works on.

@@ -50,6 +50,9 @@ func (a *API) Show(ctx context.Context, of admin.MessageRef, brief bool) (d admi
 		goesOn := a.goesOn(rec, d.Copy)
 		d.Timeline = runTimeline(rec, events, goesOn)
 		d.Now = runAdvice(&d.Message, goesOn, events)
+		if d.Phase == flowapi.Waiting {
+			d.Awaits = runs.Awaited(events)
+		}
 		if rec.Cancelling && rec.State == admin.MessageRunning {
 			d.Now = "It is being cancelled, and ends after its compensations. " + d.Now
 		}
@@ -75,17 +78,21 @@ func runTimeline(rec *runs.Record, events []runs.Event, goesOn bool) []admin.Mes
 		attempt, instance = rec.Message.Attempts, rec.Message.Instance
 		events = []runs.Event{{Type: rec.State, At: rec.Message.Updated, Error: rec.Message.Error}}
 	}
-	sleeps := map[string]bool{}
+	sleeps, labels := map[string]bool{}, map[string]string{}
 	for _, e := range events {
 		if e.Type == runs.EventAttempt {
 			attempt++
 			instance = e.Instance
+		}
+		if len(e.Awaits) > 0 {
+			labels[e.Step] = "wait for " + strings.Join(runs.Awaited([]runs.Event{e}), ", ")
 		}
 		row := admin.MessageEvent{
 			Type:     e.Type,
 			Attempt:  attempt,
 			Instance: cmp.Or(e.Instance, instance),
 			Step:     e.Step,
+			Label:    labels[e.Step],
 			Time:     timeOf(e.At - e.TookUs/1000),
 			TookUs:   e.TookUs,
 			Until:    timeOf(e.Until),
@@ -100,6 +107,8 @@ func runTimeline(rec *runs.Record, events []runs.Event, goesOn bool) []admin.Mes
 			sleeps[e.Step] = true
 		case e.Type == runs.EventCompleted && sleeps[e.Step]:
 			row.Type, row.Signal = eventWoke, e.Signal
+		case e.Type == runs.EventSignal: // it belongs to no attempt
+			row.Instance = e.Instance
 		case e.Type == runs.EventChild:
 			row.Child = e.Key
 		case e.Type == admin.MessageDone:
@@ -162,6 +171,8 @@ func runAdvice(m *admin.Message, goesOn bool, events []runs.Event) string {
 	case m.State == admin.MessageFailed && handled != "":
 		return "A retry does not run " + handled + " again, because the workflow has gone on after its error. " +
 			"To do it all again, start a run with a new id."
+	case m.State == admin.MessageCancelled && runs.KeepsCancel(events):
+		return "A retry runs only the compensations that are left. To do it all again, start a run with a new id."
 	case m.State != admin.MessageRunning:
 		return "It can be retried, and keeps its completed steps then."
 	case m.Phase == flowapi.Waiting && len(awaited) > 0:

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/interlok-ha/interlok-ha/flow"
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
@@ -294,4 +295,38 @@ func TestRetryLeavesTheChildOfARunThatHasCompensated(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		l.expect(&s, "cancelled", "")
 	})
+}
+
+func TestScheduleThatACandidateRejects(t *testing.T) {
+	for _, tt := range []struct {
+		cron           string
+		skip, rejected bool
+	}{
+		{"30 2 * * 0", false, false},
+		{"30 2 * * 0", true, true},
+		{"30 2 * * 7", false, true},
+		{"30 2 * * fri-sun", false, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newLab(t, 1, nil, define("w", do("send", hang)))
+			l.start("0")
+			synctest.Wait()
+			settings := &l.master().current().queue("w").settings
+			settings.Cron, settings.SkipMissed = tt.cron, tt.skip
+			l.expectProblem("upgrade", false)
+			l.master().cfg.Outdated = func() []string { return []string{"b"} }
+			l.expectProblem("workflow w: upgrade b", tt.rejected)
+		})
+	}
+}
+
+func TestCancelIsKeptOnlyAfterACompensation(t *testing.T) {
+	cancel := Event{Type: EventError, Step: "ship#1", Permanent: true, Error: flowapi.CancelledText}
+	step, retry := Event{Type: EventCompleted, Step: "refund#1"}, Event{Type: EventRetried}
+	if !KeepsCancel([]Event{cancel, step, retry}) {
+		t.Error("a compensated run is said to go on")
+	}
+	if KeepsCancel([]Event{cancel}) || KeepsCancel([]Event{cancel, retry, step}) {
+		t.Error("a run that has undone nothing is said to keep its cancel")
+	}
 }
