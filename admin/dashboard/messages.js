@@ -129,7 +129,7 @@ function drawEvents(m) {
     const size = !e.error && detail.endsWith("…") ? e.size + " bytes in all" : "";
     const parts = [detail && make("code", "", visible(detail, "\n\t")), (until || size) && make("p", "quiet", until || size)].filter((p) => p);
     return [
-      e.time ? exact(e.time) : "", visible(e.instance || ""), visible((e.step || "").replace(/#1$/, "")),
+      e.time ? exact(e.time) : "", visible(e.instance || ""), visible(e.label || (e.step || "").replace(/#1$/, "")),
       e.type === "attempt" ? make("b", "state", "attempt " + e.attempt) : stateOf(e.type),
       !e.tookUs ? "" : e.tookUs < 1000 ? "<1 ms" : span(e.tookUs / 1000),
       parts.length ? make("div", "", ...parts) : "",
@@ -138,11 +138,16 @@ function drawEvents(m) {
 }
 
 let shown = null; // the message on the page
+let answered = null; // the state that the answer to a button describes, and since when
 const canRetry = (m) => m.run && !["running", "done"].includes(m.state);
 
 function showMessage(m) {
   const same = shown && !m.inFlight && !shown.inFlight && shown.key === m.key && shown.updated === m.updated;
   shown = m;
+  if (answered && m.state !== answered.state && new Date(m.updated) >= answered.since) {
+    if (!at("message-answer").classList.contains("bad")) text("message-answer", "");
+    answered = null;
+  }
   at("retry").hidden = !canRetry(m);
   at("cancel").hidden = !m.inFlight;
   at("message-body").hidden = false;
@@ -188,7 +193,7 @@ function route() {
 }
 
 function arrive() {
-  shown = null;
+  shown = answered = null;
   at("message-body").hidden = true;
   text("message-title", visible(chosen()?.id || ""));
   text("message-state", "", "");
@@ -198,10 +203,20 @@ function arrive() {
   route();
 }
 
-for (const [id, outcome] of [["retry", "It goes on."], ["cancel", "It is cancelled."]]) {
-  order(id, "v1/messages/" + id, () => ({ id: shown.key, idEncoding: shown.idEncoding, workflow: shown.workflow }), () => {
+const retryOutcome = (m) => m.keepsCancel ?
+  "It keeps its cancel, and runs only the compensations that are left; to do its work again, start a new run." :
+  "It goes on.";
+const cancelOutcome = (m) => m.run && m.inFlight ?
+  "It is being cancelled, and ends after its compensations; interlok-ha messages cancel ID cuts them off." :
+  "It is cancelled.";
+
+// With once, a repeated cancel does not cut off compensations.
+const changeBody = () => ({ id: shown.key, idEncoding: shown.idEncoding, workflow: shown.workflow, once: true });
+for (const [id, outcome] of [["retry", retryOutcome], ["cancel", cancelOutcome]]) {
+  order(id, "v1/messages/" + id, changeBody, (m) => {
+    answered = { state: id === "retry" ? "running" : m.state, since: new Date(m.updated) };
     lookAtMessage();
-    return outcome;
+    return outcome(m);
   }, "message-answer");
 }
 addEventListener("hashchange", arrive);

@@ -106,6 +106,13 @@ func TestMessages(t *testing.T) {
 	master.see("message-answer", "It goes on.")
 	p.see("steps", "attempt 2")
 	c.Do("messages", "cancel", id, "--instance", "a")
+	master.see("message-state", "cancelled")
+	if got := master.eval("at('message-answer').textContent"); got != "" {
+		t.Errorf("the page of a run that has ended still says %q", got)
+	}
+	// A cancelled run accepts only the kind of cancel that spares compensations.
+	master.eval("at('cancel').click(); at('cancel').click()")
+	master.see("message-answer", "It is cancelled.")
 	p.see("message-state", "cancelled")
 	if got := append(p.faults(url(t, b)), master.faults(url(t, a))...); len(got) > 0 {
 		t.Errorf("the pages: %q", got)
