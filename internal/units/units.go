@@ -23,6 +23,8 @@ type Driver interface {
 	Stop(ctx context.Context, scope Scope) error
 	// Problems returns a sentence for each way in which the units could work on two machines. It does not block.
 	Problems() []string
+	// Removed returns the listed units that Run leaves out since `unit remove`. It does not block.
+	Removed() []string
 	// Cleanup returns a command that stops the units, or nil if a kill leaves nothing of them behind.
 	Cleanup() []string
 }

@@ -55,7 +55,8 @@ type Driver struct {
 	jobsChanged func(units []string) // see [units.Observer]
 
 	problems atomic.Pointer[[]string]
-	lasting  atomic.Bool // whether a kill leaves something of the units behind
+	leftOut  atomic.Pointer[[]string] // the published value of removed
+	lasting  atomic.Bool              // whether a kill leaves something of the units behind
 }
 
 // Open reads the listed units. cleanup is the result of [Driver.Cleanup].
@@ -80,6 +81,9 @@ func (d *Driver) Plan() *Plan { return d.plan }
 
 // Problems implements [units.Driver].
 func (d *Driver) Problems() []string { return *d.problems.Load() }
+
+// Removed implements [units.Driver].
+func (d *Driver) Removed() []string { return *d.leftOut.Load() }
 
 // OutlastsKill reports whether a kill leaves something of the units behind.
 func (d *Driver) OutlastsKill() bool { return d.lasting.Load() }
@@ -190,7 +194,7 @@ func (d *Driver) notPrepared(unit string) string {
 		"failover.workload.unit, or prepare it" + d.setUpAgain()
 }
 
-// publish updates the results of Problems and Cleanup.
+// publish updates the results of Problems, Removed and Cleanup.
 func (d *Driver) publish() {
 	var problems []string
 	for _, f := range append(d.plan.Refusals(), d.plan.CheckSettings(d.settings)...) {
@@ -210,6 +214,7 @@ func (d *Driver) publish() {
 	}
 	problems = append(problems, d.strays.problems()...)
 	d.problems.Store(&problems)
+	d.leftOut.Store(new(d.removed))
 	d.lasting.Store(len(problems) > 0 || slices.ContainsFunc(d.watched(), Member.outlastsKill))
 }
 
@@ -325,7 +330,7 @@ func (d *Driver) mount(ctx context.Context, members []Member) error {
 // follow reports the state of the units until they are over, or ctx ends.
 func (d *Driver) follow(ctx context.Context, o units.Observer) error {
 	var last verdict
-	answered := time.Now()
+	answered, out := time.Now(), d.removed
 	for refreshed := time.Now(); ctx.Err() == nil; d.await(ctx) {
 		if time.Since(refreshed) >= lookInterval {
 			refreshed = time.Now()
@@ -334,6 +339,7 @@ func (d *Driver) follow(ctx context.Context, o units.Observer) error {
 				if err := d.stopEscaped(ctx, o); err != nil {
 					return err
 				}
+				out = d.startReturned(ctx, out)
 			}
 		}
 		// A lost connection ends nothing: the units work on while the bus restarts, and the keeper can still
@@ -368,6 +374,26 @@ func (d *Driver) follow(ctx context.Context, o units.Observer) error {
 		}
 	}
 	return nil
+}
+
+// startReturned starts those of the removed units in out that `unit setup` has prepared again. It returns the units
+// for the next call, including any that it could not start, because polkit may be late to read its new rule.
+func (d *Driver) startReturned(ctx context.Context, out []string) []string {
+	rest := slices.Clone(d.removed)
+	for _, root := range out {
+		if slices.Contains(d.removed, root) {
+			continue
+		}
+		own := slices.DeleteFunc(d.managed(), func(m Member) bool { return m.Root != root })
+		if d.unfit() != nil || d.start(ctx, own) != nil {
+			rest = append(rest, root)
+			continue
+		}
+		for _, m := range own {
+			d.courses[m.Name] = &course{}
+		}
+	}
+	return rest
 }
 
 // stopEscaped stops a service that runs outside the slice, because it was restarted while it was not prepared. It
