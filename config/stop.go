@@ -13,3 +13,12 @@ func (s *Settings) StopLimit() time.Duration {
 	}
 	return s.Workload.StopTimeout
 }
+
+// JobLimit returns how long a planned stop waits for the jobs of timers. That is failover.workload.job.timeout if the
+// user has set it, and otherwise the stop timeout.
+func (s *Settings) JobLimit() time.Duration {
+	if s.Workload.JobTimeout == 0 && s.Shown("failover.workload.job.timeout").Value == "" {
+		return s.Workload.StopTimeout
+	}
+	return s.Workload.JobTimeout
+}

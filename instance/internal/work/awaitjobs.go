@@ -8,13 +8,13 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/units"
 )
 
-// awaitJobs puts a planned stop off until no job of a timer runs, for at most the stop timeout. All units work and are
+// awaitJobs puts a planned stop off until no job of a timer runs, for at most the job timeout. All units work and are
 // followed meanwhile, the timers too. A service that does not work is not kept down for the sake of a job.
 func (r *unitRun) awaitJobs() {
 	<-r.staying.Done()
 	defer r.unwanted()
 	defer r.awaitsJobs.Store(false)
-	ctx, cancel := context.WithTimeout(r.wanted, r.cfg.Settings.Workload.StopTimeout)
+	ctx, cancel := context.WithTimeout(r.wanted, r.cfg.Settings.JobLimit())
 	defer cancel()
 	worked := time.Now()
 	async.Poll(ctx, 20*time.Millisecond, func() bool {

@@ -71,6 +71,8 @@ type run struct {
 	hurried  bool         // whether it was stopped because mastership was lost; only those functions use this
 	cutOff   func() bool  // the result of Config.WatchSteps if the signal came during a step; only they use this
 
+	awaitsSteps atomic.Bool // see [Command.stopAfterSteps]
+
 	declared   atomic.Pointer[admin.Declaration] // nil unless COMMAND declares its state
 	stopped    atomic.Int64                      // when its planned stop began, on CLOCK_BOOTTIME, or 0
 	stopsUntil atomic.Int64                      // when its last declaration of a stop expires, on CLOCK_BOOTTIME
@@ -180,6 +182,9 @@ func (w *Command) end(planned bool) {
 		return
 	}
 	r.hurried = true
+	if u, ok := r.process.(*unitRun); ok {
+		u.hurry() // the budget may exceed a short stop timeout, and would then pass for a planned stop
+	}
 	r.Stop(w.cfg.Settings.StopBudget())
 }
 

@@ -4,13 +4,13 @@ import (
 	"encoding/json"
 	"errors"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
+	"github.com/interlok-ha/interlok-ha/internal/units"
 )
 
 // Jobs remembers which jobs of timers were cut off, until an operator acknowledges that. It stores the running jobs
@@ -21,18 +21,13 @@ type Jobs struct {
 	disk   async.Queue // writes the file in the background, because the disk may not answer
 
 	mu    sync.Mutex // guards lists, and the order of the writes
-	lists struct {
-		Running []string `json:"running,omitempty"`
-		Cut     []string `json:"cut,omitempty"`
-	}
+	lists units.Jobs
 }
 
 // OpenJobs reads the file jobs in a state directory. record adds an event to the history.
 func OpenJobs(dir string, record func(what string)) *Jobs {
-	j := &Jobs{path: filepath.Join(dir, "jobs"), record: record}
-	if b, _, err := smallfile.Read(j.path); err == nil && json.Unmarshal(b, &j.lists) == nil {
-		j.endRun()
-	}
+	j := &Jobs{path: filepath.Join(dir, units.JobsFile), record: record, lists: units.ReadJobs(dir)}
+	j.endRun()
 	return j
 }
 
@@ -58,16 +53,13 @@ func (j *Jobs) read() (running, cut []string) {
 	return j.lists.Running, j.lists.Cut
 }
 
-func (j *Jobs) setRunning(units []string) { j.change(func() { j.lists.Running = units }) }
+func (j *Jobs) setRunning(names []string) { j.change(func() { j.lists.Running = names }) }
 
 // endRun records the running jobs as cut off. It waits briefly for the disk, because this process may end next, and
 // a job that has just finished must not count as running at the next start.
 func (j *Jobs) endRun() {
 	if running, _ := j.read(); len(running) > 0 {
-		j.change(func() {
-			all := slices.Sorted(slices.Values(slices.Concat(j.lists.Cut, running)))
-			j.lists.Running, j.lists.Cut = nil, slices.Compact(all)
-		})
+		j.change(func() { j.lists = j.lists.Stopped() })
 		j.record("the job of a timer was cut off: " + strings.Join(running, " "))
 	}
 	async.Within(j.disk.Post(func() {}), time.Second)
@@ -76,11 +68,7 @@ func (j *Jobs) endRun() {
 // CutOff returns a sentence about the jobs that were cut off, or "".
 func (j *Jobs) CutOff() string {
 	_, cut := j.read()
-	if len(cut) == 0 {
-		return ""
-	}
-	return "the job of a timer was cut off when the service stopped here; to repeat it, run on the master: " +
-		"systemctl start " + strings.ReplaceAll(strings.Join(cut, " "), `\`, `\\`)
+	return units.Jobs{Cut: cut}.CutOff()
 }
 
 // Acknowledge clears the result of CutOff.

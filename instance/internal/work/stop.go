@@ -18,6 +18,7 @@ func (w *Command) stopAfterSteps(r *run) {
 		w.stop(r)
 		return
 	}
+	r.awaitsSteps.Store(true)
 	go func() {
 		var cutOff func() bool
 		select {
@@ -28,6 +29,7 @@ func (w *Command) stopAfterSteps(r *run) {
 				Msg("Stopping the command although a step has not ended; raise failover.workload.stop.timeout")
 			cutOff = w.cfg.WatchSteps()
 		}
+		r.awaitsSteps.Store(false)
 		w.Post(func() {
 			if !r.hurried {
 				r.cutOff = cutOff
@@ -35,6 +37,18 @@ func (w *Command) stopAfterSteps(r *run) {
 			}
 		})
 	}()
+}
+
+// StepWaiter is work whose planned stop may wait for steps of workflows, or for the jobs of a Go program.
+type StepWaiter interface {
+	// AwaitsSteps reports, during a planned stop, whether the work still goes on for their sake.
+	AwaitsSteps() bool
+}
+
+// AwaitsSteps implements [StepWaiter].
+func (w *Command) AwaitsSteps() bool {
+	r := w.present()
+	return r != nil && r.awaitsSteps.Load() && r.works.Load() && w.units.refine(r.refine()) == "running"
 }
 
 // stop begins a planned stop of COMMAND. One that declares its state may exceed the stop timeout for as long as it

@@ -168,11 +168,11 @@ func (r *unitRun) Begin(epoch uint64, until time.Duration) bool {
 }
 
 func (r *unitRun) Stop(grace time.Duration) {
-	if timeout := r.cfg.Settings.Workload.StopTimeout; grace < timeout {
+	if grace < r.cfg.Settings.Workload.StopTimeout || r.patient.Err() != nil {
 		r.hurry()
 		defer r.unwanted()
 	} else if r.begun.Load() {
-		grace += timeout // finishJobs takes back what the jobs have not needed
+		grace += r.cfg.Settings.JobLimit() // finishJobs takes back what the jobs have not needed
 	}
 	r.process.Stop(grace)
 	r.leave()
@@ -295,4 +295,12 @@ func (w *Command) UnitProblems() []string {
 		list = append(list, "the units wait for their restart ("+s.LastExit.Result+")")
 	}
 	return list
+}
+
+// RemovedUnits returns the listed units that this instance no longer runs.
+func (w *Command) RemovedUnits() []string {
+	if w.units == nil {
+		return nil
+	}
+	return w.cfg.Units.Removed()
 }

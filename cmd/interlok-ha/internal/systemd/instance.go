@@ -109,10 +109,10 @@ func (i *Instance) readCommand(p properties) {
 }
 
 // StopTime returns how long an instance may take to stop. Units have the stop timeout before the kill, and that
-// time again after it. The jobs of timers have it before both, and a target may contain a timer.
+// time again after it. The jobs of timers have their own before both, and a target may contain a timer.
 func StopTime(s *config.Settings) time.Duration {
 	if slices.ContainsFunc(s.Units, func(name string) bool { return hasType(name, ".timer", ".target") }) {
-		return 3*s.Workload.StopTimeout + s.Down()
+		return s.JobLimit() + 2*s.Workload.StopTimeout + s.Down()
 	}
 	return 2*s.Workload.StopTimeout + s.Down()
 }

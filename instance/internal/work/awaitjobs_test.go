@@ -1,0 +1,40 @@
+package work
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/config"
+)
+
+// graceRecorder is a process that notes how much time it gets to stop.
+type graceRecorder struct {
+	process
+	grace time.Duration
+}
+
+func (p *graceRecorder) Stop(grace time.Duration) { p.grace = grace }
+
+func TestOnlyAPlannedStopWaitsForJobs(t *testing.T) {
+	for _, tt := range []struct {
+		planned         bool
+		stop, job, want time.Duration
+	}{
+		{true, time.Second, time.Hour, time.Hour + time.Second},
+		{true, time.Second, 0, 2 * time.Second},
+		{false, time.Second, time.Hour, 0},
+		{false, 0, time.Hour, 0},
+	} {
+		s := &config.Settings{Workload: config.Workload{StopTimeout: tt.stop, JobTimeout: tt.job}}
+		w := &Command{runner: &runner{cfg: &Config{Settings: s}, now: func() time.Duration { return 0 }}}
+		keeper := &graceRecorder{}
+		r := &unitRun{process: keeper, unitWork: &unitWork{cfg: w.cfg}, unwanted: func() {}, leave: func() {}}
+		r.patient, r.hurry = context.WithCancel(t.Context())
+		r.begun.Store(true)
+		w.proc.Store(&run{process: r})
+		if w.end(tt.planned); keeper.grace != tt.want {
+			t.Errorf("%+v: the units get %v", tt, keeper.grace)
+		}
+	}
+}

@@ -1,0 +1,42 @@
+package units
+
+import (
+	"encoding/json"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/internal/smallfile"
+)
+
+// JobsFile is the name of the file in the state directory that contains [Jobs].
+const JobsFile = "jobs"
+
+// Jobs lists the jobs of timers that run, and those that were cut off.
+type Jobs struct {
+	Running []string `json:"running,omitempty"`
+	Cut     []string `json:"cut,omitempty"`
+}
+
+// ReadJobs returns the jobs that are stored in a state directory, or none if they cannot be read.
+func ReadJobs(dir string) (j Jobs) {
+	if b, _, err := smallfile.Read(filepath.Join(dir, JobsFile)); err != nil || json.Unmarshal(b, &j) != nil {
+		return Jobs{}
+	}
+	return j
+}
+
+// Stopped returns the lists after the service has stopped, which cuts the running jobs off.
+func (j Jobs) Stopped() Jobs {
+	return Jobs{Cut: slices.Compact(slices.Sorted(slices.Values(slices.Concat(j.Cut, j.Running))))}
+}
+
+// CutOff returns a sentence about the jobs that were cut off, or "".
+func (j Jobs) CutOff() string {
+	if len(j.Cut) == 0 {
+		return ""
+	}
+	return "the job of a timer was cut off when the service stopped here (a planned stop waits for " +
+		"failover.workload.job.timeout); to repeat it, run on the master: " +
+		"systemctl start " + strings.ReplaceAll(strings.Join(j.Cut, " "), `\`, `\\`)
+}
