@@ -97,7 +97,7 @@ var problemTable = []ProblemEntry{
 	{
 		Code: ProblemServiceDown,
 		Meaning: "The service has not worked for one and a half leases, whatever the cause, maintenance included. " +
-			"A planned stop may take twice `failover.workload.stop.timeout` before that.",
+			"A master that waits for a job or for steps before a planned stop counts as working.",
 		Remedy: "The first line of `interlok-ha status` says why.",
 		Manual: "operating.md#see-the-state",
 	},

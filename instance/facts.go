@@ -13,6 +13,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
+	"github.com/interlok-ha/interlok-ha/instance/internal/work"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
@@ -45,11 +46,15 @@ func (n *Node) localFacts(v election.View) *diagnose.Facts {
 	f.Fencing = n.fence.Waiting()
 	f.HealthPending = !n.health.Passed()
 	f.Work = n.work.Status()
+	if w, ok := n.work.(work.StepWaiter); ok {
+		f.AwaitsSteps = v.State == heartbeat.StateDraining && w.AwaitsSteps()
+	}
 	f.CacheOnly = n.o.CacheOnly != nil && n.o.CacheOnly()
 	if n.command != nil {
 		f.StandbyFails = n.command.StandbyFails()
 		f.StartFailure = n.command.StartFailure()
 		f.AwaitedJobs = n.command.AwaitedJobs()
+		f.RemovedUnits = n.command.RemovedUnits()
 		f.TokenLate = n.command.TokenLate()
 	}
 	return f

@@ -26,7 +26,7 @@ func (c *Control) WatchReadiness(ctx context.Context) error {
 	aside := standingAside{hadMaster: time.Now()}
 	async.Watch(ctx, every, c.cfg.Election.View, func(v election.View) {
 		f := c.cfg.Facts(v)
-		now := election.Readiness{Unready: f.Unready(), Service: f.Service(), AwaitsJob: len(f.AwaitedJobs) > 0}
+		now := election.Readiness{Unready: f.Unready(), Service: f.Service(), AwaitsJob: f.WorksOn()}
 		now.AwaitsCheck = len(c.cfg.Settings.Health.Command) > 0 && !roles.IsMaster(v.State)
 		if v.State == heartbeat.StateDraining && !now.AwaitsJob {
 			// The work has stopped on purpose, and may be given back at once.

@@ -45,6 +45,8 @@ type Facts struct {
 	OtherGeneration netip.Addr                      // the sender of a heartbeat of another generation, within a lease
 	About           map[heartbeat.InstanceID]string // how each peer describes itself; see [About]
 	FenceError      string                          // why the last run of failover.fence.command failed
+	AwaitsSteps     bool                            // whether a planned stop waits for steps, or for Go jobs
+	RemovedUnits    []string                        // listed units that `unit remove` has given back
 	AwaitedJobs     []string                        // the jobs of timers for which a planned stop waits
 	UnitProblems    []string                        // one sentence per problem of the units in failover.workload.unit
 

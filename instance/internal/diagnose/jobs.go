@@ -8,27 +8,30 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// This file describes a master whose hand-over waits for the job of a timer.
+// This file describes a master whose hand-over waits for a job or for steps of workflows.
 
-const worksOn = "it works on until the job of a timer has ended"
+// WorksOn reports whether this master has put off the stop of its service until jobs or steps have ended.
+func (f *Facts) WorksOn() bool { return f.isMaster() && (len(f.AwaitedJobs) > 0 || f.AwaitsSteps) }
 
 // awaitedJobs returns a sentence about the jobs for which this master waits, or nil.
 func (f *Facts) awaitedJobs() (l findings) {
-	l.add(len(f.AwaitedJobs) > 0, admin.UnreadyJob, "", "%s, for at most %v; to end the job now, run on %s: "+
-		"systemctl stop %s", worksOn, f.Settings.Workload.StopTimeout, f.Settings.Name,
+	l.add(len(f.AwaitedJobs) > 0, admin.UnreadyJob, "", "it works on until the job of a timer has ended, "+
+		"for at most %v (failover.workload.job.timeout); to end the job now, run on %s: systemctl stop %s",
+		f.Settings.JobLimit(), f.Settings.Name,
 		strings.ReplaceAll(strings.Join(f.AwaitedJobs, " "), `\`, `\\`))
 	return l
 }
 
 // awaitedJobsOf is like awaitedJobs for a peer.
 func awaitedJobsOf(p election.PeerView) (l findings) {
-	l.add(p.Flags.Has(heartbeat.FlagAwaitsJob), admin.UnreadyJob, "", "%s; its own status names the job", worksOn)
+	l.add(p.Flags.Has(heartbeat.FlagAwaitsJob), admin.UnreadyJob, "",
+		"it works on until its jobs or steps have ended; its own status names the job of a timer")
 	return l
 }
 
 // workState returns the state of this instance as its clients see it: a hand-over that waits for a job has not begun.
 func (f *Facts) workState() heartbeat.State {
-	if f.isMaster() && len(f.AwaitedJobs) > 0 {
+	if f.WorksOn() {
 		return heartbeat.StateMaster
 	}
 	return f.View.State

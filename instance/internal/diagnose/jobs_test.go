@@ -18,3 +18,17 @@ func TestServiceWorksWhileItsMasterAwaitsAJob(t *testing.T) {
 		t.Errorf("the service is %+v", s)
 	}
 }
+
+func TestOnlyTheWaitForStepsCountsAsWork(t *testing.T) {
+	f := well()
+	asMaster(f)
+	f.ID = heartbeat.InstanceID{9}
+	f.Settings.Workload.StopTimeout = time.Hour
+	watch(f, time.Minute)
+	f.View.State, f.Work = heartbeat.StateDraining, &admin.Workload{State: "stopping"}
+	for _, f.AwaitsSteps = range []bool{true, false} {
+		if down := watch(f, time.Minute); down == f.AwaitsSteps {
+			t.Errorf("with AwaitsSteps %v, the service is %+v", f.AwaitsSteps, f.service())
+		}
+	}
+}

@@ -28,14 +28,15 @@ func lackingIf(lacks bool) string {
 
 // ownService describes what this instance runs as master.
 func (f *Facts) ownService() heartbeat.Service {
-	names, units := slices.Clone(f.Settings.Units), 0
+	isRemoved := func(unit string) bool { return slices.Contains(f.RemovedUnits, unit) }
+	names, units := slices.DeleteFunc(slices.Clone(f.Settings.Units), isRemoved), 0
+	if f.Work != nil && !f.CacheOnly {
+		units = max(1, len(names))
+	}
 	for _, a := range f.Settings.Network.Addresses {
 		names = append(names, a.Prefix.Addr().String()) // the interface may have another name on each machine
 	}
 	slices.Sort(names)
-	if f.Work != nil && !f.CacheOnly {
-		units = max(1, len(f.Settings.Units))
-	}
 	checksum := crc32.ChecksumIEEE([]byte(strings.Join(names, ";")))
 	s := heartbeat.ServiceOf(len(f.Settings.Network.Addresses), units, uint16(checksum))
 	s.Set(units > 0, heartbeat.ServiceCommand)

@@ -176,3 +176,14 @@ func TestChangeOnSlavesKeepsTheMaster(t *testing.T) {
 		}
 	}
 }
+
+func TestRemovedUnitIsLacking(t *testing.T) {
+	f := well()
+	f.Work, f.Settings.Units = &admin.Workload{}, []string{"web.service", "worker.service"}
+	f.View.Peers[0].Service = f.Service()
+	for _, f.RemovedUnits = range [][]string{nil, {"worker.service"}, nil} {
+		if watch(f, 0); f.LacksService() != (f.RemovedUnits != nil) {
+			t.Errorf("without %v, LacksService is %v", f.RemovedUnits, f.LacksService())
+		}
+	}
+}

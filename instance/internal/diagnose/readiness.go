@@ -64,7 +64,7 @@ func (f *Facts) localReasons() (r heartbeat.Reasons) {
 	r.Set(!master && f.StandbyFails, heartbeat.ReasonCommand)
 	if w := f.Work; w != nil {
 		starts := w.State == "starting" || master && w.State == "standby"
-		shouldRun := master && !starts && !f.Fencing
+		shouldRun := master && !starts && !f.Fencing && !f.AwaitsSteps
 		r.Set(starts, heartbeat.ReasonStarting)
 		r.Set(shouldRun && w.State != "running", heartbeat.ReasonCommand)
 	}

@@ -27,7 +27,6 @@ type Uptime struct {
 	outageSince time.Time            // when the first of these outages began; zero if the service has recovered
 	outages     int                  // 0 also while a new instance listens, however long its start has taken
 	failedOn    heartbeat.InstanceID // the master on which the last outage began
-	excused     time.Time            // until when a planned hand-over accounts for the outage
 
 	rumour  rumour
 	rivals  []rival  // see [Facts.rivals]; the slice is never changed
@@ -166,22 +165,12 @@ func (f *Facts) NextUptime() Uptime {
 	case f.View.State != heartbeat.StateListening: // while this instance listens, a master may still be heard
 		u.outages = max(u.outages, 1)
 	}
-	if u.outages == 1 && !f.isOverdue(u) && f.handsOverInTime(u) {
-		u.excused = f.Now
-	}
 	return u
-}
-
-// handsOverInTime reports whether the master stops its work, within the time that the steps and the command have.
-func (f *Facts) handsOverInTime(u Uptime) bool {
-	m := roles.Followed(f.View)
-	drains := f.View.State == heartbeat.StateDraining || m.State == heartbeat.StateDraining && f.isLive(m)
-	return drains && f.Now.Sub(u.outageSince) <= 2*f.Settings.Workload.StopTimeout
 }
 
 // isOverdue reports whether an outage lasts longer than a takeover, which takes a little more than one lease.
 func (f *Facts) isOverdue(u Uptime) bool {
-	return u.outages > 0 && min(f.Now.Sub(u.outageSince), f.Now.Sub(u.excused)) >= f.Settings.Down()*3/2
+	return u.outages > 0 && f.Now.Sub(u.outageSince) >= f.Settings.Down()*3/2
 }
 
 // service returns the outcome for the status.
@@ -206,7 +195,7 @@ func (f *Facts) service() *admin.Service {
 	return s
 }
 
-// serviceDown finds an outage that neither a planned stop nor a takeover accounts for.
+// serviceDown finds an outage that a takeover does not account for.
 func serviceDown(f *Facts, l *findings) {
 	u := f.NextUptime()
 	if !f.isOverdue(u) {

@@ -53,10 +53,7 @@ func TestServiceDown(t *testing.T) {
 		if s := f.service(); s.State != admin.ServiceDown || !s.Since.Equal(stopped) || !strings.Contains(s.Why, want) {
 			t.Errorf("%s: the service is %+v", want, s)
 		}
-		f.Settings.Workload.StopTimeout = time.Minute
-		if want == "m is handing over" && watch(f, 2*time.Minute) {
-			t.Error("a hand-over is a problem within the time that its steps and its command have")
-		}
+		f.Settings.Workload.StopTimeout = time.Hour // it excuses no outage
 		if early, due := watch(f, lease), watch(f, lease); early || !due {
 			t.Errorf("%s: the problem is %v after one lease, and %v after two", want, early, due)
 		}
