@@ -68,21 +68,32 @@ func (c *Control) patience(ctx context.Context) (context.Context, context.Cancel
 	s := c.cfg.Settings
 	const syncs = 5 * 5 * time.Second // a hand-over may need five in a row, of 5 s each on a slow disk
 	takeover := s.Down() + s.Every() + syncs
-	ctx, cancel := context.WithTimeout(ctx, s.Workload.StopTimeout+s.StopLimit()+takeover) // steps end first
+	ctx, cancel := context.WithCancel(ctx)
 	go func() {
 		defer cancel()
 		if !async.Within(ctx.Done(), s.Workload.StopTimeout) {
-			async.Poll(ctx, s.Every(), func() bool { return !c.masterStops() })
+			c.awaitStop(ctx)
 			async.Within(ctx.Done(), takeover)
 		}
 	}()
 	return ctx, cancel
 }
 
-// masterStops reports whether the master is stopping its service.
-func (c *Control) masterStops() bool {
-	v, err := c.cfg.Election.View()
-	return err == nil && (v.State == heartbeat.StateDraining || roles.Followed(v).State == heartbeat.StateDraining)
+// awaitStop waits while the master stops its service, for at most the stop limit. The time in which the master waits
+// for jobs or steps does not count, because its own settings limit that.
+func (c *Control) awaitStop(ctx context.Context) {
+	worked := time.Now()
+	async.Poll(ctx, c.cfg.Settings.Every(), func() bool {
+		v, err := c.cfg.Election.View()
+		master := roles.Followed(v)
+		if err != nil || v.State != heartbeat.StateDraining && master.State != heartbeat.StateDraining {
+			return true
+		}
+		if master.Flags.Has(heartbeat.FlagAwaitsJob) && master.Age < c.cfg.Settings.Down() || c.cfg.Facts(v).WorksOn() {
+			worked = time.Now()
+		}
+		return time.Since(worked) >= c.cfg.Settings.StopLimit()
+	})
 }
 
 // until polls the election's state until done returns true. If ctx ends first, it returns a timeout error
@@ -122,8 +133,12 @@ func (c *Control) Drain(ctx context.Context, force bool) error {
 		return apierror.Unavailable(err)
 	}
 	if roles.IsMaster(v.State) {
-		err := c.until(ctx, "the end of the mastership",
-			func(v election.View) bool { return v.State == heartbeat.StateSlave })
+		began := false
+		err := c.until(ctx, "the end of the mastership", func(v election.View) bool {
+			began = began || v.Drained
+			resumed := began && !v.Drained && v.State != heartbeat.StateDraining // it may be master again at once
+			return v.State == heartbeat.StateSlave || resumed
+		})
 		if err != nil || !others {
 			return err
 		}

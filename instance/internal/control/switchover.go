@@ -77,6 +77,10 @@ func (c *Control) Switchover(ctx context.Context, to string) (string, error) {
 		return "", apierror.New(admin.KindTimeout, to+" did not take over, "+master+" is master",
 			"look at: interlok-ha status")
 	}
+	if err == nil && roles.IsMaster(v.State) && master == c.cfg.Settings.Name {
+		return "", apierror.New(admin.KindRefused, "nobody took over, "+master+" is master again",
+			"look at: interlok-ha status")
+	}
 	return master, err
 }
 

@@ -90,7 +90,7 @@ func TestSwitchoverNamesTheMaster(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		scenes []scene
-		want   string
+		want   string // empty for an error
 	}{
 		{"the successor takes over", []scene{
 			{0, sees(master, nobody, slave, slave), nil},
@@ -107,7 +107,7 @@ func TestSwitchoverNamesTheMaster(t *testing.T) {
 			{0, sees(master, nobody, slave, slave), nil},
 			{50 * ms, sees(slave, b, opening, slave), follows(b, "b")},
 			{400 * ms, sees(master, nobody, slave, slave), []election.Event{{Type: election.EventOpened, Peer: a}}},
-		}, "a"},
+		}, ""},
 		{"a slave is asked, and takes over itself", []scene{
 			{0, sees(slave, b, master, slave), nil},
 			{50 * ms, sees(opening, nobody, slave, slave), nil},
@@ -122,7 +122,7 @@ func TestSwitchoverNamesTheMaster(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				got, err := switchover(t, &play{scenes: tt.scenes}, "")
-				if err != nil || got != tt.want {
+				if (err != nil) != (tt.want == "") || got != tt.want {
 					t.Errorf("%q, %v; want %s", got, err, tt.want)
 				}
 			})
