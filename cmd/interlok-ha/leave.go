@@ -52,7 +52,9 @@ majority, its service or the only complete copy of its cache.`,
 		if err != nil {
 			return err
 		}
+		stop := a.explainWait(ctx, l.Instance)
 		left, err := l.Run(ctx)
+		stop()
 		if err != nil && len(left.Done)+len(left.Changed) == 0 {
 			return err
 		}

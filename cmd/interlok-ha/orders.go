@@ -39,12 +39,12 @@ func (a *app) warnOfJavaNext(cmd *cobra.Command, c *admin.Client) {
 	}
 }
 
-// explainWait prints one line if the master waits for the job of a timer before stop is called.
+// explainWait prints one line if the master waits for the job of a timer before stop is called. c may be nil.
 func (a *app) explainWait(ctx context.Context, c *admin.Client) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() {
-		for {
+		for c != nil {
 			select {
 			case <-ctx.Done():
 				return
@@ -126,6 +126,10 @@ could be master refuses, since the work would stop; --force overrules that.`,
 		a.warnOfJavaNext(cmd, c)
 		defer a.explainWait(cmd.Context(), c)()
 		s, err := c.Drain(cmd.Context(), force)
+		switch s.Instance.State {
+		case admin.StateSlave, admin.StateClaiming, admin.StateMaster:
+			return s, "was resumed meanwhile, and takes part as " + s.Instance.Role, err
+		}
 		return s, "stays out until `interlok-ha resume`", err
 	})
 	cmd.Flags().BoolVar(&force, "force", false, "drain the instance even if no other one could be master")
@@ -137,6 +141,11 @@ func (a *app) resumeVerb() *cobra.Command {
 		Use:   "resume",
 		Short: "Put a drained instance back into service",
 	}, func(cmd *cobra.Command, c *admin.Client) (admin.Status, string, error) {
+		if s, _ := c.Status(cmd.Context()); s.Instance.State == admin.StateDraining { // the order reports any error
+			printLine(a.stderr, "interlok-ha: the handover has begun and cannot be cancelled; "+
+				s.Instance.Name+" takes part again after it")
+		}
+		defer a.explainWait(cmd.Context(), c)()
 		s, err := c.Resume(cmd.Context())
 		return s, "takes part again as " + s.Instance.Role, err
 	})

@@ -79,6 +79,13 @@ func TestChangeUnits(t *testing.T) {
 	c.obey(m, next, `systemctl restart \S+`)
 	c.awaitWork(m, "running")
 
+	// A removal is undone without a restart.
+	m.Do("interlok-ha", "unit", "remove", "store")
+	c.awaitProblem(m, admin.ProblemUnit, "store.service is not prepared")
+	m.Do("interlok-ha", "unit", "setup", "store")
+	c.until(m, "systemctl is-active store")
+	c.awaitWork(m, "running")
+
 	// A unit that is removed first stops gracefully. When it runs again, the refusal of its stop skips no other.
 	next = m.Do("interlok-ha", "unit", "remove", "store")
 	m.Do("sh", "-ec", "test -e /run/store.saved; systemctl start store")
@@ -165,7 +172,7 @@ func TestTimerJob(t *testing.T) {
 
 // TestWaitForJob checks that the service works, and is watched, while a hand-over waits for a job.
 func TestWaitForJob(t *testing.T) {
-	c, m := alone(t, "failover.workload.unit=web;job.timer", "failover.workload.stop.timeout=1h",
+	c, m := alone(t, "failover.workload.unit=web;job.timer", "failover.workload.job.timeout=1h",
 		"failover.health.on=master", "failover.health.interval=200", "failover.health.command=test ! -e /run/sick")
 	m.Write(unitFolder+"job.timer", "[Timer]\nOnCalendar=2199-01-01\n")
 	m.Write(unitFolder+"job.service", "[Service]\nType=oneshot\nExecStart=/bin/sleep 1000\n")
@@ -178,7 +185,7 @@ func TestWaitForJob(t *testing.T) {
 			t.Fatalf("the timer of a running job was removed: %s", out)
 		}
 		m.Do("sh", "-c", ": >/run/said; interlok-ha drain --force >/run/said 2>&1 &")
-		c.until(m, "grep job.service /run/said")
+		c.until(m, "grep '1h0m0s.*job.service' /run/said")
 		m.Do("sh", "-ec", "systemctl is-active job.timer; interlok-ha status | grep 'service  *works'; "+
 			"curl -f --unix-socket /run/interlok-ha/*/*.sock http://localhost/master; "+failure)
 		if failure == "" {
@@ -190,4 +197,32 @@ func TestWaitForJob(t *testing.T) {
 		}
 		m.Do("sh", "-ec", "interlok-ha acknowledge; interlok-ha resume")
 	}
+}
+
+// TestOrdersDuringJob resumes and leaves while a job runs. The wait outlasts the stop timeout.
+func TestOrdersDuringJob(t *testing.T) {
+	c, m := alone(t, "failover.workload.unit=web;job.timer", "failover.workload.job.timeout=1h",
+		"failover.workload.stop.timeout=500")
+	m.Write(unitFolder+"job.timer", "[Timer]\nOnCalendar=2199-01-01\n")
+	m.Write(unitFolder+"job.service", "[Service]\nType=oneshot\nExecStart=/bin/sleep 1000\n")
+	m.Do("sh", "-ec", "interlok-ha unit setup web job.timer; systemctl start interlok-ha")
+	startJob := func() {
+		c.awaitWork(m, "running")
+		m.Do("systemctl", "start", "--no-block", "job")
+		c.until(m, "grep running /var/lib/interlok-ha/*/*/jobs")
+	}
+	order := func(name, flags string) {
+		m.Do("sh", "-c", "interlok-ha $0 $1 >/run/$0.said 2>&1 &", name, flags)
+		c.until(m, "grep 'waiting for.*job.service' /run/"+name+".said")
+	}
+	startJob()
+	order("drain", "--force")
+	order("resume", "")
+	m.Do("sh", "-ec", "grep 'cannot be cancelled' /run/resume.said; systemctl stop job")
+	c.until(m, "grep 'resumed meanwhile' /run/drain.said")
+
+	startJob()
+	order("leave", "--yes --force")
+	m.Do("systemctl", "kill", "-s", "KILL", "web")
+	c.until(m, "grep 'cut off.*job.service' /run/leave.said")
 }

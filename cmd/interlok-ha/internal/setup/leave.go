@@ -11,6 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/systemd"
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/internal/units"
 )
 
 // Leave is a request to undo init or join. Call [Leave.Check], and then [Leave.Run].
@@ -100,7 +101,8 @@ func (l *Leave) look(ctx context.Context) error {
 // Run leaves the cluster. After an error it returns what it has done, and a second call does the rest.
 func (l *Leave) Run(ctx context.Context) (Left, error) {
 	l.result = Left{Done: []string{}, Changed: []string{}, Notes: []string{}, Next: []string{}}
-	for _, step := range []func(context.Context) error{l.resign, l.markLeft, l.stop, l.giveBack, l.purge} {
+	steps := []func(context.Context) error{l.resign, l.markLeft, l.stop, l.noteCutJobs, l.giveBack, l.purge}
+	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			return l.result, err
 		}
@@ -213,6 +215,17 @@ func (l *Leave) stop(ctx context.Context) error {
 		}
 	default:
 		add(&l.result.Next, "stop the instance, and see that nothing starts it again")
+	}
+	return nil
+}
+
+// noteCutJobs reports the jobs that were cut off, because no status of this machine will do so any more.
+func (l *Leave) noteCutJobs(context.Context) error {
+	if l.Settings == nil || isInUse(l.Settings.StateDir) {
+		return nil
+	}
+	if text := units.ReadJobs(l.Settings.StateDir).Stopped().CutOff(); text != "" {
+		l.result.Notes = append(l.result.Notes, text)
 	}
 	return nil
 }
