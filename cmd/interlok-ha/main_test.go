@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -184,6 +185,8 @@ type fake struct {
 
 	mu     sync.Mutex // guards orders
 	orders []string
+
+	drained atomic.Bool
 }
 
 var _ admin.Node = (*fake)(nil)
@@ -311,7 +314,13 @@ func (n *fake) order(format string, args ...any) error {
 	return n.fail
 }
 
-func (n *fake) Status() admin.Status { return n.status }
+func (n *fake) Status() admin.Status {
+	s := n.status
+	if n.drained.Load() {
+		s.Instance.State = admin.StateDrained
+	}
+	return s
+}
 
 func (n *fake) Subscribe(ctx context.Context) <-chan admin.Event {
 	if n.then == nil {
@@ -340,8 +349,16 @@ func (n *fake) Switchover(ctx context.Context, to string) (string, error) {
 	return to, nil
 }
 
-func (n *fake) Drain(_ context.Context, force bool) error { return n.order("drain force=%v", force) }
-func (n *fake) Resume(context.Context) error              { return n.order("resume") }
+func (n *fake) Drain(_ context.Context, force bool) error {
+	n.drained.Store(true)
+	return n.order("drain force=%v", force)
+}
+
+func (n *fake) Resume(context.Context) error {
+	n.drained.Store(false)
+	return n.order("resume")
+}
+
 func (n *fake) Promote(_ context.Context, force bool) error {
 	return n.order("promote force=%v", force)
 }
