@@ -56,6 +56,34 @@ class Misfits(unittest.TestCase):
         self.assertRaises(ValueError, reread, old, model(new=(int | None, None)))
         self.assertIsNone(reread(old, model()).note)
 
+    @unittest.skipUnless(importlib.util.find_spec("pydantic"), "needs pydantic")
+    def test_fields_of_a_model_that_were_never_assigned(self) -> None:
+        from pydantic import create_model
+
+        cart = create_model("Cart", items=(list[str], []), note=(str | None, None))()
+        cart.items.append("tea")
+        self.assertRaisesRegex(ValueError, "'items'", reread, cart, create_model("Cart", lines=(list[str], [])))
+        self.assertIsNone(reread(cart, create_model("Cart", note=(str | None, ...))).note)
+
+    def test_an_empty_field_makes_way_for_another(self) -> None:
+        self.assertFalse(reread(record("fax")(None), record(("gift", bool, False))).gift)
+        self.assertRaises(ValueError, reread, record("active")(False), record(("enabled", bool, True)))
+
+    def test_a_misfit_does_not_become_another_member_of_its_union(self) -> None:
+        paid, declined = make_dataclass("Paid", ["id"]), make_dataclass("Declined", ["id", ("reason", str)])
+        self.assertRaisesRegex(ValueError, "'reason'", load, "it", {"id": 1, "reason": None}, paid | declined, GIVEN)
+        other = record("id", ("kind", Literal["other"]))
+        self.assertEqual(paid(1), load("it", {"id": 1, "kind": "paid"}, paid | other, GIVEN))
+        stored = dump("it", declined(1, "funds"), paid | declined)
+        renamed = make_dataclass("Declined", ["id", "why"])
+        self.assertRaisesRegex(ValueError, "'why'", load, "it", stored, paid | renamed)
+
+    def test_a_constructor_may_convert_a_field(self) -> None:
+        convert = {"__post_init__": lambda form: setattr(form, "cents", int(form.cents))}
+        form = make_dataclass("Form", [("cents", int), ("ok", bool, True)], namespace=convert)
+        self.assertEqual(form(5), load("it", {"cents": "5"}, form | record("other"), GIVEN))
+        self.assertRaisesRegex(ValueError, "'ok'", load, "it", {"cents": "5", "ok": "no"}, form, GIVEN)
+
     def test_a_new_field_that_the_constructor_does_not_take(self) -> None:
         kind = record(("gross", int, field(init=False)))
         self.assertRaisesRegex(ValueError, "'gross'", reread, record()(), kind)

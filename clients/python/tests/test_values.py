@@ -96,7 +96,7 @@ class Conversion(unittest.TestCase):
             (set[tuple[int, ...]], {(1, 2)}, [[1, 2]]),
             (dict[int, dict[State, Decimal]], {1: {State.PAID: ONE}}, {"1": {"paid": "1.50"}}),
             (Counter[date], Counter([DAY]), {"2026-03-01": 1}),
-            (Card | Days | None, Days([]), {"items": []}),
+            (Days | None, Days([]), {"items": []}),
             (Decimal | str, "1", "1"),
         ]:
             with self.subTest(hint):

@@ -148,24 +148,29 @@ def _convert(data: Any, kind: Any, args: tuple[Any, ...], exact: bool) -> Any:
 def _record(data: Any, kind: Any, args: tuple[Any, ...], exact: bool) -> Any:
     if type(data) is not dict:
         raise ValueError(f"a {type(data).__name__} is no {kind.__name__}")
-    hints, fields = _hints.fields(kind, args), {}
+    hints, fields, misfits = _hints.fields(kind, args), {}, {}
     names = _records.names_by_key(kind, data)
     for key, field in data.items():
         name: str = names.get(key) or key
         if name in hints or _records.is_open(kind) and name not in (_records.UNSET, _records.PRIVATE):
             if name in hints and not field_fits(kind, name, field, hints[name]):
-                raise ValueError(f"in the field {name!r} of {kind.__name__}, {describe_misfit(field, hints[name])}")
-            fields[name] = decode(field, hints.get(name, Any), exact)
+                misfits[name] = f"in the field {name!r} of {kind.__name__}, {describe_misfit(field, hints[name])}"
+            fields[name] = decode(field, Any) if name in misfits else decode(field, hints.get(name, Any), exact)
     if _validating.get():
-        return _construct(kind, fields)
+        record = _construct(kind, fields)
+        for name, misfit in misfits.items():
+            if getattr(record, name, None) is fields[name]:  # the constructor has not converted it
+                raise ValueError(misfit)
+        return record
+    if misfits:
+        raise ValueError("; ".join(misfits.values()))
     unset = [name if name in hints else names.get(name, name) for name in data.get(_records.UNSET, [])]
-    unknown = data.keys() - {*names, *fields, *unset, _records.UNSET, _records.PRIVATE}
-    if unknown and (missing := hints.keys() - {*fields, *unset}):
-        raise ValueError(
-            f"the stored field {min(unknown)!r} of {kind.__name__} is unknown and {min(missing)!r} is missing, "
-            "as after a renaming; keep the old field, or name it in the validation_alias of a model's new field"
-        )
-    return _records.restore(kind, fields, unset, decode(data.get(_records.PRIVATE, {}), Any))
+    if _hints.is_model(kind):  # a None that was never set is not written
+        fields |= {name: None for name in unset if name in hints and name not in fields and fits(None, hints[name])}
+    record = _records.restore(kind, fields, unset, decode(data.get(_records.PRIVATE, {}), Any))
+    dropped = {key: data[key] for key in data.keys() - {*names, *fields, _records.UNSET, _records.PRIVATE}}
+    _records.refuse_renaming(record, dropped, hints.keys() - {*fields, *unset}, unset)
+    return record
 
 
 def _construct(kind: Any, fields: dict[str, Any]) -> Any:
@@ -192,14 +197,8 @@ def _union(data: Any, members: tuple[Any, ...], exact: bool) -> Any:
     if len(members) == 1:
         return decode(data, members[0], exact)
 
-    def misfit(member: Any) -> int:
-        kind, args = _hints.split(member)
-        if type(data) is dict and (fields := _hints.fields(kind, args)):
-            return len(data.keys() - fields.keys())
-        return -1 if kind is type(data) else 0
-
     errors = []
-    for member in sorted(members, key=misfit):
+    for member in _candidates(data, members):
         try:
             return decode(data, member, exact=True)
         except NotLoaded:
@@ -209,6 +208,29 @@ def _union(data: Any, members: tuple[Any, ...], exact: bool) -> Any:
     if exact or any(is_converted(_hints.split(m)[0]) for m in members):
         raise errors[0]
     return decode(data, Any)
+
+
+def _candidates(data: Any, members: tuple[Any, ...]) -> list[Any]:
+    """Return the members of a union that data may be meant for, the likeliest first.
+
+    Of the records, only those count that know the most of its keys. Otherwise a faulty Declined(id, reason) would
+    pass as a Paid(id). A record whose Literal says otherwise comes last.
+    """
+    known, excluded = {}, []
+    for i, (kind, args) in enumerate(map(_hints.split, members)):
+        if type(data) is dict and not _records.is_root(kind) and (hints := _hints.fields(kind, args)):
+            names = _records.names_by_key(kind, data) if _records.is_record(kind) else {}
+            given = [(field, hints[name]) for key, field in data.items() if (name := names.get(key) or key) in hints]
+            if all(fits(field, hint) for field, hint in given if _hints.split(hint)[0] is Literal):
+                known[i] = len(given)
+            else:
+                excluded.append(i)
+        elif _records.is_record(kind) and not _records.is_root(kind):
+            known[i] = 0
+    most = max(known.values(), default=0)
+    places = [i for i in range(len(members)) if known.get(i, most) == most]
+    places.sort(key=lambda i: (i in excluded, _hints.split(members[i])[0] is not type(data)))
+    return [members[i] for i in places]
 
 
 def _mapping(data: dict[str, Any], kind: Any, args: tuple[Any, ...], exact: bool) -> Any:

@@ -117,6 +117,8 @@ def _union(value: Any, hint: Any, members: tuple[Any, ...], hashed: bool) -> Any
     members = tuple(m for m in members if m is not types.NoneType)
     if len(members) == 1:
         return encode(value, members[0], hashed)
+    if _records.is_record(type(value)):  # its fields may not tell its class any more after a release
+        return encode(value, Any, hashed)
     declared = [m for m in members if _declares(_hints.split(m)[0], value)]
     for member in declared or [Any]:
         data = encode(value, member, hashed)

@@ -72,7 +72,7 @@ def restore(kind: Any, stored: dict[str, Any], unset: list[str], private: dict[s
         elif not (field.is_required() if is_model else field.default is dataclasses.MISSING):
             fields[name] = copy.deepcopy(field.default)
         elif is_model or field.init or name not in unset:
-            raise ValueError(f"the field {name!r} of {kind.__name__} is missing")
+            raise ValueError(f"the field {name!r} of {kind.__name__} is missing, and has no default")
     if is_table(kind):
         record, state = kind(**{k: v for k, v in fields.items() if is_model or declared[k].init}), dict(fields)
     else:
@@ -89,6 +89,19 @@ def restore(kind: Any, stored: dict[str, Any], unset: list[str], private: dict[s
         if attribute.default_factory or type(attribute.default).__name__ != "PydanticUndefinedType":
             private[name] = (attribute.default_factory or attribute.get_default)()
     return record
+
+
+def refuse_renaming(record: Any, dropped: dict[str, Any], added: set[str], unset: list[str]) -> None:
+    """Raise ValueError if a field that a release has added may have lost the value of one that it has dropped."""
+    for old, data in sorted(dropped.items()):
+        if old in unset and not (data and isinstance(data, list | dict)):  # those may have been filled in place
+            continue
+        for new in sorted(added):
+            if data or getattr(record, new):
+                raise ValueError(
+                    f"the stored field {old!r} of {type(record).__name__} is unknown and {new!r} is missing, as after "
+                    f"a renaming; keep the old field, or in a model use validation_alias=AliasChoices({new!r}, {old!r})"
+                )
 
 
 def is_open(kind: Any) -> bool:

@@ -18,7 +18,7 @@ from ._socket import Json
 
 _LOST = "lost"  # the tag that stands for the result of a step that has completed, if that result cannot be stored
 _PACKED = {"args", "kwargs"}
-REFIT_ADVICE = "; make the type accept it, for example by a constant default for a new field, and retry the run"
+REFIT_ADVICE = "; make the type accept it, and retry the run"
 
 # The form is stored beside a value. Without one the annotation is not read, as in release 0.2.0.
 GIVEN = "given"  # it comes from outside, and has to be validated
