@@ -36,7 +36,7 @@ groups:
           # Generated from the table of problems in admin/problems.go.
           description: >-
             {{- if eq $labels.code "service-down" -}}
-            The service has not worked for one and a half leases, whatever the cause, maintenance included. A planned stop may take twice `failover.workload.stop.timeout` before that.
+            The service has not worked for one and a half leases, whatever the cause, maintenance included. A master that waits for a job or for steps before a planned stop counts as working.
             The first line of `interlok-ha status` says why.
             {{- else if eq $labels.code "flapping" -}}
             Four terms ended by a failure within ten minutes, or the service crashed three times with at most two minutes in between. It ends once the failures have stopped for longer than they took to recur.
