@@ -106,9 +106,16 @@ func (c *checker) healBound() time.Duration {
 	return c.delay()*105/100 + 3*c.delta() + c.stop()
 }
 
-// settleBound is how long it may take to one master once all is calm (L1).
+// settleBound is how long it may take to one master once all is calm (L1). The fault of a slow disk lasts until
+// the saves that it has queued are done.
 func (c *checker) settleBound() time.Duration {
-	return 2*c.down() + c.s.sc.Barrier + c.patience()
+	var queued time.Duration
+	for _, n := range c.s.nodes {
+		if c.quiet && n.diskSlow == 0 {
+			queued = max(queued, n.diskFree-c.calmAt)
+		}
+	}
+	return queued + 2*c.down() + c.s.sc.Barrier + c.patience()
 }
 
 // patience is for how much longer nobody opens, or claims, who may lack records.
