@@ -205,6 +205,8 @@ function arrive() {
 
 const retryOutcome = (m) => m.keepsCancel ?
   "It keeps its cancel, and runs only the compensations that are left; to do its work again, start a new run." :
+  m.cancelledChild ? "It gets an error from its child " + visible(m.cancelledChild) +
+    ", which keeps its cancel; to do its work again, start a new run." :
   "It goes on.";
 const cancelOutcome = (m) => m.run && m.inFlight ?
   "It is being cancelled, and ends after its compensations; interlok-ha messages cancel ID cuts them off." :
@@ -214,7 +216,8 @@ const cancelOutcome = (m) => m.run && m.inFlight ?
 const changeBody = () => ({ id: shown.key, idEncoding: shown.idEncoding, workflow: shown.workflow, once: true });
 for (const [id, outcome] of [["retry", retryOutcome], ["cancel", cancelOutcome]]) {
   order(id, "v1/messages/" + id, changeBody, (m) => {
-    answered = { state: id === "retry" ? "running" : m.state, since: new Date(m.updated) };
+    const staysTrue = m.keepsCancel || m.cancelledChild;
+    answered = staysTrue ? null : { state: id === "retry" ? "running" : m.state, since: new Date(m.updated) };
     lookAtMessage();
     return outcome(m);
   }, "message-answer");

@@ -58,13 +58,17 @@ func retryOutcome(m admin.Message) string {
 	if m.KeepsCancel {
 		return "keeps its cancel, and runs only the compensations that are left; to do its work again, start a new run"
 	}
+	if m.CancelledChild != "" {
+		return "gets an error from its child " + keyText(m.CancelledChild, "") +
+			", which keeps its cancel; to do its work again, start a new run"
+	}
 	return "goes on"
 }
 
 // cancelOutcome says what a cancel has done to a message.
 func cancelOutcome(m admin.Message) string {
 	if m.Run && m.InFlight {
-		return "is being cancelled, and ends after its compensations; a second cancel cuts them off"
+		return "is being cancelled, and ends after its compensations; another cancel by its id alone cuts them off"
 	}
 	return "is cancelled"
 }

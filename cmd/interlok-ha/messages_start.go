@@ -119,7 +119,7 @@ unless it repeats the --key of an earlier one.`,
 			return err
 		}
 		outcome := s.Name + " is sent to " + keyText(s.ID, "")
-		if len(m.Awaits) > 0 && !slices.Contains(m.Awaits, s.Name) {
+		if awaitsOthers(m.Awaits, s.Name) {
 			outcome += ", but it waits for: " + strings.Join(m.Awaits, ", ")
 		}
 		return a.print(s, func(out *screen) { out.wrapped("", outcome) })
@@ -127,6 +127,11 @@ unless it repeats the --key of an earlier one.`,
 	cmd.Flags().StringVar(&s.Workflow, "workflow", "", "`NAME` of the workflow, if several have a run with this id")
 	cmd.Flags().StringVar(&s.Key, "key", "", "`KEY` by which a repeated signal is recognised")
 	return cmd
+}
+
+// awaitsOthers reports whether a run is known to wait only for other signals than this one.
+func awaitsOthers(awaits []string, signal string) bool {
+	return len(awaits) > 0 && !slices.Contains(awaits, signal) && !slices.Contains(awaits, flowapi.MoreSignals)
 }
 
 // findRun returns the one run with this id.

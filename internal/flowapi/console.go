@@ -101,3 +101,6 @@ type CompletedStep struct {
 	EndedMs int64           `json:"endedMs"`
 	TookUs  int64           `json:"tookUs"`
 }
+
+// MoreSignals stands for the names that a shortened list of awaited signals leaves out.
+const MoreSignals = "others"

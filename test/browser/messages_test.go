@@ -114,6 +114,15 @@ func TestMessages(t *testing.T) {
 	master.eval("at('cancel').click(); at('cancel').click()")
 	master.see("message-answer", "It is cancelled.")
 	p.see("message-state", "cancelled")
+	// The answer to a retry that keeps the cancel outlasts the end of the run.
+	master.eval(`const realFetch = fetch;
+		window.fetch = async (to, options) => String(to).endsWith("/retry") ?
+			Response.json({ ...shown, state: "running", keepsCancel: true }) : realFetch(to, options)`)
+	master.confirm("retry")
+	master.see("message-answer", "It keeps its cancel")
+	if master.eval("showMessage(shown), at('message-answer').textContent") == "" {
+		t.Error("the answer to the retry has vanished")
+	}
 	if got := append(p.faults(url(t, b)), master.faults(url(t, a))...); len(got) > 0 {
 		t.Errorf("the pages: %q", got)
 	}

@@ -19,8 +19,11 @@ const pollEvery = 50 * time.Millisecond
 // Retry resumes a run. It refuses a message of the hooks, because only its service can process that.
 func (a *API) Retry(ctx context.Context, of admin.MessageRef) (admin.Message, error) {
 	var keepsCancel bool
+	var child string
 	m, err := a.change(ctx, of, func(f *found) error {
 		if name, _, ok := runs.HeaderOf(&f.Message); ok {
+			before, _, _ := a.cfg.Runs.Read(name)
+			child = a.cfg.Runs.CancelledChild(before)
 			err := a.cfg.Runs.Retry(ctx, name)
 			_, events, _ := a.cfg.Runs.Read(name) // Retry has reported a journal that cannot be read
 			keepsCancel = err == nil && runs.KeepsCancel(events)
@@ -30,14 +33,19 @@ func (a *API) Retry(ctx context.Context, of admin.MessageRef) (admin.Message, er
 			fmt.Sprintf("%.200q is no run of a workflow: the hooks only report it, and cannot process it", f.ID),
 			"deliver it to the service again with the same id; interlok-ha messages show says what it has published")
 	})
-	m.KeepsCancel = keepsCancel
+	m.KeepsCancel, m.CancelledChild = keepsCancel, child
 	return m, err
 }
 
 // Cancel ends a run, or a message of the hooks that nobody works on.
 func (a *API) Cancel(ctx context.Context, of admin.MessageRef) (admin.Message, error) {
 	return a.change(ctx, of, func(f *found) error {
-		if name, _, ok := runs.HeaderOf(&f.Message); ok && of.Once {
+		if name, h, ok := runs.HeaderOf(&f.Message); ok && of.Once {
+			if h.Cancelling && h.State == admin.MessageGivenUp {
+				return apierror.New(admin.KindRefused,
+					fmt.Sprintf("the run %.200q was cancelled already, and is given up in a compensation", f.ID),
+					"retry it to finish its compensations, or end it without them: interlok-ha messages cancel ID")
+			}
 			answer, err := a.cfg.Runs.CancelOnce(ctx, name)
 			if err == nil && !answer.Cancelled {
 				err = apierror.New(admin.KindRefused, fmt.Sprintf("the run %.200q has ended already", f.ID), "")

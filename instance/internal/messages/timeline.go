@@ -49,7 +49,7 @@ func (a *API) Show(ctx context.Context, of admin.MessageRef, brief bool) (d admi
 		}
 		goesOn := a.goesOn(rec, d.Copy)
 		d.Timeline = runTimeline(rec, events, goesOn)
-		d.Now = runAdvice(&d.Message, goesOn, events)
+		d.Now = cmp.Or(a.childAdvice(rec, d.Phase), runAdvice(&d.Message, goesOn, events))
 		if d.Phase == flowapi.Waiting {
 			d.Awaits = runs.Awaited(events)
 		}
@@ -158,6 +158,21 @@ func (a *API) goesOn(rec *runs.Record, source *admin.CacheCopy) bool {
 		return false
 	}
 	return rec.Open && rec.Message.Epoch >= a.cfg.Cache.Pos().Epoch
+}
+
+// childAdvice names a child that keeps a run from succeeding, or returns "".
+func (a *API) childAdvice(rec *runs.Record, phase string) string {
+	switch {
+	case phase == flowapi.Waiting:
+		if id := a.cfg.Runs.GivenUpChild(rec); id != "" {
+			return "Its child " + id + " is given up. A retry of this run resumes that child."
+		}
+	case rec.State == admin.MessageFailed, rec.State == admin.MessageCancelled:
+		if id := a.cfg.Runs.CancelledChild(rec); id != "" {
+			return "Its child " + id + " keeps its cancel after a retry. To do it all again, start a run with a new id."
+		}
+	}
+	return ""
 }
 
 // runAdvice says what a run waits for.

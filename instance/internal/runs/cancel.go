@@ -46,7 +46,7 @@ func (t *term) cancelOnce(rec *Record) (*run, error) {
 // cancelTree reports whether it has cancelled a run. A parent comes first, or it would act on the end of its child.
 // Only a cancel that is repeated cuts off compensations.
 func (t *term) cancelTree(rec *Record, repeated bool) (did bool, err error) {
-	children := t.children(rec)
+	children := t.store.children(rec)
 	if did = rec.pinned(); did && (repeated || !rec.Cancelling) {
 		err = t.cancelRun(rec)
 	}
@@ -156,7 +156,7 @@ func (t *term) awaitDescendants(a *attempt) bool {
 
 // anyDescendant calls found for the descendants of a run until it returns true.
 func (t *term) anyDescendant(parent *Record, found func(*Record) bool) bool {
-	return slices.ContainsFunc(t.children(parent), func(c *child) bool {
+	return slices.ContainsFunc(t.store.children(parent), func(c *child) bool {
 		rec, _ := t.newest(c.key)
 		return rec != nil && (found(rec) || t.anyDescendant(rec, found))
 	})

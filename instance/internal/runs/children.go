@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
@@ -41,7 +42,7 @@ func (t *term) obsolete(old, parent *Record, n flowapi.Run) bool {
 		return false
 	}
 	// The clocks of two masters may differ, so the journal has the last word.
-	return !slices.ContainsFunc(t.children(parent), func(c *child) bool { return c.key == old.Message.ID })
+	return !slices.ContainsFunc(t.store.children(parent), func(c *child) bool { return c.key == old.Message.ID })
 }
 
 // replaceChild cancels an obsolete child, and starts n in its place. It fails until that child has come to rest.
@@ -125,7 +126,7 @@ func (t *term) checkInherited() {
 		}
 		rec, _ := t.newest(t.inherited[0].key)
 		t.inherited = t.inherited[1:]
-		for _, c := range t.children(rec) {
+		for _, c := range t.store.children(rec) {
 			if !c.ended && !t.store.has(c.key) {
 				t.reportRemoved(c.key)
 			}
@@ -142,13 +143,13 @@ type child struct {
 }
 
 // children returns the children of a run, which may be nil, in the order of their starts.
-func (t *term) children(rec *Record) (all []*child) {
+func (s store) children(rec *Record) (all []*child) {
 	if rec == nil || !rec.Parent {
 		return nil
 	}
-	events, _ := t.store.journal(rec) // without its journal the run cannot go on anyway
-	for _, s := range rec.Message.Open() {
-		events = append(events, Event{Type: EventInDoubt, Step: s.Name, Began: rec.Began[s.Name]})
+	events, _ := s.journal(rec) // without its journal the run cannot go on anyway
+	for _, open := range rec.Message.Open() {
+		events = append(events, Event{Type: EventInDoubt, Step: open.Name, Began: rec.Began[open.Name]})
 	}
 	bySignal, failures := map[string]*child{}, unhandled{}
 	var cancels []string // the steps and waits that have received a cancel
@@ -181,11 +182,45 @@ func (t *term) children(rec *Record) (all []*child) {
 	return all
 }
 
+// settled reports whether a retry of the parent leaves the child as it is.
+func (c *child) settled(parent *Record) bool {
+	return c.ended && (!c.failed || c.handled || parent.State == flowapi.Running)
+}
+
+// GivenUpChild returns the id of a descendant that a run still needs and that is given up, or "".
+func (e *Engine) GivenUpChild(parent *Record) string {
+	return e.store.findNeeded(parent, func(rec *Record) bool { return rec.State == flowapi.GivenUp })
+}
+
+// CancelledChild returns the id of a descendant that a run still needs and that keeps its cancel, or "".
+func (e *Engine) CancelledChild(parent *Record) string {
+	return e.store.findNeeded(parent, func(rec *Record) bool {
+		events, _ := e.store.journal(rec) // a retry reports a journal that cannot be read
+		return KeepsCancel(events)
+	})
+}
+
+// findNeeded returns the id of the first descendant that matches and is not settled, or "".
+func (s store) findNeeded(parent *Record, matches func(*Record) bool) string {
+	for _, c := range s.children(parent) {
+		if c.settled(parent) {
+			continue
+		}
+		rec, _ := s.load(c.key)
+		if rec != nil && matches(rec) {
+			return strings.SplitN(c.key, "/", 3)[2] // flow/WORKFLOW/ID
+		}
+		if id := s.findNeeded(rec, matches); id != "" {
+			return id
+		}
+	}
+	return ""
+}
+
 // retryChildren retries the children that a run still needs, and reports whether there was one.
 func (t *term) retryChildren(parent *Record) (retried bool, _ error) {
-	for _, c := range t.children(parent) {
-		settled := c.ended && (!c.failed || c.handled || parent.State == flowapi.Running)
-		if settled || !t.store.has(c.key) {
+	for _, c := range t.store.children(parent) {
+		if c.settled(parent) || !t.store.has(c.key) {
 			continue
 		}
 		if c.failed {

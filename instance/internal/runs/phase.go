@@ -62,7 +62,7 @@ func firstFew(signals []string) []string {
 	if len(signals) <= most {
 		return signals
 	}
-	return append(signals[:most:most], "others#1")
+	return append(signals[:most:most], flowapi.MoreSignals+"#1")
 }
 
 // Awaited returns the names of the first few signals that the open waits of a journal wait for. A child appears as
