@@ -172,6 +172,7 @@ func (r setupResult) print(out *screen) {
 	}
 	if len(r.Units) > 0 {
 		out.line("note: " + unseenWork)
+		out.line("note: run this on every candidate; a master that already lists a unit starts it now")
 	}
 	out.line("next: " + r.Next)
 }

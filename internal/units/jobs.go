@@ -36,7 +36,7 @@ func (j Jobs) CutOff() string {
 	if len(j.Cut) == 0 {
 		return ""
 	}
-	return "the job of a timer was cut off when the service stopped here (a planned stop waits for " +
-		"failover.workload.job.timeout); to repeat it, run on the master: " +
+	return "the job of a timer was cut off when the service stopped here (drain before a reboot; a handover waits " +
+		"for failover.workload.job.timeout); to repeat it, run on the master: " +
 		"systemctl start " + strings.ReplaceAll(strings.Join(j.Cut, " "), `\`, `\\`)
 }
