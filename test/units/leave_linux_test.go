@@ -69,9 +69,6 @@ func TestLeaveBesideOthers(t *testing.T) {
 // TestLeave starts over after a wrong init, lets machines leave and return, and takes the cluster apart. It runs each
 // command that a message advises.
 func TestLeave(t *testing.T) {
-	if !lab.Full() {
-		t.Skip("this takes over a minute, so it runs only with -full")
-	}
 	t.Parallel()
 	const (
 		ok, fails = true, false
