@@ -93,7 +93,8 @@ type Message struct {
 	Error string `json:"error,omitempty"`
 	// KeepsCancel is set in the answer to a retry if the run has begun to compensate, and only finishes that.
 	KeepsCancel bool `json:"keepsCancel,omitempty"`
-	// CancelledChild is set in the answer to a retry. It is the id of a needed child that keeps its cancel.
+	// CancelledChild is set in the answer to a retry. It names a child that the retry cannot resume, because that
+	// child was cancelled and has begun its compensations.
 	CancelledChild string `json:"cancelledChild,omitempty"`
 }
 

@@ -106,8 +106,8 @@ func (c *checker) healBound() time.Duration {
 	return c.delay()*105/100 + 3*c.delta() + c.stop()
 }
 
-// settleBound is how long it may take to one master once all is calm (L1). The fault of a slow disk lasts until
-// the saves that it has queued are done.
+// settleBound returns how soon after the last fault there must be exactly one master (L1). It adds the time that a
+// slow disk needs for the saves that were queued before.
 func (c *checker) settleBound() time.Duration {
 	var queued time.Duration
 	for _, n := range c.s.nodes {

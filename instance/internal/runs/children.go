@@ -192,7 +192,8 @@ func (e *Engine) GivenUpChild(parent *Record) string {
 	return e.store.findNeeded(parent, func(rec *Record) bool { return rec.State == flowapi.GivenUp })
 }
 
-// CancelledChild returns the id of a descendant that a run still needs and that keeps its cancel, or "".
+// CancelledChild returns the id of a descendant that a retry of the parent cannot resume, because it was cancelled and
+// has begun its compensations. It returns "" if there is none.
 func (e *Engine) CancelledChild(parent *Record) string {
 	return e.store.findNeeded(parent, func(rec *Record) bool {
 		events, _ := e.store.journal(rec) // a retry reports a journal that cannot be read
@@ -200,7 +201,8 @@ func (e *Engine) CancelledChild(parent *Record) string {
 	})
 }
 
-// findNeeded returns the id of the first descendant that matches and is not settled, or "".
+// findNeeded returns the id of the first matching descendant, or "". It skips the children that a retry of the parent
+// would leave as they are.
 func (s store) findNeeded(parent *Record, matches func(*Record) bool) string {
 	for _, c := range s.children(parent) {
 		if c.settled(parent) {
