@@ -102,7 +102,7 @@ func (l *life) onMaster(request func(*admin.Client) error) {
 
 // judgeGone checks that no removed entry and no evicted run is among the keys that a master had at some time.
 func (l *life) judgeGone(has map[string]bool, at time.Duration) {
-	earlierRelease := l.has("released") || l.plays("upgrade") || l.plays("upgrade-oldest")
+	earlierRelease := l.runsLatestRelease() || l.plays("upgrade-oldest")
 	forgets := l.mayLose || l.discards || l.hasAny("async volatile")
 	promised := l.quorum > 0 && !forgets && !earlierRelease
 	if keys := l.journal.takeReturned(has, at); promised && len(keys) > 0 {

@@ -18,6 +18,11 @@ var (
 	oldest = flag.String("oldest", "276abd0", "commit or program for upgrade-oldest")
 )
 
+// runsLatestRelease reports whether an instance runs the program of the flag -old at some time.
+func (p plan) runsLatestRelease() bool {
+	return p.has("released") || p.plays("upgrade") || p.plays("upgrade-in-place")
+}
+
 // buildReleases replaces the commits in the flags by their programs, as far as a plan needs them.
 func buildReleases(t *testing.T, p plan) {
 	build := func(release *string) {
@@ -30,7 +35,7 @@ func buildReleases(t *testing.T, p plan) {
 	if *old == "" {
 		*old = strings.TrimSpace(string(must(os.ReadFile("../compat/testdata/latest"))))
 	}
-	if p.has("released") || p.plays("upgrade") || p.plays("upgrade-in-place") {
+	if p.runsLatestRelease() {
 		build(old)
 	}
 	if p.plays("upgrade-oldest") {

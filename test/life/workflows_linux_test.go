@@ -30,7 +30,7 @@ func workflowsMode() (where string, branches bool) {
 
 // workflowsSetting returns the assignment of workflowsVariable for this life.
 func (l *life) workflowsSetting() string {
-	mode := unless(l.has("released") || l.plays("upgrade"), branchesMode)
+	mode := unless(l.runsLatestRelease(), branchesMode)
 	if l.has("python") {
 		return workflowsVariable + "=" + l.dir + "/python" + mode
 	}
