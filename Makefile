@@ -101,7 +101,7 @@ bench-cache: ## the cache beside Redis, hashicorp/raft and etcd (needs redis-ser
 bench-cache-short: ## the same, shorter
 	go -C test/bench test -count=1 -v -timeout=15m -short ./cache -measure
 
-bench-workflows: ## workflows beside DBOS Transact (needs postgresql); SHORT=1 for few rounds; PROFILE=DIR keeps CPU profiles
+bench-workflows: ## Go and Python beside DBOS (needs postgresql, python3-venv); SHORT=1 for few rounds; PROFILE=DIR
 	go -C test/bench test -count=1 -v -timeout=30m ./workflows -run=DBOS -measure $(if $(SHORT),-short) $(if $(PROFILE),-profile $(abspath $(PROFILE)))
 
 bench-hooks: ## CPU time of a step with our hooks, beside their peers

@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
 # A floating address beside keepalived's: for how long a client that pings it gets
 # no answer, and whether it is on two machines meanwhile, when the master is lost in
-# several ways. Interval 1 s, three may be missed, both in network namespaces.
+# several ways. Both have the timers of `init`, 0.2 s × 5, and run in network namespaces.
 # Needs root, keepalived, iproute2 and ping (Debian: keepalived iproute2 iputils-ping).
 set -euo pipefail
+export LC_ALL=C # times have a decimal point
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 for tool in ip bridge keepalived ping; do command -v $tool >/dev/null || { echo "no $tool here" >&2; exit 1; }; done
 dir=$(mktemp -d)
@@ -46,14 +47,17 @@ interlok_ha() { # the third is a witness
 	[ "$1" != 3 ] || candidate=false
 	mkdir -p "$dir/run$1"
 	XDG_RUNTIME_DIR=$dir/run$1 space $1 "$dir/interlok-ha" run --name n$1 --set failover.state.dir="$(mktemp -d -p "$dir")" \
-		--set failover.retries=3 --set failover.quorum=2 --set failover.candidate=$candidate \
+		--set failover.delay=200 --set failover.retries=5 --set failover.cache.commit=disk \
+		--set failover.quorum=2 --set failover.candidate=$candidate \
 		--set failover.address=$address/24@eth0 -- sleep infinity
 }
 
+# A backup waits the longer, the lower its priority is, so these are the highest.
 keepalived_() {
 	[ "$1" != 3 ] || return 0
 	printf '%s\n' "global_defs { router_id n$1" 'vrrp_version 3 }' 'vrrp_instance A { state BACKUP' 'interface eth0' 'virtual_router_id 51' \
-		"priority 10$1" 'advert_int 1' 'nopreempt' "virtual_ipaddress { $address/24 } }" >"$dir/$1.conf"
+		"priority $((252 + $1))" 'advert_int 0.2' 'down_timer_adverts 5' 'nopreempt' \
+		"virtual_ipaddress { $address/24 } }" >"$dir/$1.conf"
 	space $1 keepalived --dont-fork --log-console --vrrp -f "$dir/$1.conf" -p "$dir/$1.pid" -r "$dir/$1.vrrp"
 }
 
@@ -64,7 +68,7 @@ lose() { # the master $1 in the way $2; the first process in its namespace is th
 	all=$(ip netns pids $base-$1)
 	first=$(sort -n <<<"$all" | head -n 1)
 	case $2 in
-	"stopped in order") kill -TERM $first ;;
+	"stopped gracefully") kill -TERM $first ;;
 	"main process killed") kill -9 $first ;;
 	"all its processes killed") kill -STOP $all && kill -9 $all ;;
 	"all its processes frozen") kill -STOP $all ;;
@@ -72,28 +76,39 @@ lose() { # the master $1 in the way $2; the first process in its namespace is th
 	esac
 }
 
-echo "| the master is | | no answer | on two machines |"
+# trial WHO WAY prints the longest time without an answer, and whether two machines had the address.
+trial() {
+	local i master=1 both=no
+	network
+	for i in 1 2 3; do $1 $i >"$dir/log$i" 2>&1 & done
+	for i in $(seq 300); do
+		if has 1 || has 2; then break; fi
+		[ "$i" -lt 300 ] || { echo "no machine got the address:" && cat "$dir"/log? && exit 1; } >&2
+		sleep 0.1
+	done
+	space 4 ping -D -i 0.01 $address >"$dir/ping" 2>&1 &
+	sleep "2.$((RANDOM % 900 + 100))" # the fault comes at any moment between two heartbeats
+	has 1 || master=2
+	lose $master "$2"
+	for _ in $(seq 20); do
+		if has 1 && has 2 && has 1; then both=yes; fi
+		sleep 0.1
+	done
+	# The present time counts as an answer, so that an outage without an end is seen.
+	awk -F'[][]' -v now="$EPOCHREALTIME" -v both=$both '
+		function answer(at) { if (last && at - last > gap) gap = at - last; last = at }
+		/bytes from/ { answer($2) }
+		END { if (!last) { print "the address never answered" >"/dev/stderr"; exit 1 }
+			answer(now); printf "%.2f %s\n", gap, both }' "$dir/ping"
+	{ end && wait; } 2>/dev/null
+}
+
+echo "| the master is | | no answer, 5 runs in s | runs with the address on two machines |"
 echo "|---|---|---|---|"
-for way in "stopped in order" "main process killed" "all its processes killed" "all its processes frozen" "cut off"; do
+for way in "stopped gracefully" "main process killed" "all its processes killed" "all its processes frozen" "cut off"; do
 	for who in interlok_ha keepalived_; do
-		network
-		for i in 1 2 3; do $who $i >"$dir/log$i" 2>&1 & done
-		until has 1 || has 2; do sleep 0.1; done
-		sleep 4 # the others know the master
-		master=1
-		has 1 || master=2
-		space 4 ping -D -i 0.02 $address >"$dir/ping" 2>&1 &
-		sleep 1
-		lose $master "$way"
-		both=never
-		for _ in $(seq 80); do
-			if has 1 && has 2 && has 1; then both=yes; fi
-			sleep 0.1
-		done
-		gap=$(awk -F'[][]' '/bytes from/ { if (last && $2 - last > gap) gap = $2 - last; last = $2 } END { printf "%.2f s", gap }' "$dir/ping")
+		for _ in 1 2 3 4 5; do trial $who "$way"; done >"$dir/runs"
 		name=${who%_}
-		echo "| $way | ${name/_/-} | $gap | $both |"
-		end 2>/dev/null
-		wait 2>/dev/null || true
+		echo "| $way | ${name/_/-} | $(cut -d' ' -f1 "$dir/runs" | sort -n | xargs) | $(grep -c yes "$dir/runs") |"
 	done
 done

@@ -15,10 +15,19 @@ import (
 
 var idleFor = flag.Duration("idle", 3*time.Second, "how long BenchmarkIdle measures")
 
-// BenchmarkIdle measures a master with a command and two slaves at default
-// settings. Run it with -benchtime=1x; -idle=30s gives figures to quote.
+// BenchmarkIdle measures a master with a command and two slaves.
+// Run it with -benchtime=1x; -idle=30s gives figures to quote.
 func BenchmarkIdle(b *testing.B) {
-	c := lab.New(b)
+	b.Run("defaults", func(b *testing.B) { measureIdle(b, 1) })
+	b.Run("init", func(b *testing.B) { // it sends five times as many heartbeats
+		measureIdle(b, 5, "failover.delay=200", "failover.quorum=2", "failover.cache.commit=disk",
+			"failover.key="+strings.Repeat("bench", 9)[:42]+"A=")
+	})
+}
+
+// measureIdle fails if a process uses more than most percent of a core.
+func measureIdle(b *testing.B, most float64, settings ...string) {
+	c := lab.New(b, settings...)
 	for _, name := range []string{"a", "b", "c"} {
 		c.Start(name, "sleep", "1000")
 	}
@@ -41,7 +50,7 @@ func BenchmarkIdle(b *testing.B) {
 			cpu := 100 * float64(lab.CPU(pid)-before[who]) / float64(took)
 			b.ReportMetric(mib, who+"-MiB")
 			b.ReportMetric(cpu, who+"-%cpu")
-			limit, most := 28.0, 1.0
+			limit := 28.0
 			if who == "keeper" {
 				limit = 10
 			}

@@ -53,6 +53,7 @@ func (p etcd) start(c *cluster) error {
 		err := c.start(i, "etcd", "etcd", "--name", name(i), "--data-dir", filepath.Join(c.dir, "etcd-"+name(i)),
 			"--listen-client-urls", client, "--advertise-client-urls", client,
 			"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
+			"--heartbeat-interval=50", "--election-timeout=500", // with the defaults, no TTL is shorter than 2 s
 			"--initial-cluster", strings.Join(all, ","), "--initial-cluster-state", "new", "--logger", "zap", "--log-level", "warn")
 		if err != nil {
 			return err
@@ -87,14 +88,10 @@ func candidate(dir string, node int, ttl time.Duration) error {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
-	var ends []string
-	for i := 1; i <= nodes; i++ {
-		ends = append(ends, fmt.Sprintf("http://%s:%d", addr(i), etcdPort))
-	}
-	client, err := clientv3.New(clientv3.Config{
-		Endpoints: ends, DialTimeout: time.Second, Logger: zap.NewNop(),
-		DialKeepAliveTime: time.Second, DialKeepAliveTimeout: time.Second,
-	})
+	// A client that knew all members would send some of its requests to the failed one, and wait for them.
+	own := fmt.Sprintf("http://%s:%d", addr(node), etcdPort)
+	cfg := clientv3.Config{Endpoints: []string{own}, DialTimeout: time.Second, Logger: zap.NewNop()}
+	client, err := clientv3.New(cfg)
 	if err != nil {
 		return err
 	}

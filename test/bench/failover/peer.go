@@ -52,7 +52,7 @@ func contenders() []contender {
 			settings: "0.1 s × 5",
 			peer:     interlok{delay: 100 * time.Millisecond, retries: 5}},
 		{name: "interlok-ha", slug: "interlok-ha-init", interval: 200 * time.Millisecond, ours: true,
-			settings: "0.2 s × 5 with a quorum, as init writes",
+			settings: "0.2 s × 5, as init writes",
 			peer:     interlok{delay: 200 * time.Millisecond, retries: 5, asInit: true}},
 		{name: "interlok-ha as a library", slug: "library-1s-5", interval: time.Second, ours: true, settings: "1 s × 5, the defaults",
 			peer: interlok{delay: time.Second, retries: 5, library: true}},
@@ -71,15 +71,22 @@ func contenders() []contender {
 			peer: keepalived{advert: 200 * time.Millisecond, misses: 5}},
 		{name: "hashicorp/raft", slug: "raft-1s", interval: 100 * time.Millisecond, settings: "heartbeat timeout 1 s, the default",
 			peer: raftPeer{timeout: time.Second}},
+		{name: "hashicorp/raft", slug: "raft-500ms", interval: 50 * time.Millisecond,
+			settings: "heartbeat timeout 0.5 s",
+			peer:     raftPeer{timeout: 500 * time.Millisecond}},
 		{name: "hashicorp/raft", slug: "raft-300ms", interval: 30 * time.Millisecond,
 			settings: "heartbeat timeout 0.3 s",
 			peer:     raftPeer{timeout: 300 * time.Millisecond}},
 		{name: "Redis Sentinel", slug: "redis-1s", interval: time.Second, settings: "down after 1 s",
 			peer: redis{downAfter: time.Second}},
+		{name: "Redis Sentinel", slug: "redis-guarded", interval: time.Second, settings: "1 s, writes need a replica",
+			peer: redis{downAfter: time.Second, guarded: true}},
 		{name: "etcd election", slug: "etcd-1s", interval: 300 * time.Millisecond, settings: "TTL 1 s",
 			peer: etcd{ttl: time.Second}},
 	}
-	published := []string{"interlok-ha-init", "keepalived-200ms-5", "raft-1s", "redis-1s", "etcd-1s"}
+	published := []string{
+		"interlok-ha-init", "keepalived-200ms-5", "raft-500ms", "redis-1s", "redis-guarded", "etcd-1s",
+	}
 	for i := range list {
 		list[i].how = hows[list[i].name]
 		list[i].published = slices.Contains(published, list[i].slug)
@@ -93,12 +100,14 @@ var hows = map[string]string{
 	"interlok-ha as a library": "a Go function, as with raft and etcd; nothing has to be started. One that was frozen acts until it is scheduled and told; only the token stops that.",
 	"keepalived": "a running process that reads the notify FIFO; nothing has " +
 		"to be started, and nothing ends it when keepalived is frozen. " +
-		"VRRPv3, priorities 250, 240 and 230, which keep the skew short.",
+		"VRRPv3, priorities 254, 253 and 240, which keep the skew short.",
 	"Redis Sentinel": "a client on each node, while its server takes writes. " +
-		"Three servers and three Sentinels, quorum 2, no persistence, no minimum of replicas. " +
-		"The default is down after 30 s. Redis does not hand over when it is stopped.",
+		"There are three servers without persistence, and three Sentinels with a quorum of 2. " +
+		"The default is down after 30 s. One row sets `min-replicas-to-write` and `min-replicas-max-lag` to 1. " +
+		"SIGTERM does not hand over; an operator would send `SENTINEL FAILOVER` first, which is not measured.",
 	"etcd election": "a program, from when Campaign returns until its session is done. " +
-		"It knows all three members; crash, stop and freeze hit the program, not a member. " +
-		"The server makes 2 s of a TTL of 1 s; the default is 60 s.",
-	"hashicorp/raft": "a program, while LeaderCh says true; log in memory. Stopped, it hands the leadership over.",
+		"It uses the member on its own node; crash, stop and freeze hit the program, not the member. " +
+		"The members' election timeout is halved to 0.5 s, which allows this TTL. The default TTL is 60 s.",
+	"hashicorp/raft": "a program, while LeaderCh says true. Its log is in memory, and it hands the leadership over " +
+		"when it is stopped. It notices a failure after one to three timeouts, so the timeout is half the default.",
 }

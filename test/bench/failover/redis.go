@@ -23,7 +23,10 @@ const (
 
 // redis is Redis with a Sentinel on each node. A node acts when its server
 // takes a write from a client beside it.
-type redis struct{ downAfter time.Duration }
+type redis struct {
+	downAfter time.Duration
+	guarded   bool // whether a master without a replica refuses writes
+}
 
 func (redis) missing() string {
 	for _, tool := range []string{"redis-server", "redis-sentinel"} {
@@ -52,6 +55,9 @@ func (p redis) start(c *cluster) error {
 		}
 		args := []string{"redis-server", "--port", fmt.Sprint(redisPort), "--bind", addr(i), "127.0.0.1", "--protected-mode", "no",
 			"--dir", data, "--save", "", "--repl-diskless-sync-delay", "0"}
+		if p.guarded {
+			args = append(args, "--min-replicas-to-write", "1", "--min-replicas-max-lag", "1")
+		}
 		if i > 1 {
 			args = append(args, "--replicaof", addr(1), fmt.Sprint(redisPort))
 		}

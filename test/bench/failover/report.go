@@ -125,7 +125,9 @@ func markdown(h header, all []*trial, m map[[2]string]*cell, missing []string) s
 	p("![take-over times](failover.svg)\n\n")
 	p("Three nodes, each in its own network namespace. A time runs from just before the fault until another node acts as master. [failover.csv](failover.csv) has every run.\n\n")
 	p("## Median time in ms\n\n%s\n", grid(used(all), m, (*cell).median))
-	p("## Longest time with two masters in ms\n\nA `+` means that two still acted when the run ended.\n\n%s\n",
+	p("## Longest time with two masters in ms\n\nA `+` means that two still acted when the run ended. "+
+		"In a freeze, our keeper ends the command. If the whole machine froze, "+
+		"only [fencing](../fencing.md) would keep it from acting when it wakes.\n\n%s\n",
 		grid(used(all), m, (*cell).twoMasters))
 	for _, line := range append(troubles(used(all), m), missing...) {
 		p("- %s\n", line)

@@ -15,6 +15,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/interlok-ha/interlok-ha/profiler"
+	logplugin "github.com/interlok-ha/interlok-ha/profiler/log"
 )
 
 // peer is one way to see a step.
@@ -33,6 +34,7 @@ var ids = [...]string{"order-4711-0f3a", "order-4712-77b1", "order-4713-c00e", "
 
 // peers are made anew for each round.
 func peers(t *testing.T) []peer {
+	do := func(ctx context.Context, s *profiler.Step) { _ = s.Do(ctx, "", empty) }
 	return []peer{
 		{"empty call", func(*testing.T, int) func(int) {
 			ctx := context.Background()
@@ -43,10 +45,11 @@ func peers(t *testing.T) []peer {
 			}
 		}, nil},
 		disabledDo(), disabledSpan(),
-		ours(t, "Do", func(ctx context.Context, s *profiler.Step) { _ = s.Do(ctx, "", empty) }),
+		ours(t, "Do", do),
 		ours(t, "Begin, End", func(ctx context.Context, s *profiler.Step) { spanned(ctx, s) }),
 		viaWrap(t), wholeMessage(t),
-		logZero(), logSlog(), metrics(), traces(t),
+		ours(t, "plugin log", do, logplugin.New(zerolog.New(io.Discard))),
+		logZero(), logZeroOnce(), logSlog(), metrics(), traces(t),
 	}
 }
 
@@ -88,9 +91,9 @@ type heard struct{ n atomic.Int64 }
 
 func (h *heard) Observe(batch []profiler.Event) { h.n.Add(int64(len(batch))) }
 
-func started(t *testing.T) (*profiler.Profiler, *heard) {
+func started(t *testing.T, more ...profiler.Plugin) (*profiler.Profiler, *heard) {
 	h := new(heard)
-	p, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{h}, Overflow: profiler.Block})
+	p, err := profiler.New(profiler.Config{Plugins: append(more, h), Overflow: profiler.Block})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -119,9 +122,9 @@ func complete(t *testing.T, p *profiler.Profiler, h *heard, steps int) {
 	}
 }
 
-// ours is a step of a message in flight, heard by one plugin.
-func ours(t *testing.T, how string, run func(context.Context, *profiler.Step)) peer {
-	p, h := started(t)
+// ours is a step of a message in flight, with a plugin that counts its events and any further ones.
+func ours(t *testing.T, how string, run func(context.Context, *profiler.Step), more ...profiler.Plugin) peer {
+	p, h := started(t, more...)
 	flow, step := p.Workflow("orders"), p.Service("validate")
 	return peer{"interlok-ha, " + how, func(t *testing.T, worker int) func(int) {
 		ctx, span := flow.Begin(context.Background(), ids[worker])
@@ -196,14 +199,29 @@ func logZero() peer {
 	}, nil}
 }
 
+// logZeroOnce writes a line only at the end, as our plugin does for a short step.
+func logZeroOnce() peer {
+	return peer{"zerolog, one line", func(_ *testing.T, worker int) func(int) {
+		log := zerolog.New(io.Discard).With().Str("kind", "SERVICE").Str("step", "validate").Logger()
+		ctx, id := context.Background(), ids[worker]
+		return func(n int) {
+			for i := range n {
+				begin := time.Now()
+				_ = empty(ctx)
+				took := time.Since(begin)
+				log.Info().Time("at", begin).Str("id", id).Int("order", i).Dur("took", took).Msg("completed")
+			}
+		}
+	}, nil}
+}
+
 func logSlog() peer {
-	return peer{"slog, JSON", func(_ *testing.T, worker int) func(int) {
+	return peer{"slog, one line", func(_ *testing.T, worker int) func(int) {
 		log := slog.New(slog.NewJSONHandler(io.Discard, nil)).With("kind", "SERVICE", "step", "validate")
 		ctx, id := context.Background(), ids[worker]
 		return func(n int) {
 			for i := range n {
 				begin := time.Now()
-				log.LogAttrs(ctx, slog.LevelInfo, "started", slog.String("id", id), slog.Int("order", i))
 				_ = empty(ctx)
 				log.LogAttrs(ctx, slog.LevelInfo, "completed", slog.String("id", id), slog.Int("order", i), slog.Duration("took", time.Since(begin)))
 			}

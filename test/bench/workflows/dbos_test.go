@@ -33,10 +33,7 @@ func startPostgres(t *testing.T) string {
 
 // startDBOS starts PostgreSQL, and DBOS in this process.
 func startDBOS(t *testing.T) *contestant {
-	url := startPostgres(t)
-	if *connections > 0 {
-		url += fmt.Sprint("&pool_max_conns=", *connections)
-	}
+	url := fmt.Sprint(startPostgres(t), "&pool_max_conns=", *connections)
 	app, err := dbos.NewContext(context.Background(), dbos.Config{AppName: "bench", DatabaseURL: url, Logger: errorLog})
 	if err != nil {
 		t.Fatal(err)

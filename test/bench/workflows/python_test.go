@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -47,5 +48,6 @@ func startOursInPython(t *testing.T, python string, c cluster) *contestant {
 // startDBOSInPython starts a program with a PostgreSQL server of its own.
 func startDBOSInPython(t *testing.T, python string) *contestant {
 	url := strings.Replace(startPostgres(t), "postgres:", "postgresql:", 1)
-	return &contestant{name: "DBOS", turn: spawn(t, exec.Command(python, "testdata/contestant.py", url)).turn}
+	cmd := exec.Command(python, "testdata/contestant.py", url, strconv.Itoa(*connections))
+	return &contestant{name: "DBOS", turn: spawn(t, cmd).turn}
 }

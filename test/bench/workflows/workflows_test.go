@@ -21,7 +21,7 @@ import (
 var (
 	measure     = flag.Bool("measure", false, "measure; without it only the smoke test runs")
 	profile     = flag.String("profile", "", "existing folder for CPU profiles of our master, as an absolute path")
-	connections = flag.Int("connections", 0, "size of the connection pool of DBOS; 0 keeps its default of 20")
+	connections = flag.Int("connections", 20, "size of the connection pool of DBOS, whose own default is 20")
 
 	errorLog = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError}))
 )

@@ -1,6 +1,6 @@
 """Answers each load on standard input with its result, as load_test.go does. Each caller is a thread.
 
-With the URL of a PostgreSQL server as its argument it measures DBOS, and otherwise interlok_ha.
+With the URL of a PostgreSQL server and the size of a pool as its arguments it measures DBOS, and otherwise interlok_ha.
 """
 
 import json
@@ -38,10 +38,11 @@ def start_ours():
     return run
 
 
-def start_dbos(url):
+def start_dbos(url, connections):
     from dbos import DBOS, SetWorkflowID
 
-    DBOS(config={"name": "bench", "system_database_url": url, "log_level": "ERROR", "run_admin_server": False})
+    database = {"system_database_url": url, "sys_db_pool_size": int(connections)}
+    DBOS(config={"name": "bench", "log_level": "ERROR", "run_admin_server": False, **database})
     counts = define(DBOS.workflow(), DBOS.step())
     DBOS.launch()
 
@@ -70,6 +71,6 @@ def apply(run, load):
 
 
 results, sys.stdout = sys.stdout, sys.stderr  # a library may print
-run = start_dbos(sys.argv[1]) if sys.argv[1:] else start_ours()
+run = start_dbos(*sys.argv[1:]) if sys.argv[1:] else start_ours()
 for line in sys.stdin:
     print(json.dumps(apply(run, json.loads(line))), file=results, flush=True)
