@@ -356,3 +356,30 @@ func TestHistoryOfOthersIsBounded(t *testing.T) {
 		t.Errorf("%d terms are taken, %v; want the last %d", len(v.Terms), err, maxTerms)
 	}
 }
+
+func TestOwnTermSurvivesARestart(t *testing.T) {
+	cfg := Config{Dir: t.TempDir(), Name: "a", ID: heartbeat.InstanceID{1}}
+	const ofEarlierRelease = `{"name":"a","terms":[{"instance":"a","epoch":2},{"instance":"b","epoch":3}]}`
+	if err := os.WriteFile(filepath.Join(cfg.Dir, "history"), []byte(ofEarlierRelease), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, step := range []struct {
+		event election.Event
+		want  uint64
+	}{
+		{election.Event{Type: election.EventMaster, Peer: heartbeat.InstanceID{2}, Name: "b", Epoch: 4}, 2},
+		{election.Event{Type: election.EventBarrier, Epoch: 5}, 5},
+		{election.Event{Type: election.EventEpoch, Epoch: 6}, 6},
+	} {
+		h := Open(cfg)
+		h.Observe(step.event)
+		h.Flush(time.Minute)
+		if got := Open(cfg).OwnTerm(); got != step.want {
+			t.Errorf("after the event %v the own term is %d, want %d", step.event.Type, got, step.want)
+		}
+	}
+	cfg.Name = "clone"
+	if got := Open(cfg).OwnTerm(); got != 0 {
+		t.Errorf("a copy under another name counts the term %d as its own", got)
+	}
+}
