@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # A floating address beside keepalived's: for how long a client that pings it gets
 # no answer, and whether it is on two machines meanwhile, when the master is lost in
-# several ways. Both have the timers of `init`, 0.2 s × 5, and run in network namespaces.
+# several ways. Both have the timers that `init` writes for an address, 0.6 s × 5, and run in network namespaces.
 # Needs root, keepalived, iproute2 and ping (Debian: keepalived iproute2 iputils-ping).
 set -euo pipefail
 export LC_ALL=C # times have a decimal point
@@ -47,7 +47,7 @@ interlok_ha() { # the third is a witness
 	[ "$1" != 3 ] || candidate=false
 	mkdir -p "$dir/run$1"
 	XDG_RUNTIME_DIR=$dir/run$1 space $1 "$dir/interlok-ha" run --name n$1 --set failover.state.dir="$(mktemp -d -p "$dir")" \
-		--set failover.delay=200 --set failover.retries=5 --set failover.cache.commit=disk \
+		--set failover.delay=600 --set failover.retries=5 --set failover.cache.commit=disk \
 		--set failover.quorum=2 --set failover.candidate=$candidate \
 		--set failover.address=$address/24@eth0 -- sleep infinity
 }
@@ -56,7 +56,7 @@ interlok_ha() { # the third is a witness
 keepalived_() {
 	[ "$1" != 3 ] || return 0
 	printf '%s\n' "global_defs { router_id n$1" 'vrrp_version 3 }' 'vrrp_instance A { state BACKUP' 'interface eth0' 'virtual_router_id 51' \
-		"priority $((252 + $1))" 'advert_int 0.2' 'down_timer_adverts 5' 'nopreempt' \
+		"priority $((252 + $1))" 'advert_int 0.6' 'down_timer_adverts 5' 'nopreempt' \
 		"virtual_ipaddress { $address/24 } }" >"$dir/$1.conf"
 	space $1 keepalived --dont-fork --log-console --vrrp -f "$dir/$1.conf" -p "$dir/$1.pid" -r "$dir/$1.vrrp"
 }
@@ -76,7 +76,7 @@ lose() { # the master $1 in the way $2; the first process in its namespace is th
 	esac
 }
 
-# trial WHO WAY prints the longest time without an answer, and whether two machines had the address.
+# trial WHO WAY RUN prints the longest time without an answer, and whether two machines had the address.
 trial() {
 	local i master=1 both=no
 	network
@@ -87,10 +87,10 @@ trial() {
 		sleep 0.1
 	done
 	space 4 ping -D -i 0.01 $address >"$dir/ping" 2>&1 &
-	sleep "2.$((RANDOM % 900 + 100))" # the fault comes at any moment between two heartbeats
+	sleep "2.$((100 + 120 * $3))" # the runs spread their faults over the time between two heartbeats
 	has 1 || master=2
 	lose $master "$2"
-	for _ in $(seq 20); do
+	for _ in $(seq 40); do
 		if has 1 && has 2 && has 1; then both=yes; fi
 		sleep 0.1
 	done
@@ -107,7 +107,7 @@ echo "| the master is | | no answer, 5 runs in s | runs with the address on two 
 echo "|---|---|---|---|"
 for way in "stopped gracefully" "main process killed" "all its processes killed" "all its processes frozen" "cut off"; do
 	for who in interlok_ha keepalived_; do
-		for _ in 1 2 3 4 5; do trial $who "$way"; done >"$dir/runs"
+		for run in 1 2 3 4 5; do trial $who "$way" $run; done >"$dir/runs"
 		name=${who%_}
 		echo "| $way | ${name/_/-} | $(cut -d' ' -f1 "$dir/runs" | sort -n | xargs) | $(grep -c yes "$dir/runs") |"
 	done
