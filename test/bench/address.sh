@@ -58,6 +58,7 @@ keepalived_() {
 	printf '%s\n' "global_defs { router_id n$1" 'vrrp_version 3 }' 'vrrp_instance A { state BACKUP' 'interface eth0' 'virtual_router_id 51' \
 		"priority $((252 + $1))" 'advert_int 0.6' 'down_timer_adverts 5' 'nopreempt' \
 		"virtual_ipaddress { $address/24 } }" >"$dir/$1.conf"
+	rm -f "$dir/$1.pid" "$dir/$1.vrrp" # with those of the last trial it may refuse to start
 	space $1 keepalived --dont-fork --log-console --vrrp -f "$dir/$1.conf" -p "$dir/$1.pid" -r "$dir/$1.vrrp"
 }
 
@@ -88,6 +89,9 @@ trial() {
 	done
 	space 4 ping -D -i 0.01 $address >"$dir/ping" 2>&1 &
 	sleep "2.$((100 + 120 * $3))" # the runs spread their faults over the time between two heartbeats
+	for i in 1 2; do
+		[ -n "$(ip netns pids $base-$i)" ] || { echo "machine $i does not run:" && cat "$dir/log$i" && exit 1; } >&2
+	done
 	has 1 || master=2
 	lose $master "$2"
 	for _ in $(seq 40); do
