@@ -100,7 +100,8 @@ var hows = map[string]string{
 	"interlok-ha as a library": "a Go function, as with raft and etcd; nothing has to be started. One that was frozen acts until it is scheduled and told; only the token stops that.",
 	"keepalived": "a running process that reads the notify FIFO; nothing has " +
 		"to be started, and nothing ends it when keepalived is frozen. " +
-		"VRRPv3, priorities 254, 253 and 240, which keep the skew short.",
+		"VRRPv3, priorities 254, 253 and 240, which keep the skew short. " +
+		"The first node preempts another that has won the start, and the fault waits until that has settled.",
 	"Redis Sentinel": "a client on each node, while its server takes writes. " +
 		"There are three servers without persistence, and three Sentinels with a quorum of 2. " +
 		"The default is down after 30 s. One row sets `min-replicas-to-write` and `min-replicas-max-lag` to 1. " +

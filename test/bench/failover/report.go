@@ -126,6 +126,9 @@ func markdown(h header, all []*trial, m map[[2]string]*cell, missing []string) s
 	p("Three nodes, each in its own network namespace. A time runs from just before the fault until another node acts as master. [failover.csv](failover.csv) has every run.\n\n")
 	p("## Median time in ms\n\n%s\n", grid(used(all), m, (*cell).median))
 	p("## Longest time with two masters in ms\n\nA `+` means that two still acted when the run ended. "+
+		"A time of 5 ms can be a single line that our test program wrote before it read that it had lost its role. "+
+		"keepalived has two masters for as long as the test lets the fault last; both its processes are frozen, "+
+		"but only one of ours. "+
 		"In a freeze, our keeper ends the command. If the whole machine froze, "+
 		"only [fencing](../fencing.md) would keep it from acting when it wakes.\n\n%s\n",
 		grid(used(all), m, (*cell).twoMasters))
@@ -183,7 +186,8 @@ func troubles(list []contender, m map[[2]string]*cell) (lines []string) {
 			}
 		}
 		if unasked > 0 {
-			lines = append(lines, fmt.Sprintf("%s, %s: %d changes of master before the fault", c.name, c.settings, unasked))
+			lines = append(lines, fmt.Sprintf("%s, %s: %d changes of master before the fault, "+
+				"counted from the start of the nodes", c.name, c.settings, unasked))
 		}
 	}
 	return lines
