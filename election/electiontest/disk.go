@@ -6,7 +6,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 )
 
-// stored: a save has reached the disk, or failed.
+// stored completes a save, and reports its success or failure to the election.
 func (n *node) stored(it item) {
 	if n.boot != it.boot || !n.up {
 		return

@@ -7,7 +7,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 )
 
-// endWork has the work end within most from now.
+// endWork schedules the end of the node's work after a random time that is shorter than most.
 func (s *sim) endWork(n *node, most time.Duration) {
 	if !n.working {
 		n.workDone()
@@ -17,7 +17,7 @@ func (s *sim) endWork(n *node, most time.Duration) {
 	s.push(item{at: s.now + s.upTo(most), kind: itemWorkEnd, node: n.i, n: n.workRun})
 }
 
-// workEnds: nothing of the work runs any more, and the process gets to know.
+// workEnds marks the work as stopped, and reports that to the election.
 func (n *node) workEnds() {
 	if n.working {
 		n.working = false
@@ -32,19 +32,21 @@ func (n *node) workDone() {
 	}
 }
 
-// setGuard publishes the guard.
+// setGuard stores the guard, and moves the keeper's deadline with it.
 func (n *node) setGuard(g election.Guard) {
 	n.s.chk.guardMoved(n, n.guard, g)
 	moved := g.Until != n.guard.Until
 	n.guard = g
-	if n.working && moved && g.Until > 0 && g.Until < math.MaxInt64/2 && n.s.sc.Lacks&LackKeeper == 0 {
+	expires := g.Until > 0 && g.Until < math.MaxInt64/2
+	watched := n.working && n.s.sc.Lacks&LackKeeper == 0
+	if watched && moved && expires {
 		n.killAt = g.Until + n.s.upTo(n.s.down()/10) // the time that the killing takes
 		n.keeperWaits()
 	}
 }
 
-// keeperWaits has the keeper look when the work may run no longer. It goes by
-// the clock of the machine, and runs on when the node is frozen.
+// keeperWaits schedules the keeper's next check for the deadline of the work. The keeper uses the machine's clock,
+// and keeps running while the instance is frozen.
 func (n *node) keeperWaits() {
 	at := n.trueTime(n.killAt)
 	if n.looksAt == 0 || at < n.looksAt {
@@ -54,7 +56,7 @@ func (n *node) keeperWaits() {
 	}
 }
 
-// keeperLooks at the clock, and kills the work or waits on.
+// keeperLooks kills the work if its deadline has passed, and otherwise schedules the next check.
 func (n *node) keeperLooks(it item) {
 	if n.lookSeq != it.n {
 		return

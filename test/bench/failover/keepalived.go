@@ -37,8 +37,8 @@ func (keepalived) version() string {
 	return v
 }
 
-// priorities are near to the greatest, which makes the skew short. The third is far enough from the
-// second that they do not take over at the same moment.
+// priorities are high, because a backup with a lower one waits longer. The two backups differ enough that they do
+// not take over at the same moment.
 var priorities = [nodes + 1]int{0, 254, 253, 240}
 
 func (p keepalived) start(c *cluster) error {
