@@ -111,27 +111,20 @@ func (c *Cluster) Beside(t testing.TB, set ...string) *Cluster {
 }
 
 // Commands is how many live processes run for the instances, keepers apart.
-func (c *Cluster) Commands() int {
-	left, _ := c.remains()
-	return len(left)
-}
+func (c *Cluster) Commands() int { return len(c.remains()) }
 
-// remains are the command lines of what the instances left behind. The keepers
-// of those that were killed live on for a while.
-func (c *Cluster) remains() (left, keepers map[int]string) {
-	left, keepers = map[int]string{}, map[int]string{}
+// remains returns the command lines of what the instances left behind. It omits the keepers, because they outlive
+// a killed instance in order to tell the slaves.
+func (c *Cluster) remains() map[int]string {
+	left := map[int]string{}
 	for _, pid := range c.Descendants() {
 		b, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
 		line := string(bytes.ReplaceAll(b, []byte{0}, []byte{' '}))
-		switch {
-		case line == "": // it has ended
-		case strings.HasPrefix(line, "interlok-ha keeper "):
-			keepers[pid] = line
-		default:
+		if ended := line == ""; !ended && !strings.HasPrefix(line, "interlok-ha keeper ") {
 			left[pid] = line
 		}
 	}
-	return left, keepers
+	return left
 }
 
 // end stops everything and tells what happened if the test failed.
@@ -143,18 +136,15 @@ func (c *Cluster) end() {
 		i.kill()
 	}
 	deadline := time.Now().Add(time.Minute)
-	left, keepers := c.remains()
+	left := c.remains()
 	for len(left) > 0 && time.Now().Before(deadline) {
 		time.Sleep(poll)
-		left, keepers = c.remains()
+		left = c.remains()
 	}
 	for pid, line := range left {
 		c.t.Errorf("process %d outlived its node: %q", pid, line)
-		_ = syscall.Kill(pid, syscall.SIGKILL)
 	}
-	for pid := range keepers { // they wait for slaves to tell, and there are none
-		_ = syscall.Kill(pid, syscall.SIGKILL)
-	}
+	c.killAll()
 	if c.t.Failed() {
 		for _, i := range c.instances {
 			c.t.Logf("log of %s (pid %d):\n%s", i.Name, i.PID, i.tail(150))
@@ -250,8 +240,11 @@ func (c *Cluster) environ() []string {
 	env := slices.DeleteFunc(os.Environ(), func(kv string) bool {
 		return strings.HasPrefix(kv, "INTERLOK_HA_") || strings.HasPrefix(kv, "XDG_")
 	})
-	return append(env, "XDG_RUNTIME_DIR="+filepath.Join(c.Dir, "run"))
+	return append(env, c.runtimeVariable())
 }
+
+// runtimeVariable is in the environment of this cluster's processes, and of no others.
+func (c *Cluster) runtimeVariable() string { return "XDG_RUNTIME_DIR=" + filepath.Join(c.Dir, "run") }
 
 // Answer is what one call of the program gave.
 type Answer struct {

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -26,7 +27,12 @@ func Freeze(t testing.TB, pids ...int) {
 // Descendants are the live processes that run for an instance of the cluster:
 // keepers, commands and all they started. They are known by their environment.
 func (c *Cluster) Descendants() []int {
-	mark := []byte("INTERLOK_HA_CLUSTER=" + c.Name + "\x00")
+	return slices.DeleteFunc(withVariable("INTERLOK_HA_CLUSTER="+c.Name), func(pid int) bool { return !Alive(pid) })
+}
+
+// withVariable returns the processes that were started with the variable, which is given as NAME=value.
+func withVariable(variable string) []int {
+	mark := []byte(variable + "\x00")
 	files, _ := filepath.Glob("/proc/[0-9]*/environ")
 	var pids []int
 	for _, f := range files {
@@ -34,11 +40,32 @@ func (c *Cluster) Descendants() []int {
 		if err != nil || !bytes.Contains(b, mark) {
 			continue
 		}
-		if pid, err := strconv.Atoi(filepath.Base(filepath.Dir(f))); err == nil && Alive(pid) {
+		if pid, err := strconv.Atoi(filepath.Base(filepath.Dir(f))); err == nil {
 			pids = append(pids, pid)
 		}
 	}
 	return pids
+}
+
+// killAll kills every process that was started for the cluster, and waits until none of them can write any more.
+// These include keepers, and instances that a shell has started.
+func (c *Cluster) killAll() {
+	var killed []int
+	Wait(c.t, "the end of all processes of "+c.Name, time.Minute, func() bool {
+		found := slices.Concat(withVariable(c.runtimeVariable()), c.Descendants())
+		for _, pid := range found {
+			_ = syscall.Kill(pid, syscall.SIGKILL)
+		}
+		killed = slices.DeleteFunc(append(killed, found...), func(pid int) bool { return !hasOtherThreads(pid) })
+		return len(found) == 0 && len(killed) == 0
+	})
+}
+
+// hasOtherThreads reports whether a process has threads besides its first. They can still be in a system call
+// after the first one has ended.
+func hasOtherThreads(pid int) bool {
+	threads, _ := os.ReadDir("/proc/" + strconv.Itoa(pid) + "/task")
+	return len(threads) > 1
 }
 
 // Keeper waits until the node has one child beside the one that forks, its keeper, and is
