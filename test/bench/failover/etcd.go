@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -116,15 +117,24 @@ func candidate(dir string, node int, ttl time.Duration) error {
 
 // campaign is one session: it stands in the line, and acts when its turn comes.
 func campaign(ctx context.Context, client *clientv3.Client, dir string, node int, ttl time.Duration, acting chan<- bool) error {
+	// Each session gets its own stream of renewals. The last one's stream can hang for seconds after the death of
+	// the members' leader, and a new lease would expire behind it.
+	_ = client.Lease.Close()
+	client.Lease = clientv3.NewLease(client)
 	session, err := concurrency.NewSession(client, concurrency.WithTTL(int(ttl.Seconds())))
 	if err != nil {
 		return err
 	}
+	defer func() { _ = session.Close() }() // If the revocation fails, the lease expires.
 	if err := os.WriteFile(candidateFile(dir, node), nil, 0o600); err != nil {
 		return err
 	}
 	e := concurrency.NewElection(session, "bench")
-	if err := e.Campaign(ctx, name(node)); err != nil {
+	// Campaign does not watch the session. A candidate whose lease has expired must join the line again.
+	waiting, giveUp := context.WithCancel(ctx)
+	defer giveUp()
+	defer context.AfterFunc(session.Ctx(), giveUp)()
+	if err := errors.Join(e.Campaign(waiting, name(node)), session.Ctx().Err()); err != nil {
 		return err
 	}
 	acting <- true
@@ -137,8 +147,5 @@ func campaign(ctx context.Context, client *clientv3.Client, dir string, node int
 	acting <- false // the work ends first
 	end, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
-	if err := e.Resign(end); err != nil {
-		return err
-	}
-	return session.Close()
+	return e.Resign(end)
 }

@@ -83,7 +83,11 @@ vrrp_instance bench {
 	return nil
 }
 
-func (keepalived) ready(*cluster) bool { return true }
+// ready waits for the node with the highest priority, which preempts any other that has won the start.
+func (keepalived) ready(c *cluster) bool {
+	node, ok := c.alone(lately)
+	return ok && node == 1
+}
 
 // holders are keepalived and the child that speaks VRRP. The child would be
 // started again if it died alone.

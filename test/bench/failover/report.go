@@ -186,8 +186,8 @@ func troubles(list []contender, m map[[2]string]*cell) (lines []string) {
 			}
 		}
 		if unasked > 0 {
-			lines = append(lines, fmt.Sprintf("%s, %s: %d changes of master before the fault, "+
-				"counted from the start of the nodes", c.name, c.settings, unasked))
+			lines = append(lines, fmt.Sprintf("%s, %s: %d changes of master before the fault",
+				c.name, c.settings, unasked))
 		}
 	}
 	return lines
