@@ -236,6 +236,15 @@ func (w *Command) Wait(ctx context.Context, pid int) (map[string]string, error) 
 
 // runOf returns the helper process that is an ancestor of the process pid, or nil if there is none.
 func (w *Command) runOf(pid int) *run {
+	if r := w.recordedRunOf(pid); r != nil {
+		return r
+	}
+	// A keeper can start COMMAND before it is recorded here, so wait for a launch that is in progress.
+	<-w.Post(func() {})
+	return w.recordedRunOf(pid)
+}
+
+func (w *Command) recordedRunOf(pid int) *run {
 	for _, r := range []*run{w.ready.Load(), w.proc.Load()} {
 		if r != nil && (pid == admin.CommandPID || r.Runs(pid)) {
 			return r
