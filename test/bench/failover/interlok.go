@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"strings"
@@ -32,7 +33,14 @@ type interlok struct {
 }
 
 func (interlok) missing() string { return "" }
-func (interlok) version() string { return "this commit" }
+
+func (interlok) version() string {
+	out, err := exec.Command("git", "describe", "--always", "--dirty", "--abbrev=8").Output()
+	if err != nil {
+		return "unknown commit"
+	}
+	return strings.TrimSpace(string(out))
+}
 
 func (p interlok) start(c *cluster) error {
 	for i := 1; i <= nodes; i++ {

@@ -44,8 +44,9 @@ type contender struct {
 
 func contenders() []contender {
 	list := []contender{
-		{name: "interlok-ha", slug: "interlok-ha-1s-5", interval: time.Second, ours: true, settings: "1 s × 5, the defaults",
-			peer: interlok{delay: time.Second, retries: 5}},
+		{name: "interlok-ha", slug: "interlok-ha-1s-5", interval: time.Second, ours: true,
+			settings: "1 s × 5, the defaults",
+			peer:     interlok{delay: time.Second, retries: 5}},
 		{name: "interlok-ha", slug: "interlok-ha-1s-3", interval: time.Second, ours: true, settings: "1 s × 3",
 			peer: interlok{delay: time.Second, retries: 3}},
 		{name: "interlok-ha", slug: "interlok-ha-100ms-5", interval: 100 * time.Millisecond, ours: true,
@@ -54,11 +55,13 @@ func contenders() []contender {
 		{name: "interlok-ha", slug: "interlok-ha-init", interval: 200 * time.Millisecond, ours: true,
 			settings: "0.2 s × 5, as init writes",
 			peer:     interlok{delay: 200 * time.Millisecond, retries: 5, asInit: true}},
-		{name: "interlok-ha as a library", slug: "library-1s-5", interval: time.Second, ours: true, settings: "1 s × 5, the defaults",
-			peer: interlok{delay: time.Second, retries: 5, library: true}},
+		{name: "interlok-ha as a library", slug: "library-1s-5", interval: time.Second, ours: true,
+			settings: "1 s × 5, the defaults",
+			peer:     interlok{delay: time.Second, retries: 5, library: true}},
 		{name: "interlok-ha as a library", slug: "library-1s-3", interval: time.Second, ours: true, settings: "1 s × 3",
 			peer: interlok{delay: time.Second, retries: 3, library: true}},
-		{name: "interlok-ha as a library", slug: "library-100ms-5", interval: 100 * time.Millisecond, ours: true, settings: "0.1 s × 5",
+		{name: "interlok-ha as a library", slug: "library-100ms-5", interval: 100 * time.Millisecond,
+			ours: true, settings: "0.1 s × 5",
 			peer: interlok{delay: 100 * time.Millisecond, retries: 5, library: true}},
 		{name: "keepalived", slug: "keepalived-1s-5", interval: time.Second, settings: "1 s × 5",
 			peer: keepalived{advert: time.Second, misses: 5}},
@@ -69,8 +72,9 @@ func contenders() []contender {
 			peer:     keepalived{advert: 100 * time.Millisecond, misses: 5}},
 		{name: "keepalived", slug: "keepalived-200ms-5", interval: 200 * time.Millisecond, settings: "0.2 s × 5",
 			peer: keepalived{advert: 200 * time.Millisecond, misses: 5}},
-		{name: "hashicorp/raft", slug: "raft-1s", interval: 100 * time.Millisecond, settings: "heartbeat timeout 1 s, the default",
-			peer: raftPeer{timeout: time.Second}},
+		{name: "hashicorp/raft", slug: "raft-1s", interval: 100 * time.Millisecond,
+			settings: "heartbeat timeout 1 s, the default",
+			peer:     raftPeer{timeout: time.Second}},
 		{name: "hashicorp/raft", slug: "raft-500ms", interval: 50 * time.Millisecond,
 			settings: "heartbeat timeout 0.5 s",
 			peer:     raftPeer{timeout: 500 * time.Millisecond}},
@@ -81,7 +85,7 @@ func contenders() []contender {
 			peer: redis{downAfter: time.Second}},
 		{name: "Redis Sentinel", slug: "redis-guarded", interval: time.Second, settings: "1 s, writes need a replica",
 			peer: redis{downAfter: time.Second, guarded: true}},
-		{name: "etcd election", slug: "etcd-1s", interval: 300 * time.Millisecond, settings: "TTL 1 s",
+		{name: "etcd election", slug: "etcd-1s", interval: 500 * time.Millisecond, settings: "TTL 1 s",
 			peer: etcd{ttl: time.Second}},
 	}
 	published := []string{
@@ -96,18 +100,24 @@ func contenders() []contender {
 
 // hows say what acts for whom.
 var hows = map[string]string{
-	"interlok-ha":              "the command of `interlok-ha run`, so its times include the start of a process.",
-	"interlok-ha as a library": "a Go function, as with raft and etcd; nothing has to be started. One that was frozen acts until it is scheduled and told; only the token stops that.",
+	"interlok-ha": "the command of `interlok-ha run`, so its times include the start of a process.",
+	"interlok-ha as a library": "a Go function, as with raft and etcd; nothing has to be started. " +
+		"One that was frozen acts until it is scheduled and told; only the token stops that.",
 	"keepalived": "a running process that reads the notify FIFO; nothing has " +
 		"to be started, and nothing ends it when keepalived is frozen. " +
 		"VRRPv3, priorities 254, 253 and 240, which keep the skew short. " +
 		"The first node preempts another that has won the start, and the fault waits until that has settled.",
 	"Redis Sentinel": "a client on each node, while its server takes writes. " +
+		"It does not ask Sentinel, so the time with two masters is how long the old server accepts writes. " +
+		"A client that follows Sentinel's announcements leaves that server earlier. " +
 		"There are three servers without persistence, and three Sentinels with a quorum of 2. " +
 		"The default is down after 30 s. One row sets `min-replicas-to-write` and `min-replicas-max-lag` to 1. " +
 		"SIGTERM does not hand over; an operator would send `SENTINEL FAILOVER` first, which is not measured.",
 	"etcd election": "a program, from when Campaign returns until its session is done. " +
 		"It uses the member on its own node; crash, stop and freeze hit the program, not the member. " +
+		"Whether that member leads the others is left to chance; if it does, they need an election first. " +
+		"Each session has its own stream of renewals. The client checks for an expired session once a second, " +
+		"so two can act in a partition. A transaction on the election's key would protect writes to etcd. " +
 		"The members' election timeout is halved to 0.5 s, which allows this TTL. The default TTL is 60 s.",
 	"hashicorp/raft": "a program, while LeaderCh says true. Its log is in memory, and it hands the leadership over " +
 		"when it is stopped. It notices a failure after one to three timeouts, so the timeout is half the default.",

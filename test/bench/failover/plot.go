@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"html"
 	"math"
+	"strings"
 	"time"
 )
 
@@ -14,14 +15,14 @@ import (
 const (
 	plotWide  = 920
 	plotLeft  = 300 // names
-	plotRight = 630 // end of the take-over scale; two at once beyond it
+	plotRight = 860 // end of the scale; the medians stand beyond it
 	plotRow   = 17
 	plotTop   = 64
 	plotHead  = 26 // above each fault
 )
 
 // plot draws every trial as a dot on a scale of take-over times, the median as
-// a bar; and beside it for how long two acted at once.
+// a bar.
 func plot(h header, all []*trial, m map[[2]string]*cell) []byte {
 	list := used(all)
 	high := plotTop + len(faults)*(plotHead+len(list)*plotRow) + 46
@@ -43,7 +44,6 @@ func plot(h header, all []*trial, m map[[2]string]*cell) []byte {
 	text(12, 42, "s", "start",
 		fmt.Sprintf("each dot a run, the bar their median; %d runs each, load %s", h.runs, h.loadBefore))
 	text(plotRight+34, 42, "s", "end", "ms")
-	text(plotRight+40, 42, "s", "start", "two at once, ms: median, most")
 	bottom := high - 40
 	for _, mark := range []struct {
 		at   time.Duration
@@ -55,6 +55,7 @@ func plot(h header, all []*trial, m map[[2]string]*cell) []byte {
 	y := plotTop
 	for _, f := range faults {
 		text(12, y+17, "h", "start", f.name)
+		text(plotLeft+4, y+17, "s", "start", strings.ReplaceAll(f.what, "`", ""))
 		y += plotHead
 		for _, c := range list {
 			class, colour := "n", "#7a8ca5"
@@ -78,7 +79,7 @@ func plot(h header, all []*trial, m map[[2]string]*cell) []byte {
 	return out.Bytes()
 }
 
-// drawCell draws what is not a single run: the median, and the column beside.
+// drawCell draws the median, as a bar and as a number.
 func drawCell(p func(string, ...any), text func(x, y int, class, anchor, s string), x func(time.Duration) float64, k *cell, mid int, colour string) {
 	if len(k.took) == 0 {
 		text(plotLeft+4, mid+4, "s", "start", "never, or not measured")
@@ -87,16 +88,4 @@ func drawCell(p func(string, ...any), text func(x, y int, class, anchor, s strin
 	at := x(k.took.median())
 	p(`<line x1="%.1f" x2="%.1f" y1="%d" y2="%d" stroke="%s" stroke-width="2.5"/>`, at, at, mid-6, mid+6, colour)
 	text(plotRight+34, mid+4, "s", "end", ms(k.took.median()))
-	if k.together.most() == 0 {
-		text(plotRight+40, mid+4, "s", "start", "0")
-		return
-	}
-	// One second is 12 units, 10 s the most that is drawn.
-	wide := min(120, 12*k.together.median().Seconds())
-	p(`<rect x="%d" y="%d" width="%.1f" height="9" fill="#c92a2a" fill-opacity="0.6"/>`, plotRight+40, mid-5, max(1, wide))
-	s := ms(k.together.median()) + ", " + ms(k.together.most())
-	if k.still > 0 {
-		s += " and on"
-	}
-	text(plotRight+46+int(wide), mid+4, "s", "start", s)
 }
