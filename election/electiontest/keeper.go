@@ -7,14 +7,14 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 )
 
-// endWork schedules the end of the node's work after a random time that is shorter than most.
-func (s *sim) endWork(n *node, most time.Duration) {
+// endWork schedules the end of the node's work after a random delay between zero and maxDelay.
+func (s *sim) endWork(n *node, maxDelay time.Duration) {
 	if !n.working {
 		n.workDone()
 		return
 	}
 	n.workRun++
-	s.push(item{at: s.now + s.upTo(most), kind: itemWorkEnd, node: n.i, n: n.workRun})
+	s.push(item{at: s.now + s.upTo(maxDelay), kind: itemWorkEnd, node: n.i, n: n.workRun})
 }
 
 // workEnds marks the work as stopped, and reports that to the election.
@@ -32,7 +32,7 @@ func (n *node) workDone() {
 	}
 }
 
-// setGuard stores the guard, and moves the keeper's deadline with it.
+// setGuard stores until when the node may work, and has the keeper kill the work after that time.
 func (n *node) setGuard(g election.Guard) {
 	n.s.chk.guardMoved(n, n.guard, g)
 	moved := g.Until != n.guard.Until

@@ -243,7 +243,8 @@ func (c *Cluster) environ() []string {
 	return append(env, c.runtimeVariable())
 }
 
-// runtimeVariable is in the environment of this cluster's processes, and of no others.
+// runtimeVariable returns the environment variable that gives the cluster its own directory for sockets. It also
+// identifies the cluster's processes.
 func (c *Cluster) runtimeVariable() string { return "XDG_RUNTIME_DIR=" + filepath.Join(c.Dir, "run") }
 
 // Answer is what one call of the program gave.

@@ -239,7 +239,8 @@ func (w *Command) runOf(pid int) *run {
 	if r := w.recordedRunOf(pid); r != nil {
 		return r
 	}
-	// A keeper can start COMMAND before it is recorded here, so wait for a launch that is in progress.
+	// COMMAND may call before its keeper is stored in w.ready or w.proc. Keepers are launched and stored by
+	// functions in the queue, so wait for those and look again.
 	<-w.Post(func() {})
 	return w.recordedRunOf(pid)
 }
