@@ -79,7 +79,7 @@ func (c *divergence) adopt(body []byte) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.writing || len(c.pending)+len(all) <= maxOrphans {
+	if c.writable || len(c.pending)+len(all) <= maxOrphans {
 		c.keepPending(all, func() bool { return true })
 		c.adoptPending()
 	}
@@ -91,14 +91,14 @@ func (c *divergence) logOrphans(all []*orphan) {
 	kept, refused := &c.adopted[0], &c.adopted[1]
 	reported := false
 	for _, o := range all {
-		t := c.own.named(o.table)
+		t := c.local.named(o.table)
 		switch {
 		case t == nil || !t.declared:
 			*refused = Event{Type: EventOrphans, Count: refused.Count + 1, Detail: fmt.Sprintf("refused: there is no cache %q here", o.table)}
 			continue
-		case c.own.knows(o), t.holds(o.key, o.value, o.inFlight):
+		case c.local.knows(o), t.hasValue(o.key, o.value, o.inFlight):
 			continue
-		case t.diverging >= maxOrphans && c.own.orphans[o.orphanID] == nil && !c.evictOrphan():
+		case t.orphanCount >= maxOrphans && c.local.orphans[o.orphanID] == nil && !c.evictOrphan():
 			*refused = Event{Type: EventOrphans, Count: refused.Count + 1, Detail: fmt.Sprintf("refused: there are already %d entries of deposed masters in flight; drop those whose work is done", maxOrphans)}
 			continue
 		}
@@ -106,17 +106,17 @@ func (c *divergence) logOrphans(all []*orphan) {
 			if !c.unacknowledged(t, o) && !reported {
 				reported = true
 				const detail = "finished ids were evicted, so work that may be done is not resumed from an instance"
-				c.emit(Event{Type: EventMaybeLost, Peer: o.reign.Instance, Detail: detail})
+				c.emit(Event{Type: EventMaybeLost, Peer: o.term.Instance, Detail: detail})
 			}
 			listed := *o
 			listed.inFlight = false // so it can be evicted, and no master of any release revives it
 			o = &listed
 		}
 		rec := o.record(t.code)
-		_ = c.own.keepOrphan(t, rec, c.own.ring.append(rec)) // cannot fail, because rec was encoded above
+		_ = c.local.keepOrphan(t, rec, c.local.log.append(rec)) // cannot fail, because rec was encoded above
 		c.revive(t, o)
 		if kept.Count == 0 {
-			*kept = Event{Type: EventOrphans, Peer: o.reign.Instance, From: o.reign.Epoch, Detail: "the entries are now in this master's log; the key of the first one is " + o.key}
+			*kept = Event{Type: EventOrphans, Peer: o.term.Instance, From: o.term.Epoch, Detail: "the entries are now in this master's log; the key of the first one is " + o.key}
 		}
 		kept.Count++
 	}
@@ -129,7 +129,7 @@ func (c *divergence) forgetPending(pause func() bool) bool {
 		if !pause() {
 			return false
 		}
-		if t := c.own.named(o.table); t != nil && (c.own.knows(o) || t.holds(o.key, o.value, o.inFlight)) {
+		if t := c.local.named(o.table); t != nil && (c.local.knows(o) || t.hasValue(o.key, o.value, o.inFlight)) {
 			delete(c.pending, id)
 		}
 	}
@@ -139,13 +139,13 @@ func (c *divergence) forgetPending(pause func() bool) bool {
 // adoptPending moves the entries in c.pending to the replication log, if this instance is the master. It
 // releases the lock between batches, so code that must keep the lock, such as Promote, cannot call it.
 func (c *divergence) adoptPending() {
-	if c.writing && !c.revived {
+	if c.writable && !c.revived {
 		c.reviveAll()
 	}
 	if c.uptime()-c.endings.usedAt > endingsKept {
 		c.endings = endings{}
 	}
-	for c.writing && len(c.pending) > 0 {
+	for c.writable && len(c.pending) > 0 {
 		if !c.indexEndings() {
 			c.yieldLock(0)
 			continue
@@ -168,7 +168,7 @@ func (c *divergence) adoptPending() {
 			}
 			c.adopted = [2]Event{}
 		}
-		c.shrink(c.own.tables[0])
+		c.shrink(c.local.tables[0])
 		c.wake()
 		c.yieldLock(0)
 	}

@@ -178,7 +178,7 @@ func TestReadCopy(t *testing.T) {
 	}{
 		"whole":  {file, 5},
 		"value":  {flip(file, bytes.Index(file, []byte("k2value"))), 4},
-		"length": {flip(file, bytes.Index(file, []byte("k2value"))-recordHeader-liveHeader-frame.HeaderSize+2), 4},
+		"length": {flip(file, bytes.Index(file, []byte("k2value"))-recordHeader-recordsHeaderSize-frame.HeaderSize+2), 4},
 		"torn":   {file[:len(file)-3], 4},
 		"none":   {[]byte("{}"), 0},
 	} {
@@ -203,7 +203,7 @@ func TestReadCopyBehindAFalseHeader(t *testing.T) {
 		a.disk.save(true)
 	}
 	file := read(t, filepath.Join(a.cfg.Dir, diskName))
-	file = flip(file, bytes.Index(file, []byte("k2value"))-recordHeader-liveHeader-frame.HeaderSize+2)
+	file = flip(file, bytes.Index(file, []byte("k2value"))-recordHeader-recordsHeaderSize-frame.HeaderSize+2)
 	if got := readable(t, file); len(got) != 9 {
 		t.Errorf("%d entries can be read, want 9", len(got))
 	}

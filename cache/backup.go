@@ -62,7 +62,7 @@ func (c *Cache) Backup(ctx context.Context, w io.Writer, generation uint64) erro
 func (c *Cache) hasCurrentCopy() bool {
 	s := c.Status()
 	if s.Master {
-		return c.surelyMaster()
+		return c.hasLease()
 	}
 	f := s.Following
 	return f.Connected && !f.NoCopy && c.CaughtUp() && (f.InStep || c.cfg.Follower)
@@ -75,7 +75,7 @@ func (im *image) awaitCommit(ctx context.Context) error {
 	for c := im.c; c.cfg.Quorum; timing.Sleep(ctx, nil, 10*time.Millisecond) {
 		_ = c.Held(ctx, Pos{Epoch: im.term.Epoch, N: im.last}) // a master borrows votes only for a caller that waits
 		c.mu.Lock()
-		committed := c.own.committed >= im.last && c.own.wroteAt(im.last) == im.term
+		committed := c.local.committed >= im.last && c.local.termAt(im.last) == im.term
 		c.mu.Unlock()
 		if committed {
 			break

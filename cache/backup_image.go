@@ -13,7 +13,7 @@ type image struct {
 	term   Reign
 	last   uint64 // number of the last record
 	now    int64
-	tables []tableImage // in the order of replica.index
+	tables []tableImage // in the order of replica.byIndex
 }
 
 type tableImage struct {
@@ -24,8 +24,8 @@ type tableImage struct {
 
 // openImage returns an image of this copy, which the caller has to close. The caller holds the mutex.
 func (c *Cache) openImage() *image {
-	im := &image{c: c, term: c.own.reign(), last: c.own.ring.last, now: c.now()}
-	for _, t := range c.own.index {
+	im := &image{c: c, term: c.local.lastTerm(), last: c.local.log.last, now: c.now()}
+	for _, t := range c.local.byIndex {
 		t.images++
 		entries := make([]*entry, 0, t.len())
 		for i := range t.slots.end { // puts wait for this loop, so it does not load the entries
@@ -66,7 +66,7 @@ func (im *image) addCommittedVersions() map[*entry]bool {
 	uncommitted := map[*entry]bool{}
 	h := &im.c.hidden
 	for v := h.first; v != nil; v = v.next {
-		if h.committedVersion(v.t, v.key) != v || !slices.Contains(im.c.own.index, v.t) {
+		if h.committedVersion(v.t, v.key) != v || !slices.Contains(im.c.local.byIndex, v.t) {
 			continue
 		}
 		uncommitted[v.t.peek(v.key)] = true

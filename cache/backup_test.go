@@ -47,7 +47,7 @@ func TestBackupIsOfOnePosition(t *testing.T) {
 	if err := a.Backup(t.Context(), file, 0); err != nil {
 		t.Fatal(err)
 	}
-	cfg := Config{Cluster: "test", Dir: t.TempDir(), MaxBytes: leastBytes}
+	cfg := Config{Cluster: "test", Dir: t.TempDir(), MaxBytes: minBytes}
 	if err := restoreBackup(file.Bytes(), cfg); !strings.Contains(fmt.Sprint(err), "max.bytes") {
 		t.Errorf("with too little memory: %v", err)
 	}
@@ -113,7 +113,7 @@ func FuzzBackup(f *testing.F) {
 			if left, _ := os.ReadDir(dir); err == nil || len(left) > 0 {
 				t.Fatalf("a damaged file: %v, and %v is left", err, left)
 			}
-		} else if e := notRun(t, dir).own.named(DefaultName).peek("k"); e == nil || string(e.value()) != "v" {
+		} else if e := notRun(t, dir).local.named(DefaultName).peek("k"); e == nil || string(e.value()) != "v" {
 			t.Fatalf("the entry is not restored: %v", err)
 		}
 	})

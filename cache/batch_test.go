@@ -23,7 +23,7 @@ func TestHoldsAreBatched(t *testing.T) {
 	commit := func(holds ...<-chan error) {
 		a.awaitAck(b)
 		await(t, "the master's sync", func() (done bool) {
-			a.mu1(func(r *replica) { done = a.storedHere() == r.ring.last })
+			a.mu1(func(r *replica) { done = a.storedHere() == r.log.last })
 			return done
 		})
 		a.SetVoters(alone())
@@ -61,7 +61,7 @@ func TestHoldsAreBatched(t *testing.T) {
 
 	d.Follow(a.reign(1), a.Addr())
 	await(t, "the second slave is in sync", func() (is bool) {
-		a.mu1(func(*replica) { is = a.members == 2 })
+		a.mu1(func(*replica) { is = a.slavesInSync == 2 })
 		return is
 	})
 	a.SetVoters(alone())

@@ -12,7 +12,7 @@ import (
 // memory is what the entries of an instance have, and may have.
 func (i *instance) memory() (held, most int64) {
 	i.mu1(func(r *replica) { held = r.totals().memory })
-	return held, i.cfg.forEntries()
+	return held, i.cfg.entryLimit()
 }
 
 // A slave keeps to the bounds also if removals stay on the master.
@@ -24,7 +24,7 @@ func TestSlavesAreBoundedWithoutRemovals(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			spec.Name, spec.LocalRemovals = DefaultName, true
-			rules := func(cfg *Config) { cfg.Caches, cfg.MaxBytes = []Spec{spec}, leastBytes }
+			rules := func(cfg *Config) { cfg.Caches, cfg.MaxBytes = []Spec{spec}, minBytes }
 			a, b := start(t, "a", rules), start(t, "b", rules)
 			a.promote(1)
 			b.Follow(a.reign(1), a.Addr())
@@ -50,7 +50,7 @@ func TestSlavesAreBoundedWithoutRemovals(t *testing.T) {
 // What diverged and is finished takes no room from what is in flight, and leaves most of
 // what the master itself remembers.
 func TestDivergedEntriesAreEvicted(t *testing.T) {
-	small := func(cfg *Config) { cfg.MaxBytes = leastBytes }
+	small := func(cfg *Config) { cfg.MaxBytes = minBytes }
 	a, b := start(t, "a", small), start(t, "b", small)
 	a.promote(9)
 	b.promote(1)
@@ -67,7 +67,7 @@ func TestDivergedEntriesAreEvicted(t *testing.T) {
 	await(t, "what diverged", func() bool {
 		b.Cache.mu.Lock()
 		defer b.Cache.mu.Unlock()
-		return b.stream.offered && len(b.pending) == 0
+		return b.stream.orphansSent && len(b.pending) == 0
 	})
 	held, most := a.memory()
 	if left := a.named().Len(); held > most || left < before/2 || len(a.named().Orphans()) < before/8 {
@@ -131,7 +131,7 @@ func TestLoadKeepsToTheBounds(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.stop()
-	b := start(t, "a", func(cfg *Config) { cfg.Dir, cfg.MaxBytes = dir, leastBytes })
+	b := start(t, "a", func(cfg *Config) { cfg.Dir, cfg.MaxBytes = dir, minBytes })
 	held, most := b.memory()
 	_, newest := b.named().Get("k999")
 	_, flies := b.named().Get("flight")
@@ -155,7 +155,7 @@ func TestNamesMakeRoom(t *testing.T) {
 		_ = b.Watch(t.Context(), func(all []Change) { watched.Store(all[len(all)-1].Cache + "=" + string(all[len(all)-1].Value)) })
 	}()
 	await(t, "the watcher", func() (there bool) {
-		b.mu1(func(*replica) { there = b.grown.c != nil })
+		b.mu1(func(*replica) { there = b.logGrown.c != nil })
 		return there
 	})
 	epoch := uint64(1)

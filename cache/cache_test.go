@@ -145,7 +145,7 @@ func (i *instance) sums() (s sums) {
 func (i *instance) mu1(f func(*replica)) {
 	i.Cache.mu.Lock()
 	defer i.Cache.mu.Unlock()
-	f(i.own)
+	f(i.local)
 }
 
 func TestFollow(t *testing.T) {

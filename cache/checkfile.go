@@ -27,7 +27,7 @@ func (c *Cache) checkFiles(ctx context.Context, copies []ComparedCopy) {
 			continue
 		}
 		asked.Go(func() {
-			s, err := c.dial(ctx, p.addr, modeCompare, Reign{Instance: c.cfg.Instance}, checkTime+dialTime)
+			s, err := c.dial(ctx, p.addr, modeCompare, Reign{Instance: c.cfg.Instance}, checkTime+dialTimeout)
 			if err != nil {
 				p.Fault = "its file was not read: " + err.Error()
 				return
@@ -62,7 +62,7 @@ func (c *storage) checkFile(ctx context.Context) string {
 func (d *disk) check() error {
 	c := d.c
 	c.mu.Lock()
-	of, stored, fault := c.own, c.storedHere(), d.fault
+	of, stored, fault := c.local, c.storedHere(), d.lastError
 	c.mu.Unlock()
 	if fault != "" {
 		return fmt.Errorf("%s cannot be written: %s", diskName, fault)
@@ -72,7 +72,7 @@ func (d *disk) check() error {
 	}
 	err := readUpTo(filepath.Join(d.dir, diskName), clusterTag(c.cfg.Cluster), stored)
 	c.mu.Lock()
-	replaced := c.own != of // the file may have another log by now
+	replaced := c.local != of // the file may have another log by now
 	c.mu.Unlock()
 	if err == nil || replaced {
 		return nil
@@ -85,7 +85,7 @@ func (d *disk) check() error {
 func (d *disk) noteDamage(err error) {
 	d.c.emit(Event{Type: EventDisk, Detail: "the copy on disk is written anew: " + err.Error()})
 	d.damaged.Store(true)
-	d.wake.raise()
+	d.wake.notify()
 }
 
 // readUpTo verifies the frames of a file, up to the end of its snapshot and to record n. It keeps none in memory.
@@ -110,7 +110,7 @@ func readUpTo(name string, cluster [8]byte, n uint64) error {
 			err = w.unmarshal(body)
 			last = w.base
 		case kind == frame.Live:
-			l, _, _ := parseLive(body)
+			l, _, _ := parseRecordsHeader(body)
 			if l.first != last+1 {
 				err = errMalformed
 			}

@@ -21,7 +21,7 @@ func TestCompareReadsTheFiles(t *testing.T) {
 	}
 	for _, i := range []*instance{a, b} {
 		await(t, "the entry is on disk", func() (ok bool) {
-			i.mu1(func(r *replica) { ok = i.storedHere() == r.ring.last })
+			i.mu1(func(r *replica) { ok = i.storedHere() == r.log.last })
 			return ok
 		})
 		name := filepath.Join(i.cfg.Dir, diskName)

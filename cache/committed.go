@@ -18,14 +18,14 @@ const (
 // owesCommitPoint reports whether a ping is due although the stream is busy. A ping has the digest of the last record,
 // so it can follow only that one.
 func (f *follower) owesCommitPoint() bool {
-	caughtUp := f.InStep && f.cur.n == f.from.ring.last
+	caughtUp := f.InStep && f.cursor.n == f.source.log.last
 	return f.c.cfg.Quorum && caughtUp && f.c.uptime()-f.pingedAt >= committedEvery
 }
 
 // loadCommitPoint reads the note, unless it is about another log than that of r.
 func (d *disk) loadCommitPoint(r *replica) {
-	v, ok := d.readVoucher(committedName)
-	if n := min(v.Pos.N, r.ring.last); ok && r.wroteAt(n).Epoch == v.Pos.Epoch {
+	v, ok := d.readMark(committedName)
+	if n := min(v.Pos.N, r.log.last); ok && r.termAt(n).Epoch == v.Pos.Epoch {
 		r.committed = n
 	}
 }
@@ -34,23 +34,23 @@ func (d *disk) loadCommitPoint(r *replica) {
 // place, so that a power cut leaves an earlier note.
 func (d *disk) storeCommitPoint(last bool) {
 	c := d.c
-	if !c.cfg.Quorum || !last && c.uptime() < d.notedAt+committedEvery {
+	if !c.cfg.Quorum || !last && c.uptime() < d.storedCommitAt+committedEvery {
 		return
 	}
 	c.mu.Lock()
-	n := min(c.own.committed, c.storedHere())
-	pos := Pos{Epoch: c.own.wroteAt(n).Epoch, N: n}
+	n := min(c.local.committed, c.storedHere())
+	pos := Pos{Epoch: c.local.termAt(n).Epoch, N: n}
 	c.mu.Unlock()
-	if n == 0 || pos == d.noted {
+	if n == 0 || pos == d.storedCommit {
 		return
 	}
-	d.notedAt = c.uptime()
+	d.storedCommitAt = c.uptime()
 	file, err := os.OpenFile(filepath.Join(d.dir, committedName), os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {
 		return // a later call tries again, and the writes of cache.copy report a broken disk
 	}
-	if _, err := file.Write(voucher{Pos: pos}.marshal()); err == nil {
-		d.noted = pos
+	if _, err := file.Write(posMark{Pos: pos}.marshal()); err == nil {
+		d.storedCommit = pos
 	}
 	_ = file.Close()
 }

@@ -39,7 +39,7 @@ func (p *compaction) wanted() int64 { return p.need + p.need/4 + 2*diskMargin }
 // snapshotSize returns about how many bytes a snapshot of this copy takes.
 func (r *replica) snapshotSize() (size int64) {
 	for _, t := range r.tables {
-		size += t.bytes + int64(t.len())*(8+recordHeader) + t.diverged
+		size += t.bytes + int64(t.len())*(8+recordHeader) + t.orphanMemory
 	}
 	return size
 }
@@ -58,7 +58,7 @@ func (d *disk) survey() {
 	p.free, p.measured = d.freeRoom(d.dir)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	switch p.need = c.own.snapshotSize(); {
+	switch p.need = c.local.snapshotSize(); {
 	case p.measured && p.free < p.wanted():
 		d.warning = fmt.Sprintf("%s has %d MiB free, and needs %d MiB to compact the cache's file",
 			d.dir, p.free>>20, p.wanted()>>20+1)
@@ -72,14 +72,14 @@ func (d *disk) survey() {
 // compactionDue reports whether a compaction is to begin now.
 func (d *disk) compactionDue() bool {
 	p := &d.compaction
-	log := d.size - d.whole
+	log := d.size - d.snapshotBytes
 	switch {
 	case p.failure != nil:
 		return d.c.uptime() >= p.tryAt && p.fits()
 	case p.measured && p.free < p.wanted()+diskMargin:
 		return p.fits() && p.surveyed-p.need > p.need/4 && log > diskReserve
 	}
-	return log > max(d.whole, diskLog)
+	return log > max(d.snapshotBytes, diskLog)
 }
 
 func (p *compaction) fits() bool { return !p.measured || p.free > p.need }
@@ -94,7 +94,7 @@ func (d *disk) abandonNext(err error) error {
 		_ = d.next.Close()
 		_ = os.Remove(d.next.Name())
 	}
-	d.next, d.f.walk = nil, nil
+	d.next, d.logReader.snapshot = nil, nil
 	p := &d.compaction
 	p.pause = min(max(diskRetry, 2*p.pause), diskRetryMost)
 	p.failure, p.tryAt, p.surveyAt = err, d.c.uptime()+p.pause, 0

@@ -27,7 +27,7 @@ func bloated(t *testing.T) (*instance, func(value string, free int64) string) {
 		a.disk.compaction.surveyAt = 0
 		a.write(value, false, "a")
 		a.disk.save(false)
-		if a.commitPoint() != a.Pos().N {
+		if a.readCommitPoint() != a.Pos().N {
 			t.Fatalf("%s is not committed: %s", value, a.Status().DiskFault)
 		}
 		opened(t, durableIn(crashed(t, a.cfg.Dir))).wantVisible(map[string]string{"a": value})

@@ -87,13 +87,13 @@ func (e *entry) version() Version {
 // be the number of the last applied record.
 func (r *replica) saveDigests(n uint64) {
 	if n%markEvery == 0 {
-		for _, t := range r.index {
-			t.marks = append(t.marks[max(0, len(t.marks)-maxMarks+1):], t.mark(Pos{r.reign().Epoch, n}))
+		for _, t := range r.byIndex {
+			t.marks = append(t.marks[max(0, len(t.marks)-maxMarks+1):], t.mark(Pos{r.lastTerm().Epoch, n}))
 		}
 	}
 }
 
-func (t *table) mark(at Pos) digest { return digest{Pos: at, Count: t.logged, Hash: t.sum} }
+func (t *table) mark(at Pos) digest { return digest{Pos: at, Count: t.logged, Hash: t.contentDigest} }
 
 // allMarks returns the saved digests of table t, followed by its current digest.
 func (r *replica) allMarks(t *table) []digest { return append(slices.Clone(t.marks), t.mark(r.pos())) }
@@ -101,13 +101,13 @@ func (r *replica) allMarks(t *table) []digest { return append(slices.Clone(t.mar
 // serveCompare prepares stream f for a peer that wants to compare its copy of a cache with the local one. The
 // peer is not treated as a slave.
 func (c *master) serveCompare(f *follower, index uint64) (*welcome, error) {
-	r, marks := c.own, []digest{{}} // the digest of an empty cache, for a copy that does not have this cache
-	f.from, f.pull, f.cur = r, true, r.ring.at(r.ring.last)
-	if index < uint64(len(r.index)) {
-		t := r.index[index]
-		f.walk, marks = &walk{begun: true, table: int(index), slot: t.slots.end - 1, compares: true}, r.allMarks(t)
+	r, marks := c.local, []digest{{}} // the digest of an empty cache, for a copy that does not have this cache
+	f.source, f.pull, f.cursor = r, true, r.log.at(r.log.last)
+	if index < uint64(len(r.byIndex)) {
+		t := r.byIndex[index]
+		f.snapshot, marks = &snapshotCursor{begun: true, table: int(index), slot: t.slots.end - 1, compares: true}, r.allMarks(t)
 	}
-	return &welcome{instance: c.cfg.Instance, name: c.cfg.Name, reign: r.reign(), last: r.ring.last, resumes: true, marks: marks}, nil
+	return &welcome{instance: c.cfg.Instance, name: c.cfg.Name, term: r.lastTerm(), last: r.log.last, resumes: true, marks: marks}, nil
 }
 
 // Compare compares the copies of this cache on all instances that gossip knows. Each instance keeps its digest up to
@@ -115,9 +115,9 @@ func (c *master) serveCompare(f *follower, index uint64) (*welcome, error) {
 func (n *Named) Compare(ctx context.Context) (*Comparison, error) {
 	c := n.c
 	c.mu.Lock()
-	t, start := n.table(), c.own.pos()
+	t, start := n.table(), c.local.pos()
 	a := &Comparison{Cache: t.spec.Name, Equal: true, Differing: []Difference{}, Copies: []ComparedCopy{{Instance: c.cfg.Name}}}
-	partial, declared, isNew := t.partial, t.declared, len(c.own.index) == 0
+	partial, declared, isNew := t.partial, t.declared, len(c.local.byIndex) == 0
 	c.mu.Unlock()
 	switch {
 	case partial:
@@ -138,7 +138,7 @@ func (n *Named) Compare(ctx context.Context) (*Comparison, error) {
 		}
 		asked.Wait()
 		c.mu.Lock()
-		a.Copies[0].marks = c.own.allMarks(n.table())
+		a.Copies[0].marks = c.local.allMarks(n.table())
 		c.mu.Unlock()
 		return a.align(start)
 	})
@@ -153,8 +153,8 @@ func (n *Named) Compare(ctx context.Context) (*Comparison, error) {
 		}
 	}
 	c.mu.Lock()
-	c.count.Compared++
-	c.count.Differed += uint64(boolByte(!a.Equal))
+	c.counters.Compared++
+	c.counters.Differed += uint64(boolByte(!a.Equal))
 	c.mu.Unlock()
 	if !a.Equal {
 		n.differing(ctx, a)
@@ -193,7 +193,7 @@ func (n *Named) dial(ctx context.Context, addr netip.AddrPort) (*session, error)
 	n.c.mu.Lock()
 	code := n.table().code
 	n.c.mu.Unlock()
-	return n.c.dial(ctx, addr, modeCompare, Reign{Epoch: uint64(code)}, dialTime)
+	return n.c.dial(ctx, addr, modeCompare, Reign{Epoch: uint64(code)}, dialTimeout)
 }
 
 // fetchMarks asks a peer for its saved digests and stores them in p.marks. A failure is recorded in p.Fault,
@@ -252,18 +252,18 @@ func (p *ComparedCopy) setDigest(at Pos) bool {
 // differing finds the entries that are not the same in all copies.
 func (n *Named) differing(ctx context.Context, a *Comparison) {
 	c := n.c
-	own := make([]reused, 0, a.Copies[0].Entries*9/8) // with room to spare, because growing the slice would take long
+	own := make([]reusedEntry, 0, a.Copies[0].Entries*9/8) // with room to spare, because growing the slice would take long
 	c.mu.Lock()
 	t := n.table()
 	for i := range t.slots.end {
 		if e := t.slots.at(i).e; e != nil && e.n != 0 {
-			own = append(own, reused{e.contentHash(), t, e})
+			own = append(own, reusedEntry{e.contentHash(), t, e})
 		}
 		c.yieldLock(i)
 	}
-	last := c.own.ring.last
+	last := c.local.log.last
 	c.mu.Unlock()
-	slices.SortFunc(own, func(a, b reused) int { return compareReused(a, b.n) })
+	slices.SortFunc(own, func(a, b reusedEntry) int { return compareReused(a, b.n) })
 	at := map[string]int{}
 	note := func(i int, e *entry, v Version) {
 		k, ok := at[e.key()]
@@ -312,7 +312,7 @@ func (n *Named) differing(ctx context.Context, a *Comparison) {
 // fetchDiff compares the local entries with the remote copy at addr. It returns the remote entries that are
 // new or different, and the hashes of the local entries that the remote copy lacks. Both copies get time to
 // catch up, so that records in transit do not count as differences.
-func (n *Named) fetchDiff(ctx context.Context, addr netip.AddrPort, own []reused, last uint64) (other *table, gone []uint64, err error) {
+func (n *Named) fetchDiff(ctx context.Context, addr netip.AddrPort, own []reusedEntry, last uint64) (other *table, gone []uint64, err error) {
 	var s *session
 	if lags := pollUntil(ctx, func() bool {
 		if s, err = n.dial(ctx, addr); err == nil && s.w.last < last {
@@ -327,9 +327,9 @@ func (n *Named) fetchDiff(ctx context.Context, addr netip.AddrPort, own []reused
 	defer context.AfterFunc(ctx, func() { _ = s.conn.Close() })()
 	err = sendReused(s.conn, own)
 	other = newTable(Spec{})
-	into := replica{index: slices.Repeat([]*table{other}, MaxCaches)}
+	into := replica{byIndex: slices.Repeat([]*table{other}, MaxCaches)}
 	for err == nil {
-		_ = s.conn.SetDeadline(time.Now().Add(n.c.silence()))
+		_ = s.conn.SetDeadline(time.Now().Add(n.c.idleTimeout()))
 		var kind frame.Kind
 		var body []byte
 		switch kind, body, err = s.r.Next(); {

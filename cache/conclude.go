@@ -12,7 +12,7 @@ func (c *Cache) Conclude() Pos {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.cfg.Quorum {
-		c.writeSet(InstanceID{})
+		c.appendSyncSet(InstanceID{})
 		c.wake()
 	}
 	return c.seal()

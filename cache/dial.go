@@ -34,7 +34,7 @@ func (c *Cache) dial(ctx context.Context, addr netip.AddrPort, m mode, reign Rei
 	}
 	s := &session{conn: secure.NewConn(raw, true), addr: addr, asked: c.hello(m, reign)}
 	defer context.AfterFunc(ctx, func() { _ = raw.Close() })()
-	if err := c.greet(s, wait); err != nil {
+	if err := c.handshake(s, wait); err != nil {
 		c.guard.Drop(s.conn)
 		return nil, fmt.Errorf("%v: %w", addr, err)
 	}
@@ -42,9 +42,9 @@ func (c *Cache) dial(ctx context.Context, addr netip.AddrPort, m mode, reign Rei
 	return s, nil
 }
 
-// greet performs the client's side of the handshake. It sets up TLS if that is configured, sends the hello
+// handshake performs the client's side of the handshake. It sets up TLS if that is configured, sends the hello
 // frame, and reads the peer's welcome frame.
-func (c *Cache) greet(s *session, wait time.Duration) error {
+func (c *Cache) handshake(s *session, wait time.Duration) error {
 	if err := c.guard.Track(s.conn); err != nil {
 		return err
 	}
@@ -80,12 +80,12 @@ func (c *Cache) greet(s *session, wait time.Duration) error {
 // connect opens a connection to another instance's cache. If that fails, it tries the address that
 // Config.Detour returns.
 func (c *Cache) connect(ctx context.Context, addr netip.AddrPort) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, dialTime)
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	if c.cfg.Detour == nil {
 		return c.cfg.Network.Dial(ctx, addr)
 	}
-	first, cancel := context.WithTimeout(ctx, dialTime/2)
+	first, cancel := context.WithTimeout(ctx, dialTimeout/2)
 	defer cancel()
 	conn, err := c.cfg.Network.Dial(first, addr)
 	if err == nil || ctx.Err() != nil {
@@ -108,12 +108,12 @@ func (c *Cache) Ask(ctx context.Context) <-chan []byte {
 	var asked sync.WaitGroup
 	for _, m := range members {
 		asked.Go(func() {
-			s, err := c.dial(ctx, m.Addr, modeAsk, Reign{}, dialTime)
+			s, err := c.dial(ctx, m.Addr, modeAsk, Reign{}, dialTimeout)
 			if err != nil {
 				return
 			}
 			defer c.guard.Drop(s.conn)
-			_ = s.conn.SetDeadline(time.Now().Add(dialTime))
+			_ = s.conn.SetDeadline(time.Now().Add(dialTimeout))
 			if kind, body, err := s.r.Next(); err == nil && kind == frame.Answer {
 				answers <- body
 			}

@@ -164,7 +164,7 @@ func TestEndsAnyTime(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		_, err := a.disk.step(a.own.ring.last)
+		_, err := a.disk.step(a.local.log.last)
 		a.Cache.mu.Unlock()
 		if err != nil {
 			t.Fatal(err)
@@ -176,16 +176,16 @@ func TestEndsAnyTime(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if n := len(r.history); n > len(a.own.history) || !slices.Equal(r.history, a.own.history[:n]) {
-			t.Fatalf("step %d: the terms are %v, and were %v", n, r.history, a.own.history)
+		if n := len(r.terms); n > len(a.local.terms) || !slices.Equal(r.terms, a.local.terms[:n]) {
+			t.Fatalf("step %d: the terms are %v, and were %v", n, r.terms, a.local.terms)
 		}
-		if got := sumsOf(r); got != truth[r.ring.last] || r.ring.last < before {
-			t.Fatalf("step %d: after record %d there is %+v, want %+v", n, before, got, truth[r.ring.last])
+		if got := sumsOf(r); got != truth[r.log.last] || r.log.last < before {
+			t.Fatalf("step %d: after record %d there is %+v, want %+v", n, before, got, truth[r.log.last])
 		}
-		before = r.ring.last
-		if w := a.disk.f.walk; n > 200 && w != nil && w.turn && w.table == 0 { // all that the snapshot has not come to is finished
+		before = r.log.last
+		if w := a.disk.logReader.snapshot; n > 200 && w != nil && w.turn && w.table == 0 { // all that the snapshot has not come to is finished
 			for i := w.slot; i > 0; i-- {
-				if e := a.own.tables[0].slots.at(i).e; e != nil {
+				if e := a.local.tables[0].slots.at(i).e; e != nil {
 					remove(strings.Clone(e.key()))
 				}
 			}
@@ -288,7 +288,7 @@ func TestFullDisk(t *testing.T) {
 func TestSlowDisk(t *testing.T) {
 	dir := t.TempDir()
 	a := notRun(t, dir)
-	a.own.ring.limit = 1 << 20
+	a.local.log.limit = 1 << 20
 	a.promote(1)
 	for range 3 {
 		a.disk.tryAt = 0
@@ -301,7 +301,7 @@ func TestSlowDisk(t *testing.T) {
 		for n := range 20 {
 			a.put(fmt.Sprint("k", n), strings.Repeat("v", 100<<10))
 		}
-		if a.disk.save(false); a.disk.fault == "" {
+		if a.disk.save(false); a.disk.lastError == "" {
 			t.Error("it wrote a log that is gone")
 		}
 		if _, err := os.Stat(filepath.Join(dir, diskNext)); err == nil {
@@ -309,7 +309,7 @@ func TestSlowDisk(t *testing.T) {
 		}
 	}
 	a.disk.save(true)
-	if r, err := a.disk.read(filepath.Join(dir, diskName)); err != nil || sumsOf(r) != sumsOf(a.own) {
+	if r, err := a.disk.read(filepath.Join(dir, diskName)); err != nil || sumsOf(r) != sumsOf(a.local) {
 		t.Errorf("then it is kept again: %v", err)
 	}
 }
@@ -360,8 +360,8 @@ func TestPausesOfAFullDisk(t *testing.T) {
 	if err := os.Mkdir(filepath.Join(dir, "later"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if a.disk.save(false); a.disk.fault != "" || a.disk.pause != 0 {
-		t.Errorf("there is room, and it failed: %v; it would pause for %v", a.disk.fault, a.disk.pause)
+	if a.disk.save(false); a.disk.lastError != "" || a.disk.pause != 0 {
+		t.Errorf("there is room, and it failed: %v; it would pause for %v", a.disk.lastError, a.disk.pause)
 	}
 }
 
@@ -411,7 +411,7 @@ func BenchmarkLoad(b *testing.B) {
 		if err := c.Close(); err != nil {
 			b.Fatal(err)
 		}
-		if c = open(); c.own.ring.last == 0 {
+		if c = open(); c.local.log.last == 0 {
 			b.Fatal("nothing was read")
 		}
 	}

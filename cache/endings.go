@@ -39,16 +39,16 @@ func (r *record) ends() bool { return r.op == OpRemove || r.writes() && r.flags&
 // indexEndings adds a part of the log to the index, and reports whether the index is complete.
 func (c *divergence) indexEndings() (done bool) {
 	x := &c.endings
-	if x.of != c.own {
-		*x = endings{of: c.own, last: map[uint64]ending{}}
+	if x.of != c.local {
+		*x = endings{of: c.local, last: map[uint64]ending{}}
 	}
 	x.usedAt = c.uptime()
-	x.read = c.own.ring.scan(x.read, func(rec *record, n uint64) {
+	x.read = c.local.log.scan(x.read, func(rec *record, n uint64) {
 		if rec.ends() {
 			x.last[endingKey(rec.cache, rec.text())] = ending{n, rec.created}
 		}
 	})
-	return x.read == c.own.ring.last
+	return x.read == c.local.log.last
 }
 
 // lastEnding returns the last record in memory that has finished or removed a key, or zero.
@@ -63,7 +63,7 @@ func (c *divergence) lastEnding(t *table, key string) ending {
 // Such an entry is never evicted, so the cluster has ended it, however long ago. It is listed and not dropped, because
 // the memory may lack the record that began it. For pause and the result, see findOrphans.
 func (r *replica) markEnded(all []*orphan, newer *replica, fork uint64, pause func() bool) bool {
-	if len(all) == 0 || fork == 0 || !r.ring.holds(fork) {
+	if len(all) == 0 || fork == 0 || !r.log.hasAllAfter(fork) {
 		return true
 	}
 	type work struct{ over, begunSince bool }
@@ -79,8 +79,8 @@ func (r *replica) markEnded(all []*orphan, newer *replica, fork uint64, pause fu
 			of[o] = lacking[key]
 		}
 	}
-	for read := uint64(0); len(lacking) > 0 && read < r.ring.last; {
-		read = r.ring.scan(read, func(rec *record, n uint64) {
+	for read := uint64(0); len(lacking) > 0 && read < r.log.last; {
+		read = r.log.scan(read, func(rec *record, n uint64) {
 			switch w := lacking[endingKey(rec.cache, rec.text())]; {
 			case w == nil:
 			case rec.ends():

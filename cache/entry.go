@@ -20,7 +20,7 @@ type entry struct {
 	sum      [3]byte // checksum of key, value and flags, if the entry is in the log
 	reported uint8   // the period in which the master last reported a read to the slaves, see table.readPeriod
 	inFlight bool
-	message  bool // the value is a message that does not count as an entry; see table.countsApart
+	message  bool // the value is a message that does not count as an entry; see table.hasOwnLimit
 }
 
 const entryHeader = unsafe.Sizeof(entry{})

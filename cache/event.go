@@ -32,7 +32,7 @@ func (e *events) put(ev Event) {
 		e.queue = append(e.queue, ev)
 	}
 	e.mu.Unlock()
-	e.wake.raise()
+	e.wake.notify()
 }
 
 // electionEvents are the event types that the election or an alarm depends on. They are never dropped.

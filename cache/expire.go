@@ -101,8 +101,8 @@ func (c *Cache) runExpiry(ctx context.Context) {
 	for ctx.Err() == nil {
 		c.mu.Lock()
 		c.adoptPending()
-		for i := 0; i < len(c.own.tables); c.yieldLock(0) {
-			if c.expireDue(c.own.tables[i]) {
+		for i := 0; i < len(c.local.tables); c.yieldLock(0) {
+			if c.expireDue(c.local.tables[i]) {
 				i++
 			}
 		}
@@ -116,7 +116,7 @@ func (c *Cache) runExpiry(ctx context.Context) {
 func (c *master) expireDue(t *table) (done bool) {
 	defer c.wake()
 	var expire func(*entry)
-	if c.writing || t.partial { // the master does not replicate all removals of a partial cache
+	if c.writable || t.partial { // the master does not replicate all removals of a partial cache
 		expire = func(e *entry) { c.expire(t, e) }
 		if c.shrink(t) {
 			return false
@@ -146,7 +146,7 @@ func (c *master) recordRead(t *table, e *entry, now int64) {
 	e.used = now
 	if w := t.readPeriod(now); w != e.reported && e.n != 0 && !e.inFlight {
 		e.reported = w
-		c.own.ring.append(&record{op: opDropOrphan, cache: t.code, created: now, value: bytesOf(e.key())})
+		c.local.log.append(&record{op: opDropOrphan, cache: t.code, created: now, value: bytesOf(e.key())})
 		c.wake()
 	}
 }

@@ -16,7 +16,7 @@ type flightLog struct{ keys []string }
 func (t *table) noteFlight(key string) {
 	switch log := t.flightLog; {
 	case log == nil:
-	case len(log.keys) >= max(minFlightLog, len(t.flying)):
+	case len(log.keys) >= max(minFlightLog, len(t.inFlight)):
 		log.keys, t.flightLog = nil, nil
 	default:
 		log.keys = append(log.keys, strings.Clone(key))

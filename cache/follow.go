@@ -18,123 +18,123 @@ import (
 type slave struct {
 	*storage
 
-	target  Reign          // term of the master to follow; zero: none
-	at      netip.AddrPort // address of the master's cache
-	retarg  signal         // wakes the goroutine that follows the master, because target or at has changed
-	stream  stream
-	greeted greeting           // of the master that this slave has connected to last
-	part    *replica           // incomplete snapshot from a stream that broke; the next stream completes it
-	stop    context.CancelFunc // ends the stream to the master, or a running call of Barrier
-	short   bool               // the master's entries do not fit into this instance's memory
-	retryAt time.Duration      // when to request a copy again, if short is set
+	masterTerm      Reign          // term of the master to follow; zero: none
+	masterAddr      netip.AddrPort // address of the master's cache
+	masterChanged   signal         // wakes the goroutine that follows the master, because target or at has changed
+	stream          stream
+	greeted         greeting           // of the master that this slave has connected to last
+	partialSnapshot *replica           // incomplete snapshot from a stream that broke; the next stream completes it
+	cancelStream    context.CancelFunc // ends the stream to the master, or a running call of Barrier
+	outOfMemory     bool               // the master's entries do not fit into this instance's memory
+	retryAt         time.Duration      // when to request a copy again, if short is set
 
-	streamed level   // with the master that this slave has connected to last
-	compared []level // with the peers of the last barrier
+	caughtUpWithMaster caughtUp   // with the master that this slave has connected to last
+	caughtUpWithPeers  []caughtUp // with the peers of the last barrier
 }
 
 // unfollow stops receiving log records: it closes the stream from the master and cancels a running Barrier.
 func (c *slave) unfollow() {
-	c.target, c.at = Reign{}, netip.AddrPort{}
-	c.stop()
+	c.masterTerm, c.masterAddr = Reign{}, netip.AddrPort{}
+	c.cancelStream()
 	if conn := c.stream.conn; conn != nil { // closed here, so that no further record is applied
 		_ = conn.Close()
 	}
-	c.retarg.raise()
+	c.masterChanged.notify()
 }
 
 // stream is the state of the connection on which this instance receives log records. A slave receives them
 // from the master, and a new master from a peer while it catches up ([Cache.Barrier]). The cache's mutex
 // guards the fields.
 type stream struct {
-	conn      *secure.Conn // nil: there is no connection
-	from      InstanceID
-	epoch     uint64        // epoch of the term in which the other end sends records
-	connected bool          // a master has accepted this slave
-	copying   bool          // this copy is incomplete until a snapshot has arrived
-	building  *replica      // the part of the snapshot that has arrived; nil: no snapshot is on its way
-	reused    []reused      // entries of the snapshot that an earlier stream had already delivered
-	snapped   uint64        // the snapshot is complete once the log record with this number has arrived; 0: not known yet
-	taken     int           // number of entries of the snapshot that have arrived
-	entries   uint64        // about how many entries the snapshot has
-	reported  time.Duration // when the last event about the snapshot's progress was sent
-	fork      uint64        // number of the last log record that is the same in the old copy and in the snapshot
-	echo      time.Duration // when this slave sent the last ack that the master has confirmed
-	heard     time.Duration // when the last frame arrived
-	timed     bool          // this stream has set the log's clock; later frames only set it forward
-	last      uint64        // number of the last record in the master's log
-	anew      bool          // this slave has to request a snapshot when it connects again
-	offered   bool          // this stream has sent the entries in c.pending to the master
-	idle      bool          // this instance keeps no copy, and ignores the entries
-	catchUp   uint64        // number of the master's last record when the stream began
-	resumed   uint64        // number of this copy's last record at that time
-	acks      *acker        // nil unless this instance receives records from a master
+	conn              *secure.Conn // nil: there is no connection
+	from              InstanceID
+	epoch             uint64        // epoch of the term in which the other end sends records
+	connected         bool          // a master has accepted this slave
+	incomplete        bool          // this copy is incomplete until a snapshot has arrived
+	incoming          *replica      // the part of the snapshot that has arrived; nil: no snapshot is on its way
+	reused            []reusedEntry // entries of the snapshot that an earlier stream had already delivered
+	snapshotEnd       uint64        // the snapshot is complete once the log record with this number has arrived; 0: not known yet
+	received          int           // number of entries of the snapshot that have arrived
+	entries           uint64        // about how many entries the snapshot has
+	reported          time.Duration // when the last event about the snapshot's progress was sent
+	fork              uint64        // number of the last log record that is the same in the old copy and in the snapshot
+	confirmedAckAt    time.Duration // when this slave sent the last ack that the master has confirmed
+	lastFrameAt       time.Duration // when the last frame arrived
+	clockSet          bool          // this stream has set the log's clock; later frames only set it forward
+	masterLast        uint64        // number of the last record in the master's log
+	needsSnapshot     bool          // this slave has to request a snapshot when it connects again
+	orphansSent       bool          // this stream has sent the entries in c.pending to the master
+	noCopy            bool          // this instance keeps no copy, and ignores the entries
+	masterLastAtStart uint64        // number of the master's last record when the stream began
+	ownLastAtStart    uint64        // number of this copy's last record at that time
+	acks              *acker        // nil unless this instance receives records from a master
 }
 
 const (
-	dialTime   = 2 * time.Second
-	holdTime   = 30 * time.Second // how long an instance, or the keeper of a dead one, may take to answer
-	retryLeast = 5 * time.Millisecond
-	retryMost  = time.Second
+	dialTimeout   = 2 * time.Second
+	answerTimeout = 30 * time.Second // how long an instance, or the keeper of a dead one, may take to answer
+	minRetryPause = 5 * time.Millisecond
+	maxRetryPause = time.Second
 )
 
-// errFenced ends a stream to a master whose term is older than the one that this slave has promised to
+// errOldMaster ends a stream to a master whose term is older than the one that this slave has promised to
 // follow.
-var errFenced = errors.New("cache: this slave has promised to follow a newer master")
+var errOldMaster = errors.New("cache: this slave has promised to follow a newer master")
 
 // follow keeps a stream open to the present master until ctx ends.
 func (c *Cache) follow(ctx context.Context) {
-	pause := retryLeast
+	pause := minRetryPause
 	var last Reign
 	for ctx.Err() == nil {
 		c.mu.Lock()
-		reign, addr := c.target, c.at
-		if !addr.IsValid() || c.fence.Outranks(reign) {
+		reign, addr := c.masterTerm, c.masterAddr
+		if !addr.IsValid() || c.promisedTerm.Outranks(reign) {
 			c.mu.Unlock()
-			timing.Sleep(ctx, c.retarg, time.Hour)
+			timing.Sleep(ctx, c.masterChanged, time.Hour)
 			continue
 		}
 		select {
-		case <-c.retarg: // the new target was read above, so the signal is no longer needed
+		case <-c.masterChanged: // the new target was read above, so the signal is no longer needed
 		default:
 		}
 		life := time.Duration(math.MaxInt64)
-		if c.short && c.keepsNoCopy() && !c.cfg.NoCopy {
+		if c.outOfMemory && c.keepsNoCopy() && !c.cfg.NoCopy {
 			life = c.retryAt - c.uptime()
 		}
 		inner, cancel := context.WithTimeout(ctx, life)
-		c.stop = cancel
+		c.cancelStream = cancel
 		c.mu.Unlock()
 		if reign != last {
-			last, pause = reign, retryLeast
+			last, pause = reign, minRetryPause
 		}
 		began := c.uptime()
 		welcomed, err := c.followMaster(inner, reign, addr)
 		cancel()
 		c.cfg.Log.Debug().Err(err).Stringer("addr", addr).Msg("Stream to the master ended")
 		if welcomed {
-			pause = retryLeast
+			pause = minRetryPause
 			c.emit(Event{Type: EventBroken, Peer: reign.Instance, Addr: addr, Epoch: reign.Epoch, Detail: err.Error()})
-			if c.uptime()-began > retryMost {
+			if c.uptime()-began > maxRetryPause {
 				continue // dial again at once, because the keeper of a dead master may report the death
 			}
 		}
 		if dead, ok := errors.AsType[*secure.DeadError](err); ok {
 			o := obituary(dead.Notice)
 			c.emit(Event{Type: EventObituary, Peer: o.Instance, Addr: addr, Obituary: o})
-			pause = retryMost
+			pause = maxRetryPause
 		}
 		if errors.Is(err, syscall.ECONNREFUSED) {
 			c.emit(Event{Type: EventRefused, Peer: reign.Instance, Addr: addr, Epoch: reign.Epoch})
 		}
-		timing.Sleep(ctx, c.retarg, pause/2+rand.N(pause))
-		pause = min(2*pause, retryMost)
+		timing.Sleep(ctx, c.masterChanged, pause/2+rand.N(pause))
+		pause = min(2*pause, maxRetryPause)
 	}
 }
 
 // followMaster connects to a master and replicates its log until the stream ends. The result welcomed is true
 // if the master accepted this slave.
 func (c *Cache) followMaster(ctx context.Context, reign Reign, addr netip.AddrPort) (welcomed bool, err error) {
-	s, err := c.dial(ctx, addr, modeFollow, reign, holdTime)
+	s, err := c.dial(ctx, addr, modeFollow, reign, answerTimeout)
 	if err != nil {
 		return false, err
 	}
@@ -154,13 +154,13 @@ func (c *Cache) copyFrom(ctx context.Context, s *session, pull bool) error {
 		c.mu.Unlock()
 		return ctx.Err()
 	}
-	c.attach(stream{idle: s.asked.idle, conn: s.conn, from: s.w.instance, epoch: s.w.reign.Epoch, connected: !pull, heard: c.uptime(), last: s.w.last})
+	c.attach(stream{noCopy: s.asked.noCopy, conn: s.conn, from: s.w.instance, epoch: s.w.term.Epoch, connected: !pull, lastFrameAt: c.uptime(), masterLast: s.w.last})
 	if !pull {
-		if c.streamed.id != s.w.instance {
-			c.streamed = level{id: s.w.instance, name: s.w.name}
+		if c.caughtUpWithMaster.id != s.w.instance {
+			c.caughtUpWithMaster = caughtUp{id: s.w.instance, name: s.w.name}
 		}
 		c.greeted = greeting{s.w.instance, s.w.greeting}
-		c.emit(Event{Type: EventConnected, Peer: s.w.instance, Name: s.w.name, Addr: s.addr, Epoch: s.w.reign.Epoch, RoundTrip: s.took})
+		c.emit(Event{Type: EventConnected, Peer: s.w.instance, Name: s.w.name, Addr: s.addr, Epoch: s.w.term.Epoch, RoundTrip: s.took})
 	}
 	c.mu.Unlock()
 	defer c.streamClosed(s.conn)
@@ -174,10 +174,10 @@ func (c *Cache) copyFrom(ctx context.Context, s *session, pull bool) error {
 // so that a later stream can resume the transfer.
 func (c *slave) attach(s stream) {
 	old := &c.stream
-	if old.building != nil {
-		c.part = old.building
+	if old.incoming != nil {
+		c.partialSnapshot = old.incoming
 	}
-	s.anew, s.copying, s.taken, s.entries = old.anew, old.copying, old.taken, old.entries
+	s.needsSnapshot, s.incomplete, s.received, s.entries = old.needsSnapshot, old.incomplete, old.received, old.entries
 	c.stream = s
 }
 
@@ -185,8 +185,8 @@ func (c *slave) attach(s stream) {
 // in w. Then it tells the sender to start, if the sender waits for that.
 func (c *Cache) request(conn *secure.Conn, w *welcome, pull bool) error {
 	c.mu.Lock()
-	idle, b := c.stream.idle, c.part
-	c.part = nil
+	idle, b := c.stream.noCopy, c.partialSnapshot
+	c.partialSnapshot = nil
 	c.mu.Unlock()
 	if idle {
 		if w.resumes {
@@ -194,7 +194,7 @@ func (c *Cache) request(conn *secure.Conn, w *welcome, pull bool) error {
 		}
 		return nil
 	}
-	var all []reused
+	var all []reusedEntry
 	switch {
 	case !w.snapshot:
 		b = nil
@@ -204,11 +204,11 @@ func (c *Cache) request(conn *secure.Conn, w *welcome, pull bool) error {
 		all = b.resume(w)
 	}
 	c.mu.Lock()
-	err := errFenced
+	err := errOldMaster
 	if c.stream.conn == conn {
 		err = c.prepare(w, b, all)
-	} else if c.part == nil {
-		c.part = b
+	} else if c.partialSnapshot == nil {
+		c.partialSnapshot = b
 	}
 	c.mu.Unlock()
 	if err == nil && (pull || w.resumes) {
@@ -221,22 +221,22 @@ func (c *Cache) request(conn *secure.Conn, w *welcome, pull bool) error {
 //
 // If a snapshot follows, it is written to the replica b. The slice kept lists the entries that b still has
 // from an interrupted snapshot.
-func (c *Cache) prepare(w *welcome, b *replica, kept []reused) error {
+func (c *Cache) prepare(w *welcome, b *replica, kept []reusedEntry) error {
 	s := &c.stream
-	s.copying, s.taken, s.entries = w.snapshot, len(kept), w.entries
-	s.catchUp = w.last
-	s.resumed = c.own.ring.last
+	s.incomplete, s.received, s.entries = w.snapshot, len(kept), w.entries
+	s.masterLastAtStart = w.last
+	s.ownLastAtStart = c.local.log.last
 	if !w.snapshot {
 		c.revealAll() // the sender's log has all records of this copy
-		c.setClock(c.own, w.now)
+		c.setClock(c.local, w.now)
 		return nil
 	}
 	c.setClock(b, w.now)
 	if err := b.begin(w); err != nil {
 		return err
 	}
-	s.building, s.reused, s.fork, s.reported = b, kept, w.fork, c.uptime()
-	c.emit(Event{Type: EventSnapshot, Peer: w.instance, Name: w.name, Count: s.taken, To: w.entries, Detail: "begins"})
+	s.incoming, s.reused, s.fork, s.reported = b, kept, w.fork, c.uptime()
+	c.emit(Event{Type: EventSnapshot, Peer: w.instance, Name: w.name, Count: s.received, To: w.entries, Detail: "begins"})
 	return nil
 }
 
@@ -244,10 +244,10 @@ func (c *Cache) prepare(w *welcome, b *replica, kept []reused) error {
 // clock back, because a new master's clock can differ. In later frames, an earlier time just means that the
 // frame was delayed.
 func (c *slave) setClock(log *replica, now int64) {
-	if offset := now - c.uptime().Milliseconds(); offset > log.offset || !c.stream.timed {
-		log.offset = offset
+	if offset := now - c.uptime().Milliseconds(); offset > log.clockOffset || !c.stream.clockSet {
+		log.clockOffset = offset
 	}
-	c.stream.timed = true
+	c.stream.clockSet = true
 }
 
 // streamClosed notes that the stream over conn has ended.
@@ -257,9 +257,9 @@ func (c *slave) streamClosed(conn *secure.Conn) {
 	if c.stream.conn != conn {
 		return // another stream has replaced this one
 	}
-	echo := c.stream.echo
-	if c.stream.building != nil {
+	echo := c.stream.confirmedAckAt
+	if c.stream.incoming != nil {
 		echo = 0 // the master confirmed acks for the incomplete snapshot, and not for the copy in use
 	}
-	c.attach(stream{last: c.stream.last, echo: echo})
+	c.attach(stream{masterLast: c.stream.masterLast, confirmedAckAt: echo})
 }

@@ -39,7 +39,7 @@ func TestWatcherOfACopyThatIsGivenUp(t *testing.T) {
 	await(t, "a watcher", func() bool {
 		a.Cache.mu.Lock()
 		defer a.Cache.mu.Unlock()
-		return a.grown.c != nil
+		return a.logGrown.c != nil
 	})
 	a.Release()
 	a.Cache.mu.Lock()
@@ -53,7 +53,7 @@ func TestWatcherOfACopyThatIsGivenUp(t *testing.T) {
 
 // While a new copy comes the old one gives way, but not what is in flight there.
 func TestTheOldCopyGivesWayToTheNewOne(t *testing.T) {
-	a := start(t, "a", func(cfg *Config) { cfg.MaxBytes = leastBytes })
+	a := start(t, "a", func(cfg *Config) { cfg.MaxBytes = minBytes })
 	a.promote(1)
 	value := string(make([]byte, 100<<10))
 	if err := a.named().PutInFlight(t.Context(), "flight", []byte("begun")); err != nil {
@@ -68,13 +68,13 @@ func TestTheOldCopyGivesWayToTheNewOne(t *testing.T) {
 	defer c.mu.Unlock()
 	b := newReplica(&c.cfg)
 	for n := 0; ; n++ { // somewhat more than the master keeps: it evicts while it sends
-		if held := b.totals().memory; held > c.cfg.forEntries()+c.cfg.forEntries()/4 {
+		if held := b.totals().memory; held > c.cfg.entryLimit()+c.cfg.entryLimit()/4 {
 			break
 		}
 		b.tables[0].set(nil, fmt.Sprint("k", n), []byte(value), uint64(n+1), 0, false)
 	}
-	c.stream.building = b
-	if c.stopIfTooLarge() || c.stream.building == nil || c.own.tables[0].peek("flight") == nil {
+	c.stream.incoming = b
+	if c.stopIfTooLarge() || c.stream.incoming == nil || c.local.tables[0].peek("flight") == nil {
 		t.Error("the copy is given up, or what was in flight")
 	}
 }
@@ -95,7 +95,7 @@ func TestDigestOfARecordThatSettles(t *testing.T) {
 	}
 	a.put("flight", "done")
 	a.mu1(func(r *replica) {
-		if m := r.tables[0].marks; len(m) != 1 || m[0] != (digest{Pos: Pos{1, markEvery}, Count: r.tables[0].logged, Hash: r.tables[0].sum}) {
+		if m := r.tables[0].marks; len(m) != 1 || m[0] != (digest{Pos: Pos{1, markEvery}, Count: r.tables[0].logged, Hash: r.tables[0].contentDigest}) {
 			t.Errorf("the digest is %+v, and now %+v", m, r.tables[0].mark(r.pos()))
 		}
 	})

@@ -21,7 +21,7 @@ func (c *Cache) setUpGossip() {
 		Role:     c.role,
 		State:    c.ownDigest,
 		OnState:  c.compareDigest,
-		OnMember: c.meet,
+		OnMember: c.onPeerSeen,
 		OnGone:   func(id gossip.ID) { c.emit(Event{Type: EventMemberGone, Peer: id}) },
 		Log:      c.cfg.Log,
 		Warn:     c.rejects.warn,
@@ -68,26 +68,26 @@ func (c *Cache) role() (master bool, term gossip.Term) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
-	case c.leading:
-		return true, advertised(c.own.reign())
+	case c.isMaster:
+		return true, advertised(c.local.lastTerm())
 	case c.cfg.TellPromise:
-		return false, advertised(c.fence)
+		return false, advertised(c.promisedTerm)
 	}
-	return false, advertised(c.target)
+	return false, advertised(c.masterTerm)
 }
 
 func advertised(r Reign) gossip.Term { return gossip.Term{Epoch: r.Epoch, Instance: r.Instance} }
 
-// meet emits EventMember for a member that gossip has discovered. With Config.AutoFollow, it also follows the
+// onPeerSeen emits EventMember for a member that gossip has discovered. With Config.AutoFollow, it also follows the
 // member if that is a master and this instance has not accepted a newer term.
-func (c *Cache) meet(m gossip.Member) {
+func (c *Cache) onPeerSeen(m gossip.Member) {
 	term := Reign{Epoch: m.Term.Epoch, Instance: m.Term.Instance}
 	c.emit(Event{Type: EventMember, Peer: m.Instance, Name: m.Name, Addr: m.Addr, Epoch: term.Epoch, Reign: term})
 	if !c.cfg.AutoFollow || !m.Master || term.Instance != m.Instance {
 		return
 	}
 	c.mu.Lock()
-	newer := term.Outranks(c.fence) || term == c.fence
+	newer := term.Outranks(c.promisedTerm) || term == c.promisedTerm
 	c.mu.Unlock()
 	if newer {
 		c.Follow(term, m.Addr)
@@ -98,7 +98,7 @@ func (c *Cache) meet(m gossip.Member) {
 func (c *Cache) ownDigest() []byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	own, _ := c.own.digest()
+	own, _ := c.local.digest()
 	return own.append(nil, c.cfg.Instance)
 }
 
@@ -112,13 +112,13 @@ func (c *Cache) compareDigest(encoded []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := &c.stream
-	if id != s.from || !s.connected || s.building != nil {
+	if id != s.from || !s.connected || s.incoming != nil {
 		return
 	}
-	if own, _ := c.own.digest(); own.Pos == d.Pos && own != d {
-		c.count.Resyncs++
+	if own, _ := c.local.digest(); own.Pos == d.Pos && own != d {
+		c.counters.Resyncs++
 		c.emit(Event{Type: EventResync, Peer: id, Detail: "gossip shows that this copy differs from the master's"})
-		s.anew = true
+		s.needsSnapshot = true
 		_ = s.conn.Close()
 	}
 }

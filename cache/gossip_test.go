@@ -101,8 +101,8 @@ func TestGossipDigest(t *testing.T) {
 			x.stream = stream{conn: secure.NewConn(end, true), from: InstanceID{2}, connected: true}
 		})
 		b := gossipStart(t, n.host(2), 2, gossipPeers("10.0.0.1:7000"), func(x *gossipNode) {
-			x.own.index = x.own.tables
-			x.own.tables[0].set(nil, "key", nil, 1, 0, false)
+			x.local.byIndex = x.local.tables
+			x.local.tables[0].set(nil, "key", nil, 1, 0, false)
 		})
 		gossipPass(2 * pushPullInterval)
 		a.stop()

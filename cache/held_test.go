@@ -98,7 +98,7 @@ func TestWriteDoesNotWaitForRoom(t *testing.T) {
 }
 
 // What waits for an ack is a small frame: it is held back no longer than
-// holdMost, also when no ack comes.
+// maxBatchDelay, also when no ack comes.
 func TestALittleIsHeldBackAndALotIsNot(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", nil)
 	a.promote(1)
@@ -109,7 +109,7 @@ func TestALittleIsHeldBackAndALotIsNot(t *testing.T) {
 		a.Cache.mu.Lock()
 		defer a.Cache.mu.Unlock()
 		for f := range a.followers {
-			n = f.cur.n
+			n = f.cursor.n
 		}
 		return n
 	}
@@ -119,27 +119,27 @@ func TestALittleIsHeldBackAndALotIsNot(t *testing.T) {
 	await(t, "the first", func() bool { return sent() == a.Pos().N })
 	a.put("k", "v")
 	await(t, "the second, late", func() bool { return sent() == a.Pos().N })
-	// More than holdSize goes at once. The timer cannot be told from that here,
+	// More than batchBytes goes at once. The timer cannot be told from that here,
 	// so look at what the sender sleeps for.
 	a.Cache.mu.Lock()
 	for f := range a.followers {
-		a.Cache.groups = []*group{{}} // puts wait: one frame is on its way, whatever comes meanwhile
-		a.own.ring.append(&record{op: OpPut, key: []byte("k"), value: make([]byte, 2*holdSize)})
+		a.Cache.putGroups = []*commitGroup{{}} // puts wait: one frame is on its way, whatever comes meanwhile
+		a.local.log.append(&record{op: OpPut, key: []byte("k"), value: make([]byte, 2*batchBytes)})
 		if f.next(false, true).kind != 0 {
 			t.Error("a second frame is sent while puts wait for the first")
 		}
-		a.Cache.groups = nil
+		a.Cache.putGroups = nil
 		if f.next(false, false).kind == 0 {
 			t.Error("more than holdSize is held back")
 		}
 		for i, want := range []bool{false, true} { // too little, and enough with the first
-			a.own.ring.append(&record{op: OpPut, key: []byte("k"), value: make([]byte, i*holdSize)})
+			a.local.log.append(&record{op: OpPut, key: []byte("k"), value: make([]byte, i*batchBytes)})
 			sent := f.next(false, false).kind != 0
 			if sent != want {
-				t.Errorf("%d bytes: sent %v, want %v", a.own.ring.total-f.cur.read, sent, want)
+				t.Errorf("%d bytes: sent %v, want %v", a.local.log.total-f.cursor.read, sent, want)
 			}
-			if !sent && f.wakeAt <= a.own.ring.total {
-				t.Errorf("it sleeps until %d, which is reached at %d", f.wakeAt, a.own.ring.total)
+			if !sent && f.wakeAt <= a.local.log.total {
+				t.Errorf("it sleeps until %d, which is reached at %d", f.wakeAt, a.local.log.total)
 			}
 		}
 	}

@@ -12,11 +12,11 @@ import (
 // hidden has the entries that uncommitted writes have replaced. Most versions are dropped before anybody reads, so
 // they get into the map only when a reader needs it.
 type hidden struct {
-	first, last *prior               // all versions, in the order of the log
-	unmapped    *prior               // the first version that is not in the map yet; nil: all are
-	oldest      map[hiddenKey]*prior // the committed version of each key that has uncommitted ones, see index
+	first, last *priorVersion               // all versions, in the order of the log
+	unmapped    *priorVersion               // the first version that is not in the map yet; nil: all are
+	oldest      map[hiddenKey]*priorVersion // the committed version of each key that has uncommitted ones, see index
 	memory      int64
-	spare       []*prior // dropped versions, whose memory is used again
+	spare       []*priorVersion // dropped versions, whose memory is used again
 }
 
 // These constants limit hidden.spare.
@@ -30,21 +30,21 @@ type hiddenKey struct {
 	key string
 }
 
-// prior is a version of a key: an entry, or its absence, before a record changed it.
-type prior struct {
+// priorVersion is a version of a key: an entry, or its absence, before a record changed it.
+type priorVersion struct {
 	hiddenKey
 	until  uint64 // number of that record
 	exists bool
 	entry  Entry
-	newer  *prior // the next version of the same key
-	newest *prior // the last version of the same key; valid in the oldest one only
-	next   *prior // the next version of any key
+	newer  *priorVersion // the next version of the same key
+	newest *priorVersion // the last version of the same key; valid in the oldest one only
+	next   *priorVersion // the next version of any key
 }
 
 // versionExtra is the bookkeeping overhead of one version, in bytes.
 const versionExtra = 256
 
-func (v *prior) memory() int64 { return int64(len(v.key)+len(v.entry.Value)) + versionExtra }
+func (v *priorVersion) memory() int64 { return int64(len(v.key)+len(v.entry.Value)) + versionExtra }
 
 // hides reports whether writes to the table t that wait for their commit are hidden until then.
 func (c *master) hides(t *table) bool { return c.cfg.Quorum && t.spec.Synchronous }
@@ -72,10 +72,10 @@ func (c *master) hide(t *table, key string, old *entry, n uint64, now int64) {
 }
 
 // newVersion returns an empty version. Its value is empty, and not nil.
-func (h *hidden) newVersion() *prior {
+func (h *hidden) newVersion() *priorVersion {
 	last := len(h.spare) - 1
 	if last < 0 {
-		return &prior{entry: Entry{Value: []byte{}}}
+		return &priorVersion{entry: Entry{Value: []byte{}}}
 	}
 	v := h.spare[last]
 	h.spare = h.spare[:last]
@@ -83,11 +83,11 @@ func (h *hidden) newVersion() *prior {
 }
 
 // index returns the committed version of each key that has uncommitted ones.
-func (h *hidden) index() map[hiddenKey]*prior {
+func (h *hidden) index() map[hiddenKey]*priorVersion {
 	for ; h.unmapped != nil; h.unmapped = h.unmapped.next {
 		v := h.unmapped
 		if h.oldest == nil {
-			h.oldest = map[hiddenKey]*prior{}
+			h.oldest = map[hiddenKey]*priorVersion{}
 		}
 		if oldest := h.oldest[v.hiddenKey]; oldest != nil {
 			oldest.newest.newer = v
@@ -120,25 +120,25 @@ func (c *master) reveal() {
 		h.memory -= v.memory()
 		h.first = v.next
 		if len(h.spare) < maxSpares && cap(v.entry.Value) <= maxSpareValue {
-			*v = prior{entry: Entry{Value: v.entry.Value[:0]}}
+			*v = priorVersion{entry: Entry{Value: v.entry.Value[:0]}}
 			h.spare = append(h.spare, v)
 		}
 	}
 	if h.first == nil {
 		h.last = nil
 	}
-	c.room.announce()
-	c.grown.announce()
+	c.roomFreed.broadcast()
+	c.logGrown.broadcast()
 }
 
 // revealAll ends all hiding, because this instance follows another master's log now.
 func (c *master) revealAll() {
 	c.hidden = hidden{}
-	c.grown.announce()
+	c.logGrown.broadcast()
 }
 
 // committedVersion returns what readers see of a key that has hidden writes, and otherwise nil.
-func (h *hidden) committedVersion(t *table, key string) *prior {
+func (h *hidden) committedVersion(t *table, key string) *priorVersion {
 	if h.first == nil {
 		return nil
 	}
@@ -192,7 +192,7 @@ func (n *Named) awaitRoomToHide(ctx context.Context) (*table, error) {
 		if err != nil || !c.hides(t) || c.hidden.memory < c.cfg.RingBytes {
 			return t, err
 		}
-		if err := c.await(ctx, &c.room); err != nil {
+		if err := c.await(ctx, &c.roomFreed); err != nil {
 			return nil, err
 		}
 	}

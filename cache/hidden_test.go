@@ -94,7 +94,7 @@ func TestHiddenWrites(t *testing.T) {
 					a.wantVisible(visible(before))
 					a.mu1(func(*replica) { // the disk has only the first of the two
 						a.disk.storedN = between
-						a.endPuts()
+						a.releaseCommitted()
 					})
 					a.wantVisible(visible(first))
 					commit()
@@ -135,7 +135,7 @@ func TestWriteAfterHiddenPut(t *testing.T) {
 	a.wantVisible(map[string]string{"a": "2"})
 	a.mu1(func(*replica) {
 		a.disk.storedN = at.N
-		a.endPuts()
+		a.releaseCommitted()
 	})
 	a.wantVisible(map[string]string{"a": "2", "b": "1"})
 	commit()
@@ -173,7 +173,7 @@ func TestWatchShowsOnlyCommittedWrites(t *testing.T) {
 	go func() {
 		watch <- a.named().Watch(ctx, func(changes []Change) {
 			for _, ch := range changes {
-				if safe := a.commitPoint(); ch.N > safe {
+				if safe := a.readCommitPoint(); ch.N > safe {
 					t.Errorf("the watcher gets record %d, and %d is committed", ch.N, safe)
 				}
 				seen <- ch.Key
@@ -181,12 +181,12 @@ func TestWatchShowsOnlyCommittedWrites(t *testing.T) {
 		})
 	}()
 	await(t, "the watcher waits", func() (waits bool) {
-		a.mu1(func(*replica) { waits = a.grown.c != nil })
+		a.mu1(func(*replica) { waits = a.logGrown.c != nil })
 		return waits
 	})
 	a.mu1(func(*replica) {
 		a.disk.storedN = first
-		a.endPuts()
+		a.releaseCommitted()
 	})
 	if key := <-seen; key != "a" {
 		t.Errorf("the first change is of %q", key)

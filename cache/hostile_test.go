@@ -252,7 +252,7 @@ func TestHostile(t *testing.T) {
 			c.Write(append(goodHello(nil), b...))
 		}, count: func(n Counters) uint64 { return n.RefusedMalformed }},
 		{name: "records from a slave", come: func(_ *testing.T, c net.Conn) {
-			c.Write(append(goodHello(nil), frame.New(frame.Live, make([]byte, liveHeader))...))
+			c.Write(append(goodHello(nil), frame.New(frame.Live, make([]byte, recordsHeaderSize))...))
 		}, count: func(n Counters) uint64 { return n.RefusedMalformed }},
 		{name: "orphans that are none", come: func(_ *testing.T, c net.Conn) {
 			c.Write(append(goodHello(nil), frame.New(frame.Orphans, bytes.Repeat([]byte{0xff}, 100))...))
@@ -260,7 +260,7 @@ func TestHostile(t *testing.T) {
 		{name: "a history out of order", come: func(_ *testing.T, c net.Conn) {
 			c.Write(goodHello(func(h *hello) {
 				for i := range uint64(255) {
-					h.history = append(h.history, span{Reign{Epoch: i}, 1000 - i})
+					h.history = append(h.history, termSpan{Reign{Epoch: i}, 1000 - i})
 				}
 			}))
 		}, count: func(n Counters) uint64 { return n.RefusedMalformed }},
@@ -302,18 +302,18 @@ func TestAbsurdHello(t *testing.T) {
 	for name, edit := range map[string]func(*hello){
 		"a log of 2^64 records": func(h *hello) {
 			h.last = math.MaxUint64
-			h.history = []span{{Reign{Epoch: math.MaxUint64, Instance: InstanceID{1}}, math.MaxUint64}}
+			h.history = []termSpan{{Reign{Epoch: math.MaxUint64, Instance: InstanceID{1}}, math.MaxUint64}}
 		},
 		"a history as long as can be": func(h *hello) {
 			h.last = 1 << 40
 			for i := range uint64(255) {
-				h.history = append(h.history, span{Reign{Epoch: i, Instance: InstanceID{byte(i)}}, i << 50})
+				h.history = append(h.history, termSpan{Reign{Epoch: i, Instance: InstanceID{byte(i)}}, i << 50})
 			}
 		},
 		"the same reign 255 times": func(h *hello) {
 			h.last = math.MaxUint64
 			for range 255 {
-				h.history = append(h.history, span{Reign{Epoch: 1}, 0})
+				h.history = append(h.history, termSpan{Reign{Epoch: 1}, 0})
 			}
 		},
 		"our reign from 2^64-1": func(h *hello) { h.last = 5 },
@@ -324,7 +324,7 @@ func TestAbsurdHello(t *testing.T) {
 			c.Write(goodHello(func(h *hello) {
 				edit(h)
 				if name == "our reign from 2^64-1" {
-					h.history = []span{{v.reign(1), math.MaxUint64}}
+					h.history = []termSpan{{v.reign(1), math.MaxUint64}}
 				}
 			}))
 			// It acknowledges what there is not.
@@ -373,7 +373,7 @@ func TestSlowReader(t *testing.T) {
 			if _, now := rest(); now > heap+32<<20 {
 				t.Errorf("the heap grew by %d KiB while it reads nothing", (now-heap)>>10)
 			}
-			for end := time.Now().Add(2 * writeTime); len(v.Status().Followers) > 0; time.Sleep(10 * time.Millisecond) {
+			for end := time.Now().Add(2 * writeTimeout); len(v.Status().Followers) > 0; time.Sleep(10 * time.Millisecond) {
 				if time.Now().After(end) {
 					t.Fatal("it is never dropped")
 				}
@@ -401,7 +401,7 @@ func TestSilentSlave(t *testing.T) {
 func TestNeverGoes(t *testing.T) {
 	v := newVictimOn(t, hasty{})
 	c := v.dial(t)
-	c.Write(goodHello(func(h *hello) { h.mode, h.reign = modePull, Reign{2, h.instance} }))
+	c.Write(goodHello(func(h *hello) { h.mode, h.term = modePull, Reign{2, h.instance} }))
 	over(t, c)
 	await(t, "it is counted", func() bool { return v.Status().Counters.RefusedSlow == 1 })
 }

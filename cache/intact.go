@@ -33,12 +33,12 @@ type Integrity struct {
 func (c *Cache) Integrity() Integrity {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	is := Integrity{Intact: c.intact, None: c.cfg.NoCopy || c.short && !c.leading}
-	is.Relied = c.relied.noted.Load() && !c.sync
-	is.Concluded = c.own.concluded()
+	is := Integrity{Intact: c.intact, None: c.cfg.NoCopy || c.outOfMemory && !c.isMaster}
+	is.Relied = c.relied.noted.Load() && !c.synchronous
+	is.Concluded = c.local.concluded()
 	if c.cfg.Durable {
-		is.Durable = c.disk.vouched || !c.cfg.Downgraded
-		is.Fault = c.disk.fault
+		is.Durable = c.disk.markedDurable || !c.cfg.Downgraded
+		is.Fault = c.disk.lastError
 	}
 	return is
 }
@@ -49,19 +49,19 @@ func (c *storage) becomeIntact() {
 		return
 	}
 	c.intact = true
-	c.intactFrom = c.own.ring.last
+	c.intactFrom = c.local.log.last
 	if c.cfg.Durable {
-		c.disk.wake.raise()
+		c.disk.wake.notify()
 	}
 }
 
 const (
-	voucherName  = "intact"
-	voucherMagic = "ILHINTA1" // the last digit is the version of the format
+	intactName = "intact"
+	markMagic  = "ILHINTA1" // the last digit is the version of the format
 )
 
-// voucher is the content of the file "intact", which a CRC-32 follows.
-type voucher struct {
+// posMark is the content of the file "intact", which a CRC-32 follows.
+type posMark struct {
 	Magic [8]byte
 	// Durable is true if the instance acknowledged only what was on its disk. Then cache.copy is intact if it reaches
 	// Pos. Otherwise the instance has stopped gracefully, and cache.copy ends at Pos.
@@ -69,16 +69,16 @@ type voucher struct {
 	Pos     Pos
 }
 
-func (v voucher) marshal() []byte {
-	v.Magic = [8]byte([]byte(voucherMagic))
+func (v posMark) marshal() []byte {
+	v.Magic = [8]byte([]byte(markMagic))
 	b := append(v.Magic[:], boolByte(v.Durable))
 	b = binary.BigEndian.AppendUint64(b, v.Pos.Epoch)
 	b = binary.BigEndian.AppendUint64(b, v.Pos.N)
 	return binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b))
 }
 
-// readVoucher reads the file "intact" or "committed". One that is missing or damaged vouches for nothing.
-func (d *disk) readVoucher(name string) (v voucher, ok bool) {
+// readMark reads the file "intact" or "committed". One that is missing or damaged vouches for nothing.
+func (d *disk) readMark(name string) (v posMark, ok bool) {
 	b, _, err := smallfile.Read(filepath.Join(d.dir, name))
 	if err == nil {
 		_, err = binary.Decode(b, binary.BigEndian, &v)
@@ -87,67 +87,67 @@ func (d *disk) readVoucher(name string) (v voucher, ok bool) {
 	return v, ok
 }
 
-// checkVoucher decides whether the copy that was loaded without loss is intact. The position is zero if there is no
+// checkIntactMark decides whether the copy that was loaded without loss is intact. The position is zero if there is no
 // such copy.
-func (d *disk) checkVoucher(loaded Pos) {
-	v, ok := d.readVoucher(voucherName)
-	if _, err := os.Lstat(filepath.Join(d.dir, voucherName)); !ok && err == nil {
-		d.c.emit(Event{Type: EventDisk, Detail: "the file " + voucherName + " is damaged, so this copy does not " +
+func (d *disk) checkIntactMark(loaded Pos) {
+	v, ok := d.readMark(intactName)
+	if _, err := os.Lstat(filepath.Join(d.dir, intactName)); !ok && err == nil {
+		d.c.emit(Event{Type: EventDisk, Detail: "the file " + intactName + " is damaged, so this copy does not " +
 			"count in elections until it has caught up with a master"})
 	}
 	ok = ok && !d.c.cfg.Downgraded
-	d.vouched = ok && v.Durable
+	d.markedDurable = ok && v.Durable
 	reaches := loaded == v.Pos || v.Durable && v.Pos.Less(loaded)
 	d.c.intact = ok && reaches
-	if d.vouched && !reaches {
+	if d.markedDurable && !reaches {
 		d.c.emit(Event{Type: EventDisk, Detail: "the copy on disk lacks records that this instance has " +
 			"acknowledged, so it does not count in elections until it has caught up with a master"})
 	}
 }
 
-// withdrawVoucher removes the file "intact", because this instance is about to acknowledge records that are not on
+// removeIntactMark removes the file "intact", because this instance is about to acknowledge records that are not on
 // its disk.
-func (d *disk) withdrawVoucher() error {
-	name := filepath.Join(d.dir, voucherName)
+func (d *disk) removeIntactMark() error {
+	name := filepath.Join(d.dir, intactName)
 	if _, err := os.Lstat(name); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	return cmp.Or(os.Remove(name), syncDir(d.dir))
 }
 
-// vouch brings the file "intact" up to date. With Config.Durable it is called after each sync, and otherwise only
+// writeIntactMark brings the file "intact" up to date. With Config.Durable it is called after each sync, and otherwise only
 // when the instance stops. Only the first write is synced. A later one that is lost leaves an earlier position, with
 // which a file that was cut short may go unnoticed.
-func (d *disk) vouch() (err error) {
+func (d *disk) writeIntactMark() (err error) {
 	c := d.c
 	c.mu.Lock()
 	need := c.intactFrom
 	if !c.cfg.Durable {
-		need = c.own.ring.last
+		need = c.local.log.last
 	}
 	n := c.storedHere()
-	v := voucher{Durable: c.cfg.Durable, Pos: Pos{Epoch: c.own.wroteAt(n).Epoch, N: n}}
-	due := c.intact && n >= max(1, need) && v != d.voucher
+	v := posMark{Durable: c.cfg.Durable, Pos: Pos{Epoch: c.local.termAt(n).Epoch, N: n}}
+	due := c.intact && n >= max(1, need) && v != d.intactMark
 	c.mu.Unlock()
 	if !due {
 		return nil
 	}
-	first := d.voucherFile == nil
+	first := d.intactFile == nil
 	if first {
-		d.voucherFile, err = os.OpenFile(filepath.Join(d.dir, voucherName), os.O_WRONLY|os.O_CREATE, 0o600)
+		d.intactFile, err = os.OpenFile(filepath.Join(d.dir, intactName), os.O_WRONLY|os.O_CREATE, 0o600)
 		if err != nil {
 			return err
 		}
 	}
 	b := v.marshal()
-	if _, err = d.voucherFile.WriteAt(b, 0); err == nil && first {
-		err = cmp.Or(d.voucherFile.Truncate(int64(len(b))), d.voucherFile.Sync(), syncDir(d.dir))
+	if _, err = d.intactFile.WriteAt(b, 0); err == nil && first {
+		err = cmp.Or(d.intactFile.Truncate(int64(len(b))), d.intactFile.Sync(), syncDir(d.dir))
 		c.mu.Lock()
-		d.vouched = d.vouched || err == nil
+		d.markedDurable = d.markedDurable || err == nil
 		c.mu.Unlock()
 	}
 	if err == nil {
-		d.voucher = v
+		d.intactMark = v
 	}
 	return err
 }

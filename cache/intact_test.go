@@ -21,7 +21,7 @@ func crashed(t *testing.T, dir string) string {
 	t.Helper()
 	to := t.TempDir()
 	// The order matters, as the files may be growing.
-	for _, name := range []string{reliedName, committedName, voucherName, diskName} {
+	for _, name := range []string{reliedName, committedName, intactName, diskName} {
 		if b, err := os.ReadFile(filepath.Join(dir, name)); err == nil {
 			write(t, filepath.Join(to, name), b)
 		}
@@ -64,10 +64,10 @@ func TestIntactAfterRestart(t *testing.T) {
 		"copy cut between frames":  {diskName, func(b []byte, between int) []byte { return b[:between] }, false},
 		"copy cut within a frame":  {diskName, func(b []byte, _ int) []byte { return b[:len(b)-1] }, false},
 		"copy with a flipped bit":  {diskName, flipped, false},
-		"intact deleted":           {voucherName, deleted, false},
-		"intact cut short":         {voucherName, func(b []byte, _ int) []byte { return b[:len(b)-1] }, false},
-		"intact with flipped bit":  {voucherName, flipped, false},
-		"intact of a later format": {voucherName, func(b []byte, _ int) []byte { return flip(b, 7) }, false},
+		"intact deleted":           {intactName, deleted, false},
+		"intact cut short":         {intactName, func(b []byte, _ int) []byte { return b[:len(b)-1] }, false},
+		"intact with flipped bit":  {intactName, flipped, false},
+		"intact of a later format": {intactName, func(b []byte, _ int) []byte { return flip(b, 7) }, false},
 	} {
 		for _, how := range []struct{ durable, graceful bool }{{true, true}, {true, false}, {false, true}, {}} {
 			t.Run(fmt.Sprintf("%s, %+v", name, how), func(t *testing.T) {
@@ -92,7 +92,7 @@ func TestIntactAfterRestart(t *testing.T) {
 func TestVoucherBytes(t *testing.T) {
 	want := "ILHINTA1\x01" + "\x00\x00\x00\x00\x00\x00\x00\x03" + "\x00\x00\x00\x00\x00\x00\x01\x02" +
 		"\xd4\x7d\xcd\xf3"
-	if got := (voucher{Durable: true, Pos: Pos{Epoch: 3, N: 258}}).marshal(); !bytes.Equal(got, []byte(want)) {
+	if got := (posMark{Durable: true, Pos: Pos{Epoch: 3, N: 258}}).marshal(); !bytes.Equal(got, []byte(want)) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
@@ -112,7 +112,7 @@ func TestIntactWhenTheSettingChanges(t *testing.T) {
 				a.promote(2)
 				a.put("k", "v")
 				await(t, "the file \"intact\" follows the setting", func() (ok bool) {
-					a.mu1(func(*replica) { ok = !is || a.disk.vouched })
+					a.mu1(func(*replica) { ok = !is || a.disk.markedDurable })
 					return ok
 				})
 				want := Integrity{Intact: is, Durable: is}
@@ -164,7 +164,7 @@ func TestNotIntactAfterDowngrade(t *testing.T) {
 	if got := opened(t, downgraded).Integrity(); got.Intact || got.Durable {
 		t.Errorf("%+v", got)
 	}
-	if _, err := os.Stat(filepath.Join(dir, voucherName)); err == nil {
+	if _, err := os.Stat(filepath.Join(dir, intactName)); err == nil {
 		t.Error("the file is left for the next start")
 	}
 }

@@ -19,8 +19,8 @@ func (n *Named) InFlightKeys() []string {
 
 func (n *Named) inFlightKeys() []string {
 	t := n.table()
-	keys := make([]string, 0, len(t.flying))
-	for _, slot := range t.flying {
+	keys := make([]string, 0, len(t.inFlight))
+	for _, slot := range t.inFlight {
 		keys = append(keys, strings.Clone(t.slots.at(slot).e.key()))
 	}
 	for _, p := range n.c.hidden.places(nil, t, func(_ place, e *Entry) bool { return e.InFlight }) {

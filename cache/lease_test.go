@@ -30,7 +30,7 @@ func TestNoPutIsAcknowledgedAfterTheLease(t *testing.T) {
 	put := make(chan error, 1)
 	go func() { put <- a.named().Put(t.Context(), "under way", nil) }()
 	await(t, "the put to wait", func() (waits bool) {
-		a.mu1(func(*replica) { waits = len(a.groups) > 0 })
+		a.mu1(func(*replica) { waits = len(a.putGroups) > 0 })
 		return waits
 	})
 	ended := a.now()
@@ -38,7 +38,7 @@ func TestNoPutIsAcknowledgedAfterTheLease(t *testing.T) {
 	await(t, "the next look at the lease", func() bool { return a.now() > ended })
 	a.Cache.mu.Lock()
 	for f := range a.followers {
-		a.leave(f, "it follows another master")
+		a.removeInSync(f, "it follows another master")
 	}
 	a.Cache.mu.Unlock()
 	b.Cache.mu.Unlock()

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// level records that this copy had caught up with the log of a peer.
-type level struct {
+// caughtUp records that this copy had caught up with the log of a peer.
+type caughtUp struct {
 	id    InstanceID
 	name  string    // of the peer
 	until time.Time // when that was last known
@@ -18,20 +18,20 @@ type level struct {
 func (c *Cache) WasLevel(id, name string, at time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	covers := func(l level) bool {
+	covers := func(l caughtUp) bool {
 		return (l.name == name || l.id.String() == id) && at.Sub(l.until) <= 2*c.pingInterval()
 	}
-	return covers(c.streamed) || slices.ContainsFunc(c.compared, covers)
+	return covers(c.caughtUpWithMaster) || slices.ContainsFunc(c.caughtUpWithPeers, covers)
 }
 
-// noteLevels records which of the peers that answered a barrier have the log that this copy has now.
-func (c *Cache) noteLevels(offered []*session, own Pos) {
+// noteCaughtUp records which of the peers that answered a barrier have the log that this copy has now.
+func (c *Cache) noteCaughtUp(offered []*session, own Pos) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.compared = nil
+	c.caughtUpWithPeers = nil
 	for _, o := range offered {
 		if o.pos() == own {
-			c.compared = append(c.compared, level{o.w.instance, o.w.name, time.Now()})
+			c.caughtUpWithPeers = append(c.caughtUpWithPeers, caughtUp{o.w.instance, o.w.name, time.Now()})
 		}
 	}
 }

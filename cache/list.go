@@ -59,7 +59,7 @@ func (n *Named) WalkInFlightExcept(after string, skip func(value []byte) bool, e
 	var found []place
 	n.c.mu.Lock()
 	n.c.adoptPending()
-	for i, slot := range slices.Clone(n.table().flying) {
+	for i, slot := range slices.Clone(n.table().inFlight) {
 		n.c.yieldLock(uint32(i))
 		if t := n.table(); slot < t.slots.end { // a snapshot may have replaced the table
 			if e := t.slots.at(slot).e; e != nil && e.inFlight && !skip(e.value()) {
@@ -192,7 +192,7 @@ func (n *Named) OrphansOf(key string) []Entry {
 		for _, o := range of {
 			all = append(all, Entry{
 				Key: o.key, Value: o.value, N: o.n, InFlight: o.inFlight, Age: age(o.created, c.now()),
-				Orphan: &Pos{Epoch: o.reign.Epoch, N: o.n}, From: o.reign.Instance,
+				Orphan: &Pos{Epoch: o.term.Epoch, N: o.n}, From: o.term.Instance,
 			})
 		}
 		c.yieldLock(uint32(len(all)))

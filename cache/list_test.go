@@ -57,12 +57,12 @@ func TestWalkOrderOfEqualHashes(t *testing.T) {
 // An orphan's value is the caller's.
 func TestOrphansAreCopies(t *testing.T) {
 	x := newReplica(&Config{Caches: []Spec{{Name: DefaultName}}, RingBytes: 1 << 20})
-	rec := (&orphan{orphanID: orphanID{key: "k", reign: Reign{Epoch: 1}}, value: []byte("v"), n: 1}).record(0)
+	rec := (&orphan{orphanID: orphanID{key: "k", term: Reign{Epoch: 1}}, value: []byte("v"), n: 1}).record(0)
 	if err := x.keepOrphan(x.tables[0], rec, 1); err != nil {
 		t.Fatal(err)
 	}
 	n := &Named{c: newCache(Config{}), name: x.tables[0].spec.Name}
-	n.c.own = x
+	n.c.local = x
 	for _, list := range []func() []Entry{n.Orphans, func() []Entry { return n.OrphansOf("k") }} {
 		list()[0].Value[0] = 'x'
 		if got := list(); len(got) != 1 || string(got[0].Value) != "v" {

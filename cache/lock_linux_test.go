@@ -28,7 +28,7 @@ func BenchmarkLock(b *testing.B) {
 		if err := c.Promote(Reign{Epoch: 1, Instance: c.Instance()}); err != nil {
 			b.Fatal(err)
 		}
-		return c, c.own.tables[0]
+		return c, c.local.tables[0]
 	}
 	for _, tt := range []struct {
 		name string
@@ -45,7 +45,7 @@ func BenchmarkLock(b *testing.B) {
 			}
 		}},
 		{"expire", Spec{TimeToLive: time.Millisecond}, func(c *Cache, t *table) func() bool {
-			c.own.offset += time.Hour.Milliseconds()
+			c.local.clockOffset += time.Hour.Milliseconds()
 			return func() bool { return !c.expireDue(t) }
 		}},
 		{"evict", Spec{}, func(c *Cache, t *table) func() bool {
@@ -60,7 +60,7 @@ func BenchmarkLock(b *testing.B) {
 			return func() bool { return c.shrink(t) }
 		}},
 		{"list", Spec{}, func(c *Cache, _ *table) func() bool {
-			n, part := &Named{c: c, name: c.own.tables[0].spec.Name}, 0
+			n, part := &Named{c: c, name: c.local.tables[0].spec.Name}, 0
 			var found, rest []place
 			var piece []Entry
 			var values []byte
@@ -75,16 +75,16 @@ func BenchmarkLock(b *testing.B) {
 			}
 		}},
 		{"snapshot", Spec{}, func(c *Cache, _ *table) func() bool {
-			f := &follower{c: c, from: c.own, walk: &walk{table: -1}}
+			f := &follower{c: c, source: c.local, snapshot: &snapshotCursor{table: -1}}
 			return func() bool {
 				c.mu.Lock()
 				defer c.mu.Unlock()
 				f.nextEntries()
-				return f.walk != nil
+				return f.snapshot != nil
 			}
 		}},
 		{"end of a snapshot that went on, or of a comparison", Spec{}, func(*Cache, *table) func() bool {
-			s := skip{make([]uint64, maxNumbers), make([]bool, maxNumbers)}
+			s := skipList{make([]uint64, maxNumbers), make([]bool, maxNumbers)}
 			for i := range s.numbers {
 				s.numbers[i], s.found[i] = uint64(i), i%1000 != 0
 			}
@@ -94,14 +94,14 @@ func BenchmarkLock(b *testing.B) {
 			next, _ := iter.Pull(func(others func(struct{}) bool) {
 				n := 0
 				pause := func() bool { n++; return n%chunkEntries > 0 || others(struct{}{}) }
-				all, _ := c.own.findOrphans(newReplica(&c.cfg), 0, pause)
+				all, _ := c.local.findOrphans(newReplica(&c.cfg), 0, pause)
 				c.keepPending(all, pause)
 				c.forgetPending(pause)
 			})
 			return func() bool { _, more := next(); return more }
 		}},
 		{"status", Spec{}, func(c *Cache, _ *table) func() bool {
-			return func() bool { c.Status(); c.own.digest(); return false }
+			return func() bool { c.Status(); c.local.digest(); return false }
 		}},
 	} {
 		b.Run(tt.name, func(b *testing.B) {

@@ -21,8 +21,8 @@ type segment struct {
 	readers int
 }
 
-// ring has the newest records of the log, in memory. It does no locking of its own.
-type ring struct {
+// memLog has the newest records of the log, in memory. It does no locking of its own.
+type memLog struct {
 	oldest, newest *segment
 	last           uint64 // number of the log's last record; 0: the log is empty
 	total          int64  // bytes of all records ever appended
@@ -30,9 +30,9 @@ type ring struct {
 	spare          []byte // empty buffer of a dropped segment, for the next one; nil: none
 }
 
-// room returns a segment with room for size more bytes. It drops the oldest segments if the ring is over its
+// segmentFor returns a segment with room for size more bytes. It drops the oldest segments if the ring is over its
 // limit.
-func (l *ring) room(size int) *segment {
+func (l *memLog) segmentFor(size int) *segment {
 	s := l.newest
 	if s != nil && cap(s.buf)-len(s.buf) >= size {
 		return s
@@ -60,9 +60,9 @@ func (l *ring) room(size int) *segment {
 }
 
 // append adds a record to the log and returns its number.
-func (l *ring) append(r *record) uint64 {
+func (l *memLog) append(r *record) uint64 {
 	size := r.size()
-	s := l.room(size)
+	s := l.segmentFor(size)
 	s.buf = r.append(s.buf)
 	s.count++
 	l.total += int64(size)
@@ -71,8 +71,8 @@ func (l *ring) append(r *record) uint64 {
 }
 
 // appendRaw adds records that are already encoded.
-func (l *ring) appendRaw(b []byte, count uint64) {
-	s := l.room(len(b))
+func (l *memLog) appendRaw(b []byte, count uint64) {
+	s := l.segmentFor(len(b))
 	s.buf = append(s.buf, b...)
 	s.count += count
 	l.total += int64(len(b))
@@ -80,18 +80,18 @@ func (l *ring) appendRaw(b []byte, count uint64) {
 }
 
 // restart empties the ring. The next record gets the number last+1.
-func (l *ring) restart(last uint64) {
-	*l = ring{last: last, limit: l.limit, total: l.total}
+func (l *memLog) restart(last uint64) {
+	*l = memLog{last: last, limit: l.limit, total: l.total}
 }
 
-// holds reports whether the ring still has every record after record n.
-func (l *ring) holds(n uint64) bool {
+// hasAllAfter reports whether the ring still has every record after record n.
+func (l *memLog) hasAllAfter(n uint64) bool {
 	return n == l.last || n < l.last && l.oldest != nil && l.oldest.first <= n+1
 }
 
 // scan visits at most one segment of the records after the given one, without those that have left the memory. It
 // returns the number of the last one.
-func (l *ring) scan(after uint64, visit func(rec *record, n uint64)) uint64 {
+func (l *memLog) scan(after uint64, visit func(rec *record, n uint64)) uint64 {
 	if l.oldest == nil || after >= l.last {
 		return l.last
 	}
@@ -107,15 +107,15 @@ func (l *ring) scan(after uint64, visit func(rec *record, n uint64)) uint64 {
 
 // cursor is the position of a reader in the log.
 type cursor struct {
-	seg  *segment
-	lent *segment // the segment that counts this cursor as a reader; nil: nothing was read yet
-	off  int
-	n    uint64 // number of the last record that was read
-	read int64  // bytes of all records up to record n, as in ring.total
+	seg    *segment
+	pinned *segment // the segment that counts this cursor as a reader; nil: nothing was read yet
+	off    int
+	n      uint64 // number of the last record that was read
+	read   int64  // bytes of all records up to record n, as in ring.total
 }
 
 // at returns a cursor that continues after record n. The ring must still have all later records.
-func (l *ring) at(n uint64) cursor {
+func (l *memLog) at(n uint64) cursor {
 	c := cursor{n: n, read: l.total}
 	if n == l.last {
 		if l.newest != nil {
@@ -143,7 +143,7 @@ func (l *ring) at(n uint64) cursor {
 
 // read returns the records from the cursor to the end of their segment, and moves the cursor past them. ok is
 // false if the ring no longer has the next record. The records are valid until the cursor is read again.
-func (l *ring) read(c *cursor) (b []byte, first, count uint64, ok bool) {
+func (l *memLog) read(c *cursor) (b []byte, first, count uint64, ok bool) {
 	switch {
 	case c.n == l.last:
 		return nil, 0, 0, true
@@ -155,10 +155,10 @@ func (l *ring) read(c *cursor) (b []byte, first, count uint64, ok bool) {
 		c.seg, c.off = c.seg.next, 0
 	}
 	s := c.seg
-	if c.lent != nil {
-		c.lent.readers--
+	if c.pinned != nil {
+		c.pinned.readers--
 	}
-	c.lent, s.readers = s, s.readers+1
+	c.pinned, s.readers = s, s.readers+1
 	b = s.buf[c.off:]
 	first = c.n + 1
 	count = s.first + s.count - first
@@ -179,11 +179,11 @@ const recordHeader = 15
 
 // Operations of log records that [Cache.Watch] does not report.
 const (
-	opDropOrphan Op = 7  // drops the entries that deposed masters wrote for a key; if the key is empty, it says instead that the entry named in value was read
-	opTaken      Op = 8  // says that an entry of a deposed master was dropped, so that no slave sends it again; in snapshots only
-	opReign      Op = 16 // begins a term: key is the master's instance, value is the epoch
-	opDeclare    Op = 17 // gives the cache named in key an index; value is 1 if the master does not replicate all its operations
-	opInSync     Op = 18 // value lists the slaves for which synchronous puts wait after this record
+	opDropOrphan    Op = 7  // drops the entries that deposed masters wrote for a key; if the key is empty, it says instead that the entry named in value was read
+	opOrphanDropped Op = 8  // says that an entry of a deposed master was dropped, so that no slave sends it again; in snapshots only
+	opTerm          Op = 16 // begins a term: key is the master's instance, value is the epoch
+	opDeclare       Op = 17 // gives the cache named in key an index; value is 1 if the master does not replicate all its operations
+	opInSync        Op = 18 // value lists the slaves for which synchronous puts wait after this record
 )
 
 const flagInFlight = 1

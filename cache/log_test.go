@@ -7,7 +7,7 @@ import (
 
 // A full ring uses the memory of its oldest segment again, but not while a reader may still be sending it.
 func TestRingUsesItsMemoryAgain(t *testing.T) {
-	l := ring{limit: 4 * segmentSize}
+	l := memLog{limit: 4 * segmentSize}
 	fill := func(with byte) {
 		l.append(&record{op: OpPut, key: []byte("k"), value: bytes.Repeat([]byte{with}, segmentSize/2)})
 	}

@@ -6,28 +6,28 @@ import "slices"
 // masters that went on without them cannot know of that loss. Entries in flight are not lost if the master
 // revives them.
 func (c *Cache) reportLostEntries(snapshot *replica, missing []*orphan) {
-	if tooOldToCompare(snapshot.history, c.own.history) {
+	if tooOldToCompare(snapshot.terms, c.local.terms) {
 		return
 	}
 	detail := "the cluster was founded without the entries of this instance"
 	// The last write of an entry in flight may be uncommitted, although earlier ones were committed.
-	lostCommits := c.stream.fork == 0 || c.own.committed > c.stream.fork
+	lostCommits := c.stream.fork == 0 || c.local.committed > c.stream.fork
 	onlyListed := func(o *orphan) bool {
 		if !o.inFlight {
 			return !o.ended
 		}
-		return lostCommits && c.unacknowledged(c.own.named(o.table), o)
+		return lostCommits && c.unacknowledged(c.local.named(o.table), o)
 	}
 	lost := onlyListed
 	if fork := c.stream.fork; fork > 0 {
-		if !c.sync && !c.relied.noted.Load() {
+		if !c.synchronous && !c.relied.noted.Load() {
 			return // an asynchronous put promises nothing
 		}
 		terms := c.committedTermsAfter(fork)
 		detail = "the cluster went on without the last entries of this instance"
 		lost = func(o *orphan) bool {
 			internal := c.cfg.Maps != nil && o.table == c.cfg.Maps.Internal
-			return onlyListed(o) && !internal && o.n > fork && terms[o.reign]
+			return onlyListed(o) && !internal && o.n > fork && terms[o.term]
 		}
 	}
 	if slices.ContainsFunc(missing, lost) {
@@ -40,9 +40,9 @@ func (c *Cache) reportLostEntries(snapshot *replica, missing []*orphan) {
 // so it counts only if the commit point is known to have passed n.
 func (c *Cache) committedTermsAfter(n uint64) map[Reign]bool {
 	terms := map[Reign]bool{}
-	for _, s := range c.own.history {
-		uncommitted := s.reign.Instance == c.cfg.Instance && s.from >= c.ledFrom && c.safe < s.from
-		terms[s.reign] = !c.cfg.Quorum || c.own.committed > n || s.from > n && !uncommitted
+	for _, s := range c.local.terms {
+		uncommitted := s.term.Instance == c.cfg.Instance && s.from >= c.termStart && c.commitPoint < s.from
+		terms[s.term] = !c.cfg.Quorum || c.local.committed > n || s.from > n && !uncommitted
 	}
 	return terms
 }

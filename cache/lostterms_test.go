@@ -69,10 +69,10 @@ func TestSlaveStoresTheCommitPoint(t *testing.T) {
 	want := a.Pos().N
 	await(t, "the commit point is stored", func() bool {
 		a.put("busy", "v")
-		v, _ := b.disk.readVoucher(committedName)
+		v, _ := b.disk.readMark(committedName)
 		return v.Pos.N >= want
 	})
-	if got := opened(t, durableIn(crashed(t, dir))).own.committed; got < want {
+	if got := opened(t, durableIn(crashed(t, dir))).local.committed; got < want {
 		t.Errorf("after a crash the commit point is %d, want at least %d", got, want)
 	}
 }

@@ -59,9 +59,9 @@ func (l mapLoss) export(now time.Duration) MapLoss { return MapLoss{l.count, now
 // mapRoom returns how much memory the entries of all maps may take.
 func (c *master) mapRoom() int64 {
 	if m := c.cfg.Maps; m != nil && m.Reserve {
-		return c.forAll - c.forAll/messageShare
+		return c.entryLimit - c.entryLimit/messageShare
 	}
-	return c.forAll
+	return c.entryLimit
 }
 
 // checkMapRoom returns an error if the map t must refuse an entry. old is what the key has now, or nil.
@@ -72,14 +72,14 @@ func (c *master) checkMapRoom(t *table, old *entry, key string, size int) error 
 			return nil
 		}
 	}
-	all, room := c.own.totals(), c.mapRoom()
+	all, room := c.local.totals(), c.mapRoom()
 	var why string
 	switch strict := t.maps.NoEviction; {
 	case strict && isNew && t.spec.MaxEntries > 0 && t.finishedEntries() >= t.spec.MaxEntries:
 		why = fmt.Sprintf("it has %d entries; remove some, or raise failover.cache.max.entries", t.finishedEntries())
-	case strict && all.mapped+need > room:
+	case strict && all.mapEntries+need > room:
 		why = fmt.Sprintf("the maps have room for %d KiB; remove entries, or raise failover.cache.max.bytes", room>>10)
-	case all.kept()+need > c.forAll && all.kept()-all.mapped > c.forAll-room && (strict || all.messages > all.done):
+	case all.kept()+need > c.entryLimit && all.kept()-all.mapEntries > c.entryLimit-room && (strict || all.messages > all.finishedMessages):
 		why = "messages in flight take its room; finish some, or raise failover.cache.max.bytes"
 	default:
 		return nil
@@ -90,8 +90,8 @@ func (c *master) checkMapRoom(t *table, old *entry, key string, size int) error 
 
 // shrinkMaps evicts one batch of entries if a write has made the maps larger than their room.
 func (c *master) shrinkMaps() {
-	for i := 0; i < sweepBatch && c.own.totals().mapped > c.mapRoom(); i++ {
-		t := c.own.fullest(true)
+	for i := 0; i < sweepBatch && c.local.totals().mapEntries > c.mapRoom(); i++ {
+		t := c.local.fullest(true)
 		if t == nil {
 			return
 		}
@@ -106,13 +106,13 @@ func (c *master) evict(t *table, e *entry) {
 	}
 	t.noteEviction(e)
 	c.drop(t, e, OpEvict)
-	c.count.Evictions++
+	c.counters.Evictions++
 }
 
 // countTrimmed counts the entries that a new master had to leave out when it loaded its copy. They are not lost
 // before that, because a slave gets them again from its master.
 func (c *master) countTrimmed() {
-	if r := c.own; r.lost > 0 {
+	if r := c.local; r.lost > 0 {
 		c.countEvicted(r.lost)
 		r.lost = 0
 	}
@@ -135,7 +135,7 @@ func (c *master) evictions() MapLoss {
 // countEvicted adds to the number of entries that were evicted from maps.
 func (c *master) countEvicted(more uint64) {
 	c.evicted = mapLoss{c.evictions().Count + more, c.uptime()}
-	if t := c.internal(); t != nil && c.writing {
+	if t := c.internal(); t != nil && c.writable {
 		c.store(t, evictedKey, strconv.AppendUint(nil, c.evicted.count, 10), c.now(), false)
 	}
 }
@@ -143,7 +143,7 @@ func (c *master) countEvicted(more uint64) {
 // internal returns the table of the cache Maps.Internal, or nil if the log has none.
 func (c *core) internal() *table {
 	if m := c.cfg.Maps; m != nil {
-		if t := c.own.named(m.Internal); t != nil && t.declared {
+		if t := c.local.named(m.Internal); t != nil && t.declared {
 			return t
 		}
 	}

@@ -15,8 +15,8 @@ import (
 // The master decides what the slaves evict, so it has to respect their memory limits too.
 
 const (
-	leastBytes = 16 << 20
-	ringShare  = 4 // the log in memory (the ring) has at most a quarter of MaxBytes
+	minBytes = 16 << 20
+	logShare = 4 // the log in memory (the ring) has at most a quarter of MaxBytes
 	// orphanShare decides what is evicted first when memory is short. Finished orphans (entries that only a
 	// deposed master had) go first if they use more than a quarter of the memory for entries.
 	orphanShare = 4
@@ -25,9 +25,9 @@ const (
 	entryExtra = 80
 	// sweepBatch is how many entries eviction or expiry processes before it briefly releases the lock.
 	sweepBatch = 1024
-	// shortRetry is how long a slave waits before it requests a copy again, after the master's entries did
+	// outOfMemoryRetry is how long a slave waits before it requests a copy again, after the master's entries did
 	// not fit into its memory.
-	shortRetry = time.Minute
+	outOfMemoryRetry = time.Minute
 )
 
 // ErrNoMemory says that a write does not fit into Config.MaxBytes, because entries in flight cannot be
@@ -35,7 +35,7 @@ const (
 var ErrNoMemory = fmt.Errorf("%w: the memory that the cache may use is full", ErrFull)
 
 // DefaultMaxBytes returns a quarter of [MemoryLimit], but at least 16 MiB.
-func DefaultMaxBytes() int64 { return max(leastBytes, MemoryLimit()/4) }
+func DefaultMaxBytes() int64 { return max(minBytes, MemoryLimit()/4) }
 
 // MemoryLimit returns the memory of this machine, or the limit of this process's cgroup if that is less.
 func MemoryLimit() int64 {
@@ -57,21 +57,21 @@ func entryMemory(key, room int) int64 {
 
 func (e *entry) memory() int64 { return entryMemory(int(e.keySize), int(e.room)) }
 
-// forEntries returns how much memory all entries together may take on this instance.
-func (cfg *Config) forEntries() int64 { return (cfg.MaxBytes - cfg.RingBytes) / 2 }
+// entryLimit returns how much memory all entries together may take on this instance.
+func (cfg *Config) entryLimit() int64 { return (cfg.MaxBytes - cfg.RingBytes) / 2 }
 
 // updateMemoryLimit recomputes the memory limit for entries after a slave has connected or disconnected. It
 // uses the lowest limit among the master and its possible successors, so that the entries fit on all of them.
 func (c *master) updateMemoryLimit() {
-	c.forAll = c.cfg.forEntries()
+	c.entryLimit = c.cfg.entryLimit()
 	for f := range c.followers {
-		if f.room > 0 && !f.pull {
-			c.forAll = min(c.forAll, f.room)
+		if f.memoryLimit > 0 && !f.pull {
+			c.entryLimit = min(c.entryLimit, f.memoryLimit)
 		}
 	}
 }
 
-var errShort = errors.New("cache: the master's entries do not fit into the memory that the cache may use here")
+var errOutOfMemory = errors.New("cache: the master's entries do not fit into the memory that the cache may use here")
 
 // stopIfTooLarge gives up receiving if this slave's entries exceed the memory limit, and reports whether it did. It
 // discards the entries in memory, unless they are a program's maps. The file on disk is kept.
@@ -79,24 +79,24 @@ var errShort = errors.New("cache: the master's entries do not fit into the memor
 // Only a master evicts from maps, because it counts the loss. A slave may have to take over at any time, so it keeps
 // its old copy whole until a snapshot has replaced it, and the limit applies to each of the two by itself.
 func (c *Cache) stopIfTooLarge() bool {
-	coming, keeps := c.stream.building != nil, c.cfg.Maps != nil
+	coming, keeps := c.stream.incoming != nil, c.cfg.Maps != nil
 	var all int64
 	if coming {
-		all = c.stream.building.totals().memory
+		all = c.stream.incoming.totals().memory
 	}
-	if most := 2 * c.cfg.forEntries(); coming && keeps {
+	if most := 2 * c.cfg.entryLimit(); coming && keeps {
 		if all <= most {
 			return false
 		}
 	} else if c.evictOwn(most-all, coming) {
 		return false
 	}
-	c.short, c.retryAt = true, c.uptime()+shortRetry
+	c.outOfMemory, c.retryAt = true, c.uptime()+outOfMemoryRetry
 	c.intact = false
 	if !keeps {
-		c.replace(newReplica(&c.cfg))
+		c.setReplica(newReplica(&c.cfg))
 	}
-	c.stream.building, c.part = nil, nil
+	c.stream.incoming, c.partialSnapshot = nil, nil
 	return true
 }
 
@@ -104,8 +104,8 @@ func (c *Cache) stopIfTooLarge() bool {
 // a snapshot is coming it evicts from any cache, because the snapshot will replace them all. Otherwise it evicts only
 // where table.partial is set: such a cache can accumulate entries that the master has removed.
 func (c *Cache) evictOwn(most int64, coming bool) (fits bool) {
-	held := c.own.totals().memory
-	for t := c.own.fullest(coming); t != nil && held > most; t = c.own.fullest(coming) {
+	held := c.local.totals().memory
+	for t := c.local.fullest(coming); t != nil && held > most; t = c.local.fullest(coming) {
 		e := t.nextForMemory()
 		held -= e.memory()
 		c.drop(t, e, OpEvict)
@@ -115,37 +115,37 @@ func (c *Cache) evictOwn(most int64, coming bool) (fits bool) {
 
 // lacksRoom reports whether this slave could take over, if only the entries fitted into its memory.
 func (f *follower) lacksRoom() bool {
-	return f.room > 0 && (f.NoCopy || f.c.own.totals().memory > 2*f.room)
+	return f.memoryLimit > 0 && (f.NoCopy || f.c.local.totals().memory > 2*f.memoryLimit)
 }
 
 // keepsNoCopy reports whether this instance currently receives no entries, because Config.NoCopy is set or
 // memory is short.
-func (c *slave) keepsNoCopy() bool { return c.cfg.NoCopy || c.short && c.uptime() < c.retryAt }
+func (c *slave) keepsNoCopy() bool { return c.cfg.NoCopy || c.outOfMemory && c.uptime() < c.retryAt }
 
 // totals contains entry counts and memory use, summed over all named caches of a replica.
 type totals struct {
-	entries, diverging int   // number of current entries, and of those that only a deposed master had
-	memory             int64 // memory of all entries, including those that only a deposed master had
-	pinned             int64 // the part of memory that entries in flight take, which are never evicted
-	past               int64 // memory of finished entries that only a deposed master had
-	mapped             int64 // memory of the entries of maps
-	messages, done     int64 // memory of the messages in maps, and of the finished ones among them
+	entries, orphans           int   // number of current entries, and of those that only a deposed master had
+	memory                     int64 // memory of all entries, including those that only a deposed master had
+	inFlight                   int64 // the part of memory that entries in flight take, which are never evicted
+	finishedOrphans            int64 // memory of finished entries that only a deposed master had
+	mapEntries                 int64 // memory of the entries of maps
+	messages, finishedMessages int64 // memory of the messages in maps, and of the finished ones among them
 }
 
 // kept returns the memory that stays in use if no entry of a map is evicted.
-func (s totals) kept() int64 { return s.memory - s.done - s.past }
+func (s totals) kept() int64 { return s.memory - s.finishedMessages - s.finishedOrphans }
 
 func (r *replica) totals() (s totals) {
 	for _, t := range r.tables {
 		s.entries += t.len()
-		s.diverging += t.diverging
-		s.memory += t.held + t.diverged
-		s.pinned += t.pinned + t.stuck
-		s.past += t.diverged - t.stuck
+		s.orphans += t.orphanCount
+		s.memory += t.memory + t.orphanMemory
+		s.inFlight += t.inFlightMemory + t.inFlightOrphanMemory
+		s.finishedOrphans += t.orphanMemory - t.inFlightOrphanMemory
 		if t.maps != nil {
-			s.mapped += t.held - t.messages.memory
+			s.mapEntries += t.memory - t.messages.memory
 			s.messages += t.messages.memory
-			s.done += t.messages.done
+			s.finishedMessages += t.messages.done
 		}
 	}
 	return s
@@ -155,21 +155,21 @@ func (r *replica) totals() (s totals) {
 // reserved is the number of other entries that the caller is about to put in flight. A message in a map gets
 // only the room that the entries leave.
 func (t *table) checkRoom(c *master, key string, size, reserved int, message bool) error {
-	need, most := entryMemory(len(key), size), c.forAll
+	need, most := entryMemory(len(key), size), c.entryLimit
 	// Running work must be able to finish. So an entry in flight can always be rewritten at the same size,
 	// and new entries must leave a sixteenth of the memory free for it to grow.
 	if old := t.peek(key); old != nil && old.inFlight {
 		need -= old.memory()
 	} else if !c.cfg.isPart(key) {
 		awaited := c.cfg.Awaited != nil && c.cfg.Awaited(key)
-		if most -= most / 16; len(t.flying)+reserved >= c.cfg.MaxInFlight && !awaited {
+		if most -= most / 16; len(t.inFlight)+reserved >= c.cfg.MaxInFlight && !awaited {
 			return ErrFull
 		}
 	}
 	if need <= 0 {
 		return nil
 	}
-	if all := c.own.totals(); all.pinned+need > most || message && all.kept()+need > most {
+	if all := c.local.totals(); all.inFlight+need > most || message && all.kept()+need > most {
 		return ErrNoMemory
 	}
 	return nil
@@ -190,23 +190,23 @@ func (n *Named) Room(key string, size, others int) error {
 // evict.
 func (c *master) shrink(t *table) (more bool) {
 	for range sweepBatch {
-		e := t.overfull()
+		e := t.nextOverLimit()
 		if e == nil {
-			all := c.own.totals()
-			if all.memory <= c.forAll {
+			all := c.local.totals()
+			if all.memory <= c.entryLimit {
 				return false
 			}
-			if all.done > 0 && c.writing {
-				full := c.own.named(DefaultName)
+			if all.finishedMessages > 0 && c.writable {
+				full := c.local.named(DefaultName)
 				c.evict(full, full.nextMessage())
 				continue
 			}
-			full := c.own.fullest(c.writing)
+			full := c.local.fullest(c.writable)
 			if full != nil && full.keepsEntries() {
 				full = nil
 			}
-			orphansFirst := full == nil || full.maps != nil || all.past > c.forAll/orphanShare
-			if c.writing && orphansFirst && c.evictOrphan() {
+			orphansFirst := full == nil || full.maps != nil || all.finishedOrphans > c.entryLimit/orphanShare
+			if c.writable && orphansFirst && c.evictOrphan() {
 				continue
 			}
 			if full == nil {
@@ -223,8 +223,8 @@ func (c *master) shrink(t *table) (more bool) {
 // puts the remaining entries on the LRU list in write order, because the file stores no LRU order.
 func (r *replica) trim(most int64) {
 	all := r.totals()
-	held, done := all.memory, all.done
-	for _, f := range slices.DeleteFunc(r.entries(), func(f reused) bool { return f.e.inFlight }) {
+	held, done := all.memory, all.finishedMessages
+	for _, f := range slices.DeleteFunc(r.entries(), func(f reusedEntry) bool { return f.e.inFlight }) {
 		if f.e.message && f.t.maps != nil {
 			done -= f.e.memory()
 		}
@@ -258,7 +258,7 @@ func (r *replica) fullest(anyCache bool) (t *table) {
 // evictable returns the memory of the finished entries, without the messages in a map.
 func (t *table) evictable() int64 {
 	if t.maps == nil {
-		return t.held - t.pinned
+		return t.memory - t.inFlightMemory
 	}
-	return t.held - t.pinned - t.messages.done
+	return t.memory - t.inFlightMemory - t.messages.done
 }

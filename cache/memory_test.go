@@ -25,8 +25,8 @@ func TestMemoryOfEntries(t *testing.T) {
 			x.set(nil, name(i), make([]byte, size), uint64(i+1), 1, false)
 		}
 		took := heap() - before
-		if x.held < took*8/10 || x.held > took*15/10 {
-			t.Errorf("values of %d bytes: %d counted an entry, and %d taken", size, x.held/many, took/many)
+		if x.memory < took*8/10 || x.memory > took*15/10 {
+			t.Errorf("values of %d bytes: %d counted an entry, and %d taken", size, x.memory/many, took/many)
 		}
 		runtime.KeepAlive(x)
 	}
@@ -78,7 +78,7 @@ func TestReadsCountOnTheSlaves(t *testing.T) {
 	same(t, a, b)
 	from := a.Pos().N
 	for range 180 { // three hours, a minute between two reads
-		a.mu1(func(r *replica) { r.offset += time.Minute.Milliseconds() })
+		a.mu1(func(r *replica) { r.clockOffset += time.Minute.Milliseconds() })
 		if _, ok := a.named().Get("used"); !ok {
 			t.Fatal("expired while in use")
 		}

@@ -32,7 +32,7 @@ const (
 // orphanID identifies an orphan. A key has at most one orphan per term: the last value written in that term.
 type orphanID struct {
 	table, key string
-	reign      Reign
+	term       Reign
 }
 
 // orphan is an entry that only a deposed master had.
@@ -40,7 +40,7 @@ type orphan struct {
 	orphanID
 	value     []byte
 	n         uint64 // number of its record in the deposed master's log
-	kept      uint64 // number of the log record that wrote this entry into the present log; 0 if not known
+	loggedAt  uint64 // number of the log record that wrote this entry into the present log; 0 if not known
 	created   int64
 	inFlight  bool
 	committed bool // its write is known to have been committed
@@ -49,13 +49,13 @@ type orphan struct {
 }
 
 // record encodes an orphan (an entry that only a deposed master had) as a record for the log or a snapshot. A
-// dropped orphan becomes a tombstone (opTaken), which only snapshots contain.
+// dropped orphan becomes a tombstone (opOrphanDropped), which only snapshots contain.
 func (o *orphan) record(cache uint8) *record {
-	head := orphanHead{o.reign, o.n, boolByte(o.inFlight)*flagInFlight | boolByte(o.committed)*flagCommitted}
+	head := orphanHead{o.term, o.n, boolByte(o.inFlight)*flagInFlight | boolByte(o.committed)*flagCommitted}
 	v, _ := binary.Append(make([]byte, 0, orphanHeader+len(o.value)), binary.BigEndian, head)
 	rec := &record{op: OpOrphan, cache: cache, created: o.created, key: []byte(o.key), value: append(v, o.value...)}
 	if o.dropped {
-		rec.op = opTaken
+		rec.op = opOrphanDropped
 	}
 	return rec
 }
@@ -66,7 +66,7 @@ func parseOrphan(table string, rec *record) (*orphan, error) {
 		return nil, errMalformed
 	}
 	return &orphan{
-		orphanID: orphanID{table, string(rec.key), h.Reign}, n: h.N, inFlight: h.Flags&flagInFlight != 0, dropped: rec.op == opTaken,
+		orphanID: orphanID{table, string(rec.key), h.Reign}, n: h.N, inFlight: h.Flags&flagInFlight != 0, dropped: rec.op == opOrphanDropped,
 		created: rec.created, value: bytes.Clone(rec.value[orphanHeader:]), committed: h.Flags&flagCommitted != 0,
 	}, nil
 }
@@ -77,7 +77,7 @@ const notLogged = 1<<64 - 1
 // forget removes an entry of a deposed master from its table.
 func (r *replica) forget(o *orphan) {
 	t := r.named(o.table)
-	t.weighOrphan(o, -1)
+	t.accountOrphan(o, -1)
 	t.orphans[o.key] = slices.DeleteFunc(t.orphans[o.key], func(x *orphan) bool { return x == o })
 }
 
@@ -99,7 +99,7 @@ func (r *replica) keepOrphan(t *table, rec *record, n uint64) error {
 	}
 	old := r.orphans[o.orphanID]
 	switch {
-	case old == nil && len(r.orphans) >= r.dropped+r.totals().diverging:
+	case old == nil && len(r.orphans) >= r.maxTombstones+r.totals().orphans:
 		for id, o := range r.orphans {
 			if o.dropped { // forget any one of the dropped entries, to make room for the new one
 				delete(r.orphans, id)
@@ -108,22 +108,22 @@ func (r *replica) keepOrphan(t *table, rec *record, n uint64) error {
 		}
 	case old == nil || old.dropped:
 	case o.dropped || old.n >= o.n:
-		old.kept = min(old.kept, n)
+		old.loggedAt = min(old.loggedAt, n)
 		return nil
 	default:
 		r.forget(old)
 	}
-	o.kept = n
+	o.loggedAt = n
 	r.orphans[o.orphanID] = o
 	if !o.dropped {
-		t.weighOrphan(o, 1)
+		t.accountOrphan(o, 1)
 		t.orphans[o.key] = append(t.orphans[o.key], o)
 	}
 	if !o.dropped && !o.inFlight {
-		if len(r.evicts) > 2*r.totals().diverging+sweepBatch {
-			r.evicts = slices.DeleteFunc(r.evicts, r.obsolete)
+		if len(r.orphanEvictionOrder) > 2*r.totals().orphans+sweepBatch {
+			r.orphanEvictionOrder = slices.DeleteFunc(r.orphanEvictionOrder, r.obsolete)
 		}
-		r.evicts = append(r.evicts, o)
+		r.orphanEvictionOrder = append(r.orphanEvictionOrder, o)
 	}
 	return nil
 }
@@ -134,16 +134,16 @@ func (r *replica) obsolete(o *orphan) bool { return o.dropped || r.orphans[o.orp
 // evictOrphan frees memory by dropping all orphans of one key. It picks the key with the oldest orphan, but
 // skips keys that have one in flight. It returns false if there was nothing to drop.
 func (c *master) evictOrphan() bool {
-	r := c.own
-	for len(r.evicts) > 0 {
-		o := r.evicts[0]
-		r.evicts = r.evicts[1:]
+	r := c.local
+	for len(r.orphanEvictionOrder) > 0 {
+		o := r.orphanEvictionOrder[0]
+		r.orphanEvictionOrder = r.orphanEvictionOrder[1:]
 		t := r.named(o.table)
 		if r.obsolete(o) || slices.ContainsFunc(t.orphans[o.key], func(x *orphan) bool { return x.inFlight }) {
 			continue
 		}
 		c.clearOrphans(t, o.key)
-		c.count.Evictions++
+		c.counters.Evictions++
 		return true
 	}
 	return false
@@ -151,20 +151,20 @@ func (c *master) evictOrphan() bool {
 
 func (o *orphan) memory() int64 { return entryMemory(len(o.key), len(o.value)) }
 
-// weighOrphan adds an orphan to the table's count and memory usage (sign = 1), or subtracts it (sign = -1).
-func (t *table) weighOrphan(o *orphan, sign int64) {
-	t.diverged += sign * o.memory()
-	t.diverging += int(sign)
+// accountOrphan adds an orphan to the table's count and memory usage (sign = 1), or subtracts it (sign = -1).
+func (t *table) accountOrphan(o *orphan, sign int64) {
+	t.orphanMemory += sign * o.memory()
+	t.orphanCount += int(sign)
 	if o.inFlight {
-		t.stuck += sign * o.memory()
+		t.inFlightOrphanMemory += sign * o.memory()
 	}
 }
 
 // dropOrphans removes the orphans of a key (entries that only a deposed master had) from this copy.
 func (t *table) dropOrphans(key string) {
 	for _, o := range t.orphans[key] {
-		t.weighOrphan(o, -1)
-		o.dropped, o.kept, o.value = true, 0, nil
+		t.accountOrphan(o, -1)
+		o.dropped, o.loggedAt, o.value = true, 0, nil
 	}
 	delete(t.orphans, key)
 }
@@ -175,7 +175,7 @@ func (t *table) dropOrphans(key string) {
 // It calls pause before each entry. If pause returns false, the copies may have changed, and findOrphans
 // gives up and returns false.
 func (r *replica) findOrphans(newer *replica, forked uint64, pause func() bool) (all []*orphan, ok bool) {
-	if r.ring.last <= forked {
+	if r.log.last <= forked {
 		return nil, true
 	}
 	add := func(o *orphan) {
@@ -191,8 +191,8 @@ func (r *replica) findOrphans(newer *replica, forked uint64, pause func() bool) 
 					return nil, false
 				}
 				e := t.slots.at(i).e
-				if e != nil && e.inFlight == flying && e.n > forked && (flying || len(all) < maxOrphans) && (same == nil || !same.holds(e.key(), e.value(), flying)) {
-					id := orphanID{t.spec.Name, strings.Clone(e.key()), r.wroteAt(e.n)}
+				if e != nil && e.inFlight == flying && e.n > forked && (flying || len(all) < maxOrphans) && (same == nil || !same.hasValue(e.key(), e.value(), flying)) {
+					id := orphanID{t.spec.Name, strings.Clone(e.key()), r.termAt(e.n)}
 					add(&orphan{
 						orphanID: id, value: bytes.Clone(e.value()), n: e.n, created: e.created,
 						inFlight: e.inFlight, committed: e.n <= r.committed,
@@ -205,7 +205,7 @@ func (r *replica) findOrphans(newer *replica, forked uint64, pause func() bool) 
 		if !pause() {
 			return nil, false
 		}
-		if !o.dropped && (o.kept == 0 || o.kept > forked) {
+		if !o.dropped && (o.loggedAt == 0 || o.loggedAt > forked) {
 			add(o)
 		}
 	}

@@ -39,10 +39,10 @@ func (c *Cache) CompareDir(dir string) (Gap, Pos, error) {
 	o := readOutline(file, c.cfg.Cluster)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	own, term := c.own.history, o.termOfLastWrite()
-	written := Pos{term.reign.Epoch, o.written}
+	own, term := c.local.terms, o.termOfLastWrite()
+	written := Pos{term.term.Epoch, o.written}
 	switch {
-	case tooOldToCompare(own, o.history), o.written <= fork(own, o.last, o.history, o.last):
+	case tooOldToCompare(own, o.history), o.written <= lastCommonRecord(own, o.last, o.history, o.last):
 		return NoGap, written, nil
 	case slices.Contains(own, term):
 		return GapInTerm, written, nil
@@ -52,13 +52,13 @@ func (c *Cache) CompareDir(dir string) (Gap, Pos, error) {
 
 // outline is a cache file without its entries.
 type outline struct {
-	history []span
+	history []termSpan
 	last    uint64 // number of the last record
 	written uint64 // number of the last record that writes or removes an entry
 }
 
 // termOfLastWrite returns the zero span if the file no longer remembers that term.
-func (o *outline) termOfLastWrite() (term span) {
+func (o *outline) termOfLastWrite() (term termSpan) {
 	for _, s := range o.history {
 		if s.from <= o.written {
 			term = s
@@ -95,8 +95,8 @@ func (o *outline) addFrame(kind frame.Kind, body []byte) (err error) {
 			body, err = o.addRecord(binary.BigEndian.Uint64(body), body[8:])
 		}
 	case frame.Live:
-		var l live
-		l, body, err = parseLive(body)
+		var l recordsHeader
+		l, body, err = parseRecordsHeader(body)
 		for n := l.first; len(body) > 0 && err == nil; n++ {
 			body, err = o.addRecord(n, body)
 		}
@@ -113,12 +113,12 @@ func (o *outline) addRecord(n uint64, b []byte) (rest []byte, err error) {
 	switch rec.op {
 	case OpPut, OpUpdate, OpRemove:
 		o.written, o.last = max(o.written, n), max(o.last, n)
-	case opReign:
+	case opTerm:
 		if len(rec.key) != len(InstanceID{}) || len(rec.value) != 8 {
 			return nil, errMalformed
 		}
 		term := Reign{Epoch: binary.BigEndian.Uint64(rec.value), Instance: InstanceID(rec.key)}
-		o.history, o.last = append(o.history, span{term, n}), max(o.last, n)
+		o.history, o.last = append(o.history, termSpan{term, n}), max(o.last, n)
 	}
 	return rest, nil
 }

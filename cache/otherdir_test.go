@@ -90,15 +90,15 @@ func TestOutlineOfACutFile(t *testing.T) {
 			written = h.n
 		}
 		o := readOutline(bytes.NewReader(file[:size]), "test")
-		if o.written != written || len(o.history) != len(f.history) {
-			t.Fatalf("at %d bytes the outline is %+v, want record %d and the terms %v", size, o, written, f.history)
+		if o.written != written || len(o.history) != len(f.terms) {
+			t.Fatalf("at %d bytes the outline is %+v, want record %d and the terms %v", size, o, written, f.terms)
 		}
 	}
 }
 
 func FuzzOutline(f *testing.F) {
-	f.Add(byte(frame.Live), append(make([]byte, liveHeader+recordHeader), 1))
-	f.Add(byte(frame.Snapshot), slices.Concat(make([]byte, 8), []byte{byte(opReign)}, make([]byte, recordHeader)))
+	f.Add(byte(frame.Live), append(make([]byte, recordsHeaderSize+recordHeader), 1))
+	f.Add(byte(frame.Snapshot), slices.Concat(make([]byte, 8), []byte{byte(opTerm)}, make([]byte, recordHeader)))
 	f.Fuzz(func(t *testing.T, kind byte, body []byte) {
 		var o outline
 		_ = o.addFrame(frame.Kind(kind), body)

@@ -11,9 +11,9 @@ func (cfg *Config) isPart(key string) bool {
 func (n *Named) CanDouble() bool {
 	n.c.mu.Lock()
 	defer n.c.mu.Unlock()
-	all := n.c.own.totals()
+	all := n.c.local.totals()
 	if n.table().hasMessages() {
-		return all.kept()+all.pinned <= n.c.forAll
+		return all.kept()+all.inFlight <= n.c.entryLimit
 	}
-	return 2*all.pinned <= n.c.forAll
+	return 2*all.inFlight <= n.c.entryLimit
 }

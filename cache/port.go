@@ -18,7 +18,7 @@ import (
 func (c *Cache) Move(at netip.Addr) error {
 	bind := netip.AddrPortFrom(at, c.Addr().Port())
 	c.mu.Lock()
-	further := c.further[at]
+	further := c.extraListeners[at]
 	c.mu.Unlock()
 	if further != nil {
 		_ = further.Close()
@@ -66,7 +66,7 @@ func (c *Cache) AcceptAt(ctx context.Context, at netip.Addr) error {
 	defer context.AfterFunc(ctx, func() { _ = l.Close() })()
 	defer func() { _ = l.Close() }()
 	c.mu.Lock()
-	c.further[at] = l
+	c.extraListeners[at] = l
 	c.mu.Unlock()
 	var wg sync.WaitGroup
 	defer wg.Wait()

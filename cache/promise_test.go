@@ -90,7 +90,7 @@ func TestWhyAWaitingPutEnds(t *testing.T) {
 			await(t, "the put to wait", func() bool {
 				a.Cache.mu.Lock()
 				defer a.Cache.mu.Unlock()
-				return len(a.groups) == 1
+				return len(a.putGroups) == 1
 			})
 			end.do(a)
 			if err := <-put; !errors.Is(err, end.want) || !errors.Is(err, ErrOutcome) {
@@ -157,7 +157,7 @@ func TestASnapshotIsWholeWithItsLastRecord(t *testing.T) {
 	if err := c.prepare(&welcome{snapshot: true, base: 7, index: []declared{{DefaultName, false}}}, newReplica(&c.cfg), nil); err != nil {
 		t.Fatal(err)
 	}
-	building := c.stream.building
+	building := c.stream.incoming
 	take := func(kind frame.Kind, body []byte) {
 		t.Helper()
 		if _, _, err := c.handleFrame(conn, kind, body, false); err != nil {
@@ -165,17 +165,17 @@ func TestASnapshotIsWholeWithItsLastRecord(t *testing.T) {
 		}
 	}
 	take(frame.Snapped, []byte{0, 0, 0, 0, 0, 0, 0, 9})
-	if c.own == building {
+	if c.local == building {
 		t.Fatal("taken at record 7, whole only with 9")
 	}
-	body := make([]byte, liveHeader)
-	(&live{epoch: 1, first: 8, count: 2, last: 9}).put(body)
+	body := make([]byte, recordsHeaderSize)
+	(&recordsHeader{epoch: 1, first: 8, count: 2, last: 9}).put(body)
 	for range 2 {
 		rec := record{op: OpPut, key: []byte("k"), value: []byte("v")}
 		body = rec.append(body)
 	}
 	take(frame.Live, body)
-	if c.own != building || c.own.ring.last != 9 {
+	if c.local != building || c.local.log.last != 9 {
 		t.Fatal("not taken with record 9")
 	}
 }
@@ -187,9 +187,9 @@ func TestADifferentCopyIsFetchedAnew(t *testing.T) {
 		"another value":  func(x *table, e *entry) { x.count(e, -1); e.setValue([]byte("w")); e.setSum(); x.count(e, 1) },
 		"another flag": func(x *table, e *entry) {
 			x.count(e, -1)
-			x.delist(e)
+			x.unlink(e)
 			e.inFlight = true
-			x.enlist(e)
+			x.link(e)
 			e.setSum()
 			x.count(e, 1)
 		},
@@ -256,29 +256,29 @@ func TestASetThatChangesCountsOnceItIsKnown(t *testing.T) {
 	c := a.Cache
 	slave := func(id byte) *follower {
 		return &follower{
-			c: c, conn: secure.NewConn(&script{}, false), from: c.own,
-			Follower: Follower{Instance: InstanceID{id}}, wake: newSignal(), heard: c.uptime(),
+			c: c, conn: secure.NewConn(&script{}, false), source: c.local,
+			Follower: Follower{Instance: InstanceID{id}}, wake: newSignal(), lastAckAt: c.uptime(),
 		}
 	}
 	one, two := slave(1), slave(2)
 	c.mu.Lock()
 	c.followers[one], c.followers[two] = struct{}{}, struct{}{}
-	c.join(one)
-	one.Acked = c.own.ring.last
-	c.endPuts()
-	n := c.own.ring.append(&record{op: OpPut, key: []byte("k")})
+	c.addInSync(one)
+	one.Acked = c.local.log.last
+	c.releaseCommitted()
+	n := c.local.log.append(&record{op: OpPut, key: []byte("k")})
 	g := c.joinGroup(n)
-	c.join(two)
+	c.addInSync(two)
 	one.Acked, two.Acked = n, n
-	c.endPuts()
+	c.releaseCommitted()
 	select {
 	case <-g.done:
 		t.Error("released before the slaves know that there are two of them")
 	default:
 	}
-	one.Acked = c.own.ring.last
-	two.Acked = c.own.ring.last
-	c.endPuts()
+	one.Acked = c.local.log.last
+	two.Acked = c.local.log.last
+	c.releaseCommitted()
 	select {
 	case <-g.done:
 	default:
@@ -346,8 +346,8 @@ func TestPace(t *testing.T) {
 	c := a.Cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	r := &c.own.ring
-	for r.bytes < limit*3/4 || r.last%paceEvery != 0 {
+	r := &c.local.log
+	for r.bytes < limit*3/4 || r.last%throttleEvery != 0 {
 		r.append(&record{op: OpPut, key: []byte("k"), value: make([]byte, 200)})
 	}
 	held := (r.last - r.oldest.first + 1) * limit / uint64(r.bytes)
@@ -362,11 +362,11 @@ func TestPace(t *testing.T) {
 		{"behind by a third", held / 3, 0, false, false},
 		{"behind by more than half", held * 6 / 10, 0, true, true},
 		{"behind by more than three quarters", held * 8 / 10, 0, true, false},
-		{"silent", held * 6 / 10, 2 * paceSilence, false, false},
+		{"silent", held * 6 / 10, 2 * throttleSilence, false, false},
 	} {
-		f := &follower{c: c, Follower: Follower{Acked: r.last - tt.lag}, heard: c.uptime() - tt.heard}
+		f := &follower{c: c, Follower: Follower{Acked: r.last - tt.lag}, lastAckAt: c.uptime() - tt.heard}
 		c.followers[f] = struct{}{}
-		waits, acked := c.pace(0)
+		waits, acked := c.throttle(0)
 		delete(c.followers, f)
 		if waits != tt.waits || (acked != nil) != tt.acked {
 			t.Errorf("%s: waits %v, for an ack %v", tt.name, waits, acked != nil)

@@ -33,7 +33,7 @@ func (c *storage) loadReliance() {
 // noteReliance is called before a master waits for a commit in memory, and before a slave acknowledges an entry in
 // flight. It waits for the disk once, and so briefly that a slave stays in sync. The caller does not hold the mutex.
 func (c *storage) noteReliance() {
-	if c.sync {
+	if c.synchronous {
 		return
 	}
 	c.relied.once.Do(func() {
@@ -81,7 +81,7 @@ func (c *master) commitsAloneOnDisk() bool {
 func (d *disk) endReliance() {
 	c := d.c
 	c.mu.Lock()
-	kept := c.intact && c.storedHere() == c.own.ring.last
+	kept := c.intact && c.storedHere() == c.local.log.last
 	c.mu.Unlock()
 	if kept && !c.cfg.Quorum {
 		_ = os.Remove(filepath.Join(d.dir, reliedName)) // a file that stays costs only a needless warning

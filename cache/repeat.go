@@ -24,9 +24,9 @@ const (
 	repeatRoom  = 8 << 20 // memory for the remembered values of one stream; further ones are sent whole
 )
 
-// repeats is the delta-encoding state of one stream: the last large value of each in-flight entry. Sender and
+// deltaCodec is the delta-encoding state of one stream: the last large value of each in-flight entry. Sender and
 // receiver each have a copy, and update it identically from every frame.Repeat.
-type repeats struct {
+type deltaCodec struct {
 	values map[string][]byte // by key
 	size   int               // sum of their lengths
 }
@@ -35,7 +35,7 @@ func isLargeInFlight(r *record) bool { return r.flags&flagInFlight != 0 && len(r
 
 // remember stores a record's value as the base for the next delta of its key. If the value does not qualify
 // for delta encoding or exceeds the memory limit, it only drops the previous base.
-func (p *repeats) remember(r *record) {
+func (p *deltaCodec) remember(r *record) {
 	p.size -= len(p.values[r.text()])
 	delete(p.values, r.text())
 	if isLargeInFlight(r) && p.size+len(r.value) <= repeatRoom {
@@ -46,7 +46,7 @@ func (p *repeats) remember(r *record) {
 
 // pack delta-encodes a batch of log records, to be sent in a frame of the kind frame.Repeat. It returns nil if
 // the caller should send the records unchanged.
-func (p *repeats) pack(records []byte) (packed []byte) {
+func (p *deltaCodec) pack(records []byte) (packed []byte) {
 	var r record
 	for rest := records; p.size == 0 && !isLargeInFlight(&r); rest, _ = r.parse(rest) { // the log has only valid records
 		if len(rest) == 0 {
@@ -73,8 +73,8 @@ func (p *repeats) pack(records []byte) (packed []byte) {
 }
 
 // unpack converts the body of a frame.Repeat to that of a frame.Live.
-func (p *repeats) unpack(body []byte) (whole []byte, err error) {
-	_, records, err := parseLive(body)
+func (p *deltaCodec) unpack(body []byte) (whole []byte, err error) {
+	_, records, err := parseRecordsHeader(body)
 	whole = slices.Clone(body[:len(body)-len(records)])
 	for err == nil && len(records) > 0 {
 		var r record

@@ -48,7 +48,7 @@ func TestPayloadIsSentOnce(t *testing.T) {
 // same, within the limit.
 func TestRepeatsKeepTheRecords(t *testing.T) {
 	r := rand.New(rand.NewPCG(2, 2))
-	sent, received := repeats{values: map[string][]byte{}}, repeats{values: map[string][]byte{}}
+	sent, received := deltaCodec{values: map[string][]byte{}}, deltaCodec{values: map[string][]byte{}}
 	pool, bodies := noise(r, 1<<20), map[string][]byte{}
 	logged, wire, fullest := 0, 0, 0
 	for range 1500 {
@@ -68,10 +68,10 @@ func TestRepeatsKeepTheRecords(t *testing.T) {
 		if packed == nil {
 			continue
 		}
-		header := make([]byte, liveHeader)
+		header := make([]byte, recordsHeaderSize)
 		whole, err := received.unpack(append(header, packed...))
-		if err != nil || !bytes.Equal(whole[liveHeader:], records) || sent.size != received.size || sent.size > repeatRoom {
-			t.Fatalf("%v; %d bytes of %d arrived; the ends remember %d and %d bytes", err, len(whole)-liveHeader, len(records), sent.size, received.size)
+		if err != nil || !bytes.Equal(whole[recordsHeaderSize:], records) || sent.size != received.size || sent.size > repeatRoom {
+			t.Fatalf("%v; %d bytes of %d arrived; the ends remember %d and %d bytes", err, len(whole)-recordsHeaderSize, len(records), sent.size, received.size)
 		}
 		logged, wire, fullest = logged+len(records), wire+len(packed), max(fullest, sent.size)
 	}
@@ -83,8 +83,8 @@ func TestRepeatsKeepTheRecords(t *testing.T) {
 // A frame that refers to bytes that the stream has not carried is refused, and none grows beyond the limit.
 func FuzzRepeat(f *testing.F) {
 	first := record{op: OpPut, flags: flagInFlight, key: []byte("k"), value: noise(rand.New(rand.NewPCG(3, 3)), repeatLeast)}
-	sent := repeats{values: map[string][]byte{}}
-	header := make([]byte, liveHeader)
+	sent := deltaCodec{values: map[string][]byte{}}
+	header := make([]byte, recordsHeaderSize)
 	opening := slices.Concat(header, sent.pack(first.append(nil)))
 	again := sent.pack(first.append(nil))
 	f.Add(slices.Concat(header, again))
@@ -92,7 +92,7 @@ func FuzzRepeat(f *testing.F) {
 	f.Add(slices.Concat(header, again[:len(again)-4], []byte{0xff, 0xff, 0xff, 0xff}))
 	f.Add(header[:7])
 	f.Fuzz(func(t *testing.T, body []byte) {
-		received := repeats{values: map[string][]byte{}}
+		received := deltaCodec{values: map[string][]byte{}}
 		if _, err := received.unpack(opening); err != nil {
 			t.Fatal(err)
 		}

@@ -10,10 +10,10 @@ import (
 	"slices"
 )
 
-// span is the part of the log that one master wrote in one term.
-type span struct {
-	reign Reign
-	from  uint64 // number of the first record of this term
+// termSpan is the part of the log that one master wrote in one term.
+type termSpan struct {
+	term Reign
+	from uint64 // number of the first record of this term
 }
 
 // maxHistory is how many terms a copy remembers at most.
@@ -21,27 +21,27 @@ const maxHistory = 1024
 
 // tooOldToCompare reports whether the older copy ends before the first term that the newer copy remembers.
 // The older copy's entries are then ignored, because the cluster has most likely removed them since.
-func tooOldToCompare(newer, older []span) bool {
-	return len(newer) == maxHistory && len(older) > 0 && older[len(older)-1].reign.Epoch < newer[0].reign.Epoch
+func tooOldToCompare(newer, older []termSpan) bool {
+	return len(newer) == maxHistory && len(older) > 0 && older[len(older)-1].term.Epoch < newer[0].term.Epoch
 }
 
 // replica is a copy of all named caches: their tables, the newest records of the replication log, and the
 // list of terms in which the log was written. It does no locking of its own.
 type replica struct {
-	offset  int64    // how far the log's clock is ahead of the time since Open, in ms
-	tables  []*table // one for each named cache; those in the configuration come first, in the same order
-	index   []*table // tables by the index that the log's records use
-	ring    ring
-	history []span
-	inSync  []InstanceID         // the slaves in sync, as the log's last opInSync record names them
-	warm    uint64               // never read; it keeps the compiler from removing the reads in prefetch
-	orphans map[orphanID]*orphan // entries that only a deposed master had, including dropped ones
-	pending map[orphanID]*orphan // the map Cache.pending, from which keepOrphan removes entries that are now in the log
-	evicts  []*orphan            // finished entries of deposed masters, in the order in which to evict them; some may no longer exist
-	dropped int                  // how many dropped entries of deposed masters are remembered at most
-	trimmed bool                 // entries were left out when this copy was loaded from disk, for lack of memory
-	lost    uint64               // how many of them were entries of maps, and have not been counted as evicted yet
-	maps    *Maps
+	clockOffset         int64    // how far the log's clock is ahead of the time since Open, in ms
+	tables              []*table // one for each named cache; those in the configuration come first, in the same order
+	byIndex             []*table // tables by the index that the log's records use
+	log                 memLog
+	terms               []termSpan
+	inSync              []InstanceID         // the slaves in sync, as the log's last opInSync record names them
+	prefetchSink        uint64               // never read; it keeps the compiler from removing the reads in prefetch
+	orphans             map[orphanID]*orphan // entries that only a deposed master had, including dropped ones
+	pending             map[orphanID]*orphan // the map Cache.pending, from which keepOrphan removes entries that are now in the log
+	orphanEvictionOrder []*orphan            // finished entries of deposed masters, in the order in which to evict them; some may no longer exist
+	maxTombstones       int                  // how many dropped entries of deposed masters are remembered at most
+	trimmed             bool                 // entries were left out when this copy was loaded from disk, for lack of memory
+	lost                uint64               // how many of them were entries of maps, and have not been counted as evicted yet
+	maps                *Maps
 
 	committed uint64 // this log is known to be committed up to this record
 
@@ -50,7 +50,7 @@ type replica struct {
 }
 
 func newReplica(cfg *Config) *replica {
-	r := &replica{ring: ring{limit: cfg.RingBytes}, orphans: map[orphanID]*orphan{}, dropped: int(min(maxDropped, cfg.forEntries()/4096))}
+	r := &replica{log: memLog{limit: cfg.RingBytes}, orphans: map[orphanID]*orphan{}, maxTombstones: int(min(maxDropped, cfg.entryLimit()/4096))}
 	r.maps, r.workflowOf, r.maxMessages = cfg.Maps, cfg.WorkflowOf, cfg.MaxMessages
 	for _, s := range cfg.Caches {
 		t := r.newTable(s)
@@ -81,8 +81,8 @@ func (r *replica) begin(w *welcome) error {
 			return err
 		}
 	}
-	r.ring.restart(w.base)
-	r.history, r.inSync = w.history, w.inSync
+	r.log.restart(w.base)
+	r.terms, r.inSync = w.history, w.inSync
 	return nil
 }
 
@@ -95,40 +95,40 @@ func (r *replica) named(name string) *table {
 	return nil
 }
 
-// reign returns the last term in the log.
-func (r *replica) reign() Reign {
-	if len(r.history) == 0 {
+// lastTerm returns the last term in the log.
+func (r *replica) lastTerm() Reign {
+	if len(r.terms) == 0 {
 		return Reign{}
 	}
-	return r.history[len(r.history)-1].reign
+	return r.terms[len(r.terms)-1].term
 }
 
-func (r *replica) pos() Pos { return Pos{Epoch: r.reign().Epoch, N: r.ring.last} }
+func (r *replica) pos() Pos { return Pos{Epoch: r.lastTerm().Epoch, N: r.log.last} }
 
 // addTerm adds a term to the history, given the number of the term's first record.
 func (r *replica) addTerm(reign Reign, from uint64) {
-	r.history = append(r.history, span{reign, from})
-	if len(r.history) > maxHistory {
-		r.history = slices.Clone(r.history[len(r.history)-maxHistory:]) // other goroutines may be reading the old slice
+	r.terms = append(r.terms, termSpan{reign, from})
+	if len(r.terms) > maxHistory {
+		r.terms = slices.Clone(r.terms[len(r.terms)-maxHistory:]) // other goroutines may be reading the old slice
 	}
 	r.inSync = nil
 }
 
-// wroteAt returns the term in which record n was written.
-func (r *replica) wroteAt(n uint64) Reign {
-	for _, s := range slices.Backward(r.history) {
+// termAt returns the term in which record n was written.
+func (r *replica) termAt(n uint64) Reign {
+	for _, s := range slices.Backward(r.terms) {
 		if s.from <= n {
-			return s.reign
+			return s.term
 		}
 	}
 	return Reign{}
 }
 
-// fork returns the number of the last record before two logs diverge, or 0 if they share no term. Each log is
+// lastCommonRecord returns the number of the last record before two logs diverge, or 0 if they share no term. Each log is
 // described by its term history and its last record number. The result can be too low if a history has been
 // truncated.
-func fork(a []span, lastA uint64, b []span, lastB uint64) uint64 {
-	end := func(h []span, i int, last uint64) uint64 {
+func lastCommonRecord(a []termSpan, lastA uint64, b []termSpan, lastB uint64) uint64 {
+	end := func(h []termSpan, i int, last uint64) uint64 {
 		if i+1 < len(h) {
 			return h[i+1].from - 1
 		}
@@ -138,9 +138,9 @@ func fork(a []span, lastA uint64, b []span, lastB uint64) uint64 {
 		switch {
 		case a[i] == b[j]:
 			return min(end(a, i, lastA), end(b, j, lastB))
-		case a[i].reign.Epoch > b[j].reign.Epoch:
+		case a[i].term.Epoch > b[j].term.Epoch:
 			i--
-		case a[i].reign.Epoch < b[j].reign.Epoch:
+		case a[i].term.Epoch < b[j].term.Epoch:
 			j--
 		default: // the epochs are equal, but the masters or the first records are not
 			i, j = i-1, j-1
@@ -154,11 +154,11 @@ func fork(a []span, lastA uint64, b []span, lastB uint64) uint64 {
 // release compute only d.
 func (r *replica) digest() (d digest, contents uint64) {
 	d.Pos = r.pos()
-	for i, t := range r.index {
+	for i, t := range r.byIndex {
 		if t != nil && !t.partial {
 			d.Count += t.logged
-			d.Hash ^= bits.RotateLeft64(t.hash, i) // without rotation, two equal tables would cancel each other out
-			contents ^= bits.RotateLeft64(t.sum, i)
+			d.Hash ^= bits.RotateLeft64(t.numberDigest, i) // without rotation, two equal tables would cancel each other out
+			contents ^= bits.RotateLeft64(t.contentDigest, i)
 		}
 	}
 	return d, contents
@@ -167,12 +167,12 @@ func (r *replica) digest() (d digest, contents uint64) {
 // declare assigns a cache its index, the number that identifies the cache in log records. It creates the
 // cache's table if necessary.
 func (r *replica) declare(index uint8, name string, partial bool) error {
-	if int(index) >= MaxCaches || int(index) > len(r.index) {
+	if int(index) >= MaxCaches || int(index) > len(r.byIndex) {
 		return fmt.Errorf("%w: the cache index %d is out of range", errMalformed, index)
 	}
 	t := r.named(name)
-	if int(index) < len(r.index) && r.index[index] != t {
-		r.vacate(r.index[index])
+	if int(index) < len(r.byIndex) && r.byIndex[index] != t {
+		r.vacate(r.byIndex[index])
 	}
 	if t == nil {
 		if len(r.tables) >= 2*MaxCaches {
@@ -181,10 +181,10 @@ func (r *replica) declare(index uint8, name string, partial bool) error {
 		t = r.newTable(Spec{Name: string(append([]byte(nil), name...)), Eternal: true})
 		r.tables = append(r.tables, t)
 	}
-	if int(index) == len(r.index) {
-		r.index = append(r.index, t)
+	if int(index) == len(r.byIndex) {
+		r.byIndex = append(r.byIndex, t)
 	}
-	r.index[index] = t
+	r.byIndex[index] = t
 	t.code, t.declared, t.partial = index, true, partial
 	return nil
 }
@@ -205,12 +205,12 @@ func (r *replica) vacate(t *table) {
 // It picks the least recently used cache that is not configured here and has nothing in flight.
 func (r *replica) reusableIndex() int {
 	best, since := MaxCaches, int64(math.MaxInt64)
-	for i, t := range r.index {
+	for i, t := range r.byIndex {
 		last := int64(0)
 		if e := t.slots.newest(); e != nil {
 			last = e.used
 		}
-		if !t.configured && len(t.flying) == 0 && t.stuck == 0 && last < since {
+		if !t.configured && len(t.inFlight) == 0 && t.inFlightOrphanMemory == 0 && last < since {
 			best, since = i, last
 		}
 	}
@@ -221,7 +221,7 @@ func (r *replica) reusableIndex() int {
 // which can happen if the entry came from a snapshot.
 func (r *replica) apply(rec *record, n uint64) error {
 	switch rec.op {
-	case opReign:
+	case opTerm:
 		if len(rec.key) != len(InstanceID{}) || len(rec.value) != 8 {
 			return errMalformed
 		}
@@ -234,10 +234,10 @@ func (r *replica) apply(rec *record, n uint64) error {
 		r.inSync = ids
 		return err
 	}
-	if int(rec.cache) >= len(r.index) {
+	if int(rec.cache) >= len(r.byIndex) {
 		return fmt.Errorf("%w: cache index %d was not declared", errMalformed, rec.cache)
 	}
-	t := r.index[rec.cache]
+	t := r.byIndex[rec.cache]
 	switch rec.op {
 	case OpPut, OpUpdate:
 		if rec.hash == 0 { // fetch has not computed the hash, because the cache had no index yet
@@ -254,7 +254,7 @@ func (r *replica) apply(rec *record, n uint64) error {
 			}
 			t.remove(e)
 		}
-	case OpOrphan, opTaken:
+	case OpOrphan, opOrphanDropped:
 		return r.keepOrphan(t, rec, n)
 	case opDropOrphan:
 		if len(rec.key) == 0 { // an empty key means that the master has read the entry whose key is in value
@@ -278,8 +278,8 @@ const prefetchBatch = 16
 func (r *replica) prefetch(recs []record) {
 	var near [prefetchBatch]*entry
 	for i := range recs {
-		if rec := &recs[i]; rec.op < OpOrphan && int(rec.cache) < len(r.index) {
-			x := r.index[rec.cache].index
+		if rec := &recs[i]; rec.op < OpOrphan && int(rec.cache) < len(r.byIndex) {
+			x := r.byIndex[rec.cache].index
 			rec.hash = hashOf(rec.text())
 			near[i] = x.prefetch(rec.hash)
 		}
@@ -287,7 +287,7 @@ func (r *replica) prefetch(recs []record) {
 	for _, e := range near {
 		if e != nil && e.keySize > 0 {
 			k := e.key()
-			r.warm ^= e.n ^ uint64(k[len(k)-1])
+			r.prefetchSink ^= e.n ^ uint64(k[len(k)-1])
 		}
 	}
 }
@@ -295,12 +295,12 @@ func (r *replica) prefetch(recs []record) {
 // applyAll applies the next log records, encoded in b, and appends them to the in-memory log. It fails unless
 // b contains exactly count records. After an error this copy is unusable.
 func (r *replica) applyAll(b []byte, count uint64) error {
-	n, err := r.applyEncoded(b, r.ring.last+1)
+	n, err := r.applyEncoded(b, r.log.last+1)
 	if err == nil && (n != count || n == 0) { // readers of the ring expect at least one record in each segment
 		err = errMalformed
 	}
 	if err == nil {
-		r.ring.appendRaw(b, count)
+		r.log.appendRaw(b, count)
 	}
 	return err
 }
@@ -323,7 +323,7 @@ func (r *replica) applyEncoded(b []byte, first uint64) (count uint64, err error)
 			if b, err = rec.parse(b); err != nil {
 				return count, err
 			}
-			if first == 0 && rec.op != OpPut && rec.op != OpOrphan && rec.op != opTaken {
+			if first == 0 && rec.op != OpPut && rec.op != OpOrphan && rec.op != opOrphanDropped {
 				return count, fmt.Errorf("%w: operation %d is not allowed in a snapshot", errMalformed, rec.op)
 			}
 			numbers[i] = n
@@ -343,9 +343,9 @@ func (r *replica) applyEncoded(b []byte, first uint64) (count uint64, err error)
 	return count, nil
 }
 
-// holds reports whether the table has the key with exactly this value. If inFlight is true, the entry also has
+// hasValue reports whether the table has the key with exactly this value. If inFlight is true, the entry also has
 // to be in flight.
-func (t *table) holds(key string, value []byte, inFlight bool) bool {
+func (t *table) hasValue(key string, value []byte, inFlight bool) bool {
 	e := t.peek(key)
 	return e != nil && (e.inFlight || !inFlight) && bytes.Equal(e.value(), value)
 }

@@ -13,7 +13,7 @@ func TestTornFrameInReservedRoom(t *testing.T) {
 	a.SetVoters(alone())
 	a.promote(1)
 	a.disk.save(false)
-	start, early := a.disk.size, read(t, filepath.Join(dir, voucherName))
+	start, early := a.disk.size, read(t, filepath.Join(dir, intactName))
 	if _, err := a.named().Write(t.Context(), "k", bytes.Repeat([]byte("v"), 8*sectorSize), false); err != nil {
 		t.Fatal(err)
 	}
@@ -35,11 +35,11 @@ func TestTornFrameInReservedRoom(t *testing.T) {
 			c.change(b)
 			write(t, filepath.Join(after, diskName), b)
 			if !c.acknowledged {
-				write(t, filepath.Join(after, voucherName), early)
+				write(t, filepath.Join(after, intactName), early)
 			}
 			again := opened(t, keptBy(after, true))
-			if got := again.Integrity().Intact; got != c.intact || again.disk.refused == c.intact {
-				t.Errorf("intact %v and set aside %v, want intact %v", got, again.disk.refused, c.intact)
+			if got := again.Integrity().Intact; got != c.intact || again.disk.hasUnloaded == c.intact {
+				t.Errorf("intact %v and set aside %v, want intact %v", got, again.disk.hasUnloaded, c.intact)
 			}
 		})
 	}

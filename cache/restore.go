@@ -103,22 +103,22 @@ func (b *BackupReader) copyEntries(w io.Writer) error {
 func (b *BackupReader) Restore(cfg Config, epoch uint64) error {
 	cfg.MaxBytes = cmp.Or(cfg.MaxBytes, DefaultMaxBytes())
 	ring := cmp.Or(cfg.RingBytes, 64<<20)
-	if cfg.RingBytes = min(ring, cfg.MaxBytes/ringShare); b.Memory > cfg.forEntries() {
+	if cfg.RingBytes = min(ring, cfg.MaxBytes/logShare); b.Memory > cfg.entryLimit() {
 		return cmp.Or(b.Verify(), fmt.Errorf("the entries need failover.cache.max.bytes = %d or more on all "+
 			"machines, and it is %d here", 2*b.Memory+ring, cfg.MaxBytes))
 	}
 	w := b.names
-	w.reign, w.last, w.base = Reign{Epoch: epoch}, b.Pos.N, b.Pos.N
-	w.history = []span{{w.reign, 1}}
+	w.term, w.last, w.base = Reign{Epoch: epoch}, b.Pos.N, b.Pos.N
+	w.history = []termSpan{{w.term, 1}}
 	w.now += max(0, time.Now().UnixMilli()-b.UnixMilli)
 	tag := clusterTag(cfg.Cluster)
 	head := slices.Concat([]byte(diskMagic), tag[:], frame.New(frame.Welcome, w.marshal()))
 
-	next, intact := filepath.Join(cfg.Dir, diskNext), filepath.Join(cfg.Dir, voucherName)
+	next, intact := filepath.Join(cfg.Dir, diskNext), filepath.Join(cfg.Dir, intactName)
 	if err := b.writeCopy(next, head); err != nil {
 		return err
 	}
-	v := voucher{Durable: true, Pos: Pos{Epoch: epoch, N: b.Pos.N}}
+	v := posMark{Durable: true, Pos: Pos{Epoch: epoch, N: b.Pos.N}}
 	if err := cmp.Or(os.WriteFile(intact, v.marshal(), 0o600), syncFile(intact)); err != nil {
 		return err
 	}

@@ -19,26 +19,26 @@ func (t *table) makeNewest(e *entry) {
 
 // orderDiverged makes the diverged entries that came first into the log the first to be evicted.
 func (r *replica) orderDiverged() {
-	slices.SortStableFunc(r.evicts, func(a, b *orphan) int { return cmp.Compare(a.kept, b.kept) })
+	slices.SortStableFunc(r.orphanEvictionOrder, func(a, b *orphan) int { return cmp.Compare(a.loggedAt, b.loggedAt) })
 }
 
 // orderSnapshot puts the entries of a complete snapshot into the order in which they were written. It releases the
 // mutex meanwhile, and gives up if pause returns false, because another stream may then be changing the snapshot.
 func (c *slave) orderSnapshot(r *replica, pause func() bool) bool {
 	r.orderDiverged()
-	all := make([]reused, 0, r.totals().entries)
+	all := make([]reusedEntry, 0, r.totals().entries)
 	for _, t := range r.tables {
 		for i := range t.slots.end {
 			if !pause() {
 				return false
 			}
 			if e := t.slots.at(i).e; e != nil && !e.inFlight {
-				all = append(all, reused{e.n, t, e})
+				all = append(all, reusedEntry{e.n, t, e})
 			}
 		}
 	}
 	c.mu.Unlock()
-	slices.SortFunc(all, func(a, b reused) int { return cmp.Compare(a.n, b.n) })
+	slices.SortFunc(all, func(a, b reusedEntry) int { return cmp.Compare(a.n, b.n) })
 	c.mu.Lock()
 	for _, h := range all {
 		if !pause() {
@@ -52,14 +52,14 @@ func (c *slave) orderSnapshot(r *replica, pause func() bool) bool {
 // noteEviction is called before an entry is evicted, on the master and on each slave.
 func (t *table) noteEviction(e *entry) {
 	if of := t.shares.workflowOf; e.message || of != nil && of(e.value()) != nil {
-		t.forgets, t.forgotten = true, max(t.forgotten, e.created)
+		t.evictedMessage, t.lastEvictedEnd = true, max(t.lastEvictedEnd, e.created)
 	}
 }
 
 // retention returns NamedStatus.Retention and NamedStatus.Forgets.
 func (t *table) retention(now int64) (d time.Duration, forgets bool) {
-	if t.forgets && !t.expired(&entry{created: t.forgotten, used: t.forgotten}, now) {
-		return age(t.forgotten, now), true
+	if t.evictedMessage && !t.expired(&entry{created: t.lastEvictedEnd, used: t.lastEvictedEnd}, now) {
+		return age(t.lastEvictedEnd, now), true
 	}
 	if e := cmp.Or(t.slots.oldestMessage(), t.slots.oldest()); e != nil {
 		d = age(e.created, now)

@@ -25,7 +25,7 @@ func TestEveryCopyEvictsOldestFirst(t *testing.T) {
 				dir = crashed(t, dir)
 				b = opened(t, kept)
 			} else {
-				b.mu1(func(*replica) { b.stream.anew = way == "snapshot" })
+				b.mu1(func(*replica) { b.stream.needsSnapshot = way == "snapshot" })
 				a.lead(1, b)
 			}
 			b.promote(2)
@@ -45,7 +45,7 @@ func TestRetention(t *testing.T) {
 	a.promote(1)
 	a.lead(1, b)
 	for n := range 25 { // one message each hour, of which 20 are kept
-		a.mu1(func(r *replica) { r.offset += time.Hour.Milliseconds() })
+		a.mu1(func(r *replica) { r.clockOffset += time.Hour.Milliseconds() })
 		a.put(fmt.Sprint("m", n), "message")
 		a.awaitAck(b)
 		for _, i := range []*instance{a, b} {

@@ -34,17 +34,17 @@ func (c *divergence) hasEnded(t *table, o *orphan) bool {
 		last = ending{e.n, e.created}
 	}
 	// If the times are equal, the deposed master's entry may be the later one.
-	return last != ending{} && (last.at > o.created || c.own.wroteAt(last.n).Outranks(o.reign))
+	return last != ending{} && (last.at > o.created || c.local.termAt(last.n).Outranks(o.term))
 }
 
 // mayHaveEnded reports whether the key of o may have been finished and evicted in records that have left the memory.
 func (c *divergence) mayHaveEnded(t *table, o *orphan) bool {
-	next := slices.IndexFunc(c.own.history, func(s span) bool { return s.reign.Outranks(o.reign) })
-	if t.peek(t.keyFor(o)) != nil || next >= 0 && c.own.ring.holds(c.own.history[next].from) {
+	next := slices.IndexFunc(c.local.terms, func(s termSpan) bool { return s.term.Outranks(o.term) })
+	if t.peek(t.keyFor(o)) != nil || next >= 0 && c.local.log.hasAllAfter(c.local.terms[next].from) {
 		return false
 	}
-	if t.forgets {
-		return t.forgotten >= o.created
+	if t.evictedMessage {
+		return t.lastEvictedEnd >= o.created
 	}
 	return t.spec.MaxEntries > 0 && t.logged >= uint64(t.spec.MaxEntries) // it may have evicted before this start
 }
@@ -71,18 +71,18 @@ func (c *divergence) revive(t *table, o *orphan) {
 			op = OpUpdate
 		}
 		r := record{op: op, cache: t.code, flags: flagInFlight, created: o.created, key: bytesOf(key), value: o.value}
-		t.set(e, key, o.value, c.own.ring.append(&r), o.created, true)
+		t.set(e, key, o.value, c.local.log.append(&r), o.created, true)
 	}
 }
 
 // reviveAll calls revive for the newest orphan of each key. This is needed if the previous master ran an
 // older release, which did not revive orphans. reviveAll releases the lock periodically.
 func (c *divergence) reviveAll() {
-	reign, looked := c.own.reign(), uint32(0)
-	for _, t := range c.own.tables {
+	reign, looked := c.local.lastTerm(), uint32(0)
+	for _, t := range c.local.tables {
 		for _, of := range t.orphans {
 			looked++
-			if c.yieldLock(looked); !c.writing || c.own.reign() != reign {
+			if c.yieldLock(looked); !c.writable || c.local.lastTerm() != reign {
 				return
 			}
 			if t.declared && len(of) > 0 {
@@ -105,6 +105,6 @@ func (c *divergence) dropInFlightOrphans(t *table, key string) {
 	}
 	c.clearOrphans(t, key)
 	for _, rec := range stay {
-		_ = c.own.keepOrphan(t, rec, c.own.ring.append(rec)) // cannot fail, because rec was encoded above
+		_ = c.local.keepOrphan(t, rec, c.local.log.append(rec)) // cannot fail, because rec was encoded above
 	}
 }

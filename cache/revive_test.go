@@ -108,7 +108,7 @@ func TestOrphansOfAnEarlierReleaseAreInFlight(t *testing.T) {
 	a.mu1(func(r *replica) {
 		o := &orphan{orphanID: orphanID{DefaultName, "o-17", Reign{1, InstanceID{9}}}, value: []byte("v"), n: 5, inFlight: true}
 		rec := o.record(0)
-		if err := r.keepOrphan(r.tables[0], rec, r.ring.append(rec)); err != nil {
+		if err := r.keepOrphan(r.tables[0], rec, r.log.append(rec)); err != nil {
 			t.Error(err)
 		}
 	})

@@ -22,8 +22,8 @@ type Term struct {
 func (c *Cache) Terms() (all []Term) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, s := range c.own.history {
-		all = append(all, Term{s.reign.Epoch, s.reign.Instance.String(), s.from})
+	for _, s := range c.local.terms {
+		all = append(all, Term{s.term.Epoch, s.term.Instance.String(), s.from})
 	}
 	return all
 }
@@ -71,23 +71,23 @@ func Salvage(file io.Reader, terms []Term, last uint64) (lost []Salvaged, shared
 // not have, the removals first. shared is the last record that both have, or 0 if they have none in common. Of m it
 // needs only MessageID.
 func (m *Maps) Salvage(file io.Reader, terms []Term, last uint64) (lost []Salvaged, shared uint64, err error) {
-	keys := &lives{maps: m, of: map[identity]*life{}, under: map[cacheKey]*life{}}
+	keys := &keyHistories{maps: m, of: map[identity]*keyHistory{}, under: map[cacheKey]*keyHistory{}}
 	f, err := salvageFile(file, keys)
 	if err != nil {
 		return nil, 0, err
 	}
-	var history []span
+	var history []termSpan
 	for _, t := range terms {
-		s := span{reign: Reign{Epoch: t.Epoch}, from: t.From}
+		s := termSpan{term: Reign{Epoch: t.Epoch}, from: t.From}
 		id, _ := hex.DecodeString(t.Master) // an invalid id matches no term of the file
-		copy(s.reign.Instance[:], id)
+		copy(s.term.Instance[:], id)
 		history = append(history, s)
 	}
-	entries, end := f.entries(), f.ring.last
+	entries, end := f.entries(), f.log.last
 	if len(entries) > 0 { // a snapshot can have entries whose records the file has lost
 		end = max(end, entries[len(entries)-1].n)
 	}
-	shared = fork(history, last, f.history, end)
+	shared = lastCommonRecord(history, last, f.terms, end)
 	add := func(is identity, e Entry, removed bool) {
 		s := Salvaged{Cache: is.cache, Entry: e, Removed: removed, is: is, maps: m, shared: shared}
 		if l := keys.of[is]; l != nil {
@@ -111,7 +111,7 @@ func (m *Maps) Salvage(file io.Reader, terms []Term, last uint64) (lost []Salvag
 }
 
 // salvageFile reads what it can of a file. keys may be nil.
-func salvageFile(file io.Reader, keys *lives) (fileCopy, error) {
+func salvageFile(file io.Reader, keys *keyHistories) (fileCopy, error) {
 	f := fileCopy{replica: newReplica(&unlimited), salvage: true, keys: keys}
 	err := f.load(file, &unlimited)
 	if empty := f.totals().entries == 0 && (keys == nil || len(keys.under) == 0); empty && !errors.Is(err, io.EOF) {
@@ -125,15 +125,15 @@ var unlimited = Config{RingBytes: segmentSize, MaxBytes: 1 << 62}
 
 type cacheKey struct{ cache, key string }
 
-// lives tracks how the records of a file change each entry and message.
-type lives struct {
+// keyHistories tracks how the records of a file change each entry and message.
+type keyHistories struct {
 	maps  *Maps
-	of    map[identity]*life
-	under map[cacheKey]*life // what was last written under each key that the records name; nil: nothing
+	of    map[identity]*keyHistory
+	under map[cacheKey]*keyHistory // what was last written under each key that the records name; nil: nothing
 }
 
-// life says when an entry or a message existed.
-type life struct {
+// keyHistory says when an entry or a message existed.
+type keyHistory struct {
 	key     string    // the key under which it was last written
 	turns   []uint64  // the records that create it and end it, in turns
 	removed uint64    // the last of them, if that is a removal, and no eviction or expiry
@@ -143,7 +143,7 @@ type life struct {
 // valueAt is the hash of the value that record n has written.
 type valueAt struct{ n, hash uint64 }
 
-func (l *life) hashAt(n uint64) (hash uint64) {
+func (l *keyHistory) hashAt(n uint64) (hash uint64) {
 	for _, w := range l.writes {
 		if w.n <= n {
 			hash = w.hash
@@ -152,18 +152,18 @@ func (l *life) hashAt(n uint64) (hash uint64) {
 	return hash
 }
 
-func (l *life) existsAt(n uint64) bool {
+func (l *keyHistory) existsAt(n uint64) bool {
 	return sort.Search(len(l.turns), func(i int) bool { return l.turns[i] > n })%2 == 1
 }
 
-func (l *life) exists() bool { return len(l.turns)%2 == 1 }
+func (l *keyHistory) exists() bool { return len(l.turns)%2 == 1 }
 
 // write notes that record n stores a value under a key.
-func (all *lives) write(k cacheKey, value []byte, n uint64) {
+func (all *keyHistories) write(k cacheKey, value []byte, n uint64) {
 	is := all.maps.identify(k.cache, k.key, value)
 	l := all.of[is]
 	if l == nil {
-		l = &life{}
+		l = &keyHistory{}
 		all.of[is] = l
 	}
 	if all.under[k] != l {
@@ -179,7 +179,7 @@ func (all *lives) write(k cacheKey, value []byte, n uint64) {
 }
 
 // end notes that record n takes the value from a key. A message that has moved to another key lives on.
-func (all *lives) end(k cacheKey, n uint64, op Op) {
+func (all *keyHistories) end(k cacheKey, n uint64, op Op) {
 	if l := all.under[k]; l != nil && l.key == k.key {
 		if l.turns = append(l.turns, n); op == OpRemove {
 			l.removed = n
@@ -189,7 +189,7 @@ func (all *lives) end(k cacheKey, n uint64, op Op) {
 }
 
 // inherit notes what the snapshot in r has under a key, unless a record before n has named that key.
-func (all *lives) inherit(r *replica, k cacheKey, n uint64) {
+func (all *keyHistories) inherit(r *replica, k cacheKey, n uint64) {
 	if _, named := all.under[k]; named {
 		return
 	}
@@ -201,9 +201,9 @@ func (all *lives) inherit(r *replica, k cacheKey, n uint64) {
 }
 
 // note adds the records in b, before r applies them. n is the number of the first one.
-func (all *lives) note(r *replica, b []byte, n uint64) {
+func (all *keyHistories) note(r *replica, b []byte, n uint64) {
 	var names [MaxCaches]string
-	for i, t := range r.index {
+	for i, t := range r.byIndex {
 		names[i] = t.spec.Name
 	}
 	for rec := (record{}); len(b) > 0; n++ {

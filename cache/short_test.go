@@ -13,9 +13,9 @@ import (
 func TestTheSmallestInstance(t *testing.T) {
 	mostlyWaits(t)
 	specs := []Spec{{Name: DefaultName, Eternal: true, Synchronous: true}}
-	large := func(cfg *Config) { cfg.Caches, cfg.MaxBytes = specs, 8*leastBytes }
+	large := func(cfg *Config) { cfg.Caches, cfg.MaxBytes = specs, 8*minBytes }
 	small := func(follower bool) func(*Config) {
-		return func(cfg *Config) { cfg.Caches, cfg.MaxBytes, cfg.Follower = specs, leastBytes, follower }
+		return func(cfg *Config) { cfg.Caches, cfg.MaxBytes, cfg.Follower = specs, minBytes, follower }
 	}
 	a, b, w, n := start(t, "a", large), start(t, "b", small(false)), start(t, "w", small(true)), start(t, "n", func(cfg *Config) { cfg.NoCopy = true })
 	a.promote(1)
@@ -51,7 +51,7 @@ func TestTheSmallestInstance(t *testing.T) {
 	await(t, "the small one is gone", func() bool {
 		a.Cache.mu.Lock()
 		defer a.Cache.mu.Unlock()
-		return a.forAll == a.cfg.forEntries()
+		return a.entryLimit == a.cfg.entryLimit()
 	})
 }
 
@@ -61,11 +61,11 @@ func TestEntriesThatNobodyWants(t *testing.T) {
 	c := a.Cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.stream = stream{idle: true}
+	c.stream = stream{noCopy: true}
 	for _, kind := range []frame.Kind{frame.Snapshot, frame.Live, frame.Snapped, frame.Ping} {
-		var body [liveHeader + 24]byte
-		(&live{epoch: 1, first: 100, count: 7, now: time.Now().Unix(), last: 106}).put(body[:])
-		if n, _, err := c.handleFrame(nil, kind, body[:], false); n != 0 || err != nil || c.own.ring.last != 0 {
+		var body [recordsHeaderSize + 24]byte
+		(&recordsHeader{epoch: 1, first: 100, count: 7, now: time.Now().Unix(), last: 106}).put(body[:])
+		if n, _, err := c.handleFrame(nil, kind, body[:], false); n != 0 || err != nil || c.local.log.last != 0 {
 			t.Errorf("frame %d: it acknowledges %d, %v", kind, n, err)
 		}
 	}

@@ -7,25 +7,25 @@ type signal chan struct{}
 
 func newSignal() signal { return make(signal, 1) }
 
-func (s signal) raise() {
+func (s signal) notify() {
 	select {
 	case s <- struct{}{}:
 	default:
 	}
 }
 
-// news is a condition variable whose waiters can also select on a context. The cache's mutex guards it.
-type news struct{ c chan struct{} }
+// condition is a condition variable whose waiters can also select on a context. The cache's mutex guards it.
+type condition struct{ c chan struct{} }
 
 // next returns a channel that is closed by the next call of announce.
-func (n *news) next() <-chan struct{} {
+func (n *condition) next() <-chan struct{} {
 	if n.c == nil {
 		n.c = make(chan struct{})
 	}
 	return n.c
 }
 
-func (n *news) announce() {
+func (n *condition) broadcast() {
 	if n.c != nil {
 		close(n.c)
 		n.c = nil
@@ -34,7 +34,7 @@ func (n *news) announce() {
 
 // await blocks until n.announce is called or ctx ends. Like sync.Cond.Wait, it releases the cache's mutex
 // while it waits.
-func (c *core) await(ctx context.Context, n *news) error {
+func (c *core) await(ctx context.Context, n *condition) error {
 	next := n.next()
 	c.mu.Unlock()
 	defer c.mu.Lock()

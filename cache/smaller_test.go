@@ -10,7 +10,7 @@ import (
 func withMaps(noEviction bool, times int64, dir string) func(*Config) {
 	return func(cfg *Config) {
 		asMaps(noEviction)(cfg)
-		cfg.Maps.Internal, cfg.MaxBytes, cfg.Dir = "other", times*leastBytes, dir
+		cfg.Maps.Internal, cfg.MaxBytes, cfg.Dir = "other", times*minBytes, dir
 	}
 }
 
@@ -29,12 +29,12 @@ func TestSlaveKeepsItsMapsBesideASnapshot(t *testing.T) {
 		a.Release()
 		a.Cache.mu.Lock()
 		b := newReplica(&a.cfg)
-		a.stream.building = b
+		a.stream.incoming = b
 		for n := uint64(1); !a.stopIfTooLarge(); n++ {
 			b.tables[0].set(nil, fmt.Sprint("new", n), make([]byte, 64<<10), n, 0, false)
 		}
 		a.Cache.mu.Unlock()
-		if !a.Status().Short || b.totals().memory > 2*a.cfg.forEntries()+128<<10 {
+		if !a.Status().Short || b.totals().memory > 2*a.cfg.entryLimit()+128<<10 {
 			t.Errorf("the snapshot was given up at %d bytes; short: %v", b.totals().memory, a.Status().Short)
 		}
 		a.promote(2)
@@ -72,7 +72,7 @@ func TestSlaveThatIsTooSmall(t *testing.T) {
 	}
 	b.Cache.mu.Lock()
 	b.retryAt = 0
-	b.Cache.stop()
+	b.Cache.cancelStream()
 	b.Cache.mu.Unlock()
 	await(t, "the entries fit", func() bool { return !short() && !b.Status().Short })
 	same(t, a, b)

@@ -12,15 +12,15 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
 )
 
-// walk is the progress of a snapshot that is being sent.
-type walk struct {
+// snapshotCursor is the progress of a snapshot that is being sent.
+type snapshotCursor struct {
 	begun    bool
 	orphans  []*orphan // entries of deposed masters that are still to be sent, including dropped ones
-	table    int       // index in replica.index of the table that is being sent
+	table    int       // index in replica.byIndex of the table that is being sent
 	slot     uint32    // slot of the next entry to send, in descending order; 0: the table is finished
 	turn     bool      // the last frame was from the log, so the next one is from the snapshot
 	resumes  bool      // the receiver first lists the entries that it already has
-	skip     skip
+	skip     skipList
 	compares bool // the receiver compares one cache with its own, and gets only the entries that differ
 }
 
@@ -28,7 +28,7 @@ type walk struct {
 // first, and then the entries of each named cache. Changes made during the snapshot reach the receiver
 // through the replication log.
 func (f *follower) nextEntries() outFrame {
-	c, r, w := f.c, f.from, f.walk
+	c, r, w := f.c, f.source, f.snapshot
 	b := f.chunk[:0]
 	put := func(n uint64, rec *record) (fits bool) {
 		if fits = len(b) == 0 || len(b)+8+rec.size() <= segmentSize; fits {
@@ -38,7 +38,7 @@ func (f *follower) nextEntries() outFrame {
 	}
 	if !w.begun {
 		w.begun = true
-		for c.writing && c.shrink(r.tables[0]) { // evict until the entries fit into the receiver's memory
+		for c.writable && c.shrink(r.tables[0]) { // evict until the entries fit into the receiver's memory
 			c.yieldLock(0)
 		}
 		for _, o := range r.orphans {
@@ -55,7 +55,7 @@ func (f *follower) nextEntries() outFrame {
 			o, n := w.orphans[0], uint64(notLogged)
 			known := r.orphans[o.orphanID]
 			if known != nil && known.n >= o.n { // the log may have brought a newer version of this entry
-				o, n = known, known.kept
+				o, n = known, known.loggedAt
 			}
 			if t := r.named(o.table); t != nil && t.declared && (!o.dropped || known != nil && w.resumes) && !put(n, o.record(t.code)) {
 				break
@@ -64,14 +64,14 @@ func (f *follower) nextEntries() outFrame {
 			continue
 		}
 		if w.slot == 0 {
-			if w.compares || w.table+1 >= len(r.index) {
+			if w.compares || w.table+1 >= len(r.byIndex) {
 				break
 			}
 			w.table++
-			w.slot = r.index[w.table].slots.end - 1
+			w.slot = r.byIndex[w.table].slots.end - 1
 			continue
 		}
-		if e := r.index[w.table].slots.at(w.slot).e; e != nil && e.n != 0 && !w.skip.has(e, w.compares) {
+		if e := r.byIndex[w.table].slots.at(w.slot).e; e != nil && e.n != 0 && !w.skip.has(e, w.compares) {
 			rec := record{op: OpPut, cache: uint8(w.table), flags: boolByte(e.inFlight) * flagInFlight, created: e.created, key: bytesOf(e.key()), value: e.value()}
 			if !put(e.n, &rec) {
 				break
@@ -84,8 +84,8 @@ func (f *follower) nextEntries() outFrame {
 		kind, b = frame.Gone, w.skip.appendGone(b)
 	}
 	if len(b) == 0 {
-		kind, b = frame.Snapped, binary.BigEndian.AppendUint64(b, r.ring.last)
-		f.walk = nil
+		kind, b = frame.Snapped, binary.BigEndian.AppendUint64(b, r.log.last)
+		f.snapshot = nil
 	}
 	f.chunk = b
 	return outFrame{kind: kind, body: b}
@@ -130,45 +130,45 @@ func parseNumbers(all []uint64, b []byte) ([]uint64, error) {
 	return all, nil
 }
 
-// reused identifies an entry that this instance already has, so that a peer need not send it.
-type reused struct {
+// reusedEntry identifies an entry that this instance already has, so that a peer need not send it.
+type reusedEntry struct {
 	n uint64 // the entry's record number, or its content hash when two instances compare their caches
 	t *table
 	e *entry
 }
 
-func compareReused(h reused, n uint64) int { return cmp.Compare(h.n, n) }
+func compareReused(h reusedEntry, n uint64) int { return cmp.Compare(h.n, n) }
 
 // entries returns the entries of all caches in this replica, sorted by record number.
-func (r *replica) entries() (all []reused) {
+func (r *replica) entries() (all []reusedEntry) {
 	for _, t := range r.tables {
 		for i := range t.slots.end {
 			if e := t.slots.at(i).e; e != nil {
-				all = append(all, reused{e.n, t, e})
+				all = append(all, reusedEntry{e.n, t, e})
 			}
 		}
 	}
-	slices.SortFunc(all, func(a, b reused) int { return cmp.Compare(a.n, b.n) })
+	slices.SortFunc(all, func(a, b reusedEntry) int { return cmp.Compare(a.n, b.n) })
 	return all
 }
 
 // resume prepares a partly received snapshot to be continued, possibly by another sender. It discards the
 // entries that were written after this replica's log diverged from the sender's log, which w describes. It
 // returns the remaining entries, sorted by record number.
-func (r *replica) resume(w *welcome) []reused {
-	common := fork(w.history, w.base, r.history, r.ring.last)
+func (r *replica) resume(w *welcome) []reusedEntry {
+	common := lastCommonRecord(w.history, w.base, r.terms, r.log.last)
 	all := r.entries()
 	stay, _ := slices.BinarySearchFunc(all, common+1, compareReused)
 	for _, h := range all[stay:] {
 		h.t.remove(h.e)
 	}
 	for _, t := range r.tables {
-		t.declared, t.partial, t.diverged, t.stuck, t.diverging = false, false, 0, 0, 0
+		t.declared, t.partial, t.orphanMemory, t.inFlightOrphanMemory, t.orphanCount = false, false, 0, 0, 0
 		clear(t.orphans) // the next snapshot contains all entries of deposed masters again
 	}
 	clear(r.orphans)
-	r.evicts = nil
-	r.index = nil
+	r.orphanEvictionOrder = nil
+	r.byIndex = nil
 	return all[:stay]
 }
 
@@ -188,7 +188,7 @@ func (s *stream) removeGone(body []byte) error {
 
 // sendReused tells the sender of a snapshot which entries this instance already has, and then asks it to
 // start sending.
-func sendReused(conn *secure.Conn, all []reused) error {
+func sendReused(conn *secure.Conn, all []reusedEntry) error {
 	numbers := make([]uint64, len(all))
 	for i, h := range all {
 		numbers[i] = h.n
@@ -203,14 +203,14 @@ func sendReused(conn *secure.Conn, all []reused) error {
 	return sendFrame(conn, frame.Go, nil)
 }
 
-// skip lists the entries that the receiver of a snapshot already has, which need not be sent.
-type skip struct {
+// skipList lists the entries that the receiver of a snapshot already has, which need not be sent.
+type skipList struct {
 	numbers []uint64
 	found   []bool // found[i] means that the sender has entry numbers[i] too
 }
 
 // has reports whether the peer already has entry e, so that it need not be sent.
-func (s *skip) has(e *entry, byContent bool) bool {
+func (s *skipList) has(e *entry, byContent bool) bool {
 	n := e.n
 	if byContent {
 		n = e.contentHash()
@@ -224,7 +224,7 @@ func (s *skip) has(e *entry, byContent bool) bool {
 
 // appendGone encodes the record numbers of the entries that the peer has to delete, because they no longer
 // exist here. Each call appends as many as fit into one frame.
-func (s *skip) appendGone(b []byte) []byte {
+func (s *skipList) appendGone(b []byte) []byte {
 	if s.found != nil { // a plain loop without function calls, because the cache is locked until it ends
 		gone := s.numbers[:0]
 		for i, n := range s.numbers {
@@ -238,10 +238,10 @@ func (s *skip) appendGone(b []byte) []byte {
 	return b
 }
 
-// readHeld reads the record numbers of the entries that the receiver already has, so that the snapshot can
+// readReused reads the record numbers of the entries that the receiver already has, so that the snapshot can
 // skip them. A frame.Go ends the list.
-func (f *follower) readHeld(r *frame.Reader) error {
-	var s skip
+func (f *follower) readReused(r *frame.Reader) error {
+	var s skipList
 	for {
 		// Allow time for each frame, because the receiver may still be choosing from which peer to copy.
 		_ = f.conn.SetDeadline(time.Now().Add(secure.StrangerTime))
@@ -252,9 +252,9 @@ func (f *follower) readHeld(r *frame.Reader) error {
 		case kind == frame.Go:
 			f.c.mu.Lock()
 			defer f.c.mu.Unlock()
-			if f.walk != nil {
+			if f.snapshot != nil {
 				s.found = make([]bool, len(s.numbers))
-				f.walk.skip = s
+				f.snapshot.skip = s
 			}
 			return nil
 		case kind != frame.Held:

@@ -26,43 +26,43 @@ func TestOrphanDroppedDuringSnapshot(t *testing.T) {
 
 	c.mu.Unlock()
 	f := &follower{c: c, Follower: Follower{Instance: InstanceID{7}}, wake: newSignal()}
-	h := hello{mode: modeFollow, cluster: clusterTag(c.cfg.Cluster), instance: f.Instance, anew: true}
+	h := hello{mode: modeFollow, cluster: clusterTag(c.cfg.Cluster), instance: f.Instance, needsSnapshot: true}
 	w, err := c.handleHello(f, frame.Hello, h.marshal())
 	c.mu.Lock()
 	delete(c.followers, f) // this test sends
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := stream{building: newReplica(&c.cfg)}
+	s := stream{incoming: newReplica(&c.cfg)}
 	for i, d := range w.index {
-		if err := s.building.declare(uint8(i), d.name, d.partial); err != nil {
+		if err := s.incoming.declare(uint8(i), d.name, d.partial); err != nil {
 			t.Fatal(err)
 		}
 	}
-	s.building.ring.restart(w.base)
+	s.incoming.log.restart(w.base)
 	for dropped := false; ; {
 		p := f.next(false, false)
 		switch {
 		case p.kind == 0 || p.kind == frame.Snapped:
-			want := c.own.named(DefaultName)
-			got := s.building.named(DefaultName)
+			want := c.local.named(DefaultName)
+			got := s.incoming.named(DefaultName)
 			if len(got.orphans) != 1 || len(want.orphans) != 1 {
 				t.Errorf("the slave has %d orphans, the master %d; want 1", len(got.orphans), len(want.orphans))
 			}
 			return
 		case p.kind == frame.Snapshot:
-			_, err = s.building.applyEncoded(p.body, 0)
+			_, err = s.incoming.applyEncoded(p.body, 0)
 			if !dropped { // the two that are not sent yet, or were just now
 				dropped = true
 				for _, key := range keys[1:] {
-					c.own.ring.append(&record{op: opDropOrphan, cache: 0, key: bytesOf(key)})
-					c.own.named(DefaultName).dropOrphans(key)
+					c.local.log.append(&record{op: opDropOrphan, cache: 0, key: bytesOf(key)})
+					c.local.named(DefaultName).dropOrphans(key)
 				}
 			}
 		case p.kind == frame.Live:
-			l, rest, e := parseLive(slices.Concat(p.header, p.body))
+			l, rest, e := parseRecordsHeader(slices.Concat(p.header, p.body))
 			if err = e; err == nil {
-				err = s.building.applyAll(rest, l.count)
+				err = s.incoming.applyAll(rest, l.count)
 			}
 		}
 		if err != nil {
@@ -77,7 +77,7 @@ func TestTheClockGoesWithTheLog(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", nil)
 	a.promote(1)
 	a.put("k", "v")
-	b.mu1(func(r *replica) { r.offset += time.Hour.Milliseconds() })
+	b.mu1(func(r *replica) { r.clockOffset += time.Hour.Milliseconds() })
 	if pos, err := b.Barrier(t.Context(), 2, []netip.AddrPort{a.Addr()}); err != nil || pos != a.Pos() {
 		t.Fatalf("%v, %v, want %v", pos, err, a.Pos())
 	}

@@ -13,21 +13,21 @@ func (c *Cache) Status() Status {
 	defer c.mu.Unlock()
 	now := c.uptime()
 	s := Status{
-		Instance: c.cfg.Instance, Name: c.cfg.Name, Addr: c.Addr(), Master: c.leading,
-		Reign: c.own.reign(), Pos: c.own.pos(), Members: members, RingBytes: c.own.ring.bytes, Short: c.short && !c.leading, Counters: c.count,
+		Instance: c.cfg.Instance, Name: c.cfg.Name, Addr: c.Addr(), Master: c.isMaster,
+		Reign: c.local.lastTerm(), Pos: c.local.pos(), Members: members, RingBytes: c.local.log.bytes, Short: c.outOfMemory && !c.isMaster, Counters: c.counters,
 	}
 	s.Maps = MapStatus{Room: c.mapRoom(), Evicted: c.evictions(), Refused: c.refused.export(now)}
-	if c.leading && c.quorum.stuckSince > 0 {
+	if c.isMaster && c.quorum.stuckSince > 0 {
 		s.Stalled = now - c.quorum.stuckSince
 	}
 	if c.disk != nil {
-		s.DiskFault, s.DiskWarning = c.disk.fault, c.disk.warning
+		s.DiskFault, s.DiskWarning = c.disk.lastError, c.disk.warning
 	}
-	for _, t := range c.own.tables {
+	for _, t := range c.local.tables {
 		retention, forgets := t.retention(c.now())
 		s.Caches = append(s.Caches, NamedStatus{
-			Spec: t.spec, Entries: t.len(), Orphans: t.diverging, Bytes: t.bytes,
-			InFlight: len(t.flying) - t.parts, Parts: t.parts, Retention: retention, Forgets: forgets,
+			Spec: t.spec, Entries: t.len(), Orphans: t.orphanCount, Bytes: t.bytes,
+			InFlight: len(t.inFlight) - t.parts, Parts: t.parts, Retention: retention, Forgets: forgets,
 		})
 	}
 	for f := range c.followers {
@@ -35,26 +35,26 @@ func (c *Cache) Status() Status {
 			continue
 		}
 		slave := f.Follower
-		slave.Snapshot, slave.Silent = f.walk != nil, now-f.heard
+		slave.Snapshot, slave.Silent = f.snapshot != nil, now-f.lastAckAt
 		slave.Short = f.lacksRoom()
 		if !f.NoCopy {
-			slave.Behind = c.own.ring.last - f.Acked
+			slave.Behind = c.local.log.last - f.Acked
 		}
 		s.Followers = append(s.Followers, slave)
 	}
 	slices.SortFunc(s.Followers, func(a, b Follower) int {
 		return cmp.Or(strings.Compare(a.Name, b.Name), slices.Compare(a.Instance[:], b.Instance[:]))
 	})
-	if st := &c.stream; !c.leading && c.target != (Reign{}) {
+	if st := &c.stream; !c.isMaster && c.masterTerm != (Reign{}) {
 		s.Following = Following{
-			Reign: c.target, Addr: c.at, Connected: st.connected, Snapshot: st.conn != nil && st.copying,
-			InStep: slices.Contains(c.own.inSync, c.cfg.Instance), NoCopy: c.keepsNoCopy(),
+			Reign: c.masterTerm, Addr: c.masterAddr, Connected: st.connected, Snapshot: st.conn != nil && st.incomplete,
+			InStep: slices.Contains(c.local.inSync, c.cfg.Instance), NoCopy: c.keepsNoCopy(),
 		}
-		if st.last > c.own.ring.last && !c.keepsNoCopy() {
-			s.Following.Behind = st.last - c.own.ring.last
+		if st.masterLast > c.local.log.last && !c.keepsNoCopy() {
+			s.Following.Behind = st.masterLast - c.local.log.last
 		}
 		if st.connected {
-			s.Following.Silent = now - st.heard
+			s.Following.Silent = now - st.lastFrameAt
 		}
 	}
 	return s
@@ -67,13 +67,13 @@ func (c *Cache) Copy() CopyProgress {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := &c.stream
-	if !s.copying && !s.anew {
-		if c.cfg.Quorum && s.connected && c.catchesUp() {
-			return CopyProgress{Copying: true, Taken: c.own.ring.last - s.resumed, Entries: s.catchUp - s.resumed}
+	if !s.incomplete && !s.needsSnapshot {
+		if c.cfg.Quorum && s.connected && c.isCatchingUp() {
+			return CopyProgress{Copying: true, Taken: c.local.log.last - s.ownLastAtStart, Entries: s.masterLastAtStart - s.ownLastAtStart}
 		}
 		return CopyProgress{}
 	}
-	return CopyProgress{Copying: true, Taken: min(uint64(s.taken), s.entries), Entries: s.entries}
+	return CopyProgress{Copying: true, Taken: min(uint64(s.received), s.entries), Entries: s.entries}
 }
 
 // CaughtUp reports whether this instance is master, or a slave that has all that its master had when the stream
@@ -83,7 +83,7 @@ func (c *Cache) CaughtUp() bool {
 	defer c.mu.Unlock()
 	s := &c.stream
 	receives := s.connected && s.acks != nil // acks is set once the welcome was applied
-	return c.leading || receives && (s.idle || !s.copying && !s.anew && !c.catchesUp())
+	return c.isMaster || receives && (s.noCopy || !s.incomplete && !s.needsSnapshot && !c.isCatchingUp())
 }
 
 // greeting is the Config.Greeting of a master.
@@ -111,12 +111,14 @@ func (c *Cache) SlaveGreetings() (all []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for f := range c.followers {
-		if f.greeting != "" && !f.gone {
+		if f.greeting != "" && !f.closed {
 			all = append(all, f.greeting)
 		}
 	}
 	return all
 }
 
-// catchesUp reports whether this slave still receives what the master wrote before the stream began.
-func (c *slave) catchesUp() bool { return !c.stream.idle && c.own.ring.last < c.stream.catchUp }
+// isCatchingUp reports whether this slave still receives what the master wrote before the stream began.
+func (c *slave) isCatchingUp() bool {
+	return !c.stream.noCopy && c.local.log.last < c.stream.masterLastAtStart
+}

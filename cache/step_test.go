@@ -189,8 +189,8 @@ func TestPutsThatTimedOutLeaveNothing(t *testing.T) {
 		await(t, "b to hold it", func() bool { return b.Pos() == a.Pos() })
 	}
 	a.mu1(func(*replica) {
-		if len(a.groups) != 0 {
-			t.Errorf("nobody waits, and %d groups are kept", len(a.groups))
+		if len(a.putGroups) != 0 {
+			t.Errorf("nobody waits, and %d groups are kept", len(a.putGroups))
 		}
 	})
 }

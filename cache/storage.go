@@ -15,7 +15,7 @@ func (c *storage) keepsOnDisk() bool { return c.disk != nil && !c.cfg.Unkept }
 
 // storedHere returns the number of the last record of this copy that is synced to the disk.
 func (c *storage) storedHere() uint64 {
-	if c.disk == nil || c.disk.storedOf != c.own {
+	if c.disk == nil || c.disk.storedOf != c.local {
 		return 0
 	}
 	return c.disk.storedN

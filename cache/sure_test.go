@@ -37,10 +37,10 @@ func TestHalfASnapshotIsNotSure(t *testing.T) {
 	conn := secure.NewConn(end, true)
 	defer func() { _ = other.Close() }()
 	c.mu.Lock()
-	c.stream = stream{conn: conn, from: a.Instance(), connected: true, copying: true, building: newReplica(&c.cfg)}
-	c.stream.building.ring.restart(100_000)
-	var body [liveHeader + 16]byte
-	l := live{epoch: 1, first: 100_000, now: c.now(), last: 100_000, echo: uint64(c.cfg.Now())}
+	c.stream = stream{conn: conn, from: a.Instance(), connected: true, incomplete: true, incoming: newReplica(&c.cfg)}
+	c.stream.incoming.log.restart(100_000)
+	var body [recordsHeaderSize + 16]byte
+	l := recordsHeader{epoch: 1, first: 100_000, now: c.now(), last: 100_000, echo: uint64(c.cfg.Now())}
 	l.put(body[:])
 	_, _, err := c.handleFrame(conn, frame.Ping, body[:], false)
 	c.mu.Unlock()
@@ -55,7 +55,7 @@ func TestHalfASnapshotIsNotSure(t *testing.T) {
 
 func TestACopyThatDiffersIsNotSure(t *testing.T) {
 	_, b := inSyncPair(t)
-	b.mu1(func(*replica) { b.stream.anew = true })
+	b.mu1(func(*replica) { b.stream.needsSnapshot = true })
 	if b.sure() {
 		t.Fatal("sure with a copy that is known to differ")
 	}
@@ -182,13 +182,13 @@ func TestNoEchoOutOfStep(t *testing.T) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for f := range c.followers {
-		cur, inSync := f.cur, f.InStep
+		cur, inSync := f.cursor, f.InStep
 		for _, f.InStep = range []bool{true, false} {
 			p := f.next(true, true) // a ping, since it holds everything
 			if p.kind != frame.Ping {
 				t.Fatalf("%+v; want a ping", p)
 			}
-			l, _, err := parseLive(p.header)
+			l, _, err := parseRecordsHeader(p.header)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -196,7 +196,7 @@ func TestNoEchoOutOfStep(t *testing.T) {
 				t.Errorf("echo %d with in sync = %v", l.echo, f.InStep)
 			}
 		}
-		f.cur, f.InStep = cur, inSync
+		f.cursor, f.InStep = cur, inSync
 	}
 }
 
@@ -207,17 +207,17 @@ func TestHeldWaitsForTheSet(t *testing.T) {
 	c := a.Cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	last := c.own.ring.last
+	last := c.local.log.last
 	for f := range c.followers {
 		f.Acked = max(f.Acked, last)
 	}
-	if held := c.held(); held < last {
+	if held := c.minAcked(); held < last {
 		t.Fatalf("all of it is held, but %d of %d count", held, last)
 	}
-	set := c.setN
-	c.setN = last + 1
-	if c.held() != 0 {
+	set := c.syncSetRecord
+	c.syncSetRecord = last + 1
+	if c.minAcked() != 0 {
 		t.Error("the members do not know of the change")
 	}
-	c.setN = set
+	c.syncSetRecord = set
 }

@@ -27,7 +27,7 @@ func TestSnapshotThatComesTooLate(t *testing.T) {
 		"promised": func(a *instance) error {
 			by := InstanceID{9}
 			f := &follower{c: a.Cache, Follower: Follower{Instance: by}, pull: true, wake: newSignal()}
-			h := hello{mode: modePull, cluster: clusterTag(a.cfg.Cluster), instance: by, reign: Reign{3, by}}
+			h := hello{mode: modePull, cluster: clusterTag(a.cfg.Cluster), instance: by, term: Reign{3, by}}
 			_, err := a.handleHello(f, frame.Hello, h.marshal())
 			a.Cache.mu.Lock()
 			defer a.Cache.mu.Unlock()
@@ -49,11 +49,11 @@ func TestSnapshotThatComesTooLate(t *testing.T) {
 				for i := range many {
 					r.tables[0].set(nil, name(i), nil, 1, 1, false)
 				}
-				a.stream = stream{conn: conn, from: InstanceID{8}, epoch: 2, building: newReplica(&a.cfg)}
-				a.stream.building.ring.restart(1)
+				a.stream = stream{conn: conn, from: InstanceID{8}, epoch: 2, incoming: newReplica(&a.cfg)}
+				a.stream.incoming.log.restart(1)
 				go func() { done <- overtake(a) }() // gets the lock in a pause
 				runtime.Gosched()
-				if _, _, err := a.handleFrame(conn, frame.Snapped, make([]byte, 8), false); !errors.Is(err, errFenced) {
+				if _, _, err := a.handleFrame(conn, frame.Snapped, make([]byte, 8), false); !errors.Is(err, errOldMaster) {
 					t.Errorf("the snapshot: %v", err)
 				}
 			})

@@ -5,38 +5,38 @@ import "cmp"
 // table has the entries of one named cache. Entries in flight are never evicted and never expire. A table
 // does no locking of its own.
 type table struct {
-	spec       Spec
-	code       uint8 // index of this cache in log records, if declared is set
-	declared   bool  // the log has an index for this cache
-	configured bool  // this instance's configuration names the cache
-	partial    bool  // the master does not replicate all operations, so copies may differ
-	index      *index
-	slots      slots                // all entries; those not in flight are linked in the order of their use
-	flying     []uint32             // slot numbers of the entries in flight, unordered; the field newer of such a slot is its index here
-	bytes      int64                // size of all keys and values
-	held       int64                // memory of all entries
-	pinned     int64                // memory of the entries in flight
-	parts      int                  // number of entries in flight whose keys begin with PartPrefix
-	diverged   int64                // memory of all entries that only a deposed master had
-	stuck      int64                // memory of those entries in flight that only a deposed master had
-	diverging  int                  // number of entries that only a deposed master had
-	hash       uint64               // XOR over the record numbers of all logged entries, see mix
-	sum        uint64               // XOR over the record numbers and contents of all logged entries
-	logged     uint64               // number of entries that are in the log
-	orphans    map[string][]*orphan // entries that only a deposed master had, by key
-	wheel      wheel
-	marks      []digest // earlier digests of this cache, with which other copies are compared; see replica.saveDigests
-	idleFrom   int64    // all entries count as used at this time, because a snapshot does not say when they were read
+	spec                 Spec
+	code                 uint8 // index of this cache in log records, if declared is set
+	declared             bool  // the log has an index for this cache
+	configured           bool  // this instance's configuration names the cache
+	partial              bool  // the master does not replicate all operations, so copies may differ
+	index                *index
+	slots                slots                // all entries; those not in flight are linked in the order of their use
+	inFlight             []uint32             // slot numbers of the entries in flight, unordered; the field newer of such a slot is its index here
+	bytes                int64                // size of all keys and values
+	memory               int64                // memory of all entries
+	inFlightMemory       int64                // memory of the entries in flight
+	parts                int                  // number of entries in flight whose keys begin with PartPrefix
+	orphanMemory         int64                // memory of all entries that only a deposed master had
+	inFlightOrphanMemory int64                // memory of those entries in flight that only a deposed master had
+	orphanCount          int                  // number of entries that only a deposed master had
+	numberDigest         uint64               // XOR over the record numbers of all logged entries, see mix
+	contentDigest        uint64               // XOR over the record numbers and contents of all logged entries
+	logged               uint64               // number of entries that are in the log
+	orphans              map[string][]*orphan // entries that only a deposed master had, by key
+	wheel                wheel
+	marks                []digest // earlier digests of this cache, with which other copies are compared; see replica.saveDigests
+	idleFrom             int64    // all entries count as used at this time, because a snapshot does not say when they were read
 
 	maps     *Maps // nil unless this cache is a map
 	messages messageTotals
 	shares   shares
 
-	maxMessages int   // see Config.MaxMessages
-	forgets     bool  // a finished message has been evicted
-	forgotten   int64 // when the newest of the evicted messages was finished
-	hadInFlight bool  // some entry has been in flight
-	images      int   // number of open images, which share the entries
+	maxMessages    int   // see Config.MaxMessages
+	evictedMessage bool  // a finished message has been evicted
+	lastEvictedEnd int64 // when the newest of the evicted messages was finished
+	hadInFlight    bool  // some entry has been in flight
+	images         int   // number of open images, which share the entries
 
 	flightLog *flightLog // nil while nobody reads it
 }
@@ -81,8 +81,8 @@ func (t *table) find(hash uint64, key string) *entry {
 // sign, because a second XOR undoes the first.
 func (t *table) count(e *entry, sign int) {
 	if e.n != 0 {
-		t.sum ^= e.contentHash()
-		t.hash ^= mix(e.n)
+		t.contentDigest ^= e.contentHash()
+		t.numberDigest ^= mix(e.n)
 		t.logged += uint64(sign)
 	}
 }
@@ -93,21 +93,21 @@ func (t *table) set(old *entry, key string, value []byte, n uint64, created int6
 	if was := old != nil && old.inFlight; was != inFlight {
 		t.noteFlight(key)
 	}
-	e, message := t.unshared(old), t.countsApart(key, value)
+	e, message := t.unshared(old), t.hasOwnLimit(key, value)
 	if e == nil {
 		e = newEntry(key, len(value))
 		e.inFlight, e.message = inFlight, message
 		t.slots.add(e)
 		t.bytes += int64(len(key))
 		t.index.add(e)
-		t.enlist(e)
+		t.link(e)
 	} else {
 		t.count(e, -1)
 		t.bytes -= int64(e.size)
 		if e.inFlight != inFlight || e.message || message {
-			t.delist(e)
+			t.unlink(e)
 			e.inFlight, e.message = inFlight, message
-			t.enlist(e)
+			t.link(e)
 		}
 		if !e.fits(len(value)) {
 			e = t.move(e, len(value))
@@ -144,33 +144,33 @@ func (t *table) move(e *entry, room int) *entry {
 	m.slot, m.inFlight, m.message = e.slot, e.inFlight, e.message
 	t.slots.at(m.slot).e = m
 	t.index.replace(e, m)
-	t.weigh(e, -1)
-	t.weigh(m, 1)
+	t.account(e, -1)
+	t.account(m, 1)
 	e.slot = 0
 	return m
 }
 
-// weigh adds an entry's size to the table's memory usage (sign = 1), or subtracts it (sign = -1).
-func (t *table) weigh(e *entry, sign int64) {
-	t.held += sign * e.memory()
+// account adds an entry's size to the table's memory usage (sign = 1), or subtracts it (sign = -1).
+func (t *table) account(e *entry, sign int64) {
+	t.memory += sign * e.memory()
 	if e.inFlight {
-		t.pinned += sign * e.memory()
+		t.inFlightMemory += sign * e.memory()
 		if isPart(e.key()) {
 			t.parts += int(sign)
 		}
 	}
 	if e.message {
-		t.messages.weigh(e, sign)
+		t.messages.account(e, sign)
 	}
 }
 
-// enlist adds an entry to the list of entries in flight, or to the list of finished entries.
-func (t *table) enlist(e *entry) {
-	t.weigh(e, 1)
+// link adds an entry to the list of entries in flight, or to the list of finished entries.
+func (t *table) link(e *entry) {
+	t.account(e, 1)
 	switch {
 	case e.inFlight:
-		t.slots.at(e.slot).newer = uint32(len(t.flying))
-		t.flying = append(t.flying, e.slot)
+		t.slots.at(e.slot).newer = uint32(len(t.inFlight))
+		t.inFlight = append(t.inFlight, e.slot)
 		t.hadInFlight = true
 	case e.message:
 		t.slots.join(messageList, e.slot)
@@ -180,13 +180,13 @@ func (t *table) enlist(e *entry) {
 	}
 }
 
-// delist removes an entry from the list of entries in flight, or from the list of finished entries.
-func (t *table) delist(e *entry) {
-	t.weigh(e, -1)
+// unlink removes an entry from the list of entries in flight, or from the list of finished entries.
+func (t *table) unlink(e *entry) {
+	t.account(e, -1)
 	if e.inFlight {
-		at, last := t.slots.at(e.slot).newer, t.flying[len(t.flying)-1]
-		t.flying[at], t.slots.at(last).newer = last, at
-		t.flying = t.flying[:len(t.flying)-1]
+		at, last := t.slots.at(e.slot).newer, t.inFlight[len(t.inFlight)-1]
+		t.inFlight[at], t.slots.at(last).newer = last, at
+		t.inFlight = t.inFlight[:len(t.inFlight)-1]
 	} else {
 		t.slots.settle()
 		t.slots.leave(e.slot)
@@ -198,7 +198,7 @@ func (t *table) remove(e *entry) {
 	if e.inFlight {
 		t.noteFlight(e.key())
 	}
-	t.delist(e)
+	t.unlink(e)
 	t.index.remove(e)
 	t.slots.remove(e)
 	t.bytes -= int64(e.keySize) + int64(e.size)
@@ -206,22 +206,22 @@ func (t *table) remove(e *entry) {
 }
 
 // finished returns the number of entries that are not in flight.
-func (t *table) finished() int { return t.len() - len(t.flying) }
+func (t *table) finished() int { return t.len() - len(t.inFlight) }
 
 // finishedEntries is like finished, but without the messages that count apart.
 func (t *table) finishedEntries() int { return t.finished() - t.messages.doneCount }
 
-// countsApart reports whether a value is a message with a limit of its own, so that it does not count as an entry.
-func (t *table) countsApart(key string, value []byte) bool {
+// hasOwnLimit reports whether a value is a message with a limit of its own, so that it does not count as an entry.
+func (t *table) hasOwnLimit(key string, value []byte) bool {
 	if t.maps != nil {
 		return t.isMessage(key, value)
 	}
 	return t.maxMessages > 0 && t.shares.workflowOf(value) != nil
 }
 
-// overfull returns the entry to evict next if the table has more than Spec.MaxEntries, or nil. It can have
+// nextOverLimit returns the entry to evict next if the table has more than Spec.MaxEntries, or nil. It can have
 // Config.MaxMessages finished messages besides. If that is not set, a map can have as many as entries.
-func (t *table) overfull() *entry {
+func (t *table) nextOverLimit() *entry {
 	entries, messages := t.spec.MaxEntries, cmp.Or(t.maxMessages, t.spec.MaxEntries)
 	switch {
 	case messages > 0 && t.messages.doneCount > messages:

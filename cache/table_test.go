@@ -71,7 +71,7 @@ func TestEvictsInOrder(t *testing.T) {
 					used(key)
 				}
 			}
-			for e := x.overfull(); e != nil; e = x.overfull() {
+			for e := x.nextOverLimit(); e != nil; e = x.nextOverLimit() {
 				if e.key() != order[0] {
 					t.Fatalf("%q goes, and %q was not used for longer", e.key(), order[0])
 				}
@@ -98,7 +98,7 @@ func TestAnOldUseIsNoUse(t *testing.T) {
 	}
 	for n := 6000; n < 11_000; n++ {
 		put(n)
-		for e := x.overfull(); e != nil; e = x.overfull() {
+		for e := x.nextOverLimit(); e != nil; e = x.nextOverLimit() {
 			x.remove(e)
 		}
 	}
@@ -179,7 +179,7 @@ func TestTheWheelForgets(t *testing.T) {
 		"removed": func(x *table, i int) { x.remove(x.set(nil, fmt.Sprint(i), nil, 1, 1, false)) },
 		"evicted": func(x *table, i int) {
 			x.set(nil, fmt.Sprint(i), nil, 1, 1, false)
-			for e := x.overfull(); e != nil; e = x.overfull() {
+			for e := x.nextOverLimit(); e != nil; e = x.nextOverLimit() {
 				x.remove(e)
 			}
 		},
@@ -194,8 +194,8 @@ func TestTheWheelForgets(t *testing.T) {
 				}
 			}
 			x.sweep(2*time.Hour.Milliseconds(), func(e *entry) { x.remove(e) })
-			if listed := len(slices.Concat(x.wheel.due[:]...)); x.len() != 0 || listed != 0 || x.held != 0 {
-				t.Fatalf("at the end: %d entries, %d in the wheel, %d bytes", x.len(), listed, x.held)
+			if listed := len(slices.Concat(x.wheel.due[:]...)); x.len() != 0 || listed != 0 || x.memory != 0 {
+				t.Fatalf("at the end: %d entries, %d in the wheel, %d bytes", x.len(), listed, x.memory)
 			}
 		})
 	}

@@ -26,8 +26,8 @@ func (c *Cache) Watch(ctx context.Context, do func([]Change)) error {
 func (c *Cache) Visible() Pos {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := min(c.own.ring.last, c.hidden.visibleUpTo())
-	return Pos{Epoch: c.own.wroteAt(n).Epoch, N: n}
+	n := min(c.local.log.last, c.hidden.visibleUpTo())
+	return Pos{Epoch: c.local.termAt(n).Epoch, N: n}
 }
 
 // WatchFrom is like [Cache.Watch], but begins with the change after the position at. The listing may show some of the
@@ -35,30 +35,30 @@ func (c *Cache) Visible() Pos {
 // memory does not have that position.
 func (c *Cache) WatchFrom(ctx context.Context, at Pos, do func([]Change)) error {
 	c.mu.Lock()
-	r, from := c.own, at.N
-	if !r.ring.holds(from) || r.wroteAt(from).Epoch != at.Epoch {
+	r, from := c.local, at.N
+	if !r.log.hasAllAfter(from) || r.termAt(from).Epoch != at.Epoch {
 		defer c.mu.Unlock()
 		for c.hidden.visibleUpTo() == from && !c.closed { // listing again is of no use before the next commit
-			if c.await(ctx, &c.grown) != nil {
+			if c.await(ctx, &c.logGrown) != nil {
 				return nil
 			}
 		}
 		return ErrLagged
 	}
-	cur := r.ring.at(from)
+	cur := r.log.at(from)
 	var names [MaxCaches]string // names of the caches by their index, as of the record at cur
-	for i, t := range r.index {
+	for i, t := range r.byIndex {
 		names[i] = t.spec.Name
 	}
 	c.mu.Unlock()
 	var changes []Change
 	for ctx.Err() == nil {
 		c.mu.Lock()
-		b, first, count, ok := r.ring.read(&cur)
-		closed, lagged := c.closed, !ok || c.own != r
+		b, first, count, ok := r.log.read(&cur)
+		closed, lagged := c.closed, !ok || c.local != r
 		if count == 0 && !closed && !lagged {
 			c.wakeAt = 0
-			_ = c.await(ctx, &c.grown) // the loop checks ctx
+			_ = c.await(ctx, &c.logGrown) // the loop checks ctx
 		}
 		c.mu.Unlock()
 		switch {
@@ -95,11 +95,11 @@ func (c *master) awaitVisible(ctx context.Context, r *replica, changes []Change)
 		switch {
 		case c.closed:
 			return 0, ErrClosed
-		case c.own != r:
+		case c.local != r:
 			return 0, ErrLagged
 		case changes[0].N <= upTo:
 			return sort.Search(len(changes), func(i int) bool { return changes[i].N > upTo }), nil
-		case c.await(ctx, &c.grown) != nil:
+		case c.await(ctx, &c.logGrown) != nil:
 			return 0, nil
 		}
 	}

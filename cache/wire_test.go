@@ -13,17 +13,17 @@ import (
 )
 
 func TestHelloAndWelcomeKeepTheirFields(t *testing.T) {
-	history := []span{{Reign{1, InstanceID{1}}, 1}, {Reign{3, InstanceID{2}}, 70}}
+	history := []termSpan{{Reign{1, InstanceID{1}}, 1}, {Reign{3, InstanceID{2}}, 70}}
 	h := hello{
 		mode: modePull, cluster: clusterTag("x"), instance: InstanceID{7}, name: "é", addr: "127.0.0.1:1",
-		reign: Reign{9, InstanceID{8}}, last: 99, anew: true, history: history,
+		term: Reign{9, InstanceID{8}}, last: 99, needsSnapshot: true, history: history,
 	}
 	var h2 hello
 	if err := h2.unmarshal(append(h.marshal(), "later fields"...)); err != nil || !reflect.DeepEqual(h, h2) {
 		t.Errorf("%+v, %v, want %+v", h2, err, h)
 	}
 	w := welcome{
-		instance: InstanceID{7}, name: "n", reign: Reign{9, InstanceID{8}}, last: 9, snapshot: true, base: 8, fork: 7, entries: 6, now: 5,
+		instance: InstanceID{7}, name: "n", term: Reign{9, InstanceID{8}}, last: 9, snapshot: true, base: 8, fork: 7, entries: 6, now: 5,
 		history: history, index: []declared{{"A", true}, {"B", false}}, inSync: []InstanceID{{1}, {2}},
 	}
 	var w2 welcome
@@ -32,7 +32,7 @@ func TestHelloAndWelcomeKeepTheirFields(t *testing.T) {
 	}
 	h.resumes, w.resumes = true, true
 	for range wireHistory { // more terms than the first release takes
-		w.history = append(w.history, span{Reign{uint64(len(w.history)), InstanceID{3}}, uint64(100 * len(w.history))})
+		w.history = append(w.history, termSpan{Reign{uint64(len(w.history)), InstanceID{3}}, uint64(100 * len(w.history))})
 	}
 	if err := h2.unmarshal(h.marshal()); err != nil || !reflect.DeepEqual(h, h2) {
 		t.Errorf("%+v, %v, want %+v", h2, err, h)
@@ -89,28 +89,28 @@ func (s *script) Close() error                     { return nil }
 // FuzzMaster feeds a slave what a hostile master may say after its welcome: it
 // must neither panic nor take more than it is given.
 func FuzzMaster(f *testing.F) {
-	reign := record{op: opReign, key: make([]byte, 16), value: make([]byte, 8)}
+	reign := record{op: opTerm, key: make([]byte, 16), value: make([]byte, 8)}
 	declare := record{op: opDeclare, key: []byte("FAILOVER_CACHE"), value: []byte{0}}
 	put := record{op: OpPut, key: []byte("k"), value: []byte("v")}
 	var records []byte
 	for _, r := range []record{reign, declare, put, put} {
 		records = r.append(records)
 	}
-	head := make([]byte, liveHeader)
-	(&live{epoch: 1, first: 1, count: 4, last: 4}).put(head)
+	head := make([]byte, recordsHeaderSize)
+	(&recordsHeader{epoch: 1, first: 1, count: 4, last: 4}).put(head)
 	f.Add(false, uint8(frame.Live), append(head, records...))
 	entry := binary.BigEndian.AppendUint64(nil, 3)
 	f.Add(true, uint8(frame.Snapshot), put.append(entry))
 	f.Add(true, uint8(frame.Snapped), make([]byte, 8))
-	f.Add(false, uint8(frame.Ping), make([]byte, liveHeader+16))
-	f.Add(false, uint8(frame.Welcome), (&welcome{history: []span{{Reign{1, InstanceID{1}}, 1}}}).marshal())
+	f.Add(false, uint8(frame.Ping), make([]byte, recordsHeaderSize+16))
+	f.Add(false, uint8(frame.Welcome), (&welcome{history: []termSpan{{Reign{1, InstanceID{1}}, 1}}}).marshal())
 	f.Add(false, uint8(frame.Hello), (&hello{}).marshal())
 	f.Fuzz(func(t *testing.T, snapshot bool, kind uint8, body []byte) {
 		var h hello
 		_ = h.unmarshal(body)
 		var w welcome
 		_ = w.unmarshal(body)
-		cfg := Config{Cluster: "c", Name: "n", Caches: []Spec{{Name: DefaultName, Eternal: true}}, RingBytes: 1 << 20, MaxBytes: leastBytes, Now: func() time.Duration { return 0 }}
+		cfg := Config{Cluster: "c", Name: "n", Caches: []Spec{{Name: DefaultName, Eternal: true}}, RingBytes: 1 << 20, MaxBytes: minBytes, Now: func() time.Duration { return 0 }}
 		c := newCache(cfg)
 		twice := bytes.Repeat(frame.New(frame.Kind(kind), body), 2)
 		conn := secure.NewConn(&script{in: bytes.NewReader(twice)}, false)
@@ -123,31 +123,31 @@ func FuzzMaster(f *testing.F) {
 		if err := c.receive(conn, frame.NewReader(conn, maxFrame), false); err == nil {
 			t.Fatal("the stream ended without an error")
 		}
-		if c.own.ring.bytes > 4<<20 {
-			t.Fatalf("the ring holds %d bytes", c.own.ring.bytes)
+		if c.local.log.bytes > 4<<20 {
+			t.Fatalf("the ring holds %d bytes", c.local.log.bytes)
 		}
 	})
 }
 
 // The bytes of hello and welcome, PROTOCOL.md §10.2.
 func TestHelloAndWelcomeBytes(t *testing.T) {
-	history := []span{{Reign{1, InstanceID{1}}, 1}, {Reign{3, InstanceID{2}}, 70}}
+	history := []termSpan{{Reign{1, InstanceID{1}}, 1}, {Reign{3, InstanceID{2}}, 70}}
 	h := hello{
 		mode: modePull, cluster: clusterTag("x"), instance: InstanceID{7}, name: "é", addr: "127.0.0.1:1",
-		reign: Reign{9, InstanceID{8}}, last: 99, anew: true, history: history, resumes: true,
+		term: Reign{9, InstanceID{8}}, last: 99, needsSnapshot: true, history: history, resumes: true,
 	}
 	const spans = "02 0000000000000001 01000000000000000000000000000000 0000000000000001 0000000000000003 02000000000000000000000000000000 0000000000000046"
 	if want := gossipHex(t, `01 02 0a316947c7bdafd9 07000000000000000000000000000000 02c3a9 0b3132372e302e302e313a31
 		0000000000000009 08000000000000000000000000000000 0000000000000063 01 `+spans+" 01"); !bytes.Equal(h.marshal(), want) {
 		t.Errorf("hello %x, want %x", h.marshal(), want)
 	}
-	h.idle, h.room, h.repeats = true, 1<<20, true
+	h.noCopy, h.memoryLimit, h.acceptsDeltas = true, 1<<20, true
 	var back hello
-	if err := back.unmarshal(h.marshal()); err != nil || !back.idle || !back.repeats || back.room != h.room {
+	if err := back.unmarshal(h.marshal()); err != nil || !back.noCopy || !back.acceptsDeltas || back.memoryLimit != h.memoryLimit {
 		t.Errorf("hello %+v, %v, want %+v", back, err, h)
 	}
 	w := welcome{
-		instance: InstanceID{7}, name: "n", reign: Reign{9, InstanceID{8}}, last: 9, snapshot: true, base: 8, fork: 7, entries: 6, now: 5,
+		instance: InstanceID{7}, name: "n", term: Reign{9, InstanceID{8}}, last: 9, snapshot: true, base: 8, fork: 7, entries: 6, now: 5,
 		history: history, index: []declared{{"A", true}, {"B", false}}, inSync: []InstanceID{{1}, {2}}, resumes: true,
 	}
 	if want := gossipHex(t, `07000000000000000000000000000000 016e 0000000000000009 08000000000000000000000000000000 0000000000000009 01
