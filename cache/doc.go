@@ -22,4 +22,15 @@
 // In asynchronous mode, entries that no slave had received when the master died are lost. In synchronous
 // mode, every slave in sync has the entry when its put returns nil. With [Config].Quorum voters with a quorum
 // have it too, and with [Config].Durable on disk. docs/reference/guarantees.md says what each survives.
+//
+// The files are:
+//   - cache.go, role.go, config.go, types.go, status.go, named*.go: what callers use
+//   - store_*.go: the tables and the log in memory; they have no lock, file or socket
+//   - master*.go: writing, sending and committing the log
+//   - slave*.go: receiving it
+//   - insync.go: when a slave is in sync
+//   - disk*.go: the copy on disk
+//   - orphan_*.go: bringing orphans into the present master's log
+//   - net_*.go: connections, their messages, and gossip
+//   - ops_*.go: backups, comparisons and salvage, which an operator starts
 package cache

@@ -60,32 +60,6 @@ func (c *Cache) Status() Status {
 	return s
 }
 
-// Copy reports the progress of the snapshot that this instance needs or is receiving. With
-// Config.Quorum the records that a slave has missed while it was away count as one too. The result is zero if
-// the local copy of the cache is complete.
-func (c *Cache) Copy() CopyProgress {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	s := &c.stream
-	if !s.incomplete && !s.needsSnapshot {
-		if c.cfg.Quorum && s.connected && c.isCatchingUp() {
-			return CopyProgress{Copying: true, Taken: c.local.log.last - s.ownLastAtStart, Entries: s.masterLastAtStart - s.ownLastAtStart}
-		}
-		return CopyProgress{}
-	}
-	return CopyProgress{Copying: true, Taken: min(uint64(s.received), s.entries), Entries: s.entries}
-}
-
-// CaughtUp reports whether this instance is master, or a slave that has all that its master had when the stream
-// began. A connected slave that keeps no copy has nothing to wait for, so it counts too.
-func (c *Cache) CaughtUp() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	s := &c.stream
-	receives := s.connected && s.acks != nil // acks is set once the welcome was applied
-	return c.isMaster || receives && (s.noCopy || !s.incomplete && !s.needsSnapshot && !c.isCatchingUp())
-}
-
 // greeting is the Config.Greeting of a master.
 type greeting struct {
 	from InstanceID
@@ -116,9 +90,4 @@ func (c *Cache) SlaveGreetings() (all []string) {
 		}
 	}
 	return all
-}
-
-// isCatchingUp reports whether this slave still receives what the master wrote before the stream began.
-func (c *slave) isCatchingUp() bool {
-	return !c.stream.noCopy && c.local.log.last < c.stream.masterLastAtStart
 }

@@ -1,0 +1,165 @@
+package cache
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+)
+
+// Compaction needs room for a second copy of the entries. It begins early if the log is about to take that room, and
+// not at all without it. Whatever happens to cache.next, cache.copy stays in use.
+
+const (
+	surveyEvery = time.Second     // the volume is looked at this often, and after each diskReserve bytes of log
+	diskMargin  = 4 * diskReserve // room for the log that is written during a compaction
+)
+
+// compaction is what decides when the next one begins. Only the disk's writer uses it.
+type compaction struct {
+	surveyAt   time.Duration // when the next survey is due
+	surveyed   int64         // size of cache.copy at the last one
+	free, need int64         // bytes that the volume has left, and that a snapshot takes
+	measured   bool          // free is known
+	failure    error         // of the last attempt
+	tryAt      time.Duration
+	pause      time.Duration
+}
+
+// errLogFull means that a frame did not fit on the volume, and that cache.copy can be continued once there is room.
+var errLogFull = errors.New("the volume is full")
+
+// wanted returns the free room below which the status warns.
+func (p *compaction) wanted() int64 { return p.need + p.need/4 + 2*diskMargin }
+
+// survey measures the room for the next compaction, and notices if cache.copy was deleted.
+func (d *disk) survey() {
+	c, p := d.c, &d.compaction
+	recent := c.uptime() < p.surveyAt && d.size < p.surveyed+diskReserve
+	if recent || c.cfg.Unkept {
+		return
+	}
+	p.surveyAt, p.surveyed = c.uptime()+surveyEvery, d.size
+	if _, err := os.Stat(filepath.Join(d.dir, diskName)); d.size > 0 && errors.Is(err, fs.ErrNotExist) {
+		d.noteDamage(err)
+	}
+	p.free, p.measured = d.freeRoom(d.dir)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch p.need = c.local.snapshotSize(); {
+	case p.measured && p.free < p.wanted():
+		d.warning = fmt.Sprintf("%s has %d MiB free, and needs %d MiB to compact the cache's file",
+			d.dir, p.free>>20, p.wanted()>>20+1)
+	case p.failure != nil:
+		d.warning = fmt.Sprintf("the cache's file cannot be compacted (%v)", p.failure)
+	default:
+		d.warning = ""
+	}
+}
+
+// compactionDue reports whether a compaction is to begin now.
+func (d *disk) compactionDue() bool {
+	p := &d.compaction
+	log := d.size - d.snapshotBytes
+	switch {
+	case p.failure != nil:
+		return d.c.uptime() >= p.tryAt && p.fits()
+	case p.measured && p.free < p.wanted()+diskMargin:
+		return p.fits() && p.surveyed-p.need > p.need/4 && log > diskReserve
+	}
+	return log > max(d.snapshotBytes, diskLog)
+}
+
+func (p *compaction) fits() bool { return !p.measured || p.free > p.need }
+
+// abandonNext handles the result of an operation on cache.next. After an error it gives the compaction up, and
+// returns that error only if there is no cache.copy to go on with.
+func (d *disk) abandonNext(err error) error {
+	if err == nil || d.size == 0 {
+		return err
+	}
+	if d.next != nil {
+		_ = d.next.Close()
+		_ = os.Remove(d.next.Name())
+	}
+	d.next, d.logReader.snapshot = nil, nil
+	p := &d.compaction
+	p.pause = min(max(diskRetry, 2*p.pause), diskRetryMost)
+	p.failure, p.tryAt, p.surveyAt = err, d.c.uptime()+p.pause, 0
+	d.c.emit(Event{Type: EventDisk, Detail: "the file stays in use, but could not be compacted: " + err.Error()})
+	return nil
+}
+
+// undoWrite handles a failed write to cache.copy. If only room was lacking, it removes the part of the frame that was
+// written, and returns errLogFull. A new file would need far more room than the next frame does.
+func (d *disk) undoWrite(err error) error {
+	if !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
+		return err
+	}
+	d.reserved = 0
+	if _, failed := d.file.Seek(d.size, io.SeekStart); failed != nil || d.file.Truncate(d.size) != nil {
+		return err
+	}
+	return fmt.Errorf("%w: %w", errLogFull, err)
+}
+
+// A durable instance reserves room at the end of cache.copy, because a sync is quicker if the size of the file stays
+// the same. The price is that a power cut can leave any sectors of the last frame unwritten, and not only its end.
+
+const (
+	diskReserve = 1 << 20 // bytes that are reserved at a time
+	sectorSize  = 512
+)
+
+// zeros is one page, because the kernel may treat all pages of a larger write as dirty when one of them is.
+var zeros [4 << 10]byte
+
+// reserveFor makes room for a frame of the given size.
+func (d *disk) reserveFor(size int) {
+	if end := d.size + int64(size); d.c.cfg.Durable && end > d.reserved {
+		d.reserved = end + diskReserve
+		reserve(d.file, d.size, d.reserved-d.size)
+		// Room that is only allocated changes the file's extents at its first write, and the sync waits for that.
+		// Large frames gain less than it costs to write the room twice.
+		for at := end; at < d.reserved && size < diskReserve/16; at += int64(len(zeros)) {
+			if _, err := d.file.WriteAt(zeros[:], at); err != nil {
+				break // this only makes later syncs slower
+			}
+		}
+	}
+}
+
+// isTornInReserve reports whether a copy that can be read up to the position loaded, and to the file offset at, ends
+// with a frame that a power cut has hit in reserved room. Such a frame was never acknowledged.
+func (d *disk) isTornInReserve(file *os.File, at int64, loaded Pos) bool {
+	v, ok := d.readMark(intactName)
+	if !ok || !v.Durable || loaded.Less(v.Pos) {
+		return false
+	}
+	const longest = frame.HeaderSize + maxFrame
+	rest, err := io.ReadAll(io.NewSectionReader(file, at, longest+diskReserve+1))
+	if err != nil || len(rest) > longest+diskReserve {
+		return false
+	}
+	notZero := func(b byte) bool { return b != 0 }
+	for len(rest) > 0 && rest[len(rest)-1] == 0 {
+		rest = rest[:len(rest)-1]
+	}
+	if len(rest) > longest {
+		return false
+	}
+	for n := int(sectorSize - at%sectorSize); n < len(rest); n = sectorSize {
+		if !slices.ContainsFunc(rest[:n], notZero) {
+			return true // this sector was not written, and a later one was
+		}
+		rest = rest[n:]
+	}
+	return false
+}

@@ -1,0 +1,230 @@
+package cache
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/timing"
+)
+
+// addInSync adds a slave to the slaves in sync.
+func (c *master) addInSync(f *follower) {
+	f.InStep = true
+	c.slavesInSync++
+	for old := range c.followers {
+		if old != f && old.Instance == f.Instance && old.InStep { // an earlier stream of the same slave, which broke
+			old.InStep = false
+			c.slavesInSync--
+			delete(c.followers, old)
+		}
+	}
+	c.logSyncSet()
+	c.emit(Event{Type: EventInStep, Peer: f.Instance, Name: f.Name})
+}
+
+// removeInSync marks a slave as out of sync, and emits an event with the given reason.
+func (c *master) removeInSync(f *follower, why string) {
+	if !f.InStep {
+		return
+	}
+	f.InStep = false
+	c.slavesInSync--
+	f.wakeSender() // the sender may be waiting for an ack
+	c.logSyncSet()
+	c.emit(Event{Type: EventOutOfStep, Peer: f.Instance, Name: f.Name, Detail: why})
+	if c.slavesInSync < c.slavesNeeded() && len(c.putGroups) > 0 {
+		c.reportAlone()
+	}
+	c.releaseCommitted()
+}
+
+// logSyncSet writes the new set of in-sync slaves to the log. Synchronous puts do not return until those
+// slaves have acknowledged this record.
+func (c *master) logSyncSet() {
+	if !c.isMaster {
+		return
+	}
+	c.appendSyncSet()
+	c.syncSetRecord = c.local.log.last
+	c.wake()
+	c.acks.broadcast()
+}
+
+// appendSyncSet appends a log record that lists the slaves in sync, and the given ids. It does nothing unless a cache is
+// synchronous.
+func (c *master) appendSyncSet(ids ...InstanceID) {
+	if !c.synchronous || !c.writable {
+		return
+	}
+	for f := range c.followers {
+		if f.InStep {
+			ids = append(ids, f.Instance)
+		}
+	}
+	slices.SortFunc(ids, func(a, b InstanceID) int { return slices.Compare(a[:], b[:]) })
+	value, _ := binary.Append(nil, binary.BigEndian, ids) // cannot fail, because an id has a fixed size
+	c.local.inSync = ids
+	c.local.log.append(&record{op: opInSync, value: value, created: c.now()})
+}
+
+// watchSlaves removes silent slaves from the slaves in sync, until ctx ends.
+func (c *master) watchSlaves(ctx context.Context) {
+	for ctx.Err() == nil {
+		timing.Sleep(ctx, c.checkSlaves, c.dropSilent())
+	}
+}
+
+// dropSilent marks slaves as out of sync if they have not responded for too long. It returns the delay until
+// the next check.
+func (c *master) dropSilent() time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now, patience := c.uptime(), c.cfg.SocketTimeout
+	waited := len(c.putGroups) > 0 || len(c.holds) > 0 || c.waitingReads > 0 // some call waits for the slaves
+	if !c.synchronous && !waited {
+		patience = max(patience, 3*time.Second)
+	}
+	for f := range c.followers {
+		// If no cache is synchronous, the master rarely pings, so an idle slave rarely sends an ack. The
+		// slave then counts as silent only from the first frame that it has not acknowledged.
+		since := f.lastAckAt
+		if !c.synchronous && f.unackedSince > since {
+			since = f.unackedSince
+		}
+		if f.InStep && now-since > patience && (c.synchronous || f.unackedSince > 0) {
+			c.removeInSync(f, "it does not answer")
+			if f.closed {
+				delete(c.followers, f)
+				c.updateMemoryLimit()
+			}
+		}
+	}
+	if c.cfg.Quorum {
+		c.releaseCommitted() // notices that the copies lag
+	}
+	if c.synchronous && c.slavesInSync > 0 || waited {
+		return c.cfg.SocketTimeout / 4
+	}
+	return time.Second
+}
+
+// pingInterval returns how often the master pings a slave on an idle stream.
+func (c *core) pingInterval() time.Duration {
+	if c.synchronous {
+		return c.cfg.SocketTimeout / 4
+	}
+	return max(c.cfg.SocketTimeout/4, time.Second)
+}
+
+// slavesNeeded returns how many slaves in sync a synchronous put needs.
+func (c *master) slavesNeeded() int {
+	if c.synchronous && c.cfg.WhenAlone == AloneBlock {
+		return max(1, c.cfg.MinInStep)
+	}
+	return 1
+}
+
+// reportAlone emits EventAlone, which says that too few slaves are in sync for synchronous puts. It emits the
+// event only once, until enough slaves are in sync again.
+func (c *master) reportAlone() {
+	if !c.synchronous || c.reportedAlone {
+		return
+	}
+	c.reportedAlone = true
+	detail := "synchronous puts return, although no slave has the entries"
+	if c.cfg.WhenAlone == AloneBlock {
+		detail = fmt.Sprintf("synchronous puts wait for %d slaves, %d in sync", c.slavesNeeded(), c.slavesInSync)
+	} else if c.cfg.Quorum {
+		detail = "synchronous puts wait for a slave, unless the master has or can borrow a quorum of votes"
+	}
+	c.emit(Event{Type: EventAlone, Detail: detail})
+}
+
+// Standing describes how up to date this copy is. pos is the position of its last log record, and sync
+// reports whether any cache is synchronous.
+//
+// sureUntil is the time, on the clock Config.Now, until which this slave is guaranteed to be in sync. So this
+// copy has every acknowledged synchronous put if the master died before sureUntil.
+func (c *Cache) Standing() (pos Pos, sync bool, sureUntil time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s := &c.stream; c.synchronous && !c.isMaster && !s.incomplete && !s.needsSnapshot && s.confirmedAckAt != 0 && slices.Contains(c.local.inSync, c.cfg.Instance) {
+		sureUntil = s.confirmedAckAt + c.cfg.SocketTimeout*4/5
+	}
+	return c.local.pos(), c.synchronous, sureUntil
+}
+
+// CaughtUp reports whether this instance is master, or a slave that has all that its master had when the stream
+// began. A connected slave that keeps no copy has nothing to wait for, so it counts too.
+func (c *Cache) CaughtUp() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s := &c.stream
+	receives := s.connected && s.acks != nil // acks is set once the welcome was applied
+	return c.isMaster || receives && (s.noCopy || !s.incomplete && !s.needsSnapshot && !c.isCatchingUp())
+}
+
+// isCatchingUp reports whether this slave still receives what the master wrote before the stream began.
+func (c *slave) isCatchingUp() bool {
+	return !c.stream.noCopy && c.local.log.last < c.stream.masterLastAtStart
+}
+
+// Copy reports the progress of the snapshot that this instance needs or is receiving. With
+// Config.Quorum the records that a slave has missed while it was away count as one too. The result is zero if
+// the local copy of the cache is complete.
+func (c *Cache) Copy() CopyProgress {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s := &c.stream
+	if !s.incomplete && !s.needsSnapshot {
+		if c.cfg.Quorum && s.connected && c.isCatchingUp() {
+			return CopyProgress{Copying: true, Taken: c.local.log.last - s.ownLastAtStart, Entries: s.masterLastAtStart - s.ownLastAtStart}
+		}
+		return CopyProgress{}
+	}
+	return CopyProgress{Copying: true, Taken: min(uint64(s.received), s.entries), Entries: s.entries}
+}
+
+// hasCurrentCopy reports whether this instance is master, or a slave in sync.
+func (c *Cache) hasCurrentCopy() bool {
+	s := c.Status()
+	if s.Master {
+		return c.hasLease()
+	}
+	f := s.Following
+	return f.Connected && !f.NoCopy && c.CaughtUp() && (f.InStep || c.cfg.Follower)
+}
+
+// caughtUp records that this copy had caught up with the log of a peer.
+type caughtUp struct {
+	id    InstanceID
+	name  string    // of the peer
+	until time.Time // when that was last known
+}
+
+// WasLevel reports whether this copy had caught up with a peer at the given time or later, as its slave or in
+// a [Cache.Barrier]. It also works for asynchronous caches, whose idle streams make it exact to two pings only.
+// It knows nothing of the time before this cache was opened. Either the id or the name has to match.
+func (c *Cache) WasLevel(id, name string, at time.Time) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	covers := func(l caughtUp) bool {
+		return (l.name == name || l.id.String() == id) && at.Sub(l.until) <= 2*c.pingInterval()
+	}
+	return covers(c.caughtUpWithMaster) || slices.ContainsFunc(c.caughtUpWithPeers, covers)
+}
+
+// noteCaughtUp records which of the peers that answered a barrier have the log that this copy has now.
+func (c *Cache) noteCaughtUp(offered []*session, own Pos) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.caughtUpWithPeers = nil
+	for _, o := range offered {
+		if o.pos() == own {
+			c.caughtUpWithPeers = append(c.caughtUpWithPeers, caughtUp{o.w.instance, o.w.name, time.Now()})
+		}
+	}
+}

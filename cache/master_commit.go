@@ -1,0 +1,385 @@
+package cache
+
+import (
+	"context"
+	"slices"
+	"time"
+)
+
+// The master has one commit point, master.commitPoint, and advanceCommit is the only function that moves it. Synchronous
+// puts, swaps, fences and the master's reads all ask isCommitted. See PROTOCOL.md §10.5.
+
+// Voters says whose copies count when a master with Config.Quorum commits a record.
+type Voters struct {
+	Seq    uint64             // numbers the values of Voters from 1, see [Commits]
+	Quorum int                // number of votes that a record needs
+	Slaves map[InstanceID]int // votes of the other voters that keep a copy
+	Own    int                // votes of the master
+	Lent   int                // votes of voters without a copy, which count for the master's copy
+	// Lendable is the number of votes that are lent, or that can be expected once [Commits].Needed is true.
+	Lendable int
+	Forced   bool // the master's copy is enough
+}
+
+// Commits is what the election has to know about the commits of a master with Config.Quorum. EventCommits reports
+// that it has changed.
+type Commits struct {
+	Seq uint64 // Voters.Seq of the voters that count now; 0: this instance is not such a master
+	// Complete lists the instances, this one included, that have every record that was committed before those
+	// voters were set.
+	Complete []InstanceID
+	// Lagging is true if the copies do not reach the quorum without lent votes.
+	Lagging bool
+	// Needed is true if a caller has waited for the slaves since they began to lag, and may go on alone.
+	Needed bool
+}
+
+// quorum is the state of a master with Config.Quorum.
+type quorum struct {
+	voters Voters
+	began  time.Duration // when this instance became master
+	// from is the first record of this term, or the last one when the voters were set, whichever is later.
+	from        uint64
+	complete    bool // the master's own copy counts for the record from
+	lagging     bool
+	manyWaiters bool // several callers were waiting at the last commit
+	needsLoan   bool
+	// The copies lag if they take too long to reach the record probe, which was the last one at probedAt.
+	probe    uint64
+	probedAt time.Duration
+	// The master's own copy has been ahead of the quorum, which is at the record aheadOf, since aheadSince.
+	aheadOf    uint64
+	aheadSince time.Duration // 0: it is not ahead
+	// stuckSince is when callers began to wait without any commit, or 0.
+	stuckSince time.Duration
+}
+
+// slowDiskFactor is how many times Config.SocketTimeout slaves in sync may take to store a record before they lag.
+const slowDiskFactor = 5
+
+// SetVoters says whose copies count from now on. With Config.Quorum nothing is committed before the first call.
+func (c *Cache) SetVoters(v Voters) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	q := &c.quorum
+	q.voters = v
+	q.from = c.local.log.last
+	q.complete = false
+	for f := range c.followers {
+		f.complete = false
+		f.votes = 0
+		if !f.pull && !f.closed {
+			f.votes = v.Slaves[f.Instance]
+		}
+	}
+	if c.isMaster {
+		c.emit(Event{Type: EventCommits})
+		c.releaseCommitted()
+		c.wake()
+	}
+}
+
+// beginCommits is called when this instance becomes master, before it writes its first record.
+func (c *master) beginCommits() {
+	c.commitPoint = c.local.log.last
+	c.termStart = c.local.log.last + 1
+	c.quorum = quorum{voters: c.quorum.voters, from: c.termStart, probe: c.termStart, probedAt: c.uptime()}
+	c.quorum.began = c.uptime()
+}
+
+// Commits returns the state of this master's commits.
+func (c *Cache) Commits() (s Commits) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	q := &c.quorum
+	if !c.cfg.Quorum || !c.isMaster {
+		return s
+	}
+	s = Commits{Seq: q.voters.Seq, Lagging: q.lagging, Needed: q.needsLoan}
+	if q.complete {
+		s.Complete = append(s.Complete, c.cfg.Instance)
+	}
+	for f := range c.followers {
+		if f.complete {
+			s.Complete = append(s.Complete, f.Instance)
+		}
+	}
+	return s
+}
+
+// advanceCommit moves the commit point as far as the acknowledgements allow. held is the last record that all
+// slaves in sync have. A commit waits for those too, because each of them relies on having all that was
+// acknowledged.
+func (c *master) advanceCommit(held uint64) {
+	was := c.commitPoint
+	enough := c.slavesInSync >= c.slavesNeeded()
+	c.reportedAlone = c.reportedAlone && !enough
+	switch {
+	case !enough && c.synchronous && c.cfg.WhenAlone == AloneBlock:
+	case !c.cfg.Quorum:
+		c.commitPoint = max(c.commitPoint, held)
+	case c.quorum.voters.Forced:
+		c.commitPoint = max(c.commitPoint, min(held, c.countedHere()))
+	case c.borrowsOnDisk(): // a crash of the only copy must not cost what is acknowledged
+		alone := min(c.storedHere(), c.countedByQuorum(c.quorum.voters.Lent))
+		c.commitPoint = max(c.commitPoint, min(held, max(alone, c.countedByQuorum(0))))
+	default:
+		c.commitPoint = max(c.commitPoint, min(held, c.countedByQuorum(c.quorum.voters.Lent)))
+	}
+	if c.commitPoint > was {
+		c.local.committed = c.commitPoint
+		c.quorum.stuckSince = 0
+		c.reveal()
+	}
+}
+
+// purpose says what a caller waits for a commit for.
+type purpose bool
+
+const (
+	forPut  purpose = false // a synchronous write, or a read
+	forHold purpose = true  // an effect outside the cache, see [Cache.Held]
+)
+
+// isCommitted reports whether a caller that waits for record n may go on. Puts, holds and reads all ask here.
+//
+// A hold differs in two cases. On a master without slaves it also waits for the disk, so that the record outlasts a
+// crash. Without a quorum it goes by the slaves that are in sync now, whatever Config.WhenAlone has let puts do.
+func (c *master) isCommitted(n uint64, p purpose) bool {
+	if p == forHold {
+		if c.slavesInSync == 0 && c.keepsOnDisk() && c.storedHere() < n {
+			return false
+		}
+		if !c.cfg.Quorum {
+			return n <= c.minAcked()
+		}
+	}
+	return n <= c.commitPoint
+}
+
+// termCommitted reports whether the entries that this master has taken over are committed.
+func (c *master) termCommitted() bool { return c.isCommitted(c.termStart, forPut) }
+
+// borrowsOnDisk reports whether this master has borrowed votes, which count for its disk even without
+// Config.Durable. They count for its memory only if it keeps no copy on disk.
+func (c *master) borrowsOnDisk() bool {
+	borrows := c.quorum.voters.Lent > 0 && c.isMaster
+	return borrows && c.keepsOnDisk()
+}
+
+// countedHere returns the last record for which this instance's own votes count.
+func (c *master) countedHere() uint64 {
+	if c.cfg.Durable {
+		return c.storedHere()
+	}
+	return c.local.log.last
+}
+
+// countedByQuorum returns the last record that copies with a quorum of votes have, if the master's copy has lent
+// votes beside its own. It returns 0 if this master did not write that record. As in Raft, a later master may
+// replace an older record however many copies have it, unless a record of this term follows it there.
+func (c *master) countedByQuorum(lent int) uint64 {
+	v := &c.quorum.voters
+	type ballot struct {
+		kept  uint64
+		votes int
+	}
+	ballots := append(make([]ballot, 0, 16), ballot{c.countedHere(), v.Own + lent})
+	for f := range c.followers {
+		if f.votes > 0 {
+			ballots = append(ballots, ballot{f.counted, f.votes})
+		}
+	}
+	best := uint64(0)
+	for _, b := range ballots {
+		votes := 0
+		for _, o := range ballots {
+			if o.kept >= b.kept {
+				votes += o.votes
+			}
+		}
+		if votes >= v.Quorum {
+			best = max(best, b.kept)
+		}
+	}
+	if best < c.termStart || v.Seq == 0 {
+		return 0
+	}
+	return best
+}
+
+// votesInSync returns the votes of the master and of the slaves in sync.
+func (c *master) votesInSync() int {
+	votes := c.quorum.voters.Own
+	for f := range c.followers {
+		if f.InStep {
+			votes += f.votes
+		}
+	}
+	return votes
+}
+
+// updateCommitState brings the result of [Cache.Commits] up to date, and reports a change.
+func (c *master) updateCommitState() {
+	q := &c.quorum
+	now := c.uptime()
+	waits := c.somebodyWaits()
+	if !waits {
+		q.stuckSince = 0
+	} else if q.stuckSince == 0 {
+		q.stuckSince = now
+	}
+	lagging := c.lags(now)
+	wanted := c.outrunsSlaves(now) && waits && c.cfg.WhenAlone == AloneAllow
+	needed := lagging && (q.needsLoan || wanted)
+	changed := lagging != q.lagging || needed != q.needsLoan
+	q.lagging = lagging
+	q.needsLoan = needed
+	if c.waitingReads > 0 {
+		c.acks.broadcast()
+	}
+	if !q.complete && c.countedHere() >= q.from {
+		q.complete = true
+		changed = true
+	}
+	if changed {
+		c.emit(Event{Type: EventCommits})
+	}
+}
+
+// outrunsSlaves reports whether commits wait for the slaves, and not for this master's own disk. Otherwise borrowed
+// votes would commit nothing, and only keep a slave that lacks nothing from taking over.
+func (c *master) outrunsSlaves(now time.Duration) bool {
+	q := &c.quorum
+	kept := c.countedByQuorum(0)
+	if c.countedHere() <= max(kept, c.termStart-1) {
+		q.aheadSince = 0
+		return false
+	}
+	if q.aheadSince == 0 || kept != q.aheadOf {
+		q.aheadOf, q.aheadSince = kept, now
+	}
+	return c.votesInSync() < q.voters.Quorum || now-q.aheadSince > c.cfg.SocketTimeout
+}
+
+// somebodyWaits reports whether a write, a read or a fence waits for a commit.
+func (c *master) somebodyWaits() bool {
+	fence := func(h *commitGroup) bool { return h.mayBeAlone }
+	writes := len(c.putGroups) > 0 || c.hidden.first != nil
+	return writes || c.borrowers > 0 || slices.ContainsFunc(c.holds, fence)
+}
+
+// lags reports whether the copies take too long to reach the quorum without lent votes. A slave can be in sync and
+// lag all the same, if its disk is broken.
+func (c *master) lags(now time.Duration) bool {
+	q := &c.quorum
+	kept := c.countedByQuorum(0)
+	if kept >= q.probe {
+		quick := kept == c.local.log.last || now-q.probedAt <= c.cfg.SocketTimeout
+		q.probe = c.local.log.last
+		q.probedAt = now
+		return q.lagging && !quick
+	}
+	patience := c.cfg.SocketTimeout
+	if c.votesInSync() >= q.voters.Quorum {
+		patience *= slowDiskFactor
+	}
+	return q.lagging || now-q.probedAt > patience
+}
+
+// noteCounted records that the slave's votes count for the records up to n.
+func (f *follower) noteCounted(n uint64) {
+	f.counted = max(f.counted, n)
+	if c := f.c; c.cfg.Quorum && !f.complete && f.counted >= c.quorum.from {
+		f.complete = true
+		c.emit(Event{Type: EventCommits})
+	}
+}
+
+// AwaitTerm waits until the entries that this master has taken over are committed, if necessary with borrowed
+// votes. Before that a read may return a write of the last master that was never acknowledged, and that the next
+// master lacks. AwaitTerm then checks the lease, so a read of a synchronous cache that follows it is linearizable.
+//
+// It returns nil at once on a slave, without Config.Quorum, and if no cache is synchronous. It also returns nil on a
+// master that only [AloneBlock] keeps from going on alone, which may last for days. It fails with [ErrNoReplica] if
+// too few copies keep up, with [ErrNotMaster] if mastership ends, and with ctx's error if ctx ends first.
+func (c *Cache) AwaitTerm(ctx context.Context) error { return c.awaitTerm(ctx, true) }
+
+// AwaitSlaves is like [Cache.AwaitTerm], but borrows no votes. It fails with [ErrNoReplica] if the slaves lag.
+func (c *Cache) AwaitSlaves(ctx context.Context) error { return c.awaitTerm(ctx, false) }
+
+func (c *master) awaitTerm(ctx context.Context, mayBorrow bool) error {
+	if !c.cfg.Quorum || !c.synchronous {
+		return nil
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.writable {
+		return nil
+	}
+	var since time.Duration
+	if !c.termCommitted() {
+		since = c.uptime()
+		c.waitingReads++
+		c.borrowers += int(boolByte(mayBorrow))
+		defer func() {
+			c.waitingReads--
+			c.borrowers -= int(boolByte(mayBorrow))
+		}()
+		c.checkSlaves.notify()
+	}
+	for c.isMaster && !c.termCommitted() && !c.blockedAlone() {
+		if c.quorum.lagging && !(mayBorrow && c.expectsLoan(since)) {
+			return ErrNoReplica
+		}
+		if err := c.await(ctx, &c.acks); err != nil {
+			return err
+		}
+	}
+	if !c.isMaster || !c.hasLease() {
+		return c.notMasterError()
+	}
+	return nil
+}
+
+// loanFactor is how many times Config.SocketTimeout a reader waits for borrowed votes at most.
+const loanFactor = 25
+
+// expectsLoan reports whether a reader that has waited since the given time can still expect a commit with borrowed
+// votes.
+func (c *master) expectsLoan(since time.Duration) bool {
+	possible := c.cfg.WhenAlone == AloneAllow && c.quorum.voters.Lendable > 0 && c.quorumInReach(true)
+	return possible && c.uptime()-since < loanFactor*c.cfg.SocketTimeout
+}
+
+// blockedAlone reports whether this master has lost its slaves, and could go on alone if its settings allowed it.
+func (c *master) blockedAlone() bool {
+	lost := c.slavesInSync == 0 && c.uptime()-c.quorum.began > c.cfg.SocketTimeout
+	return c.cfg.WhenAlone == AloneBlock && lost && c.quorumInReach(true)
+}
+
+// minAcked returns the highest record number that all in-sync slaves have acknowledged. After a change to the set
+// of in-sync slaves, it returns 0 until they have acknowledged that change too.
+//
+// With a quorum, witnesses are left out while enough other slaves are in sync. A witness never takes over, so it does
+// not rely on having every record. A commit still waits for it if it needs its votes.
+func (c *master) minAcked() uint64 {
+	least, ofWitnesses, candidates := c.local.log.last, c.local.log.last, 0
+	for f := range c.followers {
+		switch {
+		case !f.InStep:
+		case f.witness:
+			ofWitnesses = min(ofWitnesses, f.Acked)
+		default:
+			least = min(least, f.Acked)
+			candidates++
+		}
+	}
+	if !c.cfg.Quorum || candidates < c.slavesNeeded() {
+		least = min(least, ofWitnesses)
+	}
+	if least < c.syncSetRecord {
+		return 0
+	}
+	return least
+}

@@ -1,0 +1,242 @@
+package cache
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/timing"
+)
+
+// Config.MaxBytes covers the replication log in memory and the entries. The entries may use only half of what
+// the log leaves, because a slave keeps its old entries while it receives a snapshot.
+//
+// The master decides what the slaves evict, so it has to respect their memory limits too.
+
+// updateMemoryLimit recomputes the memory limit for entries after a slave has connected or disconnected. It
+// uses the lowest limit among the master and its possible successors, so that the entries fit on all of them.
+func (c *master) updateMemoryLimit() {
+	c.entryLimit = c.cfg.entryLimit()
+	for f := range c.followers {
+		if f.memoryLimit > 0 && !f.pull {
+			c.entryLimit = min(c.entryLimit, f.memoryLimit)
+		}
+	}
+}
+
+// lacksRoom reports whether this slave could take over, if only the entries fitted into its memory.
+func (f *follower) lacksRoom() bool {
+	return f.memoryLimit > 0 && (f.NoCopy || f.c.local.totals().memory > 2*f.memoryLimit)
+}
+
+// checkRoom returns an error if putting key in flight would exceed Config.MaxInFlight or the memory limit.
+// reserved is the number of other entries that the caller is about to put in flight. A message in a map gets
+// only the room that the entries leave.
+func (t *table) checkRoom(c *master, key string, size, reserved int, message bool) error {
+	need, most := entryMemory(len(key), size), c.entryLimit
+	// Running work must be able to finish. So an entry in flight can always be rewritten at the same size,
+	// and new entries must leave a sixteenth of the memory free for it to grow.
+	if old := t.peek(key); old != nil && old.inFlight {
+		need -= old.memory()
+	} else if !c.cfg.isPart(key) {
+		awaited := c.cfg.Awaited != nil && c.cfg.Awaited(key)
+		if most -= most / 16; len(t.inFlight)+reserved >= c.cfg.MaxInFlight && !awaited {
+			return ErrFull
+		}
+	}
+	if need <= 0 {
+		return nil
+	}
+	if all := c.local.totals(); all.inFlight+need > most || message && all.kept()+need > most {
+		return ErrNoMemory
+	}
+	return nil
+}
+
+// shrink evicts entries until the table's entry limit and the overall memory limit are met. It works in
+// batches, so that the caller can release the lock in between, and returns true if there may be more to
+// evict.
+func (c *master) shrink(t *table) (more bool) {
+	for range sweepBatch {
+		e := t.nextOverLimit()
+		if e == nil {
+			all := c.local.totals()
+			if all.memory <= c.entryLimit {
+				return false
+			}
+			if all.finishedMessages > 0 && c.writable {
+				full := c.local.named(DefaultName)
+				c.evict(full, full.nextMessage())
+				continue
+			}
+			full := c.local.fullest(c.writable)
+			if full != nil && full.keepsEntries() {
+				full = nil
+			}
+			orphansFirst := full == nil || full.maps != nil || all.finishedOrphans > c.entryLimit/orphanShare
+			if c.writable && orphansFirst && c.evictOrphan() {
+				continue
+			}
+			if full == nil {
+				return false
+			}
+			t, e = full, full.nextForMemory()
+		}
+		c.evict(t, e)
+	}
+	return true
+}
+
+// mapRoom returns how much memory the entries of all maps may take.
+func (c *master) mapRoom() int64 {
+	if m := c.cfg.Maps; m != nil && m.Reserve {
+		return c.entryLimit - c.entryLimit/messageShare
+	}
+	return c.entryLimit
+}
+
+// checkMapRoom returns an error if the map t must refuse an entry. old is what the key has now, or nil.
+func (c *master) checkMapRoom(t *table, old *entry, key string, size int) error {
+	need, isNew := entryMemory(len(key), size), old == nil || old.message
+	if !isNew {
+		if need -= old.memory(); need <= 0 || old.fits(size) {
+			return nil
+		}
+	}
+	all, room := c.local.totals(), c.mapRoom()
+	var why string
+	switch strict := t.maps.NoEviction; {
+	case strict && isNew && t.spec.MaxEntries > 0 && t.finishedEntries() >= t.spec.MaxEntries:
+		why = fmt.Sprintf("it has %d entries; remove some, or raise failover.cache.max.entries", t.finishedEntries())
+	case strict && all.mapEntries+need > room:
+		why = fmt.Sprintf("the maps have room for %d KiB; remove entries, or raise failover.cache.max.bytes", room>>10)
+	case all.kept()+need > c.entryLimit && all.kept()-all.mapEntries > c.entryLimit-room && (strict || all.messages > all.finishedMessages):
+		why = "messages in flight take its room; finish some, or raise failover.cache.max.bytes"
+	default:
+		return nil
+	}
+	c.refused.add(c.uptime())
+	return fmt.Errorf("%w: %s", ErrMapFull, why)
+}
+
+// shrinkMaps evicts one batch of entries if a write has made the maps larger than their room.
+func (c *master) shrinkMaps() {
+	for i := 0; i < sweepBatch && c.local.totals().mapEntries > c.mapRoom(); i++ {
+		t := c.local.fullest(true)
+		if t == nil {
+			return
+		}
+		c.evict(t, t.slots.oldest())
+	}
+}
+
+// evict evicts an entry or a finished message, and counts that.
+func (c *master) evict(t *table, e *entry) {
+	if t.maps != nil && !e.message {
+		c.countEvicted(1)
+	}
+	t.noteEviction(e)
+	c.drop(t, e, OpEvict)
+	c.counters.Evictions++
+}
+
+// evictOrphan frees memory by dropping all orphans of one key. It picks the key with the oldest orphan, but
+// skips keys that have one in flight. It returns false if there was nothing to drop.
+func (c *master) evictOrphan() bool {
+	r := c.local
+	for len(r.orphanEvictionOrder) > 0 {
+		o := r.orphanEvictionOrder[0]
+		r.orphanEvictionOrder = r.orphanEvictionOrder[1:]
+		t := r.named(o.table)
+		if r.obsolete(o) || slices.ContainsFunc(t.orphans[o.key], func(x *orphan) bool { return x.inFlight }) {
+			continue
+		}
+		c.clearOrphans(t, o.key)
+		c.counters.Evictions++
+		return true
+	}
+	return false
+}
+
+// runExpiry removes expired entries in the background until ctx ends. It also enforces the size limits, which
+// a newly promoted master may exceed.
+func (c *Cache) runExpiry(ctx context.Context) {
+	for ctx.Err() == nil {
+		c.mu.Lock()
+		c.adoptPending()
+		for i := 0; i < len(c.local.tables); c.yieldLock(0) {
+			if c.expireDue(c.local.tables[i]) {
+				i++
+			}
+		}
+		c.mu.Unlock()
+		timing.Sleep(ctx, nil, wheelTick*time.Millisecond)
+	}
+}
+
+// expireDue removes one batch of expired entries from a table, and reports whether it is done. The caller
+// releases the lock between batches.
+func (c *master) expireDue(t *table) (done bool) {
+	defer c.wake()
+	var expire func(*entry)
+	if c.writable || t.partial { // the master does not replicate all removals of a partial cache
+		expire = func(e *entry) { c.expire(t, e) }
+		if c.shrink(t) {
+			return false
+		}
+	}
+	return t.sweep(c.now(), expire)
+}
+
+// mapLoss is a MapLoss with the uptime of the last one.
+type mapLoss struct {
+	count uint64
+	at    time.Duration
+}
+
+func (l *mapLoss) add(now time.Duration) { *l = mapLoss{l.count + 1, now} }
+
+func (l mapLoss) export(now time.Duration) MapLoss { return MapLoss{l.count, now - l.at} }
+
+// countTrimmed counts the entries that a new master had to leave out when it loaded its copy. They are not lost
+// before that, because a slave gets them again from its master.
+func (c *master) countTrimmed() {
+	if r := c.local; r.lost > 0 {
+		c.countEvicted(r.lost)
+		r.lost = 0
+	}
+}
+
+// evictedKey is the entry of the cache Maps.Internal that has the number of evicted entries, in decimal. As a part of
+// the log it outlasts the master, as the loss does.
+const evictedKey = "ha/evicted"
+
+// evictions returns how many entries were evicted from maps.
+func (c *master) evictions() MapLoss {
+	if t := c.internal(); t != nil && t.peek(evictedKey) != nil {
+		e := t.peek(evictedKey)
+		count, _ := strconv.ParseUint(string(e.value()), 10, 64) // anything else counts as none
+		return MapLoss{count, age(e.created, c.now())}
+	}
+	return c.evicted.export(c.uptime())
+}
+
+// countEvicted adds to the number of entries that were evicted from maps.
+func (c *master) countEvicted(more uint64) {
+	c.evicted = mapLoss{c.evictions().Count + more, c.uptime()}
+	if t := c.internal(); t != nil && c.writable {
+		c.store(t, evictedKey, strconv.AppendUint(nil, c.evicted.count, 10), c.now(), false)
+	}
+}
+
+// internal returns the table of the cache Maps.Internal, or nil if the log has none.
+func (c *core) internal() *table {
+	if m := c.cfg.Maps; m != nil {
+		if t := c.local.named(m.Internal); t != nil && t.declared {
+			return t
+		}
+	}
+	return nil
+}

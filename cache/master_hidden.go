@@ -1,0 +1,208 @@
+package cache
+
+import (
+	"context"
+	"math"
+)
+
+// A master with Config.Quorum writes to its tables at once, and hides a synchronous put, swap or removal from
+// readers until it is committed. For that it keeps what the write has replaced. A write that nobody waits for,
+// [Named.Write], is visible at once.
+
+// hidden has the entries that uncommitted writes have replaced. Most versions are dropped before anybody reads, so
+// they get into the map only when a reader needs it.
+type hidden struct {
+	first, last *priorVersion               // all versions, in the order of the log
+	unmapped    *priorVersion               // the first version that is not in the map yet; nil: all are
+	oldest      map[hiddenKey]*priorVersion // the committed version of each key that has uncommitted ones, see index
+	memory      int64
+	spare       []*priorVersion // dropped versions, whose memory is used again
+}
+
+// These constants limit hidden.spare.
+const (
+	maxSpares     = 256
+	maxSpareValue = 4 << 10
+)
+
+type hiddenKey struct {
+	t   *table
+	key string
+}
+
+// priorVersion is a version of a key: an entry, or its absence, before a record changed it.
+type priorVersion struct {
+	hiddenKey
+	until  uint64 // number of that record
+	exists bool
+	entry  Entry
+	newer  *priorVersion // the next version of the same key
+	newest *priorVersion // the last version of the same key; valid in the oldest one only
+	next   *priorVersion // the next version of any key
+}
+
+// versionExtra is the bookkeeping overhead of one version, in bytes.
+const versionExtra = 256
+
+func (v *priorVersion) memory() int64 { return int64(len(v.key)+len(v.entry.Value)) + versionExtra }
+
+// hides reports whether writes to the table t that wait for their commit are hidden until then.
+func (c *master) hides(t *table) bool { return c.cfg.Quorum && t.spec.Synchronous }
+
+// hide keeps the entry old, which record n is about to replace or remove. old is nil if the key has no entry.
+func (c *master) hide(t *table, key string, old *entry, n uint64, now int64) {
+	h := &c.hidden
+	v := h.newVersion()
+	v.hiddenKey = hiddenKey{t, key}
+	v.until = n
+	if old != nil && !t.expired(old, now) {
+		v.exists = true
+		v.entry = t.export(old, key, append(v.entry.Value, old.value()...), now)
+	}
+	if h.unmapped == nil {
+		h.unmapped = v
+	}
+	if h.first == nil {
+		h.first = v
+	} else {
+		h.last.next = v
+	}
+	h.last = v
+	h.memory += v.memory()
+}
+
+// newVersion returns an empty version. Its value is empty, and not nil.
+func (h *hidden) newVersion() *priorVersion {
+	last := len(h.spare) - 1
+	if last < 0 {
+		return &priorVersion{entry: Entry{Value: []byte{}}}
+	}
+	v := h.spare[last]
+	h.spare = h.spare[:last]
+	return v
+}
+
+// index returns the committed version of each key that has uncommitted ones.
+func (h *hidden) index() map[hiddenKey]*priorVersion {
+	for ; h.unmapped != nil; h.unmapped = h.unmapped.next {
+		v := h.unmapped
+		if h.oldest == nil {
+			h.oldest = map[hiddenKey]*priorVersion{}
+		}
+		if oldest := h.oldest[v.hiddenKey]; oldest != nil {
+			oldest.newest.newer = v
+			oldest.newest = v
+		} else {
+			v.newest = v
+			h.oldest[v.hiddenKey] = v
+		}
+	}
+	return h.oldest
+}
+
+// reveal drops the versions that committed records have replaced.
+func (c *master) reveal() {
+	h := &c.hidden
+	if h.first == nil {
+		return
+	}
+	for v := h.first; v != nil && c.isCommitted(v.until, forPut); v = h.first {
+		switch {
+		case v == h.unmapped:
+			h.unmapped = v.next
+		case h.oldest[v.hiddenKey] != v: // a later write of the key was visible at once
+		case v.newer == nil:
+			delete(h.oldest, v.hiddenKey)
+		default:
+			v.newer.newest = v.newest
+			h.oldest[v.hiddenKey] = v.newer
+		}
+		h.memory -= v.memory()
+		h.first = v.next
+		if len(h.spare) < maxSpares && cap(v.entry.Value) <= maxSpareValue {
+			*v = priorVersion{entry: Entry{Value: v.entry.Value[:0]}}
+			h.spare = append(h.spare, v)
+		}
+	}
+	if h.first == nil {
+		h.last = nil
+	}
+	c.roomFreed.broadcast()
+	c.logGrown.broadcast()
+}
+
+// revealAll ends all hiding, because this instance follows another master's log now.
+func (c *master) revealAll() {
+	c.hidden = hidden{}
+	c.logGrown.broadcast()
+}
+
+// committedVersion returns what readers see of a key that has hidden writes, and otherwise nil.
+func (h *hidden) committedVersion(t *table, key string) *priorVersion {
+	if h.first == nil {
+		return nil
+	}
+	return h.index()[hiddenKey{t, key}]
+}
+
+// visibleUpTo returns the number of the last record that a watcher may see.
+func (h *hidden) visibleUpTo() uint64 {
+	if h.first == nil {
+		return math.MaxUint64
+	}
+	return h.first.until - 1
+}
+
+// places returns a place for each committed entry of the table t that has hidden writes, if wanted is true for it.
+// The table itself may have no entry for such a key.
+func (h *hidden) places(found []place, t *table, wanted func(place, *Entry) bool) []place {
+	for _, v := range h.index() {
+		if v.t != t || !v.exists {
+			continue
+		}
+		if p := (place{hashOf(v.key), newEntry(v.key, 0)}); wanted(p, &v.entry) {
+			found = append(found, p)
+		}
+	}
+	return found
+}
+
+// surplus returns how many more entries the table t has than readers see.
+func (h *hidden) surplus(t *table) (n int) {
+	for _, v := range h.index() {
+		if v.t != t {
+			continue
+		}
+		if t.peek(v.key) != nil {
+			n++
+		}
+		if v.exists {
+			n--
+		}
+	}
+	return n
+}
+
+// awaitRoomToHide waits while the hidden versions have used up their memory, and returns the table to write to.
+// They live in the part of Config.MaxBytes that a slave needs for a snapshot, and a master does not.
+func (n *Named) awaitRoomToHide(ctx context.Context) (*table, error) {
+	c := n.c
+	for {
+		t, err := n.writable()
+		if err != nil || !c.hides(t) || c.hidden.memory < c.cfg.RingBytes {
+			return t, err
+		}
+		if err := c.await(ctx, &c.roomFreed); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// mayBeInFlight reports whether the newest or the committed version of a key is in flight.
+func (h *hidden) mayBeInFlight(t *table, key string) bool {
+	if e := t.peek(key); e != nil && e.inFlight {
+		return true
+	}
+	v := h.committedVersion(t, key)
+	return v != nil && v.entry.InFlight
+}

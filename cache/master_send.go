@@ -1,0 +1,293 @@
+package cache
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+)
+
+// outFrame is a frame to send.
+type outFrame struct {
+	kind   frame.Kind // 0: there is nothing to send now
+	header []byte     // first part of the frame's body
+	body   []byte     // second part of the frame's body
+}
+
+// send streams log records to the receiver until the stream ends. If the receiver needs a snapshot, it sends
+// that too.
+func (f *follower) send(ctx context.Context) error {
+	c := f.c
+	ping := time.NewTimer(c.pingInterval())
+	defer ping.Stop()
+	hold := time.NewTimer(maxBatchDelay)
+	defer hold.Stop()
+	var due, late bool
+	sent, size := deltaCodec{values: map[string][]byte{}}, 0 // size is that of the last frame, which is counted with the lock held
+	for ctx.Err() == nil {
+		var out outFrame
+		c.mu.Lock()
+		c.counters.BytesSent += uint64(size)
+		f.sleeping, size = false, 0
+		if f.cursor.n < f.source.log.last && !f.awaitsCommit() {
+			c.fillBatch()
+		}
+		if !f.closed {
+			out = f.next(due || f.owesCommitPoint(), late)
+		}
+		if f.closed {
+			c.mu.Unlock()
+			return nil
+		}
+		due, late = false, false
+		if out.kind == 0 {
+			f.sleeping = true
+			c.wakeAt = min(c.wakeAt, f.wakeAt)
+			var over <-chan time.Time
+			if f.wakeAt > 0 && !f.NoCopy && len(c.putGroups) == 0 {
+				hold.Reset(maxBatchDelay)
+				over = hold.C
+			}
+			c.mu.Unlock()
+			select {
+			case <-f.wake:
+			case <-over:
+				late = true
+			case <-ping.C:
+				due = true
+			case <-ctx.Done():
+			}
+			continue
+		}
+		if f.unackedSince == 0 {
+			f.unackedSince = c.uptime()
+		}
+		c.mu.Unlock()
+		if f.acceptsDeltas && out.kind == frame.Live {
+			if packed := sent.pack(out.body); packed != nil {
+				out.kind, out.body = frame.Repeat, packed
+			}
+		}
+		header := f.header[:frame.HeaderSize+len(out.header)]
+		size = len(header) + len(out.body)
+		frame.PutHeader(header, out.kind, out.header, out.body)
+		if now := time.Now(); now.Sub(f.deadlineSetAt) > writeTimeout/10 {
+			f.deadlineSetAt = now
+			_ = f.conn.SetWriteDeadline(now.Add(writeTimeout))
+		}
+		err := f.conn.WriteBoth(header, out.body)
+		if err != nil || out.kind == frame.End {
+			return err
+		}
+		ping.Reset(c.pingInterval())
+	}
+	return nil
+}
+
+// The sender batches records as in Nagle's algorithm, because a frame with ten records costs a slave hardly
+// more than a frame with one. While a frame is unacknowledged, it waits until batchBytes bytes have accumulated
+// or maxBatchDelay has passed.
+const (
+	batchBytes    = 32 << 10
+	maxBatchDelay = time.Millisecond
+)
+
+// next returns the next frame to send, or a zero frame if there is none yet. If pingDue is true, it returns a
+// ping when there is nothing else to send. If flush is true, it does not wait for a batch to fill up.
+func (f *follower) next(pingDue, flush bool) (none outFrame) {
+	c, r := f.c, f.source
+	f.wakeAt = 0
+	if f.NoCopy {
+		f.cursor.n, f.wakeAt = r.log.last, math.MaxInt64
+		if !pingDue {
+			return none
+		}
+	}
+	if w := f.snapshot; w != nil { // during a snapshot, alternate between snapshot frames and log frames
+		if w.turn = !w.turn && f.cursor.n < r.log.last; !w.turn {
+			return f.nextEntries()
+		}
+	}
+	if f.InStep && f.awaitsCommit() && !pingDue {
+		f.wakeAt = math.MaxInt64
+		return none
+	}
+	// While the previous frame is unacknowledged, collect new records into a batch.
+	if f.InStep && f.Acked < f.cursor.n && !pingDue {
+		switch {
+		case len(c.putGroups) > 0 && f.witness: // commits go on without it, so one frame for each ack may be too little
+			if r.log.total-f.cursor.read < batchBytes {
+				f.wakeAt = f.cursor.read + batchBytes
+				return none
+			}
+		case len(c.putGroups) > 0: // synchronous puts are waiting: send nothing before the ack (group commit)
+			f.wakeAt = math.MaxInt64
+			return none
+		case !flush && f.cursor.n < r.log.last && r.log.total-f.cursor.read < batchBytes:
+			f.wakeAt = f.cursor.read + batchBytes
+			return none
+		}
+	}
+	b, first, count, ok := r.log.read(&f.cursor)
+	if !ok {
+		c.counters.Cuts++
+		c.emit(Event{Type: EventBroken, Peer: f.Instance, Name: f.Name, Addr: f.Addr, Detail: "the slave fell too far behind, and needs a snapshot"})
+		f.closed = true
+		return none
+	}
+	l := recordsHeader{epoch: r.lastTerm().Epoch, first: first, count: count, now: c.now(), last: r.log.last}
+	if f.InStep { // confirm the slave's last ack: for some time after it, synchronous puts wait for this slave
+		l.echo = f.ackClock
+	}
+	header := f.header[frame.HeaderSize:]
+	switch {
+	case count > 0:
+		if !f.pull || f.conn == nil && c.slavesInSync == 0 { // without slaves, the writes to the disk form the groups
+			c.closeGroup(f.cursor.n)
+		}
+		if c.batches() && f.conn != nil {
+			c.disk.wake.notify()
+		}
+		l.put(header)
+		return outFrame{frame.Live, header[:recordsHeaderSize], b}
+	case f.pull:
+		return outFrame{kind: frame.End}
+	case !pingDue:
+		return none
+	}
+	l.first, f.pingedAt = f.cursor.n, c.uptime()
+	l.put(header)
+	d, contents := r.digest()
+	for i, v := range [...]uint64{d.Count, d.Hash, contents, r.committed} {
+		binary.BigEndian.PutUint64(header[recordsHeaderSize+8*i:], v)
+	}
+	return outFrame{kind: frame.Ping, header: header}
+}
+
+// readAcks handles the frames that a slave sends, until the stream ends.
+func (f *follower) readAcks(r *frame.Reader) error {
+	c := f.c
+	defer func() { // wakes the sender, which then ends too
+		c.mu.Lock()
+		f.close()
+		c.mu.Unlock()
+	}()
+	// Time out if the slave sends nothing. A live slave acknowledges every ping, even on an idle stream.
+	if silence := c.idleTimeout(); !f.pull {
+		r.Interval = silence / 10
+		r.Alive = func(now time.Time) error { return f.conn.SetReadDeadline(now.Add(silence + r.Interval)) }
+	}
+	for {
+		kind, body, err := r.Next()
+		if err != nil {
+			return err
+		}
+		switch kind {
+		case frame.Ack:
+			if len(body) < ackSize {
+				return errMalformed
+			}
+			held := binary.BigEndian.Uint64(body)
+			kept := held
+			if len(body) >= durableAckSize {
+				kept = min(held, binary.BigEndian.Uint64(body[ackSize:]))
+			}
+			f.handleAck(held, binary.BigEndian.Uint64(body[8:]), kept)
+		case frame.Nack:
+			var reign Reign
+			if _, err := binary.Decode(body, binary.BigEndian, &reign); err != nil {
+				return errMalformed
+			}
+			c.mu.Lock()
+			if c.writable && reign.Outranks(c.local.lastTerm()) {
+				c.emit(Event{Type: EventDeposed, Epoch: reign.Epoch, Peer: reign.Instance, Name: f.Name, Detail: "a slave has promised to follow a newer master"})
+			}
+			c.mu.Unlock()
+			return nil
+		case frame.Orphans:
+			if err := c.adopt(body); err != nil {
+				return err
+			}
+		default:
+			return fmt.Errorf("%w: the peer that receives the replication log sent a frame of the unexpected kind %d", errMalformed, kind)
+		}
+	}
+}
+
+// handleAck notes that the slave holds all records up to n, and that its votes count for those up to kept. clock is when
+// the slave sent the ack, by its own clock.
+func (f *follower) handleAck(n, clock, kept uint64) {
+	c := f.c
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if f.closed || f.pull || n < f.Acked || n > f.source.log.last {
+		return
+	}
+	now := c.uptime()
+	f.Acked, f.ackClock, f.lastAckAt, f.unackedSince = n, clock, now, 0
+	f.noteCounted(kept)
+	if n < f.cursor.n {
+		f.unackedSince = now
+	}
+	if f.snapshot == nil && n >= f.syncTarget && !f.NoCopy {
+		if !f.InStep && c.isMaster && now-f.syncTargetAt <= max(c.cfg.SocketTimeout, 2*c.pingInterval()) {
+			c.addInSync(f)
+			c.checkSlaves.notify()
+		}
+		f.syncTarget, f.syncTargetAt = c.local.log.last, now
+	}
+	c.releaseCommitted()
+	c.acks.broadcast()
+	switch {
+	case !f.sleeping:
+	case f.cursor.n < f.source.log.last:
+		f.wakeSender()
+	default: // the next record wakes the sender at once
+		f.wakeAt, c.wakeAt = 0, 0
+	}
+}
+
+// The master throttles puts when a slave lags. Otherwise the in-memory log would drop records that the slave
+// still needs, and the slave would need a snapshot.
+const (
+	throttleEvery   = 256                  // records between two lag checks; a large value is checked too
+	maxThrottle     = 2 * time.Millisecond // the longest pause after a put, plus the same time again for each throttleBytes of the value
+	throttleBytes   = 64 << 10
+	throttleSilence = 50 * time.Millisecond // a slave that has been silent for longer causes no throttling
+)
+
+// throttle reports whether a put should pause because a slave lags by half the in-memory log or more. The next
+// ack closes the returned channel, which ends the pause early. The channel is nil if a slave lags so far that
+// the put must pause for the full time.
+func (c *master) throttle(size int) (slowed bool, acked <-chan struct{}) {
+	r := &c.local.log
+	if r.last%throttleEvery != 0 && int64(size) < r.limit/64 || r.bytes < r.limit/2 || r.oldest == nil {
+		return false, nil
+	}
+	held := r.last - r.oldest.first + 1
+	held += held * uint64(max(0, r.limit-r.bytes)) / uint64(r.limit) // estimates how many records a full ring holds
+	far := false
+	for f := range c.followers {
+		lag := r.last - f.Acked
+		if f.snapshot != nil { // a slave acknowledges nothing before the snapshot is complete
+			lag = r.last - f.cursor.n
+		}
+		if lag >= held/2 && (f.snapshot == nil || lag >= held/4*3) && c.uptime()-f.lastAckAt <= throttleSilence {
+			slowed, far = true, far || lag > held/4*3
+		}
+	}
+	if slowed && !far {
+		acked = c.acks.next()
+	}
+	return slowed, acked
+}
+
+// owesCommitPoint reports whether a ping is due although the stream is busy. A ping has the digest of the last record,
+// so it can follow only that one.
+func (f *follower) owesCommitPoint() bool {
+	caughtUp := f.InStep && f.cursor.n == f.source.log.last
+	return f.c.cfg.Quorum && caughtUp && f.c.uptime()-f.pingedAt >= committedEvery
+}

@@ -1,0 +1,208 @@
+package cache
+
+import (
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
+)
+
+// beginSnapshot sets up the stream to send a full copy of the cache, interleaved with new log records. It adds a
+// description of that copy to w, the welcome message that is about to be sent.
+func (f *follower) beginSnapshot(w *welcome, resumes bool) {
+	r := f.source
+	w.snapshot, w.base, w.resumes = true, r.log.last, resumes
+	for _, t := range r.byIndex {
+		w.index = append(w.index, declared{t.spec.Name, t.partial})
+		w.entries += uint64(t.len())
+	}
+	f.cursor = r.log.at(r.log.last)
+	f.snapshot = &snapshotCursor{table: -1, resumes: resumes}
+}
+
+// snapshotCursor is the progress of a snapshot that is being sent.
+type snapshotCursor struct {
+	begun    bool
+	orphans  []*orphan // entries of deposed masters that are still to be sent, including dropped ones
+	table    int       // index in replica.byIndex of the table that is being sent
+	slot     uint32    // slot of the next entry to send, in descending order; 0: the table is finished
+	turn     bool      // the last frame was from the log, so the next one is from the snapshot
+	resumes  bool      // the receiver first lists the entries that it already has
+	skip     skipList
+	compares bool // the receiver compares one cache with its own, and gets only the entries that differ
+}
+
+// nextEntries builds the next frame of a snapshot. Unreplicated writes of former masters (orphans) come
+// first, and then the entries of each named cache. Changes made during the snapshot reach the receiver
+// through the replication log.
+func (f *follower) nextEntries() outFrame {
+	c, r, w := f.c, f.source, f.snapshot
+	b := f.chunk[:0]
+	put := func(n uint64, rec *record) (fits bool) {
+		if fits = len(b) == 0 || len(b)+8+rec.size() <= segmentSize; fits {
+			b = rec.append(binary.BigEndian.AppendUint64(b, n))
+		}
+		return fits
+	}
+	if !w.begun {
+		w.begun = true
+		for c.writable && c.shrink(r.tables[0]) { // evict until the entries fit into the receiver's memory
+			c.yieldLock(0)
+		}
+		for _, o := range r.orphans {
+			w.orphans = append(w.orphans, o)
+			c.yieldLock(uint32(len(w.orphans)))
+		}
+		if f.conn == nil { // the file on disk also gets entries of deposed masters that are not in the log yet
+			w.orphans = slices.AppendSeq(w.orphans, maps.Values(c.pending))
+		}
+	}
+	for i := uint32(1); ; i++ {
+		c.yieldLock(i)
+		if len(w.orphans) > 0 {
+			o, n := w.orphans[0], uint64(notLogged)
+			known := r.orphans[o.orphanID]
+			if known != nil && known.n >= o.n { // the log may have brought a newer version of this entry
+				o, n = known, known.loggedAt
+			}
+			if t := r.named(o.table); t != nil && t.declared && (!o.dropped || known != nil && w.resumes) && !put(n, o.record(t.code)) {
+				break
+			}
+			w.orphans = w.orphans[1:]
+			continue
+		}
+		if w.slot == 0 {
+			if w.compares || w.table+1 >= len(r.byIndex) {
+				break
+			}
+			w.table++
+			w.slot = r.byIndex[w.table].slots.end - 1
+			continue
+		}
+		if e := r.byIndex[w.table].slots.at(w.slot).e; e != nil && e.n != 0 && !w.skip.has(e, w.compares) {
+			rec := record{op: OpPut, cache: uint8(w.table), flags: boolByte(e.inFlight) * flagInFlight, created: e.created, key: bytesOf(e.key()), value: e.value()}
+			if !put(e.n, &rec) {
+				break
+			}
+		}
+		w.slot--
+	}
+	kind := frame.Snapshot
+	if len(b) == 0 {
+		kind, b = frame.Gone, w.skip.appendGone(b)
+	}
+	if len(b) == 0 {
+		kind, b = frame.Snapped, binary.BigEndian.AppendUint64(b, r.log.last)
+		f.snapshot = nil
+	}
+	f.chunk = b
+	return outFrame{kind: kind, body: b}
+}
+
+// An interrupted snapshot can be resumed, even from another sender (PROTOCOL.md §10.4). The receiver lists
+// the record numbers of the entries that it already has, and the sender skips those. At the end, the sender
+// reports which of them no longer exist, and the receiver removes them.
+
+// numbersSize is the maximum size of a frame that lists record numbers, in bytes. It must not exceed
+// maxHello, because these frames are sent during the handshake.
+const numbersSize = 8 << 10
+
+// maxNumbers is the maximum number of entries that a resumed snapshot skips. If the receiver already has
+// more, the rest are sent again. It is a variable so that tests can lower it.
+var maxNumbers = 8 << 20
+
+// appendNumbers encodes ascending record numbers, each as the difference from the previous one, until a frame
+// is full. It returns the remaining numbers.
+func appendNumbers(b []byte, all []uint64) (_ []byte, rest []uint64) {
+	last := uint64(0)
+	for i, n := range all {
+		if len(b) > numbersSize-binary.MaxVarintLen64 {
+			return b, all[i:]
+		}
+		b = binary.AppendUvarint(b, n-last)
+		last = n
+	}
+	return b, nil
+}
+
+// parseNumbers decodes the record numbers in one frame and appends them to all.
+func parseNumbers(all []uint64, b []byte) ([]uint64, error) {
+	for last := uint64(0); len(b) > 0; {
+		d, size := binary.Uvarint(b)
+		if size <= 0 || d == 0 || last+d < last {
+			return all, errMalformed
+		}
+		last, b = last+d, b[size:]
+		all = append(all, last)
+	}
+	return all, nil
+}
+
+// skipList lists the entries that the receiver of a snapshot already has, which need not be sent.
+type skipList struct {
+	numbers []uint64
+	found   []bool // found[i] means that the sender has entry numbers[i] too
+}
+
+// has reports whether the peer already has entry e, so that it need not be sent.
+func (s *skipList) has(e *entry, byContent bool) bool {
+	n := e.n
+	if byContent {
+		n = e.contentHash()
+	}
+	i, ok := slices.BinarySearch(s.numbers, n)
+	if ok {
+		s.found[i] = true
+	}
+	return ok
+}
+
+// appendGone encodes the record numbers of the entries that the peer has to delete, because they no longer
+// exist here. Each call appends as many as fit into one frame.
+func (s *skipList) appendGone(b []byte) []byte {
+	if s.found != nil { // a plain loop without function calls, because the cache is locked until it ends
+		gone := s.numbers[:0]
+		for i, n := range s.numbers {
+			if !s.found[i] {
+				gone = append(gone, n)
+			}
+		}
+		s.numbers, s.found = gone, nil
+	}
+	b, s.numbers = appendNumbers(b, s.numbers)
+	return b
+}
+
+// readReused reads the record numbers of the entries that the receiver already has, so that the snapshot can
+// skip them. A frame.Go ends the list.
+func (f *follower) readReused(r *frame.Reader) error {
+	var s skipList
+	for {
+		// Allow time for each frame, because the receiver may still be choosing from which peer to copy.
+		_ = f.conn.SetDeadline(time.Now().Add(secure.StrangerTime))
+		kind, body, err := r.Next()
+		switch {
+		case err != nil:
+			return err
+		case kind == frame.Go:
+			f.c.mu.Lock()
+			defer f.c.mu.Unlock()
+			if f.snapshot != nil {
+				s.found = make([]bool, len(s.numbers))
+				f.snapshot.skip = s
+			}
+			return nil
+		case kind != frame.Held:
+			return fmt.Errorf("%w: a frame of kind %d came before the end of the list of entries", errMalformed, kind)
+		case len(s.numbers) > maxNumbers:
+			continue
+		}
+		if s.numbers, err = parseNumbers(s.numbers, body); err != nil {
+			return err
+		}
+	}
+}

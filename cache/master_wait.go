@@ -1,0 +1,322 @@
+package cache
+
+import (
+	"context"
+	"fmt"
+	"runtime"
+	"slices"
+	"sort"
+)
+
+// commitGroup is a batch of synchronous puts that wait for the same ack from the slaves (group commit). While one
+// group waits, new puts collect in the next. A call of [Cache.Held] gets a group of its own.
+type commitGroup struct {
+	n          uint64 // number of the last log record of the puts in this group
+	waiters    int    // number of callers that still wait for the group
+	closed     bool   // the frame with the group's records was made, so further puts need a new group
+	mayBeAlone bool   // this call of Held may succeed without a slave
+	err        error
+	done       chan struct{}
+}
+
+// awaitAcks waits until the slaves have acknowledged the puts in g. g and err are the results of a write. If
+// the write failed or needs no acks (g is nil), awaitAcks returns err at once.
+func (c *master) awaitAcks(ctx context.Context, g *commitGroup, err error) error {
+	if err != nil || g == nil {
+		return err
+	}
+	select {
+	case <-g.done:
+		// Check the lease again. If this process was frozen during the wait, a new master may have been
+		// elected without these writes.
+		if g.err == nil && !c.hasLease() {
+			return fmt.Errorf("%w; %w", ErrNotMaster, ErrOutcome)
+		}
+		return g.err
+	case <-ctx.Done():
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if g.waiters--; g.waiters == 0 { // no caller waits for the group any more
+			isIt := func(o *commitGroup) bool { return o == g }
+			c.putGroups, c.holds = slices.DeleteFunc(c.putGroups, isIt), slices.DeleteFunc(c.holds, isIt)
+		}
+		return ctx.Err()
+	}
+}
+
+// joinGroup adds the put with record number n to the open commit group, and returns that group. It returns
+// nil if the put need not wait for the slaves.
+func (c *master) joinGroup(n uint64) *commitGroup {
+	if c.slavesInSync < c.slavesNeeded() {
+		c.reportAlone()
+		c.releaseCommitted()
+	} else if c.cfg.Quorum && c.quorum.lagging { // perhaps no acknowledgement will come
+		c.releaseCommitted()
+	}
+	if c.isCommitted(n, forPut) {
+		return nil
+	}
+	if last := len(c.putGroups) - 1; last < 0 || c.putGroups[last].closed {
+		c.putGroups = append(c.putGroups, &commitGroup{done: make(chan struct{})})
+		if c.slavesInSync == 0 && len(c.putGroups) == 1 {
+			c.checkSlaves.notify()
+		}
+	}
+	g := c.putGroups[len(c.putGroups)-1]
+	g.n = n
+	g.waiters++
+	return g
+}
+
+// closeGroup is called when the log records up to number n are about to be sent. If they include all puts of
+// the newest commit group, it closes that group, so that later puts start a new one.
+func (c *master) closeGroup(n uint64) {
+	if last := len(c.putGroups) - 1; last >= 0 && c.putGroups[last].n <= n {
+		c.putGroups[last].closed = true
+	}
+}
+
+// releaseCommitted moves the commit point, and unblocks the calls that have waited for it.
+func (c *master) releaseCommitted() {
+	if !c.isMaster {
+		return
+	}
+	c.advanceCommit(c.minAcked())
+	released := 0
+	for len(c.putGroups) > 0 && c.isCommitted(c.putGroups[0].n, forPut) {
+		released += c.putGroups[0].waiters
+		close(c.putGroups[0].done)
+		c.putGroups[0] = nil
+		c.putGroups = c.putGroups[1:]
+	}
+	if released += c.endHolds(); released > 0 {
+		c.nextBatch(released)
+	}
+	if c.cfg.Quorum {
+		c.updateCommitState()
+	}
+}
+
+// A hold is a call that waits for a record which is already in the log, as a fence does. It also works in
+// asynchronous caches. Unlike a put, it fails at once if too few slaves are in sync.
+
+// Held waits until a write is committed, given the position that [Named.Write] returned. All slaves in sync have
+// the write then, and with Config.Quorum voters with a quorum. Held also works for asynchronous caches.
+//
+// It fails with [ErrNoReplica] if too few slaves are in sync. With Config.Quorum and [AloneAllow] a master may need
+// none, because it has or borrows enough votes; Held then waits for the master's own disk. Held fails with
+// [ErrNotMaster] if this instance has lost mastership since the write, and with ctx's error if ctx ends first.
+func (c *Cache) Held(ctx context.Context, at Pos) error { return c.hold(ctx, at, c.cfg.Quorum) }
+
+// HeldOrAlone is like [Cache.Held], but a master with [AloneAllow] goes on alone without Config.Quorum too, once
+// the write is on its own disk. Another master that is elected while this machine is away does not know the write.
+func (c *Cache) HeldOrAlone(ctx context.Context, at Pos) error { return c.hold(ctx, at, true) }
+
+func (c *master) hold(ctx context.Context, at Pos, alone bool) error {
+	if !c.synchronous && !c.commitsAloneOnDisk() {
+		c.noteReliance()
+	}
+	c.mu.Lock()
+	if c.isMaster && (at.N < c.termStart || c.local.termAt(at.N).Epoch != at.Epoch) {
+		c.mu.Unlock()
+		return fmt.Errorf("%w: the record was written in an earlier term (epoch %d); %w",
+			ErrNotMaster, at.Epoch, ErrOutcome)
+	}
+	return c.holdUnlock(ctx, at.N, alone && c.cfg.WhenAlone == AloneAllow)
+}
+
+// Flush waits until every write made before the call is committed. It fails with [ErrNoReplica] if too few slaves
+// are in sync, regardless of Config.WhenAlone. For its other errors, see [Cache.Held].
+//
+// If the slaves have already acknowledged everything, Flush returns without contacting them. So success does
+// not prove that this instance is still the master, or that earlier reads were up to date.
+func (c *Cache) Flush(ctx context.Context) error {
+	c.mu.Lock()
+	return c.holdUnlock(ctx, c.local.log.last, false)
+}
+
+// holdUnlock waits until record n is committed. The caller holds the mutex, which holdUnlock releases.
+func (c *master) holdUnlock(ctx context.Context, n uint64, alone bool) error {
+	if !c.isMaster {
+		defer c.mu.Unlock()
+		return c.notMasterError()
+	}
+	h := &commitGroup{n: n, waiters: 1, mayBeAlone: alone, done: make(chan struct{})}
+	possible := c.holdError(h) == nil
+	if possible && c.isCommitted(n, forHold) { // a caller that need not wait must not end the batching
+		c.mu.Unlock()
+		close(h.done)
+		return c.awaitAcks(ctx, h, nil)
+	}
+	c.holds = append(c.holds, h)
+	if !possible || !c.expectsAcks() { // looking at all holds for each new one would make a batch quadratic
+		if c.releaseCommitted(); len(c.holds) == 1 {
+			c.checkSlaves.notify()
+		}
+	}
+	c.wake()
+	c.mu.Unlock()
+	return c.awaitAcks(ctx, h, nil)
+}
+
+// expectsAcks reports whether an ack or a sync will end a new hold, and watchSlaves already looks for silent slaves.
+func (c *master) expectsAcks() bool {
+	watched := c.synchronous && c.slavesInSync > 0
+	return watched && c.cfg.Quorum && !c.quorum.lagging
+}
+
+// endHolds ends the holds whose records are committed, and those that have no prospect of it. It returns how many
+// have ended; neighbours with the same record count as one.
+func (c *master) endHolds() (ended int) {
+	var last *commitGroup // holdError reads the clock, and is the same for all holds of one kind
+	c.holds = slices.DeleteFunc(c.holds, func(h *commitGroup) bool {
+		if last != nil && last.mayBeAlone == h.mayBeAlone {
+			h.err = last.err
+		} else {
+			h.err = c.holdError(h)
+		}
+		over := h.err != nil || c.isCommitted(h.n, forHold)
+		if over {
+			close(h.done)
+			ended += int(boolByte(last == nil || last.n != h.n))
+		}
+		last = h
+		return over
+	})
+	if c.holdsWaitForDisk() {
+		c.disk.wake.notify()
+	}
+	return ended
+}
+
+// holdError returns why the hold h cannot succeed, or nil.
+func (c *master) holdError(h *commitGroup) error {
+	if c.cfg.Quorum && !c.quorumInReach(h.mayBeAlone) {
+		return ErrNoReplica
+	}
+	switch {
+	case c.slavesInSync > 0:
+		return nil
+	case !h.mayBeAlone:
+		return ErrNoReplica
+	case !c.keepsOnDisk() && !c.cfg.Quorum:
+		return fmt.Errorf("%w, and this master keeps no copy on disk", ErrNoReplica)
+	case c.keepsOnDisk() && c.disk.lastError != "":
+		return fmt.Errorf("%w, and this master cannot write its copy: %s", ErrNoReplica, c.disk.lastError)
+	}
+	return nil
+}
+
+// quorumInReach reports whether the master and the slaves in sync have a quorum, together with the votes that the
+// master has borrowed, or may yet borrow.
+func (c *master) quorumInReach(mayBorrow bool) bool {
+	v := &c.quorum.voters
+	lent := v.Lent
+	if mayBorrow {
+		lent = v.Lendable
+	}
+	return v.Forced || c.votesInSync()+lent >= v.Quorum
+}
+
+func (c *master) holdsWaitForDisk() bool {
+	return c.slavesInSync == 0 && len(c.holds) > 0 && c.keepsOnDisk()
+}
+
+// Acked waits until the slave with this id holds all records of the log up to n.
+func (c *Cache) Acked(ctx context.Context, id InstanceID, n uint64) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for c.isMaster {
+		for f := range c.followers {
+			if f.Instance == id && f.Acked >= n {
+				return nil
+			}
+		}
+		if err := c.await(ctx, &c.acks); err != nil {
+			return err
+		}
+	}
+	return c.notMasterError()
+}
+
+// A durable master commits in batches, because a sync costs the same for one record as for hundreds. It sends a
+// batch to the slaves and writes it to its own disk at the same time, and collects further writes until that batch
+// is committed. This serves synchronous puts, and the holds of fences and workflows too.
+
+// batches reports whether the senders decide when this instance writes to its disk. A single writer gains nothing
+// by that, so its records are written at once.
+func (c *master) batches() bool { return c.quorum.manyWaiters && c.cfg.Durable && c.slavesInSync > 0 }
+
+// awaitsCommit reports whether the sender holds new records back, because callers wait for those that it has sent.
+func (f *follower) awaitsCommit() bool {
+	c := f.c
+	if !c.batches() || f.cursor.n < c.syncSetRecord { // nothing is committed before the slaves have the record syncSetRecord
+		return false
+	}
+	sent := func(g *commitGroup) bool { return g.n <= f.cursor.n }
+	return slices.ContainsFunc(c.putGroups, sent) || slices.ContainsFunc(c.holds, sent)
+}
+
+// nextBatch wakes the senders after a commit. released is the number of writes whose callers waited for it.
+func (c *master) nextBatch(released int) {
+	batched := c.batches()
+	c.quorum.manyWaiters = released > 1 || len(c.putGroups)+len(c.holds) > 0
+	if !batched {
+		return
+	}
+	if !c.batches() {
+		c.disk.wake.notify()
+	}
+	for f := range c.followers {
+		if f.sleeping && f.InStep {
+			f.wakeAt = 0
+			c.wakeAt = 0
+			if f.cursor.n < c.local.log.last {
+				f.wakeSender()
+			}
+		}
+	}
+}
+
+// gatherTurns limits how often a sender lets other goroutines run before it sends a batch.
+const gatherTurns = 8
+
+// fillBatch lets the callers that the last commit has released add their next puts to the batch. Otherwise they would
+// miss it by microseconds, and wait for two syncs. The caller holds the mutex, which gather releases meanwhile.
+func (c *master) fillBatch() {
+	if !c.batches() {
+		return
+	}
+	for range gatherTurns {
+		last := c.local.log.last
+		c.mu.Unlock()
+		runtime.Gosched()
+		c.mu.Lock()
+		if c.local.log.last == last {
+			return
+		}
+	}
+}
+
+// awaitVisible waits until a watcher of the copy r may see the first of the changes, and returns how many it may
+// see. It returns 0 if ctx ends.
+func (c *master) awaitVisible(ctx context.Context, r *replica, changes []Change) (int, error) {
+	if !c.cfg.Quorum {
+		return len(changes), nil
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for {
+		upTo := c.hidden.visibleUpTo()
+		switch {
+		case c.closed:
+			return 0, ErrClosed
+		case c.local != r:
+			return 0, ErrLagged
+		case changes[0].N <= upTo:
+			return sort.Search(len(changes), func(i int) bool { return changes[i].N > upTo }), nil
+		case c.await(ctx, &c.logGrown) != nil:
+			return 0, nil
+		}
+	}
+}

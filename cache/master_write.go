@@ -1,0 +1,71 @@
+package cache
+
+import "strings"
+
+// store logs and stores a value that the master writes of its own accord, whatever the limits.
+func (c *master) store(t *table, key string, value []byte, created int64, inFlight bool) {
+	r := record{op: OpPut, cache: t.code, created: created, key: bytesOf(key), value: value}
+	if inFlight {
+		r.flags = flagInFlight
+	}
+	c.local.saveDigests(c.local.log.last)
+	t.set(t.peek(key), key, value, c.local.log.append(&r), created, inFlight)
+}
+
+// drop removes an entry and logs the removal as the given operation, such as OpEvict. It returns the number
+// of the log record, or 0 if the removal is not replicated.
+func (c *master) drop(t *table, e *entry, op Op) uint64 {
+	number := c.logRemoval(t, e.key(), op)
+	if number != 0 && c.hidden.first != nil && c.hides(t) { // the write that has caused an eviction may yet be undone
+		c.hide(t, strings.Clone(e.key()), e, number, c.now())
+	}
+	t.remove(e)
+	return number
+}
+
+// logRemoval appends a key's removal to the log, and returns the record's number, or 0 if it is not
+// replicated. Evictions and expiry are always replicated, or the slaves would grow without bound.
+func (c *master) logRemoval(t *table, key string, op Op) uint64 {
+	if t.spec.LocalRemovals && op == OpRemove || !c.writable {
+		return 0
+	}
+	c.local.saveDigests(c.local.log.last)
+	return c.local.log.append(&record{op: op, cache: t.code, created: c.now(), key: bytesOf(key)})
+}
+
+func (c *master) expire(t *table, e *entry) {
+	c.drop(t, e, OpExpire)
+	c.counters.Expirations++
+}
+
+// recordRead resets an entry's idle time on the master. It also replicates the read, but at most once every
+// Spec.TimeToIdle/8.
+func (c *master) recordRead(t *table, e *entry, now int64) {
+	e.used = now
+	if w := t.readPeriod(now); w != e.reported && e.n != 0 && !e.inFlight {
+		e.reported = w
+		c.local.log.append(&record{op: opDropOrphan, cache: t.code, created: now, value: bytesOf(e.key())})
+		c.wake()
+	}
+}
+
+// moveAside copies a message to its side key, because an entry is about to take its place.
+func (c *master) moveAside(t *table, e *entry) {
+	c.store(t, sideKey(e.key()), e.value(), e.created, e.inFlight)
+}
+
+// dropStaleSide removes a message from its side key, because it is about to be written under its id.
+func (c *master) dropStaleSide(t *table, id string) {
+	if e := t.peek(sideKey(id)); e != nil && e.message {
+		c.logRemoval(t, e.key(), OpRemove)
+		t.remove(e)
+	}
+}
+
+// clearOrphans removes all orphans of a key, and replicates the removal.
+func (c *master) clearOrphans(t *table, key string) {
+	if len(t.orphans[key]) > 0 {
+		t.dropOrphans(key)
+		c.logRemoval(t, key, opDropOrphan)
+	}
+}

@@ -1,0 +1,87 @@
+package cache
+
+import "time"
+
+// Maps makes the named caches the maps of a program, as package ha needs them. The default cache then holds two
+// kinds of values: the program's entries, and messages. A message never replaces or evicts an entry.
+type Maps struct {
+	// MessageID returns the id of the message that is encoded in value, or nil if value is no message.
+	MessageID func(value []byte) []byte
+	// Reserve keeps an eighth of the room for entries free for messages.
+	Reserve bool
+	// NoEviction makes a write fail with [ErrMapFull], instead of evicting entries.
+	NoEviction bool
+	// Internal names a cache that is no map, and none of the program's data.
+	Internal string
+}
+
+// IsInternal reports whether this is the cache that Maps.Internal names.
+func (n *Named) IsInternal() bool { return n.c.cfg.Maps != nil && n.c.cfg.Maps.Internal == n.name }
+
+// messageShare is the part of the room for entries that Maps.Reserve keeps free.
+const messageShare = 8
+
+// ErrMapFull says that an entry does not fit into a map, see [Maps]. It wraps [ErrFull].
+var ErrMapFull error = mapFull{}
+
+type mapFull struct{}
+
+func (mapFull) Error() string { return "cache: the map is full" }
+func (mapFull) Unwrap() error { return ErrFull }
+
+// MapStatus says what the limits have cost the maps. Refused counts the writes on this instance. Evicted counts
+// for the whole cluster if Maps.Internal is set, and otherwise while this instance was master.
+type MapStatus struct {
+	Room             int64 // memory that the entries of all maps may take
+	Evicted, Refused MapLoss
+}
+
+// MapLoss counts the entries that were evicted from maps, or the writes that were refused.
+type MapLoss struct {
+	Count uint64
+	Age   time.Duration // time since the last one
+}
+
+// Message is like [Named.Get] for the message with this id. With Config.Maps it may be stored under another key.
+func (n *Named) Message(id string) (Entry, bool) {
+	n.c.mu.Lock()
+	defer n.c.mu.Unlock()
+	return n.get(n.table().messageKey(id))
+}
+
+// HasMessage reports whether [Named.Message] would find the message. It does not copy one that is in flight.
+func (n *Named) HasMessage(id string) bool {
+	n.c.mu.Lock()
+	defer n.c.mu.Unlock()
+	t := n.table()
+	key := t.messageKey(id)
+	if e := t.peek(key); e != nil && e.inFlight && n.c.hidden.committedVersion(t, key) == nil {
+		return true
+	}
+	_, ok := n.get(key)
+	return ok
+}
+
+// Replaces reports whether a write of this value would replace another one. With Config.Maps an entry does not replace
+// a message with the same key, nor a message an entry.
+func (n *Named) Replaces(key string, value []byte) bool {
+	n.c.mu.Lock()
+	defer n.c.mu.Unlock()
+	t := n.table()
+	if is := t.maps.identify(n.name, key, value); is.message {
+		_, ok := n.get(t.messageKey(is.id))
+		return ok
+	}
+	e, ok := n.get(key)
+	return ok && !t.isMessage(key, e.Value)
+}
+
+// Map returns a view of this cache that has only the entries of a map, and no messages; see [Maps]. Its Watch can
+// still report the eviction or removal of a key that the view does not have.
+func (n *Named) Map() *Named { return &Named{c: n.c, name: n.name, isMap: true} }
+
+// omits reports whether this view leaves out a key with that value.
+func (n *Named) omits(key string, value []byte) bool {
+	maps := n.c.cfg.Maps
+	return n.isMap && maps != nil && n.name == DefaultName && maps.isMessage(key, value)
+}

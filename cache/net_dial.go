@@ -1,0 +1,219 @@
+package cache
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"sync"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
+)
+
+// session represents an outgoing connection to a peer, with the results of its handshake.
+type session struct {
+	conn  *secure.Conn
+	r     *frame.Reader
+	addr  netip.AddrPort
+	asked hello
+	at    time.Time // when the hello was sent
+	w     welcome
+	took  time.Duration // round-trip time
+}
+
+// dial connects to a peer and performs the handshake. The timeout applies to each phase of the handshake. If
+// the peer is dead and its helper process answers in its place, the error is a secure.DeadError.
+func (c *Cache) dial(ctx context.Context, addr netip.AddrPort, m mode, reign Reign, wait time.Duration) (*session, error) {
+	began := time.Now()
+	raw, err := c.connect(ctx, addr)
+	connected := time.Since(began)
+	if err != nil {
+		return nil, err // the error names the address already
+	}
+	s := &session{conn: secure.NewConn(raw, true), addr: addr, asked: c.hello(m, reign)}
+	defer context.AfterFunc(ctx, func() { _ = raw.Close() })()
+	if err := c.handshake(s, wait); err != nil {
+		c.guard.Drop(s.conn)
+		return nil, fmt.Errorf("%v: %w", addr, err)
+	}
+	s.took = max(1, min(connected, time.Since(s.at))) // connecting takes a round trip too, and the kernel answers it even if the other process is busy
+	return s, nil
+}
+
+// handshake performs the client's side of the handshake. It sets up TLS if that is configured, sends the hello
+// frame, and reads the peer's welcome frame.
+func (c *Cache) handshake(s *session, wait time.Duration) error {
+	if err := c.guard.Track(s.conn); err != nil {
+		return err
+	}
+	_ = s.conn.SetDeadline(time.Now().Add(wait))
+	if err := c.guard.Client(s.conn); err != nil {
+		return err
+	}
+	if err := c.guard.Admit(s.conn); err != nil {
+		return err
+	}
+	s.at = time.Now()
+	_ = s.conn.SetDeadline(s.at.Add(wait))
+	if _, err := s.conn.Write(append([]byte(streamMagic), frame.New(frame.Hello, s.asked.marshal())...)); err != nil {
+		return err
+	}
+	s.r = frame.NewReader(s.conn, maxWelcome)
+	kind, body, err := s.r.Next()
+	switch {
+	case err != nil:
+		return err
+	case kind == frame.Refuse && len(body) > 0:
+		return fmt.Errorf("refused: %w", refusals[min(int(body[0]), len(refusals)-1)])
+	case kind != frame.Welcome:
+		return fmt.Errorf("%w: expected a welcome, but received a frame of kind %d", errMalformed, kind)
+	}
+	if err := s.w.unmarshal(body); err != nil {
+		return err
+	}
+	s.r.Limit = maxFrame
+	return s.conn.SetDeadline(time.Time{})
+}
+
+// connect opens a connection to another instance's cache. If that fails, it tries the address that
+// Config.Detour returns.
+func (c *Cache) connect(ctx context.Context, addr netip.AddrPort) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	if c.cfg.Detour == nil {
+		return c.cfg.Network.Dial(ctx, addr)
+	}
+	first, cancel := context.WithTimeout(ctx, dialTimeout/2)
+	defer cancel()
+	conn, err := c.cfg.Network.Dial(first, addr)
+	if err == nil || ctx.Err() != nil {
+		return conn, err
+	}
+	if other := c.cfg.Detour(addr); other.IsValid() && other != addr {
+		if conn, err := c.cfg.Network.Dial(ctx, other); err == nil {
+			return conn, nil
+		}
+	}
+	return nil, err
+}
+
+// Ask sends a request to all known peers. Each peer replies with the result of its Config.Answer callback.
+// The replies arrive in any order, and the channel is closed after the last one. Peers that run an older
+// release do not reply.
+func (c *Cache) Ask(ctx context.Context) <-chan []byte {
+	members := c.gossip.Members()
+	answers := make(chan []byte, len(members))
+	var asked sync.WaitGroup
+	for _, m := range members {
+		asked.Go(func() {
+			s, err := c.dial(ctx, m.Addr, modeAsk, Reign{}, dialTimeout)
+			if err != nil {
+				return
+			}
+			defer c.guard.Drop(s.conn)
+			_ = s.conn.SetDeadline(time.Now().Add(dialTimeout))
+			if kind, body, err := s.r.Next(); err == nil && kind == frame.Answer {
+				answers <- body
+			}
+		})
+	}
+	go func() {
+		asked.Wait()
+		close(answers)
+	}()
+	return answers
+}
+
+// maxCalls is how many connections an instance has for its calls. Each carries one call at a time.
+const maxCalls = 16
+
+// ErrNoCalls is returned by [Cache.Call] if the master does not serve calls.
+var ErrNoCalls = errors.New("cache: the master accepts no request of a slave; set failover.key, or upgrade the master")
+
+// Call passes a request to Config.Serve of the master that this instance follows, and returns the answer. After an
+// error the master may have served it all the same.
+func (c *Cache) Call(ctx context.Context, request []byte) (answer []byte, err error) {
+	var s *session
+	select {
+	case s = <-c.calls:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	defer func() { c.calls <- s }()
+	c.mu.Lock()
+	addr := c.masterAddr
+	c.mu.Unlock()
+	if s, err = c.sessionFor(ctx, s, addr); err != nil {
+		return nil, err
+	}
+	conn, kind := s.conn, frame.Kind(0)
+	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
+	if err = sendFrame(conn, frame.Call, request); err == nil {
+		kind, answer, err = s.r.Next()
+	}
+	if err == nil && kind != frame.Answer {
+		err = errMalformed
+	}
+	if s.at = time.Now(); !stop() || err != nil {
+		c.guard.Drop(conn)
+		s = nil
+	}
+	return bytes.Clone(answer), err
+}
+
+// sessionFor returns s if it can still be used for a call to addr, and otherwise a new session.
+func (c *Cache) sessionFor(ctx context.Context, s *session, addr netip.AddrPort) (*session, error) {
+	if s != nil && s.addr == addr && time.Since(s.at) < answerTimeout/2 {
+		return s, nil
+	}
+	if s != nil {
+		c.guard.Drop(s.conn)
+	}
+	if !addr.IsValid() {
+		return nil, errors.New("cache: no master is known")
+	}
+	s, err := c.dial(ctx, addr, modeCall, Reign{}, dialTimeout)
+	if errors.Is(err, errMalformed) || errors.Is(err, errVersion) {
+		err = ErrNoCalls
+	}
+	return s, err
+}
+
+// serveCalls answers the calls on a connection, until that ends or is idle.
+func (c *Cache) serveCalls(ctx context.Context, conn *secure.Conn, r *frame.Reader) error {
+	for r.Limit = maxFrame; ; {
+		_ = conn.SetReadDeadline(time.Now().Add(answerTimeout))
+		kind, body, err := r.Next()
+		if err != nil || kind != frame.Call {
+			return io.EOF
+		}
+		if err := sendFrame(conn, frame.Answer, c.cfg.Serve(ctx, body)); err != nil {
+			return err
+		}
+	}
+}
+
+// Outdated returns the instances that run release 0.2.0 or an earlier one, as far as gossip has reached them.
+func (c *Cache) Outdated() (ids []InstanceID) {
+	for _, id := range c.gossip.Outdated() {
+		ids = append(ids, id)
+	}
+	return ids
+}
+
+// ReadObituary reads an [Obituary] from a connection to an instance's cache port. After the instance has
+// died, a helper process accepts connections there and sends the obituary at once. A live instance instead
+// waits for the client to send first.
+func ReadObituary(r io.Reader) (Obituary, error) {
+	notice, err := secure.ReadDeathNotice(r)
+	return obituary(notice), err
+}
+
+func obituary(n secure.DeathNotice) Obituary {
+	return Obituary{Instance: n.Instance, Secret: n.Secret, Age: n.Age}
+}

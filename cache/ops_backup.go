@@ -1,0 +1,234 @@
+package cache
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+	"github.com/interlok-ha/interlok-ha/cache/internal/timing"
+)
+
+// The fields of a backup by offset and size in bytes, big endian (PROTOCOL.md §10.10):
+//
+//	 0  8  backupMagic
+//	 8 56  the fields of BackupHeader, 8 bytes each
+//	64  …  a frame.Welcome with the names of the caches, any number of frame.Snapshot, and a frame.Snapped
+//
+// The body of the last frame is the SHA-256 of the first 64 bytes and of the bodies of all other frames.
+const backupMagic = "ILHBACK1" // the last digit is the version of the format
+
+// BackupHeader describes a backup.
+type BackupHeader struct {
+	Generation uint64 // of the cluster's fencing tokens
+	Pos        Pos
+	UnixMilli  int64 // when the backup was taken
+	Entries    int64
+	Bytes      int64 // size of the entries in the file
+	Memory     int64 // size of the entries in a cache
+}
+
+// ErrNotInSync says that a copy may lack committed entries, or cannot show that its own are committed.
+var ErrNotInSync = errors.New("cache: this copy is not in sync")
+
+// commitPatience is how long a backup waits for the commit of its position. It allows for several slow syncs.
+const commitPatience = 20 * time.Second
+
+// Backup writes all caches to w as they are at one position of the log, without the diverged entries. With
+// Config.Quorum that position is committed. Writes go on meanwhile. Unless this instance is master or a slave in sync,
+// Backup writes nothing and returns [ErrNotInSync].
+func (c *Cache) Backup(ctx context.Context, w io.Writer, generation uint64) error {
+	if !c.hasCurrentCopy() {
+		return ErrNotInSync
+	}
+	c.mu.Lock()
+	im := c.openImage()
+	c.mu.Unlock()
+	defer im.close()
+	h := BackupHeader{Generation: generation, Pos: Pos{Epoch: im.term.Epoch, N: im.last}}
+	h.UnixMilli = time.Now().UnixMilli()
+	if err := im.awaitCommit(ctx); err != nil {
+		return err
+	}
+	return im.writeBackup(w, h)
+}
+
+// awaitCommit polls, because a slave learns the commit point only from pings.
+func (im *image) awaitCommit(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, commitPatience)
+	defer cancel()
+	for c := im.c; c.cfg.Quorum; timing.Sleep(ctx, nil, 10*time.Millisecond) {
+		_ = c.Held(ctx, Pos{Epoch: im.term.Epoch, N: im.last}) // a master borrows votes only for a caller that waits
+		c.mu.Lock()
+		committed := c.local.committed >= im.last && c.local.termAt(im.last) == im.term
+		c.mu.Unlock()
+		if committed {
+			break
+		}
+		if ctx.Err() != nil || !c.hasCurrentCopy() {
+			return fmt.Errorf("%w: its last entries are not committed", ErrNotInSync)
+		}
+	}
+	return nil
+}
+
+func (im *image) writeBackup(w io.Writer, h BackupHeader) error {
+	names := welcome{snapshot: true, now: im.now}
+	for i := range im.tables {
+		t := &im.tables[i]
+		names.index = append(names.index, t.declared)
+		t.entries = slices.DeleteFunc(t.entries, func(e *entry) bool { return e.n == 0 }) // they are not replicated
+		for _, e := range t.entries {
+			h.Entries++
+			h.Bytes += 8 + recordHeader + int64(e.keySize) + int64(e.size)
+			h.Memory += entryMemory(int(e.keySize), int(e.size))
+		}
+	}
+	sum := sha256.New()
+	head, _ := binary.Append([]byte(backupMagic), binary.BigEndian, h) // all fields have a fixed size
+	_, err := io.MultiWriter(sum, w).Write(head)
+	send := func(kind frame.Kind, body []byte) {
+		if sum.Write(body); err == nil {
+			err = writeFrame(w, kind, body)
+		}
+	}
+	send(frame.Welcome, names.marshal())
+	var b []byte
+	for i, t := range im.tables {
+		for e := range t.drain {
+			rec := record{op: OpPut, cache: uint8(i), created: e.created, key: bytesOf(e.key()), value: e.value()}
+			rec.flags = boolByte(e.inFlight) * flagInFlight
+			if len(b) > 0 && len(b)+8+rec.size() > segmentSize {
+				send(frame.Snapshot, b)
+				b = b[:0]
+			}
+			if err != nil {
+				return err
+			}
+			b = rec.append(binary.BigEndian.AppendUint64(b, e.n))
+		}
+	}
+	if len(b) > 0 {
+		send(frame.Snapshot, b)
+	}
+	send(frame.Snapped, sum.Sum(nil))
+	return err
+}
+
+// writeFrame writes a frame without copying its body.
+func writeFrame(w io.Writer, kind frame.Kind, body []byte) error {
+	var header [frame.HeaderSize]byte
+	frame.PutHeader(header[:], kind, body)
+	_, err := w.Write(header[:])
+	if err == nil {
+		_, err = w.Write(body)
+	}
+	return err
+}
+
+// image is the content of all caches at one position of the log. It shares the entries with the tables, which do not
+// write to an entry in place while an image is open. So it costs a pointer for each entry, and keeps those alive that
+// are replaced before it has passed them.
+type image struct {
+	c      *Cache
+	term   Reign
+	last   uint64 // number of the last record
+	now    int64
+	tables []tableImage // in the order of replica.byIndex
+}
+
+type tableImage struct {
+	declared
+	of      *table
+	entries []*entry
+}
+
+// openImage returns an image of this copy, which the caller has to close. The caller holds the mutex.
+func (c *Cache) openImage() *image {
+	im := &image{c: c, term: c.local.lastTerm(), last: c.local.log.last, now: c.now()}
+	for _, t := range c.local.byIndex {
+		t.images++
+		entries := make([]*entry, 0, t.len())
+		for i := range t.slots.end { // puts wait for this loop, so it does not load the entries
+			if e := t.slots.at(i).e; e != nil {
+				entries = append(entries, e)
+			}
+		}
+		im.tables = append(im.tables, tableImage{declared{t.spec.Name, t.partial}, t, entries})
+	}
+	return im
+}
+
+func (im *image) close() {
+	im.c.mu.Lock()
+	defer im.c.mu.Unlock()
+	for _, t := range im.tables {
+		t.of.images--
+	}
+}
+
+// drain yields each entry once, and releases it. Finished entries come oldest first, so that their receiver evicts
+// them in that order. Parts come before the other entries in flight, which an importing master resumes at once.
+func (t tableImage) drain(yield func(*entry) bool) {
+	rank := func(e *entry) uint8 { return boolByte(e.inFlight) + boolByte(e.inFlight && !isPart(e.key())) }
+	slices.SortFunc(t.entries, func(a, b *entry) int {
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.n, b.n))
+	})
+	for i, e := range t.entries {
+		if t.entries[i] = nil; !yield(e) {
+			return
+		}
+	}
+}
+
+// addCommittedVersions adds what reads return in place of the writes that wait for their commit, and returns the
+// entries of those writes. The caller has held the mutex since it opened the image.
+func (im *image) addCommittedVersions() map[*entry]bool {
+	uncommitted := map[*entry]bool{}
+	h := &im.c.hidden
+	for v := h.first; v != nil; v = v.next {
+		if h.committedVersion(v.t, v.key) != v || !slices.Contains(im.c.local.byIndex, v.t) {
+			continue
+		}
+		uncommitted[v.t.peek(v.key)] = true
+		if v.exists {
+			e := newEntry(v.key, len(v.entry.Value))
+			e.setValue(v.entry.Value)
+			e.n, e.inFlight = v.entry.N, v.entry.InFlight
+			e.created, e.used = im.now-v.entry.Age.Milliseconds(), im.now
+			t := &im.tables[v.t.code]
+			t.entries = append(t.entries, e)
+		}
+	}
+	return uncommitted
+}
+
+// Export passes the entries that reads of this copy return at one moment to each, until that returns false. It does
+// not wait for a commit. An empty name selects all caches. The callback must not keep or change the entry.
+func (c *Cache) Export(name string, each func(cache string, e *Entry) bool) {
+	c.mu.Lock()
+	im := c.openImage()
+	uncommitted := im.addCommittedVersions()
+	c.mu.Unlock()
+	defer im.close()
+	for _, t := range im.tables {
+		isInternal := c.cfg.Maps != nil && c.cfg.Maps.Internal == t.name
+		if isInternal || name != "" && name != t.name {
+			continue
+		}
+		for e := range t.drain {
+			c.mu.Lock()
+			expired, exported := t.of.expired(e, im.now), t.of.export(e, e.key(), e.value(), im.now)
+			c.mu.Unlock()
+			if !expired && !uncommitted[e] && !each(t.name, &exported) {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,313 @@
+package cache
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+	"github.com/interlok-ha/interlok-ha/cache/internal/timing"
+)
+
+// Comparison is the result of [Named.Compare], as the API returns it.
+type Comparison struct {
+	Cache string `json:"cache"`
+	// Epoch and Seq are the position of the record at which the copies were compared.
+	Epoch uint64 `json:"epoch"`
+	Seq   uint64 `json:"seq"`
+	// Equal means that all copies which could be compared are equal.
+	Equal bool `json:"equal"`
+	// Copies has one digest per instance. The first is from the instance that ran the comparison.
+	Copies []ComparedCopy `json:"copies"`
+	// Differing lists up to 1000 entries that are not the same in all copies. More is true if the list was
+	// cut off. The list can be empty although Equal is false, if a snapshot has repaired a copy in the
+	// meantime. Beyond 8 million entries it may leave out entries that another copy lacks.
+	Differing []Difference `json:"differing"`
+	More      bool         `json:"more,omitempty"`
+}
+
+// ComparedCopy is the digest of one copy.
+type ComparedCopy struct {
+	Instance string `json:"instance"`
+	Entries  uint64 `json:"entries"`
+	// Digest is a hash of the record numbers, keys, values and flags of all entries. It is "" if the copy
+	// could not be compared, and Fault then says why.
+	Digest string `json:"digest"`
+	Fault  string `json:"fault,omitempty"`
+	// FileFault says what is wrong with the copy on disk. Releases up to 0.2.0 do not read theirs.
+	FileFault string `json:"fileFault,omitempty"`
+
+	addr  netip.AddrPort
+	marks []digest
+}
+
+// Difference is an entry that is not the same in all copies.
+type Difference struct {
+	Key         string `json:"key"`
+	KeyEncoding string `json:"keyEncoding,omitempty"`
+	// Versions describes the entry in each copy, in the order of Comparison.Copies. Ignore the version of a
+	// copy that has a Fault.
+	Versions []Version `json:"versions"`
+}
+
+// Version describes an entry in one copy. A Seq of 0 means that the copy does not have the entry.
+type Version struct {
+	Seq  uint64 `json:"seq"`
+	Size int    `json:"size"`
+	// Sum is a checksum of key, value and flags.
+	Sum uint32 `json:"sum"`
+}
+
+// serveCompare prepares stream f for a peer that wants to compare its copy of a cache with the local one. The
+// peer is not treated as a slave.
+func (c *master) serveCompare(f *follower, index uint64) (*welcome, error) {
+	r, marks := c.local, []digest{{}} // the digest of an empty cache, for a copy that does not have this cache
+	f.source, f.pull, f.cursor = r, true, r.log.at(r.log.last)
+	if index < uint64(len(r.byIndex)) {
+		t := r.byIndex[index]
+		f.snapshot, marks = &snapshotCursor{begun: true, table: int(index), slot: t.slots.end - 1, compares: true}, r.allMarks(t)
+	}
+	return &welcome{instance: c.cfg.Instance, name: c.cfg.Name, term: r.lastTerm(), last: r.log.last, resumes: true, marks: marks}, nil
+}
+
+// Compare compares the copies of this cache on all instances that gossip knows. Each instance keeps its digest up to
+// date, so entries are sent only if the digests differ. Each instance also reads its file, and replaces a damaged one.
+func (n *Named) Compare(ctx context.Context) (*Comparison, error) {
+	c := n.c
+	c.mu.Lock()
+	t, start := n.table(), c.local.pos()
+	a := &Comparison{Cache: t.spec.Name, Equal: true, Differing: []Difference{}, Copies: []ComparedCopy{{Instance: c.cfg.Name}}}
+	partial, declared, isNew := t.partial, t.declared, len(c.local.byIndex) == 0
+	c.mu.Unlock()
+	switch {
+	case partial:
+		return nil, errors.New("cache: the copies cannot be compared, because the master does not replicate all operations of this cache")
+	case isNew:
+		return nil, errors.New("cache: there is nothing to compare, because no master has written to the cache yet")
+	case !declared:
+		return nil, errUndeclared
+	}
+	for _, m := range c.gossip.Members() {
+		a.Copies = append(a.Copies, ComparedCopy{Instance: m.Name, addr: m.Addr})
+	}
+	slices.SortFunc(a.Copies[1:], func(a, b ComparedCopy) int { return strings.Compare(a.Instance, b.Instance) })
+	_ = pollUntil(ctx, func() bool { // the error needs no handling, because each copy that lags gets a Fault below
+		var asked sync.WaitGroup
+		for i := range a.Copies[1:] {
+			asked.Go(func() { n.fetchMarks(ctx, &a.Copies[i+1]) })
+		}
+		asked.Wait()
+		c.mu.Lock()
+		a.Copies[0].marks = c.local.allMarks(n.table())
+		c.mu.Unlock()
+		return a.align(start)
+	})
+	a.Copies[0].addr = c.Advertised()
+	a.dropReplaced()
+	for i := range a.Copies {
+		switch p := &a.Copies[i]; {
+		case p.Digest != "":
+			a.Equal = a.Equal && p.Digest == a.Copies[0].Digest
+		case p.Fault == "":
+			p.Fault = fmt.Sprintf("its copy is at record %d", p.marks[len(p.marks)-1].Pos.N)
+		}
+	}
+	c.mu.Lock()
+	c.counters.Compared++
+	c.counters.Differed += uint64(boolByte(!a.Equal))
+	c.mu.Unlock()
+	if !a.Equal {
+		n.differing(ctx, a)
+		slices.SortFunc(a.Differing, func(a, b Difference) int { return strings.Compare(a.Key, b.Key) })
+	}
+	c.checkFiles(ctx, a.Copies)
+	return a, nil
+}
+
+// dropReplaced removes each copy that could not be asked, if another process with its name has answered at the same IP
+// address. Gossip lists a killed process for a few seconds beside the one that has replaced it. A process at another
+// address may be a clone.
+func (a *Comparison) dropReplaced() {
+	all := slices.Clone(a.Copies)
+	a.Copies = slices.DeleteFunc(a.Copies, func(p ComparedCopy) bool {
+		replaces := func(q ComparedCopy) bool {
+			return q.Fault == "" && q.Instance == p.Instance && q.addr.Addr() == p.addr.Addr()
+		}
+		return p.Fault != "" && slices.ContainsFunc(all, replaces)
+	})
+}
+
+// pollUntil polls until the callback returns true. It gives up with an error after compareTries attempts.
+func pollUntil(ctx context.Context, ok func() bool) error {
+	for range compareTries {
+		if ok() {
+			return nil
+		}
+		timing.Sleep(ctx, nil, compareEvery)
+	}
+	return errors.New("cache: a copy did not catch up in time")
+}
+
+// dial opens a stream to another instance, to compare its copy of this cache.
+func (n *Named) dial(ctx context.Context, addr netip.AddrPort) (*session, error) {
+	n.c.mu.Lock()
+	code := n.table().code
+	n.c.mu.Unlock()
+	return n.c.dial(ctx, addr, modeCompare, Reign{Epoch: uint64(code)}, dialTimeout)
+}
+
+// fetchMarks asks a peer for its saved digests and stores them in p.marks. A failure is recorded in p.Fault,
+// and the peer is then not asked again.
+func (n *Named) fetchMarks(ctx context.Context, p *ComparedCopy) {
+	if p.Fault != "" {
+		return
+	}
+	s, err := n.dial(ctx, p.addr)
+	switch p.marks = nil; {
+	case errors.Is(err, errVersion):
+		p.Fault = "it runs an older release, which cannot be asked"
+	case err != nil:
+		p.Fault = err.Error()
+	default:
+		n.c.guard.Drop(s.conn)
+		if p.marks = s.w.marks; len(p.marks) == 0 {
+			p.Fault = errMalformed.Error()
+		}
+	}
+}
+
+// align picks the log position at which to compare the copies, and sets each copy's Digest for that position.
+// It picks the position that the most copies share, the latest if several tie, but none older than the
+// argument start. It reports whether every copy now has a Digest or a Fault.
+func (a *Comparison) align(start Pos) (all bool) {
+	most, at := 0, Pos{}
+	for _, m := range a.Copies[0].marks {
+		n := 0
+		for i := range a.Copies {
+			n += int(boolByte(a.Copies[i].setDigest(m.Pos)))
+		}
+		if n >= most && !m.Pos.Less(start) {
+			most, at = n, m.Pos
+		}
+	}
+	a.Epoch, a.Seq, all = at.Epoch, at.N, true
+	for i := range a.Copies {
+		all = (a.Copies[i].setDigest(at) || a.Copies[i].Fault != "") && all
+	}
+	return all
+}
+
+// setDigest sets p.Digest and p.Entries to the values that the copy had at the given log position. It returns
+// false if the copy has reported no digest for that position.
+func (p *ComparedCopy) setDigest(at Pos) bool {
+	p.Entries, p.Digest = 0, ""
+	for _, m := range p.marks {
+		if m.Pos == at {
+			p.Entries, p.Digest = m.Count, fmt.Sprintf("%016x", m.Hash)
+		}
+	}
+	return p.Digest != ""
+}
+
+// differing finds the entries that are not the same in all copies.
+func (n *Named) differing(ctx context.Context, a *Comparison) {
+	c := n.c
+	own := make([]reusedEntry, 0, a.Copies[0].Entries*9/8) // with room to spare, because growing the slice would take long
+	c.mu.Lock()
+	t := n.table()
+	for i := range t.slots.end {
+		if e := t.slots.at(i).e; e != nil && e.n != 0 {
+			own = append(own, reusedEntry{e.contentHash(), t, e})
+		}
+		c.yieldLock(i)
+	}
+	last := c.local.log.last
+	c.mu.Unlock()
+	slices.SortFunc(own, func(a, b reusedEntry) int { return compareReused(a, b.n) })
+	at := map[string]int{}
+	note := func(i int, e *entry, v Version) {
+		k, ok := at[e.key()]
+		if !ok {
+			if k = len(a.Differing); k == maxDiffering {
+				a.More = true
+				return
+			}
+			key := strings.Clone(e.key())
+			at[key] = k
+			a.Differing = append(a.Differing, Difference{Key: key, Versions: slices.Repeat([]Version{t.peek(key).version()}, len(a.Copies))})
+		}
+		a.Differing[k].Versions[i] = v
+	}
+	for i := range a.Copies {
+		p := &a.Copies[i]
+		if p.Digest == "" || p.Digest == a.Copies[0].Digest {
+			continue
+		}
+		other, gone, err := n.fetchDiff(ctx, p.addr, own, last)
+		if err != nil {
+			p.Fault = "the search for differences was interrupted: " + err.Error()
+			continue
+		}
+		c.mu.Lock()
+		for k, number := range gone {
+			j, ok := slices.BinarySearchFunc(own, number, compareReused)
+			if ok && own[j].e.slot != 0 && own[j].e.contentHash() == number { // skip entries that were changed or removed here during the search
+				note(i, own[j].e, Version{})
+			}
+			c.yieldLock(uint32(k))
+		}
+		for j := range other.slots.end {
+			if e := other.slots.at(j).e; e != nil && e.n <= a.Seq && e.version() != t.peek(e.key()).version() {
+				// Beyond maxNumbers the peer also sends entries that were alike when the search began.
+				if _, alike := slices.BinarySearchFunc(own, e.contentHash(), compareReused); !alike {
+					note(i, e, e.version())
+				}
+			}
+			c.yieldLock(j)
+		}
+		c.mu.Unlock()
+	}
+}
+
+// fetchDiff compares the local entries with the remote copy at addr. It returns the remote entries that are
+// new or different, and the hashes of the local entries that the remote copy lacks. Both copies get time to
+// catch up, so that records in transit do not count as differences.
+func (n *Named) fetchDiff(ctx context.Context, addr netip.AddrPort, own []reusedEntry, last uint64) (other *table, gone []uint64, err error) {
+	var s *session
+	if lags := pollUntil(ctx, func() bool {
+		if s, err = n.dial(ctx, addr); err == nil && s.w.last < last {
+			n.c.guard.Drop(s.conn)
+			return false
+		}
+		return true
+	}); lags != nil || err != nil {
+		return nil, nil, errors.Join(lags, err)
+	}
+	defer n.c.guard.Drop(s.conn)
+	defer context.AfterFunc(ctx, func() { _ = s.conn.Close() })()
+	err = sendReused(s.conn, own)
+	other = newTable(Spec{})
+	into := replica{byIndex: slices.Repeat([]*table{other}, MaxCaches)}
+	for err == nil {
+		_ = s.conn.SetDeadline(time.Now().Add(n.c.idleTimeout()))
+		var kind frame.Kind
+		var body []byte
+		switch kind, body, err = s.r.Next(); {
+		case err != nil || kind == frame.End:
+			return other, gone, err
+		case kind == frame.Snapshot:
+			_, err = into.applyEncoded(body, 0)
+		case kind == frame.Gone:
+			gone, err = parseNumbers(gone, body)
+		case kind == frame.Snapped && len(body) == 8:
+			err = pollUntil(ctx, func() bool { return n.c.Pos().N >= binary.BigEndian.Uint64(body) })
+		}
+	}
+	return nil, nil, err
+}

@@ -1,0 +1,191 @@
+package cache
+
+import (
+	"slices"
+	"strings"
+	"time"
+)
+
+// A master revives the work that only a deposed master had in flight, with two exceptions. With a quorum, a write that
+// was never acknowledged is only listed. And in any cluster, work that has ended since is dropped, or is listed
+// if that cannot be known any more. See PROTOCOL.md §10.4.
+
+// unacknowledged reports whether the writer of a diverged entry waited for a quorum, and is not known to have got it.
+func (c *core) unacknowledged(t *table, o *orphan) bool {
+	isRun := c.cfg.RunPrefix != "" && strings.HasPrefix(o.key, c.cfg.RunPrefix)
+	waited := t.spec.Synchronous || isRun || c.cfg.isPart(o.key)
+	return c.cfg.Quorum && waited && !o.committed
+}
+
+// hasEnded reports whether this log has finished or removed the key of o since o was written.
+func (c *divergence) hasEnded(t *table, o *orphan) bool {
+	var last ending
+	switch e := t.peek(t.keyFor(o)); {
+	case e == nil:
+		last = c.lastEnding(t, o.key)
+	case !e.inFlight:
+		last = ending{e.n, e.created}
+	}
+	// If the times are equal, the deposed master's entry may be the later one.
+	return last != ending{} && (last.at > o.created || c.local.termAt(last.n).Outranks(o.term))
+}
+
+// mayHaveEnded reports whether the key of o may have been finished and evicted in records that have left the memory.
+func (c *divergence) mayHaveEnded(t *table, o *orphan) bool {
+	next := slices.IndexFunc(c.local.terms, func(s termSpan) bool { return s.term.Outranks(o.term) })
+	if t.peek(t.keyFor(o)) != nil || next >= 0 && c.local.log.hasAllAfter(c.local.terms[next].from) {
+		return false
+	}
+	if t.evictedMessage {
+		return t.lastEvictedEnd >= o.created
+	}
+	return t.spec.MaxEntries > 0 && t.logged >= uint64(t.spec.MaxEntries) // it may have evicted before this start
+}
+
+// revive stores an orphan as a regular entry if the deposed master had not finished processing it, so that
+// the work is not lost. If the key was finished or removed later, revive drops the orphan instead.
+//
+// After a revival the orphan stays listed until the work is finished. This warns users that two masters may
+// have processed the entry.
+func (c *divergence) revive(t *table, o *orphan) {
+	if !o.inFlight || t.spec.LocalPuts || t.spec.LocalUpdates {
+		return
+	}
+	key := t.keyFor(o)
+	e := t.peek(key)
+	switch {
+	case e != nil && e.inFlight:
+	case c.hasEnded(t, o):
+		c.dropInFlightOrphans(t, o.key)
+	case c.unacknowledged(t, o):
+	default:
+		op := OpPut
+		if e != nil {
+			op = OpUpdate
+		}
+		r := record{op: op, cache: t.code, flags: flagInFlight, created: o.created, key: bytesOf(key), value: o.value}
+		t.set(e, key, o.value, c.local.log.append(&r), o.created, true)
+	}
+}
+
+// reviveAll calls revive for the newest orphan of each key. This is needed if the previous master ran an
+// older release, which did not revive orphans. reviveAll releases the lock periodically.
+func (c *divergence) reviveAll() {
+	reign, looked := c.local.lastTerm(), uint32(0)
+	for _, t := range c.local.tables {
+		for _, of := range t.orphans {
+			looked++
+			if c.yieldLock(looked); !c.writable || c.local.lastTerm() != reign {
+				return
+			}
+			if t.declared && len(of) > 0 {
+				c.revive(t, of[len(of)-1])
+			}
+		}
+	}
+	c.revived = true
+	c.wake()
+}
+
+// dropInFlightOrphans drops the orphans of a key that are in flight, and keeps the others for users to
+// inspect. The log has no operation for that, so it drops them all and then adds the others again.
+func (c *divergence) dropInFlightOrphans(t *table, key string) {
+	var stay []*record
+	for _, o := range t.orphans[key] {
+		if !o.inFlight {
+			stay = append(stay, o.record(t.code))
+		}
+	}
+	c.clearOrphans(t, key)
+	for _, rec := range stay {
+		_ = c.local.keepOrphan(t, rec, c.local.log.append(rec)) // cannot fail, because rec was encoded above
+	}
+}
+
+// A table does not show whether a key that it lacks was removed, evicted, or never there. The logs in memory do, so
+// both the deposed master and the present one consult theirs before work is revived.
+
+// ending is a record that has finished or removed an entry.
+type ending struct {
+	n  uint64
+	at int64 // in ms on the clock that all copies of the cache share
+}
+
+// endings is an index of the log in memory. It exists only while diverged entries arrive.
+type endings struct {
+	of     *replica
+	read   uint64            // number of the last record in the index
+	last   map[uint64]ending // by endingKey
+	usedAt time.Duration
+}
+
+// endingsKept is how long an unused index is kept.
+const endingsKept = 5 * time.Second
+
+// indexEndings adds a part of the log to the index, and reports whether the index is complete.
+func (c *divergence) indexEndings() (done bool) {
+	x := &c.endings
+	if x.of != c.local {
+		*x = endings{of: c.local, last: map[uint64]ending{}}
+	}
+	x.usedAt = c.uptime()
+	x.read = c.local.log.scan(x.read, func(rec *record, n uint64) {
+		if rec.ends() {
+			x.last[endingKey(rec.cache, rec.text())] = ending{n, rec.created}
+		}
+	})
+	return x.read == c.local.log.last
+}
+
+// lastEnding returns the last record in memory that has finished or removed a key, or zero.
+func (c *divergence) lastEnding(t *table, key string) ending {
+	for done := false; !done; {
+		done = c.indexEndings()
+	}
+	return c.endings.last[endingKey(t.code, key)]
+}
+
+// reportLostEntries warns if the snapshot that replaces this copy lacks entries that callers have relied on. The
+// masters that went on without them cannot know of that loss. Entries in flight are not lost if the master
+// revives them.
+func (c *Cache) reportLostEntries(snapshot *replica, missing []*orphan) {
+	if tooOldToCompare(snapshot.terms, c.local.terms) {
+		return
+	}
+	detail := "the cluster was founded without the entries of this instance"
+	// The last write of an entry in flight may be uncommitted, although earlier ones were committed.
+	lostCommits := c.stream.fork == 0 || c.local.committed > c.stream.fork
+	onlyListed := func(o *orphan) bool {
+		if !o.inFlight {
+			return !o.ended
+		}
+		return lostCommits && c.unacknowledged(c.local.named(o.table), o)
+	}
+	lost := onlyListed
+	if fork := c.stream.fork; fork > 0 {
+		if !c.synchronous && !c.relied.noted.Load() {
+			return // an asynchronous put promises nothing
+		}
+		terms := c.committedTermsAfter(fork)
+		detail = "the cluster went on without the last entries of this instance"
+		lost = func(o *orphan) bool {
+			internal := c.cfg.Maps != nil && o.table == c.cfg.Maps.Internal
+			return onlyListed(o) && !internal && o.n > fork && terms[o.term]
+		}
+	}
+	if slices.ContainsFunc(missing, lost) {
+		c.emit(Event{Type: EventMaybeLost, Peer: c.stream.from, Detail: detail})
+	}
+}
+
+// committedTermsAfter returns the terms of this copy in which something may have been committed after record n.
+// Without a quorum that is any term, because a master commits alone. With one the end of a term is often uncommitted,
+// so it counts only if the commit point is known to have passed n.
+func (c *Cache) committedTermsAfter(n uint64) map[Reign]bool {
+	terms := map[Reign]bool{}
+	for _, s := range c.local.terms {
+		uncommitted := s.term.Instance == c.cfg.Instance && s.from >= c.termStart && c.commitPoint < s.from
+		terms[s.term] = !c.cfg.Quorum || c.local.committed > n || s.from > n && !uncommitted
+	}
+	return terms
+}

@@ -1,0 +1,121 @@
+package cache
+
+import (
+	"encoding/binary"
+	"fmt"
+	"net/netip"
+)
+
+// Promote makes this instance the master for term r. It does not block. To start a new term, r must be newer
+// than every term that this instance has seen.
+//
+// A master may also call Promote, either to start a new term, or with its current term to undo [Cache.Seal].
+func (c *Cache) Promote(r Reign) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	last := c.local.lastTerm()
+	switch {
+	case c.closed:
+		return ErrClosed
+	case r.Instance != c.cfg.Instance:
+		return fmt.Errorf("cache: cannot become master: the term belongs to another instance, %v", r.Instance)
+	case r == last && c.isMaster:
+		c.writable = true
+		if c.local.concluded() {
+			c.logSyncSet()
+		}
+		c.wake()
+		return nil
+	case !r.Outranks(last) || r.Epoch == last.Epoch:
+		return fmt.Errorf("cache: cannot become master: epoch %d is not above %d, the last epoch in the log", r.Epoch, last.Epoch)
+	case c.promisedTerm.Outranks(r):
+		return fmt.Errorf("cache: cannot become master in epoch %d: this instance has already accepted a newer term (epoch %d)", r.Epoch, c.promisedTerm.Epoch)
+	}
+	c.promisedTerm = r
+	c.unfollow()
+	c.stream, c.partialSnapshot = stream{}, nil // this copy is now the authoritative one, even if it is incomplete
+	if !c.isMaster {
+		c.beginCommits()
+	}
+	c.outOfMemory = c.outOfMemory && c.cfg.Maps == nil // maps have stayed in memory; other entries are only in the file
+	c.isMaster, c.writable = true, true
+	epoch := binary.BigEndian.AppendUint64(nil, r.Epoch)
+	n := c.local.log.append(&record{op: opTerm, key: r.Instance[:], value: epoch, created: c.now()})
+	c.local.addTerm(r, n)
+	c.becomeIntact()
+	c.declareAll()
+	c.countTrimmed()
+	c.logSyncSet()
+	c.revived = false // adoptPending will call reviveAll, which this master has to do once in each term
+	c.releaseCommitted()
+	c.gossip.RoleChanged()
+	return nil
+}
+
+// Follow makes this instance a slave of the master of the term r, whose cache is at addr. From then on
+// it refuses records from masters of older terms. It does not block.
+func (c *Cache) Follow(r Reign, addr netip.AddrPort) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if r.Instance == c.cfg.Instance || c.closed {
+		return
+	}
+	if r.Outranks(c.promisedTerm) {
+		c.promisedTerm = r
+		if c.cfg.TellPromise {
+			c.gossip.RoleChanged()
+		}
+	}
+	c.stepDown()
+	if c.masterTerm.Instance != r.Instance {
+		c.stream.confirmedAckAt = 0 // the time in echo was confirmed by the previous master, and means nothing to the new one
+	}
+	if c.masterTerm.Instance != r.Instance || c.masterAddr != addr {
+		c.unfollow()
+	}
+	c.masterTerm, c.masterAddr = r, addr
+	c.masterChanged.notify()
+}
+
+// Release makes this instance neither master nor slave: a master steps down, and a slave stops replicating.
+func (c *Cache) Release() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.stepDown()
+	c.unfollow()
+}
+
+// Seal ends writing and returns the position of the last record. The master still serves its slaves,
+// so that they can receive everything.
+func (c *Cache) Seal() Pos {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.seal()
+}
+
+// Promised returns the greatest term that this copy knows. The copy refuses log records from masters of older
+// terms.
+func (c *Cache) Promised() Reign {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if r := c.local.lastTerm(); r.Outranks(c.promisedTerm) {
+		return r
+	}
+	return c.promisedTerm
+}
+
+// Without a quorum, a cluster that starts again cannot prove that its log is complete. So the last master declares
+// where its log ends, by adding the zero id to the slaves in sync. Each copy stores and passes on that list, also in
+// releases up to 0.2.0, and the next term clears it. See PROTOCOL.md §6.7.
+
+// Conclude is [Cache.Seal] for a master without a successor. Without Config.Quorum, and if a cache is synchronous, it
+// first records in the log that nothing follows. See [Integrity].Concluded.
+func (c *Cache) Conclude() Pos {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.cfg.Quorum {
+		c.appendSyncSet(InstanceID{})
+		c.wake()
+	}
+	return c.seal()
+}

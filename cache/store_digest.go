@@ -1,0 +1,88 @@
+package cache
+
+import (
+	"encoding/binary"
+	"math/bits"
+	"slices"
+	"time"
+)
+
+// digest summarizes the contents of a copy. At the same log position, equal copies have equal digests.
+type digest struct {
+	Pos   Pos
+	Count uint64
+	Hash  uint64
+}
+
+// digestBytes is a digest as gossip carries it. The fields by offset and size:
+//
+//	 0  1  version, 1
+//	 1 16  instance
+//	17  8  epoch of the last record
+//	25  8  number of the last record
+//	33  8  entries
+//	41  8  hash of the entries
+//
+// Numbers are big endian. Readers skip bytes after the digest, because a later version may add some.
+type digestBytes struct {
+	Version  uint8
+	Instance InstanceID
+	Digest   digest
+}
+
+const digestVersion = 1
+
+func (d digest) append(b []byte, id InstanceID) []byte {
+	b, _ = binary.Append(b, binary.BigEndian, digestBytes{digestVersion, id, d}) // cannot fail for a fixed size
+	return b
+}
+
+func parseDigest(b []byte) (id InstanceID, d digest, err error) {
+	var all digestBytes
+	if _, err := binary.Decode(b, binary.BigEndian, &all); err != nil || all.Version != digestVersion {
+		return id, d, errMalformed
+	}
+	return all.Instance, all.Digest, nil
+}
+
+// digest returns two hashes of this copy, for comparison with other copies. d.Hash covers only the entries'
+// record numbers, while contents also covers their data. They are separate because peers that run the oldest
+// release compute only d.
+func (r *replica) digest() (d digest, contents uint64) {
+	d.Pos = r.pos()
+	for i, t := range r.byIndex {
+		if t != nil && !t.partial {
+			d.Count += t.logged
+			d.Hash ^= bits.RotateLeft64(t.numberDigest, i) // without rotation, two equal tables would cancel each other out
+			contents ^= bits.RotateLeft64(t.contentDigest, i)
+		}
+	}
+	return d, contents
+}
+
+// Copies can only be compared at the same log position, but under load each copy is at a different one. So
+// each copy saves its digests every markEvery records, and the comparison uses a position that they share
+// (PROTOCOL.md §10.9).
+const (
+	markEvery = 4096
+	maxMarks  = 16
+
+	compareTries = 100 // how many times to check whether the copies have reached the same record
+	compareEvery = 20 * time.Millisecond
+	maxDiffering = 1000
+)
+
+// saveDigests saves each table's digest every markEvery records, so that copies can be compared later. n must
+// be the number of the last applied record.
+func (r *replica) saveDigests(n uint64) {
+	if n%markEvery == 0 {
+		for _, t := range r.byIndex {
+			t.marks = append(t.marks[max(0, len(t.marks)-maxMarks+1):], t.mark(Pos{r.lastTerm().Epoch, n}))
+		}
+	}
+}
+
+func (t *table) mark(at Pos) digest { return digest{Pos: at, Count: t.logged, Hash: t.contentDigest} }
+
+// allMarks returns the saved digests of table t, followed by its current digest.
+func (r *replica) allMarks(t *table) []digest { return append(slices.Clone(t.marks), t.mark(r.pos())) }

@@ -1,0 +1,108 @@
+package cache
+
+import (
+	"math"
+	"time"
+)
+
+// wheel is a timing wheel for expiry checks, with one bucket per 100 ms. An entry that expires more than one
+// revolution ahead is checked once per revolution. Buckets store slot numbers instead of entries, so they
+// need no update when an entry is overwritten or removed.
+type wheel struct {
+	due   [wheelSize][]uint32
+	swept int64 // the last tick that sweep has finished
+}
+
+const (
+	wheelTick = 100  // in ms; an entry may be removed this much later than it expires
+	wheelSize = 1024 // number of lists; tick t uses list t modulo wheelSize
+)
+
+// expires returns when the entry expires, in ms on the clock that all copies of the cache share.
+func (t *table) expires(e *entry) int64 {
+	at := int64(math.MaxInt64)
+	if t.spec.Eternal || e.inFlight {
+		return at
+	}
+	if d := t.spec.TimeToLive; d > 0 {
+		at = e.created + d.Milliseconds()
+	}
+	if d := t.spec.TimeToIdle; d > 0 {
+		at = min(at, max(e.used, t.idleFrom)+d.Milliseconds())
+	}
+	return at
+}
+
+// expired reports whether the entry has expired at now.
+func (t *table) expired(e *entry, now int64) bool { return now >= t.expires(e) }
+
+// schedule schedules an expiry check for the time at which the entry is due to expire.
+func (t *table) schedule(e *entry) {
+	if at := t.expires(e); at != math.MaxInt64 {
+		t.scheduleCheck(e.slot, at/wheelTick)
+	}
+}
+
+// scheduleCheck schedules an expiry check of the entry in slot i, for the end of the given tick of the timing
+// wheel. If an earlier check is already scheduled, it does nothing.
+func (t *table) scheduleCheck(i uint32, tick int64) {
+	w := &t.wheel
+	tick = min(max(tick, w.swept)+1, w.swept+wheelSize)
+	if s := t.slots.at(i); s.due == 0 || s.due > tick {
+		s.due = tick
+		w.due[tick%wheelSize] = append(w.due[tick%wheelSize], i)
+	}
+}
+
+// sweep advances the timing wheel and calls expire for each expired entry. If expire is nil, the entries stay
+// until the master reports their expiry. Each call handles one batch, so that the caller can release the lock
+// in between. sweep returns true when nothing is left to do.
+func (t *table) sweep(now int64, expire func(*entry)) (done bool) {
+	w, most := &t.wheel, sweepBatch
+	until := now / wheelTick
+	w.swept = min(max(w.swept, until-wheelSize), until) // the difference is limited, because a new master's clock can differ by years
+	for w.swept < until {
+		due := &w.due[(w.swept+1)%wheelSize]
+		last := len(*due) - 1
+		if last < 0 {
+			*due = nil // a large list would otherwise leave its memory in every place that its entries pass
+			w.swept++
+			continue
+		}
+		if most--; most < 0 {
+			return false
+		}
+		i := (*due)[last]
+		*due = (*due)[:last]
+		s := t.slots.at(i)
+		if s.due == 0 || (s.due-w.swept-1)%wheelSize != 0 {
+			continue // the slot is due at another tick, and sweep will find it in the list of that tick
+		}
+		s.due = 0
+		switch {
+		case s.e == nil:
+		case !t.expired(s.e, now):
+			t.schedule(s.e)
+		case expire != nil:
+			expire(s.e)
+		default: // a slave keeps the entry until the master reports its expiry, and checks again in a second
+			t.scheduleCheck(i, now/wheelTick+int64(time.Second/time.Millisecond)/wheelTick)
+		}
+	}
+	return true
+}
+
+// The master replicates reads. Otherwise, after a failover, the new master would consider frequently read
+// entries idle and expire them.
+//
+// A read is replicated as an opDropOrphan record with an empty key field, because slaves of the oldest
+// release ignore such a record. The key that was read goes into the value field.
+
+// readPeriod returns the number of the current period of length Spec.TimeToIdle/8, truncated to a byte. The
+// master replicates at most one read per entry in each period. Without idle expiry, the result is 0.
+func (t *table) readPeriod(now int64) uint8 {
+	if t.spec.TimeToIdle <= 0 || t.spec.Eternal {
+		return 0
+	}
+	return uint8(8 * now / max(8, t.spec.TimeToIdle.Milliseconds()))
+}

@@ -1,0 +1,246 @@
+package cache
+
+import (
+	"encoding/binary"
+	"strings"
+	"unsafe"
+)
+
+// segmentSize is the size of one segment of the log in bytes. A larger record has a segment of its own. The
+// master sends a slave at most one segment of records at a time.
+const segmentSize = 256 << 10
+
+// segment is one buffer of the log. Its records do not change while it has readers, so goroutines read them
+// without a lock.
+type segment struct {
+	first uint64 // number of the first record in this segment
+	count uint64
+	buf   []byte
+	next  *segment
+	// readers counts the cursors that may still be using buf, which is recycled only at 0. An abandoned
+	// cursor never decrements the count. That is harmless: the buffer is then garbage collected instead.
+	readers int
+}
+
+// memLog has the newest records of the log, in memory. It does no locking of its own.
+type memLog struct {
+	oldest, newest *segment
+	last           uint64 // number of the log's last record; 0: the log is empty
+	total          int64  // bytes of all records ever appended
+	bytes, limit   int64  // memory of all segments, and its limit
+	spare          []byte // empty buffer of a dropped segment, for the next one; nil: none
+}
+
+// segmentFor returns a segment with room for size more bytes. It drops the oldest segments if the ring is over its
+// limit.
+func (l *memLog) segmentFor(size int) *segment {
+	s := l.newest
+	if s != nil && cap(s.buf)-len(s.buf) >= size {
+		return s
+	}
+	s = &segment{first: l.last + 1, buf: l.spare}
+	if l.spare = nil; cap(s.buf) < size {
+		s.buf = make([]byte, 0, max(size, segmentSize))
+	}
+	if l.newest != nil {
+		l.newest.next = s
+	} else {
+		l.oldest = s
+	}
+	l.newest = s
+	l.bytes += int64(cap(s.buf))
+	for l.bytes > l.limit && l.oldest != l.newest {
+		old := l.oldest
+		l.oldest, old.next = old.next, nil // cleared, so that a slow reader of the old segment keeps no later ones in memory
+		l.bytes -= int64(cap(old.buf))
+		if old.readers == 0 && cap(old.buf) == segmentSize {
+			l.spare = old.buf[:0]
+		}
+	}
+	return s
+}
+
+// append adds a record to the log and returns its number.
+func (l *memLog) append(r *record) uint64 {
+	size := r.size()
+	s := l.segmentFor(size)
+	s.buf = r.append(s.buf)
+	s.count++
+	l.total += int64(size)
+	l.last++
+	return l.last
+}
+
+// appendRaw adds records that are already encoded.
+func (l *memLog) appendRaw(b []byte, count uint64) {
+	s := l.segmentFor(len(b))
+	s.buf = append(s.buf, b...)
+	s.count += count
+	l.total += int64(len(b))
+	l.last += count
+}
+
+// restart empties the ring. The next record gets the number last+1.
+func (l *memLog) restart(last uint64) {
+	*l = memLog{last: last, limit: l.limit, total: l.total}
+}
+
+// hasAllAfter reports whether the ring still has every record after record n.
+func (l *memLog) hasAllAfter(n uint64) bool {
+	return n == l.last || n < l.last && l.oldest != nil && l.oldest.first <= n+1
+}
+
+// scan visits at most one segment of the records after the given one, without those that have left the memory. It
+// returns the number of the last one.
+func (l *memLog) scan(after uint64, visit func(rec *record, n uint64)) uint64 {
+	if l.oldest == nil || after >= l.last {
+		return l.last
+	}
+	cur := l.at(max(after, l.oldest.first-1))
+	b, first, count, _ := l.read(&cur)
+	var rec record
+	for i := range count {
+		b, _ = rec.parse(b) // cannot fail, because the ring has only valid records
+		visit(&rec, first+i)
+	}
+	return cur.n
+}
+
+// cursor is the position of a reader in the log.
+type cursor struct {
+	seg    *segment
+	pinned *segment // the segment that counts this cursor as a reader; nil: nothing was read yet
+	off    int
+	n      uint64 // number of the last record that was read
+	read   int64  // bytes of all records up to record n, as in ring.total
+}
+
+// at returns a cursor that continues after record n. The ring must still have all later records.
+func (l *memLog) at(n uint64) cursor {
+	c := cursor{n: n, read: l.total}
+	if n == l.last {
+		if l.newest != nil {
+			c.seg, c.off = l.newest, len(l.newest.buf)
+		}
+		return c
+	}
+	s := l.oldest
+	for s.first+s.count <= n+1 {
+		s = s.next
+	}
+	c.seg = s
+	rest := s.buf
+	var r record
+	for at := s.first; at <= n; at++ {
+		rest, _ = r.parse(rest) // cannot fail, because the ring has only valid records
+	}
+	c.off = len(s.buf) - len(rest)
+	c.read -= int64(len(rest))
+	for s = s.next; s != nil; s = s.next {
+		c.read -= int64(len(s.buf))
+	}
+	return c
+}
+
+// read returns the records from the cursor to the end of their segment, and moves the cursor past them. ok is
+// false if the ring no longer has the next record. The records are valid until the cursor is read again.
+func (l *memLog) read(c *cursor) (b []byte, first, count uint64, ok bool) {
+	switch {
+	case c.n == l.last:
+		return nil, 0, 0, true
+	case l.oldest == nil || l.oldest.first > c.n+1:
+		return nil, 0, 0, false
+	case l.oldest.first == c.n+1: // the cursor's segment may have been dropped, and then it no longer points to the next segment
+		c.seg, c.off = l.oldest, 0
+	case c.off == len(c.seg.buf):
+		c.seg, c.off = c.seg.next, 0
+	}
+	s := c.seg
+	if c.pinned != nil {
+		c.pinned.readers--
+	}
+	c.pinned, s.readers = s, s.readers+1
+	b = s.buf[c.off:]
+	first = c.n + 1
+	count = s.first + s.count - first
+	c.off, c.n, c.read = len(s.buf), c.n+count, c.read+int64(len(b))
+	return b, first, count, true
+}
+
+// The fields of a log record by offset and size in bytes, big endian (PROTOCOL.md §10.3):
+//
+//	 0  1  operation
+//	 1  1  index of the named cache
+//	 2  1  flags: 1 = in flight
+//	 3  2  length of the key
+//	 5  4  length of the value
+//	 9  6  when it was written, in ms on the clock that all copies of the cache share
+//	15  …  key, value
+const recordHeader = 15
+
+// Operations of log records that [Cache.Watch] does not report.
+const (
+	opDropOrphan    Op = 7  // drops the entries that deposed masters wrote for a key; if the key is empty, it says instead that the entry named in value was read
+	opOrphanDropped Op = 8  // says that an entry of a deposed master was dropped, so that no slave sends it again; in snapshots only
+	opTerm          Op = 16 // begins a term: key is the master's instance, value is the epoch
+	opDeclare       Op = 17 // gives the cache named in key an index; value is 1 if the master does not replicate all its operations
+	opInSync        Op = 18 // value lists the slaves for which synchronous puts wait after this record
+)
+
+const flagInFlight = 1
+
+// record is a parsed record. Its key and value share the memory of the buffer that it was parsed from.
+type record struct {
+	op      Op
+	cache   uint8
+	flags   uint8
+	created int64 // time of the write, in ms on the clock that all copies of the cache share
+	key     []byte
+	value   []byte
+	hash    uint64 // hash of the key; 0: not computed yet
+}
+
+// size returns the record's length in bytes.
+func (r *record) size() int { return recordHeader + len(r.key) + len(r.value) }
+
+// text returns the key as a string that shares the record's memory.
+func (r *record) text() string { return unsafe.String(unsafe.SliceData(r.key), len(r.key)) }
+
+func (r *record) append(b []byte) []byte {
+	b = append(b, byte(r.op), r.cache, r.flags)
+	b = binary.BigEndian.AppendUint16(b, uint16(len(r.key)))
+	b = binary.BigEndian.AppendUint32(b, uint32(len(r.value)))
+	b = binary.BigEndian.AppendUint16(b, uint16(r.created>>32))
+	b = binary.BigEndian.AppendUint32(b, uint32(r.created))
+	return append(append(b, r.key...), r.value...)
+}
+
+// parse reads the first record in b and returns the rest of b.
+func (r *record) parse(b []byte) (rest []byte, err error) {
+	if len(b) < recordHeader {
+		return nil, errMalformed
+	}
+	key, value := int(binary.BigEndian.Uint16(b[3:])), int(binary.BigEndian.Uint32(b[5:]))
+	if value > maxRecordValue || len(b)-recordHeader < key+value {
+		return nil, errMalformed
+	}
+	r.op, r.cache, r.flags, r.hash = Op(b[0]), b[1], b[2], 0
+	r.created = int64(binary.BigEndian.Uint16(b[9:]))<<32 | int64(binary.BigEndian.Uint32(b[11:]))
+	r.key = b[recordHeader : recordHeader+key]
+	r.value = b[recordHeader+key : recordHeader+key+value]
+	return b[recordHeader+key+value:], nil
+}
+
+// maxRecordValue is the maximum size of a record's value in bytes. It is greater than MaxValue, because the
+// record of an orphan (an entry that only a deposed master had) has an orphanHead before the value.
+const maxRecordValue = MaxValue + orphanHeader
+
+func (r *record) writes() bool { return r.op == OpPut || r.op == OpUpdate }
+
+// ends reports whether the record finishes or removes an entry.
+func (r *record) ends() bool { return r.op == OpRemove || r.writes() && r.flags&flagInFlight == 0 }
+
+// endingKey is the same for both keys that a message can have.
+func endingKey(cache uint8, key string) uint64 {
+	return hashOf(strings.TrimSuffix(key, sideSuffix)) ^ mix(uint64(cache))
+}

@@ -1,0 +1,83 @@
+package cache
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"strings"
+)
+
+// With Config.Maps, messages and entries share the default cache, because earlier releases look for both there. A
+// message has its id as its key. Only if an entry needs that key does the message move to a side key. Earlier
+// releases still find it among the messages in flight, because they read the id from the value.
+//
+// So the stored key does not say which value is meant. Whatever writes a value, or compares it with that of another
+// time, has to go by its identity.
+
+// sideSuffix ends each side key.
+const sideSuffix = "\x1fmessage"
+
+// sideKey returns the key of a message whose id is also the key of an entry.
+func sideKey(id string) string {
+	if len(id)+len(sideSuffix) > MaxKey {
+		sum := sha256.Sum256([]byte(id))
+		id = hex.EncodeToString(sum[:])
+	}
+	return id + sideSuffix
+}
+
+// messageTotals describes the messages in a table.
+type messageTotals struct {
+	count, doneCount int
+	memory, done     int64 // memory of all messages, and of the finished ones
+}
+
+func (m *messageTotals) account(e *entry, sign int64) {
+	m.count += int(sign)
+	m.memory += sign * e.memory()
+	if !e.inFlight {
+		m.doneCount += int(sign)
+		m.done += sign * e.memory()
+	}
+}
+
+// hasMessages reports whether the table is a map that can have messages too.
+func (t *table) hasMessages() bool { return t.maps != nil && t.spec.Name == DefaultName }
+
+// isMessage reports whether a value under this key is a message, and no entry of a map.
+func (t *table) isMessage(key string, value []byte) bool {
+	return t.hasMessages() && t.maps.isMessage(key, value)
+}
+
+func (m *Maps) isMessage(key string, value []byte) bool {
+	id := m.MessageID(value)
+	return id != nil && (key == string(id) || key == sideKey(string(id)))
+}
+
+// identity is what makes two values versions of the same thing, under whichever keys they are stored.
+type identity struct {
+	cache, id string // id is the key of an entry, or the id of a message
+	message   bool
+}
+
+// identify returns the identity of a stored value. m may be nil.
+func (m *Maps) identify(cache, key string, value []byte) identity {
+	if m != nil && cache == DefaultName && m.isMessage(key, value) {
+		return identity{cache, string(m.MessageID(value)), true}
+	}
+	return identity{cache, key, false}
+}
+
+// messageKey returns the key under which the message with this id is stored, or is to be stored. If both keys have
+// it, the id counts, because a master of an earlier release has written that one last. An entry in flight is work
+// like a message, so a message with its key continues it.
+func (t *table) messageKey(id string) string {
+	if !t.hasMessages() || strings.HasSuffix(id, sideSuffix) {
+		return id
+	}
+	switch e := t.peek(id); {
+	case e != nil && e.message:
+	case e != nil && !e.inFlight, t.peek(sideKey(id)) != nil:
+		return sideKey(id)
+	}
+	return id
+}

@@ -1,0 +1,249 @@
+package cache
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"slices"
+	"strings"
+)
+
+// orphanHead is the header of an orphan (an entry that only a deposed master had) in a log record. It has the
+// term, record number and flags of the original write.
+type orphanHead struct {
+	Reign Reign
+	N     uint64
+	Flags uint8
+}
+
+// flagCommitted is orphan.committed in orphanHead.Flags. Releases up to 0.2.0 ignore it.
+const flagCommitted = 2
+
+const orphanHeader = 33 // size of an encoded orphanHead in bytes
+
+const (
+	// maxOrphans is the maximum number of orphans (entries that only a deposed master had) per table. The
+	// master reports in an event how many it refused because of this limit.
+	maxOrphans = 100_000
+	// maxDropped limits the number of tombstones in a copy. A tombstone keeps a slave from bringing back an
+	// orphan that was dropped.
+	maxDropped = 4 * maxOrphans
+)
+
+// orphanID identifies an orphan. A key has at most one orphan per term: the last value written in that term.
+type orphanID struct {
+	table, key string
+	term       Reign
+}
+
+// orphan is an entry that only a deposed master had.
+type orphan struct {
+	orphanID
+	value     []byte
+	n         uint64 // number of its record in the deposed master's log
+	loggedAt  uint64 // number of the log record that wrote this entry into the present log; 0 if not known
+	created   int64
+	inFlight  bool
+	committed bool // its write is known to have been committed
+	ended     bool // markEnded has cleared inFlight, so nothing is lost with this entry; it is not sent
+	dropped   bool // the entry was removed, and is only remembered so that no slave brings it back
+}
+
+// record encodes an orphan (an entry that only a deposed master had) as a record for the log or a snapshot. A
+// dropped orphan becomes a tombstone (opOrphanDropped), which only snapshots contain.
+func (o *orphan) record(cache uint8) *record {
+	head := orphanHead{o.term, o.n, boolByte(o.inFlight)*flagInFlight | boolByte(o.committed)*flagCommitted}
+	v, _ := binary.Append(make([]byte, 0, orphanHeader+len(o.value)), binary.BigEndian, head)
+	rec := &record{op: OpOrphan, cache: cache, created: o.created, key: []byte(o.key), value: append(v, o.value...)}
+	if o.dropped {
+		rec.op = opOrphanDropped
+	}
+	return rec
+}
+
+func parseOrphan(table string, rec *record) (*orphan, error) {
+	var h orphanHead
+	if _, err := binary.Decode(rec.value, binary.BigEndian, &h); err != nil {
+		return nil, errMalformed
+	}
+	return &orphan{
+		orphanID: orphanID{table, string(rec.key), h.Reign}, n: h.N, inFlight: h.Flags&flagInFlight != 0, dropped: rec.op == opOrphanDropped,
+		created: rec.created, value: bytes.Clone(rec.value[orphanHeader:]), committed: h.Flags&flagCommitted != 0,
+	}, nil
+}
+
+// notLogged is the record number on disk of a diverged entry that is not in the replication log yet.
+const notLogged = 1<<64 - 1
+
+// forget removes an entry of a deposed master from its table.
+func (r *replica) forget(o *orphan) {
+	t := r.named(o.table)
+	t.accountOrphan(o, -1)
+	t.orphans[o.key] = slices.DeleteFunc(t.orphans[o.key], func(x *orphan) bool { return x == o })
+}
+
+// knows reports whether this copy has already seen the orphan, even if it has since dropped it.
+func (r *replica) knows(o *orphan) bool {
+	known := r.orphans[o.orphanID]
+	return known != nil && known.n >= o.n
+}
+
+// keepOrphan adds the orphan in rec to this copy; n is the record's number in the log. If the orphan was
+// already dropped, only a tombstone is stored.
+func (r *replica) keepOrphan(t *table, rec *record, n uint64) error {
+	o, err := parseOrphan(t.spec.Name, rec)
+	if err != nil {
+		return err
+	}
+	if own := r.pending[o.orphanID]; own != nil && own.n <= o.n {
+		delete(r.pending, o.orphanID)
+	}
+	old := r.orphans[o.orphanID]
+	switch {
+	case old == nil && len(r.orphans) >= r.maxTombstones+r.totals().orphans:
+		for id, o := range r.orphans {
+			if o.dropped { // forget any one of the dropped entries, to make room for the new one
+				delete(r.orphans, id)
+				break
+			}
+		}
+	case old == nil || old.dropped:
+	case o.dropped || old.n >= o.n:
+		old.loggedAt = min(old.loggedAt, n)
+		return nil
+	default:
+		r.forget(old)
+	}
+	o.loggedAt = n
+	r.orphans[o.orphanID] = o
+	if !o.dropped {
+		t.accountOrphan(o, 1)
+		t.orphans[o.key] = append(t.orphans[o.key], o)
+	}
+	if !o.dropped && !o.inFlight {
+		if len(r.orphanEvictionOrder) > 2*r.totals().orphans+sweepBatch {
+			r.orphanEvictionOrder = slices.DeleteFunc(r.orphanEvictionOrder, r.obsolete)
+		}
+		r.orphanEvictionOrder = append(r.orphanEvictionOrder, o)
+	}
+	return nil
+}
+
+// obsolete reports whether an orphan has been dropped, or replaced by a newer version.
+func (r *replica) obsolete(o *orphan) bool { return o.dropped || r.orphans[o.orphanID] != o }
+
+func (o *orphan) memory() int64 { return entryMemory(len(o.key), len(o.value)) }
+
+// accountOrphan adds an orphan to the table's count and memory usage (sign = 1), or subtracts it (sign = -1).
+func (t *table) accountOrphan(o *orphan, sign int64) {
+	t.orphanMemory += sign * o.memory()
+	t.orphanCount += int(sign)
+	if o.inFlight {
+		t.inFlightOrphanMemory += sign * o.memory()
+	}
+}
+
+// dropOrphans removes the orphans of a key (entries that only a deposed master had) from this copy.
+func (t *table) dropOrphans(key string) {
+	for _, o := range t.orphans[key] {
+		t.accountOrphan(o, -1)
+		o.dropped, o.loggedAt, o.value = true, 0, nil
+	}
+	delete(t.orphans, key)
+}
+
+// findOrphans returns the entries that would be lost if newer replaced this copy. They were written after
+// record number forked, where the two logs diverge. The limit maxOrphans does not apply to entries in flight.
+//
+// It calls pause before each entry. If pause returns false, the copies may have changed, and findOrphans
+// gives up and returns false.
+func (r *replica) findOrphans(newer *replica, forked uint64, pause func() bool) (all []*orphan, ok bool) {
+	if r.log.last <= forked {
+		return nil, true
+	}
+	add := func(o *orphan) {
+		if !newer.knows(o) {
+			all = append(all, o)
+		}
+	}
+	for _, flying := range []bool{true, false} {
+		for _, t := range r.tables {
+			same := newer.named(t.spec.Name)
+			for i := range t.slots.end {
+				if !pause() {
+					return nil, false
+				}
+				e := t.slots.at(i).e
+				if e != nil && e.inFlight == flying && e.n > forked && (flying || len(all) < maxOrphans) && (same == nil || !same.hasValue(e.key(), e.value(), flying)) {
+					id := orphanID{t.spec.Name, strings.Clone(e.key()), r.termAt(e.n)}
+					add(&orphan{
+						orphanID: id, value: bytes.Clone(e.value()), n: e.n, created: e.created,
+						inFlight: e.inFlight, committed: e.n <= r.committed,
+					})
+				}
+			}
+		}
+	}
+	for _, o := range r.orphans {
+		if !pause() {
+			return nil, false
+		}
+		if !o.dropped && (o.loggedAt == 0 || o.loggedAt > forked) {
+			add(o)
+		}
+	}
+	return all, r.markEnded(all, newer, forked, pause)
+}
+
+// append encodes o for sending and appends it to b: first the name of its cache, then a log record.
+func (o *orphan) append(b []byte) []byte {
+	return o.record(0).append(append(append(b, uint8(len(o.table))), o.table...))
+}
+
+// markEnded finds the diverged entries that have been in flight since before the fork, and that the newer copy lacks.
+// Such an entry is never evicted, so the cluster has ended it, however long ago. It is listed and not dropped, because
+// the memory may lack the record that began it. For pause and the result, see findOrphans.
+func (r *replica) markEnded(all []*orphan, newer *replica, fork uint64, pause func() bool) bool {
+	if len(all) == 0 || fork == 0 || !r.log.hasAllAfter(fork) {
+		return true
+	}
+	type work struct{ over, begunSince bool }
+	lacking := map[uint64]*work{}
+	of := map[*orphan]*work{}
+	for _, o := range all {
+		own, other := r.named(o.table), newer.named(o.table)
+		inThisLog := r.orphans[o.orphanID] != o
+		replicated := other != nil && other.declared && !other.partial && !own.partial
+		if o.inFlight && inThisLog && replicated && other.peek(other.keyFor(o)) == nil {
+			key := endingKey(own.code, o.key)
+			lacking[key] = cmp.Or(lacking[key], new(work))
+			of[o] = lacking[key]
+		}
+	}
+	for read := uint64(0); len(lacking) > 0 && read < r.log.last; {
+		read = r.log.scan(read, func(rec *record, n uint64) {
+			switch w := lacking[endingKey(rec.cache, rec.text())]; {
+			case w == nil:
+			case rec.ends():
+				w.over = true
+			case rec.op == OpPut, rec.op == OpUpdate && w.over:
+				*w = work{begunSince: n > fork}
+			}
+		})
+		if !pause() {
+			return false
+		}
+	}
+	for o, w := range of {
+		o.inFlight, o.ended = w.begunSince, !w.begunSince
+	}
+	return true
+}
+
+// keyFor returns the key under which this table has, or would have, the entry of which o is a version.
+func (t *table) keyFor(o *orphan) string {
+	if t.isMessage(o.key, o.value) {
+		return t.messageKey(t.maps.identify(t.spec.Name, o.key, o.value).id)
+	}
+	return o.key
+}

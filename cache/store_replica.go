@@ -1,0 +1,394 @@
+package cache
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+)
+
+// termSpan is the part of the log that one master wrote in one term.
+type termSpan struct {
+	term Reign
+	from uint64 // number of the first record of this term
+}
+
+// maxHistory is how many terms a copy remembers at most.
+const maxHistory = 1024
+
+// tooOldToCompare reports whether the older copy ends before the first term that the newer copy remembers.
+// The older copy's entries are then ignored, because the cluster has most likely removed them since.
+func tooOldToCompare(newer, older []termSpan) bool {
+	return len(newer) == maxHistory && len(older) > 0 && older[len(older)-1].term.Epoch < newer[0].term.Epoch
+}
+
+// replica is a copy of all named caches: their tables, the newest records of the replication log, and the
+// list of terms in which the log was written. It does no locking of its own.
+type replica struct {
+	clockOffset         int64    // how far the log's clock is ahead of the time since Open, in ms
+	tables              []*table // one for each named cache; those in the configuration come first, in the same order
+	byIndex             []*table // tables by the index that the log's records use
+	log                 memLog
+	terms               []termSpan
+	inSync              []InstanceID         // the slaves in sync, as the log's last opInSync record names them
+	prefetchSink        uint64               // never read; it keeps the compiler from removing the reads in prefetch
+	orphans             map[orphanID]*orphan // entries that only a deposed master had, including dropped ones
+	pending             map[orphanID]*orphan // the map Cache.pending, from which keepOrphan removes entries that are now in the log
+	orphanEvictionOrder []*orphan            // finished entries of deposed masters, in the order in which to evict them; some may no longer exist
+	maxTombstones       int                  // how many dropped entries of deposed masters are remembered at most
+	trimmed             bool                 // entries were left out when this copy was loaded from disk, for lack of memory
+	lost                uint64               // how many of them were entries of maps, and have not been counted as evicted yet
+	maps                *Maps
+
+	committed uint64 // this log is known to be committed up to this record
+
+	workflowOf  func(value []byte) []byte
+	maxMessages int
+}
+
+func newReplica(cfg *Config) *replica {
+	r := &replica{log: memLog{limit: cfg.RingBytes}, orphans: map[orphanID]*orphan{}, maxTombstones: int(min(maxDropped, cfg.entryLimit()/4096))}
+	r.maps, r.workflowOf, r.maxMessages = cfg.Maps, cfg.WorkflowOf, cfg.MaxMessages
+	for _, s := range cfg.Caches {
+		t := r.newTable(s)
+		t.configured = true
+		r.tables = append(r.tables, t)
+	}
+	return r
+}
+
+// newTable returns an empty table for this copy.
+func (r *replica) newTable(spec Spec) *table {
+	t := newTable(spec)
+	if r.maps != nil && spec.Name != r.maps.Internal {
+		t.maps = r.maps
+	}
+	if spec.Name == DefaultName {
+		t.shares = shares{r.workflowOf, map[string]*uint32{}}
+		t.maxMessages = r.maxMessages
+	}
+	return t
+}
+
+// begin prepares this copy to receive a snapshot. The sender's welcome message w supplies the list of caches,
+// the log position and the terms.
+func (r *replica) begin(w *welcome) error {
+	for i, d := range w.index {
+		if err := r.declare(uint8(i), d.name, d.partial); err != nil {
+			return err
+		}
+	}
+	r.log.restart(w.base)
+	r.terms, r.inSync = w.history, w.inSync
+	return nil
+}
+
+func (r *replica) named(name string) *table {
+	for _, t := range r.tables {
+		if t.spec.Name == name {
+			return t
+		}
+	}
+	return nil
+}
+
+// lastTerm returns the last term in the log.
+func (r *replica) lastTerm() Reign {
+	if len(r.terms) == 0 {
+		return Reign{}
+	}
+	return r.terms[len(r.terms)-1].term
+}
+
+func (r *replica) pos() Pos { return Pos{Epoch: r.lastTerm().Epoch, N: r.log.last} }
+
+// addTerm adds a term to the history, given the number of the term's first record.
+func (r *replica) addTerm(reign Reign, from uint64) {
+	r.terms = append(r.terms, termSpan{reign, from})
+	if len(r.terms) > maxHistory {
+		r.terms = slices.Clone(r.terms[len(r.terms)-maxHistory:]) // other goroutines may be reading the old slice
+	}
+	r.inSync = nil
+}
+
+// termAt returns the term in which record n was written.
+func (r *replica) termAt(n uint64) Reign {
+	for _, s := range slices.Backward(r.terms) {
+		if s.from <= n {
+			return s.term
+		}
+	}
+	return Reign{}
+}
+
+// lastCommonRecord returns the number of the last record before two logs diverge, or 0 if they share no term. Each log is
+// described by its term history and its last record number. The result can be too low if a history has been
+// truncated.
+func lastCommonRecord(a []termSpan, lastA uint64, b []termSpan, lastB uint64) uint64 {
+	end := func(h []termSpan, i int, last uint64) uint64 {
+		if i+1 < len(h) {
+			return h[i+1].from - 1
+		}
+		return last
+	}
+	for i, j := len(a)-1, len(b)-1; i >= 0 && j >= 0; {
+		switch {
+		case a[i] == b[j]:
+			return min(end(a, i, lastA), end(b, j, lastB))
+		case a[i].term.Epoch > b[j].term.Epoch:
+			i--
+		case a[i].term.Epoch < b[j].term.Epoch:
+			j--
+		default: // the epochs are equal, but the masters or the first records are not
+			i, j = i-1, j-1
+		}
+	}
+	return 0
+}
+
+// declare assigns a cache its index, the number that identifies the cache in log records. It creates the
+// cache's table if necessary.
+func (r *replica) declare(index uint8, name string, partial bool) error {
+	if int(index) >= MaxCaches || int(index) > len(r.byIndex) {
+		return fmt.Errorf("%w: the cache index %d is out of range", errMalformed, index)
+	}
+	t := r.named(name)
+	if int(index) < len(r.byIndex) && r.byIndex[index] != t {
+		r.vacate(r.byIndex[index])
+	}
+	if t == nil {
+		if len(r.tables) >= 2*MaxCaches {
+			return fmt.Errorf("%w: there are more than %d caches", errMalformed, 2*MaxCaches)
+		}
+		t = r.newTable(Spec{Name: string(append([]byte(nil), name...)), Eternal: true})
+		r.tables = append(r.tables, t)
+	}
+	if int(index) == len(r.byIndex) {
+		r.byIndex = append(r.byIndex, t)
+	}
+	r.byIndex[index] = t
+	t.code, t.declared, t.partial = index, true, partial
+	return nil
+}
+
+// vacate discards the contents of table t. It is called when t's index is reassigned to another cache.
+func (r *replica) vacate(t *table) {
+	at := slices.Index(r.tables, t)
+	if t.configured {
+		r.tables[at] = r.newTable(t.spec)
+		r.tables[at].configured = true
+	} else {
+		r.tables = slices.Delete(r.tables, at, at+1)
+	}
+	maps.DeleteFunc(r.orphans, func(id orphanID, _ *orphan) bool { return id.table == t.spec.Name })
+}
+
+// reusableIndex returns a cache index that can be reassigned to a new cache, or MaxCaches if there is none.
+// It picks the least recently used cache that is not configured here and has nothing in flight.
+func (r *replica) reusableIndex() int {
+	best, since := MaxCaches, int64(math.MaxInt64)
+	for i, t := range r.byIndex {
+		last := int64(0)
+		if e := t.slots.newest(); e != nil {
+			last = e.used
+		}
+		if !t.configured && len(t.inFlight) == 0 && t.inFlightOrphanMemory == 0 && last < since {
+			best, since = i, last
+		}
+	}
+	return best
+}
+
+// apply applies log record n to the tables. It leaves an entry alone that is already newer than the record,
+// which can happen if the entry came from a snapshot.
+func (r *replica) apply(rec *record, n uint64) error {
+	switch rec.op {
+	case opTerm:
+		if len(rec.key) != len(InstanceID{}) || len(rec.value) != 8 {
+			return errMalformed
+		}
+		r.addTerm(Reign{Epoch: binary.BigEndian.Uint64(rec.value), Instance: InstanceID(rec.key)}, n)
+		return nil
+	case opDeclare:
+		return r.declare(rec.cache, rec.text(), len(rec.value) > 0 && rec.value[0]&1 != 0)
+	case opInSync:
+		ids, err := parseIDs(rec.value)
+		r.inSync = ids
+		return err
+	}
+	if int(rec.cache) >= len(r.byIndex) {
+		return fmt.Errorf("%w: cache index %d was not declared", errMalformed, rec.cache)
+	}
+	t := r.byIndex[rec.cache]
+	switch rec.op {
+	case OpPut, OpUpdate:
+		if rec.hash == 0 { // fetch has not computed the hash, because the cache had no index yet
+			rec.hash = hashOf(rec.text())
+		}
+		e := t.find(rec.hash, rec.text())
+		if e == nil || e.n < n {
+			t.set(e, rec.text(), rec.value, n, rec.created, rec.flags&flagInFlight != 0)
+		}
+	case OpRemove, OpEvict, OpExpire:
+		if e := t.peek(rec.text()); e != nil && e.n < n {
+			if rec.op == OpEvict {
+				t.noteEviction(e)
+			}
+			t.remove(e)
+		}
+	case OpOrphan, opOrphanDropped:
+		return r.keepOrphan(t, rec, n)
+	case opDropOrphan:
+		if len(rec.key) == 0 { // an empty key means that the master has read the entry whose key is in value
+			if e := t.get(string(rec.value)); e != nil {
+				e.used, e.reported = max(e.used, rec.created), t.readPeriod(rec.created)
+			}
+		} else {
+			t.dropOrphans(rec.text())
+		}
+	default:
+		return fmt.Errorf("%w: operation %d is unknown", errMalformed, rec.op)
+	}
+	return nil
+}
+
+// prefetchBatch is how many log records are applied as one batch. Their entries are prefetched first, so that
+// the CPU's cache misses overlap.
+const prefetchBatch = 16
+
+// prefetch warms the CPU cache with the entries that the records are about to change.
+func (r *replica) prefetch(recs []record) {
+	var near [prefetchBatch]*entry
+	for i := range recs {
+		if rec := &recs[i]; rec.op < OpOrphan && int(rec.cache) < len(r.byIndex) {
+			x := r.byIndex[rec.cache].index
+			rec.hash = hashOf(rec.text())
+			near[i] = x.prefetch(rec.hash)
+		}
+	}
+	for _, e := range near {
+		if e != nil && e.keySize > 0 {
+			k := e.key()
+			r.prefetchSink ^= e.n ^ uint64(k[len(k)-1])
+		}
+	}
+}
+
+// applyAll applies the next log records, encoded in b, and appends them to the in-memory log. It fails unless
+// b contains exactly count records. After an error this copy is unusable.
+func (r *replica) applyAll(b []byte, count uint64) error {
+	n, err := r.applyEncoded(b, r.log.last+1)
+	if err == nil && (n != count || n == 0) { // readers of the ring expect at least one record in each segment
+		err = errMalformed
+	}
+	if err == nil {
+		r.log.appendRaw(b, count)
+	}
+	return err
+}
+
+// applyEncoded decodes and applies the records in b, and returns how many there were. For log records, pass
+// the number of the first one. For snapshot records, which carry their own numbers, pass 0.
+func (r *replica) applyEncoded(b []byte, first uint64) (count uint64, err error) {
+	var recs [prefetchBatch]record
+	var numbers [prefetchBatch]uint64
+	for n := first; len(b) > 0; {
+		i := 0
+		for ; i < prefetchBatch && len(b) > 0; i++ {
+			if first == 0 {
+				if len(b) < 8 {
+					return count, errMalformed
+				}
+				n, b = binary.BigEndian.Uint64(b), b[8:]
+			}
+			rec := &recs[i]
+			if b, err = rec.parse(b); err != nil {
+				return count, err
+			}
+			if first == 0 && rec.op != OpPut && rec.op != OpOrphan && rec.op != opOrphanDropped {
+				return count, fmt.Errorf("%w: operation %d is not allowed in a snapshot", errMalformed, rec.op)
+			}
+			numbers[i] = n
+			n++
+		}
+		r.prefetch(recs[:i])
+		for j := range i {
+			if err := r.apply(&recs[j], numbers[j]); err != nil {
+				return count, err
+			}
+			if first != 0 {
+				r.saveDigests(numbers[j])
+			}
+		}
+		count += uint64(i)
+	}
+	return count, nil
+}
+
+func parseIDs(b []byte) ([]InstanceID, error) {
+	ids := make([]InstanceID, len(b)/len(InstanceID{}))
+	if size, err := binary.Decode(b, binary.BigEndian, ids); err != nil || size != len(b) {
+		return nil, errMalformed
+	}
+	return ids, nil
+}
+
+// concluded reports whether this log ends with the record of [Cache.Conclude].
+func (r *replica) concluded() bool { return slices.Contains(r.inSync, InstanceID{}) }
+
+// hadInFlight reports whether this copy has ever had an entry in flight.
+func (r *replica) hadInFlight() bool {
+	return slices.ContainsFunc(r.tables, func(t *table) bool { return t.hadInFlight })
+}
+
+// snapshotSize returns about how many bytes a snapshot of this copy takes.
+func (r *replica) snapshotSize() (size int64) {
+	for _, t := range r.tables {
+		size += t.bytes + int64(t.len())*(8+recordHeader) + t.orphanMemory
+	}
+	return size
+}
+
+// reusedEntry identifies an entry that this instance already has, so that a peer need not send it.
+type reusedEntry struct {
+	n uint64 // the entry's record number, or its content hash when two instances compare their caches
+	t *table
+	e *entry
+}
+
+func compareReused(h reusedEntry, n uint64) int { return cmp.Compare(h.n, n) }
+
+// entries returns the entries of all caches in this replica, sorted by record number.
+func (r *replica) entries() (all []reusedEntry) {
+	for _, t := range r.tables {
+		for i := range t.slots.end {
+			if e := t.slots.at(i).e; e != nil {
+				all = append(all, reusedEntry{e.n, t, e})
+			}
+		}
+	}
+	slices.SortFunc(all, func(a, b reusedEntry) int { return cmp.Compare(a.n, b.n) })
+	return all
+}
+
+// resume prepares a partly received snapshot to be continued, possibly by another sender. It discards the
+// entries that were written after this replica's log diverged from the sender's log, which w describes. It
+// returns the remaining entries, sorted by record number.
+func (r *replica) resume(w *welcome) []reusedEntry {
+	common := lastCommonRecord(w.history, w.base, r.terms, r.log.last)
+	all := r.entries()
+	stay, _ := slices.BinarySearchFunc(all, common+1, compareReused)
+	for _, h := range all[stay:] {
+		h.t.remove(h.e)
+	}
+	for _, t := range r.tables {
+		t.declared, t.partial, t.orphanMemory, t.inFlightOrphanMemory, t.orphanCount = false, false, 0, 0, 0
+		clear(t.orphans) // the next snapshot contains all entries of deposed masters again
+	}
+	clear(r.orphans)
+	r.orphanEvictionOrder = nil
+	r.byIndex = nil
+	return all[:stay]
+}

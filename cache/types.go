@@ -1,0 +1,259 @@
+package cache
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
+)
+
+// Errors that callers distinguish.
+var (
+	ErrNotMaster = errors.New("cache: this instance is not the master")
+	ErrNoReplica = errors.New("cache: no slave is in sync")
+	ErrFull      = errors.New("cache: too many entries in flight")
+	ErrTooLarge  = frame.ErrTooLarge
+	ErrOutcome   = errors.New("despite this error, the write may be stored") // mastership ended before the slaves acknowledged the write
+	ErrNoKey     = errors.New("cache: the key is empty")
+	ErrChanged   = errors.New("cache: the entry does not have the expected value")
+	ErrLagged    = errors.New("cache: the watcher has missed changes and has to list the entries again")
+	ErrClosed    = secure.ErrClosed
+	ErrUnknown   = errors.New("cache: no cache of that name")
+)
+
+// Entry is a copy of an entry in the cache.
+type Entry struct {
+	Key      string
+	Value    []byte
+	N        uint64        // number of the log record that wrote this entry; 0 if only this instance has the entry
+	Age      time.Duration // time since the entry was written
+	InFlight bool          // the work on this entry is unfinished, so it is neither evicted nor expires
+	// Orphan is nil unless a deposed master wrote this key and no other instance received the write. It is
+	// the log position of that write. If InFlight is true too, both the old and the new master may have
+	// worked on the entry.
+	Orphan *Pos
+	From   InstanceID // the deposed master that wrote this key; set if Orphan is
+}
+
+// Op says what a log record does, for example put or remove an entry.
+type Op uint8
+
+// The operations that [Cache.Watch] reports.
+const (
+	OpPut Op = 1 + iota
+	OpUpdate
+	OpRemove // a synchronous cache logs the removal even if the key does not exist
+	OpEvict
+	OpExpire
+	OpOrphan
+)
+
+// Change is one log record, as [Cache.Watch] passes it to its callback. The callback may keep Key and Value.
+type Change struct {
+	Cache    string
+	N        uint64
+	Op       Op
+	Key      string
+	Value    []byte
+	InFlight bool
+}
+
+// Obituary is a message that announces the death of an instance. It is sent by the instance's keeper, a
+// helper process that outlives the instance in order to stop the service that it ran.
+type Obituary struct {
+	Instance InstanceID
+	Secret   [32]byte      // proves that the sender is the keeper of Instance
+	Age      time.Duration // time since the instance's death, by the keeper's clock
+}
+
+// String returns the instance and the age, but not the secret.
+func (o Obituary) String() string {
+	if o.Instance.IsZero() {
+		return "none"
+	}
+	return fmt.Sprintf("%v died %v ago", o.Instance, o.Age)
+}
+
+// EventType is the kind of an [Event].
+type EventType uint8
+
+// The kinds of events.
+const (
+	EventConnected  EventType = 1 + iota // a stream between this instance and Peer is open
+	EventBroken                          // a stream between this instance and Peer broke
+	EventObituary                        // the master has died, as its keeper (a helper process) reports in Obituary
+	EventRefused                         // the host of the master that this slave follows refuses connections
+	EventInStep                          // the slave Peer is in sync with this master
+	EventOutOfStep                       // the slave Peer is no longer in sync with this master
+	EventAlone                           // too few slaves are in sync for synchronous puts; Detail says whether the puts wait
+	EventLost                            // the log records From to To are lost
+	EventMaybeLost                       // synchronous puts that were acknowledged may be lost
+	EventSnapshot                        // a snapshot (a full copy) is arriving here; Detail says whether it begins, goes on, or is complete
+	EventResync                          // this copy differed from the master's and is fetched anew
+	EventOrphans                         // Count entries were found that only a deposed master had; Detail says what happens to them
+	EventDeposed                         // another instance has begun a newer term, or a slave has promised to follow one
+	EventSealed                          // this copy now refuses log records from masters of terms before Epoch
+	EventMember                          // gossip found Peer at Addr
+	EventMemberGone                      // gossip lost Peer
+	EventDisk                            // the copy on disk has failed, works again, or could not be read, as Detail says
+	EventCommits                         // the result of [Cache.Commits] has changed
+	eventEnd
+)
+
+var eventNames = [...]string{"", "cache.connected", "cache.broken", "cache.obituary", "cache.refused", "cache.in-step",
+	"cache.out-of-step", "cache.alone", "cache.lost", "cache.maybe-lost", "cache.snapshot", "cache.resync", "cache.orphans",
+	"cache.deposed", "cache.sealed", "cache.member", "cache.member-gone", "cache.disk",
+	"cache.commits", "unknown"}
+
+// String returns the event's name in logs and in the API.
+func (t EventType) String() string { return eventNames[min(t, eventEnd)] }
+
+// Event reports something that happened.
+type Event struct {
+	Type     EventType
+	Peer     InstanceID
+	Name     string // name of Peer, if known
+	Addr     netip.AddrPort
+	Epoch    uint64
+	Reign    Reign // term that Peer leads or follows, or has promised to accept; set for EventMember only
+	From, To uint64
+	Count    int
+	Obituary Obituary // what the keeper of the dead master sent; set for EventObituary only
+	// RoundTrip is how long the master took to answer this slave. It is set for EventConnected only.
+	RoundTrip time.Duration
+	Detail    string
+}
+
+// Network opens the sockets of a Cache. Tests pass a simulated network instead of this host's.
+type Network interface {
+	// Listen opens a stream listener and a datagram socket on one port.
+	Listen(bind netip.AddrPort) (net.Listener, net.PacketConn, error)
+	// Dial opens a stream.
+	Dial(ctx context.Context, to netip.AddrPort) (net.Conn, error)
+}
+
+// Status is a summary of the state of a Cache, for people to read.
+type Status struct {
+	Instance  InstanceID
+	Name      string
+	Addr      netip.AddrPort
+	Master    bool  // this instance is the master
+	Reign     Reign // term of the last master in the log
+	Pos       Pos
+	Caches    []NamedStatus
+	Followers []Follower // state of each slave; set on the master only
+	Following Following  // state of the connection to the master; set on a slave only
+	Members   int        // number of instances that gossip knows, including this one
+	RingBytes int64      // memory that the newest part of the log takes
+	DiskFault string     // error that keeps the copy from being written to disk; empty if there is none
+	Short     bool       // this slave has no copy, because the master's entries do not fit into Config.MaxBytes
+	// DiskWarning says why the file cannot be compacted, now or soon, although it can still be written.
+	DiskWarning string
+	// Stalled is for how long callers have waited on this master without any commit. It needs Config.Quorum.
+	Stalled  time.Duration
+	Counters Counters
+	Maps     MapStatus
+}
+
+// NamedStatus is the state of one named cache.
+type NamedStatus struct {
+	Spec     Spec
+	Entries  int // number of entries, including those in flight
+	InFlight int // number of entries in flight, without the parts
+	Parts    int // number of entries in flight whose keys begin with PartPrefix
+	Orphans  int
+	Bytes    int64 // bytes of all keys and values
+	// Retention is how far back the ids of finished messages are recognised. If Forgets is true, eviction limits it.
+	// Otherwise it is the age of the finished entry that would be evicted first.
+	Retention time.Duration
+	Forgets   bool
+}
+
+// Follower is the state of one slave, as the master sees it.
+type Follower struct {
+	Instance InstanceID
+	Name     string
+	Addr     netip.AddrPort
+	Acked    uint64 // the slave holds all log records up to this number
+	Behind   uint64 // number of log records that the slave has not acknowledged yet
+	InStep   bool
+	NoCopy   bool          // the slave wants no entries, and keeps no copy
+	Short    bool          // the slave may become master, but the entries do not fit into its Config.MaxBytes
+	Snapshot bool          // the master is sending a snapshot to the slave
+	Silent   time.Duration // time since the slave's last acknowledgement
+}
+
+// Following is the state of the stream from the master, as a slave sees it.
+type Following struct {
+	Reign     Reign
+	Addr      netip.AddrPort
+	Connected bool
+	Snapshot  bool          // this slave is receiving a snapshot
+	Behind    uint64        // number of log records that the master has and this slave lacks
+	Silent    time.Duration // time since the master last sent anything
+	InStep    bool          // the master's log lists this slave as in sync
+	NoCopy    bool          // this slave has no copy, because Config.NoCopy is set or memory is short
+}
+
+// CopyProgress describes how far the transfer of the master's entries to this instance has come.
+type CopyProgress struct {
+	Copying        bool   // whether the copy is incomplete, because a snapshot is arriving or needed
+	Taken, Entries uint64 // number of entries received so far, and about how many the snapshot has (0 if not known)
+}
+
+// Counters are totals since the start of the process.
+type Counters struct {
+	Puts, Removes, Evictions, Expirations, Hits, Misses      uint64
+	BytesSent, BytesReceived                                 uint64
+	Snapshots, Resyncs, Cuts                                 uint64 // Cuts counts the slaves that fell so far behind that they needed a snapshot
+	Compared, Differed                                       uint64 // copies that Compare has compared, and how many of them differed
+	RefusedKey, RefusedCluster, RefusedMalformed             uint64
+	RefusedTooLarge, RefusedSlow, RefusedBusy, RefusedGossip uint64
+}
+
+// InstanceID identifies an instance: 128 random bits, which are new at each start of the process.
+type InstanceID [16]byte
+
+// String returns the id as 32 hexadecimal digits.
+func (id InstanceID) String() string { return hex.EncodeToString(id[:]) }
+
+// IsZero reports whether the id is unset.
+func (id InstanceID) IsZero() bool { return id == InstanceID{} }
+
+// Reign identifies the term of a master. Of two terms, the one with the greater epoch wins. If the epochs are
+// equal, the lower instance id wins.
+type Reign struct {
+	Epoch    uint64
+	Instance InstanceID
+}
+
+// Outranks reports whether the term r has precedence over o.
+func (r Reign) Outranks(o Reign) bool {
+	return r.Epoch > o.Epoch || r.Epoch == o.Epoch && !r.Instance.IsZero() &&
+		(o.Instance.IsZero() || slices.Compare(r.Instance[:], o.Instance[:]) < 0)
+}
+
+// Pos is a position in the log: the number of a record, and the epoch in which it was written.
+type Pos struct {
+	Epoch uint64
+	N     uint64
+}
+
+// Less reports whether p lies before q.
+func (p Pos) Less(q Pos) bool { return p.compare(q) < 0 }
+
+func (p Pos) compare(q Pos) int {
+	return cmp.Or(cmp.Compare(p.Epoch, q.Epoch), cmp.Compare(p.N, q.N))
+}
+
+// ErrNoMemory says that a write does not fit into Config.MaxBytes, because entries in flight cannot be
+// evicted. It wraps [ErrFull].
+var ErrNoMemory = fmt.Errorf("%w: the memory that the cache may use is full", ErrFull)
