@@ -10,13 +10,31 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache/internal/timing"
 )
 
+// The master decides which slaves are in sync, and commits wait for those. A slave becomes in sync in checkCaughtUp,
+// and ceases to be in dropSilent or removeFollower. If a cache is synchronous, the master writes the set to the log,
+// and the slaves read it there. See PROTOCOL.md §10.5.
+
+// checkCaughtUp runs after each ack. A slave has caught up if it quickly acknowledges the record that was the last
+// one at its previous check.
+func (c *master) checkCaughtUp(f *follower, now time.Duration) {
+	if f.snapshot != nil || f.NoCopy || f.Acked < f.syncTarget {
+		return
+	}
+	quick := now-f.syncTargetAt <= max(c.cfg.SocketTimeout, 2*c.pingInterval())
+	if quick && !f.inSync && c.isMaster {
+		c.addInSync(f)
+		c.checkSlaves.notify()
+	}
+	f.syncTarget, f.syncTargetAt = c.local.log.last, now
+}
+
 // addInSync adds a slave to the slaves in sync.
 func (c *master) addInSync(f *follower) {
-	f.InStep = true
+	f.inSync = true
 	c.slavesInSync++
 	for old := range c.followers {
-		if old != f && old.Instance == f.Instance && old.InStep { // an earlier stream of the same slave, which broke
-			old.InStep = false
+		if old != f && old.Instance == f.Instance && old.inSync { // an earlier stream of the same slave, which broke
+			old.inSync = false
 			c.slavesInSync--
 			delete(c.followers, old)
 		}
@@ -27,10 +45,10 @@ func (c *master) addInSync(f *follower) {
 
 // removeInSync marks a slave as out of sync, and emits an event with the given reason.
 func (c *master) removeInSync(f *follower, why string) {
-	if !f.InStep {
+	if !f.inSync {
 		return
 	}
-	f.InStep = false
+	f.inSync = false
 	c.slavesInSync--
 	f.wakeSender() // the sender may be waiting for an ack
 	c.logSyncSet()
@@ -60,7 +78,7 @@ func (c *master) appendSyncSet(ids ...InstanceID) {
 		return
 	}
 	for f := range c.followers {
-		if f.InStep {
+		if f.inSync {
 			ids = append(ids, f.Instance)
 		}
 	}
@@ -94,7 +112,7 @@ func (c *master) dropSilent() time.Duration {
 		if !c.synchronous && f.unackedSince > since {
 			since = f.unackedSince
 		}
-		if f.InStep && now-since > patience && (c.synchronous || f.unackedSince > 0) {
+		if f.inSync && now-since > patience && (c.synchronous || f.unackedSince > 0) {
 			c.removeInSync(f, "it does not answer")
 			if f.closed {
 				delete(c.followers, f)
@@ -143,6 +161,12 @@ func (c *master) reportAlone() {
 	c.emit(Event{Type: EventAlone, Detail: detail})
 }
 
+// isListedInSync reports whether the log lists this slave as in sync. It is never true unless a cache is synchronous.
+func (c *slave) isListedInSync() bool { return slices.Contains(c.local.inSync, c.cfg.Instance) }
+
+// lacksSnapshot reports whether this copy is unusable until a snapshot has arrived.
+func (s *stream) lacksSnapshot() bool { return s.incomplete || s.needsSnapshot }
+
 // Standing describes how up to date this copy is. pos is the position of its last log record, and sync
 // reports whether any cache is synchronous.
 //
@@ -151,7 +175,7 @@ func (c *master) reportAlone() {
 func (c *Cache) Standing() (pos Pos, sync bool, sureUntil time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if s := &c.stream; c.synchronous && !c.isMaster && !s.incomplete && !s.needsSnapshot && s.confirmedAckAt != 0 && slices.Contains(c.local.inSync, c.cfg.Instance) {
+	if s := &c.stream; c.synchronous && !c.isMaster && !s.lacksSnapshot() && s.confirmedAckAt != 0 && c.isListedInSync() {
 		sureUntil = s.confirmedAckAt + c.cfg.SocketTimeout*4/5
 	}
 	return c.local.pos(), c.synchronous, sureUntil
@@ -164,7 +188,7 @@ func (c *Cache) CaughtUp() bool {
 	defer c.mu.Unlock()
 	s := &c.stream
 	receives := s.connected && s.acks != nil // acks is set once the welcome was applied
-	return c.isMaster || receives && (s.noCopy || !s.incomplete && !s.needsSnapshot && !c.isCatchingUp())
+	return c.isMaster || receives && (s.noCopy || !s.lacksSnapshot() && !c.isCatchingUp())
 }
 
 // isCatchingUp reports whether this slave still receives what the master wrote before the stream began.
@@ -179,7 +203,7 @@ func (c *Cache) Copy() CopyProgress {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := &c.stream
-	if !s.incomplete && !s.needsSnapshot {
+	if !s.lacksSnapshot() {
 		if c.cfg.Quorum && s.connected && c.isCatchingUp() {
 			return CopyProgress{Copying: true, Taken: c.local.log.last - s.ownLastAtStart, Entries: s.masterLastAtStart - s.ownLastAtStart}
 		}

@@ -212,7 +212,7 @@ func (c *master) countedByQuorum(lent int) uint64 {
 func (c *master) votesInSync() int {
 	votes := c.quorum.voters.Own
 	for f := range c.followers {
-		if f.InStep {
+		if f.inSync {
 			votes += f.votes
 		}
 	}
@@ -367,7 +367,7 @@ func (c *master) minAcked() uint64 {
 	least, ofWitnesses, candidates := c.local.log.last, c.local.log.last, 0
 	for f := range c.followers {
 		switch {
-		case !f.InStep:
+		case !f.inSync:
 		case f.witness:
 			ofWitnesses = min(ofWitnesses, f.Acked)
 		default:

@@ -307,7 +307,7 @@ func TestVotesAreNeededOnlyIfTheSlaveIsBehind(t *testing.T) {
 		a.SetVoters(Voters{Seq: 1, Quorum: 2, Own: 1, Lendable: 1})
 		a.promote(1)
 		a.disk.save(false)
-		f := &follower{c: a.Cache, Follower: Follower{InStep: true}, votes: 1, counted: a.Pos().N}
+		f := &follower{c: a.Cache, inSync: true, votes: 1, counted: a.Pos().N}
 		a.mu1(func(*replica) { a.followers[f], a.slavesInSync = struct{}{}, 1 })
 		a.pendingPut("k", "v")
 		if f.Acked = a.Pos().N; ownDiskHangs {

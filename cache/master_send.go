@@ -111,12 +111,12 @@ func (f *follower) next(pingDue, flush bool) (none outFrame) {
 			return f.nextEntries()
 		}
 	}
-	if f.InStep && f.awaitsCommit() && !pingDue {
+	if f.inSync && f.awaitsCommit() && !pingDue {
 		f.wakeAt = math.MaxInt64
 		return none
 	}
 	// While the previous frame is unacknowledged, collect new records into a batch.
-	if f.InStep && f.Acked < f.cursor.n && !pingDue {
+	if f.inSync && f.Acked < f.cursor.n && !pingDue {
 		switch {
 		case len(c.putGroups) > 0 && f.witness: // commits go on without it, so one frame for each ack may be too little
 			if r.log.total-f.cursor.read < batchBytes {
@@ -139,7 +139,7 @@ func (f *follower) next(pingDue, flush bool) (none outFrame) {
 		return none
 	}
 	l := recordsHeader{epoch: r.lastTerm().Epoch, first: first, count: count, now: c.now(), last: r.log.last}
-	if f.InStep { // confirm the slave's last ack: for some time after it, synchronous puts wait for this slave
+	if f.inSync { // confirm the slave's last ack: for some time after it, synchronous puts wait for this slave
 		l.echo = f.ackClock
 	}
 	header := f.header[frame.HeaderSize:]
@@ -232,13 +232,7 @@ func (f *follower) handleAck(n, clock, kept uint64) {
 	if n < f.cursor.n {
 		f.unackedSince = now
 	}
-	if f.snapshot == nil && n >= f.syncTarget && !f.NoCopy {
-		if !f.InStep && c.isMaster && now-f.syncTargetAt <= max(c.cfg.SocketTimeout, 2*c.pingInterval()) {
-			c.addInSync(f)
-			c.checkSlaves.notify()
-		}
-		f.syncTarget, f.syncTargetAt = c.local.log.last, now
-	}
+	c.checkCaughtUp(f, now)
 	c.releaseCommitted()
 	c.acks.broadcast()
 	switch {
@@ -288,6 +282,6 @@ func (c *master) throttle(size int) (slowed bool, acked <-chan struct{}) {
 // owesCommitPoint reports whether a ping is due although the stream is busy. A ping has the digest of the last record,
 // so it can follow only that one.
 func (f *follower) owesCommitPoint() bool {
-	caughtUp := f.InStep && f.cursor.n == f.source.log.last
+	caughtUp := f.inSync && f.cursor.n == f.source.log.last
 	return f.c.cfg.Quorum && caughtUp && f.c.uptime()-f.pingedAt >= committedEvery
 }

@@ -34,7 +34,7 @@ type follower struct {
 	pingedAt      time.Duration // when the last ping was sent
 	chunk         []byte        // body of the previous snapshot frame; the next one uses the same memory
 
-	Follower               // its fields Behind, Short, Snapshot and Silent are set by Cache.Status only
+	Follower               // its fields InStep, Behind, Short, Snapshot and Silent are set by Cache.Status only
 	source        *replica // the copy that is sent, even if another one has replaced it in Cache.own
 	pull          bool     // the receiver gets the log up to now, and then the stream ends
 	asks          bool     // the receiver gets only what Config.Answer returns
@@ -56,6 +56,7 @@ type follower struct {
 	counted  uint64 // the slave's votes count for the records up to this number
 	complete bool   // kept has reached quorum.from
 
+	inSync       bool          // commits wait for this slave; see insync.go
 	ackClock     uint64        // when the slave sent its last ack, by the slave's clock
 	lastAckAt    time.Duration // when the slave's last ack arrived
 	unackedSince time.Duration // when the first frame after the last ack was sent; 0: none was sent
@@ -243,7 +244,7 @@ func (c *master) removeFollower(f *follower) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	f.closed = true
-	if !f.InStep || !c.synchronous || !c.isMaster || c.closed {
+	if !f.inSync || !c.synchronous || !c.isMaster || c.closed {
 		c.removeInSync(f, "its stream broke")
 		delete(c.followers, f)
 		c.updateMemoryLimit()

@@ -268,7 +268,7 @@ func (c *master) nextBatch(released int) {
 		c.disk.wake.notify()
 	}
 	for f := range c.followers {
-		if f.sleeping && f.InStep {
+		if f.sleeping && f.inSync {
 			f.wakeAt = 0
 			c.wakeAt = 0
 			if f.cursor.n < c.local.log.last {

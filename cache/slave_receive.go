@@ -271,7 +271,7 @@ func (a *acker) sendOrphans(orphans []*orphan) error {
 // storedForMaster returns the last record of the master's log that this slave has on disk. Until a snapshot is
 // complete, this copy may be no part of that log.
 func (c *slave) storedForMaster() uint64 {
-	if s := &c.stream; s.incomplete || s.needsSnapshot || s.noCopy {
+	if s := &c.stream; s.lacksSnapshot() || s.noCopy {
 		return 0
 	}
 	return c.storedHere()

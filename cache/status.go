@@ -35,6 +35,7 @@ func (c *Cache) Status() Status {
 			continue
 		}
 		slave := f.Follower
+		slave.InStep = f.inSync
 		slave.Snapshot, slave.Silent = f.snapshot != nil, now-f.lastAckAt
 		slave.Short = f.lacksRoom()
 		if !f.NoCopy {
@@ -48,7 +49,7 @@ func (c *Cache) Status() Status {
 	if st := &c.stream; !c.isMaster && c.masterTerm != (Reign{}) {
 		s.Following = Following{
 			Reign: c.masterTerm, Addr: c.masterAddr, Connected: st.connected, Snapshot: st.conn != nil && st.incomplete,
-			InStep: slices.Contains(c.local.inSync, c.cfg.Instance), NoCopy: c.keepsNoCopy(),
+			InStep: c.isListedInSync(), NoCopy: c.keepsNoCopy(),
 		}
 		if st.masterLast > c.local.log.last && !c.keepsNoCopy() {
 			s.Following.Behind = st.masterLast - c.local.log.last

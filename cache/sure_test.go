@@ -182,8 +182,8 @@ func TestNoEchoOutOfStep(t *testing.T) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for f := range c.followers {
-		cur, inSync := f.cursor, f.InStep
-		for _, f.InStep = range []bool{true, false} {
+		cur, inSync := f.cursor, f.inSync
+		for _, f.inSync = range []bool{true, false} {
 			p := f.next(true, true) // a ping, since it holds everything
 			if p.kind != frame.Ping {
 				t.Fatalf("%+v; want a ping", p)
@@ -192,11 +192,11 @@ func TestNoEchoOutOfStep(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if echoed := l.echo != 0; echoed != f.InStep {
-				t.Errorf("echo %d with in sync = %v", l.echo, f.InStep)
+			if echoed := l.echo != 0; echoed != f.inSync {
+				t.Errorf("echo %d with in sync = %v", l.echo, f.inSync)
 			}
 		}
-		f.cursor, f.InStep = cur, inSync
+		f.cursor, f.inSync = cur, inSync
 	}
 }
 
