@@ -123,7 +123,7 @@ func (m *membership) runsBeside(p *peer) bool {
 
 // drawMark gives this directory a new mark. It comes from the random instance id, so that two copies of one directory
 // draw different ones.
-func (m *tenure) drawMark() {
+func (m *leadership) drawMark() {
 	const marks = heartbeat.Vacant - 1
 	mark := 1 + binary.BigEndian.Uint16(m.cfg.Self[14:])%marks
 	if mark == m.disk.Mark {
@@ -159,7 +159,7 @@ func (m *Machine) separateFrom(p *peer) {
 }
 
 // drawID makes this instance a new one, which has no vote until a master admits it.
-func (m *tenure) drawID() {
+func (m *leadership) drawID() {
 	m.disk.ID = m.cfg.Name + " " + m.cfg.Self.String()
 	m.disk.Served, m.disk.Since = false, heartbeat.Version{}
 	m.cfg.Node = heartbeat.NewNodeID(m.cfg.Cluster, m.disk.ID)

@@ -2,16 +2,65 @@ package election
 
 import (
 	"net/netip"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
+
+// tickMaintenance ends the maintenance window once it has expired. During the window, automatic failover is
+// off.
+func (m *Machine) tickMaintenance() {
+	if m.maintenance.until > 0 && m.now >= m.maintenance.until {
+		m.maintenance.until = 0
+		m.turn = turn{}
+		m.backoffUntil = max(m.backoffUntil, m.now)
+		m.event(Event{Type: EventMaintenance, Detail: "ended"})
+	}
+}
+
+func (m *eligibility) inMaintenance() bool { return m.now < m.maintenance.until }
+
+func (m *eligibility) publishedMaintenance() heartbeat.Maintenance {
+	return heartbeat.Maintenance{Version: m.maintenance.version, Left: max(0, m.maintenance.until-m.now)}
+}
+
+func (m *Machine) setMaintenance(in SetMaintenance) {
+	m.maintenance.version = max(m.maintenance.version+1, in.At)
+	m.changeMaintenance(min(in.For, maxMaintenance))
+	m.sendEverywhere(heartbeat.KindHeartbeat)
+}
+
+// learnMaintenance adopts the maintenance window from a peer's packet if its version is newer than ours. With
+// equal versions, an active window wins over one that has ended.
+func (m *Machine) learnMaintenance(p heartbeat.Maintenance) {
+	s := &m.maintenance
+	if p.Version > s.version || p.Version == s.version && !m.inMaintenance() && p.Left > m.t.Down {
+		s.version = p.Version
+		m.changeMaintenance(p.Left)
+	}
+}
+
+func (m *Machine) changeMaintenance(d time.Duration) {
+	was, detail := m.inMaintenance(), "ended"
+	m.maintenance.until = 0
+	if d > 0 {
+		m.maintenance.until, detail = m.now+d, "for "+d.String()
+	}
+	m.store()
+	if was || d > 0 {
+		m.event(Event{Type: EventMaintenance, Detail: detail})
+	}
+	if d > 0 && m.state == heartbeat.StateClaiming && m.claim.kind != claimForced {
+		m.withdraw("maintenance")
+	}
+}
 
 // This file has the rules by which a maintenance leaves the master where it is, see PROTOCOL.md §4.3.
 
 // barredByMaintenance reports whether a maintenance keeps this instance from claiming. The master of the last
 // known term is exempt, because it changes nothing by taking its role back.
 func (m *Machine) barredByMaintenance() bool {
-	exempt := m.reignedBy == m.cfg.Self || m.restartedAsMaster() || m.successorGaveWay()
+	exempt := m.lastMaster == m.cfg.Self || m.restartedAsMaster() || m.successorGaveWay()
 	return m.inMaintenance() && (!exempt || m.leaving)
 }
 
@@ -41,7 +90,7 @@ func (m *Machine) successorGaveWay() bool {
 
 // defersHealth reports whether this master stays although its health check has just failed. A hand-over would stop
 // the service until the end of the maintenance, because no other instance may take over.
-func (m *standing) defersHealth() bool {
+func (m *eligibility) defersHealth() bool {
 	m.maintenance.deferred = m.inMaintenance() && m.state.Reigns()
 	return m.maintenance.deferred
 }

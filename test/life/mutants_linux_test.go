@@ -42,12 +42,12 @@ var guards = []mutant{
 		"no-quorum: mute", "honest",
 	},
 	{
-		"nobody needs a vote", "election/claim.go",
+		"nobody needs a vote", "election/role_claim.go",
 		"return m.cfg.Quorum > 0 && !m.forced()", "return m.cfg.Quorum > 0 && !m.forced() && false",
 		"three: cut-off cut-off", "one",
 	},
 	{
-		"a vote counts for longer than its giver keeps it", "election/quorum.go",
+		"a vote counts for longer than its giver keeps it", "election/voters_vote.go",
 		"return b.at + m.lease()", "return b.at + 2*m.lease()",
 		"three: cut-off", "one",
 	},
@@ -57,7 +57,7 @@ var guards = []mutant{
 		"three: cut-link", "one",
 	},
 	{
-		"who hands over does not wait for its work", "election/handover.go",
+		"who hands over does not wait for its work", "election/role_handover.go",
 		"m.handover.deadline = 0\n", "m.handover.deadline = m.now\n",
 		"three address: switchover; stop", "one",
 	},

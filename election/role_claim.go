@@ -21,7 +21,7 @@ const (
 type claim struct {
 	kind     claimKind
 	epoch    uint64
-	key      key // decides which instance goes first if several try to become master; does not change during this claim
+	key      claimOrder // decides which instance goes first if several try to become master; does not change during this claim
 	resigned heartbeat.Resignation
 	obituary heartbeat.Obituary
 
@@ -44,7 +44,7 @@ const forcedGap = 1_000_000
 // startClaim begins an attempt to become master. It picks a new epoch, which must be saved to disk before the
 // attempt is announced to the peers.
 func (m *Machine) startClaim(kind claimKind) {
-	c := claim{kind: kind, key: m.ownKey(), window: m.t.Window, until: m.now + m.t.Down, cold: m.cold()}
+	c := claim{kind: kind, key: m.ownKey(), window: m.t.Window, until: m.now + m.t.Down, cold: m.isColdStart()}
 	if c.key.successor = kind == claimSuccessor; c.key.burden > 0 { // a claim's packets have no field for the burden, so an instance with a burden claims with position 0, the last one in the order
 		c.key.burden, c.key.position, c.key.n = 0, 0, 0
 	}
@@ -80,7 +80,7 @@ func (m *Machine) startClaim(kind claimKind) {
 
 // raiseClaim gives this instance's claim an epoch greater than every epoch seen so far. Once the new epoch is
 // stored, the claim waits for objections again.
-func (m *standing) raiseClaim() {
+func (m *eligibility) raiseClaim() {
 	c := &m.claim
 	c.epoch = m.nextEpoch()
 	c.before = grant{m.disk.Granted, m.disk.GrantedTo}
@@ -94,7 +94,7 @@ func (m *standing) raiseClaim() {
 
 // announceClaim starts sending this instance's bid to become master, once its epoch is saved to disk. The
 // wait for objections begins here.
-func (m *standing) announceClaim() {
+func (m *eligibility) announceClaim() {
 	c := &m.claim
 	if m.state != heartbeat.StateClaiming || c.stored || !m.isStored(c.saveSeq) {
 		return
@@ -138,7 +138,7 @@ func (m *Machine) tickClaim() {
 		}
 		c.nextSend = m.now + max(time.Millisecond, c.window/3, gap)
 	}
-	if m.tendVoters(); m.claimWon() { // call tendVoters first, because it may give a vote to a peer that has just joined
+	if m.updateVoters(); m.claimWon() { // call updateVoters first, because it may give a vote to a peer that has just joined
 		m.becomeOpening()
 	}
 }
@@ -157,7 +157,7 @@ func (m *Machine) notStored() {
 
 // claimWon reports whether this instance has won the election: the wait for objections is over, and it has a
 // majority of the votes if it needs one.
-func (m *tenure) claimWon() bool {
+func (m *leadership) claimWon() bool {
 	c := &m.claim
 	waited := m.now >= c.start+c.window
 	if m.needsVotes() {
@@ -169,11 +169,11 @@ func (m *tenure) claimWon() bool {
 }
 
 // needsVotes reports whether this instance's present claim or term needs the votes of a majority.
-func (m *tenure) needsVotes() bool { return m.cfg.Quorum > 0 && !m.forced() }
+func (m *leadership) needsVotes() bool { return m.cfg.Quorum > 0 && !m.forced() }
 
 // forced reports whether an operator has forced this instance's current claim or term. A forced claim or term
 // needs no votes.
-func (m *tenure) forced() bool {
+func (m *leadership) forced() bool {
 	return m.state == heartbeat.StateClaiming && m.claim.kind == claimForced || m.state.Reigns() && m.term.forced
 }
 
@@ -230,7 +230,7 @@ func (m *Machine) handleCompetingClaim(pe *peer, p *heartbeat.Packet) {
 
 // handleRefusal processes a voter's refusal to vote for this instance's claim. If the voter has already voted
 // for an equal or greater epoch, the claim is repeated with a greater one.
-func (m *standing) handleRefusal(p *heartbeat.Packet) {
+func (m *eligibility) handleRefusal(p *heartbeat.Packet) {
 	if m.state == heartbeat.StateClaiming && m.claim.stored && m.needsVotes() &&
 		p.Promise.Epoch >= m.claim.epoch && p.Promise.Instance != m.cfg.Self && m.on(RuleRaise) {
 		m.raiseClaim()
@@ -260,7 +260,7 @@ func (m *Machine) promote(force bool) {
 	}
 	m.pauseUntil, m.backoffUntil = 0, 0
 	if !force {
-		if m.mayClaim() && m.now >= m.listenUntil && m.voteIsFree() && !m.heldBack() {
+		if m.mayClaim() && m.now >= m.listenUntil && m.voteIsFree() && !m.needsForce() {
 			m.startClaim(claimTimeout)
 		}
 		return

@@ -21,7 +21,7 @@ type term struct {
 	quickUntil time.Duration // heartbeats are sent more often until this time, because a competing claimer may have missed the first one
 	opening
 	commitState
-	lastStep step
+	lastStep voterChange
 }
 
 // becomeOpening begins this instance's term as master, and announces it at once. The term starts in
@@ -60,7 +60,7 @@ func (m *Machine) open() {
 }
 
 // guard returns the deadline until which this instance may work as master, or zero if it may not work.
-func (m *tenure) guard() Guard {
+func (m *leadership) guard() Guard {
 	if m.state != heartbeat.StateMaster && m.state != heartbeat.StateDraining {
 		return Guard{}
 	}
@@ -80,7 +80,7 @@ func (m *Machine) checkGuard() {
 
 // leaseUntil returns the time at which this master's lease expires. Sending a heartbeat renews the lease. If
 // the master needs votes, only a packet that a majority has acknowledged renews it.
-func (m *tenure) leaseUntil() time.Duration {
+func (m *leadership) leaseUntil() time.Duration {
 	if !m.on(RuleGuard) {
 		return math.MaxInt64
 	}
@@ -105,7 +105,7 @@ func (m *membership) lease() time.Duration {
 }
 
 // requestedEpoch returns the epoch for which this master asks the voters for their votes.
-func (m *tenure) requestedEpoch() uint64 {
+func (m *leadership) requestedEpoch() uint64 {
 	if m.term.nextEpoch > 0 && m.isStored(m.term.saveSeq) {
 		return m.term.nextEpoch
 	}
@@ -173,7 +173,7 @@ func (m *Machine) endForced() {
 // master's epoch ahead of the peer's.
 const deafGap = 999
 
-func (m *tenure) raiseTerm() {
+func (m *leadership) raiseTerm() {
 	t := &m.term
 	if slices.ContainsFunc(m.peers, func(p *peer) bool { return m.deaf(p) && m.now-p.firstAt > m.t.Mute }) {
 		m.disk.MaxEpoch += deafGap

@@ -10,14 +10,14 @@ import (
 )
 
 // This file decides who should have a seat on the list of voters, see PROTOCOL.md §6.4. The seats belong to the live
-// instances that became voters earliest, so a spare only borrows one. The file steps.go moves the list there.
+// instances that became voters earliest, so a spare only borrows one. voters_change.go moves the list there.
 
 // lendsSeats reports whether this instance takes part in the lending of seats.
 func (m *membership) lendsSeats() bool { return m.cfg.Quorum > 0 && m.on(RuleAgreed) }
 
 // wantedVoters returns the list of voters that this instance would choose now. On a slave that is a forecast of what
 // the master will do. A seat that no live instance wants stays with its voter, which may return.
-func (m *tenure) wantedVoters() heartbeat.Voters {
+func (m *leadership) wantedVoters() heartbeat.Voters {
 	var present heartbeat.Voters
 	if m.agreed() {
 		present = m.voters
@@ -60,10 +60,10 @@ func (m *tenure) wantedVoters() heartbeat.Voters {
 }
 
 // isMember reports whether p is on a list of voters that the cluster has agreed on.
-func (m *tenure) isMember(p *peer) bool { return m.agreed() && m.isListed(p) }
+func (m *leadership) isMember(p *peer) bool { return m.agreed() && m.isListed(p) }
 
 // contends reports whether p may get a seat, or keep its seat against a spare.
-func (m *tenure) contends(p *peer) bool {
+func (m *leadership) contends(p *peer) bool {
 	switch {
 	case p == &m.me:
 		return true
@@ -79,7 +79,7 @@ func (m *tenure) contends(p *peer) bool {
 
 // isAdmissible reports whether this master may give a seat to the peer p. The step that adds a voter raises the
 // quorum, so p must already renew the lease, and have shown that it can store the list.
-func (m *tenure) isAdmissible(p *peer) bool {
+func (m *leadership) isAdmissible(p *peer) bool {
 	if !p.Seniority.Sent { // an earlier release, or the database, does not vote before it is listed
 		return m.sendsSteadily(p)
 	}
@@ -90,13 +90,13 @@ func (m *tenure) isAdmissible(p *peer) bool {
 
 // renewsAsSpare reports whether this instance answers the packet p with its vote although it is a spare. Such a vote
 // counts for nothing, but the master needs it from the moment in which it lists the spare.
-func (m *tenure) renewsAsSpare(p *heartbeat.Packet) bool {
+func (m *leadership) renewsAsSpare(p *heartbeat.Packet) bool {
 	return p.State.Reigns() && m.lendsSeats() && m.agreed() && m.isSpare(m.self())
 }
 
 // wantedQuorum returns the quorum with which most votes of the present and former voters are configured. If only
 // the present voters counted, each change of the list could undo the last one.
-func (m *tenure) wantedQuorum(contenders []*peer) uint8 {
+func (m *leadership) wantedQuorum(contenders []*peer) uint8 {
 	quorum := m.cfg.Quorum
 	if m.agreed() {
 		quorum = m.voters.Quorum
@@ -120,7 +120,7 @@ func (m *tenure) wantedQuorum(contenders []*peer) uint8 {
 
 // seniority returns since when p has had a claim to a seat. A voter of an earlier release does not send that, and
 // comes first. So does a database that votes for this master. An instance without a claim comes last.
-func (m *tenure) seniority(p *peer) heartbeat.Version {
+func (m *leadership) seniority(p *peer) heartbeat.Version {
 	var first heartbeat.Version
 	switch {
 	case !m.agreed() || !m.on(RuleSenior) || m.followsEarlierRelease():
@@ -134,14 +134,14 @@ func (m *tenure) seniority(p *peer) heartbeat.Version {
 }
 
 // followsEarlierRelease reports whether this instance's master gives no seat back.
-func (m *tenure) followsEarlierRelease() bool {
+func (m *leadership) followsEarlierRelease() bool {
 	master := m.peer(m.follow.Instance)
 	return master != nil && !master.Seniority.Sent
 }
 
 // compareSpares prefers a spare that has never been a voter to one that has, because a new machine is usually meant
 // to replace the voter that goes.
-func (m *tenure) compareSpares(p, q *peer) int {
+func (m *leadership) compareSpares(p, q *peer) int {
 	if !m.agreed() {
 		return 0
 	}
@@ -162,7 +162,7 @@ func compareForSeat(p, q *peer) int {
 }
 
 // noteSeated records since when this instance has a seat. An instance without votes gives its claim up.
-func (m *tenure) noteSeated() {
+func (m *leadership) noteSeated() {
 	since := m.disk.Since
 	switch {
 	case m.cfg.Votes == 0, m.lostSeniority(m.self()) && !m.isMember(m.self()):
@@ -178,7 +178,7 @@ func (m *tenure) noteSeated() {
 
 // noteUnseated ends this instance's claim to a seat if the list of the peer p takes the seat away although this
 // instance was there all the time. The seat was borrowed then, and its voter is back.
-func (m *tenure) noteUnseated(p *peer) {
+func (m *leadership) noteUnseated(p *peer) {
 	me := m.self()
 	_, stays := p.Voters.Find(me.seat())
 	nextStep := p.Voters.Epoch == m.voters.Epoch && p.Voters.N == m.voters.N+1
@@ -190,7 +190,7 @@ func (m *tenure) noteUnseated(p *peer) {
 }
 
 // isJoining reports whether this instance's vote does not count yet: it has just started, or is about to get a seat.
-func (m *tenure) isJoining() bool {
+func (m *leadership) isJoining() bool {
 	switch me := m.self(); {
 	case me.Wish == 0 || m.state.Reigns():
 		return false
@@ -220,7 +220,7 @@ func (m *Machine) offerSeat() {
 
 // seatNeeded reports whether this instance must delay its shutdown because the list of voters is changing, or is
 // about to. Without a spare nothing changes, and the instance keeps its seat.
-func (m *standing) seatNeeded() bool {
+func (m *eligibility) seatNeeded() bool {
 	if m.now >= m.passOnBy || !m.masterLive() && !m.masterInSight() {
 		return false
 	}
@@ -232,7 +232,7 @@ func (m *standing) seatNeeded() bool {
 }
 
 // masterInSight reports whether a peer can be elected with the votes that are heard.
-func (m *standing) masterInSight() bool {
+func (m *eligibility) masterInSight() bool {
 	candidate := slices.ContainsFunc(m.peers, func(p *peer) bool { return m.isHeard(p) && eligible(p) })
 	named := m.masterResigned() && !m.resigned.Heir.IsZero() // a successor may claim in maintenance too
 	return candidate && (named || !m.inMaintenance()) && m.votesHeard() >= m.votesNeeded()

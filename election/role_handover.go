@@ -63,7 +63,7 @@ func (m *Machine) startHandover(h handover) {
 
 // successorDeadline returns until when this master keeps working while it waits for a successor to become
 // ready. It returns the current time if the master cannot wait, for example because it is unhealthy.
-func (m *standing) successorDeadline(must bool) time.Duration {
+func (m *eligibility) successorDeadline(must bool) time.Duration {
 	switch {
 	case m.leaving:
 		return m.leaveBy
@@ -74,16 +74,16 @@ func (m *standing) successorDeadline(must bool) time.Duration {
 }
 
 // isReady reports whether the peer p could become master at once.
-func (m *standing) isReady(p *peer) bool {
+func (m *eligibility) isReady(p *peer) bool {
 	if m.term.borrowSeq > 0 { // this master goes on alone, so no slave has all that is committed
 		return false
 	}
-	return m.confirmed(p) && !p.Flags.Has(heartbeat.FlagEmbargo) && !m.peerPartial(p) && !p.Why().Has(heartbeat.Passing)
+	return m.confirmed(p) && !p.Flags.Has(heartbeat.FlagEmbargo) && !m.peerCopyIsPartial(p) && !p.Why().Has(heartbeat.Passing)
 }
 
 // leavesWithoutMajority reports whether this master is shutting down and cannot renew its lease, as when all instances
 // are stopped at once. Its work then needs the rest of the lease to stop.
-func (m *standing) leavesWithoutMajority() bool {
+func (m *eligibility) leavesWithoutMajority() bool {
 	return m.leaving && m.needsVotes() && m.votesHeard() < m.votesNeeded()
 }
 
@@ -154,13 +154,13 @@ func (m *Machine) handlePrepare(pe *peer, p *heartbeat.Packet) {
 }
 
 // maySucceed reports whether this instance is a slave of the given master, and could take over at once.
-func (m *standing) maySucceed(master *peer) bool {
+func (m *eligibility) maySucceed(master *peer) bool {
 	follows := m.follow.Instance == master.Instance && m.state == heartbeat.StateSlave
-	return follows && m.mayBeSuccessor() && !m.partial() && m.now >= m.embargoUntil
+	return follows && m.mayBeSuccessor() && !m.copyIsPartial() && m.now >= m.embargoUntil
 }
 
 // mayBeSuccessor reports whether this instance may become master if the present master asks it to.
-func (m *standing) mayBeSuccessor() bool {
+func (m *eligibility) mayBeSuccessor() bool {
 	return m.candidate() && !m.disk.Drained && !m.unhealthy && (!m.leaving || m.copyNeeded()) && m.fault == "" && m.pause() == ""
 }
 
@@ -290,7 +290,7 @@ func (m *Machine) noteResignation(r *heartbeat.Resignation, cause Cause) {
 
 // masterResigned reports whether the master that this instance followed has resigned. An old resignation does
 // not count: the same instance may have been elected again since, and then have crashed.
-func (m *tenure) masterResigned() bool {
+func (m *leadership) masterResigned() bool {
 	f := &m.follow
 	return f.over && m.resigned.Instance == f.Instance && m.resigned.Epoch >= f.Epoch
 }
@@ -333,14 +333,14 @@ func (m *Machine) tickLeave() {
 // copyNeeded reports whether this instance must delay its shutdown because it has the only complete copy of
 // the cache. This can happen in a rolling restart if the cache is not persisted. During the delay, this
 // instance may still become master, so that its peers can replicate the cache.
-func (m *standing) copyNeeded() bool {
-	if m.now >= m.leaveBy || m.partial() || m.log == (heartbeat.LogPos{}) {
+func (m *eligibility) copyNeeded() bool {
+	if m.now >= m.leaveBy || m.copyIsPartial() || m.log == (heartbeat.LogPos{}) {
 		return false
 	}
 	wanted := false
 	for _, p := range m.peers {
 		heard := m.isHeard(p) && !p.isWitness()
-		if heard && !m.peerPartial(p) {
+		if heard && !m.peerCopyIsPartial(p) {
 			return false
 		}
 		wanted = wanted || heard || m.mayReturn(p) && !m.cfg.Kept

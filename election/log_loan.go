@@ -32,7 +32,7 @@ func (p *peer) commits() bool { return p.Copy.Flags.Has(heartbeat.CopyCommits) }
 
 // lends reports whether p has stored this master's present request for its votes. A voter of an earlier release
 // stores nothing. Its votes count all the same, and no later master relies on what it says.
-func (m *standing) lends(p *peer) bool {
+func (m *eligibility) lends(p *peer) bool {
 	asked := m.term.borrowSeq
 	if asked == 0 || p == &m.me || !p.keepsNoCopy() {
 		return false
@@ -42,7 +42,7 @@ func (m *standing) lends(p *peer) bool {
 }
 
 // machine returns this instance as a Loan names it.
-func (m *tenure) machine() heartbeat.Machine {
+func (m *leadership) machine() heartbeat.Machine {
 	return heartbeat.Machine{Node: [4]byte(m.cfg.Node[:4]), Mark: m.disk.Mark}
 }
 
@@ -69,7 +69,7 @@ func (m *Machine) tickLoans() {
 
 // mustBorrow reports whether a master whose slaves lag has to request the votes of the voters without a copy. A
 // loan to an earlier master is taken over even if nobody waits, because that machine may never return.
-func (m *standing) mustBorrow() bool {
+func (m *eligibility) mustBorrow() bool {
 	if m.holders.Lendable == 0 || !m.isComplete(m.self()) && m.on(RuleOwnCopy) {
 		return false
 	}
@@ -91,7 +91,7 @@ func (m *Machine) mustStore(p *peer) bool {
 //
 // A loan must not end while this master is the only one with a committed record. So the result is 0 until the master
 // has stopped counting the lent votes, and voters with a quorum have every record that was committed with them.
-func (m *standing) loanWord() heartbeat.CopyFlags {
+func (m *eligibility) loanWord() heartbeat.CopyFlags {
 	switch {
 	case !m.state.Reigns():
 		return 0
@@ -126,7 +126,7 @@ func (m *Machine) noteLoan(pe *peer) {
 	}
 }
 
-func (m *tenure) setLoan(l Loan) {
+func (m *leadership) setLoan(l Loan) {
 	if l != m.disk.Loan {
 		m.disk.Loan = l
 		m.loanSeq = m.store()
@@ -145,7 +145,7 @@ func (m *Machine) loanStored() {
 }
 
 // ownCopy returns what this instance says about its copy of the cache and its loan.
-func (m *tenure) ownCopy() heartbeat.Copy {
+func (m *leadership) ownCopy() heartbeat.Copy {
 	if !m.commits() {
 		// The peers need to know only of a crash, after which this copy has not caught up with a master yet.
 		var c heartbeat.Copy

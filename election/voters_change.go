@@ -1,6 +1,7 @@
 package election
 
 import (
+	"slices"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
@@ -9,18 +10,18 @@ import (
 // A master moves the list of voters toward the one that it wants in steps. Any two majorities, one before a step and
 // one after it, have a voter in common. See PROTOCOL.md §6.4.
 
-// step is the last change of the voters that a master has made.
-type step struct {
+// voterChange is the last change of the voters that a master has made.
+type voterChange struct {
 	from heartbeat.Voters // the list before the change; zero if the change cannot be taken back
 	at   time.Duration
 }
 
-// tendVoters keeps the list of voters up to date. The master creates the first list once enough instances can
+// updateVoters keeps the list of voters up to date. The master creates the first list once enough instances can
 // store it. After that it changes the list in small steps, and waits for a majority to store each one.
 //
 // A master without the votes of the listed voters replaces the whole list at once. That happens after a
 // forced promotion, or if it was elected by reinstalled machines or renamed containers.
-func (m *Machine) tendVoters() {
+func (m *Machine) updateVoters() {
 	decides := m.state.Reigns() || m.state == heartbeat.StateClaiming && !m.on(RuleByMaster)
 	if m.cfg.Quorum == 0 || m.agreed() && !decides {
 		return
@@ -37,7 +38,7 @@ func (m *Machine) tendVoters() {
 			return
 		}
 	case !m.needsVotes() || m.groupVotesUntil(m.term.firstSeq, m.term.epoch, true) <= m.now:
-		m.term.lastStep = step{}
+		m.term.lastStep = voterChange{}
 		if m.state.Reigns() && m.needsVotes() && !m.wouldKeepLease(next) {
 			return // the new list has to have those that elected this master
 		}
@@ -46,7 +47,7 @@ func (m *Machine) tendVoters() {
 		// its predecessor left unfinished.
 		next = m.voters
 	default:
-		next = m.nextStep(next)
+		next = m.nextVoters(next)
 	}
 	if own && next.Same(m.voters) {
 		return
@@ -57,18 +58,18 @@ func (m *Machine) tendVoters() {
 	m.setVoters(next)
 }
 
-// nextStep returns the next list on the way to want, or the present one if the master has to wait.
-func (m *Machine) nextStep(want heartbeat.Voters) heartbeat.Voters {
+// nextVoters returns the next list on the way to want, or the present one if the master has to wait.
+func (m *Machine) nextVoters(want heartbeat.Voters) heartbeat.Voters {
 	t := &m.term
 	switch {
 	case m.mustTakeBack():
 		back := t.lastStep.from
-		t.lastStep = step{}
+		t.lastStep = voterChange{}
 		return back
 	case !m.votersStored() && m.on(RuleStep):
 		return m.voters
 	case want.Same(m.voters):
-		t.lastStep, t.catchUpSince = step{}, 0
+		t.lastStep, t.catchUpSince = voterChange{}, 0
 		return m.voters
 	case !m.keepsCommitted(want): // no voter is removed for one that cannot take its place yet
 		return m.voters
@@ -78,7 +79,7 @@ func (m *Machine) nextStep(want heartbeat.Voters) heartbeat.Voters {
 		return (!widens || m.on(RuleAddFirst)) && m.wouldKeepLease(v) && m.keepsCommitted(v)
 	})
 	if !next.Same(m.voters) {
-		t.lastStep = step{from: m.voters, at: m.now}
+		t.lastStep = voterChange{from: m.voters, at: m.now}
 	}
 	return next
 }
@@ -86,7 +87,7 @@ func (m *Machine) nextStep(want heartbeat.Voters) heartbeat.Voters {
 // mustTakeBack reports whether the master has to return to the list before its last step, because a voter that the
 // step made necessary has died, or does not store the list. That is safe even if the step is not complete: no third
 // list comes into play, and the majorities of the two overlap, for votes as for committed records.
-func (m *tenure) mustTakeBack() bool {
+func (m *leadership) mustTakeBack() bool {
 	last := &m.term.lastStep
 	if last.from.Quorum == 0 || !m.on(RuleTakeBack) || !m.wouldKeepLease(last.from) {
 		return false
@@ -98,7 +99,7 @@ func (m *tenure) mustTakeBack() bool {
 // votersStored reports whether a majority is known to have stored the present list of voters. A master counts only
 // the voters that vote for it. Another one may have voted for a claimer just before it stored the list, and that
 // claimer could still win by the old list.
-func (m *tenure) votersStored() bool {
+func (m *leadership) votersStored() bool {
 	stored := m.votesBy(func(p *peer) bool {
 		bound := p == &m.me || !m.state.Reigns() || p.ackSeq >= m.term.firstSeq
 		return bound && m.confirmed(p) && m.isListed(p) && !p.Voters.Older(&m.voters)
@@ -108,7 +109,7 @@ func (m *tenure) votersStored() bool {
 
 // wouldKeepLease reports whether at least half of this master's lease would remain if only the votes of the
 // voters in v counted.
-func (m *tenure) wouldKeepLease(v heartbeat.Voters) bool {
+func (m *leadership) wouldKeepLease(v heartbeat.Voters) bool {
 	now := m.voters
 	m.voters = v
 	lasts := m.groupVotesUntil(m.term.firstSeq, m.term.epoch, true) >= m.now+m.lease()/2
@@ -117,7 +118,7 @@ func (m *tenure) wouldKeepLease(v heartbeat.Voters) bool {
 }
 
 // noteSeatNews notes whether the packet p, compared with the last one of that peer, may allow the next step.
-func (m *tenure) noteSeatNews(pe *peer, p *heartbeat.Packet) {
+func (m *leadership) noteSeatNews(pe *peer, p *heartbeat.Packet) {
 	m.seatNews = m.seatNews || p.Wish != pe.Wish || pe.Voters.Older(&p.Voters) || p.Kind == heartbeat.KindLeave
 }
 
@@ -125,7 +126,7 @@ func (m *tenure) noteSeatNews(pe *peer, p *heartbeat.Packet) {
 // steps, and the cluster is more vulnerable between them.
 func (m *Machine) tickSeats() {
 	if m.seatNews && m.state.Reigns() && m.agreed() {
-		m.tendVoters()
+		m.updateVoters()
 	}
 	m.seatNews = false
 }
@@ -133,4 +134,67 @@ func (m *Machine) tickSeats() {
 // announceVoters sends a heartbeat at once when a new list of voters is stored, because the next step waits for it.
 func (m *Machine) announceVoters() {
 	m.beat.next, m.seatNews = m.now, true
+}
+
+// The caller stores and replicates the list of members. The election only learns whom an operator has taken off it.
+// That changes the voters by the usual steps, so it is safe whenever an instance learns of it. See PROTOCOL.md §6.12.
+
+// Members is the input for a change of the stored members, and the type of Config.Members.
+type Members struct {
+	Digest   uint32 // sent to the peers as it is
+	Removals []Removal
+}
+
+// Removal says that an operator has declared a member gone.
+type Removal struct {
+	Member heartbeat.Machine
+	// Final is true if the member may never vote or be master again. Otherwise it may return as a spare.
+	Final bool
+	// List is the list of voters at that time. The member has no claim to a seat that it got with it or before it.
+	List heartbeat.Version
+}
+
+const removedText = "this instance was removed from the cluster"
+
+// isRemoved reports whether the member with this seat was removed for good.
+func (m *membership) isRemoved(s heartbeat.Seat) bool {
+	return slices.ContainsFunc(m.cfg.Members.Removals, func(r Removal) bool {
+		return r.Final && r.Member == s.Machine()
+	})
+}
+
+// wasRemoved reports whether this instance was removed for good.
+func (m *leadership) wasRemoved() bool {
+	return m.isRemoved(heartbeat.Seat{Node: [4]byte(m.cfg.Node[:4]), Mark: m.disk.Mark})
+}
+
+// lostSeniority reports whether p was declared gone after it had got its seat.
+func (m *membership) lostSeniority(p *peer) bool {
+	return slices.ContainsFunc(m.cfg.Members.Removals, func(r Removal) bool {
+		return r.Member == p.seat().Machine() && p.Seniority.Since.Compare(r.List) <= 0
+	})
+}
+
+// setMembers applies the removals. A silent peer that is newly declared gone counts as one that has left.
+func (m *Machine) setMembers(in Members) {
+	for _, p := range slices.Concat(m.peers, m.missing) {
+		isNews := func(r Removal) bool {
+			return r.Member == p.seat().Machine() && !slices.Contains(m.cfg.Members.Removals, r)
+		}
+		p.left = p.left || !m.isHeard(p) && slices.ContainsFunc(in.Removals, isNews)
+	}
+	m.cfg.Members, m.seatNews = in, true
+	m.noteSeated()
+}
+
+// handOverIfRemoved makes a removed master hand over as soon as a peer can take over. It works on until then.
+func (m *Machine) handOverIfRemoved() {
+	if m.wasRemoved() && m.CanHandOver(m.now, heartbeat.InstanceID{}) == nil {
+		m.beginHandover(Handover{Reason: removedText, Cause: CauseSwitchover}, false)
+	}
+}
+
+// isRetired reports whether this instance was removed, and no election can need its vote any more.
+func (m *leadership) isRetired() bool {
+	return m.wasRemoved() && !m.isListed(m.self()) && (m.fault != "" || m.votersStored())
 }

@@ -22,16 +22,16 @@ const (
 	proved
 )
 
-// judge returns the verdict on a log that is at least as good as those of the instances for which covers is true.
-func (m *standing) judge(covers func(*peer) bool) verdict {
-	earlier := m.earlierMayHaveLed()
+// checkLog returns the verdict on a log that is at least as good as those of the instances for which covers is true.
+func (m *eligibility) checkLog(covers func(*peer) bool) verdict {
+	earlier := m.lastMasterMayBeOld()
 	vouching := m.votesBy(func(p *peer) bool { return m.isListed(p) && m.vouches(p, covers) })
 	switch {
 	case vouching >= int(m.voters.Quorum) && !earlier:
 		return proved
 	case m.missingBorrower(covers) != nil:
 		return lacking
-	case earlier || m.earlierVotes() || !m.anyDurable():
+	case earlier || m.hasOldVoter() || !m.anyDurable():
 		return doubtful
 	}
 	// A disk that is away has what it acknowledged. Once all copies are here, there is nothing better to wait for.
@@ -46,7 +46,7 @@ func (m *standing) judge(covers func(*peer) bool) verdict {
 }
 
 // vouches reports whether every record that was committed with p's votes is in a covered log.
-func (m *standing) vouches(p *peer, covers func(*peer) bool) bool {
+func (m *eligibility) vouches(p *peer, covers func(*peer) bool) bool {
 	intact := func(q *peer) bool {
 		return covers(q) && (q.Copy.Flags.Has(heartbeat.CopyIntact) || !m.on(RuleIntact))
 	}
@@ -61,7 +61,7 @@ func (m *standing) vouches(p *peer, covers func(*peer) bool) bool {
 
 // missingBorrower returns the loan of a voter to a machine whose log is not covered, or nil. A machine that was
 // installed anew under the borrower's name counts, because the records will not come back then.
-func (m *standing) missingBorrower(covers func(*peer) bool) *heartbeat.Machine {
+func (m *eligibility) missingBorrower(covers func(*peer) bool) *heartbeat.Machine {
 	if !m.on(RuleLoan) {
 		return nil
 	}
@@ -82,36 +82,38 @@ func (m *standing) missingBorrower(covers func(*peer) bool) *heartbeat.Machine {
 }
 
 // mayBeClone reports whether p has the state of a voter under a new mark. The original may then have later records.
-func (m *standing) mayBeClone(p *peer) bool { return p.Seniority.Served && !m.isListed(p) }
+func (m *eligibility) mayBeClone(p *peer) bool { return p.Seniority.Served && !m.isListed(p) }
 
 // votersAreHere reports whether a quorum of the listed voters is heard. If none is, only renamed containers can elect a
 // master, and there is no original to wait for.
-func (m *standing) votersAreHere() bool { return m.votesBy(m.isHeardVoter) >= int(m.voters.Quorum) }
+func (m *eligibility) votersAreHere() bool { return m.votesBy(m.isHeardVoter) >= int(m.voters.Quorum) }
 
 // loanIsOut reports whether a voter has lent its votes, and has not got them back.
-func (m *standing) loanIsOut() bool {
+func (m *eligibility) loanIsOut() bool {
 	return m.anyInstance(func(p *peer) bool { return m.isHeardVoter(p) && !p.Copy.Sole.IsZero() })
 }
 
-func (m *standing) isHeardVoter(p *peer) bool { return m.isListed(p) && m.isPresent(p) && m.isHeard(p) }
+func (m *eligibility) isHeardVoter(p *peer) bool {
+	return m.isListed(p) && m.isPresent(p) && m.isHeard(p)
+}
 
 // anyInstance reports whether match is true for this instance or the latest process of another node.
-func (m *standing) anyInstance(match func(*peer) bool) bool {
+func (m *eligibility) anyInstance(match func(*peer) bool) bool {
 	return slices.ContainsFunc(m.allInstances(), func(p *peer) bool { return match(p) && m.isPresent(p) })
 }
 
 // anyDurable reports whether some voter's votes count only for what is on its disk.
-func (m *standing) anyDurable() bool {
+func (m *eligibility) anyDurable() bool {
 	return m.votesBy(func(p *peer) bool { return p.Copy.Flags.Has(heartbeat.CopyDurable) }) > 0
 }
 
-// earlierVotes reports whether a voter runs an earlier release, which can never vouch.
-func (m *standing) earlierVotes() bool {
+// hasOldVoter reports whether a voter runs an earlier release, which can never vouch.
+func (m *eligibility) hasOldVoter() bool {
 	return m.votesBy(func(p *peer) bool { return !p.commits() }) > 0
 }
 
-// earlierMayHaveLed reports whether the last master may have run a release that acknowledges without a quorum.
-func (m *standing) earlierMayHaveLed() bool {
+// lastMasterMayBeOld reports whether the last master may have run a release that acknowledges without a quorum.
+func (m *eligibility) lastMasterMayBeOld() bool {
 	if m.state == heartbeat.StateOpening {
 		return m.term.earlier
 	}
@@ -123,14 +125,14 @@ func (m *standing) earlierMayHaveLed() bool {
 }
 
 // canCover reports whether this instance can expect to get all records of p's log.
-func (m *standing) canCover(p *peer) bool {
+func (m *eligibility) canCover(p *peer) bool {
 	return p == &m.me || m.confirmed(p) && (!p.refused || !m.log.Less(p.Log))
 }
 
 // hasCovered reports whether this new master has all records of p's log. The packet that says how far that log
 // goes must have been sent after the claim was won, because until then the last master may have added to it. The
 // database witness has no log, and reports its loan with its vote.
-func (m *standing) hasCovered(p *peer) bool {
+func (m *eligibility) hasCovered(p *peer) bool {
 	switch {
 	case p == &m.me:
 		return true
@@ -141,15 +143,15 @@ func (m *standing) hasCovered(p *peer) bool {
 	return fresh && !m.log.Less(p.Log) && !m.log.Less(p.target)
 }
 
-// prospect returns the verdict that this slave can expect if it wins a claim now.
-func (m *standing) prospect() verdict {
+// expectedVerdict returns the verdict that this slave can expect if it wins a claim now.
+func (m *eligibility) expectedVerdict() verdict {
 	switch {
 	case m.hasLastTerm():
 		return proved
 	case !m.commits():
 		return doubtful
 	}
-	return m.judge(m.canCover)
+	return m.checkLog(m.canCover)
 }
 
 // mayOpen reports whether a new master that has nothing more to copy may start its work. If it cannot get the
@@ -161,7 +163,7 @@ func (m *Machine) mayOpen() bool {
 	}
 	v := proved
 	if !t.hasAllAcknowledged(m.log) && m.on(RuleProof) {
-		v = m.judge(m.hasCovered)
+		v = m.checkLog(m.hasCovered)
 	}
 	if v == proved {
 		t.sure = true
@@ -175,7 +177,7 @@ func (m *Machine) mayOpen() bool {
 	if m.now-t.grewAt < m.t.Down {
 		// A voter without a copy answers as soon as it runs, and may spare the operator a warning.
 		inSight := func(p *peer) bool { return m.canCover(p) || m.anyDurable() && p.keepsNoCopy() }
-		return !refuses && m.judge(inSight) <= v
+		return !refuses && m.checkLog(inSight) <= v
 	}
 	if refuses = refuses || m.givesWay(); refuses {
 		m.lose(CauseCache, "committed records of the cache may be missing here", heartbeat.InstanceID{})
@@ -201,11 +203,11 @@ func (m *Machine) givesWay() bool {
 	return false
 }
 
-// lackingText says why this slave does not claim although there is no master, or "" if no record keeps it from
+// missingRecordsText says why this slave does not claim although there is no master, or "" if no record keeps it from
 // claiming.
-func (m *standing) lackingText() string {
+func (m *eligibility) missingRecordsText() string {
 	const remedy = "; if it is lost for good, promote --force goes on without them"
-	if !m.commits() || m.prospect() != lacking {
+	if !m.commits() || m.expectedVerdict() != lacking {
 		return ""
 	}
 	sole := m.missingBorrower(m.canCover)
@@ -230,7 +232,24 @@ func (m *standing) lackingText() string {
 
 // showsPast reports whether the packet shows that the cluster had records, or voters, before this instance came. A
 // voter without a copy may be the only one that is left of that time.
-func (m *tenure) showsPast(p *heartbeat.Packet) bool {
+func (m *leadership) showsPast(p *heartbeat.Packet) bool {
 	_, listed := p.Voters.Find(heartbeat.Seat{Node: [4]byte(m.cfg.Node[:4]), Mark: m.disk.Mark})
 	return p.Log != heartbeat.LogPos{} || p.Voters.Epoch > 0 && !listed
+}
+
+// A cluster that is restored from a backup has a log before it has voters. See PROTOCOL.md §6.11.
+
+// awaitsFirstCopy reports whether this instance has joined a cluster that has had a term, and has neither its voters
+// nor any of its records yet. It then claims only if all founders are here, and none of them has records.
+func (m *eligibility) awaitsFirstCopy() bool {
+	joined := m.cfg.Founding != FoundByVotes && m.cfg.Kept && m.on(RuleFounding)
+	if !joined || m.agreed() || m.disk.Reigned == 0 || m.log != (heartbeat.LogPos{}) {
+		return false
+	}
+	return m.lacksAllRecords(m.log) || !m.foundersAreHere()
+}
+
+// hasRestoredLog reports whether this copy is the backup from which the cluster begins, and no term has followed.
+func (m *eligibility) hasRestoredLog() bool {
+	return m.disk.Restored > 0 && m.disk.Restored == m.disk.Reigned && m.log.Epoch == m.disk.Restored
 }

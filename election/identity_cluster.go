@@ -9,6 +9,59 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
+// An empty disk does not show that the cluster is new: its other machines may be off, or behind a firewall. So the
+// caller declares whether this instance may found the cluster. See PROTOCOL.md §6.11.
+
+// Founding says when an instance that knows of no term may become the first master of its cluster.
+type Founding uint8
+
+// These are the values of Config.Founding.
+const (
+	FoundByVotes Founding = iota // as soon as it has the votes
+	FoundWithAll                 // only while it is in contact with all [Founders]
+	FoundNever                   // never, because the cluster exists already
+)
+
+// Founders is the input that lists the machines with which the cluster was set up, for [FoundWithAll].
+type Founders struct {
+	// Others has the addresses of each machine except this one. A machine without an address counts as absent.
+	Others [][]netip.Addr
+}
+
+// awaitsCluster reports whether this instance knows nothing of its cluster, and must not found it.
+func (m *leadership) awaitsCluster() bool {
+	if m.cfg.Founding == FoundByVotes || m.agreed() || m.disk.Reigned > 0 || !m.on(RuleFounding) {
+		return false
+	}
+	return m.cfg.Founding == FoundNever || !m.foundersAreHere()
+}
+
+// foundersAreHere reports whether this instance is in contact with all founders. They are new then, because it would
+// have learned of a term from any other. It counts the votes too, since one name may stand for several machines.
+func (m *leadership) foundersAreHere() bool {
+	if m.founders == nil {
+		return false
+	}
+	for _, addrs := range m.founders.Others {
+		if !slices.ContainsFunc(m.peers, func(p *peer) bool { return m.confirmed(p) && p.isAt(addrs) }) {
+			return false
+		}
+	}
+	votes := m.votesBy(func(p *peer) bool { return p == &m.me || m.confirmed(p) && !p.isWitness() })
+	if m.cfg.Store { // the database votes only once there is a master
+		votes++
+	}
+	return votes >= 2*int(m.cfg.Quorum)-1
+}
+
+// isAt reports whether the peer sends from one of the addresses, or announces one of them, as it does behind NAT.
+func (p *peer) isAt(addrs []netip.Addr) bool {
+	plain := func(a netip.Addr) netip.Addr { return a.Unmap().WithZone("") }
+	return slices.ContainsFunc(addrs, func(a netip.Addr) bool {
+		return plain(a) == plain(p.addr.Addr()) || plain(a) == plain(p.Cache.Addr())
+	})
+}
+
 // Empty instances that are cut off may found a second cluster with the same name and key. Epochs and logs of two
 // clusters cannot be compared, so agreed voters take no part in the other one. See PROTOCOL.md §6.11.
 
@@ -27,7 +80,7 @@ type Stranger struct {
 func lineage(v *heartbeat.Voters) uint32 { return v.N &^ 0xffff }
 
 // firstListNumber returns the number of the first list of voters in this master's epoch.
-func (m *tenure) firstListNumber() uint32 {
+func (m *leadership) firstListNumber() uint32 {
 	if inherited := lineage(&m.voters); inherited != 0 {
 		return inherited
 	}
@@ -44,7 +97,7 @@ func areRelated(v, w *heartbeat.Voters) bool {
 }
 
 // isForeign reports whether the sender of p has a past in which this instance's agreed voters had no part.
-func (m *tenure) isForeign(p *heartbeat.Packet) bool {
+func (m *leadership) isForeign(p *heartbeat.Packet) bool {
 	if _, listed := m.voters.Find(heartbeat.Seat{Node: [4]byte(p.Node[:4]), Mark: p.Mark}); listed {
 		return false
 	}
@@ -87,13 +140,13 @@ func (m *Machine) screenStranger(p *heartbeat.Packet, from netip.AddrPort) (drop
 }
 
 // hasNothingToLose reports whether this instance has only picked up a list of voters, perhaps from a stranger.
-func (m *standing) hasNothingToLose() bool {
+func (m *eligibility) hasNothingToLose() bool {
 	return !m.disk.Served && !m.followed && !hasPast(m.state, m.disk.Reigned, m.log)
 }
 
 // isOutsideOf reports whether this instance, which has no agreed list, is a stranger to the voters in p. That ends
 // when the log of their master has replaced its own.
-func (m *standing) isOutsideOf(p *heartbeat.Packet) bool {
+func (m *eligibility) isOutsideOf(p *heartbeat.Packet) bool {
 	_, listed := p.Voters.Find(m.self().seat())
 	hasMastersLog := p.Master.Instance == m.follow.Instance && p.Master.Epoch == m.log.Epoch &&
 		m.log.Epoch >= m.disk.Reigned
@@ -101,7 +154,7 @@ func (m *standing) isOutsideOf(p *heartbeat.Packet) bool {
 }
 
 // isOutside reports whether this instance has no agreed list, and receives the packets of voters that reject it.
-func (m *tenure) isOutside() bool { return !m.agreed() && len(m.strangers) > 0 }
+func (m *leadership) isOutside() bool { return !m.agreed() && len(m.strangers) > 0 }
 
 // giveWayToVoters ends a claim or a term that the agreed voters of the cluster have no part in.
 func (m *Machine) giveWayToVoters() {

@@ -1,6 +1,7 @@
 package election
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -55,22 +56,22 @@ func (m *Machine) yield(pe *peer, why string) {
 // packets carry that higher epoch, which makes the current master move to a new one.
 func (m *Machine) recordTerm(epoch uint64, by heartbeat.InstanceID) {
 	switch {
-	case epoch < m.disk.Reigned || epoch == m.disk.Reigned && by == m.reignedBy:
-	case epoch > m.disk.Reigned || m.reignedBy.IsZero():
-		m.disk.Reigned, m.reignedBy = epoch, by
+	case epoch < m.disk.Reigned || epoch == m.disk.Reigned && by == m.lastMaster:
+	case epoch > m.disk.Reigned || m.lastMaster.IsZero():
+		m.disk.Reigned, m.lastMaster = epoch, by
 		if m.disk.Granted == epoch && m.disk.GrantedTo != by { // this instance had voted for another one, whose claim failed; after a restart, New must not count that one as master too
 			m.disk.GrantedTo = by
 			m.store()
 		}
 	default:
-		m.disk.Reigned, m.reignedBy = min(epoch+1, heartbeat.MaxEpoch), heartbeat.InstanceID{}
+		m.disk.Reigned, m.lastMaster = min(epoch+1, heartbeat.MaxEpoch), heartbeat.InstanceID{}
 		m.store()
 	}
 }
 
 // inConflict reports whether there seems to be another master: this instance receives its packets, or a peer
 // has reported it.
-func (m *tenure) inConflict() bool {
+func (m *leadership) inConflict() bool {
 	return m.rival.last > 0 && m.now-m.rival.last < m.t.Down ||
 		slices.ContainsFunc(m.peers, func(p *peer) bool { return p.conflictAt > 0 && m.isHeard(p) })
 }
@@ -111,54 +112,84 @@ func (m *Machine) checkIsolation() {
 // earlier, and is not known to have stopped.
 func (p *peer) mayBeCutOff() bool { return p.everConfirmed && !p.left && !p.gone && !p.refused }
 
-// tickMaintenance ends the maintenance window once it has expired. During the window, automatic failover is
-// off.
-func (m *Machine) tickMaintenance() {
-	if m.maintenance.until > 0 && m.now >= m.maintenance.until {
-		m.maintenance.until = 0
-		m.turn = turn{}
-		m.backoffUntil = max(m.backoffUntil, m.now)
-		m.event(Event{Type: EventMaintenance, Detail: "ended"})
-	}
-}
-
-func (m *standing) inMaintenance() bool { return m.now < m.maintenance.until }
-
-func (m *standing) publishedMaintenance() heartbeat.Maintenance {
-	return heartbeat.Maintenance{Version: m.maintenance.version, Left: max(0, m.maintenance.until-m.now)}
-}
-
 // maxMaintenance is the longest maintenance that fits into a packet, which has 32 bits for the remaining
 // milliseconds.
 const maxMaintenance = 49 * 24 * time.Hour
 
-func (m *Machine) setMaintenance(in SetMaintenance) {
-	m.maintenance.version = max(m.maintenance.version+1, in.At)
-	m.changeMaintenance(min(in.For, maxMaintenance))
-	m.sendEverywhere(heartbeat.KindHeartbeat)
+// rank is the priority of a master in a conflict between two masters. A master that was elected in isolation
+// (lone) loses to one that was not. Otherwise the greater epoch wins, and then the greater instance id.
+//
+// A master was elected in isolation if its network link was down, or if it had not received any packet yet.
+type rank struct {
+	lone     bool
+	epoch    uint64
+	instance heartbeat.InstanceID
 }
 
-// learnMaintenance adopts the maintenance window from a peer's packet if its version is newer than ours. With
-// equal versions, an active window wins over one that has ended.
-func (m *Machine) learnMaintenance(p heartbeat.Maintenance) {
-	s := &m.maintenance
-	if p.Version > s.version || p.Version == s.version && !m.inMaintenance() && p.Left > m.t.Down {
-		s.version = p.Version
-		m.changeMaintenance(p.Left)
+// outranks reports whether a master with rank r wins a conflict against one with rank s.
+//
+// Time as master and the number of slaves deliberately do not count. After a network partition they would let
+// the old master win, which would discard the work that the new master has done since.
+func (r rank) outranks(s rank) bool {
+	return cmp.Or(compareBool(s.lone, r.lone), cmp.Compare(r.epoch, s.epoch), compareID(r.instance, s.instance)) > 0
+}
+
+// rankOf returns a master's priority in a conflict between two masters. A master that was elected in
+// isolation (lone) ranks lower, but only if all peers run a release that knows this rule.
+func (m *membership) rankOf(lone bool, epoch uint64, id heartbeat.InstanceID) rank {
+	return rank{lone && m.allSendTraits() && m.on(RuleLone), epoch, id}
+}
+
+// allSendTraits reports whether every peer's packets have the Traits field. Instances that run the first
+// release of interlok-ha do not send it.
+func (m *membership) allSendTraits() bool {
+	return !slices.ContainsFunc(m.peers, func(p *peer) bool { return !p.left && !p.gone && !p.Traits.Has(heartbeat.TraitTold) })
+}
+
+func (m *leadership) ownRank() rank { return m.rankOf(m.term.lone, m.term.epoch, m.cfg.Self) }
+
+// noteFollower clears term.lone if the sender of p follows this master. A master that has a follower no
+// longer counts as isolated (see rank).
+func (m *leadership) noteFollower(p *heartbeat.Packet) {
+	if m.state.Reigns() && p.Master.Instance == m.cfg.Self && !p.State.Reigns() && p.State != heartbeat.StateClaiming {
+		m.term.lone = false
 	}
 }
 
-func (m *Machine) changeMaintenance(d time.Duration) {
-	was, detail := m.inMaintenance(), "ended"
-	m.maintenance.until = 0
-	if d > 0 {
-		m.maintenance.until, detail = m.now+d, "for "+d.String()
+// alone reports whether this newly started instance has heard from too few peers to try to become master.
+// That is the case if a new cluster still lacks voters, or if no packet has arrived and the network may not
+// be up yet.
+func (m *leadership) alone() bool {
+	if m.isFirst() && m.votesHeard() < m.votesNeeded() {
+		return true
 	}
-	m.store()
-	if was || d > 0 {
-		m.event(Event{Type: EventMaintenance, Detail: detail})
+	// An instance whose own votes are a majority need not wait for the network.
+	enough := m.cfg.Quorum > 0 && m.votesOf(m.self()) >= m.votesNeeded()
+	return m.heardAt == 0 && !enough && (m.cfg.Acquainted || m.disk.Reigned > 0 && !m.disk.Solo) && m.on(RuleAlone)
+}
+
+// rival is a second master that this instance has learned of from a peer that follows it.
+type rival struct {
+	id    heartbeat.InstanceID
+	since time.Duration
+	last  time.Duration
+}
+
+// handleRival handles a peer's report that it follows a different master. This master steps down if the other
+// one outranks it. Without this, both would stay master and keep raising their epochs.
+func (m *Machine) handleRival(pe *peer, s heartbeat.Sighting) {
+	r := &m.rival
+	if m.cfg.Quorum > 0 || !m.confirmed(pe) || !m.on(RuleShared) {
+		return
 	}
-	if d > 0 && m.state == heartbeat.StateClaiming && m.claim.kind != claimForced {
-		m.withdraw("maintenance")
+	if r.id != s.Instance || m.now-r.last > m.t.Down {
+		*r = rival{id: s.Instance, since: m.now}
+		m.event(Event{Type: EventConflict, Peer: s.Instance, Epoch: s.Epoch, Detail: pe.Name + " follows it"})
+	}
+	r.last = m.now
+	if m.now-r.since >= m.t.Delay && m.rankOf(pe.Traits.Has(heartbeat.TraitLone), s.Epoch, s.Instance).outranks(m.ownRank()) {
+		m.rival = rival{}
+		m.lose(CauseConflict, "a peer follows another master, which outranks this one", s.Instance)
+		m.followRelayed(s)
 	}
 }

@@ -1,6 +1,7 @@
 package election
 
 import (
+	"bytes"
 	"cmp"
 	"slices"
 	"strconv"
@@ -45,7 +46,7 @@ func (m *Machine) tickSlave() {
 	if m.now < base {
 		if base >= never && !m.betterCopyExists() {
 			const unsure = "no instance surely holds all that was acknowledged: bring one back, or promote --force"
-			m.noteNoCandidate(cmp.Or(m.lackingText(), unsure))
+			m.noteNoCandidate(cmp.Or(m.missingRecordsText(), unsure))
 		}
 		return
 	}
@@ -133,25 +134,25 @@ func (m *Machine) claimBase() (base, slot time.Duration) {
 			base = max(base, m.promise.until)
 		}
 	}
-	base += m.sureWait()
+	base += m.waitForBetterCopy()
 	return base, slot
 }
 
 // listen keeps this instance from becoming master for the time d, so that it can find out whether there is a
 // master.
-func (m *standing) listen(d time.Duration) {
+func (m *eligibility) listen(d time.Duration) {
 	m.listenFrom = m.now
 	m.listenUntil = max(m.listenUntil, m.now+d)
 }
 
 // heardSinceListening reports whether a packet from the given peer has arrived since the last call of
 // [standing.listen].
-func (m *standing) heardSinceListening(id heartbeat.InstanceID) bool {
+func (m *eligibility) heardSinceListening(id heartbeat.InstanceID) bool {
 	pe := m.peer(id)
 	return pe != nil && pe.heardAt > m.listenFrom
 }
 
-func (m *tenure) diedProved() bool { return m.follow.over && !m.follow.obituary.Instance.IsZero() }
+func (m *leadership) diedProved() bool { return m.follow.over && !m.follow.obituary.Instance.IsZero() }
 
 // candidate reports whether the configuration allows this instance to become master. If a quorum is
 // configured, the instance must also be a voter.
@@ -160,7 +161,7 @@ func (m *membership) candidate() bool {
 }
 
 // pause returns why this instance is temporarily barred from becoming master, or "" if it is not.
-func (m *standing) pause() string {
+func (m *eligibility) pause() string {
 	switch {
 	case m.wasRemoved() && !m.state.Reigns():
 		return removedText
@@ -231,4 +232,75 @@ func (m *Machine) handleClaim(pe *peer, p *heartbeat.Packet) {
 			pe.backoffUntil = m.now + max(m.t.Backoff, pe.Delay*3)
 		}
 	}
+}
+
+func compareID(a, b heartbeat.InstanceID) int { return bytes.Compare(a[:], b[:]) }
+
+// claimOrder is the sort key for candidates: the candidate with the lowest key should become master. PROTOCOL.md §5
+// calls it K.
+type claimOrder struct {
+	successor bool // the previous master has named this instance as its successor
+	partial   bool // this instance's copy of the cache is incomplete
+	sure      bool // this instance's copy of the cache surely has everything that the previous master acknowledged
+	burden    int  // how much speaks against this instance as master, see heartbeat.Reasons.Burden; 0 = nothing
+	position  uint16
+	n         uint64
+	instance  heartbeat.InstanceID
+}
+
+func compareKey(a, b claimOrder) int {
+	return cmp.Or(
+		-compareBool(a.successor, b.successor),
+		compareBool(a.partial, b.partial),
+		-compareBool(a.sure, b.sure),
+		cmp.Compare(a.burden, b.burden),
+		cmp.Compare(positionOrder(a.position), positionOrder(b.position)),
+		-cmp.Compare(a.n, b.n),
+		compareID(a.instance, b.instance),
+	)
+}
+
+// positionOrder returns the sort key for a value of failover.slave.position. The value 0 means "not
+// configured" and sorts last, because the unsigned subtraction wraps around.
+func positionOrder(position uint16) uint16 { return position - 1 }
+
+func compareBool(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return 1
+	}
+	return -1
+}
+
+func (m *eligibility) ownKey() claimOrder {
+	return claimOrder{partial: m.copyIsPartial(), sure: m.hasAllPuts(), burden: m.unready.Burden(), position: m.cfg.Position, n: m.log.N, instance: m.cfg.Self}
+}
+
+func (m *eligibility) peerKey(p *peer) claimOrder {
+	return claimOrder{partial: m.peerCopyIsPartial(p), sure: p.Flags.Has(heartbeat.FlagSure), burden: p.Why().Burden(), position: p.Position, n: p.Log.N, instance: p.Instance}
+}
+
+// claimKey returns the sort key of the candidate that sent the packet p.
+func claimKey(p *heartbeat.Packet) claimOrder {
+	return claimOrder{
+		successor: !p.Resigned.Heir.IsZero() && p.Resigned.Heir == p.Instance,
+		partial:   p.Flags.Has(heartbeat.FlagCopying),
+		sure:      p.Flags.Has(heartbeat.FlagSure),
+		position:  p.Order.Position, n: p.Order.N, instance: p.Instance,
+	}
+}
+
+// claimRank returns the number of peers that should try to become master before this instance.
+func (m *eligibility) claimRank() int {
+	n, own := 0, m.ownKey()
+	for _, p := range m.peers {
+		k := m.peerKey(p)
+		k.sure = k.sure || own.sure // if the local copy surely has all acknowledged records, assume the same of the peer's copy, because the peer may not know of the master's death yet
+		if m.confirmed(p) && eligible(p) && p.Instance != m.follow.Instance && compareKey(k, own) < 0 {
+			n++
+		}
+	}
+	return n
 }

@@ -45,7 +45,7 @@ type Committed struct {
 // commits reports whether the caller commits the cache's records by a quorum of voters.
 func (m *membership) commits() bool { return m.cfg.Commits && m.cfg.Quorum > 0 }
 
-func (m *standing) noteCommitted(in Committed) {
+func (m *eligibility) noteCommitted(in Committed) {
 	if in.Seq == m.holders.Seq {
 		m.term.committed = in
 		m.seatNews = true
@@ -69,7 +69,7 @@ func (m *Machine) publishHolders() {
 	m.out.Holders = &m.holders
 }
 
-func (m *standing) presentHolders(slaves []Holder) Holders {
+func (m *eligibility) presentHolders(slaves []Holder) Holders {
 	h := Holders{Quorum: int(m.voters.Quorum), Slaves: slaves, Forced: m.forced()}
 	for _, p := range m.allInstances() {
 		votes := m.votesOf(p)
@@ -101,14 +101,14 @@ func (h *Holders) same(o *Holders) bool {
 }
 
 // isComplete reports whether p surely has every record that was committed before the holders last changed.
-func (m *standing) isComplete(p *peer) bool {
+func (m *eligibility) isComplete(p *peer) bool {
 	c := &m.term.committed
 	return c.Seq == m.holders.Seq && slices.Contains(c.Complete, p.Instance)
 }
 
 // keepsCommitted reports whether the master may change the list of voters to v. It may if the voters of v that can
 // lack a committed record are no quorum, so that they cannot elect a master among themselves.
-func (m *standing) keepsCommitted(v heartbeat.Voters) bool {
+func (m *eligibility) keepsCommitted(v heartbeat.Voters) bool {
 	if !m.commits() || !m.on(RuleCatchUp) {
 		return true
 	}
@@ -134,14 +134,14 @@ func (m *standing) keepsCommitted(v heartbeat.Voters) bool {
 }
 
 // answersForCommitted reports whether p has the committed records, or has stored that this master has them.
-func (m *standing) answersForCommitted(p *peer) bool { return m.isComplete(p) || m.lends(p) }
+func (m *eligibility) answersForCommitted(p *peer) bool { return m.isComplete(p) || m.lends(p) }
 
 // promisesRecords reports whether the settings rank the cache above the service. Where they do not, a cache that
 // cannot replicate, perhaps because its port is closed, must not keep a machine from getting its vote.
-func (m *standing) promisesRecords() bool { return m.logSync || m.copy.Has(heartbeat.CopyDurable) }
+func (m *eligibility) promisesRecords() bool { return m.logSync || m.copy.Has(heartbeat.CopyDurable) }
 
 // isPresent reports whether p is this instance, or the latest process of another node.
-func (m *tenure) isPresent(p *peer) bool { return p == &m.me || m.isLatest(p) }
+func (m *leadership) isPresent(p *peer) bool { return p == &m.me || m.isLatest(p) }
 
 // commitState is what a master knows of the commits of its term.
 type commitState struct {

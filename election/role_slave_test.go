@@ -9,14 +9,14 @@ import (
 // TestOrderK: PROTOCOL.md §5, each part decides before those below it.
 func TestOrderK(t *testing.T) {
 	one, two := heartbeat.InstanceID{1}, heartbeat.InstanceID{2}
-	for i, c := range []struct{ first, later key }{
-		{key{successor: true, instance: two}, key{sure: true, position: 1, n: 9, instance: one}},
-		{key{sure: true, instance: two}, key{position: 1, n: 9, instance: one}},
-		{key{instance: two}, key{burden: 1, position: 1, n: 9, instance: one}},
-		{key{position: 1, instance: two}, key{position: 2, n: 9, instance: one}},
-		{key{position: 65535, instance: two}, key{position: 0, n: 9, instance: one}},
-		{key{n: 9, instance: two}, key{n: 8, instance: one}},
-		{key{instance: one}, key{instance: two}},
+	for i, c := range []struct{ first, later claimOrder }{
+		{claimOrder{successor: true, instance: two}, claimOrder{sure: true, position: 1, n: 9, instance: one}},
+		{claimOrder{sure: true, instance: two}, claimOrder{position: 1, n: 9, instance: one}},
+		{claimOrder{instance: two}, claimOrder{burden: 1, position: 1, n: 9, instance: one}},
+		{claimOrder{position: 1, instance: two}, claimOrder{position: 2, n: 9, instance: one}},
+		{claimOrder{position: 65535, instance: two}, claimOrder{position: 0, n: 9, instance: one}},
+		{claimOrder{n: 9, instance: two}, claimOrder{n: 8, instance: one}},
+		{claimOrder{instance: one}, claimOrder{instance: two}},
 	} {
 		if compareKey(c.first, c.later) >= 0 || compareKey(c.later, c.first) <= 0 || compareKey(c.first, c.first) != 0 {
 			t.Errorf("%d: %+v does not go before %+v", i, c.first, c.later)

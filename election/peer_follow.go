@@ -25,14 +25,14 @@ type following struct {
 
 // masterUntil returns the time at which this instance will consider its master dead, if the master stays
 // silent. It uses the longer of the two instances' leases, so that the master has surely stopped by then.
-func (m *tenure) masterUntil() time.Duration {
+func (m *leadership) masterUntil() time.Duration {
 	if m.follow.Instance.IsZero() || m.follow.over {
 		return 0
 	}
 	return m.follow.at + max(m.t.Down, m.follow.lease)
 }
 
-func (m *tenure) masterLive() bool { return m.now < m.masterUntil() }
+func (m *leadership) masterLive() bool { return m.now < m.masterUntil() }
 
 // handleMaster processes a packet from a peer that is master.
 func (m *Machine) handleMaster(pe *peer) {

@@ -7,6 +7,61 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
+// pendingRequest is an operator's order that this instance sends to the master, because only the master can
+// carry it out. The packet may be lost, so it is sent repeatedly for a while.
+type pendingRequest struct {
+	master heartbeat.InstanceID // master to which the order is sent; zero = no order is pending
+	to     heartbeat.InstanceID // successor that the operator wants; zero = the best one
+	forced bool
+	next   time.Duration
+	until  time.Duration
+}
+
+// requestFor is how long this instance keeps resending a hand-over request to the master.
+const requestFor = time.Second
+
+// request begins a hand-over to the given instance, if this one is master. Otherwise it sends the order to
+// the master.
+func (m *Machine) request(to heartbeat.InstanceID, forced bool) {
+	if m.state == heartbeat.StateMaster {
+		m.beginHandover(Handover{To: to, Reason: "asked by an operator", Cause: CauseSwitchover}, false)
+		return
+	}
+	if m.masterLive() && !m.state.Reigns() && (m.cfg.Signed || forced) {
+		m.pending = pendingRequest{master: m.follow.Instance, to: to, forced: forced, next: m.now, until: m.now + requestFor}
+	}
+}
+
+// tickRequest resends an operator's hand-over request to the master, until the master changes or the request
+// expires.
+func (m *Machine) tickRequest() {
+	w := &m.pending
+	pe := m.peer(w.master)
+	if m.now >= w.until || m.follow.Instance != w.master || !m.masterLive() || pe == nil {
+		*w = pendingRequest{}
+		return
+	}
+	if m.now < w.next {
+		return
+	}
+	w.next = m.now + m.t.Prepared/4
+	m.sendTo(heartbeat.KindRequest, pe.addr)
+	p := m.out.Send[len(m.out.Send)-1].Packet
+	p.Resigned = heartbeat.Resignation{Heir: w.to}
+	p.Flags.Set(w.forced, heartbeat.FlagForced)
+}
+
+// handleRequest starts a hand-over that an operator has requested through another instance. It ignores
+// retransmissions of a request that has already failed.
+func (m *Machine) handleRequest(pe *peer, p *heartbeat.Packet) {
+	r, to := m.refusedRequest, p.Resigned.Heir
+	if m.state != heartbeat.StateMaster || m.handover.active || (!m.cfg.Signed || p.Unsigned) && !p.Flags.Has(heartbeat.FlagForced) ||
+		r.master == pe.Instance && r.to == to && m.now < r.until {
+		return
+	}
+	m.startHandover(handover{to: to, reason: "asked by an operator", cause: CauseSwitchover, by: pe.Instance})
+}
+
 // With a quorum, a successor has to store its claim. So it completes a test write before it answers READY, while the
 // master goes on working. See PROTOCOL.md §6.6.
 
@@ -32,7 +87,7 @@ type writer struct {
 }
 
 // testWriteNumber returns the number under which PREPARE requests a test write, or 0 if none is needed.
-func (m *standing) testWriteNumber() uint64 {
+func (m *eligibility) testWriteNumber() uint64 {
 	if m.cfg.Quorum == 0 {
 		return 0
 	}
@@ -69,7 +124,7 @@ func (m *Machine) testWriteStored() {
 }
 
 // noteTestWrite extends the time for the successor's answer if p announces its test write.
-func (m *standing) noteTestWrite(pe *peer, p *heartbeat.Packet) {
+func (m *eligibility) noteTestWrite(pe *peer, p *heartbeat.Packet) {
 	h := &m.handover
 	notice := heartbeat.Resignation{Heir: pe.Instance, Epoch: h.saveSeq}
 	if m.state != heartbeat.StateMaster || h.successor != pe.Instance || p.Resigned != notice {
@@ -82,14 +137,14 @@ func (m *standing) noteTestWrite(pe *peer, p *heartbeat.Packet) {
 }
 
 // awaitsTestWrite reports whether a peer may yet complete its test write.
-func (m *standing) awaitsTestWrite() bool {
+func (m *eligibility) awaitsTestWrite() bool {
 	return slices.ContainsFunc(m.handover.writers, func(w writer) bool {
 		return m.now < w.since+testWriteWait && m.isHeard(w.peer) && !w.Why().Has(heartbeat.ReasonDisk)
 	})
 }
 
 // whyNoSuccessor explains a hand-over that has failed.
-func (m *standing) whyNoSuccessor() string {
+func (m *eligibility) whyNoSuccessor() string {
 	for _, w := range m.handover.writers {
 		if m.isHeard(w.peer) {
 			return "the disk of " + w.Name + " has not completed a write to its state directory"

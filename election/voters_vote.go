@@ -20,16 +20,16 @@ type promise struct {
 	renews  uint64 // earlier epoch for which the same instance had the vote; packets contain it until the new epoch is stored
 }
 
-func (m *tenure) promised() bool { return !m.promise.to.IsZero() && m.now < m.promise.until }
+func (m *leadership) promised() bool { return !m.promise.to.IsZero() && m.now < m.promise.until }
 
 // voteIsFree reports whether this instance may vote for itself.
-func (m *tenure) voteIsFree() bool {
+func (m *leadership) voteIsFree() bool {
 	return m.now >= m.embargoUntil && (!m.promised() || m.promise.to == m.cfg.Self)
 }
 
 // renewOwnPromise makes this instance vote for itself. It is called whenever this instance asks the others
 // for their votes.
-func (m *tenure) renewOwnPromise() {
+func (m *leadership) renewOwnPromise() {
 	if m.cfg.Quorum > 0 {
 		m.promise = promise{to: m.cfg.Self, seq: m.seq, until: m.now + m.t.Down}
 	}
@@ -88,7 +88,7 @@ func (m *Machine) vote(pe *peer, p *heartbeat.Packet) {
 // publishedVote returns the vote to put into outgoing packets. A vote for a new epoch is sent only after it
 // has been saved to disk. Until then, packets keep renewing the vote for the old epoch. Otherwise the
 // master's lease could expire while a slow disk delays the new vote.
-func (m *tenure) publishedVote() (v heartbeat.Sighting) {
+func (m *leadership) publishedVote() (v heartbeat.Sighting) {
 	p := &m.promise
 	if v.Epoch = m.disk.Granted; !m.isStored(p.saveSeq) {
 		v.Epoch = p.renews
@@ -123,14 +123,14 @@ func (m *Machine) freePromise(p *heartbeat.Packet) {
 // votesUntil returns the time at which this instance loses its majority for the given epoch, unless votes are
 // renewed. A vote is valid for one lease from the time it was requested. Only votes that answer packet number
 // firstSeq or a later one count.
-func (m *tenure) votesUntil(firstSeq, epoch uint64) time.Duration {
+func (m *leadership) votesUntil(firstSeq, epoch uint64) time.Duration {
 	return max(m.groupVotesUntil(firstSeq, epoch, true), m.groupVotesUntil(firstSeq, epoch, false))
 }
 
 // groupVotesUntil is like votesUntil, but counts only one group of voters. If original is true, it counts
 // those that still have the state directory with which they became voters. Otherwise it counts the
 // reinstalled ones, which have the same name but a new state directory.
-func (m *tenure) groupVotesUntil(firstSeq, epoch uint64, original bool) time.Duration {
+func (m *leadership) groupVotesUntil(firstSeq, epoch uint64, original bool) time.Duration {
 	type ballot struct {
 		at   time.Duration
 		seat int
@@ -169,7 +169,7 @@ func (m *tenure) groupVotesUntil(firstSeq, epoch uint64, original bool) time.Dur
 
 // promisedBeforeRestart reports whether this master has an unexpired vote from before the given voter's
 // restart. A vote is exclusive until it expires, so the voter cannot have voted for another instance since.
-func (m *tenure) promisedBeforeRestart(pe *peer) bool {
+func (m *leadership) promisedBeforeRestart(pe *peer) bool {
 	return m.state.Reigns() && slices.ContainsFunc(m.peers, func(p *peer) bool {
 		at, ok := m.sentAt(p.ackSeq)
 		return ok && p.Node == pe.Node && p.ackSeq >= m.term.firstSeq && m.now < at+m.lease()
@@ -178,7 +178,7 @@ func (m *tenure) promisedBeforeRestart(pe *peer) bool {
 
 // votesHeard returns the number of votes of the reachable voters, including this instance. It sums original
 // and reinstalled voters separately (see groupVotesUntil), and returns the larger total.
-func (m *tenure) votesHeard() int {
+func (m *leadership) votesHeard() int {
 	instances := 0
 	sure := m.votesBy(func(p *peer) bool { return m.confirmed(p) && m.isListed(p) })
 	others := m.votesBy(func(p *peer) bool {
@@ -199,7 +199,7 @@ func (m *tenure) votesHeard() int {
 const ByForce = "; if the others are surely dead, and not just out of reach: promote --force"
 
 // votesMissing returns a text for operators, which says why there are too few votes and what can be done.
-func (m *tenure) votesMissing() string {
+func (m *leadership) votesMissing() string {
 	heard := m.votesHeard()
 	text := countVotes(heard) + " heard, " + countVotes(m.votesNeeded()) + " needed"
 	switch {
@@ -228,4 +228,59 @@ func countVotes(n int) string {
 		return "1 vote is"
 	}
 	return strconv.Itoa(n) + " votes are"
+}
+
+// A claim and a vote are stored before they are sent, and a sync may take many leases. So an instance says in its
+// packets that it is storing one, and the others wait only for those that say so. See PROTOCOL.md §6.2.
+
+// diskWait limits that wait, because a disk may hang for ever. It allows for syncs of 5 s: a vote needs one, and may
+// queue behind a save that needs three.
+const diskWait = 25 * time.Second
+
+// announcedVote is publishedVote, or else the instance for which a vote is being stored. That notice has neither an
+// epoch nor a sequence number, so no release counts it as a vote.
+func (m *leadership) announcedVote() heartbeat.Sighting {
+	v := m.publishedVote()
+	if v == (heartbeat.Sighting{}) && m.promised() && !m.disk.failing {
+		v.Instance = m.promise.to
+	}
+	return v
+}
+
+// awaitsStoredVotes reports whether this claim will have its majority once the voters have stored their votes.
+func (m *leadership) awaitsStoredVotes() bool {
+	if !m.needsVotes() || m.now >= m.claim.start+diskWait {
+		return false
+	}
+	promised := func(p *peer) bool { return p == &m.me || m.confirmed(p) && p.Promise.Instance == m.cfg.Self }
+	storing := func(p *peer) bool {
+		isMachine := p != &m.me && !p.isWitness() // the database announces nothing
+		return isMachine && promised(p) && p.Promise.Epoch < m.claim.epoch
+	}
+	return m.votesBy(storing) > 0 && m.votesBy(promised) >= m.votesNeeded()
+}
+
+// awaitStoredClaim keeps this slave from claiming while the named successor stores its claim. Any other claimer with
+// a slow disk may be overtaken.
+func (m *eligibility) awaitStoredClaim(pe *peer) {
+	named := m.masterResigned() && m.resigned.Heir == pe.Instance && m.on(RuleHeir)
+	storing := pe.State == heartbeat.StateClaiming && pe.Asks == 0 && !pe.Why().Has(heartbeat.ReasonDisk)
+	if named && storing && pe.claims == 1 && m.now < m.noMasterSince+diskWait {
+		pe.backoffUntil = m.now + m.t.Backoff
+	}
+}
+
+// grant is a stored vote.
+type grant struct {
+	epoch uint64
+	to    heartbeat.InstanceID
+}
+
+// lastGrant returns the latest vote that anybody may have counted. The own vote for a claim that is not stored yet is
+// none. If it counted, claimers with slow disks would refuse each other's epochs for ever.
+func (m *leadership) lastGrant() grant {
+	if m.state == heartbeat.StateClaiming && !m.claim.stored {
+		return m.claim.before
+	}
+	return grant{m.disk.Granted, m.disk.GrantedTo}
 }
