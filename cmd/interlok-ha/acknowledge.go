@@ -6,7 +6,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 )
 
-func (a *app) acknowledgeVerb() *cobra.Command {
+func (a *app) acknowledgeCmd() *cobra.Command {
 	return a.orderCommand(&cobra.Command{
 		Use:   "acknowledge",
 		Short: "Clear the problems that report a past event",

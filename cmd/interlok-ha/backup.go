@@ -31,7 +31,7 @@ func (r backupResult) String() string {
 		count(int(r.Entries), "entry", "entries"), sizeText(r.Bytes), r.Taken.UTC().Format(time.RFC3339))
 }
 
-func (a *app) backupVerb() *cobra.Command {
+func (a *app) backupCmd() *cobra.Command {
 	return a.instanceCommand(&cobra.Command{
 		Use:   "backup FILE",
 		Short: "Save all caches and runs to a file",

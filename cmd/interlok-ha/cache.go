@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-func (a *app) cacheVerb() *cobra.Command {
+func (a *app) cacheCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cache",
 		Short: "Read or change the replicated cache",
@@ -21,7 +21,7 @@ func (a *app) cacheVerb() *cobra.Command {
 names. A slave answers from its own copy, and says how far that is behind the
 master. Only the master can write.`,
 	}
-	cmd.AddCommand(a.cacheLsVerb(), a.cacheGetVerb(), a.cacheWatchVerb(), a.cacheStatsVerb(), a.cacheInFlightVerb(), a.cachePutVerb(), a.cacheRmVerb(), a.cacheVerifyVerb(), a.cacheExportVerb(), a.cacheImportVerb())
+	cmd.AddCommand(a.cacheLsCmd(), a.cacheGetCmd(), a.cacheWatchCmd(), a.cacheStatsCmd(), a.cacheInFlightCmd(), a.cachePutCmd(), a.cacheRmCmd(), a.cacheVerifyCmd(), a.cacheExportCmd(), a.cacheImportCmd())
 	return cmd
 }
 
@@ -140,7 +140,7 @@ func shellWord(key string) string {
 	return "$'" + strings.ReplaceAll(inside, "'", `\'`) + "'"
 }
 
-func (a *app) cacheGetVerb() *cobra.Command {
+func (a *app) cacheGetCmd() *cobra.Command {
 	var orphan, payload bool
 	cmd := a.cacheCommand(&cobra.Command{
 		Use:   "get KEY [--cache NAME] [--orphan] [--payload]",
@@ -208,7 +208,7 @@ func valueText(v []byte) string {
 // maxValue is the size in bytes of the largest value that a cache accepts.
 const maxValue = 1 << 20
 
-func (a *app) cachePutVerb() *cobra.Command {
+func (a *app) cachePutCmd() *cobra.Command {
 	var inFlight bool
 	var timeout time.Duration
 	cmd := a.cacheCommand(&cobra.Command{
@@ -244,7 +244,7 @@ failover.cache.replicate.asynchronously=false it does.`,
 
 const writeTimeout = "`TIME` to wait for space and for the slaves, such as 30s (default: 5s)"
 
-func (a *app) cacheRmVerb() *cobra.Command {
+func (a *app) cacheRmCmd() *cobra.Command {
 	var orphan bool
 	var timeout time.Duration
 	cmd := a.cacheCommand(&cobra.Command{

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-func (a *app) cacheExportVerb() *cobra.Command {
+func (a *app) cacheExportCmd() *cobra.Command {
 	return a.cacheCommand(&cobra.Command{
 		Use:   "export [--cache NAME]",
 		Short: "Print all entries as JSON, one on each line",

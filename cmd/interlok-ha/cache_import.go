@@ -24,7 +24,7 @@ const (
 	batchBytes = 1 << 20
 )
 
-func (a *app) cacheImportVerb() *cobra.Command {
+func (a *app) cacheImportCmd() *cobra.Command {
 	var timeout time.Duration
 	cmd := a.cacheCommand(&cobra.Command{
 		Use:   "import [--cache NAME] <FILE",

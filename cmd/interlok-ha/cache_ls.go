@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-func (a *app) cacheLsVerb() *cobra.Command {
+func (a *app) cacheLsCmd() *cobra.Command {
 	var q admin.CacheQuery
 	cmd := a.listCommand(&cobra.Command{
 		Use:   "ls [--state STATE] [--workflow NAME] [--orphans]",
@@ -28,7 +28,7 @@ It is kept beside the others until cache rm --orphan deletes it.`,
 	return cmd
 }
 
-func (a *app) cacheInFlightVerb() *cobra.Command {
+func (a *app) cacheInFlightCmd() *cobra.Command {
 	return a.listCommand(&cobra.Command{
 		Use:   "in-flight [--workflow NAME] [--older-than TIME]",
 		Short: "List the messages that were begun and are not finished",

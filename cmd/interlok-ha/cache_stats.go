@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-func (a *app) cacheStatsVerb() *cobra.Command {
+func (a *app) cacheStatsCmd() *cobra.Command {
 	return a.cacheCommand(&cobra.Command{
 		Use:   "stats [--cache NAME]",
 		Short: "Show the size of the caches, and how far each slave is behind",
@@ -74,7 +74,7 @@ func (out *screen) caches(s admin.CacheStats) {
 	out.extraTable(rows)
 }
 
-func (a *app) cacheVerifyVerb() *cobra.Command {
+func (a *app) cacheVerifyCmd() *cobra.Command {
 	return a.cacheCommand(&cobra.Command{
 		Use:   "verify [--cache NAME]",
 		Short: "Compare the copies of all instances",

@@ -11,7 +11,7 @@ import (
 // changeLine has columns of fixed widths, because a line is printed before the next one is known.
 const changeLine = "%-12s  %-6s  %8v  %-9s  %9s  %s"
 
-func (a *app) cacheWatchVerb() *cobra.Command {
+func (a *app) cacheWatchCmd() *cobra.Command {
 	var from string
 	cmd := a.cacheCommand(&cobra.Command{
 		Use:   "watch [--cache NAME] [--from POSITION]",

@@ -52,9 +52,9 @@ func (a *app) load(sets, files []string, checkOnly bool) (*config.Settings, erro
 	return loaded, instance.CheckPlugins(loaded, nil)
 }
 
-func (a *app) configVerb() *cobra.Command {
+func (a *app) configCmd() *cobra.Command {
 	cmd := &cobra.Command{Use: "config", Short: "Check a configuration file, or show all settings"}
-	cmd.AddCommand(a.configCheckVerb(), a.configShowVerb())
+	cmd.AddCommand(a.configCheckCmd(), a.configShowCmd())
 	return cmd
 }
 
@@ -67,7 +67,7 @@ type checkResult struct {
 	Witness  string        `json:"witness,omitempty"`
 }
 
-func (a *app) configCheckVerb() *cobra.Command {
+func (a *app) configCheckCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check FILE [--set KEY=VALUE]...",
 		Short: "List all errors in a configuration file; exit with 4 if it has any",
@@ -124,7 +124,7 @@ func inspectHere(ctx context.Context, s *config.Settings, file string, offline b
 	return witness, slices.Concat(instance.CheckHere(s), warnings, checkUnits(ctx, s, file)), err
 }
 
-func (a *app) configShowVerb() *cobra.Command {
+func (a *app) configShowCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "show [FILE] [--set KEY=VALUE]...",
 		Short: "Show the value, the origin and the meaning of each setting",

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-func (a *app) demoVerb() *cobra.Command {
+func (a *app) demoCmd() *cobra.Command {
 	cfg := demo.Config{Out: a.stdout, Environ: a.environ}
 	cmd := &cobra.Command{
 		Use:   "demo [--verbose] [--keep]",

@@ -28,7 +28,7 @@ import (
 // devFolder has the state of `dev`, in the folder of a project.
 const devFolder = ".interlok-ha"
 
-func (a *app) devVerb() *cobra.Command {
+func (a *app) devCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "dev [--set KEY=VALUE]... [-- COMMAND ARG...]",
 		Short: "Run COMMAND under one local instance, while you develop it",

@@ -30,7 +30,7 @@ type doctorResult struct {
 	Checks doctor.Checks `json:"checks"`
 }
 
-func (a *app) doctorVerb() *cobra.Command {
+func (a *app) doctorCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "doctor [FILE] [--set KEY=VALUE]...",
 		Short: "Find out why a cluster does not work",

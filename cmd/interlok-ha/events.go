@@ -19,7 +19,7 @@ const (
 	clock     = "15:04:05.000"
 )
 
-func (a *app) eventsVerb() *cobra.Command {
+func (a *app) eventsCmd() *cobra.Command {
 	return a.instanceCommand(&cobra.Command{
 		Use:   "events [--instance NAME | --socket PATH]",
 		Short: "Print events as they happen",
@@ -34,7 +34,7 @@ With -o json each line is a JSON object.`,
 	})
 }
 
-func (a *app) historyVerb() *cobra.Command {
+func (a *app) historyCmd() *cobra.Command {
 	var since string
 	cmd := a.instanceCommand(&cobra.Command{
 		Use:   "history [--since TIME]",

@@ -6,7 +6,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 )
 
-func (a *app) fenceVerb() *cobra.Command {
+func (a *app) fenceCmd() *cobra.Command {
 	confirm := a.orderCommand(&cobra.Command{
 		Use:   "confirm NAME",
 		Short: "Declare that the machine of the previous master is off",

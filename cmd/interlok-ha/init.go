@@ -20,7 +20,7 @@ import (
 
 const dirHelp = "write the files to `DIR` in place of " + setup.SystemDir + ", and start nothing"
 
-func (a *app) initVerb() *cobra.Command {
+func (a *app) initCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "init --cluster NAME --peers A,B,C [--unit UNIT | -- COMMAND...]",
 		Short: "Set up the first machine of a cluster",
@@ -103,7 +103,7 @@ func checkDir(cmd *cobra.Command, dir string) error {
 
 const witnessVariable = "INTERLOK_HA_FAILOVER_WITNESS"
 
-func (a *app) joinVerb() *cobra.Command {
+func (a *app) joinCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "join [--witness] [--dir DIR]",
 		Short: "Set up a further machine with the token that init printed",

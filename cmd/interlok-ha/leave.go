@@ -19,7 +19,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/setup"
 )
 
-func (a *app) leaveVerb() *cobra.Command {
+func (a *app) leaveCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "leave [--purge] [--yes] [--force] [--dir DIR]",
 		Short: "Take this machine out of its cluster, and undo init or join",

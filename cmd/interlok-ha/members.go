@@ -10,7 +10,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 )
 
-func (a *app) membersVerb() *cobra.Command {
+func (a *app) membersCmd() *cobra.Command {
 	ls := a.instanceCommand(&cobra.Command{
 		Use:   "ls",
 		Short: "List the members, the silent ones too",

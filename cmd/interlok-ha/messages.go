@@ -15,15 +15,15 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
-func (a *app) messagesVerb() *cobra.Command {
+func (a *app) messagesCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "messages",
 		Short: "See and steer messages and runs of workflows",
 		Long: `Find out what has happened to the run of a workflow, or to a message that hooks
 report. A slave answers from its own copy. Only the master retries and cancels.`,
 	}
-	cmd.AddCommand(a.messagesLsVerb(), a.messagesShowVerb(), a.messagesRetryVerb(), a.messagesCancelVerb())
-	cmd.AddCommand(a.messagesWorkflowsVerb(), a.messagesStartVerb(), a.messagesSendVerb())
+	cmd.AddCommand(a.messagesLsCmd(), a.messagesShowCmd(), a.messagesRetryCmd(), a.messagesCancelCmd())
+	cmd.AddCommand(a.messagesWorkflowsCmd(), a.messagesStartCmd(), a.messagesSendCmd())
 	return cmd
 }
 
@@ -61,7 +61,7 @@ func (q *messageFilter) complete(cmd *cobra.Command) error {
 	return badUsage(cmd, flowapi.CheckPhase(q.Phase))
 }
 
-func (a *app) messagesLsVerb() *cobra.Command {
+func (a *app) messagesLsCmd() *cobra.Command {
 	var q messageFilter
 	var all bool
 	cmd := a.instanceCommand(&cobra.Command{

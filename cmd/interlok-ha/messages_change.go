@@ -24,7 +24,7 @@ const filterHelp = `
 In place of ids, --state or --phase selects the messages, and the other flags
 narrow that. Run messages ls with the same flags to see them first.`
 
-func (a *app) messagesRetryVerb() *cobra.Command {
+func (a *app) messagesRetryCmd() *cobra.Command {
 	return a.changeCommand(&cobra.Command{
 		Use:   "retry {ID... | --state STATE} [--workflow NAME]",
 		Short: "Resume runs that did not succeed (on the master only)",
@@ -37,7 +37,7 @@ from here: deliver it to the service again.`,
 	}, messageChange{(*admin.Client).RetryMessage, retryOutcome, retriable})
 }
 
-func (a *app) messagesCancelVerb() *cobra.Command {
+func (a *app) messagesCancelCmd() *cobra.Command {
 	return a.changeCommand(&cobra.Command{
 		Use:   "cancel {ID... | --state STATE | --phase PHASE}",
 		Short: "End messages that are in flight (on the master only)",

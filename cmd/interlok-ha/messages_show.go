@@ -16,7 +16,7 @@ import (
 // shownText is how many characters of a value or an error a row of the timeline has without --all.
 const shownText = 120
 
-func (a *app) messagesShowVerb() *cobra.Command {
+func (a *app) messagesShowCmd() *cobra.Command {
 	var all bool
 	cmd := a.messageCommand(&cobra.Command{
 		Use:   "show ID [--workflow NAME] [--all]",

@@ -26,7 +26,7 @@ type startResult struct {
 	Existed  bool   `json:"existed"`
 }
 
-func (a *app) messagesStartVerb() *cobra.Command {
+func (a *app) messagesStartCmd() *cobra.Command {
 	return a.instanceCommand(&cobra.Command{
 		Use:   "start WORKFLOW ID [JSON]",
 		Short: "Start a run of a workflow",
@@ -85,7 +85,7 @@ func seemsUndefined(ctx context.Context, c *admin.Client, run flowapi.Run) bool 
 	return true
 }
 
-func (a *app) messagesSendVerb() *cobra.Command {
+func (a *app) messagesSendCmd() *cobra.Command {
 	var s flowapi.Signal
 	cmd := a.instanceCommand(&cobra.Command{
 		Use:   "send ID SIGNAL [JSON]",

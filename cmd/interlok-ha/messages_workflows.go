@@ -11,7 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
-func (a *app) messagesWorkflowsVerb() *cobra.Command {
+func (a *app) messagesWorkflowsCmd() *cobra.Command {
 	return a.instanceCommand(&cobra.Command{
 		Use:   "workflows",
 		Short: "Count the runs of each workflow, and show its next due time",

@@ -64,7 +64,7 @@ func (a *app) explainWait(ctx context.Context, c *admin.Client) (stop func()) {
 	return func() { cancel(); watching.Wait() }
 }
 
-func (a *app) switchoverVerb() *cobra.Command {
+func (a *app) switchoverCmd() *cobra.Command {
 	var to string
 	var timeout time.Duration
 	cmd := a.instanceCommand(&cobra.Command{
@@ -114,7 +114,7 @@ func timeoutFlag(cmd *cobra.Command, timeout *time.Duration, help string) {
 	}
 }
 
-func (a *app) drainVerb() *cobra.Command {
+func (a *app) drainCmd() *cobra.Command {
 	var force bool
 	cmd := a.orderCommand(&cobra.Command{
 		Use:   "drain [--force]",
@@ -136,7 +136,7 @@ could be master refuses, since the work would stop; --force overrules that.`,
 	return cmd
 }
 
-func (a *app) resumeVerb() *cobra.Command {
+func (a *app) resumeCmd() *cobra.Command {
 	return a.orderCommand(&cobra.Command{
 		Use:   "resume",
 		Short: "Put a drained instance back into service",
@@ -151,7 +151,7 @@ func (a *app) resumeVerb() *cobra.Command {
 	})
 }
 
-func (a *app) promoteVerb() *cobra.Command {
+func (a *app) promoteCmd() *cobra.Command {
 	var force, yes bool
 	cmd := a.orderCommand(&cobra.Command{
 		Use:   "promote [--force --yes]",
@@ -183,7 +183,7 @@ you have interrupted the command. Stop it before you force another.`,
 	return cmd
 }
 
-func (a *app) maintenanceVerb() *cobra.Command {
+func (a *app) maintenanceCmd() *cobra.Command {
 	var length string
 	var d time.Duration
 	on := a.orderCommand(&cobra.Command{
@@ -210,7 +210,7 @@ func (a *app) maintenanceVerb() *cobra.Command {
 	return cmd
 }
 
-func (a *app) forgetVerb() *cobra.Command {
+func (a *app) forgetCmd() *cobra.Command {
 	return a.orderCommand(&cobra.Command{
 		Use:   "forget NAME",
 		Short: "Stop waiting for an instance that is gone for good",

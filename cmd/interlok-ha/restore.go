@@ -17,7 +17,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 )
 
-func (a *app) restoreVerb() *cobra.Command {
+func (a *app) restoreCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore FILE [SETTINGS] [--set KEY=VALUE]...",
 		Short: "Begin a new cluster with the entries of a backup",

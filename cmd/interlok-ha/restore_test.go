@@ -25,7 +25,7 @@ func TestInitRefusesItsRestoreFlagInTheCommand(t *testing.T) {
 		"-- orders --restore":                      false,
 		"-- upload DIR/backup":                     false,
 	} {
-		cmd := new(app).initVerb()
+		cmd := new(app).initCmd()
 		if err := cmd.ParseFlags(strings.Fields(strings.ReplaceAll(line, "DIR", dir))); err != nil {
 			t.Fatal(err)
 		}

@@ -26,7 +26,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-func (a *app) runVerb() *cobra.Command {
+func (a *app) runCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run [FILE] [--set KEY=VALUE]... [-- COMMAND ARG...]",
 		Short: "Join the cluster; COMMAND runs only while this instance is master",

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-func (a *app) statusVerb() *cobra.Command {
+func (a *app) statusCmd() *cobra.Command {
 	cmd := a.instanceCommand(&cobra.Command{
 		Use:   "status [--instance NAME | --socket PATH] [--exit-code]",
 		Short: "Show whether the service works, who is master, and what is wrong",
@@ -252,7 +252,7 @@ func roleText(p admin.Peer) string {
 	return text
 }
 
-func (a *app) isMasterVerb() *cobra.Command {
+func (a *app) isMasterCmd() *cobra.Command {
 	cmd := a.instanceCommand(&cobra.Command{
 		Use:    "is-master [--instance NAME | --socket PATH] [-q]",
 		Short:  "Exit with 0 on the master, 1 on a slave, 3 if the role is unknown",

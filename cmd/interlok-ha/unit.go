@@ -31,7 +31,7 @@ const (
 	leftoverTimeout = 90 * time.Second
 )
 
-func (a *app) unitVerb() *cobra.Command {
+func (a *app) unitCmd() *cobra.Command {
 	run := &cobra.Command{Use: "run UNIT...", Short: "Let systemd units start (called by run --unit)"}
 	run.RunE = func(cmd *cobra.Command, names []string) error {
 		_ = workload.UserSignals() // these would end this process; `systemctl kill` can send them to the units
@@ -75,7 +75,7 @@ func (a *app) unitVerb() *cobra.Command {
 		helper.Hidden, helper.Args = true, cobra.MinimumNArgs(1)
 	}
 	cmd := &cobra.Command{Use: "unit", Short: "Prepare systemd units to run only on the master (run --unit)"}
-	cmd.AddCommand(a.unitSetupVerb(), a.unitRemoveVerb(), run, stop)
+	cmd.AddCommand(a.unitSetupCmd(), a.unitRemoveCmd(), run, stop)
 	return cmd
 }
 

@@ -33,7 +33,7 @@ type setupResult struct {
 	Stopped   []string `json:"stopped,omitempty"`   // see [systemd.Release]
 }
 
-func (a *app) unitSetupVerb() *cobra.Command {
+func (a *app) unitSetupCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "setup UNIT...",
 		Short: "Make systemd units start only through interlok-ha (needs root)",
@@ -56,7 +56,7 @@ stopped on a slave.`,
 	})
 }
 
-func (a *app) unitRemoveVerb() *cobra.Command {
+func (a *app) unitRemoveCmd() *cobra.Command {
 	cmd := &cobra.Command{Use: "remove UNIT...", Short: "Delete the files written by `unit setup` (needs root)"}
 	return a.changeUnits(cmd, removeUnits)
 }

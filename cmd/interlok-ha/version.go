@@ -24,7 +24,7 @@ type buildInfo struct {
 	Arch     string `json:"arch"`
 }
 
-func (a *app) versionVerb() *cobra.Command {
+func (a *app) versionCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",
 		Short: "Show the version of this program",

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-func (a *app) weaveVerb() *cobra.Command {
+func (a *app) weaveCmd() *cobra.Command {
 	var fence, show bool
 	cmd := &cobra.Command{
 		Use:   "weave [--fence] [--show] go build|install|run|test [ARG]...",

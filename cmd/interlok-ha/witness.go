@@ -17,7 +17,7 @@ import (
 // witnessTimeout limits the total time that a subcommand waits for the witness database.
 const witnessTimeout = 10 * time.Second
 
-func (a *app) witnessVerb() *cobra.Command {
+func (a *app) witnessCmd() *cobra.Command {
 	init := &cobra.Command{
 		Use:   "init [FILE] [--set KEY=VALUE]...",
 		Short: "Initialize the witness database, so that it can vote",
