@@ -21,7 +21,8 @@ func (a *app) cacheCmd() *cobra.Command {
 names. A slave answers from its own copy, and says how far that is behind the
 master. Only the master can write.`,
 	}
-	cmd.AddCommand(a.cacheLsCmd(), a.cacheGetCmd(), a.cacheWatchCmd(), a.cacheStatsCmd(), a.cacheInFlightCmd(), a.cachePutCmd(), a.cacheRmCmd(), a.cacheVerifyCmd(), a.cacheExportCmd(), a.cacheImportCmd())
+	cmd.AddCommand(a.cacheLsCmd(), a.cacheGetCmd(), a.cacheWatchCmd(), a.cacheStatsCmd(), a.cacheInFlightCmd(),
+		a.cachePutCmd(), a.cacheRmCmd(), a.cacheVerifyCmd(), a.cacheExportCmd(), a.cacheImportCmd())
 	return cmd
 }
 
