@@ -16,7 +16,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
-var all = flag.Bool("all", false, "compare with the earlier releases too, and not only with the latest")
+var all = flag.Bool("all", false, "also compare with the earlier releases, and run the latest release's tests")
 
 // latestRelease is the commit of the latest release. It is in a file, because .ci/run reads it too.
 //
@@ -28,7 +28,7 @@ var latestRelease string
 func releases() []string {
 	latest := strings.TrimSpace(latestRelease)
 	if *all {
-		return []string{"276abd0", "1a2e3ab", latest}
+		return []string{"276abd0", "1a2e3ab", "205b947d", latest}
 	}
 	return []string{latest}
 }

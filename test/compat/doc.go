@@ -1,6 +1,8 @@
-// Package compat compares this version with the released one: what a program,
-// a script or a setting relied on is still there. Both builds print facts, one
-// a line: `flag run --name`, `setting failover.delay = 1000`, `metric
-// interlok_ha_master gauge`. Each fact of the old one must be one of the new.
-// testdata/exceptions.txt lists those that went on purpose, and why.
+// Package compat checks that programs, scripts and settings of the latest release work with this version.
+//
+// It compares names: both builds print facts, one a line, such as `flag run --name` or `setting failover.delay = 1000`,
+// and each fact of the release must be one of this version. It also compares behaviour: with -all, the release's own
+// tests and examples run against today's code, as far as they use only exported names.
+//
+// testdata/exceptions.txt lists the facts and tests that were given up on purpose, each with its reason.
 package compat

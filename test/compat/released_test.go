@@ -1,0 +1,171 @@
+//go:build linux
+
+package compat
+
+import (
+	"bytes"
+	"encoding/json"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/test/lab"
+)
+
+const module = "github.com/interlok-ha/interlok-ha/"
+
+// TestReleasedTests runs the tests and the examples of the latest release against today's code, so that a change of
+// behaviour is noticed even if today's tests were changed with it.
+func TestReleasedTests(t *testing.T) {
+	if !*all {
+		t.Skip("it takes minutes: -all runs it")
+	}
+	release, tree := lab.Source(t, strings.TrimSpace(latestRelease)), t.TempDir()
+	const copyTree = `git ls-files -zco --exclude-standard | tar -c --null -T - --ignore-failed-read | tar -xC "$0"`
+	lab.Do(t, "../..", "sh", "-c", copyTree, tree)
+	for _, dir := range []string{"examples", "flow/testdata", "clients/python/tests", "test/lab", "test/system"} {
+		check(os.RemoveAll(filepath.Join(tree, dir)))
+		check(os.CopyFS(filepath.Join(tree, dir), os.DirFS(filepath.Join(release, dir))))
+	}
+	t.Run("Go", func(t *testing.T) { runGoTests(t, release, tree) })
+	t.Run("Python", func(t *testing.T) { runPythonTests(t, tree) })
+}
+
+// outcomes has the results of a release's tests.
+type outcomes struct {
+	passed int
+	failed map[string]string // the output of each test that failed, by its fact: "test flow TestReplay"
+}
+
+// judge fails the test for each failure that is not an exception, and if fewer than least tests have passed.
+func (o outcomes) judge(t *testing.T, least int) {
+	t.Helper()
+	t.Logf("%d tests of the release passed, and %d failed", o.passed, len(o.failed))
+	except := exceptions(t)
+	for fact, output := range o.failed {
+		if !slices.Contains(except, fact) {
+			t.Errorf("%s fails with this version:\n%s", fact, output)
+		}
+	}
+	if o.passed < least {
+		t.Errorf("only %d tests passed: this test sees too little", o.passed)
+	}
+}
+
+func runGoTests(t *testing.T, release, tree string) {
+	modules := map[string][]string{".": {"./flow/...", "./ha/...", "./profiler/...", "./examples/..."}}
+	for _, top := range []string{"flow", "ha", "profiler", "examples"} {
+		check(fs.WalkDir(os.DirFS(release), top, func(path string, entry fs.DirEntry, err error) error {
+			switch {
+			case err != nil:
+				return err
+			case slices.Contains([]string{"testdata", "internal", "orchestrion"}, entry.Name()):
+				return fs.SkipDir
+			case entry.Name() == "go.mod":
+				modules[filepath.Dir(path)] = []string{"./..."}
+			case entry.IsDir() && top != "examples":
+				transplantTests(t, filepath.Join(release, path), filepath.Join(tree, path), module+path)
+			}
+			return nil
+		}))
+	}
+	results := outcomes{failed: map[string]string{}}
+	for dir, packages := range modules {
+		// As in a user's module, the release's go.mod may have to follow today's dependencies.
+		cmd := exec.Command("go", append([]string{"test", "-mod=mod", "-json", "-count=1", "-p=1"}, packages...)...)
+		cmd.Dir = filepath.Join(tree, dir)
+		before := len(results.failed)
+		out, err := cmd.CombinedOutput()
+		results.addGo(out)
+		if err != nil && len(results.failed) == before {
+			t.Errorf("go test in %s: %v\n%s", dir, err, out)
+		}
+	}
+	results.judge(t, 150)
+}
+
+// addGo reads the output of go test -json. A test or a package counts as failed only if none of its parts has failed,
+// so that an exception for one subtest excuses no other.
+func (o *outcomes) addGo(events []byte) {
+	output, explained := map[string]string{}, map[string]bool{}
+	for line := range bytes.Lines(events) {
+		var e struct{ Action, Package, ImportPath, FailedBuild, Test, Output string }
+		if json.Unmarshal(line, &e) != nil {
+			continue // go also prints which modules it downloads
+		}
+		pkg := "test " + strings.TrimSuffix(strings.TrimPrefix(e.Package, module), "/inside")
+		fact := strings.TrimSpace(pkg + " " + e.Test)
+		switch e.Action {
+		case "build-output":
+			output[e.ImportPath] += e.Output
+		case "output":
+			output[fact] += e.Output
+		case "pass":
+			if e.Test != "" && !strings.Contains(e.Test, "/") {
+				o.passed++
+			}
+		case "fail":
+			if !explained[fact] {
+				o.failed[fact] = output[e.FailedBuild] + output[fact]
+			}
+			for i, c := range fact {
+				if c == '/' && i > len(pkg) {
+					explained[fact[:i]] = true
+				}
+			}
+			explained[pkg] = e.Test != ""
+		}
+	}
+}
+
+func TestFailuresOfGoTests(t *testing.T) {
+	results := outcomes{failed: map[string]string{}}
+	results.addGo([]byte(`go: downloading example.com/x v1.0.0
+{"Action":"pass","Package":"` + module + `flow","Test":"TestA"}
+{"Action":"output","Package":"` + module + `flow","Test":"TestB/x/y","Output":"wrong type"}
+{"Action":"fail","Package":"` + module + `flow","Test":"TestB/x/y"}
+{"Action":"fail","Package":"` + module + `flow","Test":"TestB/x"}
+{"Action":"fail","Package":"` + module + `flow","Test":"TestB"}
+{"Action":"fail","Package":"` + module + `flow"}
+{"Action":"build-output","ImportPath":"ha.test","Output":"undefined"}
+{"Action":"fail","Package":"` + module + `ha/inside","FailedBuild":"ha.test"}
+`))
+	got, want := string(must(json.Marshal(results.failed))), `{"test flow TestB/x/y":"wrong type","test ha":"undefined"}`
+	if got != want || results.passed != 1 {
+		t.Errorf("%d passed, and the failures are %s; want 1 and %s", results.passed, got, want)
+	}
+}
+
+var pytestOutcome = regexp.MustCompile(`(?m)^(PASSED|FAILED|SUBFAIL\w*|ERROR).*?(\S+\.py\S*).*`)
+
+func runPythonTests(t *testing.T, tree string) {
+	venv := t.TempDir()
+	python := filepath.Join(venv, "bin", "python")
+	lab.Do(t, tree, "python3", "-m", "venv", venv)
+	lab.Do(t, tree, python, "-m", "pip", "install", "-q", "-r", "examples/fastapi/requirements.txt", "./clients/python")
+	lab.Do(t, ".", python, "testdata/exported.py", filepath.Join(tree, "clients/python/tests"))
+	cmd := exec.Command(python, "-m", "pytest", "-q", "-rpfE", "--tb=short", "--continue-on-collection-errors",
+		"--rootdir=.", "clients/python/tests", "examples/fastapi")
+	cmd.Dir = tree
+	out, err := cmd.CombinedOutput()
+	results := outcomes{failed: map[string]string{}}
+	for _, found := range pytestOutcome.FindAllStringSubmatch(string(out), -1) {
+		if found[1] == "PASSED" {
+			results.passed++
+		} else {
+			results.failed["test "+found[2]] = found[0]
+		}
+	}
+	if err != nil && len(results.failed) == 0 {
+		t.Errorf("pytest: %v", err)
+	}
+	results.judge(t, 20)
+	if t.Failed() {
+		t.Logf("%s", out)
+	}
+}
