@@ -8,9 +8,9 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// prepareImageVerb makes the folders of the container image, which has no other program to do that. A new named
+// prepareImageCmd makes the folders of the container image, which has no other program to do that. A new named
 // volume inherits the mode of /state, and root, whose state is below /var/lib, finds it there by a link.
-func prepareImageVerb() *cobra.Command {
+func prepareImageCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:    "image-dirs",
 		Short:  "Make the folders of the container image",

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// progress is a reader that shows on a terminal how much has been read, and ends when its verb is interrupted.
+// progress is a reader that shows on a terminal how much has been read, and ends when its subcommand is interrupted.
 type progress struct {
 	in          io.Reader
 	interrupted func() error

@@ -20,7 +20,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance"
 )
 
-// app has the state of one call of the program: its streams, and the flags that all verbs share.
+// app has the state of one call of the program: its streams, and the flags that all subcommands share.
 type app struct {
 	stdin          io.Reader
 	stdout, stderr io.Writer
@@ -30,7 +30,7 @@ type app struct {
 	pipe           chan os.Signal      // receives SIGPIPE during `interlok-ha run` and `interlok-ha demo`
 	log            *instance.LogWriter // writes the log of `interlok-ha run` to stderr
 
-	answers   bool   // whether the verb uses exit code 1 as an answer, as is-master does on a slave; errors then exit with 3
+	answers   bool   // exit code 1 is an answer, as from is-master on a slave, so errors exit with 3
 	quiet     bool   // whether to print neither the answer nor an error
 	output    string // format of the output: table, json or yaml
 	logFormat string // format of the log: console or json
@@ -40,7 +40,7 @@ type app struct {
 // getenv returns the value of an environment variable.
 func (a *app) getenv(name string) string { return config.Lookup(a.environ, name) }
 
-// execute runs one verb and returns the exit code.
+// execute runs one subcommand and returns the exit code.
 func (a *app) execute(ctx context.Context, args []string) int {
 	root := a.root()
 	root.SetArgs(args)
@@ -84,8 +84,8 @@ find each other by multicast; no server is needed.
 
 	root.SetUsageFunc(wrapUsage(root.UsageFunc()))
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		if cmd.HasSubCommands() { // the flag may be unknown because a verb before it is misspelled
-			err = cmp.Or(noSuchVerb(cmd, cmd.Flags().Args()), err)
+		if cmd.HasSubCommands() { // the flag may be unknown because a subcommand before it is misspelled
+			err = cmp.Or(noSuchCommand(cmd, cmd.Flags().Args()), err)
 		}
 		return badUsage(cmd, err)
 	})
@@ -95,8 +95,8 @@ find each other by multicast; no server is needed.
 		&cobra.Group{ID: "help", Title: "Prepare, and get help:"})
 	root.SetHelpCommandGroupID("help")
 	root.SetCompletionCommandGroupID("help")
-	add := func(group string, verbs ...*cobra.Command) {
-		for _, v := range verbs {
+	add := func(group string, commands ...*cobra.Command) {
+		for _, v := range commands {
 			v.GroupID = group
 			root.AddCommand(v)
 		}
@@ -109,7 +109,7 @@ find each other by multicast; no server is needed.
 	add("order", a.fenceCmd(), a.acknowledgeCmd(), a.membersCmd())
 	add("order", a.backupCmd(), a.restoreCmd())
 	add("help", a.weaveCmd(), a.configCmd(), a.witnessCmd(), a.keygenCmd(), a.versionCmd())
-	root.AddCommand(prepareImageVerb())
+	root.AddCommand(prepareImageCmd())
 	root.InitDefaultCompletionCmd()
 	addCommonRules(root)
 
@@ -120,16 +120,16 @@ find each other by multicast; no server is needed.
 	help.RunE = func(_ *cobra.Command, args []string) error {
 		cmd, rest, _ := root.Find(args)
 		if len(rest) > 0 {
-			return noSuchVerb(cmd, rest)
+			return noSuchCommand(cmd, rest)
 		}
 		return cmd.Help()
 	}
 	return root
 }
 
-// noSuchVerb returns an error for an unknown verb, with the verb that was probably meant. It returns nil if
+// noSuchCommand returns an error for an unknown subcommand, with the one that was probably meant. It returns nil if
 // args is empty.
-func noSuchVerb(cmd *cobra.Command, args []string) error {
+func noSuchCommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
@@ -150,7 +150,7 @@ func addCommonRules(cmd *cobra.Command) {
 	cmd.SuggestionsMinimumDistance = 2
 	check := cmd.Args
 	if cmd.HasSubCommands() {
-		check = noSuchVerb
+		check = noSuchCommand
 	} else if check == nil {
 		check = cobra.NoArgs
 	}

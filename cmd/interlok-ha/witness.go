@@ -52,9 +52,9 @@ same database: each of two databases would have a vote.`,
 			out.line("made register " + id + " for cluster " + loaded.Cluster)
 		})
 	}
-	verb := &cobra.Command{Use: "witness", Short: "Prepare a database that votes as a witness (failover.witness)"}
-	verb.AddCommand(init)
-	return verb
+	cmd := &cobra.Command{Use: "witness", Short: "Prepare a database that votes as a witness (failover.witness)"}
+	cmd.AddCommand(init)
+	return cmd
 }
 
 // inspectWitness connects to the database of failover.witness, unless offline is true. It returns a sentence
