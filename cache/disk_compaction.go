@@ -114,8 +114,13 @@ func (d *disk) undoWrite(err error) error {
 // the same. The price is that a power cut can leave any sectors of the last frame unwritten, and not only its end.
 
 const (
-	diskReserve = 1 << 20 // bytes that are reserved at a time
-	sectorSize  = 512
+	// Room is reserved for framesReserved frames of the present size, and at least minReserve and at most diskReserve
+	// bytes. A commit waits while that room is written, and a whole MiB would take as long as eight small commits.
+	framesReserved = 128
+	minReserve     = 64 << 10
+	diskReserve    = 1 << 20
+
+	sectorSize = 512
 )
 
 // zeros is one page, because the kernel may treat all pages of a larger write as dirty when one of them is.
@@ -124,11 +129,11 @@ var zeros [4 << 10]byte
 // reserveFor makes room for a frame of the given size.
 func (d *disk) reserveFor(size int) {
 	if end := d.size + int64(size); d.c.cfg.Durable && end > d.reserved {
-		d.reserved = end + diskReserve
+		d.reserved = end + min(max(minReserve, framesReserved*int64(size)), diskReserve)
 		reserve(d.file, d.size, d.reserved-d.size)
 		// Room that is only allocated changes the file's extents at its first write, and the sync waits for that.
 		// Large frames gain less than it costs to write the room twice.
-		for at := end; at < d.reserved && size < diskReserve/16; at += int64(len(zeros)) {
+		for at := end; at < d.reserved && size < minReserve; at += int64(len(zeros)) {
 			if _, err := d.file.WriteAt(zeros[:], at); err != nil {
 				break // this only makes later syncs slower
 			}

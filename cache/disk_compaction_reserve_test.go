@@ -3,6 +3,7 @@ package cache
 import (
 	"bytes"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -42,5 +43,17 @@ func TestTornFrameInReservedRoom(t *testing.T) {
 				t.Errorf("intact %v and set aside %v, want intact %v", got, again.disk.hasUnloaded, c.intact)
 			}
 		})
+	}
+}
+
+// A commit waits while room is reserved, so the room follows the size of the frames.
+func TestReservedRoomFollowsTheFrames(t *testing.T) {
+	for size, want := range map[int]int64{10: minReserve, 16 << 10: diskReserve} {
+		a, commit := hiding(t, nil)
+		a.write(strings.Repeat("v", size), false, "a")
+		commit()
+		if room := int64(len(read(t, filepath.Join(a.cfg.Dir, diskName)))) - a.disk.size; room != want {
+			t.Errorf("after a value of %d bytes, %d are reserved, want %d", size, room, want)
+		}
 	}
 }
