@@ -2,7 +2,9 @@ package cache
 
 import (
 	"context"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -66,4 +68,52 @@ func TestHoldsAreBatched(t *testing.T) {
 	})
 	a.SetVoters(alone())
 	ends(t, next, nil)
+}
+
+// A write that nobody waits for leaves the disk idle for a moment, so that a fence which follows needs only one sync.
+func TestUnawaitedWriteDefersItsSync(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, commit := hiding(t, nil)
+		want := func(woken bool, when string) {
+			t.Helper()
+			synctest.Wait()
+			if got := len(a.disk.wake) > 0; got != woken {
+				t.Errorf("%s: the disk's writer was woken: %v", when, got)
+			}
+			if woken {
+				commit()
+			}
+			select {
+			case <-a.disk.wake:
+			default:
+			}
+		}
+		want(true, "after the promotion")
+
+		at := a.written()
+		want(false, "after a write")
+		held := make(chan error, 1)
+		go func() { held <- a.Held(t.Context(), at) }()
+		want(true, "when a caller waits")
+		ends(t, held, nil)
+
+		a.written()
+		put := make(chan error, 1)
+		go func() { put <- a.named().Put(t.Context(), "k", nil) }()
+		want(true, "after a put")
+		ends(t, put, nil)
+
+		time.Sleep(maxBatchDelay / 2)
+		a.written()
+		time.Sleep(maxBatchDelay - 1)
+		a.written()
+		want(false, "when only the delay of an earlier write has passed")
+		time.Sleep(1)
+		want(true, "after the delay")
+
+		a.written()
+		a.write(strings.Repeat("v", batchBytes), false, "large")
+		want(true, "when a batch is full")
+		time.Sleep(maxBatchDelay)
+	})
 }

@@ -3,7 +3,6 @@ package cache
 import (
 	"context"
 	"fmt"
-	"runtime"
 	"slices"
 	"sort"
 )
@@ -237,65 +236,6 @@ func (c *Cache) Acked(ctx context.Context, id InstanceID, n uint64) error {
 		}
 	}
 	return c.notMasterError()
-}
-
-// A durable master commits in batches, because a sync costs the same for one record as for hundreds. It sends a
-// batch to the slaves and writes it to its own disk at the same time, and collects further writes until that batch
-// is committed. This serves synchronous puts, and the holds of fences and workflows too.
-
-// batches reports whether the senders decide when this instance writes to its disk. A single writer gains nothing
-// by that, so its records are written at once.
-func (c *master) batches() bool { return c.quorum.manyWaiters && c.cfg.Durable && c.slavesInSync > 0 }
-
-// awaitsCommit reports whether the sender holds new records back, because callers wait for those that it has sent.
-func (f *follower) awaitsCommit() bool {
-	c := f.c
-	if !c.batches() || f.cursor.n < c.syncSetRecord { // nothing is committed before the slaves have the record syncSetRecord
-		return false
-	}
-	sent := func(g *commitGroup) bool { return g.n <= f.cursor.n }
-	return slices.ContainsFunc(c.putGroups, sent) || slices.ContainsFunc(c.holds, sent)
-}
-
-// nextBatch wakes the senders after a commit. released is the number of writes whose callers waited for it.
-func (c *master) nextBatch(released int) {
-	batched := c.batches()
-	c.quorum.manyWaiters = released > 1 || len(c.putGroups)+len(c.holds) > 0
-	if !batched {
-		return
-	}
-	if !c.batches() {
-		c.disk.wake.notify()
-	}
-	for f := range c.followers {
-		if f.sleeping && f.inSync {
-			f.wakeAt = 0
-			c.wakeAt = 0
-			if f.cursor.n < c.local.log.last {
-				f.wakeSender()
-			}
-		}
-	}
-}
-
-// gatherTurns limits how often a sender lets other goroutines run before it sends a batch.
-const gatherTurns = 8
-
-// fillBatch lets the callers that the last commit has released add their next puts to the batch. Otherwise they would
-// miss it by microseconds, and wait for two syncs. The caller holds the mutex, which gather releases meanwhile.
-func (c *master) fillBatch() {
-	if !c.batches() {
-		return
-	}
-	for range gatherTurns {
-		last := c.local.log.last
-		c.mu.Unlock()
-		runtime.Gosched()
-		c.mu.Lock()
-		if c.local.log.last == last {
-			return
-		}
-	}
 }
 
 // awaitVisible waits until a watcher of the copy r may see the first of the changes, and returns how many it may
