@@ -1,9 +1,11 @@
 package mirror
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -24,6 +26,7 @@ type book struct {
 	// fails during such a stop, it stays in flight, so that the next master repeats it.
 	interrupted func(at time.Time) bool
 	since       time.Time // start of this term; failures of steps that began earlier are ignored
+	sources     sources   // has its own lock
 }
 
 // flight is the in-memory state of a message that this instance is processing. It is removed once the
@@ -82,6 +85,9 @@ func (b *book) apply(e *profiler.Event) *flight {
 	end := e.Message // how the message ends with this event; 0 if it does not end
 	if flow && end == 0 {
 		end = e.Phase
+	}
+	if end != 0 && end != profiler.Started {
+		defer b.sources.set(e.ID, e.Flight, delivery.Source{})
 	}
 	f := b.flights[e.ID]
 	switch {
@@ -163,6 +169,7 @@ func (b *book) fenced(e *profiler.Event, agreed bool) *flight {
 // next starts a new attempt to process a message, and returns its new state. f is the previous state, or nil
 // if there is none in memory.
 func (b *book) next(f *flight, e *profiler.Event) *flight {
+	source := b.sources.get(e.ID, e.Flight)
 	if f == nil || f.over {
 		var old Message
 		if f != nil { // use f, because the last state of the message may not be in the cache yet
@@ -170,8 +177,11 @@ func (b *book) next(f *flight, e *profiler.Event) *flight {
 		} else {
 			old, _ = b.load(e.ID) // for a new message, load returns an empty one
 		}
+		if delivery.Differ(source.Stamp, old.notes().Stamp) {
+			old = Message{} // another message had this id
+		}
 		f = &flight{Message: Message{ID: e.ID, Attempts: old.Attempts, Workflow: old.Workflow, Payload: old.Payload, Error: old.Error}}
-		f.Digests, f.DoneBy = old.Digests, old.doneBy()
+		f.Digests, f.DoneBy, f.hiddenNotes = old.Digests, old.doneBy(), old.hiddenNotes
 		f.inherited = old.State == InFlight
 		if old.State != Done {
 			for _, s := range old.Steps {
@@ -184,6 +194,9 @@ func (b *book) next(f *flight, e *profiler.Event) *flight {
 	} else { // the previous flight has not ended, so some of its events will still arrive
 		f.previous = f.number
 	}
+	notes := f.notes()
+	notes.Stamp = cmp.Or(source.Stamp, notes.Stamp)
+	notes.Repeats = source.Repeats || notes.Repeats && f.inherited
 	f.State = InFlight
 	f.Attempts++
 	f.refused = false

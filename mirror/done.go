@@ -9,8 +9,12 @@ const maxDoneBy = 32
 // profiler.Once calls it. Like [Mirror.Seen], it returns false once the message has been evicted.
 func (m *Mirror) Completed(workflow, id string) bool {
 	msg, _ := m.Get(id)
-	settled := msg.State == Done && msg.Workflow == ""
-	return settled || slices.Contains(msg.doneBy(), short(workflow))
+	return msg.completedBy(workflow)
+}
+
+func (m *Message) completedBy(workflow string) bool {
+	settled := m.State == Done && m.Workflow == ""
+	return settled || slices.Contains(m.doneBy(), short(workflow))
 }
 
 // doneBy returns all workflows that have completed the message.

@@ -10,6 +10,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -79,6 +80,8 @@ type Message struct {
 	// Diverged is true if a deposed master also had this message in flight, and may have published it without
 	// this instance's knowledge. The field is not stored: [Mirror] sets it when it reads the message.
 	Diverged bool
+
+	hiddenNotes
 }
 
 // Step records one execution of a processing step on a message.
@@ -162,8 +165,10 @@ const (
 	mark1   = 'M'
 	version = 1
 
-	digestsTag = 1 // the byte before the digests
-	doneByTag  = 2 // the byte before the workflows that have completed the message
+	digestsTag  = 1 // the byte before the digests
+	doneByTag   = 2 // the byte before the workflows that have completed the message
+	repeatedTag = 3 // the byte before the producers that were repeated
+	sourceTag   = 4 // the byte before what an adapter has declared
 )
 
 // Errors returned by [Unmarshal].
@@ -287,16 +292,24 @@ func (m *Message) fields(c *codec) {
 		number(c, &s.Order, math.MaxUint32)
 		number(c, &s.Attempt, math.MaxUint32)
 	}
-	if c.more() || m.Instance != "" || len(m.Digests)+len(m.DoneBy) > 0 {
+	if c.more() || m.Instance != "" || m.hasTagged() {
 		text(c, &m.Instance, MaxName)
 	}
 	c.list(digestsTag, &m.Digests, MaxSteps, MaxDigest)
 	c.list(doneByTag, &m.DoneBy, maxDoneBy, MaxName)
+	c.list(repeatedTag, &m.notes().Repeated, maxDoneBy, MaxName)
+	c.source(m.notes())
+}
+
+// hasTagged reports whether m has any of the optional fields that begin with a tag.
+func (m *Message) hasTagged() bool {
+	n := m.notes()
+	return len(m.Digests)+len(m.DoneBy)+len(n.Repeated) > 0 || n.Repeats || n.Stamp != ""
 }
 
 // endsAfterPayload reports whether all fields that are encoded after the payload are empty.
 func (m *Message) endsAfterPayload() bool {
-	return m.Epoch|m.Begun == 0 && len(m.Steps)+len(m.Digests)+len(m.DoneBy) == 0 && m.Instance == ""
+	return m.Epoch|m.Begun == 0 && len(m.Steps) == 0 && m.Instance == "" && !m.hasTagged()
 }
 
 // list encodes or decodes an optional list of texts, which begins with the given tag.
@@ -313,6 +326,21 @@ func (c *codec) list(tag uint8, texts *[]string, maxCount uint64, maxLen int) {
 	for i := range *texts {
 		text(c, &(*texts)[i], maxLen)
 	}
+}
+
+// source encodes or decodes what an adapter has declared, if anything.
+func (c *codec) source(n *delivery.Notes) {
+	if follows := c.more() && c.b[0] == sourceTag; !n.Repeats && n.Stamp == "" && !follows {
+		return
+	}
+	tag, repeats := uint8(sourceTag), uint8(0)
+	if n.Repeats {
+		repeats = 1
+	}
+	oneByte(c, &tag)
+	oneByte(c, &repeats)
+	n.Repeats = repeats == 1
+	text(c, &n.Stamp, delivery.MaxStamp)
 }
 
 // codec encodes or decodes the fields of a message in sequence. It remembers the first error.

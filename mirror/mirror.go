@@ -16,6 +16,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/boottime"
+	"github.com/interlok-ha/interlok-ha/internal/hidden"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -52,6 +53,8 @@ type Stats struct {
 // Mirror stores the progress of each message in the replicated cache, so that the next master can read which
 // messages are unfinished. Its methods may be called from any goroutine.
 type Mirror struct {
+	hiddenStore
+
 	cfg   Config
 	named *cache.Named
 	waits fenceWaits
@@ -59,12 +62,13 @@ type Mirror struct {
 
 	inherited sync.Map // its keys are the ids that InFlight has returned, until their next attempt is written
 
-	mu    sync.Mutex // guards the fields below; held while an entry is written, so that a message's writes keep their order
-	book  book
-	stats Stats
-	ended time.Time // when this instance last stopped the master's work, see Ended
-	buf   []byte    // reused for the bytes of each message
-	steps []Step    // reused for the steps of each message
+	mu      sync.Mutex // guards the fields below; held while an entry is written, so that a message's writes keep their order
+	book    book
+	stats   Stats
+	ended   time.Time // when this instance last stopped the master's work, see Ended
+	written cache.Pos // position of the last write in this term
+	buf     []byte    // reused for the bytes of each message
+	steps   []Step    // reused for the steps of each message
 }
 
 var (
@@ -94,6 +98,7 @@ func New(cfg Config) (*Mirror, error) {
 		return nil, fmt.Errorf("mirror: %w", err)
 	}
 	m := &Mirror{cfg: cfg, named: named}
+	*hidden.Of(m) = store{m}
 	m.book = book{flights: map[string]*flight{}, load: m.Get, interrupted: cfg.Interrupted}
 	return m, nil
 }
@@ -105,6 +110,7 @@ func (m *Mirror) Reset() {
 	defer m.mu.Unlock()
 	clear(m.book.flights)
 	m.book.since = time.Now()
+	m.written = cache.Pos{}
 	m.inherited.Clear()
 	m.terms.Add(1)
 }
@@ -188,6 +194,7 @@ func (m *Mirror) write(f *flight) (at cache.Pos, err error) {
 	switch {
 	case err == nil:
 		m.stats.Puts++
+		m.written = at
 	case errors.Is(err, cache.ErrNotMaster), errors.Is(err, cache.ErrClosed):
 		m.stats.NotMaster++
 		clear(m.book.flights)

@@ -54,7 +54,7 @@ func (s *Step) enter(ctx context.Context, id string, payload []byte) (context.Co
 		at = time.Since(s.p.base)
 	}
 	if s.kind == Workflow {
-		if ctx, sp, err = s.open(ctx, id, payload, at); s.once && err != nil && !errors.Is(err, ErrUntold) {
+		if ctx, sp, err = s.open(ctx, id, payload, at); s.once() && err != nil && !errors.Is(err, ErrUntold) {
 			return ctx, Span{}, err
 		}
 	} else if sp, err = s.join(ctx, id, at); (s.nest || s.fenced) && err == nil && sp.r.ev.Parent > 0 {
@@ -97,7 +97,7 @@ func (s *Step) join(ctx context.Context, id string, at time.Duration) (Span, err
 		m = sh.open[id]
 		if s.fenced && (m == nil || m.flow.kind != Workflow) { // outside of any workflow, a step made with Fence is reported as a message of its own
 			if m == nil {
-				m = s.newMessage(sh, id, at)
+				m = s.newMessage(sh, id, at, s.claim(ctx))
 			}
 			m.runs++
 		} else if m != nil {

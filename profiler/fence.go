@@ -30,6 +30,7 @@ func (sp Span) fence(ctx context.Context) (context.Context, error) {
 	}
 	ctx, err := r.sh.p.askFencers(ctx, r.ev, r.remote)
 	if err != nil {
+		r.m.delivery.Refuse(err)
 		return nil, err
 	}
 	r.sh.mu.Lock()

@@ -10,6 +10,8 @@ import (
 	"runtime"
 	"sync/atomic"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
 )
 
 // Overflow says what happens if a step starts or ends while the buffer is full.
@@ -72,7 +74,8 @@ type Profiler struct {
 	shards   []shard // the buffers for events; their number is a power of two
 	fencers  []Fencer
 	resumers []Resumer
-	failover *failover // nil unless the steps are reported to an instance in another process
+	failover *failover      // nil unless the steps are reported to an instance in another process
+	store    delivery.Store // nil unless a plugin stores messages in this process
 	queues   []*pluginQueue
 	wake     chan struct{}      // receives a value when a shard is no longer empty
 	hurry    chan struct{}      // receives a value when a shard is half full
@@ -120,6 +123,9 @@ func New(cfg Config) (*Profiler, error) {
 		if f, ok := pl.(*failover); ok {
 			p.failover = f
 			f.attached.Store(true)
+		}
+		if store := storeOf(pl); store != nil {
+			p.store = store
 		}
 		if f, ok := pl.(Fencer); ok {
 			p.fencers = append(p.fencers, f)

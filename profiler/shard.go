@@ -4,6 +4,8 @@ import (
 	"runtime"
 	"sync"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
 )
 
 // maxFailed is how many failed messages a shard remembers, with the number of their last attempt.
@@ -117,6 +119,8 @@ type message struct {
 	detail  *Detail       // contains the payload; nil if there is none
 	attempt uint16        // number of the attempt of the workflow that began the message
 	scope   scope         // context of the message's first workflow; a field, to save an allocation
+
+	delivery *delivery.Delivery // nil unless an adapter has begun the message
 
 	// The mutex of the message's shard guards the fields below.
 	order uint32 // value of Event.Order for the step that began last

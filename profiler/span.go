@@ -6,6 +6,8 @@ import (
 	"runtime"
 	"strings"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
 )
 
 const (
@@ -60,6 +62,7 @@ func (sh *shard) acquire(s *Step, m *message, id string, at time.Duration, await
 		if awaitFence { // m stays open until every Fencer has answered
 			r.waits = true
 			m.waits++
+			m.delivery.Guard()
 			m.mute = false // the Fencers receive the start of the message, so its end must be reported too
 		}
 	}
@@ -215,6 +218,9 @@ func (r *run) recordEnd(phase, message Phase, now time.Duration, d *Detail) int 
 		}
 	} else if sh.closed || r.index < 0 && !r.keepEnd() {
 		sh.dropped++
+		if m != nil && m.ended {
+			m.declare(delivery.Source{})
+		}
 		return 0
 	} else {
 		n = len(sh.buf) + 1

@@ -39,9 +39,11 @@ type Step struct {
 	name, instance string
 	kind           Kind
 	fenced, nest   bool
-	once, alone    bool
+	alone          bool
 	stored         bool
 	timeout        time.Duration
+
+	hiddenOptions
 }
 
 // Channel creates a step that stands for a group of workflows, like a channel in Interlok. Begin it without a

@@ -1,0 +1,146 @@
+// Package delivery is how an adapter tells the profiler about the source of a message, and waits for the commit of the
+// message's end before it answers that source:
+//
+//	ctx, d := delivery.New(ctx, delivery.Source{Repeats: true, Awaits: true})
+//	err := step.Do(ctx, id, handle)
+//	if d.Wait(context.WithoutCancel(ctx)) != nil {
+//		// Mastership has ended, so the source gets no answer.
+//	}
+package delivery
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/interlok-ha/interlok-ha/internal/hidden"
+)
+
+// MaxStamp is the greatest length of a stamp in bytes. The rest of a longer one is ignored.
+const MaxStamp = 64
+
+// Source is what an adapter declares about a message.
+type Source struct {
+	// Repeats says that the source delivers again what it got no answer for. An inherited message then needs an
+	// operator only if a publish is in doubt.
+	Repeats bool
+	// Stamp distinguishes messages that have the same id, such as the records of a topic that was created anew. An
+	// empty stamp matches every other. It must be UTF-8.
+	Stamp string
+	// Awaits says that the adapter calls [Delivery.Wait] before it answers the source.
+	Awaits bool
+}
+
+// Differ reports whether two stamps belong to different messages.
+func Differ(a, b string) bool { return a != "" && b != "" && a != b }
+
+// Delivery is one delivery of a message by an adapter. Its methods are safe for concurrent use, and do nothing if it
+// is nil.
+type Delivery struct {
+	source  Source
+	claimed atomic.Bool
+	guarded atomic.Bool
+	refusal atomic.Pointer[error]
+	wait    atomic.Pointer[func(context.Context) error]
+}
+
+type key struct{}
+
+// New returns the context with which to begin the message. The Delivery applies only to the first message that begins
+// with that context, and not to those that its handler begins.
+func New(ctx context.Context, s Source) (context.Context, *Delivery) {
+	s.Stamp = s.Stamp[:min(len(s.Stamp), MaxStamp)]
+	d := &Delivery{source: s}
+	return context.WithValue(ctx, key{}, d), d
+}
+
+// Source returns what the adapter has declared.
+func (d *Delivery) Source() Source {
+	if d == nil {
+		return Source{}
+	}
+	return d.source
+}
+
+// Waits reports whether the adapter has to hold its answer back for [Delivery.Wait]. That is so once the workflow has
+// begun with Once, or a step of the message has requested a fence.
+func (d *Delivery) Waits() bool { return d != nil && d.source.Awaits && d.guarded.Load() }
+
+// Wait waits until the end of the message is committed. Call it after the workflow has ended or was refused. It
+// returns at once if the message had neither Once nor a fence.
+//
+// An error means that mastership ended first, and that the source must get no answer. As long as this instance is
+// master, the result is nil, also if ctx ends or too few slaves are in sync.
+func (d *Delivery) Wait(ctx context.Context) error {
+	if d == nil {
+		return nil
+	}
+	if wait := d.wait.Load(); wait != nil {
+		return (*wait)(ctx)
+	}
+	return nil
+}
+
+// Refusal returns the error with which a fence of the message was last refused, or nil.
+func (d *Delivery) Refusal() error {
+	if d == nil || d.refusal.Load() == nil {
+		return nil
+	}
+	return *d.refusal.Load()
+}
+
+// Refuse records that a fence of the message was refused.
+func (d *Delivery) Refuse(err error) {
+	if d != nil {
+		d.refusal.Store(&err)
+	}
+}
+
+// Options are the options of a profiler.Step for which it has no exported method. The step has them in a hidden.Field.
+type Options struct{ Once bool }
+
+// Once reports whether a *profiler.Step, which must not be nil, was made with profiler.Once.
+func Once(step hidden.Holder[Options]) bool { return hidden.Of(step).Once }
+
+// Claim returns the Delivery in ctx to its first caller, and otherwise nil. The profiler calls it for a new message.
+func Claim(ctx context.Context) *Delivery {
+	if d, ok := ctx.Value(key{}).(*Delivery); ok && !d.claimed.Swap(true) {
+		return d
+	}
+	return nil
+}
+
+// Guard records that the message has Once or a fence.
+func (d *Delivery) Guard() {
+	if d != nil {
+		d.guarded.Store(true)
+	}
+}
+
+// OnWait sets the function that [Delivery.Wait] calls.
+func (d *Delivery) OnWait(wait func(context.Context) error) {
+	if d != nil {
+		d.wait.Store(&wait)
+	}
+}
+
+// Store is what the profiler needs of the plugin that stores messages in its own process. The plugin has it in a
+// hidden.Field.
+type Store interface {
+	// Completed reports whether the workflow has completed the message with this id and stamp.
+	Completed(workflow, id, stamp string) bool
+	// Declare stores the source of the message with this id and profiler.Event.Flight, until the event arrives that
+	// ends the message. The zero Source removes it. Declare does not block.
+	Declare(id string, flight uint32, s Source)
+	// Term returns a number that changes when a term of this instance begins.
+	Term() uint64
+	// Commit waits until all that the plugin has written is committed. It fails only if the given term is over.
+	Commit(ctx context.Context, term uint64) error
+}
+
+// Notes is what is stored with a message beyond the exported fields of mirror.Message, which has it in a hidden.Field.
+type Notes struct {
+	Stamp   string // see Source
+	Repeats bool   // see Source
+	// Repeated lists the producers that began again although an earlier attempt had published, or may have.
+	Repeated []string
+}

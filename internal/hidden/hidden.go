@@ -1,0 +1,14 @@
+// Package hidden lets the packages of this project share a field of a public struct, without an exported name that
+// would have to stay for ever. The struct embeds a [Field] under an unexported alias, and other packages call [Of].
+package hidden
+
+// Field contains the value. A struct can embed only one.
+type Field[T any] struct{ value T }
+
+// Holder is a pointer to a struct that embeds a Field.
+type Holder[T any] interface{ field() *T }
+
+func (f *Field[T]) field() *T { return &f.value }
+
+// Of returns the address of the value in h.
+func Of[T any](h Holder[T]) *T { return h.field() }

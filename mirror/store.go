@@ -1,0 +1,81 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/hidden"
+)
+
+type (
+	hiddenStore = hidden.Field[delivery.Store]
+	hiddenNotes = hidden.Field[delivery.Notes]
+)
+
+// notes returns the fields of m that only this project's packages can read.
+func (m *Message) notes() *delivery.Notes { return hidden.Of(m) }
+
+// sources contains what adapters have declared about the messages that are being processed. Events have no room for it.
+type sources struct {
+	mu sync.Mutex // guards of
+	of map[flightKey]delivery.Source
+}
+
+type flightKey struct {
+	id     string
+	number uint32
+}
+
+func (s *sources) get(id string, number uint32) delivery.Source {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.of[flightKey{id, number}]
+}
+
+// set stores a source, or removes it if it is the zero value.
+func (s *sources) set(id string, number uint32, source delivery.Source) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if source == (delivery.Source{}) {
+		delete(s.of, flightKey{id, number})
+		return
+	}
+	if s.of == nil {
+		s.of = map[flightKey]delivery.Source{}
+	}
+	s.of[flightKey{id, number}] = source
+}
+
+// store implements [delivery.Store] for the profiler.
+type store struct{ m *Mirror }
+
+func (s store) Completed(workflow, id, stamp string) bool {
+	msg, _ := s.m.Get(id)
+	return !delivery.Differ(stamp, msg.notes().Stamp) && msg.completedBy(workflow)
+}
+
+func (s store) Declare(id string, flight uint32, source delivery.Source) {
+	s.m.book.sources.set(id, flight, source)
+}
+
+func (s store) Term() uint64 { return s.m.terms.Load() }
+
+func (s store) Commit(ctx context.Context, term uint64) error {
+	m := s.m
+	m.mu.Lock()
+	at := m.written
+	m.mu.Unlock()
+	var err error
+	if at.N > 0 {
+		err = m.cfg.Cache.HeldOrAlone(ctx, at)
+	}
+	deposed := errors.Is(err, cache.ErrNotMaster) || errors.Is(err, cache.ErrClosed)
+	if deposed || m.leaseEnd(term).IsZero() {
+		return fmt.Errorf("commit the end of the message: %w", cache.ErrNotMaster)
+	}
+	return nil
+}

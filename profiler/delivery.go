@@ -1,0 +1,61 @@
+package profiler
+
+import (
+	"context"
+
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/hidden"
+)
+
+type hiddenOptions = hidden.Field[delivery.Options]
+
+func (s *Step) once() bool { return delivery.Once(s) }
+
+// storeOf returns the plugin as a store of messages, or nil if it is none.
+func storeOf(pl Plugin) delivery.Store {
+	if h, ok := pl.(hidden.Holder[delivery.Store]); ok {
+		return *hidden.Of(h)
+	}
+	return nil
+}
+
+// claim returns the delivery of the message that s is about to begin, or nil if no adapter has declared one.
+func (s *Step) claim(ctx context.Context) *delivery.Delivery {
+	p := s.p
+	if s.stored {
+		return nil
+	}
+	d := delivery.Claim(ctx)
+	if s.once() || s.fenced {
+		d.Guard()
+	}
+	if p.store != nil && d.Source().Awaits {
+		term := p.store.Term()
+		d.OnWait(func(ctx context.Context) error {
+			if !d.Waits() {
+				return nil
+			}
+			return s.commit(ctx, term)
+		})
+	}
+	return d
+}
+
+// commit waits until the events so far are stored and committed, within the step's Timeout.
+func (s *Step) commit(ctx context.Context, term uint64) error {
+	if s.timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, s.timeout)
+		defer cancel()
+	}
+	_ = s.p.flush(ctx, true) // only the end of the term withholds an answer, and Commit reports that
+	return s.p.store.Commit(ctx, term)
+}
+
+// declare passes the source of a message to the store, before the first event of the message is buffered. The caller
+// holds the lock of the shard.
+func (m *message) declare(source delivery.Source) {
+	if store := m.sh.p.store; store != nil && m.delivery != nil {
+		store.Declare(m.id, m.flight, source)
+	}
+}
