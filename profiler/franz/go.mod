@@ -4,15 +4,15 @@ go 1.26.0
 
 require (
 	github.com/interlok-ha/interlok-ha v0.0.0-20261229064304-2c4959ba6079
-	github.com/twmb/franz-go v1.22.2
+	github.com/twmb/franz-go v1.22.5
 	github.com/twmb/franz-go/pkg/kfake v0.0.0-20260918054303-01f206a7e32c
-	github.com/twmb/franz-go/pkg/kmsg v1.15.0
+	github.com/twmb/franz-go/pkg/kmsg v1.15.3
 	go.uber.org/goleak v1.3.0
 )
 
 require (
-	github.com/klauspost/compress v1.20.3 // indirect
-	github.com/pierrec/lz4/v4 v4.1.33 // indirect
+	github.com/klauspost/compress v1.20.5 // indirect
+	github.com/pierrec/lz4/v4 v4.1.34 // indirect
 )
 
 replace github.com/interlok-ha/interlok-ha => ../..

@@ -3,7 +3,7 @@ module github.com/interlok-ha/interlok-ha/profiler/watermill
 go 1.26.0
 
 require (
-	github.com/ThreeDotsLabs/watermill v1.5.1
+	github.com/ThreeDotsLabs/watermill v1.5.3
 	github.com/interlok-ha/interlok-ha v0.0.0-20261229064304-2c4959ba6079
 	go.uber.org/goleak v1.3.0
 )
