@@ -19,7 +19,7 @@ jobs:
     outputs:
       go: ${{ steps.go.outputs.version }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # .ci/run compares with released commits
       - run: git config --global --add safe.directory '*' # the checkout belongs to another user
@@ -37,15 +37,15 @@ jobs:
     env:
       GH_TOKEN: ${{ github.token }}
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
         with:
           go-version: ${{ needs.check.outputs.go }} # go.mod names the oldest Go, which lacks security fixes
-      - uses: actions/setup-java@v4
+      - uses: actions/setup-java@v6
         with:
           distribution: temurin
           java-version: 17
-      - uses: docker/setup-qemu-action@v3 # the Dockerfile runs the program once
+      - uses: docker/setup-qemu-action@v4 # the Dockerfile runs the program once
       - name: Packages
         run: bash packaging/release.sh
       - name: Wheel

@@ -35,7 +35,7 @@ jobs:
     env:
       SEED: ${{ github.run_number }}0000000 # the first seed; no step uses ten million, so no night repeats another
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # .ci/run compares with released commits
       - run: git config --global --add safe.directory '*' # the checkout belongs to another user
