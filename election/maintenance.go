@@ -7,6 +7,12 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
+// During a maintenance window the master stays where it is, see PROTOCOL.md §4.3.
+
+// maxMaintenance is the longest maintenance that fits into a packet, which has 32 bits for the remaining
+// milliseconds.
+const maxMaintenance = 49 * 24 * time.Hour
+
 // tickMaintenance ends the maintenance window once it has expired. During the window, automatic failover is
 // off.
 func (m *Machine) tickMaintenance() {
@@ -54,8 +60,6 @@ func (m *Machine) changeMaintenance(d time.Duration) {
 		m.withdraw("maintenance")
 	}
 }
-
-// This file has the rules by which a maintenance leaves the master where it is, see PROTOCOL.md §4.3.
 
 // barredByMaintenance reports whether a maintenance keeps this instance from claiming. The master of the last
 // known term is exempt, because it changes nothing by taking its role back.

@@ -112,10 +112,6 @@ func (m *Machine) checkIsolation() {
 // earlier, and is not known to have stopped.
 func (p *peer) mayBeCutOff() bool { return p.everConfirmed && !p.left && !p.gone && !p.refused }
 
-// maxMaintenance is the longest maintenance that fits into a packet, which has 32 bits for the remaining
-// milliseconds.
-const maxMaintenance = 49 * 24 * time.Hour
-
 // rank is the priority of a master in a conflict between two masters. A master that was elected in isolation
 // (lone) loses to one that was not. Otherwise the greater epoch wins, and then the greater instance id.
 //

@@ -245,6 +245,15 @@ func (m *Machine) finishHandover(acked bool) {
 	m.resign(successor)
 }
 
+// resignation is a master's announcement that it has stepped down. The former master repeats it in its
+// packets for a while, in case some are lost.
+type resignation struct {
+	heartbeat.Resignation
+	cause Cause
+	until time.Duration
+	at    time.Duration // when this instance received the resignation
+}
+
 // resign ends this instance's term as master, and names the successor to all instances.
 func (m *Machine) resign(successor heartbeat.InstanceID) {
 	r := heartbeat.Resignation{Instance: m.cfg.Self, Epoch: m.term.epoch, Heir: successor, Log: m.log}
@@ -303,127 +312,4 @@ func (m *Machine) successorClaims() bool {
 	}
 	m.startClaim(claimSuccessor)
 	return true
-}
-
-// stop makes this instance leave the cluster. A master hands over first.
-func (m *Machine) stop(cause Cause) {
-	m.leaving, m.leaveBy = true, m.now+m.cfg.HandoverWait
-	m.offerSeat()
-	if m.state == heartbeat.StateMaster {
-		m.beginHandover(Handover{Reason: "this instance is shutting down", Cause: cause}, true)
-	}
-}
-
-// tickLeave completes a requested shutdown by leaving the cluster. It waits until this instance is no longer
-// master, and the cluster needs neither its copy of the cache nor its vote.
-func (m *Machine) tickLeave() {
-	switch {
-	case !m.leaving || m.copyNeeded():
-		return
-	case m.state == heartbeat.StateClaiming:
-		m.withdraw("this instance is shutting down")
-	case m.state == heartbeat.StateOpening:
-		m.lose(CauseStop, "this instance is shutting down", heartbeat.InstanceID{})
-	}
-	if !m.state.Reigns() && m.state != heartbeat.StateStopping && !m.seatNeeded() {
-		m.leave()
-	}
-}
-
-// copyNeeded reports whether this instance must delay its shutdown because it has the only complete copy of
-// the cache. This can happen in a rolling restart if the cache is not persisted. During the delay, this
-// instance may still become master, so that its peers can replicate the cache.
-func (m *eligibility) copyNeeded() bool {
-	if m.now >= m.leaveBy || m.copyIsPartial() || m.log == (heartbeat.LogPos{}) {
-		return false
-	}
-	wanted := false
-	for _, p := range m.peers {
-		heard := m.isHeard(p) && !p.isWitness()
-		if heard && !m.peerCopyIsPartial(p) {
-			return false
-		}
-		wanted = wanted || heard || m.mayReturn(p) && !m.cfg.Kept
-	}
-	return wanted
-}
-
-// mayReturn reports whether the peer p left so recently that it may be restarting.
-func (m *membership) mayReturn(p *peer) bool {
-	return p.left && !p.gone && m.now-p.heardAt < m.t.Down
-}
-
-// leave informs the other instances that this one leaves, and reports to the caller that it has left.
-func (m *Machine) leave() {
-	if m.on(RuleGoodbye) {
-		m.sendThrice(heartbeat.KindLeave)
-	}
-	m.left = true
-	m.saveProgress()
-	m.event(Event{Type: EventStopped})
-}
-
-// sendThrice sends a packet to everyone three times, because packets may be lost.
-func (m *Machine) sendThrice(kind heartbeat.Kind) {
-	for range 3 {
-		m.sendEverywhere(kind)
-	}
-}
-
-// health handles the result of a health check of the workload. While the check fails, a master hands over,
-// and a slave does not try to become master.
-func (m *Machine) health(ok bool) {
-	if m.unhealthy == ok {
-		m.turn = turn{} // compute anew when this instance may try to become master, because a failing health check moves it to a later place
-	}
-	m.unhealthy = !ok
-	if ok || m.defersHealth() {
-		return
-	}
-	switch m.state {
-	case heartbeat.StateClaiming:
-		m.withdraw("the health check fails")
-	case heartbeat.StateMaster, heartbeat.StateOpening:
-		m.beginHandover(Handover{Reason: "the health check fails", Cause: CauseHealth}, true)
-	}
-}
-
-// PauseHealth is the value of View.Pause after the failure of a check that runs only on a master.
-const PauseHealth = "the health check has failed"
-
-// tickHealth replaces the failure of a check that runs only on a master by a pause, once the term is over.
-func (m *Machine) tickHealth() {
-	if m.unhealthy && m.healthPause > 0 && !m.state.Reigns() {
-		m.health(true)
-		m.pauseUntil, m.pauseWhy = max(m.pauseUntil, m.now+m.healthPause), PauseHealth
-	}
-}
-
-// drain makes this instance hand over if it is master, and keeps it from becoming master until an operator
-// resumes it.
-func (m *Machine) drain() {
-	m.disk.Drained = true
-	m.store()
-	switch m.state {
-	case heartbeat.StateClaiming:
-		m.withdraw("drained")
-	case heartbeat.StateMaster, heartbeat.StateOpening:
-		m.beginHandover(Handover{Reason: "drained", Cause: CauseDrain}, true)
-	default:
-		m.sendEverywhere(heartbeat.KindHeartbeat) // inform the other instances at once, because an operator may drain one of them next
-	}
-}
-
-// resume ends a drain or a pause, so that this instance may become master again.
-func (m *Machine) resume() {
-	m.disk.Drained = false
-	m.store()
-	m.resumedAt = m.now
-	m.pauseUntil = 0
-	m.turn = turn{}
-	if m.state == heartbeat.StateMaster && m.handover.cause == CauseDrain && m.mayBeSuccessor() {
-		m.event(Event{Type: EventHandoverFails, Detail: "resumed"})
-		m.handover = handover{}
-	}
-	m.sendEverywhere(heartbeat.KindHeartbeat) // inform the other instances at once, because an operator may drain one of them next
 }

@@ -1,7 +1,6 @@
 package election
 
 import (
-	"slices"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
@@ -134,67 +133,4 @@ func (m *Machine) tickSeats() {
 // announceVoters sends a heartbeat at once when a new list of voters is stored, because the next step waits for it.
 func (m *Machine) announceVoters() {
 	m.beat.next, m.seatNews = m.now, true
-}
-
-// The caller stores and replicates the list of members. The election only learns whom an operator has taken off it.
-// That changes the voters by the usual steps, so it is safe whenever an instance learns of it. See PROTOCOL.md §6.12.
-
-// Members is the input for a change of the stored members, and the type of Config.Members.
-type Members struct {
-	Digest   uint32 // sent to the peers as it is
-	Removals []Removal
-}
-
-// Removal says that an operator has declared a member gone.
-type Removal struct {
-	Member heartbeat.Machine
-	// Final is true if the member may never vote or be master again. Otherwise it may return as a spare.
-	Final bool
-	// List is the list of voters at that time. The member has no claim to a seat that it got with it or before it.
-	List heartbeat.Version
-}
-
-const removedText = "this instance was removed from the cluster"
-
-// isRemoved reports whether the member with this seat was removed for good.
-func (m *membership) isRemoved(s heartbeat.Seat) bool {
-	return slices.ContainsFunc(m.cfg.Members.Removals, func(r Removal) bool {
-		return r.Final && r.Member == s.Machine()
-	})
-}
-
-// wasRemoved reports whether this instance was removed for good.
-func (m *leadership) wasRemoved() bool {
-	return m.isRemoved(heartbeat.Seat{Node: [4]byte(m.cfg.Node[:4]), Mark: m.disk.Mark})
-}
-
-// lostSeniority reports whether p was declared gone after it had got its seat.
-func (m *membership) lostSeniority(p *peer) bool {
-	return slices.ContainsFunc(m.cfg.Members.Removals, func(r Removal) bool {
-		return r.Member == p.seat().Machine() && p.Seniority.Since.Compare(r.List) <= 0
-	})
-}
-
-// setMembers applies the removals. A silent peer that is newly declared gone counts as one that has left.
-func (m *Machine) setMembers(in Members) {
-	for _, p := range slices.Concat(m.peers, m.missing) {
-		isNews := func(r Removal) bool {
-			return r.Member == p.seat().Machine() && !slices.Contains(m.cfg.Members.Removals, r)
-		}
-		p.left = p.left || !m.isHeard(p) && slices.ContainsFunc(in.Removals, isNews)
-	}
-	m.cfg.Members, m.seatNews = in, true
-	m.noteSeated()
-}
-
-// handOverIfRemoved makes a removed master hand over as soon as a peer can take over. It works on until then.
-func (m *Machine) handOverIfRemoved() {
-	if m.wasRemoved() && m.CanHandOver(m.now, heartbeat.InstanceID{}) == nil {
-		m.beginHandover(Handover{Reason: removedText, Cause: CauseSwitchover}, false)
-	}
-}
-
-// isRetired reports whether this instance was removed, and no election can need its vote any more.
-func (m *leadership) isRetired() bool {
-	return m.wasRemoved() && !m.isListed(m.self()) && (m.fault != "" || m.votersStored())
 }

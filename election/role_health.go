@@ -1,0 +1,61 @@
+package election
+
+import "github.com/interlok-ha/interlok-ha/heartbeat"
+
+// health handles the result of a health check of the workload. While the check fails, a master hands over,
+// and a slave does not try to become master.
+func (m *Machine) health(ok bool) {
+	if m.unhealthy == ok {
+		m.turn = turn{} // compute anew when this instance may try to become master, because a failing health check moves it to a later place
+	}
+	m.unhealthy = !ok
+	if ok || m.defersHealth() {
+		return
+	}
+	switch m.state {
+	case heartbeat.StateClaiming:
+		m.withdraw("the health check fails")
+	case heartbeat.StateMaster, heartbeat.StateOpening:
+		m.beginHandover(Handover{Reason: "the health check fails", Cause: CauseHealth}, true)
+	}
+}
+
+// PauseHealth is the value of View.Pause after the failure of a check that runs only on a master.
+const PauseHealth = "the health check has failed"
+
+// tickHealth replaces the failure of a check that runs only on a master by a pause, once the term is over.
+func (m *Machine) tickHealth() {
+	if m.unhealthy && m.healthPause > 0 && !m.state.Reigns() {
+		m.health(true)
+		m.pauseUntil, m.pauseWhy = max(m.pauseUntil, m.now+m.healthPause), PauseHealth
+	}
+}
+
+// drain makes this instance hand over if it is master, and keeps it from becoming master until an operator
+// resumes it.
+func (m *Machine) drain() {
+	m.disk.Drained = true
+	m.store()
+	switch m.state {
+	case heartbeat.StateClaiming:
+		m.withdraw("drained")
+	case heartbeat.StateMaster, heartbeat.StateOpening:
+		m.beginHandover(Handover{Reason: "drained", Cause: CauseDrain}, true)
+	default:
+		m.sendEverywhere(heartbeat.KindHeartbeat) // inform the other instances at once, because an operator may drain one of them next
+	}
+}
+
+// resume ends a drain or a pause, so that this instance may become master again.
+func (m *Machine) resume() {
+	m.disk.Drained = false
+	m.store()
+	m.resumedAt = m.now
+	m.pauseUntil = 0
+	m.turn = turn{}
+	if m.state == heartbeat.StateMaster && m.handover.cause == CauseDrain && m.mayBeSuccessor() {
+		m.event(Event{Type: EventHandoverFails, Detail: "resumed"})
+		m.handover = handover{}
+	}
+	m.sendEverywhere(heartbeat.KindHeartbeat) // inform the other instances at once, because an operator may drain one of them next
+}

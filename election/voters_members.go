@@ -1,0 +1,100 @@
+package election
+
+import (
+	"slices"
+
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+)
+
+// The caller stores and replicates the list of members. The election only learns whom an operator has taken off it.
+// That changes the voters by the usual steps, so it is safe whenever an instance learns of it. See PROTOCOL.md §6.12.
+
+// Members is the input for a change of the stored members, and the type of Config.Members.
+type Members struct {
+	Digest   uint32 // sent to the peers as it is
+	Removals []Removal
+}
+
+// Removal says that an operator has declared a member gone.
+type Removal struct {
+	Member heartbeat.Machine
+	// Final is true if the member may never vote or be master again. Otherwise it may return as a spare.
+	Final bool
+	// List is the list of voters at that time. The member has no claim to a seat that it got with it or before it.
+	List heartbeat.Version
+}
+
+const removedText = "this instance was removed from the cluster"
+
+// isRemoved reports whether the member with this seat was removed for good.
+func (m *membership) isRemoved(s heartbeat.Seat) bool {
+	return slices.ContainsFunc(m.cfg.Members.Removals, func(r Removal) bool {
+		return r.Final && r.Member == s.Machine()
+	})
+}
+
+// wasRemoved reports whether this instance was removed for good.
+func (m *leadership) wasRemoved() bool {
+	return m.isRemoved(heartbeat.Seat{Node: [4]byte(m.cfg.Node[:4]), Mark: m.disk.Mark})
+}
+
+// lostSeniority reports whether p was declared gone after it had got its seat.
+func (m *membership) lostSeniority(p *peer) bool {
+	return slices.ContainsFunc(m.cfg.Members.Removals, func(r Removal) bool {
+		return r.Member == p.seat().Machine() && p.Seniority.Since.Compare(r.List) <= 0
+	})
+}
+
+// setMembers applies the removals. A silent peer that is newly declared gone counts as one that has left.
+func (m *Machine) setMembers(in Members) {
+	for _, p := range slices.Concat(m.peers, m.missing) {
+		isNews := func(r Removal) bool {
+			return r.Member == p.seat().Machine() && !slices.Contains(m.cfg.Members.Removals, r)
+		}
+		p.left = p.left || !m.isHeard(p) && slices.ContainsFunc(in.Removals, isNews)
+	}
+	m.cfg.Members, m.seatNews = in, true
+	m.noteSeated()
+}
+
+// handOverIfRemoved makes a removed master hand over as soon as a peer can take over. It works on until then.
+func (m *Machine) handOverIfRemoved() {
+	if m.wasRemoved() && m.CanHandOver(m.now, heartbeat.InstanceID{}) == nil {
+		m.beginHandover(Handover{Reason: removedText, Cause: CauseSwitchover}, false)
+	}
+}
+
+// isRetired reports whether this instance was removed, and no election can need its vote any more.
+func (m *leadership) isRetired() bool {
+	return m.wasRemoved() && !m.isListed(m.self()) && (m.fault != "" || m.votersStored())
+}
+
+// forget handles an operator's statement that a silent instance is gone for good. It informs the peers by
+// sending a goodbye packet on that instance's behalf. If the instance is alive after all, its next packet
+// brings it back.
+func (m *Machine) forget(name string) {
+	for _, p := range slices.Concat(m.peers, m.missing) {
+		if p.Name != name || m.isHeard(p) || !p.everConfirmed || p.left {
+			continue
+		}
+		p.left = true
+		m.event(Event{Type: EventPeerLeft, Peer: p.Instance, Detail: "will not return"})
+		to := m.appendPeerAddrs(true)
+		for range 3 {
+			p.Seq++
+			q := m.packet()
+			*q = heartbeat.Packet{Kind: heartbeat.KindLeave, State: heartbeat.StateStopping, // in any other state, the silent instance would lose its votes by this packet, but it may still work as master
+				Node: p.Node, Instance: p.Instance, Seq: p.Seq, Name: p.Name, Delay: p.Delay, Retries: p.Retries,
+				Quorum: p.Quorum, Position: p.Position, ObitHash: p.ObitHash, Heard: q.Heard[:0]}
+			// Without this section it would pass for an earlier release, whose copy no new master waits for.
+			q.Copy.Flags = p.Copy.Flags & (heartbeat.CopyCommits | heartbeat.CopyDurable | heartbeat.CopyNone)
+			q.Traits.Set(p.commits(), heartbeat.TraitSections)
+			m.out.Send = append(m.out.Send, Message{Packet: q, Everyone: true, To: to})
+		}
+	}
+	remains := func(p *peer) bool { return !p.left && !p.isWitness() && m.isLatest(p) }
+	if !slices.ContainsFunc(slices.Concat(m.peers, m.missing), remains) {
+		m.disk.Solo = true // the next start need not wait for anybody
+		m.store()
+	}
+}
