@@ -88,12 +88,14 @@ app = FastAPI(lifespan=lifespan)
 
 @app.put("/orders/{id}", status_code=202)
 async def place(id: str, order: Order) -> None:
-    """Place an order. A client that has received no answer repeats the request with the same id."""
-    await checkout.start_async(id, order)
+    """Place an order, on any instance. A client that has received no answer repeats the request with the same id."""
+    await checkout.submit_async(id, order)
 
 
 @app.get("/orders/{id}")
 async def status(id: str) -> Status:
+    if (await checkout.state_async(id)).state == "running":
+        return Status(state="open")
     try:
         return await checkout.wait_async(id, timeout=0.1)
     except TimeoutError:

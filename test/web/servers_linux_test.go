@@ -23,9 +23,9 @@ type site struct {
 	dir, url string
 }
 
-func newSite(t *testing.T, args string) *site {
+func newSite(t *testing.T, args string, set ...string) *site {
 	t.Helper()
-	c := newCluster(t, "failover.quorum=1")
+	c := newCluster(t, append(set, "failover.quorum=1")...)
 	port := strconv.Itoa(c.PingPort(0))
 	command, dir := inCopy(t, c, "testdata", strings.ReplaceAll(args, "PORT", port))
 	s := &site{t: t, cluster: c, instance: c.Start("a", command...), dir: dir, url: "http://127.0.0.1:" + port}

@@ -143,6 +143,12 @@ def _uvicorn() -> Any:
     return server if isinstance(server, getattr(sys.modules.get("uvicorn"), "Server", ())) else None
 
 
+def server_has_started() -> Callable[[], bool]:
+    """Return a function that says whether the server listens. uvicorn does so only after its lifespan has begun."""
+    server = _uvicorn()
+    return lambda: getattr(server, "started", True)
+
+
 def check_wait() -> None:
     """Refuse to go on waiting for a run if a hand-over waits for this server, which waits for its requests."""
     if handing_over.is_set() and (_uvicorn() or "gunicorn.workers.base" in sys.modules):
