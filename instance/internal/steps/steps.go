@@ -111,16 +111,20 @@ func (s *Tracker) Forget() {
 // Report records the steps in list, in this order; see [admin.Steps].
 func (s *Tracker) Report(ctx context.Context, list []admin.Step) (a admin.StepsAnswer, err error) {
 	defer func() {
-		if err != nil || ctx.Err() != nil {
-			s.allowRepeat(list[:a.Taken])
+		if err == nil && ctx.Err() == nil {
+			return
+		}
+		for _, st := range list[:a.Taken] {
+			if beginsWorkflow(st) {
+				s.AllowRepeat(st.ID)
+			}
 		}
 	}()
 	for _, st := range list {
 		if !s.cfg.Master() {
 			return a, s.notMaster(nil)
 		}
-		beginsWorkflow := st.Kind == admin.StepWorkflow && st.Phase == admin.StepStarted
-		if (s.cfg.Block || beginsWorkflow) && !s.cfg.Profiler.Room(st.ID) {
+		if (s.cfg.Block || beginsWorkflow(st)) && !s.cfg.Profiler.Room(st.ID) {
 			return a, apierror.New(admin.KindBusy, "the buffer of hook events is full",
 				"send the rest a little later, see Retry-After")
 		}
@@ -139,16 +143,20 @@ func (s *Tracker) Report(ctx context.Context, list []admin.Step) (a admin.StepsA
 	return a, nil
 }
 
-// allowRepeat lets the workflows that a failed request has begun begin again, even with [admin.Step].Once. Otherwise
-// the repeated request would be a duplicate of itself.
-func (s *Tracker) allowRepeat(taken []admin.Step) {
+// AllowRepeat lets the workflows of these messages begin again, even with [admin.Step].Once. It is for those that a
+// failed request has begun, because the repeated request would otherwise be a duplicate of itself.
+func (s *Tracker) AllowRepeat(ids ...string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, st := range taken {
-		if m := s.open[st.ID]; m != nil && st.Kind == admin.StepWorkflow && st.Phase == admin.StepStarted {
+	for _, id := range ids {
+		if m := s.open[id]; m != nil {
 			m.repeatable = true
 		}
 	}
+}
+
+func beginsWorkflow(st admin.Step) bool {
+	return st.Kind == admin.StepWorkflow && st.Phase == admin.StepStarted
 }
 
 // record records the start or the end of one step or workflow.

@@ -1,0 +1,92 @@
+package admin
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"strconv"
+	"unicode/utf8"
+)
+
+// A line of the stream of steps has these fields, which tabs separate. PROTOCOL.md §12 describes them.
+//
+//	TAG FLAGS "kind" "phase" "id" "step" "instance" "error" PAYLOAD-IN-BASE64
+const lineFields = 9
+
+// streamed is a step that has come as a line.
+type streamed struct {
+	Step
+	tag     uint64
+	awaited bool // whether the program waits for the answer
+	size    int  // how much it counts toward maxStreamHeld
+}
+
+// tagOf returns the tag that a line begins with, or 0.
+func tagOf(line []byte) uint64 {
+	number, _, _ := bytes.Cut(line, []byte{'\t'})
+	tag, err := strconv.ParseUint(string(number), 10, 63)
+	if err != nil {
+		return 0
+	}
+	return tag
+}
+
+// parseLine decodes and validates a step. After an error the tag is set if it could be read.
+func parseLine(line []byte) (st streamed, err error) {
+	st.tag, st.size = tagOf(line), len(line)+stepOverhead
+	if st.tag == 0 || bytes.Count(line, []byte{'\t'}) != lineFields-1 || !utf8.Valid(line) {
+		return st, usage("the line is not a step",
+			fmt.Sprintf("send %d fields in UTF-8 with tabs between them, and begin with a positive tag", lineFields))
+	}
+	next := func() (field []byte) {
+		field, line, _ = bytes.Cut(line, []byte{'\t'})
+		return field
+	}
+	next() // the tag
+	for _, flag := range next() {
+		switch flag {
+		case 'w':
+			st.awaited = true
+		case 'f':
+			st.Fence = true
+		case 'a':
+			st.Alone = true
+		case 'o':
+			st.Once = true
+		default:
+			return st, usage(fmt.Sprintf("the flag %q is unknown", flag), "known are: w, f, a, o")
+		}
+	}
+	for _, text := range [...]*string{&st.Kind, &st.Phase, &st.ID, &st.Step.Step, &st.Instance, &st.Error} {
+		if *text, err = unquote(next()); err != nil {
+			return st, err
+		}
+	}
+	if len(line) > 0 {
+		st.Payload, st.PayloadEncoding = string(line), inBase64
+	}
+	return st, st.check()
+}
+
+// unquote decodes a JSON string. Most have no escapes, and need no decoder.
+func unquote(field []byte) (string, error) {
+	if last := len(field) - 1; last > 0 && field[0] == '"' && field[last] == '"' {
+		if !needsDecoder(field[1:last]) {
+			return string(field[1:last]), nil
+		}
+		var text string
+		if json.Unmarshal(field, &text) == nil {
+			return text, nil
+		}
+	}
+	return "", usage(fmt.Sprintf("the field %.64q is no JSON string", string(field)), "")
+}
+
+func needsDecoder(text []byte) bool {
+	for _, c := range text {
+		if c < ' ' || c == '"' || c == '\\' {
+			return true
+		}
+	}
+	return false
+}
