@@ -9,9 +9,8 @@
 //
 //	go -C test/bench test -count=1 -v -timeout=60m ./cache -measure
 //
-// Without -measure only [TestSmoke] runs. With -short all is measured once and
-// briefly, as the CI does; then only what a busy machine cannot spoil is a
-// failure. -profile DIR keeps CPU profiles of the master and of one slave.
+// Without -measure only [TestSmoke] runs. With -short all is measured once and briefly. -profile DIR keeps CPU profiles
+// of the master and of one slave. A test fails on an error or a wrong result, and never because of a figure.
 //
 // The figures are ratios within one run. They do not tell what another machine
 // reaches, nor what a network between the instances costs.

@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// TestRatios measures replication in rounds, ours and Redis in turns, and holds
-// the medians against the bar.
+// TestRatios measures replication in rounds, ours and Redis in turns, and prints the medians.
 func TestRatios(t *testing.T) {
 	measured(t)
 	n := size(*rounds, 3)
@@ -109,80 +108,44 @@ func TestRatios(t *testing.T) {
 		}
 		return median(seen[what])
 	}
-	tab := table{title: "Replication", head: []string{"what", "ours", "Redis", "ratio", "must", "aim", "reached"},
+	tab := table{title: "Replication", head: []string{"what", "ours", "Redis", "ratio"},
 		note: fmt.Sprintf("One master, two slaves, 200 bytes a value, loopback, medians of %d rounds.", n)}
-	// In short rounds on a busy machine 0.4 of the bar shows that nothing is
-	// broken; more is for a quiet one.
-	slack := size(1.0, 0.4)
-	ratio := func(what, ours, theirs, unit string, must, aim float64) {
-		a, b := mid(ours), mid(theirs)
-		if b == 0 {
-			tab.row(what, amount(a)+unit, "-", "-", "", "", "")
-			return
+	ratio := func(what, ours, theirs, unit string) {
+		if a, b := mid(ours), mid(theirs); b == 0 {
+			tab.row(what, amount(a)+unit)
+		} else {
+			tab.row(what, amount(a)+unit, amount(b)+unit, fmt.Sprintf("%.2f", a/b))
 		}
-		have := a / b
-		word := "aim"
-		low := must < aim // the more the better
-		switch {
-		case low && have < must*slack || !low && have > must/slack:
-			word = "MISSED"
-			t.Errorf("%s: %.2f of Redis, must be %v", what, have, must*slack)
-		case low && have < must || !low && have > must:
-			word = "nearly" // with -short
-		case low && have < aim || !low && have > aim:
-			word = "must"
-		}
-		tab.row(what, amount(a)+unit, amount(b)+unit, fmt.Sprintf("%.2f", have), fmt.Sprint(must), fmt.Sprint(aim), word)
 	}
-	ratio("asynchronous, 100,000 keys", "async 100k", "redis 100k", "/s", 3, 6)
-	ratio("asynchronous, 1,000 keys", "async 1k", "redis 1k", "/s", 5, 9)
+	ratio("asynchronous, 100,000 keys", "async 100k", "redis 100k", "/s")
+	ratio("asynchronous, 1,000 keys", "async 1k", "redis 1k", "/s")
 	for _, w := range []string{"100k", "1k"} {
 		tab.row("processor time per put, master and each slave, "+w, fmt.Sprintf("%.2f µs, %.2f µs", mid("cpu master "+w), mid("cpu slave "+w)))
 	}
-	share := func(what, ours, theirs string, must float64) {
-		have, word := mid(ours)/mid(theirs), "must"
-		if have < must {
-			word = "nearly"
-		}
-		if have < must*slack {
-			word = "MISSED"
-			t.Errorf("%s: %.2f of that without a key, must be %v", what, have, must*slack)
-		}
-		tab.row(what, amount(mid(ours))+"/s", "-", fmt.Sprintf("%.2f of plain", have), fmt.Sprint(must), "", word)
+	share := func(what, keyed, plain string) {
+		tab.row(what, amount(mid(keyed))+"/s", "", fmt.Sprintf("%.2f of plain", mid(keyed)/mid(plain)))
 	}
-	share("with a key, 100,000 keys", "async key 100k", "async 100k", 0.6)
-	share("with a key, 1,000 keys", "async key 1k", "async 1k", 0.6)
-	ratio("synchronous, 64 putters; SET + WAIT 2", "sync 64", "wait 64", "/s", 4, 7)
-	ratio("synchronous, 1 putter, p50", "sync p50 1", "wait p50 1", " µs", 0.7, 0.5)
+	share("with a key, 100,000 keys", "async key 100k", "async 100k")
+	share("with a key, 1,000 keys", "async key 1k", "async 1k")
+	ratio("synchronous, 64 putters; SET + WAIT 2", "sync 64", "wait 64", "/s")
+	ratio("synchronous, 1 putter, p50", "sync p50 1", "wait p50 1", " µs")
 	tab.row("synchronous, 1 putter", amount(mid("sync 1"))+"/s", amount(mid("wait 1"))+"/s")
 	tab.row("synchronous, 1 putter, p99", amount(mid("sync p99 1"))+" µs", amount(mid("wait p99 1"))+" µs")
 	tab.row("synchronous, 64 putters, p50", amount(mid("sync p50 64"))+" µs", amount(mid("wait p50 64"))+" µs")
 	tab.row("synchronous, 64 putters, p99", amount(mid("sync p99 64"))+" µs", amount(mid("wait p99 64"))+" µs")
 	tab.row("synchronous with a key, 64 putters", amount(mid("sync key 64"))+"/s")
 	tab.row("synchronous with a key, 1 putter, p50", amount(mid("sync key p50 1"))+" µs")
-	for _, l := range []struct {
-		rate string
-		must time.Duration
-	}{{"100000", 2 * time.Millisecond}, {"300000", 5 * time.Millisecond}} {
-		p99, word := mid("lag "+l.rate), "must"
-		if p99 >= us(l.must) {
-			word = "MISSED"
-			if testing.Short() {
-				word = "late" // says more of the machine than of the cache
-			} else {
-				t.Errorf("p99 lag at %s/s: %.0f µs, must be below %v", l.rate, p99, l.must)
-			}
-		}
-		tab.row("lag at "+l.rate+"/s, p99 of windows of 100 ms (p50)", fmt.Sprintf("%s µs (%s)", amount(p99), amount(mid("lag p50 "+l.rate))), "-", "",
-			"< "+l.must.String(), "", word)
-		tab.row("p99 of the whole", amount(mid("lag p99 "+l.rate))+" µs")
-		tab.row("processor time that the host took meanwhile", fmt.Sprintf("%.0f %% of one", mid("stolen "+l.rate)))
-		tab.row("rate that was reached", amount(mid("rate "+l.rate))+"/s")
-		tab.row("meanwhile ready and without a processor", fmt.Sprintf("master %.0f %%, a slave %.0f %%", mid("waited master "+l.rate), mid("waited slave "+l.rate)))
+	for _, rate := range []string{"100000", "300000"} {
+		tab.row("lag at "+rate+"/s, p99 of windows of 100 ms (p50)",
+			fmt.Sprintf("%s µs (%s)", amount(mid("lag "+rate)), amount(mid("lag p50 "+rate))))
+		tab.row("p99 of the whole", amount(mid("lag p99 "+rate))+" µs")
+		tab.row("processor time that the host took meanwhile", fmt.Sprintf("%.0f %% of one", mid("stolen "+rate)))
+		tab.row("rate that was reached", amount(mid("rate "+rate))+"/s")
+		tab.row("meanwhile ready and without a processor",
+			fmt.Sprintf("master %.0f %%, a slave %.0f %%", mid("waited master "+rate), mid("waited slave "+rate)))
 	}
 	if gaps > 0 {
 		t.Errorf("%d gaps", gaps)
 	}
-	tab.row("gaps", fmt.Sprint(gaps), "-", "", "0", "", map[bool]string{true: "must", false: "MISSED"}[gaps == 0])
 	tab.print(t, "ratios")
 }

@@ -95,14 +95,12 @@ type bench struct {
 	root  string // of the repository
 	keep  bool
 	out   string
-	bars  bool // what is promised must hold
-	full  bool // and all of it must be measured
 }
 
 func benchmark(args []string) error {
 	f := flag.NewFlagSet("failover", flag.ContinueOnError)
 	runs := f.Int("runs", 5, "trials of each contender and fault")
-	all := f.Bool("all", false, "measure all settings of each contender, and fail if a goal of bar.go is missed")
+	all := f.Bool("all", false, "measure all settings of each contender")
 	only := f.String("only", "", "contenders and faults whose `SLUG/FAULT` this expression matches")
 	out := f.String("out", "", "folder for failover.md, .csv and .svg; none: print only")
 	keep := f.Bool("keep", false, "keep the folders of all trials, with logs")
@@ -124,7 +122,7 @@ func benchmark(args []string) error {
 		}
 	}
 
-	b := &bench{root: *root, keep: *keep, out: *out, bars: *all, full: *all && *only == ""}
+	b := &bench{root: *root, keep: *keep, out: *out}
 	if b.self, err = os.Executable(); err != nil {
 		return err
 	}

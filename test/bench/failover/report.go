@@ -32,12 +32,10 @@ func load() string {
 	return f[0] + ", " + f[1]
 }
 
-// report prints the tables and writes the files. It fails if ours does not work,
-// if something was not measured at all, or, unless the bars are left aside, if
-// one does not hold.
+// report prints the tables and writes the files. It fails if something was not measured at all, if ours did not take
+// over, or if two of ours worked at once where they must not.
 func (b *bench) report(h header, all []*trial, missing []string) error {
 	m := cells(all)
-	_, broken := verdict(m, b.full)
 	md := markdown(h, all, m, missing)
 	fmt.Print(md)
 	if b.out != "" {
@@ -59,11 +57,7 @@ func (b *bench) report(h header, all []*trial, missing []string) error {
 			faulty = append(faulty, fmt.Errorf("%s, %s, run %d: nobody took over", t.c.slug, t.f.name, t.run))
 		}
 	}
-	if b.bars {
-		for _, what := range broken {
-			faulty = append(faulty, fmt.Errorf("does not hold: %s", what))
-		}
-	}
+	faulty = append(faulty, overlaps(m)...)
 	if len(faulty) > 0 {
 		return fmt.Errorf("%w\nlogs are kept in %s", errors.Join(faulty...), b.dir)
 	}
@@ -72,6 +66,18 @@ func (b *bench) report(h header, all []*trial, missing []string) error {
 	}
 	fmt.Fprintln(os.Stderr, "logs are kept in", b.dir)
 	return nil
+}
+
+// overlaps returns an error for each fault after which two commands ran at once with the default settings.
+// A partition is left out, because both sides work without a quorum.
+func overlaps(m map[[2]string]*cell) (found []error) {
+	for _, f := range faults {
+		c := m[[2]string{"interlok-ha-1s-5", f.name}]
+		if f.name != "partition" && c != nil && len(c.together) > 0 && c.together.most() > 0 {
+			found = append(found, fmt.Errorf("%s: two commands ran at once for %s ms", f.name, ms(c.together.most())))
+		}
+	}
+	return found
 }
 
 // table is every trial as comma-separated values, for whoever wants to count

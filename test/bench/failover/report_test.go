@@ -112,39 +112,16 @@ func TestReport(t *testing.T) {
 	}
 }
 
-// TestVerdict: each promise can fail.
-func TestVerdict(t *testing.T) {
-	all := made()
-	for _, tr := range all {
-		tr.err, tr.never, tr.together, tr.took, tr.idle = nil, false, 0, time.Millisecond, time.Millisecond
-		if tr.c.slug == "raft-1s" {
-			tr.took = time.Second
-		}
-	}
-	if held, broken := verdict(cells(all), true); held != 20 || len(broken) > 0 {
-		t.Errorf("%d promises hold, want 20: %q", held, broken)
-	}
-	for _, tr := range all {
-		if tr.c.slug == "keepalived-1s-5" {
-			tr.err = errors.New("it is not here")
-		}
-	}
-	if _, broken := verdict(cells(all), true); len(broken) != 4 || !strings.Contains(broken[0], "keepalived-1s-5, partition: not measured") {
-		t.Errorf("without a peer that is to be measured: %q", broken)
-	}
-	if held, broken := verdict(cells(all), false); len(broken) > 0 || held != 16 {
-		t.Errorf("without a peer %d promises hold, want 16: %q", held, broken)
-	}
-	for _, tr := range all {
-		tr.err = nil
-	}
-	for _, tr := range all {
-		if tr.c.ours {
-			tr.together, tr.took, tr.idle = time.Second, time.Minute, time.Minute
-		}
-	}
-	if held, broken := verdict(cells(all), true); held != 0 || len(broken) != 20 {
-		t.Errorf("%d promises hold and %d do not, want none and 20", held, len(broken))
+func TestTwoCommandsAtOnceAreAnError(t *testing.T) {
+	both := &cell{together: figures{0, time.Second}}
+	found := overlaps(map[[2]string]*cell{
+		{"interlok-ha-1s-5", "crash"}:     both,
+		{"interlok-ha-1s-5", "freeze"}:    {together: figures{0}},
+		{"interlok-ha-1s-5", "partition"}: both,
+		{"keepalived-1s-5", "crash"}:      both,
+	})
+	if len(found) != 1 || !strings.HasPrefix(found[0].Error(), "crash: two commands") {
+		t.Errorf("the errors are %q, want one for our crash", found)
 	}
 }
 

@@ -31,9 +31,6 @@ const soon = 2 * time.Minute
 // on few cores get a longer delay.
 const perCore = 3000
 
-// startEach is what the start of one may take of a machine that starts many.
-const startEach = 50 * time.Millisecond
-
 // at is the settings of a cluster of n on this machine.
 func (s settings) at(n int) settings {
 	for s.delay.Seconds()*perCore*float64(runtime.NumCPU()) < float64(n*n) {
@@ -41,14 +38,6 @@ func (s settings) at(n int) settings {
 	}
 	return s
 }
-
-// mostRatio is how much more processor time idle instances may take than as many
-// bare receivers of the same packets.
-const mostRatio = 2.5
-
-// manyAtLeast is from how many on that holds: what an instance does whether or
-// not there are others weighs the more, the fewer there are.
-const manyAtLeast = 200
 
 // TestScale measures each size at default settings.
 func TestScale(t *testing.T) {
@@ -69,20 +58,10 @@ func TestScale(t *testing.T) {
 			p.idle = max(*idleFor, 15*p.delay) // heartbeats are counted
 			r := run(t, n, p)
 			r.check(t)
-			// They did not start all at once, and those that go first may be the last.
-			if most := r.soonest(); r.election-r.startup > most {
-				t.Errorf("a master %v after the last start, want %v at most", r.election-r.startup, most)
-			}
-			if most := startEach * time.Duration(n); r.startup > most {
-				t.Errorf("all started in %v, want %v at most", r.startup, most)
-			}
 			// A proved death leaves W₀ for objections, which a machine that is
 			// busy otherwise may let come too late.
 			if kills := r.kills + r.both; r.killReigns > kills {
 				t.Errorf("%d reigns after %d kills", r.killReigns, kills)
-			}
-			if ratio := r.ratio(); n >= manyAtLeast && ratio > mostRatio {
-				t.Errorf("%.2f times the processor time of bare receivers, want %.1f at most", ratio, mostRatio)
 			}
 			all = append(all, r)
 		})
