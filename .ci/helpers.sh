@@ -1,0 +1,78 @@
+# What the steps of .ci/run have in common.
+
+LINTER=2.12.2
+
+night() { [ -n "${NIGHT:-}" ]; }
+
+# day_night A B prints A by day, and B at night.
+day_night() { if night; then echo "$2"; else echo "$1"; fi; }
+
+# full prints the flag that gives the system tests their full counts at night.
+full() { day_night '' -full; }
+
+# need TOOL[:PACKAGE]... installs the Debian package of each tool that is missing. A tool is a command or a path.
+need() {
+	local tool missing=() sudo=()
+	for tool; do
+		command -v "${tool%:*}" >/dev/null || [[ $tool = /* && -e ${tool%:*} ]] || missing+=("${tool#*:}")
+	done
+	[ ${#missing[@]} -gt 0 ] || return 0
+	echo "installing: ${missing[*]}"
+	[ "$(id -u)" -eq 0 ] || sudo=(sudo -n)
+	# Steps run side by side, and apt fails when another one holds its lock.
+	flock "$ROOT/.ci/run" "${sudo[@]}" env DEBIAN_FRONTEND=noninteractive sh -ec '
+		[ -e "$0" ] || { apt-get update -qq; touch "$0"; }
+		apt-get install -y -qq --no-install-recommends -o Dpkg::Options::=--force-unsafe-io "$@" >/dev/null' \
+		"$RUN_DIR/apt-updated" "${missing[@]}"
+}
+
+need_namespaces() { need ip:iproute2 nft:nftables unshare:util-linux curl python3; }
+need_systemd() { need systemd-analyze:systemd dbus-daemon:dbus /usr/lib/polkit-1/polkitd:polkitd; }
+need_docker() { need dockerd:docker.io docker-compose; }
+need_postgresql() { need pg_createcluster:postgresql; }
+need_gcc() { need gcc /usr/include/stdio.h:libc6-dev; }
+
+need_venv() {
+	need python3
+	/usr/bin/python3 -c 'import ensurepip' 2>/dev/null || need python3-venv
+}
+
+# from_conda NAME PACKAGE... installs packages of conda-forge once, and prints the folder that has their programs.
+from_conda() {
+	local prefix=${CONDA_TOOLS:-${XDG_CACHE_HOME:-$HOME/.cache}/interlok-ha}/$1
+	(
+		flock 9
+		[ -d "$prefix/bin" ] || micromamba create -qy -p "$prefix" -c conda-forge "${@:2}" >&2
+	) 9<"$ROOT/.golangci.yml" || return
+	echo "$prefix/bin"
+}
+
+# lint checks the module in the current folder. Compiling the linter takes minutes, so conda-forge's build of the same
+# version is used where micromamba is installed.
+lint() {
+	local linter=(go run "github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v$LINTER")
+	if command -v micromamba >/dev/null; then
+		linter=("$(from_conda "golangci-lint-$LINTER" "golangci-lint=$LINTER")/golangci-lint")
+	fi
+	# The linter's cache keeps findings with absolute paths, and reads their nolint comments from there. A cache that
+	# is shared with a checkout that has since been removed would report them, so each checkout has its own.
+	local -x GOLANGCI_LINT_CACHE
+	GOLANGCI_LINT_CACHE=${XDG_CACHE_HOME:-$HOME/.cache}/interlok-ha/lint-$(cksum <<<"$ROOT" | cut -d' ' -f1)
+	"${linter[@]}" run --allow-parallel-runners --config="$ROOT/.golangci.yml" ./...
+}
+
+# go_test ARG... runs go test, and also fails if a test was skipped, or if no test has the given name.
+# It prints the whole output only after a failure.
+go_test() {
+	local log rc=0
+	log=$(mktemp -p "$tmp")
+	go test -count=1 -v "$@" >"$log" 2>&1 || rc=$?
+	grep -E '^ *(--- (FAIL|SKIP|PASS)|[a-z_]+_test\.go|ok|FAIL|panic)' "$log" || true
+	if [ $rc -ne 0 ]; then
+		cat "$log"
+	elif grep -qE -- '--- SKIP|no tests to run' "$log"; then
+		echo "a test was skipped, or none has the given name" >&2
+		rc=1
+	fi
+	return $rc
+}

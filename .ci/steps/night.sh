@@ -1,0 +1,46 @@
+# Steps that run only at night, because they are long, or need the machine for themselves.
+
+# Random schedules of the cache, and random programs of hooks. The step test runs fewer of both.
+step_cachemodel() {
+	go test -count=1 -timeout=6h ./cache/cachetest -run 'TestModel$' \
+		-schedules="$(day_night 150 100000)" -seed="$FIRST_SEED"
+}
+step_hooksmodel() {
+	go test -count=1 -timeout=3h ./instance -run 'TestHooksModel$' \
+		-programs="$(day_night 10000 1000000)" -program="$FIRST_SEED"
+}
+
+step_cover() {
+	local package total
+	for package in ./election ./election/position; do
+		go test -coverprofile="$tmp/cover" "$package"
+		total=$(go tool cover -func="$tmp/cover" | awk '/^total:/ { sub("%", "", $3); print $3 }')
+		echo "$package: $total% of statements"
+		awk -v have="$total" 'BEGIN { exit !(have >= 95) }' || { echo "want 95%" >&2; return 1; }
+	done
+}
+
+# Package ha and the demo, with the code for other systems.
+step_portable() { go_test -timeout=20m ./ha -run=TestPortable -portable; }
+
+step_recover() { go_test ./test/manual -run='TestBackup|TestRecover'; }
+step_soak() { go test -count=1 -v -timeout=2h ./test/life -run=TestLife -life='three async busy: soak'; }
+step_busy() { go test -count=1 -v -timeout=2h ./test/e2e -run=TestBusy -busy="${BUSY:-10m}"; }
+
+# The benchmarks report their figures, and fail only on errors or wrong results.
+step_bench() {
+	need redis-server redis-benchmark:redis-tools etcd:etcd-server
+	make bench-cache
+}
+step_hooks() {
+	need_postgresql
+	make bench-hooks
+}
+step_failover() {
+	need_namespaces
+	need keepalived redis-server redis-sentinel etcd:etcd-server etcdctl:etcd-client
+	go -C test/bench test -count=1 ./...
+	go -C test/bench/failover run . -all
+}
+step_scale() { go -C test/bench test -count=1 -v -timeout=60m $(day_night -short '') ./scale -measure; }
+step_idle() { go test -run='^$' -bench=Idle -benchtime=1x ./test/e2e -idle="$(day_night 10s 30s)"; }

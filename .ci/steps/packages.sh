@@ -1,0 +1,88 @@
+# Steps that test Go packages, simulations and models.
+
+# What the README tells everybody to run.
+step_test() { env -u SYSTEM_TESTS go test ./...; }
+
+# The packages with goroutines run under the race detector, and with their system tests.
+step_race() {
+	need_gcc
+	local packages bulky
+	packages=(./admin ./broadcast ./cache ./cache/internal/... ./cmd/interlok-ha ./failover ./ha ./instance/...)
+	packages+=(./internal/mcast ./internal/tcp ./listen ./mirror ./node ./profiler/... ./weave/hook ./workload)
+	# These tests move much data, which is slow under the race detector. By day only the step test runs them.
+	bulky='WaitingRunsHold.*|RandomProgramsSurvive.*|EndsAnyTime|RepeatsKeepTheRecords|MoreDivergedThanAreKept'
+	bulky+='|PayloadIsSentOnce|HelloAndWelcomeKeepTheirFields|ManyOrphans|MemoryOfEntries'
+	bulky+='|SlavesAreBoundedWithoutRemovals|TheSmallestInstance'
+	# The programs that the tests build need no cgo.
+	CGO_ENABLED=1 go test -race -exec='env CGO_ENABLED=0' -shuffle=on -timeout=15m \
+		-skip="^Test($(day_night "$bulky" ''))\$" "${packages[@]}"
+	# A schedule takes a second under the race detector.
+	CGO_ENABLED=1 go test -race -timeout=6h ./cache/cachetest -seed="$FIRST_SEED" \
+		$(day_night '-run=Model -schedules=5' -schedules=10000)
+}
+
+# The fuzzers get counts and not times, because Go's fuzzer can fail when its time ends while a worker is busy.
+# Guidance by coverage needs a build of its own, and pays only in a long run.
+step_fuzz() {
+	local file target package program
+	git grep -Eo '^func Fuzz\w+' -- '*_test.go' | while IFS=': ' read -r file _ target; do
+		package=./${file%/*}
+		program=$tmp/fuzz${package//[.\/]/-}
+		echo "$package $target"
+		[ -e "$program" ] || go test -c $(day_night '' -fuzz=.) -o "$program" "$package"
+		(cd "$package" && "$program" -test.run='^$' -test.fuzz="^$target\$" -test.fuzzminimizetime=1x \
+			-test.fuzztime="$(day_night 5000 2000000)x" -test.fuzzcachedir="$tmp/corpus$target")
+	done
+}
+
+# The simulators of the election. By day this step adds seeds to the simulations that the step test has run.
+step_sim() {
+	if night; then
+		go test -count=1 -v -timeout=10h ./election/electiontest -seed="$FIRST_SEED" -hours=2000 -storehours=2000 \
+			-losshours=48 -oddhours=50 -handovers=5000 -failovers=10000 -coldstarts=10000 | grep -v '^=== '
+		go test -count=1 -v -timeout=10h ./election/position/positiontest -seed="$FIRST_SEED" -runs=200 |
+			grep -v '^=== '
+		go test -count=1 ./instance/internal/work -run=TestOneCommandRuns -seeds=1000
+	else
+		go test -count=1 -v -timeout=20m ./election/electiontest -seed="$FIRST_SEED" -hours=1 -storehours=0.5 \
+			-losshours=2 -oddhours=0.25 -handovers=100 -failovers=100 -coldstarts=100 \
+			-run='Chaos|Loss|Handovers|Odd|Failovers|ColdStarts|StoreTakeover|StoreOnly' | grep -v '^=== '
+	fi
+}
+
+step_model() {
+	need spin
+	need_gcc
+	bash test/model/run.sh "$(day_night quick full)"
+}
+
+# Porcupine checks histories of the cache. Its module keeps it out of the program's dependencies.
+step_porcupine() { go -C test/porcupine test -count=1 -timeout=30m ./...; }
+
+# Prometheus' parser and an OpenAPI validator read what the HTTP API answers.
+step_readers() {
+	need promtool:prometheus
+	promtool test rules packaging/alerts_test.yml
+	go -C test/readers test -count=1 -timeout=10m ./...
+}
+
+# Each adapter is a module of its own, and is tested against the real library.
+step_adapters() {
+	local file
+	for file in profiler/*/go.mod; do
+		go -C "${file%/go.mod}" test $(day_night '' -race) -count=1 -shuffle=on -timeout=5m ./...
+	done
+}
+
+# Woven programs. At night orchestrion, which takes minutes to build, weaves the same example.
+step_weave() {
+	local flags=(-skip=TestWhichPackages) # that test builds many programs
+	if night; then
+		go -C examples/woven/orchestrion tool orchestrion go build -o "$tmp/orchestrated" example.com/woven
+		flags=(-full -cold -orchestrated="$tmp/orchestrated")
+	fi
+	go -C examples/woven test ./...
+	go build -o "$tmp/interlok-ha" ./cmd/interlok-ha
+	(cd examples/woven && "$tmp/interlok-ha" weave --show go test ./... && "$tmp/interlok-ha" weave go run . -n 3)
+	go test -count=1 -v -timeout=20m ./weave "${flags[@]}" | grep -v '^=== '
+}

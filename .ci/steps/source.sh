@@ -1,0 +1,55 @@
+# Steps that read the source, and run none of it.
+
+# The steps that follow run side by side, and would each compile the same packages.
+step_build() { go build ./...; }
+
+modules() { git ls-files '*go.mod' | xargs -n 1 dirname; }
+
+step_format() {
+	local unformatted module
+	unformatted=$(git ls-files '*.go' | xargs gofmt -l)
+	[ -z "$unformatted" ] || { echo "not formatted: $unformatted" >&2; return 1; }
+	bash .ci/width
+	! night || go mod verify
+	for module in $(modules | grep -vx packaging); do go -C "$module" mod tidy -diff; done
+}
+
+# The code has to compile for other systems too.
+step_vet() {
+	local os
+	go -C test/tools build -o "$tmp/typecheck" ./typecheck
+	for os in darwin windows freebsd; do
+		echo "GOOS=$os"
+		GOOS=$os "$tmp/typecheck" .
+	done
+}
+
+# Go's own vet and staticcheck are among the linters. By day, a module is left out if its source is that of the
+# latest release.
+step_lint() {
+	local module release
+	release=$(<test/compat/testdata/latest)
+	for module in $(modules | grep -vx -e packaging -e examples/woven/orchestrion); do
+		if night || ! git diff --quiet "$release" -- "$module/*.go" .golangci.yml; then
+			echo "$module"
+			(cd "$module" && lint)
+		fi
+	done
+	if night || ! git diff --quiet "$release" -- .github; then
+		go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
+	fi
+}
+
+# systemd reads the units of the manual. Other programs and users stand in for those that are not installed.
+step_unit() {
+	need systemd-analyze:systemd
+	local unit said
+	sed -f packaging/template.sed docs/interlok-ha.service | diff - docs/interlok-ha@.service
+	for unit in interlok-ha interlok-ha@; do
+		sed -e 's#^ExecStart=.*#ExecStart=/bin/true#' -e 's#^User=.*#User=daemon#' \
+			"docs/$unit.service" >"$tmp/$unit.service"
+		said=$(systemd-analyze verify "$tmp/${unit/@/@orders}.service" 2>&1 || true)
+		[ -z "$said" ] || { echo "$said" >&2; return 1; }
+	done
+	systemd-analyze security --offline=true --threshold=25 --no-pager "$tmp/interlok-ha.service" | tail -n 1
+}

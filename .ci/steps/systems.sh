@@ -1,0 +1,124 @@
+# Steps that run clusters of real processes. Most of them need root.
+
+# tools installs what the steps on the calm machine need, while earlier steps keep the cores busy.
+step_tools() {
+	need_namespaces
+	need_systemd
+	need_postgresql
+	need haproxy etcd:etcd-server etcdctl:etcd-client mariadbd:mariadb-server
+}
+
+step_e2e() {
+	need_namespaces
+	need haproxy
+	go_test -timeout=90m ./test/e2e -skip='TestBusy|TestPython$' -crashes=5 $(full)
+}
+
+step_netns() {
+	need_namespaces
+	go_test -timeout=60m ./test/netns -netns -skip=TestWitness $(full)
+}
+
+# The README's three uses. The test has a bound on the takeover.
+step_readme() { go_test ./test/manual -run=TestCommandsOfTheReadme; }
+
+# The attackers of SECURITY.md. The floods come at night.
+step_attack() { go_test -timeout=15m ./test/attack $(day_night '' -attack); }
+
+# A few fixed lives of a cluster, with upgrades from the first release and from the latest.
+# Each night other lives are drawn, and guards are taken out.
+step_life() {
+	need_namespaces
+	need_systemd
+	need_postgresql
+	go_test -timeout=20m ./test/life -run=TestLife
+	night || return 0
+	go_test -timeout=20m ./test/life -run=TestLife \
+		-life='three guide: guide-add; guide-remove; leave; leave/1' # no drawn life has these
+	go_test -timeout=5h ./test/life -parallel=3 -shrink -mutants -lives=100 -seed="${SEED:-$(date +%y%j)000}"
+}
+
+# A quorum loses nothing that it has acknowledged in kills, splits and power cuts.
+step_commit() {
+	need_namespaces
+	need_postgresql
+	cd test/porcupine
+	go_test -timeout=60m ./commit -faults="$(day_night 25 500)" -seed="$FIRST_SEED"
+}
+
+# The witness's drivers with real databases, and two machines that are cut off from each other.
+step_witness() {
+	need_namespaces
+	need_postgresql
+	need_gcc
+	need etcd:etcd-server etcdctl:etcd-client mariadbd:mariadb-server
+	# Debian has no MySQL. At night it comes from conda-forge, to a place that the server's user can read.
+	if night && [ -z "${MYSQL_BIN:-}" ] && command -v micromamba >/dev/null; then
+		local -x MYSQL_BIN
+		MYSQL_BIN=$(CONDA_TOOLS=/var/tmp from_conda interlok-ha-mysql mysql-server=8.4 mysql-client=8.4)
+	fi
+	CGO_ENABLED=1 go_test -race -timeout=10m ./witness/...
+	go_test -timeout=60m ./test/netns -netns -run=TestWitness $(full)
+}
+
+# What the latest release promised. At night that release's own tests run too. It needs the whole history.
+step_compat() {
+	if night; then
+		need_venv
+		need redis-server /usr/lib/python3/dist-packages/redis:python3-redis
+		go_test -timeout=60m ./test/compat -all
+	else
+		go_test -timeout=20m ./test/compat -skip=TestReleasedTests
+	fi
+}
+
+# The manual's service in Python, the tutorial and the guides, the Python package, and the example with Redis.
+step_python() {
+	local debian=/usr/lib/python3/dist-packages
+	need_postgresql
+	need_venv
+	need curl redis-server $debian/psycopg:python3-psycopg $debian/redis:python3-redis
+	go_test -timeout=15m ./test/e2e -run='TestPython$' $(full)
+	go_test ./test/manual -run=TestCommands -skip=OfTheReadme
+	go_test ./flow -run='TestConformance|TestExamples'
+	bash clients/python/check.sh $(full)
+	cd examples/redis
+	go_test -timeout=10m .
+}
+
+step_gocron() { go -C examples/gocron test -count=1 ./...; }
+
+# An adapter with Interlok's methods, woven by AspectJ. Its masters are killed under load.
+step_java() {
+	need javac:default-jdk-headless mvn:maven
+	local version=1.9.24 sum=75e4227fb7dc5f97c3d4689cd1c2439f4db0bd18cea2fa242c4656cd93c599aa
+	mvn -q -B org.apache.maven.plugins:maven-dependency-plugin:3.6.0:copy \
+		-Dartifact=org.aspectj:aspectjweaver:$version -DoutputDirectory="$tmp"
+	echo "$sum  $tmp/aspectjweaver-$version.jar" | sha256sum --check --quiet
+	go_test -timeout=5m ./test/java -weaver="$tmp/aspectjweaver-$version.jar"
+}
+
+# Machines that boot systemd. At night they also run Debian's own services.
+step_units() {
+	need_namespaces
+	need_systemd
+	need_docker
+	need ping:iputils-ping nginx:nginx-light
+	! night || need pg_createcluster:postgresql mariadbd:mariadb-server redis-server haproxy mkfs.ext4:e2fsprogs
+	go_test -timeout=120m ./test/machine ./test/units $(full)
+}
+
+# What a new user installs: the packages, the image, and the Go modules.
+step_package() {
+	need_namespaces
+	need_systemd
+	need_docker
+	need rpm nginx:nginx-light javac:default-jdk-headless
+	go_test -timeout=20m ./test/install
+}
+
+# The dashboard in a browser.
+step_browser() {
+	need chromium
+	go_test -timeout=10m ./test/browser -browser
+}
