@@ -3,6 +3,7 @@ package cloudevents
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/cloudevents/sdk-go/v2/protocol"
 	cehttp "github.com/cloudevents/sdk-go/v2/protocol/http"
 
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -48,7 +50,7 @@ func Responder(step *profiler.Step, id func(event.Event) string, fn func(context
 	if id == nil {
 		id = ID
 	}
-	return func(ctx context.Context, e event.Event) (*event.Event, protocol.Result) {
+	process := func(ctx context.Context, e event.Event) (*event.Event, protocol.Result) {
 		ctx, span := step.BeginPayload(ctx, id(e), e.Data())
 		var err error
 		defer span.End(&err)
@@ -63,6 +65,14 @@ func Responder(step *profiler.Step, id func(event.Event) string, fn func(context
 		err = failureOf(result)
 		return answer, result
 	}
+	return func(ctx context.Context, e event.Event) (*event.Event, protocol.Result) {
+		ctx, d := delivery.New(ctx, delivery.Source{Repeats: true, Awaits: true})
+		answer, result := process(ctx, e)
+		if err := d.Wait(context.WithoutCancel(ctx)); err != nil {
+			return nil, sendAgain(err)
+		}
+		return answer, result
+	}
 }
 
 // sendAgain gives a refusal the status 503, because the SDK's sender does not retry the 500 of a plain error.
@@ -73,10 +83,15 @@ func sendAgain(refusal error) protocol.Result {
 	return fmt.Errorf("%w: %w", cehttp.NewResult(http.StatusServiceUnavailable, "send the event again"), refusal)
 }
 
-// failureOf returns result as an error, or nil if it is an ACK. The CloudEvents SDK represents even an ACK as
-// a non-nil error.
+// failureOf returns result as an error, or nil if the sender gets an ACK for it. The CloudEvents SDK represents even
+// an ACK as a non-nil error.
 func failureOf(result protocol.Result) error {
-	if protocol.IsACK(result) {
+	acknowledged := protocol.IsACK(result)
+	if r, ok := errors.AsType[*cehttp.Result](result); ok { // the SDK answers with this status, whatever r wraps
+		valid := r.StatusCode > 100 && r.StatusCode < 600 // in place of any other, the SDK sends 200
+		acknowledged = !valid || r.StatusCode/100 == 2
+	}
+	if acknowledged {
 		return nil
 	}
 	return result

@@ -8,9 +8,12 @@
 //
 // An event that is received is a message. Its workflow starts before the
 // function is called and ends when the function has returned. A nil result and an
-// ACK, even a wrapped one, count as Completed. A NACK and any other error count as
-// Failed. A panic is Panicked and goes on to the SDK's client, which turns it into
-// a result.
+// ACK, even a wrapped one, count as Completed, and so does an HTTP result with a status
+// of 2xx. A NACK and any other error count as Failed. A panic is Panicked and goes on to
+// the SDK's client, which turns it into a result.
+//
+// If the message had profiler.Once or a fence, the result is returned only when the end of the
+// workflow is committed. If mastership ends first, the result is an error, with the HTTP status 503.
 //
 // The SDK passes the result, and any event that a responder returns, to the transport only after the workflow
 // has ended. So the profiler cannot know whether the transport accepted them. An unacknowledged message is

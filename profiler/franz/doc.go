@@ -30,9 +30,22 @@
 //
 // # Ids
 //
-// A record's id is topic/partition/offset. It is the same at each delivery, but not in
-// a mirrored cluster, and not after a topic was deleted and created again. Workflow
-// accepts another function for the id.
+// A record's id is topic/partition/offset. It is the same at each delivery, but not in a mirrored cluster. A topic
+// that was created anew uses the same ids again, so the record's timestamp is stored beside the id, and profiler.Once
+// skips a record only if both match. A receiver that accepts each id once cannot see the timestamp, so send it an id
+// from the record's content. Workflow accepts another function for the id.
+//
+// # Takeover
+//
+// Give the client the same kgo.InstanceID on all machines. The new master then replaces the old one in the group at
+// once; otherwise the group waits 45 s for the dead member. In warm standby, create the client only after
+// profiler.Inherited has returned, or a slave would replace the master. The folder examples/kafka has a whole consumer.
+//
+// # Transactions
+//
+// A kgo.GroupTransactSession can abort after a workflow has ended, which discards the output and delivers the record
+// again. profiler.Once would then skip it. So a workflow with Once fails if it produces with a client that has both a
+// kgo.TransactionalID and a kgo.ConsumerGroup. This check needs Produce or the hook, like every report of a record.
 //
 // # Fence
 //

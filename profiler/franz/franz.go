@@ -5,11 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -32,29 +35,70 @@ func Workflow(step *profiler.Step, id func(*kgo.Record) string, fn func(context.
 		id = ID
 	}
 	return func(ctx context.Context, r *kgo.Record) error {
-		ctx, span := step.BeginPayload(ctx, id(r), r.Value)
+		id := id(r)
+		if ctx == nil { // as the Context of a polled record usually is
+			ctx = context.Background()
+		}
+		ctx, _ = delivery.New(ctx, delivery.Source{Repeats: true, Stamp: stampOf(r, id)})
+		ctx, span := step.BeginPayload(ctx, id, r.Value)
 		if dup := profiler.Duplicate(ctx); dup != nil {
 			return dup.Settle()
 		}
 		if step.Fenced() && ctx.Err() != nil {
 			return span.Run(func() error { return context.Cause(ctx) })
 		}
-		d := &delivery{span: span, open: 1}
+		d := &openWorkflow{span: span, once: delivery.Once(step), open: 1}
 		var err error
 		_ = span.Run(func() error { // always returns nil, because Run would end the step after an error, before its produced records are delivered
-			err = fn(context.WithValue(ctx, deliveryKey{}, d), r)
+			err = fn(context.WithValue(ctx, openWorkflowKey{}, d), r)
 			return nil
 		})
+		if d.refused.Load() {
+			err = errOnceInSession
+		}
 		d.finishOne(err)
 		return err
 	}
 }
 
-type deliveryKey struct{}
+// stampOf returns what distinguishes a record from one at the same offset of an earlier topic with the same name. An id
+// that the program has chosen needs no stamp, because it may well be meant to match a record that was sent twice.
+func stampOf(r *kgo.Record, id string) string {
+	if id != ID(r) || r.Timestamp.UnixMilli() <= 0 {
+		return ""
+	}
+	return strconv.FormatInt(r.Timestamp.UnixMilli(), 10)
+}
 
-// delivery keeps a workflow open until all Kafka records that it produced are delivered or have failed.
-type delivery struct {
-	span profiler.Span
+var errOnceInSession = errors.New("franz: profiler.Once would skip this record after its transaction is aborted: " +
+	"remove profiler.Once from the workflow, because a GroupTransactSession already commits each record's output once")
+
+// inSession reports whether a client commits its output together with the offsets of a group, as that of a
+// kgo.GroupTransactSession does. Such a transaction ends after the workflows of its records.
+func inSession(cl *kgo.Client) bool {
+	return cl.OptValue(kgo.TransactionalID) != "" && cl.OptValue(kgo.ConsumerGroup) != ""
+}
+
+// refuseOnce makes the workflow in ctx fail if it was made with profiler.Once, and reports whether it was.
+func refuseOnce(ctx context.Context) bool {
+	if ctx == nil {
+		return false
+	}
+	d, _ := ctx.Value(openWorkflowKey{}).(*openWorkflow)
+	if d == nil || !d.once {
+		return false
+	}
+	d.refused.Store(true)
+	return true
+}
+
+type openWorkflowKey struct{}
+
+// openWorkflow keeps a workflow open until all Kafka records that it produced are delivered or have failed.
+type openWorkflow struct {
+	span    profiler.Span
+	once    bool        // whether the workflow was made with profiler.Once
+	refused atomic.Bool // whether it has produced a record in a way that Once does not allow
 
 	mu   sync.Mutex // guards the fields below
 	open int        // how many produced records are not delivered yet, plus 1 while the handler runs
@@ -63,7 +107,7 @@ type delivery struct {
 
 // addRecord makes the workflow wait for one more Kafka record. It returns false if the workflow has already
 // ended.
-func (d *delivery) addRecord() bool {
+func (d *openWorkflow) addRecord() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.open > 0 {
@@ -74,7 +118,7 @@ func (d *delivery) addRecord() bool {
 
 // finishOne records that the handler has returned, or that one produced record is delivered or has failed.
 // When nothing is pending any more, it ends the workflow.
-func (d *delivery) finishOne(err error) {
+func (d *openWorkflow) finishOne(err error) {
 	d.mu.Lock()
 	d.err = cmp.Or(d.err, err)
 	d.open--
@@ -93,6 +137,9 @@ func (d *delivery) finishOne(err error) {
 // they refuse, it sends nothing and returns their error. Records that are still unsent when the permission
 // expires are aborted; see the package comment for exceptions.
 func Produce(ctx context.Context, step *profiler.Step, cl *kgo.Client, records ...*kgo.Record) error {
+	if inSession(cl) && refuseOnce(ctx) {
+		return errOnceInSession
+	}
 	ran := false
 	err := step.Do(ctx, "", func(in context.Context) error {
 		ran = true
@@ -176,10 +223,20 @@ func NewHook(step *profiler.Step) (kgo.Hook, error) {
 	if step != nil && step.Fenced() {
 		return nil, errors.New("franz: a hook cannot refuse a record, so its step must not be made with profiler.Fence: use Produce instead")
 	}
-	return &hook{step}, nil
+	return &hook{step: step}, nil
 }
 
-type hook struct{ step *profiler.Step }
+type hook struct {
+	step      *profiler.Step
+	inSession atomic.Bool // whether the hook belongs to the client of a kgo.GroupTransactSession
+}
+
+// OnNewClient records what kind of client the hook belongs to, because the other methods do not get the client.
+func (h *hook) OnNewClient(cl *kgo.Client) {
+	if inSession(cl) {
+		h.inSession.Store(true)
+	}
+}
 
 type openKey struct{}
 
@@ -188,7 +245,7 @@ type pendingRecord struct {
 	record *kgo.Record
 	span   profiler.Span
 	own    context.Context // the record's context before the hook changed it
-	of     *delivery       // workflow that waits for the record; nil if none does
+	of     *openWorkflow   // workflow that waits for the record; nil if none does
 }
 
 // OnProduceRecordBuffered reports the start of the step when the client accepts a record.
@@ -196,8 +253,11 @@ func (h *hook) OnProduceRecordBuffered(r *kgo.Record) {
 	if h.step == nil {
 		return
 	}
+	if h.inSession.Load() {
+		refuseOnce(r.Context)
+	}
 	o := &pendingRecord{record: r, own: r.Context}
-	if d, _ := o.own.Value(deliveryKey{}).(*delivery); d != nil && d.addRecord() {
+	if d, _ := o.own.Value(openWorkflowKey{}).(*openWorkflow); d != nil && d.addRecord() {
 		o.of = d
 	}
 	r.Context, o.span = h.step.Begin(context.WithValue(o.own, openKey{}, o), "")

@@ -8,11 +8,11 @@
 // On the server, each call is one message. Its workflow starts before the handler and ends when the handler
 // returns. With UnaryServer, the request is decoded before the workflow starts. Any error counts as Failed,
 // whatever its code. A whole stream is one message too; to report the gRPC messages in it, create a step for
-// them.
+// them. If a stream has a single answer, and that cannot be sent because the client has left, it is Completed.
 //
-// The status is sent after the workflow has ended, so the profiler cannot know whether the client received
-// it. A client that did not should call again with the same id. The failover plugin's Seen then reports the
-// work as done.
+// The status is sent after the workflow has ended. If the message had profiler.Once or a fence, it is sent only
+// when that end is committed, and is Unavailable if mastership ends first. A client that gets no status, or
+// Unavailable, should call again with the same id.
 //
 // On the client, a call is a step of the message in its context, usually a producer.
 // The step of a unary call ends when the call has returned. The step of a stream ends
@@ -39,6 +39,9 @@
 // # Fence
 //
 // If the step was made with profiler.Fence, a call is made only after the profiler's plugins permit it. If a
-// plugin refuses, its error is returned unchanged, without a gRPC status. The call or stream is cancelled
-// when this instance can no longer be sure that it is master.
+// plugin refuses, a client interceptor returns its error unchanged, without a gRPC status. The call or stream is
+// cancelled when this instance can no longer be sure that it is master.
+//
+// A server answers Unavailable if the fence of its workflow is refused, or if the handler returns the error of
+// a refused fence without giving it a status.
 package grpc

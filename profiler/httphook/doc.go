@@ -4,13 +4,19 @@
 // # What an event means here
 //
 // On the server, each request is one message. Its workflow starts before the handler and ends when the
-// handler returns. The response may then still be buffered, so the profiler cannot know whether the client
-// received it. A client that did not should repeat the request with the same id. The failover plugin's Seen
-// then reports the work as done, and profiler.Dedupe skips it.
+// handler returns. A client that gets no response should repeat the request with the same id, which
+// profiler.Once or profiler.Dedupe then recognises.
+//
+// The response is held back until the workflow has ended. If the message had profiler.Once or a fence, it is held
+// until that end is committed, and the connection is aborted if mastership ends first. A response is sent
+// earlier if its body exceeds 64 KiB, or if the handler flushes it.
 //
 // A status of 400 or more is Failed, and so are 307 and 308: the request was not processed, and
-// may come again with the same id. A response that the server could not write is Failed too.
-// Any other response is Completed. A panic, including http.ErrAbortHandler, is Panicked and
+// may come again with the same id. So is a body that exceeds its Content-Length. A handler that has written nothing,
+// and whose context has ended, has given up: it is Failed, and the response is 503. So write at least a status when
+// the work is done. Any other response is Completed, even if the client has gone away.
+//
+// A panic, including http.ErrAbortHandler, is Panicked, discards a held response, and
 // goes on to the server. A connection that the handler hijacked is no longer observed, nor
 // is a stream that another goroutine continues after the handler has returned.
 //

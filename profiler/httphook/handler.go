@@ -1,15 +1,13 @@
 package httphook
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"strings"
 
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -45,8 +43,8 @@ func setID(r *http.Request, id string) {
 //
 // The id function extracts the message id from a request; if it is nil, [ID] is used. See package profiler
 // for the meaning of an empty id. If step was made with [profiler.Once], a duplicate message gets 409
-// Conflict. If its [profiler.Fence] is refused, the request gets 503. If step is nil, Handler returns next. The
-// handler is safe for concurrent use if next is.
+// Conflict, with the header Retry-After if it is still being processed. If its [profiler.Fence] is refused, the
+// request gets 503. If step is nil, Handler returns next. The handler is safe for concurrent use if next is.
 func Handler(step *profiler.Step, id func(*http.Request) string, next http.Handler) http.Handler {
 	if step == nil {
 		return next
@@ -55,118 +53,40 @@ func Handler(step *profiler.Step, id func(*http.Request) string, next http.Handl
 		id = ID
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		var err error
-		ctx, span := step.Begin(r.Context(), id(r))
-		defer span.End(&err)
-		if dup := profiler.Duplicate(ctx); dup != nil {
-			http.Error(w, dup.Error(), http.StatusConflict)
-			return
-		}
-		if step.Fenced() && ctx.Err() != nil {
-			err = context.Cause(ctx)
-			http.Error(w, "the request was not processed; send it again", http.StatusServiceUnavailable)
-			return
-		}
+		ctx, d := delivery.New(r.Context(), delivery.Source{Repeats: true, Awaits: true})
 		rec := &recorder{ResponseWriter: w}
-		next.ServeHTTP(rec.dressed(), r.WithContext(ctx))
-		err = rec.fault()
+		process(ctx, step, id(r), next, rec, r)
+		// A caller repeats its request after a server's error anyway, so that answer needs no commit.
+		if d.Wait(context.WithoutCancel(ctx)) != nil && rec.status < http.StatusInternalServerError {
+			panic(http.ErrAbortHandler) // the only way in which a handler can give no answer
+		}
+		_ = rec.release() // an error means that the caller has gone away
 	})
 }
 
-// recorder is a ResponseWriter that records the status code and the first write error.
-type recorder struct {
-	http.ResponseWriter
-	status int
-	err    error
-}
-
-func (rec *recorder) WriteHeader(status int) {
-	// A status below 200 is not final, except for 101 Switching Protocols.
-	if rec.status == 0 && (status >= 200 || status == http.StatusSwitchingProtocols) {
-		rec.status = status
+// process runs the workflow of one request, and leaves its response in rec.
+func process(ctx context.Context, step *profiler.Step, id string, next http.Handler, rec *recorder, r *http.Request) {
+	const sendAgain = "the request was not processed; send it again"
+	var err error
+	ctx, span := step.Begin(ctx, id)
+	defer span.End(&err)
+	if dup := profiler.Duplicate(ctx); dup != nil {
+		if !dup.Done {
+			rec.Header().Set("Retry-After", "1")
+		}
+		http.Error(rec, dup.Error(), http.StatusConflict)
+		return
 	}
-	rec.ResponseWriter.WriteHeader(status)
-}
-
-func (rec *recorder) Write(b []byte) (int, error) {
-	n, err := rec.ResponseWriter.Write(b)
-	return n, rec.wrote(err)
-}
-
-// FlushError is the method that http.ResponseController prefers for flushing.
-func (rec *recorder) FlushError() error {
-	return rec.wrote(http.NewResponseController(rec.ResponseWriter).Flush())
-}
-
-// Unwrap lets http.ResponseController find the other methods of the server's ResponseWriter.
-func (rec *recorder) Unwrap() http.ResponseWriter { return rec.ResponseWriter }
-
-func (rec *recorder) wrote(err error) error {
-	rec.status, rec.err = cmp.Or(rec.status, http.StatusOK), cmp.Or(rec.err, err)
-	return err
-}
-
-// unprocessed reports whether a status says that the request was not processed, and may come again with the same id.
-func unprocessed(status int) bool {
-	return status >= 400 || status == http.StatusTemporaryRedirect || status == http.StatusPermanentRedirect
-}
-
-func (rec *recorder) fault() error {
-	switch {
-	case unprocessed(rec.status):
-		return fmt.Errorf("status %d %s", rec.status, http.StatusText(rec.status))
-	case rec.err != nil && !errors.Is(rec.err, http.ErrBodyNotAllowed): // a 204 arrives, only without its body
-		return fmt.Errorf("write response: %w", rec.err)
+	if step.Fenced() && ctx.Err() != nil {
+		err = context.Cause(ctx)
+		http.Error(rec, sendAgain, http.StatusServiceUnavailable)
+		return
 	}
-	return nil
-}
-
-// These wrappers keep the optional interfaces of the server's ResponseWriter, such as http.Flusher, because
-// handlers check for them. writer1 is for HTTP/1, writer2 for HTTP/2, and flusher for a writer that can only
-// flush. A writer that cannot flush is wrapped in a plain recorder. http.ResponseController finds all other
-// methods through Unwrap.
-type (
-	flusher struct{ *recorder }
-	writer1 struct {
-		flusher
-		http.Hijacker
+	next.ServeHTTP(rec.dressed(), r.WithContext(ctx))
+	if rec.status == 0 && ctx.Err() != nil { // the handler has given up, but the server would answer 200
+		err = fmt.Errorf("the handler wrote no response: %w", context.Cause(ctx))
+		http.Error(rec, sendAgain, http.StatusServiceUnavailable)
+		return
 	}
-	writer2 struct {
-		flusher
-		http.Pusher
-	}
-)
-
-func (w flusher) Flush() { _ = w.FlushError() }
-
-// CloseNotify exists because package gin calls this method for streams without checking whether the
-// ResponseWriter has it.
-func (w flusher) CloseNotify() <-chan bool {
-	if n, ok := w.ResponseWriter.(interface{ CloseNotify() <-chan bool }); ok {
-		return n.CloseNotify()
-	}
-	return nil
-}
-
-// ReadFrom implements io.ReaderFrom, so that the server can still use sendfile through this wrapper.
-func (w writer1) ReadFrom(src io.Reader) (int64, error) {
-	n, err := io.Copy(w.ResponseWriter, src)
-	// A read error of src also counts as a failed write, because io.Copy does not distinguish the two.
-	return n, w.wrote(err)
-}
-
-var _ io.ReaderFrom = writer1{}
-
-func (rec *recorder) dressed() http.ResponseWriter {
-	if _, ok := rec.ResponseWriter.(http.Flusher); !ok {
-		return rec
-	}
-	f := flusher{rec}
-	switch w := rec.ResponseWriter.(type) {
-	case http.Hijacker:
-		return writer1{f, w}
-	case http.Pusher:
-		return writer2{f, w}
-	}
-	return f
+	err = rec.failure()
 }

@@ -10,6 +10,8 @@
 // are published. Therefore the workflow ends as
 //
 //   - Completed when the message is acked,
+//   - Failed when the message is acked because PoisonQueue has poisoned it, so that
+//     profiler.Once accepts it when it is requeued,
 //   - Failed when the message is nacked after the handler, for example because the
 //     returned messages could not be published,
 //   - Failed at once when the handler returns an error, because nothing will be
@@ -28,6 +30,10 @@
 // in flight. A message that comes from a subscriber without a router and is never acked stays
 // in flight, and its goroutine stays too.
 //
+// If a message has profiler.Once or a fence, its end is committed before the ack, and it is nacked if mastership ends
+// first. So the workflow ends earlier: with the handler if that returns no messages, and otherwise when Publisher has
+// published them. If the router's publisher is not a Publisher, only the steps so far are committed before the ack.
+//
 // An ack reaches the subscriber, but perhaps not the broker. In that case the broker delivers
 // the message again with the same id, and Seen reports it as done.
 //
@@ -39,8 +45,9 @@
 //
 // Add Middleware first, so that it is the outermost. Inside of Retry, each attempt is a
 // workflow of its own, and all but the last have failed. Outside of Retry there is one workflow,
-// and only the steps in it show the attempts. Outside of PoisonQueue, a poisoned message is
-// Completed, and inside it is Failed.
+// and only the steps in it show the attempts. With profiler.Once, the order matters more:
+// a workflow that has ended before the ack stays Completed if outer middleware fails afterwards. For the same
+// reason, Publisher must be outside of any decorator that can fail after it has published.
 //
 // # Ids
 //
@@ -58,5 +65,6 @@
 // If the step was made with profiler.Fence, Publisher publishes only after the plugins have agreed.
 // If a plugin refuses, Publish returns its error, and the router nacks. While the messages are published, they
 // have the context that the plugins return, which ends with the step. So do not fence a publisher that
-// passes contexts on to consumers, as gochannel with PreserveContext does.
+// passes contexts on to consumers, as gochannel with PreserveContext does. A handler's message is published even if
+// its own context has ended, as it has after Timeout.
 package watermill

@@ -1,12 +1,16 @@
 package watermill
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"strings"
 	"sync"
+	"unsafe"
 
 	"github.com/ThreeDotsLabs/watermill/message"
 
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -21,8 +25,8 @@ func ID(msg *message.Message) string {
 }
 
 // Middleware returns a middleware that profiles each call of a handler as one execution of the given step,
-// which is usually a workflow. The execution ends when the message is acked or nacked. If step is nil, the
-// middleware does nothing.
+// which is usually a workflow. The execution ends when the message is acked or nacked, or just before
+// the ack if it has profiler.Once or a fence. If step is nil, the middleware does nothing.
 //
 // The id function returns a message's id, and defaults to [ID]. If step was made with profiler.Once,
 // duplicates do not reach the handler. A duplicate is acked if the original is done, and fails with an error
@@ -31,7 +35,7 @@ func Middleware(step *profiler.Step, id func(*message.Message) string) message.H
 	if id == nil {
 		id = ID
 	}
-	var latest sync.Map // latest delivery of each message, a *delivery, by the message's id
+	var latest sync.Map // latest open *workflow of each message, by the message's id
 	return func(next message.HandlerFunc) message.HandlerFunc {
 		if step == nil {
 			return next
@@ -40,69 +44,86 @@ func Middleware(step *profiler.Step, id func(*message.Message) string) message.H
 			id := id(msg)
 			// A nacked message can be redelivered before the goroutine below has ended the span of the
 			// previous delivery. End that span now, to keep the profiler's events in order.
-			if d, ok := latest.Load(id); ok {
-				d.(*delivery).end()
+			if w, ok := latest.Load(id); ok {
+				w.(*workflow).endIfAnswered()
 			}
-			ctx, span := step.BeginPayload(msg.Context(), id, msg.Payload)
-			if dup := profiler.Duplicate(ctx); dup != nil {
-				return nil, dup.Settle()
-			}
-			if step.Fenced() && ctx.Err() != nil {
-				return nil, span.Run(func() error { return context.Cause(ctx) })
-			}
-			msg.SetContext(ctx)
-			var out []*message.Message
-			err := span.Run(func() (err error) {
-				out, err = next(msg)
-				return err
-			})
-			if err != nil {
+			w, out, err := handle(step, id, next, msg)
+			if w == nil {
 				return out, err
 			}
-			for _, m := range out {
-				if m != nil && m.Context() == context.Background() {
-					m.SetContext(ctx)
-				}
-			}
-			d := &delivery{span, msg.Acked(), msg.Nacked()}
-			if d.acked == nil || d.nacked == nil { // the message was not created by NewMessage, so nobody can wait for its ack
-				span.End(nil)
-				return out, nil
-			}
-			latest.Store(id, d)
+			latest.Store(id, w)
 			go func() {
 				select {
-				case <-d.acked:
-				case <-d.nacked:
+				case <-w.acked:
+				case <-w.nacked:
 				}
-				d.end()
-				latest.CompareAndDelete(id, d)
+				w.endIfAnswered()
+				latest.CompareAndDelete(id, w)
 			}()
 			return out, nil
 		}
 	}
 }
 
-// errNacked is the error that is reported for a workflow whose handler succeeded, but whose message was
-// nacked.
-var errNacked = errors.New("nacked")
-
-// delivery is a message whose handler has returned, but which is not acked or nacked yet.
-type delivery struct {
-	span          profiler.Span
-	acked, nacked <-chan struct{}
+// handle begins the workflow of a message, and calls its handler. It returns the workflow if that is still open.
+func handle(
+	step *profiler.Step, id string, next message.HandlerFunc, msg *message.Message,
+) (*workflow, []*message.Message, error) {
+	own := msg.Context()
+	ctx, d := delivery.New(own, delivery.Source{Repeats: true, Awaits: true})
+	ctx, span := step.BeginPayload(ctx, id, msg.Payload)
+	w := &workflow{span: span, delivery: d, acked: msg.Acked(), nacked: msg.Nacked()}
+	if dup := profiler.Duplicate(ctx); dup != nil {
+		return nil, nil, cmp.Or(dup.Settle(), w.awaitCommit())
+	}
+	if step.Fenced() && ctx.Err() != nil {
+		return nil, nil, span.Run(func() error { return context.Cause(ctx) })
+	}
+	ctx = context.WithValue(ctx, workflowKey{}, w)
+	msg.SetContext(ctx)
+	poisoned := watchPoison(msg)
+	var out []*message.Message
+	err := span.Run(func() (err error) {
+		out, err = next(msg)
+		return err
+	})
+	if err != nil {
+		msg.SetContext(own) // outer middleware, such as Retry, must not find the ended workflow there
+		_ = w.awaitCommit() // outer middleware may ack the message in spite of its error
+		return nil, out, err
+	}
+	w.failure = poisoned()
+	w.adopt(ctx, out, step.Fenced())
+	unackable := w.acked == nil || w.nacked == nil // the message was not created by NewMessage
+	if unackable || len(out) == 0 && d.Waits() {
+		return nil, out, w.end()
+	}
+	// The router acks as soon as it has published. Without a Publisher, this is the last chance to commit anything.
+	if err := span.Run(w.awaitCommit); err != nil {
+		return nil, nil, err
+	}
+	return w, out, nil
 }
 
-// end ends the profiler span if the message has already been acked or nacked, and otherwise does nothing.
-// Ending the span a second time is harmless.
-func (d *delivery) end() {
-	var err error
-	select {
-	case <-d.nacked:
-		err = errNacked
-	case <-d.acked:
-	default:
-		return // the message is not acked or nacked yet, so another one with the same id is handled at the same time
+// poisonReason is the key of the metadata in which PoisonQueue stores the handler's error. It is repeated here, so that
+// programs need not depend on the modules that package middleware imports.
+const poisonReason = "reason_poisoned"
+
+// watchPoison returns a function that reports whether PoisonQueue has poisoned msg since, and why.
+//
+// PoisonQueue hides the handler's error, and leaves no other trace than the metadata. A requeued message has that
+// metadata already, and can fail again with the same text. So only the address of the text shows that it was set again.
+func watchPoison(msg *message.Message) func() error {
+	before, had := msg.Metadata[poisonReason]
+	if had {
+		before = strings.Clone(before)
+		msg.Metadata[poisonReason] = before
 	}
-	d.span.End(&err)
+	return func() error {
+		reason, has := msg.Metadata[poisonReason]
+		if !has || had && unsafe.StringData(reason) == unsafe.StringData(before) {
+			return nil
+		}
+		return errors.New("poisoned: " + reason)
+	}
 }

@@ -35,6 +35,7 @@ func (p *publisher) Publish(topic string, messages ...*message.Message) error {
 	if len(messages) == 0 {
 		return p.Publisher.Publish(topic)
 	}
+	ending := claimEnd(messages)
 	for len(messages) > 0 {
 		ctx := messages[0].Context()
 		id := profiler.ID(ctx)
@@ -47,10 +48,17 @@ func (p *publisher) Publish(topic string, messages ...*message.Message) error {
 		}
 		messages = messages[n:]
 	}
+	if ending != nil && ending.delivery.Waits() {
+		return ending.end()
+	}
 	return nil
 }
 
 func (p *publisher) publish(ctx context.Context, id, topic string, messages []*message.Message) error {
+	if ctx.Err() != nil && fromHandler(ctx) {
+		// Timeout leaves an ended context on a message. Watermill publishes it all the same, so the fence must too.
+		ctx = context.WithoutCancel(ctx)
+	}
 	ran := false
 	err := p.step.Do(ctx, id, func(ctx context.Context) error {
 		ran = true
@@ -65,13 +73,18 @@ func (p *publisher) publish(ctx context.Context, id, topic string, messages []*m
 	return err
 }
 
+// fromHandler reports whether ctx belongs to a message that a handler has received or returned.
+func fromHandler(ctx context.Context) bool {
+	return ctx.Value(workflowKey{}) != nil || message.HandlerNameFromCtx(ctx) != ""
+}
+
 // overrideCancellation gives each message the deadline and cancellation of ctx, but keeps the values of the
 // message's own context. It returns a function that restores the original contexts.
 func overrideCancellation(ctx context.Context, messages []*message.Message) (back func()) {
 	own := make([]context.Context, len(messages))
 	for i, m := range messages {
 		own[i] = m.Context()
-		m.SetContext(lent{ctx, own[i]})
+		m.SetContext(lent{ctx, context.WithoutCancel(own[i])})
 	}
 	return func() {
 		for i, m := range messages {

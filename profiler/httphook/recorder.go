@@ -1,0 +1,203 @@
+package httphook
+
+import (
+	"bufio"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"strconv"
+)
+
+// maxHeld is how many bytes of a response's body are held back until the end of its message is committed.
+const maxHeld = 64 << 10
+
+// recorder is a ResponseWriter that records the status code, and holds the response back until release is called. It
+// does so for every request, because a handler can still pass a fence after it has written.
+type recorder struct {
+	http.ResponseWriter
+	status int   // 0 until the handler has begun its response
+	err    error // set if the handler wrote more than its Content-Length
+
+	held     bool        // whether the response has begun, but the server does not have it yet
+	header   http.Header // the headers at the time when the response began
+	explicit bool        // whether the handler began the response with WriteHeader
+	room     int         // how many more bytes of the body may be held
+	body     []byte
+}
+
+// begin starts to hold a response. Like the server, it ignores later changes to the headers, except for trailers.
+func (rec *recorder) begin(status int) {
+	rec.status, rec.header, rec.room = status, rec.Header().Clone(), maxHeld
+	rec.held = true
+	// A write that the server would reject is not held, so that the handler still gets the error.
+	if length, err := strconv.Atoi(rec.header.Get("Content-Length")); err == nil && length >= 0 {
+		rec.room = min(length, maxHeld)
+	}
+}
+
+// release passes a held response on to the server. Whatever follows is not held.
+func (rec *recorder) release() error {
+	if !rec.held {
+		return nil
+	}
+	live := rec.Header()
+	later := maps.Clone(live)
+	clear(live)
+	maps.Copy(live, rec.header)
+	var err error
+	if rec.explicit {
+		rec.ResponseWriter.WriteHeader(rec.status)
+	}
+	if len(rec.body) > 0 || !rec.explicit { // without WriteHeader, an outer writer may detect the content type
+		_, err = rec.ResponseWriter.Write(rec.body)
+	}
+	maps.Copy(live, later) // the server reads the trailers from here
+	rec.held, rec.body = false, nil
+	return err
+}
+
+func (rec *recorder) WriteHeader(status int) {
+	switch {
+	case rec.held: // the server too ignores a second status
+	case rec.status == 0 && status >= 200 && status <= 999:
+		rec.begin(status)
+		rec.explicit = true
+	default:
+		if rec.status == 0 && status == http.StatusSwitchingProtocols { // the only final status below 200
+			rec.status = status
+		}
+		rec.ResponseWriter.WriteHeader(status)
+	}
+}
+
+func (rec *recorder) Write(b []byte) (int, error) {
+	if rec.status == 0 {
+		rec.begin(http.StatusOK)
+	}
+	if rec.held && len(b) > 0 && (rec.status == http.StatusNoContent || rec.status == http.StatusNotModified) {
+		return 0, http.ErrBodyNotAllowed
+	}
+	if rec.held && len(b) <= rec.room {
+		rec.body, rec.room = append(rec.body, b...), rec.room-len(b)
+		return len(b), nil
+	}
+	if rec.held && len(rec.body) == 0 { // the first bytes decide the content type, so they must not be empty
+		rec.body = b
+		if err := rec.note(rec.release()); err != nil {
+			return 0, err
+		}
+		return len(b), nil
+	}
+	if err := rec.release(); err != nil {
+		return 0, err
+	}
+	n, err := rec.ResponseWriter.Write(b)
+	return n, rec.note(err)
+}
+
+// note records the error of a write if it is the handler's own. Any other means that the caller has gone away, which
+// does not undo the handler's work.
+func (rec *recorder) note(err error) error {
+	if errors.Is(err, http.ErrContentLength) {
+		rec.err = err
+	}
+	return err
+}
+
+// FlushError is the method that http.ResponseController prefers for flushing.
+func (rec *recorder) FlushError() error {
+	rec.status = cmp.Or(rec.status, http.StatusOK)
+	if err := rec.release(); err != nil {
+		return err
+	}
+	return http.NewResponseController(rec.ResponseWriter).Flush()
+}
+
+// Unwrap lets http.ResponseController find the other methods of the server's ResponseWriter. What is held is released,
+// because the caller may go on to write or hijack there.
+func (rec *recorder) Unwrap() http.ResponseWriter {
+	_ = rec.release() // the next write fails too
+	return rec.ResponseWriter
+}
+
+// unprocessed reports whether a status says that the request was not processed, and may come again with the same id.
+func unprocessed(status int) bool {
+	return status >= 400 || status == http.StatusTemporaryRedirect || status == http.StatusPermanentRedirect
+}
+
+// failure returns why the response does not count as successful, or nil.
+func (rec *recorder) failure() error {
+	switch {
+	case unprocessed(rec.status):
+		return fmt.Errorf("status %d %s", rec.status, http.StatusText(rec.status))
+	case rec.err != nil:
+		return fmt.Errorf("write response: %w", rec.err)
+	}
+	return nil
+}
+
+// These wrappers keep the optional interfaces of the server's ResponseWriter, such as http.Flusher, because
+// handlers check for them. writer1 is for HTTP/1, writer2 for HTTP/2, and flusher for a writer that can only
+// flush. A writer that cannot flush is wrapped in a plain recorder. http.ResponseController finds all other
+// methods through Unwrap.
+type (
+	flusher struct{ *recorder }
+	writer1 struct{ flusher }
+	writer2 struct {
+		flusher
+		http.Pusher
+	}
+)
+
+func (w flusher) Flush() { _ = w.FlushError() }
+
+// CloseNotify exists because package gin calls this method for streams without checking whether the
+// ResponseWriter has it.
+func (w flusher) CloseNotify() <-chan bool {
+	if n, ok := w.ResponseWriter.(interface{ CloseNotify() <-chan bool }); ok {
+		return n.CloseNotify()
+	}
+	return nil
+}
+
+// Hijack first releases a status that the handler has written, as a proxy does for CONNECT.
+func (w writer1) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+	_ = w.release() // a broken connection reports its error to its new owner too
+	conn, rw, err := http.NewResponseController(w.ResponseWriter).Hijack()
+	if err == nil {
+		w.status = cmp.Or(w.status, http.StatusSwitchingProtocols)
+	}
+	return conn, rw, err
+}
+
+// ReadFrom implements io.ReaderFrom, so that the server can still use sendfile for what is not held.
+func (w writer1) ReadFrom(src io.Reader) (n int64, err error) {
+	if w.status == 0 || w.held {
+		// One byte more than can be held releases the response.
+		if n, err = io.Copy(w.recorder, io.LimitReader(src, maxHeld+1)); err != nil || n <= maxHeld {
+			return n, err
+		}
+	}
+	rest, err := io.Copy(w.ResponseWriter, src)
+	return n + rest, w.note(err)
+}
+
+var _ io.ReaderFrom = writer1{}
+
+func (rec *recorder) dressed() http.ResponseWriter {
+	if _, ok := rec.ResponseWriter.(http.Flusher); !ok {
+		return rec
+	}
+	f := flusher{rec}
+	switch w := rec.ResponseWriter.(type) {
+	case http.Hijacker:
+		return writer1{f}
+	case http.Pusher:
+		return writer2{f, w}
+	}
+	return f
+}

@@ -1,0 +1,82 @@
+package watermill
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+
+	"github.com/ThreeDotsLabs/watermill/message"
+
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/profiler"
+)
+
+// errNacked is the error that is reported for a workflow whose handler succeeded, but whose message was
+// nacked.
+var errNacked = errors.New("nacked")
+
+// workflow is one delivery of a message, from the start of its handler until its ack or nack.
+type workflow struct {
+	span          profiler.Span
+	delivery      *delivery.Delivery
+	acked, nacked <-chan struct{}
+
+	failure error                           // why the message has failed although it will be acked
+	last    atomic.Pointer[message.Message] // the last message that the handler returned, until a Publisher has it
+}
+
+// workflowKey is the context key for the *workflow of a message.
+type workflowKey struct{}
+
+// adopt connects the messages that the handler has returned to the workflow, whose context is ctx.
+func (w *workflow) adopt(ctx context.Context, out []*message.Message, fenced bool) {
+	if !fenced {
+		ctx = context.WithoutCancel(ctx) // an outer Timeout cancels ctx before the router publishes
+	}
+	for i, m := range out {
+		if m == nil {
+			continue
+		}
+		if m.Context() == context.Background() {
+			m.SetContext(ctx)
+		}
+		if i == len(out)-1 {
+			m.SetContext(context.WithValue(m.Context(), workflowKey{}, w))
+			w.last.Store(m)
+		}
+	}
+}
+
+// claimEnd returns the workflow that has to end when these messages are published, or nil. The router acks as soon as
+// Publish returns, so only a publisher can commit the end before that. If there are several, the outermost does it.
+func claimEnd(messages []*message.Message) *workflow {
+	last := messages[len(messages)-1]
+	w, _ := last.Context().Value(workflowKey{}).(*workflow)
+	if w == nil || !w.last.CompareAndSwap(last, nil) {
+		return nil
+	}
+	return w
+}
+
+// end ends the workflow before its message is acked. An error means that the message must not be acked.
+func (w *workflow) end() error {
+	w.span.End(&w.failure)
+	return w.awaitCommit()
+}
+
+// awaitCommit waits until what was reported of the message is committed, if it has profiler.Once or a fence.
+func (w *workflow) awaitCommit() error { return w.delivery.Wait(context.Background()) }
+
+// endIfAnswered ends the workflow if the message has already been acked or nacked, and otherwise does nothing.
+// Ending it a second time is harmless.
+func (w *workflow) endIfAnswered() {
+	err := w.failure
+	select {
+	case <-w.nacked:
+		err = errNacked
+	case <-w.acked:
+	default:
+		return // the message is not acked or nacked yet, so another one with the same id is handled at the same time
+	}
+	w.span.End(&err)
+}
