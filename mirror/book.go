@@ -46,6 +46,7 @@ type flight struct {
 	over         bool      // whether no more events of this message will arrive
 	dirty        bool      // whether the message has changed since it was last written to the cache
 	inherited    bool      // whether the message was in flight before its first attempt here began
+	diverged     bool      // whether a deposed master had it too, and may have published it
 	refused      bool      // whether the last fence of the current attempt was refused
 	startedAt    time.Time // when the last attempt began
 }
@@ -54,9 +55,10 @@ type flight struct {
 // attempt that has ended get an artificially low number, so that they count as older than any event.
 type step struct {
 	Step
-	flight uint32
-	fenced bool   // whether Mirror.Fence has allowed the step to run
-	digest string // of what the step publishes, see WithDigest
+	flight  uint32
+	fenced  bool   // whether Mirror.Fence has allowed the step to run
+	repeats bool   // whether it is a producer that may publish the message a second time
+	digest  string // of what the step publishes, see WithDigest
 }
 
 // message returns the current state as a Message. To save an allocation, it reuses the given slice for the
@@ -67,6 +69,7 @@ func (f *flight) message(steps []Step) Message {
 		steps = append(steps, f.steps[i].Step)
 	}
 	m.Steps = steps
+	m.notes().Repeated = f.repeated()
 	if m.State == Done {
 		m.DoneBy = without(m.DoneBy, m.Workflow)
 	}
@@ -182,7 +185,7 @@ func (b *book) next(f *flight, e *profiler.Event) *flight {
 		}
 		f = &flight{Message: Message{ID: e.ID, Attempts: old.Attempts, Workflow: old.Workflow, Payload: old.Payload, Error: old.Error}}
 		f.Digests, f.DoneBy, f.hiddenNotes = old.Digests, old.doneBy(), old.hiddenNotes
-		f.inherited = old.State == InFlight
+		f.inherited, f.diverged = old.State == InFlight, old.Diverged
 		if old.State != Done {
 			for _, s := range old.Steps {
 				if s.Publish() {
@@ -231,6 +234,7 @@ func (f *flight) run(e *profiler.Event) {
 		}
 		news = false
 	case e.Order > f.lastWorkflow: // a second workflow is processing the same id
+		f.overlap(e.Order)
 		f.lastWorkflow = e.Order
 		f.Attempts++
 		news = true
@@ -238,6 +242,9 @@ func (f *flight) run(e *profiler.Event) {
 	if news {
 		f.began(e)
 		f.Workflow = name
+		if slices.Contains(f.DoneBy, name) {
+			f.redo()
+		}
 		f.DoneBy = without(f.DoneBy, name)
 		if !slices.ContainsFunc(f.steps, func(s step) bool { return s.Attempt == f.Attempts }) {
 			f.Step = f.Workflow // no step of this attempt is known yet
@@ -260,13 +267,14 @@ func (f *flight) finish(how profiler.Phase) {
 	f.forget(f.number, how)
 	f.State = Failed
 	if how == profiler.Completed {
-		f.State, f.Error = Done, ""
+		f.State, f.Error, f.notes().Redone = Done, "", false
 	}
 }
 
 // forget removes the steps of the attempt with the given flight number, and of earlier attempts. If the
 // attempt did not succeed, producer steps are kept, because their effects are visible outside.
 func (f *flight) forget(number uint32, how profiler.Phase) {
+	f.notes().Repeated = f.repeated()
 	f.steps = slices.DeleteFunc(f.steps, func(s step) bool {
 		return !later(s.flight, number) && (how == profiler.Completed || !s.Publish())
 	})
@@ -330,7 +338,9 @@ func (f *flight) note(e *profiler.Event) bool {
 	if e.Flight != f.number {
 		attempt = max(1, attempt-1)
 	}
-	return f.add(step{Step: Step{short(e.Step.Name()), e.Step.Kind(), e.Phase, e.Order, attempt}, flight: e.Flight})
+	s := step{Step: Step{short(e.Step.Name()), e.Step.Kind(), e.Phase, e.Order, attempt}, flight: e.Flight}
+	s.repeats = f.isRepeat(s.Step)
+	return f.add(s)
 }
 
 // add appends a step to the message, and reports whether the message had room for it.
@@ -359,6 +369,7 @@ func (f *flight) trim() {
 			return o.Phase != profiler.Started && (o.Phase == profiler.Completed) == (s.Phase == profiler.Completed) && o.Name == s.Name
 		}
 		if s.Phase != profiler.Started && slices.ContainsFunc(f.steps[i+1:], again) {
+			f.keepRepeat(s)
 			f.remove(i)
 			i--
 			ended--

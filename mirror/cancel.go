@@ -17,7 +17,9 @@ func (m *Message) Cancelled() bool { return m.State == Failed && m.Error == ErrC
 
 // Cancel ends a message in flight that no workflow is processing, as failed. It keeps what is known of its publishes,
 // does nothing to a message that has ended, and does not wait for slaves.
-func (m *Mirror) Cancel(id string) error {
+func (m *Mirror) Cancel(id string) error { return m.drop(id, ErrCancelled) }
+
+func (m *Mirror) drop(id string, why error) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if f := m.book.flights[id]; f != nil && f.startedAt.After(m.ended) {
@@ -32,7 +34,7 @@ func (m *Mirror) Cancel(id string) error {
 	}
 	delete(m.book.flights, id)
 	m.inherited.Delete(id)
-	msg.State, msg.Error, msg.Updated = Failed, ErrCancelled.Error(), time.Now().UnixMilli()
+	msg.State, msg.Error, msg.Updated = Failed, why.Error(), time.Now().UnixMilli()
 	b, err := msg.AppendBinary(nil)
 	if err == nil {
 		_, err = m.named.Write(context.Background(), id, b, false)

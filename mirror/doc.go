@@ -53,6 +53,9 @@
 //	       instance    length and bytes, if it is known or a list follows
 //	       digests     if there are any: the byte 1, a uvarint count, and length and bytes of each
 //	       done by     the same with the byte 2: other workflows that have completed this id
+//	       repeated    the same with the byte 3: producers that may have published twice
+//	       source      the byte 4, a byte of flags (1: the source repeats, 2: begun again when done), and
+//	                   length and bytes of the stamp
 //
 // A value of an earlier version may end after the payload. Readers skip further bytes at
 // the end, because later versions add fields there. These keep the version 1 as long as

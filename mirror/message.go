@@ -168,7 +168,10 @@ const (
 	digestsTag  = 1 // the byte before the digests
 	doneByTag   = 2 // the byte before the workflows that have completed the message
 	repeatedTag = 3 // the byte before the producers that were repeated
-	sourceTag   = 4 // the byte before what an adapter has declared
+	sourceTag   = 4 // the byte before the flags and the stamp
+
+	repeatsFlag = 1
+	redoneFlag  = 2
 )
 
 // Errors returned by [Unmarshal].
@@ -304,7 +307,7 @@ func (m *Message) fields(c *codec) {
 // hasTagged reports whether m has any of the optional fields that begin with a tag.
 func (m *Message) hasTagged() bool {
 	n := m.notes()
-	return len(m.Digests)+len(m.DoneBy)+len(n.Repeated) > 0 || n.Repeats || n.Stamp != ""
+	return len(m.Digests)+len(m.DoneBy)+len(n.Repeated) > 0 || n.Repeats || n.Redone || n.Stamp != ""
 }
 
 // endsAfterPayload reports whether all fields that are encoded after the payload are empty.
@@ -328,18 +331,21 @@ func (c *codec) list(tag uint8, texts *[]string, maxCount uint64, maxLen int) {
 	}
 }
 
-// source encodes or decodes what an adapter has declared, if anything.
+// source encodes or decodes the flags and the stamp of a message, if it has any.
 func (c *codec) source(n *delivery.Notes) {
-	if follows := c.more() && c.b[0] == sourceTag; !n.Repeats && n.Stamp == "" && !follows {
+	if follows := c.more() && c.b[0] == sourceTag; !n.Repeats && !n.Redone && n.Stamp == "" && !follows {
 		return
 	}
-	tag, repeats := uint8(sourceTag), uint8(0)
+	tag, flags := uint8(sourceTag), uint8(0)
 	if n.Repeats {
-		repeats = 1
+		flags |= repeatsFlag
+	}
+	if n.Redone {
+		flags |= redoneFlag
 	}
 	oneByte(c, &tag)
-	oneByte(c, &repeats)
-	n.Repeats = repeats == 1
+	oneByte(c, &flags)
+	n.Repeats, n.Redone = flags&repeatsFlag != 0, flags&redoneFlag != 0
 	text(c, &n.Stamp, delivery.MaxStamp)
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/boottime"
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/hidden"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
@@ -83,7 +84,7 @@ var (
 const firstSlaveWait = time.Second
 
 // ErrSteps is returned by [Mirror.Fence] if the message already has too many steps. It wraps [cache.ErrFull].
-var ErrSteps = fmt.Errorf("%w: the message has too many processing steps", cache.ErrFull)
+var ErrSteps = fmt.Errorf("%w: %w", cache.ErrFull, delivery.ErrSteps)
 
 // New returns a Mirror. It fails if Config.Cache has no cache called Config.Name.
 func New(cfg Config) (*Mirror, error) {

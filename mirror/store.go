@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
@@ -61,6 +62,34 @@ func (s store) Completed(workflow, id, stamp string) bool {
 func (s store) Declare(id string, flight uint32, source delivery.Source) {
 	s.m.book.sources.set(id, flight, source)
 }
+
+func (s store) Complete(id, step string) {
+	m, now := s.m, time.Now()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.book.flights[id] != nil || len(id) > MaxName {
+		return
+	}
+	old, _ := m.Get(id)
+	if old.Flow() {
+		return
+	}
+	f := &flight{over: true, Message: Message{
+		ID:       id,
+		Workflow: old.Workflow,
+		Step:     short(step),
+		State:    Done,
+		Attempts: old.Attempts + 1,
+		Started:  now.UnixMilli(),
+		Updated:  now.UnixMilli(),
+		DoneBy:   old.doneBy(),
+	}}
+	f.hiddenNotes = old.hiddenNotes
+	m.book.flights[id] = f
+	_, _ = m.write(f) // errors are counted in m.stats
+}
+
+func (s store) Drop(id string, why error) error { return s.m.drop(id, why) }
 
 func (s store) Term() uint64 { return s.m.terms.Load() }
 

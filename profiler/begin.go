@@ -8,6 +8,7 @@ import (
 
 // Begin reports that the step starts to process the message with the given id, and returns the context that
 // the step should use. An empty id means the message in ctx; if there is none, a workflow generates an id.
+// A producer or service counts for the open workflow in ctx, unless its id names another open message.
 // Each Begin needs one End:
 //
 //	ctx, span := step.Begin(ctx, id)
@@ -41,10 +42,18 @@ func (s *Step) BeginPayload(ctx context.Context, id string, payload []byte) (con
 // enter reports that the step starts, and decides whether it may run. After an error the step must not run,
 // and the caller need not call End.
 func (s *Step) enter(ctx context.Context, id string, payload []byte) (context.Context, Span, error) {
-	at := time.Since(s.p.base)
 	if ctx == nil {
 		ctx = context.Background()
 	}
+	if caller := s.callerOf(ctx, id); caller != "" {
+		return s.enterFor(ctx, caller, id)
+	}
+	return s.enterAs(ctx, id, payload)
+}
+
+// enterAs is like enter, once the id of the step's message is known.
+func (s *Step) enterAs(ctx context.Context, id string, payload []byte) (context.Context, Span, error) {
+	at := time.Since(s.p.base)
 	var sp Span
 	var err error
 	if s.p.failover != nil {

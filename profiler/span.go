@@ -35,6 +35,7 @@ type run struct {
 	remote *remoteSpan        // nil unless the step is reported to an instance in another process
 	index  int32              // index of the start event in the shard's buffer; -1: the start is not reported
 	gen    uint32             // value of shard.gen when the start event was added; if it differs now, the event is no longer in the buffer
+	ownID  string             // id of a fenced step's argument, if the step counts for another message
 	waits  bool               // whether a Fencer has not answered yet
 
 	seq  uint32 // counts the Spans that have used this run; guarded by sh.mu
@@ -73,7 +74,7 @@ func (sh *shard) acquire(s *Step, m *message, id string, at time.Duration, await
 func (sh *shard) release(r *run) {
 	r.seq++
 	r.ev.ID, r.ev.Step, r.m, r.cancel, r.waits = "", nil, nil, nil, false
-	r.remote = nil
+	r.remote, r.ownID = nil, ""
 	r.next, sh.free = sh.free, r
 }
 
@@ -181,12 +182,15 @@ func (sp Span) finish(phase Phase, text string, checkStack bool) {
 	if r.remote != nil { // under the lock, so that the end is sent before the start of the next delivery
 		reported = r.remote.end(failureOf(phase, d))
 	}
-	cancel := r.cancel
+	cancel, step, ownID, remote := r.cancel, r.ev.Step, r.ownID, r.remote
 	sh.release(r)
 	sh.mu.Unlock()
 	p.wakeRun(n, sh.limit)
 	if cancel != nil {
 		cancel()
+	}
+	if ownID != "" && phase == Completed {
+		step.completeOwnID(ownID, remote)
 	}
 	if reported != nil {
 		reported()

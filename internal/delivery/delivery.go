@@ -10,6 +10,7 @@ package delivery
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 
 	"github.com/interlok-ha/interlok-ha/internal/hidden"
@@ -17,6 +18,9 @@ import (
 
 // MaxStamp is the greatest length of a stamp in bytes. The rest of a longer one is ignored.
 const MaxStamp = 64
+
+// ErrSteps is wrapped by the error of a fence whose message has too many steps.
+var ErrSteps = errors.New("the message has too many processing steps")
 
 // Source is what an adapter declares about a message.
 type Source struct {
@@ -123,7 +127,7 @@ func (d *Delivery) OnWait(wait func(context.Context) error) {
 	}
 }
 
-// Store is what the profiler needs of the plugin that stores messages in its own process. The plugin has it in a
+// Store is what the profiler and the instance need of mirror.Mirror beyond its exported methods. It has the Store in a
 // hidden.Field.
 type Store interface {
 	// Completed reports whether the workflow has completed the message with this id and stamp.
@@ -131,6 +135,10 @@ type Store interface {
 	// Declare stores the source of the message with this id and profiler.Event.Flight, until the event arrives that
 	// ends the message. The zero Source removes it. Declare does not block.
 	Declare(id string, flight uint32, s Source)
+	// Complete stores a message as done that has had only the named step, unless a workflow is processing it.
+	Complete(id, step string)
+	// Drop ends a message in flight as failed, unless a workflow is processing it.
+	Drop(id string, why error) error
 	// Term returns a number that changes when a term of this instance begins.
 	Term() uint64
 	// Commit waits until all that the plugin has written is committed. It fails only if the given term is over.
@@ -141,6 +149,8 @@ type Store interface {
 type Notes struct {
 	Stamp   string // see Source
 	Repeats bool   // see Source
-	// Repeated lists the producers that began again although an earlier attempt had published, or may have.
+	// Redone says that the workflow has begun again after it had completed the message, and has not completed since.
+	Redone bool
+	// Repeated lists the producers that have begun again although they had published the message, or may have.
 	Repeated []string
 }

@@ -126,8 +126,8 @@ func TestWire(t *testing.T) {
 	want := `,"kind":"workflow","step":"f\\","phase":"started"},` +
 		`{"id":"m\u00091","kind":"service","step":"s","phase":"started"},` +
 		`{"id":"m\u00091","kind":"service","step":"s","phase":"failed","error":"a \"b\" \u0001` + "\uFFFDé" + `"},` +
-		`{"id":"m2","kind":"service","step":"o","phase":"started"},` +
-		`{"id":"m2","kind":"service","step":"o","phase":"completed"},` +
+		`{"id":"m\u00091","kind":"service","step":"o","phase":"started"},` +
+		`{"id":"m\u00091","kind":"service","step":"o","phase":"completed"},` +
 		`{"id":"m\u00091","kind":"workflow","step":"f\\","phase":"completed"},`
 	if rest != want {
 		t.Errorf("sent\n%s\nwant\n%s", rest, want)

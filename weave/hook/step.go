@@ -84,7 +84,8 @@ var beginInProfiler func(ctx context.Context, s *Step, id func() string) (contex
 // Begin reports that the step starts to process a message. The caller must use the returned context and defer
 // End. For a fenced step (see [New]), it must also check Refused before it does the work.
 //
-// The callback returns the message's id. If the callback is nil or returns "", the id comes from ctx.
+// The callback returns the message's id. If the callback is nil or returns "", the id comes from ctx. A producer
+// or service counts for the open workflow in ctx, unless its id names another open message.
 func (s *Step) Begin(ctx context.Context, id func() string) (context.Context, *Span) {
 	if beginInProfiler != nil && ctx != nil {
 		if c, sp := beginInProfiler(ctx, s, id); sp != nil {
@@ -100,6 +101,9 @@ func (s *Step) Begin(ctx context.Context, id func() string) (context.Context, *S
 	}
 	m := report.From(ctx)
 	e := report.Event{ID: cmp.Or(messageID(id), m.ID), Kind: s.kind, Step: s.name, Phase: report.Started}
+	if (s.kind == Producer || s.kind == Service) && e.ID != m.ID && m.Open.Load() && !report.IsOpen(e.ID) {
+		e.ID = m.ID
+	}
 	if e.ID == "" && s.kind == Workflow {
 		e.ID = unnamed()
 	}
@@ -118,6 +122,12 @@ func (s *Step) Begin(ctx context.Context, id func() string) (context.Context, *S
 		ctx = report.With(ctx, m)
 	}
 	sp := &Span{start: e, message: m}
+	switch e.Kind {
+	case Workflow:
+		report.CountOpen(e.ID, 1)
+	case Producer:
+		sp.beginRun()
+	}
 	if s.fenced {
 		return sp.fence(ctx), sp
 	}
@@ -129,20 +139,32 @@ func (s *Step) Begin(ctx context.Context, id func() string) (context.Context, *S
 func (sp *Span) fence(ctx context.Context) context.Context {
 	permit, recorded, err := sp.message.Reporter.Fence(ctx, sp.start)
 	if err != nil {
-		if sp.refused = err; recorded {
-			sp.reportEnd(report.Failed, err.Error())
-		}
+		sp.refused = err
+		sp.endRun(err.Error(), recorded)
 		return ctx
 	}
 	sp.cancel = permit.Stop
 	return permit.Context
 }
 
-func (sp *Span) reportEnd(phase, text string) {
-	e := sp.start
-	e.Phase, e.Error, e.Owed = phase, text, !sp.dropped
-	if e.Kind == Workflow {
+// reportEnd reports the end of a step that has run. It has completed if failure is empty.
+func (sp *Span) reportEnd(failure string) {
+	switch sp.start.Kind {
+	case Producer:
+		sp.endRun(failure, true)
+		return
+	case Workflow:
 		sp.message.Open.Store(false)
+		report.CountOpen(sp.start.ID, -1)
+	}
+	sp.queueEnd(failure, !sp.dropped)
+}
+
+func (sp *Span) queueEnd(failure string, owed bool) {
+	e := sp.start
+	e.Phase, e.Error, e.Owed = report.Completed, failure, owed
+	if failure != "" {
+		e.Phase = report.Failed
 	}
 	sp.message.Reporter.Add(e)
 }
@@ -176,11 +198,11 @@ func (sp *Span) End(err *error) {
 	}
 	switch {
 	case how != "":
-		sp.reportEnd(report.Failed, how)
+		sp.reportEnd(how)
 	case err != nil && *err != nil:
-		sp.reportEnd(report.Failed, textOf(*err))
+		sp.reportEnd(cmp.Or(textOf(*err), "an error without a text"))
 	default:
-		sp.reportEnd(report.Completed, "")
+		sp.reportEnd("")
 	}
 	if how == "panic" {
 		sp.message.Reporter.Flush(100 * time.Millisecond)

@@ -1,0 +1,62 @@
+package mirror
+
+import (
+	"slices"
+
+	"github.com/interlok-ha/interlok-ha/profiler"
+)
+
+// This file notices the producers that may publish a message a second time. A step carries the mark until it leaves the
+// message, so that a refused fence, whose step is removed without having run, leaves none.
+
+// isRepeat reports whether s, which begins now, is a producer that may have published the message before. Calls within
+// one attempt publish different things, unless one of them has failed.
+func (f *flight) isRepeat(s Step) bool {
+	if !s.Publish() {
+		return false
+	}
+	return f.diverged || f.notes().Redone || slices.ContainsFunc(f.steps, func(o step) bool {
+		failed := o.Phase != profiler.Started && o.Phase != profiler.Completed
+		return o.Publish() && o.Name == s.Name && (o.Attempt < s.Attempt || failed)
+	})
+}
+
+// redo records that a workflow begins which has completed the message before. What it published then is forgotten, so
+// each producer counts as repeated, also one whose fence has arrived before the start of the workflow.
+func (f *flight) redo() {
+	f.notes().Redone = true
+	for i := range f.steps {
+		f.steps[i].repeats = f.steps[i].Publish()
+	}
+}
+
+// overlap records that a second workflow has begun in one flight, with the given order. Its fences may have arrived
+// before, and then seemed to belong to the first attempt.
+func (f *flight) overlap(order uint32) {
+	for i := range f.steps {
+		if s := &f.steps[i]; s.flight == f.number && s.Order > order && s.Publish() {
+			s.repeats = s.repeats || slices.ContainsFunc(f.steps, func(o step) bool {
+				return o.Name == s.Name && o.Publish() && o.Order < order
+			})
+		}
+	}
+}
+
+// keepRepeat stores the mark of a step that has run, and is about to be removed.
+func (f *flight) keepRepeat(s *step) { f.notes().Repeated = withRepeat(f.notes().Repeated, s) }
+
+// repeated returns the names of the producers that were repeated, in any attempt.
+func (f *flight) repeated() []string {
+	names := f.notes().Repeated
+	for i := range f.steps {
+		names = withRepeat(names, &f.steps[i])
+	}
+	return names
+}
+
+func withRepeat(names []string, s *step) []string {
+	if !s.repeats || slices.Contains(names, s.Name) {
+		return names
+	}
+	return with(names, s.Name)
+}

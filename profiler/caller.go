@@ -1,0 +1,67 @@
+package profiler
+
+import (
+	"context"
+	"errors"
+	"unicode/utf8"
+
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/report"
+)
+
+// This file makes a producer or service count for the workflow that calls it, although its argument has an id of its
+// own. An example is the parcel that the workflow of an order ships.
+
+// callerOf returns the id of the open message in ctx if s counts for that message instead of the given id, and
+// otherwise "". An id that names another open message is left alone.
+func (s *Step) callerOf(ctx context.Context, id string) string {
+	if id == "" || s.stored || s.kind != Producer && s.kind != Service {
+		return ""
+	}
+	p, around := s.p, s.enclosingScope(ctx, "")
+	if around != nil && around.m.id == id {
+		return ""
+	}
+	if p.failover != nil { // the innermost workflow may be a woven one
+		if m := report.From(ctx); m.Open.Load() && !report.IsOpen(id) {
+			return m.ID
+		} else if m.ID == id || report.IsOpen(id) {
+			return ""
+		}
+	}
+	if around == nil || around.m.flow.stored || !around.m.running() || p.Running(id) {
+		return ""
+	}
+	return around.m.id
+}
+
+// running reports whether a workflow is processing m.
+func (m *message) running() bool {
+	m.sh.mu.Lock()
+	defer m.sh.mu.Unlock()
+	return m.runs > 0
+}
+
+// enterFor begins s as a step of the message caller. If that message has ended meanwhile, or has no room for another
+// step, a fenced step is a message of its own, as it is outside of any workflow.
+func (s *Step) enterFor(ctx context.Context, caller, id string) (context.Context, Span, error) {
+	inner, sp, err := s.enterAs(ctx, caller, nil)
+	switch {
+	case !s.fenced:
+	case err == nil:
+		sp.r.ownID = id
+	case errors.Is(err, delivery.ErrSteps) || s.callerOf(ctx, id) != caller:
+		return s.enterAs(ctx, id, nil)
+	}
+	return inner, sp, err
+}
+
+// completeOwnID records the id of a fenced step's argument as a message that is done, so that Seen and Dedupe know it.
+func (s *Step) completeOwnID(id string, remote *remoteSpan) {
+	if s.p.store != nil {
+		s.p.store.Complete(id, s.name)
+	}
+	if remote != nil && len(id) <= report.MaxName && utf8.ValidString(id) {
+		remote.flight.Reporter.Add(endOf(startOf(s, Workflow, id), ""))
+	}
+}
