@@ -144,6 +144,7 @@ func devSettings(folder string) ([]string, error) {
 	return []string{
 		"failover.cluster=dev",
 		"failover.name=dev",
+		"failover.quorum=1", // so that a fenced step needs no slave
 		"failover.state.dir=" + filepath.Join(folder, "state"),
 		"failover.interface=" + all[loopback].Name,
 		"failover.port=" + strings.TrimPrefix(heartbeats.LocalAddr().String(), "127.0.0.1:"),

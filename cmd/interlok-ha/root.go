@@ -68,7 +68,9 @@ find each other by multicast; no server is needed.
 
   interlok-ha demo                    watch failovers on this machine
   interlok-ha dev -- ./my-service     develop with one local instance
-  interlok-ha run -- ./my-service     on each machine: join the cluster
+  interlok-ha init --help             set up the first machine of a cluster
+  interlok-ha join                    add each other machine, with init's token
+  interlok-ha run -- ./my-service     or run an instance by hand
   interlok-ha status                  show the master and the slaves
   interlok-ha switchover              hand over to another machine`,
 		Version: readBuild(debug.ReadBuildInfo()).Version, SilenceErrors: true, SilenceUsage: true, DisableAutoGenTag: true,
