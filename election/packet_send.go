@@ -57,7 +57,9 @@ func (m *Machine) send(kind heartbeat.Kind, everyone bool, from int) {
 	if p.Asks > 0 && everyone {
 		m.renewOwnPromise()
 	}
-	m.out.Send = append(m.out.Send, Message{Packet: p, Everyone: everyone, To: m.to[from:len(m.to):len(m.to)]})
+	msg := Message{Packet: p, Everyone: everyone, To: m.to[from:len(m.to):len(m.to)]}
+	m.out.Send = append(m.out.Send, msg)
+	m.noteSent(msg)
 }
 
 // sendEverywhere sends a packet to the multicast group. It also sends it to each known peer by unicast, in

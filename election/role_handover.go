@@ -148,7 +148,11 @@ func (m *Machine) prepare(successor *peer) {
 // handlePrepare handles the master's request to take over. This instance replies only if it is ready to
 // become master.
 func (m *Machine) handlePrepare(pe *peer, p *heartbeat.Packet) {
-	if p.Resigned.Heir == m.cfg.Self && m.maySucceed(pe) && m.provesDisk(pe, p.Resigned.Epoch) {
+	if p.Resigned.Heir != m.cfg.Self || !m.maySucceed(pe) {
+		return
+	}
+	m.pending = pendingRequest{} // the hand-over has begun, and a further REQUEST could overtake the answer
+	if m.provesDisk(pe, p.Resigned.Epoch) {
 		m.sendTo(heartbeat.KindReady, pe.addr)
 	}
 }

@@ -9,5 +9,5 @@
 // field of a received packet acknowledges this instance's own packets.
 //
 // The multicast and unicast sockets share one sequence check. If packets arrive out of order, the older one
-// is dropped. Nothing is lost, because each packet carries its sender's whole state.
+// is dropped. Each packet carries its sender's whole state, and the election repeats the few that say more.
 package listen

@@ -81,7 +81,7 @@ func (c *checker) init(s *sim) {
 func (c *checker) quorum() bool { return c.s.sc.Quorum > 0 }
 
 // delta is the longest a packet takes.
-func (c *checker) delta() time.Duration { return c.s.net.Max + c.s.net.Hold }
+func (c *checker) delta() time.Duration { return c.s.net.Max + c.s.net.Hold + c.s.net.skew.Abs() }
 
 // delay and down are the longest of any node.
 func (c *checker) delay() (d time.Duration) {

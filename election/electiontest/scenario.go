@@ -66,6 +66,10 @@ type Net struct {
 	Hold     time.Duration // for up to so long
 	Drift    float64       // greatest rate error of a clock
 	Unicast  bool          // what is sent to the group reaches nobody
+
+	// skew is how much longer a packet takes by unicast than by multicast. It is negative if multicast is slower. An
+	// instance reads the two from different sockets, so either may overtake the other.
+	skew time.Duration
 }
 
 // Action is something that happens at a time. Targets are names of nodes,
@@ -310,6 +314,8 @@ func (n *Net) set(f []string) error {
 			}
 		case "multicast":
 			n.Unicast = v == "off"
+		case "skew":
+			n.skew, err = time.ParseDuration(v)
 		case "drift":
 			n.Drift, err = strconv.ParseFloat(v, 64)
 		default:
@@ -353,6 +359,9 @@ func (s *Scenario) String() string {
 	multicast := ""
 	if n.Unicast {
 		multicast = " multicast=off"
+	}
+	if n.skew != 0 {
+		multicast += " skew=" + n.skew.String()
 	}
 	p("net delay=%v..%v loss=%v dup=%v reorder=%v:%v drift=%v%s", n.Min, n.Max, n.Loss, n.Dup, n.Reorder, n.Hold, n.Drift, multicast)
 	for _, n := range s.Nodes {

@@ -200,8 +200,8 @@ func (s *sim) handle(it item) error {
 	return nil
 }
 
-// transmit brings one datagram from a node to another, or not.
-func (s *sim) transmit(from, to int, b *datagram) {
+// transmit brings one datagram from a node to another, or not. lag is added to the delay of the network.
+func (s *sim) transmit(from, to int, b *datagram, lag time.Duration) {
 	s.rep.Packets++
 	if s.cut[from][to] || s.net.Loss > 0 && s.rng.Float64() < s.net.Loss {
 		return
@@ -211,7 +211,7 @@ func (s *sim) transmit(from, to int, b *datagram) {
 		copies = 2
 	}
 	for range copies {
-		d := s.net.Min
+		d := s.net.Min + lag
 		if s.net.Max > s.net.Min {
 			d += time.Duration(s.rng.Int64N(int64(s.net.Max - s.net.Min)))
 		}

@@ -1,0 +1,58 @@
+package election
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+)
+
+// A receiver drops a packet that a later one has overtaken, which happens easily because it reads unicast and multicast
+// from different sockets. That usually loses nothing, since each packet has the sender's whole state. But only their
+// kind says what PREPARE, READY and REQUEST mean. So they are repeated at once behind any packet that could overtake
+// them. See PROTOCOL.md §6.6.
+
+// handoverPacket is the latest PREPARE, READY or REQUEST that this instance has sent.
+type handoverPacket struct {
+	kind     heartbeat.Kind
+	to       netip.AddrPort
+	until    time.Duration // when its regular repetition is due, so that it needs no other
+	followed bool          // another packet has gone to the same address since
+}
+
+// noteSent updates the latest handoverPacket for a message that is being sent.
+func (m *Machine) noteSent(msg Message) {
+	last := &m.handoverPacket
+	switch kind := msg.Packet.Kind; kind {
+	case heartbeat.KindPrepare, heartbeat.KindReady, heartbeat.KindRequest:
+		*last = handoverPacket{kind: kind, to: msg.To[0], until: m.now + m.t.Prepared/4}
+	default:
+		last.followed = last.followed || msg.Everyone || slices.Contains(msg.To, last.to)
+	}
+}
+
+// repeatHandoverPacket repeats the latest handoverPacket if another packet has followed it, and it still applies. It
+// must be the last function that sends in a step.
+func (m *Machine) repeatHandoverPacket() {
+	last := m.handoverPacket
+	if !last.followed || m.now >= last.until {
+		return
+	}
+	switch last.kind {
+	case heartbeat.KindPrepare:
+		if successor := m.peer(m.handover.successor); successor != nil && m.state == heartbeat.StateMaster {
+			m.prepare(successor)
+		}
+	case heartbeat.KindReady:
+		master := m.peer(m.follow.Instance)
+		if master != nil && master.State == heartbeat.StateMaster && m.maySucceed(master) {
+			m.sendTo(heartbeat.KindReady, master.addr)
+			m.handoverPacket.until = last.until // otherwise frequent heartbeats would keep READY going for ever
+		}
+	case heartbeat.KindRequest:
+		m.pending.next = m.now
+		m.tickRequest()
+	}
+	m.handoverPacket.followed = false
+}
