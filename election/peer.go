@@ -149,6 +149,7 @@ func (m *Machine) receive(p *heartbeat.Packet, from netip.AddrPort) {
 		return
 	}
 	m.noteSeatNews(pe, p)
+	m.answerSeatOffer(pe, p)
 	m.noteRename(pe, p)
 	m.noteRunningPeer(pe, p, from)
 	m.noteProgress(pe, p)

@@ -81,8 +81,8 @@ func (m *eligibility) isReady(p *peer) bool {
 	return m.confirmed(p) && !p.Flags.Has(heartbeat.FlagEmbargo) && !m.peerCopyIsPartial(p) && !p.Why().Has(heartbeat.Passing)
 }
 
-// leavesWithoutMajority reports whether this master is shutting down and cannot renew its lease, as when all instances
-// are stopped at once. Its work then needs the rest of the lease to stop.
+// leavesWithoutMajority reports whether this master is shutting down and cannot renew its lease, because too many
+// voters have left already. Its work then needs the rest of the lease to stop.
 func (m *eligibility) leavesWithoutMajority() bool {
 	return m.leaving && m.needsVotes() && m.votesHeard() < m.votesNeeded()
 }

@@ -1,9 +1,16 @@
 package election
 
-import "github.com/interlok-ha/interlok-ha/heartbeat"
+import (
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+)
 
 // stop makes this instance leave the cluster. A master hands over first.
 func (m *Machine) stop(cause Cause) {
+	if !m.leaving {
+		m.leavingSince = m.now
+	}
 	m.leaving, m.leaveBy = true, m.now+m.cfg.HandoverWait
 	m.offerSeat()
 	if m.state == heartbeat.StateMaster {
@@ -22,10 +29,59 @@ func (m *Machine) tickLeave() {
 	case m.state == heartbeat.StateOpening:
 		m.lose(CauseStop, "this instance is shutting down", heartbeat.InstanceID{})
 	}
-	if !m.state.Reigns() && m.state != heartbeat.StateStopping && !m.seatNeeded() {
+	if !m.state.Reigns() && m.state != heartbeat.StateStopping && !m.seatNeeded() && !m.masterNeedsSlave() {
 		m.leave()
 	}
 }
+
+// masterNeedsSlave reports whether this slave must delay its shutdown for the sake of its master. When all instances
+// are stopped at once, the master needs a majority until its work has stopped, to renew its lease and to commit.
+// See PROTOCOL.md §6.6.
+func (m *eligibility) masterNeedsSlave() bool {
+	master := m.peer(m.follow.Instance)
+	if master == nil || !m.masterLive() || !m.confirmed(master) || m.cfg.HandoverWait == 0 {
+		return false
+	}
+	if !m.hasVote() || master.Quorum == 0 {
+		return false
+	}
+	stays := func(p *peer) bool {
+		return p != &m.me && m.confirmed(p) && m.isListed(p) && (p == master || !m.isLeaving(p))
+	}
+	// A slave that has received this instance's offer of its seat will not rely on this instance when it stops too.
+	standsIn := func(p *peer) bool {
+		informed := m.offersSeat && p.echoAt >= m.leavingSince
+		return stays(p) && (p == master || informed && !p.keepsNoCopy() && !m.peerCopyIsPartial(p))
+	}
+	switch {
+	case m.votesBy(standsIn) >= m.votesNeeded():
+		return false
+	case m.now < m.expectStopUntil():
+		return true
+	case master.State == heartbeat.StateDraining: // only the master knows how long its work may take to stop
+		return m.isLeaving(master) || m.votesBy(stays) < m.votesNeeded()
+	}
+	// The master still waits for a successor. It may have been told to stop a lease after this instance.
+	return m.isLeaving(master) && m.now < m.leaveBy+2*m.t.Down
+}
+
+// answerSeatOffer answers at once if p is the first packet in which a slave offers its seat, because that slave waits
+// to learn whether this one stops too. pe still describes the previous packet.
+func (m *Machine) answerSeatOffer(pe *peer, p *heartbeat.Packet) {
+	offers := pe.Wish > 0 && p.Wish == 0 && p.State == heartbeat.StateSlave && p.Kind != heartbeat.KindLeave
+	if offers && m.state == heartbeat.StateSlave {
+		m.beat.next = m.now
+	}
+}
+
+// expectStopUntil returns until when a stopping slave reckons with the master being told to stop too.
+func (m *eligibility) expectStopUntil() time.Duration {
+	return m.leavingSince + min(m.t.Lease, longestPassOn)
+}
+
+// isLeaving reports whether the peer p is a voter that offers its seat, as it does once it is told to stop. Releases
+// before 0.2.0 offer none.
+func (m *leadership) isLeaving(p *peer) bool { return m.isListed(p) && p.seat().Votes == 0 }
 
 // copyNeeded reports whether this instance must delay its shutdown because it has the only complete copy of
 // the cache. This can happen in a rolling restart if the cache is not persisted. During the delay, this

@@ -169,7 +169,7 @@ func (m *eligibility) pause() string {
 		return m.pauseWhy
 	case m.disk.failing && m.cfg.Quorum > 0:
 		return "its state cannot be stored"
-	case m.offersSeat && !m.state.Reigns() && !m.copyNeeded():
+	case (m.offersSeat || m.leaving && m.hasVote()) && !m.state.Reigns() && !m.copyNeeded():
 		return "it is shutting down"
 	}
 	return ""

@@ -139,7 +139,8 @@ func (m *eligibility) noteTestWrite(pe *peer, p *heartbeat.Packet) {
 // awaitsTestWrite reports whether a peer may yet complete its test write.
 func (m *eligibility) awaitsTestWrite() bool {
 	return slices.ContainsFunc(m.handover.writers, func(w writer) bool {
-		return m.now < w.since+testWriteWait && m.isHeard(w.peer) && !w.Why().Has(heartbeat.ReasonDisk)
+		gaveUp := w.Why().Has(heartbeat.ReasonDisk | heartbeat.ReasonPaused)
+		return m.now < w.since+testWriteWait && m.isHeard(w.peer) && !gaveUp
 	})
 }
 
