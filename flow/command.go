@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/report"
 )
 
 // clients has the client for each socket, so that all calls share its connections.
@@ -31,6 +32,9 @@ func dial() (*admin.FlowClient, error) {
 // Run runs the workflows in a program that is the command of `interlok-ha run`, beginning with the runs that the last
 // master has left. When ctx ends, Run waits for the steps in progress, and returns nil. Let SIGTERM end ctx, so that a
 // planned hand-over takes place between steps. Start and Wait work in such a program with and without Run.
+//
+// In warm standby Run declares the program ready, as `interlok-ha wait` does, so call it when the program has loaded.
+// Before the first step it adds the variables of the term, such as INTERLOK_HA_TOKEN, to the environment.
 func Run(ctx context.Context, workflows ...Definition) error {
 	client, err := dial()
 	if err != nil {
@@ -42,7 +46,10 @@ func Run(ctx context.Context, workflows ...Definition) error {
 		return err
 	}
 	defer h.Close()
-	for {
+	if report.Standby() {
+		awaitMastership(ctx)
+	}
+	for ctx.Err() == nil {
 		err := h.Serve(ctx, context.WithoutCancel(ctx))
 		if ctx.Err() != nil {
 			return nil
@@ -51,5 +58,15 @@ func Run(ctx context.Context, workflows ...Definition) error {
 			return fmt.Errorf("flow: %w", err)
 		}
 		pause(ctx, 100*time.Millisecond) // the term has ended, and a program that lives on waits for the next
+	}
+	return nil
+}
+
+// awaitMastership returns when a command in warm standby may work, or ctx has ended. It ignores errors. A process that
+// is not the command is refused and need not wait, and Serve reports an instance that does not answer.
+func awaitMastership(ctx context.Context) {
+	env, _ := admin.NewClient(os.Getenv("INTERLOK_HA_SOCKET")).Wait(ctx)
+	for name, value := range env {
+		_ = os.Setenv(name, value) // the instance sends only valid names
 	}
 }
