@@ -34,6 +34,7 @@ type entry struct {
 	goroutine string
 	number    int
 	open      bool // it has no outcome yet
+	needed    bool // its caller needs its result
 }
 
 func newBranches() branches {

@@ -6,6 +6,7 @@ import (
 	"encoding"
 	"encoding/hex"
 	"fmt"
+	"log/slog"
 	"reflect"
 	"slices"
 	"strconv"
@@ -42,6 +43,11 @@ func matchItems[T any](ctx context.Context, items []T) ([]int, error) {
 	if len(order) != len(recorded) || len(order) != len(items) {
 		return nil, a.giveUp("%s", a.mismatch("Map has %d items, of which %d are among the %d that were recorded",
 			len(items), len(order), len(recorded)))
+	}
+	if !slices.IsSorted(order) {
+		slog.Warn("flow: Map has its items in another order than before, so they would get each other's keys "+
+			"if the run began anew, as after a restore; sort them, for example with slices.Sorted(maps.Keys(m))",
+			"workflow", a.task.Workflow, "id", a.task.ID)
 	}
 	return order, nil
 }

@@ -6,12 +6,18 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
+// logGivenUp logs that the run of a task stops until an operator retries it.
+func logGivenUp(t flowapi.Task, why string) {
+	slog.Error("flow: a run is given up", "workflow", t.Workflow, "id", t.ID, "permanent", false, "error", why)
+}
+
 // logFailure logs the error in a report, if it has one. A replay sends no reports, so each error is logged once.
 func (a *attempt) logFailure(r flowapi.Report) {
 	level, text := slog.LevelError, "flow: a workflow has failed"
 	switch {
 	case r.Op == flowapi.OpGiveUp:
-		text = "flow: a run is given up"
+		logGivenUp(a.task, r.Error)
+		return
 	case r.Op != flowapi.OpFail, r.Error == flowapi.CancelledText:
 		return
 	case r.Step != "":

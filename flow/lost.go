@@ -5,12 +5,15 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
+
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
 // lostPrefix begins what stands for the result of a step that has completed, if that result cannot be stored.
-const lostPrefix = `{"$go":"lost","value":`
+const lostPrefix = flowapi.LostInGo + `"value":`
 
-// encodeStep returns what records that a step has completed. It never fails, or a retry would repeat the effect.
+// encodeStep returns what records that a step has completed. It never fails, because only an operator may have the
+// effect repeated.
 func encodeStep(slot string, v any) json.RawMessage {
 	b, err := encode("the result of the step "+slot, v)
 	if err != nil {
@@ -18,6 +21,17 @@ func encodeStep(slot string, v any) json.RawMessage {
 		return fmt.Appendf(nil, "%s%s}", lostPrefix, why)
 	}
 	return b
+}
+
+// needsResult reports whether the caller of a step with this type of result cannot go on without it.
+func needsResult[T any]() bool { return reflect.TypeFor[T]() != reflect.TypeFor[struct{}]() }
+
+// outcome returns the recorded outcome of a call, unless that has to be repeated. The caller holds mu.
+func (a *attempt) outcome(slot string, e *entry) (_ flowapi.Outcome, known bool) {
+	if o, recorded := a.task.Steps[slot]; recorded && (!o.Repeat || !e.needed) {
+		return o, true
+	}
+	return flowapi.Outcome{}, false
 }
 
 // decodeStep returns the result of a step. A lost one fits only the type struct{}.
@@ -28,11 +42,11 @@ func decodeStep[T any](slot string, b json.RawMessage) (v T, err error) {
 		}
 		return v, err
 	}
-	if reflect.TypeFor[T]() == reflect.TypeFor[struct{}]() {
+	if !needsResult[T]() {
 		return v, nil
 	}
 	var lost struct{ Value string }
 	_ = json.Unmarshal(b, &lost) // the advice holds without the reason too
-	return v, fmt.Errorf("%s; the step has taken effect, and is not repeated: make it return struct{} "+
-		"and retry the run, which goes on without the result, or cancel the run", lost.Value)
+	return v, fmt.Errorf("%s%s: mend its result and retry the run, which calls it again with the same key; "+
+		"or make it return struct{} and retry the run, which goes on without the result", lost.Value, flowapi.LostReason)
 }

@@ -16,7 +16,7 @@ import (
 // Limits of names, in bytes. Together they fit into a key of the cache.
 const (
 	maxName = 200
-	maxID   = 700
+	MaxID   = 700
 )
 
 func checkText(what, text string, most int) error {
@@ -47,7 +47,7 @@ func CheckSize(what string, value []byte) error {
 
 // Check returns an error if the name, the id or the form is not valid.
 func (r Run) Check() error {
-	return cmp.Or(checkWorkflowName(r.Workflow), checkText("the id", r.ID, maxID), checkForm(r.Form))
+	return cmp.Or(checkWorkflowName(r.Workflow), checkText("the id", r.ID, MaxID), checkForm(r.Form))
 }
 
 // Check returns an error if a setting is not valid.

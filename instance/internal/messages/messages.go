@@ -85,7 +85,7 @@ func (a *API) describe(e *cache.Entry, m *mirror.Message, master bool) admin.Mes
 		}
 		d.Phase, d.Wakes = a.cfg.Runs.PhaseOf(m, &h), timeOf(h.WakesAt())
 		if h.Child {
-			d.Parent = runs.ParentOf(m.ID)
+			d.Parent = a.cfg.Runs.ParentOf(m.ID)
 		}
 		if h.State == admin.MessageRunning && d.Error == mirror.ErrCancelled.Error() { // it was retried since
 			d.Error = ""

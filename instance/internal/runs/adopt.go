@@ -188,7 +188,7 @@ func (t *term) adopt(key string) (*run, *Header) {
 		return nil, nil
 	}
 	r := t.add(key)
-	r.noteStored(&rec.Header)
+	t.noteStored(r, rec)
 	if rec.Parent {
 		t.inherited = append(t.inherited, inherited{key, time.Now()})
 	}

@@ -13,7 +13,7 @@ import (
 // startChild starts a run, and records it in the journal of its parent.
 func (t *term) startChild(n flowapi.Run) error {
 	key := keyOf(n)
-	parent, signal := parentOf(key)
+	parent := t.starterOf(key)
 	rec, err := t.newest(parent)
 	if rec == nil {
 		return cmp.Or(err, unknown(parent))
@@ -21,14 +21,14 @@ func (t *term) startChild(n flowapi.Run) error {
 		return refuse(parent, rec, "a run that has ended or is being cancelled starts no child")
 	}
 	if old, _ := t.newest(key); old != nil && t.obsolete(old, rec, n) {
-		err = t.replaceChild(old, n)
+		err = t.replaceChild(old, n, parent)
 	} else {
-		err = t.create(n)
+		err = t.create(n, parent)
 	}
 	if err != nil {
 		return err
 	}
-	return t.expect(parent, Event{Type: EventChild, Step: signal, Key: key})
+	return t.expect(parent, Event{Type: EventChild, Step: signalOf(key), Key: key})
 }
 
 // obsolete reports whether a child was left by a removed run with the id of this parent, and cannot serve as n.
@@ -46,7 +46,7 @@ func (t *term) obsolete(old, parent *Record, n flowapi.Run) bool {
 }
 
 // replaceChild cancels an obsolete child, and starts n in its place. It fails until that child has come to rest.
-func (t *term) replaceChild(old *Record, n flowapi.Run) error {
+func (t *term) replaceChild(old *Record, n flowapi.Run, parent string) error {
 	key := keyOf(n)
 	if old.pinned() {
 		if _, err := t.cancelTree(old, false); err != nil {
@@ -56,7 +56,7 @@ func (t *term) replaceChild(old *Record, n flowapi.Run) error {
 	if old.pinned() {
 		return refuse(key, old, "it is the child of a removed run, and has to finish its compensations first")
 	}
-	parent, signal := parentOf(key)
+	signal := signalOf(key)
 	r, err := t.open(parent)
 	if r == nil {
 		return cmp.Or(err, unknown(parent))
@@ -69,7 +69,7 @@ func (t *term) replaceChild(old *Record, n flowapi.Run) error {
 	if err := t.save(r); err != nil {
 		return err
 	}
-	return t.overwrite(n)
+	return t.overwrite(n, parent)
 }
 
 // expect records that a parent awaits the end of the child e.Key. If the child has ended, it repeats that end.
@@ -95,18 +95,20 @@ func (t *term) expect(parent string, e Event) error {
 
 // reportEnd sends the end of a child to its parent.
 func (t *term) reportEnd(child *Record) error {
-	parent, signal := parentOf(child.Message.ID)
-	t.wakeAncestors(parent)
-	end := Event{Type: EventSignal, Step: signal, Value: child.Result, Error: child.Message.Error}
+	parent := t.store.parent(child)
+	if child.Cancelling { // ancestors wait for no other end, and a chain has thousands of them
+		t.wakeAncestors(parent)
+	}
+	end := Event{Type: EventSignal, Step: signalOf(child.Message.ID), Value: child.Result, Error: child.Message.Error}
 	end.Form = child.Form
 	return t.signal(parent, end)
 }
 
 // reportRemoved sends an error to the parent of a child that the cache no longer has.
-func (t *term) reportRemoved(child string) {
-	parent, signal := parentOf(child)
+func (t *term) reportRemoved(parent, child string) {
 	t.wakeAncestors(parent)
-	if t.signal(parent, Event{Type: EventSignal, Step: signal, Error: "it was removed from the cache"}) != nil {
+	end := Event{Type: EventSignal, Step: signalOf(child), Error: "it was removed from the cache"}
+	if t.signal(parent, end) != nil {
 		t.inherited = append(t.inherited, inherited{parent, time.Now()})
 	}
 }
@@ -124,11 +126,16 @@ func (t *term) checkInherited() {
 		if len(t.inherited) == 0 || time.Since(t.inherited[0].since) < importWait {
 			return
 		}
-		rec, _ := t.newest(t.inherited[0].key)
+		parent := t.inherited[0].key
+		rec, _ := t.newest(parent)
 		t.inherited = t.inherited[1:]
 		for _, c := range t.store.children(rec) {
-			if !c.ended && !t.store.has(c.key) {
-				t.reportRemoved(c.key)
+			switch {
+			case c.ended:
+			case !t.store.has(c.key):
+				t.reportRemoved(parent, c.key)
+			default:
+				t.reportEndUnder030(parent, c.key)
 			}
 		}
 	}

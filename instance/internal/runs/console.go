@@ -164,9 +164,3 @@ func (e *Engine) Defined() map[string]bool {
 	}
 	return names
 }
-
-// ParentOf returns the key of the run that has started the child with this key.
-func ParentOf(child string) string {
-	parent, _ := parentOf(child)
-	return parent
-}

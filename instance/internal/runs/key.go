@@ -31,7 +31,7 @@ func (r *Record) stepKey(slot string) string {
 }
 
 // parentOf returns the key of a child's parent, and the signal with which that receives the child's end. The id of a
-// child is the key of the step that has started it.
+// child is the key of the step that has started it. If that has an alias, parent is the key of no run; see chain.go.
 func parentOf(child string) (parent, signal string) {
 	_, id, _ := strings.Cut(child[len(mirror.RunPrefix):], "/")
 	cut := strings.LastIndexByte(id, '/')
@@ -44,6 +44,13 @@ func parentOf(child string) (parent, signal string) {
 
 // IsChild reports whether a key of the cache has the form of a child's, flow/WORKFLOW/PARENT/(WORKFLOW)#n.
 func IsChild(key string) bool {
-	last := key[strings.LastIndexByte(key, '/')+1:]
-	return strings.HasPrefix(key, mirror.RunPrefix) && strings.HasPrefix(last, "(") && strings.Contains(last, ")#")
+	return strings.HasPrefix(key, mirror.RunPrefix) && startsChild(key[strings.LastIndexByte(key, '/')+1:])
 }
+
+// startsChild reports whether a step has the form (WORKFLOW)#n.
+func startsChild(slot string) bool {
+	return strings.HasPrefix(slot, "(") && strings.Contains(slot, ")#")
+}
+
+// signalOf returns the signal with which the parent of a child receives its end.
+func signalOf(child string) string { return child[strings.LastIndexByte(child, '/')+1:] }

@@ -88,7 +88,7 @@ func (t *term) resume(rec *Record, event string) error {
 		t.inherited = append(t.inherited, inherited{key, time.Now()})
 	}
 	r := t.add(key)
-	r.noteStored(&rec.Header)
+	t.noteStored(r, rec)
 	t.enqueue(r, true, 0)
 	return nil
 }

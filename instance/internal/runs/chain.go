@@ -1,0 +1,105 @@
+package runs
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+)
+
+// The id of a child contains that of its parent, so the ids in a chain of runs grow. Where one would exceed the limit,
+// an alias replaces the part that names the parent. Such a child has its parent's key in the first event of its
+// journal, which release 0.3.0 preserves, unlike a field of the header.
+
+// maxOrigin is how many bytes of the first run's id an alias repeats, so that an operator recognises the chain.
+const maxOrigin = 100
+
+var aliasSuffix = regexp.MustCompile(`~[0-9a-f]{32}$`)
+
+// aliasOf returns the alias for a step's key without its last part.
+func aliasOf(head string) string {
+	var origin string
+	for _, part := range slices.Backward(strings.Split(head, "/")) {
+		if !startsChild(part) {
+			origin = strings.TrimLeft(aliasSuffix.ReplaceAllString(part, ""), " ")
+			break
+		}
+	}
+	sum := sha256.Sum256([]byte(head))
+	return fmt.Sprintf("%s~%x", strings.ToValidUTF8(origin[:min(len(origin), maxOrigin)], ""), sum[:16])
+}
+
+// key returns the idempotency key of a step. If the step starts a child, the key is short enough to be its id.
+func (a *attempt) key(slot string) string {
+	key := a.run.rec.stepKey(slot)
+	if len(key) <= flowapi.MaxID || !startsChild(slot) {
+		return key
+	}
+	cut := strings.LastIndexByte(key, '/')
+	alias := aliasOf(key[:cut])
+	if !slices.Contains(a.aliases, alias) {
+		a.aliases = append(a.aliases, alias)
+	}
+	return alias + key[cut:]
+}
+
+// aliasIn returns the alias in the key of a child, flow/WORKFLOW/ALIAS/STEP, or "" if that names its parent.
+func aliasIn(child string) string {
+	if strings.Count(child, "/") != 3 { // the key of a parent adds a workflow and an id
+		return ""
+	}
+	return strings.Split(child, "/")[2]
+}
+
+// starterOf returns the key of the run that is starting a child. It is not that of any run if there is none.
+func (t *term) starterOf(child string) string {
+	if alias := aliasIn(child); alias != "" {
+		for _, a := range t.attempts {
+			if slices.Contains(a.aliases, alias) {
+				return a.run.key
+			}
+		}
+	}
+	parent, _ := parentOf(child)
+	return parent
+}
+
+// parent returns the key of the run that has started a child. It is not that of any run if that is no longer known.
+func (s store) parent(child *Record) string {
+	if aliasIn(child.Message.ID) != "" {
+		if events, _ := s.journal(child); len(events) > 0 && events[0].Key != "" {
+			return events[0].Key
+		}
+	}
+	parent, _ := parentOf(child.Message.ID)
+	return parent
+}
+
+// parentByKey is like parent for a child whose record is not loaded.
+func (s store) parentByKey(child string) string {
+	if aliasIn(child) != "" {
+		if rec, _ := s.load(child); rec != nil {
+			return s.parent(rec)
+		}
+	}
+	parent, _ := parentOf(child)
+	return parent
+}
+
+// ParentOf returns the key of the run that has started the child with this key.
+func (e *Engine) ParentOf(child string) string { return e.store.parentByKey(child) }
+
+// reportEndUnder030 sends the end of a child to its parent if a master of release 0.3.0 may have failed to, because it
+// cannot read an alias.
+func (t *term) reportEndUnder030(parent, child string) {
+	if aliasIn(child) == "" {
+		return
+	}
+	if rec, _ := t.newest(child); rec != nil && !rec.pinned() && t.reportEnd(rec) != nil {
+		t.inherited = append(t.inherited, inherited{parent, time.Now()})
+	}
+}

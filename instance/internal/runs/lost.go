@@ -1,0 +1,34 @@
+package runs
+
+import (
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+)
+
+// markRepeats lets the program repeat the steps whose results could not be stored, if an operator has retried the run
+// after it was given up for such a result. The reason names only one step, but the retry is meant for all of them.
+func markRepeats(events []Event, outcomes map[string]flowapi.Outcome) {
+	repeats, needed := map[string]bool{}, false // by step; false until that retry
+	for _, e := range events {
+		switch {
+		case e.Type == EventCompleted && flowapi.IsLost(e.Value):
+			repeats[e.Step] = false
+		case e.Type == EventCompleted:
+			delete(repeats, e.Step)
+		case e.Type == flowapi.GivenUp:
+			needed = strings.Contains(e.Error, flowapi.LostReason)
+		case e.Type == EventRetried && needed:
+			needed = false
+			for slot := range repeats {
+				repeats[slot] = true
+			}
+		}
+	}
+	for slot, repeat := range repeats {
+		if o := outcomes[slot]; o.State == flowapi.Done {
+			o.Repeat = repeat
+			outcomes[slot] = o
+		}
+	}
+}
