@@ -10,8 +10,8 @@ import (
 
 // A line of the stream of steps has these fields, which tabs separate. PROTOCOL.md §12 describes them.
 //
-//	TAG FLAGS "kind" "phase" "id" "step" "instance" "error" PAYLOAD-IN-BASE64
-const lineFields = 9
+//	TAG FLAGS "kind" "phase" "id" "step" "instance" "error" "stamp" PAYLOAD-IN-BASE64
+const lineFields = 10
 
 // streamed is a step that has come as a line.
 type streamed struct {
@@ -43,6 +43,7 @@ func parseLine(line []byte) (st streamed, err error) {
 		return field
 	}
 	next() // the tag
+	extras := st.extras()
 	for _, flag := range next() {
 		switch flag {
 		case 'w':
@@ -53,11 +54,16 @@ func parseLine(line []byte) (st streamed, err error) {
 			st.Alone = true
 		case 'o':
 			st.Once = true
+		case 'r':
+			extras.Repeats = true
+		case 'c':
+			extras.Commit = true
 		default:
-			return st, usage(fmt.Sprintf("the flag %q is unknown", flag), "known are: w, f, a, o")
+			return st, usage(fmt.Sprintf("the flag %q is unknown", flag), "known are: w, f, a, o, r, c")
 		}
 	}
-	for _, text := range [...]*string{&st.Kind, &st.Phase, &st.ID, &st.Step.Step, &st.Instance, &st.Error} {
+	texts := [...]*string{&st.Kind, &st.Phase, &st.ID, &st.Step.Step, &st.Instance, &st.Error, &extras.Stamp}
+	for _, text := range texts {
 		if *text, err = unquote(next()); err != nil {
 			return st, err
 		}

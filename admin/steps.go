@@ -8,6 +8,9 @@ import (
 	"net/http"
 	"time"
 	"unicode/utf8"
+
+	"github.com/interlok-ha/interlok-ha/internal/hidden"
+	"github.com/interlok-ha/interlok-ha/internal/report"
 )
 
 // Limits of POST /v1/steps.
@@ -83,7 +86,14 @@ type Step struct {
 	Payload string `json:"payload,omitempty"`
 	// PayloadEncoding is "base64" if the payload is not UTF-8.
 	PayloadEncoding string `json:"payloadEncoding,omitempty"`
+
+	hiddenExtras
 }
+
+type hiddenExtras = hidden.Field[report.Extras]
+
+// extras returns the fields that only the adapters of package profiler send.
+func (s *Step) extras() *report.Extras { return hidden.Of(s) }
 
 // RawPayload returns the payload without encoding, or nil if there is none.
 func (s Step) RawPayload() ([]byte, error) {

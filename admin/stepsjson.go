@@ -9,6 +9,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/report"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
@@ -47,7 +49,7 @@ func parseSteps(b []byte) ([]Step, error) {
 var (
 	stepFields = []string{
 		"id", "kind", "step", "instance", "phase", "error", "fence", "alone", "once", "payload", "payloadEncoding",
-		"digest",
+		"digest", "repeats", "stamp", "commit",
 	}
 	stepKinds  = []string{StepWorkflow, StepChannel, StepConsumer, StepService, StepProducer}
 	stepPhases = []string{StepStarted, StepCompleted, StepFailed}
@@ -73,6 +75,11 @@ func (s *Step) parse(raw []byte, p *json.Decoder) error {
 		given |= 1 << field
 	}
 	_, _ = p.Token() // skips the closing brace
+	if given>>slices.Index(stepFields, "repeats") != 0 {
+		if err := json.Unmarshal(raw, s.extras()); err != nil {
+			return usage(strings.TrimPrefix(err.Error(), "json: "), "")
+		}
+	}
 	return s.check()
 }
 
@@ -82,7 +89,7 @@ func (s *Step) check() error {
 	switch {
 	case !slices.Contains(stepKinds, s.Kind):
 		return usage(fmt.Sprintf("kind is %.64q", s.Kind), "write one of: "+strings.Join(stepKinds, ", "))
-	case !slices.Contains(stepPhases, s.Phase):
+	case !slices.Contains(stepPhases, s.Phase) && (s.Phase != report.Running || !s.extras().Commit):
 		return usage(fmt.Sprintf("phase is %.64q", s.Phase), "write one of: "+strings.Join(stepPhases, ", "))
 	case s.ID == "" || s.Step == "":
 		return usage("id or step is missing or empty", "")
@@ -103,6 +110,21 @@ func (s *Step) check() error {
 	case s.Payload != "" && (s.Kind != StepWorkflow || !begins):
 		return usage(`the field "payload" can be set only at the start of a workflow`, "leave it out elsewhere")
 	}
-	_, err := decodeKey(s.Payload, s.PayloadEncoding)
-	return err
+	if _, err := decodeKey(s.Payload, s.PayloadEncoding); err != nil {
+		return err
+	}
+	return s.checkExtras()
+}
+
+func (s *Step) checkExtras() error {
+	switch e := s.extras(); {
+	case e.Commit && s.Kind != StepWorkflow:
+		return usage(`the field "commit" can be set only for a workflow`, "leave it out elsewhere")
+	case (e.Repeats || e.Stamp != "") && (s.Kind != StepWorkflow || s.Phase != StepStarted):
+		return usage(`the fields "repeats" and "stamp" can be set only at the start of a workflow`,
+			"leave them out elsewhere")
+	case len(e.Stamp) > delivery.MaxStamp:
+		return usage(fmt.Sprintf("stamp has more than %d bytes", delivery.MaxStamp), "send a hash of it")
+	}
+	return nil
 }

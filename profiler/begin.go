@@ -124,6 +124,9 @@ func (s *Step) join(ctx context.Context, id string, at time.Duration) (Span, err
 	}
 	r := sh.acquire(s, m, id, at, s.fenced)
 	r.ev.Parent = parent
+	if r.ev.Order == 1 { // the step has begun the message
+		r.from = m.delivery
+	}
 	sp := Span{r: r, seq: r.seq}
 	n := r.start(nil)
 	sh.mu.Unlock()

@@ -33,6 +33,7 @@ type run struct {
 	m      *message           // the message that the step processes; nil: outside of any workflow
 	cancel context.CancelFunc // ends the context of a step made with Fence; nil for others
 	remote *remoteSpan        // nil unless the step is reported to an instance in another process
+	from   *delivery.Delivery // nil unless an adapter has begun this run
 	index  int32              // index of the start event in the shard's buffer; -1: the start is not reported
 	gen    uint32             // value of shard.gen when the start event was added; if it differs now, the event is no longer in the buffer
 	ownID  string             // id of a fenced step's argument, if the step counts for another message
@@ -74,7 +75,7 @@ func (sh *shard) acquire(s *Step, m *message, id string, at time.Duration, await
 func (sh *shard) release(r *run) {
 	r.seq++
 	r.ev.ID, r.ev.Step, r.m, r.cancel, r.waits = "", nil, nil, nil, false
-	r.remote, r.ownID = nil, ""
+	r.remote, r.from, r.ownID = nil, nil, ""
 	r.next, sh.free = sh.free, r
 }
 

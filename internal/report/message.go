@@ -2,6 +2,7 @@ package report
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 )
 
@@ -11,6 +12,32 @@ type Message struct {
 	ID       string
 	Reporter *Reporter
 	Open     atomic.Bool // whether a workflow has begun the message and not ended
+
+	mu      sync.Mutex // guards the fields below
+	fenced  bool
+	onFence []func()
+}
+
+// OnFence makes sure that fn is called once a step of the message has requested a fence. fn must not block.
+func (m *Message) OnFence(fn func()) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.fenced {
+		fn()
+	} else {
+		m.onFence = append(m.onFence, fn)
+	}
+}
+
+// Fence is [Reporter.Fence] for a step of the message.
+func (m *Message) Fence(ctx context.Context, e Event) (_ *Permit, recorded bool, _ error) {
+	m.mu.Lock()
+	for _, fn := range m.onFence {
+		fn()
+	}
+	m.fenced, m.onFence = true, nil
+	m.mu.Unlock()
+	return m.Reporter.Fence(ctx, e)
 }
 
 // InWorkflow reports whether m has the given id, and its workflow is running.

@@ -32,7 +32,8 @@ func isCommand() bool { return os.Getenv("INTERLOK_HA_SOCKET") != "" }
 func startAsCommand(t *testing.T, c *lab.Cluster, name string) (_ *lab.Instance, passed func()) {
 	out := filepath.Join(c.Dir, name+".out")
 	script := `env -u SYSTEM_TESTS "$0" -test.run="^$1\$" >"$2" 2>&1; echo "exit $?" >>"$2"; exec sleep 600`
-	return c.Start(name, "sh", "-c", script, os.Args[0], t.Name(), out), func() {
+	test := strings.ReplaceAll(t.Name(), "/", "$/^")
+	return c.Start(name, "sh", "-c", script, os.Args[0], test, out), func() {
 		t.Helper()
 		var text []byte
 		lab.Wait(t, "the command ends", 2*soon, func() bool {
@@ -76,8 +77,9 @@ func wantStored(t *testing.T, id, want string) {
 
 func succeed(context.Context) error { return nil }
 
-func TestWrapped(t *testing.T) {
-	t.Parallel()
+func TestWrapped(t *testing.T) { overBothTransports(t, testWrapped) }
+
+func testWrapped(t *testing.T) {
 	if !isCommand() {
 		_, passed := startAsCommand(t, lab.New(t, "failover.delay=250", "failover.retries=10"), "a")
 		passed()
@@ -200,8 +202,9 @@ func TestWrapped(t *testing.T) {
 
 // A warm standby works only once it is master. It inherits what its predecessor left open, but not the message that
 // was completed directly before the exit.
-func TestWrappedStandby(t *testing.T) {
-	t.Parallel()
+func TestWrappedStandby(t *testing.T) { overBothTransports(t, testWrappedStandby) }
+
+func testWrappedStandby(t *testing.T) {
 	if !isCommand() {
 		c := lab.New(t, "failover.delay=250", "failover.retries=10", "failover.workload.standby=warm",
 			"failover.profiler.payload=true")

@@ -137,7 +137,7 @@ func (s *Step) Begin(ctx context.Context, id func() string) (context.Context, *S
 
 // fence waits for the instance's permission, and returns a context that ends when the permission does.
 func (sp *Span) fence(ctx context.Context) context.Context {
-	permit, recorded, err := sp.message.Reporter.Fence(ctx, sp.start)
+	permit, recorded, err := sp.message.Fence(ctx, sp.start)
 	if err != nil {
 		sp.refused = err
 		sp.endRun(err.Error(), recorded)

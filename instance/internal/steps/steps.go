@@ -15,6 +15,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/report"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
@@ -55,10 +57,11 @@ type Tracker struct {
 	cfg    Config
 	warned sync.Once // logs the first payload that is dropped
 
-	mu    sync.Mutex // guards the fields below
-	made  map[stepName]*profiler.Step
-	names map[string]int // how many entries made has of each kind
-	open  map[string]*openMessage
+	mu     sync.Mutex // guards the fields below
+	made   map[stepName]*profiler.Step
+	names  map[string]int // how many entries made has of each kind
+	open   map[string]*openMessage
+	latest *delivery.Delivery // of the workflow that began last; its wait commits the reports of all messages
 }
 
 // stepName identifies a step of a workflow.
@@ -71,6 +74,7 @@ type stepName struct {
 type openMessage struct {
 	ctx      context.Context // context of the workflow, used for its steps too
 	span     profiler.Span
+	delivery *delivery.Delivery
 	workflow stepName
 	began    time.Time                  // when the start of the workflow was last reported
 	steps    map[stepName]profiler.Span // steps in progress; the keys leave out the options
@@ -161,6 +165,9 @@ func beginsWorkflow(st admin.Step) bool {
 
 // record records the start or the end of one step or workflow.
 func (s *Tracker) record(ctx context.Context, st admin.Step, a *admin.StepsAnswer) error {
+	if st.Phase == report.Running {
+		return s.commitAll(ctx)
+	}
 	name := stepName{kind: st.Kind, name: st.Step, instance: st.Instance}
 	made := name
 	made.fence = st.Fence
@@ -173,9 +180,9 @@ func (s *Tracker) record(ctx context.Context, st admin.Step, a *admin.StepsAnswe
 	begins := st.Phase == admin.StepStarted
 	if st.Kind == admin.StepWorkflow {
 		if begins {
-			return s.begin(step, name, st)
+			return s.begin(ctx, step, name, st)
 		}
-		return s.end(step, name, st)
+		return s.end(ctx, step, name, st)
 	}
 	s.mu.Lock()
 	m := s.open[st.ID]
@@ -229,7 +236,7 @@ func (s *Tracker) inherit(id string) bool {
 // begin records the start of a message's workflow. If the message is redelivered before its old workflow has
 // ended, that workflow and its unfinished steps are recorded as failed. An unfinished producer step may have
 // published the message, so it is not recorded as failed.
-func (s *Tracker) begin(step *profiler.Step, name stepName, st admin.Step) error {
+func (s *Tracker) begin(ctx context.Context, step *profiler.Step, name stepName, st admin.Step) error {
 	payload, err := st.RawPayload()
 	if err != nil {
 		return err
@@ -254,20 +261,26 @@ func (s *Tracker) begin(step *profiler.Step, name stepName, st admin.Step) error
 			"send a reference to the message, or no payload")
 	}
 	// Do not use the context of the request, because the workflow goes on after the request has ended.
-	run, span := step.BeginPayload(context.Background(), st.ID, payload)
+	run, from := deliveryOf(st)
+	run, span := step.BeginPayload(run, st.ID, payload)
 	if dup := profiler.Duplicate(run); dup != nil {
 		state, hint := mirror.InFlight, "do not process it now; if the worker that had it has died, "+
 			"report the start again without once"
 		if dup.Done {
 			state, hint = mirror.Done, "it need not be delivered again"
+			if err := s.commitIfRequested(ctx, st, from); err != nil {
+				return err
+			}
 		}
 		return &admin.Error{Kind: admin.KindDuplicate, Detail: dup.Error(), Mend: hint, State: state.String(), Err: dup}
 	}
 	s.mu.Lock()
 	first := s.open[st.ID]
+	s.latest = from
 	s.open[st.ID] = &openMessage{
 		ctx:      run,
 		span:     span,
+		delivery: from,
 		workflow: name,
 		began:    time.Now(),
 		steps:    map[stepName]profiler.Span{},
@@ -291,7 +304,7 @@ func (s *Tracker) begin(step *profiler.Step, name stepName, st admin.Step) error
 
 // end records the end of a message's workflow, and also its start if this instance never saw that. The start
 // is missing if an earlier master began the workflow, or if the program reports only ends.
-func (s *Tracker) end(step *profiler.Step, name stepName, st admin.Step) error {
+func (s *Tracker) end(ctx context.Context, step *profiler.Step, name stepName, st admin.Step) error {
 	s.mu.Lock()
 	m := s.open[st.ID]
 	if m != nil && m.workflow == name {
@@ -300,17 +313,18 @@ func (s *Tracker) end(step *profiler.Step, name stepName, st admin.Step) error {
 	s.mu.Unlock()
 	switch {
 	case m == nil:
-		_, span := step.Begin(context.Background(), st.ID)
+		run, from := deliveryOf(st)
+		_, span := step.Begin(run, st.ID)
 		span.End(cause(st))
+		return s.commitIfRequested(ctx, st, from)
 	case m.workflow != name:
 		return apierror.New(admin.KindRefused,
 			fmt.Sprintf("the message %.64q is open in the workflow %.64q, not in %.64q", st.ID, m.workflow.name,
 				name.name),
 			"report the end with the workflow's name and instance as at its start")
-	default:
-		m.span.End(cause(st))
 	}
-	return nil
+	m.span.End(cause(st))
+	return s.commitIfRequested(ctx, st, m.delivery)
 }
 
 // fence records that a step is about to publish a message, and waits until that record is replicated. After a

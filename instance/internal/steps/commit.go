@@ -1,0 +1,46 @@
+package steps
+
+import (
+	"context"
+	"errors"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/hidden"
+)
+
+// deliveryOf returns the context with which to begin the workflow that st reports. Only a later report says whether
+// the program waits for a commit, so the delivery is always prepared for that.
+func deliveryOf(st admin.Step) (context.Context, *delivery.Delivery) {
+	e := hidden.Of(&st)
+	return delivery.New(context.Background(), delivery.Source{Repeats: e.Repeats, Stamp: e.Stamp, Awaits: true})
+}
+
+func (s *Tracker) commitIfRequested(ctx context.Context, st admin.Step, from *delivery.Delivery) error {
+	if !hidden.Of(&st).Commit {
+		return nil
+	}
+	return s.commit(ctx, from)
+}
+
+// commitAll commits what has been reported so far, for a message whose end is not reported yet.
+func (s *Tracker) commitAll(ctx context.Context) error {
+	s.mu.Lock()
+	from := s.latest
+	s.mu.Unlock()
+	return s.commit(ctx, from)
+}
+
+// commit waits until all reports so far are committed. Like [delivery.Delivery.Wait] it gives up without an error if
+// the time is over or too few slaves are in sync, because the work is done. It fails if the term ends, or the instance
+// stops.
+func (s *Tracker) commit(ctx context.Context, from *delivery.Delivery) error {
+	from.Guard()
+	if err := from.Wait(ctx); err != nil {
+		return s.notMaster(err)
+	}
+	if err := ctx.Err(); errors.Is(err, context.Canceled) {
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,33 @@
+package report
+
+// An instance of 0.3.0 or earlier offers no stream, and rejects a whole request for a field of [Extras]. The reporter
+// then leaves these fields out, so that the program behaves as one of 0.3.0 does.
+
+// rejectsExtras reports whether a is the answer of such an instance to a batch with extras.
+func (c *client) rejectsExtras(a reply, batch []Event) bool {
+	if a.status != 400 || c.offered {
+		return false
+	}
+	for i := range batch {
+		if batch[i].Extras != (Extras{}) {
+			return true
+		}
+	}
+	return false
+}
+
+// withoutExtras returns the batch as such an instance accepts it. It answers the events of which nothing is left.
+func withoutExtras(batch []Event) []Event {
+	kept := batch[:0]
+	for i, e := range batch {
+		if e.Extras = (Extras{}); e.Phase == Running {
+			answer(batch[i:i+1], verdict{})
+		} else {
+			kept = append(kept, e)
+		}
+	}
+	return kept
+}
+
+// Commits reports whether the instance is believed to honour [Extras].Commit.
+func (r *Reporter) Commits() bool { return !r.noExtras.Load() }

@@ -1,0 +1,98 @@
+package profiler
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/report"
+)
+
+// This file passes what an adapter declares to an instance in another process. The report of a workflow's end requests
+// the commit itself, so that the wait costs no round trip of its own, and the ends of its steps share that commit.
+
+// remoteDelivery is the part of a remoteSpan that concerns its adapter. failover.mu guards settled and outcome.
+type remoteDelivery struct {
+	from    *delivery.Delivery // nil unless an adapter has begun the span
+	timeout time.Duration      // the longest wait for a commit; 0: that of the instance
+	settled bool               // whether the instance has refused the start, or was sent an end that requests a commit
+	outcome error              // its answer to that
+}
+
+// extrasOf returns what the start of a workflow carries. If the message is refused as done, that has to be committed.
+func extrasOf(from *delivery.Delivery, once bool) report.Extras {
+	s := from.Source()
+	return report.Extras{Repeats: s.Repeats, Stamp: strings.ToValidUTF8(s.Stamp, ""), Commit: once && s.Awaits}
+}
+
+// attach makes the span answer the adapter's wait, and lets each fence of the message demand that wait, also a woven
+// one. The caller holds f.mu.
+func (rs *remoteSpan) attach(from *delivery.Delivery, s *Step) {
+	if !from.Source().Awaits {
+		return
+	}
+	rs.from, rs.timeout = from, s.timeout
+	from.OnWait(rs.awaitCommit)
+	rs.flight.OnFence(from.Guard)
+}
+
+// settle stores the answer for which awaitCommit need not ask again.
+func (rs *remoteSpan) settle(outcome error) {
+	if rs.from != nil {
+		rs.f.mu.Lock()
+		defer rs.f.mu.Unlock()
+		rs.settled, rs.outcome = true, outcome
+	}
+}
+
+// awaitCommit implements [delivery.Delivery.Wait].
+func (rs *remoteSpan) awaitCommit(ctx context.Context) error {
+	if !rs.from.Waits() {
+		return nil
+	}
+	rs.f.mu.Lock()
+	settled, err := rs.settled, rs.outcome
+	rs.f.mu.Unlock()
+	reporter := rs.flight.Reporter
+	if !settled { // the message is still open, so commit what has been reported of it
+		e := report.Event{ID: rs.flight.ID, Kind: "workflow", Step: "any", Phase: report.Running}
+		e.Commit = true
+		err = within(ctx, rs.timeout, reporter.Send(e))
+	}
+	if reporter.Commits() && endsMastership(err) {
+		return fmt.Errorf("commit the end of the message: %w", err)
+	}
+	return nil
+}
+
+// endsMastership reports whether the answer to a report means that the instance is not master, or is gone. An
+// error without a kind does not come from the instance.
+func endsMastership(err error) bool {
+	if e, ok := errors.AsType[*report.Error](err); ok {
+		return e.Kind == "not-master" || e.Kind == "unavailable" || e.Kind == ""
+	}
+	return errors.Is(err, report.ErrUnreachable)
+}
+
+// within returns the result of wait, or nil if ctx ends or the timeout expires first. A timeout of 0 never expires.
+func within(ctx context.Context, timeout time.Duration, wait func() error) error {
+	if timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, timeout)
+		defer cancel()
+	}
+	if ctx.Done() == nil {
+		return wait()
+	}
+	result := make(chan error, 1)
+	go func() { result <- wait() }()
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return nil
+	}
+}
