@@ -51,7 +51,9 @@ type MessageRef struct {
 
 // MessageQuery selects messages. A field with the zero value selects all.
 type MessageQuery struct {
-	State    string // MessageInFlight selects the runs that are running or given up too
+	// State is the state of the messages. MessageInFlight selects the runs that are running or given up too, and
+	// "repeated" selects all in which a step may have had its effect twice.
+	State    string
 	Workflow string
 	Search   string // a part of the id, the workflow, the step or the error, in upper or lower case
 	OlderMs  int64  // the last change is at least this old
@@ -96,6 +98,8 @@ type Message struct {
 	// CancelledChild is set in the answer to a retry. It names a child that the retry cannot resume, because that
 	// child was cancelled and has begun its compensations.
 	CancelledChild string `json:"cancelledChild,omitempty"`
+
+	hiddenEffects
 }
 
 // SetID sets ID, Key and IDEncoding.

@@ -49,8 +49,8 @@ func (a *api) messageRoutes() []route {
 func messageFilters(q *MessageQuery) *flag.FlagSet {
 	params := new(flag.FlagSet)
 	params.Func("state", "", func(text string) error {
-		if q.State = text; !slices.Contains(MessageStates(), text) {
-			return errors.New("the state must be one of " + strings.Join(MessageStates(), ", "))
+		if q.State = text; !slices.Contains(listedStates(), text) {
+			return errors.New("the state must be one of " + strings.Join(listedStates(), ", "))
 		}
 		return nil
 	})
@@ -72,7 +72,7 @@ func (a *api) listMessages(_ http.ResponseWriter, r *http.Request) (any, error) 
 	if err := readQuery(r, params); err != nil {
 		return nil, err
 	}
-	return a.Messages.List(r.Context(), q), r.Context().Err()
+	return listedPageOf(a.Messages.List(r.Context(), q)), r.Context().Err()
 }
 
 // streamMessages sends all messages, and keeps none in memory. If it stops early it aborts the response, as export
@@ -84,7 +84,7 @@ func (a *api) streamMessages(w http.ResponseWriter, r *http.Request) (any, error
 	}
 	out, sent := newJSONStream(w, r), true
 	a.Messages.Walk(r.Context(), q, func(m Message) bool {
-		sent = out.write("message", m)
+		sent = out.write("message", listed(m))
 		return sent
 	})
 	if !sent || r.Context().Err() != nil {

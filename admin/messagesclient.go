@@ -17,7 +17,10 @@ func (c *Client) Messages(ctx context.Context, q MessageQuery) (p MessagePage, e
 			"olderMs", q.OlderMs, "newerMs", q.NewerMs, "phase", q.Phase, "limit", limit)
 	}
 	err = c.readMessages(ctx, path(messagesPath, min(q.Limit, maxMessages)), func(d *json.Decoder) error {
-		return d.Decode(&p)
+		var l listedPage
+		err := d.Decode(&l)
+		p = l.page()
+		return err
 	})
 	if err != nil || len(p.Messages) >= min(p.Matches, q.Limit) {
 		return p, err
@@ -25,13 +28,13 @@ func (c *Client) Messages(ctx context.Context, q MessageQuery) (p MessagePage, e
 	p.Messages = p.Messages[:0]
 	err = c.readMessages(ctx, path(messagesAll, 0), func(d *json.Decoder) error {
 		for {
-			var m Message
+			var m listedMessage
 			if err := d.Decode(&m); errors.Is(err, io.EOF) {
 				return nil
 			} else if err != nil {
 				return err
 			}
-			p.Messages = append(p.Messages, m)
+			p.Messages = append(p.Messages, m.message())
 		}
 	})
 	SortMessages(p.Messages)

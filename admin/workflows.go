@@ -20,7 +20,8 @@ type WorkflowList struct {
 // WorkflowSummary has the numbers of a workflow's runs, and its schedule.
 type WorkflowSummary struct {
 	Name string `json:"name"`
-	// Counts has the number of stored runs in each state and in each phase. The phases add up to "running".
+	// Counts has the number of stored runs in each state and in each phase. The phases add up to "running". The
+	// messages of the hooks count as "in-flight", "done", "failed" or "cancelled".
 	Counts  map[string]int `json:"counts"`
 	Cron    string         `json:"cron,omitempty"`
 	Zone    string         `json:"zone,omitempty"`

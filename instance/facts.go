@@ -119,7 +119,8 @@ func (n *Node) survey(caches cache.Status) diagnose.Survey {
 	}
 	mayBeAbandoned := func(c cache.NamedStatus) bool { return c.Orphans > 0 && c.InFlight > 0 }
 	if caches.Master && slices.ContainsFunc(caches.Caches, mayBeAbandoned) {
-		s.Abandoned = len(n.abandoned())
+		isLeftover := func(m mirror.Message) bool { return n.messages.IsLeftover(m.ID) }
+		s.Abandoned = len(slices.DeleteFunc(n.abandoned(), isLeftover))
 	}
 	return s
 }

@@ -3,6 +3,7 @@ package instance
 import (
 	"context"
 
+	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
 	"github.com/interlok-ha/interlok-ha/instance/internal/messages"
 )
@@ -25,6 +26,20 @@ func (n *Node) openMessages() (err error) {
 
 // countUnclaimed returns how many messages were left in flight, and are not taken up although the service works.
 func (n *Node) countUnclaimed() int {
-	works := n.runs.Leads() && !n.localFacts(n.view()).Unready().Has(diagnose.NotWorking)
-	return n.unclaimed.Count(n.messages, works)
+	return n.unclaimed.Count(n.messages, n.serviceWorks())
+}
+
+// serviceWorks reports whether this instance is master, and its service has started.
+func (n *Node) serviceWorks() bool {
+	return n.runs.Leads() && !n.localFacts(n.view()).Unready().Has(diagnose.NotWorking)
+}
+
+// sweepLeftovers periodically ends the old messages that their source has not delivered again, until ctx ends.
+func (n *Node) sweepLeftovers(ctx context.Context) error {
+	sweeper := messages.Sweeper{Room: n.s.Cache.MaxInFlight}
+	return n.watchElection(ctx, n.slowInterval(), func(election.View) {
+		if n.serviceWorks() {
+			sweeper.Sweep(ctx, n.messages)
+		}
+	})
 }

@@ -26,6 +26,13 @@ function messageLink(label, key, encoding, workflow) {
 const explain = (failed) => failed.message + (failed.mend && !failed.needsToken ? "; " + failed.mend : "") +
   (failed.needsToken ? ". Enter it at the bottom of the page" : "") + ".";
 
+// remarkOf returns what is wrong with a message in a list.
+const remarkOf = (m) => [
+  m.repeated && "repeated: " + m.repeated.join(", "),
+  m.doubt && m.todo !== "wait" && "in doubt: " + m.doubt.join(", "),
+  m.state !== "cancelled" && m.error?.split("\n")[0],
+].filter((part) => part).join("; ");
+
 let searches = 0; // only the answer to the last one counts
 async function search() {
   const number = ++searches;
@@ -40,7 +47,7 @@ async function search() {
     rows("found", page.messages.map((m) => [
       messageLink(idOf(m), m.key, m.idEncoding, m.workflow), stateOf(m.phase || m.state),
       visible(m.workflow), visible(m.step),
-      clock(m.updated), m.state === "cancelled" ? "" : visible((m.error || "").split("\n")[0]),
+      clock(m.updated), visible(remarkOf(m)),
     ]));
     at("found-table").hidden = !page.messages.length;
     text("found-note", (page.matches > page.messages.length ? "These are the newest " + page.messages.length + " of " + page.matches + ". " :
@@ -66,16 +73,24 @@ at("search-form").addEventListener("submit", (event) => {
   search();
 });
 
+// listState lists the messages of one workflow or all in a state or phase, and scrolls to them.
+function listState(word, workflow) {
+  at("search").value = "";
+  at("search-workflow").value = workflow;
+  at("search-state").value = word;
+  search().then(() => at("search-form").scrollIntoView());
+}
+
+// A click changes no address if the list was opened before.
+at("repeated-link").addEventListener("click", (event) => {
+  if (location.hash === event.target.hash) listState("repeated", "");
+});
+
 // countButton returns a number of runs, which lists them when it is clicked.
 function countButton(w, word) {
   if (!w.counts[word]) return "";
   const button = make("button", kinds[word] || "", w.counts[word].toLocaleString());
-  button.addEventListener("click", () => {
-    at("search").value = "";
-    at("search-workflow").value = w.name;
-    at("search-state").value = word;
-    search().then(() => at("search-form").scrollIntoView());
-  });
+  button.addEventListener("click", () => listState(word, w.name));
   return button;
 }
 
@@ -97,7 +112,7 @@ async function lookAtWorkflows() {
     counted = JSON.stringify(workflows);
     rows("workflows", workflows.map((w) => [
       make("div", "", visible(w.name), make("p", "quiet bad", w.noProgram ? "no program defines it" : "")),
-      ...[...phases, "given-up", "done", "failed", "cancelled"].map((word) => countButton(w, word)),
+      ...["in-flight", ...phases, "given-up", "done", "failed", "cancelled"].map((word) => countButton(w, word)),
       w.nextDue ? dueCell(w) : "",
     ]));
     const choice = at("search-workflow");
@@ -201,6 +216,7 @@ function arrive() {
   text("message-answer", "");
   if (chosen()) scrollTo(0, 0);
   route();
+  if (location.hash === "#state=repeated") listState("repeated", "");
 }
 
 const retryOutcome = (m) => m.keepsCancel ?

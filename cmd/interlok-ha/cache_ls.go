@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"math"
 	"slices"
@@ -9,6 +10,8 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/spf13/cobra"
 )
 
@@ -33,7 +36,7 @@ func (a *app) cacheInFlightCmd() *cobra.Command {
 		Use:   "in-flight [--workflow NAME] [--older-than TIME]",
 		Short: "List the messages that were begun and are not finished",
 		Long: `List the messages that were begun and are not finished: after a failover, the
-work that the last master left.
+work that the last master left. STATE is as in messages ls.
 
   ON         the instance that worked on the message
   OPEN       steps that began, and whose end was not reported
@@ -69,6 +72,9 @@ func (a *app) listCommand(cmd *cobra.Command, q *admin.CacheQuery) *cobra.Comman
 		if err != nil {
 			return err
 		}
+		if a.output == "table" {
+			nameRunStates(cmd.Context(), c, name, p.Entries)
+		}
 		if err := a.print(p, func(out *screen) { out.entries(p.Entries) }); err != nil {
 			return err
 		}
@@ -91,6 +97,30 @@ func (a *app) listCommand(cmd *cobra.Command, q *admin.CacheQuery) *cobra.Comman
 	f.StringVar(&q.Workflow, "workflow", "", "only messages of the workflow `NAME`")
 	f.DurationVar(&older, "older-than", 0, "only entries not written for `TIME`, such as 5m")
 	return cmd
+}
+
+// nameRunStates replaces the state of each run in flight with the word that `messages ls` has for it. The JSON keeps
+// "in-flight", and so does the table if the instance is too old to list runs.
+func nameRunStates(ctx context.Context, c *admin.Client, cacheName string, entries []admin.CacheEntry) {
+	isRun := func(e admin.CacheEntry) bool {
+		return e.InFlight && e.Workflow != "" && strings.HasPrefix(e.Key, mirror.RunPrefix+e.Workflow+"/")
+	}
+	if cmp.Or(cacheName, cache.DefaultName) != cache.DefaultName || !slices.ContainsFunc(entries, isRun) {
+		return
+	}
+	p, err := c.Messages(ctx, admin.MessageQuery{State: admin.MessageGivenUp, Limit: math.MaxInt})
+	if err != nil {
+		return
+	}
+	states := map[string]string{}
+	for _, m := range p.Messages {
+		states[m.Key] = m.State
+	}
+	for i, e := range entries {
+		if isRun(e) {
+			entries[i].State = cmp.Or(states[e.Key], admin.MessageRunning)
+		}
+	}
 }
 
 // pageSize is how many entries are requested from the instance at once.

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
@@ -31,23 +32,26 @@ report. A slave answers from its own copy. Only the master retries and cancels.`
 type messageFilter struct {
 	admin.MessageQuery
 	older, newer time.Duration
+	moreStates   []string // what --state accepts beside the states
 }
+
+func (q *messageFilter) states() []string { return append(admin.MessageStates(), q.moreStates...) }
 
 func (q *messageFilter) addFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringVar(&q.State, "state", "", "only messages in `STATE`: "+strings.Join(admin.MessageStates(), ", "))
+	f.StringVar(&q.State, "state", "", "only messages in `STATE`: "+strings.Join(q.states(), ", "))
 	f.StringVar(&q.Phase, "phase", "", "only runs in `PHASE`: "+strings.Join(flowapi.Phases(), ", "))
 	f.StringVar(&q.Workflow, "workflow", "", "only messages of the workflow `NAME`")
 	f.StringVar(&q.Search, "search", "", "only messages with `TEXT` in their id, workflow, step or error")
 	f.DurationVar(&q.older, "older-than", 0, "only messages that were not changed for `TIME`, such as 5m")
 	f.DurationVar(&q.newer, "newer-than", 0, "only messages that were changed in the last `TIME`")
-	completeFlag(cmd, "state", func(*cobra.Command) []string { return admin.MessageStates() })
+	completeFlag(cmd, "state", func(*cobra.Command) []string { return q.states() })
 	completeFlag(cmd, "phase", func(*cobra.Command) []string { return flowapi.Phases() })
 }
 
 // complete checks the flags, and sets the ages of the query.
 func (q *messageFilter) complete(cmd *cobra.Command) error {
-	switch states := admin.MessageStates(); {
+	switch states := q.states(); {
 	case slices.Contains(flowapi.Phases(), q.State):
 		return usageError(q.State+" is a phase of the state running", "write --phase "+q.State)
 	case q.State != "" && !slices.Contains(states, q.State):
@@ -62,7 +66,7 @@ func (q *messageFilter) complete(cmd *cobra.Command) error {
 }
 
 func (a *app) messagesLsCmd() *cobra.Command {
-	var q messageFilter
+	q := messageFilter{moreStates: []string{delivery.StateRepeated}}
 	var all bool
 	cmd := a.instanceCommand(&cobra.Command{
 		Use:   "ls [--state STATE] [--workflow NAME] [--search TEXT]",
@@ -70,8 +74,13 @@ func (a *app) messagesLsCmd() *cobra.Command {
 		Long: `List messages, the one that was changed last first. AGE is the time since that
 change. A run that is running or given-up is in-flight too. On the master, TO DO
 marks the messages in flight that nobody works on. PHASE says what a running
-run does; one that is waiting needs a signal or the end of a child.`,
+run does; one that is waiting needs a signal or the end of a child. DOUBT has the
+steps that may have had an effect, because they failed or have not ended.
+
+--state repeated lists the messages and runs, finished ones too, in which a
+step may have had its effect twice. REPEATED names those steps.`,
 		Example: `  interlok-ha messages ls --state in-flight --older-than 5m
+  interlok-ha messages ls --state repeated --newer-than 12h
   interlok-ha messages ls --search 'card declined' --newer-than 1h`,
 	}, func(cmd *cobra.Command, c *admin.Client) error {
 		switch {
@@ -89,7 +98,7 @@ run does; one that is waiting needs a signal or the end of a child.`,
 		if err != nil {
 			return err
 		}
-		if err := a.print(p, func(out *screen) { out.messages(p.Messages) }); err != nil {
+		if err := a.print(withEffects(p), func(out *screen) { out.messages(p.Messages) }); err != nil {
 			return err
 		}
 		if len(p.Messages) < p.Matches {
@@ -105,20 +114,37 @@ run does; one that is waiting needs a signal or the end of a child.`,
 	return cmd
 }
 
+// withEffects returns a page with all the JSON fields that the API has sent.
+func withEffects(p admin.MessagePage) any {
+	type listed struct {
+		admin.Message
+		delivery.Effects
+	}
+	all := make([]listed, len(p.Messages))
+	for i, m := range p.Messages {
+		all[i] = listed{m, delivery.EffectsOf(&m)}
+	}
+	return struct {
+		Messages []listed `json:"messages"`
+		admin.MessagePage
+	}{all, p}
+}
+
 // noteSource prints which copy has answered, and what it may lack.
 func (a *app) noteSource(s admin.MessageSource) { a.note(cmp.Or(s.Warning, copyText(s.Copy))) }
 
 // messages prints a table of messages.
 func (out *screen) messages(list []admin.Message) {
-	rows := [][]string{{"ID", "STATE", "WORKFLOW", "STEP", ">AGE", "TO DO", "PHASE"}}
+	rows := [][]string{{"ID", "STATE", "WORKFLOW", "STEP", ">AGE", "DOUBT", "REPEATED", "TO DO", "PHASE"}}
 	for _, m := range list {
 		todo := cmp.Or(todoTexts[m.Todo], m.Todo)
 		if m.Todo == admin.TodoWait {
 			todo = ""
 		}
+		effects := delivery.EffectsOf(&m)
 		rows = append(rows, []string{
-			keyText(m.ID, m.IDEncoding), out.byState(m.State, m.State), m.Workflow, m.Step, ageText(m.AgeMs), todo,
-			m.Phase,
+			keyText(m.ID, m.IDEncoding), out.byState(m.State, m.State), m.Workflow, m.Step, ageText(m.AgeMs),
+			out.yellow(strings.Join(effects.Doubt, ", ")), strings.Join(effects.Repeated, ", "), todo, m.Phase,
 		})
 	}
 	out.table(rows)

@@ -14,10 +14,11 @@ import (
 func (a *app) messagesWorkflowsCmd() *cobra.Command {
 	return a.instanceCommand(&cobra.Command{
 		Use:   "workflows",
-		Short: "Count the runs of each workflow, and show its next due time",
+		Short: "Count the runs and messages of each workflow, and show its next due time",
 		Long: `Count the runs of each workflow by phase and state, and show when its schedule
-is due next. A run that has ended counts until the cache evicts it. A column
-without any run is left out.`,
+is due next. The messages that hooks report count too, as IN-FLIGHT until they
+end. What has ended counts until the cache evicts it. An empty column is left
+out.`,
 	}, func(cmd *cobra.Command, c *admin.Client) error {
 		l, err := c.Workflows(cmd.Context(), false)
 		if err != nil {
@@ -39,7 +40,8 @@ without any run is left out.`,
 
 // workflows prints a table of workflows.
 func (out *screen) workflows(list []admin.WorkflowSummary) {
-	columns := slices.DeleteFunc(slices.Concat(flowapi.Phases(), flowapi.States()), func(word string) bool {
+	words := slices.Concat([]string{admin.MessageInFlight}, flowapi.Phases(), flowapi.States())
+	columns := slices.DeleteFunc(words, func(word string) bool {
 		return word == flowapi.Running // its phases stand for it
 	})
 	head := []string{"WORKFLOW"}

@@ -2,7 +2,8 @@
 // retry or cancel one. It reads this instance's copy of the cache, so slaves answer too.
 //
 // messages.go lists and finds messages, timeline.go describes one, change.go changes one, workflows.go counts
-// runs, and unclaimed.go notices those that nobody takes up.
+// them, repeats.go finds the steps that ran twice, unclaimed.go notices the messages that nobody takes up, and
+// leftovers.go ends those that nobody needs to.
 package messages
 
 import (
@@ -19,6 +20,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
 	"github.com/interlok-ha/interlok-ha/instance/internal/runs"
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/hidden"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
@@ -66,7 +69,7 @@ func decode(e *cache.Entry) (m mirror.Message, ok bool) {
 func (a *API) describe(e *cache.Entry, m *mirror.Message, master bool) admin.Message {
 	d := admin.Message{
 		Workflow: m.Workflow,
-		State:    m.State.String(),
+		State:    hookState(m),
 		InFlight: e.InFlight,
 		Step:     m.Step,
 		Instance: m.Instance,
@@ -90,20 +93,30 @@ func (a *API) describe(e *cache.Entry, m *mirror.Message, master bool) admin.Mes
 		if h.State == admin.MessageRunning && d.Error == mirror.ErrCancelled.Error() { // it was retried since
 			d.Error = ""
 		}
-	} else if m.Cancelled() {
-		d.State = admin.MessageCancelled
 	}
 	d.SetID(id, m.ID)
-	if master && e.InFlight {
-		entry := admin.DescribeEntry(e.Key, e.Value, true)
+	effects := delivery.Effects{Repeated: hidden.Of(m).Repeated}
+	if e.InFlight || len(m.Steps) > 0 {
+		entry := admin.DescribeEntry(e.Key, e.Value, e.InFlight)
 		if e.Orphan != nil {
 			entry.Orphan = &admin.Orphan{}
 		}
-		entry.Advise(a.cfg.Mirror.Runs(m.ID))
-		entry.DoubtBefore(a.cfg.TrustedSince())
-		d.Todo = entry.Todo
+		if master {
+			entry.Advise(a.cfg.Mirror.Runs(m.ID))
+			entry.DoubtBefore(a.cfg.TrustedSince())
+		}
+		d.Todo, effects.Doubt = entry.Todo, entry.Doubt
 	}
+	delivery.SetEffects(&d, effects)
 	return d
+}
+
+// hookState returns the state of a message of the hooks.
+func hookState(m *mirror.Message) string {
+	if m.Cancelled() {
+		return admin.MessageCancelled
+	}
+	return m.State.String()
 }
 
 func ageOf(m *mirror.Message) int64 { return max(0, time.Now().UnixMilli()-m.Updated) }
@@ -145,7 +158,10 @@ func fits(q *admin.MessageQuery, m *mirror.Message) bool {
 func (a *API) Walk(ctx context.Context, q admin.MessageQuery, visit func(admin.Message) bool) {
 	q.Search = strings.ToLower(q.Search)
 	walk, master := a.named.Walk, a.cfg.Cache.Status().Master
+	onlyRepeated := q.State == delivery.StateRepeated
 	switch q.State {
+	case delivery.StateRepeated:
+		q.State = ""
 	case admin.MessageInFlight:
 		walk, q.State = a.named.WalkInFlight, ""
 	case admin.MessageRunning, admin.MessageGivenUp:
@@ -155,6 +171,12 @@ func (a *API) Walk(ctx context.Context, q admin.MessageQuery, visit func(admin.M
 		m, ok := decode(e)
 		if !ok || !fits(&q, &m) {
 			return ctx.Err() == nil
+		}
+		if onlyRepeated {
+			notes := hidden.Of(&m)
+			if notes.Repeated = a.repeated(&m); len(notes.Repeated) == 0 {
+				return ctx.Err() == nil
+			}
 		}
 		m.Error = cut(m.Error, listedError)
 		d := a.describe(e, &m, master)

@@ -60,6 +60,12 @@ func (a *API) Show(ctx context.Context, of admin.MessageRef, brief bool) (d admi
 		d.Timeline = hookTimeline(&f.Message, &d)
 		d.Now, d.DoneBy = hookAdvice[d.Todo], f.DoneBy
 	}
+	if a.isLeftover(&f.entry, &f.Message) && d.Todo != "" && d.Todo != admin.TodoWait {
+		d.Now = "Nobody works on it, and no publish is in doubt. Its source delivers it again if it still wants it."
+	}
+	if steps := a.repeated(&f.Message); len(steps) > 0 {
+		d.Now = strings.TrimSpace(d.Now + " These steps may have had their effect twice: " + strings.Join(steps, ", ") + ".")
+	}
 	for i := range d.Timeline {
 		d.Timeline[i].Size = len(d.Timeline[i].Value)
 	}

@@ -95,8 +95,8 @@ func (u *Unclaimed) observe(now time.Time, idle map[string]bool, busy bool) {
 }
 
 // idle returns the ids of the messages of the hooks that are in flight, and that nobody works on. It leaves out
-// diverged messages, which are a problem at once. If there are any, busy reports whether the service is processing
-// another message that an earlier attempt has left.
+// leftovers, and diverged messages, which are a problem at once. If there are any, busy reports whether the service is
+// processing another message that an earlier attempt has left.
 func (a *API) idle(keys *hookKeys) (ids map[string]bool, busy bool) {
 	mayBeIdle := func(key string) bool {
 		return !belongsToRun(key) && !a.cfg.Mirror.Runs(key)
@@ -107,7 +107,9 @@ func (a *API) idle(keys *hookKeys) (ids map[string]bool, busy bool) {
 	ids = map[string]bool{}
 	a.named.WalkInFlight("", func(e *cache.Entry) bool {
 		if id := string(mirror.ID(e.Value)); id != "" && e.Orphan == nil && mayBeIdle(id) {
-			ids[id] = true
+			if m, _ := decode(e); !a.isLeftover(e, &m) {
+				ids[id] = true
+			}
 		} else if !busy && a.cfg.Mirror.Runs(id) {
 			m, ok := decode(e)
 			busy = ok && !m.Flow() && m.Attempts > 1

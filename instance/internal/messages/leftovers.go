@@ -1,0 +1,84 @@
+package messages
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/hidden"
+	"github.com/interlok-ha/interlok-ha/mirror"
+)
+
+// A leftover is a message that was left in flight with no publish in doubt, and whose source repeats what it got no
+// answer for. It is no problem if it never comes again, because then its source does not want it any more.
+
+// leftoverTime is for how long a leftover stays in flight.
+const leftoverTime = 24 * time.Hour
+
+var errNotRepeated = errors.New("it was left in flight, and its source did not deliver it again")
+
+// IsLeftover reports whether the message with this id needs no operator, provided that nobody works on it.
+func (a *API) IsLeftover(id string) bool {
+	f, ok := a.get(id)
+	return ok && a.isLeftover(&f.entry, &f.Message)
+}
+
+func (a *API) isLeftover(e *cache.Entry, m *mirror.Message) bool {
+	if !e.InFlight || !hidden.Of(m).Repeats {
+		return false
+	}
+	versions := []cache.Entry{*e}
+	if e.Orphan != nil { // what a deposed master has begun to publish is in its own version of the entry
+		versions = append(versions, a.named.OrphansOf(e.Key)...)
+	}
+	return !slices.ContainsFunc(versions, func(v cache.Entry) bool {
+		entry := admin.DescribeEntry(v.Key, v.Value, v.InFlight)
+		entry.Advise(false)
+		entry.DoubtBefore(a.cfg.TrustedSince())
+		return entry.Todo == admin.TodoCheck
+	})
+}
+
+// Sweeper ends old leftovers, so that they do not fill the room for messages in flight. One goroutine uses it.
+type Sweeper struct {
+	Room int // how many messages may be in flight
+
+	next time.Time // of the next search
+	keys hookKeys
+}
+
+// Sweep ends as failed the leftovers that are older than leftoverTime. It ends younger ones, the oldest first, while
+// they take more than half of the room, or their payloads make the memory short. Only a master calls it.
+func (s *Sweeper) Sweep(ctx context.Context, a *API) {
+	now := time.Now()
+	if now.Before(s.next) {
+		return
+	}
+	type leftover struct {
+		id         string
+		age        time.Duration
+		hasPayload bool
+	}
+	var all []leftover
+	for _, key := range s.keys.read(a.named) {
+		if a.cfg.Mirror.Runs(key) {
+			continue
+		}
+		if f, ok := a.get(key); ok && a.isLeftover(&f.entry, &f.Message) {
+			all = append(all, leftover{f.ID, f.entry.Age, len(f.Payload) > 0})
+		}
+	}
+	s.next = now.Add(min(restFactor*time.Since(now), maxRest))
+	slices.SortFunc(all, func(a, b leftover) int { return cmp.Compare(b.age, a.age) })
+	for i, l := range all {
+		crowded := len(all)-i > s.Room/2 || l.hasPayload && !a.named.CanDouble()
+		if (crowded || l.age > leftoverTime) && ctx.Err() == nil {
+			a.cfg.Abandon(ctx, l.id, errNotRepeated)
+			_ = (*hidden.Of(a.cfg.Mirror)).Drop(l.id, errNotRepeated) // it has come again, or the term is over
+		}
+	}
+}
