@@ -32,8 +32,8 @@
 //
 // A record's id is topic/partition/offset. It is the same at each delivery, but not in a mirrored cluster. A topic
 // that was created anew uses the same ids again, so the record's timestamp is stored beside the id, and profiler.Once
-// skips a record only if both match. A receiver that accepts each id once cannot see the timestamp, so send it an id
-// from the record's content. Workflow accepts another function for the id.
+// skips a record only if both match. A receiver that accepts each id once cannot see the timestamp, so add it to the
+// id that you send there. Workflow accepts another function for the id, which is then compared alone.
 //
 // # Takeover
 //

@@ -55,7 +55,9 @@ func TestRefusedFenceIsUnavailable(t *testing.T) {
 	}{
 		{"of the workflow", fenced, nothing, codes.Unavailable},
 		{"of a producer", plain, ship, codes.Unavailable},
-		{"wrapped", plain, func(ctx context.Context) error { return fmt.Errorf("ship: %w", ship(ctx)) }, codes.Unavailable},
+		{"wrapped", plain, func(ctx context.Context) error {
+			return fmt.Errorf("ship: %w", ship(ctx))
+		}, codes.Unavailable},
 		{"with the handler's own status", plain, func(ctx context.Context) error {
 			return status.Error(codes.Aborted, ship(ctx).Error())
 		}, codes.Aborted},

@@ -1,0 +1,43 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/url"
+	"strconv"
+	"strings"
+)
+
+type settings struct {
+	brokers      []string
+	topic, group string
+	partitions   []int32 // nil: all partitions, as the only member of the group
+	carrier      string
+}
+
+// readSettings reads the environment, and reports all its errors at once.
+func readSettings(getenv func(string) string) (settings, error) {
+	list := func(name string) []string { return strings.Fields(strings.ReplaceAll(getenv(name), ",", " ")) }
+	cfg := settings{
+		brokers: list("KAFKA_BROKERS"),
+		topic:   cmp.Or(getenv("KAFKA_TOPIC"), "orders"),
+		group:   cmp.Or(getenv("KAFKA_GROUP"), "shop"),
+		carrier: getenv("CARRIER_URL"),
+	}
+	var errs []error
+	if len(cfg.brokers) == 0 {
+		errs = append(errs, errors.New("set KAFKA_BROKERS to a list such as kafka-1:9092,kafka-2:9092"))
+	}
+	if u, err := url.Parse(cfg.carrier); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+		errs = append(errs, errors.New("set CARRIER_URL to a URL such as http://carrier:8080/parcels"))
+	}
+	for _, text := range list("KAFKA_PARTITIONS") {
+		n, err := strconv.ParseUint(text, 10, 31)
+		if err != nil {
+			errs = append(errs, fmt.Errorf("KAFKA_PARTITIONS contains %q; set it to a list such as 0,3,6", text))
+		}
+		cfg.partitions = append(cfg.partitions, int32(n))
+	}
+	return cfg, errors.Join(errs...)
+}
