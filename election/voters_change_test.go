@@ -55,3 +55,29 @@ func TestJoining(t *testing.T) {
 		}
 	}
 }
+
+// A new voter does not count while it is listed beside the voter that it replaces, because the quorum is raised then.
+func TestJoiningLastsUntilTheLastStep(t *testing.T) {
+	w := newWorld(t)
+	n := w.node(me, quorum(2), saved(election.State{Mark: 1}))
+	voters := []*fake{w.voter(high, 2).reigns(5), w.voter(high+1, 2)}
+	own, dead := [4]byte(n.cfg.Node[:4]), [4]byte{9}
+	publish := func(number uint32, q uint8, others ...[4]byte) {
+		list := heartbeat.Voters{Epoch: 5, N: number, Quorum: q}
+		for _, node := range append(others, [4]byte(voters[0].p.Node[:4]), [4]byte(voters[1].p.Node[:4])) {
+			list.Add(heartbeat.Seat{Node: node, Mark: 1, Votes: 1})
+		}
+		for _, f := range voters {
+			f.p.Traits, f.p.Wish, f.p.Mark, f.p.Voters = heartbeat.TraitVoters|heartbeat.TraitSections, 1, 1, list
+			f.p.Seniority = heartbeat.Seniority{Sent: true, Served: true, Since: heartbeat.Version{Epoch: 1}}
+		}
+		w.run(2 * down)
+	}
+	publish(1, 2, dead)
+	if publish(2, 3, dead, own); !n.m.View(w.now).Joining {
+		t.Error("it counts as one of four voters, of which three are needed")
+	}
+	if publish(3, 2, own); n.m.View(w.now).Joining {
+		t.Error("it does not count after the last step")
+	}
+}

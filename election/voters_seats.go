@@ -196,12 +196,23 @@ func (m *leadership) isJoining() bool {
 		return false
 	case m.now < m.embargoUntil:
 		return true
-	case !m.agreed() || m.isListed(me):
+	case !m.agreed():
 		return false
+	case m.isListed(me):
+		return m.isBeingAdmitted()
 	}
 	want := m.wantedVoters()
 	_, due := want.Find(m.self().seat())
 	return due
+}
+
+// isBeingAdmitted reports whether this instance has got its seat with the present list of voters, and that change is
+// not complete: the list is not stored here, or it has a raised quorum because the old voter is still on it.
+func (m *leadership) isBeingAdmitted() bool {
+	if m.disk.Since != m.voters.Version() || !m.masterLive() {
+		return false
+	}
+	return !m.isStored(m.votersSeq) || m.voters.Quorum > m.wantedVoters().Quorum
 }
 
 // longestPassOn limits how long a stop waits for a spare. Docker kills a container 10 s after the signal to stop.

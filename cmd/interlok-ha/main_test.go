@@ -233,6 +233,12 @@ func newFake(root string, args []string) (*fake, string, error) {
 			n.status.Master, n.status.Packets = nil, nil
 		case "copying":
 			n.status.Cache = &admin.Cache{Name: "FAILOVER_CACHE", Entries: 2, Copy: &admin.CacheCopy{Of: "m", Snapshot: true}, CopyingPercent: new(43)}
+		case "unready":
+			n.status.Instance.Unready = admin.ListOf([]admin.Finding{{Code: value}})
+		case "nocopy":
+			n.status.Cache.Copy.NoCopy = true
+		case "pings":
+			n.status.Settings.Design = "3.3"
 		case "losses":
 			n.status.Cache = &admin.Cache{Name: "FAILOVER_CACHE", Lost: "entries were lost"}
 			n.status.Settings.Quorum, n.status.Votes = 2, &admin.Votes{Needed: 2, Heard: 2, Missing: 1}

@@ -29,7 +29,8 @@ func TestReference(t *testing.T) {
 	page += "\n## Exit codes\n" + manual.Header("code", "meaning") +
 		manual.Row(fmt.Sprint(exitDone), "The subcommand succeeded. For `is-master`, the instance is master.") +
 		manual.Row(fmt.Sprint(exitFailed), "It failed. For `is-master`, the instance is a slave; "+
-			"for `status --exit-code` and `doctor`, there is a problem.") +
+			"for `status --exit-code` and `doctor`, there is a problem. `status --exit-code` also fails while the "+
+			"instance listens, joins or copies.") +
 		manual.Row(fmt.Sprint(exitUsage), "An argument or a setting is wrong, or several instances match.") +
 		manual.Row(fmt.Sprint(exitNotReached), "No instance answered. For `is-master`, the role is not known.") +
 		manual.Row(fmt.Sprint(exitFaults), "`config check` found errors.") +

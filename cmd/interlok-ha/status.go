@@ -22,16 +22,21 @@ func (a *app) statusCmd() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		pending := whyNotCounting(s)
 		err = a.print(s, func(out *screen) {
+			if a.answers && pending != "" {
+				out.field("not ready", out.yellow(pending))
+			}
 			out.status(s)
 			out.instances(s)
 		})
-		if err == nil && a.answers && len(s.Problems) > 0 {
+		if err == nil && a.answers && (len(s.Problems) > 0 || pending != "") {
 			return exit{code: exitFailed}
 		}
 		return err
 	})
-	cmd.Flags().BoolVar(&a.answers, "exit-code", false, "exit with 1 if there are problems, 3 if no instance answers")
+	cmd.Flags().BoolVar(&a.answers, "exit-code", false,
+		"exit with 1 if there are problems or the instance does not count yet, 3 if no instance answers")
 	return cmd
 }
 

@@ -1,0 +1,34 @@
+package main
+
+import (
+	"slices"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/config"
+)
+
+// whyNotCounting returns why the cluster cannot rely on this instance yet, or "" if it can. That is no problem, because
+// it passes after each start. But a script that waits for `status --exit-code` must not stop the next machine yet.
+func whyNotCounting(s admin.Status) string {
+	unready := func(code string) bool {
+		return slices.ContainsFunc(s.Instance.Unready.Items(), func(f admin.Finding) bool { return f.Code == code })
+	}
+	switch {
+	case s.Instance.State == admin.StateListening:
+		return "it has just started, and listens for a master"
+	case unready("joining"):
+		return "its vote does not count yet"
+	case unready("copying") && expectsCopy(s):
+		return "its copy of the cache has not caught up with the master's"
+	}
+	return ""
+}
+
+// expectsCopy reports whether this slave is meant to get a copy of the cache. A witness may keep none, and a Java
+// master, which only protocol 3.3 can have, sends none.
+func expectsCopy(s admin.Status) bool {
+	if s.Cache == nil || s.Cache.Copy == nil {
+		return false
+	}
+	return !s.Cache.Copy.NoCopy && (s.Cache.Copy.Connected || s.Settings.Design != string(config.Design33))
+}
