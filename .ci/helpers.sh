@@ -1,6 +1,7 @@
 # What the steps of .ci/run have in common.
 
 LINTER=2.12.2
+KUBERNETES=1.31
 
 night() { [ -n "${NIGHT:-}" ]; }
 

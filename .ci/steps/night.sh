@@ -23,6 +23,21 @@ step_cover() {
 # Package ha and the demo, with the code for other systems.
 step_portable() { go_test -timeout=20m ./ha -run=TestPortable -portable; }
 
+# The guides for Kubernetes, on real nodes. Debian has no Kubernetes servers, so they come from conda-forge.
+step_kubernetes() {
+	need_namespaces
+	need_venv
+	need_gcc
+	need containerd runc /usr/lib/cni/bridge:containernetworking-plugins conntrack iptables etcd:etcd-server openssl
+	if ! command -v micromamba >/dev/null; then
+		echo "this step needs micromamba: https://mamba.readthedocs.io/en/latest/installation/" >&2
+		return 1
+	fi
+	PATH=$(from_conda kubernetes-$KUBERNETES kubernetes-{server,node,client}=$KUBERNETES coredns):$PATH
+	cd test/kubernetes
+	go_test -timeout=90m . -run=OnNodes -nodes
+}
+
 step_recover() { go_test ./test/manual -run='TestBackup|TestRecover'; }
 step_soak() { go test -count=1 -v -timeout=2h ./test/life -run=TestLife -life='three async busy: soak'; }
 step_busy() { go test -count=1 -v -timeout=2h ./test/e2e -run=TestBusy -busy="${BUSY:-10m}"; }

@@ -40,6 +40,17 @@ step_lint() {
 	fi
 }
 
+# The manifests for Kubernetes are rendered, and their settings checked.
+step_manifests() {
+	need promtool:prometheus
+	local render='go run sigs.k8s.io/kustomize/kustomize/v5@v5.4.2 build'
+	if command -v micromamba >/dev/null; then
+		render="$(from_conda kubectl-$KUBERNETES kubernetes-client=$KUBERNETES)/kubectl kustomize"
+	fi
+	cd test/kubernetes
+	go_test . -skip=OnNodes -render="$render"
+}
+
 # systemd reads the units of the manual. Other programs and users stand in for those that are not installed.
 step_unit() {
 	need systemd-analyze:systemd

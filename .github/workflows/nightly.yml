@@ -26,6 +26,7 @@ jobs:
           - e2e netns attack recover
           - witness python java
           - units package
+          - kubernetes
           - compat adapters weave cover portable
     runs-on: ubuntu-24.04
     timeout-minutes: 360
@@ -39,5 +40,7 @@ jobs:
         with:
           fetch-depth: 0 # .ci/run compares with released commits
       - run: git config --global --add safe.directory '*' # the checkout belongs to another user
+      - if: matrix.steps == 'kubernetes'
+        uses: mamba-org/setup-micromamba@v2
       - name: SEED=${{ env.SEED }} .ci/run nightly ${{ matrix.steps }}
-        run: bash .ci/run nightly tools ${{ matrix.steps }}
+        run: bash .ci/run nightly ${{ matrix.steps }}

@@ -1,0 +1,14 @@
+# The shop with interlok-ha, for docs/kubernetes.md. Build it in the top folder of the repository:
+#
+#   docker build -t shop:1 -f examples/fastapi/Dockerfile .
+FROM golang:1.26 AS program
+COPY . /src
+RUN CGO_ENABLED=0 go -C /src build -trimpath -ldflags='-s -w' -o /interlok-ha ./cmd/interlok-ha
+
+FROM python:3.13-slim
+COPY clients/python /tmp/interlok-ha
+COPY examples/fastapi/requirements.txt examples/fastapi/shop.py examples/fastapi/partner.py /app/
+RUN pip install --no-cache-dir -r /app/requirements.txt /tmp/interlok-ha && rm -r /tmp/interlok-ha
+COPY --from=program /interlok-ha /usr/local/bin/
+WORKDIR /app
+USER 65532:65532
