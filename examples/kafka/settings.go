@@ -32,6 +32,10 @@ func readSettings(getenv func(string) string) (settings, error) {
 	if u, err := url.Parse(cfg.carrier); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
 		errs = append(errs, errors.New("set CARRIER_URL to a URL such as http://carrier:8080/parcels"))
 	}
+	if getenv("KAFKA_PARTITIONS") == "none" { // a new shard, which first receives what Once knows of its partitions
+		cfg.partitions = []int32{}
+		return cfg, errors.Join(errs...)
+	}
 	for _, text := range list("KAFKA_PARTITIONS") {
 		n, err := strconv.ParseUint(text, 10, 31)
 		if err != nil {

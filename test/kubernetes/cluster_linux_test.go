@@ -115,9 +115,11 @@ func (c *cluster) follow(page, heading string) {
 	if len(blocks) == 0 {
 		c.t.Fatalf("%s has no commands under %q", page, heading)
 	}
+	var commands string
 	for _, block := range blocks {
-		c.do("%s", block[1])
+		commands += block[1]
 	}
+	c.do("%s", commands)
 }
 
 // await polls until the condition holds. Each look starts programs, so it looks only once a second.

@@ -67,7 +67,8 @@ func TestGuideOnNodes(t *testing.T) {
 	follow("Start", 3)
 
 	s := &shop{url: "http://" + c.do("kubectl get service orders -o jsonpath={.spec.clusterIP}")}
-	s.client = http.Client{Timeout: 15 * time.Second, Transport: &http.Transport{DialContext: c.dial, DisableKeepAlives: true}}
+	s.client.Timeout = 15 * time.Second
+	s.client.Transport = &http.Transport{DialContext: c.dial, DisableKeepAlives: true}
 	stop := every200ms(func(n int) {
 		if err := s.order(n); err != nil {
 			t.Errorf("%s order %d: %v", time.Now().Format(time.TimeOnly), n, err)

@@ -1,0 +1,13 @@
+# The consumer with interlok-ha, for docs/shards.md. Build it in the top folder of the repository:
+#
+#   docker build -t consumer:1 -f examples/kafka/Dockerfile .
+FROM golang:1.26 AS programs
+COPY . /src
+ENV CGO_ENABLED=0
+RUN go -C /src build -trimpath -ldflags='-s -w' -o /programs/interlok-ha ./cmd/interlok-ha
+RUN go -C /src/examples/kafka build -trimpath -ldflags='-s -w' -o /programs/consumer .
+
+FROM scratch
+COPY --from=programs /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
+COPY --from=programs /programs /usr/local/bin
+USER 65532:65532
