@@ -48,5 +48,6 @@ func decodeStep[T any](slot string, b json.RawMessage) (v T, err error) {
 	var lost struct{ Value string }
 	_ = json.Unmarshal(b, &lost) // the advice holds without the reason too
 	return v, fmt.Errorf("%s%s: mend its result and retry the run, which calls it again with the same key; "+
-		"or make it return struct{} and retry the run, which goes on without the result", lost.Value, flowapi.LostReason)
+		"or make it return struct{} and retry the run, which goes on without the result",
+		lost.Value, flowapi.LostReason)
 }

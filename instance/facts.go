@@ -108,6 +108,7 @@ func (n *Node) survey(caches cache.Status) diagnose.Survey {
 		MemoryUsed:      total - released,
 		MemoryLimit:     uint64(cache.MemoryLimit()),
 		Workflows:       n.runs.Problems(),
+		WorkflowAdvice:  n.runs.Advice(),
 		Unclaimed:       n.countUnclaimed(),
 		CertificateEnds: n.admin.CertificateEnds(),
 	}

@@ -78,6 +78,8 @@ func inFlight(f *Facts, l *findings) {
 	*l = append(*l, f.Workflows...)
 }
 
+func adviseRuns(f *Facts, l *findings) { *l = append(*l, f.WorkflowAdvice...) }
+
 func memory(f *Facts, l *findings) {
 	l.add(f.Cache.Short, admin.ProblemMemory, "copy",
 		"the master's cache does not fit into failover.cache.max.bytes here, so this instance receives nothing: "+

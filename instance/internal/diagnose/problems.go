@@ -49,7 +49,7 @@ var ElectionChecks = &Checks{
 	patience: (*config.Settings).Down,
 	advice: []check{
 		adviseKey, adviseQuorum, adviseName, adviseFailback, adviseUnconfirmed, adviseGreaterQuorum, adviseID,
-		adviseStop, adviseRetention, adviseRestart,
+		adviseStop, adviseRetention, adviseRuns, adviseRestart,
 	},
 }
 
@@ -58,7 +58,7 @@ var PositionChecks = &Checks{
 	certain:   slices.Concat(certainChecks, []check{cannotPing, missingPings}),
 	transient: slices.Concat([]check{samePosition, mixedJava}, transientChecks),
 	patience:  func(*config.Settings) time.Duration { return time.Minute },
-	advice:    []check{adviseNoKey, adviseJavaNext, adviseRetention, adviseRestart},
+	advice:    []check{adviseNoKey, adviseJavaNext, adviseRetention, adviseRuns, adviseRestart},
 }
 
 // find runs the checks.

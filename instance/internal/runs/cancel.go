@@ -78,7 +78,7 @@ func (t *term) cancelRun(rec *Record) error {
 	return nil
 }
 
-// beginCancelling makes a run receive its cancel soon. A stopped run is in no queue and has no timer.
+// beginCancelling makes a run receive its cancel soon. A stopped run is in no queue and does not sleep.
 func (t *term) beginCancelling(r *run, rec *Record, stopped bool) error {
 	if err := t.checkStray(r.key); err != nil { // a compensation must not overtake that step
 		t.cancelSteps(r)

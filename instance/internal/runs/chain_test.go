@@ -71,7 +71,8 @@ func (l *lab) expectAfterAWhile(r flowapi.Run, state string) {
 func TestChildWithAnAliasReachesItsParent(t *testing.T) {
 	for write := range 14 {
 		synctest.Test(t, func(t *testing.T) {
-			l, parent, _ := withAliasedChild(t, []string{"", "é/ %", "(a)#1/"}[write%3], map[int]string{write: diesLosing})
+			id := []string{"", "é/ %", "(a)#1/"}[write%3]
+			l, parent, _ := withAliasedChild(t, id, map[int]string{write: diesLosing})
 			l.expectAfterAWhile(parent, flowapi.Done)
 		})
 	}

@@ -210,11 +210,29 @@ func TestHungStepBecomesAProblem(t *testing.T) {
 		l.must(w.Start(t.Context(), "2", 0))
 		l.expectProblem("workflow", false)
 		time.Sleep(2 * blockedAfter)
-		l.expectProblem("wait for a slot", true)
+		l.expectProblem("workflow", false)
+		if advice := fmt.Sprint(l.master().Advice()); !strings.Contains(advice, "wait for a slot") {
+			t.Errorf("the advice is %s", advice)
+		}
 		time.Sleep(longStep)
+		l.expectProblem("wait for a slot", true)
 		l.expectProblem(`the step "send"`, true)
 		l.master().cfg.Outdated = func() []string { return []string{"b"} }
 		l.expectProblem("upgrade b", true)
+	})
+}
+
+func TestSlotWithoutAnOpenStepIsAProblem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := flow.Define("w", func(ctx context.Context, n int) (int, error) {
+			return 0, []part{do("send", hang), hang, hang}[n](ctx)
+		}, flow.Concurrency(2))
+		l := newLab(t, 1, nil, w)
+		for n := range 3 {
+			l.must(w.Start(t.Context(), strconv.Itoa(n), n))
+		}
+		time.Sleep(2 * blockedAfter)
+		l.expectProblem("wait for a slot", true)
 	})
 }
 

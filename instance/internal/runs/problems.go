@@ -74,7 +74,8 @@ func (e *Engine) Problems() (all []admin.Finding) {
 				counted(c.open, "1 run", "%d runs"), name, counted(c.open, "waits", "wait"))
 		}
 	}
-	return slices.Concat(all, t.blockedQueues(), t.longSteps(), t.outdatedCandidates())
+	waits, _ := t.waits()
+	return slices.Concat(all, waits, t.longSteps(), t.outdatedCandidates())
 }
 
 func finding(subject, format string, args ...any) admin.Finding {
@@ -85,32 +86,73 @@ func finding(subject, format string, args ...any) admin.Finding {
 // longStep is for how long a step without a timeout may be open before that is a problem.
 const longStep = 15 * time.Minute
 
-// blockedAfter is for how long runs may wait for a slot while nothing completes, and a step may exceed its timeout.
+// blockedAfter is for how long runs may wait while those ahead make no progress, and a step may exceed its timeout.
 const blockedAfter = time.Minute
 
-// blockedQueues reports the workflows whose slots are all taken by runs that make no progress.
-func (t *term) blockedQueues() (all []admin.Finding) {
-	bounded := map[*queue]bool{} // a step has declared that it may take this long
-	for _, a := range t.attempts {
-		for _, s := range a.steps {
-			if time.Since(s.began).Milliseconds() < s.policy.TimeoutMs {
-				bounded[a.run.queue] = true
-			}
+// adviceRunsWait is the code of the advice that runs wait for others, which go on.
+const adviceRunsWait = "runs-wait"
+
+// Advice returns why runs wait although nothing is wrong.
+func (e *Engine) Advice() []admin.Finding {
+	t := e.current()
+	if t == nil {
+		return nil
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	_, advice := t.waits()
+	return advice
+}
+
+// waits reports the runs that wait for memory or for a slot. That is advice while the runs ahead of them go on.
+func (t *term) waits() (problems, advice []admin.Finding) {
+	add := func(healthy bool, f admin.Finding) {
+		if healthy {
+			f.Code = adviceRunsWait
+			advice = append(advice, f)
+		} else {
+			problems = append(problems, f)
 		}
+	}
+	if t.line.waiting {
+		add(time.Since(t.line.moved) <= blockedAfter, finding("memory", "runs of workflows wait for older ones to end, "+
+			"because the cache's memory is nearly full: raise failover.cache.max.bytes on all instances"))
 	}
 	waits := func(r *run) bool { return !r.ended }
 	for _, name := range slices.Sorted(maps.Keys(t.queues)) {
 		q := t.queues[name]
-		if time.Since(q.moved) <= blockedAfter || bounded[q] {
+		if time.Since(q.moved) <= blockedAfter {
 			continue
 		}
 		if slices.ContainsFunc(q.fresh, waits) || slices.ContainsFunc(q.resumed, waits) {
-			all = append(all, finding(name+" is blocked", "runs of the workflow %s wait for a slot, and no step has "+
+			add(t.isInSteps(q), finding(name+" is blocked", "runs of the workflow %s wait for a slot, and no step has "+
 				"completed since %s: find the open steps with interlok-ha messages ls, and give them a timeout, "+
 				"or raise the concurrency", name, q.moved.UTC().Format(time.RFC3339)))
 		}
 	}
-	return all
+	return problems, advice
+}
+
+// isInSteps reports whether steps explain why a workflow's slots are taken. Either each holder is in a step that is not
+// overdue, or one step has declared by its timeout that it may take this long.
+func (t *term) isInSteps(q *queue) bool {
+	busy := 0
+	for _, a := range t.attempts {
+		if a.run.queue != q {
+			continue
+		}
+		inStep := false
+		for _, s := range a.steps {
+			if time.Since(s.began).Milliseconds() < s.policy.TimeoutMs {
+				return true
+			}
+			inStep = inStep || !s.began.IsZero() && !s.overdue()
+		}
+		if inStep {
+			busy++
+		}
+	}
+	return busy == q.active
 }
 
 // overdue reports whether a step has been in progress for too long.

@@ -56,7 +56,7 @@ func (e Skipping) Skip(most time.Duration) (skipped time.Duration, busy bool, _ 
 	if len(t.attempts) > 0 {
 		return 0, true, nil
 	}
-	sleepers, stuck := t.sleepers()
+	sleepers, stuck := t.dueSometime()
 	if len(sleepers) == 0 {
 		return most, false, stuck
 	}
@@ -74,8 +74,8 @@ func (e Skipping) Skip(most time.Duration) (skipped time.Duration, busy bool, _ 
 	return time.Duration(ms) * time.Millisecond, busy || len(t.attempts) > 0, nil
 }
 
-// sleepers returns the runs that go on by themselves, and why the others do not.
-func (t *term) sleepers() (_ map[*run]*Record, stuck error) {
+// dueSometime returns the runs that go on by themselves, and why the others do not.
+func (t *term) dueSometime() (_ map[*run]*Record, stuck error) {
 	all := map[*run]*Record{}
 	for key, r := range t.runs {
 		rec, err := t.newest(key)

@@ -1,0 +1,126 @@
+package runs
+
+import (
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+)
+
+// end is how a run has ended. Read the outcome once the channel is closed.
+type end struct {
+	committed chan struct{}
+	outcome   flowapi.Outcome
+}
+
+// ending is the end of a run that is not committed yet.
+type ending struct {
+	*end
+	run   *run
+	pages int
+}
+
+// finish ends a run whose record is loaded. Its waiters learn of that once it is committed.
+func (t *term) finish(r *run, o flowapi.Outcome) {
+	if a := r.attempt; a != nil {
+		t.abandon(a)
+	}
+	rec := r.rec
+	rec.State, rec.Result, rec.Form, rec.Message.Error = o.State, o.Result, o.Form, o.Error
+	rec.Open, rec.Wake, rec.Unsure = false, 0, 0
+	if rec.Listens = false; o.State == flowapi.Done {
+		rec.Format = format
+	}
+	if isUnsure(o.State) {
+		rec.Unsure = t.cfg.Cache.Pos().Epoch
+	}
+	t.record(r, Event{Type: o.State, Instance: t.cfg.Instance, Error: o.Error})
+	r.span.end(o.Error)
+	if o.State == flowapi.GivenUp {
+		t.cfg.Log.Warn().Str("run", r.key).Str("reason", o.Error).Msg("A run of a workflow was given up")
+	}
+	if r.end == nil || r.ended {
+		r.end = &end{committed: make(chan struct{})}
+	}
+	t.markEnded(r)
+	r.end.outcome = o
+	err := t.save(r)
+	e := ending{r.end, r, rec.Pages}
+	if err != nil { // it must not hold up the others
+		go func() {
+			if t.commit(t.ctx, r) == nil {
+				t.mu.Lock()
+				defer t.mu.Unlock()
+				e.pages = rec.Pages
+				t.announce(e)
+			}
+		}()
+	} else if t.endings = append(t.endings, e); len(t.endings) == 1 {
+		go t.commitEndings()
+	}
+}
+
+// commitEndings announces the saved ends as they are committed, until none is left. They share this goroutine, because
+// one cancel can end any number of runs. It locks mu.
+func (t *term) commitEndings() {
+	for more := true; more; {
+		var count int
+		err := t.commitFrom(t.ctx, func() (cache.Pos, error) {
+			t.mu.Lock()
+			defer t.mu.Unlock()
+			count = len(t.endings)
+			return t.lastSaved, nil
+		})
+		if err != nil {
+			return
+		}
+		t.mu.Lock()
+		for _, e := range t.endings[:count] {
+			t.announce(e)
+		}
+		clear(t.endings[:count])
+		t.endings = t.endings[count:]
+		more = len(t.endings) > 0
+		t.mu.Unlock()
+	}
+}
+
+// announce passes a committed end to its waiters, and drops the run unless it was given up.
+func (t *term) announce(e ending) {
+	r, state := e.run, e.outcome.State
+	if isUnsure(state) && t.runs[r.key] == r && r.end == e.end {
+		t.confirm(r.key)
+	}
+	if state != flowapi.GivenUp && t.runs[r.key] == r && t.ctx.Err() == nil {
+		t.drop(r.key)
+		_ = t.store.pinPages(r.key, e.pages, false) // reconcile tries again
+	}
+	close(e.committed)
+}
+
+// isUnsure reports whether the next master could go on with a run that has this end; see Header.Unsure.
+func isUnsure(state string) bool { return state == flowapi.Cancelled || state == flowapi.GivenUp }
+
+// confirm tells the slaves that the end of a run is committed.
+func (t *term) confirm(key string) {
+	if rec, _ := t.store.load(key); rec != nil && t.ctx.Err() == nil {
+		rec.Unsure = 0
+		_, _ = t.store.save(rec) // the record shrinks, so this fails only with the term
+	}
+}
+
+// endOf returns the end of a run, which may lie in the future. It returns nil if t is nil, or only the cache can
+// answer. It locks mu.
+func (t *term) endOf(key string) *end {
+	if t == nil {
+		return nil
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	r := t.runs[key]
+	if r == nil {
+		return nil
+	}
+	if r.end == nil && !r.ended {
+		r.end = &end{committed: make(chan struct{})}
+	}
+	return r.end
+}

@@ -1,0 +1,148 @@
+package runs
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/mirror"
+)
+
+// A run frees its memory only when it ends, so runs that grow together could fill the cache before any has ended. The
+// last part of the memory is therefore a reserve for the oldest runs. A run that would grow into it joins a line, and
+// neither begins an attempt nor stores a result until its place allows that. The less memory is free, the fewer places
+// go on. The first always does.
+//
+// The line is not stored. A new master builds it again as its runs ask for memory.
+
+const (
+	maxReserve  = 64 << 20 // the greatest size of each of the reserve's two parts, in bytes
+	sharers     = 64       // how many places of the line share the outer part
+	runOverhead = 256      // roughly the bytes that a run takes besides its key and journal
+)
+
+// awayAfter is for how long a run keeps its place while it sleeps, or is in a step.
+const awayAfter = time.Minute
+
+// line has the runs that have asked for the reserve, until they end or wait for long.
+type line struct {
+	members []*member // the oldest first, as of the last tick
+	waiting bool      // whether a member was waiting then
+	moved   time.Time // when a member last ended, or none was waiting
+}
+
+// member is a run in the line.
+type member struct {
+	run     *run
+	born    int64 // when its oldest unfinished ancestor was started, or else the run itself
+	depth   int   // how many generations it is below that
+	place   int   // among the members that can go on, from 0; at most sharers
+	held    bool  // it is due, and in no queue
+	results int   // how many of its results wait for memory
+}
+
+// reserveFor returns how many bytes a run must leave free if it grows by so many. The reserve is measured by what the
+// runs hold, so that it does not stop them when other entries fill the cache. With nothing but runs, the inner part is
+// a quarter of the memory, and the outer one about an eighth.
+func (t *term) reserveFor(r *run, growth int) int {
+	inner, outer := min(t.bytes/3, maxReserve), min(t.bytes/4, maxReserve)
+	switch {
+	case r.member != nil && r.member.place == 0:
+		return 0
+	case r.bytes+growth <= pageFrom+2*r.input: // a start is accepted if it can double
+		return inner / 8
+	case t.stopping(): // a handover would drop the result
+		return inner / 2
+	case r.member != nil:
+		return inner + outer*r.member.place/sharers
+	}
+	return inner + outer
+}
+
+// hasRoom reports whether a run may grow by so many bytes.
+func (t *term) hasRoom(r *run, growth int) bool {
+	reserve := t.reserveFor(r, growth)
+	return reserve == 0 || t.store.named.Room(mirror.PartPrefix, reserve+growth, 0) == nil
+}
+
+// joinLine returns the member for a run. A child counts as old as its parent, which may be waiting for it.
+func (t *term) joinLine(r *run) *member {
+	if r.member == nil {
+		r.member = &member{run: r, born: r.created, place: sharers}
+		for p := t.runs[r.parent]; p != nil && !p.ended; p = t.runs[p.parent] {
+			r.member.born = p.created
+			r.member.depth++
+		}
+		t.line.members = append(t.line.members, r.member)
+	}
+	return r.member
+}
+
+// reviewLine gives the members their places, and returns those that may go on to their queues.
+func (t *term) reviewLine() {
+	l, now := &t.line, time.Now()
+	l.members = slices.DeleteFunc(l.members, func(m *member) bool {
+		r := m.run
+		if r.ended {
+			l.moved = now
+		}
+		leaves := r.ended || r.heapPlace > 0 && r.wake > now.Add(awayAfter).UnixMilli()
+		if leaves {
+			r.member = nil
+		}
+		return leaves
+	})
+	slices.SortStableFunc(l.members, func(a, b *member) int {
+		return cmp.Or(cmp.Compare(a.born, b.born), cmp.Compare(b.depth, a.depth))
+	})
+	if !l.waiting {
+		l.moved = now
+	}
+	l.waiting = false
+	next := 0
+	for _, m := range l.members {
+		if m.place = sharers; next < sharers && t.canGoOn(m) {
+			m.place = next
+			next++
+		}
+		if m.held && t.freeWorker(m.run.queue) != nil && t.hasRoom(m.run, 0) {
+			m.held = false
+			t.enqueue(m.run, true, 0)
+		}
+		l.waiting = l.waiting || m.held || m.results > 0
+	}
+}
+
+// canGoOn reports whether a member would use a place. One that lacks a slot must not keep its holder from ending.
+func (t *term) canGoOn(m *member) bool {
+	if m.run.attempt == nil {
+		return t.freeWorker(m.run.queue) != nil
+	}
+	return m.results > 0 || time.Since(time.UnixMilli(m.run.rec.Message.Updated)) < awayAfter
+}
+
+// awaitRoom waits until the result of a step may be stored. It returns false if ctx ends or a handover begins first,
+// and the step then runs again in a later attempt. It releases mu while it waits.
+func (t *term) awaitRoom(ctx context.Context, r flowapi.Report) bool {
+	for {
+		a := t.attempts[r.Attempt]
+		if a == nil || a.steps[r.Step] == nil || t.hasRoom(a.run, len(r.Result)) {
+			return true
+		}
+		if t.stopping() {
+			t.cfg.Log.Warn().Str("run", a.run.key).Str("step", r.Step).
+				Msg("A step will run again, because the cache has no memory for its result before the handover")
+			return false
+		}
+		m := t.joinLine(a.run)
+		m.results++
+		t.mu.Unlock()
+		alive := pause(ctx, tickEvery)
+		t.mu.Lock()
+		if m.results--; !alive {
+			return false
+		}
+	}
+}

@@ -1,0 +1,103 @@
+package runs
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/flow"
+)
+
+// fetching returns code that stores some pages of 100 kB, two at a time, and pauses after each.
+func fetching(pages int, pause time.Duration) part {
+	return func(ctx context.Context) error {
+		_, err := flow.Map(ctx, make([]int, pages), 2, func(ctx context.Context, _ int) (int, error) {
+			_, err := flow.Step(ctx, "fetch", func(context.Context) (string, error) {
+				return strings.Repeat("p", 100_000), nil
+			})
+			return 0, cmp.Or(err, flow.Sleep(ctx, pause))
+		})
+		return err
+	}
+}
+
+// crowd starts runs that first sleep, so that all are accepted. The cache has room for 7.5 MiB.
+func crowd(t *testing.T, n, concurrency int, code part, others ...flow.Definition) (_ *lab, ended *atomic.Int64) {
+	ended = new(atomic.Int64)
+	count := do("count", func(context.Context) error { ended.Add(1); return nil })
+	w := define("w", seq(nap, code, count), flow.Concurrency(concurrency))
+	l := newLabWith(t, 16<<20, 1, nil, append(others, w)...)
+	for i := range n {
+		l.must(w.Start(t.Context(), strconv.Itoa(i), 0))
+	}
+	time.Sleep(time.Minute)
+	return l, ended
+}
+
+func TestRunsThatOutgrowTheMemoryTogetherAllEnd(t *testing.T) {
+	const runs = 36
+	child := define("c", fetching(2, 2*time.Second))
+	call := func(ctx context.Context) error { _, err := child.Call(ctx, 0); return err }
+	for name, c := range map[string]struct {
+		code        part
+		concurrency int
+		fault       string
+	}{
+		"with pauses":      {fetching(4, 2*time.Second), 64, ""},
+		"without pauses":   {fetching(4, 0), 64, ""},
+		"with few slots":   {fetching(4, 2*time.Second), 3, ""},
+		"with children":    {seq(fetching(2, 0), call, fetching(1, 0)), 64, ""},
+		"with a hand-over": {fetching(4, 2*time.Second), 64, handsOver},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l, ended := crowd(t, runs, c.concurrency, c.code, child)
+				if time.Sleep(3 * time.Second); c.fault != "" {
+					if advice := fmt.Sprint(l.master().Advice()); !strings.Contains(advice, "nearly full") {
+						t.Errorf("the advice is %s", advice)
+					}
+					l.struck <- c.fault
+				}
+				for range 12 {
+					time.Sleep(10 * time.Second)
+					l.expectProblem("workflow", false)
+				}
+				if ended.Load() != runs || l.master().current().bytes != 0 || len(l.master().Advice()) > 0 {
+					t.Errorf("%d runs have ended: %v", ended.Load(), l.master().Advice())
+				}
+			})
+		})
+	}
+}
+
+func TestMemoryThatWaitingRunsHoldIsAProblem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := crowd(t, 36, 64, seq(fetching(3, 0), func(ctx context.Context) error {
+			_, err := flow.Signal[int]("approved").Receive(ctx, flow.Forever)
+			return err
+		}))
+		time.Sleep(50 * time.Second)
+		l.expectProblem("cannot be committed", true)
+	})
+}
+
+// Package ha ends a term only when Serve has returned.
+func TestProgramStopsWhileAResultCannotBeCommitted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := crowd(t, 1, 1, fetching(90, 0))
+		time.Sleep(20 * time.Second)
+		l.expectProblem("cannot be committed", true)
+		old := l.master()
+		l.struck <- handsOver
+		if time.Sleep(5 * time.Second); l.master() == old {
+			t.Error("the handover has not ended")
+			old.End()
+		}
+	})
+}
