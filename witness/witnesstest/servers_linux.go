@@ -185,9 +185,9 @@ func start(t testing.TB, cmd *exec.Cmd, ready, url string) *Server {
 		}
 	}()
 	t.Cleanup(func() {
-		s.Kill()
-		<-gone
-		_ = cmd.Wait()
+		if cmd.ProcessState == nil {
+			s.end()
+		}
 	})
 	select {
 	case <-up:
@@ -226,10 +226,16 @@ func (s *Server) Thaw() { s.signal(syscall.SIGCONT) }
 // Kill kills the server.
 func (s *Server) Kill() { s.signal(syscall.SIGKILL) }
 
-// Restart kills the server, and returns a new one with the same files and address.
-func (s *Server) Restart() *Server {
+// end kills the server and reaps it, because PostgreSQL does not start while the last one is a zombie.
+func (s *Server) end() {
 	s.Kill()
 	<-s.gone
+	_ = s.cmd.Wait()
+}
+
+// Restart kills the server, and returns a new one with the same files and address.
+func (s *Server) Restart() *Server {
+	s.end()
 	next := start(s.t, command(s.cmd.Args), s.ready, s.URL)
 	next.Addr, next.network, next.ctl = s.Addr, s.network, s.ctl
 	return next
