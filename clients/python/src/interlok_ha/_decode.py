@@ -10,7 +10,7 @@ import json
 import types
 from typing import Any, Literal
 
-from . import _hints, _records
+from . import _added, _hints, _records
 from ._scalars import SCALARS, scalar_of
 from ._tags import find
 
@@ -148,6 +148,13 @@ def _convert(data: Any, kind: Any, args: tuple[Any, ...], exact: bool) -> Any:
 def _record(data: Any, kind: Any, args: tuple[Any, ...], exact: bool) -> Any:
     if type(data) is not dict:
         raise ValueError(f"a {type(data).__name__} is no {kind.__name__}")
+    with _added.collecting() as added:
+        record = _fields_to_record(data, kind, args, exact, added)
+        _added.compute(record, added)
+    return record
+
+
+def _fields_to_record(data: Any, kind: Any, args: tuple[Any, ...], exact: bool, added: _added.Added) -> Any:
     hints, fields, misfits = _hints.fields(kind, args), {}, {}
     names = _records.names_by_key(kind, data)
     for key, field in data.items():
@@ -167,9 +174,12 @@ def _record(data: Any, kind: Any, args: tuple[Any, ...], exact: bool) -> Any:
     unset = [name if name in hints else names.get(name, name) for name in data.get(_records.UNSET, [])]
     if _hints.is_model(kind):  # a None that was never set is not written
         fields |= {name: None for name in unset if name in hints and name not in fields and fits(None, hints[name])}
-    record = _records.restore(kind, fields, unset, decode(data.get(_records.PRIVATE, {}), Any))
+    private = decode(data.get(_records.PRIVATE, {}), Any)
+    lacking, stored_private = hints.keys() - {*fields, *unset}, set(private)
+    record = _records.restore(kind, fields, unset, private)
     dropped = {key: data[key] for key in data.keys() - {*names, *fields, _records.UNSET, _records.PRIVATE}}
-    _records.refuse_renaming(record, dropped, hints.keys() - {*fields, *unset}, unset)
+    _records.refuse_renaming(record, dropped, lacking, unset)
+    added += [(record, name) for name in sorted(lacking | private.keys() - stored_private)]
     return record
 
 

@@ -1,0 +1,98 @@
+"""Gives a field that a release has added the value that its class computes, as its default may be a placeholder."""
+
+import contextlib
+import contextvars
+import copy
+import dis
+import inspect
+from collections.abc import Iterator
+from typing import Any
+
+from . import _hints, _records
+
+Added = list[tuple[Any, str]]  # restored records, each with the name of a field that its stored data has lacked
+
+_found: contextvars.ContextVar[Added | None] = contextvars.ContextVar("interlok_ha.added", default=None)
+_MISSING = object()
+
+
+@contextlib.contextmanager
+def collecting() -> Iterator[Added]:
+    """Collect the added fields of the records within one record, whose class may compute them too."""
+    found: Added = []
+    outer, token = _found.get(), _found.set(found)
+    try:
+        yield found
+    finally:
+        _found.reset(token)
+    if outer is not None:
+        outer += found
+
+
+def compute(record: Any, added: Added) -> None:
+    """Set the added fields in and below a record as its constructor does, or raise ValueError if that is not safe."""
+    kind = type(record)
+    if not added or _records.is_table(kind):  # a table is restored by its constructor
+        return
+    try:
+        (made, values), (_, again) = _construct(record, added), _construct(record, added)
+    except Exception as e:  # a validator may reject today what it once accepted, which stops no run by itself
+        for name in sorted({name for _, name in added}):
+            if _may_set(kind, name):
+                raise _refusal(kind, name, f"rejects the stored values ({e!s:.200})") from None
+        return
+    computed = ""
+    for (owner, name), value, second in zip(added, values, again, strict=True):
+        if value is _MISSING or value is getattr(owner, name, _MISSING) or value == getattr(owner, name, _MISSING):
+            continue
+        if value != second:
+            raise _refusal(kind, name, "gives it another value each time")
+        computed = name
+        if name in getattr(owner, "__private_attributes__", ()):
+            owner.__pydantic_private__[name] = value
+        else:
+            object.__setattr__(owner, name, value)
+    inner = sorted({name for owner, name in added if owner is not record})
+    # The class may also replace the inner records with completed copies.
+    computed = computed or next((name for name in inner if _may_set(kind, name)), "")
+    if computed and _records.fields_of(made) != _records.fields_of(record):
+        raise _refusal(kind, computed, "would change the stored fields a second time")
+
+
+def _refusal(kind: Any, name: str, why: str) -> ValueError:
+    return ValueError(
+        f"the added field {name!r} is missing, and {kind.__name__}, which computes it, {why}; "
+        "compute it in a property or in a step instead"
+    )
+
+
+def _construct(record: Any, added: Added) -> tuple[Any, list[object]]:
+    """Return a record that is made from copies of the stored fields, and the values that the added fields get."""
+    kind, lacking = type(record), {name for owner, name in added if owner is record}
+    copies: dict[int, Any] = {}
+    fields = copy.deepcopy({k: v for k, v in _records.fields_of(record).items() if k not in lacking}, copies)
+    declared = _records.declared_by(kind)
+    if _hints.is_model(kind):
+        given = {_parameter(kind, name): value for name, value in fields.items()}
+    else:
+        given = {name: value for name, value in fields.items() if declared[name].init}
+    made = copies[id(record)] = kind(**given)
+    return made, [getattr(copies.get(id(owner)), name, _MISSING) for owner, name in added]
+
+
+def _parameter(kind: Any, name: str) -> str:
+    alias = getattr(kind.model_fields.get(name), "validation_alias", None)
+    return next((a for a in getattr(alias, "choices", [alias]) if isinstance(a, str)), name)
+
+
+def _may_set(kind: Any, name: str) -> bool:
+    """Return whether a class validates the default of a field, or its own code assigns to it or has its name."""
+    field = _records.declared_by(kind).get(name)
+    if getattr(field, "validate_default", False) or getattr(kind, "model_config", {}).get("validate_default"):
+        return True
+    members = [m for base in kind.__mro__ if not base.__module__.startswith("pydantic.") for m in vars(base).values()]
+    functions = [m.__func__ if isinstance(m, classmethod) else m for m in members]
+    # The methods that dataclass generates have no file.
+    codes = [f.__code__ for f in functions if inspect.isfunction(f) and f.__code__.co_filename != "<string>"]
+    steps = (step for code in codes for step in dis.get_instructions(code))
+    return any(step.opname in ("STORE_ATTR", "LOAD_CONST") and step.argval == name for step in steps)

@@ -1,0 +1,88 @@
+"""Stored values whose class has received a further field in a release."""
+
+import unittest
+import uuid
+from dataclasses import dataclass, field
+
+from interlok_ha._values import load
+
+try:
+    import pydantic
+except ImportError:
+    raise unittest.SkipTest("check.sh installs pydantic") from None
+
+
+class Taxed(pydantic.BaseModel):
+    net: int = pydantic.Field(alias="netCents")
+    gross: int = 0
+    note: str = "none"
+    _tax: int = 0
+
+    @pydantic.model_validator(mode="after")
+    def add_tax(self):
+        self.gross, self._tax = self.net * 2, self.net
+        return self
+
+
+@dataclass
+class Line:
+    net: int
+    share: float = 0
+
+
+@dataclass(frozen=True)
+class Basket:
+    lines: list[Line]
+    total: int = field(default=0, init=False)
+
+    def __post_init__(self):
+        object.__setattr__(self, "total", sum(line.net for line in self.lines))
+        for line in self.lines:
+            line.share = line.net / self.total
+
+
+def with_hook(hook):
+    @dataclass
+    class Order:
+        net: int
+        added: object = 0
+        __post_init__ = hook
+
+    return Order
+
+
+class Added(unittest.TestCase):
+    def test_a_validator_computes_it(self):
+        order = load("it", {"netCents": 3}, Taxed)
+        self.assertEqual((3, 6, "none", 3), (order.net, order.gross, order.note, order._tax))
+
+    def test_a_stored_value_stays(self):
+        self.assertEqual(7, load("it", {"netCents": 3, "gross": 7, "$private": {"_tax": 4}}, Taxed).gross)
+
+    def test_an_outer_class_computes_it(self):
+        basket = load("it", {"lines": [{"net": 1}, {"net": 3}]}, Basket)
+        self.assertEqual((4, [0.25, 0.75]), (basket.total, [line.share for line in basket.lines]))
+
+    def test_what_cannot_be_computed_stops_the_run(self):
+        def varies(self):
+            self.added = uuid.uuid4()
+
+        def converts(self):
+            self.net *= 100
+            self.added = self.net
+
+        def rejects(self):
+            self.added = 1 / 0
+
+        for hook, why in (varies, "another value"), (converts, "a second time"), (rejects, "rejects"):
+            self.assertRaisesRegex(ValueError, "'added'.*" + why, load, "it", {"net": 1}, with_hook(hook))
+
+    def test_other_validators_leave_a_constant_default_alone(self):
+        def converts(self):
+            self.net *= 100
+
+        def rejects(self):
+            raise ValueError("too late")
+
+        for hook in converts, rejects:
+            self.assertEqual({"net": 1, "added": 0}, vars(load("it", {"net": 1}, with_hook(hook))))
