@@ -41,6 +41,6 @@ class Loading(unittest.TestCase):
         self.assertIn("Ran 0 tests", errors_of("-m", "unittest", "app", app=app))
         self.assertIn("is not set", errors_of("app.py", app=app))
 
-    @unittest.skipUnless(importlib.util.find_spec("django"), "check.sh installs Django with -full")
+    @unittest.skipUnless(importlib.util.find_spec("django"), "check.sh installs Django")
     def test_django_has_its_views_loaded_and_its_transaction_guarded(self):
         self.assertIn("TransactionTestCase", errors_of("app.py", app=DJANGO, views=VIEWS))

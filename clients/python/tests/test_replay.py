@@ -152,6 +152,24 @@ class Replay(unittest.TestCase):
         for names, says in ("ab", "complete"), ("ab", "complete"), ("cab", "has 3"), ("ba", "another order"):
             self.assertIn(says, self.play(ha.parallel_async, *(functools.partial(pay, n) for n in names)))
 
+    def test_a_retry_repeats_a_step_whose_result_is_lost_and_needed(self) -> None:
+        async def fetch() -> object:
+            return page
+
+        async def agent(step: Any) -> None:
+            await step()
+            await pay("a")
+
+        page: object = "x" * 300_000
+        self.assertIn("; the step has taken effect", self.play(agent, ha.step(fetch)))
+        page = "x"
+        self.assertIn("; the step has taken effect", self.play(agent, ha.step(fetch)))
+        self.steps["fetch#1"]["repeat"] = True
+        fetch.__annotations__["return"] = None
+        self.assertEqual(("complete", ["pay#1"]), (self.play(agent, ha.step(fetch)), self.begun))
+        fetch.__annotations__["return"] = str
+        self.assertEqual(("complete", ["fetch#1"]), (self.play(agent, ha.step(fetch)), self.begun))
+
     @mock.patch("interlok_ha._step.REPLAY_WAIT", 0)
     def test_a_release_stops_parallel_parts_only_if_it_may_have_replaced_a_step(self) -> None:
         async def parts(**people: str) -> None:

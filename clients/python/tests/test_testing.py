@@ -129,3 +129,36 @@ class Testing(unittest.TestCase):
         for _ in range(2):
             with testing.Instance():
                 asyncio.run(serve())
+
+
+@ha.workflow
+def months(left):
+    effects.append(ha.run_id())
+    if left:
+        months.spawn(left - 1)
+
+
+class Years(unittest.TestCase):
+    def setUp(self):
+        effects.clear()
+
+    def test_a_chain_has_short_ids(self):
+        generations = int(os.environ.get("GENERATIONS", 80))
+        testing.run(months, generations, run_id="sub-17")
+        self.assertEqual(generations + 1, len(set(effects)))
+        self.assertEqual("months/" * 38 + "sub-17" + "/(months)#1" * 38, effects[38])
+        self.assertEqual("sub-17~dd9ae5ec2b89488719d9153a2e41eaa3/(months)#1", effects[39])
+        self.assertEqual("sub-17~a448c5d2c3a4ee23e642443e0762d699/(months)#1", effects[76])
+
+    def test_an_exhausted_step_logs_an_error(self):
+        with self.assertLogs("interlok_ha", "ERROR") as logs, self.assertRaises(ha.GivenUp):
+            testing.run(ha.step(lambda: {}["cents"], name="charge", attempts=2))
+        self.assertRegex(" ".join(logs.output), "^ERROR.* is given up: .*KeyError: 'cents'")
+
+    def test_items_in_another_order_log_a_warning(self):
+        def payroll():
+            ha.each(note, "ab" if effects else "ba")
+
+        with self.assertLogs("interlok_ha", "WARNING") as logs:
+            testing.run(payroll, replay=True)
+        self.assertIn("sort the items", logs.output[0])

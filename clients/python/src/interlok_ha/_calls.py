@@ -95,7 +95,8 @@ class Calls:
         if mark in _marks(series, self._taken.get(origin, {})):
             origin = ""
         repeated = here and self._seen[series, call["digest"]] >= max(1, self._had[series, call["digest"]])
-        if not self.parallel and (repeated or origin and self._recorded[origin].get("process") == call["process"]):
+        process = self._recorded.get(origin, {}).get("process", "").partition("+")[0]  # without its transactions
+        if not self.parallel and (repeated or process == call["process"]):
             self._varying.add(series)
             logging.getLogger("interlok_ha").warning(
                 "The run %s replays %s by position, although its arguments vary; if the order matters, use each()",

@@ -45,11 +45,11 @@ def _watch(thread: threading.Thread, slot: str) -> None:
     del _late[thread]
 
 
-def call_within(ms: int, body: Callable[[], Any], run: str, slot: str) -> Any:
+def call_within(ms: int, body: Callable[[], Any], run: str, slot: str, tidy: Callable[[], None] | None = None) -> Any:
     """Call body, or raise TimeoutError unless ms is 0.
 
     A late body must not overtake its retry or its compensation, so an exception is raised in its thread. If that is
-    blocked outside of Python, it receives the exception when the blocking call returns.
+    blocked outside of Python, it receives the exception when the blocking call returns. That thread calls `tidy` last.
     """
     if not ms:
         return body()
@@ -68,6 +68,8 @@ def call_within(ms: int, body: Callable[[], Any], run: str, slot: str) -> Any:
             except BaseException as e:
                 with alive:
                     result.set_exception(e)
+        if tidy:
+            tidy()
 
     thread = threading.Thread(target=contextvars.copy_context().run, args=(call,), name="interlok_ha", daemon=True)
     thread.start()

@@ -1,4 +1,4 @@
-"""What the package does for Django, which it never imports itself."""
+"""Loads the views of Django and guards its tests. The package never imports Django unless the program has."""
 
 import contextlib
 import importlib

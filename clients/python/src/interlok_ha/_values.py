@@ -119,20 +119,24 @@ class Values:
         _hints.forget()
 
     def dump_step(self, slot: str, result: object, typed: bool) -> Json:
-        """Return what records that a step has completed. That never fails, or a retry would repeat the effect."""
+        """Return what records that a step has completed. That never fails, or the next try would repeat the effect."""
         try:
             return dump_result(f"the result of the step {slot}", result, self.hint("return") if typed else Any)
         except ValueError as e:
             return {"result": {TAG: _LOST, "value": str(e)[:1000].encode(errors="replace").decode()}}
 
-    def load_step(self, slot: str, data: object, form: str | None) -> Any:
+    def needs_lost(self, outcome: Json) -> bool:
+        """Return whether the function has a result, and this outcome stands for one that could not be stored."""
+        return _is_lost(outcome.get("result")) and self.hint("return") is not types.NoneType
+
+    def load_step(self, slot: str, data: Any, form: str | None) -> Any:
         """Return the result of a step, or raise ValueError."""
-        if isinstance(data, dict) and data.get(TAG) == _LOST:
+        if _is_lost(data):
             if self.hint("return") is types.NoneType:
                 return None
             raise ValueError(
-                f"{data['value']}; the step has taken effect, and is not repeated: "
-                "annotate it with -> None and retry the run, which goes on without the result, or cancel the run"
+                f"{data['value']}; the step has taken effect: mend its result and retry the run, which calls it again "
+                "with the same key, or annotate it with -> None and retry the run, which goes on without the result"
             )
         imported = set()
         while True:
@@ -183,6 +187,10 @@ class Values:
             [convert(arg, self.hint(places[min(i, len(places) - 1)])) for i, arg in enumerate(args)],
             {name: convert(arg, self.hint(name if name in parameters else rest)) for name, arg in kwargs.items()},
         )
+
+
+def _is_lost(data: object) -> bool:
+    return isinstance(data, dict) and data.get(TAG) == _LOST
 
 
 def _is_packed(data: object) -> bool:

@@ -121,10 +121,7 @@ class Instance:
 
     def _begin(self, attempt: Attempt) -> None:
         self._attempts[attempt.task["attempt"]] = attempt
-        top = self._engine.attempts[attempt.task["attempt"]]
-        while top.parent:
-            top = top.parent
-        if (top.workflow, top.id) == self._root:
+        if self._engine.attempts[attempt.task["attempt"]].root == self._root:
             self._inline.append(attempt)
         else:
             spawn(self._execute, attempt)

@@ -2,18 +2,21 @@
 
 import collections
 import dataclasses
+import hashlib
 import itertools
 import math
+import re
 import threading
 import time
 import urllib.parse
 from collections.abc import Callable
 
-from .._attempt import LEVEL, VALIDATED
-from .._errors import CANCELLED
+from .._attempt import LEVEL, TRANSACTION, VALIDATED
+from .._errors import CANCELLED, log_given_up
 from .._socket import Json
 
 ENDLESS = 1 << 50  # the milliseconds of a wait without a timeout
+MAX_ID = 700  # bytes
 MAX_STEPS = 10_000  # of one run, so that an endless loop fails its test
 MAX_REPLAYS = 50  # after so many attempts a sleep no longer ends the attempt, because each replays the whole journal
 MAX_FUTILE = 200  # replays in a row that call only new steps; parallel branches can cause a few
@@ -45,6 +48,8 @@ class Run:
     def __init__(self, workflow: str, id: str, request: Json, parent: "Run | None", now: float) -> None:
         self.workflow, self.id, self.input, self.parent = workflow, id, request.get("input"), parent
         self.form = request.get("form")
+        self.root: tuple[str, str] = parent.root if parent else (workflow, id)  # its first ancestor
+        self.children: list[Run] = []
         self.started = self.updated = now
         self.completed: list[Json] = []  # the steps as state() shows them
         self.outcome: Json = {"state": "running"}
@@ -77,9 +82,9 @@ class Run:
 
     def key(self, slot: str) -> str:
         key = f"{self.workflow}/{self.id}/" + slot.replace("%", "%25").replace("/", "%2F")
-        if key.isascii() and key[0] != " ":
-            return key
-        return "/" + urllib.parse.quote(key, safe=bytes(range(128)).replace(b"%", b""))
+        if not key.isascii() or key[0] == " ":
+            key = "/" + urllib.parse.quote(key, safe=bytes(range(128)).replace(b"%", b""))
+        return _shortened(key) if _starts_child(slot) and len(key) > MAX_ID else key
 
 
 class Engine:
@@ -88,6 +93,7 @@ class Engine:
     def __init__(self, place: Callable[[Run], tuple[Json, Post] | None], replay: bool) -> None:
         self.changed = threading.Condition()
         self.runs: dict[tuple[str, str], Run] = {}
+        self._running: dict[Run, None] = {}  # in their order
         self.attempts: dict[str, Run] = {}
         self.awaited: list[Run] = []  # the clock jumps while one of these has not ended
         self.closed = False
@@ -103,7 +109,7 @@ class Engine:
         self._skipped += max(0, due - self.now() + 1)
 
     def next_due(self) -> float:
-        resting = (run for run in self.runs.values() if run.running and not run.attempt)
+        resting = (run for run in self._running if not run.attempt)
         return min((run.wake() for run in resting if self._place(run)), default=math.inf)
 
     def _hurried(self) -> bool:
@@ -113,10 +119,10 @@ class Engine:
         """Begin the attempts and wake the branches that are due."""
         if not self.attempts and self._hurried() and (due := self.next_due()) < math.inf:
             self.skip_to(due)
-        for run in self.runs.values():
+        for run in self._running:
             if run.attempt:
                 self._wake_branches(run)
-            elif run.running and not self.closed and run.wake() <= self.now():
+            elif not self.closed and run.wake() <= self.now():
                 self._begin(run)
         self.changed.notify_all()
 
@@ -152,10 +158,14 @@ class Engine:
 
     def start(self, request: Json) -> None:
         workflow, id = request["workflow"], request["id"]
-        if not 0 < len(id.encode()) <= 700 or any(c < " " or "\x7f" <= c <= "\x9f" for c in id):
+        if not 0 < len(id.encode()) <= MAX_ID or any(c < " " or "\x7f" <= c <= "\x9f" for c in id):
             raise Refusal("usage", f"the id {id!r:.64} must be 1 to 700 bytes of UTF-8 without control characters")
         parent = self._starters[id] if request.get("child") else None
-        self.runs.setdefault((workflow, id), Run(workflow, id, request, parent, self.now()))
+        if (workflow, id) not in self.runs:
+            run = self.runs[workflow, id] = Run(workflow, id, request, parent, self.now())
+            self._running[run] = None
+            if parent:
+                parent.children.append(run)
 
     def send(self, request: Json) -> None:
         run, name, key = self.find(request), request["name"], request["key"]
@@ -166,20 +176,22 @@ class Engine:
         self._deliver(run, name, key, {"result": request.get("value"), "form": request.get("form")})
 
     def cancel(self, run: Run) -> bool:
-        if run.cancelling or run.outcome["state"] not in ("running", "given-up"):
-            return run.outcome["state"] not in ("done", "failed")
+        todo = [run]  # a chain of children is too long for recursion
+        while todo:
+            if not (it := todo.pop()).cancelling and it.outcome["state"] in ("running", "given-up"):
+                self._cancel_one(it)
+                todo += reversed(it.children)
+        return run.outcome["state"] not in ("done", "failed")
+
+    def _cancel_one(self, run: Run) -> None:
         if run.compensates:
-            run.cancelling, run.outcome = True, {"state": "running"}
+            run.cancelling, run.outcome, self._running[run] = True, {"state": "running"}, None
             for step in run.open.values():
                 step.due, step.failures = 1, 0
         else:
             if run.attempt:
                 run.post({"type": "cancel", "attempt": run.attempt})
             self._finish(run, "cancelled", error="it was cancelled")
-        for child in self.runs.values():
-            if child.parent is run:
-                self.cancel(child)
-        return True
 
     def _deliver(self, run: Run, name: str, key: str, content: Json) -> None:
         if key not in run.keys[name]:
@@ -190,9 +202,14 @@ class Engine:
     def _finish(self, run: Run, state: str, **content: object) -> Json:
         self.release(run)
         run.outcome = {"state": state, **content}
+        self._running.pop(run, None)
         if run.parent and state != "given-up":
             self._deliver(run.parent, run.id.rpartition("/")[2], "", content)
         return STOP
+
+    def _give_up(self, run: Run, why: str) -> Json:
+        log_given_up(run.workflow, run.id, why)
+        return self._finish(run, "given-up", error=why)
 
     def report(self, report: Json) -> Json:
         run, op, slot = self.attempts.get(report["attempt"]), report["op"], report.get("step", "")
@@ -241,7 +258,7 @@ class Engine:
 
     def _rehearse(self, run: Run, slot: str, what: object) -> bool:
         """Return whether the attempt has to end. With `replay`, a call counts only once a replay has repeated it."""
-        if not self._replay:
+        if not self._replay or slot.startswith(TRANSACTION):
             return False
         if run.attempts - run.repeated > MAX_FUTILE:
             self._differs(run, f"it calls another step each time, such as {slot}")
@@ -255,7 +272,7 @@ class Engine:
         return not run.running
 
     def _differs(self, run: Run, how: str) -> Json:
-        return self._finish(run, "given-up", error=f"the workflow is not deterministic: in a replay {how}; {ADVICE}")
+        return self._give_up(run, f"the workflow is not deterministic: in a replay {how}; {ADVICE}")
 
     def _fail(self, run: Run, slot: str, report: Json) -> Json:
         step = run.open[slot]
@@ -265,7 +282,7 @@ class Engine:
                 return self._settle(run, slot, report)
             what = f"the step {slot}" if slot else "the workflow"
             why = f"{what} has failed {step.failures} times, the last time with: {report['error']}"
-            return self._finish(run, "given-up", error=why)
+            return self._give_up(run, why)
         first = report.get("backoffMs") or run.settings.get("backoffMs") or 1000
         step.due = self.now() + max(first, min(first << min(step.failures - 1, 20), 300_000))
         if not slot:
@@ -276,7 +293,7 @@ class Engine:
     def _admit(self, run: Run, slot: str, report: Json) -> Json:
         if len(run.steps) >= MAX_STEPS:
             why = f"a run in a test may have {MAX_STEPS} steps; test an endless one with Instance.advance()"
-            return self._finish(run, "given-up", error=why)
+            return self._give_up(run, why)
         if self.closed or self._rehearse(run, slot, report.get("digest")):
             return STOP
         step, sleeps = run.open[slot], report["op"] == "sleep"
@@ -304,8 +321,8 @@ class Engine:
     def _raise_cancel(self, run: Run, slot: str) -> Json:
         if any(path.startswith(_path(slot)) for path in run.cancelled):
             why = f"it calls {slot} after its cancel; do that work in a step with compensation=True"
-            return self._finish(run, "given-up", error=why)
-        if children := [c.id.rpartition("/")[2] + "#1" for c in self.runs.values() if c.parent is run and c.running]:
+            return self._give_up(run, why)
+        if children := [c.id.rpartition("/")[2] + "#1" for c in run.children if c.running]:
             run.open[slot] = Step(due=math.inf, waits=True, signals=children)  # work is undone in reverse order
             return STOP | {"parked": True}
         run.cancelled.add(_path(slot))
@@ -327,6 +344,18 @@ class Engine:
                 remedy = f'pass signals={{"{signals[0]}": VALUE}} to run(), or call send()'
                 reasons.append(f"{name} waits for the signal {' or '.join(signals)}; {remedy}")
         return "; ".join(reasons)
+
+
+def _starts_child(slot: str) -> bool:
+    return slot.startswith("(") and ")#" in slot
+
+
+def _shortened(key: str) -> str:
+    """Return a short key for the start of a child, which still shows the id with which its chain began."""
+    head, _, last = key.rpartition("/")
+    origin = next((part for part in reversed(head.split("/")) if not _starts_child(part)), "")
+    origin = re.sub(r"~[0-9a-f]{32}$", "", origin).lstrip(" ")[:100]
+    return f"{origin}~{hashlib.sha256(head.encode()).hexdigest()[:32]}/{last}"
 
 
 def _path(slot: str) -> str:

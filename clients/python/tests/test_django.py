@@ -1,0 +1,292 @@
+"""Steps that use Django's ORM, with SQLite. test/web adds PostgreSQL, a crash and a hand-over."""
+
+import asyncio
+import contextlib
+import logging
+import sqlite3
+import tempfile
+import unittest
+from unittest import mock
+
+import interlok_ha as ha
+from interlok_ha import _django_atomic, testing
+
+try:
+    import django
+    from asgiref.sync import sync_to_async
+    from django.db import connection, connections, transaction
+    from django.db.backends.signals import connection_created
+except ImportError:
+    raise unittest.SkipTest("check.sh installs Django") from None
+
+opened = []  # the connections of SQLite
+keys = []
+
+
+def setUpModule():
+    folder = tempfile.TemporaryDirectory()
+    unittest.addModuleCleanup(folder.cleanup)
+    database = {"ENGINE": "django.db.backends.sqlite3", "NAME": folder.name + "/db"}
+    django.conf.settings.configure(DATABASES={"default": database})
+    django.setup()
+    sql("PRAGMA journal_mode=WAL")
+    sql("CREATE TABLE entries (name text)")
+    connection_created.connect(lambda connection, **_: opened.append(connection.connection), weak=False)
+
+
+def sql(statement, *params):
+    with connection.cursor() as cursor:
+        return [row[0] for row in cursor.execute(statement, params).fetchall()]
+
+
+def still_open():
+    """Return how many of the connections are open."""
+    count = 0
+    for raw in opened:
+        with contextlib.suppress(sqlite3.ProgrammingError):
+            count += raw.total_changes >= 0
+    return count
+
+
+@ha.step
+def write(name):
+    keys.append(ha.key())
+    sql("INSERT INTO entries VALUES (%s)", name)
+
+
+@ha.step(timeout=30)
+def write_in_time(name):
+    sql("INSERT INTO entries VALUES (%s)", name)
+
+
+@ha.step
+async def write_async(name):
+    await sync_to_async(sql)("INSERT INTO entries VALUES (%s)", name)
+
+
+@ha.step
+def read():
+    return sql("SELECT count(*) FROM entries")
+
+
+@ha.step
+def decline():
+    raise ha.Permanent("declined")
+
+
+class Case(unittest.TestCase):
+    def setUp(self):
+        sql("DELETE FROM entries")
+        connection.close()
+        opened.clear()
+        keys.clear()
+        self.addCleanup(connection.close)
+        self.addCleanup(logging.disable, logging.NOTSET)
+        logging.disable()
+
+    def rows(self):
+        return sql("SELECT name FROM entries")
+
+    def configured(self, **settings):
+        return mock.patch.dict(connections.settings["default"], settings)
+
+
+class Connections(Case):
+    def test_each_step_returns_its_connection(self):
+        def plain():
+            seen = []
+            for call in write, write_in_time, lambda name: ha.each(write, name):
+                call("ab")
+                seen.append(still_open())
+            return seen
+
+        async def awaiting():
+            seen = []
+            for call in write_async, lambda name: ha.each_async(write_async, name), in_thread:
+                await call("ab")
+                seen.append(still_open())
+            return seen
+
+        async def in_thread(name):
+            await asyncio.to_thread(write, name)
+
+        for workflow in plain, awaiting:
+            self.assertEqual([0, 0, 0], testing.run(workflow))
+        self.assertEqual(8, len(self.rows()))
+
+    def test_a_persistent_connection_lasts_until_its_thread_ends(self):
+        def plain(_):
+            write("a")
+            write("b")
+
+        async def awaiting():
+            await write_async("a")
+            await write_async("b")
+
+        for run in (plain, 0), (awaiting,), (lambda: ha.each(plain, [0]),):
+            with self.subTest(run), self.configured(CONN_MAX_AGE=600):
+                opened.clear()
+                testing.run(*run)
+                self.assertEqual((1, 0), (len(opened), still_open()))
+
+    def test_a_persistent_connection_is_checked_before_a_step(self):
+        def broken():
+            write("a")
+            with mock.patch.object(connections["default"], "is_usable", return_value=False):
+                write("b")
+
+        with self.configured(CONN_MAX_AGE=600, CONN_HEALTH_CHECKS=True):
+            testing.run(broken)
+        self.assertEqual(2, len(opened))
+
+    def test_parallel_async_steps_need_one_connection(self):
+        async def wide():
+            await ha.each_async(held, range(20))
+
+        @ha.step
+        async def held(_):
+            await sync_to_async(sql)("SELECT 1")
+            await asyncio.sleep(0)
+            most.append(still_open())
+
+        most = []
+        testing.run(wide)
+        self.assertEqual(1, max(most))
+
+    def test_the_workflow_keeps_its_own_cursor(self):
+        def copy():
+            with connection.cursor() as cursor:
+                for (name,) in cursor.execute("VALUES ('a'), ('b'), ('c')"):
+                    write(name)
+
+        testing.run(copy)
+        self.assertEqual(0, still_open())
+        self.assertEqual(["a", "b", "c"], self.rows())
+
+
+class Transactions(Case):
+    def start(self, fn):
+        """Start a run, and return a function that waits for it, with `retry` after an operator's retry."""
+        workflow = ha.workflow(fn, name=self.id())
+        instance = testing.Instance().__enter__()
+        self.addCleanup(instance.__exit__)
+        workflow.start("1")
+
+        def wait(retry=False):
+            if retry:
+                with instance._engine.changed:
+                    run = instance._engine.runs[workflow.name, "1"]
+                    run.outcome, instance._engine._running[run] = {"state": "running"}, None
+            return workflow.wait("1")
+
+        return wait
+
+    def test_a_committed_transaction_only_warns(self):
+        def transfer():
+            with transaction.atomic():
+                write("debit")
+                write("credit")
+            ha.sleep(60)
+
+        logging.disable(logging.NOTSET)
+        _django_atomic._warn.cache_clear()
+        with self.assertLogs("interlok_ha", "WARNING") as logs:
+            testing.run(transfer)
+        self.assertEqual(["WARNING"], [record.levelname for record in logs.records])
+        self.assertIn("atomic() inside one step", logs.output[0])
+        self.assertEqual(["debit", "credit"], self.rows())
+
+    def test_a_pause_gives_up_and_a_retry_repeats_the_writes(self):
+        def transfer():
+            with transaction.atomic():
+                write("debit")
+                ha.step(lambda: keys.append("mail"), name="mail")()
+                ha.sleep(60)
+                write("credit")
+
+        wait = self.start(transfer)
+        self.assertRaisesRegex(ha.GivenUp, "write#1 has written within a transaction", wait)
+        self.assertEqual([], self.rows())
+        wait(retry=True)
+        self.assertEqual(["debit", "credit"], self.rows())
+        self.assertEqual([keys[0], "mail", keys[0]], keys[:3])
+
+    def test_a_pause_is_harmless_if_no_step_has_written(self):
+        def report():
+            with transaction.atomic():
+                read()
+                ha.sleep(60)
+                write("report")
+
+        testing.run(report)
+        self.assertEqual(["report"], self.rows())
+
+    def test_what_counts_as_a_write(self):
+        def pausing(body):
+            with transaction.atomic():
+                ha.step(body, name="it")()
+                ha.sleep(60)
+
+        for what, body in {
+            "a callback": lambda: transaction.on_commit(print),
+            "a procedure": lambda: sql("SELECT changes()"),
+            "a cursor that may have run COPY": lambda: connection.cursor().close(),
+        }.items():
+            with self.subTest(what):
+                self.assertRaises(ha.GivenUp, testing.run, pausing, body)
+
+    def test_the_workflow_may_roll_back(self):
+        def transfer():
+            with contextlib.suppress(ha.Permanent), transaction.atomic():
+                write("debit")
+                decline()
+            ha.sleep(60)
+            write("apology")
+
+        testing.run(transfer)
+        self.assertEqual(["apology"], self.rows())
+
+    def test_a_replay_must_roll_back_too(self):
+        def transfer(errors, then):
+            with transaction.atomic():
+                write("debit")
+                if errors:
+                    raise errors.pop()
+                then()
+
+        for n, then in enumerate([lambda: write("credit"), lambda: sql("INSERT INTO entries VALUES ('own')")]):
+            errors = [ConnectionError()]
+            workflow = ha.workflow(lambda errors=errors, then=then: transfer(errors, then), name=f"{self.id()}{n}")
+            self.assertRaisesRegex(ha.GivenUp, "within a transaction", testing.run, workflow)
+            self.assertEqual([], self.rows())
+
+    def test_a_transaction_without_atomic(self):
+        def transfer():
+            transaction.set_autocommit(False)
+            write("debit")
+            ha.sleep(60)
+            transaction.commit()
+
+        self.assertRaisesRegex(ha.GivenUp, "within a transaction", testing.run, transfer)
+
+    def test_async_steps_share_the_transaction_of_their_workflow(self):
+        async def transfer():
+            await sync_to_async((block := transaction.atomic()).__enter__)()
+            await write_async("debit")
+            await ha.sleep_async(60)
+            await sync_to_async(block.__exit__)(None, None, None)
+
+        self.assertRaisesRegex(ha.GivenUp, "within a transaction", testing.run, transfer)
+        self.assertEqual([], self.rows())
+
+    def test_the_transaction_of_a_test_is_left_alone(self):
+        def order():
+            write("a")
+            ha.sleep(60)
+            write("b")
+
+        logging.disable(logging.NOTSET)
+        with transaction.atomic(), self.assertNoLogs("interlok_ha"):
+            testing.run(order, replay=True)
+            self.assertEqual(["a", "b"], self.rows())
+            transaction.set_rollback(True)
