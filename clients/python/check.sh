@@ -1,7 +1,7 @@
 #!/bin/bash
 # Checks the format and the types of the package, and that it installs as a wheel. Its behaviour is tested by
-# TestConformance of package flow, except for what only asyncio has. Then it checks examples/fastapi with that wheel,
-# and runs test/web, which receives the arguments, such as -full.
+# TestConformance of package flow, except for what only asyncio has. Then it checks the web applications in examples
+# with that wheel, and runs test/web, which receives the arguments, such as -full.
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../.." && pwd)
 work=$(mktemp -d)
@@ -10,9 +10,10 @@ cp -r "$(dirname "$0")" "$work/package"
 cd "$work/package"
 python3 -m venv "$work/venv"
 PATH=$work/venv/bin:$PATH
-tools=(ruff==0.17.8 mypy==2.5.0 flask==3.1.3 gevent==26.9.0 gunicorn==27.0.1)
-[[ " $* " != *" -full "* ]] || tools+=(django==5.2.20)
-pip install -q --no-compile "${tools[@]}" -r "$root/examples/fastapi/requirements.txt"
+tools=(ruff==0.17.8 mypy==2.5.0 flask==3.1.3 gevent==26.9.0)
+[[ " $* " != *" -full "* ]] || export PROGRAMS=300 GENERATIONS=10000
+pip install -q --no-compile "${tools[@]}" -r "$root/examples/fastapi/requirements.txt" \
+	-r "$root/examples/django/requirements.txt"
 ruff format --check -q .
 ruff check -q .
 mypy src
@@ -33,5 +34,10 @@ ruff format --check -q --config ../package/pyproject.toml .
 ruff check -q --config ../package/pyproject.toml .
 mypy --strict --cache-dir ../.mypy_cache .
 pytest -q
+cp -r "$root/examples/django" "$work/django"
+cd "$work/django"
+ruff format --check -q --config ../package/pyproject.toml .
+ruff check -q --config ../package/pyproject.toml .
+mypy --strict --ignore-missing-imports --allow-subclassing-any --allow-untyped-decorators --cache-dir ../.mypy_cache .
 cd "$root"
 SYSTEM_TESTS=1 WEB_PYTHON=$work/venv/bin/python go test -count=1 -parallel=5 ./test/web "$@"

@@ -1,3 +1,4 @@
-// Package web tests the Python package under web servers and multiprocessing, and the application in examples/fastapi.
+// Package web tests the Python package under web servers and multiprocessing, and the applications in examples/fastapi
+// and examples/django.
 // WEB_PYTHON names a Python that has the package and the servers; clients/python/check.sh makes one and runs the tests.
 package web
