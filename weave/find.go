@@ -7,6 +7,8 @@ import (
 	"go/types"
 	"slices"
 	"strings"
+
+	"github.com/interlok-ha/interlok-ha/internal/hidden"
 )
 
 // Point is a function that becomes a step: the changed program reports each call of it.
@@ -22,7 +24,12 @@ type Point struct {
 	ctx, message  int    // positions of the context and of the message among the parameters, from 0; -1: there is none
 	id            string // Go expression for the message's id, in which %s is the message; empty if no parameter has an id
 	failsWithLast bool   // whether the last result of the function is an error
+
+	idOrigin
 }
+
+// idOrigin says in words where the id of a step's message comes from, for `weave --show`.
+type idOrigin = hidden.Field[string]
 
 // String describes the function and its step in one line of text.
 func (p *Point) String() string {
@@ -151,7 +158,31 @@ func (f *finder) addIfStep(file *file, d *ast.FuncDecl) {
 		f.warn(d.Name.Pos(), "%s is not fenced: a fenced step must be able to return an error", p.Func)
 		p.Fenced = false
 	}
+	*hidden.Of(p) = p.describeID(sig)
 	f.points = append(f.points, p)
+}
+
+// describeID says where the id of the step's message comes from.
+func (p *Point) describeID(sig *types.Signature) string {
+	switch {
+	case p.id == "" && p.Kind == "workflow":
+		return "its id is generated"
+	case p.id == "":
+		return "its id is that of the calling workflow"
+	}
+	param := sig.Params().At(p.message)
+	name := param.Name()
+	if name == "" || name == "_" {
+		name = "(" + types.TypeString(param.Type(), (*types.Package).Name) + ")"
+	}
+	id := p.id[strings.Index(p.id, "%s"):] // leave out a conversion
+	if strings.HasPrefix(p.id, prefix) {
+		id = strings.TrimSuffix(id, ")")
+	}
+	if p.ctx >= 0 && (p.Kind == "producer" || p.Kind == "service") {
+		return "its id is that of the calling workflow, or else " + fmt.Sprintf(id, name)
+	}
+	return "its id is " + fmt.Sprintf(id, name)
 }
 
 // applyDirective sets p.Name, p.Kind and p.Fenced from the arguments of a //profiler:step directive. If the

@@ -27,11 +27,12 @@ type listed struct {
 	Module                                 *module
 	Error                                  *struct{ Err string }
 
-	Path string // path of a listed module; empty for a package
+	Path, GoVersion string // of a listed module; empty for a package
 }
 
 type module struct {
 	Path, Dir string
+	GoVersion string
 	Main      bool
 }
 
@@ -57,6 +58,8 @@ type loader struct {
 	fset    *token.FileSet
 	info    *types.Info
 	linked  bool // whether the program can import package hook from the module interlok-ha, and so needs no copy of it
+
+	substitutes map[string]substitute // by the path of each changed or copied file; nil without -cover
 }
 
 // load returns the packages of the main module. Each package comes after those that it imports.

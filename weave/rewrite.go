@@ -16,8 +16,9 @@ const prefix = "ilha_"
 
 // insertion is one edit of a source file. It inserts text at an offset, and may delete old text there.
 type insertion struct {
-	at, cut int // offset in the file, and how many bytes of old text are replaced
-	text    string
+	at, cut    int // offset in the file, and how many bytes of old text are replaced
+	text       string
+	statements bool // whether the text consists of statements
 }
 
 // rewriter inserts the calls that report steps into one source file. To preserve line numbers, it inserts no
@@ -32,6 +33,26 @@ type rewriter struct {
 // rewrite returns the text of the source file f, with calls inserted that report the start and end of each
 // function in points. It also adds a deferred hook.Flush to the main function, unless mainDecl is nil.
 func rewrite(fset *token.FileSet, f *file, hook string, points []*Point, mainDecl *ast.FuncDecl) []byte {
+	return newRewriter(fset, f, hook, points, mainDecl).text()
+}
+
+// rewriteForCover is like rewrite, but the text has comments in place of the inserted statements. The list has each
+// comment, followed by its statements.
+func rewriteForCover(
+	fset *token.FileSet, f *file, hook string, points []*Point, mainDecl *ast.FuncDecl,
+) (text []byte, replace []string) {
+	r := newRewriter(fset, f, hook, points, mainDecl)
+	for i := range r.ins {
+		if in := &r.ins[i]; in.statements {
+			comment := fmt.Sprintf("/*%s%d*/", prefix, i)
+			replace = append(replace, comment, in.text)
+			in.text = comment
+		}
+	}
+	return r.text(), replace
+}
+
+func newRewriter(fset *token.FileSet, f *file, hook string, points []*Point, mainDecl *ast.FuncDecl) *rewriter {
 	r := &rewriter{fset: fset, file: f}
 	r.insert(f.ast.Name.End(), fmt.Sprintf("; import %shook %q", prefix, hook))
 	mark := crc32.ChecksumIEEE([]byte(f.name)) // makes the inserted names different in each file of a package
@@ -41,15 +62,20 @@ func rewrite(fset *token.FileSet, f *file, hook string, points []*Point, mainDec
 		r.weave(p, step)
 	}
 	if mainDecl != nil {
-		r.insert(mainDecl.Body.Lbrace+1, " defer "+prefix+"hook.Flush();")
+		r.prepend(mainDecl, " defer "+prefix+"hook.Flush();")
 	}
-	return r.text()
+	return r
 }
 
 func (r *rewriter) offset(pos token.Pos) int { return r.fset.File(pos).Offset(pos) }
 
 func (r *rewriter) insert(pos token.Pos, text string) {
 	r.ins = append(r.ins, insertion{at: r.offset(pos), text: text})
+}
+
+// prepend inserts statements at the beginning of a function.
+func (r *rewriter) prepend(d *ast.FuncDecl, statements string) {
+	r.ins = append(r.ins, insertion{at: r.offset(d.Body.Lbrace + 1), text: statements, statements: true})
 }
 
 func (r *rewriter) weave(p *Point, step string) {
@@ -73,7 +99,7 @@ func (r *rewriter) weave(p *Point, step string) {
 	if p.Fenced {
 		line += fmt.Sprintf(" if %s = %ss.Refused(); %s != nil { return };", result, prefix, result)
 	}
-	r.insert(d.Body.Lbrace+1, line)
+	r.prepend(d, line)
 }
 
 // ensureNames returns the names of a function's parameters or results. The last arguments are the indexes of

@@ -74,10 +74,20 @@ func Weave(ctx context.Context, cfg Config) (*Result, error) {
 	}
 	points, warnings := l.find(pkgs)
 	overlay := maps.Clone(l.replace)
+	if len(points) > 0 && l.covers() {
+		l.substitutes = map[string]substitute{}
+	}
 	if len(points) > 0 {
 		if err := l.write(ctx, pkgs, points, overlay); err != nil {
 			return nil, fmt.Errorf("cannot write the changed source files: %w", err)
 		}
+	}
+	if l.substitutes != nil {
+		flag, err := l.toolexec(ctx)
+		if err != nil {
+			return nil, fmt.Errorf("cannot build the helper for -cover: %w", err)
+		}
+		cmd.before = append(cmd.before, flag)
 	}
 	b, _ := json.Marshal(map[string]any{"Replace": overlay}) // text can always be encoded
 	name := filepath.Join(cfg.Temp, "overlay.json")
@@ -125,7 +135,17 @@ func (l *loader) write(ctx context.Context, pkgs []*source, points []*Point, ove
 			return err
 		}
 		hook = path.Join(m.Path, hookDir)
-		if err := l.copyHook(filepath.Join(m.Dir, filepath.FromSlash(hookDir)), hook, overlay); err != nil {
+		lacksGenerics := m.lacksGenerics() || slices.ContainsFunc(pkgs, func(s *source) bool {
+			return s.Module.lacksGenerics()
+		})
+		dir := filepath.Join(m.Dir, filepath.FromSlash(hookDir))
+		if lacksGenerics {
+			for _, p := range points {
+				p.id = withoutGenerics(p.id)
+			}
+			err = l.addCopy(filepath.Join(dir, "number.go"), []byte(anyNumberSource), overlay)
+		}
+		if err := cmp.Or(err, l.copyHook(dir, hook, overlay)); err != nil {
 			return err
 		}
 	}
@@ -146,6 +166,10 @@ func (l *loader) write(ctx context.Context, pkgs []*source, points []*Point, ove
 				return err
 			}
 			overlay[f.name] = on
+			text, replace := rewriteForCover(l.fset, f, hook, here, mainDecl)
+			if err := l.substitute(f.name, text, substitute{Replace: replace}); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
@@ -161,9 +185,9 @@ func (l *loader) hookModule(ctx context.Context, pkgs []*source) (*module, error
 	}
 	// The command line names files instead of packages, so go list reported no module. Use the module of the
 	// working directory.
-	all, err := l.goList(ctx, "-m", "-json=Path,Dir")
+	all, err := l.goList(ctx, "-m", "-json=Path,Dir,GoVersion")
 	if err == nil && len(all) > 0 && all[0].Path != "command-line-arguments" && all[0].Dir != "" {
-		return &module{Path: all[0].Path, Dir: all[0].Dir}, nil
+		return &module{Path: all[0].Path, Dir: all[0].Dir, GoVersion: all[0].GoVersion}, nil
 	}
 	return nil, errors.New("the program belongs to no module: weaving needs a go.mod")
 }
@@ -175,21 +199,30 @@ func (l *loader) copyHook(dir, importPath string, overlay map[string]string) err
 		return err
 	}
 	for dir, files := range map[string]fs.FS{dir: hook, filepath.Join(dir, "report"): report.Source} {
-		on, err := os.MkdirTemp(l.cfg.Temp, "copy") // a new folder, because Temp already contains changed source files
-		if err != nil {
-			return err
-		}
 		names, _ := fs.Glob(files, "*.go") // the pattern is valid
 		for _, name := range names {
 			text, _ := fs.ReadFile(files, name) // an embedded file can always be read
 			text = bytes.ReplaceAll(text, []byte(reportPath), []byte(importPath+"/report"))
-			if err := os.WriteFile(filepath.Join(on, name), text, 0o600); err != nil {
+			if err := l.addCopy(filepath.Join(dir, name), text, overlay); err != nil {
 				return err
 			}
-			overlay[filepath.Join(dir, name)] = filepath.Join(on, name)
 		}
 	}
 	return nil
+}
+
+// addCopy adds a file of the copy to overlay. Its folder has the name of its package.
+func (l *loader) addCopy(name string, text []byte, overlay map[string]string) error {
+	pkg := filepath.Base(filepath.Dir(name))
+	on := filepath.Join(l.cfg.Temp, pkg, filepath.Base(name))
+	if err := os.MkdirAll(filepath.Dir(on), 0o700); err != nil {
+		return err
+	}
+	if err := os.WriteFile(on, withLanguage(text), 0o600); err != nil {
+		return err
+	}
+	overlay[name] = on
+	return l.substitute(name, []byte("package "+pkg+"\n"), substitute{Output: on})
 }
 
 func mainFunc(f *file) *ast.FuncDecl {

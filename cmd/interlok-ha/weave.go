@@ -9,6 +9,7 @@ import (
 	"os/signal"
 	"syscall"
 
+	"github.com/interlok-ha/interlok-ha/internal/hidden"
 	"github.com/interlok-ha/interlok-ha/weave"
 	"github.com/spf13/cobra"
 )
@@ -34,7 +35,7 @@ error if no slave does. go test does not run vet on such code.`,
 		Args: weaveArgs,
 	}
 	cmd.Flags().BoolVar(&fence, "fence", false, "fence every producer")
-	cmd.Flags().BoolVar(&show, "show", false, "list on standard error where hooks were added")
+	cmd.Flags().BoolVar(&show, "show", false, "list on standard error where hooks were added, and which id each uses")
 	cmd.Flags().SetInterspersed(false)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return a.weave(cmd.Context(), weave.Config{Args: args[1:], Environ: a.environ, Fence: fence}, show)
@@ -75,7 +76,7 @@ func (a *app) weave(ctx context.Context, cfg weave.Config, show bool) error {
 	}
 	if show {
 		for _, p := range woven.Points {
-			printLine(a.stderr, "interlok-ha: "+p.String())
+			printLine(a.stderr, "interlok-ha: "+p.String()+"; "+*hidden.Of(p))
 		}
 	}
 	return a.goCommand(cfg, woven.Args, signals)
