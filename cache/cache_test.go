@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // instance is one running cache of a test.
@@ -69,12 +71,12 @@ func (i *instance) saw(typ EventType) int {
 	return n
 }
 
-// reign is a reign of this instance.
-func (i *instance) reign(epoch uint64) Reign { return Reign{Epoch: epoch, Instance: i.Instance()} }
+// term returns a term of this instance.
+func (i *instance) term(epoch uint64) Reign { return Reign{Epoch: epoch, Instance: i.Instance()} }
 
 func (i *instance) promote(epoch uint64) {
 	i.t.Helper()
-	if err := i.Promote(i.reign(epoch)); err != nil {
+	if err := i.Promote(i.term(epoch)); err != nil {
 		i.t.Fatal(err)
 	}
 }
@@ -101,6 +103,15 @@ func (i *instance) contents() map[string]string {
 		all[e.Key] = string(e.Value)
 	}
 	return all
+}
+
+// mostlyWaits runs a test beside others that spend their time waiting. It does not if the system tests run too,
+// because those that run in parallel count the goroutines and the memory of the whole process.
+func mostlyWaits(t *testing.T) {
+	t.Helper()
+	if !system.Wanted() {
+		t.Parallel()
+	}
 }
 
 // await polls for something that other goroutines bring about.
@@ -156,7 +167,7 @@ func TestFollow(t *testing.T) {
 	a.promote(1)
 	a.put("before", "1")
 	for _, s := range []*instance{b, c} {
-		s.Follow(a.reign(1), a.Addr())
+		s.Follow(a.term(1), a.Addr())
 	}
 	for n := range 1000 {
 		a.put(fmt.Sprint("key", n%100), fmt.Sprint(n))
@@ -181,8 +192,8 @@ func TestSynchronousPutIsHeldByAll(t *testing.T) {
 	sync := func(cfg *Config) { cfg.Caches = []Spec{{Name: DefaultName, Eternal: true, Synchronous: true}} }
 	a, b, c := start(t, "a", sync), start(t, "b", sync), start(t, "c", sync)
 	a.promote(1)
-	b.Follow(a.reign(1), a.Addr())
-	c.Follow(a.reign(1), a.Addr())
+	b.Follow(a.term(1), a.Addr())
+	c.Follow(a.term(1), a.Addr())
 	await(t, "both in sync", func() bool { return a.saw(EventInStep) == 2 })
 	for n := range 200 {
 		key := fmt.Sprint("key", n)
@@ -205,7 +216,7 @@ func TestSnapshotToAJoinerWhileWritesGoOn(t *testing.T) {
 	for n := range 20000 {
 		a.put(fmt.Sprint("key", n), fmt.Sprintf("%0200d", n))
 	}
-	b.Follow(a.reign(1), a.Addr())
+	b.Follow(a.term(1), a.Addr())
 	for n := range 20000 {
 		if n%3 == 0 {
 			if err := a.named().Remove(t.Context(), fmt.Sprint("key", n)); err != nil {
@@ -224,8 +235,8 @@ func TestSnapshotToAJoinerWhileWritesGoOn(t *testing.T) {
 func TestTakeOverAndOrphans(t *testing.T) {
 	a, b, c := start(t, "a", nil), start(t, "b", nil), start(t, "c", nil)
 	a.promote(1)
-	b.Follow(a.reign(1), a.Addr())
-	c.Follow(a.reign(1), a.Addr())
+	b.Follow(a.term(1), a.Addr())
+	c.Follow(a.term(1), a.Addr())
 	a.put("common", "1")
 	same(t, a, b, c)
 	// b is cut off from the next writes; c has them, and a barrier brings them.
@@ -242,9 +253,9 @@ func TestTakeOverAndOrphans(t *testing.T) {
 	if e, ok := b.named().Get("late"); !ok || string(e.Value) != "2" {
 		t.Fatalf("late = %v, %v", e, ok)
 	}
-	c.Follow(b.reign(2), b.Addr())
+	c.Follow(b.term(2), b.Addr())
 	b.put("common", "b's")
-	a.Follow(b.reign(2), b.Addr())
+	a.Follow(b.term(2), b.Addr())
 	if err := a.named().Put(t.Context(), "x", nil); !errors.Is(err, ErrNotMaster) {
 		t.Fatalf("put on a deposed master: %v", err)
 	}

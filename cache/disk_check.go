@@ -15,8 +15,8 @@ import (
 // An instance reads its file only when it starts, which is too late to find damage. So a comparison makes each
 // instance read it, and write it anew from memory if it is damaged. See PROTOCOL.md §10.9.
 
-// checkTime is how long an instance may take to read its file.
-const checkTime = time.Minute
+// checkTimeout is how long an instance may take to read its file.
+const checkTimeout = time.Minute
 
 // checkFiles sets FileFault for each copy that has answered. The first copy is this instance's.
 func (c *Cache) checkFiles(ctx context.Context, copies []ComparedCopy) {
@@ -27,13 +27,13 @@ func (c *Cache) checkFiles(ctx context.Context, copies []ComparedCopy) {
 			continue
 		}
 		asked.Go(func() {
-			s, err := c.dial(ctx, p.addr, modeCompare, Reign{Instance: c.cfg.Instance}, checkTime+dialTimeout)
+			s, err := c.dial(ctx, p.addr, modeCompare, Reign{Instance: c.cfg.Instance}, checkTimeout+dialTimeout)
 			if err != nil {
 				p.Fault = "its file was not read: " + err.Error()
 				return
 			}
 			c.guard.Drop(s.conn)
-			p.FileFault = s.w.greeting
+			p.FileFault = s.welcome.greeting
 		})
 	}
 	copies[0].FileFault = c.checkFile(ctx)
@@ -45,16 +45,16 @@ func (c *storage) checkFile(ctx context.Context) string {
 	if !c.keepsOnDisk() {
 		return ""
 	}
-	ctx, cancel := context.WithTimeout(ctx, checkTime)
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	select {
-	case r := <-c.disk.checks.DoChan("", func() (any, error) { return nil, c.disk.check() }):
+	case r := <-c.disk.checkGroup.DoChan("", func() (any, error) { return nil, c.disk.check() }):
 		if r.Err != nil {
 			return r.Err.Error()
 		}
 		return ""
 	case <-ctx.Done():
-		return "the disk is too slow to read " + diskName + " in time"
+		return "the disk is too slow to read " + copyFileName + " in time"
 	}
 }
 
@@ -62,15 +62,15 @@ func (c *storage) checkFile(ctx context.Context) string {
 func (d *disk) check() error {
 	c := d.c
 	c.mu.Lock()
-	of, stored, fault := c.local, c.storedHere(), d.lastError
+	of, stored, fault := c.local, c.lastSynced(), d.lastError
 	c.mu.Unlock()
 	if fault != "" {
-		return fmt.Errorf("%s cannot be written: %s", diskName, fault)
+		return fmt.Errorf("%s cannot be written: %s", copyFileName, fault)
 	}
 	if stored == 0 {
 		return nil
 	}
-	err := readUpTo(filepath.Join(d.dir, diskName), clusterTag(c.cfg.Cluster), stored)
+	err := verifyFile(filepath.Join(d.dir, copyFileName), clusterTag(c.cfg.Cluster), stored)
 	c.mu.Lock()
 	replaced := c.local != of // the file may have another log by now
 	c.mu.Unlock()
@@ -88,14 +88,14 @@ func (d *disk) noteDamage(err error) {
 	d.wake.notify()
 }
 
-// readUpTo verifies the frames of a file, up to the end of its snapshot and to record n. It keeps none in memory.
-func readUpTo(name string, cluster [8]byte, n uint64) error {
+// verifyFile verifies the frames of a file, up to the end of its snapshot and to record n. It keeps none in memory.
+func verifyFile(name string, cluster [8]byte, n uint64) error {
 	file, err := os.Open(name)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = file.Close() }()
-	uncache(file)
+	dropPageCache(file)
 	head := make([]byte, len(diskMagic)+len(cluster))
 	if _, err := io.ReadFull(file, head); err != nil || string(head) != diskMagic+string(cluster[:]) {
 		return fmt.Errorf("%s is damaged at its beginning", name)

@@ -21,10 +21,10 @@ func TestCompareReadsTheFiles(t *testing.T) {
 	}
 	for _, i := range []*instance{a, b} {
 		await(t, "the entry is on disk", func() (ok bool) {
-			i.mu1(func(r *replica) { ok = i.storedHere() == r.log.last })
+			i.mu1(func(r *replica) { ok = i.lastSynced() == r.log.last })
 			return ok
 		})
-		name := filepath.Join(i.cfg.Dir, diskName)
+		name := filepath.Join(i.cfg.Dir, copyFileName)
 		file, err := os.OpenFile(name, os.O_WRONLY, 0)
 		if err != nil {
 			t.Fatal(err)

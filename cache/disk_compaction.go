@@ -18,45 +18,47 @@ import (
 // not at all without it. Whatever happens to cache.next, cache.copy stays in use.
 
 const (
-	surveyEvery = time.Second     // the volume is looked at this often, and after each diskReserve bytes of log
-	diskMargin  = 4 * diskReserve // room for the log that is written during a compaction
+	measureInterval  = time.Second    // the volume is looked at this often, and after each maxReserve bytes of log
+	compactionMargin = 4 * maxReserve // room for the log that is written during a compaction
 )
 
 // compaction is what decides when the next one begins. Only the disk's writer uses it.
 type compaction struct {
-	surveyAt   time.Duration // when the next survey is due
-	surveyed   int64         // size of cache.copy at the last one
-	free, need int64         // bytes that the volume has left, and that a snapshot takes
-	measured   bool          // free is known
-	failure    error         // of the last attempt
-	tryAt      time.Duration
-	pause      time.Duration
+	measureAt               time.Duration // when the next survey is due
+	measuredSize            int64         // size of cache.copy at the last one
+	freeBytes, snapshotSize int64         // bytes that the volume has left, and that a snapshot takes
+	freeKnown               bool          // free is known
+	failure                 error         // of the last attempt
+	retryAt                 time.Duration
+	retryPause              time.Duration
 }
 
 // errLogFull means that a frame did not fit on the volume, and that cache.copy can be continued once there is room.
 var errLogFull = errors.New("the volume is full")
 
-// wanted returns the free room below which the status warns.
-func (p *compaction) wanted() int64 { return p.need + p.need/4 + 2*diskMargin }
+// wantedRoom returns the free room below which the status warns.
+func (p *compaction) wantedRoom() int64 {
+	return p.snapshotSize + p.snapshotSize/4 + 2*compactionMargin
+}
 
-// survey measures the room for the next compaction, and notices if cache.copy was deleted.
-func (d *disk) survey() {
+// measureRoom measures the room for the next compaction, and notices if cache.copy was deleted.
+func (d *disk) measureRoom() {
 	c, p := d.c, &d.compaction
-	recent := c.uptime() < p.surveyAt && d.size < p.surveyed+diskReserve
+	recent := c.uptime() < p.measureAt && d.size < p.measuredSize+maxReserve
 	if recent || c.cfg.Unkept {
 		return
 	}
-	p.surveyAt, p.surveyed = c.uptime()+surveyEvery, d.size
-	if _, err := os.Stat(filepath.Join(d.dir, diskName)); d.size > 0 && errors.Is(err, fs.ErrNotExist) {
+	p.measureAt, p.measuredSize = c.uptime()+measureInterval, d.size
+	if _, err := os.Stat(filepath.Join(d.dir, copyFileName)); d.size > 0 && errors.Is(err, fs.ErrNotExist) {
 		d.noteDamage(err)
 	}
-	p.free, p.measured = d.freeRoom(d.dir)
+	p.freeBytes, p.freeKnown = d.freeRoom(d.dir)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	switch p.need = c.local.snapshotSize(); {
-	case p.measured && p.free < p.wanted():
+	switch p.snapshotSize = c.local.snapshotSize(); {
+	case p.freeKnown && p.freeBytes < p.wantedRoom():
 		d.warning = fmt.Sprintf("%s has %d MiB free, and needs %d MiB to compact the cache's file",
-			d.dir, p.free>>20, p.wanted()>>20+1)
+			d.dir, p.freeBytes>>20, p.wantedRoom()>>20+1)
 	case p.failure != nil:
 		d.warning = fmt.Sprintf("the cache's file cannot be compacted (%v)", p.failure)
 	default:
@@ -70,18 +72,18 @@ func (d *disk) compactionDue() bool {
 	log := d.size - d.snapshotBytes
 	switch {
 	case p.failure != nil:
-		return d.c.uptime() >= p.tryAt && p.fits()
-	case p.measured && p.free < p.wanted()+diskMargin:
-		return p.fits() && p.surveyed-p.need > p.need/4 && log > diskReserve
+		return d.c.uptime() >= p.retryAt && p.snapshotFits()
+	case p.freeKnown && p.freeBytes < p.wantedRoom()+compactionMargin:
+		return p.snapshotFits() && p.measuredSize-p.snapshotSize > p.snapshotSize/4 && log > maxReserve
 	}
-	return log > max(d.snapshotBytes, diskLog)
+	return log > max(d.snapshotBytes, compactAfterBytes)
 }
 
-func (p *compaction) fits() bool { return !p.measured || p.free > p.need }
+func (p *compaction) snapshotFits() bool { return !p.freeKnown || p.freeBytes > p.snapshotSize }
 
-// abandonNext handles the result of an operation on cache.next. After an error it gives the compaction up, and
+// abandonNextOnError handles the result of an operation on cache.next. After an error it gives the compaction up, and
 // returns that error only if there is no cache.copy to go on with.
-func (d *disk) abandonNext(err error) error {
+func (d *disk) abandonNextOnError(err error) error {
 	if err == nil || d.size == 0 {
 		return err
 	}
@@ -91,19 +93,19 @@ func (d *disk) abandonNext(err error) error {
 	}
 	d.next, d.logReader.snapshot = nil, nil
 	p := &d.compaction
-	p.pause = min(max(diskRetry, 2*p.pause), diskRetryMost)
-	p.failure, p.tryAt, p.surveyAt = err, d.c.uptime()+p.pause, 0
+	p.retryPause = min(max(minDiskRetry, 2*p.retryPause), maxDiskRetry)
+	p.failure, p.retryAt, p.measureAt = err, d.c.uptime()+p.retryPause, 0
 	d.c.emit(Event{Type: EventDisk, Detail: "the file stays in use, but could not be compacted: " + err.Error()})
 	return nil
 }
 
-// undoWrite handles a failed write to cache.copy. If only room was lacking, it removes the part of the frame that was
+// undoFailedWrite handles a failed write to cache.copy. If only room was lacking, it removes the part of the frame that was
 // written, and returns errLogFull. A new file would need far more room than the next frame does.
-func (d *disk) undoWrite(err error) error {
+func (d *disk) undoFailedWrite(err error) error {
 	if !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
 		return err
 	}
-	d.reserved = 0
+	d.reservedSize = 0
 	if _, failed := d.file.Seek(d.size, io.SeekStart); failed != nil || d.file.Truncate(d.size) != nil {
 		return err
 	}
@@ -114,11 +116,11 @@ func (d *disk) undoWrite(err error) error {
 // the same. The price is that a power cut can leave any sectors of the last frame unwritten, and not only its end.
 
 const (
-	// Room is reserved for framesReserved frames of the present size, and at least minReserve and at most diskReserve
+	// Room is reserved for framesReserved frames of the present size, and at least minReserve and at most maxReserve
 	// bytes. A commit waits while that room is written, and a whole MiB would take as long as eight small commits.
 	framesReserved = 128
 	minReserve     = 64 << 10
-	diskReserve    = 1 << 20
+	maxReserve     = 1 << 20
 
 	sectorSize = 512
 )
@@ -128,12 +130,12 @@ var zeros [4 << 10]byte
 
 // reserveFor makes room for a frame of the given size.
 func (d *disk) reserveFor(size int) {
-	if end := d.size + int64(size); d.c.cfg.Durable && end > d.reserved {
-		d.reserved = end + min(max(minReserve, framesReserved*int64(size)), diskReserve)
-		reserve(d.file, d.size, d.reserved-d.size)
+	if end := d.size + int64(size); d.c.cfg.Durable && end > d.reservedSize {
+		d.reservedSize = end + min(max(minReserve, framesReserved*int64(size)), maxReserve)
+		reserve(d.file, d.size, d.reservedSize-d.size)
 		// Room that is only allocated changes the file's extents at its first write, and the sync waits for that.
 		// Large frames gain less than it costs to write the room twice.
-		for at := end; at < d.reserved && size < minReserve; at += int64(len(zeros)) {
+		for at := end; at < d.reservedSize && size < minReserve; at += int64(len(zeros)) {
 			if _, err := d.file.WriteAt(zeros[:], at); err != nil {
 				break // this only makes later syncs slower
 			}
@@ -149,8 +151,8 @@ func (d *disk) isTornInReserve(file *os.File, at int64, loaded Pos) bool {
 		return false
 	}
 	const longest = frame.HeaderSize + maxFrame
-	rest, err := io.ReadAll(io.NewSectionReader(file, at, longest+diskReserve+1))
-	if err != nil || len(rest) > longest+diskReserve {
+	rest, err := io.ReadAll(io.NewSectionReader(file, at, longest+maxReserve+1))
+	if err != nil || len(rest) > longest+maxReserve {
 		return false
 	}
 	notZero := func(b byte) bool { return b != 0 }

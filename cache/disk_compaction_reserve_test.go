@@ -32,9 +32,9 @@ func TestTornFrameInReservedRoom(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			after := crashed(t, dir)
-			b := append(read(t, filepath.Join(after, diskName))[:a.disk.size], make([]byte, diskReserve)...)
+			b := append(read(t, filepath.Join(after, copyFileName))[:a.disk.size], make([]byte, maxReserve)...)
 			c.change(b)
-			write(t, filepath.Join(after, diskName), b)
+			write(t, filepath.Join(after, copyFileName), b)
 			if !c.acknowledged {
 				write(t, filepath.Join(after, intactName), early)
 			}
@@ -48,11 +48,11 @@ func TestTornFrameInReservedRoom(t *testing.T) {
 
 // A commit waits while room is reserved, so the room follows the size of the frames.
 func TestReservedRoomFollowsTheFrames(t *testing.T) {
-	for size, want := range map[int]int64{10: minReserve, 16 << 10: diskReserve} {
+	for size, want := range map[int]int64{10: minReserve, 16 << 10: maxReserve} {
 		a, commit := hiding(t, nil)
 		a.write(strings.Repeat("v", size), false, "a")
 		commit()
-		if room := int64(len(read(t, filepath.Join(a.cfg.Dir, diskName)))) - a.disk.size; room != want {
+		if room := int64(len(read(t, filepath.Join(a.cfg.Dir, copyFileName)))) - a.disk.size; room != want {
 			t.Errorf("after a value of %d bytes, %d are reserved, want %d", size, room, want)
 		}
 	}

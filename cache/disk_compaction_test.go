@@ -24,14 +24,14 @@ func bloated(t *testing.T) (*instance, func(value string, free int64) string) {
 	return a, func(value string, free int64) string {
 		t.Helper()
 		a.disk.freeRoom = func(string) (int64, bool) { return free, true }
-		a.disk.compaction.surveyAt = 0
+		a.disk.compaction.measureAt = 0
 		a.write(value, false, "a")
 		a.disk.save(false)
 		if a.readCommitPoint() != a.Pos().N {
 			t.Fatalf("%s is not committed: %s", value, a.Status().DiskFault)
 		}
 		opened(t, durableIn(crashed(t, a.cfg.Dir))).wantVisible(map[string]string{"a": value})
-		a.disk.survey()
+		a.disk.measureRoom()
 		return a.Status().DiskWarning
 	}
 }
@@ -52,7 +52,7 @@ func TestCompactionGoesByTheRoom(t *testing.T) {
 func TestFailedCompactionLeavesTheLogInUse(t *testing.T) {
 	a, commit := bloated(t)
 	fsync.Intercept = func(f *os.File, sync func(*os.File) error) error {
-		if filepath.Base(f.Name()) == diskNext {
+		if filepath.Base(f.Name()) == nextFileName {
 			return syscall.ENOSPC
 		}
 		return sync(f)
@@ -63,7 +63,7 @@ func TestFailedCompactionLeavesTheLogInUse(t *testing.T) {
 			t.Errorf("the warning is %q", warning)
 		}
 	}
-	fsync.Intercept, a.disk.compaction.tryAt = nil, 0
+	fsync.Intercept, a.disk.compaction.retryAt = nil, 0
 	if warning := commit("3", 10<<20); warning != "" || a.disk.size > MaxValue {
 		t.Errorf("after the next try the file has %d bytes, and the warning is %q", a.disk.size, warning)
 	}
@@ -72,7 +72,7 @@ func TestFailedCompactionLeavesTheLogInUse(t *testing.T) {
 func TestLogGoesOnAfterAPartialWrite(t *testing.T) {
 	a, commit := bloated(t)
 	_, _ = a.disk.file.WriteString("a part of a frame")
-	if err := a.disk.undoWrite(syscall.ENOSPC); !errors.Is(err, errLogFull) {
+	if err := a.disk.undoFailedWrite(syscall.ENOSPC); !errors.Is(err, errLogFull) {
 		t.Fatal(err)
 	}
 	commit("v", 1)
@@ -83,7 +83,7 @@ func TestDeletedFileIsWrittenAnew(t *testing.T) {
 		t.Skip("an open file cannot be deleted")
 	}
 	a, commit := bloated(t)
-	if err := os.Remove(filepath.Join(a.cfg.Dir, diskName)); err != nil {
+	if err := os.Remove(filepath.Join(a.cfg.Dir, copyFileName)); err != nil {
 		t.Fatal(err)
 	}
 	commit("v", 1<<30)

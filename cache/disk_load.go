@@ -28,9 +28,9 @@ func openDisk(c *Cache) (*disk, error) {
 	if d.lock, err = lockFile(filepath.Join(d.dir, "cache.lock")); err != nil {
 		return nil, fmt.Errorf("cache: the directory %s is in use by another process; each instance needs its own: %w", d.dir, err)
 	}
-	r, err := d.read(filepath.Join(d.dir, diskName))
+	r, err := d.loadFile(filepath.Join(d.dir, copyFileName))
 	if d.hasUnloaded = err != nil; d.hasUnloaded {
-		c.emit(Event{Type: EventDisk, Detail: "some entries in the file could not be loaded; it will be kept as " + diskAside + ": " + err.Error()})
+		c.emit(Event{Type: EventDisk, Detail: "some entries in the file could not be loaded; it will be kept as " + asideFileName + ": " + err.Error()})
 	}
 	var lossless Pos
 	if r != nil && err == nil && !r.trimmed {
@@ -45,31 +45,31 @@ func openDisk(c *Cache) (*disk, error) {
 			"its oldest messages or entries are evicted")
 	}
 	d.loadCommitPoint(r)
-	r.pending, c.local, c.promisedTerm = c.pending, r, r.lastTerm()
+	r.pendingOrphans, c.local, c.promisedTerm = c.pending, r, r.lastTerm()
 	for id, o := range r.orphans {
 		if o.loggedAt == notLogged {
-			r.forget(o)
+			r.removeOrphan(o)
 			delete(r.orphans, id)
-			r.pending[id] = o
+			r.pendingOrphans[id] = o
 		}
 	}
 	for _, t := range r.tables {
-		t.idleFrom, t.marks = c.now(), nil
+		t.idleFrom, t.savedDigests = c.now(), nil
 	}
 	c.cfg.Log.Info().Int("entries", r.totals().entries).Uint64("epoch", r.lastTerm().Epoch).Uint64("record", r.log.last).
 		Stringer("took", time.Since(began).Round(time.Millisecond)).Msg("Read the copy of the cache that was kept on disk")
-	if d.loaded = r.pos(); err == nil {
-		d.logReader = &follower{c: c, pull: true, source: r, cursor: r.log.at(r.log.last)}
-		if syncFile(filepath.Join(d.dir, diskName)) == nil { // the last process may have died before it synced
-			d.storedOf, d.storedN = r, r.log.last
+	if d.loadedPos = r.pos(); err == nil {
+		d.logReader = &follower{c: c, pull: true, source: r, cursor: r.log.cursorAfter(r.log.last)}
+		if syncFile(filepath.Join(d.dir, copyFileName)) == nil { // the last process may have died before it synced
+			d.syncedReplica, d.syncedUpTo = r, r.log.last
 		}
 	}
 	return d, nil
 }
 
-// read loads a copy from a file. If only part of the file can be loaded, it may return both a copy and an
+// loadFile loads a copy from a file. If only part of the file can be loaded, it may return both a copy and an
 // error. An incomplete last frame, as a power cut leaves it, is not an error.
-func (d *disk) read(name string) (r *replica, err error) {
+func (d *disk) loadFile(name string) (r *replica, err error) {
 	file, err := os.Open(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -85,7 +85,7 @@ func (d *disk) read(name string) (r *replica, err error) {
 	f := fileCopy{replica: newReplica(&d.c.cfg)}
 	err = f.load(file, &d.c.cfg)
 	cut := isTornWrite(file, f.size) || d.isTornInReserve(file, f.size, f.pos())
-	other, whole := f.cluster != clusterTag(d.c.cfg.Cluster), f.whole > 0 && f.log.last >= f.snapped
+	other, whole := f.cluster != clusterTag(d.c.cfg.Cluster), f.snapshotBytes > 0 && f.log.last >= f.snapshotEnd
 	switch {
 	case cut && (other || !whole) && f.totals().entries == 0:
 		if !whole { // the file gets its name only when it is complete, so it was damaged later
@@ -99,9 +99,9 @@ func (d *disk) read(name string) (r *replica, err error) {
 	}
 	// Restore the clock that all copies share: take its last saved value, and add the age of the file.
 	f.clockOffset = f.now + max(0, time.Since(info.ModTime()).Milliseconds()) - d.c.uptime().Milliseconds()
-	f.trim(d.c.cfg.entryLimit())
+	f.trimToFit(d.c.cfg.entryLimit())
 	if cut { // at most the last frame is incomplete, so the file can be continued; a damaged file is set aside
-		d.size, d.snapshotBytes = f.size, f.whole
+		d.size, d.snapshotBytes = f.size, f.snapshotBytes
 		return f.replica, nil
 	}
 	return f.replica, fmt.Errorf("%s cannot be read after record %d: %w", name, f.log.last, err)
@@ -110,13 +110,13 @@ func (d *disk) read(name string) (r *replica, err error) {
 // fileCopy is a copy that was read from a file.
 type fileCopy struct {
 	*replica
-	cluster [8]byte
-	now     int64         // time of the last frame, in ms on the clock that all copies of the cache share
-	snapped uint64        // the snapshot is complete once the log record with this number was read
-	whole   int64         // size of the file up to the end of its snapshot; 0: the snapshot is incomplete
-	size    int64         // size of all frames that were read
-	salvage bool          // whether damaged parts of the file are skipped
-	keys    *keyHistories // receives the changes of each key; may be nil
+	cluster       [8]byte
+	now           int64         // time of the last frame, in ms on the clock that all copies of the cache share
+	snapshotEnd   uint64        // the snapshot is complete once the log record with this number was read
+	snapshotBytes int64         // size of the file up to the end of its snapshot; 0: the snapshot is incomplete
+	size          int64         // size of all frames that were read
+	skipsDamage   bool          // whether damaged parts of the file are skipped
+	keys          *keyHistories // receives the changes of each key; may be nil
 }
 
 // load reads a copy from a file, until the file ends or a frame is damaged. It always returns an error,
@@ -140,7 +140,7 @@ func (f *fileCopy) load(file io.Reader, cfg *Config) (err error) {
 			err = f.handleFrame(kind, body)
 		}
 		switch {
-		case err != nil && f.salvage && begun && (body != nil || in.Buffered() > 0):
+		case err != nil && f.skipsDamage && begun && (body != nil || in.Buffered() > 0):
 			if body == nil { // search for the next frame byte by byte, because the length of a damaged one can be wrong
 				in.SkipByte()
 			}
@@ -150,10 +150,10 @@ func (f *fileCopy) load(file io.Reader, cfg *Config) (err error) {
 		}
 		f.size += int64(frame.HeaderSize + len(body))
 		if kind == frame.Snapped {
-			f.whole = f.size
+			f.snapshotBytes = f.size
 		}
 		if keepsAll := cfg.Maps != nil && cfg.Maps.NoEviction; !keepsAll && f.totals().memory > 2*cfg.entryLimit() {
-			f.trim(cfg.entryLimit())
+			f.trimToFit(cfg.entryLimit())
 		}
 	}
 }
@@ -167,16 +167,16 @@ func (f *fileCopy) handleFrame(kind frame.Kind, body []byte) error {
 			return err
 		}
 		f.now = w.now
-		return f.begin(&w)
+		return f.beginSnapshot(&w)
 	case kind == frame.Snapshot:
 		_, err := f.applyEncoded(body, 0)
 		return err
 	case kind == frame.Snapped && len(body) >= 8:
-		f.snapped = binary.BigEndian.Uint64(body)
+		f.snapshotEnd = binary.BigEndian.Uint64(body)
 		return nil
 	case kind == frame.Live:
 		l, rest, err := parseRecordsHeader(body)
-		if f.salvage && l.first > f.log.last {
+		if f.skipsDamage && l.first > f.log.last {
 			f.log.restart(l.first - 1)
 		}
 		if err != nil || l.first != f.log.last+1 {
@@ -184,7 +184,7 @@ func (f *fileCopy) handleFrame(kind frame.Kind, body []byte) error {
 		}
 		f.now = l.now
 		if f.keys != nil {
-			f.keys.note(f.replica, rest, l.first)
+			f.keys.addRecords(f.replica, rest, l.first)
 		}
 		return f.applyAll(rest, l.count)
 	}
@@ -208,8 +208,8 @@ func isTornWrite(file *os.File, at int64) bool {
 }
 
 const (
-	diskAside  = "cache.aside" // file whose entries could not all be loaded; the next ones are cache.aside.2 and so on
-	diskAsides = 4             // maximum number of files that are set aside; a new one replaces the oldest
+	asideFileName = "cache.aside" // file whose entries could not all be loaded; the next ones are cache.aside.2 and so on
+	maxAsideFiles = 4             // maximum number of files that are set aside; a new one replaces the oldest
 )
 
 // removeStaleFile deletes the cache file of an earlier run when saving to disk is disabled (Config.Unkept).
@@ -217,16 +217,16 @@ const (
 // cluster. The caller holds the cache's mutex.
 func (d *disk) removeStaleFile() error {
 	at := d.c.local.pos()
-	if at == d.loaded {
+	if at == d.loadedPos {
 		return nil
 	}
-	d.loaded = at
+	d.loadedPos = at
 	d.c.mu.Unlock()
 	defer d.c.mu.Lock()
 	if err := d.setAside(); err != nil {
 		return err
 	}
-	return os.RemoveAll(filepath.Join(d.dir, diskName)) // RemoveAll, because the file may not exist
+	return os.RemoveAll(filepath.Join(d.dir, copyFileName)) // RemoveAll, because the file may not exist
 }
 
 // setAside keeps the file cache.copy under another name if some of its entries could not be loaded.
@@ -234,13 +234,13 @@ func (d *disk) setAside() error {
 	if !d.hasUnloaded {
 		return nil
 	}
-	names := []string{filepath.Join(d.dir, diskAside)}
-	for n := 2; n <= diskAsides; n++ {
+	names := []string{filepath.Join(d.dir, asideFileName)}
+	for n := 2; n <= maxAsideFiles; n++ {
 		names = append(names, names[0]+"."+strconv.Itoa(n))
 	}
-	name := slices.MinFunc(names, func(a, b string) int { return written(a).Compare(written(b)) })
+	name := slices.MinFunc(names, func(a, b string) int { return modTime(a).Compare(modTime(b)) })
 	_ = os.Remove(name)
-	from := filepath.Join(d.dir, diskName)
+	from := filepath.Join(d.dir, copyFileName)
 	if os.Link(from, name) != nil { // some file systems have no hard links
 		if err := os.Rename(from, name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
@@ -250,8 +250,8 @@ func (d *disk) setAside() error {
 	return nil
 }
 
-// written returns when a file was last written, and the zero time if there is none.
-func written(name string) (at time.Time) {
+// modTime returns when a file was last written, and the zero time if there is none.
+func modTime(name string) (at time.Time) {
 	if info, err := os.Stat(name); err == nil {
 		at = info.ModTime()
 	}
@@ -264,7 +264,7 @@ func (c *Cache) SetAside() []string {
 	if c.disk == nil {
 		return nil
 	}
-	list, _ := filepath.Glob(filepath.Join(c.disk.dir, diskAside+"*")) // fails for a bad pattern only
+	list, _ := filepath.Glob(filepath.Join(c.disk.dir, asideFileName+"*")) // fails for a bad pattern only
 	return list
 }
 

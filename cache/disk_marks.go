@@ -37,8 +37,8 @@ func (c *Cache) Integrity() Integrity {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	is := Integrity{Intact: c.intact, None: c.cfg.NoCopy || c.outOfMemory && !c.isMaster}
-	is.Relied = c.relied.noted.Load() && !c.synchronous
-	is.Concluded = c.local.concluded()
+	is.Relied = c.reliance.noted.Load() && !c.synchronous
+	is.Concluded = c.local.isConcluded()
 	if c.cfg.Durable {
 		is.Durable = c.disk.markedDurable || !c.cfg.Downgraded
 		is.Fault = c.disk.lastError
@@ -128,7 +128,7 @@ func (d *disk) writeIntactMark() (err error) {
 	if !c.cfg.Durable {
 		need = c.local.log.last
 	}
-	n := c.storedHere()
+	n := c.lastSynced()
 	v := posMark{Durable: c.cfg.Durable, Pos: Pos{Epoch: c.local.termAt(n).Epoch, N: n}}
 	due := c.intact && n >= max(1, need) && v != d.intactMark
 	c.mu.Unlock()
@@ -160,8 +160,8 @@ func (d *disk) writeIntactMark() (err error) {
 // note is a lower bound, on which only a warning depends. See PROTOCOL.md §10.4.
 
 const (
-	committedName  = "committed"
-	committedEvery = 500 * time.Millisecond // between two writes of the file, and two pings on a busy stream
+	committedName       = "committed"
+	commitPointInterval = 500 * time.Millisecond // between two writes of the file, and two pings on a busy stream
 )
 
 // loadCommitPoint reads the note, unless it is about another log than that of r.
@@ -176,11 +176,11 @@ func (d *disk) loadCommitPoint(r *replica) {
 // place, so that a power cut leaves an earlier note.
 func (d *disk) storeCommitPoint(last bool) {
 	c := d.c
-	if !c.cfg.Quorum || !last && c.uptime() < d.storedCommitAt+committedEvery {
+	if !c.cfg.Quorum || !last && c.uptime() < d.storedCommitAt+commitPointInterval {
 		return
 	}
 	c.mu.Lock()
-	n := min(c.local.committed, c.storedHere())
+	n := min(c.local.committed, c.lastSynced())
 	pos := Pos{Epoch: c.local.termAt(n).Epoch, N: n}
 	c.mu.Unlock()
 	if n == 0 || pos == d.storedCommit {
@@ -206,15 +206,15 @@ const reliedName = "relied"
 
 // reliance records that callers may rely on the commits of an asynchronous cache.
 type reliance struct {
-	noted    atomic.Bool
-	once     sync.Once   // creates the file
-	unstored atomic.Bool // the file could not be created, so the disk's writer tries again
+	noted       atomic.Bool
+	once        sync.Once   // creates the file
+	storeFailed atomic.Bool // the file could not be created, so the disk's writer tries again
 }
 
 // loadReliance reads what an earlier start has noted.
 func (c *storage) loadReliance() {
 	_, err := os.Lstat(filepath.Join(c.cfg.Dir, reliedName))
-	c.relied.noted.Store(err == nil)
+	c.reliance.noted.Store(err == nil)
 }
 
 // noteReliance is called before a master waits for a commit in memory, and before a slave acknowledges an entry in
@@ -223,8 +223,8 @@ func (c *storage) noteReliance() {
 	if c.synchronous {
 		return
 	}
-	c.relied.once.Do(func() {
-		if c.relied.noted.Swap(true) || c.disk == nil {
+	c.reliance.once.Do(func() {
+		if c.reliance.noted.Swap(true) || c.disk == nil {
 			return
 		}
 		done := make(chan struct{})
@@ -245,30 +245,30 @@ func (c *storage) noteReliance() {
 // storeReliance creates the file "relied".
 func (c *storage) storeReliance() error {
 	err := cmp.Or(os.WriteFile(filepath.Join(c.cfg.Dir, reliedName), nil, 0o600), syncDir(c.cfg.Dir))
-	c.relied.unstored.Store(err != nil)
+	c.reliance.storeFailed.Store(err != nil)
 	return err
 }
 
 // retryReliance creates the file "relied" if that has failed so far, for example because the disk was full.
 func (c *storage) retryReliance() {
-	if c.relied.unstored.Load() {
+	if c.reliance.storeFailed.Load() {
 		_ = c.storeReliance() // the first failure was logged
 	}
 }
 
-// commitsAloneOnDisk reports whether this master has no slave, so that a hold waits for its own disk.
-func (c *master) commitsAloneOnDisk() bool {
+// isAloneWithDisk reports whether this master has no slave, so that a hold waits for its own disk.
+func (c *master) isAloneWithDisk() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.followers) == 0 && c.keepsOnDisk()
 }
 
-// endReliance removes the file "relied" at a graceful stop, if the disk has all that this instance has acknowledged.
+// removeReliedFile removes the file "relied" at a graceful stop, if the disk has all that this instance has acknowledged.
 // With a quorum the file stays, because the file "intact" says that.
-func (d *disk) endReliance() {
+func (d *disk) removeReliedFile() {
 	c := d.c
 	c.mu.Lock()
-	kept := c.intact && c.storedHere() == c.local.log.last
+	kept := c.intact && c.lastSynced() == c.local.log.last
 	c.mu.Unlock()
 	if kept && !c.cfg.Quorum {
 		_ = os.Remove(filepath.Join(d.dir, reliedName)) // a file that stays costs only a needless warning

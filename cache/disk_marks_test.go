@@ -21,7 +21,7 @@ func crashed(t *testing.T, dir string) string {
 	t.Helper()
 	to := t.TempDir()
 	// The order matters, as the files may be growing.
-	for _, name := range []string{reliedName, committedName, intactName, diskName} {
+	for _, name := range []string{reliedName, committedName, intactName, copyFileName} {
 		if b, err := os.ReadFile(filepath.Join(dir, name)); err == nil {
 			write(t, filepath.Join(to, name), b)
 		}
@@ -41,7 +41,7 @@ func twoWrites(t *testing.T, durable, graceful bool) (dir string, between int) {
 	a.written()
 	a.disk.save(graceful)
 	dir = crashed(t, dir)
-	if err := os.Truncate(filepath.Join(dir, diskName), a.disk.size); err != nil { // without the reserved room
+	if err := os.Truncate(filepath.Join(dir, copyFileName), a.disk.size); err != nil { // without the reserved room
 		t.Fatal(err)
 	}
 	return dir, between
@@ -57,13 +57,13 @@ func TestIntactAfterRestart(t *testing.T) {
 		change change
 		intact bool
 	}{
-		"as it was":                {diskName, func(b []byte, _ int) []byte { return b }, true},
-		"zeros after the copy":     {diskName, func(b []byte, _ int) []byte { return append(b, 0, 0, 0, 0) }, true},
-		"copy deleted":             {diskName, deleted, false},
-		"copy empty":               {diskName, func(b []byte, _ int) []byte { return b[:0] }, false},
-		"copy cut between frames":  {diskName, func(b []byte, between int) []byte { return b[:between] }, false},
-		"copy cut within a frame":  {diskName, func(b []byte, _ int) []byte { return b[:len(b)-1] }, false},
-		"copy with a flipped bit":  {diskName, flipped, false},
+		"as it was":                {copyFileName, func(b []byte, _ int) []byte { return b }, true},
+		"zeros after the copy":     {copyFileName, func(b []byte, _ int) []byte { return append(b, 0, 0, 0, 0) }, true},
+		"copy deleted":             {copyFileName, deleted, false},
+		"copy empty":               {copyFileName, func(b []byte, _ int) []byte { return b[:0] }, false},
+		"copy cut between frames":  {copyFileName, func(b []byte, between int) []byte { return b[:between] }, false},
+		"copy cut within a frame":  {copyFileName, func(b []byte, _ int) []byte { return b[:len(b)-1] }, false},
+		"copy with a flipped bit":  {copyFileName, flipped, false},
 		"intact deleted":           {intactName, deleted, false},
 		"intact cut short":         {intactName, func(b []byte, _ int) []byte { return b[:len(b)-1] }, false},
 		"intact with flipped bit":  {intactName, flipped, false},
@@ -134,7 +134,7 @@ func TestIntactAgainAfterCatchingUp(t *testing.T) {
 		t.Run(fmt.Sprint("durable ", durable), func(t *testing.T) {
 			dir, between := twoWrites(t, durable, true)
 			a := start(t, "a", keptBy(crashed(t, dir), durable))
-			if err := os.Truncate(filepath.Join(dir, diskName), int64(between)); err != nil {
+			if err := os.Truncate(filepath.Join(dir, copyFileName), int64(between)); err != nil {
 				t.Fatal(err)
 			}
 			start(t, "b", keptBy(dir, durable)).stop()

@@ -29,5 +29,5 @@ func freeRoom(dir string) (bytes int64, known bool) {
 	return int64(s.Bavail * uint64(s.Frsize)), true
 }
 
-// uncache asks the kernel to serve the next reads of a file from the disk.
-func uncache(f *os.File) { _ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) }
+// dropPageCache asks the kernel to serve the next reads of a file from the disk.
+func dropPageCache(f *os.File) { _ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) }

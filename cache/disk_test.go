@@ -52,8 +52,8 @@ func TestKeptOnDisk(t *testing.T) {
 	if all := b.named().Orphans(); len(all) != 1 || string(all[0].Value) != "was" {
 		t.Errorf("diverged entries: %+v", all)
 	}
-	if err := b.Promote(b.reign(3)); err == nil {
-		t.Error("it reigns under an epoch that its log has")
+	if err := b.Promote(b.term(3)); err == nil {
+		t.Error("it terms under an epoch that its log has")
 	}
 	b.promote(4)
 	b.put("new", "one")
@@ -86,7 +86,7 @@ func TestDamagedCopy(t *testing.T) {
 	a.disk.save(true)
 	a.put("last", "2")
 	a.disk.save(true)
-	whole := read(t, filepath.Join(dir, diskName))
+	whole := read(t, filepath.Join(dir, copyFileName))
 	at := bytes.LastIndex(whole, []byte("last2"))
 	for _, tt := range []struct {
 		name  string
@@ -103,7 +103,7 @@ func TestDamagedCopy(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			dir := t.TempDir()
-			write(t, filepath.Join(dir, diskName), tt.bytes)
+			write(t, filepath.Join(dir, copyFileName), tt.bytes)
 			b := start(t, "a", keptIn(dir))
 			if _, ok := b.named().Get("first"); !ok {
 				t.Error("first is missing")
@@ -164,12 +164,12 @@ func TestEndsAnyTime(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		_, err := a.disk.step(a.local.log.last)
+		_, err := a.disk.writeNextFrame(a.local.log.last)
 		a.Cache.mu.Unlock()
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, err := (&disk{c: a.Cache}).read(filepath.Join(dir, diskName))
+		r, err := (&disk{c: a.Cache}).loadFile(filepath.Join(dir, copyFileName))
 		if r == nil && before == 0 {
 			continue // none was whole yet
 		}
@@ -183,7 +183,7 @@ func TestEndsAnyTime(t *testing.T) {
 			t.Fatalf("step %d: after record %d there is %+v, want %+v", n, before, got, truth[r.log.last])
 		}
 		before = r.log.last
-		if w := a.disk.logReader.snapshot; n > 200 && w != nil && w.turn && w.table == 0 { // all that the snapshot has not come to is finished
+		if w := a.disk.logReader.snapshot; n > 200 && w != nil && w.lastWasLog && w.table == 0 { // all that the snapshot has not come to is finished
 			for i := w.slot; i > 0; i-- {
 				if e := a.local.tables[0].slots.at(i).e; e != nil {
 					remove(strings.Clone(e.key()))
@@ -221,7 +221,7 @@ func TestNextFile(t *testing.T) {
 	a := notRun(t, dir)
 	a.promote(1)
 	value := strings.Repeat("v", MaxValue-1)
-	for n := range diskLog/MaxValue + 10 {
+	for n := range compactAfterBytes/MaxValue + 10 {
 		a.put("same", string(rune('a'+n%26))+value)
 		a.disk.save(true)
 	}
@@ -232,7 +232,7 @@ func TestNextFile(t *testing.T) {
 			size += info.Size()
 		}
 	}
-	if err != nil || size > diskLog/2 {
+	if err != nil || size > compactAfterBytes/2 {
 		t.Errorf("%v have %d bytes, %v", list, size, err)
 	}
 	want := a.sums()
@@ -291,9 +291,9 @@ func TestSlowDisk(t *testing.T) {
 	a.local.log.limit = 1 << 20
 	a.promote(1)
 	for range 3 {
-		a.disk.tryAt = 0
+		a.disk.retryAt = 0
 		a.Cache.mu.Lock()
-		_, err := a.disk.step(1)
+		_, err := a.disk.writeNextFrame(1)
 		a.Cache.mu.Unlock()
 		if err != nil {
 			t.Fatal(err)
@@ -304,12 +304,12 @@ func TestSlowDisk(t *testing.T) {
 		if a.disk.save(false); a.disk.lastError == "" {
 			t.Error("it wrote a log that is gone")
 		}
-		if _, err := os.Stat(filepath.Join(dir, diskNext)); err == nil {
+		if _, err := os.Stat(filepath.Join(dir, nextFileName)); err == nil {
 			t.Error("half a copy is left")
 		}
 	}
 	a.disk.save(true)
-	if r, err := a.disk.read(filepath.Join(dir, diskName)); err != nil || sumsOf(r) != sumsOf(a.local) {
+	if r, err := a.disk.loadFile(filepath.Join(dir, copyFileName)); err != nil || sumsOf(r) != sumsOf(a.local) {
 		t.Errorf("then it is kept again: %v", err)
 	}
 }
@@ -323,7 +323,7 @@ func TestTimeGoesOn(t *testing.T) {
 	a.put("k", "v")
 	a.stop()
 	for n := range 3 {
-		name := filepath.Join(dir, diskName)
+		name := filepath.Join(dir, copyFileName)
 		info, err := os.Stat(name)
 		if err != nil {
 			t.Fatal(err)
@@ -353,15 +353,15 @@ func TestPausesOfAFullDisk(t *testing.T) {
 	a.promote(1)
 	for _, want := range []time.Duration{5, 10, 20, 40, 80, 160, 300, 300} {
 		a.disk.save(false)
-		if got := (a.disk.tryAt - a.uptime()).Round(time.Second); got != want*time.Second {
+		if got := (a.disk.retryAt - a.uptime()).Round(time.Second); got != want*time.Second {
 			t.Errorf("it tries again after %v, want %v s", got, int(want))
 		}
 	}
 	if err := os.Mkdir(filepath.Join(dir, "later"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if a.disk.save(false); a.disk.lastError != "" || a.disk.pause != 0 {
-		t.Errorf("there is room, and it failed: %v; it would pause for %v", a.disk.lastError, a.disk.pause)
+	if a.disk.save(false); a.disk.lastError != "" || a.disk.retryPause != 0 {
+		t.Errorf("there is room, and it failed: %v; it would pause for %v", a.disk.lastError, a.disk.retryPause)
 	}
 }
 
@@ -373,7 +373,7 @@ func TestCloseWhileRunning(t *testing.T) {
 	go func() { done <- a.Run(t.Context()) }()
 	a.promote(1)
 	a.put("first", "1")
-	await(t, "a file", func() bool { _, err := os.Stat(filepath.Join(dir, diskName)); return err == nil })
+	await(t, "a file", func() bool { _, err := os.Stat(filepath.Join(dir, copyFileName)); return err == nil })
 	a.put("last", "2")
 	_ = a.Close() // Run may close them first
 	if err := <-done; err == nil {

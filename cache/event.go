@@ -10,10 +10,10 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache/internal/timing"
 )
 
-// events passes events to Config.OnEvent, one at a time and in order. Senders never wait. When maxEvents are
+// eventQueue passes events to Config.OnEvent, one at a time and in order. Senders never wait. When maxEvents are
 // queued, further events are dropped, except those that the election needs.
-type events struct {
-	do func(Event)
+type eventQueue struct {
+	onEvent func(Event)
 
 	wake signal
 
@@ -23,8 +23,8 @@ type events struct {
 
 const maxEvents = 4096
 
-func (e *events) put(ev Event) {
-	if e.do == nil {
+func (e *eventQueue) put(ev Event) {
+	if e.onEvent == nil {
 		return
 	}
 	e.mu.Lock()
@@ -42,14 +42,14 @@ var electionEvents = []EventType{
 }
 
 // run calls Config.OnEvent for each queued event, until ctx has ended and the queue is empty.
-func (e *events) run(ctx context.Context) {
+func (e *eventQueue) run(ctx context.Context) {
 	for {
 		e.mu.Lock()
 		queue := e.queue
 		e.queue = nil
 		e.mu.Unlock()
 		for _, ev := range queue {
-			e.do(ev)
+			e.onEvent(ev)
 		}
 		if len(queue) == 0 {
 			if ctx.Err() != nil {

@@ -11,7 +11,7 @@ import (
 )
 
 // The master decides which slaves are in sync, and commits wait for those. A slave becomes in sync in checkCaughtUp,
-// and ceases to be in dropSilent or removeFollower. If a cache is synchronous, the master writes the set to the log,
+// and ceases to be in dropSilentSlaves or removeFollower. If a cache is synchronous, the master writes the set to the log,
 // and the slaves read it there. See PROTOCOL.md §10.5.
 
 // checkCaughtUp runs after each ack. A slave has caught up if it quickly acknowledges the record that was the last
@@ -23,7 +23,7 @@ func (c *master) checkCaughtUp(f *follower, now time.Duration) {
 	quick := now-f.syncTargetAt <= max(c.cfg.SocketTimeout, 2*c.pingInterval())
 	if quick && !f.inSync && c.isMaster {
 		c.addInSync(f)
-		c.checkSlaves.notify()
+		c.wakeSlaveWatcher.notify()
 	}
 	f.syncTarget, f.syncTargetAt = c.local.log.last, now
 }
@@ -67,8 +67,8 @@ func (c *master) logSyncSet() {
 	}
 	c.appendSyncSet()
 	c.syncSetRecord = c.local.log.last
-	c.wake()
-	c.acks.broadcast()
+	c.wakeReaders()
+	c.ackArrived.broadcast()
 }
 
 // appendSyncSet appends a log record that lists the slaves in sync, and the given ids. It does nothing unless a cache is
@@ -91,13 +91,13 @@ func (c *master) appendSyncSet(ids ...InstanceID) {
 // watchSlaves removes silent slaves from the slaves in sync, until ctx ends.
 func (c *master) watchSlaves(ctx context.Context) {
 	for ctx.Err() == nil {
-		timing.Sleep(ctx, c.checkSlaves, c.dropSilent())
+		timing.Sleep(ctx, c.wakeSlaveWatcher, c.dropSilentSlaves())
 	}
 }
 
-// dropSilent marks slaves as out of sync if they have not responded for too long. It returns the delay until
+// dropSilentSlaves marks slaves as out of sync if they have not responded for too long. It returns the delay until
 // the next check.
-func (c *master) dropSilent() time.Duration {
+func (c *master) dropSilentSlaves() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now, patience := c.uptime(), c.cfg.SocketTimeout
@@ -187,7 +187,7 @@ func (c *Cache) CaughtUp() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := &c.stream
-	receives := s.connected && s.acks != nil // acks is set once the welcome was applied
+	receives := s.connected && s.acker != nil // acks is set once the welcome was applied
 	return c.isMaster || receives && (s.noCopy || !s.lacksSnapshot() && !c.isCatchingUp())
 }
 
@@ -222,8 +222,8 @@ func (c *Cache) hasCurrentCopy() bool {
 	return f.Connected && !f.NoCopy && c.CaughtUp() && (f.InStep || c.cfg.Follower)
 }
 
-// caughtUp records that this copy had caught up with the log of a peer.
-type caughtUp struct {
+// levelWith records that this copy had caught up with the log of a peer.
+type levelWith struct {
 	id    InstanceID
 	name  string    // of the peer
 	until time.Time // when that was last known
@@ -235,20 +235,20 @@ type caughtUp struct {
 func (c *Cache) WasLevel(id, name string, at time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	covers := func(l caughtUp) bool {
+	covers := func(l levelWith) bool {
 		return (l.name == name || l.id.String() == id) && at.Sub(l.until) <= 2*c.pingInterval()
 	}
-	return covers(c.caughtUpWithMaster) || slices.ContainsFunc(c.caughtUpWithPeers, covers)
+	return covers(c.levelWithMaster) || slices.ContainsFunc(c.levelWithPeers, covers)
 }
 
-// noteCaughtUp records which of the peers that answered a barrier have the log that this copy has now.
-func (c *Cache) noteCaughtUp(offered []*session, own Pos) {
+// noteLevelPeers records which of the peers that answered a barrier have the log that this copy has now.
+func (c *Cache) noteLevelPeers(offered []*session, own Pos) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.caughtUpWithPeers = nil
+	c.levelWithPeers = nil
 	for _, o := range offered {
 		if o.pos() == own {
-			c.caughtUpWithPeers = append(c.caughtUpWithPeers, caughtUp{o.w.instance, o.w.name, time.Now()})
+			c.levelWithPeers = append(c.levelWithPeers, levelWith{o.welcome.instance, o.welcome.name, time.Now()})
 		}
 	}
 }

@@ -10,28 +10,30 @@ import (
 // batch to the slaves and writes it to its own disk at the same time, and collects further writes until that batch
 // is committed. This serves synchronous puts, and the holds of fences and workflows too.
 
-// batches reports whether the senders decide when this instance writes to its disk. A single writer gains nothing
+// isBatching reports whether the senders decide when this instance writes to its disk. A single writer gains nothing
 // by that, so its records are written at once.
-func (c *master) batches() bool { return c.quorum.manyWaiters && c.cfg.Durable && c.slavesInSync > 0 }
+func (c *master) isBatching() bool {
+	return c.quorum.manyWaiters && c.cfg.Durable && c.slavesInSync > 0
+}
 
-// awaitsCommit reports whether the sender holds new records back, because callers wait for those that it has sent.
-func (f *follower) awaitsCommit() bool {
+// holdsBackRecords reports whether the sender holds new records back, because callers wait for those that it has sent.
+func (f *follower) holdsBackRecords() bool {
 	c := f.c
-	if !c.batches() || f.cursor.n < c.syncSetRecord { // nothing is committed before the slaves have that record
+	if !c.isBatching() || f.cursor.n < c.syncSetRecord { // nothing is committed before the slaves have that record
 		return false
 	}
-	sent := func(g *commitGroup) bool { return g.n <= f.cursor.n }
+	sent := func(g *commitGroup) bool { return g.lastRecord <= f.cursor.n }
 	return slices.ContainsFunc(c.putGroups, sent) || slices.ContainsFunc(c.holds, sent)
 }
 
-// nextBatch wakes the senders after a commit. released is the number of writes whose callers waited for it.
-func (c *master) nextBatch(released int) {
-	batched := c.batches()
+// startNextBatch wakes the senders after a commit. released is the number of writes whose callers waited for it.
+func (c *master) startNextBatch(released int) {
+	batched := c.isBatching()
 	c.quorum.manyWaiters = released > 1 || len(c.putGroups)+len(c.holds) > 0
 	if !batched {
 		return
 	}
-	if !c.batches() {
+	if !c.isBatching() {
 		c.disk.wake.notify()
 	}
 	for f := range c.followers {
@@ -51,7 +53,7 @@ const gatherTurns = 8
 // fillBatch lets the callers that the last commit has released add their next puts to the batch. Otherwise they would
 // miss it by microseconds, and wait for two syncs. The caller holds the mutex, which fillBatch releases meanwhile.
 func (c *master) fillBatch() {
-	if !c.batches() {
+	if !c.isBatching() {
 		return
 	}
 	for range gatherTurns {
@@ -65,7 +67,7 @@ func (c *master) fillBatch() {
 	}
 }
 
-// deferredWake is the state of wakeSoon.
+// deferredWake is the state of wakeReadersSoon.
 type deferredWake struct {
 	pending  bool          // there is a write since the last call of wake
 	deadline time.Duration // wake has to be called by this uptime,
@@ -73,17 +75,17 @@ type deferredWake struct {
 	timerSet bool          // wakeIfDue will be called; stopping its timer at each commit would cost more
 }
 
-// wakeSoon replaces wake after a write that nobody waits for yet. On a durable master such a write starts no sync for
+// wakeReadersSoon replaces wake after a write that nobody waits for yet. On a durable master such a write starts no sync for
 // maxBatchDelay, because a caller who came during that sync would have to wait for two. Any call of wake, as from
 // [Cache.Held], ends the delay.
-func (c *master) wakeSoon() {
+func (c *master) wakeReadersSoon() {
 	d := &c.deferredWake
 	switch {
-	case !c.cfg.Durable, d.pending && c.local.log.total >= d.logTotal:
-		c.wake()
+	case !c.cfg.Durable, d.pending && c.local.log.appendedBytes >= d.logTotal:
+		c.wakeReaders()
 	case !d.pending:
 		d.pending = true
-		d.deadline, d.logTotal = c.uptime()+maxBatchDelay, c.local.log.total+batchBytes
+		d.deadline, d.logTotal = c.uptime()+maxBatchDelay, c.local.log.appendedBytes+batchBytes
 		if !d.timerSet {
 			d.timerSet = true
 			time.AfterFunc(maxBatchDelay, c.wakeIfDue)
@@ -91,7 +93,7 @@ func (c *master) wakeSoon() {
 	}
 }
 
-// wakeIfDue is the timer of wakeSoon. It may have been set for an earlier write than the pending one.
+// wakeIfDue is the timer of wakeReadersSoon. It may have been set for an earlier write than the pending one.
 func (c *master) wakeIfDue() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -102,6 +104,6 @@ func (c *master) wakeIfDue() {
 	}
 	d.timerSet = false
 	if d.pending {
-		c.wake()
+		c.wakeReaders()
 	}
 }

@@ -25,7 +25,7 @@ func TestHoldsAreBatched(t *testing.T) {
 	commit := func(holds ...<-chan error) {
 		a.awaitAck(b)
 		await(t, "the master's sync", func() (done bool) {
-			a.mu1(func(r *replica) { done = a.storedHere() == r.log.last })
+			a.mu1(func(r *replica) { done = a.lastSynced() == r.log.last })
 			return done
 		})
 		a.SetVoters(alone())
@@ -38,7 +38,7 @@ func TestHoldsAreBatched(t *testing.T) {
 		a.awaitAck(b)
 		a.mu1(func(*replica) {
 			for f := range a.followers {
-				is = f.awaitsCommit()
+				is = f.holdsBackRecords()
 			}
 		})
 		return is
@@ -61,7 +61,7 @@ func TestHoldsAreBatched(t *testing.T) {
 		t.Error("the sender does not collect records while one of several writers waits")
 	}
 
-	d.Follow(a.reign(1), a.Addr())
+	d.Follow(a.term(1), a.Addr())
 	await(t, "the second slave is in sync", func() (is bool) {
 		a.mu1(func(*replica) { is = a.slavesInSync == 2 })
 		return is

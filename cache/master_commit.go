@@ -36,16 +36,16 @@ type Commits struct {
 
 // quorum is the state of a master with Config.Quorum.
 type quorum struct {
-	voters Voters
-	began  time.Duration // when this instance became master
-	// from is the first record of this term, or the last one when the voters were set, whichever is later.
-	from        uint64
-	complete    bool // the master's own copy counts for the record from
-	lagging     bool
-	manyWaiters bool // several callers were waiting at the last commit
-	needsLoan   bool
+	voters  Voters
+	beganAt time.Duration // when this instance became master
+	// completeFrom is the first record of this term, or the last one when the voters were set, whichever is later.
+	completeFrom   uint64
+	complete       bool // the master's own copy counts for the record from
+	lagging        bool
+	manyWaiters    bool // several callers were waiting at the last commit
+	needsLentVotes bool
 	// The copies lag if they take too long to reach the record probe, which was the last one at probedAt.
-	probe    uint64
+	lagProbe uint64
 	probedAt time.Duration
 	// The master's own copy has been ahead of the quorum, which is at the record aheadOf, since aheadSince.
 	aheadOf    uint64
@@ -63,7 +63,7 @@ func (c *Cache) SetVoters(v Voters) {
 	defer c.mu.Unlock()
 	q := &c.quorum
 	q.voters = v
-	q.from = c.local.log.last
+	q.completeFrom = c.local.log.last
 	q.complete = false
 	for f := range c.followers {
 		f.complete = false
@@ -75,7 +75,7 @@ func (c *Cache) SetVoters(v Voters) {
 	if c.isMaster {
 		c.emit(Event{Type: EventCommits})
 		c.releaseCommitted()
-		c.wake()
+		c.wakeReaders()
 	}
 }
 
@@ -83,8 +83,8 @@ func (c *Cache) SetVoters(v Voters) {
 func (c *master) beginCommits() {
 	c.commitPoint = c.local.log.last
 	c.termStart = c.local.log.last + 1
-	c.quorum = quorum{voters: c.quorum.voters, from: c.termStart, probe: c.termStart, probedAt: c.uptime()}
-	c.quorum.began = c.uptime()
+	c.quorum = quorum{voters: c.quorum.voters, completeFrom: c.termStart, lagProbe: c.termStart, probedAt: c.uptime()}
+	c.quorum.beganAt = c.uptime()
 }
 
 // Commits returns the state of this master's commits.
@@ -95,7 +95,7 @@ func (c *Cache) Commits() (s Commits) {
 	if !c.cfg.Quorum || !c.isMaster {
 		return s
 	}
-	s = Commits{Seq: q.voters.Seq, Lagging: q.lagging, Needed: q.needsLoan}
+	s = Commits{Seq: q.voters.Seq, Lagging: q.lagging, Needed: q.needsLentVotes}
 	if q.complete {
 		s.Complete = append(s.Complete, c.cfg.Instance)
 	}
@@ -119,35 +119,35 @@ func (c *master) advanceCommit(held uint64) {
 	case !c.cfg.Quorum:
 		c.commitPoint = max(c.commitPoint, held)
 	case c.quorum.voters.Forced:
-		c.commitPoint = max(c.commitPoint, min(held, c.countedHere()))
+		c.commitPoint = max(c.commitPoint, min(held, c.lastCountedHere()))
 	case c.borrowsOnDisk(): // a crash of the only copy must not cost what is acknowledged
-		alone := min(c.storedHere(), c.countedByQuorum(c.quorum.voters.Lent))
-		c.commitPoint = max(c.commitPoint, min(held, max(alone, c.countedByQuorum(0))))
+		alone := min(c.lastSynced(), c.lastCountedByQuorum(c.quorum.voters.Lent))
+		c.commitPoint = max(c.commitPoint, min(held, max(alone, c.lastCountedByQuorum(0))))
 	default:
-		c.commitPoint = max(c.commitPoint, min(held, c.countedByQuorum(c.quorum.voters.Lent)))
+		c.commitPoint = max(c.commitPoint, min(held, c.lastCountedByQuorum(c.quorum.voters.Lent)))
 	}
 	if c.commitPoint > was {
 		c.local.committed = c.commitPoint
 		c.quorum.stuckSince = 0
-		c.reveal()
+		c.revealCommitted()
 	}
 }
 
-// purpose says what a caller waits for a commit for.
-type purpose bool
+// waitPurpose says what a caller waits for a commit for.
+type waitPurpose bool
 
 const (
-	forPut  purpose = false // a synchronous write, or a read
-	forHold purpose = true  // an effect outside the cache, see [Cache.Held]
+	forPut  waitPurpose = false // a synchronous write, or a read
+	forHold waitPurpose = true  // an effect outside the cache, see [Cache.Held]
 )
 
 // isCommitted reports whether a caller that waits for record n may go on. Puts, holds and reads all ask here.
 //
 // A hold differs in two cases. On a master without slaves it also waits for the disk, so that the record outlasts a
 // crash. Without a quorum it goes by the slaves that are in sync now, whatever Config.WhenAlone has let puts do.
-func (c *master) isCommitted(n uint64, p purpose) bool {
+func (c *master) isCommitted(n uint64, p waitPurpose) bool {
 	if p == forHold {
-		if c.slavesInSync == 0 && c.keepsOnDisk() && c.storedHere() < n {
+		if c.slavesInSync == 0 && c.keepsOnDisk() && c.lastSynced() < n {
 			return false
 		}
 		if !c.cfg.Quorum {
@@ -167,27 +167,27 @@ func (c *master) borrowsOnDisk() bool {
 	return borrows && c.keepsOnDisk()
 }
 
-// countedHere returns the last record for which this instance's own votes count.
-func (c *master) countedHere() uint64 {
+// lastCountedHere returns the last record for which this instance's own votes count.
+func (c *master) lastCountedHere() uint64 {
 	if c.cfg.Durable {
-		return c.storedHere()
+		return c.lastSynced()
 	}
 	return c.local.log.last
 }
 
-// countedByQuorum returns the last record that copies with a quorum of votes have, if the master's copy has lent
+// lastCountedByQuorum returns the last record that copies with a quorum of votes have, if the master's copy has lent
 // votes beside its own. It returns 0 if this master did not write that record. As in Raft, a later master may
 // replace an older record however many copies have it, unless a record of this term follows it there.
-func (c *master) countedByQuorum(lent int) uint64 {
+func (c *master) lastCountedByQuorum(lent int) uint64 {
 	v := &c.quorum.voters
 	type ballot struct {
 		kept  uint64
 		votes int
 	}
-	ballots := append(make([]ballot, 0, 16), ballot{c.countedHere(), v.Own + lent})
+	ballots := append(make([]ballot, 0, 16), ballot{c.lastCountedHere(), v.Own + lent})
 	for f := range c.followers {
 		if f.votes > 0 {
-			ballots = append(ballots, ballot{f.counted, f.votes})
+			ballots = append(ballots, ballot{f.countedUpTo, f.votes})
 		}
 	}
 	best := uint64(0)
@@ -223,22 +223,22 @@ func (c *master) votesInSync() int {
 func (c *master) updateCommitState() {
 	q := &c.quorum
 	now := c.uptime()
-	waits := c.somebodyWaits()
+	waits := c.hasWaiters()
 	if !waits {
 		q.stuckSince = 0
 	} else if q.stuckSince == 0 {
 		q.stuckSince = now
 	}
-	lagging := c.lags(now)
+	lagging := c.slavesLag(now)
 	wanted := c.outrunsSlaves(now) && waits && c.cfg.WhenAlone == AloneAllow
-	needed := lagging && (q.needsLoan || wanted)
-	changed := lagging != q.lagging || needed != q.needsLoan
+	needed := lagging && (q.needsLentVotes || wanted)
+	changed := lagging != q.lagging || needed != q.needsLentVotes
 	q.lagging = lagging
-	q.needsLoan = needed
+	q.needsLentVotes = needed
 	if c.waitingReads > 0 {
-		c.acks.broadcast()
+		c.ackArrived.broadcast()
 	}
-	if !q.complete && c.countedHere() >= q.from {
+	if !q.complete && c.lastCountedHere() >= q.completeFrom {
 		q.complete = true
 		changed = true
 	}
@@ -251,8 +251,8 @@ func (c *master) updateCommitState() {
 // votes would commit nothing, and only keep a slave that lacks nothing from taking over.
 func (c *master) outrunsSlaves(now time.Duration) bool {
 	q := &c.quorum
-	kept := c.countedByQuorum(0)
-	if c.countedHere() <= max(kept, c.termStart-1) {
+	kept := c.lastCountedByQuorum(0)
+	if c.lastCountedHere() <= max(kept, c.termStart-1) {
 		q.aheadSince = 0
 		return false
 	}
@@ -262,21 +262,21 @@ func (c *master) outrunsSlaves(now time.Duration) bool {
 	return c.votesInSync() < q.voters.Quorum || now-q.aheadSince > c.cfg.SocketTimeout
 }
 
-// somebodyWaits reports whether a write, a read or a fence waits for a commit.
-func (c *master) somebodyWaits() bool {
+// hasWaiters reports whether a write, a read or a fence waits for a commit.
+func (c *master) hasWaiters() bool {
 	fence := func(h *commitGroup) bool { return h.mayBeAlone }
 	writes := len(c.putGroups) > 0 || c.hidden.first != nil
-	return writes || c.borrowers > 0 || slices.ContainsFunc(c.holds, fence)
+	return writes || c.borrowingReads > 0 || slices.ContainsFunc(c.holds, fence)
 }
 
-// lags reports whether the copies take too long to reach the quorum without lent votes. A slave can be in sync and
+// slavesLag reports whether the copies take too long to reach the quorum without lent votes. A slave can be in sync and
 // lag all the same, if its disk is broken.
-func (c *master) lags(now time.Duration) bool {
+func (c *master) slavesLag(now time.Duration) bool {
 	q := &c.quorum
-	kept := c.countedByQuorum(0)
-	if kept >= q.probe {
+	kept := c.lastCountedByQuorum(0)
+	if kept >= q.lagProbe {
 		quick := kept == c.local.log.last || now-q.probedAt <= c.cfg.SocketTimeout
-		q.probe = c.local.log.last
+		q.lagProbe = c.local.log.last
 		q.probedAt = now
 		return q.lagging && !quick
 	}
@@ -289,8 +289,8 @@ func (c *master) lags(now time.Duration) bool {
 
 // noteCounted records that the slave's votes count for the records up to n.
 func (f *follower) noteCounted(n uint64) {
-	f.counted = max(f.counted, n)
-	if c := f.c; c.cfg.Quorum && !f.complete && f.counted >= c.quorum.from {
+	f.countedUpTo = max(f.countedUpTo, n)
+	if c := f.c; c.cfg.Quorum && !f.complete && f.countedUpTo >= c.quorum.completeFrom {
 		f.complete = true
 		c.emit(Event{Type: EventCommits})
 	}
@@ -321,18 +321,18 @@ func (c *master) awaitTerm(ctx context.Context, mayBorrow bool) error {
 	if !c.termCommitted() {
 		since = c.uptime()
 		c.waitingReads++
-		c.borrowers += int(boolByte(mayBorrow))
+		c.borrowingReads += int(boolByte(mayBorrow))
 		defer func() {
 			c.waitingReads--
-			c.borrowers -= int(boolByte(mayBorrow))
+			c.borrowingReads -= int(boolByte(mayBorrow))
 		}()
-		c.checkSlaves.notify()
+		c.wakeSlaveWatcher.notify()
 	}
 	for c.isMaster && !c.termCommitted() && !c.blockedAlone() {
-		if c.quorum.lagging && !(mayBorrow && c.expectsLoan(since)) {
+		if c.quorum.lagging && !(mayBorrow && c.expectsLentVotes(since)) {
 			return ErrNoReplica
 		}
-		if err := c.await(ctx, &c.acks); err != nil {
+		if err := c.awaitCondition(ctx, &c.ackArrived); err != nil {
 			return err
 		}
 	}
@@ -342,19 +342,19 @@ func (c *master) awaitTerm(ctx context.Context, mayBorrow bool) error {
 	return nil
 }
 
-// loanFactor is how many times Config.SocketTimeout a reader waits for borrowed votes at most.
-const loanFactor = 25
+// lentVotesTimeoutFactor is how many times Config.SocketTimeout a reader waits for borrowed votes at most.
+const lentVotesTimeoutFactor = 25
 
-// expectsLoan reports whether a reader that has waited since the given time can still expect a commit with borrowed
+// expectsLentVotes reports whether a reader that has waited since the given time can still expect a commit with borrowed
 // votes.
-func (c *master) expectsLoan(since time.Duration) bool {
+func (c *master) expectsLentVotes(since time.Duration) bool {
 	possible := c.cfg.WhenAlone == AloneAllow && c.quorum.voters.Lendable > 0 && c.quorumInReach(true)
-	return possible && c.uptime()-since < loanFactor*c.cfg.SocketTimeout
+	return possible && c.uptime()-since < lentVotesTimeoutFactor*c.cfg.SocketTimeout
 }
 
 // blockedAlone reports whether this master has lost its slaves, and could go on alone if its settings allowed it.
 func (c *master) blockedAlone() bool {
-	lost := c.slavesInSync == 0 && c.uptime()-c.quorum.began > c.cfg.SocketTimeout
+	lost := c.slavesInSync == 0 && c.uptime()-c.quorum.beganAt > c.cfg.SocketTimeout
 	return c.cfg.WhenAlone == AloneBlock && lost && c.quorumInReach(true)
 }
 

@@ -53,7 +53,7 @@ func withVoters(slaves ...*instance) Voters {
 func (i *instance) lead(epoch uint64, slaves ...*instance) {
 	i.t.Helper()
 	for _, s := range slaves {
-		s.Follow(i.reign(epoch), i.Addr())
+		s.Follow(i.term(epoch), i.Addr())
 		i.awaitAck(s)
 	}
 }
@@ -192,7 +192,7 @@ func TestOnlyRecordsOfTheOwnTermCommit(t *testing.T) {
 			a.followers[slave] = struct{}{}
 			slave.noteCounted(n)
 			a.releaseCommitted()
-			counted = a.countedByQuorum(0)
+			counted = a.lastCountedByQuorum(0)
 			delete(a.followers, slave)
 		})
 		return counted
@@ -307,11 +307,11 @@ func TestVotesAreNeededOnlyIfTheSlaveIsBehind(t *testing.T) {
 		a.SetVoters(Voters{Seq: 1, Quorum: 2, Own: 1, Lendable: 1})
 		a.promote(1)
 		a.disk.save(false)
-		f := &follower{c: a.Cache, inSync: true, votes: 1, counted: a.Pos().N}
+		f := &follower{c: a.Cache, inSync: true, votes: 1, countedUpTo: a.Pos().N}
 		a.mu1(func(*replica) { a.followers[f], a.slavesInSync = struct{}{}, 1 })
 		a.pendingPut("k", "v")
 		if f.Acked = a.Pos().N; ownDiskHangs {
-			f.counted = f.Acked
+			f.countedUpTo = f.Acked
 		} else {
 			a.disk.save(false)
 		}

@@ -18,10 +18,10 @@ import (
 // updateMemoryLimit recomputes the memory limit for entries after a slave has connected or disconnected. It
 // uses the lowest limit among the master and its possible successors, so that the entries fit on all of them.
 func (c *master) updateMemoryLimit() {
-	c.entryLimit = c.cfg.entryLimit()
+	c.sharedEntryLimit = c.cfg.entryLimit()
 	for f := range c.followers {
 		if f.memoryLimit > 0 && !f.pull {
-			c.entryLimit = min(c.entryLimit, f.memoryLimit)
+			c.sharedEntryLimit = min(c.sharedEntryLimit, f.memoryLimit)
 		}
 	}
 }
@@ -35,7 +35,7 @@ func (f *follower) lacksRoom() bool {
 // reserved is the number of other entries that the caller is about to put in flight. A message in a map gets
 // only the room that the entries leave.
 func (t *table) checkRoom(c *master, key string, size, reserved int, message bool) error {
-	need, most := entryMemory(len(key), size), c.entryLimit
+	need, most := entryMemory(len(key), size), c.sharedEntryLimit
 	// Running work must be able to finish. So an entry in flight can always be rewritten at the same size,
 	// and new entries must leave a sixteenth of the memory free for it to grow.
 	if old := t.peek(key); old != nil && old.inFlight {
@@ -49,40 +49,40 @@ func (t *table) checkRoom(c *master, key string, size, reserved int, message boo
 	if need <= 0 {
 		return nil
 	}
-	if all := c.local.totals(); all.inFlight+need > most || message && all.kept()+need > most {
+	if all := c.local.totals(); all.inFlight+need > most || message && all.unevictable()+need > most {
 		return ErrNoMemory
 	}
 	return nil
 }
 
-// shrink evicts entries until the table's entry limit and the overall memory limit are met. It works in
+// evictToLimits evicts entries until the table's entry limit and the overall memory limit are met. It works in
 // batches, so that the caller can release the lock in between, and returns true if there may be more to
 // evict.
-func (c *master) shrink(t *table) (more bool) {
+func (c *master) evictToLimits(t *table) (more bool) {
 	for range sweepBatch {
-		e := t.nextOverLimit()
+		e := t.victimOverLimit()
 		if e == nil {
 			all := c.local.totals()
-			if all.memory <= c.entryLimit {
+			if all.memory <= c.sharedEntryLimit {
 				return false
 			}
 			if all.finishedMessages > 0 && c.writable {
-				full := c.local.named(DefaultName)
-				c.evict(full, full.nextMessage())
+				full := c.local.tableNamed(DefaultName)
+				c.evict(full, full.messageToEvict())
 				continue
 			}
-			full := c.local.fullest(c.writable)
-			if full != nil && full.keepsEntries() {
+			full := c.local.fullestTable(c.writable)
+			if full != nil && full.forbidsEviction() {
 				full = nil
 			}
-			orphansFirst := full == nil || full.maps != nil || all.finishedOrphans > c.entryLimit/orphanShare
+			orphansFirst := full == nil || full.maps != nil || all.finishedOrphans > c.sharedEntryLimit/orphanShareDivisor
 			if c.writable && orphansFirst && c.evictOrphan() {
 				continue
 			}
 			if full == nil {
 				return false
 			}
-			t, e = full, full.nextForMemory()
+			t, e = full, full.victimForMemory()
 		}
 		c.evict(t, e)
 	}
@@ -92,14 +92,14 @@ func (c *master) shrink(t *table) (more bool) {
 // mapRoom returns how much memory the entries of all maps may take.
 func (c *master) mapRoom() int64 {
 	if m := c.cfg.Maps; m != nil && m.Reserve {
-		return c.entryLimit - c.entryLimit/messageShare
+		return c.sharedEntryLimit - c.sharedEntryLimit/messageShareDivisor
 	}
-	return c.entryLimit
+	return c.sharedEntryLimit
 }
 
 // checkMapRoom returns an error if the map t must refuse an entry. old is what the key has now, or nil.
 func (c *master) checkMapRoom(t *table, old *entry, key string, size int) error {
-	need, isNew := entryMemory(len(key), size), old == nil || old.message
+	need, isNew := entryMemory(len(key), size), old == nil || old.isMessage
 	if !isNew {
 		if need -= old.memory(); need <= 0 || old.fits(size) {
 			return nil
@@ -112,19 +112,19 @@ func (c *master) checkMapRoom(t *table, old *entry, key string, size int) error 
 		why = fmt.Sprintf("it has %d entries; remove some, or raise failover.cache.max.entries", t.finishedEntries())
 	case strict && all.mapEntries+need > room:
 		why = fmt.Sprintf("the maps have room for %d KiB; remove entries, or raise failover.cache.max.bytes", room>>10)
-	case all.kept()+need > c.entryLimit && all.kept()-all.mapEntries > c.entryLimit-room && (strict || all.messages > all.finishedMessages):
+	case all.unevictable()+need > c.sharedEntryLimit && all.unevictable()-all.mapEntries > c.sharedEntryLimit-room && (strict || all.messages > all.finishedMessages):
 		why = "messages in flight take its room; finish some, or raise failover.cache.max.bytes"
 	default:
 		return nil
 	}
-	c.refused.add(c.uptime())
+	c.mapRefusals.add(c.uptime())
 	return fmt.Errorf("%w: %s", ErrMapFull, why)
 }
 
-// shrinkMaps evicts one batch of entries if a write has made the maps larger than their room.
-func (c *master) shrinkMaps() {
+// evictFromMaps evicts one batch of entries if a write has made the maps larger than their room.
+func (c *master) evictFromMaps() {
 	for i := 0; i < sweepBatch && c.local.totals().mapEntries > c.mapRoom(); i++ {
-		t := c.local.fullest(true)
+		t := c.local.fullestTable(true)
 		if t == nil {
 			return
 		}
@@ -134,11 +134,11 @@ func (c *master) shrinkMaps() {
 
 // evict evicts an entry or a finished message, and counts that.
 func (c *master) evict(t *table, e *entry) {
-	if t.maps != nil && !e.message {
+	if t.maps != nil && !e.isMessage {
 		c.countEvicted(1)
 	}
 	t.noteEviction(e)
-	c.drop(t, e, OpEvict)
+	c.removeAndLog(t, e, OpEvict)
 	c.counters.Evictions++
 }
 
@@ -149,8 +149,8 @@ func (c *master) evictOrphan() bool {
 	for len(r.orphanEvictionOrder) > 0 {
 		o := r.orphanEvictionOrder[0]
 		r.orphanEvictionOrder = r.orphanEvictionOrder[1:]
-		t := r.named(o.table)
-		if r.obsolete(o) || slices.ContainsFunc(t.orphans[o.key], func(x *orphan) bool { return x.inFlight }) {
+		t := r.tableNamed(o.table)
+		if r.isObsolete(o) || slices.ContainsFunc(t.orphans[o.key], func(x *orphan) bool { return x.inFlight }) {
 			continue
 		}
 		c.clearOrphans(t, o.key)
@@ -179,11 +179,11 @@ func (c *Cache) runExpiry(ctx context.Context) {
 // expireDue removes one batch of expired entries from a table, and reports whether it is done. The caller
 // releases the lock between batches.
 func (c *master) expireDue(t *table) (done bool) {
-	defer c.wake()
+	defer c.wakeReaders()
 	var expire func(*entry)
 	if c.writable || t.partial { // the master does not replicate all removals of a partial cache
 		expire = func(e *entry) { c.expire(t, e) }
-		if c.shrink(t) {
+		if c.evictToLimits(t) {
 			return false
 		}
 	}
@@ -203,9 +203,9 @@ func (l mapLoss) export(now time.Duration) MapLoss { return MapLoss{l.count, now
 // countTrimmed counts the entries that a new master had to leave out when it loaded its copy. They are not lost
 // before that, because a slave gets them again from its master.
 func (c *master) countTrimmed() {
-	if r := c.local; r.lost > 0 {
-		c.countEvicted(r.lost)
-		r.lost = 0
+	if r := c.local; r.trimmedMapEntries > 0 {
+		c.countEvicted(r.trimmedMapEntries)
+		r.trimmedMapEntries = 0
 	}
 }
 
@@ -215,26 +215,26 @@ const evictedKey = "ha/evicted"
 
 // evictions returns how many entries were evicted from maps.
 func (c *master) evictions() MapLoss {
-	if t := c.internal(); t != nil && t.peek(evictedKey) != nil {
+	if t := c.internalTable(); t != nil && t.peek(evictedKey) != nil {
 		e := t.peek(evictedKey)
 		count, _ := strconv.ParseUint(string(e.value()), 10, 64) // anything else counts as none
 		return MapLoss{count, age(e.created, c.now())}
 	}
-	return c.evicted.export(c.uptime())
+	return c.mapEvictions.export(c.uptime())
 }
 
 // countEvicted adds to the number of entries that were evicted from maps.
 func (c *master) countEvicted(more uint64) {
-	c.evicted = mapLoss{c.evictions().Count + more, c.uptime()}
-	if t := c.internal(); t != nil && c.writable {
-		c.store(t, evictedKey, strconv.AppendUint(nil, c.evicted.count, 10), c.now(), false)
+	c.mapEvictions = mapLoss{c.evictions().Count + more, c.uptime()}
+	if t := c.internalTable(); t != nil && c.writable {
+		c.putInternal(t, evictedKey, strconv.AppendUint(nil, c.mapEvictions.count, 10), c.now(), false)
 	}
 }
 
-// internal returns the table of the cache Maps.Internal, or nil if the log has none.
-func (c *core) internal() *table {
+// internalTable returns the table of the cache Maps.Internal, or nil if the log has none.
+func (c *core) internalTable() *table {
 	if m := c.cfg.Maps; m != nil {
-		if t := c.local.named(m.Internal); t != nil && t.declared {
+		if t := c.local.tableNamed(m.Internal); t != nil && t.declared {
 			return t
 		}
 	}

@@ -72,7 +72,7 @@ func TestReadsCountOnTheSlaves(t *testing.T) {
 	idle := func(cfg *Config) { cfg.Caches = []Spec{{Name: DefaultName, TimeToIdle: time.Hour}} }
 	a, b := start(t, "a", idle), start(t, "b", idle)
 	a.promote(1)
-	b.Follow(a.reign(1), a.Addr())
+	b.Follow(a.term(1), a.Addr())
 	a.put("used", "")
 	a.put("idle", "")
 	same(t, a, b)

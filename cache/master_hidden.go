@@ -9,14 +9,14 @@ import (
 // readers until it is committed. For that it keeps what the write has replaced. A write that nobody waits for,
 // [Named.Write], is visible at once.
 
-// hidden has the entries that uncommitted writes have replaced. Most versions are dropped before anybody reads, so
+// hiddenWrites has the entries that uncommitted writes have replaced. Most versions are dropped before anybody reads, so
 // they get into the map only when a reader needs it.
-type hidden struct {
-	first, last *priorVersion               // all versions, in the order of the log
-	unmapped    *priorVersion               // the first version that is not in the map yet; nil: all are
-	oldest      map[hiddenKey]*priorVersion // the committed version of each key that has uncommitted ones, see index
-	memory      int64
-	spare       []*priorVersion // dropped versions, whose memory is used again
+type hiddenWrites struct {
+	first, last    *priorVersion               // all versions, in the order of the log
+	firstUnindexed *priorVersion               // the first version that is not in the map yet; nil: all are
+	committedByKey map[hiddenKey]*priorVersion // the committed version of each key that has uncommitted ones, see index
+	memory         int64
+	spare          []*priorVersion // dropped versions, whose memory is used again
 }
 
 // These constants limit hidden.spare.
@@ -33,34 +33,34 @@ type hiddenKey struct {
 // priorVersion is a version of a key: an entry, or its absence, before a record changed it.
 type priorVersion struct {
 	hiddenKey
-	until  uint64 // number of that record
-	exists bool
-	entry  Entry
-	newer  *priorVersion // the next version of the same key
-	newest *priorVersion // the last version of the same key; valid in the oldest one only
-	next   *priorVersion // the next version of any key
+	replacedBy uint64 // number of that record
+	exists     bool
+	entry      Entry
+	newer      *priorVersion // the next version of the same key
+	newest     *priorVersion // the last version of the same key; valid in the oldest one only
+	next       *priorVersion // the next version of any key
 }
 
-// versionExtra is the bookkeeping overhead of one version, in bytes.
-const versionExtra = 256
+// versionOverhead is the bookkeeping overhead of one version, in bytes.
+const versionOverhead = 256
 
-func (v *priorVersion) memory() int64 { return int64(len(v.key)+len(v.entry.Value)) + versionExtra }
+func (v *priorVersion) memory() int64 { return int64(len(v.key)+len(v.entry.Value)) + versionOverhead }
 
-// hides reports whether writes to the table t that wait for their commit are hidden until then.
-func (c *master) hides(t *table) bool { return c.cfg.Quorum && t.spec.Synchronous }
+// hidesWrites reports whether writes to the table t that wait for their commit are hidden until then.
+func (c *master) hidesWrites(t *table) bool { return c.cfg.Quorum && t.spec.Synchronous }
 
 // hide keeps the entry old, which record n is about to replace or remove. old is nil if the key has no entry.
 func (c *master) hide(t *table, key string, old *entry, n uint64, now int64) {
 	h := &c.hidden
 	v := h.newVersion()
 	v.hiddenKey = hiddenKey{t, key}
-	v.until = n
+	v.replacedBy = n
 	if old != nil && !t.expired(old, now) {
 		v.exists = true
 		v.entry = t.export(old, key, append(v.entry.Value, old.value()...), now)
 	}
-	if h.unmapped == nil {
-		h.unmapped = v
+	if h.firstUnindexed == nil {
+		h.firstUnindexed = v
 	}
 	if h.first == nil {
 		h.first = v
@@ -72,7 +72,7 @@ func (c *master) hide(t *table, key string, old *entry, n uint64, now int64) {
 }
 
 // newVersion returns an empty version. Its value is empty, and not nil.
-func (h *hidden) newVersion() *priorVersion {
+func (h *hiddenWrites) newVersion() *priorVersion {
 	last := len(h.spare) - 1
 	if last < 0 {
 		return &priorVersion{entry: Entry{Value: []byte{}}}
@@ -83,39 +83,39 @@ func (h *hidden) newVersion() *priorVersion {
 }
 
 // index returns the committed version of each key that has uncommitted ones.
-func (h *hidden) index() map[hiddenKey]*priorVersion {
-	for ; h.unmapped != nil; h.unmapped = h.unmapped.next {
-		v := h.unmapped
-		if h.oldest == nil {
-			h.oldest = map[hiddenKey]*priorVersion{}
+func (h *hiddenWrites) index() map[hiddenKey]*priorVersion {
+	for ; h.firstUnindexed != nil; h.firstUnindexed = h.firstUnindexed.next {
+		v := h.firstUnindexed
+		if h.committedByKey == nil {
+			h.committedByKey = map[hiddenKey]*priorVersion{}
 		}
-		if oldest := h.oldest[v.hiddenKey]; oldest != nil {
+		if oldest := h.committedByKey[v.hiddenKey]; oldest != nil {
 			oldest.newest.newer = v
 			oldest.newest = v
 		} else {
 			v.newest = v
-			h.oldest[v.hiddenKey] = v
+			h.committedByKey[v.hiddenKey] = v
 		}
 	}
-	return h.oldest
+	return h.committedByKey
 }
 
-// reveal drops the versions that committed records have replaced.
-func (c *master) reveal() {
+// revealCommitted drops the versions that committed records have replaced.
+func (c *master) revealCommitted() {
 	h := &c.hidden
 	if h.first == nil {
 		return
 	}
-	for v := h.first; v != nil && c.isCommitted(v.until, forPut); v = h.first {
+	for v := h.first; v != nil && c.isCommitted(v.replacedBy, forPut); v = h.first {
 		switch {
-		case v == h.unmapped:
-			h.unmapped = v.next
-		case h.oldest[v.hiddenKey] != v: // a later write of the key was visible at once
+		case v == h.firstUnindexed:
+			h.firstUnindexed = v.next
+		case h.committedByKey[v.hiddenKey] != v: // a later write of the key was visible at once
 		case v.newer == nil:
-			delete(h.oldest, v.hiddenKey)
+			delete(h.committedByKey, v.hiddenKey)
 		default:
 			v.newer.newest = v.newest
-			h.oldest[v.hiddenKey] = v.newer
+			h.committedByKey[v.hiddenKey] = v.newer
 		}
 		h.memory -= v.memory()
 		h.first = v.next
@@ -133,12 +133,12 @@ func (c *master) reveal() {
 
 // revealAll ends all hiding, because this instance follows another master's log now.
 func (c *master) revealAll() {
-	c.hidden = hidden{}
+	c.hidden = hiddenWrites{}
 	c.logGrown.broadcast()
 }
 
 // committedVersion returns what readers see of a key that has hidden writes, and otherwise nil.
-func (h *hidden) committedVersion(t *table, key string) *priorVersion {
+func (h *hiddenWrites) committedVersion(t *table, key string) *priorVersion {
 	if h.first == nil {
 		return nil
 	}
@@ -146,29 +146,29 @@ func (h *hidden) committedVersion(t *table, key string) *priorVersion {
 }
 
 // visibleUpTo returns the number of the last record that a watcher may see.
-func (h *hidden) visibleUpTo() uint64 {
+func (h *hiddenWrites) visibleUpTo() uint64 {
 	if h.first == nil {
 		return math.MaxUint64
 	}
-	return h.first.until - 1
+	return h.first.replacedBy - 1
 }
 
-// places returns a place for each committed entry of the table t that has hidden writes, if wanted is true for it.
+// appendHiddenEntries returns a place for each committed entry of the table t that has hidden writes, if wanted is true for it.
 // The table itself may have no entry for such a key.
-func (h *hidden) places(found []place, t *table, wanted func(place, *Entry) bool) []place {
+func (h *hiddenWrites) appendHiddenEntries(found []bucket, t *table, wanted func(bucket, *Entry) bool) []bucket {
 	for _, v := range h.index() {
 		if v.t != t || !v.exists {
 			continue
 		}
-		if p := (place{hashOf(v.key), newEntry(v.key, 0)}); wanted(p, &v.entry) {
+		if p := (bucket{hashOf(v.key), newEntry(v.key, 0)}); wanted(p, &v.entry) {
 			found = append(found, p)
 		}
 	}
 	return found
 }
 
-// surplus returns how many more entries the table t has than readers see.
-func (h *hidden) surplus(t *table) (n int) {
+// extraEntries returns how many more entries the table t has than readers see.
+func (h *hiddenWrites) extraEntries(t *table) (n int) {
 	for _, v := range h.index() {
 		if v.t != t {
 			continue
@@ -188,18 +188,18 @@ func (h *hidden) surplus(t *table) (n int) {
 func (n *Named) awaitRoomToHide(ctx context.Context) (*table, error) {
 	c := n.c
 	for {
-		t, err := n.writable()
-		if err != nil || !c.hides(t) || c.hidden.memory < c.cfg.RingBytes {
+		t, err := n.writableTable()
+		if err != nil || !c.hidesWrites(t) || c.hidden.memory < c.cfg.RingBytes {
 			return t, err
 		}
-		if err := c.await(ctx, &c.roomFreed); err != nil {
+		if err := c.awaitCondition(ctx, &c.roomFreed); err != nil {
 			return nil, err
 		}
 	}
 }
 
 // mayBeInFlight reports whether the newest or the committed version of a key is in flight.
-func (h *hidden) mayBeInFlight(t *table, key string) bool {
+func (h *hiddenWrites) mayBeInFlight(t *table, key string) bool {
 	if e := t.peek(key); e != nil && e.inFlight {
 		return true
 	}

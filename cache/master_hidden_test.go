@@ -93,7 +93,7 @@ func TestHiddenWrites(t *testing.T) {
 					calls = append(calls, a.pendingWrites(map[string]string{"a": second})...)
 					a.wantVisible(visible(before))
 					a.mu1(func(*replica) { // the disk has only the first of the two
-						a.disk.storedN = between
+						a.disk.syncedUpTo = between
 						a.releaseCommitted()
 					})
 					a.wantVisible(visible(first))
@@ -102,8 +102,8 @@ func TestHiddenWrites(t *testing.T) {
 					for _, call := range calls {
 						ends(t, call, nil)
 					}
-					if h := a.hidden; h.memory != 0 || len(h.oldest) != 0 {
-						t.Errorf("%d versions with %d bytes are left", len(h.oldest), h.memory)
+					if h := a.hidden; h.memory != 0 || len(h.committedByKey) != 0 {
+						t.Errorf("%d versions with %d bytes are left", len(h.committedByKey), h.memory)
 					}
 				})
 			}
@@ -134,7 +134,7 @@ func TestWriteAfterHiddenPut(t *testing.T) {
 	a.pendingPut("a", "3")
 	a.wantVisible(map[string]string{"a": "2"})
 	a.mu1(func(*replica) {
-		a.disk.storedN = at.N
+		a.disk.syncedUpTo = at.N
 		a.releaseCommitted()
 	})
 	a.wantVisible(map[string]string{"a": "2", "b": "1"})
@@ -185,7 +185,7 @@ func TestWatchShowsOnlyCommittedWrites(t *testing.T) {
 		return waits
 	})
 	a.mu1(func(*replica) {
-		a.disk.storedN = first
+		a.disk.syncedUpTo = first
 		a.releaseCommitted()
 	})
 	if key := <-seen; key != "a" {
@@ -210,7 +210,7 @@ func TestHiddenVersionsAreBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if m := a.hidden.memory; m < limit || m > limit+size+2*versionExtra {
+	if m := a.hidden.memory; m < limit || m > limit+size+2*versionOverhead {
 		t.Errorf("the hidden versions take %d bytes, want %d and one more version at most", m, limit)
 	}
 	full := a.Pos()

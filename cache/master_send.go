@@ -32,11 +32,11 @@ func (f *follower) send(ctx context.Context) error {
 		c.mu.Lock()
 		c.counters.BytesSent += uint64(size)
 		f.sleeping, size = false, 0
-		if f.cursor.n < f.source.log.last && !f.awaitsCommit() {
+		if f.cursor.n < f.source.log.last && !f.holdsBackRecords() {
 			c.fillBatch()
 		}
 		if !f.closed {
-			out = f.next(due || f.owesCommitPoint(), late)
+			out = f.nextFrame(due || f.commitPointDue(), late)
 		}
 		if f.closed {
 			c.mu.Unlock()
@@ -95,9 +95,9 @@ const (
 	maxBatchDelay = time.Millisecond
 )
 
-// next returns the next frame to send, or a zero frame if there is none yet. If pingDue is true, it returns a
+// nextFrame returns the next frame to send, or a zero frame if there is none yet. If pingDue is true, it returns a
 // ping when there is nothing else to send. If flush is true, it does not wait for a batch to fill up.
-func (f *follower) next(pingDue, flush bool) (none outFrame) {
+func (f *follower) nextFrame(pingDue, flush bool) (none outFrame) {
 	c, r := f.c, f.source
 	f.wakeAt = 0
 	if f.NoCopy {
@@ -107,11 +107,11 @@ func (f *follower) next(pingDue, flush bool) (none outFrame) {
 		}
 	}
 	if w := f.snapshot; w != nil { // during a snapshot, alternate between snapshot frames and log frames
-		if w.turn = !w.turn && f.cursor.n < r.log.last; !w.turn {
-			return f.nextEntries()
+		if w.lastWasLog = !w.lastWasLog && f.cursor.n < r.log.last; !w.lastWasLog {
+			return f.nextSnapshotFrame()
 		}
 	}
-	if f.inSync && f.awaitsCommit() && !pingDue {
+	if f.inSync && f.holdsBackRecords() && !pingDue {
 		f.wakeAt = math.MaxInt64
 		return none
 	}
@@ -119,15 +119,15 @@ func (f *follower) next(pingDue, flush bool) (none outFrame) {
 	if f.inSync && f.Acked < f.cursor.n && !pingDue {
 		switch {
 		case len(c.putGroups) > 0 && f.witness: // commits go on without it, so one frame for each ack may be too little
-			if r.log.total-f.cursor.read < batchBytes {
-				f.wakeAt = f.cursor.read + batchBytes
+			if r.log.appendedBytes-f.cursor.bytesRead < batchBytes {
+				f.wakeAt = f.cursor.bytesRead + batchBytes
 				return none
 			}
 		case len(c.putGroups) > 0: // synchronous puts are waiting: send nothing before the ack (group commit)
 			f.wakeAt = math.MaxInt64
 			return none
-		case !flush && f.cursor.n < r.log.last && r.log.total-f.cursor.read < batchBytes:
-			f.wakeAt = f.cursor.read + batchBytes
+		case !flush && f.cursor.n < r.log.last && r.log.appendedBytes-f.cursor.bytesRead < batchBytes:
+			f.wakeAt = f.cursor.bytesRead + batchBytes
 			return none
 		}
 	}
@@ -140,7 +140,7 @@ func (f *follower) next(pingDue, flush bool) (none outFrame) {
 	}
 	l := recordsHeader{epoch: r.lastTerm().Epoch, first: first, count: count, now: c.now(), last: r.log.last}
 	if f.inSync { // confirm the slave's last ack: for some time after it, synchronous puts wait for this slave
-		l.echo = f.ackClock
+		l.confirmedAck = f.ackClock
 	}
 	header := f.header[frame.HeaderSize:]
 	switch {
@@ -148,7 +148,7 @@ func (f *follower) next(pingDue, flush bool) (none outFrame) {
 		if !f.pull || f.conn == nil && c.slavesInSync == 0 { // without slaves, the writes to the disk form the groups
 			c.closeGroup(f.cursor.n)
 		}
-		if c.batches() && f.conn != nil {
+		if c.isBatching() && f.conn != nil {
 			c.disk.wake.notify()
 		}
 		l.put(header)
@@ -197,13 +197,13 @@ func (f *follower) readAcks(r *frame.Reader) error {
 			}
 			f.handleAck(held, binary.BigEndian.Uint64(body[8:]), kept)
 		case frame.Nack:
-			var reign Reign
-			if _, err := binary.Decode(body, binary.BigEndian, &reign); err != nil {
+			var term Reign
+			if _, err := binary.Decode(body, binary.BigEndian, &term); err != nil {
 				return errMalformed
 			}
 			c.mu.Lock()
-			if c.writable && reign.Outranks(c.local.lastTerm()) {
-				c.emit(Event{Type: EventDeposed, Epoch: reign.Epoch, Peer: reign.Instance, Name: f.Name, Detail: "a slave has promised to follow a newer master"})
+			if c.writable && term.Outranks(c.local.lastTerm()) {
+				c.emit(Event{Type: EventDeposed, Epoch: term.Epoch, Peer: term.Instance, Name: f.Name, Detail: "a slave has promised to follow a newer master"})
 			}
 			c.mu.Unlock()
 			return nil
@@ -234,7 +234,7 @@ func (f *follower) handleAck(n, clock, kept uint64) {
 	}
 	c.checkCaughtUp(f, now)
 	c.releaseCommitted()
-	c.acks.broadcast()
+	c.ackArrived.broadcast()
 	switch {
 	case !f.sleeping:
 	case f.cursor.n < f.source.log.last:
@@ -247,10 +247,10 @@ func (f *follower) handleAck(n, clock, kept uint64) {
 // The master throttles puts when a slave lags. Otherwise the in-memory log would drop records that the slave
 // still needs, and the slave would need a snapshot.
 const (
-	throttleEvery   = 256                  // records between two lag checks; a large value is checked too
-	maxThrottle     = 2 * time.Millisecond // the longest pause after a put, plus the same time again for each throttleBytes of the value
-	throttleBytes   = 64 << 10
-	throttleSilence = 50 * time.Millisecond // a slave that has been silent for longer causes no throttling
+	throttleCheckRecords = 256                  // records between two lag checks; a large value is checked too
+	maxThrottle          = 2 * time.Millisecond // the longest pause after a put, plus the same time again for each throttleBytes of the value
+	throttleBytes        = 64 << 10
+	throttleSilence      = 50 * time.Millisecond // a slave that has been silent for longer causes no throttling
 )
 
 // throttle reports whether a put should pause because a slave lags by half the in-memory log or more. The next
@@ -258,11 +258,11 @@ const (
 // the put must pause for the full time.
 func (c *master) throttle(size int) (slowed bool, acked <-chan struct{}) {
 	r := &c.local.log
-	if r.last%throttleEvery != 0 && int64(size) < r.limit/64 || r.bytes < r.limit/2 || r.oldest == nil {
+	if r.last%throttleCheckRecords != 0 && int64(size) < r.limit/64 || r.memory < r.limit/2 || r.oldest == nil {
 		return false, nil
 	}
 	held := r.last - r.oldest.first + 1
-	held += held * uint64(max(0, r.limit-r.bytes)) / uint64(r.limit) // estimates how many records a full ring holds
+	held += held * uint64(max(0, r.limit-r.memory)) / uint64(r.limit) // estimates how many records a full ring holds
 	far := false
 	for f := range c.followers {
 		lag := r.last - f.Acked
@@ -274,14 +274,14 @@ func (c *master) throttle(size int) (slowed bool, acked <-chan struct{}) {
 		}
 	}
 	if slowed && !far {
-		acked = c.acks.next()
+		acked = c.ackArrived.next()
 	}
 	return slowed, acked
 }
 
-// owesCommitPoint reports whether a ping is due although the stream is busy. A ping has the digest of the last record,
+// commitPointDue reports whether a ping is due although the stream is busy. A ping has the digest of the last record,
 // so it can follow only that one.
-func (f *follower) owesCommitPoint() bool {
+func (f *follower) commitPointDue() bool {
 	caughtUp := f.inSync && f.cursor.n == f.source.log.last
-	return f.c.cfg.Quorum && caughtUp && f.c.uptime()-f.pingedAt >= committedEvery
+	return f.c.cfg.Quorum && caughtUp && f.c.uptime()-f.pingedAt >= commitPointInterval
 }

@@ -14,12 +14,12 @@ import (
 )
 
 const (
-	writeTimeout = 10 * time.Second
-	maxHello     = 16 << 10
-	maxWelcome   = 64 << 10 // largest answer to a hello, with the names of the caches and the history of terms
-	maxFollowers = 256
-	maxEpoch     = 1<<63 - 1 // greatest epoch that is accepted, the same as in heartbeats
-	chunkEntries = 128       // how many entries a loop handles before it releases the lock for a moment, so that writers can run
+	writeTimeout   = 10 * time.Second
+	maxHello       = 16 << 10
+	maxWelcome     = 64 << 10 // largest answer to a hello, with the names of the caches and the history of terms
+	maxFollowers   = 256
+	maxEpoch       = 1<<63 - 1 // greatest epoch that is accepted, the same as in heartbeats
+	entriesPerLock = 128       // how many entries a loop handles before it releases the lock for a moment, so that writers can run
 )
 
 // follower is the sender's state for one replication stream. The receiver is usually a slave. It can also be
@@ -32,7 +32,7 @@ type follower struct {
 	deadlineSetAt time.Time    // when the deadline for writing was last extended
 	header        [frame.HeaderSize + recordsHeaderSize + 32]byte
 	pingedAt      time.Duration // when the last ping was sent
-	chunk         []byte        // body of the previous snapshot frame; the next one uses the same memory
+	snapshotBuf   []byte        // body of the previous snapshot frame; the next one uses the same memory
 
 	Follower               // its fields InStep, Behind, Short, Snapshot and Silent are set by Cache.Status only
 	source        *replica // the copy that is sent, even if another one has replaced it in Cache.own
@@ -52,9 +52,9 @@ type follower struct {
 	snapshot *snapshotCursor // the snapshot that is under way; nil: none
 	closed   bool            // the stream has ended, or has to end
 
-	votes    int    // see Voters.Slaves; 0 once the slave has opened another stream
-	counted  uint64 // the slave's votes count for the records up to this number
-	complete bool   // kept has reached quorum.from
+	votes       int    // see Voters.Slaves; 0 once the slave has opened another stream
+	countedUpTo uint64 // the slave's votes count for the records up to this number
+	complete    bool   // kept has reached quorum.completeFrom
 
 	inSync       bool          // commits wait for this slave; see insync.go
 	ackClock     uint64        // when the slave sent its last ack, by the slave's clock
@@ -71,7 +71,7 @@ func (c *Cache) accept(ctx context.Context, raw net.Conn, start func(func())) {
 	end := func(err error) {
 		_ = conn.Close()
 		if ctx.Err() == nil {
-			c.rejects.reject(raw.RemoteAddr(), err)
+			c.rejectLog.reject(raw.RemoteAddr(), err)
 		}
 	}
 	if err := c.guard.Track(conn); err != nil {
@@ -184,30 +184,30 @@ func (c *Cache) handleHello(f *follower, kind frame.Kind, body []byte) (*welcome
 	case f.pull && (h.term.Instance != h.instance || h.term.Epoch > maxEpoch):
 		return nil, errMalformed // an instance can only begin a term of its own
 	case f.pull:
-		c.promise(h.term, h.name) // the peer is about to become master, so stop accepting older masters
+		c.promiseTerm(h.term, h.name) // the peer is about to become master, so stop accepting older masters
 	case h.mode == modeCompare && !h.term.Instance.IsZero():
 		f.checks, f.pull = true, true
-		return c.welcome(), nil
+		return c.newWelcome(), nil
 	case h.mode == modeCompare:
-		return c.serveCompare(f, h.term.Epoch)
+		return c.beginComparison(f, h.term.Epoch)
 	case h.mode == modeAsk && c.cfg.Answer != nil:
 		f.asks, f.pull = true, true
-		return c.welcome(), nil
+		return c.newWelcome(), nil
 	case h.mode == modeCall && c.cfg.Serve != nil && f.conn.Encrypted():
 		f.calls, f.pull = true, true
-		return c.welcome(), nil
+		return c.newWelcome(), nil
 	case h.mode != modeFollow:
 		return nil, errMalformed
 	}
 	r := c.local
 	f.source = r
-	w := c.welcome()
+	w := c.newWelcome()
 	w.fork = lastCommonRecord(r.terms, r.log.last, h.history, h.last)
 	switch {
 	case f.NoCopy:
 		f.cursor.n = r.log.last
 	case !h.needsSnapshot && h.last == w.fork && r.log.hasAllAfter(h.last):
-		f.cursor, f.Acked = r.log.at(h.last), h.last
+		f.cursor, f.Acked = r.log.cursorAfter(h.last), h.last
 	default:
 		f.beginSnapshot(w, h.resumes)
 		if tooOldToCompare(r.terms, h.history) {
@@ -233,8 +233,8 @@ func (c *Cache) handleHello(f *follower, kind frame.Kind, body []byte) (*welcome
 	return w, nil
 }
 
-// welcome describes this instance and its log, as the reply to a peer's hello message.
-func (c *core) welcome() *welcome {
+// newWelcome describes this instance and its log, as the reply to a peer's hello message.
+func (c *core) newWelcome() *welcome {
 	r := c.local
 	return &welcome{instance: c.cfg.Instance, name: c.cfg.Name, term: r.lastTerm(), last: r.log.last, now: c.now(), history: r.terms, inSync: r.inSync}
 }
@@ -248,11 +248,11 @@ func (c *master) removeFollower(f *follower) {
 		c.removeInSync(f, "its stream broke")
 		delete(c.followers, f)
 		c.updateMemoryLimit()
-	} // dropSilent removes a slave in sync later, because for a while the slave still relies on having every entry
+	} // dropSilentSlaves removes a slave in sync later, because for a while the slave still relies on having every entry
 	if !f.pull && !c.closed {
 		c.emit(Event{Type: EventBroken, Peer: f.Instance, Name: f.Name, Addr: f.Addr})
 	}
-	c.acks.broadcast()
+	c.ackArrived.broadcast()
 }
 
 // close closes the stream. The goroutines that serve the stream then unregister it.

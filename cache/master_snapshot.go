@@ -17,31 +17,31 @@ func (f *follower) beginSnapshot(w *welcome, resumes bool) {
 	r := f.source
 	w.snapshot, w.base, w.resumes = true, r.log.last, resumes
 	for _, t := range r.byIndex {
-		w.index = append(w.index, declared{t.spec.Name, t.partial})
+		w.caches = append(w.caches, cacheDeclaration{t.spec.Name, t.partial})
 		w.entries += uint64(t.len())
 	}
-	f.cursor = r.log.at(r.log.last)
+	f.cursor = r.log.cursorAfter(r.log.last)
 	f.snapshot = &snapshotCursor{table: -1, resumes: resumes}
 }
 
 // snapshotCursor is the progress of a snapshot that is being sent.
 type snapshotCursor struct {
-	begun    bool
-	orphans  []*orphan // entries of deposed masters that are still to be sent, including dropped ones
-	table    int       // index in replica.byIndex of the table that is being sent
-	slot     uint32    // slot of the next entry to send, in descending order; 0: the table is finished
-	turn     bool      // the last frame was from the log, so the next one is from the snapshot
-	resumes  bool      // the receiver first lists the entries that it already has
-	skip     skipList
-	compares bool // the receiver compares one cache with its own, and gets only the entries that differ
+	begun        bool
+	orphans      []*orphan // entries of deposed masters that are still to be sent, including dropped ones
+	table        int       // index in replica.byIndex of the table that is being sent
+	slot         uint32    // slot of the next entry to send, in descending order; 0: the table is finished
+	lastWasLog   bool      // the last frame was from the log, so the next one is from the snapshot
+	resumes      bool      // the receiver first lists the entries that it already has
+	skip         skipList
+	isComparison bool // the receiver compares one cache with its own, and gets only the entries that differ
 }
 
-// nextEntries builds the next frame of a snapshot. Unreplicated writes of former masters (orphans) come
+// nextSnapshotFrame builds the next frame of a snapshot. Unreplicated writes of former masters (orphans) come
 // first, and then the entries of each named cache. Changes made during the snapshot reach the receiver
 // through the replication log.
-func (f *follower) nextEntries() outFrame {
+func (f *follower) nextSnapshotFrame() outFrame {
 	c, r, w := f.c, f.source, f.snapshot
-	b := f.chunk[:0]
+	b := f.snapshotBuf[:0]
 	put := func(n uint64, rec *record) (fits bool) {
 		if fits = len(b) == 0 || len(b)+8+rec.size() <= segmentSize; fits {
 			b = rec.append(binary.BigEndian.AppendUint64(b, n))
@@ -50,7 +50,7 @@ func (f *follower) nextEntries() outFrame {
 	}
 	if !w.begun {
 		w.begun = true
-		for c.writable && c.shrink(r.tables[0]) { // evict until the entries fit into the receiver's memory
+		for c.writable && c.evictToLimits(r.tables[0]) { // evict until the entries fit into the receiver's memory
 			c.yieldLock(0)
 		}
 		for _, o := range r.orphans {
@@ -69,21 +69,21 @@ func (f *follower) nextEntries() outFrame {
 			if known != nil && known.n >= o.n { // the log may have brought a newer version of this entry
 				o, n = known, known.loggedAt
 			}
-			if t := r.named(o.table); t != nil && t.declared && (!o.dropped || known != nil && w.resumes) && !put(n, o.record(t.code)) {
+			if t := r.tableNamed(o.table); t != nil && t.declared && (!o.dropped || known != nil && w.resumes) && !put(n, o.record(t.cacheIndex)) {
 				break
 			}
 			w.orphans = w.orphans[1:]
 			continue
 		}
 		if w.slot == 0 {
-			if w.compares || w.table+1 >= len(r.byIndex) {
+			if w.isComparison || w.table+1 >= len(r.byIndex) {
 				break
 			}
 			w.table++
 			w.slot = r.byIndex[w.table].slots.end - 1
 			continue
 		}
-		if e := r.byIndex[w.table].slots.at(w.slot).e; e != nil && e.n != 0 && !w.skip.has(e, w.compares) {
+		if e := r.byIndex[w.table].slots.at(w.slot).e; e != nil && e.n != 0 && !w.skip.has(e, w.isComparison) {
 			rec := record{op: OpPut, cache: uint8(w.table), flags: boolByte(e.inFlight) * flagInFlight, created: e.created, key: bytesOf(e.key()), value: e.value()}
 			if !put(e.n, &rec) {
 				break
@@ -99,7 +99,7 @@ func (f *follower) nextEntries() outFrame {
 		kind, b = frame.Snapped, binary.BigEndian.AppendUint64(b, r.log.last)
 		f.snapshot = nil
 	}
-	f.chunk = b
+	f.snapshotBuf = b
 	return outFrame{kind: kind, body: b}
 }
 
@@ -107,20 +107,20 @@ func (f *follower) nextEntries() outFrame {
 // the record numbers of the entries that it already has, and the sender skips those. At the end, the sender
 // reports which of them no longer exist, and the receiver removes them.
 
-// numbersSize is the maximum size of a frame that lists record numbers, in bytes. It must not exceed
+// maxNumbersFrame is the maximum size of a frame that lists record numbers, in bytes. It must not exceed
 // maxHello, because these frames are sent during the handshake.
-const numbersSize = 8 << 10
+const maxNumbersFrame = 8 << 10
 
-// maxNumbers is the maximum number of entries that a resumed snapshot skips. If the receiver already has
+// maxReusedEntries is the maximum number of entries that a resumed snapshot skips. If the receiver already has
 // more, the rest are sent again. It is a variable so that tests can lower it.
-var maxNumbers = 8 << 20
+var maxReusedEntries = 8 << 20
 
 // appendNumbers encodes ascending record numbers, each as the difference from the previous one, until a frame
 // is full. It returns the remaining numbers.
 func appendNumbers(b []byte, all []uint64) (_ []byte, rest []uint64) {
 	last := uint64(0)
 	for i, n := range all {
-		if len(b) > numbersSize-binary.MaxVarintLen64 {
+		if len(b) > maxNumbersFrame-binary.MaxVarintLen64 {
 			return b, all[i:]
 		}
 		b = binary.AppendUvarint(b, n-last)
@@ -198,7 +198,7 @@ func (f *follower) readReused(r *frame.Reader) error {
 			return nil
 		case kind != frame.Held:
 			return fmt.Errorf("%w: a frame of kind %d came before the end of the list of entries", errMalformed, kind)
-		case len(s.numbers) > maxNumbers:
+		case len(s.numbers) > maxReusedEntries:
 			continue
 		}
 		if s.numbers, err = parseNumbers(s.numbers, body); err != nil {

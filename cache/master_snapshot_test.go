@@ -34,18 +34,18 @@ func TestOrphanDroppedDuringSnapshot(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := stream{incoming: newReplica(&c.cfg)}
-	for i, d := range w.index {
+	for i, d := range w.caches {
 		if err := s.incoming.declare(uint8(i), d.name, d.partial); err != nil {
 			t.Fatal(err)
 		}
 	}
 	s.incoming.log.restart(w.base)
 	for dropped := false; ; {
-		p := f.next(false, false)
+		p := f.nextFrame(false, false)
 		switch {
 		case p.kind == 0 || p.kind == frame.Snapped:
-			want := c.local.named(DefaultName)
-			got := s.incoming.named(DefaultName)
+			want := c.local.tableNamed(DefaultName)
+			got := s.incoming.tableNamed(DefaultName)
 			if len(got.orphans) != 1 || len(want.orphans) != 1 {
 				t.Errorf("the slave has %d orphans, the master %d; want 1", len(got.orphans), len(want.orphans))
 			}
@@ -56,7 +56,7 @@ func TestOrphanDroppedDuringSnapshot(t *testing.T) {
 				dropped = true
 				for _, key := range keys[1:] {
 					c.local.log.append(&record{op: opDropOrphan, cache: 0, key: bytesOf(key)})
-					c.local.named(DefaultName).dropOrphans(key)
+					c.local.tableNamed(DefaultName).dropOrphans(key)
 				}
 			}
 		case p.kind == frame.Live:

@@ -10,7 +10,7 @@ import (
 // commitGroup is a batch of synchronous puts that wait for the same ack from the slaves (group commit). While one
 // group waits, new puts collect in the next. A call of [Cache.Held] gets a group of its own.
 type commitGroup struct {
-	n          uint64 // number of the last log record of the puts in this group
+	lastRecord uint64 // number of the last log record of the puts in this group
 	waiters    int    // number of callers that still wait for the group
 	closed     bool   // the frame with the group's records was made, so further puts need a new group
 	mayBeAlone bool   // this call of Held may succeed without a slave
@@ -58,11 +58,11 @@ func (c *master) joinGroup(n uint64) *commitGroup {
 	if last := len(c.putGroups) - 1; last < 0 || c.putGroups[last].closed {
 		c.putGroups = append(c.putGroups, &commitGroup{done: make(chan struct{})})
 		if c.slavesInSync == 0 && len(c.putGroups) == 1 {
-			c.checkSlaves.notify()
+			c.wakeSlaveWatcher.notify()
 		}
 	}
 	g := c.putGroups[len(c.putGroups)-1]
-	g.n = n
+	g.lastRecord = n
 	g.waiters++
 	return g
 }
@@ -70,7 +70,7 @@ func (c *master) joinGroup(n uint64) *commitGroup {
 // closeGroup is called when the log records up to number n are about to be sent. If they include all puts of
 // the newest commit group, it closes that group, so that later puts start a new one.
 func (c *master) closeGroup(n uint64) {
-	if last := len(c.putGroups) - 1; last >= 0 && c.putGroups[last].n <= n {
+	if last := len(c.putGroups) - 1; last >= 0 && c.putGroups[last].lastRecord <= n {
 		c.putGroups[last].closed = true
 	}
 }
@@ -82,14 +82,14 @@ func (c *master) releaseCommitted() {
 	}
 	c.advanceCommit(c.minAcked())
 	released := 0
-	for len(c.putGroups) > 0 && c.isCommitted(c.putGroups[0].n, forPut) {
+	for len(c.putGroups) > 0 && c.isCommitted(c.putGroups[0].lastRecord, forPut) {
 		released += c.putGroups[0].waiters
 		close(c.putGroups[0].done)
 		c.putGroups[0] = nil
 		c.putGroups = c.putGroups[1:]
 	}
 	if released += c.endHolds(); released > 0 {
-		c.nextBatch(released)
+		c.startNextBatch(released)
 	}
 	if c.cfg.Quorum {
 		c.updateCommitState()
@@ -112,7 +112,7 @@ func (c *Cache) Held(ctx context.Context, at Pos) error { return c.hold(ctx, at,
 func (c *Cache) HeldOrAlone(ctx context.Context, at Pos) error { return c.hold(ctx, at, true) }
 
 func (c *master) hold(ctx context.Context, at Pos, alone bool) error {
-	if !c.synchronous && !c.commitsAloneOnDisk() {
+	if !c.synchronous && !c.isAloneWithDisk() {
 		c.noteReliance()
 	}
 	c.mu.Lock()
@@ -121,7 +121,7 @@ func (c *master) hold(ctx context.Context, at Pos, alone bool) error {
 		return fmt.Errorf("%w: the record was written in an earlier term (epoch %d); %w",
 			ErrNotMaster, at.Epoch, ErrOutcome)
 	}
-	return c.holdUnlock(ctx, at.N, alone && c.cfg.WhenAlone == AloneAllow)
+	return c.holdAndUnlock(ctx, at.N, alone && c.cfg.WhenAlone == AloneAllow)
 }
 
 // Flush waits until every write made before the call is committed. It fails with [ErrNoReplica] if too few slaves
@@ -131,16 +131,16 @@ func (c *master) hold(ctx context.Context, at Pos, alone bool) error {
 // not prove that this instance is still the master, or that earlier reads were up to date.
 func (c *Cache) Flush(ctx context.Context) error {
 	c.mu.Lock()
-	return c.holdUnlock(ctx, c.local.log.last, false)
+	return c.holdAndUnlock(ctx, c.local.log.last, false)
 }
 
-// holdUnlock waits until record n is committed. The caller holds the mutex, which holdUnlock releases.
-func (c *master) holdUnlock(ctx context.Context, n uint64, alone bool) error {
+// holdAndUnlock waits until record n is committed. The caller holds the mutex, which holdAndUnlock releases.
+func (c *master) holdAndUnlock(ctx context.Context, n uint64, alone bool) error {
 	if !c.isMaster {
 		defer c.mu.Unlock()
 		return c.notMasterError()
 	}
-	h := &commitGroup{n: n, waiters: 1, mayBeAlone: alone, done: make(chan struct{})}
+	h := &commitGroup{lastRecord: n, waiters: 1, mayBeAlone: alone, done: make(chan struct{})}
 	possible := c.holdError(h) == nil
 	if possible && c.isCommitted(n, forHold) { // a caller that need not wait must not end the batching
 		c.mu.Unlock()
@@ -150,10 +150,10 @@ func (c *master) holdUnlock(ctx context.Context, n uint64, alone bool) error {
 	c.holds = append(c.holds, h)
 	if !possible || !c.expectsAcks() { // looking at all holds for each new one would make a batch quadratic
 		if c.releaseCommitted(); len(c.holds) == 1 {
-			c.checkSlaves.notify()
+			c.wakeSlaveWatcher.notify()
 		}
 	}
-	c.wake()
+	c.wakeReaders()
 	c.mu.Unlock()
 	return c.awaitAcks(ctx, h, nil)
 }
@@ -174,10 +174,10 @@ func (c *master) endHolds() (ended int) {
 		} else {
 			h.err = c.holdError(h)
 		}
-		over := h.err != nil || c.isCommitted(h.n, forHold)
+		over := h.err != nil || c.isCommitted(h.lastRecord, forHold)
 		if over {
 			close(h.done)
-			ended += int(boolByte(last == nil || last.n != h.n))
+			ended += int(boolByte(last == nil || last.lastRecord != h.lastRecord))
 		}
 		last = h
 		return over
@@ -231,7 +231,7 @@ func (c *Cache) Acked(ctx context.Context, id InstanceID, n uint64) error {
 				return nil
 			}
 		}
-		if err := c.await(ctx, &c.acks); err != nil {
+		if err := c.awaitCondition(ctx, &c.ackArrived); err != nil {
 			return err
 		}
 	}
@@ -255,7 +255,7 @@ func (c *master) awaitVisible(ctx context.Context, r *replica, changes []Change)
 			return 0, ErrLagged
 		case changes[0].N <= upTo:
 			return sort.Search(len(changes), func(i int) bool { return changes[i].N > upTo }), nil
-		case c.await(ctx, &c.logGrown) != nil:
+		case c.awaitCondition(ctx, &c.logGrown) != nil:
 			return 0, nil
 		}
 	}

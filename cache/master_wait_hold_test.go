@@ -96,7 +96,7 @@ func TestHeldNeedsALoan(t *testing.T) {
 	a.promote(1)
 	await(t, "the copies lag", func() bool { return a.Commits().Lagging })
 	a.put("k", "v")
-	a.dropSilent()
+	a.dropSilentSlaves()
 	if a.Commits().Needed {
 		t.Error("the master needs a loan for an asynchronous put")
 	}

@@ -46,7 +46,7 @@ func TestRemoveOfTheAbsent(t *testing.T) {
 	block := func(cfg *Config) { synchronous(cfg); cfg.WhenAlone = AloneBlock }
 	a, b := start(t, "a", block), start(t, "b", block)
 	a.promote(1)
-	b.Follow(a.reign(1), a.Addr())
+	b.Follow(a.term(1), a.Addr())
 	if err := a.named().Put(t.Context(), "k", nil); err != nil {
 		t.Fatal(err)
 	}
@@ -82,7 +82,7 @@ func TestMinInStep(t *testing.T) {
 	two := func(cfg *Config) { synchronous(cfg); cfg.WhenAlone, cfg.MinInStep = AloneBlock, 2 }
 	a, b, c := start(t, "a", two), start(t, "b", two), start(t, "c", two)
 	a.promote(1)
-	b.Follow(a.reign(1), a.Addr())
+	b.Follow(a.term(1), a.Addr())
 	await(t, "b in sync", func() bool { return a.saw(EventInStep) == 1 })
 	done := make(chan error, 1)
 	go func() { done <- a.named().Put(t.Context(), "k", nil) }()
@@ -92,7 +92,7 @@ func TestMinInStep(t *testing.T) {
 		t.Fatalf("returned with one copy: %v", err)
 	default:
 	}
-	c.Follow(a.reign(1), a.Addr())
+	c.Follow(a.term(1), a.Addr())
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
@@ -106,8 +106,8 @@ func TestMinInStep(t *testing.T) {
 func TestASlaveThatIsLostIsLeftOut(t *testing.T) {
 	a, b, c := start(t, "a", synchronous), start(t, "b", synchronous), start(t, "c", synchronous)
 	a.promote(1)
-	b.Follow(a.reign(1), a.Addr())
-	c.Follow(a.reign(1), a.Addr())
+	b.Follow(a.term(1), a.Addr())
+	c.Follow(a.term(1), a.Addr())
 	await(t, "both in sync", func() bool { return a.saw(EventInStep) == 2 })
 	b.stop()
 	a.put("k", "v")
@@ -138,7 +138,7 @@ func TestADeposedMastersPutsFail(t *testing.T) {
 	done := make(chan error, 1)
 	go func() { done <- a.named().Put(t.Context(), "k", nil) }()
 	await(t, "the put waits", func() bool { return a.Pos().N > 2 })
-	a.Follow(b.reign(2), b.Addr())
+	a.Follow(b.term(2), b.Addr())
 	if err := <-done; !errors.Is(err, ErrNotMaster) {
 		t.Fatal(err)
 	}
@@ -178,7 +178,7 @@ func TestPutsThatTimedOutLeaveNothing(t *testing.T) {
 	a := start(t, "a", func(cfg *Config) { synchronous(cfg); cfg.WhenAlone, cfg.MinInStep = AloneBlock, 2 })
 	b := start(t, "b", synchronous)
 	a.promote(1)
-	b.Follow(a.reign(1), a.Addr())
+	b.Follow(a.term(1), a.Addr())
 	await(t, "b in sync", func() bool { return a.saw(EventInStep) == 1 })
 	over, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -2,9 +2,9 @@ package cache
 
 import "strings"
 
-// store logs and stores a value that the master writes of its own accord, whatever the limits.
-func (c *master) store(t *table, key string, value []byte, created int64, inFlight bool) {
-	r := record{op: OpPut, cache: t.code, created: created, key: bytesOf(key), value: value}
+// putInternal logs and stores a value that the master writes of its own accord, whatever the limits.
+func (c *master) putInternal(t *table, key string, value []byte, created int64, inFlight bool) {
+	r := record{op: OpPut, cache: t.cacheIndex, created: created, key: bytesOf(key), value: value}
 	if inFlight {
 		r.flags = flagInFlight
 	}
@@ -12,11 +12,11 @@ func (c *master) store(t *table, key string, value []byte, created int64, inFlig
 	t.set(t.peek(key), key, value, c.local.log.append(&r), created, inFlight)
 }
 
-// drop removes an entry and logs the removal as the given operation, such as OpEvict. It returns the number
+// removeAndLog removes an entry and logs the removal as the given operation, such as OpEvict. It returns the number
 // of the log record, or 0 if the removal is not replicated.
-func (c *master) drop(t *table, e *entry, op Op) uint64 {
+func (c *master) removeAndLog(t *table, e *entry, op Op) uint64 {
 	number := c.logRemoval(t, e.key(), op)
-	if number != 0 && c.hidden.first != nil && c.hides(t) { // the write that has caused an eviction may yet be undone
+	if number != 0 && c.hidden.first != nil && c.hidesWrites(t) { // the write that has caused an eviction may yet be undone
 		c.hide(t, strings.Clone(e.key()), e, number, c.now())
 	}
 	t.remove(e)
@@ -30,33 +30,33 @@ func (c *master) logRemoval(t *table, key string, op Op) uint64 {
 		return 0
 	}
 	c.local.saveDigests(c.local.log.last)
-	return c.local.log.append(&record{op: op, cache: t.code, created: c.now(), key: bytesOf(key)})
+	return c.local.log.append(&record{op: op, cache: t.cacheIndex, created: c.now(), key: bytesOf(key)})
 }
 
 func (c *master) expire(t *table, e *entry) {
-	c.drop(t, e, OpExpire)
+	c.removeAndLog(t, e, OpExpire)
 	c.counters.Expirations++
 }
 
 // recordRead resets an entry's idle time on the master. It also replicates the read, but at most once every
 // Spec.TimeToIdle/8.
 func (c *master) recordRead(t *table, e *entry, now int64) {
-	e.used = now
-	if w := t.readPeriod(now); w != e.reported && e.n != 0 && !e.inFlight {
-		e.reported = w
-		c.local.log.append(&record{op: opDropOrphan, cache: t.code, created: now, value: bytesOf(e.key())})
-		c.wake()
+	e.usedAt = now
+	if w := t.readPeriod(now); w != e.readPeriod && e.n != 0 && !e.inFlight {
+		e.readPeriod = w
+		c.local.log.append(&record{op: opDropOrphan, cache: t.cacheIndex, created: now, value: bytesOf(e.key())})
+		c.wakeReaders()
 	}
 }
 
 // moveAside copies a message to its side key, because an entry is about to take its place.
 func (c *master) moveAside(t *table, e *entry) {
-	c.store(t, sideKey(e.key()), e.value(), e.created, e.inFlight)
+	c.putInternal(t, sideKey(e.key()), e.value(), e.created, e.inFlight)
 }
 
 // dropStaleSide removes a message from its side key, because it is about to be written under its id.
 func (c *master) dropStaleSide(t *table, id string) {
-	if e := t.peek(sideKey(id)); e != nil && e.message {
+	if e := t.peek(sideKey(id)); e != nil && e.isMessage {
 		c.logRemoval(t, e.key(), OpRemove)
 		t.remove(e)
 	}

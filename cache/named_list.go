@@ -10,8 +10,8 @@ import (
 
 // Walk copies entries in batches, and releases the lock in between. These are the limits of one batch.
 const (
-	pieceSize  = 512
-	pieceBytes = 1 << 20
+	walkBatchEntries = 512
+	walkBatchBytes   = 1 << 20
 )
 
 // WalkOrder returns an id for the order in which [Named.Walk] visits entries. The order changes with each
@@ -28,9 +28,9 @@ func WalkOrder() string {
 // start at the beginning, pass "".
 func (n *Named) Walk(after string, each func(*Entry) bool) {
 	from := walkStart(after)
-	var found []place
-	for part := int(from.hash >> partShift); part < parts; {
-		if found, part = n.nextBatch(found[:0], part, from); !n.visit(found, each) {
+	var found []bucket
+	for part := int(from.hash >> shardShift); part < shardCount; {
+		if found, part = n.nextBatch(found[:0], part, from); !n.visitBatch(found, each) {
 			return
 		}
 	}
@@ -38,8 +38,8 @@ func (n *Named) Walk(after string, each func(*Entry) bool) {
 
 // walkStart returns the index position at which a walk resumes, given the last key visited. An empty key
 // means the beginning.
-func walkStart(after string) place {
-	from := place{0, newEntry(after, 0)}
+func walkStart(after string) bucket {
+	from := bucket{0, newEntry(after, 0)}
 	if after != "" {
 		from.hash = hashOf(after)
 	}
@@ -55,35 +55,35 @@ func (n *Named) WalkInFlight(after string, each func(*Entry) bool) {
 // skip returns true. The cache may be locked while skip runs, so skip must be quick, must not call the cache, and must
 // neither change nor retain the value.
 func (n *Named) WalkInFlightExcept(after string, skip func(value []byte) bool, each func(*Entry) bool) {
-	var found []place
+	var found []bucket
 	n.c.mu.Lock()
 	n.c.adoptPending()
 	for i, slot := range slices.Clone(n.table().inFlight) {
 		n.c.yieldLock(uint32(i))
 		if t := n.table(); slot < t.slots.end { // a snapshot may have replaced the table
 			if e := t.slots.at(slot).e; e != nil && e.inFlight && !skip(e.value()) {
-				found = append(found, place{hashOf(e.key()), e})
+				found = append(found, bucket{hashOf(e.key()), e})
 			}
 		}
 	}
-	found = n.c.hidden.places(found, n.table(), func(_ place, e *Entry) bool { return e.InFlight })
+	found = n.c.hidden.appendHiddenEntries(found, n.table(), func(_ bucket, e *Entry) bool { return e.InFlight })
 	n.c.mu.Unlock()
 	from := walkStart(after)
-	found = slices.DeleteFunc(found, func(p place) bool { return p.compare(from) <= 0 })
-	n.visit(found, func(e *Entry) bool { return !e.InFlight || skip(e.Value) || each(e) })
+	found = slices.DeleteFunc(found, func(p bucket) bool { return p.compare(from) <= 0 })
+	n.visitBatch(found, func(e *Entry) bool { return !e.InFlight || skip(e.Value) || each(e) })
 }
 
-// visit sorts a batch of entries and passes them to Walk's callback. It returns false if the callback stopped
+// visitBatch sorts a batch of entries and passes them to Walk's callback. It returns false if the callback stopped
 // the walk.
-func (n *Named) visit(found []place, each func(*Entry) bool) bool {
-	slices.SortFunc(found, place.compare)
-	found = slices.CompactFunc(found, func(a, b place) bool { return a.compare(b) == 0 })
+func (n *Named) visitBatch(found []bucket, each func(*Entry) bool) bool {
+	slices.SortFunc(found, bucket.compare)
+	found = slices.CompactFunc(found, func(a, b bucket) bool { return a.compare(b) == 0 })
 	var piece []Entry
 	values := []byte{} // no value may be nil, because nil means "no entry" to Swap
 	for len(found) > 0 {
 		piece, values, found = n.copyBatch(piece[:0], values[:0], found)
 		for i := range piece {
-			if e := &piece[i]; !n.omits(e.Key, e.Value) && !each(e) {
+			if e := &piece[i]; !n.hidesMessage(e.Key, e.Value) && !each(e) {
 				return false
 			}
 		}
@@ -91,36 +91,36 @@ func (n *Named) visit(found []place, each func(*Entry) bool) bool {
 	return true
 }
 
-// nextBatch appends Walk's next batch of entries to found, and returns the index shard to scan next. It omits
+// startNextBatch appends Walk's next batch of entries to found, and returns the index shard to scan next. It omits
 // the entries that the walk has already passed.
-func (n *Named) nextBatch(found []place, part int, from place) ([]place, int) {
+func (n *Named) nextBatch(found []bucket, part int, from bucket) ([]bucket, int) {
 	n.c.mu.Lock()
 	defer n.c.mu.Unlock()
 	x := n.table().index
 	first := part
-	for ; part < parts && len(found) < pieceSize; part++ {
-		for _, p := range x.parts[part].places {
+	for ; part < shardCount && len(found) < walkBatchEntries; part++ {
+		for _, p := range x.shards[part].buckets {
 			if p.e != nil && p.compare(from) > 0 {
 				found = append(found, p)
 			}
 		}
 	}
-	inBatch := func(p place, _ *Entry) bool {
-		at := int(p.hash >> partShift)
+	inBatch := func(p bucket, _ *Entry) bool {
+		at := int(p.hash >> shardShift)
 		return at >= first && at < part && p.compare(from) > 0
 	}
-	return n.c.hidden.places(found, n.table(), inBatch), part
+	return n.c.hidden.appendHiddenEntries(found, n.table(), inBatch), part
 }
 
 // copyBatch copies one batch of the entries in found to list, and returns the rest of found. The copied
 // values share buf. Each key is allocated separately, so that retaining a key does not keep buf alive.
-func (n *Named) copyBatch(list []Entry, buf []byte, found []place) ([]Entry, []byte, []place) {
+func (n *Named) copyBatch(list []Entry, buf []byte, found []bucket) ([]Entry, []byte, []bucket) {
 	c := n.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	t := n.table()
 	now := c.now()
-	for len(found) > 0 && len(list) < pieceSize && len(buf) < pieceBytes {
+	for len(found) > 0 && len(list) < walkBatchEntries && len(buf) < walkBatchBytes {
 		// Look the entry up again, because it may have moved or been removed.
 		e := t.index.find(found[0].hash, found[0].e.key())
 		v := c.hidden.committedVersion(t, found[0].e.key())
@@ -211,7 +211,7 @@ func (n *Named) inFlightKeys() []string {
 	for _, slot := range t.inFlight {
 		keys = append(keys, strings.Clone(t.slots.at(slot).e.key()))
 	}
-	for _, p := range n.c.hidden.places(nil, t, func(_ place, e *Entry) bool { return e.InFlight }) {
+	for _, p := range n.c.hidden.appendHiddenEntries(nil, t, func(_ bucket, e *Entry) bool { return e.InFlight }) {
 		if e := t.peek(p.e.key()); e == nil || !e.inFlight {
 			keys = append(keys, strings.Clone(p.e.key()))
 		}

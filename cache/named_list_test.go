@@ -47,8 +47,8 @@ func TestWalkInParts(t *testing.T) {
 
 // Keys of one hash are told apart by their names, also where a part ends.
 func TestWalkOrderOfEqualHashes(t *testing.T) {
-	all := []place{{7, newEntry("b", 0)}, {7, newEntry("a", 0)}, {6, newEntry("c", 0)}}
-	slices.SortFunc(all, place.compare)
+	all := []bucket{{7, newEntry("b", 0)}, {7, newEntry("a", 0)}, {6, newEntry("c", 0)}}
+	slices.SortFunc(all, bucket.compare)
 	if got := all[0].e.key() + all[1].e.key() + all[2].e.key(); got != "cab" {
 		t.Error(got)
 	}
@@ -58,7 +58,7 @@ func TestWalkOrderOfEqualHashes(t *testing.T) {
 func TestOrphansAreCopies(t *testing.T) {
 	x := newReplica(&Config{Caches: []Spec{{Name: DefaultName}}, RingBytes: 1 << 20})
 	rec := (&orphan{orphanID: orphanID{key: "k", term: Reign{Epoch: 1}}, value: []byte("v"), n: 1}).record(0)
-	if err := x.keepOrphan(x.tables[0], rec, 1); err != nil {
+	if err := x.addOrphan(x.tables[0], rec, 1); err != nil {
 		t.Fatal(err)
 	}
 	n := &Named{c: newCache(Config{}), name: x.tables[0].spec.Name}

@@ -18,8 +18,8 @@ type Maps struct {
 // IsInternal reports whether this is the cache that Maps.Internal names.
 func (n *Named) IsInternal() bool { return n.c.cfg.Maps != nil && n.c.cfg.Maps.Internal == n.name }
 
-// messageShare is the part of the room for entries that Maps.Reserve keeps free.
-const messageShare = 8
+// messageShareDivisor is the part of the room for entries that Maps.Reserve keeps free.
+const messageShareDivisor = 8
 
 // ErrMapFull says that an entry does not fit into a map, see [Maps]. It wraps [ErrFull].
 var ErrMapFull error = mapFull{}
@@ -80,8 +80,8 @@ func (n *Named) Replaces(key string, value []byte) bool {
 // still report the eviction or removal of a key that the view does not have.
 func (n *Named) Map() *Named { return &Named{c: n.c, name: n.name, isMap: true} }
 
-// omits reports whether this view leaves out a key with that value.
-func (n *Named) omits(key string, value []byte) bool {
+// hidesMessage reports whether this view leaves out a key with that value.
+func (n *Named) hidesMessage(key string, value []byte) bool {
 	maps := n.c.cfg.Maps
 	return n.isMap && maps != nil && n.name == DefaultName && maps.isMessage(key, value)
 }

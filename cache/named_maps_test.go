@@ -46,7 +46,7 @@ func TestMessagesNeverCostAnEntry(t *testing.T) {
 			t.Run(fmt.Sprint(name, " NoEviction=", noEviction), func(t *testing.T) {
 				a, b := start(t, "a", asMaps(noEviction)), start(t, "b", asMaps(noEviction))
 				a.promote(1)
-				b.Follow(a.reign(1), a.Addr())
+				b.Follow(a.term(1), a.Addr())
 				m, _ := a.Named(name)
 				if err := fillMap(a, m); errors.Is(err, ErrMapFull) != noEviction {
 					t.Fatalf("the put into a full map returned %v", err)
@@ -157,7 +157,7 @@ func TestEntryAndMessageWithOneKey(t *testing.T) {
 		for _, messageFirst := range []bool{false, true} {
 			a, b, ctx := start(t, "a", asMaps(false)), start(t, "b", asMaps(false)), t.Context()
 			a.promote(1)
-			b.Follow(a.reign(1), a.Addr())
+			b.Follow(a.term(1), a.Addr())
 			all, m := a.named(), a.named().Map()
 			report := func(size int, inFlight bool) {
 				if _, err := all.Write(ctx, id, testMessage(id, size), inFlight); err != nil {
@@ -258,7 +258,7 @@ func TestGreeting(t *testing.T) {
 	a := start(t, "a", func(cfg *Config) { cfg.Greeting = "hello" })
 	a.promote(1)
 	b := start(t, "b", func(cfg *Config) { cfg.NoCopy, cfg.Greeting = true, "hi" })
-	b.Follow(a.reign(1), a.Addr())
+	b.Follow(a.term(1), a.Addr())
 	await(t, "b has caught up", b.CaughtUp)
 	if got := a.SlaveGreetings(); len(got) != 1 || got[0] != "hi" {
 		t.Errorf("the greetings of the slaves are %q", got)

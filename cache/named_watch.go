@@ -38,13 +38,13 @@ func (c *Cache) WatchFrom(ctx context.Context, at Pos, do func([]Change)) error 
 	if !r.log.hasAllAfter(from) || r.termAt(from).Epoch != at.Epoch {
 		defer c.mu.Unlock()
 		for c.hidden.visibleUpTo() == from && !c.closed { // listing again is of no use before the next commit
-			if c.await(ctx, &c.logGrown) != nil {
+			if c.awaitCondition(ctx, &c.logGrown) != nil {
 				return nil
 			}
 		}
 		return ErrLagged
 	}
-	cur := r.log.at(from)
+	cur := r.log.cursorAfter(from)
 	var names [MaxCaches]string // names of the caches by their index, as of the record at cur
 	for i, t := range r.byIndex {
 		names[i] = t.spec.Name
@@ -57,7 +57,7 @@ func (c *Cache) WatchFrom(ctx context.Context, at Pos, do func([]Change)) error 
 		closed, lagged := c.closed, !ok || c.local != r
 		if count == 0 && !closed && !lagged {
 			c.wakeAt = 0
-			_ = c.await(ctx, &c.logGrown) // the loop checks ctx
+			_ = c.awaitCondition(ctx, &c.logGrown) // the loop checks ctx
 		}
 		c.mu.Unlock()
 		switch {
@@ -94,7 +94,7 @@ func (n *Named) Listing() ([]Entry, Pos) {
 
 // WatchFrom does the same as [Cache.WatchFrom], but only for the changes of this named cache.
 func (n *Named) WatchFrom(ctx context.Context, at Pos, do func([]Change)) error {
-	foreign := func(c Change) bool { return c.Cache != n.name || n.omits(c.Key, c.Value) }
+	foreign := func(c Change) bool { return c.Cache != n.name || n.hidesMessage(c.Key, c.Value) }
 	return n.c.WatchFrom(ctx, at, func(all []Change) {
 		if own := slices.DeleteFunc(all, foreign); len(own) > 0 {
 			do(own)
@@ -116,10 +116,10 @@ func appendChanges(changes []Change, b []byte, n uint64, names []string) []Chang
 		case OpPut, OpUpdate:
 			value = rec.value
 		case OpOrphan:
-			value = rec.value[orphanHeader:]
+			value = rec.value[orphanHeadSize:]
 		}
 		if rec.op <= OpOrphan { // the key shares the memory of the copied records, which nobody changes
-			changes = append(changes, Change{Cache: names[rec.cache], N: n, Op: rec.op, Key: rec.text(), Value: slices.Clip(value), InFlight: rec.flags&flagInFlight != 0})
+			changes = append(changes, Change{Cache: names[rec.cache], N: n, Op: rec.op, Key: rec.keyString(), Value: slices.Clip(value), InFlight: rec.flags&flagInFlight != 0})
 		}
 	}
 	return changes

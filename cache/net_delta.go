@@ -18,10 +18,10 @@ import (
 //	1028     4  how many bytes are copied
 //	1032     …  the rest of the value
 const (
-	flagRepeats = 2
-	repeatHead  = 1 << 10
-	repeatLeast = 4 << 10 // smaller values are always sent whole
-	repeatRoom  = 8 << 20 // memory for the remembered values of one stream; further ones are sent whole
+	flagRepeats    = 2
+	deltaHeadSize  = 1 << 10
+	minDeltaValue  = 4 << 10 // smaller values are always sent whole
+	maxDeltaMemory = 8 << 20 // memory for the remembered values of one stream; further ones are sent whole
 )
 
 // deltaCodec is the delta-encoding state of one stream: the last large value of each in-flight entry. Sender and
@@ -31,14 +31,16 @@ type deltaCodec struct {
 	size   int               // sum of their lengths
 }
 
-func isLargeInFlight(r *record) bool { return r.flags&flagInFlight != 0 && len(r.value) >= repeatLeast }
+func isLargeInFlight(r *record) bool {
+	return r.flags&flagInFlight != 0 && len(r.value) >= minDeltaValue
+}
 
 // remember stores a record's value as the base for the next delta of its key. If the value does not qualify
 // for delta encoding or exceeds the memory limit, it only drops the previous base.
 func (p *deltaCodec) remember(r *record) {
-	p.size -= len(p.values[r.text()])
-	delete(p.values, r.text())
-	if isLargeInFlight(r) && p.size+len(r.value) <= repeatRoom {
+	p.size -= len(p.values[r.keyString()])
+	delete(p.values, r.keyString())
+	if isLargeInFlight(r) && p.size+len(r.value) <= maxDeltaMemory {
 		p.values[string(r.key)] = bytes.Clone(r.value)
 		p.size += len(r.value)
 	}
@@ -55,16 +57,16 @@ func (p *deltaCodec) pack(records []byte) (packed []byte) {
 	}
 	for len(records) > 0 {
 		records, _ = r.parse(records)
-		old := p.values[r.text()]
+		old := p.values[r.keyString()]
 		p.remember(&r)
-		if v := r.value; old != nil && len(v) >= repeatLeast {
-			if from := bytes.Index(old[:repeatLeast], v[repeatHead:2*repeatHead]); from >= 0 {
-				n := 0 // how many bytes are the same, in steps of repeatHead
-				for repeatHead+n+repeatHead <= len(v) && bytes.HasPrefix(old[from+n:], v[repeatHead+n:][:repeatHead]) {
-					n += repeatHead
+		if v := r.value; old != nil && len(v) >= minDeltaValue {
+			if from := bytes.Index(old[:minDeltaValue], v[deltaHeadSize:2*deltaHeadSize]); from >= 0 {
+				n := 0 // how many bytes are the same, in steps of deltaHeadSize
+				for deltaHeadSize+n+deltaHeadSize <= len(v) && bytes.HasPrefix(old[from+n:], v[deltaHeadSize+n:][:deltaHeadSize]) {
+					n += deltaHeadSize
 				}
 				r.flags |= flagRepeats
-				r.value = slices.Concat(v[:repeatHead], binary.BigEndian.AppendUint64(nil, uint64(from)<<32|uint64(n)), v[repeatHead+n:])
+				r.value = slices.Concat(v[:deltaHeadSize], binary.BigEndian.AppendUint64(nil, uint64(from)<<32|uint64(n)), v[deltaHeadSize+n:])
 			}
 		}
 		packed = r.append(packed)
@@ -79,15 +81,15 @@ func (p *deltaCodec) unpack(body []byte) (whole []byte, err error) {
 	for err == nil && len(records) > 0 {
 		var r record
 		records, err = r.parse(records)
-		if old, v := p.values[r.text()], r.value; r.flags&flagRepeats != 0 {
-			if len(v) < repeatHead+8 {
+		if old, v := p.values[r.keyString()], r.value; r.flags&flagRepeats != 0 {
+			if len(v) < deltaHeadSize+8 {
 				return nil, errMalformed
 			}
-			from, n := uint64(binary.BigEndian.Uint32(v[repeatHead:])), uint64(binary.BigEndian.Uint32(v[repeatHead+4:]))
+			from, n := uint64(binary.BigEndian.Uint32(v[deltaHeadSize:])), uint64(binary.BigEndian.Uint32(v[deltaHeadSize+4:]))
 			if from+n > uint64(len(old)) || len(whole)+len(v)+int(n) > maxFrame+8 {
 				return nil, errMalformed
 			}
-			r.flags, r.value = r.flags&^flagRepeats, slices.Concat(v[:repeatHead], old[from:from+n], v[repeatHead+8:])
+			r.flags, r.value = r.flags&^flagRepeats, slices.Concat(v[:deltaHeadSize], old[from:from+n], v[deltaHeadSize+8:])
 		}
 		p.remember(&r)
 		whole = r.append(whole)

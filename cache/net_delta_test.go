@@ -26,7 +26,7 @@ func TestPayloadIsSentOnce(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			a, b := start(t, "a", sync), start(t, "b", sync)
 			a.promote(1)
-			b.Follow(a.reign(1), a.Addr())
+			b.Follow(a.term(1), a.Addr())
 			await(t, "in sync", func() bool { return b.Status().Following.InStep })
 			messages, err := a.Named(DefaultName)
 			for step := 0; step < 200 && err == nil; step++ {
@@ -56,7 +56,7 @@ func TestRepeatsKeepTheRecords(t *testing.T) {
 		for range 1 + r.IntN(3) {
 			key := fmt.Sprint(r.IntN(200))
 			if bodies[key] == nil || r.IntN(10) == 0 {
-				bodies[key] = pool[r.IntN(1000):][:[]int{10, repeatLeast - 1, repeatLeast, 5000, 250_000}[r.IntN(5)]]
+				bodies[key] = pool[r.IntN(1000):][:[]int{10, minDeltaValue - 1, minDeltaValue, 5000, 250_000}[r.IntN(5)]]
 			}
 			one := record{op: OpUpdate, key: []byte(key), flags: boolByte(r.IntN(8) > 0), value: slices.Concat(noise(r, r.IntN(2)*r.IntN(1500)), bodies[key], noise(r, r.IntN(2)*50))}
 			if r.IntN(5) == 0 {
@@ -70,19 +70,19 @@ func TestRepeatsKeepTheRecords(t *testing.T) {
 		}
 		header := make([]byte, recordsHeaderSize)
 		whole, err := received.unpack(append(header, packed...))
-		if err != nil || !bytes.Equal(whole[recordsHeaderSize:], records) || sent.size != received.size || sent.size > repeatRoom {
+		if err != nil || !bytes.Equal(whole[recordsHeaderSize:], records) || sent.size != received.size || sent.size > maxDeltaMemory {
 			t.Fatalf("%v; %d bytes of %d arrived; the ends remember %d and %d bytes", err, len(whole)-recordsHeaderSize, len(records), sent.size, received.size)
 		}
 		logged, wire, fullest = logged+len(records), wire+len(packed), max(fullest, sent.size)
 	}
-	if wire > logged*3/4 || fullest < repeatRoom*9/10 {
+	if wire > logged*3/4 || fullest < maxDeltaMemory*9/10 {
 		t.Errorf("%d of %d bytes were sent, and at most %d remembered: the test has not tried enough", wire, logged, fullest)
 	}
 }
 
 // A frame that refers to bytes that the stream has not carried is refused, and none grows beyond the limit.
 func FuzzRepeat(f *testing.F) {
-	first := record{op: OpPut, flags: flagInFlight, key: []byte("k"), value: noise(rand.New(rand.NewPCG(3, 3)), repeatLeast)}
+	first := record{op: OpPut, flags: flagInFlight, key: []byte("k"), value: noise(rand.New(rand.NewPCG(3, 3)), minDeltaValue)}
 	sent := deltaCodec{values: map[string][]byte{}}
 	header := make([]byte, recordsHeaderSize)
 	opening := slices.Concat(header, sent.pack(first.append(nil)))
@@ -96,7 +96,7 @@ func FuzzRepeat(f *testing.F) {
 		if _, err := received.unpack(opening); err != nil {
 			t.Fatal(err)
 		}
-		if whole, err := received.unpack(body); err == nil && len(whole) > maxFrame+len(body) || received.size > repeatRoom {
+		if whole, err := received.unpack(body); err == nil && len(whole) > maxFrame+len(body) || received.size > maxDeltaMemory {
 			t.Errorf("%d bytes became %d, and %d are remembered", len(body), len(whole), received.size)
 		}
 	})

@@ -17,31 +17,31 @@ import (
 
 // session represents an outgoing connection to a peer, with the results of its handshake.
 type session struct {
-	conn  *secure.Conn
-	r     *frame.Reader
-	addr  netip.AddrPort
-	asked hello
-	at    time.Time // when the hello was sent
-	w     welcome
-	took  time.Duration // round-trip time
+	conn       *secure.Conn
+	frames     *frame.Reader
+	addr       netip.AddrPort
+	hello      hello
+	lastUsedAt time.Time // when the hello was sent
+	welcome    welcome
+	roundTrip  time.Duration // round-trip time
 }
 
 // dial connects to a peer and performs the handshake. The timeout applies to each phase of the handshake. If
 // the peer is dead and its helper process answers in its place, the error is a secure.DeadError.
-func (c *Cache) dial(ctx context.Context, addr netip.AddrPort, m mode, reign Reign, wait time.Duration) (*session, error) {
+func (c *Cache) dial(ctx context.Context, addr netip.AddrPort, m mode, term Reign, wait time.Duration) (*session, error) {
 	began := time.Now()
 	raw, err := c.connect(ctx, addr)
 	connected := time.Since(began)
 	if err != nil {
 		return nil, err // the error names the address already
 	}
-	s := &session{conn: secure.NewConn(raw, true), addr: addr, asked: c.hello(m, reign)}
+	s := &session{conn: secure.NewConn(raw, true), addr: addr, hello: c.newHello(m, term)}
 	defer context.AfterFunc(ctx, func() { _ = raw.Close() })()
 	if err := c.handshake(s, wait); err != nil {
 		c.guard.Drop(s.conn)
 		return nil, fmt.Errorf("%v: %w", addr, err)
 	}
-	s.took = max(1, min(connected, time.Since(s.at))) // connecting takes a round trip too, and the kernel answers it even if the other process is busy
+	s.roundTrip = max(1, min(connected, time.Since(s.lastUsedAt))) // connecting takes a round trip too, and the kernel answers it even if the other process is busy
 	return s, nil
 }
 
@@ -58,13 +58,13 @@ func (c *Cache) handshake(s *session, wait time.Duration) error {
 	if err := c.guard.Admit(s.conn); err != nil {
 		return err
 	}
-	s.at = time.Now()
-	_ = s.conn.SetDeadline(s.at.Add(wait))
-	if _, err := s.conn.Write(append([]byte(streamMagic), frame.New(frame.Hello, s.asked.marshal())...)); err != nil {
+	s.lastUsedAt = time.Now()
+	_ = s.conn.SetDeadline(s.lastUsedAt.Add(wait))
+	if _, err := s.conn.Write(append([]byte(streamMagic), frame.New(frame.Hello, s.hello.marshal())...)); err != nil {
 		return err
 	}
-	s.r = frame.NewReader(s.conn, maxWelcome)
-	kind, body, err := s.r.Next()
+	s.frames = frame.NewReader(s.conn, maxWelcome)
+	kind, body, err := s.frames.Next()
 	switch {
 	case err != nil:
 		return err
@@ -73,10 +73,10 @@ func (c *Cache) handshake(s *session, wait time.Duration) error {
 	case kind != frame.Welcome:
 		return fmt.Errorf("%w: expected a welcome, but received a frame of kind %d", errMalformed, kind)
 	}
-	if err := s.w.unmarshal(body); err != nil {
+	if err := s.welcome.unmarshal(body); err != nil {
 		return err
 	}
-	s.r.Limit = maxFrame
+	s.frames.Limit = maxFrame
 	return s.conn.SetDeadline(time.Time{})
 }
 
@@ -117,7 +117,7 @@ func (c *Cache) Ask(ctx context.Context) <-chan []byte {
 			}
 			defer c.guard.Drop(s.conn)
 			_ = s.conn.SetDeadline(time.Now().Add(dialTimeout))
-			if kind, body, err := s.r.Next(); err == nil && kind == frame.Answer {
+			if kind, body, err := s.frames.Next(); err == nil && kind == frame.Answer {
 				answers <- body
 			}
 		})
@@ -140,11 +140,11 @@ var ErrNoCalls = errors.New("cache: the master accepts no request of a slave; se
 func (c *Cache) Call(ctx context.Context, request []byte) (answer []byte, err error) {
 	var s *session
 	select {
-	case s = <-c.calls:
+	case s = <-c.idleCallSessions:
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	defer func() { c.calls <- s }()
+	defer func() { c.idleCallSessions <- s }()
 	c.mu.Lock()
 	addr := c.masterAddr
 	c.mu.Unlock()
@@ -154,12 +154,12 @@ func (c *Cache) Call(ctx context.Context, request []byte) (answer []byte, err er
 	conn, kind := s.conn, frame.Kind(0)
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	if err = sendFrame(conn, frame.Call, request); err == nil {
-		kind, answer, err = s.r.Next()
+		kind, answer, err = s.frames.Next()
 	}
 	if err == nil && kind != frame.Answer {
 		err = errMalformed
 	}
-	if s.at = time.Now(); !stop() || err != nil {
+	if s.lastUsedAt = time.Now(); !stop() || err != nil {
 		c.guard.Drop(conn)
 		s = nil
 	}
@@ -168,7 +168,7 @@ func (c *Cache) Call(ctx context.Context, request []byte) (answer []byte, err er
 
 // sessionFor returns s if it can still be used for a call to addr, and otherwise a new session.
 func (c *Cache) sessionFor(ctx context.Context, s *session, addr netip.AddrPort) (*session, error) {
-	if s != nil && s.addr == addr && time.Since(s.at) < answerTimeout/2 {
+	if s != nil && s.addr == addr && time.Since(s.lastUsedAt) < answerTimeout/2 {
 		return s, nil
 	}
 	if s != nil {

@@ -16,13 +16,13 @@ func (c *Cache) setUpGossip() {
 		Port:     c.port,
 		Dial:     c.cfg.Network.Dial,
 		Keys:     c.guard.Keys,
-		Role:     c.role,
+		Role:     c.gossipRole,
 		State:    c.ownDigest,
 		OnState:  c.compareDigest,
 		OnMember: c.onPeerSeen,
 		OnGone:   func(id gossip.ID) { c.emit(Event{Type: EventMemberGone, Peer: id}) },
 		Log:      c.cfg.Log,
-		Warn:     c.rejects.warn,
+		Warn:     c.rejectLog.warn,
 	}
 	if group := c.cfg.Beacon; group != nil {
 		c.beacon = &beacon.Beacon{
@@ -32,9 +32,9 @@ func (c *Cache) setUpGossip() {
 			Keys:     c.guard.Keys,
 			Open:     group.open,
 			OnPeer:   c.Learn,
-			OnReject: c.rejects.reject,
+			OnReject: c.rejectLog.reject,
 			Log:      c.cfg.Log,
-			Warn:     c.rejects.warn,
+			Warn:     c.rejectLog.warn,
 		}
 		cfg.Beacon = c.beacon.Run
 	}
@@ -60,21 +60,21 @@ func (c *Cache) SetAbout(text string) { c.gossip.SetAbout(text) }
 // key, anybody on the network can forge this text.
 func (c *Cache) About(id InstanceID) string { return c.gossip.About(id) }
 
-// role returns what this instance advertises by gossip. A master sends its own term, and a slave sends the term of
+// gossipRole returns what this instance advertises by gossip. A master sends its own term, and a slave sends the term of
 // the master that it follows. With Config.TellPromise, a slave sends the newest term that it has accepted instead.
-func (c *Cache) role() (master bool, term gossip.Term) {
+func (c *Cache) gossipRole() (master bool, term gossip.Term) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
 	case c.isMaster:
-		return true, advertised(c.local.lastTerm())
+		return true, gossipTerm(c.local.lastTerm())
 	case c.cfg.TellPromise:
-		return false, advertised(c.promisedTerm)
+		return false, gossipTerm(c.promisedTerm)
 	}
-	return false, advertised(c.masterTerm)
+	return false, gossipTerm(c.masterTerm)
 }
 
-func advertised(r Reign) gossip.Term { return gossip.Term{Epoch: r.Epoch, Instance: r.Instance} }
+func gossipTerm(r Reign) gossip.Term { return gossip.Term{Epoch: r.Epoch, Instance: r.Instance} }
 
 // onPeerSeen emits EventMember for a member that gossip has discovered. With Config.AutoFollow, it also follows the
 // member if that is a master and this instance has not accepted a newer term.
@@ -110,7 +110,7 @@ func (c *Cache) compareDigest(encoded []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := &c.stream
-	if id != s.from || !s.connected || s.incoming != nil {
+	if id != s.sender || !s.connected || s.incoming != nil {
 		return
 	}
 	if own, _ := c.local.digest(); own.Pos == d.Pos && own != d {

@@ -45,7 +45,7 @@ func TestGossipMembership(t *testing.T) {
 		}
 		gossipPass(2 * time.Second)
 		for _, x := range []*gossipNode{a, c} {
-			if m := x.see(2); !m.Master || m.Term != advertised(Reign{8, InstanceID{2}}) {
+			if m := x.see(2); !m.Master || m.Term != gossipTerm(Reign{8, InstanceID{2}}) {
 				t.Errorf("%s sees %+v after the promotion", x.cfg.Name, m)
 			}
 		}
@@ -98,7 +98,7 @@ func TestGossipDigest(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
 		a := gossipStart(t, n.host(1), 1, nil, func(x *gossipNode) {
 			end, _ := net.Pipe()
-			x.stream = stream{conn: secure.NewConn(end, true), from: InstanceID{2}, connected: true}
+			x.stream = stream{conn: secure.NewConn(end, true), sender: InstanceID{2}, connected: true}
 		})
 		b := gossipStart(t, n.host(2), 2, gossipPeers("10.0.0.1:7000"), func(x *gossipNode) {
 			x.local.byIndex = x.local.tables

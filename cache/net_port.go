@@ -81,7 +81,7 @@ func (c *Cache) AcceptAt(ctx context.Context, at netip.Addr) error {
 }
 
 // rejectLog counts and logs refused connections. So that attackers cannot fill the disk, it logs each cause
-// and address once a minute, and at most maxWarned lines a minute. It is safe for concurrent use.
+// and address once a minute, and at most maxWarnings lines a minute. It is safe for concurrent use.
 type rejectLog struct {
 	log     zerolog.Logger
 	reasons []rejectReason
@@ -104,12 +104,12 @@ type rejectKey struct {
 }
 
 const (
-	warnEvery = time.Minute
-	maxWarned = 64
+	warnInterval = time.Minute
+	maxWarnings  = 64
 )
 
 func newRejectLog(log zerolog.Logger, mu *sync.Mutex, n *Counters) *rejectLog {
-	return &rejectLog{log: log, mu: mu, logged: make(map[rejectKey]struct{}, maxWarned), reasons: []rejectReason{
+	return &rejectLog{log: log, mu: mu, logged: make(map[rejectKey]struct{}, maxWarnings), reasons: []rejectReason{
 		{secure.ErrWrongKey, &n.RefusedKey,
 			"Refused a stream: its other end has another key, or is of another cluster; " +
 				"compare failover.key and failover.cluster"},
@@ -158,11 +158,11 @@ func (l *rejectLog) allows(k rejectKey) bool {
 	if k.count != nil {
 		*k.count++
 	}
-	if now := time.Now(); now.Sub(l.since) >= warnEvery {
+	if now := time.Now(); now.Sub(l.since) >= warnInterval {
 		clear(l.logged)
 		l.since = now
 	}
-	if _, again := l.logged[k]; again || len(l.logged) >= maxWarned {
+	if _, again := l.logged[k]; again || len(l.logged) >= maxWarnings {
 		return false
 	}
 	l.logged[k] = struct{}{}

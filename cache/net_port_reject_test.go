@@ -53,10 +53,10 @@ func TestRejectLog(t *testing.T) {
 		for i := range 1000 {
 			l.reject(&net.TCPAddr{IP: net.IPv4(198, 18, byte(i>>8), byte(i)), Port: 1}, os.ErrDeadlineExceeded)
 		}
-		if n := lines(); n != maxWarned-6 {
-			t.Errorf("%d lines for 1,000 addresses, want %d", n, maxWarned-6)
+		if n := lines(); n != maxWarnings-6 {
+			t.Errorf("%d lines for 1,000 addresses, want %d", n, maxWarnings-6)
 		}
-		time.Sleep(warnEvery)
+		time.Sleep(warnInterval)
 		l.reject(a, os.ErrDeadlineExceeded)
 		if n := lines(); n != 1 {
 			t.Errorf("%d lines in the next minute, want 1", n)

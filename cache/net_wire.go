@@ -19,8 +19,8 @@ import (
 const (
 	streamMagic = "ILHC"
 	// maxFrame is the maximum size of a frame's body in bytes. The largest frame has a single record.
-	maxFrame = recordHeader + MaxKey + maxRecordValue + 256 + recordsHeaderSize
-	version  = 1
+	maxFrame        = recordHeaderSize + MaxKey + maxRecordValue + 256 + recordsHeaderSize
+	protocolVersion = 1
 )
 
 // mode says what the instance that opens a stream requests.
@@ -63,14 +63,14 @@ func sendFrame(c *secure.Conn, kind frame.Kind, body []byte) error {
 // codec encodes or decodes a message, so that one function can describe both directions. Numbers are big
 // endian. Decoding errors are recorded, and checked at the end.
 type codec struct {
-	b     []byte // the bytes written so far, or the bytes left to decode
-	write bool
-	fail  bool
+	b        []byte // the bytes written so far, or the bytes left to decode
+	encoding bool
+	failed   bool
 }
 
 // encode serializes a message, given the function that describes its fields.
 func encode(fields func(*codec)) []byte {
-	c := codec{write: true}
+	c := codec{encoding: true}
 	fields(&c)
 	return c.b
 }
@@ -78,12 +78,12 @@ func encode(fields func(*codec)) []byte {
 // fixed encodes or decodes fixed-size fields, which are passed as pointers.
 func (c *codec) fixed(fields ...any) {
 	for _, f := range fields {
-		if c.write {
+		if c.encoding {
 			c.b, _ = binary.Append(c.b, binary.BigEndian, f)
 			continue
 		}
 		n, err := binary.Decode(c.b, binary.BigEndian, f)
-		c.b, c.fail = c.b[n:], c.fail || err != nil
+		c.b, c.failed = c.b[n:], c.failed || err != nil
 	}
 }
 
@@ -98,27 +98,27 @@ func (c *codec) text(s *string) {
 
 func (c *codec) span(s *termSpan) { c.fixed(&s.term, &s.from) }
 
-// more is the codec for a marker byte that says whether optional fields follow. The first release of
+// optionalMarker is the codec for a marker byte that says whether optional fields follow. The first release of
 // interlok-ha sends neither the marker nor those fields.
-func (c *codec) more(follow *bool) {
-	if c.write && !*follow || !c.write && (len(c.b) == 0 || c.b[0] != 1) {
+func (c *codec) optionalMarker(follow *bool) {
+	if c.encoding && !*follow || !c.encoding && (len(c.b) == 0 || c.b[0] != 1) {
 		return
 	}
 	c.fixed(follow)
 }
 
-func (c *codec) err(h []termSpan) error {
-	if c.fail || !slices.IsSortedFunc(h, func(a, b termSpan) int { return cmp.Compare(a.from, b.from) }) {
+func (c *codec) validate(h []termSpan) error {
+	if c.failed || !slices.IsSortedFunc(h, func(a, b termSpan) int { return cmp.Compare(a.from, b.from) }) {
 		return errMalformed
 	}
 	return nil
 }
 
-// list encodes or decodes a slice: one byte for the number of elements, and then the elements.
-func list[T any](c *codec, all *[]T, each func(*T)) {
+// codeList encodes or decodes a slice: one byte for the number of elements, and then the elements.
+func codeList[T any](c *codec, all *[]T, each func(*T)) {
 	count := uint8(min(len(*all), math.MaxUint8))
 	c.fixed(&count)
-	if !c.write && count > 0 {
+	if !c.encoding && count > 0 {
 		*all = make([]T, count)
 	}
 	for i := range (*all)[:count] {
@@ -126,8 +126,8 @@ func list[T any](c *codec, all *[]T, each func(*T)) {
 	}
 }
 
-// wireHistory is how many terms a hello may list. The first release of interlok-ha rejects a longer list.
-const wireHistory = 128
+// maxWireHistory is how many terms a hello may list. The first release of interlok-ha rejects a longer list.
+const maxWireHistory = 128
 
 // clusterTag identifies a cluster in the first bytes of gossip, beacons and streams.
 func clusterTag(cluster string) [8]byte {
@@ -155,14 +155,14 @@ type hello struct {
 }
 
 func (h *hello) fields(c *codec) {
-	v := version + boolByte(h.mode >= modeCompare)
+	v := protocolVersion + boolByte(h.mode >= modeCompare)
 	c.fixed(&v, &h.mode, &h.cluster, &h.instance)
 	c.text(&h.name)
 	c.text(&h.addr)
 	c.fixed(&h.term, &h.last, &h.needsSnapshot)
-	h.history = h.history[max(0, len(h.history)-wireHistory):]
-	list(c, &h.history, c.span)
-	if c.more(&h.resumes); h.resumes && (h.acceptsDeltas || !c.write && len(c.b) >= 9) {
+	h.history = h.history[max(0, len(h.history)-maxWireHistory):]
+	codeList(c, &h.history, c.span)
+	if c.optionalMarker(&h.resumes); h.resumes && (h.acceptsDeltas || !c.encoding && len(c.b) >= 9) {
 		c.fixed(&h.noCopy, &h.memoryLimit)
 		h.acceptsDeltas = true
 		c.greeting(&h.greeting)
@@ -172,12 +172,12 @@ func (h *hello) fields(c *codec) {
 func (h hello) marshal() []byte { return encode(h.fields) }
 
 func (h *hello) unmarshal(b []byte) error {
-	if len(b) > 1 && b[0] != version+boolByte(mode(b[1]) >= modeCompare) {
+	if len(b) > 1 && b[0] != protocolVersion+boolByte(mode(b[1]) >= modeCompare) {
 		return fmt.Errorf("%w: %d", errVersion, b[0])
 	}
 	c := codec{b: b}
 	h.fields(&c)
-	return c.err(h.history)
+	return c.validate(h.history)
 }
 
 // welcome is the answer to a hello.
@@ -185,22 +185,22 @@ type welcome struct {
 	instance InstanceID
 	name     string
 	term     Reign
-	last     uint64     // number of the last record in the sender's log
-	snapshot bool       // true: a snapshot follows; false: the records after hello.last follow
-	base     uint64     // number of the last record before the snapshot; later ones follow as frame.Live
-	fork     uint64     // number of the last record that both logs have in common
-	entries  uint64     // about how many entries the snapshot has
-	now      int64      // the sender's time in ms, to which the receiver sets its clock for the log
-	history  []termSpan // terms in the sender's log; if a snapshot follows, only those before it
-	index    []declared // the caches in the order of their index; set for a snapshot only
+	last     uint64             // number of the last record in the sender's log
+	snapshot bool               // true: a snapshot follows; false: the records after hello.last follow
+	base     uint64             // number of the last record before the snapshot; later ones follow as frame.Live
+	fork     uint64             // number of the last record that both logs have in common
+	entries  uint64             // about how many entries the snapshot has
+	now      int64              // the sender's time in ms, to which the receiver sets its clock for the log
+	history  []termSpan         // terms in the sender's log; if a snapshot follows, only those before it
+	caches   []cacheDeclaration // the caches in the order of their index; set for a snapshot only
 	inSync   []InstanceID
 	resumes  bool     // whether the receiver of a snapshot first lists the entries that it already has
-	marks    []digest // digests of the compared cache; set for modeCompare only
+	digests  []digest // digests of the compared cache; set for modeCompare only
 	greeting string   // Config.Greeting of the sender for modeFollow, or the result of checkFile for modeCompare
 }
 
-// declared describes one named cache in a welcome message.
-type declared struct {
+// cacheDeclaration describes one named cache in a welcome message.
+type cacheDeclaration struct {
 	name    string
 	partial bool
 }
@@ -209,17 +209,17 @@ func (w *welcome) fields(c *codec) {
 	c.fixed(&w.instance)
 	c.text(&w.name)
 	c.fixed(&w.term, &w.last, &w.snapshot, &w.base, &w.fork, &w.entries, &w.now)
-	cut := max(0, len(w.history)-wireHistory)
+	cut := max(0, len(w.history)-maxWireHistory)
 	older, newest := w.history[:cut], w.history[cut:]
-	list(c, &newest, c.span)
-	list(c, &w.index, func(d *declared) {
+	codeList(c, &newest, c.span)
+	codeList(c, &w.caches, func(d *cacheDeclaration) {
 		c.text(&d.name)
 		c.fixed(&d.partial)
 	})
-	list(c, &w.inSync, func(id *InstanceID) { c.fixed(id) })
-	if c.more(&w.resumes); w.resumes {
+	codeList(c, &w.inSync, func(id *InstanceID) { c.fixed(id) })
+	if c.optionalMarker(&w.resumes); w.resumes {
 		count := uint16(len(older))
-		if c.fixed(&count); !c.write {
+		if c.fixed(&count); !c.encoding {
 			older = make([]termSpan, count)
 		}
 		for i := range older {
@@ -227,9 +227,9 @@ func (w *welcome) fields(c *codec) {
 		}
 	}
 	w.history = slices.Concat(older, newest)
-	marked := len(w.marks) > 0
-	if c.more(&marked); marked {
-		list(c, &w.marks, func(d *digest) { c.fixed(d) })
+	marked := len(w.digests) > 0
+	if c.optionalMarker(&marked); marked {
+		codeList(c, &w.digests, func(d *digest) { c.fixed(d) })
 	}
 	c.greeting(&w.greeting)
 }
@@ -243,7 +243,7 @@ const (
 //
 //	| greetingTag 1 | length 2 | text |
 func (c *codec) greeting(text *string) {
-	if c.write && *text == "" || !c.write && (len(c.b) == 0 || c.b[0] != greetingTag) {
+	if c.encoding && *text == "" || !c.encoding && (len(c.b) == 0 || c.b[0] != greetingTag) {
 		return
 	}
 	tag, size := uint8(greetingTag), uint16(len(*text))
@@ -259,23 +259,23 @@ func (w welcome) marshal() []byte { return encode(w.fields) }
 func (w *welcome) unmarshal(b []byte) error {
 	c := codec{b: b}
 	w.fields(&c)
-	return c.err(w.history)
+	return c.validate(w.history)
 }
 
 // recordsHeader is the fixed header at the start of the body of a frame.Live or a frame.Ping.
 type recordsHeader struct {
-	epoch uint64
-	first uint64 // number of the first record in the frame; in a ping, number of the last record sent
-	count uint64
-	now   int64  // the sender's time in ms, to which the receiver sets its clock for the log
-	last  uint64 // number of the last record in the sender's log
-	echo  uint64 // when the slave sent its last ack, by the slave's clock
+	epoch        uint64
+	first        uint64 // number of the first record in the frame; in a ping, number of the last record sent
+	count        uint64
+	now          int64  // the sender's time in ms, to which the receiver sets its clock for the log
+	last         uint64 // number of the last record in the sender's log
+	confirmedAck uint64 // when the slave sent its last ack, by the slave's clock
 }
 
 const recordsHeaderSize = 48
 
 func (l *recordsHeader) put(b []byte) {
-	for i, v := range [...]uint64{l.epoch, l.first, l.count, uint64(l.now), l.last, l.echo} {
+	for i, v := range [...]uint64{l.epoch, l.first, l.count, uint64(l.now), l.last, l.confirmedAck} {
 		binary.BigEndian.PutUint64(b[8*i:], v)
 	}
 }
@@ -285,7 +285,7 @@ func parseRecordsHeader(b []byte) (l recordsHeader, rest []byte, err error) {
 		return l, nil, errMalformed
 	}
 	u := func(i int) uint64 { return binary.BigEndian.Uint64(b[8*i:]) }
-	l = recordsHeader{epoch: u(0), first: u(1), count: u(2), now: int64(u(3)), last: u(4), echo: u(5)}
+	l = recordsHeader{epoch: u(0), first: u(1), count: u(2), now: int64(u(3)), last: u(4), confirmedAck: u(5)}
 	return l, b[recordsHeaderSize:], nil
 }
 

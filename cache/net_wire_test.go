@@ -24,14 +24,14 @@ func TestHelloAndWelcomeKeepTheirFields(t *testing.T) {
 	}
 	w := welcome{
 		instance: InstanceID{7}, name: "n", term: Reign{9, InstanceID{8}}, last: 9, snapshot: true, base: 8, fork: 7, entries: 6, now: 5,
-		history: history, index: []declared{{"A", true}, {"B", false}}, inSync: []InstanceID{{1}, {2}},
+		history: history, caches: []cacheDeclaration{{"A", true}, {"B", false}}, inSync: []InstanceID{{1}, {2}},
 	}
 	var w2 welcome
 	if err := w2.unmarshal(append(w.marshal(), "later fields"...)); err != nil || !reflect.DeepEqual(w, w2) {
 		t.Errorf("%+v, %v, want %+v", w2, err, w)
 	}
 	h.resumes, w.resumes = true, true
-	for range wireHistory { // more terms than the first release takes
+	for range maxWireHistory { // more terms than the first release takes
 		w.history = append(w.history, termSpan{Reign{uint64(len(w.history)), InstanceID{3}}, uint64(100 * len(w.history))})
 	}
 	if err := h2.unmarshal(h.marshal()); err != nil || !reflect.DeepEqual(h, h2) {
@@ -89,11 +89,11 @@ func (s *script) Close() error                     { return nil }
 // FuzzMaster feeds a slave what a hostile master may say after its welcome: it
 // must neither panic nor take more than it is given.
 func FuzzMaster(f *testing.F) {
-	reign := record{op: opTerm, key: make([]byte, 16), value: make([]byte, 8)}
+	term := record{op: opTerm, key: make([]byte, 16), value: make([]byte, 8)}
 	declare := record{op: opDeclare, key: []byte("FAILOVER_CACHE"), value: []byte{0}}
 	put := record{op: OpPut, key: []byte("k"), value: []byte("v")}
 	var records []byte
-	for _, r := range []record{reign, declare, put, put} {
+	for _, r := range []record{term, declare, put, put} {
 		records = r.append(records)
 	}
 	head := make([]byte, recordsHeaderSize)
@@ -116,15 +116,15 @@ func FuzzMaster(f *testing.F) {
 		conn := secure.NewConn(&script{in: bytes.NewReader(twice)}, false)
 		c.stream = stream{conn: conn, connected: true}
 		if snapshot {
-			if err := c.prepare(&welcome{snapshot: true, index: []declared{{DefaultName, false}}}, newReplica(&c.cfg), nil); err != nil {
+			if err := c.applyWelcome(&welcome{snapshot: true, caches: []cacheDeclaration{{DefaultName, false}}}, newReplica(&c.cfg), nil); err != nil {
 				t.Fatal(err)
 			}
 		}
 		if err := c.receive(conn, frame.NewReader(conn, maxFrame), false); err == nil {
 			t.Fatal("the stream ended without an error")
 		}
-		if c.local.log.bytes > 4<<20 {
-			t.Fatalf("the ring holds %d bytes", c.local.log.bytes)
+		if c.local.log.memory > 4<<20 {
+			t.Fatalf("the ring holds %d bytes", c.local.log.memory)
 		}
 	})
 }
@@ -148,7 +148,7 @@ func TestHelloAndWelcomeBytes(t *testing.T) {
 	}
 	w := welcome{
 		instance: InstanceID{7}, name: "n", term: Reign{9, InstanceID{8}}, last: 9, snapshot: true, base: 8, fork: 7, entries: 6, now: 5,
-		history: history, index: []declared{{"A", true}, {"B", false}}, inSync: []InstanceID{{1}, {2}}, resumes: true,
+		history: history, caches: []cacheDeclaration{{"A", true}, {"B", false}}, inSync: []InstanceID{{1}, {2}}, resumes: true,
 	}
 	if want := gossipHex(t, `07000000000000000000000000000000 016e 0000000000000009 08000000000000000000000000000000 0000000000000009 01
 		0000000000000008 0000000000000007 0000000000000006 0000000000000005 `+spans+` 02 0141 01 0142 00

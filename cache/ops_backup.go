@@ -37,8 +37,8 @@ type BackupHeader struct {
 // ErrNotInSync says that a copy may lack committed entries, or cannot show that its own are committed.
 var ErrNotInSync = errors.New("cache: this copy is not in sync")
 
-// commitPatience is how long a backup waits for the commit of its position. It allows for several slow syncs.
-const commitPatience = 20 * time.Second
+// backupCommitTimeout is how long a backup waits for the commit of its position. It allows for several slow syncs.
+const backupCommitTimeout = 20 * time.Second
 
 // Backup writes all caches to w as they are at one position of the log, without the diverged entries. With
 // Config.Quorum that position is committed. Writes go on meanwhile. Unless this instance is master or a slave in sync,
@@ -48,7 +48,7 @@ func (c *Cache) Backup(ctx context.Context, w io.Writer, generation uint64) erro
 		return ErrNotInSync
 	}
 	c.mu.Lock()
-	im := c.openImage()
+	im := c.openView()
 	c.mu.Unlock()
 	defer im.close()
 	h := BackupHeader{Generation: generation, Pos: Pos{Epoch: im.term.Epoch, N: im.last}}
@@ -60,8 +60,8 @@ func (c *Cache) Backup(ctx context.Context, w io.Writer, generation uint64) erro
 }
 
 // awaitCommit polls, because a slave learns the commit point only from pings.
-func (im *image) awaitCommit(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, commitPatience)
+func (im *pointInTimeView) awaitCommit(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, backupCommitTimeout)
 	defer cancel()
 	for c := im.c; c.cfg.Quorum; timing.Sleep(ctx, nil, 10*time.Millisecond) {
 		_ = c.Held(ctx, Pos{Epoch: im.term.Epoch, N: im.last}) // a master borrows votes only for a caller that waits
@@ -78,15 +78,15 @@ func (im *image) awaitCommit(ctx context.Context) error {
 	return nil
 }
 
-func (im *image) writeBackup(w io.Writer, h BackupHeader) error {
+func (im *pointInTimeView) writeBackup(w io.Writer, h BackupHeader) error {
 	names := welcome{snapshot: true, now: im.now}
 	for i := range im.tables {
 		t := &im.tables[i]
-		names.index = append(names.index, t.declared)
+		names.caches = append(names.caches, t.cacheDeclaration)
 		t.entries = slices.DeleteFunc(t.entries, func(e *entry) bool { return e.n == 0 }) // they are not replicated
 		for _, e := range t.entries {
 			h.Entries++
-			h.Bytes += 8 + recordHeader + int64(e.keySize) + int64(e.size)
+			h.Bytes += 8 + recordHeaderSize + int64(e.keySize) + int64(e.size)
 			h.Memory += entryMemory(int(e.keySize), int(e.size))
 		}
 	}
@@ -132,50 +132,50 @@ func writeFrame(w io.Writer, kind frame.Kind, body []byte) error {
 	return err
 }
 
-// image is the content of all caches at one position of the log. It shares the entries with the tables, which do not
+// pointInTimeView is the content of all caches at one position of the log. It shares the entries with the tables, which do not
 // write to an entry in place while an image is open. So it costs a pointer for each entry, and keeps those alive that
 // are replaced before it has passed them.
-type image struct {
+type pointInTimeView struct {
 	c      *Cache
 	term   Reign
 	last   uint64 // number of the last record
 	now    int64
-	tables []tableImage // in the order of replica.byIndex
+	tables []tableView // in the order of replica.byIndex
 }
 
-type tableImage struct {
-	declared
-	of      *table
+type tableView struct {
+	cacheDeclaration
+	table   *table
 	entries []*entry
 }
 
-// openImage returns an image of this copy, which the caller has to close. The caller holds the mutex.
-func (c *Cache) openImage() *image {
-	im := &image{c: c, term: c.local.lastTerm(), last: c.local.log.last, now: c.now()}
+// openView returns an image of this copy, which the caller has to close. The caller holds the mutex.
+func (c *Cache) openView() *pointInTimeView {
+	im := &pointInTimeView{c: c, term: c.local.lastTerm(), last: c.local.log.last, now: c.now()}
 	for _, t := range c.local.byIndex {
-		t.images++
+		t.openViews++
 		entries := make([]*entry, 0, t.len())
 		for i := range t.slots.end { // puts wait for this loop, so it does not load the entries
 			if e := t.slots.at(i).e; e != nil {
 				entries = append(entries, e)
 			}
 		}
-		im.tables = append(im.tables, tableImage{declared{t.spec.Name, t.partial}, t, entries})
+		im.tables = append(im.tables, tableView{cacheDeclaration{t.spec.Name, t.partial}, t, entries})
 	}
 	return im
 }
 
-func (im *image) close() {
+func (im *pointInTimeView) close() {
 	im.c.mu.Lock()
 	defer im.c.mu.Unlock()
 	for _, t := range im.tables {
-		t.of.images--
+		t.table.openViews--
 	}
 }
 
 // drain yields each entry once, and releases it. Finished entries come oldest first, so that their receiver evicts
 // them in that order. Parts come before the other entries in flight, which an importing master resumes at once.
-func (t tableImage) drain(yield func(*entry) bool) {
+func (t tableView) drain(yield func(*entry) bool) {
 	rank := func(e *entry) uint8 { return boolByte(e.inFlight) + boolByte(e.inFlight && !isPart(e.key())) }
 	slices.SortFunc(t.entries, func(a, b *entry) int {
 		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.n, b.n))
@@ -189,7 +189,7 @@ func (t tableImage) drain(yield func(*entry) bool) {
 
 // addCommittedVersions adds what reads return in place of the writes that wait for their commit, and returns the
 // entries of those writes. The caller has held the mutex since it opened the image.
-func (im *image) addCommittedVersions() map[*entry]bool {
+func (im *pointInTimeView) addCommittedVersions() map[*entry]bool {
 	uncommitted := map[*entry]bool{}
 	h := &im.c.hidden
 	for v := h.first; v != nil; v = v.next {
@@ -201,8 +201,8 @@ func (im *image) addCommittedVersions() map[*entry]bool {
 			e := newEntry(v.key, len(v.entry.Value))
 			e.setValue(v.entry.Value)
 			e.n, e.inFlight = v.entry.N, v.entry.InFlight
-			e.created, e.used = im.now-v.entry.Age.Milliseconds(), im.now
-			t := &im.tables[v.t.code]
+			e.created, e.usedAt = im.now-v.entry.Age.Milliseconds(), im.now
+			t := &im.tables[v.t.cacheIndex]
 			t.entries = append(t.entries, e)
 		}
 	}
@@ -213,7 +213,7 @@ func (im *image) addCommittedVersions() map[*entry]bool {
 // not wait for a commit. An empty name selects all caches. The callback must not keep or change the entry.
 func (c *Cache) Export(name string, each func(cache string, e *Entry) bool) {
 	c.mu.Lock()
-	im := c.openImage()
+	im := c.openView()
 	uncommitted := im.addCommittedVersions()
 	c.mu.Unlock()
 	defer im.close()
@@ -224,7 +224,7 @@ func (c *Cache) Export(name string, each func(cache string, e *Entry) bool) {
 		}
 		for e := range t.drain {
 			c.mu.Lock()
-			expired, exported := t.of.expired(e, im.now), t.of.export(e, e.key(), e.value(), im.now)
+			expired, exported := t.table.expired(e, im.now), t.table.export(e, e.key(), e.value(), im.now)
 			c.mu.Unlock()
 			if !expired && !uncommitted[e] && !each(t.name, &exported) {
 				return

@@ -113,7 +113,7 @@ func FuzzBackup(f *testing.F) {
 			if left, _ := os.ReadDir(dir); err == nil || len(left) > 0 {
 				t.Fatalf("a damaged file: %v, and %v is left", err, left)
 			}
-		} else if e := notRun(t, dir).local.named(DefaultName).peek("k"); e == nil || string(e.value()) != "v" {
+		} else if e := notRun(t, dir).local.tableNamed(DefaultName).peek("k"); e == nil || string(e.value()) != "v" {
 			t.Fatalf("the entry is not restored: %v", err)
 		}
 	})

@@ -43,8 +43,8 @@ type ComparedCopy struct {
 	// FileFault says what is wrong with the copy on disk. Releases up to 0.2.0 do not read theirs.
 	FileFault string `json:"fileFault,omitempty"`
 
-	addr  netip.AddrPort
-	marks []digest
+	addr    netip.AddrPort
+	digests []digest
 }
 
 // Difference is an entry that is not the same in all copies.
@@ -64,16 +64,16 @@ type Version struct {
 	Sum uint32 `json:"sum"`
 }
 
-// serveCompare prepares stream f for a peer that wants to compare its copy of a cache with the local one. The
+// beginComparison prepares stream f for a peer that wants to compare its copy of a cache with the local one. The
 // peer is not treated as a slave.
-func (c *master) serveCompare(f *follower, index uint64) (*welcome, error) {
+func (c *master) beginComparison(f *follower, index uint64) (*welcome, error) {
 	r, marks := c.local, []digest{{}} // the digest of an empty cache, for a copy that does not have this cache
-	f.source, f.pull, f.cursor = r, true, r.log.at(r.log.last)
+	f.source, f.pull, f.cursor = r, true, r.log.cursorAfter(r.log.last)
 	if index < uint64(len(r.byIndex)) {
 		t := r.byIndex[index]
-		f.snapshot, marks = &snapshotCursor{begun: true, table: int(index), slot: t.slots.end - 1, compares: true}, r.allMarks(t)
+		f.snapshot, marks = &snapshotCursor{begun: true, table: int(index), slot: t.slots.end - 1, isComparison: true}, r.digestsOf(t)
 	}
-	return &welcome{instance: c.cfg.Instance, name: c.cfg.Name, term: r.lastTerm(), last: r.log.last, resumes: true, marks: marks}, nil
+	return &welcome{instance: c.cfg.Instance, name: c.cfg.Name, term: r.lastTerm(), last: r.log.last, resumes: true, digests: marks}, nil
 }
 
 // Compare compares the copies of this cache on all instances that gossip knows. Each instance keeps its digest up to
@@ -100,13 +100,13 @@ func (n *Named) Compare(ctx context.Context) (*Comparison, error) {
 	_ = pollUntil(ctx, func() bool { // the error needs no handling, because each copy that lags gets a Fault below
 		var asked sync.WaitGroup
 		for i := range a.Copies[1:] {
-			asked.Go(func() { n.fetchMarks(ctx, &a.Copies[i+1]) })
+			asked.Go(func() { n.fetchDigests(ctx, &a.Copies[i+1]) })
 		}
 		asked.Wait()
 		c.mu.Lock()
-		a.Copies[0].marks = c.local.allMarks(n.table())
+		a.Copies[0].digests = c.local.digestsOf(n.table())
 		c.mu.Unlock()
-		return a.align(start)
+		return a.choosePosition(start)
 	})
 	a.Copies[0].addr = c.Advertised()
 	a.dropReplaced()
@@ -115,7 +115,7 @@ func (n *Named) Compare(ctx context.Context) (*Comparison, error) {
 		case p.Digest != "":
 			a.Equal = a.Equal && p.Digest == a.Copies[0].Digest
 		case p.Fault == "":
-			p.Fault = fmt.Sprintf("its copy is at record %d", p.marks[len(p.marks)-1].Pos.N)
+			p.Fault = fmt.Sprintf("its copy is at record %d", p.digests[len(p.digests)-1].Pos.N)
 		}
 	}
 	c.mu.Lock()
@@ -123,7 +123,7 @@ func (n *Named) Compare(ctx context.Context) (*Comparison, error) {
 	c.counters.Differed += uint64(boolByte(!a.Equal))
 	c.mu.Unlock()
 	if !a.Equal {
-		n.differing(ctx, a)
+		n.findDifferences(ctx, a)
 		slices.SortFunc(a.Differing, func(a, b Difference) int { return strings.Compare(a.Key, b.Key) })
 	}
 	c.checkFiles(ctx, a.Copies)
@@ -149,45 +149,45 @@ func pollUntil(ctx context.Context, ok func() bool) error {
 		if ok() {
 			return nil
 		}
-		timing.Sleep(ctx, nil, compareEvery)
+		timing.Sleep(ctx, nil, compareInterval)
 	}
 	return errors.New("cache: a copy did not catch up in time")
 }
 
-// dial opens a stream to another instance, to compare its copy of this cache.
-func (n *Named) dial(ctx context.Context, addr netip.AddrPort) (*session, error) {
+// dialForComparison opens a stream to another instance, to compare its copy of this cache.
+func (n *Named) dialForComparison(ctx context.Context, addr netip.AddrPort) (*session, error) {
 	n.c.mu.Lock()
-	code := n.table().code
+	code := n.table().cacheIndex
 	n.c.mu.Unlock()
 	return n.c.dial(ctx, addr, modeCompare, Reign{Epoch: uint64(code)}, dialTimeout)
 }
 
-// fetchMarks asks a peer for its saved digests and stores them in p.marks. A failure is recorded in p.Fault,
+// fetchDigests asks a peer for its saved digests and stores them in p.marks. A failure is recorded in p.Fault,
 // and the peer is then not asked again.
-func (n *Named) fetchMarks(ctx context.Context, p *ComparedCopy) {
+func (n *Named) fetchDigests(ctx context.Context, p *ComparedCopy) {
 	if p.Fault != "" {
 		return
 	}
-	s, err := n.dial(ctx, p.addr)
-	switch p.marks = nil; {
+	s, err := n.dialForComparison(ctx, p.addr)
+	switch p.digests = nil; {
 	case errors.Is(err, errVersion):
 		p.Fault = "it runs an older release, which cannot be asked"
 	case err != nil:
 		p.Fault = err.Error()
 	default:
 		n.c.guard.Drop(s.conn)
-		if p.marks = s.w.marks; len(p.marks) == 0 {
+		if p.digests = s.welcome.digests; len(p.digests) == 0 {
 			p.Fault = errMalformed.Error()
 		}
 	}
 }
 
-// align picks the log position at which to compare the copies, and sets each copy's Digest for that position.
+// choosePosition picks the log position at which to compare the copies, and sets each copy's Digest for that position.
 // It picks the position that the most copies share, the latest if several tie, but none older than the
 // argument start. It reports whether every copy now has a Digest or a Fault.
-func (a *Comparison) align(start Pos) (all bool) {
+func (a *Comparison) choosePosition(start Pos) (all bool) {
 	most, at := 0, Pos{}
-	for _, m := range a.Copies[0].marks {
+	for _, m := range a.Copies[0].digests {
 		n := 0
 		for i := range a.Copies {
 			n += int(boolByte(a.Copies[i].setDigest(m.Pos)))
@@ -207,7 +207,7 @@ func (a *Comparison) align(start Pos) (all bool) {
 // false if the copy has reported no digest for that position.
 func (p *ComparedCopy) setDigest(at Pos) bool {
 	p.Entries, p.Digest = 0, ""
-	for _, m := range p.marks {
+	for _, m := range p.digests {
 		if m.Pos == at {
 			p.Entries, p.Digest = m.Count, fmt.Sprintf("%016x", m.Hash)
 		}
@@ -215,8 +215,8 @@ func (p *ComparedCopy) setDigest(at Pos) bool {
 	return p.Digest != ""
 }
 
-// differing finds the entries that are not the same in all copies.
-func (n *Named) differing(ctx context.Context, a *Comparison) {
+// findDifferences finds the entries that are not the same in all copies.
+func (n *Named) findDifferences(ctx context.Context, a *Comparison) {
 	c := n.c
 	own := make([]reusedEntry, 0, a.Copies[0].Entries*9/8) // with room to spare, because growing the slice would take long
 	c.mu.Lock()
@@ -264,7 +264,7 @@ func (n *Named) differing(ctx context.Context, a *Comparison) {
 		}
 		for j := range other.slots.end {
 			if e := other.slots.at(j).e; e != nil && e.n <= a.Seq && e.version() != t.peek(e.key()).version() {
-				// Beyond maxNumbers the peer also sends entries that were alike when the search began.
+				// Beyond maxReusedEntries the peer also sends entries that were alike when the search began.
 				if _, alike := slices.BinarySearchFunc(own, e.contentHash(), compareReused); !alike {
 					note(i, e, e.version())
 				}
@@ -281,7 +281,7 @@ func (n *Named) differing(ctx context.Context, a *Comparison) {
 func (n *Named) fetchDiff(ctx context.Context, addr netip.AddrPort, own []reusedEntry, last uint64) (other *table, gone []uint64, err error) {
 	var s *session
 	if lags := pollUntil(ctx, func() bool {
-		if s, err = n.dial(ctx, addr); err == nil && s.w.last < last {
+		if s, err = n.dialForComparison(ctx, addr); err == nil && s.welcome.last < last {
 			n.c.guard.Drop(s.conn)
 			return false
 		}
@@ -298,7 +298,7 @@ func (n *Named) fetchDiff(ctx context.Context, addr netip.AddrPort, own []reused
 		_ = s.conn.SetDeadline(time.Now().Add(n.c.idleTimeout()))
 		var kind frame.Kind
 		var body []byte
-		switch kind, body, err = s.r.Next(); {
+		switch kind, body, err = s.frames.Next(); {
 		case err != nil || kind == frame.End:
 			return other, gone, err
 		case kind == frame.Snapshot:

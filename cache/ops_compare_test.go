@@ -34,7 +34,7 @@ func three(t *testing.T, change func(*Config)) (a, b, c *instance) {
 	c = start(t, "c", conf(a))
 	a.promote(1)
 	for _, s := range []*instance{b, c} {
-		s.Follow(a.reign(1), a.Addr())
+		s.Follow(a.term(1), a.Addr())
 	}
 	for _, i := range []*instance{a, b, c} {
 		await(t, i.cfg.Name+" sees the others", func() bool { return i.Status().Members == 3 })
@@ -138,9 +138,9 @@ func TestCompareAfterRestart(t *testing.T) {
 // rememberFew lets a sender remember only one frame of numbers. The limit holds for the whole process, so the
 // test must not run beside others.
 func rememberFew(t *testing.T) {
-	was := maxNumbers
-	maxNumbers = 0
-	t.Cleanup(func() { maxNumbers = was }) // when the instances are closed
+	was := maxReusedEntries
+	maxReusedEntries = 0
+	t.Cleanup(func() { maxReusedEntries = was }) // when the instances are closed
 }
 
 // Of a cache with more entries than a sender remembers, those that are alike are sent
@@ -210,7 +210,7 @@ func compareUnderLoad(t *testing.T) {
 // A released instance refuses the version of a hello that compares, and of no other.
 func TestCompareOlder(t *testing.T) {
 	for m := modeFollow; m <= modeCompare; m++ {
-		if v := (hello{mode: m}).marshal()[0]; (v == version) != (m != modeCompare) {
+		if v := (hello{mode: m}).marshal()[0]; (v == protocolVersion) != (m != modeCompare) {
 			t.Errorf("mode %d has version %d", m, v)
 		}
 	}
@@ -241,7 +241,7 @@ func TestCompareOlder(t *testing.T) {
 	a.promote(1)
 	for _, answer := range answers {
 		p := ComparedCopy{addr: netip.MustParseAddrPort(l.Addr().String())}
-		if a.named().fetchMarks(t.Context(), &p); !strings.Contains(p.Fault, answer.fault) {
+		if a.named().fetchDigests(t.Context(), &p); !strings.Contains(p.Fault, answer.fault) {
 			t.Errorf("the fault is %q, want %s", p.Fault, answer.fault)
 		}
 	}

@@ -103,7 +103,7 @@ func (b *BackupReader) copyEntries(w io.Writer) error {
 func (b *BackupReader) Restore(cfg Config, epoch uint64) error {
 	cfg.MaxBytes = cmp.Or(cfg.MaxBytes, DefaultMaxBytes())
 	ring := cmp.Or(cfg.RingBytes, 64<<20)
-	if cfg.RingBytes = min(ring, cfg.MaxBytes/logShare); b.Memory > cfg.entryLimit() {
+	if cfg.RingBytes = min(ring, cfg.MaxBytes/logShareDivisor); b.Memory > cfg.entryLimit() {
 		return cmp.Or(b.Verify(), fmt.Errorf("the entries need failover.cache.max.bytes = %d or more on all "+
 			"machines, and it is %d here", 2*b.Memory+ring, cfg.MaxBytes))
 	}
@@ -114,7 +114,7 @@ func (b *BackupReader) Restore(cfg Config, epoch uint64) error {
 	tag := clusterTag(cfg.Cluster)
 	head := slices.Concat([]byte(diskMagic), tag[:], frame.New(frame.Welcome, w.marshal()))
 
-	next, intact := filepath.Join(cfg.Dir, diskNext), filepath.Join(cfg.Dir, intactName)
+	next, intact := filepath.Join(cfg.Dir, nextFileName), filepath.Join(cfg.Dir, intactName)
 	if err := b.writeCopy(next, head); err != nil {
 		return err
 	}
@@ -122,7 +122,7 @@ func (b *BackupReader) Restore(cfg Config, epoch uint64) error {
 	if err := cmp.Or(os.WriteFile(intact, v.marshal(), 0o600), syncFile(intact)); err != nil {
 		return err
 	}
-	return cmp.Or(os.Rename(next, filepath.Join(cfg.Dir, diskName)), syncDir(cfg.Dir))
+	return cmp.Or(os.Rename(next, filepath.Join(cfg.Dir, copyFileName)), syncDir(cfg.Dir))
 }
 
 // writeCopy writes a file in the format of cache.copy, and removes it after an error.

@@ -35,16 +35,16 @@ type Salvaged struct {
 	Removed bool // whether the change is a removal
 	Existed bool // whether it existed at the last record that the file and the cluster share
 
-	is     identity
-	maps   *Maps
-	shared uint64
-	was    uint64 // hash of a message's value at the record shared
+	identity   identity
+	maps       *Maps
+	lastShared uint64
+	sharedHash uint64 // hash of a message's value at the record shared
 }
 
 // Keys returns the keys under which the cluster may have its version. The first one that has it counts.
 func (s *Salvaged) Keys() []string {
-	if s.is.message {
-		return []string{s.is.id, sideKey(s.is.id)}
+	if s.identity.message {
+		return []string{s.identity.id, sideKey(s.identity.id)}
 	}
 	return []string{s.Key}
 }
@@ -52,14 +52,14 @@ func (s *Salvaged) Keys() []string {
 // IsVersion reports whether a value that the cluster has under one of [Salvaged.Keys] is a version of the same entry
 // or message.
 func (s *Salvaged) IsVersion(key string, value []byte) bool {
-	return s.maps.identify(s.Cache, key, value) == s.is
+	return s.maps.identify(s.Cache, key, value) == s.identity
 }
 
 // Outdated reports whether the cluster's version, with this value and record, is newer than what the file and the
 // cluster share. A message that has only moved to its side key is not.
 func (s *Salvaged) Outdated(value []byte, n uint64) bool {
-	moved := s.is.message && hashOf(string(value)) == s.was
-	return n > s.shared && !moved
+	moved := s.identity.message && hashOf(string(value)) == s.sharedHash
+	return n > s.lastShared && !moved
 }
 
 // Salvage is [Maps.Salvage] for a file in which each key has only one kind of value.
@@ -71,7 +71,7 @@ func Salvage(file io.Reader, terms []Term, last uint64) (lost []Salvaged, shared
 // not have, the removals first. shared is the last record that both have, or 0 if they have none in common. Of m it
 // needs only MessageID.
 func (m *Maps) Salvage(file io.Reader, terms []Term, last uint64) (lost []Salvaged, shared uint64, err error) {
-	keys := &keyHistories{maps: m, of: map[identity]*keyHistory{}, under: map[cacheKey]*keyHistory{}}
+	keys := &keyHistories{maps: m, byIdentity: map[identity]*keyHistory{}, byKey: map[cacheKey]*keyHistory{}}
 	f, err := salvageFile(file, keys)
 	if err != nil {
 		return nil, 0, err
@@ -89,21 +89,21 @@ func (m *Maps) Salvage(file io.Reader, terms []Term, last uint64) (lost []Salvag
 	}
 	shared = lastCommonRecord(history, last, f.terms, end)
 	add := func(is identity, e Entry, removed bool) {
-		s := Salvaged{Cache: is.cache, Entry: e, Removed: removed, is: is, maps: m, shared: shared}
-		if l := keys.of[is]; l != nil {
-			s.Existed, s.was = l.existsAt(shared), l.hashAt(shared)
+		s := Salvaged{Cache: is.cache, Entry: e, Removed: removed, identity: is, maps: m, lastShared: shared}
+		if l := keys.byIdentity[is]; l != nil {
+			s.Existed, s.sharedHash = l.existsAt(shared), l.hashAt(shared)
 		}
 		lost = append(lost, s)
 	}
-	for is, l := range keys.of {
-		if l.removed > shared && l.existsAt(shared) {
-			add(is, Entry{Key: l.key, N: l.removed}, true)
+	for is, l := range keys.byIdentity {
+		if l.removedAt > shared && l.existsAt(shared) {
+			add(is, Entry{Key: l.key, N: l.removedAt}, true)
 		}
 	}
 	for _, h := range entries {
 		e := Entry{Key: h.e.key(), Value: h.e.value(), N: h.n, InFlight: h.e.inFlight}
 		is := m.identify(h.t.spec.Name, e.Key, e.Value)
-		if l := keys.of[is]; h.n > shared && (l == nil || l.key == e.Key) { // the other key of a message is outdated
+		if l := keys.byIdentity[is]; h.n > shared && (l == nil || l.key == e.Key) { // the other key of a message is outdated
 			add(is, e, false)
 		}
 	}
@@ -112,32 +112,32 @@ func (m *Maps) Salvage(file io.Reader, terms []Term, last uint64) (lost []Salvag
 
 // salvageFile reads what it can of a file. keys may be nil.
 func salvageFile(file io.Reader, keys *keyHistories) (fileCopy, error) {
-	f := fileCopy{replica: newReplica(&unlimited), salvage: true, keys: keys}
-	err := f.load(file, &unlimited)
-	if empty := f.totals().entries == 0 && (keys == nil || len(keys.under) == 0); empty && !errors.Is(err, io.EOF) {
+	f := fileCopy{replica: newReplica(&unlimitedConfig), skipsDamage: true, keys: keys}
+	err := f.load(file, &unlimitedConfig)
+	if empty := f.totals().entries == 0 && (keys == nil || len(keys.byKey) == 0); empty && !errors.Is(err, io.EOF) {
 		return f, fmt.Errorf("cannot read the cache file: %w", err)
 	}
 	return f, nil
 }
 
-// unlimited is the configuration of a copy that evicts nothing.
-var unlimited = Config{RingBytes: segmentSize, MaxBytes: 1 << 62}
+// unlimitedConfig is the configuration of a copy that evicts nothing.
+var unlimitedConfig = Config{RingBytes: segmentSize, MaxBytes: 1 << 62}
 
 type cacheKey struct{ cache, key string }
 
 // keyHistories tracks how the records of a file change each entry and message.
 type keyHistories struct {
-	maps  *Maps
-	of    map[identity]*keyHistory
-	under map[cacheKey]*keyHistory // what was last written under each key that the records name; nil: nothing
+	maps       *Maps
+	byIdentity map[identity]*keyHistory
+	byKey      map[cacheKey]*keyHistory // what was last written under each key that the records name; nil: nothing
 }
 
 // keyHistory says when an entry or a message existed.
 type keyHistory struct {
-	key     string    // the key under which it was last written
-	turns   []uint64  // the records that create it and end it, in turns
-	removed uint64    // the last of them, if that is a removal, and no eviction or expiry
-	writes  []valueAt // the values of a message
+	key       string    // the key under which it was last written
+	toggledAt []uint64  // the records that create it and end it, in turns
+	removedAt uint64    // the last of them, if that is a removal, and no eviction or expiry
+	writes    []valueAt // the values of a message
 }
 
 // valueAt is the hash of the value that record n has written.
@@ -153,55 +153,55 @@ func (l *keyHistory) hashAt(n uint64) (hash uint64) {
 }
 
 func (l *keyHistory) existsAt(n uint64) bool {
-	return sort.Search(len(l.turns), func(i int) bool { return l.turns[i] > n })%2 == 1
+	return sort.Search(len(l.toggledAt), func(i int) bool { return l.toggledAt[i] > n })%2 == 1
 }
 
-func (l *keyHistory) exists() bool { return len(l.turns)%2 == 1 }
+func (l *keyHistory) exists() bool { return len(l.toggledAt)%2 == 1 }
 
 // write notes that record n stores a value under a key.
 func (all *keyHistories) write(k cacheKey, value []byte, n uint64) {
 	is := all.maps.identify(k.cache, k.key, value)
-	l := all.of[is]
+	l := all.byIdentity[is]
 	if l == nil {
 		l = &keyHistory{}
-		all.of[is] = l
+		all.byIdentity[is] = l
 	}
-	if all.under[k] != l {
+	if all.byKey[k] != l {
 		all.end(k, n, OpRemove)
 	}
 	if !l.exists() {
-		l.turns, l.removed = append(l.turns, n), 0
+		l.toggledAt, l.removedAt = append(l.toggledAt, n), 0
 	}
 	if is.message {
 		l.writes = append(l.writes, valueAt{n, hashOf(string(value))})
 	}
-	l.key, all.under[k] = k.key, l
+	l.key, all.byKey[k] = k.key, l
 }
 
 // end notes that record n takes the value from a key. A message that has moved to another key lives on.
 func (all *keyHistories) end(k cacheKey, n uint64, op Op) {
-	if l := all.under[k]; l != nil && l.key == k.key {
-		if l.turns = append(l.turns, n); op == OpRemove {
-			l.removed = n
+	if l := all.byKey[k]; l != nil && l.key == k.key {
+		if l.toggledAt = append(l.toggledAt, n); op == OpRemove {
+			l.removedAt = n
 		}
 	}
-	all.under[k] = nil
+	all.byKey[k] = nil
 }
 
-// inherit notes what the snapshot in r has under a key, unless a record before n has named that key.
-func (all *keyHistories) inherit(r *replica, k cacheKey, n uint64) {
-	if _, named := all.under[k]; named {
+// loadFromSnapshot notes what the snapshot in r has under a key, unless a record before n has named that key.
+func (all *keyHistories) loadFromSnapshot(r *replica, k cacheKey, n uint64) {
+	if _, named := all.byKey[k]; named {
 		return
 	}
-	all.under[k] = nil
-	if t := r.named(k.cache); t != nil && t.peek(k.key) != nil {
+	all.byKey[k] = nil
+	if t := r.tableNamed(k.cache); t != nil && t.peek(k.key) != nil {
 		e := t.peek(k.key)
 		all.write(k, e.value(), min(n, e.n))
 	}
 }
 
-// note adds the records in b, before r applies them. n is the number of the first one.
-func (all *keyHistories) note(r *replica, b []byte, n uint64) {
+// addRecords adds the records in b, before r applies them. n is the number of the first one.
+func (all *keyHistories) addRecords(r *replica, b []byte, n uint64) {
 	var names [MaxCaches]string
 	for i, t := range r.byIndex {
 		names[i] = t.spec.Name
@@ -219,10 +219,10 @@ func (all *keyHistories) note(r *replica, b []byte, n uint64) {
 		}
 		k := cacheKey{names[rec.cache], string(rec.key)}
 		if is := all.maps.identify(k.cache, k.key, rec.value); is.message { // the snapshot may have it under either key
-			all.inherit(r, cacheKey{k.cache, sideKey(is.id)}, n)
-			all.inherit(r, cacheKey{k.cache, is.id}, n)
+			all.loadFromSnapshot(r, cacheKey{k.cache, sideKey(is.id)}, n)
+			all.loadFromSnapshot(r, cacheKey{k.cache, is.id}, n)
 		}
-		all.inherit(r, k, n)
+		all.loadFromSnapshot(r, k, n)
 		if rec.op < OpRemove {
 			all.write(k, rec.value, n)
 		} else {

@@ -16,7 +16,7 @@ func TestSalvage(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.disk.save(true)
-	file := read(t, filepath.Join(a.cfg.Dir, diskName))
+	file := read(t, filepath.Join(a.cfg.Dir, copyFileName))
 	if err := a.named().Remove(t.Context(), "payout"); err != nil {
 		t.Fatal(err)
 	}
@@ -58,14 +58,14 @@ func TestSalvageByIdentity(t *testing.T) {
 				now[kind] = ""
 			}
 			if err == nil {
-				err = a.disk.write() // the first step is in the snapshot
+				err = a.disk.writePending() // the first step is in the snapshot
 			}
 			if err != nil {
 				t.Fatal(err)
 			}
 			states, ends = append(states, now), append(ends, a.Pos().N)
 		}
-		file := read(t, filepath.Join(a.cfg.Dir, diskName))
+		file := read(t, filepath.Join(a.cfg.Dir, copyFileName))
 		for step, got := range states {
 			lost, _, err := a.cfg.Maps.Salvage(bytes.NewReader(file), a.Terms(), ends[step])
 			for _, s := range lost {

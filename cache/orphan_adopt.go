@@ -11,19 +11,19 @@ import (
 // has orphans sends them to the current master, each as a cache name and a log record. The master appends
 // them to its replication log, so that all slaves receive them.
 
-// divergence is the part of a Cache that brings diverged entries into the present master's log.
-type divergence struct {
+// adopter is the part of a Cache that brings diverged entries into the present master's log.
+type adopter struct {
 	*master
 
-	pending map[orphanID]*orphan // diverged entries stay here until the present master has them
-	adopted [2]Event             // events to send: how many diverged entries this master has kept, and has refused
-	endings endings
-	revived bool // reviveAll has finished in this term
+	pending        map[orphanID]*orphan // diverged entries stay here until the present master has them
+	adoptionEvents [2]Event             // events to send: how many diverged entries this master has kept, and has refused
+	endings        endingIndex
+	revived        bool // reviveAll has finished in this term
 }
 
-// keepPending queues a deposed master's entries for delivery to the current master. It calls pause() in
-// between, which may release c.mu. If pause() returns false, keepPending stops and returns false.
-func (c *divergence) keepPending(all []*orphan, pause func() bool) bool {
+// addPending queues a deposed master's entries for delivery to the current master. It calls pause() in
+// between, which may release c.mu. If pause() returns false, addPending stops and returns false.
+func (c *adopter) addPending(all []*orphan, pause func() bool) bool {
 	for _, o := range all {
 		if !pause() {
 			return false
@@ -54,7 +54,7 @@ func sendOrphans(conn *secure.Conn, all []*orphan) error {
 
 // adopt decodes a deposed master's entries, which a slave has sent, and appends them to the replication log.
 // While writing is stopped by [Cache.Seal], it queues up to maxOrphans of them instead.
-func (c *divergence) adopt(body []byte) error {
+func (c *adopter) adopt(body []byte) error {
 	var all []*orphan
 	var rec record
 	for len(body) > 0 {
@@ -75,30 +75,30 @@ func (c *divergence) adopt(body []byte) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.writable || len(c.pending)+len(all) <= maxOrphans {
-		c.keepPending(all, func() bool { return true })
+		c.addPending(all, func() bool { return true })
 		c.adoptPending()
 	}
 	return nil
 }
 
 // logOrphans appends a deposed master's entries to the replication log. It skips duplicates.
-func (c *divergence) logOrphans(all []*orphan) {
-	kept, refused := &c.adopted[0], &c.adopted[1]
+func (c *adopter) logOrphans(all []*orphan) {
+	kept, refused := &c.adoptionEvents[0], &c.adoptionEvents[1]
 	reported := false
 	for _, o := range all {
-		t := c.local.named(o.table)
+		t := c.local.tableNamed(o.table)
 		switch {
 		case t == nil || !t.declared:
 			*refused = Event{Type: EventOrphans, Count: refused.Count + 1, Detail: fmt.Sprintf("refused: there is no cache %q here", o.table)}
 			continue
-		case c.local.knows(o), t.hasValue(o.key, o.value, o.inFlight):
+		case c.local.knowsOrphan(o), t.hasValue(o.key, o.value, o.inFlight):
 			continue
 		case t.orphanCount >= maxOrphans && c.local.orphans[o.orphanID] == nil && !c.evictOrphan():
 			*refused = Event{Type: EventOrphans, Count: refused.Count + 1, Detail: fmt.Sprintf("refused: there are already %d entries of deposed masters in flight; drop those whose work is done", maxOrphans)}
 			continue
 		}
-		if o.inFlight && !c.hasEnded(t, o) && (c.unacknowledged(t, o) || c.mayHaveEnded(t, o)) {
-			if !c.unacknowledged(t, o) && !reported {
+		if o.inFlight && !c.hasEnded(t, o) && (c.wasNeverAcknowledged(t, o) || c.mayHaveEnded(t, o)) {
+			if !c.wasNeverAcknowledged(t, o) && !reported {
 				reported = true
 				const detail = "finished ids were evicted, so work that may be done is not resumed from an instance"
 				c.emit(Event{Type: EventMaybeLost, Peer: o.term.Instance, Detail: detail})
@@ -107,8 +107,8 @@ func (c *divergence) logOrphans(all []*orphan) {
 			listed.inFlight = false // so it can be evicted, and no master of any release revives it
 			o = &listed
 		}
-		rec := o.record(t.code)
-		_ = c.local.keepOrphan(t, rec, c.local.log.append(rec)) // cannot fail, because rec was encoded above
+		rec := o.record(t.cacheIndex)
+		_ = c.local.addOrphan(t, rec, c.local.log.append(rec)) // cannot fail, because rec was encoded above
 		c.revive(t, o)
 		if kept.Count == 0 {
 			*kept = Event{Type: EventOrphans, Peer: o.term.Instance, From: o.term.Epoch, Detail: "the entries are now in this master's log; the key of the first one is " + o.key}
@@ -117,14 +117,14 @@ func (c *divergence) logOrphans(all []*orphan) {
 	}
 }
 
-// forgetPending removes an entry from c.pending if the current master already has it. The callback pause may
-// release the lock; if it returns false, forgetPending stops and returns false.
-func (c *divergence) forgetPending(pause func() bool) bool {
+// prunePending removes an entry from c.pending if the current master already has it. The callback pause may
+// release the lock; if it returns false, prunePending stops and returns false.
+func (c *adopter) prunePending(pause func() bool) bool {
 	for id, o := range c.pending {
 		if !pause() {
 			return false
 		}
-		if t := c.local.named(o.table); t != nil && (c.local.knows(o) || t.hasValue(o.key, o.value, o.inFlight)) {
+		if t := c.local.tableNamed(o.table); t != nil && (c.local.knowsOrphan(o) || t.hasValue(o.key, o.value, o.inFlight)) {
 			delete(c.pending, id)
 		}
 	}
@@ -133,12 +133,12 @@ func (c *divergence) forgetPending(pause func() bool) bool {
 
 // adoptPending moves the entries in c.pending to the replication log, if this instance is the master. It
 // releases the lock between batches, so code that must keep the lock, such as Promote, cannot call it.
-func (c *divergence) adoptPending() {
+func (c *adopter) adoptPending() {
 	if c.writable && !c.revived {
 		c.reviveAll()
 	}
-	if c.uptime()-c.endings.usedAt > endingsKept {
-		c.endings = endings{}
+	if c.uptime()-c.endings.usedAt > endingIndexLifetime {
+		c.endings = endingIndex{}
 	}
 	for c.writable && len(c.pending) > 0 {
 		if !c.indexEndings() {
@@ -156,15 +156,15 @@ func (c *divergence) adoptPending() {
 		}
 		c.logOrphans(some)
 		if len(c.pending) == 0 {
-			for _, e := range c.adopted {
+			for _, e := range c.adoptionEvents {
 				if e.Count > 0 {
 					c.emit(e)
 				}
 			}
-			c.adopted = [2]Event{}
+			c.adoptionEvents = [2]Event{}
 		}
-		c.shrink(c.local.tables[0])
-		c.wake()
+		c.evictToLimits(c.local.tables[0])
+		c.wakeReaders()
 		c.yieldLock(0)
 	}
 }

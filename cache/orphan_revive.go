@@ -10,15 +10,15 @@ import (
 // was never acknowledged is only listed. And in any cluster, work that has ended since is dropped, or is listed
 // if that cannot be known any more. See PROTOCOL.md §10.4.
 
-// unacknowledged reports whether the writer of a diverged entry waited for a quorum, and is not known to have got it.
-func (c *core) unacknowledged(t *table, o *orphan) bool {
+// wasNeverAcknowledged reports whether the writer of a diverged entry waited for a quorum, and is not known to have got it.
+func (c *core) wasNeverAcknowledged(t *table, o *orphan) bool {
 	isRun := c.cfg.RunPrefix != "" && strings.HasPrefix(o.key, c.cfg.RunPrefix)
 	waited := t.spec.Synchronous || isRun || c.cfg.isPart(o.key)
 	return c.cfg.Quorum && waited && !o.committed
 }
 
 // hasEnded reports whether this log has finished or removed the key of o since o was written.
-func (c *divergence) hasEnded(t *table, o *orphan) bool {
+func (c *adopter) hasEnded(t *table, o *orphan) bool {
 	var last ending
 	switch e := t.peek(t.keyFor(o)); {
 	case e == nil:
@@ -31,7 +31,7 @@ func (c *divergence) hasEnded(t *table, o *orphan) bool {
 }
 
 // mayHaveEnded reports whether the key of o may have been finished and evicted in records that have left the memory.
-func (c *divergence) mayHaveEnded(t *table, o *orphan) bool {
+func (c *adopter) mayHaveEnded(t *table, o *orphan) bool {
 	next := slices.IndexFunc(c.local.terms, func(s termSpan) bool { return s.term.Outranks(o.term) })
 	if t.peek(t.keyFor(o)) != nil || next >= 0 && c.local.log.hasAllAfter(c.local.terms[next].from) {
 		return false
@@ -39,7 +39,7 @@ func (c *divergence) mayHaveEnded(t *table, o *orphan) bool {
 	if t.evictedMessage {
 		return t.lastEvictedEnd >= o.created
 	}
-	return t.spec.MaxEntries > 0 && t.logged >= uint64(t.spec.MaxEntries) // it may have evicted before this start
+	return t.spec.MaxEntries > 0 && t.loggedEntries >= uint64(t.spec.MaxEntries) // it may have evicted before this start
 }
 
 // revive stores an orphan as a regular entry if the deposed master had not finished processing it, so that
@@ -47,7 +47,7 @@ func (c *divergence) mayHaveEnded(t *table, o *orphan) bool {
 //
 // After a revival the orphan stays listed until the work is finished. This warns users that two masters may
 // have processed the entry.
-func (c *divergence) revive(t *table, o *orphan) {
+func (c *adopter) revive(t *table, o *orphan) {
 	if !o.inFlight || t.spec.LocalPuts || t.spec.LocalUpdates {
 		return
 	}
@@ -57,25 +57,25 @@ func (c *divergence) revive(t *table, o *orphan) {
 	case e != nil && e.inFlight:
 	case c.hasEnded(t, o):
 		c.dropInFlightOrphans(t, o.key)
-	case c.unacknowledged(t, o):
+	case c.wasNeverAcknowledged(t, o):
 	default:
 		op := OpPut
 		if e != nil {
 			op = OpUpdate
 		}
-		r := record{op: op, cache: t.code, flags: flagInFlight, created: o.created, key: bytesOf(key), value: o.value}
+		r := record{op: op, cache: t.cacheIndex, flags: flagInFlight, created: o.created, key: bytesOf(key), value: o.value}
 		t.set(e, key, o.value, c.local.log.append(&r), o.created, true)
 	}
 }
 
 // reviveAll calls revive for the newest orphan of each key. This is needed if the previous master ran an
 // older release, which did not revive orphans. reviveAll releases the lock periodically.
-func (c *divergence) reviveAll() {
-	reign, looked := c.local.lastTerm(), uint32(0)
+func (c *adopter) reviveAll() {
+	term, looked := c.local.lastTerm(), uint32(0)
 	for _, t := range c.local.tables {
 		for _, of := range t.orphans {
 			looked++
-			if c.yieldLock(looked); !c.writable || c.local.lastTerm() != reign {
+			if c.yieldLock(looked); !c.writable || c.local.lastTerm() != term {
 				return
 			}
 			if t.declared && len(of) > 0 {
@@ -84,21 +84,21 @@ func (c *divergence) reviveAll() {
 		}
 	}
 	c.revived = true
-	c.wake()
+	c.wakeReaders()
 }
 
 // dropInFlightOrphans drops the orphans of a key that are in flight, and keeps the others for users to
 // inspect. The log has no operation for that, so it drops them all and then adds the others again.
-func (c *divergence) dropInFlightOrphans(t *table, key string) {
+func (c *adopter) dropInFlightOrphans(t *table, key string) {
 	var stay []*record
 	for _, o := range t.orphans[key] {
 		if !o.inFlight {
-			stay = append(stay, o.record(t.code))
+			stay = append(stay, o.record(t.cacheIndex))
 		}
 	}
 	c.clearOrphans(t, key)
 	for _, rec := range stay {
-		_ = c.local.keepOrphan(t, rec, c.local.log.append(rec)) // cannot fail, because rec was encoded above
+		_ = c.local.addOrphan(t, rec, c.local.log.append(rec)) // cannot fail, because rec was encoded above
 	}
 }
 
@@ -111,38 +111,38 @@ type ending struct {
 	at int64 // in ms on the clock that all copies of the cache share
 }
 
-// endings is an index of the log in memory. It exists only while diverged entries arrive.
-type endings struct {
-	of     *replica
-	read   uint64            // number of the last record in the index
-	last   map[uint64]ending // by endingKey
-	usedAt time.Duration
+// endingIndex is an index of the log in memory. It exists only while diverged entries arrive.
+type endingIndex struct {
+	replica     *replica
+	indexedUpTo uint64            // number of the last record in the index
+	last        map[uint64]ending // by endingKey
+	usedAt      time.Duration
 }
 
-// endingsKept is how long an unused index is kept.
-const endingsKept = 5 * time.Second
+// endingIndexLifetime is how long an unused index is kept.
+const endingIndexLifetime = 5 * time.Second
 
 // indexEndings adds a part of the log to the index, and reports whether the index is complete.
-func (c *divergence) indexEndings() (done bool) {
+func (c *adopter) indexEndings() (done bool) {
 	x := &c.endings
-	if x.of != c.local {
-		*x = endings{of: c.local, last: map[uint64]ending{}}
+	if x.replica != c.local {
+		*x = endingIndex{replica: c.local, last: map[uint64]ending{}}
 	}
 	x.usedAt = c.uptime()
-	x.read = c.local.log.scan(x.read, func(rec *record, n uint64) {
-		if rec.ends() {
-			x.last[endingKey(rec.cache, rec.text())] = ending{n, rec.created}
+	x.indexedUpTo = c.local.log.scan(x.indexedUpTo, func(rec *record, n uint64) {
+		if rec.endsEntry() {
+			x.last[endingKey(rec.cache, rec.keyString())] = ending{n, rec.created}
 		}
 	})
-	return x.read == c.local.log.last
+	return x.indexedUpTo == c.local.log.last
 }
 
 // lastEnding returns the last record in memory that has finished or removed a key, or zero.
-func (c *divergence) lastEnding(t *table, key string) ending {
+func (c *adopter) lastEnding(t *table, key string) ending {
 	for done := false; !done; {
 		done = c.indexEndings()
 	}
-	return c.endings.last[endingKey(t.code, key)]
+	return c.endings.last[endingKey(t.cacheIndex, key)]
 }
 
 // reportLostEntries warns if the snapshot that replaces this copy lacks entries that callers have relied on. The
@@ -159,11 +159,11 @@ func (c *Cache) reportLostEntries(snapshot *replica, missing []*orphan) {
 		if !o.inFlight {
 			return !o.ended
 		}
-		return lostCommits && c.unacknowledged(c.local.named(o.table), o)
+		return lostCommits && c.wasNeverAcknowledged(c.local.tableNamed(o.table), o)
 	}
 	lost := onlyListed
 	if fork := c.stream.fork; fork > 0 {
-		if !c.synchronous && !c.relied.noted.Load() {
+		if !c.synchronous && !c.reliance.noted.Load() {
 			return // an asynchronous put promises nothing
 		}
 		terms := c.committedTermsAfter(fork)
@@ -174,7 +174,7 @@ func (c *Cache) reportLostEntries(snapshot *replica, missing []*orphan) {
 		}
 	}
 	if slices.ContainsFunc(missing, lost) {
-		c.emit(Event{Type: EventMaybeLost, Peer: c.stream.from, Detail: detail})
+		c.emit(Event{Type: EventMaybeLost, Peer: c.stream.sender, Detail: detail})
 	}
 }
 

@@ -18,7 +18,7 @@ func (i *instance) write(value string, inFlight bool, keys ...string) {
 // returnTo makes a deposed master follow the master of epoch 2, and returns what that one then has in flight.
 func (i *instance) returnTo(m *instance) []string {
 	i.t.Helper()
-	i.Follow(m.reign(2), m.Addr())
+	i.Follow(m.term(2), m.Addr())
 	await(i.t, "diverged entries", func() bool { return len(i.named().Orphans()) > 0 && len(m.named().Orphans()) > 0 })
 	return m.flying()
 }

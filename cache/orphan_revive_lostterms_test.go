@@ -47,7 +47,7 @@ func TestLostTerms(t *testing.T) {
 			await(t, "b has left", func() bool { return len(a.Status().Followers) == 0 })
 			tt.write(a)
 			b.promote(3)
-			a.Follow(b.reign(3), b.Addr())
+			a.Follow(b.term(3), b.Addr())
 			await(t, "the entry has diverged", func() bool { return a.saw(EventOrphans) > 0 })
 			if got := a.saw(EventMaybeLost); got != tt.want {
 				t.Errorf("%d warnings of a loss, want %d", got, tt.want)

@@ -33,7 +33,7 @@ func TestDivergedEntriesInFlight(t *testing.T) {
 		}
 	}
 	a.promote(1)
-	b.Follow(a.reign(1), a.Addr())
+	b.Follow(a.term(1), a.Addr())
 	begin(a, "both", "begun")
 	a.put("again", "of yesterday")
 	same(t, a, b)
@@ -47,7 +47,7 @@ func TestDivergedEntriesInFlight(t *testing.T) {
 	b.put("done by b", "done")
 	begin(b, "only b", "1")
 
-	a.Follow(b.reign(2), b.Addr())
+	a.Follow(b.term(2), b.Addr())
 	want := []string{"again=of today*", "both=begun*", "only a=1*", "only b=1", "removed=1*"}
 	await(t, "a's entries on b", func() bool { return slices.Equal(b.flying(), want) })
 	same(t, b, a)
@@ -81,7 +81,7 @@ func TestDivergedEntriesInFlight(t *testing.T) {
 func TestFinishedOrphanStays(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", nil)
 	a.promote(3)
-	b.Follow(a.reign(3), a.Addr())
+	b.Follow(a.term(3), a.Addr())
 	a.put("k", "of a")
 	adopt := func(from byte, value string, inFlight bool) {
 		t.Helper()
@@ -108,7 +108,7 @@ func TestOrphansOfAnEarlierReleaseAreInFlight(t *testing.T) {
 	a.mu1(func(r *replica) {
 		o := &orphan{orphanID: orphanID{DefaultName, "o-17", Reign{1, InstanceID{9}}}, value: []byte("v"), n: 5, inFlight: true}
 		rec := o.record(0)
-		if err := r.keepOrphan(r.tables[0], rec, r.log.append(rec)); err != nil {
+		if err := r.addOrphan(r.tables[0], rec, r.log.append(rec)); err != nil {
 			t.Error(err)
 		}
 	})
@@ -161,7 +161,7 @@ func TestWalkInFlight(t *testing.T) {
 func TestDivergedEntryWithTheSameValue(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", nil)
 	a.promote(1)
-	b.Follow(a.reign(1), a.Addr())
+	b.Follow(a.term(1), a.Addr())
 	a.put("backup", "daily")
 	same(t, a, b)
 	b.Release()
@@ -171,7 +171,7 @@ func TestDivergedEntryWithTheSameValue(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	a.Follow(b.reign(2), b.Addr())
+	a.Follow(b.term(2), b.Addr())
 	await(t, "a's entries on b", func() bool { return len(b.flying()) > 0 })
 	if got, want := b.flying(), []string{"backup=daily*", "other=daily*"}; !slices.Equal(got, want) {
 		t.Errorf("in flight are %q, want %q", got, want)

@@ -28,7 +28,7 @@ const (
 // There is no gap if dir has no file of this cluster, or one that ends before the first term that this log remembers.
 // A damaged file counts up to its first broken frame. The entries are not loaded, so the file can have any size.
 func (c *Cache) CompareDir(dir string) (Gap, Pos, error) {
-	file, err := os.Open(filepath.Join(dir, diskName))
+	file, err := os.Open(filepath.Join(dir, copyFileName))
 	if errors.Is(err, fs.ErrNotExist) {
 		return NoGap, Pos{}, nil
 	}
@@ -40,9 +40,9 @@ func (c *Cache) CompareDir(dir string) (Gap, Pos, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	own, term := c.local.terms, o.termOfLastWrite()
-	written := Pos{term.term.Epoch, o.written}
+	written := Pos{term.term.Epoch, o.lastWrite}
 	switch {
-	case tooOldToCompare(own, o.history), o.written <= lastCommonRecord(own, o.last, o.history, o.last):
+	case tooOldToCompare(own, o.history), o.lastWrite <= lastCommonRecord(own, o.last, o.history, o.last):
 		return NoGap, written, nil
 	case slices.Contains(own, term):
 		return GapInTerm, written, nil
@@ -50,17 +50,17 @@ func (c *Cache) CompareDir(dir string) (Gap, Pos, error) {
 	return GapOfTerms, written, nil
 }
 
-// outline is a cache file without its entries.
-type outline struct {
-	history []termSpan
-	last    uint64 // number of the last record
-	written uint64 // number of the last record that writes or removes an entry
+// fileOutline is a cache file without its entries.
+type fileOutline struct {
+	history   []termSpan
+	last      uint64 // number of the last record
+	lastWrite uint64 // number of the last record that writes or removes an entry
 }
 
 // termOfLastWrite returns the zero span if the file no longer remembers that term.
-func (o *outline) termOfLastWrite() (term termSpan) {
+func (o *fileOutline) termOfLastWrite() (term termSpan) {
 	for _, s := range o.history {
-		if s.from <= o.written {
+		if s.from <= o.lastWrite {
 			term = s
 		}
 	}
@@ -68,7 +68,7 @@ func (o *outline) termOfLastWrite() (term termSpan) {
 }
 
 // readOutline returns the outline of the readable part of a file. It is zero if the file is not one of that cluster.
-func readOutline(file io.Reader, cluster string) (o outline) {
+func readOutline(file io.Reader, cluster string) (o fileOutline) {
 	tag := clusterTag(cluster)
 	want := diskMagic + string(tag[:])
 	head := make([]byte, len(want))
@@ -83,7 +83,7 @@ func readOutline(file io.Reader, cluster string) (o outline) {
 	}
 }
 
-func (o *outline) addFrame(kind frame.Kind, body []byte) (err error) {
+func (o *fileOutline) addFrame(kind frame.Kind, body []byte) (err error) {
 	switch kind {
 	case frame.Welcome:
 		var w welcome
@@ -105,14 +105,14 @@ func (o *outline) addFrame(kind frame.Kind, body []byte) (err error) {
 }
 
 // addRecord adds the first record of b, which has the number n, and returns the rest of b.
-func (o *outline) addRecord(n uint64, b []byte) (rest []byte, err error) {
+func (o *fileOutline) addRecord(n uint64, b []byte) (rest []byte, err error) {
 	var rec record
 	if rest, err = rec.parse(b); err != nil {
 		return nil, err
 	}
 	switch rec.op {
 	case OpPut, OpUpdate, OpRemove:
-		o.written, o.last = max(o.written, n), max(o.last, n)
+		o.lastWrite, o.last = max(o.lastWrite, n), max(o.last, n)
 	case opTerm:
 		if len(rec.key) != len(InstanceID{}) || len(rec.value) != 8 {
 			return nil, errMalformed

@@ -69,7 +69,7 @@ func TestCompareDir(t *testing.T) {
 // dirWithFileOf returns a new directory with the cache file of dir.
 func dirWithFileOf(t *testing.T, dir string) string {
 	to := t.TempDir()
-	write(t, filepath.Join(to, diskName), read(t, filepath.Join(dir, diskName)))
+	write(t, filepath.Join(to, copyFileName), read(t, filepath.Join(dir, copyFileName)))
 	return to
 }
 
@@ -81,28 +81,28 @@ func TestOutlineOfACutFile(t *testing.T) {
 		a.put("k", "v")
 		a.disk.save(true)
 	}
-	file := read(t, filepath.Join(a.cfg.Dir, diskName))
+	file := read(t, filepath.Join(a.cfg.Dir, copyFileName))
 	for size := range len(file) + 1 {
-		f := fileCopy{replica: newReplica(&unlimited)}
-		_ = f.load(bytes.NewReader(file[:size]), &unlimited) // it always ends with an error
+		f := fileCopy{replica: newReplica(&unlimitedConfig)}
+		_ = f.load(bytes.NewReader(file[:size]), &unlimitedConfig) // it always ends with an error
 		var written uint64
 		for _, h := range f.entries() {
 			written = h.n
 		}
 		o := readOutline(bytes.NewReader(file[:size]), "test")
-		if o.written != written || len(o.history) != len(f.terms) {
+		if o.lastWrite != written || len(o.history) != len(f.terms) {
 			t.Fatalf("at %d bytes the outline is %+v, want record %d and the terms %v", size, o, written, f.terms)
 		}
 	}
 }
 
 func FuzzOutline(f *testing.F) {
-	f.Add(byte(frame.Live), append(make([]byte, recordsHeaderSize+recordHeader), 1))
-	f.Add(byte(frame.Snapshot), slices.Concat(make([]byte, 8), []byte{byte(opTerm)}, make([]byte, recordHeader)))
+	f.Add(byte(frame.Live), append(make([]byte, recordsHeaderSize+recordHeaderSize), 1))
+	f.Add(byte(frame.Snapshot), slices.Concat(make([]byte, 8), []byte{byte(opTerm)}, make([]byte, recordHeaderSize)))
 	f.Fuzz(func(t *testing.T, kind byte, body []byte) {
-		var o outline
+		var o fileOutline
 		_ = o.addFrame(frame.Kind(kind), body)
-		if o.written > o.last {
+		if o.lastWrite > o.last {
 			t.Errorf("a write lies behind the last record: %+v", o)
 		}
 	})

@@ -21,10 +21,10 @@ func (c *Cache) Promote(r Reign) error {
 		return fmt.Errorf("cache: cannot become master: the term belongs to another instance, %v", r.Instance)
 	case r == last && c.isMaster:
 		c.writable = true
-		if c.local.concluded() {
+		if c.local.isConcluded() {
 			c.logSyncSet()
 		}
-		c.wake()
+		c.wakeReaders()
 		return nil
 	case !r.Outranks(last) || r.Epoch == last.Epoch:
 		return fmt.Errorf("cache: cannot become master: epoch %d is not above %d, the last epoch in the log", r.Epoch, last.Epoch)
@@ -115,7 +115,7 @@ func (c *Cache) Conclude() Pos {
 	defer c.mu.Unlock()
 	if !c.cfg.Quorum {
 		c.appendSyncSet(InstanceID{})
-		c.wake()
+		c.wakeReaders()
 	}
 	return c.seal()
 }

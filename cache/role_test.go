@@ -10,7 +10,7 @@ func TestConclusionLastsUntilTheLogGoesOn(t *testing.T) {
 	for _, next := range []uint64{1, 2} {
 		a.Conclude()
 		await(t, "the slave has stored the conclusion", func() (stored bool) {
-			b.mu1(func(r *replica) { stored = r.concluded() && b.storedHere() == r.log.last })
+			b.mu1(func(r *replica) { stored = r.isConcluded() && b.lastSynced() == r.log.last })
 			return stored
 		})
 		if !opened(t, keptIn(crashed(t, dir))).Integrity().Concluded {

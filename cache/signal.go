@@ -32,9 +32,9 @@ func (n *condition) broadcast() {
 	}
 }
 
-// await blocks until n.announce is called or ctx ends. Like sync.Cond.Wait, it releases the cache's mutex
+// awaitCondition blocks until n.announce is called or ctx ends. Like sync.Cond.Wait, it releases the cache's mutex
 // while it waits.
-func (c *core) await(ctx context.Context, n *condition) error {
+func (c *core) awaitCondition(ctx context.Context, n *condition) error {
 	next := n.next()
 	c.mu.Unlock()
 	defer c.mu.Lock()

@@ -22,14 +22,14 @@ type slave struct {
 	masterAddr      netip.AddrPort // address of the master's cache
 	masterChanged   signal         // wakes the goroutine that follows the master, because target or at has changed
 	stream          stream
-	greeted         greeting           // of the master that this slave has connected to last
+	masterGreeting  greeting           // of the master that this slave has connected to last
 	partialSnapshot *replica           // incomplete snapshot from a stream that broke; the next stream completes it
 	cancelStream    context.CancelFunc // ends the stream to the master, or a running call of Barrier
 	outOfMemory     bool               // the master's entries do not fit into this instance's memory
-	retryAt         time.Duration      // when to request a copy again, if short is set
+	copyRetryAt     time.Duration      // when to request a copy again, if short is set
 
-	caughtUpWithMaster caughtUp   // with the master that this slave has connected to last
-	caughtUpWithPeers  []caughtUp // with the peers of the last barrier
+	levelWithMaster levelWith   // with the master that this slave has connected to last
+	levelWithPeers  []levelWith // with the peers of the last barrier
 }
 
 // unfollow stops receiving log records: it closes the stream from the master and cancels a running Barrier.
@@ -47,7 +47,7 @@ func (c *slave) unfollow() {
 // guards the fields.
 type stream struct {
 	conn              *secure.Conn // nil: there is no connection
-	from              InstanceID
+	sender            InstanceID
 	epoch             uint64        // epoch of the term in which the other end sends records
 	connected         bool          // a master has accepted this slave
 	incomplete        bool          // this copy is incomplete until a snapshot has arrived
@@ -56,7 +56,7 @@ type stream struct {
 	snapshotEnd       uint64        // the snapshot is complete once the log record with this number has arrived; 0: not known yet
 	received          int           // number of entries of the snapshot that have arrived
 	entries           uint64        // about how many entries the snapshot has
-	reported          time.Duration // when the last event about the snapshot's progress was sent
+	reportedAt        time.Duration // when the last event about the snapshot's progress was sent
 	fork              uint64        // number of the last log record that is the same in the old copy and in the snapshot
 	confirmedAckAt    time.Duration // when this slave sent the last ack that the master has confirmed
 	lastFrameAt       time.Duration // when the last frame arrived
@@ -67,7 +67,7 @@ type stream struct {
 	noCopy            bool          // this instance keeps no copy, and ignores the entries
 	masterLastAtStart uint64        // number of the master's last record when the stream began
 	ownLastAtStart    uint64        // number of this copy's last record at that time
-	acks              *acker        // nil unless this instance receives records from a master
+	acker             *acker        // nil unless this instance receives records from a master
 }
 
 const (
@@ -81,14 +81,14 @@ const (
 // follow.
 var errOldMaster = errors.New("cache: this slave has promised to follow a newer master")
 
-// follow keeps a stream open to the present master until ctx ends.
-func (c *Cache) follow(ctx context.Context) {
+// runFollowLoop keeps a stream open to the present master until ctx ends.
+func (c *Cache) runFollowLoop(ctx context.Context) {
 	pause := minRetryPause
 	var last Reign
 	for ctx.Err() == nil {
 		c.mu.Lock()
-		reign, addr := c.masterTerm, c.masterAddr
-		if !addr.IsValid() || c.promisedTerm.Outranks(reign) {
+		term, addr := c.masterTerm, c.masterAddr
+		if !addr.IsValid() || c.promisedTerm.Outranks(term) {
 			c.mu.Unlock()
 			timing.Sleep(ctx, c.masterChanged, time.Hour)
 			continue
@@ -99,21 +99,21 @@ func (c *Cache) follow(ctx context.Context) {
 		}
 		life := time.Duration(math.MaxInt64)
 		if c.outOfMemory && c.keepsNoCopy() && !c.cfg.NoCopy {
-			life = c.retryAt - c.uptime()
+			life = c.copyRetryAt - c.uptime()
 		}
 		inner, cancel := context.WithTimeout(ctx, life)
 		c.cancelStream = cancel
 		c.mu.Unlock()
-		if reign != last {
-			last, pause = reign, minRetryPause
+		if term != last {
+			last, pause = term, minRetryPause
 		}
 		began := c.uptime()
-		welcomed, err := c.followMaster(inner, reign, addr)
+		welcomed, err := c.followMaster(inner, term, addr)
 		cancel()
 		c.cfg.Log.Debug().Err(err).Stringer("addr", addr).Msg("Stream to the master ended")
 		if welcomed {
 			pause = minRetryPause
-			c.emit(Event{Type: EventBroken, Peer: reign.Instance, Addr: addr, Epoch: reign.Epoch, Detail: err.Error()})
+			c.emit(Event{Type: EventBroken, Peer: term.Instance, Addr: addr, Epoch: term.Epoch, Detail: err.Error()})
 			if c.uptime()-began > maxRetryPause {
 				continue // dial again at once, because the keeper of a dead master may report the death
 			}
@@ -124,7 +124,7 @@ func (c *Cache) follow(ctx context.Context) {
 			pause = maxRetryPause
 		}
 		if errors.Is(err, syscall.ECONNREFUSED) {
-			c.emit(Event{Type: EventRefused, Peer: reign.Instance, Addr: addr, Epoch: reign.Epoch})
+			c.emit(Event{Type: EventRefused, Peer: term.Instance, Addr: addr, Epoch: term.Epoch})
 		}
 		timing.Sleep(ctx, c.masterChanged, pause/2+rand.N(pause))
 		pause = min(2*pause, maxRetryPause)
@@ -133,14 +133,14 @@ func (c *Cache) follow(ctx context.Context) {
 
 // followMaster connects to a master and replicates its log until the stream ends. The result welcomed is true
 // if the master accepted this slave.
-func (c *Cache) followMaster(ctx context.Context, reign Reign, addr netip.AddrPort) (welcomed bool, err error) {
-	s, err := c.dial(ctx, addr, modeFollow, reign, answerTimeout)
+func (c *Cache) followMaster(ctx context.Context, term Reign, addr netip.AddrPort) (welcomed bool, err error) {
+	s, err := c.dial(ctx, addr, modeFollow, term, answerTimeout)
 	if err != nil {
 		return false, err
 	}
 	defer c.guard.Drop(s.conn)
-	if s.w.instance != reign.Instance {
-		return false, fmt.Errorf("cache: instance %v answered, but instance %v was expected", s.w.instance, reign.Instance)
+	if s.welcome.instance != term.Instance {
+		return false, fmt.Errorf("cache: instance %v answered, but instance %v was expected", s.welcome.instance, term.Instance)
 	}
 	return true, c.copyFrom(ctx, s, false)
 }
@@ -154,20 +154,20 @@ func (c *Cache) copyFrom(ctx context.Context, s *session, pull bool) error {
 		c.mu.Unlock()
 		return ctx.Err()
 	}
-	c.attach(stream{noCopy: s.asked.noCopy, conn: s.conn, from: s.w.instance, epoch: s.w.term.Epoch, connected: !pull, lastFrameAt: c.uptime(), masterLast: s.w.last})
+	c.attach(stream{noCopy: s.hello.noCopy, conn: s.conn, sender: s.welcome.instance, epoch: s.welcome.term.Epoch, connected: !pull, lastFrameAt: c.uptime(), masterLast: s.welcome.last})
 	if !pull {
-		if c.caughtUpWithMaster.id != s.w.instance {
-			c.caughtUpWithMaster = caughtUp{id: s.w.instance, name: s.w.name}
+		if c.levelWithMaster.id != s.welcome.instance {
+			c.levelWithMaster = levelWith{id: s.welcome.instance, name: s.welcome.name}
 		}
-		c.greeted = greeting{s.w.instance, s.w.greeting}
-		c.emit(Event{Type: EventConnected, Peer: s.w.instance, Name: s.w.name, Addr: s.addr, Epoch: s.w.term.Epoch, RoundTrip: s.took})
+		c.masterGreeting = greeting{s.welcome.instance, s.welcome.greeting}
+		c.emit(Event{Type: EventConnected, Peer: s.welcome.instance, Name: s.welcome.name, Addr: s.addr, Epoch: s.welcome.term.Epoch, RoundTrip: s.roundTrip})
 	}
 	c.mu.Unlock()
 	defer c.streamClosed(s.conn)
-	if err := c.request(s.conn, &s.w, pull); err != nil {
+	if err := c.requestCopy(s.conn, &s.welcome, pull); err != nil {
 		return err
 	}
-	return c.receive(s.conn, s.r, pull)
+	return c.receive(s.conn, s.frames, pull)
 }
 
 // attach makes s the current incoming stream. It saves any partial snapshot of the previous stream in c.part,
@@ -181,9 +181,9 @@ func (c *slave) attach(s stream) {
 	c.stream = s
 }
 
-// request prepares the local replica to receive log records or a snapshot, whichever the sender has announced
+// requestCopy prepares the local replica to receive log records or a snapshot, whichever the sender has announced
 // in w. Then it tells the sender to start, if the sender waits for that.
-func (c *Cache) request(conn *secure.Conn, w *welcome, pull bool) error {
+func (c *Cache) requestCopy(conn *secure.Conn, w *welcome, pull bool) error {
 	c.mu.Lock()
 	idle, b := c.stream.noCopy, c.partialSnapshot
 	c.partialSnapshot = nil
@@ -201,12 +201,12 @@ func (c *Cache) request(conn *secure.Conn, w *welcome, pull bool) error {
 	case b == nil || !w.resumes:
 		b = newReplica(&c.cfg)
 	default:
-		all = b.resume(w)
+		all = b.resumeSnapshot(w)
 	}
 	c.mu.Lock()
 	err := errOldMaster
 	if c.stream.conn == conn {
-		err = c.prepare(w, b, all)
+		err = c.applyWelcome(w, b, all)
 	} else if c.partialSnapshot == nil {
 		c.partialSnapshot = b
 	}
@@ -217,11 +217,11 @@ func (c *Cache) request(conn *secure.Conn, w *welcome, pull bool) error {
 	return err
 }
 
-// prepare initializes the stream's state and the replica's clock from the sender's welcome message.
+// applyWelcome initializes the stream's state and the replica's clock from the sender's welcome message.
 //
 // If a snapshot follows, it is written to the replica b. The slice kept lists the entries that b still has
 // from an interrupted snapshot.
-func (c *Cache) prepare(w *welcome, b *replica, kept []reusedEntry) error {
+func (c *Cache) applyWelcome(w *welcome, b *replica, kept []reusedEntry) error {
 	s := &c.stream
 	s.incomplete, s.received, s.entries = w.snapshot, len(kept), w.entries
 	s.masterLastAtStart = w.last
@@ -232,10 +232,10 @@ func (c *Cache) prepare(w *welcome, b *replica, kept []reusedEntry) error {
 		return nil
 	}
 	c.setClock(b, w.now)
-	if err := b.begin(w); err != nil {
+	if err := b.beginSnapshot(w); err != nil {
 		return err
 	}
-	s.incoming, s.reused, s.fork, s.reported = b, kept, w.fork, c.uptime()
+	s.incoming, s.reused, s.fork, s.reportedAt = b, kept, w.fork, c.uptime()
 	c.emit(Event{Type: EventSnapshot, Peer: w.instance, Name: w.name, Count: s.received, To: w.entries, Detail: "begins"})
 	return nil
 }

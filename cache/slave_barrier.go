@@ -12,16 +12,16 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache/internal/timing"
 )
 
-// errStale means that a peer's offer of log records is out of date and must be requested again. Either this
+// errStaleOffer means that a peer's offer of log records is out of date and must be requested again. Either this
 // copy has changed since the offer, or the peer has stopped waiting.
-var errStale = errors.New("cache: the peer must be asked again which log records it has")
+var errStaleOffer = errors.New("cache: the peer must be asked again which log records it has")
 
 // offerTimeout is how long a peer may take to report which log records it has. It does not limit the transfer
 // of the records.
 const offerTimeout = 500 * time.Millisecond
 
 // pos returns the position of the peer's copy.
-func (s *session) pos() Pos { return Pos{Epoch: s.w.term.Epoch, N: s.w.last} }
+func (s *session) pos() Pos { return Pos{Epoch: s.welcome.term.Epoch, N: s.welcome.last} }
 
 // Barrier brings this copy up to date after this instance was elected, before it becomes master. It returns
 // the position that the copy has reached.
@@ -35,11 +35,11 @@ func (s *session) pos() Pos { return Pos{Epoch: s.w.term.Epoch, N: s.w.last} }
 func (c *Cache) Barrier(ctx context.Context, epoch uint64, peers []netip.AddrPort) (Pos, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	reign := Reign{Epoch: epoch, Instance: c.cfg.Instance}
+	term := Reign{Epoch: epoch, Instance: c.cfg.Instance}
 	c.mu.Lock()
 	c.stepDown()
-	if reign.Outranks(c.promisedTerm) {
-		c.promisedTerm = reign
+	if term.Outranks(c.promisedTerm) {
+		c.promisedTerm = term
 	}
 	c.unfollow()
 	c.attach(stream{})
@@ -48,7 +48,7 @@ func (c *Cache) Barrier(ctx context.Context, epoch uint64, peers []netip.AddrPor
 	asked, answers := 0, make(chan *session) // receives nil for a peer that did not answer
 	ask := func(addr netip.AddrPort) {
 		asked++
-		go func() { answers <- c.requestOffer(ctx, addr, reign) }()
+		go func() { answers <- c.requestOffer(ctx, addr, term) }()
 	}
 	var offers, offered []*session
 	var known Pos // the last position that any peer has
@@ -73,7 +73,7 @@ func (c *Cache) Barrier(ctx context.Context, epoch uint64, peers []netip.AddrPor
 	late := time.After(wait / 2)
 	for waited := false; (asked > 0 || len(offers) > 0) && ctx.Err() == nil; {
 		if asked == 0 || waited && len(offers) > 0 {
-			again := c.pullBest(ctx, offers, reign)
+			again := c.pullBest(ctx, offers, term)
 			offers = nil
 			for _, addr := range again {
 				ask(addr)
@@ -95,7 +95,7 @@ func (c *Cache) Barrier(ctx context.Context, epoch uint64, peers []netip.AddrPor
 		}
 	}
 	pos := c.usablePos()
-	c.noteCaughtUp(offered, pos)
+	c.noteLevelPeers(offered, pos)
 	if ctx.Err() == nil && pos.Less(known) && !c.commitsAllPuts() {
 		c.emit(Event{Type: EventLost, Epoch: known.Epoch, From: pos.N + 1, To: known.N, Detail: "the peer with the newest log records is no longer reachable"})
 	}
@@ -111,15 +111,15 @@ func (c *core) commitsAllPuts() bool {
 // pullBest fetches the missing log records from the peer with the newest log. It returns the peers that are
 // still ahead, for example because the transfer broke off. The caller must ask them again which records they
 // have, because their answers were for this copy's old position.
-func (c *Cache) pullBest(ctx context.Context, offers []*session, reign Reign) (again []netip.AddrPort) {
+func (c *Cache) pullBest(ctx context.Context, offers []*session, term Reign) (again []netip.AddrPort) {
 	best := slices.MaxFunc(offers, func(a, b *session) int { return a.pos().compare(b.pos()) })
 	goesOn := false
 	if c.usablePos().Less(best.pos()) {
 		was, taken := c.usablePos(), c.Copy().Taken
-		err := c.pull(ctx, best, reign)
-		goesOn = errors.Is(err, errStale) || err != nil && (was.Less(c.usablePos()) || taken < c.Copy().Taken)
-		if err != nil && !errors.Is(err, errStale) && ctx.Err() == nil {
-			c.cfg.Log.Warn().Err(err).Str("from", best.w.name).Msg("Could not fetch all log records that a peer has and this instance lacks")
+		err := c.pullFrom(ctx, best, term)
+		goesOn = errors.Is(err, errStaleOffer) || err != nil && (was.Less(c.usablePos()) || taken < c.Copy().Taken)
+		if err != nil && !errors.Is(err, errStaleOffer) && ctx.Err() == nil {
+			c.cfg.Log.Warn().Err(err).Str("from", best.welcome.name).Msg("Could not fetch all log records that a peer has and this instance lacks")
 		}
 	}
 	for _, o := range offers {
@@ -133,11 +133,11 @@ func (c *Cache) pullBest(ctx context.Context, offers []*session, reign Reign) (a
 
 // requestOffer asks a peer which records it has, and asks again if the connection breaks. It returns nil if
 // the peer does not answer in time.
-func (c *Cache) requestOffer(ctx context.Context, addr netip.AddrPort, reign Reign) *session {
+func (c *Cache) requestOffer(ctx context.Context, addr netip.AddrPort, term Reign) *session {
 	ctx, cancel := context.WithTimeout(ctx, offerTimeout)
 	defer cancel()
 	for pause := minRetryPause; ; pause *= 2 {
-		s, err := c.dial(ctx, addr, modePull, reign, dialTimeout)
+		s, err := c.dial(ctx, addr, modePull, term, dialTimeout)
 		if err == nil {
 			return s
 		}
@@ -161,8 +161,8 @@ func (c *slave) usablePos() Pos {
 	return c.local.pos()
 }
 
-// hello returns the first message of a stream, which describes this instance and its copy.
-func (c *Cache) hello(m mode, reign Reign) hello {
+// newHello returns the first message of a stream, which describes this instance and its copy.
+func (c *Cache) newHello(m mode, term Reign) hello {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	room := c.cfg.entryLimit()
@@ -177,19 +177,19 @@ func (c *Cache) hello(m mode, reign Reign) hello {
 		memoryLimit: room, acceptsDeltas: true, greeting: greeting,
 		mode: m, cluster: clusterTag(c.cfg.Cluster), instance: c.cfg.Instance, name: c.cfg.Name,
 		addr: c.Advertised().String(),
-		term: reign, last: c.local.log.last, history: c.local.terms, resumes: true,
+		term: term, last: c.local.log.last, history: c.local.terms, resumes: true,
 		needsSnapshot: c.stream.needsSnapshot || c.outOfMemory && m == modeFollow, // a copy that is too large cannot shrink by the log
 		noCopy:        c.keepsNoCopy() && m == modeFollow,
 	}
 }
 
-// pull fetches log records from a peer. It returns errStale if this copy has changed since the session's
+// pullFrom fetches log records from a peer. It returns errStaleOffer if this copy has changed since the session's
 // handshake, or if the handshake is so old that the peer may have stopped waiting.
-func (c *Cache) pull(ctx context.Context, s *session, reign Reign) error {
-	now, then := c.hello(modePull, reign), &s.asked
+func (c *Cache) pullFrom(ctx context.Context, s *session, term Reign) error {
+	now, then := c.newHello(modePull, term), &s.hello
 	changed := now.last != then.last || now.needsSnapshot != then.needsSnapshot || !slices.Equal(now.history, then.history)
-	if changed || time.Since(s.at) > secure.StrangerTime/2 {
-		return errStale
+	if changed || time.Since(s.lastUsedAt) > secure.StrangerTime/2 {
+		return errStaleOffer
 	}
 	return c.copyFrom(ctx, s, true)
 }

@@ -19,7 +19,7 @@ func (c *Cache) receive(conn *secure.Conn, r *frame.Reader, pull bool) error {
 	acks := &acker{c: c, conn: conn}
 	c.mu.Lock()
 	if !pull && c.stream.conn == conn {
-		c.stream.acks = acks
+		c.stream.acker = acks
 	}
 	c.mu.Unlock()
 	silence := c.idleTimeout()
@@ -48,7 +48,7 @@ func (c *Cache) receive(conn *secure.Conn, r *frame.Reader, pull bool) error {
 		n, orphans, err := c.handleFrame(conn, kind, body, pull)
 		nack := errors.Is(err, errOldMaster)
 		fence := c.promisedTerm
-		stored := c.storedForMaster()
+		stored := c.lastSyncedOfMaster()
 		relied := c.local.hadInFlight()
 		c.mu.Unlock()
 		if nack {
@@ -97,7 +97,7 @@ func (c *Cache) handleFrame(
 	if kind == frame.Live || kind == frame.Ping {
 		s.epoch = max(s.epoch, l.epoch)
 	}
-	if !c.accepts(conn, pull) {
+	if !c.acceptsFramesFrom(conn, pull) {
 		return 0, nil, errOldMaster
 	}
 	if s.noCopy { // this instance keeps no copy, but a master of an earlier release sends the entries nevertheless
@@ -127,7 +127,7 @@ func (c *Cache) handleFrame(
 			return 0, nil, errMalformed
 		}
 		s.lastFrameAt, s.masterLast = c.uptime(), l.last
-		s.confirmedAckAt = max(s.confirmedAckAt, time.Duration(l.echo))
+		s.confirmedAckAt = max(s.confirmedAckAt, time.Duration(l.confirmedAck))
 		c.setClock(into, l.now)
 		if kind == frame.Ping {
 			d := digest{Count: binary.BigEndian.Uint64(rest), Hash: binary.BigEndian.Uint64(rest[8:])}
@@ -135,7 +135,7 @@ func (c *Cache) handleFrame(
 			other := len(rest) >= 24 && binary.BigEndian.Uint64(rest[16:]) != contents
 			if s.incoming == nil && l.first == into.log.last && (own.Count != d.Count || own.Hash != d.Hash || other) {
 				c.counters.Resyncs++
-				c.emit(Event{Type: EventResync, Peer: s.from, Detail: fmt.Sprintf("%d entries here, %d on the master, at record %d", own.Count, d.Count, l.first)})
+				c.emit(Event{Type: EventResync, Peer: s.sender, Detail: fmt.Sprintf("%d entries here, %d on the master, at record %d", own.Count, d.Count, l.first)})
 				return 0, nil, fmt.Errorf("%w: this slave's copy of the cache differs from the master's",
 					frame.ErrChecksum)
 			}
@@ -151,7 +151,7 @@ func (c *Cache) handleFrame(
 			return 0, nil, err
 		}
 		if into == c.local {
-			c.wake()
+			c.wakeReaders()
 		}
 	case frame.Snapshot:
 		s.lastFrameAt = c.uptime()
@@ -160,9 +160,9 @@ func (c *Cache) handleFrame(
 			return 0, nil, err
 		}
 		s.received += int(n)
-		if s.lastFrameAt-s.reported >= time.Second {
-			s.reported = s.lastFrameAt
-			c.emit(Event{Type: EventSnapshot, Peer: s.from, Count: s.received, To: s.entries, Detail: "goes on"})
+		if s.lastFrameAt-s.reportedAt >= time.Second {
+			s.reportedAt = s.lastFrameAt
+			c.emit(Event{Type: EventSnapshot, Peer: s.sender, Count: s.received, To: s.entries, Detail: "goes on"})
 		}
 	case frame.Gone:
 		if err := s.removeGone(body); err != nil {
@@ -187,11 +187,11 @@ func (c *Cache) handleFrame(
 	pause := func() bool { // releases the lock now and then
 		looked++
 		c.yieldLock(looked)
-		return c.accepts(conn, pull)
+		return c.acceptsFramesFrom(conn, pull)
 	}
 	if b := s.incoming; b != nil && s.snapshotEnd > 0 && b.log.last >= s.snapshotEnd {
 		only, ok := c.local.findOrphans(b, s.fork, pause)
-		if !ok || !c.orderSnapshot(b, pause) || !c.keepPending(only, pause) {
+		if !ok || !c.orderSnapshot(b, pause) || !c.addPending(only, pause) {
 			return 0, nil, errOldMaster
 		}
 		c.reportLostEntries(b, only)
@@ -206,12 +206,12 @@ func (c *Cache) handleFrame(
 	if !pull && c.local.log.last >= s.masterLastAtStart {
 		c.becomeIntact()
 		if c.local.log.last >= s.masterLast {
-			c.caughtUpWithMaster.until = time.Now()
+			c.levelWithMaster.until = time.Now()
 		}
 	}
 	if !pull && len(c.pending) > 0 && !s.orphansSent {
 		s.orphansSent = true
-		if !c.forgetPending(pause) {
+		if !c.prunePending(pause) {
 			return 0, nil, errOldMaster
 		}
 		orphans = slices.Collect(maps.Values(c.pending))
@@ -219,11 +219,11 @@ func (c *Cache) handleFrame(
 	return c.local.log.last, orphans, nil
 }
 
-// accepts reports whether frames from conn may still be applied. It returns false once another connection has
+// acceptsFramesFrom reports whether frames from conn may still be applied. It returns false once another connection has
 // replaced conn, or once this instance has accepted a master with a newer term than the sender's.
-func (c *slave) accepts(conn *secure.Conn, pull bool) bool {
+func (c *slave) acceptsFramesFrom(conn *secure.Conn, pull bool) bool {
 	s := &c.stream
-	return s.conn == conn && (pull || c.promisedTerm.Instance == s.from || !c.promisedTerm.Outranks(Reign{Epoch: s.epoch, Instance: s.from}))
+	return s.conn == conn && (pull || c.promisedTerm.Instance == s.sender || !c.promisedTerm.Outranks(Reign{Epoch: s.epoch, Instance: s.sender}))
 }
 
 // The sizes of the body of an ack (PROTOCOL.md §10.2). Only a slave with Config.Durable sends the last field.
@@ -268,11 +268,11 @@ func (a *acker) sendOrphans(orphans []*orphan) error {
 	return sendOrphans(a.conn, orphans)
 }
 
-// storedForMaster returns the last record of the master's log that this slave has on disk. Until a snapshot is
+// lastSyncedOfMaster returns the last record of the master's log that this slave has on disk. Until a snapshot is
 // complete, this copy may be no part of that log.
-func (c *slave) storedForMaster() uint64 {
+func (c *slave) lastSyncedOfMaster() uint64 {
 	if s := &c.stream; s.lacksSnapshot() || s.noCopy {
 		return 0
 	}
-	return c.storedHere()
+	return c.lastSynced()
 }

@@ -14,20 +14,20 @@ import (
 // master had are lost, unless the caller has saved them in c.pending.
 func (c *Cache) installSnapshot(b *replica) {
 	if n := len(c.pending); n > 0 {
-		c.emit(Event{Type: EventOrphans, Count: n, Peer: c.stream.from, Detail: fmt.Sprintf("entries that only this instance had; of finished ones at most %d are kept", maxOrphans)})
+		c.emit(Event{Type: EventOrphans, Count: n, Peer: c.stream.sender, Detail: fmt.Sprintf("entries that only this instance had; of finished ones at most %d are kept", maxOrphans)})
 	}
 	c.setReplica(b)
 	for _, t := range b.tables {
-		t.idleFrom, t.marks = c.now(), nil // discard the digests in marks, because they were computed while the copy was incomplete
+		t.idleFrom, t.savedDigests = c.now(), nil // discard the digests in marks, because they were computed while the copy was incomplete
 	}
-	c.emit(Event{Type: EventSnapshot, Peer: c.stream.from, Count: c.stream.received, To: uint64(c.stream.received), Detail: "complete"})
+	c.emit(Event{Type: EventSnapshot, Peer: c.stream.sender, Count: c.stream.received, To: uint64(c.stream.received), Detail: "complete"})
 	c.stream.incoming, c.stream.reused, c.stream.snapshotEnd, c.stream.needsSnapshot, c.stream.incomplete = nil, nil, 0, false, false
 	c.outOfMemory = false
 }
 
 // setReplica makes r this instance's copy of the cache. Any Watch in progress then returns ErrLagged.
 func (c *Cache) setReplica(r *replica) {
-	r.pending, c.local = c.pending, r
+	r.pendingOrphans, c.local = c.pending, r
 	c.intactFrom = 0
 	c.revealAll()
 	if c.cfg.Durable {
@@ -38,7 +38,7 @@ func (c *Cache) setReplica(r *replica) {
 // orderSnapshot puts the entries of a complete snapshot into the order in which they were written. It releases the
 // mutex meanwhile, and gives up if pause returns false, because another stream may then be changing the snapshot.
 func (c *slave) orderSnapshot(r *replica, pause func() bool) bool {
-	r.orderDiverged()
+	r.sortOrphansForEviction()
 	all := make([]reusedEntry, 0, r.totals().entries)
 	for _, t := range r.tables {
 		for i := range t.slots.end {
@@ -110,10 +110,10 @@ func (c *Cache) stopIfTooLarge() bool {
 		if all <= most {
 			return false
 		}
-	} else if c.evictOwn(most-all, coming) {
+	} else if c.evictUntilFits(most-all, coming) {
 		return false
 	}
-	c.outOfMemory, c.retryAt = true, c.uptime()+outOfMemoryRetry
+	c.outOfMemory, c.copyRetryAt = true, c.uptime()+outOfMemoryRetry
 	c.intact = false
 	if !keeps {
 		c.setReplica(newReplica(&c.cfg))
@@ -122,19 +122,21 @@ func (c *Cache) stopIfTooLarge() bool {
 	return true
 }
 
-// evictOwn evicts finished entries from this slave's copy until it fits into most, and reports whether it does. While
+// evictUntilFits evicts finished entries from this slave's copy until it fits into most, and reports whether it does. While
 // a snapshot is coming it evicts from any cache, because the snapshot will replace them all. Otherwise it evicts only
 // where table.partial is set: such a cache can accumulate entries that the master has removed.
-func (c *Cache) evictOwn(most int64, coming bool) (fits bool) {
+func (c *Cache) evictUntilFits(most int64, coming bool) (fits bool) {
 	held := c.local.totals().memory
-	for t := c.local.fullest(coming); t != nil && held > most; t = c.local.fullest(coming) {
-		e := t.nextForMemory()
+	for t := c.local.fullestTable(coming); t != nil && held > most; t = c.local.fullestTable(coming) {
+		e := t.victimForMemory()
 		held -= e.memory()
-		c.drop(t, e, OpEvict)
+		c.removeAndLog(t, e, OpEvict)
 	}
 	return held <= most
 }
 
 // keepsNoCopy reports whether this instance currently receives no entries, because Config.NoCopy is set or
 // memory is short.
-func (c *slave) keepsNoCopy() bool { return c.cfg.NoCopy || c.outOfMemory && c.uptime() < c.retryAt }
+func (c *slave) keepsNoCopy() bool {
+	return c.cfg.NoCopy || c.outOfMemory && c.uptime() < c.copyRetryAt
+}

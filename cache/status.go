@@ -14,9 +14,9 @@ func (c *Cache) Status() Status {
 	now := c.uptime()
 	s := Status{
 		Instance: c.cfg.Instance, Name: c.cfg.Name, Addr: c.Addr(), Master: c.isMaster,
-		Reign: c.local.lastTerm(), Pos: c.local.pos(), Members: members, RingBytes: c.local.log.bytes, Short: c.outOfMemory && !c.isMaster, Counters: c.counters,
+		Reign: c.local.lastTerm(), Pos: c.local.pos(), Members: members, RingBytes: c.local.log.memory, Short: c.outOfMemory && !c.isMaster, Counters: c.counters,
 	}
-	s.Maps = MapStatus{Room: c.mapRoom(), Evicted: c.evictions(), Refused: c.refused.export(now)}
+	s.Maps = MapStatus{Room: c.mapRoom(), Evicted: c.evictions(), Refused: c.mapRefusals.export(now)}
 	if c.isMaster && c.quorum.stuckSince > 0 {
 		s.Stalled = now - c.quorum.stuckSince
 	}
@@ -75,8 +75,8 @@ func (c *Cache) Greeting(master InstanceID) string {
 	switch master {
 	case c.cfg.Instance:
 		return c.cfg.Greeting
-	case c.greeted.from:
-		return c.greeted.text
+	case c.masterGreeting.from:
+		return c.masterGreeting.text
 	}
 	return ""
 }

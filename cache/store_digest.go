@@ -52,7 +52,7 @@ func (r *replica) digest() (d digest, contents uint64) {
 	d.Pos = r.pos()
 	for i, t := range r.byIndex {
 		if t != nil && !t.partial {
-			d.Count += t.logged
+			d.Count += t.loggedEntries
 			d.Hash ^= bits.RotateLeft64(t.numberDigest, i) // without rotation, two equal tables would cancel each other out
 			contents ^= bits.RotateLeft64(t.contentDigest, i)
 		}
@@ -61,28 +61,32 @@ func (r *replica) digest() (d digest, contents uint64) {
 }
 
 // Copies can only be compared at the same log position, but under load each copy is at a different one. So
-// each copy saves its digests every markEvery records, and the comparison uses a position that they share
+// each copy saves its digests every saveDigestEvery records, and the comparison uses a position that they share
 // (PROTOCOL.md §10.9).
 const (
-	markEvery = 4096
-	maxMarks  = 16
+	saveDigestEvery = 4096
+	maxSavedDigests = 16
 
-	compareTries = 100 // how many times to check whether the copies have reached the same record
-	compareEvery = 20 * time.Millisecond
-	maxDiffering = 1000
+	compareTries    = 100 // how many times to check whether the copies have reached the same record
+	compareInterval = 20 * time.Millisecond
+	maxDiffering    = 1000
 )
 
-// saveDigests saves each table's digest every markEvery records, so that copies can be compared later. n must
+// saveDigests saves each table's digest every saveDigestEvery records, so that copies can be compared later. n must
 // be the number of the last applied record.
 func (r *replica) saveDigests(n uint64) {
-	if n%markEvery == 0 {
+	if n%saveDigestEvery == 0 {
 		for _, t := range r.byIndex {
-			t.marks = append(t.marks[max(0, len(t.marks)-maxMarks+1):], t.mark(Pos{r.lastTerm().Epoch, n}))
+			t.savedDigests = append(t.savedDigests[max(0, len(t.savedDigests)-maxSavedDigests+1):], t.digestAt(Pos{r.lastTerm().Epoch, n}))
 		}
 	}
 }
 
-func (t *table) mark(at Pos) digest { return digest{Pos: at, Count: t.logged, Hash: t.contentDigest} }
+func (t *table) digestAt(at Pos) digest {
+	return digest{Pos: at, Count: t.loggedEntries, Hash: t.contentDigest}
+}
 
-// allMarks returns the saved digests of table t, followed by its current digest.
-func (r *replica) allMarks(t *table) []digest { return append(slices.Clone(t.marks), t.mark(r.pos())) }
+// digestsOf returns the saved digests of table t, followed by its current digest.
+func (r *replica) digestsOf(t *table) []digest {
+	return append(slices.Clone(t.savedDigests), t.digestAt(r.pos()))
+}

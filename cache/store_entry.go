@@ -9,36 +9,36 @@ import (
 // header. This layout lets the CPU load most of the key together with the header, and leaves the garbage
 // collector no pointers to follow.
 type entry struct {
-	n        uint64 // number of the log record that wrote this entry; 0: the entry is not in the log
-	created  int64  // when the entry was last written, in ms on the clock that all copies of the cache share
-	used     int64  // when the entry was last read or written, in ms on the clock that all copies of the cache share; not exact on slaves
-	slot     uint32 // index in table.slots; 0: the entry was removed
-	size     uint32 // bytes of the value
-	room     uint32 // bytes allocated for the value
-	ordinal  uint32 // counts the finished messages of its workflow, see shares; 0: it is none of them
-	keySize  uint16
-	sum      [3]byte // checksum of key, value and flags, if the entry is in the log
-	reported uint8   // the period in which the master last reported a read to the slaves, see table.readPeriod
-	inFlight bool
-	message  bool // the value is a message that does not count as an entry; see table.hasOwnLimit
+	n          uint64 // number of the log record that wrote this entry; 0: the entry is not in the log
+	created    int64  // when the entry was last written, in ms on the clock that all copies of the cache share
+	usedAt     int64  // when the entry was last read or written, in ms on the clock that all copies of the cache share; not exact on slaves
+	slot       uint32 // index in table.slots; 0: the entry was removed
+	size       uint32 // bytes of the value
+	capacity   uint32 // bytes allocated for the value
+	ordinal    uint32 // counts the finished messages of its workflow, see shares; 0: it is none of them
+	keySize    uint16
+	checksum   [3]byte // checksum of key, value and flags, if the entry is in the log
+	readPeriod uint8   // the period in which the master last reported a read to the slaves, see table.readPeriod
+	inFlight   bool
+	isMessage  bool // the value is a message that does not count as an entry; see table.hasOwnLimit
 }
 
-const entryHeader = unsafe.Sizeof(entry{})
+const entryHeaderSize = unsafe.Sizeof(entry{})
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // newEntry returns an entry without a value. room is how many bytes its value can have later.
 func newEntry(key string, room int) *entry {
-	b := make([]byte, int(entryHeader)+max(1, len(key)+room)) // 1 byte or more, so that a pointer to the key points into b
-	e := (*entry)(unsafe.Pointer(unsafe.SliceData(b)))        // allocations of more than 8 bytes are aligned for the header
-	e.room, e.keySize = uint32(room), uint16(len(key))
-	copy(b[entryHeader:], key)
+	b := make([]byte, int(entryHeaderSize)+max(1, len(key)+room)) // 1 byte or more, so that a pointer to the key points into b
+	e := (*entry)(unsafe.Pointer(unsafe.SliceData(b)))            // allocations of more than 8 bytes are aligned for the header
+	e.capacity, e.keySize = uint32(room), uint16(len(key))
+	copy(b[entryHeaderSize:], key)
 	return e
 }
 
 // key returns the key without copying it. This is safe because an entry's key never changes.
 func (e *entry) key() string {
-	return unsafe.String((*byte)(unsafe.Add(unsafe.Pointer(e), entryHeader)), int(e.keySize))
+	return unsafe.String((*byte)(unsafe.Add(unsafe.Pointer(e), entryHeaderSize)), int(e.keySize))
 }
 
 // value returns the entry's own memory, not a copy. The next write changes these bytes, so callers copy it before they
@@ -47,24 +47,24 @@ func (e *entry) value() []byte {
 	if e.size == 0 {
 		return nil // a pointer to an empty value could point into another allocation, because the value follows the key
 	}
-	return unsafe.Slice((*byte)(unsafe.Add(unsafe.Pointer(e), entryHeader+uintptr(e.keySize))), int(e.size))
+	return unsafe.Slice((*byte)(unsafe.Add(unsafe.Pointer(e), entryHeaderSize+uintptr(e.keySize))), int(e.size))
 }
 
 // fits reports whether a value of that size fits into the entry's memory without wasting most of it.
 func (e *entry) fits(size int) bool {
-	return size <= int(e.room) && int(e.room) <= 4*size+64
+	return size <= int(e.capacity) && int(e.capacity) <= 4*size+64
 }
 
 // contentHash returns a hash of the entry's record number, key, value and flags.
 func (e *entry) contentHash() uint64 {
-	return mix(e.n ^ uint64(e.sum[0])<<40 ^ uint64(e.sum[1])<<48 ^ uint64(e.sum[2])<<56)
+	return mixBits(e.n ^ uint64(e.checksum[0])<<40 ^ uint64(e.checksum[1])<<48 ^ uint64(e.checksum[2])<<56)
 }
 
-// setSum computes and stores the checksum of key, value and flags.
-func (e *entry) setSum() {
-	b := unsafe.Slice((*byte)(unsafe.Add(unsafe.Pointer(e), entryHeader)), int(e.keySize)+int(e.size))
+// setChecksum computes and stores the checksum of key, value and flags.
+func (e *entry) setChecksum() {
+	b := unsafe.Slice((*byte)(unsafe.Add(unsafe.Pointer(e), entryHeaderSize)), int(e.keySize)+int(e.size))
 	crc := crc32.Update(uint32(boolByte(e.inFlight)), castagnoli, b)
-	e.sum = [3]byte{byte(crc), byte(crc >> 8), byte(crc >> 16)}
+	e.checksum = [3]byte{byte(crc), byte(crc >> 8), byte(crc >> 16)}
 }
 
 // setValue stores a copy of value. The entry must have room for it.
@@ -75,15 +75,15 @@ func (e *entry) setValue(value []byte) {
 
 // entryMemory returns how much memory an entry takes, including what the allocator wastes.
 func entryMemory(key, room int) int64 {
-	size := int64(entryHeader) + int64(key) + int64(room)
-	return size + size/16 + entryExtra
+	size := int64(entryHeaderSize) + int64(key) + int64(room)
+	return size + size/16 + entryOverhead
 }
 
-func (e *entry) memory() int64 { return entryMemory(int(e.keySize), int(e.room)) }
+func (e *entry) memory() int64 { return entryMemory(int(e.keySize), int(e.capacity)) }
 
 func (e *entry) version() Version {
 	if e == nil {
 		return Version{}
 	}
-	return Version{e.n, int(e.size), uint32(e.sum[0]) | uint32(e.sum[1])<<8 | uint32(e.sum[2])<<16}
+	return Version{e.n, int(e.size), uint32(e.checksum[0]) | uint32(e.checksum[1])<<8 | uint32(e.checksum[2])<<16}
 }

@@ -12,14 +12,14 @@ import (
 // maxShares limits how many workflows have a share, because a name may contain an id.
 const maxShares = 256
 
-// shares numbers the finished messages of each workflow. Each copy does that by itself, in the order of the log.
-type shares struct {
+// workflowShares numbers the finished messages of each workflow. Each copy does that by itself, in the order of the log.
+type workflowShares struct {
 	workflowOf func(value []byte) []byte // nil: the table has no shares
 	newest     map[string]*uint32        // for each workflow, the ordinal of its newest finished message
 }
 
-// number sets the ordinal of an entry that has just been written.
-func (s *shares) number(e *entry) {
+// assignOrdinal sets the ordinal of an entry that has just been written.
+func (s *workflowShares) assignOrdinal(e *entry) {
 	if e.ordinal = 0; s.workflowOf == nil || e.inFlight {
 		return
 	}
@@ -36,8 +36,8 @@ func (s *shares) number(e *entry) {
 	e.ordinal = *newest
 }
 
-// spares reports whether an entry is within the share of its workflow, in a list of the given length.
-func (s *shares) spares(e *entry, length int) bool {
+// isWithinShare reports whether an entry is within the share of its workflow, in a list of the given length.
+func (s *workflowShares) isWithinShare(e *entry, length int) bool {
 	if e == nil || e.ordinal == 0 {
 		return false
 	}
@@ -45,29 +45,29 @@ func (s *shares) spares(e *entry, length int) bool {
 	return int64(newer) < int64(length/(2*len(s.newest)))
 }
 
-// nextEntry returns the finished entry to evict next, or nil.
-func (t *table) nextEntry() *entry {
-	for !t.hasMessages() && t.shares.spares(t.slots.oldest(), t.finished()) {
-		t.slots.use(t.slots.oldest().slot)
+// entryToEvict returns the finished entry to evict next, or nil.
+func (t *table) entryToEvict() *entry {
+	for !t.hasMessages() && t.workflowShares.isWithinShare(t.slots.oldest(), t.finishedCount()) {
+		t.slots.markUsed(t.slots.oldest().slot)
 	}
 	return t.slots.oldest()
 }
 
-// nextMessage returns the finished message to evict next among those that count apart, or nil.
-func (t *table) nextMessage() *entry {
-	for e := t.slots.oldestMessage(); t.shares.spares(e, t.messages.doneCount); e = t.slots.oldestMessage() {
-		t.slots.useMessage(e.slot)
+// messageToEvict returns the finished message to evict next among those that count apart, or nil.
+func (t *table) messageToEvict() *entry {
+	for e := t.slots.oldestMessage(); t.workflowShares.isWithinShare(e, t.messages.finishedCount); e = t.slots.oldestMessage() {
+		t.slots.markMessageUsed(e.slot)
 	}
 	return t.slots.oldestMessage()
 }
 
-// nextForMemory returns what to evict next for lack of memory: the next entry, or outside maps an older message.
-func (t *table) nextForMemory() *entry {
-	e := t.nextEntry()
+// victimForMemory returns what to evict next for lack of memory: the next entry, or outside maps an older message.
+func (t *table) victimForMemory() *entry {
+	e := t.entryToEvict()
 	if t.maps != nil {
 		return e
 	}
-	if m := t.nextMessage(); e == nil || m != nil && m.used <= e.used {
+	if m := t.messageToEvict(); e == nil || m != nil && m.usedAt <= e.usedAt {
 		return m
 	}
 	return e
@@ -77,28 +77,28 @@ func (t *table) nextForMemory() *entry {
 
 // makeNewest puts a finished entry last in the order of eviction, also within the share of its workflow.
 func (t *table) makeNewest(e *entry) {
-	if t.shares.number(e); e.message {
-		t.slots.useMessage(e.slot)
+	if t.workflowShares.assignOrdinal(e); e.isMessage {
+		t.slots.markMessageUsed(e.slot)
 	} else {
-		t.slots.use(e.slot)
+		t.slots.markUsed(e.slot)
 	}
 }
 
-// orderDiverged makes the diverged entries that came first into the log the first to be evicted.
-func (r *replica) orderDiverged() {
+// sortOrphansForEviction makes the diverged entries that came first into the log the first to be evicted.
+func (r *replica) sortOrphansForEviction() {
 	slices.SortStableFunc(r.orphanEvictionOrder, func(a, b *orphan) int { return cmp.Compare(a.loggedAt, b.loggedAt) })
 }
 
 // noteEviction is called before an entry is evicted, on the master and on each slave.
 func (t *table) noteEviction(e *entry) {
-	if of := t.shares.workflowOf; e.message || of != nil && of(e.value()) != nil {
+	if of := t.workflowShares.workflowOf; e.isMessage || of != nil && of(e.value()) != nil {
 		t.evictedMessage, t.lastEvictedEnd = true, max(t.lastEvictedEnd, e.created)
 	}
 }
 
 // retention returns NamedStatus.Retention and NamedStatus.Forgets.
 func (t *table) retention(now int64) (d time.Duration, forgets bool) {
-	if t.evictedMessage && !t.expired(&entry{created: t.lastEvictedEnd, used: t.lastEvictedEnd}, now) {
+	if t.evictedMessage && !t.expired(&entry{created: t.lastEvictedEnd, usedAt: t.lastEvictedEnd}, now) {
 		return age(t.lastEvictedEnd, now), true
 	}
 	if e := cmp.Or(t.slots.oldestMessage(), t.slots.oldest()); e != nil {
@@ -117,8 +117,8 @@ type totals struct {
 	messages, finishedMessages int64 // memory of the messages in maps, and of the finished ones among them
 }
 
-// kept returns the memory that stays in use if no entry of a map is evicted.
-func (s totals) kept() int64 { return s.memory - s.finishedMessages - s.finishedOrphans }
+// unevictable returns the memory that stays in use if no entry of a map is evicted.
+func (s totals) unevictable() int64 { return s.memory - s.finishedMessages - s.finishedOrphans }
 
 func (r *replica) totals() (s totals) {
 	for _, t := range r.tables {
@@ -130,52 +130,52 @@ func (r *replica) totals() (s totals) {
 		if t.maps != nil {
 			s.mapEntries += t.memory - t.messages.memory
 			s.messages += t.messages.memory
-			s.finishedMessages += t.messages.done
+			s.finishedMessages += t.messages.finishedMemory
 		}
 	}
 	return s
 }
 
-// trim evicts the oldest finished entries from a replica loaded from disk, until it fits into memory. It also
+// trimToFit evicts the oldest finished entries from a replica loaded from disk, until it fits into memory. It also
 // puts the remaining entries on the LRU list in write order, because the file stores no LRU order.
-func (r *replica) trim(most int64) {
+func (r *replica) trimToFit(most int64) {
 	all := r.totals()
 	held, done := all.memory, all.finishedMessages
 	for _, f := range slices.DeleteFunc(r.entries(), func(f reusedEntry) bool { return f.e.inFlight }) {
-		if f.e.message && f.t.maps != nil {
+		if f.e.isMessage && f.t.maps != nil {
 			done -= f.e.memory()
 		}
 		// An entry of a map goes only if evicting the later messages is not enough.
-		if f.e.message && held > most || held-done > most && !f.t.keepsEntries() {
+		if f.e.isMessage && held > most || held-done > most && !f.t.forbidsEviction() {
 			held -= f.e.memory()
 			f.t.noteEviction(f.e)
 			f.t.remove(f.e)
 			r.trimmed = true
-			if f.t.maps != nil && !f.e.message {
-				r.lost++
+			if f.t.maps != nil && !f.e.isMessage {
+				r.trimmedMapEntries++
 			}
 		} else {
 			f.t.makeNewest(f.e)
 		}
 	}
-	r.orderDiverged()
+	r.sortOrphansForEviction()
 }
 
-// fullest returns the table in which eviction can free the most memory, or nil if nothing can be evicted.
+// fullestTable returns the table in which eviction can free the most memory, or nil if nothing can be evicted.
 // Unless anyCache is set, it considers only tables for which the master does not replicate all operations.
-func (r *replica) fullest(anyCache bool) (t *table) {
+func (r *replica) fullestTable(anyCache bool) (t *table) {
 	for _, o := range r.tables {
-		if (anyCache || o.partial) && o.evictable() > 0 && (t == nil || o.evictable() > t.evictable()) {
+		if (anyCache || o.partial) && o.evictableMemory() > 0 && (t == nil || o.evictableMemory() > t.evictableMemory()) {
 			t = o
 		}
 	}
 	return t
 }
 
-// evictable returns the memory of the finished entries, without the messages in a map.
-func (t *table) evictable() int64 {
+// evictableMemory returns the memory of the finished entries, without the messages in a map.
+func (t *table) evictableMemory() int64 {
 	if t.maps == nil {
 		return t.memory - t.inFlightMemory
 	}
-	return t.memory - t.inFlightMemory - t.messages.done
+	return t.memory - t.inFlightMemory - t.messages.finishedMemory
 }

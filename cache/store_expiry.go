@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// wheel is a timing wheel for expiry checks, with one bucket per 100 ms. An entry that expires more than one
+// timingWheel is a timing wheel for expiry checks, with one bucket per 100 ms. An entry that expires more than one
 // revolution ahead is checked once per revolution. Buckets store slot numbers instead of entries, so they
 // need no update when an entry is overwritten or removed.
-type wheel struct {
-	due   [wheelSize][]uint32
-	swept int64 // the last tick that sweep has finished
+type timingWheel struct {
+	due       [wheelSize][]uint32
+	sweptTick int64 // the last tick that sweep has finished
 }
 
 const (
@@ -18,8 +18,8 @@ const (
 	wheelSize = 1024 // number of lists; tick t uses list t modulo wheelSize
 )
 
-// expires returns when the entry expires, in ms on the clock that all copies of the cache share.
-func (t *table) expires(e *entry) int64 {
+// expiresAt returns when the entry expires, in ms on the clock that all copies of the cache share.
+func (t *table) expiresAt(e *entry) int64 {
 	at := int64(math.MaxInt64)
 	if t.spec.Eternal || e.inFlight {
 		return at
@@ -28,17 +28,17 @@ func (t *table) expires(e *entry) int64 {
 		at = e.created + d.Milliseconds()
 	}
 	if d := t.spec.TimeToIdle; d > 0 {
-		at = min(at, max(e.used, t.idleFrom)+d.Milliseconds())
+		at = min(at, max(e.usedAt, t.idleFrom)+d.Milliseconds())
 	}
 	return at
 }
 
 // expired reports whether the entry has expired at now.
-func (t *table) expired(e *entry, now int64) bool { return now >= t.expires(e) }
+func (t *table) expired(e *entry, now int64) bool { return now >= t.expiresAt(e) }
 
-// schedule schedules an expiry check for the time at which the entry is due to expire.
-func (t *table) schedule(e *entry) {
-	if at := t.expires(e); at != math.MaxInt64 {
+// scheduleExpiry schedules an expiry check for the time at which the entry is due to expire.
+func (t *table) scheduleExpiry(e *entry) {
+	if at := t.expiresAt(e); at != math.MaxInt64 {
 		t.scheduleCheck(e.slot, at/wheelTick)
 	}
 }
@@ -46,10 +46,10 @@ func (t *table) schedule(e *entry) {
 // scheduleCheck schedules an expiry check of the entry in slot i, for the end of the given tick of the timing
 // wheel. If an earlier check is already scheduled, it does nothing.
 func (t *table) scheduleCheck(i uint32, tick int64) {
-	w := &t.wheel
-	tick = min(max(tick, w.swept)+1, w.swept+wheelSize)
-	if s := t.slots.at(i); s.due == 0 || s.due > tick {
-		s.due = tick
+	w := &t.expiryWheel
+	tick = min(max(tick, w.sweptTick)+1, w.sweptTick+wheelSize)
+	if s := t.slots.at(i); s.expiryTick == 0 || s.expiryTick > tick {
+		s.expiryTick = tick
 		w.due[tick%wheelSize] = append(w.due[tick%wheelSize], i)
 	}
 }
@@ -58,15 +58,15 @@ func (t *table) scheduleCheck(i uint32, tick int64) {
 // until the master reports their expiry. Each call handles one batch, so that the caller can release the lock
 // in between. sweep returns true when nothing is left to do.
 func (t *table) sweep(now int64, expire func(*entry)) (done bool) {
-	w, most := &t.wheel, sweepBatch
+	w, most := &t.expiryWheel, sweepBatch
 	until := now / wheelTick
-	w.swept = min(max(w.swept, until-wheelSize), until) // the difference is limited, because a new master's clock can differ by years
-	for w.swept < until {
-		due := &w.due[(w.swept+1)%wheelSize]
+	w.sweptTick = min(max(w.sweptTick, until-wheelSize), until) // the difference is limited, because a new master's clock can differ by years
+	for w.sweptTick < until {
+		due := &w.due[(w.sweptTick+1)%wheelSize]
 		last := len(*due) - 1
 		if last < 0 {
 			*due = nil // a large list would otherwise leave its memory in every place that its entries pass
-			w.swept++
+			w.sweptTick++
 			continue
 		}
 		if most--; most < 0 {
@@ -75,14 +75,14 @@ func (t *table) sweep(now int64, expire func(*entry)) (done bool) {
 		i := (*due)[last]
 		*due = (*due)[:last]
 		s := t.slots.at(i)
-		if s.due == 0 || (s.due-w.swept-1)%wheelSize != 0 {
+		if s.expiryTick == 0 || (s.expiryTick-w.sweptTick-1)%wheelSize != 0 {
 			continue // the slot is due at another tick, and sweep will find it in the list of that tick
 		}
-		s.due = 0
+		s.expiryTick = 0
 		switch {
 		case s.e == nil:
 		case !t.expired(s.e, now):
-			t.schedule(s.e)
+			t.scheduleExpiry(s.e)
 		case expire != nil:
 			expire(s.e)
 		default: // a slave keeps the entry until the master reports its expiry, and checks again in a second

@@ -11,34 +11,34 @@ import (
 //
 // The table has 256 shards (parts) that grow independently, so a put never waits for a full rehash.
 type index struct {
-	parts [parts]part
+	shards [shardCount]shard
 }
 
 // The highest 8 bits of a key's hash say in which part of the index the key is.
 const (
-	parts     = 256
-	partShift = 56
+	shardCount = 256
+	shardShift = 56
 )
 
-type part struct {
-	places []place // the length is a power of two; at most three quarters are in use
-	used   int
+type shard struct {
+	buckets []bucket // the length is a power of two; at most three quarters are in use
+	used    int
 }
 
-type place struct {
+type bucket struct {
 	hash uint64
 	e    *entry // nil: the place is free
 }
 
-// seed is random in each process, so that nobody can choose keys with equal hashes.
-var seed = maphash.MakeSeed()
+// hashSeed is random in each process, so that nobody can choose keys with equal hashes.
+var hashSeed = maphash.MakeSeed()
 
-func hashOf(key string) uint64 { return maphash.String(seed, key) }
+func hashOf(key string) uint64 { return maphash.String(hashSeed, key) }
 
 // locate returns the shard of the index for a hash, and the position in it where probing starts.
-func (x *index) locate(hash uint64) (p *part, at int) {
-	p = &x.parts[hash>>partShift]
-	return p, int(hash) & (len(p.places) - 1)
+func (x *index) locate(hash uint64) (p *shard, at int) {
+	p = &x.shards[hash>>shardShift]
+	return p, int(hash) & (len(p.buckets) - 1)
 }
 
 func (x *index) get(key string) *entry { return x.find(hashOf(key), key) }
@@ -50,14 +50,14 @@ func (x *index) find(hash uint64, key string) *entry {
 		return nil
 	}
 	for {
-		s := &p.places[at]
+		s := &p.buckets[at]
 		if s.e == nil {
 			return nil
 		}
 		if s.hash == hash && s.e.key() == key {
 			return s.e
 		}
-		at = (at + 1) & (len(p.places) - 1)
+		at = (at + 1) & (len(p.buckets) - 1)
 	}
 }
 
@@ -68,69 +68,69 @@ func (x *index) prefetch(hash uint64) *entry {
 	if p.used == 0 {
 		return nil
 	}
-	return p.places[at].e
+	return p.buckets[at].e
 }
 
 // add adds an entry whose key is not in the index.
 func (x *index) add(e *entry) {
 	hash := hashOf(e.key())
 	p, _ := x.locate(hash)
-	if 4*(p.used+1) > 3*len(p.places) {
-		old := p.places
-		p.places = make([]place, max(8, 2*len(old)))
+	if 4*(p.used+1) > 3*len(p.buckets) {
+		old := p.buckets
+		p.buckets = make([]bucket, max(8, 2*len(old)))
 		for _, s := range old {
 			if s.e != nil {
 				p.put(s)
 			}
 		}
 	}
-	p.put(place{hash, e})
+	p.put(bucket{hash, e})
 	p.used++
 }
 
-func (p *part) put(s place) {
-	mask := len(p.places) - 1
+func (p *shard) put(s bucket) {
+	mask := len(p.buckets) - 1
 	at := int(s.hash) & mask
-	for p.places[at].e != nil {
+	for p.buckets[at].e != nil {
 		at = (at + 1) & mask
 	}
-	p.places[at] = s
+	p.buckets[at] = s
 }
 
-// placeOf returns where in the index an entry is. The entry must be in the index.
-func (x *index) placeOf(e *entry) (p *part, at int) {
+// bucketOf returns where in the index an entry is. The entry must be in the index.
+func (x *index) bucketOf(e *entry) (p *shard, at int) {
 	p, at = x.locate(hashOf(e.key()))
-	for p.places[at].e != e {
-		at = (at + 1) & (len(p.places) - 1)
+	for p.buckets[at].e != e {
+		at = (at + 1) & (len(p.buckets) - 1)
 	}
 	return p, at
 }
 
 // replace makes the index point to e instead of old, which has the same key.
 func (x *index) replace(old, e *entry) {
-	p, at := x.placeOf(old)
-	p.places[at].e = e
+	p, at := x.bucketOf(old)
+	p.buckets[at].e = e
 }
 
 // remove removes an entry, which must be in the index.
 func (x *index) remove(e *entry) {
-	p, at := x.placeOf(e)
-	mask := len(p.places) - 1
+	p, at := x.bucketOf(e)
+	mask := len(p.buckets) - 1
 	p.used--
 	// Backward-shift deletion: move later entries into the gap, but never to before their home position,
 	// where a lookup starts probing.
-	for next := (at + 1) & mask; p.places[next].e != nil; next = (next + 1) & mask {
-		home := int(p.places[next].hash) & mask
+	for next := (at + 1) & mask; p.buckets[next].e != nil; next = (next + 1) & mask {
+		home := int(p.buckets[next].hash) & mask
 		if (next-home)&mask >= (next-at)&mask {
-			p.places[at] = p.places[next]
+			p.buckets[at] = p.buckets[next]
 			at = next
 		}
 	}
-	p.places[at] = place{}
+	p.buckets[at] = bucket{}
 }
 
 // compare defines the order of Walk: by hash, then by key.
-func (p place) compare(o place) int {
+func (p bucket) compare(o bucket) int {
 	if p.hash != o.hash { // nearly always true, and quicker than reading the keys
 		return cmp.Compare(p.hash, o.hash)
 	}

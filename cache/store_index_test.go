@@ -33,8 +33,8 @@ func TestIndex(t *testing.T) {
 			}
 		}
 		used := 0
-		for i := range x.parts {
-			used += x.parts[i].used
+		for i := range x.shards {
+			used += x.shards[i].used
 		}
 		if used != len(want) {
 			t.Fatalf("%d places used, want %d", used, len(want))
@@ -44,17 +44,17 @@ func TestIndex(t *testing.T) {
 
 // TestIndexRunsOver has one part only, so that every probe meets others.
 func TestIndexRunsOver(t *testing.T) {
-	var p part
+	var p shard
 	x := new(index)
 	var all []*entry
 	for i := 0; len(all) < 300; i++ {
 		e := newEntry(fmt.Sprint(i), 0)
-		if part, _ := x.locate(hashOf(e.key())); part == &x.parts[7] {
+		if part, _ := x.locate(hashOf(e.key())); part == &x.shards[7] {
 			x.add(e)
 			all = append(all, e)
 		}
 	}
-	p = x.parts[7]
+	p = x.shards[7]
 	if p.used != 300 {
 		t.Fatalf("%d in the part", p.used)
 	}

@@ -26,8 +26,8 @@ type segment struct {
 type memLog struct {
 	oldest, newest *segment
 	last           uint64 // number of the log's last record; 0: the log is empty
-	total          int64  // bytes of all records ever appended
-	bytes, limit   int64  // memory of all segments, and its limit
+	appendedBytes  int64  // bytes of all records ever appended
+	memory, limit  int64  // memory of all segments, and its limit
 	spare          []byte // empty buffer of a dropped segment, for the next one; nil: none
 }
 
@@ -48,11 +48,11 @@ func (l *memLog) segmentFor(size int) *segment {
 		l.oldest = s
 	}
 	l.newest = s
-	l.bytes += int64(cap(s.buf))
-	for l.bytes > l.limit && l.oldest != l.newest {
+	l.memory += int64(cap(s.buf))
+	for l.memory > l.limit && l.oldest != l.newest {
 		old := l.oldest
 		l.oldest, old.next = old.next, nil // cleared, so that a slow reader of the old segment keeps no later ones in memory
-		l.bytes -= int64(cap(old.buf))
+		l.memory -= int64(cap(old.buf))
 		if old.readers == 0 && cap(old.buf) == segmentSize {
 			l.spare = old.buf[:0]
 		}
@@ -66,7 +66,7 @@ func (l *memLog) append(r *record) uint64 {
 	s := l.segmentFor(size)
 	s.buf = r.append(s.buf)
 	s.count++
-	l.total += int64(size)
+	l.appendedBytes += int64(size)
 	l.last++
 	return l.last
 }
@@ -76,13 +76,13 @@ func (l *memLog) appendRaw(b []byte, count uint64) {
 	s := l.segmentFor(len(b))
 	s.buf = append(s.buf, b...)
 	s.count += count
-	l.total += int64(len(b))
+	l.appendedBytes += int64(len(b))
 	l.last += count
 }
 
 // restart empties the ring. The next record gets the number last+1.
 func (l *memLog) restart(last uint64) {
-	*l = memLog{last: last, limit: l.limit, total: l.total}
+	*l = memLog{last: last, limit: l.limit, appendedBytes: l.appendedBytes}
 }
 
 // hasAllAfter reports whether the ring still has every record after record n.
@@ -96,7 +96,7 @@ func (l *memLog) scan(after uint64, visit func(rec *record, n uint64)) uint64 {
 	if l.oldest == nil || after >= l.last {
 		return l.last
 	}
-	cur := l.at(max(after, l.oldest.first-1))
+	cur := l.cursorAfter(max(after, l.oldest.first-1))
 	b, first, count, _ := l.read(&cur)
 	var rec record
 	for i := range count {
@@ -108,19 +108,19 @@ func (l *memLog) scan(after uint64, visit func(rec *record, n uint64)) uint64 {
 
 // cursor is the position of a reader in the log.
 type cursor struct {
-	seg    *segment
-	pinned *segment // the segment that counts this cursor as a reader; nil: nothing was read yet
-	off    int
-	n      uint64 // number of the last record that was read
-	read   int64  // bytes of all records up to record n, as in ring.total
+	seg       *segment
+	pinned    *segment // the segment that counts this cursor as a reader; nil: nothing was read yet
+	offset    int
+	n         uint64 // number of the last record that was read
+	bytesRead int64  // bytes of all records up to record n, as in ring.total
 }
 
-// at returns a cursor that continues after record n. The ring must still have all later records.
-func (l *memLog) at(n uint64) cursor {
-	c := cursor{n: n, read: l.total}
+// cursorAfter returns a cursor that continues after record n. The ring must still have all later records.
+func (l *memLog) cursorAfter(n uint64) cursor {
+	c := cursor{n: n, bytesRead: l.appendedBytes}
 	if n == l.last {
 		if l.newest != nil {
-			c.seg, c.off = l.newest, len(l.newest.buf)
+			c.seg, c.offset = l.newest, len(l.newest.buf)
 		}
 		return c
 	}
@@ -134,10 +134,10 @@ func (l *memLog) at(n uint64) cursor {
 	for at := s.first; at <= n; at++ {
 		rest, _ = r.parse(rest) // cannot fail, because the ring has only valid records
 	}
-	c.off = len(s.buf) - len(rest)
-	c.read -= int64(len(rest))
+	c.offset = len(s.buf) - len(rest)
+	c.bytesRead -= int64(len(rest))
 	for s = s.next; s != nil; s = s.next {
-		c.read -= int64(len(s.buf))
+		c.bytesRead -= int64(len(s.buf))
 	}
 	return c
 }
@@ -151,19 +151,19 @@ func (l *memLog) read(c *cursor) (b []byte, first, count uint64, ok bool) {
 	case l.oldest == nil || l.oldest.first > c.n+1:
 		return nil, 0, 0, false
 	case l.oldest.first == c.n+1: // the cursor's segment may have been dropped, and then it no longer points to the next segment
-		c.seg, c.off = l.oldest, 0
-	case c.off == len(c.seg.buf):
-		c.seg, c.off = c.seg.next, 0
+		c.seg, c.offset = l.oldest, 0
+	case c.offset == len(c.seg.buf):
+		c.seg, c.offset = c.seg.next, 0
 	}
 	s := c.seg
 	if c.pinned != nil {
 		c.pinned.readers--
 	}
 	c.pinned, s.readers = s, s.readers+1
-	b = s.buf[c.off:]
+	b = s.buf[c.offset:]
 	first = c.n + 1
 	count = s.first + s.count - first
-	c.off, c.n, c.read = len(s.buf), c.n+count, c.read+int64(len(b))
+	c.offset, c.n, c.bytesRead = len(s.buf), c.n+count, c.bytesRead+int64(len(b))
 	return b, first, count, true
 }
 
@@ -176,7 +176,7 @@ func (l *memLog) read(c *cursor) (b []byte, first, count uint64, ok bool) {
 //	 5  4  length of the value
 //	 9  6  when it was written, in ms on the clock that all copies of the cache share
 //	15  …  key, value
-const recordHeader = 15
+const recordHeaderSize = 15
 
 // Operations of log records that [Cache.Watch] does not report.
 const (
@@ -201,10 +201,10 @@ type record struct {
 }
 
 // size returns the record's length in bytes.
-func (r *record) size() int { return recordHeader + len(r.key) + len(r.value) }
+func (r *record) size() int { return recordHeaderSize + len(r.key) + len(r.value) }
 
-// text returns the key as a string that shares the record's memory.
-func (r *record) text() string { return unsafe.String(unsafe.SliceData(r.key), len(r.key)) }
+// keyString returns the key as a string that shares the record's memory.
+func (r *record) keyString() string { return unsafe.String(unsafe.SliceData(r.key), len(r.key)) }
 
 func (r *record) append(b []byte) []byte {
 	b = append(b, byte(r.op), r.cache, r.flags)
@@ -217,30 +217,32 @@ func (r *record) append(b []byte) []byte {
 
 // parse reads the first record in b and returns the rest of b.
 func (r *record) parse(b []byte) (rest []byte, err error) {
-	if len(b) < recordHeader {
+	if len(b) < recordHeaderSize {
 		return nil, errMalformed
 	}
 	key, value := int(binary.BigEndian.Uint16(b[3:])), int(binary.BigEndian.Uint32(b[5:]))
-	if value > maxRecordValue || len(b)-recordHeader < key+value {
+	if value > maxRecordValue || len(b)-recordHeaderSize < key+value {
 		return nil, errMalformed
 	}
 	r.op, r.cache, r.flags, r.hash = Op(b[0]), b[1], b[2], 0
 	r.created = int64(binary.BigEndian.Uint16(b[9:]))<<32 | int64(binary.BigEndian.Uint32(b[11:]))
-	r.key = b[recordHeader : recordHeader+key]
-	r.value = b[recordHeader+key : recordHeader+key+value]
-	return b[recordHeader+key+value:], nil
+	r.key = b[recordHeaderSize : recordHeaderSize+key]
+	r.value = b[recordHeaderSize+key : recordHeaderSize+key+value]
+	return b[recordHeaderSize+key+value:], nil
 }
 
 // maxRecordValue is the maximum size of a record's value in bytes. It is greater than MaxValue, because the
 // record of an orphan (an entry that only a deposed master had) has an orphanHead before the value.
-const maxRecordValue = MaxValue + orphanHeader
+const maxRecordValue = MaxValue + orphanHeadSize
 
-func (r *record) writes() bool { return r.op == OpPut || r.op == OpUpdate }
+func (r *record) isWrite() bool { return r.op == OpPut || r.op == OpUpdate }
 
-// ends reports whether the record finishes or removes an entry.
-func (r *record) ends() bool { return r.op == OpRemove || r.writes() && r.flags&flagInFlight == 0 }
+// endsEntry reports whether the record finishes or removes an entry.
+func (r *record) endsEntry() bool {
+	return r.op == OpRemove || r.isWrite() && r.flags&flagInFlight == 0
+}
 
 // endingKey is the same for both keys that a message can have.
 func endingKey(cache uint8, key string) uint64 {
-	return hashOf(strings.TrimSuffix(key, sideSuffix)) ^ mix(uint64(cache))
+	return hashOf(strings.TrimSuffix(key, sideSuffix)) ^ mixBits(uint64(cache))
 }

@@ -11,7 +11,7 @@ func TestRingUsesItsMemoryAgain(t *testing.T) {
 	fill := func(with byte) {
 		l.append(&record{op: OpPut, key: []byte("k"), value: bytes.Repeat([]byte{with}, segmentSize/2)})
 	}
-	slow, quick := l.at(0), l.at(0)
+	slow, quick := l.cursorAfter(0), l.cursorAfter(0)
 	fill(0)
 	sending, _, _, _ := l.read(&slow)
 	want := bytes.Clone(sending)

@@ -27,16 +27,16 @@ func sideKey(id string) string {
 
 // messageTotals describes the messages in a table.
 type messageTotals struct {
-	count, doneCount int
-	memory, done     int64 // memory of all messages, and of the finished ones
+	count, finishedCount   int
+	memory, finishedMemory int64 // memory of all messages, and of the finished ones
 }
 
 func (m *messageTotals) account(e *entry, sign int64) {
 	m.count += int(sign)
 	m.memory += sign * e.memory()
 	if !e.inFlight {
-		m.doneCount += int(sign)
-		m.done += sign * e.memory()
+		m.finishedCount += int(sign)
+		m.finishedMemory += sign * e.memory()
 	}
 }
 
@@ -75,7 +75,7 @@ func (t *table) messageKey(id string) string {
 		return id
 	}
 	switch e := t.peek(id); {
-	case e != nil && e.message:
+	case e != nil && e.isMessage:
 	case e != nil && !e.inFlight, t.peek(sideKey(id)) != nil:
 		return sideKey(id)
 	}

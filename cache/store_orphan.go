@@ -19,15 +19,15 @@ type orphanHead struct {
 // flagCommitted is orphan.committed in orphanHead.Flags. Releases up to 0.2.0 ignore it.
 const flagCommitted = 2
 
-const orphanHeader = 33 // size of an encoded orphanHead in bytes
+const orphanHeadSize = 33 // size of an encoded orphanHead in bytes
 
 const (
 	// maxOrphans is the maximum number of orphans (entries that only a deposed master had) per table. The
 	// master reports in an event how many it refused because of this limit.
 	maxOrphans = 100_000
-	// maxDropped limits the number of tombstones in a copy. A tombstone keeps a slave from bringing back an
+	// maxTombstones limits the number of tombstones in a copy. A tombstone keeps a slave from bringing back an
 	// orphan that was dropped.
-	maxDropped = 4 * maxOrphans
+	maxTombstones = 4 * maxOrphans
 )
 
 // orphanID identifies an orphan. A key has at most one orphan per term: the last value written in that term.
@@ -53,7 +53,7 @@ type orphan struct {
 // dropped orphan becomes a tombstone (opOrphanDropped), which only snapshots contain.
 func (o *orphan) record(cache uint8) *record {
 	head := orphanHead{o.term, o.n, boolByte(o.inFlight)*flagInFlight | boolByte(o.committed)*flagCommitted}
-	v, _ := binary.Append(make([]byte, 0, orphanHeader+len(o.value)), binary.BigEndian, head)
+	v, _ := binary.Append(make([]byte, 0, orphanHeadSize+len(o.value)), binary.BigEndian, head)
 	rec := &record{op: OpOrphan, cache: cache, created: o.created, key: []byte(o.key), value: append(v, o.value...)}
 	if o.dropped {
 		rec.op = opOrphanDropped
@@ -68,35 +68,35 @@ func parseOrphan(table string, rec *record) (*orphan, error) {
 	}
 	return &orphan{
 		orphanID: orphanID{table, string(rec.key), h.Reign}, n: h.N, inFlight: h.Flags&flagInFlight != 0, dropped: rec.op == opOrphanDropped,
-		created: rec.created, value: bytes.Clone(rec.value[orphanHeader:]), committed: h.Flags&flagCommitted != 0,
+		created: rec.created, value: bytes.Clone(rec.value[orphanHeadSize:]), committed: h.Flags&flagCommitted != 0,
 	}, nil
 }
 
 // notLogged is the record number on disk of a diverged entry that is not in the replication log yet.
 const notLogged = 1<<64 - 1
 
-// forget removes an entry of a deposed master from its table.
-func (r *replica) forget(o *orphan) {
-	t := r.named(o.table)
+// removeOrphan removes an entry of a deposed master from its table.
+func (r *replica) removeOrphan(o *orphan) {
+	t := r.tableNamed(o.table)
 	t.accountOrphan(o, -1)
 	t.orphans[o.key] = slices.DeleteFunc(t.orphans[o.key], func(x *orphan) bool { return x == o })
 }
 
-// knows reports whether this copy has already seen the orphan, even if it has since dropped it.
-func (r *replica) knows(o *orphan) bool {
+// knowsOrphan reports whether this copy has already seen the orphan, even if it has since dropped it.
+func (r *replica) knowsOrphan(o *orphan) bool {
 	known := r.orphans[o.orphanID]
 	return known != nil && known.n >= o.n
 }
 
-// keepOrphan adds the orphan in rec to this copy; n is the record's number in the log. If the orphan was
+// addOrphan adds the orphan in rec to this copy; n is the record's number in the log. If the orphan was
 // already dropped, only a tombstone is stored.
-func (r *replica) keepOrphan(t *table, rec *record, n uint64) error {
+func (r *replica) addOrphan(t *table, rec *record, n uint64) error {
 	o, err := parseOrphan(t.spec.Name, rec)
 	if err != nil {
 		return err
 	}
-	if own := r.pending[o.orphanID]; own != nil && own.n <= o.n {
-		delete(r.pending, o.orphanID)
+	if own := r.pendingOrphans[o.orphanID]; own != nil && own.n <= o.n {
+		delete(r.pendingOrphans, o.orphanID)
 	}
 	old := r.orphans[o.orphanID]
 	switch {
@@ -112,7 +112,7 @@ func (r *replica) keepOrphan(t *table, rec *record, n uint64) error {
 		old.loggedAt = min(old.loggedAt, n)
 		return nil
 	default:
-		r.forget(old)
+		r.removeOrphan(old)
 	}
 	o.loggedAt = n
 	r.orphans[o.orphanID] = o
@@ -122,15 +122,15 @@ func (r *replica) keepOrphan(t *table, rec *record, n uint64) error {
 	}
 	if !o.dropped && !o.inFlight {
 		if len(r.orphanEvictionOrder) > 2*r.totals().orphans+sweepBatch {
-			r.orphanEvictionOrder = slices.DeleteFunc(r.orphanEvictionOrder, r.obsolete)
+			r.orphanEvictionOrder = slices.DeleteFunc(r.orphanEvictionOrder, r.isObsolete)
 		}
 		r.orphanEvictionOrder = append(r.orphanEvictionOrder, o)
 	}
 	return nil
 }
 
-// obsolete reports whether an orphan has been dropped, or replaced by a newer version.
-func (r *replica) obsolete(o *orphan) bool { return o.dropped || r.orphans[o.orphanID] != o }
+// isObsolete reports whether an orphan has been dropped, or replaced by a newer version.
+func (r *replica) isObsolete(o *orphan) bool { return o.dropped || r.orphans[o.orphanID] != o }
 
 func (o *orphan) memory() int64 { return entryMemory(len(o.key), len(o.value)) }
 
@@ -162,13 +162,13 @@ func (r *replica) findOrphans(newer *replica, forked uint64, pause func() bool) 
 		return nil, true
 	}
 	add := func(o *orphan) {
-		if !newer.knows(o) {
+		if !newer.knowsOrphan(o) {
 			all = append(all, o)
 		}
 	}
 	for _, flying := range []bool{true, false} {
 		for _, t := range r.tables {
-			same := newer.named(t.spec.Name)
+			same := newer.tableNamed(t.spec.Name)
 			for i := range t.slots.end {
 				if !pause() {
 					return nil, false
@@ -211,20 +211,20 @@ func (r *replica) markEnded(all []*orphan, newer *replica, fork uint64, pause fu
 	lacking := map[uint64]*work{}
 	of := map[*orphan]*work{}
 	for _, o := range all {
-		own, other := r.named(o.table), newer.named(o.table)
+		own, other := r.tableNamed(o.table), newer.tableNamed(o.table)
 		inThisLog := r.orphans[o.orphanID] != o
 		replicated := other != nil && other.declared && !other.partial && !own.partial
 		if o.inFlight && inThisLog && replicated && other.peek(other.keyFor(o)) == nil {
-			key := endingKey(own.code, o.key)
+			key := endingKey(own.cacheIndex, o.key)
 			lacking[key] = cmp.Or(lacking[key], new(work))
 			of[o] = lacking[key]
 		}
 	}
 	for read := uint64(0); len(lacking) > 0 && read < r.log.last; {
 		read = r.log.scan(read, func(rec *record, n uint64) {
-			switch w := lacking[endingKey(rec.cache, rec.text())]; {
+			switch w := lacking[endingKey(rec.cache, rec.keyString())]; {
 			case w == nil:
-			case rec.ends():
+			case rec.endsEntry():
 				w.over = true
 			case rec.op == OpPut, rec.op == OpUpdate && w.over:
 				*w = work{begunSince: n > fork}

@@ -35,11 +35,11 @@ type replica struct {
 	inSync              []InstanceID         // the slaves in sync, as the log's last opInSync record names them
 	prefetchSink        uint64               // never read; it keeps the compiler from removing the reads in prefetch
 	orphans             map[orphanID]*orphan // entries that only a deposed master had, including dropped ones
-	pending             map[orphanID]*orphan // the map Cache.pending, from which keepOrphan removes entries that are now in the log
+	pendingOrphans      map[orphanID]*orphan // the map Cache.pending, from which addOrphan removes entries that are now in the log
 	orphanEvictionOrder []*orphan            // finished entries of deposed masters, in the order in which to evict them; some may no longer exist
 	maxTombstones       int                  // how many dropped entries of deposed masters are remembered at most
 	trimmed             bool                 // entries were left out when this copy was loaded from disk, for lack of memory
-	lost                uint64               // how many of them were entries of maps, and have not been counted as evicted yet
+	trimmedMapEntries   uint64               // how many of them were entries of maps, and have not been counted as evicted yet
 	maps                *Maps
 
 	committed uint64 // this log is known to be committed up to this record
@@ -49,7 +49,7 @@ type replica struct {
 }
 
 func newReplica(cfg *Config) *replica {
-	r := &replica{log: memLog{limit: cfg.RingBytes}, orphans: map[orphanID]*orphan{}, maxTombstones: int(min(maxDropped, cfg.entryLimit()/4096))}
+	r := &replica{log: memLog{limit: cfg.RingBytes}, orphans: map[orphanID]*orphan{}, maxTombstones: int(min(maxTombstones, cfg.entryLimit()/4096))}
 	r.maps, r.workflowOf, r.maxMessages = cfg.Maps, cfg.WorkflowOf, cfg.MaxMessages
 	for _, s := range cfg.Caches {
 		t := r.newTable(s)
@@ -66,16 +66,16 @@ func (r *replica) newTable(spec Spec) *table {
 		t.maps = r.maps
 	}
 	if spec.Name == DefaultName {
-		t.shares = shares{r.workflowOf, map[string]*uint32{}}
+		t.workflowShares = workflowShares{r.workflowOf, map[string]*uint32{}}
 		t.maxMessages = r.maxMessages
 	}
 	return t
 }
 
-// begin prepares this copy to receive a snapshot. The sender's welcome message w supplies the list of caches,
+// beginSnapshot prepares this copy to receive a snapshot. The sender's welcome message w supplies the list of caches,
 // the log position and the terms.
-func (r *replica) begin(w *welcome) error {
-	for i, d := range w.index {
+func (r *replica) beginSnapshot(w *welcome) error {
+	for i, d := range w.caches {
 		if err := r.declare(uint8(i), d.name, d.partial); err != nil {
 			return err
 		}
@@ -85,7 +85,7 @@ func (r *replica) begin(w *welcome) error {
 	return nil
 }
 
-func (r *replica) named(name string) *table {
+func (r *replica) tableNamed(name string) *table {
 	for _, t := range r.tables {
 		if t.spec.Name == name {
 			return t
@@ -105,8 +105,8 @@ func (r *replica) lastTerm() Reign {
 func (r *replica) pos() Pos { return Pos{Epoch: r.lastTerm().Epoch, N: r.log.last} }
 
 // addTerm adds a term to the history, given the number of the term's first record.
-func (r *replica) addTerm(reign Reign, from uint64) {
-	r.terms = append(r.terms, termSpan{reign, from})
+func (r *replica) addTerm(term Reign, from uint64) {
+	r.terms = append(r.terms, termSpan{term, from})
 	if len(r.terms) > maxHistory {
 		r.terms = slices.Clone(r.terms[len(r.terms)-maxHistory:]) // other goroutines may be reading the old slice
 	}
@@ -154,9 +154,9 @@ func (r *replica) declare(index uint8, name string, partial bool) error {
 	if int(index) >= MaxCaches || int(index) > len(r.byIndex) {
 		return fmt.Errorf("%w: the cache index %d is out of range", errMalformed, index)
 	}
-	t := r.named(name)
+	t := r.tableNamed(name)
 	if int(index) < len(r.byIndex) && r.byIndex[index] != t {
-		r.vacate(r.byIndex[index])
+		r.discardTable(r.byIndex[index])
 	}
 	if t == nil {
 		if len(r.tables) >= 2*MaxCaches {
@@ -169,12 +169,12 @@ func (r *replica) declare(index uint8, name string, partial bool) error {
 		r.byIndex = append(r.byIndex, t)
 	}
 	r.byIndex[index] = t
-	t.code, t.declared, t.partial = index, true, partial
+	t.cacheIndex, t.declared, t.partial = index, true, partial
 	return nil
 }
 
-// vacate discards the contents of table t. It is called when t's index is reassigned to another cache.
-func (r *replica) vacate(t *table) {
+// discardTable discards the contents of table t. It is called when t's index is reassigned to another cache.
+func (r *replica) discardTable(t *table) {
 	at := slices.Index(r.tables, t)
 	if t.configured {
 		r.tables[at] = r.newTable(t.spec)
@@ -192,7 +192,7 @@ func (r *replica) reusableIndex() int {
 	for i, t := range r.byIndex {
 		last := int64(0)
 		if e := t.slots.newest(); e != nil {
-			last = e.used
+			last = e.usedAt
 		}
 		if !t.configured && len(t.inFlight) == 0 && t.inFlightOrphanMemory == 0 && last < since {
 			best, since = i, last
@@ -212,7 +212,7 @@ func (r *replica) apply(rec *record, n uint64) error {
 		r.addTerm(Reign{Epoch: binary.BigEndian.Uint64(rec.value), Instance: InstanceID(rec.key)}, n)
 		return nil
 	case opDeclare:
-		return r.declare(rec.cache, rec.text(), len(rec.value) > 0 && rec.value[0]&1 != 0)
+		return r.declare(rec.cache, rec.keyString(), len(rec.value) > 0 && rec.value[0]&1 != 0)
 	case opInSync:
 		ids, err := parseIDs(rec.value)
 		r.inSync = ids
@@ -225,28 +225,28 @@ func (r *replica) apply(rec *record, n uint64) error {
 	switch rec.op {
 	case OpPut, OpUpdate:
 		if rec.hash == 0 { // fetch has not computed the hash, because the cache had no index yet
-			rec.hash = hashOf(rec.text())
+			rec.hash = hashOf(rec.keyString())
 		}
-		e := t.find(rec.hash, rec.text())
+		e := t.find(rec.hash, rec.keyString())
 		if e == nil || e.n < n {
-			t.set(e, rec.text(), rec.value, n, rec.created, rec.flags&flagInFlight != 0)
+			t.set(e, rec.keyString(), rec.value, n, rec.created, rec.flags&flagInFlight != 0)
 		}
 	case OpRemove, OpEvict, OpExpire:
-		if e := t.peek(rec.text()); e != nil && e.n < n {
+		if e := t.peek(rec.keyString()); e != nil && e.n < n {
 			if rec.op == OpEvict {
 				t.noteEviction(e)
 			}
 			t.remove(e)
 		}
 	case OpOrphan, opOrphanDropped:
-		return r.keepOrphan(t, rec, n)
+		return r.addOrphan(t, rec, n)
 	case opDropOrphan:
 		if len(rec.key) == 0 { // an empty key means that the master has read the entry whose key is in value
 			if e := t.get(string(rec.value)); e != nil {
-				e.used, e.reported = max(e.used, rec.created), t.readPeriod(rec.created)
+				e.usedAt, e.readPeriod = max(e.usedAt, rec.created), t.readPeriod(rec.created)
 			}
 		} else {
-			t.dropOrphans(rec.text())
+			t.dropOrphans(rec.keyString())
 		}
 	default:
 		return fmt.Errorf("%w: operation %d is unknown", errMalformed, rec.op)
@@ -264,7 +264,7 @@ func (r *replica) prefetch(recs []record) {
 	for i := range recs {
 		if rec := &recs[i]; rec.op < OpOrphan && int(rec.cache) < len(r.byIndex) {
 			x := r.byIndex[rec.cache].index
-			rec.hash = hashOf(rec.text())
+			rec.hash = hashOf(rec.keyString())
 			near[i] = x.prefetch(rec.hash)
 		}
 	}
@@ -335,8 +335,8 @@ func parseIDs(b []byte) ([]InstanceID, error) {
 	return ids, nil
 }
 
-// concluded reports whether this log ends with the record of [Cache.Conclude].
-func (r *replica) concluded() bool { return slices.Contains(r.inSync, InstanceID{}) }
+// isConcluded reports whether this log ends with the record of [Cache.Conclude].
+func (r *replica) isConcluded() bool { return slices.Contains(r.inSync, InstanceID{}) }
 
 // hadInFlight reports whether this copy has ever had an entry in flight.
 func (r *replica) hadInFlight() bool {
@@ -346,7 +346,7 @@ func (r *replica) hadInFlight() bool {
 // snapshotSize returns about how many bytes a snapshot of this copy takes.
 func (r *replica) snapshotSize() (size int64) {
 	for _, t := range r.tables {
-		size += t.bytes + int64(t.len())*(8+recordHeader) + t.orphanMemory
+		size += t.bytes + int64(t.len())*(8+recordHeaderSize) + t.orphanMemory
 	}
 	return size
 }
@@ -373,10 +373,10 @@ func (r *replica) entries() (all []reusedEntry) {
 	return all
 }
 
-// resume prepares a partly received snapshot to be continued, possibly by another sender. It discards the
+// resumeSnapshot prepares a partly received snapshot to be continued, possibly by another sender. It discards the
 // entries that were written after this replica's log diverged from the sender's log, which w describes. It
 // returns the remaining entries, sorted by record number.
-func (r *replica) resume(w *welcome) []reusedEntry {
+func (r *replica) resumeSnapshot(w *welcome) []reusedEntry {
 	common := lastCommonRecord(w.history, w.base, r.terms, r.log.last)
 	all := r.entries()
 	stay, _ := slices.BinarySearchFunc(all, common+1, compareReused)

@@ -4,12 +4,12 @@ package cache
 // list is linked by slot numbers, so the garbage collector has no links to trace. Slots are allocated in
 // pages, so growing copies none of them.
 type slots struct {
-	pages []*[slotPage]slot
-	free  uint32 // number of the first free slot; the field older of each free slot has the number of the next one
-	end   uint32 // the first slot that was never in use
-	len   int
-	used  []uint32 // recently used slots; the method settle moves them to the end of the list with the newest entries
-	warm  uint32   // never read; it keeps the compiler from removing the first loop of settle
+	pages        []*[slotsPerPage]slot
+	free         uint32 // number of the first free slot; the field older of each free slot has the number of the next one
+	end          uint32 // the first slot that was never in use
+	len          int
+	recentlyUsed []uint32 // recently used slots; the method settle moves them to the end of the list with the newest entries
+	prefetchSink uint32   // never read; it keeps the compiler from removing the first loop of settle
 }
 
 // slot is a node of a circular list, and stores one entry. The sentinel of a list is between its newest and its
@@ -17,12 +17,12 @@ type slots struct {
 type slot struct {
 	e            *entry // nil: the slot is free
 	newer, older uint32 // neighbours in the order of use
-	due          int64  // when the entry is next checked for expiry, in units of wheelTick; 0: never
+	expiryTick   int64  // when the entry is next checked for expiry, in units of wheelTick; 0: never
 }
 
 const (
-	slotPage = 256
-	useBatch = 64
+	slotsPerPage    = 256
+	maxDeferredUses = 64
 
 	// These slots are the sentinels of the LRU list, and of the finished messages that count apart.
 	entryList   = 0
@@ -30,19 +30,19 @@ const (
 )
 
 func newSlots() slots {
-	first := [slotPage]slot{messageList: {newer: messageList, older: messageList}}
-	return slots{pages: []*[slotPage]slot{&first}, end: messageList + 1}
+	first := [slotsPerPage]slot{messageList: {newer: messageList, older: messageList}}
+	return slots{pages: []*[slotsPerPage]slot{&first}, end: messageList + 1}
 }
 
-func (s *slots) at(i uint32) *slot { return &s.pages[i/slotPage][i%slotPage] }
+func (s *slots) at(i uint32) *slot { return &s.pages[i/slotsPerPage][i%slotsPerPage] }
 
 // add stores an entry in a free slot and sets e.slot to the slot's number.
 func (s *slots) add(e *entry) {
 	if e.slot = s.free; e.slot != 0 {
 		s.free = s.at(e.slot).older
 	} else {
-		if e.slot = s.end; e.slot%slotPage == 0 {
-			s.pages = append(s.pages, new([slotPage]slot))
+		if e.slot = s.end; e.slot%slotsPerPage == 0 {
+			s.pages = append(s.pages, new([slotsPerPage]slot))
 		}
 		s.end++
 	}
@@ -58,22 +58,22 @@ func (s *slots) remove(e *entry) {
 	s.len--
 }
 
-// use marks slot i as recently used. The LRU list is updated later, in a batch, by s.settle.
-func (s *slots) use(i uint32) {
-	if s.used = append(s.used, i); len(s.used) == useBatch {
-		s.settle()
+// markUsed marks slot i as recently used. The LRU list is updated later, in a batch, by s.settle.
+func (s *slots) markUsed(i uint32) {
+	if s.recentlyUsed = append(s.recentlyUsed, i); len(s.recentlyUsed) == maxDeferredUses {
+		s.flushUses()
 	}
 }
 
-// useMessage makes slot i the newest of the finished messages.
-func (s *slots) useMessage(i uint32) {
-	s.leave(i)
-	s.join(messageList, i)
+// markMessageUsed makes slot i the newest of the finished messages.
+func (s *slots) markMessageUsed(i uint32) {
+	s.unlink(i)
+	s.linkNewest(messageList, i)
 }
 
 // oldest returns the least recently used entry that is not in flight, or nil.
 func (s *slots) oldest() *entry {
-	s.settle()
+	s.flushUses()
 	return s.at(s.at(0).newer).e
 }
 
@@ -82,35 +82,35 @@ func (s *slots) oldestMessage() *entry { return s.at(s.at(messageList).newer).e 
 
 // newest returns the most recently used entry that is not in flight, or nil.
 func (s *slots) newest() *entry {
-	s.settle()
+	s.flushUses()
 	return s.at(s.at(0).older).e
 }
 
-// settle moves the slots in s.used to the newest end of the LRU list. The first loop only prefetches the
+// flushUses moves the slots in s.used to the newest end of the LRU list. The first loop only prefetches the
 // memory that the second loop needs, so that the CPU can load it in parallel.
-func (s *slots) settle() {
-	for _, i := range s.used {
+func (s *slots) flushUses() {
+	for _, i := range s.recentlyUsed {
 		at := s.at(i)
-		s.warm ^= s.at(at.newer).older ^ s.at(at.older).newer
+		s.prefetchSink ^= s.at(at.newer).older ^ s.at(at.older).newer
 	}
-	for _, i := range s.used {
-		s.leave(i)
-		s.join(entryList, i)
+	for _, i := range s.recentlyUsed {
+		s.unlink(i)
+		s.linkNewest(entryList, i)
 	}
-	s.used = s.used[:0]
+	s.recentlyUsed = s.recentlyUsed[:0]
 }
 
-// join adds slot i to a list as its newest element. The caller must first apply the batched LRU updates
+// linkNewest adds slot i to a list as its newest element. The caller must first apply the batched LRU updates
 // with s.settle, or the order will be wrong.
-func (s *slots) join(list, i uint32) {
+func (s *slots) linkNewest(list, i uint32) {
 	ends, at := s.at(list), s.at(i)
 	at.newer, at.older = list, ends.older
 	s.at(at.older).newer = i
 	ends.older = i
 }
 
-// leave unlinks slot i from its list.
-func (s *slots) leave(i uint32) {
+// unlink unlinks slot i from its list.
+func (s *slots) unlink(i uint32) {
 	at := s.at(i)
 	s.at(at.newer).older = at.older
 	s.at(at.older).newer = at.newer

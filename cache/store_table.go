@@ -11,7 +11,7 @@ import (
 // does no locking of its own.
 type table struct {
 	spec                 Spec
-	code                 uint8 // index of this cache in log records, if declared is set
+	cacheIndex           uint8 // index of this cache in log records, if declared is set
 	declared             bool  // the log has an index for this cache
 	configured           bool  // this instance's configuration names the cache
 	partial              bool  // the master does not replicate all operations, so copies may differ
@@ -27,21 +27,21 @@ type table struct {
 	orphanCount          int                  // number of entries that only a deposed master had
 	numberDigest         uint64               // XOR over the record numbers of all logged entries, see mix
 	contentDigest        uint64               // XOR over the record numbers and contents of all logged entries
-	logged               uint64               // number of entries that are in the log
+	loggedEntries        uint64               // number of entries that are in the log
 	orphans              map[string][]*orphan // entries that only a deposed master had, by key
-	wheel                wheel
-	marks                []digest // earlier digests of this cache, with which other copies are compared; see replica.saveDigests
+	expiryWheel          timingWheel
+	savedDigests         []digest // earlier digests of this cache, with which other copies are compared; see replica.saveDigests
 	idleFrom             int64    // all entries count as used at this time, because a snapshot does not say when they were read
 
-	maps     *Maps // nil unless this cache is a map
-	messages messageTotals
-	shares   shares
+	maps           *Maps // nil unless this cache is a map
+	messages       messageTotals
+	workflowShares workflowShares
 
 	maxMessages    int   // see Config.MaxMessages
 	evictedMessage bool  // a finished message has been evicted
 	lastEvictedEnd int64 // when the newest of the evicted messages was finished
 	hadInFlight    bool  // some entry has been in flight
-	images         int   // number of open images, which share the entries
+	openViews      int   // number of open images, which share the entries
 
 	flightLog *flightLog // nil while nobody reads it
 }
@@ -52,9 +52,9 @@ func newTable(spec Spec) *table {
 	}
 }
 
-// mix spreads a record's number over 64 bits, so that different sets of entries have different XORs. It
+// mixBits spreads a record's number over 64 bits, so that different sets of entries have different XORs. It
 // is the finaliser of SplitMix64.
-func mix(n uint64) uint64 {
+func mixBits(n uint64) uint64 {
 	n += 0x9e3779b97f4a7c15
 	n = (n ^ n>>30) * 0xbf58476d1ce4e5b9
 	n = (n ^ n>>27) * 0x94d049bb133111eb
@@ -74,21 +74,21 @@ func (t *table) find(hash uint64, key string) *entry {
 	e := t.index.find(hash, key)
 	switch {
 	case e == nil || e.inFlight:
-	case !e.message:
-		t.slots.use(e.slot)
+	case !e.isMessage:
+		t.slots.markUsed(e.slot)
 	case t.maps == nil: // the messages of a map stay in the order of their end
-		t.slots.useMessage(e.slot)
+		t.slots.markMessageUsed(e.slot)
 	}
 	return e
 }
 
-// count adds an entry to the table's digest (sign = 1) or removes it (sign = -1). Only the counter needs the
+// updateDigest adds an entry to the table's digest (sign = 1) or removes it (sign = -1). Only the counter needs the
 // sign, because a second XOR undoes the first.
-func (t *table) count(e *entry, sign int) {
+func (t *table) updateDigest(e *entry, sign int) {
 	if e.n != 0 {
 		t.contentDigest ^= e.contentHash()
-		t.numberDigest ^= mix(e.n)
-		t.logged += uint64(sign)
+		t.numberDigest ^= mixBits(e.n)
+		t.loggedEntries += uint64(sign)
 	}
 }
 
@@ -96,67 +96,67 @@ func (t *table) count(e *entry, sign int) {
 // new key. That entry is reused if the value fits into it.
 func (t *table) set(old *entry, key string, value []byte, n uint64, created int64, inFlight bool) *entry {
 	if was := old != nil && old.inFlight; was != inFlight {
-		t.noteFlight(key)
+		t.logFlightChange(key)
 	}
-	e, message := t.unshared(old), t.hasOwnLimit(key, value)
+	e, message := t.unshareEntry(old), t.hasOwnLimit(key, value)
 	if e == nil {
 		e = newEntry(key, len(value))
-		e.inFlight, e.message = inFlight, message
+		e.inFlight, e.isMessage = inFlight, message
 		t.slots.add(e)
 		t.bytes += int64(len(key))
 		t.index.add(e)
 		t.link(e)
 	} else {
-		t.count(e, -1)
+		t.updateDigest(e, -1)
 		t.bytes -= int64(e.size)
-		if e.inFlight != inFlight || e.message || message {
+		if e.inFlight != inFlight || e.isMessage || message {
 			t.unlink(e)
-			e.inFlight, e.message = inFlight, message
+			e.inFlight, e.isMessage = inFlight, message
 			t.link(e)
 		}
 		if !e.fits(len(value)) {
-			e = t.move(e, len(value))
+			e = t.reallocate(e, len(value))
 		}
 	}
 	e.setValue(value)
-	t.shares.number(e)
+	t.workflowShares.assignOrdinal(e)
 	t.bytes += int64(len(value))
-	e.n, e.created, e.used = n, created, created
-	e.reported = t.readPeriod(created)
+	e.n, e.created, e.usedAt = n, created, created
+	e.readPeriod = t.readPeriod(created)
 	if n != 0 {
-		e.setSum()
+		e.setChecksum()
 	}
-	t.count(e, 1)
-	t.schedule(e)
+	t.updateDigest(e, 1)
+	t.scheduleExpiry(e)
 	return e
 }
 
-// unshared returns an entry that may be overwritten in place of e. Its value is undefined.
-func (t *table) unshared(e *entry) *entry {
-	if t.images == 0 || e == nil {
+// unshareEntry returns an entry that may be overwritten in place of e. Its value is undefined.
+func (t *table) unshareEntry(e *entry) *entry {
+	if t.openViews == 0 || e == nil {
 		return e
 	}
 	header := *e
-	moved := t.move(e, int(e.room))
+	moved := t.reallocate(e, int(e.capacity))
 	*moved = header
 	return moved
 }
 
-// move replaces an entry by a new allocation that has room for a value of the given size. It does not copy
+// reallocate replaces an entry by a new allocation that has room for a value of the given size. It does not copy
 // the value.
-func (t *table) move(e *entry, room int) *entry {
+func (t *table) reallocate(e *entry, room int) *entry {
 	m := newEntry(e.key(), room)
-	m.slot, m.inFlight, m.message = e.slot, e.inFlight, e.message
+	m.slot, m.inFlight, m.isMessage = e.slot, e.inFlight, e.isMessage
 	t.slots.at(m.slot).e = m
 	t.index.replace(e, m)
-	t.account(e, -1)
-	t.account(m, 1)
+	t.accountMemory(e, -1)
+	t.accountMemory(m, 1)
 	e.slot = 0
 	return m
 }
 
-// account adds an entry's size to the table's memory usage (sign = 1), or subtracts it (sign = -1).
-func (t *table) account(e *entry, sign int64) {
+// accountMemory adds an entry's size to the table's memory usage (sign = 1), or subtracts it (sign = -1).
+func (t *table) accountMemory(e *entry, sign int64) {
 	t.memory += sign * e.memory()
 	if e.inFlight {
 		t.inFlightMemory += sign * e.memory()
@@ -164,75 +164,75 @@ func (t *table) account(e *entry, sign int64) {
 			t.parts += int(sign)
 		}
 	}
-	if e.message {
+	if e.isMessage {
 		t.messages.account(e, sign)
 	}
 }
 
 // link adds an entry to the list of entries in flight, or to the list of finished entries.
 func (t *table) link(e *entry) {
-	t.account(e, 1)
+	t.accountMemory(e, 1)
 	switch {
 	case e.inFlight:
 		t.slots.at(e.slot).newer = uint32(len(t.inFlight))
 		t.inFlight = append(t.inFlight, e.slot)
 		t.hadInFlight = true
-	case e.message:
-		t.slots.join(messageList, e.slot)
+	case e.isMessage:
+		t.slots.linkNewest(messageList, e.slot)
 	default:
-		t.slots.settle()
-		t.slots.join(entryList, e.slot)
+		t.slots.flushUses()
+		t.slots.linkNewest(entryList, e.slot)
 	}
 }
 
 // unlink removes an entry from the list of entries in flight, or from the list of finished entries.
 func (t *table) unlink(e *entry) {
-	t.account(e, -1)
+	t.accountMemory(e, -1)
 	if e.inFlight {
 		at, last := t.slots.at(e.slot).newer, t.inFlight[len(t.inFlight)-1]
 		t.inFlight[at], t.slots.at(last).newer = last, at
 		t.inFlight = t.inFlight[:len(t.inFlight)-1]
 	} else {
-		t.slots.settle()
-		t.slots.leave(e.slot)
+		t.slots.flushUses()
+		t.slots.unlink(e.slot)
 	}
 }
 
 // remove removes an entry from the table.
 func (t *table) remove(e *entry) {
 	if e.inFlight {
-		t.noteFlight(e.key())
+		t.logFlightChange(e.key())
 	}
 	t.unlink(e)
 	t.index.remove(e)
 	t.slots.remove(e)
 	t.bytes -= int64(e.keySize) + int64(e.size)
-	t.count(e, -1)
+	t.updateDigest(e, -1)
 }
 
-// finished returns the number of entries that are not in flight.
-func (t *table) finished() int { return t.len() - len(t.inFlight) }
+// finishedCount returns the number of entries that are not in flight.
+func (t *table) finishedCount() int { return t.len() - len(t.inFlight) }
 
 // finishedEntries is like finished, but without the messages that count apart.
-func (t *table) finishedEntries() int { return t.finished() - t.messages.doneCount }
+func (t *table) finishedEntries() int { return t.finishedCount() - t.messages.finishedCount }
 
 // hasOwnLimit reports whether a value is a message with a limit of its own, so that it does not count as an entry.
 func (t *table) hasOwnLimit(key string, value []byte) bool {
 	if t.maps != nil {
 		return t.isMessage(key, value)
 	}
-	return t.maxMessages > 0 && t.shares.workflowOf(value) != nil
+	return t.maxMessages > 0 && t.workflowShares.workflowOf(value) != nil
 }
 
-// nextOverLimit returns the entry to evict next if the table has more than Spec.MaxEntries, or nil. It can have
+// victimOverLimit returns the entry to evict next if the table has more than Spec.MaxEntries, or nil. It can have
 // Config.MaxMessages finished messages besides. If that is not set, a map can have as many as entries.
-func (t *table) nextOverLimit() *entry {
+func (t *table) victimOverLimit() *entry {
 	entries, messages := t.spec.MaxEntries, cmp.Or(t.maxMessages, t.spec.MaxEntries)
 	switch {
-	case messages > 0 && t.messages.doneCount > messages:
-		return t.nextMessage()
-	case entries > 0 && t.finishedEntries() > entries && !t.keepsEntries():
-		return t.nextEntry()
+	case messages > 0 && t.messages.finishedCount > messages:
+		return t.messageToEvict()
+	case entries > 0 && t.finishedEntries() > entries && !t.forbidsEviction():
+		return t.entryToEvict()
 	}
 	return nil
 }
@@ -259,8 +259,8 @@ func age(created, now int64) time.Duration {
 	return time.Duration(max(0, now-created)) * time.Millisecond
 }
 
-// keepsEntries reports whether Maps.NoEviction applies to the table.
-func (t *table) keepsEntries() bool { return t.maps != nil && t.maps.NoEviction }
+// forbidsEviction reports whether Maps.NoEviction applies to the table.
+func (t *table) forbidsEviction() bool { return t.maps != nil && t.maps.NoEviction }
 
 // PartPrefix begins the keys of entries that belong to another entry, such as the pages of a long journal. They are
 // no work of their own, so [NamedStatus] counts them apart.
@@ -275,8 +275,8 @@ const minFlightLog = 1024
 // drops it when a list of all that is in flight would be shorter. So a reader that stops leaves no cost behind.
 type flightLog struct{ keys []string }
 
-// noteFlight records that an entry begins or ceases to be in flight.
-func (t *table) noteFlight(key string) {
+// logFlightChange records that an entry begins or ceases to be in flight.
+func (t *table) logFlightChange(key string) {
 	switch log := t.flightLog; {
 	case log == nil:
 	case len(log.keys) >= max(minFlightLog, len(t.inFlight)):

@@ -71,7 +71,7 @@ func TestEvictsInOrder(t *testing.T) {
 					used(key)
 				}
 			}
-			for e := x.nextOverLimit(); e != nil; e = x.nextOverLimit() {
+			for e := x.victimOverLimit(); e != nil; e = x.victimOverLimit() {
 				if e.key() != order[0] {
 					t.Fatalf("%q goes, and %q was not used for longer", e.key(), order[0])
 				}
@@ -81,8 +81,8 @@ func TestEvictsInOrder(t *testing.T) {
 			if e := x.slots.oldest(); e != nil && e.key() != order[0] {
 				t.Fatalf("%q would go, and %q was not used for longer", e.key(), order[0])
 			}
-			if x.finished() != len(order) || len(order) > most {
-				t.Fatalf("%d entries, want %d, at most %d", x.finished(), len(order), most)
+			if x.finishedCount() != len(order) || len(order) > most {
+				t.Fatalf("%d entries, want %d, at most %d", x.finishedCount(), len(order), most)
 			}
 		}
 	})
@@ -98,7 +98,7 @@ func TestAnOldUseIsNoUse(t *testing.T) {
 	}
 	for n := 6000; n < 11_000; n++ {
 		put(n)
-		for e := x.nextOverLimit(); e != nil; e = x.nextOverLimit() {
+		for e := x.victimOverLimit(); e != nil; e = x.victimOverLimit() {
 			x.remove(e)
 		}
 	}
@@ -114,7 +114,7 @@ func TestAPromotedSlaveKnowsWhatWasUsed(t *testing.T) {
 	few := func(cfg *Config) { cfg.Caches = []Spec{{Name: DefaultName, MaxEntries: 3, Eternal: true}} }
 	a, b := start(t, "a", few), start(t, "b", few)
 	a.promote(1)
-	b.Follow(a.reign(1), a.Addr())
+	b.Follow(a.term(1), a.Addr())
 	for _, k := range []string{"a", "b", "c", "a"} {
 		a.put(k, k)
 	}
@@ -148,7 +148,7 @@ func TestExpiry(t *testing.T) {
 			x.set(nil, "flying", nil, 2, now, true)
 			for ms := int64(0); ms < 3*wheelSize*wheelTick; ms += 50 {
 				if ms == tt.use && ms > 0 {
-					x.get("k").used = ms
+					x.get("k").usedAt = ms
 				}
 				ended := false
 				x.sweep(ms, func(e *entry) {
@@ -179,7 +179,7 @@ func TestTheWheelForgets(t *testing.T) {
 		"removed": func(x *table, i int) { x.remove(x.set(nil, fmt.Sprint(i), nil, 1, 1, false)) },
 		"evicted": func(x *table, i int) {
 			x.set(nil, fmt.Sprint(i), nil, 1, 1, false)
-			for e := x.nextOverLimit(); e != nil; e = x.nextOverLimit() {
+			for e := x.victimOverLimit(); e != nil; e = x.victimOverLimit() {
 				x.remove(e)
 			}
 		},
@@ -189,12 +189,12 @@ func TestTheWheelForgets(t *testing.T) {
 			x := newTable(Spec{TimeToLive: time.Hour, MaxEntries: 10})
 			for i := range 1000 {
 				change(x, i)
-				if listed := len(slices.Concat(x.wheel.due[:]...)); listed > 12 {
+				if listed := len(slices.Concat(x.expiryWheel.due[:]...)); listed > 12 {
 					t.Fatalf("after %d: %d in the wheel, %d entries", i, listed, x.len())
 				}
 			}
 			x.sweep(2*time.Hour.Milliseconds(), func(e *entry) { x.remove(e) })
-			if listed := len(slices.Concat(x.wheel.due[:]...)); x.len() != 0 || listed != 0 || x.memory != 0 {
+			if listed := len(slices.Concat(x.expiryWheel.due[:]...)); x.len() != 0 || listed != 0 || x.memory != 0 {
 				t.Fatalf("at the end: %d entries, %d in the wheel, %d bytes", x.len(), listed, x.memory)
 			}
 		})
@@ -244,7 +244,7 @@ func TestTheWheelKeepsNoEmptyLists(t *testing.T) {
 		}
 	}
 	room := 0
-	for _, list := range x.wheel.due {
+	for _, list := range x.expiryWheel.due {
 		room += cap(list)
 	}
 	if room > 2*entries {

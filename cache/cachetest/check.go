@@ -23,18 +23,18 @@ func (l *Lab) Check() {
 
 func (l *Lab) checkCopy(i *Instance) {
 	status := i.Cache.Status()
-	now := point{l.reigns[status.Reign], status.Pos.N}
+	now := point{l.terms[status.Reign], status.Pos.N}
 	was := i.at
 	i.at = now
 	if now.r == nil && (status.Reign != cache.Reign{} || now.n > 0) {
-		l.failLocked("%s is at record %d of reign %v, which never was", i.Name, now.n, status.Reign)
+		l.failLocked("%s is at record %d of term %v, which never was", i.Name, now.n, status.Reign)
 		return
 	}
 	if was.r != nil && now.r != was.r && (now.r == nil || was.r.of.Epoch > now.r.of.Epoch) {
-		l.failLocked("%s was at %v and is at %v, an older reign", i.Name, was, now)
+		l.failLocked("%s was at %v and is at %v, an older term", i.Name, was, now)
 	}
 	if p := i.vowed; now.r == was.r && now.n > was.n && now.r != nil && outranks(p, now.r.of) && !i.mayTake(p, now) {
-		l.failLocked("%s was promised to reign %d/%.2x at %v, and went on to %v", i.Name, p.Epoch, p.Instance[:2], was, now)
+		l.failLocked("%s was promised to term %d/%.2x at %v, and went on to %v", i.Name, p.Epoch, p.Instance[:2], was, now)
 	}
 	i.promise(status.Reign) // with records of a term, a copy refuses masters of older terms
 	i.vowed = i.promised
@@ -44,7 +44,7 @@ func (l *Lab) checkCopy(i *Instance) {
 		return
 	}
 	for _, s := range i.between {
-		if p := (point{l.reigns[s.Reign], s.Pos.N}); p.r != nil && p.whole() && !now.contains(p) {
+		if p := (point{l.terms[s.Reign], s.Pos.N}); p.r != nil && p.whole() && !now.contains(p) {
 			l.move(i, was, p)
 			was = p
 		}

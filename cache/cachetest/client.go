@@ -16,7 +16,7 @@ type operation struct {
 	in       *Instance
 	cache    string
 	key      string
-	wrote    *reign // the term in which it was written; nil: the lab has not seen its record
+	wrote    *term // the term in which it was written; nil: the lab has not seen its record
 	n        uint64
 	acked    bool // it was synchronous and returned nil
 	at       time.Duration
@@ -33,7 +33,7 @@ type holder struct {
 }
 
 // wrote notes which record an operation has written. The caller holds the lab's mutex.
-func (l *Lab) wrote(i *Instance, r *reign, ch *cache.Change) {
+func (l *Lab) wrote(i *Instance, r *term, ch *cache.Change) {
 	op := l.ops[string(ch.Value)]
 	switch {
 	case op == nil || op.key != ch.Key || op.cache != ch.Cache:

@@ -106,15 +106,15 @@ func TestALateAnswer(t *testing.T) {
 		fill(t, m, "async", 5, 100)
 		time.Sleep(time.Second)
 		l.Kill(m, false)
-		for n, reigns := range []struct{ master, slave *Instance }{{x, q}, {p, nil}, {q, nil}} {
-			l.Crown(reigns.master, uint64(n+2))
-			if reigns.slave != nil {
-				l.Follow(reigns.slave, reigns.master)
+		for n, terms := range []struct{ master, slave *Instance }{{x, q}, {p, nil}, {q, nil}} {
+			l.Crown(terms.master, uint64(n+2))
+			if terms.slave != nil {
+				l.Follow(terms.slave, terms.master)
 			}
-			fill(t, reigns.master, "async", 3, 100)
+			fill(t, terms.master, "async", 3, 100)
 			time.Sleep(time.Second)
-			l.setReign(reigns.master, nil, false)
-			reigns.master.Cache.Release()
+			l.setTerm(terms.master, nil, false)
+			terms.master.Cache.Release()
 		}
 		l.Fabric.Stall(q.Name)
 		time.AfterFunc(300*time.Millisecond, func() { l.Fabric.Wake(q.Name) })

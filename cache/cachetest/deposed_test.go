@@ -18,15 +18,15 @@ func TestSureOfAnother(t *testing.T) {
 		time.Sleep(2 * time.Millisecond)
 		l.Kill(at[1], false)
 		l.Elect(at[2]) // complains if it is sure
-		if !at[2].reign.unsure || l.Count["surely in sync"] > 1 {
+		if !at[2].term.unsure || l.Count["surely in sync"] > 1 {
 			t.Error("it takes itself for sure")
 		}
 		l.Calm(10 * time.Second)
 	})
 }
 
-// TestTwoCopiesOfOneReign: of two copies of a deposed reign the shorter one is
-// kept as orphans first, and the longer one comes as orphans of a third reign.
+// TestTwoCopiesOfOneReign: of two copies of a deposed term the shorter one is
+// kept as orphans first, and the longer one comes as orphans of a third term.
 func TestTwoCopiesOfOneReign(t *testing.T) {
 	lab(t, 4, LabConfig{Seed: 1}, func(l *Lab, at []*Instance) {
 		a, b, c := at[0], at[1], at[2]
@@ -51,7 +51,7 @@ func TestTwoCopiesOfOneReign(t *testing.T) {
 		if n := len(orphans(t, a, "async")); n != 10 {
 			t.Errorf("%d orphans on a", n)
 		}
-		l.Raise(b, a.reign.of.Epoch+1)
+		l.Raise(b, a.term.of.Epoch+1)
 		l.Calm(20 * time.Second)
 		if m := l.Master(); m != b || l.Count["orphans expected"] == 0 {
 			t.Errorf("%s won, %v", m.Name, l.Count)

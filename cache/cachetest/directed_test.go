@@ -251,7 +251,7 @@ func TestOrphansToSealed(t *testing.T) {
 		at[1].Cache.Seal()
 		l.Follow(at[0], at[1])
 		time.Sleep(time.Second)
-		if err := at[1].Cache.Promote(at[1].reign.of); err != nil {
+		if err := at[1].Cache.Promote(at[1].term.of); err != nil {
 			t.Fatal(err)
 		}
 		l.Calm(10 * time.Second)
@@ -297,14 +297,14 @@ func TestEqualEpochs(t *testing.T) {
 		}
 		l.Elect(at[1])
 		l.Elect(at[2])
-		if at[1].reign.of.Epoch != at[2].reign.of.Epoch {
-			t.Fatalf("epochs %v and %v", at[1].reign, at[2].reign)
+		if at[1].term.of.Epoch != at[2].term.of.Epoch {
+			t.Fatalf("epochs %v and %v", at[1].term, at[2].term)
 		}
 		fill(t, at[1], "async", 10, 100)
 		fill(t, at[2], "async", 15, 100)
 		l.Calm(10 * time.Second)
-		if m := l.Master(); m.reign.of.Epoch != 3 || len(orphans(t, m, "async"))+len(m.shadow["async"]) != 25 {
-			t.Errorf("%v, %d entries, %d orphans", m.reign, len(m.shadow["async"]), len(orphans(t, m, "async")))
+		if m := l.Master(); m.term.of.Epoch != 3 || len(orphans(t, m, "async"))+len(m.shadow["async"]) != 25 {
+			t.Errorf("%v, %d entries, %d orphans", m.term, len(m.shadow["async"]), len(orphans(t, m, "async")))
 		}
 	})
 }
@@ -328,7 +328,7 @@ func TestRaise(t *testing.T) {
 	})
 }
 
-// TestManyReigns: a slave that was away for more reigns than anyone remembers.
+// TestManyReigns: a slave that was away for more terms than anyone remembers.
 func TestManyReigns(t *testing.T) {
 	lab(t, 3, LabConfig{Seed: 1}, func(l *Lab, at []*Instance) {
 		fill(t, at[0], "async", 20, 100)
@@ -561,7 +561,7 @@ func TestAutoFollow(t *testing.T) {
 		fill(t, b, "async", 7, 100)
 		time.Sleep(20 * time.Second)
 		l.Fabric.HealAll()
-		l.setReign(b, nil, false) // gossip tells it
+		l.setTerm(b, nil, false) // gossip tells it
 		complete("after a partition", c, b)
 		if n := len(orphans(t, c, "async")); n != 7 {
 			t.Errorf("%d orphans, want 7", n)

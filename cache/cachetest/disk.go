@@ -162,7 +162,7 @@ func (l *Lab) backUp(host string) {
 
 // Stop stops a process in the regular way, as an operator does.
 func (l *Lab) Stop(i *Instance) {
-	if i.reign != nil {
+	if i.term != nil {
 		i.Cache.Seal()
 	}
 	l.Check()

@@ -17,7 +17,7 @@ func (l *Lab) Master() *Instance { return l.best(l.Alive()) }
 func (l *Lab) best(among []*Instance) *Instance {
 	var best *Instance
 	for _, i := range among {
-		if i.reign != nil && !i.dead && (best == nil || outranks(i.reign.of, best.reign.of)) {
+		if i.term != nil && !i.dead && (best == nil || outranks(i.term.of, best.term.of)) {
 			best = i
 		}
 	}
@@ -31,10 +31,10 @@ func outranks(a, b cache.Reign) bool {
 	return slices.Compare(a.Instance[:], b.Instance[:]) < 0
 }
 
-func (l *Lab) setReign(i *Instance, r *reign, open bool) {
+func (l *Lab) setTerm(i *Instance, r *term, open bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	i.reign, i.open = r, open
+	i.term, i.open = r, open
 }
 
 func (l *Lab) promise(i *Instance, r cache.Reign) {
@@ -51,7 +51,7 @@ func (l *Lab) promisedTo(i *Instance) cache.Reign {
 
 // where returns the position of an instance's copy.
 func (l *Lab) where(i *Instance) point {
-	return point{l.reigns[i.Cache.Status().Reign], i.Cache.Pos().N}
+	return point{l.terms[i.Cache.Status().Reign], i.Cache.Pos().N}
 }
 
 // Elect makes an instance the master of those that it can reach, in the steps of an election: a barrier, the
@@ -73,8 +73,8 @@ func (l *Lab) Elect(i *Instance, also ...*Instance) bool {
 	if !l.promote(i, epoch+1, near) {
 		return false
 	}
-	if i.reign != nil {
-		i.reign.unsure = !sure
+	if i.term != nil {
+		i.term.unsure = !sure
 	}
 	return true
 }
@@ -85,7 +85,7 @@ func (l *Lab) sure(i *Instance) bool {
 	l.Check()
 	master, r := i.follows, i.followed
 	_, sync, until := i.Cache.Standing()
-	if i.reign != nil || master == nil || !master.dead || !sync || master.died >= until {
+	if i.term != nil || master == nil || !master.dead || !sync || master.died >= until {
 		return false
 	}
 	l.count("surely in sync")
@@ -120,8 +120,8 @@ func (l *Lab) barrier(i *Instance, epoch uint64, near, also []*Instance) bool {
 	}
 	l.rng.Shuffle(len(addrs), func(a, b int) { addrs[a], addrs[b] = addrs[b], addrs[a] })
 	l.logf("barrier of %s at %v, epoch %d, %d near, %d also; should reach %v", i.Name, l.where(i), epoch, len(near), len(also), least)
-	if i.reign != nil { // a master that claims a new term gives up its old one
-		l.setReign(i, nil, false)
+	if i.term != nil { // a master that claims a new term gives up its old one
+		l.setTerm(i, nil, false)
 	}
 	l.promise(i, cache.Reign{Epoch: epoch, Instance: i.ID})
 	i.pulls = true // set even if the instance has promised to follow another one in this epoch
@@ -157,7 +157,7 @@ func (l *Lab) promote(i *Instance, epoch uint64, near []*Instance) bool {
 		if l.rng.IntN(2) == 0 {
 			time.Sleep(time.Duration(l.rng.Int64N(int64(5 * time.Millisecond))))
 		}
-		if l.reaches(i, p) && i.reign != nil {
+		if l.reaches(i, p) && i.term != nil {
 			l.Follow(p, i)
 		}
 	}
@@ -168,16 +168,16 @@ func (l *Lab) promote(i *Instance, epoch uint64, near []*Instance) bool {
 func (l *Lab) Crown(i *Instance, epoch uint64) bool {
 	synctest.Wait()
 	base := l.where(i)
-	r := &reign{of: cache.Reign{Epoch: epoch, Instance: i.ID}, parent: base.r, base: base.n}
-	if l.reigns[r.of] != nil {
+	r := &term{of: cache.Reign{Epoch: epoch, Instance: i.ID}, parent: base.r, base: base.n}
+	if l.terms[r.of] != nil {
 		l.Fail("%s reigned at epoch %d already", i.Name, epoch)
 		return false
 	}
-	l.reigns[r.of] = r
-	l.setReign(i, r, false)
+	l.terms[r.of] = r
+	l.setTerm(i, r, false)
 	if err := i.Cache.Promote(r.of); err != nil {
-		l.setReign(i, nil, false)
-		delete(l.reigns, r.of)
+		l.setTerm(i, nil, false)
+		delete(l.terms, r.of)
 		l.logf("promote %s: %v", i.Name, err)
 		l.count("promotions refused")
 		return false
@@ -185,9 +185,9 @@ func (l *Lab) Crown(i *Instance, epoch uint64) bool {
 	i.follows, i.followed = nil, nil
 	l.promise(i, r.of)
 	if s := i.Cache.Status(); !s.Master || s.Reign != r.of {
-		l.Fail("%s was promoted to epoch %d and is master %v, reign %v", i.Name, epoch, s.Master, s.Reign)
+		l.Fail("%s was promoted to epoch %d and is master %v, term %v", i.Name, epoch, s.Master, s.Reign)
 	}
-	l.setReign(i, r, true)
+	l.setTerm(i, r, true)
 	l.count("promotions")
 	l.logf("promote %s: %v on %v", i.Name, r, base)
 	return true
@@ -196,39 +196,39 @@ func (l *Lab) Crown(i *Instance, epoch uint64) bool {
 // Raise makes a master continue under a greater epoch.
 func (l *Lab) Raise(i *Instance, epoch uint64) bool {
 	l.Check()
-	if i.reign == nil {
+	if i.term == nil {
 		return false
 	}
-	old := i.reign
+	old := i.term
 	if l.Crown(i, epoch) {
-		i.reign.unsure = old.unsure
+		i.term.unsure = old.unsure
 		l.count("epochs raised")
 		return true
 	}
-	l.setReign(i, old, true) // the promotion was refused, so the old term continues
+	l.setTerm(i, old, true) // the promotion was refused, so the old term continues
 	return false
 }
 
 // Follow makes an instance follow a master.
 func (l *Lab) Follow(i, master *Instance) {
 	l.Check()
-	if i == master || i.dead || master.reign == nil {
+	if i == master || i.dead || master.term == nil {
 		return
 	}
-	if i.reign != nil {
+	if i.term != nil {
 		l.logf("%s is deposed by %s", i.Name, master.Name)
 		l.count("deposed")
 	}
-	l.setReign(i, nil, false)
-	l.promise(i, master.reign.of)
-	i.follows, i.followed = master, master.reign
-	i.Cache.Follow(master.reign.of, master.Addr)
-	l.logf("%s follows %s, %v", i.Name, master.Name, master.reign)
+	l.setTerm(i, nil, false)
+	l.promise(i, master.term.of)
+	i.follows, i.followed = master, master.term
+	i.Cache.Follow(master.term.of, master.Addr)
+	l.logf("%s follows %s, %v", i.Name, master.Name, master.term)
 }
 
 // followAnew calls Follow, unless the instance already follows this term of the master.
 func (l *Lab) followAnew(i, master *Instance) {
-	if i.follows != master || i.followed != master.reign {
+	if i.follows != master || i.followed != master.term {
 		l.Follow(i, master)
 	}
 }
@@ -245,14 +245,14 @@ func (l *Lab) HandOver(from, to *Instance) bool {
 	defer cancel()
 	if err := from.Cache.Acked(ctx, to.ID, pos.N); err != nil {
 		l.logf("hand-over from %s to %s: %v", from.Name, to.Name, err)
-		if from.Cache.Promote(from.reign.of) == nil {
-			l.setReign(from, from.reign, true)
+		if from.Cache.Promote(from.term.of) == nil {
+			l.setTerm(from, from.term, true)
 		}
 		return false
 	}
 	l.Check()
-	if at := l.where(to); !at.contains(point{from.reign, pos.N}) && l.where(from).r == from.reign {
-		l.Fail("%s is said to hold all up to %v, and is at %v", to.Name, point{from.reign, pos.N}, at)
+	if at := l.where(to); !at.contains(point{from.term, pos.N}) && l.where(from).r == from.term {
+		l.Fail("%s is said to hold all up to %v, and is at %v", to.Name, point{from.term, pos.N}, at)
 	}
 	l.logf("hand-over from %s to %s at %v", from.Name, to.Name, pos)
 	l.count("hand-overs")
@@ -273,10 +273,10 @@ func (l *Lab) Resolve() {
 			continue
 		}
 		if best == i {
-			epoch, raise := l.promisedTo(i).Epoch, outranks(l.promisedTo(i), i.reign.of)
+			epoch, raise := l.promisedTo(i).Epoch, outranks(l.promisedTo(i), i.term.of)
 			for _, p := range near {
 				epoch = max(epoch, l.promisedTo(p).Epoch)
-				raise = raise || outranks(l.promisedTo(p), i.reign.of) || p.reign != nil && p.reign.of.Epoch == i.reign.of.Epoch
+				raise = raise || outranks(l.promisedTo(p), i.term.of) || p.term != nil && p.term.of.Epoch == i.term.of.Epoch
 			}
 			if raise && !l.Raise(i, epoch+1) {
 				continue
@@ -322,7 +322,7 @@ func (l *Lab) Calm(limit time.Duration) bool {
 			same = 0
 		} else {
 			for _, i := range l.Alive() {
-				if i.at != m.at || i.reign != nil && i != m {
+				if i.at != m.at || i.term != nil && i != m {
 					same = 0
 				}
 			}

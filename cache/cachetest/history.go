@@ -9,17 +9,17 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 )
 
-// reign is the part of the log that one master wrote in one term.
-type reign struct {
+// term is the part of the log that one master wrote in one term.
+type term struct {
 	of      cache.Reign
-	parent  *reign // the term before this one in the same log; nil: none
+	parent  *term  // the term before this one in the same log; nil: none
 	base    uint64 // the last record of parent that belongs to this log
 	records []cache.Change
 	unsure  bool // this master was not surely in sync with the last one: synchronous puts may be lost
 	holes   bool // the lab's watcher fell behind, so that some records are unknown
 }
 
-func (r *reign) String() string {
+func (r *term) String() string {
 	if r == nil {
 		return "nothing"
 	}
@@ -28,7 +28,7 @@ func (r *reign) String() string {
 
 // point is a position in one of the logs. The logs form a tree, because each term continues an earlier one.
 type point struct {
-	r *reign
+	r *term
 	n uint64
 }
 
@@ -52,7 +52,7 @@ func (p point) contains(q point) bool {
 
 // fork returns the number of the last record that two logs have in common.
 func fork(p, q point) uint64 {
-	limits := map[*reign]uint64{}
+	limits := map[*term]uint64{}
 	for r, n := p.r, p.n; r != nil; r, n = r.parent, min(n, r.base) {
 		limits[r] = n
 	}
@@ -64,8 +64,8 @@ func fork(p, q point) uint64 {
 	return 0
 }
 
-// wrote returns the reign that wrote record n of the log up to p.
-func (p point) wrote(n uint64) *reign {
+// wrote returns the term that wrote record n of the log up to p.
+func (p point) wrote(n uint64) *term {
 	r := p.r
 	for r != nil && n <= r.base {
 		r = r.parent
@@ -98,8 +98,8 @@ func (p point) content() (content, error) {
 	return advance(content{}, 0, p)
 }
 
-// chain returns the last position of each reign in the log up to p, the oldest first. It leaves out the
-// reigns that end at record n or before.
+// chain returns the last position of each term in the log up to p, the oldest first. It leaves out the
+// terms that end at record n or before.
 func (p point) chain(n uint64) (all []point) {
 	for r, last := p.r, p.n; r != nil && last > n; r, last = r.parent, min(last, r.base) {
 		all = append(all, point{r, last})

@@ -50,7 +50,7 @@ type Lab struct {
 	cfg     LabConfig
 	began   time.Time
 	rng     *rand.Rand
-	reigns  map[cache.Reign]*reign
+	terms   map[cache.Reign]*term
 	expect  []orphan // lost entries that the master has to keep as orphans
 	starts  uint64
 	lastOp  uint64
@@ -62,7 +62,7 @@ type Lab struct {
 	stopped map[string]point  // by host, the position of the instance that was stopped there regularly
 	backups map[string]map[string][]byte
 
-	mu     sync.Mutex  // guards the fields below, and the records of all reigns
+	mu     sync.Mutex  // guards the fields below, and the records of all terms
 	all    []*Instance // including dead ones
 	faults []string
 	ops    map[string]*operation // all puts, by the value that they wrote
@@ -83,7 +83,7 @@ type Instance struct {
 	died     time.Duration
 	stalled  bool
 	off      bool
-	reign    *reign         // its term as master; nil: it is a slave; lab.mu guards it
+	term     *term          // its term as master; nil: it is a slave; lab.mu guards it
 	open     bool           // clients may write to this master; lab.mu guards it
 	promised cache.Reign    // the newest term that it has promised to follow
 	at       point          // its position at the last check
@@ -94,7 +94,7 @@ type Instance struct {
 	events   map[cache.EventType]int // lab.mu guards it
 	alone    bool                    // it has sent EventAlone, and no EventInStep since; lab.mu guards it
 	follows  *Instance
-	followed *reign
+	followed *term
 	unread   os.FileInfo // its copy on disk, if it could not read all of it at the start
 }
 
@@ -103,7 +103,7 @@ type orphan struct {
 	in    *Instance
 	cache string
 	key   string
-	wrote *reign
+	wrote *term
 	item
 	over bool // the instance's next log has dealt with the entry, see Lab.ended
 }
@@ -112,8 +112,8 @@ type orphan struct {
 func NewLab(cfg LabConfig) *Lab {
 	return &Lab{
 		Fabric: NewFabric(cfg.Seed), Count: map[string]int{}, cfg: cfg, began: time.Now(),
-		rng:    rand.New(rand.NewPCG(cfg.Seed, 0x1ab)),
-		reigns: map[cache.Reign]*reign{}, ops: map[string]*operation{}, dropped: map[string]bool{}, saved: map[string]uint64{},
+		rng:   rand.New(rand.NewPCG(cfg.Seed, 0x1ab)),
+		terms: map[cache.Reign]*term{}, ops: map[string]*operation{}, dropped: map[string]bool{}, saved: map[string]uint64{},
 		stopped: map[string]point{}, backups: map[string]map[string][]byte{},
 	}
 }
@@ -226,11 +226,11 @@ func (i *Instance) watch(ctx context.Context) {
 		err := i.Cache.Watch(ctx, func(changes []cache.Change) {
 			l.mu.Lock()
 			defer l.mu.Unlock()
-			if i.reign == nil || i.dead {
+			if i.term == nil || i.dead {
 				return
 			}
 			for _, ch := range changes {
-				r := i.reign
+				r := i.term
 				for r != nil && ch.N <= r.base && r.parent != nil && r.parent.of.Instance == i.ID {
 					r = r.parent // the instance wrote the record just before its epoch was raised
 				}
@@ -253,8 +253,8 @@ func (i *Instance) watch(ctx context.Context) {
 			return
 		}
 		l.mu.Lock()
-		if i.reign != nil && !i.dead {
-			i.reign.holes = true
+		if i.term != nil && !i.dead {
+			i.term.holes = true
 			l.Count["holes"]++
 		}
 		l.mu.Unlock()

@@ -22,7 +22,7 @@ func (i *Instance) DropOrphans(ctx context.Context, name string) {
 		return
 	}
 	l.mu.Lock()
-	r := i.reign
+	r := i.term
 	l.mu.Unlock()
 	for _, o := range named.Orphans() {
 		l.mu.Lock()
@@ -34,7 +34,7 @@ func (i *Instance) DropOrphans(ctx context.Context, name string) {
 		}
 		pos := i.Cache.Pos()
 		l.mu.Lock()
-		if i.reign == r && r != nil && !i.dead && pos.Epoch == r.of.Epoch {
+		if i.term == r && r != nil && !i.dead && pos.Epoch == r.of.Epoch {
 			l.drops = append(l.drops, drop{name, o, point{r, pos.N}})
 			l.Count["orphans dropped"]++
 		}
@@ -74,7 +74,7 @@ func (i *Instance) Read(ctx context.Context, key string) {
 		return
 	}
 	l.mu.Lock()
-	r := i.reign
+	r := i.term
 	l.mu.Unlock()
 	if _, ok := named.Get(key); !ok {
 		_, _ = i.Put(ctx, "read", key, 20, false)
@@ -83,7 +83,7 @@ func (i *Instance) Read(ctx context.Context, key string) {
 	s := i.Cache.Status()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if i.reign == r && r != nil && i.open && s.Master && s.Reign == r.of { // the slaves learn of no reads from a deposed master
+	if i.term == r && r != nil && i.open && s.Master && s.Reign == r.of { // the slaves learn of no reads from a deposed master
 		l.reads = append(l.reads, read{key, point{r, s.Pos.N}, l.now()})
 	}
 }

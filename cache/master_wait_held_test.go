@@ -23,7 +23,7 @@ func TestHeld(t *testing.T) {
 			if err := a.Held(t.Context(), a.Pos()); !errors.Is(err, ErrNoReplica) {
 				t.Fatalf("with no slave: %v", err)
 			}
-			b.Follow(a.reign(1), a.Addr())
+			b.Follow(a.term(1), a.Addr())
 			await(t, "in sync", func() bool { return a.saw(EventInStep) == 1 })
 
 			done := make(chan error, 1)
@@ -64,7 +64,7 @@ func TestHeld(t *testing.T) {
 			await(t, "in sync again", func() bool { return a.saw(EventInStep) == 2 })
 			b.Cache.mu.Lock()
 			held()
-			a.Follow(b.reign(2), b.Addr())
+			a.Follow(b.term(2), b.Addr())
 			err = <-done
 			b.Cache.mu.Unlock()
 			if !errors.Is(err, ErrNotMaster) || !errors.Is(err, ErrOutcome) {
@@ -74,7 +74,7 @@ func TestHeld(t *testing.T) {
 			lost := Pos{Epoch: 1, N: a.Pos().N + 100} // as if the log had been cut back since
 			for _, at := range []Pos{written, lost} {
 				if err := a.Held(t.Context(), at); !errors.Is(err, ErrNotMaster) {
-					t.Fatalf("of an earlier reign, %v: %v", at, err)
+					t.Fatalf("of an earlier term, %v: %v", at, err)
 				}
 			}
 		})
@@ -102,7 +102,7 @@ func TestWriteDoesNotWaitForRoom(t *testing.T) {
 func TestALittleIsHeldBackAndALotIsNot(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", nil)
 	a.promote(1)
-	b.Follow(a.reign(1), a.Addr())
+	b.Follow(a.term(1), a.Addr())
 	await(t, "in sync", func() bool { return a.saw(EventInStep) == 1 })
 	await(t, "all acknowledged", func() bool { return a.Flush(t.Context()) == nil })
 	sent := func() (n uint64) {
@@ -125,21 +125,21 @@ func TestALittleIsHeldBackAndALotIsNot(t *testing.T) {
 	for f := range a.followers {
 		a.Cache.putGroups = []*commitGroup{{}} // puts wait: one frame is on its way, whatever comes meanwhile
 		a.local.log.append(&record{op: OpPut, key: []byte("k"), value: make([]byte, 2*batchBytes)})
-		if f.next(false, true).kind != 0 {
+		if f.nextFrame(false, true).kind != 0 {
 			t.Error("a second frame is sent while puts wait for the first")
 		}
 		a.Cache.putGroups = nil
-		if f.next(false, false).kind == 0 {
+		if f.nextFrame(false, false).kind == 0 {
 			t.Error("more than holdSize is held back")
 		}
 		for i, want := range []bool{false, true} { // too little, and enough with the first
 			a.local.log.append(&record{op: OpPut, key: []byte("k"), value: make([]byte, i*batchBytes)})
-			sent := f.next(false, false).kind != 0
+			sent := f.nextFrame(false, false).kind != 0
 			if sent != want {
-				t.Errorf("%d bytes: sent %v, want %v", a.local.log.total-f.cursor.read, sent, want)
+				t.Errorf("%d bytes: sent %v, want %v", a.local.log.appendedBytes-f.cursor.bytesRead, sent, want)
 			}
-			if !sent && f.wakeAt <= a.local.log.total {
-				t.Errorf("it sleeps until %d, which is reached at %d", f.wakeAt, a.local.log.total)
+			if !sent && f.wakeAt <= a.local.log.appendedBytes {
+				t.Errorf("it sleeps until %d, which is reached at %d", f.wakeAt, a.local.log.appendedBytes)
 			}
 		}
 	}
@@ -152,7 +152,7 @@ func TestPutsAfterAnAckAreSentAtOnce(t *testing.T) {
 	minute := func(cfg *Config) { synchronous(cfg); cfg.SocketTimeout = time.Minute }
 	a, b := start(t, "a", minute), start(t, "b", minute)
 	a.promote(1)
-	b.Follow(a.reign(1), a.Addr())
+	b.Follow(a.term(1), a.Addr())
 	await(t, "in sync", func() bool { return a.saw(EventInStep) == 1 })
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()

@@ -22,7 +22,7 @@ func TestAPullSealsASlave(t *testing.T) {
 	mostlyWaits(t)
 	a, b, c := start(t, "a", blocking), start(t, "b", blocking), start(t, "c", blocking)
 	a.promote(1)
-	b.Follow(a.reign(1), a.Addr())
+	b.Follow(a.term(1), a.Addr())
 	await(t, "b in sync", func() bool { return a.saw(EventInStep) == 1 })
 	if _, err := c.Barrier(t.Context(), 2, []netip.AddrPort{b.Addr()}); err != nil {
 		t.Fatal(err)
@@ -48,7 +48,7 @@ func TestAPullSealsAMaster(t *testing.T) {
 	if err := a.named().Put(t.Context(), "late", nil); !errors.Is(err, ErrNotMaster) {
 		t.Fatalf("put: %v", err)
 	}
-	if err := a.Promote(a.reign(4)); err == nil {
+	if err := a.Promote(a.term(4)); err == nil {
 		t.Fatal("promoted below an epoch that another instance was promised")
 	}
 	a.promote(6)
@@ -58,7 +58,7 @@ func TestAPullSealsAMaster(t *testing.T) {
 func TestSealEndsWriting(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", nil)
 	a.promote(1)
-	b.Follow(a.reign(1), a.Addr())
+	b.Follow(a.term(1), a.Addr())
 	a.put("k", "v")
 	pos := a.Seal()
 	if err := a.named().Put(t.Context(), "late", nil); !errors.Is(err, ErrNotMaster) {
@@ -106,7 +106,7 @@ func TestALocalRuleOfASlaveIsNoDifference(t *testing.T) {
 	a := start(t, "a", synchronous)
 	b := start(t, "b", func(cfg *Config) { synchronous(cfg); cfg.Caches[0].LocalRemovals = true })
 	a.promote(1)
-	b.Follow(a.reign(1), a.Addr())
+	b.Follow(a.term(1), a.Addr())
 	a.put("k", "v")
 	same(t, a, b)
 	before := b.Status().Following.Silent
@@ -154,7 +154,7 @@ func TestASnapshotIsWholeWithItsLastRecord(t *testing.T) {
 	defer c.mu.Unlock()
 	conn := secure.NewConn(&script{}, false)
 	c.stream = stream{conn: conn, connected: true}
-	if err := c.prepare(&welcome{snapshot: true, base: 7, index: []declared{{DefaultName, false}}}, newReplica(&c.cfg), nil); err != nil {
+	if err := c.applyWelcome(&welcome{snapshot: true, base: 7, caches: []cacheDeclaration{{DefaultName, false}}}, newReplica(&c.cfg), nil); err != nil {
 		t.Fatal(err)
 	}
 	building := c.stream.incoming
@@ -183,22 +183,27 @@ func TestASnapshotIsWholeWithItsLastRecord(t *testing.T) {
 // A copy that differs without a reason is noticed, and fetched anew.
 func TestADifferentCopyIsFetchedAnew(t *testing.T) {
 	for name, spoil := range map[string]func(*table, *entry){
-		"another number": func(x *table, e *entry) { x.count(e, -1); e.n++; e.setSum(); x.count(e, 1) },
-		"another value":  func(x *table, e *entry) { x.count(e, -1); e.setValue([]byte("w")); e.setSum(); x.count(e, 1) },
+		"another number": func(x *table, e *entry) { x.updateDigest(e, -1); e.n++; e.setChecksum(); x.updateDigest(e, 1) },
+		"another value": func(x *table, e *entry) {
+			x.updateDigest(e, -1)
+			e.setValue([]byte("w"))
+			e.setChecksum()
+			x.updateDigest(e, 1)
+		},
 		"another flag": func(x *table, e *entry) {
-			x.count(e, -1)
+			x.updateDigest(e, -1)
 			x.unlink(e)
 			e.inFlight = true
 			x.link(e)
-			e.setSum()
-			x.count(e, 1)
+			e.setChecksum()
+			x.updateDigest(e, 1)
 		},
 		"an entry too few": func(x *table, e *entry) { x.remove(e) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			a, b := start(t, "a", synchronous), start(t, "b", synchronous)
 			a.promote(1)
-			b.Follow(a.reign(1), a.Addr())
+			b.Follow(a.term(1), a.Addr())
 			a.put("k", "v")
 			same(t, a, b)
 			b.mu1(func(r *replica) { spoil(r.tables[0], r.tables[0].peek("k")) })
@@ -290,7 +295,7 @@ func TestASetThatChangesCountsOnceItIsKnown(t *testing.T) {
 func TestOfEqualOrphansTheNewestIsKept(t *testing.T) {
 	id, other, table := orphanID{"c", "k", Reign{1, InstanceID{1}}}, orphanID{"c", "k", Reign{2, InstanceID{1}}}, orphanID{"d", "k", Reign{1, InstanceID{1}}}
 	c := newCache(Config{})
-	c.keepPending([]*orphan{{orphanID: id, n: 5}, {orphanID: id, n: 7}, {orphanID: other, n: 1}, {orphanID: id, n: 6}, {orphanID: table, n: 2}}, func() bool { return true })
+	c.addPending([]*orphan{{orphanID: id, n: 5}, {orphanID: id, n: 7}, {orphanID: other, n: 1}, {orphanID: id, n: 6}, {orphanID: table, n: 2}}, func() bool { return true })
 	if got := c.pending; len(got) != 3 || got[id].n != 7 || got[other].n != 1 || got[table].n != 2 {
 		t.Fatalf("%+v", got)
 	}
@@ -310,7 +315,7 @@ func TestDeclaredAndWrittenInOneFrame(t *testing.T) {
 	if err := r.applyAll(b, 3); err != nil {
 		t.Fatal(err)
 	}
-	late := r.named("late")
+	late := r.tableNamed("late")
 	if e := late.peek("k"); late.len() != 1 || e == nil || string(e.value()) != "2" {
 		t.Fatalf("%d entries, %v", late.len(), e)
 	}
@@ -321,16 +326,16 @@ func TestAReadCountsOnTheMaster(t *testing.T) {
 	idle := func(cfg *Config) { cfg.Caches = []Spec{{Name: DefaultName, TimeToIdle: time.Hour}} }
 	a, b := start(t, "a", idle), start(t, "b", idle)
 	a.promote(1)
-	b.Follow(a.reign(1), a.Addr())
+	b.Follow(a.term(1), a.Addr())
 	a.put("k", "v")
 	same(t, a, b)
 	for i, counts := range map[*instance]bool{a: true, b: false} {
-		i.mu1(func(r *replica) { r.tables[0].peek("k").used = -1 })
+		i.mu1(func(r *replica) { r.tables[0].peek("k").usedAt = -1 })
 		if _, ok := i.named().Get("k"); !ok {
 			t.Fatalf("%s has lost it", i.cfg.Name)
 		}
 		i.mu1(func(r *replica) {
-			if used := r.tables[0].peek("k").used; (used != -1) != counts {
+			if used := r.tables[0].peek("k").usedAt; (used != -1) != counts {
 				t.Errorf("%s: used at %d", i.cfg.Name, used)
 			}
 		})
@@ -347,10 +352,10 @@ func TestPace(t *testing.T) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	r := &c.local.log
-	for r.bytes < limit*3/4 || r.last%throttleEvery != 0 {
+	for r.memory < limit*3/4 || r.last%throttleCheckRecords != 0 {
 		r.append(&record{op: OpPut, key: []byte("k"), value: make([]byte, 200)})
 	}
-	held := (r.last - r.oldest.first + 1) * limit / uint64(r.bytes)
+	held := (r.last - r.oldest.first + 1) * limit / uint64(r.memory)
 	for _, tt := range []struct {
 		name  string
 		lag   uint64

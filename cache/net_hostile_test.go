@@ -126,7 +126,7 @@ func (v *victim) works(t *testing.T) {
 	t.Helper()
 	v.put("after", "2")
 	s := start(t, "friend", func(cfg *Config) { cfg.Keys = v.cfg.Keys })
-	s.Follow(v.reign(1), v.Addr())
+	s.Follow(v.term(1), v.Addr())
 	same(t, v.instance, s)
 	s.stop()
 	await(t, "the friend is gone", func() bool {
@@ -310,21 +310,21 @@ func TestAbsurdHello(t *testing.T) {
 				h.history = append(h.history, termSpan{Reign{Epoch: i, Instance: InstanceID{byte(i)}}, i << 50})
 			}
 		},
-		"the same reign 255 times": func(h *hello) {
+		"the same term 255 times": func(h *hello) {
 			h.last = math.MaxUint64
 			for range 255 {
 				h.history = append(h.history, termSpan{Reign{Epoch: 1}, 0})
 			}
 		},
-		"our reign from 2^64-1": func(h *hello) { h.last = 5 },
+		"our term from 2^64-1": func(h *hello) { h.last = 5 },
 	} {
 		t.Run(name, func(t *testing.T) {
 			v := newVictim(t)
 			c := v.dial(t)
 			c.Write(goodHello(func(h *hello) {
 				edit(h)
-				if name == "our reign from 2^64-1" {
-					h.history = []termSpan{{v.reign(1), math.MaxUint64}}
+				if name == "our term from 2^64-1" {
+					h.history = []termSpan{{v.term(1), math.MaxUint64}}
 				}
 			}))
 			// It acknowledges what there is not.

@@ -8,7 +8,7 @@ func TestRotation(t *testing.T) {
 	keyed := func(cfg *Config) { cfg.Keys = [][32]byte{keyA} }
 	a, b := start(t, "a", keyed), start(t, "b", keyed)
 	a.promote(1)
-	b.Follow(a.reign(1), a.Addr())
+	b.Follow(a.term(1), a.Addr())
 	opened := func(n int) func() bool {
 		return func() bool { return b.saw(EventConnected) == n && a.saw(EventInStep) == n }
 	}

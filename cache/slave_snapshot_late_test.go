@@ -18,7 +18,7 @@ func TestSnapshotThatComesTooLate(t *testing.T) {
 	const many = 300_000
 	for what, overtake := range map[string]func(a *instance) error{
 		"promoted": func(a *instance) error {
-			err := a.Promote(a.reign(3))
+			err := a.Promote(a.term(3))
 			for i := range many / 2 {
 				err = errors.Join(err, a.named().Remove(a.t.Context(), name(i)))
 			}
@@ -49,7 +49,7 @@ func TestSnapshotThatComesTooLate(t *testing.T) {
 				for i := range many {
 					r.tables[0].set(nil, name(i), nil, 1, 1, false)
 				}
-				a.stream = stream{conn: conn, from: InstanceID{8}, epoch: 2, incoming: newReplica(&a.cfg)}
+				a.stream = stream{conn: conn, sender: InstanceID{8}, epoch: 2, incoming: newReplica(&a.cfg)}
 				a.stream.incoming.log.restart(1)
 				go func() { done <- overtake(a) }() // gets the lock in a pause
 				runtime.Gosched()

@@ -46,11 +46,11 @@ func durableCluster(b *testing.B) *Named {
 	}
 	m := all[0]
 	m.SetVoters(withVoters(all[1:]...))
-	if err := m.Promote(m.reign(1)); err != nil {
+	if err := m.Promote(m.term(1)); err != nil {
 		b.Fatal(err)
 	}
 	for _, s := range all[1:] {
-		s.Follow(m.reign(1), m.Addr())
+		s.Follow(m.term(1), m.Addr())
 	}
 	n, _ := m.Named(DefaultName)
 	return n

@@ -61,7 +61,7 @@ func TestCompactionUnderLoad(t *testing.T) {
 	a.SetVoters(withVoters(b))
 	a.promote(1)
 	a.lead(1, b)
-	const puts = diskLog / size / writers * 5 / 4
+	const puts = compactAfterBytes / size / writers * 5 / 4
 	var all sync.WaitGroup
 	for w := range writers {
 		all.Go(func() {
@@ -86,7 +86,7 @@ func TestCompactionUnderLoad(t *testing.T) {
 		if n := c.named().Len(); n != writers*(puts+1) || !c.Integrity().Intact {
 			t.Errorf("the disk of %s has %d entries, want %d; %+v", i.cfg.Name, n, writers*(puts+1), c.Integrity())
 		}
-		if n := len(read(t, filepath.Join(dir, diskName))); n > diskLog {
+		if n := len(read(t, filepath.Join(dir, copyFileName))); n > compactAfterBytes {
 			t.Errorf("the file of %s has %d bytes, so it was not replaced", i.cfg.Name, n)
 		}
 	}

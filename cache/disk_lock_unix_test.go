@@ -30,7 +30,7 @@ func TestOneDirectoryEach(t *testing.T) {
 // to itself cannot be opened by root either.
 func TestUnopenedFileIsSetAside(t *testing.T) {
 	dir := t.TempDir()
-	if err := os.Symlink(diskName, filepath.Join(dir, diskName)); err != nil {
+	if err := os.Symlink(copyFileName, filepath.Join(dir, copyFileName)); err != nil {
 		t.Fatal(err)
 	}
 	a := notRun(t, dir)

@@ -15,7 +15,7 @@ func inSyncPair(t *testing.T) (a, b *instance) {
 	t.Helper()
 	a, b = start(t, "a", synchronous), start(t, "b", synchronous)
 	a.promote(1)
-	b.Follow(a.reign(1), a.Addr())
+	b.Follow(a.term(1), a.Addr())
 	await(t, "in sync", func() bool { return a.saw(EventInStep) == 1 })
 	a.put("k", "v")
 	await(t, "sure", func() bool { return b.sure() })
@@ -37,10 +37,10 @@ func TestHalfASnapshotIsNotSure(t *testing.T) {
 	conn := secure.NewConn(end, true)
 	defer func() { _ = other.Close() }()
 	c.mu.Lock()
-	c.stream = stream{conn: conn, from: a.Instance(), connected: true, incomplete: true, incoming: newReplica(&c.cfg)}
+	c.stream = stream{conn: conn, sender: a.Instance(), connected: true, incomplete: true, incoming: newReplica(&c.cfg)}
 	c.stream.incoming.log.restart(100_000)
 	var body [recordsHeaderSize + 16]byte
-	l := recordsHeader{epoch: 1, first: 100_000, now: c.now(), last: 100_000, echo: uint64(c.cfg.Now())}
+	l := recordsHeader{epoch: 1, first: 100_000, now: c.now(), last: 100_000, confirmedAck: uint64(c.cfg.Now())}
 	l.put(body[:])
 	_, _, err := c.handleFrame(conn, frame.Ping, body[:], false)
 	c.mu.Unlock()
@@ -120,7 +120,7 @@ func TestMoreDivergedThanAreKept(t *testing.T) {
 	if err := b.named().PutInFlight(t.Context(), "flight", []byte("begun")); err != nil {
 		t.Fatal(err)
 	}
-	b.Follow(a.reign(9), a.Addr())
+	b.Follow(a.term(9), a.Addr())
 	await(t, "all that may come", func() bool {
 		for _, s := range a.Status().Caches {
 			if s.Orphans == maxOrphans {
@@ -184,7 +184,7 @@ func TestNoEchoOutOfStep(t *testing.T) {
 	for f := range c.followers {
 		cur, inSync := f.cursor, f.inSync
 		for _, f.inSync = range []bool{true, false} {
-			p := f.next(true, true) // a ping, since it holds everything
+			p := f.nextFrame(true, true) // a ping, since it holds everything
 			if p.kind != frame.Ping {
 				t.Fatalf("%+v; want a ping", p)
 			}
@@ -192,8 +192,8 @@ func TestNoEchoOutOfStep(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if echoed := l.echo != 0; echoed != f.inSync {
-				t.Errorf("echo %d with in sync = %v", l.echo, f.inSync)
+			if echoed := l.confirmedAck != 0; echoed != f.inSync {
+				t.Errorf("echo %d with in sync = %v", l.confirmedAck, f.inSync)
 			}
 		}
 		f.cursor, f.inSync = cur, inSync

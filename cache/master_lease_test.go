@@ -22,7 +22,7 @@ func TestNoPutIsAcknowledgedAfterTheLease(t *testing.T) {
 	})
 	b := start(t, "b", synchronous)
 	a.promote(1)
-	b.Follow(a.reign(1), a.Addr())
+	b.Follow(a.term(1), a.Addr())
 	await(t, "b in sync", func() bool { return a.saw(EventInStep) == 1 })
 	a.put("before", "v")
 

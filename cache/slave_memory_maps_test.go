@@ -51,7 +51,7 @@ func TestSlaveThatIsTooSmall(t *testing.T) {
 	dir := t.TempDir()
 	a, b := start(t, "a", withMaps(true, 8, "")), start(t, "b", withMaps(true, 8, dir))
 	a.promote(1)
-	b.Follow(a.reign(1), a.Addr())
+	b.Follow(a.term(1), a.Addr())
 	a.putMany("k", 200)
 	same(t, a, b)
 	short := func() bool { all := a.Status().Followers; return len(all) == 1 && all[0].Short }
@@ -60,7 +60,7 @@ func TestSlaveThatIsTooSmall(t *testing.T) {
 	}
 	b.stop()
 	b = start(t, "b", withMaps(true, 1, dir))
-	b.Follow(a.reign(1), a.Addr())
+	b.Follow(a.term(1), a.Addr())
 	await(t, "both report it", func() bool { return short() && b.Status().Short && b.Status().Following.Connected })
 	if got := b.named().Len(); got != 200 {
 		t.Errorf("the slave has %d of 200 entries", got)
@@ -71,7 +71,7 @@ func TestSlaveThatIsTooSmall(t *testing.T) {
 		}
 	}
 	b.Cache.mu.Lock()
-	b.retryAt = 0
+	b.copyRetryAt = 0
 	b.Cache.cancelStream()
 	b.Cache.mu.Unlock()
 	await(t, "the entries fit", func() bool { return !short() && !b.Status().Short })
@@ -84,7 +84,7 @@ func TestEvictionsOutlastTheMaster(t *testing.T) {
 	a, b := start(t, "a", withMaps(false, 8, "")), start(t, "b", withMaps(false, 1, dir))
 	a.promote(1)
 	a.putMany("k", 150)
-	b.Follow(a.reign(1), a.Addr())
+	b.Follow(a.term(1), a.Addr())
 	_, most := b.memory()
 	await(t, "a has evicted what does not fit on b", func() bool { held, _ := a.memory(); return held <= most })
 	await(t, "b has caught up", func() bool { return a.Pos() == b.Pos() })

@@ -22,7 +22,7 @@ func TestTellPromise(t *testing.T) {
 		if tell {
 			want = greater
 		}
-		if master, got := c.role(); master || got != advertised(want) {
+		if master, got := c.gossipRole(); master || got != gossipTerm(want) {
 			t.Errorf("tell %v: gossip tells %+v, master %v; want %+v", tell, got, master, want)
 		}
 		if got := c.Promised(); got != greater || !got.Outranks(lower) {

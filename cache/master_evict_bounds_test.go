@@ -27,7 +27,7 @@ func TestSlavesAreBoundedWithoutRemovals(t *testing.T) {
 			rules := func(cfg *Config) { cfg.Caches, cfg.MaxBytes = []Spec{spec}, minBytes }
 			a, b := start(t, "a", rules), start(t, "b", rules)
 			a.promote(1)
-			b.Follow(a.reign(1), a.Addr())
+			b.Follow(a.term(1), a.Addr())
 			value := string(make([]byte, 100<<10))
 			for n := range 200 {
 				key := fmt.Sprint("k", n)
@@ -63,7 +63,7 @@ func TestDivergedEntriesAreEvicted(t *testing.T) {
 		t.Fatal(err)
 	}
 	before := a.named().Len()
-	b.Follow(a.reign(9), a.Addr())
+	b.Follow(a.term(9), a.Addr())
 	await(t, "what diverged", func() bool {
 		b.Cache.mu.Lock()
 		defer b.Cache.mu.Unlock()
@@ -166,7 +166,7 @@ func TestNamesMakeRoom(t *testing.T) {
 			t.Fatal(err)
 		}
 		a.promote(epoch)
-		b.Follow(a.reign(epoch), a.Addr())
+		b.Follow(a.term(epoch), a.Addr())
 		epoch++
 		n, err := a.Named(fmt.Sprint("v", release))
 		if err == nil {
@@ -199,7 +199,7 @@ func TestWholeAgain(t *testing.T) {
 	}
 	a, b := start(t, "a", rule(true)), start(t, "b", rule(false))
 	a.promote(1)
-	b.Follow(a.reign(1), a.Addr())
+	b.Follow(a.term(1), a.Addr())
 	a.put("gone", "v")
 	a.put("there", "v")
 	if err := a.named().Remove(t.Context(), "gone"); err != nil {
@@ -210,7 +210,7 @@ func TestWholeAgain(t *testing.T) {
 		t.Error("copies that may differ were compared")
 	}
 	b.promote(2)
-	a.Follow(b.reign(2), b.Addr())
+	a.Follow(b.term(2), b.Addr())
 	await(t, "the copies are equal", func() bool { return a.sums() == b.sums() })
 	same(t, b, a)
 	if all, err := b.named().Compare(t.Context()); err != nil || !all.Equal {

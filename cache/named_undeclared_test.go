@@ -21,8 +21,8 @@ func TestRemoveFromTheUndeclared(t *testing.T) {
 	}
 	a, b, c := start(t, "a", full), start(t, "b", other), start(t, "c", full)
 	a.promote(1)
-	b.Follow(a.reign(1), a.Addr())
-	c.Follow(a.reign(1), a.Addr())
+	b.Follow(a.term(1), a.Addr())
+	c.Follow(a.term(1), a.Addr())
 	for _, name := range []string{"x0", fmt.Sprint("x", MaxCaches-1)} { // in flight: neither makes room for another cache
 		x, err := a.Cache.Named(name)
 		if err != nil {
@@ -38,7 +38,7 @@ func TestRemoveFromTheUndeclared(t *testing.T) {
 		}
 	}
 	b.promote(2)
-	c.Follow(b.reign(2), b.Addr())
+	c.Follow(b.term(2), b.Addr())
 	mine, err := b.Cache.Named("mine")
 	if err != nil {
 		t.Fatal(err)

@@ -18,9 +18,9 @@ func TestWhatIsBehindADamageIsSetAside(t *testing.T) {
 		a.disk.save(true)
 	}
 	dir := t.TempDir()
-	file := read(t, filepath.Join(a.cfg.Dir, diskName))
+	file := read(t, filepath.Join(a.cfg.Dir, copyFileName))
 	damaged := flip(file, bytes.Index(file, []byte("k2value")))
-	write(t, filepath.Join(dir, diskName), damaged)
+	write(t, filepath.Join(dir, copyFileName), damaged)
 	b := notRun(t, dir)
 	b.promote(2)
 	b.disk.save(true)
@@ -90,13 +90,13 @@ func TestDigestOfARecordThatSettles(t *testing.T) {
 	a.Cache.mu.Lock()
 	a.logOrphans([]*orphan{{orphanID: orphanID{DefaultName, "flight", Reign{Epoch: 1, Instance: InstanceID{9}}}, value: []byte("was"), n: 5, inFlight: true}})
 	a.Cache.mu.Unlock()
-	for n := a.Pos().N; n < markEvery-1; n++ {
+	for n := a.Pos().N; n < saveDigestEvery-1; n++ {
 		a.put("k", "v")
 	}
 	a.put("flight", "done")
 	a.mu1(func(r *replica) {
-		if m := r.tables[0].marks; len(m) != 1 || m[0] != (digest{Pos: Pos{1, markEvery}, Count: r.tables[0].logged, Hash: r.tables[0].contentDigest}) {
-			t.Errorf("the digest is %+v, and now %+v", m, r.tables[0].mark(r.pos()))
+		if m := r.tables[0].savedDigests; len(m) != 1 || m[0] != (digest{Pos: Pos{1, saveDigestEvery}, Count: r.tables[0].loggedEntries, Hash: r.tables[0].contentDigest}) {
+			t.Errorf("the digest is %+v, and now %+v", m, r.tables[0].digestAt(r.pos()))
 		}
 	})
 }
@@ -107,7 +107,7 @@ func TestTheFileOfACopyThatWasGivenUp(t *testing.T) {
 	a.promote(1)
 	a.put("k", "v")
 	a.disk.save(true)
-	kept := read(t, filepath.Join(a.cfg.Dir, diskName))
+	kept := read(t, filepath.Join(a.cfg.Dir, copyFileName))
 	a.Release()
 	a.Cache.mu.Lock()
 	most := a.cfg.MaxBytes

@@ -19,8 +19,8 @@ func TestTheSmallestInstance(t *testing.T) {
 	}
 	a, b, w, n := start(t, "a", large), start(t, "b", small(false)), start(t, "w", small(true)), start(t, "n", func(cfg *Config) { cfg.NoCopy = true })
 	a.promote(1)
-	w.Follow(a.reign(1), a.Addr())
-	n.Follow(a.reign(1), a.Addr())
+	w.Follow(a.term(1), a.Addr())
+	n.Follow(a.term(1), a.Addr())
 	value := string(make([]byte, 100<<10))
 	for i := range 400 {
 		a.put(fmt.Sprint("k", i), value)
@@ -35,7 +35,7 @@ func TestTheSmallestInstance(t *testing.T) {
 			t.Errorf("%s: %d MiB, %+v", i.cfg.Name, held>>20, i.Status().Following)
 		}
 	}
-	b.Follow(a.reign(1), a.Addr())
+	b.Follow(a.term(1), a.Addr())
 	await(t, "the small one has all", func() bool {
 		held, _ := a.memory()
 		_, most := b.memory()
@@ -43,7 +43,7 @@ func TestTheSmallestInstance(t *testing.T) {
 	})
 	same(t, a, b)
 	w.Cache.mu.Lock()
-	w.retryAt = 0
+	w.copyRetryAt = 0
 	_ = w.stream.conn.Close()
 	w.Cache.mu.Unlock()
 	await(t, "now it fits", func() bool { return !w.Status().Short && a.Pos() == w.Pos() })
@@ -51,7 +51,7 @@ func TestTheSmallestInstance(t *testing.T) {
 	await(t, "the small one is gone", func() bool {
 		a.Cache.mu.Lock()
 		defer a.Cache.mu.Unlock()
-		return a.entryLimit == a.cfg.entryLimit()
+		return a.sharedEntryLimit == a.cfg.entryLimit()
 	})
 }
 

@@ -66,7 +66,7 @@ func TestAStartThatFailsChangesNothing(t *testing.T) {
 			func(cfg *Config) { cfg.Cluster = "tset" },
 		} {
 			dir := fly(t)
-			file := filepath.Join(dir, diskName)
+			file := filepath.Join(dir, copyFileName)
 			write(t, file, spoil(read(t, file)))
 			before := directory(t, dir)
 			cfg := Config{Cluster: "test", Name: "a", Bind: netip.MustParseAddrPort("192.0.2.1:1"), Dir: dir}
@@ -76,7 +76,7 @@ func TestAStartThatFailsChangesNothing(t *testing.T) {
 			if c, err := Open(cfg); err == nil {
 				_ = c.Close()
 			}
-			if after := directory(t, dir); len(after) != len(before) || after[diskName] != before[diskName] {
+			if after := directory(t, dir); len(after) != len(before) || after[copyFileName] != before[copyFileName] {
 				t.Errorf("%s: a start that failed has changed the directory", name)
 			}
 			if _, there := start(t, "a", keptIn(dir)).named().Get("order-17"); !there && name != "torn" {
@@ -115,8 +115,8 @@ func TestSetAside(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := fly(t)
 			var last []byte
-			for n := range diskAsides + 2 {
-				kept := read(t, filepath.Join(dir, diskName))
+			for n := range maxAsideFiles + 2 {
+				kept := read(t, filepath.Join(dir, copyFileName))
 				cfg := Config{Cluster: "test"}
 				if n%2 == 1 {
 					cfg.Cluster = "other"
@@ -126,19 +126,19 @@ func TestSetAside(t *testing.T) {
 					cfg.Cluster = "test"
 				}
 				last = kept
-				write(t, filepath.Join(dir, diskName), kept)
-				at := time.Now().Add(time.Duration(n-2*diskAsides) * time.Second) // each is older than the next
-				if err := os.Chtimes(filepath.Join(dir, diskName), at, at); err != nil {
+				write(t, filepath.Join(dir, copyFileName), kept)
+				at := time.Now().Add(time.Duration(n-2*maxAsideFiles) * time.Second) // each is older than the next
+				if err := os.Chtimes(filepath.Join(dir, copyFileName), at, at); err != nil {
 					t.Fatal(err)
 				}
 				b := start(t, "a", func(c *Config) { c.Dir, c.Cluster = dir, cfg.Cluster })
-				if len(b.SetAside()) != min(n, diskAsides) {
+				if len(b.SetAside()) != min(n, maxAsideFiles) {
 					t.Errorf("before anything is written %d files are set aside", len(b.SetAside()))
 				}
 				b.promote(uint64(n + 2))
 				b.put(fmt.Sprint("k", n), "v")
 				b.stop()
-				if files := b.SetAside(); len(files) != min(n+1, diskAsides) || !slices.ContainsFunc(files, func(f string) bool { return bytes.Equal(read(t, f), kept) }) {
+				if files := b.SetAside(); len(files) != min(n+1, maxAsideFiles) || !slices.ContainsFunc(files, func(f string) bool { return bytes.Equal(read(t, f), kept) }) {
 					t.Fatalf("after %d such starts %v are set aside, or not this one", n+1, files)
 				}
 			}
@@ -171,14 +171,14 @@ func TestReadCopy(t *testing.T) {
 		a.put(fmt.Sprint("k", n), "value"+strings.Repeat("+", more))
 		a.disk.save(true)
 	}
-	file := read(t, filepath.Join(a.cfg.Dir, diskName))
+	file := read(t, filepath.Join(a.cfg.Dir, copyFileName))
 	for what, tt := range map[string]struct {
 		file []byte
 		want int
 	}{
 		"whole":  {file, 5},
 		"value":  {flip(file, bytes.Index(file, []byte("k2value"))), 4},
-		"length": {flip(file, bytes.Index(file, []byte("k2value"))-recordHeader-recordsHeaderSize-frame.HeaderSize+2), 4},
+		"length": {flip(file, bytes.Index(file, []byte("k2value"))-recordHeaderSize-recordsHeaderSize-frame.HeaderSize+2), 4},
 		"torn":   {file[:len(file)-3], 4},
 		"none":   {[]byte("{}"), 0},
 	} {
@@ -202,8 +202,8 @@ func TestReadCopyBehindAFalseHeader(t *testing.T) {
 		a.put(fmt.Sprint("k", n), "value"+string(header))
 		a.disk.save(true)
 	}
-	file := read(t, filepath.Join(a.cfg.Dir, diskName))
-	file = flip(file, bytes.Index(file, []byte("k2value"))-recordHeader-recordsHeaderSize-frame.HeaderSize+2)
+	file := read(t, filepath.Join(a.cfg.Dir, copyFileName))
+	file = flip(file, bytes.Index(file, []byte("k2value"))-recordHeaderSize-recordsHeaderSize-frame.HeaderSize+2)
 	if got := readable(t, file); len(got) != 9 {
 		t.Errorf("%d entries can be read, want 9", len(got))
 	}
@@ -217,7 +217,7 @@ func TestPendingIsKept(t *testing.T) {
 		a := notRun(t, dir)
 		a.promote(1)
 		a.Cache.mu.Lock()
-		a.keepPending([]*orphan{{orphanID: orphanID{DefaultName, "lost", Reign{Epoch: 1, Instance: InstanceID{9}}}, value: []byte("was"), n: 5, inFlight: true}}, func() bool { return true })
+		a.addPending([]*orphan{{orphanID: orphanID{DefaultName, "lost", Reign{Epoch: 1, Instance: InstanceID{9}}}, value: []byte("was"), n: 5, inFlight: true}}, func() bool { return true })
 		a.Cache.mu.Unlock()
 		a.disk.save(!killed)
 		b := notRun(t, clone(t, dir))
@@ -246,7 +246,7 @@ func TestNewerPendingIsKept(t *testing.T) {
 	newer.value, newer.n = []byte("new"), 7
 	a.Cache.mu.Lock()
 	a.logOrphans([]*orphan{&o})
-	a.keepPending([]*orphan{&newer}, func() bool { return true })
+	a.addPending([]*orphan{&newer}, func() bool { return true })
 	a.Cache.mu.Unlock()
 	a.disk.save(true)
 	b := notRun(t, clone(t, a.cfg.Dir))
@@ -260,7 +260,7 @@ func TestNewerPendingIsKept(t *testing.T) {
 func clone(t *testing.T, dir string) string {
 	t.Helper()
 	to := t.TempDir()
-	write(t, filepath.Join(to, diskName), read(t, filepath.Join(dir, diskName)))
+	write(t, filepath.Join(to, copyFileName), read(t, filepath.Join(dir, copyFileName)))
 	return to
 }
 
@@ -271,7 +271,7 @@ func TestLostCopyIsLogged(t *testing.T) {
 		"short": func(b []byte) []byte { return b[:60] },
 	} {
 		dir, log := fly(t), new(bytes.Buffer)
-		file := filepath.Join(dir, diskName)
+		file := filepath.Join(dir, copyFileName)
 		write(t, file, spoil(read(t, file)))
 		c, err := Open(Config{Cluster: "test", Name: "a", Bind: netip.MustParseAddrPort("127.0.0.1:0"), Dir: dir, Log: zerolog.New(zerolog.SyncWriter(log))})
 		if err != nil {

@@ -50,18 +50,18 @@ func BenchmarkLock(b *testing.B) {
 		}},
 		{"evict", Spec{}, func(c *Cache, t *table) func() bool {
 			t.spec.MaxEntries = 1
-			return func() bool { return c.shrink(t) }
+			return func() bool { return c.evictToLimits(t) }
 		}},
 		{"evict what was used", Spec{}, func(c *Cache, t *table) func() bool {
 			for i := range many {
 				t.get(name(i))
 			}
 			t.spec.MaxEntries = many / 2
-			return func() bool { return c.shrink(t) }
+			return func() bool { return c.evictToLimits(t) }
 		}},
 		{"list", Spec{}, func(c *Cache, _ *table) func() bool {
 			n, part := &Named{c: c, name: c.local.tables[0].spec.Name}, 0
-			var found, rest []place
+			var found, rest []bucket
 			var piece []Entry
 			var values []byte
 			return func() bool {
@@ -71,7 +71,7 @@ func BenchmarkLock(b *testing.B) {
 				} else {
 					piece, values, rest = n.copyBatch(piece[:0], values[:0], rest)
 				}
-				return len(rest) > 0 || part < parts
+				return len(rest) > 0 || part < shardCount
 			}
 		}},
 		{"snapshot", Spec{}, func(c *Cache, _ *table) func() bool {
@@ -79,12 +79,12 @@ func BenchmarkLock(b *testing.B) {
 			return func() bool {
 				c.mu.Lock()
 				defer c.mu.Unlock()
-				f.nextEntries()
+				f.nextSnapshotFrame()
 				return f.snapshot != nil
 			}
 		}},
 		{"end of a snapshot that went on, or of a comparison", Spec{}, func(*Cache, *table) func() bool {
-			s := skipList{make([]uint64, maxNumbers), make([]bool, maxNumbers)}
+			s := skipList{make([]uint64, maxReusedEntries), make([]bool, maxReusedEntries)}
 			for i := range s.numbers {
 				s.numbers[i], s.found[i] = uint64(i), i%1000 != 0
 			}
@@ -93,10 +93,10 @@ func BenchmarkLock(b *testing.B) {
 		{"find and keep what diverged", Spec{}, func(c *Cache, _ *table) func() bool {
 			next, _ := iter.Pull(func(others func(struct{}) bool) {
 				n := 0
-				pause := func() bool { n++; return n%chunkEntries > 0 || others(struct{}{}) }
+				pause := func() bool { n++; return n%entriesPerLock > 0 || others(struct{}{}) }
 				all, _ := c.local.findOrphans(newReplica(&c.cfg), 0, pause)
-				c.keepPending(all, pause)
-				c.forgetPending(pause)
+				c.addPending(all, pause)
+				c.prunePending(pause)
 			})
 			return func() bool { _, more := next(); return more }
 		}},

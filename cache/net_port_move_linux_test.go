@@ -131,7 +131,7 @@ func TestMoveToWhatIsInUse(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.promote(1)
-	b.Follow(a.reign(1), a.Addr())
+	b.Follow(a.term(1), a.Addr())
 	await(t, "b is in sync", func() bool { return a.saw(EventInStep) == 1 })
 	a.stop()
 	if err := a.Move(on(22)); err == nil {
