@@ -36,7 +36,7 @@ type Integrity struct {
 func (c *Cache) Integrity() Integrity {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	is := Integrity{Intact: c.intact, None: c.cfg.NoCopy || c.outOfMemory && !c.isMaster}
+	is := Integrity{Intact: c.intact, None: c.cfg.NoCopy || c.copyState == copyTooLarge}
 	is.Relied = c.reliance.noted.Load() && !c.synchronous
 	is.Concluded = c.local.isConcluded()
 	if c.cfg.Durable {

@@ -164,9 +164,6 @@ func (c *master) reportAlone() {
 // isListedInSync reports whether the log lists this slave as in sync. It is never true unless a cache is synchronous.
 func (c *slave) isListedInSync() bool { return slices.Contains(c.local.inSync, c.cfg.Instance) }
 
-// lacksSnapshot reports whether this copy is unusable until a snapshot has arrived.
-func (s *stream) lacksSnapshot() bool { return s.incomplete || s.needsSnapshot }
-
 // Standing describes how up to date this copy is. pos is the position of its last log record, and sync
 // reports whether any cache is synchronous.
 //
@@ -175,7 +172,8 @@ func (s *stream) lacksSnapshot() bool { return s.incomplete || s.needsSnapshot }
 func (c *Cache) Standing() (pos Pos, sync bool, sureUntil time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if s := &c.stream; c.synchronous && !c.isMaster && !s.lacksSnapshot() && s.confirmedAckAt != 0 && c.isListedInSync() {
+	listed := c.synchronous && !c.isMaster && c.isListedInSync()
+	if s := &c.stream; listed && c.copyState == copyUsable && s.confirmedAckAt != 0 {
 		sureUntil = s.confirmedAckAt + c.cfg.SocketTimeout*4/5
 	}
 	return c.local.pos(), c.synchronous, sureUntil
@@ -187,13 +185,8 @@ func (c *Cache) CaughtUp() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := &c.stream
-	receives := s.connected && s.acker != nil // acks is set once the welcome was applied
-	return c.isMaster || receives && (s.noCopy || !s.lacksSnapshot() && !c.isCatchingUp())
-}
-
-// isCatchingUp reports whether this slave still receives what the master wrote before the stream began.
-func (c *slave) isCatchingUp() bool {
-	return !c.stream.noCopy && c.local.log.last < c.stream.masterLastAtStart
+	current := s.state == stateCurrent && c.copyState == copyUsable
+	return c.isMaster || s.followsMaster() && (current || s.state == stateNoCopy)
 }
 
 // Copy reports the progress of the snapshot that this instance needs or is receiving. With
@@ -203,13 +196,15 @@ func (c *Cache) Copy() CopyProgress {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := &c.stream
-	if !s.lacksSnapshot() {
-		if c.cfg.Quorum && s.connected && c.isCatchingUp() {
-			return CopyProgress{Copying: true, Taken: c.local.log.last - s.ownLastAtStart, Entries: s.masterLastAtStart - s.ownLastAtStart}
-		}
-		return CopyProgress{}
+	switch {
+	case c.copyState != copyUsable:
+		taken := min(uint64(c.snapshotTaken), c.snapshotEntries)
+		return CopyProgress{Copying: true, Taken: taken, Entries: c.snapshotEntries}
+	case c.cfg.Quorum && s.followsMaster() && s.state == stateCatchingUp:
+		from := s.ownLastAtStart
+		return CopyProgress{Copying: true, Taken: c.local.log.last - from, Entries: s.masterLastAtStart - from}
 	}
-	return CopyProgress{Copying: true, Taken: min(uint64(s.received), s.entries), Entries: s.entries}
+	return CopyProgress{}
 }
 
 // hasCurrentCopy reports whether this instance is master, or a slave in sync.

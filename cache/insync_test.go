@@ -37,12 +37,13 @@ func TestHalfASnapshotIsNotSure(t *testing.T) {
 	conn := secure.NewConn(end, true)
 	defer func() { _ = other.Close() }()
 	c.mu.Lock()
-	c.stream = stream{conn: conn, sender: a.Instance(), connected: true, incomplete: true, incoming: newReplica(&c.cfg)}
+	c.stream = stream{state: stateSnapshot, mode: modeFollow, conn: conn, sender: a.Instance()}
+	c.stream.incoming, c.copyState = newReplica(&c.cfg), copySuperseded
 	c.stream.incoming.log.restart(100_000)
 	var body [recordsHeaderSize + 16]byte
 	l := recordsHeader{epoch: 1, first: 100_000, now: c.now(), last: 100_000, confirmedAck: uint64(c.cfg.Now())}
 	l.put(body[:])
-	_, _, err := c.handleFrame(conn, frame.Ping, body[:], false)
+	_, _, err := c.handleFrame(conn, frame.Ping, body[:])
 	c.mu.Unlock()
 	if err != nil {
 		t.Fatal(err)
@@ -55,7 +56,7 @@ func TestHalfASnapshotIsNotSure(t *testing.T) {
 
 func TestACopyThatDiffersIsNotSure(t *testing.T) {
 	_, b := inSyncPair(t)
-	b.mu1(func(*replica) { b.stream.needsSnapshot = true })
+	b.mu1(func(*replica) { b.copyState = copyDamaged })
 	if b.sure() {
 		t.Fatal("sure with a copy that is known to differ")
 	}

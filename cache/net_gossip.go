@@ -110,13 +110,13 @@ func (c *Cache) compareDigest(encoded []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := &c.stream
-	if id != s.sender || !s.connected || s.incoming != nil {
+	if id != s.sender || !s.followsMaster() || s.state == stateSnapshot {
 		return
 	}
 	if own, _ := c.local.digest(); own.Pos == d.Pos && own != d {
 		c.counters.Resyncs++
 		c.emit(Event{Type: EventResync, Peer: id, Detail: "gossip shows that this copy differs from the master's"})
-		s.needsSnapshot = true
+		c.copyState = max(c.copyState, copyDamaged)
 		_ = s.conn.Close()
 	}
 }

@@ -114,13 +114,13 @@ func FuzzMaster(f *testing.F) {
 		c := newCache(cfg)
 		twice := bytes.Repeat(frame.New(frame.Kind(kind), body), 2)
 		conn := secure.NewConn(&script{in: bytes.NewReader(twice)}, false)
-		c.stream = stream{conn: conn, connected: true}
+		c.stream = stream{state: stateCurrent, mode: modeFollow, conn: conn}
 		if snapshot {
 			if err := c.applyWelcome(&welcome{snapshot: true, caches: []cacheDeclaration{{DefaultName, false}}}, newReplica(&c.cfg), nil); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if err := c.receive(conn, frame.NewReader(conn, maxFrame), false); err == nil {
+		if err := c.receive(conn, frame.NewReader(conn, maxFrame), modeFollow); err == nil {
 			t.Fatal("the stream ended without an error")
 		}
 		if c.local.log.memory > 4<<20 {

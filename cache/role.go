@@ -33,11 +33,10 @@ func (c *Cache) Promote(r Reign) error {
 	}
 	c.promisedTerm = r
 	c.unfollow()
-	c.stream, c.partialSnapshot = stream{}, nil // this copy is now the authoritative one, even if it is incomplete
+	c.adoptOwnCopy()
 	if !c.isMaster {
 		c.beginCommits()
 	}
-	c.outOfMemory = c.outOfMemory && c.cfg.Maps == nil // maps have stayed in memory; other entries are only in the file
 	c.isMaster, c.writable = true, true
 	epoch := binary.BigEndian.AppendUint64(nil, r.Epoch)
 	n := c.local.log.append(&record{op: opTerm, key: r.Instance[:], value: epoch, created: c.now()})
@@ -50,6 +49,15 @@ func (c *Cache) Promote(r Reign) error {
 	c.releaseCommitted()
 	c.gossip.RoleChanged()
 	return nil
+}
+
+// adoptOwnCopy makes the local copy the authoritative one, even if it has been waiting for a snapshot.
+func (c *slave) adoptOwnCopy() {
+	if c.copyState == copyTooLarge && c.cfg.Maps == nil && c.disk != nil { // only maps have stayed in memory
+		c.disk.keepFile = true
+	}
+	c.stream, c.copyState = stream{}, copyUsable
+	c.partialSnapshot, c.snapshotTaken, c.snapshotEntries = nil, 0, 0
 }
 
 // Follow makes this instance a slave of the master of the term r, whose cache is at addr. From then on
@@ -68,7 +76,7 @@ func (c *Cache) Follow(r Reign, addr netip.AddrPort) {
 	}
 	c.stepDown()
 	if c.masterTerm.Instance != r.Instance {
-		c.stream.confirmedAckAt = 0 // the time in echo was confirmed by the previous master, and means nothing to the new one
+		c.stream.confirmedAckAt = 0 // what the previous master has confirmed means nothing to the new one
 	}
 	if c.masterTerm.Instance != r.Instance || c.masterAddr != addr {
 		c.unfollow()

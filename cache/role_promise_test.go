@@ -153,14 +153,14 @@ func TestASnapshotIsWholeWithItsLastRecord(t *testing.T) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	conn := secure.NewConn(&script{}, false)
-	c.stream = stream{conn: conn, connected: true}
+	c.stream = stream{state: stateCurrent, mode: modeFollow, conn: conn}
 	if err := c.applyWelcome(&welcome{snapshot: true, base: 7, caches: []cacheDeclaration{{DefaultName, false}}}, newReplica(&c.cfg), nil); err != nil {
 		t.Fatal(err)
 	}
 	building := c.stream.incoming
 	take := func(kind frame.Kind, body []byte) {
 		t.Helper()
-		if _, _, err := c.handleFrame(conn, kind, body, false); err != nil {
+		if _, _, err := c.handleFrame(conn, kind, body); err != nil {
 			t.Fatal(err)
 		}
 	}

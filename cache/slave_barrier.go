@@ -42,7 +42,8 @@ func (c *Cache) Barrier(ctx context.Context, epoch uint64, peers []netip.AddrPor
 		c.promisedTerm = term
 	}
 	c.unfollow()
-	c.attach(stream{})
+	c.detach()
+	c.stream = stream{} // what the last master has confirmed no longer counts
 	c.cancelStream = cancel
 	c.mu.Unlock()
 	asked, answers := 0, make(chan *session) // receives nil for a peer that did not answer
@@ -155,7 +156,7 @@ func (c *Cache) requestOffer(ctx context.Context, addr netip.AddrPort, term Reig
 func (c *slave) usablePos() Pos {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.stream.needsSnapshot {
+	if c.copyState >= copyDamaged {
 		return Pos{}
 	}
 	return c.local.pos()
@@ -174,12 +175,20 @@ func (c *Cache) newHello(m mode, term Reign) hello {
 		greeting = c.cfg.Greeting
 	}
 	return hello{
-		memoryLimit: room, acceptsDeltas: true, greeting: greeting,
-		mode: m, cluster: clusterTag(c.cfg.Cluster), instance: c.cfg.Instance, name: c.cfg.Name,
-		addr: c.Advertised().String(),
-		term: term, last: c.local.log.last, history: c.local.terms, resumes: true,
-		needsSnapshot: c.stream.needsSnapshot || c.outOfMemory && m == modeFollow, // a copy that is too large cannot shrink by the log
+		mode:          m,
+		cluster:       clusterTag(c.cfg.Cluster),
+		instance:      c.cfg.Instance,
+		name:          c.cfg.Name,
+		addr:          c.Advertised().String(),
+		term:          term,
+		last:          c.local.log.last,
+		needsSnapshot: c.copyState >= copyDamaged,
+		history:       c.local.terms,
+		resumes:       true,
 		noCopy:        c.keepsNoCopy() && m == modeFollow,
+		memoryLimit:   room,
+		acceptsDeltas: true,
+		greeting:      greeting,
 	}
 }
 
@@ -187,9 +196,10 @@ func (c *Cache) newHello(m mode, term Reign) hello {
 // handshake, or if the handshake is so old that the peer may have stopped waiting.
 func (c *Cache) pullFrom(ctx context.Context, s *session, term Reign) error {
 	now, then := c.newHello(modePull, term), &s.hello
-	changed := now.last != then.last || now.needsSnapshot != then.needsSnapshot || !slices.Equal(now.history, then.history)
+	sameLog := now.last == then.last && slices.Equal(now.history, then.history)
+	changed := !sameLog || now.needsSnapshot != then.needsSnapshot
 	if changed || time.Since(s.lastUsedAt) > secure.StrangerTime/2 {
 		return errStaleOffer
 	}
-	return c.copyFrom(ctx, s, true)
+	return c.copyFrom(ctx, s)
 }

@@ -61,11 +61,11 @@ func TestEntriesThatNobodyWants(t *testing.T) {
 	c := a.Cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.stream = stream{noCopy: true}
+	c.stream = stream{state: stateNoCopy, mode: modeFollow}
 	for _, kind := range []frame.Kind{frame.Snapshot, frame.Live, frame.Snapped, frame.Ping} {
 		var body [recordsHeaderSize + 24]byte
 		(&recordsHeader{epoch: 1, first: 100, count: 7, now: time.Now().Unix(), last: 106}).put(body[:])
-		if n, _, err := c.handleFrame(nil, kind, body[:], false); n != 0 || err != nil || c.local.log.last != 0 {
+		if n, _, err := c.handleFrame(nil, kind, body[:]); n != 0 || err != nil || c.local.log.last != 0 {
 			t.Errorf("frame %d: it acknowledges %d, %v", kind, n, err)
 		}
 	}

@@ -2,27 +2,71 @@ package cache
 
 import (
 	"cmp"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
 )
 
-// installSnapshot replaces this instance's copy of the cache with a fully received snapshot. Entries that only a deposed
-// master had are lost, unless the caller has saved them in c.pending.
-func (c *Cache) installSnapshot(b *replica) {
+// applySnapshotEntries adds the entries of a frame.Snapshot to the snapshot that is arriving.
+func (c *slave) applySnapshotEntries(body []byte) error {
+	s := &c.stream
+	n, err := s.incoming.applyEncoded(body, 0)
+	if err != nil {
+		return err
+	}
+	c.snapshotTaken += int(n)
+	if s.lastFrameAt-s.reportedAt >= time.Second {
+		s.reportedAt = s.lastFrameAt
+		c.emit(Event{
+			Type: EventSnapshot, Peer: s.sender, Count: c.snapshotTaken, To: c.snapshotEntries, Detail: "goes on",
+		})
+	}
+	return nil
+}
+
+// setSnapshotEnd reads from a frame.Snapped which log record completes the snapshot.
+func (s *stream) setSnapshotEnd(body []byte) error {
+	if len(body) < 8 {
+		return errMalformed
+	}
+	s.snapshotEnd = max(1, binary.BigEndian.Uint64(body))
+	return nil
+}
+
+// finishSnapshot saves the orphans of the local copy, and then replaces that copy with the complete snapshot. It gives
+// up and returns false as soon as pause does.
+func (c *Cache) finishSnapshot(pause func() bool) bool {
+	snapshot := c.stream.incoming
+	orphans, ok := c.local.findOrphans(snapshot, c.stream.fork, pause)
+	if !ok || !c.orderSnapshot(snapshot, pause) || !c.addPending(orphans, pause) {
+		return false
+	}
+	c.reportLostEntries(snapshot, orphans)
+	c.installSnapshot()
+	return true
+}
+
+// installSnapshot ends stateSnapshot, and makes the snapshot the local copy.
+func (c *Cache) installSnapshot() {
+	s := &c.stream
 	if n := len(c.pending); n > 0 {
-		c.emit(Event{Type: EventOrphans, Count: n, Peer: c.stream.sender, Detail: fmt.Sprintf("entries that only this instance had; of finished ones at most %d are kept", maxOrphans)})
+		detail := fmt.Sprintf("entries that only this instance had; of finished ones at most %d are kept", maxOrphans)
+		c.emit(Event{Type: EventOrphans, Count: n, Peer: s.sender, Detail: detail})
 	}
-	c.setReplica(b)
-	for _, t := range b.tables {
-		t.idleFrom, t.savedDigests = c.now(), nil // discard the digests in marks, because they were computed while the copy was incomplete
+	c.setReplica(s.incoming)
+	for _, t := range c.local.tables {
+		t.idleFrom = c.now()
+		t.savedDigests = nil // they were computed while the copy was incomplete
 	}
-	c.emit(Event{Type: EventSnapshot, Peer: c.stream.sender, Count: c.stream.received, To: uint64(c.stream.received), Detail: "complete"})
-	c.stream.incoming, c.stream.reused, c.stream.snapshotEnd, c.stream.needsSnapshot, c.stream.incomplete = nil, nil, 0, false, false
-	c.outOfMemory = false
+	taken := c.snapshotTaken
+	c.emit(Event{Type: EventSnapshot, Peer: s.sender, Count: taken, To: uint64(taken), Detail: "complete"})
+	s.state, c.copyState = stateCatchingUp, copyUsable
+	s.incoming, s.reused, s.snapshotEnd, s.fork = nil, nil, 0, 0
 }
 
 // setReplica makes r this instance's copy of the cache. Any Watch in progress then returns ErrLagged.
@@ -95,13 +139,13 @@ func sendReused(conn *secure.Conn, all []reusedEntry) error {
 
 var errOutOfMemory = errors.New("cache: the master's entries do not fit into the memory that the cache may use here")
 
-// stopIfTooLarge gives up receiving if this slave's entries exceed the memory limit, and reports whether it did. It
+// stopIfTooLarge gives this slave's copy up if the entries exceed the memory limit, and reports whether it did. It
 // discards the entries in memory, unless they are a program's maps. The file on disk is kept.
 //
 // Only a master evicts from maps, because it counts the loss. A slave may have to take over at any time, so it keeps
 // its old copy whole until a snapshot has replaced it, and the limit applies to each of the two by itself.
 func (c *Cache) stopIfTooLarge() bool {
-	coming, keeps := c.stream.incoming != nil, c.cfg.Maps != nil
+	coming, keeps := c.stream.state == stateSnapshot, c.cfg.Maps != nil
 	var all int64
 	if coming {
 		all = c.stream.incoming.totals().memory
@@ -113,12 +157,11 @@ func (c *Cache) stopIfTooLarge() bool {
 	} else if c.evictUntilFits(most-all, coming) {
 		return false
 	}
-	c.outOfMemory, c.copyRetryAt = true, c.uptime()+outOfMemoryRetry
+	c.copyState, c.copyRetryAt = copyTooLarge, c.uptime()+outOfMemoryRetry
 	c.intact = false
 	if !keeps {
 		c.setReplica(newReplica(&c.cfg))
 	}
-	c.stream.incoming, c.partialSnapshot = nil, nil
 	return true
 }
 
@@ -133,10 +176,4 @@ func (c *Cache) evictUntilFits(most int64, coming bool) (fits bool) {
 		c.removeAndLog(t, e, OpEvict)
 	}
 	return held <= most
-}
-
-// keepsNoCopy reports whether this instance currently receives no entries, because Config.NoCopy is set or
-// memory is short.
-func (c *slave) keepsNoCopy() bool {
-	return c.cfg.NoCopy || c.outOfMemory && c.uptime() < c.copyRetryAt
 }

@@ -49,11 +49,12 @@ func TestSnapshotThatComesTooLate(t *testing.T) {
 				for i := range many {
 					r.tables[0].set(nil, name(i), nil, 1, 1, false)
 				}
-				a.stream = stream{conn: conn, sender: InstanceID{8}, epoch: 2, incoming: newReplica(&a.cfg)}
+				a.stream = stream{state: stateSnapshot, mode: modeFollow, conn: conn, sender: InstanceID{8}, epoch: 2}
+				a.stream.incoming = newReplica(&a.cfg)
 				a.stream.incoming.log.restart(1)
 				go func() { done <- overtake(a) }() // gets the lock in a pause
 				runtime.Gosched()
-				if _, _, err := a.handleFrame(conn, frame.Snapped, make([]byte, 8), false); !errors.Is(err, errOldMaster) {
+				if _, _, err := a.handleFrame(conn, frame.Snapped, make([]byte, 8)); !errors.Is(err, errOldMaster) {
 					t.Errorf("the snapshot: %v", err)
 				}
 			})

@@ -73,7 +73,7 @@ func TestTheOldCopyGivesWayToTheNewOne(t *testing.T) {
 		}
 		b.tables[0].set(nil, fmt.Sprint("k", n), []byte(value), uint64(n+1), 0, false)
 	}
-	c.stream.incoming = b
+	c.stream = stream{state: stateSnapshot, incoming: b}
 	if c.stopIfTooLarge() || c.stream.incoming == nil || c.local.tables[0].peek("flight") == nil {
 		t.Error("the copy is given up, or what was in flight")
 	}

@@ -13,8 +13,16 @@ func (c *Cache) Status() Status {
 	defer c.mu.Unlock()
 	now := c.uptime()
 	s := Status{
-		Instance: c.cfg.Instance, Name: c.cfg.Name, Addr: c.Addr(), Master: c.isMaster,
-		Reign: c.local.lastTerm(), Pos: c.local.pos(), Members: members, RingBytes: c.local.log.memory, Short: c.outOfMemory && !c.isMaster, Counters: c.counters,
+		Instance:  c.cfg.Instance,
+		Name:      c.cfg.Name,
+		Addr:      c.Addr(),
+		Master:    c.isMaster,
+		Reign:     c.local.lastTerm(),
+		Pos:       c.local.pos(),
+		Members:   members,
+		RingBytes: c.local.log.memory,
+		Short:     c.copyState == copyTooLarge,
+		Counters:  c.counters,
 	}
 	s.Maps = MapStatus{Room: c.mapRoom(), Evicted: c.evictions(), Refused: c.mapRefusals.export(now)}
 	if c.isMaster && c.quorum.stuckSince > 0 {
@@ -48,13 +56,17 @@ func (c *Cache) Status() Status {
 	})
 	if st := &c.stream; !c.isMaster && c.masterTerm != (Reign{}) {
 		s.Following = Following{
-			Reign: c.masterTerm, Addr: c.masterAddr, Connected: st.connected, Snapshot: st.conn != nil && st.incomplete,
-			InStep: c.isListedInSync(), NoCopy: c.keepsNoCopy(),
+			Reign:     c.masterTerm,
+			Addr:      c.masterAddr,
+			Connected: st.followsMaster(),
+			Snapshot:  st.state == stateSnapshot,
+			InStep:    c.isListedInSync(),
+			NoCopy:    c.keepsNoCopy(),
 		}
 		if st.masterLast > c.local.log.last && !c.keepsNoCopy() {
 			s.Following.Behind = st.masterLast - c.local.log.last
 		}
-		if st.connected {
+		if st.followsMaster() {
 			s.Following.Silent = now - st.lastFrameAt
 		}
 	}

@@ -25,7 +25,9 @@ func TestEveryCopyEvictsOldestFirst(t *testing.T) {
 				dir = crashed(t, dir)
 				b = opened(t, kept)
 			} else {
-				b.mu1(func(*replica) { b.stream.needsSnapshot = way == "snapshot" })
+				if way == "snapshot" {
+					b.mu1(func(*replica) { b.copyState = copyDamaged })
+				}
 				a.lead(1, b)
 			}
 			b.promote(2)

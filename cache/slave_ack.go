@@ -1,0 +1,60 @@
+package cache
+
+import (
+	"encoding/binary"
+	"sync"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
+)
+
+// The sizes of the body of an ack (PROTOCOL.md §10.2). Only a slave with Config.Durable sends the last field.
+//
+//	| last record held 8 | slave's clock 8 | last record on disk 8 |
+const (
+	ackSize        = 16
+	durableAckSize = 24
+)
+
+// acker sends the acks of a slave. The receiver sends one when records have arrived, and the disk's writer another
+// when they are synced. So a slow disk does not delay the ack that keeps this slave in sync.
+type acker struct {
+	c    *Cache
+	conn *secure.Conn
+
+	mu           sync.Mutex // guards the fields below, and keeps frames from mixing on conn
+	held, stored uint64
+	buf          [frame.HeaderSize + durableAckSize]byte
+}
+
+// send acknowledges that this slave has the records up to held, and those up to stored on disk.
+func (a *acker) send(held, stored uint64) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.held = max(a.held, held)
+	a.stored = max(a.stored, stored)
+	body := binary.BigEndian.AppendUint64(a.buf[frame.HeaderSize:frame.HeaderSize], a.held)
+	body = binary.BigEndian.AppendUint64(body, uint64(a.c.cfg.Now()))
+	if a.c.cfg.Durable {
+		body = binary.BigEndian.AppendUint64(body, a.stored)
+	}
+	frame.PutHeader(a.buf[:], frame.Ack, body)
+	_, err := a.conn.Write(a.buf[:frame.HeaderSize+len(body)])
+	return err
+}
+
+// sendOrphans sends orphans to the master.
+func (a *acker) sendOrphans(orphans []*orphan) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return sendOrphans(a.conn, orphans)
+}
+
+// lastSyncedOfMaster returns the last record of the master's log that this slave has on disk. Until a snapshot is
+// complete, this copy may be no part of that log.
+func (c *slave) lastSyncedOfMaster() uint64 {
+	if c.copyState != copyUsable || c.stream.state == stateNoCopy {
+		return 0
+	}
+	return c.lastSynced()
+}

@@ -1,0 +1,134 @@
+package cache
+
+import (
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
+)
+
+// streamState says how far a slave has come on its stream.
+//
+//	stateDisconnected
+//	   │ attach
+//	   ├─────────────────▶ stateNoCopy
+//	   ▼
+//	stateConnecting ─────▶ stateSnapshot
+//	   │ applyWelcome         │ installSnapshot
+//	   ▼                      │
+//	stateCatchingUp ◀─────────┘
+//	   │ checkCurrent
+//	   ▼
+//	stateCurrent
+//
+// From each state, detach leads back to stateDisconnected.
+type streamState uint8
+
+const (
+	stateDisconnected streamState = iota // there is no stream
+	stateConnecting                      // the sender has accepted the stream, and its welcome is not applied yet
+	stateNoCopy                          // this instance keeps no copy, so it ignores all entries
+	stateSnapshot                        // a snapshot is arriving, and the local copy stays as it is meanwhile
+	stateCatchingUp                      // the records that the sender had when the stream began are arriving
+	stateCurrent                         // the local copy has those records, and gets new ones as they are written
+)
+
+// copyState says whether the local copy needs a snapshot, and why. It outlasts the streams. A graver reason has a
+// greater value, and is not replaced by a lesser one. A snapshot or a promotion makes the copy usable again.
+type copyState uint8
+
+const (
+	copyUsable     copyState = iota // the copy is a beginning of some master's log
+	copySuperseded                  // the copy is undamaged, but the last sender could not continue it by records
+	copyDamaged                     // the copy differs from its log, so the next stream has to request a snapshot
+	copyTooLarge                    // the master's entries did not fit into memory, so this slave gave its copy up
+)
+
+// stream is the state of the connection on which this instance receives log records. A slave receives them
+// from the master, and a new master from a peer while it catches up ([Cache.Barrier]). The cache's mutex
+// guards the fields.
+type stream struct {
+	state  streamState
+	mode   mode         // modeFollow on a slave, modePull in a Barrier, and 0 in stateDisconnected
+	conn   *secure.Conn // only frames from this connection are applied; nil in stateDisconnected
+	sender InstanceID   // the instance at the other end of conn
+	epoch  uint64       // the greatest epoch that the sender has named on this stream
+	acker  *acker       // sends the acks; nil until the sender expects them, and always nil in modePull
+
+	lastFrameAt       time.Duration // when the last frame arrived
+	masterLast        uint64        // number of the sender's last record, as of that frame; it outlasts the stream
+	masterLastAtStart uint64        // stateCatchingUp ends when the local copy has the record with this number
+	ownLastAtStart    uint64        // number of the local copy's last record when the stream began
+	orphansSent       bool          // the pending orphans were sent to the master, which happens once on each stream
+
+	// A master confirms the acks of a slave only while it counts that slave as in sync.
+	confirmed      bool          // the last frame from the log has confirmed an ack
+	confirmedAckAt time.Duration // when this slave sent the last ack that was confirmed; it outlasts the stream
+
+	// The fields below are set in stateSnapshot only.
+	incoming    *replica      // the part of the snapshot that has arrived; never nil in that state
+	reused      []reusedEntry // entries of the snapshot that an earlier stream has delivered, sorted by record number
+	snapshotEnd uint64        // the snapshot is complete when it has the record with this number; 0: not known yet
+	fork        uint64        // number of the last record that is the same in the local copy and in the snapshot
+	reportedAt  time.Duration // when the last event about the snapshot's progress was emitted
+}
+
+// followsMaster reports whether the stream is open, and comes from a master that has accepted this slave.
+func (s *stream) followsMaster() bool { return s.mode == modeFollow }
+
+// attach makes a session the stream on which records arrive.
+func (c *slave) attach(s *session) {
+	c.detach()
+	c.stream = stream{
+		state:       stateConnecting,
+		mode:        s.hello.mode,
+		conn:        s.conn,
+		sender:      s.welcome.instance,
+		epoch:       s.welcome.term.Epoch,
+		lastFrameAt: c.uptime(),
+		masterLast:  s.welcome.last,
+	}
+	if s.hello.noCopy {
+		c.stream.state = stateNoCopy
+	}
+}
+
+// checkCurrent ends stateCatchingUp if the local copy has all that the sender had when the stream began.
+func (c *slave) checkCurrent() {
+	if s := &c.stream; s.state == stateCatchingUp && c.local.log.last >= s.masterLastAtStart {
+		s.state = stateCurrent
+	}
+}
+
+// detach stops applying the frames of the stream. It keeps a partial snapshot, so that the next stream can resume it.
+func (c *slave) detach() {
+	s := &c.stream
+	if s.state == stateSnapshot {
+		c.partialSnapshot = s.incoming
+	}
+	*s = stream{masterLast: s.masterLast, confirmedAckAt: s.confirmedAckAt}
+}
+
+// detachAfterError ends the stream after a frame that may have been applied in part. It discards the snapshot that the
+// frame was for, or else marks the local copy as damaged.
+func (c *slave) detachAfterError() {
+	if c.stream.state != stateSnapshot {
+		c.copyState, c.intact = max(c.copyState, copyDamaged), false
+	}
+	c.detach()
+	c.partialSnapshot = nil
+}
+
+// streamClosed detaches the stream over conn, unless another stream has replaced it.
+func (c *slave) streamClosed(conn *secure.Conn) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.stream.conn == conn {
+		c.detach()
+	}
+}
+
+// keepsNoCopy reports whether this instance currently requests no entries, because Config.NoCopy is set or
+// memory is short.
+func (c *slave) keepsNoCopy() bool {
+	return c.cfg.NoCopy || c.copyState == copyTooLarge && c.uptime() < c.copyRetryAt
+}
