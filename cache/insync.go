@@ -11,8 +11,11 @@ import (
 )
 
 // The master decides which slaves are in sync, and commits wait for those. A slave becomes in sync in checkCaughtUp,
-// and ceases to be in dropSilentSlaves or removeFollower. If a cache is synchronous, the master writes the set to the log,
-// and the slaves read it there. See PROTOCOL.md §10.5.
+// and ceases to be in dropSilentSlaves or removeFollower. See PROTOCOL.md §10.5.
+//
+// A slave can answer two questions about itself, and nobody else derives the answers:
+//   - isInSync says whether its copy is current. The status, readiness and backups ask that.
+//   - surelyInSyncUntil says until when it has each acknowledged put. The election asks that at a change of master.
 
 // checkCaughtUp runs after each ack. A slave has caught up if it quickly acknowledges the record that was the last
 // one at its previous check.
@@ -71,8 +74,8 @@ func (c *master) logSyncSet() {
 	c.ackArrived.broadcast()
 }
 
-// appendSyncSet appends a log record that lists the slaves in sync, and the given ids. It does nothing unless a cache is
-// synchronous.
+// appendSyncSet appends a log record that lists the slaves in sync, and the given ids. It does nothing unless a cache
+// is synchronous.
 func (c *master) appendSyncSet(ids ...InstanceID) {
 	if !c.synchronous || !c.writable {
 		return
@@ -161,8 +164,32 @@ func (c *master) reportAlone() {
 	c.emit(Event{Type: EventAlone, Detail: detail})
 }
 
-// isListedInSync reports whether the log lists this slave as in sync. It is never true unless a cache is synchronous.
-func (c *slave) isListedInSync() bool { return slices.Contains(c.local.inSync, c.cfg.Instance) }
+// hasCaughtUp reports whether this slave receives its master's log, and has all that the master had when the stream
+// began.
+func (c *slave) hasCaughtUp() bool {
+	return c.stream.followsMaster() && c.stream.state == stateCurrent && c.copyState == copyUsable
+}
+
+// isInSync reports whether this instance is a slave whose copy is current. The slave has to have caught up. If a cache
+// is synchronous, the master also has to confirm that its puts wait for this slave. Without such a cache the
+// confirmation would take up to a second, because an idle master rarely pings. A slave that never becomes master needs
+// none either, because it may be too far away to answer within Config.SocketTimeout.
+func (c *slave) isInSync() bool {
+	if !c.hasCaughtUp() || c.stream.sender != c.masterTerm.Instance {
+		return false
+	}
+	return c.stream.confirmed || !c.synchronous || c.cfg.Follower
+}
+
+// surelyInSyncUntil returns the time, on the clock Config.Now, before which the master cannot have dropped this slave
+// from the slaves in sync, or 0. Unlike isInSync, the result stays valid when the stream breaks.
+func (c *slave) surelyInSyncUntil() time.Duration {
+	listed := c.synchronous && !c.isMaster && slices.Contains(c.local.inSync, c.cfg.Instance)
+	if !listed || c.copyState != copyUsable || c.stream.confirmedAckAt == 0 {
+		return 0
+	}
+	return c.stream.confirmedAckAt + c.cfg.SocketTimeout*4/5
+}
 
 // Standing describes how up to date this copy is. pos is the position of its last log record, and sync
 // reports whether any cache is synchronous.
@@ -172,11 +199,7 @@ func (c *slave) isListedInSync() bool { return slices.Contains(c.local.inSync, c
 func (c *Cache) Standing() (pos Pos, sync bool, sureUntil time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	listed := c.synchronous && !c.isMaster && c.isListedInSync()
-	if s := &c.stream; listed && c.copyState == copyUsable && s.confirmedAckAt != 0 {
-		sureUntil = s.confirmedAckAt + c.cfg.SocketTimeout*4/5
-	}
-	return c.local.pos(), c.synchronous, sureUntil
+	return c.local.pos(), c.synchronous, c.surelyInSyncUntil()
 }
 
 // CaughtUp reports whether this instance is master, or a slave that has all that its master had when the stream
@@ -184,9 +207,7 @@ func (c *Cache) Standing() (pos Pos, sync bool, sureUntil time.Duration) {
 func (c *Cache) CaughtUp() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	s := &c.stream
-	current := s.state == stateCurrent && c.copyState == copyUsable
-	return c.isMaster || s.followsMaster() && (current || s.state == stateNoCopy)
+	return c.isMaster || c.hasCaughtUp() || c.stream.state == stateNoCopy
 }
 
 // Copy reports the progress of the snapshot that this instance needs or is receiving. With
@@ -207,21 +228,11 @@ func (c *Cache) Copy() CopyProgress {
 	return CopyProgress{}
 }
 
-// hasCurrentCopy reports whether this instance is master, or a slave in sync.
-func (c *Cache) hasCurrentCopy() bool {
-	s := c.Status()
-	if s.Master {
-		return c.hasLease()
-	}
-	f := s.Following
-	return f.Connected && !f.NoCopy && c.CaughtUp() && (f.InStep || c.cfg.Follower)
-}
-
-// levelWith records that this copy had caught up with the log of a peer.
+// levelWith records until when this copy had the whole log of a peer.
 type levelWith struct {
 	id    InstanceID
-	name  string    // of the peer
-	until time.Time // when that was last known
+	name  string
+	until time.Time
 }
 
 // WasLevel reports whether this copy had caught up with a peer at the given time or later, as its slave or in

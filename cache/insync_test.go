@@ -222,3 +222,27 @@ func TestHeldWaitsForTheSet(t *testing.T) {
 	}
 	c.syncSetRecord = set
 }
+
+// A slave of a synchronous cache leaves the decision to its master. One that keeps no copy is never in sync.
+func TestWhenASlaveCountsItselfInSync(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*Cache)
+		want   bool
+	}{
+		"confirmed":            {func(*Cache) {}, true},
+		"dropped":              {func(c *Cache) { c.stream.confirmed = false }, false},
+		"never to be master":   {func(c *Cache) { c.stream.confirmed, c.cfg.Follower = false, true }, true},
+		"catching up":          {func(c *Cache) { c.stream.state = stateCatchingUp }, false},
+		"without a copy":       {func(c *Cache) { c.stream.state = stateNoCopy }, false},
+		"damaged":              {func(c *Cache) { c.copyState = copyDamaged }, false},
+		"with a former master": {func(c *Cache) { c.masterTerm = Reign{2, InstanceID{2}} }, false},
+	} {
+		b := opened(t, synchronous)
+		b.masterTerm = Reign{1, InstanceID{1}}
+		b.stream = stream{state: stateCurrent, mode: modeFollow, sender: InstanceID{1}, confirmed: true}
+		c.change(b.Cache)
+		if got := b.Status().Following.InStep; got != c.want {
+			t.Errorf("%s: in sync is %v", name, got)
+		}
+	}
+}

@@ -59,7 +59,15 @@ func (c *Cache) Backup(ctx context.Context, w io.Writer, generation uint64) erro
 	return im.writeBackup(w, h)
 }
 
-// awaitCommit polls, because a slave learns the commit point only from pings.
+// hasCurrentCopy reports whether this instance is a master with a valid lease, or a slave in sync.
+func (c *Cache) hasCurrentCopy() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.isMaster && c.hasLease() || c.isInSync()
+}
+
+// awaitCommit waits until the position of the view is committed. It polls, because a slave learns the commit point
+// only from pings.
 func (im *pointInTimeView) awaitCommit(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, backupCommitTimeout)
 	defer cancel()

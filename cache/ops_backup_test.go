@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"strings"
@@ -117,4 +118,39 @@ func FuzzBackup(f *testing.F) {
 			t.Fatalf("the entry is not restored: %v", err)
 		}
 	})
+}
+
+// The master's status, the slave's own status and its backup agree, whichever of the two has a synchronous cache.
+func TestSlaveInSyncTakesBackups(t *testing.T) {
+	asynchronous := func(*Config) {}
+	for name, c := range map[string]struct{ master, slave func(*Config) }{
+		"asynchronous":             {asynchronous, asynchronous},
+		"synchronous":              {synchronous, synchronous},
+		"only the master waits":    {synchronous, asynchronous},
+		"only the slave would":     {asynchronous, synchronous},
+		"a slave without the role": {asynchronous, func(cfg *Config) { cfg.Follower = true }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			mostlyWaits(t)
+			a, b := start(t, "a", c.master), start(t, "b", c.slave)
+			want := func(inSync bool, when string) {
+				t.Helper()
+				err := b.Backup(t.Context(), io.Discard, 0)
+				if got := b.Status().Following.InStep; got != inSync || (err == nil) != inSync {
+					t.Errorf("%s the slave is in sync: %v, and its backup returns %v", when, got, err)
+				}
+			}
+			a.promote(1)
+			a.put("k", "v")
+			want(false, "before it connects")
+			a.lead(1, b)
+			if b.synchronous {
+				await(t, "the master's confirmation", func() bool { return b.Status().Following.InStep })
+			}
+			want(true, "when the master lists it,")
+			a.stop()
+			await(t, "the end of the stream", func() bool { return !b.Status().Following.Connected })
+			want(false, "without its master")
+		})
+	}
 }

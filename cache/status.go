@@ -60,7 +60,7 @@ func (c *Cache) Status() Status {
 			Addr:      c.masterAddr,
 			Connected: st.followsMaster(),
 			Snapshot:  st.state == stateSnapshot,
-			InStep:    c.isListedInSync(),
+			InStep:    c.isInSync(),
 			NoCopy:    c.keepsNoCopy(),
 		}
 		if st.masterLast > c.local.log.last && !c.keepsNoCopy() {

@@ -199,7 +199,7 @@ type Following struct {
 	Snapshot  bool          // this slave is receiving a snapshot
 	Behind    uint64        // number of log records that the master has and this slave lacks
 	Silent    time.Duration // time since the master last sent anything
-	InStep    bool          // the master's log lists this slave as in sync
+	InStep    bool          // this slave is in sync, so it can take a backup
 	NoCopy    bool          // this slave has no copy, because Config.NoCopy is set or memory is short
 }
 

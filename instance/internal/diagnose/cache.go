@@ -126,19 +126,13 @@ func (f *Facts) CacheSection(rest admin.Status) *admin.Cache {
 		return s
 	}
 	s.Copy = CopyOf(f.Cache, rest)
-	if isWhole(s.Copy) { // a slave knows only whether its own copy is in sync
+	if f.Cache.Following.InStep { // a slave knows only whether its own copy is in sync
 		s.InSync = append(s.InSync, f.Cache.Name)
 	}
 	if c := f.Copy; c.Copying { // at most 99%, because the master may get new entries meanwhile
 		s.CopyingPercent = new(int(min(99, 100*c.Taken/max(c.Entries, 1))))
 	}
 	return s
-}
-
-// isWhole reports whether a slave's copy of the cache has all entries of the master.
-func isWhole(c *admin.CacheCopy) bool {
-	streams := c.Connected && !c.Snapshot && !c.NoCopy
-	return streams && (c.InStep || c.Behind == 0)
 }
 
 // CopyOf describes a slave's copy of the cache, and its connection to the master.

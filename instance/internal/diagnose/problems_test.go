@@ -43,6 +43,7 @@ func well() *Facts {
 	f.Cache.Following.Reign.Instance = cache.InstanceID(idM)
 	f.Cache.Following.Addr = netip.MustParseAddrPort("10.0.0.1:1")
 	f.Cache.Following.Connected = true
+	f.Cache.Following.InStep = true
 	return f
 }
 

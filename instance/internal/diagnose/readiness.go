@@ -71,10 +71,10 @@ func (f *Facts) localReasons() (r heartbeat.Reasons) {
 	return r
 }
 
-// copying returns ReasonCopying if this instance is a slave whose copy of the cache is incomplete, and
+// copying returns ReasonCopying if this instance is a slave whose copy of the cache is not in sync, and
 // otherwise 0. The result is shown in the local status, but not sent to the peers.
 func (f *Facts) copying() heartbeat.Reasons {
-	if f.isMaster() || !f.follows() || isWhole(CopyOf(f.Cache, admin.Status{})) {
+	if f.isMaster() || !f.follows() || f.Cache.Following.InStep {
 		return 0
 	}
 	return heartbeat.ReasonCopying
