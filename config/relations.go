@@ -2,7 +2,6 @@ package config
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -136,28 +135,12 @@ func (l *loader) crossCheckTimers() {
 	}
 }
 
-// minFloatingTimeout is the shortest failover timeout allowed with floating IP addresses. The kernel removes
-// a dead master's address when its lifetime expires, which must happen before the takeover. Lifetimes are
-// whole seconds, and the kernel can be a second late.
-const minFloatingTimeout = 3 * time.Second
-
-// crossCheckTakeover checks that the failover timeout leaves the old master enough time to stop its command
-// and release its floating IP addresses.
+// crossCheckTakeover checks that the failover timeout leaves the old master enough time to stop its command.
 func (l *loader) crossCheckTakeover() {
 	const fence = "failover.workload.fence.timeout"
 	s := &l.s
 	if l.has(fence) && l.valid(fence) && s.Workload.FenceTimeout > s.StopBudget() {
 		l.warn(fence, "the command is killed after %v, a fifth of the silence after which another instance is master", s.StopBudget())
-	}
-	floats := len(s.Network.Addresses) > 0 && s.Election.Candidate && s.Network.Interface != "lo"
-	if floats && s.Down() < minFloatingTimeout && l.valid("failover.delay", "failover.retries", "failover.instance.timeout.seconds") {
-		timeout := "failover.delay x failover.retries"
-		if s.Design == Design33 {
-			timeout = "failover.instance.timeout.seconds"
-		}
-		l.conflict("failover.address",
-			fmt.Sprintf("raise %s to %v on all instances, or remove the address", timeout, minFloatingTimeout),
-			"another instance takes over after %v, when a machine whose instance was killed may still have the address", s.Down())
 	}
 }
 

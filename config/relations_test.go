@@ -43,15 +43,12 @@ func TestRelations(t *testing.T) {
 		// floating addresses
 		{"failover.address=192.0.2.10/24@eth0", "", ""},
 		{"failover.address=192.0.2.10/24@eth0 failover.delay=600", "", ""},
-		{"failover.address=192.0.2.10/24@eth0 failover.delay=599",
-			"failover.address: another instance takes over after 2.995s, when a machine whose instance was killed " +
-				"may still have the address; raise failover.delay x failover.retries to 3s", ""},
+		{"failover.address=192.0.2.10/24@eth0 failover.delay=200", "", ""},
 		{"failover.address=192.0.2.10/24@eth0 failover.delay=200 failover.interface=lo", "", ""},
 		{"failover.address=192.0.2.10/24@eth0 failover.delay=x", "failover.delay: \"x\" is not", ""},
 		{pair + "failover.address=192.0.2.10/24@eth0", "", ""},
 		{pair + "failover.address=192.0.2.10/24@eth0 failover.instance.timeout.seconds=2 failover.ping.interval.seconds=0.5",
-			"failover.address: another instance takes over after 2s, when a machine whose instance was killed " +
-				"may still have the address; raise failover.instance.timeout.seconds to 3s", ""},
+			"", ""},
 
 		// quorum
 		{"failover.isolation=quorum", "failover.isolation: it needs a quorum", ""},

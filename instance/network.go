@@ -95,17 +95,12 @@ func (n *Node) openFloating() (err error) {
 	if len(n.s.Network.Addresses) == 0 || !n.s.Election.Candidate {
 		return nil
 	}
-	// How long the addresses may stay after this instance has lost the right to work; no other instance becomes
-	// master in this time.
-	over := n.s.Down() / 5
-	if n.s.Network.Interface == "lo" {
-		// The kernel removes an address up to a second late; on lo it may stay longer, because no other machine
-		// uses it.
-		over = max(over, 2*time.Second)
-	}
 	n.floating, err = vip.New(vip.Config{
-		Addresses: n.s.Network.Addresses, Over: over, Log: n.o.Log,
-		Until: func() time.Duration { return n.manager.Guard().Until() },
+		Addresses: n.s.Network.Addresses,
+		Over:      n.s.Down() / 5, // no other instance becomes master in this time
+		Short:     n.s.Down() < vip.ShortLease,
+		Log:       n.o.Log,
+		Until:     func() time.Duration { return n.manager.Guard().Until() },
 		Failed: func(err error) {
 			n.o.Log.Error().Err(err).Msg("A floating address cannot be held; handing mastership over")
 			n.giveUp("a floating address cannot be held", election.CauseWorkload)

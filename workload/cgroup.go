@@ -54,9 +54,15 @@ func (c Cgroup) limit(most string) {
 	}
 }
 
+// slowDeath is the pause from which the keeper no longer waits for killed processes before it removes the addresses.
+const slowDeath = 10 * time.Millisecond
+
 // End kills all processes in the cgroup, and keeps new ones from starting there. It returns when none is
 // left, and reports whether there were any to kill.
-func (c Cgroup) End() (killed bool) {
+func (c Cgroup) End() (killed bool) { return c.end(func() {}) }
+
+// end implements End. It calls slow, perhaps repeatedly, if the killed processes take long to exit.
+func (c Cgroup) end(slow func()) (killed bool) {
 	if c.Dir == "" { // there is no cgroup to end
 		return false
 	}
@@ -75,6 +81,9 @@ func (c Cgroup) End() (killed bool) {
 		}
 		killed = true
 		_ = os.WriteFile(filepath.Join(c.Dir, "cgroup.kill"), []byte("1"), 0)
+		if pause > slowDeath {
+			slow()
+		}
 		time.Sleep(pause)
 	}
 }

@@ -46,7 +46,8 @@ type Config struct {
 	// Obituary enables the death notice, which the keeper process sends to the peers if this instance dies.
 	// Nil means no notice.
 	Obituary *Obituary
-	// Addresses are the floating IP addresses that the keeper process removes if this instance dies.
+	// Addresses are the floating IP addresses that the keeper process removes if this instance dies, or the
+	// lease expires.
 	Addresses []vip.Address
 	// Notify is a command that the keeper process runs to report this instance's death. The keeper skips it
 	// if a new instance starts on this machine while the peers are being informed.

@@ -45,6 +45,7 @@ type keeper struct {
 	errno  syscall.Errno   // why COMMAND could not be started
 
 	timedOut bool // see Result.TimedOut
+	released bool // see releaseAddresses
 
 	notifier *deathNotifier  // announces the death of the instance to its peers; nil without Config.Obituary
 	sched    *unix.SchedAttr // the scheduling priority for COMMAND; nil = unknown
@@ -172,11 +173,17 @@ func (k *keeper) run() {
 		if k.poll[3].Revents&unix.POLLIN != 0 { // the instance has ended, even if another process still has the socket to the keeper open
 			k.end(causeNodeGone)
 		}
-		k.judge(boottime.Now(), alive)
+		now := boottime.Now()
+		if k.order.path == "" && k.over(now) { // there is nothing to kill, and the lease may be renewed
+			_ = vip.Remove(k.order.Addresses) // if this fails, their lifetime ends them
+			k.fed = false
+		}
+		k.judge(now, alive)
 		if k.cause != 0 {
 			break
 		}
 		if k.order.path == "" {
+			k.arm()
 			_, _ = unix.Poll(k.poll[:], -1)
 			continue
 		}
@@ -194,8 +201,10 @@ func (k *keeper) run() {
 	}
 	k.killTree()
 	if k.pid != 0 {
-		k.order.Cgroup.End() // end the cgroup last, because COMMAND could start new processes there until its own end
+		// End the cgroup last, because COMMAND could start new processes there until its own end.
+		k.order.Cgroup.end(k.releaseAddresses)
 	}
+	k.releaseAddresses()
 	k.reportEnd()
 	clean := k.pid == 0 || len(k.order.Cleanup) == 0 || k.cause == CauseExpired && k.cleanUp()
 	// A keeper that never received a lease must not announce the instance's death. The instance may have
@@ -218,6 +227,15 @@ func (k *keeper) run() {
 	}
 	if len(k.order.Notify) > 0 {
 		k.notify()
+	}
+}
+
+// releaseAddresses removes the floating addresses once if the lease has expired, because the instance may be frozen.
+// Call it only after the kill, because the request can block. An instance whose lease is renewed adds them again.
+func (k *keeper) releaseAddresses() {
+	if k.cause == CauseExpired && !k.released {
+		k.released = true
+		_ = vip.Remove(k.order.Addresses) // if this fails, their lifetime ends them
 	}
 }
 
@@ -449,6 +467,9 @@ func (k *keeper) killTree() {
 			for pid := range k.table.ownChildren {
 				_ = unix.Kill(pid, unix.SIGKILL) // the keeper then adopts its children, which the next round kills
 			}
+		}
+		if pause > slowDeath && k.order.Cgroup.Dir == "" {
+			k.releaseAddresses()
 		}
 		k.doze(pause)
 	}

@@ -78,11 +78,13 @@ func (p *Process) Begin(epoch uint64, deadline time.Duration) bool {
 	return p.Feed(epoch, deadline)
 }
 
-// StartBare starts a keeper process that runs no COMMAND, and only notifies the peers if this instance dies.
-// It requires Config.Obituary and ignores Config.Command. [Process.Started] is closed once the keeper runs,
-// [Process.Pid] stays 0, and [Process.Feed] need not be called.
+// StartBare starts a keeper process that runs no COMMAND. It notifies the peers if this instance dies, and removes the
+// floating addresses. It requires Config.Obituary or Config.Addresses, and ignores Config.Command. [Process.Started] is
+// closed once the keeper runs, and [Process.Pid] stays 0.
+//
+// [Process.Feed] need not be called. If it is, the keeper removes the addresses each time the lease expires.
 func StartBare(cfg Config, reign Reign) (*Process, error) {
-	if cfg.Obituary == nil {
+	if cfg.Obituary == nil && len(cfg.Addresses) == 0 {
 		return nil, errors.New("cannot start keeper: the Config has neither a Command nor an Obituary")
 	}
 	cfg.Command = nil
@@ -97,7 +99,7 @@ func (p *Process) bare() bool { return p.cfg.Command == nil }
 //
 // A call with an older epoch is ignored. A call with a newer epoch may also shorten the lease.
 func (p *Process) Feed(epoch uint64, deadline time.Duration) bool {
-	return !p.bare() && p.send(kindFeed, epoch, deadline)
+	return (!p.bare() || len(p.cfg.Addresses) > 0) && p.send(kindFeed, epoch, deadline)
 }
 
 // Stop sends [Config.StopSignal] to COMMAND and its descendants, and kills those that outlive the grace

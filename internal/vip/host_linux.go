@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/mdlayher/arp"
+	"github.com/mdlayher/packet"
 	"github.com/vishvananda/netlink"
 	"golang.org/x/net/ipv6"
 	"golang.org/x/sys/unix"
@@ -165,7 +166,8 @@ func (host) announce(a Address, probe bool, late func() bool) (net.HardwareAddr,
 const answerTime = time.Second
 
 func announce4(ifi *net.Interface, ip netip.Addr, probe bool, late func() bool) (net.HardwareAddr, error) {
-	c, err := arp.Dial(ifi)
+	// arp.Dial would refuse an interface that has no IPv4 address.
+	c, err := packet.Listen(ifi, packet.Datagram, unix.ETH_P_ARP, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -176,14 +178,22 @@ func announce4(ifi *net.Interface, ip netip.Addr, probe bool, late func() bool) 
 		sender = netip.IPv4Unspecified()
 	}
 	p, err := arp.NewPacket(arp.OperationRequest, ifi.HardwareAddr, sender, make(net.HardwareAddr, 6), ip)
+	if err != nil {
+		return nil, err
+	}
+	b, err := p.MarshalBinary()
+	if err != nil {
+		return nil, err
+	}
 	if late() {
 		return nil, errLate
 	}
-	if err == nil {
-		err = c.WriteTo(p, net.HardwareAddr{0xff, 0xff, 0xff, 0xff, 0xff, 0xff})
-	}
-	for probe && err == nil {
-		if p, _, err = c.Read(); err == nil && p.Operation == arp.OperationReply && p.SenderIP == ip && !isOwn(p.SenderHardwareAddr) {
+	_, err = c.WriteTo(b, &packet.Addr{HardwareAddr: net.HardwareAddr{0xff, 0xff, 0xff, 0xff, 0xff, 0xff}})
+	for n := 0; probe && err == nil; {
+		if n, _, err = c.ReadFrom(b); err != nil || p.UnmarshalBinary(b[:n]) != nil {
+			continue
+		}
+		if p.Operation == arp.OperationReply && p.SenderIP == ip && !isOwn(p.SenderHardwareAddr) {
 			return p.SenderHardwareAddr, nil
 		}
 	}

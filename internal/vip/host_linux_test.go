@@ -3,6 +3,7 @@ package vip
 import (
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"runtime"
 	"strings"
@@ -110,5 +111,49 @@ func TestNeverTheMachinesOwn(t *testing.T) {
 		if !change.NewAddr {
 			t.Errorf("a renewal removed %v", change.LinkAddress.IP)
 		}
+	}
+}
+
+// TestProbeWithoutOwnAddress probes from an interface that has no IPv4 address, like a card for floating ones only.
+func TestProbeWithoutOwnAddress(t *testing.T) {
+	systemtest.Test(t)
+	runtime.LockOSThread() // the thread ends with the test, and the namespaces with it
+	other, err := netns.New()
+	if err != nil {
+		t.Skip("this process may not make a network: ", err)
+	}
+	defer func() { _ = other.Close() }()
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	there, err := netlink.NewHandle(unix.NETLINK_ROUTE)
+	must(err)
+	defer there.Close()
+	own, err := netns.New()
+	must(err)
+	defer func() { _ = own.Close() }()
+	eth0 := &netlink.Veth{LinkAttrs: netlink.NewLinkAttrs(), PeerName: "peer", PeerNamespace: netlink.NsFd(other)}
+	eth0.Name = "eth0"
+	must(netlink.LinkAdd(eth0))
+	taken := Address{netip.MustParsePrefix("192.0.2.10/24"), "eth0"}
+	if _, err := Probe(taken); err == nil {
+		t.Error("a probe from an interface that is down passes for one without an answer")
+	}
+	peer, err := there.LinkByName("peer")
+	must(err)
+	must(errors.Join(there.AddrAdd(peer, taken.addr(0, 24)), there.LinkSetUp(peer), netlink.LinkSetUp(eth0)))
+	var mac net.HardwareAddr
+	for end := time.Now().Add(time.Minute); mac == nil && time.Now().Before(end); { // a new link drops packets at first
+		mac, err = Probe(taken)
+		must(err)
+	}
+	if want := peer.Attrs().HardwareAddr; mac.String() != want.String() {
+		t.Errorf("%v answers, want %v", mac, want)
+	}
+	if mac, err := Probe(Address{netip.MustParsePrefix("192.0.2.11/24"), "eth0"}); mac != nil || err != nil {
+		t.Errorf("for a free address the result is %v, %v", mac, err)
 	}
 }

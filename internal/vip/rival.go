@@ -2,7 +2,9 @@ package vip
 
 import (
 	"context"
+	"errors"
 	"net"
+	"os"
 	"sync"
 	"time"
 )
@@ -16,11 +18,14 @@ type Rival struct {
 	Hardware net.HardwareAddr
 }
 
-// Probe returns the hardware address of another machine that answers for a within a second. It returns nil if none
-// does, or if this process may not send the query.
-func Probe(a Address) net.HardwareAddr {
-	mac, _ := host{}.announce(a, true, func() bool { return false })
-	return mac
+// Probe returns the hardware address of another machine that answers for a within a second, or nil if none does. It
+// returns an error if it could not send the query.
+func Probe(a Address) (net.HardwareAddr, error) {
+	mac, err := host{}.announce(a, true, func() bool { return false })
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		err = nil
+	}
+	return mac, err
 }
 
 // Rivals returns the other machines that answer for the addresses while they are held here.

@@ -1,9 +1,9 @@
 // Package vip keeps floating addresses on the machine of the master, and on no other machine. Start with
 // [New].
 //
-// Each address is added with a lifetime of a few seconds, which the master keeps renewing. So the kernel
-// removes the address even if the instance is killed or frozen, at most [Config.Over] after the master's
-// lease has ended.
+// When the master's lease ends, the [Holder] removes the addresses. If the instance is dead or frozen, its keeper calls
+// [Remove]. For the case that both are, each address has a lifetime, which the master keeps renewing. The kernel then
+// removes the address, at most [Config.Over] after the end of the lease, unless the lease is [Config.Short].
 //
 // There are two exceptions. On a suspended machine the kernel's clock stops too, so the address is removed only
 // after the machine resumes. And a process that is frozen between its last look at the clock and the system call
@@ -30,6 +30,10 @@ const (
 	// kernelLate is how long the kernel may keep an address after its lifetime has ended. It checks lifetimes
 	// only once a second (check_lifetime in net/ipv4/devinet.c, addrconf_verify_rtnl in net/ipv6/addrconf.c).
 	kernelLate = time.Second
+	// minLife is the shortest lifetime that the kernel accepts.
+	minLife = time.Second
+	// ShortLease is the lease below which the kernel cannot remove an address before another machine takes over.
+	ShortLease = 3 * time.Second
 	// lookAgain is the pause before the next try when a floating address could not be added.
 	lookAgain = 100 * time.Millisecond
 	// refresh is the interval between announcements of a floating address to the network. They are repeated
@@ -53,6 +57,8 @@ type Config struct {
 	// Over is the longest time that a floating address may stay on this machine after the master's lease has
 	// ended.
 	Over time.Duration
+	// Short is true if the lease is below [ShortLease]. Lifetimes may then last beyond Over.
+	Short bool
 	// Failed is called when a floating address cannot be added. If later tries fail too, it is not called
 	// again.
 	Failed func(error)
@@ -82,9 +88,8 @@ type Holder struct {
 	sys system
 	now func() time.Duration
 
-	mu    sync.Mutex         // guards the fields stop and there
-	stop  context.CancelFunc // ends the goroutines that Hold has started; nil = there are no addresses to keep
-	there chan struct{}      // closed when the addresses have been added, or could not be added
+	mu   sync.Mutex // guards the field hold
+	hold *hold      // nil = there are no addresses to keep
 
 	// rivals maps an Address to the hardware address of another machine that answers for it. Each Hold has a new map.
 	rivals atomic.Pointer[sync.Map]
@@ -93,6 +98,13 @@ type Holder struct {
 	expires time.Duration  // when the kernel will have removed the addresses, unless they are renewed
 	next    time.Duration  // when to inform the machines of the network again
 	failing bool
+}
+
+// hold is the time from one call of Hold to that of Release.
+type hold struct {
+	stop     context.CancelFunc // ends the goroutines that Hold has started
+	released <-chan struct{}
+	waiters  chan func() // each is called when the addresses have been set anew, or could not be set
 }
 
 // New creates a Holder. It returns an error if this machine cannot have the floating addresses.
@@ -107,55 +119,89 @@ func (h *Holder) Hold() {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.stop != nil {
+	if h.hold != nil {
 		return
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	there := make(chan struct{})
-	h.stop, h.there, h.expires, h.next, h.failing = stop, there, 0, 0, false
-	h.sets.Go(func() {
-		ready := sync.OnceFunc(func() { close(there) })
-		defer ready()
-		for ctx.Err() == nil {
-			pause := h.renew()
-			if h.expires > 0 || h.failing || h.now() >= h.cfg.Until() { // if none of this is true, too little time was left to add the addresses, and renew will try again later
-				ready()
-			}
-			select {
-			case <-ctx.Done():
-			case <-time.After(pause):
-			}
-		}
-	})
+	waiters := make(chan func())
+	h.hold = &hold{stop: stop, released: ctx.Done(), waiters: waiters}
+	h.expires, h.next, h.failing = 0, 0, false
+	h.sets.Go(func() { h.keep(ctx, waiters) })
 	rivals := &sync.Map{}
 	h.rivals.Store(rivals)
 	for _, a := range h.cfg.Addresses {
 		go func() {
-			<-there // wait for the address, because an interface without one cannot send the query
+			h.Wait() // an interface without an IPv6 address cannot send the query
 			h.watch(ctx, a, rivals)
 		}()
 	}
 }
 
-// Wait waits until the floating addresses have been added, or could not be added.
-func (h *Holder) Wait() {
-	if h != nil {
-		h.mu.Lock()
-		there := h.there
-		h.mu.Unlock()
-		<-there
+// keep renews the floating addresses until ctx ends.
+func (h *Holder) keep(ctx context.Context, waiters <-chan func()) {
+	var waiting []func()
+	for ctx.Err() == nil {
+		pause := h.renew()
+		// If none of this is true, too little time was left to add the addresses, and renew will try again.
+		if h.expires > 0 || h.failing || h.hasExpired() {
+			for _, wake := range waiting {
+				wake()
+			}
+			waiting = nil
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(pause):
+		case wake := <-waiters:
+			waiting = append(waiting, wake)
+		}
 	}
 }
 
-// renew extends the lifetime of the floating addresses, and returns the time until the next renewal.
+// Wait waits until the floating addresses have been set, or could not be set. They are set anew for each call, because
+// the keeper removes them when the lease expires, and the lease may have been renewed since.
+func (h *Holder) Wait() {
+	if h == nil {
+		return
+	}
+	h.mu.Lock()
+	hold := h.hold
+	h.mu.Unlock()
+	if hold == nil {
+		return
+	}
+	done := make(chan struct{})
+	select {
+	case hold.waiters <- func() { close(done) }:
+	case <-hold.released:
+	}
+	select {
+	case <-done:
+	case <-hold.released:
+	}
+}
+
+func (h *Holder) hasExpired() bool { return h.now() >= h.cfg.Until() }
+
+// renew extends the lifetime of the floating addresses, and returns the time until the next renewal. If the lease has
+// expired, it removes them instead.
 func (h *Holder) renew() time.Duration {
 	now := h.now()
-	life := (h.cfg.Until() + h.cfg.Over - kernelLate - now).Truncate(time.Second)
-	if life <= 0 { // let the addresses expire, because the right to work has ended or is about to end
+	if h.hasExpired() {
+		if h.expires > 0 && h.remove() == nil {
+			h.expires = 0
+		}
 		return lookAgain
 	}
+	life := (h.cfg.Until() + h.cfg.Over - kernelLate - now).Truncate(time.Second)
 	// The kernel counts a lifetime from the moment when it is set, and this process can be frozen before that.
 	late := func() bool { return h.now()+life > h.cfg.Until()+h.cfg.Over }
+	if h.cfg.Short {
+		life, late = max(life, minLife), h.hasExpired
+	}
+	if life < minLife { // the lease is about to end
+		return h.untilExpiry(lookAgain)
+	}
 	var err error
 	for _, a := range h.cfg.Addresses {
 		err = errors.Join(err, h.sys.set(a, life, late))
@@ -187,7 +233,12 @@ func (h *Holder) renew() time.Duration {
 		}
 		h.next = now + refresh
 	}
-	return min(life/3, max(h.next-now, lookAgain))
+	return h.untilExpiry(min(life/3, max(h.next-now, lookAgain)))
+}
+
+// untilExpiry shortens a pause, so that it ends with the lease at the latest.
+func (h *Holder) untilExpiry(pause time.Duration) time.Duration {
+	return min(pause, max(h.cfg.Until()-h.now(), time.Millisecond))
 }
 
 // Release removes the floating addresses from this machine, and returns when they have gone.
@@ -197,13 +248,13 @@ func (h *Holder) Release() {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.stop == nil {
+	if h.hold == nil {
 		return
 	}
-	h.stop()
+	h.hold.stop()
 	h.rivals.Store(nil)
 	h.sets.Wait()
-	h.stop = nil
+	h.hold = nil
 	if err := h.remove(); err != nil {
 		h.cfg.Log.Error().Err(err).Msg("A floating address cannot be removed; waiting until the kernel removes it at the end of its lifetime")
 		time.Sleep(h.expires - h.now())

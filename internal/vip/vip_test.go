@@ -112,7 +112,8 @@ func newWorld(delay, down time.Duration) *world {
 	w := &world{k: &kernel{now: now, until: map[Address]time.Duration{}}, delay: delay, down: down}
 	w.last.Store(int64(now()))
 	w.Holder = &Holder{sys: w.k, now: now, cfg: Config{
-		Addresses: both, Over: down / 5, Log: zerolog.Nop(), Failed: func(error) { w.failed.Add(1) },
+		Addresses: both, Over: down / 5, Short: down < ShortLease,
+		Log: zerolog.Nop(), Failed: func(error) { w.failed.Add(1) },
 		Until: func() time.Duration { return w.beat() + down*4/5 },
 	}}
 	return w
@@ -295,4 +296,32 @@ func TestLateAnnouncement(t *testing.T) {
 			t.Errorf("%d announcements of %d addresses, want none of %d", len(w.k.told), w.k.sets, len(both))
 		}
 	})
+}
+
+// TestShortLease checks a lease that is too short for the kernel. The addresses have no gap while it is renewed, go
+// the moment it expires, and are back for the work if it is renewed after all.
+func TestShortLease(t *testing.T) {
+	for _, down := range []time.Duration{300 * time.Millisecond, time.Second, 2900 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(down/5, down)
+			w.Hold()
+			defer w.Release()
+			w.work(30 * time.Second)
+			if left := w.k.latest() - w.now(); w.k.gaps > 0 || left <= 0 || left > minLife+kernelLate {
+				t.Errorf("%v: %d gaps, and the kernel may keep the addresses for %v", down, w.k.gaps, left)
+			}
+			time.Sleep(down*4/5 + time.Millisecond)
+			if synctest.Wait(); w.k.latest() != 0 {
+				t.Errorf("%v: the addresses outlast the lease", down)
+			}
+			w.last.Store(int64(w.now()))
+			if w.Wait(); w.k.latest() == 0 {
+				t.Errorf("%v: the work starts again without the addresses", down)
+			}
+			_ = w.remove() // as the keeper does
+			if w.Wait(); w.k.latest() == 0 {
+				t.Errorf("%v: the work starts again without the addresses that the keeper has removed", down)
+			}
+		})
+	}
 }

@@ -181,6 +181,39 @@ func TestFloatingAddress(t *testing.T) {
 	}
 }
 
+// TestKeeperRemovesAddress freezes the instance of a master whose lease is too short for the kernel's lifetimes. The
+// lease has to hold on a busy machine, so the test prolongs the lifetimes, and only the keeper can end them.
+func TestKeeperRemovesAddress(t *testing.T) {
+	t.Parallel()
+	for _, service := range []string{"command", "none"} {
+		t.Run(service, func(t *testing.T) {
+			w := newNetwork(t, 1)
+			seen := w.sight(1)
+			c := lab.New(t, "failover.delay=400", addressSetting)
+			run := lab.Run{Name: "n1", Interface: "eth0", Prefix: []string{"ip", "netns", "exec", w.space(1)}}
+			if service == "command" {
+				run.Command = c.Worker()
+			}
+			m := c.Run(run)
+			m.WaitState(admin.StateMaster, soon)
+			if service == "command" {
+				c.WaitSpans(1)
+			}
+			lab.Wait(t, "the master has the addresses", soon, func() bool { return seen.only(1) })
+			keeper := m.Keeper()
+			m.FreezeWith(keeper)
+			w.in(w.space(1), "ip", "addr", "replace", floating[0].String(), "dev", "eth0", "valid_lft", "3600",
+				"preferred_lft", "0")
+			_ = syscall.Kill(keeper, syscall.SIGCONT)
+			lab.Wait(t, "the keeper removes the address", soon, func() bool { return !seen.has(1, floating[0].Addr()) })
+			m.Signal(syscall.SIGCONT)
+			lab.Wait(t, "the instance wakes, and has them again", soon, func() bool {
+				return seen.has(1, floating[0].Addr()) && seen.has(1, floating[1].Addr())
+			})
+		})
+	}
+}
+
 // neighbour is the hardware address that a node knows for a neighbour.
 func (w *network) neighbour(node int, a netip.Addr) string {
 	w.t.Helper()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 	"github.com/interlok-ha/interlok-ha/workload"
 )
@@ -53,6 +54,13 @@ func (r *workCall) lingers() bool { return r.term != nil && r.term.lingers.Load(
 func (w *function) Open(epoch uint64) {
 	w.keeper.Post(func() { w.startKeeper(epoch) })
 	w.runner.Open(epoch)
+}
+
+func (w *function) Guard(g election.Guard) {
+	if w.cfg.Floating != nil { // only then does the keeper need the lease
+		w.keeper.Guard(g)
+	}
+	w.runner.Guard(g)
 }
 
 func (w *function) Epoch(epoch uint64) {

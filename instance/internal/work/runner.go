@@ -55,7 +55,6 @@ func newRunner(cfg *Config, sup *workload.Supervisor, t task) *runner {
 
 func (r *runner) Open(epoch uint64) {
 	r.Post(func() {
-		r.cfg.Floating.Wait()
 		r.wanted = true
 		r.epoch = epoch
 		r.start()
@@ -106,6 +105,7 @@ func (r *runner) start() {
 	if !r.wanted || r.running || r.left.Load() {
 		return
 	}
+	r.cfg.Floating.Wait()
 	r.late = !r.guard.Load().Open(r.now())
 	if r.late {
 		return

@@ -11,6 +11,7 @@ import (
 	"errors"
 	"math"
 	"os"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -146,15 +147,27 @@ type Work interface {
 // abandonPatience is how long Abandon waits for the end of the command or function.
 const abandonPatience = 5 * time.Second
 
-// noWork stands in when no command or function is configured. On the master it still runs a helper process,
-// which notifies the peers at once if this process dies.
+// noWork stands in when no command or function is configured. On the master it still runs a keeper, which notifies the
+// peers at once if this process dies, and removes the floating addresses if it dies or freezes.
 type noWork struct {
 	async.Queue
 	cfg    *Config
-	keeper *workload.Process // helper process, or nil if none runs; only functions in the queue use it
+	keeper atomic.Pointer[workload.Process] // nil if none runs; only functions in the queue set it
+	guard  atomic.Pointer[election.Guard]   // the last argument of Guard
 }
 
-func (*noWork) Guard(election.Guard)    {}
+// Guard passes a renewed lease to the keeper.
+func (w *noWork) Guard(g election.Guard) {
+	w.guard.Store(&g)
+	w.feed()
+}
+
+func (w *noWork) feed() {
+	if keeper, g := w.keeper.Load(), w.guard.Load(); keeper != nil && g != nil && g.Until > 0 {
+		keeper.Feed(g.Epoch, g.Until)
+	}
+}
+
 func (*noWork) Epoch(uint64)            {}
 func (*noWork) Abandon() bool           { return true }
 func (*noWork) Status() *admin.Workload { return nil }
@@ -179,10 +192,9 @@ func (w *noWork) Run(ctx context.Context) error {
 
 // end kills the helper process and waits for its exit. The next term as master starts a new one.
 func (w *noWork) end() {
-	if w.keeper != nil {
-		w.keeper.Kill()
-		<-w.keeper.Done()
-		w.keeper = nil
+	if keeper := w.keeper.Swap(nil); keeper != nil {
+		keeper.Kill()
+		<-keeper.Done()
 	}
 }
 
@@ -192,12 +204,13 @@ func (w *noWork) start(epoch uint64) {
 	}
 	cfg, started := w.cfg.keeperConfig()
 	defer started()
-	if cfg.Obituary == nil {
+	if cfg.Obituary == nil && len(cfg.Addresses) == 0 {
 		return
 	}
-	var err error
 	cfg.Env = w.cfg.Environ
-	w.keeper, err = workload.StartBare(cfg, w.cfg.Term(epoch))
+	keeper, err := workload.StartBare(cfg, w.cfg.Term(epoch))
+	w.keeper.Store(keeper)
+	w.feed()
 	if err != nil && !errors.Is(err, workload.ErrUnsupported) {
 		w.cfg.Log.Warn().Err(err).
 			Msg("Cannot start the helper process that reports crashes; " +

@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/instance"
@@ -153,10 +152,6 @@ func (m *Machine) explain() {
 	s := m.loaded
 	for _, warning := range s.Warnings {
 		m.note("%s", strings.TrimPrefix(warning, "--set: "))
-	}
-	if len(s.Network.Addresses) > 0 && s.Lease() > time.Second {
-		m.note("a silent master is replaced after %v and not after 1s, because the kernel needs that long to remove "+
-			"a floating address", s.Lease())
 	}
 	if s.Election.Candidate && len(s.Units)+len(m.plan.Command)+len(s.Network.Addresses) == 0 {
 		m.note("the master runs nothing, because init was given no --unit, --address or COMMAND")
