@@ -46,7 +46,7 @@ settings and the members that this machine has today.`,
 	f.StringArrayVar(&wish.Units, "unit", nil, "systemd `UNIT` that the master runs; can be repeated")
 	f.StringArrayVar(&wish.Addresses, "address", nil, "floating `ADDRESS` of the master; can be repeated")
 	f.StringVar(&wish.Witness, "witness-url", "", "`URL` of a database that votes in place of a third machine; "+
-		"one with a password belongs in "+witnessVariable)
+		"one with a password belongs in "+setup.WitnessVariable)
 	f.StringVar(&wish.Health, "health", "", "`COMMAND` that checks the service on the master, in one argument")
 	f.Uint16Var(&wish.Port, "port", 2710, "`PORT` of the heartbeats; the cache has the next one")
 	f.StringArrayVar(&wish.Sets, "set", nil, "a further setting, as `KEY=VALUE`; can be repeated")
@@ -67,10 +67,11 @@ settings and the members that this machine has today.`,
 		if f.Changed("health") && strings.TrimSpace(wish.Health) == "" { // a script has passed an unset variable
 			return usageError("--health is empty", "leave it out, or name a command")
 		}
-		wish.Command, wish.Witness = args, cmp.Or(wish.Witness, a.getenv(witnessVariable))
+		wish.Command, wish.Witness = args, cmp.Or(wish.Witness, a.getenv(setup.WitnessVariable))
 		if *name != "" {
 			wish.Sets = append(wish.Sets, "failover.name="+*name)
 		}
+		wish.KeepDelay(*dir)
 		plan, own, err := wish.Plan()
 		if err != nil {
 			return err
@@ -100,8 +101,6 @@ func checkDir(cmd *cobra.Command, dir string) error {
 	}
 	return nil
 }
-
-const witnessVariable = "INTERLOK_HA_FAILOVER_WITNESS"
 
 func (a *app) joinCmd() *cobra.Command {
 	cmd := &cobra.Command{

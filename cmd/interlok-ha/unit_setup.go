@@ -138,7 +138,8 @@ func (a *app) changeUnits(cmd *cobra.Command, change unitChange) *cobra.Command 
 // unitNames checks the names of units in arguments, and adds .service where it is missing.
 func (a *app) unitNames(args []string) ([]string, error) {
 	const key = "failover.workload.unit"
-	s, err := a.load([]string{key + "=" + strings.Join(args, ";")}, nil, true)
+	// Settings in the environment are left out, because they may depend on a file that is not read here.
+	s, err := new(app).load([]string{key + "=" + strings.Join(args, ";")}, nil, true)
 	faults, _ := errors.AsType[config.Faults](err)
 	switch i := slices.IndexFunc(faults, func(f config.Fault) bool { return f.Key == key }); {
 	case i >= 0:

@@ -107,19 +107,21 @@ func firewallFor(peers []netip.Addr, port, cachePort uint16, here filter) Firewa
 			add("ufw allow proto tcp from %s to any port %d", a, cachePort)
 		}
 	case "firewall-cmd":
-		f.How = "With firewalld:"
-		const rule = `firewall-cmd --permanent%s --add-rich-rule='rule family="%s" source address="%s" ` +
+		// A reload would discard the rules that are not permanent.
+		f.How = "With firewalld, each rule once for now and once for the next boot:"
+		const rule = `firewall-cmd%s --add-rich-rule='rule family="%s" source address="%s" ` +
 			`port port="%d" protocol="%s" accept'`
-		for i, a := range sources {
-			zone := zoneOf(here.zones, peers[i], cardTowards(peers[i]))
-			if zone != "" {
-				zone = " --zone=" + Quote(zone)
+		for _, when := range []string{"", " --permanent"} {
+			for i, a := range sources {
+				flags := when
+				if zone := zoneOf(here.zones, peers[i], cardTowards(peers[i])); zone != "" {
+					flags += " --zone=" + Quote(zone)
+				}
+				add(rule, flags, family, a, port, "udp")
+				add(rule, flags, family, a, cachePort, "udp")
+				add(rule, flags, family, a, cachePort, "tcp")
 			}
-			add(rule, zone, family, a, port, "udp")
-			add(rule, zone, family, a, cachePort, "udp")
-			add(rule, zone, family, a, cachePort, "tcp")
 		}
-		add("firewall-cmd --reload")
 	case "nft":
 		f.How = "With nftables, whose file needs the same rules to outlast a reboot:"
 	default:

@@ -125,12 +125,15 @@ func TestRulesAreForTheActiveFirewall(t *testing.T) {
 		{"", map[string]string{"iptables": "-P INPUT DROP"}, 2, "iptables -I INPUT -s 192.0.2.2 "},
 		{"", map[string]string{"nft": chains, "iptables": "-P INPUT DROP"}, 4, "iptables "},
 		{"ENABLED=yes\n", map[string]string{"iptables": "-P INPUT DROP"}, 2, "ufw "},
-		{"", map[string]string{"nft": chains, "firewall-cmd": "running"}, 4, "firewall-cmd "},
+		{"", map[string]string{"nft": chains, "firewall-cmd": "running"}, 6, "firewall-cmd --add-rich-rule"},
 	} {
 		here := findFilter(false, tt.ufw, func(command ...string) string { return tt.outputs[command[0]] })
 		got := firewallFor([]netip.Addr{netip.MustParseAddr("192.0.2.2")}, 2710, 2711, here).Commands
 		if len(got) != tt.rules || !strings.HasPrefix(got[0], tt.first) {
 			t.Errorf("%+v: %q", tt, got)
+		}
+		if all := strings.Join(got, "\n"); strings.Contains(all, "reload") {
+			t.Errorf("a reload discards the rules that are not permanent:\n%s", all)
 		}
 	}
 }

@@ -85,6 +85,9 @@ func refuse(hint, what string, args ...any) error {
 var errNoWish = refuse("write interlok-ha init --cluster orders --peers 10.0.0.1,10.0.0.2,10.0.0.3",
 	"init needs --cluster and --peers")
 
+// WitnessVariable is the only setting that init reads from the environment, because the URL may have a password.
+const WitnessVariable = "INTERLOK_HA_FAILOVER_WITNESS"
+
 const groupIPv6 = "ff02::2710"
 
 func isWitness(settings map[string]string) bool {
@@ -136,9 +139,6 @@ func (w Wish) Plan() (p Plan, own map[string]string, err error) {
 		keyAddress: strings.Join(split(w.Addresses...), ";"),
 	}
 	maps.DeleteFunc(s, func(_, value string) bool { return value == "" })
-	if s[keyAddress] != "" {
-		s[keyDelay] = "600ms" // the kernel needs a lease of 3 s to remove the address of a frozen master in time
-	}
 	if slices.ContainsFunc(peers, isIPv6) {
 		s["failover.group"] = groupIPv6
 	}
@@ -199,7 +199,8 @@ func quorumOf(machines int, database bool) (int, error) {
 			"or name a PostgreSQL, MySQL or etcd that both can reach with --witness-url",
 			"two machines cannot tell a dead partner from a broken network, so both would run the service, or neither")
 	case votes%2 == 0 && database:
-		return 0, refuse("leave out --witness-url", "%d machines have a majority without a database", machines)
+		return 0, refuse("leave out --witness-url, and unset "+WitnessVariable,
+			"%d machines have a majority without a database", machines)
 	case votes%2 == 0:
 		return 0, refuse("name one machine more or less, or add --witness-url; a further one can join later as a spare",
 			"%d machines survive no more failures than %d, and can split into equal halves", machines, machines-1)

@@ -18,7 +18,11 @@ import (
 // userSource describes an instance that the present user starts. The default state directory depends on the user.
 func (m *Machine) userSource() config.Source {
 	host, _ := os.Hostname() // an error leaves host empty, and config.Load reports that it needs a name
-	return config.Source{Environ: m.environ, Hostname: host, Root: os.Geteuid() == 0, Check: true}
+	src := config.Source{Hostname: host, Root: os.Geteuid() == 0, Check: true}
+	if !m.Starts { // the service of the package does not inherit the settings in this environment
+		src.Environ = m.environ
+	}
+	return src
 }
 
 func (m *Machine) loadAsUser() (*config.Settings, error) {
