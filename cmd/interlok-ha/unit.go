@@ -147,11 +147,17 @@ func (a *app) openGate(path string) (net.Listener, error) {
 			if errors.Is(err, net.ErrClosed) {
 				return
 			}
-			if err == nil {
-				// This does not block, because the text fits into the buffer of a new socket.
-				_, _ = fmt.Fprintln(c, strings.Join(variables, "\n"))
-				_ = c.Close()
+			if err != nil {
+				continue
 			}
+			answer := systemd.Refusal(path, c.RemoteAddr().String())
+			if answer == nil {
+				answer = []byte(strings.Join(variables, "\n") + "\n")
+			}
+			go func() {
+				_, _ = c.Write(answer) // fails if the service was stopped meanwhile
+				_ = c.Close()
+			}()
 		}
 	}()
 	return l, nil

@@ -54,6 +54,7 @@ var checks = []struct {
 	find   func(Site, context.Context) []Finding
 }{
 	{"unit", true, Site.unitsCanRun},
+	{"timer", true, Site.jobsAreOutdated},
 	{"data", true, Site.dataStaysBehind},
 	{"address", true, Site.addressesAreFree},
 	{"health.on", true, Site.healthOnSlaves},
@@ -142,7 +143,10 @@ func (s Site) addressesAreFree(context.Context) (list []Finding) {
 			list = append(list, finding(Obstacle, "", "%v", err)...)
 		} else if !s.Founding {
 			continue // the master probes, and the status has the result
-		} else if mac := vip.Probe(a); mac != nil {
+		} else if mac, err := vip.Probe(a); err != nil {
+			list = append(list, finding(Risk, "the first master checks that, and status has the result",
+				"it is unknown whether another machine has the floating address %v: %v", a.Prefix.Addr(), err)...)
+		} else if mac != nil {
 			list = append(list, finding(Risk, "remove it there before the next machine joins",
 				"another machine (%v) answers for the floating address %v", mac, a.Prefix.Addr())...)
 		}

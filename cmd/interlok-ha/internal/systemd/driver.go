@@ -53,6 +53,7 @@ type Driver struct {
 	unlisted    []Member             // see readUnlisted
 	jobs        []string             // the last argument of jobsChanged
 	jobsChanged func(units []string) // see [units.Observer]
+	catchUps    []*catchUp
 
 	problems atomic.Pointer[[]string]
 	leftOut  atomic.Pointer[[]string] // the published value of removed
@@ -236,7 +237,7 @@ func (d *Driver) look(ctx context.Context) (map[string]state, error) {
 
 func (d *Driver) observe(signal *dbus.Signal) {
 	unit, s := d.bus.change(signal)
-	if c := d.courses[unit]; c != nil && c.observe(s) {
+	if c := d.courses[unit]; c != nil && c.observe(s) && !d.isCatchUp(unit) {
 		d.crashed(unit)
 	}
 }
@@ -286,6 +287,9 @@ func (d *Driver) run(ctx context.Context, o units.Observer) error {
 		if m.is(".mount") {
 			mounted = i + 1
 		}
+	}
+	if err := d.skipCatchUps(ctx, members); err != nil {
+		return err
 	}
 	if err := d.mount(ctx, members[:mounted]); err != nil {
 		return err
@@ -342,6 +346,7 @@ func (d *Driver) follow(ctx context.Context, o units.Observer) error {
 				out = d.startReturned(ctx, out)
 			}
 		}
+		d.admitJobs(ctx)
 		// A lost connection ends nothing: the units work on while the bus restarts, and the keeper can still
 		// kill them.
 		states, err := d.look(ctx)
@@ -366,6 +371,9 @@ func (d *Driver) follow(ctx context.Context, o units.Observer) error {
 			}
 		}
 		v := judge(members, states, d.courses, d.hasProcesses)
+		if v.state == units.Running && last.state != units.Running && d.hasFreshCatchUp() {
+			v.state = units.Starting // the operator's next `systemctl start` of the job would be skipped too
+		}
 		if v.state != last.state || v.why != last.why {
 			o.Changed(v.state, v.why)
 		}
@@ -385,7 +393,7 @@ func (d *Driver) startReturned(ctx context.Context, out []string) []string {
 			continue
 		}
 		own := slices.DeleteFunc(d.managed(), func(m Member) bool { return m.Root != root })
-		if d.unfit() != nil || d.start(ctx, own) != nil {
+		if d.unfit() != nil || d.skipCatchUps(ctx, own) != nil || d.start(ctx, own) != nil {
 			rest = append(rest, root)
 			continue
 		}

@@ -40,6 +40,10 @@ func (p *planner) examine(m Member) {
 	case m.is(".timer"):
 		p.limit("", "%s runs without Persistent=, which would repeat a job on each new master: a job that falls due "+
 			"while there is no master is left out, and OnBootSec= and OnActiveSec= apply on each new master", m.Name)
+		if m.HasOffset {
+			p.limit("write RandomizedDelaySec= instead", "the RandomizedOffsetSec= of %s differs between machines, "+
+				"so a new master can repeat its last job", m.Name)
+		}
 	}
 	if m.isGroup() && !slices.ContainsFunc(m.parts(), p.has) {
 		p.limit("if it stands for other units, enable them and run this again", "%s starts nothing that works", m.Name)

@@ -114,6 +114,9 @@ func (s Setup) memberDropIn(m Member) string {
 				text += "After=" + before.Name + "\n"
 			}
 		}
+		if isTimerJob(m, s.Plan.Members) {
+			text += "ConditionPathExists=!" + skipFile(gate, m.Name) + "\n"
+		}
 		text += "[Service]\nSlice=" + slice + "\nLoadCredential=interlok-ha:" + gate + "\n"
 	case m.is(".mount"):
 		text += "[Mount]\nSlice=" + slice + "\n"

@@ -37,7 +37,7 @@ func (d *Driver) noteJobs(ctx context.Context, states map[string]state) (running
 	var jobs []string
 	members := d.stoppable()
 	for _, m := range members {
-		if !isTimerJob(m, members) {
+		if !isTimerJob(m, members) || d.isCatchUp(m.Name) {
 			continue
 		}
 		runs := states[m.Name].runsJob()
@@ -61,7 +61,13 @@ func (d *Driver) cutsOff(ctx context.Context) bool {
 
 // FinishJobs implements [units.Driver].
 func (d *Driver) FinishJobs(ctx context.Context) {
-	timers := slices.DeleteFunc(d.stoppable(), func(m Member) bool { return !m.is(".timer") })
+	members := d.stoppable()
+	for _, m := range members { // some timers cannot be stopped yet
+		if isTimerJob(m, members) && !slices.Contains(d.jobs, m.Name) {
+			_ = d.skip(m.Name) // after an error, a job that starts now is reported as cut off
+		}
+	}
+	timers := slices.DeleteFunc(members, func(m Member) bool { return !m.is(".timer") })
 	if len(timers) == 0 {
 		return
 	}

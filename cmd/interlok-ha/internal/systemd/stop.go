@@ -68,7 +68,11 @@ func (d *Driver) stop(ctx context.Context, scope units.Scope) (map[string]state,
 	if err := d.refresh(ctx); err != nil {
 		return nil, err
 	}
-	return d.stopMembers(ctx, d.stoppable(), scope)
+	states, err := d.stopMembers(ctx, d.stoppable(), scope)
+	if err == nil {
+		d.skipNone()
+	}
+	return states, err
 }
 
 // stopMembers stops the members, which are in the order of their start. It returns their last known states, or nil,

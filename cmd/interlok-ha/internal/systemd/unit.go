@@ -27,6 +27,7 @@ type Unit struct {
 
 	Slice      string
 	Conditions []string // paths that must exist for a start
+	Barriers   []string // paths that must not exist for a start
 	Optional   bool     // whether it has a condition besides that of `unit setup`
 
 	// These fields describe a service.
@@ -38,6 +39,7 @@ type Unit struct {
 
 	Accept     bool // of a socket
 	Persistent bool // of a timer
+	HasOffset  bool // whether a timer has RandomizedOffsetSec=
 	Mount      Mount
 }
 
@@ -99,6 +101,7 @@ func (b *Bus) Unit(ctx context.Context, name string) (*Unit, error) {
 		HasStop:         len(get[[]execProperty](p, "ExecStop")) > 0,
 		Accept:          get[bool](p, "Accept"),
 		Persistent:      get[bool](p, "Persistent"),
+		HasOffset:       get[uint64](p, "RandomizedOffsetUSec") > 0,
 	}
 	for _, names := range [][]string{u.Pulls, u.Parts, u.Triggers, u.After} {
 		slices.Sort(names) // systemd returns them in any order
@@ -110,7 +113,11 @@ func (b *Bus) Unit(ctx context.Context, name string) (*Unit, error) {
 		Result          int32
 	}
 	for _, c := range get[[]condition](p, "Conditions") {
-		if c.Kind == "ConditionPathExists" && !c.Trigger && !c.Negate {
+		switch {
+		case c.Kind != "ConditionPathExists" || c.Trigger:
+		case c.Negate:
+			u.Barriers = append(u.Barriers, c.Argument)
+		default:
 			u.Conditions = append(u.Conditions, c.Argument)
 		}
 	}

@@ -1,0 +1,30 @@
+package setup
+
+import (
+	"context"
+
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/systemd"
+)
+
+// jobsAreOutdated finds the jobs of timers that 0.3.0 or an earlier release has prepared. The check of the units
+// reports why they cannot be read.
+func (s Site) jobsAreOutdated(ctx context.Context) (list []Finding) {
+	if len(s.Settings.Units) == 0 || s.Service == nil {
+		return nil
+	}
+	driver, err := systemd.Open(ctx, s.Settings.Units, nil, nil)
+	if err != nil {
+		return nil
+	}
+	defer driver.Close()
+	command := "interlok-ha unit setup "
+	if unit := s.Service["Id"]; unit != Service {
+		command += "--instance " + unit + " "
+	}
+	for _, job := range driver.Plan().Outdated() {
+		list = append(list, finding(Risk, "as root: "+command+systemd.Quote(s.Settings.Units),
+			"%s was prepared by an earlier release, so systemd logs a failure when a new master keeps the timer from "+
+				"repeating that job", job.Name)...)
+	}
+	return list
+}

@@ -1,0 +1,45 @@
+package systemd
+
+import (
+	"context"
+	"os"
+	"slices"
+	"strings"
+)
+
+// The drop-ins of 0.3.0 and earlier lack the condition by which systemd skips a job. Until `unit setup` has run again,
+// the gate makes such a start fail instead, before its first command.
+
+// maxCredential is CREDENTIAL_SIZE_MAX in systemd. A greater answer is the only way for the gate to fail one start.
+const maxCredential = 1 << 20
+
+// Refusal returns what the gate has to answer to a job that is to be skipped, or nil for any other client. The address
+// of a client is RANDOM/unit/UNIT/CREDENTIAL; see LoadCredential= in systemd.exec(5).
+func Refusal(gate, client string) []byte {
+	parts := strings.Split(client, "/")
+	if len(parts) != 4 {
+		return nil
+	}
+	if _, err := os.Lstat(skipFile(gate, parts[2])); err != nil {
+		return nil
+	}
+	return make([]byte, maxCredential+1)
+}
+
+func (u *Unit) isSkippable(slice string) bool {
+	return slices.Contains(u.Barriers, skipFile(CgroupOf(slice).Gate, u.Name))
+}
+
+// forgetRefusal clears the failure that a Refusal may have left.
+func (d *Driver) forgetRefusal(ctx context.Context, job Member) {
+	if !job.isSkippable(d.plan.Slice) {
+		_ = d.bus.manager(ctx, "ResetFailedUnit", job.Name) // fails for a unit that systemd has unloaded
+	}
+}
+
+// Outdated returns the jobs of timers that an earlier release has prepared.
+func (p *Plan) Outdated() []Member {
+	return slices.DeleteFunc(slices.Clone(p.Members), func(m Member) bool {
+		return !isTimerJob(m, p.Members) || !m.prepared(p.Slice) || m.isSkippable(p.Slice)
+	})
+}
