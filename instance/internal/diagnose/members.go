@@ -130,11 +130,16 @@ func adviseID(f *Facts, l *findings) {
 	if s.ClusterID != "" || !f.View.Agreed || f.View.Cache.Addr().IsLoopback() {
 		return
 	}
+	keepDir := ""
+	if s.Shown("failover.state.dir").Origin == "default" { // the id would move it, and a backup would find a link
+		keepDir = ". Keep the state in its place: on this machine also set failover.state.dir = " +
+			strings.ReplaceAll(s.StateDir, `\`, `\\`) + ", and on the others the path that their status names"
+	}
 	l.add(true, admin.AdviceIDUnset, "",
 		"without failover.cluster.id, new machines that are cut off can found a second cluster, and a renamed one "+
 			"loses its vote: set failover.cluster.id = %s on each machine that has no id yet, and restart them "+
-			"one at a time",
-		statedir.ClusterID(s.Cluster, s.Keys))
+			"one at a time%s",
+		statedir.ClusterID(s.Cluster, s.Keys), keepDir)
 }
 
 // furthestCandidate returns the live instance with the longest log that may be master, so that all name the same one.

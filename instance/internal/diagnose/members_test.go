@@ -1,10 +1,12 @@
 package diagnose
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 )
@@ -43,5 +45,30 @@ func TestForceIsAdvisedWhereTheLogIsLongest(t *testing.T) {
 	f.View.NoMajority, f.View.Peers[1].Log.N = tooFew, 7
 	if got := f.VotesMissing(); !strings.HasSuffix(got, "run this on b: interlok-ha promote --force --yes") {
 		t.Error(got)
+	}
+}
+
+func TestAdvisedIDMovesNoState(t *testing.T) {
+	for sets, want := range map[string]string{
+		"":                              "failover.state.dir = /var/lib/interlok-ha/shop/a,",
+		"failover.state.dir=/srv/state": "",
+	} {
+		f := well()
+		s, err := config.Load(config.Source{
+			Sets: strings.Fields("failover.cluster=shop " + sets), Hostname: "a", Root: true, Check: true,
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.Settings, f.View.Agreed = s, true
+		advice := f.Status().Advice
+		i := slices.IndexFunc(advice, func(a admin.Finding) bool { return a.Code == admin.AdviceIDUnset })
+		if i < 0 {
+			t.Fatalf("%q: no id is advised", sets)
+		}
+		got := advice[i].Text
+		if !strings.Contains(got, want) || want == "" && strings.Contains(got, "state.dir") {
+			t.Errorf("%q: the advice is %q", sets, got)
+		}
 	}
 }
