@@ -8,4 +8,7 @@
 // What is measured is the CPU time of the whole process, with all that works
 // in the background. Not measured: disks and networks. All that is written is
 // thrown away.
+//
+// TestMessages measures whole messages with Wrap, Fence and Once in a cluster of three, beside a row for each message
+// in PostgreSQL with a synchronous standby. It needs PostgreSQL's programs, and a disk under TMPDIR.
 package hooks

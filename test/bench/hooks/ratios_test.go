@@ -13,7 +13,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-var measure = flag.Bool("measure", false, "measure, and hold the figures against the bars")
+var measure = flag.Bool("measure", false, "measure")
+
+var bars = flag.Bool("bars", false, "with -measure, hold the CPU time of a step against the bars")
 
 var repeat = flag.Int("rounds", 9, "how often all is measured, with -measure")
 
@@ -59,7 +61,7 @@ func cpu(t *testing.T) time.Duration {
 	return time.Duration(ts.Nano())
 }
 
-// TestSteps runs every peer. With -measure it holds the medians of several
+// TestSteps runs every peer. With -measure and -bars it holds the medians of several
 // rounds against the bars; without, only what is counted.
 func TestSteps(t *testing.T) {
 	rounds, steps := 1, 20_000
@@ -108,7 +110,7 @@ func table(t *testing.T, names []string, costs map[string][]cost) {
 	t.Log(b.String())
 }
 
-// judge wants no allocations, and with -measure the ratios of CPU time. The
+// judge wants no allocations, and with -bars the ratios of CPU time. The
 // whole message has no bar beside zerolog: a logger opens no message.
 func judge(t *testing.T, costs map[string][]cost) {
 	for _, c := range []struct {
@@ -126,7 +128,7 @@ func judge(t *testing.T, costs map[string][]cost) {
 		{"disabled, Begin, End", "empty call", 6},
 	} {
 		ratio := median(costs[c.name], cpuOf) / median(costs[c.to], cpuOf)
-		if *measure && !(ratio <= c.most) {
+		if *measure && *bars && !(ratio <= c.most) {
 			t.Errorf("%s costs %.2f × %s; the bar is %v", c.name, ratio, c.to, c.most)
 		}
 	}

@@ -1,0 +1,105 @@
+//go:build linux
+
+package hooks
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+)
+
+// load is one turn of a contestant.
+type load struct {
+	Callers   int
+	For       time.Duration
+	Committed bool   // whether a caller also waits until the end of its message is committed
+	Again     bool   // in place of new messages, those of the last turn are delivered again, and checked
+	Profile   string // file for a CPU profile of the program
+}
+
+// result is what a turn has measured.
+type result struct {
+	Messages int
+	Rate     float64       // messages a second
+	P50, P99 time.Duration // from the delivery of a message to its answer
+	CPU      time.Duration // of all processes, for one message
+	Err      string
+}
+
+// parcel is a message, and counts its own effect.
+type parcel struct {
+	id      string
+	shipped int
+}
+
+// handler ships a parcel unless it has done so before. A duplicate is no error.
+type handler func(ctx context.Context, o *parcel, committed bool) error
+
+// source delivers parcels to a handler.
+type source struct {
+	handle handler
+	last   [][]*parcel // those of each caller in the last turn
+}
+
+func (s *source) turn(l load) result {
+	ctx, fail := context.WithCancelCause(context.Background())
+	defer fail(nil)
+	var r result
+	if l.Again {
+		s.deliverAgain(ctx, fail)
+	} else {
+		r = s.deliver(ctx, fail, l)
+	}
+	if err := context.Cause(ctx); err != nil {
+		r.Err = err.Error()
+	}
+	return r
+}
+
+func (s *source) deliver(ctx context.Context, fail func(error), l load) result {
+	s.last = make([][]*parcel, l.Callers)
+	times := make([][]time.Duration, l.Callers)
+	began := time.Now()
+	var callers sync.WaitGroup
+	for i := range times {
+		callers.Go(func() {
+			prefix := rand.Text() + "-"
+			for more := true; more && ctx.Err() == nil; more = time.Since(began) < l.For {
+				o := &parcel{id: prefix + strconv.Itoa(len(times[i]))}
+				started := time.Now()
+				if err := s.handle(ctx, o, l.Committed); err != nil {
+					fail(err)
+				}
+				times[i], s.last[i] = append(times[i], time.Since(started)), append(s.last[i], o)
+			}
+		})
+	}
+	callers.Wait()
+	took := time.Since(began)
+	all := slices.Concat(times...)
+	slices.Sort(all)
+	n := len(all)
+	return result{Messages: n, Rate: float64(n) / took.Seconds(), P50: all[n/2], P99: all[n*99/100]}
+}
+
+// deliverAgain fails unless each parcel of the last turn was shipped once, and is not shipped again.
+func (s *source) deliverAgain(ctx context.Context, fail func(error)) {
+	var callers sync.WaitGroup
+	for _, parcels := range s.last {
+		callers.Go(func() {
+			for _, o := range parcels {
+				first := o.shipped
+				if err := s.handle(ctx, o, false); err != nil {
+					fail(err)
+				} else if first != 1 || o.shipped != 1 {
+					fail(fmt.Errorf("%s was shipped %d times, and %d after a second delivery", o.id, first, o.shipped))
+				}
+			}
+		})
+	}
+	callers.Wait()
+}

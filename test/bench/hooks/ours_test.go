@@ -1,0 +1,161 @@
+//go:build linux
+
+package hooks
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"runtime/pprof"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/ha"
+	"github.com/interlok-ha/interlok-ha/instance"
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/test/lab"
+)
+
+// roles are what the test's binary does with these first arguments. The second one is the socket that sends the loads.
+var roles = map[string]func(control string, args []string) error{"bench-command": command, "bench-embedded": embedded}
+
+// settingsOfInit are those of interlok-ha init that affect the speed.
+var settingsOfInit = []string{
+	"failover.delay=200",
+	"failover.quorum=2",
+	"failover.cache.commit=disk",
+	"failover.key=" + strings.Repeat("bench", 9)[:42] + "A=",
+}
+
+func (o *parcel) ID() string { return o.id }
+
+// wrapped is the README's example. For a committed end it does what the adapters do around it.
+func wrapped(p *profiler.Profiler) handler {
+	ship := profiler.Wrap(p.Producer("ship", profiler.Fence()), func(_ context.Context, o *parcel) error {
+		o.shipped++
+		return nil
+	})
+	handle := profiler.Wrap(p.Workflow("orders", profiler.Once()), ship)
+	return func(ctx context.Context, o *parcel, committed bool) error {
+		var d *delivery.Delivery
+		if committed {
+			ctx, d = delivery.New(ctx, delivery.Source{Repeats: true, Awaits: true})
+		}
+		err := handle(ctx, o)
+		if duplicate, ok := errors.AsType[*profiler.DuplicateError](err); ok && duplicate.Done {
+			err = nil
+		}
+		return errors.Join(err, d.Wait(context.WithoutCancel(ctx)))
+	}
+}
+
+// command is a program under interlok-ha run.
+func command(control string, _ []string) error {
+	plugins, err := profiler.Open("failover", profiler.PluginConfig{})
+	if err != nil {
+		return err
+	}
+	p, err := profiler.New(profiler.Config{Plugins: plugins})
+	if err != nil {
+		return err
+	}
+	go func() { _ = p.Run(context.Background()) }() // it ends with the process
+	return serve(control, p)
+}
+
+// embedded is a program with package ha. It takes the flags of interlok-ha run.
+func embedded(control string, args []string) error {
+	cfg := ha.Config{
+		Log:  slog.New(slog.NewJSONHandler(os.Stderr, nil)),
+		Work: func(_ context.Context, m *instance.Master) error { return serve(control, m.Profiler()) },
+	}
+	flags := flag.NewFlagSet("", flag.ExitOnError)
+	flags.String("log-format", "", "")
+	for name, prefix := range map[string]string{"name": "failover.name=", "cluster": "failover.cluster=", "set": ""} {
+		flags.Func(name, "", func(value string) error {
+			cfg.Set = append(cfg.Set, prefix+value)
+			return nil
+		})
+	}
+	_ = flags.Parse(args) // an error ends the process
+	c, err := ha.Join(context.Background(), cfg)
+	if err != nil {
+		return err
+	}
+	<-c.Done()
+	return c.Close()
+}
+
+// serve answers each load that it receives with its result.
+func serve(control string, p *profiler.Profiler) error {
+	conn, err := net.Dial("unix", control)
+	s := source{handle: wrapped(p)}
+	for loads := json.NewDecoder(conn); err == nil; {
+		var l load
+		if err = loads.Decode(&l); err == nil {
+			err = json.NewEncoder(conn).Encode(profiled(&s, l))
+		}
+	}
+	return err
+}
+
+func profiled(s *source, l load) result {
+	if l.Profile != "" {
+		file, err := os.Create(l.Profile)
+		if err == nil {
+			defer func() { _ = file.Close() }()
+			err = pprof.StartCPUProfile(file)
+		}
+		if err != nil {
+			return result{Err: err.Error()}
+		}
+		defer pprof.StopCPUProfile()
+	}
+	return s.turn(l)
+}
+
+// startOurs starts a cluster of three whose master has the given role, and waits until both slaves are in sync.
+func startOurs(t *testing.T, role string) system {
+	c := lab.New(t, slices.Concat(settingsOfInit, strings.Fields(*settings))...)
+	control, err := net.ListenUnix("unix", &net.UnixAddr{Name: filepath.Join(c.Dir, "loads")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = control.Close() }()
+	var instances []int
+	for _, name := range []string{"a", "b", "c"} {
+		run := lab.Run{Name: name, Command: []string{os.Args[0], role, control.Addr().String()}}
+		if role == "bench-embedded" {
+			run.Program, run.Command = run.Command, nil
+		}
+		instances = append(instances, c.Run(run).PID)
+	}
+	c.Settled(time.Minute).WaitStatus("both slaves are in sync", time.Minute, func(s admin.Status) bool {
+		return len(s.Cache.InSync) == 2 && s.Cache.Commit == "disk"
+	})
+	_ = control.SetDeadline(time.Now().Add(time.Minute)) // only a closed listener causes an error
+	conn, err := control.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = conn.Close() })
+	loads, results := json.NewEncoder(conn), json.NewDecoder(conn)
+	return system{
+		processes: func() []int { return slices.Concat(instances, c.Descendants()) },
+		turn: func(l load) (r result) {
+			if err := errors.Join(loads.Encode(l), results.Decode(&r)); err != nil {
+				r.Err = "the program does not answer: " + err.Error()
+			}
+			return r
+		},
+	}
+}
