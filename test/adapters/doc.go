@@ -1,0 +1,10 @@
+// Package adapters tests services that use the adapters of package profiler, as commands of `interlok-ha run`. Each
+// goes through a kill, a freeze and a switchover under load, and a receiver counts its effects. The package is a
+// module of its own, so that the main module does not depend on the adapters' libraries.
+//
+//	SYSTEM_TESTS=1 go test -C test/adapters
+//
+// By default Kafka is kfake, and Watermill's broker is the test itself. With -full the load is higher, and the test
+// starts a real Kafka and a real RabbitMQ. That needs Debian's packages default-jre-headless, maven and
+// rabbitmq-server; Maven fetches Kafka.
+package adapters

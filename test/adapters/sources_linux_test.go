@@ -1,0 +1,115 @@
+package adapters
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"sync"
+	"testing"
+
+	wm "github.com/ThreeDotsLabs/watermill"
+	"github.com/ThreeDotsLabs/watermill-amqp/v3/pkg/amqp"
+	"github.com/ThreeDotsLabs/watermill/message"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+
+	grpchook "github.com/interlok-ha/interlok-ha/profiler/grpc"
+	"github.com/interlok-ha/interlok-ha/test/lab"
+)
+
+// source is where the orders of a service come from.
+type source struct {
+	command []string
+	env     []string
+	// send makes one attempt to place an order. After nil, the caller relies on the order and never repeats it.
+	send func(ctx context.Context, order string) error
+	// broker says that send stores the order in a broker, which repeats it as needed.
+	broker bool
+}
+
+func ownCommand(adapter string) []string { return []string{os.Args[0], serviceWord, adapter} }
+
+func httpSource(_ *testing.T, c *carrier) source {
+	return source{
+		command: ownCommand("HTTP"),
+		send:    func(ctx context.Context, order string) error { return post(ctx, "http://"+c.master(), order, order) },
+	}
+}
+
+func grpcSource(t *testing.T, c *carrier) source {
+	var clients sync.Map // a connection to each master, by its address
+	t.Cleanup(func() {
+		for _, conn := range clients.Range {
+			conn.(*grpc.ClientConn).Close()
+		}
+	})
+	send := func(ctx context.Context, order string) error {
+		address := c.master()
+		conn, ok := clients.Load(address)
+		if !ok {
+			plainText := grpc.WithTransportCredentials(insecure.NewCredentials())
+			fresh, err := grpc.NewClient("passthrough:///"+address, plainText)
+			if err != nil {
+				return err
+			}
+			if conn, ok = clients.LoadOrStore(address, fresh); ok {
+				fresh.Close()
+			}
+		}
+		ctx = metadata.AppendToOutgoingContext(ctx, grpchook.Key, order)
+		client := grpc_health_v1.NewHealthClient(conn.(*grpc.ClientConn))
+		_, err := client.Check(ctx, &grpc_health_v1.HealthCheckRequest{Service: order})
+		if s := status.Convert(err); s.Code() == codes.AlreadyExists && len(s.Details()) == 0 {
+			return nil
+		}
+		return err
+	}
+	return source{command: ownCommand("gRPC"), send: send}
+}
+
+func watermillSource(t *testing.T, c *carrier) source {
+	if !lab.Full() {
+		return source{command: ownCommand("Watermill"), send: httpSource(t, c).send}
+	}
+	url := startRabbitMQ(t)
+	cfg := amqp.NewDurableQueueConfig(url)
+	cfg.Publish.ConfirmDelivery = true
+	queue, err := amqp.NewSubscriber(cfg, wm.NopLogger{})
+	check(t, err)
+	check(t, queue.SubscribeInitialize("orders"))
+	check(t, queue.Close())
+	publisher, err := amqp.NewPublisher(cfg, wm.NopLogger{})
+	check(t, err)
+	t.Cleanup(func() { publisher.Close() })
+	return source{
+		command: ownCommand("Watermill"),
+		env:     []string{"AMQP_URL=" + url},
+		broker:  true,
+		send: func(_ context.Context, order string) error {
+			return publisher.Publish("orders", message.NewMessage(order, []byte(order)))
+		},
+	}
+}
+
+func kafkaSource(t *testing.T, _ *carrier) source {
+	program := filepath.Join(t.TempDir(), "kafka")
+	command(t, exec.Command("go", "build", "-C", "../../examples/kafka", "-trimpath", "-o", program))
+	address := startKafka(t)
+	client, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.DefaultProduceTopic("orders"))
+	check(t, err)
+	t.Cleanup(client.Close)
+	return source{
+		command: []string{program},
+		env:     []string{"KAFKA_BROKERS=" + address},
+		broker:  true,
+		send: func(ctx context.Context, order string) error {
+			return client.ProduceSync(ctx, kgo.KeyStringRecord(order, order)).FirstErr()
+		},
+	}
+}
