@@ -39,6 +39,14 @@ func (n *Node) openMembers() {
 	n.members = members.New(cfg)
 }
 
+// storedMembers returns the function for protocol.Config.Members, which is made before the members are loaded.
+func (n *Node) storedMembers() func() statedir.List {
+	if !n.hasClusterID() {
+		return nil
+	}
+	return func() statedir.List { return n.members.List() }
+}
+
 // isMemberAt reports whether a stored member has the address.
 func (n *Node) isMemberAt(a netip.Addr) bool {
 	return n.hasClusterID() && slices.ContainsFunc(n.members.List().Members, func(m statedir.Member) bool {

@@ -30,6 +30,16 @@ type Conn interface {
 	Run(ctx context.Context, fn func(b []byte, from netip.AddrPort, multicast bool)) error
 }
 
+// memberList is a Conn that knows who belongs to its cluster. Another cluster with the same name, and even the same
+// key, may share the multicast group. So a Service ignores the multicast packets of those who are not on the list,
+// until a valid packet has come from the same instance by unicast.
+type memberList interface {
+	// IsMember reports whether p comes from a known member, whatever its address is now.
+	IsMember(p *heartbeat.Packet) bool
+	// HasAddress reports whether a member is expected at a. That is all there is to judge an unreadable packet by.
+	HasAddress(a netip.Addr) bool
+}
+
 // Codec decodes a received packet into p, which it overwrites. A Service never calls it from two
 // goroutines at once.
 type Codec interface {
@@ -62,10 +72,11 @@ type Received struct {
 
 // Service receives packets and passes on the valid ones. Its methods are safe for concurrent use.
 type Service struct {
-	cfg    Config
-	out    chan Received
-	counts [causes]atomic.Uint64
-	taken  atomic.Uint64
+	cfg     Config
+	members memberList // nil if everybody in the multicast group may belong to the cluster
+	out     chan Received
+	counts  [causes]atomic.Uint64
+	taken   atomic.Uint64
 
 	mu      sync.Mutex                                   // guards the fields below, because a goroutine for each socket uses them
 	scratch heartbeat.Packet                             // reused for each packet, so that a dropped packet costs no allocation
@@ -81,8 +92,9 @@ func New(cfg Config) (*Service, error) {
 		return nil, errors.New("listen: Conn, Codec and Self must be set, and Buffer must not be negative")
 	}
 	seen, _ := simplelru.NewLRU[heartbeat.InstanceID, uint64](maxSeen, nil) // this fails only if the size is not positive
+	members, _ := cfg.Conn.(memberList)
 	return &Service{
-		cfg: cfg, out: make(chan Received, cmp.Or(cfg.Buffer, 256)), seen: seen,
+		cfg: cfg, members: members, out: make(chan Received, cmp.Or(cfg.Buffer, 256)), seen: seen,
 		floods: floods{seed: maphash.MakeSeed(), buckets: make([]bucket, 256)},
 	}, nil
 }
@@ -119,8 +131,12 @@ func (s *Service) accept(b []byte, from netip.AddrPort, multicast bool) (c Cause
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := &s.scratch
+	membersOnly := multicast && s.members != nil
 	if err := s.cfg.Codec.Open(b, p); err != nil {
 		c := causeOf(err)
+		if membersOnly && !s.members.HasAddress(from.Addr()) {
+			return s.drop(Cluster, from)
+		}
 		if c == Key || c == Unsigned || c == Forged {
 			s.heard.stranger, s.heard.from = time.Now(), from.Addr()
 		}
@@ -134,6 +150,9 @@ func (s *Service) accept(b []byte, from netip.AddrPort, multicast bool) (c Cause
 	}
 	if p.Instance == s.cfg.Self {
 		return s.drop(Own, from)
+	}
+	if membersOnly && !s.seen.Contains(p.Instance) && !s.members.IsMember(p) {
+		return s.drop(Cluster, from)
 	}
 	if multicast {
 		s.heard.group = time.Now()

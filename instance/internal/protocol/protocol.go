@@ -20,6 +20,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
 	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
 	"github.com/interlok-ha/interlok-ha/internal/mcast"
+	"github.com/interlok-ha/interlok-ha/internal/statedir"
 	"github.com/interlok-ha/interlok-ha/listen"
 )
 
@@ -33,6 +34,8 @@ type Config struct {
 	Election func() election.Config // returns the configuration of the election, if one is held
 	View     func() (election.View, error)
 	Tell     func(election.Input)
+	// Members returns the stored members. It is nil unless the cluster has an id.
+	Members func() statedir.List
 }
 
 // New returns the protocol that the settings choose. It opens nothing yet.

@@ -1,0 +1,109 @@
+package protocol
+
+import (
+	"context"
+	"net/netip"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/statedir"
+	"github.com/interlok-ha/interlok-ha/listen"
+)
+
+// datagram is a heartbeat of the node "b".
+type datagram struct {
+	from      string
+	mark      uint16
+	key       byte
+	multicast bool
+}
+
+// playedConn delivers its datagrams, all of one process, and returns.
+type playedConn []datagram
+
+func (c playedConn) Run(_ context.Context, receive func([]byte, netip.AddrPort, bool)) error {
+	for i, d := range c {
+		codec, err := heartbeat.NewCodec("orders", 0, heartbeat.Key{d.key})
+		if err != nil {
+			return err
+		}
+		b, err := codec.Seal(nil, &heartbeat.Packet{
+			Kind: heartbeat.KindHeartbeat, State: heartbeat.StateSlave, Delay: time.Second, Retries: 5,
+			Instance: heartbeat.InstanceID{2}, Seq: uint64(i + 1), Name: "b", Node: heartbeat.NewNodeID("orders", "b"),
+			Traits: heartbeat.TraitVoters, Mark: d.mark,
+		})
+		if err != nil {
+			return err
+		}
+		receive(b, netip.AddrPortFrom(netip.MustParseAddr(d.from), 2710), d.multicast)
+	}
+	return nil
+}
+
+func TestListedClusterIgnoresNeighbours(t *testing.T) {
+	const (
+		listed, stored, elsewhere = "192.0.2.1", "192.0.2.2", "192.0.2.9"
+		member, other             = 7, 8 // marks
+		key, wrongKey             = 1, 2
+	)
+	node := heartbeat.NewNodeID("orders", "b")
+	members := statedir.List{Members: []statedir.Member{{
+		ID:   heartbeat.Machine{Node: [4]byte(node[:4]), Mark: member},
+		Addr: netip.MustParseAddrPort(stored + ":2710"),
+	}}}
+	for name, tt := range map[string]struct {
+		sent     playedConn
+		accepted uint64
+		alarm    bool
+	}{
+		"a neighbour with a member's name":   {playedConn{{elsewhere, other, key, true}}, 0, false},
+		"a neighbour at a member's address":  {playedConn{{stored, other, key, true}}, 0, false},
+		"a neighbour with another key":       {playedConn{{elsewhere, other, wrongKey, true}}, 0, false},
+		"a member at a new address":          {playedConn{{elsewhere, member, key, true}}, 1, false},
+		"a new machine with the wrong key":   {playedConn{{elsewhere, other, wrongKey, false}}, 0, true},
+		"a listed peer with the wrong key":   {playedConn{{listed, other, wrongKey, true}}, 0, true},
+		"a stored member with the wrong key": {playedConn{{stored, member, wrongKey, true}}, 0, true},
+		"a new machine, first by unicast": {
+			playedConn{{elsewhere, other, key, false}, {elsewhere, other, key, true}}, 2, false,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			codec, err := heartbeat.NewCodec("orders", 0, heartbeat.Key{key})
+			if err != nil {
+				t.Fatal(err)
+			}
+			conn := listedConn{
+				Conn:    tt.sent,
+				members: func() statedir.List { return members },
+				peers:   func() []netip.AddrPort { return []netip.AddrPort{netip.MustParseAddrPort(listed + ":2710")} },
+			}
+			s, err := listen.New(listen.Config{Conn: conn, Codec: codec, Self: heartbeat.InstanceID{1}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := s.Run(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			if alarm := s.Heard().Stranger < time.Hour; s.Accepted() != tt.accepted || alarm != tt.alarm {
+				t.Errorf("%d packets accepted, alarm %v; want %d, %v", s.Accepted(), alarm, tt.accepted, tt.alarm)
+			}
+		})
+	}
+}
+
+func TestOnlyPeersAndIDTogetherScreenMulticast(t *testing.T) {
+	for _, hasID := range []bool{true, false} {
+		for _, peers := range []int{0, 1} {
+			p := &elections{cfg: Config{Settings: new(config.Settings)}}
+			p.cfg.Settings.Network.Peers = make([]config.Peer, peers)
+			if hasID {
+				p.cfg.Members = func() statedir.List { return statedir.List{} }
+			}
+			if _, screens := p.screened().(listedConn); screens != (hasID && peers > 0) {
+				t.Errorf("id %v, %d peers: screens %v", hasID, peers, screens)
+			}
+		}
+	}
+}
