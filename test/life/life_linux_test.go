@@ -36,7 +36,7 @@ var fixed = []string{
 	"three init python: kill-instance; switchover; join-firewalled; reinstall-two; rename-at-boot",
 	"witness released workflows: removed-returns; upgrade-in-place",
 	"three guide: guide-add; guide-leave; guide-replace; guide-grow",
-	"witness init evicts: repair",
+	"witness init evicts: repair; stop-all; restart-empty",
 	"no-quorum peers async: reject/93",
 }
 

@@ -28,19 +28,21 @@ func (p procedure) fits(s plan) bool {
 	return (p.needs == "" || s.has(p.needs)) && !s.hasAny(p.excludes)
 }
 
-// A person waits between two machines as the manual says. An orchestrator waits only for /readyz. With a list of
-// peers that init has not written, the machines stay. A host with systemd boots slowly, and its disk cannot be copied.
+// A script waits between two machines only for status --exit-code, and an orchestrator only for /readyz. A person reads
+// the status, because some changes raise a problem until they are complete. With a list of peers that init has not
+// written, the machines stay. A host with systemd boots slowly, and its disk cannot be copied.
 // The copy of a container's volume is the same member. The oldest release has no init, and runs no workflows.
 var procedures = map[string]procedure{
 	"switchover":         {do: (*life).switchover},
 	"drain":              {do: (*life).drain},
-	"restart":            {do: rolling((*life).person, func(*life, *host) {})},
+	"restart":            {do: rolling((*life).script, func(*life, *host) {})},
 	"restart-readyz":     {do: rolling((*life).orchestrator, func(*life, *host) {})},
-	"reboot":             {do: rolling((*life).person, (*life).reboot)},
+	"reboot":             {do: rolling((*life).script, (*life).reboot)},
 	"rename":             {do: rolling((*life).person, (*life).rename), excludes: "readme"},
 	"containers":         {do: rolling((*life).orchestrator, (*life).recreate), excludes: "readme unit"},
 	"containers-booted":  {do: allAtOnce((*life).recreateAfterBoot), excludes: "readme unit"},
-	"stop-all":           {do: allAtOnce((*life).reboot)},
+	"stop-all":           {do: (*life).stopTogether},
+	"restart-empty":      {do: (*life).restartEmpty, needs: "init", excludes: "unit"},
 	"upgrade":            {do: upgrade(old), excludes: "library"},
 	"upgrade-oldest":     {do: upgrade(oldest), excludes: "init library unit workflows"},
 	"upgrade-in-place":   {do: (*life).upgradeInMaintenance, excludes: "library"},
@@ -130,6 +132,74 @@ func (l *life) person(h *host) {
 		l.pause(3 * l.lease / 2) // earlier releases do not show when a restarted instance votes again
 	}
 }
+
+// script waits until status --exit-code succeeds, and goes on at once.
+func (l *life) script(h *host) {
+	l.await("back", func() string {
+		l.tidyUp()
+		if h.flaps { // the problem flapping outlasts its step, and the command fails for as long
+			l.person(h)
+			return ""
+		}
+		return unless(l.run(h, "status", "--exit-code"), "status --exit-code fails on %s: %s", h.name, l.problems())
+	})
+}
+
+// restartEmpty restarts a slave without its state. The master loses its power as soon as a script finds all in order,
+// and another machine has to take over.
+func (l *life) restartEmpty(*host) {
+	later := l.waiting // a further fault beside a lost disk and a dead master may cost the majority
+	l.waiting = nil
+	slave := l.target(1)
+	l.erase(slave)
+	for _, h := range l.from(slave) {
+		l.script(h)
+	}
+	master := l.target(0)
+	l.allowed++
+	heal := l.cutPower(master)
+	l.await("back", func() string {
+		return unless(l.master() != nil, "all were in order, and nobody replaces %s: %s", master.name, l.problems())
+	})
+	heal()
+	l.waiting = later
+}
+
+// stopTogether stops all instances at once, and starts them again. The service takes longer than a lease to stop.
+func (l *life) stopTogether(first *host) {
+	l.move("stop all")
+	l.planned = true
+	l.allowed += 2 // a successor may start the service before its own signal arrives
+	began, master := boottime.Now(), l.target(0)
+	logged := len(must(os.ReadFile(master.log.Name())))
+	thaw := faults["freeze-service"].begin(l, master)
+	for _, h := range l.from(first) {
+		h.wanted, h.shaky = false, true
+		h.signal(syscall.SIGTERM)
+	}
+	if l.pause(3 * l.lease / 2); thaw != nil {
+		thaw()
+	}
+	l.await("back", func() string {
+		running := slices.DeleteFunc(slices.Clone(l.hosts), func(h *host) bool { return h.instance == nil })
+		for _, h := range running {
+			if !h.answered { // systemd may still have been starting the process
+				h.signal(syscall.SIGTERM)
+			}
+		}
+		return unless(len(running) == 0, "not all have stopped: %s", l.problems())
+	})
+	if log := string(must(os.ReadFile(master.log.Name()))[logged:]); l.hits == 0 && strings.Contains(log, lostLease) {
+		l.failUnless(l.stalledSince(began), "calm", "%s lost its lease while its service stopped", master.name)
+	}
+	for _, h := range l.from(first) {
+		l.reboot(h)
+		l.start(h)
+	}
+}
+
+// lostLease is in the log of a master whose service was ended at once. Nobody is left to ask after a stop of all.
+const lostLease = "the lease ran out"
 
 // orchestrator waits until /readyz answers with 200. A witness is never ready, so a person looks after it.
 func (l *life) orchestrator(h *host) {
@@ -461,11 +531,16 @@ func (l *life) cloneWithName(*host) {
 // revert puts a machine back to a snapshot. The operator removes its state directory before the instance starts.
 func (l *life) revert(h *host) {
 	l.allowed++
+	l.erase(h)
+	l.person(h)
+}
+
+// erase resets a machine, whose instance then starts without its state directory.
+func (l *life) erase(h *host) {
 	l.crashed()
 	l.reboot(h)
 	check(os.RemoveAll(h.disk() + "/interlok-ha"))
 	l.erased = h.name
-	l.person(h)
 }
 
 // confirmFence follows the remedy of a master that does not run the fence command, because a new instance has the name
