@@ -114,15 +114,20 @@ func (a *app) runInstance(
 	workload.Slim()
 	go workload.ReapOrphans(running)
 	go a.notifySystemd(running, n.Status)
-	defer context.AfterFunc(ctx, func() { a.extendStop(stopTime(s, n.Status().Workload)) })()
+	defer context.AfterFunc(ctx, func() { a.extendStop(stopTime(s, n.Status())) })()
 	return n.Run(ctx)
 }
 
-// stopTime returns how long the instance may need to stop. w is nil if it has no command.
-func stopTime(s *config.Settings, w *admin.Workload) time.Duration {
+// stopTime returns how long the instance may need to stop.
+func stopTime(s *config.Settings, status admin.Status) time.Duration {
 	needed := 2*s.Workload.StopTimeout + systemd.StopTime(s) // it first waits for a successor, and then for steps
-	if w != nil && w.Declared != nil {
-		return needed + s.StopLimit() - s.Workload.StopTimeout
+	// A voter may wait for its master, and does not know whether the command there has declared its state.
+	awaitsMaster := status.Votes != nil && status.Instance.Role == admin.RoleSlave
+	if awaitsMaster {
+		needed += 2 * s.Down()
+	}
+	if w := status.Workload; awaitsMaster || w != nil && w.Declared != nil {
+		needed += s.StopLimit() - s.Workload.StopTimeout
 	}
 	return needed
 }
