@@ -12,6 +12,8 @@ import (
 	"github.com/cloudevents/sdk-go/v2/protocol"
 	cehttp "github.com/cloudevents/sdk-go/v2/protocol/http"
 
+	"github.com/interlok-ha/interlok-ha/internal/delivery/deliverytest"
+	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/profiler/profilertest"
 )
 
@@ -54,5 +56,14 @@ func TestCompletedIfTheSenderGetsAnACK(t *testing.T) {
 		if strings.HasSuffix(ends[0], "completed") != protocol.IsACK(got) {
 			t.Errorf("%v: the sender got %v, and the report is %q", result, got, ends)
 		}
+	}
+}
+
+func TestSenderRepeatsIfMastershipEndsBeforeTheCommit(t *testing.T) {
+	p, plugin := deliverytest.Listen(t, func() error { return deliverytest.ErrDeposed })
+	accept := func(context.Context, event.Event) protocol.Result { return nil }
+	got := send(t, Receiver(p.Workflow("orders", profiler.Once()), nil, accept))
+	if !protocol.ResultIs(got, cehttp.NewResult(503, "")) || !plugin.Declared("/shop|1").Repeats {
+		t.Errorf("got %v, and declared %+v", got, plugin.Declared("/shop|1"))
 	}
 }

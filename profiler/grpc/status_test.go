@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/interlok-ha/interlok-ha/internal/delivery/deliverytest"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/profiler/profilertest"
 )
@@ -112,4 +113,24 @@ func TestOnlyAnswerThatNobodyReceives(t *testing.T) {
 	}
 	profilertest.Equal(t, profilertest.Heard(t, p, &e),
 		"m1 orders completed", "m1 orders failed: rpc error: code = Canceled desc = context canceled")
+}
+
+func TestUnavailableIfMastershipEndsBeforeTheCommit(t *testing.T) {
+	for kind, serve := range servers {
+		var p *profiler.Profiler
+		p, plugin := deliverytest.Listen(t, func() error {
+			if p.Stats().Open > 0 {
+				t.Error("the commit does not include the end")
+			}
+			return deliverytest.ErrDeposed
+		})
+		for _, id := range []string{"new", "done"} {
+			err := serve(incoming(t, id), p.Workflow("orders", profiler.Once()), func(context.Context) error {
+				return nil
+			})
+			if status.Code(err) != codes.Unavailable || !plugin.Declared("new").Repeats {
+				t.Errorf("%s, %s: got %v, and declared %+v", kind, id, err, plugin.Declared("new"))
+			}
+		}
+	}
 }

@@ -1,0 +1,65 @@
+// Package deliverytest has a profiler for the tests of adapters, whose commits the test decides.
+package deliverytest
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/hidden"
+	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/profiler/profilertest"
+)
+
+// ErrDeposed is an error with which a commit can fail.
+var ErrDeposed = errors.New("mastership has ended")
+
+// Plugin records events and declarations. The only message that is done is the one with the id "done".
+type Plugin struct {
+	profilertest.Ear
+	hidden.Field[delivery.Store]
+
+	declared sync.Map // the last delivery.Source of each message, by its id
+}
+
+// Listen runs a profiler until the test ends. Each wait for a commit calls commit, and has its result.
+func Listen(t testing.TB, commit func() error) (*profiler.Profiler, *Plugin) {
+	t.Helper()
+	pl := &Plugin{Ear: profilertest.Ear{Done: "done"}}
+	*hidden.Of(pl) = store{plugin: pl, commit: commit}
+	p, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{pl}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var running sync.WaitGroup
+	running.Go(func() { _ = p.Run(t.Context()) })
+	t.Cleanup(running.Wait)
+	profilertest.Ends(t, p, &pl.Ear) // waits until Run has begun
+	return p, pl
+}
+
+// Declared returns what the adapter has declared about a message.
+func (pl *Plugin) Declared(id string) delivery.Source {
+	value, _ := pl.declared.Load(id)
+	source, _ := value.(delivery.Source)
+	return source
+}
+
+type store struct {
+	delivery.Store // nil, because the profiler calls none of the other methods
+
+	plugin *Plugin
+	commit func() error
+}
+
+func (s store) Completed(_, id, _ string) bool { return s.plugin.Seen(id) }
+
+func (s store) Declare(id string, _ uint32, source delivery.Source) {
+	s.plugin.declared.Store(id, source)
+}
+
+func (store) Term() uint64 { return 1 }
+
+func (s store) Commit(context.Context, uint64) error { return s.commit() }

@@ -1,0 +1,105 @@
+package watermill
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	wm "github.com/ThreeDotsLabs/watermill"
+	"github.com/ThreeDotsLabs/watermill/message"
+
+	"github.com/interlok-ha/interlok-ha/internal/delivery/deliverytest"
+	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/profiler/profilertest"
+)
+
+// single is a subscriber with one message.
+type single struct{ msg *message.Message }
+
+func (s single) Subscribe(ctx context.Context, _ string) (<-chan *message.Message, error) {
+	messages := make(chan *message.Message, 1)
+	messages <- s.msg
+	context.AfterFunc(ctx, func() { close(messages) })
+	return messages, nil
+}
+
+func (single) Close() error { return nil }
+
+// answer returns what the source of msg has got so far.
+func answer(msg *message.Message) string {
+	select {
+	case <-msg.Acked():
+		return "ack"
+	case <-msg.Nacked():
+		return "nack"
+	default:
+		return "no answer"
+	}
+}
+
+// route passes msg through a router, and returns when it is answered.
+func route(t *testing.T, msg *message.Message, pub message.Publisher, h message.HandlerFunc) {
+	t.Helper()
+	router, err := message.NewRouter(message.RouterConfig{}, wm.NopLogger{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	router.AddHandler("h", "in", single{msg}, "out", pub, h)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	go func() {
+		defer cancel()
+		select {
+		case <-msg.Acked():
+		case <-msg.Nacked():
+		case <-time.After(10 * time.Second):
+		}
+	}()
+	if err := router.Run(ctx); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestCommitBeforeTheAck(t *testing.T) {
+	consume := func(*message.Message) ([]*message.Message, error) { return nil, nil }
+	for _, tt := range []struct {
+		name, id   string
+		handler    message.HandlerFunc
+		publishers int // how often the publisher is decorated
+		want       string
+	}{
+		{"nothing returned", "1", consume, 0, "no answer, 0 open, 0 published"},
+		{"done before", "done", nil, 0, "no answer, 0 open, 0 published"},
+		{"with a Publisher", "1", forward, 1, "no answer, 0 open, 1 published"},
+		{"with two", "1", forward, 2, "no answer, 0 open, 1 published"},
+		{"without one", "1", forward, 0, "no answer, 1 open, 0 published"},
+	} {
+		for want, failure := range map[string]error{"ack": nil, "nack": deliverytest.ErrDeposed} {
+			t.Run(tt.name+", "+want, func(t *testing.T) {
+				msg, out, lastCommit := message.NewMessage(tt.id, nil), make(shelf, 1), "none"
+				var p *profiler.Profiler
+				p, plugin := deliverytest.Listen(t, func() error {
+					lastCommit = fmt.Sprintf("%s, %d open, %d published", answer(msg), p.Stats().Open, len(out))
+					if lastCommit != tt.want {
+						return nil
+					}
+					return failure
+				})
+				var pub message.Publisher = out
+				for range tt.publishers {
+					pub, _ = Publisher(p.Producer("publish", profiler.Fence()))(pub)
+				}
+				uuid := func(m *message.Message) string { return m.UUID }
+				route(t, msg, pub, Middleware(p.Workflow("orders", profiler.Once()), uuid)(tt.handler))
+				profilertest.Heard(t, p, &plugin.Ear)
+				if lastCommit != tt.want || answer(msg) != want || p.Stats().Late > 0 {
+					t.Errorf("the last commit had %s; then came %s, with %+v", lastCommit, answer(msg), p.Stats())
+				}
+				if tt.id != "done" && !plugin.Declared(tt.id).Repeats {
+					t.Error("the source is not declared to repeat")
+				}
+			})
+		}
+	}
+}
