@@ -325,6 +325,8 @@ func (f *flight) stop(e *profiler.Event) {
 		f.steps[i].Phase = e.Phase
 		if e.Phase == profiler.Completed {
 			f.addDigest(f.steps[i].digest)
+		} else {
+			f.markRetries(i)
 		}
 		f.trim()
 	default:

@@ -42,6 +42,16 @@ func (f *flight) overlap(order uint32) {
 	}
 }
 
+// markRetries marks the later calls of the producer that has failed at the given index. Their fences may have arrived
+// before that failure.
+func (f *flight) markRetries(failed int) {
+	for i := failed + 1; i < len(f.steps); i++ {
+		if s := &f.steps[i]; s.Publish() && s.Phase == profiler.Started && s.Name == f.steps[failed].Name {
+			s.repeats = true
+		}
+	}
+}
+
 // keepRepeat stores the mark of a step that has run, and is about to be removed.
 func (f *flight) keepRepeat(s *step) { f.notes().Repeated = withRepeat(f.notes().Repeated, s) }
 

@@ -79,6 +79,22 @@ func TestDev(t *testing.T) {
 		t.Errorf("the dashboard's link: %v, %v", resp, err)
 	}
 
+	fenced := `[{"id":"m","kind":"workflow","step":"w","phase":"started"},
+		{"id":"m","kind":"producer","step":"p","phase":"started","fence":true}]`
+	req, _ = http.NewRequestWithContext(t.Context(), http.MethodPost, address+"v1/steps", strings.NewReader(fenced))
+	req.Header.Set("Authorization", "Bearer "+token)
+	req.Header.Set("Content-Type", "application/json")
+	req.Close = true
+	if resp, err := http.DefaultClient.Do(req); err != nil || resp.Body.Close() != nil || resp.StatusCode != 200 {
+		t.Errorf("a fenced step: %v, %v", resp, err)
+	}
+	shop.expect(0, "DOUBT", "messages", "ls")
+	shop.expect(0, `"doubt": [`, "messages", "ls", "-o", "json")
+	shop.expect(0, "IN-FLIGHT", "messages", "workflows")
+	shop.expect(0, "o-17  running", "cache", "in-flight")
+	shop.expect(0, "", "messages", "ls", "--state", "repeated")
+	shop.expect(2, "is not known", "messages", "cancel", "--state", "repeated")
+
 	stopShop()
 	shop.expect(7, "o-17", "dev", "sh", "-c", "interlok-ha messages ls; exit 7")
 }

@@ -14,7 +14,7 @@ import (
 func (a *app) messagesWorkflowsCmd() *cobra.Command {
 	return a.instanceCommand(&cobra.Command{
 		Use:   "workflows",
-		Short: "Count the runs and messages of each workflow, and show its next due time",
+		Short: "Count the runs and messages of each workflow",
 		Long: `Count the runs of each workflow by phase and state, and show when its schedule
 is due next. The messages that hooks report count too, as IN-FLIGHT until they
 end. What has ended counts until the cache evicts it. An empty column is left

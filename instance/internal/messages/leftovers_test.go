@@ -1,0 +1,71 @@
+package messages
+
+import (
+	"maps"
+	"slices"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/profiler"
+)
+
+// leave begins a message with a producer in the given phase, or with none for 0.
+func (m *master) leave(id string, repeats bool, producer profiler.Phase) {
+	ctx, _ := delivery.New(m.t.Context(), delivery.Source{Repeats: repeats})
+	ctx, _ = m.profiler.Workflow("orders").Begin(ctx, id)
+	if producer != 0 {
+		if _, span := m.profiler.Producer("ship").Begin(ctx, ""); producer == profiler.Completed {
+			span.End(nil)
+		}
+	}
+	m.must(m.profiler.Flush(ctx))
+}
+
+func (m *master) listed(state string) (ids []string) {
+	for _, d := range m.List(m.t.Context(), admin.MessageQuery{State: state, Limit: 100}).Messages {
+		ids = append(ids, d.ID)
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+func TestOnlyLeftoversNeedNoOperator(t *testing.T) {
+	m := newMaster(t)
+	m.leave("unpublished", true, 0)
+	m.leave("published", true, profiler.Completed)
+	m.leave("doubt", true, profiler.Started)
+	m.leave("undeclared", false, 0)
+	m.cfg.Mirror.Ended()
+	problems := func() []string {
+		ids, _ := m.idle(new(hookKeys))
+		return slices.Sorted(maps.Keys(ids))
+	}
+	if got := problems(); !slices.Equal(got, []string{"doubt", "undeclared"}) {
+		t.Errorf("nobody takes up %q", got)
+	}
+	m.advises("unpublished", "if it still wants it")
+	m.cfg.TrustedSince = func() uint64 { return 2 }
+	if got := problems(); !slices.Contains(got, "unpublished") {
+		t.Errorf("although fences may be lost, nobody takes up only %q", got)
+	}
+}
+
+func TestLeftoversTakeHalfOfTheRoomAtMost(t *testing.T) {
+	m := newMaster(t)
+	m.leave("doubt", true, profiler.Started)
+	for _, id := range []string{"1", "2", "3"} {
+		m.leave(id, true, 0)
+	}
+	m.cfg.Mirror.Ended()
+	m.leave("running", true, 0)
+	for _, tt := range []struct{ room, failed int }{{6, 0}, {4, 1}, {0, 3}} {
+		(&Sweeper{Room: tt.room}).Sweep(t.Context(), m.API)
+		if got := m.listed(admin.MessageFailed); len(got) != tt.failed {
+			t.Errorf("with room for %d, %q have failed", tt.room, got)
+		}
+	}
+	if got := m.listed(admin.MessageInFlight); !slices.Equal(got, []string{"doubt", "running"}) {
+		t.Errorf("in flight are %q", got)
+	}
+}
