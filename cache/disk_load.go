@@ -59,7 +59,7 @@ func openDisk(c *Cache) (*disk, error) {
 	c.cfg.Log.Info().Int("entries", r.totals().entries).Uint64("epoch", r.lastTerm().Epoch).Uint64("record", r.log.last).
 		Stringer("took", time.Since(began).Round(time.Millisecond)).Msg("Read the copy of the cache that was kept on disk")
 	if d.loadedPos = r.pos(); err == nil {
-		d.logReader = &follower{c: c, pull: true, source: r, cursor: r.log.cursorAfter(r.log.last)}
+		d.logReader = &follower{c: c, kind: connDisk, source: r, cursor: r.log.cursorAfter(r.log.last)}
 		if syncFile(filepath.Join(d.dir, copyFileName)) == nil { // the last process may have died before it synced
 			d.syncedReplica, d.syncedUpTo = r, r.log.last
 		}

@@ -68,7 +68,7 @@ func (c *Cache) SetVoters(v Voters) {
 	for f := range c.followers {
 		f.complete = false
 		f.votes = 0
-		if !f.pull && !f.closed {
+		if f.kind == connSlave && !f.closed {
 			f.votes = v.Slaves[f.Instance]
 		}
 	}

@@ -20,7 +20,7 @@ import (
 func (c *master) updateMemoryLimit() {
 	c.sharedEntryLimit = c.cfg.entryLimit()
 	for f := range c.followers {
-		if f.memoryLimit > 0 && !f.pull {
+		if f.memoryLimit > 0 && f.kind == connSlave {
 			c.sharedEntryLimit = min(c.sharedEntryLimit, f.memoryLimit)
 		}
 	}

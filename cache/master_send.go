@@ -145,15 +145,16 @@ func (f *follower) nextFrame(pingDue, flush bool) (none outFrame) {
 	header := f.header[frame.HeaderSize:]
 	switch {
 	case count > 0:
-		if !f.pull || f.conn == nil && c.slavesInSync == 0 { // without slaves, the writes to the disk form the groups
+		// Without slaves, the writes to the disk form the groups.
+		if f.kind == connSlave || f.kind == connDisk && c.slavesInSync == 0 {
 			c.closeGroup(f.cursor.n)
 		}
-		if c.isBatching() && f.conn != nil {
+		if c.isBatching() && f.kind != connDisk {
 			c.disk.wake.notify()
 		}
 		l.put(header)
 		return outFrame{frame.Live, header[:recordsHeaderSize], b}
-	case f.pull:
+	case f.kind != connSlave:
 		return outFrame{kind: frame.End}
 	case !pingDue:
 		return none
@@ -176,7 +177,7 @@ func (f *follower) readAcks(r *frame.Reader) error {
 		c.mu.Unlock()
 	}()
 	// Time out if the slave sends nothing. A live slave acknowledges every ping, even on an idle stream.
-	if silence := c.idleTimeout(); !f.pull {
+	if silence := c.idleTimeout(); f.kind == connSlave {
 		r.Interval = silence / 10
 		r.Alive = func(now time.Time) error { return f.conn.SetReadDeadline(now.Add(silence + r.Interval)) }
 	}
@@ -223,7 +224,7 @@ func (f *follower) handleAck(n, clock, kept uint64) {
 	c := f.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if f.closed || f.pull || n < f.Acked || n > f.source.log.last {
+	if f.closed || f.kind != connSlave || n < f.Acked || n > f.source.log.last {
 		return
 	}
 	now := c.uptime()

@@ -26,14 +26,13 @@ func (f *follower) beginSnapshot(w *welcome, resumes bool) {
 
 // snapshotCursor is the progress of a snapshot that is being sent.
 type snapshotCursor struct {
-	begun        bool
-	orphans      []*orphan // entries of deposed masters that are still to be sent, including dropped ones
-	table        int       // index in replica.byIndex of the table that is being sent
-	slot         uint32    // slot of the next entry to send, in descending order; 0: the table is finished
-	lastWasLog   bool      // the last frame was from the log, so the next one is from the snapshot
-	resumes      bool      // the receiver first lists the entries that it already has
-	skip         skipList
-	isComparison bool // the receiver compares one cache with its own, and gets only the entries that differ
+	begun      bool
+	orphans    []*orphan // entries of deposed masters that are still to be sent, including dropped ones
+	table      int       // index in replica.byIndex of the table that is being sent
+	slot       uint32    // slot of the next entry to send, in descending order; 0: the table is finished
+	lastWasLog bool      // the last frame was from the log, so the next one is from the snapshot
+	resumes    bool      // the receiver first lists the entries that it already has
+	skip       skipList
 }
 
 // nextSnapshotFrame builds the next frame of a snapshot. Unreplicated writes of former masters (orphans) come
@@ -41,7 +40,7 @@ type snapshotCursor struct {
 // through the replication log.
 func (f *follower) nextSnapshotFrame() outFrame {
 	c, r, w := f.c, f.source, f.snapshot
-	b := f.snapshotBuf[:0]
+	b, isComparison := f.snapshotBuf[:0], f.kind == connComparison
 	put := func(n uint64, rec *record) (fits bool) {
 		if fits = len(b) == 0 || len(b)+8+rec.size() <= segmentSize; fits {
 			b = rec.append(binary.BigEndian.AppendUint64(b, n))
@@ -57,7 +56,7 @@ func (f *follower) nextSnapshotFrame() outFrame {
 			w.orphans = append(w.orphans, o)
 			c.yieldLock(uint32(len(w.orphans)))
 		}
-		if f.conn == nil { // the file on disk also gets entries of deposed masters that are not in the log yet
+		if f.kind == connDisk { // the file on disk also gets entries of deposed masters that are not in the log yet
 			w.orphans = slices.AppendSeq(w.orphans, maps.Values(c.pending))
 		}
 	}
@@ -76,14 +75,14 @@ func (f *follower) nextSnapshotFrame() outFrame {
 			continue
 		}
 		if w.slot == 0 {
-			if w.isComparison || w.table+1 >= len(r.byIndex) {
+			if isComparison || w.table+1 >= len(r.byIndex) {
 				break
 			}
 			w.table++
 			w.slot = r.byIndex[w.table].slots.end - 1
 			continue
 		}
-		if e := r.byIndex[w.table].slots.at(w.slot).e; e != nil && e.n != 0 && !w.skip.has(e, w.isComparison) {
+		if e := r.byIndex[w.table].slots.at(w.slot).e; e != nil && e.n != 0 && !w.skip.has(e, isComparison) {
 			rec := record{op: OpPut, cache: uint8(w.table), flags: boolByte(e.inFlight) * flagInFlight, created: e.created, key: bytesOf(e.key()), value: e.value()}
 			if !put(e.n, &rec) {
 				break

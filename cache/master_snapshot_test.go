@@ -25,9 +25,8 @@ func TestOrphanDroppedDuringSnapshot(t *testing.T) {
 	c.logOrphans(all)
 
 	c.mu.Unlock()
-	f := &follower{c: c, Follower: Follower{Instance: InstanceID{7}}, wake: newSignal()}
-	h := hello{mode: modeFollow, cluster: clusterTag(c.cfg.Cluster), instance: f.Instance, needsSnapshot: true}
-	w, err := c.handleHello(f, frame.Hello, h.marshal())
+	h := hello{mode: modeFollow, cluster: clusterTag(c.cfg.Cluster), instance: InstanceID{7}, needsSnapshot: true}
+	f, w, err := c.addFollower(nil, &h, connSlave)
 	c.mu.Lock()
 	delete(c.followers, f) // this test sends
 	if err != nil {

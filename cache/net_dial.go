@@ -184,20 +184,6 @@ func (c *Cache) sessionFor(ctx context.Context, s *session, addr netip.AddrPort)
 	return s, err
 }
 
-// serveCalls answers the calls on a connection, until that ends or is idle.
-func (c *Cache) serveCalls(ctx context.Context, conn *secure.Conn, r *frame.Reader) error {
-	for r.Limit = maxFrame; ; {
-		_ = conn.SetReadDeadline(time.Now().Add(answerTimeout))
-		kind, body, err := r.Next()
-		if err != nil || kind != frame.Call {
-			return io.EOF
-		}
-		if err := sendFrame(conn, frame.Answer, c.cfg.Serve(ctx, body)); err != nil {
-			return err
-		}
-	}
-}
-
 // Outdated returns the instances that run release 0.2.0 or an earlier one, as far as gossip has reached them.
 func (c *Cache) Outdated() (ids []InstanceID) {
 	for _, id := range c.gossip.Outdated() {

@@ -19,8 +19,13 @@ import (
 const (
 	streamMagic = "ILHC"
 	// maxFrame is the maximum size of a frame's body in bytes. The largest frame has a single record.
-	maxFrame        = recordHeaderSize + MaxKey + maxRecordValue + 256 + recordsHeaderSize
+	maxFrame   = recordHeaderSize + MaxKey + maxRecordValue + 256 + recordsHeaderSize
+	maxHello   = 16 << 10
+	maxWelcome = 64 << 10 // a welcome has the names of the caches, and the history of terms
+
 	protocolVersion = 1
+	maxEpoch        = 1<<63 - 1 // greatest epoch that is accepted, the same as in heartbeats
+	writeTimeout    = 10 * time.Second
 )
 
 // mode says what the instance that opens a stream requests.

@@ -64,16 +64,18 @@ type Version struct {
 	Sum uint32 `json:"sum"`
 }
 
-// beginComparison prepares stream f for a peer that wants to compare its copy of a cache with the local one. The
-// peer is not treated as a slave.
-func (c *master) beginComparison(f *follower, index uint64) (*welcome, error) {
-	r, marks := c.local, []digest{{}} // the digest of an empty cache, for a copy that does not have this cache
-	f.source, f.pull, f.cursor = r, true, r.log.cursorAfter(r.log.last)
+// beginComparison prepares f for a peer that compares its copy of the cache with this index, and returns the welcome.
+func (c *master) beginComparison(f *follower, index uint64) *welcome {
+	r := c.local
+	w := &welcome{instance: c.cfg.Instance, name: c.cfg.Name, term: r.lastTerm(), last: r.log.last, resumes: true}
+	w.digests = []digest{{}} // the digest of an empty cache, for a copy that does not have this cache
+	f.cursor = r.log.cursorAfter(r.log.last)
 	if index < uint64(len(r.byIndex)) {
 		t := r.byIndex[index]
-		f.snapshot, marks = &snapshotCursor{begun: true, table: int(index), slot: t.slots.end - 1, isComparison: true}, r.digestsOf(t)
+		f.snapshot = &snapshotCursor{begun: true, table: int(index), slot: t.slots.end - 1}
+		w.digests = r.digestsOf(t)
 	}
-	return &welcome{instance: c.cfg.Instance, name: c.cfg.Name, term: r.lastTerm(), last: r.log.last, resumes: true, digests: marks}, nil
+	return w
 }
 
 // Compare compares the copies of this cache on all instances that gossip knows. Each instance keeps its digest up to

@@ -222,10 +222,9 @@ func TestFollowersAreBounded(t *testing.T) {
 	a.promote(1)
 	c := a.Cache
 	comes := func(id int) (*follower, error) {
-		f := &follower{c: c, conn: secure.NewConn(&script{}, false), wake: newSignal()}
-		f.Instance = InstanceID{byte(id), byte(id >> 8), 1}
-		h := hello{mode: modeFollow, cluster: clusterTag(c.cfg.Cluster), instance: f.Instance}
-		_, err := c.handleHello(f, frame.Hello, h.marshal())
+		h := hello{mode: modeFollow, cluster: clusterTag(c.cfg.Cluster)}
+		h.instance = InstanceID{byte(id), byte(id >> 8), 1}
+		f, _, err := c.addFollower(secure.NewConn(&script{}, false), &h, connSlave)
 		return f, err
 	}
 	var all []*follower

@@ -26,9 +26,8 @@ func TestSnapshotThatComesTooLate(t *testing.T) {
 		},
 		"promised": func(a *instance) error {
 			by := InstanceID{9}
-			f := &follower{c: a.Cache, Follower: Follower{Instance: by}, pull: true, wake: newSignal()}
 			h := hello{mode: modePull, cluster: clusterTag(a.cfg.Cluster), instance: by, term: Reign{3, by}}
-			_, err := a.handleHello(f, frame.Hello, h.marshal())
+			f, _, err := a.addFollower(nil, &h, connNewMaster)
 			a.Cache.mu.Lock()
 			defer a.Cache.mu.Unlock()
 			delete(a.followers, f) // nobody is there

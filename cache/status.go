@@ -39,7 +39,7 @@ func (c *Cache) Status() Status {
 		})
 	}
 	for f := range c.followers {
-		if f.pull {
+		if f.kind != connSlave {
 			continue
 		}
 		slave := f.Follower

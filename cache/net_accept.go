@@ -1,0 +1,196 @@
+package cache
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
+)
+
+// connKind says who is at the other end of an incoming connection, and so what it gets.
+type connKind uint8
+
+const (
+	// These kinds receive records or entries, and each has a follower.
+	connSlave      connKind = iota // gets the log for as long as this instance is master, and acknowledges it
+	connNewMaster                  // gets the log up to now, before it begins its term
+	connComparison                 // gets the digests of one cache, and then the entries that differ
+	connDisk                       // is no connection, but this instance's file, which gets the log in the same frames
+
+	// These kinds only get answers.
+	connFileCheck // gets the result of checkFile
+	connQuestion  // gets what Config.Answer returns
+	connCalls     // gets what Config.Serve returns, for each frame.Call
+
+	connInvalid // has sent a hello that this instance cannot serve
+)
+
+// accept serves or refuses an incoming connection. start must run its argument on a new goroutine. A connection
+// beyond secure.MaxStrangers is refused without one, so that a burst cannot pile up goroutines and descriptors.
+func (c *Cache) accept(ctx context.Context, raw net.Conn, start func(func())) {
+	conn := secure.NewConn(raw, false)
+	end := func(err error) {
+		_ = conn.Close()
+		if ctx.Err() == nil {
+			c.rejectLog.reject(raw.RemoteAddr(), err)
+		}
+	}
+	if err := c.guard.Track(conn); err != nil {
+		end(err)
+		return
+	}
+	start(func() {
+		err := c.answerConn(ctx, conn)
+		if !c.guard.Forget(conn) {
+			err = secure.ErrCrowded
+		}
+		end(err)
+	})
+}
+
+// answerConn performs the handshake on an incoming connection, and then serves what the peer has requested in its
+// hello. It passes a gossip connection to memberlist instead, and waits until that is closed, so that the
+// connection keeps counting towards secure.MaxStrangers.
+func (c *Cache) answerConn(ctx context.Context, conn *secure.Conn) error {
+	_ = conn.SetDeadline(time.Now().Add(secure.StrangerTime))
+	first, err := conn.First()
+	if err != nil {
+		return err
+	}
+	switch first {
+	case secure.FirstStream, secure.FirstTLS:
+	case secure.FirstGossip:
+		_ = conn.SetDeadline(time.Time{})
+		return c.gossip.Serve(ctx, conn)
+	default:
+		return fmt.Errorf("%w: the connection starts with the unexpected byte %#02x", errMalformed, first)
+	}
+	if err := c.guard.Server(conn, first); err != nil {
+		return err
+	}
+	_ = conn.SetDeadline(time.Now().Add(secure.StrangerTime))
+	var magic [4]byte
+	if _, err := io.ReadFull(conn, magic[:]); err != nil {
+		return err
+	}
+	if string(magic[:]) != streamMagic {
+		return fmt.Errorf("%w: the stream starts with the unexpected bytes %q", errMalformed, magic)
+	}
+	r := frame.NewReader(conn, maxHello)
+	kind, body, err := r.Next()
+	if err != nil {
+		return err
+	}
+	if err := c.guard.Admit(conn); err != nil {
+		return err
+	}
+	if kind != frame.Hello {
+		return refuse(conn, fmt.Errorf("%w: the first frame is of kind %d, and not a hello", errMalformed, kind))
+	}
+	var h hello
+	if err := h.unmarshal(body); err != nil {
+		return refuse(conn, err)
+	}
+	switch k := c.connKindOf(&h, conn); k {
+	case connSlave, connNewMaster, connComparison:
+		return c.serveFollower(ctx, conn, r, &h, k)
+	default:
+		return c.serveRequest(ctx, conn, r, &h, k)
+	}
+}
+
+// connKindOf returns the kind of the connection on which a hello has arrived.
+func (c *Cache) connKindOf(h *hello, conn *secure.Conn) connKind {
+	switch {
+	case h.mode == modeFollow:
+		return connSlave
+	case h.mode == modePull && h.term.Instance == h.instance && h.term.Epoch <= maxEpoch:
+		return connNewMaster // an instance can only begin a term of its own
+	case h.mode == modeCompare && h.term.Instance.IsZero():
+		return connComparison
+	case h.mode == modeCompare:
+		return connFileCheck
+	case h.mode == modeAsk && c.cfg.Answer != nil:
+		return connQuestion
+	case h.mode == modeCall && c.cfg.Serve != nil && conn.Encrypted():
+		return connCalls
+	}
+	return connInvalid
+}
+
+// checkHello returns the reason to refuse a connection, or nil. The caller holds the mutex.
+func (c *master) checkHello(h *hello, kind connKind) error {
+	switch {
+	case h.cluster != clusterTag(c.cfg.Cluster):
+		return errCluster
+	case h.instance == c.cfg.Instance:
+		return errSelf
+	case c.closed || len(c.followers) >= maxFollowers:
+		return errBusy
+	case kind == connSlave && !c.isMaster:
+		return errNoMaster
+	case kind == connInvalid:
+		return errMalformed
+	}
+	return nil
+}
+
+// refuse sends the reason for a refusal to the peer, and returns it.
+func refuse(conn *secure.Conn, reason error) error {
+	_, _ = conn.Write(frame.New(frame.Refuse, []byte{refusalCode(reason)}))
+	return reason
+}
+
+// newWelcome describes this instance and its log, as the reply to a peer's hello. The caller holds the mutex.
+func (c *core) newWelcome() *welcome {
+	r := c.local
+	return &welcome{
+		instance: c.cfg.Instance,
+		name:     c.cfg.Name,
+		term:     r.lastTerm(),
+		last:     r.log.last,
+		now:      c.now(),
+		history:  r.terms,
+		inSync:   r.inSync,
+	}
+}
+
+// serveRequest serves a connection that gets only answers: a file check, a question, or calls.
+func (c *Cache) serveRequest(ctx context.Context, conn *secure.Conn, r *frame.Reader, h *hello, kind connKind) error {
+	c.mu.Lock()
+	w, err := c.newWelcome(), c.checkHello(h, kind)
+	c.mu.Unlock()
+	if err != nil {
+		return refuse(conn, err)
+	}
+	if kind == connFileCheck {
+		w.greeting = c.checkFile(ctx)
+		return sendFrame(conn, frame.Welcome, w.marshal())
+	}
+	if _, err := conn.Write(frame.New(frame.Welcome, w.marshal())); err != nil {
+		return err
+	}
+	if kind == connCalls {
+		return c.serveCalls(ctx, conn, r)
+	}
+	_, err = conn.Write(frame.New(frame.Answer, c.cfg.Answer()))
+	return err
+}
+
+// serveCalls answers the calls on a connection, until that ends or is idle.
+func (c *Cache) serveCalls(ctx context.Context, conn *secure.Conn, r *frame.Reader) error {
+	for r.Limit = maxFrame; ; {
+		_ = conn.SetReadDeadline(time.Now().Add(answerTimeout))
+		kind, body, err := r.Next()
+		if err != nil || kind != frame.Call {
+			return io.EOF
+		}
+		if err := sendFrame(conn, frame.Answer, c.cfg.Serve(ctx, body)); err != nil {
+			return err
+		}
+	}
+}
