@@ -1,0 +1,214 @@
+package cache
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/timing"
+)
+
+// put is one write of an entry, on its way through Named.write.
+type put struct {
+	key      string // awaitRoom may replace the key of a message by its side key
+	value    []byte
+	inFlight bool
+	waits    bool   // the caller waits for room, and in a synchronous cache for the commit
+	isSwap   bool   // the write takes place only if the entry has the value expected
+	expected []byte // nil: the entry must not exist
+
+	// Named.write sets the fields below.
+	isMessage bool   // the value is a message, in a cache that is also a map
+	now       int64  // time of the write, in ms on the log's clock
+	old       *entry // what the table has under the key; nil: nothing
+}
+
+// displacesMessage reports whether an entry of a map takes the key of a message, which then moves to its side key.
+func (p *put) displacesMessage(t *table) bool {
+	return t.maps != nil && p.old != nil && p.old.isMessage && !p.isMessage
+}
+
+// write stores an entry on the master, and returns the position of its record. If the caller has to wait for the
+// commit, write also returns the group to pass to awaitAcks.
+func (n *Named) write(ctx context.Context, p *put) (at Pos, g *commitGroup, err error) {
+	if err := p.checkSize(); err != nil {
+		return Pos{}, nil, err
+	}
+	c := &n.c.master
+	c.mu.Lock()
+	t, err := n.awaitRoom(ctx, p)
+	p.now = c.now() // read before the key is looked up, because reading the clock waits for pending memory accesses
+	if err == nil && p.waits {
+		err = c.checkLease(p.now) // a write that nobody waits for can be lost in any case, so it needs no lease
+	}
+	if err != nil {
+		c.mu.Unlock()
+		return Pos{}, nil, err
+	}
+	p.old = t.get(p.key)
+	if p.isSwap && !n.hasExpected(t, p) {
+		g = c.groupForFailedSwap(t, p.key)
+		c.mu.Unlock()
+		return Pos{}, nil, cmp.Or(c.awaitAcks(ctx, g, nil), ErrChanged)
+	}
+	if t.maps == nil {
+		at = c.applyPut(t, p)
+	} else if at, err = c.applyPutToMap(t, p); err != nil {
+		c.mu.Unlock()
+		return Pos{}, nil, err
+	}
+	overLimit := c.evictToLimits(t)
+	if p.waits {
+		c.wakeReaders()
+	} else {
+		c.wakeReadersSoon()
+	}
+	if p.waits && t.spec.Synchronous && at.N != 0 {
+		g = c.joinGroup(at.N)
+	}
+	slowed, acked := c.throttle(len(p.value))
+	if overLimit {
+		n.evictRest()
+	}
+	c.mu.Unlock()
+	if g == nil && slowed {
+		timing.Sleep(ctx, acked, maxThrottle*time.Duration(1+len(p.value)/throttleBytes))
+	}
+	return at, g, nil
+}
+
+func (p *put) checkSize() error {
+	if p.key == "" {
+		return ErrNoKey
+	}
+	if len(p.key) > MaxKey || len(p.value) > MaxValue {
+		return fmt.Errorf("%w: the limits are %d bytes for a key and %d for a value, but the key has %d and the value %d",
+			ErrTooLarge, MaxKey, MaxValue, len(p.key), len(p.value))
+	}
+	return nil
+}
+
+// awaitRoom returns the table for a put once that has room, and chooses the key of a message. A put that does not wait
+// gets an error instead. The caller holds the mutex, which is released during a wait.
+func (n *Named) awaitRoom(ctx context.Context, p *put) (*table, error) {
+	c := &n.c.master
+	t, err := n.writableTable()
+	if p.waits && c.hidden.first != nil {
+		t, err = n.awaitRoomToHide(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	p.isMessage = t.isMessage(p.key, p.value)
+	id := p.key
+	if p.isMessage && strings.HasSuffix(id, sideSuffix) { // an import brings the side key under which it was exported
+		id = t.maps.identify(n.name, p.key, p.value).id
+	}
+	for {
+		if p.isMessage {
+			p.key = t.messageKey(id)
+		}
+		if !p.inFlight {
+			return t, nil
+		}
+		full := t.checkRoom(c, p.key, len(p.value), 0, p.isMessage)
+		if full == nil || !p.waits {
+			return t, full
+		}
+		if err := c.awaitCondition(ctx, &c.roomFreed); err != nil {
+			return nil, errors.Join(full, err)
+		}
+		if t, err = n.writableTable(); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// hasExpected reports whether the table has the value that a swap expects.
+func (n *Named) hasExpected(t *table, p *put) bool {
+	hiddenFromMap := n.isMap && p.displacesMessage(t)
+	if p.old == nil || t.expired(p.old, p.now) || hiddenFromMap {
+		return p.expected == nil
+	}
+	return p.expected != nil && bytes.Equal(p.old.value(), p.expected)
+}
+
+// groupForFailedSwap returns the commit that a failed swap has to wait for, or nil. It waits if the value that it has
+// found is not committed, because that value may yet be undone.
+func (c *master) groupForFailedSwap(t *table, key string) *commitGroup {
+	inherited := c.hidesWrites(t) && !c.termCommitted()
+	if inherited || c.hidden.committedVersion(t, key) != nil {
+		return c.joinGroup(c.local.log.last)
+	}
+	return nil
+}
+
+// applyPut appends a put to the log, and stores it in the table. It returns the position of the record, or zero if the
+// cache does not replicate this put.
+func (c *master) applyPut(t *table, p *put) (at Pos) {
+	isUpdate := p.old != nil && !p.displacesMessage(t)
+	op, isLocal := OpPut, t.spec.LocalPuts
+	if isUpdate {
+		op, isLocal = OpUpdate, t.spec.LocalUpdates
+	}
+	if !isLocal {
+		r := record{op: op, cache: t.cacheIndex, created: p.now, key: bytesOf(p.key), value: p.value}
+		if p.inFlight {
+			r.flags = flagInFlight
+		}
+		c.local.saveDigests(c.local.log.last)
+		c.local.log.append(&r)
+		at = c.local.pos()
+	}
+	if p.waits && !isLocal && c.hidesWrites(t) {
+		c.hide(t, p.key, p.old, at.N, p.now)
+	} else if c.hidden.first != nil { // this write is visible at once, whatever came before it
+		delete(c.hidden.index(), hiddenKey{t, p.key})
+	}
+	inFlightBefore := t.inFlightMemory
+	finishes := isUpdate && p.old.inFlight && !p.inFlight
+	t.set(p.old, p.key, p.value, at.N, p.now, p.inFlight)
+	if finishes {
+		c.clearOrphans(t, p.key)
+	}
+	if t.inFlightMemory < inFlightBefore {
+		c.roomFreed.broadcast()
+	}
+	c.counters.Puts++
+	return at
+}
+
+// applyPutToMap is applyPut with the rules of [Maps]: entries and messages never replace each other, and the entries
+// have a limit of their own.
+func (c *master) applyPutToMap(t *table, p *put) (Pos, error) {
+	if p.isMessage {
+		if p.old != nil {
+			c.dropStaleSide(t, p.key)
+		}
+		return c.applyPut(t, p), nil
+	}
+	if err := c.checkMapRoom(t, p.old, p.key, len(p.value)); err != nil {
+		return Pos{}, err
+	}
+	if p.displacesMessage(t) {
+		c.moveAside(t, p.old)
+	}
+	at := c.applyPut(t, p)
+	if !t.forbidsEviction() {
+		c.evictFromMaps()
+	}
+	return at, nil
+}
+
+// evictRest goes on evicting after a put for which one batch was not enough. It releases the mutex between batches.
+func (n *Named) evictRest() {
+	c := &n.c.master
+	for more := true; more && c.writable; c.wakeReaders() {
+		c.yieldLock(0)
+		more = c.writable && c.evictToLimits(n.table())
+	}
+}
