@@ -1,36 +1,35 @@
 package cache
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"syscall"
 	"time"
-
-	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 )
 
 // Compaction needs room for a second copy of the entries. It begins early if the log is about to take that room, and
 // not at all without it. Whatever happens to cache.next, cache.copy stays in use.
 
 const (
-	measureInterval  = time.Second    // the volume is looked at this often, and after each maxReserve bytes of log
+	measureInterval  = time.Second    // the free room is measured this often, and after each maxReserve bytes of log
 	compactionMargin = 4 * maxReserve // room for the log that is written during a compaction
 )
 
-// compaction is what decides when the next one begins. Only the disk's writer uses it.
+// compaction has the facts that decide when the next compaction begins. Only the disk's writer uses it.
 type compaction struct {
-	measureAt               time.Duration // when the next survey is due
-	measuredSize            int64         // size of cache.copy at the last one
-	freeBytes, snapshotSize int64         // bytes that the volume has left, and that a snapshot takes
-	freeKnown               bool          // free is known
-	failure                 error         // of the last attempt
-	retryAt                 time.Duration
-	retryPause              time.Duration
+	measureAt    time.Duration // when the free room is measured next
+	measuredSize int64         // size of cache.copy at the last measurement
+	freeKnown    bool          // the system reports the free room of the volume
+	freeBytes    int64         // free room at the last measurement
+	snapshotSize int64         // about how many bytes a snapshot would have taken then
+	failure      error         // why the last compaction has failed; nil: it has not
+	retryAt      time.Duration // when a failed compaction is tried again
+	retryPause   time.Duration // doubles with each failure
 }
 
 // errLogFull means that a frame did not fit on the volume, and that cache.copy can be continued once there is room.
@@ -55,12 +54,13 @@ func (d *disk) measureRoom() {
 	p.freeBytes, p.freeKnown = d.freeRoom(d.dir)
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	const remedy = "the file grows until the volume is full: make room there, or remove entries"
 	switch p.snapshotSize = c.local.snapshotSize(); {
 	case p.freeKnown && p.freeBytes < p.wantedRoom():
-		d.warning = fmt.Sprintf("%s has %d MiB free, and needs %d MiB to compact the cache's file",
-			d.dir, p.freeBytes>>20, p.wantedRoom()>>20+1)
+		d.warning = fmt.Sprintf("%s has %d MiB free, and needs %d MiB to compact the cache's file; %s",
+			d.dir, p.freeBytes>>20, p.wantedRoom()>>20+1, remedy)
 	case p.failure != nil:
-		d.warning = fmt.Sprintf("the cache's file cannot be compacted (%v)", p.failure)
+		d.warning = fmt.Sprintf("the cache's file cannot be compacted (%v); %s", p.failure, remedy)
 	default:
 		d.warning = ""
 	}
@@ -99,8 +99,8 @@ func (d *disk) abandonNextOnError(err error) error {
 	return nil
 }
 
-// undoFailedWrite handles a failed write to cache.copy. If only room was lacking, it removes the part of the frame that was
-// written, and returns errLogFull. A new file would need far more room than the next frame does.
+// undoFailedWrite handles a failed write to cache.copy. If only room was lacking, it removes the part of the frame that
+// was written, and returns errLogFull. A new file would need far more room than the next frame does.
 func (d *disk) undoFailedWrite(err error) error {
 	if !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
 		return err
@@ -112,61 +112,48 @@ func (d *disk) undoFailedWrite(err error) error {
 	return fmt.Errorf("%w: %w", errLogFull, err)
 }
 
-// A durable instance reserves room at the end of cache.copy, because a sync is quicker if the size of the file stays
-// the same. The price is that a power cut can leave any sectors of the last frame unwritten, and not only its end.
+// A snapshot is complete only together with the records that are written meanwhile, and the disk reads those from the
+// log in memory. So a master makes its writers wait before they overtake the disk. A slave cannot do that without
+// falling out of sync. If the disk is overtaken all the same, it begins the snapshot anew, and the status warns.
 
-const (
-	// Room is reserved for framesReserved frames of the present size, and at least minReserve and at most maxReserve
-	// bytes. A commit waits while that room is written, and a whole MiB would take as long as eight small commits.
-	framesReserved = 128
-	minReserve     = 64 << 10
-	maxReserve     = 1 << 20
+// compactionPatience is how long writers wait for a disk that makes no progress. No write waits longer than that.
+const compactionPatience = 5 * time.Second
 
-	sectorSize = 512
-)
+const overtakenWarning = "the disk is too slow for the rate of changes, so the copy of the cache on it is out of " +
+	"date: write less, or move failover.state.dir to a faster disk"
 
-// zeros is one page, because the kernel may treat all pages of a larger write as dirty when one of them is.
-var zeros [4 << 10]byte
+// snapshotProgress is what writers and the status need to know of a snapshot that goes to the disk.
+type snapshotProgress struct {
+	reader     *follower     // reads the log for the snapshot; nil: no snapshot is being written
+	advancedAt time.Duration // when the disk began to write its present frame
+	overtaken  bool          // the log in memory has dropped records that a snapshot needed, and none is complete since
+}
 
-// reserveFor makes room for a frame of the given size.
-func (d *disk) reserveFor(size int) {
-	if end := d.size + int64(size); d.c.cfg.Durable && end > d.reservedSize {
-		d.reservedSize = end + min(max(minReserve, framesReserved*int64(size)), maxReserve)
-		reserve(d.file, d.size, d.reservedSize-d.size)
-		// Room that is only allocated changes the file's extents at its first write, and the sync waits for that.
-		// Large frames gain less than it costs to write the room twice.
-		for at := end; at < d.reservedSize && size < minReserve; at += int64(len(zeros)) {
-			if _, err := d.file.WriteAt(zeros[:], at); err != nil {
-				break // this only makes later syncs slower
-			}
-		}
+// noteSnapshotProgress wakes the writers that wait for the disk. reader is nil if they need not wait any more. The
+// caller holds the cache's mutex.
+func (d *disk) noteSnapshotProgress(reader *follower) {
+	if p := &d.progress; reader != nil || p.reader != nil {
+		p.reader, p.advancedAt = reader, d.c.uptime()
+		d.c.roomFreed.broadcast()
 	}
 }
 
-// isTornInReserve reports whether a copy that can be read up to the position loaded, and to the file offset at, ends
-// with a frame that a power cut has hit in reserved room. Such a frame was never acknowledged.
-func (d *disk) isTornInReserve(file *os.File, at int64, loaded Pos) bool {
-	v, ok := d.readMark(intactName)
-	if !ok || !v.Durable || loaded.Less(v.Pos) {
+// outrunsCompaction reports whether this master's disk writes a snapshot, and lags by three quarters of the log in
+// memory.
+func (c *master) outrunsCompaction() bool {
+	if c.disk == nil || c.disk.progress.reader == nil {
 		return false
 	}
-	const longest = frame.HeaderSize + maxFrame
-	rest, err := io.ReadAll(io.NewSectionReader(file, at, longest+maxReserve+1))
-	if err != nil || len(rest) > longest+maxReserve {
-		return false
+	reader, log := c.disk.progress.reader, &c.local.log
+	return c.writable && reader.source == c.local && log.memoryAfter(&reader.cursor) > log.limit/4*3
+}
+
+// awaitCompaction waits while outrunsCompaction is true, but not beyond compactionPatience or the end of ctx. The
+// caller holds the mutex, which is released meanwhile.
+func (c *master) awaitCompaction(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, c.disk.progress.advancedAt+compactionPatience-c.uptime())
+	defer cancel()
+	for ctx.Err() == nil && c.outrunsCompaction() {
+		_ = c.awaitCondition(ctx, &c.roomFreed) // the loop checks ctx
 	}
-	notZero := func(b byte) bool { return b != 0 }
-	for len(rest) > 0 && rest[len(rest)-1] == 0 {
-		rest = rest[:len(rest)-1]
-	}
-	if len(rest) > longest {
-		return false
-	}
-	for n := int(sectorSize - at%sectorSize); n < len(rest); n = sectorSize {
-		if !slices.ContainsFunc(rest[:n], notZero) {
-			return true // this sector was not written, and a later one was
-		}
-		rest = rest[n:]
-	}
-	return false
 }

@@ -283,34 +283,27 @@ func TestFullDisk(t *testing.T) {
 	}
 }
 
-// A disk that is slower than the puts is told of, and what it has of a copy that
-// cannot become whole takes no room.
+// A snapshot that the puts have overtaken begins anew, and what was written of it takes no room.
 func TestSlowDisk(t *testing.T) {
 	dir := t.TempDir()
 	a := notRun(t, dir)
 	a.local.log.limit = 1 << 20
 	a.promote(1)
-	for range 3 {
-		a.disk.retryAt = 0
-		a.Cache.mu.Lock()
-		_, err := a.disk.writeNextFrame(1)
-		a.Cache.mu.Unlock()
-		if err != nil {
-			t.Fatal(err)
-		}
-		for n := range 20 {
-			a.put(fmt.Sprint("k", n), strings.Repeat("v", 100<<10))
-		}
-		if a.disk.save(false); a.disk.lastError == "" {
-			t.Error("it wrote a log that is gone")
-		}
-		if _, err := os.Stat(filepath.Join(dir, nextFileName)); err == nil {
-			t.Error("half a copy is left")
-		}
+	var err error
+	if a.mu1(func(*replica) { _, err = a.disk.writeNextFrame(1) }); err != nil {
+		t.Fatal(err)
 	}
-	a.disk.save(true)
+	for n := range 20 {
+		a.put(fmt.Sprint("k", n), strings.Repeat("v", 100<<10))
+	}
+	if a.disk.save(true); a.disk.lastError != "" {
+		t.Errorf("the disk counts as broken: %s", a.disk.lastError)
+	}
+	if _, err := os.Stat(filepath.Join(dir, nextFileName)); err == nil {
+		t.Error("half a copy is left")
+	}
 	if r, err := a.disk.loadFile(filepath.Join(dir, copyFileName)); err != nil || sumsOf(r) != sumsOf(a.local) {
-		t.Errorf("then it is kept again: %v", err)
+		t.Errorf("the file differs from the copy in memory: %v", err)
 	}
 }
 

@@ -92,10 +92,13 @@ func (p *put) checkSize() error {
 	return nil
 }
 
-// awaitRoom returns the table for a put once that has room, and chooses the key of a message. A put that does not wait
-// gets an error instead. The caller holds the mutex, which is released during a wait.
+// awaitRoom returns the table for a put once that has room, and chooses the key of a message. If too much is in flight,
+// a put that does not wait gets an error. The caller holds the mutex, which is released during a wait.
 func (n *Named) awaitRoom(ctx context.Context, p *put) (*table, error) {
 	c := &n.c.master
+	if c.outrunsCompaction() {
+		c.awaitCompaction(ctx)
+	}
 	t, err := n.writableTable()
 	if p.waits && c.hidden.first != nil {
 		t, err = n.awaitRoomToHide(ctx)

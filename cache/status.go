@@ -30,6 +30,9 @@ func (c *Cache) Status() Status {
 	}
 	if c.disk != nil {
 		s.DiskFault, s.DiskWarning = c.disk.lastError, c.disk.warning
+		if c.disk.progress.overtaken {
+			s.DiskWarning = overtakenWarning
+		}
 	}
 	for _, t := range c.local.tables {
 		retention, forgets := t.retention(c.now())

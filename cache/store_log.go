@@ -14,6 +14,7 @@ const segmentSize = 256 << 10
 // without a lock.
 type segment struct {
 	first uint64 // number of the first record in this segment
+	start int64  // memory of all segments that the log has had before this one
 	count uint64
 	buf   []byte
 	next  *segment
@@ -43,7 +44,7 @@ func (l *memLog) segmentFor(size int) *segment {
 		s.buf = make([]byte, 0, max(size, segmentSize))
 	}
 	if l.newest != nil {
-		l.newest.next = s
+		l.newest.next, s.start = s, l.newest.start+int64(cap(l.newest.buf))
 	} else {
 		l.oldest = s
 	}
@@ -140,6 +141,18 @@ func (l *memLog) cursorAfter(n uint64) cursor {
 		c.bytesRead -= int64(len(s.buf))
 	}
 	return c
+}
+
+// memoryAfter returns the memory of the segments from that of the cursor to the newest. The log drops records that the
+// cursor has yet to read only when this exceeds its limit.
+func (l *memLog) memoryAfter(c *cursor) int64 {
+	switch {
+	case c.n == l.last:
+		return 0
+	case c.seg == nil: // the cursor was made when the log was empty
+		return l.memory
+	}
+	return l.newest.start + int64(cap(l.newest.buf)) - c.seg.start
 }
 
 // read returns the records from the cursor to the end of their segment, and moves the cursor past them. ok is

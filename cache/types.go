@@ -155,7 +155,7 @@ type Status struct {
 	RingBytes int64      // memory that the newest part of the log takes
 	DiskFault string     // error that keeps the copy from being written to disk; empty if there is none
 	Short     bool       // this slave has no copy, because the master's entries do not fit into Config.MaxBytes
-	// DiskWarning says why the file cannot be compacted, now or soon, although it can still be written.
+	// DiskWarning says why the file cannot be compacted, now or soon, although the disk works, and what to do.
 	DiskWarning string
 	// Stalled is for how long callers have waited on this master without any commit. It needs Config.Quorum.
 	Stalled  time.Duration

@@ -52,8 +52,7 @@ func (f *Facts) signOfMaster() string {
 func cacheNotKept(f *Facts, l *findings) {
 	l.add(f.Cache.DiskFault != "", admin.ProblemDisk, "",
 		"this copy of the cache is not kept on disk, and is lost if all instances stop: %s", f.Cache.DiskFault)
-	l.add(f.Cache.DiskWarning != "" && f.Cache.DiskFault == "", admin.ProblemDisk, "room",
-		"%s; the file grows until the volume is full: make room there, or remove entries", f.Cache.DiskWarning)
+	l.add(f.Cache.DiskWarning != "" && f.Cache.DiskFault == "", admin.ProblemDisk, "room", "%s", f.Cache.DiskWarning)
 }
 
 func inFlight(f *Facts, l *findings) {
