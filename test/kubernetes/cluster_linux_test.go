@@ -155,23 +155,16 @@ func (c *cluster) master(set string) (pod, node string) {
 
 func (c *cluster) network() string { return "/run/netns/" + c.namespaces + "-control" }
 
-// inNetwork calls open on a thread that is in the network of the control plane. The sockets that it opens stay there.
-func inNetwork[T any](c *cluster, open func() (T, error)) (socket T, err error) {
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		runtime.LockOSThread() // the thread ends with this goroutine
-		var network *os.File
-		if network, err = os.Open(c.network()); err != nil {
-			return
-		}
-		defer network.Close()
-		if err = unix.Setns(int(network.Fd()), unix.CLONE_NEWNET); err == nil {
-			socket, err = open()
-		}
-	}()
-	<-done
-	return socket, err
+// inNetwork calls open while its thread is in the network of the control plane. The sockets that it opens stay there.
+func inNetwork[T any](c *cluster, open func() (T, error)) (T, error) {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	own, control := must(os.Open("/proc/thread-self/ns/net")), must(os.Open(c.network()))
+	defer own.Close()
+	defer control.Close()
+	check(unix.Setns(int(control.Fd()), unix.CLONE_NEWNET))
+	defer func() { check(unix.Setns(int(own.Fd()), unix.CLONE_NEWNET)) }()
+	return open()
 }
 
 func (c *cluster) dial(ctx context.Context, network, address string) (net.Conn, error) {
