@@ -86,7 +86,7 @@ func (l *life) setUp() {
 	s := shapes[l.plan[0][0]]
 	l.lease, l.quorum, l.keys = lease, s.quorum, newKey()
 	if l.has("address") || l.has("unit") {
-		l.lease = max(lease, 3*time.Second) // the shortest lease that a floating address accepts
+		l.lease = max(lease, 3*time.Second) // systemd is slow, and the kernel removes an address in time
 	}
 	ms := l.lease.Milliseconds()
 	l.settings = map[string]any{

@@ -9,6 +9,7 @@
 //
 //	one     With a quorum two services never work at once, and tokens grow. A host on which both the instance and
 //	        its keeper are frozen is exempt, and so is a function of package ha whose process has stalled.
+//	        A unit has a timer, and no due time of it has two jobs.
 //	kept    Nothing acknowledged is lost, and the history of a register is linearizable. Where the manual allows a
 //	        loss with a warning, there is a warning. Each run of a workflow that was started ends, no completed
 //	        step runs again, and each due time of a schedule has one run.

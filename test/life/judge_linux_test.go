@@ -61,6 +61,7 @@ func (l *life) fail(check, format string, args ...any) {
 // watch is what the judge remembers.
 type watch struct {
 	runs         []run
+	jobs         []job
 	lastPut      time.Duration // time of the last acknowledged put
 	owedSince    time.Duration // fair time since which the service should work, and does not
 	lastStarved  time.Duration // fair time at which this machine or the judge last stalled
@@ -89,6 +90,7 @@ func (l *life) judge() {
 		l.lastStarved = fairNow()
 	}
 	l.judgeOne()
+	l.judgeJobs()
 	l.judgeBack()
 	l.judgeHonest()
 }
@@ -212,6 +214,8 @@ func (l *life) flaw() string {
 		return "puts or fenced messages are not acknowledged: " + l.problems()
 	case l.has("address") && !m.hasFloating():
 		return "the master lacks the floating address"
+	case l.has("unit") && len(l.jobs) == 0:
+		return "the timer has started no job"
 	}
 	for _, h := range l.hosts {
 		switch s := h.status; {

@@ -59,6 +59,7 @@ func (h *host) installUnits(variable string) {
 	m.Write(unitService, string(must(os.ReadFile(self))))
 	m.Write(units+"orders.service", "[Service]\nEnvironment="+variable+"\nExecStart="+unitService+" "+serviceVerb+"\n")
 	m.Write(units+secondUnit, "[Service]\nExecStart=/bin/sleep infinity\n")
+	h.installTimer(units)
 	m.Write(units+"systemd-networkd.service", "")
 	m.Write(units+"systemd-networkd-wait-online.service", "")
 	m.Write(units+"interlok-ha.service", strings.NewReplacer(

@@ -1,0 +1,82 @@
+package life
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/boottime"
+)
+
+// jobPeriod is the time between two due times of the timer that is a part of the service's unit. It divides a minute.
+const jobPeriod = 3 * time.Second
+
+// installTimer gives the service a timer that is active from the boot on, as an enabled one is before the set-up. Its
+// job notes when the timer has fired, but only once it is the cluster's. The random delay lets one due time fire at
+// different moments on different hosts.
+func (h *host) installTimer(units string) {
+	timer := fmt.Sprintf("[Unit]\nPartOf=%s\n[Timer]\nOnCalendar=*:*:0/%.0f\nAccuracySec=1ms\nRandomizedDelaySec=1s\n",
+		firstUnit, jobPeriod.Seconds())
+	h.machine.Write(units+"invoices.timer", timer)
+	h.machine.Write(units+"invoices.service", "[Unit]\nStartLimitIntervalSec=0\n[Service]\nType=oneshot\n"+
+		`ExecStart=/bin/sh -c '[ -z "$$CREDENTIALS_DIRECTORY" ] || echo $$TRIGGER_TIMER_REALTIME_USEC >>/run/jobs'`)
+	for _, unit := range []string{firstUnit, "timers.target"} {
+		h.machine.Write(units+unit+".d/invoices.conf", "[Unit]\nWants=invoices.timer\n")
+	}
+}
+
+// job is one start of the timer's job.
+type job struct {
+	host  *host
+	fired time.Time
+}
+
+// judgeJobs checks that no due time has two jobs. Earlier releases repeat jobs.
+func (l *life) judgeJobs() {
+	for _, h := range l.hosts {
+		if h.machine == nil || h.thread == nil {
+			continue
+		}
+		h.acknowledgeJobs()
+		text, _ := os.ReadFile(h.run + "/jobs") // there is none before the first job
+		for word := range strings.FieldsSeq(string(text)) {
+			j := job{h, time.UnixMicro(must(strconv.ParseInt(word, 10, 64)))}
+			if slices.Contains(l.jobs, j) {
+				continue
+			}
+			due := j.fired.Truncate(jobPeriod)
+			i := slices.IndexFunc(l.jobs, func(o job) bool { return o.fired.Truncate(jobPeriod).Equal(due) })
+			l.jobs = append(l.jobs, j)
+			l.note("job %d runs on %s", len(l.jobs), h.name)
+			if i >= 0 && l.quorum > 0 && h.program == l.program && !l.wasUnguarded(h, l.jobs[i].host) {
+				l.fail("one", "the job of %s ran on %s, and again on %s",
+					due.Format(time.TimeOnly), l.jobs[i].host.name, h.name)
+			}
+		}
+	}
+}
+
+// wasUnguarded reports whether nothing could stop the units of one of the hosts during the last due time.
+func (l *life) wasUnguarded(hosts ...*host) bool {
+	return slices.ContainsFunc(hosts, l.isUnguarded) || slices.ContainsFunc(l.unguarded, func(s stretch) bool {
+		return slices.Contains(hosts, s.host) && s.to > boottime.Now()-jobPeriod-l.lease
+	})
+}
+
+// acknowledgeJobs clears the report of a job that a fault has cut off. The report of a loss is left to tidyUp.
+func (h *host) acknowledgeJobs() {
+	if h.status == nil || slices.ContainsFunc(h.status.Problems, is(admin.ProblemEntriesLost)) {
+		return
+	}
+	isCut := func(p admin.Finding) bool { return p.Code == admin.ProblemUnit && strings.Contains(p.Text, "cut off") }
+	if slices.ContainsFunc(h.status.Problems, isCut) {
+		ctx, cancel := context.WithTimeout(context.Background(), longStall)
+		defer cancel()
+		_, _ = h.api().Acknowledge(ctx) // after an error the report stays, and the next call tries again
+	}
+}
