@@ -1,16 +1,29 @@
 #!/usr/bin/env bash
-# A floating address beside keepalived's: for how long a client that pings it gets
-# no answer, and whether it is on two machines meanwhile, when the master is lost in
-# several ways. Both have the timers that `init` writes for an address, 0.6 s × 5, and run in network namespaces.
+# A floating address beside keepalived's: for how long a client that pings it gets no answer, and for how long it is
+# on two machines, when the master is lost in several ways. Both have the timers that `init` writes, 0.2 s × 5, and run
+# in network namespaces. The script fails only after an error, if an address does not move, or if interlok-ha has it on
+# two machines although its instance or its keeper could act.
+#
+# FAULTS="stop cut" selects faults, RUNS=9 is the number of runs of each, and TOOLS=interlok_ha leaves keepalived out.
+# A run takes about 7 s, so all of them take a quarter of an hour.
 # Needs root, keepalived, iproute2 and ping (Debian: keepalived iproute2 iputils-ping).
 set -euo pipefail
 export LC_ALL=C # times have a decimal point
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 for tool in ip bridge keepalived ping; do command -v $tool >/dev/null || { echo "no $tool here" >&2; exit 1; }; done
+declare -A titles=(
+	[stop]="is stopped gracefully" [kill]="has its main process killed" [freeze]="has its main process frozen"
+	[kill-all]="has all its processes killed" [freeze-all]="has all its processes frozen" [cut]="is cut off" [die]=dies
+)
+faults=${FAULTS:-stop kill freeze kill-all freeze-all cut die}
+runs=${RUNS:-9}
+for fault in $faults; do
+	[ -n "${titles[$fault]:-}" ] || { echo "FAULTS has $fault; choose from ${!titles[*]}" >&2; exit 1; }
+done
+base=ilha-address-$$
 dir=$(mktemp -d)
 trap 'end; rm -rf "$dir"' EXIT
 CGO_ENABLED=0 go build -o "$dir/interlok-ha" ./cmd/interlok-ha
-base=ilha-address
 address=10.99.0.100
 
 space() { ip netns exec "$base-$1" "${@:2}"; }
@@ -33,6 +46,7 @@ network() {
 	local i
 	for i in 1 2 3 4; do
 		ip netns add $base-$i
+		ip -n $base-hub netns set $base-$i $i
 		space hub ip link add v$i type veth peer name eth0 netns $base-$i
 		space hub ip link set v$i master br0 up
 		space $i ip link set lo up
@@ -47,7 +61,7 @@ interlok_ha() { # the third is a witness
 	[ "$1" != 3 ] || candidate=false
 	mkdir -p "$dir/run$1"
 	XDG_RUNTIME_DIR=$dir/run$1 space $1 "$dir/interlok-ha" run --name n$1 --set failover.state.dir="$(mktemp -d -p "$dir")" \
-		--set failover.delay=600 --set failover.retries=5 --set failover.cache.commit=disk \
+		--set failover.delay=200 --set failover.retries=5 --set failover.cache.commit=disk \
 		--set failover.quorum=2 --set failover.candidate=$candidate \
 		--set failover.address=$address/24@eth0 -- sleep infinity
 }
@@ -56,63 +70,95 @@ interlok_ha() { # the third is a witness
 keepalived_() {
 	[ "$1" != 3 ] || return 0
 	printf '%s\n' "global_defs { router_id n$1" 'vrrp_version 3 }' 'vrrp_instance A { state BACKUP' 'interface eth0' 'virtual_router_id 51' \
-		"priority $((252 + $1))" 'advert_int 0.6' 'down_timer_adverts 5' 'nopreempt' \
+		"priority $((252 + $1))" 'advert_int 0.2' 'down_timer_adverts 5' 'nopreempt' \
 		"virtual_ipaddress { $address/24 } }" >"$dir/$1.conf"
 	rm -f "$dir/$1.pid" "$dir/$1.vrrp" # with those of the last trial it may refuse to start
 	space $1 keepalived --dont-fork --log-console --vrrp -f "$dir/$1.conf" -p "$dir/$1.pid" -r "$dir/$1.vrrp"
 }
 
-has() { space $1 ip -o addr show dev eth0 | grep -q "$address/"; }
+has() { [[ $(space $1 ip -o addr show dev eth0) = *" $address/"* ]]; }
 
-lose() { # the master $1 in the way $2; the first process in its namespace is the node
+lose() { # the master $1 by the fault $2; the first process in its namespace is the main one
 	local all first
 	all=$(ip netns pids $base-$1)
 	first=$(sort -n <<<"$all" | head -n 1)
 	case $2 in
-	"stopped gracefully") kill -TERM $first ;;
-	"main process killed") kill -9 $first ;;
-	"all its processes killed") kill -STOP $all && kill -9 $all ;;
-	"all its processes frozen") kill -STOP $all ;;
-	"cut off") space hub bridge link set dev v$1 state 0 ;;
+	stop) kill -TERM $first ;;
+	kill) kill -9 $first ;;
+	freeze) kill -STOP $first ;;
+	kill-all) kill -STOP $all && kill -9 $all ;;
+	freeze-all) kill -STOP $all ;;
+	cut) space hub bridge link set dev v$1 state 0 ;;
+	die) space hub bridge link set dev v$1 state 0 && kill -STOP $all && kill -9 $all ;;
 	esac
 }
 
-# trial WHO WAY RUN prints the longest time without an answer, and whether two machines had the address.
+fail() { { echo "$1"; tail -n 20 "$dir"/log?; } >&2; exit 1; }
+
+# silence prints the longest time in ms without an answer. The present counts as one, so that an endless outage is seen.
+silence() {
+	awk -F'[][]' -v now="$EPOCHREALTIME" '
+		function answer(at) { if (last && at - last > gap) gap = at - last; last = at }
+		/bytes from/ { answer($2) }
+		END { if (!last) exit 1; answer(now); printf "%.0f", 1000 * gap }' "$dir/ping"
+}
+
+# overlap prints for how many ms the old master $1 has kept the address after the new one got it, or "stays".
+overlap() {
+	local added removed
+	added=$(grep -m 1 -F "[nsid $((3 - $1))]" < <(grep -F " $address/" "$dir/changes" | grep -v Deleted))
+	if has $1; then
+		echo stays
+		return
+	fi
+	removed=$(grep -F " $address/" "$dir/changes" | grep -F "[nsid $1]Deleted" | tail -n 1)
+	set -- $(($(date -d "${removed:1:26}" +%s%3N) - $(date -d "${added:1:26}" +%s%3N)))
+	echo $(($1 > 0 ? $1 : 0))
+}
+
+# trial TOOL FAULT RUN prints the results of silence and overlap.
 trial() {
-	local i master=1 both=no
+	local i master=1 gap both=0
 	network
 	for i in 1 2 3; do $1 $i >"$dir/log$i" 2>&1 & done
 	for i in $(seq 300); do
 		if has 1 || has 2; then break; fi
-		[ "$i" -lt 300 ] || { echo "no machine got the address:" && cat "$dir"/log? && exit 1; } >&2
+		[ "$i" -lt 300 ] || fail "no machine got the address"
 		sleep 0.1
 	done
-	space 4 ping -D -i 0.01 $address >"$dir/ping" 2>&1 &
-	sleep "2.$((100 + 120 * $3))" # the runs spread their faults over the time between two heartbeats
+	space hub ip -ts -o monitor address all-nsid >"$dir/changes" 2>&1 &
+	space 4 ping -D -i 0.002 $address >"$dir/ping" 2>&1 &
+	sleep "2.$((100 + 200 * $3 / runs))" # the runs spread their faults over the time between two heartbeats
 	for i in 1 2; do
-		[ -n "$(ip netns pids $base-$i)" ] || { echo "machine $i does not run:" && cat "$dir/log$i" && exit 1; } >&2
+		[ -n "$(ip netns pids $base-$i)" ] || fail "machine $i does not run"
 	done
 	has 1 || master=2
-	lose $master "$2"
-	for _ in $(seq 40); do
-		if has 1 && has 2 && has 1; then both=yes; fi
-		sleep 0.1
-	done
-	# The present time counts as an answer, so that an outage without an end is seen.
-	awk -F'[][]' -v now="$EPOCHREALTIME" -v both=$both '
-		function answer(at) { if (last && at - last > gap) gap = at - last; last = at }
-		/bytes from/ { answer($2) }
-		END { if (!last) { print "the address never answered" >"/dev/stderr"; exit 1 }
-			answer(now); printf "%.2f %s\n", gap, both }' "$dir/ping"
+	lose $master $2
+	sleep 2.5
+	gap=$(silence) || fail "the address never answered"
+	! grep -F "[nsid $((3 - master))]Deleted" "$dir/changes" | grep -F " $address/" >&2 ||
+		fail "$1: the new master has lost the address"
+	if has $((3 - master)); then
+		[ $2 = die ] || both=$(overlap $master) # the kernel of a dead machine would have no address
+	elif [ $1 = interlok_ha ] || [ $2 != freeze ]; then # the main process of keepalived only watches its child
+		fail "$1: the address has not moved after the fault $2"
+	fi
+	if [[ $1 = interlok_ha && ($both = stays || $both != 0 && $2 != *-all) ]]; then
+		fail "the address was on two machines after the fault $2: $both"
+	fi
+	echo "$gap $both"
 	{ end && wait; } 2>/dev/null
 }
 
-echo "| the master is | | no answer, 5 runs in s | runs with the address on two machines |"
-echo "|---|---|---|---|"
-for way in "stopped gracefully" "main process killed" "all its processes killed" "all its processes frozen" "cut off"; do
-	for who in interlok_ha keepalived_; do
-		for run in 1 2 3 4 5; do trial $who "$way" $run; done >"$dir/runs"
-		name=${who%_}
-		echo "| $way | ${name/_/-} | $(cut -d' ' -f1 "$dir/runs" | sort -n | xargs) | $(grep -c yes "$dir/runs") |"
+column() { cut -d' ' -f$1 "$dir/runs" | sort -n; }
+
+echo "| the master | | no answer, median in ms | all runs | on two machines, longest in ms |"
+echo "|---|---|---|---|---|"
+for fault in $faults; do
+	for tool in ${TOOLS:-interlok_ha keepalived_}; do
+		for run in $(seq "$runs"); do trial $tool $fault $run; done >"$dir/runs"
+		name=${tool%_}
+		both=$(grep -om 1 stays "$dir/runs" || column 2 | tail -n 1)
+		echo "| ${titles[$fault]} | ${name/_/-} | $(column 1 | sed -n $(((runs + 1) / 2))p) | $(column 1 | xargs) | $both |"
 	done
 done
