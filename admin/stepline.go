@@ -62,12 +62,14 @@ func parseLine(line []byte) (st streamed, err error) {
 			return st, usage(fmt.Sprintf("the flag %q is unknown", flag), "known are: w, f, a, o, r, c")
 		}
 	}
-	texts := [...]*string{&st.Kind, &st.Phase, &st.ID, &st.Step.Step, &st.Instance, &st.Error, &extras.Stamp}
-	for _, text := range texts {
-		if *text, err = unquote(next()); err != nil {
+	var texts [7]string
+	for i := range texts {
+		if texts[i], err = unquote(next()); err != nil {
 			return st, err
 		}
 	}
+	st.Kind, st.Phase, st.ID, st.Step.Step = texts[0], texts[1], texts[2], texts[3]
+	st.Instance, st.Error, extras.Stamp = texts[4], texts[5], texts[6]
 	if len(line) > 0 {
 		st.Payload, st.PayloadEncoding = string(line), inBase64
 	}

@@ -93,7 +93,7 @@ type Step struct {
 type hiddenExtras = hidden.Field[report.Extras]
 
 // extras returns the fields that only the adapters of package profiler send.
-func (s *Step) extras() *report.Extras { return hidden.Of(s) }
+func (s *Step) extras() *report.Extras { return hidden.In(&s.hiddenExtras) }
 
 // RawPayload returns the payload without encoding, or nil if there is none.
 func (s Step) RawPayload() ([]byte, error) {

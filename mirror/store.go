@@ -18,7 +18,7 @@ type (
 )
 
 // notes returns the fields of m that only this project's packages can read.
-func (m *Message) notes() *delivery.Notes { return hidden.Of(m) }
+func (m *Message) notes() *delivery.Notes { return hidden.In(&m.hiddenNotes) }
 
 // sources contains what adapters have declared about the messages that are being processed. Events have no room for it.
 type sources struct {

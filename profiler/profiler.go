@@ -87,6 +87,8 @@ type Profiler struct {
 	unnamed  atomic.Uint64 // how many workflows began without an id
 	payloads atomic.Uint64 // how many payloads were too long to be kept
 	prefix   string        // first part of the ids that are created for workflows without an id
+
+	drainsBegun, drainsDone atomic.Uint64 // count the calls of drain
 }
 
 // minBuffer is the smallest number of events that a shard can hold.
@@ -290,6 +292,7 @@ func (p *Profiler) collect(ctx context.Context) {
 // drain moves the buffered events of all shards to the plugins' queues. With closeShards, the shards accept
 // no further events.
 func (p *Profiler) drain(closeShards bool) {
+	defer p.drainsDone.Store(p.drainsBegun.Add(1))
 	for i := range p.shards {
 		sh := &p.shards[i]
 		events := sh.swapBuffers(closeShards)

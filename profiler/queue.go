@@ -28,6 +28,9 @@ type pluginQueue struct {
 	stuck     bool
 	behind    bool // whether Profiler.behind counts this queue, because it was full and is not emptied yet
 
+	// The plugin has processed the events of this many drains, and will have after its present batch.
+	processed, taken uint64
+
 	dropped, panics, stucks uint64
 }
 
@@ -182,6 +185,7 @@ func (q *pluginQueue) nextBatch() (batch []Event, lost uint64) {
 		q.behind = false
 		q.p.behind.Add(-1)
 	}
+	q.taken = q.p.drainsDone.Load()
 	q.busy, q.since = true, time.Since(q.p.base)
 	poke(q.room)
 	return batch, lost
@@ -219,7 +223,7 @@ func (q *pluginQueue) done(failure string) {
 		q.panics++
 		q.log(fmt.Sprintf("profiler: plugin %T %s", q.pl, failure))
 	}
-	q.busy, q.stuck = false, false
+	q.busy, q.stuck, q.processed = false, false, q.taken
 	clear(q.spare)
 	if cap(q.spare) > 2*q.limit {
 		q.spare = nil

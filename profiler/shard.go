@@ -25,9 +25,10 @@ type shard struct {
 	unstored bool              // false only if all messages in open are of workflows made with Stored
 	failed   map[string]uint16 // number of the last attempt for each failed message, by the message's id
 	reserved map[string]bool   // ids of messages that workflows made with Once are about to begin; true if another workflow began first
-	flight   uint32            // value of Event.Flight for the newest message
-	free     *run              // linked list of run structs that can be used again
-	room     chan struct{}     // closed when buf is emptied; nil: no goroutine waits for that
+	ends     recentEnds
+	flight   uint32        // value of Event.Flight for the newest message
+	free     *run          // linked list of run structs that can be used again
+	room     chan struct{} // closed when buf is emptied; nil: no goroutine waits for that
 
 	events, dropped, late, repeated, untold uint64
 

@@ -286,6 +286,7 @@ func (r *run) settle(phase Phase) Phase {
 	}
 	m.ended = true
 	delete(sh.open, m.id)
+	sh.noteEnd(m.id)
 	sh.p.open.Add(-1)
 	if phase == m.state && r.ev.Parent == 0 && r.ev.Step.kind == Workflow {
 		return 0

@@ -12,3 +12,6 @@ func (f *Field[T]) field() *T { return &f.value }
 
 // Of returns the address of the value in h.
 func Of[T any](h Holder[T]) *T { return h.field() }
+
+// In is like [Of], for the package that declares the struct. It does not move that struct to the heap.
+func In[T any](f *Field[T]) *T { return &f.value }

@@ -124,11 +124,12 @@ func (s *Tracker) Report(ctx context.Context, list []admin.Step) (a admin.StepsA
 			}
 		}
 	}()
-	for _, st := range list {
+	for i := range list {
+		st := &list[i]
 		if !s.cfg.Master() {
 			return a, s.notMaster(nil)
 		}
-		if (s.cfg.Block || beginsWorkflow(st)) && !s.cfg.Profiler.Room(st.ID) {
+		if (s.cfg.Block || beginsWorkflow(*st)) && !s.cfg.Profiler.Room(st.ID) {
 			return a, apierror.New(admin.KindBusy, "the buffer of hook events is full",
 				"send the rest a little later, see Retry-After")
 		}
@@ -164,7 +165,7 @@ func beginsWorkflow(st admin.Step) bool {
 }
 
 // record records the start or the end of one step or workflow.
-func (s *Tracker) record(ctx context.Context, st admin.Step, a *admin.StepsAnswer) error {
+func (s *Tracker) record(ctx context.Context, st *admin.Step, a *admin.StepsAnswer) error {
 	if st.Phase == report.Running {
 		return s.commitAll(ctx)
 	}
@@ -236,7 +237,7 @@ func (s *Tracker) inherit(id string) bool {
 // begin records the start of a message's workflow. If the message is redelivered before its old workflow has
 // ended, that workflow and its unfinished steps are recorded as failed. An unfinished producer step may have
 // published the message, so it is not recorded as failed.
-func (s *Tracker) begin(ctx context.Context, step *profiler.Step, name stepName, st admin.Step) error {
+func (s *Tracker) begin(ctx context.Context, step *profiler.Step, name stepName, st *admin.Step) error {
 	payload, err := st.RawPayload()
 	if err != nil {
 		return err
@@ -304,7 +305,7 @@ func (s *Tracker) begin(ctx context.Context, step *profiler.Step, name stepName,
 
 // end records the end of a message's workflow, and also its start if this instance never saw that. The start
 // is missing if an earlier master began the workflow, or if the program reports only ends.
-func (s *Tracker) end(ctx context.Context, step *profiler.Step, name stepName, st admin.Step) error {
+func (s *Tracker) end(ctx context.Context, step *profiler.Step, name stepName, st *admin.Step) error {
 	s.mu.Lock()
 	m := s.open[st.ID]
 	if m != nil && m.workflow == name {
@@ -330,12 +331,12 @@ func (s *Tracker) end(ctx context.Context, step *profiler.Step, name stepName, s
 // fence records that a step is about to publish a message, and waits until that record is replicated. After a
 // failover, the record shows the next master that the message may have been published.
 func (s *Tracker) fence(
-	ctx context.Context, step *profiler.Step, name stepName, m *openMessage, st admin.Step, a *admin.StepsAnswer,
+	ctx context.Context, step *profiler.Step, name stepName, m *openMessage, st *admin.Step, a *admin.StepsAnswer,
 ) error {
-	// The wait for replication uses the message's context, but must also end if the API request is canceled.
-	wait, stop := context.WithCancel(mirror.WithDigest(m.ctx, st.Digest))
-	defer stop()
-	defer context.AfterFunc(ctx, stop)()
+	var wait context.Context = during{m.ctx, ctx}
+	if st.Digest != "" {
+		wait = mirror.WithDigest(wait, st.Digest)
+	}
 	s.mu.Lock()
 	span, twice := m.steps[name]
 	s.mu.Unlock()
@@ -366,6 +367,25 @@ func (s *Tracker) fence(
 	}
 	a.Fence = fence
 	return nil
+}
+
+// during is the context of a fence. It has the values of the message's context, which never ends, and ends with the
+// request.
+type during struct {
+	context.Context
+	request context.Context
+}
+
+func (d during) Done() <-chan struct{} { return d.request.Done() }
+
+func (d during) Err() error { return d.request.Err() }
+
+// Value also asks the request, so that a context derived from d finds the one that cancels it, and needs no goroutine.
+func (d during) Value(key any) any {
+	if v := d.Context.Value(key); v != nil {
+		return v
+	}
+	return d.request.Value(key)
 }
 
 // fenceError converts the error of a failed fence to an API error with advice.
@@ -454,7 +474,7 @@ func (s *Tracker) step(name stepName) (*profiler.Step, error) {
 
 // cause returns the step's error, which is nil on success. It returns a pointer because [profiler.Span.End]
 // takes one.
-func cause(st admin.Step) *error {
+func cause(st *admin.Step) *error {
 	var err error
 	if st.Phase == admin.StepFailed {
 		err = errors.New(cmp.Or(st.Error, "failed, without a reason given"))

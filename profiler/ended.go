@@ -1,0 +1,47 @@
+package profiler
+
+import (
+	"context"
+	"hash/maphash"
+)
+
+// The duplicate check of Once asks the plugins, which receive the end of a message a little later. This file decides
+// whether the check has to wait for them. It rarely has to, and a wait wakes two other goroutines.
+
+// recentEnds has, for each hash of an id, the number of the drain that moves the latest end of such a message to the
+// plugins at the latest. Two ids with one hash cost only a needless wait.
+type recentEnds [256]uint64
+
+// endSlot returns the entry of sh.ends for an id. The low bits of the hash have chosen the shard.
+func (sh *shard) endSlot(id string) *uint64 { return &sh.ends[maphash.String(sh.p.seed, id)>>56] }
+
+// noteEnd records that a message has ended. The caller holds sh.mu until the event is in the buffer.
+func (sh *shard) noteEnd(id string) { *sh.endSlot(id) = sh.p.drainsBegun.Load() + 1 }
+
+// awaitEnd waits until each [Fencer] has processed the last end of the message with this id, if there was one.
+func (sh *shard) awaitEnd(ctx context.Context, id string) error {
+	p := sh.p
+	if p.state.Load() != running {
+		return ErrNotRunning
+	}
+	sh.mu.Lock()
+	drain := *sh.endSlot(id)
+	sh.mu.Unlock()
+	for _, q := range p.queues {
+		// The hooks themselves report to an instance in another process.
+		if _, remote := q.pl.(*failover); q.isFencer && !remote && !q.hasProcessed(drain) {
+			return p.flush(ctx, true)
+		}
+	}
+	return ctx.Err()
+}
+
+// hasProcessed reports whether the plugin has processed the events of all drains up to the one with this number.
+func (q *pluginQueue) hasProcessed(drain uint64) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if !q.busy && len(q.queue) == 0 {
+		return drain <= q.p.drainsDone.Load()
+	}
+	return drain <= q.processed
+}
