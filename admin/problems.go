@@ -244,9 +244,10 @@ var problemTable = []ProblemEntry{
 	},
 	{
 		Code: ProblemDisk,
-		Meaning: "The state directory is slow or cannot be written, the copy of the cache is not kept on disk, " +
-			"its file cannot be compacted, or a file with entries was set aside.",
-		Remedy: "Repair a disk that is full, read-only or too slow. Import a file that was set aside, and remove it.",
+		Meaning: "The state directory is slow, cannot be written, or would vanish with its container. Or the copy of " +
+			"the cache is not kept on disk, its file cannot be compacted, or a file with entries was set aside.",
+		Remedy: "Repair a disk that is full, read-only or too slow. Give a container a volume. Import a file that " +
+			"was set aside, and remove it.",
 		Manual: "cache.md#on-disk",
 	},
 	{

@@ -10,6 +10,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
+	"github.com/interlok-ha/interlok-ha/internal/volume"
 )
 
 // machine holds the results of watchMachine.
@@ -17,6 +18,8 @@ type machine struct {
 	disk  atomic.Pointer[string] // why the state directory cannot be written; nil if it can
 	hangs atomic.Bool            // whether a write to the state directory has not returned in time
 	full  atomic.Bool            // whether this machine has hardly any memory left
+
+	hasNoVolume atomic.Bool // see volume.IsMissing
 }
 
 const (
@@ -29,6 +32,7 @@ const (
 // watchMachine periodically tests whether the state directory can be written and whether this machine has
 // free memory, until ctx ends.
 func (n *Node) watchMachine(ctx context.Context) error {
+	n.checkVolume()
 	var writes async.Queue
 	async.Poll(ctx, lookAtMachine, func() bool {
 		info, _, _ := smallfile.Read("/proc/meminfo") // empty on systems other than Linux
@@ -53,6 +57,14 @@ func (n *Node) watchMachine(ctx context.Context) error {
 		return false
 	})
 	return nil
+}
+
+// checkVolume warns if the state would vanish with the container.
+func (n *Node) checkVolume() {
+	if volume.IsMissing(n.s) {
+		n.machine.hasNoVolume.Store(true)
+		n.o.Log.Warn().Msg("The state directory " + volume.Risk(n.s) + "; " + volume.Remedy)
+	}
 }
 
 // isFull reports whether less than 2% of memory and swap is free. info is the content of /proc/meminfo.

@@ -108,8 +108,8 @@ groups:
             The service does not work on the master: it fails, has passed no health check, has not called `interlok-ha wait`, or nothing runs in its `failover.workload.cgroup` after a minute. Or a slave cannot start its command, for example because the program is missing. Or the candidates differ in having a command, or in their units or floating addresses.
             Read the log of the instance that reports it, or give all candidates the same service.
             {{- else if eq $labels.code "disk" -}}
-            The state directory is slow or cannot be written, the copy of the cache is not kept on disk, its file cannot be compacted, or a file with entries was set aside.
-            Repair a disk that is full, read-only or too slow. Import a file that was set aside, and remove it.
+            The state directory is slow, cannot be written, or would vanish with its container. Or the copy of the cache is not kept on disk, its file cannot be compacted, or a file with entries was set aside.
+            Repair a disk that is full, read-only or too slow. Give a container a volume. Import a file that was set aside, and remove it.
             {{- else if eq $labels.code "memory" -}}
             This machine or its cgroup has no memory left, or too little for a copy of the cache, or the maps of a Go program were full in the last ten minutes.
             Add memory, or adjust `failover.cache.max.bytes`.

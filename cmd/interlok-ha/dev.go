@@ -23,10 +23,11 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/internal/volume"
 )
 
 // devFolder has the state of `dev`, in the folder of a project.
-const devFolder = ".interlok-ha"
+const devFolder = volume.DevFolder
 
 func (a *app) devCmd() *cobra.Command {
 	cmd := &cobra.Command{

@@ -31,6 +31,7 @@ type Facts struct {
 	Version   string
 	PID       int
 	Unnamed   bool // whether this instance votes in a container without failover.name
+	NoVolume  bool // whether its state would vanish with its container
 	Started   time.Time
 	RoleSince time.Time // when this instance last became, or stopped being, master
 

@@ -28,7 +28,7 @@ type Checks struct {
 var (
 	certainChecks = []check{
 		ownFault, fenceFails, noMajority, lostVote, isolated, stuckCache, producerWaits, entriesLost, notifyFailed,
-		stopTimedOut, unitFails, mapsAreFull, crashLoop, masterProblems, pausesAfterFailure,
+		stopTimedOut, unitFails, mapsAreFull, crashLoop, masterProblems, pausesAfterFailure, noVolume,
 	}
 	transientChecks = []check{
 		flapping, certificateEnds, otherVersion, idleCommand, notReady, cacheNotKept, inFlight, memory, setAside,

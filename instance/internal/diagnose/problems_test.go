@@ -304,6 +304,7 @@ var problemCases = []struct {
 	{"a unit does not stop", nil, func(f *Facts) { f.UnitProblems = []string{"x"} }, "unit x!", "x$"},
 	{"producers wait", asMaster, func(f *Facts) { f.ProducerWait = time.Minute }, "producer-waits!", "start a slave"},
 	{"a slow disk", nil, func(f *Facts) { f.SyncTime = 2 * time.Second }, "disk slow", "takes 2s"},
+	{"no volume", nil, func(f *Facts) { f.NoVolume = true }, "disk volume!", "set failover.state.dir"},
 	{"a full disk", nil, func(f *Facts) { f.DiskFault = "x" }, "disk disk", "cannot be written: x$"},
 	{"the cache is not kept", nil, func(f *Facts) { f.Cache.DiskFault = "x" }, "disk", ""},
 	{"set aside", nil, func(f *Facts) { f.SetAside = []string{"x"} }, "disk x", "import <x"},

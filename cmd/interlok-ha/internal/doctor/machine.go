@@ -19,6 +19,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/setup"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 	"github.com/interlok-ha/interlok-ha/internal/vip"
+	"github.com/interlok-ha/interlok-ha/internal/volume"
 )
 
 // checkCommand looks for the files of the command, which a slave would otherwise miss only when it takes over.
@@ -57,6 +58,8 @@ func (p Patient) checkDisk(cs *Checks) {
 	case err != nil:
 		cs.add(Failed, "disk", "make room or correct the owner, or "+other, "%s cannot be written: %v",
 			p.Settings.StateDir, err)
+	case volume.IsMissing(p.Settings):
+		cs.add(Failed, "disk", volume.Remedy, "%s", volume.Risk(p.Settings))
 	case inMemory(dir):
 		cs.add(Warning, "disk", other, "%s is in memory, so a reboot loses votes and cache", p.Settings.StateDir)
 	case took > p.Settings.Down()/4:

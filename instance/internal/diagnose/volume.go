@@ -1,0 +1,10 @@
+package diagnose
+
+import (
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/volume"
+)
+
+func noVolume(f *Facts, l *findings) {
+	l.add(f.NoVolume, admin.ProblemDisk, "volume", "%s: %s", volume.Risk(f.Settings), volume.Remedy)
+}
