@@ -19,7 +19,8 @@
 //     producer may have published or not ([Message.Doubt]), which only the receiver
 //     can tell. A completed producer has published ([Message.Published]), even if
 //     the workflow has not ended.
-//   - A message keeps its producers of earlier attempts until it is done.
+//   - A message keeps its producers of earlier attempts until it is done. It keeps the names of
+//     those that may have published twice for as long as it is stored.
 //   - If a workflow returned an error, panicked or called runtime.Goexit, its
 //     message has failed, and is not in flight. So a message that makes a master die
 //     of a panic does not do the same to the next one.

@@ -26,8 +26,10 @@
 //	defer span.End(&err)
 //
 // A message is in flight while its workflow runs. The other steps find the
-// message in the context, or by its id where no context is passed on. A step that
-// ends later than the workflow is ignored.
+// message in the context, or by its id where no context is passed on. A producer or
+// service whose argument has an id of its own, such as the parcel of an order, counts
+// for the workflow in the context too, unless that id names another open message. A
+// step that ends later than the workflow is ignored.
 //
 // # Events
 //
