@@ -62,23 +62,23 @@ func (s State) Downgraded() State {
 }
 
 // wasRenamed reports whether this start has found the directory under a new name, so that it may be a copy.
-func (m *Machine) wasRenamed() bool { return m.former != [4]byte{} }
+func (m *Machine) wasRenamed() bool { return m.formerNode != [4]byte{} }
 
 // noteRename notes that the directory of another peer has a new name, if p is the first packet of an instance that
 // says so. If that peer sends another packet, it is the original of a clone.
-func (m *membership) noteRename(pe *peer, p *heartbeat.Packet) {
-	if pe.Seq == 0 && p.Former != [4]byte{} {
+func (m *membership) noteRename(sender *peer, p *heartbeat.Packet) {
+	if sender.Seq == 0 && p.Former != [4]byte{} {
 		for _, q := range slices.Concat(m.peers, m.missing) {
 			q.renamed = q.renamed || q.seat().Node == p.Former
 		}
 	}
-	pe.renamed = false
+	sender.renamed = false
 }
 
-// twins returns the names of the running peers that have this instance's id under another name.
-func (m *membership) twins() (names []string) {
+// namesSharingID returns the names of the running peers that have this instance's id under another name.
+func (m *membership) namesSharingID() (names []string) {
 	for _, p := range m.peers {
-		if p.Node == m.cfg.Node && p.Name != m.cfg.Name && m.runsBeside(p) && !m.isRemoved(p.seat()) {
+		if p.Node == m.cfg.Node && p.Name != m.cfg.Name && m.runsConcurrently(p) && !m.isRemoved(p.seat()) {
 			names = append(names, p.Name)
 		}
 	}
@@ -95,47 +95,47 @@ func (m *Machine) findClone() (found string) {
 		return ""
 	}
 	for _, p := range m.peers {
-		if p.Node != m.cfg.Node || !m.runsBeside(p) || m.isRemoved(p.seat()) {
+		if p.Node != m.cfg.Node || !m.runsConcurrently(p) || m.isRemoved(p.seat()) {
 			continue
 		}
 		if p.Name != m.cfg.Name && len(m.cfg.Voters) == 0 && m.on(RuleSeparate) { // listed voters go by their names
-			m.separateFrom(p)
+			m.resolveSharedID(p)
 			continue
 		}
-		if !p.cloned {
-			p.cloned = true
-			m.event(Event{Type: EventClone, Peer: p.Instance, Name: p.Name, Detail: cloneText})
+		if !p.cloneReported {
+			p.cloneReported = true
+			m.emit(Event{Type: EventClone, Peer: p.Instance, Name: p.Name, Detail: cloneText})
 		}
 		if m.cfg.Quorum > 0 && p.State != heartbeat.StateFault && compareForSeat(p, m.self()) < 0 && m.on(RuleClone) {
 			if found = cloneText; p.Mark == m.disk.Mark { // the directory was copied
-				m.drawMark()
+				m.chooseNewMark()
 			}
 		}
 	}
 	return found
 }
 
-// runsBeside reports whether the peer p runs at the same time as this instance, and is not its predecessor, whose
+// runsConcurrently reports whether the peer p runs at the same time as this instance, and is not its predecessor, whose
 // last packets may arrive late. An acknowledged packet proves that. A peer that receives nothing takes longer.
-func (m *membership) runsBeside(p *peer) bool {
-	return m.confirmed(p) || m.sendsSteadily(p) && m.now-m.started >= 2*m.t.Delay
+func (m *membership) runsConcurrently(p *peer) bool {
+	return m.isConfirmed(p) || m.sendsSteadily(p) && m.now-m.started >= 2*m.t.Delay
 }
 
-// drawMark gives this directory a new mark. It comes from the random instance id, so that two copies of one directory
+// chooseNewMark gives this directory a new mark. It comes from the random instance id, so that two copies of one directory
 // draw different ones.
-func (m *leadership) drawMark() {
+func (m *leadership) chooseNewMark() {
 	const marks = heartbeat.Vacant - 1
 	mark := 1 + binary.BigEndian.Uint16(m.cfg.Self[14:])%marks
 	if mark == m.disk.Mark {
 		mark = 1 + mark%marks
 	}
 	m.disk.Mark = mark
-	m.store()
+	m.requestSave()
 }
 
-// separateFrom handles a running peer that has this instance's id under another name. The one that is not the voter
+// resolveSharedID handles a running peer that has this instance's id under another name. The one that is not the voter
 // goes on as a new instance. Both judge by the later of their lists, so they come to the same result.
-func (m *Machine) separateFrom(p *peer) {
+func (m *Machine) resolveSharedID(p *peer) {
 	me, list := m.self(), &m.publishedVoters
 	if list.Older(&p.Voters) {
 		list = &p.Voters
@@ -143,11 +143,11 @@ func (m *Machine) separateFrom(p *peer) {
 	_, mine := list.Find(me.seat())
 	_, theirs := list.Find(p.seat())
 	stays := cmp.Or(-compareBool(mine, theirs), compareForSeat(me, p)) < 0
-	if !p.cloned {
-		p.cloned = true
+	if !p.cloneReported {
+		p.cloneReported = true
 		const text = "another live instance has the same id, so one of the two state directories is a clone; " +
 			"the one that is not the voter goes on as a new instance"
-		m.event(Event{Type: EventClone, Peer: p.Instance, Name: p.Name, Detail: text})
+		m.emit(Event{Type: EventClone, Peer: p.Instance, Name: p.Name, Detail: text})
 	}
 	if stays || m.state.Reigns() || m.state == heartbeat.StateStopping {
 		return
@@ -155,13 +155,13 @@ func (m *Machine) separateFrom(p *peer) {
 	if m.state == heartbeat.StateClaiming {
 		m.withdraw("another live instance has its id")
 	}
-	m.drawID()
+	m.chooseNewID()
 }
 
-// drawID makes this instance a new one, which has no vote until a master admits it.
-func (m *leadership) drawID() {
+// chooseNewID makes this instance a new one, which has no vote until a master admits it.
+func (m *leadership) chooseNewID() {
 	m.disk.ID = m.cfg.Name + " " + m.cfg.Self.String()
 	m.disk.Served, m.disk.Since = false, heartbeat.Version{}
 	m.cfg.Node = heartbeat.NewNodeID(m.cfg.Cluster, m.disk.ID)
-	m.store()
+	m.requestSave()
 }

@@ -30,24 +30,24 @@ type Founders struct {
 
 // awaitsCluster reports whether this instance knows nothing of its cluster, and must not found it.
 func (m *leadership) awaitsCluster() bool {
-	if m.cfg.Founding == FoundByVotes || m.agreed() || m.disk.Reigned > 0 || !m.on(RuleFounding) {
+	if m.cfg.Founding == FoundByVotes || m.votersAgreed() || m.disk.Reigned > 0 || !m.on(RuleFounding) {
 		return false
 	}
-	return m.cfg.Founding == FoundNever || !m.foundersAreHere()
+	return m.cfg.Founding == FoundNever || !m.hearsAllFounders()
 }
 
-// foundersAreHere reports whether this instance is in contact with all founders. They are new then, because it would
+// hearsAllFounders reports whether this instance is in contact with all founders. They are new then, because it would
 // have learned of a term from any other. It counts the votes too, since one name may stand for several machines.
-func (m *leadership) foundersAreHere() bool {
+func (m *leadership) hearsAllFounders() bool {
 	if m.founders == nil {
 		return false
 	}
 	for _, addrs := range m.founders.Others {
-		if !slices.ContainsFunc(m.peers, func(p *peer) bool { return m.confirmed(p) && p.isAt(addrs) }) {
+		if !slices.ContainsFunc(m.peers, func(p *peer) bool { return m.isConfirmed(p) && p.isAt(addrs) }) {
 			return false
 		}
 	}
-	votes := m.votesBy(func(p *peer) bool { return p == &m.me || m.confirmed(p) && !p.isWitness() })
+	votes := m.sumVotes(func(p *peer) bool { return p == &m.me || m.isConfirmed(p) && !p.isWitness() })
 	if m.cfg.Store { // the database votes only once there is a master
 		votes++
 	}
@@ -75,58 +75,58 @@ type Stranger struct {
 	heardAt time.Duration
 }
 
-// lineage returns the high half of a list's number. The founder draws it, and all later lists inherit it. It is 0 in
+// lineageOf returns the high half of a list's number. The founder draws it, and all later lists inherit it. It is 0 in
 // a list that a master of 0.2.0 or earlier has made.
-func lineage(v *heartbeat.Voters) uint32 { return v.N &^ 0xffff }
+func lineageOf(v *heartbeat.Voters) uint32 { return v.N &^ 0xffff }
 
 // firstListNumber returns the number of the first list of voters in this master's epoch.
 func (m *leadership) firstListNumber() uint32 {
-	if inherited := lineage(&m.voters); inherited != 0 {
+	if inherited := lineageOf(&m.voters); inherited != 0 {
 		return inherited
 	}
 	const lineages = 0xf000 // the rest is room for the number to grow
 	return (1 + uint32(binary.BigEndian.Uint16(m.cfg.Self[12:]))%lineages) << 16
 }
 
-// areRelated reports whether two agreed lists belong to one cluster.
-func areRelated(v, w *heartbeat.Voters) bool {
-	return lineage(v) == lineage(w) || slices.ContainsFunc(v.Seats[:], func(s heartbeat.Seat) bool {
+// isSameCluster reports whether two agreed lists belong to one cluster.
+func isSameCluster(v, w *heartbeat.Voters) bool {
+	return lineageOf(v) == lineageOf(w) || slices.ContainsFunc(v.Seats[:], func(s heartbeat.Seat) bool {
 		_, shared := w.Find(s)
 		return shared
 	})
 }
 
-// isForeign reports whether the sender of p has a past in which this instance's agreed voters had no part.
-func (m *leadership) isForeign(p *heartbeat.Packet) bool {
+// isFromOtherCluster reports whether the sender of p has a past in which this instance's agreed voters had no part.
+func (m *leadership) isFromOtherCluster(p *heartbeat.Packet) bool {
 	if _, listed := m.voters.Find(heartbeat.Seat{Node: [4]byte(p.Node[:4]), Mark: p.Mark}); listed {
 		return false
 	}
 	if p.Voters.Epoch > 0 {
-		return !areRelated(&m.voters, &p.Voters)
+		return !isSameCluster(&m.voters, &p.Voters)
 	}
-	return hasPast(p.State, p.MaxEpoch, p.Log)
+	return hasHistory(p.State, p.MaxEpoch, p.Log)
 }
 
-// hasPast reports whether an instance is master, or has records of a term that it remembers.
-func hasPast(state heartbeat.State, lastEpoch uint64, log heartbeat.LogPos) bool {
+// hasHistory reports whether an instance is master, or has records of a term that it remembers.
+func hasHistory(state heartbeat.State, lastEpoch uint64, log heartbeat.LogPos) bool {
 	return state.Reigns() || lastEpoch > 0 && log != heartbeat.LogPos{}
 }
 
-// screenStranger notes whether the packet p comes from another cluster, and reports whether it has to be dropped.
-func (m *Machine) screenStranger(p *heartbeat.Packet, from netip.AddrPort) (drop bool) {
-	hasLists := m.lendsSeats() && p.Traits.Has(heartbeat.TraitVoters)
+// filterStranger notes whether the packet p comes from another cluster, and reports whether it has to be dropped.
+func (m *Machine) filterStranger(p *heartbeat.Packet, from netip.AddrPort) (drop bool) {
+	hasLists := m.usesVoterList() && p.Traits.Has(heartbeat.TraitVoters)
 	if !hasLists || !from.IsValid() || !m.on(RuleStranger) { // the database has a rule of its own
 		return false
 	}
 	m.strangers = slices.DeleteFunc(m.strangers, func(s Stranger) bool { return s.Addr == from })
 	switch {
-	case !m.agreed():
-		if m.isOutsideOf(p) {
+	case !m.votersAgreed():
+		if m.isStrangerTo(p) {
 			m.noteStranger(p, from)
-			m.giveWayToVoters()
+			m.yieldToAgreedVoters()
 		}
 		return false
-	case !m.isForeign(p), p.State.Reigns() && p.Flags.Has(heartbeat.FlagForced):
+	case !m.isFromOtherCluster(p), p.State.Reigns() && p.Flags.Has(heartbeat.FlagForced):
 		return false
 	case m.hasNothingToLose() && p.State.Reigns() && p.Voters.Epoch > 0:
 		m.setVoters(p.Voters)
@@ -141,28 +141,28 @@ func (m *Machine) screenStranger(p *heartbeat.Packet, from netip.AddrPort) (drop
 
 // hasNothingToLose reports whether this instance has only picked up a list of voters, perhaps from a stranger.
 func (m *eligibility) hasNothingToLose() bool {
-	return !m.disk.Served && !m.followed && !hasPast(m.state, m.disk.Reigned, m.log)
+	return !m.disk.Served && !m.hasFollowed && !hasHistory(m.state, m.disk.Reigned, m.log)
 }
 
-// isOutsideOf reports whether this instance, which has no agreed list, is a stranger to the voters in p. That ends
+// isStrangerTo reports whether this instance, which has no agreed list, is a stranger to the voters in p. That ends
 // when the log of their master has replaced its own.
-func (m *eligibility) isOutsideOf(p *heartbeat.Packet) bool {
+func (m *eligibility) isStrangerTo(p *heartbeat.Packet) bool {
 	_, listed := p.Voters.Find(m.self().seat())
 	hasMastersLog := p.Master.Instance == m.follow.Instance && p.Master.Epoch == m.log.Epoch &&
 		m.log.Epoch >= m.disk.Reigned
-	return p.Voters.Epoch > 0 && !listed && hasPast(m.state, m.disk.Reigned, m.log) && !hasMastersLog
+	return p.Voters.Epoch > 0 && !listed && hasHistory(m.state, m.disk.Reigned, m.log) && !hasMastersLog
 }
 
-// isOutside reports whether this instance has no agreed list, and receives the packets of voters that reject it.
-func (m *leadership) isOutside() bool { return !m.agreed() && len(m.strangers) > 0 }
+// isRejectedByVoters reports whether this instance has no agreed list, and receives the packets of voters that reject it.
+func (m *leadership) isRejectedByVoters() bool { return !m.votersAgreed() && len(m.strangers) > 0 }
 
-// giveWayToVoters ends a claim or a term that the agreed voters of the cluster have no part in.
-func (m *Machine) giveWayToVoters() {
+// yieldToAgreedVoters ends a claim or a term that the agreed voters of the cluster have no part in.
+func (m *Machine) yieldToAgreedVoters() {
 	const why = "the cluster has agreed on other voters"
 	switch {
-	case m.forced():
+	case m.isForced():
 	case m.state.Reigns():
-		m.lose(CauseConflict, why, heartbeat.InstanceID{})
+		m.loseMastership(CauseConflict, why, heartbeat.InstanceID{})
 	case m.state == heartbeat.StateClaiming:
 		m.withdraw(why)
 	}
@@ -185,6 +185,6 @@ func (m *membership) noteStranger(p *heartbeat.Packet, from netip.AddrPort) {
 func (m *Machine) appendStrangers() {
 	m.strangers = slices.DeleteFunc(m.strangers, func(s Stranger) bool { return m.now-s.heardAt > 2*m.t.Down })
 	for _, s := range m.strangers {
-		m.to = append(m.to, s.Addr)
+		m.recipients = append(m.recipients, s.Addr)
 	}
 }

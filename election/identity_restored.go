@@ -49,10 +49,10 @@ func (p *progress) noteSaved(saved Progress) {
 	}
 }
 
-// progressGap is the least time between two saves of the Progress, which changes with each record.
-const progressGap = 500 * time.Millisecond
+// progressSaveInterval is the least time between two saves of the Progress, which changes with each record.
+const progressSaveInterval = 500 * time.Millisecond
 
-func (m *membership) notesProgress() bool { return m.commits() && m.on(RuleRestored) }
+func (m *membership) tracksProgress() bool { return m.commitsByQuorum() && m.on(RuleRestored) }
 
 // tickProgress runs with each heartbeat of this instance.
 func (m *Machine) tickProgress() {
@@ -64,66 +64,68 @@ func (m *Machine) tickProgress() {
 // saveProgress requests a save if the Progress has changed, or if its last save has failed.
 func (m *Machine) saveProgress() {
 	p, log := &m.progress, m.log
-	if master := m.peer(m.follow.Instance); master != nil && m.copy.Has(heartbeat.CopyNone) {
+	if master := m.peer(m.follow.Instance); master != nil && m.copyFlags.Has(heartbeat.CopyNone) {
 		log = master.Log
 	}
 	if p.Reached.Less(log) {
 		p.Reached = log
 	}
-	if m.notesProgress() && p.Progress != p.stored {
-		m.out.Progress, p.saveAt = new(p.Progress), m.now+progressGap
+	if m.tracksProgress() && p.Progress != p.stored {
+		m.out.Progress, p.saveAt = new(p.Progress), m.now+progressSaveInterval
 	}
 }
 
 // publishedProgress returns the section for an outgoing packet. It has only a position that is stored, so a directory
 // never sends less than before, whatever ends its process.
 func (m *Machine) publishedProgress() heartbeat.Progress {
-	if !m.notesProgress() {
+	if !m.tracksProgress() {
 		return heartbeat.Progress{}
 	}
 	out := heartbeat.Progress{Sent: true, Reached: m.progress.stored.Reached}
 	free := out.Stale[:]
 	for _, p := range m.peers {
-		if p.toldAt > 0 && p.echoAt > p.toldAt {
+		if p.staleReportedAt > 0 && p.ackedSendTime > p.staleReportedAt {
 			p.stale = false // it has received a packet that said so
 		}
 		if !p.stale || !m.isHeard(p) || len(free) == 0 {
-			p.toldAt = 0
+			p.staleReportedAt = 0
 			continue
 		}
-		if p.toldAt == 0 {
-			p.toldAt = m.now
+		if p.staleReportedAt == 0 {
+			p.staleReportedAt = m.now
 		}
 		free[0], free = shortID(p.Instance), free[1:]
 	}
 	for _, p := range m.peers {
-		if m.isKnownDouble(p) && len(free) > 0 {
+		if m.isNotifiedStaleClone(p) && len(free) > 0 {
 			free[0], free = shortID(p.Instance), free[1:]
 		}
 	}
 	return out
 }
 
-// isKnownDouble reports whether p runs on an old copy whose original may still run, and has been told so.
-func (m *membership) isKnownDouble(p *peer) bool { return p.double && !p.stale && m.isHeard(p) }
+// isNotifiedStaleClone reports whether p runs on an old copy whose original may still run, and has been told so.
+func (m *membership) isNotifiedStaleClone(p *peer) bool {
+	return p.staleClone && !p.stale && m.isHeard(p)
+}
 
-// noteProgress compares the packet p of the peer pe with what this instance remembers of that voter, and updates it.
+// noteProgress compares the packet p of the sender with what this instance remembers of that voter, and updates it.
 // Only the first packet of a process is compared with those of others, because a clone may run beside it and be ahead.
-func (m *Machine) noteProgress(pe *peer, p *heartbeat.Packet) {
-	if !p.Progress.Sent || !m.notesProgress() {
+func (m *Machine) noteProgress(sender *peer, p *heartbeat.Packet) {
+	if !p.Progress.Sent || !m.tracksProgress() {
 		return
 	}
 	seat := heartbeat.Seat{Node: [4]byte(p.Node[:4]), Mark: p.Mark}
 	reached, known := p.Progress.Reached, m.progress.Voters[:]
 	i := slices.IndexFunc(known, func(v VoterProgress) bool { return v.Voter.Node == seat.Node })
-	before := pe.Progress.Reached // a virtual machine can also be put back together with its processes
-	if pe.Seq == 0 && i >= 0 && claimsToBe(p, known[i].Voter) {
+	before := sender.Progress.Reached // a virtual machine can also be put back together with its processes
+	if sender.Seq == 0 && i >= 0 && claimsToBe(p, known[i].Voter) {
 		before = known[i].Reached
 	}
 	// The log can be ahead of what was noted, such as after it has caught up under an earlier release.
-	pe.stale = pe.stale || reached.Less(before) && p.Log.Less(before)
+	sender.stale = sender.stale || reached.Less(before) && p.Log.Less(before)
 
-	m.noteDouble(pe, p, seat)
+	m.noteStaleClone(sender, p, seat)
 
 	if _, listed := m.voters.Find(seat); !listed {
 		return
@@ -139,36 +141,36 @@ func (m *Machine) noteProgress(pe *peer, p *heartbeat.Packet) {
 	}
 }
 
-// noteDouble notes whether the sender of p runs on an old copy whose original may still run. The copy's marks are
+// noteStaleClone notes whether the sender of p runs on an old copy whose original may still run. The copy's marks are
 // remembered apart from its processes, because it may be switched off for any time.
-func (m *Machine) noteDouble(pe *peer, p *heartbeat.Packet, seat heartbeat.Seat) {
-	known := slices.Index(m.doubles, seat.Machine())
-	if pe.Seq == 0 {
-		original := func(q *peer) bool { return q.Node == p.Node && q.expected() && m.isListed(q) }
-		pe.double = known >= 0 || pe.stale && slices.ContainsFunc(m.peers, original)
+func (m *Machine) noteStaleClone(sender *peer, p *heartbeat.Packet, seat heartbeat.Seat) {
+	known := slices.Index(m.staleClones, seat.Machine())
+	if sender.Seq == 0 {
+		original := func(q *peer) bool { return q.Node == p.Node && q.presumedRunning() && m.isListed(q) }
+		sender.staleClone = known >= 0 || sender.stale && slices.ContainsFunc(m.peers, original)
 	}
 	at, listed := m.voters.Find(seat)
 	if _, admitted := p.Voters.Find(seat); admitted && m.voters.Older(&p.Voters) {
 		listed = true // this instance has missed the admission
 	}
-	if at < 0 || listed && !pe.stale {
-		pe.double = false
+	if at < 0 || listed && !sender.stale {
+		sender.staleClone = false
 	}
 	switch {
-	case !pe.double && known >= 0:
-		m.doubles = slices.Delete(m.doubles, known, known+1)
-	case pe.double && known < 0 && !listed:
-		m.doubles = append(m.doubles[max(0, len(m.doubles)+1-maxMissing):], seat.Machine())
+	case !sender.staleClone && known >= 0:
+		m.staleClones = slices.Delete(m.staleClones, known, known+1)
+	case sender.staleClone && known < 0 && !listed:
+		m.staleClones = append(m.staleClones[max(0, len(m.staleClones)+1-maxMissing):], seat.Machine())
 	}
 }
 
-// isDouble reports whether this instance or a peer knows that p runs on an old copy. Its vote then does not count with
+// isStaleClone reports whether this instance or a peer knows that p runs on an old copy. Its vote then does not count with
 // those of other unlisted voters, because the originals may have a master beyond a split.
-func (m *membership) isDouble(p *peer) bool {
-	return p.double || slices.ContainsFunc(m.peers, func(q *peer) bool { return q.namesStale(p.Instance) })
+func (m *membership) isStaleClone(p *peer) bool {
+	return p.staleClone || slices.ContainsFunc(m.peers, func(q *peer) bool { return q.reportsStale(p.Instance) })
 }
 
-func (p *peer) namesStale(id heartbeat.InstanceID) bool {
+func (p *peer) reportsStale(id heartbeat.InstanceID) bool {
 	return slices.Contains(p.Progress.Stale[:], shortID(id))
 }
 
@@ -183,7 +185,7 @@ func claimsToBe(p *heartbeat.Packet, voter heartbeat.Machine) bool {
 //
 // A master that works goes on, because its term has begun with what the directory has.
 func (m *Machine) handleStale(p *peer) {
-	named := m.notesProgress() && p.namesStale(m.cfg.Self)
+	named := m.tracksProgress() && p.reportsStale(m.cfg.Self)
 	works := m.state.Reigns() && m.state != heartbeat.StateOpening
 	if !named || m.progress.stale || works || m.wasRemoved() {
 		return
@@ -191,14 +193,14 @@ func (m *Machine) handleStale(p *peer) {
 	m.progress.stale = true
 	const text = "this state directory is older than a peer remembers it, so it is a clone or was restored from a " +
 		"snapshot; it has no vote until a master admits it"
-	m.event(Event{Type: EventClone, Peer: p.Instance, Name: p.Name, Detail: text})
-	if m.state == heartbeat.StateClaiming && !m.forced() {
+	m.emit(Event{Type: EventClone, Peer: p.Instance, Name: p.Name, Detail: text})
+	if m.state == heartbeat.StateClaiming && !m.isForced() {
 		m.withdraw("its state directory is an old copy")
 	}
 	if m.wasRenamed() && !m.isListed(m.self()) {
-		m.drawID()
+		m.chooseNewID()
 	} else {
-		m.drawMark()
+		m.chooseNewMark()
 	}
 }
 

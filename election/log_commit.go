@@ -42,22 +42,22 @@ type Committed struct {
 	Needed bool
 }
 
-// commits reports whether the caller commits the cache's records by a quorum of voters.
-func (m *membership) commits() bool { return m.cfg.Commits && m.cfg.Quorum > 0 }
+// commitsByQuorum reports whether the caller commits the cache's records by a quorum of voters.
+func (m *membership) commitsByQuorum() bool { return m.cfg.Commits && m.cfg.Quorum > 0 }
 
 func (m *eligibility) noteCommitted(in Committed) {
 	if in.Seq == m.holders.Seq {
 		m.term.committed = in
-		m.seatNews = true
+		m.recheckVoters = true
 	}
 }
 
 // publishHolders sets Output.Holders at the beginning of a term, and whenever they have changed.
 func (m *Machine) publishHolders() {
-	if !m.commits() || !m.state.Reigns() {
+	if !m.commitsByQuorum() || !m.state.Reigns() {
 		return
 	}
-	h := m.presentHolders(m.holderBuffer[:0])
+	h := m.currentHolders(m.holderBuffer[:0])
 	m.holderBuffer = h.Slaves
 	if m.term.hasHolders && h.same(&m.holders) {
 		return
@@ -69,8 +69,8 @@ func (m *Machine) publishHolders() {
 	m.out.Holders = &m.holders
 }
 
-func (m *eligibility) presentHolders(slaves []Holder) Holders {
-	h := Holders{Quorum: int(m.voters.Quorum), Slaves: slaves, Forced: m.forced()}
+func (m *eligibility) currentHolders(slaves []Holder) Holders {
+	h := Holders{Quorum: int(m.voters.Quorum), Slaves: slaves, Forced: m.isForced()}
 	for _, p := range m.allInstances() {
 		votes := m.votesOf(p)
 		if !m.on(RuleHolders) {
@@ -81,13 +81,13 @@ func (m *eligibility) presentHolders(slaves []Holder) Holders {
 		switch {
 		case p == &m.me:
 			h.Own = votes
-		case !m.isLatest(p):
-		case m.lends(p):
+		case !m.isLatestOfNode(p):
+		case m.hasLentVotes(p):
 			h.Lent += votes
 			h.Lendable += votes
 		case !p.keepsNoCopy():
 			h.Slaves = append(h.Slaves, Holder{Instance: p.Instance, Votes: votes})
-		case m.confirmed(p):
+		case m.isConfirmed(p):
 			h.Lendable += votes
 		}
 	}
@@ -100,16 +100,16 @@ func (h *Holders) same(o *Holders) bool {
 	return sameVotes && sameRule && slices.Equal(h.Slaves, o.Slaves)
 }
 
-// isComplete reports whether p surely has every record that was committed before the holders last changed.
-func (m *eligibility) isComplete(p *peer) bool {
+// hasAllCommitted reports whether p surely has every record that was committed before the holders last changed.
+func (m *eligibility) hasAllCommitted(p *peer) bool {
 	c := &m.term.committed
 	return c.Seq == m.holders.Seq && slices.Contains(c.Complete, p.Instance)
 }
 
-// keepsCommitted reports whether the master may change the list of voters to v. It may if the voters of v that can
+// listKeepsCommitted reports whether the master may change the list of voters to v. It may if the voters of v that can
 // lack a committed record are no quorum, so that they cannot elect a master among themselves.
-func (m *eligibility) keepsCommitted(v heartbeat.Voters) bool {
-	if !m.commits() || !m.on(RuleCatchUp) {
+func (m *eligibility) listKeepsCommitted(v heartbeat.Voters) bool {
+	if !m.commitsByQuorum() || !m.on(RuleCatchUp) {
 		return true
 	}
 	lacking := 0
@@ -120,7 +120,7 @@ func (m *eligibility) keepsCommitted(v heartbeat.Voters) bool {
 	}
 	for _, p := range m.allInstances() {
 		i, sure := v.Find(p.seat())
-		if sure && m.isPresent(p) && m.answersForCommitted(p) {
+		if sure && m.isSelfOrLatest(p) && m.accountsForCommitted(p) {
 			lacking -= int(v.Seats[i].Votes)
 		}
 	}
@@ -130,24 +130,28 @@ func (m *eligibility) keepsCommitted(v heartbeat.Voters) bool {
 	if m.term.catchUpSince == 0 {
 		m.term.catchUpSince = m.now
 	}
-	return !m.promisesRecords() && m.now-m.term.catchUpSince >= 2*m.t.Down
+	return !m.prefersCacheToService() && m.now-m.term.catchUpSince >= 2*m.t.Down
 }
 
-// answersForCommitted reports whether p has the committed records, or has stored that this master has them.
-func (m *eligibility) answersForCommitted(p *peer) bool { return m.isComplete(p) || m.lends(p) }
+// accountsForCommitted reports whether p has the committed records, or has stored that this master has them.
+func (m *eligibility) accountsForCommitted(p *peer) bool {
+	return m.hasAllCommitted(p) || m.hasLentVotes(p)
+}
 
-// promisesRecords reports whether the settings rank the cache above the service. Where they do not, a cache that
+// prefersCacheToService reports whether the settings rank the cache above the service. Where they do not, a cache that
 // cannot replicate, perhaps because its port is closed, must not keep a machine from getting its vote.
-func (m *eligibility) promisesRecords() bool { return m.logSync || m.copy.Has(heartbeat.CopyDurable) }
+func (m *eligibility) prefersCacheToService() bool {
+	return m.logSync || m.copyFlags.Has(heartbeat.CopyDurable)
+}
 
-// isPresent reports whether p is this instance, or the latest process of another node.
-func (m *leadership) isPresent(p *peer) bool { return p == &m.me || m.isLatest(p) }
+// isSelfOrLatest reports whether p is this instance, or the latest process of another node.
+func (m *leadership) isSelfOrLatest(p *peer) bool { return p == &m.me || m.isLatestOfNode(p) }
 
 // commitState is what a master knows of the commits of its term.
 type commitState struct {
-	hasHolders   bool                // Output.Holders was set in this term
-	committed    Committed           // the last report of the cache
-	catchUpSince time.Duration       // since when a change of the voters waits for a copy; 0 = none waits
-	borrowSeq    uint64              // sequence number of the first packet that requests lent votes; 0 = none does
-	announced    heartbeat.CopyFlags // CopyBorrow or CopyReturn, as the last heartbeat had it
+	hasHolders        bool                // Output.Holders was set in this term
+	committed         Committed           // the last report of the cache
+	catchUpSince      time.Duration       // since when a change of the voters waits for a copy; 0 = none waits
+	borrowSeq         uint64              // sequence number of the first packet that requests lent votes; 0 = none does
+	announcedLoanFlag heartbeat.CopyFlags // CopyBorrow or CopyReturn, as the last heartbeat had it
 }

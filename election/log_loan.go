@@ -21,35 +21,35 @@ type Loan struct {
 // keepsNoCopy reports whether the peer keeps no copy of the cache. Earlier releases do not say so, but such an
 // instance is no candidate and has an empty log.
 func (p *peer) keepsNoCopy() bool {
-	if p.commits() {
+	if p.commitsByQuorum() {
 		return p.Copy.Flags.Has(heartbeat.CopyNone)
 	}
 	return !p.Flags.Has(heartbeat.FlagCandidate) && p.Log == heartbeat.LogPos{}
 }
 
-// commits reports whether the peer runs a release that commits by a quorum of voters.
-func (p *peer) commits() bool { return p.Copy.Flags.Has(heartbeat.CopyCommits) }
+// commitsByQuorum reports whether the peer runs a release that commits by a quorum of voters.
+func (p *peer) commitsByQuorum() bool { return p.Copy.Flags.Has(heartbeat.CopyCommits) }
 
-// lends reports whether p has stored this master's present request for its votes. A voter of an earlier release
+// hasLentVotes reports whether p has stored this master's present request for its votes. A voter of an earlier release
 // stores nothing. Its votes count all the same, and no later master relies on what it says.
-func (m *eligibility) lends(p *peer) bool {
+func (m *eligibility) hasLentVotes(p *peer) bool {
 	asked := m.term.borrowSeq
 	if asked == 0 || p == &m.me || !p.keepsNoCopy() {
 		return false
 	}
-	stored := p.Copy.Flags.Has(heartbeat.CopyIntact) && p.Copy.Sole == m.machine()
-	return p.ackSeq >= asked && (stored || !p.commits()) || !m.on(RuleLoanFirst)
+	stored := p.Copy.Flags.Has(heartbeat.CopyIntact) && p.Copy.Sole == m.ownMachine()
+	return p.voteSeq >= asked && (stored || !p.commitsByQuorum()) || !m.on(RuleLoanFirst)
 }
 
-// machine returns this instance as a Loan names it.
-func (m *leadership) machine() heartbeat.Machine {
+// ownMachine returns this instance as a Loan names it.
+func (m *leadership) ownMachine() heartbeat.Machine {
 	return heartbeat.Machine{Node: [4]byte(m.cfg.Node[:4]), Mark: m.disk.Mark}
 }
 
 // tickLoans makes a master borrow the votes of the voters without a copy while it needs them, and return them
 // afterwards. It announces each change at once, because callers wait for it.
 func (m *Machine) tickLoans() {
-	if !m.commits() || !m.state.Reigns() {
+	if !m.commitsByQuorum() || !m.state.Reigns() {
 		return
 	}
 	t := &m.term
@@ -59,9 +59,9 @@ func (m *Machine) tickLoans() {
 	case t.borrowSeq == 0 && m.mustBorrow():
 		t.borrowSeq = m.seq + 1
 	}
-	if word := m.loanWord(); word != t.announced {
-		t.announced = word
-		if word != 0 && slices.ContainsFunc(m.peers, m.mustStore) {
+	if word := m.loanFlag(); word != t.announcedLoanFlag {
+		t.announcedLoanFlag = word
+		if word != 0 && slices.ContainsFunc(m.peers, m.mustStoreLoanFlag) {
 			m.beat.next = m.now
 		}
 	}
@@ -70,28 +70,28 @@ func (m *Machine) tickLoans() {
 // mustBorrow reports whether a master whose slaves lag has to request the votes of the voters without a copy. A
 // loan to an earlier master is taken over even if nobody waits, because that machine may never return.
 func (m *eligibility) mustBorrow() bool {
-	if m.holders.Lendable == 0 || !m.isComplete(m.self()) && m.on(RuleOwnCopy) {
+	if m.holders.Lendable == 0 || !m.hasAllCommitted(m.self()) && m.on(RuleOwnCopy) {
 		return false
 	}
 	return m.term.committed.Needed || slices.ContainsFunc(m.peers, func(p *peer) bool {
-		return m.confirmed(p) && !p.Copy.Sole.IsZero() && p.Copy.Sole != m.machine()
+		return m.isConfirmed(p) && !p.Copy.Sole.IsZero() && p.Copy.Sole != m.ownMachine()
 	})
 }
 
-// mustStore reports whether the word that this master announces changes what p has stored.
-func (m *Machine) mustStore(p *peer) bool {
-	if m.term.announced == heartbeat.CopyBorrow {
+// mustStoreLoanFlag reports whether the word that this master announces changes what p has stored.
+func (m *Machine) mustStoreLoanFlag(p *peer) bool {
+	if m.term.announcedLoanFlag == heartbeat.CopyBorrow {
 		return p.keepsNoCopy()
 	}
 	return !p.Copy.Sole.IsZero()
 }
 
-// loanWord returns the flag that a master puts into its packets for the voters without a copy. CopyBorrow requests
+// loanFlag returns the flag that a master puts into its packets for the voters without a copy. CopyBorrow requests
 // their votes, CopyReturn ends the loan, and 0 leaves it as it is.
 //
 // A loan must not end while this master is the only one with a committed record. So the result is 0 until the master
 // has stopped counting the lent votes, and voters with a quorum have every record that was committed with them.
-func (m *eligibility) loanWord() heartbeat.CopyFlags {
+func (m *eligibility) loanFlag() heartbeat.CopyFlags {
 	switch {
 	case !m.state.Reigns():
 		return 0
@@ -102,7 +102,7 @@ func (m *eligibility) loanWord() heartbeat.CopyFlags {
 	case m.holders.Lent > 0 || m.holders.Forced:
 		return 0
 	}
-	complete := m.votesBy(func(p *peer) bool { return m.isListed(p) && m.isComplete(p) })
+	complete := m.sumVotes(func(p *peer) bool { return m.isListed(p) && m.hasAllCommitted(p) })
 	if complete < int(m.voters.Quorum) {
 		return 0
 	}
@@ -110,26 +110,26 @@ func (m *eligibility) loanWord() heartbeat.CopyFlags {
 }
 
 // noteLoan stores what the followed master says about this voter's votes.
-func (m *Machine) noteLoan(pe *peer) {
-	follows := pe.State.Reigns() && m.follow.Instance == pe.Instance
-	if !m.commits() || !follows || pe.Epoch < m.disk.Reigned {
+func (m *Machine) noteLoan(sender *peer) {
+	follows := sender.State.Reigns() && m.follow.Instance == sender.Instance
+	if !m.commitsByQuorum() || !follows || sender.Epoch < m.disk.Reigned {
 		return
 	}
-	lender := m.copy.Has(heartbeat.CopyNone)
+	lender := m.copyFlags.Has(heartbeat.CopyNone)
 	switch {
-	case !pe.commits(): // an earlier release never returns a loan, and counts this voter without asking
+	case !sender.commitsByQuorum(): // an earlier release never returns a loan, and counts this voter without asking
 		m.setLoan(Loan{})
-	case pe.Copy.Flags.Has(heartbeat.CopyReturn):
+	case sender.Copy.Flags.Has(heartbeat.CopyReturn):
 		m.setLoan(Loan{Known: lender})
-	case pe.Copy.Flags.Has(heartbeat.CopyBorrow) && lender:
-		m.setLoan(Loan{Known: true, To: pe.seat().Machine()})
+	case sender.Copy.Flags.Has(heartbeat.CopyBorrow) && lender:
+		m.setLoan(Loan{Known: true, To: sender.seat().Machine()})
 	}
 }
 
 func (m *leadership) setLoan(l Loan) {
 	if l != m.disk.Loan {
 		m.disk.Loan = l
-		m.loanSeq = m.store()
+		m.loanSeq = m.requestSave()
 	}
 }
 
@@ -139,24 +139,24 @@ func (m *Machine) loanStored() {
 		return
 	}
 	m.loanSeq = 0
-	if pe := m.peer(m.follow.Instance); pe != nil {
-		m.sendTo(heartbeat.KindHeartbeat, pe.addr)
+	if master := m.peer(m.follow.Instance); master != nil {
+		m.sendTo(heartbeat.KindHeartbeat, master.addr)
 	}
 }
 
 // ownCopy returns what this instance says about its copy of the cache and its loan.
 func (m *leadership) ownCopy() heartbeat.Copy {
-	if !m.commits() {
+	if !m.commitsByQuorum() {
 		// The peers need to know only of a crash, after which this copy has not caught up with a master yet.
 		var c heartbeat.Copy
-		c.Flags.Set(m.copy.Has(heartbeat.CopyRelied) && !m.copy.Has(heartbeat.CopyIntact), heartbeat.CopyRelied)
+		c.Flags.Set(m.copyFlags.Has(heartbeat.CopyRelied) && !m.copyFlags.Has(heartbeat.CopyIntact), heartbeat.CopyRelied)
 		return c
 	}
-	c := heartbeat.Copy{Flags: m.copy | heartbeat.CopyCommits, Sole: m.disk.Loan.To}
+	c := heartbeat.Copy{Flags: m.copyFlags | heartbeat.CopyCommits, Sole: m.disk.Loan.To}
 	if c.Flags.Has(heartbeat.CopyNone) {
 		c.Flags &^= heartbeat.CopyIntact
 		c.Flags.Set(m.disk.Loan.Known && m.isStored(m.loanSeq), heartbeat.CopyIntact)
 	}
-	c.Flags.Set(m.unused, heartbeat.CopyIntact)
+	c.Flags.Set(m.isNewDirectory, heartbeat.CopyIntact)
 	return c
 }

@@ -11,42 +11,42 @@ import (
 // have forgotten nothing, and none of them has a better log. This file decides whether that is so, and what a new
 // master does if it is not. See PROTOCOL.md §6.9.
 
-// verdict says whether a log has every committed record.
-type verdict uint8
+// logVerdict says whether a log has every committed record.
+type logVerdict uint8
 
 const (
-	// lacking means that committed records may be on a machine that is away. Only an operator overrules that.
-	lacking verdict = iota
-	// doubtful means that there is no proof, and that waiting may not bring one.
-	doubtful
-	proved
+	// logLacking means that committed records may be on a machine that is away. Only an operator overrules that.
+	logLacking logVerdict = iota
+	// logDoubtful means that there is no proof, and that waiting may not bring one.
+	logDoubtful
+	logProved
 )
 
 // checkLog returns the verdict on a log that is at least as good as those of the instances for which covers is true.
-func (m *eligibility) checkLog(covers func(*peer) bool) verdict {
+func (m *eligibility) checkLog(covers func(*peer) bool) logVerdict {
 	earlier := m.lastMasterMayBeOld()
-	vouching := m.votesBy(func(p *peer) bool { return m.isListed(p) && m.vouches(p, covers) })
+	vouching := m.sumVotes(func(p *peer) bool { return m.isListed(p) && m.vouchesForLog(p, covers) })
 	switch {
 	case vouching >= int(m.voters.Quorum) && !earlier:
-		return proved
+		return logProved
 	case m.missingBorrower(covers) != nil:
-		return lacking
+		return logLacking
 	case earlier || m.hasOldVoter() || !m.anyDurable():
-		return doubtful
+		return logDoubtful
 	}
 	// A disk that is away has what it acknowledged. Once all copies are here, there is nothing better to wait for.
-	strict := m.votersAreHere()
+	strict := m.hearsListedQuorum()
 	here := func(p *peer) bool {
 		return covers(p) && !(strict && m.mayBeClone(p)) || p.Copy.Flags.Has(heartbeat.CopyNone)
 	}
-	if m.votesBy(here) < m.voters.Total() {
-		return lacking
+	if m.sumVotes(here) < m.voters.Total() {
+		return logLacking
 	}
-	return doubtful
+	return logDoubtful
 }
 
-// vouches reports whether every record that was committed with p's votes is in a covered log.
-func (m *eligibility) vouches(p *peer, covers func(*peer) bool) bool {
+// vouchesForLog reports whether every record that was committed with p's votes is in a covered log.
+func (m *eligibility) vouchesForLog(p *peer, covers func(*peer) bool) bool {
 	intact := func(q *peer) bool {
 		return covers(q) && (q.Copy.Flags.Has(heartbeat.CopyIntact) || !m.on(RuleIntact))
 	}
@@ -65,7 +65,7 @@ func (m *eligibility) missingBorrower(covers func(*peer) bool) *heartbeat.Machin
 	if !m.on(RuleLoan) {
 		return nil
 	}
-	strict := m.votersAreHere()
+	strict := m.hearsListedQuorum()
 	for _, p := range m.allInstances() {
 		sole := p.Copy.Sole
 		if sole.IsZero() || !m.isHeardVoter(p) {
@@ -84,119 +84,121 @@ func (m *eligibility) missingBorrower(covers func(*peer) bool) *heartbeat.Machin
 // mayBeClone reports whether p has the state of a voter under a new mark. The original may then have later records.
 func (m *eligibility) mayBeClone(p *peer) bool { return p.Seniority.Served && !m.isListed(p) }
 
-// votersAreHere reports whether a quorum of the listed voters is heard. If none is, only renamed containers can elect a
+// hearsListedQuorum reports whether a quorum of the listed voters is heard. If none is, only renamed containers can elect a
 // master, and there is no original to wait for.
-func (m *eligibility) votersAreHere() bool { return m.votesBy(m.isHeardVoter) >= int(m.voters.Quorum) }
+func (m *eligibility) hearsListedQuorum() bool {
+	return m.sumVotes(m.isHeardVoter) >= int(m.voters.Quorum)
+}
 
-// loanIsOut reports whether a voter has lent its votes, and has not got them back.
-func (m *eligibility) loanIsOut() bool {
+// hasOpenLoan reports whether a voter has lent its votes, and has not got them back.
+func (m *eligibility) hasOpenLoan() bool {
 	return m.anyInstance(func(p *peer) bool { return m.isHeardVoter(p) && !p.Copy.Sole.IsZero() })
 }
 
 func (m *eligibility) isHeardVoter(p *peer) bool {
-	return m.isListed(p) && m.isPresent(p) && m.isHeard(p)
+	return m.isListed(p) && m.isSelfOrLatest(p) && m.isHeard(p)
 }
 
 // anyInstance reports whether match is true for this instance or the latest process of another node.
 func (m *eligibility) anyInstance(match func(*peer) bool) bool {
-	return slices.ContainsFunc(m.allInstances(), func(p *peer) bool { return match(p) && m.isPresent(p) })
+	return slices.ContainsFunc(m.allInstances(), func(p *peer) bool { return match(p) && m.isSelfOrLatest(p) })
 }
 
 // anyDurable reports whether some voter's votes count only for what is on its disk.
 func (m *eligibility) anyDurable() bool {
-	return m.votesBy(func(p *peer) bool { return p.Copy.Flags.Has(heartbeat.CopyDurable) }) > 0
+	return m.sumVotes(func(p *peer) bool { return p.Copy.Flags.Has(heartbeat.CopyDurable) }) > 0
 }
 
 // hasOldVoter reports whether a voter runs an earlier release, which can never vouch.
 func (m *eligibility) hasOldVoter() bool {
-	return m.votesBy(func(p *peer) bool { return !p.commits() }) > 0
+	return m.sumVotes(func(p *peer) bool { return !p.commitsByQuorum() }) > 0
 }
 
 // lastMasterMayBeOld reports whether the last master may have run a release that acknowledges without a quorum.
 func (m *eligibility) lastMasterMayBeOld() bool {
 	if m.state == heartbeat.StateOpening {
-		return m.term.earlier
+		return m.term.lastMasterOld
 	}
 	return slices.ContainsFunc(m.peers, func(p *peer) bool {
-		leftBefore := p.left && p.heardAt < m.follow.at // the followed master was heard after its goodbye
-		candidate := p.Flags.Has(heartbeat.FlagCandidate) && m.isLatest(p) && !leftBefore
-		return !p.commits() && (candidate || p.Instance == m.follow.Instance)
+		leftBefore := p.left && p.heardAt < m.follow.heardAt // the followed master was heard after its goodbye
+		candidate := p.Flags.Has(heartbeat.FlagCandidate) && m.isLatestOfNode(p) && !leftBefore
+		return !p.commitsByQuorum() && (candidate || p.Instance == m.follow.Instance)
 	})
 }
 
-// canCover reports whether this instance can expect to get all records of p's log.
-func (m *eligibility) canCover(p *peer) bool {
-	return p == &m.me || m.confirmed(p) && (!p.refused || !m.log.Less(p.Log))
+// canCopyLogOf reports whether this instance can expect to get all records of p's log.
+func (m *eligibility) canCopyLogOf(p *peer) bool {
+	return p == &m.me || m.isConfirmed(p) && (!p.refusesConnections || !m.log.Less(p.Log))
 }
 
-// hasCovered reports whether this new master has all records of p's log. The packet that says how far that log
+// hasCopiedLogOf reports whether this new master has all records of p's log. The packet that says how far that log
 // goes must have been sent after the claim was won, because until then the last master may have added to it. The
 // database witness has no log, and reports its loan with its vote.
-func (m *eligibility) hasCovered(p *peer) bool {
+func (m *eligibility) hasCopiedLogOf(p *peer) bool {
 	switch {
 	case p == &m.me:
 		return true
 	case p.isWitness():
-		return p.ackSeq >= m.term.firstSeq
+		return p.voteSeq >= m.term.firstSeq
 	}
-	fresh := p.echoed && p.echoAt >= m.term.wonAt
-	return fresh && !m.log.Less(p.Log) && !m.log.Less(p.target)
+	fresh := p.hasAcked && p.ackedSendTime >= m.term.wonAt
+	return fresh && !m.log.Less(p.Log) && !m.log.Less(p.pullTarget)
 }
 
 // expectedVerdict returns the verdict that this slave can expect if it wins a claim now.
-func (m *eligibility) expectedVerdict() verdict {
+func (m *eligibility) expectedVerdict() logVerdict {
 	switch {
-	case m.hasLastTerm():
-		return proved
-	case !m.commits():
-		return doubtful
+	case m.hasAllOfLastTerm():
+		return logProved
+	case !m.commitsByQuorum():
+		return logDoubtful
 	}
-	return m.checkLog(m.canCover)
+	return m.checkLog(m.canCopyLogOf)
 }
 
 // mayOpen reports whether a new master that has nothing more to copy may start its work. If it cannot get the
 // committed records within T_down, it gives its term up, so that a machine that has them can claim.
 func (m *Machine) mayOpen() bool {
 	t := &m.term
-	if !m.commits() || !m.needsVotes() || t.openAnyway {
+	if !m.commitsByQuorum() || !m.needsVotes() || t.openAnyway {
 		return true
 	}
-	v := proved
+	v := logProved
 	if !t.hasAllAcknowledged(m.log) && m.on(RuleProof) {
-		v = m.checkLog(m.hasCovered)
+		v = m.checkLog(m.hasCopiedLogOf)
 	}
-	if v == proved {
-		t.sure = true
+	if v == logProved {
+		t.knownComplete = true
 		if !m.logAsync { // records beyond this log were not acknowledged, so nobody misses them
-			t.lost = heartbeat.LogPos{}
+			t.lostUpTo = heartbeat.LogPos{}
 		}
 		return true
 	}
-	t.lacking = m.loanIsOut()
-	refuses := v == lacking || m.logSync && m.cfg.PromoteWait < 0
-	if m.now-t.grewAt < m.t.Down {
+	t.mayLackCommitted = m.hasOpenLoan()
+	refuses := v == logLacking || m.logSync && m.cfg.PromoteWait < 0
+	if m.now-t.lastGrowthAt < m.t.Down {
 		// A voter without a copy answers as soon as it runs, and may spare the operator a warning.
-		inSight := func(p *peer) bool { return m.canCover(p) || m.anyDurable() && p.keepsNoCopy() }
+		inSight := func(p *peer) bool { return m.canCopyLogOf(p) || m.anyDurable() && p.keepsNoCopy() }
 		return !refuses && m.checkLog(inSight) <= v
 	}
-	if refuses = refuses || m.givesWay(); refuses {
-		m.lose(CauseCache, "committed records of the cache may be missing here", heartbeat.InstanceID{})
+	if refuses = refuses || m.yieldsToLongerLog(); refuses {
+		m.loseMastership(CauseCache, "committed records of the cache may be missing here", heartbeat.InstanceID{})
 		m.backoffUntil = m.now + 2*m.t.Down
 	}
 	return !refuses
 }
 
-// givesWay reports whether this new master steps down because it could not copy the records that another candidate has.
-// That candidate may be unable to become master. So givesWay notes the term of those records, and returns false when
+// yieldsToLongerLog reports whether this new master steps down because it could not copy the records that another candidate has.
+// That candidate may be unable to become master. So yieldsToLongerLog notes the term of those records, and returns false when
 // it meets records of the same term again.
-func (m *Machine) givesWay() bool {
-	if !m.reportsDoubt() { // nobody has waited for a commit, so nothing was promised
+func (m *Machine) yieldsToLongerLog() bool {
+	if !m.warnsOfPossibleLoss() { // nobody has waited for a commit, so nothing was promised
 		return false
 	}
 	for _, p := range m.peers {
-		hasMore := m.log.Less(p.Log) && p.Log.Epoch > m.gaveWayFor
-		if hasMore && m.confirmed(p) && eligible(p) {
-			m.gaveWayFor = p.Log.Epoch
+		hasMore := m.log.Less(p.Log) && p.Log.Epoch > m.yieldedForEpoch
+		if hasMore && m.isConfirmed(p) && isEligible(p) {
+			m.yieldedForEpoch = p.Log.Epoch
 			return true
 		}
 	}
@@ -207,10 +209,10 @@ func (m *Machine) givesWay() bool {
 // claiming.
 func (m *eligibility) missingRecordsText() string {
 	const remedy = "; if it is lost for good, promote --force goes on without them"
-	if !m.commits() || m.expectedVerdict() != lacking {
+	if !m.commitsByQuorum() || m.expectedVerdict() != logLacking {
 		return ""
 	}
-	sole := m.missingBorrower(m.canCover)
+	sole := m.missingBorrower(m.canCopyLogOf)
 	if sole == nil {
 		return "too few voters have an intact copy of the cache to show that no committed entries are missing: " +
 			"bring back the voter that is away" + remedy
@@ -220,7 +222,7 @@ func (m *eligibility) missingRecordsText() string {
 		if p.seat().Node != sole.Node {
 			continue
 		}
-		if name = p.Name; m.mayBeClone(p) && m.isPresent(p) && m.canCover(p) {
+		if name = p.Name; m.mayBeClone(p) && m.isSelfOrLatest(p) && m.canCopyLogOf(p) {
 			return name + " has the state of a machine that went on alone, under a new name or from a snapshot. " +
 				"If it is a clone, bring the original back. Otherwise run promote --force on it"
 		}
@@ -230,9 +232,9 @@ func (m *eligibility) missingRecordsText() string {
 		"; if it runs under a new name, run promote --force there"
 }
 
-// showsPast reports whether the packet shows that the cluster had records, or voters, before this instance came. A
+// showsClusterHistory reports whether the packet shows that the cluster had records, or voters, before this instance came. A
 // voter without a copy may be the only one that is left of that time.
-func (m *leadership) showsPast(p *heartbeat.Packet) bool {
+func (m *leadership) showsClusterHistory(p *heartbeat.Packet) bool {
 	_, listed := p.Voters.Find(heartbeat.Seat{Node: [4]byte(m.cfg.Node[:4]), Mark: m.disk.Mark})
 	return p.Log != heartbeat.LogPos{} || p.Voters.Epoch > 0 && !listed
 }
@@ -243,10 +245,10 @@ func (m *leadership) showsPast(p *heartbeat.Packet) bool {
 // nor any of its records yet. It then claims only if all founders are here, and none of them has records.
 func (m *eligibility) awaitsFirstCopy() bool {
 	joined := m.cfg.Founding != FoundByVotes && m.cfg.Kept && m.on(RuleFounding)
-	if !joined || m.agreed() || m.disk.Reigned == 0 || m.log != (heartbeat.LogPos{}) {
+	if !joined || m.votersAgreed() || m.disk.Reigned == 0 || m.log != (heartbeat.LogPos{}) {
 		return false
 	}
-	return m.lacksAllRecords(m.log) || !m.foundersAreHere()
+	return m.lacksAllRecords(m.log) || !m.hearsAllFounders()
 }
 
 // hasRestoredLog reports whether this copy is the backup from which the cluster begins, and no term has followed.

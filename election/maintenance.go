@@ -18,9 +18,9 @@ const maxMaintenance = 49 * 24 * time.Hour
 func (m *Machine) tickMaintenance() {
 	if m.maintenance.until > 0 && m.now >= m.maintenance.until {
 		m.maintenance.until = 0
-		m.turn = turn{}
+		m.turn = claimTurn{}
 		m.backoffUntil = max(m.backoffUntil, m.now)
-		m.event(Event{Type: EventMaintenance, Detail: "ended"})
+		m.emit(Event{Type: EventMaintenance, Detail: "ended"})
 	}
 }
 
@@ -52,9 +52,9 @@ func (m *Machine) changeMaintenance(d time.Duration) {
 	if d > 0 {
 		m.maintenance.until, detail = m.now+d, "for "+d.String()
 	}
-	m.store()
+	m.requestSave()
 	if was || d > 0 {
-		m.event(Event{Type: EventMaintenance, Detail: detail})
+		m.emit(Event{Type: EventMaintenance, Detail: detail})
 	}
 	if d > 0 && m.state == heartbeat.StateClaiming && m.claim.kind != claimForced {
 		m.withdraw("maintenance")
@@ -64,49 +64,49 @@ func (m *Machine) changeMaintenance(d time.Duration) {
 // barredByMaintenance reports whether a maintenance keeps this instance from claiming. The master of the last
 // known term is exempt, because it changes nothing by taking its role back.
 func (m *Machine) barredByMaintenance() bool {
-	exempt := m.lastMaster == m.cfg.Self || m.restartedAsMaster() || m.successorGaveWay()
+	exempt := m.lastMaster == m.cfg.Self || m.restartedAsMaster() || m.successorSteppedDown()
 	return m.inMaintenance() && (!exempt || m.leaving)
 }
 
 // restartedAsMaster reports whether an earlier run of this instance was master in the last known term, and this one
 // has found the cluster running. A cluster that starts as a whole waits for the end of the maintenance.
 func (m *Machine) restartedAsMaster() bool {
-	return m.ownTerm > 0 && m.ownTerm == m.disk.Reigned && m.othersRan
+	return m.ownTerm > 0 && m.ownTerm == m.disk.Reigned && m.foundRunningPeer
 }
 
 // noteRunningPeer notes whether p is the first packet of an instance that had started before this one heard it. A
 // store is no instance, and has no address.
-func (m *Machine) noteRunningPeer(pe *peer, p *heartbeat.Packet, from netip.AddrPort) {
-	if pe.Seq == 0 && p.State == heartbeat.StateSlave && from.IsValid() {
-		m.othersRan = true
+func (m *Machine) noteRunningPeer(sender *peer, p *heartbeat.Packet, from netip.AddrPort) {
+	if sender.Seq == 0 && p.State == heartbeat.StateSlave && from.IsValid() {
+		m.foundRunningPeer = true
 	}
 }
 
-// successorGaveWay reports whether this process was the last master that worked, and its successor is a slave again
+// successorSteppedDown reports whether this process was the last master that worked, and its successor is a slave again
 // without having copied all its records. If this process did not take its role back, they would be lost.
-func (m *Machine) successorGaveWay() bool {
+func (m *Machine) successorSteppedDown() bool {
 	p := m.peer(m.follow.Instance)
 	if p == nil || m.lastTerm == 0 || m.log.Epoch != m.lastTerm {
 		return false
 	}
-	return m.confirmed(p) && p.State == heartbeat.StateSlave && p.Log.Less(m.log)
+	return m.isConfirmed(p) && p.State == heartbeat.StateSlave && p.Log.Less(m.log)
 }
 
-// defersHealth reports whether this master stays although its health check has just failed. A hand-over would stop
+// defersHealthHandover reports whether this master stays although its health check has just failed. A hand-over would stop
 // the service until the end of the maintenance, because no other instance may take over.
-func (m *eligibility) defersHealth() bool {
+func (m *eligibility) defersHealthHandover() bool {
 	m.maintenance.deferred = m.inMaintenance() && m.state.Reigns()
 	return m.maintenance.deferred
 }
 
-// tickDeferred begins the hand-over that a maintenance has deferred, if the health check still fails after its end.
-func (m *Machine) tickDeferred() {
+// tickDeferredHandover begins the hand-over that a maintenance has deferred, if the health check still fails after its end.
+func (m *Machine) tickDeferredHandover() {
 	switch {
 	case !m.unhealthy || !m.state.Reigns():
 		m.maintenance.deferred = false
 	case m.inMaintenance():
 		m.recheckBy = m.now + m.recheck
 	case m.maintenance.deferred && m.now >= m.recheckBy && m.state != heartbeat.StateDraining:
-		m.health(false)
+		m.handleHealth(false)
 	}
 }

@@ -42,16 +42,16 @@ func (m *Machine) repeatHandoverPacket() {
 	switch last.kind {
 	case heartbeat.KindPrepare:
 		if successor := m.peer(m.handover.successor); successor != nil && m.state == heartbeat.StateMaster {
-			m.prepare(successor)
+			m.sendPrepare(successor)
 		}
 	case heartbeat.KindReady:
 		master := m.peer(m.follow.Instance)
-		if master != nil && master.State == heartbeat.StateMaster && m.maySucceed(master) {
+		if master != nil && master.State == heartbeat.StateMaster && m.canTakeOverFrom(master) {
 			m.sendTo(heartbeat.KindReady, master.addr)
 			m.handoverPacket.until = last.until // otherwise frequent heartbeats would keep READY going for ever
 		}
 	case heartbeat.KindRequest:
-		m.pending.next = m.now
+		m.pendingRequest.next = m.now
 		m.tickRequest()
 	}
 	m.handoverPacket.followed = false

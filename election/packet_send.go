@@ -7,13 +7,13 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// sent is the send time of one of our packets. If a peer acknowledges the packet, the peer was reachable
+// sentPacket is the send time of one of our packets. If a peer acknowledges the packet, the peer was reachable
 // after that time.
-type sent struct {
-	seq    uint64
-	at     time.Duration
-	beat   bool // the packet went to everyone; without a quorum, sending such a packet extends the master's lease
-	failed bool
+type sentPacket struct {
+	seq        uint64
+	at         time.Duration
+	toEveryone bool // the packet went to everyone; without a quorum, sending such a packet extends the master's lease
+	failed     bool
 }
 
 // sentAt returns when this instance sent the packet with the sequence number seq. ok is false if sending it
@@ -23,13 +23,13 @@ func (m *membership) sentAt(seq uint64) (at time.Duration, ok bool) {
 	return s.at, s.seq == seq && seq > 0 && !s.failed
 }
 
-func (m *Machine) sendFailed(seq uint64) {
+func (m *Machine) handleSendFailed(seq uint64) {
 	s := &m.sends[seq%uint64(len(m.sends))]
 	if s.seq != seq {
 		return // the packet is too old: a later one has taken its place in the ring buffer
 	}
 	s.failed = true
-	if m.state == heartbeat.StateClaiming && m.claim.stored && s.beat {
+	if m.state == heartbeat.StateClaiming && m.claim.stored && s.toEveryone {
 		// Nobody could object to a claim that was not sent, so the window starts again. A shortened one could end
 		// before the claim is repeated.
 		m.claim.start, m.claim.window = m.now, max(m.claim.window, m.t.Window)
@@ -38,8 +38,8 @@ func (m *Machine) sendFailed(seq uint64) {
 
 // sendTo sends a packet with the present state of this instance to one address.
 func (m *Machine) sendTo(kind heartbeat.Kind, to netip.AddrPort) {
-	from := len(m.to)
-	m.to = append(m.to, to)
+	from := len(m.recipients)
+	m.recipients = append(m.recipients, to)
 	m.send(kind, false, from)
 }
 
@@ -47,17 +47,17 @@ func (m *Machine) sendTo(kind heartbeat.Kind, to netip.AddrPort) {
 // With everyone == true, the packet also goes to the multicast group and the configured peers.
 func (m *Machine) send(kind heartbeat.Kind, everyone bool, from int) {
 	m.seq++
-	p := m.packet()
+	p := m.newPacket()
 	turn := m.beat.heardNext
-	m.fill(p, kind)
+	m.fillPacket(p, kind)
 	if !everyone {
 		m.beat.heardNext = turn // not all instances get this packet, so the list Heard of the next packet begins with the same peer
 	}
-	m.sends[m.seq%uint64(len(m.sends))] = sent{seq: m.seq, at: m.now, beat: everyone}
+	m.sends[m.seq%uint64(len(m.sends))] = sentPacket{seq: m.seq, at: m.now, toEveryone: everyone}
 	if p.Asks > 0 && everyone {
 		m.renewOwnPromise()
 	}
-	msg := Message{Packet: p, Everyone: everyone, To: m.to[from:len(m.to):len(m.to)]}
+	msg := Message{Packet: p, Everyone: everyone, To: m.recipients[from:len(m.recipients):len(m.recipients)]}
 	m.out.Send = append(m.out.Send, msg)
 	m.noteSent(msg)
 }
@@ -66,7 +66,7 @@ func (m *Machine) send(kind heartbeat.Kind, everyone bool, from int) {
 // case multicast does not work. In a large cluster, a slave unicasts each heartbeat to only some of its
 // peers, to avoid N² packets when all slaves send at once.
 func (m *Machine) sendEverywhere(kind heartbeat.Kind) {
-	from := len(m.to)
+	from := len(m.recipients)
 	m.appendPeerAddrs(m.state.Reigns() || kind != heartbeat.KindHeartbeat)
 	m.appendHinted()
 	m.appendStrangers()
@@ -76,25 +76,25 @@ func (m *Machine) sendEverywhere(kind heartbeat.Kind) {
 // appendPeerAddrs appends the peers' addresses to m.to, and returns the appended part. With all == false it
 // appends at most heartbeat.MaxHeard, and successive calls rotate through the peers.
 func (m *Machine) appendPeerAddrs(all bool) []netip.AddrPort {
-	from := len(m.to)
-	m.eachInTurn(&m.beat.unicastNext, func(p *peer) bool {
-		if p.addr.IsValid() && !p.left && !p.gone && m.now-p.heardAt < 4*m.t.Down &&
-			(all || len(m.to)-from < heartbeat.MaxHeard) {
-			m.to = append(m.to, p.addr)
+	from := len(m.recipients)
+	m.visitPeersInTurn(&m.beat.unicastNext, func(p *peer) bool {
+		if p.addr.IsValid() && !p.left && !p.provedDead && m.now-p.heardAt < 4*m.t.Down &&
+			(all || len(m.recipients)-from < heartbeat.MaxHeard) {
+			m.recipients = append(m.recipients, p.addr)
 			return true
 		}
 		return false
 	})
-	return m.to[from:len(m.to):len(m.to)]
+	return m.recipients[from:len(m.recipients):len(m.recipients)]
 }
 
-// packet returns a packet buffer from the pool. The buffer is reused in the next call of Step.
-func (m *Machine) packet() *heartbeat.Packet {
-	if m.pooled == len(m.pool) {
-		m.pool = append(m.pool, &heartbeat.Packet{Heard: make([]heartbeat.Heard, 0, heartbeat.MaxHeard)})
+// newPacket returns a packet buffer from the pool. The buffer is reused in the next call of Step.
+func (m *Machine) newPacket() *heartbeat.Packet {
+	if m.packetsInUse == len(m.packetPool) {
+		m.packetPool = append(m.packetPool, &heartbeat.Packet{Heard: make([]heartbeat.Heard, 0, heartbeat.MaxHeard)})
 	}
-	m.pooled++
-	return m.pool[m.pooled-1]
+	m.packetsInUse++
+	return m.packetPool[m.packetsInUse-1]
 }
 
 // sendExtra sends a packet between the regular heartbeats. Such packets are limited to one per Timers.Extra;

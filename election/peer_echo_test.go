@@ -20,19 +20,19 @@ func TestEchoAcross32Bits(t *testing.T) {
 		m.seq = start - 1
 		for i := range time.Duration(5) {
 			m.now = time.Hour + i*time.Second
-			m.pooled, m.to = 0, nil
+			m.packetsInUse, m.recipients = 0, nil
 			m.sendEverywhere(heartbeat.KindHeartbeat)
 		}
 		for i := range uint64(5) {
 			p := &peer{}
-			m.noteEcho(p, uint32(start+i))
-			if want := time.Hour + time.Duration(i)*time.Second; !p.echoed || p.echoAt != want {
-				t.Errorf("from %d: packet %d left at %v (%v), want %v", start, start+i, p.echoAt, p.echoed, want)
+			m.noteAck(p, uint32(start+i))
+			if want := time.Hour + time.Duration(i)*time.Second; !p.hasAcked || p.ackedSendTime != want {
+				t.Errorf("from %d: packet %d left at %v (%v), want %v", start, start+i, p.ackedSendTime, p.hasAcked, want)
 			}
 		}
 		p := &peer{}
-		m.noteEcho(p, uint32(start+5))
-		if p.echoed {
+		m.noteAck(p, uint32(start+5))
+		if p.hasAcked {
 			t.Errorf("from %d: an echo of a packet that was never sent", start)
 		}
 	}
@@ -45,7 +45,7 @@ func TestRing(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 1100 {
-		m.pooled, m.to = 0, m.to[:0]
+		m.packetsInUse, m.recipients = 0, m.recipients[:0]
 		m.sendEverywhere(heartbeat.KindHeartbeat)
 	}
 	for seq, want := range map[uint64]bool{0: false, 1: false, 76: false, 77: true, 1100: true, 1101: false} {
@@ -53,7 +53,7 @@ func TestRing(t *testing.T) {
 			t.Errorf("packet %d of 1100 is known: %v, want %v", seq, ok, want)
 		}
 	}
-	m.sendFailed(1100)
+	m.handleSendFailed(1100)
 	if _, ok := m.sentAt(1100); ok {
 		t.Error("a packet that failed proves something")
 	}
@@ -68,7 +68,7 @@ func TestRing(t *testing.T) {
 	}
 	m.now--
 	for seq := range uint64(1100) {
-		m.sendFailed(seq)
+		m.handleSendFailed(seq)
 	}
 	if got := m.leaseUntil(); got != 0 {
 		t.Errorf("lease until %v although nothing left", got)
@@ -87,8 +87,8 @@ func TestSighted(t *testing.T) {
 	for i := range byte(40) {
 		m.storeSighting(s(i, 5))
 	}
-	if len(m.sighted) != maxSighted {
-		t.Errorf("%d masters remembered, want %d", len(m.sighted), maxSighted)
+	if len(m.sightings) != maxSightings {
+		t.Errorf("%d masters remembered, want %d", len(m.sightings), maxSightings)
 	}
 	m.storeSighting(s(39, 9))
 	if m.isNewSighting(s(39, 9)) || !m.isNewSighting(s(39, 10)) || !m.isNewSighting(s(0, 1)) {

@@ -8,80 +8,80 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// following describes the master that this instance follows. After that master is gone, the data is kept
+// followedMaster describes the master that this instance follows. After that master is gone, the data is kept
 // until a new master appears.
-type following struct {
+type followedMaster struct {
 	heartbeat.Sighting
-	at       time.Duration // when news of this master last arrived: a packet from it, or a peer's report of one
-	lease    time.Duration // silence after which this master counts as dead: its delay × retries
-	over     bool          // this master's term is over, because it resigned, left the cluster, or is proved dead
-	obituary heartbeat.Obituary
-	diedAt   time.Duration // latest possible time of this master's death, if its death is proved
+	heardAt   time.Duration // when news of this master last arrived: a packet from it, or a peer's report of one
+	lease     time.Duration // silence after which this master counts as dead: its delay × retries
+	termEnded bool          // this master's term is over, because it resigned, left the cluster, or is proved dead
+	obituary  heartbeat.Obituary
+	diedAt    time.Duration // latest possible time of this master's death, if its death is proved
 	// refusedAt is when the master's host started to refuse connections, or 0 if it has not.
-	refusedAt time.Duration
-	lone      bool           // this master was cut off from the others when it won its claim, see type rank
-	cache     netip.AddrPort // address of this master's cache, if known
+	refusedAt      time.Duration
+	wonInIsolation bool           // this master was cut off from the others when it won its claim, see type rank
+	cache          netip.AddrPort // address of this master's cache, if known
 }
 
-// masterUntil returns the time at which this instance will consider its master dead, if the master stays
+// masterTimeoutAt returns the time at which this instance will consider its master dead, if the master stays
 // silent. It uses the longer of the two instances' leases, so that the master has surely stopped by then.
-func (m *leadership) masterUntil() time.Duration {
-	if m.follow.Instance.IsZero() || m.follow.over {
+func (m *leadership) masterTimeoutAt() time.Duration {
+	if m.follow.Instance.IsZero() || m.follow.termEnded {
 		return 0
 	}
-	return m.follow.at + max(m.t.Down, m.follow.lease)
+	return m.follow.heardAt + max(m.t.Down, m.follow.lease)
 }
 
-func (m *leadership) masterLive() bool { return m.now < m.masterUntil() }
+func (m *leadership) masterLive() bool { return m.now < m.masterTimeoutAt() }
 
 // handleMaster processes a packet from a peer that is master.
-func (m *Machine) handleMaster(pe *peer) {
+func (m *Machine) handleMaster(master *peer) {
 	switch m.state {
 	case heartbeat.StateListening, heartbeat.StateSlave, heartbeat.StateFault, heartbeat.StateStopping:
-		mine := m.rankOf(m.follow.lone, m.follow.Epoch, m.follow.Instance)
-		if !m.masterLive() || m.follow.Instance == pe.Instance || m.rankOf(pe.Traits.Has(heartbeat.TraitLone), pe.Epoch, pe.Instance).outranks(mine) {
-			m.followMaster(pe)
+		mine := m.rankOf(m.follow.wonInIsolation, m.follow.Epoch, m.follow.Instance)
+		if !m.masterLive() || m.follow.Instance == master.Instance || m.rankOf(master.Traits.Has(heartbeat.TraitLone), master.Epoch, master.Instance).outranks(mine) {
+			m.followMaster(master)
 		}
 	case heartbeat.StateClaiming:
-		if m.deaf(pe) || !m.on(RuleObject) && m.claim.kind == claimTimeout {
+		if m.isDeaf(master) || !m.on(RuleObject) && m.claim.kind == claimTimeout {
 			return // ignore a master that receives no packets at all, because other instances do receive the packets of this one
 		}
 		m.withdraw("the master lives")
-		m.followMaster(pe)
+		m.followMaster(master)
 		if m.claim.kind == claimForced {
-			m.request(m.cfg.Self, true)
+			m.requestHandover(m.cfg.Self, true)
 		}
 	case heartbeat.StateOpening, heartbeat.StateMaster, heartbeat.StateDraining:
-		m.resolveConflict(pe)
+		m.resolveConflict(master)
 	}
 }
 
-// followMaster makes this instance follow the master pe, from which a heartbeat has just arrived.
-func (m *Machine) followMaster(pe *peer) {
-	m.setFollow(following{
-		Sighting: heartbeat.Sighting{Instance: pe.Instance, Epoch: pe.Epoch, Seq: pe.Seq},
-		at:       m.now, lease: pe.Lease(), cache: pe.Cache, lone: pe.Traits.Has(heartbeat.TraitLone),
+// followMaster makes this instance follow the master, from which a heartbeat has just arrived.
+func (m *Machine) followMaster(master *peer) {
+	m.setFollow(followedMaster{
+		Sighting: heartbeat.Sighting{Instance: master.Instance, Epoch: master.Epoch, Seq: master.Seq},
+		heardAt:  m.now, lease: master.Lease(), cache: master.Cache, wonInIsolation: master.Traits.Has(heartbeat.TraitLone),
 	})
 	m.storeSighting(m.follow.Sighting)
 }
 
-func (m *Machine) setFollow(f following) {
-	other := f.Instance != m.follow.Instance || f.Epoch != m.follow.Epoch || f.cache != m.follow.cache || m.follow.over || m.noMasterSince > 0
+func (m *Machine) setFollow(f followedMaster) {
+	other := f.Instance != m.follow.Instance || f.Epoch != m.follow.Epoch || f.cache != m.follow.cache || m.follow.termEnded || m.noMasterSince > 0
 	m.follow = f
-	m.followed = true
-	m.turn = turn{}
+	m.hasFollowed = true
+	m.turn = claimTurn{}
 	m.noMasterSince = 0
-	m.failed = 0
+	m.failedClaims = 0
 	m.reported.noCandidate = false
 	for _, q := range m.peers {
-		q.claims = 0
+		q.claimCount = 0
 	}
 	if other {
 		e := Event{Type: EventMaster, Peer: f.Instance, Epoch: f.Epoch, Addr: f.cache}
-		if pe := m.peer(f.Instance); pe != nil && pe.Flags.Has(heartbeat.FlagForced) {
+		if master := m.peer(f.Instance); master != nil && master.Flags.Has(heartbeat.FlagForced) {
 			e.Cause = CauseOperator
 		}
-		m.event(e)
+		m.emit(e)
 	}
 	if m.state == heartbeat.StateListening {
 		m.setState(heartbeat.StateSlave, "follows a master")
@@ -90,14 +90,14 @@ func (m *Machine) setFollow(f following) {
 
 // handleNonMaster processes a packet from a peer that is not master. If this instance has followed the peer
 // as master until now, that master's term is over.
-func (m *Machine) handleNonMaster(pe *peer, p *heartbeat.Packet) {
-	pe.conflictAt = 0
-	if m.follow.Instance != pe.Instance || m.follow.over || p.State == heartbeat.StateStopping {
+func (m *Machine) handleNonMaster(sender *peer, p *heartbeat.Packet) {
+	sender.conflictAt = 0
+	if m.follow.Instance != sender.Instance || m.follow.termEnded || p.State == heartbeat.StateStopping {
 		return // a master that is still stopping its work must not be replaced yet
 	}
-	m.follow.over = true
+	m.follow.termEnded = true
 	m.noteNoMaster("", m.now)
-	m.turn = turn{}
+	m.turn = claimTurn{}
 }
 
 // noteNoMaster records that there is no master from now on. The argument ended is when the previous master's
@@ -105,19 +105,19 @@ func (m *Machine) handleNonMaster(pe *peer, p *heartbeat.Packet) {
 func (m *Machine) noteNoMaster(cause Cause, ended time.Duration) {
 	if m.noMasterSince == 0 {
 		m.noMasterSince = m.now
-		m.event(Event{Type: EventMaster, Cause: cause, Ago: m.now - ended})
+		m.emit(Event{Type: EventMaster, Cause: cause, Ago: m.now - ended})
 	}
 }
 
 // handleRelayed processes a peer's report that it has heard from a master. A report of an already known
 // packet is ignored, because repeated reports could make a dead master seem alive.
-func (m *Machine) handleRelayed(pe *peer, s heartbeat.Sighting) {
+func (m *Machine) handleRelayed(sender *peer, s heartbeat.Sighting) {
 	if s.Instance.IsZero() || s.Instance == m.cfg.Self || !m.on(RuleRelay) || !m.isNewSighting(s) {
 		return
 	}
 	m.storeSighting(s)
 	same := m.follow.Instance == s.Instance
-	if same && m.follow.over && s.Epoch <= m.follow.Epoch {
+	if same && m.follow.termEnded && s.Epoch <= m.follow.Epoch {
 		return // this packet of the master was sent before its term ended
 	}
 	switch m.state {
@@ -126,7 +126,7 @@ func (m *Machine) handleRelayed(pe *peer, s heartbeat.Sighting) {
 			m.followRelayed(s)
 		}
 	case heartbeat.StateMaster:
-		m.handleRival(pe, s)
+		m.handleRival(sender, s)
 	case heartbeat.StateClaiming:
 		if m.claim.kind == claimTimeout || m.claim.kind == claimDead || m.claim.kind == claimRefused {
 			m.withdraw("a peer hears the master")
@@ -136,7 +136,7 @@ func (m *Machine) handleRelayed(pe *peer, s heartbeat.Sighting) {
 }
 
 func (m *Machine) followRelayed(s heartbeat.Sighting) {
-	f := following{Sighting: s, at: m.now, lease: m.t.Down}
+	f := followedMaster{Sighting: s, heardAt: m.now, lease: m.t.Down}
 	if x := m.peer(s.Instance); x != nil {
 		f.lease, f.cache = x.Lease(), x.Cache
 	}
@@ -146,18 +146,18 @@ func (m *Machine) followRelayed(s heartbeat.Sighting) {
 // isNewSighting reports whether s is newer than every known packet of the same master, whether received
 // directly or reported by a peer. It returns false if that master is known to be dead.
 func (m *membership) isNewSighting(s heartbeat.Sighting) bool {
-	if p := m.peer(s.Instance); p != nil && (p.gone || s.Seq <= p.Seq) {
+	if p := m.peer(s.Instance); p != nil && (p.provedDead || s.Seq <= p.Seq) {
 		return false
 	}
-	return !slices.ContainsFunc(m.sighted, func(t heartbeat.Sighting) bool { return t.Instance == s.Instance && s.Seq <= t.Seq })
+	return !slices.ContainsFunc(m.sightings, func(t heartbeat.Sighting) bool { return t.Instance == s.Instance && s.Seq <= t.Seq })
 }
 
-// storeSighting records s as the latest known packet of a master. Only the maxSighted most recently seen
+// storeSighting records s as the latest known packet of a master. Only the maxSightings most recently seen
 // masters are remembered.
 func (m *membership) storeSighting(s heartbeat.Sighting) {
-	m.sighted = slices.DeleteFunc(m.sighted, func(t heartbeat.Sighting) bool { return t.Instance == s.Instance })
-	if len(m.sighted) == maxSighted {
-		m.sighted = slices.Delete(m.sighted, 0, 1)
+	m.sightings = slices.DeleteFunc(m.sightings, func(t heartbeat.Sighting) bool { return t.Instance == s.Instance })
+	if len(m.sightings) == maxSightings {
+		m.sightings = slices.Delete(m.sightings, 0, 1)
 	}
-	m.sighted = append(m.sighted, s)
+	m.sightings = append(m.sightings, s)
 }

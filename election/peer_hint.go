@@ -35,7 +35,7 @@ func (m *Machine) appendHinted() {
 		h := &m.hints[i]
 		if m.now >= h.next && !slices.ContainsFunc(m.peers, func(p *peer) bool { return p.addr == h.addr && m.isHeard(p) }) {
 			h.next = m.now + m.t.Down
-			m.to = append(m.to, h.addr)
+			m.recipients = append(m.recipients, h.addr)
 		}
 	}
 }

@@ -6,47 +6,47 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// refused handles a report that a peer's host refuses connections, which suggests that the peer's process has
+// handleRefusedConnection handles a report that a peer's host refuses connections, which suggests that the peer's process has
 // stopped. For a master this is only a suspicion, because a firewall can refuse connections too. Any peer
 // that still reaches the master will object to a takeover.
-func (m *Machine) refused(id heartbeat.InstanceID) {
-	pe := m.peer(id)
-	if pe == nil {
+func (m *Machine) handleRefusedConnection(id heartbeat.InstanceID) {
+	p := m.peer(id)
+	if p == nil {
 		return
 	}
-	if pe.silent {
-		pe.refused = true
+	if p.silenceReported {
+		p.refusesConnections = true
 		m.isolated = false // checkIsolation has to decide again, because this peer is now known to have stopped
 	}
 	f := &m.follow
-	if f.Instance != id || f.over || f.refusedAt > 0 || m.now < m.trustRefusalAfter || pe.stream || pe.Flags.Has(heartbeat.FlagCommand) ||
+	if f.Instance != id || f.termEnded || f.refusedAt > 0 || m.now < m.trustRefusalAfter || p.streamOpen || p.Flags.Has(heartbeat.FlagCommand) ||
 		m.cfg.Quorum > 0 && !m.cfg.TrustRefusal || !m.on(RuleRefusal) {
 		return
 	}
-	pe.refused = true
+	p.refusesConnections = true
 	f.refusedAt = m.now
-	m.turn = turn{}
+	m.turn = claimTurn{}
 	if m.promise.to == id {
 		m.promise = promise{} // free the vote for this master; with a quorum, only if Config.TrustRefusal is set
 	}
 }
 
-// suspect reports whether the followed master may be dead because its host refuses connections. Any packet
+// suspectsMaster reports whether the followed master may be dead because its host refuses connections. Any packet
 // from that master ends the suspicion.
-func (m *leadership) suspect() bool { return m.follow.refusedAt > 0 && !m.follow.over }
+func (m *leadership) suspectsMaster() bool { return m.follow.refusedAt > 0 && !m.follow.termEnded }
 
 // masterSeemsAlive reports whether the followed master has neither timed out nor refused a connection.
-func (m *leadership) masterSeemsAlive() bool { return m.masterLive() && !m.suspect() }
+func (m *leadership) masterSeemsAlive() bool { return m.masterLive() && !m.suspectsMaster() }
 
-// stream handles the report that the cache's connection to a peer was opened or closed.
-func (m *Machine) stream(in Stream) {
-	pe := m.peer(in.Peer)
-	if pe == nil {
+// handleStream handles the report that the cache's connection to a peer was opened or closed.
+func (m *Machine) handleStream(in Stream) {
+	p := m.peer(in.Peer)
+	if p == nil {
 		return
 	}
-	pe.stream = in.Open
+	p.streamOpen = in.Open
 	if in.RoundTrip > 0 {
-		pe.roundTrip = in.RoundTrip
+		p.roundTrip = in.RoundTrip
 	}
 	if in.Open && m.follow.Instance == in.Peer {
 		m.clearSuspicion("its stream is open")
@@ -56,33 +56,33 @@ func (m *Machine) stream(in Stream) {
 // clearSuspicion stops treating a refused connection as a sign that the followed master is dead. From then
 // on, the master counts as dead only if it falls silent.
 func (m *Machine) clearSuspicion(why string) {
-	if !m.suspect() {
+	if !m.suspectsMaster() {
 		return
 	}
 	m.follow.refusedAt = 0
-	m.turn = turn{}
-	if pe := m.peer(m.follow.Instance); pe != nil {
-		pe.refused = false
+	m.turn = claimTurn{}
+	if master := m.peer(m.follow.Instance); master != nil {
+		master.refusesConnections = false
 	}
 	if m.state == heartbeat.StateClaiming && m.claim.kind == claimRefused {
 		m.withdraw(why)
 	}
 }
 
-// connected reports whether the cache's connection to the followed master is open.
-func (m *leadership) connected() bool {
-	pe := m.peer(m.follow.Instance)
-	return pe != nil && pe.stream && !m.follow.over
+// hasStreamToMaster reports whether the cache's connection to the followed master is open.
+func (m *leadership) hasStreamToMaster() bool {
+	master := m.peer(m.follow.Instance)
+	return master != nil && master.streamOpen && !m.follow.termEnded
 }
 
-// handleConnected cancels this instance's takeover if a peer reports that it is still connected to the
+// handleStreamReport cancels this instance's takeover if a peer reports that it is still connected to the
 // master. This applies only to a takeover that began because the master's host refused a connection.
-func (m *Machine) handleConnected(pe *peer, p *heartbeat.Packet) {
+func (m *Machine) handleStreamReport(sender *peer, p *heartbeat.Packet) {
 	// Trust the report only if the peer has seen our claim. An earlier report may date from before the master
 	// failed.
 	if m.state == heartbeat.StateClaiming && m.claim.kind == claimRefused && m.claim.stored &&
 		p.Flags.Has(heartbeat.FlagConnected) && p.Master.Instance == m.follow.Instance &&
-		pe.echoed && pe.echoAt >= m.claim.start && m.on(RuleObjectRefused) {
+		sender.hasAcked && sender.ackedSendTime >= m.claim.start && m.on(RuleObjectRefused) {
 		m.clearSuspicion("a peer's stream to the master is open")
 	}
 }
@@ -90,13 +90,13 @@ func (m *Machine) handleConnected(pe *peer, p *heartbeat.Packet) {
 // objectIfMasterAlive handles the claim of a peer that suspects the master because of a refused connection.
 // If this instance knows that the master is alive, it objects. It uses unicast, because the peer waits only
 // briefly for objections.
-func (m *Machine) objectIfMasterAlive(pe *peer, p *heartbeat.Packet) (objected bool) {
+func (m *Machine) objectIfMasterAlive(sender *peer, p *heartbeat.Packet) (objected bool) {
 	if !p.Flags.Has(heartbeat.FlagRefused) || !m.on(RuleObjectRefused) {
 		return false
 	}
 	same := p.Master.Instance == m.follow.Instance && m.masterSeemsAlive()
-	if m.state.Reigns() || same && (m.connected() || m.follow.Seq > p.Master.Seq) {
-		m.sendTo(heartbeat.KindHeartbeat, pe.addr)
+	if m.state.Reigns() || same && (m.hasStreamToMaster() || m.follow.Seq > p.Master.Seq) {
+		m.sendTo(heartbeat.KindHeartbeat, sender.addr)
 		return true
 	}
 	return false
@@ -107,8 +107,8 @@ func (m *Machine) objectIfMasterAlive(pe *peer, p *heartbeat.Packet) (objected b
 // each other.
 func (m *leadership) shortWindow() time.Duration {
 	w := m.t.Short
-	if pe := m.peer(m.follow.Instance); pe != nil && pe.roundTrip > 0 {
-		w = max(5*time.Millisecond, 3*pe.roundTrip)
+	if master := m.peer(m.follow.Instance); master != nil && master.roundTrip > 0 {
+		w = max(5*time.Millisecond, 3*master.roundTrip)
 	}
 	w = max(w, time.Duration(len(m.peers))*windowPerPeer)
 	if len(m.peers) > manyPeers {
@@ -151,7 +151,7 @@ func (m *leadership) masterQueryAt() time.Duration {
 	switch {
 	case m.cfg.Retries < minQueryRetries || !m.on(RuleAsk):
 	case m.state == heartbeat.StateSlave && m.masterLive():
-		return m.masterUntil() - m.t.Window
+		return m.masterTimeoutAt() - m.t.Window
 	case m.state.Reigns() && m.heardAt > 0 && m.now-m.heardAt < m.t.Down: // after a silence of m.t.Down, all peers count as dead, and none could answer
 		return m.heardAt + max(m.t.Lease-2*m.t.Window, m.t.Delay*115/100)
 	}
@@ -182,10 +182,10 @@ func (m *Machine) tickMasterQuery() {
 
 // answerMasterQuery replies with a heartbeat when a peer asks whether the master is alive. A slave replies to
 // another slave only if it has newer information about their master.
-func (m *Machine) answerMasterQuery(pe *peer, p *heartbeat.Packet) {
+func (m *Machine) answerMasterQuery(sender *peer, p *heartbeat.Packet) {
 	if p.Traits.Has(heartbeat.TraitAsks) &&
 		(m.state.Reigns() || p.State.Reigns() || m.masterLive() && m.follow.Instance == p.Master.Instance && m.follow.Seq > p.Master.Seq) {
-		m.sendTo(heartbeat.KindHeartbeat, pe.addr)
+		m.sendTo(heartbeat.KindHeartbeat, sender.addr)
 	}
 }
 
@@ -193,7 +193,7 @@ func (m *Machine) answerMasterQuery(pe *peer, p *heartbeat.Packet) {
 // The wait is shorter if the peers were already asked about the master, and none had heard from it.
 func (m *leadership) windowAfterQuery() time.Duration {
 	// Older releases do not answer the query, so their silence proves nothing.
-	if m.masterQuery.since == 0 || m.now-m.masterQuery.since < m.t.Window*9/10 || m.peer(m.follow.Instance) == nil || !m.allSendTraits() {
+	if m.masterQuery.since == 0 || m.now-m.masterQuery.since < m.t.Window*9/10 || m.peer(m.follow.Instance) == nil || !m.allPeersSendTraits() {
 		return m.t.Window
 	}
 	return m.t.Asked
@@ -203,7 +203,7 @@ func (m *leadership) windowAfterQuery() time.Duration {
 // network. Slaves take over sooner when they all agree that the master is silent (see windowAfterQuery), so
 // the master has to stop sooner too.
 func (m *leadership) isolationMargin() time.Duration {
-	if !m.state.Reigns() || m.cfg.Retries < minQueryRetries || !m.allSendTraits() || !m.on(RuleAsk) {
+	if !m.state.Reigns() || m.cfg.Retries < minQueryRetries || !m.allPeersSendTraits() || !m.on(RuleAsk) {
 		return 0
 	}
 	return m.t.Window

@@ -21,32 +21,32 @@ const (
 type claim struct {
 	kind     claimKind
 	epoch    uint64
-	key      claimOrder // decides which instance goes first if several try to become master; does not change during this claim
+	order    claimOrder // decides which instance goes first if several try to become master; does not change during this claim
 	resigned heartbeat.Resignation
 	obituary heartbeat.Obituary
 
-	before   grant // the vote that preceded the one for this claim's epoch
-	saveSeq  uint64
-	stored   bool          // the epoch of this claim is stored on disk, so the claim may be sent
-	firstSeq uint64        // sequence number of the claim's first packet; votes that answer an earlier packet do not count
-	start    time.Duration // when this claim began to wait for objections of other instances
-	window   time.Duration
-	nextSend time.Duration
-	until    time.Duration // time at which this claim fails, unless it is won earlier
-	raised   bool          // the epoch of this claim was already raised once because of a competing claim
-	cold     bool          // no instance is known to have a cache record, so no record can be lost
+	previousGrant grant // the vote that preceded the one for this claim's epoch
+	saveSeq       uint64
+	stored        bool          // the epoch of this claim is stored on disk, so the claim may be sent
+	firstSeq      uint64        // sequence number of the claim's first packet; votes that answer an earlier packet do not count
+	start         time.Duration // when this claim began to wait for objections of other instances
+	window        time.Duration
+	nextSend      time.Duration
+	until         time.Duration // time at which this claim fails, unless it is won earlier
+	epochRaised   bool          // the epoch of this claim was already raised once because of a competing claim
+	coldStart     bool          // no instance is known to have a cache record, so no record can be lost
 }
 
-// forcedGap is how many epochs a forced claim skips if it hears no majority. The missing voters may have had later
+// forcedEpochGap is how many epochs a forced claim skips if it hears no majority. The missing voters may have had later
 // terms. Those must not outrank the forced one, or their log would replace all that is committed from now on.
-const forcedGap = 1_000_000
+const forcedEpochGap = 1_000_000
 
 // startClaim begins an attempt to become master. It picks a new epoch, which must be saved to disk before the
 // attempt is announced to the peers.
 func (m *Machine) startClaim(kind claimKind) {
-	c := claim{kind: kind, key: m.ownKey(), window: m.t.Window, until: m.now + m.t.Down, cold: m.isColdStart()}
-	if c.key.successor = kind == claimSuccessor; c.key.burden > 0 { // a claim's packets have no field for the burden, so an instance with a burden claims with position 0, the last one in the order
-		c.key.burden, c.key.position, c.key.n = 0, 0, 0
+	c := claim{kind: kind, order: m.ownClaimOrder(), window: m.t.Window, until: m.now + m.t.Down, coldStart: m.isColdStart()}
+	if c.order.successor = kind == claimSuccessor; c.order.burden > 0 { // a claim's packets have no field for the burden, so an instance with a burden claims with position 0, the last one in the order
+		c.order.burden, c.order.position, c.order.logLength = 0, 0, 0
 	}
 	switch kind {
 	case claimTimeout:
@@ -66,26 +66,26 @@ func (m *Machine) startClaim(kind claimKind) {
 		c.window = 0
 	}
 	// An instance that knows of no term skips nothing, because its empty log must not outrank any other.
-	if kind == claimForced && m.cfg.Quorum > 0 && m.disk.Reigned > 0 && !m.votersAreHere() {
-		m.disk.MaxEpoch = min(m.disk.MaxEpoch+forcedGap, heartbeat.MaxEpoch)
+	if kind == claimForced && m.cfg.Quorum > 0 && m.disk.Reigned > 0 && !m.hearsListedQuorum() {
+		m.disk.MaxEpoch = min(m.disk.MaxEpoch+forcedEpochGap, heartbeat.MaxEpoch)
 	}
-	c.epoch = min(m.disk.MaxEpoch+1, heartbeat.MaxEpoch) // the epoch that raiseClaim will choose below; set here already, because the event that setState reports contains it
+	c.epoch = min(m.disk.MaxEpoch+1, heartbeat.MaxEpoch) // the epoch that raiseClaimEpoch will choose below; set here already, because the event that setState reports contains it
 	m.claim = c
-	m.noteTargets()
+	m.notePullTargets()
 	m.setState(heartbeat.StateClaiming, [...]string{
 		"the master fell silent", "the master resigned", "the master is dead", "ordered by an operator", "the master's host refuses"}[kind])
 	m.out.Events[len(m.out.Events)-1].Cause = ClaimCauses[kind]
-	m.raiseClaim()
+	m.raiseClaimEpoch()
 }
 
-// raiseClaim gives this instance's claim an epoch greater than every epoch seen so far. Once the new epoch is
+// raiseClaimEpoch gives this instance's claim an epoch greater than every epoch seen so far. Once the new epoch is
 // stored, the claim waits for objections again.
-func (m *eligibility) raiseClaim() {
+func (m *eligibility) raiseClaimEpoch() {
 	c := &m.claim
 	c.epoch = m.nextEpoch()
-	c.before = grant{m.disk.Granted, m.disk.GrantedTo}
+	c.previousGrant = grant{m.disk.Granted, m.disk.GrantedTo}
 	m.disk.Granted, m.disk.GrantedTo = c.epoch, m.cfg.Self
-	c.saveSeq = m.store()
+	c.saveSeq = m.requestSave()
 	c.stored = false
 	if !m.on(RuleSaveFirst) {
 		m.announceClaim()
@@ -100,7 +100,7 @@ func (m *eligibility) announceClaim() {
 		return
 	}
 	c.stored = true
-	c.until = max(c.until, m.now+m.t.Down*time.Duration(1+min(m.failed, 1))) // allow twice the time after a failed claim, because a voter's disk may be slow
+	c.until = max(c.until, m.now+m.t.Down*time.Duration(1+min(m.failedClaims, 1))) // allow twice the time after a failed claim, because a voter's disk may be slow
 	c.firstSeq = m.seq + 1
 	c.start = m.now
 	c.nextSend = m.now
@@ -113,7 +113,7 @@ func (m *Machine) tickClaim() {
 	}
 	c := &m.claim
 	if !c.stored && m.now >= c.until {
-		m.notStored()
+		m.handleSlowClaimSave()
 	}
 	if !c.stored {
 		return
@@ -122,12 +122,12 @@ func (m *Machine) tickClaim() {
 		c.until = max(c.until, m.now+m.t.Delay)
 	}
 	if m.now >= c.until {
-		m.failed++
+		m.failedClaims++
 		if m.needsVotes() {
-			m.event(Event{Type: EventNoMajority, Detail: m.votesMissing()})
+			m.emit(Event{Type: EventNoMajority, Detail: m.missingVotesText()})
 		}
 		m.withdraw("nobody confirmed the claim")
-		m.backoffUntil = m.now + m.t.Backoff + m.rng.upTo(min(m.t.Down, m.t.Delay<<min(m.failed, 10)))
+		m.backoffUntil = m.now + m.t.Backoff + m.rng.upTo(min(m.t.Down, m.t.Delay<<min(m.failedClaims, 10)))
 		return
 	}
 	if m.now >= c.nextSend {
@@ -143,16 +143,16 @@ func (m *Machine) tickClaim() {
 	}
 }
 
-// notStored handles a claim that times out before its epoch is saved to disk. If no quorum is configured, the
+// handleSlowClaimSave handles a claim that times out before its epoch is saved to disk. If no quorum is configured, the
 // claim continues as if the epoch were saved. Otherwise the timeout is extended, because a new claim would
 // have to wait for the same slow disk.
-func (m *Machine) notStored() {
+func (m *Machine) handleSlowClaimSave() {
 	if m.cfg.Quorum == 0 {
-		m.saved(m.claim.saveSeq)
+		m.handleSaved(m.claim.saveSeq)
 		return
 	}
 	m.claim.until = m.now + m.t.Down
-	m.event(Event{Type: EventNoMajority, Detail: "the claim is not stored yet: is the disk of the state directory slow?"})
+	m.emit(Event{Type: EventNoMajority, Detail: "the claim is not stored yet: is the disk of the state directory slow?"})
 }
 
 // claimWon reports whether this instance has won the election: the wait for objections is over, and it has a
@@ -169,11 +169,11 @@ func (m *leadership) claimWon() bool {
 }
 
 // needsVotes reports whether this instance's present claim or term needs the votes of a majority.
-func (m *leadership) needsVotes() bool { return m.cfg.Quorum > 0 && !m.forced() }
+func (m *leadership) needsVotes() bool { return m.cfg.Quorum > 0 && !m.isForced() }
 
-// forced reports whether an operator has forced this instance's current claim or term. A forced claim or term
+// isForced reports whether an operator has forced this instance's current claim or term. A forced claim or term
 // needs no votes.
-func (m *leadership) forced() bool {
+func (m *leadership) isForced() bool {
 	return m.state == heartbeat.StateClaiming && m.claim.kind == claimForced || m.state.Reigns() && m.term.forced
 }
 
@@ -189,9 +189,9 @@ func (m *Machine) withdraw(why string) {
 	}
 	if m.cfg.Quorum == 0 { // undo the stored claim, because after a restart New would assume that it was won
 		m.disk.Granted, m.disk.GrantedTo = m.disk.Reigned, heartbeat.InstanceID{}
-		m.store()
+		m.requestSave()
 	}
-	m.turn = turn{}
+	m.turn = claimTurn{}
 	m.setState(heartbeat.StateSlave, why)
 	if sent {
 		m.sendEverywhere(heartbeat.KindWithdraw)
@@ -199,18 +199,18 @@ func (m *Machine) withdraw(why string) {
 }
 
 // handleCompetingClaim handles a peer that is trying to become master at the same time as this instance. The
-// instance that compareKey ranks worse withdraws, and backs off for a while.
-func (m *Machine) handleCompetingClaim(pe *peer, p *heartbeat.Packet) {
+// instance that compareClaimOrder ranks worse withdraws, and backs off for a while.
+func (m *Machine) handleCompetingClaim(sender *peer, p *heartbeat.Packet) {
 	c := &m.claim
 	if !m.on(RuleCrossed) || c.kind == claimForced {
 		return
 	}
-	if p.Flags.Has(heartbeat.FlagForced) || compareKey(claimKey(p), c.key) < 0 {
-		if m.cfg.Quorum > 0 && !m.confirmed(pe) && m.on(RuleConfirmed) {
+	if p.Flags.Has(heartbeat.FlagForced) || compareClaimOrder(claimOrderOf(p), c.order) < 0 {
+		if m.cfg.Quorum > 0 && !m.isConfirmed(sender) && m.on(RuleConfirmed) {
 			return // do not give way to a claimer that does not receive this instance's packets, because it may be unable to win
 		}
 		m.withdraw("another claim goes first")
-		wait := max(m.t.Backoff, 3*pe.Delay)
+		wait := max(m.t.Backoff, 3*sender.Delay)
 		if m.cfg.Store && !m.hasVote() { // this claim may have got the witness's vote, which is free only after T_down without another claim from here; a voter is held back by its own vote
 			wait += m.t.Down
 		}
@@ -218,9 +218,9 @@ func (m *Machine) handleCompetingClaim(pe *peer, p *heartbeat.Packet) {
 		return
 	}
 	c.until = max(c.until, m.now+m.t.Backoff) // allow more time, because the other instance can vote for this one only after it has withdrawn its own claim
-	if p.Epoch >= c.epoch && !c.raised && c.stored {
-		c.raised = true
-		m.raiseClaim()
+	if p.Epoch >= c.epoch && !c.epochRaised && c.stored {
+		c.epochRaised = true
+		m.raiseClaimEpoch()
 		return
 	}
 	if c.stored {
@@ -228,12 +228,12 @@ func (m *Machine) handleCompetingClaim(pe *peer, p *heartbeat.Packet) {
 	}
 }
 
-// handleRefusal processes a voter's refusal to vote for this instance's claim. If the voter has already voted
+// handleVoteRefusal processes a voter's refusal to vote for this instance's claim. If the voter has already voted
 // for an equal or greater epoch, the claim is repeated with a greater one.
-func (m *eligibility) handleRefusal(p *heartbeat.Packet) {
+func (m *eligibility) handleVoteRefusal(p *heartbeat.Packet) {
 	if m.state == heartbeat.StateClaiming && m.claim.stored && m.needsVotes() &&
 		p.Promise.Epoch >= m.claim.epoch && p.Promise.Instance != m.cfg.Self && m.on(RuleRaise) {
-		m.raiseClaim()
+		m.raiseClaimEpoch()
 	}
 }
 
@@ -254,7 +254,7 @@ func (m *Machine) promote(force bool) {
 	}
 	if m.masterLive() {
 		if force {
-			m.request(m.cfg.Self, true)
+			m.requestHandover(m.cfg.Self, true)
 		}
 		return
 	}

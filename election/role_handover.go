@@ -11,29 +11,29 @@ import (
 // handover is a planned change of master. It begins when this master first asks a peer to take over, and ends
 // when this master resigns.
 type handover struct {
-	active     bool
-	to         heartbeat.InstanceID   // successor that the order to hand over names; zero = the best peer takes over
-	successor  heartbeat.InstanceID   // peer that this master has asked to take over, and that may have agreed
-	tried      []heartbeat.InstanceID // peers that this master has already asked to take over
-	sealing    bool                   // the caller was asked to add no more records to the cache's log, see EventSeal
-	deadline   time.Duration          // when this master stops waiting for the successor, which has to answer first, and later to copy the rest of the log; 0 = it does not wait
-	patience   time.Duration          // until when this master waits for a successor that is not ready yet
-	repeat     time.Duration          // when to ask the successor again whether it can take over
-	waits      bool                   // an event has already reported that this master waits for a successor
-	mustResign bool                   // this master resigns even if there is no successor
-	reason     string
-	cause      Cause
-	by         heartbeat.InstanceID // peer that sent the order to hand over; zero = the order was given to this instance
-	saveSeq    uint64               // Output.SaveSeq of a state that is stored only to test the disk, because the successor may need a vote from here, and a vote has to be stored
+	active       bool
+	requested    heartbeat.InstanceID   // successor that the order to hand over names; zero = the best peer takes over
+	successor    heartbeat.InstanceID   // peer that this master has asked to take over, and that may have agreed
+	tried        []heartbeat.InstanceID // peers that this master has already asked to take over
+	sealing      bool                   // the caller was asked to add no more records to the cache's log, see EventSeal
+	deadline     time.Duration          // when this master stops waiting for the successor, which has to answer first, and later to copy the rest of the log; 0 = it does not wait
+	waitUntil    time.Duration          // until when this master waits for a successor that is not ready yet
+	repeatAt     time.Duration          // when to ask the successor again whether it can take over
+	waitReported bool                   // an event has already reported that this master waits for a successor
+	mustResign   bool                   // this master resigns even if there is no successor
+	reason       string
+	cause        Cause
+	orderedBy    heartbeat.InstanceID // peer that sent the order to hand over; zero = the order was given to this instance
+	saveSeq      uint64               // Output.SaveSeq of a state that is stored only to test the disk, because the successor may need a vote from here, and a vote has to be stored
 
-	askedAt time.Duration // when the turn of the present successor began
-	writers []writer
+	askedAt     time.Duration // when the turn of the present successor began
+	testWriters []testWriter
 }
 
 // orderHandover begins a hand-over that an operator or a program has ordered at this instance.
 func (m *Machine) orderHandover(in Handover) {
 	if in.NoClaimFor > 0 {
-		m.pauseUntil, m.pauseWhy = m.now+in.NoClaimFor, cmp.Or(in.Reason, "by order")
+		m.pauseUntil, m.pauseReason = m.now+in.NoClaimFor, cmp.Or(in.Reason, "by order")
 	}
 	m.beginHandover(in, in.NoClaimFor > 0)
 }
@@ -41,23 +41,23 @@ func (m *Machine) orderHandover(in Handover) {
 func (m *Machine) beginHandover(in Handover, must bool) {
 	if m.handover.active {
 		if must {
-			m.handover.mustResign, m.handover.to = true, heartbeat.InstanceID{} // this master has to resign, so any successor will do
-			m.handover.patience = m.successorDeadline(must)
+			m.handover.mustResign, m.handover.requested = true, heartbeat.InstanceID{} // this master has to resign, so any successor will do
+			m.handover.waitUntil = m.successorDeadline(must)
 		}
 		return
 	}
 	switch {
 	case m.state == heartbeat.StateMaster:
-		m.startHandover(handover{to: in.To, mustResign: must, reason: in.Reason, cause: in.Cause})
+		m.startHandover(handover{requested: in.To, mustResign: must, reason: in.Reason, cause: in.Cause})
 	case m.state == heartbeat.StateOpening && must: // this new master has not started its work, so there is nothing to hand over
-		m.lose(in.Cause, in.Reason, heartbeat.InstanceID{})
+		m.loseMastership(in.Cause, in.Reason, heartbeat.InstanceID{})
 	}
 }
 
 func (m *Machine) startHandover(h handover) {
-	h.active, h.patience = true, m.successorDeadline(h.mustResign)
+	h.active, h.waitUntil = true, m.successorDeadline(h.mustResign)
 	m.handover = h
-	m.event(Event{Type: EventHandover, Peer: h.to, Detail: h.reason})
+	m.emit(Event{Type: EventHandover, Peer: h.requested, Detail: h.reason})
 	m.tryNextSuccessor()
 }
 
@@ -78,7 +78,7 @@ func (m *eligibility) isReady(p *peer) bool {
 	if m.term.borrowSeq > 0 { // this master goes on alone, so no slave has all that is committed
 		return false
 	}
-	return m.confirmed(p) && !p.Flags.Has(heartbeat.FlagEmbargo) && !m.peerCopyIsPartial(p) && !p.Why().Has(heartbeat.Passing)
+	return m.isConfirmed(p) && !p.Flags.Has(heartbeat.FlagEmbargo) && !m.peerCopyIsPartial(p) && !p.Why().Has(heartbeat.Passing)
 }
 
 // leavesWithoutMajority reports whether this master is shutting down and cannot renew its lease, because too many
@@ -93,53 +93,53 @@ func (m *Machine) tryNextSuccessor() {
 	h := &m.handover
 	// A peer may be about to become ready to take over. Stop waiting for that peer when the lease runs low,
 	// because the work needs time to stop cleanly.
-	patient := m.now < min(h.patience, m.leaseUntil()-m.t.Lease/4) && !m.leavesWithoutMajority()
+	patient := m.now < min(h.waitUntil, m.leaseUntil()-m.t.Lease/4) && !m.leavesWithoutMajority()
 	soon := false
 	var best *peer
 	for _, p := range m.peers {
 		switch {
-		case !h.to.IsZero() && p.Instance != h.to || !eligible(p) || !m.isHeard(p) && !m.mayReturn(p) || slices.Contains(h.tried, p.Instance):
-		case !h.mustResign && h.to.IsZero() && p.Why().Has(heartbeat.Hindering): // skip a peer that lacks, for example, a network carrier: as master it would be no better than this instance
+		case !h.requested.IsZero() && p.Instance != h.requested || !isEligible(p) || !m.isHeard(p) && !m.mayReturn(p) || slices.Contains(h.tried, p.Instance):
+		case !h.mustResign && h.requested.IsZero() && p.Why().Has(heartbeat.Hindering): // skip a peer that lacks, for example, a network carrier: as master it would be no better than this instance
 		case !h.mustResign && !patient && p.Why().Has(heartbeat.ReasonStarting): // do not stop a working service for a peer whose service may never get ready
-		case !m.isReady(p) && (patient || !m.confirmed(p)):
+		case !m.isReady(p) && (patient || !m.isConfirmed(p)):
 			soon = true
-		case best == nil || cmp.Or(-compareBool(m.isReady(p), m.isReady(best)), compareKey(m.peerKey(p), m.peerKey(best))) < 0:
+		case best == nil || cmp.Or(-compareBool(m.isReady(p), m.isReady(best)), compareClaimOrder(m.peerClaimOrder(p), m.peerClaimOrder(best))) < 0:
 			best = p
 		}
 	}
 	awaitsDisk := best == nil && m.awaitsTestWrite() && (patient || !h.mustResign)
-	if awaitsDisk || patient && (best == nil && soon || m.votersStarting()) {
-		if !h.waits {
-			h.waits = true
+	if awaitsDisk || patient && (best == nil && soon || m.votersAreStarting()) {
+		if !h.waitReported {
+			h.waitReported = true
 			const detail = "the hand-over is waiting for a peer to start or restart, or for a write to a disk"
-			m.event(Event{Type: EventHandover, Peer: h.to, Detail: detail})
+			m.emit(Event{Type: EventHandover, Peer: h.requested, Detail: detail})
 		}
 		h.successor, h.tried, h.deadline = heartbeat.InstanceID{}, nil, m.now+m.t.Prepared
 		return
 	}
-	if best == nil || m.inMaintenance() && h.mustResign || m.votersStarting() && !h.mustResign {
+	if best == nil || m.inMaintenance() && h.mustResign || m.votersAreStarting() && !h.mustResign {
 		if h.mustResign {
 			h.successor = heartbeat.InstanceID{}
 			m.becomeDraining()
 			return
 		}
-		m.event(Event{Type: EventHandoverFails, Peer: h.to, Detail: m.whyNoSuccessor()})
-		m.refusedRequest = pendingRequest{master: h.by, to: h.to, until: m.now + requestFor}
+		m.emit(Event{Type: EventHandoverFails, Peer: h.requested, Detail: m.whyNoSuccessor()})
+		m.refusedRequest = pendingRequest{master: h.orderedBy, to: h.requested, until: m.now + requestDuration}
 		m.handover = handover{}
 		return
 	}
 	h.successor, h.askedAt = best.Instance, m.now
 	h.tried = append(h.tried, best.Instance)
 	if h.deadline = m.now + m.t.Prepared; h.saveSeq == 0 { // store the state only once: if each question to a peer needed a new write, a slow disk might never confirm one in time
-		h.saveSeq = m.store()
+		h.saveSeq = m.requestSave()
 	}
-	m.prepare(best)
+	m.sendPrepare(best)
 }
 
-// prepare asks a peer whether it can take over as master. The question is repeated, because a packet may be
+// sendPrepare asks a peer whether it can take over as master. The question is repeated, because a packet may be
 // lost.
-func (m *Machine) prepare(successor *peer) {
-	m.handover.repeat = m.now + m.t.Prepared/4
+func (m *Machine) sendPrepare(successor *peer) {
+	m.handover.repeatAt = m.now + m.t.Prepared/4
 	m.sendTo(heartbeat.KindPrepare, successor.addr)
 	p := m.out.Send[len(m.out.Send)-1].Packet
 	p.Resigned = heartbeat.Resignation{Heir: successor.Instance, Epoch: m.testWriteNumber()}
@@ -147,33 +147,33 @@ func (m *Machine) prepare(successor *peer) {
 
 // handlePrepare handles the master's request to take over. This instance replies only if it is ready to
 // become master.
-func (m *Machine) handlePrepare(pe *peer, p *heartbeat.Packet) {
-	if p.Resigned.Heir != m.cfg.Self || !m.maySucceed(pe) {
+func (m *Machine) handlePrepare(master *peer, p *heartbeat.Packet) {
+	if p.Resigned.Heir != m.cfg.Self || !m.canTakeOverFrom(master) {
 		return
 	}
-	m.pending = pendingRequest{} // the hand-over has begun, and a further REQUEST could overtake the answer
-	if m.provesDisk(pe, p.Resigned.Epoch) {
-		m.sendTo(heartbeat.KindReady, pe.addr)
+	m.pendingRequest = pendingRequest{} // the hand-over has begun, and a further REQUEST could overtake the answer
+	if m.checkTestWrite(master, p.Resigned.Epoch) {
+		m.sendTo(heartbeat.KindReady, master.addr)
 	}
 }
 
-// maySucceed reports whether this instance is a slave of the given master, and could take over at once.
-func (m *eligibility) maySucceed(master *peer) bool {
+// canTakeOverFrom reports whether this instance is a slave of the given master, and could take over at once.
+func (m *eligibility) canTakeOverFrom(master *peer) bool {
 	follows := m.follow.Instance == master.Instance && m.state == heartbeat.StateSlave
 	return follows && m.mayBeSuccessor() && !m.copyIsPartial() && m.now >= m.embargoUntil
 }
 
 // mayBeSuccessor reports whether this instance may become master if the present master asks it to.
 func (m *eligibility) mayBeSuccessor() bool {
-	return m.candidate() && !m.disk.Drained && !m.unhealthy && (!m.leaving || m.copyNeeded()) && m.fault == "" && m.pause() == ""
+	return m.isCandidate() && !m.disk.Drained && !m.unhealthy && (!m.leaving || m.copyNeeded()) && m.fault == "" && m.whyPaused() == ""
 }
 
 // handleReady processes a peer's answer that it can take over. This master then stops its work.
-func (m *Machine) handleReady(pe *peer) {
-	if h := &m.handover; h.successor == pe.Instance { // any other writer has to be asked again
-		h.writers = slices.DeleteFunc(h.writers, func(w writer) bool { return w.peer == pe })
+func (m *Machine) handleReady(sender *peer) {
+	if h := &m.handover; h.successor == sender.Instance { // any other writer has to be asked again
+		h.testWriters = slices.DeleteFunc(h.testWriters, func(w testWriter) bool { return w.peer == sender })
 	}
-	if m.state == heartbeat.StateMaster && m.handover.active && m.handover.successor == pe.Instance && (m.isReady(pe) && !m.votersStarting() || m.now >= m.handover.patience) {
+	if m.state == heartbeat.StateMaster && m.handover.active && m.handover.successor == sender.Instance && (m.isReady(sender) && !m.votersAreStarting() || m.now >= m.handover.waitUntil) {
 		m.becomeDraining()
 	}
 }
@@ -183,7 +183,7 @@ func (m *Machine) handleReady(pe *peer) {
 func (m *Machine) becomeDraining() {
 	m.handover.deadline = 0
 	m.setState(heartbeat.StateDraining, m.handover.reason)
-	m.event(Event{Type: EventStopWork, Epoch: m.term.epoch, Detail: m.handover.reason, Cause: m.handover.cause})
+	m.emit(Event{Type: EventStopWork, Epoch: m.term.epoch, Detail: m.handover.reason, Cause: m.handover.cause})
 }
 
 // sealLog closes the cache's log to new records, after the workload has stopped for a hand-over. The
@@ -197,15 +197,15 @@ func (m *Machine) sealLog() {
 	h.sealing = true
 	h.deadline = m.now + m.t.Seal
 	e := Event{Type: EventSeal, Peer: h.successor, Epoch: m.term.epoch}
-	if pe := m.peer(h.successor); pe != nil {
-		e.Addr = pe.Cache
+	if successor := m.peer(h.successor); successor != nil {
+		e.Addr = successor.Cache
 	}
-	m.event(e)
+	m.emit(e)
 }
 
-// sealed handles the Sealed input, which reports that the cache's log is closed to new records. It completes
+// handleSealed handles the Sealed input, which reports that the cache's log is closed to new records. It completes
 // the hand-over, whether or not the successor has received the whole log.
-func (m *Machine) sealed(in Sealed) {
+func (m *Machine) handleSealed(in Sealed) {
 	if m.state != heartbeat.StateDraining || !m.handover.sealing || in.Epoch != 0 && in.Epoch != m.term.epoch {
 		return
 	}
@@ -223,11 +223,11 @@ func (m *Machine) tickHandover() {
 	case heartbeat.StateMaster:
 		if m.now >= h.deadline {
 			m.tryNextSuccessor()
-		} else if pe := m.peer(h.successor); pe != nil && m.now >= h.repeat {
-			m.prepare(pe)
+		} else if successor := m.peer(h.successor); successor != nil && m.now >= h.repeatAt {
+			m.sendPrepare(successor)
 		}
 	case heartbeat.StateDraining:
-		if pe := m.peer(h.successor); m.now >= h.deadline || !h.successor.IsZero() && (pe == nil || !m.isHeard(pe)) {
+		if successor := m.peer(h.successor); m.now >= h.deadline || !h.successor.IsZero() && (successor == nil || !m.isHeard(successor)) {
 			m.finishHandover(false)
 		}
 	}
@@ -238,14 +238,14 @@ func (m *Machine) tickHandover() {
 // named.
 func (m *Machine) finishHandover(acked bool) {
 	successor := m.handover.successor
-	if pe := m.peer(successor); pe == nil || pe.left || pe.gone || pe.Why().Has(heartbeat.ReasonPaused) {
+	if p := m.peer(successor); p == nil || p.left || p.provedDead || p.Why().Has(heartbeat.ReasonPaused) {
 		successor = heartbeat.InstanceID{}
 	}
 	e := Event{Type: EventSealed, Peer: successor, Epoch: m.term.epoch, To: m.log}
 	if !acked && !successor.IsZero() {
 		e.Detail = "the successor did not acknowledge all of the cache's log in time"
 	}
-	m.event(e)
+	m.emit(e)
 	m.resign(successor)
 }
 
@@ -253,24 +253,24 @@ func (m *Machine) finishHandover(acked bool) {
 // packets for a while, in case some are lost.
 type resignation struct {
 	heartbeat.Resignation
-	cause Cause
-	until time.Duration
-	at    time.Duration // when this instance received the resignation
+	cause       Cause
+	repeatUntil time.Duration
+	receivedAt  time.Duration // when this instance received the resignation
 }
 
 // resign ends this instance's term as master, and names the successor to all instances.
 func (m *Machine) resign(successor heartbeat.InstanceID) {
 	r := heartbeat.Resignation{Instance: m.cfg.Self, Epoch: m.term.epoch, Heir: successor, Log: m.log}
-	m.resigned = resignation{Resignation: r, cause: m.handover.cause, until: m.now + m.t.Down}
+	m.resigned = resignation{Resignation: r, cause: m.handover.cause, repeatUntil: m.now + m.t.Down}
 	m.handover = handover{}
 	if m.promise.to == m.cfg.Self {
 		m.promise = promise{}
 	}
-	m.follow = following{Sighting: heartbeat.Sighting{Instance: m.cfg.Self, Epoch: r.Epoch}, at: m.now, over: true}
+	m.follow = followedMaster{Sighting: heartbeat.Sighting{Instance: m.cfg.Self, Epoch: r.Epoch}, heardAt: m.now, termEnded: true}
 	m.noMasterSince = m.now
-	m.turn = turn{}
+	m.turn = claimTurn{}
 	if m.offersSeat { // the work may have used up the time, and the successor has yet to be elected
-		m.passOnBy = max(m.passOnBy, m.now+min(m.t.Delay, time.Second))
+		m.seatOfferUntil = max(m.seatOfferUntil, m.now+min(m.t.Delay, time.Second))
 	}
 	m.setState(heartbeat.StateSlave, "resigned")
 	m.sendThrice(heartbeat.KindResign)
@@ -283,21 +283,21 @@ func (m *Machine) noteResignation(r *heartbeat.Resignation, cause Cause) {
 		return
 	}
 	if m.promise.to == r.Instance {
-		if pe := m.peer(r.Instance); pe != nil && pe.Epoch <= r.Epoch {
+		if master := m.peer(r.Instance); master != nil && master.Epoch <= r.Epoch {
 			m.promise = promise{}
-			m.turn = turn{}
+			m.turn = claimTurn{}
 		}
 	}
 	if m.follow.Instance != r.Instance || m.follow.Epoch > r.Epoch {
 		return
 	}
-	m.follow.over = true
+	m.follow.termEnded = true
 	m.noteNoMaster(cause, m.now)
 	if m.resigned.Resignation != *r {
 		m.resigned.Resignation, m.resigned.cause = *r, cause
-		m.resigned.until = m.now // do not repeat the resignation in packets of this instance; only the master that resigned does that
-		m.resigned.at = m.now
-		m.turn = turn{}
+		m.resigned.repeatUntil = m.now // do not repeat the resignation in packets of this instance; only the master that resigned does that
+		m.resigned.receivedAt = m.now
+		m.turn = claimTurn{}
 	}
 }
 
@@ -305,13 +305,13 @@ func (m *Machine) noteResignation(r *heartbeat.Resignation, cause Cause) {
 // not count: the same instance may have been elected again since, and then have crashed.
 func (m *leadership) masterResigned() bool {
 	f := &m.follow
-	return f.over && m.resigned.Instance == f.Instance && m.resigned.Epoch >= f.Epoch
+	return f.termEnded && m.resigned.Instance == f.Instance && m.resigned.Epoch >= f.Epoch
 }
 
-// successorClaims starts a candidacy at once if the master has resigned and named this instance as its
+// claimAsSuccessor starts a candidacy at once if the master has resigned and named this instance as its
 // successor. It reports whether the candidacy has started.
-func (m *Machine) successorClaims() bool {
-	if !m.masterResigned() || m.resigned.Heir != m.cfg.Self || !m.mayBeSuccessor() || !m.voteIsFree() || !m.on(RuleHeir) || m.failed > 0 || m.now-m.resigned.at > m.t.Backoff {
+func (m *Machine) claimAsSuccessor() bool {
+	if !m.masterResigned() || m.resigned.Heir != m.cfg.Self || !m.mayBeSuccessor() || !m.voteIsFree() || !m.on(RuleHeir) || m.failedClaims > 0 || m.now-m.resigned.receivedAt > m.t.Backoff {
 		return false
 	}
 	m.startClaim(claimSuccessor)

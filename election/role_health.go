@@ -2,14 +2,14 @@ package election
 
 import "github.com/interlok-ha/interlok-ha/heartbeat"
 
-// health handles the result of a health check of the workload. While the check fails, a master hands over,
+// handleHealth handles the result of a health check of the workload. While the check fails, a master hands over,
 // and a slave does not try to become master.
-func (m *Machine) health(ok bool) {
+func (m *Machine) handleHealth(ok bool) {
 	if m.unhealthy == ok {
-		m.turn = turn{} // compute anew when this instance may try to become master, because a failing health check moves it to a later place
+		m.turn = claimTurn{} // compute anew when this instance may try to become master, because a failing health check moves it to a later place
 	}
 	m.unhealthy = !ok
-	if ok || m.defersHealth() {
+	if ok || m.defersHealthHandover() {
 		return
 	}
 	switch m.state {
@@ -26,8 +26,8 @@ const PauseHealth = "the health check has failed"
 // tickHealth replaces the failure of a check that runs only on a master by a pause, once the term is over.
 func (m *Machine) tickHealth() {
 	if m.unhealthy && m.healthPause > 0 && !m.state.Reigns() {
-		m.health(true)
-		m.pauseUntil, m.pauseWhy = max(m.pauseUntil, m.now+m.healthPause), PauseHealth
+		m.handleHealth(true)
+		m.pauseUntil, m.pauseReason = max(m.pauseUntil, m.now+m.healthPause), PauseHealth
 	}
 }
 
@@ -35,7 +35,7 @@ func (m *Machine) tickHealth() {
 // resumes it.
 func (m *Machine) drain() {
 	m.disk.Drained = true
-	m.store()
+	m.requestSave()
 	switch m.state {
 	case heartbeat.StateClaiming:
 		m.withdraw("drained")
@@ -49,12 +49,12 @@ func (m *Machine) drain() {
 // resume ends a drain or a pause, so that this instance may become master again.
 func (m *Machine) resume() {
 	m.disk.Drained = false
-	m.store()
+	m.requestSave()
 	m.resumedAt = m.now
 	m.pauseUntil = 0
-	m.turn = turn{}
+	m.turn = claimTurn{}
 	if m.state == heartbeat.StateMaster && m.handover.cause == CauseDrain && m.mayBeSuccessor() {
-		m.event(Event{Type: EventHandoverFails, Detail: "resumed"})
+		m.emit(Event{Type: EventHandoverFails, Detail: "resumed"})
 		m.handover = handover{}
 	}
 	m.sendEverywhere(heartbeat.KindHeartbeat) // inform the other instances at once, because an operator may drain one of them next

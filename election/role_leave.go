@@ -6,8 +6,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// stop makes this instance leave the cluster. A master hands over first.
-func (m *Machine) stop(cause Cause) {
+// beginStop makes this instance leave the cluster. A master hands over first.
+func (m *Machine) beginStop(cause Cause) {
 	if !m.leaving {
 		m.leavingSince = m.now
 	}
@@ -27,7 +27,7 @@ func (m *Machine) tickLeave() {
 	case m.state == heartbeat.StateClaiming:
 		m.withdraw("this instance is shutting down")
 	case m.state == heartbeat.StateOpening:
-		m.lose(CauseStop, "this instance is shutting down", heartbeat.InstanceID{})
+		m.loseMastership(CauseStop, "this instance is shutting down", heartbeat.InstanceID{})
 	}
 	if !m.state.Reigns() && m.state != heartbeat.StateStopping && !m.seatNeeded() && !m.masterNeedsSlave() {
 		m.leave()
@@ -39,44 +39,44 @@ func (m *Machine) tickLeave() {
 // See PROTOCOL.md §6.6.
 func (m *eligibility) masterNeedsSlave() bool {
 	master := m.peer(m.follow.Instance)
-	if master == nil || !m.masterLive() || !m.confirmed(master) || m.cfg.HandoverWait == 0 {
+	if master == nil || !m.masterLive() || !m.isConfirmed(master) || m.cfg.HandoverWait == 0 {
 		return false
 	}
 	if !m.hasVote() || master.Quorum == 0 {
 		return false
 	}
 	stays := func(p *peer) bool {
-		return p != &m.me && m.confirmed(p) && m.isListed(p) && (p == master || !m.isLeaving(p))
+		return p != &m.me && m.isConfirmed(p) && m.isListed(p) && (p == master || !m.isLeaving(p))
 	}
 	// A slave that has received this instance's offer of its seat will not rely on this instance when it stops too.
 	standsIn := func(p *peer) bool {
-		informed := m.offersSeat && p.echoAt >= m.leavingSince
+		informed := m.offersSeat && p.ackedSendTime >= m.leavingSince
 		return stays(p) && (p == master || informed && !p.keepsNoCopy() && !m.peerCopyIsPartial(p))
 	}
 	switch {
-	case m.votesBy(standsIn) >= m.votesNeeded():
+	case m.sumVotes(standsIn) >= m.votesNeeded():
 		return false
-	case m.now < m.expectStopUntil():
+	case m.now < m.awaitMasterStopUntil():
 		return true
 	case master.State == heartbeat.StateDraining: // only the master knows how long its work may take to stop
-		return m.isLeaving(master) || m.votesBy(stays) < m.votesNeeded()
+		return m.isLeaving(master) || m.sumVotes(stays) < m.votesNeeded()
 	}
 	// The master still waits for a successor. It may have been told to stop a lease after this instance.
 	return m.isLeaving(master) && m.now < m.leaveBy+2*m.t.Down
 }
 
 // answerSeatOffer answers at once if p is the first packet in which a slave offers its seat, because that slave waits
-// to learn whether this one stops too. pe still describes the previous packet.
-func (m *Machine) answerSeatOffer(pe *peer, p *heartbeat.Packet) {
-	offers := pe.Wish > 0 && p.Wish == 0 && p.State == heartbeat.StateSlave && p.Kind != heartbeat.KindLeave
+// to learn whether this one stops too. sender still describes the previous packet.
+func (m *Machine) answerSeatOffer(sender *peer, p *heartbeat.Packet) {
+	offers := sender.Wish > 0 && p.Wish == 0 && p.State == heartbeat.StateSlave && p.Kind != heartbeat.KindLeave
 	if offers && m.state == heartbeat.StateSlave {
 		m.beat.next = m.now
 	}
 }
 
-// expectStopUntil returns until when a stopping slave reckons with the master being told to stop too.
-func (m *eligibility) expectStopUntil() time.Duration {
-	return m.leavingSince + min(m.t.Lease, longestPassOn)
+// awaitMasterStopUntil returns until when a stopping slave reckons with the master being told to stop too.
+func (m *eligibility) awaitMasterStopUntil() time.Duration {
+	return m.leavingSince + min(m.t.Lease, maxStopWait)
 }
 
 // isLeaving reports whether the peer p is a voter that offers its seat, as it does once it is told to stop. Releases
@@ -103,7 +103,7 @@ func (m *eligibility) copyNeeded() bool {
 
 // mayReturn reports whether the peer p left so recently that it may be restarting.
 func (m *membership) mayReturn(p *peer) bool {
-	return p.left && !p.gone && m.now-p.heardAt < m.t.Down
+	return p.left && !p.provedDead && m.now-p.heardAt < m.t.Down
 }
 
 // leave informs the other instances that this one leaves, and reports to the caller that it has left.
@@ -113,5 +113,5 @@ func (m *Machine) leave() {
 	}
 	m.left = true
 	m.saveProgress()
-	m.event(Event{Type: EventStopped})
+	m.emit(Event{Type: EventStopped})
 }

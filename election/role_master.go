@@ -11,39 +11,39 @@ import (
 // term is the state of this instance's current period as master. It begins when the instance wins an
 // election.
 type term struct {
-	epoch      uint64
-	nextEpoch  uint64        // next epoch of this master, greater than that of another instance that was master too; 0 = the present epoch stays
-	saveSeq    uint64        // Output.SaveSeq of the state that contains nextEpoch
-	firstSeq   uint64        // sequence number of the first packet of this term; votes that answer earlier packets do not count
-	nextSeq    uint64        // sequence number of the first packet that asks for votes for nextEpoch
-	forced     bool          // an operator forced this instance to become master, so it needs no votes
-	lone       bool          // this instance was cut off when it won its claim, see type rank
-	quickUntil time.Duration // heartbeats are sent more often until this time, because a competing claimer may have missed the first one
+	epoch               uint64
+	nextEpoch           uint64        // next epoch of this master, greater than that of another instance that was master too; 0 = the present epoch stays
+	saveSeq             uint64        // Output.SaveSeq of the state that contains nextEpoch
+	firstSeq            uint64        // sequence number of the first packet of this term; votes that answer earlier packets do not count
+	nextEpochSeq        uint64        // sequence number of the first packet that asks for votes for nextEpoch
+	forced              bool          // an operator forced this instance to become master, so it needs no votes
+	wonInIsolation      bool          // this instance was cut off when it won its claim, see type rank
+	fastHeartbeatsUntil time.Duration // heartbeats are sent more often until this time, because a competing claimer may have missed the first one
 	opening
 	commitState
-	lastStep voterChange
+	lastVoterChange voterChange
 }
 
 // becomeOpening begins this instance's term as master, and announces it at once. The term starts in
 // StateOpening, in which the new master fetches missing cache records from its peers and does not work yet.
 func (m *Machine) becomeOpening() {
 	c := &m.claim
-	m.term = term{epoch: c.epoch, firstSeq: c.firstSeq, forced: c.kind == claimForced, lone: m.heardAt == 0 || m.unplugged, quickUntil: m.now + m.t.Window, opening: m.newOpening()}
+	m.term = term{epoch: c.epoch, firstSeq: c.firstSeq, forced: c.kind == claimForced, wonInIsolation: m.heardAt == 0 || m.noCarrier, fastHeartbeatsUntil: m.now + m.t.Window, opening: m.newOpening()}
 	m.recordTerm(c.epoch, m.cfg.Self)
-	m.store()
-	m.follow = following{}
+	m.requestSave()
+	m.follow = followedMaster{}
 	m.resigned = resignation{}
 	m.noMasterSince = 0
 	m.setState(heartbeat.StateOpening, "the claim is won")
 	m.beat.next = m.now
-	m.event(Event{Type: EventBarrier, Epoch: m.term.epoch, Addrs: m.barrierAddrs(c.resigned.Instance)})
+	m.emit(Event{Type: EventBarrier, Epoch: m.term.epoch, Addrs: m.barrierAddrs(c.resigned.Instance)})
 }
 
-// open lets a new master start its work. The master steps down instead if its lease has already expired, or
+// startWork lets a new master start its work. The master steps down instead if its lease has already expired, or
 // if it is cut off from the network.
-func (m *Machine) open() {
+func (m *Machine) startWork() {
 	if m.leaseUntil() <= m.now {
-		m.lose(CauseLease, "the lease ran out while opening", heartbeat.InstanceID{})
+		m.loseMastership(CauseLease, "the lease ran out while opening", heartbeat.InstanceID{})
 		return
 	}
 	if m.checkIsolation(); m.state != heartbeat.StateOpening {
@@ -53,7 +53,7 @@ func (m *Machine) open() {
 	m.beat.next = m.now
 	m.reportLosses()
 	m.lastTerm = m.term.epoch
-	m.event(Event{Type: EventOpened, Epoch: m.term.epoch})
+	m.emit(Event{Type: EventOpened, Epoch: m.term.epoch})
 	if m.leaving {
 		m.beginHandover(Handover{Reason: "this instance is shutting down", Cause: CauseStop}, true)
 	}
@@ -73,8 +73,8 @@ func (m *Machine) checkGuard() {
 	// The caller stops the work at m.until, the deadline that the last Step returned. So the term must end
 	// then, even if leaseUntil now returns a later time. That can happen when two processes have run as the
 	// same voter and one of them stops.
-	if m.state.Reigns() && (m.now >= m.leaseUntil() || m.until > 0 && m.now >= m.until) {
-		m.lose(CauseLease, "the lease ran out", heartbeat.InstanceID{})
+	if m.state.Reigns() && (m.now >= m.leaseUntil() || m.guardUntil > 0 && m.now >= m.guardUntil) {
+		m.loseMastership(CauseLease, "the lease ran out", heartbeat.InstanceID{})
 	}
 }
 
@@ -89,7 +89,7 @@ func (m *leadership) leaseUntil() time.Duration {
 	}
 	for seq := m.seq; seq > 0 && m.seq-seq < uint64(len(m.sends)); seq-- {
 		s := &m.sends[seq%uint64(len(m.sends))]
-		if s.seq == seq && s.beat && !s.failed {
+		if s.seq == seq && s.toEveryone && !s.failed {
 			return s.at + m.lease()
 		}
 	}
@@ -115,19 +115,19 @@ func (m *leadership) requestedEpoch() uint64 {
 // tickTerm raises this master's epoch if another master has used the same or a greater one. The epoch is the
 // fencing token, so a database would otherwise reject this master's writes.
 func (m *Machine) tickTerm() {
-	m.endForced()
+	m.endForcedTerm()
 	// Do not raise the epoch while there are two masters, because their epochs decide which one steps down.
 	if m.state != heartbeat.StateMaster || m.inConflict() {
 		return
 	}
 	t := &m.term
-	if m.needsVotes() && m.votersStarting() {
+	if m.needsVotes() && m.votersAreStarting() {
 		t.nextEpoch = 0 // do not ask for a greater epoch yet, because a voter that has just started can only renew its vote for the present one
 		return
 	}
 	if t.nextEpoch == 0 {
 		if m.disk.Reigned > t.epoch && m.on(RuleReEpoch) {
-			m.raiseTerm()
+			m.raiseTermEpoch()
 		}
 		return
 	}
@@ -135,74 +135,74 @@ func (m *Machine) tickTerm() {
 		return
 	}
 	if m.needsVotes() {
-		if t.nextSeq == 0 {
-			t.nextSeq = m.seq + 1
+		if t.nextEpochSeq == 0 {
+			t.nextEpochSeq = m.seq + 1
 			m.beat.next = m.now
 			return
 		}
-		if m.votesUntil(t.nextSeq, t.nextEpoch) <= m.now {
+		if m.votesUntil(t.nextEpochSeq, t.nextEpoch) <= m.now {
 			if m.disk.MaxEpoch > t.nextEpoch { // the voters may have voted for an even greater epoch, for example for that of a claim that failed
-				m.raiseTerm()
+				m.raiseTermEpoch()
 			}
 			return
 		}
 	}
-	t.epoch, t.nextEpoch, t.nextSeq = t.nextEpoch, 0, 0
+	t.epoch, t.nextEpoch, t.nextEpochSeq = t.nextEpoch, 0, 0
 	m.lastTerm = t.epoch
 	m.recordTerm(t.epoch, m.cfg.Self)
-	m.store()
+	m.requestSave()
 	m.beat.next = m.now
-	m.event(Event{Type: EventEpoch, Epoch: t.epoch})
+	m.emit(Event{Type: EventEpoch, Epoch: t.epoch})
 }
 
-// endForced turns a master that was promoted with --force into a normal master once a majority votes for it.
+// endForcedTerm turns a master that was promoted with --force into a normal master once a majority votes for it.
 // A master that stayed forced would never need votes. It would keep working during a later partition, while
 // the majority elects another master.
-func (m *Machine) endForced() {
+func (m *Machine) endForcedTerm() {
 	t := &m.term
-	if m.isOutside() { // the agreed voters follow it only while it is forced
+	if m.isRejectedByVoters() { // the agreed voters follow it only while it is forced
 		return
 	}
-	if t.forced && m.cfg.Quorum > 0 && m.until > 0 && m.votesUntil(t.firstSeq, t.epoch) > m.now+m.lease()/2 && m.on(RuleForced) {
+	if t.forced && m.cfg.Quorum > 0 && m.guardUntil > 0 && m.votesUntil(t.firstSeq, t.epoch) > m.now+m.lease()/2 && m.on(RuleForced) {
 		t.forced = false
 	}
 }
 
-// deafGap is how many epochs a master skips when a peer can send but not receive. That peer misses all
+// deafEpochGap is how many epochs a master skips when a peer can send but not receive. That peer misses all
 // heartbeats, so it keeps trying to become master, each time with a greater epoch. The gap keeps the real
 // master's epoch ahead of the peer's.
-const deafGap = 999
+const deafEpochGap = 999
 
-func (m *leadership) raiseTerm() {
+func (m *leadership) raiseTermEpoch() {
 	t := &m.term
-	if slices.ContainsFunc(m.peers, func(p *peer) bool { return m.deaf(p) && m.now-p.firstAt > m.t.Mute }) {
-		m.disk.MaxEpoch += deafGap
+	if slices.ContainsFunc(m.peers, func(p *peer) bool { return m.isDeaf(p) && m.now-p.firstAt > m.t.Mute }) {
+		m.disk.MaxEpoch += deafEpochGap
 	}
-	t.nextEpoch, t.nextSeq = m.nextEpoch(), 0
+	t.nextEpoch, t.nextEpochSeq = m.nextEpoch(), 0
 	m.disk.Granted, m.disk.GrantedTo = t.nextEpoch, m.cfg.Self
-	t.saveSeq = m.store()
+	t.saveSeq = m.requestSave()
 }
 
-// lose ends this instance's mastership without a hand-over, for example because its lease has expired. The
+// loseMastership ends this instance's mastership without a hand-over, for example because its lease has expired. The
 // instance becomes a slave, and may vote for another, only after its work has stopped. The last argument is
 // the new master, or zero if that is unknown.
-func (m *Machine) lose(cause Cause, why string, to heartbeat.InstanceID) {
+func (m *Machine) loseMastership(cause Cause, why string, to heartbeat.InstanceID) {
 	working := m.state != heartbeat.StateOpening
 	m.handover = handover{}
-	m.follow = following{}
+	m.follow = followedMaster{}
 	m.noMasterSince = m.now
 	m.listen(2 * m.t.Delay)
-	m.turn = turn{}
+	m.turn = claimTurn{}
 	epoch := m.term.epoch
 	if !working {
 		m.endTerm(why)
 		return
 	}
 	e := Event{Type: EventLost, Peer: to, Epoch: epoch, Detail: why, Cause: cause}
-	if m.until > 0 { // the right to work ended at m.until, and this process may have been frozen since then
-		e.Ago = max(0, m.now-m.until)
+	if m.guardUntil > 0 { // the right to work ended at m.until, and this process may have been frozen since then
+		e.Ago = max(0, m.now-m.guardUntil)
 	}
-	m.event(e)
+	m.emit(e)
 	if !m.on(RuleStopFirst) {
 		m.endTerm(why)
 		return
@@ -210,9 +210,9 @@ func (m *Machine) lose(cause Cause, why string, to heartbeat.InstanceID) {
 	m.setState(heartbeat.StateStopping, why)
 }
 
-// workStopped is called when all of this master's work has stopped. It moves a hand-over to its next step, or
+// handleWorkStopped is called when all of this master's work has stopped. It moves a hand-over to its next step, or
 // makes a demoted master a slave.
-func (m *Machine) workStopped() {
+func (m *Machine) handleWorkStopped() {
 	switch m.state {
 	case heartbeat.StateDraining:
 		m.sealLog()

@@ -10,11 +10,11 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// turn holds the time at which this slave may try to become master. The times are staggered, so that the most
+// claimTurn holds the time at which this slave may try to become master. The times are staggered, so that the most
 // suitable slave tries first.
-type turn struct {
-	base time.Duration // when the slave that is the best successor may claim, see claimBase
-	at   time.Duration // when this slave may claim; 0 = not computed yet
+type claimTurn struct {
+	firstSlaveAt time.Duration // when the slave that is the best successor may claim, see claimSchedule
+	at           time.Duration // when this slave may claim; 0 = not computed yet
 }
 
 // tickSlave makes this slave try to become master when there is no master and its turn has come.
@@ -32,16 +32,16 @@ func (m *Machine) tickSlave() {
 	if m.masterSeemsAlive() {
 		return
 	}
-	suspect := m.suspect() && m.masterLive()
+	suspect := m.suspectsMaster() && m.masterLive()
 	if !suspect {
-		m.noteNoMaster(CauseSilence, m.follow.at)
+		m.noteNoMaster(CauseSilence, m.follow.heardAt)
 	}
-	if m.successorClaims() {
+	if m.claimAsSuccessor() {
 		return
 	}
-	base, slot := m.claimBase()
-	if base != m.turn.base {
-		m.turn = turn{base: base}
+	base, slot := m.claimSchedule()
+	if base != m.turn.firstSlaveAt {
+		m.turn = claimTurn{firstSlaveAt: base}
 	}
 	if m.now < base {
 		if base >= never && !m.betterCopyExists() {
@@ -66,7 +66,7 @@ func (m *Machine) tickSlave() {
 	}
 	if !m.mayClaim() {
 		switch {
-		case suspect || slices.ContainsFunc(m.peers, func(p *peer) bool { return m.isHeard(p) && eligible(p) }):
+		case suspect || slices.ContainsFunc(m.peers, func(p *peer) bool { return m.isHeard(p) && isEligible(p) }):
 		case m.awaitsCluster():
 		case m.awaitsFirstCopy():
 			m.noteNoCandidate("this instance has no copy of the cache yet: start the machine that has one")
@@ -79,7 +79,7 @@ func (m *Machine) tickSlave() {
 	}
 	kind := claimTimeout
 	switch {
-	case m.diedProved():
+	case m.masterProvedDead():
 		kind = claimDead
 	case suspect:
 		kind = claimRefused
@@ -87,21 +87,21 @@ func (m *Machine) tickSlave() {
 	m.startClaim(kind)
 }
 
-// claimBase returns the schedule on which the slaves try to become master. The first slave may try at the
+// claimSchedule returns the schedule on which the slaves try to become master. The first slave may try at the
 // time base, and each further slave one slot later.
-func (m *Machine) claimBase() (base, slot time.Duration) {
+func (m *Machine) claimSchedule() (base, slot time.Duration) {
 	slot = m.t.Slot
 	switch {
-	case m.diedProved():
+	case m.masterProvedDead():
 		base = m.noMasterSince
 		slot = min(slot, 2*m.shortWindow())
-	case m.follow.over:
+	case m.follow.termEnded:
 		base = m.noMasterSince
-	case m.suspect():
+	case m.suspectsMaster():
 		base = m.follow.refusedAt
 		slot = min(slot, 2*m.refusedWindow())
 	default:
-		base = m.masterUntil()
+		base = m.masterTimeoutAt()
 	}
 	if m.masterResigned() && !m.resigned.Heir.IsZero() && m.on(RuleHeir) {
 		base += m.t.Backoff // the master has named a successor, which needs some time to become master
@@ -110,10 +110,10 @@ func (m *Machine) claimBase() (base, slot time.Duration) {
 		}
 	}
 	base = max(base, m.backoffUntil, m.pauseUntil)
-	if !m.diedProved() || !m.heardSinceListening(m.follow.Instance) {
+	if !m.masterProvedDead() || !m.heardSinceListening(m.follow.Instance) {
 		base = max(base, m.listenUntil)
 	}
-	if m.alone() && !m.awaitsCluster() {
+	if m.hearsTooFewPeers() && !m.awaitsCluster() {
 		base = max(base, m.started+m.cfg.AloneWait)
 		if m.now >= m.listenUntil && !m.reported.alone && base > m.now {
 			m.reported.alone = true
@@ -122,7 +122,7 @@ func (m *Machine) claimBase() (base, slot time.Duration) {
 				e = Event{Type: EventNoMajority, Detail: "a first master needs " + strconv.Itoa(m.votesNeeded()) + " votes"}
 			}
 			e.Detail += ": this instance will try to become master in " + (base - m.now).Round(time.Second).String()
-			m.event(e)
+			m.emit(e)
 		}
 	}
 	for _, p := range m.peers {
@@ -130,7 +130,7 @@ func (m *Machine) claimBase() (base, slot time.Duration) {
 	}
 	if m.cfg.Quorum > 0 {
 		base = max(base, m.embargoUntil)
-		if m.promised() && m.promise.to != m.cfg.Self && m.on(RulePromise) {
+		if m.hasLivePromise() && m.promise.to != m.cfg.Self && m.on(RulePromise) {
 			base = max(base, m.promise.until)
 		}
 	}
@@ -148,25 +148,27 @@ func (m *eligibility) listen(d time.Duration) {
 // heardSinceListening reports whether a packet from the given peer has arrived since the last call of
 // [standing.listen].
 func (m *eligibility) heardSinceListening(id heartbeat.InstanceID) bool {
-	pe := m.peer(id)
-	return pe != nil && pe.heardAt > m.listenFrom
+	p := m.peer(id)
+	return p != nil && p.heardAt > m.listenFrom
 }
 
-func (m *leadership) diedProved() bool { return m.follow.over && !m.follow.obituary.Instance.IsZero() }
+func (m *leadership) masterProvedDead() bool {
+	return m.follow.termEnded && !m.follow.obituary.Instance.IsZero()
+}
 
-// candidate reports whether the configuration allows this instance to become master. If a quorum is
+// isCandidate reports whether the configuration allows this instance to become master. If a quorum is
 // configured, the instance must also be a voter.
-func (m *membership) candidate() bool {
-	return m.cfg.Candidate && (m.cfg.Quorum == 0 || m.isVoter(m.cfg.Node))
+func (m *membership) isCandidate() bool {
+	return m.cfg.Candidate && (m.cfg.Quorum == 0 || m.isConfiguredVoter(m.cfg.Node))
 }
 
-// pause returns why this instance is temporarily barred from becoming master, or "" if it is not.
-func (m *eligibility) pause() string {
+// whyPaused returns why this instance is temporarily barred from becoming master, or "" if it is not.
+func (m *eligibility) whyPaused() string {
 	switch {
 	case m.wasRemoved() && !m.state.Reigns():
 		return removedText
 	case m.now < m.pauseUntil:
-		return m.pauseWhy
+		return m.pauseReason
 	case m.disk.failing && m.cfg.Quorum > 0:
 		return "its state cannot be stored"
 	case (m.offersSeat || m.leaving && m.hasVote()) && !m.state.Reigns() && !m.copyNeeded():
@@ -178,7 +180,7 @@ func (m *eligibility) pause() string {
 // mayClaim reports whether this instance may try to become master of its own accord, without an operator's
 // order and without being the named successor.
 func (m *Machine) mayClaim() bool {
-	if !m.mayBeSuccessor() || m.barredByMaintenance() || m.awaitsCluster() || m.awaitsFirstCopy() || m.isOutside() {
+	if !m.mayBeSuccessor() || m.barredByMaintenance() || m.awaitsCluster() || m.awaitsFirstCopy() || m.isRejectedByVoters() {
 		return false
 	}
 	m.checkIsolation()
@@ -190,7 +192,7 @@ func (m *Machine) mayClaim() bool {
 func (m *Machine) noteNoCandidate(why string) {
 	if !m.reported.noCandidate && m.noMasterSince > 0 && m.now >= m.noMasterSince+2*m.t.Down {
 		m.reported.noCandidate = true
-		m.event(Event{Type: EventNoCandidate, Detail: why})
+		m.emit(Event{Type: EventNoCandidate, Detail: why})
 	}
 }
 
@@ -201,35 +203,35 @@ func (m *membership) othersDrained() bool {
 	})
 }
 
-// handleClaim processes a packet in which the peer pe claims, that is, tries to become master.
-func (m *Machine) handleClaim(pe *peer, p *heartbeat.Packet) {
+// handleClaim processes a packet in which the sender claims, that is, tries to become master.
+func (m *Machine) handleClaim(sender *peer, p *heartbeat.Packet) {
 	switch m.state {
 	case heartbeat.StateOpening, heartbeat.StateMaster, heartbeat.StateDraining:
-		if m.on(RuleObject) && !m.objectIfMasterAlive(pe, p) {
+		if m.on(RuleObject) && !m.objectIfMasterAlive(sender, p) {
 			m.sendExtra(heartbeat.KindHeartbeat) // a master's heartbeat is its objection to the claim
 		}
 	case heartbeat.StateClaiming:
-		m.handleCompetingClaim(pe, p)
+		m.handleCompetingClaim(sender, p)
 	case heartbeat.StateListening, heartbeat.StateSlave:
-		if m.objectIfMasterAlive(pe, p) {
+		if m.objectIfMasterAlive(sender, p) {
 			return
 		}
-		if m.masterSeemsAlive() && m.follow.Instance != pe.Instance && !p.Flags.Has(heartbeat.FlagRefused) {
+		if m.masterSeemsAlive() && m.follow.Instance != sender.Instance && !p.Flags.Has(heartbeat.FlagRefused) {
 			if m.on(RuleRelay) {
 				m.sendExtra(heartbeat.KindHeartbeat) // a slave's heartbeat is an objection too, because it names the live master
 			}
-			if m.masterUntil()-m.now >= m.t.Delay {
+			if m.masterTimeoutAt()-m.now >= m.t.Delay {
 				return // the followed master will not count as dead soon, so this slave need not wait for the result of the claim
 			}
 		}
-		if m.cfg.Quorum > 0 && !m.confirmed(pe) && m.on(RuleConfirmed) {
+		if m.cfg.Quorum > 0 && !m.isConfirmed(sender) && m.on(RuleConfirmed) {
 			return // the claimer may not receive any packets, and then cannot win
 		}
-		if pe.claims > 1 && m.on(RuleFailedClaim) {
+		if sender.claimCount > 1 && m.on(RuleFailedClaim) {
 			return // this peer's earlier claim has failed, so do not wait for another one
 		}
 		if m.on(RuleBackOff) {
-			pe.backoffUntil = m.now + max(m.t.Backoff, pe.Delay*3)
+			sender.backoffUntil = m.now + max(m.t.Backoff, sender.Delay*3)
 		}
 	}
 }
@@ -239,23 +241,23 @@ func compareID(a, b heartbeat.InstanceID) int { return bytes.Compare(a[:], b[:])
 // claimOrder is the sort key for candidates: the candidate with the lowest key should become master. PROTOCOL.md §5
 // calls it K.
 type claimOrder struct {
-	successor bool // the previous master has named this instance as its successor
-	partial   bool // this instance's copy of the cache is incomplete
-	sure      bool // this instance's copy of the cache surely has everything that the previous master acknowledged
-	burden    int  // how much speaks against this instance as master, see heartbeat.Reasons.Burden; 0 = nothing
-	position  uint16
-	n         uint64
-	instance  heartbeat.InstanceID
+	successor   bool // the previous master has named this instance as its successor
+	partialCopy bool // this instance's copy of the cache is incomplete
+	hasAllPuts  bool // this instance's copy of the cache surely has everything that the previous master acknowledged
+	burden      int  // how much speaks against this instance as master, see heartbeat.Reasons.Burden; 0 = nothing
+	position    uint16
+	logLength   uint64
+	instance    heartbeat.InstanceID
 }
 
-func compareKey(a, b claimOrder) int {
+func compareClaimOrder(a, b claimOrder) int {
 	return cmp.Or(
 		-compareBool(a.successor, b.successor),
-		compareBool(a.partial, b.partial),
-		-compareBool(a.sure, b.sure),
+		compareBool(a.partialCopy, b.partialCopy),
+		-compareBool(a.hasAllPuts, b.hasAllPuts),
 		cmp.Compare(a.burden, b.burden),
 		cmp.Compare(positionOrder(a.position), positionOrder(b.position)),
-		-cmp.Compare(a.n, b.n),
+		-cmp.Compare(a.logLength, b.logLength),
 		compareID(a.instance, b.instance),
 	)
 }
@@ -274,31 +276,31 @@ func compareBool(a, b bool) int {
 	return -1
 }
 
-func (m *eligibility) ownKey() claimOrder {
-	return claimOrder{partial: m.copyIsPartial(), sure: m.hasAllPuts(), burden: m.unready.Burden(), position: m.cfg.Position, n: m.log.N, instance: m.cfg.Self}
+func (m *eligibility) ownClaimOrder() claimOrder {
+	return claimOrder{partialCopy: m.copyIsPartial(), hasAllPuts: m.hasAllPuts(), burden: m.unready.Burden(), position: m.cfg.Position, logLength: m.log.N, instance: m.cfg.Self}
 }
 
-func (m *eligibility) peerKey(p *peer) claimOrder {
-	return claimOrder{partial: m.peerCopyIsPartial(p), sure: p.Flags.Has(heartbeat.FlagSure), burden: p.Why().Burden(), position: p.Position, n: p.Log.N, instance: p.Instance}
+func (m *eligibility) peerClaimOrder(p *peer) claimOrder {
+	return claimOrder{partialCopy: m.peerCopyIsPartial(p), hasAllPuts: p.Flags.Has(heartbeat.FlagSure), burden: p.Why().Burden(), position: p.Position, logLength: p.Log.N, instance: p.Instance}
 }
 
-// claimKey returns the sort key of the candidate that sent the packet p.
-func claimKey(p *heartbeat.Packet) claimOrder {
+// claimOrderOf returns the sort key of the candidate that sent the packet p.
+func claimOrderOf(p *heartbeat.Packet) claimOrder {
 	return claimOrder{
-		successor: !p.Resigned.Heir.IsZero() && p.Resigned.Heir == p.Instance,
-		partial:   p.Flags.Has(heartbeat.FlagCopying),
-		sure:      p.Flags.Has(heartbeat.FlagSure),
-		position:  p.Order.Position, n: p.Order.N, instance: p.Instance,
+		successor:   !p.Resigned.Heir.IsZero() && p.Resigned.Heir == p.Instance,
+		partialCopy: p.Flags.Has(heartbeat.FlagCopying),
+		hasAllPuts:  p.Flags.Has(heartbeat.FlagSure),
+		position:    p.Order.Position, logLength: p.Order.N, instance: p.Instance,
 	}
 }
 
 // claimRank returns the number of peers that should try to become master before this instance.
 func (m *eligibility) claimRank() int {
-	n, own := 0, m.ownKey()
+	n, own := 0, m.ownClaimOrder()
 	for _, p := range m.peers {
-		k := m.peerKey(p)
-		k.sure = k.sure || own.sure // if the local copy surely has all acknowledged records, assume the same of the peer's copy, because the peer may not know of the master's death yet
-		if m.confirmed(p) && eligible(p) && p.Instance != m.follow.Instance && compareKey(k, own) < 0 {
+		k := m.peerClaimOrder(p)
+		k.hasAllPuts = k.hasAllPuts || own.hasAllPuts // if the local copy surely has all acknowledged records, assume the same of the peer's copy, because the peer may not know of the master's death yet
+		if m.isConfirmed(p) && isEligible(p) && p.Instance != m.follow.Instance && compareClaimOrder(k, own) < 0 {
 			n++
 		}
 	}

@@ -10,21 +10,21 @@ import (
 func TestOrderK(t *testing.T) {
 	one, two := heartbeat.InstanceID{1}, heartbeat.InstanceID{2}
 	for i, c := range []struct{ first, later claimOrder }{
-		{claimOrder{successor: true, instance: two}, claimOrder{sure: true, position: 1, n: 9, instance: one}},
-		{claimOrder{sure: true, instance: two}, claimOrder{position: 1, n: 9, instance: one}},
-		{claimOrder{instance: two}, claimOrder{burden: 1, position: 1, n: 9, instance: one}},
-		{claimOrder{position: 1, instance: two}, claimOrder{position: 2, n: 9, instance: one}},
-		{claimOrder{position: 65535, instance: two}, claimOrder{position: 0, n: 9, instance: one}},
-		{claimOrder{n: 9, instance: two}, claimOrder{n: 8, instance: one}},
+		{claimOrder{successor: true, instance: two}, claimOrder{hasAllPuts: true, position: 1, logLength: 9, instance: one}},
+		{claimOrder{hasAllPuts: true, instance: two}, claimOrder{position: 1, logLength: 9, instance: one}},
+		{claimOrder{instance: two}, claimOrder{burden: 1, position: 1, logLength: 9, instance: one}},
+		{claimOrder{position: 1, instance: two}, claimOrder{position: 2, logLength: 9, instance: one}},
+		{claimOrder{position: 65535, instance: two}, claimOrder{position: 0, logLength: 9, instance: one}},
+		{claimOrder{logLength: 9, instance: two}, claimOrder{logLength: 8, instance: one}},
 		{claimOrder{instance: one}, claimOrder{instance: two}},
 	} {
-		if compareKey(c.first, c.later) >= 0 || compareKey(c.later, c.first) <= 0 || compareKey(c.first, c.first) != 0 {
+		if compareClaimOrder(c.first, c.later) >= 0 || compareClaimOrder(c.later, c.first) <= 0 || compareClaimOrder(c.first, c.first) != 0 {
 			t.Errorf("%d: %+v does not go before %+v", i, c.first, c.later)
 		}
 	}
-	for i, c := range []struct{ greater, lower rank }{
-		{rank{false, 2, one}, rank{false, 1, two}},
-		{rank{false, 2, two}, rank{false, 2, one}},
+	for i, c := range []struct{ greater, lower masterRank }{
+		{masterRank{false, 2, one}, masterRank{false, 1, two}},
+		{masterRank{false, 2, two}, masterRank{false, 2, one}},
 	} {
 		if !c.greater.outranks(c.lower) || c.lower.outranks(c.greater) || c.lower.outranks(c.lower) {
 			t.Errorf("%d: %+v does not outrank %+v", i, c.greater, c.lower)

@@ -17,27 +17,27 @@ type pendingRequest struct {
 	until  time.Duration
 }
 
-// requestFor is how long this instance keeps resending a hand-over request to the master.
-const requestFor = time.Second
+// requestDuration is how long this instance keeps resending a hand-over request to the master.
+const requestDuration = time.Second
 
-// request begins a hand-over to the given instance, if this one is master. Otherwise it sends the order to
+// requestHandover begins a hand-over to the given instance, if this one is master. Otherwise it sends the order to
 // the master.
-func (m *Machine) request(to heartbeat.InstanceID, forced bool) {
+func (m *Machine) requestHandover(to heartbeat.InstanceID, forced bool) {
 	if m.state == heartbeat.StateMaster {
 		m.beginHandover(Handover{To: to, Reason: "asked by an operator", Cause: CauseSwitchover}, false)
 		return
 	}
 	if m.masterLive() && !m.state.Reigns() && (m.cfg.Signed || forced) {
-		m.pending = pendingRequest{master: m.follow.Instance, to: to, forced: forced, next: m.now, until: m.now + requestFor}
+		m.pendingRequest = pendingRequest{master: m.follow.Instance, to: to, forced: forced, next: m.now, until: m.now + requestDuration}
 	}
 }
 
 // tickRequest resends an operator's hand-over request to the master, until the master changes or the request
 // expires.
 func (m *Machine) tickRequest() {
-	w := &m.pending
-	pe := m.peer(w.master)
-	if m.now >= w.until || m.follow.Instance != w.master || !m.masterLive() || pe == nil {
+	w := &m.pendingRequest
+	master := m.peer(w.master)
+	if m.now >= w.until || m.follow.Instance != w.master || !m.masterLive() || master == nil {
 		*w = pendingRequest{}
 		return
 	}
@@ -45,7 +45,7 @@ func (m *Machine) tickRequest() {
 		return
 	}
 	w.next = m.now + m.t.Prepared/4
-	m.sendTo(heartbeat.KindRequest, pe.addr)
+	m.sendTo(heartbeat.KindRequest, master.addr)
 	p := m.out.Send[len(m.out.Send)-1].Packet
 	p.Resigned = heartbeat.Resignation{Heir: w.to}
 	p.Flags.Set(w.forced, heartbeat.FlagForced)
@@ -53,13 +53,13 @@ func (m *Machine) tickRequest() {
 
 // handleRequest starts a hand-over that an operator has requested through another instance. It ignores
 // retransmissions of a request that has already failed.
-func (m *Machine) handleRequest(pe *peer, p *heartbeat.Packet) {
+func (m *Machine) handleRequest(sender *peer, p *heartbeat.Packet) {
 	r, to := m.refusedRequest, p.Resigned.Heir
 	if m.state != heartbeat.StateMaster || m.handover.active || (!m.cfg.Signed || p.Unsigned) && !p.Flags.Has(heartbeat.FlagForced) ||
-		r.master == pe.Instance && r.to == to && m.now < r.until {
+		r.master == sender.Instance && r.to == to && m.now < r.until {
 		return
 	}
-	m.startHandover(handover{to: to, reason: "asked by an operator", cause: CauseSwitchover, by: pe.Instance})
+	m.startHandover(handover{requested: to, reason: "asked by an operator", cause: CauseSwitchover, orderedBy: sender.Instance})
 }
 
 // With a quorum, a successor has to store its claim. So it completes a test write before it answers READY, while the
@@ -74,14 +74,14 @@ const (
 
 // testWrite is the write with which this slave proves its disk for one hand-over.
 type testWrite struct {
-	master  heartbeat.InstanceID
-	number  uint64 // the master's number for the hand-over
-	saveSeq uint64
-	awaited bool // READY is due when the write is done
+	master    heartbeat.InstanceID
+	number    uint64 // the master's number for the hand-over
+	saveSeq   uint64
+	owesReady bool // READY is due when the write is done
 }
 
-// writer is a peer that has announced a test write to this master, and has not answered READY yet.
-type writer struct {
+// testWriter is a peer that has announced a test write to this master, and has not answered READY yet.
+type testWriter struct {
 	*peer
 	since time.Duration
 }
@@ -94,51 +94,51 @@ func (m *eligibility) testWriteNumber() uint64 {
 	return m.handover.saveSeq
 }
 
-// provesDisk reports whether the requested test write is done. If not, it begins that write once, and announces it.
+// checkTestWrite reports whether the requested test write is done. If not, it begins that write once, and announces it.
 // A master of 0.2.0 or earlier requests none, and would not wait for it.
-func (m *Machine) provesDisk(master *peer, number uint64) bool {
+func (m *Machine) checkTestWrite(master *peer, number uint64) bool {
 	if number == 0 {
 		return true
 	}
 	w := &m.testWrite
 	if w.master != master.Instance || w.number != number {
-		*w = testWrite{master: master.Instance, number: number, saveSeq: m.store()}
+		*w = testWrite{master: master.Instance, number: number, saveSeq: m.requestSave()}
 	}
-	if w.awaited = !m.isStored(w.saveSeq); w.awaited {
+	if w.owesReady = !m.isStored(w.saveSeq); w.owesReady {
 		m.sendTo(heartbeat.KindHeartbeat, master.addr)
 		m.out.Send[len(m.out.Send)-1].Packet.Resigned = heartbeat.Resignation{Heir: m.cfg.Self, Epoch: number}
 	}
-	return !w.awaited
+	return !w.owesReady
 }
 
 // testWriteStored answers the master as soon as the test write is done.
 func (m *Machine) testWriteStored() {
 	w := &m.testWrite
-	if !w.awaited || !m.isStored(w.saveSeq) {
+	if !w.owesReady || !m.isStored(w.saveSeq) {
 		return
 	}
-	w.awaited = false
-	if master := m.peer(w.master); master != nil && m.maySucceed(master) {
+	w.owesReady = false
+	if master := m.peer(w.master); master != nil && m.canTakeOverFrom(master) {
 		m.sendTo(heartbeat.KindReady, master.addr)
 	}
 }
 
 // noteTestWrite extends the time for the successor's answer if p announces its test write.
-func (m *eligibility) noteTestWrite(pe *peer, p *heartbeat.Packet) {
+func (m *eligibility) noteTestWrite(sender *peer, p *heartbeat.Packet) {
 	h := &m.handover
-	notice := heartbeat.Resignation{Heir: pe.Instance, Epoch: h.saveSeq}
-	if m.state != heartbeat.StateMaster || h.successor != pe.Instance || p.Resigned != notice {
+	notice := heartbeat.Resignation{Heir: sender.Instance, Epoch: h.saveSeq}
+	if m.state != heartbeat.StateMaster || h.successor != sender.Instance || p.Resigned != notice {
 		return
 	}
-	if !slices.ContainsFunc(h.writers, func(w writer) bool { return w.peer == pe }) {
-		h.writers = append(h.writers, writer{pe, m.now})
+	if !slices.ContainsFunc(h.testWriters, func(w testWriter) bool { return w.peer == sender }) {
+		h.testWriters = append(h.testWriters, testWriter{sender, m.now})
 	}
 	h.deadline = max(h.deadline, min(m.now+m.t.Prepared, h.askedAt+testWriteTurn, m.leaseUntil()-m.t.Lease/4))
 }
 
 // awaitsTestWrite reports whether a peer may yet complete its test write.
 func (m *eligibility) awaitsTestWrite() bool {
-	return slices.ContainsFunc(m.handover.writers, func(w writer) bool {
+	return slices.ContainsFunc(m.handover.testWriters, func(w testWriter) bool {
 		gaveUp := w.Why().Has(heartbeat.ReasonDisk | heartbeat.ReasonPaused)
 		return m.now < w.since+testWriteWait && m.isHeard(w.peer) && !gaveUp
 	})
@@ -146,7 +146,7 @@ func (m *eligibility) awaitsTestWrite() bool {
 
 // whyNoSuccessor explains a hand-over that has failed.
 func (m *eligibility) whyNoSuccessor() string {
-	for _, w := range m.handover.writers {
+	for _, w := range m.handover.testWriters {
 		if m.isHeard(w.peer) {
 			return "the disk of " + w.Name + " has not completed a write to its state directory"
 		}

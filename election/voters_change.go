@@ -22,22 +22,22 @@ type voterChange struct {
 // forced promotion, or if it was elected by reinstalled machines or renamed containers.
 func (m *Machine) updateVoters() {
 	decides := m.state.Reigns() || m.state == heartbeat.StateClaiming && !m.on(RuleByMaster)
-	if m.cfg.Quorum == 0 || m.agreed() && !decides {
+	if m.cfg.Quorum == 0 || m.votersAgreed() && !decides {
 		return
 	}
 	next, own := m.wantedVoters(), m.voters.Epoch == m.epoch()
 	switch {
-	case !m.agreed():
+	case !m.votersAgreed():
 		if !m.state.Reigns() || !m.needsVotes() || m.wouldKeepLease(next) {
 			m.voters = next
 		}
 		// Instances of earlier releases cannot store a list of voters.
-		storing := m.votesBy(func(p *peer) bool { return m.confirmed(p) && p.Traits.Has(heartbeat.TraitVoters) })
-		if next = m.voters; !m.state.Reigns() || !m.on(RuleAgreed) || storing < firstVotes(next.Quorum) {
+		storing := m.sumVotes(func(p *peer) bool { return m.isConfirmed(p) && p.Traits.Has(heartbeat.TraitVoters) })
+		if next = m.voters; !m.state.Reigns() || !m.on(RuleAgreed) || storing < firstMasterVotes(next.Quorum) {
 			return
 		}
 	case !m.needsVotes() || m.groupVotesUntil(m.term.firstSeq, m.term.epoch, true) <= m.now:
-		m.term.lastStep = voterChange{}
+		m.term.lastVoterChange = voterChange{}
 		if m.state.Reigns() && m.needsVotes() && !m.wouldKeepLease(next) {
 			return // the new list has to have those that elected this master
 		}
@@ -61,33 +61,33 @@ func (m *Machine) updateVoters() {
 func (m *Machine) nextVoters(want heartbeat.Voters) heartbeat.Voters {
 	t := &m.term
 	switch {
-	case m.mustTakeBack():
-		back := t.lastStep.from
-		t.lastStep = voterChange{}
+	case m.mustUndoVoterChange():
+		back := t.lastVoterChange.from
+		t.lastVoterChange = voterChange{}
 		return back
 	case !m.votersStored() && m.on(RuleStep):
 		return m.voters
 	case want.Same(m.voters):
-		t.lastStep, t.catchUpSince = voterChange{}, 0
+		t.lastVoterChange, t.catchUpSince = voterChange{}, 0
 		return m.voters
-	case !m.keepsCommitted(want): // no voter is removed for one that cannot take its place yet
+	case !m.listKeepsCommitted(want): // no voter is removed for one that cannot take its place yet
 		return m.voters
 	}
 	next := m.voters.Step(want, func(v heartbeat.Voters) bool {
 		widens := v.Quorum > max(want.Quorum, m.voters.Quorum)
-		return (!widens || m.on(RuleAddFirst)) && m.wouldKeepLease(v) && m.keepsCommitted(v)
+		return (!widens || m.on(RuleAddFirst)) && m.wouldKeepLease(v) && m.listKeepsCommitted(v)
 	})
 	if !next.Same(m.voters) {
-		t.lastStep = voterChange{from: m.voters, at: m.now}
+		t.lastVoterChange = voterChange{from: m.voters, at: m.now}
 	}
 	return next
 }
 
-// mustTakeBack reports whether the master has to return to the list before its last step, because a voter that the
+// mustUndoVoterChange reports whether the master has to return to the list before its last step, because a voter that the
 // step made necessary has died, or does not store the list. That is safe even if the step is not complete: no third
 // list comes into play, and the majorities of the two overlap, for votes as for committed records.
-func (m *leadership) mustTakeBack() bool {
-	last := &m.term.lastStep
+func (m *leadership) mustUndoVoterChange() bool {
+	last := &m.term.lastVoterChange
 	if last.from.Quorum == 0 || !m.on(RuleTakeBack) || !m.wouldKeepLease(last.from) {
 		return false
 	}
@@ -99,9 +99,9 @@ func (m *leadership) mustTakeBack() bool {
 // the voters that vote for it. Another one may have voted for a claimer just before it stored the list, and that
 // claimer could still win by the old list.
 func (m *leadership) votersStored() bool {
-	stored := m.votesBy(func(p *peer) bool {
-		bound := p == &m.me || !m.state.Reigns() || p.ackSeq >= m.term.firstSeq
-		return bound && m.confirmed(p) && m.isListed(p) && !p.Voters.Older(&m.voters)
+	stored := m.sumVotes(func(p *peer) bool {
+		bound := p == &m.me || !m.state.Reigns() || p.voteSeq >= m.term.firstSeq
+		return bound && m.isConfirmed(p) && m.isListed(p) && !p.Voters.Older(&m.voters)
 	})
 	return stored >= int(m.voters.Quorum)
 }
@@ -116,21 +116,21 @@ func (m *leadership) wouldKeepLease(v heartbeat.Voters) bool {
 	return lasts
 }
 
-// noteSeatNews notes whether the packet p, compared with the last one of that peer, may allow the next step.
-func (m *leadership) noteSeatNews(pe *peer, p *heartbeat.Packet) {
-	m.seatNews = m.seatNews || p.Wish != pe.Wish || pe.Voters.Older(&p.Voters) || p.Kind == heartbeat.KindLeave
+// noteVoterNews notes whether the packet p, compared with the last one of that peer, may allow the next step.
+func (m *leadership) noteVoterNews(sender *peer, p *heartbeat.Packet) {
+	m.recheckVoters = m.recheckVoters || p.Wish != sender.Wish || sender.Voters.Older(&p.Voters) || p.Kind == heartbeat.KindLeave
 }
 
 // tickSeats lets a master take the next step without waiting for its heartbeat. A voter that stops waits for the
 // steps, and the cluster is more vulnerable between them.
 func (m *Machine) tickSeats() {
-	if m.seatNews && m.state.Reigns() && m.agreed() {
+	if m.recheckVoters && m.state.Reigns() && m.votersAgreed() {
 		m.updateVoters()
 	}
-	m.seatNews = false
+	m.recheckVoters = false
 }
 
 // announceVoters sends a heartbeat at once when a new list of voters is stored, because the next step waits for it.
 func (m *Machine) announceVoters() {
-	m.beat.next, m.seatNews = m.now, true
+	m.beat.next, m.recheckVoters = m.now, true
 }

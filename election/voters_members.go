@@ -53,8 +53,8 @@ func (m *Machine) setMembers(in Members) {
 		}
 		p.left = p.left || !m.isHeard(p) && slices.ContainsFunc(in.Removals, isNews)
 	}
-	m.cfg.Members, m.seatNews = in, true
-	m.noteSeated()
+	m.cfg.Members, m.recheckVoters = in, true
+	m.updateSeniority()
 }
 
 // handOverIfRemoved makes a removed master hand over as soon as a peer can take over. It works on until then.
@@ -78,23 +78,23 @@ func (m *Machine) forget(name string) {
 			continue
 		}
 		p.left = true
-		m.event(Event{Type: EventPeerLeft, Peer: p.Instance, Detail: "will not return"})
+		m.emit(Event{Type: EventPeerLeft, Peer: p.Instance, Detail: "will not return"})
 		to := m.appendPeerAddrs(true)
 		for range 3 {
 			p.Seq++
-			q := m.packet()
+			q := m.newPacket()
 			*q = heartbeat.Packet{Kind: heartbeat.KindLeave, State: heartbeat.StateStopping, // in any other state, the silent instance would lose its votes by this packet, but it may still work as master
 				Node: p.Node, Instance: p.Instance, Seq: p.Seq, Name: p.Name, Delay: p.Delay, Retries: p.Retries,
 				Quorum: p.Quorum, Position: p.Position, ObitHash: p.ObitHash, Heard: q.Heard[:0]}
 			// Without this section it would pass for an earlier release, whose copy no new master waits for.
 			q.Copy.Flags = p.Copy.Flags & (heartbeat.CopyCommits | heartbeat.CopyDurable | heartbeat.CopyNone)
-			q.Traits.Set(p.commits(), heartbeat.TraitSections)
+			q.Traits.Set(p.commitsByQuorum(), heartbeat.TraitSections)
 			m.out.Send = append(m.out.Send, Message{Packet: q, Everyone: true, To: to})
 		}
 	}
-	remains := func(p *peer) bool { return !p.left && !p.isWitness() && m.isLatest(p) }
+	remains := func(p *peer) bool { return !p.left && !p.isWitness() && m.isLatestOfNode(p) }
 	if !slices.ContainsFunc(slices.Concat(m.peers, m.missing), remains) {
 		m.disk.Solo = true // the next start need not wait for anybody
-		m.store()
+		m.requestSave()
 	}
 }

@@ -12,21 +12,21 @@ import (
 // This file decides who should have a seat on the list of voters, see PROTOCOL.md §6.4. The seats belong to the live
 // instances that became voters earliest, so a spare only borrows one. voters_change.go moves the list there.
 
-// lendsSeats reports whether this instance takes part in the lending of seats.
-func (m *membership) lendsSeats() bool { return m.cfg.Quorum > 0 && m.on(RuleAgreed) }
+// usesVoterList reports whether this instance takes part in the lending of seats.
+func (m *membership) usesVoterList() bool { return m.cfg.Quorum > 0 && m.on(RuleAgreed) }
 
 // wantedVoters returns the list of voters that this instance would choose now. On a slave that is a forecast of what
 // the master will do. A seat that no live instance wants stays with its voter, which may return.
 func (m *leadership) wantedVoters() heartbeat.Voters {
 	var present heartbeat.Voters
-	if m.agreed() {
+	if m.votersAgreed() {
 		present = m.voters
 	}
-	contenders := slices.DeleteFunc(m.allInstances(), func(p *peer) bool { return !m.contends(p) })
+	contenders := slices.DeleteFunc(m.allInstances(), func(p *peer) bool { return !m.contendsForSeat(p) })
 	slices.SortStableFunc(contenders, func(p, q *peer) int {
 		return cmp.Or(
 			m.seniority(p).Compare(m.seniority(q)),
-			-compareBool(m.isMember(p), m.isMember(q)),
+			-compareBool(m.isAgreedVoter(p), m.isAgreedVoter(q)),
 			m.compareSpares(p, q),
 			compareForSeat(p, q),
 		)
@@ -59,22 +59,22 @@ func (m *leadership) wantedVoters() heartbeat.Voters {
 	return v
 }
 
-// isMember reports whether p is on a list of voters that the cluster has agreed on.
-func (m *leadership) isMember(p *peer) bool { return m.agreed() && m.isListed(p) }
+// isAgreedVoter reports whether p is on a list of voters that the cluster has agreed on.
+func (m *leadership) isAgreedVoter(p *peer) bool { return m.votersAgreed() && m.isListed(p) }
 
-// contends reports whether p may get a seat, or keep its seat against a spare.
-func (m *leadership) contends(p *peer) bool {
+// contendsForSeat reports whether p may get a seat, or keep its seat against a spare.
+func (m *leadership) contendsForSeat(p *peer) bool {
 	switch {
 	case p == &m.me:
 		return true
-	case p.Node == m.cfg.Node || !m.isVoter(p.Node) || p.State == heartbeat.StateFault || m.isRemoved(p.seat()):
+	case p.Node == m.cfg.Node || !m.isConfiguredVoter(p.Node) || p.State == heartbeat.StateFault || m.isRemoved(p.seat()):
 		return false
-	case !m.agreed():
-		return m.confirmed(p) || p.expected() && !m.state.Reigns()
+	case !m.votersAgreed():
+		return m.isConfirmed(p) || p.presumedRunning() && !m.state.Reigns()
 	case !m.state.Reigns():
 		return m.isHeard(p)
 	}
-	return m.confirmed(p) && (m.isListed(p) || m.isAdmissible(p))
+	return m.isConfirmed(p) && (m.isListed(p) || m.isAdmissible(p))
 }
 
 // isAdmissible reports whether this master may give a seat to the peer p. The step that adds a voter raises the
@@ -83,34 +83,34 @@ func (m *leadership) isAdmissible(p *peer) bool {
 	if !p.Seniority.Sent { // an earlier release, or the database, does not vote before it is listed
 		return m.sendsSteadily(p)
 	}
-	at, ok := m.sentAt(p.ackSeq)
-	renews := ok && p.ackSeq >= m.term.firstSeq && m.now <= at+m.lease()/2
+	at, ok := m.sentAt(p.voteSeq)
+	renews := ok && p.voteSeq >= m.term.firstSeq && m.now <= at+m.lease()/2
 	return renews && !p.Voters.Older(&m.voters)
 }
 
 // renewsAsSpare reports whether this instance answers the packet p with its vote although it is a spare. Such a vote
 // counts for nothing, but the master needs it from the moment in which it lists the spare.
 func (m *leadership) renewsAsSpare(p *heartbeat.Packet) bool {
-	return p.State.Reigns() && m.lendsSeats() && m.agreed() && m.isSpare(m.self())
+	return p.State.Reigns() && m.usesVoterList() && m.votersAgreed() && m.isSpare(m.self())
 }
 
 // wantedQuorum returns the quorum with which most votes of the present and former voters are configured. If only
 // the present voters counted, each change of the list could undo the last one.
 func (m *leadership) wantedQuorum(contenders []*peer) uint8 {
 	quorum := m.cfg.Quorum
-	if m.agreed() {
+	if m.votersAgreed() {
 		quorum = m.voters.Quorum
 	}
 	var by [math.MaxUint8 + 1]int
 	all := 0
 	for _, p := range contenders {
-		if !m.agreed() || m.isListed(p) || p.Seniority.Served || !p.Seniority.Sent {
+		if !m.votersAgreed() || m.isListed(p) || p.Seniority.Served || !p.Seniority.Sent {
 			by[p.Quorum] += int(p.seat().Votes)
 			all += int(p.seat().Votes)
 		}
 	}
 	for q, votes := range by {
-		decides := 2*votes > all || !m.agreed() || m.forced()
+		decides := 2*votes > all || !m.votersAgreed() || m.isForced()
 		if votes > 0 && votes >= by[quorum] && decides {
 			quorum = uint8(q)
 		}
@@ -123,7 +123,7 @@ func (m *leadership) wantedQuorum(contenders []*peer) uint8 {
 func (m *leadership) seniority(p *peer) heartbeat.Version {
 	var first heartbeat.Version
 	switch {
-	case !m.agreed() || !m.on(RuleSenior) || m.followsEarlierRelease():
+	case !m.votersAgreed() || !m.on(RuleSenior) || m.followsEarlierRelease():
 		return first
 	case !p.Seniority.Sent && m.isListed(p), p.isWitness() && p.Promise.Instance == m.cfg.Self:
 		return first
@@ -142,7 +142,7 @@ func (m *leadership) followsEarlierRelease() bool {
 // compareSpares prefers a spare that has never been a voter to one that has, because a new machine is usually meant
 // to replace the voter that goes.
 func (m *leadership) compareSpares(p, q *peer) int {
-	if !m.agreed() {
+	if !m.votersAgreed() {
 		return 0
 	}
 	return compareBool(p.Seniority.Served, q.Seniority.Served)
@@ -161,30 +161,30 @@ func compareForSeat(p, q *peer) int {
 	)
 }
 
-// noteSeated records since when this instance has a seat. An instance without votes gives its claim up.
-func (m *leadership) noteSeated() {
+// updateSeniority records since when this instance has a seat. An instance without votes gives its claim up.
+func (m *leadership) updateSeniority() {
 	since := m.disk.Since
 	switch {
-	case m.cfg.Votes == 0, m.lostSeniority(m.self()) && !m.isMember(m.self()):
+	case m.cfg.Votes == 0, m.lostSeniority(m.self()) && !m.isAgreedVoter(m.self()):
 		since = heartbeat.Version{}
-	case since.Epoch == 0 && m.isMember(m.self()):
+	case since.Epoch == 0 && m.isAgreedVoter(m.self()):
 		since = m.voters.Version()
 	}
 	if since != m.disk.Since {
 		m.disk.Since, m.disk.Served = since, true
-		m.store()
+		m.requestSave()
 	}
 }
 
-// noteUnseated ends this instance's claim to a seat if the list of the peer p takes the seat away although this
+// noteSeatReturned ends this instance's claim to a seat if the list of the peer p takes the seat away although this
 // instance was there all the time. The seat was borrowed then, and its voter is back.
-func (m *leadership) noteUnseated(p *peer) {
+func (m *leadership) noteSeatReturned(p *peer) {
 	me := m.self()
 	_, stays := p.Voters.Find(me.seat())
 	nextStep := p.Voters.Epoch == m.voters.Epoch && p.Voters.N == m.voters.N+1
 	master := m.peer(m.follow.Instance)
-	wasThere := master != nil && m.confirmed(master) && m.now >= m.embargoUntil && m.now >= m.stalledUntil
-	if m.isMember(me) && !stays && nextStep && wasThere && !m.offersSeat {
+	wasThere := master != nil && m.isConfirmed(master) && m.now >= m.embargoUntil && m.now >= m.stalledUntil
+	if m.isAgreedVoter(me) && !stays && nextStep && wasThere && !m.offersSeat {
 		m.disk.Since = heartbeat.Version{}
 	}
 }
@@ -196,7 +196,7 @@ func (m *leadership) isJoining() bool {
 		return false
 	case m.now < m.embargoUntil:
 		return true
-	case !m.agreed():
+	case !m.votersAgreed():
 		return false
 	case m.isListed(me):
 		return m.isBeingAdmitted()
@@ -215,24 +215,24 @@ func (m *leadership) isBeingAdmitted() bool {
 	return !m.isStored(m.votersSeq) || m.voters.Quorum > m.wantedVoters().Quorum
 }
 
-// longestPassOn limits how long a stop waits for a spare. Docker kills a container 10 s after the signal to stop.
-const longestPassOn = 8 * time.Second
+// maxStopWait limits how long a stop waits for a spare. Docker kills a container 10 s after the signal to stop.
+const maxStopWait = 8 * time.Second
 
 // offerSeat makes a voter that is told to stop offer its seat to the spares. The time allows for a spare that has
 // just started, and so cannot vote for T_down.
 func (m *Machine) offerSeat() {
-	if m.offersSeat || !m.lendsSeats() || !m.isMember(m.self()) || !m.on(RulePassOn) {
+	if m.offersSeat || !m.usesVoterList() || !m.isAgreedVoter(m.self()) || !m.on(RulePassOn) {
 		return
 	}
-	m.offersSeat, m.seatNews = true, true
-	m.passOnBy = m.now + min(m.t.Down+m.t.Backoff, longestPassOn)
+	m.offersSeat, m.recheckVoters = true, true
+	m.seatOfferUntil = m.now + min(m.t.Down+m.t.Backoff, maxStopWait)
 	m.beat.next = m.now
 }
 
 // seatNeeded reports whether this instance must delay its shutdown because the list of voters is changing, or is
 // about to. Without a spare nothing changes, and the instance keeps its seat.
 func (m *eligibility) seatNeeded() bool {
-	if m.now >= m.passOnBy || !m.masterLive() && !m.masterInSight() {
+	if m.now >= m.seatOfferUntil || !m.masterLive() && !m.masterCanBeElected() {
 		return false
 	}
 	if m.isListed(m.self()) {
@@ -242,9 +242,9 @@ func (m *eligibility) seatNeeded() bool {
 	return !m.votersStored() || !m.isStored(m.votersSeq)
 }
 
-// masterInSight reports whether a peer can be elected with the votes that are heard.
-func (m *eligibility) masterInSight() bool {
-	candidate := slices.ContainsFunc(m.peers, func(p *peer) bool { return m.isHeard(p) && eligible(p) })
+// masterCanBeElected reports whether a peer can be elected with the votes that are heard.
+func (m *eligibility) masterCanBeElected() bool {
+	candidate := slices.ContainsFunc(m.peers, func(p *peer) bool { return m.isHeard(p) && isEligible(p) })
 	named := m.masterResigned() && !m.resigned.Heir.IsZero() // a successor may claim in maintenance too
 	return candidate && (named || !m.inMaintenance()) && m.votesHeard() >= m.votesNeeded()
 }

@@ -13,18 +13,18 @@ import (
 // promise is the vote that this instance has given to one instance, possibly itself. Until it expires, no
 // other instance gets the vote.
 type promise struct {
-	to      heartbeat.InstanceID
-	seq     uint64 // sequence number of the packet that this vote answers
-	until   time.Duration
-	saveSeq uint64 // number of the saved state (Output.SaveSeq) that contains this vote; the vote is sent once that state is stored
-	renews  uint64 // earlier epoch for which the same instance had the vote; packets contain it until the new epoch is stored
+	to           heartbeat.InstanceID
+	seq          uint64 // sequence number of the packet that this vote answers
+	until        time.Duration
+	saveSeq      uint64 // number of the saved state (Output.SaveSeq) that contains this vote; the vote is sent once that state is stored
+	renewedEpoch uint64 // earlier epoch for which the same instance had the vote; packets contain it until the new epoch is stored
 }
 
-func (m *leadership) promised() bool { return !m.promise.to.IsZero() && m.now < m.promise.until }
+func (m *leadership) hasLivePromise() bool { return !m.promise.to.IsZero() && m.now < m.promise.until }
 
 // voteIsFree reports whether this instance may vote for itself.
 func (m *leadership) voteIsFree() bool {
-	return m.now >= m.embargoUntil && (!m.promised() || m.promise.to == m.cfg.Self)
+	return m.now >= m.embargoUntil && (!m.hasLivePromise() || m.promise.to == m.cfg.Self)
 }
 
 // renewOwnPromise makes this instance vote for itself. It is called whenever this instance asks the others
@@ -37,28 +37,28 @@ func (m *leadership) renewOwnPromise() {
 
 // vote answers a request for this instance's vote. A candidate gets the vote only for an epoch greater than
 // any that this instance has voted in. A current master can renew its vote with the same epoch.
-func (m *Machine) vote(pe *peer, p *heartbeat.Packet) {
+func (m *Machine) vote(sender *peer, p *heartbeat.Packet) {
 	if p.Asks == 0 || !m.hasVote() && !m.renewsAsSpare(p) {
 		return
 	}
 	same := m.promise.to == p.Instance
-	free := same || !m.promised() || !m.on(RulePromise)
-	if m.state == heartbeat.StateClaiming && m.forced() {
+	free := same || !m.hasLivePromise() || !m.on(RulePromise)
+	if m.state == heartbeat.StateClaiming && m.isForced() {
 		free = false // a vote would end the claim that the operator has ordered
 	}
 	renewal := p.State.Reigns() && p.Asks == p.Epoch
 	last := m.lastGrant()
 	greater := p.Asks > last.epoch || last == grant{p.Asks, p.Instance} || !m.on(RuleEpoch)
-	heard := same || m.confirmed(pe) || !m.on(RuleConfirmed)
+	heard := same || m.isConfirmed(sender) || !m.on(RuleConfirmed)
 	// A candidate gets no vote while this instance follows another master that is alive.
 	loyal := renewal || !m.masterSeemsAlive() || m.follow.Instance == p.Instance || !m.on(RuleObject)
 	// A voter that has just restarted may still be bound by an earlier vote, so it must not elect a new
 	// master yet. It may renew its vote for the current master, provided that the master checks that it had
 	// this vote before (see promisedBeforeRestart). Only masters that send TraitTold make that check.
 	sure := m.now >= m.embargoUntil || renewal && p.Traits.Has(heartbeat.TraitTold)
-	if !(free && (renewal || greater && m.mayElect(pe)) && heard && loyal && sure) {
+	if !(free && (renewal || greater && m.mayElect(sender)) && heard && loyal && sure) {
 		if p.Kind == heartbeat.KindClaim && m.now >= m.embargoUntil {
-			m.sendTo(heartbeat.KindRefusal, pe.addr)
+			m.sendTo(heartbeat.KindRefusal, sender.addr)
 		}
 		return
 	}
@@ -71,17 +71,17 @@ func (m *Machine) vote(pe *peer, p *heartbeat.Packet) {
 		m.promise.saveSeq = old.saveSeq
 	}
 	if published.Instance == p.Instance {
-		m.promise.renews = published.Epoch
+		m.promise.renewedEpoch = published.Epoch
 	}
 	if p.Asks > m.disk.Granted || p.Lease() != m.disk.Promise {
 		if p.Asks > m.disk.Granted {
 			m.disk.Granted, m.disk.GrantedTo = p.Asks, p.Instance
 		}
 		m.disk.Promise = p.Lease() // store only how long this vote is valid, because votes for other instances are no longer valid
-		m.promise.saveSeq = m.store()
+		m.promise.saveSeq = m.requestSave()
 	}
 	if m.publishedVote().Instance == p.Instance && m.on(RuleAckAtOnce) {
-		m.sendTo(heartbeat.KindGrant, pe.addr)
+		m.sendTo(heartbeat.KindGrant, sender.addr)
 	}
 }
 
@@ -91,9 +91,9 @@ func (m *Machine) vote(pe *peer, p *heartbeat.Packet) {
 func (m *leadership) publishedVote() (v heartbeat.Sighting) {
 	p := &m.promise
 	if v.Epoch = m.disk.Granted; !m.isStored(p.saveSeq) {
-		v.Epoch = p.renews
+		v.Epoch = p.renewedEpoch
 	}
-	if p.to == m.cfg.Self || m.promised() && v.Epoch > 0 {
+	if p.to == m.cfg.Self || m.hasLivePromise() && v.Epoch > 0 {
 		v.Instance, v.Seq = p.to, p.seq
 	}
 	return v
@@ -106,8 +106,8 @@ func (m *Machine) promiseStored() {
 		return
 	}
 	m.promise.saveSeq = 0
-	if pe := m.peer(m.promise.to); pe != nil && m.promised() {
-		m.sendTo(heartbeat.KindGrant, pe.addr)
+	if holder := m.peer(m.promise.to); holder != nil && m.hasLivePromise() {
+		m.sendTo(heartbeat.KindGrant, holder.addr)
 	}
 }
 
@@ -116,7 +116,7 @@ func (m *Machine) promiseStored() {
 func (m *Machine) freePromise(p *heartbeat.Packet) {
 	if m.promise.to == p.Instance && p.Asks == 0 && p.State != heartbeat.StateStopping {
 		m.promise = promise{}
-		m.turn = turn{}
+		m.turn = claimTurn{}
 	}
 }
 
@@ -138,13 +138,13 @@ func (m *leadership) groupVotesUntil(firstSeq, epoch uint64, original bool) time
 	var buf [32]ballot
 	ballots := buf[:0]
 	for _, p := range m.allInstances() {
-		seq := p.ackSeq
+		seq := p.voteSeq
 		if p == &m.me && m.promise.to == m.cfg.Self {
 			seq = m.promise.seq
-		} else if p.ackEpoch < epoch || m.state == heartbeat.StateClaiming && (p.ackEpoch != epoch || m.voters.Older(&p.Voters) && m.on(RuleAgreed)) {
+		} else if p.voteEpoch < epoch || m.state == heartbeat.StateClaiming && (p.voteEpoch != epoch || m.voters.Older(&p.Voters) && m.on(RuleAgreed)) {
 			continue // a claimer does not count the vote of a peer that has a later list of voters
 		}
-		if !original && m.isDouble(p) {
+		if !original && m.isStaleClone(p) {
 			continue
 		}
 		i, known := m.voters.Find(p.seat())
@@ -169,10 +169,10 @@ func (m *leadership) groupVotesUntil(firstSeq, epoch uint64, original bool) time
 
 // promisedBeforeRestart reports whether this master has an unexpired vote from before the given voter's
 // restart. A vote is exclusive until it expires, so the voter cannot have voted for another instance since.
-func (m *leadership) promisedBeforeRestart(pe *peer) bool {
+func (m *leadership) promisedBeforeRestart(voter *peer) bool {
 	return m.state.Reigns() && slices.ContainsFunc(m.peers, func(p *peer) bool {
-		at, ok := m.sentAt(p.ackSeq)
-		return ok && p.Node == pe.Node && p.ackSeq >= m.term.firstSeq && m.now < at+m.lease()
+		at, ok := m.sentAt(p.voteSeq)
+		return ok && p.Node == voter.Node && p.voteSeq >= m.term.firstSeq && m.now < at+m.lease()
 	})
 }
 
@@ -180,10 +180,10 @@ func (m *leadership) promisedBeforeRestart(pe *peer) bool {
 // and reinstalled voters separately (see groupVotesUntil), and returns the larger total.
 func (m *leadership) votesHeard() int {
 	instances := 0
-	sure := m.votesBy(func(p *peer) bool { return m.confirmed(p) && m.isListed(p) })
-	others := m.votesBy(func(p *peer) bool {
+	sure := m.sumVotes(func(p *peer) bool { return m.isConfirmed(p) && m.isListed(p) })
+	others := m.sumVotes(func(p *peer) bool {
 		reinstalled := m.votesOf(p) > 0 && !m.isListed(p)
-		if !m.confirmed(p) || !reinstalled || m.isDouble(p) {
+		if !m.isConfirmed(p) || !reinstalled || m.isStaleClone(p) {
 			return false
 		}
 		instances++
@@ -198,23 +198,23 @@ func (m *leadership) votesHeard() int {
 // ByForce is the hint that is appended to View.NoMajority if a forced promotion may help.
 const ByForce = "; if the others are surely dead, and not just out of reach: promote --force"
 
-// votesMissing returns a text for operators, which says why there are too few votes and what can be done.
-func (m *leadership) votesMissing() string {
+// missingVotesText returns a text for operators, which says why there are too few votes and what can be done.
+func (m *leadership) missingVotesText() string {
 	heard := m.votesHeard()
-	text := countVotes(heard) + " heard, " + countVotes(m.votesNeeded()) + " needed"
+	text := votesPhrase(heard) + " heard, " + votesPhrase(m.votesNeeded()) + " needed"
 	switch {
 	case heard >= m.votesNeeded():
 		return text + ", but this claim did not get them: another was first, or a voter waits after its start"
-	case m.unplugged:
+	case m.noCarrier:
 		return text + "; the network interface has no carrier"
 	}
 	var waiting []string
 	for _, p := range m.allInstances() {
-		if m.confirmed(p) && p.seat().Votes > 0 && !m.isListed(p) {
+		if m.isConfirmed(p) && p.seat().Votes > 0 && !m.isListed(p) {
 			waiting = append(waiting, p.Name)
 		}
 	}
-	if m.agreed() && len(waiting) > 0 {
+	if m.votersAgreed() && len(waiting) > 0 {
 		slices.Sort(waiting)
 		text += "; only a master can give a vote to an instance that is new, renamed or restored, " +
 			"or whose seat went to a spare (" + strings.Join(waiting, ", ") + ")"
@@ -222,8 +222,8 @@ func (m *leadership) votesMissing() string {
 	return text + ByForce
 }
 
-// countVotes returns a phrase such as "1 vote is" or "2 votes are".
-func countVotes(n int) string {
+// votesPhrase returns a phrase such as "1 vote is" or "2 votes are".
+func votesPhrase(n int) string {
 	if n == 1 {
 		return "1 vote is"
 	}
@@ -233,15 +233,15 @@ func countVotes(n int) string {
 // A claim and a vote are stored before they are sent, and a sync may take many leases. So an instance says in its
 // packets that it is storing one, and the others wait only for those that say so. See PROTOCOL.md §6.2.
 
-// diskWait limits that wait, because a disk may hang for ever. It allows for syncs of 5 s: a vote needs one, and may
+// maxDiskWait limits that wait, because a disk may hang for ever. It allows for syncs of 5 s: a vote needs one, and may
 // queue behind a save that needs three.
-const diskWait = 25 * time.Second
+const maxDiskWait = 25 * time.Second
 
 // announcedVote is publishedVote, or else the instance for which a vote is being stored. That notice has neither an
 // epoch nor a sequence number, so no release counts it as a vote.
 func (m *leadership) announcedVote() heartbeat.Sighting {
 	v := m.publishedVote()
-	if v == (heartbeat.Sighting{}) && m.promised() && !m.disk.failing {
+	if v == (heartbeat.Sighting{}) && m.hasLivePromise() && !m.disk.failing {
 		v.Instance = m.promise.to
 	}
 	return v
@@ -249,24 +249,24 @@ func (m *leadership) announcedVote() heartbeat.Sighting {
 
 // awaitsStoredVotes reports whether this claim will have its majority once the voters have stored their votes.
 func (m *leadership) awaitsStoredVotes() bool {
-	if !m.needsVotes() || m.now >= m.claim.start+diskWait {
+	if !m.needsVotes() || m.now >= m.claim.start+maxDiskWait {
 		return false
 	}
-	promised := func(p *peer) bool { return p == &m.me || m.confirmed(p) && p.Promise.Instance == m.cfg.Self }
+	promised := func(p *peer) bool { return p == &m.me || m.isConfirmed(p) && p.Promise.Instance == m.cfg.Self }
 	storing := func(p *peer) bool {
 		isMachine := p != &m.me && !p.isWitness() // the database announces nothing
 		return isMachine && promised(p) && p.Promise.Epoch < m.claim.epoch
 	}
-	return m.votesBy(storing) > 0 && m.votesBy(promised) >= m.votesNeeded()
+	return m.sumVotes(storing) > 0 && m.sumVotes(promised) >= m.votesNeeded()
 }
 
 // awaitStoredClaim keeps this slave from claiming while the named successor stores its claim. Any other claimer with
 // a slow disk may be overtaken.
-func (m *eligibility) awaitStoredClaim(pe *peer) {
-	named := m.masterResigned() && m.resigned.Heir == pe.Instance && m.on(RuleHeir)
-	storing := pe.State == heartbeat.StateClaiming && pe.Asks == 0 && !pe.Why().Has(heartbeat.ReasonDisk)
-	if named && storing && pe.claims == 1 && m.now < m.noMasterSince+diskWait {
-		pe.backoffUntil = m.now + m.t.Backoff
+func (m *eligibility) awaitStoredClaim(sender *peer) {
+	named := m.masterResigned() && m.resigned.Heir == sender.Instance && m.on(RuleHeir)
+	storing := sender.State == heartbeat.StateClaiming && sender.Asks == 0 && !sender.Why().Has(heartbeat.ReasonDisk)
+	if named && storing && sender.claimCount == 1 && m.now < m.noMasterSince+maxDiskWait {
+		sender.backoffUntil = m.now + m.t.Backoff
 	}
 }
 
@@ -280,7 +280,7 @@ type grant struct {
 // none. If it counted, claimers with slow disks would refuse each other's epochs for ever.
 func (m *leadership) lastGrant() grant {
 	if m.state == heartbeat.StateClaiming && !m.claim.stored {
-		return m.claim.before
+		return m.claim.previousGrant
 	}
 	return grant{m.disk.Granted, m.disk.GrantedTo}
 }

@@ -43,7 +43,7 @@ var guards = []mutant{
 	},
 	{
 		"nobody needs a vote", "election/role_claim.go",
-		"return m.cfg.Quorum > 0 && !m.forced()", "return m.cfg.Quorum > 0 && !m.forced() && false",
+		"return m.cfg.Quorum > 0 && !m.isForced()", "return m.cfg.Quorum > 0 && !m.isForced() && false",
 		"three: cut-off cut-off", "one",
 	},
 	{
