@@ -9,15 +9,15 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// An instance is its state directory, which holds its id and its mark. This file deals with directories that may be
-// copies of another one. See PROTOCOL.md §6.4.
+// The state directory gives an instance its identity: an id, which is derived from its first name, and a mark, which is
+// a random number. This file deals with directories that may be copies of another one. See PROTOCOL.md §6.4.
 
-// Identity identifies a state directory, whatever the name and the address of its instance are. It is empty
-// without a quorum, and for the first releases.
+// Identity identifies a state directory, whatever the name and the address of its instance are. It is empty without a
+// quorum, and for releases before 0.1.0.
 type Identity string
 
-// SameID reports whether the two directories have the same id. They have it if one is a copy of the other, or its
-// successor after a rename, or if both were first used under the same name.
+// SameID reports whether the two state directories have the same id. That is so if one is a copy of the other, if they
+// are one directory before and after a rename, or if both were first used under the same name.
 func (i Identity) SameID(o Identity) bool {
 	const idLength = 8
 	return len(i) > idLength && len(o) > idLength && i[:idLength] == o[:idLength]
@@ -30,12 +30,13 @@ func (p *peer) identity() Identity {
 	return Identity(fmt.Sprintf("%x-%04x", p.Node[:4], p.Mark))
 }
 
-// Renamed returns the state for an instance that has found s under another name, and cannot rule out that s is a
-// copy whose original still runs. keepsID is false if the instance starts under a new id.
+// Renamed returns the state for an instance whose directory, with the state s, was last used under another name. The
+// directory may then be a clone whose original still runs. keepsID is false if the instance starts under a new id.
 //
-// The instance keeps the list of voters, so it founds no cluster of its own. On a machine it gets a new id, and so has
-// no vote until a master has admitted it. A container is renamed whenever it is made, so all voters may come back
-// that way. It keeps its id and draws a new mark, with which it votes only among its like.
+// The instance keeps the list of voters, so that it does not found a cluster of its own. On a machine it gets a new id,
+// and has no vote until a master admits it. A container gets a new name whenever it is recreated, which may happen to
+// all voters at once. So it keeps its id and chooses a new mark. Until it is admitted, its vote counts only together
+// with those of other renamed containers.
 func (s State) Renamed(container bool) (_ State, keepsID bool) {
 	switch {
 	case s.Voters.Epoch == 0:
@@ -49,13 +50,13 @@ func (s State) Renamed(container bool) (_ State, keepsID bool) {
 	return spare, false
 }
 
-// Anonymous returns what an instance with another id may take over from s.
+// Anonymous returns the part of s that is not tied to an identity, so that an instance with another id may keep it.
 func (s State) Anonymous() State {
 	return State{MaxEpoch: s.MaxEpoch, Reigned: s.Reigned, Drained: s.Drained, Maintenance: s.Maintenance}
 }
 
-// Downgraded returns the state for an instance whose directory was last used by a release that does not know the list
-// of voters. Machines may have been replaced since, so the list is void.
+// Downgraded returns the state for an instance whose directory was last used by a release before 0.1.0, which has no
+// list of voters. Machines may have been replaced since, so the stored list is discarded.
 func (s State) Downgraded() State {
 	s.Voters, s.Since = heartbeat.Voters{}, heartbeat.Version{}
 	return s
@@ -64,8 +65,9 @@ func (s State) Downgraded() State {
 // wasRenamed reports whether this start has found the directory under a new name, so that it may be a copy.
 func (m *Machine) wasRenamed() bool { return m.formerNode != [4]byte{} }
 
-// noteRename notes that the directory of another peer has a new name, if p is the first packet of an instance that
-// says so. If that peer sends another packet, it is the original of a clone.
+// noteRename handles the first packet of an instance whose state directory was renamed. It flags the peer that had the
+// former id, so that the status does not report that peer as missing. If the flagged peer sends again, the renamed
+// directory was a clone of it, and the flag is cleared.
 func (m *membership) noteRename(sender *peer, p *heartbeat.Packet) {
 	if sender.Seq == 0 && p.Former != [4]byte{} {
 		for _, q := range slices.Concat(m.peers, m.missing) {
@@ -87,18 +89,20 @@ func (m *membership) namesSharingID() (names []string) {
 
 const cloneText = "another live instance has this name"
 
-// findClone looks for another running instance with this instance's id. If the names differ, one of the two draws a
-// new id. Otherwise only one may vote, and compareForSeat decides which. If this instance loses, findClone returns a
-// message, and otherwise "".
+// findClone looks for another running instance with this instance's id. If their names differ, one of the two chooses a
+// new id. If the names are equal, only one may vote, and compareForSeat decides which. findClone returns a message for
+// the operator if this instance may not vote, and otherwise "".
 func (m *Machine) findClone() (found string) {
-	if m.wasRemoved() { // a new id or mark would make it a member again
+	// A removed instance must keep its identity, because it would be a member again with a new one.
+	if m.wasRemoved() {
 		return ""
 	}
 	for _, p := range m.peers {
 		if p.Node != m.cfg.Node || !m.runsConcurrently(p) || m.isRemoved(p.seat()) {
 			continue
 		}
-		if p.Name != m.cfg.Name && len(m.cfg.Voters) == 0 && m.on(RuleSeparate) { // listed voters go by their names
+		// With Config.Voters the name decides who votes, so a new id would not help.
+		if p.Name != m.cfg.Name && len(m.cfg.Voters) == 0 && m.on(RuleSeparate) {
 			m.resolveSharedID(p)
 			continue
 		}
@@ -107,7 +111,8 @@ func (m *Machine) findClone() (found string) {
 			m.emit(Event{Type: EventClone, Peer: p.Instance, Name: p.Name, Detail: cloneText})
 		}
 		if m.cfg.Quorum > 0 && p.State != heartbeat.StateFault && compareForSeat(p, m.self()) < 0 && m.on(RuleClone) {
-			if found = cloneText; p.Mark == m.disk.Mark { // the directory was copied
+			// An equal mark shows that the state directory was copied.
+			if found = cloneText; p.Mark == m.disk.Mark {
 				m.chooseNewMark()
 			}
 		}
@@ -115,14 +120,15 @@ func (m *Machine) findClone() (found string) {
 	return found
 }
 
-// runsConcurrently reports whether the peer p runs at the same time as this instance, and is not its predecessor, whose
-// last packets may arrive late. An acknowledged packet proves that. A peer that receives nothing takes longer.
+// runsConcurrently reports whether the peer p runs at the same time as this instance. It could also be an earlier run
+// of this instance, whose last packets arrive late. p surely runs if it has acknowledged one of our packets, or has
+// kept sending for two heartbeat intervals.
 func (m *membership) runsConcurrently(p *peer) bool {
 	return m.isConfirmed(p) || m.sendsSteadily(p) && m.now-m.started >= 2*m.t.Delay
 }
 
-// chooseNewMark gives this directory a new mark. It comes from the random instance id, so that two copies of one directory
-// draw different ones.
+// chooseNewMark gives this state directory a new mark, the random number that tells it from others with the same id.
+// The mark is derived from the random instance id, so two copies of one directory get different ones.
 func (m *leadership) chooseNewMark() {
 	const marks = heartbeat.Vacant - 1
 	mark := 1 + binary.BigEndian.Uint16(m.cfg.Self[14:])%marks
@@ -133,8 +139,8 @@ func (m *leadership) chooseNewMark() {
 	m.requestSave()
 }
 
-// resolveSharedID handles a running peer that has this instance's id under another name. The one that is not the voter
-// goes on as a new instance. Both judge by the later of their lists, so they come to the same result.
+// resolveSharedID handles a running peer that has this instance's id under another name. The one that is not on the
+// list of voters takes a new id. Both use the newer of their two lists, so they come to the same result.
 func (m *Machine) resolveSharedID(p *peer) {
 	me, list := m.self(), &m.publishedVoters
 	if list.Older(&p.Voters) {
@@ -158,7 +164,7 @@ func (m *Machine) resolveSharedID(p *peer) {
 	m.chooseNewID()
 }
 
-// chooseNewID makes this instance a new one, which has no vote until a master admits it.
+// chooseNewID gives this instance a new id. It then has no vote until a master admits it.
 func (m *leadership) chooseNewID() {
 	m.disk.ID = m.cfg.Name + " " + m.cfg.Self.String()
 	m.disk.Served, m.disk.Since = false, heartbeat.Version{}

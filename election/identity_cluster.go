@@ -28,7 +28,8 @@ type Founders struct {
 	Others [][]netip.Addr
 }
 
-// awaitsCluster reports whether this instance knows nothing of its cluster, and must not found it.
+// awaitsCluster reports whether this instance has to wait for other members, because it knows of no earlier master and
+// Config.Founding does not allow it to be the first.
 func (m *leadership) awaitsCluster() bool {
 	if m.cfg.Founding == FoundByVotes || m.votersAgreed() || m.disk.Reigned > 0 || !m.on(RuleFounding) {
 		return false
@@ -36,8 +37,9 @@ func (m *leadership) awaitsCluster() bool {
 	return m.cfg.Founding == FoundNever || !m.hearsAllFounders()
 }
 
-// hearsAllFounders reports whether this instance is in contact with all founders. They are new then, because it would
-// have learned of a term from any other. It counts the votes too, since one name may stand for several machines.
+// hearsAllFounders reports whether this instance is in contact with all machines that the cluster was set up with. If
+// it still knows of no term then, the cluster is new. All votes must be present too, because one configured host name
+// may stand for several machines.
 func (m *leadership) hearsAllFounders() bool {
 	if m.founders == nil {
 		return false
@@ -48,7 +50,8 @@ func (m *leadership) hearsAllFounders() bool {
 		}
 	}
 	votes := m.sumVotes(func(p *peer) bool { return p == &m.me || m.isConfirmed(p) && !p.isWitness() })
-	if m.cfg.Store { // the database votes only once there is a master
+	// A witness database cannot vote before there is a master, so it counts as present.
+	if m.cfg.Store {
 		votes++
 	}
 	return votes >= 2*int(m.cfg.Quorum)-1
@@ -62,8 +65,9 @@ func (p *peer) isAt(addrs []netip.Addr) bool {
 	})
 }
 
-// Empty instances that are cut off may found a second cluster with the same name and key. Epochs and logs of two
-// clusters cannot be compared, so agreed voters take no part in the other one. See PROTOCOL.md §6.11.
+// Instances with empty disks that are cut off from the others may found a second cluster with the same name and key.
+// The epochs and logs of two clusters cannot be compared, so an instance that has an agreed list of voters ignores the
+// other cluster. See PROTOCOL.md §6.11.
 
 // Stranger is an instance of a cluster that was founded separately from this instance's.
 type Stranger struct {
@@ -75,8 +79,9 @@ type Stranger struct {
 	heardAt time.Duration
 }
 
-// lineageOf returns the high half of a list's number. The founder draws it, and all later lists inherit it. It is 0 in
-// a list that a master of 0.2.0 or earlier has made.
+// lineageOf returns the random number that identifies the cluster in a list of voters. It is the high half of the
+// list's number: the first master chooses it, and all later lists inherit it. It is 0 in a list that a master of 0.2.0
+// or earlier has made.
 func lineageOf(v *heartbeat.Voters) uint32 { return v.N &^ 0xffff }
 
 // firstListNumber returns the number of the first list of voters in this master's epoch.
@@ -84,11 +89,12 @@ func (m *leadership) firstListNumber() uint32 {
 	if inherited := lineageOf(&m.voters); inherited != 0 {
 		return inherited
 	}
-	const lineages = 0xf000 // the rest is room for the number to grow
-	return (1 + uint32(binary.BigEndian.Uint16(m.cfg.Self[12:]))%lineages) << 16
+	// The values above this limit stay free, so that the list's number can grow without overflowing.
+	const lineageCount = 0xf000
+	return (1 + uint32(binary.BigEndian.Uint16(m.cfg.Self[12:]))%lineageCount) << 16
 }
 
-// isSameCluster reports whether two agreed lists belong to one cluster.
+// isSameCluster reports whether two agreed lists of voters belong to one cluster.
 func isSameCluster(v, w *heartbeat.Voters) bool {
 	return lineageOf(v) == lineageOf(w) || slices.ContainsFunc(v.Seats[:], func(s heartbeat.Seat) bool {
 		_, shared := w.Find(s)
@@ -96,7 +102,8 @@ func isSameCluster(v, w *heartbeat.Voters) bool {
 	})
 }
 
-// isFromOtherCluster reports whether the sender of p has a past in which this instance's agreed voters had no part.
+// isFromOtherCluster reports whether the sender of p belongs to a cluster that was founded separately. It then has an
+// unrelated list of voters, or it has no list although it is master or has cache records.
 func (m *leadership) isFromOtherCluster(p *heartbeat.Packet) bool {
 	if _, listed := m.voters.Find(heartbeat.Seat{Node: [4]byte(p.Node[:4]), Mark: p.Mark}); listed {
 		return false
@@ -115,7 +122,8 @@ func hasHistory(state heartbeat.State, lastEpoch uint64, log heartbeat.LogPos) b
 // filterStranger notes whether the packet p comes from another cluster, and reports whether it has to be dropped.
 func (m *Machine) filterStranger(p *heartbeat.Packet, from netip.AddrPort) (drop bool) {
 	hasLists := m.usesVoterList() && p.Traits.Has(heartbeat.TraitVoters)
-	if !hasLists || !from.IsValid() || !m.on(RuleStranger) { // the database has a rule of its own
+	// A sender without an address is the witness database, which checks the cluster's identity itself.
+	if !hasLists || !from.IsValid() || !m.on(RuleStranger) {
 		return false
 	}
 	m.strangers = slices.DeleteFunc(m.strangers, func(s Stranger) bool { return s.Addr == from })
@@ -133,19 +141,22 @@ func (m *Machine) filterStranger(p *heartbeat.Packet, from netip.AddrPort) (drop
 		return false
 	}
 	m.noteStranger(p, from)
-	if p.Voters.Epoch == 0 { // the stranger will follow the master here, whose epoch has to exceed those of its log
+	// A stranger without a list of voters will follow our master, whose epoch must then exceed those in the stranger's
+	// log.
+	if p.Voters.Epoch == 0 {
 		m.learnEpochs(p)
 	}
 	return true
 }
 
-// hasNothingToLose reports whether this instance has only picked up a list of voters, perhaps from a stranger.
+// hasNothingToLose reports whether this instance may exchange its list of voters for that of another cluster. It may if
+// it has never been a voter, has followed no master, and has no cache records.
 func (m *eligibility) hasNothingToLose() bool {
 	return !m.disk.Served && !m.hasFollowed && !hasHistory(m.state, m.disk.Reigned, m.log)
 }
 
-// isStrangerTo reports whether this instance, which has no agreed list, is a stranger to the voters in p. That ends
-// when the log of their master has replaced its own.
+// isStrangerTo reports whether the voters listed in p regard this instance as part of another cluster. They do while it
+// is not on their list and has a history of its own, that is, until their master's log has replaced its log.
 func (m *eligibility) isStrangerTo(p *heartbeat.Packet) bool {
 	_, listed := p.Voters.Find(m.self().seat())
 	hasMastersLog := p.Master.Instance == m.follow.Instance && p.Master.Epoch == m.log.Epoch &&
@@ -153,10 +164,12 @@ func (m *eligibility) isStrangerTo(p *heartbeat.Packet) bool {
 	return p.Voters.Epoch > 0 && !listed && hasHistory(m.state, m.disk.Reigned, m.log) && !hasMastersLog
 }
 
-// isRejectedByVoters reports whether this instance has no agreed list, and receives the packets of voters that reject it.
+// isRejectedByVoters reports whether this instance has no agreed list, and receives the packets of voters that reject
+// it.
 func (m *leadership) isRejectedByVoters() bool { return !m.votersAgreed() && len(m.strangers) > 0 }
 
-// yieldToAgreedVoters ends a claim or a term that the agreed voters of the cluster have no part in.
+// yieldToAgreedVoters ends this instance's claim or term, because the cluster has agreed on voters that did not elect
+// it. A claim or term that an operator has forced is exempt.
 func (m *Machine) yieldToAgreedVoters() {
 	const why = "the cluster has agreed on other voters"
 	switch {

@@ -7,8 +7,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// A state directory that was restored from a snapshot has forgotten records that its votes were counted for, and
-// cannot know that. So each instance notes how far it has come, and its peers remember that. See PROTOCOL.md §6.10.
+// A state directory that was restored from a snapshot lacks records that it had acknowledged, and cannot detect that by
+// itself. So each instance publishes the furthest log position that it has reached, and its peers remember it. An
+// instance that falls back behind that position is stale. See PROTOCOL.md §6.10.
 
 // Progress is what an instance stores so that an old copy of a state directory is noticed.
 type Progress struct {
@@ -16,8 +17,8 @@ type Progress struct {
 	// a copy of the cache uses its master's position.
 	Reached heartbeat.LogPos
 	Voters  [heartbeat.MaxSeats]VoterProgress
-	// Generation is the Config.Generation in which Voters was noted. Backups are not all of one moment, so what the
-	// restored directories remember of each other is void in another generation.
+	// Generation is the Config.Generation under which Voters was stored. Voters is discarded when the generation
+	// changes, because the directories are then restored from backups of different ages.
 	Generation uint64
 }
 
@@ -27,12 +28,13 @@ type VoterProgress struct {
 	Reached heartbeat.LogPos
 }
 
-// progress is the present Progress, and how far it is stored.
+// progress is this instance's current Progress, together with the last one that has reached the disk.
 type progress struct {
 	Progress
 	stored Progress
 	saveAt time.Duration // earliest time of the next save
-	stale  bool          // a peer has said that this directory is an old copy
+	// stale is true if a peer has reported that this state directory is an old copy.
+	stale bool
 }
 
 func newProgress(stored Progress, generation uint64) progress {
@@ -42,7 +44,7 @@ func newProgress(stored Progress, generation uint64) progress {
 	return progress{Progress: stored, stored: stored}
 }
 
-// noteSaved ignores a report that a later one has overtaken.
+// noteSaved records that a Progress has reached the disk, unless a later one is already known to be there.
 func (p *progress) noteSaved(saved Progress) {
 	if !saved.Reached.Less(p.stored.Reached) {
 		p.stored = saved
@@ -54,7 +56,7 @@ const progressSaveInterval = 500 * time.Millisecond
 
 func (m *membership) tracksProgress() bool { return m.commitsByQuorum() && m.on(RuleRestored) }
 
-// tickProgress runs with each heartbeat of this instance.
+// tickProgress saves the Progress if the next save is due. It runs with each heartbeat of this instance.
 func (m *Machine) tickProgress() {
 	if m.now >= m.progress.saveAt {
 		m.saveProgress()
@@ -75,8 +77,8 @@ func (m *Machine) saveProgress() {
 	}
 }
 
-// publishedProgress returns the section for an outgoing packet. It has only a position that is stored, so a directory
-// never sends less than before, whatever ends its process.
+// publishedProgress returns the progress section of an outgoing packet, which also names the stale peers. It contains
+// only a position that is already on disk, so that a crash cannot make this instance look stale.
 func (m *Machine) publishedProgress() heartbeat.Progress {
 	if !m.tracksProgress() {
 		return heartbeat.Progress{}
@@ -85,7 +87,8 @@ func (m *Machine) publishedProgress() heartbeat.Progress {
 	free := out.Stale[:]
 	for _, p := range m.peers {
 		if p.staleReportedAt > 0 && p.ackedSendTime > p.staleReportedAt {
-			p.stale = false // it has received a packet that said so
+			// The peer has acknowledged a packet that named it as stale, so it need not be named again.
+			p.stale = false
 		}
 		if !p.stale || !m.isHeard(p) || len(free) == 0 {
 			p.staleReportedAt = 0
@@ -104,13 +107,15 @@ func (m *Machine) publishedProgress() heartbeat.Progress {
 	return out
 }
 
-// isNotifiedStaleClone reports whether p runs on an old copy whose original may still run, and has been told so.
+// isNotifiedStaleClone reports whether the peer p is a stale clone (see isStaleClone), and has already received that
+// news.
 func (m *membership) isNotifiedStaleClone(p *peer) bool {
 	return p.staleClone && !p.stale && m.isHeard(p)
 }
 
-// noteProgress compares the packet p of the sender with what this instance remembers of that voter, and updates it.
-// Only the first packet of a process is compared with those of others, because a clone may run beside it and be ahead.
+// noteProgress checks whether the sender of p has fallen back behind a log position that it had reached before, and
+// records its new position. Only the first packet of a process is compared with what earlier processes of that voter
+// have sent, because a clone may run at the same time and be ahead.
 func (m *Machine) noteProgress(sender *peer, p *heartbeat.Packet) {
 	if !p.Progress.Sent || !m.tracksProgress() {
 		return
@@ -118,11 +123,13 @@ func (m *Machine) noteProgress(sender *peer, p *heartbeat.Packet) {
 	seat := heartbeat.Seat{Node: [4]byte(p.Node[:4]), Mark: p.Mark}
 	reached, known := p.Progress.Reached, m.progress.Voters[:]
 	i := slices.IndexFunc(known, func(v VoterProgress) bool { return v.Voter.Node == seat.Node })
-	before := sender.Progress.Reached // a virtual machine can also be put back together with its processes
+	// A running process can fall back too, if its virtual machine is restored from a snapshot with its memory.
+	before := sender.Progress.Reached
 	if sender.Seq == 0 && i >= 0 && claimsToBe(p, known[i].Voter) {
 		before = known[i].Reached
 	}
-	// The log can be ahead of what was noted, such as after it has caught up under an earlier release.
+	// The log can be ahead of the published position, for example if it has grown under 0.1.0 or earlier, which stores
+	// none. Such a peer has lost nothing.
 	sender.stale = sender.stale || reached.Less(before) && p.Log.Less(before)
 
 	m.noteStaleClone(sender, p, seat)
@@ -141,8 +148,8 @@ func (m *Machine) noteProgress(sender *peer, p *heartbeat.Packet) {
 	}
 }
 
-// noteStaleClone notes whether the sender of p runs on an old copy whose original may still run. The copy's marks are
-// remembered apart from its processes, because it may be switched off for any time.
+// noteStaleClone records whether the sender of p is a stale clone (see isStaleClone). A stale clone is remembered by
+// its id and mark, and not by its process, because it may be switched off and return much later.
 func (m *Machine) noteStaleClone(sender *peer, p *heartbeat.Packet, seat heartbeat.Seat) {
 	known := slices.Index(m.staleClones, seat.Machine())
 	if sender.Seq == 0 {
@@ -151,7 +158,8 @@ func (m *Machine) noteStaleClone(sender *peer, p *heartbeat.Packet, seat heartbe
 	}
 	at, listed := m.voters.Find(seat)
 	if _, admitted := p.Voters.Find(seat); admitted && m.voters.Older(&p.Voters) {
-		listed = true // this instance has missed the admission
+		// The sender has a newer list of voters, which admits it.
+		listed = true
 	}
 	if at < 0 || listed && !sender.stale {
 		sender.staleClone = false
@@ -164,8 +172,9 @@ func (m *Machine) noteStaleClone(sender *peer, p *heartbeat.Packet, seat heartbe
 	}
 }
 
-// isStaleClone reports whether this instance or a peer knows that p runs on an old copy. Its vote then does not count with
-// those of other unlisted voters, because the originals may have a master beyond a split.
+// isStaleClone reports whether this instance or a peer knows that p runs on an old copy of a state directory whose
+// original may still run. Such clones must not elect a master among themselves, because the originals may have one on
+// the other side of a network split.
 func (m *membership) isStaleClone(p *peer) bool {
 	return p.staleClone || slices.ContainsFunc(m.peers, func(q *peer) bool { return q.reportsStale(p.Instance) })
 }
@@ -174,16 +183,17 @@ func (p *peer) reportsStale(id heartbeat.InstanceID) bool {
 	return slices.Contains(p.Progress.Stale[:], shortID(id))
 }
 
-// claimsToBe reports whether the sender of p, which has the id of the voter, presents itself as that directory: by its
-// mark, or as a container that was made anew on it.
+// claimsToBe reports whether the sender of p, which has the voter's id, uses the voter's state directory. It does if it
+// has the same mark, or if it is a container that was recreated on that directory.
 func claimsToBe(p *heartbeat.Packet, voter heartbeat.Machine) bool {
 	return p.Mark == voter.Mark || p.Former == voter.Node
 }
 
-// handleStale takes this instance's vote away if the peer p says that its directory is an old copy. A master then
-// admits it like a new one. A renamed container gives its id up too, or it could still vote with another like it.
+// handleStale gives up this instance's vote if the peer p reports that our state directory is an old copy. A master can
+// then admit this instance like a new one. A renamed container also gives up its id, because it could otherwise still
+// elect a master together with another renamed container.
 //
-// A master that works goes on, because its term has begun with what the directory has.
+// A master that already works is exempt, because its term began with the records that the directory has.
 func (m *Machine) handleStale(p *peer) {
 	named := m.tracksProgress() && p.reportsStale(m.cfg.Self)
 	works := m.state.Reigns() && m.state != heartbeat.StateOpening
@@ -204,5 +214,6 @@ func (m *Machine) handleStale(p *peer) {
 	}
 }
 
-// shortID returns an instance as heartbeat.Progress.Stale names it. The last bit is set, because zeros name nobody.
+// shortID shortens an instance id for heartbeat.Progress.Stale. It sets the last bit, because four zero bytes stand for
+// an empty entry there.
 func shortID(id heartbeat.InstanceID) [4]byte { return [4]byte{id[0], id[1], id[2], id[3] | 1} }

@@ -7,9 +7,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// With a quorum, a record of the cache is committed when voters with a quorum of votes have it, see PROTOCOL.md
-// §6.9. The cache counts the acknowledgements. This file is the master's part of the election: it says whose
-// acknowledgements count, and changes the voters only in ways that keep the committed records.
+// With a quorum, a record of the cache is committed once a majority of the voters has it, see PROTOCOL.md §6.9. The
+// cache counts the acknowledgements. This file decides whose acknowledgements count, and keeps the master from changing
+// the voters in a way that could lose a committed record.
 
 // Holders says whose copies count when the master commits a record.
 type Holders struct {
@@ -23,22 +23,24 @@ type Holders struct {
 	Forced   bool // an operator has forced this term, so the master's copy is enough
 }
 
-// Holder is an instance whose copy counts with so many votes.
+// Holder is a slave that keeps a copy of the cache, with the number of votes that its acknowledgement is worth.
 type Holder struct {
 	Instance heartbeat.InstanceID
 	Votes    int
 }
 
-// Committed is the input with which the master's cache reports how its commits go.
+// Committed is the input with which the master's cache reports the progress of its commits.
 type Committed struct {
-	// Seq is the Holders.Seq that the cache counts by. A report for other holders is ignored.
+	// Seq is the Holders.Seq of the holders that the cache currently uses. The machine ignores a report about earlier
+	// holders.
 	Seq uint64
 	// Complete lists the instances, this one included, that have every record that was committed before the cache
 	// received those holders.
 	Complete []heartbeat.InstanceID
 	// Lagging is true if the copies do not reach the quorum without borrowed votes.
 	Lagging bool
-	// Needed is true if a caller has waited for the slaves since the copies began to lag, and may go on alone.
+	// Needed is true if a write has had to wait since the copies began to lag, and the settings allow the master to
+	// commit without its slaves.
 	Needed bool
 }
 
@@ -106,15 +108,16 @@ func (m *eligibility) hasAllCommitted(p *peer) bool {
 	return c.Seq == m.holders.Seq && slices.Contains(c.Complete, p.Instance)
 }
 
-// listKeepsCommitted reports whether the master may change the list of voters to v. It may if the voters of v that can
-// lack a committed record are no quorum, so that they cannot elect a master among themselves.
+// listKeepsCommitted reports whether the master can change the list of voters to v without risking a committed record.
+// It can if those voters in v that may lack such a record are too few to elect a master by themselves.
 func (m *eligibility) listKeepsCommitted(v heartbeat.Voters) bool {
 	if !m.commitsByQuorum() || !m.on(RuleCatchUp) {
 		return true
 	}
 	lacking := 0
 	for _, s := range v.Seats {
-		if s.Mark != heartbeat.Vacant { // nobody votes with the listed voters in a vacant seat
+		// A vacant seat has no voter that could help to elect a master.
+		if s.Mark != heartbeat.Vacant {
 			lacking += int(s.Votes)
 		}
 	}
@@ -133,25 +136,33 @@ func (m *eligibility) listKeepsCommitted(v heartbeat.Voters) bool {
 	return !m.prefersCacheToService() && m.now-m.term.catchUpSince >= 2*m.t.Down
 }
 
-// accountsForCommitted reports whether p has the committed records, or has stored that this master has them.
+// accountsForCommitted reports whether the voter p would keep a later master from missing committed records. It would
+// if it has the records, or if it has lent its votes to this master, and so would name it as their holder.
 func (m *eligibility) accountsForCommitted(p *peer) bool {
 	return m.hasAllCommitted(p) || m.hasLentVotes(p)
 }
 
-// prefersCacheToService reports whether the settings rank the cache above the service. Where they do not, a cache that
-// cannot replicate, perhaps because its port is closed, must not keep a machine from getting its vote.
+// prefersCacheToService reports whether the settings promise that no acknowledged record is lost. Without that promise,
+// a new voter is admitted even if its cache cannot replicate, for example because a port is closed.
 func (m *eligibility) prefersCacheToService() bool {
 	return m.logSync || m.copyFlags.Has(heartbeat.CopyDurable)
 }
 
-// isSelfOrLatest reports whether p is this instance, or the latest process of another node.
+// isSelfOrLatest reports whether p is this instance, or the latest process of another machine. It is false for the
+// entries that remain from before a restart.
 func (m *leadership) isSelfOrLatest(p *peer) bool { return p == &m.me || m.isLatestOfNode(p) }
 
 // commitState is what a master knows of the commits of its term.
 type commitState struct {
-	hasHolders        bool                // Output.Holders was set in this term
-	committed         Committed           // the last report of the cache
-	catchUpSince      time.Duration       // since when a change of the voters waits for a copy; 0 = none waits
-	borrowSeq         uint64              // sequence number of the first packet that requests lent votes; 0 = none does
-	announcedLoanFlag heartbeat.CopyFlags // CopyBorrow or CopyReturn, as the last heartbeat had it
+	// hasHolders is true once the cache has been told, in this term, whose copies count.
+	hasHolders bool
+	// committed is the last report of the cache about its commits.
+	committed Committed
+	// catchUpSince is since when a change of the voters has waited for a new voter to copy the cache, or 0.
+	catchUpSince time.Duration
+	// borrowSeq is the sequence number of the first packet with which this master asked to borrow votes, or 0 if it
+	// does not ask. See log_loan.go.
+	borrowSeq uint64
+	// announcedLoanFlag is the result of loanFlag that this master has last announced.
+	announcedLoanFlag heartbeat.CopyFlags
 }

@@ -6,20 +6,22 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// A voter without a copy of the cache cannot acknowledge records. It can lend its votes to the master's copy
-// instead: it stores that master's name, and repeats the name to every later master, which then has to copy from
-// that machine. So the survivor of two copies goes on alone, and the other copy never takes over without it.
+// A voter without a copy of the cache, such as a witness, cannot acknowledge records. It can lend its votes to the
+// master's copy instead, so that the master can commit while its slave is down. The voter stores which master has
+// borrowed them, and tells every later master, which then has to copy the log from that machine before it works.
 
-// Loan is what a voter without a copy of the cache stores.
+// Loan is the stored record of a voter without a copy of the cache, which says whether it has lent its votes to a
+// master's copy.
 type Loan struct {
-	// Known is true if the voter has received a master's word on its votes since it last kept a copy.
+	// Known is true if To is reliable: since the voter last kept a copy, a master has told it to lend its votes or to
+	// take them back.
 	Known bool
 	// To is the master that has borrowed the votes; zero = none.
 	To heartbeat.Machine
 }
 
-// keepsNoCopy reports whether the peer keeps no copy of the cache. Earlier releases do not say so, but such an
-// instance is no candidate and has an empty log.
+// keepsNoCopy reports whether the peer keeps no copy of the cache. Releases up to 0.1.0 have no flag for that, but such
+// an instance is no candidate and has an empty log.
 func (p *peer) keepsNoCopy() bool {
 	if p.commitsByQuorum() {
 		return p.Copy.Flags.Has(heartbeat.CopyNone)
@@ -27,11 +29,11 @@ func (p *peer) keepsNoCopy() bool {
 	return !p.Flags.Has(heartbeat.FlagCandidate) && p.Log == heartbeat.LogPos{}
 }
 
-// commitsByQuorum reports whether the peer runs a release that commits by a quorum of voters.
+// commitsByQuorum reports whether the peer commits by a quorum of voters, as releases from 0.2.0 on do.
 func (p *peer) commitsByQuorum() bool { return p.Copy.Flags.Has(heartbeat.CopyCommits) }
 
-// hasLentVotes reports whether p has stored this master's present request for its votes. A voter of an earlier release
-// stores nothing. Its votes count all the same, and no later master relies on what it says.
+// hasLentVotes reports whether the voter p has stored that this master borrows its votes. A voter of 0.1.0 or earlier
+// cannot store that. Its votes count as lent all the same, and no later master relies on it to name the borrower.
 func (m *eligibility) hasLentVotes(p *peer) bool {
 	asked := m.term.borrowSeq
 	if asked == 0 || p == &m.me || !p.keepsNoCopy() {
@@ -41,7 +43,7 @@ func (m *eligibility) hasLentVotes(p *peer) bool {
 	return p.voteSeq >= asked && (stored || !p.commitsByQuorum()) || !m.on(RuleLoanFirst)
 }
 
-// ownMachine returns this instance as a Loan names it.
+// ownMachine returns the id and the mark of this instance's state directory.
 func (m *leadership) ownMachine() heartbeat.Machine {
 	return heartbeat.Machine{Node: [4]byte(m.cfg.Node[:4]), Mark: m.disk.Mark}
 }
@@ -67,8 +69,9 @@ func (m *Machine) tickLoans() {
 	}
 }
 
-// mustBorrow reports whether a master whose slaves lag has to request the votes of the voters without a copy. A
-// loan to an earlier master is taken over even if nobody waits, because that machine may never return.
+// mustBorrow reports whether this master, whose slaves lag, has to borrow the votes of the voters without a copy. It
+// has to when a write waits. It also takes over votes that an earlier master has borrowed, because that machine may
+// never return.
 func (m *eligibility) mustBorrow() bool {
 	if m.holders.Lendable == 0 || !m.hasAllCommitted(m.self()) && m.on(RuleOwnCopy) {
 		return false
@@ -78,7 +81,8 @@ func (m *eligibility) mustBorrow() bool {
 	})
 }
 
-// mustStoreLoanFlag reports whether the word that this master announces changes what p has stored.
+// mustStoreLoanFlag reports whether the voter p has to update its stored Loan, now that this master borrows or returns
+// votes.
 func (m *Machine) mustStoreLoanFlag(p *peer) bool {
 	if m.term.announcedLoanFlag == heartbeat.CopyBorrow {
 		return p.keepsNoCopy()
@@ -109,7 +113,7 @@ func (m *eligibility) loanFlag() heartbeat.CopyFlags {
 	return heartbeat.CopyReturn
 }
 
-// noteLoan stores what the followed master says about this voter's votes.
+// noteLoan updates the stored Loan if the followed master borrows or returns this voter's votes.
 func (m *Machine) noteLoan(sender *peer) {
 	follows := sender.State.Reigns() && m.follow.Instance == sender.Instance
 	if !m.commitsByQuorum() || !follows || sender.Epoch < m.disk.Reigned {
@@ -117,7 +121,8 @@ func (m *Machine) noteLoan(sender *peer) {
 	}
 	lender := m.copyFlags.Has(heartbeat.CopyNone)
 	switch {
-	case !sender.commitsByQuorum(): // an earlier release never returns a loan, and counts this voter without asking
+	case !sender.commitsByQuorum():
+		// A master of 0.1.0 or earlier knows no loans, so it would never return the votes.
 		m.setLoan(Loan{})
 	case sender.Copy.Flags.Has(heartbeat.CopyReturn):
 		m.setLoan(Loan{Known: lender})
@@ -133,7 +138,7 @@ func (m *leadership) setLoan(l Loan) {
 	}
 }
 
-// loanStored answers the master as soon as a loan is on the disk.
+// loanStored sends the master a heartbeat as soon as a changed Loan is on disk, because its writes wait for that.
 func (m *Machine) loanStored() {
 	if m.loanSeq == 0 || !m.isStored(m.loanSeq) {
 		return
@@ -144,12 +149,15 @@ func (m *Machine) loanStored() {
 	}
 }
 
-// ownCopy returns what this instance says about its copy of the cache and its loan.
+// ownCopy returns the section of an outgoing packet that describes this instance's copy of the cache, and names the
+// master that has borrowed its votes.
 func (m *leadership) ownCopy() heartbeat.Copy {
 	if !m.commitsByQuorum() {
-		// The peers need to know only of a crash, after which this copy has not caught up with a master yet.
+		// Without a quorum the section only reports that this instance has crashed and may have lost commits. That
+		// lasts until its copy has caught up with a master.
 		var c heartbeat.Copy
-		c.Flags.Set(m.copyFlags.Has(heartbeat.CopyRelied) && !m.copyFlags.Has(heartbeat.CopyIntact), heartbeat.CopyRelied)
+		crashed := m.copyFlags.Has(heartbeat.CopyRelied) && !m.copyFlags.Has(heartbeat.CopyIntact)
+		c.Flags.Set(crashed, heartbeat.CopyRelied)
 		return c
 	}
 	c := heartbeat.Copy{Flags: m.copyFlags | heartbeat.CopyCommits, Sole: m.disk.Loan.To}

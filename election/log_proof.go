@@ -7,22 +7,25 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// Two quorums have a voter in common. So a new master has every committed record if voters with a quorum of votes
-// have forgotten nothing, and none of them has a better log. This file decides whether that is so, and what a new
-// master does if it is not. See PROTOCOL.md §6.9.
+// Any two majorities have a voter in common. So a new master has every committed record if a majority of the voters has
+// lost nothing, and it has copied the logs of all of those. A voter's log is called covered once the new master has all
+// its records. This file decides whether enough logs are covered, and what the master does if not. See PROTOCOL.md
+// §6.9.
 
 // logVerdict says whether a log has every committed record.
 type logVerdict uint8
 
 const (
-	// logLacking means that committed records may be on a machine that is away. Only an operator overrules that.
+	// logLacking means that committed records may be only on a machine that is unreachable. The instance then does not
+	// become master, unless an operator forces it.
 	logLacking logVerdict = iota
-	// logDoubtful means that there is no proof, and that waiting may not bring one.
+	// logDoubtful means that the log may be complete, but that waiting would probably not prove it.
 	logDoubtful
 	logProved
 )
 
-// checkLog returns the verdict on a log that is at least as good as those of the instances for which covers is true.
+// checkLog decides whether a log has every committed record, given that it contains the logs of all instances for which
+// covers returns true.
 func (m *eligibility) checkLog(covers func(*peer) bool) logVerdict {
 	earlier := m.lastMasterMayBeOld()
 	vouching := m.sumVotes(func(p *peer) bool { return m.isListed(p) && m.vouchesForLog(p, covers) })
@@ -34,7 +37,8 @@ func (m *eligibility) checkLog(covers func(*peer) bool) logVerdict {
 	case earlier || m.hasOldVoter() || !m.anyDurable():
 		return logDoubtful
 	}
-	// A disk that is away has what it acknowledged. Once all copies are here, there is nothing better to wait for.
+	// Commits go to disk, so an unreachable voter may still have the missing records, and is worth waiting for. Once
+	// all voters are reachable, no better log can appear.
 	strict := m.hearsListedQuorum()
 	here := func(p *peer) bool {
 		return covers(p) && !(strict && m.mayBeClone(p)) || p.Copy.Flags.Has(heartbeat.CopyNone)
@@ -45,7 +49,9 @@ func (m *eligibility) checkLog(covers func(*peer) bool) logVerdict {
 	return logDoubtful
 }
 
-// vouchesForLog reports whether every record that was committed with p's votes is in a covered log.
+// vouchesForLog reports whether the voter p shows that the new master lacks no record that was committed with p's
+// votes. For that, p must have lost nothing, and covers must be true for p and for any master that has borrowed p's
+// votes.
 func (m *eligibility) vouchesForLog(p *peer, covers func(*peer) bool) bool {
 	intact := func(q *peer) bool {
 		return covers(q) && (q.Copy.Flags.Has(heartbeat.CopyIntact) || !m.on(RuleIntact))
@@ -59,8 +65,9 @@ func (m *eligibility) vouchesForLog(p *peer, covers func(*peer) bool) bool {
 	})
 }
 
-// missingBorrower returns the loan of a voter to a machine whose log is not covered, or nil. A machine that was
-// installed anew under the borrower's name counts, because the records will not come back then.
+// missingBorrower returns a former master that has borrowed votes, and whose log the new master cannot copy, or nil if
+// there is none. A borrower whose machine was reinstalled under the same name is not missing, because its records will
+// never come back.
 func (m *eligibility) missingBorrower(covers func(*peer) bool) *heartbeat.Machine {
 	if !m.on(RuleLoan) {
 		return nil
@@ -81,11 +88,12 @@ func (m *eligibility) missingBorrower(covers func(*peer) bool) *heartbeat.Machin
 	return nil
 }
 
-// mayBeClone reports whether p has the state of a voter under a new mark. The original may then have later records.
+// mayBeClone reports whether p has the state directory of a former voter, but is not on the list of voters with its
+// present mark. It may be a clone then, whose original has later records.
 func (m *eligibility) mayBeClone(p *peer) bool { return p.Seniority.Served && !m.isListed(p) }
 
-// hearsListedQuorum reports whether a quorum of the listed voters is heard. If none is, only renamed containers can elect a
-// master, and there is no original to wait for.
+// hearsListedQuorum reports whether this instance receives packets from a majority of the voters, counting only those
+// that still have the state directory with which they were listed.
 func (m *eligibility) hearsListedQuorum() bool {
 	return m.sumVotes(m.isHeardVoter) >= int(m.voters.Quorum)
 }
@@ -99,28 +107,30 @@ func (m *eligibility) isHeardVoter(p *peer) bool {
 	return m.isListed(p) && m.isSelfOrLatest(p) && m.isHeard(p)
 }
 
-// anyInstance reports whether match is true for this instance or the latest process of another node.
+// anyInstance reports whether match is true for this instance, or for the latest process of any other machine.
 func (m *eligibility) anyInstance(match func(*peer) bool) bool {
 	return slices.ContainsFunc(m.allInstances(), func(p *peer) bool { return match(p) && m.isSelfOrLatest(p) })
 }
 
-// anyDurable reports whether some voter's votes count only for what is on its disk.
+// anyDurable reports whether any voter acknowledges a record only after it has written it to disk.
 func (m *eligibility) anyDurable() bool {
 	return m.sumVotes(func(p *peer) bool { return p.Copy.Flags.Has(heartbeat.CopyDurable) }) > 0
 }
 
-// hasOldVoter reports whether a voter runs an earlier release, which can never vouch.
+// hasOldVoter reports whether a voter runs 0.1.0 or earlier. Such a voter cannot help to prove that a log is complete.
 func (m *eligibility) hasOldVoter() bool {
 	return m.sumVotes(func(p *peer) bool { return !p.commitsByQuorum() }) > 0
 }
 
-// lastMasterMayBeOld reports whether the last master may have run a release that acknowledges without a quorum.
+// lastMasterMayBeOld reports whether the last master may have run 0.1.0 or earlier, which acknowledges records without
+// a quorum.
 func (m *eligibility) lastMasterMayBeOld() bool {
 	if m.state == heartbeat.StateOpening {
 		return m.term.lastMasterOld
 	}
 	return slices.ContainsFunc(m.peers, func(p *peer) bool {
-		leftBefore := p.left && p.heardAt < m.follow.heardAt // the followed master was heard after its goodbye
+		// A peer that left before the followed master's last heartbeat cannot have been the last master.
+		leftBefore := p.left && p.heardAt < m.follow.heardAt
 		candidate := p.Flags.Has(heartbeat.FlagCandidate) && m.isLatestOfNode(p) && !leftBefore
 		return !p.commitsByQuorum() && (candidate || p.Instance == m.follow.Instance)
 	})
@@ -131,9 +141,9 @@ func (m *eligibility) canCopyLogOf(p *peer) bool {
 	return p == &m.me || m.isConfirmed(p) && (!p.refusesConnections || !m.log.Less(p.Log))
 }
 
-// hasCopiedLogOf reports whether this new master has all records of p's log. The packet that says how far that log
-// goes must have been sent after the claim was won, because until then the last master may have added to it. The
-// database witness has no log, and reports its loan with its vote.
+// hasCopiedLogOf reports whether this new master has all records of p's log. p must have reported the end of its log
+// after this master won the election, because until then the previous master could add records. The witness database
+// has no log, so its vote in this term is enough.
 func (m *eligibility) hasCopiedLogOf(p *peer) bool {
 	switch {
 	case p == &m.me:
@@ -156,8 +166,8 @@ func (m *eligibility) expectedVerdict() logVerdict {
 	return m.checkLog(m.canCopyLogOf)
 }
 
-// mayOpen reports whether a new master that has nothing more to copy may start its work. If it cannot get the
-// committed records within T_down, it gives its term up, so that a machine that has them can claim.
+// mayOpen reports whether a new master that has nothing more to copy may start its work. If committed records are still
+// missing after Timers.Down, it steps down, so that a machine that has them can become master.
 func (m *Machine) mayOpen() bool {
 	t := &m.term
 	if !m.commitsByQuorum() || !m.needsVotes() || t.openAnyway {
@@ -169,7 +179,8 @@ func (m *Machine) mayOpen() bool {
 	}
 	if v == logProved {
 		t.knownComplete = true
-		if !m.logAsync { // records beyond this log were not acknowledged, so nobody misses them
+		// The log is complete, so any further records of a lost peer were never acknowledged, and are no loss.
+		if !m.logAsync {
 			t.lostUpTo = heartbeat.LogPos{}
 		}
 		return true
@@ -177,7 +188,8 @@ func (m *Machine) mayOpen() bool {
 	t.mayLackCommitted = m.hasOpenLoan()
 	refuses := v == logLacking || m.logSync && m.cfg.PromoteWait < 0
 	if m.now-t.lastGrowthAt < m.t.Down {
-		// A voter without a copy answers as soon as it runs, and may spare the operator a warning.
+		// Keep waiting if a voter may yet prove the log complete, which spares the operator a warning. One without a
+		// copy of the cache can do so as soon as it runs.
 		inSight := func(p *peer) bool { return m.canCopyLogOf(p) || m.anyDurable() && p.keepsNoCopy() }
 		return !refuses && m.checkLog(inSight) <= v
 	}
@@ -188,9 +200,9 @@ func (m *Machine) mayOpen() bool {
 	return !refuses
 }
 
-// yieldsToLongerLog reports whether this new master steps down because it could not copy the records that another candidate has.
-// That candidate may be unable to become master. So yieldsToLongerLog notes the term of those records, and returns false when
-// it meets records of the same term again.
+// yieldsToLongerLog reports whether this new master steps down in favour of a candidate whose additional records it
+// could not copy. It does so only once for the records of each term, because that candidate may be unable to become
+// master.
 func (m *Machine) yieldsToLongerLog() bool {
 	if !m.warnsOfPossibleLoss() { // nobody has waited for a commit, so nothing was promised
 		return false
@@ -205,8 +217,8 @@ func (m *Machine) yieldsToLongerLog() bool {
 	return false
 }
 
-// missingRecordsText says why this slave does not claim although there is no master, or "" if no record keeps it from
-// claiming.
+// missingRecordsText explains to the operator that this slave does not take over because it may lack committed records.
+// It returns "" if that is not the case.
 func (m *eligibility) missingRecordsText() string {
 	const remedy = "; if it is lost for good, promote --force goes on without them"
 	if !m.commitsByQuorum() || m.expectedVerdict() != logLacking {
@@ -232,17 +244,20 @@ func (m *eligibility) missingRecordsText() string {
 		"; if it runs under a new name, run promote --force there"
 }
 
-// showsClusterHistory reports whether the packet shows that the cluster had records, or voters, before this instance came. A
-// voter without a copy may be the only one that is left of that time.
+// showsClusterHistory reports whether the packet p shows that the cluster is older than this instance's state
+// directory: the sender has cache records, or a list of voters without this instance. The list matters because the
+// sender may keep no copy of the cache.
 func (m *leadership) showsClusterHistory(p *heartbeat.Packet) bool {
 	_, listed := p.Voters.Find(heartbeat.Seat{Node: [4]byte(m.cfg.Node[:4]), Mark: m.disk.Mark})
 	return p.Log != heartbeat.LogPos{} || p.Voters.Epoch > 0 && !listed
 }
 
-// A cluster that is restored from a backup has a log before it has voters. See PROTOCOL.md §6.11.
+// When a cluster is restored from a backup, one instance has cache records before any list of voters exists. See
+// PROTOCOL.md §6.11.
 
-// awaitsFirstCopy reports whether this instance has joined a cluster that has had a term, and has neither its voters
-// nor any of its records yet. It then claims only if all founders are here, and none of them has records.
+// awaitsFirstCopy reports whether this empty instance must not become master, because another one may have the restored
+// backup. That is so while it knows of a term but has neither a list of voters nor records, unless it is in contact
+// with all founders and none of them has records.
 func (m *eligibility) awaitsFirstCopy() bool {
 	joined := m.cfg.Founding != FoundByVotes && m.cfg.Kept && m.on(RuleFounding)
 	if !joined || m.votersAgreed() || m.disk.Reigned == 0 || m.log != (heartbeat.LogPos{}) {

@@ -74,8 +74,8 @@ func (m *Machine) restartedAsMaster() bool {
 	return m.ownTerm > 0 && m.ownTerm == m.disk.Reigned && m.foundRunningPeer
 }
 
-// noteRunningPeer notes whether p is the first packet of an instance that had started before this one heard it. A
-// store is no instance, and has no address.
+// noteRunningPeer records whether the sender was already running when this instance started: its first packet shows a
+// slave, and not an instance that still listens. The witness database, which has no address, does not count.
 func (m *Machine) noteRunningPeer(sender *peer, p *heartbeat.Packet, from netip.AddrPort) {
 	if sender.Seq == 0 && p.State == heartbeat.StateSlave && from.IsValid() {
 		m.foundRunningPeer = true
@@ -92,14 +92,15 @@ func (m *Machine) successorSteppedDown() bool {
 	return m.isConfirmed(p) && p.State == heartbeat.StateSlave && p.Log.Less(m.log)
 }
 
-// defersHealthHandover reports whether this master stays although its health check has just failed. A hand-over would stop
-// the service until the end of the maintenance, because no other instance may take over.
+// defersHealthHandover reports whether this master stays although its health check has just failed. A hand-over would
+// stop the service until the end of the maintenance, because no other instance may take over.
 func (m *eligibility) defersHealthHandover() bool {
 	m.maintenance.deferred = m.inMaintenance() && m.state.Reigns()
 	return m.maintenance.deferred
 }
 
-// tickDeferredHandover begins the hand-over that a maintenance has deferred, if the health check still fails after its end.
+// tickDeferredHandover begins the hand-over that a maintenance has deferred, if the health check still fails after its
+// end.
 func (m *Machine) tickDeferredHandover() {
 	switch {
 	case !m.unhealthy || !m.state.Reigns():

@@ -8,20 +8,21 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// A receiver drops a packet that a later one has overtaken, which happens easily because it reads unicast and multicast
-// from different sockets. That usually loses nothing, since each packet has the sender's whole state. But only their
-// kind says what PREPARE, READY and REQUEST mean. So they are repeated at once behind any packet that could overtake
-// them. See PROTOCOL.md §6.6.
+// A receiver drops a packet that a later one has overtaken. That happens easily, because it reads unicast and multicast
+// from different sockets. Usually nothing is lost, since each packet has the sender's whole state. But the packets
+// PREPARE, READY and REQUEST of a hand-over carry a message that later packets lack. So the sender repeats them at once
+// behind any packet that could overtake them. See PROTOCOL.md §6.6.
 
 // handoverPacket is the latest PREPARE, READY or REQUEST that this instance has sent.
 type handoverPacket struct {
-	kind     heartbeat.Kind
-	to       netip.AddrPort
-	until    time.Duration // when its regular repetition is due, so that it needs no other
-	followed bool          // another packet has gone to the same address since
+	kind heartbeat.Kind
+	to   netip.AddrPort
+	// until is when the packet is repeated anyway, so that no extra repetition is needed after that.
+	until    time.Duration
+	followed bool // another packet has gone to the same address since
 }
 
-// noteSent updates the latest handoverPacket for a message that is being sent.
+// noteSent records that msg is a packet of a hand-over, or that it may overtake the latest such packet.
 func (m *Machine) noteSent(msg Message) {
 	last := &m.handoverPacket
 	switch kind := msg.Packet.Kind; kind {

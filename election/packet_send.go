@@ -7,8 +7,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// sentPacket is the send time of one of our packets. If a peer acknowledges the packet, the peer was reachable
-// after that time.
+// sentPacket records when one of our packets was sent. A peer that acknowledges the packet was reachable after that
+// time.
 type sentPacket struct {
 	seq        uint64
 	at         time.Duration
@@ -30,8 +30,8 @@ func (m *Machine) handleSendFailed(seq uint64) {
 	}
 	s.failed = true
 	if m.state == heartbeat.StateClaiming && m.claim.stored && s.toEveryone {
-		// Nobody could object to a claim that was not sent, so the window starts again. A shortened one could end
-		// before the claim is repeated.
+		// Nobody could object to a claim that was not sent, so the wait for objections starts again. It gets its full
+		// length, because a shortened wait could end before the claim is repeated.
 		m.claim.start, m.claim.window = m.now, max(m.claim.window, m.t.Window)
 	}
 }
@@ -43,7 +43,7 @@ func (m *Machine) sendTo(kind heartbeat.Kind, to netip.AddrPort) {
 	m.send(kind, false, from)
 }
 
-// send queues a packet with this instance's current state. The destinations are the addresses in m.to[from:].
+// send queues a packet with this instance's current state. The destinations are the addresses in m.recipients[from:].
 // With everyone == true, the packet also goes to the multicast group and the configured peers.
 func (m *Machine) send(kind heartbeat.Kind, everyone bool, from int) {
 	m.seq++
@@ -51,7 +51,8 @@ func (m *Machine) send(kind heartbeat.Kind, everyone bool, from int) {
 	turn := m.beat.heardNext
 	m.fillPacket(p, kind)
 	if !everyone {
-		m.beat.heardNext = turn // not all instances get this packet, so the list Heard of the next packet begins with the same peer
+		// Not all instances get this packet, so the list Heard of the next packet begins with the same peer.
+		m.beat.heardNext = turn
 	}
 	m.sends[m.seq%uint64(len(m.sends))] = sentPacket{seq: m.seq, at: m.now, toEveryone: everyone}
 	if p.Asks > 0 && everyone {
@@ -73,7 +74,7 @@ func (m *Machine) sendEverywhere(kind heartbeat.Kind) {
 	m.send(kind, true, from)
 }
 
-// appendPeerAddrs appends the peers' addresses to m.to, and returns the appended part. With all == false it
+// appendPeerAddrs appends the peers' addresses to m.recipients, and returns the appended part. With all == false it
 // appends at most heartbeat.MaxHeard, and successive calls rotate through the peers.
 func (m *Machine) appendPeerAddrs(all bool) []netip.AddrPort {
 	from := len(m.recipients)

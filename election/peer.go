@@ -28,25 +28,36 @@ type peer struct {
 	addr             netip.AddrPort // address from which this peer's packets come
 	hearsNobody      bool           // this peer's last packet says that it receives no packets from others
 
-	firstAt       time.Duration
-	heardAt       time.Duration // when this peer's newest packet arrived; a packet that was overtaken by a later one does not count
+	firstAt time.Duration
+	// heardAt is when this peer's newest packet arrived; a packet that was overtaken by a later one does not count.
+	heardAt       time.Duration
 	packetCount   int           // number of packets from this peer, without those that were overtaken by a later one
 	ackedSendTime time.Duration // when this instance sent the newest packet that this peer is known to have received
 	hasAcked      bool
 	everConfirmed bool // this peer has received packets of this instance at least once
 
-	voteSeq   uint64 // sequence number of the packet that this peer answered with its vote for this instance; 0 = it has not voted for it
+	// voteSeq is the sequence number of the packet that this peer answered with its vote for this instance. It is 0 if
+	// it has not voted for it.
+	voteSeq   uint64
 	voteEpoch uint64
 
-	conflictAt   time.Duration // since when this peer and this instance are both master; 0 = they are not both master
-	claimCount   int           // number of this peer's attempts to become master since this instance last followed a master
-	backoffUntil time.Duration // this instance does not try to become master before this time, because this peer is trying to; 0 = no need to wait
+	conflictAt time.Duration // since when this peer and this instance are both master; 0 = they are not both master
+	// claimCount is the number of this peer's attempts to become master since this instance last followed a master.
+	claimCount int
+	// Until backoffUntil, this instance does not try to become master, because this peer is trying to.
+	backoffUntil time.Duration
 
-	pullTarget heartbeat.LogPos // end of this peer's cache log, if it was longer than the log here while this instance tried to become master; otherwise zero
+	// pullTarget is the end of this peer's cache log, if it was longer than the log here while this instance tried to
+	// become master; otherwise zero.
+	pullTarget heartbeat.LogPos
 
-	stale           bool          // this peer's directory is an old copy, and it may not have received that yet
-	staleReportedAt time.Duration // since when the packets of this instance say so; 0 = they do not
-	staleClone      bool          // this peer's directory is an old copy whose original may still run, and it is not admitted
+	// stale is true if this peer's state directory is an old copy, and the peer has not acknowledged that news yet.
+	stale bool
+	// staleReportedAt is since when our packets have named this peer as stale, or 0 if they do not.
+	staleReportedAt time.Duration
+	// staleClone is true if this peer runs on an old copy of a state directory whose original may still run, and no
+	// master has admitted it as a voter.
+	staleClone bool
 
 	renamed            bool          // this peer's directory has been started under another name since its last packet
 	left               bool          // this peer has announced that it leaves
@@ -114,7 +125,9 @@ func (m *membership) addPeer(id heartbeat.InstanceID) *peer {
 	if ok {
 		return m.peers[i]
 	}
-	unconfirmed, oldest := 0, -1 // count the peers that never received this instance's packets, have left, or are dead, and find the one that was silent longest
+	// Count the peers that never received this instance's packets, have left, or are dead, and find the one that was
+	// silent longest.
+	unconfirmed, oldest := 0, -1
 	for j, p := range m.peers {
 		if p.presumedRunning() {
 			continue
@@ -143,7 +156,9 @@ func (m *Machine) receive(p *heartbeat.Packet, from netip.AddrPort) {
 	}
 	sender := m.addPeer(p.Instance)
 	if sender != nil && sender.provedDead && p.Kind == heartbeat.KindLeave {
-		sender.left = true // an operator has ordered this packet to be sent in the name of a dead instance that will not return
+		// Another instance has sent this goodbye in the dead peer's name, because an operator has declared that the
+		// peer will not return.
+		sender.left = true
 	}
 	if sender == nil || sender.provedDead || p.Seq <= sender.Seq && m.on(RuleSequence) {
 		return
@@ -166,12 +181,14 @@ func (m *Machine) receive(p *heartbeat.Packet, from netip.AddrPort) {
 		m.handleMaster(sender)
 	} else {
 		m.handleNonMaster(sender, p)
-		if p.State != heartbeat.StateClaiming { // the packets of an instance that claims name the previous master, not a live one
+		// The packets of an instance that claims name the previous master, not a live one.
+		if p.State != heartbeat.StateClaiming {
 			m.handleRelayed(sender, p.Master)
 			m.handleStreamReport(sender, p)
 		}
 	}
-	if p.Kind == heartbeat.KindClaim || p.Kind == heartbeat.KindHeartbeat && p.State == heartbeat.StateClaiming && p.Asks > 0 {
+	asksForVotes := p.State == heartbeat.StateClaiming && p.Asks > 0
+	if p.Kind == heartbeat.KindClaim || p.Kind == heartbeat.KindHeartbeat && asksForVotes {
 		m.handleClaim(sender, p) // a claimer's heartbeat counts like its claim, which may arrive later
 	}
 	m.awaitStoredClaim(sender)
@@ -192,12 +209,14 @@ func (m *Machine) receive(p *heartbeat.Packet, from netip.AddrPort) {
 	}
 	m.vote(sender, p)
 	if p.Kind == heartbeat.KindPrepare {
-		m.handlePrepare(sender, p) // send the answer READY last: if the vote were sent after it, and overtook it, the master would ignore READY as an old packet
+		// Send the answer READY last: if the vote were sent after it, and overtook it, the master would ignore READY as
+		// an old packet.
+		m.handlePrepare(sender, p)
 	}
 }
 
-// notePacket updates the peer entry sender from a packet that the peer sent. It emits an event if the peer is new
-// or back, or if its settings differ from ours.
+// notePacket updates the sender's entry from its packet p. It emits an event if the peer is new or has returned, or if
+// its settings differ from ours.
 func (m *Machine) notePacket(sender *peer, p *heartbeat.Packet, from netip.AddrPort) {
 	first, seq := sender.Seq == 0, sender.Seq
 	back := sender.left || sender.silenceReported
@@ -217,7 +236,8 @@ func (m *Machine) notePacket(sender *peer, p *heartbeat.Packet, from netip.AddrP
 	}
 	sender.silenceReported, sender.refusesConnections = false, false
 	sender.left = sender.left && p.Kind == heartbeat.KindLeave
-	if p.Promise.Instance == m.cfg.Self && p.Promise.Seq <= m.seq && (!p.Flags.Has(heartbeat.FlagEmbargo) || m.promisedBeforeRestart(sender)) {
+	votesForUs := p.Promise.Instance == m.cfg.Self && p.Promise.Seq <= m.seq
+	if votesForUs && (!p.Flags.Has(heartbeat.FlagEmbargo) || m.promisedBeforeRestart(sender)) {
 		sender.voteSeq, sender.voteEpoch = p.Promise.Seq, p.Promise.Epoch
 	} else {
 		sender.voteSeq = 0
@@ -238,10 +258,12 @@ func (m *Machine) notePacket(sender *peer, p *heartbeat.Packet, from netip.AddrP
 	if (first || back) && p.Kind != heartbeat.KindLeave {
 		m.emit(Event{Type: EventPeerJoined, Peer: sender.Instance, Name: sender.Name, Addr: sender.Cache})
 	}
-	if !sender.settingsReported && (sender.Delay != m.t.Delay || sender.Lease() != m.t.Down || sender.Quorum != m.cfg.Quorum) {
+	differs := sender.Delay != m.t.Delay || sender.Lease() != m.t.Down || sender.Quorum != m.cfg.Quorum
+	if differs && !sender.settingsReported {
 		sender.settingsReported = true
-		m.emit(Event{Type: EventSettings, Peer: sender.Instance, Name: sender.Name, Detail: fmt.Sprintf("delay %v × %d, quorum %d; here %v × %d, quorum %d",
-			p.Delay, p.Retries, p.Quorum, m.t.Delay, m.cfg.Retries, m.cfg.Quorum)})
+		detail := fmt.Sprintf("delay %v × %d, quorum %d; here %v × %d, quorum %d",
+			p.Delay, p.Retries, p.Quorum, m.t.Delay, m.cfg.Retries, m.cfg.Quorum)
+		m.emit(Event{Type: EventSettings, Peer: sender.Instance, Name: sender.Name, Detail: detail})
 	}
 }
 
@@ -268,7 +290,8 @@ func (m *membership) noteAck(sender *peer, low uint32) {
 // learnEpochs stores the epochs that a packet names, if they are greater than all known ones.
 func (m *Machine) learnEpochs(p *heartbeat.Packet) {
 	m.isNewDirectory = m.isNewDirectory && !m.showsClusterHistory(p)
-	latestTerm := max(p.MaxEpoch, p.Log.Epoch, p.Voters.Epoch) // the cache's log and the list of voters name the epoch of the master that wrote them
+	// The cache's log and the list of voters name the epoch of the master that wrote them.
+	latestTerm := max(p.MaxEpoch, p.Log.Epoch, p.Voters.Epoch)
 	seen := max(latestTerm, p.Epoch, p.Asks, p.Promise.Epoch)
 	if seen > m.disk.MaxEpoch {
 		if m.disk.MaxEpoch > 0 && seen-m.disk.MaxEpoch > 1000 {
@@ -327,6 +350,11 @@ func (m *Machine) handleDeath(o heartbeat.Obituary, at time.Duration) {
 	m.turn = claimTurn{}
 }
 
+// isAwaitedVoter reports whether p is a voter that has vanished without notice, and may return.
+func (m *leadership) isAwaitedVoter(p *peer) bool {
+	return p.presumedRunning() && m.votesOf(p) > 0 && m.isLatestOfNode(p)
+}
+
 // tickPeers runs with each heartbeat of this instance. It reports the peers that fell silent, and
 // forgets those that have been silent for long.
 func (m *Machine) tickPeers() {
@@ -345,7 +373,7 @@ func (m *Machine) tickPeers() {
 				m.emit(e)
 			}
 		}
-		over := silence > 10*m.t.Down && p.Instance != m.follow.Instance && !(p.presumedRunning() && m.votesOf(p) > 0 && m.isLatestOfNode(p))
+		over := silence > 10*m.t.Down && p.Instance != m.follow.Instance && !m.isAwaitedVoter(p)
 		if over && m.isMissing(p) {
 			m.missing = append(m.missing[max(0, len(m.missing)+1-maxMissing):], p)
 		}

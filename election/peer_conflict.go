@@ -8,8 +8,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// resolveConflict decides whether this master steps down after it has received a packet from a second master,
-// other. Normally the master with the lower rank steps down.
+// resolveConflict decides whether this master steps down after it has received a packet from a second master. Normally
+// the master with the lower rank steps down.
 func (m *Machine) resolveConflict(other *peer) {
 	if other.conflictAt == 0 {
 		other.conflictAt = m.now
@@ -17,20 +17,22 @@ func (m *Machine) resolveConflict(other *peer) {
 	}
 	switch {
 	case m.confirmedWithin(other, m.t.Mute):
-		if m.rankOf(other.Traits.Has(heartbeat.TraitLone), other.Epoch, other.Instance).outranks(m.ownRank()) && m.on(RuleYield) {
+		if m.rankOfMaster(other).outranks(m.ownRank()) && m.on(RuleYield) {
 			m.yield(other, "another master outranks this one")
 			return
 		}
 		m.sendExtra(heartbeat.KindHeartbeat)
 	case m.now-other.conflictAt < m.t.Mute:
-		m.sendExtra(heartbeat.KindHeartbeat) // the other master has to hear of this one before either of them gives way, so send a heartbeat at once
+		// The other master has to hear of this one before either of them gives way, so send a heartbeat at once.
+		m.sendExtra(heartbeat.KindHeartbeat)
 	case m.isDeaf(other) && m.on(RuleDeaf):
 		m.emit(Event{Type: EventDeafPeer, Peer: other.Instance})
 		other.conflictAt = m.now
-	case !other.everConfirmed && masterRank{false, m.term.epoch, m.cfg.Self}.outranks(masterRank{false, other.Epoch, other.Instance}):
+	case !other.everConfirmed && m.hasGreaterToken(other):
 		// The peer has never acknowledged our packets, so what we receive from it may be replayed old
 		// traffic. This master also has the higher rank, so it can safely keep working.
-		m.emit(Event{Type: EventDeafPeer, Peer: other.Instance, Detail: "this peer has never acknowledged a packet, so its packets may be replays from an earlier master"})
+		const detail = "this peer has never acknowledged a packet, so its packets may be replays from an earlier master"
+		m.emit(Event{Type: EventDeafPeer, Peer: other.Instance, Detail: detail})
 		other.conflictAt = m.now
 	case m.on(RuleMute):
 		// The other master does not receive our packets, so it will never step down. This one has to.
@@ -39,10 +41,11 @@ func (m *Machine) resolveConflict(other *peer) {
 	}
 }
 
-// isDeaf reports whether the peer suspect can send packets but receives none. Another peer must be receiving our
-// packets, to show that the fault is on suspect's side.
+// isDeaf reports whether the given peer can send packets but receives none. Some other peer must be receiving our
+// packets, to show that the fault is not on our side.
 func (m *membership) isDeaf(suspect *peer) bool {
-	return suspect.hearsNobody && slices.ContainsFunc(m.peers, func(p *peer) bool { return p != suspect && m.isConfirmed(p) })
+	hearsUs := func(p *peer) bool { return p != suspect && m.isConfirmed(p) }
+	return suspect.hearsNobody && slices.ContainsFunc(m.peers, hearsUs)
 }
 
 // yield makes this master stop, and follow the other master.
@@ -59,7 +62,9 @@ func (m *Machine) recordTerm(epoch uint64, by heartbeat.InstanceID) {
 	case epoch < m.disk.Reigned || epoch == m.disk.Reigned && by == m.lastMaster:
 	case epoch > m.disk.Reigned || m.lastMaster.IsZero():
 		m.disk.Reigned, m.lastMaster = epoch, by
-		if m.disk.Granted == epoch && m.disk.GrantedTo != by { // this instance had voted for another one, whose claim failed; after a restart, New must not count that one as master too
+		// This instance voted for a claimer that lost. The stored vote is corrected, because after a restart New takes
+		// it for the master of that epoch.
+		if m.disk.Granted == epoch && m.disk.GrantedTo != by {
 			m.disk.GrantedTo = by
 			m.requestSave()
 		}
@@ -102,7 +107,9 @@ func (m *Machine) checkIsolation() {
 		return
 	}
 	m.isolated = true
-	m.emit(Event{Type: EventIsolated, Detail: "no peer is heard any more, so this instance may be cut off; if the peers are really gone, use: promote --force"})
+	const detail = "no peer is heard any more, so this instance may be cut off; " +
+		"if the peers are really gone, use: promote --force"
+	m.emit(Event{Type: EventIsolated, Detail: detail})
 	if m.state.Reigns() {
 		m.loseMastership(CauseIsolated, "isolated", heartbeat.InstanceID{})
 	}
@@ -115,7 +122,7 @@ func (p *peer) mayBeCutOff() bool {
 }
 
 // masterRank is the priority of a master in a conflict between two masters. A master that was elected in isolation
-// (lone) loses to one that was not. Otherwise the greater epoch wins, and then the greater instance id.
+// loses to one that was not. Otherwise the greater epoch wins, and then the greater instance id.
 //
 // A master was elected in isolation if its network link was down, or if it had not received any packet yet.
 type masterRank struct {
@@ -129,19 +136,36 @@ type masterRank struct {
 // Time as master and the number of slaves deliberately do not count. After a network partition they would let
 // the old master win, which would discard the work that the new master has done since.
 func (r masterRank) outranks(s masterRank) bool {
-	return cmp.Or(compareBool(s.wonInIsolation, r.wonInIsolation), cmp.Compare(r.epoch, s.epoch), compareID(r.instance, s.instance)) > 0
+	return cmp.Or(
+		compareBool(s.wonInIsolation, r.wonInIsolation),
+		cmp.Compare(r.epoch, s.epoch),
+		compareID(r.instance, s.instance),
+	) > 0
 }
 
-// rankOf returns a master's priority in a conflict between two masters. A master that was elected in
-// isolation (lone) ranks lower, but only if all peers run a release that knows this rule.
+// rankOf returns a master's priority in a conflict between two masters. lone is true if it was elected in isolation.
+// That lowers its rank only if no peer runs the first release (276abd0), which lacks this rule.
 func (m *membership) rankOf(lone bool, epoch uint64, id heartbeat.InstanceID) masterRank {
 	return masterRank{lone && m.allPeersSendTraits() && m.on(RuleLone), epoch, id}
 }
 
-// allPeersSendTraits reports whether every peer's packets have the Traits field. Instances that run the first
-// release of interlok-ha do not send it.
+// rankOfMaster is like rankOf for a master whose packets arrive here.
+func (m *membership) rankOfMaster(p *peer) masterRank {
+	return m.rankOf(p.Traits.Has(heartbeat.TraitLone), p.Epoch, p.Instance)
+}
+
+// hasGreaterToken reports whether this master outranks the other one by epoch and instance id alone.
+func (m *leadership) hasGreaterToken(other *peer) bool {
+	own := masterRank{epoch: m.term.epoch, instance: m.cfg.Self}
+	return own.outranks(masterRank{epoch: other.Epoch, instance: other.Instance})
+}
+
+// allPeersSendTraits reports whether every peer's packets have the Traits field. Only the first release (276abd0) does
+// not send it.
 func (m *membership) allPeersSendTraits() bool {
-	return !slices.ContainsFunc(m.peers, func(p *peer) bool { return !p.left && !p.provedDead && !p.Traits.Has(heartbeat.TraitTold) })
+	return !slices.ContainsFunc(m.peers, func(p *peer) bool {
+		return !p.left && !p.provedDead && !p.Traits.Has(heartbeat.TraitTold)
+	})
 }
 
 func (m *leadership) ownRank() masterRank {
@@ -149,7 +173,7 @@ func (m *leadership) ownRank() masterRank {
 }
 
 // noteFollower clears term.wonInIsolation if the sender of p follows this master. A master that has a follower no
-// longer counts as isolated (see rank).
+// longer counts as isolated (see masterRank).
 func (m *leadership) noteFollower(p *heartbeat.Packet) {
 	if m.state.Reigns() && p.Master.Instance == m.cfg.Self && !p.State.Reigns() && p.State != heartbeat.StateClaiming {
 		m.term.wonInIsolation = false
@@ -187,7 +211,8 @@ func (m *Machine) handleRival(sender *peer, s heartbeat.Sighting) {
 		m.emit(Event{Type: EventConflict, Peer: s.Instance, Epoch: s.Epoch, Detail: sender.Name + " follows it"})
 	}
 	r.lastReportAt = m.now
-	if m.now-r.since >= m.t.Delay && m.rankOf(sender.Traits.Has(heartbeat.TraitLone), s.Epoch, s.Instance).outranks(m.ownRank()) {
+	rivalRank := m.rankOf(sender.Traits.Has(heartbeat.TraitLone), s.Epoch, s.Instance)
+	if m.now-r.since >= m.t.Delay && rivalRank.outranks(m.ownRank()) {
 		m.rival = rivalMaster{}
 		m.loseMastership(CauseConflict, "a peer follows another master, which outranks this one", s.Instance)
 		m.followRelayed(s)

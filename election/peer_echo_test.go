@@ -27,7 +27,8 @@ func TestEchoAcross32Bits(t *testing.T) {
 			p := &peer{}
 			m.noteAck(p, uint32(start+i))
 			if want := time.Hour + time.Duration(i)*time.Second; !p.hasAcked || p.ackedSendTime != want {
-				t.Errorf("from %d: packet %d left at %v (%v), want %v", start, start+i, p.ackedSendTime, p.hasAcked, want)
+				t.Errorf("from %d: packet %d left at %v (%v), want %v",
+					start, start+i, p.ackedSendTime, p.hasAcked, want)
 			}
 		}
 		p := &peer{}

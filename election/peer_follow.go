@@ -18,8 +18,9 @@ type followedMaster struct {
 	obituary  heartbeat.Obituary
 	diedAt    time.Duration // latest possible time of this master's death, if its death is proved
 	// refusedAt is when the master's host started to refuse connections, or 0 if it has not.
-	refusedAt      time.Duration
-	wonInIsolation bool           // this master was cut off from the others when it won its claim, see type rank
+	refusedAt time.Duration
+	// wonInIsolation is true if this master was cut off from the others when it was elected, see masterRank.
+	wonInIsolation bool
 	cache          netip.AddrPort // address of this master's cache, if known
 }
 
@@ -39,12 +40,14 @@ func (m *Machine) handleMaster(master *peer) {
 	switch m.state {
 	case heartbeat.StateListening, heartbeat.StateSlave, heartbeat.StateFault, heartbeat.StateStopping:
 		mine := m.rankOf(m.follow.wonInIsolation, m.follow.Epoch, m.follow.Instance)
-		if !m.masterLive() || m.follow.Instance == master.Instance || m.rankOf(master.Traits.Has(heartbeat.TraitLone), master.Epoch, master.Instance).outranks(mine) {
+		if !m.masterLive() || m.follow.Instance == master.Instance || m.rankOfMaster(master).outranks(mine) {
 			m.followMaster(master)
 		}
 	case heartbeat.StateClaiming:
 		if m.isDeaf(master) || !m.on(RuleObject) && m.claim.kind == claimTimeout {
-			return // ignore a master that receives no packets at all, because other instances do receive the packets of this one
+			// A master that receives no packets at all is ignored. The fault is on its side, because other instances do
+			// receive ours.
+			return
 		}
 		m.withdraw("the master lives")
 		m.followMaster(master)
@@ -59,14 +62,18 @@ func (m *Machine) handleMaster(master *peer) {
 // followMaster makes this instance follow the master, from which a heartbeat has just arrived.
 func (m *Machine) followMaster(master *peer) {
 	m.setFollow(followedMaster{
-		Sighting: heartbeat.Sighting{Instance: master.Instance, Epoch: master.Epoch, Seq: master.Seq},
-		heardAt:  m.now, lease: master.Lease(), cache: master.Cache, wonInIsolation: master.Traits.Has(heartbeat.TraitLone),
+		Sighting:       heartbeat.Sighting{Instance: master.Instance, Epoch: master.Epoch, Seq: master.Seq},
+		heardAt:        m.now,
+		lease:          master.Lease(),
+		cache:          master.Cache,
+		wonInIsolation: master.Traits.Has(heartbeat.TraitLone),
 	})
 	m.storeSighting(m.follow.Sighting)
 }
 
 func (m *Machine) setFollow(f followedMaster) {
-	other := f.Instance != m.follow.Instance || f.Epoch != m.follow.Epoch || f.cache != m.follow.cache || m.follow.termEnded || m.noMasterSince > 0
+	hadNone := m.follow.termEnded || m.noMasterSince > 0
+	changed := hadNone || f.Instance != m.follow.Instance || f.Epoch != m.follow.Epoch || f.cache != m.follow.cache
 	m.follow = f
 	m.hasFollowed = true
 	m.turn = claimTurn{}
@@ -76,7 +83,7 @@ func (m *Machine) setFollow(f followedMaster) {
 	for _, q := range m.peers {
 		q.claimCount = 0
 	}
-	if other {
+	if changed {
 		e := Event{Type: EventMaster, Peer: f.Instance, Epoch: f.Epoch, Addr: f.cache}
 		if master := m.peer(f.Instance); master != nil && master.Flags.Has(heartbeat.FlagForced) {
 			e.Cause = CauseOperator
@@ -149,7 +156,9 @@ func (m *membership) isNewSighting(s heartbeat.Sighting) bool {
 	if p := m.peer(s.Instance); p != nil && (p.provedDead || s.Seq <= p.Seq) {
 		return false
 	}
-	return !slices.ContainsFunc(m.sightings, func(t heartbeat.Sighting) bool { return t.Instance == s.Instance && s.Seq <= t.Seq })
+	return !slices.ContainsFunc(m.sightings, func(t heartbeat.Sighting) bool {
+		return t.Instance == s.Instance && s.Seq <= t.Seq
+	})
 }
 
 // storeSighting records s as the latest known packet of a master. Only the maxSightings most recently seen

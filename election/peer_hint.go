@@ -33,7 +33,8 @@ func (m *Machine) addHint(addr netip.AddrPort) {
 func (m *Machine) appendHinted() {
 	for i := range m.hints {
 		h := &m.hints[i]
-		if m.now >= h.next && !slices.ContainsFunc(m.peers, func(p *peer) bool { return p.addr == h.addr && m.isHeard(p) }) {
+		sendsFromThere := func(p *peer) bool { return p.addr == h.addr && m.isHeard(p) }
+		if m.now >= h.next && !slices.ContainsFunc(m.peers, sendsFromThere) {
 			h.next = m.now + m.t.Down
 			m.recipients = append(m.recipients, h.addr)
 		}

@@ -6,8 +6,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// handleRefusedConnection handles a report that a peer's host refuses connections, which suggests that the peer's process has
-// stopped. For a master this is only a suspicion, because a firewall can refuse connections too. Any peer
+// handleRefusedConnection handles a report that a peer's host refuses connections, which suggests that the peer's
+// process has stopped. For a master this is only a suspicion, because a firewall can refuse connections too. Any peer
 // that still reaches the master will object to a takeover.
 func (m *Machine) handleRefusedConnection(id heartbeat.InstanceID) {
 	p := m.peer(id)
@@ -19,8 +19,7 @@ func (m *Machine) handleRefusedConnection(id heartbeat.InstanceID) {
 		m.isolated = false // checkIsolation has to decide again, because this peer is now known to have stopped
 	}
 	f := &m.follow
-	if f.Instance != id || f.termEnded || f.refusedAt > 0 || m.now < m.trustRefusalAfter || p.streamOpen || p.Flags.Has(heartbeat.FlagCommand) ||
-		m.cfg.Quorum > 0 && !m.cfg.TrustRefusal || !m.on(RuleRefusal) {
+	if f.Instance != id || f.termEnded || f.refusedAt > 0 || !m.trustsRefusalOf(p) {
 		return
 	}
 	p.refusesConnections = true
@@ -29,6 +28,13 @@ func (m *Machine) handleRefusedConnection(id heartbeat.InstanceID) {
 	if m.promise.to == id {
 		m.promise = promise{} // free the vote for this master; with a quorum, only if Config.TrustRefusal is set
 	}
+}
+
+// trustsRefusalOf reports whether a connection that the master's host has refused counts as a sign of its death.
+func (m *leadership) trustsRefusalOf(master *peer) bool {
+	allowed := (m.cfg.Quorum == 0 || m.cfg.TrustRefusal) && m.on(RuleRefusal)
+	mayStillWork := master.streamOpen || master.Flags.Has(heartbeat.FlagCommand)
+	return allowed && !mayStillWork && m.now >= m.trustRefusalAfter
 }
 
 // suspectsMaster reports whether the followed master may be dead because its host refuses connections. Any packet
@@ -152,7 +158,8 @@ func (m *leadership) masterQueryAt() time.Duration {
 	case m.cfg.Retries < minQueryRetries || !m.on(RuleAsk):
 	case m.state == heartbeat.StateSlave && m.masterLive():
 		return m.masterTimeoutAt() - m.t.Window
-	case m.state.Reigns() && m.heardAt > 0 && m.now-m.heardAt < m.t.Down: // after a silence of m.t.Down, all peers count as dead, and none could answer
+	case m.state.Reigns() && m.heardAt > 0 && m.now-m.heardAt < m.t.Down:
+		// After a silence of m.t.Down, all peers count as dead, and none could answer.
 		return m.heardAt + max(m.t.Lease-2*m.t.Window, m.t.Delay*115/100)
 	}
 	return never
@@ -183,8 +190,8 @@ func (m *Machine) tickMasterQuery() {
 // answerMasterQuery replies with a heartbeat when a peer asks whether the master is alive. A slave replies to
 // another slave only if it has newer information about their master.
 func (m *Machine) answerMasterQuery(sender *peer, p *heartbeat.Packet) {
-	if p.Traits.Has(heartbeat.TraitAsks) &&
-		(m.state.Reigns() || p.State.Reigns() || m.masterLive() && m.follow.Instance == p.Master.Instance && m.follow.Seq > p.Master.Seq) {
+	knowsMore := m.masterLive() && m.follow.Instance == p.Master.Instance && m.follow.Seq > p.Master.Seq
+	if p.Traits.Has(heartbeat.TraitAsks) && (m.state.Reigns() || p.State.Reigns() || knowsMore) {
 		m.sendTo(heartbeat.KindHeartbeat, sender.addr)
 	}
 }
@@ -192,8 +199,9 @@ func (m *Machine) answerMasterQuery(sender *peer, p *heartbeat.Packet) {
 // windowAfterQuery returns how long this instance waits for objections before it replaces a silent master.
 // The wait is shorter if the peers were already asked about the master, and none had heard from it.
 func (m *leadership) windowAfterQuery() time.Duration {
-	// Older releases do not answer the query, so their silence proves nothing.
-	if m.masterQuery.since == 0 || m.now-m.masterQuery.since < m.t.Window*9/10 || m.peer(m.follow.Instance) == nil || !m.allPeersSendTraits() {
+	// The first release (276abd0) does not answer the query, so the silence of such a peer proves nothing.
+	askedLongEnough := m.masterQuery.since > 0 && m.now-m.masterQuery.since >= m.t.Window*9/10
+	if !askedLongEnough || m.peer(m.follow.Instance) == nil || !m.allPeersSendTraits() {
 		return m.t.Window
 	}
 	return m.t.Asked

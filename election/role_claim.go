@@ -17,35 +17,55 @@ const (
 	claimRefused                    // the master's host refuses connections
 )
 
+// claimTexts describes each claimKind for the log.
+var claimTexts = [...]string{
+	claimTimeout:   "the master fell silent",
+	claimSuccessor: "the master resigned",
+	claimDead:      "the master is dead",
+	claimForced:    "ordered by an operator",
+	claimRefused:   "the master's host refuses",
+}
+
 // claim is an attempt of this instance to become master. Other instances can object to it.
 type claim struct {
-	kind     claimKind
-	epoch    uint64
-	order    claimOrder // decides which instance goes first if several try to become master; does not change during this claim
+	kind  claimKind
+	epoch uint64
+	// order decides which instance goes first if several try to become master. It does not change during this claim.
+	order    claimOrder
 	resigned heartbeat.Resignation
 	obituary heartbeat.Obituary
 
 	previousGrant grant // the vote that preceded the one for this claim's epoch
 	saveSeq       uint64
-	stored        bool          // the epoch of this claim is stored on disk, so the claim may be sent
-	firstSeq      uint64        // sequence number of the claim's first packet; votes that answer an earlier packet do not count
-	start         time.Duration // when this claim began to wait for objections of other instances
-	window        time.Duration
-	nextSend      time.Duration
-	until         time.Duration // time at which this claim fails, unless it is won earlier
-	epochRaised   bool          // the epoch of this claim was already raised once because of a competing claim
-	coldStart     bool          // no instance is known to have a cache record, so no record can be lost
+	stored        bool // the epoch of this claim is stored on disk, so the claim may be sent
+	// firstSeq is the sequence number of the claim's first packet; votes that answer an earlier packet do not count.
+	firstSeq    uint64
+	start       time.Duration // when this claim began to wait for objections of other instances
+	window      time.Duration
+	nextSend    time.Duration
+	until       time.Duration // time at which this claim fails, unless it is won earlier
+	epochRaised bool          // the epoch of this claim was already raised once because of a competing claim
+	coldStart   bool          // no instance is known to have a cache record, so no record can be lost
 }
 
-// forcedEpochGap is how many epochs a forced claim skips if it hears no majority. The missing voters may have had later
-// terms. Those must not outrank the forced one, or their log would replace all that is committed from now on.
+// forcedEpochGap is how many epochs a forced claim skips if no majority is reachable. The missing voters may have
+// elected masters with later epochs. The forced master's epoch must exceed those, or their log would replace all that
+// it commits.
 const forcedEpochGap = 1_000_000
 
 // startClaim begins an attempt to become master. It picks a new epoch, which must be saved to disk before the
 // attempt is announced to the peers.
 func (m *Machine) startClaim(kind claimKind) {
-	c := claim{kind: kind, order: m.ownClaimOrder(), window: m.t.Window, until: m.now + m.t.Down, coldStart: m.isColdStart()}
-	if c.order.successor = kind == claimSuccessor; c.order.burden > 0 { // a claim's packets have no field for the burden, so an instance with a burden claims with position 0, the last one in the order
+	c := claim{
+		kind:      kind,
+		order:     m.ownClaimOrder(),
+		window:    m.t.Window,
+		until:     m.now + m.t.Down,
+		coldStart: m.isColdStart(),
+	}
+	// A claim's packets cannot say that the claimer is less fit to be master, for example because its disk fails. Such
+	// an instance claims with position 0 instead, which comes last.
+	if c.order.successor = kind == claimSuccessor; c.order.burden > 0 {
 		c.order.burden, c.order.position, c.order.logLength = 0, 0, 0
 	}
 	switch kind {
@@ -54,7 +74,8 @@ func (m *Machine) startClaim(kind claimKind) {
 	case claimSuccessor:
 		c.resigned = m.resigned.Resignation
 		if m.cfg.Quorum == 0 {
-			c.window = 0 // no other instance can object, because the previous master has named this instance as its successor
+			// No other instance can object, because the previous master has named this instance as its successor.
+			c.window = 0
 		}
 	case claimDead:
 		c.obituary = m.follow.obituary
@@ -65,15 +86,15 @@ func (m *Machine) startClaim(kind claimKind) {
 	if !m.on(RuleWindow) {
 		c.window = 0
 	}
-	// An instance that knows of no term skips nothing, because its empty log must not outrank any other.
+	// An instance that knows of no term skips no epochs, because its empty log must not outrank any other.
 	if kind == claimForced && m.cfg.Quorum > 0 && m.disk.Reigned > 0 && !m.hearsListedQuorum() {
 		m.disk.MaxEpoch = min(m.disk.MaxEpoch+forcedEpochGap, heartbeat.MaxEpoch)
 	}
-	c.epoch = min(m.disk.MaxEpoch+1, heartbeat.MaxEpoch) // the epoch that raiseClaimEpoch will choose below; set here already, because the event that setState reports contains it
+	// raiseClaimEpoch will choose this epoch below. It is set here already, because the event of setState contains it.
+	c.epoch = min(m.disk.MaxEpoch+1, heartbeat.MaxEpoch)
 	m.claim = c
 	m.notePullTargets()
-	m.setState(heartbeat.StateClaiming, [...]string{
-		"the master fell silent", "the master resigned", "the master is dead", "ordered by an operator", "the master's host refuses"}[kind])
+	m.setState(heartbeat.StateClaiming, claimTexts[kind])
 	m.out.Events[len(m.out.Events)-1].Cause = ClaimCauses[kind]
 	m.raiseClaimEpoch()
 }
@@ -100,7 +121,8 @@ func (m *eligibility) announceClaim() {
 		return
 	}
 	c.stored = true
-	c.until = max(c.until, m.now+m.t.Down*time.Duration(1+min(m.failedClaims, 1))) // allow twice the time after a failed claim, because a voter's disk may be slow
+	// Allow twice the time after a failed claim, because a voter's disk may be slow.
+	c.until = max(c.until, m.now+m.t.Down*time.Duration(1+min(m.failedClaims, 1)))
 	c.firstSeq = m.seq + 1
 	c.start = m.now
 	c.nextSend = m.now
@@ -138,7 +160,8 @@ func (m *Machine) tickClaim() {
 		}
 		c.nextSend = m.now + max(time.Millisecond, c.window/3, gap)
 	}
-	if m.updateVoters(); m.claimWon() { // call updateVoters first, because it may give a vote to a peer that has just joined
+	// Call updateVoters first, because it may give a vote to a peer that has just joined.
+	if m.updateVoters(); m.claimWon() {
 		m.becomeOpening()
 	}
 }
@@ -152,7 +175,8 @@ func (m *Machine) handleSlowClaimSave() {
 		return
 	}
 	m.claim.until = m.now + m.t.Down
-	m.emit(Event{Type: EventNoMajority, Detail: "the claim is not stored yet: is the disk of the state directory slow?"})
+	const detail = "the claim is not stored yet: is the disk of the state directory slow?"
+	m.emit(Event{Type: EventNoMajority, Detail: detail})
 }
 
 // claimWon reports whether this instance has won the election: the wait for objections is over, and it has a
@@ -207,17 +231,22 @@ func (m *Machine) handleCompetingClaim(sender *peer, p *heartbeat.Packet) {
 	}
 	if p.Flags.Has(heartbeat.FlagForced) || compareClaimOrder(claimOrderOf(p), c.order) < 0 {
 		if m.cfg.Quorum > 0 && !m.isConfirmed(sender) && m.on(RuleConfirmed) {
-			return // do not give way to a claimer that does not receive this instance's packets, because it may be unable to win
+			// Do not give way to a claimer that does not receive this instance's packets, because it may be unable to
+			// win.
+			return
 		}
 		m.withdraw("another claim goes first")
 		wait := max(m.t.Backoff, 3*sender.Delay)
-		if m.cfg.Store && !m.hasVote() { // this claim may have got the witness's vote, which is free only after T_down without another claim from here; a voter is held back by its own vote
+		// The witness may have voted for the withdrawn claim, and frees that vote only after Timers.Down. A voter would
+		// wait that long anyway, because it now votes for the other claim.
+		if m.cfg.Store && !m.hasVote() {
 			wait += m.t.Down
 		}
 		m.backoffUntil = max(m.backoffUntil, m.now+wait)
 		return
 	}
-	c.until = max(c.until, m.now+m.t.Backoff) // allow more time, because the other instance can vote for this one only after it has withdrawn its own claim
+	// Allow more time, because the other instance can vote for this one only after it has withdrawn its own claim.
+	c.until = max(c.until, m.now+m.t.Backoff)
 	if p.Epoch >= c.epoch && !c.epochRaised && c.stored {
 		c.epochRaised = true
 		m.raiseClaimEpoch()
@@ -242,13 +271,15 @@ func (m *Machine) promote(force bool) {
 	switch m.state {
 	case heartbeat.StateListening, heartbeat.StateSlave, heartbeat.StateFault:
 	case heartbeat.StateOpening:
-		m.term.openAnyway = m.term.openAnyway || force // start the work without waiting for cache records that only a peer has
+		// Start the work without waiting for cache records that only a peer has.
+		m.term.openAnyway = m.term.openAnyway || force
 		return
 	case heartbeat.StateClaiming:
 		if !force || m.claim.kind == claimForced {
 			return
 		}
-		m.withdraw("ordered by an operator") // the claim that waits for votes is replaced by a forced one, which needs none
+		// The claim that waits for votes is replaced by a forced one, which needs none.
+		m.withdraw("ordered by an operator")
 	default:
 		return
 	}

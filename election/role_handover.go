@@ -11,22 +11,28 @@ import (
 // handover is a planned change of master. It begins when this master first asks a peer to take over, and ends
 // when this master resigns.
 type handover struct {
-	active       bool
-	requested    heartbeat.InstanceID   // successor that the order to hand over names; zero = the best peer takes over
-	successor    heartbeat.InstanceID   // peer that this master has asked to take over, and that may have agreed
-	tried        []heartbeat.InstanceID // peers that this master has already asked to take over
-	sealing      bool                   // the caller was asked to add no more records to the cache's log, see EventSeal
-	deadline     time.Duration          // when this master stops waiting for the successor, which has to answer first, and later to copy the rest of the log; 0 = it does not wait
-	waitUntil    time.Duration          // until when this master waits for a successor that is not ready yet
-	repeatAt     time.Duration          // when to ask the successor again whether it can take over
-	waitReported bool                   // an event has already reported that this master waits for a successor
-	mustResign   bool                   // this master resigns even if there is no successor
+	active    bool
+	requested heartbeat.InstanceID   // successor that the order to hand over names; zero = the best peer takes over
+	successor heartbeat.InstanceID   // peer that this master has asked to take over, and that may have agreed
+	tried     []heartbeat.InstanceID // peers that this master has already asked to take over
+	sealing   bool                   // the caller was asked to add no more records to the cache's log, see EventSeal
+	// deadline is when this master stops waiting for the successor, which has to answer first, and later to copy the
+	// rest of the log. It is 0 if it does not wait.
+	deadline     time.Duration
+	waitUntil    time.Duration // until when this master waits for a successor that is not ready yet
+	repeatAt     time.Duration // when to ask the successor again whether it can take over
+	waitReported bool          // an event has already reported that this master waits for a successor
+	mustResign   bool          // this master resigns even if there is no successor
 	reason       string
 	cause        Cause
-	orderedBy    heartbeat.InstanceID // peer that sent the order to hand over; zero = the order was given to this instance
-	saveSeq      uint64               // Output.SaveSeq of a state that is stored only to test the disk, because the successor may need a vote from here, and a vote has to be stored
+	// orderedBy is the peer that sent the order to hand over. It is zero if the order was given to this instance.
+	orderedBy heartbeat.InstanceID
+	// saveSeq is the Output.SaveSeq of a write that only tests this master's disk. The successor may need this
+	// instance's vote, which counts only once it is on disk.
+	saveSeq uint64
 
-	askedAt     time.Duration // when the turn of the present successor began
+	// askedAt is when this master began to ask the present successor.
+	askedAt     time.Duration
 	testWriters []testWriter
 }
 
@@ -41,7 +47,8 @@ func (m *Machine) orderHandover(in Handover) {
 func (m *Machine) beginHandover(in Handover, must bool) {
 	if m.handover.active {
 		if must {
-			m.handover.mustResign, m.handover.requested = true, heartbeat.InstanceID{} // this master has to resign, so any successor will do
+			// This master has to resign, so any successor will do.
+			m.handover.mustResign, m.handover.requested = true, heartbeat.InstanceID{}
 			m.handover.waitUntil = m.successorDeadline(must)
 		}
 		return
@@ -49,7 +56,8 @@ func (m *Machine) beginHandover(in Handover, must bool) {
 	switch {
 	case m.state == heartbeat.StateMaster:
 		m.startHandover(handover{requested: in.To, mustResign: must, reason: in.Reason, cause: in.Cause})
-	case m.state == heartbeat.StateOpening && must: // this new master has not started its work, so there is nothing to hand over
+	case m.state == heartbeat.StateOpening && must:
+		// This new master has not started its work, so there is nothing to hand over.
 		m.loseMastership(in.Cause, in.Reason, heartbeat.InstanceID{})
 	}
 }
@@ -75,10 +83,12 @@ func (m *eligibility) successorDeadline(must bool) time.Duration {
 
 // isReady reports whether the peer p could become master at once.
 func (m *eligibility) isReady(p *peer) bool {
-	if m.term.borrowSeq > 0 { // this master goes on alone, so no slave has all that is committed
+	// While this master commits with borrowed votes, no slave has all committed records.
+	if m.term.borrowSeq > 0 {
 		return false
 	}
-	return m.isConfirmed(p) && !p.Flags.Has(heartbeat.FlagEmbargo) && !m.peerCopyIsPartial(p) && !p.Why().Has(heartbeat.Passing)
+	delayed := p.Flags.Has(heartbeat.FlagEmbargo) || m.peerCopyIsPartial(p) || p.Why().Has(heartbeat.Passing)
+	return m.isConfirmed(p) && !delayed
 }
 
 // leavesWithoutMajority reports whether this master is shutting down and cannot renew its lease, because too many
@@ -98,12 +108,15 @@ func (m *Machine) tryNextSuccessor() {
 	var best *peer
 	for _, p := range m.peers {
 		switch {
-		case !h.requested.IsZero() && p.Instance != h.requested || !isEligible(p) || !m.isHeard(p) && !m.mayReturn(p) || slices.Contains(h.tried, p.Instance):
-		case !h.mustResign && h.requested.IsZero() && p.Why().Has(heartbeat.Hindering): // skip a peer that lacks, for example, a network carrier: as master it would be no better than this instance
-		case !h.mustResign && !patient && p.Why().Has(heartbeat.ReasonStarting): // do not stop a working service for a peer whose service may never get ready
+		case !m.mayAskToTakeOver(p):
+		case !h.mustResign && h.requested.IsZero() && p.Why().Has(heartbeat.Hindering):
+			// Skip a peer that lacks, for example, a network carrier: as master it would be no better than this
+			// instance.
+		case !h.mustResign && !patient && p.Why().Has(heartbeat.ReasonStarting):
+			// Do not stop a working service for a peer whose service may never get ready.
 		case !m.isReady(p) && (patient || !m.isConfirmed(p)):
 			soon = true
-		case best == nil || cmp.Or(-compareBool(m.isReady(p), m.isReady(best)), compareClaimOrder(m.peerClaimOrder(p), m.peerClaimOrder(best))) < 0:
+		case best == nil || m.isBetterSuccessor(p, best):
 			best = p
 		}
 	}
@@ -130,10 +143,28 @@ func (m *Machine) tryNextSuccessor() {
 	}
 	h.successor, h.askedAt = best.Instance, m.now
 	h.tried = append(h.tried, best.Instance)
-	if h.deadline = m.now + m.t.Prepared; h.saveSeq == 0 { // store the state only once: if each question to a peer needed a new write, a slow disk might never confirm one in time
+	// Store the state only once: if each question to a peer needed a new write, a slow disk might never confirm one in
+	// time.
+	if h.deadline = m.now + m.t.Prepared; h.saveSeq == 0 {
 		h.saveSeq = m.requestSave()
 	}
 	m.sendPrepare(best)
+}
+
+// mayAskToTakeOver reports whether the peer p is a possible successor that this hand-over has not tried yet.
+func (m *eligibility) mayAskToTakeOver(p *peer) bool {
+	h := &m.handover
+	wanted := h.requested.IsZero() || p.Instance == h.requested
+	reachable := m.isHeard(p) || m.mayReturn(p)
+	return wanted && reachable && isEligible(p) && !slices.Contains(h.tried, p.Instance)
+}
+
+// isBetterSuccessor reports whether p should take over rather than q. A peer that is ready goes first.
+func (m *eligibility) isBetterSuccessor(p, q *peer) bool {
+	return cmp.Or(
+		-compareBool(m.isReady(p), m.isReady(q)),
+		compareClaimOrder(m.peerClaimOrder(p), m.peerClaimOrder(q)),
+	) < 0
 }
 
 // sendPrepare asks a peer whether it can take over as master. The question is repeated, because a packet may be
@@ -151,7 +182,8 @@ func (m *Machine) handlePrepare(master *peer, p *heartbeat.Packet) {
 	if p.Resigned.Heir != m.cfg.Self || !m.canTakeOverFrom(master) {
 		return
 	}
-	m.pendingRequest = pendingRequest{} // the hand-over has begun, and a further REQUEST could overtake the answer
+	// Stop requesting a hand-over, because it has begun, and a further REQUEST could overtake the answer.
+	m.pendingRequest = pendingRequest{}
 	if m.checkTestWrite(master, p.Resigned.Epoch) {
 		m.sendTo(heartbeat.KindReady, master.addr)
 	}
@@ -165,15 +197,18 @@ func (m *eligibility) canTakeOverFrom(master *peer) bool {
 
 // mayBeSuccessor reports whether this instance may become master if the present master asks it to.
 func (m *eligibility) mayBeSuccessor() bool {
-	return m.isCandidate() && !m.disk.Drained && !m.unhealthy && (!m.leaving || m.copyNeeded()) && m.fault == "" && m.whyPaused() == ""
+	barred := m.disk.Drained || m.unhealthy || m.fault != "" || m.whyPaused() != ""
+	return m.isCandidate() && !barred && (!m.leaving || m.copyNeeded())
 }
 
 // handleReady processes a peer's answer that it can take over. This master then stops its work.
 func (m *Machine) handleReady(sender *peer) {
-	if h := &m.handover; h.successor == sender.Instance { // any other writer has to be asked again
+	// Only the answer of the present successor completes a test write. Any other peer will be asked again.
+	if h := &m.handover; h.successor == sender.Instance {
 		h.testWriters = slices.DeleteFunc(h.testWriters, func(w testWriter) bool { return w.peer == sender })
 	}
-	if m.state == heartbeat.StateMaster && m.handover.active && m.handover.successor == sender.Instance && (m.isReady(sender) && !m.votersAreStarting() || m.now >= m.handover.waitUntil) {
+	asked := m.state == heartbeat.StateMaster && m.handover.active && m.handover.successor == sender.Instance
+	if asked && (m.isReady(sender) && !m.votersAreStarting() || m.now >= m.handover.waitUntil) {
 		m.becomeDraining()
 	}
 }
@@ -227,7 +262,9 @@ func (m *Machine) tickHandover() {
 			m.sendPrepare(successor)
 		}
 	case heartbeat.StateDraining:
-		if successor := m.peer(h.successor); m.now >= h.deadline || !h.successor.IsZero() && (successor == nil || !m.isHeard(successor)) {
+		successor := m.peer(h.successor)
+		successorLost := !h.successor.IsZero() && (successor == nil || !m.isHeard(successor))
+		if m.now >= h.deadline || successorLost {
 			m.finishHandover(false)
 		}
 	}
@@ -266,10 +303,13 @@ func (m *Machine) resign(successor heartbeat.InstanceID) {
 	if m.promise.to == m.cfg.Self {
 		m.promise = promise{}
 	}
-	m.follow = followedMaster{Sighting: heartbeat.Sighting{Instance: m.cfg.Self, Epoch: r.Epoch}, heardAt: m.now, termEnded: true}
+	own := heartbeat.Sighting{Instance: m.cfg.Self, Epoch: r.Epoch}
+	m.follow = followedMaster{Sighting: own, heardAt: m.now, termEnded: true}
 	m.noMasterSince = m.now
 	m.turn = claimTurn{}
-	if m.offersSeat { // the work may have used up the time, and the successor has yet to be elected
+	// Stopping the work may have taken all the time for passing the seat to a spare. So this voter stays a little
+	// longer, until the successor is elected and can do that.
+	if m.offersSeat {
 		m.seatOfferUntil = max(m.seatOfferUntil, m.now+min(m.t.Delay, time.Second))
 	}
 	m.setState(heartbeat.StateSlave, "resigned")
@@ -295,7 +335,8 @@ func (m *Machine) noteResignation(r *heartbeat.Resignation, cause Cause) {
 	m.noteNoMaster(cause, m.now)
 	if m.resigned.Resignation != *r {
 		m.resigned.Resignation, m.resigned.cause = *r, cause
-		m.resigned.repeatUntil = m.now // do not repeat the resignation in packets of this instance; only the master that resigned does that
+		// Do not repeat the resignation in packets of this instance; only the master that resigned does that.
+		m.resigned.repeatUntil = m.now
 		m.resigned.receivedAt = m.now
 		m.turn = claimTurn{}
 	}
@@ -311,7 +352,9 @@ func (m *leadership) masterResigned() bool {
 // claimAsSuccessor starts a candidacy at once if the master has resigned and named this instance as its
 // successor. It reports whether the candidacy has started.
 func (m *Machine) claimAsSuccessor() bool {
-	if !m.masterResigned() || m.resigned.Heir != m.cfg.Self || !m.mayBeSuccessor() || !m.voteIsFree() || !m.on(RuleHeir) || m.failedClaims > 0 || m.now-m.resigned.receivedAt > m.t.Backoff {
+	named := m.masterResigned() && m.resigned.Heir == m.cfg.Self && m.on(RuleHeir)
+	missedTurn := m.failedClaims > 0 || m.now-m.resigned.receivedAt > m.t.Backoff
+	if !named || missedTurn || !m.mayBeSuccessor() || !m.voteIsFree() {
 		return false
 	}
 	m.startClaim(claimSuccessor)

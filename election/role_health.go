@@ -6,7 +6,9 @@ import "github.com/interlok-ha/interlok-ha/heartbeat"
 // and a slave does not try to become master.
 func (m *Machine) handleHealth(ok bool) {
 	if m.unhealthy == ok {
-		m.turn = claimTurn{} // compute anew when this instance may try to become master, because a failing health check moves it to a later place
+		// Compute anew when this instance may try to become master, because a failing health check moves it to a later
+		// place.
+		m.turn = claimTurn{}
 	}
 	m.unhealthy = !ok
 	if ok || m.defersHealthHandover() {
@@ -42,7 +44,8 @@ func (m *Machine) drain() {
 	case heartbeat.StateMaster, heartbeat.StateOpening:
 		m.beginHandover(Handover{Reason: "drained", Cause: CauseDrain}, true)
 	default:
-		m.sendEverywhere(heartbeat.KindHeartbeat) // inform the other instances at once, because an operator may drain one of them next
+		// Inform the other instances at once, because an operator may drain one of them next.
+		m.sendEverywhere(heartbeat.KindHeartbeat)
 	}
 }
 
@@ -57,5 +60,6 @@ func (m *Machine) resume() {
 		m.emit(Event{Type: EventHandoverFails, Detail: "resumed"})
 		m.handover = handover{}
 	}
-	m.sendEverywhere(heartbeat.KindHeartbeat) // inform the other instances at once, because an operator may drain one of them next
+	// Inform the other instances at once, because an operator may drain one of them next.
+	m.sendEverywhere(heartbeat.KindHeartbeat)
 }

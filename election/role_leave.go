@@ -48,13 +48,14 @@ func (m *eligibility) masterNeedsSlave() bool {
 	stays := func(p *peer) bool {
 		return p != &m.me && m.isConfirmed(p) && m.isListed(p) && (p == master || !m.isLeaving(p))
 	}
-	// A slave that has received this instance's offer of its seat will not rely on this instance when it stops too.
-	standsIn := func(p *peer) bool {
+	// Another slave can replace this one if it has a complete copy of the cache, and knows that this one stops. If that
+	// slave is then stopped too, it will be the one that waits.
+	replacesUs := func(p *peer) bool {
 		informed := m.offersSeat && p.ackedSendTime >= m.leavingSince
 		return stays(p) && (p == master || informed && !p.keepsNoCopy() && !m.peerCopyIsPartial(p))
 	}
 	switch {
-	case m.sumVotes(standsIn) >= m.votesNeeded():
+	case m.sumVotes(replacesUs) >= m.votesNeeded():
 		return false
 	case m.now < m.awaitMasterStopUntil():
 		return true
@@ -65,8 +66,8 @@ func (m *eligibility) masterNeedsSlave() bool {
 	return m.isLeaving(master) && m.now < m.leaveBy+2*m.t.Down
 }
 
-// answerSeatOffer answers at once if p is the first packet in which a slave offers its seat, because that slave waits
-// to learn whether this one stops too. sender still describes the previous packet.
+// answerSeatOffer sends a heartbeat at once if p is the first packet in which another slave announces that it stops.
+// That slave waits to learn whether this one stays. The entry sender must still describe the previous packet.
 func (m *Machine) answerSeatOffer(sender *peer, p *heartbeat.Packet) {
 	offers := sender.Wish > 0 && p.Wish == 0 && p.State == heartbeat.StateSlave && p.Kind != heartbeat.KindLeave
 	if offers && m.state == heartbeat.StateSlave {
@@ -74,13 +75,13 @@ func (m *Machine) answerSeatOffer(sender *peer, p *heartbeat.Packet) {
 	}
 }
 
-// awaitMasterStopUntil returns until when a stopping slave reckons with the master being told to stop too.
+// awaitMasterStopUntil returns how long a stopping slave waits to see whether its master is stopped too.
 func (m *eligibility) awaitMasterStopUntil() time.Duration {
 	return m.leavingSince + min(m.t.Lease, maxStopWait)
 }
 
-// isLeaving reports whether the peer p is a voter that offers its seat, as it does once it is told to stop. Releases
-// before 0.2.0 offer none.
+// isLeaving reports whether the peer p is a voter that has been told to stop. It shows that by asking for 0 votes.
+// Releases up to 0.1.0 do not show it.
 func (m *leadership) isLeaving(p *peer) bool { return m.isListed(p) && p.seat().Votes == 0 }
 
 // copyNeeded reports whether this instance must delay its shutdown because it has the only complete copy of

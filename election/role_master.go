@@ -11,14 +11,20 @@ import (
 // term is the state of this instance's current period as master. It begins when the instance wins an
 // election.
 type term struct {
-	epoch               uint64
-	nextEpoch           uint64        // next epoch of this master, greater than that of another instance that was master too; 0 = the present epoch stays
-	saveSeq             uint64        // Output.SaveSeq of the state that contains nextEpoch
-	firstSeq            uint64        // sequence number of the first packet of this term; votes that answer earlier packets do not count
-	nextEpochSeq        uint64        // sequence number of the first packet that asks for votes for nextEpoch
-	forced              bool          // an operator forced this instance to become master, so it needs no votes
-	wonInIsolation      bool          // this instance was cut off when it won its claim, see type rank
-	fastHeartbeatsUntil time.Duration // heartbeats are sent more often until this time, because a competing claimer may have missed the first one
+	epoch uint64
+	// nextEpoch is the epoch that this master is moving to, because another master has used the present one or a
+	// greater one. It is 0 if the epoch stays.
+	nextEpoch uint64
+	saveSeq   uint64 // Output.SaveSeq of the state that contains nextEpoch
+	// firstSeq is the sequence number of the first packet of this term; votes that answer earlier packets do not count.
+	firstSeq     uint64
+	nextEpochSeq uint64 // sequence number of the first packet that asks for votes for nextEpoch
+	forced       bool   // an operator forced this instance to become master, so it needs no votes
+	// wonInIsolation is true if this instance was cut off from the others when it was elected, see masterRank.
+	wonInIsolation bool
+	// Until fastHeartbeatsUntil, heartbeats are sent more often, because a competing claimer may have missed the first
+	// one.
+	fastHeartbeatsUntil time.Duration
 	opening
 	commitState
 	lastVoterChange voterChange
@@ -28,7 +34,14 @@ type term struct {
 // StateOpening, in which the new master fetches missing cache records from its peers and does not work yet.
 func (m *Machine) becomeOpening() {
 	c := &m.claim
-	m.term = term{epoch: c.epoch, firstSeq: c.firstSeq, forced: c.kind == claimForced, wonInIsolation: m.heardAt == 0 || m.noCarrier, fastHeartbeatsUntil: m.now + m.t.Window, opening: m.newOpening()}
+	m.term = term{
+		epoch:               c.epoch,
+		firstSeq:            c.firstSeq,
+		forced:              c.kind == claimForced,
+		wonInIsolation:      m.heardAt == 0 || m.noCarrier,
+		fastHeartbeatsUntil: m.now + m.t.Window,
+		opening:             m.newOpening(),
+	}
 	m.recordTerm(c.epoch, m.cfg.Self)
 	m.requestSave()
 	m.follow = followedMaster{}
@@ -70,9 +83,9 @@ func (m *leadership) guard() Guard {
 // checkGuard ends this instance's term if its lease is over. It runs first in each step, so that this
 // instance does not send another packet as master.
 func (m *Machine) checkGuard() {
-	// The caller stops the work at m.until, the deadline that the last Step returned. So the term must end
-	// then, even if leaseUntil now returns a later time. That can happen when two processes have run as the
-	// same voter and one of them stops.
+	// The caller stops the work at m.guardUntil, the deadline that the last Step returned. So the term must end then,
+	// even if leaseUntil now returns a later time. That can happen when two processes have run as the same voter and
+	// one of them stops.
 	if m.state.Reigns() && (m.now >= m.leaseUntil() || m.guardUntil > 0 && m.now >= m.guardUntil) {
 		m.loseMastership(CauseLease, "the lease ran out", heartbeat.InstanceID{})
 	}
@@ -122,7 +135,9 @@ func (m *Machine) tickTerm() {
 	}
 	t := &m.term
 	if m.needsVotes() && m.votersAreStarting() {
-		t.nextEpoch = 0 // do not ask for a greater epoch yet, because a voter that has just started can only renew its vote for the present one
+		// Do not ask for a greater epoch yet, because a voter that has just started can only renew its vote for the
+		// present one.
+		t.nextEpoch = 0
 		return
 	}
 	if t.nextEpoch == 0 {
@@ -141,7 +156,8 @@ func (m *Machine) tickTerm() {
 			return
 		}
 		if m.votesUntil(t.nextEpochSeq, t.nextEpoch) <= m.now {
-			if m.disk.MaxEpoch > t.nextEpoch { // the voters may have voted for an even greater epoch, for example for that of a claim that failed
+			// The voters may have voted for an even greater epoch, for example for that of a claim that failed.
+			if m.disk.MaxEpoch > t.nextEpoch {
 				m.raiseTermEpoch()
 			}
 			return
@@ -160,10 +176,12 @@ func (m *Machine) tickTerm() {
 // the majority elects another master.
 func (m *Machine) endForcedTerm() {
 	t := &m.term
-	if m.isRejectedByVoters() { // the agreed voters follow it only while it is forced
+	// Voters that regard this master as part of another cluster follow it only as long as it is forced.
+	if m.isRejectedByVoters() {
 		return
 	}
-	if t.forced && m.cfg.Quorum > 0 && m.guardUntil > 0 && m.votesUntil(t.firstSeq, t.epoch) > m.now+m.lease()/2 && m.on(RuleForced) {
+	worksByForce := t.forced && m.cfg.Quorum > 0 && m.guardUntil > 0
+	if worksByForce && m.votesUntil(t.firstSeq, t.epoch) > m.now+m.lease()/2 && m.on(RuleForced) {
 		t.forced = false
 	}
 }
@@ -199,7 +217,8 @@ func (m *Machine) loseMastership(cause Cause, why string, to heartbeat.InstanceI
 		return
 	}
 	e := Event{Type: EventLost, Peer: to, Epoch: epoch, Detail: why, Cause: cause}
-	if m.guardUntil > 0 { // the right to work ended at m.until, and this process may have been frozen since then
+	// The right to work ended at m.guardUntil, and this process may have been frozen since then.
+	if m.guardUntil > 0 {
 		e.Ago = max(0, m.now-m.guardUntil)
 	}
 	m.emit(e)

@@ -117,9 +117,10 @@ func (m *Machine) claimSchedule() (base, slot time.Duration) {
 		base = max(base, m.started+m.cfg.AloneWait)
 		if m.now >= m.listenUntil && !m.reported.alone && base > m.now {
 			m.reported.alone = true
-			e := Event{Type: EventAlone, Detail: "no packet has arrived from any peer, so the network may not be up yet"}
+			e := Event{Type: EventAlone}
+			e.Detail = "no packet has arrived from any peer, so the network may not be up yet"
 			if m.heardAt > 0 {
-				e = Event{Type: EventNoMajority, Detail: "a first master needs " + strconv.Itoa(m.votesNeeded()) + " votes"}
+				e.Type, e.Detail = EventNoMajority, "a first master needs "+strconv.Itoa(m.votesNeeded())+" votes"
 			}
 			e.Detail += ": this instance will try to become master in " + (base - m.now).Round(time.Second).String()
 			m.emit(e)
@@ -145,8 +146,7 @@ func (m *eligibility) listen(d time.Duration) {
 	m.listenUntil = max(m.listenUntil, m.now+d)
 }
 
-// heardSinceListening reports whether a packet from the given peer has arrived since the last call of
-// [standing.listen].
+// heardSinceListening reports whether a packet from the given peer has arrived since the last call of listen.
 func (m *eligibility) heardSinceListening(id heartbeat.InstanceID) bool {
 	p := m.peer(id)
 	return p != nil && p.heardAt > m.listenFrom
@@ -180,7 +180,8 @@ func (m *eligibility) whyPaused() string {
 // mayClaim reports whether this instance may try to become master of its own accord, without an operator's
 // order and without being the named successor.
 func (m *Machine) mayClaim() bool {
-	if !m.mayBeSuccessor() || m.barredByMaintenance() || m.awaitsCluster() || m.awaitsFirstCopy() || m.isRejectedByVoters() {
+	outsideCluster := m.awaitsCluster() || m.awaitsFirstCopy() || m.isRejectedByVoters()
+	if !m.mayBeSuccessor() || m.barredByMaintenance() || outsideCluster {
 		return false
 	}
 	m.checkIsolation()
@@ -218,10 +219,13 @@ func (m *Machine) handleClaim(sender *peer, p *heartbeat.Packet) {
 		}
 		if m.masterSeemsAlive() && m.follow.Instance != sender.Instance && !p.Flags.Has(heartbeat.FlagRefused) {
 			if m.on(RuleRelay) {
-				m.sendExtra(heartbeat.KindHeartbeat) // a slave's heartbeat is an objection too, because it names the live master
+				// A slave's heartbeat is an objection too, because it names the live master.
+				m.sendExtra(heartbeat.KindHeartbeat)
 			}
 			if m.masterTimeoutAt()-m.now >= m.t.Delay {
-				return // the followed master will not count as dead soon, so this slave need not wait for the result of the claim
+				// The followed master will not count as dead soon, so this slave need not wait for the result of the
+				// claim.
+				return
 			}
 		}
 		if m.cfg.Quorum > 0 && !m.isConfirmed(sender) && m.on(RuleConfirmed) {
@@ -244,10 +248,11 @@ type claimOrder struct {
 	successor   bool // the previous master has named this instance as its successor
 	partialCopy bool // this instance's copy of the cache is incomplete
 	hasAllPuts  bool // this instance's copy of the cache surely has everything that the previous master acknowledged
-	burden      int  // how much speaks against this instance as master, see heartbeat.Reasons.Burden; 0 = nothing
-	position    uint16
-	logLength   uint64
-	instance    heartbeat.InstanceID
+	// burden measures how unfit this instance is to be master, and is 0 if it is fit. See heartbeat.Reasons.Burden.
+	burden    int
+	position  uint16
+	logLength uint64
+	instance  heartbeat.InstanceID
 }
 
 func compareClaimOrder(a, b claimOrder) int {
@@ -277,11 +282,25 @@ func compareBool(a, b bool) int {
 }
 
 func (m *eligibility) ownClaimOrder() claimOrder {
-	return claimOrder{partialCopy: m.copyIsPartial(), hasAllPuts: m.hasAllPuts(), burden: m.unready.Burden(), position: m.cfg.Position, logLength: m.log.N, instance: m.cfg.Self}
+	return claimOrder{
+		partialCopy: m.copyIsPartial(),
+		hasAllPuts:  m.hasAllPuts(),
+		burden:      m.unready.Burden(),
+		position:    m.cfg.Position,
+		logLength:   m.log.N,
+		instance:    m.cfg.Self,
+	}
 }
 
 func (m *eligibility) peerClaimOrder(p *peer) claimOrder {
-	return claimOrder{partialCopy: m.peerCopyIsPartial(p), hasAllPuts: p.Flags.Has(heartbeat.FlagSure), burden: p.Why().Burden(), position: p.Position, logLength: p.Log.N, instance: p.Instance}
+	return claimOrder{
+		partialCopy: m.peerCopyIsPartial(p),
+		hasAllPuts:  p.Flags.Has(heartbeat.FlagSure),
+		burden:      p.Why().Burden(),
+		position:    p.Position,
+		logLength:   p.Log.N,
+		instance:    p.Instance,
+	}
 }
 
 // claimOrderOf returns the sort key of the candidate that sent the packet p.
@@ -299,7 +318,9 @@ func (m *eligibility) claimRank() int {
 	n, own := 0, m.ownClaimOrder()
 	for _, p := range m.peers {
 		k := m.peerClaimOrder(p)
-		k.hasAllPuts = k.hasAllPuts || own.hasAllPuts // if the local copy surely has all acknowledged records, assume the same of the peer's copy, because the peer may not know of the master's death yet
+		// If the local copy surely has all acknowledged records, assume the same of the peer's copy, because the peer
+		// may not know of the master's death yet.
+		k.hasAllPuts = k.hasAllPuts || own.hasAllPuts
 		if m.isConfirmed(p) && isEligible(p) && p.Instance != m.follow.Instance && compareClaimOrder(k, own) < 0 {
 			n++
 		}

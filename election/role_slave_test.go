@@ -10,7 +10,10 @@ import (
 func TestOrderK(t *testing.T) {
 	one, two := heartbeat.InstanceID{1}, heartbeat.InstanceID{2}
 	for i, c := range []struct{ first, later claimOrder }{
-		{claimOrder{successor: true, instance: two}, claimOrder{hasAllPuts: true, position: 1, logLength: 9, instance: one}},
+		{
+			claimOrder{successor: true, instance: two},
+			claimOrder{hasAllPuts: true, position: 1, logLength: 9, instance: one},
+		},
 		{claimOrder{hasAllPuts: true, instance: two}, claimOrder{position: 1, logLength: 9, instance: one}},
 		{claimOrder{instance: two}, claimOrder{burden: 1, position: 1, logLength: 9, instance: one}},
 		{claimOrder{position: 1, instance: two}, claimOrder{position: 2, logLength: 9, instance: one}},
@@ -18,7 +21,8 @@ func TestOrderK(t *testing.T) {
 		{claimOrder{logLength: 9, instance: two}, claimOrder{logLength: 8, instance: one}},
 		{claimOrder{instance: one}, claimOrder{instance: two}},
 	} {
-		if compareClaimOrder(c.first, c.later) >= 0 || compareClaimOrder(c.later, c.first) <= 0 || compareClaimOrder(c.first, c.first) != 0 {
+		if compareClaimOrder(c.first, c.later) >= 0 || compareClaimOrder(c.later, c.first) <= 0 ||
+			compareClaimOrder(c.first, c.first) != 0 {
 			t.Errorf("%d: %+v does not go before %+v", i, c.first, c.later)
 		}
 	}

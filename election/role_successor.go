@@ -28,7 +28,13 @@ func (m *Machine) requestHandover(to heartbeat.InstanceID, forced bool) {
 		return
 	}
 	if m.masterLive() && !m.state.Reigns() && (m.cfg.Signed || forced) {
-		m.pendingRequest = pendingRequest{master: m.follow.Instance, to: to, forced: forced, next: m.now, until: m.now + requestDuration}
+		m.pendingRequest = pendingRequest{
+			master: m.follow.Instance,
+			to:     to,
+			forced: forced,
+			next:   m.now,
+			until:  m.now + requestDuration,
+		}
 	}
 }
 
@@ -55,11 +61,17 @@ func (m *Machine) tickRequest() {
 // retransmissions of a request that has already failed.
 func (m *Machine) handleRequest(sender *peer, p *heartbeat.Packet) {
 	r, to := m.refusedRequest, p.Resigned.Heir
-	if m.state != heartbeat.StateMaster || m.handover.active || (!m.cfg.Signed || p.Unsigned) && !p.Flags.Has(heartbeat.FlagForced) ||
-		r.master == sender.Instance && r.to == to && m.now < r.until {
+	trusted := m.cfg.Signed && !p.Unsigned || p.Flags.Has(heartbeat.FlagForced)
+	failedBefore := r.master == sender.Instance && r.to == to && m.now < r.until
+	if m.state != heartbeat.StateMaster || m.handover.active || !trusted || failedBefore {
 		return
 	}
-	m.startHandover(handover{requested: to, reason: "asked by an operator", cause: CauseSwitchover, orderedBy: sender.Instance})
+	m.startHandover(handover{
+		requested: to,
+		reason:    "asked by an operator",
+		cause:     CauseSwitchover,
+		orderedBy: sender.Instance,
+	})
 }
 
 // With a quorum, a successor has to store its claim. So it completes a test write before it answers READY, while the
@@ -68,11 +80,12 @@ func (m *Machine) handleRequest(sender *peer, p *heartbeat.Packet) {
 const (
 	// testWriteTurn is how long the master waits for a test write before it asks the next peer.
 	testWriteTurn = time.Second
-	// testWriteWait is how long the master keeps returning to a peer that writes. It allows for two syncs of 5 s.
+	// testWriteWait is how long the master keeps asking a peer whose test write is still under way. It allows for two
+	// disk syncs of 5 s each.
 	testWriteWait = 12 * time.Second
 )
 
-// testWrite is the write with which this slave proves its disk for one hand-over.
+// testWrite is a write of the state with which this slave shows, before a hand-over, that its disk works.
 type testWrite struct {
 	master    heartbeat.InstanceID
 	number    uint64 // the master's number for the hand-over
@@ -94,8 +107,9 @@ func (m *eligibility) testWriteNumber() uint64 {
 	return m.handover.saveSeq
 }
 
-// checkTestWrite reports whether the requested test write is done. If not, it begins that write once, and announces it.
-// A master of 0.2.0 or earlier requests none, and would not wait for it.
+// checkTestWrite reports whether the test write that the master has requested is done. If not, it starts the write
+// unless that is under way, and tells the master to wait. A master of 0.2.0 or earlier requests no test write, and
+// sends the number 0.
 func (m *Machine) checkTestWrite(master *peer, number uint64) bool {
 	if number == 0 {
 		return true

@@ -31,7 +31,7 @@ func (m *Machine) updateVoters() {
 		if !m.state.Reigns() || !m.needsVotes() || m.wouldKeepLease(next) {
 			m.voters = next
 		}
-		// Instances of earlier releases cannot store a list of voters.
+		// Releases before 0.1.0 cannot store a list of voters.
 		storing := m.sumVotes(func(p *peer) bool { return m.isConfirmed(p) && p.Traits.Has(heartbeat.TraitVoters) })
 		if next = m.voters; !m.state.Reigns() || !m.on(RuleAgreed) || storing < firstMasterVotes(next.Quorum) {
 			return
@@ -39,7 +39,8 @@ func (m *Machine) updateVoters() {
 	case !m.needsVotes() || m.groupVotesUntil(m.term.firstSeq, m.term.epoch, true) <= m.now:
 		m.term.lastVoterChange = voterChange{}
 		if m.state.Reigns() && m.needsVotes() && !m.wouldKeepLease(next) {
-			return // the new list has to have those that elected this master
+			// Wait, because this master would lose its lease under a list that lacks the instances that vote for it.
+			return
 		}
 	case !own && m.on(RuleStamp):
 		// A new master first republishes the list of voters under its own epoch. This cancels any change that
@@ -70,7 +71,8 @@ func (m *Machine) nextVoters(want heartbeat.Voters) heartbeat.Voters {
 	case want.Same(m.voters):
 		t.lastVoterChange, t.catchUpSince = voterChange{}, 0
 		return m.voters
-	case !m.listKeepsCommitted(want): // no voter is removed for one that cannot take its place yet
+	case !m.listKeepsCommitted(want):
+		// Wait until the new voters have copied the committed records, before any old voter is removed.
 		return m.voters
 	}
 	next := m.voters.Step(want, func(v heartbeat.Voters) bool {
@@ -83,9 +85,9 @@ func (m *Machine) nextVoters(want heartbeat.Voters) heartbeat.Voters {
 	return next
 }
 
-// mustUndoVoterChange reports whether the master has to return to the list before its last step, because a voter that the
-// step made necessary has died, or does not store the list. That is safe even if the step is not complete: no third
-// list comes into play, and the majorities of the two overlap, for votes as for committed records.
+// mustUndoVoterChange reports whether the master has to return to the previous list of voters, because the new list
+// needs a voter that has died or does not store it. That is safe even if not all voters have the new list yet: only
+// these two lists are in use, and their majorities overlap.
 func (m *leadership) mustUndoVoterChange() bool {
 	last := &m.term.lastVoterChange
 	if last.from.Quorum == 0 || !m.on(RuleTakeBack) || !m.wouldKeepLease(last.from) {
@@ -95,9 +97,9 @@ func (m *leadership) mustUndoVoterChange() bool {
 	return overdue || !m.wouldKeepLease(m.voters)
 }
 
-// votersStored reports whether a majority is known to have stored the present list of voters. A master counts only
-// the voters that vote for it. Another one may have voted for a claimer just before it stored the list, and that
-// claimer could still win by the old list.
+// votersStored reports whether a majority is known to have stored the present list of voters. A master counts only the
+// voters that vote for it. Any other may have voted for a rival just before it stored the list, and that rival could
+// still win under the old list.
 func (m *leadership) votersStored() bool {
 	stored := m.sumVotes(func(p *peer) bool {
 		bound := p == &m.me || !m.state.Reigns() || p.voteSeq >= m.term.firstSeq
@@ -116,13 +118,16 @@ func (m *leadership) wouldKeepLease(v heartbeat.Voters) bool {
 	return lasts
 }
 
-// noteVoterNews notes whether the packet p, compared with the last one of that peer, may allow the next step.
+// noteVoterNews sets recheckVoters if the packet p differs from the sender's previous one in a way that may allow the
+// next change of the voters.
 func (m *leadership) noteVoterNews(sender *peer, p *heartbeat.Packet) {
-	m.recheckVoters = m.recheckVoters || p.Wish != sender.Wish || sender.Voters.Older(&p.Voters) || p.Kind == heartbeat.KindLeave
+	if p.Wish != sender.Wish || sender.Voters.Older(&p.Voters) || p.Kind == heartbeat.KindLeave {
+		m.recheckVoters = true
+	}
 }
 
-// tickSeats lets a master take the next step without waiting for its heartbeat. A voter that stops waits for the
-// steps, and the cluster is more vulnerable between them.
+// tickSeats lets a master make the next change of the voters at once, and not with its next heartbeat. A stopping voter
+// waits for these changes, and the cluster tolerates fewer failures while they are incomplete.
 func (m *Machine) tickSeats() {
 	if m.recheckVoters && m.state.Reigns() && m.votersAgreed() {
 		m.updateVoters()
@@ -130,7 +135,8 @@ func (m *Machine) tickSeats() {
 	m.recheckVoters = false
 }
 
-// announceVoters sends a heartbeat at once when a new list of voters is stored, because the next step waits for it.
+// announceVoters sends a heartbeat as soon as a new list of voters is stored, because the master's next change of the
+// list waits for that.
 func (m *Machine) announceVoters() {
 	m.beat.next, m.recheckVoters = m.now, true
 }

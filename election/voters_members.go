@@ -6,8 +6,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// The caller stores and replicates the list of members. The election only learns whom an operator has taken off it.
-// That changes the voters by the usual steps, so it is safe whenever an instance learns of it. See PROTOCOL.md §6.12.
+// The caller stores and replicates the list of members. The election only learns which members an operator has removed.
+// The master then changes the voters in its usual small steps, so it does not matter when each instance learns of a
+// removal. See PROTOCOL.md §6.12.
 
 // Members is the input for a change of the stored members, and the type of Config.Members.
 type Members struct {
@@ -20,7 +21,8 @@ type Removal struct {
 	Member heartbeat.Machine
 	// Final is true if the member may never vote or be master again. Otherwise it may return as a spare.
 	Final bool
-	// List is the list of voters at that time. The member has no claim to a seat that it got with it or before it.
+	// List is the version of the list of voters at the time of the removal. If the member returns, having been a voter
+	// up to this version gives it no priority over the spares.
 	List heartbeat.Version
 }
 
@@ -38,7 +40,8 @@ func (m *leadership) wasRemoved() bool {
 	return m.isRemoved(heartbeat.Seat{Node: [4]byte(m.cfg.Node[:4]), Mark: m.disk.Mark})
 }
 
-// lostSeniority reports whether p was declared gone after it had got its seat.
+// lostSeniority reports whether an operator has declared p gone since it became a voter. It then has no priority over
+// the spares.
 func (m *membership) lostSeniority(p *peer) bool {
 	return slices.ContainsFunc(m.cfg.Members.Removals, func(r Removal) bool {
 		return r.Member == p.seat().Machine() && p.Seniority.Since.Compare(r.List) <= 0
@@ -83,10 +86,13 @@ func (m *Machine) forget(name string) {
 		for range 3 {
 			p.Seq++
 			q := m.newPacket()
-			*q = heartbeat.Packet{Kind: heartbeat.KindLeave, State: heartbeat.StateStopping, // in any other state, the silent instance would lose its votes by this packet, but it may still work as master
+			// The state must be "stopping". With any other, the voters would free their votes for the silent instance,
+			// which may still be working as master.
+			*q = heartbeat.Packet{Kind: heartbeat.KindLeave, State: heartbeat.StateStopping,
 				Node: p.Node, Instance: p.Instance, Seq: p.Seq, Name: p.Name, Delay: p.Delay, Retries: p.Retries,
 				Quorum: p.Quorum, Position: p.Position, ObitHash: p.ObitHash, Heard: q.Heard[:0]}
-			// Without this section it would pass for an earlier release, whose copy no new master waits for.
+			// Without the section Copy, the silent instance would pass for 0.1.0 or earlier, and a new master would not
+			// wait for the committed records that it may have.
 			q.Copy.Flags = p.Copy.Flags & (heartbeat.CopyCommits | heartbeat.CopyDurable | heartbeat.CopyNone)
 			q.Traits.Set(p.commitsByQuorum(), heartbeat.TraitSections)
 			m.out.Send = append(m.out.Send, Message{Packet: q, Everyone: true, To: to})

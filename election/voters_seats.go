@@ -9,10 +9,11 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// This file decides who should have a seat on the list of voters, see PROTOCOL.md §6.4. The seats belong to the live
-// instances that became voters earliest, so a spare only borrows one. voters_change.go moves the list there.
+// This file decides who should have a seat, that is, a place on the list of voters. See PROTOCOL.md §6.4. The seats go
+// to the running instances that became voters earliest. The others are spares, which take a seat only while its voter
+// is away. voters_change.go carries the changes out.
 
-// usesVoterList reports whether this instance takes part in the lending of seats.
+// usesVoterList reports whether this instance agrees with the others on a list of voters, as it does with a quorum.
 func (m *membership) usesVoterList() bool { return m.cfg.Quorum > 0 && m.on(RuleAgreed) }
 
 // wantedVoters returns the list of voters that this instance would choose now. On a slave that is a forecast of what
@@ -67,7 +68,7 @@ func (m *leadership) contendsForSeat(p *peer) bool {
 	switch {
 	case p == &m.me:
 		return true
-	case p.Node == m.cfg.Node || !m.isConfiguredVoter(p.Node) || p.State == heartbeat.StateFault || m.isRemoved(p.seat()):
+	case p.Node == m.cfg.Node, !m.isConfiguredVoter(p.Node), p.State == heartbeat.StateFault, m.isRemoved(p.seat()):
 		return false
 	case !m.votersAgreed():
 		return m.isConfirmed(p) || p.presumedRunning() && !m.state.Reigns()
@@ -77,10 +78,11 @@ func (m *leadership) contendsForSeat(p *peer) bool {
 	return m.isConfirmed(p) && (m.isListed(p) || m.isAdmissible(p))
 }
 
-// isAdmissible reports whether this master may give a seat to the peer p. The step that adds a voter raises the
-// quorum, so p must already renew the lease, and have shown that it can store the list.
+// isAdmissible reports whether this master may add the peer p to the voters. Adding a voter raises the quorum for a
+// moment, so p must already send its vote with each heartbeat, and must have stored the present list.
 func (m *leadership) isAdmissible(p *peer) bool {
-	if !p.Seniority.Sent { // an earlier release, or the database, does not vote before it is listed
+	// A peer of 0.1.0 or earlier, or the witness database, does not vote before it is listed.
+	if !p.Seniority.Sent {
 		return m.sendsSteadily(p)
 	}
 	at, ok := m.sentAt(p.voteSeq)
@@ -88,8 +90,8 @@ func (m *leadership) isAdmissible(p *peer) bool {
 	return renews && !p.Voters.Older(&m.voters)
 }
 
-// renewsAsSpare reports whether this instance answers the packet p with its vote although it is a spare. Such a vote
-// counts for nothing, but the master needs it from the moment in which it lists the spare.
+// renewsAsSpare reports whether this instance sends its vote to the master in answer to p, although it is not a voter.
+// The vote does not count yet, but the master needs it as soon as it makes this instance a voter.
 func (m *leadership) renewsAsSpare(p *heartbeat.Packet) bool {
 	return p.State.Reigns() && m.usesVoterList() && m.votersAgreed() && m.isSpare(m.self())
 }
@@ -118,8 +120,9 @@ func (m *leadership) wantedQuorum(contenders []*peer) uint8 {
 	return quorum
 }
 
-// seniority returns since when p has had a claim to a seat. A voter of an earlier release does not send that, and
-// comes first. So does a database that votes for this master. An instance without a claim comes last.
+// seniority returns the sort key for a seat: the version of the list that made p a voter, so that the earliest voters
+// come first. An instance that has no such version comes last. A voter of 0.1.0 or earlier does not send it, and comes
+// first, as does a witness database that votes for this master.
 func (m *leadership) seniority(p *peer) heartbeat.Version {
 	var first heartbeat.Version
 	switch {
@@ -133,7 +136,8 @@ func (m *leadership) seniority(p *peer) heartbeat.Version {
 	return p.Seniority.Since
 }
 
-// followsEarlierRelease reports whether this instance's master gives no seat back.
+// followsEarlierRelease reports whether this instance's master runs 0.1.0 or earlier, and so will not give a returning
+// voter its seat back.
 func (m *leadership) followsEarlierRelease() bool {
 	master := m.peer(m.follow.Instance)
 	return master != nil && !master.Seniority.Sent
@@ -161,7 +165,8 @@ func compareForSeat(p, q *peer) int {
 	)
 }
 
-// updateSeniority records since when this instance has a seat. An instance without votes gives its claim up.
+// updateSeniority stores the version of the list that made this instance a voter. It clears that version if this
+// instance is configured without votes, or was declared gone.
 func (m *leadership) updateSeniority() {
 	since := m.disk.Since
 	switch {
@@ -176,8 +181,8 @@ func (m *leadership) updateSeniority() {
 	}
 }
 
-// noteSeatReturned ends this instance's claim to a seat if the list of the peer p takes the seat away although this
-// instance was there all the time. The seat was borrowed then, and its voter is back.
+// noteSeatReturned clears this instance's seniority if the new list of the peer p drops it although it was running all
+// the time. That shows that it was only a spare, which stood in for a voter that has now returned.
 func (m *leadership) noteSeatReturned(p *peer) {
 	me := m.self()
 	_, stays := p.Voters.Find(me.seat())
@@ -206,8 +211,9 @@ func (m *leadership) isJoining() bool {
 	return due
 }
 
-// isBeingAdmitted reports whether this instance has got its seat with the present list of voters, and that change is
-// not complete: the list is not stored here, or it has a raised quorum because the old voter is still on it.
+// isBeingAdmitted reports whether the present list has made this instance a voter, and the change is not complete.
+// Either this instance has not stored the list yet, or the quorum is still raised because the replaced voter is listed
+// too.
 func (m *leadership) isBeingAdmitted() bool {
 	if m.disk.Since != m.voters.Version() || !m.masterLive() {
 		return false
@@ -215,11 +221,12 @@ func (m *leadership) isBeingAdmitted() bool {
 	return !m.isStored(m.votersSeq) || m.voters.Quorum > m.wantedVoters().Quorum
 }
 
-// maxStopWait limits how long a stop waits for a spare. Docker kills a container 10 s after the signal to stop.
+// maxStopWait limits how long a stopping voter waits for a spare to replace it, or for its master to be stopped too.
+// Docker kills a container 10 s after the signal to stop.
 const maxStopWait = 8 * time.Second
 
-// offerSeat makes a voter that is told to stop offer its seat to the spares. The time allows for a spare that has
-// just started, and so cannot vote for T_down.
+// offerSeat makes a stopping voter offer its place on the list of voters to the spares. It waits long enough for a
+// spare that has just started, and so may not vote for Timers.Down.
 func (m *Machine) offerSeat() {
 	if m.offersSeat || !m.usesVoterList() || !m.isAgreedVoter(m.self()) || !m.on(RulePassOn) {
 		return

@@ -13,11 +13,14 @@ import (
 // promise is the vote that this instance has given to one instance, possibly itself. Until it expires, no
 // other instance gets the vote.
 type promise struct {
-	to           heartbeat.InstanceID
-	seq          uint64 // sequence number of the packet that this vote answers
-	until        time.Duration
-	saveSeq      uint64 // number of the saved state (Output.SaveSeq) that contains this vote; the vote is sent once that state is stored
-	renewedEpoch uint64 // earlier epoch for which the same instance had the vote; packets contain it until the new epoch is stored
+	to    heartbeat.InstanceID
+	seq   uint64 // sequence number of the packet that this vote answers
+	until time.Duration
+	// saveSeq is the Output.SaveSeq of the state that contains this vote. The vote is sent once that state is stored.
+	saveSeq uint64
+	// renewedEpoch is the earlier epoch for which the same instance had the vote; packets contain it until the new
+	// epoch is stored.
+	renewedEpoch uint64
 }
 
 func (m *leadership) hasLivePromise() bool { return !m.promise.to.IsZero() && m.now < m.promise.until }
@@ -52,9 +55,9 @@ func (m *Machine) vote(sender *peer, p *heartbeat.Packet) {
 	heard := same || m.isConfirmed(sender) || !m.on(RuleConfirmed)
 	// A candidate gets no vote while this instance follows another master that is alive.
 	loyal := renewal || !m.masterSeemsAlive() || m.follow.Instance == p.Instance || !m.on(RuleObject)
-	// A voter that has just restarted may still be bound by an earlier vote, so it must not elect a new
-	// master yet. It may renew its vote for the current master, provided that the master checks that it had
-	// this vote before (see promisedBeforeRestart). Only masters that send TraitTold make that check.
+	// A voter that has just restarted may still be bound by an earlier vote, so it must not elect a new master yet. It
+	// may renew its vote for the current master, because the master checks that it had this vote before (see
+	// promisedBeforeRestart). The first release (276abd0), which sends no TraitTold, does not check.
 	sure := m.now >= m.embargoUntil || renewal && p.Traits.Has(heartbeat.TraitTold)
 	if !(free && (renewal || greater && m.mayElect(sender)) && heard && loyal && sure) {
 		if p.Kind == heartbeat.KindClaim && m.now >= m.embargoUntil {
@@ -63,7 +66,8 @@ func (m *Machine) vote(sender *peer, p *heartbeat.Packet) {
 		return
 	}
 	if m.state == heartbeat.StateClaiming {
-		m.withdraw("its vote went to another claim") // this instance can still vote for another claim, because its own claim is not stored yet, and so has no vote
+		// This instance was free to vote because its own claim is not stored yet, and so has not used its vote.
+		m.withdraw("its vote went to another claim")
 	}
 	old, published := m.promise, m.publishedVote()
 	m.promise = promise{to: p.Instance, seq: p.Seq, until: m.now + p.Lease()}
@@ -77,7 +81,8 @@ func (m *Machine) vote(sender *peer, p *heartbeat.Packet) {
 		if p.Asks > m.disk.Granted {
 			m.disk.Granted, m.disk.GrantedTo = p.Asks, p.Instance
 		}
-		m.disk.Promise = p.Lease() // store only how long this vote is valid, because votes for other instances are no longer valid
+		// Only the lifetime of this vote has to be stored, because all votes for other instances have expired.
+		m.disk.Promise = p.Lease()
 		m.promise.saveSeq = m.requestSave()
 	}
 	if m.publishedVote().Instance == p.Instance && m.on(RuleAckAtOnce) {
@@ -141,14 +146,15 @@ func (m *leadership) groupVotesUntil(firstSeq, epoch uint64, original bool) time
 		seq := p.voteSeq
 		if p == &m.me && m.promise.to == m.cfg.Self {
 			seq = m.promise.seq
-		} else if p.voteEpoch < epoch || m.state == heartbeat.StateClaiming && (p.voteEpoch != epoch || m.voters.Older(&p.Voters) && m.on(RuleAgreed)) {
-			continue // a claimer does not count the vote of a peer that has a later list of voters
+		} else if !m.voteCountsFor(p, epoch) {
+			continue
 		}
 		if !original && m.isStaleClone(p) {
 			continue
 		}
 		i, known := m.voters.Find(p.seat())
-		if at, ok := m.sentAt(seq); ok && seq >= firstSeq && i >= 0 && known == original && p.State != heartbeat.StateFault {
+		inGroup := i >= 0 && known == original && p.State != heartbeat.StateFault
+		if at, ok := m.sentAt(seq); ok && seq >= firstSeq && inGroup {
 			ballots = append(ballots, ballot{at, i})
 		}
 	}
@@ -165,6 +171,16 @@ func (m *leadership) groupVotesUntil(firstSeq, epoch uint64, original bool) time
 		alone = false
 	}
 	return 0
+}
+
+// voteCountsFor reports whether the vote of the peer p is good for the epoch. A master accepts a vote for a greater
+// epoch too. A claimer does not, and it counts no vote of a peer that has a later list of voters.
+func (m *leadership) voteCountsFor(p *peer, epoch uint64) bool {
+	if m.state != heartbeat.StateClaiming {
+		return p.voteEpoch >= epoch
+	}
+	hasLaterList := m.voters.Older(&p.Voters) && m.on(RuleAgreed)
+	return p.voteEpoch == epoch && !hasLaterList
 }
 
 // promisedBeforeRestart reports whether this master has an unexpired vote from before the given voter's
@@ -230,15 +246,15 @@ func votesPhrase(n int) string {
 	return strconv.Itoa(n) + " votes are"
 }
 
-// A claim and a vote are stored before they are sent, and a sync may take many leases. So an instance says in its
-// packets that it is storing one, and the others wait only for those that say so. See PROTOCOL.md §6.2.
+// A claim and a vote are written to disk before they are sent, which may take many leases on a slow disk. So an
+// instance announces in its packets that such a write is under way, and the others wait for it. See PROTOCOL.md §6.2.
 
-// maxDiskWait limits that wait, because a disk may hang for ever. It allows for syncs of 5 s: a vote needs one, and may
-// queue behind a save that needs three.
+// maxDiskWait limits how long an instance waits for a peer to store a claim or a vote, because a disk may hang for
+// ever. It allows for disk syncs of 5 s: a vote needs one, and may queue behind a save that needs three.
 const maxDiskWait = 25 * time.Second
 
-// announcedVote is publishedVote, or else the instance for which a vote is being stored. That notice has neither an
-// epoch nor a sequence number, so no release counts it as a vote.
+// announcedVote returns the vote for an outgoing packet. While the vote is still being stored, the result names only
+// the instance that will get it. It has neither an epoch nor a sequence number then, so no release counts it as a vote.
 func (m *leadership) announcedVote() heartbeat.Sighting {
 	v := m.publishedVote()
 	if v == (heartbeat.Sighting{}) && m.hasLivePromise() && !m.disk.failing {
@@ -254,14 +270,15 @@ func (m *leadership) awaitsStoredVotes() bool {
 	}
 	promised := func(p *peer) bool { return p == &m.me || m.isConfirmed(p) && p.Promise.Instance == m.cfg.Self }
 	storing := func(p *peer) bool {
-		isMachine := p != &m.me && !p.isWitness() // the database announces nothing
+		// The witness database does not announce that it is storing a vote.
+		isMachine := p != &m.me && !p.isWitness()
 		return isMachine && promised(p) && p.Promise.Epoch < m.claim.epoch
 	}
 	return m.sumVotes(storing) > 0 && m.sumVotes(promised) >= m.votesNeeded()
 }
 
-// awaitStoredClaim keeps this slave from claiming while the named successor stores its claim. Any other claimer with
-// a slow disk may be overtaken.
+// awaitStoredClaim keeps this slave from claiming while the successor that the master has named writes its claim to
+// disk. A slave does not wait like that for any other claimer.
 func (m *eligibility) awaitStoredClaim(sender *peer) {
 	named := m.masterResigned() && m.resigned.Heir == sender.Instance && m.on(RuleHeir)
 	storing := sender.State == heartbeat.StateClaiming && sender.Asks == 0 && !sender.Why().Has(heartbeat.ReasonDisk)
@@ -276,8 +293,9 @@ type grant struct {
 	to    heartbeat.InstanceID
 }
 
-// lastGrant returns the latest vote that anybody may have counted. The own vote for a claim that is not stored yet is
-// none. If it counted, claimers with slow disks would refuse each other's epochs for ever.
+// lastGrant returns the latest vote of this instance that anybody may have counted. It skips the vote for this
+// instance's own claim while that claim is not stored yet. Otherwise two claimers with slow disks would refuse each
+// other's epochs for ever.
 func (m *leadership) lastGrant() grant {
 	if m.state == heartbeat.StateClaiming && !m.claim.stored {
 		return m.claim.previousGrant

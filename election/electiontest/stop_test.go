@@ -68,7 +68,8 @@ func TestStopOfOneSlaveTakesALeaseAtMost(t *testing.T) {
 
 // The last slave does not wait for a master that has died while its work stopped.
 func TestStoppingSlaveOutlastsNoDeadMaster(t *testing.T) {
-	sc := running(stoppedClusters["three"], 1, "7s stop a b c\n7500ms expect master a\n7500ms crash a\n9s expect gone all")
+	const story = "7s stop a b c\n7500ms expect master a\n7500ms crash a\n9s expect gone all"
+	sc := running(stoppedClusters["three"], 1, story)
 	if r := mustRun(t, sc); len(r.Violations) > 0 {
 		t.Errorf("%v\n%v", r.Violations, sc)
 	}
