@@ -13,7 +13,7 @@ from interlok_ha import _django_atomic, testing
 
 try:
     import django
-    from asgiref.sync import sync_to_async
+    from asgiref.sync import async_to_sync, sync_to_async
     from django.db import connection, connections, transaction
     from django.db.backends.signals import connection_created
 except ImportError:
@@ -62,6 +62,11 @@ def write_in_time(name):
 @ha.step
 async def write_async(name):
     await sync_to_async(sql)("INSERT INTO entries VALUES (%s)", name)
+
+
+async def write_twice():
+    await write_async("a")
+    await write_async("b")
 
 
 @ha.step
@@ -119,11 +124,7 @@ class Connections(Case):
             write("a")
             write("b")
 
-        async def awaiting():
-            await write_async("a")
-            await write_async("b")
-
-        for run in (plain, 0), (awaiting,), (lambda: ha.each(plain, [0]),):
+        for run in (plain, 0), (write_twice,), (lambda: ha.each(plain, [0]),):
             with self.subTest(run), self.configured(CONN_MAX_AGE=600):
                 opened.clear()
                 testing.run(*run)
@@ -288,5 +289,18 @@ class Transactions(Case):
         logging.disable(logging.NOTSET)
         with transaction.atomic(), self.assertNoLogs("interlok_ha"):
             testing.run(order, replay=True)
+            self.assertEqual(["a", "b"], self.rows())
+            transaction.set_rollback(True)
+
+    def test_async_steps_use_the_transaction_of_an_async_test(self):
+        workflow = ha.workflow(write_twice, name=self.id())
+
+        async def test():
+            async with testing.Instance():
+                await workflow.start_async("1")
+                await workflow.wait_async("1")
+
+        with transaction.atomic():
+            async_to_sync(test)()  # as Django calls an async test
             self.assertEqual(["a", "b"], self.rows())
             transaction.set_rollback(True)
