@@ -26,11 +26,13 @@ func openDisk(c *Cache) (*disk, error) {
 	d := &disk{c: c, dir: c.cfg.Dir, wake: newSignal(), freeRoom: freeRoom}
 	var err error
 	if d.lock, err = lockFile(filepath.Join(d.dir, "cache.lock")); err != nil {
-		return nil, fmt.Errorf("cache: the directory %s is in use by another process; each instance needs its own: %w", d.dir, err)
+		return nil, fmt.Errorf("cache: the directory %s is in use by another process; each instance needs its own: %w",
+			d.dir, err)
 	}
 	r, err := d.loadFile(filepath.Join(d.dir, copyFileName))
 	if d.hasUnloaded = err != nil; d.hasUnloaded {
-		c.emit(Event{Type: EventDisk, Detail: "some entries in the file could not be loaded; it will be kept as " + asideFileName + ": " + err.Error()})
+		detail := "some entries in the file could not be loaded; it will be kept as " + asideFileName
+		c.emit(Event{Type: EventDisk, Detail: detail + ": " + err.Error()})
 	}
 	var lossless Pos
 	if r != nil && err == nil && !r.trimmed {
@@ -56,8 +58,10 @@ func openDisk(c *Cache) (*disk, error) {
 	for _, t := range r.tables {
 		t.idleFrom, t.savedDigests = c.now(), nil
 	}
-	c.cfg.Log.Info().Int("entries", r.totals().entries).Uint64("epoch", r.lastTerm().Epoch).Uint64("record", r.log.last).
-		Stringer("took", time.Since(began).Round(time.Millisecond)).Msg("Read the copy of the cache that was kept on disk")
+	c.cfg.Log.Info().Int("entries", r.totals().entries).
+		Uint64("epoch", r.lastTerm().Epoch).Uint64("record", r.log.last).
+		Stringer("took", time.Since(began).Round(time.Millisecond)).
+		Msg("Read the copy of the cache that was kept on disk")
 	if d.loadedPos = r.pos(); err == nil {
 		d.logReader = &follower{c: c, kind: connDisk, source: r, cursor: r.log.cursorAfter(r.log.last)}
 		if syncFile(filepath.Join(d.dir, copyFileName)) == nil { // the last process may have died before it synced
@@ -89,7 +93,8 @@ func (d *disk) loadFile(name string) (r *replica, err error) {
 	switch {
 	case cut && (other || !whole) && f.totals().entries == 0:
 		if !whole { // the file gets its name only when it is complete, so it was damaged later
-			d.c.cfg.Log.Warn().Str("file", name).Msg("The copy of the cache on disk is damaged from its beginning, so its entries are lost unless another instance has them")
+			d.c.cfg.Log.Warn().Str("file", name).Msg("The copy of the cache on disk is damaged from its beginning, " +
+				"so its entries are lost unless another instance has them")
 		}
 		return nil, nil // the file has no entries
 	case other && f.size > 0:
@@ -111,7 +116,7 @@ func (d *disk) loadFile(name string) (r *replica, err error) {
 type fileCopy struct {
 	*replica
 	cluster       [8]byte
-	now           int64         // time of the last frame, in ms on the clock that all copies of the cache share
+	now           int64         // time of the last frame, in ms on the log's clock
 	snapshotEnd   uint64        // the snapshot is complete once the log record with this number was read
 	snapshotBytes int64         // size of the file up to the end of its snapshot; 0: the snapshot is incomplete
 	size          int64         // size of all frames that were read
@@ -208,7 +213,7 @@ func isTornWrite(file *os.File, at int64) bool {
 }
 
 const (
-	asideFileName = "cache.aside" // file whose entries could not all be loaded; the next ones are cache.aside.2 and so on
+	asideFileName = "cache.aside" // a file that could not be loaded in full; the next is cache.aside.2
 	maxAsideFiles = 4             // maximum number of files that are set aside; a new one replaces the oldest
 )
 
@@ -276,7 +281,8 @@ func ReadCopy(file io.Reader, each func(cache string, e *Entry) error) error {
 		return err
 	}
 	for _, h := range f.entries() {
-		if err := each(h.t.spec.Name, &Entry{Key: h.e.key(), Value: h.e.value(), N: h.n, InFlight: h.e.inFlight}); err != nil {
+		e := Entry{Key: h.e.key(), Value: h.e.value(), N: h.n, InFlight: h.e.inFlight}
+		if err := each(h.t.spec.Name, &e); err != nil {
 			return err
 		}
 	}

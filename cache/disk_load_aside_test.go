@@ -138,7 +138,8 @@ func TestSetAside(t *testing.T) {
 				b.promote(uint64(n + 2))
 				b.put(fmt.Sprint("k", n), "v")
 				b.stop()
-				if files := b.SetAside(); len(files) != min(n+1, maxAsideFiles) || !slices.ContainsFunc(files, func(f string) bool { return bytes.Equal(read(t, f), kept) }) {
+				if files := b.SetAside(); len(files) != min(n+1, maxAsideFiles) ||
+					!slices.ContainsFunc(files, func(f string) bool { return bytes.Equal(read(t, f), kept) }) {
 					t.Fatalf("after %d such starts %v are set aside, or not this one", n+1, files)
 				}
 			}
@@ -176,11 +177,12 @@ func TestReadCopy(t *testing.T) {
 		file []byte
 		want int
 	}{
-		"whole":  {file, 5},
-		"value":  {flip(file, bytes.Index(file, []byte("k2value"))), 4},
-		"length": {flip(file, bytes.Index(file, []byte("k2value"))-recordHeaderSize-recordsHeaderSize-frame.HeaderSize+2), 4},
-		"torn":   {file[:len(file)-3], 4},
-		"none":   {[]byte("{}"), 0},
+		"whole": {file, 5},
+		"value": {flip(file, bytes.Index(file, []byte("k2value"))), 4},
+		"length": {flip(file, bytes.Index(file, []byte("k2value"))-recordHeaderSize-recordsHeaderSize-
+			frame.HeaderSize+2), 4},
+		"torn": {file[:len(file)-3], 4},
+		"none": {[]byte("{}"), 0},
 	} {
 		if got := readable(t, tt.file); len(got) != tt.want || tt.want > 0 && got[DefaultName+"/k1"] != "value" {
 			t.Errorf("%s: %v, want %d", what, got, tt.want)
@@ -217,7 +219,8 @@ func TestPendingIsKept(t *testing.T) {
 		a := notRun(t, dir)
 		a.promote(1)
 		a.Cache.mu.Lock()
-		a.addPending([]*orphan{{orphanID: orphanID{DefaultName, "lost", Reign{Epoch: 1, Instance: InstanceID{9}}}, value: []byte("was"), n: 5, inFlight: true}}, func() bool { return true })
+		a.addPending([]*orphan{{orphanID: orphanID{DefaultName, "lost", Reign{Epoch: 1, Instance: InstanceID{9}}},
+			value: []byte("was"), n: 5, inFlight: true}}, func() bool { return true })
 		a.Cache.mu.Unlock()
 		a.disk.save(!killed)
 		b := notRun(t, clone(t, dir))

@@ -118,9 +118,9 @@ func (d *disk) removeIntactMark() error {
 	return cmp.Or(os.Remove(name), syncDir(d.dir))
 }
 
-// writeIntactMark brings the file "intact" up to date. With Config.Durable it is called after each sync, and otherwise only
-// when the instance stops. Only the first write is synced. A later one that is lost leaves an earlier position, with
-// which a file that was cut short may go unnoticed.
+// writeIntactMark brings the file "intact" up to date. With Config.Durable it is called after each sync, and otherwise
+// only when the instance stops. Only the first write is synced. If a later one is lost, the file has an earlier
+// position, so a copy that was cut short behind that position may go unnoticed.
 func (d *disk) writeIntactMark() (err error) {
 	c := d.c
 	c.mu.Lock()
@@ -161,10 +161,10 @@ func (d *disk) writeIntactMark() (err error) {
 
 const (
 	committedName       = "committed"
-	commitPointInterval = 500 * time.Millisecond // between two writes of the file, and two pings on a busy stream
+	commitPointInterval = 500 * time.Millisecond // the least time between two writes of the file, or two pings for it
 )
 
-// loadCommitPoint reads the note, unless it is about another log than that of r.
+// loadCommitPoint sets r.committed from the file "committed", unless that belongs to another log.
 func (d *disk) loadCommitPoint(r *replica) {
 	v, ok := d.readMark(committedName)
 	if n := min(v.Pos.N, r.log.last); ok && r.termAt(n).Epoch == v.Pos.Epoch {
@@ -172,8 +172,8 @@ func (d *disk) loadCommitPoint(r *replica) {
 	}
 }
 
-// storeCommitPoint brings the note up to date. It does not sync, because commits would wait meanwhile. It writes in
-// place, so that a power cut leaves an earlier note.
+// storeCommitPoint brings the file "committed" up to date. It does not sync, because commits would wait meanwhile. It
+// writes in place, so that a power cut leaves an earlier commit point.
 func (d *disk) storeCommitPoint(last bool) {
 	c := d.c
 	if !c.cfg.Quorum || !last && c.uptime() < d.storedCommitAt+commitPointInterval {
@@ -197,28 +197,29 @@ func (d *disk) storeCommitPoint(last bool) {
 	_ = file.Close()
 }
 
-// An asynchronous put promises nothing, but workflows and publish fences wait for commits in an asynchronous cache
-// too. A new master has to report that those may be lost, and must not alarm a cluster that has never had any. The log
-// cannot decide that, because a crash may have cost all of them. So each copy creates the empty file "relied" before
-// the first such commit can count on it. See PROTOCOL.md §6.9.
+// An asynchronous put promises nothing, but workflows and publish fences wait for commits in an asynchronous cache too.
+// A new master has to report that such commits may be lost, but only in a cluster that has had any. The log cannot show
+// that, because a crash may have lost all their records. So each copy creates the empty file "relied" before the first
+// such commit counts on that copy. See PROTOCOL.md §6.9.
 
 const reliedName = "relied"
 
 // reliance records that callers may rely on the commits of an asynchronous cache.
 type reliance struct {
-	noted       atomic.Bool
+	noted       atomic.Bool // callers may have relied on commits, now or before a restart
 	once        sync.Once   // creates the file
 	storeFailed atomic.Bool // the file could not be created, so the disk's writer tries again
 }
 
-// loadReliance reads what an earlier start has noted.
+// loadReliance notes whether an earlier start has left the file "relied".
 func (c *storage) loadReliance() {
 	_, err := os.Lstat(filepath.Join(c.cfg.Dir, reliedName))
 	c.reliance.noted.Store(err == nil)
 }
 
-// noteReliance is called before a master waits for a commit in memory, and before a slave acknowledges an entry in
-// flight. It waits for the disk once, and so briefly that a slave stays in sync. The caller does not hold the mutex.
+// noteReliance creates the file "relied", once. It is called before a master waits for a commit in memory, and before a
+// slave acknowledges an entry in flight. It waits for the disk so briefly that a slave stays in sync. The caller does
+// not hold the mutex.
 func (c *storage) noteReliance() {
 	if c.synchronous {
 		return
@@ -263,8 +264,8 @@ func (c *master) isAloneWithDisk() bool {
 	return len(c.followers) == 0 && c.keepsOnDisk()
 }
 
-// removeReliedFile removes the file "relied" at a graceful stop, if the disk has all that this instance has acknowledged.
-// With a quorum the file stays, because the file "intact" says that.
+// removeReliedFile removes the file "relied" at a graceful stop, if the disk has all that this instance has
+// acknowledged. With a quorum the file stays, because the file "intact" already shows that nothing was lost.
 func (d *disk) removeReliedFile() {
 	c := d.c
 	c.mu.Lock()

@@ -183,7 +183,8 @@ func TestEndsAnyTime(t *testing.T) {
 			t.Fatalf("step %d: after record %d there is %+v, want %+v", n, before, got, truth[r.log.last])
 		}
 		before = r.log.last
-		if w := a.disk.logReader.snapshot; n > 200 && w != nil && w.lastWasLog && w.table == 0 { // all that the snapshot has not come to is finished
+		// All that the snapshot has not come to is finished.
+		if w := a.disk.logReader.snapshot; n > 200 && w != nil && w.lastWasLog && w.table == 0 {
 			for i := w.slot; i > 0; i-- {
 				if e := a.local.tables[0].slots.at(i).e; e != nil {
 					remove(strings.Clone(e.key()))

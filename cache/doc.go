@@ -1,5 +1,6 @@
-// Package cache implements replicated in-memory caches, such as a cluster's FAILOVER_CACHE. One instance, the
-// master, writes them, and every instance has a copy.
+// Package cache implements replicated in-memory caches, such as a cluster's FAILOVER_CACHE. Most programs need only
+// package ha, flow or profiler, and do not import this one. One instance, the master, writes the caches, and every
+// instance has a copy.
 //
 // Start with [Open], [Cache.Run] and [Cache.Named]. One instance calls [Cache.Promote] and may then write.
 // The others, the slaves, refuse writes with [ErrNotMaster]. They find the master automatically if
@@ -9,10 +10,12 @@
 // even across terms ([Pos]). A slave applies the records in order, and requests the missing ones after a
 // disconnect. If the master no longer has them in memory, it sends a snapshot while writes continue.
 //
-// An entry is in flight while the application still works on it ([Named.PutInFlight]), and finished
-// otherwise. An orphan is an entry that a deposed master wrote and no other instance received. Orphans are
-// kept apart from the current entries. An orphan in flight is also restored as a current entry, unless its
-// key is already in flight or was finished by a later write.
+// An entry is in flight while the application still works on it ([Named.PutInFlight]), and finished otherwise. Times in
+// the log are in ms on the log's clock, which all copies share: a slave sets it by its master.
+//
+// An orphan, which the manual calls a diverged entry, is an entry that a former master wrote and its successor never
+// received. Orphans are kept apart from the current entries. An orphan in flight is also restored as a current entry,
+// unless its key is already in flight or was finished by a later write.
 //
 // Membership uses gossip (memberlist). Data goes over one long-lived TCP stream per slave, on the same port.
 // PROTOCOL.md §10 describes the wire format.
@@ -24,7 +27,7 @@
 // have it too, and with [Config].Durable on disk. docs/reference/guarantees.md says what each survives.
 //
 // The files are:
-//   - cache.go, role.go, config.go, types.go, status.go, named*.go: what callers use
+//   - cache*.go, role*.go, config.go, types.go, status.go, named*.go: what callers use
 //   - store_*.go: the tables and the log in memory; they have no lock, file or socket
 //   - master*.go: writing, sending and committing the log
 //   - slave*.go: receiving it
@@ -33,4 +36,5 @@
 //   - orphan_*.go: bringing orphans into the present master's log
 //   - net_*.go: connections, their messages, and gossip
 //   - ops_*.go: backups, comparisons and salvage, which an operator starts
+//   - release020.go: comparing the log with a state directory that release 0.2.0 has left behind
 package cache

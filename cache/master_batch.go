@@ -10,8 +10,8 @@ import (
 // batch to the slaves and writes it to its own disk at the same time, and collects further writes until that batch
 // is committed. This serves synchronous puts, and the holds of fences and workflows too.
 
-// isBatching reports whether the senders decide when this instance writes to its disk. A single writer gains nothing
-// by that, so its records are written at once.
+// isBatching reports whether this master collects writes into batches, and syncs each batch when a sender sends it. A
+// single writer gains nothing by that, so its records are synced at once.
 func (c *master) isBatching() bool {
 	return c.quorum.manyWaiters && c.cfg.Durable && c.slavesInSync > 0
 }
@@ -69,15 +69,15 @@ func (c *master) fillBatch() {
 
 // deferredWake is the state of wakeReadersSoon.
 type deferredWake struct {
-	pending  bool          // there is a write since the last call of wake
-	deadline time.Duration // wake has to be called by this uptime,
-	logTotal int64         // or when the log has grown to this many bytes
+	pending  bool          // there was a write since the last call of wakeReaders
+	deadline time.Duration // the delay ends at this uptime
+	logTotal int64         // the delay also ends when memLog.appendedBytes reaches this value
 	timerSet bool          // wakeIfDue will be called; stopping its timer at each commit would cost more
 }
 
-// wakeReadersSoon replaces wake after a write that nobody waits for yet. On a durable master such a write starts no sync for
-// maxBatchDelay, because a caller who came during that sync would have to wait for two. Any call of wake, as from
-// [Cache.Held], ends the delay.
+// wakeReadersSoon replaces wakeReaders after a write that nobody waits for yet. On a durable master such a write starts
+// no sync for maxBatchDelay, because a caller who came during that sync would have to wait for two. Any call of
+// wakeReaders, as from [Cache.Held], ends the delay.
 func (c *master) wakeReadersSoon() {
 	d := &c.deferredWake
 	switch {

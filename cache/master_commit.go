@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// The master has one commit point, master.commitPoint, and advanceCommit is the only function that moves it. Synchronous
-// puts, swaps, fences and the master's reads all ask isCommitted. See PROTOCOL.md §10.5.
+// The master has one commit point, and advanceCommit is the only function that moves it. Synchronous puts, swaps,
+// fences and the master's reads all wait until isCommitted is true. See PROTOCOL.md §10.5.
 
 // Voters says whose copies count when a master with Config.Quorum commits a record.
 type Voters struct {
@@ -38,23 +38,25 @@ type Commits struct {
 type quorum struct {
 	voters  Voters
 	beganAt time.Duration // when this instance became master
-	// completeFrom is the first record of this term, or the last one when the voters were set, whichever is later.
-	completeFrom   uint64
-	complete       bool // the master's own copy counts for the record from
-	lagging        bool
+
+	// A copy is complete once it has the record completeFrom. That is the first record of this term, or the last record
+	// when the voters were set, whichever is later.
+	completeFrom uint64
+	complete     bool // the master's own copy is complete
+
+	lagging        bool // see Commits.Lagging
+	needsLentVotes bool // see Commits.Needed
 	manyWaiters    bool // several callers were waiting at the last commit
-	needsLentVotes bool
-	// The copies lag if they take too long to reach the record probe, which was the last one at probedAt.
-	lagProbe uint64
-	probedAt time.Duration
-	// The master's own copy has been ahead of the quorum, which is at the record aheadOf, since aheadSince.
-	aheadOf    uint64
-	aheadSince time.Duration // 0: it is not ahead
-	// stuckSince is when callers began to wait without any commit, or 0.
-	stuckSince time.Duration
+
+	lagProbe uint64        // the slaves lag if they take too long to reach this record
+	probedAt time.Duration // when lagProbe was the last record
+
+	aheadOf    uint64        // the last record that has a quorum, while the master's own copy is ahead of it
+	aheadSince time.Duration // since when the quorum has stayed at aheadOf; 0: the master's copy is not ahead
+	stuckSince time.Duration // since when callers have waited without any commit; 0: none waits
 }
 
-// slowDiskFactor is how many times Config.SocketTimeout slaves in sync may take to store a record before they lag.
+// Slaves in sync may take slowDiskFactor times Config.SocketTimeout to store a record before they count as lagging.
 const slowDiskFactor = 5
 
 // SetVoters says whose copies count from now on. With Config.Quorum nothing is committed before the first call.
@@ -107,9 +109,9 @@ func (c *Cache) Commits() (s Commits) {
 	return s
 }
 
-// advanceCommit moves the commit point as far as the acknowledgements allow. held is the last record that all
-// slaves in sync have. A commit waits for those too, because each of them relies on having all that was
-// acknowledged.
+// advanceCommit moves the commit point as far as the acknowledgements allow. held is the last record that all slaves in
+// sync have. A commit waits for them even if a quorum does not need them, because each relies on having every committed
+// record.
 func (c *master) advanceCommit(held uint64) {
 	was := c.commitPoint
 	enough := c.slavesInSync >= c.slavesNeeded()
@@ -133,7 +135,7 @@ func (c *master) advanceCommit(held uint64) {
 	}
 }
 
-// waitPurpose says what a caller waits for a commit for.
+// waitPurpose says why a caller waits for a commit.
 type waitPurpose bool
 
 const (
@@ -141,10 +143,11 @@ const (
 	forHold waitPurpose = true  // an effect outside the cache, see [Cache.Held]
 )
 
-// isCommitted reports whether a caller that waits for record n may go on. Puts, holds and reads all ask here.
+// isCommitted reports whether a caller that waits for record n may go on.
 //
-// A hold differs in two cases. On a master without slaves it also waits for the disk, so that the record outlasts a
-// crash. Without a quorum it goes by the slaves that are in sync now, whatever Config.WhenAlone has let puts do.
+// A hold, which is a call of Held or Flush, differs from a put in two cases. On a master without slaves it also waits
+// for the disk, so that the record outlasts a crash. Without a quorum it waits only for the slaves that are in sync
+// now, whatever Config.WhenAlone demands of puts.
 func (c *master) isCommitted(n uint64, p waitPurpose) bool {
 	if p == forHold {
 		if c.slavesInSync == 0 && c.keepsOnDisk() && c.lastSynced() < n {
@@ -175,9 +178,9 @@ func (c *master) lastCountedHere() uint64 {
 	return c.local.log.last
 }
 
-// lastCountedByQuorum returns the last record that copies with a quorum of votes have, if the master's copy has lent
-// votes beside its own. It returns 0 if this master did not write that record. As in Raft, a later master may
-// replace an older record however many copies have it, unless a record of this term follows it there.
+// lastCountedByQuorum returns the last record that is on copies with a quorum of votes. The lent votes count for the
+// master's copy. It returns 0 if this master did not write that record: as in Raft, a later master may replace an older
+// record however many copies have it, unless a record of this term follows it there.
 func (c *master) lastCountedByQuorum(lent int) uint64 {
 	v := &c.quorum.voters
 	type ballot struct {
@@ -247,8 +250,8 @@ func (c *master) updateCommitState() {
 	}
 }
 
-// outrunsSlaves reports whether commits wait for the slaves, and not for this master's own disk. Otherwise borrowed
-// votes would commit nothing, and only keep a slave that lacks nothing from taking over.
+// outrunsSlaves reports whether commits wait for the slaves, and not for this master's own disk. Only then do borrowed
+// votes help. Otherwise they would commit nothing, and would keep a slave that has all records from taking over.
 func (c *master) outrunsSlaves(now time.Duration) bool {
 	q := &c.quorum
 	kept := c.lastCountedByQuorum(0)
@@ -342,10 +345,10 @@ func (c *master) awaitTerm(ctx context.Context, mayBorrow bool) error {
 	return nil
 }
 
-// lentVotesTimeoutFactor is how many times Config.SocketTimeout a reader waits for borrowed votes at most.
+// A reader waits for lent votes at most lentVotesTimeoutFactor times Config.SocketTimeout.
 const lentVotesTimeoutFactor = 25
 
-// expectsLentVotes reports whether a reader that has waited since the given time can still expect a commit with borrowed
+// expectsLentVotes reports whether a reader that has waited since the given time can still expect a commit with lent
 // votes.
 func (c *master) expectsLentVotes(since time.Duration) bool {
 	possible := c.cfg.WhenAlone == AloneAllow && c.quorum.voters.Lendable > 0 && c.quorumInReach(true)

@@ -26,7 +26,7 @@ func (c *master) updateMemoryLimit() {
 	}
 }
 
-// lacksRoom reports whether this slave could take over, if only the entries fitted into its memory.
+// lacksRoom reports whether this slave may become master, but has too little memory for the entries.
 func (f *follower) lacksRoom() bool {
 	return f.memoryLimit > 0 && (f.NoCopy || f.c.local.totals().memory > 2*f.memoryLimit)
 }
@@ -75,7 +75,8 @@ func (c *master) evictToLimits(t *table) (more bool) {
 			if full != nil && full.forbidsEviction() {
 				full = nil
 			}
-			orphansFirst := full == nil || full.maps != nil || all.finishedOrphans > c.sharedEntryLimit/orphanShareDivisor
+			manyOrphans := all.finishedOrphans > c.sharedEntryLimit/orphanShareDivisor
+			orphansFirst := full == nil || full.maps != nil || manyOrphans
 			if c.writable && orphansFirst && c.evictOrphan() {
 				continue
 			}
@@ -106,13 +107,15 @@ func (c *master) checkMapRoom(t *table, old *entry, key string, size int) error 
 		}
 	}
 	all, room := c.local.totals(), c.mapRoom()
+	overLimit := all.unevictable()+need > c.sharedEntryLimit
+	reserveExceeded := all.unevictable()-all.mapEntries > c.sharedEntryLimit-room // messages take more than their part
 	var why string
 	switch strict := t.maps.NoEviction; {
 	case strict && isNew && t.spec.MaxEntries > 0 && t.finishedEntries() >= t.spec.MaxEntries:
 		why = fmt.Sprintf("it has %d entries; remove some, or raise failover.cache.max.entries", t.finishedEntries())
 	case strict && all.mapEntries+need > room:
 		why = fmt.Sprintf("the maps have room for %d KiB; remove entries, or raise failover.cache.max.bytes", room>>10)
-	case all.unevictable()+need > c.sharedEntryLimit && all.unevictable()-all.mapEntries > c.sharedEntryLimit-room && (strict || all.messages > all.finishedMessages):
+	case overLimit && reserveExceeded && (strict || all.messages > all.finishedMessages):
 		why = "messages in flight take its room; finish some, or raise failover.cache.max.bytes"
 	default:
 		return nil
@@ -190,10 +193,10 @@ func (c *master) expireDue(t *table) (done bool) {
 	return t.sweep(c.now(), expire)
 }
 
-// mapLoss is a MapLoss with the uptime of the last one.
+// mapLoss counts the entries that were evicted from maps, or the writes that were refused. It is exported as [MapLoss].
 type mapLoss struct {
 	count uint64
-	at    time.Duration
+	at    time.Duration // the uptime at the last loss
 }
 
 func (l *mapLoss) add(now time.Duration) { *l = mapLoss{l.count + 1, now} }
@@ -209,8 +212,8 @@ func (c *master) countTrimmed() {
 	}
 }
 
-// evictedKey is the entry of the cache Maps.Internal that has the number of evicted entries, in decimal. As a part of
-// the log it outlasts the master, as the loss does.
+// evictedKey is the key, in the cache Maps.Internal, of the decimal number of evicted entries. The number is
+// replicated, so that the next master still reports the loss.
 const evictedKey = "ha/evicted"
 
 // evictions returns how many entries were evicted from maps.

@@ -9,20 +9,19 @@ import (
 // readers until it is committed. For that it keeps what the write has replaced. A write that nobody waits for,
 // [Named.Write], is visible at once.
 
-// hiddenWrites has the entries that uncommitted writes have replaced. Most versions are dropped before anybody reads, so
-// they get into the map only when a reader needs it.
+// hiddenWrites has the entries that uncommitted writes have replaced. Most of these versions are dropped before anybody
+// reads, so they are indexed by key only when a reader needs that.
 type hiddenWrites struct {
-	first, last    *priorVersion               // all versions, in the order of the log
-	firstUnindexed *priorVersion               // the first version that is not in the map yet; nil: all are
-	committedByKey map[hiddenKey]*priorVersion // the committed version of each key that has uncommitted ones, see index
-	memory         int64
-	spare          []*priorVersion // dropped versions, whose memory is used again
+	first, last    *priorVersion               // the list of all versions, in the order of the log
+	firstUnindexed *priorVersion               // the first version that is not in committedByKey yet; nil: all are
+	committedByKey map[hiddenKey]*priorVersion // the committed version of each key that has uncommitted ones
+	memory         int64                       // bytes that all versions take
+	spare          []*priorVersion             // dropped versions, whose memory is used again
 }
 
-// These constants limit hidden.spare.
 const (
-	maxSpares     = 256
-	maxSpareValue = 4 << 10
+	maxSpares     = 256     // how many dropped versions are kept for reuse
+	maxSpareValue = 4 << 10 // a version with a larger value is not kept for reuse
 )
 
 type hiddenKey struct {
@@ -33,7 +32,7 @@ type hiddenKey struct {
 // priorVersion is a version of a key: an entry, or its absence, before a record changed it.
 type priorVersion struct {
 	hiddenKey
-	replacedBy uint64 // number of that record
+	replacedBy uint64 // number of the record that has changed the key
 	exists     bool
 	entry      Entry
 	newer      *priorVersion // the next version of the same key
@@ -153,7 +152,7 @@ func (h *hiddenWrites) visibleUpTo() uint64 {
 	return h.first.replacedBy - 1
 }
 
-// appendHiddenEntries returns a place for each committed entry of the table t that has hidden writes, if wanted is true for it.
+// appendHiddenEntries appends to found the committed entries of t that have hidden writes, if wanted is true for them.
 // The table itself may have no entry for such a key.
 func (h *hiddenWrites) appendHiddenEntries(found []bucket, t *table, wanted func(bucket, *Entry) bool) []bucket {
 	for _, v := range h.index() {
@@ -184,7 +183,7 @@ func (h *hiddenWrites) extraEntries(t *table) (n int) {
 }
 
 // awaitRoomToHide waits while the hidden versions have used up their memory, and returns the table to write to.
-// They live in the part of Config.MaxBytes that a slave needs for a snapshot, and a master does not.
+// That memory is the part of Config.MaxBytes that a slave keeps free for a snapshot, which a master never receives.
 func (n *Named) awaitRoomToHide(ctx context.Context) (*table, error) {
 	c := n.c
 	for {

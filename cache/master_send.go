@@ -26,7 +26,8 @@ func (f *follower) send(ctx context.Context) error {
 	hold := time.NewTimer(maxBatchDelay)
 	defer hold.Stop()
 	var due, late bool
-	sent, size := deltaCodec{values: map[string][]byte{}}, 0 // size is that of the last frame, which is counted with the lock held
+	deltas := deltaCodec{values: map[string][]byte{}}
+	size := 0 // of the last frame; it is added to the counters in the next round, which holds the lock
 	for ctx.Err() == nil {
 		var out outFrame
 		c.mu.Lock()
@@ -67,7 +68,7 @@ func (f *follower) send(ctx context.Context) error {
 		}
 		c.mu.Unlock()
 		if f.acceptsDeltas && out.kind == frame.Live {
-			if packed := sent.pack(out.body); packed != nil {
+			if packed := deltas.pack(out.body); packed != nil {
 				out.kind, out.body = frame.Repeat, packed
 			}
 		}
@@ -118,7 +119,7 @@ func (f *follower) nextFrame(pingDue, flush bool) (none outFrame) {
 	// While the previous frame is unacknowledged, collect new records into a batch.
 	if f.inSync && f.Acked < f.cursor.n && !pingDue {
 		switch {
-		case len(c.putGroups) > 0 && f.witness: // commits go on without it, so one frame for each ack may be too little
+		case len(c.putGroups) > 0 && f.witness: // commits do not wait for it, so it gets each full batch
 			if r.log.appendedBytes-f.cursor.bytesRead < batchBytes {
 				f.wakeAt = f.cursor.bytesRead + batchBytes
 				return none
@@ -134,7 +135,8 @@ func (f *follower) nextFrame(pingDue, flush bool) (none outFrame) {
 	b, first, count, ok := r.log.read(&f.cursor)
 	if !ok {
 		c.counters.Cuts++
-		c.emit(Event{Type: EventBroken, Peer: f.Instance, Name: f.Name, Addr: f.Addr, Detail: "the slave fell too far behind, and needs a snapshot"})
+		const detail = "the slave fell too far behind, and needs a snapshot"
+		c.emit(Event{Type: EventBroken, Peer: f.Instance, Name: f.Name, Addr: f.Addr, Detail: detail})
 		f.closed = true
 		return none
 	}
@@ -204,7 +206,8 @@ func (f *follower) readAcks(r *frame.Reader) error {
 			}
 			c.mu.Lock()
 			if c.writable && term.Outranks(c.local.lastTerm()) {
-				c.emit(Event{Type: EventDeposed, Epoch: term.Epoch, Peer: term.Instance, Name: f.Name, Detail: "a slave has promised to follow a newer master"})
+				const detail = "a slave has promised to follow a newer master"
+				c.emit(Event{Type: EventDeposed, Epoch: term.Epoch, Peer: term.Instance, Name: f.Name, Detail: detail})
 			}
 			c.mu.Unlock()
 			return nil
@@ -213,14 +216,15 @@ func (f *follower) readAcks(r *frame.Reader) error {
 				return err
 			}
 		default:
-			return fmt.Errorf("%w: the peer that receives the replication log sent a frame of the unexpected kind %d", errMalformed, kind)
+			return fmt.Errorf("%w: the peer that receives the replication log sent a frame of the unexpected kind %d",
+				errMalformed, kind)
 		}
 	}
 }
 
-// handleAck notes that the slave holds all records up to n, and that its votes count for those up to kept. clock is when
-// the slave sent the ack, by its own clock.
-func (f *follower) handleAck(n, clock, kept uint64) {
+// handleAck notes that the slave has all records up to n, and that its votes count for those up to counted. clock is
+// when the slave sent the ack, by its own clock.
+func (f *follower) handleAck(n, clock, counted uint64) {
 	c := f.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -229,7 +233,7 @@ func (f *follower) handleAck(n, clock, kept uint64) {
 	}
 	now := c.uptime()
 	f.Acked, f.ackClock, f.lastAckAt, f.unackedSince = n, clock, now, 0
-	f.noteCounted(kept)
+	f.noteCounted(counted)
 	if n < f.cursor.n {
 		f.unackedSince = now
 	}
@@ -248,9 +252,9 @@ func (f *follower) handleAck(n, clock, kept uint64) {
 // The master throttles puts when a slave lags. Otherwise the in-memory log would drop records that the slave
 // still needs, and the slave would need a snapshot.
 const (
-	throttleCheckRecords = 256                  // records between two lag checks; a large value is checked too
-	maxThrottle          = 2 * time.Millisecond // the longest pause after a put, plus the same time again for each throttleBytes of the value
-	throttleBytes        = 64 << 10
+	throttleCheckRecords = 256                   // the lag is checked after this many records, or a large value
+	maxThrottle          = 2 * time.Millisecond  // the longest pause after a small put
+	throttleBytes        = 64 << 10              // each time this many bytes of a value add maxThrottle to the pause
 	throttleSilence      = 50 * time.Millisecond // a slave that has been silent for longer causes no throttling
 )
 
@@ -263,7 +267,7 @@ func (c *master) throttle(size int) (slowed bool, acked <-chan struct{}) {
 		return false, nil
 	}
 	held := r.last - r.oldest.first + 1
-	held += held * uint64(max(0, r.limit-r.memory)) / uint64(r.limit) // estimates how many records a full ring holds
+	held += held * uint64(max(0, r.limit-r.memory)) / uint64(r.limit) // estimates how many records fit into the log
 	far := false
 	for f := range c.followers {
 		lag := r.last - f.Acked
@@ -280,8 +284,8 @@ func (c *master) throttle(size int) (slowed bool, acked <-chan struct{}) {
 	return slowed, acked
 }
 
-// commitPointDue reports whether a ping is due although the stream is busy. A ping has the digest of the last record,
-// so it can follow only that one.
+// commitPointDue reports whether a busy stream needs a ping, so that the slave learns the commit point. A ping has the
+// digest of the whole log, so it can be sent only when all records have been.
 func (f *follower) commitPointDue() bool {
 	caughtUp := f.inSync && f.cursor.n == f.source.log.last
 	return f.c.cfg.Quorum && caughtUp && f.c.uptime()-f.pingedAt >= commitPointInterval

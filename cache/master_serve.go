@@ -27,10 +27,11 @@ type follower struct {
 	wake          signal       // wakes the sender, which is the goroutine that runs the method send
 
 	// Only the sender uses these fields.
-	header        [frame.HeaderSize + recordsHeaderSize + 32]byte // room for the header of a frame, or a whole ping
-	snapshotBuf   []byte                                          // body of the previous snapshot frame; the next one uses the same memory
-	deadlineSetAt time.Time                                       // when the deadline for writing was last extended
-	pingedAt      time.Duration                                   // when the last ping was sent
+	snapshotBuf   []byte        // body of the previous snapshot frame; the next one uses the same memory
+	deadlineSetAt time.Time     // when the deadline for writing was last extended
+	pingedAt      time.Duration // when the last ping was sent
+
+	header [frame.HeaderSize + recordsHeaderSize + 32]byte // room for the header of a frame, or a whole ping
 
 	// The cache's mutex guards all fields below.
 	Follower // Acked only grows; InStep, Behind, Short, Snapshot and Silent are set in the copies of Cache.Status

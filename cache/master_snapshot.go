@@ -26,18 +26,17 @@ func (f *follower) beginSnapshot(w *welcome, resumes bool) {
 
 // snapshotCursor is the progress of a snapshot that is being sent.
 type snapshotCursor struct {
-	begun      bool
-	orphans    []*orphan // entries of deposed masters that are still to be sent, including dropped ones
+	begun      bool      // the first frame was made
+	orphans    []*orphan // orphans that are still to be sent, including dropped ones
 	table      int       // index in replica.byIndex of the table that is being sent
 	slot       uint32    // slot of the next entry to send, in descending order; 0: the table is finished
 	lastWasLog bool      // the last frame was from the log, so the next one is from the snapshot
 	resumes    bool      // the receiver first lists the entries that it already has
-	skip       skipList
+	skip       skipList  // the entries that the receiver has listed
 }
 
-// nextSnapshotFrame builds the next frame of a snapshot. Unreplicated writes of former masters (orphans) come
-// first, and then the entries of each named cache. Changes made during the snapshot reach the receiver
-// through the replication log.
+// nextSnapshotFrame builds the next frame of a snapshot. The orphans come first, and then the entries of each named
+// cache. Changes made during the snapshot reach the receiver through the replication log.
 func (f *follower) nextSnapshotFrame() outFrame {
 	c, r, w := f.c, f.source, f.snapshot
 	b, isComparison := f.snapshotBuf[:0], f.kind == connComparison
@@ -56,7 +55,7 @@ func (f *follower) nextSnapshotFrame() outFrame {
 			w.orphans = append(w.orphans, o)
 			c.yieldLock(uint32(len(w.orphans)))
 		}
-		if f.kind == connDisk { // the file on disk also gets entries of deposed masters that are not in the log yet
+		if f.kind == connDisk { // the file on disk also gets orphans that are not in the log yet
 			w.orphans = slices.AppendSeq(w.orphans, maps.Values(c.pending))
 		}
 	}
@@ -68,7 +67,8 @@ func (f *follower) nextSnapshotFrame() outFrame {
 			if known != nil && known.n >= o.n { // the log may have brought a newer version of this entry
 				o, n = known, known.loggedAt
 			}
-			if t := r.tableNamed(o.table); t != nil && t.declared && (!o.dropped || known != nil && w.resumes) && !put(n, o.record(t.cacheIndex)) {
+			wanted := !o.dropped || known != nil && w.resumes // release 276abd0 cannot read a dropped orphan
+			if t := r.tableNamed(o.table); t != nil && t.declared && wanted && !put(n, o.record(t.cacheIndex)) {
 				break
 			}
 			w.orphans = w.orphans[1:]
@@ -83,7 +83,7 @@ func (f *follower) nextSnapshotFrame() outFrame {
 			continue
 		}
 		if e := r.byIndex[w.table].slots.at(w.slot).e; e != nil && e.n != 0 && !w.skip.has(e, isComparison) {
-			rec := record{op: OpPut, cache: uint8(w.table), flags: boolByte(e.inFlight) * flagInFlight, created: e.created, key: bytesOf(e.key()), value: e.value()}
+			rec := e.putRecord(uint8(w.table))
 			if !put(e.n, &rec) {
 				break
 			}

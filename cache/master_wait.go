@@ -142,13 +142,13 @@ func (c *master) holdAndUnlock(ctx context.Context, n uint64, alone bool) error 
 	}
 	h := &commitGroup{lastRecord: n, waiters: 1, mayBeAlone: alone, done: make(chan struct{})}
 	possible := c.holdError(h) == nil
-	if possible && c.isCommitted(n, forHold) { // a caller that need not wait must not end the batching
+	if possible && c.isCommitted(n, forHold) { // returns early, so that the size of the batches is not affected
 		c.mu.Unlock()
 		close(h.done)
 		return c.awaitAcks(ctx, h, nil)
 	}
 	c.holds = append(c.holds, h)
-	if !possible || !c.expectsAcks() { // looking at all holds for each new one would make a batch quadratic
+	if !possible || !c.expectsAcks() { // otherwise skipped, because it looks at all holds
 		if c.releaseCommitted(); len(c.holds) == 1 {
 			c.wakeSlaveWatcher.notify()
 		}
@@ -158,14 +158,15 @@ func (c *master) holdAndUnlock(ctx context.Context, n uint64, alone bool) error 
 	return c.awaitAcks(ctx, h, nil)
 }
 
-// expectsAcks reports whether an ack or a sync will end a new hold, and watchSlaves already looks for silent slaves.
+// expectsAcks reports whether a new hold needs no further step. That is so if the slaves keep up, because their next
+// ack will end it, and watchSlaves will notice if they fall silent.
 func (c *master) expectsAcks() bool {
 	watched := c.synchronous && c.slavesInSync > 0
 	return watched && c.cfg.Quorum && !c.quorum.lagging
 }
 
-// endHolds ends the holds whose records are committed, and those that have no prospect of it. It returns how many
-// have ended; neighbours with the same record count as one.
+// endHolds ends the holds whose records are committed, and those that cannot succeed. It returns how many have ended.
+// Consecutive holds for the same record count as one.
 func (c *master) endHolds() (ended int) {
 	var last *commitGroup // holdError reads the clock, and is the same for all holds of one kind
 	c.holds = slices.DeleteFunc(c.holds, func(h *commitGroup) bool {

@@ -2,7 +2,7 @@ package cache
 
 import "strings"
 
-// putInternal logs and stores a value that the master writes of its own accord, whatever the limits.
+// putInternal logs and stores a value that the master writes by itself, and not for a caller. It ignores all limits.
 func (c *master) putInternal(t *table, key string, value []byte, created int64, inFlight bool) {
 	r := record{op: OpPut, cache: t.cacheIndex, created: created, key: bytesOf(key), value: value}
 	if inFlight {
@@ -16,7 +16,8 @@ func (c *master) putInternal(t *table, key string, value []byte, created int64, 
 // of the log record, or 0 if the removal is not replicated.
 func (c *master) removeAndLog(t *table, e *entry, op Op) uint64 {
 	number := c.logRemoval(t, e.key(), op)
-	if number != 0 && c.hidden.first != nil && c.hidesWrites(t) { // the write that has caused an eviction may yet be undone
+	// An eviction is hidden too, because the write that has caused it may yet be undone.
+	if number != 0 && c.hidden.first != nil && c.hidesWrites(t) {
 		c.hide(t, strings.Clone(e.key()), e, number, c.now())
 	}
 	t.remove(e)

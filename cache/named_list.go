@@ -166,10 +166,10 @@ func (n *Named) List(after string, limit int, keep func(*Entry) bool) []Entry {
 	return all
 }
 
-// Orphans returns the entries that only a deposed master had, the oldest first.
+// Orphans returns the orphans of this cache, the oldest first. See [Entry].Orphan.
 func (n *Named) Orphans() []Entry { return n.OrphansOf("") }
 
-// OrphansOf returns the orphans of one key (entries that only a deposed master had), or all if key is empty.
+// OrphansOf returns the orphans of one key, or all if key is empty.
 func (n *Named) OrphansOf(key string) []Entry {
 	c := n.c
 	c.mu.Lock()

@@ -18,7 +18,7 @@ type Maps struct {
 // IsInternal reports whether this is the cache that Maps.Internal names.
 func (n *Named) IsInternal() bool { return n.c.cfg.Maps != nil && n.c.cfg.Maps.Internal == n.name }
 
-// messageShareDivisor is the part of the room for entries that Maps.Reserve keeps free.
+// With Maps.Reserve, the memory for entries divided by messageShareDivisor stays free for messages.
 const messageShareDivisor = 8
 
 // ErrMapFull says that an entry does not fit into a map, see [Maps]. It wraps [ErrFull].
@@ -80,7 +80,7 @@ func (n *Named) Replaces(key string, value []byte) bool {
 // still report the eviction or removal of a key that the view does not have.
 func (n *Named) Map() *Named { return &Named{c: n.c, name: n.name, isMap: true} }
 
-// hidesMessage reports whether this view leaves out a key with that value.
+// hidesMessage reports whether the value is a message that this view of a map leaves out.
 func (n *Named) hidesMessage(key string, value []byte) bool {
 	maps := n.c.cfg.Maps
 	return n.isMap && maps != nil && n.name == DefaultName && maps.isMessage(key, value)

@@ -108,7 +108,7 @@ func (n *Named) WatchFrom(ctx context.Context, at Pos, do func([]Change)) error 
 func appendChanges(changes []Change, b []byte, n uint64, names []string) []Change {
 	rest := bytes.Clone(b)
 	for rec := (record{}); len(rest) > 0; n++ {
-		rest, _ = rec.parse(rest) // cannot fail, because the ring has only valid records
+		rest, _ = rec.parse(rest) // cannot fail, because the log in memory has only valid records
 		var value []byte
 		switch rec.op {
 		case opDeclare:
@@ -119,7 +119,10 @@ func appendChanges(changes []Change, b []byte, n uint64, names []string) []Chang
 			value = rec.value[orphanHeadSize:]
 		}
 		if rec.op <= OpOrphan { // the key shares the memory of the copied records, which nobody changes
-			changes = append(changes, Change{Cache: names[rec.cache], N: n, Op: rec.op, Key: rec.keyString(), Value: slices.Clip(value), InFlight: rec.flags&flagInFlight != 0})
+			changes = append(changes, Change{
+				Cache: names[rec.cache], N: n, Op: rec.op, Key: rec.keyString(), Value: slices.Clip(value),
+				InFlight: rec.flags&flagInFlight != 0,
+			})
 		}
 	}
 	return changes

@@ -86,8 +86,8 @@ func (p *put) checkSize() error {
 		return ErrNoKey
 	}
 	if len(p.key) > MaxKey || len(p.value) > MaxValue {
-		return fmt.Errorf("%w: the limits are %d bytes for a key and %d for a value, but the key has %d and the value %d",
-			ErrTooLarge, MaxKey, MaxValue, len(p.key), len(p.value))
+		return fmt.Errorf("%w: the limits are %d bytes for a key and %d for a value, "+
+			"but the key has %d and the value %d", ErrTooLarge, MaxKey, MaxValue, len(p.key), len(p.value))
 	}
 	return nil
 }

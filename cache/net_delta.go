@@ -50,7 +50,8 @@ func (p *deltaCodec) remember(r *record) {
 // the caller should send the records unchanged.
 func (p *deltaCodec) pack(records []byte) (packed []byte) {
 	var r record
-	for rest := records; p.size == 0 && !isLargeInFlight(&r); rest, _ = r.parse(rest) { // the log has only valid records
+	// Parsing cannot fail here, because the log has only valid records.
+	for rest := records; p.size == 0 && !isLargeInFlight(&r); rest, _ = r.parse(rest) {
 		if len(rest) == 0 {
 			return nil
 		}
@@ -61,12 +62,13 @@ func (p *deltaCodec) pack(records []byte) (packed []byte) {
 		p.remember(&r)
 		if v := r.value; old != nil && len(v) >= minDeltaValue {
 			if from := bytes.Index(old[:minDeltaValue], v[deltaHeadSize:2*deltaHeadSize]); from >= 0 {
+				head, tail := v[:deltaHeadSize], v[deltaHeadSize:]
 				n := 0 // how many bytes are the same, in steps of deltaHeadSize
-				for deltaHeadSize+n+deltaHeadSize <= len(v) && bytes.HasPrefix(old[from+n:], v[deltaHeadSize+n:][:deltaHeadSize]) {
+				for n+deltaHeadSize <= len(tail) && bytes.HasPrefix(old[from+n:], tail[n:][:deltaHeadSize]) {
 					n += deltaHeadSize
 				}
 				r.flags |= flagRepeats
-				r.value = slices.Concat(v[:deltaHeadSize], binary.BigEndian.AppendUint64(nil, uint64(from)<<32|uint64(n)), v[deltaHeadSize+n:])
+				r.value = slices.Concat(head, binary.BigEndian.AppendUint64(nil, uint64(from)<<32|uint64(n)), tail[n:])
 			}
 		}
 		packed = r.append(packed)
@@ -85,11 +87,13 @@ func (p *deltaCodec) unpack(body []byte) (whole []byte, err error) {
 			if len(v) < deltaHeadSize+8 {
 				return nil, errMalformed
 			}
-			from, n := uint64(binary.BigEndian.Uint32(v[deltaHeadSize:])), uint64(binary.BigEndian.Uint32(v[deltaHeadSize+4:]))
+			from := uint64(binary.BigEndian.Uint32(v[deltaHeadSize:]))
+			n := uint64(binary.BigEndian.Uint32(v[deltaHeadSize+4:]))
 			if from+n > uint64(len(old)) || len(whole)+len(v)+int(n) > maxFrame+8 {
 				return nil, errMalformed
 			}
-			r.flags, r.value = r.flags&^flagRepeats, slices.Concat(v[:deltaHeadSize], old[from:from+n], v[deltaHeadSize+8:])
+			r.flags &^= flagRepeats
+			r.value = slices.Concat(v[:deltaHeadSize], old[from:from+n], v[deltaHeadSize+8:])
 		}
 		p.remember(&r)
 		whole = r.append(whole)

@@ -56,7 +56,8 @@ func TestRepeatsKeepTheRecords(t *testing.T) {
 		for range 1 + r.IntN(3) {
 			key := fmt.Sprint(r.IntN(200))
 			if bodies[key] == nil || r.IntN(10) == 0 {
-				bodies[key] = pool[r.IntN(1000):][:[]int{10, minDeltaValue - 1, minDeltaValue, 5000, 250_000}[r.IntN(5)]]
+				sizes := []int{10, minDeltaValue - 1, minDeltaValue, 5000, 250_000}
+				bodies[key] = pool[r.IntN(1000):][:sizes[r.IntN(5)]]
 			}
 			one := record{op: OpUpdate, key: []byte(key), flags: boolByte(r.IntN(8) > 0), value: slices.Concat(noise(r, r.IntN(2)*r.IntN(1500)), bodies[key], noise(r, r.IntN(2)*50))}
 			if r.IntN(5) == 0 {
@@ -70,8 +71,10 @@ func TestRepeatsKeepTheRecords(t *testing.T) {
 		}
 		header := make([]byte, recordsHeaderSize)
 		whole, err := received.unpack(append(header, packed...))
-		if err != nil || !bytes.Equal(whole[recordsHeaderSize:], records) || sent.size != received.size || sent.size > maxDeltaMemory {
-			t.Fatalf("%v; %d bytes of %d arrived; the ends remember %d and %d bytes", err, len(whole)-recordsHeaderSize, len(records), sent.size, received.size)
+		if err != nil || !bytes.Equal(whole[recordsHeaderSize:], records) || sent.size != received.size ||
+			sent.size > maxDeltaMemory {
+			t.Fatalf("%v; %d bytes of %d arrived; the ends remember %d and %d bytes", err,
+				len(whole)-recordsHeaderSize, len(records), sent.size, received.size)
 		}
 		logged, wire, fullest = logged+len(records), wire+len(packed), max(fullest, sent.size)
 	}
@@ -82,7 +85,8 @@ func TestRepeatsKeepTheRecords(t *testing.T) {
 
 // A frame that refers to bytes that the stream has not carried is refused, and none grows beyond the limit.
 func FuzzRepeat(f *testing.F) {
-	first := record{op: OpPut, flags: flagInFlight, key: []byte("k"), value: noise(rand.New(rand.NewPCG(3, 3)), minDeltaValue)}
+	first := record{op: OpPut, flags: flagInFlight, key: []byte("k"),
+		value: noise(rand.New(rand.NewPCG(3, 3)), minDeltaValue)}
 	sent := deltaCodec{values: map[string][]byte{}}
 	header := make([]byte, recordsHeaderSize)
 	opening := slices.Concat(header, sent.pack(first.append(nil)))
@@ -96,7 +100,8 @@ func FuzzRepeat(f *testing.F) {
 		if _, err := received.unpack(opening); err != nil {
 			t.Fatal(err)
 		}
-		if whole, err := received.unpack(body); err == nil && len(whole) > maxFrame+len(body) || received.size > maxDeltaMemory {
+		if whole, err := received.unpack(body); err == nil && len(whole) > maxFrame+len(body) ||
+			received.size > maxDeltaMemory {
 			t.Errorf("%d bytes became %d, and %d are remembered", len(body), len(whole), received.size)
 		}
 	})

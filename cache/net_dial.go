@@ -21,14 +21,16 @@ type session struct {
 	frames     *frame.Reader
 	addr       netip.AddrPort
 	hello      hello
-	lastUsedAt time.Time // when the hello was sent
+	lastUsedAt time.Time // when the hello was sent, or the last call was answered
 	welcome    welcome
-	roundTrip  time.Duration // round-trip time
+	roundTrip  time.Duration
 }
 
 // dial connects to a peer and performs the handshake. The timeout applies to each phase of the handshake. If
 // the peer is dead and its helper process answers in its place, the error is a secure.DeadError.
-func (c *Cache) dial(ctx context.Context, addr netip.AddrPort, m mode, term Reign, wait time.Duration) (*session, error) {
+func (c *Cache) dial(
+	ctx context.Context, addr netip.AddrPort, m mode, term Reign, wait time.Duration,
+) (*session, error) {
 	began := time.Now()
 	raw, err := c.connect(ctx, addr)
 	connected := time.Since(began)
@@ -41,7 +43,8 @@ func (c *Cache) dial(ctx context.Context, addr netip.AddrPort, m mode, term Reig
 		c.guard.Drop(s.conn)
 		return nil, fmt.Errorf("%v: %w", addr, err)
 	}
-	s.roundTrip = max(1, min(connected, time.Since(s.lastUsedAt))) // connecting takes a round trip too, and the kernel answers it even if the other process is busy
+	// Connecting takes a round trip too, and the kernel answers that even if the other process is busy.
+	s.roundTrip = max(1, min(connected, time.Since(s.lastUsedAt)))
 	return s, nil
 }
 
@@ -103,8 +106,8 @@ func (c *Cache) connect(ctx context.Context, addr netip.AddrPort) (net.Conn, err
 }
 
 // Ask sends a request to all known peers. Each peer replies with the result of its Config.Answer callback.
-// The replies arrive in any order, and the channel is closed after the last one. Peers that run an older
-// release do not reply.
+// The replies arrive in any order, and the channel is closed after the last one. Peers that run a release before
+// 0.1.0 do not reply.
 func (c *Cache) Ask(ctx context.Context) <-chan []byte {
 	members := c.gossip.Members()
 	answers := make(chan []byte, len(members))

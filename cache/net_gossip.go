@@ -60,8 +60,8 @@ func (c *Cache) SetAbout(text string) { c.gossip.SetAbout(text) }
 // key, anybody on the network can forge this text.
 func (c *Cache) About(id InstanceID) string { return c.gossip.About(id) }
 
-// gossipRole returns what this instance advertises by gossip. A master sends its own term, and a slave sends the term of
-// the master that it follows. With Config.TellPromise, a slave sends the newest term that it has accepted instead.
+// gossipRole returns what this instance advertises by gossip. A master sends its own term, and a slave sends the term
+// of the master that it follows. With Config.TellPromise, a slave sends the newest term that it has accepted instead.
 func (c *Cache) gossipRole() (master bool, term gossip.Term) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -373,7 +373,8 @@ func TestSlowReader(t *testing.T) {
 			if _, now := rest(); now > heap+32<<20 {
 				t.Errorf("the heap grew by %d KiB while it reads nothing", (now-heap)>>10)
 			}
-			for end := time.Now().Add(2 * writeTimeout); len(v.Status().Followers) > 0; time.Sleep(10 * time.Millisecond) {
+			end := time.Now().Add(2 * writeTimeout)
+			for ; len(v.Status().Followers) > 0; time.Sleep(10 * time.Millisecond) {
 				if time.Now().After(end) {
 					t.Fatal("it is never dropped")
 				}

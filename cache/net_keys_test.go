@@ -16,7 +16,8 @@ func TestRotation(t *testing.T) {
 	for _, step := range []struct {
 		of   *instance
 		keys [][32]byte
-	}{{a, [][32]byte{keyA, keyB}}, {b, [][32]byte{keyA, keyB}}, {a, [][32]byte{keyB, keyA}}, {b, [][32]byte{keyB, keyA}}} {
+	}{{a, [][32]byte{keyA, keyB}}, {b, [][32]byte{keyA, keyB}}, {a, [][32]byte{keyB, keyA}},
+		{b, [][32]byte{keyB, keyA}}} {
 		if err := step.of.SetKeys(step.keys); err != nil {
 			t.Fatal(err)
 		}

@@ -88,7 +88,7 @@ type rejectLog struct {
 
 	mu     *sync.Mutex            // the cache's mutex, which guards the fields below and the counters
 	since  time.Time              // start of the present minute
-	logged map[rejectKey]struct{} // causes and addresses that were logged in the present minute, and are not logged again
+	logged map[rejectKey]struct{} // causes and addresses that were logged in the present minute
 }
 
 type rejectReason struct {
@@ -123,7 +123,8 @@ func newRejectLog(log zerolog.Logger, mu *sync.Mutex, n *Counters) *rejectLog {
 		{errBusy, &n.RefusedBusy, "Refused a slave: this instance has as many as it can serve"},
 		{errMalformed, &n.RefusedMalformed, "Refused what is not a stream of this protocol"},
 		{frame.ErrChecksum, &n.RefusedMalformed, "Refused a stream that is damaged"},
-		{errVersion, &n.RefusedMalformed, "Refused a stream of an unknown version; do all instances run the same release?"},
+		{errVersion, &n.RefusedMalformed,
+			"Refused a stream of an unknown version; do all instances run the same release?"},
 	}}
 }
 

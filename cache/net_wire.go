@@ -31,8 +31,8 @@ const (
 // mode says what the instance that opens a stream requests.
 type mode uint8
 
-// The first release of interlok-ha lacks modeCompare and modeAsk. A hello with one of them carries a higher
-// protocol version, so that such a peer refuses the stream.
+// Release 276abd0 has only modeFollow and modePull. A hello with another mode carries a higher protocol version, so
+// that such a peer refuses the stream.
 const (
 	modeFollow  mode = 1 // the log, for as long as its sender is the master
 	modePull    mode = 2 // the log up to now, and a promise to accept no more records from older masters
@@ -43,16 +43,18 @@ const (
 
 // Errors with which a stream can end.
 var (
-	errMalformed = frame.ErrMalformed
-	errCluster   = errors.New("cache: the peer belongs to another cluster")
-	errVersion   = errors.New("cache: the peer uses another version of the protocol")
-	errNoMaster  = errors.New("cache: the peer is not the master")
-	errBusy      = errors.New("cache: the peer has too many connections")
-	errSelf      = errors.New("cache: the instance has connected to itself")
+	errCluster  = errors.New("cache: the peer belongs to another cluster")
+	errVersion  = errors.New("cache: the peer uses another version of the protocol")
+	errNoMaster = errors.New("cache: the peer is not the master")
+	errBusy     = errors.New("cache: the peer has too many connections")
+	errSelf     = errors.New("cache: the instance has connected to itself")
 )
 
 // refusals maps the code in a frame.Refuse to an error. An unknown code is treated as errMalformed.
-var refusals = []error{errors.New("cache: the peer gives no reason for the refusal"), errCluster, errVersion, errNoMaster, errBusy, errSelf, errMalformed}
+var refusals = []error{
+	errors.New("cache: the peer gives no reason for the refusal"),
+	errCluster, errVersion, errNoMaster, errBusy, errSelf, errMalformed,
+}
 
 func refusalCode(err error) byte {
 	return byte(slices.IndexFunc(refusals, func(r error) bool { return errors.Is(err, r) }))
@@ -103,8 +105,8 @@ func (c *codec) text(s *string) {
 
 func (c *codec) span(s *termSpan) { c.fixed(&s.term, &s.from) }
 
-// optionalMarker is the codec for a marker byte that says whether optional fields follow. The first release of
-// interlok-ha sends neither the marker nor those fields.
+// optionalMarker encodes or decodes a byte that says whether optional fields follow. Release 276abd0 sends neither the
+// marker nor those fields.
 func (c *codec) optionalMarker(follow *bool) {
 	if c.encoding && !*follow || !c.encoding && (len(c.b) == 0 || c.b[0] != 1) {
 		return
@@ -112,6 +114,7 @@ func (c *codec) optionalMarker(follow *bool) {
 	c.fixed(follow)
 }
 
+// validate returns errMalformed if decoding has failed, or if the decoded terms are out of order.
 func (c *codec) validate(h []termSpan) error {
 	if c.failed || !slices.IsSortedFunc(h, func(a, b termSpan) int { return cmp.Compare(a.from, b.from) }) {
 		return errMalformed
@@ -131,7 +134,7 @@ func codeList[T any](c *codec, all *[]T, each func(*T)) {
 	}
 }
 
-// maxWireHistory is how many terms a hello may list. The first release of interlok-ha rejects a longer list.
+// maxWireHistory is how many terms a hello may list. Release 276abd0 rejects a longer list.
 const maxWireHistory = 128
 
 // clusterTag identifies a cluster in the first bytes of gossip, beacons and streams.
@@ -151,9 +154,9 @@ type hello struct {
 	last          uint64 // number of the last record that the sender has
 	needsSnapshot bool   // the sender needs a snapshot, because its own copy is not usable
 	history       []termSpan
-	resumes       bool  // the sender can list the entries that a snapshot need not contain; the first release cannot
-	noCopy        bool  // the sender wants no entries; masters of earlier releases send them nevertheless
-	memoryLimit   int64 // the sender's memory limit for all entries, in bytes; 0: not known, or the master can ignore it
+	resumes       bool  // the sender can list the entries that a snapshot need not contain; false in 276abd0
+	noCopy        bool  // the sender wants no entries; masters up to 0.1.0 send them nevertheless
+	memoryLimit   int64 // bytes that the sender has for all entries; 0: not known, or the master can ignore it
 	acceptsDeltas bool  // the sender can read frame.Repeat; true for each hello that has the two fields above
 
 	greeting string // Config.Greeting of the sender; set for modeFollow only
@@ -244,7 +247,8 @@ const (
 	maxGreeting = 1 << 10
 )
 
-// greeting is the codec for the optional end of a hello or welcome, which earlier releases skip (PROTOCOL.md §10.2).
+// greeting encodes or decodes the optional end of a hello or welcome, which releases up to 0.1.0 skip (PROTOCOL.md
+// §10.2).
 //
 //	| greetingTag 1 | length 2 | text |
 func (c *codec) greeting(text *string) {
@@ -274,7 +278,7 @@ type recordsHeader struct {
 	count        uint64
 	now          int64  // the sender's time in ms, to which the receiver sets its clock for the log
 	last         uint64 // number of the last record in the sender's log
-	confirmedAck uint64 // when the slave sent its last ack, by the slave's clock
+	confirmedAck uint64 // when the slave sent its last ack, by the slave's clock; 0: it is not in sync
 }
 
 const recordsHeaderSize = 48
@@ -292,11 +296,4 @@ func parseRecordsHeader(b []byte) (l recordsHeader, rest []byte, err error) {
 	u := func(i int) uint64 { return binary.BigEndian.Uint64(b[8*i:]) }
 	l = recordsHeader{epoch: u(0), first: u(1), count: u(2), now: int64(u(3)), last: u(4), confirmedAck: u(5)}
 	return l, b[recordsHeaderSize:], nil
-}
-
-func boolByte(b bool) byte {
-	if b {
-		return 1
-	}
-	return 0
 }

@@ -23,7 +23,8 @@ func TestHelloAndWelcomeKeepTheirFields(t *testing.T) {
 		t.Errorf("%+v, %v, want %+v", h2, err, h)
 	}
 	w := welcome{
-		instance: InstanceID{7}, name: "n", term: Reign{9, InstanceID{8}}, last: 9, snapshot: true, base: 8, fork: 7, entries: 6, now: 5,
+		instance: InstanceID{7}, name: "n", term: Reign{9, InstanceID{8}}, last: 9, snapshot: true, base: 8, fork: 7,
+		entries: 6, now: 5,
 		history: history, caches: []cacheDeclaration{{"A", true}, {"B", false}}, inSync: []InstanceID{{1}, {2}},
 	}
 	var w2 welcome
@@ -32,7 +33,8 @@ func TestHelloAndWelcomeKeepTheirFields(t *testing.T) {
 	}
 	h.resumes, w.resumes = true, true
 	for range maxWireHistory { // more terms than the first release takes
-		w.history = append(w.history, termSpan{Reign{uint64(len(w.history)), InstanceID{3}}, uint64(100 * len(w.history))})
+		w.history = append(w.history, termSpan{Reign{uint64(len(w.history)), InstanceID{3}},
+			uint64(100 * len(w.history))})
 	}
 	if err := h2.unmarshal(h.marshal()); err != nil || !reflect.DeepEqual(h, h2) {
 		t.Errorf("%+v, %v, want %+v", h2, err, h)
@@ -110,13 +112,15 @@ func FuzzMaster(f *testing.F) {
 		_ = h.unmarshal(body)
 		var w welcome
 		_ = w.unmarshal(body)
-		cfg := Config{Cluster: "c", Name: "n", Caches: []Spec{{Name: DefaultName, Eternal: true}}, RingBytes: 1 << 20, MaxBytes: minBytes, Now: func() time.Duration { return 0 }}
+		cfg := Config{Cluster: "c", Name: "n", Caches: []Spec{{Name: DefaultName, Eternal: true}}, RingBytes: 1 << 20,
+			MaxBytes: minBytes, Now: func() time.Duration { return 0 }}
 		c := newCache(cfg)
 		twice := bytes.Repeat(frame.New(frame.Kind(kind), body), 2)
 		conn := secure.NewConn(&script{in: bytes.NewReader(twice)}, false)
 		c.stream = stream{state: stateCurrent, mode: modeFollow, conn: conn}
 		if snapshot {
-			if err := c.applyWelcome(&welcome{snapshot: true, caches: []cacheDeclaration{{DefaultName, false}}}, newReplica(&c.cfg), nil); err != nil {
+			if err := c.applyWelcome(&welcome{snapshot: true, caches: []cacheDeclaration{{DefaultName, false}}},
+				newReplica(&c.cfg), nil); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -143,12 +147,15 @@ func TestHelloAndWelcomeBytes(t *testing.T) {
 	}
 	h.noCopy, h.memoryLimit, h.acceptsDeltas = true, 1<<20, true
 	var back hello
-	if err := back.unmarshal(h.marshal()); err != nil || !back.noCopy || !back.acceptsDeltas || back.memoryLimit != h.memoryLimit {
+	if err := back.unmarshal(h.marshal()); err != nil || !back.noCopy || !back.acceptsDeltas ||
+		back.memoryLimit != h.memoryLimit {
 		t.Errorf("hello %+v, %v, want %+v", back, err, h)
 	}
 	w := welcome{
-		instance: InstanceID{7}, name: "n", term: Reign{9, InstanceID{8}}, last: 9, snapshot: true, base: 8, fork: 7, entries: 6, now: 5,
-		history: history, caches: []cacheDeclaration{{"A", true}, {"B", false}}, inSync: []InstanceID{{1}, {2}}, resumes: true,
+		instance: InstanceID{7}, name: "n", term: Reign{9, InstanceID{8}}, last: 9, snapshot: true, base: 8, fork: 7,
+		entries: 6, now: 5,
+		history: history, caches: []cacheDeclaration{{"A", true}, {"B", false}}, inSync: []InstanceID{{1}, {2}},
+		resumes: true,
 	}
 	if want := gossipHex(t, `07000000000000000000000000000000 016e 0000000000000009 08000000000000000000000000000000 0000000000000009 01
 		0000000000000008 0000000000000007 0000000000000006 0000000000000005 `+spans+` 02 0141 01 0142 00

@@ -40,7 +40,7 @@ var ErrNotInSync = errors.New("cache: this copy is not in sync")
 // backupCommitTimeout is how long a backup waits for the commit of its position. It allows for several slow syncs.
 const backupCommitTimeout = 20 * time.Second
 
-// Backup writes all caches to w as they are at one position of the log, without the diverged entries. With
+// Backup writes all caches to w as they are at one position of the log, without the orphans. With
 // Config.Quorum that position is committed. Writes go on meanwhile. Unless this instance is master or a slave in sync,
 // Backup writes nothing and returns [ErrNotInSync].
 func (c *Cache) Backup(ctx context.Context, w io.Writer, generation uint64) error {
@@ -48,15 +48,15 @@ func (c *Cache) Backup(ctx context.Context, w io.Writer, generation uint64) erro
 		return ErrNotInSync
 	}
 	c.mu.Lock()
-	im := c.openView()
+	view := c.openView()
 	c.mu.Unlock()
-	defer im.close()
-	h := BackupHeader{Generation: generation, Pos: Pos{Epoch: im.term.Epoch, N: im.last}}
+	defer view.close()
+	h := BackupHeader{Generation: generation, Pos: Pos{Epoch: view.term.Epoch, N: view.last}}
 	h.UnixMilli = time.Now().UnixMilli()
-	if err := im.awaitCommit(ctx); err != nil {
+	if err := view.awaitCommit(ctx); err != nil {
 		return err
 	}
-	return im.writeBackup(w, h)
+	return view.writeBackup(w, h)
 }
 
 // hasCurrentCopy reports whether this instance is a master with a valid lease, or a slave in sync.
@@ -68,13 +68,14 @@ func (c *Cache) hasCurrentCopy() bool {
 
 // awaitCommit waits until the position of the view is committed. It polls, because a slave learns the commit point
 // only from pings.
-func (im *pointInTimeView) awaitCommit(ctx context.Context) error {
+func (view *pointInTimeView) awaitCommit(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, backupCommitTimeout)
 	defer cancel()
-	for c := im.c; c.cfg.Quorum; timing.Sleep(ctx, nil, 10*time.Millisecond) {
-		_ = c.Held(ctx, Pos{Epoch: im.term.Epoch, N: im.last}) // a master borrows votes only for a caller that waits
+	for c := view.c; c.cfg.Quorum; timing.Sleep(ctx, nil, 10*time.Millisecond) {
+		// A master borrows votes only while a caller waits.
+		_ = c.Held(ctx, Pos{Epoch: view.term.Epoch, N: view.last})
 		c.mu.Lock()
-		committed := c.local.committed >= im.last && c.local.termAt(im.last) == im.term
+		committed := c.local.committed >= view.last && c.local.termAt(view.last) == view.term
 		c.mu.Unlock()
 		if committed {
 			break
@@ -86,10 +87,10 @@ func (im *pointInTimeView) awaitCommit(ctx context.Context) error {
 	return nil
 }
 
-func (im *pointInTimeView) writeBackup(w io.Writer, h BackupHeader) error {
-	names := welcome{snapshot: true, now: im.now}
-	for i := range im.tables {
-		t := &im.tables[i]
+func (view *pointInTimeView) writeBackup(w io.Writer, h BackupHeader) error {
+	names := welcome{snapshot: true, now: view.now}
+	for i := range view.tables {
+		t := &view.tables[i]
 		names.caches = append(names.caches, t.cacheDeclaration)
 		t.entries = slices.DeleteFunc(t.entries, func(e *entry) bool { return e.n == 0 }) // they are not replicated
 		for _, e := range t.entries {
@@ -108,10 +109,9 @@ func (im *pointInTimeView) writeBackup(w io.Writer, h BackupHeader) error {
 	}
 	send(frame.Welcome, names.marshal())
 	var b []byte
-	for i, t := range im.tables {
+	for i, t := range view.tables {
 		for e := range t.drain {
-			rec := record{op: OpPut, cache: uint8(i), created: e.created, key: bytesOf(e.key()), value: e.value()}
-			rec.flags = boolByte(e.inFlight) * flagInFlight
+			rec := e.putRecord(uint8(i))
 			if len(b) > 0 && len(b)+8+rec.size() > segmentSize {
 				send(frame.Snapshot, b)
 				b = b[:0]
@@ -140,9 +140,9 @@ func writeFrame(w io.Writer, kind frame.Kind, body []byte) error {
 	return err
 }
 
-// pointInTimeView is the content of all caches at one position of the log. It shares the entries with the tables, which do not
-// write to an entry in place while an image is open. So it costs a pointer for each entry, and keeps those alive that
-// are replaced before it has passed them.
+// pointInTimeView is the content of all caches at one position of the log. It shares the entries with the tables, which
+// do not overwrite an entry in place while a view is open. So a view costs a pointer for each entry, and keeps replaced
+// entries in memory until it has read them.
 type pointInTimeView struct {
 	c      *Cache
 	term   Reign
@@ -157,9 +157,9 @@ type tableView struct {
 	entries []*entry
 }
 
-// openView returns an image of this copy, which the caller has to close. The caller holds the mutex.
+// openView returns a view of this copy, which the caller has to close. The caller holds the mutex.
 func (c *Cache) openView() *pointInTimeView {
-	im := &pointInTimeView{c: c, term: c.local.lastTerm(), last: c.local.log.last, now: c.now()}
+	view := &pointInTimeView{c: c, term: c.local.lastTerm(), last: c.local.log.last, now: c.now()}
 	for _, t := range c.local.byIndex {
 		t.openViews++
 		entries := make([]*entry, 0, t.len())
@@ -168,21 +168,22 @@ func (c *Cache) openView() *pointInTimeView {
 				entries = append(entries, e)
 			}
 		}
-		im.tables = append(im.tables, tableView{cacheDeclaration{t.spec.Name, t.partial}, t, entries})
+		view.tables = append(view.tables, tableView{cacheDeclaration{t.spec.Name, t.partial}, t, entries})
 	}
-	return im
+	return view
 }
 
-func (im *pointInTimeView) close() {
-	im.c.mu.Lock()
-	defer im.c.mu.Unlock()
-	for _, t := range im.tables {
+func (view *pointInTimeView) close() {
+	view.c.mu.Lock()
+	defer view.c.mu.Unlock()
+	for _, t := range view.tables {
 		t.table.openViews--
 	}
 }
 
-// drain yields each entry once, and releases it. Finished entries come oldest first, so that their receiver evicts
-// them in that order. Parts come before the other entries in flight, which an importing master resumes at once.
+// drain yields each entry once, and drops the reference to it. Finished entries come oldest first, so that their
+// receiver evicts them in that order. Entries with PartPrefix come before the other entries in flight, because an
+// importing master resumes those at once and then needs their parts.
 func (t tableView) drain(yield func(*entry) bool) {
 	rank := func(e *entry) uint8 { return boolByte(e.inFlight) + boolByte(e.inFlight && !isPart(e.key())) }
 	slices.SortFunc(t.entries, func(a, b *entry) int {
@@ -195,13 +196,13 @@ func (t tableView) drain(yield func(*entry) bool) {
 	}
 }
 
-// addCommittedVersions adds what reads return in place of the writes that wait for their commit, and returns the
-// entries of those writes. The caller has held the mutex since it opened the image.
-func (im *pointInTimeView) addCommittedVersions() map[*entry]bool {
+// addCommittedVersions adds to the view the committed version of each key that has an uncommitted write. It returns the
+// entries of those writes, which the caller has to skip. The caller has held the mutex since it opened the view.
+func (view *pointInTimeView) addCommittedVersions() map[*entry]bool {
 	uncommitted := map[*entry]bool{}
-	h := &im.c.hidden
+	h := &view.c.hidden
 	for v := h.first; v != nil; v = v.next {
-		if h.committedVersion(v.t, v.key) != v || !slices.Contains(im.c.local.byIndex, v.t) {
+		if h.committedVersion(v.t, v.key) != v || !slices.Contains(view.c.local.byIndex, v.t) {
 			continue
 		}
 		uncommitted[v.t.peek(v.key)] = true
@@ -209,8 +210,8 @@ func (im *pointInTimeView) addCommittedVersions() map[*entry]bool {
 			e := newEntry(v.key, len(v.entry.Value))
 			e.setValue(v.entry.Value)
 			e.n, e.inFlight = v.entry.N, v.entry.InFlight
-			e.created, e.usedAt = im.now-v.entry.Age.Milliseconds(), im.now
-			t := &im.tables[v.t.cacheIndex]
+			e.created, e.usedAt = view.now-v.entry.Age.Milliseconds(), view.now
+			t := &view.tables[v.t.cacheIndex]
 			t.entries = append(t.entries, e)
 		}
 	}
@@ -221,18 +222,18 @@ func (im *pointInTimeView) addCommittedVersions() map[*entry]bool {
 // not wait for a commit. An empty name selects all caches. The callback must not keep or change the entry.
 func (c *Cache) Export(name string, each func(cache string, e *Entry) bool) {
 	c.mu.Lock()
-	im := c.openView()
-	uncommitted := im.addCommittedVersions()
+	view := c.openView()
+	uncommitted := view.addCommittedVersions()
 	c.mu.Unlock()
-	defer im.close()
-	for _, t := range im.tables {
+	defer view.close()
+	for _, t := range view.tables {
 		isInternal := c.cfg.Maps != nil && c.cfg.Maps.Internal == t.name
 		if isInternal || name != "" && name != t.name {
 			continue
 		}
 		for e := range t.drain {
 			c.mu.Lock()
-			expired, exported := t.table.expired(e, im.now), t.table.export(e, e.key(), e.value(), im.now)
+			expired, exported := t.table.expired(e, view.now), t.table.export(e, e.key(), e.value(), view.now)
 			c.mu.Unlock()
 			if !expired && !uncommitted[e] && !each(t.name, &exported) {
 				return

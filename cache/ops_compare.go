@@ -164,7 +164,7 @@ func (n *Named) dialForComparison(ctx context.Context, addr netip.AddrPort) (*se
 	return n.c.dial(ctx, addr, modeCompare, Reign{Epoch: uint64(code)}, dialTimeout)
 }
 
-// fetchDigests asks a peer for its saved digests and stores them in p.marks. A failure is recorded in p.Fault,
+// fetchDigests asks a peer for its saved digests and stores them in p.digests. A failure is recorded in p.Fault,
 // and the peer is then not asked again.
 func (n *Named) fetchDigests(ctx context.Context, p *ComparedCopy) {
 	if p.Fault != "" {
@@ -172,7 +172,7 @@ func (n *Named) fetchDigests(ctx context.Context, p *ComparedCopy) {
 	}
 	s, err := n.dialForComparison(ctx, p.addr)
 	switch p.digests = nil; {
-	case errors.Is(err, errVersion):
+	case errors.Is(err, errVersion): // the peer runs release 276abd0
 		p.Fault = "it runs an older release, which cannot be asked"
 	case err != nil:
 		p.Fault = err.Error()
@@ -220,7 +220,7 @@ func (p *ComparedCopy) setDigest(at Pos) bool {
 // findDifferences finds the entries that are not the same in all copies.
 func (n *Named) findDifferences(ctx context.Context, a *Comparison) {
 	c := n.c
-	own := make([]reusedEntry, 0, a.Copies[0].Entries*9/8) // with room to spare, because growing the slice would take long
+	own := make([]reusedEntry, 0, a.Copies[0].Entries*9/8) // with spare room, because growing would hold the lock
 	c.mu.Lock()
 	t := n.table()
 	for i := range t.slots.end {
@@ -280,7 +280,9 @@ func (n *Named) findDifferences(ctx context.Context, a *Comparison) {
 // fetchDiff compares the local entries with the remote copy at addr. It returns the remote entries that are
 // new or different, and the hashes of the local entries that the remote copy lacks. Both copies get time to
 // catch up, so that records in transit do not count as differences.
-func (n *Named) fetchDiff(ctx context.Context, addr netip.AddrPort, own []reusedEntry, last uint64) (other *table, gone []uint64, err error) {
+func (n *Named) fetchDiff(
+	ctx context.Context, addr netip.AddrPort, own []reusedEntry, last uint64,
+) (other *table, gone []uint64, err error) {
 	var s *session
 	if lags := pollUntil(ctx, func() bool {
 		if s, err = n.dialForComparison(ctx, addr); err == nil && s.welcome.last < last {

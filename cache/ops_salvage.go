@@ -37,8 +37,8 @@ type Salvaged struct {
 
 	identity   identity
 	maps       *Maps
-	lastShared uint64
-	sharedHash uint64 // hash of a message's value at the record shared
+	lastShared uint64 // number of the last record that both the file and the cluster have
+	sharedHash uint64 // hash of a message's value at the record lastShared
 }
 
 // Keys returns the keys under which the cluster may have its version. The first one that has it counts.
@@ -103,7 +103,8 @@ func (m *Maps) Salvage(file io.Reader, terms []Term, last uint64) (lost []Salvag
 	for _, h := range entries {
 		e := Entry{Key: h.e.key(), Value: h.e.value(), N: h.n, InFlight: h.e.inFlight}
 		is := m.identify(h.t.spec.Name, e.Key, e.Value)
-		if l := keys.byIdentity[is]; h.n > shared && (l == nil || l.key == e.Key) { // the other key of a message is outdated
+		// If the file has a message under both of its keys, only the one that was written last counts.
+		if l := keys.byIdentity[is]; h.n > shared && (l == nil || l.key == e.Key) {
 			add(is, e, false)
 		}
 	}
@@ -129,14 +130,14 @@ type cacheKey struct{ cache, key string }
 type keyHistories struct {
 	maps       *Maps
 	byIdentity map[identity]*keyHistory
-	byKey      map[cacheKey]*keyHistory // what was last written under each key that the records name; nil: nothing
+	byKey      map[cacheKey]*keyHistory // what was last written under each key that has a record; nil: it was ended
 }
 
 // keyHistory says when an entry or a message existed.
 type keyHistory struct {
 	key       string    // the key under which it was last written
-	toggledAt []uint64  // the records that create it and end it, in turns
-	removedAt uint64    // the last of them, if that is a removal, and no eviction or expiry
+	toggledAt []uint64  // numbers of the records that alternately create it and end it
+	removedAt uint64    // number of the record that has removed it; 0 if it exists, or was evicted or has expired
 	writes    []valueAt // the values of a message
 }
 
@@ -178,7 +179,8 @@ func (all *keyHistories) write(k cacheKey, value []byte, n uint64) {
 	l.key, all.byKey[k] = k.key, l
 }
 
-// end notes that record n takes the value from a key. A message that has moved to another key lives on.
+// end notes that record n removes, evicts or replaces the value under a key. A message that has moved to another key
+// still exists.
 func (all *keyHistories) end(k cacheKey, n uint64, op Op) {
 	if l := all.byKey[k]; l != nil && l.key == k.key {
 		if l.toggledAt = append(l.toggledAt, n); op == OpRemove {
@@ -188,7 +190,8 @@ func (all *keyHistories) end(k cacheKey, n uint64, op Op) {
 	all.byKey[k] = nil
 }
 
-// loadFromSnapshot notes what the snapshot in r has under a key, unless a record before n has named that key.
+// loadFromSnapshot notes the value that the snapshot in r has under a key, unless a record before n has changed that
+// key.
 func (all *keyHistories) loadFromSnapshot(r *replica, k cacheKey, n uint64) {
 	if _, named := all.byKey[k]; named {
 		return

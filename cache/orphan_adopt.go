@@ -7,21 +7,20 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
 )
 
-// An orphan is a cache entry that a deposed master wrote and the current master never received. A slave that
-// has orphans sends them to the current master, each as a cache name and a log record. The master appends
-// them to its replication log, so that all slaves receive them.
+// A slave that has orphans sends them to its master, each as a cache name and a log record. The master appends them to
+// its log, so that all slaves receive them.
 
-// adopter is the part of a Cache that brings diverged entries into the present master's log.
+// adopter is the part of a Cache that brings orphans into the present master's log.
 type adopter struct {
 	*master
 
-	pending        map[orphanID]*orphan // diverged entries stay here until the present master has them
-	adoptionEvents [2]Event             // events to send: how many diverged entries this master has kept, and has refused
+	pending        map[orphanID]*orphan // orphans that are not in the log of the present master yet
+	adoptionEvents [2]Event             // count the orphans that were kept and refused, until both are emitted
 	endings        endingIndex
 	revived        bool // reviveAll has finished in this term
 }
 
-// addPending queues a deposed master's entries for delivery to the current master. It calls pause() in
+// addPending queues orphans for delivery to the current master. It calls pause() in
 // between, which may release c.mu. If pause() returns false, addPending stops and returns false.
 func (c *adopter) addPending(all []*orphan, pause func() bool) bool {
 	for _, o := range all {
@@ -35,7 +34,7 @@ func (c *adopter) addPending(all []*orphan, pause func() bool) bool {
 	return true
 }
 
-// sendOrphans sends a deposed master's entries to the current master. They stay in c.pending until the master
+// sendOrphans sends orphans to the current master. They stay in c.pending until the master
 // has replicated them back to this slave.
 func sendOrphans(conn *secure.Conn, all []*orphan) error {
 	var b []byte
@@ -52,7 +51,7 @@ func sendOrphans(conn *secure.Conn, all []*orphan) error {
 	return sendFrame(conn, frame.Orphans, b)
 }
 
-// adopt decodes a deposed master's entries, which a slave has sent, and appends them to the replication log.
+// adopt decodes orphans, which a slave has sent, and appends them to the replication log.
 // While writing is stopped by [Cache.Seal], it queues up to maxOrphans of them instead.
 func (c *adopter) adopt(body []byte) error {
 	var all []*orphan
@@ -81,20 +80,24 @@ func (c *adopter) adopt(body []byte) error {
 	return nil
 }
 
-// logOrphans appends a deposed master's entries to the replication log. It skips duplicates.
+// logOrphans appends orphans to the replication log. It skips duplicates.
 func (c *adopter) logOrphans(all []*orphan) {
 	kept, refused := &c.adoptionEvents[0], &c.adoptionEvents[1]
+	refuse := func(format string, a ...any) {
+		*refused = Event{Type: EventOrphans, Count: refused.Count + 1, Detail: "refused: " + fmt.Sprintf(format, a...)}
+	}
 	reported := false
 	for _, o := range all {
 		t := c.local.tableNamed(o.table)
 		switch {
 		case t == nil || !t.declared:
-			*refused = Event{Type: EventOrphans, Count: refused.Count + 1, Detail: fmt.Sprintf("refused: there is no cache %q here", o.table)}
+			refuse("there is no cache %q here", o.table)
 			continue
 		case c.local.knowsOrphan(o), t.hasValue(o.key, o.value, o.inFlight):
 			continue
 		case t.orphanCount >= maxOrphans && c.local.orphans[o.orphanID] == nil && !c.evictOrphan():
-			*refused = Event{Type: EventOrphans, Count: refused.Count + 1, Detail: fmt.Sprintf("refused: there are already %d entries of deposed masters in flight; drop those whose work is done", maxOrphans)}
+			refuse("there are already %d entries of deposed masters in flight; drop those whose work is done",
+				maxOrphans)
 			continue
 		}
 		if o.inFlight && !c.hasEnded(t, o) && (c.wasNeverAcknowledged(t, o) || c.mayHaveEnded(t, o)) {
@@ -111,7 +114,8 @@ func (c *adopter) logOrphans(all []*orphan) {
 		_ = c.local.addOrphan(t, rec, c.local.log.append(rec)) // cannot fail, because rec was encoded above
 		c.revive(t, o)
 		if kept.Count == 0 {
-			*kept = Event{Type: EventOrphans, Peer: o.term.Instance, From: o.term.Epoch, Detail: "the entries are now in this master's log; the key of the first one is " + o.key}
+			detail := "the entries are now in this master's log; the key of the first one is " + o.key
+			*kept = Event{Type: EventOrphans, Peer: o.term.Instance, From: o.term.Epoch, Detail: detail}
 		}
 		kept.Count++
 	}
@@ -124,7 +128,8 @@ func (c *adopter) prunePending(pause func() bool) bool {
 		if !pause() {
 			return false
 		}
-		if t := c.local.tableNamed(o.table); t != nil && (c.local.knowsOrphan(o) || t.hasValue(o.key, o.value, o.inFlight)) {
+		t := c.local.tableNamed(o.table)
+		if t != nil && (c.local.knowsOrphan(o) || t.hasValue(o.key, o.value, o.inFlight)) {
 			delete(c.pending, id)
 		}
 	}

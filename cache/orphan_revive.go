@@ -6,11 +6,11 @@ import (
 	"time"
 )
 
-// A master revives the work that only a deposed master had in flight, with two exceptions. With a quorum, a write that
-// was never acknowledged is only listed. And in any cluster, work that has ended since is dropped, or is listed
-// if that cannot be known any more. See PROTOCOL.md §10.4.
+// A master revives an orphan in flight, by writing it as a current entry. There are two exceptions. With a quorum, a
+// write that was never acknowledged is only listed. And in any cluster, work that has ended since is dropped, or is
+// only listed if that cannot be known any more. See PROTOCOL.md §10.4.
 
-// wasNeverAcknowledged reports whether the writer of a diverged entry waited for a quorum, and is not known to have got it.
+// wasNeverAcknowledged reports whether the writer of an orphan waited for a quorum, and is not known to have got it.
 func (c *core) wasNeverAcknowledged(t *table, o *orphan) bool {
 	isRun := c.cfg.RunPrefix != "" && strings.HasPrefix(o.key, c.cfg.RunPrefix)
 	waited := t.spec.Synchronous || isRun || c.cfg.isPart(o.key)
@@ -26,7 +26,7 @@ func (c *adopter) hasEnded(t *table, o *orphan) bool {
 	case !e.inFlight:
 		last = ending{e.n, e.created}
 	}
-	// If the times are equal, the deposed master's entry may be the later one.
+	// If the times are equal, the orphan may be the later write.
 	return last != ending{} && (last.at > o.created || c.local.termAt(last.n).Outranks(o.term))
 }
 
@@ -39,11 +39,12 @@ func (c *adopter) mayHaveEnded(t *table, o *orphan) bool {
 	if t.evictedMessage {
 		return t.lastEvictedEnd >= o.created
 	}
-	return t.spec.MaxEntries > 0 && t.loggedEntries >= uint64(t.spec.MaxEntries) // it may have evicted before this start
+	// A full table may have evicted entries before this process started.
+	return t.spec.MaxEntries > 0 && t.loggedEntries >= uint64(t.spec.MaxEntries)
 }
 
-// revive stores an orphan as a regular entry if the deposed master had not finished processing it, so that
-// the work is not lost. If the key was finished or removed later, revive drops the orphan instead.
+// revive stores an orphan in flight as a current entry, so that the work is not lost. If the key was finished or
+// removed later, revive drops the orphan instead.
 //
 // After a revival the orphan stays listed until the work is finished. This warns users that two masters may
 // have processed the entry.
@@ -63,13 +64,14 @@ func (c *adopter) revive(t *table, o *orphan) {
 		if e != nil {
 			op = OpUpdate
 		}
-		r := record{op: op, cache: t.cacheIndex, flags: flagInFlight, created: o.created, key: bytesOf(key), value: o.value}
+		r := record{op: op, cache: t.cacheIndex, created: o.created, key: bytesOf(key), value: o.value}
+		r.flags = flagInFlight
 		t.set(e, key, o.value, c.local.log.append(&r), o.created, true)
 	}
 }
 
-// reviveAll calls revive for the newest orphan of each key. This is needed if the previous master ran an
-// older release, which did not revive orphans. reviveAll releases the lock periodically.
+// reviveAll calls revive for the newest orphan of each key. This is needed if the previous master ran a release before
+// 0.1.0, which did not revive orphans. reviveAll releases the lock periodically.
 func (c *adopter) reviveAll() {
 	term, looked := c.local.lastTerm(), uint32(0)
 	for _, t := range c.local.tables {
@@ -102,16 +104,16 @@ func (c *adopter) dropInFlightOrphans(t *table, key string) {
 	}
 }
 
-// A table does not show whether a key that it lacks was removed, evicted, or never there. The logs in memory do, so
-// both the deposed master and the present one consult theirs before work is revived.
+// A table does not show whether a key that it lacks was removed, evicted, or never there. The log in memory does, so
+// both the slave that has an orphan and the master search theirs before the work is revived.
 
 // ending is a record that has finished or removed an entry.
 type ending struct {
 	n  uint64
-	at int64 // in ms on the clock that all copies of the cache share
+	at int64 // in ms on the log's clock
 }
 
-// endingIndex is an index of the log in memory. It exists only while diverged entries arrive.
+// endingIndex finds the last record in memory that has finished or removed a key. It exists only while orphans arrive.
 type endingIndex struct {
 	replica     *replica
 	indexedUpTo uint64            // number of the last record in the index

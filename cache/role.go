@@ -27,9 +27,11 @@ func (c *Cache) Promote(r Reign) error {
 		c.wakeReaders()
 		return nil
 	case !r.Outranks(last) || r.Epoch == last.Epoch:
-		return fmt.Errorf("cache: cannot become master: epoch %d is not above %d, the last epoch in the log", r.Epoch, last.Epoch)
+		return fmt.Errorf("cache: cannot become master: epoch %d is not above %d, the last epoch in the log",
+			r.Epoch, last.Epoch)
 	case c.promisedTerm.Outranks(r):
-		return fmt.Errorf("cache: cannot become master in epoch %d: this instance has already accepted a newer term (epoch %d)", r.Epoch, c.promisedTerm.Epoch)
+		return fmt.Errorf("cache: cannot become master in epoch %d: "+
+			"this instance has already accepted a newer term (epoch %d)", r.Epoch, c.promisedTerm.Epoch)
 	}
 	c.promisedTerm = r
 	c.unfollow()

@@ -154,7 +154,8 @@ func TestASnapshotIsWholeWithItsLastRecord(t *testing.T) {
 	defer c.mu.Unlock()
 	conn := secure.NewConn(&script{}, false)
 	c.stream = stream{state: stateCurrent, mode: modeFollow, conn: conn}
-	if err := c.applyWelcome(&welcome{snapshot: true, base: 7, caches: []cacheDeclaration{{DefaultName, false}}}, newReplica(&c.cfg), nil); err != nil {
+	if err := c.applyWelcome(&welcome{snapshot: true, base: 7, caches: []cacheDeclaration{{DefaultName, false}}},
+		newReplica(&c.cfg), nil); err != nil {
 		t.Fatal(err)
 	}
 	building := c.stream.incoming
@@ -183,7 +184,12 @@ func TestASnapshotIsWholeWithItsLastRecord(t *testing.T) {
 // A copy that differs without a reason is noticed, and fetched anew.
 func TestADifferentCopyIsFetchedAnew(t *testing.T) {
 	for name, spoil := range map[string]func(*table, *entry){
-		"another number": func(x *table, e *entry) { x.updateDigest(e, -1); e.n++; e.setChecksum(); x.updateDigest(e, 1) },
+		"another number": func(x *table, e *entry) {
+			x.updateDigest(e, -1)
+			e.n++
+			e.setChecksum()
+			x.updateDigest(e, 1)
+		},
 		"another value": func(x *table, e *entry) {
 			x.updateDigest(e, -1)
 			e.setValue([]byte("w"))
@@ -294,7 +300,8 @@ func TestASetThatChangesCountsOnceItIsKnown(t *testing.T) {
 func TestOfEqualOrphansTheNewestIsKept(t *testing.T) {
 	id, other, table := orphanID{"c", "k", Reign{1, InstanceID{1}}}, orphanID{"c", "k", Reign{2, InstanceID{1}}}, orphanID{"d", "k", Reign{1, InstanceID{1}}}
 	c := newCache(Config{})
-	c.addPending([]*orphan{{orphanID: id, n: 5}, {orphanID: id, n: 7}, {orphanID: other, n: 1}, {orphanID: id, n: 6}, {orphanID: table, n: 2}}, func() bool { return true })
+	c.addPending([]*orphan{{orphanID: id, n: 5}, {orphanID: id, n: 7}, {orphanID: other, n: 1}, {orphanID: id, n: 6},
+		{orphanID: table, n: 2}}, func() bool { return true })
 	if got := c.pending; len(got) != 3 || got[id].n != 7 || got[other].n != 1 || got[table].n != 2 {
 		t.Fatalf("%+v", got)
 	}

@@ -120,7 +120,8 @@ func (c *Cache) pullBest(ctx context.Context, offers []*session, term Reign) (ag
 		err := c.pullFrom(ctx, best, term)
 		goesOn = errors.Is(err, errStaleOffer) || err != nil && (was.Less(c.usablePos()) || taken < c.Copy().Taken)
 		if err != nil && !errors.Is(err, errStaleOffer) && ctx.Err() == nil {
-			c.cfg.Log.Warn().Err(err).Str("from", best.welcome.name).Msg("Could not fetch all log records that a peer has and this instance lacks")
+			c.cfg.Log.Warn().Err(err).Str("from", best.welcome.name).
+				Msg("Could not fetch all log records that a peer has and this instance lacks")
 		}
 	}
 	for _, o := range offers {

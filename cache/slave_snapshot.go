@@ -12,6 +12,39 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
 )
 
+// beginSnapshot prepares this copy to receive a snapshot. The sender's welcome message w supplies the list of caches,
+// the log position and the terms.
+func (r *replica) beginSnapshot(w *welcome) error {
+	for i, d := range w.caches {
+		if err := r.declare(uint8(i), d.name, d.partial); err != nil {
+			return err
+		}
+	}
+	r.log.restart(w.base)
+	r.terms, r.inSync = w.history, w.inSync
+	return nil
+}
+
+// resumeSnapshot prepares a partly received snapshot to be continued, possibly by another sender. It discards the
+// entries that were written after this replica's log diverged from the sender's log, which w describes. It
+// returns the remaining entries, sorted by record number.
+func (r *replica) resumeSnapshot(w *welcome) []reusedEntry {
+	common := lastCommonRecord(w.history, w.base, r.terms, r.log.last)
+	all := r.entries()
+	stay, _ := slices.BinarySearchFunc(all, common+1, compareReused)
+	for _, h := range all[stay:] {
+		h.t.remove(h.e)
+	}
+	for _, t := range r.tables {
+		t.declared, t.partial, t.orphanMemory, t.inFlightOrphanMemory, t.orphanCount = false, false, 0, 0, 0
+		clear(t.orphans) // the next snapshot contains all orphans again
+	}
+	clear(r.orphans)
+	r.orphanEvictionOrder = nil
+	r.byIndex = nil
+	return all[:stay]
+}
+
 // applySnapshotEntries adds the entries of a frame.Snapshot to the snapshot that is arriving.
 func (c *slave) applySnapshotEntries(body []byte) error {
 	s := &c.stream
@@ -145,35 +178,35 @@ var errOutOfMemory = errors.New("cache: the master's entries do not fit into the
 // Only a master evicts from maps, because it counts the loss. A slave may have to take over at any time, so it keeps
 // its old copy whole until a snapshot has replaced it, and the limit applies to each of the two by itself.
 func (c *Cache) stopIfTooLarge() bool {
-	coming, keeps := c.stream.state == stateSnapshot, c.cfg.Maps != nil
+	inSnapshot, hasMaps := c.stream.state == stateSnapshot, c.cfg.Maps != nil
 	var all int64
-	if coming {
+	if inSnapshot {
 		all = c.stream.incoming.totals().memory
 	}
-	if most := 2 * c.cfg.entryLimit(); coming && keeps {
-		if all <= most {
+	if limit := 2 * c.cfg.entryLimit(); inSnapshot && hasMaps {
+		if all <= limit {
 			return false
 		}
-	} else if c.evictUntilFits(most-all, coming) {
+	} else if c.evictUntilFits(limit-all, inSnapshot) {
 		return false
 	}
 	c.copyState, c.copyRetryAt = copyTooLarge, c.uptime()+outOfMemoryRetry
 	c.intact = false
-	if !keeps {
+	if !hasMaps {
 		c.setReplica(newReplica(&c.cfg))
 	}
 	return true
 }
 
-// evictUntilFits evicts finished entries from this slave's copy until it fits into most, and reports whether it does. While
-// a snapshot is coming it evicts from any cache, because the snapshot will replace them all. Otherwise it evicts only
-// where table.partial is set: such a cache can accumulate entries that the master has removed.
-func (c *Cache) evictUntilFits(most int64, coming bool) (fits bool) {
+// evictUntilFits evicts finished entries from this slave's copy until it takes at most limit bytes, and reports whether
+// it does. While a snapshot arrives it evicts from any cache, because the snapshot will replace them all. Otherwise it
+// evicts only from caches that are not fully replicated, where entries that the master has removed can accumulate.
+func (c *Cache) evictUntilFits(limit int64, inSnapshot bool) (fits bool) {
 	held := c.local.totals().memory
-	for t := c.local.fullestTable(coming); t != nil && held > most; t = c.local.fullestTable(coming) {
+	for t := c.local.fullestTable(inSnapshot); t != nil && held > limit; t = c.local.fullestTable(inSnapshot) {
 		e := t.victimForMemory()
 		held -= e.memory()
 		c.removeAndLog(t, e, OpEvict)
 	}
-	return held <= most
+	return held <= limit
 }

@@ -95,7 +95,9 @@ func TestDigestOfARecordThatSettles(t *testing.T) {
 	}
 	a.put("flight", "done")
 	a.mu1(func(r *replica) {
-		if m := r.tables[0].savedDigests; len(m) != 1 || m[0] != (digest{Pos: Pos{1, saveDigestEvery}, Count: r.tables[0].loggedEntries, Hash: r.tables[0].contentDigest}) {
+		if m := r.tables[0].savedDigests; len(m) != 1 ||
+			m[0] != (digest{Pos: Pos{1, saveDigestEvery}, Count: r.tables[0].loggedEntries,
+				Hash: r.tables[0].contentDigest}) {
 			t.Errorf("the digest is %+v, and now %+v", m, r.tables[0].digestAt(r.pos()))
 		}
 	})

@@ -45,15 +45,15 @@ func parseDigest(b []byte) (id InstanceID, d digest, err error) {
 	return all.Instance, all.Digest, nil
 }
 
-// digest returns two hashes of this copy, for comparison with other copies. d.Hash covers only the entries'
-// record numbers, while contents also covers their data. They are separate because peers that run the oldest
-// release compute only d.
+// digest returns two hashes of this copy, for comparison with other copies. d.Hash covers only the entries' record
+// numbers, while contents also covers their data. They are separate because release 276abd0 computes only d.
 func (r *replica) digest() (d digest, contents uint64) {
 	d.Pos = r.pos()
 	for i, t := range r.byIndex {
 		if t != nil && !t.partial {
 			d.Count += t.loggedEntries
-			d.Hash ^= bits.RotateLeft64(t.numberDigest, i) // without rotation, two equal tables would cancel each other out
+			// Without the rotation, two equal tables would cancel each other out.
+			d.Hash ^= bits.RotateLeft64(t.numberDigest, i)
 			contents ^= bits.RotateLeft64(t.contentDigest, i)
 		}
 	}
@@ -77,7 +77,8 @@ const (
 func (r *replica) saveDigests(n uint64) {
 	if n%saveDigestEvery == 0 {
 		for _, t := range r.byIndex {
-			t.savedDigests = append(t.savedDigests[max(0, len(t.savedDigests)-maxSavedDigests+1):], t.digestAt(Pos{r.lastTerm().Epoch, n}))
+			newest := t.savedDigests[max(0, len(t.savedDigests)-maxSavedDigests+1):]
+			t.savedDigests = append(newest, t.digestAt(Pos{r.lastTerm().Epoch, n}))
 		}
 	}
 }

@@ -10,12 +10,12 @@ import (
 // collector no pointers to follow.
 type entry struct {
 	n          uint64 // number of the log record that wrote this entry; 0: the entry is not in the log
-	created    int64  // when the entry was last written, in ms on the clock that all copies of the cache share
-	usedAt     int64  // when the entry was last read or written, in ms on the clock that all copies of the cache share; not exact on slaves
+	created    int64  // when the entry was last written, in ms on the log's clock
+	usedAt     int64  // when the entry was last read or written, in ms on the log's clock; not exact on slaves
 	slot       uint32 // index in table.slots; 0: the entry was removed
 	size       uint32 // bytes of the value
 	capacity   uint32 // bytes allocated for the value
-	ordinal    uint32 // counts the finished messages of its workflow, see shares; 0: it is none of them
+	ordinal    uint32 // its number among the finished messages of its workflow; 0: it is no such message
 	keySize    uint16
 	checksum   [3]byte // checksum of key, value and flags, if the entry is in the log
 	readPeriod uint8   // the period in which the master last reported a read to the slaves, see table.readPeriod
@@ -29,8 +29,10 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // newEntry returns an entry without a value. room is how many bytes its value can have later.
 func newEntry(key string, room int) *entry {
-	b := make([]byte, int(entryHeaderSize)+max(1, len(key)+room)) // 1 byte or more, so that a pointer to the key points into b
-	e := (*entry)(unsafe.Pointer(unsafe.SliceData(b)))            // allocations of more than 8 bytes are aligned for the header
+	// At least one byte follows the header, so that a pointer to the key points into b. An allocation of this size is
+	// aligned for the header.
+	b := make([]byte, int(entryHeaderSize)+max(1, len(key)+room))
+	e := (*entry)(unsafe.Pointer(unsafe.SliceData(b)))
 	e.capacity, e.keySize = uint32(room), uint16(len(key))
 	copy(b[entryHeaderSize:], key)
 	return e
@@ -86,4 +88,10 @@ func (e *entry) version() Version {
 		return Version{}
 	}
 	return Version{e.n, int(e.size), uint32(e.checksum[0]) | uint32(e.checksum[1])<<8 | uint32(e.checksum[2])<<16}
+}
+
+// putRecord returns a record that writes the entry to the cache with this index. It shares the entry's memory.
+func (e *entry) putRecord(cache uint8) record {
+	flags := boolByte(e.inFlight) * flagInFlight
+	return record{op: OpPut, cache: cache, flags: flags, created: e.created, key: bytesOf(e.key()), value: e.value()}
 }

@@ -6,13 +6,15 @@ import (
 	"time"
 )
 
-// A finished message is what makes its id known, so a busy workflow must not evict all those of a quiet one. Half of
-// the finished messages are therefore shared equally: eviction passes over the newest ones of each workflow.
+// An id is recognised as a repeat only while its finished message is in the cache, so a busy workflow must not evict
+// all messages of a quiet one. Half of the room for finished messages is therefore shared equally: eviction skips the
+// newest ones of each workflow.
 
-// maxShares limits how many workflows have a share, because a name may contain an id.
+// maxShares limits how many workflows have a share, because a program may use a new workflow name for each message.
 const maxShares = 256
 
-// workflowShares numbers the finished messages of each workflow. Each copy does that by itself, in the order of the log.
+// workflowShares numbers the finished messages of each workflow. Each copy does that by itself, in the order of the
+// log.
 type workflowShares struct {
 	workflowOf func(value []byte) []byte // nil: the table has no shares
 	newest     map[string]*uint32        // for each workflow, the ordinal of its newest finished message
@@ -53,15 +55,17 @@ func (t *table) entryToEvict() *entry {
 	return t.slots.oldest()
 }
 
-// messageToEvict returns the finished message to evict next among those that count apart, or nil.
+// messageToEvict returns the finished message to evict next, or nil. It considers only messages that have a limit of
+// their own.
 func (t *table) messageToEvict() *entry {
-	for e := t.slots.oldestMessage(); t.workflowShares.isWithinShare(e, t.messages.finishedCount); e = t.slots.oldestMessage() {
-		t.slots.markMessageUsed(e.slot)
+	for t.workflowShares.isWithinShare(t.slots.oldestMessage(), t.messages.finishedCount) {
+		t.slots.markMessageUsed(t.slots.oldestMessage().slot)
 	}
 	return t.slots.oldestMessage()
 }
 
-// victimForMemory returns what to evict next for lack of memory: the next entry, or outside maps an older message.
+// victimForMemory returns what to evict next for lack of memory. In a map that is always an entry. Otherwise it is the
+// next entry or the next message, whichever was used less recently.
 func (t *table) victimForMemory() *entry {
 	e := t.entryToEvict()
 	if t.maps != nil {
@@ -84,7 +88,7 @@ func (t *table) makeNewest(e *entry) {
 	}
 }
 
-// sortOrphansForEviction makes the diverged entries that came first into the log the first to be evicted.
+// sortOrphansForEviction makes the orphans that came first into the log the first to be evicted.
 func (r *replica) sortOrphansForEviction() {
 	slices.SortStableFunc(r.orphanEvictionOrder, func(a, b *orphan) int { return cmp.Compare(a.loggedAt, b.loggedAt) })
 }
@@ -109,10 +113,10 @@ func (t *table) retention(now int64) (d time.Duration, forgets bool) {
 
 // totals contains entry counts and memory use, summed over all named caches of a replica.
 type totals struct {
-	entries, orphans           int   // number of current entries, and of those that only a deposed master had
-	memory                     int64 // memory of all entries, including those that only a deposed master had
+	entries, orphans           int   // number of current entries, and of orphans
+	memory                     int64 // memory of all entries and orphans
 	inFlight                   int64 // the part of memory that entries in flight take, which are never evicted
-	finishedOrphans            int64 // memory of finished entries that only a deposed master had
+	finishedOrphans            int64 // memory of the orphans that are not in flight
 	mapEntries                 int64 // memory of the entries of maps
 	messages, finishedMessages int64 // memory of the messages in maps, and of the finished ones among them
 }
@@ -164,9 +168,10 @@ func (r *replica) trimToFit(most int64) {
 // fullestTable returns the table in which eviction can free the most memory, or nil if nothing can be evicted.
 // Unless anyCache is set, it considers only tables for which the master does not replicate all operations.
 func (r *replica) fullestTable(anyCache bool) (t *table) {
+	most := int64(0)
 	for _, o := range r.tables {
-		if (anyCache || o.partial) && o.evictableMemory() > 0 && (t == nil || o.evictableMemory() > t.evictableMemory()) {
-			t = o
+		if memory := o.evictableMemory(); (anyCache || o.partial) && memory > most {
+			t, most = o, memory
 		}
 	}
 	return t

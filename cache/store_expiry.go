@@ -18,7 +18,7 @@ const (
 	wheelSize = 1024 // number of lists; tick t uses list t modulo wheelSize
 )
 
-// expiresAt returns when the entry expires, in ms on the clock that all copies of the cache share.
+// expiresAt returns when the entry expires, in ms on the log's clock.
 func (t *table) expiresAt(e *entry) int64 {
 	at := int64(math.MaxInt64)
 	if t.spec.Eternal || e.inFlight {
@@ -60,12 +60,13 @@ func (t *table) scheduleCheck(i uint32, tick int64) {
 func (t *table) sweep(now int64, expire func(*entry)) (done bool) {
 	w, most := &t.expiryWheel, sweepBatch
 	until := now / wheelTick
-	w.sweptTick = min(max(w.sweptTick, until-wheelSize), until) // the difference is limited, because a new master's clock can differ by years
+	// At most one revolution is swept, because a new master's clock can differ by years.
+	w.sweptTick = min(max(w.sweptTick, until-wheelSize), until)
 	for w.sweptTick < until {
 		due := &w.due[(w.sweptTick+1)%wheelSize]
 		last := len(*due) - 1
 		if last < 0 {
-			*due = nil // a large list would otherwise leave its memory in every place that its entries pass
+			*due = nil // frees the list, or every bucket would in time keep the memory of the largest one
 			w.sweptTick++
 			continue
 		}
@@ -95,8 +96,8 @@ func (t *table) sweep(now int64, expire func(*entry)) (done bool) {
 // The master replicates reads. Otherwise, after a failover, the new master would consider frequently read
 // entries idle and expire them.
 //
-// A read is replicated as an opDropOrphan record with an empty key field, because slaves of the oldest
-// release ignore such a record. The key that was read goes into the value field.
+// A read is replicated as an opDropOrphan record with an empty key field, because slaves of release 276abd0 ignore such
+// a record. The key that was read goes into the value field.
 
 // readPeriod returns the number of the current period of length Spec.TimeToIdle/8, truncated to a byte. The
 // master replicates at most one read per entry in each period. Without idle expiry, the result is 0.

@@ -9,12 +9,12 @@ import (
 // index is a hash table from keys to entries, with linear probing. It is faster than a Go map because it
 // compares hashes before keys, and points directly to the entries.
 //
-// The table has 256 shards (parts) that grow independently, so a put never waits for a full rehash.
+// The table has 256 shards that grow independently, so a put never waits for a full rehash.
 type index struct {
 	shards [shardCount]shard
 }
 
-// The highest 8 bits of a key's hash say in which part of the index the key is.
+// The highest 8 bits of a key's hash say in which shard of the index the key is.
 const (
 	shardCount = 256
 	shardShift = 56
@@ -27,7 +27,7 @@ type shard struct {
 
 type bucket struct {
 	hash uint64
-	e    *entry // nil: the place is free
+	e    *entry // nil: the bucket is free
 }
 
 // hashSeed is random in each process, so that nobody can choose keys with equal hashes.

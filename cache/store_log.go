@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"strings"
 	"unsafe"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 )
 
 // segmentSize is the size of one segment of the log in bytes. A larger record has a segment of its own. The
@@ -32,7 +34,7 @@ type memLog struct {
 	spare          []byte // empty buffer of a dropped segment, for the next one; nil: none
 }
 
-// segmentFor returns a segment with room for size more bytes. It drops the oldest segments if the ring is over its
+// segmentFor returns a segment with room for size more bytes. It drops the oldest segments if the log is over its
 // limit.
 func (l *memLog) segmentFor(size int) *segment {
 	s := l.newest
@@ -52,7 +54,8 @@ func (l *memLog) segmentFor(size int) *segment {
 	l.memory += int64(cap(s.buf))
 	for l.memory > l.limit && l.oldest != l.newest {
 		old := l.oldest
-		l.oldest, old.next = old.next, nil // cleared, so that a slow reader of the old segment keeps no later ones in memory
+		// The link is cleared, so that a slow reader of the old segment keeps no later ones in memory.
+		l.oldest, old.next = old.next, nil
 		l.memory -= int64(cap(old.buf))
 		if old.readers == 0 && cap(old.buf) == segmentSize {
 			l.spare = old.buf[:0]
@@ -81,12 +84,12 @@ func (l *memLog) appendRaw(b []byte, count uint64) {
 	l.last += count
 }
 
-// restart empties the ring. The next record gets the number last+1.
+// restart empties the log. The next record gets the number last+1.
 func (l *memLog) restart(last uint64) {
 	*l = memLog{last: last, limit: l.limit, appendedBytes: l.appendedBytes}
 }
 
-// hasAllAfter reports whether the ring still has every record after record n.
+// hasAllAfter reports whether the log still has every record after record n.
 func (l *memLog) hasAllAfter(n uint64) bool {
 	return n == l.last || n < l.last && l.oldest != nil && l.oldest.first <= n+1
 }
@@ -101,7 +104,7 @@ func (l *memLog) scan(after uint64, visit func(rec *record, n uint64)) uint64 {
 	b, first, count, _ := l.read(&cur)
 	var rec record
 	for i := range count {
-		b, _ = rec.parse(b) // cannot fail, because the ring has only valid records
+		b, _ = rec.parse(b) // cannot fail, because the log in memory has only valid records
 		visit(&rec, first+i)
 	}
 	return cur.n
@@ -113,10 +116,10 @@ type cursor struct {
 	pinned    *segment // the segment that counts this cursor as a reader; nil: nothing was read yet
 	offset    int
 	n         uint64 // number of the last record that was read
-	bytesRead int64  // bytes of all records up to record n, as in ring.total
+	bytesRead int64  // bytes of all records up to record n, as in memLog.appendedBytes
 }
 
-// cursorAfter returns a cursor that continues after record n. The ring must still have all later records.
+// cursorAfter returns a cursor that continues after record n. The log must still have all later records.
 func (l *memLog) cursorAfter(n uint64) cursor {
 	c := cursor{n: n, bytesRead: l.appendedBytes}
 	if n == l.last {
@@ -133,7 +136,7 @@ func (l *memLog) cursorAfter(n uint64) cursor {
 	rest := s.buf
 	var r record
 	for at := s.first; at <= n; at++ {
-		rest, _ = r.parse(rest) // cannot fail, because the ring has only valid records
+		rest, _ = r.parse(rest) // cannot fail, because the log in memory has only valid records
 	}
 	c.offset = len(s.buf) - len(rest)
 	c.bytesRead -= int64(len(rest))
@@ -156,14 +159,14 @@ func (l *memLog) memoryAfter(c *cursor) int64 {
 }
 
 // read returns the records from the cursor to the end of their segment, and moves the cursor past them. ok is
-// false if the ring no longer has the next record. The records are valid until the cursor is read again.
+// false if the log in memory no longer has the next record. The records are valid until the cursor is read again.
 func (l *memLog) read(c *cursor) (b []byte, first, count uint64, ok bool) {
 	switch {
 	case c.n == l.last:
 		return nil, 0, 0, true
 	case l.oldest == nil || l.oldest.first > c.n+1:
 		return nil, 0, 0, false
-	case l.oldest.first == c.n+1: // the cursor's segment may have been dropped, and then it no longer points to the next segment
+	case l.oldest.first == c.n+1: // the cursor's segment may have been dropped, and then has no link to the next one
 		c.seg, c.offset = l.oldest, 0
 	case c.offset == len(c.seg.buf):
 		c.seg, c.offset = c.seg.next, 0
@@ -187,17 +190,24 @@ func (l *memLog) read(c *cursor) (b []byte, first, count uint64, ok bool) {
 //	 2  1  flags: 1 = in flight
 //	 3  2  length of the key
 //	 5  4  length of the value
-//	 9  6  when it was written, in ms on the clock that all copies of the cache share
+//	 9  6  when it was written, in ms on the log's clock
 //	15  …  key, value
 const recordHeaderSize = 15
 
 // Operations of log records that [Cache.Watch] does not report.
 const (
-	opDropOrphan    Op = 7  // drops the entries that deposed masters wrote for a key; if the key is empty, it says instead that the entry named in value was read
-	opOrphanDropped Op = 8  // says that an entry of a deposed master was dropped, so that no slave sends it again; in snapshots only
-	opTerm          Op = 16 // begins a term: key is the master's instance, value is the epoch
-	opDeclare       Op = 17 // gives the cache named in key an index; value is 1 if the master does not replicate all its operations
-	opInSync        Op = 18 // value lists the slaves for which synchronous puts wait after this record
+	// opDropOrphan drops the orphans of a key. With an empty key it says instead that the master has read the entry
+	// whose key is in the value.
+	opDropOrphan Op = 7
+	// opOrphanDropped says in a snapshot that an orphan was dropped, so that no slave sends it again.
+	opOrphanDropped Op = 8
+	// opTerm begins a term. The key is the master's instance, and the value is the epoch.
+	opTerm Op = 16
+	// opDeclare gives an index to the cache that the key names. The value is 1 if the master does not replicate all
+	// operations of that cache.
+	opDeclare Op = 17
+	// opInSync has as its value the slaves for which synchronous puts wait after this record.
+	opInSync Op = 18
 )
 
 const flagInFlight = 1
@@ -207,7 +217,7 @@ type record struct {
 	op      Op
 	cache   uint8
 	flags   uint8
-	created int64 // time of the write, in ms on the clock that all copies of the cache share
+	created int64 // time of the write, in ms on the log's clock
 	key     []byte
 	value   []byte
 	hash    uint64 // hash of the key; 0: not computed yet
@@ -228,6 +238,9 @@ func (r *record) append(b []byte) []byte {
 	return append(append(b, r.key...), r.value...)
 }
 
+// errMalformed says that a record, a frame or a message cannot be parsed.
+var errMalformed = frame.ErrMalformed
+
 // parse reads the first record in b and returns the rest of b.
 func (r *record) parse(b []byte) (rest []byte, err error) {
 	if len(b) < recordHeaderSize {
@@ -244,8 +257,8 @@ func (r *record) parse(b []byte) (rest []byte, err error) {
 	return b[recordHeaderSize+key+value:], nil
 }
 
-// maxRecordValue is the maximum size of a record's value in bytes. It is greater than MaxValue, because the
-// record of an orphan (an entry that only a deposed master had) has an orphanHead before the value.
+// maxRecordValue is the maximum size of a record's value in bytes. It is greater than MaxValue, because the record of
+// an orphan has an orphanHead before the value.
 const maxRecordValue = MaxValue + orphanHeadSize
 
 func (r *record) isWrite() bool { return r.op == OpPut || r.op == OpUpdate }
@@ -255,7 +268,19 @@ func (r *record) endsEntry() bool {
 	return r.op == OpRemove || r.isWrite() && r.flags&flagInFlight == 0
 }
 
-// endingKey is the same for both keys that a message can have.
+// endingKey returns the hash under which the end of an entry is indexed. It is the same for a message's id and its side
+// key.
 func endingKey(cache uint8, key string) uint64 {
 	return hashOf(strings.TrimSuffix(key, sideSuffix)) ^ mixBits(uint64(cache))
+}
+
+// bytesOf returns the bytes of s without a copy. They must not be changed or kept.
+func bytesOf(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }
+
+// boolByte returns 1 for true, and 0 for false.
+func boolByte(b bool) byte {
+	if b {
+		return 1
+	}
+	return 0
 }

@@ -6,12 +6,12 @@ import (
 	"strings"
 )
 
-// With Config.Maps, messages and entries share the default cache, because earlier releases look for both there. A
-// message has its id as its key. Only if an entry needs that key does the message move to a side key. Earlier
-// releases still find it among the messages in flight, because they read the id from the value.
+// With Config.Maps, messages and entries share the default cache, because releases up to 0.1.0 look for both there. A
+// message has its id as its key. Only if an entry needs that key does the message move to a side key. Those releases
+// still find it among the messages in flight, because they read the id from the value.
 //
-// So the stored key does not say which value is meant. Whatever writes a value, or compares it with that of another
-// time, has to go by its identity.
+// So a key alone does not say whether an entry or a message is meant. Code that writes a value, or compares it with an
+// older one, has to use its identity.
 
 // sideSuffix ends each side key.
 const sideSuffix = "\x1fmessage"
@@ -67,9 +67,9 @@ func (m *Maps) identify(cache, key string, value []byte) identity {
 	return identity{cache, key, false}
 }
 
-// messageKey returns the key under which the message with this id is stored, or is to be stored. If both keys have
-// it, the id counts, because a master of an earlier release has written that one last. An entry in flight is work
-// like a message, so a message with its key continues it.
+// messageKey returns the key under which the message with this id is stored, or is to be stored. If both the id and the
+// side key have it, the id wins, because a master of a release up to 0.1.0 has written that one last. A message also
+// takes the key of an entry in flight, because it continues that work.
 func (t *table) messageKey(id string) string {
 	if !t.hasMessages() || strings.HasSuffix(id, sideSuffix) {
 		return id

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// orphanHead is the header of an orphan (an entry that only a deposed master had) in a log record. It has the
-// term, record number and flags of the original write.
+// orphanHead is the header of an orphan in a log record. It has the term, record number and flags of the original
+// write.
 type orphanHead struct {
 	Reign Reign
 	N     uint64
@@ -22,8 +22,8 @@ const flagCommitted = 2
 const orphanHeadSize = 33 // size of an encoded orphanHead in bytes
 
 const (
-	// maxOrphans is the maximum number of orphans (entries that only a deposed master had) per table. The
-	// master reports in an event how many it refused because of this limit.
+	// maxOrphans is the maximum number of orphans per table. The master reports in an event how many it refused because
+	// of this limit.
 	maxOrphans = 100_000
 	// maxTombstones limits the number of tombstones in a copy. A tombstone keeps a slave from bringing back an
 	// orphan that was dropped.
@@ -36,21 +36,21 @@ type orphanID struct {
 	term       Reign
 }
 
-// orphan is an entry that only a deposed master had.
+// orphan is an entry that a former master wrote, and its successor never received.
 type orphan struct {
 	orphanID
 	value     []byte
-	n         uint64 // number of its record in the deposed master's log
+	n         uint64 // number of its record in the former master's log
 	loggedAt  uint64 // number of the log record that wrote this entry into the present log; 0 if not known
 	created   int64
 	inFlight  bool
 	committed bool // its write is known to have been committed
-	ended     bool // markEnded has cleared inFlight, so nothing is lost with this entry; it is not sent
+	ended     bool // markEnded has found its work finished, so nothing is lost with it; this field stays local
 	dropped   bool // the entry was removed, and is only remembered so that no slave brings it back
 }
 
-// record encodes an orphan (an entry that only a deposed master had) as a record for the log or a snapshot. A
-// dropped orphan becomes a tombstone (opOrphanDropped), which only snapshots contain.
+// record encodes an orphan as a record for the log or a snapshot. A dropped orphan becomes a tombstone
+// (opOrphanDropped), which only snapshots contain.
 func (o *orphan) record(cache uint8) *record {
 	head := orphanHead{o.term, o.n, boolByte(o.inFlight)*flagInFlight | boolByte(o.committed)*flagCommitted}
 	v, _ := binary.Append(make([]byte, 0, orphanHeadSize+len(o.value)), binary.BigEndian, head)
@@ -67,15 +67,20 @@ func parseOrphan(table string, rec *record) (*orphan, error) {
 		return nil, errMalformed
 	}
 	return &orphan{
-		orphanID: orphanID{table, string(rec.key), h.Reign}, n: h.N, inFlight: h.Flags&flagInFlight != 0, dropped: rec.op == opOrphanDropped,
-		created: rec.created, value: bytes.Clone(rec.value[orphanHeadSize:]), committed: h.Flags&flagCommitted != 0,
+		orphanID:  orphanID{table, string(rec.key), h.Reign},
+		value:     bytes.Clone(rec.value[orphanHeadSize:]),
+		n:         h.N,
+		created:   rec.created,
+		inFlight:  h.Flags&flagInFlight != 0,
+		committed: h.Flags&flagCommitted != 0,
+		dropped:   rec.op == opOrphanDropped,
 	}, nil
 }
 
-// notLogged is the record number on disk of a diverged entry that is not in the replication log yet.
+// notLogged is the record number on disk of an orphan that is not in the replication log yet.
 const notLogged = 1<<64 - 1
 
-// removeOrphan removes an entry of a deposed master from its table.
+// removeOrphan removes an orphan from its table.
 func (r *replica) removeOrphan(o *orphan) {
 	t := r.tableNamed(o.table)
 	t.accountOrphan(o, -1)
@@ -143,7 +148,7 @@ func (t *table) accountOrphan(o *orphan, sign int64) {
 	}
 }
 
-// dropOrphans removes the orphans of a key (entries that only a deposed master had) from this copy.
+// dropOrphans removes the orphans of a key from this copy.
 func (t *table) dropOrphans(key string) {
 	for _, o := range t.orphans[key] {
 		t.accountOrphan(o, -1)
@@ -166,7 +171,7 @@ func (r *replica) findOrphans(newer *replica, forked uint64, pause func() bool) 
 			all = append(all, o)
 		}
 	}
-	for _, flying := range []bool{true, false} {
+	for _, inFlight := range []bool{true, false} {
 		for _, t := range r.tables {
 			same := newer.tableNamed(t.spec.Name)
 			for i := range t.slots.end {
@@ -174,7 +179,11 @@ func (r *replica) findOrphans(newer *replica, forked uint64, pause func() bool) 
 					return nil, false
 				}
 				e := t.slots.at(i).e
-				if e != nil && e.inFlight == flying && e.n > forked && (flying || len(all) < maxOrphans) && (same == nil || !same.hasValue(e.key(), e.value(), flying)) {
+				if e == nil || e.inFlight != inFlight || e.n <= forked {
+					continue
+				}
+				hasRoom := inFlight || len(all) < maxOrphans
+				if hasRoom && (same == nil || !same.hasValue(e.key(), e.value(), inFlight)) {
 					id := orphanID{t.spec.Name, strings.Clone(e.key()), r.termAt(e.n)}
 					add(&orphan{
 						orphanID: id, value: bytes.Clone(e.value()), n: e.n, created: e.created,
@@ -200,9 +209,9 @@ func (o *orphan) append(b []byte) []byte {
 	return o.record(0).append(append(append(b, uint8(len(o.table))), o.table...))
 }
 
-// markEnded finds the diverged entries that have been in flight since before the fork, and that the newer copy lacks.
-// Such an entry is never evicted, so the cluster has ended it, however long ago. It is listed and not dropped, because
-// the memory may lack the record that began it. For pause and the result, see findOrphans.
+// markEnded marks as finished the orphans that have been in flight since before the fork, and that the newer copy
+// lacks. An entry in flight is never evicted, so the cluster must have ended that work. Such an orphan stays listed,
+// because the log in memory may lack the record that began it anew. For pause and the result, see findOrphans.
 func (r *replica) markEnded(all []*orphan, newer *replica, fork uint64, pause func() bool) bool {
 	if len(all) == 0 || fork == 0 || !r.log.hasAllAfter(fork) {
 		return true
@@ -240,7 +249,8 @@ func (r *replica) markEnded(all []*orphan, newer *replica, fork uint64, pause fu
 	return true
 }
 
-// keyFor returns the key under which this table has, or would have, the entry of which o is a version.
+// keyFor returns the key under which this table stores the current version of an orphan. For a message that may be its
+// side key.
 func (t *table) keyFor(o *orphan) string {
 	if t.isMessage(o.key, o.value) {
 		return t.messageKey(t.maps.identify(t.spec.Name, o.key, o.value).id)

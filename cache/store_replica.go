@@ -27,29 +27,37 @@ func tooOldToCompare(newer, older []termSpan) bool {
 // replica is a copy of all named caches: their tables, the newest records of the replication log, and the
 // list of terms in which the log was written. It does no locking of its own.
 type replica struct {
-	clockOffset         int64    // how far the log's clock is ahead of the time since Open, in ms
-	tables              []*table // one for each named cache; those in the configuration come first, in the same order
-	byIndex             []*table // tables by the index that the log's records use
-	log                 memLog
-	terms               []termSpan
-	inSync              []InstanceID         // the slaves in sync, as the log's last opInSync record names them
-	prefetchSink        uint64               // never read; it keeps the compiler from removing the reads in prefetch
-	orphans             map[orphanID]*orphan // entries that only a deposed master had, including dropped ones
-	pendingOrphans      map[orphanID]*orphan // the map Cache.pending, from which addOrphan removes entries that are now in the log
-	orphanEvictionOrder []*orphan            // finished entries of deposed masters, in the order in which to evict them; some may no longer exist
-	maxTombstones       int                  // how many dropped entries of deposed masters are remembered at most
-	trimmed             bool                 // entries were left out when this copy was loaded from disk, for lack of memory
-	trimmedMapEntries   uint64               // how many of them were entries of maps, and have not been counted as evicted yet
-	maps                *Maps
+	tables  []*table // one for each named cache; those in the configuration come first, in the same order
+	byIndex []*table // tables by the index that the log's records use
 
-	committed uint64 // this log is known to be committed up to this record
+	log         memLog
+	terms       []termSpan   // the last maxHistory terms of the log, the oldest first
+	inSync      []InstanceID // the slaves in sync, as the log's last opInSync record names them
+	committed   uint64       // this log is known to be committed up to this record
+	clockOffset int64        // how far the log's clock is ahead of the time since Open, in ms
 
+	orphans             map[orphanID]*orphan // the orphans in the log, including dropped ones
+	pendingOrphans      map[orphanID]*orphan // the same map as adopter.pending; addOrphan removes entries from it
+	orphanEvictionOrder []*orphan            // finished orphans, the next to evict first; some may no longer exist
+	maxTombstones       int                  // how many dropped orphans are remembered at most
+
+	trimmed           bool   // entries were left out when this copy was loaded from disk, for lack of memory
+	trimmedMapEntries uint64 // entries of maps that were left out then, and have not been counted as evicted yet
+
+	// These fields are copies of those in Config.
+	maps        *Maps
 	workflowOf  func(value []byte) []byte
 	maxMessages int
+
+	prefetchSink uint64 // never read; it keeps the compiler from removing the reads in prefetch
 }
 
 func newReplica(cfg *Config) *replica {
-	r := &replica{log: memLog{limit: cfg.RingBytes}, orphans: map[orphanID]*orphan{}, maxTombstones: int(min(maxTombstones, cfg.entryLimit()/4096))}
+	r := &replica{
+		log:           memLog{limit: cfg.RingBytes},
+		orphans:       map[orphanID]*orphan{},
+		maxTombstones: int(min(maxTombstones, cfg.entryLimit()/4096)),
+	}
 	r.maps, r.workflowOf, r.maxMessages = cfg.Maps, cfg.WorkflowOf, cfg.MaxMessages
 	for _, s := range cfg.Caches {
 		t := r.newTable(s)
@@ -70,19 +78,6 @@ func (r *replica) newTable(spec Spec) *table {
 		t.maxMessages = r.maxMessages
 	}
 	return t
-}
-
-// beginSnapshot prepares this copy to receive a snapshot. The sender's welcome message w supplies the list of caches,
-// the log position and the terms.
-func (r *replica) beginSnapshot(w *welcome) error {
-	for i, d := range w.caches {
-		if err := r.declare(uint8(i), d.name, d.partial); err != nil {
-			return err
-		}
-	}
-	r.log.restart(w.base)
-	r.terms, r.inSync = w.history, w.inSync
-	return nil
 }
 
 func (r *replica) tableNamed(name string) *table {
@@ -123,8 +118,8 @@ func (r *replica) termAt(n uint64) Reign {
 	return Reign{}
 }
 
-// lastCommonRecord returns the number of the last record before two logs diverge, or 0 if they share no term. Each log is
-// described by its term history and its last record number. The result can be too low if a history has been
+// lastCommonRecord returns the number of the last record before two logs diverge, or 0 if they share no term. Each log
+// is described by its term history and its last record number. The result can be too low if a history has been
 // truncated.
 func lastCommonRecord(a []termSpan, lastA uint64, b []termSpan, lastB uint64) uint64 {
 	end := func(h []termSpan, i int, last uint64) uint64 {
@@ -224,7 +219,7 @@ func (r *replica) apply(rec *record, n uint64) error {
 	t := r.byIndex[rec.cache]
 	switch rec.op {
 	case OpPut, OpUpdate:
-		if rec.hash == 0 { // fetch has not computed the hash, because the cache had no index yet
+		if rec.hash == 0 { // prefetch has not computed the hash, because the cache had no index yet
 			rec.hash = hashOf(rec.keyString())
 		}
 		e := t.find(rec.hash, rec.keyString())
@@ -280,7 +275,7 @@ func (r *replica) prefetch(recs []record) {
 // b contains exactly count records. After an error this copy is unusable.
 func (r *replica) applyAll(b []byte, count uint64) error {
 	n, err := r.applyEncoded(b, r.log.last+1)
-	if err == nil && (n != count || n == 0) { // readers of the ring expect at least one record in each segment
+	if err == nil && (n != count || n == 0) { // readers of the log in memory expect at least one record in each segment
 		err = errMalformed
 	}
 	if err == nil {
@@ -371,24 +366,4 @@ func (r *replica) entries() (all []reusedEntry) {
 	}
 	slices.SortFunc(all, func(a, b reusedEntry) int { return cmp.Compare(a.n, b.n) })
 	return all
-}
-
-// resumeSnapshot prepares a partly received snapshot to be continued, possibly by another sender. It discards the
-// entries that were written after this replica's log diverged from the sender's log, which w describes. It
-// returns the remaining entries, sorted by record number.
-func (r *replica) resumeSnapshot(w *welcome) []reusedEntry {
-	common := lastCommonRecord(w.history, w.base, r.terms, r.log.last)
-	all := r.entries()
-	stay, _ := slices.BinarySearchFunc(all, common+1, compareReused)
-	for _, h := range all[stay:] {
-		h.t.remove(h.e)
-	}
-	for _, t := range r.tables {
-		t.declared, t.partial, t.orphanMemory, t.inFlightOrphanMemory, t.orphanCount = false, false, 0, 0, 0
-		clear(t.orphans) // the next snapshot contains all entries of deposed masters again
-	}
-	clear(r.orphans)
-	r.orphanEvictionOrder = nil
-	r.byIndex = nil
-	return all[:stay]
 }

@@ -5,11 +5,11 @@ package cache
 // pages, so growing copies none of them.
 type slots struct {
 	pages        []*[slotsPerPage]slot
-	free         uint32 // number of the first free slot; the field older of each free slot has the number of the next one
+	free         uint32 // number of the first free slot; each free slot has the next one in its field older
 	end          uint32 // the first slot that was never in use
 	len          int
-	recentlyUsed []uint32 // recently used slots; the method settle moves them to the end of the list with the newest entries
-	prefetchSink uint32   // never read; it keeps the compiler from removing the first loop of settle
+	recentlyUsed []uint32 // slots that flushUses has yet to move to the newest end of the LRU list
+	prefetchSink uint32   // never read; it keeps the compiler from removing the first loop of flushUses
 }
 
 // slot is a node of a circular list, and stores one entry. The sentinel of a list is between its newest and its
@@ -24,7 +24,8 @@ const (
 	slotsPerPage    = 256
 	maxDeferredUses = 64
 
-	// These slots are the sentinels of the LRU list, and of the finished messages that count apart.
+	// These two slots are the sentinels of the LRU lists: one for the entries, and one for the finished messages that
+	// have a limit of their own.
 	entryList   = 0
 	messageList = 1
 )
@@ -58,7 +59,7 @@ func (s *slots) remove(e *entry) {
 	s.len--
 }
 
-// markUsed marks slot i as recently used. The LRU list is updated later, in a batch, by s.settle.
+// markUsed marks slot i as recently used. The LRU list is updated later, in a batch, by flushUses.
 func (s *slots) markUsed(i uint32) {
 	if s.recentlyUsed = append(s.recentlyUsed, i); len(s.recentlyUsed) == maxDeferredUses {
 		s.flushUses()
@@ -77,7 +78,7 @@ func (s *slots) oldest() *entry {
 	return s.at(s.at(0).newer).e
 }
 
-// oldestMessage returns the first of the finished messages that count apart, or nil.
+// oldestMessage returns the first in the list of finished messages, or nil.
 func (s *slots) oldestMessage() *entry { return s.at(s.at(messageList).newer).e }
 
 // newest returns the most recently used entry that is not in flight, or nil.
@@ -86,7 +87,7 @@ func (s *slots) newest() *entry {
 	return s.at(s.at(0).older).e
 }
 
-// flushUses moves the slots in s.used to the newest end of the LRU list. The first loop only prefetches the
+// flushUses moves the slots in s.recentlyUsed to the newest end of the LRU list. The first loop only prefetches the
 // memory that the second loop needs, so that the CPU can load it in parallel.
 func (s *slots) flushUses() {
 	for _, i := range s.recentlyUsed {
@@ -101,7 +102,7 @@ func (s *slots) flushUses() {
 }
 
 // linkNewest adds slot i to a list as its newest element. The caller must first apply the batched LRU updates
-// with s.settle, or the order will be wrong.
+// with flushUses, or the order will be wrong.
 func (s *slots) linkNewest(list, i uint32) {
 	ends, at := s.at(list), s.at(i)
 	at.newer, at.older = list, ends.older

@@ -10,40 +10,42 @@ import (
 // table has the entries of one named cache. Entries in flight are never evicted and never expire. A table
 // does no locking of its own.
 type table struct {
-	spec                 Spec
-	cacheIndex           uint8 // index of this cache in log records, if declared is set
-	declared             bool  // the log has an index for this cache
-	configured           bool  // this instance's configuration names the cache
-	partial              bool  // the master does not replicate all operations, so copies may differ
-	index                *index
-	slots                slots                // all entries; those not in flight are linked in the order of their use
-	inFlight             []uint32             // slot numbers of the entries in flight, unordered; the field newer of such a slot is its index here
-	bytes                int64                // size of all keys and values
-	memory               int64                // memory of all entries
-	inFlightMemory       int64                // memory of the entries in flight
-	parts                int                  // number of entries in flight whose keys begin with PartPrefix
-	orphanMemory         int64                // memory of all entries that only a deposed master had
-	inFlightOrphanMemory int64                // memory of those entries in flight that only a deposed master had
-	orphanCount          int                  // number of entries that only a deposed master had
-	numberDigest         uint64               // XOR over the record numbers of all logged entries, see mix
-	contentDigest        uint64               // XOR over the record numbers and contents of all logged entries
-	loggedEntries        uint64               // number of entries that are in the log
-	orphans              map[string][]*orphan // entries that only a deposed master had, by key
-	expiryWheel          timingWheel
-	savedDigests         []digest // earlier digests of this cache, with which other copies are compared; see replica.saveDigests
-	idleFrom             int64    // all entries count as used at this time, because a snapshot does not say when they were read
+	spec       Spec
+	cacheIndex uint8 // index of this cache in log records, if declared is set
+	declared   bool  // the log has an index for this cache
+	configured bool  // this instance's configuration names the cache
+	partial    bool  // the master does not replicate all operations, so copies may differ
+
+	index       *index
+	slots       slots    // all entries; those not in flight are linked in the order of their use
+	inFlight    []uint32 // slots of the entries in flight, unordered; each has its index here in its field newer
+	expiryWheel timingWheel
+	idleFrom    int64 // no entry counts as idle before this time, because a snapshot does not say when it was read
+	openViews   int   // number of open pointInTimeViews, which share the entries
+
+	bytes          int64      // size of all keys and values
+	memory         int64      // memory of all entries
+	inFlightMemory int64      // memory of the entries in flight
+	parts          int        // number of entries in flight whose keys begin with PartPrefix
+	hadInFlight    bool       // some entry has been in flight
+	flightLog      *flightLog // nil while nobody calls Named.FlightChanges
+
+	orphans              map[string][]*orphan // by key
+	orphanCount          int
+	orphanMemory         int64
+	inFlightOrphanMemory int64
+
+	loggedEntries uint64   // number of entries that are in the log; only those count for the digests
+	numberDigest  uint64   // XOR over the hashed record numbers of those entries
+	contentDigest uint64   // XOR over the hashed record numbers and contents of those entries
+	savedDigests  []digest // earlier digests, with which other copies are compared; see replica.saveDigests
 
 	maps           *Maps // nil unless this cache is a map
 	messages       messageTotals
 	workflowShares workflowShares
-
 	maxMessages    int   // see Config.MaxMessages
 	evictedMessage bool  // a finished message has been evicted
 	lastEvictedEnd int64 // when the newest of the evicted messages was finished
-	hadInFlight    bool  // some entry has been in flight
-	openViews      int   // number of open images, which share the entries
-
-	flightLog *flightLog // nil while nobody reads it
 }
 
 func newTable(spec Spec) *table {
@@ -131,7 +133,8 @@ func (t *table) set(old *entry, key string, value []byte, n uint64, created int6
 	return e
 }
 
-// unshareEntry returns an entry that may be overwritten in place of e. Its value is undefined.
+// unshareEntry returns e if it may be overwritten in place. If an open view may share e, it returns a new entry that
+// has replaced it, and whose value is undefined.
 func (t *table) unshareEntry(e *entry) *entry {
 	if t.openViews == 0 || e == nil {
 		return e
@@ -213,7 +216,7 @@ func (t *table) remove(e *entry) {
 // finishedCount returns the number of entries that are not in flight.
 func (t *table) finishedCount() int { return t.len() - len(t.inFlight) }
 
-// finishedEntries is like finished, but without the messages that count apart.
+// finishedEntries is like finishedCount, but without the messages that have a limit of their own.
 func (t *table) finishedEntries() int { return t.finishedCount() - t.messages.finishedCount }
 
 // hasOwnLimit reports whether a value is a message with a limit of its own, so that it does not count as an entry.
@@ -224,8 +227,8 @@ func (t *table) hasOwnLimit(key string, value []byte) bool {
 	return t.maxMessages > 0 && t.workflowShares.workflowOf(value) != nil
 }
 
-// victimOverLimit returns the entry to evict next if the table has more than Spec.MaxEntries, or nil. It can have
-// Config.MaxMessages finished messages besides. If that is not set, a map can have as many as entries.
+// victimOverLimit returns what to evict next if the table has too many finished entries or messages, or else nil. The
+// limit for messages is Config.MaxMessages, or Spec.MaxEntries if that is not set.
 func (t *table) victimOverLimit() *entry {
 	entries, messages := t.spec.MaxEntries, cmp.Or(t.maxMessages, t.spec.MaxEntries)
 	switch {
@@ -254,7 +257,7 @@ func (t *table) export(e *entry, key string, value []byte, now int64) Entry {
 	return s
 }
 
-// age returns the age of an entry. Both arguments are in ms, on the clock that all copies of the cache share.
+// age returns the age of an entry. Both arguments are in ms, on the log's clock.
 func age(created, now int64) time.Duration {
 	return time.Duration(max(0, now-created)) * time.Millisecond
 }
@@ -268,7 +271,7 @@ const PartPrefix = "flow-part/"
 
 func isPart(key string) bool { return strings.HasPrefix(key, PartPrefix) }
 
-// minFlightLog is how many keys a flightLog may have, however few entries are in flight.
+// A flightLog may have as many keys as there are entries in flight, but always minFlightLog.
 const minFlightLog = 1024
 
 // flightLog has the keys whose entries began or ceased to be in flight. A table starts one for its first reader, and

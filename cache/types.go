@@ -36,11 +36,10 @@ type Entry struct {
 	N        uint64        // number of the log record that wrote this entry; 0 if only this instance has the entry
 	Age      time.Duration // time since the entry was written
 	InFlight bool          // the work on this entry is unfinished, so it is neither evicted nor expires
-	// Orphan is nil unless a deposed master wrote this key and no other instance received the write. It is
-	// the log position of that write. If InFlight is true too, both the old and the new master may have
-	// worked on the entry.
+	// Orphan is nil unless a former master wrote this key and its successor never received the write. It is the log
+	// position of that write. If InFlight is true too, both masters may have worked on the entry.
 	Orphan *Pos
-	From   InstanceID // the deposed master that wrote this key; set if Orphan is
+	From   InstanceID // the former master that wrote this key; set if Orphan is
 }
 
 // Op says what a log record does, for example put or remove an entry.
@@ -98,7 +97,7 @@ const (
 	EventMaybeLost                       // synchronous puts that were acknowledged may be lost
 	EventSnapshot                        // a snapshot (a full copy) is arriving here; Detail says whether it begins, goes on, or is complete
 	EventResync                          // this copy differed from the master's and is fetched anew
-	EventOrphans                         // Count entries were found that only a deposed master had; Detail says what happens to them
+	EventOrphans                         // Count orphans were found; Detail says what happens to them
 	EventDeposed                         // another instance has begun a newer term, or a slave has promised to follow one
 	EventSealed                          // this copy now refuses log records from masters of terms before Epoch
 	EventMember                          // gossip found Peer at Addr

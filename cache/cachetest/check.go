@@ -34,7 +34,8 @@ func (l *Lab) checkCopy(i *Instance) {
 		l.failLocked("%s was at %v and is at %v, an older term", i.Name, was, now)
 	}
 	if p := i.vowed; now.r == was.r && now.n > was.n && now.r != nil && outranks(p, now.r.of) && !i.mayTake(p, now) {
-		l.failLocked("%s was promised to term %d/%.2x at %v, and went on to %v", i.Name, p.Epoch, p.Instance[:2], was, now)
+		l.failLocked("%s was promised to term %d/%.2x at %v, and went on to %v", i.Name, p.Epoch, p.Instance[:2], was,
+			now)
 	}
 	i.promise(status.Reign) // with records of a term, a copy refuses masters of older terms
 	i.vowed = i.promised

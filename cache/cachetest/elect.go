@@ -276,7 +276,8 @@ func (l *Lab) Resolve() {
 			epoch, raise := l.promisedTo(i).Epoch, outranks(l.promisedTo(i), i.term.of)
 			for _, p := range near {
 				epoch = max(epoch, l.promisedTo(p).Epoch)
-				raise = raise || outranks(l.promisedTo(p), i.term.of) || p.term != nil && p.term.of.Epoch == i.term.of.Epoch
+				raise = raise || outranks(l.promisedTo(p), i.term.of) ||
+					p.term != nil && p.term.of.Epoch == i.term.of.Epoch
 			}
 			if raise && !l.Raise(i, epoch+1) {
 				continue

@@ -113,7 +113,8 @@ func NewLab(cfg LabConfig) *Lab {
 	return &Lab{
 		Fabric: NewFabric(cfg.Seed), Count: map[string]int{}, cfg: cfg, began: time.Now(),
 		rng:   rand.New(rand.NewPCG(cfg.Seed, 0x1ab)),
-		terms: map[cache.Reign]*term{}, ops: map[string]*operation{}, dropped: map[string]bool{}, saved: map[string]uint64{},
+		terms: map[cache.Reign]*term{}, ops: map[string]*operation{}, dropped: map[string]bool{},
+		saved:   map[string]uint64{},
 		stopped: map[string]point{}, backups: map[string]map[string][]byte{},
 	}
 }

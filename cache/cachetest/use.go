@@ -83,7 +83,8 @@ func (i *Instance) Read(ctx context.Context, key string) {
 	s := i.Cache.Status()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if i.term == r && r != nil && i.open && s.Master && s.Reign == r.of { // the slaves learn of no reads from a deposed master
+	// The slaves learn of no reads from a deposed master.
+	if i.term == r && r != nil && i.open && s.Master && s.Reign == r.of {
 		l.reads = append(l.reads, read{key, point{r, s.Pos.N}, l.now()})
 	}
 }

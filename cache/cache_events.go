@@ -5,7 +5,6 @@ import (
 	"slices"
 	"sync"
 	"time"
-	"unsafe"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/timing"
 )
@@ -62,6 +61,3 @@ func (e *eventQueue) run(ctx context.Context) {
 
 // emit queues an event for Config.OnEvent. The caller may hold the lock.
 func (c *core) emit(e Event) { c.events.put(e) }
-
-// bytesOf returns the bytes of s without a copy. They must not be changed or kept.
-func bytesOf(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }

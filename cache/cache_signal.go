@@ -17,7 +17,7 @@ func (s signal) notify() {
 // condition is a condition variable whose waiters can also select on a context. The cache's mutex guards it.
 type condition struct{ c chan struct{} }
 
-// next returns a channel that is closed by the next call of announce.
+// next returns a channel that is closed by the next call of broadcast.
 func (n *condition) next() <-chan struct{} {
 	if n.c == nil {
 		n.c = make(chan struct{})
@@ -32,7 +32,7 @@ func (n *condition) broadcast() {
 	}
 }
 
-// awaitCondition blocks until n.announce is called or ctx ends. Like sync.Cond.Wait, it releases the cache's mutex
+// awaitCondition blocks until n.broadcast is called or ctx ends. Like sync.Cond.Wait, it releases the cache's mutex
 // while it waits.
 func (c *core) awaitCondition(ctx context.Context, n *condition) error {
 	next := n.next()
