@@ -104,7 +104,7 @@ bench-cache-short: ## the same, shorter
 bench-workflows: ## Go and Python beside DBOS (needs postgresql, python3-venv); SHORT=1 for few rounds; PROFILE=DIR
 	go -C test/bench test -count=1 -v -timeout=30m ./workflows -run=DBOS -measure $(if $(SHORT),-short) $(if $(PROFILE),-profile $(abspath $(PROFILE)))
 
-bench-hooks: ## CPU time of a step with our hooks, beside their peers
+bench-hooks: ## wrapped messages beside PostgreSQL (needs postgresql), and the CPU time of a step
 	go -C test/bench test -count=1 -v -timeout=30m ./hooks -measure
 
 bench-scale: ## SIZES=50,100,200 instances, beside bare receivers; writes docs/results/scale.md

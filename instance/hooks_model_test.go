@@ -26,15 +26,16 @@ var (
 	programSeed = flag.Uint64("program", 1, "the first of them")
 )
 
-// TestHooksModel runs random programs of workflows, services and producers, in Go
-// and over HTTP, on two instances that succeed each other, and compares what
+// TestHooksModel runs random programs of workflows, services and producers, in Go,
+// over HTTP and over the stream, on two instances that succeed each other, and compares what
 // each would know as a successor with what really happened.
 func TestHooksModel(t *testing.T) {
 	const each = 250 // programs of one pair of instances
-	count := map[string]int{}
+	count, relay := map[string]int{}, newRelay(t)
 	for n := 0; n < *programs && !t.Failed(); n += each {
 		synctest.Test(t, func(t *testing.T) {
 			w := newHooksWorld(t, *programSeed+uint64(n), count)
+			w.relay = relay
 			defer w.close()
 			for i := range min(each, *programs-n) {
 				if w.program(*programSeed + uint64(n+i)); t.Failed() {
@@ -63,6 +64,7 @@ type hooksWorld struct {
 	members [2]*hooksMember
 	master  *hooksMember
 	epoch   uint64
+	relay   *relay // nil: reports go to the tracker directly
 
 	first   uint64 // seed of the first program
 	seed    uint64

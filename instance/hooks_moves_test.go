@@ -168,14 +168,14 @@ func (w *hooksWorld) endStep(r *hooksRun, completed bool) {
 	r.steps = slices.Delete(r.steps, i, i+1)
 }
 
-// post reports a step over HTTP.
+// post reports a step over HTTP or the stream.
 func (w *hooksWorld) post(id, kind, name, phase string, fence bool) {
 	fence = fence && !w.asking
 	w.note("post %s %s %s, fence %v", id, name, phase, fence)
 	m, p := w.truth[id], w.posted[id]
 	var err error
 	dropped, untold := w.hear(id, func() {
-		_, err = w.master.steps.Report(context.Background(), []admin.Step{{ID: id, Kind: kind, Step: name, Phase: phase, Fence: fence}})
+		err = w.report(admin.Step{ID: id, Kind: kind, Step: name, Phase: phase, Fence: fence})
 	})
 	if (err != nil) != (fence && p == nil) {
 		w.t.Errorf("post: %v", err)

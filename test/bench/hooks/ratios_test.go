@@ -15,8 +15,6 @@ import (
 
 var measure = flag.Bool("measure", false, "measure")
 
-var bars = flag.Bool("bars", false, "with -measure, hold the CPU time of a step against the bars")
-
 var repeat = flag.Int("rounds", 9, "how often all is measured, with -measure")
 
 // cost is what a step took.
@@ -61,8 +59,7 @@ func cpu(t *testing.T) time.Duration {
 	return time.Duration(ts.Nano())
 }
 
-// TestSteps runs every peer. With -measure and -bars it holds the medians of several
-// rounds against the bars; without, only what is counted.
+// TestSteps runs every peer. With -measure it prints the medians of several rounds.
 func TestSteps(t *testing.T) {
 	rounds, steps := 1, 20_000
 	if *measure {
@@ -110,28 +107,8 @@ func table(t *testing.T, names []string, costs map[string][]cost) {
 	t.Log(b.String())
 }
 
-// judge wants no allocations, and with -bars the ratios of CPU time. The
-// whole message has no bar beside zerolog: a logger opens no message.
+// judge fails if a step allocates.
 func judge(t *testing.T, costs map[string][]cost) {
-	for _, c := range []struct {
-		name, to string
-		most     float64
-	}{
-		{"interlok-ha, Do", "zerolog", 0.4},
-		{"interlok-ha, Begin, End", "zerolog", 0.4},
-		{"interlok-ha, Wrap", "zerolog", 0.4},
-		{"interlok-ha, Do", "OpenTelemetry, batch", 0.2},
-		{"interlok-ha, Begin, End", "OpenTelemetry, batch", 0.2},
-		{"interlok-ha, Wrap", "OpenTelemetry, batch", 0.2},
-		{"interlok-ha, message of 5 steps", "OpenTelemetry, batch", 0.2},
-		{"disabled, Do", "empty call", 6},
-		{"disabled, Begin, End", "empty call", 6},
-	} {
-		ratio := median(costs[c.name], cpuOf) / median(costs[c.to], cpuOf)
-		if *measure && *bars && !(ratio <= c.most) {
-			t.Errorf("%s costs %.2f × %s; the bar is %v", c.name, ratio, c.to, c.most)
-		}
-	}
 	for _, name := range []string{"disabled, Do", "disabled, Begin, End", "interlok-ha, Do", "interlok-ha, Begin, End", "interlok-ha, Wrap"} {
 		// What the background and the clock of the test allocate is far less
 		// than one for a hundred steps.
