@@ -11,5 +11,5 @@
 // pip. Last, a cluster with 100,000 sleeping runs idles, and loses its master.
 //
 // Without -measure only our side runs, briefly. With -short there are fewer rounds and no sleeping runs. -profile DIR
-// keeps CPU profiles of our master.
+// keeps CPU profiles of our master. -measure -run=Cost needs no DBOS, and shows what our master spends on a run.
 package workflows

@@ -24,7 +24,9 @@ type load struct {
 type result struct {
 	Rate     float64       // runs a second
 	P50, P99 time.Duration // from the start of a run to its result
-	CPU      time.Duration // that our idle master has used
+	Runs     int
+	CPU      time.Duration // that our master has used
+	Allocs   uint64        // that it has made
 	Err      string
 }
 
@@ -69,5 +71,6 @@ func (l load) apply(run runFunc) result {
 	}
 	all := slices.Concat(times...)
 	slices.Sort(all)
-	return result{Rate: float64(len(all)) / took.Seconds(), P50: all[len(all)/2], P99: all[len(all)*99/100]}
+	n := len(all)
+	return result{Runs: n, Rate: float64(n) / took.Seconds(), P50: all[n/2], P99: all[n*99/100]}
 }

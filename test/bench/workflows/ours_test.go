@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime/metrics"
 	"runtime/pprof"
 	"syscall"
 	"testing"
@@ -72,16 +73,24 @@ func cpuTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-func answer(l load) (result, error) {
+func allocations() uint64 {
+	sample := []metrics.Sample{{Name: "/gc/heap/allocs:objects"}}
+	metrics.Read(sample)
+	return sample[0].Value.Uint64()
+}
+
+func answer(l load) (r result, _ error) {
+	cpu, allocs := cpuTime(), allocations()
 	switch {
 	case l.Sleepers > 0:
 		return result{}, l.startSleepers()
 	case l.Callers == 0:
-		before := cpuTime()
 		time.Sleep(l.For)
-		return result{CPU: cpuTime() - before}, nil
+	default:
+		r = l.apply(runOurs)
 	}
-	return l.apply(runOurs), nil
+	r.CPU, r.Allocs = cpuTime()-cpu, allocations()-allocs
+	return r, nil
 }
 
 func profiled(l load) (result, error) {

@@ -69,6 +69,28 @@ func TestSmoke(t *testing.T) {
 	startOursInPython(t, "python3", c).play(t, load{Callers: 2, Steps: crowd.Steps})
 }
 
+// TestCostOfARun is for tuning, because its figures depend little on what else the machine does.
+func TestCostOfARun(t *testing.T) {
+	if !*measure {
+		t.Skip("needs -measure")
+	}
+	ours := startCluster(t).contestant(t)
+	ours.play(t, crowd) // warms up
+	head("runs a second", "CPU time of the master for a run, µs", "its allocations")
+	for round := range 3 {
+		r := ours.play(t, crowd.inRound(round))
+		row(fmt.Sprintf("%.0f", r.Rate), fmt.Sprint(int(r.CPU.Microseconds())/r.Runs), fmt.Sprint(int(r.Allocs)/r.Runs))
+	}
+}
+
+// inRound returns the load with the file for its profile, if that is wanted.
+func (l load) inRound(round int) load {
+	if *profile != "" {
+		l.Profile = filepath.Join(*profile, fmt.Sprintf("%dx%d-round%d.pprof", l.Callers, l.Steps, round))
+	}
+	return l
+}
+
 func TestBesideDBOS(t *testing.T) {
 	if !*measure {
 		t.Skip("needs -measure")
@@ -104,13 +126,9 @@ func compare(t *testing.T, ours, theirs *contestant, eachRound ...load) {
 	}
 	for round := range rounds {
 		for _, l := range eachRound {
-			turn := l
-			if *profile != "" {
-				turn.Profile = filepath.Join(*profile, fmt.Sprintf("%dx%d-round%d.pprof", l.Callers, l.Steps, round))
-			}
 			for i := range both {
 				c := both[(round+i)%len(both)]
-				c.results[l] = append(c.results[l], c.play(t, turn))
+				c.results[l] = append(c.results[l], c.play(t, l.inRound(round)))
 				time.Sleep(100 * time.Millisecond) // background work ends outside the next turn
 			}
 		}
@@ -134,6 +152,9 @@ func compare(t *testing.T, ours, theirs *contestant, eachRound ...load) {
 	head("what", "ratio")
 	row("runs a second ÷ DBOS, one at a time", ratio(ours.results[alone], theirs.results[alone]))
 	row("runs a second ÷ DBOS, 64 at once", ratio(ours.results[crowd], theirs.results[crowd]))
+	row("p99 ÷ DBOS, one at a time", fmt.Sprintf("%.2f", median(rounds, func(round int) float64 {
+		return ours.results[alone][round].P99.Seconds() / theirs.results[alone][round].P99.Seconds()
+	})))
 }
 
 func ratio(a, b []result) string {
