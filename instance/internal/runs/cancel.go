@@ -128,7 +128,7 @@ func (t *term) raiseCancel(a *attempt, slot string) flowapi.Answer {
 		return flowapi.Answer{}
 	default:
 		s.verdict = flowapi.Outcome{State: flowapi.Failed, Error: flowapi.CancelledText}
-		t.fail(a, flowapi.Report{Step: slot, Permanent: true}, "", flowapi.CancelledText)
+		t.fail(a, flowapi.Report{Step: slot, Permanent: true}, flowapi.CancelledText)
 		a.noteCancelled(slot)
 	}
 	return flowapi.Answer{Proceed: true, Outcome: s.verdict}

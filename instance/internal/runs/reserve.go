@@ -19,6 +19,7 @@ import (
 
 const (
 	maxReserve  = 64 << 20 // the greatest size of each of the reserve's two parts, in bytes
+	maxSlack    = 1 << 20  // see line.slack
 	sharers     = 64       // how many places of the line share the outer part
 	runOverhead = 256      // roughly the bytes that a run takes besides its key and journal
 )
@@ -31,6 +32,7 @@ type line struct {
 	members []*member // the oldest first, as of the last tick
 	waiting bool      // whether a member was waiting then
 	moved   time.Time // when a member last ended, or none was waiting
+	slack   int       // by how many bytes the runs may grow until the next tick without asking the cache
 }
 
 // member is a run in the line.
@@ -43,11 +45,16 @@ type member struct {
 	results int   // how many of its results wait for memory
 }
 
-// reserveFor returns how many bytes a run must leave free if it grows by so many. The reserve is measured by what the
-// runs hold, so that it does not stop them when other entries fill the cache. With nothing but runs, the inner part is
-// a quarter of the memory, and the outer one about an eighth.
+// reserve returns the sizes of the part for the first place, and of the part that further places share. They follow
+// from what the runs hold, so that they do not stop the runs when other entries fill the cache. With nothing but runs,
+// they are about a quarter and an eighth of the memory.
+func (t *term) reserve() (inner, outer int) {
+	return min(t.bytes/3, maxReserve), min(t.bytes/4, maxReserve)
+}
+
+// reserveFor returns how many bytes a run must leave free if it grows by so many.
 func (t *term) reserveFor(r *run, growth int) int {
-	inner, outer := min(t.bytes/3, maxReserve), min(t.bytes/4, maxReserve)
+	inner, outer := t.reserve()
 	switch {
 	case r.member != nil && r.member.place == 0:
 		return 0
@@ -63,9 +70,15 @@ func (t *term) reserveFor(r *run, growth int) int {
 
 // hasRoom reports whether a run may grow by so many bytes.
 func (t *term) hasRoom(r *run, growth int) bool {
+	if t.line.slack > growth {
+		t.line.slack -= growth
+		return true
+	}
 	reserve := t.reserveFor(r, growth)
-	return reserve == 0 || t.store.named.Room(mirror.PartPrefix, reserve+growth, 0) == nil
+	return reserve == 0 || t.isFree(reserve+growth)
 }
+
+func (t *term) isFree(bytes int) bool { return t.store.named.Room(mirror.PartPrefix, bytes, 0) == nil }
 
 // joinLine returns the member for a run. A child counts as old as its parent, which may be waiting for it.
 func (t *term) joinLine(r *run) *member {
@@ -83,6 +96,10 @@ func (t *term) joinLine(r *run) *member {
 // reviewLine gives the members their places, and returns those that may go on to their queues.
 func (t *term) reviewLine() {
 	l, now := &t.line, time.Now()
+	l.slack = 0
+	if inner, outer := t.reserve(); t.isFree(inner + outer + 2*maxSlack) {
+		l.slack = maxSlack
+	}
 	l.members = slices.DeleteFunc(l.members, func(m *member) bool {
 		r := m.run
 		if r.ended {
