@@ -56,14 +56,6 @@ type Difference struct {
 	Versions []Version `json:"versions"`
 }
 
-// Version describes an entry in one copy. A Seq of 0 means that the copy does not have the entry.
-type Version struct {
-	Seq  uint64 `json:"seq"`
-	Size int    `json:"size"`
-	// Sum is a checksum of key, value and flags.
-	Sum uint32 `json:"sum"`
-}
-
 // beginComparison prepares f for a peer that compares its copy of the cache with this index, and returns the welcome.
 func (c *master) beginComparison(f *follower, index uint64) *welcome {
 	r := c.local
