@@ -1,5 +1,7 @@
-// Package admin contains the HTTP API of a running instance, which is served on a Unix socket and
-// optionally over TCP. It also contains the client that the command line uses on the socket.
+// Package admin contains the HTTP API of a running instance, which is served on a Unix socket and optionally over TCP.
+// Most programs need only package ha, flow or profiler, and do not import this one.
+//
+// The package also contains the client that the command line uses on the socket.
 //
 // [Server] serves a [Node], its [Caches] and its [Steps], which package instance implements. [Client] calls
 // one instance, and [Find] finds the instance that runs on this machine. Scripts read the JSON of

@@ -1,5 +1,5 @@
-// Package broadcast sends heartbeats to the multicast group, and by unicast to configured peers that
-// multicast does not reach.
+// Package broadcast sends heartbeats to the multicast group, and by unicast to configured peers that multicast does not
+// reach. Most programs need only package ha, flow or profiler, and do not import this one.
 //
 // Start with [New], then [Service.Send]. A Service has no timer: the caller decides what to send and when. If
 // peers are given by host name, [Service.Run] keeps their addresses up to date.

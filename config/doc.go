@@ -1,6 +1,8 @@
 // Package config reads the settings of one instance from ehcache.xml, bootstrap.properties (with
-// adp-profiler.properties beside it), INTERLOK_HA_* variables and --set arguments. Each of these
-// overrides those before it, and all override the built-in defaults.
+// adp-profiler.properties beside it), INTERLOK_HA_* variables and --set arguments. Most programs need only package ha,
+// flow or profiler, and do not import this one.
+//
+// Each of those sources overrides those before it, and all override the built-in defaults.
 //
 // Start with [Load]. It returns [Settings], whose values are valid and fit together, or [Faults], a list
 // of all faults with their places and remedies. keys.go has the table of all keys. An attribute of an

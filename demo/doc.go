@@ -1,6 +1,8 @@
-// Package demo implements `interlok-ha demo`. It runs a cluster on one machine, and shows what happens to the
-// messages in flight when the master is killed, frozen, cut off or asked to hand over. Each of these
-// experiments is called an act.
+// Package demo implements `interlok-ha demo`. Most programs need only package ha, flow or profiler, and do not import
+// this one.
+//
+// The demo runs a cluster on one machine, and shows what happens to the messages in flight when the master is killed,
+// frozen, cut off or asked to hand over. Each of these experiments is called an act.
 //
 // Start with [Run]. It runs the order source and the invoice sink of examples/orders (world.go), starts three
 // instances as child processes (instance.go), plays the acts (acts.go) and counts the results (report.go,

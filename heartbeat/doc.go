@@ -1,7 +1,9 @@
-// Package heartbeat has the packet of the protocol: its fields, its bytes, and its signature. Every instance
-// sends heartbeats at a fixed interval, the delay. All other messages of the election, such as a claim, a
-// vote or a resignation, are the same packet with another [Kind], because each packet carries the whole state
-// of its sender. So if a packet is lost or arrives too late, the next one has its contents too.
+// Package heartbeat has the packet of the protocol: its fields, its bytes, and its signature. Most programs need only
+// package ha, flow or profiler, and do not import this one.
+//
+// Every instance sends heartbeats at a fixed interval, the delay. All other messages of the election, such as a claim,
+// a vote or a resignation, are the same packet with another [Kind], because each packet carries the whole state of its
+// sender. So if a packet is lost or arrives too late, the next one has its contents too.
 //
 // Start with [Packet], [NewCodec], [Codec.Seal] and [Codec.Open].
 //

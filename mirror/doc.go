@@ -1,6 +1,7 @@
-// Package mirror stores the state of messages for the next master: one [Message]
-// for each message, as the value of an entry in FAILOVER_CACHE. The key is the
-// message's id.
+// Package mirror stores the state of messages for the next master: one [Message] for each message, as the value of an
+// entry in FAILOVER_CACHE. Most programs need only package ha, flow or profiler, and do not import this one.
+//
+// The key of the entry is the message's id.
 //
 // Start with [New]. A [Mirror] is the plugin of package profiler with the name
 // failover. It receives the start and the end of each step, and writes each changed

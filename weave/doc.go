@@ -1,6 +1,8 @@
-// Package weave makes a program report which steps process its messages, like a
-// program that calls package profiler itself. It inserts the necessary calls while
-// the program is built, and does not change the program's sources or its go.mod.
+// Package weave makes a program report which steps process its messages, like a program that calls package profiler
+// itself. Most programs need only package ha, flow or profiler, and do not import this one.
+//
+// The weaver inserts the necessary calls while the program is built, and does not change the program's sources or its
+// go.mod.
 //
 // Start with [Weave]. It receives the arguments of `go build`, `go test` or `go
 // run`, searches the packages of the main module that this command builds, and

@@ -1,6 +1,8 @@
-// Package witness gives a database a vote in the election of the master. It can be the PostgreSQL that
-// the service uses anyway. Two machines and such a witness have three votes, so there is at most one
-// master, even when the network splits (PROTOCOL.md §6.8).
+// Package witness gives a database a vote in the election of the master. Most programs need only package ha, flow or
+// profiler, and do not import this one.
+//
+// The database can be the PostgreSQL that the service uses anyway. Two machines and such a witness have three votes, so
+// there is at most one master, even when the network splits (PROTOCOL.md §6.8).
 //
 // The database keeps one value, the [register], which names the instance that has the witness's vote. To get
 // the vote, an instance writes itself into the register. It keeps the vote only while it can be sure that no
