@@ -127,7 +127,8 @@ func TestDjangoShop(t *testing.T) {
 	if page := request(t, "GET", s.url, ""); !strings.Contains(page, want) {
 		t.Errorf("the stock is not %s: %s", want, page)
 	}
-	if n := s.count("pg_stat_activity WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()"); n > poolSize {
+	const connections = "pg_stat_activity WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()"
+	if n := s.count(connections); n > poolSize {
 		t.Errorf("the shop has %d connections, and its pool %d", n, poolSize)
 	}
 }
