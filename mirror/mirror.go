@@ -66,10 +66,11 @@ type Mirror struct {
 	mu      sync.Mutex // guards the fields below; held while an entry is written, so that a message's writes keep their order
 	book    book
 	stats   Stats
-	ended   time.Time // when this instance last stopped the master's work, see Ended
-	written cache.Pos // position of the last write in this term
-	buf     []byte    // reused for the bytes of each message
-	steps   []Step    // reused for the steps of each message
+	ended   time.Time     // when this instance last stopped the master's work, see Ended
+	written cache.Pos     // position of the last write in this term
+	unheld  time.Duration // end of the lease when the first of the last waits for a commit failed; 0 after a success
+	buf     []byte        // reused for the bytes of each message
+	steps   []Step        // reused for the steps of each message
 }
 
 var (
@@ -111,7 +112,7 @@ func (m *Mirror) Reset() {
 	defer m.mu.Unlock()
 	clear(m.book.flights)
 	m.book.since = time.Now()
-	m.written = cache.Pos{}
+	m.written, m.unheld = cache.Pos{}, 0
 	m.inherited.Clear()
 	m.terms.Add(1)
 }

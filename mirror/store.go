@@ -1,13 +1,9 @@
 package mirror
 
 import (
-	"context"
-	"errors"
-	"fmt"
 	"sync"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/hidden"
 )
@@ -92,19 +88,3 @@ func (s store) Complete(id, step string) {
 func (s store) Drop(id string, why error) error { return s.m.drop(id, why) }
 
 func (s store) Term() uint64 { return s.m.terms.Load() }
-
-func (s store) Commit(ctx context.Context, term uint64) error {
-	m := s.m
-	m.mu.Lock()
-	at := m.written
-	m.mu.Unlock()
-	var err error
-	if at.N > 0 {
-		err = m.cfg.Cache.HeldOrAlone(ctx, at)
-	}
-	deposed := errors.Is(err, cache.ErrNotMaster) || errors.Is(err, cache.ErrClosed)
-	if deposed || m.leaseEnd(term).IsZero() {
-		return fmt.Errorf("commit the end of the message: %w", cache.ErrNotMaster)
-	}
-	return nil
-}

@@ -7,8 +7,10 @@ import (
 	"reflect"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/boottime"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
@@ -68,12 +70,27 @@ func TestWaitForTheEnd(t *testing.T) {
 	}
 }
 
+func refuseAlone(cfg *cache.Config) { cfg.WhenAlone = cache.AloneBlock }
+
 func TestMasterWithoutASlaveAnswers(t *testing.T) {
-	a := start(t, "a", nil)
+	a := start(t, "a", refuseAlone)
 	a.promote(t, 1)
 	ctx, d := delivery.New(t.Context(), delivery.Source{Awaits: true})
 	must(t, a.profiler.Workflow("orders", profiler.Once()).Do(ctx, "o-1", succeed))
 	must(t, d.Wait(ctx))
+}
+
+// A master that has lost its slaves may be cut off, which only the end of its lease shows.
+func TestMasterThatIsCutOffDoesNotAnswer(t *testing.T) {
+	a := start(t, "a", refuseAlone)
+	a.promote(t, 1)
+	until, looks := boottime.Now()+time.Hour, 0
+	a.cfg.Guard = func() (bool, time.Duration) { looks++; return looks < 5, until }
+	ctx, d := delivery.New(t.Context(), delivery.Source{Awaits: true})
+	must(t, a.profiler.Workflow("orders", profiler.Once()).Do(ctx, "o-1", succeed))
+	if err := d.Wait(ctx); !errors.Is(err, cache.ErrNotMaster) {
+		t.Errorf("the wait returns %v", err)
+	}
 }
 
 func TestRepeatsAreStored(t *testing.T) {

@@ -72,8 +72,8 @@ func (d *Delivery) Waits() bool { return d != nil && d.source.Awaits && d.guarde
 // Wait waits until the end of the message is committed. Call it after the workflow has ended or was refused. It
 // returns at once if the message had neither Once nor a fence.
 //
-// An error means that mastership ended first, and that the source must get no answer. As long as this instance is
-// master, the result is nil, also if ctx ends or too few slaves are in sync.
+// An error means that mastership ended first, and that the source must get no answer. If the commit fails, because
+// ctx ends or too few slaves are in sync, the result is nil once this instance has renewed its lease.
 func (d *Delivery) Wait(ctx context.Context) error {
 	if d == nil {
 		return nil

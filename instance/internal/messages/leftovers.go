@@ -43,6 +43,16 @@ func (a *API) isLeftover(e *cache.Entry, m *mirror.Message) bool {
 	})
 }
 
+// endedElsewhere reports whether a deposed master has completed the last attempt of an adapter's message, according to
+// the diverged entries. Its source may have the answer then, and would never deliver the message again.
+func endedElsewhere(m *mirror.Message, diverged []cache.Entry) bool {
+	return hidden.Of(m).Repeats && slices.ContainsFunc(diverged, func(e cache.Entry) bool {
+		end, err := mirror.Unmarshal(e.Value)
+		sameAttempt := end.Epoch == m.Epoch && end.Attempts == m.Attempts && end.Workflow == m.Workflow
+		return err == nil && end.State == mirror.Done && sameAttempt
+	})
+}
+
 // Sweeper ends old leftovers, so that they do not fill the room for messages in flight. One goroutine uses it.
 type Sweeper struct {
 	Room int // how many messages may be in flight
@@ -52,7 +62,8 @@ type Sweeper struct {
 }
 
 // Sweep ends as failed the leftovers that are older than leftoverTime. It ends younger ones, the oldest first, while
-// they take more than half of the room, or their payloads make the memory short. Only a master calls it.
+// they take more than half of the room, or their payloads make the memory short. It also ends as done what a deposed
+// master has completed. Only a master calls it.
 func (s *Sweeper) Sweep(ctx context.Context, a *API) {
 	now := time.Now()
 	if now.Before(s.next) {
@@ -68,7 +79,11 @@ func (s *Sweeper) Sweep(ctx context.Context, a *API) {
 		if a.cfg.Mirror.Runs(key) {
 			continue
 		}
-		if f, ok := a.get(key); ok && a.isLeftover(&f.entry, &f.Message) {
+		switch f, ok := a.get(key); {
+		case !ok:
+		case f.entry.Orphan != nil && endedElsewhere(&f.Message, a.named.OrphansOf(f.entry.Key)):
+			_ = a.cfg.Mirror.Settle(f.ID, mirror.Done) // it has come again, or the term is over
+		case a.isLeftover(&f.entry, &f.Message):
 			all = append(all, leftover{f.ID, f.entry.Age, len(f.Payload) > 0})
 		}
 	}

@@ -6,7 +6,10 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/hidden"
+	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -48,6 +51,26 @@ func TestOnlyLeftoversNeedNoOperator(t *testing.T) {
 	m.cfg.TrustedSince = func() uint64 { return 2 }
 	if got := problems(); !slices.Contains(got, "unpublished") {
 		t.Errorf("although fences may be lost, nobody takes up only %q", got)
+	}
+}
+
+func TestEndOfADeposedMaster(t *testing.T) {
+	left := mirror.Message{ID: "m", Workflow: "orders", State: mirror.InFlight, Epoch: 3, Attempts: 2}
+	for name, change := range map[string]func(left, end *mirror.Message){
+		"":                   func(_, _ *mirror.Message) {},
+		"no end":             func(_, end *mirror.Message) { end.State = mirror.InFlight },
+		"a failure":          func(_, end *mirror.Message) { end.State = mirror.Failed },
+		"an earlier attempt": func(left, _ *mirror.Message) { left.Attempts++ },
+		"another term":       func(left, _ *mirror.Message) { left.Epoch++ },
+		"no adapter":         func(left, _ *mirror.Message) { hidden.Of(left).Repeats = false },
+	} {
+		left, end := left, left
+		hidden.Of(&left).Repeats, end.State = true, mirror.Done
+		change(&left, &end)
+		value, _ := end.MarshalBinary()
+		if got := endedElsewhere(&left, []cache.Entry{{Value: value}}); got != (name == "") {
+			t.Errorf("with %q the result is %v", name, got)
+		}
 	}
 }
 
