@@ -303,7 +303,7 @@ var problemTable = []ProblemEntry{
 	{
 		Code: ProblemWorkflow,
 		Meaning: "Runs of a workflow do not go on: they were given up, no program defines their workflow, " +
-			"their progress cannot be committed, or they wait for a slot while nothing completes. " +
+			"their progress cannot be committed, or they wait for a slot or memory in vain. " +
 			"Or a step has been open for very long, or a candidate is too old to resume them.",
 		Remedy: "Remove the cause that `interlok-ha messages show ID` names. " +
 			"A run that was given up stays until `interlok-ha messages retry ID` or `cancel ID`.",
