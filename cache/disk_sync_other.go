@@ -12,4 +12,4 @@ func reserve(*os.File, int64, int64) {}
 
 func freeRoom(string) (bytes int64, known bool) { return 0, false }
 
-func uncache(*os.File) {}
+func dropPageCache(*os.File) {}
