@@ -135,8 +135,8 @@ func TestFailuresOfGoTests(t *testing.T) {
 {"Action":"build-output","ImportPath":"ha.test","Output":"undefined"}
 {"Action":"fail","Package":"` + module + `ha/inside","FailedBuild":"ha.test"}
 `))
-	got, want := string(must(json.Marshal(results.failed))), `{"test flow TestB/x/y":"wrong type","test ha":"undefined"}`
-	if got != want || results.passed != 1 {
+	const want = `{"test flow TestB/x/y":"wrong type","test ha":"undefined"}`
+	if got := string(must(json.Marshal(results.failed))); got != want || results.passed != 1 {
 		t.Errorf("%d passed, and the failures are %s; want 1 and %s", results.passed, got, want)
 	}
 }

@@ -44,7 +44,8 @@ func startCluster(t *testing.T, image string) *cluster {
 		t.Skip("this needs -nodes")
 	}
 	// The paths of sockets are short, and other users have to enter the folder.
-	c := &cluster{t: t, dir: must(os.MkdirTemp("", "ilha-kube")), namespaces: lab.Namespaces(), scripts: must(os.Getwd())}
+	dir := must(os.MkdirTemp("", "ilha-kube"))
+	c := &cluster{t: t, dir: dir, namespaces: lab.Namespaces(), scripts: must(os.Getwd())}
 	t.Cleanup(func() { check(os.RemoveAll(c.dir)) })
 	check(os.Chmod(c.dir, 0o755))
 	check(os.CopyFS(filepath.Join(c.dir, "clone", "packaging"), os.DirFS("../../packaging")))
@@ -175,8 +176,8 @@ func (c *cluster) listen(network, address string) (net.Listener, error) {
 	return inNetwork(c, func() (net.Listener, error) { return net.Listen(network, address) })
 }
 
-// every200ms calls place five times a second with 0, 1, 2 and so on. The function that it returns stops that, waits for the
-// calls, and returns their number.
+// every200ms calls place five times a second with 0, 1, 2 and so on. The function that it returns stops that,
+// waits for the calls, and returns their number.
 func every200ms(place func(n int)) (stop func() int) {
 	stopped, count := make(chan struct{}), make(chan int)
 	go func() {

@@ -50,8 +50,8 @@ func (s *shop) awaitShipped(c *cluster, orders int) {
 	}
 }
 
-// TestGuideOnNodes follows docs/kubernetes.md, and adds the everyday faults of a cluster. No request may fail meanwhile, and
-// no order may be lost.
+// TestGuideOnNodes follows docs/kubernetes.md, and adds the everyday faults of a cluster.
+// No request may fail meanwhile, and no order may be lost.
 func TestGuideOnNodes(t *testing.T) {
 	c := startCluster(t, "shop:1")
 	step := func(name string, pods int, do func()) {

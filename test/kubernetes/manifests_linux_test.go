@@ -127,7 +127,8 @@ func (m manifests) checkCluster(t *testing.T, name string) map[string]string {
 	}
 	const passVoteOn = 8
 	pod := set.Spec.Template.Spec
-	stop := pod.Containers[0].Lifecycle.PreStop.Sleep.Seconds + 2*int(settings.Workload.StopTimeout.Seconds()) + passVoteOn
+	pause := pod.Containers[0].Lifecycle.PreStop.Sleep.Seconds
+	stop := pause + 2*int(settings.Workload.StopTimeout.Seconds()) + passVoteOn
 	if pod.GracePeriod < stop {
 		t.Errorf("a pod of %s may need %d s to stop, and is killed after %d s", name, stop, pod.GracePeriod)
 	}
@@ -164,9 +165,11 @@ func checkMonitoring(t *testing.T, clusters []string, labels string) {
 	type fields = map[string]any
 	var series, queries []fields
 	for n, cluster := range clusters {
+		info := fmt.Sprintf(`interlok_ha_info{instance="%d", `+labels+`}`, n, cluster)
+		master := fmt.Sprintf(`interlok_ha_master{instance="%d"}`, n)
 		series = append(series,
-			fields{"values": "1x9", "series": fmt.Sprintf(`interlok_ha_info{instance="%d", `+labels+`}`, n, cluster)},
-			fields{"values": fmt.Sprint(min(n, 1), "x9"), "series": fmt.Sprintf(`interlok_ha_master{instance="%d"}`, n)})
+			fields{"series": info, "values": "1x9"},
+			fields{"series": master, "values": fmt.Sprint(min(n, 1), "x9")})
 		queries = append(queries, fields{
 			"eval_time":   "5m",
 			"expr":        "sum(" + masterPanel(t, fmt.Sprintf(labels, cluster)) + ")",

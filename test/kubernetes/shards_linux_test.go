@@ -52,7 +52,8 @@ func (c *carrier) count(t *testing.T) (orders, repeats int) {
 func TestShardsOnNodes(t *testing.T) {
 	c := startCluster(t, "consumer:1")
 	listen := func(network, _ string) (net.Listener, error) { return c.listen(network, controlAddress+":9092") }
-	broker := must(kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(partitions, "orders"), kfake.ListenFn(listen)))
+	topic := kfake.SeedTopics(partitions, "orders")
+	broker := must(kfake.NewCluster(kfake.NumBrokers(1), topic, kfake.ListenFn(listen)))
 	defer broker.Close()
 	kafka := must(kgo.NewClient(kgo.SeedBrokers(broker.ListenAddrs()...), kgo.Dialer(c.dial),
 		kgo.RecordPartitioner(kgo.ManualPartitioner())))
