@@ -293,8 +293,8 @@ var problemTable = []ProblemEntry{
 	{
 		Code: ProblemInFlight,
 		Meaning: "Hardly any more messages may be in flight, or the service does not take up messages that were " +
-			"left in flight: for 45 seconds, for 15 minutes while it processes one of them, or at once after a split. " +
-			"The message of an adapter counts only if a publish is in doubt.",
+			"left in flight: for 45 seconds, for 15 minutes while it processes one of them, or at once after a " +
+			"split. The message of an adapter counts only if a publish is in doubt.",
 		Remedy: "Ask the receivers of the steps under `DOUBT` in `interlok-ha messages ls --state in-flight`. " +
 			"Then deliver each message again, " +
 			"end it with `interlok-ha messages cancel ID`, or raise `failover.cache.max.in.flight`.",

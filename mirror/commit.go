@@ -17,8 +17,8 @@ const renewalPoll = 5 * time.Millisecond
 var errDeposed = fmt.Errorf("commit the end of the message: %w", cache.ErrNotMaster)
 
 // Commit waits until the last write is committed. If that fails, the slaves are gone, or this master is cut off and
-// about to be replaced. In the first case the service has to answer, and in the second it must not. So Commit then waits
-// until the lease is renewed or has ended. A master that goes on without slaves waits for that only once.
+// about to be replaced. In the first case the service has to answer, and in the second it must not. So Commit then
+// waits until the lease is renewed or has ended. A master that goes on without slaves waits for that only once.
 func (s store) Commit(ctx context.Context, term uint64) error {
 	m := s.m
 	_, until := m.cfg.Guard()

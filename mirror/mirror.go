@@ -54,7 +54,7 @@ type Stats struct {
 // Mirror stores the progress of each message in the replicated cache, so that the next master can read which
 // messages are unfinished. Its methods may be called from any goroutine.
 type Mirror struct {
-	hiddenStore
+	hiddenStore //nolint:unused // see hidden.Of
 
 	cfg   Config
 	named *cache.Named
@@ -68,7 +68,7 @@ type Mirror struct {
 	stats   Stats
 	ended   time.Time     // when this instance last stopped the master's work, see Ended
 	written cache.Pos     // position of the last write in this term
-	unheld  time.Duration // end of the lease when the first of the last waits for a commit failed; 0 after a success
+	unheld  time.Duration // end of the lease when commits began to fail; 0 after a success
 	buf     []byte        // reused for the bytes of each message
 	steps   []Step        // reused for the steps of each message
 }

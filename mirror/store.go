@@ -9,7 +9,7 @@ import (
 )
 
 type (
-	hiddenStore = hidden.Field[delivery.Store]
+	hiddenStore = hidden.Field[delivery.Store] //nolint:unused // see hidden.Of
 	hiddenNotes = hidden.Field[delivery.Notes]
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/hidden"
 )
 
-type hiddenOptions = hidden.Field[delivery.Options]
+type hiddenOptions = hidden.Field[delivery.Options] //nolint:unused // see hidden.Of
 
 func (s *Step) once() bool { return delivery.Once(s) }
 

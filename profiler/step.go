@@ -43,7 +43,7 @@ type Step struct {
 	stored         bool
 	timeout        time.Duration
 
-	hiddenOptions
+	hiddenOptions //nolint:unused // see hidden.Of
 }
 
 // Channel creates a step that stands for a group of workflows, like a channel in Interlok. Begin it without a

@@ -25,11 +25,11 @@ type Point struct {
 	id            string // Go expression for the message's id, in which %s is the message; empty if no parameter has an id
 	failsWithLast bool   // whether the last result of the function is an error
 
-	idOrigin
+	idOrigin //nolint:unused // see hidden.Of
 }
 
 // idOrigin says in words where the id of a step's message comes from, for `weave --show`.
-type idOrigin = hidden.Field[string]
+type idOrigin = hidden.Field[string] //nolint:unused // see hidden.Of
 
 // String describes the function and its step in one line of text.
 func (p *Point) String() string {

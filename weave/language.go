@@ -36,7 +36,7 @@ const anyNumberSource = `package hook
 
 import "reflect"
 
-func AnyNumber(n any) string {
+var AnyNumber = func(n any) string {
 	v := reflect.ValueOf(n)
 	if v.CanInt() {
 		return Number(v.Int())

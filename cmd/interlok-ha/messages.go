@@ -74,8 +74,8 @@ func (a *app) messagesLsCmd() *cobra.Command {
 		Long: `List messages, the one that was changed last first. AGE is the time since that
 change. A run that is running or given-up is in-flight too. On the master, TO DO
 marks the messages in flight that nobody works on. PHASE says what a running
-run does; one that is waiting needs a signal or the end of a child. DOUBT has the
-steps that may have had an effect, because they failed or have not ended.
+run does; one that is waiting needs a signal or the end of a child. DOUBT has
+the steps that may have had an effect, because they failed or have not ended.
 
 --state repeated lists the messages and runs, finished ones too, in which a
 step may have had its effect twice. REPEATED names those steps.`,

@@ -8,7 +8,7 @@ type Field[T any] struct{ value T }
 // Holder is a pointer to a struct that embeds a Field.
 type Holder[T any] interface{ field() *T }
 
-func (f *Field[T]) field() *T { return &f.value }
+func (f *Field[T]) field() *T { return &f.value } //nolint:unused // Of calls it through Holder
 
 // Of returns the address of the value in h.
 func Of[T any](h Holder[T]) *T { return h.field() }

@@ -64,7 +64,8 @@ func (a *API) Show(ctx context.Context, of admin.MessageRef, brief bool) (d admi
 		d.Now = "Nobody works on it, and no publish is in doubt. Its source delivers it again if it still wants it."
 	}
 	if steps := a.repeated(&f.Message); len(steps) > 0 {
-		d.Now = strings.TrimSpace(d.Now + " These steps may have had their effect twice: " + strings.Join(steps, ", ") + ".")
+		twice := "These steps may have had their effect twice: " + strings.Join(steps, ", ") + "."
+		d.Now = strings.TrimSpace(d.Now + " " + twice)
 	}
 	for i := range d.Timeline {
 		d.Timeline[i].Size = len(d.Timeline[i].Value)
