@@ -83,7 +83,7 @@ var advisedID = regexp.MustCompile(`failover\.cluster\.id = (\S+)`)
 // leaveRelease upgrades a cluster that the latest release has set up, and then adds the id that status advises.
 func (l *life) leaveRelease(first *host) {
 	l.rollOut(l.program, first)
-	if !l.storesMembers() {
+	if !l.storesMembers() || first.setting("cluster.id") != "" { // from 0.3.0 on, init writes the id
 		return
 	}
 	l.await("honest", func() string {
