@@ -48,7 +48,7 @@ func (c *storage) checkFile(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	select {
-	case r := <-c.disk.checkGroup.DoChan("", func() (any, error) { return nil, c.disk.check() }):
+	case r := <-c.disk.checkGroup.DoChan("", func() (any, error) { return nil, c.disk.verifyCopyFile() }):
 		if r.Err != nil {
 			return r.Err.Error()
 		}
@@ -58,8 +58,8 @@ func (c *storage) checkFile(ctx context.Context) string {
 	}
 }
 
-// check returns an error unless cache.copy has all records that were synced to it.
-func (d *disk) check() error {
+// verifyCopyFile returns an error unless cache.copy has all records that were synced to it.
+func (d *disk) verifyCopyFile() error {
 	c := d.c
 	c.mu.Lock()
 	of, stored, fault := c.local, c.lastSynced(), d.lastError

@@ -87,11 +87,11 @@ func (d *disk) abandonNextOnError(err error) error {
 	if err == nil || d.size == 0 {
 		return err
 	}
-	if d.next != nil {
-		_ = d.next.Close()
-		_ = os.Remove(d.next.Name())
+	if d.nextFile != nil {
+		_ = d.nextFile.Close()
+		_ = os.Remove(d.nextFile.Name())
 	}
-	d.next, d.logReader.snapshot = nil, nil
+	d.nextFile, d.logReader.snapshot = nil, nil
 	p := &d.compaction
 	p.retryPause = min(max(minDiskRetry, 2*p.retryPause), maxDiskRetry)
 	p.failure, p.retryAt, p.measureAt = err, d.c.uptime()+p.retryPause, 0

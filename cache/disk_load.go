@@ -30,7 +30,7 @@ func openDisk(c *Cache) (*disk, error) {
 			d.dir, err)
 	}
 	r, err := d.loadFile(filepath.Join(d.dir, copyFileName))
-	if d.hasUnloaded = err != nil; d.hasUnloaded {
+	if d.hasUnloadedEntries = err != nil; d.hasUnloadedEntries {
 		detail := "some entries in the file could not be loaded; it will be kept as " + asideFileName
 		c.emit(Event{Type: EventDisk, Detail: detail + ": " + err.Error()})
 	}
@@ -49,14 +49,14 @@ func openDisk(c *Cache) (*disk, error) {
 	d.loadCommitPoint(r)
 	r.pendingOrphans, c.local, c.promisedTerm = c.pending, r, r.lastTerm()
 	for id, o := range r.orphans {
-		if o.loggedAt == notLogged {
+		if o.loggedAt == notLoggedNumber {
 			r.removeOrphan(o)
 			delete(r.orphans, id)
 			r.pendingOrphans[id] = o
 		}
 	}
 	for _, t := range r.tables {
-		t.idleFrom, t.savedDigests = c.now(), nil
+		t.idleBaseline, t.savedDigests = c.now(), nil
 	}
 	c.cfg.Log.Info().Int("entries", r.totals().entries).
 		Uint64("epoch", r.lastTerm().Epoch).Uint64("record", r.log.last).
@@ -121,7 +121,7 @@ type fileCopy struct {
 	snapshotBytes int64         // size of the file up to the end of its snapshot; 0: the snapshot is incomplete
 	size          int64         // size of all frames that were read
 	skipsDamage   bool          // whether damaged parts of the file are skipped
-	keys          *keyHistories // receives the changes of each key; may be nil
+	keyHistories  *keyHistories // receives the changes of each key; may be nil
 }
 
 // load reads a copy from a file, until the file ends or a frame is damaged. It always returns an error,
@@ -188,10 +188,10 @@ func (f *fileCopy) handleFrame(kind frame.Kind, body []byte) error {
 			return errMalformed
 		}
 		f.now = l.now
-		if f.keys != nil {
-			f.keys.addRecords(f.replica, rest, l.first)
+		if f.keyHistories != nil {
+			f.keyHistories.addRecords(f.replica, rest, l.first)
 		}
-		return f.applyAll(rest, l.count)
+		return f.applyRecords(rest, l.count)
 	}
 	return errMalformed
 }
@@ -236,7 +236,7 @@ func (d *disk) removeStaleFile() error {
 
 // setAside keeps the file cache.copy under another name if some of its entries could not be loaded.
 func (d *disk) setAside() error {
-	if !d.hasUnloaded {
+	if !d.hasUnloadedEntries {
 		return nil
 	}
 	names := []string{filepath.Join(d.dir, asideFileName)}
@@ -251,7 +251,7 @@ func (d *disk) setAside() error {
 			return err
 		}
 	}
-	d.hasUnloaded = false
+	d.hasUnloadedEntries = false
 	return nil
 }
 

@@ -220,7 +220,7 @@ func TestPendingIsKept(t *testing.T) {
 		a.promote(1)
 		a.Cache.mu.Lock()
 		a.addPending([]*orphan{{orphanID: orphanID{DefaultName, "lost", Reign{Epoch: 1, Instance: InstanceID{9}}},
-			value: []byte("was"), n: 5, inFlight: true}}, func() bool { return true })
+			value: []byte("was"), number: 5, inFlight: true}}, func() bool { return true })
 		a.Cache.mu.Unlock()
 		a.disk.save(!killed)
 		b := notRun(t, clone(t, dir))
@@ -244,9 +244,10 @@ func TestPendingIsKept(t *testing.T) {
 func TestNewerPendingIsKept(t *testing.T) {
 	a := notRun(t, t.TempDir())
 	a.promote(1)
-	o := orphan{orphanID: orphanID{DefaultName, "lost", Reign{Epoch: 1, Instance: InstanceID{9}}}, value: []byte("old"), n: 5}
+	o := orphan{orphanID: orphanID{DefaultName, "lost", Reign{Epoch: 1, Instance: InstanceID{9}}},
+		value: []byte("old"), number: 5}
 	newer := o
-	newer.value, newer.n = []byte("new"), 7
+	newer.value, newer.number = []byte("new"), 7
 	a.Cache.mu.Lock()
 	a.logOrphans([]*orphan{&o})
 	a.addPending([]*orphan{&newer}, func() bool { return true })

@@ -37,7 +37,7 @@ func (c *Cache) Integrity() Integrity {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	is := Integrity{Intact: c.intact, None: c.cfg.NoCopy || c.copyState == copyTooLarge}
-	is.Relied = c.reliance.noted.Load() && !c.synchronous
+	is.Relied = c.reliedFile.isSet.Load() && !c.synchronous
 	is.Concluded = c.local.isConcluded()
 	if c.cfg.Durable {
 		is.Durable = c.disk.markedDurable || !c.cfg.Downgraded
@@ -59,12 +59,12 @@ func (c *storage) becomeIntact() {
 }
 
 const (
-	intactName = "intact"
-	markMagic  = "ILHINTA1" // the last digit is the version of the format
+	intactFileName    = "intact"
+	positionFileMagic = "ILHINTA1" // the last digit is the version of the format
 )
 
-// posMark is the content of the file "intact", which a CRC-32 follows.
-type posMark struct {
+// positionFile is the content of the file "intact", which a CRC-32 follows.
+type positionFile struct {
 	Magic [8]byte
 	// Durable is true if the instance acknowledged only what was on its disk. Then cache.copy is intact if it reaches
 	// Pos. Otherwise the instance has stopped gracefully, and cache.copy ends at Pos.
@@ -72,16 +72,16 @@ type posMark struct {
 	Pos     Pos
 }
 
-func (v posMark) marshal() []byte {
-	v.Magic = [8]byte([]byte(markMagic))
+func (v positionFile) marshal() []byte {
+	v.Magic = [8]byte([]byte(positionFileMagic))
 	b := append(v.Magic[:], boolByte(v.Durable))
 	b = binary.BigEndian.AppendUint64(b, v.Pos.Epoch)
 	b = binary.BigEndian.AppendUint64(b, v.Pos.N)
 	return binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b))
 }
 
-// readMark reads the file "intact" or "committed". One that is missing or damaged vouches for nothing.
-func (d *disk) readMark(name string) (v posMark, ok bool) {
+// readPositionFile reads the file "intact" or "committed". One that is missing or damaged vouches for nothing.
+func (d *disk) readPositionFile(name string) (v positionFile, ok bool) {
 	b, _, err := smallfile.Read(filepath.Join(d.dir, name))
 	if err == nil {
 		_, err = binary.Decode(b, binary.BigEndian, &v)
@@ -93,9 +93,9 @@ func (d *disk) readMark(name string) (v posMark, ok bool) {
 // checkIntactMark decides whether the copy that was loaded without loss is intact. The position is zero if there is no
 // such copy.
 func (d *disk) checkIntactMark(loaded Pos) {
-	v, ok := d.readMark(intactName)
-	if _, err := os.Lstat(filepath.Join(d.dir, intactName)); !ok && err == nil {
-		d.c.emit(Event{Type: EventDisk, Detail: "the file " + intactName + " is damaged, so this copy does not " +
+	v, ok := d.readPositionFile(intactFileName)
+	if _, err := os.Lstat(filepath.Join(d.dir, intactFileName)); !ok && err == nil {
+		d.c.emit(Event{Type: EventDisk, Detail: "the file " + intactFileName + " is damaged, so this copy does not " +
 			"count in elections until it has caught up with a master"})
 	}
 	ok = ok && !d.c.cfg.Downgraded
@@ -111,7 +111,7 @@ func (d *disk) checkIntactMark(loaded Pos) {
 // removeIntactMark removes the file "intact", because this instance is about to acknowledge records that are not on
 // its disk.
 func (d *disk) removeIntactMark() error {
-	name := filepath.Join(d.dir, intactName)
+	name := filepath.Join(d.dir, intactFileName)
 	if _, err := os.Lstat(name); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -129,7 +129,7 @@ func (d *disk) writeIntactMark() (err error) {
 		need = c.local.log.last
 	}
 	n := c.lastSynced()
-	v := posMark{Durable: c.cfg.Durable, Pos: Pos{Epoch: c.local.termAt(n).Epoch, N: n}}
+	v := positionFile{Durable: c.cfg.Durable, Pos: Pos{Epoch: c.local.termAt(n).Epoch, N: n}}
 	due := c.intact && n >= max(1, need) && v != d.intactMark
 	c.mu.Unlock()
 	if !due {
@@ -137,7 +137,7 @@ func (d *disk) writeIntactMark() (err error) {
 	}
 	first := d.intactFile == nil
 	if first {
-		d.intactFile, err = os.OpenFile(filepath.Join(d.dir, intactName), os.O_WRONLY|os.O_CREATE, 0o600)
+		d.intactFile, err = os.OpenFile(filepath.Join(d.dir, intactFileName), os.O_WRONLY|os.O_CREATE, 0o600)
 		if err != nil {
 			return err
 		}
@@ -160,13 +160,13 @@ func (d *disk) writeIntactMark() (err error) {
 // note is a lower bound, on which only a warning depends. See PROTOCOL.md §10.4.
 
 const (
-	committedName       = "committed"
+	committedFileName   = "committed"
 	commitPointInterval = 500 * time.Millisecond // the least time between two writes of the file, or two pings for it
 )
 
 // loadCommitPoint sets r.committed from the file "committed", unless that belongs to another log.
 func (d *disk) loadCommitPoint(r *replica) {
-	v, ok := d.readMark(committedName)
+	v, ok := d.readPositionFile(committedFileName)
 	if n := min(v.Pos.N, r.log.last); ok && r.termAt(n).Epoch == v.Pos.Epoch {
 		r.committed = n
 	}
@@ -187,11 +187,11 @@ func (d *disk) storeCommitPoint(last bool) {
 		return
 	}
 	d.storedCommitAt = c.uptime()
-	file, err := os.OpenFile(filepath.Join(d.dir, committedName), os.O_WRONLY|os.O_CREATE, 0o600)
+	file, err := os.OpenFile(filepath.Join(d.dir, committedFileName), os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {
 		return // a later call tries again, and the writes of cache.copy report a broken disk
 	}
-	if _, err := file.Write(posMark{Pos: pos}.marshal()); err == nil {
+	if _, err := file.Write(positionFile{Pos: pos}.marshal()); err == nil {
 		d.storedCommit = pos
 	}
 	_ = file.Close()
@@ -202,36 +202,36 @@ func (d *disk) storeCommitPoint(last bool) {
 // that, because a crash may have lost all their records. So each copy creates the empty file "relied" before the first
 // such commit counts on that copy. See PROTOCOL.md §6.9.
 
-const reliedName = "relied"
+const reliedFileName = "relied"
 
-// reliance records that callers may rely on the commits of an asynchronous cache.
-type reliance struct {
-	noted       atomic.Bool // callers may have relied on commits, now or before a restart
+// reliedFile records that callers may rely on the commits of an asynchronous cache.
+type reliedFile struct {
+	isSet       atomic.Bool // callers may have relied on commits, now or before a restart
 	once        sync.Once   // creates the file
 	storeFailed atomic.Bool // the file could not be created, so the disk's writer tries again
 }
 
-// loadReliance notes whether an earlier start has left the file "relied".
-func (c *storage) loadReliance() {
-	_, err := os.Lstat(filepath.Join(c.cfg.Dir, reliedName))
-	c.reliance.noted.Store(err == nil)
+// loadReliedFile notes whether an earlier start has left the file "relied".
+func (c *storage) loadReliedFile() {
+	_, err := os.Lstat(filepath.Join(c.cfg.Dir, reliedFileName))
+	c.reliedFile.isSet.Store(err == nil)
 }
 
-// noteReliance creates the file "relied", once. It is called before a master waits for a commit in memory, and before a
-// slave acknowledges an entry in flight. It waits for the disk so briefly that a slave stays in sync. The caller does
-// not hold the mutex.
-func (c *storage) noteReliance() {
+// ensureReliedFile creates the file "relied", once. It is called before a master waits for a commit in memory, and
+// before a slave acknowledges an entry in flight. It waits for the disk so briefly that a slave stays in sync. The
+// caller does not hold the mutex.
+func (c *storage) ensureReliedFile() {
 	if c.synchronous {
 		return
 	}
-	c.reliance.once.Do(func() {
-		if c.reliance.noted.Swap(true) || c.disk == nil {
+	c.reliedFile.once.Do(func() {
+		if c.reliedFile.isSet.Swap(true) || c.disk == nil {
 			return
 		}
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
-			if err := c.storeReliance(); err != nil {
+			if err := c.createReliedFile(); err != nil {
 				c.cfg.Log.Warn().Err(err).
 					Msg("Until the state directory can be written, a crash of most machines may lose entries unnoticed")
 			}
@@ -243,17 +243,17 @@ func (c *storage) noteReliance() {
 	})
 }
 
-// storeReliance creates the file "relied".
-func (c *storage) storeReliance() error {
-	err := cmp.Or(os.WriteFile(filepath.Join(c.cfg.Dir, reliedName), nil, 0o600), syncDir(c.cfg.Dir))
-	c.reliance.storeFailed.Store(err != nil)
+// createReliedFile creates the file "relied".
+func (c *storage) createReliedFile() error {
+	err := cmp.Or(os.WriteFile(filepath.Join(c.cfg.Dir, reliedFileName), nil, 0o600), syncDir(c.cfg.Dir))
+	c.reliedFile.storeFailed.Store(err != nil)
 	return err
 }
 
-// retryReliance creates the file "relied" if that has failed so far, for example because the disk was full.
-func (c *storage) retryReliance() {
-	if c.reliance.storeFailed.Load() {
-		_ = c.storeReliance() // the first failure was logged
+// retryReliedFile creates the file "relied" if that has failed so far, for example because the disk was full.
+func (c *storage) retryReliedFile() {
+	if c.reliedFile.storeFailed.Load() {
+		_ = c.createReliedFile() // the first failure was logged
 	}
 }
 
@@ -272,6 +272,6 @@ func (d *disk) removeReliedFile() {
 	kept := c.intact && c.lastSynced() == c.local.log.last
 	c.mu.Unlock()
 	if kept && !c.cfg.Quorum {
-		_ = os.Remove(filepath.Join(d.dir, reliedName)) // a file that stays costs only a needless warning
+		_ = os.Remove(filepath.Join(d.dir, reliedFileName)) // a file that stays costs only a needless warning
 	}
 }

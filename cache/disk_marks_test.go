@@ -21,7 +21,7 @@ func crashed(t *testing.T, dir string) string {
 	t.Helper()
 	to := t.TempDir()
 	// The order matters, as the files may be growing.
-	for _, name := range []string{reliedName, committedName, intactName, copyFileName} {
+	for _, name := range []string{reliedFileName, committedFileName, intactFileName, copyFileName} {
 		if b, err := os.ReadFile(filepath.Join(dir, name)); err == nil {
 			write(t, filepath.Join(to, name), b)
 		}
@@ -64,10 +64,10 @@ func TestIntactAfterRestart(t *testing.T) {
 		"copy cut between frames":  {copyFileName, func(b []byte, between int) []byte { return b[:between] }, false},
 		"copy cut within a frame":  {copyFileName, func(b []byte, _ int) []byte { return b[:len(b)-1] }, false},
 		"copy with a flipped bit":  {copyFileName, flipped, false},
-		"intact deleted":           {intactName, deleted, false},
-		"intact cut short":         {intactName, func(b []byte, _ int) []byte { return b[:len(b)-1] }, false},
-		"intact with flipped bit":  {intactName, flipped, false},
-		"intact of a later format": {intactName, func(b []byte, _ int) []byte { return flip(b, 7) }, false},
+		"intact deleted":           {intactFileName, deleted, false},
+		"intact cut short":         {intactFileName, func(b []byte, _ int) []byte { return b[:len(b)-1] }, false},
+		"intact with flipped bit":  {intactFileName, flipped, false},
+		"intact of a later format": {intactFileName, func(b []byte, _ int) []byte { return flip(b, 7) }, false},
 	} {
 		for _, how := range []struct{ durable, graceful bool }{{true, true}, {true, false}, {false, true}, {}} {
 			t.Run(fmt.Sprintf("%s, %+v", name, how), func(t *testing.T) {
@@ -92,7 +92,7 @@ func TestIntactAfterRestart(t *testing.T) {
 func TestVoucherBytes(t *testing.T) {
 	want := "ILHINTA1\x01" + "\x00\x00\x00\x00\x00\x00\x00\x03" + "\x00\x00\x00\x00\x00\x00\x01\x02" +
 		"\xd4\x7d\xcd\xf3"
-	if got := (posMark{Durable: true, Pos: Pos{Epoch: 3, N: 258}}).marshal(); !bytes.Equal(got, []byte(want)) {
+	if got := (positionFile{Durable: true, Pos: Pos{Epoch: 3, N: 258}}).marshal(); !bytes.Equal(got, []byte(want)) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
@@ -164,7 +164,7 @@ func TestNotIntactAfterDowngrade(t *testing.T) {
 	if got := opened(t, downgraded).Integrity(); got.Intact || got.Durable {
 		t.Errorf("%+v", got)
 	}
-	if _, err := os.Stat(filepath.Join(dir, intactName)); err == nil {
+	if _, err := os.Stat(filepath.Join(dir, intactFileName)); err == nil {
 		t.Error("the file is left for the next start")
 	}
 }

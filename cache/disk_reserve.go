@@ -42,7 +42,7 @@ func (d *disk) reserveFor(size int) {
 // isTornInReserve reports whether a copy that can be read up to the position loaded, and to the file offset at, ends
 // with a frame that a power cut has hit in reserved room. Such a frame was never acknowledged.
 func (d *disk) isTornInReserve(file *os.File, at int64, loaded Pos) bool {
-	v, ok := d.readMark(intactName)
+	v, ok := d.readPositionFile(intactFileName)
 	if !ok || !v.Durable || loaded.Less(v.Pos) {
 		return false
 	}

@@ -14,7 +14,7 @@ func TestTornFrameInReservedRoom(t *testing.T) {
 	a.SetVoters(alone())
 	a.promote(1)
 	a.disk.save(false)
-	start, early := a.disk.size, read(t, filepath.Join(dir, intactName))
+	start, early := a.disk.size, read(t, filepath.Join(dir, intactFileName))
 	if _, err := a.named().Write(t.Context(), "k", bytes.Repeat([]byte("v"), 8*sectorSize), false); err != nil {
 		t.Fatal(err)
 	}
@@ -36,11 +36,11 @@ func TestTornFrameInReservedRoom(t *testing.T) {
 			c.change(b)
 			write(t, filepath.Join(after, copyFileName), b)
 			if !c.acknowledged {
-				write(t, filepath.Join(after, intactName), early)
+				write(t, filepath.Join(after, intactFileName), early)
 			}
 			again := opened(t, keptBy(after, true))
-			if got := again.Integrity().Intact; got != c.intact || again.disk.hasUnloaded == c.intact {
-				t.Errorf("intact %v and set aside %v, want intact %v", got, again.disk.hasUnloaded, c.intact)
+			if got := again.Integrity().Intact; got != c.intact || again.disk.hasUnloadedEntries == c.intact {
+				t.Errorf("intact %v and set aside %v, want intact %v", got, again.disk.hasUnloadedEntries, c.intact)
 			}
 		})
 	}

@@ -37,7 +37,8 @@ func TestKeptOnDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.Cache.mu.Lock()
-	a.logOrphans([]*orphan{{orphanID: orphanID{DefaultName, "lost", Reign{Epoch: 2, Instance: InstanceID{9}}}, value: []byte("was"), n: 5}})
+	a.logOrphans([]*orphan{{orphanID: orphanID{DefaultName, "lost", Reign{Epoch: 2, Instance: InstanceID{9}}},
+		value: []byte("was"), number: 5}})
 	a.Cache.mu.Unlock()
 	want, pos := a.sums(), a.Pos()
 	a.stop()
@@ -194,7 +195,7 @@ func TestEndsAnyTime(t *testing.T) {
 		change(3000 + n)
 		change(9000 + n)
 	}
-	if before < 3500 || a.disk.next != nil {
+	if before < 3500 || a.disk.nextFile != nil {
 		t.Errorf("it got to record %d, and the last file is not whole", before)
 	}
 }
@@ -335,7 +336,7 @@ func TestTimeGoesOn(t *testing.T) {
 
 // Readers of the ring would not get past a segment without a record.
 func TestFrameWithoutRecords(t *testing.T) {
-	if err := newReplica(&Config{RingBytes: 1 << 20}).applyAll(nil, 0); err == nil {
+	if err := newReplica(&Config{RingBytes: 1 << 20}).applyRecords(nil, 0); err == nil {
 		t.Error("it was taken")
 	}
 }

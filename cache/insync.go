@@ -219,7 +219,7 @@ func (c *Cache) Copy() CopyProgress {
 	s := &c.stream
 	switch {
 	case c.copyState != copyUsable:
-		taken := min(uint64(c.snapshotTaken), c.snapshotEntries)
+		taken := min(uint64(c.snapshotReceived), c.snapshotEntries)
 		return CopyProgress{Copying: true, Taken: taken, Entries: c.snapshotEntries}
 	case c.cfg.Quorum && s.followsMaster() && s.state == stateCatchingUp:
 		from := s.ownLastAtStart
@@ -228,8 +228,8 @@ func (c *Cache) Copy() CopyProgress {
 	return CopyProgress{}
 }
 
-// levelWith records until when this copy had the whole log of a peer.
-type levelWith struct {
+// caughtUpWith records until when this copy had the whole log of a peer.
+type caughtUpWith struct {
 	id    InstanceID
 	name  string
 	until time.Time
@@ -241,20 +241,21 @@ type levelWith struct {
 func (c *Cache) WasLevel(id, name string, at time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	covers := func(l levelWith) bool {
+	covers := func(l caughtUpWith) bool {
 		return (l.name == name || l.id.String() == id) && at.Sub(l.until) <= 2*c.pingInterval()
 	}
-	return covers(c.levelWithMaster) || slices.ContainsFunc(c.levelWithPeers, covers)
+	return covers(c.caughtUpWithMaster) || slices.ContainsFunc(c.caughtUpWithPeers, covers)
 }
 
-// noteLevelPeers records which of the peers that answered a barrier have the log that this copy has now.
-func (c *Cache) noteLevelPeers(offered []*session, own Pos) {
+// noteCaughtUpWithPeers records which of the peers that answered a barrier have the log that this copy has now.
+func (c *Cache) noteCaughtUpWithPeers(offered []*session, own Pos) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.levelWithPeers = nil
+	c.caughtUpWithPeers = nil
 	for _, o := range offered {
 		if o.pos() == own {
-			c.levelWithPeers = append(c.levelWithPeers, levelWith{o.welcome.instance, o.welcome.name, time.Now()})
+			peer := caughtUpWith{o.welcome.instance, o.welcome.name, time.Now()}
+			c.caughtUpWithPeers = append(c.caughtUpWithPeers, peer)
 		}
 	}
 }

@@ -85,7 +85,8 @@ func TestManyOrphans(t *testing.T) {
 	const many = 50_000
 	var b []byte
 	for i := range many {
-		b = (&orphan{orphanID: orphanID{DefaultName, string(rune('a'+i%26)) + time.Duration(i).String(), Reign{1, InstanceID{9}}}, value: []byte("v"), n: uint64(i + 1)}).append(b)
+		b = (&orphan{orphanID: orphanID{DefaultName, string(rune('a'+i%26)) + time.Duration(i).String(),
+			Reign{1, InstanceID{9}}}, value: []byte("v"), number: uint64(i + 1)}).append(b)
 	}
 	a.Seal()
 	if err := a.adopt(b); err != nil {
@@ -144,7 +145,8 @@ func TestPendingOrphansAreBounded(t *testing.T) {
 		t.Helper()
 		var b []byte
 		for i, key := range keys {
-			b = (&orphan{orphanID: orphanID{DefaultName, key, Reign{1, InstanceID{9}}}, value: []byte("v"), n: uint64(i + 1)}).append(b)
+			b = (&orphan{orphanID: orphanID{DefaultName, key, Reign{1, InstanceID{9}}}, value: []byte("v"),
+				number: uint64(i + 1)}).append(b)
 		}
 		if err := a.adopt(b); err != nil {
 			t.Fatal(err)
@@ -154,7 +156,7 @@ func TestPendingOrphansAreBounded(t *testing.T) {
 	c.mu.Lock()
 	for i := range maxOrphans - 1 {
 		id := orphanID{DefaultName, fmt.Sprint("held ", i), Reign{1, InstanceID{9}}}
-		c.pending[id] = &orphan{orphanID: id, n: uint64(i + 1)}
+		c.pending[id] = &orphan{orphanID: id, number: uint64(i + 1)}
 	}
 	c.mu.Unlock()
 	for _, tt := range []struct {

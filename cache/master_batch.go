@@ -47,8 +47,8 @@ func (c *master) startNextBatch(released int) {
 	}
 }
 
-// gatherTurns limits how often a sender lets other goroutines run before it sends a batch.
-const gatherTurns = 8
+// maxBatchYields limits how often a sender lets other goroutines run before it sends a batch.
+const maxBatchYields = 8
 
 // fillBatch lets the callers that the last commit has released add their next puts to the batch. Otherwise they would
 // miss it by microseconds, and wait for two syncs. The caller holds the mutex, which fillBatch releases meanwhile.
@@ -56,7 +56,7 @@ func (c *master) fillBatch() {
 	if !c.isBatching() {
 		return
 	}
-	for range gatherTurns {
+	for range maxBatchYields {
 		last := c.local.log.last
 		c.mu.Unlock()
 		runtime.Gosched()
@@ -69,10 +69,10 @@ func (c *master) fillBatch() {
 
 // deferredWake is the state of wakeReadersSoon.
 type deferredWake struct {
-	pending  bool          // there was a write since the last call of wakeReaders
-	deadline time.Duration // the delay ends at this uptime
-	logTotal int64         // the delay also ends when memLog.appendedBytes reaches this value
-	timerSet bool          // wakeIfDue will be called; stopping its timer at each commit would cost more
+	pending     bool          // there was a write since the last call of wakeReaders
+	deadline    time.Duration // the delay ends at this uptime
+	wakeAtBytes int64         // the delay also ends when memLog.appendedBytes reaches this value
+	timerSet    bool          // wakeIfDue will be called; stopping its timer at each commit would cost more
 }
 
 // wakeReadersSoon replaces wakeReaders after a write that nobody waits for yet. On a durable master such a write starts
@@ -81,11 +81,11 @@ type deferredWake struct {
 func (c *master) wakeReadersSoon() {
 	d := &c.deferredWake
 	switch {
-	case !c.cfg.Durable, d.pending && c.local.log.appendedBytes >= d.logTotal:
+	case !c.cfg.Durable, d.pending && c.local.log.appendedBytes >= d.wakeAtBytes:
 		c.wakeReaders()
 	case !d.pending:
 		d.pending = true
-		d.deadline, d.logTotal = c.uptime()+maxBatchDelay, c.local.log.appendedBytes+batchBytes
+		d.deadline, d.wakeAtBytes = c.uptime()+maxBatchDelay, c.local.log.appendedBytes+batchBytes
 		if !d.timerSet {
 			d.timerSet = true
 			time.AfterFunc(maxBatchDelay, c.wakeIfDue)

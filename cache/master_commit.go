@@ -41,8 +41,8 @@ type quorum struct {
 
 	// A copy is complete once it has the record completeFrom. That is the first record of this term, or the last record
 	// when the voters were set, whichever is later.
-	completeFrom uint64
-	complete     bool // the master's own copy is complete
+	completeFrom    uint64
+	ownCopyComplete bool // the master's own copy is complete
 
 	lagging        bool // see Commits.Lagging
 	needsLentVotes bool // see Commits.Needed
@@ -51,9 +51,9 @@ type quorum struct {
 	lagProbe uint64        // the slaves lag if they take too long to reach this record
 	probedAt time.Duration // when lagProbe was the last record
 
-	aheadOf    uint64        // the last record that has a quorum, while the master's own copy is ahead of it
-	aheadSince time.Duration // since when the quorum has stayed at aheadOf; 0: the master's copy is not ahead
-	stuckSince time.Duration // since when callers have waited without any commit; 0: none waits
+	stalledAt     uint64        // the last record that has a quorum, while the master's own copy is ahead of it
+	stalledSince  time.Duration // since when the quorum has stayed at stalledAt; 0: the master's copy is not ahead
+	noCommitSince time.Duration // since when callers have waited without any commit; 0: none waits
 }
 
 // Slaves in sync may take slowDiskFactor times Config.SocketTimeout to store a record before they count as lagging.
@@ -66,9 +66,9 @@ func (c *Cache) SetVoters(v Voters) {
 	q := &c.quorum
 	q.voters = v
 	q.completeFrom = c.local.log.last
-	q.complete = false
+	q.ownCopyComplete = false
 	for f := range c.followers {
-		f.complete = false
+		f.hasCompleteCopy = false
 		f.votes = 0
 		if f.kind == connSlave && !f.closed {
 			f.votes = v.Slaves[f.Instance]
@@ -98,11 +98,11 @@ func (c *Cache) Commits() (s Commits) {
 		return s
 	}
 	s = Commits{Seq: q.voters.Seq, Lagging: q.lagging, Needed: q.needsLentVotes}
-	if q.complete {
+	if q.ownCopyComplete {
 		s.Complete = append(s.Complete, c.cfg.Instance)
 	}
 	for f := range c.followers {
-		if f.complete {
+		if f.hasCompleteCopy {
 			s.Complete = append(s.Complete, f.Instance)
 		}
 	}
@@ -121,16 +121,16 @@ func (c *master) advanceCommit(held uint64) {
 	case !c.cfg.Quorum:
 		c.commitPoint = max(c.commitPoint, held)
 	case c.quorum.voters.Forced:
-		c.commitPoint = max(c.commitPoint, min(held, c.lastCountedHere()))
-	case c.borrowsOnDisk(): // a crash of the only copy must not cost what is acknowledged
-		alone := min(c.lastSynced(), c.lastCountedByQuorum(c.quorum.voters.Lent))
-		c.commitPoint = max(c.commitPoint, min(held, max(alone, c.lastCountedByQuorum(0))))
+		c.commitPoint = max(c.commitPoint, min(held, c.ownVotePosition()))
+	case c.lentVotesNeedDisk(): // a crash of the only copy must not cost what is acknowledged
+		alone := min(c.lastSynced(), c.quorumPosition(c.quorum.voters.Lent))
+		c.commitPoint = max(c.commitPoint, min(held, max(alone, c.quorumPosition(0))))
 	default:
-		c.commitPoint = max(c.commitPoint, min(held, c.lastCountedByQuorum(c.quorum.voters.Lent)))
+		c.commitPoint = max(c.commitPoint, min(held, c.quorumPosition(c.quorum.voters.Lent)))
 	}
 	if c.commitPoint > was {
 		c.local.committed = c.commitPoint
-		c.quorum.stuckSince = 0
+		c.quorum.noCommitSince = 0
 		c.revealCommitted()
 	}
 }
@@ -163,34 +163,34 @@ func (c *master) isCommitted(n uint64, p waitPurpose) bool {
 // termCommitted reports whether the entries that this master has taken over are committed.
 func (c *master) termCommitted() bool { return c.isCommitted(c.termStart, forPut) }
 
-// borrowsOnDisk reports whether this master has borrowed votes, which count for its disk even without
-// Config.Durable. They count for its memory only if it keeps no copy on disk.
-func (c *master) borrowsOnDisk() bool {
+// lentVotesNeedDisk reports whether this master has lent votes, and keeps a copy on disk. Those votes then count only
+// for records that are synced, even without Config.Durable.
+func (c *master) lentVotesNeedDisk() bool {
 	borrows := c.quorum.voters.Lent > 0 && c.isMaster
 	return borrows && c.keepsOnDisk()
 }
 
-// lastCountedHere returns the last record for which this instance's own votes count.
-func (c *master) lastCountedHere() uint64 {
+// ownVotePosition returns the last record for which this instance's own votes count.
+func (c *master) ownVotePosition() uint64 {
 	if c.cfg.Durable {
 		return c.lastSynced()
 	}
 	return c.local.log.last
 }
 
-// lastCountedByQuorum returns the last record that is on copies with a quorum of votes. The lent votes count for the
+// quorumPosition returns the last record that is on copies with a quorum of votes. The lent votes count for the
 // master's copy. It returns 0 if this master did not write that record: as in Raft, a later master may replace an older
 // record however many copies have it, unless a record of this term follows it there.
-func (c *master) lastCountedByQuorum(lent int) uint64 {
+func (c *master) quorumPosition(lent int) uint64 {
 	v := &c.quorum.voters
 	type ballot struct {
 		kept  uint64
 		votes int
 	}
-	ballots := append(make([]ballot, 0, 16), ballot{c.lastCountedHere(), v.Own + lent})
+	ballots := append(make([]ballot, 0, 16), ballot{c.ownVotePosition(), v.Own + lent})
 	for f := range c.followers {
 		if f.votes > 0 {
-			ballots = append(ballots, ballot{f.countedUpTo, f.votes})
+			ballots = append(ballots, ballot{f.votePosition, f.votes})
 		}
 	}
 	best := uint64(0)
@@ -228,12 +228,12 @@ func (c *master) updateCommitState() {
 	now := c.uptime()
 	waits := c.hasWaiters()
 	if !waits {
-		q.stuckSince = 0
-	} else if q.stuckSince == 0 {
-		q.stuckSince = now
+		q.noCommitSince = 0
+	} else if q.noCommitSince == 0 {
+		q.noCommitSince = now
 	}
 	lagging := c.slavesLag(now)
-	wanted := c.outrunsSlaves(now) && waits && c.cfg.WhenAlone == AloneAllow
+	wanted := c.commitsWaitForSlaves(now) && waits && c.cfg.WhenAlone == AloneAllow
 	needed := lagging && (q.needsLentVotes || wanted)
 	changed := lagging != q.lagging || needed != q.needsLentVotes
 	q.lagging = lagging
@@ -241,8 +241,8 @@ func (c *master) updateCommitState() {
 	if c.waitingReads > 0 {
 		c.ackArrived.broadcast()
 	}
-	if !q.complete && c.lastCountedHere() >= q.completeFrom {
-		q.complete = true
+	if !q.ownCopyComplete && c.ownVotePosition() >= q.completeFrom {
+		q.ownCopyComplete = true
 		changed = true
 	}
 	if changed {
@@ -250,19 +250,20 @@ func (c *master) updateCommitState() {
 	}
 }
 
-// outrunsSlaves reports whether commits wait for the slaves, and not for this master's own disk. Only then do borrowed
-// votes help. Otherwise they would commit nothing, and would keep a slave that has all records from taking over.
-func (c *master) outrunsSlaves(now time.Duration) bool {
+// commitsWaitForSlaves reports whether commits wait for the slaves, and not for this master's own disk. Only then do
+// borrowed votes help. Otherwise they would commit nothing, and would keep a slave that has all records from taking
+// over.
+func (c *master) commitsWaitForSlaves(now time.Duration) bool {
 	q := &c.quorum
-	kept := c.lastCountedByQuorum(0)
-	if c.lastCountedHere() <= max(kept, c.termStart-1) {
-		q.aheadSince = 0
+	kept := c.quorumPosition(0)
+	if c.ownVotePosition() <= max(kept, c.termStart-1) {
+		q.stalledSince = 0
 		return false
 	}
-	if q.aheadSince == 0 || kept != q.aheadOf {
-		q.aheadOf, q.aheadSince = kept, now
+	if q.stalledSince == 0 || kept != q.stalledAt {
+		q.stalledAt, q.stalledSince = kept, now
 	}
-	return c.votesInSync() < q.voters.Quorum || now-q.aheadSince > c.cfg.SocketTimeout
+	return c.votesInSync() < q.voters.Quorum || now-q.stalledSince > c.cfg.SocketTimeout
 }
 
 // hasWaiters reports whether a write, a read or a fence waits for a commit.
@@ -276,7 +277,7 @@ func (c *master) hasWaiters() bool {
 // lag all the same, if its disk is broken.
 func (c *master) slavesLag(now time.Duration) bool {
 	q := &c.quorum
-	kept := c.lastCountedByQuorum(0)
+	kept := c.quorumPosition(0)
 	if kept >= q.lagProbe {
 		quick := kept == c.local.log.last || now-q.probedAt <= c.cfg.SocketTimeout
 		q.lagProbe = c.local.log.last
@@ -290,11 +291,11 @@ func (c *master) slavesLag(now time.Duration) bool {
 	return q.lagging || now-q.probedAt > patience
 }
 
-// noteCounted records that the slave's votes count for the records up to n.
-func (f *follower) noteCounted(n uint64) {
-	f.countedUpTo = max(f.countedUpTo, n)
-	if c := f.c; c.cfg.Quorum && !f.complete && f.countedUpTo >= c.quorum.completeFrom {
-		f.complete = true
+// advanceVotePosition records that the slave's votes count for the records up to n.
+func (f *follower) advanceVotePosition(n uint64) {
+	f.votePosition = max(f.votePosition, n)
+	if c := f.c; c.cfg.Quorum && !f.hasCompleteCopy && f.votePosition >= c.quorum.completeFrom {
+		f.hasCompleteCopy = true
 		c.emit(Event{Type: EventCommits})
 	}
 }
@@ -371,7 +372,7 @@ func (c *master) minAcked() uint64 {
 	for f := range c.followers {
 		switch {
 		case !f.inSync:
-		case f.witness:
+		case f.isWitness:
 			ofWitnesses = min(ofWitnesses, f.Acked)
 		default:
 			least = min(least, f.Acked)

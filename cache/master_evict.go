@@ -170,7 +170,7 @@ func (c *Cache) runExpiry(ctx context.Context) {
 		c.mu.Lock()
 		c.adoptPending()
 		for i := 0; i < len(c.local.tables); c.yieldLock(0) {
-			if c.expireDue(c.local.tables[i]) {
+			if c.expireBatch(c.local.tables[i]) {
 				i++
 			}
 		}
@@ -179,12 +179,12 @@ func (c *Cache) runExpiry(ctx context.Context) {
 	}
 }
 
-// expireDue removes one batch of expired entries from a table, and reports whether it is done. The caller
+// expireBatch removes one batch of expired entries from a table, and reports whether it is done. The caller
 // releases the lock between batches.
-func (c *master) expireDue(t *table) (done bool) {
+func (c *master) expireBatch(t *table) (done bool) {
 	defer c.wakeReaders()
 	var expire func(*entry)
-	if c.writable || t.partial { // the master does not replicate all removals of a partial cache
+	if c.writable || t.isPartial { // the master does not replicate all removals of a partial cache
 		expire = func(e *entry) { c.expire(t, e) }
 		if c.evictToLimits(t) {
 			return false
@@ -203,9 +203,9 @@ func (l *mapLoss) add(now time.Duration) { *l = mapLoss{l.count + 1, now} }
 
 func (l mapLoss) export(now time.Duration) MapLoss { return MapLoss{l.count, now - l.at} }
 
-// countTrimmed counts the entries that a new master had to leave out when it loaded its copy. They are not lost
-// before that, because a slave gets them again from its master.
-func (c *master) countTrimmed() {
+// countTrimmedAsEvicted counts the entries that a new master had to leave out when it loaded its copy. They are not
+// lost before that, because a slave gets them again from its master.
+func (c *master) countTrimmedAsEvicted() {
 	if r := c.local; r.trimmedMapEntries > 0 {
 		c.countEvicted(r.trimmedMapEntries)
 		r.trimmedMapEntries = 0
@@ -216,8 +216,8 @@ func (c *master) countTrimmed() {
 // replicated, so that the next master still reports the loss.
 const evictedKey = "ha/evicted"
 
-// evictions returns how many entries were evicted from maps.
-func (c *master) evictions() MapLoss {
+// mapEvictionStatus returns how many entries were evicted from maps.
+func (c *master) mapEvictionStatus() MapLoss {
 	if t := c.internalTable(); t != nil && t.peek(evictedKey) != nil {
 		e := t.peek(evictedKey)
 		count, _ := strconv.ParseUint(string(e.value()), 10, 64) // anything else counts as none
@@ -228,7 +228,7 @@ func (c *master) evictions() MapLoss {
 
 // countEvicted adds to the number of entries that were evicted from maps.
 func (c *master) countEvicted(more uint64) {
-	c.mapEvictions = mapLoss{c.evictions().Count + more, c.uptime()}
+	c.mapEvictions = mapLoss{c.mapEvictionStatus().Count + more, c.uptime()}
 	if t := c.internalTable(); t != nil && c.writable {
 		c.putInternal(t, evictedKey, strconv.AppendUint(nil, c.mapEvictions.count, 10), c.now(), false)
 	}

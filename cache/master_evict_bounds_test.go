@@ -94,7 +94,7 @@ func TestManyAtOnce(t *testing.T) {
 	a := notRun(t, t.TempDir())
 	for n := range 3 * sweepBatch {
 		id := orphanID{DefaultName, name(n), Reign{Epoch: 1, Instance: InstanceID{9}}}
-		a.pending[id] = &orphan{orphanID: id, n: uint64(n + 1)}
+		a.pending[id] = &orphan{orphanID: id, number: uint64(n + 1)}
 	}
 	a.promote(2)
 	if n := a.Pos().N; n > 10 {

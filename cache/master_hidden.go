@@ -48,8 +48,8 @@ func (v *priorVersion) memory() int64 { return int64(len(v.key)+len(v.entry.Valu
 // hidesWrites reports whether writes to the table t that wait for their commit are hidden until then.
 func (c *master) hidesWrites(t *table) bool { return c.cfg.Quorum && t.spec.Synchronous }
 
-// hide keeps the entry old, which record n is about to replace or remove. old is nil if the key has no entry.
-func (c *master) hide(t *table, key string, old *entry, n uint64, now int64) {
+// hideWrite keeps the entry old, which record n is about to replace or remove. old is nil if the key has no entry.
+func (c *master) hideWrite(t *table, key string, old *entry, n uint64, now int64) {
 	h := &c.hidden
 	v := h.newVersion()
 	v.hiddenKey = hiddenKey{t, key}

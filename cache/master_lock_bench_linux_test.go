@@ -46,7 +46,7 @@ func BenchmarkLock(b *testing.B) {
 		}},
 		{"expire", Spec{TimeToLive: time.Millisecond}, func(c *Cache, t *table) func() bool {
 			c.local.clockOffset += time.Hour.Milliseconds()
-			return func() bool { return !c.expireDue(t) }
+			return func() bool { return !c.expireBatch(t) }
 		}},
 		{"evict", Spec{}, func(c *Cache, t *table) func() bool {
 			t.spec.MaxEntries = 1
@@ -84,11 +84,11 @@ func BenchmarkLock(b *testing.B) {
 			}
 		}},
 		{"end of a snapshot that went on, or of a comparison", Spec{}, func(*Cache, *table) func() bool {
-			s := skipList{make([]uint64, maxReusedEntries), make([]bool, maxReusedEntries)}
+			s := reusedList{make([]uint64, maxReusedEntries), make([]bool, maxReusedEntries)}
 			for i := range s.numbers {
 				s.numbers[i], s.found[i] = uint64(i), i%1000 != 0
 			}
-			return func() bool { s.appendGone(nil); return false }
+			return func() bool { s.appendDeleted(nil); return false }
 		}},
 		{"find and keep what diverged", Spec{}, func(c *Cache, _ *table) func() bool {
 			next, _ := iter.Pull(func(others func(struct{}) bool) {

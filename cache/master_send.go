@@ -119,7 +119,7 @@ func (f *follower) nextFrame(pingDue, flush bool) (none outFrame) {
 	// While the previous frame is unacknowledged, collect new records into a batch.
 	if f.inSync && f.Acked < f.cursor.n && !pingDue {
 		switch {
-		case len(c.putGroups) > 0 && f.witness: // commits do not wait for it, so it gets each full batch
+		case len(c.putGroups) > 0 && f.isWitness: // commits do not wait for it, so it gets each full batch
 			if r.log.appendedBytes-f.cursor.bytesRead < batchBytes {
 				f.wakeAt = f.cursor.bytesRead + batchBytes
 				return none
@@ -233,7 +233,7 @@ func (f *follower) handleAck(n, clock, counted uint64) {
 	}
 	now := c.uptime()
 	f.Acked, f.ackClock, f.lastAckAt, f.unackedSince = n, clock, now, 0
-	f.noteCounted(counted)
+	f.advanceVotePosition(counted)
 	if n < f.cursor.n {
 		f.unackedSince = now
 	}

@@ -21,7 +21,7 @@ type follower struct {
 	conn          *secure.Conn // nil for connDisk
 	source        *replica     // the copy that is sent, even if a snapshot has replaced it as the local copy
 	acceptsDeltas bool         // the receiver can read frame.Repeat
-	witness       bool         // the slave has declared that it never becomes master
+	isWitness     bool         // the slave has declared that it never becomes master
 	greeting      string       // Config.Greeting of the slave
 	memoryLimit   int64        // bytes that the entries may take on the slave; 0: the master need not consider it
 	wake          signal       // wakes the sender, which is the goroutine that runs the method send
@@ -42,9 +42,9 @@ type follower struct {
 	wakeAt   int64           // a sleeping sender has to be woken when memLog.appendedBytes reaches this value
 	closed   bool            // the stream has ended, or has to end; no further ack counts
 
-	votes       int    // see Voters.Slaves; 0 once the slave has opened another stream, so that none counts twice
-	countedUpTo uint64 // the slave's votes count for the records up to this number, which only grows
-	complete    bool   // countedUpTo has reached quorum.completeFrom since the voters were last set
+	votes           int    // see Voters.Slaves; 0 once the slave has opened another stream, so that none counts twice
+	votePosition    uint64 // the slave's votes count for the records up to this number, which only grows
+	hasCompleteCopy bool   // votePosition has reached quorum.completeFrom since the voters were last set
 
 	inSync       bool          // commits wait for this slave, even if its stream is closed; see insync.go
 	ackClock     uint64        // when the slave sent its last ack, by the slave's clock
@@ -65,7 +65,7 @@ func (c *Cache) serveFollower(ctx context.Context, conn *secure.Conn, r *frame.R
 		return err
 	}
 	if kind != connSlave || w.resumes {
-		if err := f.readReused(r); err != nil {
+		if err := f.readReusedEntries(r); err != nil {
 			return err
 		}
 	}
@@ -93,7 +93,7 @@ func (c *Cache) addFollower(conn *secure.Conn, h *hello, kind connKind) (*follow
 		conn:          conn,
 		source:        c.local,
 		acceptsDeltas: h.acceptsDeltas,
-		witness:       h.acceptsDeltas && h.memoryLimit == 0,
+		isWitness:     h.acceptsDeltas && h.memoryLimit == 0,
 		memoryLimit:   h.memoryLimit,
 		wake:          newSignal(),
 		Follower:      Follower{Instance: h.instance, Name: h.name, Addr: addr, NoCopy: h.noCopy},
@@ -134,7 +134,7 @@ func (f *follower) chooseStart(h *hello, w *welcome) {
 	case !h.needsSnapshot && h.last == w.fork && r.log.hasAllAfter(h.last):
 		f.cursor, f.Acked = r.log.cursorAfter(h.last), h.last
 	default:
-		f.beginSnapshot(w, h.resumes)
+		f.beginSnapshot(w, h.canResume)
 		if tooOldToCompare(r.terms, h.history) {
 			w.fork = h.last
 		}

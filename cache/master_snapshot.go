@@ -17,22 +17,22 @@ func (f *follower) beginSnapshot(w *welcome, resumes bool) {
 	r := f.source
 	w.snapshot, w.base, w.resumes = true, r.log.last, resumes
 	for _, t := range r.byIndex {
-		w.caches = append(w.caches, cacheDeclaration{t.spec.Name, t.partial})
+		w.caches = append(w.caches, cacheDeclaration{t.spec.Name, t.isPartial})
 		w.entries += uint64(t.len())
 	}
 	f.cursor = r.log.cursorAfter(r.log.last)
-	f.snapshot = &snapshotCursor{table: -1, resumes: resumes}
+	f.snapshot = &snapshotCursor{table: -1, receiverResumes: resumes}
 }
 
 // snapshotCursor is the progress of a snapshot that is being sent.
 type snapshotCursor struct {
-	begun      bool      // the first frame was made
-	orphans    []*orphan // orphans that are still to be sent, including dropped ones
-	table      int       // index in replica.byIndex of the table that is being sent
-	slot       uint32    // slot of the next entry to send, in descending order; 0: the table is finished
-	lastWasLog bool      // the last frame was from the log, so the next one is from the snapshot
-	resumes    bool      // the receiver first lists the entries that it already has
-	skip       skipList  // the entries that the receiver has listed
+	begun           bool       // the first frame was made
+	orphans         []*orphan  // orphans that are still to be sent, including dropped ones
+	table           int        // index in replica.byIndex of the table that is being sent
+	slot            uint32     // slot of the next entry to send, in descending order; 0: the table is finished
+	lastWasLog      bool       // the last frame was from the log, so the next one is from the snapshot
+	receiverResumes bool       // the receiver first lists the entries that it already has
+	reused          reusedList // the entries that the receiver has listed
 }
 
 // nextSnapshotFrame builds the next frame of a snapshot. The orphans come first, and then the entries of each named
@@ -62,12 +62,12 @@ func (f *follower) nextSnapshotFrame() outFrame {
 	for i := uint32(1); ; i++ {
 		c.yieldLock(i)
 		if len(w.orphans) > 0 {
-			o, n := w.orphans[0], uint64(notLogged)
+			o, n := w.orphans[0], uint64(notLoggedNumber)
 			known := r.orphans[o.orphanID]
-			if known != nil && known.n >= o.n { // the log may have brought a newer version of this entry
+			if known != nil && known.number >= o.number { // the log may have brought a newer version of this entry
 				o, n = known, known.loggedAt
 			}
-			wanted := !o.dropped || known != nil && w.resumes // release 276abd0 cannot read a dropped orphan
+			wanted := !o.dropped || known != nil && w.receiverResumes // release 276abd0 cannot read a dropped orphan
 			if t := r.tableNamed(o.table); t != nil && t.declared && wanted && !put(n, o.record(t.cacheIndex)) {
 				break
 			}
@@ -79,12 +79,12 @@ func (f *follower) nextSnapshotFrame() outFrame {
 				break
 			}
 			w.table++
-			w.slot = r.byIndex[w.table].slots.end - 1
+			w.slot = r.byIndex[w.table].slots.highWaterMark - 1
 			continue
 		}
-		if e := r.byIndex[w.table].slots.at(w.slot).e; e != nil && e.n != 0 && !w.skip.has(e, isComparison) {
+		if e := r.byIndex[w.table].slots.at(w.slot).e; e != nil && e.number != 0 && !w.reused.has(e, isComparison) {
 			rec := e.putRecord(uint8(w.table))
-			if !put(e.n, &rec) {
+			if !put(e.number, &rec) {
 				break
 			}
 		}
@@ -92,7 +92,7 @@ func (f *follower) nextSnapshotFrame() outFrame {
 	}
 	kind := frame.Snapshot
 	if len(b) == 0 {
-		kind, b = frame.Gone, w.skip.appendGone(b)
+		kind, b = frame.Gone, w.reused.appendDeleted(b)
 	}
 	if len(b) == 0 {
 		kind, b = frame.Snapped, binary.BigEndian.AppendUint64(b, r.log.last)
@@ -141,15 +141,15 @@ func parseNumbers(all []uint64, b []byte) ([]uint64, error) {
 	return all, nil
 }
 
-// skipList lists the entries that the receiver of a snapshot already has, which need not be sent.
-type skipList struct {
+// reusedList lists the entries that the receiver of a snapshot already has, which need not be sent.
+type reusedList struct {
 	numbers []uint64
 	found   []bool // found[i] means that the sender has entry numbers[i] too
 }
 
 // has reports whether the peer already has entry e, so that it need not be sent.
-func (s *skipList) has(e *entry, byContent bool) bool {
-	n := e.n
+func (s *reusedList) has(e *entry, byContent bool) bool {
+	n := e.number
 	if byContent {
 		n = e.contentHash()
 	}
@@ -160,9 +160,9 @@ func (s *skipList) has(e *entry, byContent bool) bool {
 	return ok
 }
 
-// appendGone encodes the record numbers of the entries that the peer has to delete, because they no longer
+// appendDeleted encodes the record numbers of the entries that the peer has to delete, because they no longer
 // exist here. Each call appends as many as fit into one frame.
-func (s *skipList) appendGone(b []byte) []byte {
+func (s *reusedList) appendDeleted(b []byte) []byte {
 	if s.found != nil { // a plain loop without function calls, because the cache is locked until it ends
 		gone := s.numbers[:0]
 		for i, n := range s.numbers {
@@ -176,10 +176,10 @@ func (s *skipList) appendGone(b []byte) []byte {
 	return b
 }
 
-// readReused reads the record numbers of the entries that the receiver already has, so that the snapshot can
+// readReusedEntries reads the record numbers of the entries that the receiver already has, so that the snapshot can
 // skip them. A frame.Go ends the list.
-func (f *follower) readReused(r *frame.Reader) error {
-	var s skipList
+func (f *follower) readReusedEntries(r *frame.Reader) error {
+	var s reusedList
 	for {
 		// Allow time for each frame, because the receiver may still be choosing from which peer to copy.
 		_ = f.conn.SetDeadline(time.Now().Add(secure.StrangerTime))
@@ -192,7 +192,7 @@ func (f *follower) readReused(r *frame.Reader) error {
 			defer f.c.mu.Unlock()
 			if f.snapshot != nil {
 				s.found = make([]bool, len(s.numbers))
-				f.snapshot.skip = s
+				f.snapshot.reused = s
 			}
 			return nil
 		case kind != frame.Held:

@@ -20,7 +20,8 @@ func TestOrphanDroppedDuringSnapshot(t *testing.T) {
 	keys := []string{"k0", "k1", "k2"}
 	var all []*orphan
 	for i, key := range keys { // each fills a frame
-		all = append(all, &orphan{orphanID: orphanID{DefaultName, key, Reign{Epoch: 1, Instance: InstanceID{9}}}, value: make([]byte, segmentSize*3/4), n: uint64(i + 1)})
+		all = append(all, &orphan{orphanID: orphanID{DefaultName, key, Reign{Epoch: 1, Instance: InstanceID{9}}},
+			value: make([]byte, segmentSize*3/4), number: uint64(i + 1)})
 	}
 	c.logOrphans(all)
 
@@ -61,7 +62,7 @@ func TestOrphanDroppedDuringSnapshot(t *testing.T) {
 		case p.kind == frame.Live:
 			l, rest, e := parseRecordsHeader(slices.Concat(p.header, p.body))
 			if err = e; err == nil {
-				err = s.incoming.applyAll(rest, l.count)
+				err = s.incoming.applyRecords(rest, l.count)
 			}
 		}
 		if err != nil {

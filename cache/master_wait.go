@@ -105,15 +105,15 @@ func (c *master) releaseCommitted() {
 // It fails with [ErrNoReplica] if too few slaves are in sync. With Config.Quorum and [AloneAllow] a master may need
 // none, because it has or borrows enough votes; Held then waits for the master's own disk. Held fails with
 // [ErrNotMaster] if this instance has lost mastership since the write, and with ctx's error if ctx ends first.
-func (c *Cache) Held(ctx context.Context, at Pos) error { return c.hold(ctx, at, c.cfg.Quorum) }
+func (c *Cache) Held(ctx context.Context, at Pos) error { return c.awaitHold(ctx, at, c.cfg.Quorum) }
 
 // HeldOrAlone is like [Cache.Held], but a master with [AloneAllow] goes on alone without Config.Quorum too, once
 // the write is on its own disk. Another master that is elected while this machine is away does not know the write.
-func (c *Cache) HeldOrAlone(ctx context.Context, at Pos) error { return c.hold(ctx, at, true) }
+func (c *Cache) HeldOrAlone(ctx context.Context, at Pos) error { return c.awaitHold(ctx, at, true) }
 
-func (c *master) hold(ctx context.Context, at Pos, alone bool) error {
+func (c *master) awaitHold(ctx context.Context, at Pos, alone bool) error {
 	if !c.synchronous && !c.isAloneWithDisk() {
-		c.noteReliance()
+		c.ensureReliedFile()
 	}
 	c.mu.Lock()
 	if c.isMaster && (at.N < c.termStart || c.local.termAt(at.N).Epoch != at.Epoch) {
@@ -121,7 +121,7 @@ func (c *master) hold(ctx context.Context, at Pos, alone bool) error {
 		return fmt.Errorf("%w: the record was written in an earlier term (epoch %d); %w",
 			ErrNotMaster, at.Epoch, ErrOutcome)
 	}
-	return c.holdAndUnlock(ctx, at.N, alone && c.cfg.WhenAlone == AloneAllow)
+	return c.unlockAndAwaitHold(ctx, at.N, alone && c.cfg.WhenAlone == AloneAllow)
 }
 
 // Flush waits until every write made before the call is committed. It fails with [ErrNoReplica] if too few slaves
@@ -131,11 +131,11 @@ func (c *master) hold(ctx context.Context, at Pos, alone bool) error {
 // not prove that this instance is still the master, or that earlier reads were up to date.
 func (c *Cache) Flush(ctx context.Context) error {
 	c.mu.Lock()
-	return c.holdAndUnlock(ctx, c.local.log.last, false)
+	return c.unlockAndAwaitHold(ctx, c.local.log.last, false)
 }
 
-// holdAndUnlock waits until record n is committed. The caller holds the mutex, which holdAndUnlock releases.
-func (c *master) holdAndUnlock(ctx context.Context, n uint64, alone bool) error {
+// unlockAndAwaitHold waits until record n is committed. The caller holds the mutex, which unlockAndAwaitHold releases.
+func (c *master) unlockAndAwaitHold(ctx context.Context, n uint64, alone bool) error {
 	if !c.isMaster {
 		defer c.mu.Unlock()
 		return c.notMasterError()
@@ -158,8 +158,8 @@ func (c *master) holdAndUnlock(ctx context.Context, n uint64, alone bool) error 
 	return c.awaitAcks(ctx, h, nil)
 }
 
-// expectsAcks reports whether a new hold needs no further step. That is so if the slaves keep up, because their next
-// ack will end it, and watchSlaves will notice if they fall silent.
+// expectsAcks reports whether the slaves keep up, so that their next ack will end a new hold. If they fall silent
+// instead, watchSlaves notices that.
 func (c *master) expectsAcks() bool {
 	watched := c.synchronous && c.slavesInSync > 0
 	return watched && c.cfg.Quorum && !c.quorum.lagging

@@ -18,7 +18,7 @@ func (c *master) removeAndLog(t *table, e *entry, op Op) uint64 {
 	number := c.logRemoval(t, e.key(), op)
 	// An eviction is hidden too, because the write that has caused it may yet be undone.
 	if number != 0 && c.hidden.first != nil && c.hidesWrites(t) {
-		c.hide(t, strings.Clone(e.key()), e, number, c.now())
+		c.hideWrite(t, strings.Clone(e.key()), e, number, c.now())
 	}
 	t.remove(e)
 	return number
@@ -43,20 +43,20 @@ func (c *master) expire(t *table, e *entry) {
 // Spec.TimeToIdle/8.
 func (c *master) recordRead(t *table, e *entry, now int64) {
 	e.usedAt = now
-	if w := t.readPeriod(now); w != e.readPeriod && e.n != 0 && !e.inFlight {
+	if w := t.readPeriod(now); w != e.readPeriod && e.number != 0 && !e.inFlight {
 		e.readPeriod = w
 		c.local.log.append(&record{op: opDropOrphan, cache: t.cacheIndex, created: now, value: bytesOf(e.key())})
 		c.wakeReaders()
 	}
 }
 
-// moveAside copies a message to its side key, because an entry is about to take its place.
-func (c *master) moveAside(t *table, e *entry) {
+// moveToSideKey copies a message to its side key, because an entry is about to take its place.
+func (c *master) moveToSideKey(t *table, e *entry) {
 	c.putInternal(t, sideKey(e.key()), e.value(), e.created, e.inFlight)
 }
 
-// dropStaleSide removes a message from its side key, because it is about to be written under its id.
-func (c *master) dropStaleSide(t *table, id string) {
+// removeStaleSideKey removes a message from its side key, because it is about to be written under its id.
+func (c *master) removeStaleSideKey(t *table, id string) {
 	if e := t.peek(sideKey(id)); e != nil && e.isMessage {
 		c.logRemoval(t, e.key(), OpRemove)
 		t.remove(e)

@@ -60,7 +60,7 @@ func (n *Named) WalkInFlightExcept(after string, skip func(value []byte) bool, e
 	n.c.adoptPending()
 	for i, slot := range slices.Clone(n.table().inFlight) {
 		n.c.yieldLock(uint32(i))
-		if t := n.table(); slot < t.slots.end { // a snapshot may have replaced the table
+		if t := n.table(); slot < t.slots.highWaterMark { // a snapshot may have replaced the table
 			if e := t.slots.at(slot).e; e != nil && e.inFlight && !skip(e.value()) {
 				found = append(found, bucket{hashOf(e.key()), e})
 			}
@@ -182,8 +182,8 @@ func (n *Named) OrphansOf(key string) []Entry {
 	for _, of := range orphans {
 		for _, o := range of {
 			all = append(all, Entry{
-				Key: o.key, Value: o.value, N: o.n, InFlight: o.inFlight, Age: age(o.created, c.now()),
-				Orphan: &Pos{Epoch: o.term.Epoch, N: o.n}, From: o.term.Instance,
+				Key: o.key, Value: o.value, N: o.number, InFlight: o.inFlight, Age: age(o.created, c.now()),
+				Orphan: &Pos{Epoch: o.term.Epoch, N: o.number}, From: o.term.Instance,
 			})
 		}
 		c.yieldLock(uint32(len(all)))
@@ -224,7 +224,7 @@ func (n *Named) inFlightKeys() []string {
 func (n *Named) KeysWithPrefix(prefix string) (keys []string) {
 	n.c.mu.Lock()
 	defer n.c.mu.Unlock()
-	for i := uint32(0); i < n.table().slots.end; i++ {
+	for i := uint32(0); i < n.table().slots.highWaterMark; i++ {
 		if e := n.table().slots.at(i).e; e != nil && strings.HasPrefix(e.key(), prefix) {
 			keys = append(keys, strings.Clone(e.key()))
 		}

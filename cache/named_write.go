@@ -18,7 +18,7 @@ type put struct {
 	value    []byte
 	inFlight bool
 	waits    bool   // the caller waits for room, and in a synchronous cache for the commit
-	isSwap   bool   // the write takes place only if the entry has the value expected
+	isSwap   bool   // write only if the entry has the value in the field expected
 	expected []byte // nil: the entry must not exist
 
 	// Named.write sets the fields below.
@@ -50,7 +50,7 @@ func (n *Named) write(ctx context.Context, p *put) (at Pos, g *commitGroup, err 
 		return Pos{}, nil, err
 	}
 	p.old = t.get(p.key)
-	if p.isSwap && !n.hasExpected(t, p) {
+	if p.isSwap && !n.hasExpectedValue(t, p) {
 		g = c.groupForFailedSwap(t, p.key)
 		c.mu.Unlock()
 		return Pos{}, nil, cmp.Or(c.awaitAcks(ctx, g, nil), ErrChanged)
@@ -72,7 +72,7 @@ func (n *Named) write(ctx context.Context, p *put) (at Pos, g *commitGroup, err 
 	}
 	slowed, acked := c.throttle(len(p.value))
 	if overLimit {
-		n.evictRest()
+		n.finishEviction()
 	}
 	c.mu.Unlock()
 	if g == nil && slowed {
@@ -131,8 +131,8 @@ func (n *Named) awaitRoom(ctx context.Context, p *put) (*table, error) {
 	}
 }
 
-// hasExpected reports whether the table has the value that a swap expects.
-func (n *Named) hasExpected(t *table, p *put) bool {
+// hasExpectedValue reports whether the table has the value that a swap expects.
+func (n *Named) hasExpectedValue(t *table, p *put) bool {
 	hiddenFromMap := n.isMap && p.displacesMessage(t)
 	if p.old == nil || t.expired(p.old, p.now) || hiddenFromMap {
 		return p.expected == nil
@@ -168,7 +168,7 @@ func (c *master) applyPut(t *table, p *put) (at Pos) {
 		at = c.local.pos()
 	}
 	if p.waits && !isLocal && c.hidesWrites(t) {
-		c.hide(t, p.key, p.old, at.N, p.now)
+		c.hideWrite(t, p.key, p.old, at.N, p.now)
 	} else if c.hidden.first != nil { // this write is visible at once, whatever came before it
 		delete(c.hidden.index(), hiddenKey{t, p.key})
 	}
@@ -190,7 +190,7 @@ func (c *master) applyPut(t *table, p *put) (at Pos) {
 func (c *master) applyPutToMap(t *table, p *put) (Pos, error) {
 	if p.isMessage {
 		if p.old != nil {
-			c.dropStaleSide(t, p.key)
+			c.removeStaleSideKey(t, p.key)
 		}
 		return c.applyPut(t, p), nil
 	}
@@ -198,7 +198,7 @@ func (c *master) applyPutToMap(t *table, p *put) (Pos, error) {
 		return Pos{}, err
 	}
 	if p.displacesMessage(t) {
-		c.moveAside(t, p.old)
+		c.moveToSideKey(t, p.old)
 	}
 	at := c.applyPut(t, p)
 	if !t.forbidsEviction() {
@@ -207,8 +207,9 @@ func (c *master) applyPutToMap(t *table, p *put) (Pos, error) {
 	return at, nil
 }
 
-// evictRest goes on evicting after a put for which one batch was not enough. It releases the mutex between batches.
-func (n *Named) evictRest() {
+// finishEviction goes on evicting after a put for which one batch was not enough. It releases the mutex between
+// batches.
+func (n *Named) finishEviction() {
 	c := &n.c.master
 	for more := true; more && c.writable; c.wakeReaders() {
 		c.yieldLock(0)

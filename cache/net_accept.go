@@ -44,7 +44,7 @@ func (c *Cache) accept(ctx context.Context, raw net.Conn, start func(func())) {
 		return
 	}
 	start(func() {
-		err := c.answerConn(ctx, conn)
+		err := c.serveConn(ctx, conn)
 		if !c.guard.Forget(conn) {
 			err = secure.ErrCrowded
 		}
@@ -52,10 +52,10 @@ func (c *Cache) accept(ctx context.Context, raw net.Conn, start func(func())) {
 	})
 }
 
-// answerConn performs the handshake on an incoming connection, and then serves what the peer has requested in its
+// serveConn performs the handshake on an incoming connection, and then serves what the peer has requested in its
 // hello. It passes a gossip connection to memberlist instead, and waits until that is closed, so that the
 // connection keeps counting towards secure.MaxStrangers.
-func (c *Cache) answerConn(ctx context.Context, conn *secure.Conn) error {
+func (c *Cache) serveConn(ctx context.Context, conn *secure.Conn) error {
 	_ = conn.SetDeadline(time.Now().Add(secure.StrangerTime))
 	first, err := conn.First()
 	if err != nil {

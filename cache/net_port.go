@@ -98,9 +98,9 @@ type rejectReason struct {
 }
 
 type rejectKey struct {
-	count *uint64 // the counter of a refusal; nil for a warning about something else
-	what  string  // subject of a warning; empty for a refusal
-	from  netip.Addr
+	count   *uint64 // the counter of a refusal; nil for a warning about something else
+	subject string  // subject of a warning; empty for a refusal
+	from    netip.Addr
 }
 
 const (
@@ -146,7 +146,7 @@ func (l *rejectLog) reject(from net.Addr, err error) {
 // warn returns a zerolog event for a warning, at most once a minute for each subject. Otherwise it returns
 // nil, which zerolog treats as a no-op.
 func (l *rejectLog) warn(what string) *zerolog.Event {
-	if !l.allows(rejectKey{what: what}) {
+	if !l.allows(rejectKey{subject: what}) {
 		return nil
 	}
 	return l.log.Warn()

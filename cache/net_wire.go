@@ -82,8 +82,8 @@ func encode(fields func(*codec)) []byte {
 	return c.b
 }
 
-// fixed encodes or decodes fixed-size fields, which are passed as pointers.
-func (c *codec) fixed(fields ...any) {
+// fixedFields encodes or decodes fixed-size fields, which are passed as pointers.
+func (c *codec) fixedFields(fields ...any) {
 	for _, f := range fields {
 		if c.encoding {
 			c.b, _ = binary.Append(c.b, binary.BigEndian, f)
@@ -96,14 +96,14 @@ func (c *codec) fixed(fields ...any) {
 
 func (c *codec) text(s *string) {
 	size := uint8(len(*s))
-	c.fixed(&size)
+	c.fixedFields(&size)
 	b := make([]byte, size)
 	copy(b, *s)
-	c.fixed(b)
+	c.fixedFields(b)
 	*s = string(b)
 }
 
-func (c *codec) span(s *termSpan) { c.fixed(&s.term, &s.from) }
+func (c *codec) termSpan(s *termSpan) { c.fixedFields(&s.term, &s.from) }
 
 // optionalMarker encodes or decodes a byte that says whether optional fields follow. Release 276abd0 sends neither the
 // marker nor those fields.
@@ -111,7 +111,7 @@ func (c *codec) optionalMarker(follow *bool) {
 	if c.encoding && !*follow || !c.encoding && (len(c.b) == 0 || c.b[0] != 1) {
 		return
 	}
-	c.fixed(follow)
+	c.fixedFields(follow)
 }
 
 // validate returns errMalformed if decoding has failed, or if the decoded terms are out of order.
@@ -125,7 +125,7 @@ func (c *codec) validate(h []termSpan) error {
 // codeList encodes or decodes a slice: one byte for the number of elements, and then the elements.
 func codeList[T any](c *codec, all *[]T, each func(*T)) {
 	count := uint8(min(len(*all), math.MaxUint8))
-	c.fixed(&count)
+	c.fixedFields(&count)
 	if !c.encoding && count > 0 {
 		*all = make([]T, count)
 	}
@@ -154,7 +154,7 @@ type hello struct {
 	last          uint64 // number of the last record that the sender has
 	needsSnapshot bool   // the sender needs a snapshot, because its own copy is not usable
 	history       []termSpan
-	resumes       bool  // the sender can list the entries that a snapshot need not contain; false in 276abd0
+	canResume     bool  // the sender can list the entries that a snapshot need not contain; false in 276abd0
 	noCopy        bool  // the sender wants no entries; masters up to 0.1.0 send them nevertheless
 	memoryLimit   int64 // bytes that the sender has for all entries; 0: not known, or the master can ignore it
 	acceptsDeltas bool  // the sender can read frame.Repeat; true for each hello that has the two fields above
@@ -164,14 +164,14 @@ type hello struct {
 
 func (h *hello) fields(c *codec) {
 	v := protocolVersion + boolByte(h.mode >= modeCompare)
-	c.fixed(&v, &h.mode, &h.cluster, &h.instance)
+	c.fixedFields(&v, &h.mode, &h.cluster, &h.instance)
 	c.text(&h.name)
 	c.text(&h.addr)
-	c.fixed(&h.term, &h.last, &h.needsSnapshot)
+	c.fixedFields(&h.term, &h.last, &h.needsSnapshot)
 	h.history = h.history[max(0, len(h.history)-maxWireHistory):]
-	codeList(c, &h.history, c.span)
-	if c.optionalMarker(&h.resumes); h.resumes && (h.acceptsDeltas || !c.encoding && len(c.b) >= 9) {
-		c.fixed(&h.noCopy, &h.memoryLimit)
+	codeList(c, &h.history, c.termSpan)
+	if c.optionalMarker(&h.canResume); h.canResume && (h.acceptsDeltas || !c.encoding && len(c.b) >= 9) {
+		c.fixedFields(&h.noCopy, &h.memoryLimit)
 		h.acceptsDeltas = true
 		c.greeting(&h.greeting)
 	}
@@ -214,30 +214,30 @@ type cacheDeclaration struct {
 }
 
 func (w *welcome) fields(c *codec) {
-	c.fixed(&w.instance)
+	c.fixedFields(&w.instance)
 	c.text(&w.name)
-	c.fixed(&w.term, &w.last, &w.snapshot, &w.base, &w.fork, &w.entries, &w.now)
+	c.fixedFields(&w.term, &w.last, &w.snapshot, &w.base, &w.fork, &w.entries, &w.now)
 	cut := max(0, len(w.history)-maxWireHistory)
 	older, newest := w.history[:cut], w.history[cut:]
-	codeList(c, &newest, c.span)
+	codeList(c, &newest, c.termSpan)
 	codeList(c, &w.caches, func(d *cacheDeclaration) {
 		c.text(&d.name)
-		c.fixed(&d.partial)
+		c.fixedFields(&d.partial)
 	})
-	codeList(c, &w.inSync, func(id *InstanceID) { c.fixed(id) })
+	codeList(c, &w.inSync, func(id *InstanceID) { c.fixedFields(id) })
 	if c.optionalMarker(&w.resumes); w.resumes {
 		count := uint16(len(older))
-		if c.fixed(&count); !c.encoding {
+		if c.fixedFields(&count); !c.encoding {
 			older = make([]termSpan, count)
 		}
 		for i := range older {
-			c.span(&older[i])
+			c.termSpan(&older[i])
 		}
 	}
 	w.history = slices.Concat(older, newest)
 	marked := len(w.digests) > 0
 	if c.optionalMarker(&marked); marked {
-		codeList(c, &w.digests, func(d *digest) { c.fixed(d) })
+		codeList(c, &w.digests, func(d *digest) { c.fixedFields(d) })
 	}
 	c.greeting(&w.greeting)
 }
@@ -256,10 +256,10 @@ func (c *codec) greeting(text *string) {
 		return
 	}
 	tag, size := uint8(greetingTag), uint16(len(*text))
-	c.fixed(&tag, &size)
+	c.fixedFields(&tag, &size)
 	b := make([]byte, size)
 	copy(b, *text)
-	c.fixed(b)
+	c.fixedFields(b)
 	*text = string(b)
 }
 

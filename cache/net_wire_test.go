@@ -31,7 +31,7 @@ func TestHelloAndWelcomeKeepTheirFields(t *testing.T) {
 	if err := w2.unmarshal(append(w.marshal(), "later fields"...)); err != nil || !reflect.DeepEqual(w, w2) {
 		t.Errorf("%+v, %v, want %+v", w2, err, w)
 	}
-	h.resumes, w.resumes = true, true
+	h.canResume, w.resumes = true, true
 	for range maxWireHistory { // more terms than the first release takes
 		w.history = append(w.history, termSpan{Reign{uint64(len(w.history)), InstanceID{3}},
 			uint64(100 * len(w.history))})
@@ -48,7 +48,7 @@ func TestHelloAndWelcomeKeepTheirFields(t *testing.T) {
 	if err := w2.unmarshal(w.marshal()); err != nil || !reflect.DeepEqual(w, w2) {
 		t.Errorf("%+v, %v, want %+v", w2, err, w)
 	}
-	h.resumes, w.resumes = false, false
+	h.canResume, w.resumes = false, false
 	for i := range h.marshal() {
 		if new(hello).unmarshal(h.marshal()[:i]) == nil {
 			t.Errorf("a hello of %d bytes is taken", i)
@@ -138,7 +138,7 @@ func TestHelloAndWelcomeBytes(t *testing.T) {
 	history := []termSpan{{Reign{1, InstanceID{1}}, 1}, {Reign{3, InstanceID{2}}, 70}}
 	h := hello{
 		mode: modePull, cluster: clusterTag("x"), instance: InstanceID{7}, name: "é", addr: "127.0.0.1:1",
-		term: Reign{9, InstanceID{8}}, last: 99, needsSnapshot: true, history: history, resumes: true,
+		term: Reign{9, InstanceID{8}}, last: 99, needsSnapshot: true, history: history, canResume: true,
 	}
 	const spans = "02 0000000000000001 01000000000000000000000000000000 0000000000000001 0000000000000003 02000000000000000000000000000000 0000000000000046"
 	if want := gossipHex(t, `01 02 0a316947c7bdafd9 07000000000000000000000000000000 02c3a9 0b3132372e302e302e313a31

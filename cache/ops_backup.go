@@ -92,7 +92,8 @@ func (view *pointInTimeView) writeBackup(w io.Writer, h BackupHeader) error {
 	for i := range view.tables {
 		t := &view.tables[i]
 		names.caches = append(names.caches, t.cacheDeclaration)
-		t.entries = slices.DeleteFunc(t.entries, func(e *entry) bool { return e.n == 0 }) // they are not replicated
+		notReplicated := func(e *entry) bool { return e.number == 0 }
+		t.entries = slices.DeleteFunc(t.entries, notReplicated)
 		for _, e := range t.entries {
 			h.Entries++
 			h.Bytes += 8 + recordHeaderSize + int64(e.keySize) + int64(e.size)
@@ -119,7 +120,7 @@ func (view *pointInTimeView) writeBackup(w io.Writer, h BackupHeader) error {
 			if err != nil {
 				return err
 			}
-			b = rec.append(binary.BigEndian.AppendUint64(b, e.n))
+			b = rec.append(binary.BigEndian.AppendUint64(b, e.number))
 		}
 	}
 	if len(b) > 0 {
@@ -163,12 +164,12 @@ func (c *Cache) openView() *pointInTimeView {
 	for _, t := range c.local.byIndex {
 		t.openViews++
 		entries := make([]*entry, 0, t.len())
-		for i := range t.slots.end { // puts wait for this loop, so it does not load the entries
+		for i := range t.slots.highWaterMark { // puts wait for this loop, so it does not load the entries
 			if e := t.slots.at(i).e; e != nil {
 				entries = append(entries, e)
 			}
 		}
-		view.tables = append(view.tables, tableView{cacheDeclaration{t.spec.Name, t.partial}, t, entries})
+		view.tables = append(view.tables, tableView{cacheDeclaration{t.spec.Name, t.isPartial}, t, entries})
 	}
 	return view
 }
@@ -187,7 +188,7 @@ func (view *pointInTimeView) close() {
 func (t tableView) drain(yield func(*entry) bool) {
 	rank := func(e *entry) uint8 { return boolByte(e.inFlight) + boolByte(e.inFlight && !isPart(e.key())) }
 	slices.SortFunc(t.entries, func(a, b *entry) int {
-		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.n, b.n))
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.number, b.number))
 	})
 	for i, e := range t.entries {
 		if t.entries[i] = nil; !yield(e) {
@@ -209,7 +210,7 @@ func (view *pointInTimeView) addCommittedVersions() map[*entry]bool {
 		if v.exists {
 			e := newEntry(v.key, len(v.entry.Value))
 			e.setValue(v.entry.Value)
-			e.n, e.inFlight = v.entry.N, v.entry.InFlight
+			e.number, e.inFlight = v.entry.N, v.entry.InFlight
 			e.created, e.usedAt = view.now-v.entry.Age.Milliseconds(), view.now
 			t := &view.tables[v.t.cacheIndex]
 			t.entries = append(t.entries, e)

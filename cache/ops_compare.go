@@ -64,7 +64,7 @@ func (c *master) beginComparison(f *follower, index uint64) *welcome {
 	f.cursor = r.log.cursorAfter(r.log.last)
 	if index < uint64(len(r.byIndex)) {
 		t := r.byIndex[index]
-		f.snapshot = &snapshotCursor{begun: true, table: int(index), slot: t.slots.end - 1}
+		f.snapshot = &snapshotCursor{begun: true, table: int(index), slot: t.slots.highWaterMark - 1}
 		w.digests = r.digestsOf(t)
 	}
 	return w
@@ -77,7 +77,7 @@ func (n *Named) Compare(ctx context.Context) (*Comparison, error) {
 	c.mu.Lock()
 	t, start := n.table(), c.local.pos()
 	a := &Comparison{Cache: t.spec.Name, Equal: true, Differing: []Difference{}, Copies: []ComparedCopy{{Instance: c.cfg.Name}}}
-	partial, declared, isNew := t.partial, t.declared, len(c.local.byIndex) == 0
+	partial, declared, isNew := t.isPartial, t.declared, len(c.local.byIndex) == 0
 	c.mu.Unlock()
 	switch {
 	case partial:
@@ -103,7 +103,7 @@ func (n *Named) Compare(ctx context.Context) (*Comparison, error) {
 		return a.choosePosition(start)
 	})
 	a.Copies[0].addr = c.Advertised()
-	a.dropReplaced()
+	a.dropRestartedPeers()
 	for i := range a.Copies {
 		switch p := &a.Copies[i]; {
 		case p.Digest != "":
@@ -124,10 +124,10 @@ func (n *Named) Compare(ctx context.Context) (*Comparison, error) {
 	return a, nil
 }
 
-// dropReplaced removes each copy that could not be asked, if another process with its name has answered at the same IP
-// address. Gossip lists a killed process for a few seconds beside the one that has replaced it. A process at another
-// address may be a clone.
-func (a *Comparison) dropReplaced() {
+// dropRestartedPeers removes each copy that could not be asked, if another process with its name has answered at the
+// same IP address. Gossip lists a killed process for a few seconds beside the one that has replaced it. A process at
+// another address may be a clone.
+func (a *Comparison) dropRestartedPeers() {
 	all := slices.Clone(a.Copies)
 	a.Copies = slices.DeleteFunc(a.Copies, func(p ComparedCopy) bool {
 		replaces := func(q ComparedCopy) bool {
@@ -215,8 +215,8 @@ func (n *Named) findDifferences(ctx context.Context, a *Comparison) {
 	own := make([]reusedEntry, 0, a.Copies[0].Entries*9/8) // with spare room, because growing would hold the lock
 	c.mu.Lock()
 	t := n.table()
-	for i := range t.slots.end {
-		if e := t.slots.at(i).e; e != nil && e.n != 0 {
+	for i := range t.slots.highWaterMark {
+		if e := t.slots.at(i).e; e != nil && e.number != 0 {
 			own = append(own, reusedEntry{e.contentHash(), t, e})
 		}
 		c.yieldLock(i)
@@ -256,8 +256,8 @@ func (n *Named) findDifferences(ctx context.Context, a *Comparison) {
 			}
 			c.yieldLock(uint32(k))
 		}
-		for j := range other.slots.end {
-			if e := other.slots.at(j).e; e != nil && e.n <= a.Seq && e.version() != t.peek(e.key()).version() {
+		for j := range other.slots.highWaterMark {
+			if e := other.slots.at(j).e; e != nil && e.number <= a.Seq && e.version() != t.peek(e.key()).version() {
 				// Beyond maxReusedEntries the peer also sends entries that were alike when the search began.
 				if _, alike := slices.BinarySearchFunc(own, e.contentHash(), compareReused); !alike {
 					note(i, e, e.version())
@@ -287,7 +287,7 @@ func (n *Named) fetchDiff(
 	}
 	defer n.c.guard.Drop(s.conn)
 	defer context.AfterFunc(ctx, func() { _ = s.conn.Close() })()
-	err = sendReused(s.conn, own)
+	err = sendReusedEntries(s.conn, own)
 	other = newTable(Spec{})
 	into := replica{byIndex: slices.Repeat([]*table{other}, MaxCaches)}
 	for err == nil {

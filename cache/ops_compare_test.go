@@ -51,7 +51,7 @@ func (i *instance) plant(key, value string) {
 		case value == "":
 			t.remove(e)
 		case e != nil:
-			t.set(e, key, []byte(value), e.n, e.created, e.inFlight)
+			t.set(e, key, []byte(value), e.number, e.created, e.inFlight)
 		default:
 			t.set(nil, key, []byte(value), 2, 0, false)
 		}
@@ -130,7 +130,7 @@ func TestCompareAfterRestart(t *testing.T) {
 		{Instance: "a"}, {Instance: "a", Fault: "dead"}, {Instance: "b", Fault: "dead"}, {Instance: "b"},
 		{Instance: "c", Fault: "dead"}, {Instance: "b", Fault: "a clone", addr: netip.MustParseAddrPort("10.0.0.9:1")},
 	}}
-	if a.dropReplaced(); len(a.Copies) != 4 || a.text() != "equal true; c: dead; b: a clone" {
+	if a.dropRestartedPeers(); len(a.Copies) != 4 || a.text() != "equal true; c: dead; b: a clone" {
 		t.Errorf("the copies are %+v", a.Copies)
 	}
 }

@@ -22,10 +22,10 @@ import (
 // header can be trusted only after that.
 type BackupReader struct {
 	BackupHeader
-	names  welcome
-	frames *frame.Reader
-	sum    hash.Hash
-	offset int // of the next frame
+	cacheNames welcome
+	frames     *frame.Reader
+	sum        hash.Hash
+	offset     int // of the next frame
 }
 
 // NewBackupReader reads the beginning of a backup.
@@ -34,7 +34,7 @@ func NewBackupReader(in io.Reader) (*BackupReader, error) {
 	head := make([]byte, len(backupMagic)+binary.Size(b.BackupHeader))
 	_, err := io.ReadFull(in, head)
 	switch {
-	case err != nil && !isEnd(err):
+	case err != nil && !isEOF(err):
 		return nil, err
 	case !bytes.HasPrefix(head, []byte(backupMagic[:len(backupMagic)-1])):
 		return nil, errors.New("this is not a backup")
@@ -46,17 +46,17 @@ func NewBackupReader(in io.Reader) (*BackupReader, error) {
 	b.offset, _ = b.sum.Write(head)
 	_, _ = binary.Decode(head[len(backupMagic):], binary.BigEndian, &b.BackupHeader) // head has its size
 	kind, body, err := b.next()
-	if err == nil && (kind != frame.Welcome || b.names.unmarshal(body) != nil) {
+	if err == nil && (kind != frame.Welcome || b.cacheNames.unmarshal(body) != nil) {
 		err = b.damaged(errMalformed)
 	}
 	return b, err
 }
 
-func isEnd(err error) bool { return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) }
+func isEOF(err error) bool { return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) }
 
 func (b *BackupReader) damaged(err error) error {
 	switch {
-	case isEnd(err):
+	case isEOF(err):
 		return fmt.Errorf("the backup is cut short after byte %d", b.offset)
 	case errors.Is(err, frame.ErrChecksum), errors.Is(err, frame.ErrTooLarge), errors.Is(err, errMalformed):
 		return fmt.Errorf("the backup is damaged after byte %d", b.offset)
@@ -107,18 +107,18 @@ func (b *BackupReader) Restore(cfg Config, epoch uint64) error {
 		return cmp.Or(b.Verify(), fmt.Errorf("the entries need failover.cache.max.bytes = %d or more on all "+
 			"machines, and it is %d here", 2*b.Memory+ring, cfg.MaxBytes))
 	}
-	w := b.names
+	w := b.cacheNames
 	w.term, w.last, w.base = Reign{Epoch: epoch}, b.Pos.N, b.Pos.N
 	w.history = []termSpan{{w.term, 1}}
 	w.now += max(0, time.Now().UnixMilli()-b.UnixMilli)
 	tag := clusterTag(cfg.Cluster)
 	head := slices.Concat([]byte(diskMagic), tag[:], frame.New(frame.Welcome, w.marshal()))
 
-	next, intact := filepath.Join(cfg.Dir, nextFileName), filepath.Join(cfg.Dir, intactName)
+	next, intact := filepath.Join(cfg.Dir, nextFileName), filepath.Join(cfg.Dir, intactFileName)
 	if err := b.writeCopy(next, head); err != nil {
 		return err
 	}
-	v := posMark{Durable: true, Pos: Pos{Epoch: epoch, N: b.Pos.N}}
+	v := positionFile{Durable: true, Pos: Pos{Epoch: epoch, N: b.Pos.N}}
 	if err := cmp.Or(os.WriteFile(intact, v.marshal(), 0o600), syncFile(intact)); err != nil {
 		return err
 	}

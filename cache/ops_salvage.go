@@ -113,7 +113,7 @@ func (m *Maps) Salvage(file io.Reader, terms []Term, last uint64) (lost []Salvag
 
 // salvageFile reads what it can of a file. keys may be nil.
 func salvageFile(file io.Reader, keys *keyHistories) (fileCopy, error) {
-	f := fileCopy{replica: newReplica(&unlimitedConfig), skipsDamage: true, keys: keys}
+	f := fileCopy{replica: newReplica(&unlimitedConfig), skipsDamage: true, keyHistories: keys}
 	err := f.load(file, &unlimitedConfig)
 	if empty := f.totals().entries == 0 && (keys == nil || len(keys.byKey) == 0); empty && !errors.Is(err, io.EOF) {
 		return f, fmt.Errorf("cannot read the cache file: %w", err)
@@ -135,14 +135,14 @@ type keyHistories struct {
 
 // keyHistory says when an entry or a message existed.
 type keyHistory struct {
-	key       string    // the key under which it was last written
-	toggledAt []uint64  // numbers of the records that alternately create it and end it
-	removedAt uint64    // number of the record that has removed it; 0 if it exists, or was evicted or has expired
-	writes    []valueAt // the values of a message
+	key       string        // the key under which it was last written
+	toggledAt []uint64      // numbers of the records that alternately create it and end it
+	removedAt uint64        // number of the record that has removed it; 0 if it exists, or was evicted or has expired
+	writes    []hashedWrite // the values of a message
 }
 
-// valueAt is the hash of the value that record n has written.
-type valueAt struct{ n, hash uint64 }
+// hashedWrite is the hash of the value that record n has written.
+type hashedWrite struct{ n, hash uint64 }
 
 func (l *keyHistory) hashAt(n uint64) (hash uint64) {
 	for _, w := range l.writes {
@@ -174,7 +174,7 @@ func (all *keyHistories) write(k cacheKey, value []byte, n uint64) {
 		l.toggledAt, l.removedAt = append(l.toggledAt, n), 0
 	}
 	if is.message {
-		l.writes = append(l.writes, valueAt{n, hashOf(string(value))})
+		l.writes = append(l.writes, hashedWrite{n, hashOf(string(value))})
 	}
 	l.key, all.byKey[k] = k.key, l
 }
@@ -199,7 +199,7 @@ func (all *keyHistories) loadFromSnapshot(r *replica, k cacheKey, n uint64) {
 	all.byKey[k] = nil
 	if t := r.tableNamed(k.cache); t != nil && t.peek(k.key) != nil {
 		e := t.peek(k.key)
-		all.write(k, e.value(), min(n, e.n))
+		all.write(k, e.value(), min(n, e.number))
 	}
 }
 

@@ -10,24 +10,24 @@ import (
 // A slave that has orphans sends them to its master, each as a cache name and a log record. The master appends them to
 // its log, so that all slaves receive them.
 
-// adopter is the part of a Cache that brings orphans into the present master's log.
-type adopter struct {
+// orphanAdopter is the part of a Cache that brings orphans into the present master's log.
+type orphanAdopter struct {
 	*master
 
 	pending        map[orphanID]*orphan // orphans that are not in the log of the present master yet
 	adoptionEvents [2]Event             // count the orphans that were kept and refused, until both are emitted
-	endings        endingIndex
-	revived        bool // reviveAll has finished in this term
+	endingIndex    endingIndex
+	revivedAll     bool // reviveAll has finished in this term
 }
 
 // addPending queues orphans for delivery to the current master. It calls pause() in
 // between, which may release c.mu. If pause() returns false, addPending stops and returns false.
-func (c *adopter) addPending(all []*orphan, pause func() bool) bool {
+func (c *orphanAdopter) addPending(all []*orphan, pause func() bool) bool {
 	for _, o := range all {
 		if !pause() {
 			return false
 		}
-		if old := c.pending[o.orphanID]; old == nil || old.n < o.n {
+		if old := c.pending[o.orphanID]; old == nil || old.number < o.number {
 			c.pending[o.orphanID] = o
 		}
 	}
@@ -53,7 +53,7 @@ func sendOrphans(conn *secure.Conn, all []*orphan) error {
 
 // adopt decodes orphans, which a slave has sent, and appends them to the replication log.
 // While writing is stopped by [Cache.Seal], it queues up to maxOrphans of them instead.
-func (c *adopter) adopt(body []byte) error {
+func (c *orphanAdopter) adopt(body []byte) error {
 	var all []*orphan
 	var rec record
 	for len(body) > 0 {
@@ -81,7 +81,7 @@ func (c *adopter) adopt(body []byte) error {
 }
 
 // logOrphans appends orphans to the replication log. It skips duplicates.
-func (c *adopter) logOrphans(all []*orphan) {
+func (c *orphanAdopter) logOrphans(all []*orphan) {
 	kept, refused := &c.adoptionEvents[0], &c.adoptionEvents[1]
 	refuse := func(format string, a ...any) {
 		*refused = Event{Type: EventOrphans, Count: refused.Count + 1, Detail: "refused: " + fmt.Sprintf(format, a...)}
@@ -123,7 +123,7 @@ func (c *adopter) logOrphans(all []*orphan) {
 
 // prunePending removes an entry from c.pending if the current master already has it. The callback pause may
 // release the lock; if it returns false, prunePending stops and returns false.
-func (c *adopter) prunePending(pause func() bool) bool {
+func (c *orphanAdopter) prunePending(pause func() bool) bool {
 	for id, o := range c.pending {
 		if !pause() {
 			return false
@@ -138,12 +138,12 @@ func (c *adopter) prunePending(pause func() bool) bool {
 
 // adoptPending moves the entries in c.pending to the replication log, if this instance is the master. It
 // releases the lock between batches, so code that must keep the lock, such as Promote, cannot call it.
-func (c *adopter) adoptPending() {
-	if c.writable && !c.revived {
+func (c *orphanAdopter) adoptPending() {
+	if c.writable && !c.revivedAll {
 		c.reviveAll()
 	}
-	if c.uptime()-c.endings.usedAt > endingIndexLifetime {
-		c.endings = endingIndex{}
+	if c.uptime()-c.endingIndex.usedAt > endingIndexLifetime {
+		c.endingIndex = endingIndex{}
 	}
 	for c.writable && len(c.pending) > 0 {
 		if !c.indexEndings() {

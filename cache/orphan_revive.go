@@ -18,26 +18,26 @@ func (c *core) wasNeverAcknowledged(t *table, o *orphan) bool {
 }
 
 // hasEnded reports whether this log has finished or removed the key of o since o was written.
-func (c *adopter) hasEnded(t *table, o *orphan) bool {
-	var last ending
-	switch e := t.peek(t.keyFor(o)); {
+func (c *orphanAdopter) hasEnded(t *table, o *orphan) bool {
+	var last endingRecord
+	switch e := t.peek(t.keyOfOrphan(o)); {
 	case e == nil:
 		last = c.lastEnding(t, o.key)
 	case !e.inFlight:
-		last = ending{e.n, e.created}
+		last = endingRecord{e.number, e.created}
 	}
 	// If the times are equal, the orphan may be the later write.
-	return last != ending{} && (last.at > o.created || c.local.termAt(last.n).Outranks(o.term))
+	return last != endingRecord{} && (last.at > o.created || c.local.termAt(last.n).Outranks(o.term))
 }
 
 // mayHaveEnded reports whether the key of o may have been finished and evicted in records that have left the memory.
-func (c *adopter) mayHaveEnded(t *table, o *orphan) bool {
+func (c *orphanAdopter) mayHaveEnded(t *table, o *orphan) bool {
 	next := slices.IndexFunc(c.local.terms, func(s termSpan) bool { return s.term.Outranks(o.term) })
-	if t.peek(t.keyFor(o)) != nil || next >= 0 && c.local.log.hasAllAfter(c.local.terms[next].from) {
+	if t.peek(t.keyOfOrphan(o)) != nil || next >= 0 && c.local.log.hasAllAfter(c.local.terms[next].from) {
 		return false
 	}
-	if t.evictedMessage {
-		return t.lastEvictedEnd >= o.created
+	if t.hasEvictedMessage {
+		return t.lastEvictedFinish >= o.created
 	}
 	// A full table may have evicted entries before this process started.
 	return t.spec.MaxEntries > 0 && t.loggedEntries >= uint64(t.spec.MaxEntries)
@@ -48,11 +48,11 @@ func (c *adopter) mayHaveEnded(t *table, o *orphan) bool {
 //
 // After a revival the orphan stays listed until the work is finished. This warns users that two masters may
 // have processed the entry.
-func (c *adopter) revive(t *table, o *orphan) {
+func (c *orphanAdopter) revive(t *table, o *orphan) {
 	if !o.inFlight || t.spec.LocalPuts || t.spec.LocalUpdates {
 		return
 	}
-	key := t.keyFor(o)
+	key := t.keyOfOrphan(o)
 	e := t.peek(key)
 	switch {
 	case e != nil && e.inFlight:
@@ -72,7 +72,7 @@ func (c *adopter) revive(t *table, o *orphan) {
 
 // reviveAll calls revive for the newest orphan of each key. This is needed if the previous master ran a release before
 // 0.1.0, which did not revive orphans. reviveAll releases the lock periodically.
-func (c *adopter) reviveAll() {
+func (c *orphanAdopter) reviveAll() {
 	term, looked := c.local.lastTerm(), uint32(0)
 	for _, t := range c.local.tables {
 		for _, of := range t.orphans {
@@ -85,13 +85,13 @@ func (c *adopter) reviveAll() {
 			}
 		}
 	}
-	c.revived = true
+	c.revivedAll = true
 	c.wakeReaders()
 }
 
 // dropInFlightOrphans drops the orphans of a key that are in flight, and keeps the others for users to
 // inspect. The log has no operation for that, so it drops them all and then adds the others again.
-func (c *adopter) dropInFlightOrphans(t *table, key string) {
+func (c *orphanAdopter) dropInFlightOrphans(t *table, key string) {
 	var stay []*record
 	for _, o := range t.orphans[key] {
 		if !o.inFlight {
@@ -107,8 +107,8 @@ func (c *adopter) dropInFlightOrphans(t *table, key string) {
 // A table does not show whether a key that it lacks was removed, evicted, or never there. The log in memory does, so
 // both the slave that has an orphan and the master search theirs before the work is revived.
 
-// ending is a record that has finished or removed an entry.
-type ending struct {
+// endingRecord is a record that has finished or removed an entry.
+type endingRecord struct {
 	n  uint64
 	at int64 // in ms on the log's clock
 }
@@ -116,8 +116,8 @@ type ending struct {
 // endingIndex finds the last record in memory that has finished or removed a key. It exists only while orphans arrive.
 type endingIndex struct {
 	replica     *replica
-	indexedUpTo uint64            // number of the last record in the index
-	last        map[uint64]ending // by endingKey
+	indexedUpTo uint64                  // number of the last record in the index
+	last        map[uint64]endingRecord // by endingKey
 	usedAt      time.Duration
 }
 
@@ -125,26 +125,26 @@ type endingIndex struct {
 const endingIndexLifetime = 5 * time.Second
 
 // indexEndings adds a part of the log to the index, and reports whether the index is complete.
-func (c *adopter) indexEndings() (done bool) {
-	x := &c.endings
+func (c *orphanAdopter) indexEndings() (done bool) {
+	x := &c.endingIndex
 	if x.replica != c.local {
-		*x = endingIndex{replica: c.local, last: map[uint64]ending{}}
+		*x = endingIndex{replica: c.local, last: map[uint64]endingRecord{}}
 	}
 	x.usedAt = c.uptime()
 	x.indexedUpTo = c.local.log.scan(x.indexedUpTo, func(rec *record, n uint64) {
 		if rec.endsEntry() {
-			x.last[endingKey(rec.cache, rec.keyString())] = ending{n, rec.created}
+			x.last[endingKey(rec.cache, rec.keyString())] = endingRecord{n, rec.created}
 		}
 	})
 	return x.indexedUpTo == c.local.log.last
 }
 
 // lastEnding returns the last record in memory that has finished or removed a key, or zero.
-func (c *adopter) lastEnding(t *table, key string) ending {
+func (c *orphanAdopter) lastEnding(t *table, key string) endingRecord {
 	for done := false; !done; {
 		done = c.indexEndings()
 	}
-	return c.endings.last[endingKey(t.cacheIndex, key)]
+	return c.endingIndex.last[endingKey(t.cacheIndex, key)]
 }
 
 // reportLostEntries warns if the snapshot that replaces this copy lacks entries that callers have relied on. The
@@ -165,14 +165,14 @@ func (c *Cache) reportLostEntries(snapshot *replica, missing []*orphan) {
 	}
 	lost := onlyListed
 	if fork := c.stream.fork; fork > 0 {
-		if !c.synchronous && !c.reliance.noted.Load() {
+		if !c.synchronous && !c.reliedFile.isSet.Load() {
 			return // an asynchronous put promises nothing
 		}
 		terms := c.committedTermsAfter(fork)
 		detail = "the cluster went on without the last entries of this instance"
 		lost = func(o *orphan) bool {
 			internal := c.cfg.Maps != nil && o.table == c.cfg.Maps.Internal
-			return onlyListed(o) && !internal && o.n > fork && terms[o.term]
+			return onlyListed(o) && !internal && o.number > fork && terms[o.term]
 		}
 	}
 	if slices.ContainsFunc(missing, lost) {

@@ -69,7 +69,7 @@ func TestSlaveStoresTheCommitPoint(t *testing.T) {
 	want := a.Pos().N
 	await(t, "the commit point is stored", func() bool {
 		a.put("busy", "v")
-		v, _ := b.disk.readMark(committedName)
+		v, _ := b.disk.readPositionFile(committedFileName)
 		return v.Pos.N >= want
 	})
 	if got := opened(t, durableIn(crashed(t, dir))).local.committed; got < want {

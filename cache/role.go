@@ -35,7 +35,7 @@ func (c *Cache) Promote(r Reign) error {
 	}
 	c.promisedTerm = r
 	c.unfollow()
-	c.adoptOwnCopy()
+	c.makeCopyAuthoritative()
 	if !c.isMaster {
 		c.beginCommits()
 	}
@@ -44,22 +44,22 @@ func (c *Cache) Promote(r Reign) error {
 	n := c.local.log.append(&record{op: opTerm, key: r.Instance[:], value: epoch, created: c.now()})
 	c.local.addTerm(r, n)
 	c.becomeIntact()
-	c.declareAll()
-	c.countTrimmed()
+	c.declareCaches()
+	c.countTrimmedAsEvicted()
 	c.logSyncSet()
-	c.revived = false // adoptPending will call reviveAll, which this master has to do once in each term
+	c.revivedAll = false // adoptPending will call reviveAll, which this master has to do once in each term
 	c.releaseCommitted()
 	c.gossip.RoleChanged()
 	return nil
 }
 
-// adoptOwnCopy makes the local copy the authoritative one, even if it has been waiting for a snapshot.
-func (c *slave) adoptOwnCopy() {
+// makeCopyAuthoritative makes the local copy the authoritative one, even if it has been waiting for a snapshot.
+func (c *slave) makeCopyAuthoritative() {
 	if c.copyState == copyTooLarge && c.cfg.Maps == nil && c.disk != nil { // only maps have stayed in memory
-		c.disk.keepFile = true
+		c.disk.mustSetAside = true
 	}
 	c.stream, c.copyState = stream{}, copyUsable
-	c.partialSnapshot, c.snapshotTaken, c.snapshotEntries = nil, 0, 0
+	c.partialSnapshot, c.snapshotReceived, c.snapshotEntries = nil, 0, 0
 }
 
 // Follow makes this instance a slave of the master of the term r, whose cache is at addr. From then on

@@ -136,7 +136,7 @@ func TestTheGreaterNumberWins(t *testing.T) {
 	do(OpPut, 60, "new")
 	do(OpPut, 10, "old")
 	do(OpRemove, 5, "")
-	if e := r.tables[0].peek("k"); e == nil || string(e.value()) != "new" || e.n != 60 {
+	if e := r.tables[0].peek("k"); e == nil || string(e.value()) != "new" || e.number != 60 {
 		t.Fatalf("%+v", e)
 	}
 	do(OpRemove, 61, "")
@@ -186,7 +186,7 @@ func TestADifferentCopyIsFetchedAnew(t *testing.T) {
 	for name, spoil := range map[string]func(*table, *entry){
 		"another number": func(x *table, e *entry) {
 			x.updateDigest(e, -1)
-			e.n++
+			e.number++
 			e.setChecksum()
 			x.updateDigest(e, 1)
 		},
@@ -300,9 +300,10 @@ func TestASetThatChangesCountsOnceItIsKnown(t *testing.T) {
 func TestOfEqualOrphansTheNewestIsKept(t *testing.T) {
 	id, other, table := orphanID{"c", "k", Reign{1, InstanceID{1}}}, orphanID{"c", "k", Reign{2, InstanceID{1}}}, orphanID{"d", "k", Reign{1, InstanceID{1}}}
 	c := newCache(Config{})
-	c.addPending([]*orphan{{orphanID: id, n: 5}, {orphanID: id, n: 7}, {orphanID: other, n: 1}, {orphanID: id, n: 6},
-		{orphanID: table, n: 2}}, func() bool { return true })
-	if got := c.pending; len(got) != 3 || got[id].n != 7 || got[other].n != 1 || got[table].n != 2 {
+	c.addPending([]*orphan{{orphanID: id, number: 5}, {orphanID: id, number: 7}, {orphanID: other, number: 1},
+		{orphanID: id, number: 6},
+		{orphanID: table, number: 2}}, func() bool { return true })
+	if got := c.pending; len(got) != 3 || got[id].number != 7 || got[other].number != 1 || got[table].number != 2 {
 		t.Fatalf("%+v", got)
 	}
 }
@@ -318,7 +319,7 @@ func TestDeclaredAndWrittenInOneFrame(t *testing.T) {
 	} {
 		b = rec.append(b)
 	}
-	if err := r.applyAll(b, 3); err != nil {
+	if err := r.applyRecords(b, 3); err != nil {
 		t.Fatal(err)
 	}
 	late := r.tableNamed("late")

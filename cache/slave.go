@@ -29,12 +29,12 @@ type slave struct {
 	copyRetryAt time.Duration // when a slave in copyTooLarge requests the entries again
 
 	// These fields describe the last snapshot. They outlast its stream, because the next stream can resume it.
-	partialSnapshot *replica // what had arrived when the stream broke; nil: there is nothing to resume
-	snapshotTaken   int      // number of entries that have arrived
-	snapshotEntries uint64   // about how many entries the snapshot has
+	partialSnapshot  *replica // what had arrived when the stream broke; nil: there is nothing to resume
+	snapshotReceived int      // number of entries that have arrived
+	snapshotEntries  uint64   // about how many entries the snapshot has
 
-	levelWithMaster levelWith   // when this copy last had the whole log of its master
-	levelWithPeers  []levelWith // the peers whose log this copy had at the end of the last Barrier
+	caughtUpWithMaster caughtUpWith   // when this copy last had the whole log of its master
+	caughtUpWithPeers  []caughtUpWith // the peers whose log this copy had at the end of the last Barrier
 }
 
 // unfollow stops receiving log records: it closes the stream from the master and cancels a running Barrier.
@@ -135,8 +135,8 @@ func (c *Cache) copyFrom(ctx context.Context, s *session) error {
 	}
 	c.attach(s)
 	if mode == modeFollow {
-		if c.levelWithMaster.id != w.instance {
-			c.levelWithMaster = levelWith{id: w.instance, name: w.name}
+		if c.caughtUpWithMaster.id != w.instance {
+			c.caughtUpWithMaster = caughtUpWith{id: w.instance, name: w.name}
 		}
 		c.masterGreeting = greeting{w.instance, w.greeting}
 		c.emit(Event{
@@ -162,7 +162,7 @@ func (c *Cache) requestCopy(s *session) error {
 	c.mu.Unlock()
 	if s.hello.noCopy {
 		if w.resumes {
-			return sendReused(s.conn, nil)
+			return sendReusedEntries(s.conn, nil)
 		}
 		return nil
 	}
@@ -184,7 +184,7 @@ func (c *Cache) requestCopy(s *session) error {
 	}
 	c.mu.Unlock()
 	if err == nil && (s.hello.mode == modePull || w.resumes) {
-		err = sendReused(s.conn, reused)
+		err = sendReusedEntries(s.conn, reused)
 	}
 	return err
 }
@@ -193,7 +193,7 @@ func (c *Cache) requestCopy(s *session) error {
 // which still has the reused entries from an interrupted one.
 func (c *Cache) applyWelcome(w *welcome, snapshot *replica, reused []reusedEntry) error {
 	s := &c.stream
-	c.snapshotTaken, c.snapshotEntries = len(reused), w.entries
+	c.snapshotReceived, c.snapshotEntries = len(reused), w.entries
 	s.masterLastAtStart, s.ownLastAtStart = w.last, c.local.log.last
 	if !w.snapshot {
 		if c.copyState == copySuperseded {

@@ -50,9 +50,9 @@ func (a *acker) sendOrphans(orphans []*orphan) error {
 	return sendOrphans(a.conn, orphans)
 }
 
-// lastSyncedOfMaster returns the last record of the master's log that this slave has on disk. Until a snapshot is
+// durableAckPosition returns the last record of the master's log that this slave has on disk. Until a snapshot is
 // complete, this copy may be no part of that log.
-func (c *slave) lastSyncedOfMaster() uint64 {
+func (c *slave) durableAckPosition() uint64 {
 	if c.copyState != copyUsable || c.stream.state == stateNoCopy {
 		return 0
 	}

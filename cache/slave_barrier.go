@@ -96,7 +96,7 @@ func (c *Cache) Barrier(ctx context.Context, epoch uint64, peers []netip.AddrPor
 		}
 	}
 	pos := c.usablePos()
-	c.noteLevelPeers(offered, pos)
+	c.noteCaughtUpWithPeers(offered, pos)
 	if ctx.Err() == nil && pos.Less(known) && !c.commitsAllPuts() {
 		c.emit(Event{Type: EventLost, Epoch: known.Epoch, From: pos.N + 1, To: known.N, Detail: "the peer with the newest log records is no longer reachable"})
 	}
@@ -185,7 +185,7 @@ func (c *Cache) newHello(m mode, term Reign) hello {
 		last:          c.local.log.last,
 		needsSnapshot: c.copyState >= copyDamaged,
 		history:       c.local.terms,
-		resumes:       true,
+		canResume:     true,
 		noCopy:        c.keepsNoCopy() && m == modeFollow,
 		memoryLimit:   room,
 		acceptsDeltas: true,

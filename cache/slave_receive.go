@@ -48,7 +48,7 @@ func (c *Cache) receive(conn *secure.Conn, r *frame.Reader, m mode) error {
 		c.counters.BytesReceived += uint64(size)
 		n, orphans, err := c.handleFrame(conn, kind, body)
 		promised := c.promisedTerm
-		stored := c.lastSyncedOfMaster()
+		stored := c.durableAckPosition()
 		relied := c.local.hadInFlight()
 		c.mu.Unlock()
 		if errors.Is(err, errOldMaster) {
@@ -73,7 +73,7 @@ func (c *Cache) receive(conn *secure.Conn, r *frame.Reader, m mode) error {
 			continue // more frames have arrived, and a single ack will do for all of them
 		}
 		if relied {
-			c.noteReliance()
+			c.ensureReliedFile()
 		}
 		if err := acks.send(n, stored); err != nil {
 			return err
@@ -113,14 +113,14 @@ func (c *Cache) handleFrame(
 		if s.snapshotEnd == 0 || s.incoming.log.last < s.snapshotEnd {
 			return 0, nil, nil
 		}
-		if !c.finishSnapshot(c.pauser(conn)) {
+		if !c.finishSnapshot(c.newPauseFunc(conn)) {
 			return 0, nil, errOldMaster
 		}
 	}
 	c.noteProgress()
 	if s.followsMaster() && len(c.pending) > 0 && !s.orphansSent {
 		s.orphansSent = true
-		if !c.prunePending(c.pauser(conn)) {
+		if !c.prunePending(c.newPauseFunc(conn)) {
 			return 0, nil, errOldMaster
 		}
 		orphans = slices.Collect(maps.Values(c.pending))
@@ -139,9 +139,9 @@ func (c *slave) acceptsFramesFrom(conn *secure.Conn) bool {
 	return s.mode == modePull || !outranked
 }
 
-// pauser returns a function for a long loop to call in each round. That function releases the mutex now and then, and
-// reports whether frames from conn may still be applied.
-func (c *slave) pauser(conn *secure.Conn) func() bool {
+// newPauseFunc returns a function for a long loop to call in each round. That function releases the mutex now and then,
+// and reports whether frames from conn may still be applied.
+func (c *slave) newPauseFunc(conn *secure.Conn) func() bool {
 	calls := uint32(0)
 	return func() bool {
 		calls++
@@ -166,7 +166,7 @@ func (c *Cache) applyFrame(kind frame.Kind, body []byte) error {
 	case frame.Snapshot:
 		return c.applySnapshotEntries(body)
 	case frame.Gone:
-		return s.removeGone(body)
+		return s.removeDeletedEntries(body)
 	case frame.Snapped:
 		return s.setSnapshotEnd(body)
 	case frame.End:
@@ -189,7 +189,7 @@ func (c *Cache) applyRecords(into *replica, body []byte) error {
 	if h.first != into.log.last+1 {
 		return fmt.Errorf("%w: record %d came directly after record %d", errMalformed, h.first, into.log.last)
 	}
-	if err := into.applyAll(records, h.count); err != nil {
+	if err := into.applyRecords(records, h.count); err != nil {
 		return err
 	}
 	if into == c.local {
@@ -242,7 +242,7 @@ func (c *slave) noteProgress() {
 	if s := &c.stream; s.followsMaster() && s.state == stateCurrent {
 		c.becomeIntact()
 		if c.local.log.last >= s.masterLast {
-			c.levelWithMaster.until = time.Now()
+			c.caughtUpWithMaster.until = time.Now()
 		}
 	}
 }

@@ -36,7 +36,7 @@ func (r *replica) resumeSnapshot(w *welcome) []reusedEntry {
 		h.t.remove(h.e)
 	}
 	for _, t := range r.tables {
-		t.declared, t.partial, t.orphanMemory, t.inFlightOrphanMemory, t.orphanCount = false, false, 0, 0, 0
+		t.declared, t.isPartial, t.orphanMemory, t.inFlightOrphanMemory, t.orphanCount = false, false, 0, 0, 0
 		clear(t.orphans) // the next snapshot contains all orphans again
 	}
 	clear(r.orphans)
@@ -52,11 +52,11 @@ func (c *slave) applySnapshotEntries(body []byte) error {
 	if err != nil {
 		return err
 	}
-	c.snapshotTaken += int(n)
+	c.snapshotReceived += int(n)
 	if s.lastFrameAt-s.reportedAt >= time.Second {
 		s.reportedAt = s.lastFrameAt
 		c.emit(Event{
-			Type: EventSnapshot, Peer: s.sender, Count: c.snapshotTaken, To: c.snapshotEntries, Detail: "goes on",
+			Type: EventSnapshot, Peer: s.sender, Count: c.snapshotReceived, To: c.snapshotEntries, Detail: "goes on",
 		})
 	}
 	return nil
@@ -76,7 +76,7 @@ func (s *stream) setSnapshotEnd(body []byte) error {
 func (c *Cache) finishSnapshot(pause func() bool) bool {
 	snapshot := c.stream.incoming
 	orphans, ok := c.local.findOrphans(snapshot, c.stream.fork, pause)
-	if !ok || !c.orderSnapshot(snapshot, pause) || !c.addPending(orphans, pause) {
+	if !ok || !c.restoreEvictionOrder(snapshot, pause) || !c.addPending(orphans, pause) {
 		return false
 	}
 	c.reportLostEntries(snapshot, orphans)
@@ -93,10 +93,10 @@ func (c *Cache) installSnapshot() {
 	}
 	c.setReplica(s.incoming)
 	for _, t := range c.local.tables {
-		t.idleFrom = c.now()
+		t.idleBaseline = c.now()
 		t.savedDigests = nil // they were computed while the copy was incomplete
 	}
-	taken := c.snapshotTaken
+	taken := c.snapshotReceived
 	c.emit(Event{Type: EventSnapshot, Peer: s.sender, Count: taken, To: uint64(taken), Detail: "complete"})
 	s.state, c.copyState = stateCatchingUp, copyUsable
 	s.incoming, s.reused, s.snapshotEnd, s.fork = nil, nil, 0, 0
@@ -112,18 +112,18 @@ func (c *Cache) setReplica(r *replica) {
 	}
 }
 
-// orderSnapshot puts the entries of a complete snapshot into the order in which they were written. It releases the
-// mutex meanwhile, and gives up if pause returns false, because another stream may then be changing the snapshot.
-func (c *slave) orderSnapshot(r *replica, pause func() bool) bool {
+// restoreEvictionOrder puts the entries of a complete snapshot into the order in which they were written. It releases
+// the mutex meanwhile, and gives up if pause returns false, because another stream may then be changing the snapshot.
+func (c *slave) restoreEvictionOrder(r *replica, pause func() bool) bool {
 	r.sortOrphansForEviction()
 	all := make([]reusedEntry, 0, r.totals().entries)
 	for _, t := range r.tables {
-		for i := range t.slots.end {
+		for i := range t.slots.highWaterMark {
 			if !pause() {
 				return false
 			}
 			if e := t.slots.at(i).e; e != nil && !e.inFlight {
-				all = append(all, reusedEntry{e.n, t, e})
+				all = append(all, reusedEntry{e.number, t, e})
 			}
 		}
 	}
@@ -139,13 +139,13 @@ func (c *slave) orderSnapshot(r *replica, pause func() bool) bool {
 	return pause()
 }
 
-// removeGone removes the entries that the snapshot's sender has reported as deleted (frame.Gone). Entries that
-// have been overwritten since are kept.
-func (s *stream) removeGone(body []byte) error {
+// removeDeletedEntries removes the entries that the snapshot's sender has reported as deleted (frame.Gone). Entries
+// that have been overwritten since are kept.
+func (s *stream) removeDeletedEntries(body []byte) error {
 	gone, err := parseNumbers(nil, body)
 	for _, n := range gone {
 		if i, ok := slices.BinarySearchFunc(s.reused, n, compareReused); ok {
-			if h := s.reused[i]; h.e.slot != 0 && h.e.n == n {
+			if h := s.reused[i]; h.e.slot != 0 && h.e.number == n {
 				h.t.remove(h.e)
 			}
 		}
@@ -153,9 +153,9 @@ func (s *stream) removeGone(body []byte) error {
 	return err
 }
 
-// sendReused tells the sender of a snapshot which entries this instance already has, and then asks it to
+// sendReusedEntries tells the sender of a snapshot which entries this instance already has, and then asks it to
 // start sending.
-func sendReused(conn *secure.Conn, all []reusedEntry) error {
+func sendReusedEntries(conn *secure.Conn, all []reusedEntry) error {
 	numbers := make([]uint64, len(all))
 	for i, h := range all {
 		numbers[i] = h.n

@@ -88,7 +88,8 @@ func TestDigestOfARecordThatSettles(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.Cache.mu.Lock()
-	a.logOrphans([]*orphan{{orphanID: orphanID{DefaultName, "flight", Reign{Epoch: 1, Instance: InstanceID{9}}}, value: []byte("was"), n: 5, inFlight: true}})
+	a.logOrphans([]*orphan{{orphanID: orphanID{DefaultName, "flight", Reign{Epoch: 1, Instance: InstanceID{9}}},
+		value: []byte("was"), number: 5, inFlight: true}})
 	a.Cache.mu.Unlock()
 	for n := a.Pos().N; n < saveDigestEvery-1; n++ {
 		a.put("k", "v")

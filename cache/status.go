@@ -24,9 +24,9 @@ func (c *Cache) Status() Status {
 		Short:     c.copyState == copyTooLarge,
 		Counters:  c.counters,
 	}
-	s.Maps = MapStatus{Room: c.mapRoom(), Evicted: c.evictions(), Refused: c.mapRefusals.export(now)}
-	if c.isMaster && c.quorum.stuckSince > 0 {
-		s.Stalled = now - c.quorum.stuckSince
+	s.Maps = MapStatus{Room: c.mapRoom(), Evicted: c.mapEvictionStatus(), Refused: c.mapRefusals.export(now)}
+	if c.isMaster && c.quorum.noCommitSince > 0 {
+		s.Stalled = now - c.quorum.noCommitSince
 	}
 	if c.disk != nil {
 		s.DiskFault, s.DiskWarning = c.disk.lastError, c.disk.warning
@@ -38,7 +38,7 @@ func (c *Cache) Status() Status {
 		retention, forgets := t.retention(c.now())
 		s.Caches = append(s.Caches, NamedStatus{
 			Spec: t.spec, Entries: t.len(), Orphans: t.orphanCount, Bytes: t.bytes,
-			InFlight: len(t.inFlight) - t.parts, Parts: t.parts, Retention: retention, Forgets: forgets,
+			InFlight: len(t.inFlight) - t.partEntries, Parts: t.partEntries, Retention: retention, Forgets: forgets,
 		})
 	}
 	for f := range c.followers {

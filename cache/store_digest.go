@@ -50,7 +50,7 @@ func parseDigest(b []byte) (id InstanceID, d digest, err error) {
 func (r *replica) digest() (d digest, contents uint64) {
 	d.Pos = r.pos()
 	for i, t := range r.byIndex {
-		if t != nil && !t.partial {
+		if t != nil && !t.isPartial {
 			d.Count += t.loggedEntries
 			// Without the rotation, two equal tables would cancel each other out.
 			d.Hash ^= bits.RotateLeft64(t.numberDigest, i)

@@ -96,14 +96,14 @@ func (r *replica) sortOrphansForEviction() {
 // noteEviction is called before an entry is evicted, on the master and on each slave.
 func (t *table) noteEviction(e *entry) {
 	if of := t.workflowShares.workflowOf; e.isMessage || of != nil && of(e.value()) != nil {
-		t.evictedMessage, t.lastEvictedEnd = true, max(t.lastEvictedEnd, e.created)
+		t.hasEvictedMessage, t.lastEvictedFinish = true, max(t.lastEvictedFinish, e.created)
 	}
 }
 
 // retention returns NamedStatus.Retention and NamedStatus.Forgets.
 func (t *table) retention(now int64) (d time.Duration, forgets bool) {
-	if t.evictedMessage && !t.expired(&entry{created: t.lastEvictedEnd, usedAt: t.lastEvictedEnd}, now) {
-		return age(t.lastEvictedEnd, now), true
+	if t.hasEvictedMessage && !t.expired(&entry{created: t.lastEvictedFinish, usedAt: t.lastEvictedFinish}, now) {
+		return age(t.lastEvictedFinish, now), true
 	}
 	if e := cmp.Or(t.slots.oldestMessage(), t.slots.oldest()); e != nil {
 		d = age(e.created, now)
@@ -170,7 +170,7 @@ func (r *replica) trimToFit(most int64) {
 func (r *replica) fullestTable(anyCache bool) (t *table) {
 	most := int64(0)
 	for _, o := range r.tables {
-		if memory := o.evictableMemory(); (anyCache || o.partial) && memory > most {
+		if memory := o.evictableMemory(); (anyCache || o.isPartial) && memory > most {
 			t, most = o, memory
 		}
 	}

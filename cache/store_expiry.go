@@ -28,7 +28,7 @@ func (t *table) expiresAt(e *entry) int64 {
 		at = e.created + d.Milliseconds()
 	}
 	if d := t.spec.TimeToIdle; d > 0 {
-		at = min(at, max(e.usedAt, t.idleFrom)+d.Milliseconds())
+		at = min(at, max(e.usedAt, t.idleBaseline)+d.Milliseconds())
 	}
 	return at
 }

@@ -15,11 +15,11 @@ const segmentSize = 256 << 10
 // segment is one buffer of the log. Its records do not change while it has readers, so goroutines read them
 // without a lock.
 type segment struct {
-	first uint64 // number of the first record in this segment
-	start int64  // memory of all segments that the log has had before this one
-	count uint64
-	buf   []byte
-	next  *segment
+	first        uint64 // number of the first record in this segment
+	memoryOffset int64  // memory of all segments that the log has had before this one
+	count        uint64
+	buf          []byte
+	next         *segment
 	// readers counts the cursors that may still be using buf, which is recycled only at 0. An abandoned
 	// cursor never decrements the count. That is harmless: the buffer is then garbage collected instead.
 	readers int
@@ -46,7 +46,7 @@ func (l *memLog) segmentFor(size int) *segment {
 		s.buf = make([]byte, 0, max(size, segmentSize))
 	}
 	if l.newest != nil {
-		l.newest.next, s.start = s, l.newest.start+int64(cap(l.newest.buf))
+		l.newest.next, s.memoryOffset = s, l.newest.memoryOffset+int64(cap(l.newest.buf))
 	} else {
 		l.oldest = s
 	}
@@ -155,7 +155,7 @@ func (l *memLog) memoryAfter(c *cursor) int64 {
 	case c.seg == nil: // the cursor was made when the log was empty
 		return l.memory
 	}
-	return l.newest.start + int64(cap(l.newest.buf)) - c.seg.start
+	return l.newest.memoryOffset + int64(cap(l.newest.buf)) - c.seg.memoryOffset
 }
 
 // read returns the records from the cursor to the end of their segment, and moves the cursor past them. ok is

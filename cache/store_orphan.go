@@ -40,19 +40,19 @@ type orphanID struct {
 type orphan struct {
 	orphanID
 	value     []byte
-	n         uint64 // number of its record in the former master's log
+	number    uint64 // number of its record in the former master's log
 	loggedAt  uint64 // number of the log record that wrote this entry into the present log; 0 if not known
 	created   int64
 	inFlight  bool
 	committed bool // its write is known to have been committed
-	ended     bool // markEnded has found its work finished, so nothing is lost with it; this field stays local
+	ended     bool // the cluster has finished its work, so nothing is lost with it; not sent to peers
 	dropped   bool // the entry was removed, and is only remembered so that no slave brings it back
 }
 
 // record encodes an orphan as a record for the log or a snapshot. A dropped orphan becomes a tombstone
 // (opOrphanDropped), which only snapshots contain.
 func (o *orphan) record(cache uint8) *record {
-	head := orphanHead{o.term, o.n, boolByte(o.inFlight)*flagInFlight | boolByte(o.committed)*flagCommitted}
+	head := orphanHead{o.term, o.number, boolByte(o.inFlight)*flagInFlight | boolByte(o.committed)*flagCommitted}
 	v, _ := binary.Append(make([]byte, 0, orphanHeadSize+len(o.value)), binary.BigEndian, head)
 	rec := &record{op: OpOrphan, cache: cache, created: o.created, key: []byte(o.key), value: append(v, o.value...)}
 	if o.dropped {
@@ -69,7 +69,7 @@ func parseOrphan(table string, rec *record) (*orphan, error) {
 	return &orphan{
 		orphanID:  orphanID{table, string(rec.key), h.Reign},
 		value:     bytes.Clone(rec.value[orphanHeadSize:]),
-		n:         h.N,
+		number:    h.N,
 		created:   rec.created,
 		inFlight:  h.Flags&flagInFlight != 0,
 		committed: h.Flags&flagCommitted != 0,
@@ -77,8 +77,8 @@ func parseOrphan(table string, rec *record) (*orphan, error) {
 	}, nil
 }
 
-// notLogged is the record number on disk of an orphan that is not in the replication log yet.
-const notLogged = 1<<64 - 1
+// notLoggedNumber is the record number on disk of an orphan that is not in the replication log yet.
+const notLoggedNumber = 1<<64 - 1
 
 // removeOrphan removes an orphan from its table.
 func (r *replica) removeOrphan(o *orphan) {
@@ -90,7 +90,7 @@ func (r *replica) removeOrphan(o *orphan) {
 // knowsOrphan reports whether this copy has already seen the orphan, even if it has since dropped it.
 func (r *replica) knowsOrphan(o *orphan) bool {
 	known := r.orphans[o.orphanID]
-	return known != nil && known.n >= o.n
+	return known != nil && known.number >= o.number
 }
 
 // addOrphan adds the orphan in rec to this copy; n is the record's number in the log. If the orphan was
@@ -100,7 +100,7 @@ func (r *replica) addOrphan(t *table, rec *record, n uint64) error {
 	if err != nil {
 		return err
 	}
-	if own := r.pendingOrphans[o.orphanID]; own != nil && own.n <= o.n {
+	if own := r.pendingOrphans[o.orphanID]; own != nil && own.number <= o.number {
 		delete(r.pendingOrphans, o.orphanID)
 	}
 	old := r.orphans[o.orphanID]
@@ -113,7 +113,7 @@ func (r *replica) addOrphan(t *table, rec *record, n uint64) error {
 			}
 		}
 	case old == nil || old.dropped:
-	case o.dropped || old.n >= o.n:
+	case o.dropped || old.number >= o.number:
 		old.loggedAt = min(old.loggedAt, n)
 		return nil
 	default:
@@ -174,20 +174,20 @@ func (r *replica) findOrphans(newer *replica, forked uint64, pause func() bool) 
 	for _, inFlight := range []bool{true, false} {
 		for _, t := range r.tables {
 			same := newer.tableNamed(t.spec.Name)
-			for i := range t.slots.end {
+			for i := range t.slots.highWaterMark {
 				if !pause() {
 					return nil, false
 				}
 				e := t.slots.at(i).e
-				if e == nil || e.inFlight != inFlight || e.n <= forked {
+				if e == nil || e.inFlight != inFlight || e.number <= forked {
 					continue
 				}
 				hasRoom := inFlight || len(all) < maxOrphans
 				if hasRoom && (same == nil || !same.hasValue(e.key(), e.value(), inFlight)) {
-					id := orphanID{t.spec.Name, strings.Clone(e.key()), r.termAt(e.n)}
+					id := orphanID{t.spec.Name, strings.Clone(e.key()), r.termAt(e.number)}
 					add(&orphan{
-						orphanID: id, value: bytes.Clone(e.value()), n: e.n, created: e.created,
-						inFlight: e.inFlight, committed: e.n <= r.committed,
+						orphanID: id, value: bytes.Clone(e.value()), number: e.number, created: e.created,
+						inFlight: e.inFlight, committed: e.number <= r.committed,
 					})
 				}
 			}
@@ -222,8 +222,8 @@ func (r *replica) markEnded(all []*orphan, newer *replica, fork uint64, pause fu
 	for _, o := range all {
 		own, other := r.tableNamed(o.table), newer.tableNamed(o.table)
 		inThisLog := r.orphans[o.orphanID] != o
-		replicated := other != nil && other.declared && !other.partial && !own.partial
-		if o.inFlight && inThisLog && replicated && other.peek(other.keyFor(o)) == nil {
+		replicated := other != nil && other.declared && !other.isPartial && !own.isPartial
+		if o.inFlight && inThisLog && replicated && other.peek(other.keyOfOrphan(o)) == nil {
 			key := endingKey(own.cacheIndex, o.key)
 			lacking[key] = cmp.Or(lacking[key], new(work))
 			of[o] = lacking[key]
@@ -249,9 +249,9 @@ func (r *replica) markEnded(all []*orphan, newer *replica, fork uint64, pause fu
 	return true
 }
 
-// keyFor returns the key under which this table stores the current version of an orphan. For a message that may be its
-// side key.
-func (t *table) keyFor(o *orphan) string {
+// keyOfOrphan returns the key under which this table stores the current version of an orphan. For a message that may be
+// its side key.
+func (t *table) keyOfOrphan(o *orphan) string {
 	if t.isMessage(o.key, o.value) {
 		return t.messageKey(t.maps.identify(t.spec.Name, o.key, o.value).id)
 	}

@@ -164,7 +164,7 @@ func (r *replica) declare(index uint8, name string, partial bool) error {
 		r.byIndex = append(r.byIndex, t)
 	}
 	r.byIndex[index] = t
-	t.cacheIndex, t.declared, t.partial = index, true, partial
+	t.cacheIndex, t.declared, t.isPartial = index, true, partial
 	return nil
 }
 
@@ -223,11 +223,11 @@ func (r *replica) apply(rec *record, n uint64) error {
 			rec.hash = hashOf(rec.keyString())
 		}
 		e := t.find(rec.hash, rec.keyString())
-		if e == nil || e.n < n {
+		if e == nil || e.number < n {
 			t.set(e, rec.keyString(), rec.value, n, rec.created, rec.flags&flagInFlight != 0)
 		}
 	case OpRemove, OpEvict, OpExpire:
-		if e := t.peek(rec.keyString()); e != nil && e.n < n {
+		if e := t.peek(rec.keyString()); e != nil && e.number < n {
 			if rec.op == OpEvict {
 				t.noteEviction(e)
 			}
@@ -266,14 +266,14 @@ func (r *replica) prefetch(recs []record) {
 	for _, e := range near {
 		if e != nil && e.keySize > 0 {
 			k := e.key()
-			r.prefetchSink ^= e.n ^ uint64(k[len(k)-1])
+			r.prefetchSink ^= e.number ^ uint64(k[len(k)-1])
 		}
 	}
 }
 
-// applyAll applies the next log records, encoded in b, and appends them to the in-memory log. It fails unless
+// applyRecords applies the next log records, encoded in b, and appends them to the in-memory log. It fails unless
 // b contains exactly count records. After an error this copy is unusable.
-func (r *replica) applyAll(b []byte, count uint64) error {
+func (r *replica) applyRecords(b []byte, count uint64) error {
 	n, err := r.applyEncoded(b, r.log.last+1)
 	if err == nil && (n != count || n == 0) { // readers of the log in memory expect at least one record in each segment
 		err = errMalformed
@@ -358,9 +358,9 @@ func compareReused(h reusedEntry, n uint64) int { return cmp.Compare(h.n, n) }
 // entries returns the entries of all caches in this replica, sorted by record number.
 func (r *replica) entries() (all []reusedEntry) {
 	for _, t := range r.tables {
-		for i := range t.slots.end {
+		for i := range t.slots.highWaterMark {
 			if e := t.slots.at(i).e; e != nil {
-				all = append(all, reusedEntry{e.n, t, e})
+				all = append(all, reusedEntry{e.number, t, e})
 			}
 		}
 	}

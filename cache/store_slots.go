@@ -4,12 +4,12 @@ package cache
 // list is linked by slot numbers, so the garbage collector has no links to trace. Slots are allocated in
 // pages, so growing copies none of them.
 type slots struct {
-	pages        []*[slotsPerPage]slot
-	free         uint32 // number of the first free slot; each free slot has the next one in its field older
-	end          uint32 // the first slot that was never in use
-	len          int
-	recentlyUsed []uint32 // slots that flushUses has yet to move to the newest end of the LRU list
-	prefetchSink uint32   // never read; it keeps the compiler from removing the first loop of flushUses
+	pages         []*[slotsPerPage]slot
+	free          uint32 // number of the first free slot; each free slot has the next one in its field older
+	highWaterMark uint32 // the first slot that was never in use
+	len           int
+	recentlyUsed  []uint32 // slots that flushUses has yet to move to the newest end of the LRU list
+	prefetchSink  uint32   // never read; it keeps the compiler from removing the first loop of flushUses
 }
 
 // slot is a node of a circular list, and stores one entry. The sentinel of a list is between its newest and its
@@ -32,7 +32,7 @@ const (
 
 func newSlots() slots {
 	first := [slotsPerPage]slot{messageList: {newer: messageList, older: messageList}}
-	return slots{pages: []*[slotsPerPage]slot{&first}, end: messageList + 1}
+	return slots{pages: []*[slotsPerPage]slot{&first}, highWaterMark: messageList + 1}
 }
 
 func (s *slots) at(i uint32) *slot { return &s.pages[i/slotsPerPage][i%slotsPerPage] }
@@ -42,10 +42,10 @@ func (s *slots) add(e *entry) {
 	if e.slot = s.free; e.slot != 0 {
 		s.free = s.at(e.slot).older
 	} else {
-		if e.slot = s.end; e.slot%slotsPerPage == 0 {
+		if e.slot = s.highWaterMark; e.slot%slotsPerPage == 0 {
 			s.pages = append(s.pages, new([slotsPerPage]slot))
 		}
-		s.end++
+		s.highWaterMark++
 	}
 	s.at(e.slot).e = e
 	s.len++

@@ -14,19 +14,19 @@ type table struct {
 	cacheIndex uint8 // index of this cache in log records, if declared is set
 	declared   bool  // the log has an index for this cache
 	configured bool  // this instance's configuration names the cache
-	partial    bool  // the master does not replicate all operations, so copies may differ
+	isPartial  bool  // the master does not replicate all operations, so copies may differ
 
-	index       *index
-	slots       slots    // all entries; those not in flight are linked in the order of their use
-	inFlight    []uint32 // slots of the entries in flight, unordered; each has its index here in its field newer
-	expiryWheel timingWheel
-	idleFrom    int64 // no entry counts as idle before this time, because a snapshot does not say when it was read
-	openViews   int   // number of open pointInTimeViews, which share the entries
+	index        *index
+	slots        slots    // all entries; those not in flight are linked in the order of their use
+	inFlight     []uint32 // slots of the entries in flight, unordered; each has its index here in its field newer
+	expiryWheel  timingWheel
+	idleBaseline int64 // no entry counts as idle before this time, because a snapshot does not say when it was read
+	openViews    int   // number of open pointInTimeViews, which share the entries
 
 	bytes          int64      // size of all keys and values
 	memory         int64      // memory of all entries
 	inFlightMemory int64      // memory of the entries in flight
-	parts          int        // number of entries in flight whose keys begin with PartPrefix
+	partEntries    int        // number of entries in flight whose keys begin with PartPrefix
 	hadInFlight    bool       // some entry has been in flight
 	flightLog      *flightLog // nil while nobody calls Named.FlightChanges
 
@@ -40,12 +40,12 @@ type table struct {
 	contentDigest uint64   // XOR over the hashed record numbers and contents of those entries
 	savedDigests  []digest // earlier digests, with which other copies are compared; see replica.saveDigests
 
-	maps           *Maps // nil unless this cache is a map
-	messages       messageTotals
-	workflowShares workflowShares
-	maxMessages    int   // see Config.MaxMessages
-	evictedMessage bool  // a finished message has been evicted
-	lastEvictedEnd int64 // when the newest of the evicted messages was finished
+	maps              *Maps // nil unless this cache is a map
+	messages          messageTotals
+	workflowShares    workflowShares
+	maxMessages       int   // see Config.MaxMessages
+	hasEvictedMessage bool  // a finished message has been evicted
+	lastEvictedFinish int64 // when the newest of the evicted messages was finished
 }
 
 func newTable(spec Spec) *table {
@@ -87,9 +87,9 @@ func (t *table) find(hash uint64, key string) *entry {
 // updateDigest adds an entry to the table's digest (sign = 1) or removes it (sign = -1). Only the counter needs the
 // sign, because a second XOR undoes the first.
 func (t *table) updateDigest(e *entry, sign int) {
-	if e.n != 0 {
+	if e.number != 0 {
 		t.contentDigest ^= e.contentHash()
-		t.numberDigest ^= mixBits(e.n)
+		t.numberDigest ^= mixBits(e.number)
 		t.loggedEntries += uint64(sign)
 	}
 }
@@ -100,7 +100,7 @@ func (t *table) set(old *entry, key string, value []byte, n uint64, created int6
 	if was := old != nil && old.inFlight; was != inFlight {
 		t.logFlightChange(key)
 	}
-	e, message := t.unshareEntry(old), t.hasOwnLimit(key, value)
+	e, message := t.unshareEntry(old), t.hasMessageLimit(key, value)
 	if e == nil {
 		e = newEntry(key, len(value))
 		e.inFlight, e.isMessage = inFlight, message
@@ -123,7 +123,7 @@ func (t *table) set(old *entry, key string, value []byte, n uint64, created int6
 	e.setValue(value)
 	t.workflowShares.assignOrdinal(e)
 	t.bytes += int64(len(value))
-	e.n, e.created, e.usedAt = n, created, created
+	e.number, e.created, e.usedAt = n, created, created
 	e.readPeriod = t.readPeriod(created)
 	if n != 0 {
 		e.setChecksum()
@@ -164,7 +164,7 @@ func (t *table) accountMemory(e *entry, sign int64) {
 	if e.inFlight {
 		t.inFlightMemory += sign * e.memory()
 		if isPart(e.key()) {
-			t.parts += int(sign)
+			t.partEntries += int(sign)
 		}
 	}
 	if e.isMessage {
@@ -219,8 +219,8 @@ func (t *table) finishedCount() int { return t.len() - len(t.inFlight) }
 // finishedEntries is like finishedCount, but without the messages that have a limit of their own.
 func (t *table) finishedEntries() int { return t.finishedCount() - t.messages.finishedCount }
 
-// hasOwnLimit reports whether a value is a message with a limit of its own, so that it does not count as an entry.
-func (t *table) hasOwnLimit(key string, value []byte) bool {
+// hasMessageLimit reports whether a value is a message with a limit of its own, so that it does not count as an entry.
+func (t *table) hasMessageLimit(key string, value []byte) bool {
 	if t.maps != nil {
 		return t.isMessage(key, value)
 	}
@@ -249,10 +249,10 @@ func (t *table) hasValue(key string, value []byte, inFlight bool) bool {
 
 // export returns e as an Entry for users. key and value are copies that belong to the caller.
 func (t *table) export(e *entry, key string, value []byte, now int64) Entry {
-	s := Entry{Key: key, Value: value, N: e.n, Age: age(e.created, now), InFlight: e.inFlight}
+	s := Entry{Key: key, Value: value, N: e.number, Age: age(e.created, now), InFlight: e.inFlight}
 	if of := t.orphans[key]; e.inFlight && len(of) > 0 {
 		o := of[len(of)-1]
-		s.Orphan, s.From = &Pos{Epoch: o.term.Epoch, N: o.n}, o.term.Instance
+		s.Orphan, s.From = &Pos{Epoch: o.term.Epoch, N: o.number}, o.term.Instance
 	}
 	return s
 }
