@@ -108,7 +108,7 @@ func TestUnawaitedWriteDefersItsSync(t *testing.T) {
 		time.Sleep(maxBatchDelay - 1)
 		a.written()
 		want(false, "when only the delay of an earlier write has passed")
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		want(true, "after the delay")
 
 		a.written()

@@ -18,7 +18,7 @@ type Voters struct {
 	Lent   int                // votes of voters without a copy, which count for the master's copy
 	// Lendable is the number of votes that are lent, or that can be expected once [Commits].Needed is true.
 	Lendable int
-	Forced   bool // the master's copy is enough
+	Forced   bool // the master was forced, so it commits without a quorum
 }
 
 // Commits is what the election has to know about the commits of a master with Config.Quorum. EventCommits reports

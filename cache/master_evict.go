@@ -108,7 +108,7 @@ func (c *master) checkMapRoom(t *table, old *entry, key string, size int) error 
 	}
 	all, room := c.local.totals(), c.mapRoom()
 	overLimit := all.unevictable()+need > c.sharedEntryLimit
-	reserveExceeded := all.unevictable()-all.mapEntries > c.sharedEntryLimit-room // messages take more than their part
+	reserveExceeded := all.unevictable()-all.mapEntries > c.sharedEntryLimit-room // messages exceed their reserve
 	var why string
 	switch strict := t.maps.NoEviction; {
 	case strict && isNew && t.spec.MaxEntries > 0 && t.finishedEntries() >= t.spec.MaxEntries:
@@ -220,7 +220,7 @@ const evictedKey = "ha/evicted"
 func (c *master) mapEvictionStatus() MapLoss {
 	if t := c.internalTable(); t != nil && t.peek(evictedKey) != nil {
 		e := t.peek(evictedKey)
-		count, _ := strconv.ParseUint(string(e.value()), 10, 64) // anything else counts as none
+		count, _ := strconv.ParseUint(string(e.value()), 10, 64) // a value that is no number counts as 0
 		return MapLoss{count, age(e.created, c.now())}
 	}
 	return c.mapEvictions.export(c.uptime())

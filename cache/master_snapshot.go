@@ -163,7 +163,7 @@ func (s *reusedList) has(e *entry, byContent bool) bool {
 // appendDeleted encodes the record numbers of the entries that the peer has to delete, because they no longer
 // exist here. Each call appends as many as fit into one frame.
 func (s *reusedList) appendDeleted(b []byte) []byte {
-	if s.found != nil { // a plain loop without function calls, because the cache is locked until it ends
+	if s.found != nil { // this loop calls no function, because it holds the lock over millions of numbers
 		gone := s.numbers[:0]
 		for i, n := range s.numbers {
 			if !s.found[i] {

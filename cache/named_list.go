@@ -91,7 +91,7 @@ func (n *Named) visitBatch(found []bucket, each func(*Entry) bool) bool {
 	return true
 }
 
-// startNextBatch appends Walk's next batch of entries to found, and returns the index shard to scan next. It omits
+// nextBatch appends Walk's next batch of entries to found, and returns the index shard to scan next. It omits
 // the entries that the walk has already passed.
 func (n *Named) nextBatch(found []bucket, part int, from bucket) ([]bucket, int) {
 	n.c.mu.Lock()

@@ -16,8 +16,8 @@ type mapFull struct{}
 func (mapFull) Error() string { return "cache: the map is full" }
 func (mapFull) Unwrap() error { return ErrFull }
 
-// MapStatus says what the limits have cost the maps. Refused counts the writes on this instance. Evicted counts
-// for the whole cluster if Maps.Internal is set, and otherwise while this instance was master.
+// MapStatus says how many entries the maps have lost to their limits. Refused counts the writes on this instance.
+// Evicted counts for the whole cluster if Maps.Internal is set, and otherwise while this instance was master.
 type MapStatus struct {
 	Room             int64 // memory that the entries of all maps may take
 	Evicted, Refused MapLoss

@@ -258,7 +258,7 @@ func (n *Named) findDifferences(ctx context.Context, a *Comparison) {
 		}
 		for j := range other.slots.highWaterMark {
 			if e := other.slots.at(j).e; e != nil && e.number <= a.Seq && e.version() != t.peek(e.key()).version() {
-				// Beyond maxReusedEntries the peer also sends entries that were alike when the search began.
+				// If there are more than maxReusedEntries, the peer also sends entries that do not differ.
 				if _, alike := slices.BinarySearchFunc(own, e.contentHash(), compareReused); !alike {
 					note(i, e, e.version())
 				}

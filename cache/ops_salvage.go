@@ -41,7 +41,7 @@ type Salvaged struct {
 	sharedHash uint64 // hash of a message's value at the record lastShared
 }
 
-// Keys returns the keys under which the cluster may have its version. The first one that has it counts.
+// Keys returns the keys under which the cluster may store this entry or message. If it has both, the first counts.
 func (s *Salvaged) Keys() []string {
 	if s.identity.message {
 		return []string{s.identity.id, sideKey(s.identity.id)}

@@ -233,7 +233,8 @@ func (c *slave) applyHeader(into *replica, h *recordsHeader) {
 	into.clockOffset = max(into.clockOffset, c.clockOffsetTo(h.now))
 }
 
-// noteProgress updates what depends on the end of the local log, after a frame has been applied to it.
+// noteProgress runs after a frame was applied to the local copy. It raises the promised term, and notes whether the
+// copy has caught up.
 func (c *slave) noteProgress() {
 	if term := c.local.lastTerm(); term.Outranks(c.promisedTerm) {
 		c.promisedTerm = term // a copy that has records of a term refuses masters of older terms

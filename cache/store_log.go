@@ -116,7 +116,7 @@ type cursor struct {
 	pinned    *segment // the segment that counts this cursor as a reader; nil: nothing was read yet
 	offset    int
 	n         uint64 // number of the last record that was read
-	bytesRead int64  // bytes of all records up to record n, as in memLog.appendedBytes
+	bytesRead int64  // bytes of all records up to record n, counted like memLog.appendedBytes
 }
 
 // cursorAfter returns a cursor that continues after record n. The log must still have all later records.
