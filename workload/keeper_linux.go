@@ -230,10 +230,10 @@ func (k *keeper) run() {
 	}
 }
 
-// releaseAddresses removes the floating addresses once if the lease has expired, because the instance may be frozen.
-// Call it only after the kill, because the request can block. An instance whose lease is renewed adds them again.
+// releaseAddresses removes the floating addresses once if the lease has expired, because the instance may be frozen or
+// dead. Call it only after the kill, because the request can block. An instance with a later lease adds them again.
 func (k *keeper) releaseAddresses() {
-	if k.cause == CauseExpired && !k.released {
+	if !k.released && k.over(boottime.Now()) {
 		k.released = true
 		_ = vip.Remove(k.order.Addresses) // if this fails, their lifetime ends them
 	}
