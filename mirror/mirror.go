@@ -63,7 +63,7 @@ type Mirror struct {
 
 	inherited sync.Map // its keys are the ids that InFlight has returned, until their next attempt is written
 
-	mu      sync.Mutex // guards the fields below; held while an entry is written, so that a message's writes keep their order
+	mu      sync.Mutex // guards the fields below; held during a write, so that a message's writes keep their order
 	book    book
 	stats   Stats
 	ended   time.Time     // when this instance last stopped the master's work, see Ended
