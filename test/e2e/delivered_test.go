@@ -53,7 +53,9 @@ func hideStream(t *testing.T) {
 		},
 		Transport: &http.Transport{
 			MaxIdleConnsPerHost: 64,
-			DialContext:         func(context.Context, string, string) (net.Conn, error) { return net.Dial("unix", socket) },
+			DialContext: func(context.Context, string, string) (net.Conn, error) {
+				return net.Dial("unix", socket)
+			},
 		},
 	}}
 	go func() { _ = proxy.Serve(l) }() // it ends with the process

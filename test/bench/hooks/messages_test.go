@@ -104,7 +104,8 @@ func TestMessages(t *testing.T) {
 				row := (round + i) % len(all)
 				l := load{Callers: callers, For: time.Second}
 				if *profile != "" {
-					l.Profile = filepath.Join(*profile, fmt.Sprintf("row%d-%dcallers-round%d.pprof", row+1, callers, round))
+					name := fmt.Sprintf("row%d-%dcallers-round%d.pprof", row+1, callers, round)
+					l.Profile = filepath.Join(*profile, name)
 				}
 				all[row].results[callers] = append(all[row].results[callers], all[row].play(t, l))
 			}

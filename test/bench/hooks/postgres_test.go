@@ -50,8 +50,10 @@ func startPostgres(t *testing.T) system {
 	lab.Wait(t, "the standby answers", time.Minute, func() bool { return standby.Ping(t.Context()) == nil })
 	s := source{handle: inbox(primary)}
 	return system{
-		turn:      s.turn,
-		processes: func() []int { return slices.Concat(backends(t, primary), backends(t, standby), []int{os.Getpid()}) },
+		turn: s.turn,
+		processes: func() []int {
+			return slices.Concat(backends(t, primary), backends(t, standby), []int{os.Getpid()})
+		},
 	}
 }
 
