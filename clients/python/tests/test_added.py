@@ -41,6 +41,11 @@ class Basket:
             line.share = line.net / self.total
 
 
+def add_gross(order):
+    order.gross = order.net * 2
+    return order
+
+
 def with_hook(hook):
     @dataclass
     class Order:
@@ -62,6 +67,56 @@ class Added(unittest.TestCase):
     def test_an_outer_class_computes_it(self):
         basket = load("it", {"lines": [{"net": 1}, {"net": 3}]}, Basket)
         self.assertEqual((4, [0.25, 0.75]), (basket.total, [line.share for line in basket.lines]))
+
+    def test_a_validator_returns_a_completed_copy(self):
+        class Order(pydantic.BaseModel, frozen=True):
+            net: int
+            gross: int = 0
+
+            @pydantic.model_validator(mode="after")
+            def add_tax(self):
+                return self.model_copy(update={"gross": self.net * 2})
+
+        self.assertEqual(6, load("it", {"net": 3}, Order).gross)
+
+    def test_a_factory_computes_it_from_the_other_fields(self):
+        class Order(pydantic.BaseModel):
+            net: int
+            gross: int = pydantic.Field(default_factory=lambda data: data["net"] * 2)
+
+        self.assertEqual(6, load("it", {"net": 3}, Order).gross)
+
+    def test_a_class_that_rejects_the_stored_values_never_leaves_its_placeholder(self):
+        class Order(pydantic.BaseModel):
+            net: int = pydantic.Field(gt=10)
+            gross: int = 0
+            _note: str = ""
+
+        class Hook(Order):
+            def model_post_init(self, _):
+                self.gross = self.net * 2
+
+        class Helper(Order):
+            @pydantic.model_validator(mode="after")
+            def complete(self):
+                return add_gross(self)
+
+        class Keyword(Order):
+            @pydantic.model_validator(mode="before")
+            @classmethod
+            def complete(cls, data):
+                return dict(data, gross=data["net"] * 2)
+
+        class Literal(Order):
+            @pydantic.model_validator(mode="before")
+            @classmethod
+            def complete(cls, data):
+                return data | {"gross": data["net"] * 2, "tax": data["net"]}
+
+        for kind in Hook, Helper, Keyword, Literal:
+            with self.subTest(kind):
+                self.assertRaisesRegex(ValueError, "'gross'.*rejects", load, "it", {"net": 3}, kind)
+        self.assertEqual(0, load("it", {"net": 3}, Order).gross)
 
     def test_what_cannot_be_computed_stops_the_run(self):
         def varies(self):

@@ -6,6 +6,7 @@ import copy
 import dis
 import inspect
 from collections.abc import Iterator
+from types import CodeType
 from typing import Any
 
 from . import _hints, _records
@@ -74,9 +75,11 @@ def _construct(record: Any, added: Added) -> tuple[Any, list[object]]:
     declared = _records.declared_by(kind)
     if _hints.is_model(kind):
         given = {_parameter(kind, name): value for name, value in fields.items()}
+        # The constructor would ignore a copy that a validator returns.
+        made = kind.model_validate(fields["root"] if _records.is_root(kind) else given)
     else:
-        given = {name: value for name, value in fields.items() if declared[name].init}
-    made = copies[id(record)] = kind(**given)
+        made = kind(**{name: value for name, value in fields.items() if declared[name].init})
+    copies[id(record)] = made
     return made, [getattr(copies.get(id(owner)), name, _MISSING) for owner, name in added]
 
 
@@ -86,13 +89,23 @@ def _parameter(kind: Any, name: str) -> str:
 
 
 def _may_set(kind: Any, name: str) -> bool:
-    """Return whether a class validates the default of a field, or its own code assigns to it or has its name."""
+    """Return whether a class validates the default of a field, or its code assigns to it or has its name."""
     field = _records.declared_by(kind).get(name)
     if getattr(field, "validate_default", False) or getattr(kind, "model_config", {}).get("validate_default"):
         return True
     members = [m for base in kind.__mro__ if not base.__module__.startswith("pydantic.") for m in vars(base).values()]
-    functions = [m.__func__ if isinstance(m, classmethod) else m for m in members]
-    # The methods that dataclass generates have no file.
-    codes = [f.__code__ for f in functions if inspect.isfunction(f) and f.__code__.co_filename != "<string>"]
-    steps = (step for code in codes for step in dis.get_instructions(code))
-    return any(step.opname in ("STORE_ATTR", "LOAD_CONST") and step.argval == name for step in steps)
+    codes = list(_code_of(members))
+    stored = (step.argval for code in codes for step in dis.get_instructions(code) if step.opname == "STORE_ATTR")
+    constants = (c for code in codes for c in code.co_consts)  # keywords and keys come as tuples
+    return name in stored or any(c == name or isinstance(c, tuple) and name in c for c in constants)
+
+
+def _code_of(members: list[Any]) -> Iterator[CodeType]:
+    """Yield the code of methods, of what their decorators wrap, and of the global functions that they name."""
+    methods = [m.__func__ if isinstance(m, classmethod | staticmethod) else m for m in members]
+    for method in filter(inspect.isfunction, methods):
+        for function in filter(inspect.isfunction, {method, inspect.unwrap(method)}):
+            if function.__code__.co_filename != "<string>":  # the methods that dataclass generates have no file
+                yield function.__code__
+                named = map(function.__globals__.get, function.__code__.co_names)
+                yield from (helper.__code__ for helper in named if inspect.isfunction(helper))

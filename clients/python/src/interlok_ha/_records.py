@@ -67,6 +67,8 @@ def restore(kind: Any, stored: dict[str, Any], unset: list[str], private: dict[s
     for name, field in declared.items():
         if name in stored:
             fields[name] = stored[name]
+        elif getattr(field, "default_factory_takes_validated_data", False):  # _added checks that it does not vary
+            fields[name] = field.default_factory(dict(fields))
         elif callable(field.default_factory):
             fields[name] = _constant(kind, name, field.default_factory)
         elif not (field.is_required() if is_model else field.default is dataclasses.MISSING):
