@@ -10,16 +10,22 @@ from ._attempt import current
 from ._errors import log
 
 
-def load_views() -> None:
-    """Import the URLs of a server. Django does so at the first request, but unfinished runs must resume without one."""
+def load_views(warn: bool = True) -> bool:
+    """Import the URLs of a server, and return False if that fails.
+
+    Django imports them at the first request, but unfinished runs must resume without one.
+    """
     is_server = "django.core.wsgi" in sys.modules or "django.core.asgi" in sys.modules
     if not is_server or not getattr(getattr(sys.modules.get("django.apps"), "apps", None), "ready", False):
-        return
+        return True
     if urls := getattr(sys.modules["django.conf"].settings, "ROOT_URLCONF", None):
         try:
             importlib.import_module(urls)
         except Exception:  # they may import the caller's module, and work once that is complete
-            log.warning("launch() cannot import %s to find the workflows of its views", urls, exc_info=True)
+            if warn:
+                log.warning("launch() cannot import %s to find the workflows of its views", urls, exc_info=True)
+            return False
+    return True
 
 
 @contextlib.contextmanager

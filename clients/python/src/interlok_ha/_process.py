@@ -4,6 +4,7 @@ These load a program in several processes, and so call launch() in some that mus
 the part of a process, so this module reads it from the stack. A process that it does not recognise runs workflows.
 """
 
+import asyncio
 import contextlib
 import ctypes
 import itertools
@@ -144,9 +145,28 @@ def _uvicorn() -> Any:
 
 
 def server_has_started() -> Callable[[], bool]:
-    """Return a function that says whether the server listens. uvicorn does so only after its lifespan has begun."""
-    server = _uvicorn()
-    return lambda: getattr(server, "started", True)
+    """Return a function that says whether the caller's server has loaded the application, and begun its lifespan."""
+    if server := _uvicorn():
+        return lambda: server.started
+    frames = dict(_frames(sys._getframe()))
+    worker = frames[_GUNICORN_FORK].f_locals.get("worker") if _GUNICORN_FORK in frames else None
+    is_uvicorn = any(base.__module__.startswith("uvicorn") for base in type(worker).__mro__)
+    if (is_uvicorn or "uvicorn.config:load_app" in frames) and not asyncio._get_running_loop():
+        return _next_uvicorn_has_started()
+    return lambda: getattr(worker, "booted", True)
+
+
+def _next_uvicorn_has_started() -> Callable[[], bool]:
+    """Do the same for a server of uvicorn that is made only after the application has been imported."""
+    kind, servers = sys.modules["uvicorn"].Server, []
+    startup = kind.startup
+
+    async def note_and_start(self: Any, *args: Any, **kwargs: Any) -> None:
+        servers.append(self)
+        await startup(self, *args, **kwargs)
+
+    kind.startup = note_and_start
+    return lambda: any(server.started for server in servers)
 
 
 def check_wait() -> None:
