@@ -12,7 +12,7 @@ import interlok_ha as ha
 from interlok_ha import _django_atomic, testing
 
 try:
-    import django
+    import django.test
     from asgiref.sync import async_to_sync, sync_to_async
     from django.db import connection, connections, transaction
     from django.db.backends.signals import connection_created
@@ -71,7 +71,7 @@ async def write_twice():
 
 @ha.step
 def read():
-    return sql("SELECT count(*) FROM entries")
+    return sql("SELECT COUNT(*) FROM entries WHERE NOT (UPPER(name) IN ('A'));")
 
 
 @ha.step
@@ -231,6 +231,8 @@ class Transactions(Case):
         for what, body in {
             "a callback": lambda: transaction.on_commit(print),
             "a procedure": lambda: sql("SELECT changes()"),
+            "a procedure in capitals": lambda: sql("SELECT CHANGES ()"),
+            "a quoted procedure": lambda: sql('SELECT "changes"()'),
             "a cursor that may have run COPY": lambda: connection.cursor().close(),
         }.items():
             with self.subTest(what):
@@ -292,15 +294,35 @@ class Transactions(Case):
             self.assertEqual(["a", "b"], self.rows())
             transaction.set_rollback(True)
 
-    def test_async_steps_use_the_transaction_of_an_async_test(self):
-        workflow = ha.workflow(write_twice, name=self.id())
+    def test_a_test_with_a_transaction_sees_what_a_pause_undoes(self):
+        def transfer(pause):
+            with transaction.atomic():
+                write("debit")
+                with contextlib.suppress(ha.Permanent), transaction.atomic():
+                    decline()
+                if pause:
+                    ha.sleep(60)
+                write("credit")
+            ha.sleep(60)
+
+        with transaction.atomic():
+            self.assertRaisesRegex(ha.GivenUp, "within a transaction", testing.run, transfer, True)
+            testing.run(transfer, False)
+            self.assertEqual(["debit", "credit"], self.rows())
+            transaction.set_rollback(True)
+
+    def test_async_workflows_use_the_transaction_of_an_async_test(self):
+        @ha.workflow(name=self.id())
+        async def workflow():
+            await sync_to_async(write)("a")
+            await ha.sleep_async(60)
+            await write_async("b")
 
         async def test():
             async with testing.Instance():
                 await workflow.start_async("1")
                 await workflow.wait_async("1")
 
-        with transaction.atomic():
-            async_to_sync(test)()  # as Django calls an async test
-            self.assertEqual(["a", "b"], self.rows())
-            transaction.set_rollback(True)
+        self.addCleanup(django.test.TestCase._rollback_atomics, django.test.TestCase._enter_atomics())
+        async_to_sync(test)()  # as Django calls an async test
+        self.assertEqual(["a", "b"], self.rows())

@@ -8,6 +8,7 @@ the field `process`, and the transaction has a number of a validated signal that
 
 import contextlib
 import functools
+import importlib
 import re
 import secrets
 from collections.abc import Callable
@@ -26,8 +27,27 @@ LOST = "lost"  # the run was given up for it, so a later attempt follows a retry
 _OVERDUE_MS = 24 * 3600 * 1000  # many short steps may keep a transaction open for longer than a step may take
 _REMEDY = "use transaction.atomic() inside one step"
 _READ = re.compile(r"[\s(]*(SELECT|SHOW|SET|SAVEPOINT|RELEASE|ROLLBACK TO)\b", re.IGNORECASE)
-# The ORM writes the names of its functions in capitals. Any other may be a procedure that writes.
-_EFFECT = re.compile(r"\b(?!(count|sum|min|max|avg|coalesce|now|in|exists)\()[a-z_]\w*\(|\b(INTO|into)\b")
+_MORE = re.compile(r"\bINTO\b|;\s*\S", re.IGNORECASE)
+_CALL = re.compile(r"""\b(\w+)["`]?\s*\(""")
+# Keywords before a parenthesis, and functions that no class of the ORM names. Any other may be a procedure that writes.
+_HARMLESS = re.compile(
+    "select|distinct|from|join|on|using|where|by|having|union|intersect|except|all|any|and|or|not|in|like|between|as|"
+    "exists|when|then|else|over|filter|varchar|numeric|now|statement_timestamp|extract|date_trunc",
+    re.IGNORECASE,
+)
+
+
+def _only_reads(sql: str) -> bool:
+    return bool(_READ.match(sql)) and not _MORE.search(sql) and all(map(_is_harmless, _CALL.findall(sql)))
+
+
+def _is_harmless(function: str) -> bool:
+    if _HARMLESS.fullmatch(function):
+        return True
+    kinds = [importlib.import_module("django.db.models").Func]
+    for kind in kinds:
+        kinds += kind.__subclasses__()
+    return any(k.__module__.startswith("django.") and str(k.function).lower() == function.lower() for k in kinds)
 
 
 def _ids(outcome: Json) -> list[str]:
@@ -81,9 +101,12 @@ def _warn(workflow: str, step: str) -> None:
 
 
 class _Transaction:
-    """Follows the transaction of one connection to its end. Django announces no rollback, so it wraps the methods."""
+    """Follows the transaction of one connection to its end. Django announces no rollback, so it wraps the methods.
 
-    def __init__(self, attempt: Attempt, connection: Any) -> None:
+    Within the transaction of a test, the workflow's own is a savepoint.
+    """
+
+    def __init__(self, attempt: Attempt, connection: Any, savepoint: str | None) -> None:
         self.id = f"{secrets.randbelow(10**18):018}"
         self.begun = False  # whether its record has begun
         self.completed = ""  # the first step that was recorded with its id
@@ -91,9 +114,11 @@ class _Transaction:
         self._attempt, self.connection = attempt, connection
         self._written: set[str] = set()  # the keys of the steps that have written
         self._unseen: set[str] = set()  # of those whose last cursor has executed nothing that shows, as with COPY
+        self._savepoint, prefix = (savepoint,) if savepoint else (), "savepoint_" if savepoint else ""
+        self._undo = prefix + "rollback"
         wrappers: dict[str, Callable[..., Any]] = {
-            "commit": self._commit,
-            "rollback": self._rollback,
+            prefix + "commit": self._commit,
+            self._undo: self._rollback,
             "close": self._close,
             "cursor": self._cursor,
             "on_commit": self._on_commit,
@@ -114,7 +139,7 @@ class _Transaction:
 
     def _execute(self, execute: Callable[..., Any], sql: object, *rest: Any) -> Any:
         self._unseen.discard(current_key.get())
-        if not _READ.match(str(sql)) or _EFFECT.search(str(sql)):
+        if not _only_reads(str(sql)):
             self._written.add(current_key.get())
         return execute(sql, *rest)
 
@@ -122,16 +147,18 @@ class _Transaction:
         self._written.add(current_key.get())
         return on_commit(*args, **kwargs)
 
-    def _commit(self, commit: Callable[[], None]) -> None:
-        if self.undone:
-            self.connection.rollback()
+    def _commit(self, commit: Callable[..., None], *savepoint: str) -> None:
+        if savepoint == self._savepoint and self.undone:
+            getattr(self.connection, self._undo)(*savepoint)
             _give_up(self._attempt, self.undone)
-        commit()
-        self._end(COMMITTED)
+        commit(*savepoint)
+        if savepoint == self._savepoint:
+            self._end(COMMITTED)
 
-    def _rollback(self, rollback: Callable[[], None]) -> None:
-        rollback()
-        self._end(LOST if self._attempt.is_suspended() else ROLLED_BACK)
+    def _rollback(self, rollback: Callable[..., None], *savepoint: str) -> None:
+        rollback(*savepoint)
+        if savepoint == self._savepoint:
+            self._end(LOST if self._attempt.is_suspended() else ROLLED_BACK)
 
     def _close(self, close: Callable[[], None]) -> None:
         try:
@@ -165,11 +192,14 @@ class Around:
         self._transactions: list[_Transaction] = []
         for connection in _django_db.in_transactions(plain):
             watch = _django_db.watch(connection)
-            if not watch.depth_of_test or _django_db.depth(connection) > watch.depth_of_test:
-                _warn(str(attempt.task.get("workflow")), name)
-            # Within the transaction of a test there is no commit to wait for.
-            if not watch.depth_of_test and attempt.task.get("level", 1) >= LEVEL:
-                watch.transaction = watch.transaction or _Transaction(attempt, connection)
+            savepoint = None
+            if depth := _django_db.depth_of_test(connection):
+                savepoint = next(filter(None, connection.savepoint_ids[depth - 1 :]), None)
+                if not savepoint:
+                    continue
+            _warn(str(attempt.task.get("workflow")), name)
+            if attempt.task.get("level", 1) >= LEVEL:
+                watch.transaction = watch.transaction or _Transaction(attempt, connection, savepoint)
                 self._transactions.append(watch.transaction)
 
     def has_lost(self, outcome: Json) -> bool:

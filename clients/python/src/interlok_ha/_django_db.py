@@ -81,9 +81,15 @@ def _open() -> list[Any]:
     return [c for c in every if c.connection is not None]
 
 
-def depth(connection: Any) -> int:
+def _depth(connection: Any) -> int:
     """Return the number of open atomic() blocks."""
     return int(connection.in_atomic_block) + len(connection.savepoint_ids)
+
+
+def depth_of_test(connection: Any) -> int:
+    """Return how many of them are a test's. An async attempt begins in another thread, so it relies on their mark."""
+    marked = sum(getattr(block, "_from_testcase", False) for block in getattr(connection, "atomic_blocks", ()))
+    return max(marked, watch(connection).depth_of_test)
 
 
 def _in_transaction(connection: Any) -> bool:
@@ -148,7 +154,7 @@ def own_thread() -> Iterator[None]:
     _listen()
     of_test, token = _open(), _closer.set(threading.get_ident())
     for connection in of_test:
-        watch(connection).owned, watch(connection).depth_of_test = True, depth(connection)
+        watch(connection).owned, watch(connection).depth_of_test = True, _depth(connection)
     try:
         yield
     finally:
