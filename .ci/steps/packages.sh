@@ -72,6 +72,7 @@ step_adapters() {
 	for file in profiler/*/go.mod; do
 		go -C "${file%/go.mod}" test $(day_night '' -race) -count=1 -shuffle=on -timeout=5m ./...
 	done
+	go -C examples/kafka test -count=1 ./...
 }
 
 # Woven programs. At night orchestrion, which takes minutes to build, weaves the same example.

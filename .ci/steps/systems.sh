@@ -86,6 +86,13 @@ step_python() {
 	go_test -timeout=10m .
 }
 
+# Each adapter goes through a kill, a freeze and a switchover. At night the brokers are a real Kafka and RabbitMQ.
+step_brokers() {
+	! night || need java:default-jre-headless mvn:maven rabbitmq-server
+	cd test/adapters
+	go_test -timeout=20m . $(full)
+}
+
 step_gocron() { go -C examples/gocron test -count=1 ./...; }
 
 # An adapter with Interlok's methods, woven by AspectJ. Its masters are killed under load.

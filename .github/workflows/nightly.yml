@@ -24,7 +24,7 @@ jobs:
           - life
           - porcupine commit soak
           - e2e netns attack recover
-          - witness python java
+          - witness brokers python java
           - units package
           - kubernetes
           - compat adapters weave cover portable

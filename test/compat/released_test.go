@@ -164,7 +164,7 @@ func runPythonTests(t *testing.T, tree string) {
 	if err != nil && len(results.failed) == 0 {
 		t.Errorf("pytest: %v", err)
 	}
-	results.judge(t, 20)
+	results.judge(t, 15)
 	if t.Failed() {
 		t.Logf("%s", out)
 	}
