@@ -32,7 +32,7 @@ const (
 // watchMachine periodically tests whether the state directory can be written and whether this machine has
 // free memory, until ctx ends.
 func (n *Node) watchMachine(ctx context.Context) error {
-	n.checkVolume()
+	n.machine.hasNoVolume.Store(volume.IsMissing(n.s))
 	var writes async.Queue
 	async.Poll(ctx, lookAtMachine, func() bool {
 		info, _, _ := smallfile.Read("/proc/meminfo") // empty on systems other than Linux
@@ -57,14 +57,6 @@ func (n *Node) watchMachine(ctx context.Context) error {
 		return false
 	})
 	return nil
-}
-
-// checkVolume warns if the state would vanish with the container.
-func (n *Node) checkVolume() {
-	if volume.IsMissing(n.s) {
-		n.machine.hasNoVolume.Store(true)
-		n.o.Log.Warn().Msg("The state directory " + volume.Risk(n.s) + "; " + volume.Remedy)
-	}
 }
 
 // isFull reports whether less than 2% of memory and swap is free. info is the content of /proc/meminfo.
