@@ -49,14 +49,29 @@ func (l *life) judgeJobs() {
 			if slices.Contains(l.jobs, j) {
 				continue
 			}
-			due := j.fired.Truncate(jobPeriod)
-			i := slices.IndexFunc(l.jobs, func(o job) bool { return o.fired.Truncate(jobPeriod).Equal(due) })
+			if l.quorum > 0 && h.program == l.program {
+				l.judgeJob(j)
+			}
 			l.jobs = append(l.jobs, j)
 			l.note("job %d runs on %s", len(l.jobs), h.name)
-			if i >= 0 && l.quorum > 0 && h.program == l.program && !l.wasUnguarded(h, l.jobs[i].host) {
-				l.fail("one", "the job of %s ran on %s, and again on %s",
-					due.Format(time.TimeOnly), l.jobs[i].host.name, h.name)
-			}
+		}
+	}
+}
+
+// judgeJob checks a new job. Its due time must have had no job, and must not lie in the term of another host, whose job
+// would only by chance have been too late to be counted.
+func (l *life) judgeJob(j job) {
+	due := j.fired.Truncate(jobPeriod)
+	for _, earlier := range l.jobs {
+		if earlier.fired.Truncate(jobPeriod).Equal(due) && !l.wasUnguarded(j.host, earlier.host) {
+			l.fail("one", "the job of %s ran on %s, and again on %s",
+				due.Format(time.TimeOnly), earlier.host.name, j.host.name)
+		}
+	}
+	dueAt := boottime.Now() - time.Since(due)
+	for _, r := range l.runs {
+		if r.host != j.host && r.from < dueAt && dueAt < r.to && !l.wasUnguarded(j.host, r.host) {
+			l.fail("one", "%s ran the job of %s, when %s was master", j.host.name, stamp(dueAt), r.host.name)
 		}
 	}
 }
