@@ -3,6 +3,7 @@ package runs
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 	"time"
 
@@ -118,15 +119,18 @@ func (t *term) reviewLine() {
 		l.moved = now
 	}
 	l.waiting = false
-	next := 0
+	next, lacking := 0, math.MaxInt // the least reserve that is not free; a long line must not ask for each member
 	for _, m := range l.members {
 		if m.place = sharers; next < sharers && t.canGoOn(m) {
 			m.place = next
 			next++
 		}
-		if m.held && t.freeWorker(m.run.queue) != nil && t.hasRoom(m.run, 0) {
-			m.held = false
-			t.enqueue(m.run, true, 0)
+		if reserve := t.reserveFor(m.run, 0); m.held && reserve < lacking && t.freeWorker(m.run.queue) != nil {
+			if m.held = !t.hasRoom(m.run, 0); m.held {
+				lacking = reserve
+			} else {
+				t.enqueue(m.run, true, 0)
+			}
 		}
 		l.waiting = l.waiting || m.held || m.results > 0
 	}
