@@ -16,19 +16,19 @@ import (
 // jobPeriod is the time between two due times of the timer that is a part of the service's unit. It divides a minute.
 const jobPeriod = 3 * time.Second
 
-// installTimer gives the service a timer that is active from the boot on, as an enabled one is before the set-up. Its
-// job notes when the timer has fired, but only once it is the cluster's. The random delay lets one due time fire at
-// different moments on different hosts.
+// installTimer gives the service a timer. Its job notes when the timer has fired, but only once it is the cluster's.
+// The random delay lets one due time fire at different moments on different hosts.
 func (h *host) installTimer(units string) {
 	timer := fmt.Sprintf("[Unit]\nPartOf=%s\n[Timer]\nOnCalendar=*:*:0/%.0f\nAccuracySec=1ms\nRandomizedDelaySec=1s\n",
 		firstUnit, jobPeriod.Seconds())
-	h.machine.Write(units+"invoices.timer", timer)
+	h.machine.Write(units+"invoices.timer", timer+"[Install]\nWantedBy=timers.target\n")
 	h.machine.Write(units+"invoices.service", "[Unit]\nStartLimitIntervalSec=0\n[Service]\nType=oneshot\n"+
 		`ExecStart=/bin/sh -c '[ -z "$$CREDENTIALS_DIRECTORY" ] || echo $$TRIGGER_TIMER_REALTIME_USEC >>/run/jobs'`)
-	for _, unit := range []string{firstUnit, "timers.target"} {
-		h.machine.Write(units+unit+".d/invoices.conf", "[Unit]\nWants=invoices.timer\n")
-	}
+	h.machine.Write(units+firstUnit+".d/invoices.conf", "[Unit]\nWants=invoices.timer\n")
 }
+
+// enableTimer starts the timer of a host that is not set up yet, and makes systemd remember it while it is stopped.
+func (h *host) enableTimer() { h.shell("systemctl enable --quiet --now --no-reload invoices.timer") }
 
 // job is one start of the timer's job.
 type job struct {

@@ -83,6 +83,7 @@ func (h *host) bootSystemd(plug func()) {
 	h.machine.Boot()
 	h.run = fmt.Sprintf("/proc/%d/root/run", h.machine.Processes("init.scope")[0])
 	check(os.Chmod(h.root()+unitService, 0o755))
+	h.enableTimer()
 }
 
 // root returns the path of the files of a host on which systemd runs.
