@@ -11,7 +11,8 @@
 //
 //   - Completed when the message is acked,
 //   - Failed when the message is acked because PoisonQueue has poisoned it, so that
-//     profiler.Once accepts it when it is requeued,
+//     profiler.Once accepts it when it is requeued (the handler that poisoned it then
+//     does not see the metadata handler_poisoned),
 //   - Failed when the message is nacked after the handler, for example because the
 //     returned messages could not be published,
 //   - Failed at once when the handler returns an error, because nothing will be

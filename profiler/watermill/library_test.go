@@ -3,6 +3,7 @@ package watermill
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -120,5 +121,42 @@ func TestFailedMessageGetsItsContextBack(t *testing.T) {
 	fail := func(*message.Message) ([]*message.Message, error) { return nil, errFull }
 	if _, err := poison(Middleware(p.Workflow("orders"), nil)(fail))(message.NewMessage("1", nil)); err != nil {
 		t.Error(err)
+	}
+}
+
+// Once must accept the next delivery of a message that its handler has nacked without returning an error.
+func TestMessageThatItsHandlerNacksHasFailed(t *testing.T) {
+	var e profilertest.Ear
+	p := profilertest.Listen(t, &e)
+	handle := Middleware(p.Workflow("orders", profiler.Once()), nil)(
+		func(msg *message.Message) ([]*message.Message, error) {
+			msg.Nack()
+			return nil, nil
+		})
+	if _, err := handle(message.NewMessage("1", nil)); err != nil {
+		t.Fatal(err)
+	}
+	profilertest.Equal(t, profilertest.Heard(t, p, &e), "1 orders failed: nacked")
+}
+
+func TestMetadataOfAnEarlierPoisoningIsKept(t *testing.T) {
+	for _, poisoner := range []string{"h", "another handler"} {
+		var e profilertest.Ear
+		p := profilertest.Listen(t, &e)
+		msg := message.NewMessage("1", nil)
+		msg.Metadata.Set(middleware.ReasonForPoisonedKey, "disk full")
+		msg.Metadata.Set(middleware.PoisonedHandlerKey, poisoner)
+		want := maps.Clone(msg.Metadata)
+		route(t, msg, make(shelf), Middleware(p.Workflow("orders"), nil)(
+			func(msg *message.Message) ([]*message.Message, error) {
+				if poisoner != "h" && !maps.Equal(msg.Metadata, want) {
+					t.Errorf("the reader of a poison queue gets %v", msg.Metadata)
+				}
+				return nil, nil
+			}))
+		profilertest.Equal(t, profilertest.Heard(t, p, &e), "h/1 orders completed")
+		if !maps.Equal(msg.Metadata, want) {
+			t.Errorf("%v has become %v", want, msg.Metadata)
+		}
 	}
 }

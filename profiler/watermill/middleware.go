@@ -3,10 +3,7 @@ package watermill
 import (
 	"cmp"
 	"context"
-	"errors"
-	"strings"
 	"sync"
-	"unsafe"
 
 	"github.com/ThreeDotsLabs/watermill/message"
 
@@ -81,9 +78,10 @@ func handle(
 	}
 	ctx = context.WithValue(ctx, workflowKey{}, w)
 	msg.SetContext(ctx)
-	poisoned := watchPoison(msg)
 	var out []*message.Message
 	err := span.Run(func() (err error) {
+		poisoned := watchPoison(msg)
+		defer func() { w.failure = poisoned() }()
 		out, err = next(msg)
 		return err
 	})
@@ -92,7 +90,6 @@ func handle(
 		_ = w.awaitCommit() // outer middleware may ack the message in spite of its error
 		return nil, out, err
 	}
-	w.failure = poisoned()
 	w.adopt(ctx, out, step.Fenced())
 	unackable := w.acked == nil || w.nacked == nil // the message was not created by NewMessage
 	if unackable || len(out) == 0 && d.Waits() {
@@ -103,27 +100,4 @@ func handle(
 		return nil, nil, err
 	}
 	return w, out, nil
-}
-
-// poisonReason is the key of the metadata in which PoisonQueue stores the handler's error. It is repeated here, so that
-// programs need not depend on the modules that package middleware imports.
-const poisonReason = "reason_poisoned"
-
-// watchPoison returns a function that reports whether PoisonQueue has poisoned msg since, and why.
-//
-// PoisonQueue hides the handler's error, and leaves no other trace than the metadata. A requeued message has that
-// metadata already, and can fail again with the same text. So only the address of the text shows that it was set again.
-func watchPoison(msg *message.Message) func() error {
-	before, had := msg.Metadata[poisonReason]
-	if had {
-		before = strings.Clone(before)
-		msg.Metadata[poisonReason] = before
-	}
-	return func() error {
-		reason, has := msg.Metadata[poisonReason]
-		if !has || had && unsafe.StringData(reason) == unsafe.StringData(before) {
-			return nil
-		}
-		return errors.New("poisoned: " + reason)
-	}
 }

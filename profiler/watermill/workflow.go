@@ -60,6 +60,7 @@ func claimEnd(messages []*message.Message) *workflow {
 
 // end ends the workflow before its message is acked. An error means that the message must not be acked.
 func (w *workflow) end() error {
+	w.endIfAnswered() // the handler itself may have nacked the message
 	w.span.End(&w.failure)
 	return w.awaitCommit()
 }
