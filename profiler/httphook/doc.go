@@ -12,13 +12,17 @@
 // earlier if its body exceeds 64 KiB, or if the handler flushes it.
 //
 // A status of 400 or more is Failed, and so are 307 and 308: the request was not processed, and
-// may come again with the same id. So is a body that exceeds its Content-Length. A handler that has written nothing,
-// and whose context has ended, has given up: it is Failed, and the response is 503. So write at least a status when
-// the work is done. Any other response is Completed, even if the client has gone away.
+// may come again with the same id. So is a body that exceeds its Content-Length. Any other response is Completed,
+// even if the client has gone away.
 //
-// A panic, including http.ErrAbortHandler, is Panicked, discards a held response, and
-// goes on to the server. A connection that the handler hijacked is no longer observed, nor
-// is a stream that another goroutine continues after the handler has returned.
+// A handler that has written nothing has given up if its context has ended and it can have noticed that: it has used
+// the context's Done, or got an error from its Err or from the request's body. It is then Failed, and the response is
+// 503. So write at least a status when the work is done.
+//
+// A panic is Panicked, discards a held response, and goes on to the server. Only http.ErrAbortHandler during a
+// successful response to a client that has gone away is Completed, because that is how httputil.ReverseProxy ends.
+// A connection that the handler hijacked is no longer observed, nor is a stream that another goroutine continues
+// after the handler has returned.
 //
 // On the client, a request is a step, usually a producer, of the message in its context. A request outside of
 // any workflow is reported under the id in its Message-Id header. The step ends when the response headers

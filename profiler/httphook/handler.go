@@ -55,17 +55,20 @@ func Handler(step *profiler.Step, id func(*http.Request) string, next http.Handl
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx, d := delivery.New(r.Context(), delivery.Source{Repeats: true, Awaits: true})
 		rec := &recorder{ResponseWriter: w}
-		process(ctx, step, id(r), next, rec, r)
+		aborted := process(ctx, step, id(r), next, rec, r)
 		// A caller repeats its request after a server's error anyway, so that answer needs no commit.
-		if d.Wait(context.WithoutCancel(ctx)) != nil && rec.status < http.StatusInternalServerError {
+		if d.Wait(context.WithoutCancel(ctx)) != nil && rec.status < http.StatusInternalServerError || aborted {
 			panic(http.ErrAbortHandler) // the only way in which a handler can give no answer
 		}
 		_ = rec.release() // an error means that the caller has gone away
 	})
 }
 
-// process runs the workflow of one request, and leaves its response in rec.
-func process(ctx context.Context, step *profiler.Step, id string, next http.Handler, rec *recorder, r *http.Request) {
+// process runs the workflow of one request, and leaves its response in rec. It reports whether the handler has
+// aborted that response.
+func process(
+	ctx context.Context, step *profiler.Step, id string, next http.Handler, rec *recorder, r *http.Request,
+) (aborted bool) {
 	const sendAgain = "the request was not processed; send it again"
 	var err error
 	ctx, span := step.Begin(ctx, id)
@@ -75,18 +78,36 @@ func process(ctx context.Context, step *profiler.Step, id string, next http.Hand
 			rec.Header().Set("Retry-After", "1")
 		}
 		http.Error(rec, dup.Error(), http.StatusConflict)
-		return
+		return false
 	}
 	if step.Fenced() && ctx.Err() != nil {
 		err = context.Cause(ctx)
 		http.Error(rec, sendAgain, http.StatusServiceUnavailable)
-		return
+		return false
 	}
-	next.ServeHTTP(rec.dressed(), r.WithContext(ctx))
-	if rec.status == 0 && ctx.Err() != nil { // the handler has given up, but the server would answer 200
+	request, watched := watch(ctx, r)
+	aborted = callHandler(r.Context(), next, rec, request)
+	if rec.status == 0 && ctx.Err() != nil && watched.noticed.Load() { // the server would answer 200
 		err = fmt.Errorf("the handler wrote no response: %w", context.Cause(ctx))
 		http.Error(rec, sendAgain, http.StatusServiceUnavailable)
-		return
+		return false
 	}
 	err = rec.failure()
+	return aborted
+}
+
+// callHandler calls next, and reports whether it has aborted a successful response after the caller had left.
+// httputil.ReverseProxy does that with a panic, although the work is done. Any other panic goes on.
+func callHandler(caller context.Context, next http.Handler, rec *recorder, r *http.Request) (aborted bool) {
+	defer func() {
+		if rec.status == 0 || rec.failure() != nil || caller.Err() == nil {
+			return
+		}
+		v := recover()
+		if aborted = v == http.ErrAbortHandler; v != nil && !aborted { //nolint:errorlint // as the server compares it
+			panic(v)
+		}
+	}()
+	next.ServeHTTP(rec.dressed(), r)
+	return false
 }

@@ -7,6 +7,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/iotest"
+	"time"
 )
 
 // abandon sends a request, and cancels it as soon as the handler has begun. The handler goes on once the server has
@@ -54,6 +56,11 @@ func TestOutcomeAfterTheCallerHasLeft(t *testing.T) {
 		{"a copied body", "completed", func(w http.ResponseWriter) {
 			io.Copy(w, io.LimitReader(strings.NewReader(large), 4<<20))
 		}},
+		{"an aborted copy, as of a ReverseProxy", "completed", func(w http.ResponseWriter) {
+			io.WriteString(w, large)
+			panic(http.ErrAbortHandler)
+		}},
+		{"an abort without an answer", "panicked", func(http.ResponseWriter) { panic(http.ErrAbortHandler) }},
 		{"a flushed body", "completed", func(w http.ResponseWriter) {
 			for range 100 {
 				io.WriteString(w, large[:10000])
@@ -72,10 +79,73 @@ func TestOutcomeAfterTheCallerHasLeft(t *testing.T) {
 func TestHandlerThatGaveUpAnswers503(t *testing.T) {
 	p := listen(t, &ear{})
 	ctx, cancel := context.WithCancel(t.Context())
-	h := Handler(p.Workflow("orders"), nil, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { cancel() }))
+	h := Handler(p.Workflow("orders"), nil, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		cancel()
+		<-r.Context().Done()
+	}))
 	w := httptest.NewRecorder()
 	h.ServeHTTP(w, httptest.NewRequestWithContext(ctx, http.MethodPost, "/", nil))
 	if w.Code != http.StatusServiceUnavailable {
 		t.Errorf("the status is %d", w.Code)
 	}
+}
+
+// Many handlers leave the status 200 to the server. Such a handler is done, unless it may have seen its caller leave.
+func TestSilentHandlerWhoseCallerHasLeft(t *testing.T) {
+	const gaveUp = "failed: the handler wrote no response: context canceled"
+	for _, tt := range []struct {
+		name, want string
+		body       io.Reader
+		handler    func(r *http.Request, leave func())
+	}{
+		{"finishes its work", "completed", strings.NewReader("order"), func(r *http.Request, leave func()) {
+			io.ReadAll(r.Body)
+			_ = r.Context().Err()
+			leave()
+			_ = context.WithoutCancel(r.Context()).Done()
+		}},
+		{"checks its context", gaveUp, nil, func(r *http.Request, leave func()) {
+			leave()
+			_ = r.Context().Err()
+		}},
+		{"checks the cause", gaveUp, nil, func(r *http.Request, leave func()) {
+			leave()
+			_ = context.Cause(r.Context())
+		}},
+		{"derives a context", gaveUp, nil, func(r *http.Request, leave func()) {
+			ctx, cancel := context.WithCancel(r.Context())
+			defer cancel()
+			leave()
+			<-ctx.Done()
+		}},
+		{"gets half a body", gaveUp, iotest.ErrReader(io.ErrUnexpectedEOF), func(r *http.Request, leave func()) {
+			leave()
+			io.ReadAll(r.Body)
+		}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			var e ear
+			p := listen(t, &e)
+			ctx, leave := context.WithCancel(t.Context())
+			defer leave()
+			r := httptest.NewRequestWithContext(ctx, http.MethodPost, "/", tt.body)
+			r.Header.Set(Header, "m1")
+			silent := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { tt.handler(r, leave) })
+			Handler(p.Workflow("orders"), nil, silent).ServeHTTP(httptest.NewRecorder(), r)
+			equal(t, heard(t, p, &e), "m1 orders "+tt.want)
+		})
+	}
+}
+
+// The writer of TimeoutHandler cannot flush, so a handler that tries it can still answer with an error.
+func TestErrorAfterAnUnsupportedFlushHasFailed(t *testing.T) {
+	var e ear
+	p := listen(t, &e)
+	h := Handler(p.Workflow("orders"), nil, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if err := http.NewResponseController(w).Flush(); err != nil {
+			http.Error(w, err.Error(), http.StatusInternalServerError)
+		}
+	}))
+	get(t, serve(t, http.TimeoutHandler(h, time.Hour, "")), "m1")
+	equal(t, heard(t, p, &e), "m1 orders failed: status 500 Internal Server Error")
 }

@@ -110,11 +110,14 @@ func (rec *recorder) note(err error) error {
 
 // FlushError is the method that http.ResponseController prefers for flushing.
 func (rec *recorder) FlushError() error {
-	rec.status = cmp.Or(rec.status, http.StatusOK)
 	if err := rec.release(); err != nil {
 		return err
 	}
-	return http.NewResponseController(rec.ResponseWriter).Flush()
+	err := http.NewResponseController(rec.ResponseWriter).Flush()
+	if !errors.Is(err, http.ErrNotSupported) {
+		rec.status = cmp.Or(rec.status, http.StatusOK)
+	}
+	return err
 }
 
 // Unwrap lets http.ResponseController find the other methods of the server's ResponseWriter. What is held is released,
