@@ -44,8 +44,9 @@
 // # Transactions
 //
 // A kgo.GroupTransactSession can abort after a workflow has ended, which discards the output and delivers the record
-// again. profiler.Once would then skip it. So a workflow with Once fails if it produces with a client that has both a
-// kgo.TransactionalID and a kgo.ConsumerGroup. This check needs Produce or the hook, like every report of a record.
+// again. profiler.Once would then skip it. So a workflow with Once fails if it has produced in a session, unless its
+// handler has also committed that transaction. This check needs Produce or the hook, like every report of a record. It
+// does not cover a transaction that the program itself begins around several workflows, so do not use Once there.
 //
 // # Fence
 //

@@ -47,13 +47,13 @@ func Workflow(step *profiler.Step, id func(*kgo.Record) string, fn func(context.
 		if step.Fenced() && ctx.Err() != nil {
 			return span.Run(func() error { return context.Cause(ctx) })
 		}
-		d := &openWorkflow{span: span, once: delivery.Once(step), open: 1}
+		d := &openWorkflow{span: span, open: 1}
 		var err error
 		_ = span.Run(func() error { // always returns nil, because Run would end the step after an error, before its produced records are delivered
 			err = fn(context.WithValue(ctx, openWorkflowKey{}, d), r)
 			return nil
 		})
-		if d.refused.Load() {
+		if session := d.session.Load(); err == nil && session != nil && delivery.Once(step) && !committed(session, r) {
 			err = errOnceInSession
 		}
 		d.finishOne(err)
@@ -70,35 +70,12 @@ func stampOf(r *kgo.Record, id string) string {
 	return strconv.FormatInt(r.Timestamp.UnixMilli(), 10)
 }
 
-var errOnceInSession = errors.New("franz: profiler.Once would skip this record after its transaction is aborted: " +
-	"remove profiler.Once from the workflow, because a GroupTransactSession already commits each record's output once")
-
-// inSession reports whether a client commits its output together with the offsets of a group, as that of a
-// kgo.GroupTransactSession does. Such a transaction ends after the workflows of its records.
-func inSession(cl *kgo.Client) bool {
-	return cl.OptValue(kgo.TransactionalID) != "" && cl.OptValue(kgo.ConsumerGroup) != ""
-}
-
-// refuseOnce makes the workflow in ctx fail if it was made with profiler.Once, and reports whether it was.
-func refuseOnce(ctx context.Context) bool {
-	if ctx == nil {
-		return false
-	}
-	d, _ := ctx.Value(openWorkflowKey{}).(*openWorkflow)
-	if d == nil || !d.once {
-		return false
-	}
-	d.refused.Store(true)
-	return true
-}
-
 type openWorkflowKey struct{}
 
 // openWorkflow keeps a workflow open until all Kafka records that it produced are delivered or have failed.
 type openWorkflow struct {
 	span    profiler.Span
-	once    bool        // whether the workflow was made with profiler.Once
-	refused atomic.Bool // whether it has produced a record in a way that Once does not allow
+	session atomic.Pointer[kgo.Client] // the client of a kgo.GroupTransactSession with which it has produced, or nil
 
 	mu   sync.Mutex // guards the fields below
 	open int        // how many produced records are not delivered yet, plus 1 while the handler runs
@@ -137,8 +114,8 @@ func (d *openWorkflow) finishOne(err error) {
 // they refuse, it sends nothing and returns their error. Records that are still unsent when the permission
 // expires are aborted; see the package comment for exceptions.
 func Produce(ctx context.Context, step *profiler.Step, cl *kgo.Client, records ...*kgo.Record) error {
-	if inSession(cl) && refuseOnce(ctx) {
-		return errOnceInSession
+	if inSession(cl) {
+		noteSession(ctx, cl)
 	}
 	ran := false
 	err := step.Do(ctx, "", func(in context.Context) error {
@@ -227,14 +204,14 @@ func NewHook(step *profiler.Step) (kgo.Hook, error) {
 }
 
 type hook struct {
-	step      *profiler.Step
-	inSession atomic.Bool // whether the hook belongs to the client of a kgo.GroupTransactSession
+	step    *profiler.Step
+	session atomic.Pointer[kgo.Client] // the client of a kgo.GroupTransactSession that has this hook, or nil
 }
 
 // OnNewClient records what kind of client the hook belongs to, because the other methods do not get the client.
 func (h *hook) OnNewClient(cl *kgo.Client) {
 	if inSession(cl) {
-		h.inSession.Store(true)
+		h.session.Store(cl)
 	}
 }
 
@@ -253,8 +230,8 @@ func (h *hook) OnProduceRecordBuffered(r *kgo.Record) {
 	if h.step == nil {
 		return
 	}
-	if h.inSession.Load() {
-		refuseOnce(r.Context)
+	if session := h.session.Load(); session != nil {
+		noteSession(r.Context, session)
 	}
 	o := &pendingRecord{record: r, own: r.Context}
 	if d, _ := o.own.Value(openWorkflowKey{}).(*openWorkflow); d != nil && d.addRecord() {

@@ -72,20 +72,47 @@ func TestOnceRefusesAGroupTransactSession(t *testing.T) {
 
 // A transaction that the handler itself commits is over when the workflow ends.
 func TestOnceAcceptsATransactionWithinTheHandler(t *testing.T) {
-	p := profilertest.Listen(t, &profilertest.Ear{})
-	c := cluster(t)
-	hook, _ := NewHook(p.Producer("publish"))
-	cl := client(t, c, kgo.TransactionalID("tx"), kgo.WithHooks(hook))
-	handle := Workflow(p.Workflow("orders", profiler.Once()), nil, func(ctx context.Context, _ *kgo.Record) error {
-		if err := cl.BeginTransaction(); err != nil {
-			return err
-		}
-		if err := Produce(ctx, p.Producer("publish"), cl, &kgo.Record{Topic: "out"}); err != nil {
-			return err
-		}
-		return cl.EndTransaction(ctx, kgo.TryCommit)
-	})
-	if err := handle(t.Context(), &kgo.Record{Topic: "in"}); err != nil {
-		t.Error(err)
+	for _, name := range []string{"a producer", "a member of a group", "a session"} {
+		t.Run(name, func(t *testing.T) {
+			p := profilertest.Listen(t, &profilertest.Ear{})
+			c := cluster(t)
+			seed(t, c, 1)
+			hook, _ := NewHook(p.Producer("publish"))
+			opts := []kgo.Opt{
+				kgo.SeedBrokers(c.ListenAddrs()...), kgo.TransactionalID("tx"),
+				kgo.WithHooks(hook), kgo.ConsumeTopics("in"),
+			}
+			if name != "a producer" {
+				opts = append(opts, kgo.ConsumerGroup("shop"))
+			}
+			var cl *kgo.Client
+			commit := func() error { return cl.EndTransaction(t.Context(), kgo.TryCommit) }
+			if name == "a session" {
+				s, err := kgo.NewGroupTransactSession(opts...)
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer s.Close()
+				cl, commit = s.Client(), func() error {
+					_, err := s.End(t.Context(), kgo.TryCommit)
+					return err
+				}
+			} else {
+				cl = client(t, c, opts...)
+			}
+			orders := p.Workflow("orders", profiler.Once())
+			handle := Workflow(orders, nil, func(ctx context.Context, _ *kgo.Record) error {
+				if err := cl.BeginTransaction(); err != nil {
+					return err
+				}
+				if err := Produce(ctx, p.Producer("publish"), cl, &kgo.Record{Topic: "out"}); err != nil {
+					return err
+				}
+				return commit()
+			})
+			if err := handle(t.Context(), cl.PollRecords(t.Context(), 1).Records()[0]); err != nil {
+				t.Error(err)
+			}
+		})
 	}
 }
