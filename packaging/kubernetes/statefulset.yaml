@@ -53,7 +53,8 @@ spec:
             # The name of the headless Service resolves to all pods.
             - {name: INTERLOK_HA_FAILOVER_PEERS, value: $(APP)-peers}
             - {name: INTERLOK_HA_FAILOVER_KEY_FILE, value: /etc/interlok-ha/key}
-            - {name: INTERLOK_HA_FAILOVER_STATE_DIR, value: /state}
+            # The instance refuses a folder that all users can write, and the top folder of many volumes is one.
+            - {name: INTERLOK_HA_FAILOVER_STATE_DIR, value: /state/interlok-ha}
             - {name: INTERLOK_HA_FAILOVER_CACHE_BIND, value: ":2711"}
             - {name: INTERLOK_HA_FAILOVER_ADMIN_LISTEN, value: ":8710"}
             - {name: XDG_RUNTIME_DIR, value: /tmp} # the instance's socket goes here

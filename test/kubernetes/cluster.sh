@@ -91,6 +91,7 @@ volumes() {
 		"metadata": {"name": "disk", "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}}}'
 	for n in $(seq 30); do
 		mkdir -p "$CLUSTER/volumes/$n/lost+found"
+		chmod 777 "$CLUSTER/volumes/$n" # as kind does
 		cat <<-END
 			{"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": "disk-$n"}, "spec": {
 				"storageClassName": "disk", "capacity": {"storage": "1Gi"}, "accessModes": ["ReadWriteOnce"],

@@ -15,6 +15,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/failover"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
@@ -140,6 +141,23 @@ func TestBase(t *testing.T) {
 	if got := variables["INTERLOK_HA_FAILOVER_CLUSTER"]; got != "orders.live" {
 		t.Errorf("the cluster is named %q, which does not include its namespace", got)
 	}
+}
+
+// The provisioners of kind, k3s and minikube make volumes that every user can write.
+func TestVolumeThatIsOpenToAll(t *testing.T) {
+	all := render(t, "kubernetes")
+	dir := all.variables(t, all.find(t, "StatefulSet", "orders"))["INTERLOK_HA_FAILOVER_STATE_DIR"]
+	inside, ok := strings.CutPrefix(dir+"/", "/state/")
+	if !ok {
+		t.Fatalf("the state directory %s is not on the volume", dir)
+	}
+	volume := t.TempDir()
+	check(os.Chmod(volume, 0o777))
+	store, _, err := failover.OpenStore(filepath.Join(volume, inside), 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	check(store.Close())
 }
 
 func TestShardsAreSeparateClusters(t *testing.T) {
