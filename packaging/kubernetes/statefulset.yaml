@@ -11,9 +11,6 @@ spec:
   template:
     metadata:
       labels: {app: orders}
-      annotations:
-        prometheus.io/scrape: "true"
-        prometheus.io/port: "8710"
     spec:
       # This covers the pause of preStop, twice failover.workload.stop.timeout, and 8 s to pass a vote on.
       terminationGracePeriodSeconds: 40
