@@ -28,6 +28,12 @@ spec:
           whenUnsatisfiable: DoNotSchedule
           labelSelector:
             matchLabels: {app: orders}
+        # So would a zone. This is only a preference, because not all nodes have a zone.
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app: orders}
       containers:
         - name: orders
           image: shop
