@@ -7,7 +7,7 @@ RUN CGO_ENABLED=0 go -C /src build -trimpath -ldflags='-s -w' -o /interlok-ha ./
 
 FROM python:3.13-slim
 COPY clients/python /tmp/interlok-ha
-COPY examples/fastapi/requirements.txt examples/fastapi/shop.py examples/fastapi/partner.py /app/
+COPY --chown=65532:65532 examples/fastapi/requirements.txt examples/fastapi/shop.py examples/fastapi/partner.py /app/
 RUN pip install --no-cache-dir -r /app/requirements.txt /tmp/interlok-ha && rm -r /tmp/interlok-ha
 COPY --from=program /interlok-ha /usr/local/bin/
 WORKDIR /app
