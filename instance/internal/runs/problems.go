@@ -115,8 +115,8 @@ func (t *term) waits() (problems, advice []admin.Finding) {
 		}
 	}
 	if t.line.waiting {
-		add(time.Since(t.line.moved) <= blockedAfter, finding("memory", "runs of workflows wait for older ones to end, "+
-			"because the cache's memory is nearly full: raise failover.cache.max.bytes on all instances"))
+		add(time.Since(t.line.moved) <= blockedAfter, finding("memory", "runs of workflows wait for older ones to "+
+			"end, because the cache's memory is nearly full: raise failover.cache.max.bytes on all instances"))
 	}
 	waits := func(r *run) bool { return !r.ended }
 	for _, name := range slices.Sorted(maps.Keys(t.queues)) {
