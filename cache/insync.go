@@ -170,15 +170,16 @@ func (c *slave) hasCaughtUp() bool {
 	return c.stream.followsMaster() && c.stream.state == stateCurrent && c.copyState == copyUsable
 }
 
-// isInSync reports whether this instance is a slave whose copy is current. The slave has to have caught up. If a cache
-// is synchronous, the master also has to confirm that its puts wait for this slave. Without such a cache the
-// confirmation would take up to a second, because an idle master rarely pings. A slave that never becomes master needs
-// none either, because it may be too far away to answer within Config.SocketTimeout.
+// isInSync reports whether this instance is a slave whose copy is current. The slave has to have caught up, and its
+// master has to confirm that it counts the slave as in sync. Two kinds of slave need no confirmation:
+//   - One that has the whole log, if no cache is synchronous. An idle master would take up to a second to confirm it.
+//   - One that never becomes master. It may be too far away to answer within Config.SocketTimeout.
 func (c *slave) isInSync() bool {
 	if !c.hasCaughtUp() || c.stream.sender != c.masterTerm.Instance {
 		return false
 	}
-	return c.stream.confirmed || !c.synchronous || c.cfg.Follower
+	hasWholeLog := c.local.log.last >= c.stream.masterLast
+	return c.stream.confirmed || !c.synchronous && hasWholeLog || c.cfg.Follower
 }
 
 // surelyInSyncUntil returns the time, on the clock Config.Now, before which the master cannot have dropped this slave

@@ -248,3 +248,23 @@ func TestWhenASlaveCountsItselfInSync(t *testing.T) {
 		}
 	}
 }
+
+// Without a synchronous cache, a slave needs the master's confirmation only while it lacks records.
+func TestAsynchronousSlaveThatLagsAgreesWithItsMaster(t *testing.T) {
+	for name, c := range map[string]struct {
+		behind          uint64
+		confirmed, want bool
+	}{
+		"idle, and not yet confirmed": {0, false, true},
+		"busy, and confirmed":         {25, true, true},
+		"dropped, and behind":         {25, false, false},
+	} {
+		b := opened(t, func(*Config) {})
+		b.masterTerm = Reign{1, InstanceID{1}}
+		b.stream = stream{state: stateCurrent, mode: modeFollow, sender: InstanceID{1}}
+		b.stream.masterLast, b.stream.confirmed = b.local.log.last+c.behind, c.confirmed
+		if status, backup := b.Status().Following.InStep, b.hasCurrentCopy(); status != c.want || backup != c.want {
+			t.Errorf("%s: in sync is %v for the status, and %v for a backup", name, status, backup)
+		}
+	}
+}
