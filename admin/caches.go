@@ -201,7 +201,7 @@ type CacheCopy struct {
 	Behind uint64 `json:"behind"`
 	// LastContactMs is the time since the last contact with the master, or 0 if the stream is not connected.
 	LastContactMs int64 `json:"lastContactMs"`
-	// InStep reports whether this slave is in sync, so that synchronous writes wait for its acknowledgement.
+	// InStep reports whether this slave is in sync, so that it can take a backup.
 	InStep bool `json:"inStep"`
 	// Snapshot is true while the whole cache is being transferred.
 	Snapshot bool `json:"snapshot"`

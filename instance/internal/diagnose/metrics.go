@@ -189,7 +189,7 @@ func writeStreams(m *admin.Metrics, st cache.Status, s admin.Status) {
 		"Time since a slave's last acknowledgement, or since the master's last frame.",
 		func(f cache.Follower) float64 { return f.Silent.Seconds() })
 	ofEach("replication_in_step",
-		"1 if synchronous writes wait for the slave: on the master for each slave, on a slave for itself.",
+		"1 if the slave is in sync: on the master for each slave, on a slave for itself.",
 		func(f cache.Follower) float64 {
 			if f.InStep {
 				return 1
