@@ -35,8 +35,8 @@ type compaction struct {
 // errLogFull means that a frame did not fit on the volume, and that cache.copy can be continued once there is room.
 var errLogFull = errors.New("the volume is full")
 
-// wantedRoom returns the free room below which the status warns.
-func (p *compaction) wantedRoom() int64 {
+// warnBelowBytes returns the free room below which the status warns.
+func (p *compaction) warnBelowBytes() int64 {
 	return p.snapshotSize + p.snapshotSize/4 + 2*compactionMargin
 }
 
@@ -56,9 +56,9 @@ func (d *disk) measureRoom() {
 	defer c.mu.Unlock()
 	const remedy = "the file grows until the volume is full: make room there, or remove entries"
 	switch p.snapshotSize = c.local.snapshotSize(); {
-	case p.freeKnown && p.freeBytes < p.wantedRoom():
+	case p.freeKnown && p.freeBytes < p.warnBelowBytes():
 		d.warning = fmt.Sprintf("%s has %d MiB free, and needs %d MiB to compact the cache's file; %s",
-			d.dir, p.freeBytes>>20, p.wantedRoom()>>20+1, remedy)
+			d.dir, p.freeBytes>>20, p.warnBelowBytes()>>20+1, remedy)
 	case p.failure != nil:
 		d.warning = fmt.Sprintf("the cache's file cannot be compacted (%v); %s", p.failure, remedy)
 	default:
@@ -73,7 +73,7 @@ func (d *disk) compactionDue() bool {
 	switch {
 	case p.failure != nil:
 		return d.c.uptime() >= p.retryAt && p.snapshotFits()
-	case p.freeKnown && p.freeBytes < p.wantedRoom()+compactionMargin:
+	case p.freeKnown && p.freeBytes < p.warnBelowBytes()+compactionMargin:
 		return p.snapshotFits() && p.measuredSize-p.snapshotSize > p.snapshotSize/4 && log > maxReserve
 	}
 	return log > max(d.snapshotBytes, compactAfterBytes)

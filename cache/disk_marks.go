@@ -37,7 +37,7 @@ func (c *Cache) Integrity() Integrity {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	is := Integrity{Intact: c.intact, None: c.cfg.NoCopy || c.copyState == copyTooLarge}
-	is.Relied = c.reliedFile.isSet.Load() && !c.synchronous
+	is.Relied = c.relianceMark.isSet.Load() && !c.synchronous
 	is.Concluded = c.local.isConcluded()
 	if c.cfg.Durable {
 		is.Durable = c.disk.markedDurable || !c.cfg.Downgraded
@@ -66,8 +66,9 @@ const (
 // positionFile is the content of the file "intact", which a CRC-32 follows.
 type positionFile struct {
 	Magic [8]byte
-	// Durable is true if the instance acknowledged only what was on its disk. Then cache.copy is intact if it reaches
-	// Pos. Otherwise the instance has stopped gracefully, and cache.copy ends at Pos.
+	// Durable says who wrote the file, and so what Pos means:
+	//   - true: an instance that acknowledges only what is on its disk. cache.copy is intact if it reaches Pos.
+	//   - false: another instance, when it stopped gracefully. cache.copy is intact if it ends at Pos.
 	Durable bool
 	Pos     Pos
 }
@@ -202,36 +203,36 @@ func (d *disk) storeCommitPoint(last bool) {
 // that, because a crash may have lost all their records. So each copy creates the empty file "relied" before the first
 // such commit counts on that copy. See PROTOCOL.md §6.9.
 
-const reliedFileName = "relied"
+const relianceMarkName = "relied"
 
-// reliedFile records that callers may rely on the commits of an asynchronous cache.
-type reliedFile struct {
-	isSet       atomic.Bool // callers may have relied on commits, now or before a restart
-	once        sync.Once   // creates the file
-	storeFailed atomic.Bool // the file could not be created, so the disk's writer tries again
+// relianceMark records that callers may rely on the commits of an asynchronous cache.
+type relianceMark struct {
+	isSet        atomic.Bool // callers may have relied on commits, now or before a restart
+	once         sync.Once   // creates the file
+	createFailed atomic.Bool // the file could not be created, so the disk's writer tries again
 }
 
-// loadReliedFile notes whether an earlier start has left the file "relied".
-func (c *storage) loadReliedFile() {
-	_, err := os.Lstat(filepath.Join(c.cfg.Dir, reliedFileName))
-	c.reliedFile.isSet.Store(err == nil)
+// loadRelianceMark notes whether an earlier start has left the file "relied".
+func (c *storage) loadRelianceMark() {
+	_, err := os.Lstat(filepath.Join(c.cfg.Dir, relianceMarkName))
+	c.relianceMark.isSet.Store(err == nil)
 }
 
-// ensureReliedFile creates the file "relied", once. It is called before a master waits for a commit in memory, and
+// ensureRelianceMark creates the file "relied", once. It is called before a master waits for a commit in memory, and
 // before a slave acknowledges an entry in flight. It waits for the disk so briefly that a slave stays in sync. The
 // caller does not hold the mutex.
-func (c *storage) ensureReliedFile() {
+func (c *storage) ensureRelianceMark() {
 	if c.synchronous {
 		return
 	}
-	c.reliedFile.once.Do(func() {
-		if c.reliedFile.isSet.Swap(true) || c.disk == nil {
+	c.relianceMark.once.Do(func() {
+		if c.relianceMark.isSet.Swap(true) || c.disk == nil {
 			return
 		}
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
-			if err := c.createReliedFile(); err != nil {
+			if err := c.createRelianceMark(); err != nil {
 				c.cfg.Log.Warn().Err(err).
 					Msg("Until the state directory can be written, a crash of most machines may lose entries unnoticed")
 			}
@@ -243,17 +244,16 @@ func (c *storage) ensureReliedFile() {
 	})
 }
 
-// createReliedFile creates the file "relied".
-func (c *storage) createReliedFile() error {
-	err := cmp.Or(os.WriteFile(filepath.Join(c.cfg.Dir, reliedFileName), nil, 0o600), syncDir(c.cfg.Dir))
-	c.reliedFile.storeFailed.Store(err != nil)
+func (c *storage) createRelianceMark() error {
+	err := cmp.Or(os.WriteFile(filepath.Join(c.cfg.Dir, relianceMarkName), nil, 0o600), syncDir(c.cfg.Dir))
+	c.relianceMark.createFailed.Store(err != nil)
 	return err
 }
 
-// retryReliedFile creates the file "relied" if that has failed so far, for example because the disk was full.
-func (c *storage) retryReliedFile() {
-	if c.reliedFile.storeFailed.Load() {
-		_ = c.createReliedFile() // the first failure was logged
+// retryRelianceMark creates the file "relied" if that has failed so far, for example because the disk was full.
+func (c *storage) retryRelianceMark() {
+	if c.relianceMark.createFailed.Load() {
+		_ = c.createRelianceMark() // the first failure was logged
 	}
 }
 
@@ -264,14 +264,14 @@ func (c *master) isAloneWithDisk() bool {
 	return len(c.followers) == 0 && c.keepsOnDisk()
 }
 
-// removeReliedFile removes the file "relied" at a graceful stop, if the disk has all that this instance has
+// removeRelianceMark removes the file "relied" at a graceful stop, if the disk has all that this instance has
 // acknowledged. With a quorum the file stays, because the file "intact" already shows that nothing was lost.
-func (d *disk) removeReliedFile() {
+func (d *disk) removeRelianceMark() {
 	c := d.c
 	c.mu.Lock()
 	kept := c.intact && c.lastSynced() == c.local.log.last
 	c.mu.Unlock()
 	if kept && !c.cfg.Quorum {
-		_ = os.Remove(filepath.Join(d.dir, reliedFileName)) // a file that stays costs only a needless warning
+		_ = os.Remove(filepath.Join(d.dir, relianceMarkName)) // a file that stays costs only a needless warning
 	}
 }

@@ -21,7 +21,7 @@ func crashed(t *testing.T, dir string) string {
 	t.Helper()
 	to := t.TempDir()
 	// The order matters, as the files may be growing.
-	for _, name := range []string{reliedFileName, committedFileName, intactFileName, copyFileName} {
+	for _, name := range []string{relianceMarkName, committedFileName, intactFileName, copyFileName} {
 		if b, err := os.ReadFile(filepath.Join(dir, name)); err == nil {
 			write(t, filepath.Join(to, name), b)
 		}

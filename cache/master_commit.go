@@ -48,8 +48,8 @@ type quorum struct {
 	needsLentVotes bool // see Commits.Needed
 	manyWaiters    bool // several callers were waiting at the last commit
 
-	lagProbe uint64        // the slaves lag if they take too long to reach this record
-	probedAt time.Duration // when lagProbe was the last record
+	lagProbeRecord uint64        // the slaves lag if they take too long to reach this record
+	probedAt       time.Duration // when lagProbeRecord was the last record
 
 	stalledAt     uint64        // the last record that has a quorum, while the master's own copy is ahead of it
 	stalledSince  time.Duration // since when the quorum has stayed at stalledAt; 0: the master's copy is not ahead
@@ -85,8 +85,8 @@ func (c *Cache) SetVoters(v Voters) {
 func (c *master) beginCommits() {
 	c.commitPoint = c.local.log.last
 	c.termStart = c.local.log.last + 1
-	c.quorum = quorum{voters: c.quorum.voters, completeFrom: c.termStart, lagProbe: c.termStart, probedAt: c.uptime()}
-	c.quorum.beganAt = c.uptime()
+	c.quorum = quorum{voters: c.quorum.voters, completeFrom: c.termStart, lagProbeRecord: c.termStart}
+	c.quorum.beganAt, c.quorum.probedAt = c.uptime(), c.uptime()
 }
 
 // Commits returns the state of this master's commits.
@@ -278,9 +278,9 @@ func (c *master) hasWaiters() bool {
 func (c *master) slavesLag(now time.Duration) bool {
 	q := &c.quorum
 	kept := c.quorumPosition(0)
-	if kept >= q.lagProbe {
+	if kept >= q.lagProbeRecord {
 		quick := kept == c.local.log.last || now-q.probedAt <= c.cfg.SocketTimeout
-		q.lagProbe = c.local.log.last
+		q.lagProbeRecord = c.local.log.last
 		q.probedAt = now
 		return q.lagging && !quick
 	}

@@ -166,8 +166,9 @@ func (h *hiddenWrites) appendHiddenEntries(found []bucket, t *table, wanted func
 	return found
 }
 
-// extraEntries returns how many more entries the table t has than readers see.
-func (h *hiddenWrites) extraEntries(t *table) (n int) {
+// lenCorrection returns what to subtract from t.len() to get the number of entries that readers see. Each uncommitted
+// new entry adds one, and each uncommitted removal takes one away.
+func (h *hiddenWrites) lenCorrection(t *table) (n int) {
 	for _, v := range h.index() {
 		if v.t != t {
 			continue

@@ -37,7 +37,7 @@ func (f *follower) send(ctx context.Context) error {
 			c.fillBatch()
 		}
 		if !f.closed {
-			out = f.nextFrame(due || f.commitPointDue(), late)
+			out = f.nextFrame(due || f.needsCommitPing(), late)
 		}
 		if f.closed {
 			c.mu.Unlock()
@@ -254,7 +254,7 @@ func (f *follower) handleAck(n, clock, counted uint64) {
 const (
 	throttleCheckRecords = 256                   // the lag is checked after this many records, or a large value
 	maxThrottle          = 2 * time.Millisecond  // the longest pause after a small put
-	throttleBytes        = 64 << 10              // each time this many bytes of a value add maxThrottle to the pause
+	bytesPerThrottle     = 64 << 10              // each time this many bytes of a value add maxThrottle to the pause
 	throttleSilence      = 50 * time.Millisecond // a slave that has been silent for longer causes no throttling
 )
 
@@ -284,9 +284,9 @@ func (c *master) throttle(size int) (slowed bool, acked <-chan struct{}) {
 	return slowed, acked
 }
 
-// commitPointDue reports whether a busy stream needs a ping, so that the slave learns the commit point. A ping has the
+// needsCommitPing reports whether a busy stream needs a ping, so that the slave learns the commit point. A ping has the
 // digest of the whole log, so it can be sent only when all records have been.
-func (f *follower) commitPointDue() bool {
+func (f *follower) needsCommitPing() bool {
 	caughtUp := f.inSync && f.cursor.n == f.source.log.last
 	return f.c.cfg.Quorum && caughtUp && f.c.uptime()-f.pingedAt >= commitPointInterval
 }

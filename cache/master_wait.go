@@ -113,7 +113,7 @@ func (c *Cache) HeldOrAlone(ctx context.Context, at Pos) error { return c.awaitH
 
 func (c *master) awaitHold(ctx context.Context, at Pos, alone bool) error {
 	if !c.synchronous && !c.isAloneWithDisk() {
-		c.ensureReliedFile()
+		c.ensureRelianceMark()
 	}
 	c.mu.Lock()
 	if c.isMaster && (at.N < c.termStart || c.local.termAt(at.N).Epoch != at.Epoch) {

@@ -76,7 +76,7 @@ func (n *Named) write(ctx context.Context, p *put) (at Pos, g *commitGroup, err 
 	}
 	c.mu.Unlock()
 	if g == nil && slowed {
-		timing.Sleep(ctx, acked, maxThrottle*time.Duration(1+len(p.value)/throttleBytes))
+		timing.Sleep(ctx, acked, maxThrottle*time.Duration(1+len(p.value)/bytesPerThrottle))
 	}
 	return at, g, nil
 }

@@ -35,7 +35,7 @@ type Salvaged struct {
 	Removed bool // whether the change is a removal
 	Existed bool // whether it existed at the last record that the file and the cluster share
 
-	identity   identity
+	identity   valueIdentity
 	maps       *Maps
 	lastShared uint64 // number of the last record that both the file and the cluster have
 	sharedHash uint64 // hash of a message's value at the record lastShared
@@ -71,7 +71,7 @@ func Salvage(file io.Reader, terms []Term, last uint64) (lost []Salvaged, shared
 // not have, the removals first. shared is the last record that both have, or 0 if they have none in common. Of m it
 // needs only MessageID.
 func (m *Maps) Salvage(file io.Reader, terms []Term, last uint64) (lost []Salvaged, shared uint64, err error) {
-	keys := &keyHistories{maps: m, byIdentity: map[identity]*keyHistory{}, byKey: map[cacheKey]*keyHistory{}}
+	keys := &keyHistories{maps: m, byIdentity: map[valueIdentity]*keyHistory{}, byKey: map[cacheKey]*keyHistory{}}
 	f, err := salvageFile(file, keys)
 	if err != nil {
 		return nil, 0, err
@@ -88,7 +88,7 @@ func (m *Maps) Salvage(file io.Reader, terms []Term, last uint64) (lost []Salvag
 		end = max(end, entries[len(entries)-1].n)
 	}
 	shared = lastCommonRecord(history, last, f.terms, end)
-	add := func(is identity, e Entry, removed bool) {
+	add := func(is valueIdentity, e Entry, removed bool) {
 		s := Salvaged{Cache: is.cache, Entry: e, Removed: removed, identity: is, maps: m, lastShared: shared}
 		if l := keys.byIdentity[is]; l != nil {
 			s.Existed, s.sharedHash = l.existsAt(shared), l.hashAt(shared)
@@ -129,7 +129,7 @@ type cacheKey struct{ cache, key string }
 // keyHistories tracks how the records of a file change each entry and message.
 type keyHistories struct {
 	maps       *Maps
-	byIdentity map[identity]*keyHistory
+	byIdentity map[valueIdentity]*keyHistory
 	byKey      map[cacheKey]*keyHistory // what was last written under each key that has a record; nil: it was ended
 }
 

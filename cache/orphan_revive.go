@@ -165,7 +165,7 @@ func (c *Cache) reportLostEntries(snapshot *replica, missing []*orphan) {
 	}
 	lost := onlyListed
 	if fork := c.stream.fork; fork > 0 {
-		if !c.synchronous && !c.reliedFile.isSet.Load() {
+		if !c.synchronous && !c.relianceMark.isSet.Load() {
 			return // an asynchronous put promises nothing
 		}
 		terms := c.committedTermsAfter(fork)

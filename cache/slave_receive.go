@@ -73,7 +73,7 @@ func (c *Cache) receive(conn *secure.Conn, r *frame.Reader, m mode) error {
 			continue // more frames have arrived, and a single ack will do for all of them
 		}
 		if relied {
-			c.ensureReliedFile()
+			c.ensureRelianceMark()
 		}
 		if err := acks.send(n, stored); err != nil {
 			return err

@@ -53,18 +53,18 @@ func (m *Maps) isMessage(key string, value []byte) bool {
 	return id != nil && (key == string(id) || key == sideKey(string(id)))
 }
 
-// identity is what makes two values versions of the same thing, under whichever keys they are stored.
-type identity struct {
+// valueIdentity names the entry or the message that a value is a version of. A message keeps it when its key changes.
+type valueIdentity struct {
 	cache, id string // id is the key of an entry, or the id of a message
 	message   bool
 }
 
 // identify returns the identity of a stored value. m may be nil.
-func (m *Maps) identify(cache, key string, value []byte) identity {
+func (m *Maps) identify(cache, key string, value []byte) valueIdentity {
 	if m != nil && cache == DefaultName && m.isMessage(key, value) {
-		return identity{cache, string(m.MessageID(value)), true}
+		return valueIdentity{cache, string(m.MessageID(value)), true}
 	}
-	return identity{cache, key, false}
+	return valueIdentity{cache, key, false}
 }
 
 // messageKey returns the key under which the message with this id is stored, or is to be stored. If both the id and the

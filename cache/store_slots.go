@@ -8,8 +8,8 @@ type slots struct {
 	free          uint32 // number of the first free slot; each free slot has the next one in its field older
 	highWaterMark uint32 // the first slot that was never in use
 	len           int
-	recentlyUsed  []uint32 // slots that flushUses has yet to move to the newest end of the LRU list
-	prefetchSink  uint32   // never read; it keeps the compiler from removing the first loop of flushUses
+	recentlyUsed  []uint32 // slots that applyRecentUses has yet to move to the newest end of the LRU list
+	prefetchSink  uint32   // never read; it keeps the compiler from removing the first loop of applyRecentUses
 }
 
 // slot is a node of a circular list, and stores one entry. The sentinel of a list is between its newest and its
@@ -59,10 +59,10 @@ func (s *slots) remove(e *entry) {
 	s.len--
 }
 
-// markUsed marks slot i as recently used. The LRU list is updated later, in a batch, by flushUses.
+// markUsed marks slot i as recently used. The LRU list is updated later, in a batch, by applyRecentUses.
 func (s *slots) markUsed(i uint32) {
 	if s.recentlyUsed = append(s.recentlyUsed, i); len(s.recentlyUsed) == maxDeferredUses {
-		s.flushUses()
+		s.applyRecentUses()
 	}
 }
 
@@ -74,7 +74,7 @@ func (s *slots) markMessageUsed(i uint32) {
 
 // oldest returns the least recently used entry that is not in flight, or nil.
 func (s *slots) oldest() *entry {
-	s.flushUses()
+	s.applyRecentUses()
 	return s.at(s.at(0).newer).e
 }
 
@@ -83,13 +83,13 @@ func (s *slots) oldestMessage() *entry { return s.at(s.at(messageList).newer).e 
 
 // newest returns the most recently used entry that is not in flight, or nil.
 func (s *slots) newest() *entry {
-	s.flushUses()
+	s.applyRecentUses()
 	return s.at(s.at(0).older).e
 }
 
-// flushUses moves the slots in s.recentlyUsed to the newest end of the LRU list. The first loop only prefetches the
-// memory that the second loop needs, so that the CPU can load it in parallel.
-func (s *slots) flushUses() {
+// applyRecentUses moves the slots in s.recentlyUsed to the newest end of the LRU list. The first loop only prefetches
+// the memory that the second loop needs, so that the CPU can load it in parallel.
+func (s *slots) applyRecentUses() {
 	for _, i := range s.recentlyUsed {
 		at := s.at(i)
 		s.prefetchSink ^= s.at(at.newer).older ^ s.at(at.older).newer
@@ -102,7 +102,7 @@ func (s *slots) flushUses() {
 }
 
 // linkNewest adds slot i to a list as its newest element. The caller must first apply the batched LRU updates
-// with flushUses, or the order will be wrong.
+// with applyRecentUses, or the order will be wrong.
 func (s *slots) linkNewest(list, i uint32) {
 	ends, at := s.at(list), s.at(i)
 	at.newer, at.older = list, ends.older

@@ -183,7 +183,7 @@ func (t *table) link(e *entry) {
 	case e.isMessage:
 		t.slots.linkNewest(messageList, e.slot)
 	default:
-		t.slots.flushUses()
+		t.slots.applyRecentUses()
 		t.slots.linkNewest(entryList, e.slot)
 	}
 }
@@ -196,7 +196,7 @@ func (t *table) unlink(e *entry) {
 		t.inFlight[at], t.slots.at(last).newer = last, at
 		t.inFlight = t.inFlight[:len(t.inFlight)-1]
 	} else {
-		t.slots.flushUses()
+		t.slots.applyRecentUses()
 		t.slots.unlink(e.slot)
 	}
 }
