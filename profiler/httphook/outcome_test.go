@@ -149,3 +149,32 @@ func TestErrorAfterAnUnsupportedFlushHasFailed(t *testing.T) {
 	get(t, serve(t, http.TimeoutHandler(h, time.Hour, "")), "m1")
 	equal(t, heard(t, p, &e), "m1 orders failed: status 500 Internal Server Error")
 }
+
+// logged is the writer of a middleware that leaves all optional methods to http.ResponseController.
+type logged struct{ http.ResponseWriter }
+
+func (w logged) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+func TestHijackBehindMiddlewareIsAnAnswer(t *testing.T) {
+	var e ear
+	p := listen(t, &e)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	h := Handler(p.Workflow("socket"), nil, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		conn, _, err := http.NewResponseController(w).Hijack()
+		if err != nil {
+			t.Error(err)
+			return
+		}
+		conn.Close()
+		cancel()
+		<-r.Context().Done()
+	}))
+	returned := make(chan struct{})
+	get(t, serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		defer close(returned)
+		h.ServeHTTP(logged{w}, r.WithContext(ctx))
+	})), "m1")
+	<-returned
+	equal(t, heard(t, p, &e), "m1 socket completed")
+}

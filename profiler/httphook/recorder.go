@@ -145,12 +145,13 @@ func (rec *recorder) failure() error {
 
 // These wrappers keep the optional interfaces of the server's ResponseWriter, such as http.Flusher, because
 // handlers check for them. writer1 is for HTTP/1, writer2 for HTTP/2, and flusher for a writer that can only
-// flush. A writer that cannot flush is wrapped in a plain recorder. http.ResponseController finds all other
-// methods through Unwrap.
+// flush, and hijacker for one that can only be hijacked. Any other writer is wrapped in a plain recorder.
+// http.ResponseController finds all other methods through Unwrap.
 type (
-	flusher struct{ *recorder }
-	writer1 struct{ flusher }
-	writer2 struct {
+	flusher  struct{ *recorder }
+	hijacker struct{ *recorder }
+	writer1  struct{ flusher }
+	writer2  struct {
 		flusher
 		http.Pusher
 	}
@@ -167,8 +168,10 @@ func (w flusher) CloseNotify() <-chan bool {
 	return nil
 }
 
+func (w writer1) Hijack() (net.Conn, *bufio.ReadWriter, error) { return hijacker{w.recorder}.Hijack() }
+
 // Hijack first releases a status that the handler has written, as a proxy does for CONNECT.
-func (w writer1) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+func (w hijacker) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	_ = w.release() // a broken connection reports its error to its new owner too
 	conn, rw, err := http.NewResponseController(w.ResponseWriter).Hijack()
 	if err == nil {
@@ -192,15 +195,29 @@ func (w writer1) ReadFrom(src io.Reader) (n int64, err error) {
 var _ io.ReaderFrom = writer1{}
 
 func (rec *recorder) dressed() http.ResponseWriter {
-	if _, ok := rec.ResponseWriter.(http.Flusher); !ok {
-		return rec
+	_, flushes := rec.ResponseWriter.(http.Flusher)
+	pusher, pushes := rec.ResponseWriter.(http.Pusher)
+	switch hijacks := canHijack(rec.ResponseWriter); {
+	case flushes && hijacks:
+		return writer1{flusher{rec}}
+	case flushes && pushes:
+		return writer2{flusher{rec}, pusher}
+	case flushes:
+		return flusher{rec}
+	case hijacks:
+		return hijacker{rec}
 	}
-	f := flusher{rec}
-	switch w := rec.ResponseWriter.(type) {
+	return rec
+}
+
+// canHijack also looks behind the writers of middleware, as http.ResponseController does. Otherwise a handler could
+// hijack the connection without the recorder's knowledge.
+func canHijack(w http.ResponseWriter) bool {
+	switch w := w.(type) {
 	case http.Hijacker:
-		return writer1{f}
-	case http.Pusher:
-		return writer2{f, w}
+		return true
+	case interface{ Unwrap() http.ResponseWriter }:
+		return canHijack(w.Unwrap())
 	}
-	return f
+	return false
 }
