@@ -86,3 +86,23 @@ func TestFencedStepIsAMessageIfItsCallerCannotHaveIt(t *testing.T) {
 		t.Errorf("after the order's end: seen late %v, failed %v", a.Seen("late"), a.Seen("failed"))
 	}
 }
+
+func TestFencedStepThatOutlivesItsCallerStaysInFlight(t *testing.T) {
+	a, b := pair(t)
+	ship := a.profiler.Producer("ship", profiler.Fence())
+	ctx, order := a.profiler.Workflow("orders").Begin(t.Context(), "o-1")
+	must(t, ship.Do(ctx, "early", succeed))
+	_, good := ship.Begin(ctx, "good")
+	_, bad := ship.Begin(ctx, "bad")
+	order.End(nil)
+	a.settled(t)
+	if left := b.InFlight(); len(left) != 2 || !b.Left("good") || !left[0].Doubt("ship") || !b.Seen("o-1") {
+		t.Fatalf("the slave has %+v in flight", left)
+	}
+	failure := errors.New("no carrier")
+	good.End(nil)
+	bad.End(&failure)
+	if a.settled(t); len(b.InFlight()) != 0 || !b.Seen("good") || b.Seen("bad") {
+		t.Errorf("in flight %+v; seen good %v, bad %v", b.InFlight(), b.Seen("good"), b.Seen("bad"))
+	}
+}

@@ -49,7 +49,7 @@ func (s *Step) enterFor(ctx context.Context, caller, id string) (context.Context
 	switch {
 	case !s.fenced:
 	case err == nil:
-		sp.r.ownID = id
+		sp.r.host(id)
 	case errors.Is(err, delivery.ErrSteps) || s.callerOf(ctx, id) != caller:
 		return s.enterAs(ctx, id, nil)
 	}

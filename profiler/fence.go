@@ -51,6 +51,9 @@ func (sp Span) Fence(ctx context.Context) (context.Context, error) {
 	if r == nil {
 		return ctx, nil
 	}
+	if own := sp.guest().ownSpan(); own.r != nil {
+		return own.Fence(ctx)
+	}
 	sh := r.sh
 	sh.mu.Lock()
 	m := r.m

@@ -124,6 +124,8 @@ type message struct {
 	delivery *delivery.Delivery // nil unless an adapter has begun the message
 
 	// The mutex of the message's shard guards the fields below.
+	guests map[*guest]struct{} // the running steps that have an id of their own
+
 	order uint32 // value of Event.Order for the step that began last
 	runs  int    // how many workflows are processing the message
 	waits int    // how many steps wait for a Fencer; the message stays open until all have an answer

@@ -36,7 +36,7 @@ type run struct {
 	from   *delivery.Delivery // nil unless an adapter has begun this run
 	index  int32              // index of the start event in the shard's buffer; -1: the start is not reported
 	gen    uint32             // value of shard.gen when the start event was added; if it differs now, the event is no longer in the buffer
-	ownID  string             // id of a fenced step's argument, if the step counts for another message
+	guest  *guest             // nil unless this is a fenced step with an id of its own, which counts for m
 	waits  bool               // whether a Fencer has not answered yet
 
 	seq  uint32 // counts the Spans that have used this run; guarded by sh.mu
@@ -75,7 +75,7 @@ func (sh *shard) acquire(s *Step, m *message, id string, at time.Duration, await
 func (sh *shard) release(r *run) {
 	r.seq++
 	r.ev.ID, r.ev.Step, r.m, r.cancel, r.waits = "", nil, nil, nil, false
-	r.remote, r.from, r.ownID = nil, nil, ""
+	r.remote, r.from, r.guest = nil, nil, nil
 	r.next, sh.free = sh.free, r
 }
 
@@ -157,6 +157,7 @@ func (sp Span) finish(phase Phase, text string, checkStack bool) {
 	p := sh.p
 	now := time.Since(p.base)
 	sh.mu.Lock()
+	sp.dismissGuests()
 	if r.seq == sp.seq && r.index < 0 && len(sh.buf) >= sh.limit && p.cfg.Overflow == Block {
 		sh.wait() // the start was not added to the buffer, so wait until there is room for the end
 	}
@@ -183,15 +184,18 @@ func (sp Span) finish(phase Phase, text string, checkStack bool) {
 	if r.remote != nil { // under the lock, so that the end is sent before the start of the next delivery
 		reported = r.remote.end(failureOf(phase, d))
 	}
-	cancel, step, ownID, remote := r.cancel, r.ev.Step, r.ownID, r.remote
+	cancel, guest := r.cancel, r.guest
+	if guest != nil {
+		delete(r.m.guests, guest)
+	}
 	sh.release(r)
 	sh.mu.Unlock()
 	p.wakeRun(n, sh.limit)
 	if cancel != nil {
 		cancel()
 	}
-	if ownID != "" && phase == Completed {
-		step.completeOwnID(ownID, remote)
+	if guest != nil {
+		guest.end(phase, failureOf(phase, d))
 	}
 	if reported != nil {
 		reported()

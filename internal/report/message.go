@@ -16,6 +16,37 @@ type Message struct {
 	mu      sync.Mutex // guards the fields below
 	fenced  bool
 	onFence []func()
+	atEnd   map[*func()]struct{}
+}
+
+// BeforeEnd makes [Message.End] call fn, unless forget is called first. It returns false if the message is not open.
+func (m *Message) BeforeEnd(fn func()) (forget func(), ok bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if !m.Open.Load() {
+		return nil, false
+	}
+	if m.atEnd == nil {
+		m.atEnd = map[*func()]struct{}{}
+	}
+	m.atEnd[&fn] = struct{}{}
+	return func() {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		delete(m.atEnd, &fn)
+	}, true
+}
+
+// End records that a woven workflow has ended. The caller reports that afterwards.
+func (m *Message) End() {
+	m.mu.Lock()
+	m.Open.Store(false)
+	atEnd := m.atEnd
+	m.atEnd = nil
+	m.mu.Unlock()
+	for fn := range atEnd {
+		(*fn)()
+	}
 }
 
 // OnFence makes sure that fn is called once a step of the message has requested a fence. fn must not block.

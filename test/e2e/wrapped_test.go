@@ -139,6 +139,30 @@ func testWrapped(t *testing.T) {
 		span.End(nil)
 		wantStored(t, "slow", "done send 1 [] []")
 	})
+	t.Run("a publish with an id of its own outlives its workflow", func(t *testing.T) {
+		wrappedCtx, wrapped := orders.Begin(t.Context(), "wrapped")
+		wovenCtx, woven := hook.New(hook.Workflow, "orders", false).Begin(t.Context(), func() string { return "woven" })
+		ctxs, spans := map[string]context.Context{}, map[string]profiler.Span{}
+		for id, ctx := range map[string]context.Context{"wrapped": wrappedCtx, "woven": wovenCtx} {
+			ctxs[id], spans[id] = send.Begin(ctx, "parcel of "+id)
+		}
+		wrapped.End(nil)
+		woven.End(nil)
+		last, _ := profiler.Lease(ctxs["woven"])
+		select {
+		case <-ctxs["wrapped"].Done():
+		case <-time.After(time.Until(last) + time.Second/2):
+		}
+		for id, span := range spans {
+			if _, err := span.Fence(ctxs[id]); err != nil || ctxs[id].Err() != nil {
+				t.Fatal(id, err, context.Cause(ctxs[id]))
+			}
+			wantStored(t, id, "done orders 1 [] []")
+			wantStored(t, "parcel of "+id, "in-flight send 1 [] [send]")
+			span.End(nil)
+			wantStored(t, "parcel of "+id, "done send 1 [] []")
+		}
+	})
 	t.Run("overlapping publishes", func(t *testing.T) {
 		ctx, _ := orders.Begin(t.Context(), "parts")
 		_, first := send.Begin(ctx, "")

@@ -154,7 +154,7 @@ func (sp *Span) reportEnd(failure string) {
 		sp.endRun(failure, true)
 		return
 	case Workflow:
-		sp.message.Open.Store(false)
+		sp.message.End()
 		report.CountOpen(sp.start.ID, -1)
 	}
 	sp.queueEnd(failure, !sp.dropped)

@@ -1,0 +1,111 @@
+package profiler
+
+import (
+	"context"
+	"sync"
+)
+
+// guest is a running fenced step that counts for its caller's message, although it has an id of its own. If the caller
+// ends first, the step becomes a message with that id, so that it keeps its permission and a successor knows of it.
+type guest struct {
+	step   *Step
+	id     string
+	remote *remoteSpan // the step within its caller's message; nil unless the instance is another process
+	forget func()      // removes the guest from a woven caller; may be nil
+
+	mu    sync.Mutex // guards the fields below, and is held while the own message begins
+	ended bool
+	own   Span // the step as a message of its own; zero while it counts for its caller
+}
+
+// host makes the fenced step r, which has the given id of its own, a guest of its message.
+func (r *run) host(id string) {
+	g := &guest{step: r.ev.Step, id: id, remote: r.remote}
+	r.guest = g
+	var hosted bool
+	if r.ev.Parent == 0 && r.remote != nil { // the caller is woven, so the profiler does not see its end
+		g.forget, hosted = r.remote.flight.BeforeEnd(g.leave)
+	} else {
+		r.sh.mu.Lock()
+		if hosted = r.m.runs > 0; hosted {
+			if r.m.guests == nil {
+				r.m.guests = map[*guest]struct{}{}
+			}
+			r.m.guests[g] = struct{}{}
+		}
+		r.sh.mu.Unlock()
+	}
+	if !hosted {
+		g.leave()
+	}
+}
+
+// dismissGuests makes the guests of the message leave if sp is its last workflow. That precedes the end of the message,
+// so that they are in flight without a gap. The caller holds the lock of the shard, which is released meanwhile.
+func (sp Span) dismissGuests() {
+	r := sp.r
+	for r.seq == sp.seq && r.ev.Parent == 0 && r.m != nil && r.m.runs == 1 && len(r.m.guests) > 0 {
+		guests := r.m.guests
+		r.m.guests = nil
+		r.sh.mu.Unlock()
+		var leaving sync.WaitGroup
+		for g := range guests {
+			leaving.Go(g.leave)
+		}
+		leaving.Wait()
+		r.sh.mu.Lock()
+	}
+}
+
+// leave begins the step as a message of its own. If its fence is refused, the step has only its first permission.
+func (g *guest) leave() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.ended {
+		return
+	}
+	_, own, err := g.step.enterAs(context.Background(), g.id, nil)
+	if err != nil {
+		return
+	}
+	g.own = own
+	if g.remote != nil {
+		g.remote.passPermit(own.r.remote)
+	}
+}
+
+// guest returns the step as a guest, or nil if it is none or has ended.
+func (sp Span) guest() *guest {
+	sp.r.sh.mu.Lock()
+	defer sp.r.sh.mu.Unlock()
+	if sp.r.seq != sp.seq {
+		return nil
+	}
+	return sp.r.guest
+}
+
+// ownSpan returns the step as a message of its own, or the zero Span. g may be nil.
+func (g *guest) ownSpan() Span {
+	if g == nil {
+		return Span{}
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.own
+}
+
+// end records the outcome of the step under its own id. Seen and Dedupe then know a parcel that is out.
+func (g *guest) end(phase Phase, text string) {
+	if g.forget != nil {
+		g.forget()
+	}
+	g.mu.Lock()
+	g.ended = true
+	own := g.own
+	g.mu.Unlock()
+	if own.r != nil {
+		own.finish(phase, text, false)
+	} else if phase == Completed {
+		g.step.completeOwnID(g.id, g.remote)
+	}
+}
