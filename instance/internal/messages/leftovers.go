@@ -57,8 +57,9 @@ func endedElsewhere(m *mirror.Message, diverged []cache.Entry) bool {
 type Sweeper struct {
 	Room int // how many messages may be in flight
 
-	next time.Time // of the next search
-	keys hookKeys
+	maxAge time.Duration // 0: leftoverTime
+	next   time.Time     // of the next search
+	keys   hookKeys
 }
 
 // Sweep ends as failed the leftovers that are older than leftoverTime. It ends younger ones, the oldest first, while
@@ -91,7 +92,7 @@ func (s *Sweeper) Sweep(ctx context.Context, a *API) {
 	slices.SortFunc(all, func(a, b leftover) int { return cmp.Compare(b.age, a.age) })
 	for i, l := range all {
 		crowded := len(all)-i > s.Room/2 || l.hasPayload && !a.named.CanDouble()
-		if (crowded || l.age > leftoverTime) && ctx.Err() == nil {
+		if (crowded || l.age > cmp.Or(s.maxAge, leftoverTime)) && ctx.Err() == nil {
 			a.cfg.Abandon(ctx, l.id, errNotRepeated)
 			_ = (*hidden.Of(a.cfg.Mirror)).Drop(l.id, errNotRepeated) // it has come again, or the term is over
 		}

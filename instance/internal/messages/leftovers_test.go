@@ -1,9 +1,11 @@
 package messages
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
@@ -90,5 +92,45 @@ func TestLeftoversTakeHalfOfTheRoomAtMost(t *testing.T) {
 	}
 	if got := m.listed(admin.MessageInFlight); !slices.Equal(got, []string{"doubt", "running"}) {
 		t.Errorf("in flight are %q", got)
+	}
+}
+
+func TestOldLeftoversFail(t *testing.T) {
+	m := newMaster(t)
+	m.leave("old", true, 0)
+	m.leave("doubt", true, profiler.Started)
+	m.leave("undeclared", false, 0)
+	m.cfg.Mirror.Ended()
+	m.leave("running", true, 0)
+	for f, _ := m.get("running"); f.entry.Age <= time.Millisecond; f, _ = m.get("running") {
+		time.Sleep(time.Millisecond)
+	}
+	(&Sweeper{Room: 100}).Sweep(t.Context(), m.API)
+	if got := m.listed(admin.MessageFailed); len(got) > 0 {
+		t.Errorf("%q have failed before their time", got)
+	}
+	(&Sweeper{Room: 100, maxAge: time.Millisecond}).Sweep(t.Context(), m.API)
+	if got := m.listed(admin.MessageFailed); !slices.Equal(got, []string{"old"}) {
+		t.Errorf("%q have failed", got)
+	}
+}
+
+func TestLeftoversWithPayloadsMakeRoomInMemory(t *testing.T) {
+	const large = 20 // their payloads take most of the memory for entries
+	m := newMaster(t, func(cfg *cache.Config) { cfg.MaxBytes = 16 << 20 })
+	m.leave("without a payload", true, 0)
+	for i := range large {
+		ctx, _ := delivery.New(t.Context(), delivery.Source{Repeats: true})
+		m.profiler.Workflow("orders").BeginPayload(ctx, fmt.Sprint(i), make([]byte, 250<<10))
+		m.must(m.profiler.Flush(ctx))
+	}
+	m.cfg.Mirror.Ended()
+	if m.named.CanDouble() {
+		t.Fatal("memory is not short")
+	}
+	(&Sweeper{Room: 100}).Sweep(t.Context(), m.API)
+	left := m.listed(admin.MessageInFlight)
+	if !m.named.CanDouble() || len(left) < large/3 || !slices.Contains(left, "without a payload") {
+		t.Errorf("memory is short: %v; in flight are %q", !m.named.CanDouble(), left)
 	}
 }

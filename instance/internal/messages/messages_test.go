@@ -30,9 +30,12 @@ type master struct {
 	lead     func(epoch uint64) // begins a term
 }
 
-func newMaster(t *testing.T) *master {
+func newMaster(t *testing.T, options ...func(*cache.Config)) *master {
 	m, yes := &master{t: t}, func() bool { return true }
 	cfg := cache.Config{Cluster: "test", Bind: netip.MustParseAddrPort("127.0.0.1:0"), SocketTimeout: time.Minute}
+	for _, option := range options {
+		option(&cfg)
+	}
 	cfg.Name = "b"
 	slave, err := cache.Open(cfg)
 	m.must(err)
@@ -46,7 +49,7 @@ func newMaster(t *testing.T) *master {
 	m.must(err)
 	hooks, err := mirror.New(mirror.Config{Cache: c, Instance: "a"})
 	m.must(err)
-	m.profiler, err = profiler.New(profiler.Config{Plugins: []profiler.Plugin{hooks}})
+	m.profiler, err = profiler.New(profiler.Config{Plugins: []profiler.Plugin{hooks}, Payload: true})
 	m.must(err)
 	engine, err := runs.New(runs.Config{
 		Cache: c, Get: hooks.Get, Instance: "a", Master: yes, Other: func() string { return "" },
