@@ -157,3 +157,13 @@ func TestNotesFollowTheFieldsOfEarlierReleases(t *testing.T) {
 		t.Errorf("with notes: %+v, %v", got, err)
 	}
 }
+
+func TestTimeoutEndsTheWaitForTheEnd(t *testing.T) {
+	a := start(t, "a", refuseAlone)
+	a.promote(t, 1)
+	until := boottime.Now() + 10*time.Second // the lease is not renewed
+	a.cfg.Guard = func() (bool, time.Duration) { return boottime.Now() < until, until }
+	ctx, d := delivery.New(t.Context(), delivery.Source{Awaits: true})
+	must(t, a.profiler.Workflow("orders", profiler.Once(), profiler.Timeout(time.Millisecond)).Do(ctx, "o-1", succeed))
+	must(t, d.Wait(ctx))
+}

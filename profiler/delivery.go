@@ -2,6 +2,7 @@ package profiler
 
 import (
 	"context"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/hidden"
@@ -45,8 +46,9 @@ func (s *Step) claim(ctx context.Context) *delivery.Delivery {
 func (s *Step) commit(ctx context.Context, term uint64) error {
 	if s.timeout > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, s.timeout)
+		ctx, cancel = context.WithCancel(ctx) // after a deadline, Commit would still wait for the lease
 		defer cancel()
+		defer time.AfterFunc(s.timeout, cancel).Stop()
 	}
 	_ = s.p.flush(ctx, true) // only the end of the term withholds an answer, and Commit reports that
 	return s.p.store.Commit(ctx, term)

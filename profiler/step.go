@@ -12,7 +12,7 @@ type StepOption func(*Step)
 func Fence() StepOption { return func(s *Step) { s.fenced = true } }
 
 // Timeout ends the context of a step made with [Fence] after d, which includes the wait for the fence. Without it, that
-// context lasts as long as mastership does.
+// context lasts as long as mastership does. In an adapter, d also limits the wait for the commit of a message's end.
 func Timeout(d time.Duration) StepOption { return func(s *Step) { s.timeout = d } }
 
 // Alone lets a step made with [Fence] run on a master that has no slave in sync, once its start is on that

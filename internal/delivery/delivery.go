@@ -72,8 +72,9 @@ func (d *Delivery) Waits() bool { return d != nil && d.source.Awaits && d.guarde
 // Wait waits until the end of the message is committed. Call it after the workflow has ended or was refused. It
 // returns at once if the message had neither Once nor a fence.
 //
-// An error means that mastership ended first, and that the source must get no answer. If the commit fails, because
-// ctx ends or too few slaves are in sync, the result is nil once this instance has renewed its lease.
+// An error means that mastership ended first, and that the source must get no answer. If the commit fails, the
+// result is nil once this instance has renewed its lease. It is nil at once if ctx is cancelled, or the Timeout of the
+// workflow expires.
 func (d *Delivery) Wait(ctx context.Context) error {
 	if d == nil {
 		return nil
