@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/profiler"
@@ -104,5 +105,32 @@ func TestFencedStepThatOutlivesItsCallerStaysInFlight(t *testing.T) {
 	bad.End(&failure)
 	if a.settled(t); len(b.InFlight()) != 0 || !b.Seen("good") || b.Seen("bad") {
 		t.Errorf("in flight %+v; seen good %v, bad %v", b.InFlight(), b.Seen("good"), b.Seen("bad"))
+	}
+}
+
+func TestParcelIsSeenWhetherItEndsBeforeItsCallerOrAfter(t *testing.T) {
+	const orders = 200
+	a, _ := pair(t)
+	ship := a.profiler.Producer("ship", profiler.Fence())
+	var shipping sync.WaitGroup
+	for n := range orders {
+		ctx, order := a.profiler.Workflow("orders").Begin(t.Context(), fmt.Sprint("o-", n))
+		began := make(chan struct{})
+		shipping.Go(func() {
+			_, span := ship.Begin(ctx, fmt.Sprint("p-", n)) // a refused parcel would not be seen
+			close(began)
+			span.End(nil)
+		})
+		if n%2 == 0 {
+			<-began
+		}
+		order.End(nil)
+	}
+	shipping.Wait()
+	a.settled(t)
+	for n := range orders {
+		if !a.Seen(fmt.Sprint("p-", n)) || !a.Seen(fmt.Sprint("o-", n)) {
+			t.Errorf("order %d or its parcel is not done", n)
+		}
 	}
 }
