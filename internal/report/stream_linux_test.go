@@ -131,6 +131,17 @@ func TestInstanceOf030(t *testing.T) {
 	}
 }
 
+// A program that has outlived an instance of 0.3.0 learns from the stream that the next one commits, even if another
+// reporter has opened that stream.
+func TestInstanceIsUpgraded(t *testing.T) {
+	r := New(t.Name())
+	r.noExtras.Store(true)
+	farEnd(t, t.Name(), time.Hour)
+	if r.Add(Event{ID: "m", Phase: Started}); !r.Commits() {
+		t.Error("the reporter still believes that the instance does not commit")
+	}
+}
+
 // No answer makes the reader panic, and only one with the tag of an event releases it.
 func FuzzAnswers(f *testing.F) {
 	for _, text := range []string{"1\t0\n", "1\t250\n1\t0\n", "\n\t\n2\t{", "1\t{\"kind\":1}\n", "-1\t-1\n"} {
