@@ -39,13 +39,8 @@ func (n *Node) openMembers() {
 	n.members = members.New(cfg)
 }
 
-// storedMembers returns the function for protocol.Config.Members, which is made before the members are loaded.
-func (n *Node) storedMembers() func() statedir.List {
-	if !n.hasClusterID() {
-		return nil
-	}
-	return func() statedir.List { return n.members.List() }
-}
+// storedMembers returns the list of members. It needs openMembers, which runs after the protocol is chosen.
+func (n *Node) storedMembers() statedir.List { return n.members.List() }
 
 // isMemberAt reports whether a stored member has the address.
 func (n *Node) isMemberAt(a netip.Addr) bool {

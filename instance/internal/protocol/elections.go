@@ -45,7 +45,12 @@ func (p *elections) Token(epoch uint64) string {
 	return t
 }
 
-func (p *elections) Configure(cfg *failover.Config) { cfg.Election = p.cfg.Election() }
+func (p *elections) Configure(cfg *failover.Config) {
+	cfg.Election = p.cfg.Election()
+	if s := p.cfg.Settings; s.Election.Quorum == 0 {
+		cfg.Election.Members.Digest = idChecksum(s)
+	}
+}
 
 // Observe does nothing: the events have the caches' addresses, and the instance passes them on.
 func (*elections) Observe(election.Event) {}

@@ -1,36 +1,56 @@
 package protocol
 
 import (
+	"hash/crc32"
 	"net/netip"
 	"slices"
 
+	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 	"github.com/interlok-ha/interlok-ha/listen"
 )
 
-// listedConn is the connection of a cluster that lists its peers and stores its members. Its methods make package
-// listen ignore all others in the multicast group. A new machine is not affected, because it sends by unicast.
+// listedConn is the connection of a cluster that lists its peers and has an id. Its methods make package listen
+// ignore all others in the multicast group. A new machine is not affected, because it sends by unicast.
 type listedConn struct {
 	listen.Conn
 	members func() statedir.List
 	peers   func() []netip.AddrPort // the present addresses of failover.peers
+	// idChecksum is the result of the function idChecksum. Unless it is 0, it identifies the members.
+	idChecksum uint32
+}
+
+// idChecksum returns what an instance without a quorum sends in place of the digest of its members, because it stores
+// none. The result is 0 with a quorum, or without failover.cluster.id.
+func idChecksum(s *config.Settings) uint32 {
+	if s.ClusterID == "" || s.Election.Quorum > 0 {
+		return 0
+	}
+	return max(crc32.ChecksumIEEE([]byte(s.ClusterID)), 1)
 }
 
 // screened returns the connection from which this instance receives its packets.
 func (p *elections) screened() listen.Conn {
-	if p.cfg.Members == nil || len(p.cfg.Settings.Network.Peers) == 0 {
+	if s := p.cfg.Settings; s.ClusterID == "" || len(s.Network.Peers) == 0 {
 		return p.conn
 	}
 	return listedConn{
 		Conn:    p.conn,
 		members: p.cfg.Members,
 		peers:   func() []netip.AddrPort { return p.network.Broadcast.Targets() }, // the broadcaster is made later
+
+		idChecksum: idChecksum(p.cfg.Settings),
 	}
 }
 
-// IsMember compares the mark too, because a neighbour that was made from the same manifest has the same names.
+// IsMember reports whether p comes from an instance of this cluster.
 func (c listedConn) IsMember(p *heartbeat.Packet) bool {
+	if c.idChecksum != 0 {
+		// A sender without a checksum may be a member that has no id yet, or that runs 0.3.0 or earlier.
+		return p.Members == c.idChecksum || p.Members == 0
+	}
+	// The mark counts too, because a neighbour that was made from the same manifest has the same names.
 	sender := heartbeat.Machine{Node: [4]byte(p.Node[:4]), Mark: p.Mark}
 	return slices.ContainsFunc(c.members().Members, func(m statedir.Member) bool { return m.ID == sender })
 }

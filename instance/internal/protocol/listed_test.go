@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/failover"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 	"github.com/interlok-ha/interlok-ha/listen"
@@ -99,11 +101,47 @@ func TestOnlyPeersAndIDTogetherScreenMulticast(t *testing.T) {
 			p := &elections{cfg: Config{Settings: new(config.Settings)}}
 			p.cfg.Settings.Network.Peers = make([]config.Peer, peers)
 			if hasID {
-				p.cfg.Members = func() statedir.List { return statedir.List{} }
+				p.cfg.Settings.ClusterID = "production"
 			}
 			if _, screens := p.screened().(listedConn); screens != (hasID && peers > 0) {
 				t.Errorf("id %v, %d peers: screens %v", hasID, peers, screens)
 			}
+		}
+	}
+}
+
+func TestIDTellsNeighboursApartWithoutQuorum(t *testing.T) {
+	withID := func(id string) *elections {
+		s := &config.Settings{ClusterID: id}
+		s.Network.Peers = make([]config.Peer, 1)
+		base := election.Config{
+			Self: heartbeat.InstanceID{2}, Name: "b", Delay: time.Second, Retries: 5,
+			Members: statedir.List{}.ForElection(),
+		}
+		return &elections{cfg: Config{Settings: s, Election: func() election.Config { return base }}}
+	}
+	conn := withID("production").screened().(listedConn)
+	codec, err := heartbeat.NewCodec("orders", 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for id, want := range map[string]bool{"production": true, "staging": false, "": true} {
+		var cfg failover.Config
+		withID(id).Configure(&cfg)
+		m, err := election.New(cfg.Election, election.State{}, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		sent, err := codec.Seal(nil, m.Step(time.Second, election.Wake{}).Send[0].Packet)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var p heartbeat.Packet
+		if err := codec.Open(sent, &p); err != nil {
+			t.Fatal(err)
+		}
+		if got := conn.IsMember(&p); got != want {
+			t.Errorf("a sender with the id %q is a member: %v, want %v", id, got, want)
 		}
 	}
 }

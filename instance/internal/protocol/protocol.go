@@ -34,7 +34,7 @@ type Config struct {
 	Election func() election.Config // returns the configuration of the election, if one is held
 	View     func() (election.View, error)
 	Tell     func(election.Input)
-	// Members returns the stored members. It is nil unless the cluster has an id.
+	// Members returns the stored members. It must not be called before Open.
 	Members func() statedir.List
 }
 
