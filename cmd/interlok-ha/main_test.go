@@ -223,6 +223,8 @@ func newFake(root string, args []string) (*fake, string, error) {
 		case "lonely":
 			n.status.Master, n.status.Peers, n.status.Workload, n.status.Packets = nil, nil, nil, nil
 			n.status.Instance.Role, n.status.Instance.State, n.status.Instance.Since = "slave", "listening", admin.Time{}
+		case "listened":
+			n.status.Instance.State = admin.StateSlave
 		case "barred":
 			w := n.status.Peers[0]
 			w.Barred = "it is a witness"

@@ -16,12 +16,19 @@ func whyNotCounting(s admin.Status) string {
 	switch {
 	case s.Instance.State == admin.StateListening:
 		return "it has just started, and listens for a master"
+	case s.Master == nil && neverSawService(s):
+		return "it has found no master since its start"
 	case unready("joining"):
 		return "its vote does not count yet"
 	case unready("copying") && expectsCopy(s):
 		return "its copy of the cache has not caught up with the master's"
 	}
 	return ""
+}
+
+// neverSawService reports whether the service has been down for as long as this instance runs.
+func neverSawService(s admin.Status) bool {
+	return s.Service != nil && s.Service.State == admin.ServiceDown && s.Service.OrEarlier
 }
 
 // expectsCopy reports whether this slave is meant to get a copy of the cache. A witness may keep none, and a Java
