@@ -155,8 +155,9 @@ func (m *eligibility) hasNothingToLose() bool {
 	return !m.disk.Served && !m.hasFollowed && !hasHistory(m.state, m.disk.Reigned, m.log)
 }
 
-// isStrangerTo reports whether the voters listed in p regard this instance as part of another cluster. They do while it
-// is not on their list and has a history of its own, that is, until their master's log has replaced its log.
+// isStrangerTo reports whether the sender of p regards this instance as part of another cluster. That is so if this
+// instance is missing from the sender's list of voters, and is master or has cache records of its own. It ends when
+// this instance has copied the log of the sender's master.
 func (m *eligibility) isStrangerTo(p *heartbeat.Packet) bool {
 	_, listed := p.Voters.Find(m.self().seat())
 	hasMastersLog := p.Master.Instance == m.follow.Instance && p.Master.Epoch == m.log.Epoch &&

@@ -189,12 +189,12 @@ func claimsToBe(p *heartbeat.Packet, voter heartbeat.Machine) bool {
 	return p.Mark == voter.Mark || p.Former == voter.Node
 }
 
-// handleStale gives up this instance's vote if the peer p reports that our state directory is an old copy. A master can
-// then admit this instance like a new one. A renamed container also gives up its id, because it could otherwise still
-// elect a master together with another renamed container.
+// handleStaleReport gives up this instance's vote if the peer p reports that our state directory is an old copy. A
+// master can then admit this instance like a new one. A renamed container also gives up its id, because it could
+// otherwise still elect a master together with another renamed container.
 //
 // A master that already works is exempt, because its term began with the records that the directory has.
-func (m *Machine) handleStale(p *peer) {
+func (m *Machine) handleStaleReport(p *peer) {
 	named := m.tracksProgress() && p.reportsStale(m.cfg.Self)
 	works := m.state.Reigns() && m.state != heartbeat.StateOpening
 	if !named || m.progress.stale || works || m.wasRemoved() {

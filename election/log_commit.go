@@ -136,8 +136,8 @@ func (m *eligibility) listKeepsCommitted(v heartbeat.Voters) bool {
 	return !m.prefersCacheToService() && m.now-m.term.catchUpSince >= 2*m.t.Down
 }
 
-// accountsForCommitted reports whether the voter p would keep a later master from missing committed records. It would
-// if it has the records, or if it has lent its votes to this master, and so would name it as their holder.
+// accountsForCommitted reports whether a later master could find all committed records through the voter p. It could if
+// p has the records, or if p has lent its votes to this master, and so knows that the records are here.
 func (m *eligibility) accountsForCommitted(p *peer) bool {
 	return m.hasAllCommitted(p) || m.hasLentVotes(p)
 }
@@ -163,6 +163,7 @@ type commitState struct {
 	// borrowSeq is the sequence number of the first packet with which this master asked to borrow votes, or 0 if it
 	// does not ask. See log_loan.go.
 	borrowSeq uint64
-	// announcedLoanFlag is the result of loanFlag that this master has last announced.
+	// announcedLoanFlag is what this master last asked of the voters without a copy: CopyBorrow to lend their votes,
+	// CopyReturn to take them back, or 0 for no change.
 	announcedLoanFlag heartbeat.CopyFlags
 }

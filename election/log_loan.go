@@ -61,9 +61,9 @@ func (m *Machine) tickLoans() {
 	case t.borrowSeq == 0 && m.mustBorrow():
 		t.borrowSeq = m.seq + 1
 	}
-	if word := m.loanFlag(); word != t.announcedLoanFlag {
-		t.announcedLoanFlag = word
-		if word != 0 && slices.ContainsFunc(m.peers, m.mustStoreLoanFlag) {
+	if flag := m.loanFlag(); flag != t.announcedLoanFlag {
+		t.announcedLoanFlag = flag
+		if flag != 0 && slices.ContainsFunc(m.peers, m.mustStoreLoanFlag) {
 			m.beat.next = m.now
 		}
 	}
@@ -138,8 +138,9 @@ func (m *leadership) setLoan(l Loan) {
 	}
 }
 
-// loanStored sends the master a heartbeat as soon as a changed Loan is on disk, because its writes wait for that.
-func (m *Machine) loanStored() {
+// announceStoredLoan sends the master a heartbeat as soon as a changed Loan is on disk, because its writes wait for
+// that.
+func (m *Machine) announceStoredLoan() {
 	if m.loanSeq == 0 || !m.isStored(m.loanSeq) {
 		return
 	}
@@ -149,9 +150,9 @@ func (m *Machine) loanStored() {
 	}
 }
 
-// ownCopy returns the section of an outgoing packet that describes this instance's copy of the cache, and names the
-// master that has borrowed its votes.
-func (m *leadership) ownCopy() heartbeat.Copy {
+// publishedCopy returns the section of an outgoing packet that describes this instance's copy of the cache, and names
+// the master that has borrowed its votes.
+func (m *leadership) publishedCopy() heartbeat.Copy {
 	if !m.commitsByQuorum() {
 		// Without a quorum the section only reports that this instance has crashed and may have lost commits. That
 		// lasts until its copy has caught up with a master.

@@ -49,8 +49,8 @@ func (m *eligibility) checkLog(covers func(*peer) bool) logVerdict {
 	return logDoubtful
 }
 
-// vouchesForLog reports whether the voter p shows that the new master lacks no record that was committed with p's
-// votes. For that, p must have lost nothing, and covers must be true for p and for any master that has borrowed p's
+// vouchesForLog reports whether the new master surely has every record that was committed with the votes of the voter
+// p. For that, p must have lost nothing, and covers must be true for p and for any master that has borrowed p's
 // votes.
 func (m *eligibility) vouchesForLog(p *peer, covers func(*peer) bool) bool {
 	intact := func(q *peer) bool {
@@ -255,9 +255,9 @@ func (m *leadership) showsClusterHistory(p *heartbeat.Packet) bool {
 // When a cluster is restored from a backup, one instance has cache records before any list of voters exists. See
 // PROTOCOL.md §6.11.
 
-// awaitsFirstCopy reports whether this empty instance must not become master, because another one may have the restored
-// backup. That is so while it knows of a term but has neither a list of voters nor records, unless it is in contact
-// with all founders and none of them has records.
+// awaitsFirstCopy reports whether this instance must not become master, because its cache is empty and another one may
+// have a restored backup. That applies if it knows of an earlier term, but has no list of voters. It stops waiting once
+// it is in contact with all founders, and none of them has records.
 func (m *eligibility) awaitsFirstCopy() bool {
 	joined := m.cfg.Founding != FoundByVotes && m.cfg.Kept && m.on(RuleFounding)
 	if !joined || m.votersAgreed() || m.disk.Reigned == 0 || m.log != (heartbeat.LogPos{}) {

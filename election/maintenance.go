@@ -106,8 +106,8 @@ func (m *Machine) tickDeferredHandover() {
 	case !m.unhealthy || !m.state.Reigns():
 		m.maintenance.deferred = false
 	case m.inMaintenance():
-		m.recheckBy = m.now + m.recheck
-	case m.maintenance.deferred && m.now >= m.recheckBy && m.state != heartbeat.StateDraining:
+		m.healthRecheckBy = m.now + m.healthRecheck
+	case m.maintenance.deferred && m.now >= m.healthRecheckBy && m.state != heartbeat.StateDraining:
 		m.handleHealth(false)
 	}
 }

@@ -169,7 +169,7 @@ func (m *Machine) receive(p *heartbeat.Packet, from netip.AddrPort) {
 	m.noteRunningPeer(sender, p, from)
 	m.noteProgress(sender, p)
 	m.notePacket(sender, p, from)
-	m.handleStale(sender)
+	m.handleStaleReport(sender)
 	m.learnEpochs(p)
 	m.learnMaintenance(p.Maintenance)
 	m.handleDeath(p.Obituary, 0)
@@ -178,12 +178,12 @@ func (m *Machine) receive(p *heartbeat.Packet, from netip.AddrPort) {
 	m.noteResignation(&p.Resigned, endCause(p.Cause))
 
 	if p.State.Reigns() {
-		m.handleMaster(sender)
+		m.handleMasterPacket(sender)
 	} else {
-		m.handleNonMaster(sender, p)
+		m.handleNonMasterPacket(sender, p)
 		// The packets of an instance that claims name the previous master, not a live one.
 		if p.State != heartbeat.StateClaiming {
-			m.handleRelayed(sender, p.Master)
+			m.handleRelayedSighting(sender, p.Master)
 			m.handleStreamReport(sender, p)
 		}
 	}

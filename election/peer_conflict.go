@@ -199,9 +199,9 @@ type rivalMaster struct {
 	lastReportAt time.Duration
 }
 
-// handleRival handles a peer's report that it follows a different master. This master steps down if the other
+// handleRivalReport handles a peer's report that it follows a different master. This master steps down if the other
 // one outranks it. Without this, both would stay master and keep raising their epochs.
-func (m *Machine) handleRival(sender *peer, s heartbeat.Sighting) {
+func (m *Machine) handleRivalReport(sender *peer, s heartbeat.Sighting) {
 	r := &m.rival
 	if m.cfg.Quorum > 0 || !m.isConfirmed(sender) || !m.on(RuleShared) {
 		return

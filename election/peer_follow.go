@@ -35,8 +35,8 @@ func (m *leadership) masterTimeoutAt() time.Duration {
 
 func (m *leadership) masterLive() bool { return m.now < m.masterTimeoutAt() }
 
-// handleMaster processes a packet from a peer that is master.
-func (m *Machine) handleMaster(master *peer) {
+// handleMasterPacket processes a packet from a peer that is master.
+func (m *Machine) handleMasterPacket(master *peer) {
 	switch m.state {
 	case heartbeat.StateListening, heartbeat.StateSlave, heartbeat.StateFault, heartbeat.StateStopping:
 		mine := m.rankOf(m.follow.wonInIsolation, m.follow.Epoch, m.follow.Instance)
@@ -95,9 +95,9 @@ func (m *Machine) setFollow(f followedMaster) {
 	}
 }
 
-// handleNonMaster processes a packet from a peer that is not master. If this instance has followed the peer
+// handleNonMasterPacket processes a packet from a peer that is not master. If this instance has followed the peer
 // as master until now, that master's term is over.
-func (m *Machine) handleNonMaster(sender *peer, p *heartbeat.Packet) {
+func (m *Machine) handleNonMasterPacket(sender *peer, p *heartbeat.Packet) {
 	sender.conflictAt = 0
 	if m.follow.Instance != sender.Instance || m.follow.termEnded || p.State == heartbeat.StateStopping {
 		return // a master that is still stopping its work must not be replaced yet
@@ -116,9 +116,9 @@ func (m *Machine) noteNoMaster(cause Cause, ended time.Duration) {
 	}
 }
 
-// handleRelayed processes a peer's report that it has heard from a master. A report of an already known
+// handleRelayedSighting processes a peer's report that it has heard from a master. A report of an already known
 // packet is ignored, because repeated reports could make a dead master seem alive.
-func (m *Machine) handleRelayed(sender *peer, s heartbeat.Sighting) {
+func (m *Machine) handleRelayedSighting(sender *peer, s heartbeat.Sighting) {
 	if s.Instance.IsZero() || s.Instance == m.cfg.Self || !m.on(RuleRelay) || !m.isNewSighting(s) {
 		return
 	}
@@ -133,7 +133,7 @@ func (m *Machine) handleRelayed(sender *peer, s heartbeat.Sighting) {
 			m.followRelayed(s)
 		}
 	case heartbeat.StateMaster:
-		m.handleRival(sender, s)
+		m.handleRivalReport(sender, s)
 	case heartbeat.StateClaiming:
 		if m.claim.kind == claimTimeout || m.claim.kind == claimDead || m.claim.kind == claimRefused {
 			m.withdraw("a peer hears the master")

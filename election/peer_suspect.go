@@ -44,8 +44,8 @@ func (m *leadership) suspectsMaster() bool { return m.follow.refusedAt > 0 && !m
 // masterSeemsAlive reports whether the followed master has neither timed out nor refused a connection.
 func (m *leadership) masterSeemsAlive() bool { return m.masterLive() && !m.suspectsMaster() }
 
-// handleStream handles the report that the cache's connection to a peer was opened or closed.
-func (m *Machine) handleStream(in Stream) {
+// handleStreamChange handles the report that the cache's connection to a peer was opened or closed.
+func (m *Machine) handleStreamChange(in Stream) {
 	p := m.peer(in.Peer)
 	if p == nil {
 		return

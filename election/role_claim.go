@@ -237,8 +237,9 @@ func (m *Machine) handleCompetingClaim(sender *peer, p *heartbeat.Packet) {
 		}
 		m.withdraw("another claim goes first")
 		wait := max(m.t.Backoff, 3*sender.Delay)
-		// The witness may have voted for the withdrawn claim, and frees that vote only after Timers.Down. A voter would
-		// wait that long anyway, because it now votes for the other claim.
+		// If the witness database has voted for the withdrawn claim, it can vote for the other one only after
+		// Timers.Down. So an instance without a vote waits that much longer. One with a vote needs no such wait,
+		// because its own vote for the other claim keeps it from claiming.
 		if m.cfg.Store && !m.hasVote() {
 			wait += m.t.Down
 		}

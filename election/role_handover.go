@@ -41,22 +41,24 @@ func (m *Machine) orderHandover(in Handover) {
 	if in.NoClaimFor > 0 {
 		m.pauseUntil, m.pauseReason = m.now+in.NoClaimFor, cmp.Or(in.Reason, "by order")
 	}
-	m.beginHandover(in, in.NoClaimFor > 0)
+	m.startOrEscalateHandover(in, in.NoClaimFor > 0)
 }
 
-func (m *Machine) beginHandover(in Handover, must bool) {
+// startOrEscalateHandover starts a hand-over. If one is under way already, mustResign makes it end the term even
+// without a successor.
+func (m *Machine) startOrEscalateHandover(in Handover, mustResign bool) {
 	if m.handover.active {
-		if must {
+		if mustResign {
 			// This master has to resign, so any successor will do.
 			m.handover.mustResign, m.handover.requested = true, heartbeat.InstanceID{}
-			m.handover.waitUntil = m.successorDeadline(must)
+			m.handover.waitUntil = m.successorDeadline(mustResign)
 		}
 		return
 	}
 	switch {
 	case m.state == heartbeat.StateMaster:
-		m.startHandover(handover{requested: in.To, mustResign: must, reason: in.Reason, cause: in.Cause})
-	case m.state == heartbeat.StateOpening && must:
+		m.startHandover(handover{requested: in.To, mustResign: mustResign, reason: in.Reason, cause: in.Cause})
+	case m.state == heartbeat.StateOpening && mustResign:
 		// This new master has not started its work, so there is nothing to hand over.
 		m.loseMastership(in.Cause, in.Reason, heartbeat.InstanceID{})
 	}
@@ -71,11 +73,11 @@ func (m *Machine) startHandover(h handover) {
 
 // successorDeadline returns until when this master keeps working while it waits for a successor to become
 // ready. It returns the current time if the master cannot wait, for example because it is unhealthy.
-func (m *eligibility) successorDeadline(must bool) time.Duration {
+func (m *eligibility) successorDeadline(mustResign bool) time.Duration {
 	switch {
 	case m.leaving:
 		return m.leaveBy
-	case must && !m.disk.Drained:
+	case mustResign && !m.disk.Drained:
 		return m.now
 	}
 	return m.now + m.cfg.HandoverWait

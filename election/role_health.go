@@ -18,7 +18,7 @@ func (m *Machine) handleHealth(ok bool) {
 	case heartbeat.StateClaiming:
 		m.withdraw("the health check fails")
 	case heartbeat.StateMaster, heartbeat.StateOpening:
-		m.beginHandover(Handover{Reason: "the health check fails", Cause: CauseHealth}, true)
+		m.startOrEscalateHandover(Handover{Reason: "the health check fails", Cause: CauseHealth}, true)
 	}
 }
 
@@ -42,7 +42,7 @@ func (m *Machine) drain() {
 	case heartbeat.StateClaiming:
 		m.withdraw("drained")
 	case heartbeat.StateMaster, heartbeat.StateOpening:
-		m.beginHandover(Handover{Reason: "drained", Cause: CauseDrain}, true)
+		m.startOrEscalateHandover(Handover{Reason: "drained", Cause: CauseDrain}, true)
 	default:
 		// Inform the other instances at once, because an operator may drain one of them next.
 		m.sendEverywhere(heartbeat.KindHeartbeat)

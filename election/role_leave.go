@@ -14,7 +14,7 @@ func (m *Machine) beginStop(cause Cause) {
 	m.leaving, m.leaveBy = true, m.now+m.cfg.HandoverWait
 	m.offerSeat()
 	if m.state == heartbeat.StateMaster {
-		m.beginHandover(Handover{Reason: "this instance is shutting down", Cause: cause}, true)
+		m.startOrEscalateHandover(Handover{Reason: "this instance is shutting down", Cause: cause}, true)
 	}
 }
 

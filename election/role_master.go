@@ -68,7 +68,7 @@ func (m *Machine) startWork() {
 	m.lastTerm = m.term.epoch
 	m.emit(Event{Type: EventOpened, Epoch: m.term.epoch})
 	if m.leaving {
-		m.beginHandover(Handover{Reason: "this instance is shutting down", Cause: CauseStop}, true)
+		m.startOrEscalateHandover(Handover{Reason: "this instance is shutting down", Cause: CauseStop}, true)
 	}
 }
 

@@ -24,7 +24,7 @@ const requestDuration = time.Second
 // the master.
 func (m *Machine) requestHandover(to heartbeat.InstanceID, forced bool) {
 	if m.state == heartbeat.StateMaster {
-		m.beginHandover(Handover{To: to, Reason: "asked by an operator", Cause: CauseSwitchover}, false)
+		m.startOrEscalateHandover(Handover{To: to, Reason: "asked by an operator", Cause: CauseSwitchover}, false)
 		return
 	}
 	if m.masterLive() && !m.state.Reigns() && (m.cfg.Signed || forced) {

@@ -126,7 +126,7 @@ func (m *leadership) wantedQuorum(contenders []*peer) uint8 {
 func (m *leadership) seniority(p *peer) heartbeat.Version {
 	var first heartbeat.Version
 	switch {
-	case !m.votersAgreed() || !m.on(RuleSenior) || m.followsEarlierRelease():
+	case !m.votersAgreed() || !m.on(RuleSenior) || m.masterIgnoresSeniority():
 		return first
 	case !p.Seniority.Sent && m.isListed(p), p.isWitness() && p.Promise.Instance == m.cfg.Self:
 		return first
@@ -136,9 +136,9 @@ func (m *leadership) seniority(p *peer) heartbeat.Version {
 	return p.Seniority.Since
 }
 
-// followsEarlierRelease reports whether this instance's master runs 0.1.0 or earlier, and so will not give a returning
+// masterIgnoresSeniority reports whether this instance's master runs 0.1.0 or earlier, and so will not give a returning
 // voter its seat back.
-func (m *leadership) followsEarlierRelease() bool {
+func (m *leadership) masterIgnoresSeniority() bool {
 	master := m.peer(m.follow.Instance)
 	return master != nil && !master.Seniority.Sent
 }

@@ -104,9 +104,9 @@ func (m *leadership) publishedVote() (v heartbeat.Sighting) {
 	return v
 }
 
-// promiseStored is called after each save to disk. If this instance's vote was waiting for that save,
-// promiseStored sends the vote.
-func (m *Machine) promiseStored() {
+// sendStoredPromise is called after each save to disk. If this instance's vote was waiting for that save,
+// sendStoredPromise sends the vote.
+func (m *Machine) sendStoredPromise() {
 	if m.promise.saveSeq == 0 || !m.isStored(m.promise.saveSeq) {
 		return
 	}
@@ -173,8 +173,9 @@ func (m *leadership) groupVotesUntil(firstSeq, epoch uint64, original bool) time
 	return 0
 }
 
-// voteCountsFor reports whether the vote of the peer p is good for the epoch. A master accepts a vote for a greater
-// epoch too. A claimer does not, and it counts no vote of a peer that has a later list of voters.
+// voteCountsFor reports whether this instance may count the vote of the peer p in the given epoch. To renew a master's
+// lease, the vote may be for that epoch or a greater one. To win an election, it must be for exactly that epoch, and p
+// must not have a newer list of voters than this instance.
 func (m *leadership) voteCountsFor(p *peer, epoch uint64) bool {
 	if m.state != heartbeat.StateClaiming {
 		return p.voteEpoch >= epoch
