@@ -32,8 +32,8 @@ func (s *Tracker) commitAll(ctx context.Context) error {
 }
 
 // commit waits until all reports so far are committed. Like [delivery.Delivery.Wait] it gives up without an error if
-// the time is over or too few slaves are in sync, because the work is done. It fails if the term ends, or the instance
-// stops.
+// the time is over or too few slaves are in sync, once the lease is renewed, because the work is done. It fails if the
+// term ends, or the instance stops.
 func (s *Tracker) commit(ctx context.Context, from *delivery.Delivery) error {
 	from.Guard()
 	if err := from.Wait(ctx); err != nil {
