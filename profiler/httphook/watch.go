@@ -45,7 +45,7 @@ type watchedBody struct {
 
 func (b watchedBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
-	if err != nil && err != io.EOF { //nolint:errorlint // a Reader must not wrap io.EOF
+	if err != nil && err != io.EOF {
 		b.noticed.Store(true)
 	}
 	return n, err
