@@ -59,3 +59,62 @@ func TestTimersDoNotCatchUp(t *testing.T) {
 		t.Errorf("these jobs have run: %s", jobs)
 	}
 }
+
+// TestTimersDoNotCatchUpOnWhatJobsPullIn has a timer that starts a target, and a job that requires other jobs. The
+// start of one of them stays queued behind a slow service.
+func TestTimersDoNotCatchUpOnWhatJobsPullIn(t *testing.T) {
+	c, m := alone(t, "failover.workload.unit=slow;backup.timer;night.timer")
+	setDue := func(in time.Duration) time.Time {
+		due := time.Now().Add(in).Truncate(time.Second)
+		for name, unit := range map[string]string{"backup": "backup.service", "night": "night.target"} {
+			m.Write(unitFolder+name+".timer", fmt.Sprintf("[Timer]\nOnCalendar=%s UTC\nOnCalendar=2199-01-01\n"+
+				"AccuracySec=1ms\nUnit=%s\n[Install]\nWantedBy=timers.target\n", due.UTC().Format(time.DateTime), unit))
+		}
+		return due
+	}
+	setDue(time.Hour)
+	jobs := map[string]string{
+		"backup": "Requires=dump.service\nAfter=dump.service", "dump": "Wants=lock.service\nAfter=slow.service",
+		"lock": "", "report": "",
+	}
+	for name, lines := range jobs {
+		m.Write(unitFolder+name+".service",
+			"[Unit]\n"+lines+"\n[Service]\nType=oneshot\nExecStart=/bin/sh -c 'echo %N >>/run/jobs'\n")
+	}
+	m.Write(unitFolder+"night.target", "[Unit]\nWants=report.service\nStopWhenUnneeded=yes\n")
+	m.Write(unitFolder+"slow.service", "[Service]\nExecStartPre=/bin/sleep 1\nExecStart=/bin/sleep 1000\n")
+	m.Do("sh", "-ec", ": >/run/jobs; systemctl enable --now backup.timer night.timer; "+
+		"interlok-ha unit setup slow backup.timer night.timer; systemctl stop backup.timer night.timer")
+
+	missed := setDue(time.Second)
+	lab.Wait(t, "the due time passes", soon, func() bool { return time.Now().After(missed) })
+	m.Do("sh", "-ec", "systemctl daemon-reload; systemctl start interlok-ha")
+	c.awaitWork(m, "running")
+	c.until(m, "test -z \"$(find /run/interlok_ha/units -name 'skip-*'; systemctl list-jobs --no-legend)\"")
+	if ran := m.Do("cat", "/run/jobs"); ran != "" {
+		t.Fatalf("these jobs have caught up: %s", ran)
+	}
+
+	setDue(time.Second)
+	m.Do("systemctl", "daemon-reload")
+	c.until(m, "test $(sort -u /run/jobs | wc -l) = "+strconv.Itoa(len(jobs)))
+	m.Do("sh", "-ec", "systemctl stop interlok-ha; interlok-ha unit remove slow backup.timer night.timer; "+
+		"! grep -r skip- "+unitFolder)
+}
+
+// TestNoJobStartsDuringStop lets a due time pass while a service stops, and also starts the job by hand.
+func TestNoJobStartsDuringStop(t *testing.T) {
+	c, m := alone(t, "failover.workload.unit=slow;tick.timer", "failover.workload.stop.timeout=1m")
+	m.Write(unitFolder+"tick.timer", "[Timer]\nOnCalendar=*:*:*\nAccuracySec=1ms\n")
+	m.Write(unitFolder+"tick.service", "[Unit]\nPartOf=tick.timer\n[Service]\nType=oneshot\n"+
+		"ExecStart=/bin/sh -c 'echo >>/run/jobs'\n")
+	m.Write(unitFolder+"slow.service", "[Service]\nExecStart=/bin/sleep 1000\n"+
+		"ExecStop=/bin/sh -c 'cp /run/jobs /run/before; until test -e /run/go; do sleep 0.1; done'\n")
+	m.Do("sh", "-ec", "interlok-ha unit setup slow tick.timer; systemctl start interlok-ha")
+	c.until(m, "test -s /run/jobs")
+	m.Do("systemctl", "stop", "--no-block", "interlok-ha")
+	c.until(m, "test -e /run/before")
+	due := time.Now().Add(time.Second)
+	lab.Wait(t, "a due time passes", soon, func() bool { return time.Now().After(due) })
+	m.Do("sh", "-ec", "systemctl start tick.service; cmp /run/before /run/jobs; touch /run/go")
+}

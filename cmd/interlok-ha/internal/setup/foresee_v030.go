@@ -23,8 +23,8 @@ func (s Site) jobsAreOutdated(ctx context.Context) (list []Finding) {
 	}
 	for _, job := range driver.Plan().Outdated() {
 		list = append(list, finding(Risk, "as root: "+command+systemd.Quote(s.Settings.Units),
-			"%s was prepared by an earlier release, so systemd logs a failure when a new master keeps the timer from "+
-				"repeating that job", job.Name)...)
+			"%s was prepared by an earlier release, or has changed since, so on a new master its start can fail, or "+
+				"repeat the units that it pulls in", job.Name)...)
 	}
 	return list
 }

@@ -28,7 +28,7 @@ func skipFile(gate, job string) string { return filepath.Join(filepath.Dir(gate)
 
 // catchUp is a job that is skipped, because one of its timers may fire for an earlier due time.
 type catchUp struct {
-	job     Member
+	task
 	timers  []string
 	since   time.Time // due times up to this one belong to other terms
 	stopped bool      // whether the job has had a stop order
@@ -84,13 +84,10 @@ func (d *Driver) skip(job string) error {
 
 // skipCatchUps skips the jobs of the timers that could catch up. Call it before the members start.
 func (d *Driver) skipCatchUps(ctx context.Context, members []Member) error {
-	for _, job := range members {
-		if !isTimerJob(job, members) {
-			continue
-		}
-		c := &catchUp{job: job, since: time.Now()}
+	for _, t := range d.plan.tasks {
+		c := &catchUp{task: t, since: time.Now()}
 		for _, timer := range members {
-			if !timer.is(".timer") || !slices.Contains(timer.Triggers, job.Name) {
+			if !timer.is(".timer") || !slices.Contains(timer.Triggers, t.job.Name) {
 				continue
 			}
 			s, err := d.bus.schedule(ctx, timer.Name)
@@ -101,12 +98,15 @@ func (d *Driver) skipCatchUps(ctx context.Context, members []Member) error {
 				c.timers = append(c.timers, timer.Name)
 			}
 		}
-		if len(c.timers) > 0 {
-			if err := d.skip(job.Name); err != nil {
+		if len(c.timers) == 0 || !c.keepSkippable(d.plan.Slice) {
+			continue
+		}
+		for _, m := range c.units() {
+			if err := d.skip(m.Name); err != nil {
 				return err
 			}
-			d.catchUps = append(d.catchUps, c)
 		}
+		d.catchUps = append(d.catchUps, c)
 	}
 	return nil
 }
@@ -118,8 +118,13 @@ func (d *Driver) admitJobs(ctx context.Context) {
 			return false
 		}
 		d.forgetRefusal(ctx, c.job)
-		err := os.Remove(skipFile(CgroupOf(d.plan.Slice).Gate, c.job.Name))
-		return err == nil || errors.Is(err, fs.ErrNotExist)
+		for _, m := range c.units() { // the job is the last, so that it never runs without its helpers
+			err := os.Remove(skipFile(CgroupOf(d.plan.Slice).Gate, m.Name))
+			if err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return false
+			}
+		}
+		return true
 	})
 }
 
@@ -146,6 +151,12 @@ func (d *Driver) isOver(ctx context.Context, c *catchUp) bool {
 	if job.job == "start" || job.awaitsRestart() || owes && !c.stopped {
 		c.stopped = d.bus.manager(ctx, "StopUnit", c.job.Name, "ignore-dependencies").Err == nil
 		return false
+	}
+	if len(c.helpers) > 0 { // their starts outlast that of the job
+		helpers, err := d.bus.states(ctx, c.helpers)
+		if err != nil || slices.ContainsFunc(c.helpers, func(m Member) bool { return helpers[m.Name].job != "" }) {
+			return false
+		}
 	}
 	mayFire := func(timer string) bool { return !states[timer].rests() || states[timer].job != "" }
 	return !owes && job.rests() && job.job == "" && !slices.ContainsFunc(unsettled, mayFire)

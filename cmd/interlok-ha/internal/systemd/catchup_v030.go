@@ -30,6 +30,13 @@ func (u *Unit) isSkippable(slice string) bool {
 	return slices.Contains(u.Barriers, skipFile(CgroupOf(slice).Gate, u.Name))
 }
 
+// keepSkippable drops the helpers that lack the condition, because their failure would end the term. It reports whether
+// the job can be skipped or refused.
+func (t *task) keepSkippable(slice string) bool {
+	t.helpers = slices.DeleteFunc(slices.Clone(t.helpers), func(m Member) bool { return !m.isSkippable(slice) })
+	return t.job.is(".service") || t.job.isSkippable(slice)
+}
+
 // forgetRefusal clears the failure that a Refusal may have left.
 func (d *Driver) forgetRefusal(ctx context.Context, job Member) {
 	if !job.isSkippable(d.plan.Slice) {
@@ -37,9 +44,13 @@ func (d *Driver) forgetRefusal(ctx context.Context, job Member) {
 	}
 }
 
-// Outdated returns the jobs of timers that an earlier release has prepared.
-func (p *Plan) Outdated() []Member {
-	return slices.DeleteFunc(slices.Clone(p.Members), func(m Member) bool {
-		return !isTimerJob(m, p.Members) || !m.prepared(p.Slice) || m.isSkippable(p.Slice)
-	})
+// Outdated returns the jobs of timers that an earlier release has prepared, or that have a new helper.
+func (p *Plan) Outdated() (jobs []Member) {
+	for _, t := range p.tasks {
+		lacks := slices.ContainsFunc(t.units(), func(m Member) bool { return !m.isSkippable(p.Slice) })
+		if lacks && t.job.prepared(p.Slice) {
+			jobs = append(jobs, t.job)
+		}
+	}
+	return jobs
 }

@@ -92,6 +92,14 @@ func (s Setup) Files() Files {
 			files[dropInOf(m.Name)] = s.memberDropIn(m)
 		}
 	}
+	gate := CgroupOf(SliceOf(s.Instance.Name)).Gate
+	for _, t := range s.Plan.tasks {
+		for _, m := range t.units() {
+			if m.Root != "" && !isTimerJob(m, s.Plan.Members) {
+				files[skipDropInOf(m.Name)] = "#" + setupMark + m.Root + "\n[Unit]\n" + skipCondition(gate, m.Name)
+			}
+		}
+	}
 	for root, members := range byRoot {
 		path := filepath.Join(unitFolder, s.Instance.Name+".d", root+".conf")
 		files[path] = s.instanceDropIn(root, s.Existing[path])
@@ -115,7 +123,7 @@ func (s Setup) memberDropIn(m Member) string {
 			}
 		}
 		if isTimerJob(m, s.Plan.Members) {
-			text += "ConditionPathExists=!" + skipFile(gate, m.Name) + "\n"
+			text += skipCondition(gate, m.Name)
 		}
 		text += "[Service]\nSlice=" + slice + "\nLoadCredential=interlok-ha:" + gate + "\n"
 	case m.is(".mount"):

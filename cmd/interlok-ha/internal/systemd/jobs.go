@@ -10,7 +10,11 @@ import (
 
 // isTimerJob reports whether m runs only when a timer among the members starts it.
 func isTimerJob(m Member, members []Member) bool {
-	return m.is(".service") && isOnDemand(m, members) && slices.ContainsFunc(members, func(t Member) bool {
+	return m.is(".service") && isOnDemand(m, members) && hasTimer(m, members)
+}
+
+func hasTimer(m Member, members []Member) bool {
+	return slices.ContainsFunc(members, func(t Member) bool {
 		return t.is(".timer") && slices.Contains(t.Triggers, m.Name)
 	})
 }

@@ -14,6 +14,8 @@ type Plan struct {
 	Findings []Finding
 	// Slice is the slice for which the units are prepared, or "".
 	Slice string
+
+	tasks []task
 }
 
 // Member is a unit that runs on the master only.
@@ -87,6 +89,9 @@ func NewPlan(ctx context.Context, from Definitions, listed []string) (*Plan, err
 	}
 	for _, m := range p.Members {
 		p.examine(m)
+	}
+	if err := p.findTasks(ctx); err != nil {
+		return nil, err
 	}
 	p.sort()
 	return &p.Plan, nil

@@ -1,0 +1,87 @@
+package systemd
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+)
+
+// This file finds all that a timer starts. systemd starts what a unit pulls in even if it skips that unit, so to keep a
+// timer from catching up, each of them has to be skipped.
+
+// task is what runs when a timer fires.
+type task struct {
+	job     Member   // the service or target that the timer triggers
+	helpers []Member // what only the job pulls in, directly or not; they need not be members of the plan
+}
+
+func (t task) units() []Member { return append(slices.Clone(t.helpers), t.job) }
+
+func (t task) has(name string) bool { return slices.Contains(Names(t.units()), name) }
+
+// skipDropInOf returns the drop-in that lets a unit be skipped, unless it is the service of a timer. It is not the one
+// of a member, because the unit may be none.
+func skipDropInOf(unit string) string {
+	return filepath.Join(unitFolder, unit+".d", "interlok-ha-skip.conf")
+}
+
+func skipCondition(gate, unit string) string {
+	return "ConditionPathExists=!" + skipFile(gate, unit) + "\n"
+}
+
+// findTasks sets the tasks of the plan, and notes the work that cannot be skipped because others start it too.
+func (p *planner) findTasks(ctx context.Context) error {
+	for _, m := range p.Members {
+		switch {
+		case !m.is(".service", ".target") || !hasTimer(m, p.Members):
+		case isOnDemand(m, p.Members):
+			t, err := p.taskOf(ctx, m)
+			if err != nil {
+				return err
+			}
+			p.tasks = append(p.tasks, t)
+		default:
+			p.limit("let only the timer start it", "%s has a timer, and is also listed or pulled in, so a new master "+
+				"can repeat it", m.Name)
+		}
+	}
+	return nil
+}
+
+func (p *planner) taskOf(ctx context.Context, job Member) (task, error) {
+	t := task{job: job}
+	var shared []*Unit
+	for queue := []*Unit{job.Unit}; len(queue) > 0; queue = queue[1:] {
+		for _, name := range queue[0].Pulls {
+			if !hasType(name, ".service", ".target") || t.has(name) {
+				continue
+			}
+			u, err := p.read(ctx, name)
+			if err != nil {
+				return t, err
+			}
+			switch {
+			case !p.startsAnew(u) || !slices.Contains(u.PulledBy, queue[0].Name): // the latter is so with OnSuccess=
+			case slices.ContainsFunc(u.PulledBy, func(other string) bool { return !t.has(other) }):
+				shared = append(shared, u)
+			default:
+				t.helpers, queue = append(t.helpers, Member{Unit: u, Root: job.Root}), append(queue, u)
+			}
+		}
+	}
+	for _, u := range shared {
+		if u.isJob() && !t.has(u.Name) {
+			p.limit("if that does harm, run its command as an ExecStartPre= instead", "other units than %s start %s "+
+				"too, so a new master can repeat it", job.Name, u.Name)
+		}
+	}
+	return t, nil
+}
+
+// startsAnew reports whether a new master would start u only because a timer's job pulls it in.
+func (p *planner) startsAnew(u *Unit) bool {
+	if i := slices.Index(Names(p.Members), u.Name); i >= 0 {
+		return !p.Members[i].Listed
+	}
+	return u.LoadState == "loaded" && !ofMachine(u) && (u.isJob() || u.is(".target"))
+}
