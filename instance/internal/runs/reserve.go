@@ -144,17 +144,36 @@ func (t *term) canGoOn(m *member) bool {
 	return m.results > 0 || time.Since(time.UnixMilli(m.run.rec.Message.Updated)) < awayAfter
 }
 
-// awaitRoom waits until the result of a step may be stored. It returns false if ctx ends or a handover begins first,
-// and the step then runs again in a later attempt. It releases mu while it waits.
+// sharePlace lets a new child join the line if its parent is there. The parent leaves when it waits for the child, and
+// the reserve would otherwise pass to one younger run after another.
+func (t *term) sharePlace(child *run) {
+	if p := t.runs[child.parent]; p != nil && p.member != nil {
+		t.joinLine(child).place = p.member.place
+	}
+}
+
+// grows reports whether the unfinished runs grow by the result in a report. The end of a child frees its own journal,
+// but its result goes into that of its parent.
+func (t *term) grows(a *attempt, r flowapi.Report) bool {
+	if r.Step == "" {
+		return t.runs[a.run.parent] != nil && len(r.Result) > a.run.bytes
+	}
+	return a.steps[r.Step] != nil
+}
+
+// awaitRoom waits until the result of a step or of a child may be stored. It returns false if ctx ends or a handover
+// begins first, and a later attempt then has to produce the result again. It releases mu while it waits.
 func (t *term) awaitRoom(ctx context.Context, r flowapi.Report) bool {
 	for {
 		a := t.attempts[r.Attempt]
-		if a == nil || a.steps[r.Step] == nil || t.hasRoom(a.run, len(r.Result)) {
+		if a == nil || !t.grows(a, r) || t.hasRoom(a.run, len(r.Result)) {
 			return true
 		}
 		if t.stopping() {
-			t.cfg.Log.Warn().Str("run", a.run.key).Str("step", r.Step).
-				Msg("A step will run again, because the cache has no memory for its result before the handover")
+			if r.Step != "" {
+				t.cfg.Log.Warn().Str("run", a.run.key).Str("step", r.Step).
+					Msg("A step will run again, because the cache has no memory for its result before the handover")
+			}
 			return false
 		}
 		m := t.joinLine(a.run)

@@ -44,6 +44,10 @@ func TestRunsThatOutgrowTheMemoryTogetherAllEnd(t *testing.T) {
 	const runs = 36
 	child := define("c", fetching(2, 2*time.Second))
 	call := func(ctx context.Context) error { _, err := child.Call(ctx, 0); return err }
+	page := flow.Define("page", func(ctx context.Context, _ int) (string, error) {
+		return strings.Repeat("p", 100_000), flow.Sleep(ctx, time.Second)
+	})
+	collect := func(ctx context.Context) error { _, err := page.Call(ctx, 0); return err }
 	for name, c := range map[string]struct {
 		code        part
 		concurrency int
@@ -53,11 +57,12 @@ func TestRunsThatOutgrowTheMemoryTogetherAllEnd(t *testing.T) {
 		"without pauses":   {fetching(4, 0), 64, ""},
 		"with few slots":   {fetching(4, 2*time.Second), 3, ""},
 		"with children":    {seq(fetching(2, 0), call, fetching(1, 0)), 64, ""},
+		"with collectors":  {seq(collect, collect, collect, collect), 64, ""},
 		"with a hand-over": {fetching(4, 2*time.Second), 64, handsOver},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l, ended := crowd(t, runs, c.concurrency, c.code, child)
+				l, ended := crowd(t, runs, c.concurrency, c.code, child, page)
 				if time.Sleep(3 * time.Second); c.fault != "" {
 					if advice := fmt.Sprint(l.master().Advice()); !strings.Contains(advice, "nearly full") {
 						t.Errorf("the advice is %s", advice)
