@@ -9,6 +9,7 @@ import (
 	wm "github.com/ThreeDotsLabs/watermill"
 	"github.com/ThreeDotsLabs/watermill/message"
 
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/delivery/deliverytest"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/profiler/profilertest"
@@ -101,5 +102,34 @@ func TestCommitBeforeTheAck(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// Outer middleware can fail after the end is committed, for example when it commits a transaction of its own.
+func TestDeliveryAfterALateFailureIsANewMessage(t *testing.T) {
+	for name, want := range map[string]bool{"acked": false, "nacked": true, "retried": true} {
+		p, plugin := deliverytest.Listen(t, func() error { return nil })
+		consume := func(*message.Message) ([]*message.Message, error) { return nil, nil }
+		handle := Middleware(p.Workflow("orders", profiler.Once()), nil)(consume)
+		stampOf := func(msg *message.Message) string {
+			if _, err := handle(msg); err != nil {
+				t.Fatal(err)
+			}
+			return plugin.Declared("1").Stamp
+		}
+		msg, next := message.NewMessage("1", nil), message.NewMessage("1", nil)
+		first := stampOf(msg)
+		switch name {
+		case "acked":
+			msg.Ack()
+		case "nacked":
+			msg.Nack()
+		case "retried":
+			next = msg
+		}
+		if second := stampOf(next); delivery.Differ(first, second) != want {
+			t.Errorf("%s: the stamps are %q and %q", name, first, second)
+		}
+		next.Ack()
 	}
 }

@@ -3,6 +3,7 @@ package watermill
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"sync"
 
 	"github.com/ThreeDotsLabs/watermill/message"
@@ -32,19 +33,24 @@ func Middleware(step *profiler.Step, id func(*message.Message) string) message.H
 	if id == nil {
 		id = ID
 	}
-	var latest sync.Map // latest open *workflow of each message, by the message's id
+	var latest sync.Map // latest *workflow of each message that is unanswered or revoked, by the message's id
 	return func(next message.HandlerFunc) message.HandlerFunc {
 		if step == nil {
 			return next
 		}
 		return func(msg *message.Message) ([]*message.Message, error) {
 			id := id(msg)
+			stamp := firstStamp
 			// A nacked message can be redelivered before the goroutine below has ended the span of the
 			// previous delivery. End that span now, to keep the profiler's events in order.
-			if w, ok := latest.Load(id); ok {
-				w.(*workflow).endIfAnswered()
+			if previous, ok := latest.Load(id); ok && id != "" {
+				w := previous.(*workflow)
+				w.endIfAnswered()
+				if w.revoked() || w.done.Load() && w.acked == msg.Acked() { // an outer Retry repeats without a nack
+					stamp = rand.Text()
+				}
 			}
-			w, out, err := handle(step, id, next, msg)
+			w, out, err := handle(step, id, stamp, next, msg)
 			if w == nil {
 				return out, err
 			}
@@ -55,19 +61,29 @@ func Middleware(step *profiler.Step, id func(*message.Message) string) message.H
 				case <-w.nacked:
 				}
 				w.endIfAnswered()
-				latest.CompareAndDelete(id, w)
+				if !w.revoked() {
+					latest.CompareAndDelete(id, w)
+				}
 			}()
 			return out, nil
 		}
 	}
 }
 
-// handle begins the workflow of a message, and calls its handler. It returns the workflow if that is still open.
+// firstStamp is the stamp of a message until its end is revoked. Its next delivery then gets another stamp, so that
+// profiler.Once accepts it as a new message.
+const firstStamp = "1"
+
+// handle begins the workflow of a message, and calls its handler. It returns the workflow if the ack or nack can still
+// decide its outcome.
 func handle(
-	step *profiler.Step, id string, next message.HandlerFunc, msg *message.Message,
+	step *profiler.Step, id, stamp string, next message.HandlerFunc, msg *message.Message,
 ) (*workflow, []*message.Message, error) {
+	if !delivery.Once(step) {
+		stamp = ""
+	}
 	own := msg.Context()
-	ctx, d := delivery.New(own, delivery.Source{Repeats: true, Awaits: true})
+	ctx, d := delivery.New(own, delivery.Source{Repeats: true, Awaits: true, Stamp: stamp})
 	ctx, span := step.BeginPayload(ctx, id, msg.Payload)
 	w := &workflow{span: span, delivery: d, acked: msg.Acked(), nacked: msg.Nacked()}
 	if dup := profiler.Duplicate(ctx); dup != nil {
@@ -93,7 +109,13 @@ func handle(
 	w.adopt(ctx, out, step.Fenced())
 	unackable := w.acked == nil || w.nacked == nil // the message was not created by NewMessage
 	if unackable || len(out) == 0 && d.Waits() {
-		return nil, out, w.end()
+		if len(out) == 0 {
+			msg.SetContext(own) // as after an error
+		}
+		if err := w.end(); err != nil || unackable {
+			return nil, out, err
+		}
+		return w, out, nil
 	}
 	// The router acks as soon as it has published. Without a Publisher, this is the last chance to commit anything.
 	if err := span.Run(w.awaitCommit); err != nil {

@@ -23,6 +23,7 @@ type workflow struct {
 
 	failure error                           // why the message has failed although it will be acked
 	last    atomic.Pointer[message.Message] // the last message that the handler returned, until a Publisher has it
+	done    atomic.Bool                     // whether the workflow's end was committed before the ack
 }
 
 // workflowKey is the context key for the *workflow of a message.
@@ -62,7 +63,19 @@ func claimEnd(messages []*message.Message) *workflow {
 func (w *workflow) end() error {
 	w.endIfAnswered() // the handler itself may have nacked the message
 	w.span.End(&w.failure)
-	return w.awaitCommit()
+	err := w.awaitCommit()
+	w.done.Store(err == nil)
+	return err
+}
+
+// revoked reports whether the message was nacked although its end is committed, because outer middleware has failed.
+func (w *workflow) revoked() bool {
+	select {
+	case <-w.nacked:
+		return w.done.Load()
+	default:
+		return false
+	}
 }
 
 // awaitCommit waits until what was reported of the message is committed, if it has profiler.Once or a fence.
