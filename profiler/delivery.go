@@ -27,7 +27,7 @@ func (s *Step) claim(ctx context.Context) *delivery.Delivery {
 		return nil
 	}
 	d := delivery.Claim(ctx)
-	if s.once() || s.fenced {
+	if s.once() && !d.Source().OnlyFenced || s.fenced {
 		d.Guard()
 	}
 	if p.store != nil && d.Source().Awaits {

@@ -25,7 +25,8 @@ type remoteDelivery struct {
 // extrasOf returns what the start of a workflow carries. If the message is refused as done, that has to be committed.
 func extrasOf(from *delivery.Delivery, once bool) report.Extras {
 	s := from.Source()
-	return report.Extras{Repeats: s.Repeats, Stamp: strings.ToValidUTF8(s.Stamp, ""), Commit: once && s.Awaits}
+	commit := once && s.Awaits && !s.OnlyFenced
+	return report.Extras{Repeats: s.Repeats, Stamp: strings.ToValidUTF8(s.Stamp, ""), Commit: commit}
 }
 
 // attach makes the span answer the adapter's wait, and lets each fence of the message demand that wait, also a woven

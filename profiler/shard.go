@@ -134,8 +134,6 @@ type message struct {
 	ended bool
 	state Phase            // Completed if one of its workflows completed, otherwise how the last one ended
 	fails map[*Step]uint16 // how often each step failed with this message; nil: no step has failed
-
-	fenced bool // whether one of its steps has requested a fence
 }
 
 // saturatingInc returns n+1, but stops at the largest uint16 instead of wrapping around.

@@ -64,7 +64,6 @@ func (sh *shard) acquire(s *Step, m *message, id string, at time.Duration, await
 		if awaitFence { // m stays open until every Fencer has answered
 			r.waits = true
 			m.waits++
-			m.fenced = true
 			m.delivery.Guard()
 			m.mute = false // the Fencers receive the start of the message, so its end must be reported too
 		}
@@ -181,8 +180,6 @@ func (sp Span) finish(phase Phase, text string, checkStack bool) {
 		}
 		n = r.recordEnd(phase, message, now, d)
 	}
-	// A Kafka consumer commits its offset next. If this end were lost after that, the publish would stay in doubt.
-	urgent := r.remote == nil && r.m != nil && r.m.ended && r.m.fenced && r.m.delivery.Source().Repeats
 	var reported func()
 	if r.remote != nil { // under the lock, so that the end is sent before the start of the next delivery
 		reported = r.remote.end(failureOf(phase, d))
@@ -194,9 +191,6 @@ func (sp Span) finish(phase Phase, text string, checkStack bool) {
 	sh.release(r)
 	sh.mu.Unlock()
 	p.wakeRun(n, sh.limit)
-	if urgent {
-		poke(p.hurry)
-	}
 	if cancel != nil {
 		cancel()
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -76,18 +75,6 @@ func (c *consumer) startOffsets() map[int32]kgo.Offset {
 		}
 	}
 	return offsets
-}
-
-// wasCommitted reports whether an earlier master has committed the record with the given franz.ID.
-func (c *consumer) wasCommitted(id string) bool {
-	var partition int32
-	var offset int64
-	topic, position, _ := strings.Cut(id, "/")
-	if _, err := fmt.Sscanf(position, "%d/%d", &partition, &offset); err != nil {
-		return false
-	}
-	o, ok := c.start.Lookup(topic, partition)
-	return ok && offset < o.At
 }
 
 // consume passes each record to handle, in order, until ctx ends. It never commits past a record that has failed.

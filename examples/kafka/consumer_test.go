@@ -45,7 +45,7 @@ func TestNextMasterGoesOnAfterTheCommit(t *testing.T) {
 				}
 			}
 			var got []string
-			master := func() *consumer {
+			master := func() {
 				ctx, stop := context.WithCancel(t.Context())
 				defer stop()
 				c, err := connect(ctx, cfg)
@@ -61,21 +61,15 @@ func TestNextMasterGoesOnAfterTheCommit(t *testing.T) {
 					produce(1, "stop")
 					return nil
 				})
-				return c
 			}
 			if partitions != nil {
 				produce(0, "of another cluster")
 			}
 			produce(1, "first")
 			master()
-			next := master()
+			master()
 			if want := []string{"orders/1/0", "orders/1/1", "orders/1/1"}; !slices.Equal(got, want) {
 				t.Errorf("got %q, want %q", got, want)
-			}
-			for _, id := range []string{"orders/1/0", "orders/1/1", "orders/0/0", "o-1"} {
-				if want := id == "orders/1/0"; next.wasCommitted(id) != want {
-					t.Errorf("wasCommitted(%q) is not %v", id, want)
-				}
 			}
 		})
 	}

@@ -32,6 +32,8 @@ type Source struct {
 	Stamp string
 	// Awaits says that the adapter calls [Delivery.Wait] before it answers the source.
 	Awaits bool
+	// OnlyFenced says that Once alone is no reason for that wait.
+	OnlyFenced bool
 }
 
 // Differ reports whether two stamps belong to different messages.

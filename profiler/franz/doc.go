@@ -19,6 +19,9 @@
 // waiting, that is after the client's Flush. After a crash between end and commit, the
 // record is delivered again with the same id, and Seen reports it as done.
 //
+// If the record has passed a fence, the wrapper returns only when its end is replicated, and returns an error if
+// mastership ends first. Otherwise a crash just after the commit of the offset would leave the publish in doubt.
+//
 // An error does not make Kafka deliver a record again, and a commit of any later offset skips it for good. The wrapper
 // returns errors even if the handler never does: for a refused fence, and for a duplicate in progress. So use
 // kgo.DisableAutoCommit, and after an error either call the wrapper again or close the client without a commit.

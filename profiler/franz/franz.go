@@ -39,7 +39,8 @@ func Workflow(step *profiler.Step, id func(*kgo.Record) string, fn func(context.
 		if ctx == nil { // as the Context of a polled record usually is
 			ctx = context.Background()
 		}
-		ctx, _ = delivery.New(ctx, delivery.Source{Repeats: true, Stamp: stampOf(r, id)})
+		source := delivery.Source{Repeats: true, Stamp: stampOf(r, id), Awaits: true, OnlyFenced: true}
+		ctx, from := delivery.New(ctx, source)
 		ctx, span := step.BeginPayload(ctx, id, r.Value)
 		if dup := profiler.Duplicate(ctx); dup != nil {
 			return dup.Settle()
@@ -57,7 +58,11 @@ func Workflow(step *profiler.Step, id func(*kgo.Record) string, fn func(context.
 			err = errOnceInSession
 		}
 		d.finishOne(err)
-		return err
+		if err != nil {
+			return err
+		}
+		// The program commits the offset next. If the end were lost after that, the publish would stay in doubt.
+		return from.Wait(context.WithoutCancel(ctx))
 	}
 }
 

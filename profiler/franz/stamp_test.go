@@ -34,7 +34,7 @@ func TestTimestampIsStoredBesideTheDefaultID(t *testing.T) {
 			return nil
 		})
 		err := handle(t.Context(), &kgo.Record{Topic: "in", Offset: 7, Key: []byte("o-17"), Timestamp: tt.timestamp})
-		want := delivery.Source{Repeats: true, Stamp: tt.wantStamp}
+		want := delivery.Source{Repeats: true, Stamp: tt.wantStamp, Awaits: true, OnlyFenced: true}
 		if got := plugin.Declared(tt.wantID); err != nil || got != want {
 			t.Errorf("%s: declared %+v, and got %v", tt.name, got, err)
 		}
