@@ -27,7 +27,7 @@ need() {
 		"$RUN_DIR/apt-updated" "${missing[@]}"
 }
 
-need_namespaces() { need ip:iproute2 nft:nftables unshare:util-linux curl python3; }
+need_namespaces() { need ip:iproute2 nft:nftables unshare:util-linux sysctl:procps curl python3; }
 need_systemd() { need systemd-analyze:systemd dbus-daemon:dbus /usr/lib/polkit-1/polkitd:polkitd; }
 need_docker() { need dockerd:docker.io docker-compose; }
 need_postgresql() { need pg_createcluster:postgresql; }
@@ -43,7 +43,9 @@ from_conda() {
 	local prefix=${CONDA_TOOLS:-${XDG_CACHE_HOME:-$HOME/.cache}/interlok-ha}/$1
 	(
 		flock 9
-		[ -d "$prefix/bin" ] || micromamba create -qy -p "$prefix" -c conda-forge "${@:2}" >&2
+		[ ! -e "$prefix/complete" ] || exit 0
+		rm -rf "$prefix"
+		micromamba create -qy -p "$prefix" -c conda-forge "${@:2}" >&2 && touch "$prefix/complete"
 	) 9<"$ROOT/.golangci.yml" || return
 	echo "$prefix/bin"
 }

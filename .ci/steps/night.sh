@@ -10,6 +10,9 @@ step_hooksmodel() {
 		-programs="$(day_night 10000 1000000)" -program="$FIRST_SEED"
 }
 
+# Random programs of workflows, and a chain of 10,000 generations.
+step_runsmodel() { go test -count=1 -timeout=1h ./instance/internal/runs -run='Renews|Random' -programs=30; }
+
 step_cover() {
 	local package total
 	for package in ./election ./election/position; do
@@ -38,17 +41,24 @@ step_kubernetes() {
 	go_test -timeout=90m . -run=OnNodes -nodes
 }
 
-step_recover() { go_test ./test/manual -run='TestBackup|TestRecover'; }
-step_soak() { go test -count=1 -v -timeout=2h ./test/life -run=TestLife -life='three async busy: soak'; }
-step_busy() { go test -count=1 -v -timeout=2h ./test/e2e -run=TestBusy -busy="${BUSY:-10m}"; }
+step_recover() {
+	need_namespaces
+	go_test ./test/manual -run='TestBackup|TestRecover'
+}
+step_soak() {
+	need_namespaces
+	go_test -timeout=2h ./test/life -run=TestLife -life='three async busy: soak'
+}
+step_busy() { go_test -timeout=2h ./test/e2e -run=TestBusy -busy="${BUSY:-10m}"; }
 
 # The benchmarks report their figures, and fail only on errors or wrong results.
 step_bench() {
-	need redis-server redis-benchmark:redis-tools etcd:etcd-server
+	need make redis-server redis-benchmark:redis-tools etcd:etcd-server
 	make bench-cache
 }
 step_hooks() {
 	need_postgresql
+	need make
 	make bench-hooks
 }
 step_failover() {

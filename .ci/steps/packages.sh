@@ -6,6 +6,7 @@ step_test() { env -u SYSTEM_TESTS go test ./...; }
 # The packages with goroutines run under the race detector, and with their system tests.
 step_race() {
 	need_gcc
+	need_namespaces
 	local packages bulky
 	packages=(./admin ./broadcast ./cache ./cache/internal/... ./cmd/interlok-ha ./failover ./ha ./instance/...)
 	packages+=(./internal/mcast ./internal/tcp ./listen ./mirror ./node ./profiler/... ./weave/hook ./workload)
@@ -19,6 +20,12 @@ step_race() {
 	# A schedule takes a second under the race detector.
 	CGO_ENABLED=1 go test -race -timeout=6h ./cache/cachetest -seed="$FIRST_SEED" \
 		$(day_night '-run=Model -schedules=5' -schedules=10000)
+}
+
+# The system tests of the packages that no other step runs.
+step_system() {
+	need_namespaces
+	go test ./demo ./examples/library ./examples/orders ./internal/probe ./internal/volume
 }
 
 # The fuzzers get counts and not times, because Go's fuzzer can fail when its time ends while a worker is busy.

@@ -80,7 +80,7 @@ step_python() {
 	need curl redis-server $debian/psycopg:python3-psycopg $debian/redis:python3-redis
 	go_test -timeout=15m ./test/e2e -run='TestPython$' $(full)
 	go_test ./test/manual -run=TestCommands -skip=OfTheReadme
-	go_test ./flow -run='TestConformance|TestExamples'
+	go_test ./flow
 	bash clients/python/check.sh $(full)
 	cd examples/redis
 	go_test -timeout=10m .
@@ -120,12 +120,12 @@ step_package() {
 	need_namespaces
 	need_systemd
 	need_docker
-	need rpm nginx:nginx-light javac:default-jdk-headless
+	need make rpm nginx:nginx-light javac:default-jdk-headless
 	go_test -timeout=20m ./test/install
 }
 
 # The dashboard in a browser.
 step_browser() {
-	need chromium
+	need chromium python3
 	go_test -timeout=10m ./test/browser -browser
 }

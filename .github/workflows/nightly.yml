@@ -20,19 +20,20 @@ jobs:
           - fuzz
           - race
           - cachemodel
-          - hooksmodel
+          - hooksmodel runsmodel
           - life
           - porcupine commit soak
           - e2e netns attack recover
           - witness brokers python java
           - units package
           - kubernetes
-          - compat adapters weave cover portable
+          - format lint compat adapters weave cover portable
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     container:
       image: golang:1.26-bookworm
-      options: --privileged # the tests make network namespaces
+      # The tests make network namespaces, and overlay file systems, which cannot lie on the container's own.
+      options: --privileged --volume /tmp
     env:
       SEED: ${{ github.run_number }}0000000 # the first seed; no step uses ten million, so no night repeats another
     steps:

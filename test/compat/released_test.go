@@ -86,7 +86,7 @@ func runGoTests(t *testing.T, release, tree string) {
 			t.Errorf("go test in %s: %v\n%s", dir, err, out)
 		}
 	}
-	results.judge(t, 150)
+	results.judge(t, 220)
 }
 
 // addGo reads the output of go test -json. A test or a package counts as failed only if none of its parts has failed,
@@ -100,11 +100,16 @@ func (o *outcomes) addGo(events []byte) {
 		}
 		pkg := "test " + strings.TrimSuffix(strings.TrimPrefix(e.Package, module), "/inside")
 		fact := strings.TrimSpace(pkg + " " + e.Test)
+		if e.Test != "" && slices.Contains([]string{"pass", "skip", "fail"}, e.Action) {
+			delete(o.failed, fact)
+		}
 		switch e.Action {
 		case "build-output":
 			output[e.ImportPath] += e.Output
 		case "output":
 			output[fact] += e.Output
+		case "run": // a test that hangs, or ends its process, gets no further event
+			o.failed[fact] = "it has not ended"
 		case "pass":
 			if e.Test != "" && !strings.Contains(e.Test, "/") {
 				o.passed++
@@ -132,10 +137,15 @@ func TestFailuresOfGoTests(t *testing.T) {
 {"Action":"fail","Package":"` + module + `flow","Test":"TestB/x"}
 {"Action":"fail","Package":"` + module + `flow","Test":"TestB"}
 {"Action":"fail","Package":"` + module + `flow"}
+{"Action":"run","Package":"` + module + `ha","Test":"TestSize"}
+{"Action":"fail","Package":"` + module + `ha","Test":"TestSize"}
+{"Action":"run","Package":"` + module + `ha","Test":"TestHangs"}
+{"Action":"fail","Package":"` + module + `ha"}
 {"Action":"build-output","ImportPath":"ha.test","Output":"undefined"}
 {"Action":"fail","Package":"` + module + `ha/inside","FailedBuild":"ha.test"}
 `))
-	const want = `{"test flow TestB/x/y":"wrong type","test ha":"undefined"}`
+	const want = `{"test flow TestB/x/y":"wrong type","test ha":"undefined",` +
+		`"test ha TestHangs":"it has not ended","test ha TestSize":""}`
 	if got := string(must(json.Marshal(results.failed))); got != want || results.passed != 1 {
 		t.Errorf("%d passed, and the failures are %s; want 1 and %s", results.passed, got, want)
 	}
