@@ -82,7 +82,7 @@ func (r *Roster) Run(ctx context.Context) error {
 	var asked time.Time
 	var differed time.Duration // for how long asking has not made the digests equal
 	async.Watch(ctx, r.cfg.Interval, r.cfg.View, func(v election.View) {
-		if v.Identity == "" {
+		if v.Needed == 0 { // no quorum is configured
 			return
 		}
 		r.heard.Store(v.Member.Node, true)
@@ -218,7 +218,7 @@ func (r *Roster) contact(l List) {
 func (r *Roster) Show(v election.View) admin.Members {
 	shown, present := admin.Members{Members: []admin.Member{}}, r.present(v)
 	list := present
-	if v.Identity != "" {
+	if v.Needed > 0 {
 		list = r.List().Observe(present).Members
 	}
 	for _, m := range list {
