@@ -61,6 +61,10 @@ func TestBareKeeper(t *testing.T) {
 	bare.Stop(false)
 	bare.Open(3)
 	hear("Keeper started")
+	w := bare.(*noWork)
+	w.Post(func() { w.keeper.Load().Kill() }) // one that dies in a term is replaced
+	hear("Keeper ended")
+	hear("Keeper started")
 
 	_ = listener.Close()
 	_ = store.Close()

@@ -216,6 +216,29 @@ func (w *noWork) start(epoch uint64) {
 			Msg("Cannot start the helper process that reports crashes; " +
 				"peers will detect a crash of this instance only by missing heartbeats")
 	}
+	if keeper != nil {
+		go w.replace(keeper, epoch)
+	}
+}
+
+// keeperPause is the time after which a keeper that has died is replaced.
+const keeperPause = time.Second
+
+// replace starts a new keeper if the given one dies during the term, which may last for months.
+func (w *noWork) replace(keeper *workload.Process, epoch uint64) {
+	<-keeper.Done()
+	select {
+	case <-keeper.Started():
+	default: // the next one would fail in the same way
+		return
+	}
+	time.AfterFunc(keeperPause, func() {
+		w.Post(func() {
+			if w.keeper.CompareAndSwap(keeper, nil) {
+				w.start(epoch)
+			}
+		})
+	})
 }
 
 // keeperConfig returns the configuration of the keeper, the helper process that cleans up and notifies the
