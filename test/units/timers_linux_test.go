@@ -82,7 +82,7 @@ func TestTimersDoNotCatchUpOnWhatJobsPullIn(t *testing.T) {
 			"[Unit]\n"+lines+"\n[Service]\nType=oneshot\nExecStart=/bin/sh -c 'echo %N >>/run/jobs'\n")
 	}
 	m.Write(unitFolder+"night.target", "[Unit]\nWants=report.service\nStopWhenUnneeded=yes\n")
-	m.Write(unitFolder+"slow.service", "[Service]\nExecStartPre=/bin/sleep 1\nExecStart=/bin/sleep 1000\n")
+	m.Write(unitFolder+"slow.service", "[Service]\nExecStartPre=/bin/sleep 2\nExecStart=/bin/sleep 1000\n")
 	m.Do("sh", "-ec", ": >/run/jobs; systemctl enable --now backup.timer night.timer; "+
 		"interlok-ha unit setup slow backup.timer night.timer; systemctl stop backup.timer night.timer")
 

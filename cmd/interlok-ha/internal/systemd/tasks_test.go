@@ -1,0 +1,42 @@
+package systemd
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestTasks(t *testing.T) {
+	job := func(name, pulls, pulledBy string) Unit {
+		return Unit{Name: name, Type: "oneshot", Start: runs("/bin/job"), Pulls: names(pulls), PulledBy: names(pulledBy)}
+	}
+	units := machineWith{
+		{Name: "backup.timer", Triggers: names("backup.service")},
+		job("backup.service", "lock.service dump.service shared.service mail.service", "backup.timer"),
+		job("dump.service", "lock.service", "backup.service"),
+		job("lock.service", "", "backup.service dump.service"),
+		job("shared.service", "", "backup.service other.service"),
+		job("mail.service", "", ""), // as OnSuccess= names it
+	}
+	for _, tt := range []struct{ listed, skipped, repeated string }{
+		{"backup.timer", "dump.service lock.service backup.service", "start shared.service too"},
+		{"backup.timer backup.service", "", "backup.service has a timer"},
+	} {
+		p, err := NewPlan(t.Context(), units, names(tt.listed))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var skipped []string
+		for _, task := range p.tasks {
+			skipped = append(skipped, Names(task.units())...)
+		}
+		if !slices.Equal(skipped, names(tt.skipped)) {
+			t.Errorf("%s: %v are skipped, want %s", tt.listed, skipped, tt.skipped)
+		}
+		said := fmt.Sprint(p.Findings)
+		if !strings.Contains(said, tt.repeated) || strings.Count(said, "can repeat it") != 1 {
+			t.Errorf("%s: want one warning of a repeat, with %q: %s", tt.listed, tt.repeated, said)
+		}
+	}
+}
