@@ -9,7 +9,7 @@ import (
 
 func TestTasks(t *testing.T) {
 	job := func(name, pulls, pulledBy string) Unit {
-		return Unit{Name: name, Type: "oneshot", Start: runs("/bin/job"), Pulls: names(pulls), PulledBy: names(pulledBy)}
+		return Unit{Name: name, Type: "oneshot", Pulls: names(pulls), PulledBy: names(pulledBy)}
 	}
 	units := machineWith{
 		{Name: "backup.timer", Triggers: names("backup.service")},
