@@ -42,6 +42,8 @@ build_shop() {
 }
 
 build_consumer() {
+	copy_programs /usr/bin/{sh,sleep,cat,rm}
+	ln -s usr/bin "$root/bin"
 	go -C "$source" build -o "$root/usr/local/bin/" ./cmd/interlok-ha
 	go -C "$source/examples/kafka" build -o "$root/usr/local/bin/consumer" .
 }
