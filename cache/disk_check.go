@@ -12,8 +12,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 )
 
-// An instance reads its file only when it starts, which is too late to find damage. So a comparison makes each
-// instance read it, and write it anew from memory if it is damaged. See PROTOCOL.md §10.9.
+// Normally an instance reads its file only at the start, when it is too late to repair it. So Named.Compare also makes
+// each instance verify its file, and rewrite it from memory if it is damaged. See PROTOCOL.md §10.9.
 
 // checkTimeout is how long an instance may take to read its file.
 const checkTimeout = time.Minute
@@ -48,7 +48,7 @@ func (c *storage) checkFile(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	select {
-	case r := <-c.disk.checkGroup.DoChan("", func() (any, error) { return nil, c.disk.verifyCopyFile() }):
+	case r := <-c.disk.verifyCalls.DoChan("", func() (any, error) { return nil, c.disk.verifyCopyFile() }):
 		if r.Err != nil {
 			return r.Err.Error()
 		}
@@ -72,19 +72,19 @@ func (d *disk) verifyCopyFile() error {
 	}
 	err := verifyFile(filepath.Join(d.dir, copyFileName), clusterTag(c.cfg.Cluster), stored)
 	c.mu.Lock()
-	replaced := c.local != of // the file may have another log by now
+	replaced := c.local != of // a snapshot has arrived, so the file may have been replaced
 	c.mu.Unlock()
 	if err == nil || replaced {
 		return nil
 	}
-	d.noteDamage(err)
+	d.scheduleRewrite(err)
 	return fmt.Errorf("%w; the instance writes it anew", err)
 }
 
-// noteDamage makes the disk's writer begin a new file.
-func (d *disk) noteDamage(err error) {
+// scheduleRewrite reports that cache.copy is damaged, and makes the disk's writer write a new one.
+func (d *disk) scheduleRewrite(err error) {
 	d.c.emit(Event{Type: EventDisk, Detail: "the copy on disk is written anew: " + err.Error()})
-	d.damaged.Store(true)
+	d.needsRewrite.Store(true)
 	d.wake.notify()
 }
 
@@ -108,7 +108,7 @@ func verifyFile(name string, cluster [8]byte, n uint64) error {
 		case kind == frame.Welcome:
 			var w welcome
 			err = w.unmarshal(body)
-			last = w.base
+			last = w.snapshotBase
 		case kind == frame.Live:
 			l, _, _ := parseRecordsHeader(body)
 			if l.first != last+1 {

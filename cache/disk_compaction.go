@@ -12,79 +12,80 @@ import (
 	"time"
 )
 
-// Compaction needs room for a second copy of the entries. It begins early if the log is about to take that room, and
-// not at all without it. Whatever happens to cache.next, cache.copy stays in use.
+// Compaction needs disk space for a second copy of the entries. It begins early if the growing log is about to use up
+// that space, and it does not begin if the space is lacking. If it fails, cache.copy stays in use.
 
 const (
-	measureInterval  = time.Second    // the free room is measured this often, and after each maxReserve bytes of log
-	compactionMargin = 4 * maxReserve // room for the log that is written during a compaction
+	measureInterval  = time.Second          // how often the free space is measured, at the least
+	compactionMargin = 4 * maxPreallocation // space for the log that is written during a compaction
 )
 
 // compaction has the facts that decide when the next compaction begins. Only the disk's writer uses it.
 type compaction struct {
-	measureAt    time.Duration // when the free room is measured next
-	measuredSize int64         // size of cache.copy at the last measurement
-	freeKnown    bool          // the system reports the free room of the volume
-	freeBytes    int64         // free room at the last measurement
-	snapshotSize int64         // about how many bytes a snapshot would have taken then
-	failure      error         // why the last compaction has failed; nil: it has not
-	retryAt      time.Duration // when a failed compaction is tried again
-	retryPause   time.Duration // doubles with each failure
+	nextMeasureAt     time.Duration // when the free space is measured next
+	fileSizeAtMeasure int64         // size of cache.copy at the last measurement
+	freeKnown         bool          // the system reports the free space of the volume
+	freeBytes         int64         // free space at the last measurement
+	snapshotSize      int64         // estimated size of a snapshot at the last measurement
+	failure           error         // why the last compaction has failed; nil: it has not
+	retryAt           time.Duration // when a failed compaction is tried again
+	retryPause        time.Duration // doubles with each failure
 }
 
-// errLogFull means that a frame did not fit on the volume, and that cache.copy can be continued once there is room.
-var errLogFull = errors.New("the volume is full")
+// errVolumeFull means that a frame did not fit on the volume, and that cache.copy can be continued once there is room.
+var errVolumeFull = errors.New("the volume is full")
 
-// warnBelowBytes returns the free room below which the status warns.
+// warnBelowBytes returns the free space below which the status warns.
 func (p *compaction) warnBelowBytes() int64 {
 	return p.snapshotSize + p.snapshotSize/4 + 2*compactionMargin
 }
 
-// measureRoom measures the room for the next compaction, and notices if cache.copy was deleted.
-func (d *disk) measureRoom() {
+// measureFreeSpace measures the free space of the volume, and sets a warning if it is too small for the next
+// compaction. It also notices if cache.copy was deleted.
+func (d *disk) measureFreeSpace() {
 	c, p := d.c, &d.compaction
-	recent := c.uptime() < p.measureAt && d.size < p.measuredSize+maxReserve
+	recent := c.uptime() < p.nextMeasureAt && d.copyFileSize < p.fileSizeAtMeasure+maxPreallocation
 	if recent || c.cfg.Unkept {
 		return
 	}
-	p.measureAt, p.measuredSize = c.uptime()+measureInterval, d.size
-	if _, err := os.Stat(filepath.Join(d.dir, copyFileName)); d.size > 0 && errors.Is(err, fs.ErrNotExist) {
-		d.noteDamage(err)
+	p.nextMeasureAt, p.fileSizeAtMeasure = c.uptime()+measureInterval, d.copyFileSize
+	if _, err := os.Stat(filepath.Join(d.dir, copyFileName)); d.copyFileSize > 0 && errors.Is(err, fs.ErrNotExist) {
+		d.scheduleRewrite(err)
 	}
-	p.freeBytes, p.freeKnown = d.freeRoom(d.dir)
+	p.freeBytes, p.freeKnown = d.freeSpace(d.dir)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	const remedy = "the file grows until the volume is full: make room there, or remove entries"
 	switch p.snapshotSize = c.local.snapshotSize(); {
 	case p.freeKnown && p.freeBytes < p.warnBelowBytes():
-		d.warning = fmt.Sprintf("%s has %d MiB free, and needs %d MiB to compact the cache's file; %s",
+		d.compactionWarning = fmt.Sprintf("%s has %d MiB free, and needs %d MiB to compact the cache's file; %s",
 			d.dir, p.freeBytes>>20, p.warnBelowBytes()>>20+1, remedy)
 	case p.failure != nil:
-		d.warning = fmt.Sprintf("the cache's file cannot be compacted (%v); %s", p.failure, remedy)
+		d.compactionWarning = fmt.Sprintf("the cache's file cannot be compacted (%v); %s", p.failure, remedy)
 	default:
-		d.warning = ""
+		d.compactionWarning = ""
 	}
 }
 
 // compactionDue reports whether a compaction is to begin now.
 func (d *disk) compactionDue() bool {
 	p := &d.compaction
-	log := d.size - d.snapshotBytes
+	log := d.copyFileSize - d.snapshotBytes
 	switch {
 	case p.failure != nil:
 		return d.c.uptime() >= p.retryAt && p.snapshotFits()
 	case p.freeKnown && p.freeBytes < p.warnBelowBytes()+compactionMargin:
-		return p.snapshotFits() && p.measuredSize-p.snapshotSize > p.snapshotSize/4 && log > maxReserve
+		return p.snapshotFits() && p.fileSizeAtMeasure-p.snapshotSize > p.snapshotSize/4 && log > maxPreallocation
 	}
 	return log > max(d.snapshotBytes, compactAfterBytes)
 }
 
 func (p *compaction) snapshotFits() bool { return !p.freeKnown || p.freeBytes > p.snapshotSize }
 
-// abandonNextOnError handles the result of an operation on cache.next. After an error it gives the compaction up, and
-// returns that error only if there is no cache.copy to go on with.
+// abandonNextOnError abandons the compaction if err, the result of an operation on cache.next, is not nil. It returns
+// nil if writing can continue in cache.copy, and err otherwise.
 func (d *disk) abandonNextOnError(err error) error {
-	if err == nil || d.size == 0 {
+	if err == nil || d.copyFileSize == 0 {
 		return err
 	}
 	if d.nextFile != nil {
@@ -94,64 +95,66 @@ func (d *disk) abandonNextOnError(err error) error {
 	d.nextFile, d.logReader.snapshot = nil, nil
 	p := &d.compaction
 	p.retryPause = min(max(minDiskRetry, 2*p.retryPause), maxDiskRetry)
-	p.failure, p.retryAt, p.measureAt = err, d.c.uptime()+p.retryPause, 0
+	p.failure, p.retryAt, p.nextMeasureAt = err, d.c.uptime()+p.retryPause, 0
 	d.c.emit(Event{Type: EventDisk, Detail: "the file stays in use, but could not be compacted: " + err.Error()})
 	return nil
 }
 
-// undoFailedWrite handles a failed write to cache.copy. If only room was lacking, it removes the part of the frame that
-// was written, and returns errLogFull. A new file would need far more room than the next frame does.
+// undoFailedWrite handles a failed write to cache.copy. If the volume is full, it truncates the partly written frame
+// and returns errVolumeFull. The file then stays in use, because a new one would need far more space.
 func (d *disk) undoFailedWrite(err error) error {
 	if !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
 		return err
 	}
-	d.reservedSize = 0
-	if _, failed := d.file.Seek(d.size, io.SeekStart); failed != nil || d.file.Truncate(d.size) != nil {
+	d.preallocatedSize = 0
+	_, failed := d.copyFile.Seek(d.copyFileSize, io.SeekStart)
+	if failed != nil || d.copyFile.Truncate(d.copyFileSize) != nil {
 		return err
 	}
-	return fmt.Errorf("%w: %w", errLogFull, err)
+	return fmt.Errorf("%w: %w", errVolumeFull, err)
 }
 
-// A snapshot is complete only together with the records that are written meanwhile, and the disk reads those from the
-// log in memory. So a master makes its writers wait before they overtake the disk. A slave cannot do that without
-// falling out of sync. If the disk is overtaken all the same, it begins the snapshot anew, and the status warns.
+// While the disk writes a snapshot, it also has to write all new records, which it reads from the log in memory. If it
+// is too slow, that log drops records before they are on disk. A master prevents this by making its writers wait. A
+// slave cannot wait, because it would fall out of sync. If records are dropped, the snapshot starts again and the
+// status shows a warning.
 
-// compactionPatience is how long writers wait for a disk that makes no progress. No write waits longer than that.
-const compactionPatience = 5 * time.Second
+// maxCompactionWait is the longest time that a write waits for a compaction.
+const maxCompactionWait = 5 * time.Second
 
-const overtakenWarning = "the disk is too slow for the rate of changes, so the copy of the cache on it is out of " +
+const slowDiskWarning = "the disk is too slow for the rate of changes, so the copy of the cache on it is out of " +
 	"date: write less, or move failover.state.dir to a faster disk"
 
-// snapshotProgress is what writers and the status need to know of a snapshot that goes to the disk.
+// snapshotProgress is the progress of the snapshot that is being written to disk. Writers and the status read it.
 type snapshotProgress struct {
-	reader     *follower     // reads the log for the snapshot; nil: no snapshot is being written
-	advancedAt time.Duration // when the disk began to write its present frame
-	overtaken  bool          // the log in memory has dropped records that a snapshot needed, and none is complete since
+	reader        *follower     // reads the log for the snapshot; nil: no snapshot is being written
+	advancedAt    time.Duration // when the disk began to write its present frame
+	fellBehindLog bool          // the last snapshot had to start again, because the disk was too slow
 }
 
-// noteSnapshotProgress wakes the writers that wait for the disk. reader is nil if they need not wait any more. The
-// caller holds the cache's mutex.
+// noteSnapshotProgress records that the disk has made progress, and wakes the writers that wait for it. reader is nil
+// if no snapshot is being written. The caller holds the cache's mutex.
 func (d *disk) noteSnapshotProgress(reader *follower) {
-	if p := &d.progress; reader != nil || p.reader != nil {
+	if p := &d.snapshotProgress; reader != nil || p.reader != nil {
 		p.reader, p.advancedAt = reader, d.c.uptime()
 		d.c.roomFreed.broadcast()
 	}
 }
 
-// outrunsCompaction reports whether this master's disk writes a snapshot, and lags by three quarters of the log in
-// memory.
+// outrunsCompaction reports whether writers have to wait for the disk. They do while it is writing a snapshot and has
+// fallen behind by more than three quarters of the log in memory.
 func (c *master) outrunsCompaction() bool {
-	if c.disk == nil || c.disk.progress.reader == nil {
+	if c.disk == nil || c.disk.snapshotProgress.reader == nil {
 		return false
 	}
-	reader, log := c.disk.progress.reader, &c.local.log
-	return c.writable && reader.source == c.local && log.memoryAfter(&reader.cursor) > log.limit/4*3
+	reader, log := c.disk.snapshotProgress.reader, &c.local.log
+	return c.writable && reader.sourceCopy == c.local && log.memoryAfter(&reader.cursor) > log.limit/4*3
 }
 
-// awaitCompaction waits while outrunsCompaction is true, but not beyond compactionPatience or the end of ctx. The
+// awaitCompaction waits while outrunsCompaction is true, but not beyond maxCompactionWait or the end of ctx. The
 // caller holds the mutex, which is released meanwhile.
 func (c *master) awaitCompaction(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, c.disk.progress.advancedAt+compactionPatience-c.uptime())
+	ctx, cancel := context.WithTimeout(ctx, c.disk.snapshotProgress.advancedAt+maxCompactionWait-c.uptime())
 	defer cancel()
 	for ctx.Err() == nil && c.outrunsCompaction() {
 		_ = c.awaitCondition(ctx, &c.roomFreed) // the loop checks ctx

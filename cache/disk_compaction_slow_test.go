@@ -80,8 +80,8 @@ func TestSlowCompactionSlowsTheWriters(t *testing.T) {
 func TestOvertakenCompactionIsNoBrokenDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, done := compacting(t, func() time.Duration { return time.Minute })
-		if took := a.importValues(); took != compactionPatience {
-			t.Errorf("the import took %v, want %v", took, compactionPatience)
+		if took := a.importValues(); took != maxCompactionWait {
+			t.Errorf("the import took %v, want %v", took, maxCompactionWait)
 		}
 		time.Sleep(time.Minute)
 		if s := a.Status(); s.DiskFault != "" || !strings.Contains(s.DiskWarning, "too slow") {

@@ -23,15 +23,15 @@ func bloated(t *testing.T) (*instance, func(value string, free int64) string) {
 	a.disk.save(false)
 	return a, func(value string, free int64) string {
 		t.Helper()
-		a.disk.freeRoom = func(string) (int64, bool) { return free, true }
-		a.disk.compaction.measureAt = 0
+		a.disk.freeSpace = func(string) (int64, bool) { return free, true }
+		a.disk.compaction.nextMeasureAt = 0
 		a.write(value, false, "a")
 		a.disk.save(false)
 		if a.readCommitPoint() != a.Pos().N {
 			t.Fatalf("%s is not committed: %s", value, a.Status().DiskFault)
 		}
 		opened(t, durableIn(crashed(t, a.cfg.Dir))).wantVisible(map[string]string{"a": value})
-		a.disk.measureRoom()
+		a.disk.measureFreeSpace()
 		return a.Status().DiskWarning
 	}
 }
@@ -43,8 +43,8 @@ func TestCompactionGoesByTheRoom(t *testing.T) {
 		warns, compacted bool
 	}{{1 << 30, false, false}, {1, true, false}, {10 << 20, false, true}} {
 		warning := commit("v", step.free)
-		if (warning != "") != step.warns || (a.disk.size < MaxValue) != step.compacted {
-			t.Errorf("the file has %d bytes and the warning is %q, want %+v", a.disk.size, warning, step)
+		if (warning != "") != step.warns || (a.disk.copyFileSize < MaxValue) != step.compacted {
+			t.Errorf("the file has %d bytes and the warning is %q, want %+v", a.disk.copyFileSize, warning, step)
 		}
 	}
 }
@@ -64,15 +64,15 @@ func TestFailedCompactionLeavesTheLogInUse(t *testing.T) {
 		}
 	}
 	fsync.Intercept, a.disk.compaction.retryAt = nil, 0
-	if warning := commit("3", 10<<20); warning != "" || a.disk.size > MaxValue {
-		t.Errorf("after the next try the file has %d bytes, and the warning is %q", a.disk.size, warning)
+	if warning := commit("3", 10<<20); warning != "" || a.disk.copyFileSize > MaxValue {
+		t.Errorf("after the next try the file has %d bytes, and the warning is %q", a.disk.copyFileSize, warning)
 	}
 }
 
 func TestLogGoesOnAfterAPartialWrite(t *testing.T) {
 	a, commit := bloated(t)
-	_, _ = a.disk.file.WriteString("a part of a frame")
-	if err := a.disk.undoFailedWrite(syscall.ENOSPC); !errors.Is(err, errLogFull) {
+	_, _ = a.disk.copyFile.WriteString("a part of a frame")
+	if err := a.disk.undoFailedWrite(syscall.ENOSPC); !errors.Is(err, errVolumeFull) {
 		t.Fatal(err)
 	}
 	commit("v", 1)

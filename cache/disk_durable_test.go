@@ -25,8 +25,8 @@ func TestFailingSync(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_ = a.disk.file.Close()
-	a.disk.file = null
+	_ = a.disk.copyFile.Close()
+	a.disk.copyFile = null
 
 	put := a.pendingPut("a", "2")
 	commit()

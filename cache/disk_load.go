@@ -23,7 +23,7 @@ import (
 // may have them.
 func openDisk(c *Cache) (*disk, error) {
 	began := time.Now()
-	d := &disk{c: c, dir: c.cfg.Dir, wake: newSignal(), freeRoom: freeRoom}
+	d := &disk{c: c, dir: c.cfg.Dir, wake: newSignal(), freeSpace: freeSpace}
 	var err error
 	if d.lock, err = lockFile(filepath.Join(d.dir, "cache.lock")); err != nil {
 		return nil, fmt.Errorf("cache: the directory %s is in use by another process; each instance needs its own: %w",
@@ -35,35 +35,35 @@ func openDisk(c *Cache) (*disk, error) {
 		c.emit(Event{Type: EventDisk, Detail: detail + ": " + err.Error()})
 	}
 	var lossless Pos
-	if r != nil && err == nil && !r.trimmed {
+	if r != nil && err == nil && !r.trimmedAtLoad {
 		lossless = r.pos()
 	}
-	d.checkIntactMark(lossless)
+	d.checkIntactFile(lossless)
 	if r == nil {
 		return d, nil
 	}
-	if r.trimmed && r.maps != nil {
+	if r.trimmedAtLoad && r.maps != nil {
 		c.cfg.Log.Warn().Msg("The copy of the cache on disk does not fit into failover.cache.max.bytes; " +
 			"its oldest messages or entries are evicted")
 	}
 	d.loadCommitPoint(r)
-	r.pendingOrphans, c.local, c.promisedTerm = c.pending, r, r.lastTerm()
+	r.pendingOrphans, c.local, c.promisedTerm = c.pendingOrphans, r, r.lastTerm()
 	for id, o := range r.orphans {
-		if o.loggedAt == notLoggedNumber {
+		if o.loggedAsRecord == unloggedOrphanRecord {
 			r.removeOrphan(o)
 			delete(r.orphans, id)
 			r.pendingOrphans[id] = o
 		}
 	}
 	for _, t := range r.tables {
-		t.idleBaseline, t.savedDigests = c.now(), nil
+		t.idleTimeStart, t.savedDigests = c.now(), nil
 	}
 	c.cfg.Log.Info().Int("entries", r.totals().entries).
 		Uint64("epoch", r.lastTerm().Epoch).Uint64("record", r.log.last).
 		Stringer("took", time.Since(began).Round(time.Millisecond)).
 		Msg("Read the copy of the cache that was kept on disk")
 	if d.loadedPos = r.pos(); err == nil {
-		d.logReader = &follower{c: c, kind: connDisk, source: r, cursor: r.log.cursorAfter(r.log.last)}
+		d.logReader = &follower{c: c, kind: connDisk, sourceCopy: r, cursor: r.log.cursorAfter(r.log.last)}
 		if syncFile(filepath.Join(d.dir, copyFileName)) == nil { // the last process may have died before it synced
 			d.syncedReplica, d.syncedUpTo = r, r.log.last
 		}
@@ -86,13 +86,13 @@ func (d *disk) loadFile(name string) (r *replica, err error) {
 	if err != nil {
 		return nil, err
 	}
-	f := fileCopy{replica: newReplica(&d.c.cfg)}
+	f := loadedFile{replica: newReplica(&d.c.cfg)}
 	err = f.load(file, &d.c.cfg)
-	cut := isTornWrite(file, f.size) || d.isTornInReserve(file, f.size, f.pos())
-	other, whole := f.cluster != clusterTag(d.c.cfg.Cluster), f.snapshotBytes > 0 && f.log.last >= f.snapshotEnd
+	cut := isTornWrite(file, f.size) || d.isTornInPreallocation(file, f.size, f.pos())
+	other, whole := f.cluster != clusterTag(d.c.cfg.Cluster), f.snapshotBytes > 0 && f.log.last >= f.snapshotEndRecord
 	switch {
 	case cut && (other || !whole) && f.totals().entries == 0:
-		if !whole { // the file gets its name only when it is complete, so it was damaged later
+		if !whole { // only a complete file is named cache.copy, so this one was damaged later
 			d.c.cfg.Log.Warn().Str("file", name).Msg("The copy of the cache on disk is damaged from its beginning, " +
 				"so its entries are lost unless another instance has them")
 		}
@@ -104,29 +104,29 @@ func (d *disk) loadFile(name string) (r *replica, err error) {
 	}
 	// Restore the clock that all copies share: take its last saved value, and add the age of the file.
 	f.clockOffset = f.now + max(0, time.Since(info.ModTime()).Milliseconds()) - d.c.uptime().Milliseconds()
-	f.trimToFit(d.c.cfg.entryLimit())
+	f.trimToFit(d.c.cfg.entryMemoryLimit())
 	if cut { // at most the last frame is incomplete, so the file can be continued; a damaged file is set aside
-		d.size, d.snapshotBytes = f.size, f.snapshotBytes
+		d.copyFileSize, d.snapshotBytes = f.size, f.snapshotBytes
 		return f.replica, nil
 	}
 	return f.replica, fmt.Errorf("%s cannot be read after record %d: %w", name, f.log.last, err)
 }
 
-// fileCopy is a copy that was read from a file.
-type fileCopy struct {
+// loadedFile is a copy that was read from a file.
+type loadedFile struct {
 	*replica
-	cluster       [8]byte
-	now           int64         // time of the last frame, in ms on the log's clock
-	snapshotEnd   uint64        // the snapshot is complete once the log record with this number was read
-	snapshotBytes int64         // size of the file up to the end of its snapshot; 0: the snapshot is incomplete
-	size          int64         // size of all frames that were read
-	skipsDamage   bool          // whether damaged parts of the file are skipped
-	keyHistories  *keyHistories // receives the changes of each key; may be nil
+	cluster           [8]byte
+	now               int64         // time of the last frame, in ms on the log's clock
+	snapshotEndRecord uint64        // the snapshot is complete once the log record with this number was read
+	snapshotBytes     int64         // size of the file up to the end of its snapshot; 0: the snapshot is incomplete
+	size              int64         // size of all frames that were read
+	skipsDamage       bool          // whether damaged parts of the file are skipped
+	keyHistories      *keyHistories // receives the changes of each key; may be nil
 }
 
 // load reads a copy from a file, until the file ends or a frame is damaged. It always returns an error,
 // which says why it has stopped.
-func (f *fileCopy) load(file io.Reader, cfg *Config) (err error) {
+func (f *loadedFile) load(file io.Reader, cfg *Config) (err error) {
 	var head [len(diskMagic) + len(f.cluster)]byte
 	if _, err = io.ReadFull(file, head[:]); err != nil {
 		return err
@@ -157,14 +157,15 @@ func (f *fileCopy) load(file io.Reader, cfg *Config) (err error) {
 		if kind == frame.Snapped {
 			f.snapshotBytes = f.size
 		}
-		if keepsAll := cfg.Maps != nil && cfg.Maps.NoEviction; !keepsAll && f.totals().memory > 2*cfg.entryLimit() {
-			f.trimToFit(cfg.entryLimit())
+		keepsAll := cfg.Maps != nil && cfg.Maps.NoEviction
+		if !keepsAll && f.totals().memory > 2*cfg.entryMemoryLimit() {
+			f.trimToFit(cfg.entryMemoryLimit())
 		}
 	}
 }
 
 // handleFrame applies one frame to the copy.
-func (f *fileCopy) handleFrame(kind frame.Kind, body []byte) error {
+func (f *loadedFile) handleFrame(kind frame.Kind, body []byte) error {
 	switch {
 	case kind == frame.Welcome:
 		var w welcome
@@ -177,7 +178,7 @@ func (f *fileCopy) handleFrame(kind frame.Kind, body []byte) error {
 		_, err := f.applyEncoded(body, 0)
 		return err
 	case kind == frame.Snapped && len(body) >= 8:
-		f.snapshotEnd = binary.BigEndian.Uint64(body)
+		f.snapshotEndRecord = binary.BigEndian.Uint64(body)
 		return nil
 	case kind == frame.Live:
 		l, rest, err := parseRecordsHeader(body)
@@ -228,14 +229,14 @@ func (d *disk) removeStaleFile() error {
 	d.loadedPos = at
 	d.c.mu.Unlock()
 	defer d.c.mu.Lock()
-	if err := d.setAside(); err != nil {
+	if err := d.setAsideIfIncomplete(); err != nil {
 		return err
 	}
 	return os.RemoveAll(filepath.Join(d.dir, copyFileName)) // RemoveAll, because the file may not exist
 }
 
-// setAside keeps the file cache.copy under another name if some of its entries could not be loaded.
-func (d *disk) setAside() error {
+// setAsideIfIncomplete keeps the file cache.copy under another name if some of its entries could not be loaded.
+func (d *disk) setAsideIfIncomplete() error {
 	if !d.hasUnloadedEntries {
 		return nil
 	}

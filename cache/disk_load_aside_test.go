@@ -219,7 +219,7 @@ func TestPendingIsKept(t *testing.T) {
 		a := notRun(t, dir)
 		a.promote(1)
 		a.Cache.mu.Lock()
-		a.addPending([]*orphan{{orphanID: orphanID{DefaultName, "lost", Reign{Epoch: 1, Instance: InstanceID{9}}},
+		a.addPendingOrphans([]*orphan{{orphanID: orphanID{DefaultName, "lost", Reign{1, InstanceID{9}}},
 			value: []byte("was"), number: 5, inFlight: true}}, func() bool { return true })
 		a.Cache.mu.Unlock()
 		a.disk.save(!killed)
@@ -233,8 +233,8 @@ func TestPendingIsKept(t *testing.T) {
 		}
 		b.disk.save(true)
 		c := notRun(t, clone(t, b.cfg.Dir))
-		if c.promote(3); len(c.named().Orphans()) != 1 || len(c.pending) != 0 {
-			t.Errorf("then there are %d, and %d pending", len(c.named().Orphans()), len(c.pending))
+		if c.promote(3); len(c.named().Orphans()) != 1 || len(c.pendingOrphans) != 0 {
+			t.Errorf("then there are %d, and %d pending", len(c.named().Orphans()), len(c.pendingOrphans))
 		}
 	}
 }
@@ -250,7 +250,7 @@ func TestNewerPendingIsKept(t *testing.T) {
 	newer.value, newer.number = []byte("new"), 7
 	a.Cache.mu.Lock()
 	a.logOrphans([]*orphan{&o})
-	a.addPending([]*orphan{&newer}, func() bool { return true })
+	a.addPendingOrphans([]*orphan{&newer}, func() bool { return true })
 	a.Cache.mu.Unlock()
 	a.disk.save(true)
 	b := notRun(t, clone(t, a.cfg.Dir))

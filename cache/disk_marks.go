@@ -16,28 +16,29 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 
-// A copy is intact if it has every record that its instance has acknowledged in a way that counts for a commit.
-// Only such a copy proves to a new master that nothing is missing. A copy becomes intact by catching up with a
+// A copy is intact if it still has every record that its instance has acknowledged for a commit. A new master can be
+// sure that it lacks no committed record only by consulting intact copies. A copy becomes intact by catching up with a
 // master. After a restart it is intact only if the file "intact" says so. See PROTOCOL.md §10.8.
 
-// Integrity says what this copy proves about committed records.
+// Integrity says how far an election can trust this copy to have the committed records.
 type Integrity struct {
-	Intact  bool // this copy has all that was committed with this instance's votes
-	Durable bool // Config.Durable is set; after Config.Downgraded, only once this copy is intact on disk
+	Intact  bool // this copy has every record that this instance has acknowledged for a commit
+	Durable bool // Config.Durable is set, and a copy from before Config.Downgraded was brought up to date
 	None    bool // this instance keeps no copy, because of Config.NoCopy or for lack of memory
 	Relied  bool // no cache is synchronous, but callers may have waited for commits, now or before a restart
-	// Fault says why a copy with Config.Durable cannot be written, so that its votes count for no further record.
+	// Fault is the error that keeps a copy with Config.Durable from being written. While it is set, this instance does
+	// not count towards the quorum of new records.
 	Fault string
 	// Concluded is true if this copy has the whole log of a master that ended with [Cache.Conclude].
 	Concluded bool
 }
 
-// Integrity returns what this copy proves about committed records.
+// Integrity returns how far an election can trust this copy to have the committed records.
 func (c *Cache) Integrity() Integrity {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	is := Integrity{Intact: c.intact, None: c.cfg.NoCopy || c.copyState == copyTooLarge}
-	is.Relied = c.relianceMark.isSet.Load() && !c.synchronous
+	is.Relied = c.reliedFile.isSet.Load() && !c.synchronous
 	is.Concluded = c.local.isConcluded()
 	if c.cfg.Durable {
 		is.Durable = c.disk.markedDurable || !c.cfg.Downgraded
@@ -52,7 +53,7 @@ func (c *storage) becomeIntact() {
 		return
 	}
 	c.intact = true
-	c.intactFrom = c.local.log.last
+	c.intactOnDiskFrom = c.local.log.last
 	if c.cfg.Durable {
 		c.disk.wake.notify()
 	}
@@ -63,7 +64,7 @@ const (
 	positionFileMagic = "ILHINTA1" // the last digit is the version of the format
 )
 
-// positionFile is the content of the file "intact", which a CRC-32 follows.
+// positionFile is the content of the file "intact" or "committed". On disk it is followed by a CRC-32.
 type positionFile struct {
 	Magic [8]byte
 	// Durable says who wrote the file, and so what Pos means:
@@ -81,7 +82,7 @@ func (v positionFile) marshal() []byte {
 	return binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b))
 }
 
-// readPositionFile reads the file "intact" or "committed". One that is missing or damaged vouches for nothing.
+// readPositionFile reads the file "intact" or "committed". ok is false if the file is missing or damaged.
 func (d *disk) readPositionFile(name string) (v positionFile, ok bool) {
 	b, _, err := smallfile.Read(filepath.Join(d.dir, name))
 	if err == nil {
@@ -91,9 +92,9 @@ func (d *disk) readPositionFile(name string) (v positionFile, ok bool) {
 	return v, ok
 }
 
-// checkIntactMark decides whether the copy that was loaded without loss is intact. The position is zero if there is no
-// such copy.
-func (d *disk) checkIntactMark(loaded Pos) {
+// checkIntactFile decides from the file "intact" whether the loaded copy is intact. loaded is the position of that
+// copy, or zero if it could not be loaded completely.
+func (d *disk) checkIntactFile(loaded Pos) {
 	v, ok := d.readPositionFile(intactFileName)
 	if _, err := os.Lstat(filepath.Join(d.dir, intactFileName)); !ok && err == nil {
 		d.c.emit(Event{Type: EventDisk, Detail: "the file " + intactFileName + " is damaged, so this copy does not " +
@@ -109,9 +110,9 @@ func (d *disk) checkIntactMark(loaded Pos) {
 	}
 }
 
-// removeIntactMark removes the file "intact", because this instance is about to acknowledge records that are not on
+// removeIntactFile removes the file "intact", because this instance is about to acknowledge records that are not on
 // its disk.
-func (d *disk) removeIntactMark() error {
+func (d *disk) removeIntactFile() error {
 	name := filepath.Join(d.dir, intactFileName)
 	if _, err := os.Lstat(name); errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -119,19 +120,19 @@ func (d *disk) removeIntactMark() error {
 	return cmp.Or(os.Remove(name), syncDir(d.dir))
 }
 
-// writeIntactMark brings the file "intact" up to date. With Config.Durable it is called after each sync, and otherwise
-// only when the instance stops. Only the first write is synced. If a later one is lost, the file has an earlier
-// position, so a copy that was cut short behind that position may go unnoticed.
-func (d *disk) writeIntactMark() (err error) {
+// writeIntactFile updates the position in the file "intact". With Config.Durable it is called after each sync, and
+// otherwise only when the instance stops. Only the first write is synced. So after a power cut the file may have an
+// older position, and a loss of the records after that position may go unnoticed.
+func (d *disk) writeIntactFile() (err error) {
 	c := d.c
 	c.mu.Lock()
-	need := c.intactFrom
+	need := c.intactOnDiskFrom
 	if !c.cfg.Durable {
 		need = c.local.log.last
 	}
 	n := c.lastSynced()
 	v := positionFile{Durable: c.cfg.Durable, Pos: Pos{Epoch: c.local.termAt(n).Epoch, N: n}}
-	due := c.intact && n >= max(1, need) && v != d.intactMark
+	due := c.intact && n >= max(1, need) && v != d.intactFileContent
 	c.mu.Unlock()
 	if !due {
 		return nil
@@ -151,18 +152,18 @@ func (d *disk) writeIntactMark() (err error) {
 		c.mu.Unlock()
 	}
 	if err == nil {
-		d.intactMark = v
+		d.intactFileContent = v
 	}
 	return err
 }
 
-// With a quorum, a copy that has records which the cluster lacks must know whether they were committed: only then is
-// something lost. So the master sends its commit point in pings, and each copy notes it in the file "committed". The
-// note is a lower bound, on which only a warning depends. See PROTOCOL.md §10.4.
+// With a quorum, records that the rest of the cluster lacks count as lost only if they were committed. So that a copy
+// can tell, the master sends its commit point in pings, and each copy stores it in the file "committed". The stored
+// value may be out of date, which at worst suppresses a warning. See PROTOCOL.md §10.4.
 
 const (
 	committedFileName   = "committed"
-	commitPointInterval = 500 * time.Millisecond // the least time between two writes of the file, or two pings for it
+	commitPointInterval = 500 * time.Millisecond // minimum time between two writes of that file
 )
 
 // loadCommitPoint sets r.committed from the file "committed", unless that belongs to another log.
@@ -198,41 +199,42 @@ func (d *disk) storeCommitPoint(last bool) {
 	_ = file.Close()
 }
 
-// An asynchronous put promises nothing, but workflows and publish fences wait for commits in an asynchronous cache too.
-// A new master has to report that such commits may be lost, but only in a cluster that has had any. The log cannot show
-// that, because a crash may have lost all their records. So each copy creates the empty file "relied" before the first
-// such commit counts on that copy. See PROTOCOL.md §6.9.
+// An asynchronous put may be lost, but workflows and publish fences rely on commits even in an asynchronous cache.
+// After a crash, a new master has to warn that such commits may be lost, but only if the cluster has ever had one. The
+// log cannot show that, because the crash may have lost those very records. So each instance creates the empty file
+// "relied" before it takes part in the first such commit. See PROTOCOL.md §6.9.
 
-const relianceMarkName = "relied"
+const reliedFileName = "relied"
 
-// relianceMark records that callers may rely on the commits of an asynchronous cache.
-type relianceMark struct {
+// reliedFile is the state of the file "relied", which exists if callers may have relied on commits of an asynchronous
+// cache.
+type reliedFile struct {
 	isSet        atomic.Bool // callers may have relied on commits, now or before a restart
 	once         sync.Once   // creates the file
 	createFailed atomic.Bool // the file could not be created, so the disk's writer tries again
 }
 
-// loadRelianceMark notes whether an earlier start has left the file "relied".
-func (c *storage) loadRelianceMark() {
-	_, err := os.Lstat(filepath.Join(c.cfg.Dir, relianceMarkName))
-	c.relianceMark.isSet.Store(err == nil)
+// loadReliedFile notes whether an earlier start has left the file "relied".
+func (c *storage) loadReliedFile() {
+	_, err := os.Lstat(filepath.Join(c.cfg.Dir, reliedFileName))
+	c.reliedFile.isSet.Store(err == nil)
 }
 
-// ensureRelianceMark creates the file "relied", once. It is called before a master waits for a commit in memory, and
-// before a slave acknowledges an entry in flight. It waits for the disk so briefly that a slave stays in sync. The
-// caller does not hold the mutex.
-func (c *storage) ensureRelianceMark() {
+// ensureReliedFile creates the file "relied" on its first call. A master calls it before it waits for a commit, and a
+// slave before it acknowledges an entry in flight. It waits for the disk for at most half of Config.SocketTimeout, so
+// that a slave stays in sync. The caller does not hold the mutex.
+func (c *storage) ensureReliedFile() {
 	if c.synchronous {
 		return
 	}
-	c.relianceMark.once.Do(func() {
-		if c.relianceMark.isSet.Swap(true) || c.disk == nil {
+	c.reliedFile.once.Do(func() {
+		if c.reliedFile.isSet.Swap(true) || c.disk == nil {
 			return
 		}
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
-			if err := c.createRelianceMark(); err != nil {
+			if err := c.createReliedFile(); err != nil {
 				c.cfg.Log.Warn().Err(err).
 					Msg("Until the state directory can be written, a crash of most machines may lose entries unnoticed")
 			}
@@ -244,34 +246,34 @@ func (c *storage) ensureRelianceMark() {
 	})
 }
 
-func (c *storage) createRelianceMark() error {
-	err := cmp.Or(os.WriteFile(filepath.Join(c.cfg.Dir, relianceMarkName), nil, 0o600), syncDir(c.cfg.Dir))
-	c.relianceMark.createFailed.Store(err != nil)
+func (c *storage) createReliedFile() error {
+	err := cmp.Or(os.WriteFile(filepath.Join(c.cfg.Dir, reliedFileName), nil, 0o600), syncDir(c.cfg.Dir))
+	c.reliedFile.createFailed.Store(err != nil)
 	return err
 }
 
-// retryRelianceMark creates the file "relied" if that has failed so far, for example because the disk was full.
-func (c *storage) retryRelianceMark() {
-	if c.relianceMark.createFailed.Load() {
-		_ = c.createRelianceMark() // the first failure was logged
+// retryReliedFile creates the file "relied" if that has failed so far, for example because the disk was full.
+func (c *storage) retryReliedFile() {
+	if c.reliedFile.createFailed.Load() {
+		_ = c.createReliedFile() // the first failure was logged
 	}
 }
 
-// isAloneWithDisk reports whether this master has no slave, so that a hold waits for its own disk.
-func (c *master) isAloneWithDisk() bool {
+// hasDiskButNoSlaves reports whether this master has no slave, and keeps its copy on disk.
+func (c *master) hasDiskButNoSlaves() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.followers) == 0 && c.keepsOnDisk()
 }
 
-// removeRelianceMark removes the file "relied" at a graceful stop, if the disk has all that this instance has
+// removeReliedFile removes the file "relied" at a graceful stop, if the disk has all that this instance has
 // acknowledged. With a quorum the file stays, because the file "intact" already shows that nothing was lost.
-func (d *disk) removeRelianceMark() {
+func (d *disk) removeReliedFile() {
 	c := d.c
 	c.mu.Lock()
 	kept := c.intact && c.lastSynced() == c.local.log.last
 	c.mu.Unlock()
 	if kept && !c.cfg.Quorum {
-		_ = os.Remove(filepath.Join(d.dir, relianceMarkName)) // a file that stays costs only a needless warning
+		_ = os.Remove(filepath.Join(d.dir, reliedFileName)) // a file that stays costs only a needless warning
 	}
 }

@@ -45,11 +45,11 @@ func TestRelianceOutlastsACrash(t *testing.T) {
 func TestRelianceAfterAFullDisk(t *testing.T) {
 	dir := t.TempDir()
 	a := start(t, "a", func(cfg *Config) { cfg.Dir, cfg.SocketTimeout = dir, time.Minute })
-	name := filepath.Join(dir, relianceMarkName)
+	name := filepath.Join(dir, reliedFileName)
 	if err := os.Mkdir(name, 0o700); err != nil { // the file cannot be created, not even by root
 		t.Fatal(err)
 	}
-	a.ensureRelianceMark()
+	a.ensureReliedFile()
 	if err := os.Remove(name); err != nil {
 		t.Fatal(err)
 	}

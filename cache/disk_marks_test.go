@@ -21,7 +21,7 @@ func crashed(t *testing.T, dir string) string {
 	t.Helper()
 	to := t.TempDir()
 	// The order matters, as the files may be growing.
-	for _, name := range []string{relianceMarkName, committedFileName, intactFileName, copyFileName} {
+	for _, name := range []string{reliedFileName, committedFileName, intactFileName, copyFileName} {
 		if b, err := os.ReadFile(filepath.Join(dir, name)); err == nil {
 			write(t, filepath.Join(to, name), b)
 		}
@@ -37,11 +37,11 @@ func twoWrites(t *testing.T, durable, graceful bool) (dir string, between int) {
 	a.promote(1)
 	a.written()
 	a.disk.save(false)
-	between = int(a.disk.size)
+	between = int(a.disk.copyFileSize)
 	a.written()
 	a.disk.save(graceful)
 	dir = crashed(t, dir)
-	if err := os.Truncate(filepath.Join(dir, copyFileName), a.disk.size); err != nil { // without the reserved room
+	if err := os.Truncate(filepath.Join(dir, copyFileName), a.disk.copyFileSize); err != nil { // without the zeros
 		t.Fatal(err)
 	}
 	return dir, between

@@ -8,47 +8,50 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 )
 
-// A durable instance reserves room at the end of cache.copy, because a sync is quicker if the size of the file stays
-// the same. The price is that a power cut can leave any sectors of the last frame unwritten, and not only its end.
+// A durable instance preallocates space at the end of cache.copy, because a sync is quicker if the size of the file
+// does not change. The drawback is that a power cut can leave holes in the last frame, instead of only cutting off its
+// end.
 
 const (
-	// Room is reserved for framesReserved frames of the present size, and at least minReserve and at most maxReserve
-	// bytes. A commit waits while that room is written, and a whole MiB would take as long as eight small commits.
-	framesReserved = 128
-	minReserve     = 64 << 10
-	maxReserve     = 1 << 20
+	// Space is preallocated for preallocatedFrames frames of the current size, within the two limits below. It is kept
+	// small because a commit waits while it is filled with zeros: one MiB takes as long as eight small commits.
+	preallocatedFrames = 128
+	minPreallocation   = 64 << 10
+	maxPreallocation   = 1 << 20
 
 	sectorSize = 512
 )
 
-// zeros is one page, because the kernel may treat all pages of a larger write as dirty when one of them is.
+// zeros fills preallocated space one page at a time. After a larger write the kernel may treat those pages as a unit,
+// and write all of them again when one changes.
 var zeros [4 << 10]byte
 
-// reserveFor makes room for a frame of the given size.
-func (d *disk) reserveFor(size int) {
-	if end := d.size + int64(size); d.c.cfg.Durable && end > d.reservedSize {
-		d.reservedSize = end + min(max(minReserve, framesReserved*int64(size)), maxReserve)
-		reserve(d.file, d.size, d.reservedSize-d.size)
-		// Room that is only allocated changes the file's extents at its first write, and the sync waits for that.
-		// Large frames gain less than it costs to write the room twice.
-		for at := end; at < d.reservedSize && size < minReserve; at += int64(len(zeros)) {
-			if _, err := d.file.WriteAt(zeros[:], at); err != nil {
+// preallocateFor preallocates space in cache.copy if a frame of the given size does not fit into what is left.
+func (d *disk) preallocateFor(size int) {
+	if end := d.copyFileSize + int64(size); d.c.cfg.Durable && end > d.preallocatedSize {
+		d.preallocatedSize = end + min(max(minPreallocation, preallocatedFrames*int64(size)), maxPreallocation)
+		preallocate(d.copyFile, d.copyFileSize, d.preallocatedSize-d.copyFileSize)
+		// Fill the space with zeros, because the first write to a merely allocated block changes the file's metadata,
+		// which slows its sync. For large frames that is not worth writing everything twice.
+		for at := end; at < d.preallocatedSize && size < minPreallocation; at += int64(len(zeros)) {
+			if _, err := d.copyFile.WriteAt(zeros[:], at); err != nil {
 				break // this only makes later syncs slower
 			}
 		}
 	}
 }
 
-// isTornInReserve reports whether a copy that can be read up to the position loaded, and to the file offset at, ends
-// with a frame that a power cut has hit in reserved room. Such a frame was never acknowledged.
-func (d *disk) isTornInReserve(file *os.File, at int64, loaded Pos) bool {
+// isTornInPreallocation reports whether the unreadable frame at the file offset at is a write into preallocated space
+// that a power cut has interrupted. Such a frame was never acknowledged. loaded is the position of the last readable
+// record.
+func (d *disk) isTornInPreallocation(file *os.File, at int64, loaded Pos) bool {
 	v, ok := d.readPositionFile(intactFileName)
 	if !ok || !v.Durable || loaded.Less(v.Pos) {
 		return false
 	}
 	const longest = frame.HeaderSize + maxFrame
-	rest, err := io.ReadAll(io.NewSectionReader(file, at, longest+maxReserve+1))
-	if err != nil || len(rest) > longest+maxReserve {
+	rest, err := io.ReadAll(io.NewSectionReader(file, at, longest+maxPreallocation+1))
+	if err != nil || len(rest) > longest+maxPreallocation {
 		return false
 	}
 	notZero := func(b byte) bool { return b != 0 }

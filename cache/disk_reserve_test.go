@@ -14,7 +14,7 @@ func TestTornFrameInReservedRoom(t *testing.T) {
 	a.SetVoters(alone())
 	a.promote(1)
 	a.disk.save(false)
-	start, early := a.disk.size, read(t, filepath.Join(dir, intactFileName))
+	start, early := a.disk.copyFileSize, read(t, filepath.Join(dir, intactFileName))
 	if _, err := a.named().Write(t.Context(), "k", bytes.Repeat([]byte("v"), 8*sectorSize), false); err != nil {
 		t.Fatal(err)
 	}
@@ -32,7 +32,8 @@ func TestTornFrameInReservedRoom(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			after := crashed(t, dir)
-			b := append(read(t, filepath.Join(after, copyFileName))[:a.disk.size], make([]byte, maxReserve)...)
+			b := append(read(t, filepath.Join(after, copyFileName))[:a.disk.copyFileSize],
+				make([]byte, maxPreallocation)...)
 			c.change(b)
 			write(t, filepath.Join(after, copyFileName), b)
 			if !c.acknowledged {
@@ -48,11 +49,11 @@ func TestTornFrameInReservedRoom(t *testing.T) {
 
 // A commit waits while room is reserved, so the room follows the size of the frames.
 func TestReservedRoomFollowsTheFrames(t *testing.T) {
-	for size, want := range map[int]int64{10: minReserve, 16 << 10: maxReserve} {
+	for size, want := range map[int]int64{10: minPreallocation, 16 << 10: maxPreallocation} {
 		a, commit := hiding(t, nil)
 		a.write(strings.Repeat("v", size), false, "a")
 		commit()
-		if room := int64(len(read(t, filepath.Join(a.cfg.Dir, copyFileName)))) - a.disk.size; room != want {
+		if room := int64(len(read(t, filepath.Join(a.cfg.Dir, copyFileName)))) - a.disk.copyFileSize; room != want {
 			t.Errorf("after a value of %d bytes, %d are reserved, want %d", size, room, want)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// syncData makes the content and the size of a file outlast a power cut, but not its times.
+// syncData syncs the content and the size of a file, but not its timestamps.
 func syncData(f *os.File) error {
 	for {
 		if err := syscall.Fdatasync(int(f.Fd())); !errors.Is(err, syscall.EINTR) {
@@ -17,11 +17,11 @@ func syncData(f *os.File) error {
 	}
 }
 
-// reserve extends a file with zeros, without writing them. A failure only makes later syncs slower.
-func reserve(f *os.File, from, size int64) { _ = syscall.Fallocate(int(f.Fd()), 0, from, size) }
+// preallocate extends a file with zeros, without writing them. A failure only makes later syncs slower.
+func preallocate(f *os.File, from, size int64) { _ = syscall.Fallocate(int(f.Fd()), 0, from, size) }
 
-// freeRoom returns how many bytes an ordinary user may still write to the volume of a directory.
-func freeRoom(dir string) (bytes int64, known bool) {
+// freeSpace returns how many bytes an ordinary user may still write to the volume of a directory.
+func freeSpace(dir string) (bytes int64, known bool) {
 	var s unix.Statfs_t
 	if unix.Statfs(dir, &s) != nil || s.Blocks == 0 { // some file systems have no size
 		return 0, false

@@ -7,9 +7,9 @@ import "os"
 // syncData makes the content and the size of a file outlast a power cut.
 func syncData(f *os.File) error { return f.Sync() }
 
-// reserve does nothing on this system.
-func reserve(*os.File, int64, int64) {}
+// preallocate does nothing on this system.
+func preallocate(*os.File, int64, int64) {}
 
-func freeRoom(string) (bytes int64, known bool) { return 0, false }
+func freeSpace(string) (bytes int64, known bool) { return 0, false }
 
 func dropPageCache(*os.File) {}

@@ -185,7 +185,7 @@ func TestEndsAnyTime(t *testing.T) {
 		}
 		before = r.log.last
 		// All that the snapshot has not come to is finished.
-		if w := a.disk.logReader.snapshot; n > 200 && w != nil && w.lastWasLog && w.table == 0 {
+		if w := a.disk.logReader.snapshot; n > 200 && w != nil && w.lastFrameWasLog && w.table == 0 {
 			for i := w.slot; i > 0; i-- {
 				if e := a.local.tables[0].slots.at(i).e; e != nil {
 					remove(strings.Clone(e.key()))

@@ -10,25 +10,26 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache/internal/timing"
 )
 
-// The master decides which slaves are in sync, and commits wait for those. A slave becomes in sync in checkCaughtUp,
-// and ceases to be in dropSilentSlaves or removeFollower. See PROTOCOL.md §10.5.
+// The master decides which slaves are in sync, and commits wait for those. checkCaughtUp adds a slave to them, and
+// dropSilentSlaves or removeFollower removes it. See PROTOCOL.md §10.5.
 //
 // A slave can answer two questions about itself, and nobody else derives the answers:
 //   - isInSync says whether its copy is current. The status, readiness and backups ask that.
 //   - surelyInSyncUntil says until when it has each acknowledged put. The election asks that at a change of master.
 
-// checkCaughtUp runs after each ack. A slave has caught up if it quickly acknowledges the record that was the last
-// one at its previous check.
+// checkCaughtUp runs after each ack, and marks the slave as in sync if it has caught up. The master notes its last
+// record, and the slave has to acknowledge that record in time. If the ack is late, the master notes a new record and
+// tries again.
 func (c *master) checkCaughtUp(f *follower, now time.Duration) {
-	if f.snapshot != nil || f.NoCopy || f.Acked < f.syncTarget {
+	if f.snapshot != nil || f.NoCopy || f.Acked < f.catchUpRecord {
 		return
 	}
-	quick := now-f.syncTargetAt <= max(c.cfg.SocketTimeout, 2*c.pingInterval())
+	quick := now-f.catchUpSince <= max(c.cfg.SocketTimeout, 2*c.pingInterval())
 	if quick && !f.inSync && c.isMaster {
 		c.addInSync(f)
 		c.wakeSlaveWatcher.notify()
 	}
-	f.syncTarget, f.syncTargetAt = c.local.log.last, now
+	f.catchUpRecord, f.catchUpSince = c.local.log.last, now
 }
 
 // addInSync adds a slave to the slaves in sync.
@@ -42,7 +43,7 @@ func (c *master) addInSync(f *follower) {
 			delete(c.followers, old)
 		}
 	}
-	c.logSyncSet()
+	c.logInSyncList()
 	c.emit(Event{Type: EventInStep, Peer: f.Instance, Name: f.Name})
 }
 
@@ -54,29 +55,29 @@ func (c *master) removeInSync(f *follower, why string) {
 	f.inSync = false
 	c.slavesInSync--
 	f.wakeSender() // the sender may be waiting for an ack
-	c.logSyncSet()
+	c.logInSyncList()
 	c.emit(Event{Type: EventOutOfStep, Peer: f.Instance, Name: f.Name, Detail: why})
 	if c.slavesInSync < c.slavesNeeded() && len(c.putGroups) > 0 {
-		c.reportAlone()
+		c.reportTooFewSlaves()
 	}
 	c.releaseCommitted()
 }
 
-// logSyncSet writes the new set of in-sync slaves to the log. Synchronous puts do not return until those
+// logInSyncList writes the new set of in-sync slaves to the log. Synchronous puts do not return until those
 // slaves have acknowledged this record.
-func (c *master) logSyncSet() {
+func (c *master) logInSyncList() {
 	if !c.isMaster {
 		return
 	}
-	c.appendSyncSet()
-	c.syncSetRecord = c.local.log.last
+	c.appendInSyncList()
+	c.inSyncListRecord = c.local.log.last
 	c.wakeReaders()
 	c.ackArrived.broadcast()
 }
 
-// appendSyncSet appends a log record that lists the slaves in sync, and the given ids. It does nothing unless a cache
-// is synchronous.
-func (c *master) appendSyncSet(ids ...InstanceID) {
+// appendInSyncList appends a log record that lists the slaves in sync, and the given ids. It does nothing unless a
+// cache is synchronous.
+func (c *master) appendInSyncList(ids ...InstanceID) {
 	if !c.synchronous || !c.writable {
 		return
 	}
@@ -88,7 +89,7 @@ func (c *master) appendSyncSet(ids ...InstanceID) {
 	slices.SortFunc(ids, func(a, b InstanceID) int { return slices.Compare(a[:], b[:]) })
 	value, _ := binary.Append(nil, binary.BigEndian, ids) // cannot fail, because an id has a fixed size
 	c.local.inSync = ids
-	c.local.log.append(&record{op: opInSync, value: value, created: c.now()})
+	c.local.log.append(&record{op: opInSync, value: value, writtenAt: c.now()})
 }
 
 // watchSlaves removes silent slaves from the slaves in sync, until ctx ends.
@@ -104,7 +105,7 @@ func (c *master) dropSilentSlaves() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now, patience := c.uptime(), c.cfg.SocketTimeout
-	waited := len(c.putGroups) > 0 || len(c.holds) > 0 || c.waitingReads > 0 // some call waits for the slaves
+	waited := len(c.putGroups) > 0 || len(c.fenceGroups) > 0 || c.waitingReads > 0 // some call waits for the slaves
 	if !c.synchronous && !waited {
 		patience = max(patience, 3*time.Second)
 	}
@@ -148,13 +149,13 @@ func (c *master) slavesNeeded() int {
 	return 1
 }
 
-// reportAlone emits EventAlone, which says that too few slaves are in sync for synchronous puts. It emits the
+// reportTooFewSlaves emits EventAlone, which says that too few slaves are in sync for synchronous puts. It emits the
 // event only once, until enough slaves are in sync again.
-func (c *master) reportAlone() {
-	if !c.synchronous || c.reportedAlone {
+func (c *master) reportTooFewSlaves() {
+	if !c.synchronous || c.reportedTooFewSlaves {
 		return
 	}
-	c.reportedAlone = true
+	c.reportedTooFewSlaves = true
 	detail := "synchronous puts return, although no slave has the entries"
 	if c.cfg.WhenAlone == AloneBlock {
 		detail = fmt.Sprintf("synchronous puts wait for %d slaves, %d in sync", c.slavesNeeded(), c.slavesInSync)
@@ -164,8 +165,8 @@ func (c *master) reportAlone() {
 	c.emit(Event{Type: EventAlone, Detail: detail})
 }
 
-// hasCaughtUp reports whether this slave receives its master's log, and has all that the master had when the stream
-// began.
+// hasCaughtUp reports whether this slave is connected to its master, and has received every record that the master had
+// when they connected.
 func (c *slave) hasCaughtUp() bool {
 	return c.stream.followsMaster() && c.stream.state == stateCurrent && c.copyState == copyUsable
 }
@@ -178,8 +179,8 @@ func (c *slave) isInSync() bool {
 	if !c.hasCaughtUp() || c.stream.sender != c.masterTerm.Instance {
 		return false
 	}
-	hasWholeLog := c.local.log.last >= c.stream.masterLast
-	return c.stream.confirmed || !c.synchronous && hasWholeLog || c.cfg.Follower
+	hasWholeLog := c.local.log.last >= c.stream.masterLastRecord
+	return c.stream.confirmedInSync || !c.synchronous && hasWholeLog || c.cfg.Follower
 }
 
 // surelyInSyncUntil returns the time, on the clock Config.Now, before which the master cannot have dropped this slave
@@ -192,8 +193,8 @@ func (c *slave) surelyInSyncUntil() time.Duration {
 	return c.stream.confirmedAckAt + c.cfg.SocketTimeout*4/5
 }
 
-// Standing describes how up to date this copy is. pos is the position of its last log record, and sync
-// reports whether any cache is synchronous.
+// Standing describes how up to date this copy is. pos is the position of its last log record, and sync reports whether
+// any cache is synchronous.
 //
 // sureUntil is the time, on the clock Config.Now, until which this slave is guaranteed to be in sync. So this
 // copy has every acknowledged synchronous put if the master died before sureUntil.
@@ -203,8 +204,8 @@ func (c *Cache) Standing() (pos Pos, sync bool, sureUntil time.Duration) {
 	return c.local.pos(), c.synchronous, c.surelyInSyncUntil()
 }
 
-// CaughtUp reports whether this instance is master, or a slave that has all that its master had when the stream
-// began. A connected slave that keeps no copy has nothing to wait for, so it counts too.
+// CaughtUp reports whether this instance is master, or a slave that has received every record that its master had when
+// they connected. It is also true for a connected slave that keeps no copy.
 func (c *Cache) CaughtUp() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -229,33 +230,33 @@ func (c *Cache) Copy() CopyProgress {
 	return CopyProgress{}
 }
 
-// caughtUpWith records until when this copy had the whole log of a peer.
-type caughtUpWith struct {
+// caughtUpMark records the last time at which this copy had the whole log of a peer.
+type caughtUpMark struct {
 	id    InstanceID
 	name  string
 	until time.Time
 }
 
-// WasLevel reports whether this copy had caught up with a peer at the given time or later, as its slave or in
-// a [Cache.Barrier]. It also works for asynchronous caches, whose idle streams make it exact to two pings only.
-// It knows nothing of the time before this cache was opened. Either the id or the name has to match.
+// WasLevel reports whether this copy had the whole log of a peer at the given time or later, either as its slave or
+// after a [Cache.Barrier]. The peer is identified by its id or its name. The comparison of times has a tolerance of two
+// ping intervals. WasLevel considers only the time since Open.
 func (c *Cache) WasLevel(id, name string, at time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	covers := func(l caughtUpWith) bool {
+	covers := func(l caughtUpMark) bool {
 		return (l.name == name || l.id.String() == id) && at.Sub(l.until) <= 2*c.pingInterval()
 	}
 	return covers(c.caughtUpWithMaster) || slices.ContainsFunc(c.caughtUpWithPeers, covers)
 }
 
-// noteCaughtUpWithPeers records which of the peers that answered a barrier have the log that this copy has now.
+// noteCaughtUpWithPeers records, at the end of a Barrier, which peers are at the same log position as this copy.
 func (c *Cache) noteCaughtUpWithPeers(offered []*session, own Pos) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.caughtUpWithPeers = nil
 	for _, o := range offered {
 		if o.pos() == own {
-			peer := caughtUpWith{o.welcome.instance, o.welcome.name, time.Now()}
+			peer := caughtUpMark{o.welcome.instance, o.welcome.name, time.Now()}
 			c.caughtUpWithPeers = append(c.caughtUpWithPeers, peer)
 		}
 	}

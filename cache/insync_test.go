@@ -38,7 +38,7 @@ func TestHalfASnapshotIsNotSure(t *testing.T) {
 	defer func() { _ = other.Close() }()
 	c.mu.Lock()
 	c.stream = stream{state: stateSnapshot, mode: modeFollow, conn: conn, sender: a.Instance()}
-	c.stream.incoming, c.copyState = newReplica(&c.cfg), copySuperseded
+	c.stream.incoming, c.copyState = newReplica(&c.cfg), copyAwaitsSnapshot
 	c.stream.incoming.log.restart(100_000)
 	var body [recordsHeaderSize + 16]byte
 	l := recordsHeader{epoch: 1, first: 100_000, now: c.now(), last: 100_000, confirmedAck: uint64(c.cfg.Now())}
@@ -89,7 +89,7 @@ func TestManyOrphans(t *testing.T) {
 			Reign{1, InstanceID{9}}}, value: []byte("v"), number: uint64(i + 1)}).append(b)
 	}
 	a.Seal()
-	if err := a.adopt(b); err != nil {
+	if err := a.adoptOrphans(b); err != nil {
 		t.Fatal(err)
 	}
 	a.promote(1)
@@ -148,7 +148,7 @@ func TestPendingOrphansAreBounded(t *testing.T) {
 			b = (&orphan{orphanID: orphanID{DefaultName, key, Reign{1, InstanceID{9}}}, value: []byte("v"),
 				number: uint64(i + 1)}).append(b)
 		}
-		if err := a.adopt(b); err != nil {
+		if err := a.adoptOrphans(b); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -156,7 +156,7 @@ func TestPendingOrphansAreBounded(t *testing.T) {
 	c.mu.Lock()
 	for i := range maxOrphans - 1 {
 		id := orphanID{DefaultName, fmt.Sprint("held ", i), Reign{1, InstanceID{9}}}
-		c.pending[id] = &orphan{orphanID: id, number: uint64(i + 1)}
+		c.pendingOrphans[id] = &orphan{orphanID: id, number: uint64(i + 1)}
 	}
 	c.mu.Unlock()
 	for _, tt := range []struct {
@@ -169,7 +169,7 @@ func TestPendingOrphansAreBounded(t *testing.T) {
 	} {
 		brings(tt.brings...)
 		c.mu.Lock()
-		n := len(c.pending)
+		n := len(c.pendingOrphans)
 		c.mu.Unlock()
 		if n != tt.want {
 			t.Errorf("after %q: %d orphans wait, want %d", tt.brings, n, tt.want)
@@ -217,12 +217,12 @@ func TestHeldWaitsForTheSet(t *testing.T) {
 	if held := c.minAcked(); held < last {
 		t.Fatalf("all of it is held, but %d of %d count", held, last)
 	}
-	set := c.syncSetRecord
-	c.syncSetRecord = last + 1
+	set := c.inSyncListRecord
+	c.inSyncListRecord = last + 1
 	if c.minAcked() != 0 {
 		t.Error("the members do not know of the change")
 	}
-	c.syncSetRecord = set
+	c.inSyncListRecord = set
 }
 
 // A slave of a synchronous cache leaves the decision to its master. One that keeps no copy is never in sync.
@@ -232,8 +232,8 @@ func TestWhenASlaveCountsItselfInSync(t *testing.T) {
 		want   bool
 	}{
 		"confirmed":            {func(*Cache) {}, true},
-		"dropped":              {func(c *Cache) { c.stream.confirmed = false }, false},
-		"never to be master":   {func(c *Cache) { c.stream.confirmed, c.cfg.Follower = false, true }, true},
+		"dropped":              {func(c *Cache) { c.stream.confirmedInSync = false }, false},
+		"never to be master":   {func(c *Cache) { c.stream.confirmedInSync, c.cfg.Follower = false, true }, true},
 		"catching up":          {func(c *Cache) { c.stream.state = stateCatchingUp }, false},
 		"without a copy":       {func(c *Cache) { c.stream.state = stateNoCopy }, false},
 		"damaged":              {func(c *Cache) { c.copyState = copyDamaged }, false},
@@ -241,7 +241,7 @@ func TestWhenASlaveCountsItselfInSync(t *testing.T) {
 	} {
 		b := opened(t, synchronous)
 		b.masterTerm = Reign{1, InstanceID{1}}
-		b.stream = stream{state: stateCurrent, mode: modeFollow, sender: InstanceID{1}, confirmed: true}
+		b.stream = stream{state: stateCurrent, mode: modeFollow, sender: InstanceID{1}, confirmedInSync: true}
 		c.change(b.Cache)
 		if got := b.Status().Following.InStep; got != c.want {
 			t.Errorf("%s: in sync is %v", name, got)
@@ -262,7 +262,7 @@ func TestAsynchronousSlaveThatLagsAgreesWithItsMaster(t *testing.T) {
 		b := opened(t, func(*Config) {})
 		b.masterTerm = Reign{1, InstanceID{1}}
 		b.stream = stream{state: stateCurrent, mode: modeFollow, sender: InstanceID{1}}
-		b.stream.masterLast, b.stream.confirmed = b.local.log.last+c.behind, c.confirmed
+		b.stream.masterLastRecord, b.stream.confirmedInSync = b.local.log.last+c.behind, c.confirmed
 		if status, backup := b.Status().Following.InStep, b.hasCurrentCopy(); status != c.want || backup != c.want {
 			t.Errorf("%s: in sync is %v for the status, and %v for a backup", name, status, backup)
 		}

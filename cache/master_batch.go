@@ -6,30 +6,31 @@ import (
 	"time"
 )
 
-// A durable master commits in batches, because a sync costs the same for one record as for hundreds. It sends a
-// batch to the slaves and writes it to its own disk at the same time, and collects further writes until that batch
-// is committed. This serves synchronous puts, and the holds of fences and workflows too.
+// A durable master commits in batches, because a sync costs the same for one record as for hundreds. It sends a batch
+// to the slaves and writes it to its own disk at the same time. Further writes collect in the next batch until this one
+// is committed. Synchronous puts and fences are batched alike.
 
-// isBatching reports whether this master collects writes into batches, and syncs each batch when a sender sends it. A
-// single writer gains nothing by that, so its records are synced at once.
+// isBatching reports whether this master currently commits in batches. It does so only while several callers write,
+// because a single writer is served faster if each record is synced at once.
 func (c *master) isBatching() bool {
-	return c.quorum.manyWaiters && c.cfg.Durable && c.slavesInSync > 0
+	return c.quorum.hadSeveralWaiters && c.cfg.Durable && c.slavesInSync > 0
 }
 
-// holdsBackRecords reports whether the sender holds new records back, because callers wait for those that it has sent.
+// holdsBackRecords reports whether the sender has to delay new records, because the previous batch is not committed
+// yet.
 func (f *follower) holdsBackRecords() bool {
 	c := f.c
-	if !c.isBatching() || f.cursor.n < c.syncSetRecord { // nothing is committed before the slaves have that record
+	if !c.isBatching() || f.cursor.n < c.inSyncListRecord { // no batch can commit until that record is sent
 		return false
 	}
 	sent := func(g *commitGroup) bool { return g.lastRecord <= f.cursor.n }
-	return slices.ContainsFunc(c.putGroups, sent) || slices.ContainsFunc(c.holds, sent)
+	return slices.ContainsFunc(c.putGroups, sent) || slices.ContainsFunc(c.fenceGroups, sent)
 }
 
 // startNextBatch wakes the senders after a commit. released is the number of writes whose callers waited for it.
 func (c *master) startNextBatch(released int) {
 	batched := c.isBatching()
-	c.quorum.manyWaiters = released > 1 || len(c.putGroups)+len(c.holds) > 0
+	c.quorum.hadSeveralWaiters = released > 1 || len(c.putGroups)+len(c.fenceGroups) > 0
 	if !batched {
 		return
 	}
@@ -38,8 +39,8 @@ func (c *master) startNextBatch(released int) {
 	}
 	for f := range c.followers {
 		if f.sleeping && f.inSync {
-			f.wakeAt = 0
-			c.wakeAt = 0
+			f.wakeAtBytes = 0
+			c.wakeAtBytes = 0
 			if f.cursor.n < c.local.log.last {
 				f.wakeSender()
 			}
@@ -50,8 +51,9 @@ func (c *master) startNextBatch(released int) {
 // maxBatchYields limits how often a sender lets other goroutines run before it sends a batch.
 const maxBatchYields = 8
 
-// fillBatch lets the callers that the last commit has released add their next puts to the batch. Otherwise they would
-// miss it by microseconds, and wait for two syncs. The caller holds the mutex, which fillBatch releases meanwhile.
+// fillBatch yields the processor, so that the callers of the batch just committed can add their next puts to this one.
+// Otherwise they would miss it by microseconds, and wait for two syncs. The caller holds the mutex, which fillBatch
+// releases meanwhile.
 func (c *master) fillBatch() {
 	if !c.isBatching() {
 		return
@@ -72,12 +74,12 @@ type deferredWake struct {
 	pending     bool          // there was a write since the last call of wakeReaders
 	deadline    time.Duration // the delay ends at this uptime
 	wakeAtBytes int64         // the delay also ends when memLog.appendedBytes reaches this value
-	timerSet    bool          // wakeIfDue will be called; stopping its timer at each commit would cost more
+	timerSet    bool          // a timer will call wakeIfDue; it is never stopped, which is cheaper
 }
 
-// wakeReadersSoon replaces wakeReaders after a write that nobody waits for yet. On a durable master such a write starts
-// no sync for maxBatchDelay, because a caller who came during that sync would have to wait for two. Any call of
-// wakeReaders, as from [Cache.Held], ends the delay.
+// wakeReadersSoon is a delayed wakeReaders, for a write that nobody waits for yet. A durable master delays the sync of
+// such a write by up to maxBatchDelay. If it synced at once, a caller that arrived during that sync would have to wait
+// for a second one. Any call of wakeReaders ends the delay.
 func (c *master) wakeReadersSoon() {
 	d := &c.deferredWake
 	switch {
@@ -93,7 +95,8 @@ func (c *master) wakeReadersSoon() {
 	}
 }
 
-// wakeIfDue is the timer of wakeReadersSoon. It may have been set for an earlier write than the pending one.
+// wakeIfDue is the timer callback of wakeReadersSoon. If the timer was set for an earlier write and the current delay
+// has not ended, it sets the timer again.
 func (c *master) wakeIfDue() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

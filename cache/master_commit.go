@@ -9,14 +9,15 @@ import (
 // The master has one commit point, and advanceCommit is the only function that moves it. Synchronous puts, swaps,
 // fences and the master's reads all wait until isCommitted is true. See PROTOCOL.md §10.5.
 
-// Voters says whose copies count when a master with Config.Quorum commits a record.
+// Voters says how many votes each instance has when a master with Config.Quorum commits a record. A voter that has no
+// current copy can lend its votes to the master, which then counts them as its own.
 type Voters struct {
-	Seq    uint64             // numbers the values of Voters from 1, see [Commits]
+	Seq    uint64             // version of this configuration, from 1; see [Commits]
 	Quorum int                // number of votes that a record needs
 	Slaves map[InstanceID]int // votes of the other voters that keep a copy
 	Own    int                // votes of the master
-	Lent   int                // votes of voters without a copy, which count for the master's copy
-	// Lendable is the number of votes that are lent, or that can be expected once [Commits].Needed is true.
+	Lent   int                // votes that other voters have lent to the master
+	// Lendable is the number of votes that are lent already, or that would be lent if [Commits].Needed became true.
 	Lendable int
 	Forced   bool // the master was forced, so it commits without a quorum
 }
@@ -24,48 +25,50 @@ type Voters struct {
 // Commits is what the election has to know about the commits of a master with Config.Quorum. EventCommits reports
 // that it has changed.
 type Commits struct {
-	Seq uint64 // Voters.Seq of the voters that count now; 0: this instance is not such a master
+	Seq uint64 // Voters.Seq of the current voters; 0 unless this instance is a master with Config.Quorum
 	// Complete lists the instances, this one included, that have every record that was committed before those
 	// voters were set.
 	Complete []InstanceID
-	// Lagging is true if the copies do not reach the quorum without lent votes.
+	// Lagging is true if the slaves are too slow or too few to reach a quorum, so that commits need lent votes.
 	Lagging bool
-	// Needed is true if a caller has waited for the slaves since they began to lag, and may go on alone.
+	// Needed is true if the master needs lent votes now: the slaves lag, a caller has had to wait for them, and
+	// [AloneAllow] permits commits without them.
 	Needed bool
 }
 
 // quorum is the state of a master with Config.Quorum.
 type quorum struct {
-	voters  Voters
-	beganAt time.Duration // when this instance became master
+	voters      Voters
+	masterSince time.Duration // when this instance became master
 
-	// A copy is complete once it has the record completeFrom. That is the first record of this term, or the last record
-	// when the voters were set, whichever is later.
-	completeFrom    uint64
-	ownCopyComplete bool // the master's own copy is complete
+	// A copy is complete once it has the record completeAtRecord. That is the first record of this term, or the last
+	// record at the time of SetVoters, whichever is later.
+	completeAtRecord uint64
+	ownCopyComplete  bool // the master's own copy is complete
 
-	lagging        bool // see Commits.Lagging
-	needsLentVotes bool // see Commits.Needed
-	manyWaiters    bool // several callers were waiting at the last commit
+	lagging           bool // see Commits.Lagging
+	needsLentVotes    bool // see Commits.Needed
+	hadSeveralWaiters bool // several callers were waiting at the last commit
 
 	lagProbeRecord uint64        // the slaves lag if they take too long to reach this record
-	probedAt       time.Duration // when lagProbeRecord was the last record
+	lagProbeAt     time.Duration // when lagProbeRecord was the last record
 
-	stalledAt     uint64        // the last record that has a quorum, while the master's own copy is ahead of it
-	stalledSince  time.Duration // since when the quorum has stayed at stalledAt; 0: the master's copy is not ahead
-	noCommitSince time.Duration // since when callers have waited without any commit; 0: none waits
+	stalledAtRecord uint64        // last record with a quorum, when stalledSince was set
+	stalledSince    time.Duration // since when only the master has advanced; 0: it is not ahead
+	noCommitSince   time.Duration // since when callers have waited without any commit; 0: none waits
 }
 
 // Slaves in sync may take slowDiskFactor times Config.SocketTimeout to store a record before they count as lagging.
 const slowDiskFactor = 5
 
-// SetVoters says whose copies count from now on. With Config.Quorum nothing is committed before the first call.
+// SetVoters sets the votes that count for commits from now on. With Config.Quorum nothing is committed before the first
+// call.
 func (c *Cache) SetVoters(v Voters) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	q := &c.quorum
 	q.voters = v
-	q.completeFrom = c.local.log.last
+	q.completeAtRecord = c.local.log.last
 	q.ownCopyComplete = false
 	for f := range c.followers {
 		f.hasCompleteCopy = false
@@ -81,12 +84,16 @@ func (c *Cache) SetVoters(v Voters) {
 	}
 }
 
-// beginCommits is called when this instance becomes master, before it writes its first record.
-func (c *master) beginCommits() {
+// resetCommitState is called when this instance becomes master, before it writes its first record.
+func (c *master) resetCommitState() {
 	c.commitPoint = c.local.log.last
-	c.termStart = c.local.log.last + 1
-	c.quorum = quorum{voters: c.quorum.voters, completeFrom: c.termStart, lagProbeRecord: c.termStart}
-	c.quorum.beganAt, c.quorum.probedAt = c.uptime(), c.uptime()
+	c.firstRecordAsMaster = c.local.log.last + 1
+	c.quorum = quorum{
+		voters:           c.quorum.voters,
+		completeAtRecord: c.firstRecordAsMaster,
+		lagProbeRecord:   c.firstRecordAsMaster,
+	}
+	c.quorum.masterSince, c.quorum.lagProbeAt = c.uptime(), c.uptime()
 }
 
 // Commits returns the state of this master's commits.
@@ -110,19 +117,19 @@ func (c *Cache) Commits() (s Commits) {
 }
 
 // advanceCommit moves the commit point as far as the acknowledgements allow. held is the last record that all slaves in
-// sync have. A commit waits for them even if a quorum does not need them, because each relies on having every committed
-// record.
+// sync have. The commit point never passes held, even if fewer slaves would make a quorum, because a slave in sync must
+// have every committed record.
 func (c *master) advanceCommit(held uint64) {
 	was := c.commitPoint
 	enough := c.slavesInSync >= c.slavesNeeded()
-	c.reportedAlone = c.reportedAlone && !enough
+	c.reportedTooFewSlaves = c.reportedTooFewSlaves && !enough
 	switch {
 	case !enough && c.synchronous && c.cfg.WhenAlone == AloneBlock:
 	case !c.cfg.Quorum:
 		c.commitPoint = max(c.commitPoint, held)
 	case c.quorum.voters.Forced:
 		c.commitPoint = max(c.commitPoint, min(held, c.ownVotePosition()))
-	case c.lentVotesNeedDisk(): // a crash of the only copy must not cost what is acknowledged
+	case c.lentVotesNeedDisk(): // the master may have the only copy, so that has to be on disk
 		alone := min(c.lastSynced(), c.quorumPosition(c.quorum.voters.Lent))
 		c.commitPoint = max(c.commitPoint, min(held, max(alone, c.quorumPosition(0))))
 	default:
@@ -139,17 +146,17 @@ func (c *master) advanceCommit(held uint64) {
 type waitPurpose bool
 
 const (
-	forPut  waitPurpose = false // a synchronous write, or a read
-	forHold waitPurpose = true  // an effect outside the cache, see [Cache.Held]
+	forPut   waitPurpose = false // a synchronous write, or a read
+	forFence waitPurpose = true  // a call of Cache.Held or Cache.Flush
 )
 
 // isCommitted reports whether a caller that waits for record n may go on.
 //
-// A hold, which is a call of Held or Flush, differs from a put in two cases. On a master without slaves it also waits
-// for the disk, so that the record outlasts a crash. Without a quorum it waits only for the slaves that are in sync
-// now, whatever Config.WhenAlone demands of puts.
+// A fence, which is a call of Held or Flush, differs from a put in two cases. On a master without slaves it also waits
+// for the disk, so that the record survives a crash. Without a quorum it waits only for the slaves that are in sync
+// now, regardless of Config.WhenAlone.
 func (c *master) isCommitted(n uint64, p waitPurpose) bool {
-	if p == forHold {
+	if p == forFence {
 		if c.slavesInSync == 0 && c.keepsOnDisk() && c.lastSynced() < n {
 			return false
 		}
@@ -160,17 +167,18 @@ func (c *master) isCommitted(n uint64, p waitPurpose) bool {
 	return n <= c.commitPoint
 }
 
-// termCommitted reports whether the entries that this master has taken over are committed.
-func (c *master) termCommitted() bool { return c.isCommitted(c.termStart, forPut) }
+// termCommitted reports whether this master's first record is committed, and with it all records of earlier masters.
+func (c *master) termCommitted() bool { return c.isCommitted(c.firstRecordAsMaster, forPut) }
 
-// lentVotesNeedDisk reports whether this master has lent votes, and keeps a copy on disk. Those votes then count only
-// for records that are synced, even without Config.Durable.
+// lentVotesNeedDisk reports whether this master has borrowed votes and keeps a copy on disk. The borrowed votes then
+// count only for records that are synced, even without Config.Durable.
 func (c *master) lentVotesNeedDisk() bool {
 	borrows := c.quorum.voters.Lent > 0 && c.isMaster
 	return borrows && c.keepsOnDisk()
 }
 
-// ownVotePosition returns the last record for which this instance's own votes count.
+// ownVotePosition returns the last record that this instance itself votes for. With Config.Durable that is the last
+// synced one.
 func (c *master) ownVotePosition() uint64 {
 	if c.cfg.Durable {
 		return c.lastSynced()
@@ -178,9 +186,9 @@ func (c *master) ownVotePosition() uint64 {
 	return c.local.log.last
 }
 
-// quorumPosition returns the last record that is on copies with a quorum of votes. The lent votes count for the
-// master's copy. It returns 0 if this master did not write that record: as in Raft, a later master may replace an older
-// record however many copies have it, unless a record of this term follows it there.
+// quorumPosition returns the last record that a quorum of voters has. The master's copy gets lent additional votes. As
+// in Raft, only this master's own records can be committed by counting copies, so the result is 0 if the record is from
+// an earlier master.
 func (c *master) quorumPosition(lent int) uint64 {
 	v := &c.quorum.voters
 	type ballot struct {
@@ -205,7 +213,7 @@ func (c *master) quorumPosition(lent int) uint64 {
 			best = max(best, b.kept)
 		}
 	}
-	if best < c.termStart || v.Seq == 0 {
+	if best < c.firstRecordAsMaster || v.Seq == 0 {
 		return 0
 	}
 	return best
@@ -241,7 +249,7 @@ func (c *master) updateCommitState() {
 	if c.waitingReads > 0 {
 		c.ackArrived.broadcast()
 	}
-	if !q.ownCopyComplete && c.ownVotePosition() >= q.completeFrom {
+	if !q.ownCopyComplete && c.ownVotePosition() >= q.completeAtRecord {
 		q.ownCopyComplete = true
 		changed = true
 	}
@@ -250,69 +258,70 @@ func (c *master) updateCommitState() {
 	}
 }
 
-// commitsWaitForSlaves reports whether commits wait for the slaves, and not for this master's own disk. Only then do
-// borrowed votes help. Otherwise they would commit nothing, and would keep a slave that has all records from taking
-// over.
+// commitsWaitForSlaves reports whether commits are held up by the slaves, rather than by this master's own disk. The
+// master should borrow votes only in that case. If its own disk is the cause, borrowing would not help, and would
+// prevent a slave from taking over.
 func (c *master) commitsWaitForSlaves(now time.Duration) bool {
 	q := &c.quorum
 	kept := c.quorumPosition(0)
-	if c.ownVotePosition() <= max(kept, c.termStart-1) {
+	if c.ownVotePosition() <= max(kept, c.firstRecordAsMaster-1) {
 		q.stalledSince = 0
 		return false
 	}
-	if q.stalledSince == 0 || kept != q.stalledAt {
-		q.stalledAt, q.stalledSince = kept, now
+	if q.stalledSince == 0 || kept != q.stalledAtRecord {
+		q.stalledAtRecord, q.stalledSince = kept, now
 	}
 	return c.votesInSync() < q.voters.Quorum || now-q.stalledSince > c.cfg.SocketTimeout
 }
 
 // hasWaiters reports whether a write, a read or a fence waits for a commit.
 func (c *master) hasWaiters() bool {
-	fence := func(h *commitGroup) bool { return h.mayBeAlone }
-	writes := len(c.putGroups) > 0 || c.hidden.first != nil
-	return writes || c.borrowingReads > 0 || slices.ContainsFunc(c.holds, fence)
+	fence := func(h *commitGroup) bool { return h.allowsNoSlaves }
+	writes := len(c.putGroups) > 0 || c.hiddenWrites.first != nil
+	return writes || c.readsThatMayBorrowVotes > 0 || slices.ContainsFunc(c.fenceGroups, fence)
 }
 
-// slavesLag reports whether the copies take too long to reach the quorum without lent votes. A slave can be in sync and
-// lag all the same, if its disk is broken.
+// slavesLag reports whether records take too long to reach a quorum without lent votes. A slave with a broken disk can
+// cause that although it is in sync.
 func (c *master) slavesLag(now time.Duration) bool {
 	q := &c.quorum
 	kept := c.quorumPosition(0)
 	if kept >= q.lagProbeRecord {
-		quick := kept == c.local.log.last || now-q.probedAt <= c.cfg.SocketTimeout
+		quick := kept == c.local.log.last || now-q.lagProbeAt <= c.cfg.SocketTimeout
 		q.lagProbeRecord = c.local.log.last
-		q.probedAt = now
+		q.lagProbeAt = now
 		return q.lagging && !quick
 	}
 	patience := c.cfg.SocketTimeout
 	if c.votesInSync() >= q.voters.Quorum {
 		patience *= slowDiskFactor
 	}
-	return q.lagging || now-q.probedAt > patience
+	return q.lagging || now-q.lagProbeAt > patience
 }
 
 // advanceVotePosition records that the slave's votes count for the records up to n.
 func (f *follower) advanceVotePosition(n uint64) {
 	f.votePosition = max(f.votePosition, n)
-	if c := f.c; c.cfg.Quorum && !f.hasCompleteCopy && f.votePosition >= c.quorum.completeFrom {
+	if c := f.c; c.cfg.Quorum && !f.hasCompleteCopy && f.votePosition >= c.quorum.completeAtRecord {
 		f.hasCompleteCopy = true
 		c.emit(Event{Type: EventCommits})
 	}
 }
 
-// AwaitTerm waits until the entries that this master has taken over are committed, if necessary with borrowed
-// votes. Before that a read may return a write of the last master that was never acknowledged, and that the next
-// master lacks. AwaitTerm then checks the lease, so a read of a synchronous cache that follows it is linearizable.
+// AwaitTerm waits until the records that this master has inherited are committed, if necessary with borrowed votes.
+// Until then a read could return an unacknowledged write of the previous master, which may still be lost. AwaitTerm
+// also checks the lease, so a read of a synchronous cache that follows it is linearizable.
 //
-// It returns nil at once on a slave, without Config.Quorum, and if no cache is synchronous. It also returns nil on a
-// master that only [AloneBlock] keeps from going on alone, which may last for days. It fails with [ErrNoReplica] if
-// too few copies keep up, with [ErrNotMaster] if mastership ends, and with ctx's error if ctx ends first.
-func (c *Cache) AwaitTerm(ctx context.Context) error { return c.awaitTerm(ctx, true) }
+// It returns nil at once on a slave, without Config.Quorum, and if no cache is synchronous. It also returns nil if the
+// master has lost its slaves and only [AloneBlock] prevents commits, because that may last for days. It fails with
+// [ErrNoReplica] if too few copies keep up, with [ErrNotMaster] if mastership ends, and with ctx's error if ctx ends
+// first.
+func (c *Cache) AwaitTerm(ctx context.Context) error { return c.awaitTermCommitted(ctx, true) }
 
 // AwaitSlaves is like [Cache.AwaitTerm], but borrows no votes. It fails with [ErrNoReplica] if the slaves lag.
-func (c *Cache) AwaitSlaves(ctx context.Context) error { return c.awaitTerm(ctx, false) }
+func (c *Cache) AwaitSlaves(ctx context.Context) error { return c.awaitTermCommitted(ctx, false) }
 
-func (c *master) awaitTerm(ctx context.Context, mayBorrow bool) error {
+func (c *master) awaitTermCommitted(ctx context.Context, mayBorrow bool) error {
 	if !c.cfg.Quorum || !c.synchronous {
 		return nil
 	}
@@ -325,14 +334,14 @@ func (c *master) awaitTerm(ctx context.Context, mayBorrow bool) error {
 	if !c.termCommitted() {
 		since = c.uptime()
 		c.waitingReads++
-		c.borrowingReads += int(boolByte(mayBorrow))
+		c.readsThatMayBorrowVotes += int(boolByte(mayBorrow))
 		defer func() {
 			c.waitingReads--
-			c.borrowingReads -= int(boolByte(mayBorrow))
+			c.readsThatMayBorrowVotes -= int(boolByte(mayBorrow))
 		}()
 		c.wakeSlaveWatcher.notify()
 	}
-	for c.isMaster && !c.termCommitted() && !c.blockedAlone() {
+	for c.isMaster && !c.termCommitted() && !c.isBlockedWithoutSlaves() {
 		if c.quorum.lagging && !(mayBorrow && c.expectsLentVotes(since)) {
 			return ErrNoReplica
 		}
@@ -352,21 +361,22 @@ const lentVotesTimeoutFactor = 25
 // expectsLentVotes reports whether a reader that has waited since the given time can still expect a commit with lent
 // votes.
 func (c *master) expectsLentVotes(since time.Duration) bool {
-	possible := c.cfg.WhenAlone == AloneAllow && c.quorum.voters.Lendable > 0 && c.quorumInReach(true)
+	possible := c.cfg.WhenAlone == AloneAllow && c.quorum.voters.Lendable > 0 && c.canReachQuorum(true)
 	return possible && c.uptime()-since < lentVotesTimeoutFactor*c.cfg.SocketTimeout
 }
 
-// blockedAlone reports whether this master has lost its slaves, and could go on alone if its settings allowed it.
-func (c *master) blockedAlone() bool {
-	lost := c.slavesInSync == 0 && c.uptime()-c.quorum.beganAt > c.cfg.SocketTimeout
-	return c.cfg.WhenAlone == AloneBlock && lost && c.quorumInReach(true)
+// isBlockedWithoutSlaves reports whether this master has lost its slaves, and only the setting AloneBlock keeps it from
+// committing without them.
+func (c *master) isBlockedWithoutSlaves() bool {
+	lost := c.slavesInSync == 0 && c.uptime()-c.quorum.masterSince > c.cfg.SocketTimeout
+	return c.cfg.WhenAlone == AloneBlock && lost && c.canReachQuorum(true)
 }
 
 // minAcked returns the highest record number that all in-sync slaves have acknowledged. After a change to the set
 // of in-sync slaves, it returns 0 until they have acknowledged that change too.
 //
-// With a quorum, witnesses are left out while enough other slaves are in sync. A witness never takes over, so it does
-// not rely on having every record. A commit still waits for it if it needs its votes.
+// With a quorum, witnesses are ignored while enough other slaves are in sync. A witness never becomes master, so it
+// need not have every committed record. A commit still waits for a witness whose votes it needs.
 func (c *master) minAcked() uint64 {
 	least, ofWitnesses, candidates := c.local.log.last, c.local.log.last, 0
 	for f := range c.followers {
@@ -382,7 +392,7 @@ func (c *master) minAcked() uint64 {
 	if !c.cfg.Quorum || candidates < c.slavesNeeded() {
 		least = min(least, ofWitnesses)
 	}
-	if least < c.syncSetRecord {
+	if least < c.inSyncListRecord {
 		return 0
 	}
 	return least

@@ -76,7 +76,7 @@ func (i *instance) readCommitPoint() (n uint64) {
 // waiters returns how many calls wait for a commit.
 func (i *instance) waiters() (n int) {
 	i.mu1(func(*replica) {
-		for _, g := range slices.Concat(i.putGroups, i.holds) {
+		for _, g := range slices.Concat(i.putGroups, i.fenceGroups) {
 			n += g.waiters
 		}
 		n += i.waitingReads

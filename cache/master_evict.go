@@ -18,24 +18,24 @@ import (
 // updateMemoryLimit recomputes the memory limit for entries after a slave has connected or disconnected. It
 // uses the lowest limit among the master and its possible successors, so that the entries fit on all of them.
 func (c *master) updateMemoryLimit() {
-	c.sharedEntryLimit = c.cfg.entryLimit()
+	c.sharedMemoryLimit = c.cfg.entryMemoryLimit()
 	for f := range c.followers {
 		if f.memoryLimit > 0 && f.kind == connSlave {
-			c.sharedEntryLimit = min(c.sharedEntryLimit, f.memoryLimit)
+			c.sharedMemoryLimit = min(c.sharedMemoryLimit, f.memoryLimit)
 		}
 	}
 }
 
-// lacksRoom reports whether this slave may become master, but has too little memory for the entries.
-func (f *follower) lacksRoom() bool {
+// lacksMemory reports whether this slave may become master, but has too little memory for the entries.
+func (f *follower) lacksMemory() bool {
 	return f.memoryLimit > 0 && (f.NoCopy || f.c.local.totals().memory > 2*f.memoryLimit)
 }
 
-// checkRoom returns an error if putting key in flight would exceed Config.MaxInFlight or the memory limit.
-// reserved is the number of other entries that the caller is about to put in flight. A message in a map gets
-// only the room that the entries leave.
+// checkRoom returns an error if putting key in flight would exceed Config.MaxInFlight or the memory limit. reserved is
+// the number of other entries that the caller is about to put in flight. If message is true, the memory of the maps'
+// entries counts as used, because a message never evicts those.
 func (t *table) checkRoom(c *master, key string, size, reserved int, message bool) error {
-	need, most := entryMemory(len(key), size), c.sharedEntryLimit
+	need, most := entryMemory(len(key), size), c.sharedMemoryLimit
 	// Running work must be able to finish. So an entry in flight can always be rewritten at the same size,
 	// and new entries must leave a sixteenth of the memory free for it to grow.
 	if old := t.peek(key); old != nil && old.inFlight {
@@ -59,11 +59,11 @@ func (t *table) checkRoom(c *master, key string, size, reserved int, message boo
 // batches, so that the caller can release the lock in between, and returns true if there may be more to
 // evict.
 func (c *master) evictToLimits(t *table) (more bool) {
-	for range sweepBatch {
-		e := t.victimOverLimit()
+	for range evictionBatchSize {
+		e := t.victimForCountLimit()
 		if e == nil {
 			all := c.local.totals()
-			if all.memory <= c.sharedEntryLimit {
+			if all.memory <= c.sharedMemoryLimit {
 				return false
 			}
 			if all.finishedMessages > 0 && c.writable {
@@ -75,7 +75,7 @@ func (c *master) evictToLimits(t *table) (more bool) {
 			if full != nil && full.forbidsEviction() {
 				full = nil
 			}
-			manyOrphans := all.finishedOrphans > c.sharedEntryLimit/orphanShareDivisor
+			manyOrphans := all.finishedOrphans > c.sharedMemoryLimit/orphanShareDivisor
 			orphansFirst := full == nil || full.maps != nil || manyOrphans
 			if c.writable && orphansFirst && c.evictOrphan() {
 				continue
@@ -90,12 +90,12 @@ func (c *master) evictToLimits(t *table) (more bool) {
 	return true
 }
 
-// mapRoom returns how much memory the entries of all maps may take.
-func (c *master) mapRoom() int64 {
+// mapMemoryLimit returns how much memory the entries of all maps may take.
+func (c *master) mapMemoryLimit() int64 {
 	if m := c.cfg.Maps; m != nil && m.Reserve {
-		return c.sharedEntryLimit - c.sharedEntryLimit/messageShareDivisor
+		return c.sharedMemoryLimit - c.sharedMemoryLimit/messageShareDivisor
 	}
-	return c.sharedEntryLimit
+	return c.sharedMemoryLimit
 }
 
 // checkMapRoom returns an error if the map t must refuse an entry. old is what the key has now, or nil.
@@ -106,13 +106,14 @@ func (c *master) checkMapRoom(t *table, old *entry, key string, size int) error 
 			return nil
 		}
 	}
-	all, room := c.local.totals(), c.mapRoom()
-	overLimit := all.unevictable()+need > c.sharedEntryLimit
-	reserveExceeded := all.unevictable()-all.mapEntries > c.sharedEntryLimit-room // messages exceed their reserve
+	all, room := c.local.totals(), c.mapMemoryLimit()
+	overLimit := all.unevictable()+need > c.sharedMemoryLimit
+	reserveExceeded := all.unevictable()-all.mapEntries > c.sharedMemoryLimit-room // messages exceed their reserve
 	var why string
 	switch strict := t.maps.NoEviction; {
-	case strict && isNew && t.spec.MaxEntries > 0 && t.finishedEntries() >= t.spec.MaxEntries:
-		why = fmt.Sprintf("it has %d entries; remove some, or raise failover.cache.max.entries", t.finishedEntries())
+	case strict && isNew && t.spec.MaxEntries > 0 && t.finishedNonMessages() >= t.spec.MaxEntries:
+		why = fmt.Sprintf("it has %d entries; remove some, or raise failover.cache.max.entries",
+			t.finishedNonMessages())
 	case strict && all.mapEntries+need > room:
 		why = fmt.Sprintf("the maps have room for %d KiB; remove entries, or raise failover.cache.max.bytes", room>>10)
 	case overLimit && reserveExceeded && (strict || all.messages > all.finishedMessages):
@@ -126,7 +127,7 @@ func (c *master) checkMapRoom(t *table, old *entry, key string, size int) error 
 
 // evictFromMaps evicts one batch of entries if a write has made the maps larger than their room.
 func (c *master) evictFromMaps() {
-	for i := 0; i < sweepBatch && c.local.totals().mapEntries > c.mapRoom(); i++ {
+	for i := 0; i < evictionBatchSize && c.local.totals().mapEntries > c.mapMemoryLimit(); i++ {
 		t := c.local.fullestTable(true)
 		if t == nil {
 			return
@@ -168,7 +169,7 @@ func (c *master) evictOrphan() bool {
 func (c *Cache) runExpiry(ctx context.Context) {
 	for ctx.Err() == nil {
 		c.mu.Lock()
-		c.adoptPending()
+		c.adoptPendingOrphans()
 		for i := 0; i < len(c.local.tables); c.yieldLock(0) {
 			if c.expireBatch(c.local.tables[i]) {
 				i++
@@ -184,7 +185,7 @@ func (c *Cache) runExpiry(ctx context.Context) {
 func (c *master) expireBatch(t *table) (done bool) {
 	defer c.wakeReaders()
 	var expire func(*entry)
-	if c.writable || t.isPartial { // the master does not replicate all removals of a partial cache
+	if c.writable || t.partlyReplicated { // a slave expires entries itself if not all removals are replicated
 		expire = func(e *entry) { c.expire(t, e) }
 		if c.evictToLimits(t) {
 			return false
@@ -193,18 +194,19 @@ func (c *master) expireBatch(t *table) (done bool) {
 	return t.sweep(c.now(), expire)
 }
 
-// mapLoss counts the entries that were evicted from maps, or the writes that were refused. It is exported as [MapLoss].
-type mapLoss struct {
+// lossCounter counts the entries that were evicted from maps, or the writes that were refused. It is exported as
+// [MapLoss].
+type lossCounter struct {
 	count uint64
 	at    time.Duration // the uptime at the last loss
 }
 
-func (l *mapLoss) add(now time.Duration) { *l = mapLoss{l.count + 1, now} }
+func (l *lossCounter) add(now time.Duration) { *l = lossCounter{l.count + 1, now} }
 
-func (l mapLoss) export(now time.Duration) MapLoss { return MapLoss{l.count, now - l.at} }
+func (l lossCounter) export(now time.Duration) MapLoss { return MapLoss{l.count, now - l.at} }
 
-// countTrimmedAsEvicted counts the entries that a new master had to leave out when it loaded its copy. They are not
-// lost before that, because a slave gets them again from its master.
+// countTrimmedAsEvicted counts as evicted the map entries that did not fit into memory when the copy was loaded. It
+// runs at promotion, because a slave would still have received them again from its master.
 func (c *master) countTrimmedAsEvicted() {
 	if r := c.local; r.trimmedMapEntries > 0 {
 		c.countEvicted(r.trimmedMapEntries)
@@ -212,25 +214,25 @@ func (c *master) countTrimmedAsEvicted() {
 	}
 }
 
-// evictedKey is the key, in the cache Maps.Internal, of the decimal number of evicted entries. The number is
+// evictionCountKey is the key, in the cache Maps.Internal, of the decimal number of evicted entries. The number is
 // replicated, so that the next master still reports the loss.
-const evictedKey = "ha/evicted"
+const evictionCountKey = "ha/evicted"
 
 // mapEvictionStatus returns how many entries were evicted from maps.
 func (c *master) mapEvictionStatus() MapLoss {
-	if t := c.internalTable(); t != nil && t.peek(evictedKey) != nil {
-		e := t.peek(evictedKey)
+	if t := c.internalTable(); t != nil && t.peek(evictionCountKey) != nil {
+		e := t.peek(evictionCountKey)
 		count, _ := strconv.ParseUint(string(e.value()), 10, 64) // a value that is no number counts as 0
-		return MapLoss{count, age(e.created, c.now())}
+		return MapLoss{count, age(e.writtenAt, c.now())}
 	}
 	return c.mapEvictions.export(c.uptime())
 }
 
 // countEvicted adds to the number of entries that were evicted from maps.
 func (c *master) countEvicted(more uint64) {
-	c.mapEvictions = mapLoss{c.mapEvictionStatus().Count + more, c.uptime()}
+	c.mapEvictions = lossCounter{c.mapEvictionStatus().Count + more, c.uptime()}
 	if t := c.internalTable(); t != nil && c.writable {
-		c.putInternal(t, evictedKey, strconv.AppendUint(nil, c.mapEvictions.count, 10), c.now(), false)
+		c.putWithoutLimits(t, evictionCountKey, strconv.AppendUint(nil, c.mapEvictions.count, 10), c.now(), false)
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 // memory is what the entries of an instance have, and may have.
 func (i *instance) memory() (held, most int64) {
 	i.mu1(func(r *replica) { held = r.totals().memory })
-	return held, i.cfg.entryLimit()
+	return held, i.cfg.entryMemoryLimit()
 }
 
 // A slave keeps to the bounds also if removals stay on the master.
@@ -67,7 +67,7 @@ func TestDivergedEntriesAreEvicted(t *testing.T) {
 	await(t, "what diverged", func() bool {
 		b.Cache.mu.Lock()
 		defer b.Cache.mu.Unlock()
-		return b.stream.orphansSent && len(b.pending) == 0
+		return b.stream.orphansSent && len(b.pendingOrphans) == 0
 	})
 	held, most := a.memory()
 	if left := a.named().Len(); held > most || left < before/2 || len(a.named().Orphans()) < before/8 {
@@ -92,25 +92,25 @@ func TestDivergedEntriesAreEvicted(t *testing.T) {
 // as there are entries.
 func TestManyAtOnce(t *testing.T) {
 	a := notRun(t, t.TempDir())
-	for n := range 3 * sweepBatch {
+	for n := range 3 * evictionBatchSize {
 		id := orphanID{DefaultName, name(n), Reign{Epoch: 1, Instance: InstanceID{9}}}
-		a.pending[id] = &orphan{orphanID: id, number: uint64(n + 1)}
+		a.pendingOrphans[id] = &orphan{orphanID: id, number: uint64(n + 1)}
 	}
 	a.promote(2)
 	if n := a.Pos().N; n > 10 {
 		t.Errorf("the promotion wrote %d records", n)
 	}
-	if n := len(a.named().Orphans()); n != 3*sweepBatch {
+	if n := len(a.named().Orphans()); n != 3*evictionBatchSize {
 		t.Errorf("then there are %d orphans", n)
 	}
 
 	x := newTable(Spec{TimeToLive: time.Hour})
-	for n := range 3 * sweepBatch {
+	for n := range 3 * evictionBatchSize {
 		x.set(nil, name(n), nil, uint64(n+1), int64(n)*wheelTick, false)
 	}
 	parts, now := 1, int64(1)<<40
 	for ; !x.sweep(now, x.remove); parts++ {
-		if n := x.len(); n < 3*sweepBatch-parts*sweepBatch {
+		if n := x.len(); n < 3*evictionBatchSize-parts*evictionBatchSize {
 			t.Fatalf("after %d parts %d entries are left", parts, n)
 		}
 	}

@@ -12,26 +12,26 @@ import (
 // hiddenWrites has the entries that uncommitted writes have replaced. Most of these versions are dropped before anybody
 // reads, so they are indexed by key only when a reader needs that.
 type hiddenWrites struct {
-	first, last    *priorVersion               // the list of all versions, in the order of the log
-	firstUnindexed *priorVersion               // the first version that is not in committedByKey yet; nil: all are
-	committedByKey map[hiddenKey]*priorVersion // the committed version of each key that has uncommitted ones
-	memory         int64                       // bytes that all versions take
-	spare          []*priorVersion             // dropped versions, whose memory is used again
+	first, last    *priorVersion              // the list of all versions, in the order of the log
+	firstUnindexed *priorVersion              // first version not yet in committedByKey; nil: none
+	committedByKey map[tableKey]*priorVersion // the committed version of each key with uncommitted writes
+	memory         int64                      // bytes that all versions take
+	freeVersions   []*priorVersion            // dropped versions, whose memory is used again
 }
 
 const (
-	maxSpares     = 256     // how many dropped versions are kept for reuse
-	maxSpareValue = 4 << 10 // a version with a larger value is not kept for reuse
+	maxFreeVersions     = 256     // how many dropped versions are kept for reuse
+	maxFreeVersionBytes = 4 << 10 // a version with a larger value is not kept for reuse
 )
 
-type hiddenKey struct {
+type tableKey struct {
 	t   *table
 	key string
 }
 
-// priorVersion is a version of a key: an entry, or its absence, before a record changed it.
+// priorVersion is the state of a key before an uncommitted record changed it: either an entry, or no entry.
 type priorVersion struct {
-	hiddenKey
+	tableKey
 	replacedBy uint64 // number of the record that has changed the key
 	exists     bool
 	entry      Entry
@@ -50,9 +50,9 @@ func (c *master) hidesWrites(t *table) bool { return c.cfg.Quorum && t.spec.Sync
 
 // hideWrite keeps the entry old, which record n is about to replace or remove. old is nil if the key has no entry.
 func (c *master) hideWrite(t *table, key string, old *entry, n uint64, now int64) {
-	h := &c.hidden
+	h := &c.hiddenWrites
 	v := h.newVersion()
-	v.hiddenKey = hiddenKey{t, key}
+	v.tableKey = tableKey{t, key}
 	v.replacedBy = n
 	if old != nil && !t.expired(old, now) {
 		v.exists = true
@@ -72,28 +72,28 @@ func (c *master) hideWrite(t *table, key string, old *entry, n uint64, now int64
 
 // newVersion returns an empty version. Its value is empty, and not nil.
 func (h *hiddenWrites) newVersion() *priorVersion {
-	last := len(h.spare) - 1
+	last := len(h.freeVersions) - 1
 	if last < 0 {
 		return &priorVersion{entry: Entry{Value: []byte{}}}
 	}
-	v := h.spare[last]
-	h.spare = h.spare[:last]
+	v := h.freeVersions[last]
+	h.freeVersions = h.freeVersions[:last]
 	return v
 }
 
 // index returns the committed version of each key that has uncommitted ones.
-func (h *hiddenWrites) index() map[hiddenKey]*priorVersion {
+func (h *hiddenWrites) index() map[tableKey]*priorVersion {
 	for ; h.firstUnindexed != nil; h.firstUnindexed = h.firstUnindexed.next {
 		v := h.firstUnindexed
 		if h.committedByKey == nil {
-			h.committedByKey = map[hiddenKey]*priorVersion{}
+			h.committedByKey = map[tableKey]*priorVersion{}
 		}
-		if oldest := h.committedByKey[v.hiddenKey]; oldest != nil {
+		if oldest := h.committedByKey[v.tableKey]; oldest != nil {
 			oldest.newest.newer = v
 			oldest.newest = v
 		} else {
 			v.newest = v
-			h.committedByKey[v.hiddenKey] = v
+			h.committedByKey[v.tableKey] = v
 		}
 	}
 	return h.committedByKey
@@ -101,7 +101,7 @@ func (h *hiddenWrites) index() map[hiddenKey]*priorVersion {
 
 // revealCommitted drops the versions that committed records have replaced.
 func (c *master) revealCommitted() {
-	h := &c.hidden
+	h := &c.hiddenWrites
 	if h.first == nil {
 		return
 	}
@@ -109,18 +109,18 @@ func (c *master) revealCommitted() {
 		switch {
 		case v == h.firstUnindexed:
 			h.firstUnindexed = v.next
-		case h.committedByKey[v.hiddenKey] != v: // a later write of the key was visible at once
+		case h.committedByKey[v.tableKey] != v: // a later write of the key was visible at once
 		case v.newer == nil:
-			delete(h.committedByKey, v.hiddenKey)
+			delete(h.committedByKey, v.tableKey)
 		default:
 			v.newer.newest = v.newest
-			h.committedByKey[v.hiddenKey] = v.newer
+			h.committedByKey[v.tableKey] = v.newer
 		}
 		h.memory -= v.memory()
 		h.first = v.next
-		if len(h.spare) < maxSpares && cap(v.entry.Value) <= maxSpareValue {
+		if len(h.freeVersions) < maxFreeVersions && cap(v.entry.Value) <= maxFreeVersionBytes {
 			*v = priorVersion{entry: Entry{Value: v.entry.Value[:0]}}
-			h.spare = append(h.spare, v)
+			h.freeVersions = append(h.freeVersions, v)
 		}
 	}
 	if h.first == nil {
@@ -132,7 +132,7 @@ func (c *master) revealCommitted() {
 
 // revealAll ends all hiding, because this instance follows another master's log now.
 func (c *master) revealAll() {
-	c.hidden = hiddenWrites{}
+	c.hiddenWrites = hiddenWrites{}
 	c.logGrown.broadcast()
 }
 
@@ -141,7 +141,7 @@ func (h *hiddenWrites) committedVersion(t *table, key string) *priorVersion {
 	if h.first == nil {
 		return nil
 	}
-	return h.index()[hiddenKey{t, key}]
+	return h.index()[tableKey{t, key}]
 }
 
 // visibleUpTo returns the number of the last record that a watcher may see.
@@ -166,9 +166,9 @@ func (h *hiddenWrites) appendHiddenEntries(found []bucket, t *table, wanted func
 	return found
 }
 
-// lenCorrection returns what to subtract from t.len() to get the number of entries that readers see. Each uncommitted
-// new entry adds one, and each uncommitted removal takes one away.
-func (h *hiddenWrites) lenCorrection(t *table) (n int) {
+// uncommittedLenChange returns what to subtract from t.len() to get the number of entries that readers see. Each
+// uncommitted new entry adds one, and each uncommitted removal takes one away.
+func (h *hiddenWrites) uncommittedLenChange(t *table) (n int) {
 	for _, v := range h.index() {
 		if v.t != t {
 			continue
@@ -183,13 +183,14 @@ func (h *hiddenWrites) lenCorrection(t *table) (n int) {
 	return n
 }
 
-// awaitRoomToHide waits while the hidden versions have used up their memory, and returns the table to write to.
-// That memory is the part of Config.MaxBytes that a slave keeps free for a snapshot, which a master never receives.
+// awaitRoomToHide waits until there is memory to hide another write, and returns the table to write to. Prior versions
+// may take Config.RingBytes. They use the memory that is set aside for an incoming snapshot, which a master does not
+// need.
 func (n *Named) awaitRoomToHide(ctx context.Context) (*table, error) {
 	c := n.c
 	for {
 		t, err := n.writableTable()
-		if err != nil || !c.hidesWrites(t) || c.hidden.memory < c.cfg.RingBytes {
+		if err != nil || !c.hidesWrites(t) || c.hiddenWrites.memory < c.cfg.RingBytes {
 			return t, err
 		}
 		if err := c.awaitCondition(ctx, &c.roomFreed); err != nil {

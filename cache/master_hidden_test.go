@@ -102,7 +102,7 @@ func TestHiddenWrites(t *testing.T) {
 					for _, call := range calls {
 						ends(t, call, nil)
 					}
-					if h := a.hidden; h.memory != 0 || len(h.committedByKey) != 0 {
+					if h := a.hiddenWrites; h.memory != 0 || len(h.committedByKey) != 0 {
 						t.Errorf("%d versions with %d bytes are left", len(h.committedByKey), h.memory)
 					}
 				})
@@ -210,7 +210,7 @@ func TestHiddenVersionsAreBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if m := a.hidden.memory; m < limit || m > limit+size+2*versionOverhead {
+	if m := a.hiddenWrites.memory; m < limit || m > limit+size+2*versionOverhead {
 		t.Errorf("the hidden versions take %d bytes, want %d and one more version at most", m, limit)
 	}
 	full := a.Pos()

@@ -75,7 +75,7 @@ func BenchmarkLock(b *testing.B) {
 			}
 		}},
 		{"snapshot", Spec{}, func(c *Cache, _ *table) func() bool {
-			f := &follower{c: c, source: c.local, snapshot: &snapshotCursor{table: -1}}
+			f := &follower{c: c, sourceCopy: c.local, snapshot: &snapshotCursor{table: -1}}
 			return func() bool {
 				c.mu.Lock()
 				defer c.mu.Unlock()
@@ -84,7 +84,7 @@ func BenchmarkLock(b *testing.B) {
 			}
 		}},
 		{"end of a snapshot that went on, or of a comparison", Spec{}, func(*Cache, *table) func() bool {
-			s := reusedList{make([]uint64, maxReusedEntries), make([]bool, maxReusedEntries)}
+			s := receiverEntries{make([]uint64, maxReusedEntries), make([]bool, maxReusedEntries)}
 			for i := range s.numbers {
 				s.numbers[i], s.found[i] = uint64(i), i%1000 != 0
 			}
@@ -95,8 +95,8 @@ func BenchmarkLock(b *testing.B) {
 				n := 0
 				pause := func() bool { n++; return n%entriesPerLock > 0 || others(struct{}{}) }
 				all, _ := c.local.findOrphans(newReplica(&c.cfg), 0, pause)
-				c.addPending(all, pause)
-				c.prunePending(pause)
+				c.addPendingOrphans(all, pause)
+				c.prunePendingOrphans(pause)
 			})
 			return func() bool { _, more := next(); return more }
 		}},

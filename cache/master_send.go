@@ -23,17 +23,17 @@ func (f *follower) send(ctx context.Context) error {
 	c := f.c
 	ping := time.NewTimer(c.pingInterval())
 	defer ping.Stop()
-	hold := time.NewTimer(maxBatchDelay)
-	defer hold.Stop()
+	batchDelay := time.NewTimer(maxBatchDelay)
+	defer batchDelay.Stop()
 	var due, late bool
 	deltas := deltaCodec{values: map[string][]byte{}}
-	size := 0 // of the last frame; it is added to the counters in the next round, which holds the lock
+	size := 0 // size of the last frame; the next round counts it, under the lock
 	for ctx.Err() == nil {
 		var out outFrame
 		c.mu.Lock()
 		c.counters.BytesSent += uint64(size)
 		f.sleeping, size = false, 0
-		if f.cursor.n < f.source.log.last && !f.holdsBackRecords() {
+		if f.cursor.n < f.sourceCopy.log.last && !f.holdsBackRecords() {
 			c.fillBatch()
 		}
 		if !f.closed {
@@ -46,11 +46,11 @@ func (f *follower) send(ctx context.Context) error {
 		due, late = false, false
 		if out.kind == 0 {
 			f.sleeping = true
-			c.wakeAt = min(c.wakeAt, f.wakeAt)
+			c.wakeAtBytes = min(c.wakeAtBytes, f.wakeAtBytes)
 			var over <-chan time.Time
-			if f.wakeAt > 0 && !f.NoCopy && len(c.putGroups) == 0 {
-				hold.Reset(maxBatchDelay)
-				over = hold.C
+			if f.wakeAtBytes > 0 && !f.NoCopy && len(c.putGroups) == 0 {
+				batchDelay.Reset(maxBatchDelay)
+				over = batchDelay.C
 			}
 			c.mu.Unlock()
 			select {
@@ -99,36 +99,36 @@ const (
 // nextFrame returns the next frame to send, or a zero frame if there is none yet. If pingDue is true, it returns a
 // ping when there is nothing else to send. If flush is true, it does not wait for a batch to fill up.
 func (f *follower) nextFrame(pingDue, flush bool) (none outFrame) {
-	c, r := f.c, f.source
-	f.wakeAt = 0
+	c, r := f.c, f.sourceCopy
+	f.wakeAtBytes = 0
 	if f.NoCopy {
-		f.cursor.n, f.wakeAt = r.log.last, math.MaxInt64
+		f.cursor.n, f.wakeAtBytes = r.log.last, math.MaxInt64
 		if !pingDue {
 			return none
 		}
 	}
 	if w := f.snapshot; w != nil { // during a snapshot, alternate between snapshot frames and log frames
-		if w.lastWasLog = !w.lastWasLog && f.cursor.n < r.log.last; !w.lastWasLog {
+		if w.lastFrameWasLog = !w.lastFrameWasLog && f.cursor.n < r.log.last; !w.lastFrameWasLog {
 			return f.nextSnapshotFrame()
 		}
 	}
 	if f.inSync && f.holdsBackRecords() && !pingDue {
-		f.wakeAt = math.MaxInt64
+		f.wakeAtBytes = math.MaxInt64
 		return none
 	}
 	// While the previous frame is unacknowledged, collect new records into a batch.
 	if f.inSync && f.Acked < f.cursor.n && !pingDue {
 		switch {
-		case len(c.putGroups) > 0 && f.isWitness: // commits do not wait for it, so it gets each full batch
+		case len(c.putGroups) > 0 && f.isWitness: // commits do not wait for a witness, so send it full batches only
 			if r.log.appendedBytes-f.cursor.bytesRead < batchBytes {
-				f.wakeAt = f.cursor.bytesRead + batchBytes
+				f.wakeAtBytes = f.cursor.bytesRead + batchBytes
 				return none
 			}
 		case len(c.putGroups) > 0: // synchronous puts are waiting: send nothing before the ack (group commit)
-			f.wakeAt = math.MaxInt64
+			f.wakeAtBytes = math.MaxInt64
 			return none
 		case !flush && f.cursor.n < r.log.last && r.log.appendedBytes-f.cursor.bytesRead < batchBytes:
-			f.wakeAt = f.cursor.bytesRead + batchBytes
+			f.wakeAtBytes = f.cursor.bytesRead + batchBytes
 			return none
 		}
 	}
@@ -141,13 +141,13 @@ func (f *follower) nextFrame(pingDue, flush bool) (none outFrame) {
 		return none
 	}
 	l := recordsHeader{epoch: r.lastTerm().Epoch, first: first, count: count, now: c.now(), last: r.log.last}
-	if f.inSync { // confirm the slave's last ack: for some time after it, synchronous puts wait for this slave
-		l.confirmedAck = f.ackClock
+	if f.inSync { // tell the slave that it was in sync when it sent its last ack
+		l.confirmedAck = f.slaveTimeOfLastAck
 	}
 	header := f.header[frame.HeaderSize:]
 	switch {
 	case count > 0:
-		// Without slaves, the writes to the disk form the groups.
+		// If no slave is in sync, a commit group ends when its records are written to disk.
 		if f.kind == connSlave || f.kind == connDisk && c.slavesInSync == 0 {
 			c.closeGroup(f.cursor.n)
 		}
@@ -212,7 +212,7 @@ func (f *follower) readAcks(r *frame.Reader) error {
 			c.mu.Unlock()
 			return nil
 		case frame.Orphans:
-			if err := c.adopt(body); err != nil {
+			if err := c.adoptOrphans(body); err != nil {
 				return err
 			}
 		default:
@@ -222,17 +222,17 @@ func (f *follower) readAcks(r *frame.Reader) error {
 	}
 }
 
-// handleAck notes that the slave has all records up to n, and that its votes count for those up to counted. clock is
-// when the slave sent the ack, by its own clock.
+// handleAck processes an ack. The slave has received the records up to n, and votes for those up to counted, which on a
+// durable slave are the synced ones. clock is the slave's time when it sent the ack.
 func (f *follower) handleAck(n, clock, counted uint64) {
 	c := f.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if f.closed || f.kind != connSlave || n < f.Acked || n > f.source.log.last {
+	if f.closed || f.kind != connSlave || n < f.Acked || n > f.sourceCopy.log.last {
 		return
 	}
 	now := c.uptime()
-	f.Acked, f.ackClock, f.lastAckAt, f.unackedSince = n, clock, now, 0
+	f.Acked, f.slaveTimeOfLastAck, f.lastAckAt, f.unackedSince = n, clock, now, 0
 	f.advanceVotePosition(counted)
 	if n < f.cursor.n {
 		f.unackedSince = now
@@ -242,20 +242,20 @@ func (f *follower) handleAck(n, clock, counted uint64) {
 	c.ackArrived.broadcast()
 	switch {
 	case !f.sleeping:
-	case f.cursor.n < f.source.log.last:
+	case f.cursor.n < f.sourceCopy.log.last:
 		f.wakeSender()
 	default: // the next record wakes the sender at once
-		f.wakeAt, c.wakeAt = 0, 0
+		f.wakeAtBytes, c.wakeAtBytes = 0, 0
 	}
 }
 
 // The master throttles puts when a slave lags. Otherwise the in-memory log would drop records that the slave
 // still needs, and the slave would need a snapshot.
 const (
-	throttleCheckRecords = 256                   // the lag is checked after this many records, or a large value
-	maxThrottle          = 2 * time.Millisecond  // the longest pause after a small put
-	bytesPerThrottle     = 64 << 10              // each time this many bytes of a value add maxThrottle to the pause
-	throttleSilence      = 50 * time.Millisecond // a slave that has been silent for longer causes no throttling
+	throttleCheckRecords  = 256                   // the lag is checked after this many records, or a large value
+	maxThrottlePause      = 2 * time.Millisecond  // the longest pause after a small put
+	bytesPerThrottlePause = 64 << 10              // the pause grows by maxThrottlePause for this many bytes of a value
+	maxSilenceForThrottle = 50 * time.Millisecond // a slave that has been silent for longer causes no throttling
 )
 
 // throttle reports whether a put should pause because a slave lags by half the in-memory log or more. The next
@@ -274,7 +274,7 @@ func (c *master) throttle(size int) (slowed bool, acked <-chan struct{}) {
 		if f.snapshot != nil { // a slave acknowledges nothing before the snapshot is complete
 			lag = r.last - f.cursor.n
 		}
-		if lag >= held/2 && (f.snapshot == nil || lag >= held/4*3) && c.uptime()-f.lastAckAt <= throttleSilence {
+		if lag >= held/2 && (f.snapshot == nil || lag >= held/4*3) && c.uptime()-f.lastAckAt <= maxSilenceForThrottle {
 			slowed, far = true, far || lag > held/4*3
 		}
 	}
@@ -284,9 +284,9 @@ func (c *master) throttle(size int) (slowed bool, acked <-chan struct{}) {
 	return slowed, acked
 }
 
-// needsCommitPing reports whether a busy stream needs a ping, so that the slave learns the commit point. A ping has the
-// digest of the whole log, so it can be sent only when all records have been.
+// needsCommitPing reports whether it is time to ping a busy slave, so that it learns the commit point. A ping carries
+// the digest of the whole log, so it is due only when the slave has been sent all records.
 func (f *follower) needsCommitPing() bool {
-	caughtUp := f.inSync && f.cursor.n == f.source.log.last
+	caughtUp := f.inSync && f.cursor.n == f.sourceCopy.log.last
 	return f.c.cfg.Quorum && caughtUp && f.c.uptime()-f.pingedAt >= commitPointInterval
 }

@@ -19,7 +19,7 @@ type follower struct {
 	c             *Cache
 	kind          connKind     // connSlave, connNewMaster, connComparison or connDisk
 	conn          *secure.Conn // nil for connDisk
-	source        *replica     // the copy that is sent, even if a snapshot has replaced it as the local copy
+	sourceCopy    *replica     // the copy that is being sent; usually c.local
 	acceptsDeltas bool         // the receiver can read frame.Repeat
 	isWitness     bool         // the slave has declared that it never becomes master
 	greeting      string       // Config.Greeting of the slave
@@ -34,24 +34,24 @@ type follower struct {
 	header [frame.HeaderSize + recordsHeaderSize + 32]byte // room for the header of a frame, or a whole ping
 
 	// The cache's mutex guards all fields below.
-	Follower // Acked only grows; InStep, Behind, Short, Snapshot and Silent are set in the copies of Cache.Status
+	Follower // the exported state; only Cache.Status fills in InStep, Behind, Short, Snapshot and Silent
 
-	cursor   cursor          // the records up to this position have been sent, or are part of the snapshot
-	snapshot *snapshotCursor // the snapshot that is being sent; nil once its last frame is made
-	sleeping bool            // the sender waits for the signal wake
-	wakeAt   int64           // a sleeping sender has to be woken when memLog.appendedBytes reaches this value
-	closed   bool            // the stream has ended, or has to end; no further ack counts
+	cursor      cursor          // the records up to this position have been sent, or are part of the snapshot
+	snapshot    *snapshotCursor // the snapshot that is being sent; nil once its last frame is made
+	sleeping    bool            // the sender waits for the signal wake
+	wakeAtBytes int64           // a sleeping sender has to be woken when memLog.appendedBytes reaches this value
+	closed      bool            // the stream has ended, or has to end; no further ack counts
 
-	votes           int    // see Voters.Slaves; 0 once the slave has opened another stream, so that none counts twice
+	votes           int    // the slave's votes; 0 after it has reconnected, so that they count once
 	votePosition    uint64 // the slave's votes count for the records up to this number, which only grows
-	hasCompleteCopy bool   // votePosition has reached quorum.completeFrom since the voters were last set
+	hasCompleteCopy bool   // votePosition has reached quorum.completeAtRecord since the voters were last set
 
-	inSync       bool          // commits wait for this slave, even if its stream is closed; see insync.go
-	ackClock     uint64        // when the slave sent its last ack, by the slave's clock
-	lastAckAt    time.Duration // when the slave's last ack arrived, or else its hello
-	unackedSince time.Duration // since when a frame has waited for the next ack; 0: none is waiting
-	syncTarget   uint64        // the slave becomes in sync if it acknowledges this record soon after syncTargetAt
-	syncTargetAt time.Duration // when syncTarget was the last record of the log
+	inSync             bool          // commits wait for this slave, even if its stream is closed; see insync.go
+	slaveTimeOfLastAck uint64        // when the slave sent its last ack, by the slave's clock
+	lastAckAt          time.Duration // when the slave's last ack arrived; at first, when it connected
+	unackedSince       time.Duration // when the oldest unacknowledged frame was sent, roughly; 0: none
+	catchUpRecord      uint64        // the slave becomes in sync if it acknowledges this record soon after catchUpSince
+	catchUpSince       time.Duration // when catchUpRecord was the last record of the log
 }
 
 // serveFollower sends records or entries to a peer, and handles its acks, until the stream ends.
@@ -64,7 +64,7 @@ func (c *Cache) serveFollower(ctx context.Context, conn *secure.Conn, r *frame.R
 	if _, err := conn.Write(frame.New(frame.Welcome, w.marshal())); err != nil {
 		return err
 	}
-	if kind != connSlave || w.resumes {
+	if kind != connSlave || w.resumesSnapshot {
 		if err := f.readReusedEntries(r); err != nil {
 			return err
 		}
@@ -91,7 +91,7 @@ func (c *Cache) addFollower(conn *secure.Conn, h *hello, kind connKind) (*follow
 		c:             c,
 		kind:          kind,
 		conn:          conn,
-		source:        c.local,
+		sourceCopy:    c.local,
 		acceptsDeltas: h.acceptsDeltas,
 		isWitness:     h.acceptsDeltas && h.memoryLimit == 0,
 		memoryLimit:   h.memoryLimit,
@@ -107,7 +107,7 @@ func (c *Cache) addFollower(conn *secure.Conn, h *hello, kind connKind) (*follow
 	w := c.newWelcome()
 	f.chooseStart(h, w)
 	f.lastAckAt = c.uptime()
-	f.syncTarget, f.syncTargetAt = c.local.log.last, f.lastAckAt
+	f.catchUpRecord, f.catchUpSince = c.local.log.last, f.lastAckAt
 	if kind == connSlave {
 		w.greeting, f.greeting = c.cfg.Greeting, h.greeting
 		for old := range c.followers {
@@ -126,17 +126,17 @@ func (c *Cache) addFollower(conn *secure.Conn, h *hello, kind connKind) (*follow
 
 // chooseStart decides whether the receiver's log can be continued or needs a snapshot, and says so in the welcome.
 func (f *follower) chooseStart(h *hello, w *welcome) {
-	r := f.source
-	w.fork = lastCommonRecord(r.terms, r.log.last, h.history, h.last)
+	r := f.sourceCopy
+	w.lastCommonRecord = lastCommonRecord(r.terms, r.log.last, h.history, h.lastRecord)
 	switch {
 	case f.NoCopy:
 		f.cursor.n = r.log.last
-	case !h.needsSnapshot && h.last == w.fork && r.log.hasAllAfter(h.last):
-		f.cursor, f.Acked = r.log.cursorAfter(h.last), h.last
+	case !h.needsSnapshot && h.lastRecord == w.lastCommonRecord && r.log.hasAllAfter(h.lastRecord):
+		f.cursor, f.Acked = r.log.cursorAfter(h.lastRecord), h.lastRecord
 	default:
 		f.beginSnapshot(w, h.canResume)
 		if tooOldToCompare(r.terms, h.history) {
-			w.fork = h.last
+			w.lastCommonRecord = h.lastRecord
 		}
 		f.c.counters.Snapshots++
 	}
@@ -147,7 +147,8 @@ func (c *master) removeFollower(f *follower) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	f.closed = true
-	// For a while a slave in sync still relies on having each synchronous put, so dropSilentSlaves removes it later.
+	// The slave still assumes for a while that synchronous puts wait for it. So it stays in sync until dropSilentSlaves
+	// times it out.
 	stays := f.inSync && c.synchronous && c.isMaster && !c.closed
 	if !stays {
 		c.removeInSync(f, "its stream broke")

@@ -14,10 +14,10 @@ import (
 // beginSnapshot sets up the stream to send a full copy of the cache, interleaved with new log records. It adds a
 // description of that copy to w, the welcome message that is about to be sent.
 func (f *follower) beginSnapshot(w *welcome, resumes bool) {
-	r := f.source
-	w.snapshot, w.base, w.resumes = true, r.log.last, resumes
-	for _, t := range r.byIndex {
-		w.caches = append(w.caches, cacheDeclaration{t.spec.Name, t.isPartial})
+	r := f.sourceCopy
+	w.snapshot, w.snapshotBase, w.resumesSnapshot = true, r.log.last, resumes
+	for _, t := range r.tablesByIndex {
+		w.caches = append(w.caches, cacheDeclaration{t.spec.Name, t.partlyReplicated})
 		w.entries += uint64(t.len())
 	}
 	f.cursor = r.log.cursorAfter(r.log.last)
@@ -26,19 +26,19 @@ func (f *follower) beginSnapshot(w *welcome, resumes bool) {
 
 // snapshotCursor is the progress of a snapshot that is being sent.
 type snapshotCursor struct {
-	begun           bool       // the first frame was made
-	orphans         []*orphan  // orphans that are still to be sent, including dropped ones
-	table           int        // index in replica.byIndex of the table that is being sent
-	slot            uint32     // slot of the next entry to send, in descending order; 0: the table is finished
-	lastWasLog      bool       // the last frame was from the log, so the next one is from the snapshot
-	receiverResumes bool       // the receiver first lists the entries that it already has
-	reused          reusedList // the entries that the receiver has listed
+	begun           bool            // the first frame was made
+	orphans         []*orphan       // orphans that are still to be sent, including dropped ones
+	table           int             // index in replica.tablesByIndex of the table that is being sent
+	slot            uint32          // slot of the next entry to send, in descending order; 0: the table is finished
+	lastFrameWasLog bool            // the last frame was from the log, so the next one is from the snapshot
+	receiverResumes bool            // the receiver first lists the entries that it already has
+	reused          receiverEntries // the entries that the receiver has listed
 }
 
 // nextSnapshotFrame builds the next frame of a snapshot. The orphans come first, and then the entries of each named
 // cache. Changes made during the snapshot reach the receiver through the replication log.
 func (f *follower) nextSnapshotFrame() outFrame {
-	c, r, w := f.c, f.source, f.snapshot
+	c, r, w := f.c, f.sourceCopy, f.snapshot
 	b, isComparison := f.snapshotBuf[:0], f.kind == connComparison
 	put := func(n uint64, rec *record) (fits bool) {
 		if fits = len(b) == 0 || len(b)+8+rec.size() <= segmentSize; fits {
@@ -56,16 +56,16 @@ func (f *follower) nextSnapshotFrame() outFrame {
 			c.yieldLock(uint32(len(w.orphans)))
 		}
 		if f.kind == connDisk { // the file on disk also gets orphans that are not in the log yet
-			w.orphans = slices.AppendSeq(w.orphans, maps.Values(c.pending))
+			w.orphans = slices.AppendSeq(w.orphans, maps.Values(c.pendingOrphans))
 		}
 	}
 	for i := uint32(1); ; i++ {
 		c.yieldLock(i)
 		if len(w.orphans) > 0 {
-			o, n := w.orphans[0], uint64(notLoggedNumber)
+			o, n := w.orphans[0], uint64(unloggedOrphanRecord)
 			known := r.orphans[o.orphanID]
 			if known != nil && known.number >= o.number { // the log may have brought a newer version of this entry
-				o, n = known, known.loggedAt
+				o, n = known, known.loggedAsRecord
 			}
 			wanted := !o.dropped || known != nil && w.receiverResumes // release 276abd0 cannot read a dropped orphan
 			if t := r.tableNamed(o.table); t != nil && t.declared && wanted && !put(n, o.record(t.cacheIndex)) {
@@ -75,16 +75,17 @@ func (f *follower) nextSnapshotFrame() outFrame {
 			continue
 		}
 		if w.slot == 0 {
-			if isComparison || w.table+1 >= len(r.byIndex) {
+			if isComparison || w.table+1 >= len(r.tablesByIndex) {
 				break
 			}
 			w.table++
-			w.slot = r.byIndex[w.table].slots.highWaterMark - 1
+			w.slot = r.tablesByIndex[w.table].slots.highWaterMark - 1
 			continue
 		}
-		if e := r.byIndex[w.table].slots.at(w.slot).e; e != nil && e.number != 0 && !w.reused.has(e, isComparison) {
+		e := r.tablesByIndex[w.table].slots.at(w.slot).e
+		if e != nil && e.recordNumber != 0 && !w.reused.has(e, isComparison) {
 			rec := e.putRecord(uint8(w.table))
-			if !put(e.number, &rec) {
+			if !put(e.recordNumber, &rec) {
 				break
 			}
 		}
@@ -106,20 +107,20 @@ func (f *follower) nextSnapshotFrame() outFrame {
 // the record numbers of the entries that it already has, and the sender skips those. At the end, the sender
 // reports which of them no longer exist, and the receiver removes them.
 
-// maxNumbersFrame is the maximum size of a frame that lists record numbers, in bytes. It must not exceed
+// maxRecordNumbersFrame is the maximum size of a frame that lists record numbers, in bytes. It must not exceed
 // maxHello, because these frames are sent during the handshake.
-const maxNumbersFrame = 8 << 10
+const maxRecordNumbersFrame = 8 << 10
 
 // maxReusedEntries is the maximum number of entries that a resumed snapshot skips. If the receiver already has
 // more, the rest are sent again. It is a variable so that tests can lower it.
 var maxReusedEntries = 8 << 20
 
-// appendNumbers encodes ascending record numbers, each as the difference from the previous one, until a frame
+// appendRecordNumbers encodes ascending record numbers, each as the difference from the previous one, until a frame
 // is full. It returns the remaining numbers.
-func appendNumbers(b []byte, all []uint64) (_ []byte, rest []uint64) {
+func appendRecordNumbers(b []byte, all []uint64) (_ []byte, rest []uint64) {
 	last := uint64(0)
 	for i, n := range all {
-		if len(b) > maxNumbersFrame-binary.MaxVarintLen64 {
+		if len(b) > maxRecordNumbersFrame-binary.MaxVarintLen64 {
 			return b, all[i:]
 		}
 		b = binary.AppendUvarint(b, n-last)
@@ -128,8 +129,8 @@ func appendNumbers(b []byte, all []uint64) (_ []byte, rest []uint64) {
 	return b, nil
 }
 
-// parseNumbers decodes the record numbers in one frame and appends them to all.
-func parseNumbers(all []uint64, b []byte) ([]uint64, error) {
+// parseRecordNumbers decodes the record numbers in one frame and appends them to all.
+func parseRecordNumbers(all []uint64, b []byte) ([]uint64, error) {
 	for last := uint64(0); len(b) > 0; {
 		d, size := binary.Uvarint(b)
 		if size <= 0 || d == 0 || last+d < last {
@@ -141,15 +142,15 @@ func parseNumbers(all []uint64, b []byte) ([]uint64, error) {
 	return all, nil
 }
 
-// reusedList lists the entries that the receiver of a snapshot already has, which need not be sent.
-type reusedList struct {
+// receiverEntries lists the entries that the receiver of a snapshot already has, which need not be sent.
+type receiverEntries struct {
 	numbers []uint64
 	found   []bool // found[i] means that the sender has entry numbers[i] too
 }
 
 // has reports whether the peer already has entry e, so that it need not be sent.
-func (s *reusedList) has(e *entry, byContent bool) bool {
-	n := e.number
+func (s *receiverEntries) has(e *entry, byContent bool) bool {
+	n := e.recordNumber
 	if byContent {
 		n = e.contentHash()
 	}
@@ -162,8 +163,8 @@ func (s *reusedList) has(e *entry, byContent bool) bool {
 
 // appendDeleted encodes the record numbers of the entries that the peer has to delete, because they no longer
 // exist here. Each call appends as many as fit into one frame.
-func (s *reusedList) appendDeleted(b []byte) []byte {
-	if s.found != nil { // this loop calls no function, because it holds the lock over millions of numbers
+func (s *receiverEntries) appendDeleted(b []byte) []byte {
+	if s.found != nil { // this loop is kept cheap, because it runs under the lock over millions of numbers
 		gone := s.numbers[:0]
 		for i, n := range s.numbers {
 			if !s.found[i] {
@@ -172,14 +173,14 @@ func (s *reusedList) appendDeleted(b []byte) []byte {
 		}
 		s.numbers, s.found = gone, nil
 	}
-	b, s.numbers = appendNumbers(b, s.numbers)
+	b, s.numbers = appendRecordNumbers(b, s.numbers)
 	return b
 }
 
 // readReusedEntries reads the record numbers of the entries that the receiver already has, so that the snapshot can
 // skip them. A frame.Go ends the list.
 func (f *follower) readReusedEntries(r *frame.Reader) error {
-	var s reusedList
+	var s receiverEntries
 	for {
 		// Allow time for each frame, because the receiver may still be choosing from which peer to copy.
 		_ = f.conn.SetDeadline(time.Now().Add(secure.StrangerTime))
@@ -200,7 +201,7 @@ func (f *follower) readReusedEntries(r *frame.Reader) error {
 		case len(s.numbers) > maxReusedEntries:
 			continue
 		}
-		if s.numbers, err = parseNumbers(s.numbers, body); err != nil {
+		if s.numbers, err = parseRecordNumbers(s.numbers, body); err != nil {
 			return err
 		}
 	}

@@ -39,7 +39,7 @@ func TestOrphanDroppedDuringSnapshot(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	s.incoming.log.restart(w.base)
+	s.incoming.log.restart(w.snapshotBase)
 	for dropped := false; ; {
 		p := f.nextFrame(false, false)
 		switch {

@@ -10,12 +10,12 @@ import (
 // commitGroup is a batch of synchronous puts that wait for the same ack from the slaves (group commit). While one
 // group waits, new puts collect in the next. A call of [Cache.Held] gets a group of its own.
 type commitGroup struct {
-	lastRecord uint64 // number of the last log record of the puts in this group
-	waiters    int    // number of callers that still wait for the group
-	closed     bool   // the frame with the group's records was made, so further puts need a new group
-	mayBeAlone bool   // this call of Held may succeed without a slave
-	err        error
-	done       chan struct{}
+	lastRecord     uint64 // number of the last log record of the puts in this group
+	waiters        int    // number of callers that still wait for the group
+	closed         bool   // the group's records are being sent, so further puts need a new group
+	allowsNoSlaves bool   // this call of Held may succeed without a slave
+	err            error
+	done           chan struct{}
 }
 
 // awaitAcks waits until the slaves have acknowledged the puts in g. g and err are the results of a write. If
@@ -37,7 +37,7 @@ func (c *master) awaitAcks(ctx context.Context, g *commitGroup, err error) error
 		defer c.mu.Unlock()
 		if g.waiters--; g.waiters == 0 { // no caller waits for the group any more
 			isIt := func(o *commitGroup) bool { return o == g }
-			c.putGroups, c.holds = slices.DeleteFunc(c.putGroups, isIt), slices.DeleteFunc(c.holds, isIt)
+			c.putGroups, c.fenceGroups = slices.DeleteFunc(c.putGroups, isIt), slices.DeleteFunc(c.fenceGroups, isIt)
 		}
 		return ctx.Err()
 	}
@@ -47,7 +47,7 @@ func (c *master) awaitAcks(ctx context.Context, g *commitGroup, err error) error
 // nil if the put need not wait for the slaves.
 func (c *master) joinGroup(n uint64) *commitGroup {
 	if c.slavesInSync < c.slavesNeeded() {
-		c.reportAlone()
+		c.reportTooFewSlaves()
 		c.releaseCommitted()
 	} else if c.cfg.Quorum && c.quorum.lagging { // perhaps no acknowledgement will come
 		c.releaseCommitted()
@@ -88,7 +88,7 @@ func (c *master) releaseCommitted() {
 		c.putGroups[0] = nil
 		c.putGroups = c.putGroups[1:]
 	}
-	if released += c.endHolds(); released > 0 {
+	if released += c.releaseFences(); released > 0 {
 		c.startNextBatch(released)
 	}
 	if c.cfg.Quorum {
@@ -96,32 +96,34 @@ func (c *master) releaseCommitted() {
 	}
 }
 
-// A hold is a call that waits for a record which is already in the log, as a fence does. It also works in
-// asynchronous caches. Unlike a put, it fails at once if too few slaves are in sync.
+// A fence is a call of Held or Flush. It waits for the commit of a record that is already in the log, usually before an
+// effect outside the cache. It also works in asynchronous caches. Unlike a put, it fails at once if too few slaves are
+// in sync.
 
-// Held waits until a write is committed, given the position that [Named.Write] returned. All slaves in sync have
-// the write then, and with Config.Quorum voters with a quorum. Held also works for asynchronous caches.
+// Held waits until a write is committed, given the position that [Named.Write] returned. All slaves in sync then have
+// the write. With Config.Quorum, a quorum of voters has it too. Held also works for asynchronous caches.
 //
 // It fails with [ErrNoReplica] if too few slaves are in sync. With Config.Quorum and [AloneAllow] a master may need
 // none, because it has or borrows enough votes; Held then waits for the master's own disk. Held fails with
 // [ErrNotMaster] if this instance has lost mastership since the write, and with ctx's error if ctx ends first.
-func (c *Cache) Held(ctx context.Context, at Pos) error { return c.awaitHold(ctx, at, c.cfg.Quorum) }
+func (c *Cache) Held(ctx context.Context, at Pos) error { return c.awaitFence(ctx, at, c.cfg.Quorum) }
 
-// HeldOrAlone is like [Cache.Held], but a master with [AloneAllow] goes on alone without Config.Quorum too, once
-// the write is on its own disk. Another master that is elected while this machine is away does not know the write.
-func (c *Cache) HeldOrAlone(ctx context.Context, at Pos) error { return c.awaitHold(ctx, at, true) }
+// HeldOrAlone is like [Cache.Held], but with [AloneAllow] it succeeds without a slave even if Config.Quorum is not set.
+// It then waits until the write is on the master's own disk. If another master is elected while this machine is down,
+// that master lacks the write.
+func (c *Cache) HeldOrAlone(ctx context.Context, at Pos) error { return c.awaitFence(ctx, at, true) }
 
-func (c *master) awaitHold(ctx context.Context, at Pos, alone bool) error {
-	if !c.synchronous && !c.isAloneWithDisk() {
-		c.ensureRelianceMark()
+func (c *master) awaitFence(ctx context.Context, at Pos, alone bool) error {
+	if !c.synchronous && !c.hasDiskButNoSlaves() {
+		c.ensureReliedFile()
 	}
 	c.mu.Lock()
-	if c.isMaster && (at.N < c.termStart || c.local.termAt(at.N).Epoch != at.Epoch) {
+	if c.isMaster && (at.N < c.firstRecordAsMaster || c.local.termAt(at.N).Epoch != at.Epoch) {
 		c.mu.Unlock()
 		return fmt.Errorf("%w: the record was written in an earlier term (epoch %d); %w",
 			ErrNotMaster, at.Epoch, ErrOutcome)
 	}
-	return c.unlockAndAwaitHold(ctx, at.N, alone && c.cfg.WhenAlone == AloneAllow)
+	return c.unlockAndAwaitFence(ctx, at.N, alone && c.cfg.WhenAlone == AloneAllow)
 }
 
 // Flush waits until every write made before the call is committed. It fails with [ErrNoReplica] if too few slaves
@@ -131,25 +133,26 @@ func (c *master) awaitHold(ctx context.Context, at Pos, alone bool) error {
 // not prove that this instance is still the master, or that earlier reads were up to date.
 func (c *Cache) Flush(ctx context.Context) error {
 	c.mu.Lock()
-	return c.unlockAndAwaitHold(ctx, c.local.log.last, false)
+	return c.unlockAndAwaitFence(ctx, c.local.log.last, false)
 }
 
-// unlockAndAwaitHold waits until record n is committed. The caller holds the mutex, which unlockAndAwaitHold releases.
-func (c *master) unlockAndAwaitHold(ctx context.Context, n uint64, alone bool) error {
+// unlockAndAwaitFence waits until record n is committed. The caller holds the mutex, which unlockAndAwaitFence
+// releases.
+func (c *master) unlockAndAwaitFence(ctx context.Context, n uint64, alone bool) error {
 	if !c.isMaster {
 		defer c.mu.Unlock()
 		return c.notMasterError()
 	}
-	h := &commitGroup{lastRecord: n, waiters: 1, mayBeAlone: alone, done: make(chan struct{})}
-	possible := c.holdError(h) == nil
-	if possible && c.isCommitted(n, forHold) { // returns early, so that the size of the batches is not affected
+	h := &commitGroup{lastRecord: n, waiters: 1, allowsNoSlaves: alone, done: make(chan struct{})}
+	possible := c.fenceError(h) == nil
+	if possible && c.isCommitted(n, forFence) { // already committed, so it must not count as a waiter
 		c.mu.Unlock()
 		close(h.done)
 		return c.awaitAcks(ctx, h, nil)
 	}
-	c.holds = append(c.holds, h)
-	if !possible || !c.expectsAcks() { // otherwise skipped, because it looks at all holds
-		if c.releaseCommitted(); len(c.holds) == 1 {
+	c.fenceGroups = append(c.fenceGroups, h)
+	if !possible || !c.expectsAcks() { // releaseCommitted is slow, so leave it to the next ack
+		if c.releaseCommitted(); len(c.fenceGroups) == 1 {
 			c.wakeSlaveWatcher.notify()
 		}
 	}
@@ -158,24 +161,24 @@ func (c *master) unlockAndAwaitHold(ctx context.Context, n uint64, alone bool) e
 	return c.awaitAcks(ctx, h, nil)
 }
 
-// expectsAcks reports whether the slaves keep up, so that their next ack will end a new hold. If they fall silent
-// instead, watchSlaves notices that.
+// expectsAcks reports whether the slaves keep up, so that a new fence can simply wait for their next ack. If they fall
+// silent, watchSlaves notices that.
 func (c *master) expectsAcks() bool {
 	watched := c.synchronous && c.slavesInSync > 0
 	return watched && c.cfg.Quorum && !c.quorum.lagging
 }
 
-// endHolds ends the holds whose records are committed, and those that cannot succeed. It returns how many have ended.
-// Consecutive holds for the same record count as one.
-func (c *master) endHolds() (ended int) {
-	var last *commitGroup // holdError reads the clock, and is the same for all holds of one kind
-	c.holds = slices.DeleteFunc(c.holds, func(h *commitGroup) bool {
-		if last != nil && last.mayBeAlone == h.mayBeAlone {
+// releaseFences wakes the fences whose records are committed, and those that cannot succeed. It returns how many it has
+// woken. Consecutive fences for the same record count as one.
+func (c *master) releaseFences() (ended int) {
+	var last *commitGroup // the previous fence; its error is reused if it has the same allowsNoSlaves
+	c.fenceGroups = slices.DeleteFunc(c.fenceGroups, func(h *commitGroup) bool {
+		if last != nil && last.allowsNoSlaves == h.allowsNoSlaves {
 			h.err = last.err
 		} else {
-			h.err = c.holdError(h)
+			h.err = c.fenceError(h)
 		}
-		over := h.err != nil || c.isCommitted(h.lastRecord, forHold)
+		over := h.err != nil || c.isCommitted(h.lastRecord, forFence)
 		if over {
 			close(h.done)
 			ended += int(boolByte(last == nil || last.lastRecord != h.lastRecord))
@@ -183,21 +186,21 @@ func (c *master) endHolds() (ended int) {
 		last = h
 		return over
 	})
-	if c.holdsWaitForDisk() {
+	if c.fencesWaitForDisk() {
 		c.disk.wake.notify()
 	}
 	return ended
 }
 
-// holdError returns why the hold h cannot succeed, or nil.
-func (c *master) holdError(h *commitGroup) error {
-	if c.cfg.Quorum && !c.quorumInReach(h.mayBeAlone) {
+// fenceError returns why the fence h cannot succeed, or nil.
+func (c *master) fenceError(h *commitGroup) error {
+	if c.cfg.Quorum && !c.canReachQuorum(h.allowsNoSlaves) {
 		return ErrNoReplica
 	}
 	switch {
 	case c.slavesInSync > 0:
 		return nil
-	case !h.mayBeAlone:
+	case !h.allowsNoSlaves:
 		return ErrNoReplica
 	case !c.keepsOnDisk() && !c.cfg.Quorum:
 		return fmt.Errorf("%w, and this master keeps no copy on disk", ErrNoReplica)
@@ -207,9 +210,9 @@ func (c *master) holdError(h *commitGroup) error {
 	return nil
 }
 
-// quorumInReach reports whether the master and the slaves in sync have a quorum, together with the votes that the
+// canReachQuorum reports whether the master and the slaves in sync have a quorum, together with the votes that the
 // master has borrowed, or may yet borrow.
-func (c *master) quorumInReach(mayBorrow bool) bool {
+func (c *master) canReachQuorum(mayBorrow bool) bool {
 	v := &c.quorum.voters
 	lent := v.Lent
 	if mayBorrow {
@@ -218,8 +221,8 @@ func (c *master) quorumInReach(mayBorrow bool) bool {
 	return v.Forced || c.votesInSync()+lent >= v.Quorum
 }
 
-func (c *master) holdsWaitForDisk() bool {
-	return c.slavesInSync == 0 && len(c.holds) > 0 && c.keepsOnDisk()
+func (c *master) fencesWaitForDisk() bool {
+	return c.slavesInSync == 0 && len(c.fenceGroups) > 0 && c.keepsOnDisk()
 }
 
 // Acked waits until the slave with this id holds all records of the log up to n.
@@ -239,8 +242,8 @@ func (c *Cache) Acked(ctx context.Context, id InstanceID, n uint64) error {
 	return c.notMasterError()
 }
 
-// awaitVisible waits until a watcher of the copy r may see the first of the changes, and returns how many it may
-// see. It returns 0 if ctx ends.
+// awaitVisible waits until the first of the changes is no longer hidden, and returns how many of them are visible. r is
+// the copy that the watcher reads. It returns 0 if ctx ends.
 func (c *master) awaitVisible(ctx context.Context, r *replica, changes []Change) (int, error) {
 	if !c.cfg.Quorum {
 		return len(changes), nil
@@ -248,7 +251,7 @@ func (c *master) awaitVisible(ctx context.Context, r *replica, changes []Change)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for {
-		upTo := c.hidden.visibleUpTo()
+		upTo := c.hiddenWrites.visibleUpTo()
 		switch {
 		case c.closed:
 			return 0, ErrClosed

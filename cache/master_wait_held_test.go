@@ -37,7 +37,7 @@ func TestHeld(t *testing.T) {
 				await(t, "the call to wait", func() bool {
 					a.Cache.mu.Lock()
 					defer a.Cache.mu.Unlock()
-					return len(a.holds) == 1
+					return len(a.fenceGroups) == 1
 				})
 				return at
 			}
@@ -138,8 +138,8 @@ func TestALittleIsHeldBackAndALotIsNot(t *testing.T) {
 			if sent != want {
 				t.Errorf("%d bytes: sent %v, want %v", a.local.log.appendedBytes-f.cursor.bytesRead, sent, want)
 			}
-			if !sent && f.wakeAt <= a.local.log.appendedBytes {
-				t.Errorf("it sleeps until %d, which is reached at %d", f.wakeAt, a.local.log.appendedBytes)
+			if !sent && f.wakeAtBytes <= a.local.log.appendedBytes {
+				t.Errorf("it sleeps until %d, which is reached at %d", f.wakeAtBytes, a.local.log.appendedBytes)
 			}
 		}
 	}

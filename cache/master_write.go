@@ -2,9 +2,10 @@ package cache
 
 import "strings"
 
-// putInternal logs and stores a value that the master writes by itself, and not for a caller. It ignores all limits.
-func (c *master) putInternal(t *table, key string, value []byte, created int64, inFlight bool) {
-	r := record{op: OpPut, cache: t.cacheIndex, created: created, key: bytesOf(key), value: value}
+// putWithoutLimits logs and stores a value that the master writes by itself, and not for a caller. It ignores all
+// limits.
+func (c *master) putWithoutLimits(t *table, key string, value []byte, created int64, inFlight bool) {
+	r := record{op: OpPut, cache: t.cacheIndex, writtenAt: created, key: bytesOf(key), value: value}
 	if inFlight {
 		r.flags = flagInFlight
 	}
@@ -17,7 +18,7 @@ func (c *master) putInternal(t *table, key string, value []byte, created int64, 
 func (c *master) removeAndLog(t *table, e *entry, op Op) uint64 {
 	number := c.logRemoval(t, e.key(), op)
 	// An eviction is hidden too, because the write that has caused it may yet be undone.
-	if number != 0 && c.hidden.first != nil && c.hidesWrites(t) {
+	if number != 0 && c.hiddenWrites.first != nil && c.hidesWrites(t) {
 		c.hideWrite(t, strings.Clone(e.key()), e, number, c.now())
 	}
 	t.remove(e)
@@ -31,7 +32,7 @@ func (c *master) logRemoval(t *table, key string, op Op) uint64 {
 		return 0
 	}
 	c.local.saveDigests(c.local.log.last)
-	return c.local.log.append(&record{op: op, cache: t.cacheIndex, created: c.now(), key: bytesOf(key)})
+	return c.local.log.append(&record{op: op, cache: t.cacheIndex, writtenAt: c.now(), key: bytesOf(key)})
 }
 
 func (c *master) expire(t *table, e *entry) {
@@ -43,21 +44,21 @@ func (c *master) expire(t *table, e *entry) {
 // Spec.TimeToIdle/8.
 func (c *master) recordRead(t *table, e *entry, now int64) {
 	e.usedAt = now
-	if w := t.readPeriod(now); w != e.readPeriod && e.number != 0 && !e.inFlight {
+	if w := t.readPeriod(now); w != e.readPeriod && e.recordNumber != 0 && !e.inFlight {
 		e.readPeriod = w
-		c.local.log.append(&record{op: opDropOrphan, cache: t.cacheIndex, created: now, value: bytesOf(e.key())})
+		c.local.log.append(&record{op: opDropOrphan, cache: t.cacheIndex, writtenAt: now, value: bytesOf(e.key())})
 		c.wakeReaders()
 	}
 }
 
-// moveToSideKey copies a message to its side key, because an entry is about to take its place.
-func (c *master) moveToSideKey(t *table, e *entry) {
-	c.putInternal(t, sideKey(e.key()), e.value(), e.created, e.inFlight)
+// moveToAlternateKey copies a message to its alternate key, because an entry is about to take its place.
+func (c *master) moveToAlternateKey(t *table, e *entry) {
+	c.putWithoutLimits(t, alternateKey(e.key()), e.value(), e.writtenAt, e.inFlight)
 }
 
-// removeStaleSideKey removes a message from its side key, because it is about to be written under its id.
-func (c *master) removeStaleSideKey(t *table, id string) {
-	if e := t.peek(sideKey(id)); e != nil && e.isMessage {
+// removeStaleAlternateKey removes a message from its alternate key, because it is about to be written under its id.
+func (c *master) removeStaleAlternateKey(t *table, id string) {
+	if e := t.peek(alternateKey(id)); e != nil && e.isMessage {
 		c.logRemoval(t, e.key(), OpRemove)
 		t.remove(e)
 	}

@@ -57,7 +57,7 @@ func (n *Named) WalkInFlight(after string, each func(*Entry) bool) {
 func (n *Named) WalkInFlightExcept(after string, skip func(value []byte) bool, each func(*Entry) bool) {
 	var found []bucket
 	n.c.mu.Lock()
-	n.c.adoptPending()
+	n.c.adoptPendingOrphans()
 	for i, slot := range slices.Clone(n.table().inFlight) {
 		n.c.yieldLock(uint32(i))
 		if t := n.table(); slot < t.slots.highWaterMark { // a snapshot may have replaced the table
@@ -66,7 +66,7 @@ func (n *Named) WalkInFlightExcept(after string, skip func(value []byte) bool, e
 			}
 		}
 	}
-	found = n.c.hidden.appendHiddenEntries(found, n.table(), func(_ bucket, e *Entry) bool { return e.InFlight })
+	found = n.c.hiddenWrites.appendHiddenEntries(found, n.table(), func(_ bucket, e *Entry) bool { return e.InFlight })
 	n.c.mu.Unlock()
 	from := walkStart(after)
 	found = slices.DeleteFunc(found, func(p bucket) bool { return p.compare(from) <= 0 })
@@ -109,7 +109,7 @@ func (n *Named) nextBatch(found []bucket, part int, from bucket) ([]bucket, int)
 		at := int(p.hash >> shardShift)
 		return at >= first && at < part && p.compare(from) > 0
 	}
-	return n.c.hidden.appendHiddenEntries(found, n.table(), inBatch), part
+	return n.c.hiddenWrites.appendHiddenEntries(found, n.table(), inBatch), part
 }
 
 // copyBatch copies one batch of the entries in found to list, and returns the rest of found. The copied
@@ -123,7 +123,7 @@ func (n *Named) copyBatch(list []Entry, buf []byte, found []bucket) ([]Entry, []
 	for len(found) > 0 && len(list) < walkBatchEntries && len(buf) < walkBatchBytes {
 		// Look the entry up again, because it may have moved or been removed.
 		e := t.index.find(found[0].hash, found[0].e.key())
-		v := c.hidden.committedVersion(t, found[0].e.key())
+		v := c.hiddenWrites.committedVersion(t, found[0].e.key())
 		found = found[1:]
 		var seen Entry
 		switch {
@@ -173,7 +173,7 @@ func (n *Named) Orphans() []Entry { return n.OrphansOf("") }
 func (n *Named) OrphansOf(key string) []Entry {
 	c := n.c
 	c.mu.Lock()
-	c.adoptPending()
+	c.adoptPendingOrphans()
 	orphans := n.table().orphans
 	if key != "" {
 		orphans = map[string][]*orphan{key: orphans[key]}
@@ -182,7 +182,7 @@ func (n *Named) OrphansOf(key string) []Entry {
 	for _, of := range orphans {
 		for _, o := range of {
 			all = append(all, Entry{
-				Key: o.key, Value: o.value, N: o.number, InFlight: o.inFlight, Age: age(o.created, c.now()),
+				Key: o.key, Value: o.value, N: o.number, InFlight: o.inFlight, Age: age(o.writtenAt, c.now()),
 				Orphan: &Pos{Epoch: o.term.Epoch, N: o.number}, From: o.term.Instance,
 			})
 		}
@@ -197,11 +197,11 @@ func (n *Named) OrphansOf(key string) []Entry {
 }
 
 // InFlightKeys returns the keys of the entries in flight, in no particular order. It is much cheaper than
-// [Named.WalkInFlight]. A write that is not committed yet can make the list too long, but not too short.
+// [Named.WalkInFlight]. A key with an uncommitted write is listed if it is in flight before or after that write.
 func (n *Named) InFlightKeys() []string {
 	n.c.mu.Lock()
 	defer n.c.mu.Unlock()
-	n.c.adoptPending()
+	n.c.adoptPendingOrphans()
 	return n.inFlightKeys()
 }
 
@@ -211,7 +211,8 @@ func (n *Named) inFlightKeys() []string {
 	for _, slot := range t.inFlight {
 		keys = append(keys, strings.Clone(t.slots.at(slot).e.key()))
 	}
-	for _, p := range n.c.hidden.appendHiddenEntries(nil, t, func(_ bucket, e *Entry) bool { return e.InFlight }) {
+	isInFlight := func(_ bucket, e *Entry) bool { return e.InFlight }
+	for _, p := range n.c.hiddenWrites.appendHiddenEntries(nil, t, isInFlight) {
 		if e := t.peek(p.e.key()); e == nil || !e.inFlight {
 			keys = append(keys, strings.Clone(p.e.key()))
 		}
@@ -235,43 +236,43 @@ func (n *Named) KeysWithPrefix(prefix string) (keys []string) {
 
 // FlightCursor is the position of one reader of [Named.FlightChanges]. The zero value has read nothing.
 type FlightCursor struct {
-	log    *flightLog
+	log    *inFlightChangeLog
 	read   int      // number of keys of the log that were reported
-	hidden []string // keys with uncommitted writes, which are reported again until readers see those
+	hidden []string // keys with uncommitted writes; the next call reports them again
 }
 
-// FlightChanges says how the result of [Named.InFlightKeys] has changed. A key can be listed more than once, and
-// although it has not changed.
+// FlightChanges says how the result of [Named.InFlightKeys] has changed. It may list a key more than once, and it may
+// list keys that have not changed.
 type FlightChanges struct {
 	InFlight []string // keys that are in flight now
 	Ended    []string // keys that are finished or removed now
 	Complete bool     // InFlight has all keys in flight, so every other key has ended
 }
 
-// FlightChanges returns what has changed since the last call with this cursor, and advances the cursor. The result is
-// complete at the first call, after a snapshot, and after about as many changes as there are entries in flight. So the
-// cost follows the number of changes, and an entry that stays in flight costs nothing.
+// FlightChanges returns what has changed since the last call with this cursor, and advances the cursor. It returns the
+// complete list instead at the first call, after a snapshot, and after about as many changes as there are entries in
+// flight. So the cost is proportional to the number of changes.
 func (n *Named) FlightChanges(cur *FlightCursor) (changes FlightChanges) {
 	n.c.mu.Lock()
 	defer n.c.mu.Unlock()
-	n.c.adoptPending()
+	n.c.adoptPendingOrphans()
 	t := n.table()
-	if t.flightLog == nil {
-		t.flightLog = new(flightLog)
+	if t.inFlightChanges == nil {
+		t.inFlightChanges = new(inFlightChangeLog)
 	}
-	if cur.log != t.flightLog {
+	if cur.log != t.inFlightChanges {
 		changes = FlightChanges{InFlight: n.inFlightKeys(), Complete: true}
 	} else {
 		for _, key := range slices.Concat(cur.hidden, cur.log.keys[cur.read:]) {
-			if n.c.hidden.mayBeInFlight(t, key) {
+			if n.c.hiddenWrites.mayBeInFlight(t, key) {
 				changes.InFlight = append(changes.InFlight, key)
 			} else {
 				changes.Ended = append(changes.Ended, key)
 			}
 		}
 	}
-	*cur = FlightCursor{log: t.flightLog, read: len(t.flightLog.keys)}
-	for v := n.c.hidden.first; v != nil; v = v.next {
+	*cur = FlightCursor{log: t.inFlightChanges, read: len(t.inFlightChanges.keys)}
+	for v := n.c.hiddenWrites.first; v != nil; v = v.next {
 		if v.t == t {
 			cur.hidden = append(cur.hidden, strings.Clone(v.key))
 		}

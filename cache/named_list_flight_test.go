@@ -45,7 +45,7 @@ func TestFlightChanges(t *testing.T) {
 	a.wantChanges(&cur, "[] [] false")
 	a.wantChanges(&slow, "[c e] [a b] false")
 
-	for range minFlightLog {
+	for range minInFlightChanges {
 		write("f", true)
 		write("f", false)
 	}

@@ -5,16 +5,16 @@ import "time"
 // IsInternal reports whether this is the cache that Maps.Internal names.
 func (n *Named) IsInternal() bool { return n.c.cfg.Maps != nil && n.c.cfg.Maps.Internal == n.name }
 
-// With Maps.Reserve, the memory for entries divided by messageShareDivisor stays free for messages.
+// With Maps.Reserve, 1/messageShareDivisor of the memory for entries stays free for messages.
 const messageShareDivisor = 8
 
 // ErrMapFull says that an entry does not fit into a map, see [Maps]. It wraps [ErrFull].
-var ErrMapFull error = mapFull{}
+var ErrMapFull error = mapFullError{}
 
-type mapFull struct{}
+type mapFullError struct{}
 
-func (mapFull) Error() string { return "cache: the map is full" }
-func (mapFull) Unwrap() error { return ErrFull }
+func (mapFullError) Error() string { return "cache: the map is full" }
+func (mapFullError) Unwrap() error { return ErrFull }
 
 // MapStatus says how many entries the maps have lost to their limits. Refused counts the writes on this instance.
 // Evicted counts for the whole cluster if Maps.Internal is set, and otherwise while this instance was master.
@@ -42,7 +42,7 @@ func (n *Named) HasMessage(id string) bool {
 	defer n.c.mu.Unlock()
 	t := n.table()
 	key := t.messageKey(id)
-	if e := t.peek(key); e != nil && e.inFlight && n.c.hidden.committedVersion(t, key) == nil {
+	if e := t.peek(key); e != nil && e.inFlight && n.c.hiddenWrites.committedVersion(t, key) == nil {
 		return true
 	}
 	_, ok := n.get(key)

@@ -213,7 +213,7 @@ func TestReplaces(t *testing.T) {
 	}
 }
 
-// A master of an earlier release writes a message under its id, and leaves the side key alone.
+// A master of an earlier release writes a message under its id, and leaves the alternate key alone.
 func TestSideKeyAfterAnEarlierRelease(t *testing.T) {
 	a := opened(t, asMaps(false))
 	a.promote(1)
@@ -277,10 +277,10 @@ func TestMessageIsWrittenByItsID(t *testing.T) {
 	a := opened(t, asMaps(false))
 	a.promote(1)
 	a.put("o", string(testMessage("o", 1)))
-	if !a.named().Replaces(sideKey("o"), testMessage("o", 2)) {
-		t.Error("the message under its side key counts as another one")
+	if !a.named().Replaces(alternateKey("o"), testMessage("o", 2)) {
+		t.Error("the message under its alternate key counts as another one")
 	}
-	a.put(sideKey("o"), string(testMessage("o", 2)))
+	a.put(alternateKey("o"), string(testMessage("o", 2)))
 	if e, _ := a.named().Message("o"); !bytes.Equal(e.Value, testMessage("o", 2)) || a.named().Len() != 1 {
 		t.Errorf("the message is %q, among %d values", e.Value, a.named().Len())
 	}

@@ -25,7 +25,7 @@ func (c *Cache) Watch(ctx context.Context, do func([]Change)) error {
 func (c *Cache) Visible() Pos {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := min(c.local.log.last, c.hidden.visibleUpTo())
+	n := min(c.local.log.last, c.hiddenWrites.visibleUpTo())
 	return Pos{Epoch: c.local.termAt(n).Epoch, N: n}
 }
 
@@ -37,7 +37,7 @@ func (c *Cache) WatchFrom(ctx context.Context, at Pos, do func([]Change)) error 
 	r, from := c.local, at.N
 	if !r.log.hasAllAfter(from) || r.termAt(from).Epoch != at.Epoch {
 		defer c.mu.Unlock()
-		for c.hidden.visibleUpTo() == from && !c.closed { // listing again is of no use before the next commit
+		for c.hiddenWrites.visibleUpTo() == from && !c.closed { // a new listing would be the same until the next commit
 			if c.awaitCondition(ctx, &c.logGrown) != nil {
 				return nil
 			}
@@ -46,7 +46,7 @@ func (c *Cache) WatchFrom(ctx context.Context, at Pos, do func([]Change)) error 
 	}
 	cur := r.log.cursorAfter(from)
 	var names [MaxCaches]string // names of the caches by their index, as of the record at cur
-	for i, t := range r.byIndex {
+	for i, t := range r.tablesByIndex {
 		names[i] = t.spec.Name
 	}
 	c.mu.Unlock()
@@ -56,7 +56,7 @@ func (c *Cache) WatchFrom(ctx context.Context, at Pos, do func([]Change)) error 
 		b, first, count, ok := r.log.read(&cur)
 		closed, lagged := c.closed, !ok || c.local != r
 		if count == 0 && !closed && !lagged {
-			c.wakeAt = 0
+			c.wakeAtBytes = 0
 			_ = c.awaitCondition(ctx, &c.logGrown) // the loop checks ctx
 		}
 		c.mu.Unlock()
@@ -116,7 +116,7 @@ func appendChanges(changes []Change, b []byte, n uint64, names []string) []Chang
 		case OpPut, OpUpdate:
 			value = rec.value
 		case OpOrphan:
-			value = rec.value[orphanHeadSize:]
+			value = rec.value[orphanHeaderSize:]
 		}
 		if rec.op <= OpOrphan { // the key shares the memory of the copied records, which nobody changes
 			changes = append(changes, Change{

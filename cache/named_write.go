@@ -12,9 +12,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache/internal/timing"
 )
 
-// put is one write of an entry, on its way through Named.write.
-type put struct {
-	key      string // awaitRoom may replace the key of a message by its side key
+// putRequest has the arguments and the intermediate state of one call of Named.write.
+type putRequest struct {
+	key      string // awaitRoom may replace the key of a message by its alternate key
 	value    []byte
 	inFlight bool
 	waits    bool   // the caller waits for room, and in a synchronous cache for the commit
@@ -27,23 +27,23 @@ type put struct {
 	old       *entry // what the table has under the key; nil: nothing
 }
 
-// displacesMessage reports whether an entry of a map takes the key of a message, which then moves to its side key.
-func (p *put) displacesMessage(t *table) bool {
+// displacesMessage reports whether an entry of a map takes the key of a message, which then moves to its alternate key.
+func (p *putRequest) displacesMessage(t *table) bool {
 	return t.maps != nil && p.old != nil && p.old.isMessage && !p.isMessage
 }
 
 // write stores an entry on the master, and returns the position of its record. If the caller has to wait for the
 // commit, write also returns the group to pass to awaitAcks.
-func (n *Named) write(ctx context.Context, p *put) (at Pos, g *commitGroup, err error) {
+func (n *Named) write(ctx context.Context, p *putRequest) (at Pos, g *commitGroup, err error) {
 	if err := p.checkSize(); err != nil {
 		return Pos{}, nil, err
 	}
 	c := &n.c.master
 	c.mu.Lock()
 	t, err := n.awaitRoom(ctx, p)
-	p.now = c.now() // read before the key is looked up, because reading the clock waits for pending memory accesses
+	p.now = c.now() // reading the clock is faster before the key's lookup than after it
 	if err == nil && p.waits {
-		err = c.checkLease(p.now) // a write that nobody waits for can be lost in any case, so it needs no lease
+		err = c.checkLease(p.now) // a write that nobody waits for promises nothing, so it needs no lease
 	}
 	if err != nil {
 		c.mu.Unlock()
@@ -76,12 +76,12 @@ func (n *Named) write(ctx context.Context, p *put) (at Pos, g *commitGroup, err 
 	}
 	c.mu.Unlock()
 	if g == nil && slowed {
-		timing.Sleep(ctx, acked, maxThrottle*time.Duration(1+len(p.value)/bytesPerThrottle))
+		timing.Sleep(ctx, acked, maxThrottlePause*time.Duration(1+len(p.value)/bytesPerThrottlePause))
 	}
 	return at, g, nil
 }
 
-func (p *put) checkSize() error {
+func (p *putRequest) checkSize() error {
 	if p.key == "" {
 		return ErrNoKey
 	}
@@ -92,15 +92,16 @@ func (p *put) checkSize() error {
 	return nil
 }
 
-// awaitRoom returns the table for a put once that has room, and chooses the key of a message. If too much is in flight,
-// a put that does not wait gets an error. The caller holds the mutex, which is released during a wait.
-func (n *Named) awaitRoom(ctx context.Context, p *put) (*table, error) {
+// awaitRoom waits until there is room for a put, and returns the table to write to. For a message it also sets p.key.
+// If too much is in flight and p.waits is false, it returns an error instead. The caller holds the mutex, which is
+// released during a wait.
+func (n *Named) awaitRoom(ctx context.Context, p *putRequest) (*table, error) {
 	c := &n.c.master
 	if c.outrunsCompaction() {
 		c.awaitCompaction(ctx)
 	}
 	t, err := n.writableTable()
-	if p.waits && c.hidden.first != nil {
+	if p.waits && c.hiddenWrites.first != nil {
 		t, err = n.awaitRoomToHide(ctx)
 	}
 	if err != nil {
@@ -108,7 +109,7 @@ func (n *Named) awaitRoom(ctx context.Context, p *put) (*table, error) {
 	}
 	p.isMessage = t.isMessage(p.key, p.value)
 	id := p.key
-	if p.isMessage && strings.HasSuffix(id, sideSuffix) { // an import brings the side key under which it was exported
+	if p.isMessage && strings.HasSuffix(id, alternateKeySuffix) { // an imported message may carry its alternate key
 		id = t.maps.identify(n.name, p.key, p.value).id
 	}
 	for {
@@ -132,7 +133,7 @@ func (n *Named) awaitRoom(ctx context.Context, p *put) (*table, error) {
 }
 
 // hasExpectedValue reports whether the table has the value that a swap expects.
-func (n *Named) hasExpectedValue(t *table, p *put) bool {
+func (n *Named) hasExpectedValue(t *table, p *putRequest) bool {
 	hiddenFromMap := n.isMap && p.displacesMessage(t)
 	if p.old == nil || t.expired(p.old, p.now) || hiddenFromMap {
 		return p.expected == nil
@@ -140,11 +141,11 @@ func (n *Named) hasExpectedValue(t *table, p *put) bool {
 	return p.expected != nil && bytes.Equal(p.old.value(), p.expected)
 }
 
-// groupForFailedSwap returns the commit that a failed swap has to wait for, or nil. It waits if the value that it has
-// found is not committed, because that value may yet be undone.
+// groupForFailedSwap returns the commit group that a failed swap has to wait for, or nil. The swap may report its
+// failure only after the conflicting value is committed, because that value could still be lost.
 func (c *master) groupForFailedSwap(t *table, key string) *commitGroup {
 	inherited := c.hidesWrites(t) && !c.termCommitted()
-	if inherited || c.hidden.committedVersion(t, key) != nil {
+	if inherited || c.hiddenWrites.committedVersion(t, key) != nil {
 		return c.joinGroup(c.local.log.last)
 	}
 	return nil
@@ -152,14 +153,14 @@ func (c *master) groupForFailedSwap(t *table, key string) *commitGroup {
 
 // applyPut appends a put to the log, and stores it in the table. It returns the position of the record, or zero if the
 // cache does not replicate this put.
-func (c *master) applyPut(t *table, p *put) (at Pos) {
+func (c *master) applyPut(t *table, p *putRequest) (at Pos) {
 	isUpdate := p.old != nil && !p.displacesMessage(t)
 	op, isLocal := OpPut, t.spec.LocalPuts
 	if isUpdate {
 		op, isLocal = OpUpdate, t.spec.LocalUpdates
 	}
 	if !isLocal {
-		r := record{op: op, cache: t.cacheIndex, created: p.now, key: bytesOf(p.key), value: p.value}
+		r := record{op: op, cache: t.cacheIndex, writtenAt: p.now, key: bytesOf(p.key), value: p.value}
 		if p.inFlight {
 			r.flags = flagInFlight
 		}
@@ -169,8 +170,8 @@ func (c *master) applyPut(t *table, p *put) (at Pos) {
 	}
 	if p.waits && !isLocal && c.hidesWrites(t) {
 		c.hideWrite(t, p.key, p.old, at.N, p.now)
-	} else if c.hidden.first != nil { // this write is visible at once, whatever came before it
-		delete(c.hidden.index(), hiddenKey{t, p.key})
+	} else if c.hiddenWrites.first != nil { // this write is visible at once, whatever came before it
+		delete(c.hiddenWrites.index(), tableKey{t, p.key})
 	}
 	inFlightBefore := t.inFlightMemory
 	finishes := isUpdate && p.old.inFlight && !p.inFlight
@@ -187,10 +188,10 @@ func (c *master) applyPut(t *table, p *put) (at Pos) {
 
 // applyPutToMap is applyPut with the rules of [Maps]: entries and messages never replace each other, and the entries
 // have a limit of their own.
-func (c *master) applyPutToMap(t *table, p *put) (Pos, error) {
+func (c *master) applyPutToMap(t *table, p *putRequest) (Pos, error) {
 	if p.isMessage {
 		if p.old != nil {
-			c.removeStaleSideKey(t, p.key)
+			c.removeStaleAlternateKey(t, p.key)
 		}
 		return c.applyPut(t, p), nil
 	}
@@ -198,7 +199,7 @@ func (c *master) applyPutToMap(t *table, p *put) (Pos, error) {
 		return Pos{}, err
 	}
 	if p.displacesMessage(t) {
-		c.moveToSideKey(t, p.old)
+		c.moveToAlternateKey(t, p.old)
 	}
 	at := c.applyPut(t, p)
 	if !t.forbidsEviction() {

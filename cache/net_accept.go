@@ -19,7 +19,7 @@ const (
 	connSlave      connKind = iota // gets the log for as long as this instance is master, and acknowledges it
 	connNewMaster                  // gets the log up to now, before it begins its term
 	connComparison                 // gets the digests of one cache, and then the entries that differ
-	connDisk                       // is no connection, but this instance's file, which gets the log in the same frames
+	connDisk                       // not a peer: this instance's file, which is written in the same frames
 
 	// These kinds only get answers.
 	connFileCheck // gets the result of checkFile
@@ -149,13 +149,13 @@ func refuse(conn *secure.Conn, reason error) error {
 func (c *core) newWelcome() *welcome {
 	r := c.local
 	return &welcome{
-		instance: c.cfg.Instance,
-		name:     c.cfg.Name,
-		term:     r.lastTerm(),
-		last:     r.log.last,
-		now:      c.now(),
-		history:  r.terms,
-		inSync:   r.inSync,
+		instance:   c.cfg.Instance,
+		name:       c.cfg.Name,
+		term:       r.lastTerm(),
+		lastRecord: r.log.last,
+		now:        c.now(),
+		history:    r.terms,
+		inSync:     r.inSync,
 	}
 }
 

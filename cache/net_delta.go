@@ -11,14 +11,14 @@ import (
 // previous value, and a frame of the kind frame.Repeat omits the unchanged bytes (PROTOCOL.md §10.3). The log
 // always stores whole values.
 //
-// The value of a record with flagRepeats, by offset and size in bytes, big endian:
+// The value of a record with flagDelta, by offset and size in bytes, big endian:
 //
 //	   0  1024  the first bytes of the value
 //	1024     4  offset in the previous value of this key, from which the next bytes are copied
 //	1028     4  how many bytes are copied
 //	1032     …  the rest of the value
 const (
-	flagRepeats    = 2
+	flagDelta      = 2
 	deltaHeadSize  = 1 << 10
 	minDeltaValue  = 4 << 10 // smaller values are always sent whole
 	maxDeltaMemory = 8 << 20 // memory for the remembered values of one stream; further ones are sent whole
@@ -67,7 +67,7 @@ func (p *deltaCodec) pack(records []byte) (packed []byte) {
 				for n+deltaHeadSize <= len(tail) && bytes.HasPrefix(old[from+n:], tail[n:][:deltaHeadSize]) {
 					n += deltaHeadSize
 				}
-				r.flags |= flagRepeats
+				r.flags |= flagDelta
 				r.value = slices.Concat(head, binary.BigEndian.AppendUint64(nil, uint64(from)<<32|uint64(n)), tail[n:])
 			}
 		}
@@ -83,7 +83,7 @@ func (p *deltaCodec) unpack(body []byte) (whole []byte, err error) {
 	for err == nil && len(records) > 0 {
 		var r record
 		records, err = r.parse(records)
-		if old, v := p.values[r.keyString()], r.value; r.flags&flagRepeats != 0 {
+		if old, v := p.values[r.keyString()], r.value; r.flags&flagDelta != 0 {
 			if len(v) < deltaHeadSize+8 {
 				return nil, errMalformed
 			}
@@ -92,7 +92,7 @@ func (p *deltaCodec) unpack(body []byte) (whole []byte, err error) {
 			if from+n > uint64(len(old)) || len(whole)+len(v)+int(n) > maxFrame+8 {
 				return nil, errMalformed
 			}
-			r.flags &^= flagRepeats
+			r.flags &^= flagDelta
 			r.value = slices.Concat(v[:deltaHeadSize], old[from:from+n], v[deltaHeadSize+8:])
 		}
 		p.remember(&r)

@@ -43,7 +43,8 @@ func (c *Cache) dial(
 		c.guard.Drop(s.conn)
 		return nil, fmt.Errorf("%v: %w", addr, err)
 	}
-	// Connecting takes a round trip too, and the kernel answers that even if the other process is busy.
+	// Use the shorter of two measurements. The TCP handshake is answered by the kernel, so a busy peer does not inflate
+	// it.
 	s.roundTrip = max(1, min(connected, time.Since(s.lastUsedAt)))
 	return s, nil
 }
@@ -72,7 +73,7 @@ func (c *Cache) handshake(s *session, wait time.Duration) error {
 	case err != nil:
 		return err
 	case kind == frame.Refuse && len(body) > 0:
-		return fmt.Errorf("refused: %w", refusals[min(int(body[0]), len(refusals)-1)])
+		return fmt.Errorf("refused: %w", refusalErrors[min(int(body[0]), len(refusalErrors)-1)])
 	case kind != frame.Welcome:
 		return fmt.Errorf("%w: expected a welcome, but received a frame of kind %d", errMalformed, kind)
 	}
@@ -138,8 +139,8 @@ const maxCalls = 16
 // ErrNoCalls is returned by [Cache.Call] if the master does not serve calls.
 var ErrNoCalls = errors.New("cache: the master accepts no request of a slave; set failover.key, or upgrade the master")
 
-// Call passes a request to Config.Serve of the master that this instance follows, and returns the answer. After an
-// error the master may have served it all the same.
+// Call passes a request to Config.Serve of the master that this instance follows, and returns the answer. If Call
+// returns an error, the master may still have processed the request.
 func (c *Cache) Call(ctx context.Context, request []byte) (answer []byte, err error) {
 	var s *session
 	select {

@@ -102,7 +102,7 @@ func TestGossipDigest(t *testing.T) {
 			x.stream.conn = secure.NewConn(end, true)
 		})
 		b := gossipStart(t, n.host(2), 2, gossipPeers("10.0.0.1:7000"), func(x *gossipNode) {
-			x.local.byIndex = x.local.tables
+			x.local.tablesByIndex = x.local.tables
 			x.local.tables[0].set(nil, "key", nil, 1, 0, false)
 		})
 		gossipPass(2 * pushPullInterval)

@@ -301,22 +301,22 @@ func TestHostile(t *testing.T) {
 func TestAbsurdHello(t *testing.T) {
 	for name, edit := range map[string]func(*hello){
 		"a log of 2^64 records": func(h *hello) {
-			h.last = math.MaxUint64
+			h.lastRecord = math.MaxUint64
 			h.history = []termSpan{{Reign{Epoch: math.MaxUint64, Instance: InstanceID{1}}, math.MaxUint64}}
 		},
 		"a history as long as can be": func(h *hello) {
-			h.last = 1 << 40
+			h.lastRecord = 1 << 40
 			for i := range uint64(255) {
 				h.history = append(h.history, termSpan{Reign{Epoch: i, Instance: InstanceID{byte(i)}}, i << 50})
 			}
 		},
 		"the same term 255 times": func(h *hello) {
-			h.last = math.MaxUint64
+			h.lastRecord = math.MaxUint64
 			for range 255 {
 				h.history = append(h.history, termSpan{Reign{Epoch: 1}, 0})
 			}
 		},
-		"our term from 2^64-1": func(h *hello) { h.last = 5 },
+		"our term from 2^64-1": func(h *hello) { h.lastRecord = 5 },
 	} {
 		t.Run(name, func(t *testing.T) {
 			v := newVictim(t)

@@ -31,7 +31,7 @@ func (c *Cache) Move(at netip.Addr) error {
 		_ = further.Close()
 	}
 	l, p, err := c.cfg.Network.Listen(bind)
-	if errors.Is(err, syscall.EADDRINUSE) && c.cfg.Bind.Port() == 0 { // a firewall may admit only a port that is named
+	if errors.Is(err, syscall.EADDRINUSE) && c.cfg.Bind.Port() == 0 { // a firewall may require a configured port
 		l, p, err = c.cfg.Network.Listen(netip.AddrPortFrom(at, 0))
 	}
 	if err != nil {

@@ -50,14 +50,14 @@ var (
 	errSelf     = errors.New("cache: the instance has connected to itself")
 )
 
-// refusals maps the code in a frame.Refuse to an error. An unknown code is treated as errMalformed.
-var refusals = []error{
+// refusalErrors maps the code in a frame.Refuse to an error. An unknown code is treated as errMalformed.
+var refusalErrors = []error{
 	errors.New("cache: the peer gives no reason for the refusal"),
 	errCluster, errVersion, errNoMaster, errBusy, errSelf, errMalformed,
 }
 
 func refusalCode(err error) byte {
-	return byte(slices.IndexFunc(refusals, func(r error) bool { return errors.Is(err, r) }))
+	return byte(slices.IndexFunc(refusalErrors, func(r error) bool { return errors.Is(err, r) }))
 }
 
 // sendFrame sends a frame.
@@ -94,7 +94,7 @@ func (c *codec) fixedFields(fields ...any) {
 	}
 }
 
-func (c *codec) text(s *string) {
+func (c *codec) stringField(s *string) {
 	size := uint8(len(*s))
 	c.fixedFields(&size)
 	b := make([]byte, size)
@@ -103,7 +103,7 @@ func (c *codec) text(s *string) {
 	*s = string(b)
 }
 
-func (c *codec) termSpan(s *termSpan) { c.fixedFields(&s.term, &s.from) }
+func (c *codec) termSpan(s *termSpan) { c.fixedFields(&s.term, &s.firstRecord) }
 
 // optionalMarker encodes or decodes a byte that says whether optional fields follow. Release 276abd0 sends neither the
 // marker nor those fields.
@@ -116,14 +116,15 @@ func (c *codec) optionalMarker(follow *bool) {
 
 // validate returns errMalformed if decoding has failed, or if the decoded terms are out of order.
 func (c *codec) validate(h []termSpan) error {
-	if c.failed || !slices.IsSortedFunc(h, func(a, b termSpan) int { return cmp.Compare(a.from, b.from) }) {
+	byFirstRecord := func(a, b termSpan) int { return cmp.Compare(a.firstRecord, b.firstRecord) }
+	if c.failed || !slices.IsSortedFunc(h, byFirstRecord) {
 		return errMalformed
 	}
 	return nil
 }
 
-// codeList encodes or decodes a slice: one byte for the number of elements, and then the elements.
-func codeList[T any](c *codec, all *[]T, each func(*T)) {
+// listField encodes or decodes a slice: one byte for the number of elements, and then the elements.
+func listField[T any](c *codec, all *[]T, each func(*T)) {
 	count := uint8(min(len(*all), math.MaxUint8))
 	c.fixedFields(&count)
 	if !c.encoding && count > 0 {
@@ -134,8 +135,8 @@ func codeList[T any](c *codec, all *[]T, each func(*T)) {
 	}
 }
 
-// maxWireHistory is how many terms a hello may list. Release 276abd0 rejects a longer list.
-const maxWireHistory = 128
+// maxTermsInHello is how many terms a hello may list. Release 276abd0 rejects a longer list.
+const maxTermsInHello = 128
 
 // clusterTag identifies a cluster in the first bytes of gossip, beacons and streams.
 func clusterTag(cluster string) [8]byte {
@@ -151,13 +152,13 @@ type hello struct {
 	name          string
 	addr          string // address of the cache of the instance that dials
 	term          Reign  // the master's term, or in modePull the term that the sender wants to begin
-	last          uint64 // number of the last record that the sender has
+	lastRecord    uint64 // number of the last record that the sender has
 	needsSnapshot bool   // the sender needs a snapshot, because its own copy is not usable
 	history       []termSpan
 	canResume     bool  // the sender can list the entries that a snapshot need not contain; false in 276abd0
 	noCopy        bool  // the sender wants no entries; masters up to 0.1.0 send them nevertheless
 	memoryLimit   int64 // bytes that the sender has for all entries; 0: not known, or the master can ignore it
-	acceptsDeltas bool  // the sender can read frame.Repeat; true for each hello that has the two fields above
+	acceptsDeltas bool  // the sender can read frame.Repeat; implied by sending the two fields above
 
 	greeting string // Config.Greeting of the sender; set for modeFollow only
 }
@@ -165,11 +166,11 @@ type hello struct {
 func (h *hello) fields(c *codec) {
 	v := protocolVersion + boolByte(h.mode >= modeCompare)
 	c.fixedFields(&v, &h.mode, &h.cluster, &h.instance)
-	c.text(&h.name)
-	c.text(&h.addr)
-	c.fixedFields(&h.term, &h.last, &h.needsSnapshot)
-	h.history = h.history[max(0, len(h.history)-maxWireHistory):]
-	codeList(c, &h.history, c.termSpan)
+	c.stringField(&h.name)
+	c.stringField(&h.addr)
+	c.fixedFields(&h.term, &h.lastRecord, &h.needsSnapshot)
+	h.history = h.history[max(0, len(h.history)-maxTermsInHello):]
+	listField(c, &h.history, c.termSpan)
 	if c.optionalMarker(&h.canResume); h.canResume && (h.acceptsDeltas || !c.encoding && len(c.b) >= 9) {
 		c.fixedFields(&h.noCopy, &h.memoryLimit)
 		h.acceptsDeltas = true
@@ -190,21 +191,21 @@ func (h *hello) unmarshal(b []byte) error {
 
 // welcome is the answer to a hello.
 type welcome struct {
-	instance InstanceID
-	name     string
-	term     Reign
-	last     uint64             // number of the last record in the sender's log
-	snapshot bool               // true: a snapshot follows; false: the records after hello.last follow
-	base     uint64             // number of the last record before the snapshot; later ones follow as frame.Live
-	fork     uint64             // number of the last record that both logs have in common
-	entries  uint64             // about how many entries the snapshot has
-	now      int64              // the sender's time in ms, to which the receiver sets its clock for the log
-	history  []termSpan         // terms in the sender's log; if a snapshot follows, only those before it
-	caches   []cacheDeclaration // the caches in the order of their index; set for a snapshot only
-	inSync   []InstanceID
-	resumes  bool     // whether the receiver of a snapshot first lists the entries that it already has
-	digests  []digest // digests of the compared cache; set for modeCompare only
-	greeting string   // Config.Greeting of the sender for modeFollow, or the result of checkFile for modeCompare
+	instance         InstanceID
+	name             string
+	term             Reign
+	lastRecord       uint64             // number of the last record in the sender's log
+	snapshot         bool               // true: a snapshot follows; false: the records after hello.lastRecord follow
+	snapshotBase     uint64             // last record before the snapshot; later ones follow as frame.Live
+	lastCommonRecord uint64             // number of the last record that both logs have in common
+	entries          uint64             // about how many entries the snapshot has
+	now              int64              // the sender's time in ms, to which the receiver sets its clock for the log
+	history          []termSpan         // terms in the sender's log; if a snapshot follows, only those before it
+	caches           []cacheDeclaration // the caches in the order of their index; set for a snapshot only
+	inSync           []InstanceID
+	resumesSnapshot  bool     // whether the receiver of a snapshot first lists the entries that it already has
+	digests          []digest // digests of the compared cache; set for modeCompare only
+	greeting         string   // in modeFollow Config.Greeting; in modeCompare the result of checkFile
 }
 
 // cacheDeclaration describes one named cache in a welcome message.
@@ -215,17 +216,17 @@ type cacheDeclaration struct {
 
 func (w *welcome) fields(c *codec) {
 	c.fixedFields(&w.instance)
-	c.text(&w.name)
-	c.fixedFields(&w.term, &w.last, &w.snapshot, &w.base, &w.fork, &w.entries, &w.now)
-	cut := max(0, len(w.history)-maxWireHistory)
+	c.stringField(&w.name)
+	c.fixedFields(&w.term, &w.lastRecord, &w.snapshot, &w.snapshotBase, &w.lastCommonRecord, &w.entries, &w.now)
+	cut := max(0, len(w.history)-maxTermsInHello)
 	older, newest := w.history[:cut], w.history[cut:]
-	codeList(c, &newest, c.termSpan)
-	codeList(c, &w.caches, func(d *cacheDeclaration) {
-		c.text(&d.name)
+	listField(c, &newest, c.termSpan)
+	listField(c, &w.caches, func(d *cacheDeclaration) {
+		c.stringField(&d.name)
 		c.fixedFields(&d.partial)
 	})
-	codeList(c, &w.inSync, func(id *InstanceID) { c.fixedFields(id) })
-	if c.optionalMarker(&w.resumes); w.resumes {
+	listField(c, &w.inSync, func(id *InstanceID) { c.fixedFields(id) })
+	if c.optionalMarker(&w.resumesSnapshot); w.resumesSnapshot {
 		count := uint16(len(older))
 		if c.fixedFields(&count); !c.encoding {
 			older = make([]termSpan, count)
@@ -237,7 +238,7 @@ func (w *welcome) fields(c *codec) {
 	w.history = slices.Concat(older, newest)
 	marked := len(w.digests) > 0
 	if c.optionalMarker(&marked); marked {
-		codeList(c, &w.digests, func(d *digest) { c.fixedFields(d) })
+		listField(c, &w.digests, func(d *digest) { c.fixedFields(d) })
 	}
 	c.greeting(&w.greeting)
 }

@@ -16,14 +16,15 @@ func TestHelloAndWelcomeKeepTheirFields(t *testing.T) {
 	history := []termSpan{{Reign{1, InstanceID{1}}, 1}, {Reign{3, InstanceID{2}}, 70}}
 	h := hello{
 		mode: modePull, cluster: clusterTag("x"), instance: InstanceID{7}, name: "é", addr: "127.0.0.1:1",
-		term: Reign{9, InstanceID{8}}, last: 99, needsSnapshot: true, history: history,
+		term: Reign{9, InstanceID{8}}, lastRecord: 99, needsSnapshot: true, history: history,
 	}
 	var h2 hello
 	if err := h2.unmarshal(append(h.marshal(), "later fields"...)); err != nil || !reflect.DeepEqual(h, h2) {
 		t.Errorf("%+v, %v, want %+v", h2, err, h)
 	}
 	w := welcome{
-		instance: InstanceID{7}, name: "n", term: Reign{9, InstanceID{8}}, last: 9, snapshot: true, base: 8, fork: 7,
+		instance: InstanceID{7}, name: "n", term: Reign{9, InstanceID{8}}, lastRecord: 9, snapshot: true,
+		snapshotBase: 8, lastCommonRecord: 7,
 		entries: 6, now: 5,
 		history: history, caches: []cacheDeclaration{{"A", true}, {"B", false}}, inSync: []InstanceID{{1}, {2}},
 	}
@@ -31,8 +32,8 @@ func TestHelloAndWelcomeKeepTheirFields(t *testing.T) {
 	if err := w2.unmarshal(append(w.marshal(), "later fields"...)); err != nil || !reflect.DeepEqual(w, w2) {
 		t.Errorf("%+v, %v, want %+v", w2, err, w)
 	}
-	h.canResume, w.resumes = true, true
-	for range maxWireHistory { // more terms than the first release takes
+	h.canResume, w.resumesSnapshot = true, true
+	for range maxTermsInHello { // more terms than the first release takes
 		w.history = append(w.history, termSpan{Reign{uint64(len(w.history)), InstanceID{3}},
 			uint64(100 * len(w.history))})
 	}
@@ -48,7 +49,7 @@ func TestHelloAndWelcomeKeepTheirFields(t *testing.T) {
 	if err := w2.unmarshal(w.marshal()); err != nil || !reflect.DeepEqual(w, w2) {
 		t.Errorf("%+v, %v, want %+v", w2, err, w)
 	}
-	h.canResume, w.resumes = false, false
+	h.canResume, w.resumesSnapshot = false, false
 	for i := range h.marshal() {
 		if new(hello).unmarshal(h.marshal()[:i]) == nil {
 			t.Errorf("a hello of %d bytes is taken", i)
@@ -63,7 +64,9 @@ func TestHelloAndWelcomeKeepTheirFields(t *testing.T) {
 
 // The bytes of a record, PROTOCOL.md §10.3.
 func TestRecordBytes(t *testing.T) {
-	r := record{op: OpUpdate, cache: 3, flags: flagInFlight, created: 0x0102_03040506, key: []byte("k"), value: []byte("vv")}
+	r := record{
+		op: OpUpdate, cache: 3, flags: flagInFlight, writtenAt: 0x0102_03040506, key: []byte("k"), value: []byte("vv"),
+	}
 	got := r.append(nil)
 	want := []byte{2, 3, 1, 0, 1, 0, 0, 0, 2, 1, 2, 3, 4, 5, 6, 'k', 'v', 'v'}
 	if !bytes.Equal(got, want) {
@@ -138,7 +141,7 @@ func TestHelloAndWelcomeBytes(t *testing.T) {
 	history := []termSpan{{Reign{1, InstanceID{1}}, 1}, {Reign{3, InstanceID{2}}, 70}}
 	h := hello{
 		mode: modePull, cluster: clusterTag("x"), instance: InstanceID{7}, name: "é", addr: "127.0.0.1:1",
-		term: Reign{9, InstanceID{8}}, last: 99, needsSnapshot: true, history: history, canResume: true,
+		term: Reign{9, InstanceID{8}}, lastRecord: 99, needsSnapshot: true, history: history, canResume: true,
 	}
 	const spans = "02 0000000000000001 01000000000000000000000000000000 0000000000000001 0000000000000003 02000000000000000000000000000000 0000000000000046"
 	if want := gossipHex(t, `01 02 0a316947c7bdafd9 07000000000000000000000000000000 02c3a9 0b3132372e302e302e313a31
@@ -152,10 +155,11 @@ func TestHelloAndWelcomeBytes(t *testing.T) {
 		t.Errorf("hello %+v, %v, want %+v", back, err, h)
 	}
 	w := welcome{
-		instance: InstanceID{7}, name: "n", term: Reign{9, InstanceID{8}}, last: 9, snapshot: true, base: 8, fork: 7,
+		instance: InstanceID{7}, name: "n", term: Reign{9, InstanceID{8}}, lastRecord: 9, snapshot: true,
+		snapshotBase: 8, lastCommonRecord: 7,
 		entries: 6, now: 5,
 		history: history, caches: []cacheDeclaration{{"A", true}, {"B", false}}, inSync: []InstanceID{{1}, {2}},
-		resumes: true,
+		resumesSnapshot: true,
 	}
 	if want := gossipHex(t, `07000000000000000000000000000000 016e 0000000000000009 08000000000000000000000000000000 0000000000000009 01
 		0000000000000008 0000000000000007 0000000000000006 0000000000000005 `+spans+` 02 0141 01 0142 00

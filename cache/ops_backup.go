@@ -26,7 +26,7 @@ const backupMagic = "ILHBACK1" // the last digit is the version of the format
 
 // BackupHeader describes a backup.
 type BackupHeader struct {
-	Generation uint64 // of the cluster's fencing tokens
+	Generation uint64 // generation of the cluster's fencing tokens
 	Pos        Pos
 	UnixMilli  int64 // when the backup was taken
 	Entries    int64
@@ -34,7 +34,7 @@ type BackupHeader struct {
 	Memory     int64 // size of the entries in a cache
 }
 
-// ErrNotInSync says that a copy may lack committed entries, or cannot show that its own are committed.
+// ErrNotInSync says that this copy may lack committed entries, or may have entries that are not committed.
 var ErrNotInSync = errors.New("cache: this copy is not in sync")
 
 // backupCommitTimeout is how long a backup waits for the commit of its position. It allows for several slow syncs.
@@ -72,7 +72,7 @@ func (view *pointInTimeView) awaitCommit(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, backupCommitTimeout)
 	defer cancel()
 	for c := view.c; c.cfg.Quorum; timing.Sleep(ctx, nil, 10*time.Millisecond) {
-		// A master borrows votes only while a caller waits.
+		// Call Held, because a master borrows votes for a commit only while some caller waits for it.
 		_ = c.Held(ctx, Pos{Epoch: view.term.Epoch, N: view.last})
 		c.mu.Lock()
 		committed := c.local.committed >= view.last && c.local.termAt(view.last) == view.term
@@ -92,7 +92,7 @@ func (view *pointInTimeView) writeBackup(w io.Writer, h BackupHeader) error {
 	for i := range view.tables {
 		t := &view.tables[i]
 		names.caches = append(names.caches, t.cacheDeclaration)
-		notReplicated := func(e *entry) bool { return e.number == 0 }
+		notReplicated := func(e *entry) bool { return e.recordNumber == 0 }
 		t.entries = slices.DeleteFunc(t.entries, notReplicated)
 		for _, e := range t.entries {
 			h.Entries++
@@ -111,7 +111,7 @@ func (view *pointInTimeView) writeBackup(w io.Writer, h BackupHeader) error {
 	send(frame.Welcome, names.marshal())
 	var b []byte
 	for i, t := range view.tables {
-		for e := range t.drain {
+		for e := range t.drainEntries {
 			rec := e.putRecord(uint8(i))
 			if len(b) > 0 && len(b)+8+rec.size() > segmentSize {
 				send(frame.Snapshot, b)
@@ -120,7 +120,7 @@ func (view *pointInTimeView) writeBackup(w io.Writer, h BackupHeader) error {
 			if err != nil {
 				return err
 			}
-			b = rec.append(binary.BigEndian.AppendUint64(b, e.number))
+			b = rec.append(binary.BigEndian.AppendUint64(b, e.recordNumber))
 		}
 	}
 	if len(b) > 0 {
@@ -149,7 +149,7 @@ type pointInTimeView struct {
 	term   Reign
 	last   uint64 // number of the last record
 	now    int64
-	tables []tableView // in the order of replica.byIndex
+	tables []tableView // in the order of replica.tablesByIndex
 }
 
 type tableView struct {
@@ -161,15 +161,15 @@ type tableView struct {
 // openView returns a view of this copy, which the caller has to close. The caller holds the mutex.
 func (c *Cache) openView() *pointInTimeView {
 	view := &pointInTimeView{c: c, term: c.local.lastTerm(), last: c.local.log.last, now: c.now()}
-	for _, t := range c.local.byIndex {
+	for _, t := range c.local.tablesByIndex {
 		t.openViews++
 		entries := make([]*entry, 0, t.len())
-		for i := range t.slots.highWaterMark { // puts wait for this loop, so it does not load the entries
+		for i := range t.slots.highWaterMark { // puts wait for this loop, so it only copies pointers
 			if e := t.slots.at(i).e; e != nil {
 				entries = append(entries, e)
 			}
 		}
-		view.tables = append(view.tables, tableView{cacheDeclaration{t.spec.Name, t.isPartial}, t, entries})
+		view.tables = append(view.tables, tableView{cacheDeclaration{t.spec.Name, t.partlyReplicated}, t, entries})
 	}
 	return view
 }
@@ -182,13 +182,13 @@ func (view *pointInTimeView) close() {
 	}
 }
 
-// drain yields each entry once, and drops the reference to it. Finished entries come oldest first, so that their
+// drainEntries yields each entry once, and drops the reference to it. Finished entries come oldest first, so that their
 // receiver evicts them in that order. Entries with PartPrefix come before the other entries in flight, because an
 // importing master resumes those at once and then needs their parts.
-func (t tableView) drain(yield func(*entry) bool) {
+func (t tableView) drainEntries(yield func(*entry) bool) {
 	rank := func(e *entry) uint8 { return boolByte(e.inFlight) + boolByte(e.inFlight && !isPart(e.key())) }
 	slices.SortFunc(t.entries, func(a, b *entry) int {
-		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.number, b.number))
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.recordNumber, b.recordNumber))
 	})
 	for i, e := range t.entries {
 		if t.entries[i] = nil; !yield(e) {
@@ -201,17 +201,17 @@ func (t tableView) drain(yield func(*entry) bool) {
 // entries of those writes, which the caller has to skip. The caller has held the mutex since it opened the view.
 func (view *pointInTimeView) addCommittedVersions() map[*entry]bool {
 	uncommitted := map[*entry]bool{}
-	h := &view.c.hidden
+	h := &view.c.hiddenWrites
 	for v := h.first; v != nil; v = v.next {
-		if h.committedVersion(v.t, v.key) != v || !slices.Contains(view.c.local.byIndex, v.t) {
+		if h.committedVersion(v.t, v.key) != v || !slices.Contains(view.c.local.tablesByIndex, v.t) {
 			continue
 		}
 		uncommitted[v.t.peek(v.key)] = true
 		if v.exists {
 			e := newEntry(v.key, len(v.entry.Value))
 			e.setValue(v.entry.Value)
-			e.number, e.inFlight = v.entry.N, v.entry.InFlight
-			e.created, e.usedAt = view.now-v.entry.Age.Milliseconds(), view.now
+			e.recordNumber, e.inFlight = v.entry.N, v.entry.InFlight
+			e.writtenAt, e.usedAt = view.now-v.entry.Age.Milliseconds(), view.now
 			t := &view.tables[v.t.cacheIndex]
 			t.entries = append(t.entries, e)
 		}
@@ -219,8 +219,9 @@ func (view *pointInTimeView) addCommittedVersions() map[*entry]bool {
 	return uncommitted
 }
 
-// Export passes the entries that reads of this copy return at one moment to each, until that returns false. It does
-// not wait for a commit. An empty name selects all caches. The callback must not keep or change the entry.
+// Export calls each for every entry of the named cache, until each returns false. An empty name selects all caches. The
+// entries are those that reads would have returned at one moment; Export does not wait for a commit. The callback must
+// not keep or change the entry.
 func (c *Cache) Export(name string, each func(cache string, e *Entry) bool) {
 	c.mu.Lock()
 	view := c.openView()
@@ -232,7 +233,7 @@ func (c *Cache) Export(name string, each func(cache string, e *Entry) bool) {
 		if isInternal || name != "" && name != t.name {
 			continue
 		}
-		for e := range t.drain {
+		for e := range t.drainEntries {
 			c.mu.Lock()
 			expired, exported := t.table.expired(e, view.now), t.table.export(e, e.key(), e.value(), view.now)
 			c.mu.Unlock()

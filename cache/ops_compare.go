@@ -59,11 +59,17 @@ type Difference struct {
 // beginComparison prepares f for a peer that compares its copy of the cache with this index, and returns the welcome.
 func (c *master) beginComparison(f *follower, index uint64) *welcome {
 	r := c.local
-	w := &welcome{instance: c.cfg.Instance, name: c.cfg.Name, term: r.lastTerm(), last: r.log.last, resumes: true}
+	w := &welcome{
+		instance:        c.cfg.Instance,
+		name:            c.cfg.Name,
+		term:            r.lastTerm(),
+		lastRecord:      r.log.last,
+		resumesSnapshot: true,
+	}
 	w.digests = []digest{{}} // the digest of an empty cache, for a copy that does not have this cache
 	f.cursor = r.log.cursorAfter(r.log.last)
-	if index < uint64(len(r.byIndex)) {
-		t := r.byIndex[index]
+	if index < uint64(len(r.tablesByIndex)) {
+		t := r.tablesByIndex[index]
 		f.snapshot = &snapshotCursor{begun: true, table: int(index), slot: t.slots.highWaterMark - 1}
 		w.digests = r.digestsOf(t)
 	}
@@ -77,7 +83,7 @@ func (n *Named) Compare(ctx context.Context) (*Comparison, error) {
 	c.mu.Lock()
 	t, start := n.table(), c.local.pos()
 	a := &Comparison{Cache: t.spec.Name, Equal: true, Differing: []Difference{}, Copies: []ComparedCopy{{Instance: c.cfg.Name}}}
-	partial, declared, isNew := t.isPartial, t.declared, len(c.local.byIndex) == 0
+	partial, declared, isNew := t.partlyReplicated, t.declared, len(c.local.tablesByIndex) == 0
 	c.mu.Unlock()
 	switch {
 	case partial:
@@ -124,9 +130,9 @@ func (n *Named) Compare(ctx context.Context) (*Comparison, error) {
 	return a, nil
 }
 
-// dropRestartedPeers removes each copy that could not be asked, if another process with its name has answered at the
-// same IP address. Gossip lists a killed process for a few seconds beside the one that has replaced it. A process at
-// another address may be a clone.
+// dropRestartedPeers removes a peer that did not answer if one with the same name and IP address did. Gossip still
+// lists a killed process for a few seconds after its restart. A peer with the same name at another address is kept,
+// because it may be a cloned machine.
 func (a *Comparison) dropRestartedPeers() {
 	all := slices.Clone(a.Copies)
 	a.Copies = slices.DeleteFunc(a.Copies, func(p ComparedCopy) bool {
@@ -212,23 +218,23 @@ func (p *ComparedCopy) setDigest(at Pos) bool {
 // findDifferences finds the entries that are not the same in all copies.
 func (n *Named) findDifferences(ctx context.Context, a *Comparison) {
 	c := n.c
-	own := make([]reusedEntry, 0, a.Copies[0].Entries*9/8) // with spare room, because growing would hold the lock
+	own := make([]entryRef, 0, a.Copies[0].Entries*9/8) // extra capacity avoids growing under the lock
 	c.mu.Lock()
 	t := n.table()
 	for i := range t.slots.highWaterMark {
-		if e := t.slots.at(i).e; e != nil && e.number != 0 {
-			own = append(own, reusedEntry{e.contentHash(), t, e})
+		if e := t.slots.at(i).e; e != nil && e.recordNumber != 0 {
+			own = append(own, entryRef{e.contentHash(), t, e})
 		}
 		c.yieldLock(i)
 	}
 	last := c.local.log.last
 	c.mu.Unlock()
-	slices.SortFunc(own, func(a, b reusedEntry) int { return compareReused(a, b.n) })
+	slices.SortFunc(own, func(a, b entryRef) int { return compareEntryRef(a, b.n) })
 	at := map[string]int{}
 	note := func(i int, e *entry, v Version) {
 		k, ok := at[e.key()]
 		if !ok {
-			if k = len(a.Differing); k == maxDiffering {
+			if k = len(a.Differing); k == maxListedDifferences {
 				a.More = true
 				return
 			}
@@ -250,16 +256,17 @@ func (n *Named) findDifferences(ctx context.Context, a *Comparison) {
 		}
 		c.mu.Lock()
 		for k, number := range gone {
-			j, ok := slices.BinarySearchFunc(own, number, compareReused)
+			j, ok := slices.BinarySearchFunc(own, number, compareEntryRef)
 			if ok && own[j].e.slot != 0 && own[j].e.contentHash() == number { // skip entries that were changed or removed here during the search
 				note(i, own[j].e, Version{})
 			}
 			c.yieldLock(uint32(k))
 		}
 		for j := range other.slots.highWaterMark {
-			if e := other.slots.at(j).e; e != nil && e.number <= a.Seq && e.version() != t.peek(e.key()).version() {
+			e := other.slots.at(j).e
+			if e != nil && e.recordNumber <= a.Seq && e.version() != t.peek(e.key()).version() {
 				// If there are more than maxReusedEntries, the peer also sends entries that do not differ.
-				if _, alike := slices.BinarySearchFunc(own, e.contentHash(), compareReused); !alike {
+				if _, alike := slices.BinarySearchFunc(own, e.contentHash(), compareEntryRef); !alike {
 					note(i, e, e.version())
 				}
 			}
@@ -273,11 +280,11 @@ func (n *Named) findDifferences(ctx context.Context, a *Comparison) {
 // new or different, and the hashes of the local entries that the remote copy lacks. Both copies get time to
 // catch up, so that records in transit do not count as differences.
 func (n *Named) fetchDiff(
-	ctx context.Context, addr netip.AddrPort, own []reusedEntry, last uint64,
+	ctx context.Context, addr netip.AddrPort, own []entryRef, last uint64,
 ) (other *table, gone []uint64, err error) {
 	var s *session
 	if lags := pollUntil(ctx, func() bool {
-		if s, err = n.dialForComparison(ctx, addr); err == nil && s.welcome.last < last {
+		if s, err = n.dialForComparison(ctx, addr); err == nil && s.welcome.lastRecord < last {
 			n.c.guard.Drop(s.conn)
 			return false
 		}
@@ -289,7 +296,7 @@ func (n *Named) fetchDiff(
 	defer context.AfterFunc(ctx, func() { _ = s.conn.Close() })()
 	err = sendReusedEntries(s.conn, own)
 	other = newTable(Spec{})
-	into := replica{byIndex: slices.Repeat([]*table{other}, MaxCaches)}
+	into := replica{tablesByIndex: slices.Repeat([]*table{other}, MaxCaches)}
 	for err == nil {
 		_ = s.conn.SetDeadline(time.Now().Add(n.c.idleTimeout()))
 		var kind frame.Kind
@@ -300,7 +307,7 @@ func (n *Named) fetchDiff(
 		case kind == frame.Snapshot:
 			_, err = into.applyEncoded(body, 0)
 		case kind == frame.Gone:
-			gone, err = parseNumbers(gone, body)
+			gone, err = parseRecordNumbers(gone, body)
 		case kind == frame.Snapped && len(body) == 8:
 			err = pollUntil(ctx, func() bool { return n.c.Pos().N >= binary.BigEndian.Uint64(body) })
 		}

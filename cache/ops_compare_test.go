@@ -51,7 +51,7 @@ func (i *instance) plant(key, value string) {
 		case value == "":
 			t.remove(e)
 		case e != nil:
-			t.set(e, key, []byte(value), e.number, e.created, e.inFlight)
+			t.set(e, key, []byte(value), e.recordNumber, e.writtenAt, e.inFlight)
 		default:
 			t.set(nil, key, []byte(value), 2, 0, false)
 		}

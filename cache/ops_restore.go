@@ -25,7 +25,7 @@ type BackupReader struct {
 	cacheNames welcome
 	frames     *frame.Reader
 	sum        hash.Hash
-	offset     int // of the next frame
+	offset     int // offset of the next frame in the file
 }
 
 // NewBackupReader reads the beginning of a backup.
@@ -44,7 +44,7 @@ func NewBackupReader(in io.Reader) (*BackupReader, error) {
 		return nil, errors.New("the backup has the format of a later release")
 	}
 	b.offset, _ = b.sum.Write(head)
-	_, _ = binary.Decode(head[len(backupMagic):], binary.BigEndian, &b.BackupHeader) // head has its size
+	_, _ = binary.Decode(head[len(backupMagic):], binary.BigEndian, &b.BackupHeader) // head is long enough
 	kind, body, err := b.next()
 	if err == nil && (kind != frame.Welcome || b.cacheNames.unmarshal(body) != nil) {
 		err = b.damaged(errMalformed)
@@ -103,12 +103,12 @@ func (b *BackupReader) copyEntries(w io.Writer) error {
 func (b *BackupReader) Restore(cfg Config, epoch uint64) error {
 	cfg.MaxBytes = cmp.Or(cfg.MaxBytes, DefaultMaxBytes())
 	ring := cmp.Or(cfg.RingBytes, 64<<20)
-	if cfg.RingBytes = min(ring, cfg.MaxBytes/logShareDivisor); b.Memory > cfg.entryLimit() {
+	if cfg.RingBytes = min(ring, cfg.MaxBytes/logShareDivisor); b.Memory > cfg.entryMemoryLimit() {
 		return cmp.Or(b.Verify(), fmt.Errorf("the entries need failover.cache.max.bytes = %d or more on all "+
 			"machines, and it is %d here", 2*b.Memory+ring, cfg.MaxBytes))
 	}
 	w := b.cacheNames
-	w.term, w.last, w.base = Reign{Epoch: epoch}, b.Pos.N, b.Pos.N
+	w.term, w.lastRecord, w.snapshotBase = Reign{Epoch: epoch}, b.Pos.N, b.Pos.N
 	w.history = []termSpan{{w.term, 1}}
 	w.now += max(0, time.Now().UnixMilli()-b.UnixMilli)
 	tag := clusterTag(cfg.Cluster)
@@ -143,11 +143,11 @@ func (b *BackupReader) writeCopy(name string, head []byte) error {
 	return err
 }
 
-// BeginPut is [Named.Put] or [Named.PutInFlight] in two halves, so that the puts of an import share their commits.
-// Unless it fails, the caller has to call wait, which returns the outcome.
+// BeginPut starts a [Named.Put] or [Named.PutInFlight] without waiting for the commit, so that an import can commit
+// many puts together. Unless it fails, the caller has to call wait, which returns the outcome.
 func (n *Named) BeginPut(
 	ctx context.Context, key string, value []byte, inFlight bool,
 ) (wait func(context.Context) error, err error) {
-	_, g, err := n.write(ctx, &put{key: key, value: value, inFlight: inFlight, waits: true})
+	_, g, err := n.write(ctx, &putRequest{key: key, value: value, inFlight: inFlight, waits: true})
 	return func(ctx context.Context) error { return n.c.awaitAcks(ctx, g, nil) }, err
 }

@@ -8,8 +8,8 @@ import (
 	"sort"
 )
 
-// A file that was set aside is mostly an old part of the cluster's log. Writing that part again would undo later
-// changes, so only what the file has beyond the last common record is of use.
+// A file that was set aside mostly repeats an old part of the cluster's log. Applying that part again would undo later
+// changes. So only the records after the last one that the file and the cluster share are salvaged.
 
 // Term is the part of the log that one master has written.
 type Term struct {
@@ -23,12 +23,13 @@ func (c *Cache) Terms() (all []Term) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, s := range c.local.terms {
-		all = append(all, Term{s.term.Epoch, s.term.Instance.String(), s.from})
+		all = append(all, Term{s.term.Epoch, s.term.Instance.String(), s.firstRecord})
 	}
 	return all
 }
 
-// Salvaged is the last change of an entry or a message in a file, which the cluster's log lacks.
+// Salvaged is a change that a file has and the cluster's log lacks. It is the file's last change of one entry or
+// message.
 type Salvaged struct {
 	Cache string
 	Entry
@@ -44,7 +45,7 @@ type Salvaged struct {
 // Keys returns the keys under which the cluster may store this entry or message. If it has both, the first counts.
 func (s *Salvaged) Keys() []string {
 	if s.identity.message {
-		return []string{s.identity.id, sideKey(s.identity.id)}
+		return []string{s.identity.id, alternateKey(s.identity.id)}
 	}
 	return []string{s.Key}
 }
@@ -55,8 +56,9 @@ func (s *Salvaged) IsVersion(key string, value []byte) bool {
 	return s.maps.identify(s.Cache, key, value) == s.identity
 }
 
-// Outdated reports whether the cluster's version, with this value and record, is newer than what the file and the
-// cluster share. A message that has only moved to its side key is not.
+// Outdated reports whether the cluster has changed this entry or message since the last record that it shares with the
+// file. value and n are the cluster's current value and its record number. A move of a message to its alternate key
+// does not count as a change.
 func (s *Salvaged) Outdated(value []byte, n uint64) bool {
 	moved := s.identity.message && hashOf(string(value)) == s.sharedHash
 	return n > s.lastShared && !moved
@@ -67,9 +69,9 @@ func Salvage(file io.Reader, terms []Term, last uint64) (lost []Salvaged, shared
 	return (*Maps)(nil).Salvage(file, terms, last)
 }
 
-// Salvage reads a file like [ReadCopy], and returns the changes that a log with these terms and this last record does
-// not have, the removals first. shared is the last record that both have, or 0 if they have none in common. Of m it
-// needs only MessageID.
+// Salvage reads a file like [ReadCopy], and returns the changes that the cluster's log lacks, the removals first. terms
+// and last are the terms and the last record of that log. shared is the last record that the file and the log have in
+// common, or 0. Only m.MessageID has to be set.
 func (m *Maps) Salvage(file io.Reader, terms []Term, last uint64) (lost []Salvaged, shared uint64, err error) {
 	keys := &keyHistories{maps: m, byIdentity: map[valueIdentity]*keyHistory{}, byKey: map[cacheKey]*keyHistory{}}
 	f, err := salvageFile(file, keys)
@@ -78,7 +80,7 @@ func (m *Maps) Salvage(file io.Reader, terms []Term, last uint64) (lost []Salvag
 	}
 	var history []termSpan
 	for _, t := range terms {
-		s := termSpan{term: Reign{Epoch: t.Epoch}, from: t.From}
+		s := termSpan{term: Reign{Epoch: t.Epoch}, firstRecord: t.From}
 		id, _ := hex.DecodeString(t.Master) // an invalid id matches no term of the file
 		copy(s.term.Instance[:], id)
 		history = append(history, s)
@@ -112,8 +114,8 @@ func (m *Maps) Salvage(file io.Reader, terms []Term, last uint64) (lost []Salvag
 }
 
 // salvageFile reads what it can of a file. keys may be nil.
-func salvageFile(file io.Reader, keys *keyHistories) (fileCopy, error) {
-	f := fileCopy{replica: newReplica(&unlimitedConfig), skipsDamage: true, keyHistories: keys}
+func salvageFile(file io.Reader, keys *keyHistories) (loadedFile, error) {
+	f := loadedFile{replica: newReplica(&unlimitedConfig), skipsDamage: true, keyHistories: keys}
 	err := f.load(file, &unlimitedConfig)
 	if empty := f.totals().entries == 0 && (keys == nil || len(keys.byKey) == 0); empty && !errors.Is(err, io.EOF) {
 		return f, fmt.Errorf("cannot read the cache file: %w", err)
@@ -130,15 +132,15 @@ type cacheKey struct{ cache, key string }
 type keyHistories struct {
 	maps       *Maps
 	byIdentity map[valueIdentity]*keyHistory
-	byKey      map[cacheKey]*keyHistory // what was last written under each key that has a record; nil: it was ended
+	byKey      map[cacheKey]*keyHistory // current history of each key seen so far; nil: the key is empty
 }
 
 // keyHistory says when an entry or a message existed.
 type keyHistory struct {
-	key       string        // the key under which it was last written
-	toggledAt []uint64      // numbers of the records that alternately create it and end it
-	removedAt uint64        // number of the record that has removed it; 0 if it exists, or was evicted or has expired
-	writes    []hashedWrite // the values of a message
+	key              string        // the key under which it was last written
+	existenceChanges []uint64      // records that created it (even indexes) or deleted it (odd ones)
+	removedAt        uint64        // record that removed it; 0 if it exists, was evicted or has expired
+	writes           []hashedWrite // the values of a message
 }
 
 // hashedWrite is the hash of the value that record n has written.
@@ -154,10 +156,10 @@ func (l *keyHistory) hashAt(n uint64) (hash uint64) {
 }
 
 func (l *keyHistory) existsAt(n uint64) bool {
-	return sort.Search(len(l.toggledAt), func(i int) bool { return l.toggledAt[i] > n })%2 == 1
+	return sort.Search(len(l.existenceChanges), func(i int) bool { return l.existenceChanges[i] > n })%2 == 1
 }
 
-func (l *keyHistory) exists() bool { return len(l.toggledAt)%2 == 1 }
+func (l *keyHistory) exists() bool { return len(l.existenceChanges)%2 == 1 }
 
 // write notes that record n stores a value under a key.
 func (all *keyHistories) write(k cacheKey, value []byte, n uint64) {
@@ -171,7 +173,7 @@ func (all *keyHistories) write(k cacheKey, value []byte, n uint64) {
 		all.end(k, n, OpRemove)
 	}
 	if !l.exists() {
-		l.toggledAt, l.removedAt = append(l.toggledAt, n), 0
+		l.existenceChanges, l.removedAt = append(l.existenceChanges, n), 0
 	}
 	if is.message {
 		l.writes = append(l.writes, hashedWrite{n, hashOf(string(value))})
@@ -183,15 +185,15 @@ func (all *keyHistories) write(k cacheKey, value []byte, n uint64) {
 // still exists.
 func (all *keyHistories) end(k cacheKey, n uint64, op Op) {
 	if l := all.byKey[k]; l != nil && l.key == k.key {
-		if l.toggledAt = append(l.toggledAt, n); op == OpRemove {
+		if l.existenceChanges = append(l.existenceChanges, n); op == OpRemove {
 			l.removedAt = n
 		}
 	}
 	all.byKey[k] = nil
 }
 
-// loadFromSnapshot notes the value that the snapshot in r has under a key, unless a record before n has changed that
-// key.
+// loadFromSnapshot starts the history of a key with the value that it has in the snapshot r. It does nothing if the key
+// has been seen before. n is the number of the record that is about to change the key.
 func (all *keyHistories) loadFromSnapshot(r *replica, k cacheKey, n uint64) {
 	if _, named := all.byKey[k]; named {
 		return
@@ -199,14 +201,14 @@ func (all *keyHistories) loadFromSnapshot(r *replica, k cacheKey, n uint64) {
 	all.byKey[k] = nil
 	if t := r.tableNamed(k.cache); t != nil && t.peek(k.key) != nil {
 		e := t.peek(k.key)
-		all.write(k, e.value(), min(n, e.number))
+		all.write(k, e.value(), min(n, e.recordNumber))
 	}
 }
 
 // addRecords adds the records in b, before r applies them. n is the number of the first one.
 func (all *keyHistories) addRecords(r *replica, b []byte, n uint64) {
 	var names [MaxCaches]string
-	for i, t := range r.byIndex {
+	for i, t := range r.tablesByIndex {
 		names[i] = t.spec.Name
 	}
 	for rec := (record{}); len(b) > 0; n++ {
@@ -222,7 +224,7 @@ func (all *keyHistories) addRecords(r *replica, b []byte, n uint64) {
 		}
 		k := cacheKey{names[rec.cache], string(rec.key)}
 		if is := all.maps.identify(k.cache, k.key, rec.value); is.message { // the snapshot may have it under either key
-			all.loadFromSnapshot(r, cacheKey{k.cache, sideKey(is.id)}, n)
+			all.loadFromSnapshot(r, cacheKey{k.cache, alternateKey(is.id)}, n)
 			all.loadFromSnapshot(r, cacheKey{k.cache, is.id}, n)
 		}
 		all.loadFromSnapshot(r, k, n)

@@ -14,21 +14,21 @@ import (
 type orphanAdopter struct {
 	*master
 
-	pending        map[orphanID]*orphan // orphans that are not in the log of the present master yet
-	adoptionEvents [2]Event             // count the orphans that were kept and refused, until both are emitted
-	endingIndex    endingIndex
-	revivedAll     bool // reviveAll has finished in this term
+	pendingOrphans    map[orphanID]*orphan // orphans that are not in the log of the present master yet
+	adoptionEvents    [2]Event             // events to emit: for the kept orphans, and for the refused ones
+	completionIndex   completionIndex
+	revivedAllOrphans bool // reviveAllOrphans has finished in this term
 }
 
-// addPending queues orphans for delivery to the current master. It calls pause() in
-// between, which may release c.mu. If pause() returns false, addPending stops and returns false.
-func (c *orphanAdopter) addPending(all []*orphan, pause func() bool) bool {
+// addPendingOrphans queues orphans for delivery to the current master. It calls pause() in
+// between, which may release c.mu. If pause() returns false, addPendingOrphans stops and returns false.
+func (c *orphanAdopter) addPendingOrphans(all []*orphan, pause func() bool) bool {
 	for _, o := range all {
 		if !pause() {
 			return false
 		}
-		if old := c.pending[o.orphanID]; old == nil || old.number < o.number {
-			c.pending[o.orphanID] = o
+		if old := c.pendingOrphans[o.orphanID]; old == nil || old.number < o.number {
+			c.pendingOrphans[o.orphanID] = o
 		}
 	}
 	return true
@@ -51,9 +51,9 @@ func sendOrphans(conn *secure.Conn, all []*orphan) error {
 	return sendFrame(conn, frame.Orphans, b)
 }
 
-// adopt decodes orphans, which a slave has sent, and appends them to the replication log.
+// adoptOrphans decodes orphans, which a slave has sent, and appends them to the replication log.
 // While writing is stopped by [Cache.Seal], it queues up to maxOrphans of them instead.
-func (c *orphanAdopter) adopt(body []byte) error {
+func (c *orphanAdopter) adoptOrphans(body []byte) error {
 	var all []*orphan
 	var rec record
 	for len(body) > 0 {
@@ -73,9 +73,9 @@ func (c *orphanAdopter) adopt(body []byte) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.writable || len(c.pending)+len(all) <= maxOrphans {
-		c.addPending(all, func() bool { return true })
-		c.adoptPending()
+	if c.writable || len(c.pendingOrphans)+len(all) <= maxOrphans {
+		c.addPendingOrphans(all, func() bool { return true })
+		c.adoptPendingOrphans()
 	}
 	return nil
 }
@@ -100,7 +100,7 @@ func (c *orphanAdopter) logOrphans(all []*orphan) {
 				maxOrphans)
 			continue
 		}
-		if o.inFlight && !c.hasEnded(t, o) && (c.wasNeverAcknowledged(t, o) || c.mayHaveEnded(t, o)) {
+		if o.inFlight && !c.wasCompleted(t, o) && (c.wasNeverAcknowledged(t, o) || c.mayHaveCompleted(t, o)) {
 			if !c.wasNeverAcknowledged(t, o) && !reported {
 				reported = true
 				const detail = "finished ids were evicted, so work that may be done is not resumed from an instance"
@@ -112,7 +112,7 @@ func (c *orphanAdopter) logOrphans(all []*orphan) {
 		}
 		rec := o.record(t.cacheIndex)
 		_ = c.local.addOrphan(t, rec, c.local.log.append(rec)) // cannot fail, because rec was encoded above
-		c.revive(t, o)
+		c.reviveOrphan(t, o)
 		if kept.Count == 0 {
 			detail := "the entries are now in this master's log; the key of the first one is " + o.key
 			*kept = Event{Type: EventOrphans, Peer: o.term.Instance, From: o.term.Epoch, Detail: detail}
@@ -121,46 +121,46 @@ func (c *orphanAdopter) logOrphans(all []*orphan) {
 	}
 }
 
-// prunePending removes an entry from c.pending if the current master already has it. The callback pause may
-// release the lock; if it returns false, prunePending stops and returns false.
-func (c *orphanAdopter) prunePending(pause func() bool) bool {
-	for id, o := range c.pending {
+// prunePendingOrphans removes an entry from c.pending if the current master already has it. The callback pause may
+// release the lock; if it returns false, prunePendingOrphans stops and returns false.
+func (c *orphanAdopter) prunePendingOrphans(pause func() bool) bool {
+	for id, o := range c.pendingOrphans {
 		if !pause() {
 			return false
 		}
 		t := c.local.tableNamed(o.table)
 		if t != nil && (c.local.knowsOrphan(o) || t.hasValue(o.key, o.value, o.inFlight)) {
-			delete(c.pending, id)
+			delete(c.pendingOrphans, id)
 		}
 	}
 	return true
 }
 
-// adoptPending moves the entries in c.pending to the replication log, if this instance is the master. It
+// adoptPendingOrphans moves the entries in c.pending to the replication log, if this instance is the master. It
 // releases the lock between batches, so code that must keep the lock, such as Promote, cannot call it.
-func (c *orphanAdopter) adoptPending() {
-	if c.writable && !c.revivedAll {
-		c.reviveAll()
+func (c *orphanAdopter) adoptPendingOrphans() {
+	if c.writable && !c.revivedAllOrphans {
+		c.reviveAllOrphans()
 	}
-	if c.uptime()-c.endingIndex.usedAt > endingIndexLifetime {
-		c.endingIndex = endingIndex{}
+	if c.uptime()-c.completionIndex.usedAt > completionIndexLifetime {
+		c.completionIndex = completionIndex{}
 	}
-	for c.writable && len(c.pending) > 0 {
-		if !c.indexEndings() {
+	for c.writable && len(c.pendingOrphans) > 0 {
+		if !c.indexCompletions() {
 			c.yieldLock(0)
 			continue
 		}
 		var some []*orphan
 		size := 0
-		for id, o := range c.pending {
-			delete(c.pending, id)
+		for id, o := range c.pendingOrphans {
+			delete(c.pendingOrphans, id)
 			some = append(some, o)
-			if size += len(o.value); len(some) == sweepBatch || size > segmentSize {
+			if size += len(o.value); len(some) == evictionBatchSize || size > segmentSize {
 				break
 			}
 		}
 		c.logOrphans(some)
-		if len(c.pending) == 0 {
+		if len(c.pendingOrphans) == 0 {
 			for _, e := range c.adoptionEvents {
 				if e.Count > 0 {
 					c.emit(e)

@@ -6,49 +6,50 @@ import (
 	"time"
 )
 
-// A master revives an orphan in flight, by writing it as a current entry. There are two exceptions. With a quorum, a
-// write that was never acknowledged is only listed. And in any cluster, work that has ended since is dropped, or is
-// only listed if that cannot be known any more. See PROTOCOL.md §10.4.
+// A master revives an orphan in flight: it writes the orphan as a current entry, so that its work is resumed. It does
+// not do so if the write needed a quorum and was never acknowledged, or if the work may have been completed since. Such
+// an orphan is only listed for the user, or dropped if the work is known to be complete. See PROTOCOL.md §10.4.
 
-// wasNeverAcknowledged reports whether the writer of an orphan waited for a quorum, and is not known to have got it.
+// wasNeverAcknowledged reports whether the write of an orphan needed a quorum, and is not known to have been committed.
 func (c *core) wasNeverAcknowledged(t *table, o *orphan) bool {
 	isRun := c.cfg.RunPrefix != "" && strings.HasPrefix(o.key, c.cfg.RunPrefix)
 	waited := t.spec.Synchronous || isRun || c.cfg.isPart(o.key)
 	return c.cfg.Quorum && waited && !o.committed
 }
 
-// hasEnded reports whether this log has finished or removed the key of o since o was written.
-func (c *orphanAdopter) hasEnded(t *table, o *orphan) bool {
-	var last endingRecord
+// wasCompleted reports whether this log has finished or removed the key of o since o was written.
+func (c *orphanAdopter) wasCompleted(t *table, o *orphan) bool {
+	var last completionRecord
 	switch e := t.peek(t.keyOfOrphan(o)); {
 	case e == nil:
-		last = c.lastEnding(t, o.key)
+		last = c.lastCompletion(t, o.key)
 	case !e.inFlight:
-		last = endingRecord{e.number, e.created}
+		last = completionRecord{e.recordNumber, e.writtenAt}
 	}
 	// If the times are equal, the orphan may be the later write.
-	return last != endingRecord{} && (last.at > o.created || c.local.termAt(last.n).Outranks(o.term))
+	return last != completionRecord{} && (last.at > o.writtenAt || c.local.termAt(last.n).Outranks(o.term))
 }
 
-// mayHaveEnded reports whether the key of o may have been finished and evicted in records that have left the memory.
-func (c *orphanAdopter) mayHaveEnded(t *table, o *orphan) bool {
+// mayHaveCompleted reports whether the work of o may have been completed without a trace: its entry would have been
+// evicted since, and the records that show it are no longer in memory.
+func (c *orphanAdopter) mayHaveCompleted(t *table, o *orphan) bool {
 	next := slices.IndexFunc(c.local.terms, func(s termSpan) bool { return s.term.Outranks(o.term) })
-	if t.peek(t.keyOfOrphan(o)) != nil || next >= 0 && c.local.log.hasAllAfter(c.local.terms[next].from) {
+	if t.peek(t.keyOfOrphan(o)) != nil || next >= 0 && c.local.log.hasAllAfter(c.local.terms[next].firstRecord) {
 		return false
 	}
 	if t.hasEvictedMessage {
-		return t.lastEvictedFinish >= o.created
+		return t.newestEvictedFinishedAt >= o.writtenAt
 	}
 	// A full table may have evicted entries before this process started.
 	return t.spec.MaxEntries > 0 && t.loggedEntries >= uint64(t.spec.MaxEntries)
 }
 
-// revive stores an orphan in flight as a current entry, so that the work is not lost. If the key was finished or
+// reviveOrphan stores an orphan in flight as a current entry, so that the work is not lost. If the key was finished or
 // removed later, revive drops the orphan instead.
 //
 // After a revival the orphan stays listed until the work is finished. This warns users that two masters may
 // have processed the entry.
-func (c *orphanAdopter) revive(t *table, o *orphan) {
+func (c *orphanAdopter) reviveOrphan(t *table, o *orphan) {
 	if !o.inFlight || t.spec.LocalPuts || t.spec.LocalUpdates {
 		return
 	}
@@ -56,7 +57,7 @@ func (c *orphanAdopter) revive(t *table, o *orphan) {
 	e := t.peek(key)
 	switch {
 	case e != nil && e.inFlight:
-	case c.hasEnded(t, o):
+	case c.wasCompleted(t, o):
 		c.dropInFlightOrphans(t, o.key)
 	case c.wasNeverAcknowledged(t, o):
 	default:
@@ -64,15 +65,15 @@ func (c *orphanAdopter) revive(t *table, o *orphan) {
 		if e != nil {
 			op = OpUpdate
 		}
-		r := record{op: op, cache: t.cacheIndex, created: o.created, key: bytesOf(key), value: o.value}
+		r := record{op: op, cache: t.cacheIndex, writtenAt: o.writtenAt, key: bytesOf(key), value: o.value}
 		r.flags = flagInFlight
-		t.set(e, key, o.value, c.local.log.append(&r), o.created, true)
+		t.set(e, key, o.value, c.local.log.append(&r), o.writtenAt, true)
 	}
 }
 
-// reviveAll calls revive for the newest orphan of each key. This is needed if the previous master ran a release before
-// 0.1.0, which did not revive orphans. reviveAll releases the lock periodically.
-func (c *orphanAdopter) reviveAll() {
+// reviveAllOrphans calls revive for the newest orphan of each key. This is needed if the previous master ran a release
+// before 0.1.0, which did not revive orphans. reviveAllOrphans releases the lock periodically.
+func (c *orphanAdopter) reviveAllOrphans() {
 	term, looked := c.local.lastTerm(), uint32(0)
 	for _, t := range c.local.tables {
 		for _, of := range t.orphans {
@@ -81,11 +82,11 @@ func (c *orphanAdopter) reviveAll() {
 				return
 			}
 			if t.declared && len(of) > 0 {
-				c.revive(t, of[len(of)-1])
+				c.reviveOrphan(t, of[len(of)-1])
 			}
 		}
 	}
-	c.revivedAll = true
+	c.revivedAllOrphans = true
 	c.wakeReaders()
 }
 
@@ -104,68 +105,69 @@ func (c *orphanAdopter) dropInFlightOrphans(t *table, key string) {
 	}
 }
 
-// A table does not show whether a key that it lacks was removed, evicted, or never there. The log in memory does, so
-// both the slave that has an orphan and the master search theirs before the work is revived.
+// If a table lacks a key, the entry may have been removed, evicted, or never written. Only the log in memory shows
+// which. So before an orphan is revived, both the slave that has it and the master search their logs.
 
-// endingRecord is a record that has finished or removed an entry.
-type endingRecord struct {
+// completionRecord is a record that has finished or removed an entry.
+type completionRecord struct {
 	n  uint64
 	at int64 // in ms on the log's clock
 }
 
-// endingIndex finds the last record in memory that has finished or removed a key. It exists only while orphans arrive.
-type endingIndex struct {
+// completionIndex finds the last record in memory that has finished or removed a key. It exists only while orphans
+// arrive.
+type completionIndex struct {
 	replica     *replica
-	indexedUpTo uint64                  // number of the last record in the index
-	last        map[uint64]endingRecord // by endingKey
+	indexedUpTo uint64                      // number of the last record in the index
+	last        map[uint64]completionRecord // by completionKey
 	usedAt      time.Duration
 }
 
-// endingIndexLifetime is how long an unused index is kept.
-const endingIndexLifetime = 5 * time.Second
+// completionIndexLifetime is how long an unused index is kept.
+const completionIndexLifetime = 5 * time.Second
 
-// indexEndings adds a part of the log to the index, and reports whether the index is complete.
-func (c *orphanAdopter) indexEndings() (done bool) {
-	x := &c.endingIndex
+// indexCompletions adds a part of the log to the index, and reports whether the index is complete.
+func (c *orphanAdopter) indexCompletions() (done bool) {
+	x := &c.completionIndex
 	if x.replica != c.local {
-		*x = endingIndex{replica: c.local, last: map[uint64]endingRecord{}}
+		*x = completionIndex{replica: c.local, last: map[uint64]completionRecord{}}
 	}
 	x.usedAt = c.uptime()
 	x.indexedUpTo = c.local.log.scan(x.indexedUpTo, func(rec *record, n uint64) {
-		if rec.endsEntry() {
-			x.last[endingKey(rec.cache, rec.keyString())] = endingRecord{n, rec.created}
+		if rec.completesEntry() {
+			x.last[completionKey(rec.cache, rec.keyString())] = completionRecord{n, rec.writtenAt}
 		}
 	})
 	return x.indexedUpTo == c.local.log.last
 }
 
-// lastEnding returns the last record in memory that has finished or removed a key, or zero.
-func (c *orphanAdopter) lastEnding(t *table, key string) endingRecord {
+// lastCompletion returns the last record in memory that has finished or removed a key, or zero.
+func (c *orphanAdopter) lastCompletion(t *table, key string) completionRecord {
 	for done := false; !done; {
-		done = c.indexEndings()
+		done = c.indexCompletions()
 	}
-	return c.endingIndex.last[endingKey(t.cacheIndex, key)]
+	return c.completionIndex.last[completionKey(t.cacheIndex, key)]
 }
 
-// reportLostEntries warns if the snapshot that replaces this copy lacks entries that callers have relied on. The
-// masters that went on without them cannot know of that loss. Entries in flight are not lost if the master
-// revives them.
+// reportLostEntries warns if the snapshot that replaces this copy lacks entries that callers have relied on. Only this
+// instance can notice that loss, because the later masters never had those entries. An entry in flight does not count
+// as lost if the master will revive it.
 func (c *Cache) reportLostEntries(snapshot *replica, missing []*orphan) {
 	if tooOldToCompare(snapshot.terms, c.local.terms) {
 		return
 	}
 	detail := "the cluster was founded without the entries of this instance"
 	// The last write of an entry in flight may be uncommitted, although earlier ones were committed.
-	lostCommits := c.stream.fork == 0 || c.local.committed > c.stream.fork
+	lostCommits := c.stream.lastCommonRecord == 0 || c.local.committed > c.stream.lastCommonRecord
 	onlyListed := func(o *orphan) bool {
 		if !o.inFlight {
-			return !o.ended
+			return !o.workCompleted
 		}
 		return lostCommits && c.wasNeverAcknowledged(c.local.tableNamed(o.table), o)
 	}
 	lost := onlyListed
-	if fork := c.stream.fork; fork > 0 {
-		if !c.synchronous && !c.relianceMark.isSet.Load() {
+	if fork := c.stream.lastCommonRecord; fork > 0 {
+		if !c.synchronous && !c.reliedFile.isSet.Load() {
 			return // an asynchronous put promises nothing
 		}
 		terms := c.committedTermsAfter(fork)
@@ -180,14 +182,15 @@ func (c *Cache) reportLostEntries(snapshot *replica, missing []*orphan) {
 	}
 }
 
-// committedTermsAfter returns the terms of this copy in which something may have been committed after record n.
-// Without a quorum that is any term, because a master commits alone. With one the end of a term is often uncommitted,
-// so it counts only if the commit point is known to have passed n.
+// committedTermsAfter returns the terms of this copy in which a record after n may have been committed. Without a
+// quorum that is true of every term. With a quorum, the term that contains n counts only if the commit point is known
+// to have passed n.
 func (c *Cache) committedTermsAfter(n uint64) map[Reign]bool {
 	terms := map[Reign]bool{}
 	for _, s := range c.local.terms {
-		uncommitted := s.term.Instance == c.cfg.Instance && s.from >= c.termStart && c.commitPoint < s.from
-		terms[s.term] = !c.cfg.Quorum || c.local.committed > n || s.from > n && !uncommitted
+		isOwn := s.term.Instance == c.cfg.Instance && s.firstRecord >= c.firstRecordAsMaster
+		uncommitted := isOwn && c.commitPoint < s.firstRecord
+		terms[s.term] = !c.cfg.Quorum || c.local.committed > n || s.firstRecord > n && !uncommitted
 	}
 	return terms
 }

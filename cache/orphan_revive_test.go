@@ -87,7 +87,7 @@ func TestFinishedOrphanStays(t *testing.T) {
 		t.Helper()
 		o := &orphan{orphanID: orphanID{DefaultName, "k", Reign{uint64(from), InstanceID{from}}}, value: []byte(value),
 			number: 5, inFlight: inFlight}
-		if err := a.adopt(o.append(nil)); err != nil {
+		if err := a.adoptOrphans(o.append(nil)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -193,7 +193,7 @@ func TestWorkOfLongAgoIsOnlyListed(t *testing.T) {
 		a.put(fmt.Sprint("later-", n), string(make([]byte, 100_000)))
 	}
 	o := &orphan{orphanID: orphanID{DefaultName, "o-1", Reign{1, InstanceID{9}}}, number: 5, inFlight: true}
-	if err := a.adopt(o.append(nil)); err != nil {
+	if err := a.adoptOrphans(o.append(nil)); err != nil {
 		t.Fatal(err)
 	}
 	if flying, listed := a.flying(), a.named().Orphans(); len(flying) > 0 || len(listed) != 1 {

@@ -22,8 +22,9 @@ const (
 	GapOfTerms     // the log lacks the whole term of the file's last write
 )
 
-// CompareDir compares the log of this copy with the cache file in another directory, and also returns the position of
-// that file's last write. This log's last term counts as complete, because its master has the rest.
+// CompareDir reports whether the cache file in another directory has writes that this copy's log lacks. It also returns
+// the position of that file's last write. Writes of this log's last term never count as lacking, because its master
+// still has them.
 //
 // There is no gap if dir has no file of this cluster, or one that ends before the first term that this log remembers.
 // A damaged file counts up to its first broken frame. The entries are not loaded, so the file can have any size.
@@ -60,7 +61,7 @@ type fileOutline struct {
 // termOfLastWrite returns the zero span if the file no longer remembers that term.
 func (o *fileOutline) termOfLastWrite() (term termSpan) {
 	for _, s := range o.history {
-		if s.from <= o.lastWrite {
+		if s.firstRecord <= o.lastWrite {
 			term = s
 		}
 	}
@@ -88,7 +89,7 @@ func (o *fileOutline) addFrame(kind frame.Kind, body []byte) (err error) {
 	case frame.Welcome:
 		var w welcome
 		if err = w.unmarshal(body); err == nil {
-			o.history, o.last = w.history, w.base
+			o.history, o.last = w.history, w.snapshotBase
 		}
 	case frame.Snapshot:
 		for len(body) > 8 && err == nil { // each record follows its number

@@ -34,7 +34,7 @@ func TestCompareDir(t *testing.T) {
 	fromLate.promote(3)
 	fresh.promote(1)
 	forgetful := from(late)
-	for epoch := range uint64(maxHistory) {
+	for epoch := range uint64(maxRememberedTerms) {
 		forgetful.promote(2 + epoch)
 	}
 	other, err := Open(Config{Cluster: "other", Name: "a", Bind: netip.MustParseAddrPort("127.0.0.1:0")})
@@ -83,7 +83,7 @@ func TestOutlineOfACutFile(t *testing.T) {
 	}
 	file := read(t, filepath.Join(a.cfg.Dir, copyFileName))
 	for size := range len(file) + 1 {
-		f := fileCopy{replica: newReplica(&unlimitedConfig)}
+		f := loadedFile{replica: newReplica(&unlimitedConfig)}
 		_ = f.load(bytes.NewReader(file[:size]), &unlimitedConfig) // it always ends with an error
 		var written uint64
 		for _, h := range f.entries() {

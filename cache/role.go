@@ -22,7 +22,7 @@ func (c *Cache) Promote(r Reign) error {
 	case r == last && c.isMaster:
 		c.writable = true
 		if c.local.isConcluded() {
-			c.logSyncSet()
+			c.logInSyncList()
 		}
 		c.wakeReaders()
 		return nil
@@ -37,17 +37,17 @@ func (c *Cache) Promote(r Reign) error {
 	c.unfollow()
 	c.makeCopyAuthoritative()
 	if !c.isMaster {
-		c.beginCommits()
+		c.resetCommitState()
 	}
 	c.isMaster, c.writable = true, true
 	epoch := binary.BigEndian.AppendUint64(nil, r.Epoch)
-	n := c.local.log.append(&record{op: opTerm, key: r.Instance[:], value: epoch, created: c.now()})
+	n := c.local.log.append(&record{op: opTerm, key: r.Instance[:], value: epoch, writtenAt: c.now()})
 	c.local.addTerm(r, n)
 	c.becomeIntact()
 	c.declareCaches()
 	c.countTrimmedAsEvicted()
-	c.logSyncSet()
-	c.revivedAll = false // adoptPending will call reviveAll, which this master has to do once in each term
+	c.logInSyncList()
+	c.revivedAllOrphans = false // makes adoptPendingOrphans call reviveAllOrphans once in this term
 	c.releaseCommitted()
 	c.gossip.RoleChanged()
 	return nil
@@ -55,7 +55,7 @@ func (c *Cache) Promote(r Reign) error {
 
 // makeCopyAuthoritative makes the local copy the authoritative one, even if it has been waiting for a snapshot.
 func (c *slave) makeCopyAuthoritative() {
-	if c.copyState == copyTooLarge && c.cfg.Maps == nil && c.disk != nil { // only maps have stayed in memory
+	if c.copyState == copyTooLarge && c.cfg.Maps == nil && c.disk != nil { // the entries are now only in the file
 		c.disk.mustSetAside = true
 	}
 	c.stream, c.copyState = stream{}, copyUsable
@@ -100,7 +100,7 @@ func (c *Cache) Release() {
 func (c *Cache) Seal() Pos {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.seal()
+	return c.stopWrites()
 }
 
 // Promised returns the greatest term that this copy knows. The copy refuses log records from masters of older
@@ -114,9 +114,9 @@ func (c *Cache) Promised() Reign {
 	return c.promisedTerm
 }
 
-// Without a quorum, a cluster that starts again cannot prove that its log is complete. So the last master declares
-// where its log ends, by adding the zero id to the slaves in sync. Each copy stores and passes on that list, also in
-// releases up to 0.2.0, and the next term clears it. See PROTOCOL.md §6.7.
+// Without a quorum, a restarted cluster cannot prove that its log is complete. So the last master marks the end of its
+// log, by adding the zero id to the list of slaves in sync. That list is used because releases up to 0.2.0 also store
+// and replicate it. The next term clears it. See PROTOCOL.md §6.7.
 
 // Conclude is [Cache.Seal] for a master without a successor. Without Config.Quorum, and if a cache is synchronous, it
 // first records in the log that nothing follows. See [Integrity].Concluded.
@@ -124,8 +124,8 @@ func (c *Cache) Conclude() Pos {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.cfg.Quorum {
-		c.appendSyncSet(InstanceID{})
+		c.appendInSyncList(InstanceID{})
 		c.wakeReaders()
 	}
-	return c.seal()
+	return c.stopWrites()
 }

@@ -136,7 +136,7 @@ func TestTheGreaterNumberWins(t *testing.T) {
 	do(OpPut, 60, "new")
 	do(OpPut, 10, "old")
 	do(OpRemove, 5, "")
-	if e := r.tables[0].peek("k"); e == nil || string(e.value()) != "new" || e.number != 60 {
+	if e := r.tables[0].peek("k"); e == nil || string(e.value()) != "new" || e.recordNumber != 60 {
 		t.Fatalf("%+v", e)
 	}
 	do(OpRemove, 61, "")
@@ -154,7 +154,8 @@ func TestASnapshotIsWholeWithItsLastRecord(t *testing.T) {
 	defer c.mu.Unlock()
 	conn := secure.NewConn(&script{}, false)
 	c.stream = stream{state: stateCurrent, mode: modeFollow, conn: conn}
-	if err := c.applyWelcome(&welcome{snapshot: true, base: 7, caches: []cacheDeclaration{{DefaultName, false}}},
+	if err := c.applyWelcome(&welcome{snapshot: true, snapshotBase: 7,
+		caches: []cacheDeclaration{{DefaultName, false}}},
 		newReplica(&c.cfg), nil); err != nil {
 		t.Fatal(err)
 	}
@@ -186,7 +187,7 @@ func TestADifferentCopyIsFetchedAnew(t *testing.T) {
 	for name, spoil := range map[string]func(*table, *entry){
 		"another number": func(x *table, e *entry) {
 			x.updateDigest(e, -1)
-			e.number++
+			e.recordNumber++
 			e.setChecksum()
 			x.updateDigest(e, 1)
 		},
@@ -266,7 +267,7 @@ func TestASetThatChangesCountsOnceItIsKnown(t *testing.T) {
 	c := a.Cache
 	slave := func(id byte) *follower {
 		return &follower{
-			c: c, conn: secure.NewConn(&script{}, false), source: c.local,
+			c: c, conn: secure.NewConn(&script{}, false), sourceCopy: c.local,
 			Follower: Follower{Instance: InstanceID{id}}, wake: newSignal(), lastAckAt: c.uptime(),
 		}
 	}
@@ -300,10 +301,11 @@ func TestASetThatChangesCountsOnceItIsKnown(t *testing.T) {
 func TestOfEqualOrphansTheNewestIsKept(t *testing.T) {
 	id, other, table := orphanID{"c", "k", Reign{1, InstanceID{1}}}, orphanID{"c", "k", Reign{2, InstanceID{1}}}, orphanID{"d", "k", Reign{1, InstanceID{1}}}
 	c := newCache(Config{})
-	c.addPending([]*orphan{{orphanID: id, number: 5}, {orphanID: id, number: 7}, {orphanID: other, number: 1},
+	c.addPendingOrphans([]*orphan{{orphanID: id, number: 5}, {orphanID: id, number: 7}, {orphanID: other, number: 1},
 		{orphanID: id, number: 6},
 		{orphanID: table, number: 2}}, func() bool { return true })
-	if got := c.pending; len(got) != 3 || got[id].number != 7 || got[other].number != 1 || got[table].number != 2 {
+	got := c.pendingOrphans
+	if len(got) != 3 || got[id].number != 7 || got[other].number != 1 || got[table].number != 2 {
 		t.Fatalf("%+v", got)
 	}
 }
@@ -374,7 +376,7 @@ func TestPace(t *testing.T) {
 		{"behind by a third", held / 3, 0, false, false},
 		{"behind by more than half", held * 6 / 10, 0, true, true},
 		{"behind by more than three quarters", held * 8 / 10, 0, true, false},
-		{"silent", held * 6 / 10, 2 * throttleSilence, false, false},
+		{"silent", held * 6 / 10, 2 * maxSilenceForThrottle, false, false},
 	} {
 		f := &follower{c: c, Follower: Follower{Acked: r.last - tt.lag}, lastAckAt: c.uptime() - tt.heard}
 		c.followers[f] = struct{}{}

@@ -33,8 +33,8 @@ type slave struct {
 	snapshotReceived int      // number of entries that have arrived
 	snapshotEntries  uint64   // about how many entries the snapshot has
 
-	caughtUpWithMaster caughtUpWith   // when this copy last had the whole log of its master
-	caughtUpWithPeers  []caughtUpWith // the peers whose log this copy had at the end of the last Barrier
+	caughtUpWithMaster caughtUpMark   // when this copy last had the whole log of its master
+	caughtUpWithPeers  []caughtUpMark // peers at the same position as this copy after the last Barrier
 }
 
 // unfollow stops receiving log records: it closes the stream from the master and cancels a running Barrier.
@@ -133,10 +133,10 @@ func (c *Cache) copyFrom(ctx context.Context, s *session) error {
 		c.mu.Unlock()
 		return ctx.Err()
 	}
-	c.attach(s)
+	c.attachStream(s)
 	if mode == modeFollow {
 		if c.caughtUpWithMaster.id != w.instance {
-			c.caughtUpWithMaster = caughtUpWith{id: w.instance, name: w.name}
+			c.caughtUpWithMaster = caughtUpMark{id: w.instance, name: w.name}
 		}
 		c.masterGreeting = greeting{w.instance, w.greeting}
 		c.emit(Event{
@@ -161,16 +161,16 @@ func (c *Cache) requestCopy(s *session) error {
 	c.partialSnapshot = nil
 	c.mu.Unlock()
 	if s.hello.noCopy {
-		if w.resumes {
+		if w.resumesSnapshot {
 			return sendReusedEntries(s.conn, nil)
 		}
 		return nil
 	}
-	var reused []reusedEntry
+	var reused []entryRef
 	switch {
 	case !w.snapshot:
 		snapshot = nil
-	case snapshot == nil || !w.resumes:
+	case snapshot == nil || !w.resumesSnapshot:
 		snapshot = newReplica(&c.cfg)
 	default:
 		reused = snapshot.resumeSnapshot(w)
@@ -183,40 +183,40 @@ func (c *Cache) requestCopy(s *session) error {
 		c.partialSnapshot = snapshot
 	}
 	c.mu.Unlock()
-	if err == nil && (s.hello.mode == modePull || w.resumes) {
+	if err == nil && (s.hello.mode == modePull || w.resumesSnapshot) {
 		err = sendReusedEntries(s.conn, reused)
 	}
 	return err
 }
 
-// applyWelcome ends stateConnecting. If the welcome announces a snapshot, that will be written to the given replica,
-// which still has the reused entries from an interrupted one.
-func (c *Cache) applyWelcome(w *welcome, snapshot *replica, reused []reusedEntry) error {
+// applyWelcome moves the stream on from stateConnecting. If the welcome announces a snapshot, the argument snapshot is
+// the replica that will receive it. reused lists the entries that it has from an interrupted attempt.
+func (c *Cache) applyWelcome(w *welcome, snapshot *replica, reused []entryRef) error {
 	s := &c.stream
 	c.snapshotReceived, c.snapshotEntries = len(reused), w.entries
-	s.masterLastAtStart, s.ownLastAtStart = w.last, c.local.log.last
+	s.masterLastAtStart, s.ownLastAtStart = w.lastRecord, c.local.log.last
 	if !w.snapshot {
-		if c.copyState == copySuperseded {
+		if c.copyState == copyAwaitsSnapshot {
 			c.copyState = copyUsable
 		}
 		c.revealAll() // the sender's log has all records of this copy
 		c.local.clockOffset = c.clockOffsetTo(w.now)
 		s.state = stateCatchingUp
-		c.checkCurrent()
+		c.checkCatchUpDone()
 		return nil
 	}
-	c.copyState = max(c.copyState, copySuperseded)
+	c.copyState = max(c.copyState, copyAwaitsSnapshot)
 	snapshot.clockOffset = c.clockOffsetTo(w.now)
 	if err := snapshot.beginSnapshot(w); err != nil {
 		return err
 	}
 	s.state = stateSnapshot
-	s.incoming, s.reused, s.fork, s.reportedAt = snapshot, reused, w.fork, c.uptime()
+	s.incoming, s.reused, s.lastCommonRecord, s.progressReportedAt = snapshot, reused, w.lastCommonRecord, c.uptime()
 	c.emit(Event{
 		Type: EventSnapshot, Peer: w.instance, Name: w.name, Count: len(reused), To: w.entries, Detail: "begins",
 	})
 	return nil
 }
 
-// clockOffsetTo returns the replica.clockOffset with which the log's clock shows the given time now.
+// clockOffsetTo returns the value of replica.clockOffset that sets the log's clock to the given time.
 func (c *core) clockOffsetTo(now int64) int64 { return now - c.uptime().Milliseconds() }

@@ -22,21 +22,21 @@ type acker struct {
 	c    *Cache
 	conn *secure.Conn
 
-	mu           sync.Mutex // guards the fields below, and keeps frames from mixing on conn
-	held, stored uint64
-	buf          [frame.HeaderSize + durableAckSize]byte
+	mu                       sync.Mutex // guards the fields below, and keeps frames from mixing on conn
+	lastReceived, lastOnDisk uint64
+	buf                      [frame.HeaderSize + durableAckSize]byte
 }
 
 // send acknowledges that this slave has the records up to held, and those up to stored on disk.
 func (a *acker) send(held, stored uint64) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.held = max(a.held, held)
-	a.stored = max(a.stored, stored)
-	body := binary.BigEndian.AppendUint64(a.buf[frame.HeaderSize:frame.HeaderSize], a.held)
+	a.lastReceived = max(a.lastReceived, held)
+	a.lastOnDisk = max(a.lastOnDisk, stored)
+	body := binary.BigEndian.AppendUint64(a.buf[frame.HeaderSize:frame.HeaderSize], a.lastReceived)
 	body = binary.BigEndian.AppendUint64(body, uint64(a.c.cfg.Now()))
 	if a.c.cfg.Durable {
-		body = binary.BigEndian.AppendUint64(body, a.stored)
+		body = binary.BigEndian.AppendUint64(body, a.lastOnDisk)
 	}
 	frame.PutHeader(a.buf[:], frame.Ack, body)
 	_, err := a.conn.Write(a.buf[:frame.HeaderSize+len(body)])
@@ -50,8 +50,8 @@ func (a *acker) sendOrphans(orphans []*orphan) error {
 	return sendOrphans(a.conn, orphans)
 }
 
-// durableAckPosition returns the last record of the master's log that this slave has on disk. Until a snapshot is
-// complete, this copy may be no part of that log.
+// durableAckPosition returns the last record of the master's log that this slave has on disk. It is 0 while the slave
+// needs a snapshot, because its file may then belong to a different log.
 func (c *slave) durableAckPosition() uint64 {
 	if c.copyState != copyUsable || c.stream.state == stateNoCopy {
 		return 0

@@ -21,7 +21,7 @@ var errStaleOffer = errors.New("cache: the peer must be asked again which log re
 const offerTimeout = 500 * time.Millisecond
 
 // pos returns the position of the peer's copy.
-func (s *session) pos() Pos { return Pos{Epoch: s.welcome.term.Epoch, N: s.welcome.last} }
+func (s *session) pos() Pos { return Pos{Epoch: s.welcome.term.Epoch, N: s.welcome.lastRecord} }
 
 // Barrier brings this copy up to date after this instance was elected, before it becomes master. It returns
 // the position that the copy has reached.
@@ -42,7 +42,7 @@ func (c *Cache) Barrier(ctx context.Context, epoch uint64, peers []netip.AddrPor
 		c.promisedTerm = term
 	}
 	c.unfollow()
-	c.detach()
+	c.detachStream()
 	c.stream = stream{} // what the last master has confirmed no longer counts
 	c.cancelStream = cancel
 	c.mu.Unlock()
@@ -74,7 +74,7 @@ func (c *Cache) Barrier(ctx context.Context, epoch uint64, peers []netip.AddrPor
 	late := time.After(wait / 2)
 	for waited := false; (asked > 0 || len(offers) > 0) && ctx.Err() == nil; {
 		if asked == 0 || waited && len(offers) > 0 {
-			again := c.pullBest(ctx, offers, term)
+			again := c.pullFromNewestPeer(ctx, offers, term)
 			offers = nil
 			for _, addr := range again {
 				ask(addr)
@@ -103,16 +103,16 @@ func (c *Cache) Barrier(ctx context.Context, epoch uint64, peers []netip.AddrPor
 	return pos, ctx.Err()
 }
 
-// commitsAllPuts reports whether every put waits for a quorum. A record that only one peer had was then never
-// acknowledged, or the election reports the loss.
+// commitsAllPuts reports whether every put waits for a quorum. Barrier then need not report records that it could not
+// fetch: either they were never acknowledged, or the election reports their loss.
 func (c *core) commitsAllPuts() bool {
 	return c.cfg.Quorum && !slices.ContainsFunc(c.cfg.Caches, func(s Spec) bool { return !s.Synchronous })
 }
 
-// pullBest fetches the missing log records from the peer with the newest log. It returns the peers that are
+// pullFromNewestPeer fetches the missing log records from the peer with the newest log. It returns the peers that are
 // still ahead, for example because the transfer broke off. The caller must ask them again which records they
 // have, because their answers were for this copy's old position.
-func (c *Cache) pullBest(ctx context.Context, offers []*session, term Reign) (again []netip.AddrPort) {
+func (c *Cache) pullFromNewestPeer(ctx context.Context, offers []*session, term Reign) (again []netip.AddrPort) {
 	best := slices.MaxFunc(offers, func(a, b *session) int { return a.pos().compare(b.pos()) })
 	goesOn := false
 	if c.usablePos().Less(best.pos()) {
@@ -167,7 +167,7 @@ func (c *slave) usablePos() Pos {
 func (c *Cache) newHello(m mode, term Reign) hello {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	room := c.cfg.entryLimit()
+	room := c.cfg.entryMemoryLimit()
 	if c.cfg.Follower {
 		room = 0
 	}
@@ -182,7 +182,7 @@ func (c *Cache) newHello(m mode, term Reign) hello {
 		name:          c.cfg.Name,
 		addr:          c.Advertised().String(),
 		term:          term,
-		last:          c.local.log.last,
+		lastRecord:    c.local.log.last,
 		needsSnapshot: c.copyState >= copyDamaged,
 		history:       c.local.terms,
 		canResume:     true,
@@ -197,7 +197,7 @@ func (c *Cache) newHello(m mode, term Reign) hello {
 // handshake, or if the handshake is so old that the peer may have stopped waiting.
 func (c *Cache) pullFrom(ctx context.Context, s *session, term Reign) error {
 	now, then := c.newHello(modePull, term), &s.hello
-	sameLog := now.last == then.last && slices.Equal(now.history, then.history)
+	sameLog := now.lastRecord == then.lastRecord && slices.Equal(now.history, then.history)
 	changed := !sameLog || now.needsSnapshot != then.needsSnapshot
 	if changed || time.Since(s.lastUsedAt) > secure.StrangerTime/2 {
 		return errStaleOffer

@@ -34,7 +34,7 @@ func TestSlaveKeepsItsMapsBesideASnapshot(t *testing.T) {
 			b.tables[0].set(nil, fmt.Sprint("new", n), make([]byte, 64<<10), n, 0, false)
 		}
 		a.Cache.mu.Unlock()
-		if !a.Status().Short || b.totals().memory > 2*a.cfg.entryLimit()+128<<10 {
+		if !a.Status().Short || b.totals().memory > 2*a.cfg.entryMemoryLimit()+128<<10 {
 			t.Errorf("the snapshot was given up at %d bytes; short: %v", b.totals().memory, a.Status().Short)
 		}
 		a.promote(2)

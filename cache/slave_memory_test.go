@@ -51,7 +51,7 @@ func TestTheSmallestInstance(t *testing.T) {
 	await(t, "the small one is gone", func() bool {
 		a.Cache.mu.Lock()
 		defer a.Cache.mu.Unlock()
-		return a.sharedEntryLimit == a.cfg.entryLimit()
+		return a.sharedMemoryLimit == a.cfg.entryMemoryLimit()
 	})
 }
 

@@ -73,7 +73,7 @@ func (c *Cache) receive(conn *secure.Conn, r *frame.Reader, m mode) error {
 			continue // more frames have arrived, and a single ack will do for all of them
 		}
 		if relied {
-			c.ensureRelianceMark()
+			c.ensureReliedFile()
 		}
 		if err := acks.send(n, stored); err != nil {
 			return err
@@ -110,20 +110,20 @@ func (c *Cache) handleFrame(
 		return 0, nil, err
 	}
 	if s.state == stateSnapshot {
-		if s.snapshotEnd == 0 || s.incoming.log.last < s.snapshotEnd {
+		if s.snapshotEndRecord == 0 || s.incoming.log.last < s.snapshotEndRecord {
 			return 0, nil, nil
 		}
-		if !c.finishSnapshot(c.newPauseFunc(conn)) {
+		if !c.finishSnapshot(c.newYieldFunc(conn)) {
 			return 0, nil, errOldMaster
 		}
 	}
 	c.noteProgress()
-	if s.followsMaster() && len(c.pending) > 0 && !s.orphansSent {
+	if s.followsMaster() && len(c.pendingOrphans) > 0 && !s.orphansSent {
 		s.orphansSent = true
-		if !c.prunePending(c.newPauseFunc(conn)) {
+		if !c.prunePendingOrphans(c.newYieldFunc(conn)) {
 			return 0, nil, errOldMaster
 		}
-		orphans = slices.Collect(maps.Values(c.pending))
+		orphans = slices.Collect(maps.Values(c.pendingOrphans))
 	}
 	return c.local.log.last, orphans, nil
 }
@@ -139,9 +139,9 @@ func (c *slave) acceptsFramesFrom(conn *secure.Conn) bool {
 	return s.mode == modePull || !outranked
 }
 
-// newPauseFunc returns a function for a long loop to call in each round. That function releases the mutex now and then,
+// newYieldFunc returns a function for a long loop to call in each round. That function releases the mutex now and then,
 // and reports whether frames from conn may still be applied.
-func (c *slave) newPauseFunc(conn *secure.Conn) func() bool {
+func (c *slave) newYieldFunc(conn *secure.Conn) func() bool {
 	calls := uint32(0)
 	return func() bool {
 		calls++
@@ -227,8 +227,8 @@ func (c *Cache) applyPing(into *replica, body []byte) error {
 // sets the log's clock back, because an earlier time only means that the frame was delayed.
 func (c *slave) applyHeader(into *replica, h *recordsHeader) {
 	s := &c.stream
-	s.masterLast = h.last
-	s.confirmed = h.confirmedAck != 0
+	s.masterLastRecord = h.last
+	s.confirmedInSync = h.confirmedAck != 0
 	s.confirmedAckAt = max(s.confirmedAckAt, time.Duration(h.confirmedAck))
 	into.clockOffset = max(into.clockOffset, c.clockOffsetTo(h.now))
 }
@@ -239,10 +239,10 @@ func (c *slave) noteProgress() {
 	if term := c.local.lastTerm(); term.Outranks(c.promisedTerm) {
 		c.promisedTerm = term // a copy that has records of a term refuses masters of older terms
 	}
-	c.checkCurrent()
+	c.checkCatchUpDone()
 	if s := &c.stream; s.followsMaster() && s.state == stateCurrent {
 		c.becomeIntact()
-		if c.local.log.last >= s.masterLast {
+		if c.local.log.last >= s.masterLastRecord {
 			c.caughtUpWithMaster.until = time.Now()
 		}
 	}

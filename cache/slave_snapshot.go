@@ -20,7 +20,7 @@ func (r *replica) beginSnapshot(w *welcome) error {
 			return err
 		}
 	}
-	r.log.restart(w.base)
+	r.log.restart(w.snapshotBase)
 	r.terms, r.inSync = w.history, w.inSync
 	return nil
 }
@@ -28,20 +28,20 @@ func (r *replica) beginSnapshot(w *welcome) error {
 // resumeSnapshot prepares a partly received snapshot to be continued, possibly by another sender. It discards the
 // entries that were written after this replica's log diverged from the sender's log, which w describes. It
 // returns the remaining entries, sorted by record number.
-func (r *replica) resumeSnapshot(w *welcome) []reusedEntry {
-	common := lastCommonRecord(w.history, w.base, r.terms, r.log.last)
+func (r *replica) resumeSnapshot(w *welcome) []entryRef {
+	common := lastCommonRecord(w.history, w.snapshotBase, r.terms, r.log.last)
 	all := r.entries()
-	stay, _ := slices.BinarySearchFunc(all, common+1, compareReused)
+	stay, _ := slices.BinarySearchFunc(all, common+1, compareEntryRef)
 	for _, h := range all[stay:] {
 		h.t.remove(h.e)
 	}
 	for _, t := range r.tables {
-		t.declared, t.isPartial, t.orphanMemory, t.inFlightOrphanMemory, t.orphanCount = false, false, 0, 0, 0
+		t.declared, t.partlyReplicated, t.orphanMemory, t.inFlightOrphanMemory, t.orphanCount = false, false, 0, 0, 0
 		clear(t.orphans) // the next snapshot contains all orphans again
 	}
 	clear(r.orphans)
 	r.orphanEvictionOrder = nil
-	r.byIndex = nil
+	r.tablesByIndex = nil
 	return all[:stay]
 }
 
@@ -53,8 +53,8 @@ func (c *slave) applySnapshotEntries(body []byte) error {
 		return err
 	}
 	c.snapshotReceived += int(n)
-	if s.lastFrameAt-s.reportedAt >= time.Second {
-		s.reportedAt = s.lastFrameAt
+	if s.lastFrameAt-s.progressReportedAt >= time.Second {
+		s.progressReportedAt = s.lastFrameAt
 		c.emit(Event{
 			Type: EventSnapshot, Peer: s.sender, Count: c.snapshotReceived, To: c.snapshotEntries, Detail: "goes on",
 		})
@@ -67,7 +67,7 @@ func (s *stream) setSnapshotEnd(body []byte) error {
 	if len(body) < 8 {
 		return errMalformed
 	}
-	s.snapshotEnd = max(1, binary.BigEndian.Uint64(body))
+	s.snapshotEndRecord = max(1, binary.BigEndian.Uint64(body))
 	return nil
 }
 
@@ -75,8 +75,8 @@ func (s *stream) setSnapshotEnd(body []byte) error {
 // up and returns false as soon as pause does.
 func (c *Cache) finishSnapshot(pause func() bool) bool {
 	snapshot := c.stream.incoming
-	orphans, ok := c.local.findOrphans(snapshot, c.stream.fork, pause)
-	if !ok || !c.restoreEvictionOrder(snapshot, pause) || !c.addPending(orphans, pause) {
+	orphans, ok := c.local.findOrphans(snapshot, c.stream.lastCommonRecord, pause)
+	if !ok || !c.restoreEvictionOrder(snapshot, pause) || !c.addPendingOrphans(orphans, pause) {
 		return false
 	}
 	c.reportLostEntries(snapshot, orphans)
@@ -87,25 +87,25 @@ func (c *Cache) finishSnapshot(pause func() bool) bool {
 // installSnapshot ends stateSnapshot, and makes the snapshot the local copy.
 func (c *Cache) installSnapshot() {
 	s := &c.stream
-	if n := len(c.pending); n > 0 {
+	if n := len(c.pendingOrphans); n > 0 {
 		detail := fmt.Sprintf("entries that only this instance had; of finished ones at most %d are kept", maxOrphans)
 		c.emit(Event{Type: EventOrphans, Count: n, Peer: s.sender, Detail: detail})
 	}
 	c.setReplica(s.incoming)
 	for _, t := range c.local.tables {
-		t.idleBaseline = c.now()
+		t.idleTimeStart = c.now()
 		t.savedDigests = nil // they were computed while the copy was incomplete
 	}
 	taken := c.snapshotReceived
 	c.emit(Event{Type: EventSnapshot, Peer: s.sender, Count: taken, To: uint64(taken), Detail: "complete"})
 	s.state, c.copyState = stateCatchingUp, copyUsable
-	s.incoming, s.reused, s.snapshotEnd, s.fork = nil, nil, 0, 0
+	s.incoming, s.reused, s.snapshotEndRecord, s.lastCommonRecord = nil, nil, 0, 0
 }
 
 // setReplica makes r this instance's copy of the cache. Any Watch in progress then returns ErrLagged.
 func (c *Cache) setReplica(r *replica) {
-	r.pendingOrphans, c.local = c.pending, r
-	c.intactFrom = 0
+	r.pendingOrphans, c.local = c.pendingOrphans, r
+	c.intactOnDiskFrom = 0
 	c.revealAll()
 	if c.cfg.Durable {
 		c.disk.wake.notify()
@@ -116,19 +116,19 @@ func (c *Cache) setReplica(r *replica) {
 // the mutex meanwhile, and gives up if pause returns false, because another stream may then be changing the snapshot.
 func (c *slave) restoreEvictionOrder(r *replica, pause func() bool) bool {
 	r.sortOrphansForEviction()
-	all := make([]reusedEntry, 0, r.totals().entries)
+	all := make([]entryRef, 0, r.totals().entries)
 	for _, t := range r.tables {
 		for i := range t.slots.highWaterMark {
 			if !pause() {
 				return false
 			}
 			if e := t.slots.at(i).e; e != nil && !e.inFlight {
-				all = append(all, reusedEntry{e.number, t, e})
+				all = append(all, entryRef{e.recordNumber, t, e})
 			}
 		}
 	}
 	c.mu.Unlock()
-	slices.SortFunc(all, func(a, b reusedEntry) int { return cmp.Compare(a.n, b.n) })
+	slices.SortFunc(all, func(a, b entryRef) int { return cmp.Compare(a.n, b.n) })
 	c.mu.Lock()
 	for _, h := range all {
 		if !pause() {
@@ -142,10 +142,10 @@ func (c *slave) restoreEvictionOrder(r *replica, pause func() bool) bool {
 // removeDeletedEntries removes the entries that the snapshot's sender has reported as deleted (frame.Gone). Entries
 // that have been overwritten since are kept.
 func (s *stream) removeDeletedEntries(body []byte) error {
-	gone, err := parseNumbers(nil, body)
+	gone, err := parseRecordNumbers(nil, body)
 	for _, n := range gone {
-		if i, ok := slices.BinarySearchFunc(s.reused, n, compareReused); ok {
-			if h := s.reused[i]; h.e.slot != 0 && h.e.number == n {
+		if i, ok := slices.BinarySearchFunc(s.reused, n, compareEntryRef); ok {
+			if h := s.reused[i]; h.e.slot != 0 && h.e.recordNumber == n {
 				h.t.remove(h.e)
 			}
 		}
@@ -155,14 +155,14 @@ func (s *stream) removeDeletedEntries(body []byte) error {
 
 // sendReusedEntries tells the sender of a snapshot which entries this instance already has, and then asks it to
 // start sending.
-func sendReusedEntries(conn *secure.Conn, all []reusedEntry) error {
+func sendReusedEntries(conn *secure.Conn, all []entryRef) error {
 	numbers := make([]uint64, len(all))
 	for i, h := range all {
 		numbers[i] = h.n
 	}
 	for len(numbers) > 0 {
 		var b []byte
-		b, numbers = appendNumbers(nil, numbers)
+		b, numbers = appendRecordNumbers(nil, numbers)
 		if err := sendFrame(conn, frame.Held, b); err != nil {
 			return err
 		}
@@ -175,15 +175,16 @@ var errOutOfMemory = errors.New("cache: the master's entries do not fit into the
 // stopIfTooLarge gives this slave's copy up if the entries exceed the memory limit, and reports whether it did. It
 // discards the entries in memory, unless they are a program's maps. The file on disk is kept.
 //
-// Only a master evicts from maps, because it counts the loss. A slave may have to take over at any time, so it keeps
-// its old copy whole until a snapshot has replaced it, and the limit applies to each of the two by itself.
+// A slave never evicts from maps, because only the master counts that loss. It also keeps its old maps whole while a
+// snapshot arrives, since it may have to take over at any time. The limit therefore applies to the old copy and to the
+// snapshot separately.
 func (c *Cache) stopIfTooLarge() bool {
 	inSnapshot, hasMaps := c.stream.state == stateSnapshot, c.cfg.Maps != nil
 	var all int64
 	if inSnapshot {
 		all = c.stream.incoming.totals().memory
 	}
-	if limit := 2 * c.cfg.entryLimit(); inSnapshot && hasMaps {
+	if limit := 2 * c.cfg.entryMemoryLimit(); inSnapshot && hasMaps {
 		if all <= limit {
 			return false
 		}

@@ -68,7 +68,7 @@ func TestTheOldCopyGivesWayToTheNewOne(t *testing.T) {
 	defer c.mu.Unlock()
 	b := newReplica(&c.cfg)
 	for n := 0; ; n++ { // somewhat more than the master keeps: it evicts while it sends
-		if held := b.totals().memory; held > c.cfg.entryLimit()+c.cfg.entryLimit()/4 {
+		if held := b.totals().memory; held > c.cfg.entryMemoryLimit()+c.cfg.entryMemoryLimit()/4 {
 			break
 		}
 		b.tables[0].set(nil, fmt.Sprint("k", n), []byte(value), uint64(n+1), 0, false)

@@ -16,7 +16,7 @@ import (
 //	   │ applyWelcome         │ installSnapshot
 //	   ▼                      │
 //	stateCatchingUp ◀─────────┘
-//	   │ checkCurrent
+//	   │ checkCatchUpDone
 //	   ▼
 //	stateCurrent
 //
@@ -28,19 +28,20 @@ const (
 	stateConnecting                      // the sender has accepted the stream, and its welcome is not applied yet
 	stateNoCopy                          // this instance keeps no copy, so it ignores all entries
 	stateSnapshot                        // a snapshot is arriving, and the local copy stays as it is meanwhile
-	stateCatchingUp                      // the records that the sender had when the stream began are arriving
-	stateCurrent                         // the local copy has those records, and gets new ones as they are written
+	stateCatchingUp                      // the records that this copy has missed are arriving
+	stateCurrent                         // the copy has caught up, and gets new records as they are written
 )
 
-// copyState says whether the local copy needs a snapshot, and why. It outlasts the streams. A graver reason has a
-// greater value, and is not replaced by a lesser one. A snapshot or a promotion makes the copy usable again.
+// copyState says whether the local copy needs a snapshot, and why. It is kept when a stream ends. The values are
+// ordered by severity, and a less severe one never replaces a more severe one. A complete snapshot or a promotion
+// resets it to copyUsable.
 type copyState uint8
 
 const (
-	copyUsable     copyState = iota // the copy is a beginning of some master's log
-	copySuperseded                  // the copy is undamaged, but the last sender could not continue it by records
-	copyDamaged                     // the copy differs from its log, so the next stream has to request a snapshot
-	copyTooLarge                    // the master's entries did not fit into memory, so this slave gave its copy up
+	copyUsable         copyState = iota // the copy matches a prefix of some master's log
+	copyAwaitsSnapshot                  // the copy is undamaged, but the sender has announced a snapshot
+	copyDamaged                         // the copy differs from its log, so the next stream has to request a snapshot
+	copyTooLarge                        // the master's entries did not fit into memory, so this slave gave its copy up
 )
 
 // stream is the state of the connection on which this instance receives log records. A slave receives them
@@ -55,57 +56,58 @@ type stream struct {
 	acker  *acker       // sends the acks; nil until the sender expects them, and always nil in modePull
 
 	lastFrameAt       time.Duration // when the last frame arrived
-	masterLast        uint64        // number of the sender's last record, as of that frame; it outlasts the stream
+	masterLastRecord  uint64        // the sender's last record at that time; kept when the stream ends
 	masterLastAtStart uint64        // stateCatchingUp ends when the local copy has the record with this number
 	ownLastAtStart    uint64        // number of the local copy's last record when the stream began
 	orphansSent       bool          // the pending orphans were sent to the master, which happens once on each stream
 
 	// A master confirms the acks of a slave only while it counts that slave as in sync.
-	confirmed      bool          // the last frame from the log has confirmed an ack
-	confirmedAckAt time.Duration // when this slave sent the last ack that was confirmed; it outlasts the stream
+	confirmedInSync bool          // the master's last frame has said that this slave is in sync
+	confirmedAckAt  time.Duration // when the last confirmed ack was sent; kept when the stream ends
 
 	// The fields below are set in stateSnapshot only.
-	incoming    *replica      // the part of the snapshot that has arrived; never nil in that state
-	reused      []reusedEntry // entries of the snapshot that an earlier stream has delivered, sorted by record number
-	snapshotEnd uint64        // the snapshot is complete when it has the record with this number; 0: not known yet
-	fork        uint64        // number of the last record that is the same in the local copy and in the snapshot
-	reportedAt  time.Duration // when the last event about the snapshot's progress was emitted
+	incoming           *replica      // the part of the snapshot that has arrived; never nil in that state
+	reused             []entryRef    // entries that an earlier stream has delivered, sorted by record number
+	snapshotEndRecord  uint64        // number of the record that completes the snapshot; 0: not known yet
+	lastCommonRecord   uint64        // number of the last record that is the same in the local copy and in the snapshot
+	progressReportedAt time.Duration // when the last event about the snapshot's progress was emitted
 }
 
 // followsMaster reports whether the stream is open, and comes from a master that has accepted this slave.
 func (s *stream) followsMaster() bool { return s.mode == modeFollow }
 
-// attach makes a session the stream on which records arrive.
-func (c *slave) attach(s *session) {
-	c.detach()
+// attachStream makes a session the stream on which records arrive.
+func (c *slave) attachStream(s *session) {
+	c.detachStream()
 	c.stream = stream{
-		state:       stateConnecting,
-		mode:        s.hello.mode,
-		conn:        s.conn,
-		sender:      s.welcome.instance,
-		epoch:       s.welcome.term.Epoch,
-		lastFrameAt: c.uptime(),
-		masterLast:  s.welcome.last,
+		state:            stateConnecting,
+		mode:             s.hello.mode,
+		conn:             s.conn,
+		sender:           s.welcome.instance,
+		epoch:            s.welcome.term.Epoch,
+		lastFrameAt:      c.uptime(),
+		masterLastRecord: s.welcome.lastRecord,
 	}
 	if s.hello.noCopy {
 		c.stream.state = stateNoCopy
 	}
 }
 
-// checkCurrent ends stateCatchingUp if the local copy has all that the sender had when the stream began.
-func (c *slave) checkCurrent() {
+// checkCatchUpDone ends stateCatchingUp if the local copy has all that the sender had when the stream began.
+func (c *slave) checkCatchUpDone() {
 	if s := &c.stream; s.state == stateCatchingUp && c.local.log.last >= s.masterLastAtStart {
 		s.state = stateCurrent
 	}
 }
 
-// detach stops applying the frames of the stream. It keeps a partial snapshot, so that the next stream can resume it.
-func (c *slave) detach() {
+// detachStream stops applying the frames of the stream. It keeps a partial snapshot, so that the next stream can resume
+// it.
+func (c *slave) detachStream() {
 	s := &c.stream
 	if s.state == stateSnapshot {
 		c.partialSnapshot = s.incoming
 	}
-	*s = stream{masterLast: s.masterLast, confirmedAckAt: s.confirmedAckAt}
+	*s = stream{masterLastRecord: s.masterLastRecord, confirmedAckAt: s.confirmedAckAt}
 }
 
 // detachAfterError ends the stream after a frame that may have been applied in part. It discards the snapshot that the
@@ -114,7 +116,7 @@ func (c *slave) detachAfterError() {
 	if c.stream.state != stateSnapshot {
 		c.copyState, c.intact = max(c.copyState, copyDamaged), false
 	}
-	c.detach()
+	c.detachStream()
 	c.partialSnapshot = nil
 }
 
@@ -123,7 +125,7 @@ func (c *slave) streamClosed(conn *secure.Conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.stream.conn == conn {
-		c.detach()
+		c.detachStream()
 	}
 }
 

@@ -24,14 +24,14 @@ func (c *Cache) Status() Status {
 		Short:     c.copyState == copyTooLarge,
 		Counters:  c.counters,
 	}
-	s.Maps = MapStatus{Room: c.mapRoom(), Evicted: c.mapEvictionStatus(), Refused: c.mapRefusals.export(now)}
+	s.Maps = MapStatus{Room: c.mapMemoryLimit(), Evicted: c.mapEvictionStatus(), Refused: c.mapRefusals.export(now)}
 	if c.isMaster && c.quorum.noCommitSince > 0 {
 		s.Stalled = now - c.quorum.noCommitSince
 	}
 	if c.disk != nil {
-		s.DiskFault, s.DiskWarning = c.disk.lastError, c.disk.warning
-		if c.disk.progress.overtaken {
-			s.DiskWarning = overtakenWarning
+		s.DiskFault, s.DiskWarning = c.disk.lastError, c.disk.compactionWarning
+		if c.disk.snapshotProgress.fellBehindLog {
+			s.DiskWarning = slowDiskWarning
 		}
 	}
 	for _, t := range c.local.tables {
@@ -48,7 +48,7 @@ func (c *Cache) Status() Status {
 		slave := f.Follower
 		slave.InStep = f.inSync
 		slave.Snapshot, slave.Silent = f.snapshot != nil, now-f.lastAckAt
-		slave.Short = f.lacksRoom()
+		slave.Short = f.lacksMemory()
 		if !f.NoCopy {
 			slave.Behind = c.local.log.last - f.Acked
 		}
@@ -66,8 +66,8 @@ func (c *Cache) Status() Status {
 			InStep:    c.isInSync(),
 			NoCopy:    c.keepsNoCopy(),
 		}
-		if st.masterLast > c.local.log.last && !c.keepsNoCopy() {
-			s.Following.Behind = st.masterLast - c.local.log.last
+		if st.masterLastRecord > c.local.log.last && !c.keepsNoCopy() {
+			s.Following.Behind = st.masterLastRecord - c.local.log.last
 		}
 		if st.followsMaster() {
 			s.Following.Silent = now - st.lastFrameAt

@@ -14,7 +14,7 @@ type digest struct {
 	Hash  uint64
 }
 
-// digestBytes is a digest as gossip carries it. The fields by offset and size:
+// gossipDigest is a digest as gossip carries it. The fields by offset and size:
 //
 //	 0  1  version, 1
 //	 1 16  instance
@@ -24,7 +24,7 @@ type digest struct {
 //	41  8  hash of the entries
 //
 // Numbers are big endian. Readers skip bytes after the digest, because a later version may add some.
-type digestBytes struct {
+type gossipDigest struct {
 	Version  uint8
 	Instance InstanceID
 	Digest   digest
@@ -33,12 +33,12 @@ type digestBytes struct {
 const digestVersion = 1
 
 func (d digest) append(b []byte, id InstanceID) []byte {
-	b, _ = binary.Append(b, binary.BigEndian, digestBytes{digestVersion, id, d}) // cannot fail for a fixed size
+	b, _ = binary.Append(b, binary.BigEndian, gossipDigest{digestVersion, id, d}) // cannot fail for a fixed size
 	return b
 }
 
 func parseDigest(b []byte) (id InstanceID, d digest, err error) {
-	var all digestBytes
+	var all gossipDigest
 	if _, err := binary.Decode(b, binary.BigEndian, &all); err != nil || all.Version != digestVersion {
 		return id, d, errMalformed
 	}
@@ -49,11 +49,11 @@ func parseDigest(b []byte) (id InstanceID, d digest, err error) {
 // numbers, while contents also covers their data. They are separate because release 276abd0 computes only d.
 func (r *replica) digest() (d digest, contents uint64) {
 	d.Pos = r.pos()
-	for i, t := range r.byIndex {
-		if t != nil && !t.isPartial {
+	for i, t := range r.tablesByIndex {
+		if t != nil && !t.partlyReplicated {
 			d.Count += t.loggedEntries
 			// Without the rotation, two equal tables would cancel each other out.
-			d.Hash ^= bits.RotateLeft64(t.numberDigest, i)
+			d.Hash ^= bits.RotateLeft64(t.recordNumberDigest, i)
 			contents ^= bits.RotateLeft64(t.contentDigest, i)
 		}
 	}
@@ -67,16 +67,16 @@ const (
 	saveDigestEvery = 4096
 	maxSavedDigests = 16
 
-	compareTries    = 100 // how many times to check whether the copies have reached the same record
-	compareInterval = 20 * time.Millisecond
-	maxDiffering    = 1000
+	compareTries         = 100 // how many times to check whether the copies have reached the same record
+	compareInterval      = 20 * time.Millisecond
+	maxListedDifferences = 1000
 )
 
 // saveDigests saves each table's digest every saveDigestEvery records, so that copies can be compared later. n must
 // be the number of the last applied record.
 func (r *replica) saveDigests(n uint64) {
 	if n%saveDigestEvery == 0 {
-		for _, t := range r.byIndex {
+		for _, t := range r.tablesByIndex {
 			newest := t.savedDigests[max(0, len(t.savedDigests)-maxSavedDigests+1):]
 			t.savedDigests = append(newest, t.digestAt(Pos{r.lastTerm().Epoch, n}))
 		}

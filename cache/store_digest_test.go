@@ -43,4 +43,4 @@ func FuzzDigest(f *testing.F) {
 	})
 }
 
-const digestSize = 49 // bytes of an encoded digestBytes
+const digestSize = 49 // bytes of an encoded gossipDigest

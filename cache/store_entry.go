@@ -9,18 +9,18 @@ import (
 // header. This layout lets the CPU load most of the key together with the header, and leaves the garbage
 // collector no pointers to follow.
 type entry struct {
-	number     uint64 // number of the log record that wrote this entry; 0: the entry is not in the log
-	created    int64  // when the entry was last written, in ms on the log's clock
-	usedAt     int64  // when the entry was last read or written, in ms on the log's clock; not exact on slaves
-	slot       uint32 // index in table.slots; 0: the entry was removed
-	size       uint32 // bytes of the value
-	capacity   uint32 // bytes allocated for the value
-	ordinal    uint32 // its number among the finished messages of its workflow; 0: it is no such message
-	keySize    uint16
-	checksum   [3]byte // checksum of key, value and flags, if the entry is in the log
-	readPeriod uint8   // the period in which the master last reported a read to the slaves, see table.readPeriod
-	inFlight   bool
-	isMessage  bool // the value is a message that does not count as an entry; see table.hasMessageLimit
+	recordNumber      uint64 // number of the log record that wrote this entry; 0: the entry is not in the log
+	writtenAt         int64  // when the entry was last written, in ms on the log's clock
+	usedAt            int64  // when the entry was last read or written, in ms on the log's clock; not exact on slaves
+	slot              uint32 // index in table.slots; 0: the entry was removed
+	size              uint32 // bytes of the value
+	capacity          uint32 // bytes allocated for the value
+	ordinalInWorkflow uint32 // position among its workflow's finished messages; 0: it is not one
+	keySize           uint16
+	checksum          [3]byte // checksum of key, value and flags, if the entry is in the log
+	readPeriod        uint8   // when a read was last replicated; see table.readPeriod
+	inFlight          bool
+	isMessage         bool // the value is a message; see table.countsAsMessage
 }
 
 const entryHeaderSize = unsafe.Sizeof(entry{})
@@ -59,7 +59,7 @@ func (e *entry) fits(size int) bool {
 
 // contentHash returns a hash of the entry's record number, key, value and flags.
 func (e *entry) contentHash() uint64 {
-	return mixBits(e.number ^ uint64(e.checksum[0])<<40 ^ uint64(e.checksum[1])<<48 ^ uint64(e.checksum[2])<<56)
+	return mixBits(e.recordNumber ^ uint64(e.checksum[0])<<40 ^ uint64(e.checksum[1])<<48 ^ uint64(e.checksum[2])<<56)
 }
 
 // setChecksum computes and stores the checksum of key, value and flags.
@@ -87,11 +87,14 @@ func (e *entry) version() Version {
 	if e == nil {
 		return Version{}
 	}
-	return Version{e.number, int(e.size), uint32(e.checksum[0]) | uint32(e.checksum[1])<<8 | uint32(e.checksum[2])<<16}
+	sum := uint32(e.checksum[0]) | uint32(e.checksum[1])<<8 | uint32(e.checksum[2])<<16
+	return Version{e.recordNumber, int(e.size), sum}
 }
 
 // putRecord returns a record that writes the entry to the cache with this index. It shares the entry's memory.
 func (e *entry) putRecord(cache uint8) record {
 	flags := boolByte(e.inFlight) * flagInFlight
-	return record{op: OpPut, cache: cache, flags: flags, created: e.created, key: bytesOf(e.key()), value: e.value()}
+	return record{
+		op: OpPut, cache: cache, flags: flags, writtenAt: e.writtenAt, key: bytesOf(e.key()), value: e.value(),
+	}
 }

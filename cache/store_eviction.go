@@ -6,15 +6,16 @@ import (
 	"time"
 )
 
-// An id is recognised as a repeat only while its finished message is in the cache, so a busy workflow must not evict
-// all messages of a quiet one. Half of the room for finished messages is therefore shared equally: eviction skips the
-// newest ones of each workflow.
+// A duplicate message is recognised only while the finished original is in the cache. So a busy workflow must not evict
+// all messages of a quiet one. Half of the room for finished messages is therefore divided equally among the workflows,
+// and eviction skips the newest messages that fit into a workflow's share.
 
-// maxShares limits how many workflows have a share, because a program may use a new workflow name for each message.
-const maxShares = 256
+// maxWorkflowShares limits how many workflows have a share, because a program may use a new workflow name for each
+// message.
+const maxWorkflowShares = 256
 
-// workflowShares numbers the finished messages of each workflow. Each copy does that by itself, in the order of the
-// log.
+// workflowShares numbers the finished messages of each workflow in log order, so that eviction can recognise the newest
+// ones. The numbers are not replicated: each copy computes its own.
 type workflowShares struct {
 	workflowOf func(value []byte) []byte // nil: the table has no shares
 	newest     map[string]*uint32        // for each workflow, the ordinal of its newest finished message
@@ -22,34 +23,35 @@ type workflowShares struct {
 
 // assignOrdinal sets the ordinal of an entry that has just been written.
 func (s *workflowShares) assignOrdinal(e *entry) {
-	if e.ordinal = 0; s.workflowOf == nil || e.inFlight {
+	if e.ordinalInWorkflow = 0; s.workflowOf == nil || e.inFlight {
 		return
 	}
 	name := s.workflowOf(e.value())
 	newest := s.newest[string(name)]
 	if newest == nil {
-		if len(name) == 0 || len(s.newest) == maxShares {
+		if len(name) == 0 || len(s.newest) == maxWorkflowShares {
 			return
 		}
 		newest = new(uint32)
 		s.newest[string(name)] = newest
 	}
 	*newest++
-	e.ordinal = *newest
+	e.ordinalInWorkflow = *newest
 }
 
-// isWithinShare reports whether an entry is within the share of its workflow, in a list of the given length.
+// isWithinShare reports whether e is one of the newest messages of its workflow, which eviction skips. length is the
+// length of the LRU list that e is in.
 func (s *workflowShares) isWithinShare(e *entry, length int) bool {
-	if e == nil || e.ordinal == 0 {
+	if e == nil || e.ordinalInWorkflow == 0 {
 		return false
 	}
-	newer := *s.newest[string(s.workflowOf(e.value()))] - e.ordinal
+	newer := *s.newest[string(s.workflowOf(e.value()))] - e.ordinalInWorkflow
 	return int64(newer) < int64(length/(2*len(s.newest)))
 }
 
 // entryToEvict returns the finished entry to evict next, or nil.
 func (t *table) entryToEvict() *entry {
-	for !t.hasMessages() && t.workflowShares.isWithinShare(t.slots.oldest(), t.finishedCount()) {
+	for !t.mayHoldMessages() && t.workflowShares.isWithinShare(t.slots.oldest(), t.finishedCount()) {
 		t.slots.markUsed(t.slots.oldest().slot)
 	}
 	return t.slots.oldest()
@@ -77,7 +79,7 @@ func (t *table) victimForMemory() *entry {
 	return e
 }
 
-// Neither a snapshot nor the file has the order of eviction. Each copy restores it from the numbers of the records.
+// Snapshots and files do not store the LRU order. After loading one, a copy orders its entries by record number.
 
 // makeNewest puts a finished entry last in the order of eviction, also within the share of its workflow.
 func (t *table) makeNewest(e *entry) {
@@ -90,29 +92,32 @@ func (t *table) makeNewest(e *entry) {
 
 // sortOrphansForEviction makes the orphans that came first into the log the first to be evicted.
 func (r *replica) sortOrphansForEviction() {
-	slices.SortStableFunc(r.orphanEvictionOrder, func(a, b *orphan) int { return cmp.Compare(a.loggedAt, b.loggedAt) })
+	slices.SortStableFunc(r.orphanEvictionOrder, func(a, b *orphan) int {
+		return cmp.Compare(a.loggedAsRecord, b.loggedAsRecord)
+	})
 }
 
-// noteEviction is called before an entry is evicted, on the master and on each slave.
+// noteEviction remembers the finish time of a message that is about to be evicted. The master and the slaves call it.
 func (t *table) noteEviction(e *entry) {
 	if of := t.workflowShares.workflowOf; e.isMessage || of != nil && of(e.value()) != nil {
-		t.hasEvictedMessage, t.lastEvictedFinish = true, max(t.lastEvictedFinish, e.created)
+		t.hasEvictedMessage, t.newestEvictedFinishedAt = true, max(t.newestEvictedFinishedAt, e.writtenAt)
 	}
 }
 
 // retention returns NamedStatus.Retention and NamedStatus.Forgets.
 func (t *table) retention(now int64) (d time.Duration, forgets bool) {
-	if t.hasEvictedMessage && !t.expired(&entry{created: t.lastEvictedFinish, usedAt: t.lastEvictedFinish}, now) {
-		return age(t.lastEvictedFinish, now), true
+	evicted := entry{writtenAt: t.newestEvictedFinishedAt, usedAt: t.newestEvictedFinishedAt}
+	if t.hasEvictedMessage && !t.expired(&evicted, now) {
+		return age(t.newestEvictedFinishedAt, now), true
 	}
 	if e := cmp.Or(t.slots.oldestMessage(), t.slots.oldest()); e != nil {
-		d = age(e.created, now)
+		d = age(e.writtenAt, now)
 	}
 	return d, false
 }
 
-// totals contains entry counts and memory use, summed over all named caches of a replica.
-type totals struct {
+// memoryTotals contains entry counts and memory use, summed over all named caches of a replica.
+type memoryTotals struct {
 	entries, orphans           int   // number of current entries, and of orphans
 	memory                     int64 // memory of all entries and orphans
 	inFlight                   int64 // the part of memory that entries in flight take, which are never evicted
@@ -121,10 +126,10 @@ type totals struct {
 	messages, finishedMessages int64 // memory of the messages in maps, and of the finished ones among them
 }
 
-// unevictable returns the memory that stays in use if no entry of a map is evicted.
-func (s totals) unevictable() int64 { return s.memory - s.finishedMessages - s.finishedOrphans }
+// unevictable returns the memory that stays in use after all finished messages and finished orphans are evicted.
+func (s memoryTotals) unevictable() int64 { return s.memory - s.finishedMessages - s.finishedOrphans }
 
-func (r *replica) totals() (s totals) {
+func (r *replica) totals() (s memoryTotals) {
 	for _, t := range r.tables {
 		s.entries += t.len()
 		s.orphans += t.orphanCount
@@ -145,16 +150,16 @@ func (r *replica) totals() (s totals) {
 func (r *replica) trimToFit(most int64) {
 	all := r.totals()
 	held, done := all.memory, all.finishedMessages
-	for _, f := range slices.DeleteFunc(r.entries(), func(f reusedEntry) bool { return f.e.inFlight }) {
+	for _, f := range slices.DeleteFunc(r.entries(), func(f entryRef) bool { return f.e.inFlight }) {
 		if f.e.isMessage && f.t.maps != nil {
 			done -= f.e.memory()
 		}
-		// An entry of a map goes only if evicting the later messages is not enough.
+		// Evict an entry of a map only if evicting all remaining finished messages would not be enough.
 		if f.e.isMessage && held > most || held-done > most && !f.t.forbidsEviction() {
 			held -= f.e.memory()
 			f.t.noteEviction(f.e)
 			f.t.remove(f.e)
-			r.trimmed = true
+			r.trimmedAtLoad = true
 			if f.t.maps != nil && !f.e.isMessage {
 				r.trimmedMapEntries++
 			}
@@ -170,7 +175,7 @@ func (r *replica) trimToFit(most int64) {
 func (r *replica) fullestTable(anyCache bool) (t *table) {
 	most := int64(0)
 	for _, o := range r.tables {
-		if memory := o.evictableMemory(); (anyCache || o.isPartial) && memory > most {
+		if memory := o.evictableMemory(); (anyCache || o.partlyReplicated) && memory > most {
 			t, most = o, memory
 		}
 	}

@@ -25,10 +25,10 @@ func (t *table) expiresAt(e *entry) int64 {
 		return at
 	}
 	if d := t.spec.TimeToLive; d > 0 {
-		at = e.created + d.Milliseconds()
+		at = e.writtenAt + d.Milliseconds()
 	}
 	if d := t.spec.TimeToIdle; d > 0 {
-		at = min(at, max(e.usedAt, t.idleBaseline)+d.Milliseconds())
+		at = min(at, max(e.usedAt, t.idleTimeStart)+d.Milliseconds())
 	}
 	return at
 }
@@ -58,7 +58,7 @@ func (t *table) scheduleCheck(i uint32, tick int64) {
 // until the master reports their expiry. Each call handles one batch, so that the caller can release the lock
 // in between. sweep returns true when nothing is left to do.
 func (t *table) sweep(now int64, expire func(*entry)) (done bool) {
-	w, most := &t.expiryWheel, sweepBatch
+	w, most := &t.expiryWheel, evictionBatchSize
 	until := now / wheelTick
 	// At most one revolution is swept, because a new master's clock can differ by years.
 	w.sweptTick = min(max(w.sweptTick, until-wheelSize), until)
@@ -66,7 +66,7 @@ func (t *table) sweep(now int64, expire func(*entry)) (done bool) {
 		due := &w.due[(w.sweptTick+1)%wheelSize]
 		last := len(*due) - 1
 		if last < 0 {
-			*due = nil // frees the list, or every bucket would in time keep the memory of the largest one
+			*due = nil // free the list; otherwise each bucket would keep its peak memory
 			w.sweptTick++
 			continue
 		}

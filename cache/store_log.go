@@ -16,7 +16,7 @@ const segmentSize = 256 << 10
 // without a lock.
 type segment struct {
 	first        uint64 // number of the first record in this segment
-	memoryOffset int64  // memory of all segments that the log has had before this one
+	memoryOffset int64  // total memory of all earlier segments, including dropped ones
 	count        uint64
 	buf          []byte
 	next         *segment
@@ -31,7 +31,7 @@ type memLog struct {
 	last           uint64 // number of the log's last record; 0: the log is empty
 	appendedBytes  int64  // bytes of all records ever appended
 	memory, limit  int64  // memory of all segments, and its limit
-	spare          []byte // empty buffer of a dropped segment, for the next one; nil: none
+	spareBuffer    []byte // empty buffer of a dropped segment, for the next one; nil: none
 }
 
 // segmentFor returns a segment with room for size more bytes. It drops the oldest segments if the log is over its
@@ -41,8 +41,8 @@ func (l *memLog) segmentFor(size int) *segment {
 	if s != nil && cap(s.buf)-len(s.buf) >= size {
 		return s
 	}
-	s = &segment{first: l.last + 1, buf: l.spare}
-	if l.spare = nil; cap(s.buf) < size {
+	s = &segment{first: l.last + 1, buf: l.spareBuffer}
+	if l.spareBuffer = nil; cap(s.buf) < size {
 		s.buf = make([]byte, 0, max(size, segmentSize))
 	}
 	if l.newest != nil {
@@ -58,7 +58,7 @@ func (l *memLog) segmentFor(size int) *segment {
 		l.oldest, old.next = old.next, nil
 		l.memory -= int64(cap(old.buf))
 		if old.readers == 0 && cap(old.buf) == segmentSize {
-			l.spare = old.buf[:0]
+			l.spareBuffer = old.buf[:0]
 		}
 	}
 	return s
@@ -94,8 +94,8 @@ func (l *memLog) hasAllAfter(n uint64) bool {
 	return n == l.last || n < l.last && l.oldest != nil && l.oldest.first <= n+1
 }
 
-// scan visits at most one segment of the records after the given one, without those that have left the memory. It
-// returns the number of the last one.
+// scan calls visit for the records that follow the record after, up to the end of one segment. It skips records that
+// are no longer in memory. It returns the number of the last record visited.
 func (l *memLog) scan(after uint64, visit func(rec *record, n uint64)) uint64 {
 	if l.oldest == nil || after >= l.last {
 		return l.last
@@ -146,8 +146,8 @@ func (l *memLog) cursorAfter(n uint64) cursor {
 	return c
 }
 
-// memoryAfter returns the memory of the segments from that of the cursor to the newest. The log drops records that the
-// cursor has yet to read only when this exceeds its limit.
+// memoryAfter returns the memory of the segments that the cursor has not finished reading. Once this exceeds the log's
+// limit, the log drops records that the cursor still needs.
 func (l *memLog) memoryAfter(c *cursor) int64 {
 	switch {
 	case c.n == l.last:
@@ -206,7 +206,7 @@ const (
 	// opDeclare gives an index to the cache that the key names. The value is 1 if the master does not replicate all
 	// operations of that cache.
 	opDeclare Op = 17
-	// opInSync has as its value the slaves for which synchronous puts wait after this record.
+	// opInSync lists in its value the slaves in sync. Synchronous puts wait for them from this record on.
 	opInSync Op = 18
 )
 
@@ -214,13 +214,13 @@ const flagInFlight = 1
 
 // record is a parsed record. Its key and value share the memory of the buffer that it was parsed from.
 type record struct {
-	op      Op
-	cache   uint8
-	flags   uint8
-	created int64 // time of the write, in ms on the log's clock
-	key     []byte
-	value   []byte
-	hash    uint64 // hash of the key; 0: not computed yet
+	op        Op
+	cache     uint8
+	flags     uint8
+	writtenAt int64 // time of the write, in ms on the log's clock
+	key       []byte
+	value     []byte
+	hash      uint64 // hash of the key; 0: not computed yet
 }
 
 // size returns the record's length in bytes.
@@ -233,8 +233,8 @@ func (r *record) append(b []byte) []byte {
 	b = append(b, byte(r.op), r.cache, r.flags)
 	b = binary.BigEndian.AppendUint16(b, uint16(len(r.key)))
 	b = binary.BigEndian.AppendUint32(b, uint32(len(r.value)))
-	b = binary.BigEndian.AppendUint16(b, uint16(r.created>>32))
-	b = binary.BigEndian.AppendUint32(b, uint32(r.created))
+	b = binary.BigEndian.AppendUint16(b, uint16(r.writtenAt>>32))
+	b = binary.BigEndian.AppendUint32(b, uint32(r.writtenAt))
 	return append(append(b, r.key...), r.value...)
 }
 
@@ -251,27 +251,27 @@ func (r *record) parse(b []byte) (rest []byte, err error) {
 		return nil, errMalformed
 	}
 	r.op, r.cache, r.flags, r.hash = Op(b[0]), b[1], b[2], 0
-	r.created = int64(binary.BigEndian.Uint16(b[9:]))<<32 | int64(binary.BigEndian.Uint32(b[11:]))
+	r.writtenAt = int64(binary.BigEndian.Uint16(b[9:]))<<32 | int64(binary.BigEndian.Uint32(b[11:]))
 	r.key = b[recordHeaderSize : recordHeaderSize+key]
 	r.value = b[recordHeaderSize+key : recordHeaderSize+key+value]
 	return b[recordHeaderSize+key+value:], nil
 }
 
 // maxRecordValue is the maximum size of a record's value in bytes. It is greater than MaxValue, because the record of
-// an orphan has an orphanHead before the value.
-const maxRecordValue = MaxValue + orphanHeadSize
+// an orphan has an orphanHeader before the value.
+const maxRecordValue = MaxValue + orphanHeaderSize
 
 func (r *record) isWrite() bool { return r.op == OpPut || r.op == OpUpdate }
 
-// endsEntry reports whether the record finishes or removes an entry.
-func (r *record) endsEntry() bool {
+// completesEntry reports whether the record finishes or removes an entry.
+func (r *record) completesEntry() bool {
 	return r.op == OpRemove || r.isWrite() && r.flags&flagInFlight == 0
 }
 
-// endingKey returns the hash under which the end of an entry is indexed. It is the same for a message's id and its side
-// key.
-func endingKey(cache uint8, key string) uint64 {
-	return hashOf(strings.TrimSuffix(key, sideSuffix)) ^ mixBits(uint64(cache))
+// completionKey returns the hash of a key for the completionIndex. A message's id and its alternate key have the same
+// hash.
+func completionKey(cache uint8, key string) uint64 {
+	return hashOf(strings.TrimSuffix(key, alternateKeySuffix)) ^ mixBits(uint64(cache))
 }
 
 // bytesOf returns the bytes of s without a copy. They must not be changed or kept.

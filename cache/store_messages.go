@@ -6,23 +6,23 @@ import (
 	"strings"
 )
 
-// With Config.Maps, messages and entries share the default cache, because releases up to 0.1.0 look for both there. A
-// message has its id as its key. Only if an entry needs that key does the message move to a side key. Those releases
-// still find it among the messages in flight, because they read the id from the value.
+// With Config.Maps, messages and map entries share the default cache, because releases up to 0.1.0 look for both there.
+// A message is normally stored under its id. If a map entry needs the same key, the message moves to an alternate key,
+// which is the id with a suffix. The old releases still find it, because they read the id from the value.
 //
-// So a key alone does not say whether an entry or a message is meant. Code that writes a value, or compares it with an
-// older one, has to use its identity.
+// So a key alone does not say whether it belongs to an entry or a message. Code that writes or compares values has to
+// use their valueIdentity.
 
-// sideSuffix ends each side key.
-const sideSuffix = "\x1fmessage"
+// alternateKeySuffix ends each alternate key.
+const alternateKeySuffix = "\x1fmessage"
 
-// sideKey returns the key of a message whose id is also the key of an entry.
-func sideKey(id string) string {
-	if len(id)+len(sideSuffix) > MaxKey {
+// alternateKey returns the key of a message whose id is also the key of an entry.
+func alternateKey(id string) string {
+	if len(id)+len(alternateKeySuffix) > MaxKey {
 		sum := sha256.Sum256([]byte(id))
 		id = hex.EncodeToString(sum[:])
 	}
-	return id + sideSuffix
+	return id + alternateKeySuffix
 }
 
 // messageTotals describes the messages in a table.
@@ -40,20 +40,20 @@ func (m *messageTotals) account(e *entry, sign int64) {
 	}
 }
 
-// hasMessages reports whether the table is a map that can have messages too.
-func (t *table) hasMessages() bool { return t.maps != nil && t.spec.Name == DefaultName }
+// mayHoldMessages reports whether the table is a map that can have messages too.
+func (t *table) mayHoldMessages() bool { return t.maps != nil && t.spec.Name == DefaultName }
 
 // isMessage reports whether a value under this key is a message, and no entry of a map.
 func (t *table) isMessage(key string, value []byte) bool {
-	return t.hasMessages() && t.maps.isMessage(key, value)
+	return t.mayHoldMessages() && t.maps.isMessage(key, value)
 }
 
 func (m *Maps) isMessage(key string, value []byte) bool {
 	id := m.MessageID(value)
-	return id != nil && (key == string(id) || key == sideKey(string(id)))
+	return id != nil && (key == string(id) || key == alternateKey(string(id)))
 }
 
-// valueIdentity names the entry or the message that a value is a version of. A message keeps it when its key changes.
+// valueIdentity identifies an entry or a message. A message keeps its identity when it moves to its alternate key.
 type valueIdentity struct {
 	cache, id string // id is the key of an entry, or the id of a message
 	message   bool
@@ -67,17 +67,18 @@ func (m *Maps) identify(cache, key string, value []byte) valueIdentity {
 	return valueIdentity{cache, key, false}
 }
 
-// messageKey returns the key under which the message with this id is stored, or is to be stored. If both the id and the
-// side key have it, the id wins, because a master of a release up to 0.1.0 has written that one last. A message also
-// takes the key of an entry in flight, because it continues that work.
+// messageKey returns the key under which the message with this id is stored, or is to be stored. That is the alternate
+// key if the message is already there, or if a finished map entry has the id as its key. If the message is under both
+// keys, the id is returned, because a master of release 0.1.0 or older has written it there last. A message may replace
+// an entry in flight, because it continues that work.
 func (t *table) messageKey(id string) string {
-	if !t.hasMessages() || strings.HasSuffix(id, sideSuffix) {
+	if !t.mayHoldMessages() || strings.HasSuffix(id, alternateKeySuffix) {
 		return id
 	}
 	switch e := t.peek(id); {
 	case e != nil && e.isMessage:
-	case e != nil && !e.inFlight, t.peek(sideKey(id)) != nil:
-		return sideKey(id)
+	case e != nil && !e.inFlight, t.peek(alternateKey(id)) != nil:
+		return alternateKey(id)
 	}
 	return id
 }

@@ -8,25 +8,25 @@ import (
 	"strings"
 )
 
-// orphanHead is the header of an orphan in a log record. It has the term, record number and flags of the original
+// orphanHeader is the header of an orphan in a log record. It has the term, record number and flags of the original
 // write.
-type orphanHead struct {
+type orphanHeader struct {
 	Reign Reign
 	N     uint64
 	Flags uint8
 }
 
-// flagCommitted is orphan.committed in orphanHead.Flags. Releases up to 0.2.0 ignore it.
+// flagCommitted is orphan.committed in orphanHeader.Flags. Releases up to 0.2.0 ignore it.
 const flagCommitted = 2
 
-const orphanHeadSize = 33 // size of an encoded orphanHead in bytes
+const orphanHeaderSize = 33 // size of an encoded orphanHeader in bytes
 
 const (
 	// maxOrphans is the maximum number of orphans per table. The master reports in an event how many it refused because
 	// of this limit.
 	maxOrphans = 100_000
-	// maxTombstones limits the number of tombstones in a copy. A tombstone keeps a slave from bringing back an
-	// orphan that was dropped.
+	// maxTombstones limits the number of tombstones in a copy. A tombstone marks a dropped orphan, so that no slave
+	// sends it to the master again.
 	maxTombstones = 4 * maxOrphans
 )
 
@@ -39,22 +39,22 @@ type orphanID struct {
 // orphan is an entry that a former master wrote, and its successor never received.
 type orphan struct {
 	orphanID
-	value     []byte
-	number    uint64 // number of its record in the former master's log
-	loggedAt  uint64 // number of the log record that wrote this entry into the present log; 0 if not known
-	created   int64
-	inFlight  bool
-	committed bool // its write is known to have been committed
-	ended     bool // the cluster has finished its work, so nothing is lost with it; not sent to peers
-	dropped   bool // the entry was removed, and is only remembered so that no slave brings it back
+	value          []byte
+	number         uint64 // number of its record in the former master's log
+	loggedAsRecord uint64 // record that added this orphan to the current log; 0 if not known
+	writtenAt      int64
+	inFlight       bool
+	committed      bool // its write is known to have been committed
+	workCompleted  bool // the cluster has completed this work; not sent to peers
+	dropped        bool // the entry was removed, and is only remembered so that no slave brings it back
 }
 
 // record encodes an orphan as a record for the log or a snapshot. A dropped orphan becomes a tombstone
 // (opOrphanDropped), which only snapshots contain.
 func (o *orphan) record(cache uint8) *record {
-	head := orphanHead{o.term, o.number, boolByte(o.inFlight)*flagInFlight | boolByte(o.committed)*flagCommitted}
-	v, _ := binary.Append(make([]byte, 0, orphanHeadSize+len(o.value)), binary.BigEndian, head)
-	rec := &record{op: OpOrphan, cache: cache, created: o.created, key: []byte(o.key), value: append(v, o.value...)}
+	head := orphanHeader{o.term, o.number, boolByte(o.inFlight)*flagInFlight | boolByte(o.committed)*flagCommitted}
+	v, _ := binary.Append(make([]byte, 0, orphanHeaderSize+len(o.value)), binary.BigEndian, head)
+	rec := &record{op: OpOrphan, cache: cache, writtenAt: o.writtenAt, key: []byte(o.key), value: append(v, o.value...)}
 	if o.dropped {
 		rec.op = opOrphanDropped
 	}
@@ -62,23 +62,23 @@ func (o *orphan) record(cache uint8) *record {
 }
 
 func parseOrphan(table string, rec *record) (*orphan, error) {
-	var h orphanHead
+	var h orphanHeader
 	if _, err := binary.Decode(rec.value, binary.BigEndian, &h); err != nil {
 		return nil, errMalformed
 	}
 	return &orphan{
 		orphanID:  orphanID{table, string(rec.key), h.Reign},
-		value:     bytes.Clone(rec.value[orphanHeadSize:]),
+		value:     bytes.Clone(rec.value[orphanHeaderSize:]),
 		number:    h.N,
-		created:   rec.created,
+		writtenAt: rec.writtenAt,
 		inFlight:  h.Flags&flagInFlight != 0,
 		committed: h.Flags&flagCommitted != 0,
 		dropped:   rec.op == opOrphanDropped,
 	}, nil
 }
 
-// notLoggedNumber is the record number on disk of an orphan that is not in the replication log yet.
-const notLoggedNumber = 1<<64 - 1
+// unloggedOrphanRecord is the record number on disk of an orphan that is not in the replication log yet.
+const unloggedOrphanRecord = 1<<64 - 1
 
 // removeOrphan removes an orphan from its table.
 func (r *replica) removeOrphan(o *orphan) {
@@ -114,19 +114,19 @@ func (r *replica) addOrphan(t *table, rec *record, n uint64) error {
 		}
 	case old == nil || old.dropped:
 	case o.dropped || old.number >= o.number:
-		old.loggedAt = min(old.loggedAt, n)
+		old.loggedAsRecord = min(old.loggedAsRecord, n)
 		return nil
 	default:
 		r.removeOrphan(old)
 	}
-	o.loggedAt = n
+	o.loggedAsRecord = n
 	r.orphans[o.orphanID] = o
 	if !o.dropped {
 		t.accountOrphan(o, 1)
 		t.orphans[o.key] = append(t.orphans[o.key], o)
 	}
 	if !o.dropped && !o.inFlight {
-		if len(r.orphanEvictionOrder) > 2*r.totals().orphans+sweepBatch {
+		if len(r.orphanEvictionOrder) > 2*r.totals().orphans+evictionBatchSize {
 			r.orphanEvictionOrder = slices.DeleteFunc(r.orphanEvictionOrder, r.isObsolete)
 		}
 		r.orphanEvictionOrder = append(r.orphanEvictionOrder, o)
@@ -152,7 +152,7 @@ func (t *table) accountOrphan(o *orphan, sign int64) {
 func (t *table) dropOrphans(key string) {
 	for _, o := range t.orphans[key] {
 		t.accountOrphan(o, -1)
-		o.dropped, o.loggedAt, o.value = true, 0, nil
+		o.dropped, o.loggedAsRecord, o.value = true, 0, nil
 	}
 	delete(t.orphans, key)
 }
@@ -179,15 +179,15 @@ func (r *replica) findOrphans(newer *replica, forked uint64, pause func() bool) 
 					return nil, false
 				}
 				e := t.slots.at(i).e
-				if e == nil || e.inFlight != inFlight || e.number <= forked {
+				if e == nil || e.inFlight != inFlight || e.recordNumber <= forked {
 					continue
 				}
 				hasRoom := inFlight || len(all) < maxOrphans
 				if hasRoom && (same == nil || !same.hasValue(e.key(), e.value(), inFlight)) {
-					id := orphanID{t.spec.Name, strings.Clone(e.key()), r.termAt(e.number)}
+					id := orphanID{t.spec.Name, strings.Clone(e.key()), r.termAt(e.recordNumber)}
 					add(&orphan{
-						orphanID: id, value: bytes.Clone(e.value()), number: e.number, created: e.created,
-						inFlight: e.inFlight, committed: e.number <= r.committed,
+						orphanID: id, value: bytes.Clone(e.value()), number: e.recordNumber, writtenAt: e.writtenAt,
+						inFlight: e.inFlight, committed: e.recordNumber <= r.committed,
 					})
 				}
 			}
@@ -197,11 +197,11 @@ func (r *replica) findOrphans(newer *replica, forked uint64, pause func() bool) 
 		if !pause() {
 			return nil, false
 		}
-		if !o.dropped && (o.loggedAt == 0 || o.loggedAt > forked) {
+		if !o.dropped && (o.loggedAsRecord == 0 || o.loggedAsRecord > forked) {
 			add(o)
 		}
 	}
-	return all, r.markEnded(all, newer, forked, pause)
+	return all, r.markCompletedOrphans(all, newer, forked, pause)
 }
 
 // append encodes o for sending and appends it to b: first the name of its cache, then a log record.
@@ -209,10 +209,11 @@ func (o *orphan) append(b []byte) []byte {
 	return o.record(0).append(append(append(b, uint8(len(o.table))), o.table...))
 }
 
-// markEnded marks as finished the orphans that have been in flight since before the fork, and that the newer copy
-// lacks. An entry in flight is never evicted, so the cluster must have ended that work. Such an orphan stays listed,
-// because the log in memory may lack the record that began it anew. For pause and the result, see findOrphans.
-func (r *replica) markEnded(all []*orphan, newer *replica, fork uint64, pause func() bool) bool {
+// markCompletedOrphans finds the orphans whose work the cluster has completed, and marks them as no longer in flight.
+// Those were in flight before the logs diverged at the record fork, and are missing from the newer copy. Entries in
+// flight are never evicted, so the work must have been completed. The orphans stay listed, because this copy may have
+// restarted the work in a record that is no longer in memory. For pause and the result, see findOrphans.
+func (r *replica) markCompletedOrphans(all []*orphan, newer *replica, fork uint64, pause func() bool) bool {
 	if len(all) == 0 || fork == 0 || !r.log.hasAllAfter(fork) {
 		return true
 	}
@@ -222,18 +223,18 @@ func (r *replica) markEnded(all []*orphan, newer *replica, fork uint64, pause fu
 	for _, o := range all {
 		own, other := r.tableNamed(o.table), newer.tableNamed(o.table)
 		inThisLog := r.orphans[o.orphanID] != o
-		replicated := other != nil && other.declared && !other.isPartial && !own.isPartial
+		replicated := other != nil && other.declared && !other.partlyReplicated && !own.partlyReplicated
 		if o.inFlight && inThisLog && replicated && other.peek(other.keyOfOrphan(o)) == nil {
-			key := endingKey(own.cacheIndex, o.key)
+			key := completionKey(own.cacheIndex, o.key)
 			lacking[key] = cmp.Or(lacking[key], new(work))
 			of[o] = lacking[key]
 		}
 	}
 	for read := uint64(0); len(lacking) > 0 && read < r.log.last; {
 		read = r.log.scan(read, func(rec *record, n uint64) {
-			switch w := lacking[endingKey(rec.cache, rec.keyString())]; {
+			switch w := lacking[completionKey(rec.cache, rec.keyString())]; {
 			case w == nil:
-			case rec.endsEntry():
+			case rec.completesEntry():
 				w.over = true
 			case rec.op == OpPut, rec.op == OpUpdate && w.over:
 				*w = work{begunSince: n > fork}
@@ -244,13 +245,13 @@ func (r *replica) markEnded(all []*orphan, newer *replica, fork uint64, pause fu
 		}
 	}
 	for o, w := range of {
-		o.inFlight, o.ended = w.begunSince, !w.begunSince
+		o.inFlight, o.workCompleted = w.begunSince, !w.begunSince
 	}
 	return true
 }
 
 // keyOfOrphan returns the key under which this table stores the current version of an orphan. For a message that may be
-// its side key.
+// its alternate key.
 func (t *table) keyOfOrphan(o *orphan) string {
 	if t.isMessage(o.key, o.value) {
 		return t.messageKey(t.maps.identify(t.spec.Name, o.key, o.value).id)

@@ -11,37 +11,37 @@ import (
 
 // termSpan is the part of the log that one master wrote in one term.
 type termSpan struct {
-	term Reign
-	from uint64 // number of the first record of this term
+	term        Reign
+	firstRecord uint64 // number of the first record of this term
 }
 
-// maxHistory is how many terms a copy remembers at most.
-const maxHistory = 1024
+// maxRememberedTerms is how many terms a copy remembers at most.
+const maxRememberedTerms = 1024
 
 // tooOldToCompare reports whether the older copy ends before the first term that the newer copy remembers.
 // The older copy's entries are then ignored, because the cluster has most likely removed them since.
 func tooOldToCompare(newer, older []termSpan) bool {
-	return len(newer) == maxHistory && len(older) > 0 && older[len(older)-1].term.Epoch < newer[0].term.Epoch
+	return len(newer) == maxRememberedTerms && len(older) > 0 && older[len(older)-1].term.Epoch < newer[0].term.Epoch
 }
 
 // replica is a copy of all named caches: their tables, the newest records of the replication log, and the
 // list of terms in which the log was written. It does no locking of its own.
 type replica struct {
-	tables  []*table // one for each named cache; those in the configuration come first, in the same order
-	byIndex []*table // tables by the index that the log's records use
+	tables        []*table // one for each named cache; those in the configuration come first, in the same order
+	tablesByIndex []*table // tables by the index that the log's records use
 
 	log         memLog
-	terms       []termSpan   // the last maxHistory terms of the log, the oldest first
+	terms       []termSpan   // the last maxRememberedTerms terms of the log, the oldest first
 	inSync      []InstanceID // the slaves in sync, as the log's last opInSync record names them
 	committed   uint64       // this log is known to be committed up to this record
 	clockOffset int64        // how far the log's clock is ahead of the time since Open, in ms
 
 	orphans             map[orphanID]*orphan // the orphans in the log, including dropped ones
-	pendingOrphans      map[orphanID]*orphan // the same map as orphanAdopter.pending
+	pendingOrphans      map[orphanID]*orphan // the same map as orphanAdopter.pendingOrphans
 	orphanEvictionOrder []*orphan            // finished orphans, the next to evict first; some may no longer exist
 	maxTombstones       int                  // how many dropped orphans are remembered at most
 
-	trimmed           bool   // entries were left out when this copy was loaded from disk, for lack of memory
+	trimmedAtLoad     bool   // entries were left out when this copy was loaded from disk, for lack of memory
 	trimmedMapEntries uint64 // entries of maps that were left out then, and have not been counted as evicted yet
 
 	// These fields are copies of those in Config.
@@ -56,7 +56,7 @@ func newReplica(cfg *Config) *replica {
 	r := &replica{
 		log:           memLog{limit: cfg.RingBytes},
 		orphans:       map[orphanID]*orphan{},
-		maxTombstones: int(min(maxTombstones, cfg.entryLimit()/4096)),
+		maxTombstones: int(min(maxTombstones, cfg.entryMemoryLimit()/4096)),
 	}
 	r.maps, r.workflowOf, r.maxMessages = cfg.Maps, cfg.WorkflowOf, cfg.MaxMessages
 	for _, s := range cfg.Caches {
@@ -102,8 +102,8 @@ func (r *replica) pos() Pos { return Pos{Epoch: r.lastTerm().Epoch, N: r.log.las
 // addTerm adds a term to the history, given the number of the term's first record.
 func (r *replica) addTerm(term Reign, from uint64) {
 	r.terms = append(r.terms, termSpan{term, from})
-	if len(r.terms) > maxHistory {
-		r.terms = slices.Clone(r.terms[len(r.terms)-maxHistory:]) // other goroutines may be reading the old slice
+	if len(r.terms) > maxRememberedTerms {
+		r.terms = slices.Clone(r.terms[len(r.terms)-maxRememberedTerms:]) // others may be reading the old slice
 	}
 	r.inSync = nil
 }
@@ -111,7 +111,7 @@ func (r *replica) addTerm(term Reign, from uint64) {
 // termAt returns the term in which record n was written.
 func (r *replica) termAt(n uint64) Reign {
 	for _, s := range slices.Backward(r.terms) {
-		if s.from <= n {
+		if s.firstRecord <= n {
 			return s.term
 		}
 	}
@@ -124,7 +124,7 @@ func (r *replica) termAt(n uint64) Reign {
 func lastCommonRecord(a []termSpan, lastA uint64, b []termSpan, lastB uint64) uint64 {
 	end := func(h []termSpan, i int, last uint64) uint64 {
 		if i+1 < len(h) {
-			return h[i+1].from - 1
+			return h[i+1].firstRecord - 1
 		}
 		return last
 	}
@@ -146,12 +146,12 @@ func lastCommonRecord(a []termSpan, lastA uint64, b []termSpan, lastB uint64) ui
 // declare assigns a cache its index, the number that identifies the cache in log records. It creates the
 // cache's table if necessary.
 func (r *replica) declare(index uint8, name string, partial bool) error {
-	if int(index) >= MaxCaches || int(index) > len(r.byIndex) {
+	if int(index) >= MaxCaches || int(index) > len(r.tablesByIndex) {
 		return fmt.Errorf("%w: the cache index %d is out of range", errMalformed, index)
 	}
 	t := r.tableNamed(name)
-	if int(index) < len(r.byIndex) && r.byIndex[index] != t {
-		r.discardTable(r.byIndex[index])
+	if int(index) < len(r.tablesByIndex) && r.tablesByIndex[index] != t {
+		r.discardTable(r.tablesByIndex[index])
 	}
 	if t == nil {
 		if len(r.tables) >= 2*MaxCaches {
@@ -160,11 +160,11 @@ func (r *replica) declare(index uint8, name string, partial bool) error {
 		t = r.newTable(Spec{Name: string(append([]byte(nil), name...)), Eternal: true})
 		r.tables = append(r.tables, t)
 	}
-	if int(index) == len(r.byIndex) {
-		r.byIndex = append(r.byIndex, t)
+	if int(index) == len(r.tablesByIndex) {
+		r.tablesByIndex = append(r.tablesByIndex, t)
 	}
-	r.byIndex[index] = t
-	t.cacheIndex, t.declared, t.isPartial = index, true, partial
+	r.tablesByIndex[index] = t
+	t.cacheIndex, t.declared, t.partlyReplicated = index, true, partial
 	return nil
 }
 
@@ -184,7 +184,7 @@ func (r *replica) discardTable(t *table) {
 // It picks the least recently used cache that is not configured here and has nothing in flight.
 func (r *replica) reusableIndex() int {
 	best, since := MaxCaches, int64(math.MaxInt64)
-	for i, t := range r.byIndex {
+	for i, t := range r.tablesByIndex {
 		last := int64(0)
 		if e := t.slots.newest(); e != nil {
 			last = e.usedAt
@@ -213,21 +213,21 @@ func (r *replica) apply(rec *record, n uint64) error {
 		r.inSync = ids
 		return err
 	}
-	if int(rec.cache) >= len(r.byIndex) {
+	if int(rec.cache) >= len(r.tablesByIndex) {
 		return fmt.Errorf("%w: cache index %d was not declared", errMalformed, rec.cache)
 	}
-	t := r.byIndex[rec.cache]
+	t := r.tablesByIndex[rec.cache]
 	switch rec.op {
 	case OpPut, OpUpdate:
 		if rec.hash == 0 { // prefetch has not computed the hash, because the cache had no index yet
 			rec.hash = hashOf(rec.keyString())
 		}
 		e := t.find(rec.hash, rec.keyString())
-		if e == nil || e.number < n {
-			t.set(e, rec.keyString(), rec.value, n, rec.created, rec.flags&flagInFlight != 0)
+		if e == nil || e.recordNumber < n {
+			t.set(e, rec.keyString(), rec.value, n, rec.writtenAt, rec.flags&flagInFlight != 0)
 		}
 	case OpRemove, OpEvict, OpExpire:
-		if e := t.peek(rec.keyString()); e != nil && e.number < n {
+		if e := t.peek(rec.keyString()); e != nil && e.recordNumber < n {
 			if rec.op == OpEvict {
 				t.noteEviction(e)
 			}
@@ -238,7 +238,7 @@ func (r *replica) apply(rec *record, n uint64) error {
 	case opDropOrphan:
 		if len(rec.key) == 0 { // an empty key means that the master has read the entry whose key is in value
 			if e := t.get(string(rec.value)); e != nil {
-				e.usedAt, e.readPeriod = max(e.usedAt, rec.created), t.readPeriod(rec.created)
+				e.usedAt, e.readPeriod = max(e.usedAt, rec.writtenAt), t.readPeriod(rec.writtenAt)
 			}
 		} else {
 			t.dropOrphans(rec.keyString())
@@ -257,8 +257,8 @@ const prefetchBatch = 16
 func (r *replica) prefetch(recs []record) {
 	var near [prefetchBatch]*entry
 	for i := range recs {
-		if rec := &recs[i]; rec.op < OpOrphan && int(rec.cache) < len(r.byIndex) {
-			x := r.byIndex[rec.cache].index
+		if rec := &recs[i]; rec.op < OpOrphan && int(rec.cache) < len(r.tablesByIndex) {
+			x := r.tablesByIndex[rec.cache].index
 			rec.hash = hashOf(rec.keyString())
 			near[i] = x.prefetch(rec.hash)
 		}
@@ -266,7 +266,7 @@ func (r *replica) prefetch(recs []record) {
 	for _, e := range near {
 		if e != nil && e.keySize > 0 {
 			k := e.key()
-			r.prefetchSink ^= e.number ^ uint64(k[len(k)-1])
+			r.prefetchSink ^= e.recordNumber ^ uint64(k[len(k)-1])
 		}
 	}
 }
@@ -346,24 +346,25 @@ func (r *replica) snapshotSize() (size int64) {
 	return size
 }
 
-// reusedEntry identifies an entry that this instance already has, so that a peer need not send it.
-type reusedEntry struct {
+// entryRef refers to an entry and its table. Lists of them are sorted by n, for example to tell a peer which entries it
+// need not send.
+type entryRef struct {
 	n uint64 // the entry's record number, or its content hash when two instances compare their caches
 	t *table
 	e *entry
 }
 
-func compareReused(h reusedEntry, n uint64) int { return cmp.Compare(h.n, n) }
+func compareEntryRef(h entryRef, n uint64) int { return cmp.Compare(h.n, n) }
 
 // entries returns the entries of all caches in this replica, sorted by record number.
-func (r *replica) entries() (all []reusedEntry) {
+func (r *replica) entries() (all []entryRef) {
 	for _, t := range r.tables {
 		for i := range t.slots.highWaterMark {
 			if e := t.slots.at(i).e; e != nil {
-				all = append(all, reusedEntry{e.number, t, e})
+				all = append(all, entryRef{e.recordNumber, t, e})
 			}
 		}
 	}
-	slices.SortFunc(all, func(a, b reusedEntry) int { return cmp.Compare(a.n, b.n) })
+	slices.SortFunc(all, func(a, b entryRef) int { return cmp.Compare(a.n, b.n) })
 	return all
 }

@@ -5,7 +5,7 @@ package cache
 // pages, so growing copies none of them.
 type slots struct {
 	pages         []*[slotsPerPage]slot
-	free          uint32 // number of the first free slot; each free slot has the next one in its field older
+	firstFree     uint32 // head of the list of free slots, which slot.older links
 	highWaterMark uint32 // the first slot that was never in use
 	len           int
 	recentlyUsed  []uint32 // slots that applyRecentUses has yet to move to the newest end of the LRU list
@@ -26,21 +26,21 @@ const (
 
 	// These two slots are the sentinels of the LRU lists: one for the entries, and one for the finished messages that
 	// have a limit of their own.
-	entryList   = 0
-	messageList = 1
+	entryListHead   = 0
+	messageListHead = 1
 )
 
 func newSlots() slots {
-	first := [slotsPerPage]slot{messageList: {newer: messageList, older: messageList}}
-	return slots{pages: []*[slotsPerPage]slot{&first}, highWaterMark: messageList + 1}
+	first := [slotsPerPage]slot{messageListHead: {newer: messageListHead, older: messageListHead}}
+	return slots{pages: []*[slotsPerPage]slot{&first}, highWaterMark: messageListHead + 1}
 }
 
 func (s *slots) at(i uint32) *slot { return &s.pages[i/slotsPerPage][i%slotsPerPage] }
 
 // add stores an entry in a free slot and sets e.slot to the slot's number.
 func (s *slots) add(e *entry) {
-	if e.slot = s.free; e.slot != 0 {
-		s.free = s.at(e.slot).older
+	if e.slot = s.firstFree; e.slot != 0 {
+		s.firstFree = s.at(e.slot).older
 	} else {
 		if e.slot = s.highWaterMark; e.slot%slotsPerPage == 0 {
 			s.pages = append(s.pages, new([slotsPerPage]slot))
@@ -54,8 +54,8 @@ func (s *slots) add(e *entry) {
 // remove frees the slot of an entry, which must not be in the list of finished entries.
 func (s *slots) remove(e *entry) {
 	at := s.at(e.slot)
-	at.e, at.older = nil, s.free
-	s.free, e.slot = e.slot, 0
+	at.e, at.older = nil, s.firstFree
+	s.firstFree, e.slot = e.slot, 0
 	s.len--
 }
 
@@ -69,7 +69,7 @@ func (s *slots) markUsed(i uint32) {
 // markMessageUsed makes slot i the newest of the finished messages.
 func (s *slots) markMessageUsed(i uint32) {
 	s.unlink(i)
-	s.linkNewest(messageList, i)
+	s.linkNewest(messageListHead, i)
 }
 
 // oldest returns the least recently used entry that is not in flight, or nil.
@@ -79,7 +79,7 @@ func (s *slots) oldest() *entry {
 }
 
 // oldestMessage returns the first in the list of finished messages, or nil.
-func (s *slots) oldestMessage() *entry { return s.at(s.at(messageList).newer).e }
+func (s *slots) oldestMessage() *entry { return s.at(s.at(messageListHead).newer).e }
 
 // newest returns the most recently used entry that is not in flight, or nil.
 func (s *slots) newest() *entry {
@@ -96,7 +96,7 @@ func (s *slots) applyRecentUses() {
 	}
 	for _, i := range s.recentlyUsed {
 		s.unlink(i)
-		s.linkNewest(entryList, i)
+		s.linkNewest(entryListHead, i)
 	}
 	s.recentlyUsed = s.recentlyUsed[:0]
 }

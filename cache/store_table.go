@@ -10,42 +10,42 @@ import (
 // table has the entries of one named cache. Entries in flight are never evicted and never expire. A table
 // does no locking of its own.
 type table struct {
-	spec       Spec
-	cacheIndex uint8 // index of this cache in log records, if declared is set
-	declared   bool  // the log has an index for this cache
-	configured bool  // this instance's configuration names the cache
-	isPartial  bool  // the master does not replicate all operations, so copies may differ
+	spec             Spec
+	cacheIndex       uint8 // index of this cache in log records, if declared is set
+	declared         bool  // the log has an index for this cache
+	configured       bool  // this instance's configuration names the cache
+	partlyReplicated bool  // the master does not replicate all operations, so copies may differ
 
-	index        *index
-	slots        slots    // all entries; those not in flight are linked in the order of their use
-	inFlight     []uint32 // slots of the entries in flight, unordered; each has its index here in its field newer
-	expiryWheel  timingWheel
-	idleBaseline int64 // no entry counts as idle before this time, because a snapshot does not say when it was read
-	openViews    int   // number of open pointInTimeViews, which share the entries
+	index         *index
+	slots         slots    // all entries; those not in flight are linked in the order of their use
+	inFlight      []uint32 // slots of the entries in flight; slot.newer is each one's index here
+	expiryWheel   timingWheel
+	idleTimeStart int64 // idle times start here at the earliest, because snapshots lack read times
+	openViews     int   // number of open pointInTimeViews, which share the entries
 
-	bytes          int64      // size of all keys and values
-	memory         int64      // memory of all entries
-	inFlightMemory int64      // memory of the entries in flight
-	partEntries    int        // number of entries in flight whose keys begin with PartPrefix
-	hadInFlight    bool       // some entry has been in flight
-	flightLog      *flightLog // nil while nobody calls Named.FlightChanges
+	bytes           int64              // size of all keys and values
+	memory          int64              // memory of all entries
+	inFlightMemory  int64              // memory of the entries in flight
+	partEntries     int                // number of entries in flight whose keys begin with PartPrefix
+	hadInFlight     bool               // some entry has been in flight
+	inFlightChanges *inFlightChangeLog // nil while nobody calls Named.FlightChanges
 
 	orphans              map[string][]*orphan // by key
 	orphanCount          int
 	orphanMemory         int64
 	inFlightOrphanMemory int64
 
-	loggedEntries uint64   // number of entries that are in the log; only those count for the digests
-	numberDigest  uint64   // XOR over the hashed record numbers of those entries
-	contentDigest uint64   // XOR over the hashed record numbers and contents of those entries
-	savedDigests  []digest // earlier digests, with which other copies are compared; see replica.saveDigests
+	loggedEntries      uint64   // number of entries that are in the log; only those count for the digests
+	recordNumberDigest uint64   // XOR over the hashed record numbers of those entries
+	contentDigest      uint64   // XOR over the hashed record numbers and contents of those entries
+	savedDigests       []digest // earlier digests, with which other copies are compared; see replica.saveDigests
 
-	maps              *Maps // nil unless this cache is a map
-	messages          messageTotals
-	workflowShares    workflowShares
-	maxMessages       int   // see Config.MaxMessages
-	hasEvictedMessage bool  // a finished message has been evicted
-	lastEvictedFinish int64 // when the newest of the evicted messages was finished
+	maps                    *Maps // nil unless this cache is a map
+	messages                messageTotals
+	workflowShares          workflowShares
+	maxMessages             int   // see Config.MaxMessages
+	hasEvictedMessage       bool  // a finished message has been evicted
+	newestEvictedFinishedAt int64 // when the newest of the evicted messages was finished
 }
 
 func newTable(spec Spec) *table {
@@ -78,7 +78,7 @@ func (t *table) find(hash uint64, key string) *entry {
 	case e == nil || e.inFlight:
 	case !e.isMessage:
 		t.slots.markUsed(e.slot)
-	case t.maps == nil: // the messages of a map stay in the order of their end
+	case t.maps == nil: // in a map, reading a message does not delay its eviction
 		t.slots.markMessageUsed(e.slot)
 	}
 	return e
@@ -87,9 +87,9 @@ func (t *table) find(hash uint64, key string) *entry {
 // updateDigest adds an entry to the table's digest (sign = 1) or removes it (sign = -1). Only the counter needs the
 // sign, because a second XOR undoes the first.
 func (t *table) updateDigest(e *entry, sign int) {
-	if e.number != 0 {
+	if e.recordNumber != 0 {
 		t.contentDigest ^= e.contentHash()
-		t.numberDigest ^= mixBits(e.number)
+		t.recordNumberDigest ^= mixBits(e.recordNumber)
 		t.loggedEntries += uint64(sign)
 	}
 }
@@ -98,9 +98,9 @@ func (t *table) updateDigest(e *entry, sign int) {
 // new key. That entry is reused if the value fits into it.
 func (t *table) set(old *entry, key string, value []byte, n uint64, created int64, inFlight bool) *entry {
 	if was := old != nil && old.inFlight; was != inFlight {
-		t.logFlightChange(key)
+		t.logInFlightChange(key)
 	}
-	e, message := t.unshareEntry(old), t.hasMessageLimit(key, value)
+	e, message := t.unshareEntry(old), t.countsAsMessage(key, value)
 	if e == nil {
 		e = newEntry(key, len(value))
 		e.inFlight, e.isMessage = inFlight, message
@@ -123,7 +123,7 @@ func (t *table) set(old *entry, key string, value []byte, n uint64, created int6
 	e.setValue(value)
 	t.workflowShares.assignOrdinal(e)
 	t.bytes += int64(len(value))
-	e.number, e.created, e.usedAt = n, created, created
+	e.recordNumber, e.writtenAt, e.usedAt = n, created, created
 	e.readPeriod = t.readPeriod(created)
 	if n != 0 {
 		e.setChecksum()
@@ -133,8 +133,8 @@ func (t *table) set(old *entry, key string, value []byte, n uint64, created int6
 	return e
 }
 
-// unshareEntry returns e if it may be overwritten in place. If an open view may share e, it returns a new entry that
-// has replaced it, and whose value is undefined.
+// unshareEntry returns an entry that may be overwritten in place. That is e itself, unless an open view may still read
+// it. In that case a new entry with an undefined value replaces e in the table.
 func (t *table) unshareEntry(e *entry) *entry {
 	if t.openViews == 0 || e == nil {
 		return e
@@ -181,10 +181,10 @@ func (t *table) link(e *entry) {
 		t.inFlight = append(t.inFlight, e.slot)
 		t.hadInFlight = true
 	case e.isMessage:
-		t.slots.linkNewest(messageList, e.slot)
+		t.slots.linkNewest(messageListHead, e.slot)
 	default:
 		t.slots.applyRecentUses()
-		t.slots.linkNewest(entryList, e.slot)
+		t.slots.linkNewest(entryListHead, e.slot)
 	}
 }
 
@@ -204,7 +204,7 @@ func (t *table) unlink(e *entry) {
 // remove removes an entry from the table.
 func (t *table) remove(e *entry) {
 	if e.inFlight {
-		t.logFlightChange(e.key())
+		t.logInFlightChange(e.key())
 	}
 	t.unlink(e)
 	t.index.remove(e)
@@ -216,25 +216,25 @@ func (t *table) remove(e *entry) {
 // finishedCount returns the number of entries that are not in flight.
 func (t *table) finishedCount() int { return t.len() - len(t.inFlight) }
 
-// finishedEntries is like finishedCount, but without the messages that have a limit of their own.
-func (t *table) finishedEntries() int { return t.finishedCount() - t.messages.finishedCount }
+// finishedNonMessages is like finishedCount, but without the messages that have a limit of their own.
+func (t *table) finishedNonMessages() int { return t.finishedCount() - t.messages.finishedCount }
 
-// hasMessageLimit reports whether a value is a message with a limit of its own, so that it does not count as an entry.
-func (t *table) hasMessageLimit(key string, value []byte) bool {
+// countsAsMessage reports whether a value counts towards the limit for messages, instead of the limit for entries.
+func (t *table) countsAsMessage(key string, value []byte) bool {
 	if t.maps != nil {
 		return t.isMessage(key, value)
 	}
 	return t.maxMessages > 0 && t.workflowShares.workflowOf(value) != nil
 }
 
-// victimOverLimit returns what to evict next if the table has too many finished entries or messages, or else nil. The
-// limit for messages is Config.MaxMessages, or Spec.MaxEntries if that is not set.
-func (t *table) victimOverLimit() *entry {
+// victimForCountLimit returns what to evict next if the table has too many finished entries or messages, or else nil.
+// The limit for messages is Config.MaxMessages, or Spec.MaxEntries if that is not set.
+func (t *table) victimForCountLimit() *entry {
 	entries, messages := t.spec.MaxEntries, cmp.Or(t.maxMessages, t.spec.MaxEntries)
 	switch {
 	case messages > 0 && t.messages.finishedCount > messages:
 		return t.messageToEvict()
-	case entries > 0 && t.finishedEntries() > entries && !t.forbidsEviction():
+	case entries > 0 && t.finishedNonMessages() > entries && !t.forbidsEviction():
 		return t.entryToEvict()
 	}
 	return nil
@@ -249,7 +249,7 @@ func (t *table) hasValue(key string, value []byte, inFlight bool) bool {
 
 // export returns e as an Entry for users. key and value are copies that belong to the caller.
 func (t *table) export(e *entry, key string, value []byte, now int64) Entry {
-	s := Entry{Key: key, Value: value, N: e.number, Age: age(e.created, now), InFlight: e.inFlight}
+	s := Entry{Key: key, Value: value, N: e.recordNumber, Age: age(e.writtenAt, now), InFlight: e.inFlight}
 	if of := t.orphans[key]; e.inFlight && len(of) > 0 {
 		o := of[len(of)-1]
 		s.Orphan, s.From = &Pos{Epoch: o.term.Epoch, N: o.number}, o.term.Instance
@@ -265,25 +265,27 @@ func age(created, now int64) time.Duration {
 // forbidsEviction reports whether Maps.NoEviction applies to the table.
 func (t *table) forbidsEviction() bool { return t.maps != nil && t.maps.NoEviction }
 
-// PartPrefix begins the keys of entries that belong to another entry, such as the pages of a long journal. They are
-// no work of their own, so [NamedStatus] counts them apart.
+// PartPrefix begins the keys of entries that belong to another entry, such as the pages of a long journal. They are not
+// separate units of work, so [NamedStatus] counts them separately.
 const PartPrefix = "flow-part/"
 
 func isPart(key string) bool { return strings.HasPrefix(key, PartPrefix) }
 
-// A flightLog may have as many keys as there are entries in flight, but always minFlightLog.
-const minFlightLog = 1024
+// An inFlightChangeLog may have up to minInFlightChanges keys, or as many as there are entries in flight if that is
+// more.
+const minInFlightChanges = 1024
 
-// flightLog has the keys whose entries began or ceased to be in flight. A table starts one for its first reader, and
-// drops it when a list of all that is in flight would be shorter. So a reader that stops leaves no cost behind.
-type flightLog struct{ keys []string }
+// inFlightChangeLog lists the keys whose entries have started or stopped being in flight. A table creates it for the
+// first reader, and drops it when it grows longer than the list of all entries in flight. So it costs nothing once the
+// readers are gone.
+type inFlightChangeLog struct{ keys []string }
 
-// logFlightChange records that an entry begins or ceases to be in flight.
-func (t *table) logFlightChange(key string) {
-	switch log := t.flightLog; {
+// logInFlightChange records that an entry begins or ceases to be in flight.
+func (t *table) logInFlightChange(key string) {
+	switch log := t.inFlightChanges; {
 	case log == nil:
-	case len(log.keys) >= max(minFlightLog, len(t.inFlight)):
-		log.keys, t.flightLog = nil, nil
+	case len(log.keys) >= max(minInFlightChanges, len(t.inFlight)):
+		log.keys, t.inFlightChanges = nil, nil
 	default:
 		log.keys = append(log.keys, strings.Clone(key))
 	}

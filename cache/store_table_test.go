@@ -71,7 +71,7 @@ func TestEvictsInOrder(t *testing.T) {
 					used(key)
 				}
 			}
-			for e := x.victimOverLimit(); e != nil; e = x.victimOverLimit() {
+			for e := x.victimForCountLimit(); e != nil; e = x.victimForCountLimit() {
 				if e.key() != order[0] {
 					t.Fatalf("%q goes, and %q was not used for longer", e.key(), order[0])
 				}
@@ -98,7 +98,7 @@ func TestAnOldUseIsNoUse(t *testing.T) {
 	}
 	for n := 6000; n < 11_000; n++ {
 		put(n)
-		for e := x.victimOverLimit(); e != nil; e = x.victimOverLimit() {
+		for e := x.victimForCountLimit(); e != nil; e = x.victimForCountLimit() {
 			x.remove(e)
 		}
 	}
@@ -179,7 +179,7 @@ func TestTheWheelForgets(t *testing.T) {
 		"removed": func(x *table, i int) { x.remove(x.set(nil, fmt.Sprint(i), nil, 1, 1, false)) },
 		"evicted": func(x *table, i int) {
 			x.set(nil, fmt.Sprint(i), nil, 1, 1, false)
-			for e := x.victimOverLimit(); e != nil; e = x.victimOverLimit() {
+			for e := x.victimForCountLimit(); e != nil; e = x.victimForCountLimit() {
 				x.remove(e)
 			}
 		},

@@ -164,7 +164,8 @@ type Status struct {
 	Short     bool       // this slave has no copy, because the master's entries do not fit into Config.MaxBytes
 	// DiskWarning says why the file cannot be compacted, now or soon, although the disk works, and what to do.
 	DiskWarning string
-	// Stalled is for how long callers have waited on this master without any commit. It needs Config.Quorum.
+	// Stalled is how long callers have been waiting on this master without any commit. It is set only with
+	// Config.Quorum.
 	Stalled  time.Duration
 	Counters Counters
 	Maps     MapStatus
@@ -178,8 +179,8 @@ type NamedStatus struct {
 	Parts    int // number of entries in flight whose keys begin with PartPrefix
 	Orphans  int
 	Bytes    int64 // bytes of all keys and values
-	// Retention is how far back the ids of finished messages are recognised. If Forgets is true, eviction limits it.
-	// Otherwise it is the age of the finished entry that would be evicted first.
+	// Retention is how far back duplicates of finished messages are recognised. If Forgets is true, older messages have
+	// been evicted. Otherwise it is the age of the finished entry that would be evicted first.
 	Retention time.Duration
 	Forgets   bool
 }
