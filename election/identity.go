@@ -9,8 +9,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// The state directory gives an instance its identity: an id, which is derived from its first name, and a mark, which is
-// a random number. This file deals with directories that may be copies of another one. See PROTOCOL.md §6.4.
+// The state directory gives an instance its identity, which has two parts. The id is derived from the name under which
+// the directory was first used. The mark is a random number that tells apart directories with the same id. This file
+// deals with directories that may be copies of another one. See PROTOCOL.md §6.4.
 
 // Identity identifies a state directory, whatever the name and the address of its instance are. It is empty without a
 // quorum, and for releases before 0.1.0.
@@ -33,9 +34,9 @@ func (p *peer) identity() Identity {
 // Renamed returns the state for an instance whose directory, with the state s, was last used under another name. The
 // directory may then be a clone whose original still runs. keepsID is false if the instance starts under a new id.
 //
-// The instance keeps the list of voters, so that it does not found a cluster of its own. On a machine it gets a new id,
-// and has no vote until a master admits it. A container gets a new name whenever it is recreated, which may happen to
-// all voters at once. So it keeps its id and chooses a new mark. Until it is admitted, its vote counts only together
+// The instance keeps the list of voters, so that it does not found a cluster of its own. Outside a container it gets a
+// new id, and has no vote until a master admits it. In a container it keeps its id and chooses a new mark, because
+// recreating the containers may rename all voters at once. Until a master admits it, its vote then counts only together
 // with those of other renamed containers.
 func (s State) Renamed(container bool) (_ State, keepsID bool) {
 	switch {
@@ -63,22 +64,22 @@ func (s State) Downgraded() State {
 }
 
 // wasRenamed reports whether this start has found the directory under a new name, so that it may be a copy.
-func (m *Machine) wasRenamed() bool { return m.formerNode != [4]byte{} }
+func (m *Machine) wasRenamed() bool { return m.formerNodeID != [4]byte{} }
 
-// noteRename handles the first packet of an instance whose state directory was renamed. It flags the peer that had the
-// former id, so that the status does not report that peer as missing. If the flagged peer sends again, the renamed
-// directory was a clone of it, and the flag is cleared.
-func (m *membership) noteRename(sender *peer, p *heartbeat.Packet) {
+// markRenamedPeer keeps the status from reporting a renamed instance as missing under its old name. When the first
+// packet of a renamed instance arrives, it sets the field renamed of the peer with the former id. The field is cleared
+// if that peer sends again, because the new instance is then a clone of it.
+func (m *membership) markRenamedPeer(sender *peer, p *heartbeat.Packet) {
 	if sender.Seq == 0 && p.Former != [4]byte{} {
-		for _, q := range slices.Concat(m.peers, m.missing) {
+		for _, q := range slices.Concat(m.peers, m.missingPeers) {
 			q.renamed = q.renamed || q.seat().Node == p.Former
 		}
 	}
 	sender.renamed = false
 }
 
-// namesSharingID returns the names of the running peers that have this instance's id under another name.
-func (m *membership) namesSharingID() (names []string) {
+// peerNamesWithOwnID returns the names of the running peers that have this instance's id under another name.
+func (m *membership) peerNamesWithOwnID() (names []string) {
 	for _, p := range m.peers {
 		if p.Node == m.cfg.Node && p.Name != m.cfg.Name && m.runsConcurrently(p) && !m.isRemoved(p.seat()) {
 			names = append(names, p.Name)
@@ -87,11 +88,11 @@ func (m *membership) namesSharingID() (names []string) {
 	return names
 }
 
-const cloneText = "another live instance has this name"
+const duplicateNameMessage = "another live instance has this name"
 
 // findClone looks for another running instance with this instance's id. If their names differ, one of the two chooses a
-// new id. If the names are equal, only one may vote, and compareForSeat decides which. findClone returns a message for
-// the operator if this instance may not vote, and otherwise "".
+// new id. If the names are equal, only one may vote, and compareVoterPriority decides which. findClone returns a
+// message for the operator if this instance may not vote, and otherwise "".
 func (m *Machine) findClone() (found string) {
 	// A removed instance must keep its identity, because it would be a member again with a new one.
 	if m.wasRemoved() {
@@ -101,19 +102,20 @@ func (m *Machine) findClone() (found string) {
 		if p.Node != m.cfg.Node || !m.runsConcurrently(p) || m.isRemoved(p.seat()) {
 			continue
 		}
-		// With Config.Voters the name decides who votes, so a new id would not help.
-		if p.Name != m.cfg.Name && len(m.cfg.Voters) == 0 && m.on(RuleSeparate) {
+		// A new id would not help if Config.Voters is set, because that list selects the voters by name.
+		if p.Name != m.cfg.Name && len(m.cfg.Voters) == 0 && m.ruleOn(RuleSeparate) {
 			m.resolveSharedID(p)
 			continue
 		}
 		if !p.cloneReported {
 			p.cloneReported = true
-			m.emit(Event{Type: EventClone, Peer: p.Instance, Name: p.Name, Detail: cloneText})
+			m.emit(Event{Type: EventClone, Peer: p.Instance, Name: p.Name, Detail: duplicateNameMessage})
 		}
-		if m.cfg.Quorum > 0 && p.State != heartbeat.StateFault && compareForSeat(p, m.self()) < 0 && m.on(RuleClone) {
+		peerGoesFirst := p.State != heartbeat.StateFault && compareVoterPriority(p, m.self()) < 0
+		if m.cfg.Quorum > 0 && peerGoesFirst && m.ruleOn(RuleClone) {
 			// An equal mark shows that the state directory was copied.
-			if found = cloneText; p.Mark == m.disk.Mark {
-				m.chooseNewMark()
+			if found = duplicateNameMessage; p.Mark == m.disk.Mark {
+				m.chooseNewDirectoryMark()
 			}
 		}
 	}
@@ -124,12 +126,12 @@ func (m *Machine) findClone() (found string) {
 // of this instance, whose last packets arrive late. p surely runs if it has acknowledged one of our packets, or has
 // kept sending for two heartbeat intervals.
 func (m *membership) runsConcurrently(p *peer) bool {
-	return m.isConfirmed(p) || m.sendsSteadily(p) && m.now-m.started >= 2*m.t.Delay
+	return m.inTwoWayContact(p) || m.sendsSteadily(p) && m.now-m.startedAt >= 2*m.timers.Delay
 }
 
-// chooseNewMark gives this state directory a new mark, the random number that tells it from others with the same id.
-// The mark is derived from the random instance id, so two copies of one directory get different ones.
-func (m *leadership) chooseNewMark() {
+// chooseNewDirectoryMark gives this state directory a new mark, the random number that tells it from others with the
+// same id. The mark is derived from the random instance id, so two copies of one directory get different ones.
+func (m *leadership) chooseNewDirectoryMark() {
 	const marks = heartbeat.Vacant - 1
 	mark := 1 + binary.BigEndian.Uint16(m.cfg.Self[14:])%marks
 	if mark == m.disk.Mark {
@@ -148,7 +150,7 @@ func (m *Machine) resolveSharedID(p *peer) {
 	}
 	_, mine := list.Find(me.seat())
 	_, theirs := list.Find(p.seat())
-	stays := cmp.Or(-compareBool(mine, theirs), compareForSeat(me, p)) < 0
+	stays := cmp.Or(-compareBool(mine, theirs), compareVoterPriority(me, p)) < 0
 	if !p.cloneReported {
 		p.cloneReported = true
 		const text = "another live instance has the same id, so one of the two state directories is a clone; " +
@@ -159,7 +161,7 @@ func (m *Machine) resolveSharedID(p *peer) {
 		return
 	}
 	if m.state == heartbeat.StateClaiming {
-		m.withdraw("another live instance has its id")
+		m.withdrawClaim("another live instance has its id")
 	}
 	m.chooseNewID()
 }

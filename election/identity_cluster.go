@@ -28,28 +28,28 @@ type Founders struct {
 	Others [][]netip.Addr
 }
 
-// awaitsCluster reports whether this instance has to wait for other members, because it knows of no earlier master and
-// Config.Founding does not allow it to be the first.
-func (m *leadership) awaitsCluster() bool {
-	if m.cfg.Founding == FoundByVotes || m.votersAgreed() || m.disk.Reigned > 0 || !m.on(RuleFounding) {
+// mustWaitForMembers reports whether this instance has to wait for other members, because it knows of no earlier master
+// and Config.Founding does not allow it to be the first.
+func (m *leadership) mustWaitForMembers() bool {
+	if m.cfg.Founding == FoundByVotes || m.votersAgreed() || m.disk.Reigned > 0 || !m.ruleOn(RuleFounding) {
 		return false
 	}
 	return m.cfg.Founding == FoundNever || !m.hearsAllFounders()
 }
 
 // hearsAllFounders reports whether this instance is in contact with all machines that the cluster was set up with. If
-// it still knows of no term then, the cluster is new. All votes must be present too, because one configured host name
-// may stand for several machines.
+// none of them knows of a term, the cluster is new. It also requires the full number of votes, because one configured
+// host name may resolve to several machines.
 func (m *leadership) hearsAllFounders() bool {
 	if m.founders == nil {
 		return false
 	}
 	for _, addrs := range m.founders.Others {
-		if !slices.ContainsFunc(m.peers, func(p *peer) bool { return m.isConfirmed(p) && p.isAt(addrs) }) {
+		if !slices.ContainsFunc(m.peers, func(p *peer) bool { return m.inTwoWayContact(p) && p.isAt(addrs) }) {
 			return false
 		}
 	}
-	votes := m.sumVotes(func(p *peer) bool { return p == &m.me || m.isConfirmed(p) && !p.isWitness() })
+	votes := m.sumVotes(func(p *peer) bool { return p == &m.selfBuffer || m.inTwoWayContact(p) && !p.isWitness() })
 	// A witness database cannot vote before there is a master, so it counts as present.
 	if m.cfg.Store {
 		votes++
@@ -79,14 +79,14 @@ type Stranger struct {
 	heardAt time.Duration
 }
 
-// lineageOf returns the random number that identifies the cluster in a list of voters. It is the high half of the
-// list's number: the first master chooses it, and all later lists inherit it. It is 0 in a list that a master of 0.2.0
-// or earlier has made.
-func lineageOf(v *heartbeat.Voters) uint32 { return v.N &^ 0xffff }
+// clusterNumberOf returns the random number that identifies the cluster to which a list of voters belongs. The first
+// master stores it in the upper 16 bits of Voters.N, and all later lists inherit it. It is 0 if a master of 0.2.0 or
+// earlier has made the list.
+func clusterNumberOf(v *heartbeat.Voters) uint32 { return v.N &^ 0xffff }
 
-// firstListNumber returns the number of the first list of voters in this master's epoch.
-func (m *leadership) firstListNumber() uint32 {
-	if inherited := lineageOf(&m.voters); inherited != 0 {
+// firstVoterListNumber returns Voters.N for the first list of voters in this master's epoch.
+func (m *leadership) firstVoterListNumber() uint32 {
+	if inherited := clusterNumberOf(&m.voters); inherited != 0 {
 		return inherited
 	}
 	// The values above this limit stay free, so that the list's number can grow without overflowing.
@@ -96,7 +96,7 @@ func (m *leadership) firstListNumber() uint32 {
 
 // isSameCluster reports whether two agreed lists of voters belong to one cluster.
 func isSameCluster(v, w *heartbeat.Voters) bool {
-	return lineageOf(v) == lineageOf(w) || slices.ContainsFunc(v.Seats[:], func(s heartbeat.Seat) bool {
+	return clusterNumberOf(v) == clusterNumberOf(w) || slices.ContainsFunc(v.Seats[:], func(s heartbeat.Seat) bool {
 		_, shared := w.Find(s)
 		return shared
 	})
@@ -119,71 +119,72 @@ func hasHistory(state heartbeat.State, lastEpoch uint64, log heartbeat.LogPos) b
 	return state.Reigns() || lastEpoch > 0 && log != heartbeat.LogPos{}
 }
 
-// filterStranger notes whether the packet p comes from another cluster, and reports whether it has to be dropped.
-func (m *Machine) filterStranger(p *heartbeat.Packet, from netip.AddrPort) (drop bool) {
+// dropIfFromOtherCluster reports whether the packet p must be dropped because it comes from another cluster. It also
+// keeps the list of strangers up to date.
+func (m *Machine) dropIfFromOtherCluster(p *heartbeat.Packet, from netip.AddrPort) (drop bool) {
 	hasLists := m.usesVoterList() && p.Traits.Has(heartbeat.TraitVoters)
 	// A sender without an address is the witness database, which checks the cluster's identity itself.
-	if !hasLists || !from.IsValid() || !m.on(RuleStranger) {
+	if !hasLists || !from.IsValid() || !m.ruleOn(RuleStranger) {
 		return false
 	}
 	m.strangers = slices.DeleteFunc(m.strangers, func(s Stranger) bool { return s.Addr == from })
 	switch {
 	case !m.votersAgreed():
 		if m.isStrangerTo(p) {
-			m.noteStranger(p, from)
-			m.yieldToAgreedVoters()
+			m.recordStranger(p, from)
+			m.stepDownForAgreedVoters()
 		}
 		return false
 	case !m.isFromOtherCluster(p), p.State.Reigns() && p.Flags.Has(heartbeat.FlagForced):
 		return false
-	case m.hasNothingToLose() && p.State.Reigns() && p.Voters.Epoch > 0:
+	case m.mayJoinOtherCluster() && p.State.Reigns() && p.Voters.Epoch > 0:
 		m.setVoters(p.Voters)
 		return false
 	}
-	m.noteStranger(p, from)
-	// A stranger without a list of voters will follow our master, whose epoch must then exceed those in the stranger's
-	// log.
+	m.recordStranger(p, from)
+	// The sender has no list of voters, so it will follow our master. Learn its epochs, because our master's epoch must
+	// exceed those in its log.
 	if p.Voters.Epoch == 0 {
 		m.learnEpochs(p)
 	}
 	return true
 }
 
-// hasNothingToLose reports whether this instance may exchange its list of voters for that of another cluster. It may if
-// it has never been a voter, has followed no master, and has no cache records.
-func (m *eligibility) hasNothingToLose() bool {
-	return !m.disk.Served && !m.hasFollowed && !hasHistory(m.state, m.disk.Reigned, m.log)
+// mayJoinOtherCluster reports whether this instance may exchange its list of voters for that of another cluster. It may
+// if it has never been a voter, has followed no master, and has no cache records.
+func (m *eligibility) mayJoinOtherCluster() bool {
+	return !m.disk.Served && !m.hasFollowedMaster && !hasHistory(m.state, m.disk.Reigned, m.log)
 }
 
-// isStrangerTo reports whether the sender of p regards this instance as part of another cluster. That is so if this
-// instance is missing from the sender's list of voters, and is master or has cache records of its own. It ends when
-// this instance has copied the log of the sender's master.
+// isStrangerTo reports whether the sender of p regards this instance as part of another cluster. It does if this
+// instance is not on its list of voters, and is master or has cache records of its own. Records that were copied from
+// the sender's master do not count.
 func (m *eligibility) isStrangerTo(p *heartbeat.Packet) bool {
 	_, listed := p.Voters.Find(m.self().seat())
-	hasMastersLog := p.Master.Instance == m.follow.Instance && p.Master.Epoch == m.log.Epoch &&
+	hasMastersLog := p.Master.Instance == m.followed.Instance && p.Master.Epoch == m.log.Epoch &&
 		m.log.Epoch >= m.disk.Reigned
 	return p.Voters.Epoch > 0 && !listed && hasHistory(m.state, m.disk.Reigned, m.log) && !hasMastersLog
 }
 
-// isRejectedByVoters reports whether this instance has no agreed list, and receives the packets of voters that reject
-// it.
+// isRejectedByVoters reports whether the voters of an existing cluster regard this instance as part of another cluster,
+// while this instance has no agreed list of voters.
 func (m *leadership) isRejectedByVoters() bool { return !m.votersAgreed() && len(m.strangers) > 0 }
 
-// yieldToAgreedVoters ends this instance's claim or term, because the cluster has agreed on voters that did not elect
-// it. A claim or term that an operator has forced is exempt.
-func (m *Machine) yieldToAgreedVoters() {
+// stepDownForAgreedVoters ends this instance's claim or term, because the cluster has agreed on voters that did not
+// elect it. A claim or term that an operator has forced is exempt.
+func (m *Machine) stepDownForAgreedVoters() {
 	const why = "the cluster has agreed on other voters"
 	switch {
 	case m.isForced():
 	case m.state.Reigns():
 		m.loseMastership(CauseConflict, why, heartbeat.InstanceID{})
 	case m.state == heartbeat.StateClaiming:
-		m.withdraw(why)
+		m.withdrawClaim(why)
 	}
 }
 
-func (m *membership) noteStranger(p *heartbeat.Packet, from netip.AddrPort) {
-	if len(m.strangers) == maxUnconfirmed || p.Kind == heartbeat.KindLeave {
+func (m *membership) recordStranger(p *heartbeat.Packet, from netip.AddrPort) {
+	if len(m.strangers) == maxInactivePeers || p.Kind == heartbeat.KindLeave {
 		return
 	}
 	m.strangers = append(m.strangers, Stranger{
@@ -195,9 +196,9 @@ func (m *membership) noteStranger(p *heartbeat.Packet, from netip.AddrPort) {
 	})
 }
 
-// appendStrangers forgets the silent strangers, and adds the others to the recipients of the next packet.
-func (m *Machine) appendStrangers() {
-	m.strangers = slices.DeleteFunc(m.strangers, func(s Stranger) bool { return m.now-s.heardAt > 2*m.t.Down })
+// addStrangersToRecipients forgets the silent strangers, and adds the others to the recipients of the next packet.
+func (m *Machine) addStrangersToRecipients() {
+	m.strangers = slices.DeleteFunc(m.strangers, func(s Stranger) bool { return m.now-s.heardAt > 2*m.timers.Down })
 	for _, s := range m.strangers {
 		m.recipients = append(m.recipients, s.Addr)
 	}

@@ -28,24 +28,24 @@ type VoterProgress struct {
 	Reached heartbeat.LogPos
 }
 
-// progress is this instance's current Progress, together with the last one that has reached the disk.
-type progress struct {
+// progressTracker is this instance's current Progress, together with the last one that has reached the disk.
+type progressTracker struct {
 	Progress
-	stored Progress
-	saveAt time.Duration // earliest time of the next save
-	// stale is true if a peer has reported that this state directory is an old copy.
-	stale bool
+	stored     Progress
+	nextSaveAt time.Duration // earliest time of the next save
+	// reportedStale is true if a peer has reported that this state directory is an old copy.
+	reportedStale bool
 }
 
-func newProgress(stored Progress, generation uint64) progress {
+func newProgressTracker(stored Progress, generation uint64) progressTracker {
 	if stored.Generation != generation {
 		stored = Progress{Reached: stored.Reached, Generation: generation}
 	}
-	return progress{Progress: stored, stored: stored}
+	return progressTracker{Progress: stored, stored: stored}
 }
 
-// noteSaved records that a Progress has reached the disk, unless a later one is already known to be there.
-func (p *progress) noteSaved(saved Progress) {
+// markStored records that a Progress has reached the disk, unless a later one is already known to be there.
+func (p *progressTracker) markStored(saved Progress) {
 	if !saved.Reached.Less(p.stored.Reached) {
 		p.stored = saved
 	}
@@ -54,11 +54,11 @@ func (p *progress) noteSaved(saved Progress) {
 // progressSaveInterval is the least time between two saves of the Progress, which changes with each record.
 const progressSaveInterval = 500 * time.Millisecond
 
-func (m *membership) tracksProgress() bool { return m.commitsByQuorum() && m.on(RuleRestored) }
+func (m *membership) tracksProgress() bool { return m.commitsByQuorum() && m.ruleOn(RuleRestored) }
 
 // tickProgress saves the Progress if the next save is due. It runs with each heartbeat of this instance.
 func (m *Machine) tickProgress() {
-	if m.now >= m.progress.saveAt {
+	if m.now >= m.progress.nextSaveAt {
 		m.saveProgress()
 	}
 }
@@ -66,31 +66,32 @@ func (m *Machine) tickProgress() {
 // saveProgress requests a save if the Progress has changed, or if its last save has failed.
 func (m *Machine) saveProgress() {
 	p, log := &m.progress, m.log
-	if master := m.peer(m.follow.Instance); master != nil && m.copyFlags.Has(heartbeat.CopyNone) {
+	if master := m.peer(m.followed.Instance); master != nil && m.copyFlags.Has(heartbeat.CopyNone) {
 		log = master.Log
 	}
 	if p.Reached.Less(log) {
 		p.Reached = log
 	}
 	if m.tracksProgress() && p.Progress != p.stored {
-		m.out.Progress, p.saveAt = new(p.Progress), m.now+progressSaveInterval
+		m.out.Progress, p.nextSaveAt = new(p.Progress), m.now+progressSaveInterval
 	}
 }
 
-// publishedProgress returns the progress section of an outgoing packet, which also names the stale peers. It contains
-// only a position that is already on disk, so that a crash cannot make this instance look stale.
-func (m *Machine) publishedProgress() heartbeat.Progress {
+// progressSection returns Packet.Progress for an outgoing packet: the furthest log position of this instance, and the
+// peers whose state directories are outdated. It sends only a position that is already on disk, so that a crash cannot
+// make this instance look outdated.
+func (m *Machine) progressSection() heartbeat.Progress {
 	if !m.tracksProgress() {
 		return heartbeat.Progress{}
 	}
 	out := heartbeat.Progress{Sent: true, Reached: m.progress.stored.Reached}
 	free := out.Stale[:]
 	for _, p := range m.peers {
-		if p.staleReportedAt > 0 && p.ackedSendTime > p.staleReportedAt {
+		if p.staleReportedAt > 0 && p.ackedPacketSentAt > p.staleReportedAt {
 			// The peer has acknowledged a packet that named it as stale, so it need not be named again.
-			p.stale = false
+			p.stateIsStale = false
 		}
-		if !p.stale || !m.isHeard(p) || len(free) == 0 {
+		if !p.stateIsStale || !m.isHeard(p) || len(free) == 0 {
 			p.staleReportedAt = 0
 			continue
 		}
@@ -107,16 +108,16 @@ func (m *Machine) publishedProgress() heartbeat.Progress {
 	return out
 }
 
-// isNotifiedStaleClone reports whether the peer p is a stale clone (see isStaleClone), and has already received that
-// news.
+// isNotifiedStaleClone reports whether the peer p is a stale clone (see isStaleClone), and has acknowledged a packet
+// that says so.
 func (m *membership) isNotifiedStaleClone(p *peer) bool {
-	return p.staleClone && !p.stale && m.isHeard(p)
+	return p.staleClone && !p.stateIsStale && m.isHeard(p)
 }
 
-// noteProgress checks whether the sender of p has fallen back behind a log position that it had reached before, and
-// records its new position. Only the first packet of a process is compared with what earlier processes of that voter
-// have sent, because a clone may run at the same time and be ahead.
-func (m *Machine) noteProgress(sender *peer, p *heartbeat.Packet) {
+// checkPeerProgress records the sender's log position, and marks the sender as stale if it had reached a further
+// position before. The positions of that voter's earlier processes are compared only with the first packet of a new
+// process, because later on a clone may be running too, and be ahead.
+func (m *Machine) checkPeerProgress(sender *peer, p *heartbeat.Packet) {
 	if !p.Progress.Sent || !m.tracksProgress() {
 		return
 	}
@@ -125,14 +126,14 @@ func (m *Machine) noteProgress(sender *peer, p *heartbeat.Packet) {
 	i := slices.IndexFunc(known, func(v VoterProgress) bool { return v.Voter.Node == seat.Node })
 	// A running process can fall back too, if its virtual machine is restored from a snapshot with its memory.
 	before := sender.Progress.Reached
-	if sender.Seq == 0 && i >= 0 && claimsToBe(p, known[i].Voter) {
+	if sender.Seq == 0 && i >= 0 && usesStateDirOf(p, known[i].Voter) {
 		before = known[i].Reached
 	}
 	// The log can be ahead of the published position, for example if it has grown under 0.1.0 or earlier, which stores
 	// none. Such a peer has lost nothing.
-	sender.stale = sender.stale || reached.Less(before) && p.Log.Less(before)
+	sender.stateIsStale = sender.stateIsStale || reached.Less(before) && p.Log.Less(before)
 
-	m.noteStaleClone(sender, p, seat)
+	m.trackStaleClone(sender, p, seat)
 
 	if _, listed := m.voters.Find(seat); !listed {
 		return
@@ -148,20 +149,20 @@ func (m *Machine) noteProgress(sender *peer, p *heartbeat.Packet) {
 	}
 }
 
-// noteStaleClone records whether the sender of p is a stale clone (see isStaleClone). A stale clone is remembered by
+// trackStaleClone records whether the sender of p is a stale clone (see isStaleClone). A stale clone is remembered by
 // its id and mark, and not by its process, because it may be switched off and return much later.
-func (m *Machine) noteStaleClone(sender *peer, p *heartbeat.Packet, seat heartbeat.Seat) {
+func (m *Machine) trackStaleClone(sender *peer, p *heartbeat.Packet, seat heartbeat.Seat) {
 	known := slices.Index(m.staleClones, seat.Machine())
 	if sender.Seq == 0 {
-		original := func(q *peer) bool { return q.Node == p.Node && q.presumedRunning() && m.isListed(q) }
-		sender.staleClone = known >= 0 || sender.stale && slices.ContainsFunc(m.peers, original)
+		original := func(q *peer) bool { return q.Node == p.Node && q.presumedRunning() && m.isListedVoter(q) }
+		sender.staleClone = known >= 0 || sender.stateIsStale && slices.ContainsFunc(m.peers, original)
 	}
 	at, listed := m.voters.Find(seat)
 	if _, admitted := p.Voters.Find(seat); admitted && m.voters.Older(&p.Voters) {
 		// The sender has a newer list of voters, which admits it.
 		listed = true
 	}
-	if at < 0 || listed && !sender.stale {
+	if at < 0 || listed && !sender.stateIsStale {
 		sender.staleClone = false
 	}
 	switch {
@@ -183,9 +184,9 @@ func (p *peer) reportsStale(id heartbeat.InstanceID) bool {
 	return slices.Contains(p.Progress.Stale[:], shortID(id))
 }
 
-// claimsToBe reports whether the sender of p, which has the voter's id, uses the voter's state directory. It does if it
-// has the same mark, or if it is a container that was recreated on that directory.
-func claimsToBe(p *heartbeat.Packet, voter heartbeat.Machine) bool {
+// usesStateDirOf reports whether the sender of p, which has the voter's id, uses the voter's state directory. It does
+// if it has the same mark, or if it is a container that was recreated on that directory.
+func usesStateDirOf(p *heartbeat.Packet, voter heartbeat.Machine) bool {
 	return p.Mark == voter.Mark || p.Former == voter.Node
 }
 
@@ -193,24 +194,25 @@ func claimsToBe(p *heartbeat.Packet, voter heartbeat.Machine) bool {
 // master can then admit this instance like a new one. A renamed container also gives up its id, because it could
 // otherwise still elect a master together with another renamed container.
 //
-// A master that already works is exempt, because its term began with the records that the directory has.
+// A master that has already started its work keeps its vote, because its term is based on the records in this
+// directory.
 func (m *Machine) handleStaleReport(p *peer) {
 	named := m.tracksProgress() && p.reportsStale(m.cfg.Self)
 	works := m.state.Reigns() && m.state != heartbeat.StateOpening
-	if !named || m.progress.stale || works || m.wasRemoved() {
+	if !named || m.progress.reportedStale || works || m.wasRemoved() {
 		return
 	}
-	m.progress.stale = true
+	m.progress.reportedStale = true
 	const text = "this state directory is older than a peer remembers it, so it is a clone or was restored from a " +
 		"snapshot; it has no vote until a master admits it"
 	m.emit(Event{Type: EventClone, Peer: p.Instance, Name: p.Name, Detail: text})
 	if m.state == heartbeat.StateClaiming && !m.isForced() {
-		m.withdraw("its state directory is an old copy")
+		m.withdrawClaim("its state directory is an old copy")
 	}
-	if m.wasRenamed() && !m.isListed(m.self()) {
+	if m.wasRenamed() && !m.isListedVoter(m.self()) {
 		m.chooseNewID()
 	} else {
-		m.chooseNewMark()
+		m.chooseNewDirectoryMark()
 	}
 }
 

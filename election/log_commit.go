@@ -47,9 +47,9 @@ type Committed struct {
 // commitsByQuorum reports whether the caller commits the cache's records by a quorum of voters.
 func (m *membership) commitsByQuorum() bool { return m.cfg.Commits && m.cfg.Quorum > 0 }
 
-func (m *eligibility) noteCommitted(in Committed) {
-	if in.Seq == m.holders.Seq {
-		m.term.committed = in
+func (m *eligibility) recordCommitReport(in Committed) {
+	if in.Seq == m.commitHolders.Seq {
+		m.term.lastCommitReport = in
 		m.recheckVoters = true
 	}
 }
@@ -61,35 +61,35 @@ func (m *Machine) publishHolders() {
 	}
 	h := m.currentHolders(m.holderBuffer[:0])
 	m.holderBuffer = h.Slaves
-	if m.term.hasHolders && h.same(&m.holders) {
+	if m.term.holdersPublished && h.same(&m.commitHolders) {
 		return
 	}
-	h.Seq = m.holders.Seq + 1
+	h.Seq = m.commitHolders.Seq + 1
 	h.Slaves = slices.Clone(h.Slaves)
-	m.holders = h
-	m.term.hasHolders = true
-	m.out.Holders = &m.holders
+	m.commitHolders = h
+	m.term.holdersPublished = true
+	m.out.Holders = &m.commitHolders
 }
 
 func (m *eligibility) currentHolders(slaves []Holder) Holders {
 	h := Holders{Quorum: int(m.voters.Quorum), Slaves: slaves, Forced: m.isForced()}
 	for _, p := range m.allInstances() {
 		votes := m.votesOf(p)
-		if !m.on(RuleHolders) {
+		if !m.ruleOn(RuleHolders) {
 			votes = int(p.seat().Votes)
-		} else if votes == 0 || !m.isListed(p) {
+		} else if votes == 0 || !m.isListedVoter(p) {
 			continue
 		}
 		switch {
-		case p == &m.me:
+		case p == &m.selfBuffer:
 			h.Own = votes
-		case !m.isLatestOfNode(p):
+		case !m.isNewestProcessOfPeer(p):
 		case m.hasLentVotes(p):
 			h.Lent += votes
 			h.Lendable += votes
 		case !p.keepsNoCopy():
 			h.Slaves = append(h.Slaves, Holder{Instance: p.Instance, Votes: votes})
-		case m.isConfirmed(p):
+		case m.inTwoWayContact(p):
 			h.Lendable += votes
 		}
 	}
@@ -102,68 +102,71 @@ func (h *Holders) same(o *Holders) bool {
 	return sameVotes && sameRule && slices.Equal(h.Slaves, o.Slaves)
 }
 
-// hasAllCommitted reports whether p surely has every record that was committed before the holders last changed.
+// hasAllCommitted reports whether p is known to have every record that was committed before the last change of
+// Output.Holders.
 func (m *eligibility) hasAllCommitted(p *peer) bool {
-	c := &m.term.committed
-	return c.Seq == m.holders.Seq && slices.Contains(c.Complete, p.Instance)
+	c := &m.term.lastCommitReport
+	return c.Seq == m.commitHolders.Seq && slices.Contains(c.Complete, p.Instance)
 }
 
-// listKeepsCommitted reports whether the master can change the list of voters to v without risking a committed record.
-// It can if those voters in v that may lack such a record are too few to elect a master by themselves.
-func (m *eligibility) listKeepsCommitted(v heartbeat.Voters) bool {
-	if !m.commitsByQuorum() || !m.on(RuleCatchUp) {
+// keepsCommittedRecords reports whether the master can change the list of voters to v without risking a committed
+// record. It can if those voters in v that may lack such a record are too few to elect a master by themselves.
+func (m *eligibility) keepsCommittedRecords(v heartbeat.Voters) bool {
+	if !m.commitsByQuorum() || !m.ruleOn(RuleCatchUp) {
 		return true
 	}
 	lacking := 0
 	for _, s := range v.Seats {
-		// A vacant seat has no voter that could help to elect a master.
+		// Skip an unoccupied entry of the list, because it cannot vote.
 		if s.Mark != heartbeat.Vacant {
 			lacking += int(s.Votes)
 		}
 	}
 	for _, p := range m.allInstances() {
 		i, sure := v.Find(p.seat())
-		if sure && m.isSelfOrLatest(p) && m.accountsForCommitted(p) {
+		if sure && m.isCurrentProcess(p) && m.hasOrLocatesCommitted(p) {
 			lacking -= int(v.Seats[i].Votes)
 		}
 	}
 	if lacking < int(v.Quorum) {
 		return true
 	}
-	if m.term.catchUpSince == 0 {
-		m.term.catchUpSince = m.now
+	if m.term.newVoterCopyingSince == 0 {
+		m.term.newVoterCopyingSince = m.now
 	}
-	return !m.prefersCacheToService() && m.now-m.term.catchUpSince >= 2*m.t.Down
+	return !m.promisesNoDataLoss() && m.now-m.term.newVoterCopyingSince >= 2*m.timers.Down
 }
 
-// accountsForCommitted reports whether a later master could find all committed records through the voter p. It could if
-// p has the records, or if p has lent its votes to this master, and so knows that the records are here.
-func (m *eligibility) accountsForCommitted(p *peer) bool {
+// hasOrLocatesCommitted reports whether the voter p can lead a later master to all committed records. It can if it has
+// them itself. It also can if it has lent its votes to this master, because it then names this machine to later
+// masters.
+func (m *eligibility) hasOrLocatesCommitted(p *peer) bool {
 	return m.hasAllCommitted(p) || m.hasLentVotes(p)
 }
 
-// prefersCacheToService reports whether the settings promise that no acknowledged record is lost. Without that promise,
+// promisesNoDataLoss reports whether the settings promise that no acknowledged record is lost. Without that promise,
 // a new voter is admitted even if its cache cannot replicate, for example because a port is closed.
-func (m *eligibility) prefersCacheToService() bool {
-	return m.logSync || m.copyFlags.Has(heartbeat.CopyDurable)
+func (m *eligibility) promisesNoDataLoss() bool {
+	return m.syncReplication || m.copyFlags.Has(heartbeat.CopyDurable)
 }
 
-// isSelfOrLatest reports whether p is this instance, or the latest process of another machine. It is false for the
+// isCurrentProcess reports whether p is this instance, or the latest process of another machine. It is false for the
 // entries that remain from before a restart.
-func (m *leadership) isSelfOrLatest(p *peer) bool { return p == &m.me || m.isLatestOfNode(p) }
+func (m *leadership) isCurrentProcess(p *peer) bool {
+	return p == &m.selfBuffer || m.isNewestProcessOfPeer(p)
+}
 
 // commitState is what a master knows of the commits of its term.
 type commitState struct {
-	// hasHolders is true once the cache has been told, in this term, whose copies count.
-	hasHolders bool
-	// committed is the last report of the cache about its commits.
-	committed Committed
-	// catchUpSince is since when a change of the voters has waited for a new voter to copy the cache, or 0.
-	catchUpSince time.Duration
-	// borrowSeq is the sequence number of the first packet with which this master asked to borrow votes, or 0 if it
-	// does not ask. See log_loan.go.
-	borrowSeq uint64
-	// announcedLoanFlag is what this master last asked of the voters without a copy: CopyBorrow to lend their votes,
-	// CopyReturn to take them back, or 0 for no change.
+	// holdersPublished is true once Output.Holders has been set in this term.
+	holdersPublished bool
+	// lastCommitReport is the last report of the cache about its commits.
+	lastCommitReport Committed
+	// newVoterCopyingSince is since when a change of the voters has waited for a new voter to copy the cache, or 0.
+	newVoterCopyingSince time.Duration
+	// borrowRequestSeq is the sequence number of the first packet with which this master asked to borrow votes, or 0 if
+	// it does not ask. See log_loan.go.
+	borrowRequestSeq uint64
+	// announcedLoanFlag is the last result of loanFlag that this master has announced.
 	announcedLoanFlag heartbeat.CopyFlags
 }

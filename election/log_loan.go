@@ -13,8 +13,8 @@ import (
 // Loan is the stored record of a voter without a copy of the cache, which says whether it has lent its votes to a
 // master's copy.
 type Loan struct {
-	// Known is true if To is reliable: since the voter last kept a copy, a master has told it to lend its votes or to
-	// take them back.
+	// Known is true if To is up to date. It becomes true when a master borrows or returns the votes, and false whenever
+	// the voter keeps a copy of the cache.
 	Known bool
 	// To is the master that has borrowed the votes; zero = none.
 	To heartbeat.Machine
@@ -33,18 +33,19 @@ func (p *peer) keepsNoCopy() bool {
 func (p *peer) commitsByQuorum() bool { return p.Copy.Flags.Has(heartbeat.CopyCommits) }
 
 // hasLentVotes reports whether the voter p has stored that this master borrows its votes. A voter of 0.1.0 or earlier
-// cannot store that. Its votes count as lent all the same, and no later master relies on it to name the borrower.
+// cannot store a loan, so its votes count as lent once it has answered the request. That is safe, because later masters
+// do not trust such a voter to name the borrower.
 func (m *eligibility) hasLentVotes(p *peer) bool {
-	asked := m.term.borrowSeq
-	if asked == 0 || p == &m.me || !p.keepsNoCopy() {
+	asked := m.term.borrowRequestSeq
+	if asked == 0 || p == &m.selfBuffer || !p.keepsNoCopy() {
 		return false
 	}
-	stored := p.Copy.Flags.Has(heartbeat.CopyIntact) && p.Copy.Sole == m.ownMachine()
-	return p.voteSeq >= asked && (stored || !p.commitsByQuorum()) || !m.on(RuleLoanFirst)
+	stored := p.Copy.Flags.Has(heartbeat.CopyIntact) && p.Copy.Sole == m.ownMachineID()
+	return p.votedOnSeq >= asked && (stored || !p.commitsByQuorum()) || !m.ruleOn(RuleLoanFirst)
 }
 
-// ownMachine returns the id and the mark of this instance's state directory.
-func (m *leadership) ownMachine() heartbeat.Machine {
+// ownMachineID returns the id and the mark of this instance's state directory.
+func (m *leadership) ownMachineID() heartbeat.Machine {
 	return heartbeat.Machine{Node: [4]byte(m.cfg.Node[:4]), Mark: m.disk.Mark}
 }
 
@@ -56,34 +57,34 @@ func (m *Machine) tickLoans() {
 	}
 	t := &m.term
 	switch {
-	case !t.committed.Lagging:
-		t.borrowSeq = 0
-	case t.borrowSeq == 0 && m.mustBorrow():
-		t.borrowSeq = m.seq + 1
+	case !t.lastCommitReport.Lagging:
+		t.borrowRequestSeq = 0
+	case t.borrowRequestSeq == 0 && m.mustBorrowVotes():
+		t.borrowRequestSeq = m.lastSentSeq + 1
 	}
 	if flag := m.loanFlag(); flag != t.announcedLoanFlag {
 		t.announcedLoanFlag = flag
-		if flag != 0 && slices.ContainsFunc(m.peers, m.mustStoreLoanFlag) {
-			m.beat.next = m.now
+		if flag != 0 && slices.ContainsFunc(m.peers, m.mustUpdateLoan) {
+			m.heartbeats.next = m.now
 		}
 	}
 }
 
-// mustBorrow reports whether this master, whose slaves lag, has to borrow the votes of the voters without a copy. It
-// has to when a write waits. It also takes over votes that an earlier master has borrowed, because that machine may
-// never return.
-func (m *eligibility) mustBorrow() bool {
-	if m.holders.Lendable == 0 || !m.hasAllCommitted(m.self()) && m.on(RuleOwnCopy) {
+// mustBorrowVotes reports whether this master, whose slaves lag, has to borrow the votes of the voters without a copy
+// of the cache. It has to if a write is waiting for its commit. It also has to if the votes are still lent to an
+// earlier master, which may never return.
+func (m *eligibility) mustBorrowVotes() bool {
+	if m.commitHolders.Lendable == 0 || !m.hasAllCommitted(m.self()) && m.ruleOn(RuleOwnCopy) {
 		return false
 	}
-	return m.term.committed.Needed || slices.ContainsFunc(m.peers, func(p *peer) bool {
-		return m.isConfirmed(p) && !p.Copy.Sole.IsZero() && p.Copy.Sole != m.ownMachine()
+	return m.term.lastCommitReport.Needed || slices.ContainsFunc(m.peers, func(p *peer) bool {
+		return m.inTwoWayContact(p) && !p.Copy.Sole.IsZero() && p.Copy.Sole != m.ownMachineID()
 	})
 }
 
-// mustStoreLoanFlag reports whether the voter p has to update its stored Loan, now that this master borrows or returns
+// mustUpdateLoan reports whether the voter p has to update its stored Loan, now that this master borrows or returns
 // votes.
-func (m *Machine) mustStoreLoanFlag(p *peer) bool {
+func (m *Machine) mustUpdateLoan(p *peer) bool {
 	if m.term.announcedLoanFlag == heartbeat.CopyBorrow {
 		return p.keepsNoCopy()
 	}
@@ -93,29 +94,29 @@ func (m *Machine) mustStoreLoanFlag(p *peer) bool {
 // loanFlag returns the flag that a master puts into its packets for the voters without a copy. CopyBorrow requests
 // their votes, CopyReturn ends the loan, and 0 leaves it as it is.
 //
-// A loan must not end while this master is the only one with a committed record. So the result is 0 until the master
-// has stopped counting the lent votes, and voters with a quorum have every record that was committed with them.
+// A loan must not end while only this master has a committed record. So CopyReturn waits until the master no longer
+// counts the lent votes, and a quorum of voters has every committed record.
 func (m *eligibility) loanFlag() heartbeat.CopyFlags {
 	switch {
 	case !m.state.Reigns():
 		return 0
-	case m.term.borrowSeq > 0:
+	case m.term.borrowRequestSeq > 0:
 		return heartbeat.CopyBorrow
-	case !m.on(RuleReturn):
+	case !m.ruleOn(RuleReturn):
 		return heartbeat.CopyReturn
-	case m.holders.Lent > 0 || m.holders.Forced:
+	case m.commitHolders.Lent > 0 || m.commitHolders.Forced:
 		return 0
 	}
-	complete := m.sumVotes(func(p *peer) bool { return m.isListed(p) && m.hasAllCommitted(p) })
+	complete := m.sumVotes(func(p *peer) bool { return m.isListedVoter(p) && m.hasAllCommitted(p) })
 	if complete < int(m.voters.Quorum) {
 		return 0
 	}
 	return heartbeat.CopyReturn
 }
 
-// noteLoan updates the stored Loan if the followed master borrows or returns this voter's votes.
-func (m *Machine) noteLoan(sender *peer) {
-	follows := sender.State.Reigns() && m.follow.Instance == sender.Instance
+// updateLoan updates the stored Loan if the followed master borrows or returns this voter's votes.
+func (m *Machine) updateLoan(sender *peer) {
+	follows := sender.State.Reigns() && m.followed.Instance == sender.Instance
 	if !m.commitsByQuorum() || !follows || sender.Epoch < m.disk.Reigned {
 		return
 	}
@@ -134,25 +135,25 @@ func (m *Machine) noteLoan(sender *peer) {
 func (m *leadership) setLoan(l Loan) {
 	if l != m.disk.Loan {
 		m.disk.Loan = l
-		m.loanSeq = m.requestSave()
+		m.loanSaveSeq = m.requestSave()
 	}
 }
 
 // announceStoredLoan sends the master a heartbeat as soon as a changed Loan is on disk, because its writes wait for
 // that.
 func (m *Machine) announceStoredLoan() {
-	if m.loanSeq == 0 || !m.isStored(m.loanSeq) {
+	if m.loanSaveSeq == 0 || !m.isStored(m.loanSaveSeq) {
 		return
 	}
-	m.loanSeq = 0
-	if master := m.peer(m.follow.Instance); master != nil {
+	m.loanSaveSeq = 0
+	if master := m.peer(m.followed.Instance); master != nil {
 		m.sendTo(heartbeat.KindHeartbeat, master.addr)
 	}
 }
 
-// publishedCopy returns the section of an outgoing packet that describes this instance's copy of the cache, and names
+// copySection returns the section of an outgoing packet that describes this instance's copy of the cache, and names
 // the master that has borrowed its votes.
-func (m *leadership) publishedCopy() heartbeat.Copy {
+func (m *leadership) copySection() heartbeat.Copy {
 	if !m.commitsByQuorum() {
 		// Without a quorum the section only reports that this instance has crashed and may have lost commits. That
 		// lasts until its copy has caught up with a master.
@@ -164,8 +165,8 @@ func (m *leadership) publishedCopy() heartbeat.Copy {
 	c := heartbeat.Copy{Flags: m.copyFlags | heartbeat.CopyCommits, Sole: m.disk.Loan.To}
 	if c.Flags.Has(heartbeat.CopyNone) {
 		c.Flags &^= heartbeat.CopyIntact
-		c.Flags.Set(m.disk.Loan.Known && m.isStored(m.loanSeq), heartbeat.CopyIntact)
+		c.Flags.Set(m.disk.Loan.Known && m.isStored(m.loanSaveSeq), heartbeat.CopyIntact)
 	}
-	c.Flags.Set(m.isNewDirectory, heartbeat.CopyIntact)
+	c.Flags.Set(m.stateDirIsNew, heartbeat.CopyIntact)
 	return c
 }

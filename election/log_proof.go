@@ -7,57 +7,55 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// Any two majorities have a voter in common. So a new master has every committed record if a majority of the voters has
-// lost nothing, and it has copied the logs of all of those. A voter's log is called covered once the new master has all
-// its records. This file decides whether enough logs are covered, and what the master does if not. See PROTOCOL.md
-// §6.9.
+// Every committed record is on a majority of the voters, and any two majorities overlap. So a new master has all
+// committed records once it has copied the logs of a majority of voters that have lost nothing. This file checks that
+// condition, and decides what the master does if it is not met. See PROTOCOL.md §6.9.
 
-// logVerdict says whether a log has every committed record.
-type logVerdict uint8
+// logCompleteness says whether a log has every committed record.
+type logCompleteness uint8
 
 const (
-	// logLacking means that committed records may be only on a machine that is unreachable. The instance then does not
-	// become master, unless an operator forces it.
-	logLacking logVerdict = iota
-	// logDoubtful means that the log may be complete, but that waiting would probably not prove it.
-	logDoubtful
-	logProved
+	// logMayLackCommits means that committed records may be only on a machine that is unreachable. The instance then
+	// does not become master, unless an operator forces it.
+	logMayLackCommits logCompleteness = iota
+	// logUnprovable means that the log may be complete, but that waiting would probably not prove it.
+	logUnprovable
+	logProvedComplete
 )
 
-// checkLog decides whether a log has every committed record, given that it contains the logs of all instances for which
-// covers returns true.
-func (m *eligibility) checkLog(covers func(*peer) bool) logVerdict {
-	earlier := m.lastMasterMayBeOld()
-	vouching := m.sumVotes(func(p *peer) bool { return m.isListed(p) && m.vouchesForLog(p, covers) })
+// checkLogCompleteness decides whether a new master's log has every committed record. The function hasLogOf reports
+// whether that log contains all records of an instance.
+func (m *eligibility) checkLogCompleteness(hasLogOf func(*peer) bool) logCompleteness {
+	earlier := m.lastMasterMayBeOldRelease()
+	vouching := m.sumVotes(func(p *peer) bool { return m.isListedVoter(p) && m.provesLogComplete(p, hasLogOf) })
 	switch {
 	case vouching >= int(m.voters.Quorum) && !earlier:
-		return logProved
-	case m.missingBorrower(covers) != nil:
-		return logLacking
-	case earlier || m.hasOldVoter() || !m.anyDurable():
-		return logDoubtful
+		return logProvedComplete
+	case m.missingBorrower(hasLogOf) != nil:
+		return logMayLackCommits
+	case earlier || m.hasOldReleaseVoter() || !m.anyVoterCommitsToDisk():
+		return logUnprovable
 	}
 	// Commits go to disk, so an unreachable voter may still have the missing records, and is worth waiting for. Once
 	// all voters are reachable, no better log can appear.
-	strict := m.hearsListedQuorum()
+	strict := m.hearsMajorityOfVoters()
 	here := func(p *peer) bool {
-		return covers(p) && !(strict && m.mayBeClone(p)) || p.Copy.Flags.Has(heartbeat.CopyNone)
+		return hasLogOf(p) && !(strict && m.mayBeClone(p)) || p.Copy.Flags.Has(heartbeat.CopyNone)
 	}
 	if m.sumVotes(here) < m.voters.Total() {
-		return logLacking
+		return logMayLackCommits
 	}
-	return logDoubtful
+	return logUnprovable
 }
 
-// vouchesForLog reports whether the new master surely has every record that was committed with the votes of the voter
-// p. For that, p must have lost nothing, and covers must be true for p and for any master that has borrowed p's
-// votes.
-func (m *eligibility) vouchesForLog(p *peer, covers func(*peer) bool) bool {
+// provesLogComplete reports whether the voter p counts toward the proof that a new master's log is complete. It does if
+// it has lost no records, and the new master has its log. If p has lent its votes, the same must hold for the borrower.
+func (m *eligibility) provesLogComplete(p *peer, hasLogOf func(*peer) bool) bool {
 	intact := func(q *peer) bool {
-		return covers(q) && (q.Copy.Flags.Has(heartbeat.CopyIntact) || !m.on(RuleIntact))
+		return hasLogOf(q) && (q.Copy.Flags.Has(heartbeat.CopyIntact) || !m.ruleOn(RuleIntact))
 	}
 	sole := p.Copy.Sole
-	if !intact(p) || sole.IsZero() || !m.on(RuleLoan) {
+	if !intact(p) || sole.IsZero() || !m.ruleOn(RuleLoan) {
 		return intact(p)
 	}
 	return m.anyInstance(func(q *peer) bool {
@@ -68,11 +66,11 @@ func (m *eligibility) vouchesForLog(p *peer, covers func(*peer) bool) bool {
 // missingBorrower returns a former master that has borrowed votes, and whose log the new master cannot copy, or nil if
 // there is none. A borrower whose machine was reinstalled under the same name is not missing, because its records will
 // never come back.
-func (m *eligibility) missingBorrower(covers func(*peer) bool) *heartbeat.Machine {
-	if !m.on(RuleLoan) {
+func (m *eligibility) missingBorrower(hasLogOf func(*peer) bool) *heartbeat.Machine {
+	if !m.ruleOn(RuleLoan) {
 		return nil
 	}
-	strict := m.hearsListedQuorum()
+	strict := m.hearsMajorityOfVoters()
 	for _, p := range m.allInstances() {
 		sole := p.Copy.Sole
 		if sole.IsZero() || !m.isHeardVoter(p) {
@@ -81,20 +79,20 @@ func (m *eligibility) missingBorrower(covers func(*peer) bool) *heartbeat.Machin
 		standsIn := func(q *peer) bool {
 			return q.seat().Machine() == sole || q.seat().Node == sole.Node && !(strict && m.mayBeClone(q))
 		}
-		if !m.anyInstance(func(q *peer) bool { return standsIn(q) && covers(q) }) {
+		if !m.anyInstance(func(q *peer) bool { return standsIn(q) && hasLogOf(q) }) {
 			return &sole
 		}
 	}
 	return nil
 }
 
-// mayBeClone reports whether p has the state directory of a former voter, but is not on the list of voters with its
-// present mark. It may be a clone then, whose original has later records.
-func (m *eligibility) mayBeClone(p *peer) bool { return p.Seniority.Served && !m.isListed(p) }
+// mayBeClone reports whether p may run on a copy of a voter's state directory, so that the original may have later
+// records. The sign is that p has been a voter, but is not on the list of voters with its present mark.
+func (m *eligibility) mayBeClone(p *peer) bool { return p.Seniority.Served && !m.isListedVoter(p) }
 
-// hearsListedQuorum reports whether this instance receives packets from a majority of the voters, counting only those
-// that still have the state directory with which they were listed.
-func (m *eligibility) hearsListedQuorum() bool {
+// hearsMajorityOfVoters reports whether this instance receives packets from a majority of the voters, counting only
+// those that still have the state directory with which they were listed.
+func (m *eligibility) hearsMajorityOfVoters() bool {
 	return m.sumVotes(m.isHeardVoter) >= int(m.voters.Quorum)
 }
 
@@ -104,41 +102,42 @@ func (m *eligibility) hasOpenLoan() bool {
 }
 
 func (m *eligibility) isHeardVoter(p *peer) bool {
-	return m.isListed(p) && m.isSelfOrLatest(p) && m.isHeard(p)
+	return m.isListedVoter(p) && m.isCurrentProcess(p) && m.isHeard(p)
 }
 
 // anyInstance reports whether match is true for this instance, or for the latest process of any other machine.
 func (m *eligibility) anyInstance(match func(*peer) bool) bool {
-	return slices.ContainsFunc(m.allInstances(), func(p *peer) bool { return match(p) && m.isSelfOrLatest(p) })
+	return slices.ContainsFunc(m.allInstances(), func(p *peer) bool { return match(p) && m.isCurrentProcess(p) })
 }
 
-// anyDurable reports whether any voter acknowledges a record only after it has written it to disk.
-func (m *eligibility) anyDurable() bool {
+// anyVoterCommitsToDisk reports whether any voter acknowledges a record only after it has written it to disk.
+func (m *eligibility) anyVoterCommitsToDisk() bool {
 	return m.sumVotes(func(p *peer) bool { return p.Copy.Flags.Has(heartbeat.CopyDurable) }) > 0
 }
 
-// hasOldVoter reports whether a voter runs 0.1.0 or earlier. Such a voter cannot help to prove that a log is complete.
-func (m *eligibility) hasOldVoter() bool {
+// hasOldReleaseVoter reports whether a voter runs 0.1.0 or earlier. Such a voter cannot help to prove that a log is
+// complete.
+func (m *eligibility) hasOldReleaseVoter() bool {
 	return m.sumVotes(func(p *peer) bool { return !p.commitsByQuorum() }) > 0
 }
 
-// lastMasterMayBeOld reports whether the last master may have run 0.1.0 or earlier, which acknowledges records without
-// a quorum.
-func (m *eligibility) lastMasterMayBeOld() bool {
+// lastMasterMayBeOldRelease reports whether the last master may have run 0.1.0 or earlier, which acknowledges records
+// without a quorum.
+func (m *eligibility) lastMasterMayBeOldRelease() bool {
 	if m.state == heartbeat.StateOpening {
-		return m.term.lastMasterOld
+		return m.term.lastMasterOldRelease
 	}
 	return slices.ContainsFunc(m.peers, func(p *peer) bool {
 		// A peer that left before the followed master's last heartbeat cannot have been the last master.
-		leftBefore := p.left && p.heardAt < m.follow.heardAt
-		candidate := p.Flags.Has(heartbeat.FlagCandidate) && m.isLatestOfNode(p) && !leftBefore
-		return !p.commitsByQuorum() && (candidate || p.Instance == m.follow.Instance)
+		leftBefore := p.left && p.heardAt < m.followed.heardAt
+		candidate := p.Flags.Has(heartbeat.FlagCandidate) && m.isNewestProcessOfPeer(p) && !leftBefore
+		return !p.commitsByQuorum() && (candidate || p.Instance == m.followed.Instance)
 	})
 }
 
 // canCopyLogOf reports whether this instance can expect to get all records of p's log.
 func (m *eligibility) canCopyLogOf(p *peer) bool {
-	return p == &m.me || m.isConfirmed(p) && (!p.refusesConnections || !m.log.Less(p.Log))
+	return p == &m.selfBuffer || m.inTwoWayContact(p) && (!p.refusesConnections || !m.log.Less(p.Log))
 }
 
 // hasCopiedLogOf reports whether this new master has all records of p's log. p must have reported the end of its log
@@ -146,71 +145,70 @@ func (m *eligibility) canCopyLogOf(p *peer) bool {
 // has no log, so its vote in this term is enough.
 func (m *eligibility) hasCopiedLogOf(p *peer) bool {
 	switch {
-	case p == &m.me:
+	case p == &m.selfBuffer:
 		return true
 	case p.isWitness():
-		return p.voteSeq >= m.term.firstSeq
+		return p.votedOnSeq >= m.term.firstSeq
 	}
-	fresh := p.hasAcked && p.ackedSendTime >= m.term.wonAt
-	return fresh && !m.log.Less(p.Log) && !m.log.Less(p.pullTarget)
+	fresh := p.hasAcked && p.ackedPacketSentAt >= m.term.wonAt
+	return fresh && !m.log.Less(p.Log) && !m.log.Less(p.longerLogEnd)
 }
 
-// expectedVerdict returns the verdict that this slave can expect if it wins a claim now.
-func (m *eligibility) expectedVerdict() logVerdict {
+// expectedCompleteness returns the verdict that this slave can expect if it wins a claim now.
+func (m *eligibility) expectedCompleteness() logCompleteness {
 	switch {
-	case m.hasAllOfLastTerm():
-		return logProved
+	case m.hasAllRecordsOfLastTerm():
+		return logProvedComplete
 	case !m.commitsByQuorum():
-		return logDoubtful
+		return logUnprovable
 	}
-	return m.checkLog(m.canCopyLogOf)
+	return m.checkLogCompleteness(m.canCopyLogOf)
 }
 
-// mayOpen reports whether a new master that has nothing more to copy may start its work. If committed records are still
-// missing after Timers.Down, it steps down, so that a machine that has them can become master.
-func (m *Machine) mayOpen() bool {
+// mayStartWork reports whether a new master that has nothing more to copy may start its work. If committed records are
+// still missing after Timers.Down, it steps down, so that a machine that has them can become master.
+func (m *Machine) mayStartWork() bool {
 	t := &m.term
-	if !m.commitsByQuorum() || !m.needsVotes() || t.openAnyway {
+	if !m.commitsByQuorum() || !m.needsVotes() || t.skipCatchUp {
 		return true
 	}
-	v := logProved
-	if !t.hasAllAcknowledged(m.log) && m.on(RuleProof) {
-		v = m.checkLog(m.hasCopiedLogOf)
+	v := logProvedComplete
+	if !t.hasAllAcknowledged(m.log) && m.ruleOn(RuleProof) {
+		v = m.checkLogCompleteness(m.hasCopiedLogOf)
 	}
-	if v == logProved {
-		t.knownComplete = true
+	if v == logProvedComplete {
+		t.logKnownComplete = true
 		// The log is complete, so any further records of a lost peer were never acknowledged, and are no loss.
-		if !m.logAsync {
+		if !m.hasAsyncWrites {
 			t.lostUpTo = heartbeat.LogPos{}
 		}
 		return true
 	}
 	t.mayLackCommitted = m.hasOpenLoan()
-	refuses := v == logLacking || m.logSync && m.cfg.PromoteWait < 0
-	if m.now-t.lastGrowthAt < m.t.Down {
-		// Keep waiting if a voter may yet prove the log complete, which spares the operator a warning. One without a
-		// copy of the cache can do so as soon as it runs.
-		inSight := func(p *peer) bool { return m.canCopyLogOf(p) || m.anyDurable() && p.keepsNoCopy() }
-		return !refuses && m.checkLog(inSight) <= v
+	refuses := v == logMayLackCommits || m.syncReplication && m.cfg.PromoteWait < 0
+	if m.now-t.logLastGrewAt < m.timers.Down {
+		// Keep waiting if a voter may still prove the log complete, so that the operator gets no needless warning. A
+		// voter without a copy of the cache is expected to help even if it is down at the moment.
+		inSight := func(p *peer) bool { return m.canCopyLogOf(p) || m.anyVoterCommitsToDisk() && p.keepsNoCopy() }
+		return !refuses && m.checkLogCompleteness(inSight) <= v
 	}
 	if refuses = refuses || m.yieldsToLongerLog(); refuses {
 		m.loseMastership(CauseCache, "committed records of the cache may be missing here", heartbeat.InstanceID{})
-		m.backoffUntil = m.now + 2*m.t.Down
+		m.backoffUntil = m.now + 2*m.timers.Down
 	}
 	return !refuses
 }
 
-// yieldsToLongerLog reports whether this new master steps down in favour of a candidate whose additional records it
-// could not copy. It does so only once for the records of each term, because that candidate may be unable to become
-// master.
+// yieldsToLongerLog reports whether this new master steps down for a peer that has more records, which could not be
+// copied. It steps down only once for each epoch of such a log, because the peer may be unable to become master.
 func (m *Machine) yieldsToLongerLog() bool {
 	if !m.warnsOfPossibleLoss() { // nobody has waited for a commit, so nothing was promised
 		return false
 	}
 	for _, p := range m.peers {
-		hasMore := m.log.Less(p.Log) && p.Log.Epoch > m.yieldedForEpoch
-		if hasMore && m.isConfirmed(p) && isEligible(p) {
-			m.yieldedForEpoch = p.Log.Epoch
+		hasMore := m.log.Less(p.Log) && p.Log.Epoch > m.steppedDownForEpoch
+		if hasMore && m.inTwoWayContact(p) && isEligible(p) {
+			m.steppedDownForEpoch = p.Log.Epoch
 			return true
 		}
 	}
@@ -221,7 +219,7 @@ func (m *Machine) yieldsToLongerLog() bool {
 // It returns "" if that is not the case.
 func (m *eligibility) missingRecordsText() string {
 	const remedy = "; if it is lost for good, promote --force goes on without them"
-	if !m.commitsByQuorum() || m.expectedVerdict() != logLacking {
+	if !m.commitsByQuorum() || m.expectedCompleteness() != logMayLackCommits {
 		return ""
 	}
 	sole := m.missingBorrower(m.canCopyLogOf)
@@ -230,11 +228,11 @@ func (m *eligibility) missingRecordsText() string {
 			"bring back the voter that is away" + remedy
 	}
 	name := ""
-	for _, p := range slices.Concat(m.missing, m.allInstances()) {
+	for _, p := range slices.Concat(m.missingPeers, m.allInstances()) {
 		if p.seat().Node != sole.Node {
 			continue
 		}
-		if name = p.Name; m.mayBeClone(p) && m.isSelfOrLatest(p) && m.canCopyLogOf(p) {
+		if name = p.Name; m.mayBeClone(p) && m.isCurrentProcess(p) && m.canCopyLogOf(p) {
 			return name + " has the state of a machine that went on alone, under a new name or from a snapshot. " +
 				"If it is a clone, bring the original back. Otherwise run promote --force on it"
 		}
@@ -244,9 +242,8 @@ func (m *eligibility) missingRecordsText() string {
 		"; if it runs under a new name, run promote --force there"
 }
 
-// showsClusterHistory reports whether the packet p shows that the cluster is older than this instance's state
-// directory: the sender has cache records, or a list of voters without this instance. The list matters because the
-// sender may keep no copy of the cache.
+// showsClusterHistory reports whether the packet p shows that the cluster existed before this instance's state
+// directory did. It does if the sender has cache records, or has a list of voters that lacks this instance.
 func (m *leadership) showsClusterHistory(p *heartbeat.Packet) bool {
 	_, listed := p.Voters.Find(heartbeat.Seat{Node: [4]byte(m.cfg.Node[:4]), Mark: m.disk.Mark})
 	return p.Log != heartbeat.LogPos{} || p.Voters.Epoch > 0 && !listed
@@ -255,18 +252,18 @@ func (m *leadership) showsClusterHistory(p *heartbeat.Packet) bool {
 // When a cluster is restored from a backup, one instance has cache records before any list of voters exists. See
 // PROTOCOL.md §6.11.
 
-// awaitsFirstCopy reports whether this instance must not become master, because its cache is empty and another one may
-// have a restored backup. That applies if it knows of an earlier term, but has no list of voters. It stops waiting once
-// it is in contact with all founders, and none of them has records.
-func (m *eligibility) awaitsFirstCopy() bool {
-	joined := m.cfg.Founding != FoundByVotes && m.cfg.Kept && m.on(RuleFounding)
+// awaitsRestoredCache reports whether this instance must not become master, because its cache is empty and a peer may
+// have restored a backup. The sign of a restore is that an earlier term is known, but no list of voters. The wait ends
+// if all founders are reachable, and none of them has records.
+func (m *eligibility) awaitsRestoredCache() bool {
+	joined := m.cfg.Founding != FoundByVotes && m.cfg.Kept && m.ruleOn(RuleFounding)
 	if !joined || m.votersAgreed() || m.disk.Reigned == 0 || m.log != (heartbeat.LogPos{}) {
 		return false
 	}
-	return m.lacksAllRecords(m.log) || !m.hearsAllFounders()
+	return m.isEmptyUnlikeOthers(m.log) || !m.hearsAllFounders()
 }
 
-// hasRestoredLog reports whether this copy is the backup from which the cluster begins, and no term has followed.
+// hasRestoredLog reports whether the local cache was restored from a backup, and there has been no master since.
 func (m *eligibility) hasRestoredLog() bool {
 	return m.disk.Restored > 0 && m.disk.Restored == m.disk.Reigned && m.log.Epoch == m.disk.Restored
 }

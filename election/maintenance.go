@@ -18,7 +18,7 @@ const maxMaintenance = 49 * 24 * time.Hour
 func (m *Machine) tickMaintenance() {
 	if m.maintenance.until > 0 && m.now >= m.maintenance.until {
 		m.maintenance.until = 0
-		m.turn = claimTurn{}
+		m.claimTurn = claimTurn{}
 		m.backoffUntil = max(m.backoffUntil, m.now)
 		m.emit(Event{Type: EventMaintenance, Detail: "ended"})
 	}
@@ -40,7 +40,7 @@ func (m *Machine) setMaintenance(in SetMaintenance) {
 // equal versions, an active window wins over one that has ended.
 func (m *Machine) learnMaintenance(p heartbeat.Maintenance) {
 	s := &m.maintenance
-	if p.Version > s.version || p.Version == s.version && !m.inMaintenance() && p.Left > m.t.Down {
+	if p.Version > s.version || p.Version == s.version && !m.inMaintenance() && p.Left > m.timers.Down {
 		s.version = p.Version
 		m.changeMaintenance(p.Left)
 	}
@@ -57,7 +57,7 @@ func (m *Machine) changeMaintenance(d time.Duration) {
 		m.emit(Event{Type: EventMaintenance, Detail: detail})
 	}
 	if d > 0 && m.state == heartbeat.StateClaiming && m.claim.kind != claimForced {
-		m.withdraw("maintenance")
+		m.withdrawClaim("maintenance")
 	}
 }
 
@@ -71,32 +71,32 @@ func (m *Machine) barredByMaintenance() bool {
 // restartedAsMaster reports whether an earlier run of this instance was master in the last known term, and this one
 // has found the cluster running. A cluster that starts as a whole waits for the end of the maintenance.
 func (m *Machine) restartedAsMaster() bool {
-	return m.ownTerm > 0 && m.ownTerm == m.disk.Reigned && m.foundRunningPeer
+	return m.epochBeforeRestart > 0 && m.epochBeforeRestart == m.disk.Reigned && m.foundRunningPeer
 }
 
-// noteRunningPeer records whether the sender was already running when this instance started: its first packet shows a
-// slave, and not an instance that still listens. The witness database, which has no address, does not count.
-func (m *Machine) noteRunningPeer(sender *peer, p *heartbeat.Packet, from netip.AddrPort) {
+// detectRunningPeer sets foundRunningPeer if the sender was already running when this instance started. The sign is
+// that its first packet has the state slave, and not listening. The witness database does not count.
+func (m *Machine) detectRunningPeer(sender *peer, p *heartbeat.Packet, from netip.AddrPort) {
 	if sender.Seq == 0 && p.State == heartbeat.StateSlave && from.IsValid() {
 		m.foundRunningPeer = true
 	}
 }
 
-// successorSteppedDown reports whether this process was the last master that worked, and its successor is a slave again
-// without having copied all its records. If this process did not take its role back, they would be lost.
+// successorSteppedDown reports whether the successor of this instance has stepped down before it had copied all records
+// from here. This instance must then become master again, or those records would be lost.
 func (m *Machine) successorSteppedDown() bool {
-	p := m.peer(m.follow.Instance)
-	if p == nil || m.lastTerm == 0 || m.log.Epoch != m.lastTerm {
+	p := m.peer(m.followed.Instance)
+	if p == nil || m.lastEpochAsMaster == 0 || m.log.Epoch != m.lastEpochAsMaster {
 		return false
 	}
-	return m.isConfirmed(p) && p.State == heartbeat.StateSlave && p.Log.Less(m.log)
+	return m.inTwoWayContact(p) && p.State == heartbeat.StateSlave && p.Log.Less(m.log)
 }
 
 // defersHealthHandover reports whether this master stays although its health check has just failed. A hand-over would
 // stop the service until the end of the maintenance, because no other instance may take over.
 func (m *eligibility) defersHealthHandover() bool {
-	m.maintenance.deferred = m.inMaintenance() && m.state.Reigns()
-	return m.maintenance.deferred
+	m.maintenance.handoverDeferred = m.inMaintenance() && m.state.Reigns()
+	return m.maintenance.handoverDeferred
 }
 
 // tickDeferredHandover begins the hand-over that a maintenance has deferred, if the health check still fails after its
@@ -104,10 +104,10 @@ func (m *eligibility) defersHealthHandover() bool {
 func (m *Machine) tickDeferredHandover() {
 	switch {
 	case !m.unhealthy || !m.state.Reigns():
-		m.maintenance.deferred = false
+		m.maintenance.handoverDeferred = false
 	case m.inMaintenance():
-		m.healthRecheckBy = m.now + m.healthRecheck
-	case m.maintenance.deferred && m.now >= m.healthRecheckBy && m.state != heartbeat.StateDraining:
+		m.healthRecheckDeadline = m.now + m.healthRecheckTime
+	case m.maintenance.handoverDeferred && m.now >= m.healthRecheckDeadline && m.state != heartbeat.StateDraining:
 		m.handleHealth(false)
 	}
 }

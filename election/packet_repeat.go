@@ -8,28 +8,29 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// A receiver drops a packet that a later one has overtaken. That happens easily, because it reads unicast and multicast
-// from different sockets. Usually nothing is lost, since each packet has the sender's whole state. But the packets
-// PREPARE, READY and REQUEST of a hand-over carry a message that later packets lack. So the sender repeats them at once
-// behind any packet that could overtake them. See PROTOCOL.md §6.6.
+// A receiver drops a packet if a later one from the same sender has arrived first. That is common, because unicast and
+// multicast are read from different sockets. Usually no information is lost, since each packet has the sender's whole
+// state. The exceptions are PREPARE, READY and REQUEST, the packets of a hand-over. So whenever another packet follows
+// one of these, the sender repeats it at once. See PROTOCOL.md §6.6.
 
 // handoverPacket is the latest PREPARE, READY or REQUEST that this instance has sent.
 type handoverPacket struct {
 	kind heartbeat.Kind
 	to   netip.AddrPort
-	// until is when the packet is repeated anyway, so that no extra repetition is needed after that.
-	until    time.Duration
-	followed bool // another packet has gone to the same address since
+	// repeatUntil is when the extra repetitions end, because the regular retry is due.
+	repeatUntil    time.Duration
+	mayBeOvertaken bool // another packet has gone to the same address since
 }
 
-// noteSent records that msg is a packet of a hand-over, or that it may overtake the latest such packet.
-func (m *Machine) noteSent(msg Message) {
+// trackHandoverPacket is called for each outgoing packet. It remembers the latest PREPARE, READY or REQUEST, and notes
+// whether a later packet could overtake it.
+func (m *Machine) trackHandoverPacket(msg Message) {
 	last := &m.handoverPacket
 	switch kind := msg.Packet.Kind; kind {
 	case heartbeat.KindPrepare, heartbeat.KindReady, heartbeat.KindRequest:
-		*last = handoverPacket{kind: kind, to: msg.To[0], until: m.now + m.t.Prepared/4}
+		*last = handoverPacket{kind: kind, to: msg.To[0], repeatUntil: m.now + m.timers.Prepared/4}
 	default:
-		last.followed = last.followed || msg.Everyone || slices.Contains(msg.To, last.to)
+		last.mayBeOvertaken = last.mayBeOvertaken || msg.Everyone || slices.Contains(msg.To, last.to)
 	}
 }
 
@@ -37,7 +38,7 @@ func (m *Machine) noteSent(msg Message) {
 // must be the last function that sends in a step.
 func (m *Machine) repeatHandoverPacket() {
 	last := m.handoverPacket
-	if !last.followed || m.now >= last.until {
+	if !last.mayBeOvertaken || m.now >= last.repeatUntil {
 		return
 	}
 	switch last.kind {
@@ -46,14 +47,14 @@ func (m *Machine) repeatHandoverPacket() {
 			m.sendPrepare(successor)
 		}
 	case heartbeat.KindReady:
-		master := m.peer(m.follow.Instance)
+		master := m.peer(m.followed.Instance)
 		if master != nil && master.State == heartbeat.StateMaster && m.canTakeOverFrom(master) {
 			m.sendTo(heartbeat.KindReady, master.addr)
-			m.handoverPacket.until = last.until // otherwise frequent heartbeats would keep READY going for ever
+			m.handoverPacket.repeatUntil = last.repeatUntil // a repetition must not extend this limit
 		}
 	case heartbeat.KindRequest:
-		m.pendingRequest.next = m.now
+		m.pendingRequest.nextSendAt = m.now
 		m.tickRequest()
 	}
-	m.handoverPacket.followed = false
+	m.handoverPacket.mayBeOvertaken = false
 }

@@ -12,19 +12,19 @@ import (
 type sentPacket struct {
 	seq        uint64
 	at         time.Duration
-	toEveryone bool // the packet went to everyone; without a quorum, sending such a packet extends the master's lease
+	toEveryone bool // without a quorum, sending such a packet renews the master's lease
 	failed     bool
 }
 
 // sentAt returns when this instance sent the packet with the sequence number seq. ok is false if sending it
 // failed or the time is no longer known.
 func (m *membership) sentAt(seq uint64) (at time.Duration, ok bool) {
-	s := &m.sends[seq%uint64(len(m.sends))]
+	s := &m.sentPackets[seq%uint64(len(m.sentPackets))]
 	return s.at, s.seq == seq && seq > 0 && !s.failed
 }
 
 func (m *Machine) handleSendFailed(seq uint64) {
-	s := &m.sends[seq%uint64(len(m.sends))]
+	s := &m.sentPackets[seq%uint64(len(m.sentPackets))]
 	if s.seq != seq {
 		return // the packet is too old: a later one has taken its place in the ring buffer
 	}
@@ -32,7 +32,7 @@ func (m *Machine) handleSendFailed(seq uint64) {
 	if m.state == heartbeat.StateClaiming && m.claim.stored && s.toEveryone {
 		// Nobody could object to a claim that was not sent, so the wait for objections starts again. It gets its full
 		// length, because a shortened wait could end before the claim is repeated.
-		m.claim.start, m.claim.window = m.now, max(m.claim.window, m.t.Window)
+		m.claim.announcedAt, m.claim.objectionWait = m.now, max(m.claim.objectionWait, m.timers.Window)
 	}
 }
 
@@ -46,21 +46,22 @@ func (m *Machine) sendTo(kind heartbeat.Kind, to netip.AddrPort) {
 // send queues a packet with this instance's current state. The destinations are the addresses in m.recipients[from:].
 // With everyone == true, the packet also goes to the multicast group and the configured peers.
 func (m *Machine) send(kind heartbeat.Kind, everyone bool, from int) {
-	m.seq++
+	m.lastSentSeq++
 	p := m.newPacket()
-	turn := m.beat.heardNext
+	turn := m.heartbeats.nextHeardIndex
 	m.fillPacket(p, kind)
 	if !everyone {
-		// Not all instances get this packet, so the list Heard of the next packet begins with the same peer.
-		m.beat.heardNext = turn
+		// Only one peer gets this packet, so do not advance the rotation of the peers that Packet.Heard lists.
+		m.heartbeats.nextHeardIndex = turn
 	}
-	m.sends[m.seq%uint64(len(m.sends))] = sentPacket{seq: m.seq, at: m.now, toEveryone: everyone}
+	slot := m.lastSentSeq % uint64(len(m.sentPackets))
+	m.sentPackets[slot] = sentPacket{seq: m.lastSentSeq, at: m.now, toEveryone: everyone}
 	if p.Asks > 0 && everyone {
 		m.renewOwnPromise()
 	}
 	msg := Message{Packet: p, Everyone: everyone, To: m.recipients[from:len(m.recipients):len(m.recipients)]}
 	m.out.Send = append(m.out.Send, msg)
-	m.noteSent(msg)
+	m.trackHandoverPacket(msg)
 }
 
 // sendEverywhere sends a packet to the multicast group. It also sends it to each known peer by unicast, in
@@ -69,8 +70,8 @@ func (m *Machine) send(kind heartbeat.Kind, everyone bool, from int) {
 func (m *Machine) sendEverywhere(kind heartbeat.Kind) {
 	from := len(m.recipients)
 	m.appendPeerAddrs(m.state.Reigns() || kind != heartbeat.KindHeartbeat)
-	m.appendHinted()
-	m.appendStrangers()
+	m.addHintsToRecipients()
+	m.addStrangersToRecipients()
 	m.send(kind, true, from)
 }
 
@@ -78,8 +79,8 @@ func (m *Machine) sendEverywhere(kind heartbeat.Kind) {
 // appends at most heartbeat.MaxHeard, and successive calls rotate through the peers.
 func (m *Machine) appendPeerAddrs(all bool) []netip.AddrPort {
 	from := len(m.recipients)
-	m.visitPeersInTurn(&m.beat.unicastNext, func(p *peer) bool {
-		if p.addr.IsValid() && !p.left && !p.provedDead && m.now-p.heardAt < 4*m.t.Down &&
+	m.visitPeersInTurn(&m.heartbeats.nextUnicastIndex, func(p *peer) bool {
+		if p.addr.IsValid() && !p.left && !p.provedDead && m.now-p.heardAt < 4*m.timers.Down &&
 			(all || len(m.recipients)-from < heartbeat.MaxHeard) {
 			m.recipients = append(m.recipients, p.addr)
 			return true
@@ -98,13 +99,13 @@ func (m *Machine) newPacket() *heartbeat.Packet {
 	return m.packetPool[m.packetsInUse-1]
 }
 
-// sendExtra sends a packet between the regular heartbeats. Such packets are limited to one per Timers.Extra;
+// sendRateLimited sends a packet between the regular heartbeats. Such packets are limited to one per Timers.Extra;
 // any more are dropped.
-func (m *Machine) sendExtra(kind heartbeat.Kind) {
-	if m.beat.extraAt > 0 && m.now-m.beat.extraAt < m.t.Extra {
+func (m *Machine) sendRateLimited(kind heartbeat.Kind) {
+	if m.heartbeats.lastExtraAt > 0 && m.now-m.heartbeats.lastExtraAt < m.timers.Extra {
 		return
 	}
-	m.beat.extraAt = m.now
+	m.heartbeats.lastExtraAt = m.now
 	m.sendEverywhere(kind)
 }
 

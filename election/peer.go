@@ -11,15 +11,15 @@ import (
 
 // The following constants limit how many peers a machine remembers, see PROTOCOL.md §4.1.
 const (
-	maxPeers       = 256
-	maxUnconfirmed = 64
-	maxSightings   = 16
-	maxMissing     = 64
+	maxPeers         = 256
+	maxInactivePeers = 64
+	maxSightings     = 16
+	maxMissing       = 64
 )
 
-// missingShownFor is how long a peer that vanished without a goodbye is still shown in the status. A peer that has
+// missingPeerRetention is how long a peer that vanished without a goodbye is still shown in the status. A peer that has
 // a vote is shown for longer.
-const missingShownFor = 24 * time.Hour
+const missingPeerRetention = 24 * time.Hour
 
 // peer is what this instance knows of another instance, or of the database that votes as a witness. It has
 // the contents of the last packet, and conclusions from all packets.
@@ -28,43 +28,45 @@ type peer struct {
 	addr             netip.AddrPort // address from which this peer's packets come
 	hearsNobody      bool           // this peer's last packet says that it receives no packets from others
 
-	firstAt time.Duration
-	// heardAt is when this peer's newest packet arrived; a packet that was overtaken by a later one does not count.
-	heardAt       time.Duration
-	packetCount   int           // number of packets from this peer, without those that were overtaken by a later one
-	ackedSendTime time.Duration // when this instance sent the newest packet that this peer is known to have received
-	hasAcked      bool
-	everConfirmed bool // this peer has received packets of this instance at least once
+	firstHeardAt time.Duration
+	// lastReceivedAt is when this peer's newest packet arrived; a packet that was overtaken by a later one does not
+	// count.
+	heardAt           time.Duration
+	packetCount       int           // number of packets accepted from this peer
+	ackedPacketSentAt time.Duration // send time of our newest packet that this peer has acknowledged
+	hasAcked          bool
+	hadTwoWayContact  bool // this peer has received packets of this instance at least once
 
-	// voteSeq is the sequence number of the packet that this peer answered with its vote for this instance. It is 0 if
-	// it has not voted for it.
-	voteSeq   uint64
-	voteEpoch uint64
+	// votedOnSeq is the sequence number of our latest packet that this peer has answered with a vote. It is 0 if the
+	// peer does not vote for this instance.
+	votedOnSeq uint64
+	voteEpoch  uint64
 
-	conflictAt time.Duration // since when this peer and this instance are both master; 0 = they are not both master
-	// claimCount is the number of this peer's attempts to become master since this instance last followed a master.
-	claimCount int
+	conflictSince time.Duration // since when this peer and this instance are both master; 0 = they are not both master
+	// claimAttempts is the number of this peer's attempts to become master since this instance last followed a master.
+	claimAttempts int
 	// Until backoffUntil, this instance does not try to become master, because this peer is trying to.
 	backoffUntil time.Duration
 
-	// pullTarget is the end of this peer's cache log, if it was longer than the log here while this instance tried to
-	// become master; otherwise zero.
-	pullTarget heartbeat.LogPos
+	// longerLogEnd is the position up to which this instance must copy this peer's log if it becomes master. It is zero
+	// if the peer had no more records during the claim.
+	longerLogEnd heartbeat.LogPos
 
-	// stale is true if this peer's state directory is an old copy, and the peer has not acknowledged that news yet.
-	stale bool
+	// stateIsStale is true if this peer's state directory is an old copy, and the peer has not acknowledged that news
+	// yet.
+	stateIsStale bool
 	// staleReportedAt is since when our packets have named this peer as stale, or 0 if they do not.
 	staleReportedAt time.Duration
 	// staleClone is true if this peer runs on an old copy of a state directory whose original may still run, and no
 	// master has admitted it as a voter.
 	staleClone bool
 
-	renamed            bool          // this peer's directory has been started under another name since its last packet
+	renamed            bool          // this peer has since been restarted under another name
 	left               bool          // this peer has announced that it leaves
 	provedDead         bool          // this peer is proved dead
 	refusesConnections bool          // this peer's host refuses connections to the cache
 	silenceReported    bool          // EventSilent was reported for this peer
-	settingsReported   bool          // EventSettings was reported for this peer
+	mismatchReported   bool          // EventSettings was reported for this peer
 	cloneReported      bool          // EventClone was reported for this peer
 	streamOpen         bool          // the cache's connection to this peer is open
 	roundTrip          time.Duration // round trip on the cache's connection to this peer; 0 = not measured
@@ -99,20 +101,20 @@ func (p *peer) isWitness() bool { return !p.addr.IsValid() }
 // isHeard reports whether this instance still receives packets from the peer p. It returns false if p has
 // left or is proved dead.
 func (m *membership) isHeard(p *peer) bool {
-	return !p.left && !p.provedDead && m.now-p.heardAt < max(m.t.Down, p.Lease())
+	return !p.left && !p.provedDead && m.now-p.heardAt < max(m.timers.Down, p.Lease())
 }
 
-// isConfirmed reports whether packets flow in both directions between this instance and the peer p. That is the
-// case if p's packets arrive, and acknowledge a recent packet of ours.
-func (m *membership) isConfirmed(p *peer) bool {
-	return m.isHeard(p) && m.confirmedWithin(p, max(m.t.Down, p.Lease()))
+// inTwoWayContact reports whether packets flow in both directions between this instance and the peer p. That is the
+// case if p's packets arrive, and acknowledge a recent packet of ours. PROTOCOL.md calls such a peer confirmed.
+func (m *membership) inTwoWayContact(p *peer) bool {
+	return m.isHeard(p) && m.ackedWithin(p, max(m.timers.Down, p.Lease()))
 }
 
-// confirmedWithin reports whether the peer p has acknowledged a packet that we sent within the last d. Large
+// ackedWithin reports whether the peer p has acknowledged a packet that we sent within the last d. Large
 // clusters get extra time, because each heartbeat acknowledges only maxHeardEntries peers, in rotation.
-func (m *membership) confirmedWithin(p *peer, d time.Duration) bool {
-	round := m.t.Delay * time.Duration(len(m.peers)/maxHeardEntries)
-	return p.hasAcked && m.now-p.ackedSendTime < d+round
+func (m *membership) ackedWithin(p *peer, d time.Duration) bool {
+	round := m.timers.Delay * time.Duration(len(m.peers)/maxHeardEntries)
+	return p.hasAcked && m.now-p.ackedPacketSentAt < d+round
 }
 
 // isEligible reports whether the peer p may become master, according to its last packet.
@@ -125,8 +127,8 @@ func (m *membership) addPeer(id heartbeat.InstanceID) *peer {
 	if ok {
 		return m.peers[i]
 	}
-	// Count the peers that never received this instance's packets, have left, or are dead, and find the one that was
-	// silent longest.
+	// Count the inactive peers, which have left, are dead, or have never acknowledged a packet. Also find the one that
+	// has been silent longest.
 	unconfirmed, oldest := 0, -1
 	for j, p := range m.peers {
 		if p.presumedRunning() {
@@ -137,45 +139,45 @@ func (m *membership) addPeer(id heartbeat.InstanceID) *peer {
 			oldest = j
 		}
 	}
-	if unconfirmed >= maxUnconfirmed || len(m.peers) >= maxPeers {
+	if unconfirmed >= maxInactivePeers || len(m.peers) >= maxPeers {
 		if oldest < 0 {
 			return nil
 		}
 		m.peers = slices.Delete(m.peers, oldest, oldest+1)
 		i, _ = m.searchPeer(id)
 	}
-	p := &peer{Packet: heartbeat.Packet{Instance: id}, firstAt: m.now}
+	p := &peer{Packet: heartbeat.Packet{Instance: id}, firstHeardAt: m.now}
 	m.peers = slices.Insert(m.peers, i, p)
 	return p
 }
 
 // receive handles a packet from another instance.
 func (m *Machine) receive(p *heartbeat.Packet, from netip.AddrPort) {
-	if p.Instance == m.cfg.Self || m.filterStranger(p, from) {
+	if p.Instance == m.cfg.Self || m.dropIfFromOtherCluster(p, from) {
 		return
 	}
 	sender := m.addPeer(p.Instance)
 	if sender != nil && sender.provedDead && p.Kind == heartbeat.KindLeave {
-		// Another instance has sent this goodbye in the dead peer's name, because an operator has declared that the
-		// peer will not return.
+		// An operator has declared that the dead peer will not return, and another instance has sent this goodbye on
+		// its behalf, see forget.
 		sender.left = true
 	}
-	if sender == nil || sender.provedDead || p.Seq <= sender.Seq && m.on(RuleSequence) {
+	if sender == nil || sender.provedDead || p.Seq <= sender.Seq && m.ruleOn(RuleSequence) {
 		return
 	}
-	m.noteVoterNews(sender, p)
-	m.answerSeatOffer(sender, p)
-	m.noteRename(sender, p)
-	m.noteRunningPeer(sender, p, from)
-	m.noteProgress(sender, p)
-	m.notePacket(sender, p, from)
+	m.scheduleVoterRecheck(sender, p)
+	m.answerStoppingSlave(sender, p)
+	m.markRenamedPeer(sender, p)
+	m.detectRunningPeer(sender, p, from)
+	m.checkPeerProgress(sender, p)
+	m.updatePeerFromPacket(sender, p, from)
 	m.handleStaleReport(sender)
 	m.learnEpochs(p)
 	m.learnMaintenance(p.Maintenance)
 	m.handleDeath(p.Obituary, 0)
-	m.noteFollower(p)
-	m.freePromise(p)
-	m.noteResignation(&p.Resigned, endCause(p.Cause))
+	m.endIsolationIfFollowed(p)
+	m.releasePromiseIfUnneeded(p)
+	m.handleResignation(&p.Resigned, decodeEndCause(p.Cause))
 
 	if p.State.Reigns() {
 		m.handleMasterPacket(sender)
@@ -183,18 +185,18 @@ func (m *Machine) receive(p *heartbeat.Packet, from netip.AddrPort) {
 		m.handleNonMasterPacket(sender, p)
 		// The packets of an instance that claims name the previous master, not a live one.
 		if p.State != heartbeat.StateClaiming {
-			m.handleRelayedSighting(sender, p.Master)
-			m.handleStreamReport(sender, p)
+			m.handleMasterSeenByPeer(sender, p.Master)
+			m.withdrawIfPeerConnected(sender, p)
 		}
 	}
 	asksForVotes := p.State == heartbeat.StateClaiming && p.Asks > 0
 	if p.Kind == heartbeat.KindClaim || p.Kind == heartbeat.KindHeartbeat && asksForVotes {
-		m.handleClaim(sender, p) // a claimer's heartbeat counts like its claim, which may arrive later
+		m.handleClaim(sender, p) // the heartbeat may have overtaken the claim, so it counts as one
 	}
-	m.awaitStoredClaim(sender)
-	m.noteTestWrite(sender, p)
+	m.backOffForSuccessor(sender)
+	m.extendWaitForTestWrite(sender, p)
 	m.learnVoters(sender)
-	m.noteLoan(sender)
+	m.updateLoan(sender)
 	m.answerMasterQuery(sender, p)
 	m.reportLongerLog(sender, p)
 	switch p.Kind {
@@ -215,20 +217,20 @@ func (m *Machine) receive(p *heartbeat.Packet, from netip.AddrPort) {
 	}
 }
 
-// notePacket updates the sender's entry from its packet p. It emits an event if the peer is new or has returned, or if
-// its settings differ from ours.
-func (m *Machine) notePacket(sender *peer, p *heartbeat.Packet, from netip.AddrPort) {
+// updatePeerFromPacket updates the sender's entry from its packet p. It emits an event if the peer is new or has
+// returned, or if its settings differ from ours.
+func (m *Machine) updatePeerFromPacket(sender *peer, p *heartbeat.Packet, from netip.AddrPort) {
 	first, seq := sender.Seq == 0, sender.Seq
 	back := sender.left || sender.silenceReported
 	if p.State == heartbeat.StateClaiming && sender.State != p.State {
-		sender.claimCount++
+		sender.claimAttempts++
 	}
 	if p.State != heartbeat.StateClaiming {
 		sender.backoffUntil = 0
 	}
 	sender.Packet, sender.addr, sender.hearsNobody = *p, from, len(p.Heard) == 0
 	sender.Heard, sender.Seq = nil, max(seq, p.Seq)
-	sender.heardAt, m.heardAt = m.now, m.now
+	sender.heardAt, m.lastReceivedAt = m.now, m.now
 	sender.packetCount++
 	if m.disk.Solo {
 		m.disk.Solo = false
@@ -236,60 +238,60 @@ func (m *Machine) notePacket(sender *peer, p *heartbeat.Packet, from netip.AddrP
 	}
 	sender.silenceReported, sender.refusesConnections = false, false
 	sender.left = sender.left && p.Kind == heartbeat.KindLeave
-	votesForUs := p.Promise.Instance == m.cfg.Self && p.Promise.Seq <= m.seq
+	votesForUs := p.Promise.Instance == m.cfg.Self && p.Promise.Seq <= m.lastSentSeq
 	if votesForUs && (!p.Flags.Has(heartbeat.FlagEmbargo) || m.promisedBeforeRestart(sender)) {
-		sender.voteSeq, sender.voteEpoch = p.Promise.Seq, p.Promise.Epoch
+		sender.votedOnSeq, sender.voteEpoch = p.Promise.Seq, p.Promise.Epoch
 	} else {
-		sender.voteSeq = 0
+		sender.votedOnSeq = 0
 	}
 	if m.state == heartbeat.StateClaiming || m.state == heartbeat.StateOpening {
-		m.notePullTarget(sender)
+		m.recordLongerLog(sender)
 	}
 	me := m.cfg.Self.Prefix()
 	if i := slices.IndexFunc(p.Heard, func(h heartbeat.Heard) bool { return h.Instance == me }); i >= 0 {
-		m.noteAck(sender, p.Heard[i].Seq)
+		m.recordAck(sender, p.Heard[i].Seq)
 	}
-	if m.isConfirmed(sender) {
+	if m.inTwoWayContact(sender) {
 		m.isolated = false
 	}
 	if first {
-		m.missing = slices.DeleteFunc(m.missing, func(s *peer) bool { return s.Node == sender.Node })
+		m.missingPeers = slices.DeleteFunc(m.missingPeers, func(s *peer) bool { return s.Node == sender.Node })
 	}
 	if (first || back) && p.Kind != heartbeat.KindLeave {
 		m.emit(Event{Type: EventPeerJoined, Peer: sender.Instance, Name: sender.Name, Addr: sender.Cache})
 	}
-	differs := sender.Delay != m.t.Delay || sender.Lease() != m.t.Down || sender.Quorum != m.cfg.Quorum
-	if differs && !sender.settingsReported {
-		sender.settingsReported = true
+	differs := sender.Delay != m.timers.Delay || sender.Lease() != m.timers.Down || sender.Quorum != m.cfg.Quorum
+	if differs && !sender.mismatchReported {
+		sender.mismatchReported = true
 		detail := fmt.Sprintf("delay %v × %d, quorum %d; here %v × %d, quorum %d",
-			p.Delay, p.Retries, p.Quorum, m.t.Delay, m.cfg.Retries, m.cfg.Quorum)
+			p.Delay, p.Retries, p.Quorum, m.timers.Delay, m.cfg.Retries, m.cfg.Quorum)
 		m.emit(Event{Type: EventSettings, Peer: sender.Instance, Name: sender.Name, Detail: detail})
 	}
 }
 
-// noteAck records that the sender has acknowledged one of our packets. low holds the low 32 bits of that
+// recordAck records that the sender has acknowledged one of our packets. low holds the low 32 bits of that
 // packet's sequence number.
-func (m *membership) noteAck(sender *peer, low uint32) {
-	seq := m.seq&^(1<<32-1) | uint64(low)
-	if seq > m.seq {
+func (m *membership) recordAck(sender *peer, low uint32) {
+	seq := m.lastSentSeq&^(1<<32-1) | uint64(low)
+	if seq > m.lastSentSeq {
 		if seq < 1<<32 {
 			return
 		}
 		seq -= 1 << 32
 	}
 	at, ok := m.sentAt(seq)
-	if !ok || sender.hasAcked && at < sender.ackedSendTime {
+	if !ok || sender.hasAcked && at < sender.ackedPacketSentAt {
 		return
 	}
-	sender.ackedSendTime, sender.hasAcked = at, true
-	if m.now-at < m.t.Down {
-		sender.everConfirmed = true
+	sender.ackedPacketSentAt, sender.hasAcked = at, true
+	if m.now-at < m.timers.Down {
+		sender.hadTwoWayContact = true
 	}
 }
 
 // learnEpochs stores the epochs that a packet names, if they are greater than all known ones.
 func (m *Machine) learnEpochs(p *heartbeat.Packet) {
-	m.isNewDirectory = m.isNewDirectory && !m.showsClusterHistory(p)
+	m.stateDirIsNew = m.stateDirIsNew && !m.showsClusterHistory(p)
 	// The cache's log and the list of voters name the epoch of the master that wrote them.
 	latestTerm := max(p.MaxEpoch, p.Log.Epoch, p.Voters.Epoch)
 	seen := max(latestTerm, p.Epoch, p.Asks, p.Promise.Epoch)
@@ -311,8 +313,8 @@ func (m *Machine) learnEpochs(p *heartbeat.Packet) {
 
 // isMissing reports whether the peer p went silent without saying goodbye, and has not restarted since.
 func (m *membership) isMissing(p *peer) bool {
-	vanished := p.everConfirmed && !p.left && !m.isHeard(p)
-	return vanished && m.isLatestOfNode(p) && !p.isWitness() && !m.isRemoved(p.seat())
+	vanished := p.hadTwoWayContact && !p.left && !m.isHeard(p)
+	return vanished && m.isNewestProcessOfPeer(p) && !p.isWitness() && !m.isRemoved(p.seat())
 }
 
 func (m *Machine) handleLeave(sender *peer) {
@@ -329,11 +331,12 @@ func (m *Machine) handleDeath(o heartbeat.Obituary, at time.Duration) {
 	if at <= 0 || at > m.now {
 		at = m.now
 	}
-	if f := &m.follow; f.obituary == o && f.termEnded && at < f.diedAt {
-		f.diedAt, m.turn = at, claimTurn{} // the death of this master was known already, but now its time is more exact
+	if f := &m.followed; f.obituary == o && f.termEnded && at < f.diedAt {
+		// The death of this master was known already, but now its time is more exact.
+		f.diedAt, m.claimTurn = at, claimTurn{}
 	}
 	p := m.peer(o.Instance)
-	if p == nil || p.provedDead || o.Instance == m.cfg.Self || !m.on(RuleObituary) ||
+	if p == nil || p.provedDead || o.Instance == m.cfg.Self || !m.ruleOn(RuleObituary) ||
 		heartbeat.ObituaryHash(o.Instance, o.Secret) != p.ObitHash {
 		return
 	}
@@ -342,17 +345,17 @@ func (m *Machine) handleDeath(o heartbeat.Obituary, at time.Duration) {
 	if m.promise.to == p.Instance {
 		m.promise.to = heartbeat.InstanceID{}
 	}
-	if m.follow.Instance == p.Instance && !m.follow.termEnded {
-		m.follow.termEnded = true
-		m.follow.obituary, m.follow.diedAt = o, at
-		m.noteNoMaster(CauseObituary, at)
+	if m.followed.Instance == p.Instance && !m.followed.termEnded {
+		m.followed.termEnded = true
+		m.followed.obituary, m.followed.diedAt = o, at
+		m.reportNoMaster(CauseObituary, at)
 	}
-	m.turn = claimTurn{}
+	m.claimTurn = claimTurn{}
 }
 
 // isAwaitedVoter reports whether p is a voter that has vanished without notice, and may return.
 func (m *leadership) isAwaitedVoter(p *peer) bool {
-	return p.presumedRunning() && m.votesOf(p) > 0 && m.isLatestOfNode(p)
+	return p.presumedRunning() && m.votesOf(p) > 0 && m.isNewestProcessOfPeer(p)
 }
 
 // tickPeers runs with each heartbeat of this instance. It reports the peers that fell silent, and
@@ -361,25 +364,27 @@ func (m *Machine) tickPeers() {
 	m.peers = slices.DeleteFunc(m.peers, func(p *peer) bool {
 		silence := m.now - p.heardAt
 		if !m.isHeard(p) || !m.state.Reigns() {
-			p.conflictAt = 0
+			p.conflictSince = 0
 		}
-		if !p.silenceReported && !p.left && !p.provedDead && silence > max(m.t.Lease, p.Lease()*4/5)/2 {
+		if !p.silenceReported && !p.left && !p.provedDead && silence > max(m.timers.Lease, p.Lease()*4/5)/2 {
 			p.silenceReported = true
-			if p.everConfirmed {
+			if p.hadTwoWayContact {
 				e := Event{Type: EventSilent, Peer: p.Instance, Name: p.Name, Addr: p.Cache}
-				if p.Instance == m.follow.Instance {
-					e.Epoch = m.follow.Epoch
+				if p.Instance == m.followed.Instance {
+					e.Epoch = m.followed.Epoch
 				}
 				m.emit(e)
 			}
 		}
-		over := silence > 10*m.t.Down && p.Instance != m.follow.Instance && !m.isAwaitedVoter(p)
+		over := silence > 10*m.timers.Down && p.Instance != m.followed.Instance && !m.isAwaitedVoter(p)
 		if over && m.isMissing(p) {
-			m.missing = append(m.missing[max(0, len(m.missing)+1-maxMissing):], p)
+			m.missingPeers = append(m.missingPeers[max(0, len(m.missingPeers)+1-maxMissing):], p)
 		}
 		return over
 	})
-	m.missing = slices.DeleteFunc(m.missing, func(p *peer) bool { return m.now-p.heardAt > missingShownFor })
+	m.missingPeers = slices.DeleteFunc(m.missingPeers, func(p *peer) bool {
+		return m.now-p.heardAt > missingPeerRetention
+	})
 	m.checkFault()
 	m.handOverIfRemoved()
 	m.updateVoters()

@@ -11,59 +11,59 @@ import (
 // resolveConflict decides whether this master steps down after it has received a packet from a second master. Normally
 // the master with the lower rank steps down.
 func (m *Machine) resolveConflict(other *peer) {
-	if other.conflictAt == 0 {
-		other.conflictAt = m.now
+	if other.conflictSince == 0 {
+		other.conflictSince = m.now
 		m.emit(Event{Type: EventConflict, Peer: other.Instance, Epoch: other.Epoch})
 	}
 	switch {
-	case m.confirmedWithin(other, m.t.Mute):
-		if m.rankOfMaster(other).outranks(m.ownRank()) && m.on(RuleYield) {
-			m.yield(other, "another master outranks this one")
+	case m.ackedWithin(other, m.timers.Mute):
+		if m.rankOfMaster(other).outranks(m.ownRank()) && m.ruleOn(RuleYield) {
+			m.stepDownFor(other, "another master outranks this one")
 			return
 		}
-		m.sendExtra(heartbeat.KindHeartbeat)
-	case m.now-other.conflictAt < m.t.Mute:
-		// The other master has to hear of this one before either of them gives way, so send a heartbeat at once.
-		m.sendExtra(heartbeat.KindHeartbeat)
-	case m.isDeaf(other) && m.on(RuleDeaf):
+		m.sendRateLimited(heartbeat.KindHeartbeat)
+	case m.now-other.conflictSince < m.timers.Mute:
+		// Send a heartbeat at once, so that the other master learns of the conflict before either one steps down.
+		m.sendRateLimited(heartbeat.KindHeartbeat)
+	case m.receivesNothing(other) && m.ruleOn(RuleDeaf):
 		m.emit(Event{Type: EventDeafPeer, Peer: other.Instance})
-		other.conflictAt = m.now
-	case !other.everConfirmed && m.hasGreaterToken(other):
+		other.conflictSince = m.now
+	case !other.hadTwoWayContact && m.outranksByEpochAndID(other):
 		// The peer has never acknowledged our packets, so what we receive from it may be replayed old
 		// traffic. This master also has the higher rank, so it can safely keep working.
 		const detail = "this peer has never acknowledged a packet, so its packets may be replays from an earlier master"
 		m.emit(Event{Type: EventDeafPeer, Peer: other.Instance, Detail: detail})
-		other.conflictAt = m.now
-	case m.on(RuleMute):
+		other.conflictSince = m.now
+	case m.ruleOn(RuleMute):
 		// The other master does not receive our packets, so it will never step down. This one has to.
 		m.emit(Event{Type: EventMute, Peer: other.Instance})
-		m.yield(other, "the other master does not hear this one")
+		m.stepDownFor(other, "the other master does not hear this one")
 	}
 }
 
-// isDeaf reports whether the given peer can send packets but receives none. Some other peer must be receiving our
-// packets, to show that the fault is not on our side.
-func (m *membership) isDeaf(suspect *peer) bool {
-	hearsUs := func(p *peer) bool { return p != suspect && m.isConfirmed(p) }
+// receivesNothing reports whether the given peer can send packets but receives none. Some other peer must be receiving
+// our packets, to show that the fault is not on our side.
+func (m *membership) receivesNothing(suspect *peer) bool {
+	hearsUs := func(p *peer) bool { return p != suspect && m.inTwoWayContact(p) }
 	return suspect.hearsNobody && slices.ContainsFunc(m.peers, hearsUs)
 }
 
-// yield makes this master stop, and follow the other master.
-func (m *Machine) yield(other *peer, why string) {
+// stepDownFor makes this master stop, and follow the other master.
+func (m *Machine) stepDownFor(other *peer, why string) {
 	m.loseMastership(CauseConflict, why, other.Instance)
 	m.followMaster(other)
 }
 
-// recordTerm records that an instance was master in the given epoch. Two masters must not share an epoch,
-// because it is part of the fencing token. If they did, recordTerm records the next epoch instead. Our
-// packets carry that higher epoch, which makes the current master move to a new one.
+// recordTerm records that an instance was master in the given epoch. The epoch is part of the fencing token, so it must
+// be unique. If another master is already known for this epoch, recordTerm records the next epoch instead. The current
+// master sees that in our packets, and moves to a new epoch.
 func (m *Machine) recordTerm(epoch uint64, by heartbeat.InstanceID) {
 	switch {
 	case epoch < m.disk.Reigned || epoch == m.disk.Reigned && by == m.lastMaster:
 	case epoch > m.disk.Reigned || m.lastMaster.IsZero():
 		m.disk.Reigned, m.lastMaster = epoch, by
-		// This instance voted for a claimer that lost. The stored vote is corrected, because after a restart New takes
-		// it for the master of that epoch.
+		// This instance voted for a candidate that lost. Store the winner instead, because after a restart New assumes
+		// that the stored vote names the master.
 		if m.disk.Granted == epoch && m.disk.GrantedTo != by {
 			m.disk.GrantedTo = by
 			m.requestSave()
@@ -77,20 +77,20 @@ func (m *Machine) recordTerm(epoch uint64, by heartbeat.InstanceID) {
 // inConflict reports whether there seems to be another master: this instance receives its packets, or a peer
 // has reported it.
 func (m *leadership) inConflict() bool {
-	return m.rival.lastReportAt > 0 && m.now-m.rival.lastReportAt < m.t.Down ||
-		slices.ContainsFunc(m.peers, func(p *peer) bool { return p.conflictAt > 0 && m.isHeard(p) })
+	return m.rival.lastReportAt > 0 && m.now-m.rival.lastReportAt < m.timers.Down ||
+		slices.ContainsFunc(m.peers, func(p *peer) bool { return p.conflictSince > 0 && m.isHeard(p) })
 }
 
 // checkIsolation detects whether this instance was cut off from the network. It assumes so if all peers are
 // silent, and at least two of them fell silent unexpectedly at about the same time.
 func (m *Machine) checkIsolation() {
-	if m.isolated || m.cfg.Isolation != IsolationAuto || m.needsVotes() || !m.on(RuleIsolation) ||
+	if m.isolated || m.cfg.Isolation != IsolationAuto || m.needsVotes() || !m.ruleOn(RuleIsolation) ||
 		m.state != heartbeat.StateSlave && (!m.state.Reigns() || m.term.forced) {
 		return
 	}
 	var last time.Duration
 	for _, p := range m.peers {
-		if m.now-p.heardAt <= max(m.t.Lease, p.Lease()*4/5)-m.isolationMargin() && !p.left && !p.provedDead {
+		if m.now-p.heardAt <= max(m.timers.Lease, p.Lease()*4/5)-m.isolationMargin() && !p.left && !p.provedDead {
 			return
 		}
 		if p.mayBeCutOff() {
@@ -99,7 +99,7 @@ func (m *Machine) checkIsolation() {
 	}
 	lost := 0
 	for _, p := range m.peers {
-		if p.mayBeCutOff() && last-p.heardAt <= max(m.t.Down, p.Lease()) {
+		if p.mayBeCutOff() && last-p.heardAt <= max(m.timers.Down, p.Lease()) {
 			lost++
 		}
 	}
@@ -118,7 +118,7 @@ func (m *Machine) checkIsolation() {
 // mayBeCutOff reports whether the peer p's silence could be due to a network failure: p was reachable
 // earlier, and is not known to have stopped.
 func (p *peer) mayBeCutOff() bool {
-	return p.everConfirmed && !p.left && !p.provedDead && !p.refusesConnections
+	return p.hadTwoWayContact && !p.left && !p.provedDead && !p.refusesConnections
 }
 
 // masterRank is the priority of a master in a conflict between two masters. A master that was elected in isolation
@@ -146,7 +146,7 @@ func (r masterRank) outranks(s masterRank) bool {
 // rankOf returns a master's priority in a conflict between two masters. lone is true if it was elected in isolation.
 // That lowers its rank only if no peer runs the first release (276abd0), which lacks this rule.
 func (m *membership) rankOf(lone bool, epoch uint64, id heartbeat.InstanceID) masterRank {
-	return masterRank{lone && m.allPeersSendTraits() && m.on(RuleLone), epoch, id}
+	return masterRank{lone && m.allPeersSendTraits() && m.ruleOn(RuleLone), epoch, id}
 }
 
 // rankOfMaster is like rankOf for a master whose packets arrive here.
@@ -154,8 +154,8 @@ func (m *membership) rankOfMaster(p *peer) masterRank {
 	return m.rankOf(p.Traits.Has(heartbeat.TraitLone), p.Epoch, p.Instance)
 }
 
-// hasGreaterToken reports whether this master outranks the other one by epoch and instance id alone.
-func (m *leadership) hasGreaterToken(other *peer) bool {
+// outranksByEpochAndID reports whether this master outranks the other one by epoch and instance id alone.
+func (m *leadership) outranksByEpochAndID(other *peer) bool {
 	own := masterRank{epoch: m.term.epoch, instance: m.cfg.Self}
 	return own.outranks(masterRank{epoch: other.Epoch, instance: other.Instance})
 }
@@ -172,9 +172,9 @@ func (m *leadership) ownRank() masterRank {
 	return m.rankOf(m.term.wonInIsolation, m.term.epoch, m.cfg.Self)
 }
 
-// noteFollower clears term.wonInIsolation if the sender of p follows this master. A master that has a follower no
-// longer counts as isolated (see masterRank).
-func (m *leadership) noteFollower(p *heartbeat.Packet) {
+// endIsolationIfFollowed clears term.wonInIsolation if the sender of p follows this master. A master that has a
+// follower no longer counts as isolated (see masterRank).
+func (m *leadership) endIsolationIfFollowed(p *heartbeat.Packet) {
 	if m.state.Reigns() && p.Master.Instance == m.cfg.Self && !p.State.Reigns() && p.State != heartbeat.StateClaiming {
 		m.term.wonInIsolation = false
 	}
@@ -184,12 +184,13 @@ func (m *leadership) noteFollower(p *heartbeat.Packet) {
 // That is the case if a new cluster still lacks voters, or if no packet has arrived and the network may not
 // be up yet.
 func (m *leadership) hearsTooFewPeers() bool {
-	if m.needsFirstMasterVotes() && m.votesHeard() < m.votesNeeded() {
+	if m.needsFirstMasterVotes() && m.reachableVotes() < m.votesNeeded() {
 		return true
 	}
 	// An instance whose own votes are a majority need not wait for the network.
 	enough := m.cfg.Quorum > 0 && m.votesOf(m.self()) >= m.votesNeeded()
-	return m.heardAt == 0 && !enough && (m.cfg.Acquainted || m.disk.Reigned > 0 && !m.disk.Solo) && m.on(RuleAlone)
+	expectsPeers := m.cfg.Acquainted || m.disk.Reigned > 0 && !m.disk.Solo
+	return m.lastReceivedAt == 0 && !enough && expectsPeers && m.ruleOn(RuleAlone)
 }
 
 // rivalMaster is a second master that this instance has learned of from a peer that follows it.
@@ -203,18 +204,18 @@ type rivalMaster struct {
 // one outranks it. Without this, both would stay master and keep raising their epochs.
 func (m *Machine) handleRivalReport(sender *peer, s heartbeat.Sighting) {
 	r := &m.rival
-	if m.cfg.Quorum > 0 || !m.isConfirmed(sender) || !m.on(RuleShared) {
+	if m.cfg.Quorum > 0 || !m.inTwoWayContact(sender) || !m.ruleOn(RuleShared) {
 		return
 	}
-	if r.id != s.Instance || m.now-r.lastReportAt > m.t.Down {
+	if r.id != s.Instance || m.now-r.lastReportAt > m.timers.Down {
 		*r = rivalMaster{id: s.Instance, since: m.now}
 		m.emit(Event{Type: EventConflict, Peer: s.Instance, Epoch: s.Epoch, Detail: sender.Name + " follows it"})
 	}
 	r.lastReportAt = m.now
 	rivalRank := m.rankOf(sender.Traits.Has(heartbeat.TraitLone), s.Epoch, s.Instance)
-	if m.now-r.since >= m.t.Delay && rivalRank.outranks(m.ownRank()) {
+	if m.now-r.since >= m.timers.Delay && rivalRank.outranks(m.ownRank()) {
 		m.rival = rivalMaster{}
 		m.loseMastership(CauseConflict, "a peer follows another master, which outranks this one", s.Instance)
-		m.followRelayed(s)
+		m.followReportedMaster(s)
 	}
 }

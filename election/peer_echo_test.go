@@ -17,7 +17,7 @@ func TestEchoAcross32Bits(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		m.seq = start - 1
+		m.lastSentSeq = start - 1
 		for i := range time.Duration(5) {
 			m.now = time.Hour + i*time.Second
 			m.packetsInUse, m.recipients = 0, nil
@@ -25,14 +25,14 @@ func TestEchoAcross32Bits(t *testing.T) {
 		}
 		for i := range uint64(5) {
 			p := &peer{}
-			m.noteAck(p, uint32(start+i))
-			if want := time.Hour + time.Duration(i)*time.Second; !p.hasAcked || p.ackedSendTime != want {
+			m.recordAck(p, uint32(start+i))
+			if want := time.Hour + time.Duration(i)*time.Second; !p.hasAcked || p.ackedPacketSentAt != want {
 				t.Errorf("from %d: packet %d left at %v (%v), want %v",
-					start, start+i, p.ackedSendTime, p.hasAcked, want)
+					start, start+i, p.ackedPacketSentAt, p.hasAcked, want)
 			}
 		}
 		p := &peer{}
-		m.noteAck(p, uint32(start+5))
+		m.recordAck(p, uint32(start+5))
 		if p.hasAcked {
 			t.Errorf("from %d: an echo of a packet that was never sent", start)
 		}
@@ -59,12 +59,12 @@ func TestRing(t *testing.T) {
 		t.Error("a packet that failed proves something")
 	}
 	m.state, m.term.epoch = heartbeat.StateMaster, 1
-	if got := m.leaseUntil(); got != m.now+m.t.Lease {
+	if got := m.leaseUntil(); got != m.now+m.timers.Lease {
 		t.Errorf("lease until %v, want it from the packet before", got)
 	}
 	m.now++
 	m.sendTo(heartbeat.KindGrant, netip.AddrPort{}) // one peer got it, not everyone
-	if got := m.leaseUntil(); got != m.now-1+m.t.Lease {
+	if got := m.leaseUntil(); got != m.now-1+m.timers.Lease {
 		t.Errorf("lease until %v, want it from the last heartbeat to everyone", got)
 	}
 	m.now--
@@ -88,8 +88,8 @@ func TestSighted(t *testing.T) {
 	for i := range byte(40) {
 		m.storeSighting(s(i, 5))
 	}
-	if len(m.sightings) != maxSightings {
-		t.Errorf("%d masters remembered, want %d", len(m.sightings), maxSightings)
+	if len(m.masterSightings) != maxSightings {
+		t.Errorf("%d masters remembered, want %d", len(m.masterSightings), maxSightings)
 	}
 	m.storeSighting(s(39, 9))
 	if m.isNewSighting(s(39, 9)) || !m.isNewSighting(s(39, 10)) || !m.isNewSighting(s(0, 1)) {

@@ -21,16 +21,16 @@ type followedMaster struct {
 	refusedAt time.Duration
 	// wonInIsolation is true if this master was cut off from the others when it was elected, see masterRank.
 	wonInIsolation bool
-	cache          netip.AddrPort // address of this master's cache, if known
+	cacheAddr      netip.AddrPort // address of this master's cache, if known
 }
 
 // masterTimeoutAt returns the time at which this instance will consider its master dead, if the master stays
 // silent. It uses the longer of the two instances' leases, so that the master has surely stopped by then.
 func (m *leadership) masterTimeoutAt() time.Duration {
-	if m.follow.Instance.IsZero() || m.follow.termEnded {
+	if m.followed.Instance.IsZero() || m.followed.termEnded {
 		return 0
 	}
-	return m.follow.heardAt + max(m.t.Down, m.follow.lease)
+	return m.followed.heardAt + max(m.timers.Down, m.followed.lease)
 }
 
 func (m *leadership) masterLive() bool { return m.now < m.masterTimeoutAt() }
@@ -39,17 +39,17 @@ func (m *leadership) masterLive() bool { return m.now < m.masterTimeoutAt() }
 func (m *Machine) handleMasterPacket(master *peer) {
 	switch m.state {
 	case heartbeat.StateListening, heartbeat.StateSlave, heartbeat.StateFault, heartbeat.StateStopping:
-		mine := m.rankOf(m.follow.wonInIsolation, m.follow.Epoch, m.follow.Instance)
-		if !m.masterLive() || m.follow.Instance == master.Instance || m.rankOfMaster(master).outranks(mine) {
+		mine := m.rankOf(m.followed.wonInIsolation, m.followed.Epoch, m.followed.Instance)
+		if !m.masterLive() || m.followed.Instance == master.Instance || m.rankOfMaster(master).outranks(mine) {
 			m.followMaster(master)
 		}
 	case heartbeat.StateClaiming:
-		if m.isDeaf(master) || !m.on(RuleObject) && m.claim.kind == claimTimeout {
+		if m.receivesNothing(master) || !m.ruleOn(RuleObject) && m.claim.kind == claimAfterSilence {
 			// A master that receives no packets at all is ignored. The fault is on its side, because other instances do
 			// receive ours.
 			return
 		}
-		m.withdraw("the master lives")
+		m.withdrawClaim("the master lives")
 		m.followMaster(master)
 		if m.claim.kind == claimForced {
 			m.requestHandover(m.cfg.Self, true)
@@ -65,26 +65,27 @@ func (m *Machine) followMaster(master *peer) {
 		Sighting:       heartbeat.Sighting{Instance: master.Instance, Epoch: master.Epoch, Seq: master.Seq},
 		heardAt:        m.now,
 		lease:          master.Lease(),
-		cache:          master.Cache,
+		cacheAddr:      master.Cache,
 		wonInIsolation: master.Traits.Has(heartbeat.TraitLone),
 	})
-	m.storeSighting(m.follow.Sighting)
+	m.storeSighting(m.followed.Sighting)
 }
 
 func (m *Machine) setFollow(f followedMaster) {
-	hadNone := m.follow.termEnded || m.noMasterSince > 0
-	changed := hadNone || f.Instance != m.follow.Instance || f.Epoch != m.follow.Epoch || f.cache != m.follow.cache
-	m.follow = f
-	m.hasFollowed = true
-	m.turn = claimTurn{}
+	hadNone := m.followed.termEnded || m.noMasterSince > 0
+	otherTerm := f.Instance != m.followed.Instance || f.Epoch != m.followed.Epoch
+	changed := hadNone || otherTerm || f.cacheAddr != m.followed.cacheAddr
+	m.followed = f
+	m.hasFollowedMaster = true
+	m.claimTurn = claimTurn{}
 	m.noMasterSince = 0
 	m.failedClaims = 0
-	m.reported.noCandidate = false
+	m.reportedEvents.noCandidate = false
 	for _, q := range m.peers {
-		q.claimCount = 0
+		q.claimAttempts = 0
 	}
 	if changed {
-		e := Event{Type: EventMaster, Peer: f.Instance, Epoch: f.Epoch, Addr: f.cache}
+		e := Event{Type: EventMaster, Peer: f.Instance, Epoch: f.Epoch, Addr: f.cacheAddr}
 		if master := m.peer(f.Instance); master != nil && master.Flags.Has(heartbeat.FlagForced) {
 			e.Cause = CauseOperator
 		}
@@ -98,54 +99,54 @@ func (m *Machine) setFollow(f followedMaster) {
 // handleNonMasterPacket processes a packet from a peer that is not master. If this instance has followed the peer
 // as master until now, that master's term is over.
 func (m *Machine) handleNonMasterPacket(sender *peer, p *heartbeat.Packet) {
-	sender.conflictAt = 0
-	if m.follow.Instance != sender.Instance || m.follow.termEnded || p.State == heartbeat.StateStopping {
+	sender.conflictSince = 0
+	if m.followed.Instance != sender.Instance || m.followed.termEnded || p.State == heartbeat.StateStopping {
 		return // a master that is still stopping its work must not be replaced yet
 	}
-	m.follow.termEnded = true
-	m.noteNoMaster("", m.now)
-	m.turn = claimTurn{}
+	m.followed.termEnded = true
+	m.reportNoMaster("", m.now)
+	m.claimTurn = claimTurn{}
 }
 
-// noteNoMaster records that there is no master from now on. The argument ended is when the previous master's
+// reportNoMaster records that there is no master from now on. The argument ended is when the previous master's
 // term ended, and cause is the reason, or "" if it is not known.
-func (m *Machine) noteNoMaster(cause Cause, ended time.Duration) {
+func (m *Machine) reportNoMaster(cause Cause, ended time.Duration) {
 	if m.noMasterSince == 0 {
 		m.noMasterSince = m.now
 		m.emit(Event{Type: EventMaster, Cause: cause, Ago: m.now - ended})
 	}
 }
 
-// handleRelayedSighting processes a peer's report that it has heard from a master. A report of an already known
+// handleMasterSeenByPeer processes a peer's report that it has heard from a master. A report of an already known
 // packet is ignored, because repeated reports could make a dead master seem alive.
-func (m *Machine) handleRelayedSighting(sender *peer, s heartbeat.Sighting) {
-	if s.Instance.IsZero() || s.Instance == m.cfg.Self || !m.on(RuleRelay) || !m.isNewSighting(s) {
+func (m *Machine) handleMasterSeenByPeer(sender *peer, s heartbeat.Sighting) {
+	if s.Instance.IsZero() || s.Instance == m.cfg.Self || !m.ruleOn(RuleRelay) || !m.isNewSighting(s) {
 		return
 	}
 	m.storeSighting(s)
-	same := m.follow.Instance == s.Instance
-	if same && m.follow.termEnded && s.Epoch <= m.follow.Epoch {
+	same := m.followed.Instance == s.Instance
+	if same && m.followed.termEnded && s.Epoch <= m.followed.Epoch {
 		return // this packet of the master was sent before its term ended
 	}
 	switch m.state {
 	case heartbeat.StateListening, heartbeat.StateSlave, heartbeat.StateFault, heartbeat.StateStopping:
 		if same || !m.masterLive() {
-			m.followRelayed(s)
+			m.followReportedMaster(s)
 		}
 	case heartbeat.StateMaster:
 		m.handleRivalReport(sender, s)
 	case heartbeat.StateClaiming:
-		if m.claim.kind == claimTimeout || m.claim.kind == claimDead || m.claim.kind == claimRefused {
-			m.withdraw("a peer hears the master")
-			m.followRelayed(s)
+		if m.claim.kind == claimAfterSilence || m.claim.kind == claimAfterDeath || m.claim.kind == claimAfterRefusal {
+			m.withdrawClaim("a peer hears the master")
+			m.followReportedMaster(s)
 		}
 	}
 }
 
-func (m *Machine) followRelayed(s heartbeat.Sighting) {
-	f := followedMaster{Sighting: s, heardAt: m.now, lease: m.t.Down}
+func (m *Machine) followReportedMaster(s heartbeat.Sighting) {
+	f := followedMaster{Sighting: s, heardAt: m.now, lease: m.timers.Down}
 	if x := m.peer(s.Instance); x != nil {
-		f.lease, f.cache = x.Lease(), x.Cache
+		f.lease, f.cacheAddr = x.Lease(), x.Cache
 	}
 	m.setFollow(f)
 }
@@ -156,7 +157,7 @@ func (m *membership) isNewSighting(s heartbeat.Sighting) bool {
 	if p := m.peer(s.Instance); p != nil && (p.provedDead || s.Seq <= p.Seq) {
 		return false
 	}
-	return !slices.ContainsFunc(m.sightings, func(t heartbeat.Sighting) bool {
+	return !slices.ContainsFunc(m.masterSightings, func(t heartbeat.Sighting) bool {
 		return t.Instance == s.Instance && s.Seq <= t.Seq
 	})
 }
@@ -164,9 +165,11 @@ func (m *membership) isNewSighting(s heartbeat.Sighting) bool {
 // storeSighting records s as the latest known packet of a master. Only the maxSightings most recently seen
 // masters are remembered.
 func (m *membership) storeSighting(s heartbeat.Sighting) {
-	m.sightings = slices.DeleteFunc(m.sightings, func(t heartbeat.Sighting) bool { return t.Instance == s.Instance })
-	if len(m.sightings) == maxSightings {
-		m.sightings = slices.Delete(m.sightings, 0, 1)
+	m.masterSightings = slices.DeleteFunc(m.masterSightings, func(t heartbeat.Sighting) bool {
+		return t.Instance == s.Instance
+	})
+	if len(m.masterSightings) == maxSightings {
+		m.masterSightings = slices.Delete(m.masterSightings, 0, 1)
 	}
-	m.sightings = append(m.sightings, s)
+	m.masterSightings = append(m.masterSightings, s)
 }

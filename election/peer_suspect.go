@@ -18,28 +18,28 @@ func (m *Machine) handleRefusedConnection(id heartbeat.InstanceID) {
 		p.refusesConnections = true
 		m.isolated = false // checkIsolation has to decide again, because this peer is now known to have stopped
 	}
-	f := &m.follow
-	if f.Instance != id || f.termEnded || f.refusedAt > 0 || !m.trustsRefusalOf(p) {
+	f := &m.followed
+	if f.Instance != id || f.termEnded || f.refusedAt > 0 || !m.refusalSuggestsDeath(p) {
 		return
 	}
 	p.refusesConnections = true
 	f.refusedAt = m.now
-	m.turn = claimTurn{}
+	m.claimTurn = claimTurn{}
 	if m.promise.to == id {
 		m.promise = promise{} // free the vote for this master; with a quorum, only if Config.TrustRefusal is set
 	}
 }
 
-// trustsRefusalOf reports whether a connection that the master's host has refused counts as a sign of its death.
-func (m *leadership) trustsRefusalOf(master *peer) bool {
-	allowed := (m.cfg.Quorum == 0 || m.cfg.TrustRefusal) && m.on(RuleRefusal)
+// refusalSuggestsDeath reports whether a connection that the master's host has refused counts as a sign of its death.
+func (m *leadership) refusalSuggestsDeath(master *peer) bool {
+	allowed := (m.cfg.Quorum == 0 || m.cfg.TrustRefusal) && m.ruleOn(RuleRefusal)
 	mayStillWork := master.streamOpen || master.Flags.Has(heartbeat.FlagCommand)
-	return allowed && !mayStillWork && m.now >= m.trustRefusalAfter
+	return allowed && !mayStillWork && m.now >= m.ignoreRefusalsUntil
 }
 
 // suspectsMaster reports whether the followed master may be dead because its host refuses connections. Any packet
 // from that master ends the suspicion.
-func (m *leadership) suspectsMaster() bool { return m.follow.refusedAt > 0 && !m.follow.termEnded }
+func (m *leadership) suspectsMaster() bool { return m.followed.refusedAt > 0 && !m.followed.termEnded }
 
 // masterSeemsAlive reports whether the followed master has neither timed out nor refused a connection.
 func (m *leadership) masterSeemsAlive() bool { return m.masterLive() && !m.suspectsMaster() }
@@ -54,7 +54,7 @@ func (m *Machine) handleStreamChange(in Stream) {
 	if in.RoundTrip > 0 {
 		p.roundTrip = in.RoundTrip
 	}
-	if in.Open && m.follow.Instance == in.Peer {
+	if in.Open && m.followed.Instance == in.Peer {
 		m.clearSuspicion("its stream is open")
 	}
 }
@@ -65,30 +65,30 @@ func (m *Machine) clearSuspicion(why string) {
 	if !m.suspectsMaster() {
 		return
 	}
-	m.follow.refusedAt = 0
-	m.turn = claimTurn{}
-	if master := m.peer(m.follow.Instance); master != nil {
+	m.followed.refusedAt = 0
+	m.claimTurn = claimTurn{}
+	if master := m.peer(m.followed.Instance); master != nil {
 		master.refusesConnections = false
 	}
-	if m.state == heartbeat.StateClaiming && m.claim.kind == claimRefused {
-		m.withdraw(why)
+	if m.state == heartbeat.StateClaiming && m.claim.kind == claimAfterRefusal {
+		m.withdrawClaim(why)
 	}
 }
 
 // hasStreamToMaster reports whether the cache's connection to the followed master is open.
 func (m *leadership) hasStreamToMaster() bool {
-	master := m.peer(m.follow.Instance)
-	return master != nil && master.streamOpen && !m.follow.termEnded
+	master := m.peer(m.followed.Instance)
+	return master != nil && master.streamOpen && !m.followed.termEnded
 }
 
-// handleStreamReport cancels this instance's takeover if a peer reports that it is still connected to the
+// withdrawIfPeerConnected cancels this instance's takeover if a peer reports that it is still connected to the
 // master. This applies only to a takeover that began because the master's host refused a connection.
-func (m *Machine) handleStreamReport(sender *peer, p *heartbeat.Packet) {
+func (m *Machine) withdrawIfPeerConnected(sender *peer, p *heartbeat.Packet) {
 	// Trust the report only if the peer has seen our claim. An earlier report may date from before the master
 	// failed.
-	if m.state == heartbeat.StateClaiming && m.claim.kind == claimRefused && m.claim.stored &&
-		p.Flags.Has(heartbeat.FlagConnected) && p.Master.Instance == m.follow.Instance &&
-		sender.hasAcked && sender.ackedSendTime >= m.claim.start && m.on(RuleObjectRefused) {
+	if m.state == heartbeat.StateClaiming && m.claim.kind == claimAfterRefusal && m.claim.stored &&
+		p.Flags.Has(heartbeat.FlagConnected) && p.Master.Instance == m.followed.Instance &&
+		sender.hasAcked && sender.ackedPacketSentAt >= m.claim.announcedAt && m.ruleOn(RuleObjectRefused) {
 		m.clearSuspicion("a peer's stream to the master is open")
 	}
 }
@@ -97,47 +97,47 @@ func (m *Machine) handleStreamReport(sender *peer, p *heartbeat.Packet) {
 // If this instance knows that the master is alive, it objects. It uses unicast, because the peer waits only
 // briefly for objections.
 func (m *Machine) objectIfMasterAlive(sender *peer, p *heartbeat.Packet) (objected bool) {
-	if !p.Flags.Has(heartbeat.FlagRefused) || !m.on(RuleObjectRefused) {
+	if !p.Flags.Has(heartbeat.FlagRefused) || !m.ruleOn(RuleObjectRefused) {
 		return false
 	}
-	same := p.Master.Instance == m.follow.Instance && m.masterSeemsAlive()
-	if m.state.Reigns() || same && (m.hasStreamToMaster() || m.follow.Seq > p.Master.Seq) {
+	same := p.Master.Instance == m.followed.Instance && m.masterSeemsAlive()
+	if m.state.Reigns() || same && (m.hasStreamToMaster() || m.followed.Seq > p.Master.Seq) {
 		m.sendTo(heartbeat.KindHeartbeat, sender.addr)
 		return true
 	}
 	return false
 }
 
-// shortWindow returns how long a candidate waits for objections when the master is known to be dead (W₀ in
+// objectionWaitAfterDeath returns how long a candidate waits for objections when the master is known to be dead (W₀ in
 // PROTOCOL.md). It grows with the round-trip time and the cluster size, so that competing candidates notice
 // each other.
-func (m *leadership) shortWindow() time.Duration {
-	w := m.t.Short
-	if master := m.peer(m.follow.Instance); master != nil && master.roundTrip > 0 {
+func (m *leadership) objectionWaitAfterDeath() time.Duration {
+	w := m.timers.Short
+	if master := m.peer(m.followed.Instance); master != nil && master.roundTrip > 0 {
 		w = max(5*time.Millisecond, 3*master.roundTrip)
 	}
-	w = max(w, time.Duration(len(m.peers))*windowPerPeer)
-	if len(m.peers) > manyPeers {
+	w = max(w, time.Duration(len(m.peers))*objectionWaitPerPeer)
+	if len(m.peers) > largeClusterSize {
 		// In a large cluster, instances read multicast packets in batches, up to Delay/20 late. Wait longer
 		// than that, because a competing claim arrives only by multicast if its unicast copy is lost.
-		w = max(w, m.t.Delay/8)
+		w = max(w, m.timers.Delay/8)
 	}
-	return min(w, m.t.Window)
+	return min(w, m.timers.Window)
 }
 
-// These constants lengthen the wait for objections in large clusters, see shortWindow.
+// These constants lengthen the wait for objections in large clusters, see objectionWaitAfterDeath.
 const (
-	windowPerPeer = 2 * time.Millisecond
-	manyPeers     = 20
+	objectionWaitPerPeer = 2 * time.Millisecond
+	largeClusterSize     = 20
 )
 
-// refusedWindow returns how long a candidate waits for objections before it replaces a master whose host
+// objectionWaitAfterRefusal returns how long a candidate waits for objections before it replaces a master whose host
 // refuses connections.
-func (m *leadership) refusedWindow() time.Duration {
+func (m *leadership) objectionWaitAfterRefusal() time.Duration {
 	if m.cfg.Loopback {
-		return m.shortWindow()
+		return m.objectionWaitAfterDeath()
 	}
-	return m.t.Refused
+	return m.timers.Refused
 }
 
 // A slave that misses its master's heartbeats first asks its peers whether they still receive them. It does
@@ -146,21 +146,21 @@ func (m *leadership) refusedWindow() time.Duration {
 // The query goes out one heartbeat interval before the master would time out. A peer with newer information
 // answers at once. If nobody answers, the slave starts an election with a shorter wait for objections.
 
-// minQueryRetries is the minimum Config.Retries for asking the peers about a silent master. With fewer
+// minRetriesForMasterQuery is the minimum Config.Retries for asking the peers about a silent master. With fewer
 // retries there is no time to ask before the master times out.
-const minQueryRetries = 3
+const minRetriesForMasterQuery = 3
 
 // masterQueryAt returns when a slave should start asking its peers whether the silent master is alive. For a
 // master, it returns when to start probing its silent peers. If no query is needed, the time is in the far
 // future.
 func (m *leadership) masterQueryAt() time.Duration {
 	switch {
-	case m.cfg.Retries < minQueryRetries || !m.on(RuleAsk):
+	case m.cfg.Retries < minRetriesForMasterQuery || !m.ruleOn(RuleAsk):
 	case m.state == heartbeat.StateSlave && m.masterLive():
-		return m.masterTimeoutAt() - m.t.Window
-	case m.state.Reigns() && m.heardAt > 0 && m.now-m.heardAt < m.t.Down:
-		// After a silence of m.t.Down, all peers count as dead, and none could answer.
-		return m.heardAt + max(m.t.Lease-2*m.t.Window, m.t.Delay*115/100)
+		return m.masterTimeoutAt() - m.timers.Window
+	case m.state.Reigns() && m.lastReceivedAt > 0 && m.now-m.lastReceivedAt < m.timers.Down:
+		// After a silence of Timers.Down, all peers count as dead, and none could answer.
+		return m.lastReceivedAt + max(m.timers.Lease-2*m.timers.Window, m.timers.Delay*115/100)
 	}
 	return never
 }
@@ -179,9 +179,9 @@ func (m *Machine) tickMasterQuery() {
 		q.since, q.next = m.now, m.now
 	}
 	if m.now >= q.next {
-		q.next = m.now + m.t.Window/6
+		q.next = m.now + m.timers.Window/6
 		if m.state.Reigns() { // a master asks more often than a slave, because less time is left until its lease ends
-			q.next = m.now + m.t.Window/20
+			q.next = m.now + m.timers.Window/20
 		}
 		m.sendEverywhere(heartbeat.KindHeartbeat)
 	}
@@ -190,35 +190,35 @@ func (m *Machine) tickMasterQuery() {
 // answerMasterQuery replies with a heartbeat when a peer asks whether the master is alive. A slave replies to
 // another slave only if it has newer information about their master.
 func (m *Machine) answerMasterQuery(sender *peer, p *heartbeat.Packet) {
-	knowsMore := m.masterLive() && m.follow.Instance == p.Master.Instance && m.follow.Seq > p.Master.Seq
+	knowsMore := m.masterLive() && m.followed.Instance == p.Master.Instance && m.followed.Seq > p.Master.Seq
 	if p.Traits.Has(heartbeat.TraitAsks) && (m.state.Reigns() || p.State.Reigns() || knowsMore) {
 		m.sendTo(heartbeat.KindHeartbeat, sender.addr)
 	}
 }
 
-// windowAfterQuery returns how long this instance waits for objections before it replaces a silent master.
+// objectionWaitAfterSilence returns how long this instance waits for objections before it replaces a silent master.
 // The wait is shorter if the peers were already asked about the master, and none had heard from it.
-func (m *leadership) windowAfterQuery() time.Duration {
+func (m *leadership) objectionWaitAfterSilence() time.Duration {
 	// The first release (276abd0) does not answer the query, so the silence of such a peer proves nothing.
-	askedLongEnough := m.masterQuery.since > 0 && m.now-m.masterQuery.since >= m.t.Window*9/10
-	if !askedLongEnough || m.peer(m.follow.Instance) == nil || !m.allPeersSendTraits() {
-		return m.t.Window
+	askedLongEnough := m.masterQuery.since > 0 && m.now-m.masterQuery.since >= m.timers.Window*9/10
+	if !askedLongEnough || m.peer(m.followed.Instance) == nil || !m.allPeersSendTraits() {
+		return m.timers.Window
 	}
-	return m.t.Asked
+	return m.timers.Asked
 }
 
 // isolationMargin returns how long before the end of its lease a master must stop if it is cut off from the
-// network. Slaves take over sooner when they all agree that the master is silent (see windowAfterQuery), so
+// network. Slaves take over sooner when they all agree that the master is silent (see objectionWaitAfterSilence), so
 // the master has to stop sooner too.
 func (m *leadership) isolationMargin() time.Duration {
-	if !m.state.Reigns() || m.cfg.Retries < minQueryRetries || !m.allPeersSendTraits() || !m.on(RuleAsk) {
+	if !m.state.Reigns() || m.cfg.Retries < minRetriesForMasterQuery || !m.allPeersSendTraits() || !m.ruleOn(RuleAsk) {
 		return 0
 	}
-	return m.t.Window
+	return m.timers.Window
 }
 
 // isolationCheckAt returns when this master must check for network isolation, if no packet arrives until
 // then.
 func (m *leadership) isolationCheckAt() time.Duration {
-	return m.heardAt + m.t.Lease - m.isolationMargin()
+	return m.lastReceivedAt + m.timers.Lease - m.isolationMargin()
 }

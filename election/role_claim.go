@@ -10,20 +10,20 @@ import (
 type claimKind uint8
 
 const (
-	claimTimeout   claimKind = iota // the master fell silent
-	claimSuccessor                  // the previous master handed over to this instance
-	claimDead                       // the master is proved dead
-	claimForced                     // an operator ordered this instance to become master
-	claimRefused                    // the master's host refuses connections
+	claimAfterSilence  claimKind = iota // the master fell silent
+	claimAfterHandover                  // the previous master handed over to this instance
+	claimAfterDeath                     // the master is proved dead
+	claimForced                         // an operator ordered this instance to become master
+	claimAfterRefusal                   // the master's host refuses connections
 )
 
-// claimTexts describes each claimKind for the log.
-var claimTexts = [...]string{
-	claimTimeout:   "the master fell silent",
-	claimSuccessor: "the master resigned",
-	claimDead:      "the master is dead",
-	claimForced:    "ordered by an operator",
-	claimRefused:   "the master's host refuses",
+// claimDescriptions describes each claimKind for the log.
+var claimDescriptions = [...]string{
+	claimAfterSilence:  "the master fell silent",
+	claimAfterHandover: "the master resigned",
+	claimAfterDeath:    "the master is dead",
+	claimForced:        "ordered by an operator",
+	claimAfterRefusal:  "the master's host refuses",
 }
 
 // claim is an attempt of this instance to become master. Other instances can object to it.
@@ -31,21 +31,21 @@ type claim struct {
 	kind  claimKind
 	epoch uint64
 	// order decides which instance goes first if several try to become master. It does not change during this claim.
-	order    claimOrder
-	resigned heartbeat.Resignation
-	obituary heartbeat.Obituary
+	order       claimOrder
+	resignation heartbeat.Resignation
+	obituary    heartbeat.Obituary
 
-	previousGrant grant // the vote that preceded the one for this claim's epoch
-	saveSeq       uint64
-	stored        bool // the epoch of this claim is stored on disk, so the claim may be sent
+	previousVote storedVote // the vote that preceded the one for this claim's epoch
+	saveSeq      uint64
+	stored       bool // the epoch of this claim is stored on disk, so the claim may be sent
 	// firstSeq is the sequence number of the claim's first packet; votes that answer an earlier packet do not count.
-	firstSeq    uint64
-	start       time.Duration // when this claim began to wait for objections of other instances
-	window      time.Duration
-	nextSend    time.Duration
-	until       time.Duration // time at which this claim fails, unless it is won earlier
-	epochRaised bool          // the epoch of this claim was already raised once because of a competing claim
-	coldStart   bool          // no instance is known to have a cache record, so no record can be lost
+	firstSeq      uint64
+	announcedAt   time.Duration // when this claim began to wait for objections of other instances
+	objectionWait time.Duration
+	nextSendAt    time.Duration
+	deadline      time.Duration // time at which this claim fails, unless it is won earlier
+	epochRaised   bool          // the epoch of this claim was already raised once because of a competing claim
+	coldStart     bool          // no instance is known to have a cache record, so no record can be lost
 }
 
 // forcedEpochGap is how many epochs a forced claim skips if no majority is reachable. The missing voters may have
@@ -57,44 +57,45 @@ const forcedEpochGap = 1_000_000
 // attempt is announced to the peers.
 func (m *Machine) startClaim(kind claimKind) {
 	c := claim{
-		kind:      kind,
-		order:     m.ownClaimOrder(),
-		window:    m.t.Window,
-		until:     m.now + m.t.Down,
-		coldStart: m.isColdStart(),
+		kind:          kind,
+		order:         m.ownClaimOrder(),
+		objectionWait: m.timers.Window,
+		deadline:      m.now + m.timers.Down,
+		coldStart:     m.isColdStart(),
 	}
-	// A claim's packets cannot say that the claimer is less fit to be master, for example because its disk fails. Such
-	// an instance claims with position 0 instead, which comes last.
-	if c.order.successor = kind == claimSuccessor; c.order.burden > 0 {
-		c.order.burden, c.order.position, c.order.logLength = 0, 0, 0
+	// The packets of a claim have no field for unfitness, such as a failing disk. So an unfit instance claims with
+	// position 0, which sorts last.
+	if c.order.isNamedSuccessor = kind == claimAfterHandover; c.order.unfitness > 0 {
+		c.order.unfitness, c.order.position, c.order.logLength = 0, 0, 0
 	}
 	switch kind {
-	case claimTimeout:
-		c.window = m.windowAfterQuery()
-	case claimSuccessor:
-		c.resigned = m.resigned.Resignation
+	case claimAfterSilence:
+		c.objectionWait = m.objectionWaitAfterSilence()
+	case claimAfterHandover:
+		c.resignation = m.resignation.Resignation
 		if m.cfg.Quorum == 0 {
 			// No other instance can object, because the previous master has named this instance as its successor.
-			c.window = 0
+			c.objectionWait = 0
 		}
-	case claimDead:
-		c.obituary = m.follow.obituary
-		c.window = m.shortWindow()
-	case claimRefused:
-		c.window = m.refusedWindow()
+	case claimAfterDeath:
+		c.obituary = m.followed.obituary
+		c.objectionWait = m.objectionWaitAfterDeath()
+	case claimAfterRefusal:
+		c.objectionWait = m.objectionWaitAfterRefusal()
 	}
-	if !m.on(RuleWindow) {
-		c.window = 0
+	if !m.ruleOn(RuleWindow) {
+		c.objectionWait = 0
 	}
-	// An instance that knows of no term skips no epochs, because its empty log must not outrank any other.
-	if kind == claimForced && m.cfg.Quorum > 0 && m.disk.Reigned > 0 && !m.hearsListedQuorum() {
+	// Skip epochs only if an earlier term is known. Otherwise the empty log of this instance would rank above the logs
+	// that have records.
+	if kind == claimForced && m.cfg.Quorum > 0 && m.disk.Reigned > 0 && !m.hearsMajorityOfVoters() {
 		m.disk.MaxEpoch = min(m.disk.MaxEpoch+forcedEpochGap, heartbeat.MaxEpoch)
 	}
 	// raiseClaimEpoch will choose this epoch below. It is set here already, because the event of setState contains it.
 	c.epoch = min(m.disk.MaxEpoch+1, heartbeat.MaxEpoch)
 	m.claim = c
-	m.notePullTargets()
-	m.setState(heartbeat.StateClaiming, claimTexts[kind])
+	m.recordLongerLogs()
+	m.setState(heartbeat.StateClaiming, claimDescriptions[kind])
 	m.out.Events[len(m.out.Events)-1].Cause = ClaimCauses[kind]
 	m.raiseClaimEpoch()
 }
@@ -104,11 +105,11 @@ func (m *Machine) startClaim(kind claimKind) {
 func (m *eligibility) raiseClaimEpoch() {
 	c := &m.claim
 	c.epoch = m.nextEpoch()
-	c.previousGrant = grant{m.disk.Granted, m.disk.GrantedTo}
+	c.previousVote = storedVote{m.disk.Granted, m.disk.GrantedTo}
 	m.disk.Granted, m.disk.GrantedTo = c.epoch, m.cfg.Self
 	c.saveSeq = m.requestSave()
 	c.stored = false
-	if !m.on(RuleSaveFirst) {
+	if !m.ruleOn(RuleSaveFirst) {
 		m.announceClaim()
 	}
 }
@@ -122,10 +123,10 @@ func (m *eligibility) announceClaim() {
 	}
 	c.stored = true
 	// Allow twice the time after a failed claim, because a voter's disk may be slow.
-	c.until = max(c.until, m.now+m.t.Down*time.Duration(1+min(m.failedClaims, 1)))
-	c.firstSeq = m.seq + 1
-	c.start = m.now
-	c.nextSend = m.now
+	c.deadline = max(c.deadline, m.now+m.timers.Down*time.Duration(1+min(m.failedClaims, 1)))
+	c.firstSeq = m.lastSentSeq + 1
+	c.announcedAt = m.now
+	c.nextSendAt = m.now
 }
 
 // tickClaim repeats this instance's claim until it is won or has failed.
@@ -134,35 +135,36 @@ func (m *Machine) tickClaim() {
 		return
 	}
 	c := &m.claim
-	if !c.stored && m.now >= c.until {
+	if !c.stored && m.now >= c.deadline {
 		m.handleSlowClaimSave()
 	}
 	if !c.stored {
 		return
 	}
 	if m.awaitsStoredVotes() {
-		c.until = max(c.until, m.now+m.t.Delay)
+		c.deadline = max(c.deadline, m.now+m.timers.Delay)
 	}
-	if m.now >= c.until {
+	if m.now >= c.deadline {
 		m.failedClaims++
 		if m.needsVotes() {
 			m.emit(Event{Type: EventNoMajority, Detail: m.missingVotesText()})
 		}
-		m.withdraw("nobody confirmed the claim")
-		m.backoffUntil = m.now + m.t.Backoff + m.rng.upTo(min(m.t.Down, m.t.Delay<<min(m.failedClaims, 10)))
+		m.withdrawClaim("nobody confirmed the claim")
+		jitter := m.rng.upTo(min(m.timers.Down, m.timers.Delay<<min(m.failedClaims, 10)))
+		m.backoffUntil = m.now + m.timers.Backoff + jitter
 		return
 	}
-	if m.now >= c.nextSend {
+	if m.now >= c.nextSendAt {
 		m.sendEverywhere(heartbeat.KindClaim)
-		gap := m.t.Window / 3
-		if c.kind == claimDead || c.kind == claimRefused {
-			gap = min(gap, (m.now-c.start)/2) // repeat the claim soon at first, and then less and less often
+		gap := m.timers.Window / 3
+		if c.kind == claimAfterDeath || c.kind == claimAfterRefusal {
+			gap = min(gap, (m.now-c.announcedAt)/2) // repeat the claim soon at first, and then less and less often
 		}
-		c.nextSend = m.now + max(time.Millisecond, c.window/3, gap)
+		c.nextSendAt = m.now + max(time.Millisecond, c.objectionWait/3, gap)
 	}
 	// Call updateVoters first, because it may give a vote to a peer that has just joined.
 	if m.updateVoters(); m.claimWon() {
-		m.becomeOpening()
+		m.beginTerm()
 	}
 }
 
@@ -174,7 +176,7 @@ func (m *Machine) handleSlowClaimSave() {
 		m.handleSaved(m.claim.saveSeq)
 		return
 	}
-	m.claim.until = m.now + m.t.Down
+	m.claim.deadline = m.now + m.timers.Down
 	const detail = "the claim is not stored yet: is the disk of the state directory slow?"
 	m.emit(Event{Type: EventNoMajority, Detail: detail})
 }
@@ -183,11 +185,12 @@ func (m *Machine) handleSlowClaimSave() {
 // majority of the votes if it needs one.
 func (m *leadership) claimWon() bool {
 	c := &m.claim
-	waited := m.now >= c.start+c.window
+	waited := m.now >= c.announcedAt+c.objectionWait
 	if m.needsVotes() {
 		// If the old master has handed over or is known to be dead, a majority of the votes is enough,
 		// without waiting for objections.
-		return (waited || c.kind == claimSuccessor || c.kind == claimDead) && m.votesUntil(c.firstSeq, c.epoch) > m.now
+		masterIsGone := c.kind == claimAfterHandover || c.kind == claimAfterDeath
+		return (waited || masterIsGone) && m.majorityExpiresAt(c.firstSeq, c.epoch) > m.now
 	}
 	return waited
 }
@@ -201,12 +204,12 @@ func (m *leadership) isForced() bool {
 	return m.state == heartbeat.StateClaiming && m.claim.kind == claimForced || m.state.Reigns() && m.term.forced
 }
 
-// withdraw gives up this instance's claim, and frees the votes that were given to it.
-func (m *Machine) withdraw(why string) {
-	sent, last := m.claim.stored, m.lastGrant()
+// withdrawClaim gives up this instance's claim, and frees the votes that were given to it.
+func (m *Machine) withdrawClaim(why string) {
+	sent, last := m.claim.stored, m.lastCountableVote()
 	m.disk.Granted, m.disk.GrantedTo = last.epoch, last.to
-	if m.claim.kind == claimRefused {
-		m.trustRefusalAfter = m.now + m.t.Backoff
+	if m.claim.kind == claimAfterRefusal {
+		m.ignoreRefusalsUntil = m.now + m.timers.Backoff
 	}
 	if m.promise.to == m.cfg.Self {
 		m.promise = promise{}
@@ -215,7 +218,7 @@ func (m *Machine) withdraw(why string) {
 		m.disk.Granted, m.disk.GrantedTo = m.disk.Reigned, heartbeat.InstanceID{}
 		m.requestSave()
 	}
-	m.turn = claimTurn{}
+	m.claimTurn = claimTurn{}
 	m.setState(heartbeat.StateSlave, why)
 	if sent {
 		m.sendEverywhere(heartbeat.KindWithdraw)
@@ -226,35 +229,35 @@ func (m *Machine) withdraw(why string) {
 // instance that compareClaimOrder ranks worse withdraws, and backs off for a while.
 func (m *Machine) handleCompetingClaim(sender *peer, p *heartbeat.Packet) {
 	c := &m.claim
-	if !m.on(RuleCrossed) || c.kind == claimForced {
+	if !m.ruleOn(RuleCrossed) || c.kind == claimForced {
 		return
 	}
 	if p.Flags.Has(heartbeat.FlagForced) || compareClaimOrder(claimOrderOf(p), c.order) < 0 {
-		if m.cfg.Quorum > 0 && !m.isConfirmed(sender) && m.on(RuleConfirmed) {
+		if m.cfg.Quorum > 0 && !m.inTwoWayContact(sender) && m.ruleOn(RuleConfirmed) {
 			// Do not give way to a claimer that does not receive this instance's packets, because it may be unable to
 			// win.
 			return
 		}
-		m.withdraw("another claim goes first")
-		wait := max(m.t.Backoff, 3*sender.Delay)
-		// If the witness database has voted for the withdrawn claim, it can vote for the other one only after
-		// Timers.Down. So an instance without a vote waits that much longer. One with a vote needs no such wait,
-		// because its own vote for the other claim keeps it from claiming.
+		m.withdrawClaim("another claim goes first")
+		wait := max(m.timers.Backoff, 3*sender.Delay)
+		// The witness database may have voted for the withdrawn claim, and can then vote for the other one only after
+		// Timers.Down. An instance that is no voter waits that much longer. A voter need not, because it now votes for
+		// the other claim, and so cannot claim itself.
 		if m.cfg.Store && !m.hasVote() {
-			wait += m.t.Down
+			wait += m.timers.Down
 		}
 		m.backoffUntil = max(m.backoffUntil, m.now+wait)
 		return
 	}
 	// Allow more time, because the other instance can vote for this one only after it has withdrawn its own claim.
-	c.until = max(c.until, m.now+m.t.Backoff)
+	c.deadline = max(c.deadline, m.now+m.timers.Backoff)
 	if p.Epoch >= c.epoch && !c.epochRaised && c.stored {
 		c.epochRaised = true
 		m.raiseClaimEpoch()
 		return
 	}
 	if c.stored {
-		m.sendExtra(heartbeat.KindClaim)
+		m.sendRateLimited(heartbeat.KindClaim)
 	}
 }
 
@@ -262,7 +265,7 @@ func (m *Machine) handleCompetingClaim(sender *peer, p *heartbeat.Packet) {
 // for an equal or greater epoch, the claim is repeated with a greater one.
 func (m *eligibility) handleVoteRefusal(p *heartbeat.Packet) {
 	if m.state == heartbeat.StateClaiming && m.claim.stored && m.needsVotes() &&
-		p.Promise.Epoch >= m.claim.epoch && p.Promise.Instance != m.cfg.Self && m.on(RuleRaise) {
+		p.Promise.Epoch >= m.claim.epoch && p.Promise.Instance != m.cfg.Self && m.ruleOn(RuleRaise) {
 		m.raiseClaimEpoch()
 	}
 }
@@ -273,14 +276,14 @@ func (m *Machine) promote(force bool) {
 	case heartbeat.StateListening, heartbeat.StateSlave, heartbeat.StateFault:
 	case heartbeat.StateOpening:
 		// Start the work without waiting for cache records that only a peer has.
-		m.term.openAnyway = m.term.openAnyway || force
+		m.term.skipCatchUp = m.term.skipCatchUp || force
 		return
 	case heartbeat.StateClaiming:
 		if !force || m.claim.kind == claimForced {
 			return
 		}
 		// The claim that waits for votes is replaced by a forced one, which needs none.
-		m.withdraw("ordered by an operator")
+		m.withdrawClaim("ordered by an operator")
 	default:
 		return
 	}
@@ -292,12 +295,12 @@ func (m *Machine) promote(force bool) {
 	}
 	m.pauseUntil, m.backoffUntil = 0, 0
 	if !force {
-		if m.mayClaim() && m.now >= m.listenUntil && m.voteIsFree() && !m.needsForce() {
-			m.startClaim(claimTimeout)
+		if m.mayClaim() && m.now >= m.listenUntil && m.voteIsFree() && !m.promoteNeedsForce() {
+			m.startClaim(claimAfterSilence)
 		}
 		return
 	}
 	m.isolated = false
-	m.fault = ""
+	m.faultReason = ""
 	m.startClaim(claimForced)
 }

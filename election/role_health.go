@@ -6,9 +6,8 @@ import "github.com/interlok-ha/interlok-ha/heartbeat"
 // and a slave does not try to become master.
 func (m *Machine) handleHealth(ok bool) {
 	if m.unhealthy == ok {
-		// Compute anew when this instance may try to become master, because a failing health check moves it to a later
-		// place.
-		m.turn = claimTurn{}
+		// Recompute this instance's turn to claim, because its health affects its place in the order.
+		m.claimTurn = claimTurn{}
 	}
 	m.unhealthy = !ok
 	if ok || m.defersHealthHandover() {
@@ -16,7 +15,7 @@ func (m *Machine) handleHealth(ok bool) {
 	}
 	switch m.state {
 	case heartbeat.StateClaiming:
-		m.withdraw("the health check fails")
+		m.withdrawClaim("the health check fails")
 	case heartbeat.StateMaster, heartbeat.StateOpening:
 		m.startOrEscalateHandover(Handover{Reason: "the health check fails", Cause: CauseHealth}, true)
 	}
@@ -25,11 +24,12 @@ func (m *Machine) handleHealth(ok bool) {
 // PauseHealth is the value of View.Pause after the failure of a check that runs only on a master.
 const PauseHealth = "the health check has failed"
 
-// tickHealth replaces the failure of a check that runs only on a master by a pause, once the term is over.
+// tickHealth handles a failed health check that runs only on a master. Once the term is over, no check could pass any
+// more. So this instance counts as healthy again, and pauses for a while instead.
 func (m *Machine) tickHealth() {
-	if m.unhealthy && m.healthPause > 0 && !m.state.Reigns() {
+	if m.unhealthy && m.pauseAfterFailedCheck > 0 && !m.state.Reigns() {
 		m.handleHealth(true)
-		m.pauseUntil, m.pauseReason = max(m.pauseUntil, m.now+m.healthPause), PauseHealth
+		m.pauseUntil, m.pauseReason = max(m.pauseUntil, m.now+m.pauseAfterFailedCheck), PauseHealth
 	}
 }
 
@@ -40,7 +40,7 @@ func (m *Machine) drain() {
 	m.requestSave()
 	switch m.state {
 	case heartbeat.StateClaiming:
-		m.withdraw("drained")
+		m.withdrawClaim("drained")
 	case heartbeat.StateMaster, heartbeat.StateOpening:
 		m.startOrEscalateHandover(Handover{Reason: "drained", Cause: CauseDrain}, true)
 	default:
@@ -55,7 +55,7 @@ func (m *Machine) resume() {
 	m.requestSave()
 	m.resumedAt = m.now
 	m.pauseUntil = 0
-	m.turn = claimTurn{}
+	m.claimTurn = claimTurn{}
 	if m.state == heartbeat.StateMaster && m.handover.cause == CauseDrain && m.mayBeSuccessor() {
 		m.emit(Event{Type: EventHandoverFails, Detail: "resumed"})
 		m.handover = handover{}

@@ -25,31 +25,31 @@ type term struct {
 	// Until fastHeartbeatsUntil, heartbeats are sent more often, because a competing claimer may have missed the first
 	// one.
 	fastHeartbeatsUntil time.Duration
-	opening
+	logCatchUp
 	commitState
 	lastVoterChange voterChange
 }
 
-// becomeOpening begins this instance's term as master, and announces it at once. The term starts in
+// beginTerm begins this instance's term as master, and announces it at once. The term starts in
 // StateOpening, in which the new master fetches missing cache records from its peers and does not work yet.
-func (m *Machine) becomeOpening() {
+func (m *Machine) beginTerm() {
 	c := &m.claim
 	m.term = term{
 		epoch:               c.epoch,
 		firstSeq:            c.firstSeq,
 		forced:              c.kind == claimForced,
-		wonInIsolation:      m.heardAt == 0 || m.noCarrier,
-		fastHeartbeatsUntil: m.now + m.t.Window,
-		opening:             m.newOpening(),
+		wonInIsolation:      m.lastReceivedAt == 0 || m.noCarrier,
+		fastHeartbeatsUntil: m.now + m.timers.Window,
+		logCatchUp:          m.newLogCatchUp(),
 	}
 	m.recordTerm(c.epoch, m.cfg.Self)
 	m.requestSave()
-	m.follow = followedMaster{}
-	m.resigned = resignation{}
+	m.followed = followedMaster{}
+	m.resignation = resignation{}
 	m.noMasterSince = 0
 	m.setState(heartbeat.StateOpening, "the claim is won")
-	m.beat.next = m.now
-	m.emit(Event{Type: EventBarrier, Epoch: m.term.epoch, Addrs: m.barrierAddrs(c.resigned.Instance)})
+	m.heartbeats.next = m.now
+	m.emit(Event{Type: EventBarrier, Epoch: m.term.epoch, Addrs: m.catchUpSources(c.resignation.Instance)})
 }
 
 // startWork lets a new master start its work. The master steps down instead if its lease has already expired, or
@@ -63,9 +63,9 @@ func (m *Machine) startWork() {
 		return
 	}
 	m.setState(heartbeat.StateMaster, "open")
-	m.beat.next = m.now
+	m.heartbeats.next = m.now
 	m.reportLosses()
-	m.lastTerm = m.term.epoch
+	m.lastEpochAsMaster = m.term.epoch
 	m.emit(Event{Type: EventOpened, Epoch: m.term.epoch})
 	if m.leaving {
 		m.startOrEscalateHandover(Handover{Reason: "this instance is shutting down", Cause: CauseStop}, true)
@@ -80,13 +80,13 @@ func (m *leadership) guard() Guard {
 	return Guard{Until: m.leaseUntil(), Epoch: m.term.epoch}
 }
 
-// checkGuard ends this instance's term if its lease is over. It runs first in each step, so that this
+// stepDownIfLeaseExpired ends this instance's term if its lease is over. It runs first in each step, so that this
 // instance does not send another packet as master.
-func (m *Machine) checkGuard() {
-	// The caller stops the work at m.guardUntil, the deadline that the last Step returned. So the term must end then,
+func (m *Machine) stepDownIfLeaseExpired() {
+	// The caller stops the work at m.mayWorkUntil, the deadline that the last Step returned. So the term must end then,
 	// even if leaseUntil now returns a later time. That can happen when two processes have run as the same voter and
 	// one of them stops.
-	if m.state.Reigns() && (m.now >= m.leaseUntil() || m.guardUntil > 0 && m.now >= m.guardUntil) {
+	if m.state.Reigns() && (m.now >= m.leaseUntil() || m.mayWorkUntil > 0 && m.now >= m.mayWorkUntil) {
 		m.loseMastership(CauseLease, "the lease ran out", heartbeat.InstanceID{})
 	}
 }
@@ -94,14 +94,14 @@ func (m *Machine) checkGuard() {
 // leaseUntil returns the time at which this master's lease expires. Sending a heartbeat renews the lease. If
 // the master needs votes, only a packet that a majority has acknowledged renews it.
 func (m *leadership) leaseUntil() time.Duration {
-	if !m.on(RuleGuard) {
+	if !m.ruleOn(RuleGuard) {
 		return math.MaxInt64
 	}
 	if m.needsVotes() {
-		return m.votesUntil(m.term.firstSeq, m.term.epoch)
+		return m.majorityExpiresAt(m.term.firstSeq, m.term.epoch)
 	}
-	for seq := m.seq; seq > 0 && m.seq-seq < uint64(len(m.sends)); seq-- {
-		s := &m.sends[seq%uint64(len(m.sends))]
+	for seq := m.lastSentSeq; seq > 0 && m.lastSentSeq-seq < uint64(len(m.sentPackets)); seq-- {
+		s := &m.sentPackets[seq%uint64(len(m.sentPackets))]
 		if s.seq == seq && s.toEveryone && !s.failed {
 			return s.at + m.lease()
 		}
@@ -111,10 +111,10 @@ func (m *leadership) leaseUntil() time.Duration {
 
 // lease returns how long a master may work after it has sent a heartbeat.
 func (m *membership) lease() time.Duration {
-	if !m.on(RuleLease) {
-		return m.t.Down * 11 / 10
+	if !m.ruleOn(RuleLease) {
+		return m.timers.Down * 11 / 10
 	}
-	return m.t.Lease
+	return m.timers.Lease
 }
 
 // requestedEpoch returns the epoch for which this master asks the voters for their votes.
@@ -141,7 +141,7 @@ func (m *Machine) tickTerm() {
 		return
 	}
 	if t.nextEpoch == 0 {
-		if m.disk.Reigned > t.epoch && m.on(RuleReEpoch) {
+		if m.disk.Reigned > t.epoch && m.ruleOn(RuleReEpoch) {
 			m.raiseTermEpoch()
 		}
 		return
@@ -151,11 +151,11 @@ func (m *Machine) tickTerm() {
 	}
 	if m.needsVotes() {
 		if t.nextEpochSeq == 0 {
-			t.nextEpochSeq = m.seq + 1
-			m.beat.next = m.now
+			t.nextEpochSeq = m.lastSentSeq + 1
+			m.heartbeats.next = m.now
 			return
 		}
-		if m.votesUntil(t.nextEpochSeq, t.nextEpoch) <= m.now {
+		if m.majorityExpiresAt(t.nextEpochSeq, t.nextEpoch) <= m.now {
 			// The voters may have voted for an even greater epoch, for example for that of a claim that failed.
 			if m.disk.MaxEpoch > t.nextEpoch {
 				m.raiseTermEpoch()
@@ -164,10 +164,10 @@ func (m *Machine) tickTerm() {
 		}
 	}
 	t.epoch, t.nextEpoch, t.nextEpochSeq = t.nextEpoch, 0, 0
-	m.lastTerm = t.epoch
+	m.lastEpochAsMaster = t.epoch
 	m.recordTerm(t.epoch, m.cfg.Self)
 	m.requestSave()
-	m.beat.next = m.now
+	m.heartbeats.next = m.now
 	m.emit(Event{Type: EventEpoch, Epoch: t.epoch})
 }
 
@@ -176,25 +176,27 @@ func (m *Machine) tickTerm() {
 // the majority elects another master.
 func (m *Machine) endForcedTerm() {
 	t := &m.term
-	// Voters that regard this master as part of another cluster follow it only as long as it is forced.
+	// Keep the term forced while the voters regard this master as part of another cluster, because otherwise they would
+	// stop following it.
 	if m.isRejectedByVoters() {
 		return
 	}
-	worksByForce := t.forced && m.cfg.Quorum > 0 && m.guardUntil > 0
-	if worksByForce && m.votesUntil(t.firstSeq, t.epoch) > m.now+m.lease()/2 && m.on(RuleForced) {
+	worksByForce := t.forced && m.cfg.Quorum > 0 && m.mayWorkUntil > 0
+	if worksByForce && m.majorityExpiresAt(t.firstSeq, t.epoch) > m.now+m.lease()/2 && m.ruleOn(RuleForced) {
 		t.forced = false
 	}
 }
 
-// deafEpochGap is how many epochs a master skips when a peer can send but not receive. That peer misses all
+// epochGapForDeafPeer is how many epochs a master skips when a peer can send but not receive. That peer misses all
 // heartbeats, so it keeps trying to become master, each time with a greater epoch. The gap keeps the real
 // master's epoch ahead of the peer's.
-const deafEpochGap = 999
+const epochGapForDeafPeer = 999
 
 func (m *leadership) raiseTermEpoch() {
 	t := &m.term
-	if slices.ContainsFunc(m.peers, func(p *peer) bool { return m.isDeaf(p) && m.now-p.firstAt > m.t.Mute }) {
-		m.disk.MaxEpoch += deafEpochGap
+	isDeaf := func(p *peer) bool { return m.receivesNothing(p) && m.now-p.firstHeardAt > m.timers.Mute }
+	if slices.ContainsFunc(m.peers, isDeaf) {
+		m.disk.MaxEpoch += epochGapForDeafPeer
 	}
 	t.nextEpoch, t.nextEpochSeq = m.nextEpoch(), 0
 	m.disk.Granted, m.disk.GrantedTo = t.nextEpoch, m.cfg.Self
@@ -207,22 +209,22 @@ func (m *leadership) raiseTermEpoch() {
 func (m *Machine) loseMastership(cause Cause, why string, to heartbeat.InstanceID) {
 	working := m.state != heartbeat.StateOpening
 	m.handover = handover{}
-	m.follow = followedMaster{}
+	m.followed = followedMaster{}
 	m.noMasterSince = m.now
-	m.listen(2 * m.t.Delay)
-	m.turn = claimTurn{}
+	m.listenForMaster(2 * m.timers.Delay)
+	m.claimTurn = claimTurn{}
 	epoch := m.term.epoch
 	if !working {
 		m.endTerm(why)
 		return
 	}
 	e := Event{Type: EventLost, Peer: to, Epoch: epoch, Detail: why, Cause: cause}
-	// The right to work ended at m.guardUntil, and this process may have been frozen since then.
-	if m.guardUntil > 0 {
-		e.Ago = max(0, m.now-m.guardUntil)
+	// The right to work ended at m.mayWorkUntil, and this process may have been frozen since then.
+	if m.mayWorkUntil > 0 {
+		e.Ago = max(0, m.now-m.mayWorkUntil)
 	}
 	m.emit(e)
-	if !m.on(RuleStopFirst) {
+	if !m.ruleOn(RuleStopFirst) {
 		m.endTerm(why)
 		return
 	}

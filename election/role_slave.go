@@ -13,8 +13,8 @@ import (
 // claimTurn holds the time at which this slave may try to become master. The times are staggered, so that the most
 // suitable slave tries first.
 type claimTurn struct {
-	firstSlaveAt time.Duration // when the slave that is the best successor may claim, see claimSchedule
-	at           time.Duration // when this slave may claim; 0 = not computed yet
+	firstTurnAt time.Duration // when the first slave in the order may claim, see claimSchedule
+	ownTurnAt   time.Duration // when this slave may claim; 0 = not computed yet
 }
 
 // tickSlave makes this slave try to become master when there is no master and its turn has come.
@@ -34,55 +34,56 @@ func (m *Machine) tickSlave() {
 	}
 	suspect := m.suspectsMaster() && m.masterLive()
 	if !suspect {
-		m.noteNoMaster(CauseSilence, m.follow.heardAt)
+		m.reportNoMaster(CauseSilence, m.followed.heardAt)
 	}
 	if m.claimAsSuccessor() {
 		return
 	}
 	base, slot := m.claimSchedule()
-	if base != m.turn.firstSlaveAt {
-		m.turn = claimTurn{firstSlaveAt: base}
+	if base != m.claimTurn.firstTurnAt {
+		m.claimTurn = claimTurn{firstTurnAt: base}
 	}
 	if m.now < base {
 		if base >= never && !m.betterCopyExists() {
 			const unsure = "no instance surely holds all that was acknowledged: bring one back, or promote --force"
-			m.noteNoCandidate(cmp.Or(m.missingRecordsText(), unsure))
+			m.reportNoCandidate(cmp.Or(m.missingRecordsText(), unsure))
 		}
 		return
 	}
-	if m.turn.at == 0 {
+	if m.claimTurn.ownTurnAt == 0 {
 		// Add random jitter, in case two slaves compute the same place in the order of takeover. The first
 		// slave gets less jitter, so that failover stays fast.
 		spread, rank := slot/20, 0
-		if m.on(RuleStagger) {
-			if rank = m.claimRank(); rank > 0 {
+		if m.ruleOn(RuleStagger) {
+			if rank = m.countPeersAhead(); rank > 0 {
 				spread = slot / 2
 			}
 		}
-		m.turn.at = m.now + time.Duration(rank)*slot + m.rng.upTo(spread)
+		m.claimTurn.ownTurnAt = m.now + time.Duration(rank)*slot + m.rng.upTo(spread)
 	}
-	if m.now < m.turn.at {
+	if m.now < m.claimTurn.ownTurnAt {
 		return
 	}
 	if !m.mayClaim() {
 		switch {
 		case suspect || slices.ContainsFunc(m.peers, func(p *peer) bool { return m.isHeard(p) && isEligible(p) }):
-		case m.awaitsCluster():
-		case m.awaitsFirstCopy():
-			m.noteNoCandidate("this instance has no copy of the cache yet: start the machine that has one")
+		case m.mustWaitForMembers():
+		case m.awaitsRestoredCache():
+			m.reportNoCandidate("this instance has no copy of the cache yet: start the machine that has one")
 		case m.disk.Drained && m.othersDrained():
-			m.noteNoCandidate("all instances are drained: resume one")
+			m.reportNoCandidate("all instances are drained: resume one")
 		default:
-			m.noteNoCandidate("no instance may become master: start or resume one, end maintenance, or promote --force")
+			const remedy = "start or resume one, end maintenance, or promote --force"
+			m.reportNoCandidate("no instance may become master: " + remedy)
 		}
 		return
 	}
-	kind := claimTimeout
+	kind := claimAfterSilence
 	switch {
 	case m.masterProvedDead():
-		kind = claimDead
+		kind = claimAfterDeath
 	case suspect:
-		kind = claimRefused
+		kind = claimAfterRefusal
 	}
 	m.startClaim(kind)
 }
@@ -90,36 +91,36 @@ func (m *Machine) tickSlave() {
 // claimSchedule returns the schedule on which the slaves try to become master. The first slave may try at the
 // time base, and each further slave one slot later.
 func (m *Machine) claimSchedule() (base, slot time.Duration) {
-	slot = m.t.Slot
+	slot = m.timers.Slot
 	switch {
 	case m.masterProvedDead():
 		base = m.noMasterSince
-		slot = min(slot, 2*m.shortWindow())
-	case m.follow.termEnded:
+		slot = min(slot, 2*m.objectionWaitAfterDeath())
+	case m.followed.termEnded:
 		base = m.noMasterSince
 	case m.suspectsMaster():
-		base = m.follow.refusedAt
-		slot = min(slot, 2*m.refusedWindow())
+		base = m.followed.refusedAt
+		slot = min(slot, 2*m.objectionWaitAfterRefusal())
 	default:
 		base = m.masterTimeoutAt()
 	}
-	if m.masterResigned() && !m.resigned.Heir.IsZero() && m.on(RuleHeir) {
-		base += m.t.Backoff // the master has named a successor, which needs some time to become master
-		if m.follow.Instance == m.cfg.Self {
-			base += m.t.Down
+	if m.masterResigned() && !m.resignation.Heir.IsZero() && m.ruleOn(RuleHeir) {
+		base += m.timers.Backoff // the master has named a successor, which needs some time to become master
+		if m.followed.Instance == m.cfg.Self {
+			base += m.timers.Down
 		}
 	}
 	base = max(base, m.backoffUntil, m.pauseUntil)
-	if !m.masterProvedDead() || !m.heardSinceListening(m.follow.Instance) {
+	if !m.masterProvedDead() || !m.heardSinceListening(m.followed.Instance) {
 		base = max(base, m.listenUntil)
 	}
-	if m.hearsTooFewPeers() && !m.awaitsCluster() {
-		base = max(base, m.started+m.cfg.AloneWait)
-		if m.now >= m.listenUntil && !m.reported.alone && base > m.now {
-			m.reported.alone = true
+	if m.hearsTooFewPeers() && !m.mustWaitForMembers() {
+		base = max(base, m.startedAt+m.cfg.AloneWait)
+		if m.now >= m.listenUntil && !m.reportedEvents.alone && base > m.now {
+			m.reportedEvents.alone = true
 			e := Event{Type: EventAlone}
 			e.Detail = "no packet has arrived from any peer, so the network may not be up yet"
-			if m.heardAt > 0 {
+			if m.lastReceivedAt > 0 {
 				e.Type, e.Detail = EventNoMajority, "a first master needs "+strconv.Itoa(m.votesNeeded())+" votes"
 			}
 			e.Detail += ": this instance will try to become master in " + (base - m.now).Round(time.Second).String()
@@ -130,30 +131,30 @@ func (m *Machine) claimSchedule() (base, slot time.Duration) {
 		base = max(base, p.backoffUntil)
 	}
 	if m.cfg.Quorum > 0 {
-		base = max(base, m.embargoUntil)
-		if m.hasLivePromise() && m.promise.to != m.cfg.Self && m.on(RulePromise) {
+		base = max(base, m.noVotingUntil)
+		if m.hasUnexpiredPromise() && m.promise.to != m.cfg.Self && m.ruleOn(RulePromise) {
 			base = max(base, m.promise.until)
 		}
 	}
-	base += m.waitForBetterCopy()
+	base += m.delayForBetterCopy()
 	return base, slot
 }
 
-// listen keeps this instance from becoming master for the time d, so that it can find out whether there is a
+// listenForMaster keeps this instance from becoming master for the time d, so that it can find out whether there is a
 // master.
-func (m *eligibility) listen(d time.Duration) {
-	m.listenFrom = m.now
+func (m *eligibility) listenForMaster(d time.Duration) {
+	m.listeningSince = m.now
 	m.listenUntil = max(m.listenUntil, m.now+d)
 }
 
-// heardSinceListening reports whether a packet from the given peer has arrived since the last call of listen.
+// heardSinceListening reports whether a packet from the given peer has arrived since the last call of listenForMaster.
 func (m *eligibility) heardSinceListening(id heartbeat.InstanceID) bool {
 	p := m.peer(id)
-	return p != nil && p.heardAt > m.listenFrom
+	return p != nil && p.heardAt > m.listeningSince
 }
 
 func (m *leadership) masterProvedDead() bool {
-	return m.follow.termEnded && !m.follow.obituary.Instance.IsZero()
+	return m.followed.termEnded && !m.followed.obituary.Instance.IsZero()
 }
 
 // isCandidate reports whether the configuration allows this instance to become master. If a quorum is
@@ -166,12 +167,12 @@ func (m *membership) isCandidate() bool {
 func (m *eligibility) whyPaused() string {
 	switch {
 	case m.wasRemoved() && !m.state.Reigns():
-		return removedText
+		return removedMessage
 	case m.now < m.pauseUntil:
 		return m.pauseReason
-	case m.disk.failing && m.cfg.Quorum > 0:
+	case m.disk.saveFailed && m.cfg.Quorum > 0:
 		return "its state cannot be stored"
-	case (m.offersSeat || m.leaving && m.hasVote()) && !m.state.Reigns() && !m.copyNeeded():
+	case (m.offersSeat || m.leaving && m.hasVote()) && !m.state.Reigns() && !m.mustStayForCacheCopy():
 		return "it is shutting down"
 	}
 	return ""
@@ -180,7 +181,7 @@ func (m *eligibility) whyPaused() string {
 // mayClaim reports whether this instance may try to become master of its own accord, without an operator's
 // order and without being the named successor.
 func (m *Machine) mayClaim() bool {
-	outsideCluster := m.awaitsCluster() || m.awaitsFirstCopy() || m.isRejectedByVoters()
+	outsideCluster := m.mustWaitForMembers() || m.awaitsRestoredCache() || m.isRejectedByVoters()
 	if !m.mayBeSuccessor() || m.barredByMaintenance() || outsideCluster {
 		return false
 	}
@@ -188,11 +189,11 @@ func (m *Machine) mayClaim() bool {
 	return !m.isolated
 }
 
-// noteNoCandidate reports that no instance can become master. It does so once, when there has been no master
+// reportNoCandidate reports that no instance can become master. It does so once, when there has been no master
 // for two leases.
-func (m *Machine) noteNoCandidate(why string) {
-	if !m.reported.noCandidate && m.noMasterSince > 0 && m.now >= m.noMasterSince+2*m.t.Down {
-		m.reported.noCandidate = true
+func (m *Machine) reportNoCandidate(why string) {
+	if !m.reportedEvents.noCandidate && m.noMasterSince > 0 && m.now >= m.noMasterSince+2*m.timers.Down {
+		m.reportedEvents.noCandidate = true
 		m.emit(Event{Type: EventNoCandidate, Detail: why})
 	}
 }
@@ -208,8 +209,8 @@ func (m *membership) othersDrained() bool {
 func (m *Machine) handleClaim(sender *peer, p *heartbeat.Packet) {
 	switch m.state {
 	case heartbeat.StateOpening, heartbeat.StateMaster, heartbeat.StateDraining:
-		if m.on(RuleObject) && !m.objectIfMasterAlive(sender, p) {
-			m.sendExtra(heartbeat.KindHeartbeat) // a master's heartbeat is its objection to the claim
+		if m.ruleOn(RuleObject) && !m.objectIfMasterAlive(sender, p) {
+			m.sendRateLimited(heartbeat.KindHeartbeat) // a master's heartbeat is its objection to the claim
 		}
 	case heartbeat.StateClaiming:
 		m.handleCompetingClaim(sender, p)
@@ -217,25 +218,25 @@ func (m *Machine) handleClaim(sender *peer, p *heartbeat.Packet) {
 		if m.objectIfMasterAlive(sender, p) {
 			return
 		}
-		if m.masterSeemsAlive() && m.follow.Instance != sender.Instance && !p.Flags.Has(heartbeat.FlagRefused) {
-			if m.on(RuleRelay) {
+		if m.masterSeemsAlive() && m.followed.Instance != sender.Instance && !p.Flags.Has(heartbeat.FlagRefused) {
+			if m.ruleOn(RuleRelay) {
 				// A slave's heartbeat is an objection too, because it names the live master.
-				m.sendExtra(heartbeat.KindHeartbeat)
+				m.sendRateLimited(heartbeat.KindHeartbeat)
 			}
-			if m.masterTimeoutAt()-m.now >= m.t.Delay {
+			if m.masterTimeoutAt()-m.now >= m.timers.Delay {
 				// The followed master will not count as dead soon, so this slave need not wait for the result of the
 				// claim.
 				return
 			}
 		}
-		if m.cfg.Quorum > 0 && !m.isConfirmed(sender) && m.on(RuleConfirmed) {
+		if m.cfg.Quorum > 0 && !m.inTwoWayContact(sender) && m.ruleOn(RuleConfirmed) {
 			return // the claimer may not receive any packets, and then cannot win
 		}
-		if sender.claimCount > 1 && m.on(RuleFailedClaim) {
+		if sender.claimAttempts > 1 && m.ruleOn(RuleFailedClaim) {
 			return // this peer's earlier claim has failed, so do not wait for another one
 		}
-		if m.on(RuleBackOff) {
-			sender.backoffUntil = m.now + max(m.t.Backoff, sender.Delay*3)
+		if m.ruleOn(RuleBackOff) {
+			sender.backoffUntil = m.now + max(m.timers.Backoff, sender.Delay*3)
 		}
 	}
 }
@@ -245,11 +246,11 @@ func compareID(a, b heartbeat.InstanceID) int { return bytes.Compare(a[:], b[:])
 // claimOrder is the sort key for candidates: the candidate with the lowest key should become master. PROTOCOL.md §5
 // calls it K.
 type claimOrder struct {
-	successor   bool // the previous master has named this instance as its successor
-	partialCopy bool // this instance's copy of the cache is incomplete
-	hasAllPuts  bool // this instance's copy of the cache surely has everything that the previous master acknowledged
-	// burden measures how unfit this instance is to be master, and is 0 if it is fit. See heartbeat.Reasons.Burden.
-	burden    int
+	isNamedSuccessor bool // the previous master has named this instance as its successor
+	partialCopy      bool // this instance's copy of the cache is incomplete
+	hasAllAckedPuts  bool // its cache surely has everything that the previous master acknowledged
+	// unfitness measures how unfit this instance is to be master, and is 0 if it is fit. See heartbeat.Reasons.Burden.
+	unfitness int
 	position  uint16
 	logLength uint64
 	instance  heartbeat.InstanceID
@@ -257,10 +258,10 @@ type claimOrder struct {
 
 func compareClaimOrder(a, b claimOrder) int {
 	return cmp.Or(
-		-compareBool(a.successor, b.successor),
+		-compareBool(a.isNamedSuccessor, b.isNamedSuccessor),
 		compareBool(a.partialCopy, b.partialCopy),
-		-compareBool(a.hasAllPuts, b.hasAllPuts),
-		cmp.Compare(a.burden, b.burden),
+		-compareBool(a.hasAllAckedPuts, b.hasAllAckedPuts),
+		cmp.Compare(a.unfitness, b.unfitness),
 		cmp.Compare(positionOrder(a.position), positionOrder(b.position)),
 		-cmp.Compare(a.logLength, b.logLength),
 		compareID(a.instance, b.instance),
@@ -283,45 +284,45 @@ func compareBool(a, b bool) int {
 
 func (m *eligibility) ownClaimOrder() claimOrder {
 	return claimOrder{
-		partialCopy: m.copyIsPartial(),
-		hasAllPuts:  m.hasAllPuts(),
-		burden:      m.unready.Burden(),
-		position:    m.cfg.Position,
-		logLength:   m.log.N,
-		instance:    m.cfg.Self,
+		partialCopy:     m.copyIsPartial(),
+		hasAllAckedPuts: m.hasAllAckedPuts(),
+		unfitness:       m.unreadyReasons.Burden(),
+		position:        m.cfg.Position,
+		logLength:       m.log.N,
+		instance:        m.cfg.Self,
 	}
 }
 
 func (m *eligibility) peerClaimOrder(p *peer) claimOrder {
 	return claimOrder{
-		partialCopy: m.peerCopyIsPartial(p),
-		hasAllPuts:  p.Flags.Has(heartbeat.FlagSure),
-		burden:      p.Why().Burden(),
-		position:    p.Position,
-		logLength:   p.Log.N,
-		instance:    p.Instance,
+		partialCopy:     m.peerCopyIsPartial(p),
+		hasAllAckedPuts: p.Flags.Has(heartbeat.FlagSure),
+		unfitness:       p.Why().Burden(),
+		position:        p.Position,
+		logLength:       p.Log.N,
+		instance:        p.Instance,
 	}
 }
 
 // claimOrderOf returns the sort key of the candidate that sent the packet p.
 func claimOrderOf(p *heartbeat.Packet) claimOrder {
 	return claimOrder{
-		successor:   !p.Resigned.Heir.IsZero() && p.Resigned.Heir == p.Instance,
-		partialCopy: p.Flags.Has(heartbeat.FlagCopying),
-		hasAllPuts:  p.Flags.Has(heartbeat.FlagSure),
-		position:    p.Order.Position, logLength: p.Order.N, instance: p.Instance,
+		isNamedSuccessor: !p.Resigned.Heir.IsZero() && p.Resigned.Heir == p.Instance,
+		partialCopy:      p.Flags.Has(heartbeat.FlagCopying),
+		hasAllAckedPuts:  p.Flags.Has(heartbeat.FlagSure),
+		position:         p.Order.Position, logLength: p.Order.N, instance: p.Instance,
 	}
 }
 
-// claimRank returns the number of peers that should try to become master before this instance.
-func (m *eligibility) claimRank() int {
+// countPeersAhead returns the number of peers that should try to become master before this instance.
+func (m *eligibility) countPeersAhead() int {
 	n, own := 0, m.ownClaimOrder()
 	for _, p := range m.peers {
 		k := m.peerClaimOrder(p)
 		// If the local copy surely has all acknowledged records, assume the same of the peer's copy, because the peer
 		// may not know of the master's death yet.
-		k.hasAllPuts = k.hasAllPuts || own.hasAllPuts
-		if m.isConfirmed(p) && isEligible(p) && p.Instance != m.follow.Instance && compareClaimOrder(k, own) < 0 {
+		k.hasAllAckedPuts = k.hasAllAckedPuts || own.hasAllAckedPuts
+		if m.inTwoWayContact(p) && isEligible(p) && p.Instance != m.followed.Instance && compareClaimOrder(k, own) < 0 {
 			n++
 		}
 	}

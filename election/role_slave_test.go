@@ -11,11 +11,11 @@ func TestOrderK(t *testing.T) {
 	one, two := heartbeat.InstanceID{1}, heartbeat.InstanceID{2}
 	for i, c := range []struct{ first, later claimOrder }{
 		{
-			claimOrder{successor: true, instance: two},
-			claimOrder{hasAllPuts: true, position: 1, logLength: 9, instance: one},
+			claimOrder{isNamedSuccessor: true, instance: two},
+			claimOrder{hasAllAckedPuts: true, position: 1, logLength: 9, instance: one},
 		},
-		{claimOrder{hasAllPuts: true, instance: two}, claimOrder{position: 1, logLength: 9, instance: one}},
-		{claimOrder{instance: two}, claimOrder{burden: 1, position: 1, logLength: 9, instance: one}},
+		{claimOrder{hasAllAckedPuts: true, instance: two}, claimOrder{position: 1, logLength: 9, instance: one}},
+		{claimOrder{instance: two}, claimOrder{unfitness: 1, position: 1, logLength: 9, instance: one}},
 		{claimOrder{position: 1, instance: two}, claimOrder{position: 2, logLength: 9, instance: one}},
 		{claimOrder{position: 65535, instance: two}, claimOrder{position: 0, logLength: 9, instance: one}},
 		{claimOrder{logLength: 9, instance: two}, claimOrder{logLength: 8, instance: one}},

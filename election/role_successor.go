@@ -7,18 +7,18 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// pendingRequest is an operator's order that this instance sends to the master, because only the master can
+// handoverRequest is an operator's order that this instance sends to the master, because only the master can
 // carry it out. The packet may be lost, so it is sent repeatedly for a while.
-type pendingRequest struct {
-	master heartbeat.InstanceID // master to which the order is sent; zero = no order is pending
-	to     heartbeat.InstanceID // successor that the operator wants; zero = the best one
-	forced bool
-	next   time.Duration
-	until  time.Duration
+type handoverRequest struct {
+	master     heartbeat.InstanceID // master to which the order is sent; zero = no order is pending
+	successor  heartbeat.InstanceID // successor that the operator wants; zero = the best one
+	forced     bool
+	nextSendAt time.Duration
+	expiresAt  time.Duration
 }
 
-// requestDuration is how long this instance keeps resending a hand-over request to the master.
-const requestDuration = time.Second
+// requestRetryPeriod is how long this instance keeps resending a hand-over request to the master.
+const requestRetryPeriod = time.Second
 
 // requestHandover begins a hand-over to the given instance, if this one is master. Otherwise it sends the order to
 // the master.
@@ -28,12 +28,12 @@ func (m *Machine) requestHandover(to heartbeat.InstanceID, forced bool) {
 		return
 	}
 	if m.masterLive() && !m.state.Reigns() && (m.cfg.Signed || forced) {
-		m.pendingRequest = pendingRequest{
-			master: m.follow.Instance,
-			to:     to,
-			forced: forced,
-			next:   m.now,
-			until:  m.now + requestDuration,
+		m.pendingRequest = handoverRequest{
+			master:     m.followed.Instance,
+			successor:  to,
+			forced:     forced,
+			nextSendAt: m.now,
+			expiresAt:  m.now + requestRetryPeriod,
 		}
 	}
 }
@@ -43,17 +43,17 @@ func (m *Machine) requestHandover(to heartbeat.InstanceID, forced bool) {
 func (m *Machine) tickRequest() {
 	w := &m.pendingRequest
 	master := m.peer(w.master)
-	if m.now >= w.until || m.follow.Instance != w.master || !m.masterLive() || master == nil {
-		*w = pendingRequest{}
+	if m.now >= w.expiresAt || m.followed.Instance != w.master || !m.masterLive() || master == nil {
+		*w = handoverRequest{}
 		return
 	}
-	if m.now < w.next {
+	if m.now < w.nextSendAt {
 		return
 	}
-	w.next = m.now + m.t.Prepared/4
+	w.nextSendAt = m.now + m.timers.Prepared/4
 	m.sendTo(heartbeat.KindRequest, master.addr)
 	p := m.out.Send[len(m.out.Send)-1].Packet
-	p.Resigned = heartbeat.Resignation{Heir: w.to}
+	p.Resigned = heartbeat.Resignation{Heir: w.successor}
 	p.Flags.Set(w.forced, heartbeat.FlagForced)
 }
 
@@ -62,15 +62,15 @@ func (m *Machine) tickRequest() {
 func (m *Machine) handleRequest(sender *peer, p *heartbeat.Packet) {
 	r, to := m.refusedRequest, p.Resigned.Heir
 	trusted := m.cfg.Signed && !p.Unsigned || p.Flags.Has(heartbeat.FlagForced)
-	failedBefore := r.master == sender.Instance && r.to == to && m.now < r.until
+	failedBefore := r.master == sender.Instance && r.successor == to && m.now < r.expiresAt
 	if m.state != heartbeat.StateMaster || m.handover.active || !trusted || failedBefore {
 		return
 	}
 	m.startHandover(handover{
-		requested: to,
-		reason:    "asked by an operator",
-		cause:     CauseSwitchover,
-		orderedBy: sender.Instance,
+		requestedSuccessor: to,
+		reason:             "asked by an operator",
+		cause:              CauseSwitchover,
+		orderedBy:          sender.Instance,
 	})
 }
 
@@ -78,89 +78,92 @@ func (m *Machine) handleRequest(sender *peer, p *heartbeat.Packet) {
 // master goes on working. See PROTOCOL.md §6.6.
 
 const (
-	// testWriteTurn is how long the master waits for a test write before it asks the next peer.
-	testWriteTurn = time.Second
-	// testWriteWait is how long the master keeps asking a peer whose test write is still under way. It allows for two
-	// disk syncs of 5 s each.
-	testWriteWait = 12 * time.Second
+	// testWriteWaitPerPeer is how long the master waits for a test write before it asks the next peer.
+	testWriteWaitPerPeer = time.Second
+	// testWriteTimeout is how long the master keeps asking a peer whose test write is still under way. It allows for
+	// two disk syncs of 5 s each.
+	testWriteTimeout = 12 * time.Second
 )
 
 // testWrite is a write of the state with which this slave shows, before a hand-over, that its disk works.
 type testWrite struct {
-	master    heartbeat.InstanceID
-	number    uint64 // the master's number for the hand-over
-	saveSeq   uint64
-	owesReady bool // READY is due when the write is done
+	master         heartbeat.InstanceID
+	handoverNumber uint64 // identifies the hand-over, see testWriteNumber
+	saveSeq        uint64
+	mustSendReady  bool // READY has to be sent when the write is done
 }
 
-// testWriter is a peer that has announced a test write to this master, and has not answered READY yet.
-type testWriter struct {
+// diskTestingPeer is a peer that has announced a test write to this master, and has not answered READY yet.
+type diskTestingPeer struct {
 	*peer
 	since time.Duration
 }
 
-// testWriteNumber returns the number under which PREPARE requests a test write, or 0 if none is needed.
+// testWriteNumber returns the number that identifies this hand-over in PREPARE, so that the successor makes only one
+// test write for it. It is 0 if no test write is needed.
 func (m *eligibility) testWriteNumber() uint64 {
 	if m.cfg.Quorum == 0 {
 		return 0
 	}
-	return m.handover.saveSeq
+	return m.handover.testWriteSaveSeq
 }
 
-// checkTestWrite reports whether the test write that the master has requested is done. If not, it starts the write
+// ensureTestWrite reports whether the test write that the master has requested is done. If not, it starts the write
 // unless that is under way, and tells the master to wait. A master of 0.2.0 or earlier requests no test write, and
 // sends the number 0.
-func (m *Machine) checkTestWrite(master *peer, number uint64) bool {
+func (m *Machine) ensureTestWrite(master *peer, number uint64) bool {
 	if number == 0 {
 		return true
 	}
 	w := &m.testWrite
-	if w.master != master.Instance || w.number != number {
-		*w = testWrite{master: master.Instance, number: number, saveSeq: m.requestSave()}
+	if w.master != master.Instance || w.handoverNumber != number {
+		*w = testWrite{master: master.Instance, handoverNumber: number, saveSeq: m.requestSave()}
 	}
-	if w.owesReady = !m.isStored(w.saveSeq); w.owesReady {
+	if w.mustSendReady = !m.isStored(w.saveSeq); w.mustSendReady {
 		m.sendTo(heartbeat.KindHeartbeat, master.addr)
 		m.out.Send[len(m.out.Send)-1].Packet.Resigned = heartbeat.Resignation{Heir: m.cfg.Self, Epoch: number}
 	}
-	return !w.owesReady
+	return !w.mustSendReady
 }
 
-// testWriteStored answers the master as soon as the test write is done.
-func (m *Machine) testWriteStored() {
+// sendReadyIfTestWriteDone answers the master as soon as the test write is done.
+func (m *Machine) sendReadyIfTestWriteDone() {
 	w := &m.testWrite
-	if !w.owesReady || !m.isStored(w.saveSeq) {
+	if !w.mustSendReady || !m.isStored(w.saveSeq) {
 		return
 	}
-	w.owesReady = false
+	w.mustSendReady = false
 	if master := m.peer(w.master); master != nil && m.canTakeOverFrom(master) {
 		m.sendTo(heartbeat.KindReady, master.addr)
 	}
 }
 
-// noteTestWrite extends the time for the successor's answer if p announces its test write.
-func (m *eligibility) noteTestWrite(sender *peer, p *heartbeat.Packet) {
+// extendWaitForTestWrite extends the deadline for the successor's READY if the packet p says that its test write is
+// under way.
+func (m *eligibility) extendWaitForTestWrite(sender *peer, p *heartbeat.Packet) {
 	h := &m.handover
-	notice := heartbeat.Resignation{Heir: sender.Instance, Epoch: h.saveSeq}
+	notice := heartbeat.Resignation{Heir: sender.Instance, Epoch: h.testWriteSaveSeq}
 	if m.state != heartbeat.StateMaster || h.successor != sender.Instance || p.Resigned != notice {
 		return
 	}
-	if !slices.ContainsFunc(h.testWriters, func(w testWriter) bool { return w.peer == sender }) {
-		h.testWriters = append(h.testWriters, testWriter{sender, m.now})
+	if !slices.ContainsFunc(h.peersTestingDisk, func(w diskTestingPeer) bool { return w.peer == sender }) {
+		h.peersTestingDisk = append(h.peersTestingDisk, diskTestingPeer{sender, m.now})
 	}
-	h.deadline = max(h.deadline, min(m.now+m.t.Prepared, h.askedAt+testWriteTurn, m.leaseUntil()-m.t.Lease/4))
+	limit := min(h.askedAt+testWriteWaitPerPeer, m.leaseUntil()-m.timers.Lease/4)
+	h.deadline = max(h.deadline, min(m.now+m.timers.Prepared, limit))
 }
 
 // awaitsTestWrite reports whether a peer may yet complete its test write.
 func (m *eligibility) awaitsTestWrite() bool {
-	return slices.ContainsFunc(m.handover.testWriters, func(w testWriter) bool {
+	return slices.ContainsFunc(m.handover.peersTestingDisk, func(w diskTestingPeer) bool {
 		gaveUp := w.Why().Has(heartbeat.ReasonDisk | heartbeat.ReasonPaused)
-		return m.now < w.since+testWriteWait && m.isHeard(w.peer) && !gaveUp
+		return m.now < w.since+testWriteTimeout && m.isHeard(w.peer) && !gaveUp
 	})
 }
 
 // whyNoSuccessor explains a hand-over that has failed.
 func (m *eligibility) whyNoSuccessor() string {
-	for _, w := range m.handover.testWriters {
+	for _, w := range m.handover.peersTestingDisk {
 		if m.isHeard(w.peer) {
 			return "the disk of " + w.Name + " has not completed a write to its state directory"
 		}

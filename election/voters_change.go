@@ -6,22 +6,22 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// A master moves the list of voters toward the one that it wants in steps. Any two majorities, one before a step and
-// one after it, have a voter in common. See PROTOCOL.md §6.4.
+// A master changes the list of voters in small steps, so that any majority before a step overlaps any majority after
+// it. See PROTOCOL.md §6.4.
 
 // voterChange is the last change of the voters that a master has made.
 type voterChange struct {
-	from heartbeat.Voters // the list before the change; zero if the change cannot be taken back
-	at   time.Duration
+	previousList heartbeat.Voters // the list before the change; zero if the change cannot be taken back
+	at           time.Duration
 }
 
 // updateVoters keeps the list of voters up to date. The master creates the first list once enough instances can
 // store it. After that it changes the list in small steps, and waits for a majority to store each one.
 //
-// A master without the votes of the listed voters replaces the whole list at once. That happens after a
-// forced promotion, or if it was elected by reinstalled machines or renamed containers.
+// A master that the listed voters did not elect replaces the whole list at once. That is the case after a forced
+// promotion, or if reinstalled machines or renamed containers have elected it.
 func (m *Machine) updateVoters() {
-	decides := m.state.Reigns() || m.state == heartbeat.StateClaiming && !m.on(RuleByMaster)
+	decides := m.state.Reigns() || m.state == heartbeat.StateClaiming && !m.ruleOn(RuleByMaster)
 	if m.cfg.Quorum == 0 || m.votersAgreed() && !decides {
 		return
 	}
@@ -32,17 +32,17 @@ func (m *Machine) updateVoters() {
 			m.voters = next
 		}
 		// Releases before 0.1.0 cannot store a list of voters.
-		storing := m.sumVotes(func(p *peer) bool { return m.isConfirmed(p) && p.Traits.Has(heartbeat.TraitVoters) })
-		if next = m.voters; !m.state.Reigns() || !m.on(RuleAgreed) || storing < firstMasterVotes(next.Quorum) {
+		storing := m.sumVotes(func(p *peer) bool { return m.inTwoWayContact(p) && p.Traits.Has(heartbeat.TraitVoters) })
+		if next = m.voters; !m.state.Reigns() || !m.ruleOn(RuleAgreed) || storing < firstMasterVotes(next.Quorum) {
 			return
 		}
-	case !m.needsVotes() || m.groupVotesUntil(m.term.firstSeq, m.term.epoch, true) <= m.now:
+	case !m.needsVotes() || m.groupMajorityExpiresAt(m.term.firstSeq, m.term.epoch, true) <= m.now:
 		m.term.lastVoterChange = voterChange{}
 		if m.state.Reigns() && m.needsVotes() && !m.wouldKeepLease(next) {
 			// Wait, because this master would lose its lease under a list that lacks the instances that vote for it.
 			return
 		}
-	case !own && m.on(RuleStamp):
+	case !own && m.ruleOn(RuleStamp):
 		// A new master first republishes the list of voters under its own epoch. This cancels any change that
 		// its predecessor left unfinished.
 		next = m.voters
@@ -52,7 +52,7 @@ func (m *Machine) updateVoters() {
 	if own && next.Same(m.voters) {
 		return
 	}
-	if next.Epoch, next.N = m.epoch(), m.firstListNumber(); own {
+	if next.Epoch, next.N = m.epoch(), m.firstVoterListNumber(); own {
 		next.N = m.voters.N + 1
 	}
 	m.setVoters(next)
@@ -63,24 +63,24 @@ func (m *Machine) nextVoters(want heartbeat.Voters) heartbeat.Voters {
 	t := &m.term
 	switch {
 	case m.mustUndoVoterChange():
-		back := t.lastVoterChange.from
+		back := t.lastVoterChange.previousList
 		t.lastVoterChange = voterChange{}
 		return back
-	case !m.votersStored() && m.on(RuleStep):
+	case !m.majorityStoredVoters() && m.ruleOn(RuleStep):
 		return m.voters
 	case want.Same(m.voters):
-		t.lastVoterChange, t.catchUpSince = voterChange{}, 0
+		t.lastVoterChange, t.newVoterCopyingSince = voterChange{}, 0
 		return m.voters
-	case !m.listKeepsCommitted(want):
+	case !m.keepsCommittedRecords(want):
 		// Wait until the new voters have copied the committed records, before any old voter is removed.
 		return m.voters
 	}
 	next := m.voters.Step(want, func(v heartbeat.Voters) bool {
 		widens := v.Quorum > max(want.Quorum, m.voters.Quorum)
-		return (!widens || m.on(RuleAddFirst)) && m.wouldKeepLease(v) && m.listKeepsCommitted(v)
+		return (!widens || m.ruleOn(RuleAddFirst)) && m.wouldKeepLease(v) && m.keepsCommittedRecords(v)
 	})
 	if !next.Same(m.voters) {
-		t.lastVoterChange = voterChange{from: m.voters, at: m.now}
+		t.lastVoterChange = voterChange{previousList: m.voters, at: m.now}
 	}
 	return next
 }
@@ -90,20 +90,19 @@ func (m *Machine) nextVoters(want heartbeat.Voters) heartbeat.Voters {
 // these two lists are in use, and their majorities overlap.
 func (m *leadership) mustUndoVoterChange() bool {
 	last := &m.term.lastVoterChange
-	if last.from.Quorum == 0 || !m.on(RuleTakeBack) || !m.wouldKeepLease(last.from) {
+	if last.previousList.Quorum == 0 || !m.ruleOn(RuleTakeBack) || !m.wouldKeepLease(last.previousList) {
 		return false
 	}
-	overdue := m.voters.Quorum > last.from.Quorum && m.now-last.at > m.t.Down && !m.votersStored()
+	overdue := m.voters.Quorum > last.previousList.Quorum && m.now-last.at > m.timers.Down && !m.majorityStoredVoters()
 	return overdue || !m.wouldKeepLease(m.voters)
 }
 
-// votersStored reports whether a majority is known to have stored the present list of voters. A master counts only the
-// voters that vote for it. Any other may have voted for a rival just before it stored the list, and that rival could
-// still win under the old list.
-func (m *leadership) votersStored() bool {
+// majorityStoredVoters reports whether a majority is known to have stored the present list of voters. A master counts
+// only voters that vote for it, because the others may have voted for a rival that could still win under the old list.
+func (m *leadership) majorityStoredVoters() bool {
 	stored := m.sumVotes(func(p *peer) bool {
-		bound := p == &m.me || !m.state.Reigns() || p.voteSeq >= m.term.firstSeq
-		return bound && m.isConfirmed(p) && m.isListed(p) && !p.Voters.Older(&m.voters)
+		bound := p == &m.selfBuffer || !m.state.Reigns() || p.votedOnSeq >= m.term.firstSeq
+		return bound && m.inTwoWayContact(p) && m.isListedVoter(p) && !p.Voters.Older(&m.voters)
 	})
 	return stored >= int(m.voters.Quorum)
 }
@@ -113,22 +112,22 @@ func (m *leadership) votersStored() bool {
 func (m *leadership) wouldKeepLease(v heartbeat.Voters) bool {
 	now := m.voters
 	m.voters = v
-	lasts := m.groupVotesUntil(m.term.firstSeq, m.term.epoch, true) >= m.now+m.lease()/2
+	lasts := m.groupMajorityExpiresAt(m.term.firstSeq, m.term.epoch, true) >= m.now+m.lease()/2
 	m.voters = now
 	return lasts
 }
 
-// noteVoterNews sets recheckVoters if the packet p differs from the sender's previous one in a way that may allow the
-// next change of the voters.
-func (m *leadership) noteVoterNews(sender *peer, p *heartbeat.Packet) {
+// scheduleVoterRecheck sets recheckVoters if the packet p differs from the sender's previous one in a way that may
+// allow the next change of the voters.
+func (m *leadership) scheduleVoterRecheck(sender *peer, p *heartbeat.Packet) {
 	if p.Wish != sender.Wish || sender.Voters.Older(&p.Voters) || p.Kind == heartbeat.KindLeave {
 		m.recheckVoters = true
 	}
 }
 
-// tickSeats lets a master make the next change of the voters at once, and not with its next heartbeat. A stopping voter
-// waits for these changes, and the cluster tolerates fewer failures while they are incomplete.
-func (m *Machine) tickSeats() {
+// tickVoterChange lets a master make the next change of the voters at once, and not with its next heartbeat. A stopping
+// voter waits for these changes, and the cluster tolerates fewer failures while they are incomplete.
+func (m *Machine) tickVoterChange() {
 	if m.recheckVoters && m.state.Reigns() && m.votersAgreed() {
 		m.updateVoters()
 	}
@@ -138,5 +137,5 @@ func (m *Machine) tickSeats() {
 // announceVoters sends a heartbeat as soon as a new list of voters is stored, because the master's next change of the
 // list waits for that.
 func (m *Machine) announceVoters() {
-	m.beat.next, m.recheckVoters = m.now, true
+	m.heartbeats.next, m.recheckVoters = m.now, true
 }

@@ -21,12 +21,12 @@ type Removal struct {
 	Member heartbeat.Machine
 	// Final is true if the member may never vote or be master again. Otherwise it may return as a spare.
 	Final bool
-	// List is the version of the list of voters at the time of the removal. If the member returns, having been a voter
-	// up to this version gives it no priority over the spares.
+	// List is the version of the list of voters at the time of the removal. If the member returns, its earlier time as
+	// a voter gives it no priority over the spares.
 	List heartbeat.Version
 }
 
-const removedText = "this instance was removed from the cluster"
+const removedMessage = "this instance was removed from the cluster"
 
 // isRemoved reports whether the member with this seat was removed for good.
 func (m *membership) isRemoved(s heartbeat.Seat) bool {
@@ -50,7 +50,7 @@ func (m *membership) lostSeniority(p *peer) bool {
 
 // setMembers applies the removals. A silent peer that is newly declared gone counts as one that has left.
 func (m *Machine) setMembers(in Members) {
-	for _, p := range slices.Concat(m.peers, m.missing) {
+	for _, p := range slices.Concat(m.peers, m.missingPeers) {
 		isNews := func(r Removal) bool {
 			return r.Member == p.seat().Machine() && !slices.Contains(m.cfg.Members.Removals, r)
 		}
@@ -63,21 +63,21 @@ func (m *Machine) setMembers(in Members) {
 // handOverIfRemoved makes a removed master hand over as soon as a peer can take over. It works on until then.
 func (m *Machine) handOverIfRemoved() {
 	if m.wasRemoved() && m.CanHandOver(m.now, heartbeat.InstanceID{}) == nil {
-		m.startOrEscalateHandover(Handover{Reason: removedText, Cause: CauseSwitchover}, false)
+		m.startOrEscalateHandover(Handover{Reason: removedMessage, Cause: CauseSwitchover}, false)
 	}
 }
 
-// isRetired reports whether this instance was removed, and no election can need its vote any more.
-func (m *leadership) isRetired() bool {
-	return m.wasRemoved() && !m.isListed(m.self()) && (m.fault != "" || m.votersStored())
+// isRemovedAndUnneeded reports whether this instance was removed, and no election can need its vote any more.
+func (m *leadership) isRemovedAndUnneeded() bool {
+	return m.wasRemoved() && !m.isListedVoter(m.self()) && (m.faultReason != "" || m.majorityStoredVoters())
 }
 
 // forget handles an operator's statement that a silent instance is gone for good. It informs the peers by
 // sending a goodbye packet on that instance's behalf. If the instance is alive after all, its next packet
 // brings it back.
 func (m *Machine) forget(name string) {
-	for _, p := range slices.Concat(m.peers, m.missing) {
-		if p.Name != name || m.isHeard(p) || !p.everConfirmed || p.left {
+	for _, p := range slices.Concat(m.peers, m.missingPeers) {
+		if p.Name != name || m.isHeard(p) || !p.hadTwoWayContact || p.left {
 			continue
 		}
 		p.left = true
@@ -86,20 +86,20 @@ func (m *Machine) forget(name string) {
 		for range 3 {
 			p.Seq++
 			q := m.newPacket()
-			// The state must be "stopping". With any other, the voters would free their votes for the silent instance,
-			// which may still be working as master.
+			// Send the state "stopping", because with any other the voters would withdraw their votes from the silent
+			// instance, which may still be working as master.
 			*q = heartbeat.Packet{Kind: heartbeat.KindLeave, State: heartbeat.StateStopping,
 				Node: p.Node, Instance: p.Instance, Seq: p.Seq, Name: p.Name, Delay: p.Delay, Retries: p.Retries,
 				Quorum: p.Quorum, Position: p.Position, ObitHash: p.ObitHash, Heard: q.Heard[:0]}
-			// Without the section Copy, the silent instance would pass for 0.1.0 or earlier, and a new master would not
-			// wait for the committed records that it may have.
+			// Include the section Copy. Without it the peers would take the silent instance for release 0.1.0 or
+			// earlier, and a new master would not wait for its committed records.
 			q.Copy.Flags = p.Copy.Flags & (heartbeat.CopyCommits | heartbeat.CopyDurable | heartbeat.CopyNone)
 			q.Traits.Set(p.commitsByQuorum(), heartbeat.TraitSections)
 			m.out.Send = append(m.out.Send, Message{Packet: q, Everyone: true, To: to})
 		}
 	}
-	remains := func(p *peer) bool { return !p.left && !p.isWitness() && m.isLatestOfNode(p) }
-	if !slices.ContainsFunc(slices.Concat(m.peers, m.missing), remains) {
+	remains := func(p *peer) bool { return !p.left && !p.isWitness() && m.isNewestProcessOfPeer(p) }
+	if !slices.ContainsFunc(slices.Concat(m.peers, m.missingPeers), remains) {
 		m.disk.Solo = true // the next start need not wait for anybody
 		m.requestSave()
 	}

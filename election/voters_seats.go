@@ -14,22 +14,22 @@ import (
 // is away. voters_change.go carries the changes out.
 
 // usesVoterList reports whether this instance agrees with the others on a list of voters, as it does with a quorum.
-func (m *membership) usesVoterList() bool { return m.cfg.Quorum > 0 && m.on(RuleAgreed) }
+func (m *membership) usesVoterList() bool { return m.cfg.Quorum > 0 && m.ruleOn(RuleAgreed) }
 
-// wantedVoters returns the list of voters that this instance would choose now. On a slave that is a forecast of what
-// the master will do. A seat that no live instance wants stays with its voter, which may return.
+// wantedVoters returns the list of voters that this instance would choose now. A slave uses it to predict what the
+// master will do. A silent voter stays on the list unless a running instance can replace it.
 func (m *leadership) wantedVoters() heartbeat.Voters {
 	var present heartbeat.Voters
 	if m.votersAgreed() {
 		present = m.voters
 	}
-	contenders := slices.DeleteFunc(m.allInstances(), func(p *peer) bool { return !m.contendsForSeat(p) })
+	contenders := slices.DeleteFunc(m.allInstances(), func(p *peer) bool { return !m.isVoterCandidate(p) })
 	slices.SortStableFunc(contenders, func(p, q *peer) int {
 		return cmp.Or(
 			m.seniority(p).Compare(m.seniority(q)),
 			-compareBool(m.isAgreedVoter(p), m.isAgreedVoter(q)),
 			m.compareSpares(p, q),
-			compareForSeat(p, q),
+			compareVoterPriority(p, q),
 		)
 	})
 	v := heartbeat.Voters{Quorum: m.wantedQuorum(contenders)}
@@ -38,7 +38,7 @@ func (m *leadership) wantedVoters() heartbeat.Voters {
 		v.Add(p.seat())
 		all += int(p.seat().Votes)
 	}
-	for _, p := range contenders { // a voter that is about to stop is still of more use than a silent one
+	for _, p := range contenders { // prefer a stopping voter to a silent one
 		if i, same := present.Find(p.seat()); same && !m.isRemoved(p.seat()) {
 			v.Add(present.Seats[i])
 		}
@@ -48,7 +48,7 @@ func (m *leadership) wantedVoters() heartbeat.Voters {
 			v.Add(s)
 		}
 	}
-	for _, s := range present.Seats { // a removed voter stays while the others alone are no quorum
+	for _, s := range present.Seats { // keep a removed voter if the quorum cannot be reached without it
 		if v.Total() < int(v.Quorum) {
 			v.Add(s)
 		}
@@ -61,43 +61,43 @@ func (m *leadership) wantedVoters() heartbeat.Voters {
 }
 
 // isAgreedVoter reports whether p is on a list of voters that the cluster has agreed on.
-func (m *leadership) isAgreedVoter(p *peer) bool { return m.votersAgreed() && m.isListed(p) }
+func (m *leadership) isAgreedVoter(p *peer) bool { return m.votersAgreed() && m.isListedVoter(p) }
 
-// contendsForSeat reports whether p may get a seat, or keep its seat against a spare.
-func (m *leadership) contendsForSeat(p *peer) bool {
+// isVoterCandidate reports whether p may get a seat, or keep its seat against a spare.
+func (m *leadership) isVoterCandidate(p *peer) bool {
 	switch {
-	case p == &m.me:
+	case p == &m.selfBuffer:
 		return true
 	case p.Node == m.cfg.Node, !m.isConfiguredVoter(p.Node), p.State == heartbeat.StateFault, m.isRemoved(p.seat()):
 		return false
 	case !m.votersAgreed():
-		return m.isConfirmed(p) || p.presumedRunning() && !m.state.Reigns()
+		return m.inTwoWayContact(p) || p.presumedRunning() && !m.state.Reigns()
 	case !m.state.Reigns():
 		return m.isHeard(p)
 	}
-	return m.isConfirmed(p) && (m.isListed(p) || m.isAdmissible(p))
+	return m.inTwoWayContact(p) && (m.isListedVoter(p) || m.mayBecomeVoter(p))
 }
 
-// isAdmissible reports whether this master may add the peer p to the voters. Adding a voter raises the quorum for a
+// mayBecomeVoter reports whether this master may add the peer p to the voters. Adding a voter raises the quorum for a
 // moment, so p must already send its vote with each heartbeat, and must have stored the present list.
-func (m *leadership) isAdmissible(p *peer) bool {
+func (m *leadership) mayBecomeVoter(p *peer) bool {
 	// A peer of 0.1.0 or earlier, or the witness database, does not vote before it is listed.
 	if !p.Seniority.Sent {
 		return m.sendsSteadily(p)
 	}
-	at, ok := m.sentAt(p.voteSeq)
-	renews := ok && p.voteSeq >= m.term.firstSeq && m.now <= at+m.lease()/2
+	at, ok := m.sentAt(p.votedOnSeq)
+	renews := ok && p.votedOnSeq >= m.term.firstSeq && m.now <= at+m.lease()/2
 	return renews && !p.Voters.Older(&m.voters)
 }
 
-// renewsAsSpare reports whether this instance sends its vote to the master in answer to p, although it is not a voter.
+// votesAsSpare reports whether this instance sends its vote to the master in answer to p, although it is not a voter.
 // The vote does not count yet, but the master needs it as soon as it makes this instance a voter.
-func (m *leadership) renewsAsSpare(p *heartbeat.Packet) bool {
+func (m *leadership) votesAsSpare(p *heartbeat.Packet) bool {
 	return p.State.Reigns() && m.usesVoterList() && m.votersAgreed() && m.isSpare(m.self())
 }
 
-// wantedQuorum returns the quorum with which most votes of the present and former voters are configured. If only
-// the present voters counted, each change of the list could undo the last one.
+// wantedQuorum returns the value of failover.quorum that a majority of the voters has configured, weighted by their
+// votes. Former voters count too, because otherwise each change of the list could reverse the previous one.
 func (m *leadership) wantedQuorum(contenders []*peer) uint8 {
 	quorum := m.cfg.Quorum
 	if m.votersAgreed() {
@@ -106,7 +106,7 @@ func (m *leadership) wantedQuorum(contenders []*peer) uint8 {
 	var by [math.MaxUint8 + 1]int
 	all := 0
 	for _, p := range contenders {
-		if !m.votersAgreed() || m.isListed(p) || p.Seniority.Served || !p.Seniority.Sent {
+		if !m.votersAgreed() || m.isListedVoter(p) || p.Seniority.Served || !p.Seniority.Sent {
 			by[p.Quorum] += int(p.seat().Votes)
 			all += int(p.seat().Votes)
 		}
@@ -120,15 +120,15 @@ func (m *leadership) wantedQuorum(contenders []*peer) uint8 {
 	return quorum
 }
 
-// seniority returns the sort key for a seat: the version of the list that made p a voter, so that the earliest voters
-// come first. An instance that has no such version comes last. A voter of 0.1.0 or earlier does not send it, and comes
-// first, as does a witness database that votes for this master.
+// seniority returns the key by which instances are sorted when the voters are chosen; the lowest key wins. It is the
+// version of the list that made p a voter. An instance without such a version sorts last. A voter of 0.1.0 or earlier
+// cannot send one and sorts first, as does a witness database that votes for this master.
 func (m *leadership) seniority(p *peer) heartbeat.Version {
 	var first heartbeat.Version
 	switch {
-	case !m.votersAgreed() || !m.on(RuleSenior) || m.masterIgnoresSeniority():
+	case !m.votersAgreed() || !m.ruleOn(RuleSenior) || m.masterIgnoresSeniority():
 		return first
-	case !p.Seniority.Sent && m.isListed(p), p.isWitness() && p.Promise.Instance == m.cfg.Self:
+	case !p.Seniority.Sent && m.isListedVoter(p), p.isWitness() && p.Promise.Instance == m.cfg.Self:
 		return first
 	case p.Seniority.Since == first, m.lostSeniority(p):
 		return heartbeat.Version{Epoch: math.MaxUint64}
@@ -139,7 +139,7 @@ func (m *leadership) seniority(p *peer) heartbeat.Version {
 // masterIgnoresSeniority reports whether this instance's master runs 0.1.0 or earlier, and so will not give a returning
 // voter its seat back.
 func (m *leadership) masterIgnoresSeniority() bool {
-	master := m.peer(m.follow.Instance)
+	master := m.peer(m.followed.Instance)
 	return master != nil && !master.Seniority.Sent
 }
 
@@ -152,9 +152,9 @@ func (m *leadership) compareSpares(p, q *peer) int {
 	return compareBool(p.Seniority.Served, q.Seniority.Served)
 }
 
-// compareForSeat compares two instances that compete for a place on the list of voters. It returns a negative
+// compareVoterPriority compares two instances that compete for a place on the list of voters. It returns a negative
 // number if p should get the place.
-func compareForSeat(p, q *peer) int {
+func compareVoterPriority(p, q *peer) int {
 	newcomer := func(p *peer) bool { return p.State == heartbeat.StateFault || p.Flags.Has(heartbeat.FlagEmbargo) }
 	return cmp.Or(
 		-compareBool(p.State.Reigns(), q.State.Reigns()),
@@ -181,14 +181,14 @@ func (m *leadership) updateSeniority() {
 	}
 }
 
-// noteSeatReturned clears this instance's seniority if the new list of the peer p drops it although it was running all
-// the time. That shows that it was only a spare, which stood in for a voter that has now returned.
-func (m *leadership) noteSeatReturned(p *peer) {
+// dropSeniorityIfReplaced clears this instance's seniority if the list of the peer p removes it from the voters
+// although it was running. That happens only to a spare, when the voter that it stood in for has returned.
+func (m *leadership) dropSeniorityIfReplaced(p *peer) {
 	me := m.self()
 	_, stays := p.Voters.Find(me.seat())
 	nextStep := p.Voters.Epoch == m.voters.Epoch && p.Voters.N == m.voters.N+1
-	master := m.peer(m.follow.Instance)
-	wasThere := master != nil && m.isConfirmed(master) && m.now >= m.embargoUntil && m.now >= m.stalledUntil
+	master := m.peer(m.followed.Instance)
+	wasThere := master != nil && m.inTwoWayContact(master) && m.now >= m.noVotingUntil && m.now >= m.reportStallUntil
 	if m.isAgreedVoter(me) && !stays && nextStep && wasThere && !m.offersSeat {
 		m.disk.Since = heartbeat.Version{}
 	}
@@ -199,11 +199,11 @@ func (m *leadership) isJoining() bool {
 	switch me := m.self(); {
 	case me.Wish == 0 || m.state.Reigns():
 		return false
-	case m.now < m.embargoUntil:
+	case m.now < m.noVotingUntil:
 		return true
 	case !m.votersAgreed():
 		return false
-	case m.isListed(me):
+	case m.isListedVoter(me):
 		return m.isBeingAdmitted()
 	}
 	want := m.wantedVoters()
@@ -211,47 +211,46 @@ func (m *leadership) isJoining() bool {
 	return due
 }
 
-// isBeingAdmitted reports whether the present list has made this instance a voter, and the change is not complete.
-// Either this instance has not stored the list yet, or the quorum is still raised because the replaced voter is listed
-// too.
+// isBeingAdmitted reports whether this instance is in the middle of becoming a voter. It is on the present list, but
+// has not stored that list yet, or the voter that it replaces is still listed too.
 func (m *leadership) isBeingAdmitted() bool {
 	if m.disk.Since != m.voters.Version() || !m.masterLive() {
 		return false
 	}
-	return !m.isStored(m.votersSeq) || m.voters.Quorum > m.wantedVoters().Quorum
+	return !m.isStored(m.votersSaveSeq) || m.voters.Quorum > m.wantedVoters().Quorum
 }
 
 // maxStopWait limits how long a stopping voter waits for a spare to replace it, or for its master to be stopped too.
 // Docker kills a container 10 s after the signal to stop.
 const maxStopWait = 8 * time.Second
 
-// offerSeat makes a stopping voter offer its place on the list of voters to the spares. It waits long enough for a
-// spare that has just started, and so may not vote for Timers.Down.
+// offerSeat announces that a spare may replace this stopping voter. The offer lasts longer than Timers.Down, because a
+// spare that has just started may not vote for that long.
 func (m *Machine) offerSeat() {
-	if m.offersSeat || !m.usesVoterList() || !m.isAgreedVoter(m.self()) || !m.on(RulePassOn) {
+	if m.offersSeat || !m.usesVoterList() || !m.isAgreedVoter(m.self()) || !m.ruleOn(RulePassOn) {
 		return
 	}
 	m.offersSeat, m.recheckVoters = true, true
-	m.seatOfferUntil = m.now + min(m.t.Down+m.t.Backoff, maxStopWait)
-	m.beat.next = m.now
+	m.seatOfferUntil = m.now + min(m.timers.Down+m.timers.Backoff, maxStopWait)
+	m.heartbeats.next = m.now
 }
 
-// seatNeeded reports whether this instance must delay its shutdown because the list of voters is changing, or is
-// about to. Without a spare nothing changes, and the instance keeps its seat.
-func (m *eligibility) seatNeeded() bool {
+// mustStayForVoterChange reports whether this instance must delay its shutdown because the list of voters is changing,
+// or is about to. Without a spare nothing changes, and the instance keeps its seat.
+func (m *eligibility) mustStayForVoterChange() bool {
 	if m.now >= m.seatOfferUntil || !m.masterLive() && !m.masterCanBeElected() {
 		return false
 	}
-	if m.isListed(m.self()) {
+	if m.isListedVoter(m.self()) {
 		return !m.wantedVoters().Same(m.voters)
 	}
 	// Until the new list is stored, a new master may need this instance's vote after all.
-	return !m.votersStored() || !m.isStored(m.votersSeq)
+	return !m.majorityStoredVoters() || !m.isStored(m.votersSaveSeq)
 }
 
 // masterCanBeElected reports whether a peer can be elected with the votes that are heard.
 func (m *eligibility) masterCanBeElected() bool {
 	candidate := slices.ContainsFunc(m.peers, func(p *peer) bool { return m.isHeard(p) && isEligible(p) })
-	named := m.masterResigned() && !m.resigned.Heir.IsZero() // a successor may claim in maintenance too
-	return candidate && (named || !m.inMaintenance()) && m.votesHeard() >= m.votesNeeded()
+	named := m.masterResigned() && !m.resignation.Heir.IsZero() // a successor may claim in maintenance too
+	return candidate && (named || !m.inMaintenance()) && m.reachableVotes() >= m.votesNeeded()
 }

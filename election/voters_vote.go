@@ -16,58 +16,62 @@ type promise struct {
 	to    heartbeat.InstanceID
 	seq   uint64 // sequence number of the packet that this vote answers
 	until time.Duration
-	// saveSeq is the Output.SaveSeq of the state that contains this vote. The vote is sent once that state is stored.
+	// testWriteSaveSeq is the Output.SaveSeq of the state that contains this vote. The vote is sent once that state is
+	// stored.
 	saveSeq uint64
-	// renewedEpoch is the earlier epoch for which the same instance had the vote; packets contain it until the new
-	// epoch is stored.
-	renewedEpoch uint64
+	// previousEpoch is the epoch of this voter's previous vote, if that was for the same instance. Packets carry it
+	// until the vote for the new epoch is stored.
+	previousEpoch uint64
 }
 
-func (m *leadership) hasLivePromise() bool { return !m.promise.to.IsZero() && m.now < m.promise.until }
+func (m *leadership) hasUnexpiredPromise() bool {
+	return !m.promise.to.IsZero() && m.now < m.promise.until
+}
 
 // voteIsFree reports whether this instance may vote for itself.
 func (m *leadership) voteIsFree() bool {
-	return m.now >= m.embargoUntil && (!m.hasLivePromise() || m.promise.to == m.cfg.Self)
+	return m.now >= m.noVotingUntil && (!m.hasUnexpiredPromise() || m.promise.to == m.cfg.Self)
 }
 
 // renewOwnPromise makes this instance vote for itself. It is called whenever this instance asks the others
 // for their votes.
 func (m *leadership) renewOwnPromise() {
 	if m.cfg.Quorum > 0 {
-		m.promise = promise{to: m.cfg.Self, seq: m.seq, until: m.now + m.t.Down}
+		m.promise = promise{to: m.cfg.Self, seq: m.lastSentSeq, until: m.now + m.timers.Down}
 	}
 }
 
 // vote answers a request for this instance's vote. A candidate gets the vote only for an epoch greater than
 // any that this instance has voted in. A current master can renew its vote with the same epoch.
 func (m *Machine) vote(sender *peer, p *heartbeat.Packet) {
-	if p.Asks == 0 || !m.hasVote() && !m.renewsAsSpare(p) {
+	if p.Asks == 0 || !m.hasVote() && !m.votesAsSpare(p) {
 		return
 	}
 	same := m.promise.to == p.Instance
-	free := same || !m.hasLivePromise() || !m.on(RulePromise)
+	free := same || !m.hasUnexpiredPromise() || !m.ruleOn(RulePromise)
 	if m.state == heartbeat.StateClaiming && m.isForced() {
 		free = false // a vote would end the claim that the operator has ordered
 	}
 	renewal := p.State.Reigns() && p.Asks == p.Epoch
-	last := m.lastGrant()
-	greater := p.Asks > last.epoch || last == grant{p.Asks, p.Instance} || !m.on(RuleEpoch)
-	heard := same || m.isConfirmed(sender) || !m.on(RuleConfirmed)
+	last := m.lastCountableVote()
+	greater := p.Asks > last.epoch || last == storedVote{p.Asks, p.Instance} || !m.ruleOn(RuleEpoch)
+	heard := same || m.inTwoWayContact(sender) || !m.ruleOn(RuleConfirmed)
 	// A candidate gets no vote while this instance follows another master that is alive.
-	loyal := renewal || !m.masterSeemsAlive() || m.follow.Instance == p.Instance || !m.on(RuleObject)
+	loyal := renewal || !m.masterSeemsAlive() || m.followed.Instance == p.Instance || !m.ruleOn(RuleObject)
 	// A voter that has just restarted may still be bound by an earlier vote, so it must not elect a new master yet. It
 	// may renew its vote for the current master, because the master checks that it had this vote before (see
 	// promisedBeforeRestart). The first release (276abd0), which sends no TraitTold, does not check.
-	sure := m.now >= m.embargoUntil || renewal && p.Traits.Has(heartbeat.TraitTold)
-	if !(free && (renewal || greater && m.mayElect(sender)) && heard && loyal && sure) {
-		if p.Kind == heartbeat.KindClaim && m.now >= m.embargoUntil {
+	sure := m.now >= m.noVotingUntil || renewal && p.Traits.Has(heartbeat.TraitTold)
+	if !(free && (renewal || greater && m.mayVoteFor(sender)) && heard && loyal && sure) {
+		if p.Kind == heartbeat.KindClaim && m.now >= m.noVotingUntil {
 			m.sendTo(heartbeat.KindRefusal, sender.addr)
 		}
 		return
 	}
 	if m.state == heartbeat.StateClaiming {
-		// This instance was free to vote because its own claim is not stored yet, and so has not used its vote.
-		m.withdraw("its vote went to another claim")
+		// This instance's own claim is not stored yet, so its vote was still free. The vote now goes to the sender,
+		// which ends that claim.
+		m.withdrawClaim("its vote went to another claim")
 	}
 	old, published := m.promise, m.publishedVote()
 	m.promise = promise{to: p.Instance, seq: p.Seq, until: m.now + p.Lease()}
@@ -75,17 +79,17 @@ func (m *Machine) vote(sender *peer, p *heartbeat.Packet) {
 		m.promise.saveSeq = old.saveSeq
 	}
 	if published.Instance == p.Instance {
-		m.promise.renewedEpoch = published.Epoch
+		m.promise.previousEpoch = published.Epoch
 	}
 	if p.Asks > m.disk.Granted || p.Lease() != m.disk.Promise {
 		if p.Asks > m.disk.Granted {
 			m.disk.Granted, m.disk.GrantedTo = p.Asks, p.Instance
 		}
-		// Only the lifetime of this vote has to be stored, because all votes for other instances have expired.
+		// Overwrite the stored lifetime of the previous vote, because any vote for another instance has expired.
 		m.disk.Promise = p.Lease()
 		m.promise.saveSeq = m.requestSave()
 	}
-	if m.publishedVote().Instance == p.Instance && m.on(RuleAckAtOnce) {
+	if m.publishedVote().Instance == p.Instance && m.ruleOn(RuleAckAtOnce) {
 		m.sendTo(heartbeat.KindGrant, sender.addr)
 	}
 }
@@ -96,9 +100,9 @@ func (m *Machine) vote(sender *peer, p *heartbeat.Packet) {
 func (m *leadership) publishedVote() (v heartbeat.Sighting) {
 	p := &m.promise
 	if v.Epoch = m.disk.Granted; !m.isStored(p.saveSeq) {
-		v.Epoch = p.renewedEpoch
+		v.Epoch = p.previousEpoch
 	}
-	if p.to == m.cfg.Self || m.hasLivePromise() && v.Epoch > 0 {
+	if p.to == m.cfg.Self || m.hasUnexpiredPromise() && v.Epoch > 0 {
 		v.Instance, v.Seq = p.to, p.seq
 	}
 	return v
@@ -111,31 +115,31 @@ func (m *Machine) sendStoredPromise() {
 		return
 	}
 	m.promise.saveSeq = 0
-	if holder := m.peer(m.promise.to); holder != nil && m.hasLivePromise() {
+	if holder := m.peer(m.promise.to); holder != nil && m.hasUnexpiredPromise() {
 		m.sendTo(heartbeat.KindGrant, holder.addr)
 	}
 }
 
-// freePromise releases this instance's vote if p shows that the instance it voted for no longer needs it. A
-// master that is stopping still needs it.
-func (m *Machine) freePromise(p *heartbeat.Packet) {
+// releasePromiseIfUnneeded releases this instance's vote if p shows that the instance it voted for no longer needs it.
+// A master that is stopping still needs it.
+func (m *Machine) releasePromiseIfUnneeded(p *heartbeat.Packet) {
 	if m.promise.to == p.Instance && p.Asks == 0 && p.State != heartbeat.StateStopping {
 		m.promise = promise{}
-		m.turn = claimTurn{}
+		m.claimTurn = claimTurn{}
 	}
 }
 
-// votesUntil returns the time at which this instance loses its majority for the given epoch, unless votes are
+// majorityExpiresAt returns the time at which this instance loses its majority for the given epoch, unless votes are
 // renewed. A vote is valid for one lease from the time it was requested. Only votes that answer packet number
 // firstSeq or a later one count.
-func (m *leadership) votesUntil(firstSeq, epoch uint64) time.Duration {
-	return max(m.groupVotesUntil(firstSeq, epoch, true), m.groupVotesUntil(firstSeq, epoch, false))
+func (m *leadership) majorityExpiresAt(firstSeq, epoch uint64) time.Duration {
+	return max(m.groupMajorityExpiresAt(firstSeq, epoch, true), m.groupMajorityExpiresAt(firstSeq, epoch, false))
 }
 
-// groupVotesUntil is like votesUntil, but counts only one group of voters. If original is true, it counts
-// those that still have the state directory with which they became voters. Otherwise it counts the
+// groupMajorityExpiresAt is like majorityExpiresAt, but counts only one of two groups of voters. If original is true,
+// it counts those that still have the state directory with which they became voters. Otherwise it counts the
 // reinstalled ones, which have the same name but a new state directory.
-func (m *leadership) groupVotesUntil(firstSeq, epoch uint64, original bool) time.Duration {
+func (m *leadership) groupMajorityExpiresAt(firstSeq, epoch uint64, original bool) time.Duration {
 	type ballot struct {
 		at   time.Duration
 		seat int
@@ -143,8 +147,8 @@ func (m *leadership) groupVotesUntil(firstSeq, epoch uint64, original bool) time
 	var buf [32]ballot
 	ballots := buf[:0]
 	for _, p := range m.allInstances() {
-		seq := p.voteSeq
-		if p == &m.me && m.promise.to == m.cfg.Self {
+		seq := p.votedOnSeq
+		if p == &m.selfBuffer && m.promise.to == m.cfg.Self {
 			seq = m.promise.seq
 		} else if !m.voteCountsFor(p, epoch) {
 			continue
@@ -180,7 +184,7 @@ func (m *leadership) voteCountsFor(p *peer, epoch uint64) bool {
 	if m.state != heartbeat.StateClaiming {
 		return p.voteEpoch >= epoch
 	}
-	hasLaterList := m.voters.Older(&p.Voters) && m.on(RuleAgreed)
+	hasLaterList := m.voters.Older(&p.Voters) && m.ruleOn(RuleAgreed)
 	return p.voteEpoch == epoch && !hasLaterList
 }
 
@@ -188,19 +192,19 @@ func (m *leadership) voteCountsFor(p *peer, epoch uint64) bool {
 // restart. A vote is exclusive until it expires, so the voter cannot have voted for another instance since.
 func (m *leadership) promisedBeforeRestart(voter *peer) bool {
 	return m.state.Reigns() && slices.ContainsFunc(m.peers, func(p *peer) bool {
-		at, ok := m.sentAt(p.voteSeq)
-		return ok && p.Node == voter.Node && p.voteSeq >= m.term.firstSeq && m.now < at+m.lease()
+		at, ok := m.sentAt(p.votedOnSeq)
+		return ok && p.Node == voter.Node && p.votedOnSeq >= m.term.firstSeq && m.now < at+m.lease()
 	})
 }
 
-// votesHeard returns the number of votes of the reachable voters, including this instance. It sums original
-// and reinstalled voters separately (see groupVotesUntil), and returns the larger total.
-func (m *leadership) votesHeard() int {
+// reachableVotes returns the number of votes of the reachable voters, including this instance. It sums original
+// and reinstalled voters separately (see groupMajorityExpiresAt), and returns the larger total.
+func (m *leadership) reachableVotes() int {
 	instances := 0
-	sure := m.sumVotes(func(p *peer) bool { return m.isConfirmed(p) && m.isListed(p) })
+	sure := m.sumVotes(func(p *peer) bool { return m.inTwoWayContact(p) && m.isListedVoter(p) })
 	others := m.sumVotes(func(p *peer) bool {
-		reinstalled := m.votesOf(p) > 0 && !m.isListed(p)
-		if !m.isConfirmed(p) || !reinstalled || m.isStaleClone(p) {
+		reinstalled := m.votesOf(p) > 0 && !m.isListedVoter(p)
+		if !m.inTwoWayContact(p) || !reinstalled || m.isStaleClone(p) {
 			return false
 		}
 		instances++
@@ -217,7 +221,7 @@ const ByForce = "; if the others are surely dead, and not just out of reach: pro
 
 // missingVotesText returns a text for operators, which says why there are too few votes and what can be done.
 func (m *leadership) missingVotesText() string {
-	heard := m.votesHeard()
+	heard := m.reachableVotes()
 	text := votesPhrase(heard) + " heard, " + votesPhrase(m.votesNeeded()) + " needed"
 	switch {
 	case heard >= m.votesNeeded():
@@ -227,7 +231,7 @@ func (m *leadership) missingVotesText() string {
 	}
 	var waiting []string
 	for _, p := range m.allInstances() {
-		if m.isConfirmed(p) && p.seat().Votes > 0 && !m.isListed(p) {
+		if m.inTwoWayContact(p) && p.seat().Votes > 0 && !m.isListedVoter(p) {
 			waiting = append(waiting, p.Name)
 		}
 	}
@@ -251,14 +255,15 @@ func votesPhrase(n int) string {
 // instance announces in its packets that such a write is under way, and the others wait for it. See PROTOCOL.md §6.2.
 
 // maxDiskWait limits how long an instance waits for a peer to store a claim or a vote, because a disk may hang for
-// ever. It allows for disk syncs of 5 s: a vote needs one, and may queue behind a save that needs three.
+// ever. The limit covers four disk syncs of 5 s each: one for the vote, and three for a save that is ahead of it.
 const maxDiskWait = 25 * time.Second
 
-// announcedVote returns the vote for an outgoing packet. While the vote is still being stored, the result names only
-// the instance that will get it. It has neither an epoch nor a sequence number then, so no release counts it as a vote.
-func (m *leadership) announcedVote() heartbeat.Sighting {
+// voteOrPendingVote returns the vote for an outgoing packet. If the vote is still being written to disk, the result
+// names only the candidate, who then knows that it should wait. Such a result has no epoch and no sequence number, so
+// no release counts it as a vote.
+func (m *leadership) voteOrPendingVote() heartbeat.Sighting {
 	v := m.publishedVote()
-	if v == (heartbeat.Sighting{}) && m.hasLivePromise() && !m.disk.failing {
+	if v == (heartbeat.Sighting{}) && m.hasUnexpiredPromise() && !m.disk.saveFailed {
 		v.Instance = m.promise.to
 	}
 	return v
@@ -266,40 +271,42 @@ func (m *leadership) announcedVote() heartbeat.Sighting {
 
 // awaitsStoredVotes reports whether this claim will have its majority once the voters have stored their votes.
 func (m *leadership) awaitsStoredVotes() bool {
-	if !m.needsVotes() || m.now >= m.claim.start+maxDiskWait {
+	if !m.needsVotes() || m.now >= m.claim.announcedAt+maxDiskWait {
 		return false
 	}
-	promised := func(p *peer) bool { return p == &m.me || m.isConfirmed(p) && p.Promise.Instance == m.cfg.Self }
+	promised := func(p *peer) bool {
+		return p == &m.selfBuffer || m.inTwoWayContact(p) && p.Promise.Instance == m.cfg.Self
+	}
 	storing := func(p *peer) bool {
 		// The witness database does not announce that it is storing a vote.
-		isMachine := p != &m.me && !p.isWitness()
+		isMachine := p != &m.selfBuffer && !p.isWitness()
 		return isMachine && promised(p) && p.Promise.Epoch < m.claim.epoch
 	}
 	return m.sumVotes(storing) > 0 && m.sumVotes(promised) >= m.votesNeeded()
 }
 
-// awaitStoredClaim keeps this slave from claiming while the successor that the master has named writes its claim to
+// backOffForSuccessor keeps this slave from claiming while the successor that the master has named writes its claim to
 // disk. A slave does not wait like that for any other claimer.
-func (m *eligibility) awaitStoredClaim(sender *peer) {
-	named := m.masterResigned() && m.resigned.Heir == sender.Instance && m.on(RuleHeir)
+func (m *eligibility) backOffForSuccessor(sender *peer) {
+	named := m.masterResigned() && m.resignation.Heir == sender.Instance && m.ruleOn(RuleHeir)
 	storing := sender.State == heartbeat.StateClaiming && sender.Asks == 0 && !sender.Why().Has(heartbeat.ReasonDisk)
-	if named && storing && sender.claimCount == 1 && m.now < m.noMasterSince+maxDiskWait {
-		sender.backoffUntil = m.now + m.t.Backoff
+	if named && storing && sender.claimAttempts == 1 && m.now < m.noMasterSince+maxDiskWait {
+		sender.backoffUntil = m.now + m.timers.Backoff
 	}
 }
 
-// grant is a stored vote.
-type grant struct {
+// storedVote is a vote as it is saved on disk: the epoch, and the instance that got the vote.
+type storedVote struct {
 	epoch uint64
 	to    heartbeat.InstanceID
 }
 
-// lastGrant returns the latest vote of this instance that anybody may have counted. It skips the vote for this
-// instance's own claim while that claim is not stored yet. Otherwise two claimers with slow disks would refuse each
+// lastCountableVote returns the latest vote of this instance that another instance may have seen. It ignores the vote
+// for this instance's own claim until that claim is stored. Otherwise two candidates with slow disks would reject each
 // other's epochs for ever.
-func (m *leadership) lastGrant() grant {
+func (m *leadership) lastCountableVote() storedVote {
 	if m.state == heartbeat.StateClaiming && !m.claim.stored {
-		return m.claim.previousGrant
+		return m.claim.previousVote
 	}
-	return grant{m.disk.Granted, m.disk.GrantedTo}
+	return storedVote{m.disk.Granted, m.disk.GrantedTo}
 }
