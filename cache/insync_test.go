@@ -2,7 +2,10 @@ package cache
 
 import (
 	"fmt"
+	"io"
 	"net"
+	"strconv"
+	"sync"
 	"testing"
 	"time"
 
@@ -266,5 +269,41 @@ func TestAsynchronousSlaveThatLagsAgreesWithItsMaster(t *testing.T) {
 		if status, backup := b.Status().Following.InStep, b.hasCurrentCopy(); status != c.want || backup != c.want {
 			t.Errorf("%s: in sync is %v for the status, and %v for a backup", name, status, backup)
 		}
+	}
+}
+
+// Under steady load, a slave that its master counts as in sync agrees with that at all times, and can take a backup.
+func TestBusySlaveStaysInSync(t *testing.T) {
+	for name, change := range map[string]func(*Config){"asynchronous": nil, "synchronous": synchronous} {
+		t.Run(name, func(t *testing.T) {
+			a, b := start(t, "a", change), start(t, "b", change)
+			a.promote(1)
+			b.Follow(a.term(1), a.Addr())
+			await(t, "in sync", func() bool { return a.saw(EventInStep) == 1 })
+			a.put("first", "v") // its frame tells the slave that it is in sync
+			await(t, "the confirmation", func() bool { return b.Pos() == a.Pos() && b.Status().Following.InStep })
+
+			var writers sync.WaitGroup
+			defer writers.Wait()
+			n, value, end := a.named(), make([]byte, 4<<10), a.Pos().N+4*1000
+			for range 4 {
+				writers.Go(func() {
+					for i := range 1000 {
+						if err := n.Put(t.Context(), strconv.Itoa(i%50), value); err != nil {
+							t.Error(err)
+						}
+					}
+				})
+			}
+			for !t.Failed() && b.Pos().N < end {
+				inSync, err := b.Status().Following.InStep, b.Backup(t.Context(), io.Discard, 0)
+				if a.saw(EventOutOfStep) > 0 {
+					t.Skip("the machine is so busy that the master has dropped the slave")
+				}
+				if !inSync || err != nil {
+					t.Fatalf("at %v: in sync is %v, and the backup returns %v", b.Pos(), inSync, err)
+				}
+			}
+		})
 	}
 }
