@@ -14,7 +14,7 @@ import (
 // A run frees its memory only when it ends, so runs that grow together could fill the cache before any has ended. The
 // last part of the memory is therefore a reserve for the oldest runs. A run that would grow into it joins a line, and
 // neither begins an attempt nor stores a result until its place allows that. The less memory is free, the fewer places
-// go on. The first always does.
+// go on. The first always does. A run that only polls may be waiting for a younger one, so it lends its place.
 //
 // The line is not stored. A new master builds it again as its runs ask for memory.
 
@@ -22,10 +22,11 @@ const (
 	maxReserve  = 64 << 20 // the greatest size of each of the reserve's two parts, in bytes
 	maxSlack    = 1 << 20  // see line.slack
 	sharers     = 64       // how many places of the line share the outer part
+	maxPoll     = 16 << 10 // a run that grows by no more bytes than this in a tick may be polling
 	runOverhead = 256      // roughly the bytes that a run takes besides its key and journal
 )
 
-// awayAfter is for how long a run keeps its place while it sleeps, or is in a step.
+// awayAfter is for how long a run keeps its place while it sleeps, polls, or is in a step.
 const awayAfter = time.Minute
 
 // line has the runs that have asked for the reserve, until they end or wait for long.
@@ -44,6 +45,9 @@ type member struct {
 	place   int   // among the members that can go on, from 0; at most sharers
 	held    bool  // it is due, and in no queue
 	results int   // how many of its results wait for memory
+
+	bytes int       // of the run, as of the last tick
+	grew  time.Time // when it joined, or last grew by more than maxPoll
 }
 
 // reserve returns the sizes of the part for the first place, and of the part that further places share. They follow
@@ -84,7 +88,7 @@ func (t *term) isFree(bytes int) bool { return t.store.named.Room(mirror.PartPre
 // joinLine returns the member for a run. A child counts as old as its parent, which may be waiting for it.
 func (t *term) joinLine(r *run) *member {
 	if r.member == nil {
-		r.member = &member{run: r, born: r.created, place: sharers}
+		r.member = &member{run: r, born: r.created, place: sharers, bytes: r.bytes, grew: time.Now()}
 		for p := t.runs[r.parent]; p != nil && !p.ended; p = t.runs[p.parent] {
 			r.member.born = p.created
 			r.member.depth++
@@ -98,7 +102,8 @@ func (t *term) joinLine(r *run) *member {
 func (t *term) reviewLine() {
 	l, now := &t.line, time.Now()
 	l.slack = 0
-	if inner, outer := t.reserve(); t.isFree(inner + outer + 2*maxSlack) {
+	inner, outer := t.reserve()
+	if t.isFree(inner + outer + 2*maxSlack) {
 		l.slack = maxSlack
 	}
 	l.members = slices.DeleteFunc(l.members, func(m *member) bool {
@@ -119,11 +124,15 @@ func (t *term) reviewLine() {
 		l.moved = now
 	}
 	l.waiting = false
+	// Runs that grow in small steps look like pollers, and must not use up the reserve together.
+	lends := len(l.members) > 1 && t.isFree(inner/2)
 	next, lacking := 0, math.MaxInt // the least reserve that is not free; a long line must not ask for each member
 	for _, m := range l.members {
+		m.noteGrowth(now)
 		if m.place = sharers; next < sharers && t.canGoOn(m) {
-			m.place = next
-			next++
+			if m.place = next; !lends || !m.polls(now) {
+				next++
+			}
 		}
 		if reserve := t.reserveFor(m.run, 0); m.held && reserve < lacking && t.freeWorker(m.run.queue) != nil {
 			if m.held = !t.hasRoom(m.run, 0); m.held {
@@ -134,6 +143,20 @@ func (t *term) reviewLine() {
 		}
 		l.waiting = l.waiting || m.held || m.results > 0
 	}
+}
+
+func (m *member) noteGrowth(now time.Time) {
+	if m.run.bytes > m.bytes+maxPoll {
+		m.grew = now
+	}
+	m.bytes = m.run.bytes
+}
+
+// polls reports whether a member has hardly grown for long, and is asleep or in an attempt that has lasted as long.
+func (m *member) polls(now time.Time) bool {
+	a := m.run.attempt
+	rests := m.run.heapPlace > 0 || a != nil && m.results == 0 && now.Sub(a.began) > awayAfter
+	return rests && now.Sub(m.grew) > awayAfter
 }
 
 // canGoOn reports whether a member would use a place. One that lacks a slot must not keep its holder from ending.

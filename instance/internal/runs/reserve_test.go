@@ -81,6 +81,47 @@ func TestRunsThatOutgrowTheMemoryTogetherAllEnd(t *testing.T) {
 	}
 }
 
+func TestOlderRunsThatPollLetTheOthersEnd(t *testing.T) {
+	for _, every := range []time.Duration{time.Second / 2, 30 * time.Second} {
+		t.Run(every.String(), func(t *testing.T) { outgrowBehindPollers(t, every) })
+	}
+}
+
+func outgrowBehindPollers(t *testing.T, every time.Duration) {
+	const runs, pollers = 36, 3
+	synctest.Test(t, func(t *testing.T) {
+		var ended, seen atomic.Int64
+		count := do("count", func(context.Context) error { ended.Add(1); return nil })
+		w := define("w", seq(nap, fetching(4, 2*time.Second), count))
+		poller := define("poller", func(ctx context.Context) error {
+			for {
+				n, err := flow.Step(ctx, "look", func(context.Context) (int64, error) { return ended.Load(), nil })
+				if n == runs {
+					seen.Add(1)
+					return nil
+				}
+				if err := cmp.Or(err, flow.Sleep(ctx, every)); err != nil {
+					return err
+				}
+			}
+		})
+		l := newLabWith(t, 16<<20, 1, nil, w, poller)
+		for i := range pollers {
+			l.must(poller.Start(t.Context(), strconv.Itoa(i), 0))
+		}
+		time.Sleep(60 * every) // small runs need no place
+		for i := range runs {
+			l.must(w.Start(t.Context(), strconv.Itoa(i), 0))
+		}
+		for i := 0; i < 30 && seen.Load() < pollers; i++ {
+			time.Sleep(10 * time.Second)
+		}
+		if seen.Load() != pollers {
+			t.Errorf("%d runs and %d pollers have ended", ended.Load(), seen.Load())
+		}
+	})
+}
+
 func TestMemoryThatWaitingRunsHoldIsAProblem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := crowd(t, 36, 64, seq(fetching(3, 0), func(ctx context.Context) error {
