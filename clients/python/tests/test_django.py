@@ -14,7 +14,7 @@ from interlok_ha import _django_atomic, testing
 try:
     import django.test
     from asgiref.sync import async_to_sync, sync_to_async
-    from django.db import connection, connections, transaction
+    from django.db import connection, connections, models, transaction
     from django.db.backends.signals import connection_created
 except ImportError:
     raise unittest.SkipTest("check.sh installs Django") from None
@@ -216,6 +216,22 @@ class Transactions(Case):
         def report():
             with transaction.atomic():
                 read()
+                ha.sleep(60)
+                write("report")
+
+        testing.run(report)
+        self.assertEqual(["report"], self.rows())
+
+    def test_a_queryset_only_reads_whatever_functions_its_lookups_use(self):
+        class Entry(models.Model):
+            name = models.DateTimeField(primary_key=True)
+
+            class Meta:
+                app_label, db_table = "test", "entries"
+
+        def report():
+            with transaction.atomic():
+                ha.step(Entry.objects.filter(name__month=5).select_for_update().count, name="count")()
                 ha.sleep(60)
                 write("report")
 

@@ -11,6 +11,7 @@ import functools
 import importlib
 import re
 import secrets
+import traceback
 from collections.abc import Callable
 from typing import Any, NoReturn
 
@@ -26,6 +27,7 @@ LOST = "lost"  # the run was given up for it, so a later attempt follows a retry
 
 _OVERDUE_MS = 24 * 3600 * 1000  # many short steps may keep a transaction open for longer than a step may take
 _REMEDY = "use transaction.atomic() inside one step"
+_COMPILER = "django.db.models.sql.compiler"
 _READ = re.compile(r"[\s(]*(SELECT|SHOW|SET|SAVEPOINT|RELEASE|ROLLBACK TO)\b", re.IGNORECASE)
 _MORE = re.compile(r"\bINTO\b|;\s*\S", re.IGNORECASE)
 _CALL = re.compile(r"""\b(\w+)["`]?\s*\(""")
@@ -38,7 +40,14 @@ _HARMLESS = re.compile(
 
 
 def _only_reads(sql: str) -> bool:
-    return bool(_READ.match(sql)) and not _MORE.search(sql) and all(map(_is_harmless, _CALL.findall(sql)))
+    if not _READ.match(sql) or _MORE.search(sql):
+        return False
+    return all(map(_is_harmless, _CALL.findall(sql))) or _is_from_queryset()
+
+
+def _is_from_queryset() -> bool:
+    """Return whether the ORM has written the statement. Its lookups use many functions that no class names."""
+    return any(frame.f_globals.get("__name__") == _COMPILER for frame, _ in traceback.walk_stack(None))
 
 
 def _is_harmless(function: str) -> bool:
