@@ -113,10 +113,39 @@ class Added(unittest.TestCase):
             def complete(cls, data):
                 return data | {"gross": data["net"] * 2, "tax": data["net"]}
 
-        for kind in Hook, Helper, Keyword, Literal:
+        class Method(Order):
+            @pydantic.model_validator(mode="after")
+            def complete(self):
+                return self.with_tax()
+
+            def with_tax(self):
+                return add_gross(self)
+
+        for kind in Hook, Helper, Keyword, Literal, Method:
             with self.subTest(kind):
                 self.assertRaisesRegex(ValueError, "'gross'.*rejects", load, "it", {"net": 3}, kind)
         self.assertEqual(0, load("it", {"net": 3}, Order).gross)
+
+    def test_a_method_that_no_validator_calls_computes_nothing(self):
+        class Order(pydantic.BaseModel):
+            due: pydantic.FutureDate
+            status: str = "new"
+            _note: str = ""
+
+            def cancel(self):
+                self.status = "cancelled"
+
+            def row(self):
+                return {"status": self.status}
+
+        self.assertEqual("new", load("it", {"due": "2020-01-01"}, Order).status)
+
+    def test_a_private_attribute_gets_a_fresh_default(self):
+        class Order(pydantic.BaseModel):
+            net: int
+            _trace: uuid.UUID = pydantic.PrivateAttr(default_factory=uuid.uuid4)
+
+        self.assertIsInstance(load("it", {"net": 3}, Order)._trace, uuid.UUID)
 
     def test_what_cannot_be_computed_stops_the_run(self):
         def varies(self):

@@ -5,7 +5,7 @@ import contextvars
 import copy
 import dis
 import inspect
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from types import CodeType
 from typing import Any
 
@@ -15,6 +15,7 @@ Added = list[tuple[Any, str]]  # restored records, each with the name of a field
 
 _found: contextvars.ContextVar[Added | None] = contextvars.ContextVar("interlok_ha.added", default=None)
 _MISSING = object()
+_VALIDATORS = "model_validators", "field_validators", "root_validators", "validators"  # as pydantic lists them
 
 
 @contextlib.contextmanager
@@ -46,10 +47,13 @@ def compute(record: Any, added: Added) -> None:
     for (owner, name), value, second in zip(added, values, again, strict=True):
         if value is _MISSING or value is getattr(owner, name, _MISSING) or value == getattr(owner, name, _MISSING):
             continue
+        is_private = name in getattr(owner, "__private_attributes__", ())
         if value != second:
+            if is_private and not _may_set(kind, name) and not _may_set(type(owner), name):
+                continue  # its default_factory has made it, and that is no placeholder
             raise _refusal(kind, name, "gives it another value each time")
         computed = name
-        if name in getattr(owner, "__private_attributes__", ()):
+        if is_private:
             owner.__pydantic_private__[name] = value
         else:
             object.__setattr__(owner, name, value)
@@ -89,23 +93,33 @@ def _parameter(kind: Any, name: str) -> str:
 
 
 def _may_set(kind: Any, name: str) -> bool:
-    """Return whether a class validates the default of a field, or its code assigns to it or has its name."""
+    """Return whether a class validates the default of a field, or assigns to it or names it while it is made."""
     field = _records.declared_by(kind).get(name)
     if getattr(field, "validate_default", False) or getattr(kind, "model_config", {}).get("validate_default"):
         return True
-    members = [m for base in kind.__mro__ if not base.__module__.startswith("pydantic.") for m in vars(base).values()]
-    codes = list(_code_of(members))
+    codes = list(_constructing_code(kind))
     stored = (step.argval for code in codes for step in dis.get_instructions(code) if step.opname == "STORE_ATTR")
     constants = (c for code in codes for c in code.co_consts)  # keywords and keys come as tuples
     return name in stored or any(c == name or isinstance(c, tuple) and name in c for c in constants)
 
 
-def _code_of(members: list[Any]) -> Iterator[CodeType]:
-    """Yield the code of methods, of what their decorators wrap, and of the global functions that they name."""
-    methods = [m.__func__ if isinstance(m, classmethod | staticmethod) else m for m in members]
-    for method in filter(inspect.isfunction, methods):
-        for function in filter(inspect.isfunction, {method, inspect.unwrap(method)}):
-            if function.__code__.co_filename != "<string>":  # the methods that dataclass generates have no file
-                yield function.__code__
-                named = map(function.__globals__.get, function.__code__.co_names)
-                yield from (helper.__code__ for helper in named if inspect.isfunction(helper))
+def _constructing_code(kind: Any) -> Iterator[CodeType]:
+    """Yield the code of the constructor and the validators, and of the methods and global functions that they name."""
+    bases = [base for base in kind.__mro__ if not base.__module__.startswith("pydantic.")]
+
+    def members(names: Iterable[str]) -> list[Any]:
+        return [vars(base).get(name) for name in names for base in bases]
+
+    decorators = getattr(kind, "__pydantic_decorators__", None)
+    validators = [name for group in _VALIDATORS for name in getattr(decorators, group, ())]
+    pending, seen = members(["__init__", "__post_init__", "model_post_init", *validators]), set()
+    while pending:
+        member = pending.pop()
+        function = member.__func__ if isinstance(member, classmethod | staticmethod) else member
+        if not inspect.isfunction(function) or function in seen:
+            continue
+        seen.add(function)
+        pending.append(getattr(function, "__wrapped__", None))
+        if (code := function.__code__).co_filename != "<string>":  # the methods that dataclass generates have no file
+            yield code
+            pending += [*members(code.co_names), *map(function.__globals__.get, code.co_names)]
