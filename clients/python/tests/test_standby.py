@@ -74,3 +74,7 @@ class Ready(unittest.TestCase):
 
     def test_django_can_import_its_views(self):
         self.assertEqual(["loaded", "ready"], output_of("app.py", app=DJANGO, views="open('mended').close()"))
+
+    def test_the_urls_of_django_are_a_module_instead_of_its_name(self):
+        program = DJANGO.replace('"views"', "fake").replace("worker.wait()", "fake.time.sleep(30)")
+        self.assertIn("ready", output_of("app.py", app=program))

@@ -18,7 +18,8 @@ def load_views(warn: bool = True) -> bool:
     is_server = "django.core.wsgi" in sys.modules or "django.core.asgi" in sys.modules
     if not is_server or not getattr(getattr(sys.modules.get("django.apps"), "apps", None), "ready", False):
         return True
-    if urls := getattr(sys.modules["django.conf"].settings, "ROOT_URLCONF", None):
+    urls = getattr(sys.modules["django.conf"].settings, "ROOT_URLCONF", None)
+    if urls and isinstance(urls, str):  # it may also be the module itself
         try:
             importlib.import_module(urls)
         except Exception:  # they may import the caller's module, and work once that is complete
