@@ -22,14 +22,14 @@ const (
 
 // compaction has the facts that decide when the next compaction begins. Only the disk's writer uses it.
 type compaction struct {
-	nextMeasureAt     time.Duration // when the free space is measured next
-	fileSizeAtMeasure int64         // size of cache.copy at the last measurement
-	freeKnown         bool          // the system reports the free space of the volume
-	freeBytes         int64         // free space at the last measurement
-	snapshotSize      int64         // estimated size of a snapshot at the last measurement
-	failure           error         // why the last compaction has failed; nil: it has not
-	retryAt           time.Duration // when a failed compaction is tried again
-	retryPause        time.Duration // doubles with each failure
+	nextMeasureAt         time.Duration // when the free space is measured next
+	fileSizeAtMeasure     int64         // size of cache.copy at the last measurement
+	freeKnown             bool          // the system reports the free space of the volume
+	freeBytes             int64         // free space at the last measurement
+	estimatedSnapshotSize int64         // estimated size of a snapshot at the last measurement
+	failure               error         // why the last compaction has failed; nil: it has not
+	retryAt               time.Duration // when a failed compaction is tried again
+	retryPause            time.Duration // doubles with each failure
 }
 
 // errVolumeFull means that a frame did not fit on the volume, and that cache.copy can be continued once there is room.
@@ -37,7 +37,7 @@ var errVolumeFull = errors.New("the volume is full")
 
 // warnBelowBytes returns the free space below which the status warns.
 func (p *compaction) warnBelowBytes() int64 {
-	return p.snapshotSize + p.snapshotSize/4 + 2*compactionMargin
+	return p.estimatedSnapshotSize + p.estimatedSnapshotSize/4 + 2*compactionMargin
 }
 
 // measureFreeSpace measures the free space of the volume, and sets a warning if it is too small for the next
@@ -56,7 +56,7 @@ func (d *disk) measureFreeSpace() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	const remedy = "the file grows until the volume is full: make room there, or remove entries"
-	switch p.snapshotSize = c.local.snapshotSize(); {
+	switch p.estimatedSnapshotSize = c.local.snapshotSize(); {
 	case p.freeKnown && p.freeBytes < p.warnBelowBytes():
 		d.compactionWarning = fmt.Sprintf("%s has %d MiB free, and needs %d MiB to compact the cache's file; %s",
 			d.dir, p.freeBytes>>20, p.warnBelowBytes()>>20+1, remedy)
@@ -75,12 +75,15 @@ func (d *disk) compactionDue() bool {
 	case p.failure != nil:
 		return d.c.uptime() >= p.retryAt && p.snapshotFits()
 	case p.freeKnown && p.freeBytes < p.warnBelowBytes()+compactionMargin:
-		return p.snapshotFits() && p.fileSizeAtMeasure-p.snapshotSize > p.snapshotSize/4 && log > maxPreallocation
+		savings := p.fileSizeAtMeasure - p.estimatedSnapshotSize
+		return p.snapshotFits() && savings > p.estimatedSnapshotSize/4 && log > maxPreallocation
 	}
 	return log > max(d.snapshotBytes, compactAfterBytes)
 }
 
-func (p *compaction) snapshotFits() bool { return !p.freeKnown || p.freeBytes > p.snapshotSize }
+func (p *compaction) snapshotFits() bool {
+	return !p.freeKnown || p.freeBytes > p.estimatedSnapshotSize
+}
 
 // abandonNextOnError abandons the compaction if err, the result of an operation on cache.next, is not nil. It returns
 // nil if writing can continue in cache.copy, and err otherwise.

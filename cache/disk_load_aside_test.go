@@ -220,7 +220,7 @@ func TestPendingIsKept(t *testing.T) {
 		a.promote(1)
 		a.Cache.mu.Lock()
 		a.addPendingOrphans([]*orphan{{orphanID: orphanID{DefaultName, "lost", Reign{1, InstanceID{9}}},
-			value: []byte("was"), number: 5, inFlight: true}}, func() bool { return true })
+			value: []byte("was"), originalRecord: 5, inFlight: true}}, func() bool { return true })
 		a.Cache.mu.Unlock()
 		a.disk.save(!killed)
 		b := notRun(t, clone(t, dir))
@@ -245,9 +245,9 @@ func TestNewerPendingIsKept(t *testing.T) {
 	a := notRun(t, t.TempDir())
 	a.promote(1)
 	o := orphan{orphanID: orphanID{DefaultName, "lost", Reign{Epoch: 1, Instance: InstanceID{9}}},
-		value: []byte("old"), number: 5}
+		value: []byte("old"), originalRecord: 5}
 	newer := o
-	newer.value, newer.number = []byte("new"), 7
+	newer.value, newer.originalRecord = []byte("new"), 7
 	a.Cache.mu.Lock()
 	a.logOrphans([]*orphan{&o})
 	a.addPendingOrphans([]*orphan{&newer}, func() bool { return true })

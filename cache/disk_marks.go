@@ -23,7 +23,7 @@ import (
 // Integrity says how far an election can trust this copy to have the committed records.
 type Integrity struct {
 	Intact  bool // this copy has every record that this instance has acknowledged for a commit
-	Durable bool // Config.Durable is set, and a copy from before Config.Downgraded was brought up to date
+	Durable bool // Config.Durable is set, and the file "intact" can be trusted; see Config.Downgraded
 	None    bool // this instance keeps no copy, because of Config.NoCopy or for lack of memory
 	Relied  bool // no cache is synchronous, but callers may have waited for commits, now or before a restart
 	// Fault is the error that keeps a copy with Config.Durable from being written. While it is set, this instance does
@@ -41,7 +41,7 @@ func (c *Cache) Integrity() Integrity {
 	is.Relied = c.reliedFile.isSet.Load() && !c.synchronous
 	is.Concluded = c.local.isConcluded()
 	if c.cfg.Durable {
-		is.Durable = c.disk.markedDurable || !c.cfg.Downgraded
+		is.Durable = c.disk.intactFileSaysDurable || !c.cfg.Downgraded
 		is.Fault = c.disk.lastError
 	}
 	return is
@@ -101,10 +101,10 @@ func (d *disk) checkIntactFile(loaded Pos) {
 			"count in elections until it has caught up with a master"})
 	}
 	ok = ok && !d.c.cfg.Downgraded
-	d.markedDurable = ok && v.Durable
+	d.intactFileSaysDurable = ok && v.Durable
 	reaches := loaded == v.Pos || v.Durable && v.Pos.Less(loaded)
 	d.c.intact = ok && reaches
-	if d.markedDurable && !reaches {
+	if d.intactFileSaysDurable && !reaches {
 		d.c.emit(Event{Type: EventDisk, Detail: "the copy on disk lacks records that this instance has " +
 			"acknowledged, so it does not count in elections until it has caught up with a master"})
 	}
@@ -148,7 +148,7 @@ func (d *disk) writeIntactFile() (err error) {
 	if _, err = d.intactFile.WriteAt(b, 0); err == nil && first {
 		err = cmp.Or(d.intactFile.Truncate(int64(len(b))), d.intactFile.Sync(), syncDir(d.dir))
 		c.mu.Lock()
-		d.markedDurable = d.markedDurable || err == nil
+		d.intactFileSaysDurable = d.intactFileSaysDurable || err == nil
 		c.mu.Unlock()
 	}
 	if err == nil {
@@ -163,14 +163,14 @@ func (d *disk) writeIntactFile() (err error) {
 
 const (
 	committedFileName   = "committed"
-	commitPointInterval = 500 * time.Millisecond // minimum time between two writes of that file
+	commitPointInterval = 500 * time.Millisecond // minimum time between writes of that file, or such pings
 )
 
 // loadCommitPoint sets r.committed from the file "committed", unless that belongs to another log.
 func (d *disk) loadCommitPoint(r *replica) {
 	v, ok := d.readPositionFile(committedFileName)
 	if n := min(v.Pos.N, r.log.last); ok && r.termAt(n).Epoch == v.Pos.Epoch {
-		r.committed = n
+		r.knownCommitPoint = n
 	}
 }
 
@@ -182,7 +182,7 @@ func (d *disk) storeCommitPoint(last bool) {
 		return
 	}
 	c.mu.Lock()
-	n := min(c.local.committed, c.lastSynced())
+	n := min(c.local.knownCommitPoint, c.lastSynced())
 	pos := Pos{Epoch: c.local.termAt(n).Epoch, N: n}
 	c.mu.Unlock()
 	if n == 0 || pos == d.storedCommit {

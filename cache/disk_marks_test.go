@@ -112,7 +112,7 @@ func TestIntactWhenTheSettingChanges(t *testing.T) {
 				a.promote(2)
 				a.put("k", "v")
 				await(t, "the file \"intact\" follows the setting", func() (ok bool) {
-					a.mu1(func(*replica) { ok = !is || a.disk.markedDurable })
+					a.mu1(func(*replica) { ok = !is || a.disk.intactFileSaysDurable })
 					return ok
 				})
 				want := Integrity{Intact: is, Durable: is}

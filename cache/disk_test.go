@@ -38,7 +38,7 @@ func TestKeptOnDisk(t *testing.T) {
 	}
 	a.Cache.mu.Lock()
 	a.logOrphans([]*orphan{{orphanID: orphanID{DefaultName, "lost", Reign{Epoch: 2, Instance: InstanceID{9}}},
-		value: []byte("was"), number: 5}})
+		value: []byte("was"), originalRecord: 5}})
 	a.Cache.mu.Unlock()
 	want, pos := a.sums(), a.Pos()
 	a.stop()

@@ -10,17 +10,17 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache/internal/timing"
 )
 
-// The master decides which slaves are in sync, and commits wait for those. checkCaughtUp adds a slave to them, and
-// dropSilentSlaves or removeFollower removes it. See PROTOCOL.md §10.5.
+// The master decides which slaves are in sync, and commits wait for those. markInSyncIfCaughtUp adds a slave to them,
+// and dropSilentSlaves or removeFollower removes it. See PROTOCOL.md §10.5.
 //
 // A slave can answer two questions about itself, and nobody else derives the answers:
 //   - isInSync says whether its copy is current. The status, readiness and backups ask that.
 //   - surelyInSyncUntil says until when it has each acknowledged put. The election asks that at a change of master.
 
-// checkCaughtUp runs after each ack, and marks the slave as in sync if it has caught up. The master notes its last
-// record, and the slave has to acknowledge that record in time. If the ack is late, the master notes a new record and
-// tries again.
-func (c *master) checkCaughtUp(f *follower, now time.Duration) {
+// markInSyncIfCaughtUp runs after each ack, and marks the slave as in sync if it has caught up. The master notes its
+// last record, and the slave has to acknowledge that record in time. If the ack is late, the master notes a new record
+// and tries again.
+func (c *master) markInSyncIfCaughtUp(f *follower, now time.Duration) {
 	if f.snapshot != nil || f.NoCopy || f.Acked < f.catchUpRecord {
 		return
 	}
@@ -168,7 +168,7 @@ func (c *master) reportTooFewSlaves() {
 // hasCaughtUp reports whether this slave is connected to its master, and has received every record that the master had
 // when they connected.
 func (c *slave) hasCaughtUp() bool {
-	return c.stream.followsMaster() && c.stream.state == stateCurrent && c.copyState == copyUsable
+	return c.stream.followsMaster() && c.stream.state == stateCaughtUp && c.copyState == copyUsable
 }
 
 // isInSync reports whether this instance is a slave whose copy is current. The slave has to have caught up, and its
@@ -221,8 +221,8 @@ func (c *Cache) Copy() CopyProgress {
 	s := &c.stream
 	switch {
 	case c.copyState != copyUsable:
-		taken := min(uint64(c.snapshotReceived), c.snapshotEntries)
-		return CopyProgress{Copying: true, Taken: taken, Entries: c.snapshotEntries}
+		taken := min(uint64(c.snapshotEntriesReceived), c.snapshotEntriesExpected)
+		return CopyProgress{Copying: true, Taken: taken, Entries: c.snapshotEntriesExpected}
 	case c.cfg.Quorum && s.followsMaster() && s.state == stateCatchingUp:
 		from := s.ownLastAtStart
 		return CopyProgress{Copying: true, Taken: c.local.log.last - from, Entries: s.masterLastAtStart - from}

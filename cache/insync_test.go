@@ -41,8 +41,8 @@ func TestHalfASnapshotIsNotSure(t *testing.T) {
 	defer func() { _ = other.Close() }()
 	c.mu.Lock()
 	c.stream = stream{state: stateSnapshot, mode: modeFollow, conn: conn, sender: a.Instance()}
-	c.stream.incoming, c.copyState = newReplica(&c.cfg), copyAwaitsSnapshot
-	c.stream.incoming.log.restart(100_000)
+	c.stream.incomingSnapshot, c.copyState = newReplica(&c.cfg), copyAwaitsSnapshot
+	c.stream.incomingSnapshot.log.restart(100_000)
 	var body [recordsHeaderSize + 16]byte
 	l := recordsHeader{epoch: 1, first: 100_000, now: c.now(), last: 100_000, confirmedAck: uint64(c.cfg.Now())}
 	l.put(body[:])
@@ -89,7 +89,7 @@ func TestManyOrphans(t *testing.T) {
 	var b []byte
 	for i := range many {
 		b = (&orphan{orphanID: orphanID{DefaultName, string(rune('a'+i%26)) + time.Duration(i).String(),
-			Reign{1, InstanceID{9}}}, value: []byte("v"), number: uint64(i + 1)}).append(b)
+			Reign{1, InstanceID{9}}}, value: []byte("v"), originalRecord: uint64(i + 1)}).append(b)
 	}
 	a.Seal()
 	if err := a.adoptOrphans(b); err != nil {
@@ -149,7 +149,7 @@ func TestPendingOrphansAreBounded(t *testing.T) {
 		var b []byte
 		for i, key := range keys {
 			b = (&orphan{orphanID: orphanID{DefaultName, key, Reign{1, InstanceID{9}}}, value: []byte("v"),
-				number: uint64(i + 1)}).append(b)
+				originalRecord: uint64(i + 1)}).append(b)
 		}
 		if err := a.adoptOrphans(b); err != nil {
 			t.Fatal(err)
@@ -159,7 +159,7 @@ func TestPendingOrphansAreBounded(t *testing.T) {
 	c.mu.Lock()
 	for i := range maxOrphans - 1 {
 		id := orphanID{DefaultName, fmt.Sprint("held ", i), Reign{1, InstanceID{9}}}
-		c.pendingOrphans[id] = &orphan{orphanID: id, number: uint64(i + 1)}
+		c.pendingOrphans[id] = &orphan{orphanID: id, originalRecord: uint64(i + 1)}
 	}
 	c.mu.Unlock()
 	for _, tt := range []struct {
@@ -244,7 +244,7 @@ func TestWhenASlaveCountsItselfInSync(t *testing.T) {
 	} {
 		b := opened(t, synchronous)
 		b.masterTerm = Reign{1, InstanceID{1}}
-		b.stream = stream{state: stateCurrent, mode: modeFollow, sender: InstanceID{1}, confirmedInSync: true}
+		b.stream = stream{state: stateCaughtUp, mode: modeFollow, sender: InstanceID{1}, confirmedInSync: true}
 		c.change(b.Cache)
 		if got := b.Status().Following.InStep; got != c.want {
 			t.Errorf("%s: in sync is %v", name, got)
@@ -264,7 +264,7 @@ func TestAsynchronousSlaveThatLagsAgreesWithItsMaster(t *testing.T) {
 	} {
 		b := opened(t, func(*Config) {})
 		b.masterTerm = Reign{1, InstanceID{1}}
-		b.stream = stream{state: stateCurrent, mode: modeFollow, sender: InstanceID{1}}
+		b.stream = stream{state: stateCaughtUp, mode: modeFollow, sender: InstanceID{1}}
 		b.stream.masterLastRecord, b.stream.confirmedInSync = b.local.log.last+c.behind, c.confirmed
 		if status, backup := b.Status().Following.InStep, b.hasCurrentCopy(); status != c.want || backup != c.want {
 			t.Errorf("%s: in sync is %v for the status, and %v for a backup", name, status, backup)

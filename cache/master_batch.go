@@ -20,10 +20,10 @@ func (c *master) isBatching() bool {
 // yet.
 func (f *follower) holdsBackRecords() bool {
 	c := f.c
-	if !c.isBatching() || f.cursor.n < c.inSyncListRecord { // no batch can commit until that record is sent
+	if !c.isBatching() || f.cursor.lastRead < c.inSyncListRecord { // no batch can commit until that record is sent
 		return false
 	}
-	sent := func(g *commitGroup) bool { return g.lastRecord <= f.cursor.n }
+	sent := func(g *commitGroup) bool { return g.lastRecord <= f.cursor.lastRead }
 	return slices.ContainsFunc(c.putGroups, sent) || slices.ContainsFunc(c.fenceGroups, sent)
 }
 
@@ -38,10 +38,10 @@ func (c *master) startNextBatch(released int) {
 		c.disk.wake.notify()
 	}
 	for f := range c.followers {
-		if f.sleeping && f.inSync {
+		if f.senderSleeps && f.inSync {
 			f.wakeAtBytes = 0
 			c.wakeAtBytes = 0
-			if f.cursor.n < c.local.log.last {
+			if f.cursor.lastRead < c.local.log.last {
 				f.wakeSender()
 			}
 		}
@@ -51,10 +51,10 @@ func (c *master) startNextBatch(released int) {
 // maxBatchYields limits how often a sender lets other goroutines run before it sends a batch.
 const maxBatchYields = 8
 
-// fillBatch yields the processor, so that the callers of the batch just committed can add their next puts to this one.
-// Otherwise they would miss it by microseconds, and wait for two syncs. The caller holds the mutex, which fillBatch
-// releases meanwhile.
-func (c *master) fillBatch() {
+// yieldToFillBatch yields the processor, so that the callers of the batch just committed can add their next puts to
+// this one. Otherwise they would miss it by microseconds, and wait for two syncs. The caller holds the mutex, which
+// yieldToFillBatch releases meanwhile.
+func (c *master) yieldToFillBatch() {
 	if !c.isBatching() {
 		return
 	}
@@ -74,7 +74,7 @@ type deferredWake struct {
 	pending     bool          // there was a write since the last call of wakeReaders
 	deadline    time.Duration // the delay ends at this uptime
 	wakeAtBytes int64         // the delay also ends when memLog.appendedBytes reaches this value
-	timerSet    bool          // a timer will call wakeIfDue; it is never stopped, which is cheaper
+	timerSet    bool          // a timer will call wakeReadersIfDue; it is never stopped, which is cheaper
 }
 
 // wakeReadersSoon is a delayed wakeReaders, for a write that nobody waits for yet. A durable master delays the sync of
@@ -90,19 +90,19 @@ func (c *master) wakeReadersSoon() {
 		d.deadline, d.wakeAtBytes = c.uptime()+maxBatchDelay, c.local.log.appendedBytes+batchBytes
 		if !d.timerSet {
 			d.timerSet = true
-			time.AfterFunc(maxBatchDelay, c.wakeIfDue)
+			time.AfterFunc(maxBatchDelay, c.wakeReadersIfDue)
 		}
 	}
 }
 
-// wakeIfDue is the timer callback of wakeReadersSoon. If the timer was set for an earlier write and the current delay
-// has not ended, it sets the timer again.
-func (c *master) wakeIfDue() {
+// wakeReadersIfDue is the timer callback of wakeReadersSoon. If the timer was set for an earlier write and the current
+// delay has not ended, it sets the timer again.
+func (c *master) wakeReadersIfDue() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	d := &c.deferredWake
 	if left := d.deadline - c.uptime(); d.pending && left > 0 {
-		time.AfterFunc(left, c.wakeIfDue)
+		time.AfterFunc(left, c.wakeReadersIfDue)
 		return
 	}
 	d.timerSet = false

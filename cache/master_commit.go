@@ -128,17 +128,17 @@ func (c *master) advanceCommit(held uint64) {
 	case !c.cfg.Quorum:
 		c.commitPoint = max(c.commitPoint, held)
 	case c.quorum.voters.Forced:
-		c.commitPoint = max(c.commitPoint, min(held, c.ownVotePosition()))
+		c.commitPoint = max(c.commitPoint, min(held, c.lastRecordVotedFor()))
 	case c.lentVotesNeedDisk(): // the master may have the only copy, so that has to be on disk
-		alone := min(c.lastSynced(), c.quorumPosition(c.quorum.voters.Lent))
-		c.commitPoint = max(c.commitPoint, min(held, max(alone, c.quorumPosition(0))))
+		alone := min(c.lastSynced(), c.lastRecordWithQuorum(c.quorum.voters.Lent))
+		c.commitPoint = max(c.commitPoint, min(held, max(alone, c.lastRecordWithQuorum(0))))
 	default:
-		c.commitPoint = max(c.commitPoint, min(held, c.quorumPosition(c.quorum.voters.Lent)))
+		c.commitPoint = max(c.commitPoint, min(held, c.lastRecordWithQuorum(c.quorum.voters.Lent)))
 	}
 	if c.commitPoint > was {
-		c.local.committed = c.commitPoint
+		c.local.knownCommitPoint = c.commitPoint
 		c.quorum.noCommitSince = 0
-		c.revealCommitted()
+		c.revealCommittedWrites()
 	}
 }
 
@@ -167,8 +167,9 @@ func (c *master) isCommitted(n uint64, p waitPurpose) bool {
 	return n <= c.commitPoint
 }
 
-// termCommitted reports whether this master's first record is committed, and with it all records of earlier masters.
-func (c *master) termCommitted() bool { return c.isCommitted(c.firstRecordAsMaster, forPut) }
+// isFirstRecordCommitted reports whether this master's first record is committed, and with it all records of earlier
+// masters.
+func (c *master) isFirstRecordCommitted() bool { return c.isCommitted(c.firstRecordAsMaster, forPut) }
 
 // lentVotesNeedDisk reports whether this master has borrowed votes and keeps a copy on disk. The borrowed votes then
 // count only for records that are synced, even without Config.Durable.
@@ -177,28 +178,28 @@ func (c *master) lentVotesNeedDisk() bool {
 	return borrows && c.keepsOnDisk()
 }
 
-// ownVotePosition returns the last record that this instance itself votes for. With Config.Durable that is the last
+// lastRecordVotedFor returns the last record that this instance itself votes for. With Config.Durable that is the last
 // synced one.
-func (c *master) ownVotePosition() uint64 {
+func (c *master) lastRecordVotedFor() uint64 {
 	if c.cfg.Durable {
 		return c.lastSynced()
 	}
 	return c.local.log.last
 }
 
-// quorumPosition returns the last record that a quorum of voters has. The master's copy gets lent additional votes. As
-// in Raft, only this master's own records can be committed by counting copies, so the result is 0 if the record is from
-// an earlier master.
-func (c *master) quorumPosition(lent int) uint64 {
+// lastRecordWithQuorum returns the last record that a quorum of voters has. The master's copy gets lent additional
+// votes. As in Raft, only this master's own records can be committed by counting copies, so the result is 0 if the
+// record is from an earlier master.
+func (c *master) lastRecordWithQuorum(lent int) uint64 {
 	v := &c.quorum.voters
 	type ballot struct {
 		kept  uint64
 		votes int
 	}
-	ballots := append(make([]ballot, 0, 16), ballot{c.ownVotePosition(), v.Own + lent})
+	ballots := append(make([]ballot, 0, 16), ballot{c.lastRecordVotedFor(), v.Own + lent})
 	for f := range c.followers {
 		if f.votes > 0 {
-			ballots = append(ballots, ballot{f.votePosition, f.votes})
+			ballots = append(ballots, ballot{f.lastRecordVotedFor, f.votes})
 		}
 	}
 	best := uint64(0)
@@ -249,7 +250,7 @@ func (c *master) updateCommitState() {
 	if c.waitingReads > 0 {
 		c.ackArrived.broadcast()
 	}
-	if !q.ownCopyComplete && c.ownVotePosition() >= q.completeAtRecord {
+	if !q.ownCopyComplete && c.lastRecordVotedFor() >= q.completeAtRecord {
 		q.ownCopyComplete = true
 		changed = true
 	}
@@ -263,8 +264,8 @@ func (c *master) updateCommitState() {
 // prevent a slave from taking over.
 func (c *master) commitsWaitForSlaves(now time.Duration) bool {
 	q := &c.quorum
-	kept := c.quorumPosition(0)
-	if c.ownVotePosition() <= max(kept, c.firstRecordAsMaster-1) {
+	kept := c.lastRecordWithQuorum(0)
+	if c.lastRecordVotedFor() <= max(kept, c.firstRecordAsMaster-1) {
 		q.stalledSince = 0
 		return false
 	}
@@ -274,7 +275,7 @@ func (c *master) commitsWaitForSlaves(now time.Duration) bool {
 	return c.votesInSync() < q.voters.Quorum || now-q.stalledSince > c.cfg.SocketTimeout
 }
 
-// hasWaiters reports whether a write, a read or a fence waits for a commit.
+// someoneWaitsForSync reports whether a write, a read or a fence waits for a commit.
 func (c *master) hasWaiters() bool {
 	fence := func(h *commitGroup) bool { return h.allowsNoSlaves }
 	writes := len(c.putGroups) > 0 || c.hiddenWrites.first != nil
@@ -285,7 +286,7 @@ func (c *master) hasWaiters() bool {
 // cause that although it is in sync.
 func (c *master) slavesLag(now time.Duration) bool {
 	q := &c.quorum
-	kept := c.quorumPosition(0)
+	kept := c.lastRecordWithQuorum(0)
 	if kept >= q.lagProbeRecord {
 		quick := kept == c.local.log.last || now-q.lagProbeAt <= c.cfg.SocketTimeout
 		q.lagProbeRecord = c.local.log.last
@@ -299,10 +300,10 @@ func (c *master) slavesLag(now time.Duration) bool {
 	return q.lagging || now-q.lagProbeAt > patience
 }
 
-// advanceVotePosition records that the slave's votes count for the records up to n.
-func (f *follower) advanceVotePosition(n uint64) {
-	f.votePosition = max(f.votePosition, n)
-	if c := f.c; c.cfg.Quorum && !f.hasCompleteCopy && f.votePosition >= c.quorum.completeAtRecord {
+// advanceVotedRecord records that the slave's votes count for the records up to n.
+func (f *follower) advanceVotedRecord(n uint64) {
+	f.lastRecordVotedFor = max(f.lastRecordVotedFor, n)
+	if c := f.c; c.cfg.Quorum && !f.hasCompleteCopy && f.lastRecordVotedFor >= c.quorum.completeAtRecord {
 		f.hasCompleteCopy = true
 		c.emit(Event{Type: EventCommits})
 	}
@@ -331,7 +332,7 @@ func (c *master) awaitTermCommitted(ctx context.Context, mayBorrow bool) error {
 		return nil
 	}
 	var since time.Duration
-	if !c.termCommitted() {
+	if !c.isFirstRecordCommitted() {
 		since = c.uptime()
 		c.waitingReads++
 		c.readsThatMayBorrowVotes += int(boolByte(mayBorrow))
@@ -341,7 +342,7 @@ func (c *master) awaitTermCommitted(ctx context.Context, mayBorrow bool) error {
 		}()
 		c.wakeSlaveWatcher.notify()
 	}
-	for c.isMaster && !c.termCommitted() && !c.isBlockedWithoutSlaves() {
+	for c.isMaster && !c.isFirstRecordCommitted() && !c.isBlockedWithoutSlaves() {
 		if c.quorum.lagging && !(mayBorrow && c.expectsLentVotes(since)) {
 			return ErrNoReplica
 		}

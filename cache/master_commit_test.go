@@ -190,9 +190,9 @@ func TestOnlyRecordsOfTheOwnTermCommit(t *testing.T) {
 	keeps := func(n uint64) (counted uint64) {
 		a.mu1(func(*replica) {
 			a.followers[slave] = struct{}{}
-			slave.advanceVotePosition(n)
+			slave.advanceVotedRecord(n)
 			a.releaseCommitted()
-			counted = a.quorumPosition(0)
+			counted = a.lastRecordWithQuorum(0)
 			delete(a.followers, slave)
 		})
 		return counted
@@ -307,11 +307,11 @@ func TestVotesAreNeededOnlyIfTheSlaveIsBehind(t *testing.T) {
 		a.SetVoters(Voters{Seq: 1, Quorum: 2, Own: 1, Lendable: 1})
 		a.promote(1)
 		a.disk.save(false)
-		f := &follower{c: a.Cache, inSync: true, votes: 1, votePosition: a.Pos().N}
+		f := &follower{c: a.Cache, inSync: true, votes: 1, lastRecordVotedFor: a.Pos().N}
 		a.mu1(func(*replica) { a.followers[f], a.slavesInSync = struct{}{}, 1 })
 		a.pendingPut("k", "v")
 		if f.Acked = a.Pos().N; ownDiskHangs {
-			f.votePosition = f.Acked
+			f.lastRecordVotedFor = f.Acked
 		} else {
 			a.disk.save(false)
 		}

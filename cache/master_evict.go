@@ -49,7 +49,7 @@ func (t *table) checkRoom(c *master, key string, size, reserved int, message boo
 	if need <= 0 {
 		return nil
 	}
-	if all := c.local.totals(); all.inFlight+need > most || message && all.unevictable()+need > most {
+	if all := c.local.totals(); all.inFlight+need > most || message && all.unevictableMemory()+need > most {
 		return ErrNoMemory
 	}
 	return nil
@@ -107,8 +107,8 @@ func (c *master) checkMapRoom(t *table, old *entry, key string, size int) error 
 		}
 	}
 	all, room := c.local.totals(), c.mapMemoryLimit()
-	overLimit := all.unevictable()+need > c.sharedMemoryLimit
-	reserveExceeded := all.unevictable()-all.mapEntries > c.sharedMemoryLimit-room // messages exceed their reserve
+	overLimit := all.unevictableMemory()+need > c.sharedMemoryLimit
+	messagesExceedReserve := all.unevictableMemory()-all.mapEntries > c.sharedMemoryLimit-room
 	var why string
 	switch strict := t.maps.NoEviction; {
 	case strict && isNew && t.spec.MaxEntries > 0 && t.finishedNonMessages() >= t.spec.MaxEntries:
@@ -116,7 +116,7 @@ func (c *master) checkMapRoom(t *table, old *entry, key string, size int) error 
 			t.finishedNonMessages())
 	case strict && all.mapEntries+need > room:
 		why = fmt.Sprintf("the maps have room for %d KiB; remove entries, or raise failover.cache.max.bytes", room>>10)
-	case overLimit && reserveExceeded && (strict || all.messages > all.finishedMessages):
+	case overLimit && messagesExceedReserve && (strict || all.messages > all.finishedMessages):
 		why = "messages in flight take its room; finish some, or raise failover.cache.max.bytes"
 	default:
 		return nil
@@ -191,7 +191,7 @@ func (c *master) expireBatch(t *table) (done bool) {
 			return false
 		}
 	}
-	return t.sweep(c.now(), expire)
+	return t.sweepExpired(c.now(), expire)
 }
 
 // lossCounter counts the entries that were evicted from maps, or the writes that were refused. It is exported as
@@ -239,7 +239,7 @@ func (c *master) countEvicted(more uint64) {
 // internalTable returns the table of the cache Maps.Internal, or nil if the log has none.
 func (c *core) internalTable() *table {
 	if m := c.cfg.Maps; m != nil {
-		if t := c.local.tableNamed(m.Internal); t != nil && t.declared {
+		if t := c.local.tableNamed(m.Internal); t != nil && t.declaredInLog {
 			return t
 		}
 	}

@@ -94,7 +94,7 @@ func TestManyAtOnce(t *testing.T) {
 	a := notRun(t, t.TempDir())
 	for n := range 3 * evictionBatchSize {
 		id := orphanID{DefaultName, name(n), Reign{Epoch: 1, Instance: InstanceID{9}}}
-		a.pendingOrphans[id] = &orphan{orphanID: id, number: uint64(n + 1)}
+		a.pendingOrphans[id] = &orphan{orphanID: id, originalRecord: uint64(n + 1)}
 	}
 	a.promote(2)
 	if n := a.Pos().N; n > 10 {
@@ -109,7 +109,7 @@ func TestManyAtOnce(t *testing.T) {
 		x.set(nil, name(n), nil, uint64(n+1), int64(n)*wheelTick, false)
 	}
 	parts, now := 1, int64(1)<<40
-	for ; !x.sweep(now, x.remove); parts++ {
+	for ; !x.sweepExpired(now, x.remove); parts++ {
 		if n := x.len(); n < 3*evictionBatchSize-parts*evictionBatchSize {
 			t.Fatalf("after %d parts %d entries are left", parts, n)
 		}
@@ -155,7 +155,7 @@ func TestNamesMakeRoom(t *testing.T) {
 		_ = b.Watch(t.Context(), func(all []Change) { watched.Store(all[len(all)-1].Cache + "=" + string(all[len(all)-1].Value)) })
 	}()
 	await(t, "the watcher", func() (there bool) {
-		b.mu1(func(*replica) { there = b.logGrown.c != nil })
+		b.mu1(func(*replica) { there = b.logChanged.c != nil })
 		return there
 	})
 	epoch := uint64(1)

@@ -32,12 +32,12 @@ type tableKey struct {
 // priorVersion is the state of a key before an uncommitted record changed it: either an entry, or no entry.
 type priorVersion struct {
 	tableKey
-	replacedBy uint64 // number of the record that has changed the key
-	exists     bool
-	entry      Entry
-	newer      *priorVersion // the next version of the same key
-	newest     *priorVersion // the last version of the same key; valid in the oldest one only
-	next       *priorVersion // the next version of any key
+	replacedBy    uint64 // number of the record that has changed the key
+	exists        bool
+	entry         Entry
+	nextOfSameKey *priorVersion // the next version of the same key
+	lastOfSameKey *priorVersion // the last version of the same key; valid in the oldest one only
+	next          *priorVersion // the next version of any key
 }
 
 // versionOverhead is the bookkeeping overhead of one version, in bytes.
@@ -56,7 +56,7 @@ func (c *master) hideWrite(t *table, key string, old *entry, n uint64, now int64
 	v.replacedBy = n
 	if old != nil && !t.expired(old, now) {
 		v.exists = true
-		v.entry = t.export(old, key, append(v.entry.Value, old.value()...), now)
+		v.entry = t.toPublicEntry(old, key, append(v.entry.Value, old.value()...), now)
 	}
 	if h.firstUnindexed == nil {
 		h.firstUnindexed = v
@@ -89,18 +89,18 @@ func (h *hiddenWrites) index() map[tableKey]*priorVersion {
 			h.committedByKey = map[tableKey]*priorVersion{}
 		}
 		if oldest := h.committedByKey[v.tableKey]; oldest != nil {
-			oldest.newest.newer = v
-			oldest.newest = v
+			oldest.lastOfSameKey.nextOfSameKey = v
+			oldest.lastOfSameKey = v
 		} else {
-			v.newest = v
+			v.lastOfSameKey = v
 			h.committedByKey[v.tableKey] = v
 		}
 	}
 	return h.committedByKey
 }
 
-// revealCommitted drops the versions that committed records have replaced.
-func (c *master) revealCommitted() {
+// revealCommittedWrites drops the versions that committed records have replaced.
+func (c *master) revealCommittedWrites() {
 	h := &c.hiddenWrites
 	if h.first == nil {
 		return
@@ -110,11 +110,11 @@ func (c *master) revealCommitted() {
 		case v == h.firstUnindexed:
 			h.firstUnindexed = v.next
 		case h.committedByKey[v.tableKey] != v: // a later write of the key was visible at once
-		case v.newer == nil:
+		case v.nextOfSameKey == nil:
 			delete(h.committedByKey, v.tableKey)
 		default:
-			v.newer.newest = v.newest
-			h.committedByKey[v.tableKey] = v.newer
+			v.nextOfSameKey.lastOfSameKey = v.lastOfSameKey
+			h.committedByKey[v.tableKey] = v.nextOfSameKey
 		}
 		h.memory -= v.memory()
 		h.first = v.next
@@ -127,13 +127,13 @@ func (c *master) revealCommitted() {
 		h.last = nil
 	}
 	c.roomFreed.broadcast()
-	c.logGrown.broadcast()
+	c.logChanged.broadcast()
 }
 
-// revealAll ends all hiding, because this instance follows another master's log now.
-func (c *master) revealAll() {
+// dropHiddenWrites ends all hiding, because this instance follows another master's log now.
+func (c *master) dropHiddenWrites() {
 	c.hiddenWrites = hiddenWrites{}
-	c.logGrown.broadcast()
+	c.logChanged.broadcast()
 }
 
 // committedVersion returns what readers see of a key that has hidden writes, and otherwise nil.
@@ -183,10 +183,10 @@ func (h *hiddenWrites) uncommittedLenChange(t *table) (n int) {
 	return n
 }
 
-// awaitRoomToHide waits until there is memory to hide another write, and returns the table to write to. Prior versions
-// may take Config.RingBytes. They use the memory that is set aside for an incoming snapshot, which a master does not
-// need.
-func (n *Named) awaitRoomToHide(ctx context.Context) (*table, error) {
+// awaitMemoryForHiddenWrite waits until there is memory to hide another write, and returns the table to write to. Prior
+// versions may take Config.RingBytes. They use the memory that is set aside for an incoming snapshot, which a master
+// does not need.
+func (n *Named) awaitMemoryForHiddenWrite(ctx context.Context) (*table, error) {
 	c := n.c
 	for {
 		t, err := n.writableTable()

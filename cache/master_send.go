@@ -32,9 +32,9 @@ func (f *follower) send(ctx context.Context) error {
 		var out outFrame
 		c.mu.Lock()
 		c.counters.BytesSent += uint64(size)
-		f.sleeping, size = false, 0
-		if f.cursor.n < f.sourceCopy.log.last && !f.holdsBackRecords() {
-			c.fillBatch()
+		f.senderSleeps, size = false, 0
+		if f.cursor.lastRead < f.sourceCopy.log.last && !f.holdsBackRecords() {
+			c.yieldToFillBatch()
 		}
 		if !f.closed {
 			out = f.nextFrame(due || f.needsCommitPing(), late)
@@ -45,7 +45,7 @@ func (f *follower) send(ctx context.Context) error {
 		}
 		due, late = false, false
 		if out.kind == 0 {
-			f.sleeping = true
+			f.senderSleeps = true
 			c.wakeAtBytes = min(c.wakeAtBytes, f.wakeAtBytes)
 			var over <-chan time.Time
 			if f.wakeAtBytes > 0 && !f.NoCopy && len(c.putGroups) == 0 {
@@ -102,13 +102,13 @@ func (f *follower) nextFrame(pingDue, flush bool) (none outFrame) {
 	c, r := f.c, f.sourceCopy
 	f.wakeAtBytes = 0
 	if f.NoCopy {
-		f.cursor.n, f.wakeAtBytes = r.log.last, math.MaxInt64
+		f.cursor.lastRead, f.wakeAtBytes = r.log.last, math.MaxInt64
 		if !pingDue {
 			return none
 		}
 	}
 	if w := f.snapshot; w != nil { // during a snapshot, alternate between snapshot frames and log frames
-		if w.lastFrameWasLog = !w.lastFrameWasLog && f.cursor.n < r.log.last; !w.lastFrameWasLog {
+		if w.lastFrameWasLog = !w.lastFrameWasLog && f.cursor.lastRead < r.log.last; !w.lastFrameWasLog {
 			return f.nextSnapshotFrame()
 		}
 	}
@@ -117,7 +117,7 @@ func (f *follower) nextFrame(pingDue, flush bool) (none outFrame) {
 		return none
 	}
 	// While the previous frame is unacknowledged, collect new records into a batch.
-	if f.inSync && f.Acked < f.cursor.n && !pingDue {
+	if f.inSync && f.Acked < f.cursor.lastRead && !pingDue {
 		switch {
 		case len(c.putGroups) > 0 && f.isWitness: // commits do not wait for a witness, so send it full batches only
 			if r.log.appendedBytes-f.cursor.bytesRead < batchBytes {
@@ -127,7 +127,7 @@ func (f *follower) nextFrame(pingDue, flush bool) (none outFrame) {
 		case len(c.putGroups) > 0: // synchronous puts are waiting: send nothing before the ack (group commit)
 			f.wakeAtBytes = math.MaxInt64
 			return none
-		case !flush && f.cursor.n < r.log.last && r.log.appendedBytes-f.cursor.bytesRead < batchBytes:
+		case !flush && f.cursor.lastRead < r.log.last && r.log.appendedBytes-f.cursor.bytesRead < batchBytes:
 			f.wakeAtBytes = f.cursor.bytesRead + batchBytes
 			return none
 		}
@@ -141,7 +141,7 @@ func (f *follower) nextFrame(pingDue, flush bool) (none outFrame) {
 		return none
 	}
 	l := recordsHeader{epoch: r.lastTerm().Epoch, first: first, count: count, now: c.now(), last: r.log.last}
-	if f.inSync { // tell the slave that it was in sync when it sent its last ack
+	if f.inSync { // confirm to the slave that it was in sync when it sent its last ack
 		l.confirmedAck = f.slaveTimeOfLastAck
 	}
 	header := f.header[frame.HeaderSize:]
@@ -149,7 +149,7 @@ func (f *follower) nextFrame(pingDue, flush bool) (none outFrame) {
 	case count > 0:
 		// If no slave is in sync, a commit group ends when its records are written to disk.
 		if f.kind == connSlave || f.kind == connDisk && c.slavesInSync == 0 {
-			c.closeGroup(f.cursor.n)
+			c.closeCommitGroup(f.cursor.lastRead)
 		}
 		if c.isBatching() && f.kind != connDisk {
 			c.disk.wake.notify()
@@ -161,10 +161,10 @@ func (f *follower) nextFrame(pingDue, flush bool) (none outFrame) {
 	case !pingDue:
 		return none
 	}
-	l.first, f.pingedAt = f.cursor.n, c.uptime()
+	l.first, f.pingedAt = f.cursor.lastRead, c.uptime()
 	l.put(header)
 	d, contents := r.digest()
-	for i, v := range [...]uint64{d.Count, d.Hash, contents, r.committed} {
+	for i, v := range [...]uint64{d.Count, d.Hash, contents, r.knownCommitPoint} {
 		binary.BigEndian.PutUint64(header[recordsHeaderSize+8*i:], v)
 	}
 	return outFrame{kind: frame.Ping, header: header}
@@ -233,16 +233,16 @@ func (f *follower) handleAck(n, clock, counted uint64) {
 	}
 	now := c.uptime()
 	f.Acked, f.slaveTimeOfLastAck, f.lastAckAt, f.unackedSince = n, clock, now, 0
-	f.advanceVotePosition(counted)
-	if n < f.cursor.n {
+	f.advanceVotedRecord(counted)
+	if n < f.cursor.lastRead {
 		f.unackedSince = now
 	}
-	c.checkCaughtUp(f, now)
+	c.markInSyncIfCaughtUp(f, now)
 	c.releaseCommitted()
 	c.ackArrived.broadcast()
 	switch {
-	case !f.sleeping:
-	case f.cursor.n < f.sourceCopy.log.last:
+	case !f.senderSleeps:
+	case f.cursor.lastRead < f.sourceCopy.log.last:
 		f.wakeSender()
 	default: // the next record wakes the sender at once
 		f.wakeAtBytes, c.wakeAtBytes = 0, 0
@@ -258,10 +258,10 @@ const (
 	maxSilenceForThrottle = 50 * time.Millisecond // a slave that has been silent for longer causes no throttling
 )
 
-// throttle reports whether a put should pause because a slave lags by half the in-memory log or more. The next
+// shouldThrottle reports whether a put should pause because a slave lags by half the in-memory log or more. The next
 // ack closes the returned channel, which ends the pause early. The channel is nil if a slave lags so far that
 // the put must pause for the full time.
-func (c *master) throttle(size int) (slowed bool, acked <-chan struct{}) {
+func (c *master) shouldThrottle(size int) (slowed bool, acked <-chan struct{}) {
 	r := &c.local.log
 	if r.last%throttleCheckRecords != 0 && int64(size) < r.limit/64 || r.memory < r.limit/2 || r.oldest == nil {
 		return false, nil
@@ -272,7 +272,7 @@ func (c *master) throttle(size int) (slowed bool, acked <-chan struct{}) {
 	for f := range c.followers {
 		lag := r.last - f.Acked
 		if f.snapshot != nil { // a slave acknowledges nothing before the snapshot is complete
-			lag = r.last - f.cursor.n
+			lag = r.last - f.cursor.lastRead
 		}
 		if lag >= held/2 && (f.snapshot == nil || lag >= held/4*3) && c.uptime()-f.lastAckAt <= maxSilenceForThrottle {
 			slowed, far = true, far || lag > held/4*3
@@ -287,6 +287,6 @@ func (c *master) throttle(size int) (slowed bool, acked <-chan struct{}) {
 // needsCommitPing reports whether it is time to ping a busy slave, so that it learns the commit point. A ping carries
 // the digest of the whole log, so it is due only when the slave has been sent all records.
 func (f *follower) needsCommitPing() bool {
-	caughtUp := f.inSync && f.cursor.n == f.sourceCopy.log.last
+	caughtUp := f.inSync && f.cursor.lastRead == f.sourceCopy.log.last
 	return f.c.cfg.Quorum && caughtUp && f.c.uptime()-f.pingedAt >= commitPointInterval
 }

@@ -36,15 +36,15 @@ type follower struct {
 	// The cache's mutex guards all fields below.
 	Follower // the exported state; only Cache.Status fills in InStep, Behind, Short, Snapshot and Silent
 
-	cursor      cursor          // the records up to this position have been sent, or are part of the snapshot
-	snapshot    *snapshotCursor // the snapshot that is being sent; nil once its last frame is made
-	sleeping    bool            // the sender waits for the signal wake
-	wakeAtBytes int64           // a sleeping sender has to be woken when memLog.appendedBytes reaches this value
-	closed      bool            // the stream has ended, or has to end; no further ack counts
+	cursor       cursor          // the records up to this position have been sent, or are part of the snapshot
+	snapshot     *snapshotCursor // the snapshot that is being sent; nil once its last frame is made
+	senderSleeps bool            // the sender waits for the signal wake
+	wakeAtBytes  int64           // a sleeping sender has to be woken when memLog.appendedBytes reaches this value
+	closed       bool            // the stream has ended, or has to end; no further ack counts
 
-	votes           int    // the slave's votes; 0 after it has reconnected, so that they count once
-	votePosition    uint64 // the slave's votes count for the records up to this number, which only grows
-	hasCompleteCopy bool   // votePosition has reached quorum.completeAtRecord since the voters were last set
+	votes              int    // the slave's votes; 0 after it has reconnected, so that they count once
+	lastRecordVotedFor uint64 // the slave's votes count for the records up to this number, which only grows
+	hasCompleteCopy    bool   // lastRecordVotedFor has reached quorum.completeAtRecord since the voters were last set
 
 	inSync             bool          // commits wait for this slave, even if its stream is closed; see insync.go
 	slaveTimeOfLastAck uint64        // when the slave sent its last ack, by the slave's clock
@@ -102,10 +102,10 @@ func (c *Cache) addFollower(conn *secure.Conn, h *hello, kind connKind) (*follow
 		return f, c.beginComparison(f, h.term.Epoch), nil
 	}
 	if kind == connNewMaster {
-		c.promiseTerm(h.term, h.name)
+		c.promiseToFollow(h.term, h.name)
 	}
 	w := c.newWelcome()
-	f.chooseStart(h, w)
+	f.chooseLogOrSnapshot(h, w)
 	f.lastAckAt = c.uptime()
 	f.catchUpRecord, f.catchUpSince = c.local.log.last, f.lastAckAt
 	if kind == connSlave {
@@ -124,13 +124,14 @@ func (c *Cache) addFollower(conn *secure.Conn, h *hello, kind connKind) (*follow
 	return f, w, nil
 }
 
-// chooseStart decides whether the receiver's log can be continued or needs a snapshot, and says so in the welcome.
-func (f *follower) chooseStart(h *hello, w *welcome) {
+// chooseLogOrSnapshot decides whether the receiver's log can be continued or needs a snapshot, and says so in the
+// welcome.
+func (f *follower) chooseLogOrSnapshot(h *hello, w *welcome) {
 	r := f.sourceCopy
 	w.lastCommonRecord = lastCommonRecord(r.terms, r.log.last, h.history, h.lastRecord)
 	switch {
 	case f.NoCopy:
-		f.cursor.n = r.log.last
+		f.cursor.lastRead = r.log.last
 	case !h.needsSnapshot && h.lastRecord == w.lastCommonRecord && r.log.hasAllAfter(h.lastRecord):
 		f.cursor, f.Acked = r.log.cursorAfter(h.lastRecord), h.lastRecord
 	default:
@@ -169,6 +170,6 @@ func (f *follower) close() {
 }
 
 func (f *follower) wakeSender() {
-	f.sleeping = false
+	f.senderSleeps = false
 	f.wake.notify()
 }

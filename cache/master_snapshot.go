@@ -32,7 +32,7 @@ type snapshotCursor struct {
 	slot            uint32          // slot of the next entry to send, in descending order; 0: the table is finished
 	lastFrameWasLog bool            // the last frame was from the log, so the next one is from the snapshot
 	receiverResumes bool            // the receiver first lists the entries that it already has
-	reused          receiverEntries // the entries that the receiver has listed
+	receiverEntries receiverEntries // the entries that the receiver has listed
 }
 
 // nextSnapshotFrame builds the next frame of a snapshot. The orphans come first, and then the entries of each named
@@ -64,11 +64,11 @@ func (f *follower) nextSnapshotFrame() outFrame {
 		if len(w.orphans) > 0 {
 			o, n := w.orphans[0], uint64(unloggedOrphanRecord)
 			known := r.orphans[o.orphanID]
-			if known != nil && known.number >= o.number { // the log may have brought a newer version of this entry
+			if known != nil && known.originalRecord >= o.originalRecord { // the log may have a newer version by now
 				o, n = known, known.loggedAsRecord
 			}
 			wanted := !o.dropped || known != nil && w.receiverResumes // release 276abd0 cannot read a dropped orphan
-			if t := r.tableNamed(o.table); t != nil && t.declared && wanted && !put(n, o.record(t.cacheIndex)) {
+			if t := r.tableNamed(o.table); t != nil && t.declaredInLog && wanted && !put(n, o.record(t.cacheIndex)) {
 				break
 			}
 			w.orphans = w.orphans[1:]
@@ -83,7 +83,7 @@ func (f *follower) nextSnapshotFrame() outFrame {
 			continue
 		}
 		e := r.tablesByIndex[w.table].slots.at(w.slot).e
-		if e != nil && e.recordNumber != 0 && !w.reused.has(e, isComparison) {
+		if e != nil && e.recordNumber != 0 && !w.receiverEntries.has(e, isComparison) {
 			rec := e.putRecord(uint8(w.table))
 			if !put(e.recordNumber, &rec) {
 				break
@@ -93,7 +93,7 @@ func (f *follower) nextSnapshotFrame() outFrame {
 	}
 	kind := frame.Snapshot
 	if len(b) == 0 {
-		kind, b = frame.Gone, w.reused.appendDeleted(b)
+		kind, b = frame.Gone, w.receiverEntries.appendDeleted(b)
 	}
 	if len(b) == 0 {
 		kind, b = frame.Snapped, binary.BigEndian.AppendUint64(b, r.log.last)
@@ -193,7 +193,7 @@ func (f *follower) readReusedEntries(r *frame.Reader) error {
 			defer f.c.mu.Unlock()
 			if f.snapshot != nil {
 				s.found = make([]bool, len(s.numbers))
-				f.snapshot.reused = s
+				f.snapshot.receiverEntries = s
 			}
 			return nil
 		case kind != frame.Held:

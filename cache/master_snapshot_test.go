@@ -21,7 +21,7 @@ func TestOrphanDroppedDuringSnapshot(t *testing.T) {
 	var all []*orphan
 	for i, key := range keys { // each fills a frame
 		all = append(all, &orphan{orphanID: orphanID{DefaultName, key, Reign{Epoch: 1, Instance: InstanceID{9}}},
-			value: make([]byte, segmentSize*3/4), number: uint64(i + 1)})
+			value: make([]byte, segmentSize*3/4), originalRecord: uint64(i + 1)})
 	}
 	c.logOrphans(all)
 
@@ -33,25 +33,25 @@ func TestOrphanDroppedDuringSnapshot(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := stream{incoming: newReplica(&c.cfg)}
+	s := stream{incomingSnapshot: newReplica(&c.cfg)}
 	for i, d := range w.caches {
-		if err := s.incoming.declare(uint8(i), d.name, d.partial); err != nil {
+		if err := s.incomingSnapshot.declare(uint8(i), d.name, d.partial); err != nil {
 			t.Fatal(err)
 		}
 	}
-	s.incoming.log.restart(w.snapshotBase)
+	s.incomingSnapshot.log.restart(w.snapshotBase)
 	for dropped := false; ; {
 		p := f.nextFrame(false, false)
 		switch {
 		case p.kind == 0 || p.kind == frame.Snapped:
 			want := c.local.tableNamed(DefaultName)
-			got := s.incoming.tableNamed(DefaultName)
+			got := s.incomingSnapshot.tableNamed(DefaultName)
 			if len(got.orphans) != 1 || len(want.orphans) != 1 {
 				t.Errorf("the slave has %d orphans, the master %d; want 1", len(got.orphans), len(want.orphans))
 			}
 			return
 		case p.kind == frame.Snapshot:
-			_, err = s.incoming.applyEncoded(p.body, 0)
+			_, err = s.incomingSnapshot.applyEncoded(p.body, 0)
 			if !dropped { // the two that are not sent yet, or were just now
 				dropped = true
 				for _, key := range keys[1:] {
@@ -62,7 +62,7 @@ func TestOrphanDroppedDuringSnapshot(t *testing.T) {
 		case p.kind == frame.Live:
 			l, rest, e := parseRecordsHeader(slices.Concat(p.header, p.body))
 			if err = e; err == nil {
-				err = s.incoming.applyRecords(rest, l.count)
+				err = s.incomingSnapshot.applyRecords(rest, l.count)
 			}
 		}
 		if err != nil {

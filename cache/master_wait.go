@@ -43,9 +43,9 @@ func (c *master) awaitAcks(ctx context.Context, g *commitGroup, err error) error
 	}
 }
 
-// joinGroup adds the put with record number n to the open commit group, and returns that group. It returns
+// joinCommitGroup adds the put with record number n to the open commit group, and returns that group. It returns
 // nil if the put need not wait for the slaves.
-func (c *master) joinGroup(n uint64) *commitGroup {
+func (c *master) joinCommitGroup(n uint64) *commitGroup {
 	if c.slavesInSync < c.slavesNeeded() {
 		c.reportTooFewSlaves()
 		c.releaseCommitted()
@@ -67,9 +67,9 @@ func (c *master) joinGroup(n uint64) *commitGroup {
 	return g
 }
 
-// closeGroup is called when the log records up to number n are about to be sent. If they include all puts of
+// closeCommitGroup is called when the log records up to number n are about to be sent. If they include all puts of
 // the newest commit group, it closes that group, so that later puts start a new one.
-func (c *master) closeGroup(n uint64) {
+func (c *master) closeCommitGroup(n uint64) {
 	if last := len(c.putGroups) - 1; last >= 0 && c.putGroups[last].lastRecord <= n {
 		c.putGroups[last].closed = true
 	}
@@ -151,7 +151,7 @@ func (c *master) unlockAndAwaitFence(ctx context.Context, n uint64, alone bool) 
 		return c.awaitAcks(ctx, h, nil)
 	}
 	c.fenceGroups = append(c.fenceGroups, h)
-	if !possible || !c.expectsAcks() { // releaseCommitted is slow, so leave it to the next ack
+	if !possible || !c.slavesKeepUp() { // releaseCommitted is slow, so leave it to the next ack
 		if c.releaseCommitted(); len(c.fenceGroups) == 1 {
 			c.wakeSlaveWatcher.notify()
 		}
@@ -161,9 +161,9 @@ func (c *master) unlockAndAwaitFence(ctx context.Context, n uint64, alone bool) 
 	return c.awaitAcks(ctx, h, nil)
 }
 
-// expectsAcks reports whether the slaves keep up, so that a new fence can simply wait for their next ack. If they fall
+// slavesKeepUp reports whether the slaves keep up, so that a new fence can simply wait for their next ack. If they fall
 // silent, watchSlaves notices that.
-func (c *master) expectsAcks() bool {
+func (c *master) slavesKeepUp() bool {
 	watched := c.synchronous && c.slavesInSync > 0
 	return watched && c.cfg.Quorum && !c.quorum.lagging
 }
@@ -259,7 +259,7 @@ func (c *master) awaitVisible(ctx context.Context, r *replica, changes []Change)
 			return 0, ErrLagged
 		case changes[0].N <= upTo:
 			return sort.Search(len(changes), func(i int) bool { return changes[i].N > upTo }), nil
-		case c.awaitCondition(ctx, &c.logGrown) != nil:
+		case c.awaitCondition(ctx, &c.logChanged) != nil:
 			return 0, nil
 		}
 	}

@@ -109,7 +109,7 @@ func TestALittleIsHeldBackAndALotIsNot(t *testing.T) {
 		a.Cache.mu.Lock()
 		defer a.Cache.mu.Unlock()
 		for f := range a.followers {
-			n = f.cursor.n
+			n = f.cursor.lastRead
 		}
 		return n
 	}

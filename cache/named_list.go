@@ -130,7 +130,7 @@ func (n *Named) copyBatch(list []Entry, buf []byte, found []bucket) ([]Entry, []
 		case v != nil && v.exists:
 			seen = v.entry
 		case v == nil && e != nil:
-			seen = t.export(e, strings.Clone(e.key()), e.value(), now)
+			seen = t.toPublicEntry(e, strings.Clone(e.key()), e.value(), now)
 		default:
 			continue
 		}
@@ -182,8 +182,8 @@ func (n *Named) OrphansOf(key string) []Entry {
 	for _, of := range orphans {
 		for _, o := range of {
 			all = append(all, Entry{
-				Key: o.key, Value: o.value, N: o.number, InFlight: o.inFlight, Age: age(o.writtenAt, c.now()),
-				Orphan: &Pos{Epoch: o.term.Epoch, N: o.number}, From: o.term.Instance,
+				Key: o.key, Value: o.value, N: o.originalRecord, InFlight: o.inFlight, Age: age(o.writtenAt, c.now()),
+				Orphan: &Pos{Epoch: o.term.Epoch, N: o.originalRecord}, From: o.term.Instance,
 			})
 		}
 		c.yieldLock(uint32(len(all)))

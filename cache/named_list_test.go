@@ -57,7 +57,8 @@ func TestWalkOrderOfEqualHashes(t *testing.T) {
 // An orphan's value is the caller's.
 func TestOrphansAreCopies(t *testing.T) {
 	x := newReplica(&Config{Caches: []Spec{{Name: DefaultName}}, RingBytes: 1 << 20})
-	rec := (&orphan{orphanID: orphanID{key: "k", term: Reign{Epoch: 1}}, value: []byte("v"), number: 1}).record(0)
+	id := orphanID{key: "k", term: Reign{Epoch: 1}}
+	rec := (&orphan{orphanID: id, value: []byte("v"), originalRecord: 1}).record(0)
 	if err := x.addOrphan(x.tables[0], rec, 1); err != nil {
 		t.Fatal(err)
 	}

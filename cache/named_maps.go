@@ -55,7 +55,7 @@ func (n *Named) Replaces(key string, value []byte) bool {
 	n.c.mu.Lock()
 	defer n.c.mu.Unlock()
 	t := n.table()
-	if is := t.maps.identify(n.name, key, value); is.message {
+	if is := t.maps.identify(n.name, key, value); is.isMessage {
 		_, ok := n.get(t.messageKey(is.id))
 		return ok
 	}

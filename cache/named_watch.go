@@ -38,7 +38,7 @@ func (c *Cache) WatchFrom(ctx context.Context, at Pos, do func([]Change)) error 
 	if !r.log.hasAllAfter(from) || r.termAt(from).Epoch != at.Epoch {
 		defer c.mu.Unlock()
 		for c.hiddenWrites.visibleUpTo() == from && !c.closed { // a new listing would be the same until the next commit
-			if c.awaitCondition(ctx, &c.logGrown) != nil {
+			if c.awaitCondition(ctx, &c.logChanged) != nil {
 				return nil
 			}
 		}
@@ -57,7 +57,7 @@ func (c *Cache) WatchFrom(ctx context.Context, at Pos, do func([]Change)) error 
 		closed, lagged := c.closed, !ok || c.local != r
 		if count == 0 && !closed && !lagged {
 			c.wakeAtBytes = 0
-			_ = c.awaitCondition(ctx, &c.logGrown) // the loop checks ctx
+			_ = c.awaitCondition(ctx, &c.logChanged) // the loop checks ctx
 		}
 		c.mu.Unlock()
 		switch {

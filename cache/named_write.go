@@ -14,12 +14,12 @@ import (
 
 // putRequest has the arguments and the intermediate state of one call of Named.write.
 type putRequest struct {
-	key      string // awaitRoom may replace the key of a message by its alternate key
-	value    []byte
-	inFlight bool
-	waits    bool   // the caller waits for room, and in a synchronous cache for the commit
-	isSwap   bool   // write only if the entry has the value in the field expected
-	expected []byte // nil: the entry must not exist
+	key         string // awaitRoom may replace the key of a message by its alternate key
+	value       []byte
+	inFlight    bool
+	callerWaits bool   // the caller waits for room, and in a synchronous cache for the commit
+	isSwap      bool   // write only if the entry has the value in the field expected
+	expected    []byte // nil: the entry must not exist
 
 	// Named.write sets the fields below.
 	isMessage bool   // the value is a message, in a cache that is also a map
@@ -42,7 +42,7 @@ func (n *Named) write(ctx context.Context, p *putRequest) (at Pos, g *commitGrou
 	c.mu.Lock()
 	t, err := n.awaitRoom(ctx, p)
 	p.now = c.now() // reading the clock is faster before the key's lookup than after it
-	if err == nil && p.waits {
+	if err == nil && p.callerWaits {
 		err = c.checkLease(p.now) // a write that nobody waits for promises nothing, so it needs no lease
 	}
 	if err != nil {
@@ -62,17 +62,17 @@ func (n *Named) write(ctx context.Context, p *putRequest) (at Pos, g *commitGrou
 		return Pos{}, nil, err
 	}
 	overLimit := c.evictToLimits(t)
-	if p.waits {
+	if p.callerWaits {
 		c.wakeReaders()
 	} else {
 		c.wakeReadersSoon()
 	}
-	if p.waits && t.spec.Synchronous && at.N != 0 {
-		g = c.joinGroup(at.N)
+	if p.callerWaits && t.spec.Synchronous && at.N != 0 {
+		g = c.joinCommitGroup(at.N)
 	}
-	slowed, acked := c.throttle(len(p.value))
+	slowed, acked := c.shouldThrottle(len(p.value))
 	if overLimit {
-		n.finishEviction()
+		n.evictRemainingBatches()
 	}
 	c.mu.Unlock()
 	if g == nil && slowed {
@@ -101,8 +101,8 @@ func (n *Named) awaitRoom(ctx context.Context, p *putRequest) (*table, error) {
 		c.awaitCompaction(ctx)
 	}
 	t, err := n.writableTable()
-	if p.waits && c.hiddenWrites.first != nil {
-		t, err = n.awaitRoomToHide(ctx)
+	if p.callerWaits && c.hiddenWrites.first != nil {
+		t, err = n.awaitMemoryForHiddenWrite(ctx)
 	}
 	if err != nil {
 		return nil, err
@@ -120,7 +120,7 @@ func (n *Named) awaitRoom(ctx context.Context, p *putRequest) (*table, error) {
 			return t, nil
 		}
 		full := t.checkRoom(c, p.key, len(p.value), 0, p.isMessage)
-		if full == nil || !p.waits {
+		if full == nil || !p.callerWaits {
 			return t, full
 		}
 		if err := c.awaitCondition(ctx, &c.roomFreed); err != nil {
@@ -144,9 +144,9 @@ func (n *Named) hasExpectedValue(t *table, p *putRequest) bool {
 // groupForFailedSwap returns the commit group that a failed swap has to wait for, or nil. The swap may report its
 // failure only after the conflicting value is committed, because that value could still be lost.
 func (c *master) groupForFailedSwap(t *table, key string) *commitGroup {
-	inherited := c.hidesWrites(t) && !c.termCommitted()
+	inherited := c.hidesWrites(t) && !c.isFirstRecordCommitted()
 	if inherited || c.hiddenWrites.committedVersion(t, key) != nil {
-		return c.joinGroup(c.local.log.last)
+		return c.joinCommitGroup(c.local.log.last)
 	}
 	return nil
 }
@@ -168,7 +168,7 @@ func (c *master) applyPut(t *table, p *putRequest) (at Pos) {
 		c.local.log.append(&r)
 		at = c.local.pos()
 	}
-	if p.waits && !isLocal && c.hidesWrites(t) {
+	if p.callerWaits && !isLocal && c.hidesWrites(t) {
 		c.hideWrite(t, p.key, p.old, at.N, p.now)
 	} else if c.hiddenWrites.first != nil { // this write is visible at once, whatever came before it
 		delete(c.hiddenWrites.index(), tableKey{t, p.key})
@@ -208,9 +208,9 @@ func (c *master) applyPutToMap(t *table, p *putRequest) (Pos, error) {
 	return at, nil
 }
 
-// finishEviction goes on evicting after a put for which one batch was not enough. It releases the mutex between
+// evictRemainingBatches goes on evicting after a put for which one batch was not enough. It releases the mutex between
 // batches.
-func (n *Named) finishEviction() {
+func (n *Named) evictRemainingBatches() {
 	c := &n.c.master
 	for more := true; more && c.writable; c.wakeReaders() {
 		c.yieldLock(0)

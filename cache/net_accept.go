@@ -23,7 +23,7 @@ const (
 
 	// These kinds only get answers.
 	connFileCheck // gets the result of checkFile
-	connQuestion  // gets what Config.Answer returns
+	connAsk       // gets what Config.Answer returns
 	connCalls     // gets what Config.Serve returns, for each frame.Call
 
 	connInvalid // has sent a hello that this instance cannot serve
@@ -115,7 +115,7 @@ func (c *Cache) connKindOf(h *hello, conn *secure.Conn) connKind {
 	case h.mode == modeCompare:
 		return connFileCheck
 	case h.mode == modeAsk && c.cfg.Answer != nil:
-		return connQuestion
+		return connAsk
 	case h.mode == modeCall && c.cfg.Serve != nil && conn.Encrypted():
 		return connCalls
 	}

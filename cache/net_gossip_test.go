@@ -98,7 +98,7 @@ func TestGossipDigest(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
 		a := gossipStart(t, n.host(1), 1, nil, func(x *gossipNode) {
 			end, _ := net.Pipe()
-			x.stream = stream{state: stateCurrent, mode: modeFollow, sender: InstanceID{2}}
+			x.stream = stream{state: stateCaughtUp, mode: modeFollow, sender: InstanceID{2}}
 			x.stream.conn = secure.NewConn(end, true)
 		})
 		b := gossipStart(t, n.host(2), 2, gossipPeers("10.0.0.1:7000"), func(x *gossipNode) {

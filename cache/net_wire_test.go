@@ -120,7 +120,7 @@ func FuzzMaster(f *testing.F) {
 		c := newCache(cfg)
 		twice := bytes.Repeat(frame.New(frame.Kind(kind), body), 2)
 		conn := secure.NewConn(&script{in: bytes.NewReader(twice)}, false)
-		c.stream = stream{state: stateCurrent, mode: modeFollow, conn: conn}
+		c.stream = stream{state: stateCaughtUp, mode: modeFollow, conn: conn}
 		if snapshot {
 			if err := c.applyWelcome(&welcome{snapshot: true, caches: []cacheDeclaration{{DefaultName, false}}},
 				newReplica(&c.cfg), nil); err != nil {

@@ -75,7 +75,7 @@ func (view *pointInTimeView) awaitCommit(ctx context.Context) error {
 		// Call Held, because a master borrows votes for a commit only while some caller waits for it.
 		_ = c.Held(ctx, Pos{Epoch: view.term.Epoch, N: view.last})
 		c.mu.Lock()
-		committed := c.local.committed >= view.last && c.local.termAt(view.last) == view.term
+		committed := c.local.knownCommitPoint >= view.last && c.local.termAt(view.last) == view.term
 		c.mu.Unlock()
 		if committed {
 			break
@@ -235,7 +235,7 @@ func (c *Cache) Export(name string, each func(cache string, e *Entry) bool) {
 		}
 		for e := range t.drainEntries {
 			c.mu.Lock()
-			expired, exported := t.table.expired(e, view.now), t.table.export(e, e.key(), e.value(), view.now)
+			expired, exported := t.table.expired(e, view.now), t.table.toPublicEntry(e, e.key(), e.value(), view.now)
 			c.mu.Unlock()
 			if !expired && !uncommitted[e] && !each(t.name, &exported) {
 				return

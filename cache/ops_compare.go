@@ -83,7 +83,7 @@ func (n *Named) Compare(ctx context.Context) (*Comparison, error) {
 	c.mu.Lock()
 	t, start := n.table(), c.local.pos()
 	a := &Comparison{Cache: t.spec.Name, Equal: true, Differing: []Difference{}, Copies: []ComparedCopy{{Instance: c.cfg.Name}}}
-	partial, declared, isNew := t.partlyReplicated, t.declared, len(c.local.tablesByIndex) == 0
+	partial, declared, isNew := t.partlyReplicated, t.declaredInLog, len(c.local.tablesByIndex) == 0
 	c.mu.Unlock()
 	switch {
 	case partial:

@@ -44,7 +44,7 @@ type Salvaged struct {
 
 // Keys returns the keys under which the cluster may store this entry or message. If it has both, the first counts.
 func (s *Salvaged) Keys() []string {
-	if s.identity.message {
+	if s.identity.isMessage {
 		return []string{s.identity.id, alternateKey(s.identity.id)}
 	}
 	return []string{s.Key}
@@ -60,7 +60,7 @@ func (s *Salvaged) IsVersion(key string, value []byte) bool {
 // file. value and n are the cluster's current value and its record number. A move of a message to its alternate key
 // does not count as a change.
 func (s *Salvaged) Outdated(value []byte, n uint64) bool {
-	moved := s.identity.message && hashOf(string(value)) == s.sharedHash
+	moved := s.identity.isMessage && hashOf(string(value)) == s.sharedHash
 	return n > s.lastShared && !moved
 }
 
@@ -175,7 +175,7 @@ func (all *keyHistories) write(k cacheKey, value []byte, n uint64) {
 	if !l.exists() {
 		l.existenceChanges, l.removedAt = append(l.existenceChanges, n), 0
 	}
-	if is.message {
+	if is.isMessage {
 		l.writes = append(l.writes, hashedWrite{n, hashOf(string(value))})
 	}
 	l.key, all.byKey[k] = k.key, l
@@ -223,7 +223,7 @@ func (all *keyHistories) addRecords(r *replica, b []byte, n uint64) {
 			continue
 		}
 		k := cacheKey{names[rec.cache], string(rec.key)}
-		if is := all.maps.identify(k.cache, k.key, rec.value); is.message { // the snapshot may have it under either key
+		if is := all.maps.identify(k.cache, k.key, rec.value); is.isMessage { // it may be under either key
 			all.loadFromSnapshot(r, cacheKey{k.cache, alternateKey(is.id)}, n)
 			all.loadFromSnapshot(r, cacheKey{k.cache, is.id}, n)
 		}

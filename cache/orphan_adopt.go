@@ -27,7 +27,7 @@ func (c *orphanAdopter) addPendingOrphans(all []*orphan, pause func() bool) bool
 		if !pause() {
 			return false
 		}
-		if old := c.pendingOrphans[o.orphanID]; old == nil || old.number < o.number {
+		if old := c.pendingOrphans[o.orphanID]; old == nil || old.originalRecord < o.originalRecord {
 			c.pendingOrphans[o.orphanID] = o
 		}
 	}
@@ -90,7 +90,7 @@ func (c *orphanAdopter) logOrphans(all []*orphan) {
 	for _, o := range all {
 		t := c.local.tableNamed(o.table)
 		switch {
-		case t == nil || !t.declared:
+		case t == nil || !t.declaredInLog:
 			refuse("there is no cache %q here", o.table)
 			continue
 		case c.local.knowsOrphan(o), t.hasValue(o.key, o.value, o.inFlight):

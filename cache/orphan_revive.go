@@ -41,7 +41,7 @@ func (c *orphanAdopter) mayHaveCompleted(t *table, o *orphan) bool {
 		return t.newestEvictedFinishedAt >= o.writtenAt
 	}
 	// A full table may have evicted entries before this process started.
-	return t.spec.MaxEntries > 0 && t.loggedEntries >= uint64(t.spec.MaxEntries)
+	return t.spec.MaxEntries > 0 && t.replicatedEntries >= uint64(t.spec.MaxEntries)
 }
 
 // reviveOrphan stores an orphan in flight as a current entry, so that the work is not lost. If the key was finished or
@@ -81,7 +81,7 @@ func (c *orphanAdopter) reviveAllOrphans() {
 			if c.yieldLock(looked); !c.writable || c.local.lastTerm() != term {
 				return
 			}
-			if t.declared && len(of) > 0 {
+			if t.declaredInLog && len(of) > 0 {
 				c.reviveOrphan(t, of[len(of)-1])
 			}
 		}
@@ -158,7 +158,7 @@ func (c *Cache) reportLostEntries(snapshot *replica, missing []*orphan) {
 	}
 	detail := "the cluster was founded without the entries of this instance"
 	// The last write of an entry in flight may be uncommitted, although earlier ones were committed.
-	lostCommits := c.stream.lastCommonRecord == 0 || c.local.committed > c.stream.lastCommonRecord
+	lostCommits := c.stream.lastCommonRecord == 0 || c.local.knownCommitPoint > c.stream.lastCommonRecord
 	onlyListed := func(o *orphan) bool {
 		if !o.inFlight {
 			return !o.workCompleted
@@ -174,7 +174,7 @@ func (c *Cache) reportLostEntries(snapshot *replica, missing []*orphan) {
 		detail = "the cluster went on without the last entries of this instance"
 		lost = func(o *orphan) bool {
 			internal := c.cfg.Maps != nil && o.table == c.cfg.Maps.Internal
-			return onlyListed(o) && !internal && o.number > fork && terms[o.term]
+			return onlyListed(o) && !internal && o.originalRecord > fork && terms[o.term]
 		}
 	}
 	if slices.ContainsFunc(missing, lost) {
@@ -190,7 +190,7 @@ func (c *Cache) committedTermsAfter(n uint64) map[Reign]bool {
 	for _, s := range c.local.terms {
 		isOwn := s.term.Instance == c.cfg.Instance && s.firstRecord >= c.firstRecordAsMaster
 		uncommitted := isOwn && c.commitPoint < s.firstRecord
-		terms[s.term] = !c.cfg.Quorum || c.local.committed > n || s.firstRecord > n && !uncommitted
+		terms[s.term] = !c.cfg.Quorum || c.local.knownCommitPoint > n || s.firstRecord > n && !uncommitted
 	}
 	return terms
 }

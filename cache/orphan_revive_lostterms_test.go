@@ -72,7 +72,7 @@ func TestSlaveStoresTheCommitPoint(t *testing.T) {
 		v, _ := b.disk.readPositionFile(committedFileName)
 		return v.Pos.N >= want
 	})
-	if got := opened(t, durableIn(crashed(t, dir))).local.committed; got < want {
+	if got := opened(t, durableIn(crashed(t, dir))).local.knownCommitPoint; got < want {
 		t.Errorf("after a crash the commit point is %d, want at least %d", got, want)
 	}
 }

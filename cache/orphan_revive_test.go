@@ -86,7 +86,7 @@ func TestFinishedOrphanStays(t *testing.T) {
 	adopt := func(from byte, value string, inFlight bool) {
 		t.Helper()
 		o := &orphan{orphanID: orphanID{DefaultName, "k", Reign{uint64(from), InstanceID{from}}}, value: []byte(value),
-			number: 5, inFlight: inFlight}
+			originalRecord: 5, inFlight: inFlight}
 		if err := a.adoptOrphans(o.append(nil)); err != nil {
 			t.Fatal(err)
 		}
@@ -107,8 +107,9 @@ func TestOrphansOfAnEarlierReleaseAreInFlight(t *testing.T) {
 	a := start(t, "a", nil)
 	a.promote(1)
 	a.mu1(func(r *replica) {
-		o := &orphan{orphanID: orphanID{DefaultName, "o-17", Reign{1, InstanceID{9}}}, value: []byte("v"), number: 5,
-			inFlight: true}
+		o := &orphan{orphanID: orphanID{DefaultName, "o-17", Reign{1, InstanceID{9}}}, value: []byte("v"),
+			originalRecord: 5,
+			inFlight:       true}
 		rec := o.record(0)
 		if err := r.addOrphan(r.tables[0], rec, r.log.append(rec)); err != nil {
 			t.Error(err)
@@ -192,7 +193,7 @@ func TestWorkOfLongAgoIsOnlyListed(t *testing.T) {
 	for n := range 100 {
 		a.put(fmt.Sprint("later-", n), string(make([]byte, 100_000)))
 	}
-	o := &orphan{orphanID: orphanID{DefaultName, "o-1", Reign{1, InstanceID{9}}}, number: 5, inFlight: true}
+	o := &orphan{orphanID: orphanID{DefaultName, "o-1", Reign{1, InstanceID{9}}}, originalRecord: 5, inFlight: true}
 	if err := a.adoptOrphans(o.append(nil)); err != nil {
 		t.Fatal(err)
 	}

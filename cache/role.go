@@ -35,7 +35,7 @@ func (c *Cache) Promote(r Reign) error {
 	}
 	c.promisedTerm = r
 	c.unfollow()
-	c.makeCopyAuthoritative()
+	c.useCopyAsMaster()
 	if !c.isMaster {
 		c.resetCommitState()
 	}
@@ -53,13 +53,13 @@ func (c *Cache) Promote(r Reign) error {
 	return nil
 }
 
-// makeCopyAuthoritative makes the local copy the authoritative one, even if it has been waiting for a snapshot.
-func (c *slave) makeCopyAuthoritative() {
+// useCopyAsMaster makes the local copy the authoritative one, even if it has been waiting for a snapshot.
+func (c *slave) useCopyAsMaster() {
 	if c.copyState == copyTooLarge && c.cfg.Maps == nil && c.disk != nil { // the entries are now only in the file
-		c.disk.mustSetAside = true
+		c.disk.mustKeepOldFile = true
 	}
 	c.stream, c.copyState = stream{}, copyUsable
-	c.partialSnapshot, c.snapshotReceived, c.snapshotEntries = nil, 0, 0
+	c.partialSnapshot, c.snapshotEntriesReceived, c.snapshotEntriesExpected = nil, 0, 0
 }
 
 // Follow makes this instance a slave of the master of the term r, whose cache is at addr. From then on

@@ -153,13 +153,13 @@ func TestASnapshotIsWholeWithItsLastRecord(t *testing.T) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	conn := secure.NewConn(&script{}, false)
-	c.stream = stream{state: stateCurrent, mode: modeFollow, conn: conn}
+	c.stream = stream{state: stateCaughtUp, mode: modeFollow, conn: conn}
 	if err := c.applyWelcome(&welcome{snapshot: true, snapshotBase: 7,
 		caches: []cacheDeclaration{{DefaultName, false}}},
 		newReplica(&c.cfg), nil); err != nil {
 		t.Fatal(err)
 	}
-	building := c.stream.incoming
+	building := c.stream.incomingSnapshot
 	take := func(kind frame.Kind, body []byte) {
 		t.Helper()
 		if _, _, err := c.handleFrame(conn, kind, body); err != nil {
@@ -278,7 +278,7 @@ func TestASetThatChangesCountsOnceItIsKnown(t *testing.T) {
 	one.Acked = c.local.log.last
 	c.releaseCommitted()
 	n := c.local.log.append(&record{op: OpPut, key: []byte("k")})
-	g := c.joinGroup(n)
+	g := c.joinCommitGroup(n)
 	c.addInSync(two)
 	one.Acked, two.Acked = n, n
 	c.releaseCommitted()
@@ -301,11 +301,13 @@ func TestASetThatChangesCountsOnceItIsKnown(t *testing.T) {
 func TestOfEqualOrphansTheNewestIsKept(t *testing.T) {
 	id, other, table := orphanID{"c", "k", Reign{1, InstanceID{1}}}, orphanID{"c", "k", Reign{2, InstanceID{1}}}, orphanID{"d", "k", Reign{1, InstanceID{1}}}
 	c := newCache(Config{})
-	c.addPendingOrphans([]*orphan{{orphanID: id, number: 5}, {orphanID: id, number: 7}, {orphanID: other, number: 1},
-		{orphanID: id, number: 6},
-		{orphanID: table, number: 2}}, func() bool { return true })
+	c.addPendingOrphans([]*orphan{{orphanID: id, originalRecord: 5}, {orphanID: id, originalRecord: 7},
+		{orphanID: other, originalRecord: 1},
+		{orphanID: id, originalRecord: 6},
+		{orphanID: table, originalRecord: 2}}, func() bool { return true })
 	got := c.pendingOrphans
-	if len(got) != 3 || got[id].number != 7 || got[other].number != 1 || got[table].number != 2 {
+	if len(got) != 3 || got[id].originalRecord != 7 || got[other].originalRecord != 1 ||
+		got[table].originalRecord != 2 {
 		t.Fatalf("%+v", got)
 	}
 }
@@ -380,7 +382,7 @@ func TestPace(t *testing.T) {
 	} {
 		f := &follower{c: c, Follower: Follower{Acked: r.last - tt.lag}, lastAckAt: c.uptime() - tt.heard}
 		c.followers[f] = struct{}{}
-		waits, acked := c.throttle(0)
+		waits, acked := c.shouldThrottle(0)
 		delete(c.followers, f)
 		if waits != tt.waits || (acked != nil) != tt.acked {
 			t.Errorf("%s: waits %v, for an ack %v", tt.name, waits, acked != nil)

@@ -29,9 +29,9 @@ type slave struct {
 	copyRetryAt time.Duration // when a slave in copyTooLarge requests the entries again
 
 	// These fields describe the last snapshot. They outlast its stream, because the next stream can resume it.
-	partialSnapshot  *replica // what had arrived when the stream broke; nil: there is nothing to resume
-	snapshotReceived int      // number of entries that have arrived
-	snapshotEntries  uint64   // about how many entries the snapshot has
+	partialSnapshot         *replica // what had arrived when the stream broke; nil: there is nothing to resume
+	snapshotEntriesReceived int      // number of entries that have arrived
+	snapshotEntriesExpected uint64   // about how many entries the snapshot has
 
 	caughtUpWithMaster caughtUpMark   // when this copy last had the whole log of its master
 	caughtUpWithPeers  []caughtUpMark // peers at the same position as this copy after the last Barrier
@@ -193,13 +193,13 @@ func (c *Cache) requestCopy(s *session) error {
 // the replica that will receive it. reused lists the entries that it has from an interrupted attempt.
 func (c *Cache) applyWelcome(w *welcome, snapshot *replica, reused []entryRef) error {
 	s := &c.stream
-	c.snapshotReceived, c.snapshotEntries = len(reused), w.entries
+	c.snapshotEntriesReceived, c.snapshotEntriesExpected = len(reused), w.entries
 	s.masterLastAtStart, s.ownLastAtStart = w.lastRecord, c.local.log.last
 	if !w.snapshot {
 		if c.copyState == copyAwaitsSnapshot {
 			c.copyState = copyUsable
 		}
-		c.revealAll() // the sender's log has all records of this copy
+		c.dropHiddenWrites() // the sender's log has all records of this copy
 		c.local.clockOffset = c.clockOffsetTo(w.now)
 		s.state = stateCatchingUp
 		c.checkCatchUpDone()
@@ -211,7 +211,8 @@ func (c *Cache) applyWelcome(w *welcome, snapshot *replica, reused []entryRef) e
 		return err
 	}
 	s.state = stateSnapshot
-	s.incoming, s.reused, s.lastCommonRecord, s.progressReportedAt = snapshot, reused, w.lastCommonRecord, c.uptime()
+	s.incomingSnapshot, s.reusedEntries = snapshot, reused
+	s.lastCommonRecord, s.progressReportedAt = w.lastCommonRecord, c.uptime()
 	c.emit(Event{
 		Type: EventSnapshot, Peer: w.instance, Name: w.name, Count: len(reused), To: w.entries, Detail: "begins",
 	})

@@ -50,9 +50,9 @@ func (a *acker) sendOrphans(orphans []*orphan) error {
 	return sendOrphans(a.conn, orphans)
 }
 
-// durableAckPosition returns the last record of the master's log that this slave has on disk. It is 0 while the slave
+// lastRecordSafeOnDisk returns the last record of the master's log that this slave has on disk. It is 0 while the slave
 // needs a snapshot, because its file may then belong to a different log.
-func (c *slave) durableAckPosition() uint64 {
+func (c *slave) lastRecordSafeOnDisk() uint64 {
 	if c.copyState != copyUsable || c.stream.state == stateNoCopy {
 		return 0
 	}

@@ -16,9 +16,9 @@ import (
 // copy has changed since the offer, or the peer has stopped waiting.
 var errStaleOffer = errors.New("cache: the peer must be asked again which log records it has")
 
-// offerTimeout is how long a peer may take to report which log records it has. It does not limit the transfer
+// barrierAnswerTimeout is how long a peer may take to report which log records it has. It does not limit the transfer
 // of the records.
-const offerTimeout = 500 * time.Millisecond
+const barrierAnswerTimeout = 500 * time.Millisecond
 
 // pos returns the position of the peer's copy.
 func (s *session) pos() Pos { return Pos{Epoch: s.welcome.term.Epoch, N: s.welcome.lastRecord} }
@@ -67,7 +67,7 @@ func (c *Cache) Barrier(ctx context.Context, epoch uint64, peers []netip.AddrPor
 		ask(addr)
 	}
 	// Give all peers half of the timeout to answer. After that, start fetching from those that have answered.
-	wait := offerTimeout
+	wait := barrierAnswerTimeout
 	if end, ok := ctx.Deadline(); ok {
 		wait = min(wait, time.Until(end))
 	}
@@ -98,7 +98,8 @@ func (c *Cache) Barrier(ctx context.Context, epoch uint64, peers []netip.AddrPor
 	pos := c.usablePos()
 	c.noteCaughtUpWithPeers(offered, pos)
 	if ctx.Err() == nil && pos.Less(known) && !c.commitsAllPuts() {
-		c.emit(Event{Type: EventLost, Epoch: known.Epoch, From: pos.N + 1, To: known.N, Detail: "the peer with the newest log records is no longer reachable"})
+		const detail = "the peer with the newest log records is no longer reachable"
+		c.emit(Event{Type: EventLost, Epoch: known.Epoch, From: pos.N + 1, To: known.N, Detail: detail})
 	}
 	return pos, ctx.Err()
 }
@@ -136,7 +137,7 @@ func (c *Cache) pullFromNewestPeer(ctx context.Context, offers []*session, term 
 // requestOffer asks a peer which records it has, and asks again if the connection breaks. It returns nil if
 // the peer does not answer in time.
 func (c *Cache) requestOffer(ctx context.Context, addr netip.AddrPort, term Reign) *session {
-	ctx, cancel := context.WithTimeout(ctx, offerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, barrierAnswerTimeout)
 	defer cancel()
 	for pause := minRetryPause; ; pause *= 2 {
 		s, err := c.dial(ctx, addr, modePull, term, dialTimeout)

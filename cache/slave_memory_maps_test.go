@@ -29,7 +29,7 @@ func TestSlaveKeepsItsMapsBesideASnapshot(t *testing.T) {
 		a.Release()
 		a.Cache.mu.Lock()
 		b := newReplica(&a.cfg)
-		a.stream = stream{state: stateSnapshot, incoming: b}
+		a.stream = stream{state: stateSnapshot, incomingSnapshot: b}
 		for n := uint64(1); !a.stopIfTooLarge(); n++ {
 			b.tables[0].set(nil, fmt.Sprint("new", n), make([]byte, 64<<10), n, 0, false)
 		}

@@ -48,7 +48,7 @@ func (c *Cache) receive(conn *secure.Conn, r *frame.Reader, m mode) error {
 		c.counters.BytesReceived += uint64(size)
 		n, orphans, err := c.handleFrame(conn, kind, body)
 		promised := c.promisedTerm
-		stored := c.durableAckPosition()
+		stored := c.lastRecordSafeOnDisk()
 		relied := c.local.hadInFlight()
 		c.mu.Unlock()
 		if errors.Is(err, errOldMaster) {
@@ -110,7 +110,7 @@ func (c *Cache) handleFrame(
 		return 0, nil, err
 	}
 	if s.state == stateSnapshot {
-		if s.snapshotEndRecord == 0 || s.incoming.log.last < s.snapshotEndRecord {
+		if s.snapshotEndRecord == 0 || s.incomingSnapshot.log.last < s.snapshotEndRecord {
 			return 0, nil, nil
 		}
 		if !c.finishSnapshot(c.newYieldFunc(conn)) {
@@ -154,7 +154,7 @@ func (c *slave) newYieldFunc(conn *secure.Conn) func() bool {
 func (c *Cache) applyFrame(kind frame.Kind, body []byte) error {
 	s, into := &c.stream, c.local
 	if s.state == stateSnapshot {
-		into = s.incoming
+		into = s.incomingSnapshot
 	} else if kind == frame.Snapshot || kind == frame.Gone || kind == frame.Snapped {
 		return fmt.Errorf("%w: a frame of kind %d belongs to a snapshot that was not announced", errMalformed, kind)
 	}
@@ -218,7 +218,7 @@ func (c *Cache) applyPing(into *replica, body []byte) error {
 		return fmt.Errorf("%w: this slave's copy of the cache differs from the master's", frame.ErrChecksum)
 	}
 	if len(rest) >= 32 {
-		into.committed = max(into.committed, min(field(3), into.log.last))
+		into.knownCommitPoint = max(into.knownCommitPoint, min(field(3), into.log.last))
 	}
 	return nil
 }
@@ -240,7 +240,7 @@ func (c *slave) noteProgress() {
 		c.promisedTerm = term // a copy that has records of a term refuses masters of older terms
 	}
 	c.checkCatchUpDone()
-	if s := &c.stream; s.followsMaster() && s.state == stateCurrent {
+	if s := &c.stream; s.followsMaster() && s.state == stateCaughtUp {
 		c.becomeIntact()
 		if c.local.log.last >= s.masterLastRecord {
 			c.caughtUpWithMaster.until = time.Now()

@@ -36,7 +36,8 @@ func (r *replica) resumeSnapshot(w *welcome) []entryRef {
 		h.t.remove(h.e)
 	}
 	for _, t := range r.tables {
-		t.declared, t.partlyReplicated, t.orphanMemory, t.inFlightOrphanMemory, t.orphanCount = false, false, 0, 0, 0
+		t.declaredInLog, t.partlyReplicated = false, false
+		t.orphanMemory, t.inFlightOrphanMemory, t.orphanCount = 0, 0, 0
 		clear(t.orphans) // the next snapshot contains all orphans again
 	}
 	clear(r.orphans)
@@ -48,15 +49,16 @@ func (r *replica) resumeSnapshot(w *welcome) []entryRef {
 // applySnapshotEntries adds the entries of a frame.Snapshot to the snapshot that is arriving.
 func (c *slave) applySnapshotEntries(body []byte) error {
 	s := &c.stream
-	n, err := s.incoming.applyEncoded(body, 0)
+	n, err := s.incomingSnapshot.applyEncoded(body, 0)
 	if err != nil {
 		return err
 	}
-	c.snapshotReceived += int(n)
+	c.snapshotEntriesReceived += int(n)
 	if s.lastFrameAt-s.progressReportedAt >= time.Second {
 		s.progressReportedAt = s.lastFrameAt
 		c.emit(Event{
-			Type: EventSnapshot, Peer: s.sender, Count: c.snapshotReceived, To: c.snapshotEntries, Detail: "goes on",
+			Type: EventSnapshot, Peer: s.sender, Count: c.snapshotEntriesReceived, To: c.snapshotEntriesExpected,
+			Detail: "goes on",
 		})
 	}
 	return nil
@@ -74,7 +76,7 @@ func (s *stream) setSnapshotEnd(body []byte) error {
 // finishSnapshot saves the orphans of the local copy, and then replaces that copy with the complete snapshot. It gives
 // up and returns false as soon as pause does.
 func (c *Cache) finishSnapshot(pause func() bool) bool {
-	snapshot := c.stream.incoming
+	snapshot := c.stream.incomingSnapshot
 	orphans, ok := c.local.findOrphans(snapshot, c.stream.lastCommonRecord, pause)
 	if !ok || !c.restoreEvictionOrder(snapshot, pause) || !c.addPendingOrphans(orphans, pause) {
 		return false
@@ -91,22 +93,22 @@ func (c *Cache) installSnapshot() {
 		detail := fmt.Sprintf("entries that only this instance had; of finished ones at most %d are kept", maxOrphans)
 		c.emit(Event{Type: EventOrphans, Count: n, Peer: s.sender, Detail: detail})
 	}
-	c.setReplica(s.incoming)
+	c.setReplica(s.incomingSnapshot)
 	for _, t := range c.local.tables {
 		t.idleTimeStart = c.now()
 		t.savedDigests = nil // they were computed while the copy was incomplete
 	}
-	taken := c.snapshotReceived
+	taken := c.snapshotEntriesReceived
 	c.emit(Event{Type: EventSnapshot, Peer: s.sender, Count: taken, To: uint64(taken), Detail: "complete"})
 	s.state, c.copyState = stateCatchingUp, copyUsable
-	s.incoming, s.reused, s.snapshotEndRecord, s.lastCommonRecord = nil, nil, 0, 0
+	s.incomingSnapshot, s.reusedEntries, s.snapshotEndRecord, s.lastCommonRecord = nil, nil, 0, 0
 }
 
 // setReplica makes r this instance's copy of the cache. Any Watch in progress then returns ErrLagged.
 func (c *Cache) setReplica(r *replica) {
 	r.pendingOrphans, c.local = c.pendingOrphans, r
 	c.intactOnDiskFrom = 0
-	c.revealAll()
+	c.dropHiddenWrites()
 	if c.cfg.Durable {
 		c.disk.wake.notify()
 	}
@@ -144,8 +146,8 @@ func (c *slave) restoreEvictionOrder(r *replica, pause func() bool) bool {
 func (s *stream) removeDeletedEntries(body []byte) error {
 	gone, err := parseRecordNumbers(nil, body)
 	for _, n := range gone {
-		if i, ok := slices.BinarySearchFunc(s.reused, n, compareEntryRef); ok {
-			if h := s.reused[i]; h.e.slot != 0 && h.e.recordNumber == n {
+		if i, ok := slices.BinarySearchFunc(s.reusedEntries, n, compareEntryRef); ok {
+			if h := s.reusedEntries[i]; h.e.slot != 0 && h.e.recordNumber == n {
 				h.t.remove(h.e)
 			}
 		}
@@ -182,7 +184,7 @@ func (c *Cache) stopIfTooLarge() bool {
 	inSnapshot, hasMaps := c.stream.state == stateSnapshot, c.cfg.Maps != nil
 	var all int64
 	if inSnapshot {
-		all = c.stream.incoming.totals().memory
+		all = c.stream.incomingSnapshot.totals().memory
 	}
 	if limit := 2 * c.cfg.entryMemoryLimit(); inSnapshot && hasMaps {
 		if all <= limit {

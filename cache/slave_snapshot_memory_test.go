@@ -39,7 +39,7 @@ func TestWatcherOfACopyThatIsGivenUp(t *testing.T) {
 	await(t, "a watcher", func() bool {
 		a.Cache.mu.Lock()
 		defer a.Cache.mu.Unlock()
-		return a.logGrown.c != nil
+		return a.logChanged.c != nil
 	})
 	a.Release()
 	a.Cache.mu.Lock()
@@ -73,8 +73,8 @@ func TestTheOldCopyGivesWayToTheNewOne(t *testing.T) {
 		}
 		b.tables[0].set(nil, fmt.Sprint("k", n), []byte(value), uint64(n+1), 0, false)
 	}
-	c.stream = stream{state: stateSnapshot, incoming: b}
-	if c.stopIfTooLarge() || c.stream.incoming == nil || c.local.tables[0].peek("flight") == nil {
+	c.stream = stream{state: stateSnapshot, incomingSnapshot: b}
+	if c.stopIfTooLarge() || c.stream.incomingSnapshot == nil || c.local.tables[0].peek("flight") == nil {
 		t.Error("the copy is given up, or what was in flight")
 	}
 }
@@ -89,7 +89,7 @@ func TestDigestOfARecordThatSettles(t *testing.T) {
 	}
 	a.Cache.mu.Lock()
 	a.logOrphans([]*orphan{{orphanID: orphanID{DefaultName, "flight", Reign{Epoch: 1, Instance: InstanceID{9}}},
-		value: []byte("was"), number: 5, inFlight: true}})
+		value: []byte("was"), originalRecord: 5, inFlight: true}})
 	a.Cache.mu.Unlock()
 	for n := a.Pos().N; n < saveDigestEvery-1; n++ {
 		a.put("k", "v")
@@ -97,7 +97,7 @@ func TestDigestOfARecordThatSettles(t *testing.T) {
 	a.put("flight", "done")
 	a.mu1(func(r *replica) {
 		if m := r.tables[0].savedDigests; len(m) != 1 ||
-			m[0] != (digest{Pos: Pos{1, saveDigestEvery}, Count: r.tables[0].loggedEntries,
+			m[0] != (digest{Pos: Pos{1, saveDigestEvery}, Count: r.tables[0].replicatedEntries,
 				Hash: r.tables[0].contentDigest}) {
 			t.Errorf("the digest is %+v, and now %+v", m, r.tables[0].digestAt(r.pos()))
 		}

@@ -9,7 +9,7 @@ import (
 // streamState says how far a slave has come on its stream.
 //
 //	stateDisconnected
-//	   │ attach
+//	   │ attachStream
 //	   ├─────────────────▶ stateNoCopy
 //	   ▼
 //	stateConnecting ─────▶ stateSnapshot
@@ -18,9 +18,9 @@ import (
 //	stateCatchingUp ◀─────────┘
 //	   │ checkCatchUpDone
 //	   ▼
-//	stateCurrent
+//	stateCaughtUp
 //
-// From each state, detach leads back to stateDisconnected.
+// From each state, detachStream leads back to stateDisconnected.
 type streamState uint8
 
 const (
@@ -29,7 +29,7 @@ const (
 	stateNoCopy                          // this instance keeps no copy, so it ignores all entries
 	stateSnapshot                        // a snapshot is arriving, and the local copy stays as it is meanwhile
 	stateCatchingUp                      // the records that this copy has missed are arriving
-	stateCurrent                         // the copy has caught up, and gets new records as they are written
+	stateCaughtUp                        // the copy has caught up, and gets new records as they are written
 )
 
 // copyState says whether the local copy needs a snapshot, and why. It is kept when a stream ends. The values are
@@ -66,8 +66,8 @@ type stream struct {
 	confirmedAckAt  time.Duration // when the last confirmed ack was sent; kept when the stream ends
 
 	// The fields below are set in stateSnapshot only.
-	incoming           *replica      // the part of the snapshot that has arrived; never nil in that state
-	reused             []entryRef    // entries that an earlier stream has delivered, sorted by record number
+	incomingSnapshot   *replica      // the part of the snapshot that has arrived; never nil in that state
+	reusedEntries      []entryRef    // entries that an earlier stream has delivered, sorted by record number
 	snapshotEndRecord  uint64        // number of the record that completes the snapshot; 0: not known yet
 	lastCommonRecord   uint64        // number of the last record that is the same in the local copy and in the snapshot
 	progressReportedAt time.Duration // when the last event about the snapshot's progress was emitted
@@ -96,7 +96,7 @@ func (c *slave) attachStream(s *session) {
 // checkCatchUpDone ends stateCatchingUp if the local copy has all that the sender had when the stream began.
 func (c *slave) checkCatchUpDone() {
 	if s := &c.stream; s.state == stateCatchingUp && c.local.log.last >= s.masterLastAtStart {
-		s.state = stateCurrent
+		s.state = stateCaughtUp
 	}
 }
 
@@ -105,7 +105,7 @@ func (c *slave) checkCatchUpDone() {
 func (c *slave) detachStream() {
 	s := &c.stream
 	if s.state == stateSnapshot {
-		c.partialSnapshot = s.incoming
+		c.partialSnapshot = s.incomingSnapshot
 	}
 	*s = stream{masterLastRecord: s.masterLastRecord, confirmedAckAt: s.confirmedAckAt}
 }

@@ -51,7 +51,7 @@ func (r *replica) digest() (d digest, contents uint64) {
 	d.Pos = r.pos()
 	for i, t := range r.tablesByIndex {
 		if t != nil && !t.partlyReplicated {
-			d.Count += t.loggedEntries
+			d.Count += t.replicatedEntries
 			// Without the rotation, two equal tables would cancel each other out.
 			d.Hash ^= bits.RotateLeft64(t.recordNumberDigest, i)
 			contents ^= bits.RotateLeft64(t.contentDigest, i)
@@ -84,7 +84,7 @@ func (r *replica) saveDigests(n uint64) {
 }
 
 func (t *table) digestAt(at Pos) digest {
-	return digest{Pos: at, Count: t.loggedEntries, Hash: t.contentDigest}
+	return digest{Pos: at, Count: t.replicatedEntries, Hash: t.contentDigest}
 }
 
 // digestsOf returns the saved digests of table t, followed by its current digest.

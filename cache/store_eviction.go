@@ -126,8 +126,10 @@ type memoryTotals struct {
 	messages, finishedMessages int64 // memory of the messages in maps, and of the finished ones among them
 }
 
-// unevictable returns the memory that stays in use after all finished messages and finished orphans are evicted.
-func (s memoryTotals) unevictable() int64 { return s.memory - s.finishedMessages - s.finishedOrphans }
+// unevictableMemory returns the memory that stays in use after all finished messages and finished orphans are evicted.
+func (s memoryTotals) unevictableMemory() int64 {
+	return s.memory - s.finishedMessages - s.finishedOrphans
+}
 
 func (r *replica) totals() (s memoryTotals) {
 	for _, t := range r.tables {

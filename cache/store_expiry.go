@@ -9,8 +9,8 @@ import (
 // revolution ahead is checked once per revolution. Buckets store slot numbers instead of entries, so they
 // need no update when an entry is overwritten or removed.
 type timingWheel struct {
-	due       [wheelSize][]uint32
-	sweptTick int64 // the last tick that sweep has finished
+	slotsByTick [wheelSize][]uint32
+	sweptTick   int64 // the last tick that sweepExpired has finished
 }
 
 const (
@@ -50,20 +50,20 @@ func (t *table) scheduleCheck(i uint32, tick int64) {
 	tick = min(max(tick, w.sweptTick)+1, w.sweptTick+wheelSize)
 	if s := t.slots.at(i); s.expiryTick == 0 || s.expiryTick > tick {
 		s.expiryTick = tick
-		w.due[tick%wheelSize] = append(w.due[tick%wheelSize], i)
+		w.slotsByTick[tick%wheelSize] = append(w.slotsByTick[tick%wheelSize], i)
 	}
 }
 
-// sweep advances the timing wheel and calls expire for each expired entry. If expire is nil, the entries stay
+// sweepExpired advances the timing wheel and calls expire for each expired entry. If expire is nil, the entries stay
 // until the master reports their expiry. Each call handles one batch, so that the caller can release the lock
-// in between. sweep returns true when nothing is left to do.
-func (t *table) sweep(now int64, expire func(*entry)) (done bool) {
+// in between. It returns true when nothing is left to do.
+func (t *table) sweepExpired(now int64, expire func(*entry)) (done bool) {
 	w, most := &t.expiryWheel, evictionBatchSize
 	until := now / wheelTick
 	// At most one revolution is swept, because a new master's clock can differ by years.
 	w.sweptTick = min(max(w.sweptTick, until-wheelSize), until)
 	for w.sweptTick < until {
-		due := &w.due[(w.sweptTick+1)%wheelSize]
+		due := &w.slotsByTick[(w.sweptTick+1)%wheelSize]
 		last := len(*due) - 1
 		if last < 0 {
 			*due = nil // free the list; otherwise each bucket would keep its peak memory
@@ -77,7 +77,7 @@ func (t *table) sweep(now int64, expire func(*entry)) (done bool) {
 		*due = (*due)[:last]
 		s := t.slots.at(i)
 		if s.expiryTick == 0 || (s.expiryTick-w.sweptTick-1)%wheelSize != 0 {
-			continue // the slot is due at another tick, and sweep will find it in the list of that tick
+			continue // the slot is due at another tick, and sweepExpired will find it in the list of that tick
 		}
 		s.expiryTick = 0
 		switch {

@@ -107,21 +107,21 @@ func (l *memLog) scan(after uint64, visit func(rec *record, n uint64)) uint64 {
 		b, _ = rec.parse(b) // cannot fail, because the log in memory has only valid records
 		visit(&rec, first+i)
 	}
-	return cur.n
+	return cur.lastRead
 }
 
 // cursor is the position of a reader in the log.
 type cursor struct {
-	seg       *segment
-	pinned    *segment // the segment that counts this cursor as a reader; nil: nothing was read yet
-	offset    int
-	n         uint64 // number of the last record that was read
-	bytesRead int64  // bytes of all records up to record n, counted like memLog.appendedBytes
+	seg           *segment
+	pinnedSegment *segment // the segment that counts this cursor as a reader; nil: nothing was read yet
+	offset        int
+	lastRead      uint64 // number of the last record that was read
+	bytesRead     int64  // bytes of all records up to record n, counted like memLog.appendedBytes
 }
 
 // cursorAfter returns a cursor that continues after record n. The log must still have all later records.
 func (l *memLog) cursorAfter(n uint64) cursor {
-	c := cursor{n: n, bytesRead: l.appendedBytes}
+	c := cursor{lastRead: n, bytesRead: l.appendedBytes}
 	if n == l.last {
 		if l.newest != nil {
 			c.seg, c.offset = l.newest, len(l.newest.buf)
@@ -150,7 +150,7 @@ func (l *memLog) cursorAfter(n uint64) cursor {
 // limit, the log drops records that the cursor still needs.
 func (l *memLog) memoryAfter(c *cursor) int64 {
 	switch {
-	case c.n == l.last:
+	case c.lastRead == l.last:
 		return 0
 	case c.seg == nil: // the cursor was made when the log was empty
 		return l.memory
@@ -162,24 +162,24 @@ func (l *memLog) memoryAfter(c *cursor) int64 {
 // false if the log in memory no longer has the next record. The records are valid until the cursor is read again.
 func (l *memLog) read(c *cursor) (b []byte, first, count uint64, ok bool) {
 	switch {
-	case c.n == l.last:
+	case c.lastRead == l.last:
 		return nil, 0, 0, true
-	case l.oldest == nil || l.oldest.first > c.n+1:
+	case l.oldest == nil || l.oldest.first > c.lastRead+1:
 		return nil, 0, 0, false
-	case l.oldest.first == c.n+1: // the cursor's segment may have been dropped, and then has no link to the next one
+	case l.oldest.first == c.lastRead+1: // the cursor's segment may be dropped, and so lack its link to the next
 		c.seg, c.offset = l.oldest, 0
 	case c.offset == len(c.seg.buf):
 		c.seg, c.offset = c.seg.next, 0
 	}
 	s := c.seg
-	if c.pinned != nil {
-		c.pinned.readers--
+	if c.pinnedSegment != nil {
+		c.pinnedSegment.readers--
 	}
-	c.pinned, s.readers = s, s.readers+1
+	c.pinnedSegment, s.readers = s, s.readers+1
 	b = s.buf[c.offset:]
-	first = c.n + 1
+	first = c.lastRead + 1
 	count = s.first + s.count - first
-	c.offset, c.n, c.bytesRead = len(s.buf), c.n+count, c.bytesRead+int64(len(b))
+	c.offset, c.lastRead, c.bytesRead = len(s.buf), c.lastRead+count, c.bytesRead+int64(len(b))
 	return b, first, count, true
 }
 

@@ -18,10 +18,10 @@ func TestRingUsesItsMemoryAgain(t *testing.T) {
 	buffers := map[*byte]bool{}
 	for i := range byte(100) {
 		fill(i + 1)
-		for quick.n < l.last {
+		for quick.lastRead < l.last {
 			b, _, _, ok := l.read(&quick)
-			if !ok || b[len(b)-1] != byte(quick.n-1) {
-				t.Fatalf("record %d is missing or wrong", quick.n)
+			if !ok || b[len(b)-1] != byte(quick.lastRead-1) {
+				t.Fatalf("record %d is missing or wrong", quick.lastRead)
 			}
 			buffers[&b[0]] = true
 		}

@@ -56,7 +56,7 @@ func (m *Maps) isMessage(key string, value []byte) bool {
 // valueIdentity identifies an entry or a message. A message keeps its identity when it moves to its alternate key.
 type valueIdentity struct {
 	cache, id string // id is the key of an entry, or the id of a message
-	message   bool
+	isMessage bool
 }
 
 // identify returns the identity of a stored value. m may be nil.

@@ -40,7 +40,7 @@ type orphanID struct {
 type orphan struct {
 	orphanID
 	value          []byte
-	number         uint64 // number of its record in the former master's log
+	originalRecord uint64 // number of its record in the former master's log
 	loggedAsRecord uint64 // record that added this orphan to the current log; 0 if not known
 	writtenAt      int64
 	inFlight       bool
@@ -52,7 +52,8 @@ type orphan struct {
 // record encodes an orphan as a record for the log or a snapshot. A dropped orphan becomes a tombstone
 // (opOrphanDropped), which only snapshots contain.
 func (o *orphan) record(cache uint8) *record {
-	head := orphanHeader{o.term, o.number, boolByte(o.inFlight)*flagInFlight | boolByte(o.committed)*flagCommitted}
+	flags := boolByte(o.inFlight)*flagInFlight | boolByte(o.committed)*flagCommitted
+	head := orphanHeader{o.term, o.originalRecord, flags}
 	v, _ := binary.Append(make([]byte, 0, orphanHeaderSize+len(o.value)), binary.BigEndian, head)
 	rec := &record{op: OpOrphan, cache: cache, writtenAt: o.writtenAt, key: []byte(o.key), value: append(v, o.value...)}
 	if o.dropped {
@@ -67,13 +68,13 @@ func parseOrphan(table string, rec *record) (*orphan, error) {
 		return nil, errMalformed
 	}
 	return &orphan{
-		orphanID:  orphanID{table, string(rec.key), h.Reign},
-		value:     bytes.Clone(rec.value[orphanHeaderSize:]),
-		number:    h.N,
-		writtenAt: rec.writtenAt,
-		inFlight:  h.Flags&flagInFlight != 0,
-		committed: h.Flags&flagCommitted != 0,
-		dropped:   rec.op == opOrphanDropped,
+		orphanID:       orphanID{table, string(rec.key), h.Reign},
+		value:          bytes.Clone(rec.value[orphanHeaderSize:]),
+		originalRecord: h.N,
+		writtenAt:      rec.writtenAt,
+		inFlight:       h.Flags&flagInFlight != 0,
+		committed:      h.Flags&flagCommitted != 0,
+		dropped:        rec.op == opOrphanDropped,
 	}, nil
 }
 
@@ -90,7 +91,7 @@ func (r *replica) removeOrphan(o *orphan) {
 // knowsOrphan reports whether this copy has already seen the orphan, even if it has since dropped it.
 func (r *replica) knowsOrphan(o *orphan) bool {
 	known := r.orphans[o.orphanID]
-	return known != nil && known.number >= o.number
+	return known != nil && known.originalRecord >= o.originalRecord
 }
 
 // addOrphan adds the orphan in rec to this copy; n is the record's number in the log. If the orphan was
@@ -100,7 +101,7 @@ func (r *replica) addOrphan(t *table, rec *record, n uint64) error {
 	if err != nil {
 		return err
 	}
-	if own := r.pendingOrphans[o.orphanID]; own != nil && own.number <= o.number {
+	if own := r.pendingOrphans[o.orphanID]; own != nil && own.originalRecord <= o.originalRecord {
 		delete(r.pendingOrphans, o.orphanID)
 	}
 	old := r.orphans[o.orphanID]
@@ -113,7 +114,7 @@ func (r *replica) addOrphan(t *table, rec *record, n uint64) error {
 			}
 		}
 	case old == nil || old.dropped:
-	case o.dropped || old.number >= o.number:
+	case o.dropped || old.originalRecord >= o.originalRecord:
 		old.loggedAsRecord = min(old.loggedAsRecord, n)
 		return nil
 	default:
@@ -186,8 +187,8 @@ func (r *replica) findOrphans(newer *replica, forked uint64, pause func() bool) 
 				if hasRoom && (same == nil || !same.hasValue(e.key(), e.value(), inFlight)) {
 					id := orphanID{t.spec.Name, strings.Clone(e.key()), r.termAt(e.recordNumber)}
 					add(&orphan{
-						orphanID: id, value: bytes.Clone(e.value()), number: e.recordNumber, writtenAt: e.writtenAt,
-						inFlight: e.inFlight, committed: e.recordNumber <= r.committed,
+						orphanID: id, value: bytes.Clone(e.value()), originalRecord: e.recordNumber,
+						writtenAt: e.writtenAt, inFlight: e.inFlight, committed: e.recordNumber <= r.knownCommitPoint,
 					})
 				}
 			}
@@ -223,7 +224,7 @@ func (r *replica) markCompletedOrphans(all []*orphan, newer *replica, fork uint6
 	for _, o := range all {
 		own, other := r.tableNamed(o.table), newer.tableNamed(o.table)
 		inThisLog := r.orphans[o.orphanID] != o
-		replicated := other != nil && other.declared && !other.partlyReplicated && !own.partlyReplicated
+		replicated := other != nil && other.declaredInLog && !other.partlyReplicated && !own.partlyReplicated
 		if o.inFlight && inThisLog && replicated && other.peek(other.keyOfOrphan(o)) == nil {
 			key := completionKey(own.cacheIndex, o.key)
 			lacking[key] = cmp.Or(lacking[key], new(work))

@@ -30,11 +30,11 @@ type replica struct {
 	tables        []*table // one for each named cache; those in the configuration come first, in the same order
 	tablesByIndex []*table // tables by the index that the log's records use
 
-	log         memLog
-	terms       []termSpan   // the last maxRememberedTerms terms of the log, the oldest first
-	inSync      []InstanceID // the slaves in sync, as the log's last opInSync record names them
-	committed   uint64       // this log is known to be committed up to this record
-	clockOffset int64        // how far the log's clock is ahead of the time since Open, in ms
+	log              memLog
+	terms            []termSpan   // the last maxRememberedTerms terms of the log, the oldest first
+	inSync           []InstanceID // the slaves in sync, as the log's last opInSync record names them
+	knownCommitPoint uint64       // this log is known to be committed up to this record
+	clockOffset      int64        // how far the log's clock is ahead of the time since Open, in ms
 
 	orphans             map[orphanID]*orphan // the orphans in the log, including dropped ones
 	pendingOrphans      map[orphanID]*orphan // the same map as orphanAdopter.pendingOrphans
@@ -61,7 +61,7 @@ func newReplica(cfg *Config) *replica {
 	r.maps, r.workflowOf, r.maxMessages = cfg.Maps, cfg.WorkflowOf, cfg.MaxMessages
 	for _, s := range cfg.Caches {
 		t := r.newTable(s)
-		t.configured = true
+		t.configuredLocally = true
 		r.tables = append(r.tables, t)
 	}
 	return r
@@ -164,16 +164,16 @@ func (r *replica) declare(index uint8, name string, partial bool) error {
 		r.tablesByIndex = append(r.tablesByIndex, t)
 	}
 	r.tablesByIndex[index] = t
-	t.cacheIndex, t.declared, t.partlyReplicated = index, true, partial
+	t.cacheIndex, t.declaredInLog, t.partlyReplicated = index, true, partial
 	return nil
 }
 
 // discardTable discards the contents of table t. It is called when t's index is reassigned to another cache.
 func (r *replica) discardTable(t *table) {
 	at := slices.Index(r.tables, t)
-	if t.configured {
+	if t.configuredLocally {
 		r.tables[at] = r.newTable(t.spec)
-		r.tables[at].configured = true
+		r.tables[at].configuredLocally = true
 	} else {
 		r.tables = slices.Delete(r.tables, at, at+1)
 	}
@@ -189,7 +189,7 @@ func (r *replica) reusableIndex() int {
 		if e := t.slots.newest(); e != nil {
 			last = e.usedAt
 		}
-		if !t.configured && len(t.inFlight) == 0 && t.inFlightOrphanMemory == 0 && last < since {
+		if !t.configuredLocally && len(t.inFlight) == 0 && t.inFlightOrphanMemory == 0 && last < since {
 			best, since = i, last
 		}
 	}
@@ -338,7 +338,7 @@ func (r *replica) hadInFlight() bool {
 	return slices.ContainsFunc(r.tables, func(t *table) bool { return t.hadInFlight })
 }
 
-// snapshotSize returns about how many bytes a snapshot of this copy takes.
+// estimatedSnapshotSize returns about how many bytes a snapshot of this copy takes.
 func (r *replica) snapshotSize() (size int64) {
 	for _, t := range r.tables {
 		size += t.bytes + int64(t.len())*(8+recordHeaderSize) + t.orphanMemory

@@ -7,7 +7,7 @@ type slots struct {
 	pages         []*[slotsPerPage]slot
 	firstFree     uint32 // head of the list of free slots, which slot.older links
 	highWaterMark uint32 // the first slot that was never in use
-	len           int
+	usedCount     int
 	recentlyUsed  []uint32 // slots that applyRecentUses has yet to move to the newest end of the LRU list
 	prefetchSink  uint32   // never read; it keeps the compiler from removing the first loop of applyRecentUses
 }
@@ -48,7 +48,7 @@ func (s *slots) add(e *entry) {
 		s.highWaterMark++
 	}
 	s.at(e.slot).e = e
-	s.len++
+	s.usedCount++
 }
 
 // remove frees the slot of an entry, which must not be in the list of finished entries.
@@ -56,7 +56,7 @@ func (s *slots) remove(e *entry) {
 	at := s.at(e.slot)
 	at.e, at.older = nil, s.firstFree
 	s.firstFree, e.slot = e.slot, 0
-	s.len--
+	s.usedCount--
 }
 
 // markUsed marks slot i as recently used. The LRU list is updated later, in a batch, by applyRecentUses.

@@ -10,11 +10,11 @@ import (
 // table has the entries of one named cache. Entries in flight are never evicted and never expire. A table
 // does no locking of its own.
 type table struct {
-	spec             Spec
-	cacheIndex       uint8 // index of this cache in log records, if declared is set
-	declared         bool  // the log has an index for this cache
-	configured       bool  // this instance's configuration names the cache
-	partlyReplicated bool  // the master does not replicate all operations, so copies may differ
+	spec              Spec
+	cacheIndex        uint8 // index of this cache in log records, if declared is set
+	declaredInLog     bool  // the log has an index for this cache
+	configuredLocally bool  // this instance's configuration names the cache
+	partlyReplicated  bool  // the master does not replicate all operations, so copies may differ
 
 	index         *index
 	slots         slots    // all entries; those not in flight are linked in the order of their use
@@ -35,7 +35,7 @@ type table struct {
 	orphanMemory         int64
 	inFlightOrphanMemory int64
 
-	loggedEntries      uint64   // number of entries that are in the log; only those count for the digests
+	replicatedEntries  uint64   // number of entries that are in the log; only those count for the digests
 	recordNumberDigest uint64   // XOR over the hashed record numbers of those entries
 	contentDigest      uint64   // XOR over the hashed record numbers and contents of those entries
 	savedDigests       []digest // earlier digests, with which other copies are compared; see replica.saveDigests
@@ -66,7 +66,7 @@ func mixBits(n uint64) uint64 {
 // peek returns the entry of a key, or nil. It does not count as a use of the entry.
 func (t *table) peek(key string) *entry { return t.index.get(key) }
 
-func (t *table) len() int { return t.slots.len }
+func (t *table) len() int { return t.slots.usedCount }
 
 // get returns the entry of a key, or nil. It counts as a use of the entry.
 func (t *table) get(key string) *entry { return t.find(hashOf(key), key) }
@@ -90,7 +90,7 @@ func (t *table) updateDigest(e *entry, sign int) {
 	if e.recordNumber != 0 {
 		t.contentDigest ^= e.contentHash()
 		t.recordNumberDigest ^= mixBits(e.recordNumber)
-		t.loggedEntries += uint64(sign)
+		t.replicatedEntries += uint64(sign)
 	}
 }
 
@@ -247,12 +247,12 @@ func (t *table) hasValue(key string, value []byte, inFlight bool) bool {
 	return e != nil && (e.inFlight || !inFlight) && bytes.Equal(e.value(), value)
 }
 
-// export returns e as an Entry for users. key and value are copies that belong to the caller.
-func (t *table) export(e *entry, key string, value []byte, now int64) Entry {
+// toPublicEntry returns e as an Entry for users. key and value are copies that belong to the caller.
+func (t *table) toPublicEntry(e *entry, key string, value []byte, now int64) Entry {
 	s := Entry{Key: key, Value: value, N: e.recordNumber, Age: age(e.writtenAt, now), InFlight: e.inFlight}
 	if of := t.orphans[key]; e.inFlight && len(of) > 0 {
 		o := of[len(of)-1]
-		s.Orphan, s.From = &Pos{Epoch: o.term.Epoch, N: o.number}, o.term.Instance
+		s.Orphan, s.From = &Pos{Epoch: o.term.Epoch, N: o.originalRecord}, o.term.Instance
 	}
 	return s
 }

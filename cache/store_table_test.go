@@ -151,7 +151,7 @@ func TestExpiry(t *testing.T) {
 					x.get("k").usedAt = ms
 				}
 				ended := false
-				x.sweep(ms, func(e *entry) {
+				x.sweepExpired(ms, func(e *entry) {
 					if e.key() != "k" {
 						t.Fatal("an entry in flight expired")
 					}
@@ -189,12 +189,14 @@ func TestTheWheelForgets(t *testing.T) {
 			x := newTable(Spec{TimeToLive: time.Hour, MaxEntries: 10})
 			for i := range 1000 {
 				change(x, i)
-				if listed := len(slices.Concat(x.expiryWheel.due[:]...)); listed > 12 {
+				listed := len(slices.Concat(x.expiryWheel.slotsByTick[:]...))
+				if listed > 12 {
 					t.Fatalf("after %d: %d in the wheel, %d entries", i, listed, x.len())
 				}
 			}
-			x.sweep(2*time.Hour.Milliseconds(), func(e *entry) { x.remove(e) })
-			if listed := len(slices.Concat(x.expiryWheel.due[:]...)); x.len() != 0 || listed != 0 || x.memory != 0 {
+			x.sweepExpired(2*time.Hour.Milliseconds(), func(e *entry) { x.remove(e) })
+			listed := len(slices.Concat(x.expiryWheel.slotsByTick[:]...))
+			if x.len() != 0 || listed != 0 || x.memory != 0 {
 				t.Fatalf("at the end: %d entries, %d in the wheel, %d bytes", x.len(), listed, x.memory)
 			}
 		})
@@ -219,11 +221,11 @@ func TestExpiryAfterTheClockJumped(t *testing.T) {
 	const year = 365 * 24 * 3600 * 1000
 	for _, now := range []int64{year, 0} {
 		x := newTable(Spec{TimeToLive: time.Second})
-		x.sweep(year-now, nil)
+		x.sweepExpired(year-now, nil)
 		x.set(nil, "k", nil, 1, now, false)
 		expired := int64(0)
 		for ms := now; expired == 0 && ms < now+3*wheelSize*wheelTick; ms += wheelTick {
-			x.sweep(ms, func(e *entry) { expired = ms; x.remove(e) })
+			x.sweepExpired(ms, func(e *entry) { expired = ms; x.remove(e) })
 		}
 		if late := expired - now - 1000; late < 0 || late > (wheelSize+3)*wheelTick {
 			t.Errorf("written at %d, expired at %d", now, expired)
@@ -240,11 +242,11 @@ func TestTheWheelKeepsNoEmptyLists(t *testing.T) {
 		x.set(nil, fmt.Sprint(i), nil, 1, 1, false)
 	}
 	for now := int64(0); now < time.Hour.Milliseconds(); now += wheelTick {
-		for !x.sweep(now, nil) {
+		for !x.sweepExpired(now, nil) {
 		}
 	}
 	room := 0
-	for _, list := range x.expiryWheel.due {
+	for _, list := range x.expiryWheel.slotsByTick {
 		room += cap(list)
 	}
 	if room > 2*entries {

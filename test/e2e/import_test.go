@@ -117,7 +117,7 @@ func TestImportAside(t *testing.T) {
 	}
 }
 
-// The import of a cache.aside follows a message to its side key and back. The puts are those that a program with
+// The import of a cache.aside follows a message to its alternate key and back. The puts are those that a program with
 // package ha makes when an entry needs the key of a message.
 func TestImportAsideFollowsAMessage(t *testing.T) {
 	const side = "\x1fmessage"
