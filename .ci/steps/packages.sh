@@ -8,12 +8,14 @@ step_race() {
 	need_gcc
 	need_namespaces
 	local packages bulky
-	packages=(./admin ./broadcast ./cache ./cache/internal/... ./cmd/interlok-ha ./failover ./ha ./instance/...)
-	packages+=(./internal/mcast ./internal/tcp ./listen ./mirror ./node ./profiler/... ./weave/hook ./workload)
+	packages=(./admin ./broadcast ./cache ./cache/internal/... ./failover ./ha ./instance/...)
+	packages+=(./internal/mcast ./internal/tcp ./listen ./mirror ./profiler/... ./weave/hook ./workload)
+	! night || packages+=(./cmd/interlok-ha ./node)
 	# These tests move much data, which is slow under the race detector. By day only the step test runs them.
 	bulky='WaitingRunsHold.*|RandomProgramsSurvive.*|EndsAnyTime|RepeatsKeepTheRecords|MoreDivergedThanAreKept'
 	bulky+='|PayloadIsSentOnce|HelloAndWelcomeKeepTheirFields|ManyOrphans|MemoryOfEntries'
-	bulky+='|SlavesAreBoundedWithoutRemovals|TheSmallestInstance'
+	bulky+='|SlavesAreBoundedWithoutRemovals|TheSmallestInstance|HooksModel|RunsThatOutgrow.*|OlderRunsThatPoll.*'
+	bulky+='|MemoryThatWaitingRunsHold.*'
 	# The programs that the tests build need no cgo.
 	CGO_ENABLED=1 go test -race -exec='env CGO_ENABLED=0' -shuffle=on -timeout=15m \
 		-skip="^Test($(day_night "$bulky" ''))\$" "${packages[@]}"
@@ -22,10 +24,10 @@ step_race() {
 		$(day_night '-run=Model -schedules=5' -schedules=10000)
 }
 
-# The system tests of the packages that no other step runs.
+# The system tests of the packages that mostly start other programs, in which the race detector would see little.
 step_system() {
 	need_namespaces
-	go test ./demo ./examples/library ./examples/orders ./internal/probe ./internal/volume
+	go test ./cmd/interlok-ha ./demo ./node ./examples/library ./examples/orders ./internal/probe ./internal/volume
 }
 
 # The fuzzers get counts and not times, because Go's fuzzer can fail when its time ends while a worker is busy.

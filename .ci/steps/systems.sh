@@ -50,14 +50,13 @@ step_commit() {
 step_witness() {
 	need_namespaces
 	need_postgresql
-	need_gcc
 	need etcd:etcd-server etcdctl:etcd-client mariadbd:mariadb-server
 	# Debian has no MySQL. At night it comes from conda-forge, to a place that the server's user can read.
 	if night && [ -z "${MYSQL_BIN:-}" ] && command -v micromamba >/dev/null; then
 		local -x MYSQL_BIN
 		MYSQL_BIN=$(CONDA_TOOLS=/var/tmp from_conda interlok-ha-mysql mysql-server=8.4 mysql-client=8.4)
 	fi
-	CGO_ENABLED=1 go_test -race -timeout=10m ./witness/...
+	go_test $(day_night '' -race) -timeout=10m ./witness/...
 	go_test -timeout=60m ./test/netns -netns -run=TestWitness $(full)
 }
 
@@ -121,7 +120,8 @@ step_package() {
 	need_systemd
 	need_docker
 	need make rpm nginx:nginx-light javac:default-jdk-headless
-	go_test -timeout=20m ./test/install
+	# TestPackages runs the README's example too, with the packaged program.
+	go_test -timeout=20m ./test/install -skip='^TestReadme$'
 }
 
 # The dashboard in a browser.
