@@ -39,6 +39,22 @@ func TestStampTellsMessagesWithOneIDApart(t *testing.T) {
 	}
 }
 
+func TestRevokedMessageRunsAgainAsARepeat(t *testing.T) {
+	a, _ := pair(t)
+	orders, ship := a.profiler.Workflow("orders", profiler.Once()), a.profiler.Producer("ship", profiler.Fence())
+	for i, revoked := range []bool{false, true, false} {
+		ctx, _ := delivery.New(t.Context(), delivery.Source{Revoked: revoked})
+		err := orders.Do(ctx, "m", func(ctx context.Context) error { return ship.Do(ctx, "", succeed) })
+		if (err == nil) != (i < 2) {
+			t.Errorf("delivery %d returns %v", i, err)
+		}
+	}
+	a.settled(t)
+	if m, _ := a.Get("m"); !slices.Equal(m.notes().Repeated, []string{"ship"}) {
+		t.Errorf("repeated are %q", m.notes().Repeated)
+	}
+}
+
 func TestWaitForTheEnd(t *testing.T) {
 	a, b := pair(t)
 	p := a.profiler

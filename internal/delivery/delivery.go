@@ -30,6 +30,9 @@ type Source struct {
 	// Stamp distinguishes messages that have the same id, such as the records of a topic that was created anew. An
 	// empty stamp matches every other. It must be UTF-8.
 	Stamp string
+	// Revoked says that an earlier delivery has failed after its workflow had completed. Once then accepts the message
+	// although it is done, and its producers count as repeated.
+	Revoked bool
 	// Awaits says that the adapter calls [Delivery.Wait] before it answers the source.
 	Awaits bool
 	// OnlyFenced says that Once alone is no reason for that wait.

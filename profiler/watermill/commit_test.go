@@ -106,30 +106,36 @@ func TestCommitBeforeTheAck(t *testing.T) {
 }
 
 // Outer middleware can fail after the end is committed, for example when it commits a transaction of its own.
-func TestDeliveryAfterALateFailureIsANewMessage(t *testing.T) {
-	for name, want := range map[string]bool{"acked": false, "nacked": true, "retried": true} {
+func TestOnlyTheDeliveryAfterALateFailureRunsAgain(t *testing.T) {
+	for name, want := range map[string]bool{"acked": false, "acked, same": false, "nacked": true, "retried": true} {
 		p, plugin := deliverytest.Listen(t, func() error { return nil })
 		consume := func(*message.Message) ([]*message.Message, error) { return nil, nil }
 		handle := Middleware(p.Workflow("orders", profiler.Once()), nil)(consume)
-		stampOf := func(msg *message.Message) string {
+		deliver := func(msg *message.Message, revoked bool) {
+			t.Helper()
 			if _, err := handle(msg); err != nil {
 				t.Fatal(err)
 			}
-			return plugin.Declared("1").Stamp
+			if got := plugin.Declared("1"); got != (delivery.Source{Repeats: true, Awaits: true, Revoked: revoked}) {
+				t.Errorf("%s: the source is %+v, want Revoked to be %v", name, got, revoked)
+			}
 		}
-		msg, next := message.NewMessage("1", nil), message.NewMessage("1", nil)
-		first := stampOf(msg)
+		msg, next, duplicate := message.NewMessage("1", nil), message.NewMessage("1", nil), message.NewMessage("1", nil)
+		deliver(msg, false)
 		switch name {
 		case "acked":
 			msg.Ack()
+		case "acked, same":
+			msg.Ack()
+			next = msg
 		case "nacked":
 			msg.Nack()
 		case "retried":
 			next = msg
 		}
-		if second := stampOf(next); delivery.Differ(first, second) != want {
-			t.Errorf("%s: the stamps are %q and %q", name, first, second)
-		}
+		deliver(next, want)
 		next.Ack()
+		deliver(duplicate, false)
+		duplicate.Ack()
 	}
 }

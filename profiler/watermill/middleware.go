@@ -3,7 +3,6 @@ package watermill
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"sync"
 
 	"github.com/ThreeDotsLabs/watermill/message"
@@ -40,17 +39,15 @@ func Middleware(step *profiler.Step, id func(*message.Message) string) message.H
 		}
 		return func(msg *message.Message) ([]*message.Message, error) {
 			id := id(msg)
-			stamp := firstStamp
+			revoked := false
 			// A nacked message can be redelivered before the goroutine below has ended the span of the
 			// previous delivery. End that span now, to keep the profiler's events in order.
 			if previous, ok := latest.Load(id); ok && id != "" {
 				w := previous.(*workflow)
 				w.endIfAnswered()
-				if w.revoked() || w.done.Load() && w.acked == msg.Acked() { // an outer Retry repeats without a nack
-					stamp = rand.Text()
-				}
+				revoked = w.revoked() || w.retriedWith(msg)
 			}
-			w, out, err := handle(step, id, stamp, next, msg)
+			w, out, err := handle(step, id, revoked, next, msg)
 			if w == nil {
 				return out, err
 			}
@@ -70,20 +67,13 @@ func Middleware(step *profiler.Step, id func(*message.Message) string) message.H
 	}
 }
 
-// firstStamp is the stamp of a message until its end is revoked. Its next delivery then gets another stamp, so that
-// profiler.Once accepts it as a new message.
-const firstStamp = "1"
-
 // handle begins the workflow of a message, and calls its handler. It returns the workflow if the ack or nack can still
-// decide its outcome.
+// decide its outcome. If the end of an earlier delivery is revoked, profiler.Once accepts a message that is done.
 func handle(
-	step *profiler.Step, id, stamp string, next message.HandlerFunc, msg *message.Message,
+	step *profiler.Step, id string, revoked bool, next message.HandlerFunc, msg *message.Message,
 ) (*workflow, []*message.Message, error) {
-	if !delivery.Once(step) {
-		stamp = ""
-	}
 	own := msg.Context()
-	ctx, d := delivery.New(own, delivery.Source{Repeats: true, Awaits: true, Stamp: stamp})
+	ctx, d := delivery.New(own, delivery.Source{Repeats: true, Awaits: true, Revoked: revoked})
 	ctx, span := step.BeginPayload(ctx, id, msg.Payload)
 	w := &workflow{span: span, delivery: d, acked: msg.Acked(), nacked: msg.Nacked()}
 	if dup := profiler.Duplicate(ctx); dup != nil {

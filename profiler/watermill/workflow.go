@@ -78,6 +78,17 @@ func (w *workflow) revoked() bool {
 	}
 }
 
+// retriedWith reports whether msg is the workflow's own message, which outer middleware such as Retry passes in again
+// after the end was committed, and before any ack.
+func (w *workflow) retriedWith(msg *message.Message) bool {
+	select {
+	case <-w.acked:
+		return false
+	default:
+		return w.done.Load() && w.acked == msg.Acked()
+	}
+}
+
 // awaitCommit waits until what was reported of the message is committed, if it has profiler.Once or a fence.
 func (w *workflow) awaitCommit() error { return w.delivery.Wait(context.Background()) }
 

@@ -98,6 +98,11 @@ func testDelivered(t *testing.T) {
 		wantNow("m", "done [] []")
 	}
 
+	revoked, _ := delivery.New(t.Context(), delivery.Source{Revoked: true})
+	if err := once.Do(revoked, "m", succeed); err != nil {
+		t.Errorf("the delivery after a revoked end returns %v", err)
+	}
+
 	for name, fenced := range map[string]bool{"plain": false, "woven": true} {
 		ctx, d := delivery.New(t.Context(), delivery.Source{Awaits: true})
 		ctx, span := orders.Begin(ctx, name)
