@@ -99,7 +99,7 @@ type Message struct {
 	// child was cancelled and has begun its compensations.
 	CancelledChild string `json:"cancelledChild,omitempty"`
 
-	hiddenEffects
+	hiddenEffects //nolint:unused // package hidden reaches it
 }
 
 // SetID sets ID, Key and IDEncoding.

@@ -16,7 +16,7 @@ import (
 // that space, and it does not begin if the space is lacking. If it fails, cache.copy stays in use.
 
 const (
-	measureInterval  = time.Second          // how often the free space is measured, at the least
+	measureInterval  = time.Second          // the longest time between two measurements of the free space
 	compactionMargin = 4 * maxPreallocation // space for the log that is written during a compaction
 )
 

@@ -157,9 +157,9 @@ func (d *disk) writeIntactFile() (err error) {
 	return err
 }
 
-// With a quorum, records that the rest of the cluster lacks count as lost only if they were committed. So that a copy
-// can tell, the master sends its commit point in pings, and each copy stores it in the file "committed". The stored
-// value may be out of date, which at worst suppresses a warning. See PROTOCOL.md §10.4.
+// With a quorum, a copy warns of lost records only if they were committed. To know which were, it stores the commit
+// point from the master's pings in the file "committed". A stored value that is out of date at worst suppresses a
+// warning. See PROTOCOL.md §10.4.
 
 const (
 	committedFileName   = "committed"

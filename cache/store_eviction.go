@@ -23,7 +23,7 @@ type workflowShares struct {
 
 // assignOrdinal sets the ordinal of an entry that has just been written.
 func (s *workflowShares) assignOrdinal(e *entry) {
-	if e.ordinalInWorkflow = 0; s.workflowOf == nil || e.inFlight {
+	if e.finishedOrdinal = 0; s.workflowOf == nil || e.inFlight {
 		return
 	}
 	name := s.workflowOf(e.value())
@@ -36,16 +36,16 @@ func (s *workflowShares) assignOrdinal(e *entry) {
 		s.newest[string(name)] = newest
 	}
 	*newest++
-	e.ordinalInWorkflow = *newest
+	e.finishedOrdinal = *newest
 }
 
 // isWithinShare reports whether e is one of the newest messages of its workflow, which eviction skips. length is the
 // length of the LRU list that e is in.
 func (s *workflowShares) isWithinShare(e *entry, length int) bool {
-	if e == nil || e.ordinalInWorkflow == 0 {
+	if e == nil || e.finishedOrdinal == 0 {
 		return false
 	}
-	newer := *s.newest[string(s.workflowOf(e.value()))] - e.ordinalInWorkflow
+	newer := *s.newest[string(s.workflowOf(e.value()))] - e.finishedOrdinal
 	return int64(newer) < int64(length/(2*len(s.newest)))
 }
 

@@ -210,10 +210,12 @@ func (o *orphan) append(b []byte) []byte {
 	return o.record(0).append(append(append(b, uint8(len(o.table))), o.table...))
 }
 
-// markCompletedOrphans finds the orphans whose work the cluster has completed, and marks them as no longer in flight.
-// Those were in flight before the logs diverged at the record fork, and are missing from the newer copy. Entries in
-// flight are never evicted, so the work must have been completed. The orphans stay listed, because this copy may have
-// restarted the work in a record that is no longer in memory. For pause and the result, see findOrphans.
+// markCompletedOrphans marks an orphan as no longer in flight if the cluster has completed its work. That is so if the
+// orphan was in flight before the logs diverged, and is missing from the newer copy, because entries in flight are
+// never evicted. The logs diverged at the record with the number fork.
+//
+// The orphans stay listed, because this copy may have restarted the work in a record that is no longer in memory.
+// For pause and the result, see findOrphans.
 func (r *replica) markCompletedOrphans(all []*orphan, newer *replica, fork uint64, pause func() bool) bool {
 	if len(all) == 0 || fork == 0 || !r.log.hasAllAfter(fork) {
 		return true

@@ -33,8 +33,8 @@ type progressTracker struct {
 	Progress
 	stored     Progress
 	nextSaveAt time.Duration // earliest time of the next save
-	// reportedStale is true if a peer has reported that this state directory is an old copy.
-	reportedStale bool
+	// peerSaysItIsOld is true if a peer has reported that this state directory is an old copy.
+	peerSaysItIsOld bool
 }
 
 func newProgressTracker(stored Progress, generation uint64) progressTracker {
@@ -199,10 +199,10 @@ func usesStateDirOf(p *heartbeat.Packet, voter heartbeat.Machine) bool {
 func (m *Machine) handleStaleReport(p *peer) {
 	named := m.tracksProgress() && p.reportsStale(m.cfg.Self)
 	works := m.state.Reigns() && m.state != heartbeat.StateOpening
-	if !named || m.progress.reportedStale || works || m.wasRemoved() {
+	if !named || m.progress.peerSaysItIsOld || works || m.wasRemoved() {
 		return
 	}
-	m.progress.reportedStale = true
+	m.progress.peerSaysItIsOld = true
 	const text = "this state directory is older than a peer remembers it, so it is a clone or was restored from a " +
 		"snapshot; it has no vote until a master admits it"
 	m.emit(Event{Type: EventClone, Peer: p.Instance, Name: p.Name, Detail: text})

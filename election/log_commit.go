@@ -44,7 +44,7 @@ type Committed struct {
 	Needed bool
 }
 
-// commitsByQuorum reports whether the caller commits the cache's records by a quorum of voters.
+// commitsByQuorum reports whether this instance's cache commits its records by a quorum of voters.
 func (m *membership) commitsByQuorum() bool { return m.cfg.Commits && m.cfg.Quorum > 0 }
 
 func (m *eligibility) recordCommitReport(in Committed) {

@@ -43,23 +43,23 @@ func (m *Machine) sendTo(kind heartbeat.Kind, to netip.AddrPort) {
 	m.send(kind, false, from)
 }
 
-// send queues a packet with this instance's current state. The destinations are the addresses in m.recipients[from:].
-// With everyone == true, the packet also goes to the multicast group and the configured peers.
-func (m *Machine) send(kind heartbeat.Kind, everyone bool, from int) {
+// send queues a packet with this instance's current state. It goes to the addresses in m.recipients from the index
+// firstRecipient on. With toEveryone, it also goes to the multicast group and the configured peers.
+func (m *Machine) send(kind heartbeat.Kind, toEveryone bool, firstRecipient int) {
 	m.lastSentSeq++
 	p := m.newPacket()
 	turn := m.heartbeats.nextHeardIndex
 	m.fillPacket(p, kind)
-	if !everyone {
+	if !toEveryone {
 		// Only one peer gets this packet, so do not advance the rotation of the peers that Packet.Heard lists.
 		m.heartbeats.nextHeardIndex = turn
 	}
 	slot := m.lastSentSeq % uint64(len(m.sentPackets))
-	m.sentPackets[slot] = sentPacket{seq: m.lastSentSeq, at: m.now, toEveryone: everyone}
-	if p.Asks > 0 && everyone {
+	m.sentPackets[slot] = sentPacket{seq: m.lastSentSeq, at: m.now, toEveryone: toEveryone}
+	if p.Asks > 0 && toEveryone {
 		m.renewOwnPromise()
 	}
-	msg := Message{Packet: p, Everyone: everyone, To: m.recipients[from:len(m.recipients):len(m.recipients)]}
+	msg := Message{Packet: p, Everyone: toEveryone, To: slices.Clip(m.recipients[firstRecipient:])}
 	m.out.Send = append(m.out.Send, msg)
 	m.trackHandoverPacket(msg)
 }

@@ -27,17 +27,18 @@ step_vet() {
 # Go's own vet and staticcheck are among the linters. By day, a module is left out if its source is that of the
 # latest release.
 step_lint() {
-	local module release
+	local module release failed=0
 	release=$(<test/compat/testdata/latest)
 	for module in $(modules | grep -vx -e packaging -e examples/woven/orchestrion); do
 		if night || ! git diff --quiet "$release" -- "$module/*.go" .golangci.yml; then
 			echo "$module"
-			(cd "$module" && lint)
+			(cd "$module" && lint) || failed=1
 		fi
 	done
 	if night || ! git diff --quiet "$release" -- .github; then
 		go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 	fi
+	return $failed
 }
 
 # The manifests for Kubernetes are rendered, and their settings checked.
