@@ -50,6 +50,11 @@ func (p *planner) findTasks(ctx context.Context) error {
 
 func (p *planner) taskOf(ctx context.Context, job Member) (task, error) {
 	t := task{job: job}
+	pullers, err := p.pullers(ctx)
+	if err != nil {
+		return t, err
+	}
+	isOther := func(name string) bool { return !t.has(name) }
 	var shared []*Unit
 	for queue := []*Unit{job.Unit}; len(queue) > 0; queue = queue[1:] {
 		for _, name := range queue[0].Pulls {
@@ -62,7 +67,7 @@ func (p *planner) taskOf(ctx context.Context, job Member) (task, error) {
 			}
 			switch {
 			case !p.startsAnew(u) || !slices.Contains(u.PulledBy, queue[0].Name): // the latter is so with OnSuccess=
-			case slices.ContainsFunc(u.PulledBy, func(other string) bool { return !t.has(other) }):
+			case slices.ContainsFunc(slices.Concat(u.PulledBy, pullers[u.Name]), isOther):
 				shared = append(shared, u)
 			default:
 				t.helpers, queue = append(t.helpers, Member{Unit: u, Root: job.Root}), append(queue, u)
@@ -76,6 +81,28 @@ func (p *planner) taskOf(ctx context.Context, job Member) (task, error) {
 		}
 	}
 	return t, nil
+}
+
+// pullers returns, for each unit that the members pull in directly or not, which units do so. PulledBy lacks those
+// that systemd has unloaded, as it does with a stopped service that is not enabled.
+func (p *planner) pullers(ctx context.Context) (map[string][]string, error) {
+	pullers := map[string][]string{}
+	for queue := Names(p.Members); len(queue) > 0; queue = queue[1:] {
+		u, err := p.read(ctx, queue[0])
+		if err != nil {
+			return nil, err
+		}
+		if ofMachine(u) {
+			continue
+		}
+		for _, name := range u.Pulls {
+			if pullers[name] == nil && hasType(name, ".service", ".target") {
+				queue = append(queue, name)
+			}
+			pullers[name] = append(pullers[name], u.Name)
+		}
+	}
+	return pullers, nil
 }
 
 // startsAnew reports whether a new master would start u only because a timer's job pulls it in.

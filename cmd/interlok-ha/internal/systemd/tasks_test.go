@@ -18,10 +18,16 @@ func TestTasks(t *testing.T) {
 		job("lock.service", "", "backup.service dump.service"),
 		job("shared.service", "", "backup.service other.service"),
 		job("mail.service", "", ""), // as OnSuccess= names it
+		job("app.service", "schema.service", ""),
+		job("schema.service", "dump.service", ""), // systemd has unloaded it, so dump.service does not name it
 	}
-	for _, tt := range []struct{ listed, skipped, repeated string }{
-		{"backup.timer", "dump.service lock.service backup.service", "start shared.service too"},
-		{"backup.timer backup.service", "", "backup.service has a timer"},
+	for _, tt := range []struct {
+		listed, skipped, repeated string
+		warnings                  int
+	}{
+		{"backup.timer", "dump.service lock.service backup.service", "start shared.service too", 1},
+		{"backup.timer backup.service", "", "backup.service has a timer", 1},
+		{"backup.timer app.service", "backup.service", "start dump.service too", 3},
 	} {
 		p, err := NewPlan(t.Context(), units, names(tt.listed))
 		if err != nil {
@@ -35,8 +41,8 @@ func TestTasks(t *testing.T) {
 			t.Errorf("%s: %v are skipped, want %s", tt.listed, skipped, tt.skipped)
 		}
 		said := fmt.Sprint(p.Findings)
-		if !strings.Contains(said, tt.repeated) || strings.Count(said, "can repeat it") != 1 {
-			t.Errorf("%s: want one warning of a repeat, with %q: %s", tt.listed, tt.repeated, said)
+		if !strings.Contains(said, tt.repeated) || strings.Count(said, "can repeat it") != tt.warnings {
+			t.Errorf("%s: want %d warnings of a repeat, with %q: %s", tt.listed, tt.warnings, tt.repeated, said)
 		}
 	}
 }
