@@ -118,3 +118,24 @@ func TestNoJobStartsDuringStop(t *testing.T) {
 	lab.Wait(t, "a due time passes", soon, func() bool { return time.Now().After(due) })
 	m.Do("sh", "-ec", "systemctl start tick.service; cmp /run/before /run/jobs; touch /run/go")
 }
+
+// TestSecondTermSkipsNothingElse has a service that requires the same job as a timer's job does, and a timer that is
+// to fire on each new master. The service is not enabled, so systemd forgets what it requires while it is stopped.
+func TestSecondTermSkipsNothingElse(t *testing.T) {
+	c, m := alone(t, "failover.workload.unit=app;backup.timer;renew.timer")
+	const job = "[Service]\nType=oneshot\nExecStart=/bin/sh -c 'echo %N >>/run/jobs'\n"
+	const prepared = "[Unit]\nRequires=prepare.service\nAfter=prepare.service\n"
+	for name, more := range map[string]string{"backup": "", "renew": "OnActiveSec=0\n"} {
+		m.Write(unitFolder+name+".timer",
+			"[Timer]\nOnCalendar=2199-01-01\nAccuracySec=1ms\n"+more+"[Install]\nWantedBy=timers.target\n")
+	}
+	m.Write(unitFolder+"renew.service", job)
+	m.Write(unitFolder+"prepare.service", job)
+	m.Write(unitFolder+"backup.service", prepared+job)
+	m.Write(unitFolder+"app.service", prepared+"[Service]\nExecStart=/bin/sleep 1000\n")
+	m.Do("sh", "-ec", "systemctl enable backup.timer renew.timer; interlok-ha unit setup app backup.timer renew.timer")
+	for range 2 {
+		m.Do("sh", "-ec", ": >/run/jobs; systemctl restart interlok-ha")
+		c.until(m, `test "$(sort /run/jobs | xargs)" = "prepare renew"`)
+	}
+}

@@ -41,6 +41,7 @@ type schedule struct {
 	maxDelay  uint64   // RandomizedDelaySec=
 	lastFired uint64
 	isNew     bool // whether systemd has no earlier time from which it could catch up
+	atStart   bool // whether OnActiveSec= fires it at each start; that job also settles any earlier due time
 	settled   bool // whether the timer is active, and not waiting for the end of its job
 }
 
@@ -60,6 +61,13 @@ func (b *Bus) schedule(ctx context.Context, timer string) (schedule, error) {
 	for _, c := range get[[]calendar](p, "TimersCalendar") {
 		s.due = append(s.due, c.Due)
 	}
+	type delay struct {
+		Base       string
+		Value, Due uint64
+	}
+	s.atStart = slices.ContainsFunc(get[[]delay](p, "TimersMonotonic"), func(d delay) bool {
+		return d.Base == "OnActiveUSec" && d.Value <= uint64(time.Millisecond.Microseconds())
+	})
 	return s, err
 }
 
@@ -94,7 +102,7 @@ func (d *Driver) skipCatchUps(ctx context.Context, members []Member) error {
 			if err != nil {
 				return err
 			}
-			if len(s.due) > 0 && !s.isNew {
+			if len(s.due) > 0 && !s.isNew && !s.atStart {
 				c.timers = append(c.timers, timer.Name)
 			}
 		}
