@@ -71,6 +71,7 @@ async def write_twice():
 
 @ha.step
 def read():
+    sql("WITH known AS (SELECT name FROM entries) SELECT * FROM known")
     return sql("SELECT COUNT(*) FROM entries WHERE NOT (UPPER(name) IN ('A'));")
 
 
@@ -246,6 +247,9 @@ class Transactions(Case):
 
         for what, body in {
             "a callback": lambda: transaction.on_commit(print),
+            "an insert after WITH": lambda: sql("WITH one AS (SELECT 1) INSERT INTO entries SELECT * FROM one"),
+            "an update after WITH": lambda: sql("WITH one AS (SELECT 1)\nUPDATE entries SET name = 'a'"),
+            "a deletion after WITH": lambda: sql("with one as (select 1) delete from entries"),
             "a procedure": lambda: sql("SELECT changes()"),
             "a procedure in capitals": lambda: sql("SELECT CHANGES ()"),
             "a quoted procedure": lambda: sql('SELECT "changes"()'),

@@ -28,7 +28,9 @@ LOST = "lost"  # the run was given up for it, so a later attempt follows a retry
 _OVERDUE_MS = 24 * 3600 * 1000  # many short steps may keep a transaction open for longer than a step may take
 _REMEDY = "use transaction.atomic() inside one step"
 _COMPILER = "django.db.models.sql.compiler"
-_READ = re.compile(r"[\s(]*(SELECT|SHOW|SET|SAVEPOINT|RELEASE|ROLLBACK TO)\b", re.IGNORECASE)
+_READ = re.compile(
+    r"[\s(]*(SELECT|WITH(?!.*\b(UPDATE|DELETE)\b)|SHOW|SET|SAVEPOINT|RELEASE|ROLLBACK TO)\b", re.IGNORECASE | re.DOTALL
+)
 _MORE = re.compile(r"\bINTO\b|;\s*\S", re.IGNORECASE)
 _CALL = re.compile(r"""\b(\w+)["`]?\s*\(""")
 # Keywords before a parenthesis, and functions that no class of the ORM names. Any other may be a procedure that writes.
