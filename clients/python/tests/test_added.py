@@ -79,6 +79,36 @@ class Added(unittest.TestCase):
 
         self.assertEqual(6, load("it", {"net": 3}, Order).gross)
 
+    def test_an_outer_class_replaces_its_records_with_completed_copies(self):
+        class Item(pydantic.BaseModel, frozen=True):
+            net: int
+            gross: int = 0
+
+            def taxed(self):
+                return self.model_copy(update={"gross": self.net * 2})
+
+        class Order(pydantic.BaseModel):
+            items: dict[str, list[Item]]
+
+            @pydantic.field_validator("items")
+            @classmethod
+            def add_tax(cls, items):
+                return {shop: [item.taxed() for item in bought] for shop, bought in items.items()}
+
+        order = load("it", {"items": {"a": [{"net": 1}, {"net": 3}]}}, Order)
+        self.assertEqual([2, 6], [item.gross for item in order.items["a"]])
+
+    def test_a_comprehension_that_fails_leaves_no_placeholder(self):
+        class Order(pydantic.BaseModel):
+            lines: list[Line]
+
+            @pydantic.field_validator("lines", mode="before")
+            @classmethod
+            def complete(cls, lines):
+                return [dict(line, share=1 / len(lines)) for line in lines]
+
+        self.assertRaisesRegex(ValueError, "'share'.*rejects", load, "it", {"lines": [{"net": 3}]}, Order)
+
     def test_a_factory_computes_it_from_the_other_fields(self):
         class Order(pydantic.BaseModel):
             net: int

@@ -58,7 +58,7 @@ def compute(record: Any, added: Added) -> None:
         else:
             object.__setattr__(owner, name, value)
     inner = sorted({name for owner, name in added if owner is not record})
-    # The class may also replace the inner records with completed copies.
+    # A completed copy has no counterpart if it is in a set, or if the class has changed the length of its list.
     computed = computed or next((name for name in inner if _may_set(kind, name)), "")
     if computed and _records.fields_of(made) != _records.fields_of(record):
         raise _refusal(kind, computed, "would change the stored fields a second time")
@@ -83,8 +83,22 @@ def _construct(record: Any, added: Added) -> tuple[Any, list[object]]:
         made = kind.model_validate(fields["root"] if _records.is_root(kind) else given)
     else:
         made = kind(**{name: value for name, value in fields.items() if declared[name].init})
+    copies.update(_counterparts(record, made))
     copies[id(record)] = made
     return made, [getattr(copies.get(id(owner)), name, _MISSING) for owner, name in added]
+
+
+def _counterparts(stored: Any, made: Any) -> Iterator[tuple[int, Any]]:
+    """Yield the id of each stored record with the one in its place, as a class may replace it with a completed copy."""
+    if _records.is_record(type(stored)) and isinstance(made, type(stored)):
+        yield id(stored), made
+        stored, made = _records.fields_of(stored), _records.fields_of(made)
+    if isinstance(stored, dict) and isinstance(made, dict):
+        for key in stored.keys() & made.keys():
+            yield from _counterparts(stored[key], made[key])
+    elif isinstance(stored, list | tuple) and isinstance(made, list | tuple) and len(stored) == len(made):
+        for pair in zip(stored, made, strict=True):
+            yield from _counterparts(*pair)
 
 
 def _parameter(kind: Any, name: str) -> str:
@@ -120,6 +134,10 @@ def _constructing_code(kind: Any) -> Iterator[CodeType]:
             continue
         seen.add(function)
         pending.append(getattr(function, "__wrapped__", None))
-        if (code := function.__code__).co_filename != "<string>":  # the methods that dataclass generates have no file
+        codes = [function.__code__]
+        for code in codes:
+            if code.co_filename == "<string>":  # the methods that dataclass generates have no file
+                break
             yield code
+            codes += filter(inspect.iscode, code.co_consts)  # comprehensions, lambdas and inner functions
             pending += [*members(code.co_names), *map(function.__globals__.get, code.co_names)]
