@@ -63,7 +63,7 @@ func (t *term) reserveFor(r *run, growth int) int {
 	switch {
 	case r.member != nil && r.member.place == 0:
 		return 0
-	case r.bytes+growth <= pageFrom+2*r.input: // a start is accepted if it can double
+	case r.bytes+growth <= pageFrom+2*r.input && !takesLastSlot(r): // a start is accepted if it can double
 		return inner / 8
 	case t.stopping(): // a handover would drop the result
 		return inner / 2
@@ -71,6 +71,12 @@ func (t *term) reserveFor(r *run, growth int) int {
 		return inner + outer*r.member.place/sharers
 	}
 	return inner + outer
+}
+
+// takesLastSlot reports whether an attempt of a run would leave the line no slot. If small runs filled the slots and
+// then waited for memory, the first place would pass from one to the next, and they would use up the reserve.
+func takesLastSlot(r *run) bool {
+	return r.attempt == nil && r.queue.inLine > 0 && r.queue.freeSlots() <= 1
 }
 
 // hasRoom reports whether a run may grow by so many bytes.
@@ -94,6 +100,7 @@ func (t *term) joinLine(r *run) *member {
 			r.member.depth++
 		}
 		t.line.members = append(t.line.members, r.member)
+		r.queue.inLine++
 	}
 	return r.member
 }
@@ -114,6 +121,7 @@ func (t *term) reviewLine() {
 		leaves := r.ended || r.heapPlace > 0 && r.wake > now.Add(awayAfter).UnixMilli()
 		if leaves {
 			r.member = nil
+			r.queue.inLine--
 		}
 		return leaves
 	})

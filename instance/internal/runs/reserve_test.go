@@ -14,12 +14,15 @@ import (
 	"github.com/interlok-ha/interlok-ha/flow"
 )
 
-// fetching returns code that stores some pages of 100 kB, two at a time, and pauses after each.
+// pageBytes is the size of a large result. The time of these tests follows the bytes that they store.
+const pageBytes = 33_000
+
+// fetching returns code that stores some pages, two at a time, and pauses after each.
 func fetching(pages int, pause time.Duration) part {
 	return func(ctx context.Context) error {
 		_, err := flow.Map(ctx, make([]int, pages), 2, func(ctx context.Context, _ int) (int, error) {
 			_, err := flow.Step(ctx, "fetch", func(context.Context) (string, error) {
-				return strings.Repeat("p", 100_000), nil
+				return strings.Repeat("p", pageBytes), nil
 			})
 			return 0, cmp.Or(err, flow.Sleep(ctx, pause))
 		})
@@ -27,7 +30,17 @@ func fetching(pages int, pause time.Duration) part {
 	}
 }
 
-// crowd starts runs that first sleep, so that all are accepted. The cache has room for 7.5 MiB.
+// narrow leaves the runs 2.5 MiB of the 7.5 MiB that the smallest cache has for entries.
+func (l *lab) narrow() {
+	value := make([]byte, 512<<10)
+	for i := range 10 {
+		if _, err := l.master().store.put(l.t.Context(), fmt.Sprint("other", i), value, true); err != nil {
+			l.t.Fatal(err)
+		}
+	}
+}
+
+// crowd starts runs that first sleep, so that all are accepted, and narrows their memory.
 func crowd(t *testing.T, n, concurrency int, code part, others ...flow.Definition) (_ *lab, ended *atomic.Int64) {
 	ended = new(atomic.Int64)
 	count := do("count", func(context.Context) error { ended.Add(1); return nil })
@@ -36,6 +49,7 @@ func crowd(t *testing.T, n, concurrency int, code part, others ...flow.Definitio
 	for i := range n {
 		l.must(w.Start(t.Context(), strconv.Itoa(i), 0))
 	}
+	l.narrow()
 	time.Sleep(time.Minute)
 	return l, ended
 }
@@ -45,7 +59,7 @@ func TestRunsThatOutgrowTheMemoryTogetherAllEnd(t *testing.T) {
 	child := define("c", fetching(2, 2*time.Second))
 	call := func(ctx context.Context) error { _, err := child.Call(ctx, 0); return err }
 	page := flow.Define("page", func(ctx context.Context, _ int) (string, error) {
-		return strings.Repeat("p", 100_000), flow.Sleep(ctx, time.Second)
+		return strings.Repeat("p", pageBytes), flow.Sleep(ctx, time.Second)
 	})
 	collect := func(ctx context.Context) error { _, err := page.Call(ctx, 0); return err }
 	for name, c := range map[string]struct {
@@ -56,6 +70,7 @@ func TestRunsThatOutgrowTheMemoryTogetherAllEnd(t *testing.T) {
 		"with pauses":      {fetching(4, 2*time.Second), 64, ""},
 		"without pauses":   {fetching(4, 0), 64, ""},
 		"with few slots":   {fetching(4, 2*time.Second), 3, ""},
+		"with one slot":    {fetching(4, time.Second), 1, ""},
 		"with children":    {seq(fetching(2, 0), call, fetching(1, 0)), 64, ""},
 		"with collectors":  {seq(collect, collect, collect, collect), 64, ""},
 		"with a hand-over": {fetching(4, 2*time.Second), 64, handsOver},
@@ -113,6 +128,7 @@ func outgrowBehindPollers(t *testing.T, every time.Duration) {
 		for i := range runs {
 			l.must(w.Start(t.Context(), strconv.Itoa(i), 0))
 		}
+		l.narrow()
 		for i := 0; i < 30 && seen.Load() < pollers; i++ {
 			time.Sleep(10 * time.Second)
 		}
