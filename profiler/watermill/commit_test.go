@@ -2,6 +2,7 @@ package watermill
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -137,5 +138,60 @@ func TestOnlyTheDeliveryAfterALateFailureRunsAgain(t *testing.T) {
 		next.Ack()
 		deliver(duplicate, false)
 		duplicate.Ack()
+	}
+}
+
+// A duplicate that was nacked as under way comes again at once, so it meets the repeat's wait for its commit.
+func TestLateFailureAllowsOneSuccessfulRepeat(t *testing.T) {
+	var duringCommit func()
+	p, plugin := deliverytest.Listen(t, func() error {
+		if f := duringCommit; f != nil {
+			duringCommit = nil
+			f()
+		}
+		return nil
+	})
+	var result error
+	consume := func(*message.Message) ([]*message.Message, error) { return nil, result }
+	handle := Middleware(p.Workflow("orders", profiler.Once()), nil)(consume)
+	deliver := func(name string, revoked bool) *message.Message {
+		msg := message.NewMessage("1", nil)
+		if _, err := handle(msg); !errors.Is(err, result) {
+			t.Errorf("%s returns %v, want %v", name, err, result)
+		}
+		if got := plugin.Declared("1").Revoked; got != revoked {
+			t.Errorf("%s has Revoked %v", name, got)
+		}
+		return msg
+	}
+	deliver("the first delivery", false).Nack()
+	result = errors.New("the carrier is closed")
+	deliver("the repeat that fails", true).Nack()
+
+	result = nil
+	met := false
+	duringCommit = func() {
+		met = plugin.Declared("1").Revoked
+		deliver("the duplicate", false).Ack()
+	}
+	repeat := message.NewMessage("1", nil)
+	if _, err := handle(repeat); err != nil || !met {
+		t.Errorf("the second repeat returns %v, and has Revoked %v", err, met)
+	}
+	repeat.Ack()
+}
+
+// Such a workflow has failed, so Once accepts the next delivery anyway. A revocation could only admit a duplicate.
+func TestHandlersOwnNackRevokesNothing(t *testing.T) {
+	p, plugin := deliverytest.Listen(t, func() error { return nil })
+	nack := func(msg *message.Message) ([]*message.Message, error) {
+		msg.Nack()
+		return nil, nil
+	}
+	handle := Middleware(p.Workflow("orders", profiler.Once()), nil)(nack)
+	for i := range 2 {
+		if _, err := handle(message.NewMessage("1", nil)); err != nil || plugin.Declared("1").Revoked {
+			t.Errorf("delivery %d returns %v, and its source is %+v", i, err, plugin.Declared("1"))
+		}
 	}
 }

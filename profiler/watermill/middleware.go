@@ -39,15 +39,23 @@ func Middleware(step *profiler.Step, id func(*message.Message) string) message.H
 		}
 		return func(msg *message.Message) ([]*message.Message, error) {
 			id := id(msg)
-			revoked := false
+			var repeated *workflow // the workflow whose revoked end lets this delivery run
 			// A nacked message can be redelivered before the goroutine below has ended the span of the
 			// previous delivery. End that span now, to keep the profiler's events in order.
 			if previous, ok := latest.Load(id); ok && id != "" {
 				w := previous.(*workflow)
 				w.endIfAnswered()
-				revoked = w.revoked() || w.retriedWith(msg)
+				if (w.revoked() || w.retriedWith(msg)) && w.repeating.CompareAndSwap(false, true) {
+					repeated = w
+				}
 			}
-			w, out, err := handle(step, id, revoked, next, msg)
+			var w *workflow
+			defer func() { // also after a panic
+				if repeated != nil && w == nil {
+					repeated.repeating.Store(false)
+				}
+			}()
+			w, out, err := handle(step, id, repeated != nil, next, msg)
 			if w == nil {
 				return out, err
 			}

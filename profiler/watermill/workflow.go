@@ -23,7 +23,11 @@ type workflow struct {
 
 	failure error                           // why the message has failed although it will be acked
 	last    atomic.Pointer[message.Message] // the last message that the handler returned, until a Publisher has it
-	done    atomic.Bool                     // whether the workflow's end was committed before the ack
+	done    atomic.Bool                     // whether the end was committed before any ack or nack
+
+	// repeating is set while a delivery repeats the revoked workflow, and stays set unless that delivery fails. Other
+	// deliveries are then ordinary duplicates.
+	repeating atomic.Bool
 }
 
 // workflowKey is the context key for the *workflow of a message.
@@ -61,31 +65,29 @@ func claimEnd(messages []*message.Message) *workflow {
 
 // end ends the workflow before its message is acked. An error means that the message must not be acked.
 func (w *workflow) end() error {
-	w.endIfAnswered() // the handler itself may have nacked the message
+	failed := closed(w.nacked) // the handler itself may have nacked the message
+	w.endIfAnswered()
 	w.span.End(&w.failure)
 	err := w.awaitCommit()
-	w.done.Store(err == nil)
+	w.done.Store(err == nil && !failed)
 	return err
 }
 
 // revoked reports whether the message was nacked although its end is committed, because outer middleware has failed.
-func (w *workflow) revoked() bool {
-	select {
-	case <-w.nacked:
-		return w.done.Load()
-	default:
-		return false
-	}
-}
+func (w *workflow) revoked() bool { return closed(w.nacked) && w.done.Load() }
 
 // retriedWith reports whether msg is the workflow's own message, which outer middleware such as Retry passes in again
 // after the end was committed, and before any ack.
 func (w *workflow) retriedWith(msg *message.Message) bool {
+	return !closed(w.acked) && w.done.Load() && w.acked == msg.Acked()
+}
+
+func closed(c <-chan struct{}) bool {
 	select {
-	case <-w.acked:
-		return false
+	case <-c:
+		return true
 	default:
-		return w.done.Load() && w.acked == msg.Acked()
+		return false
 	}
 }
 
