@@ -121,8 +121,9 @@ func TestNoJobStartsDuringStop(t *testing.T) {
 
 // TestSecondTermSkipsNothingElse has a service that requires the same job as a timer's job does, and a timer that is
 // to fire on each new master. The service is not enabled, so systemd forgets what it requires while it is stopped.
+// It also forgets the path unit, whose service the timer's job pulls in too.
 func TestSecondTermSkipsNothingElse(t *testing.T) {
-	c, m := alone(t, "failover.workload.unit=app;backup.timer;renew.timer")
+	c, m := alone(t, "failover.workload.unit=app;backup.timer;renew.timer;scan.path")
 	const job = "[Service]\nType=oneshot\nExecStart=/bin/sh -c 'echo %N >>/run/jobs'\n"
 	const prepared = "[Unit]\nRequires=prepare.service\nAfter=prepare.service\n"
 	for name, more := range map[string]string{"backup": "", "renew": "OnActiveSec=0\n"} {
@@ -131,11 +132,14 @@ func TestSecondTermSkipsNothingElse(t *testing.T) {
 	}
 	m.Write(unitFolder+"renew.service", job)
 	m.Write(unitFolder+"prepare.service", job)
-	m.Write(unitFolder+"backup.service", prepared+job)
+	m.Write(unitFolder+"backup.service", prepared+"Wants=scan.service\n"+job)
+	m.Write(unitFolder+"scan.path", "[Path]\nPathExists=/run/jobs\n")
+	m.Write(unitFolder+"scan.service", job+"RemainAfterExit=yes\n")
 	m.Write(unitFolder+"app.service", prepared+"[Service]\nExecStart=/bin/sleep 1000\n")
-	m.Do("sh", "-ec", "systemctl enable backup.timer renew.timer; interlok-ha unit setup app backup.timer renew.timer")
+	m.Do("sh", "-ec", "systemctl enable backup.timer renew.timer; "+
+		"interlok-ha unit setup app backup.timer renew.timer scan.path")
 	for range 2 {
 		m.Do("sh", "-ec", ": >/run/jobs; systemctl restart interlok-ha")
-		c.until(m, `test "$(sort /run/jobs | xargs)" = "prepare renew"`)
+		c.until(m, `test "$(sort /run/jobs | xargs)" = "prepare renew scan"`)
 	}
 }

@@ -83,8 +83,8 @@ func (p *planner) taskOf(ctx context.Context, job Member) (task, error) {
 	return t, nil
 }
 
-// pullers returns, for each unit that the members pull in directly or not, which units do so. PulledBy lacks those
-// that systemd has unloaded, as it does with a stopped service that is not enabled.
+// pullers returns, for each unit that the members pull in or trigger, directly or not, which units do so. PulledBy
+// lacks those that systemd has unloaded, as it does with a stopped unit that is not enabled.
 func (p *planner) pullers(ctx context.Context) (map[string][]string, error) {
 	pullers := map[string][]string{}
 	for queue := Names(p.Members); len(queue) > 0; queue = queue[1:] {
@@ -95,7 +95,7 @@ func (p *planner) pullers(ctx context.Context) (map[string][]string, error) {
 		if ofMachine(u) {
 			continue
 		}
-		for _, name := range u.Pulls {
+		for _, name := range slices.Concat(u.Pulls, u.Triggers) {
 			if pullers[name] == nil && hasType(name, ".service", ".target") {
 				queue = append(queue, name)
 			}

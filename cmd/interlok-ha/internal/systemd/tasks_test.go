@@ -19,7 +19,8 @@ func TestTasks(t *testing.T) {
 		job("shared.service", "", "backup.service other.service"),
 		job("mail.service", "", ""), // as OnSuccess= names it
 		job("app.service", "schema.service", ""),
-		job("schema.service", "dump.service", ""), // systemd has unloaded it, so dump.service does not name it
+		job("schema.service", "dump.service", ""), // unloaded, like dump.path, so dump.service names neither
+		{Name: "dump.path", Triggers: names("dump.service")},
 	}
 	for _, tt := range []struct {
 		listed, skipped, repeated string
@@ -28,6 +29,7 @@ func TestTasks(t *testing.T) {
 		{"backup.timer", "dump.service lock.service backup.service", "start shared.service too", 1},
 		{"backup.timer backup.service", "", "backup.service has a timer", 1},
 		{"backup.timer app.service", "backup.service", "start dump.service too", 3},
+		{"backup.timer dump.path", "backup.service", "start dump.service too", 3},
 	} {
 		p, err := NewPlan(t.Context(), units, names(tt.listed))
 		if err != nil {
