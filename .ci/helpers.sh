@@ -1,6 +1,5 @@
 # What the steps of .ci/run have in common.
 
-LINTER=2.12.2
 KUBERNETES=1.31
 
 night() { [ -n "${NIGHT:-}" ]; }
@@ -50,18 +49,24 @@ from_conda() {
 	echo "$prefix/bin"
 }
 
-# lint checks the module in the current folder. Compiling the linter takes minutes, so conda-forge's build of the same
-# version is used where micromamba is installed.
-lint() {
-	local linter=(go run "github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v$LINTER")
+# go_tool NAME VERSION PACKAGE ARG... runs a tool that is written in Go. Compiling one takes up to minutes, so
+# conda-forge's build of the same version is used where micromamba is installed.
+go_tool() {
 	if command -v micromamba >/dev/null; then
-		linter=("$(from_conda "golangci-lint-$LINTER" "golangci-lint=$LINTER")/golangci-lint")
+		"$(from_conda "$1-$2" "$1=$2")/$1" "${@:4}"
+	else
+		go run "$3@v$2" "${@:4}"
 	fi
+}
+
+# lint checks the module in the current folder.
+lint() {
 	# The linter's cache keeps findings with absolute paths, and reads their nolint comments from there. A cache that
 	# is shared with a checkout that has since been removed would report them, so each checkout has its own.
 	local -x GOLANGCI_LINT_CACHE
 	GOLANGCI_LINT_CACHE=${XDG_CACHE_HOME:-$HOME/.cache}/interlok-ha/lint-$(cksum <<<"$ROOT" | cut -d' ' -f1)
-	"${linter[@]}" run --allow-parallel-runners --config="$ROOT/.golangci.yml" ./...
+	go_tool golangci-lint 2.12.2 github.com/golangci/golangci-lint/v2/cmd/golangci-lint \
+		run --allow-parallel-runners --config="$ROOT/.golangci.yml" ./...
 }
 
 # go_test ARG... runs go test, and also fails if a test was skipped, or if no test has the given name.

@@ -35,9 +35,7 @@ step_lint() {
 			(cd "$module" && lint) || failed=1
 		fi
 	done
-	if night || ! git diff --quiet "$release" -- .github; then
-		go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
-	fi
+	go_tool actionlint 1.7.12 github.com/rhysd/actionlint/cmd/actionlint
 	return $failed
 }
 
