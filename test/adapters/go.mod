@@ -5,7 +5,7 @@ go 1.26.0
 require (
 	github.com/ThreeDotsLabs/watermill v1.5.3
 	github.com/ThreeDotsLabs/watermill-amqp/v3 v3.0.2
-	github.com/interlok-ha/interlok-ha v0.0.0-20261230063055-44a8357ebd0a
+	github.com/interlok-ha/interlok-ha v0.0.0-20261230073708-4e54fa499e1a
 	github.com/interlok-ha/interlok-ha/profiler/grpc v0.0.0
 	github.com/interlok-ha/interlok-ha/profiler/watermill v0.0.0
 	github.com/twmb/franz-go v1.22.5
