@@ -67,7 +67,7 @@ step_compat() {
 		need redis-server /usr/lib/python3/dist-packages/redis:python3-redis
 		go_test -timeout=60m ./test/compat -all
 	else
-		go_test -timeout=20m ./test/compat -skip=TestReleasedTests
+		go_test -timeout=20m ./test/compat -skip='TestReleasedTests|BesideRelease020'
 	fi
 }
 

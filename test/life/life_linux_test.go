@@ -35,7 +35,8 @@ var fixed = []string{
 	"database library workflows: mute; replace; blackout",
 	"three init python: kill-instance; switchover; join-firewalled; reinstall-two; rename-at-boot",
 	"witness released workflows: removed-returns; upgrade-in-place",
-	"three guide: guide-add; guide-leave; guide-replace; guide-grow",
+	"three guide: guide-add; guide-leave; guide-replace",
+	"three guide: guide-grow",
 	"witness init evicts: repair; stop-all; restart-empty",
 	"no-quorum peers async: reject/93",
 }
