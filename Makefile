@@ -62,7 +62,7 @@ model: ## the SPIN models
 	bash test/model/run.sh
 
 compat: ## this version beside the released one: names, settings, output
-	bash .ci/run compat
+	bash .ci/run api compat
 
 e2e: ## real processes on lo
 	go test -count=1 ./test/e2e

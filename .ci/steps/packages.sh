@@ -75,13 +75,14 @@ step_readers() {
 	go -C test/readers test -count=1 -timeout=10m ./...
 }
 
-# Each adapter is a module of its own, and is tested against the real library.
+# Each adapter is a module of its own, and is tested against the real library. Then `go get` adds it to a new module.
 step_adapters() {
 	local file
 	for file in profiler/*/go.mod; do
 		go -C "${file%/go.mod}" test $(day_night '' -race) -count=1 -shuffle=on -timeout=5m ./...
 	done
 	go -C examples/kafka test -count=1 ./...
+	go_test -timeout=20m ./test/install -run='^TestAdapters$'
 }
 
 # Woven programs. At night orchestrion, which takes minutes to build, weaves the same example.

@@ -39,6 +39,9 @@ step_lint() {
 	return $failed
 }
 
+# The Go packages still export what the latest release exported.
+step_api() { go_test -timeout=30m ./test/compat -run=TestAPI $(day_night '' -all); }
+
 # The manifests for Kubernetes are rendered, and their settings checked.
 step_manifests() {
 	need promtool:prometheus

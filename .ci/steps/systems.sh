@@ -56,18 +56,20 @@ step_witness() {
 		local -x MYSQL_BIN
 		MYSQL_BIN=$(CONDA_TOOLS=/var/tmp from_conda interlok-ha-mysql mysql-server=8.4 mysql-client=8.4)
 	fi
-	go_test $(day_night '' -race) -timeout=10m ./witness/...
-	go_test -timeout=60m ./test/netns -netns -run=TestWitness $(full)
+	go_test $(day_night '' -race) -p=4 -timeout=10m ./witness/...
+	# All drivers have passed the same tests, so by day one of them stands for all in a cluster.
+	go_test -timeout=60m ./test/netns -netns -run="TestWitness/$(day_night postgres '')" $(full)
 }
 
-# What the latest release promised. At night that release's own tests run too. It needs the whole history.
+# The program keeps what the latest release promised. At night that release's own tests run too.
+# This step and the step api need the whole history.
 step_compat() {
 	if night; then
 		need_venv
 		need redis-server /usr/lib/python3/dist-packages/redis:python3-redis
-		go_test -timeout=60m ./test/compat -all
+		go_test -timeout=60m ./test/compat -skip=TestAPI -all
 	else
-		go_test -timeout=20m ./test/compat -skip='TestReleasedTests|BesideRelease020'
+		go_test -timeout=20m ./test/compat -run=TestProgram
 	fi
 }
 
@@ -114,14 +116,14 @@ step_units() {
 	go_test -timeout=120m ./test/machine ./test/units $(full)
 }
 
-# What a new user installs: the packages, the image, and the Go modules.
+# What a new user installs: the packages, the image, and the Go library.
 step_package() {
 	need_namespaces
 	need_systemd
 	need_docker
 	need make rpm nginx:nginx-light javac:default-jdk-headless
 	# TestPackages runs the README's example too, with the packaged program.
-	go_test -timeout=20m ./test/install -skip='^TestReadme$'
+	go_test -timeout=20m ./test/install -skip='^Test(Readme|Adapters)$'
 }
 
 # The dashboard in a browser.

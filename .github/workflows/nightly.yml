@@ -27,7 +27,7 @@ jobs:
           - witness brokers python java
           - units package
           - kubernetes
-          - format lint compat adapters weave cover portable
+          - format lint api compat adapters weave cover portable
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     container:

@@ -43,6 +43,7 @@ func startCluster(t *testing.T, image string) *cluster {
 	if !*nodes {
 		t.Skip("this needs -nodes")
 	}
+	t.Parallel()
 	// The paths of sockets are short, and other users have to enter the folder.
 	dir := must(os.MkdirTemp("", "ilha-kube"))
 	c := &cluster{t: t, dir: dir, namespaces: lab.Namespaces(), scripts: must(os.Getwd())}
