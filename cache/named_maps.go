@@ -13,8 +13,8 @@ var ErrMapFull error = mapFullError{}
 
 type mapFullError struct{}
 
-func (mapFullError) Error() string { return "cache: the map is full" }
-func (mapFullError) Unwrap() error { return ErrFull }
+func (e mapFullError) Error() string { return "cache: the map is full" }
+func (e mapFullError) Unwrap() error { return ErrFull }
 
 // MapStatus says how many entries the maps have lost to their limits. Refused counts the writes on this instance.
 // Evicted counts for the whole cluster if Maps.Internal is set, and otherwise while this instance was master.
