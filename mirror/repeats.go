@@ -30,8 +30,8 @@ func (f *flight) redo() {
 	}
 }
 
-// overlap records that a second workflow has begun in one flight, with the given order. Its fences may have arrived
-// before, and then seemed to belong to the first attempt.
+// overlap handles a second attempt that begins, at the given order, while the message is still in flight. Fences of
+// that attempt may have arrived before its start. Those whose producer the first attempt also called become repeats.
 func (f *flight) overlap(order uint32) {
 	for i := range f.steps {
 		if s := &f.steps[i]; s.flight == f.number && s.Order > order && s.Publish() {

@@ -56,7 +56,8 @@ func (p *publisher) Publish(topic string, messages ...*message.Message) error {
 
 func (p *publisher) publish(ctx context.Context, id, topic string, messages []*message.Message) error {
 	if ctx.Err() != nil && fromHandler(ctx) {
-		// Timeout leaves an ended context on a message. Watermill publishes it all the same, so the fence must too.
+		// Watermill's Timeout middleware leaves a cancelled context on the message. The router still publishes that
+		// message, so the fence must not refuse it.
 		ctx = context.WithoutCancel(ctx)
 	}
 	ran := false

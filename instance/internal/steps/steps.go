@@ -380,7 +380,8 @@ func (d during) Done() <-chan struct{} { return d.request.Done() }
 
 func (d during) Err() error { return d.request.Err() }
 
-// Value also asks the request, so that a context derived from d finds the one that cancels it, and needs no goroutine.
+// Value falls back to the request's context. Package context uses Value to find the parent that can cancel a derived
+// context, and would otherwise start a goroutine to watch d.
 func (d during) Value(key any) any {
 	if v := d.Context.Value(key); v != nil {
 		return v
