@@ -1,4 +1,4 @@
-# Each change passes .ci/run. A tag like v0.2.0 also makes a release: packages, wheel, image, checksums.
+# Each change passes .ci/run. A tag like v0.4.0 also makes a release: packages, wheel, image, checksums.
 name: CI
 on:
   push:
@@ -15,7 +15,8 @@ jobs:
     timeout-minutes: 60
     container:
       image: golang:1.26-bookworm # the latest patch release
-      options: --privileged # the tests make network namespaces
+      # The tests make network namespaces, and overlay file systems, which cannot lie on the container's own.
+      options: --privileged --volume /tmp
     outputs:
       go: ${{ steps.go.outputs.version }}
     steps:

@@ -41,7 +41,8 @@ jobs:
         with:
           fetch-depth: 0 # .ci/run compares with released commits
       - run: git config --global --add safe.directory '*' # the checkout belongs to another user
-      - if: matrix.steps == 'kubernetes'
-        uses: mamba-org/setup-micromamba@v2
+      # Debian has neither Kubernetes nor MySQL, so these steps take them from conda-forge.
+      - if: contains(matrix.steps, 'kubernetes') || contains(matrix.steps, 'witness')
+        uses: mamba-org/setup-micromamba@v3
       - name: SEED=${{ env.SEED }} .ci/run nightly ${{ matrix.steps }}
         run: bash .ci/run nightly ${{ matrix.steps }}
