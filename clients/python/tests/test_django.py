@@ -27,7 +27,7 @@ def setUpModule():
     folder = tempfile.TemporaryDirectory()
     unittest.addModuleCleanup(folder.cleanup)
     database = {"ENGINE": "django.db.backends.sqlite3", "NAME": folder.name + "/db"}
-    django.conf.settings.configure(DATABASES={"default": database})
+    django.conf.settings.configure(DATABASES={"default": database, "other": dict(database)})
     django.setup()
     sql("PRAGMA journal_mode=WAL")
     sql("CREATE TABLE entries (name text)")
@@ -346,3 +346,51 @@ class Transactions(Case):
         self.addCleanup(django.test.TestCase._rollback_atomics, django.test.TestCase._enter_atomics())
         async_to_sync(test)()  # as Django calls an async test
         self.assertEqual(["a", "b"], self.rows())
+
+
+class Views(Case):
+    """What a view does with ATOMIC_REQUESTS, which wraps it in atomic()."""
+
+    def setUp(self):
+        super().setUp()
+        logging.disable(logging.NOTSET)
+        self.addCleanup(connections["other"].close)
+        self.workflow = ha.workflow(name=self.id())(lambda: ha.receive("paid"))
+
+    def order(self):
+        self.workflow.start("1")
+        self.workflow.submit("2")
+        for id in "12":
+            self.workflow.send(id, "paid", id, key="bank")
+
+    def test_each_call_before_the_commit_warns_once_and_takes_effect(self):
+        with testing.Instance(), transaction.atomic(), self.assertLogs("interlok_ha", "WARNING") as logs:
+            self.order()
+            self.order()
+            self.assertEqual(["1", "2"], [self.workflow.wait(id) for id in "12"])
+        for call, line in zip(("start", "submit", "send"), logs.output, strict=True):
+            self.assertRegex(line, rf"{call}\(\) of the workflow {self.id()} .*on_commit")
+
+    def test_on_commit_of_a_database_without_a_transaction_defers_nothing(self):
+        with testing.Instance(), transaction.atomic("other"), self.assertLogs("interlok_ha", "WARNING") as logs:
+            transaction.on_commit(self.order)
+        self.assertIn('using="other"', logs.output[0])
+
+    def test_calls_after_the_commit_are_quiet(self):
+        with testing.Instance(), self.assertNoLogs("interlok_ha"):
+            for outer in contextlib.nullcontext(), transaction.atomic("other"):
+                with outer, transaction.atomic():
+                    transaction.on_commit(self.order)
+            self.assertEqual("2", self.workflow.wait("2"))
+            self.order()
+
+    def test_the_calls_of_testing_run_are_quiet_in_any_transaction(self):
+        with transaction.atomic(), self.assertNoLogs("interlok_ha"):
+            self.assertEqual(1, testing.run(self.workflow, signals={"paid": 1}))
+
+    def test_calls_in_a_test_case_are_quiet(self):
+        self.addCleanup(django.test.TestCase._rollback_atomics, django.test.TestCase._enter_atomics())
+        with testing.Instance(), self.assertNoLogs("interlok_ha"):
+            self.order()
+            with transaction.atomic():
+                self.order()

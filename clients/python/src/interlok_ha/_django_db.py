@@ -73,7 +73,7 @@ def _listen() -> None:
         importlib.import_module("django.db.backends.signals").connection_created.connect(_opened)
 
 
-def _open() -> list[Any]:
+def open_connections() -> list[Any]:
     """Return the open connections of this thread."""
     if not _is_loaded() or (handler := getattr(sys.modules["django.db"], "connections", None)) is None:
         return []
@@ -99,7 +99,7 @@ def _in_transaction(connection: Any) -> bool:
 def in_transactions(plain: bool) -> list[Any]:
     """Return the connections with an open transaction that a plain or an async step would use."""
     shared = _shared.get()
-    found = _open() if plain else list(shared.connections.copy()) if shared else []
+    found = open_connections() if plain else list(shared.connections.copy()) if shared else []
     return [c for c in found if c.connection is not None and _in_transaction(c) and not c.closed_in_transaction]
 
 
@@ -128,21 +128,21 @@ def _tidy(connection: Any, in_use: bool = False) -> None:
 
 def before_call() -> None:
     """Call this in the thread of a plain step, sleep or scope, before that begins."""
-    for connection in _open():
+    for connection in open_connections():
         watch(connection).owned |= connection.autocommit != connection.settings_dict["AUTOCOMMIT"]
         _tidy(connection)
 
 
 def after_step(in_use: bool = False) -> None:
     """Call this in the thread of a step that has ended. With `in_use` another step still has the connections."""
-    for connection in _open():
+    for connection in open_connections():
         watch(connection, owned=False)
         _tidy(connection, in_use)
 
 
 def close_all(but: list[Any] | None = None) -> None:
     """Close the connections of a thread that ends. The garbage collector would not return them to their pool."""
-    for connection in _open():
+    for connection in open_connections():
         if connection not in (but or ()):
             with _logging_errors():
                 connection.close()
@@ -152,7 +152,7 @@ def close_all(but: list[Any] | None = None) -> None:
 def own_thread() -> Iterator[None]:
     """Surround the work of a thread. CONN_MAX_AGE holds within it, and what a test had opened before stays open."""
     _listen()
-    of_test, token = _open(), _closer.set(threading.get_ident())
+    of_test, token = open_connections(), _closer.set(threading.get_ident())
     for connection in of_test:
         watch(connection).owned, watch(connection).depth_of_test = True, _depth(connection)
     try:

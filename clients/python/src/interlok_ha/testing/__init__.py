@@ -164,9 +164,9 @@ class Instance:
             return results[-1]
         engine, self._workflows[target.name], self._root = self._engine, target, (target.name, id)
         try:
-            target.start(id, *args, **kwargs)
+            target._start(id, args, kwargs)
             for n, (name, value) in enumerate(signals.items() if isinstance(signals, Mapping) else signals):
-                target.send(id, name, value, key=f"test-{n}")
+                target._send(id, name, value, f"test-{n}")
             engine.awaited.append(root := engine.runs[self._root])
             while attempt := self._next_attempt(root):
                 self._execute(attempt)
