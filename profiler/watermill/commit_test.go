@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -103,6 +104,44 @@ func TestCommitBeforeTheAck(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// The redelivery may reach another process, so the plugins have to learn of the nack without it.
+func TestLateNackIsCommittedAsAnotherAttempt(t *testing.T) {
+	commits := make(chan string, 3)
+	var p *profiler.Profiler
+	var plugin *deliverytest.Plugin
+	p, plugin = deliverytest.Listen(t, func() error {
+		commits <- fmt.Sprintf("%d open, revoked %v", p.Stats().Open, plugin.Declared("1").Revoked)
+		return nil
+	})
+	consume := func(*message.Message) ([]*message.Message, error) { return nil, nil }
+	handle := Middleware(p.Workflow("orders", profiler.Once()), nil)(consume)
+	want := func(commit string) {
+		t.Helper()
+		select {
+		case got := <-commits:
+			if got != commit {
+				t.Errorf("the commit has %s, want %s", got, commit)
+			}
+		case <-time.After(10 * time.Second):
+			t.Fatalf("there is no commit with %s", commit)
+		}
+	}
+	deliver := func(commit string) *message.Message {
+		msg := message.NewMessage("1", nil)
+		if _, err := handle(msg); err != nil {
+			t.Fatal(err)
+		}
+		want(commit)
+		return msg
+	}
+	deliver("0 open, revoked false").Nack()
+	want("1 open, revoked true")
+	deliver("0 open, revoked true").Ack()
+	if heard := profilertest.Heard(t, p, &plugin.Ear); !strings.Contains(fmt.Sprint(heard), "1 orders failed") {
+		t.Errorf("the reports are %q", heard)
 	}
 }
 

@@ -47,9 +47,10 @@
 // Add Middleware first, so that it is the outermost. Inside of Retry, each attempt is a
 // workflow of its own, and all but the last have failed. Outside of Retry there is one workflow,
 // and only the steps in it show the attempts. With profiler.Once, the order matters more:
-// a workflow that has ended before the ack stays Completed if outer middleware fails afterwards. Once accepts the next
-// delivery all the same, but only in the same process. For the same reason, Publisher should be outside of any
-// decorator that can fail after it has published.
+// the workflow is Completed before outer middleware has finished. If that middleware fails, the nack is reported as
+// one more attempt, which has Failed, so Once accepts the next delivery. If the process ends before that report, the
+// message stays done. For the same reason, Publisher should be outside of any decorator that can fail after it has
+// published.
 //
 // # Ids
 //

@@ -45,6 +45,7 @@ func Middleware(step *profiler.Step, id func(*message.Message) string) message.H
 			if previous, ok := latest.Load(id); ok && id != "" {
 				w := previous.(*workflow)
 				w.endIfAnswered()
+				w.recordLateNack()
 				if (w.revoked() || w.retriedWith(msg)) && w.repeating.CompareAndSwap(false, true) {
 					repeated = w
 				}
@@ -66,6 +67,7 @@ func Middleware(step *profiler.Step, id func(*message.Message) string) message.H
 				case <-w.nacked:
 				}
 				w.endIfAnswered()
+				w.recordLateNack()
 				if !w.revoked() {
 					latest.CompareAndDelete(id, w)
 				}
@@ -83,7 +85,10 @@ func handle(
 	own := msg.Context()
 	ctx, d := delivery.New(own, delivery.Source{Repeats: true, Awaits: true, Revoked: revoked})
 	ctx, span := step.BeginPayload(ctx, id, msg.Payload)
-	w := &workflow{span: span, delivery: d, acked: msg.Acked(), nacked: msg.Nacked()}
+	w := &workflow{
+		step: step, id: id, payload: msg.Payload,
+		span: span, delivery: d, acked: msg.Acked(), nacked: msg.Nacked(),
+	}
 	if dup := profiler.Duplicate(ctx); dup != nil {
 		return nil, nil, cmp.Or(dup.Settle(), w.awaitCommit())
 	}

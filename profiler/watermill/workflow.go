@@ -3,6 +3,7 @@ package watermill
 import (
 	"context"
 	"errors"
+	"sync"
 	"sync/atomic"
 
 	"github.com/ThreeDotsLabs/watermill/message"
@@ -17,6 +18,9 @@ var errNacked = errors.New("nacked")
 
 // workflow is one delivery of a message, from the start of its handler until its ack or nack.
 type workflow struct {
+	step          *profiler.Step
+	id            string
+	payload       []byte
 	span          profiler.Span
 	delivery      *delivery.Delivery
 	acked, nacked <-chan struct{}
@@ -24,6 +28,8 @@ type workflow struct {
 	failure error                           // why the message has failed although it will be acked
 	last    atomic.Pointer[message.Message] // the last message that the handler returned, until a Publisher has it
 	done    atomic.Bool                     // whether the end was committed before any ack or nack
+
+	lateNack sync.Once // see recordLateNack
 
 	// repeating is set while a delivery repeats the revoked workflow, and stays set unless that delivery fails. Other
 	// deliveries are then ordinary duplicates.
@@ -75,6 +81,25 @@ func (w *workflow) end() error {
 
 // revoked reports whether the message was nacked although its end is committed, because outer middleware has failed.
 func (w *workflow) revoked() bool { return closed(w.nacked) && w.done.Load() }
+
+// recordLateNack reports a failed attempt after a revoked end, so that profiler.Once accepts the next delivery in any
+// process. A second caller waits for the first. The workflow stays revoked, because the report can be lost, and an
+// instance of release 0.3.0 may keep the message done in spite of it.
+func (w *workflow) recordLateNack() {
+	if !w.revoked() || w.id == "" || !delivery.Once(w.step) {
+		return
+	}
+	w.lateNack.Do(func() {
+		if w.repeating.Load() {
+			return // outer middleware has passed the message in again, and that later workflow records the nack
+		}
+		ctx, d := delivery.New(context.Background(), delivery.Source{Repeats: true, Awaits: true, Revoked: true})
+		ctx, span := w.step.BeginPayload(ctx, w.id, w.payload)
+		// The start is what withdraws the completion. Without this wait, a plugin could get only the attempt's end.
+		_ = d.Wait(ctx)
+		_ = span.Run(func() error { return errNacked })
+	})
+}
 
 // retriedWith reports whether msg is the workflow's own message, which outer middleware such as Retry passes in again
 // after the end was committed, and before any ack.
