@@ -19,6 +19,13 @@ import (
 
 const module = "github.com/interlok-ha/interlok-ha/"
 
+// So many tests of the latest release pass. A test that needs a private name is left out once that name is gone, and
+// these counts keep that from going unnoticed. Before you lower one, see which tests were lost.
+const (
+	releasedGoTests     = 229
+	releasedPythonTests = 85
+)
+
 // TestReleasedTests runs the tests and the examples of the latest release against today's code, so that a change of
 // behaviour is noticed even if today's tests were changed with it.
 func TestReleasedTests(t *testing.T) {
@@ -53,7 +60,7 @@ func (o outcomes) judge(t *testing.T, least int) {
 		}
 	}
 	if o.passed < least {
-		t.Errorf("only %d tests passed: this test sees too little", o.passed)
+		t.Errorf("only %d tests passed, want %d; the others failed or were left out", o.passed, least)
 	}
 }
 
@@ -77,7 +84,9 @@ func runGoTests(t *testing.T, release, tree string) {
 	results := outcomes{failed: map[string]string{}}
 	for dir, packages := range modules {
 		// As in a user's module, the release's go.mod may have to follow today's dependencies.
-		cmd := exec.Command("go", append([]string{"test", "-mod=mod", "-json", "-count=1", "-p=1"}, packages...)...)
+		// TestSize checks no behaviour, but how large a program was in that release.
+		args := []string{"test", "-mod=mod", "-json", "-count=1", "-p=1", "-skip=^TestSize$"}
+		cmd := exec.Command("go", append(args, packages...)...)
 		cmd.Dir = filepath.Join(tree, dir)
 		before := len(results.failed)
 		out, err := cmd.CombinedOutput()
@@ -86,7 +95,7 @@ func runGoTests(t *testing.T, release, tree string) {
 			t.Errorf("go test in %s: %v\n%s", dir, err, out)
 		}
 	}
-	results.judge(t, 220)
+	results.judge(t, releasedGoTests)
 }
 
 // addGo reads the output of go test -json. A test or a package counts as failed only if none of its parts has failed,
@@ -158,24 +167,33 @@ func runPythonTests(t *testing.T, tree string) {
 	python := filepath.Join(venv, "bin", "python")
 	lab.Do(t, tree, "python3", "-m", "venv", venv)
 	lab.Do(t, tree, python, "-m", "pip", "install", "-q", "-r", "examples/fastapi/requirements.txt", "./clients/python")
-	lab.Do(t, ".", python, "testdata/exported.py", filepath.Join(tree, "clients/python/tests"))
-	cmd := exec.Command(python, "-m", "pytest", "-q", "-rpfE", "--tb=short", "--continue-on-collection-errors",
-		"--rootdir=.", "clients/python/tests", "examples/fastapi")
-	cmd.Dir = tree
-	out, err := cmd.CombinedOutput()
+	lab.Do(t, ".", python, "testdata/prune.py", filepath.Join(tree, "clients/python/tests"))
 	results := outcomes{failed: map[string]string{}}
-	for _, found := range pytestOutcome.FindAllStringSubmatch(string(out), -1) {
-		if found[1] == "PASSED" {
-			results.passed++
-		} else {
-			results.failed["test "+found[2]] = found[0]
+	// Each folder gets a process of its own, because both have a module named shop.
+	for _, dir := range []string{"clients/python/tests", "examples/fastapi"} {
+		cmd := exec.Command(python, "-m", "pytest", "-q", "-rpfE", "--tb=short", "--continue-on-collection-errors",
+			"--rootdir=.", dir)
+		cmd.Dir = tree
+		before := len(results.failed)
+		out, err := cmd.CombinedOutput()
+		results.addPython(string(out))
+		if err != nil {
+			t.Logf("%s", out)
+		}
+		if err != nil && len(results.failed) == before {
+			t.Errorf("pytest in %s: %v", dir, err)
 		}
 	}
-	if err != nil && len(results.failed) == 0 {
-		t.Errorf("pytest: %v", err)
-	}
-	results.judge(t, 15)
-	if t.Failed() {
-		t.Logf("%s", out)
+	results.judge(t, releasedPythonTests)
+}
+
+// addPython reads the summary of pytest.
+func (o *outcomes) addPython(summary string) {
+	for _, found := range pytestOutcome.FindAllStringSubmatch(summary, -1) {
+		if found[1] == "PASSED" {
+			o.passed++
+		} else {
+			o.failed["test "+found[2]] = found[0]
+		}
 	}
 }
