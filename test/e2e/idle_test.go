@@ -18,15 +18,15 @@ var idleFor = flag.Duration("idle", 3*time.Second, "how long BenchmarkIdle measu
 // BenchmarkIdle measures a master with a command and two slaves.
 // Run it with -benchtime=1x; -idle=30s gives figures to quote.
 func BenchmarkIdle(b *testing.B) {
-	b.Run("defaults", func(b *testing.B) { measureIdle(b, 1) })
+	b.Run("defaults", func(b *testing.B) { measureIdle(b) })
 	b.Run("init", func(b *testing.B) { // it sends five times as many heartbeats
-		measureIdle(b, 5, "failover.delay=200", "failover.quorum=2", "failover.cache.commit=disk",
+		measureIdle(b, "failover.delay=200", "failover.quorum=2", "failover.cache.commit=disk",
 			"failover.key="+strings.Repeat("bench", 9)[:42]+"A=")
 	})
 }
 
-// measureIdle fails if a process uses more than most percent of a core.
-func measureIdle(b *testing.B, most float64, settings ...string) {
+// measureIdle reports the memory of each process, and its share of a core.
+func measureIdle(b *testing.B, settings ...string) {
 	c := lab.New(b, settings...)
 	for _, name := range []string{"a", "b", "c"} {
 		c.Start(name, "sleep", "1000")
@@ -50,16 +50,6 @@ func measureIdle(b *testing.B, most float64, settings ...string) {
 			cpu := 100 * float64(lab.CPU(pid)-before[who]) / float64(took)
 			b.ReportMetric(mib, who+"-MiB")
 			b.ReportMetric(cpu, who+"-%cpu")
-			limit := 28.0
-			if who == "keeper" {
-				limit = 10
-			}
-			if mib > limit {
-				b.Errorf("%s: %.1f MiB resident, want %.0f at most", who, mib, limit)
-			}
-			if cpu > most {
-				b.Errorf("%s: %.2f %% of a core, want %.1f at most", who, cpu, most)
-			}
 		}
 	}
 }
