@@ -27,7 +27,8 @@ step_race() {
 # The system tests of the packages that mostly start other programs, in which the race detector would see little.
 step_system() {
 	need_namespaces
-	go test ./cmd/interlok-ha ./demo ./node ./examples/library ./examples/orders ./internal/probe ./internal/volume
+	go test ./cmd/interlok-ha ./demo ./node ./examples/library ./examples/orders ./ha/hatest \
+		./internal/probe ./internal/vip ./internal/volume
 }
 
 # The fuzzers get counts and not times, because Go's fuzzer can fail when its time ends while a worker is busy.

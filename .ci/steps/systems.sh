@@ -122,8 +122,7 @@ step_package() {
 	need_systemd
 	need_docker
 	need make rpm nginx:nginx-light javac:default-jdk-headless
-	# TestPackages runs the README's example too, with the packaged program.
-	go_test -timeout=20m ./test/install -skip='^Test(Readme|Adapters)$'
+	go_test -timeout=20m ./test/install -skip='^TestAdapters$'
 }
 
 # The dashboard in a browser.

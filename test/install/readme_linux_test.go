@@ -12,20 +12,10 @@ import (
 	"syscall"
 	"testing"
 	"time"
-
-	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
-// TestReadme runs the example of three machines on one. So each has a folder, a name and a port
-// of its own, and they meet on lo.
-func TestReadme(t *testing.T) {
-	system.Test(t)
-	dir := t.TempDir()
-	command(t, "", "go", "build", "-o", filepath.Join(dir, "interlok-ha"), "github.com/interlok-ha/interlok-ha/cmd/interlok-ha")
-	example(t, dir)
-}
-
-// example runs the README's example in dir with the interlok-ha that is there.
+// example runs the README's example of three machines in dir, with the interlok-ha that is there. Each machine has a
+// folder, a name and a port of its own, and they meet on lo.
 func example(t *testing.T, dir string) {
 	t.Helper()
 	runtime.LockOSThread() // children die with the thread that started them
