@@ -98,6 +98,10 @@ func TestLeave(t *testing.T) {
 	a.types(ok, "echo y | "+a.types(fails, right, `afresh, run (.*?),`), "")
 	a.types(ok, files, asBefore)
 
+	a.types(ok, right+"/24@lo", "announced on lo, but its network is on eth0")
+	a.types(fails, "interlok-ha doctor", `warn +address .*announced on lo`)
+	a.types(ok, "interlok-ha leave --purge --yes", "")
+
 	w.Do("ip", "addr", "add", floating+"/32", "dev", "eth0")
 	token := a.types(ok, right, `(?s)/var/lib/shop are not replicated.*answers for the floating.*wrote.*(ilha1-\S+)`)
 	join := "echo " + token + " | interlok-ha join"

@@ -40,7 +40,9 @@ func (p Patient) checkCommand(ctx context.Context, cs *Checks) {
 func (p Patient) foresee(ctx context.Context, cs *Checks) {
 	var done []string
 	for _, c := range *cs {
-		done = append(done, c.Name)
+		if c.Name != "address" || c.Result != OK { // an address that can be held may still be on the wrong interface
+			done = append(done, c.Name)
+		}
 	}
 	results := map[setup.Weight]Result{setup.Fact: OK, setup.Risk: Warning, setup.Obstacle: Failed}
 	site := setup.Site{Settings: p.Settings, Service: p.Service, Command: p.Command}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"os/exec"
 	"path/filepath"
@@ -138,20 +139,38 @@ func (s Site) addressesAreFree(context.Context) (list []Finding) {
 	if s.Offline {
 		return nil
 	}
+	here := subnets()
 	for _, a := range s.Settings.Network.Addresses {
 		if err := vip.CheckPlace([]vip.Address{a}); err != nil {
-			list = append(list, finding(Obstacle, "", "%v", err)...)
-		} else if !s.Founding {
+			list = append(list, finding(Obstacle, s.cardRemedy(a, here), "%v", err)...)
+			continue
+		}
+		list = append(list, onWrongCard(a, here)...)
+		if !s.Founding {
 			continue // the master probes, and the status has the result
-		} else if mac, err := vip.Probe(a); err != nil {
+		}
+		if mac, err := vip.Probe(a); err != nil {
 			list = append(list, finding(Risk, "the first master checks that, and status has the result",
 				"it is unknown whether another machine has the floating address %v: %v", a.Prefix.Addr(), err)...)
 		} else if mac != nil {
-			list = append(list, finding(Risk, "remove it there before the next machine joins",
+			list = append(list, finding(Risk, "remove it there before the next machine joins, or run "+
+				"interlok-ha leave --purge, and then init with a free address",
 				"another machine (%v) answers for the floating address %v", mac, a.Prefix.Addr())...)
 		}
 	}
 	return list
+}
+
+// cardRemedy says what to do if this machine lacks the interface of a floating address. Otherwise it returns "".
+func (s Site) cardRemedy(a vip.Address, here []subnet) string {
+	if _, err := net.InterfaceByName(a.Interface); err == nil {
+		return ""
+	}
+	if s.Founding {
+		return listNetworks(here)
+	}
+	return fmt.Sprintf("%s; give join --set '%s=%s' with the name that the interface has here, or correct the settings",
+		listNetworks(here), keyAddress, s.Settings.Shown(keyAddress).Value)
 }
 
 func (s Site) healthOnSlaves(context.Context) []Finding {

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/internal/mcast"
+	"github.com/interlok-ha/interlok-ha/internal/vip"
 )
 
 const lookupTime = 3 * time.Second
@@ -89,7 +91,7 @@ func (m *Machine) checkNetwork(ctx context.Context, o Options) error {
 // placeAddresses adds to each floating address the prefix length and the interface of its network, which may
 // have another name on each machine.
 func (m *Machine) placeAddresses() error {
-	list := split(m.settings[keyAddress])
+	list, here := split(m.settings[keyAddress]), subnets()
 	for i, item := range list {
 		if strings.Contains(item, "@") {
 			continue
@@ -99,9 +101,10 @@ func (m *Machine) placeAddresses() error {
 		if err != nil {
 			return refuse("write it as 192.0.2.10 or 192.0.2.10/24@eth0", "--address: %q is no address", item)
 		}
-		card, bits := networkOf(a)
+		card, bits := networkOf(a, here)
 		if card == "" {
-			return refuse("give init the prefix length and the interface too, as in --address 192.0.2.10/24@eth0",
+			return refuse(listNetworks(here)+"; for an address in another network, give init its prefix length "+
+				"and interface, as in --address 192.0.2.10/24@eth0",
 				"the floating address %v is in no network of this machine", a)
 		}
 		if network := netip.PrefixFrom(a, bits); a.Is4() && bits < 31 && isEdge(network) {
@@ -122,17 +125,59 @@ func (m *Machine) placeAddresses() error {
 // isEdge reports whether the address of a prefix is the first or the last one of its network.
 func isEdge(p netip.Prefix) bool { return !p.Contains(p.Addr().Prev()) || !p.Contains(p.Addr().Next()) }
 
-// networkOf returns the interface and the prefix length of the smallest network that contains an address.
-func networkOf(a netip.Addr) (card string, bits int) {
+// subnet is an address of this machine with its prefix length, and the interface that has it.
+type subnet struct {
+	own  netip.Prefix
+	card string
+}
+
+// subnets returns the networks of this machine. A single address is none, because it may be the floating one.
+func subnets() (list []subnet) {
 	cards, _ := net.Interfaces() // after an error no network is found
 	for _, c := range cards {
 		addrs, _ := c.Addrs()
 		for _, own := range addrs {
-			p, _ := netip.ParsePrefix(own.String())
-			if p.Contains(a) && !p.IsSingleIP() && p.Bits() > bits { // a single address may be the floating one
-				card, bits = c.Name, p.Bits()
+			if p, err := netip.ParsePrefix(own.String()); err == nil && !p.IsSingleIP() {
+				list = append(list, subnet{p, c.Name})
 			}
 		}
 	}
+	return list
+}
+
+// networkOf returns the interface and the prefix length of the smallest network that contains an address.
+func networkOf(a netip.Addr, here []subnet) (card string, bits int) {
+	for _, n := range here {
+		if n.own.Contains(a) && n.own.Bits() > bits {
+			card, bits = n.card, n.own.Bits()
+		}
+	}
 	return card, bits
+}
+
+// listNetworks names, for a message, the networks in which a floating address makes sense.
+func listNetworks(here []subnet) string {
+	var names []string
+	for _, n := range here {
+		name := fmt.Sprintf("%v on %s", n.own.Masked(), n.card)
+		if n.own.Addr().IsGlobalUnicast() && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return "this machine has " + cmp.Or(strings.Join(names, ", "), "no network")
+}
+
+// onWrongCard finds a floating address whose network is on another interface than the one that it names. Linux answers
+// for the address on all interfaces, so such a cluster works until its first takeover. It is no obstacle, because
+// both interfaces may be on one link, or a routing daemon may announce the address.
+func onWrongCard(a vip.Address, here []subnet) []Finding {
+	ip := a.Prefix.Addr()
+	card, _ := networkOf(ip, here)
+	fits := func(n subnet) bool { return n.card == a.Interface && n.own.Contains(ip) }
+	if card == "" || slices.ContainsFunc(here, fits) {
+		return nil
+	}
+	return finding(Risk, fmt.Sprintf("write %v@%s in %s, and restart the instance", a.Prefix, card, keyAddress),
+		"the floating address %v is announced on %s, but its network is on %s, so clients there may not reach it "+
+			"after a takeover", ip, a.Interface, card)
 }

@@ -222,6 +222,8 @@ func sortSettings(sets []string, shared map[string]string) (map[string]string, e
 			return nil, refuse("write --set KEY=VALUE", "a --set has no =")
 		case slices.Contains(ownKeys, key):
 			own[key] = value
+		case shared == nil && key == keyAddress: // an interface may have another name than the token says
+			own[key] = value
 		case shared == nil:
 			return nil, refuse("give it to init, whose token carries it to all machines",
 				"--set %s: that is no setting of one machine", key)

@@ -52,7 +52,7 @@ func withoutCards(addresses string) string {
 	for i, item := range list {
 		prefix, card, _ := strings.Cut(item, "@")
 		p, _ := netip.ParsePrefix(prefix)
-		if found, _ := networkOf(p.Addr()); found == card {
+		if found, _ := networkOf(p.Addr(), subnets()); found == card {
 			list[i] = prefix
 		}
 	}

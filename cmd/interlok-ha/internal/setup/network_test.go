@@ -1,0 +1,62 @@
+package setup
+
+import (
+	"net/netip"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/internal/vip"
+)
+
+var twoCards = []subnet{
+	{netip.MustParsePrefix("127.0.0.1/8"), "lo"},
+	{netip.MustParsePrefix("192.0.2.1/24"), "eth0"},
+	{netip.MustParsePrefix("192.0.2.2/24"), "eth0"},
+	{netip.MustParsePrefix("fe80::1/64"), "eth0"},
+	{netip.MustParsePrefix("2001:db8::1/64"), "eth1"},
+	{netip.MustParsePrefix("fe80::2/64"), "eth1"},
+}
+
+func TestAddressOnTheWrongInterfaceIsARisk(t *testing.T) {
+	for written, right := range map[string]string{
+		"192.0.2.10/24@eth1":   "192.0.2.10/24@eth0",
+		"192.0.2.10/32@lo":     "192.0.2.10/32@eth0",
+		"2001:db8::10/64@eth0": "2001:db8::10/64@eth1",
+		"192.0.2.10/24@eth0":   "",
+		"203.0.113.10/24@eth1": "",
+		"fe80::10/64@eth1":     "",
+	} {
+		prefix, card, _ := strings.Cut(written, "@")
+		got := onWrongCard(vip.Address{Prefix: netip.MustParsePrefix(prefix), Interface: card}, twoCards)
+		if right == "" {
+			if got != nil {
+				t.Errorf("%s: found %v, want nothing", written, got)
+			}
+		} else if len(got) != 1 || got[0].Weight != Risk || !strings.Contains(got[0].Remedy, right) {
+			t.Errorf("%s: found %v, want a risk that advises %s", written, got, right)
+		}
+	}
+}
+
+func TestListNetworks(t *testing.T) {
+	const want = "this machine has 192.0.2.0/24 on eth0, 2001:db8::/64 on eth1"
+	if got := listNetworks(twoCards); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestJoinTakesTheAdviceAboutAMissingInterface(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("floating addresses need Linux")
+	}
+	const list = "203.0.113.10/24@nonesuch0;2001:db8::10/64@nonesuch0"
+	found := Site{Settings: settingsWith(t, keyAddress, list)}.addressesAreFree(t.Context())
+	if len(found) != 2 || !strings.Contains(found[0].Remedy, "join --set '") {
+		t.Fatalf("found %v, want two obstacles that advise join --set", found)
+	}
+	own, err := OwnSettings([]string{strings.Split(found[0].Remedy, "'")[1]})
+	if got := strings.Join(split(own[keyAddress]), ";"); err != nil || got != list {
+		t.Errorf("join takes the addresses %q with the error %v, want %q", got, err, list)
+	}
+}
