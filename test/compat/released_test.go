@@ -22,7 +22,7 @@ const module = "github.com/interlok-ha/interlok-ha/"
 // So many tests of the latest release pass. A test that needs a private name is left out once that name is gone, and
 // these counts keep that from going unnoticed. Before you lower one, see which tests were lost.
 const (
-	releasedGoTests     = 229
+	releasedGoTests     = 228
 	releasedPythonTests = 85
 )
 
@@ -84,8 +84,8 @@ func runGoTests(t *testing.T, release, tree string) {
 	results := outcomes{failed: map[string]string{}}
 	for dir, packages := range modules {
 		// As in a user's module, the release's go.mod may have to follow today's dependencies.
-		// TestSize checks no behaviour, but how large a program was in that release.
-		args := []string{"test", "-mod=mod", "-json", "-count=1", "-p=1", "-skip=^TestSize$"}
+		// The skipped tests check no behaviour, but the size of a program, and that each exported name has an example.
+		args := []string{"test", "-mod=mod", "-json", "-count=1", "-p=1", "-skip=^Test(Size|Examples)$"}
 		cmd := exec.Command("go", append(args, packages...)...)
 		cmd.Dir = filepath.Join(tree, dir)
 		before := len(results.failed)
