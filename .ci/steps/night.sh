@@ -1,5 +1,20 @@
 # Steps that run only at night, because they are long, or need the machine for themselves.
 
+# The simulators of the election. The step test runs them too, with fewer seeds.
+step_sim() {
+	if night; then
+		go test -count=1 -v -timeout=10h ./election/electiontest -seed="$FIRST_SEED" -hours=2000 -storehours=2000 \
+			-losshours=48 -oddhours=50 -handovers=5000 -failovers=10000 -coldstarts=10000 | grep -v '^=== '
+		go test -count=1 -v -timeout=10h ./election/position/positiontest -seed="$FIRST_SEED" -runs=200 |
+			grep -v '^=== '
+		go test -count=1 ./instance/internal/work -run=TestOneCommandRuns -seeds=1000
+	else
+		go test -count=1 -v -timeout=20m ./election/electiontest -seed="$FIRST_SEED" -hours=1 -storehours=0.5 \
+			-losshours=2 -oddhours=0.25 -handovers=100 -failovers=100 -coldstarts=100 \
+			-run='Chaos|Loss|Handovers|Odd|Failovers|ColdStarts|StoreTakeover|StoreOnly' | grep -v '^=== '
+	fi
+}
+
 # Random schedules of the cache, and random programs of hooks. The step test runs fewer of both.
 step_cachemodel() {
 	go test -count=1 -timeout=6h ./cache/cachetest -run 'TestModel$' \
@@ -51,21 +66,5 @@ step_soak() {
 }
 step_busy() { go_test -timeout=2h ./test/e2e -run=TestBusy -busy="${BUSY:-10m}"; }
 
-# The benchmarks report their figures, and fail only on errors or wrong results.
-step_bench() {
-	need make redis-server redis-benchmark:redis-tools etcd:etcd-server
-	make bench-cache
-}
-step_hooks() {
-	need_postgresql
-	need make
-	make bench-hooks
-}
-step_failover() {
-	need_namespaces
-	need keepalived redis-server redis-sentinel etcd:etcd-server etcdctl:etcd-client
-	go -C test/bench test -count=1 ./...
-	go -C test/bench/failover run . -all
-}
-step_scale() { go -C test/bench test -count=1 -v -timeout=60m $(day_night -short '') ./scale -measure; }
-step_idle() { go test -run='^$' -bench=Idle -benchtime=1x ./test/e2e -idle="$(day_night 10s 30s)"; }
+# The benchmarks' own tests, which measure nothing.
+step_benchtests() { go -C test/bench test -count=1 ./...; }

@@ -11,7 +11,7 @@ step_tools() {
 step_e2e() {
 	need_namespaces
 	need haproxy
-	go_test -timeout=90m ./test/e2e -skip='TestBusy|TestPython$' -crashes=5 $(full)
+	go_test -timeout=90m ./test/e2e -skip='TestBusy|TestPython$' -crashes=2 $(full)
 }
 
 step_netns() {

@@ -1,5 +1,5 @@
-# Runs the parts of `.ci/run nightly` side by side, because a job may take six hours at most. The steps that measure
-# speed (hooks, scale, bench, failover, idle and busy) need a machine of their own, and are left out.
+# Runs the parts of `.ci/run nightly` side by side, because a job may take six hours at most. The benchmarks and the
+# step busy need a machine of their own, and are left out.
 name: Nightly
 on:
   schedule:
@@ -27,7 +27,7 @@ jobs:
           - witness brokers python java
           - units package
           - kubernetes
-          - format lint api compat adapters weave cover portable
+          - format lint api compat adapters weave cover portable benchtests
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     container:
