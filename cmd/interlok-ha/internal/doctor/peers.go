@@ -158,7 +158,25 @@ func (p Patient) ownCachePort() uint16 {
 	return cmp.Or(p.Settings.Cache.Advertise.Port, p.Settings.Cache.Bind.Port())
 }
 
+// visit examines a peer. A member with several addresses can be known by the one that its multicast comes from, at
+// which its cache does not answer. It is then examined at the address that it calls its own, if it answers there.
 func (p Patient) visit(ctx context.Context, v *visit) {
+	p.probeAt(ctx, v)
+	r := v.report
+	if r == nil || r.Chosen || !r.Own.IsValid() || r.Own.IsLinkLocalUnicast() || r.Own == v.at.Addr() {
+		return
+	}
+	second := visit{
+		host: strings.Replace(v.host, v.at.Addr().String(), r.Own.String(), 1),
+		at:   netip.AddrPortFrom(r.Own, v.at.Port()),
+	}
+	if p.probeAt(ctx, &second); second.report != nil && second.report.Name == r.Name {
+		*v = second
+	}
+}
+
+// probeAt tries the ports at the address of a visit, and asks for a report.
+func (p Patient) probeAt(ctx context.Context, v *visit) {
 	s := p.Settings
 	q := probe.Query{Port: s.Network.Port}
 	if bound := s.Cache.Bind.Addr(); !bound.IsValid() || bound.IsUnspecified() || p.isListed(bound) {

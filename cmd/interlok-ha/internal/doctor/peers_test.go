@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"fmt"
+	"net"
 	"net/netip"
 	"path/filepath"
 	"strings"
@@ -77,6 +78,44 @@ func TestJudge(t *testing.T) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
+}
+
+// Multicast leaves from the first address of an interface, so that is the address by which a member is known.
+func TestPeerIsExaminedAtItsOwnAddress(t *testing.T) {
+	own := netip.MustParseAddr("127.0.0.2")
+	for nameThere, want := range map[string]string{"b": "127.0.0.2", "another": "127.0.0.1"} {
+		at := answerAt(t, netip.MustParseAddrPort("127.0.0.1:0"), probe.Report{Name: "b", Own: own})
+		answerAt(t, netip.AddrPortFrom(own, at.Port()), probe.Report{Name: nameThere, Own: own})
+		v := &visit{host: "127.0.0.1", at: at}
+		Patient{Settings: &config.Settings{}}.visit(t.Context(), v)
+		if v.report == nil || v.at.Addr().String() != want || v.host != want {
+			t.Errorf("with %s at the second address the visit is %+v, want one of %s", nameThere, v, want)
+		}
+	}
+}
+
+// answerAt answers probes until the test ends, and returns its address.
+func answerAt(t *testing.T, at netip.AddrPort, report probe.Report) netip.AddrPort {
+	conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(at))
+	if err != nil {
+		t.Skip("this needs a second loopback address:", err)
+	}
+	t.Cleanup(func() { _ = conn.Close() })
+	r := &probe.Responder{
+		Keys:   func() probe.Keys { return nil },
+		Listed: func(netip.Addr) bool { return true },
+		Report: func() probe.Report { return report },
+	}
+	go func() {
+		for buf := make([]byte, 2048); ; {
+			n, from, err := conn.ReadFromUDPAddrPort(buf)
+			if err != nil {
+				return
+			}
+			r.Handle(buf[:n], from.Addr(), func(b []byte) { _, _ = conn.WriteToUDPAddrPort(b, from) })
+		}
+	}()
+	return netip.MustParseAddrPort(conn.LocalAddr().String())
 }
 
 func TestHeardInstancesThatWereNotChecked(t *testing.T) {
