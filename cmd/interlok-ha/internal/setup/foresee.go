@@ -139,7 +139,7 @@ func (s Site) addressesAreFree(context.Context) (list []Finding) {
 	if s.Offline {
 		return nil
 	}
-	here := subnets()
+	here := withoutFloating(subnets(), s.Settings.Shown(keyAddress).Value)
 	for _, a := range s.Settings.Network.Addresses {
 		if err := vip.CheckPlace([]vip.Address{a}); err != nil {
 			list = append(list, finding(Obstacle, s.cardRemedy(a, here), "%v", err)...)

@@ -64,6 +64,12 @@ func Prepare(ctx context.Context, p Plan, o Options) (_ *Machine, err error) {
 		maps.DeleteFunc(m.settings, isAboutWork)
 		m.plan.Command = nil
 	}
+	if own, ok := o.Own[keyAddress]; ok && !o.First {
+		if want := p.Settings[keyAddress]; !slices.Equal(bareAddresses(own), bareAddresses(want)) {
+			return nil, refuse("name the same addresses, and change only their interfaces",
+				"--set %s has other addresses than the token, which has %s", keyAddress, cmp.Or(want, "none"))
+		}
+	}
 	m.addMembership(dir)
 	m.separateState()
 	if err := m.placeAddresses(); err != nil {

@@ -145,6 +145,25 @@ func subnets() (list []subnet) {
 	return list
 }
 
+// withoutFloating removes the floating addresses in a list from the networks of this machine. A master has an IPv6
+// address with its prefix length, which would otherwise seem to prove that the network is on that interface.
+func withoutFloating(here []subnet, addresses string) []subnet {
+	floating := bareAddresses(addresses)
+	return slices.DeleteFunc(here, func(n subnet) bool { return slices.Contains(floating, n.own.Addr()) })
+}
+
+// bareAddresses returns the floating addresses in a list in ascending order, without prefix lengths and interfaces.
+func bareAddresses(addresses string) (list []netip.Addr) {
+	for _, item := range split(addresses) {
+		prefix, _, _ := strings.Cut(item, "@")
+		ip, _, _ := strings.Cut(prefix, "/")
+		a, _ := netip.ParseAddr(ip) // after an error it is invalid, and equals no address
+		list = append(list, a)
+	}
+	slices.SortFunc(list, netip.Addr.Compare)
+	return list
+}
+
 // networkOf returns the interface and the prefix length of the smallest network that contains an address.
 func networkOf(a netip.Addr, here []subnet) (card string, bits int) {
 	for _, n := range here {

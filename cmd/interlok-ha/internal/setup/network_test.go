@@ -1,8 +1,10 @@
 package setup
 
 import (
+	"fmt"
 	"net/netip"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -35,6 +37,38 @@ func TestAddressOnTheWrongInterfaceIsARisk(t *testing.T) {
 			}
 		} else if len(got) != 1 || got[0].Weight != Risk || !strings.Contains(got[0].Remedy, right) {
 			t.Errorf("%s: found %v, want a risk that advises %s", written, got, right)
+		}
+	}
+}
+
+// The master has an IPv6 address with its prefix length if the interface has no other address in that network.
+func TestFloatingAddressesAreNoNetworkOfTheMachine(t *testing.T) {
+	master := append([]subnet{
+		{netip.MustParsePrefix("2001:db8::10/64"), "eth0"},
+		{netip.MustParsePrefix("2001:db8::11/64"), "eth0"},
+	}, twoCards...)
+	got := withoutFloating(master, "2001:db8::10/64@eth0;2001:db8::11/64@eth0")
+	if !slices.Equal(got, twoCards) {
+		t.Errorf("got %v, want %v", got, twoCards)
+	}
+}
+
+func TestJoinMayChangeOnlyTheInterfaces(t *testing.T) {
+	for own, refused := range map[string]bool{
+		"2001:DB8::10/64@ens3,203.0.113.10/24@ens3": false,
+		"203.0.113.11/24@ens3;2001:db8::10/64@ens3": true,
+		"2001:db8::10/64@ens3":                      true,
+		"":                                          true,
+	} {
+		wish := Wish{Cluster: "o", Peers: []string{"203.0.113.1,203.0.113.2,203.0.113.3"}, Port: 2710,
+			Addresses: []string{"203.0.113.10", "2001:db8::10/64@eth0"}}
+		plan, _, err := wish.Plan()
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = Prepare(t.Context(), plan, Options{Dir: t.TempDir(), Own: map[string]string{keyAddress: own}})
+		if strings.Contains(fmt.Sprint(err), "than the token") != refused {
+			t.Errorf("%q: the error is %v, want a refusal: %v", own, err, refused)
 		}
 	}
 }

@@ -48,11 +48,11 @@ func stored(dir string) (shared, own map[string]string, _ error) {
 
 // withoutCards removes from floating addresses the interfaces that [Machine.placeAddresses] finds by itself.
 func withoutCards(addresses string) string {
-	list := split(addresses)
+	list, here := split(addresses), withoutFloating(subnets(), addresses)
 	for i, item := range list {
 		prefix, card, _ := strings.Cut(item, "@")
 		p, _ := netip.ParsePrefix(prefix)
-		if found, _ := networkOf(p.Addr(), subnets()); found == card {
+		if found, _ := networkOf(p.Addr(), here); found == card {
 			list[i] = prefix
 		}
 	}
