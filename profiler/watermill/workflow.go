@@ -86,15 +86,20 @@ func (w *workflow) revoked() bool { return closed(w.nacked) && w.done.Load() }
 // process. A second caller waits for the first. The workflow stays revoked, because the report can be lost, and an
 // instance of release 0.3.0 may keep the message done in spite of it.
 func (w *workflow) recordLateNack() {
-	if !w.revoked() || w.id == "" || !delivery.Once(w.step) {
+	if !w.revoked() {
 		return
 	}
 	w.lateNack.Do(func() {
+		payload := w.payload
+		w.payload = nil // a revoked workflow is kept for good if its message goes to another process
+		if w.id == "" || !delivery.Once(w.step) {
+			return
+		}
 		if w.repeating.Load() {
 			return // outer middleware has passed the message in again, and that later workflow records the nack
 		}
 		ctx, d := delivery.New(context.Background(), delivery.Source{Repeats: true, Awaits: true, Revoked: true})
-		ctx, span := w.step.BeginPayload(ctx, w.id, w.payload)
+		ctx, span := w.step.BeginPayload(ctx, w.id, payload)
 		// The start is what withdraws the completion. Without this wait, a plugin could get only the attempt's end.
 		_ = d.Wait(ctx)
 		_ = span.Run(func() error { return errNacked })
