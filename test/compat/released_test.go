@@ -23,7 +23,7 @@ const module = "github.com/interlok-ha/interlok-ha/"
 // these counts keep that from going unnoticed. Before you lower one, see which tests were lost.
 const (
 	releasedGoTests     = 228
-	releasedPythonTests = 85
+	releasedPythonTests = 87
 )
 
 // TestReleasedTests runs the tests and the examples of the latest release against today's code, so that a change of

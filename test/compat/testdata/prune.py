@@ -33,6 +33,8 @@ def needs_gone_name(node: ast.AST, removed: set[str]) -> bool:
         match part:
             case ast.Name(id=name) | ast.Attribute(value=ast.Name(id="self"), attr=name):
                 found = name in removed
+            case ast.Attribute(value=ast.Name(id=module)) if module in sys.stdlib_module_names:
+                found = False  # such as os._exit
             case ast.Attribute(attr=name):
                 found = re.match("_[^_]", name) is not None and name not in WORDS
             case ast.Constant(value=str(text)):
