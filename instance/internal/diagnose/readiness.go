@@ -29,7 +29,7 @@ var reasons = [...]reason{
 	{code: "late", text: "its process was not run in time just now"},
 	{"address", "a network interface that a floating address needs has no carrier", admin.ProblemInterface},
 	{"disk", "its state directory cannot be written", admin.ProblemDisk},
-	{"command", "its command does not run: it fails, waits for its restart, or is missing", admin.ProblemStandby},
+	{"command", "its command does not run: it has not started yet, has failed, or is missing", admin.ProblemStandby},
 	{"memory", "its machine has no memory left", admin.ProblemMemory},
 	{code: "starting", text: "its work is still starting"},
 	{code: "copying", text: "its copy of the cache is not whole"},
