@@ -219,7 +219,11 @@ func (w *Command) Abandon() bool {
 func (w *Command) Status() *admin.Workload {
 	r := w.present()
 	if r == nil {
-		return w.status(w.cfg.Command, 0)
+		st := w.status(w.cfg.Command, 0)
+		if st.State == "running" { // the keeper is being started
+			st.State = w.units.refine(st.State)
+		}
+		return st
 	}
 	st := w.status(w.cfg.Command, r.Pid())
 	st.State = w.units.refine(st.State)

@@ -87,6 +87,15 @@ func TestCommandThatHasNotStarted(t *testing.T) {
 	}
 }
 
+func TestUnitsDoNotRunBeforeTheirKeeper(t *testing.T) {
+	w := newCommand(alone(&config.Settings{}), nil, nil)
+	w.units = &unitWork{cfg: w.cfg}
+	w.set("running")
+	if got := w.Status().State; got != "starting" {
+		t.Errorf("while the keeper is being started, the units are %s", got)
+	}
+}
+
 func (k *fakeKeeper) Pid() int { return 1 }
 
 func now() time.Duration { return boottime.Now() }
