@@ -6,6 +6,9 @@ package main
 
 import (
 	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
 	"os"
 	"strings"
 
@@ -44,21 +47,41 @@ func check(old, current string) error {
 	return nil
 }
 
-// load reads the packages of a module that can be imported, by their names.
+// load reads the packages of a module that can be imported, by their names. It reads their declarations from the
+// source, because compiling a release with all its dependencies takes several times as long.
 func load(dir string) (map[string]*packages.Package, error) {
-	// With -trimpath the build cache serves a release in whichever folder it was unpacked.
-	list, err := packages.Load(&packages.Config{Dir: dir, Mode: packages.LoadTypes, BuildFlags: []string{"-trimpath"}}, "./...")
+	const mode = packages.NeedName | packages.NeedTypes | packages.NeedImports | packages.NeedDeps
+	list, err := packages.Load(&packages.Config{Dir: dir, Mode: mode, ParseFile: parseDeclarations}, "./...")
 	if err != nil {
 		return nil, err
 	}
+	for p := range packages.Postorder(list) {
+		for _, fault := range p.Errors {
+			// Without the bodies of the functions, some imports are not used.
+			if fault.Kind != packages.TypeError || !strings.HasSuffix(fault.Msg, " and not used") {
+				return nil, fmt.Errorf("%s: %w", dir, fault)
+			}
+		}
+	}
 	found := map[string]*packages.Package{}
 	for _, p := range list {
-		if len(p.Errors) > 0 {
-			return nil, fmt.Errorf("%s: %v", dir, p.Errors)
-		}
 		if p.Name != "main" && !strings.Contains(p.PkgPath+"/", "/internal/") {
 			found[p.PkgPath] = p
 		}
 	}
 	return found, nil
+}
+
+// parseDeclarations parses a file, and replaces the body of each function by an endless loop, which fits any signature.
+func parseDeclarations(positions *token.FileSet, name string, source []byte) (*ast.File, error) {
+	file, err := parser.ParseFile(positions, name, source, parser.SkipObjectResolution)
+	if err != nil {
+		return nil, err
+	}
+	for _, declaration := range file.Decls {
+		if function, ok := declaration.(*ast.FuncDecl); ok && function.Body != nil {
+			function.Body.List = []ast.Stmt{&ast.ForStmt{Body: &ast.BlockStmt{}}}
+		}
+	}
+	return file, nil
 }
