@@ -56,6 +56,13 @@ step_kubernetes() {
 	go_test -timeout=90m . -run=OnNodes -nodes
 }
 
+# The example with Redis. Its client takes half a minute to compile, and by day other examples survive the same kills.
+step_redis() {
+	need redis-server /usr/lib/python3/dist-packages/redis:python3-redis
+	cd examples/redis
+	go_test -timeout=10m .
+}
+
 step_recover() {
 	need_namespaces
 	go_test ./test/manual -run='TestBackup|TestRecover'

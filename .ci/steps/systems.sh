@@ -73,18 +73,15 @@ step_compat() {
 	fi
 }
 
-# The manual's service in Python, the tutorial and the guides, the Python package, and the example with Redis.
+# The manual's service in Python, the tutorial and the guides, and the Python package.
 step_python() {
-	local debian=/usr/lib/python3/dist-packages
 	need_postgresql
 	need_venv
-	need curl redis-server $debian/psycopg:python3-psycopg $debian/redis:python3-redis
+	need curl /usr/lib/python3/dist-packages/psycopg:python3-psycopg
 	go_test -timeout=15m ./test/e2e -run='TestPython$' $(full)
 	go_test ./test/manual -run=TestCommands -skip=OfTheReadme
 	go_test ./flow
 	bash clients/python/check.sh $(full)
-	cd examples/redis
-	go_test -timeout=10m .
 }
 
 # Each adapter goes through a kill, a freeze and a switchover. At night the brokers are a real Kafka and RabbitMQ.

@@ -24,7 +24,7 @@ jobs:
           - life
           - porcupine commit soak
           - e2e netns attack recover
-          - witness brokers python java
+          - witness brokers python redis java
           - units package
           - kubernetes
           - format lint api compat adapters weave cover portable benchtests
