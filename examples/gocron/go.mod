@@ -4,7 +4,7 @@ go 1.26.0
 
 require (
 	github.com/go-co-op/gocron/v2 v2.23.2
-	github.com/interlok-ha/interlok-ha v0.0.0
+	github.com/interlok-ha/interlok-ha v0.0.0-00010101000000-000000000000
 )
 
 require (

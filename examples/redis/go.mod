@@ -3,7 +3,7 @@ module github.com/interlok-ha/interlok-ha/examples/redis
 go 1.26.0
 
 require (
-	github.com/interlok-ha/interlok-ha v0.0.0
+	github.com/interlok-ha/interlok-ha v0.0.0-00010101000000-000000000000
 	github.com/redis/go-redis/v9 v9.24.1
 )
 

@@ -4,7 +4,7 @@ module github.com/interlok-ha/interlok-ha/test/kubernetes
 go 1.26.8
 
 require (
-	github.com/interlok-ha/interlok-ha v0.0.0
+	github.com/interlok-ha/interlok-ha v0.0.0-00010101000000-000000000000
 	github.com/twmb/franz-go v1.22.5
 	github.com/twmb/franz-go/pkg/kadm v1.20.1
 	github.com/twmb/franz-go/pkg/kfake v0.0.0-20260918054303-01f206a7e32c

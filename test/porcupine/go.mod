@@ -4,7 +4,7 @@ go 1.26.8
 
 require (
 	github.com/hanwen/go-fuse/v2 v2.12.1
-	github.com/interlok-ha/interlok-ha v0.0.0
+	github.com/interlok-ha/interlok-ha v0.0.0-00010101000000-000000000000
 	go.uber.org/goleak v1.3.0
 )
 

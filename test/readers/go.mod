@@ -4,7 +4,7 @@ go 1.26.8
 
 require (
 	github.com/getkin/kin-openapi v0.154.0
-	github.com/interlok-ha/interlok-ha v0.0.0
+	github.com/interlok-ha/interlok-ha v0.0.0-00010101000000-000000000000
 	github.com/prometheus/client_golang v1.25.0
 	github.com/prometheus/common v0.75.0
 )

@@ -7,7 +7,7 @@ tool github.com/DataDog/orchestrion
 require (
 	example.com/woven v0.0.0
 	github.com/DataDog/orchestrion v1.15.0
-	github.com/interlok-ha/interlok-ha v0.0.0
+	github.com/interlok-ha/interlok-ha v0.0.0-00010101000000-000000000000
 )
 
 require (
