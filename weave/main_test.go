@@ -54,7 +54,9 @@ func environ(more ...string) []string {
 			env = append(env, v)
 		}
 	}
-	return append(append(env, "GOFLAGS=-buildvcs=false", "GOPROXY=off", "GOWORK=off"), more...)
+	// The caller's flags are kept, because other ones would compile the standard library again.
+	flags := "GOFLAGS=-buildvcs=false " + os.Getenv("GOFLAGS")
+	return append(append(env, flags, "GOPROXY=off", "GOWORK=off"), more...)
 }
 
 func weaveFor(t *testing.T, dir string, fence bool, args ...string) *Result {
