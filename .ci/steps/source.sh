@@ -25,11 +25,11 @@ step_vet() {
 }
 
 # Go's own vet and staticcheck are among the linters. By day, a module is left out if its source is that of the
-# latest release.
+# latest release. The benchmarks are linted only at night, because reading their rivals takes 100 s of processor time.
 step_lint() {
 	local module release failed=0
 	release=$(<test/compat/testdata/latest)
-	for module in $(modules | grep -vx -e packaging -e examples/woven/orchestrion); do
+	for module in $(modules | grep -vx -e packaging -e examples/woven/orchestrion $(day_night "-e test/bench" "")); do
 		if night || ! git diff --quiet "$release" -- "$module/*.go" .golangci.yml; then
 			echo "$module"
 			(cd "$module" && lint) || failed=1
