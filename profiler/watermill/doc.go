@@ -46,11 +46,13 @@
 //
 // Add Middleware first, so that it is the outermost. Inside of Retry, each attempt is a
 // workflow of its own, and all but the last have failed. Outside of Retry there is one workflow,
-// and only the steps in it show the attempts. With profiler.Once, the order matters more:
-// the workflow is Completed before outer middleware has finished. If that middleware fails, the nack is reported as
-// one more attempt, which has Failed, so Once accepts the next delivery. If the process ends before that report, the
-// message stays done. For the same reason, Publisher should be outside of any decorator that can fail after it has
-// published.
+// and only the steps in it show the attempts.
+//
+// With profiler.Once the order matters more, because a message is stored as done when Middleware returns. Middleware
+// that is further outside can still fail after that, and the message is then nacked. The adapter reports such a nack
+// as a failed attempt, so that Once accepts the next delivery. But if the process ends before it has reported the
+// nack, the message stays done, and the next delivery is dropped. For the same reason, Publisher should be outside
+// of any decorator that can fail after it has published.
 //
 // # Ids
 //

@@ -82,16 +82,19 @@ func (w *workflow) end() error {
 // revoked reports whether the message was nacked although its end is committed, because outer middleware has failed.
 func (w *workflow) revoked() bool { return closed(w.nacked) && w.done.Load() }
 
-// recordLateNack reports a failed attempt after a revoked end, so that profiler.Once accepts the next delivery in any
-// process. A second caller waits for the first. The workflow stays revoked, because the report can be lost, and an
-// instance of release 0.3.0 may keep the message done in spite of it.
+// recordLateNack handles a message that was nacked after it had been stored as done. It reports one more attempt,
+// which fails, so that profiler.Once accepts the next delivery, even in another process. It reports only once, and
+// concurrent callers wait for that report.
+//
+// This process still remembers the nack afterwards, because the report can be lost, and an instance of release 0.3.0
+// may ignore it.
 func (w *workflow) recordLateNack() {
 	if !w.revoked() {
 		return
 	}
 	w.lateNack.Do(func() {
 		payload := w.payload
-		w.payload = nil // a revoked workflow is kept for good if its message goes to another process
+		w.payload = nil // frees memory, because w is kept for ever if the message is redelivered to another process
 		if w.id == "" || !delivery.Once(w.step) {
 			return
 		}
@@ -100,7 +103,8 @@ func (w *workflow) recordLateNack() {
 		}
 		ctx, d := delivery.New(context.Background(), delivery.Source{Repeats: true, Awaits: true, Revoked: true})
 		ctx, span := w.step.BeginPayload(ctx, w.id, payload)
-		// The start is what withdraws the completion. Without this wait, a plugin could get only the attempt's end.
+		// Only the start of an attempt clears the message's mark as done. So wait until the start is stored: an attempt
+		// that ends at once may be reported by its end alone.
 		_ = d.Wait(ctx)
 		_ = span.Run(func() error { return errNacked })
 	})

@@ -47,8 +47,8 @@ func check(old, current string) error {
 	return nil
 }
 
-// load reads the packages of a module that can be imported, by their names. It reads their declarations from the
-// source, because compiling a release with all its dependencies takes several times as long.
+// load returns the importable packages of the module in dir, by their import paths. It type-checks their source,
+// which is quicker than compiling a release with all its dependencies.
 func load(dir string) (map[string]*packages.Package, error) {
 	const mode = packages.NeedName | packages.NeedTypes | packages.NeedImports | packages.NeedDeps
 	list, err := packages.Load(&packages.Config{Dir: dir, Mode: mode, ParseFile: parseDeclarations}, "./...")

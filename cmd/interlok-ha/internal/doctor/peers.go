@@ -158,12 +158,17 @@ func (p Patient) ownCachePort() uint16 {
 	return cmp.Or(p.Settings.Cache.Advertise.Port, p.Settings.Cache.Bind.Port())
 }
 
-// visit examines a peer. A member with several addresses can be known by the one that its multicast comes from, at
-// which its cache does not answer. It is then examined at the address that it calls its own, if it answers there.
+// visit examines a peer. We may know a peer with several addresses only by the source address of its multicast
+// packets, although its cache listens at another address. So if the peer reports another address as its own, and
+// answers there, the result at that address counts.
 func (p Patient) visit(ctx context.Context, v *visit) {
 	p.probeAt(ctx, v)
 	r := v.report
-	if r == nil || r.Chosen || !r.Own.IsValid() || r.Own.IsLinkLocalUnicast() || r.Own == v.at.Addr() {
+	if r == nil || r.Chosen {
+		return
+	}
+	hasOtherAddress := r.Own.IsValid() && !r.Own.IsLinkLocalUnicast() && r.Own != v.at.Addr()
+	if !hasOtherAddress {
 		return
 	}
 	second := visit{

@@ -161,7 +161,8 @@ func (s Site) addressesAreFree(context.Context) (list []Finding) {
 	return list
 }
 
-// cardRemedy says what to do if this machine lacks the interface of a floating address. Otherwise it returns "".
+// cardRemedy returns the advice for a floating address that names an interface which this machine does not have.
+// If the interface exists, it returns "".
 func (s Site) cardRemedy(a vip.Address, here []subnet) string {
 	if _, err := net.InterfaceByName(a.Interface); err == nil {
 		return ""

@@ -125,13 +125,13 @@ func (m *Machine) placeAddresses() error {
 // isEdge reports whether the address of a prefix is the first or the last one of its network.
 func isEdge(p netip.Prefix) bool { return !p.Contains(p.Addr().Prev()) || !p.Contains(p.Addr().Next()) }
 
-// subnet is an address of this machine with its prefix length, and the interface that has it.
+// subnet is a network to which this machine is attached.
 type subnet struct {
-	own  netip.Prefix
-	card string
+	own  netip.Prefix // the address of this machine in it, such as 192.0.2.1/24
+	card string       // the name of the interface, such as eth0
 }
 
-// subnets returns the networks of this machine. A single address is none, because it may be the floating one.
+// subnets returns the networks of this machine. It leaves out /32 and /128 addresses, which may be floating ones.
 func subnets() (list []subnet) {
 	cards, _ := net.Interfaces() // after an error no network is found
 	for _, c := range cards {
@@ -145,14 +145,16 @@ func subnets() (list []subnet) {
 	return list
 }
 
-// withoutFloating removes the floating addresses in a list from the networks of this machine. A master has an IPv6
-// address with its prefix length, which would otherwise seem to prove that the network is on that interface.
+// withoutFloating removes the subnets that this machine has only because it holds a floating address. The argument
+// addresses is the value of failover.address. A master adds a floating IPv6 address with its full prefix, such as
+// /64, so even a wrong interface would then seem to be attached to that network.
 func withoutFloating(here []subnet, addresses string) []subnet {
 	floating := bareAddresses(addresses)
 	return slices.DeleteFunc(here, func(n subnet) bool { return slices.Contains(floating, n.own.Addr()) })
 }
 
-// bareAddresses returns the floating addresses in a list in ascending order, without prefix lengths and interfaces.
+// bareAddresses returns the IP addresses in a value of failover.address, sorted. For "192.0.2.10/24@eth0" it returns
+// 192.0.2.10.
 func bareAddresses(addresses string) (list []netip.Addr) {
 	for _, item := range split(addresses) {
 		prefix, _, _ := strings.Cut(item, "@")
@@ -186,9 +188,12 @@ func listNetworks(here []subnet) string {
 	return "this machine has " + cmp.Or(strings.Join(names, ", "), "no network")
 }
 
-// onWrongCard finds a floating address whose network is on another interface than the one that it names. Linux answers
-// for the address on all interfaces, so such a cluster works until its first takeover. It is no obstacle, because
-// both interfaces may be on one link, or a routing daemon may announce the address.
+// onWrongCard warns if a floating address is configured for one interface, while its network is attached to another.
+// The mistake is easy to miss, because Linux answers ARP requests for the address on every interface. But after a
+// takeover the new master announces the address only on the configured interface, so clients stay with the old master.
+//
+// This is only a warning, because the setting can be right: both interfaces may be on one link, or a routing daemon
+// may announce the address.
 func onWrongCard(a vip.Address, here []subnet) []Finding {
 	ip := a.Prefix.Addr()
 	card, _ := networkOf(ip, here)
