@@ -15,6 +15,8 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 )
 
 // backupResult is the output of `backup` and `restore`.
@@ -28,7 +30,7 @@ type backupResult struct {
 
 func (r backupResult) String() string {
 	return fmt.Sprintf("%s (%s) as of %s",
-		count(int(r.Entries), "entry", "entries"), sizeText(r.Bytes), r.Taken.UTC().Format(time.RFC3339))
+		screen.Count(int(r.Entries), "entry", "entries"), screen.SizeText(r.Bytes), r.Taken.UTC().Format(time.RFC3339))
 }
 
 func (a *app) backupCmd() *cobra.Command {
@@ -59,7 +61,7 @@ It is not encrypted, and has neither the key nor the settings.`,
 		if err != nil {
 			return err
 		}
-		return a.print(r, func(out *screen) { out.line("saved " + r.String()) })
+		return a.printer.Print(r, func(out *screen.Page) { out.Line("saved " + r.String()) })
 	})
 }
 
@@ -89,7 +91,7 @@ func (a *app) readBackup(
 // replaceFile gives a file the content that fill writes, or leaves it as it is. Only its owner can read it.
 func replaceFile(name string, fill func(io.Writer) error) error {
 	if info, err := os.Lstat(name); name == "" || name == "-" || err == nil && !info.Mode().IsRegular() {
-		return usageError(fmt.Sprintf("%q is not a regular file", name), "name a file, such as orders.backup")
+		return cli.UsageError(fmt.Sprintf("%q is not a regular file", name), "name a file, such as orders.backup")
 	}
 	file, err := os.CreateTemp(filepath.Dir(name), "."+filepath.Base(name)+".*")
 	if err != nil {

@@ -7,11 +7,9 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strings"
 	"sync"
-	"testing"
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
@@ -226,80 +224,4 @@ func (f *fakeCache) DropOrphans(context.Context, string, string) error {
 	defer f.mu.Unlock()
 	f.orphans = nil
 	return f.writable()
-}
-
-func TestWords(t *testing.T) {
-	for in, want := range map[string]string{
-		"m-1": "m-1", "a b": "a b", "é": "é", " a": `" a"`, "a\n": `"a\n"`, "\x1b[2J": `"\x1b[2J"`, "\xff": `"\xff"`, `"q"`: `"\"q\""`, "\u202e": `"\u202e"`,
-	} {
-		if got := keyText(in, ""); got != want {
-			t.Errorf("keyText(%q) = %s, want %s", in, got, want)
-		}
-	}
-	for in, want := range map[string]string{
-		"m-1": "'m-1'", "a b": "'a b'", "it's": `'it'\''s'`, "": "''", "$x": "'$x'", "a\n'\xff": `$'a\n\'\xff'`, "é": "'é'", `a"\`: `$'a\"\\'`,
-	} {
-		if got := shellWord(in); got != want {
-			t.Errorf("shellWord(%q) = %s, want %s", in, got, want)
-		}
-	}
-	for in, want := range map[string]string{
-		"": "", "a": "a\n", "a\n\tb\n": "a\n\tb\n", "\x1b[2J": `\u001b[2J` + "\n", "\xff\x00": `\xff\u0000` + "\n", "a\r\n": `a\u000d` + "\n", "é\ufffd": "é\ufffd\n", `a\b"`: `a\b"` + "\n",
-	} {
-		if got := valueText([]byte(in)); got != want {
-			t.Errorf("valueText(%q) = %q, want %q", in, got, want)
-		}
-	}
-	for in, want := range map[int64]string{-86_396_863: "0 ms", 0: "0 ms", 9_999: "9999 ms", 10_000: "10 s", 599_999: "599 s", 600_000: "10 min", 36_000_000: "10 h", 360_000_000: "100 h"} {
-		if got := ageText(in); got != want {
-			t.Errorf("ageText(%d) = %s, want %s", in, got, want)
-		}
-	}
-	for in, want := range map[int64]string{0: "0 B", 1023: "1023 B", 1536: "1.5 KiB", 1 << 20: "1.0 MiB", 5 << 30: "5.0 GiB"} {
-		if got := sizeText(in); got != want {
-			t.Errorf("sizeText(%d) = %s, want %s", in, got, want)
-		}
-	}
-}
-
-// More than one page comes in any order, and is sorted here; an instance that
-// knows no such order is asked by key.
-func TestGather(t *testing.T) {
-	const many = 3 * pageSize
-	for _, old := range []bool{false, true} {
-		ask := func(q admin.CacheQuery) (p admin.CachePage, err error) {
-			if old && q.Order != "" {
-				return p, &admin.Error{Kind: admin.KindUsage}
-			}
-			key := func(i int) string { return fmt.Sprintf("k%05d", i) }
-			for i := range many {
-				if q.Order != "" { // that of the instance is another one
-					i = many - 1 - i
-				}
-				if q.After != "" && (key(i) <= q.After) != (q.Order != "" && key(i) != q.After) {
-					continue
-				}
-				if len(p.Entries) == q.Limit {
-					p.Next, p.Order = p.Entries[q.Limit-1].Key, q.Order
-					break
-				}
-				p.Entries = append(p.Entries, admin.CacheEntry{Key: key(i)})
-			}
-			return p, nil
-		}
-		for _, tt := range []struct {
-			after       string
-			limit, want int
-			next        string
-		}{
-			{"", 10, 10, "k00009"}, {"", many, many, ""}, {"", math.MaxInt, many, ""},
-			{"", pageSize + 1, pageSize + 1, "k05000"}, {"k00009", 2 * pageSize, 2 * pageSize, "k10009"}, {"k14997", math.MaxInt, 2, ""},
-		} {
-			p, err := fetchEntries(admin.CacheQuery{After: tt.after}, tt.limit, ask)
-			sorted := slices.IsSortedFunc(p.Entries, func(a, b admin.CacheEntry) int { return cmp.Compare(a.Key, b.Key) })
-			if err != nil || len(p.Entries) != tt.want || !sorted || p.Entries[0].Key <= tt.after || p.Next != tt.next || p.Order != "" {
-				t.Errorf("old %v, %+v: %d entries, sorted %v, next %q, %v", old, tt, len(p.Entries), sorted, p.Next, err)
-			}
-		}
-	}
 }

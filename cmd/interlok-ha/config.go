@@ -8,9 +8,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/spf13/cobra"
+
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/instance"
-	"github.com/spf13/cobra"
 )
 
 // settingsFlags adds --set, --name and --cluster to cmd. When the command line is parsed, each use of these
@@ -42,7 +45,7 @@ func settingFlag(cmd *cobra.Command, sets *[]string, flag, prefix, help string) 
 func (a *app) load(sets, files []string, checkOnly bool) (*config.Settings, error) {
 	file := strings.Join(files, "")   // the file's name; the callers allow one at most
 	if len(files) > 0 && file == "" { // happens if a script passes an unset variable
-		return nil, usageError("FILE is empty", "leave it out, or name a bootstrap.properties")
+		return nil, cli.UsageError("FILE is empty", "leave it out, or name a bootstrap.properties")
 	}
 	host, _ := os.Hostname() // an error leaves host empty, and config.Load reports that it needs a name
 	loaded, err := config.Load(config.Source{File: file, Environ: a.environ, Sets: sets, Hostname: host, Root: os.Geteuid() == 0, Check: checkOnly, Home: config.Home})
@@ -91,22 +94,23 @@ func (a *app) configCheckCmd() *cobra.Command {
 		default:
 			answer.Warnings = append(answer.Warnings, slices.Concat(loaded.Warnings, loaded.Notes, warnings)...)
 		}
-		err = a.print(answer, func(out *screen) {
+		err = a.printer.Print(answer, func(out *screen.Page) {
 			for _, f := range faults {
-				out.line(f.Error())
+				out.Line(f.Error())
 			}
 			for _, warning := range answer.Warnings {
-				out.line(out.yellow("warning: ") + warning)
+				out.Line(out.Yellow("warning: ") + warning)
 			}
 			if answer.Witness != "" {
-				out.line("witness: " + answer.Witness)
+				out.Line("witness: " + answer.Witness)
 			}
 			if answer.Good {
-				out.line(args[0] + ": " + out.green("good"))
+				out.Line(args[0] + ": " + out.Green("good"))
 			}
 		})
 		if err == nil && faulty {
-			err = exit{exitFaults, fmt.Errorf("%s in %s", count(len(faults), "error", "errors"), args[0])}
+			err = cli.Exit{Code: cli.ExitFaults,
+				Err: fmt.Errorf("%s in %s", screen.Count(len(faults), "error", "errors"), args[0])}
 		}
 		return err
 	}
@@ -140,17 +144,17 @@ func (a *app) configShowCmd() *cobra.Command {
 		for _, warning := range loaded.Warnings {
 			fmt.Fprintf(a.stderr, "interlok-ha: warning: %s\n", warning)
 		}
-		return a.print(all, func(out *screen) {
-			out.line(out.faint("design ") + string(loaded.Design))
+		return a.printer.Print(all, func(out *screen.Page) {
+			out.Line(out.Faint("design ") + string(loaded.Design))
 			rows := [][]string{{"KEY", "VALUE", "FROM", "MEANING"}}
 			for _, s := range all {
-				paint := out.bold
+				paint := out.Bold
 				if s.Origin == "default" {
-					paint = out.faint
+					paint = out.Faint
 				}
 				rows = append(rows, []string{paint(s.Key), s.Value, s.Origin, s.Meaning})
 			}
-			out.table(rows)
+			out.Table(rows)
 		})
 	}
 	return cmd

@@ -6,30 +6,17 @@ import (
 	"os"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/setup"
 	"github.com/interlok-ha/interlok-ha/config"
-	"github.com/spf13/cobra"
 )
 
 // instanceCommand makes a command that connects to an instance, and adds the flags that choose it.
 func (a *app) instanceCommand(cmd *cobra.Command, run func(cmd *cobra.Command, c *admin.Client) error) *cobra.Command {
-	f := cmd.Flags()
-	f.String("instance", "", "`NAME` of the instance, if several run on this machine")
-	f.String("cluster", "", "`CLUSTER` of the instance, if several run on this machine")
-	f.String("socket", "", "`PATH` of the instance's Unix socket, in place of its name and cluster")
-	for flag, word := range map[string]func(admin.Found) string{
-		"instance": func(f admin.Found) string { return f.Name },
-		"cluster":  func(f admin.Found) string { return f.Cluster },
-	} {
-		completeFlag(cmd, flag, func(*cobra.Command) (words []string) {
-			all, _ := admin.FindAll(a.clientRoot(), "", "") // an error is ignored; the shell then suggests no names
-			for _, f := range all {
-				words = append(words, word(f))
-			}
-			return words
-		})
-	}
+	a.addInstanceFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		c, err := a.client(cmd)
 		if err != nil {
@@ -38,6 +25,26 @@ func (a *app) instanceCommand(cmd *cobra.Command, run func(cmd *cobra.Command, c
 		return run(cmd, c)
 	}
 	return cmd
+}
+
+// addInstanceFlags adds the flags that choose an instance.
+func (a *app) addInstanceFlags(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.String("instance", "", "`NAME` of the instance, if several run on this machine")
+	f.String("cluster", "", "`CLUSTER` of the instance, if several run on this machine")
+	f.String("socket", "", "`PATH` of the instance's Unix socket, in place of its name and cluster")
+	for flag, word := range map[string]func(admin.Found) string{
+		"instance": func(f admin.Found) string { return f.Name },
+		"cluster":  func(f admin.Found) string { return f.Cluster },
+	} {
+		cli.CompleteFlag(cmd, flag, func(*cobra.Command) (words []string) {
+			all, _ := admin.FindAll(a.clientRoot(), "", "") // an error is ignored; the shell then suggests no names
+			for _, f := range all {
+				words = append(words, word(f))
+			}
+			return words
+		})
+	}
 }
 
 // client returns an API client for the instance selected by --socket, --instance or --cluster. Without these
@@ -49,9 +56,12 @@ func (a *app) client(cmd *cobra.Command) (*admin.Client, error) {
 	socket, _ := cmd.Flags().GetString("socket")
 	switch chosen := instance + cluster; {
 	case socket != "" && chosen != "":
-		return nil, usageError("--socket names the instance already, so it cannot be combined with --instance or --cluster", "leave --instance and --cluster out")
+		return nil, cli.UsageError(
+			"--socket names the instance already, so it cannot be combined with --instance or --cluster",
+			"leave --instance and --cluster out")
 	case strings.Contains(chosen, "/"):
-		return nil, usageError("--instance and --cluster are names, and must not contain a slash", "a path goes to --socket")
+		return nil, cli.UsageError("--instance and --cluster are names, and must not contain a slash",
+			"a path goes to --socket")
 	case socket == "" && chosen == "":
 		if socket = a.getenv("INTERLOK_HA_SOCKET"); socket == "" {
 			socket = a.runningDev()

@@ -6,8 +6,10 @@ import (
 	"os/signal"
 	"syscall"
 
-	"github.com/interlok-ha/interlok-ha/demo"
 	"github.com/spf13/cobra"
+
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
+	"github.com/interlok-ha/interlok-ha/demo"
 )
 
 func (a *app) demoCmd() *cobra.Command {
@@ -37,15 +39,17 @@ goes to standard output.`,
 		defer stop()
 		// Catch SIGPIPE, so that the demo still cleans up if its output is closed early, as in `demo | head`.
 		signal.Notify(a.pipe, syscall.SIGPIPE)
-		if a.output != "table" {
+		if a.printer.Format != "table" {
 			cfg.Out = a.stderr
 		}
-		cfg.Colour = bool(a.styleOf(cfg.Out))
+		cfg.Colour = bool(screen.StyleOf(cfg.Out, a.getenv))
 		report, err := demo.Run(ctx, cfg)
 		if report == nil {
 			return err
 		}
-		return errors.Join(a.print(report, func(out *screen) { report.Table(out, out.bold, out.red) }), err)
+		return errors.Join(a.printer.Print(report, func(out *screen.Page) {
+			report.Table(out, out.Bold, out.Red)
+		}), err)
 	}
 	return cmd
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/internal/volume"
 )
@@ -51,7 +52,7 @@ yourself, for example in a debugger.`,
 	cmd.Flags().SetInterspersed(false) // so the two dashes can be left out
 	cmd.RunE = func(cmd *cobra.Command, command []string) error {
 		if len(command) > 0 && runtime.GOOS != "linux" {
-			return usageError("running a COMMAND needs Linux",
+			return cli.UsageError("running a COMMAND needs Linux",
 				"run `interlok-ha dev` alone, and start the program with the variable that it prints")
 		}
 		if !cmd.Flags().Changed("log-level") {

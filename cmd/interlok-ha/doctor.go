@@ -14,7 +14,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/doctor"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/setup"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/systemd"
 	"github.com/interlok-ha/interlok-ha/config"
@@ -54,10 +56,11 @@ FILE is ` + systemFile + ` unless another is named.`,
 		r.Checks = a.examine(cmd.Context(), r.File, *sets)
 		failed := r.Checks.Failed()
 		r.Good = failed == 0
-		if err := a.print(r, r.print); err != nil || r.Good {
+		if err := a.printer.Print(r, r.print); err != nil || r.Good {
 			return err
 		}
-		return exit{exitFailed, errors.New(count(failed, "check has", "checks have") + " failed")}
+		return cli.Exit{Code: cli.ExitFailed,
+			Err: errors.New(screen.Count(failed, "check has", "checks have") + " failed")}
 	}
 	return cmd
 }
@@ -135,19 +138,19 @@ func serviceSettings(ctx context.Context, name string) (_ *config.Settings, comm
 	return s, command
 }
 
-func (r doctorResult) print(out *screen) {
+func (r doctorResult) print(out *screen.Page) {
 	width := 0
 	for _, c := range r.Checks {
 		width = max(width, len(c.Name))
 	}
 	for _, c := range r.Checks {
 		result := map[doctor.Result]string{
-			doctor.OK: out.green("ok  "), doctor.Warning: out.yellow("warn"), doctor.Failed: out.red("FAIL"),
+			doctor.OK: out.Green("ok  "), doctor.Warning: out.Yellow("warn"), doctor.Failed: out.Red("FAIL"),
 		}[c.Result]
 		text := c.Text
 		if c.Remedy != "" {
-			text += "; " + out.bold(c.Remedy)
+			text += "; " + out.Bold(c.Remedy)
 		}
-		out.line(fmt.Sprintf("%s  %-*s  %s", result, width, c.Name, text))
+		out.Line(fmt.Sprintf("%s  %-*s  %s", result, width, c.Name, text))
 	}
 }

@@ -8,16 +8,15 @@ import (
 	"strings"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/spf13/cobra"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 )
 
-// Formats for the lines of a stream. The columns have fixed widths, because a line is printed before the next
-// one is known.
-const (
-	eventLine = "%-12s  %-16s  %-11s  %5v  %-8s  %s"
-	clock     = "15:04:05.000"
-)
+// eventLine has columns of fixed widths, because a line is printed before the next one is known.
+const eventLine = "%-12s  %-16s  %-11s  %5v  %-8s  %s"
 
 func (a *app) eventsCmd() *cobra.Command {
 	return a.instanceCommand(&cobra.Command{
@@ -27,9 +26,10 @@ func (a *app) eventsCmd() *cobra.Command {
 With -o json each line is a JSON object.`,
 	}, func(cmd *cobra.Command, c *admin.Client) error {
 		head := fmt.Sprintf(eventLine, "TIME", "EVENT", "STATE", "EPOCH", "MASTER", "")
-		return follow(a, c.Events(cmd.Context()), head, func(e admin.Event, st style) string {
+		return screen.Follow(&a.printer, c.Events(cmd.Context()), head, func(e admin.Event, st screen.Style) string {
 			detail := strings.TrimPrefix(strings.TrimSuffix(e.Peer+": "+e.Detail, ": "), ": ")
-			return st.byState(e.Type, fmt.Sprintf(eventLine, e.Time.Local().Format(clock), e.Type, e.State, e.Epoch, e.Master, detail))
+			return st.ByState(e.Type, fmt.Sprintf(eventLine, e.Time.Local().Format(screen.Clock), e.Type, e.State,
+				e.Epoch, e.Master, detail))
 		})
 	})
 }
@@ -57,8 +57,13 @@ or other settings. All times are by this machine's clock.`,
 		}
 		h.Terms = slices.DeleteFunc(h.Terms, func(t admin.Term) bool { return t.To != nil && t.To.Before(from) })
 		h.Changes = slices.DeleteFunc(h.Changes, func(c admin.Change) bool { return c.Time.Before(from) })
-		if err = a.print(h, func(out *screen) { out.terms(h.Terms); out.inheritedMessages(h.Terms); out.changes(h.Changes) }); err == nil && len(h.Unheard) > 0 {
-			a.note("did not answer: " + strings.Join(h.Unheard, ", ") + "; terms that only these instances recorded are missing")
+		if err = a.printer.Print(h, func(out *screen.Page) {
+			printTerms(out, h.Terms)
+			printInherited(out, h.Terms)
+			printChanges(out, h.Changes)
+		}); err == nil && len(h.Unheard) > 0 {
+			a.printer.Note("did not answer: " + strings.Join(h.Unheard, ", ") +
+				"; terms that only these instances recorded are missing")
 		}
 		return err
 	})
@@ -79,10 +84,11 @@ func parseSince(text string) (time.Time, error) {
 			return t, nil
 		}
 	}
-	return time.Time{}, usageError("--since "+text+" is no time", `write for example 12h, 7d, or "2026-12-24 22:00"`)
+	return time.Time{}, cli.UsageError("--since "+text+" is no time",
+		`write for example 12h, 7d, or "2026-12-24 22:00"`)
 }
 
-func (out *screen) terms(terms []admin.Term) {
+func printTerms(out *screen.Page, terms []admin.Term) {
 	rows := [][]string{{"MASTER", ">EPOCH", "FROM", "TO", ">LASTED", ">IDLE", ">NOBODY", "WHY IT ENDED"}}
 	for _, t := range terms {
 		to, lasted, idle, nobody, why := "now", time.Since(t.From.Time), "", "", ""
@@ -91,42 +97,45 @@ func (out *screen) terms(terms []admin.Term) {
 			if t.Cause == "" { // no instance that answers saw what followed
 				nobody = "?"
 			} else if t.GapMs >= -1000 { // an overlap of up to a second is ignored, because the clocks of two machines can differ
-				nobody = ageText(t.GapMs)
+				nobody = screen.AgeText(t.GapMs)
 			} else {
-				why += "; there were two masters for the last " + ageText(-t.GapMs)
+				why += "; there were two masters for the last " + screen.AgeText(-t.GapMs)
 			}
 		}
 		if t.IdleMs > 0 {
-			idle = ageText(min(t.IdleMs, lasted.Milliseconds()))
+			idle = screen.AgeText(min(t.IdleMs, lasted.Milliseconds()))
 		}
 		if t.Forced {
 			why = strings.TrimPrefix(why+"; it began by promote --force", "; ")
 		}
-		rows = append(rows, []string{out.bold(t.Instance), number(t.Epoch), t.From.Local().Format(time.DateTime), to, ageText(lasted.Milliseconds()), idle, nobody, cmp.Or(why, " ")})
+		rows = append(rows, []string{out.Bold(t.Instance), screen.Number(t.Epoch), t.From.Local().Format(time.DateTime),
+			to, screen.AgeText(lasted.Milliseconds()), idle, nobody, cmp.Or(why, " ")})
 	}
-	out.table(rows)
+	out.Table(rows)
 }
 
-// inheritedMessages prints a table of the messages that each new master found unfinished.
-func (out *screen) inheritedMessages(terms []admin.Term) {
+// printInherited prints a table of the messages that each new master found unfinished.
+func printInherited(out *screen.Page, terms []admin.Term) {
 	rows := [][]string{{"FOUND BY", ">EPOCH", ">IN FLIGHT", ">DONE", ">FAILED", ">REMOVED", "MESSAGES"}}
 	for _, t := range terms {
 		if len(t.Messages) < t.InFlight {
 			t.Messages = append(t.Messages, "…")
 		}
 		if t.InFlight > 0 {
-			rows = append(rows, []string{t.Instance, number(t.Epoch), number(t.InFlight), strconv.Itoa(t.Done), number(t.Failed), number(t.Removed), strings.Join(t.Messages, ", ")})
+			rows = append(rows, []string{t.Instance, screen.Number(t.Epoch), screen.Number(t.InFlight),
+				strconv.Itoa(t.Done), screen.Number(t.Failed), screen.Number(t.Removed),
+				strings.Join(t.Messages, ", ")})
 		}
 	}
-	out.extraTable(rows)
+	out.ExtraTable(rows)
 }
 
-// changes prints a table of operator actions: operations such as a switchover, and restarts with a different
+// printChanges prints a table of operator actions: operations such as a switchover, and restarts with a different
 // version or different settings.
-func (out *screen) changes(list []admin.Change) {
+func printChanges(out *screen.Page, list []admin.Change) {
 	rows := [][]string{{"TIME", "INSTANCE", "CHANGE"}}
 	for _, c := range list {
 		rows = append(rows, []string{c.Time.Local().Format(time.DateTime), c.Instance, c.What})
 	}
-	out.extraTable(rows)
+	out.ExtraTable(rows)
 }

@@ -11,6 +11,7 @@ import (
 	"unicode"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/instance"
 )
@@ -21,12 +22,13 @@ func TestExitCodes(t *testing.T) {
 		code int
 		says string // all of standard error
 	}{
-		{usageError("no", "do"), 2, "interlok-ha: no\ninterlok-ha: hint: do\n"},
-		{usageError("no", ""), 2, "interlok-ha: no\n"},
+		{cli.UsageError("no", "do"), 2, "interlok-ha: no\ninterlok-ha: hint: do\n"},
+		{cli.UsageError("no", ""), 2, "interlok-ha: no\n"},
 		{errors.New("it broke"), 1, "interlok-ha: it broke\n"},
 		{context.DeadlineExceeded, 1, "interlok-ha: context deadline exceeded\n"},
-		{exit{code: 1}, 1, ""},
-		{exit{3, &admin.Error{Kind: admin.KindUnknown, Detail: "no answer", Mend: "ask again"}}, 3, "interlok-ha: no answer\ninterlok-ha: hint: ask again\n"},
+		{cli.Exit{Code: 1}, 1, ""},
+		{cli.Exit{Code: 3, Err: &admin.Error{Kind: admin.KindUnknown, Detail: "no answer", Mend: "ask again"}}, 3,
+			"interlok-ha: no answer\ninterlok-ha: hint: ask again\n"},
 		{&instance.ExitError{Code: 137}, 137, ""},
 		{fmt.Errorf("run: %w", &instance.ExitError{Code: 70}), 70, ""},
 		{&instance.ExitError{Code: 0}, 0, ""},
@@ -63,30 +65,6 @@ func TestLogFormats(t *testing.T) {
 		}
 		if got := stderr.String(); !regexp.MustCompile(tt.line).MatchString(got) {
 			t.Errorf("%s %s: %q, want %s", tt.format, tt.level, got, tt.line)
-		}
-	}
-}
-
-func TestColourOnlyOnTerminals(t *testing.T) {
-	a := &app{stdout: new(strings.Builder)}
-	if a.styleOf(a.stdout) {
-		t.Error("a pipe is coloured")
-	}
-	if got := safe(style(false).red("x") + style(true).red("y")); got != "x\x1b[31my\x1b[0m" {
-		t.Errorf("got %q", got)
-	}
-}
-
-func TestSafe(t *testing.T) {
-	for in, want := range map[string]string{
-		"plain äöü 漢":              "plain äöü 漢",
-		style(true).green("a"):     "\x1b[32ma\x1b[0m",
-		"\x1b[2J\x1b]0;title\x07x": `\u001b[2J\u001b]0;title\u0007x`,
-		"\x1b[31mred":              `\u001b[31mred`, // as our own colours look
-		"one\ntwo\u009b":           `one\u000atwo\u009b`,
-	} {
-		if got := safe(in); got != want {
-			t.Errorf("%q became %q, want %q", in, got, want)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
 )
 
 func (a *app) fenceCmd() *cobra.Command {
@@ -16,7 +17,7 @@ the fence, which then starts its work. If the machine is in fact running, both
 may write to a shared disk and destroy its file system.`,
 		Args: cobra.MatchAll(cobra.ExactArgs(1), func(_ *cobra.Command, args []string) error {
 			if args[0] == "" {
-				return usageError("NAME is empty", "name the previous master, as `interlok-ha status` shows it")
+				return cli.UsageError("NAME is empty", "name the previous master, as `interlok-ha status` shows it")
 			}
 			return nil
 		}),

@@ -6,6 +6,8 @@ import (
 	"os"
 
 	"github.com/spf13/cobra"
+
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
 )
 
 // prepareImageCmd makes the folders of the container image, which has no other program to do that. A new named
@@ -17,7 +19,7 @@ func prepareImageCmd() *cobra.Command {
 		Hidden: true,
 		RunE: func(*cobra.Command, []string) error {
 			if err := os.Mkdir("/var", 0o755); err != nil {
-				return usageError("this is not an empty image: "+err.Error(), "only the Dockerfile runs this")
+				return cli.UsageError("this is not an empty image: "+err.Error(), "only the Dockerfile runs this")
 			}
 			return errors.Join(os.Mkdir("/state", 0o700), os.Chmod("/state", fs.ModeSticky|0o777),
 				os.Symlink("../state", "/var/lib"))

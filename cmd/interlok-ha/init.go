@@ -14,6 +14,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/setup"
 	"github.com/interlok-ha/interlok-ha/config"
 )
@@ -33,7 +35,7 @@ settings and the members that this machine has today.`,
   interlok-ha init --cluster orders --peers a,b,w -- /usr/local/bin/orders`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 && cmd.ArgsLenAtDash() != 0 {
-				return usageError(fmt.Sprintf("%q is neither a flag nor behind two dashes", args[0]),
+				return cli.UsageError(fmt.Sprintf("%q is neither a flag nor behind two dashes", args[0]),
 					"write the peers with commas and no spaces, and a COMMAND behind two dashes: -- COMMAND ARG...")
 			}
 			return refuseMisplacedRestore(args)
@@ -65,7 +67,7 @@ settings and the members that this machine has today.`,
 			return a.setUpMachine(cmd, plan, own, *dir)
 		}
 		if f.Changed("health") && strings.TrimSpace(wish.Health) == "" { // a script has passed an unset variable
-			return usageError("--health is empty", "leave it out, or name a command")
+			return cli.UsageError("--health is empty", "leave it out, or name a command")
 		}
 		wish.Command, wish.Witness = args, cmp.Or(wish.Witness, a.getenv(setup.WitnessVariable))
 		if *name != "" {
@@ -95,9 +97,10 @@ var wishFlags = []string{"cluster", "peers", "unit", "address", "witness-url", "
 func checkDir(cmd *cobra.Command, dir string) error {
 	switch {
 	case dir == "" && cmd.Flags().Changed("dir"): // a script has passed an unset variable
-		return usageError("--dir is empty", "leave it out, or name a folder")
+		return cli.UsageError("--dir is empty", "leave it out, or name a folder")
 	case dir == "" && os.Geteuid() != 0:
-		return usageError("only root can write to "+setup.SystemDir, "run this with sudo, or name a folder with --dir")
+		return cli.UsageError("only root can write to "+setup.SystemDir,
+			"run this with sudo, or name a folder with --dir")
 	}
 	return nil
 }
@@ -111,7 +114,8 @@ init printed, or reads it from standard input. It needs no other machine.`,
 		Example: "  interlok-ha join\n  interlok-ha join --witness <token",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 0 { // the error must not repeat what may be the token
-				return usageError("join takes no argument: other users can see arguments, and the token is a secret",
+				return cli.UsageError(
+					"join takes no argument: other users can see arguments, and the token is a secret",
 					"run interlok-ha join and paste the token, or pass it on standard input")
 			}
 			return nil
@@ -134,7 +138,7 @@ init printed, or reads it from standard input. It needs no other machine.`,
 			return err
 		}
 		var prompt func(string)
-		if f, _ := a.stdin.(*os.File); isTerminal(f) {
+		if f, _ := a.stdin.(*os.File); screen.IsTerminal(f) {
 			prompt = func(text string) { fmt.Fprint(a.stderr, text) }
 		}
 		if err := checkDir(cmd, *dir); err != nil { // before anybody has pasted a secret in vain
@@ -171,8 +175,8 @@ func (a *app) setUpMachine(cmd *cobra.Command, plan setup.Plan, own map[string]s
 	if len(restoreArguments(cmd.Flags().Args())) > 0 && !cmd.Flags().Changed("restore") {
 		m.Notes = append(m.Notes, misplacedRestore)
 	}
-	if a.output == "table" { // a person reads them before anything is written, and even if that fails
-		if err := a.print(nil, func(out *screen) { printNotes(out, m.Notes) }); err != nil {
+	if a.printer.Format == "table" { // a person reads them before anything is written, and even if that fails
+		if err := a.printer.Print(nil, func(out *screen.Page) { printNotes(out, m.Notes) }); err != nil {
 			return err
 		}
 		m.Notes = nil
@@ -212,43 +216,43 @@ func (a *app) setUpMachine(cmd *cobra.Command, plan setup.Plan, own map[string]s
 		r.Next = append(r.Next, plan.Invitation(dir))
 	}
 	r.Next = append(r.Next, strings.TrimSuffix("interlok-ha doctor "+setup.Quote(m.File), " "+systemFile))
-	return a.print(r, r.print)
+	return a.printer.Print(r, r.print)
 }
 
 var systemFile = filepath.Join(setup.SystemDir, setup.SettingsFile)
 
-func (r machineResult) print(out *screen) {
+func (r machineResult) print(out *screen.Page) {
 	for _, path := range r.Changed {
-		out.line("wrote " + path)
+		out.Line("wrote " + path)
 	}
 	if r.Restored != nil {
-		out.line("restored " + r.Restored.String())
+		out.Line("restored " + r.Restored.String())
 	} else if len(r.Changed) == 0 {
-		out.line("nothing to change")
+		out.Line("nothing to change")
 	}
 	if r.Started {
-		out.line(setup.Service + " " + out.green("runs") + ", and starts at boot")
+		out.Line(setup.Service + " " + out.Green("runs") + ", and starts at boot")
 	}
 	printNotes(out, r.Notes)
-	out.line("")
-	out.line("A firewall has to admit " + r.Firewall.Needs + ". " + r.Firewall.How)
+	out.Line("")
+	out.Line("A firewall has to admit " + r.Firewall.Needs + ". " + r.Firewall.How)
 	for _, command := range r.Firewall.Commands {
-		out.line("  " + command)
+		out.Line("  " + command)
 	}
 	if r.Token != "" {
-		out.line("")
-		out.line("The token for join contains the key, so keep it secret:")
-		out.line("  " + r.Token)
+		out.Line("")
+		out.Line("The token for join contains the key, so keep it secret:")
+		out.Line("  " + r.Token)
 	}
-	out.line("")
+	out.Line("")
 	for _, step := range r.Next {
-		out.line(out.bold("next: ") + step)
+		out.Line(out.Bold("next: ") + step)
 	}
 }
 
-func printNotes(out *screen, notes []string) {
+func printNotes(out *screen.Page, notes []string) {
 	for _, note := range notes {
-		out.line(out.yellow("note: ") + note)
+		out.Line(out.Yellow("note: ") + note)
 	}
 }
 

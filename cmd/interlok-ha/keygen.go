@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/spf13/cobra"
+
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
+	"github.com/interlok-ha/interlok-ha/config"
 )
 
 func (a *app) keygenCmd() *cobra.Command {
@@ -29,7 +31,7 @@ yet. The output also serves as a token for failover.admin.token.file.`,
 		if out != "" {
 			return writeKey(out, key)
 		}
-		return a.print(map[string]string{"key": key}, func(out *screen) { out.line(key) })
+		return a.printer.Print(map[string]string{"key": key}, func(out *screen.Page) { out.Line(key) })
 	}
 	return cmd
 }

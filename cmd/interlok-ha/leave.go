@@ -16,6 +16,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/setup"
 )
 
@@ -61,7 +63,7 @@ majority, its service or the only complete copy of its cache.`,
 		if l.Settings == nil {
 			left.Notes = append(left.Notes, "no cluster is set up in "+filepath.Dir(l.File))
 		}
-		return cmp.Or(err, a.print(left, func(out *screen) { printLeft(out, left) }))
+		return cmp.Or(err, a.printer.Print(left, func(out *screen.Page) { printLeft(out, left) }))
 	}
 	return cmd
 }
@@ -73,12 +75,12 @@ func (a *app) findSetUp(ctx context.Context, l *setup.Leave, dir string) (err er
 	}
 	if unit := setup.ServiceOf(l.File); unit != "" {
 		if l.Service = setup.ServiceProperties(ctx, unit); l.Service != nil && os.Geteuid() != 0 {
-			return usageError("only root can stop "+unit, "run this with sudo")
+			return cli.UsageError("only root can stop "+unit, "run this with sudo")
 		}
 	}
 	if _, err := os.Stat(l.File); errors.Is(err, fs.ErrNotExist) || setup.IsUnused(l.File) {
 		if l.Service["ActiveState"] == "active" && !l.Force {
-			return usageError(l.Service["Id"]+" runs, but not with "+l.File, "put that file back, or add --force")
+			return cli.UsageError(l.Service["Id"]+" runs, but not with "+l.File, "put that file back, or add --force")
 		}
 		return nil
 	}
@@ -102,7 +104,7 @@ func (a *app) findSetUp(ctx context.Context, l *setup.Leave, dir string) (err er
 // confirm prints what is about to happen, and returns an error unless the user agrees.
 func (a *app) confirm(ctx context.Context, effects []string) error {
 	for _, effect := range effects {
-		printLine(a.stderr, effect)
+		screen.PrintLine(a.stderr, effect)
 	}
 	fmt.Fprint(a.stderr, "Go on? [y/N] ")
 	answer := make(chan string, 1)
@@ -121,22 +123,22 @@ func (a *app) confirm(ctx context.Context, effects []string) error {
 	return &admin.Error{Kind: admin.KindRefused, Detail: "nothing was changed", Mend: "answer y, or add --yes"}
 }
 
-func printLeft(out *screen, left setup.Left) {
+func printLeft(out *screen.Page, left setup.Left) {
 	for _, line := range left.Done {
-		out.line(line)
+		out.Line(line)
 	}
 	for _, path := range left.Changed {
 		if _, err := os.Lstat(path); err == nil {
-			out.line("changed " + path)
+			out.Line("changed " + path)
 		} else {
-			out.line("removed " + path)
+			out.Line("removed " + path)
 		}
 	}
 	if len(left.Done)+len(left.Changed) == 0 {
-		out.line("nothing to change")
+		out.Line("nothing to change")
 	}
 	printNotes(out, left.Notes)
 	for _, step := range left.Next {
-		out.line(out.bold("next: ") + step)
+		out.Line(out.Bold("next: ") + step)
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/instance"
 	"github.com/interlok-ha/interlok-ha/internal/escape"
 )
@@ -31,15 +32,15 @@ func (a *app) logger() zerolog.Logger {
 func (a *app) loggerTo(out io.Writer) zerolog.Logger {
 	level, _ := zerolog.ParseLevel(a.logLevel) // cannot fail, because checkFlags refuses unknown levels
 	if a.logFormat == "json" {
-		return zerolog.New(controlEscaper{out}).Level(level).With().Timestamp().Logger()
+		return zerolog.New(screen.ControlEscaper{Writer: out}).Level(level).With().Timestamp().Logger()
 	}
-	clock := clock
+	clock := screen.Clock
 	if f, ok := a.stderr.(*os.File); ok {
 		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() { // a file may be read days later, so its lines need the date
 			clock = "2006-01-02T" + clock
 		}
 	}
-	w := zerolog.ConsoleWriter{Out: out, TimeFormat: clock, NoColor: !bool(a.styleOf(a.stderr)),
+	w := zerolog.ConsoleWriter{Out: out, TimeFormat: clock, NoColor: !bool(screen.StyleOf(a.stderr, a.getenv)),
 		FormatPrepare: func(line map[string]any) error { // escapes only the message, because ConsoleWriter escapes the other fields
 			if text, ok := line[zerolog.MessageFieldName].(string); ok {
 				line[zerolog.MessageFieldName] = escape.Text(text, "")
@@ -47,15 +48,6 @@ func (a *app) loggerTo(out io.Writer) zerolog.Logger {
 			return nil
 		}}
 	return zerolog.New(w).Level(level).With().Timestamp().Logger()
-}
-
-// controlEscaper wraps a writer of JSON, and escapes the control characters that JSON encoders leave as they
-// are.
-type controlEscaper struct{ io.Writer }
-
-func (e controlEscaper) Write(line []byte) (int, error) {
-	_, err := io.WriteString(e.Writer, escape.Text(string(line), "\n"))
-	return len(line), err
 }
 
 // errors returns the writer for error messages of the program: the log if there is one, otherwise standard

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 )
 
 func (a *app) membersCmd() *cobra.Command {
@@ -19,7 +20,7 @@ func (a *app) membersCmd() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return a.print(list, func(out *screen) { printMembers(out, list) })
+		return a.printer.Print(list, func(out *screen.Page) { printMembers(out, list) })
 	})
 	var yes bool
 	rm := a.instanceCommand(&cobra.Command{
@@ -36,14 +37,14 @@ cluster's key, so change that if you no longer trust the machine.`,
 		if err != nil {
 			return err
 		}
-		return a.print(list, func(out *screen) {
-			text := out.bold(name) + " is removed; if its instance still runs, stop and disable it"
+		return a.printer.Print(list, func(out *screen.Page) {
+			text := out.Bold(name) + " is removed; if its instance still runs, stop and disable it"
 			if slices.ContainsFunc(list.Members, func(m admin.Member) bool { return m.Name == name }) {
-				text = "the former " + out.bold(name) + " is removed, and the one that runs now stays; " +
+				text = "the former " + out.Bold(name) + " is removed, and the one that runs now stays; " +
 					"to remove that too, add --yes"
 			}
-			out.line(text)
-			out.line("")
+			out.Line(text)
+			out.Line("")
 			printMembers(out, list)
 		})
 	})
@@ -54,7 +55,7 @@ cluster's key, so change that if you no longer trust the machine.`,
 	return cmd
 }
 
-func printMembers(out *screen, list admin.Members) {
+func printMembers(out *screen.Page, list admin.Members) {
 	rows := [][]string{{"NAME", "ADDRESS", "VOTE", "VERSION", "LAST CONTACT"}}
 	for _, m := range list.Members {
 		vote, contact := "no", "now"
@@ -62,9 +63,9 @@ func printMembers(out *screen, list admin.Members) {
 			vote = "yes"
 		}
 		if !m.Live {
-			contact = out.yellow(m.LastContact.Local().Format(time.DateTime))
+			contact = out.Yellow(m.LastContact.Local().Format(time.DateTime))
 		}
 		rows = append(rows, []string{m.Name, m.Address, vote, cmp.Or(m.Version, "-"), contact})
 	}
-	out.table(rows)
+	out.Table(rows)
 }

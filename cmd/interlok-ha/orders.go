@@ -6,8 +6,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/spf13/cobra"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 )
 
 // orderCommand sets up cmd as a subcommand that requests an operation, such as a drain. The callback sends
@@ -18,12 +21,12 @@ func (a *app) orderCommand(cmd *cobra.Command, send func(cmd *cobra.Command, c *
 		if err != nil {
 			return err
 		}
-		return a.print(s, func(out *screen) {
-			out.line(out.bold(s.Instance.Name) + " " + text)
+		return a.printer.Print(s, func(out *screen.Page) {
+			out.Line(out.Bold(s.Instance.Name) + " " + text)
 			if s.Master == nil {
-				out.line(out.yellow("no master is known"))
+				out.Line(out.Yellow("no master is known"))
 			} else if s.Master.Name != s.Instance.Name {
-				out.line(out.green(s.Master.Name) + " is master")
+				out.Line(out.Green(s.Master.Name) + " is master")
 			}
 		})
 	})
@@ -34,7 +37,7 @@ func (a *app) warnOfJavaNext(cmd *cobra.Command, c *admin.Client) {
 	s, _ := c.Status(cmd.Context()) // an error is ignored, because the order itself is sent next, fails too, and reports the reason
 	for _, f := range s.Advice {
 		if f.Code == admin.AdviceJavaNext {
-			printLine(a.stderr, "interlok-ha: "+f.Text)
+			screen.PrintLine(a.stderr, "interlok-ha: "+f.Text)
 		}
 	}
 }
@@ -54,7 +57,7 @@ func (a *app) explainWait(ctx context.Context, c *admin.Client) (stop func()) {
 			for _, p := range append(s.Peers, admin.Peer{Name: s.Instance.Name, Unready: s.Instance.Unready}) {
 				for _, why := range p.Unready.Items() {
 					if why.Code == admin.UnreadyJob {
-						printLine(a.stderr, "interlok-ha: waiting for "+p.Name+": "+why.Text)
+						screen.PrintLine(a.stderr, "interlok-ha: waiting for "+p.Name+": "+why.Text)
 						return
 					}
 				}
@@ -82,7 +85,9 @@ slave at position 1, by its host:port or its id.`,
 		if err != nil {
 			return err
 		}
-		return a.print(map[string]string{"master": master}, func(out *screen) { out.line(out.green(master) + " is master") })
+		return a.printer.Print(map[string]string{"master": master}, func(out *screen.Page) {
+			out.Line(out.Green(master) + " is master")
+		})
 	})
 	cmd.Flags().Func("to", "`NAME` of the next master (default: the first slave in line)", func(name string) error {
 		if to = name; name == "" { // happens if a script passes an unset variable
@@ -90,8 +95,9 @@ slave at position 1, by its host:port or its id.`,
 		}
 		return nil
 	})
-	timeoutFlag(cmd, &timeout, "`TIME` to wait for the new master, such as 30s (default: the time to stop the work, and one lease)")
-	completeFlag(cmd, "to", func(cmd *cobra.Command) (names []string) {
+	cli.TimeoutFlag(cmd, &timeout,
+		"`TIME` to wait for the new master, such as 30s (default: the time to stop the work, and one lease)")
+	cli.CompleteFlag(cmd, "to", func(cmd *cobra.Command) (names []string) {
 		if c, err := a.client(cmd); err == nil {
 			s, _ := c.Status(cmd.Context())
 			for _, p := range s.Peers {
@@ -101,17 +107,6 @@ slave at position 1, by its host:port or its id.`,
 		return names
 	})
 	return cmd
-}
-
-// timeoutFlag adds the flag --timeout to cmd, which refuses values that are not above zero.
-func timeoutFlag(cmd *cobra.Command, timeout *time.Duration, help string) {
-	cmd.Flags().DurationVar(timeout, "timeout", 0, help)
-	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
-		if *timeout <= 0 && cmd.Flags().Changed("timeout") {
-			return usageError("--timeout must be above zero", "write for example 30s")
-		}
-		return nil
-	}
 }
 
 func (a *app) drainCmd() *cobra.Command {
@@ -142,7 +137,7 @@ func (a *app) resumeCmd() *cobra.Command {
 		Short: "Put a drained instance back into service",
 	}, func(cmd *cobra.Command, c *admin.Client) (admin.Status, string, error) {
 		if s, _ := c.Status(cmd.Context()); s.Instance.State == admin.StateDraining { // the order reports any error
-			printLine(a.stderr, "interlok-ha: the handover has begun and cannot be cancelled; "+
+			screen.PrintLine(a.stderr, "interlok-ha: the handover has begun and cannot be cancelled; "+
 				s.Instance.Name+" takes part again after it")
 		}
 		defer a.explainWait(cmd.Context(), c)()
@@ -168,9 +163,10 @@ you have interrupted the command. Stop it before you force another.`,
 		PreRunE: func(*cobra.Command, []string) error {
 			switch {
 			case force && !yes:
-				return usageError("--force makes two masters if the others still live", "make sure that they are gone, then add --yes")
+				return cli.UsageError("--force makes two masters if the others still live",
+					"make sure that they are gone, then add --yes")
 			case yes && !force:
-				return usageError("--yes has a meaning only with --force", "leave it out")
+				return cli.UsageError("--yes has a meaning only with --force", "leave it out")
 			}
 			return nil
 		},

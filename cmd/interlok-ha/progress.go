@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 )
 
 // progress is a reader that shows on a terminal how much has been read, and ends when its subcommand is interrupted.
@@ -18,7 +20,7 @@ type progress struct {
 
 func (a *app) progressOf(ctx context.Context, in io.Reader) *progress {
 	p := &progress{in: in, interrupted: ctx.Err}
-	if isTerminal(a.stderr) {
+	if screen.IsTerminal(a.stderr) {
 		p.terminal = a.stderr
 	}
 	return p
@@ -34,7 +36,7 @@ func (p *progress) Read(b []byte) (int, error) {
 	p.read += int64(n)
 	if p.terminal != nil && p.total > 0 && time.Since(p.shown) >= 100*time.Millisecond {
 		p.shown = time.Now()
-		fmt.Fprintf(p.terminal, "%s%d%% of %s", clearLine, min(100, 100*p.read/p.total), sizeText(p.total))
+		fmt.Fprintf(p.terminal, "%s%d%% of %s", clearLine, min(100, 100*p.read/p.total), screen.SizeText(p.total))
 	}
 	return n, err
 }

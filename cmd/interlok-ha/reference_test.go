@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
 	"github.com/interlok-ha/interlok-ha/test/manual"
 )
 
@@ -27,13 +28,13 @@ func TestReference(t *testing.T) {
 	}
 	page += "\n## Global flags\n" + describeFlags(root.PersistentFlags())
 	page += "\n## Exit codes\n" + manual.Header("code", "meaning") +
-		manual.Row(fmt.Sprint(exitDone), "The subcommand succeeded. For `is-master`, the instance is master.") +
-		manual.Row(fmt.Sprint(exitFailed), "It failed. For `is-master`, the instance is a slave; "+
+		manual.Row(fmt.Sprint(cli.ExitDone), "The subcommand succeeded. For `is-master`, the instance is master.") +
+		manual.Row(fmt.Sprint(cli.ExitFailed), "It failed. For `is-master`, the instance is a slave; "+
 			"for `status --exit-code` and `doctor`, there is a problem. `status --exit-code` also fails while the "+
 			"instance listens, joins or copies.") +
-		manual.Row(fmt.Sprint(exitUsage), "An argument or a setting is wrong, or several instances match.") +
-		manual.Row(fmt.Sprint(exitNotReached), "No instance answered. For `is-master`, the role is not known.") +
-		manual.Row(fmt.Sprint(exitFaults), "`config check` found errors.") +
+		manual.Row(fmt.Sprint(cli.ExitUsage), "An argument or a setting is wrong, or several instances match.") +
+		manual.Row(fmt.Sprint(cli.ExitNotReached), "No instance answered. For `is-master`, the role is not known.") +
+		manual.Row(fmt.Sprint(cli.ExitFaults), "`config check` found errors.") +
 		manual.Row("70", "The instance aborted, because it could not stop its service in time.") +
 		"\nIf `run` ends because COMMAND has ended, it exits with the exit code of COMMAND.\n"
 	manual.Generated(t, "docs/reference/commands.md", page+sections)

@@ -13,6 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/setup"
 	"github.com/interlok-ha/interlok-ha/config"
 )
@@ -48,9 +50,9 @@ SETTINGS is ` + systemFile + ` unless another is named.`,
 		if err != nil {
 			return err
 		}
-		return a.print(r, func(out *screen) {
-			out.line("restored " + r.String() + " to " + s.StateDir)
-			out.line(out.bold("next: ") + "start this instance, and then the others")
+		return a.printer.Print(r, func(out *screen.Page) {
+			out.Line("restored " + r.String() + " to " + s.StateDir)
+			out.Line(out.Bold("next: ") + "start this instance, and then the others")
 		})
 	}
 	return cmd
@@ -92,7 +94,7 @@ const misplacedRestore = "--restore stands behind the two dashes, so it goes to 
 func refuseMisplacedRestore(command []string) error {
 	for _, file := range restoreArguments(command) {
 		if isBackup(file) {
-			return usageError(misplacedRestore, "write it first: interlok-ha init --restore FILE ... -- COMMAND")
+			return cli.UsageError(misplacedRestore, "write it first: interlok-ha init --restore FILE ... -- COMMAND")
 		}
 	}
 	return nil

@@ -16,6 +16,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/inspect"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/instance"
 )
@@ -29,10 +32,10 @@ type app struct {
 	terminal       bool                // whether `interlok-ha run` ends when its terminal is closed
 	pipe           chan os.Signal      // receives SIGPIPE during `interlok-ha run` and `interlok-ha demo`
 	log            *instance.LogWriter // writes the log of `interlok-ha run` to stderr
+	printer        screen.Printer      // writes results to stdout, in the format of --output
 
 	answers   bool   // exit code 1 is an answer, as from is-master on a slave, so errors exit with 3
 	quiet     bool   // whether to print neither the answer nor an error
-	output    string // format of the output: table, json or yaml
 	logFormat string // format of the log: console or json
 	logLevel  string
 }
@@ -47,7 +50,7 @@ func (a *app) execute(ctx context.Context, args []string) int {
 	root.SetIn(a.stdin)
 	root.SetOut(a.stdout)
 	root.SetErr(a.stderr)
-	code := exitDone
+	code := cli.ExitDone
 	if err := root.ExecuteContext(ctx); err != nil {
 		code = a.fail(err)
 	}
@@ -76,12 +79,13 @@ find each other by multicast; no server is needed.
 		Version: readBuild(debug.ReadBuildInfo()).Version, SilenceErrors: true, SilenceUsage: true, DisableAutoGenTag: true,
 		PersistentPreRunE: checkFlags, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
+	a.printer = screen.Printer{Out: a.stdout, Err: a.stderr, Getenv: a.getenv}
 	f := root.PersistentFlags()
-	f.StringVarP(&a.output, "output", "o", "table", "`FORMAT` of the output: table, json or yaml")
+	f.StringVarP(&a.printer.Format, "output", "o", "table", "`FORMAT` of the output: table, json or yaml")
 	f.StringVar(&a.logFormat, "log-format", "console", "`FORMAT` of the log: console or json")
 	f.StringVar(&a.logLevel, "log-level", "info", "lowest `LEVEL` to log: trace, debug, info, warn or error")
 	for flag, words := range flagChoices {
-		completeFlag(root, flag, func(*cobra.Command) []string { return words })
+		cli.CompleteFlag(root, flag, func(*cobra.Command) []string { return words })
 	}
 
 	root.SetUsageFunc(wrapUsage(root.UsageFunc()))
@@ -89,7 +93,7 @@ find each other by multicast; no server is needed.
 		if cmd.HasSubCommands() { // the flag may be unknown because a subcommand before it is misspelled
 			err = cmp.Or(noSuchCommand(cmd, cmd.Flags().Args()), err)
 		}
-		return badUsage(cmd, err)
+		return cli.BadUsage(cmd, err)
 	})
 	root.AddGroup(&cobra.Group{ID: "part", Title: "Join a cluster:"},
 		&cobra.Group{ID: "ask", Title: "Look at an instance:"},
@@ -103,10 +107,17 @@ find each other by multicast; no server is needed.
 			root.AddCommand(v)
 		}
 	}
+	inspector := &inspect.Inspector{
+		Printer:          &a.printer,
+		Stdin:            a.stdin,
+		AddInstanceFlags: a.addInstanceFlags,
+		Connect:          a.client,
+		ReserveExitCode1: a.reserveExitCode1,
+	}
 	add("part", a.initCmd(), a.joinCmd(), a.leaveCmd(), a.runCmd(), a.waitCmd(), a.unitCmd(), a.demoCmd())
-	add("ask", a.doctorCmd(), a.messagesCmd())
+	add("ask", a.doctorCmd(), inspector.MessagesCmd())
 	add("part", a.devCmd())
-	add("ask", a.statusCmd(), a.historyCmd(), a.isMasterCmd(), a.eventsCmd(), a.cacheCmd())
+	add("ask", a.statusCmd(), a.historyCmd(), a.isMasterCmd(), a.eventsCmd(), inspector.CacheCmd())
 	add("order", a.switchoverCmd(), a.drainCmd(), a.resumeCmd(), a.promoteCmd(), a.maintenanceCmd(), a.forgetCmd())
 	add("order", a.fenceCmd(), a.acknowledgeCmd(), a.membersCmd())
 	add("order", a.backupCmd(), a.restoreCmd())
@@ -139,7 +150,7 @@ func noSuchCommand(cmd *cobra.Command, args []string) error {
 	if near := cmd.SuggestionsFor(args[0]); len(near) > 0 {
 		hint = "did you mean `" + cmd.CommandPath() + " " + near[0] + "`?"
 	}
-	return usageError(fmt.Sprintf("there is no subcommand %q", args[0]), hint)
+	return cli.UsageError(fmt.Sprintf("there is no subcommand %q", args[0]), hint)
 }
 
 // addCommonRules sets up argument checking for cmd and all its subcommands. They accept no arguments unless
@@ -165,11 +176,11 @@ func addCommonRules(cmd *cobra.Command) {
 		if len(args) > 0 && check(cmd, append(slices.Clone(args), "")) != nil {
 			what = fmt.Sprintf("%q is one argument too many", args[len(args)-1])
 		}
-		return usageError(what, "write "+cmd.UseLine())
+		return cli.UsageError(what, "write "+cmd.UseLine())
 	}
 	if !cmd.Runnable() {
 		cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-			return badUsage(cmd, errors.New(cmd.Name()+" needs a subcommand"))
+			return cli.BadUsage(cmd, errors.New(cmd.Name()+" needs a subcommand"))
 		}
 	}
 }
@@ -182,18 +193,11 @@ var flagChoices = map[string][]string{
 func checkFlags(cmd *cobra.Command, _ []string) error {
 	for flag, words := range flagChoices {
 		if text := cmd.Flag(flag).Value.String(); !slices.Contains(words, text) {
-			return usageError(fmt.Sprintf("--%s %q is not known", flag, text), "write one of "+strings.Join(words, ", "))
+			return cli.UsageError(fmt.Sprintf("--%s %q is not known", flag, text),
+				"write one of "+strings.Join(words, ", "))
 		}
 	}
 	return nil
-}
-
-// completeFlag registers shell completion for a flag. The callback returns the values to suggest.
-func completeFlag(cmd *cobra.Command, flag string, words func(*cobra.Command) []string) {
-	// Ignore the error: only a programming mistake, such as a wrong flag name, can cause it.
-	_ = cmd.RegisterFlagCompletionFunc(flag, func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
-		return words(cmd), cobra.ShellCompDirectiveNoFileComp
-	})
 }
 
 // wrapUsage formats cobra's usage text for 80 columns. It also replaces "command" with "subcommand", because

@@ -16,14 +16,16 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/rs/zerolog"
+	"github.com/spf13/cobra"
+
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/systemd"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/instance"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 	"github.com/interlok-ha/interlok-ha/workload"
-	"github.com/rs/zerolog"
-	"github.com/spf13/cobra"
 )
 
 func (a *app) runCmd() *cobra.Command {
@@ -49,10 +51,12 @@ SIGHUP it reads failover.key.file and failover.admin.token.file again.`,
 			files, command = args[:dash], args[dash:]
 		}
 		if len(files) > 0 && isProgram(files[0]) {
-			return usageError(files[0]+" is a program, not a file of settings", "write a COMMAND behind two dashes: interlok-ha run -- "+files[0])
+			return cli.UsageError(files[0]+" is a program, not a file of settings",
+				"write a COMMAND behind two dashes: interlok-ha run -- "+files[0])
 		}
 		if len(command) > 0 && runtime.GOOS != "linux" {
-			return usageError("running a COMMAND needs Linux; "+runtime.GOOS+" has no way to end it surely when the instance dies", "")
+			return cli.UsageError(
+				"running a COMMAND needs Linux; "+runtime.GOOS+" has no way to end it surely when the instance dies", "")
 		}
 		loaded, err := a.load(*sets, files, false)
 		if errors.Is(err, fs.ErrNotExist) {
@@ -233,10 +237,12 @@ func settingAmongArgs(command []string) string {
 func runArgs(cmd *cobra.Command, args []string) error {
 	dash := cmd.ArgsLenAtDash()
 	if dash == len(args) {
-		return usageError("COMMAND is missing after the two dashes (--)", "leave the dashes out to be master without a command")
+		return cli.UsageError("COMMAND is missing after the two dashes (--)",
+			"leave the dashes out to be master without a command")
 	}
 	if dash > 1 || dash < 0 && len(args) > 1 {
-		return usageError("run takes one FILE, not "+strings.Join(args, " "), "write a COMMAND behind two dashes: run -- COMMAND ARG...")
+		return cli.UsageError("run takes one FILE, not "+strings.Join(args, " "),
+			"write a COMMAND behind two dashes: run -- COMMAND ARG...")
 	}
 	return nil
 }

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
 )
 
 // hangup sends SIGHUP to the thread that writes, so that it is there when
@@ -24,7 +26,8 @@ func (h hangup) Write(b []byte) (int, error) {
 // A SIGHUP does not end the process while it reads its settings.
 func TestEarlyHangup(t *testing.T) {
 	args := []string{"run", "--set", "failover.nonsense=1"}
-	if code := run(t.Context(), args, strings.NewReader(""), hangup{t}, hangup{t}, os.Environ()); code != exitUsage {
+	if code := run(t.Context(), args, strings.NewReader(""), hangup{t}, hangup{t},
+		os.Environ()); code != cli.ExitUsage {
 		t.Errorf("exit code %d", code)
 	}
 }

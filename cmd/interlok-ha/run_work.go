@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/systemd"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
@@ -33,7 +34,7 @@ func (a *app) workOf(ctx context.Context, s *config.Settings, command []string) 
 			err = fmt.Errorf("cannot join the cluster: %w", err)
 		}
 	case len(s.Units) > 0 && len(command) > 0:
-		err = usageError("both a COMMAND and failover.workload.unit are given, but only one of them can run",
+		err = cli.UsageError("both a COMMAND and failover.workload.unit are given, but only one of them can run",
 			"keep one of the two")
 	case len(s.Units) > 0:
 		err = w.useUnits(ctx, s)
@@ -56,7 +57,7 @@ func (w *masterWork) useUnits(ctx context.Context, s *config.Settings) error {
 	w.cgroup = systemd.CgroupOf(driver.Plan().Slice)
 	if err := w.cgroup.Check(); err != nil {
 		driver.Close()
-		return usageError(fmt.Sprintf("the units could not be ended: %v", err),
+		return cli.UsageError(fmt.Sprintf("the units could not be ended: %v", err),
 			"start the instance with systemctl, as the user of its unit")
 	}
 	w.units = driver
@@ -68,7 +69,7 @@ func (w *masterWork) useUnits(ctx context.Context, s *config.Settings) error {
 // containerCgroup returns the cgroup that failover.workload.cgroup names.
 func containerCgroup(name string) (cgroup workload.Cgroup, _ error) {
 	if err := systemd.CheckCgroup2(); err != nil {
-		return cgroup, usageError("failover.workload.cgroup: its processes could not be ended: "+err.Error(),
+		return cgroup, cli.UsageError("failover.workload.cgroup: its processes could not be ended: "+err.Error(),
 			"boot with systemd.unified_cgroup_hierarchy=1")
 	}
 	own, _, _ := smallfile.Read("/proc/self/cgroup")
@@ -77,7 +78,7 @@ func containerCgroup(name string) (cgroup workload.Cgroup, _ error) {
 	}
 	cgroup.Dir = systemd.CgroupFolder(name)
 	if runsIn(name) {
-		return cgroup, usageError("failover.workload.cgroup: this instance runs in "+cgroup.Dir+
+		return cgroup, cli.UsageError("failover.workload.cgroup: this instance runs in "+cgroup.Dir+
 			", and would kill itself and all else there",
 			"name a cgroup for the containers alone, such as orders.slice")
 	}
@@ -89,7 +90,8 @@ func containerCgroup(name string) (cgroup workload.Cgroup, _ error) {
 		}
 	}
 	if err := cgroup.Check(); err != nil {
-		return cgroup, usageError(fmt.Sprintf("failover.workload.cgroup: its processes could not be ended: %v", err),
+		return cgroup, cli.UsageError(fmt.Sprintf("failover.workload.cgroup: its processes could not be ended: %v",
+			err),
 			"run the instance as root, as Docker is")
 	}
 	return cgroup, nil

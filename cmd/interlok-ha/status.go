@@ -8,9 +8,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/admin"
-	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/spf13/cobra"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
+	"github.com/interlok-ha/interlok-ha/config"
 )
 
 func (a *app) statusCmd() *cobra.Command {
@@ -23,15 +26,15 @@ func (a *app) statusCmd() *cobra.Command {
 			return err
 		}
 		pending := whyNotCounting(s)
-		err = a.print(s, func(out *screen) {
+		err = a.printer.Print(s, func(out *screen.Page) {
 			if a.answers && pending != "" {
-				out.field("not ready", out.yellow(pending))
+				out.Field("not ready", out.Yellow(pending))
 			}
-			out.status(s)
-			out.instances(s)
+			printStatus(out, s)
+			printInstances(out, s)
 		})
 		if err == nil && a.answers && (len(s.Problems) > 0 || pending != "") {
-			return exit{code: exitFailed}
+			return cli.Exit{Code: cli.ExitFailed}
 		}
 		return err
 	})
@@ -40,31 +43,31 @@ func (a *app) statusCmd() *cobra.Command {
 	return cmd
 }
 
-// status prints the state of the instance, and what the instance knows of the cluster.
-func (out *screen) status(s admin.Status) {
+// printStatus prints the state of the instance, and what the instance knows of the cluster.
+func printStatus(out *screen.Page, s admin.Status) {
 	since := "its start"
 	if t := s.Instance.Since.Time; !t.IsZero() {
 		since = sinceText(t)
 	}
 	if s.Service != nil {
-		out.field("service", out.serviceText(*s.Service, len(s.Problems) > 0))
+		out.Field("service", serviceText(out, *s.Service, len(s.Problems) > 0))
 	}
-	out.field("cluster", out.bold(s.Cluster)+"  "+settingsText(s))
-	role := out.byState(s.Instance.State, roleText(admin.Peer{Role: s.Instance.Role, State: s.Instance.State}))
-	out.field("instance", fmt.Sprintf("%s  %s since %s", out.bold(s.Instance.Name), role, since))
+	out.Field("cluster", out.Bold(s.Cluster)+"  "+settingsText(s))
+	role := out.ByState(s.Instance.State, roleText(admin.Peer{Role: s.Instance.Role, State: s.Instance.State}))
+	out.Field("instance", fmt.Sprintf("%s  %s since %s", out.Bold(s.Instance.Name), role, since))
 	switch m := s.Master; {
 	case m == nil:
-		out.field("master", out.yellow("none known"))
+		out.Field("master", out.Yellow("none known"))
 	case s.Settings.Design == string(config.Design33): // protocol version 3.3 has no epochs
-		out.field("master", out.bold(m.Name))
+		out.Field("master", out.Bold(m.Name))
 	default:
-		out.field("master", fmt.Sprintf("%s  epoch %d", out.bold(m.Name), m.Epoch))
+		out.Field("master", fmt.Sprintf("%s  epoch %d", out.Bold(m.Name), m.Epoch))
 	}
 	if v := s.Votes; v != nil && v.Voters != "" {
-		out.field("voters", votersText(v, s))
+		out.Field("voters", votersText(v, s))
 	}
 	if until := s.Instance.MaintenanceUntil; until != nil {
-		out.field("", out.yellow("maintenance until "+until.Local().Format(time.DateTime)+": nobody claims"))
+		out.Field("", out.Yellow("maintenance until "+until.Local().Format(time.DateTime)+": nobody claims"))
 	}
 	if w := s.Workload; w != nil {
 		text := w.State
@@ -72,35 +75,36 @@ func (out *screen) status(s admin.Status) {
 			text += fmt.Sprintf(", pid %d", w.PID)
 		}
 		if w.Restarts > 0 {
-			text += ", " + count(w.Restarts, "restart", "restarts")
+			text += ", " + screen.Count(w.Restarts, "restart", "restarts")
 		}
 		if len(w.Command) > 0 { // an instance that runs a Go function has no command
 			text += ": " + strings.Join(w.Command, " ")
 		}
-		out.field("workload", text)
+		out.Field("workload", text)
 		if e := w.LastExit; e != nil {
-			out.field("", fmt.Sprintf("ended last at %s: %s", e.Time.Local().Format(time.DateTime), e.Result))
+			out.Field("", fmt.Sprintf("ended last at %s: %s", e.Time.Local().Format(time.DateTime), e.Result))
 		}
 	}
 	for _, why := range s.Instance.Unready.Items() {
 		if s.Instance.Role == admin.RoleMaster { // why a slave cannot be master is shown in the table of instances
-			out.field("", out.yellow(why.Text))
+			out.Field("", out.Yellow(why.Text))
 		}
 	}
 	if c := s.Cache; c != nil {
-		standing := cmp.Or(copyText(c.Copy), "in sync: "+cmp.Or(strings.Join(c.InSync, ", "), "none"))
+		standing := cmp.Or(screen.CopyText(c.Copy), "in sync: "+cmp.Or(strings.Join(c.InSync, ", "), "none"))
 		if c.CopyingPercent != nil {
-			standing = out.yellow(fmt.Sprintf("copying %d %%", *c.CopyingPercent))
+			standing = out.Yellow(fmt.Sprintf("copying %d %%", *c.CopyingPercent))
 		}
-		out.field("cache", fmt.Sprintf("%s  %s, %d in flight, %s", c.Name, count(c.Entries, "entry", "entries"), c.InFlight, standing))
+		out.Field("cache", fmt.Sprintf("%s  %s, %d in flight, %s", c.Name, screen.Count(c.Entries, "entry", "entries"),
+			c.InFlight, standing))
 		if c.CommitWhy != "" {
-			out.field("commit", out.yellow(c.Commit+", not disk: "+c.CommitWhy))
+			out.Field("commit", out.Yellow(c.Commit+", not disk: "+c.CommitWhy))
 		} else if c.Commit != "" {
-			out.field("commit", c.Commit)
+			out.Field("commit", c.Commit)
 		}
 		saysTheSame := func(f admin.Finding) bool { return f.Code == admin.AdviceEntriesUnconfirmed }
 		if c.Lost != "" && !slices.ContainsFunc(s.Advice, saysTheSame) {
-			out.field("", out.yellow(c.Lost))
+			out.Field("", out.Yellow(c.Lost))
 		}
 	}
 	if p := s.Packets; p != nil {
@@ -112,14 +116,14 @@ func (out *screen) status(s admin.Status) {
 				text += fmt.Sprintf(", %d dropped (%s)", n, cause)
 			}
 		}
-		out.field("packets", text)
+		out.Field("packets", text)
 	}
 	for _, alarm := range s.Alarms {
-		out.field("alarm", out.red(alarm))
+		out.Field("alarm", out.Red(alarm))
 	}
 	for _, advice := range s.Advice {
 		if !slices.Contains(s.Alarms, advice.Text) {
-			out.field("advice", out.yellow(advice.Text))
+			out.Field("advice", out.Yellow(advice.Text))
 		}
 	}
 	fmt.Fprintln(out)
@@ -127,25 +131,25 @@ func (out *screen) status(s admin.Status) {
 
 // serviceText says whether the service works, and since when. A start or a takeover is no problem unless it lasts,
 // so "down" is kept for a status with problems, for which --exit-code fails.
-func (out *screen) serviceText(s admin.Service, hasProblems bool) string {
+func serviceText(out *screen.Page, s admin.Service, hasProblems bool) string {
 	since := "since " + sinceText(s.Since.Time)
 	if s.OrEarlier {
 		since += " or earlier"
 	}
 	switch s.State {
 	case admin.ServiceWorks:
-		return out.green("works") + " on " + out.bold(s.Instance) + " " + since
+		return out.Green("works") + " on " + out.Bold(s.Instance) + " " + since
 	case admin.ServiceDown:
 		if hasProblems {
-			return out.red("down") + " " + since + ": " + s.Why
+			return out.Red("down") + " " + since + ": " + s.Why
 		}
 		state := "interrupted"
 		if s.OrEarlier { // this instance has never seen it work
 			state = "starting"
 		}
-		return out.yellow(state) + " " + since + ": " + s.Why + "; this becomes a problem if it lasts"
+		return out.Yellow(state) + " " + since + ": " + s.Why + "; this becomes a problem if it lasts"
 	}
-	return out.yellow("not known here") + ": " + s.Why
+	return out.Yellow("not known here") + ": " + s.Why
 }
 
 // sinceText formats a past time together with its age. It has a date only if it is more than a day ago.
@@ -205,9 +209,9 @@ func settingsText(status admin.Status) string {
 	return fmt.Sprintf("design %s, delay %d ms × %d, %s, %s", s.Design, s.DelayMs, s.Retries, quorum, key)
 }
 
-// instances prints a line for each instance: masters first, then slaves by position, and slaves without a
+// printInstances prints a line for each instance: masters first, then slaves by position, and slaves without a
 // position last.
-func (out *screen) instances(s admin.Status) {
+func printInstances(out *screen.Page, s admin.Status) {
 	all := append(s.Peers, asPeer(s.Instance))
 	slices.SortStableFunc(all, func(x, y admin.Peer) int {
 		return cmp.Or(cmp.Compare(x.Role, y.Role), cmp.Compare(uint(x.Position-1), uint(y.Position-1)), cmp.Compare(x.Name, y.Name))
@@ -215,7 +219,7 @@ func (out *screen) instances(s admin.Status) {
 	rows := [][]string{{"  NAME", "ROLE", ">POS", ">EPOCH", ">HEARD", "ADDRESS", "VERSION"}}
 	mixed := slices.ContainsFunc(all, func(p admin.Peer) bool { return p.Version != "" && p.Version != s.Instance.Version })
 	for _, p := range all {
-		name, heard := "  "+p.Name, ageText(p.LastContactMs)
+		name, heard := "  "+p.Name, screen.AgeText(p.LastContactMs)
 		if p.ID == s.Instance.ID {
 			name, heard = "* "+p.Name, "here"
 		}
@@ -224,10 +228,11 @@ func (out *screen) instances(s admin.Status) {
 			version = cmp.Or(p.Version, "not known")
 		}
 		rows = append(rows, []string{
-			name, out.byState(p.Role, roleText(p)), cmp.Or(number(p.Position), "-"), cmp.Or(number(p.Epoch), "-"), heard, cmp.Or(p.Address, " "), version,
+			name, out.ByState(p.Role, roleText(p)), cmp.Or(screen.Number(p.Position), "-"),
+			cmp.Or(screen.Number(p.Epoch), "-"), heard, cmp.Or(p.Address, " "), version,
 		})
 	}
-	out.table(rows)
+	out.Table(rows)
 }
 
 // asPeer converts the queried instance to an [admin.Peer], so that it can be listed in one table with its
@@ -271,10 +276,10 @@ func (a *app) isMasterCmd() *cobra.Command {
 		case role != admin.RoleMaster && role != admin.RoleSlave:
 			return fmt.Errorf("the instance reported an unknown role: %q", role)
 		case !a.quiet:
-			err = a.print(map[string]string{"role": role}, func(out *screen) { out.line(role) })
+			err = a.printer.Print(map[string]string{"role": role}, func(out *screen.Page) { out.Line(role) })
 		}
 		if err == nil && role == admin.RoleSlave {
-			return exit{code: exitFailed}
+			return cli.Exit{Code: cli.ExitFailed}
 		}
 		return err
 	})

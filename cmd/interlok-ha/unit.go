@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/systemd"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/internal/units"
@@ -93,9 +94,9 @@ func openUnits(ctx context.Context, s *config.Settings) (*systemd.Driver, error)
 	}
 	plan := driver.Plan()
 	if err = plan.Startable(); err != nil {
-		err = usageError(err.Error(), "as root: interlok-ha unit setup "+systemd.Quote(s.Units))
+		err = cli.UsageError(err.Error(), "as root: interlok-ha unit setup "+systemd.Quote(s.Units))
 	} else if unsafe := plan.CheckSettings(s); len(unsafe) > 0 {
-		err = usageError(unsafe[0].Text, unsafe[0].Remedy)
+		err = cli.UsageError(unsafe[0].Text, unsafe[0].Remedy)
 	}
 	if err != nil {
 		driver.Close()
@@ -107,7 +108,7 @@ func openUnits(ctx context.Context, s *config.Settings) (*systemd.Driver, error)
 // withUnitHint turns the error about a unit that cannot be loaded into a usage error.
 func withUnitHint(err error) error {
 	if _, ok := errors.AsType[*systemd.NoUnitError](err); ok {
-		return usageError(err.Error(), "`systemctl list-unit-files` shows what it has")
+		return cli.UsageError(err.Error(), "`systemctl list-unit-files` shows what it has")
 	}
 	return err
 }

@@ -12,6 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/systemd"
 	"github.com/interlok-ha/interlok-ha/config"
 )
@@ -101,7 +103,7 @@ func checkRemoved(ctx context.Context, bus *systemd.Bus, names []string) error {
 			return err
 		}
 		if root := systemd.PreparedAs(u.Name); root != "" {
-			return usageError(name+" is still prepared, because `unit setup` was run for "+root,
+			return cli.UsageError(name+" is still prepared, because `unit setup` was run for "+root,
 				"interlok-ha unit remove "+systemd.Quote([]string{root}))
 		}
 	}
@@ -120,17 +122,17 @@ func (a *app) changeUnits(cmd *cobra.Command, change unitChange) *cobra.Command 
 			return err
 		}
 		if os.Geteuid() != 0 {
-			return usageError("only root can prepare units", "sudo interlok-ha unit ...")
+			return cli.UsageError("only root can prepare units", "sudo interlok-ha unit ...")
 		}
 		r, err := change(cmd.Context(), names)
 		if err != nil {
 			return withUnitHint(err)
 		}
 		for _, limit := range r.Limits {
-			printLine(a.stderr, "interlok-ha: warning: "+limit)
+			screen.PrintLine(a.stderr, "interlok-ha: warning: "+limit)
 		}
 		r.Changed = append([]string{}, r.Changed...) // a list in JSON, even if it is empty
-		return a.print(r, r.print)
+		return a.printer.Print(r, r.print)
 	}
 	return cmd
 }
@@ -143,39 +145,39 @@ func (a *app) unitNames(args []string) ([]string, error) {
 	faults, _ := errors.AsType[config.Faults](err)
 	switch i := slices.IndexFunc(faults, func(f config.Fault) bool { return f.Key == key }); {
 	case i >= 0:
-		return nil, usageError(faults[i].Wrong, faults[i].Instead)
+		return nil, cli.UsageError(faults[i].Wrong, faults[i].Instead)
 	case err != nil:
 		return nil, err
 	case len(s.Units) == 0:
-		return nil, usageError("UNIT is empty", "name a unit, such as nginx.service")
+		return nil, cli.UsageError("UNIT is empty", "name a unit, such as nginx.service")
 	}
 	return s.Units, nil
 }
 
-func (r setupResult) print(out *screen) {
+func (r setupResult) print(out *screen.Page) {
 	for _, path := range r.Changed {
-		out.line("changed " + path)
+		out.Line("changed " + path)
 	}
 	if len(r.Changed) == 0 {
-		out.line("nothing to change")
+		out.Line("nothing to change")
 	}
 	for _, name := range r.Restarted {
-		out.line("restarted " + name + ", so that it ends with this master's term")
+		out.Line("restarted " + name + ", so that it ends with this master's term")
 	}
 	for _, name := range r.Stopped {
-		out.line("stopped " + name)
+		out.Line("stopped " + name)
 	}
 	switch {
 	case len(r.Limits) > 0:
-		out.line("covered, with " + count(len(r.Limits), "limit", "limits") + ": " + strings.Join(r.Units, " "))
+		out.Line("covered, with " + screen.Count(len(r.Limits), "limit", "limits") + ": " + strings.Join(r.Units, " "))
 	case len(r.Units) > 0:
-		out.line("covered: " + strings.Join(r.Units, " "))
+		out.Line("covered: " + strings.Join(r.Units, " "))
 	}
 	if len(r.Units) > 0 {
-		out.line("note: " + unseenWork)
-		out.line("note: run this on every candidate; a master that already lists a unit starts it now")
+		out.Line("note: " + unseenWork)
+		out.Line("note: run this on every candidate; a master that already lists a unit starts it now")
 	}
-	out.line("next: " + r.Next)
+	out.Line("next: " + r.Next)
 }
 
 // setUpUnits examines the units, the machine and the instance's settings. Unless that leads to a refusal, it
@@ -193,7 +195,7 @@ func setUpUnits(ctx context.Context, bus *systemd.Bus, names []string, unit stri
 		return r, err
 	}
 	if r.Units = systemd.Names(plan.Members); slices.Contains(r.Units, instance.Name) {
-		return r, usageError(strings.Join(names, " ")+" starts the instance itself, "+instance.Name+
+		return r, cli.UsageError(strings.Join(names, " ")+" starts the instance itself, "+instance.Name+
 			", so nothing could start any more", "name the units of your service")
 	}
 	setup := systemd.Setup{Plan: plan, Instance: instance, Existing: systemd.Existing(names)}
@@ -248,7 +250,7 @@ func sortFindings(findings []systemd.Finding) (limits []string, _ error) {
 		}
 	}
 	if len(refusals) > 0 {
-		return nil, usageError(strings.Join(append(refusals, limits...), "\n"), "nothing was changed")
+		return nil, cli.UsageError(strings.Join(append(refusals, limits...), "\n"), "nothing was changed")
 	}
 	return limits, nil
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/systemd"
 	"github.com/interlok-ha/interlok-ha/config"
 )
@@ -46,7 +47,8 @@ func refuseMixed(s admin.Status, added []systemd.Member) error {
 	if i < 0 || len(old) == 0 {
 		return nil
 	}
-	return usageError("refused: "+added[i].Root+" could run twice or be killed, because an earlier release runs on "+
+	return cli.UsageError("refused: "+added[i].Root+
+		" could run twice or be killed, because an earlier release runs on "+
 		strings.Join(old, ", ")+"; nothing was changed",
 		"upgrade and restart the instance there with its present failover.workload.unit, then run this again")
 }

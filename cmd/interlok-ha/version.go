@@ -7,6 +7,8 @@ import (
 	"runtime/debug"
 
 	"github.com/spf13/cobra"
+
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 )
 
 // version is the release number, as in CHANGELOG.md. Development builds carry it too, and differ only in
@@ -30,7 +32,7 @@ func (a *app) versionCmd() *cobra.Command {
 		Short: "Show the version of this program",
 		RunE: func(*cobra.Command, []string) error {
 			v := readBuild(debug.ReadBuildInfo())
-			return a.print(v, func(out *screen) { out.line(v.line()) })
+			return a.printer.Print(v, func(out *screen.Page) { out.Line(v.line()) })
 		},
 	}
 }

@@ -11,6 +11,9 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
+
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 )
 
 func (a *app) waitCmd() *cobra.Command {
@@ -30,12 +33,14 @@ wait returns, or after it fails, works at the same time as the master.`,
 	}
 	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
 		defer func() {
-			if err != nil && a.output == "table" && !isTerminal(a.stdout) {
+			if err != nil && a.printer.Format == "table" && !screen.IsTerminal(a.stdout) {
 				fmt.Fprintln(a.stdout, "exit 1") // ends the script that runs eval "$(interlok-ha wait)"
 			}
 		}()
 		if a.getenv("INTERLOK_HA_SOCKET") == "" {
-			return usageError("INTERLOK_HA_SOCKET is not set: `wait` works only in a COMMAND started by `interlok-ha run`", "see `interlok-ha wait --help`")
+			return cli.UsageError(
+				"INTERLOK_HA_SOCKET is not set: `wait` works only in a COMMAND started by `interlok-ha run`",
+				"see `interlok-ha wait --help`")
 		}
 		c, err := a.client(cmd)
 		if err != nil {
@@ -45,13 +50,13 @@ wait returns, or after it fails, works at the same time as the master.`,
 		defer stop()
 		env, err := c.Wait(ctx)
 		if ctx.Err() != nil { // the instance ends COMMAND with a signal, and logs this, so no message is needed here
-			return exit{code: exitFailed}
+			return cli.Exit{Code: cli.ExitFailed}
 		}
 		if err != nil {
 			return err
 		}
-		if a.output != "table" {
-			return a.print(env, nil)
+		if a.printer.Format != "table" {
+			return a.printer.Print(env, nil)
 		}
 		for _, k := range slices.Sorted(maps.Keys(env)) {
 			if _, err := io.WriteString(a.stdout, "export "+k+"='"+strings.ReplaceAll(env[k], "'", `'\''`)+"'\n"); err != nil {

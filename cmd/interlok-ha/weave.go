@@ -9,9 +9,12 @@ import (
 	"os/signal"
 	"syscall"
 
+	"github.com/spf13/cobra"
+
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/internal/hidden"
 	"github.com/interlok-ha/interlok-ha/weave"
-	"github.com/spf13/cobra"
 )
 
 func (a *app) weaveCmd() *cobra.Command {
@@ -45,7 +48,8 @@ error if no slave does. go test does not run vet on such code.`,
 
 func weaveArgs(_ *cobra.Command, args []string) error {
 	if len(args) < 2 || args[0] != "go" {
-		return usageError("weave needs a go command, such as go build", "write interlok-ha weave go build ./cmd/orders")
+		return cli.UsageError("weave needs a go command, such as go build",
+			"write interlok-ha weave go build ./cmd/orders")
 	}
 	return nil
 }
@@ -72,11 +76,11 @@ func (a *app) weave(ctx context.Context, cfg weave.Config, show bool) error {
 		return err
 	}
 	for _, w := range woven.Warnings {
-		printLine(a.stderr, "interlok-ha: warning: "+w.String())
+		screen.PrintLine(a.stderr, "interlok-ha: warning: "+w.String())
 	}
 	if show {
 		for _, p := range woven.Points {
-			printLine(a.stderr, "interlok-ha: "+p.String()+"; "+*hidden.Of(p))
+			screen.PrintLine(a.stderr, "interlok-ha: "+p.String()+"; "+*hidden.Of(p))
 		}
 	}
 	return a.goCommand(cfg, woven.Args, signals)
@@ -101,9 +105,9 @@ func (a *app) goCommand(cfg weave.Config, args []string, signals chan os.Signal)
 	close(signals)
 	if e, ok := errors.AsType[*exec.ExitError](err); ok {
 		if s, ok := e.Sys().(syscall.WaitStatus); ok && s.Signaled() { // a shell reports a signal as 128 plus its number
-			return exit{code: 128 + int(s.Signal())}
+			return cli.Exit{Code: 128 + int(s.Signal())}
 		}
-		return exit{code: e.ExitCode()}
+		return cli.Exit{Code: e.ExitCode()}
 	}
 	return err
 }

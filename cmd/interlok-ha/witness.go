@@ -7,6 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/instance"
 	"github.com/interlok-ha/interlok-ha/internal/schemes"
@@ -35,7 +37,8 @@ same database: each of two databases would have a vote.`,
 			return err
 		}
 		if loaded.Election.Witness == "" {
-			return usageError("failover.witness is not set", "name the FILE that run has, or write --set failover.witness=URL")
+			return cli.UsageError("failover.witness is not set",
+				"name the FILE that run has, or write --set failover.witness=URL")
 		}
 		store, err := instance.OpenWitness(loaded)
 		if err != nil {
@@ -48,8 +51,8 @@ same database: each of two databases would have a vote.`,
 		if err != nil {
 			return fmt.Errorf("cannot initialize the witness database: %w", err)
 		}
-		return a.print(map[string]string{"register": id}, func(out *screen) {
-			out.line("made register " + id + " for cluster " + loaded.Cluster)
+		return a.printer.Print(map[string]string{"register": id}, func(out *screen.Page) {
+			out.Line("made register " + id + " for cluster " + loaded.Cluster)
 		})
 	}
 	cmd := &cobra.Command{Use: "witness", Short: "Prepare a database that votes as a witness (failover.witness)"}

@@ -1,4 +1,4 @@
-package main
+package inspect
 
 import (
 	"cmp"
@@ -12,19 +12,22 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
-func (a *app) messagesCmd() *cobra.Command {
+// MessagesCmd returns the subcommand messages.
+func (in *Inspector) MessagesCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "messages",
 		Short: "See and steer messages and runs of workflows",
 		Long: `Find out what has happened to the run of a workflow, or to a message that hooks
 report. A slave answers from its own copy. Only the master retries and cancels.`,
 	}
-	cmd.AddCommand(a.messagesLsCmd(), a.messagesShowCmd(), a.messagesRetryCmd(), a.messagesCancelCmd())
-	cmd.AddCommand(a.messagesWorkflowsCmd(), a.messagesStartCmd(), a.messagesSendCmd())
+	cmd.AddCommand(in.messagesLsCmd(), in.messagesShowCmd(), in.messagesRetryCmd(), in.messagesCancelCmd())
+	cmd.AddCommand(in.messagesWorkflowsCmd(), in.messagesStartCmd(), in.messagesSendCmd())
 	return cmd
 }
 
@@ -45,30 +48,31 @@ func (q *messageFilter) addFlags(cmd *cobra.Command) {
 	f.StringVar(&q.Search, "search", "", "only messages with `TEXT` in their id, workflow, step or error")
 	f.DurationVar(&q.older, "older-than", 0, "only messages that were not changed for `TIME`, such as 5m")
 	f.DurationVar(&q.newer, "newer-than", 0, "only messages that were changed in the last `TIME`")
-	completeFlag(cmd, "state", func(*cobra.Command) []string { return q.states() })
-	completeFlag(cmd, "phase", func(*cobra.Command) []string { return flowapi.Phases() })
+	cli.CompleteFlag(cmd, "state", func(*cobra.Command) []string { return q.states() })
+	cli.CompleteFlag(cmd, "phase", func(*cobra.Command) []string { return flowapi.Phases() })
 }
 
 // complete checks the flags, and sets the ages of the query.
 func (q *messageFilter) complete(cmd *cobra.Command) error {
 	switch states := q.states(); {
 	case slices.Contains(flowapi.Phases(), q.State):
-		return usageError(q.State+" is a phase of the state running", "write --phase "+q.State)
+		return cli.UsageError(q.State+" is a phase of the state running", "write --phase "+q.State)
 	case q.State != "" && !slices.Contains(states, q.State):
-		return usageError(fmt.Sprintf("--state %q is not known", q.State), "write one of "+strings.Join(states, ", "))
+		return cli.UsageError(fmt.Sprintf("--state %q is not known", q.State),
+			"write one of "+strings.Join(states, ", "))
 	case q.older < 0 || q.newer <= 0 && cmd.Flags().Changed("newer-than"):
-		return usageError("--older-than cannot be negative, and --newer-than must be above zero", "")
+		return cli.UsageError("--older-than cannot be negative, and --newer-than must be above zero", "")
 	}
 	if q.OlderMs = q.older.Milliseconds(); q.newer > 0 {
 		q.NewerMs = max(1, q.newer.Milliseconds())
 	}
-	return badUsage(cmd, flowapi.CheckPhase(q.Phase))
+	return cli.BadUsage(cmd, flowapi.CheckPhase(q.Phase))
 }
 
-func (a *app) messagesLsCmd() *cobra.Command {
+func (in *Inspector) messagesLsCmd() *cobra.Command {
 	q := messageFilter{moreStates: []string{delivery.StateRepeated}}
 	var all bool
-	cmd := a.instanceCommand(&cobra.Command{
+	cmd := in.instanceCommand(&cobra.Command{
 		Use:   "ls [--state STATE] [--workflow NAME] [--search TEXT]",
 		Short: "List messages, the one that was changed last first",
 		Long: `List messages, the one that was changed last first. AGE is the time since that
@@ -85,9 +89,9 @@ step may have had its effect twice. REPEATED names those steps.`,
 	}, func(cmd *cobra.Command, c *admin.Client) error {
 		switch {
 		case all && cmd.Flags().Changed("limit"):
-			return usageError("--limit and --all exclude each other", "")
+			return cli.UsageError("--limit and --all exclude each other", "")
 		case q.Limit < 1:
-			return usageError("--limit must be above zero", "for all messages write --all")
+			return cli.UsageError("--limit must be above zero", "for all messages write --all")
 		case all:
 			q.Limit = math.MaxInt
 		}
@@ -98,13 +102,13 @@ step may have had its effect twice. REPEATED names those steps.`,
 		if err != nil {
 			return err
 		}
-		if err := a.print(withEffects(p), func(out *screen) { out.messages(p.Messages) }); err != nil {
+		if err := in.Print(withEffects(p), func(out *screen.Page) { printMessages(out, p.Messages) }); err != nil {
 			return err
 		}
 		if len(p.Messages) < p.Matches {
-			a.note(fmt.Sprintf("the newest %d of %d are shown; --all shows all", len(p.Messages), p.Matches))
+			in.Note(fmt.Sprintf("the newest %d of %d are shown; --all shows all", len(p.Messages), p.Matches))
 		}
-		a.noteSource(p.MessageSource)
+		in.noteSource(p.MessageSource)
 		return nil
 	})
 	f := cmd.Flags()
@@ -131,10 +135,12 @@ func withEffects(p admin.MessagePage) any {
 }
 
 // noteSource prints which copy has answered, and what it may lack.
-func (a *app) noteSource(s admin.MessageSource) { a.note(cmp.Or(s.Warning, copyText(s.Copy))) }
+func (in *Inspector) noteSource(s admin.MessageSource) {
+	in.Note(cmp.Or(s.Warning, screen.CopyText(s.Copy)))
+}
 
-// messages prints a table of messages.
-func (out *screen) messages(list []admin.Message) {
+// printMessages prints a table of messages.
+func printMessages(out *screen.Page, list []admin.Message) {
 	rows := [][]string{{"ID", "STATE", "WORKFLOW", "STEP", ">AGE", "DOUBT", "REPEATED", "TO DO", "PHASE"}}
 	for _, m := range list {
 		todo := cmp.Or(todoTexts[m.Todo], m.Todo)
@@ -143,21 +149,21 @@ func (out *screen) messages(list []admin.Message) {
 		}
 		effects := delivery.EffectsOf(&m)
 		rows = append(rows, []string{
-			keyText(m.ID, m.IDEncoding), out.byState(m.State, m.State), m.Workflow, m.Step, ageText(m.AgeMs),
-			out.yellow(strings.Join(effects.Doubt, ", ")), strings.Join(effects.Repeated, ", "), todo, m.Phase,
+			keyText(m.ID, m.IDEncoding), out.ByState(m.State, m.State), m.Workflow, m.Step, screen.AgeText(m.AgeMs),
+			out.Yellow(strings.Join(effects.Doubt, ", ")), strings.Join(effects.Repeated, ", "), todo, m.Phase,
 		})
 	}
-	out.table(rows)
+	out.Table(rows)
 }
 
 // messageCommand sets up cmd as a subcommand whose argument is the id of a message.
-func (a *app) messageCommand(
+func (in *Inspector) messageCommand(
 	cmd *cobra.Command, run func(context.Context, *admin.Client, admin.MessageRef) error,
 ) *cobra.Command {
 	var workflow string
 	cmd.Args = cobra.ExactArgs(1)
 	cmd.Flags().StringVar(&workflow, "workflow", "", "`NAME` of the workflow, if several have a message with this id")
-	return a.instanceCommand(cmd, func(cmd *cobra.Command, c *admin.Client) error {
+	return in.instanceCommand(cmd, func(cmd *cobra.Command, c *admin.Client) error {
 		return run(cmd.Context(), c, admin.MessageRef{ID: cmd.Flags().Arg(0), Workflow: workflow})
 	})
 }

@@ -1,15 +1,17 @@
-package main
+package inspect
 
 import (
 	"context"
 	"fmt"
 
-	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/spf13/cobra"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 )
 
-func (a *app) cacheExportCmd() *cobra.Command {
-	return a.cacheCommand(&cobra.Command{
+func (in *Inspector) cacheExportCmd() *cobra.Command {
+	return in.cacheCommand(&cobra.Command{
 		Use:   "export [--cache NAME]",
 		Short: "Print all entries as JSON, one on each line",
 		Long: `Print all entries of all caches, or of one, for cache import: one JSON object on
@@ -21,23 +23,23 @@ All entries are of one moment. To guard against losing the cluster, use backup.`
 			return fmt.Errorf("%s keeps no copy of the cache, so the export would be empty; run it on the master, %s",
 				s.Instance, s.Copy.Of)
 		}
-		if err := a.export(cmd.Context(), c, s.Caches); err != nil {
+		if err := in.export(cmd.Context(), c, s.Caches); err != nil {
 			return fmt.Errorf("the export is not complete: %w", err)
 		}
-		a.note(copyText(s.Copy))
+		in.Note(screen.CopyText(s.Copy))
 		return nil
 	})
 }
 
 // export prints the given caches, which are one or all. An instance of 0.2.0 exports only one at a time.
-func (a *app) export(ctx context.Context, c *admin.Client, caches []admin.NamedCache) error {
+func (in *Inspector) export(ctx context.Context, c *admin.Client, caches []admin.NamedCache) error {
 	if len(caches) > 1 {
-		if err := c.CacheExportAll(ctx, a.stdout); admin.KindOf(err) != admin.KindUnknown {
+		if err := c.CacheExportAll(ctx, in.Out); admin.KindOf(err) != admin.KindUnknown {
 			return err
 		}
 	}
 	for _, n := range caches {
-		if err := c.CacheExport(ctx, n.Name, a.stdout); err != nil {
+		if err := c.CacheExport(ctx, n.Name, in.Out); err != nil {
 			return err
 		}
 	}

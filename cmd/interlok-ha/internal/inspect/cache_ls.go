@@ -1,4 +1,4 @@
-package main
+package inspect
 
 import (
 	"cmp"
@@ -9,15 +9,18 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/mirror"
-	"github.com/spf13/cobra"
 )
 
-func (a *app) cacheLsCmd() *cobra.Command {
+func (in *Inspector) cacheLsCmd() *cobra.Command {
 	var q admin.CacheQuery
-	cmd := a.listCommand(&cobra.Command{
+	cmd := in.listCommand(&cobra.Command{
 		Use:   "ls [--state STATE] [--workflow NAME] [--orphans]",
 		Short: "List the entries, sorted by key",
 		Long: `List the entries, sorted by key. Entries of messages that hooks report have a
@@ -27,12 +30,12 @@ It is kept beside the others until cache rm --orphan deletes it.`,
 	}, &q)
 	cmd.Flags().StringVar(&q.State, "state", "", "only entries in `STATE`: in-flight, done or failed")
 	cmd.Flags().BoolVar(&q.Orphans, "orphans", false, "list the orphans, in place of the other entries")
-	completeFlag(cmd, "state", func(*cobra.Command) []string { return []string{"in-flight", "done", "failed"} })
+	cli.CompleteFlag(cmd, "state", func(*cobra.Command) []string { return []string{"in-flight", "done", "failed"} })
 	return cmd
 }
 
-func (a *app) cacheInFlightCmd() *cobra.Command {
-	return a.listCommand(&cobra.Command{
+func (in *Inspector) cacheInFlightCmd() *cobra.Command {
+	return in.listCommand(&cobra.Command{
 		Use:   "in-flight [--workflow NAME] [--older-than TIME]",
 		Short: "List the messages that were begun and are not finished",
 		Long: `List the messages that were begun and are not finished: after a failover, the
@@ -54,39 +57,41 @@ hook wrote the entry: ask who put it there).`,
 
 // listCommand makes a command that prints the entries that match q. It requests as many pages from the
 // instance as needed.
-func (a *app) listCommand(cmd *cobra.Command, q *admin.CacheQuery) *cobra.Command {
+func (in *Inspector) listCommand(cmd *cobra.Command, q *admin.CacheQuery) *cobra.Command {
 	var limit int
 	var all bool
 	var older time.Duration
-	a.cacheCommand(cmd, func(cmd *cobra.Command, c *admin.Client, name string, _ admin.CacheStats) error {
+	in.cacheCommand(cmd, func(cmd *cobra.Command, c *admin.Client, name string, _ admin.CacheStats) error {
 		switch {
 		case all && cmd.Flags().Changed("limit"):
-			return usageError("--limit and --all exclude each other", "")
+			return cli.UsageError("--limit and --all exclude each other", "")
 		case all:
 			limit = math.MaxInt
 		case limit < 1 || older < 0:
-			return usageError("--limit must be above zero, and --older-than cannot be negative", "for all entries write --all")
+			return cli.UsageError("--limit must be above zero, and --older-than cannot be negative",
+				"for all entries write --all")
 		}
 		q.OlderMs = older.Milliseconds()
 		p, err := fetchEntries(*q, limit, func(q admin.CacheQuery) (admin.CachePage, error) { return c.CacheList(cmd.Context(), name, q) })
 		if err != nil {
 			return err
 		}
-		if a.output == "table" {
+		if in.Format == "table" {
 			nameRunStates(cmd.Context(), c, name, p.Entries)
 		}
-		if err := a.print(p, func(out *screen) { out.entries(p.Entries) }); err != nil {
+		if err := in.Print(p, func(out *screen.Page) { printEntries(out, p.Entries) }); err != nil {
 			return err
 		}
-		line := fmt.Sprintf("%s: %s, %d in flight", p.Cache, count(p.Total, "entry", "entries"), p.InFlight)
+		line := fmt.Sprintf("%s: %s, %d in flight", p.Cache, screen.Count(p.Total, "entry", "entries"), p.InFlight)
 		if p.Orphans > 0 {
-			line += ", " + count(p.Orphans, "orphan", "orphans") + " (--orphans)"
+			line += ", " + screen.Count(p.Orphans, "orphan", "orphans") + " (--orphans)"
 		}
-		a.note(line)
-		a.note(copyText(p.Copy))
-		a.note(p.Lost)
+		in.Note(line)
+		in.Note(screen.CopyText(p.Copy))
+		in.Note(p.Lost)
 		if p.Next != "" {
-			a.note(fmt.Sprintf("%d shown; go on with --after %s, or show --all", len(p.Entries), shellWord(rawKey(p.Next, p.NextEncoding))))
+			in.Note(fmt.Sprintf("%d shown; go on with --after %s, or show --all", len(p.Entries),
+				shellWord(rawKey(p.Next, p.NextEncoding))))
 		}
 		return nil
 	})
@@ -168,8 +173,8 @@ var todoTexts = map[string]string{
 	admin.TodoFinish: "do what follows", admin.TodoLook: "ask who put it", admin.TodoRetry: "retry or cancel",
 }
 
-// entries prints a table of cache entries, one per row.
-func (out *screen) entries(list []admin.CacheEntry) {
+// printEntries prints a table of cache entries, one per row.
+func printEntries(out *screen.Page, list []admin.CacheEntry) {
 	rows := [][]string{{"KEY", "STATE", "WORKFLOW", "STEP", ">SIZE", ">AGE", ">TRY", "OPEN", "DOUBT", "PUBLISHED", "ORPHAN OF", "ON", "TO DO"}}
 	if len(list) == 0 {
 		rows[0] = rows[0][:6] // a table without entries shows only the names of the first columns
@@ -183,11 +188,12 @@ func (out *screen) entries(list []admin.CacheEntry) {
 			orphan = fmt.Sprintf("%s, epoch %d, record %d", cmp.Or(o.Name, o.Master), o.Epoch, o.Seq)
 		}
 		rows = append(rows, []string{
-			keyText(e.Key, e.KeyEncoding), out.byState(e.State, cmp.Or(e.State, "-")), cmp.Or(e.Workflow, "-"), cmp.Or(e.Step, "-"),
-			sizeText(int64(e.Size)), ageText(e.AgeMs), number(e.Attempts),
-			strings.Join(open, ", "), out.yellow(strings.Join(e.Doubt, ", ")), strings.Join(e.Published, ", "),
-			out.yellow(orphan), e.Instance, cmp.Or(todoTexts[e.Todo], e.Todo),
+			keyText(e.Key, e.KeyEncoding), out.ByState(e.State, cmp.Or(e.State, "-")), cmp.Or(e.Workflow, "-"),
+			cmp.Or(e.Step, "-"),
+			screen.SizeText(int64(e.Size)), screen.AgeText(e.AgeMs), screen.Number(e.Attempts),
+			strings.Join(open, ", "), out.Yellow(strings.Join(e.Doubt, ", ")), strings.Join(e.Published, ", "),
+			out.Yellow(orphan), e.Instance, cmp.Or(todoTexts[e.Todo], e.Todo),
 		})
 	}
-	out.table(rows)
+	out.Table(rows)
 }

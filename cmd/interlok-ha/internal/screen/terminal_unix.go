@@ -1,6 +1,6 @@
 //go:build unix
 
-package main
+package screen
 
 import (
 	"cmp"
@@ -13,12 +13,12 @@ import (
 // columnsOf returns the width of the terminal w, or 0 if w is none.
 func columnsOf(w io.Writer) int {
 	f, ok := w.(*os.File)
-	if !ok || !isTerminal(w) {
+	if !ok || !IsTerminal(w) {
 		return 0
 	}
 	size, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ)
 	if err != nil {
 		return 0
 	}
-	return cmp.Or(int(size.Col), usualColumns)
+	return cmp.Or(int(size.Col), UsualColumns)
 }

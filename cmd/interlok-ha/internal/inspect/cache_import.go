@@ -1,4 +1,4 @@
-package main
+package inspect
 
 import (
 	"bufio"
@@ -10,10 +10,13 @@ import (
 	"io"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/mirror"
-	"github.com/spf13/cobra"
 )
 
 const (
@@ -24,9 +27,9 @@ const (
 	batchBytes = 1 << 20
 )
 
-func (a *app) cacheImportCmd() *cobra.Command {
+func (in *Inspector) cacheImportCmd() *cobra.Command {
 	var timeout time.Duration
-	cmd := a.cacheCommand(&cobra.Command{
+	cmd := in.cacheCommand(&cobra.Command{
 		Use:   "import [--cache NAME] <FILE",
 		Short: "Load entries saved by cache export (on the master only)",
 		Long: `Read what cache export printed from standard input, and write each entry to the
@@ -44,18 +47,18 @@ brings back entries that were removed after the first.`,
 		Example: `  interlok-ha cache import <cache.jsonl`,
 	}, func(cmd *cobra.Command, c *admin.Client, _ string, before admin.CacheStats) (err error) {
 		i := &importer{client: c, into: cmd.Flag("cache").Value.String(), timeout: timeout}
-		in, done := bufio.NewReader(a.stdin), " written"
-		if magic, _ := in.Peek(len("ILHBACK")); string(magic) == "ILHBACK" {
-			return usageError("this is a backup, not an export", "interlok-ha restore begins a new cluster with it")
+		input, done := bufio.NewReader(in.Stdin), " written"
+		if magic, _ := input.Peek(len("ILHBACK")); string(magic) == "ILHBACK" {
+			return cli.UsageError("this is a backup, not an export", "interlok-ha restore begins a new cluster with it")
 		}
-		if first, _ := in.Peek(1); string(first) == "I" { // a cache.aside begins with I, an export with a brace
+		if first, _ := input.Peek(1); string(first) == "I" { // a cache.aside begins with I, an export with a brace
 			done = " written, or there already; the cluster has the rest of the file, or newer changes"
-			if err = i.readAside(cmd.Context(), in); i.unrelated {
+			if err = i.readAside(cmd.Context(), input); i.unrelated {
 				done = " written, or there already; the file shares no term with the cluster, " +
 					"so no entry was changed or removed"
 			}
 		} else {
-			err = i.readExport(cmd.Context(), in)
+			err = i.readExport(cmd.Context(), input)
 		}
 		if err != nil {
 			return err
@@ -63,13 +66,13 @@ brings back entries that were removed after the first.`,
 		result := map[string]int{"written": i.written}
 		if n := i.evictedSince(cmd.Context(), before); n > 0 {
 			result["evicted"] = n
-			done += ", but the cache is full and has evicted " + count(n, "entry", "entries") +
+			done += ", but the cache is full and has evicted " + screen.Count(n, "entry", "entries") +
 				"; to keep all, raise failover.cache.max.entries (or failover.cache.max.bytes, if memory is the " +
 				"limit) on all machines, restart them, and import again"
 		}
-		return a.print(result, func(out *screen) { out.line(i.entries() + done) })
+		return in.Print(result, func(out *screen.Page) { out.Line(i.entries() + done) })
 	})
-	timeoutFlag(cmd, &timeout, writeTimeout)
+	cli.TimeoutFlag(cmd, &timeout, writeTimeout)
 	return cmd
 }
 
@@ -86,7 +89,7 @@ type importer struct {
 	unrelated bool // the cache file shares no record with the cluster's log
 }
 
-func (i *importer) entries() string { return count(i.written, "entry", "entries") }
+func (i *importer) entries() string { return screen.Count(i.written, "entry", "entries") }
 
 // evictedSince returns how many entries the instance has evicted since it reported before, or 0 if that is unknown.
 func (i *importer) evictedSince(ctx context.Context, before admin.CacheStats) int {
@@ -142,7 +145,7 @@ func (i *importer) readExport(ctx context.Context, in io.Reader) error {
 	err := lines.Err()
 	if errors.Is(err, bufio.ErrTooLong) {
 		err = fmt.Errorf("it has more than %s, which no entry has; an export has one entry on each line",
-			sizeText(maxLine))
+			screen.SizeText(maxLine))
 	}
 	return i.fail(fmt.Sprint("line ", n), err)
 }

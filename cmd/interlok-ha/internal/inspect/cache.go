@@ -1,19 +1,22 @@
-package main
+package inspect
 
 import (
 	"fmt"
 	"io"
-	"math/bits"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/admin"
-	"github.com/interlok-ha/interlok-ha/internal/escape"
 	"github.com/spf13/cobra"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
+	"github.com/interlok-ha/interlok-ha/internal/escape"
 )
 
-func (a *app) cacheCmd() *cobra.Command {
+// CacheCmd returns the subcommand cache.
+func (in *Inspector) CacheCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cache",
 		Short: "Read or change the replicated cache",
@@ -21,16 +24,18 @@ func (a *app) cacheCmd() *cobra.Command {
 names. A slave answers from its own copy, and says how far that is behind the
 master. Only the master can write.`,
 	}
-	cmd.AddCommand(a.cacheLsCmd(), a.cacheGetCmd(), a.cacheWatchCmd(), a.cacheStatsCmd(), a.cacheInFlightCmd(),
-		a.cachePutCmd(), a.cacheRmCmd(), a.cacheVerifyCmd(), a.cacheExportCmd(), a.cacheImportCmd())
+	cmd.AddCommand(in.cacheLsCmd(), in.cacheGetCmd(), in.cacheWatchCmd(), in.cacheStatsCmd(), in.cacheInFlightCmd(),
+		in.cachePutCmd(), in.cacheRmCmd(), in.cacheVerifyCmd(), in.cacheExportCmd(), in.cacheImportCmd())
 	return cmd
 }
 
 // cacheCommand sets up cmd as a `cache` subcommand, with flags to select the instance and the cache. The
 // callback receives the selected cache's name, and statistics. Without --cache, these cover all caches.
-func (a *app) cacheCommand(cmd *cobra.Command, run func(cmd *cobra.Command, c *admin.Client, name string, s admin.CacheStats) error) *cobra.Command {
+func (in *Inspector) cacheCommand(
+	cmd *cobra.Command, run func(cmd *cobra.Command, c *admin.Client, name string, s admin.CacheStats) error,
+) *cobra.Command {
 	var name string
-	a.instanceCommand(cmd, func(cmd *cobra.Command, c *admin.Client) error {
+	in.instanceCommand(cmd, func(cmd *cobra.Command, c *admin.Client) error {
 		s, err := c.CacheStats(cmd.Context())
 		if err != nil {
 			return err
@@ -45,8 +50,8 @@ func (a *app) cacheCommand(cmd *cobra.Command, run func(cmd *cobra.Command, c *a
 		return run(cmd, c, one.Name, s)
 	})
 	cmd.Flags().StringVar(&name, "cache", "", "`NAME` of the cache (default: FAILOVER_CACHE, or else the first one)")
-	completeFlag(cmd, "cache", func(cmd *cobra.Command) (names []string) {
-		if c, err := a.client(cmd); err == nil {
+	cli.CompleteFlag(cmd, "cache", func(cmd *cobra.Command) (names []string) {
+		if c, err := in.Connect(cmd); err == nil {
 			s, _ := c.CacheStats(cmd.Context()) // an error is ignored; the shell then suggests no names
 			for _, n := range s.Caches {
 				names = append(names, n.Name)
@@ -55,60 +60,6 @@ func (a *app) cacheCommand(cmd *cobra.Command, run func(cmd *cobra.Command, c *a
 		return names
 	})
 	return cmd
-}
-
-// copyText describes a slave's copy of the cache: which master it replicates, and how far it is behind. It
-// returns "" if c is nil, as it is on the master.
-func copyText(c *admin.CacheCopy) string {
-	if c == nil {
-		return ""
-	}
-	if c.Of == "" {
-		return "a copy, and no master is followed"
-	}
-	if c.NoCopy {
-		return "no copy here"
-	}
-	text := "copy of " + c.Of + ", "
-	switch {
-	case c.Snapshot:
-		text += "being fetched anew"
-	case !c.Connected:
-		text += "which is not reached"
-	case c.Behind == 0:
-		text += "complete"
-	default:
-		text += count(c.Behind, "record", "records") + " behind"
-	}
-	if c.LastContactMs > 0 {
-		text += ", heard " + ageText(c.LastContactMs) + " ago"
-	}
-	return text
-}
-
-// sizeText formats a number of bytes with a fitting unit.
-func sizeText(n int64) string {
-	if n < 1<<10 {
-		return strconv.FormatInt(n, 10) + " B"
-	}
-	i := min((bits.Len64(uint64(n))-1)/10, 3)
-	return fmt.Sprintf("%.1f %ciB", float64(n)/float64(int64(1)<<(10*i)), " KMG"[i])
-}
-
-// ageText formats an age with a fitting unit. An age can be negative after the clock was set back; it is then
-// shown as 0.
-func ageText(ms int64) string {
-	ms = max(ms, 0)
-	switch d := time.Duration(ms) * time.Millisecond; {
-	case d < 10*time.Second:
-		return fmt.Sprintf("%d ms", ms)
-	case d < 10*time.Minute:
-		return fmt.Sprintf("%d s", d/time.Second)
-	case d < 10*time.Hour:
-		return fmt.Sprintf("%d min", d/time.Minute)
-	default:
-		return fmt.Sprintf("%d h", d/time.Hour)
-	}
 }
 
 // keyText formats a key for people: unchanged if all its characters are visible, otherwise quoted
@@ -141,9 +92,9 @@ func shellWord(key string) string {
 	return "$'" + strings.ReplaceAll(inside, "'", `\'`) + "'"
 }
 
-func (a *app) cacheGetCmd() *cobra.Command {
+func (in *Inspector) cacheGetCmd() *cobra.Command {
 	var orphan, payload bool
-	cmd := a.cacheCommand(&cobra.Command{
+	cmd := in.cacheCommand(&cobra.Command{
 		Use:   "get KEY [--cache NAME] [--orphan] [--payload]",
 		Short: "Show one entry",
 		Long: `Show one entry. A file or a pipe receives only the value, byte for byte. A
@@ -162,16 +113,16 @@ message, they show its payload, with control characters escaped.`,
 		if err != nil {
 			return err
 		}
-		if a.output == "table" && !cmd.Flag("output").Changed && !isTerminal(a.stdout) {
-			_, err = a.stdout.Write(value)
+		if in.Format == "table" && !cmd.Flag("output").Changed && !screen.IsTerminal(in.Out) {
+			_, err = in.Out.Write(value)
 			return err
 		}
-		a.note(copyText(item.Copy))
-		return a.print(item, func(out *screen) {
-			out.entries([]admin.CacheEntry{item.CacheEntry})
+		in.Note(screen.CopyText(item.Copy))
+		return in.Print(item, func(out *screen.Page) {
+			printEntries(out, []admin.CacheEntry{item.CacheEntry})
 			if m := item.Message; m != nil {
 				if m.Error != "" {
-					out.line(out.red("error: " + m.Error))
+					out.Line(out.Red("error: " + m.Error))
 				}
 				value, _ = admin.CacheItem{Value: m.Payload, Encoding: m.PayloadEncoding}.RawValue()
 			}
@@ -209,10 +160,10 @@ func valueText(v []byte) string {
 // maxValue is the size in bytes of the largest value that a cache accepts.
 const maxValue = 1 << 20
 
-func (a *app) cachePutCmd() *cobra.Command {
+func (in *Inspector) cachePutCmd() *cobra.Command {
 	var inFlight bool
 	var timeout time.Duration
-	cmd := a.cacheCommand(&cobra.Command{
+	cmd := in.cacheCommand(&cobra.Command{
 		Use:   "put KEY [VALUE|-] [--in-flight] [--cache NAME]",
 		Short: "Write one cache entry (on the master only)",
 		Long: `Write one entry. Without VALUE, or with -, the value is read from standard
@@ -232,45 +183,45 @@ failover.cache.replicate.asynchronously=false it does.`,
 	}, func(cmd *cobra.Command, c *admin.Client, name string, _ admin.CacheStats) (err error) {
 		key, value := cmd.Flags().Arg(0), []byte(cmd.Flags().Arg(1))
 		if cmd.Flags().NArg() == 1 || string(value) == "-" {
-			if value, err = io.ReadAll(io.LimitReader(a.stdin, maxValue+1)); err != nil {
+			if value, err = io.ReadAll(io.LimitReader(in.Stdin, maxValue+1)); err != nil {
 				return fmt.Errorf("read the value: %w", err)
 			}
 		}
-		return a.printWritten(name, key, c.CachePut(cmd.Context(), name, key, value, inFlight, timeout))
+		return in.printWritten(name, key, c.CachePut(cmd.Context(), name, key, value, inFlight, timeout))
 	})
 	cmd.Flags().BoolVar(&inFlight, "in-flight", false, "keep the entry until it is removed, or written again without this flag")
-	timeoutFlag(cmd, &timeout, writeTimeout)
+	cli.TimeoutFlag(cmd, &timeout, writeTimeout)
 	return cmd
 }
 
 const writeTimeout = "`TIME` to wait for space and for the slaves, such as 30s (default: 5s)"
 
-func (a *app) cacheRmCmd() *cobra.Command {
+func (in *Inspector) cacheRmCmd() *cobra.Command {
 	var orphan bool
 	var timeout time.Duration
-	cmd := a.cacheCommand(&cobra.Command{
+	cmd := in.cacheCommand(&cobra.Command{
 		Use:   "rm KEY [--orphan] [--cache NAME]",
 		Short: "Remove one cache entry (on the master only)",
 		Args:  cobra.ExactArgs(1),
 	}, func(cmd *cobra.Command, c *admin.Client, name string, _ admin.CacheStats) error {
 		key := cmd.Flags().Arg(0)
-		return a.printWritten(name, key, c.CacheRemove(cmd.Context(), name, key, orphan, timeout))
+		return in.printWritten(name, key, c.CacheRemove(cmd.Context(), name, key, orphan, timeout))
 	})
 	cmd.Flags().BoolVar(&orphan, "orphan", false, "delete the orphans of KEY, which only former masters had, and keep the entry")
-	timeoutFlag(cmd, &timeout, writeTimeout)
+	cli.TimeoutFlag(cmd, &timeout, writeTimeout)
 	return cmd
 }
 
 // printWritten prints the result of a cache write if the output format is JSON or YAML. By default it prints
 // nothing, so that scripts that write to the cache do not clutter their logs.
-func (a *app) printWritten(cache, key string, err error) error {
+func (in *Inspector) printWritten(cache, key string, err error) error {
 	if err != nil {
 		return err
 	}
 	e := admin.DescribeEntry(key, nil, false)
-	return a.print(struct {
+	return in.Print(struct {
 		Cache       string `json:"cache"`
 		Key         string `json:"key"`
 		KeyEncoding string `json:"keyEncoding,omitempty"`
-	}{cache, e.Key, e.KeyEncoding}, func(*screen) {})
+	}{cache, e.Key, e.KeyEncoding}, func(*screen.Page) {})
 }

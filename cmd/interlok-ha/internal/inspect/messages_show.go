@@ -1,4 +1,4 @@
-package main
+package inspect
 
 import (
 	"cmp"
@@ -11,14 +11,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 )
 
 // shownText is how many characters of a value or an error a row of the timeline has without --all.
 const shownText = 120
 
-func (a *app) messagesShowCmd() *cobra.Command {
+func (in *Inspector) messagesShowCmd() *cobra.Command {
 	var all bool
-	cmd := a.messageCommand(&cobra.Command{
+	cmd := in.messageCommand(&cobra.Command{
 		Use:   "show ID [--workflow NAME] [--all]",
 		Short: "Show what has happened to one message",
 		Long: `Show each attempt and step of a run: its machine, time, duration, and result or
@@ -28,36 +29,36 @@ only the last attempt, the open steps and the publishes are known.
 Long values, and the middle of a long timeline, are left out. With --all, and in
 JSON and YAML, nothing is. Write -- before an id that begins with a dash.`,
 	}, func(ctx context.Context, c *admin.Client, of admin.MessageRef) error {
-		m, err := c.Message(ctx, of, !all && a.output == "table")
+		m, err := c.Message(ctx, of, !all && in.Format == "table")
 		if err != nil {
 			return err
 		}
-		err = a.print(m, func(out *screen) {
+		err = in.Print(m, func(out *screen.Page) {
 			if !all {
-				out.columns = cmp.Or(out.columns, usualColumns)
+				out.Columns = cmp.Or(out.Columns, screen.UsualColumns)
 			}
-			out.message(&m)
-			out.timeline(m.Timeline, all)
+			printMessage(out, &m)
+			printTimeline(out, m.Timeline, all)
 		})
-		a.noteSource(m.MessageSource)
+		in.noteSource(m.MessageSource)
 		return err
 	})
 	cmd.Flags().BoolVar(&all, "all", false, "show all events, and whole values")
 	return cmd
 }
 
-// message prints the fields of a message.
-func (out *screen) message(m *admin.MessageDetail) {
+// printMessage prints the fields of a message.
+func printMessage(out *screen.Page, m *admin.MessageDetail) {
 	field := func(label, text string) {
 		for line := range strings.Lines(text) {
 			line = strings.ReplaceAll(strings.TrimRight(line, "\r\n"), "\t", "  ")
-			out.wrapped(out.faint(fmt.Sprintf("%-10s", label)), line)
+			out.Wrapped(out.Faint(fmt.Sprintf("%-10s", label)), line)
 			label = ""
 		}
 	}
-	field("id", out.bold(keyText(m.ID, m.IDEncoding)))
+	field("id", out.Bold(keyText(m.ID, m.IDEncoding)))
 	field("workflow", m.Workflow)
-	field("state", out.byState(m.State, m.State))
+	field("state", out.ByState(m.State, m.State))
 	field("phase", m.Phase)
 	field("parent", m.Parent)
 	if m.State != admin.MessageDone {
@@ -66,16 +67,16 @@ func (out *screen) message(m *admin.MessageDetail) {
 	if m.Started != nil {
 		field("started", m.Started.Local().Format(time.DateTime))
 	}
-	field("changed", m.Updated.Local().Format(time.DateTime)+", "+ageText(m.AgeMs)+" ago")
+	field("changed", m.Updated.Local().Format(time.DateTime)+", "+screen.AgeText(m.AgeMs)+" ago")
 	field("done by", strings.Join(m.DoneBy, ", "))
 	if m.State != admin.MessageCancelled {
-		field("error", out.red(m.Error))
+		field("error", out.Red(m.Error))
 	}
 	field("now", m.Now)
 }
 
-// timeline prints the events of a message. Times have their date only if they are not all of one day.
-func (out *screen) timeline(events []admin.MessageEvent, all bool) {
+// printTimeline prints the events of a message. Times have their date only if they are not all of one day.
+func printTimeline(out *screen.Page, events []admin.MessageEvent, all bool) {
 	var days []string
 	for _, e := range events {
 		if e.Time != nil {
@@ -93,25 +94,14 @@ func (out *screen) timeline(events []admin.MessageEvent, all bool) {
 			at = e.Time.Local().Format(layout)
 		}
 		step := cmp.Or(e.Label, strings.TrimSuffix(e.Step, "#1"))
-		rows = append(rows, []string{at, e.Instance, step, tookText(e.TookUs), out.eventText(&e, all)})
+		rows = append(rows, []string{at, e.Instance, step, screen.TookText(e.TookUs), eventText(out, &e, all)})
 	}
-	out.extraTable(rows)
-}
-
-// tookText formats the duration of a step. It returns "" if that is not known.
-func tookText(us int64) string {
-	switch {
-	case us == 0:
-		return ""
-	case us < 1000:
-		return "<1 ms"
-	}
-	return ageText(us / 1000)
+	out.ExtraTable(rows)
 }
 
 // eventText says what has happened in an event, and with which result.
-func (out *screen) eventText(e *admin.MessageEvent, all bool) string {
-	text := out.byState(e.Type, e.Type)
+func eventText(out *screen.Page, e *admin.MessageEvent, all bool) string {
+	text := out.ByState(e.Type, e.Type)
 	switch e.Type {
 	case "omitted":
 		return fmt.Sprintf("(%d events; --all shows them)", e.Size)
@@ -121,7 +111,7 @@ func (out *screen) eventText(e *admin.MessageEvent, all bool) string {
 		return text
 	}
 	if e.Until != nil && e.Time != nil {
-		wait := ageText(e.Until.Sub(e.Time.Time).Milliseconds() - e.TookUs/1000)
+		wait := screen.AgeText(e.Until.Sub(e.Time.Time).Milliseconds() - e.TookUs/1000)
 		text += cmp.Or(map[string]string{"error": ", next try in "}[e.Type], " for ") + wait
 	}
 	detail := cmp.Or(e.Error, string(e.Value), e.Preview, e.Child, strings.TrimSuffix(e.Signal, "#1"))
@@ -130,7 +120,7 @@ func (out *screen) eventText(e *admin.MessageEvent, all bool) string {
 		if short := fmt.Sprintf("%.*s", shownText, first); short != detail {
 			detail = short + "…"
 			if e.Error == "" {
-				detail += " (" + sizeText(int64(e.Size)) + ")"
+				detail += " (" + screen.SizeText(int64(e.Size)) + ")"
 			}
 		}
 	}

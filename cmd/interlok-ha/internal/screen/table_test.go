@@ -1,4 +1,4 @@
-package main
+package screen
 
 import (
 	"strings"
@@ -15,8 +15,8 @@ func TestWideTableIsFolded(t *testing.T) {
 			{"an-id-that-is-longer-than-half", "12 s", "e\u0301", "", ""},
 		}
 	}
-	out := screen{columns: 40}
-	out.table(rows())
+	out := Page{Columns: 40}
+	out.Table(rows())
 	const want = `ID       AGE  STEP             ON
 注文-1   5 s  charge-the-card  machine-a
   to do: look where it was sent
@@ -26,8 +26,8 @@ an-id-that-is-longer-than-half
 	if out.String() != want {
 		t.Errorf("got:\n%s\nwant:\n%s", &out, want)
 	}
-	var piped screen
-	if piped.table(rows()); strings.Count(piped.String(), "\n") != 3 {
+	var piped Page
+	if piped.Table(rows()); strings.Count(piped.String(), "\n") != 3 {
 		t.Errorf("a pipe does not receive one line for each row:\n%s", &piped)
 	}
 }
@@ -37,10 +37,10 @@ func TestTablesFitAndLoseNothing(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		rows := [][]string{{"A", ">B", "C", "D"}}
 		rows = append(rows, rapid.SliceOfN(rapid.SliceOfN(cell, 4, 4), 1, 3).Draw(t, "rows")...)
-		out := screen{columns: rapid.IntRange(20, 120).Draw(t, "columns")}
-		out.table(rows)
+		out := Page{Columns: rapid.IntRange(20, 120).Draw(t, "columns")}
+		out.Table(rows)
 		for line := range strings.SplitSeq(out.String(), "\n") {
-			if len(strings.ReplaceAll(line, "注", "..")) > out.columns || strings.Contains(line, "\x1b") {
+			if len(strings.ReplaceAll(line, "注", "..")) > out.Columns || strings.Contains(line, "\x1b") {
 				t.Fatalf("%q does not fit, or is not escaped", line)
 			}
 		}

@@ -1,13 +1,13 @@
 //go:build !unix
 
-package main
+package screen
 
 import "io"
 
 // columnsOf returns the width of the terminal w, or 0 if w is none.
 func columnsOf(w io.Writer) int {
-	if isTerminal(w) {
-		return usualColumns
+	if IsTerminal(w) {
+		return UsualColumns
 	}
 	return 0
 }

@@ -1,4 +1,4 @@
-package main
+package screen
 
 import (
 	"cmp"
@@ -17,7 +17,7 @@ const (
 	// being truncated, so that users can still copy its text.
 	maxColumnWidth = 50
 	minWrapWidth   = 24 // the last column wraps in its place only if it gets at least this width
-	usualColumns   = 80 // the width of a terminal that does not report one
+	UsualColumns   = 80 // the width of a terminal that does not report one
 	gap            = "  "
 )
 
@@ -47,13 +47,13 @@ func (c *column) pad(text string, to int) string {
 	return text + fill + gap
 }
 
-// table writes a table whose header is rows[0]. A column is right-aligned if its header begins with ">". Empty
+// Table writes a table whose header is rows[0]. A column is right-aligned if its header begins with ">". Empty
 // columns are left out. A file or a pipe receives one line for each row, and a terminal a table that fits its width.
-func (out *screen) table(rows [][]string) {
+func (out *Page) Table(rows [][]string) {
 	var columns []column
 	for i, head := range rows[0] {
 		name, right := strings.CutPrefix(head, ">")
-		c := column{name: name, right: right, cells: []string{out.faint(name)}}
+		c := column{name: name, right: right, cells: []string{out.Faint(name)}}
 		for _, row := range rows[1:] {
 			c.cells = append(c.cells, escape.Text(cmp.Or(row[i], "-"), marks))
 		}
@@ -68,23 +68,23 @@ func (out *screen) table(rows [][]string) {
 			lines[n] += c.pad(cell, to)
 		}
 	}
-	tooWide := func(line string) bool { return textWidth(strings.TrimRight(line, " ")) > out.columns }
-	if out.columns > 0 && slices.ContainsFunc(lines, tooWide) {
+	tooWide := func(line string) bool { return textWidth(strings.TrimRight(line, " ")) > out.Columns }
+	if out.Columns > 0 && slices.ContainsFunc(lines, tooWide) {
 		out.foldedTable(columns)
 		return
 	}
 	for _, line := range lines {
-		out.line(line)
+		out.Line(line)
 	}
 }
 
 // foldedTable writes a table that is too wide, and cuts nothing off. The columns that do not fit follow below each row,
 // with their names. A long first cell gets a line of its own.
-func (out *screen) foldedTable(columns []column) {
-	widths := []int{columns[0].widthUpTo(out.columns / 2)}
+func (out *Page) foldedTable(columns []column) {
+	widths := []int{columns[0].widthUpTo(out.Columns / 2)}
 	used := widths[0] + len(gap)
 	for i, c := range columns[1:] {
-		w, room := c.widthUpTo(1<<30), out.columns-used
+		w, room := c.widthUpTo(1<<30), out.Columns-used
 		if isLast := i == len(columns)-2; isLast && room >= minWrapWidth {
 			w = min(w, room)
 		}
@@ -97,20 +97,20 @@ func (out *screen) foldedTable(columns []column) {
 	last := len(widths) - 1
 	for n, first := range columns[0].cells {
 		if textWidth(first) > widths[0] {
-			out.wrapped("", first)
+			out.Wrapped("", first)
 			first = ""
 		}
 		line := columns[0].pad(first, widths[0])
 		for i := 1; i <= last; i++ {
 			if cell := columns[i].cells[n]; textWidth(cell) > widths[i] {
-				out.wrapped(line, cell)
+				out.Wrapped(line, cell)
 				line = ""
 			} else {
 				line += columns[i].pad(cell, widths[i])
 			}
 		}
 		if strings.TrimSpace(line) != "" {
-			out.line(line)
+			out.Line(line)
 		}
 		if n > 0 {
 			out.belowRow(columns[last+1:], n)
@@ -119,34 +119,34 @@ func (out *screen) foldedTable(columns []column) {
 }
 
 // belowRow writes the cells of row n with the names of their columns, as many on a line as fit.
-func (out *screen) belowRow(columns []column, n int) {
+func (out *Page) belowRow(columns []column, n int) {
 	line := ""
 	for _, c := range columns {
 		cell := strings.TrimSpace(c.cells[n])
 		if cell == "" || cell == "-" {
 			continue
 		}
-		next := out.faint(strings.ToLower(c.name)+":") + " " + cell
-		if line != "" && textWidth(gap+line+next) > out.columns {
-			out.wrapped(gap, strings.TrimSpace(line))
+		next := out.Faint(strings.ToLower(c.name)+":") + " " + cell
+		if line != "" && textWidth(gap+line+next) > out.Columns {
+			out.Wrapped(gap, strings.TrimSpace(line))
 			line = ""
 		}
 		line += next + gap
 	}
 	if line != "" {
-		out.wrapped(gap, strings.TrimSpace(line))
+		out.Wrapped(gap, strings.TrimSpace(line))
 	}
 }
 
-// wrapped writes a label and a text. What does not fit the screen continues below the beginning of the text.
-func (out *screen) wrapped(label, text string) {
+// Wrapped writes a label and a text. What does not fit the screen continues below the beginning of the text.
+func (out *Page) Wrapped(label, text string) {
 	indent := textWidth(label)
 	for text = escape.Text(text, marks); ; label = strings.Repeat(" ", indent) {
 		at := len(text)
-		if out.columns > 0 {
-			at = breakAt(text, max(2, out.columns-indent))
+		if out.Columns > 0 {
+			at = breakAt(text, max(2, out.Columns-indent))
 		}
-		out.line(label + text[:at])
+		out.Line(label + text[:at])
 		if text = strings.TrimPrefix(text[at:], " "); text == "" {
 			return
 		}
@@ -191,10 +191,10 @@ func firstWidth(text string) int {
 	return 1
 }
 
-// extraTable prints an empty line and a table. It prints nothing if the table has no data rows.
-func (out *screen) extraTable(rows [][]string) {
+// ExtraTable prints an empty line and a table. It prints nothing if the table has no data rows.
+func (out *Page) ExtraTable(rows [][]string) {
 	if len(rows) > 1 {
-		out.line("")
-		out.table(rows)
+		out.Line("")
+		out.Table(rows)
 	}
 }

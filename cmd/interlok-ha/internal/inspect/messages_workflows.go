@@ -1,4 +1,4 @@
-package main
+package inspect
 
 import (
 	"slices"
@@ -8,11 +8,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
-func (a *app) messagesWorkflowsCmd() *cobra.Command {
-	return a.instanceCommand(&cobra.Command{
+func (in *Inspector) messagesWorkflowsCmd() *cobra.Command {
+	return in.instanceCommand(&cobra.Command{
 		Use:   "workflows",
 		Short: "Count the runs and messages of each workflow",
 		Long: `Count the runs of each workflow by phase and state, and show when its schedule
@@ -24,22 +25,22 @@ out.`,
 		if err != nil {
 			return err
 		}
-		err = a.print(l, func(out *screen) { out.workflows(l.Workflows) })
+		err = in.Print(l, func(out *screen.Page) { printWorkflows(out, l.Workflows) })
 		for _, w := range l.Workflows {
 			if w.ScheduleWarning != "" {
-				a.note("check the schedule of " + w.Name + ": " + w.ScheduleWarning)
+				in.Note("check the schedule of " + w.Name + ": " + w.ScheduleWarning)
 			}
 			if w.NoProgram {
-				a.note("no program defines the workflow " + w.Name)
+				in.Note("no program defines the workflow " + w.Name)
 			}
 		}
-		a.noteSource(l.MessageSource)
+		in.noteSource(l.MessageSource)
 		return err
 	})
 }
 
-// workflows prints a table of workflows.
-func (out *screen) workflows(list []admin.WorkflowSummary) {
+// printWorkflows prints a table of workflows.
+func printWorkflows(out *screen.Page, list []admin.WorkflowSummary) {
 	words := slices.Concat([]string{admin.MessageInFlight}, flowapi.Phases(), flowapi.States())
 	columns := slices.DeleteFunc(words, func(word string) bool {
 		return word == flowapi.Running // its phases stand for it
@@ -52,7 +53,7 @@ func (out *screen) workflows(list []admin.WorkflowSummary) {
 	for _, w := range list {
 		row, due := []string{w.Name}, ""
 		for _, word := range columns {
-			row = append(row, out.byState(word, number(w.Counts[word])))
+			row = append(row, out.ByState(word, screen.Number(w.Counts[word])))
 		}
 		if w.NextDue != nil {
 			due = w.NextDue.Local().Format(time.DateTime + " MST")
@@ -62,5 +63,5 @@ func (out *screen) workflows(list []admin.WorkflowSummary) {
 		}
 		rows = append(rows, append(row, due))
 	}
-	out.table(rows)
+	out.Table(rows)
 }

@@ -1,19 +1,22 @@
-package main
+package inspect
 
 import (
 	"fmt"
 	"strings"
 
-	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/spf13/cobra"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 )
 
 // changeLine has columns of fixed widths, because a line is printed before the next one is known.
 const changeLine = "%-12s  %-6s  %8v  %-9s  %9s  %s"
 
-func (a *app) cacheWatchCmd() *cobra.Command {
+func (in *Inspector) cacheWatchCmd() *cobra.Command {
 	var from string
-	cmd := a.cacheCommand(&cobra.Command{
+	cmd := in.cacheCommand(&cobra.Command{
 		Use:   "watch [--cache NAME] [--from POSITION]",
 		Short: "Print changes of the cache as they happen",
 		Long: `Print each change of the cache as it happens, until interrupted. With -o json
@@ -25,17 +28,17 @@ between the two. cache ls -o json has the position.`,
   interlok-ha cache watch --from "$(jq -r .position list.json)"`,
 	}, func(cmd *cobra.Command, c *admin.Client, name string, _ admin.CacheStats) error {
 		if cmd.Flags().Changed("from") && from == "" {
-			return usageError("--from is empty", "cache ls -o json has the position")
+			return cli.UsageError("--from is empty", "cache ls -o json has the position")
 		}
 		head := fmt.Sprintf(changeLine, "TIME", "CHANGE", "RECORD", "STATE", "SIZE", "KEY  WORKFLOW  STEP")
-		return follow(a, c.CacheWatchFrom(cmd.Context(), name, from), head, changeText)
+		return screen.Follow(in.Printer, c.CacheWatchFrom(cmd.Context(), name, from), head, changeText)
 	})
 	cmd.Flags().StringVar(&from, "from", "", "begin after the `POSITION` of a listing, instead of now")
 	return cmd
 }
 
-func changeText(e admin.CacheChange, st style) string {
+func changeText(e admin.CacheChange, st screen.Style) string {
 	what := strings.TrimSpace(strings.Join([]string{keyText(e.Key, e.KeyEncoding), e.Workflow, e.Step, e.Detail}, "  "))
-	at, size := e.Time.Local().Format(clock), sizeText(int64(e.Size))
-	return st.byState(e.Op, fmt.Sprintf(changeLine, at, e.Op, number(e.Seq), e.State, size, what))
+	at, size := e.Time.Local().Format(screen.Clock), screen.SizeText(int64(e.Size))
+	return st.ByState(e.Op, fmt.Sprintf(changeLine, at, e.Op, screen.Number(e.Seq), e.State, size, what))
 }

@@ -1,4 +1,4 @@
-package main
+package inspect
 
 import (
 	"cmp"
@@ -13,6 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
@@ -26,8 +28,8 @@ type startResult struct {
 	Existed  bool   `json:"existed"`
 }
 
-func (a *app) messagesStartCmd() *cobra.Command {
-	return a.instanceCommand(&cobra.Command{
+func (in *Inspector) messagesStartCmd() *cobra.Command {
+	return in.instanceCommand(&cobra.Command{
 		Use:   "start WORKFLOW ID [JSON]",
 		Short: "Start a run of a workflow",
 		Long: `Start a run with JSON as its input, and return once that is committed. If the
@@ -57,8 +59,8 @@ with several parameters, write {"args": [...], "kwargs": {...}}.`,
 			outcome += ", but no program has begun it. If " + keyText(run.Workflow, "") +
 				" is misspelt, cancel the run; messages workflows lists the names."
 		}
-		return a.print(startResult{run.Workflow, run.ID, old.Run}, func(out *screen) {
-			out.wrapped("", keyText(run.ID, "")+outcome)
+		return in.Print(startResult{run.Workflow, run.ID, old.Run}, func(out *screen.Page) {
+			out.Wrapped("", keyText(run.ID, "")+outcome)
 		})
 	})
 }
@@ -85,9 +87,9 @@ func seemsUndefined(ctx context.Context, c *admin.Client, run flowapi.Run) bool 
 	return true
 }
 
-func (a *app) messagesSendCmd() *cobra.Command {
+func (in *Inspector) messagesSendCmd() *cobra.Command {
 	var s flowapi.Signal
-	cmd := a.instanceCommand(&cobra.Command{
+	cmd := in.instanceCommand(&cobra.Command{
 		Use:   "send ID SIGNAL [JSON]",
 		Short: "Send a signal to a run",
 		Long: `Send a signal with JSON as its value, and return once that is committed. The
@@ -122,7 +124,7 @@ unless it repeats the --key of an earlier one.`,
 		if awaitsOthers(m.Awaits, s.Name) {
 			outcome += ", but it waits for: " + strings.Join(m.Awaits, ", ")
 		}
-		return a.print(s, func(out *screen) { out.wrapped("", outcome) })
+		return in.Print(s, func(out *screen.Page) { out.Wrapped("", outcome) })
 	})
 	cmd.Flags().StringVar(&s.Workflow, "workflow", "", "`NAME` of the workflow, if several have a run with this id")
 	cmd.Flags().StringVar(&s.Key, "key", "", "`KEY` by which a repeated signal is recognised")
@@ -153,7 +155,7 @@ func jsonArgument(what string, args []string) (value json.RawMessage, _ error) {
 		return json.RawMessage("null"), nil
 	}
 	if err := json.Unmarshal([]byte(args[0]), &value); err != nil {
-		return nil, usageError(fmt.Sprintf("%s %.64q is not JSON: %v", what, args[0], err),
+		return nil, cli.UsageError(fmt.Sprintf("%s %.64q is not JSON: %v", what, args[0], err),
 			`quote it for the shell, as in '{"item": "kettle"}' or '"a text"'`)
 	}
 	return value, nil

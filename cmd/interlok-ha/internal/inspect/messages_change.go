@@ -1,4 +1,4 @@
-package main
+package inspect
 
 import (
 	"context"
@@ -14,6 +14,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 )
 
 // changesAtOnce is how many messages are changed in parallel, so that they share commits.
@@ -24,8 +26,8 @@ const filterHelp = `
 In place of ids, --state or --phase selects the messages, and the other flags
 narrow that. Run messages ls with the same flags to see them first.`
 
-func (a *app) messagesRetryCmd() *cobra.Command {
-	return a.changeCommand(&cobra.Command{
+func (in *Inspector) messagesRetryCmd() *cobra.Command {
+	return in.changeCommand(&cobra.Command{
 		Use:   "retry {ID... | --state STATE} [--workflow NAME]",
 		Short: "Resume runs that did not succeed (on the master only)",
 		Long: `Resume a run that has failed, was given up or was cancelled. Its completed steps
@@ -37,8 +39,8 @@ from here: deliver it to the service again.`,
 	}, messageChange{(*admin.Client).RetryMessage, retryOutcome, retriable})
 }
 
-func (a *app) messagesCancelCmd() *cobra.Command {
-	return a.changeCommand(&cobra.Command{
+func (in *Inspector) messagesCancelCmd() *cobra.Command {
+	return in.changeCommand(&cobra.Command{
 		Use:   "cancel {ID... | --state STATE | --phase PHASE}",
 		Short: "End messages that are in flight (on the master only)",
 		Long: `End a run that is running, sleeping or given up. No further step begins, and
@@ -95,34 +97,34 @@ func cancellable(found []admin.Message) []admin.Message {
 	return slices.DeleteFunc(found, func(m admin.Message) bool { return !m.InFlight })
 }
 
-func (a *app) changeCommand(cmd *cobra.Command, change messageChange) *cobra.Command {
+func (in *Inspector) changeCommand(cmd *cobra.Command, change messageChange) *cobra.Command {
 	var timeout time.Duration
 	var q messageFilter
-	timeoutFlag(cmd, &timeout, "`TIME` to wait for a master and for each commit (default: 10s)")
+	cli.TimeoutFlag(cmd, &timeout, "`TIME` to wait for a master and for each commit (default: 10s)")
 	q.addFlags(cmd)
 	cmd.Long += filterHelp
 	cmd.Args = q.checkSelection
-	return a.instanceCommand(cmd, func(cmd *cobra.Command, c *admin.Client) error {
+	return in.instanceCommand(cmd, func(cmd *cobra.Command, c *admin.Client) error {
 		ids := cmd.Flags().Args()
-		show := func(out *screen, m admin.Message) {
-			out.wrapped("", keyText(m.ID, m.IDEncoding)+" "+change.outcome(m))
+		show := func(out *screen.Page, m admin.Message) {
+			out.Wrapped("", keyText(m.ID, m.IDEncoding)+" "+change.outcome(m))
 		}
 		if len(ids) == 1 {
 			m, err := change.send(c, cmd.Context(), admin.MessageRef{ID: ids[0], Workflow: q.Workflow}, timeout)
 			if err != nil {
 				return err
 			}
-			return a.print(m, func(out *screen) { show(out, m) })
+			return in.Print(m, func(out *screen.Page) { show(out, m) })
 		}
 		all, err := change.selected(cmd.Context(), c, ids, q.MessageQuery)
 		if err != nil {
 			return err
 		}
 		if len(all) == 0 {
-			a.note("the filter finds nothing to " + cmd.Name())
+			in.Note("the filter finds nothing to " + cmd.Name())
 		}
 		changed, err := change.sendAll(cmd.Context(), c, all, timeout)
-		return errors.Join(err, a.print(changed, func(out *screen) {
+		return errors.Join(err, in.Print(changed, func(out *screen.Page) {
 			for _, m := range changed {
 				show(out, m)
 			}
@@ -136,15 +138,15 @@ func (q *messageFilter) checkSelection(cmd *cobra.Command, ids []string) error {
 	isEmpty := func(name string) bool { return cmd.Flags().Changed(name) && cmd.Flag(name).Value.String() == "" }
 	switch {
 	case len(ids) > 0 && slices.ContainsFunc(filters, cmd.Flags().Changed):
-		return usageError("ids and a filter exclude each other", "leave out the ids, or all filters but --workflow")
+		return cli.UsageError("ids and a filter exclude each other", "leave out the ids, or all filters but --workflow")
 	case len(ids) > 0:
 		return nil
 	case q.State == "" && q.Phase == "":
-		return usageError("neither an id nor --state or --phase is given", "write for example --state given-up")
+		return cli.UsageError("neither an id nor --state or --phase is given", "write for example --state given-up")
 	case slices.ContainsFunc(filters, isEmpty), isEmpty("workflow"):
-		return usageError("a flag of the filter is empty", "give it a value, or leave it out")
+		return cli.UsageError("a flag of the filter is empty", "give it a value, or leave it out")
 	case cmd.Name() == "retry" && (q.Phase != "" || q.State == admin.MessageRunning):
-		return usageError("the filter selects runs that are still running, and these go on by themselves",
+		return cli.UsageError("the filter selects runs that are still running, and these go on by themselves",
 			"retry takes --state given-up, failed or cancelled; messages show ID says when a run goes on")
 	}
 	return q.complete(cmd)

@@ -1,0 +1,190 @@
+// Package screen prints the results of subcommands: as tables for people, or as JSON or YAML for programs.
+package screen
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"iter"
+	"os"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/escape"
+)
+
+// Printer writes results in the format that --output has selected.
+type Printer struct {
+	Out, Err io.Writer
+	Format   string // table, json or yaml
+	Getenv   func(name string) string
+}
+
+// Print writes v to standard output in the format selected by --output. Tables are drawn by the callback.
+func (p *Printer) Print(v any, show func(*Page)) error { return p.encode(v, "  ", "", show) }
+
+// Follow prints each item of a stream as a line of JSON, a document of YAML, or a line of a table.
+func Follow[T any](p *Printer, items iter.Seq2[T, error], head string, line func(T, Style) string) error {
+	if p.Format == "table" { // before the first item, which may take long
+		PrintLine(p.Out, StyleOf(p.Out, p.Getenv).Faint(strings.TrimRight(head, " ")))
+	}
+	for item, err := range items {
+		if err == nil {
+			err = p.encode(item, "", "---\n", func(s *Page) { s.Line(line(item, s.Style)) })
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// encode writes v to standard output in the format selected by --output. JSON uses the given indentation,
+// YAML is preceded by yamlPrefix, and tables are drawn by the callback.
+func (p *Printer) encode(v any, indent, yamlPrefix string, show func(*Page)) (err error) {
+	s := &Page{Style: StyleOf(p.Out, p.Getenv), Columns: columnsOf(p.Out)}
+	switch p.Format {
+	case "json":
+		err = writeJSON(s, v, indent)
+	case "yaml":
+		s.WriteString(yamlPrefix)
+		err = writeYAML(s, v)
+	default:
+		show(s)
+	}
+	if err == nil {
+		_, err = colours.WriteString(p.Out, s.String())
+	}
+	return err
+}
+
+func writeJSON(w io.Writer, v any, indent string) error {
+	enc := json.NewEncoder(ControlEscaper{w})
+	enc.SetEscapeHTML(false)
+	enc.SetIndent("", indent)
+	return enc.Encode(v)
+}
+
+// writeYAML writes v as YAML. It converts the JSON of v, so that the fields have the same names and the same
+// order in both formats.
+func writeYAML(w io.Writer, v any) error {
+	var j bytes.Buffer
+	if err := writeJSON(&j, v, ""); err != nil {
+		return err
+	}
+	var doc yaml.Node
+	if err := yaml.Unmarshal(j.Bytes(), &doc); err != nil {
+		return err
+	}
+	plain(&doc)
+	enc := yaml.NewEncoder(w)
+	enc.SetIndent(2)
+	return enc.Encode(&doc)
+}
+
+// plain switches a YAML tree that was parsed from JSON to block style, without unnecessary braces and quotes.
+func plain(n *yaml.Node) {
+	if len(n.Content) > 0 || n.Kind == yaml.ScalarNode {
+		n.Style = 0
+	}
+	for _, c := range n.Content {
+		plain(c)
+	}
+}
+
+// Page is a buffer for output that people read. Its whole content is written in a single call.
+type Page struct {
+	bytes.Buffer
+	Style
+	Columns int // the width that tables have to fit; 0 if there is no limit
+}
+
+// Line adds a line to the output. Parts of the text can come from the network, so control characters, which
+// could move the cursor or begin another line, are escaped.
+func (out *Page) Line(text string) {
+	fmt.Fprintln(out, strings.TrimRight(escape.Text(text, marks), " "))
+}
+
+// Field adds a line that consists of a fixed-width label and a text.
+func (out *Page) Field(label, text string) {
+	out.Line(out.Faint(fmt.Sprintf("%-10s", label)) + text)
+}
+
+// Style colours terminal output if it is true, and leaves the text plain otherwise.
+type Style bool
+
+// paint wraps text in colour marks: placeholder bytes that never occur in UTF-8. Real ANSI codes would be
+// escaped like any other control characters, so they replace the marks only when the output is written.
+func (s Style) paint(mark, text string) string {
+	if !s || text == "" || mark == "" {
+		return text
+	}
+	return mark + text + plainMark
+}
+
+const (
+	plainMark, boldMark, faintMark = "\xf8", "\xf9", "\xfa"
+	redMark, greenMark, yellowMark = "\xfb", "\xfc", "\xfd"
+	marks                          = plainMark + boldMark + faintMark + redMark + greenMark + yellowMark
+)
+
+var colours = strings.NewReplacer(plainMark, "\x1b[0m", boldMark, "\x1b[1m", faintMark, "\x1b[2m",
+	redMark, "\x1b[31m", greenMark, "\x1b[32m", yellowMark, "\x1b[33m")
+
+func (s Style) Bold(text string) string   { return s.paint(boldMark, text) }
+func (s Style) Faint(text string) string  { return s.paint(faintMark, text) }
+func (s Style) Red(text string) string    { return s.paint(redMark, text) }
+func (s Style) Green(text string) string  { return s.paint(greenMark, text) }
+func (s Style) Yellow(text string) string { return s.paint(yellowMark, text) }
+
+// stateColours has the colours of states and events that people should notice.
+var stateColours = map[string]string{
+	"in-flight": yellowMark, "done": greenMark, "failed": redMark,
+	admin.MessageRunning: yellowMark, admin.MessageGivenUp: redMark, "error": redMark, "in-doubt": yellowMark,
+	admin.StateMaster: greenMark, admin.StateFault: redMark,
+	admin.StateDrained: yellowMark, admin.StateDraining: yellowMark, admin.StateMaintenance: yellowMark,
+	admin.EventPromoted: greenMark, admin.EventConflict: redMark, admin.EventClone: redMark, admin.EventCut: redMark,
+	admin.EventDemoted: yellowMark, admin.EventPeerLeft: yellowMark, admin.EventSettingsDiffer: yellowMark,
+	admin.EventIsolated: yellowMark,
+	admin.OpOrphan:      yellowMark,
+}
+
+// ByState colours text with the colour that stateColours assigns to a state or event type.
+func (s Style) ByState(state, text string) string { return s.paint(stateColours[state], text) }
+
+// StyleOf reports whether to colour output to w. Colour is used on a terminal, unless NO_COLOR or TERM=dumb
+// is set.
+func StyleOf(w io.Writer, getenv func(string) string) Style {
+	return Style(getenv("NO_COLOR") == "" && getenv("TERM") != "dumb" && IsTerminal(w))
+}
+
+// IsTerminal reports whether w is a character device.
+func IsTerminal(w io.Writer) bool {
+	f, _ := w.(*os.File)
+	info, err := f.Stat() // fails if w is not a file
+	return err == nil && info.Mode()&os.ModeCharDevice != 0
+}
+
+// PrintLine writes one line, and escapes control characters in it.
+func PrintLine(w io.Writer, text string) { fmt.Fprintln(w, safe(text)) }
+
+func safe(text string) string { return colours.Replace(escape.Text(text, marks)) }
+
+// Note prints a remark to standard error, unless --output chooses a format for programs.
+func (p *Printer) Note(text string) {
+	if text != "" && p.Format == "table" {
+		PrintLine(p.Err, StyleOf(p.Err, p.Getenv).Faint(text))
+	}
+}
+
+// ControlEscaper wraps a writer of JSON, and escapes the control characters that JSON encoders leave as they
+// are.
+type ControlEscaper struct{ io.Writer }
+
+func (e ControlEscaper) Write(line []byte) (int, error) {
+	_, err := io.WriteString(e.Writer, escape.Text(string(line), "\n"))
+	return len(line), err
+}

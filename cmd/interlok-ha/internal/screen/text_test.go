@@ -1,0 +1,23 @@
+package screen
+
+import (
+	"testing"
+)
+
+func TestAgesAndSizesHaveAFittingUnit(t *testing.T) {
+	for in, want := range map[int64]string{
+		-86_396_863: "0 ms", 0: "0 ms", 9_999: "9999 ms", 10_000: "10 s", 599_999: "599 s", 600_000: "10 min",
+		36_000_000: "10 h", 360_000_000: "100 h",
+	} {
+		if got := AgeText(in); got != want {
+			t.Errorf("AgeText(%d) = %s, want %s", in, got, want)
+		}
+	}
+	for in, want := range map[int64]string{
+		0: "0 B", 1023: "1023 B", 1536: "1.5 KiB", 1 << 20: "1.0 MiB", 5 << 30: "5.0 GiB",
+	} {
+		if got := SizeText(in); got != want {
+			t.Errorf("SizeText(%d) = %s, want %s", in, got, want)
+		}
+	}
+}
