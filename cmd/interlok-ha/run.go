@@ -56,7 +56,8 @@ SIGHUP it reads failover.key.file and failover.admin.token.file again.`,
 		}
 		if len(command) > 0 && runtime.GOOS != "linux" {
 			return cli.UsageError(
-				"running a COMMAND needs Linux; "+runtime.GOOS+" has no way to end it surely when the instance dies", "")
+				"running a COMMAND needs Linux; "+runtime.GOOS+" has no way to end it surely when the instance dies",
+				"")
 		}
 		loaded, err := a.load(*sets, files, false)
 		if errors.Is(err, fs.ErrNotExist) {

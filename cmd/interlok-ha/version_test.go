@@ -22,7 +22,7 @@ func TestVersionLine(t *testing.T) {
 		{"go build -buildvcs=false", "(devel)", nil, "interlok-ha 0.4.0 go"},
 	} {
 		info := &debug.BuildInfo{Main: debug.Module{Version: c.module}, Settings: c.settings}
-		if got := readBuild(info, true).Line(); !strings.HasPrefix(got, c.want) {
+		if got := readBuild(info, true).line(); !strings.HasPrefix(got, c.want) {
 			t.Errorf("%s: %q, want %q…", c.how, got, c.want)
 		}
 	}
