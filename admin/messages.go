@@ -98,8 +98,11 @@ type Message struct {
 	// CancelledChild is set in the answer to a retry. It names a child that the retry cannot resume, because that
 	// child was cancelled and has begun its compensations.
 	CancelledChild string `json:"cancelledChild,omitempty"`
-
-	hiddenEffects //nolint:unused // package hidden reaches it
+	// Doubt lists the steps that may have had an effect: they failed, or their outcome is unknown. It is nil if there
+	// are none. Like Repeated it is a pointer, so that Message stays comparable.
+	Doubt *[]string `json:"doubt,omitempty"`
+	// Repeated lists the steps that may have had their effect twice. A run has it only with the state "repeated".
+	Repeated *[]string `json:"repeated,omitempty"`
 }
 
 // SetID sets ID, Key and IDEncoding.

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
@@ -72,7 +73,7 @@ func (a *api) listMessages(_ http.ResponseWriter, r *http.Request) (any, error) 
 	if err := readQuery(r, params); err != nil {
 		return nil, err
 	}
-	return listedPageOf(a.Messages.List(r.Context(), q)), r.Context().Err()
+	return a.Messages.List(r.Context(), q), r.Context().Err()
 }
 
 // streamMessages sends all messages, and keeps none in memory. If it stops early it aborts the response, as export
@@ -84,7 +85,7 @@ func (a *api) streamMessages(w http.ResponseWriter, r *http.Request) (any, error
 	}
 	out, sent := newJSONStream(w, r), true
 	a.Messages.Walk(r.Context(), q, func(m Message) bool {
-		sent = out.write("message", listed(m))
+		sent = out.write("message", m)
 		return sent
 	})
 	if !sent || r.Context().Err() != nil {
@@ -157,3 +158,6 @@ func (a *api) changeMessage(change func(Messages, context.Context, MessageRef) (
 		return m, err
 	}
 }
+
+// listedStates returns the values of the filter "state".
+func listedStates() []string { return append(MessageStates(), delivery.StateRepeated) }

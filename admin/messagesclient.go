@@ -17,10 +17,7 @@ func (c *Client) Messages(ctx context.Context, q MessageQuery) (p MessagePage, e
 			"olderMs", q.OlderMs, "newerMs", q.NewerMs, "phase", q.Phase, "limit", limit)
 	}
 	err = c.readMessages(ctx, path(messagesPath, min(q.Limit, maxMessages)), func(d *json.Decoder) error {
-		var l listedPage
-		err := d.Decode(&l)
-		p = l.page()
-		return err
+		return d.Decode(&p)
 	})
 	if err != nil || len(p.Messages) >= min(p.Matches, q.Limit) {
 		return p, err
@@ -28,13 +25,13 @@ func (c *Client) Messages(ctx context.Context, q MessageQuery) (p MessagePage, e
 	p.Messages = p.Messages[:0]
 	err = c.readMessages(ctx, path(messagesAll, 0), func(d *json.Decoder) error {
 		for {
-			var m listedMessage
+			var m Message
 			if err := d.Decode(&m); errors.Is(err, io.EOF) {
 				return nil
 			} else if err != nil {
 				return err
 			}
-			p.Messages = append(p.Messages, m.message())
+			p.Messages = append(p.Messages, m)
 		}
 	})
 	SortMessages(p.Messages)

@@ -43,7 +43,6 @@ func parseLine(line []byte) (st streamed, err error) {
 		return field
 	}
 	next() // the tag
-	extras := st.extras()
 	for _, flag := range next() {
 		switch flag {
 		case 'w':
@@ -55,9 +54,9 @@ func parseLine(line []byte) (st streamed, err error) {
 		case 'o':
 			st.Once = true
 		case 'r':
-			extras.Repeats = true
+			st.Repeats = true
 		case 'c':
-			extras.Commit = true
+			st.Commit = true
 		default:
 			return st, usage(fmt.Sprintf("the flag %q is unknown", flag), "known are: w, f, a, o, r, c")
 		}
@@ -69,7 +68,7 @@ func parseLine(line []byte) (st streamed, err error) {
 		}
 	}
 	st.Kind, st.Phase, st.ID, st.Step.Step = texts[0], texts[1], texts[2], texts[3]
-	st.Instance, st.Error, extras.Stamp = texts[4], texts[5], texts[6]
+	st.Instance, st.Error, st.Stamp = texts[4], texts[5], texts[6]
 	if len(line) > 0 {
 		st.Payload, st.PayloadEncoding = string(line), inBase64
 	}

@@ -73,7 +73,7 @@ func FuzzParseLine(f *testing.F) {
 		if steps, err := parseSteps(body); err != nil || steps[0] != st.Step {
 			t.Errorf("the line is %+v, and the request %+v, %v", st.Step, steps, err)
 		}
-		if st.Phase == report.Running && !st.extras().Commit {
+		if st.Phase == report.Running && !st.Commit {
 			t.Error("the line has no effect")
 		}
 	})

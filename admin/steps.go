@@ -8,9 +8,6 @@ import (
 	"net/http"
 	"time"
 	"unicode/utf8"
-
-	"github.com/interlok-ha/interlok-ha/internal/hidden"
-	"github.com/interlok-ha/interlok-ha/internal/report"
 )
 
 // Limits of POST /v1/steps.
@@ -86,14 +83,14 @@ type Step struct {
 	Payload string `json:"payload,omitempty"`
 	// PayloadEncoding is "base64" if the payload is not UTF-8.
 	PayloadEncoding string `json:"payloadEncoding,omitempty"`
-
-	hiddenExtras
+	// Repeats, at the start of a workflow, says that the source delivers again what it got no answer for.
+	Repeats bool `json:"repeats,omitempty"`
+	// Stamp, at the start of a workflow, distinguishes messages that have the same id. It has at most 64 bytes.
+	Stamp string `json:"stamp,omitempty"`
+	// Commit, in a report of a workflow, delays the answer until all reports so far are committed. A start waits only
+	// if it is refused as done.
+	Commit bool `json:"commit,omitempty"`
 }
-
-type hiddenExtras = hidden.Field[report.Extras]
-
-// extras returns the fields that only the adapters of package profiler send.
-func (s *Step) extras() *report.Extras { return hidden.In(&s.hiddenExtras) }
 
 // RawPayload returns the payload without encoding, or nil if there is none.
 func (s Step) RawPayload() ([]byte, error) {

@@ -75,11 +75,6 @@ func (s *Step) parse(raw []byte, p *json.Decoder) error {
 		given |= 1 << field
 	}
 	_, _ = p.Token() // skips the closing brace
-	if given>>slices.Index(stepFields, "repeats") != 0 {
-		if err := json.Unmarshal(raw, s.extras()); err != nil {
-			return usage(strings.TrimPrefix(err.Error(), "json: "), "")
-		}
-	}
 	return s.check()
 }
 
@@ -89,7 +84,7 @@ func (s *Step) check() error {
 	switch {
 	case !slices.Contains(stepKinds, s.Kind):
 		return usage(fmt.Sprintf("kind is %.64q", s.Kind), "write one of: "+strings.Join(stepKinds, ", "))
-	case !slices.Contains(stepPhases, s.Phase) && (s.Phase != report.Running || !s.extras().Commit):
+	case !slices.Contains(stepPhases, s.Phase) && (s.Phase != report.Running || !s.Commit):
 		return usage(fmt.Sprintf("phase is %.64q", s.Phase), "write one of: "+strings.Join(stepPhases, ", "))
 	case s.ID == "" || s.Step == "":
 		return usage("id or step is missing or empty", "")
@@ -117,13 +112,13 @@ func (s *Step) check() error {
 }
 
 func (s *Step) checkExtras() error {
-	switch e := s.extras(); {
-	case e.Commit && s.Kind != StepWorkflow:
+	switch {
+	case s.Commit && s.Kind != StepWorkflow:
 		return usage(`the field "commit" can be set only for a workflow`, "leave it out elsewhere")
-	case (e.Repeats || e.Stamp != "") && (s.Kind != StepWorkflow || s.Phase != StepStarted):
+	case (s.Repeats || s.Stamp != "") && (s.Kind != StepWorkflow || s.Phase != StepStarted):
 		return usage(`the fields "repeats" and "stamp" can be set only at the start of a workflow`,
 			"leave them out elsewhere")
-	case len(e.Stamp) > delivery.MaxStamp:
+	case len(s.Stamp) > delivery.MaxStamp:
 		return usage(fmt.Sprintf("stamp has more than %d bytes", delivery.MaxStamp), "send a hash of it")
 	}
 	return nil

@@ -69,7 +69,7 @@ func (f *flight) message(steps []Step) Message {
 		steps = append(steps, f.steps[i].Step)
 	}
 	m.Steps = steps
-	m.notes().Repeated = f.repeated()
+	m.Repeated = f.repeated()
 	if m.State == Done {
 		m.DoneBy = without(m.DoneBy, m.Workflow)
 	}
@@ -180,11 +180,12 @@ func (b *book) next(f *flight, e *profiler.Event) *flight {
 		} else {
 			old, _ = b.load(e.ID) // for a new message, load returns an empty one
 		}
-		if delivery.Differ(source.Stamp, old.notes().Stamp) {
+		if delivery.Differ(source.Stamp, old.Stamp) {
 			old = Message{} // another message had this id
 		}
 		f = &flight{Message: Message{ID: e.ID, Attempts: old.Attempts, Workflow: old.Workflow, Payload: old.Payload, Error: old.Error}}
-		f.Digests, f.DoneBy, f.hiddenNotes = old.Digests, old.doneBy(), old.hiddenNotes
+		f.Digests, f.DoneBy = old.Digests, old.doneBy()
+		f.keepNotes(&old)
 		f.inherited, f.diverged = old.State == InFlight, old.Diverged
 		if old.State != Done {
 			for _, s := range old.Steps {
@@ -197,9 +198,8 @@ func (b *book) next(f *flight, e *profiler.Event) *flight {
 	} else { // the previous flight has not ended, so some of its events will still arrive
 		f.previous = f.number
 	}
-	notes := f.notes()
-	notes.Stamp = cmp.Or(source.Stamp, notes.Stamp)
-	notes.Repeats = source.Repeats || notes.Repeats && f.inherited
+	f.Stamp = cmp.Or(source.Stamp, f.Stamp)
+	f.Repeats = source.Repeats || f.Repeats && f.inherited
 	f.State = InFlight
 	f.Attempts++
 	f.refused = false
@@ -267,14 +267,14 @@ func (f *flight) finish(how profiler.Phase) {
 	f.forget(f.number, how)
 	f.State = Failed
 	if how == profiler.Completed {
-		f.State, f.Error, f.notes().Redone = Done, "", false
+		f.State, f.Error, f.Redone = Done, "", false
 	}
 }
 
 // forget removes the steps of the attempt with the given flight number, and of earlier attempts. If the
 // attempt did not succeed, producer steps are kept, because their effects are visible outside.
 func (f *flight) forget(number uint32, how profiler.Phase) {
-	f.notes().Repeated = f.repeated()
+	f.Repeated = f.repeated()
 	f.steps = slices.DeleteFunc(f.steps, func(s step) bool {
 		return !later(s.flight, number) && (how == profiler.Completed || !s.Publish())
 	})

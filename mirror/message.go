@@ -80,8 +80,20 @@ type Message struct {
 	// Diverged is true if a deposed master also had this message in flight, and may have published it without
 	// this instance's knowledge. The field is not stored: [Mirror] sets it when it reads the message.
 	Diverged bool
+	// Stamp distinguishes messages that have the same id, such as the records of a topic that was created anew. An
+	// adapter of package profiler sets it.
+	Stamp string
+	// Repeats says that the source delivers again what it got no answer for. An adapter sets it too.
+	Repeats bool
+	// Redone says that the workflow has begun again after it had completed the message, and has not completed since.
+	Redone bool
+	// Repeated lists the producers that have begun again although they had published the message, or may have.
+	Repeated []string
+}
 
-	hiddenNotes
+// keepNotes copies from an earlier version of the message what is known about its source and its repetitions.
+func (m *Message) keepNotes(old *Message) {
+	m.Stamp, m.Repeats, m.Redone, m.Repeated = old.Stamp, old.Repeats, old.Redone, old.Repeated
 }
 
 // Step records one execution of a processing step on a message.
@@ -300,14 +312,13 @@ func (m *Message) fields(c *codec) {
 	}
 	c.list(digestsTag, &m.Digests, MaxSteps, MaxDigest)
 	c.list(doneByTag, &m.DoneBy, maxDoneBy, MaxName)
-	c.list(repeatedTag, &m.notes().Repeated, maxDoneBy, MaxName)
-	c.source(m.notes())
+	c.list(repeatedTag, &m.Repeated, maxDoneBy, MaxName)
+	c.source(m)
 }
 
 // hasTagged reports whether m has any of the optional fields that begin with a tag.
 func (m *Message) hasTagged() bool {
-	n := m.notes()
-	return len(m.Digests)+len(m.DoneBy)+len(n.Repeated) > 0 || n.Repeats || n.Redone || n.Stamp != ""
+	return len(m.Digests)+len(m.DoneBy)+len(m.Repeated) > 0 || m.Repeats || m.Redone || m.Stamp != ""
 }
 
 // endsAfterPayload reports whether all fields that are encoded after the payload are empty.
@@ -332,21 +343,21 @@ func (c *codec) list(tag uint8, texts *[]string, maxCount uint64, maxLen int) {
 }
 
 // source encodes or decodes the flags and the stamp of a message, if it has any.
-func (c *codec) source(n *delivery.Notes) {
-	if follows := c.more() && c.b[0] == sourceTag; !n.Repeats && !n.Redone && n.Stamp == "" && !follows {
+func (c *codec) source(m *Message) {
+	if follows := c.more() && c.b[0] == sourceTag; !m.Repeats && !m.Redone && m.Stamp == "" && !follows {
 		return
 	}
 	tag, flags := uint8(sourceTag), uint8(0)
-	if n.Repeats {
+	if m.Repeats {
 		flags |= repeatsFlag
 	}
-	if n.Redone {
+	if m.Redone {
 		flags |= redoneFlag
 	}
 	oneByte(c, &tag)
 	oneByte(c, &flags)
-	n.Repeats, n.Redone = flags&repeatsFlag != 0, flags&redoneFlag != 0
-	text(c, &n.Stamp, delivery.MaxStamp)
+	m.Repeats, m.Redone = flags&repeatsFlag != 0, flags&redoneFlag != 0
+	text(c, &m.Stamp, delivery.MaxStamp)
 }
 
 // codec encodes or decodes the fields of a message in sequence. It remembers the first error.

@@ -17,7 +17,6 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/boottime"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
-	"github.com/interlok-ha/interlok-ha/internal/hidden"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -54,8 +53,6 @@ type Stats struct {
 // Mirror stores the progress of each message in the replicated cache, so that the next master can read which
 // messages are unfinished. Its methods may be called from any goroutine.
 type Mirror struct {
-	hiddenStore //nolint:unused // see hidden.Of
-
 	cfg   Config
 	named *cache.Named
 	waits fenceWaits
@@ -100,7 +97,6 @@ func New(cfg Config) (*Mirror, error) {
 		return nil, fmt.Errorf("mirror: %w", err)
 	}
 	m := &Mirror{cfg: cfg, named: named}
-	*hidden.Of(m) = store{m}
 	m.book = book{flights: map[string]*flight{}, load: m.Get, interrupted: cfg.Interrupted}
 	return m, nil
 }

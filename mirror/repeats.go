@@ -15,7 +15,7 @@ func (f *flight) isRepeat(s Step) bool {
 	if !s.Publish() {
 		return false
 	}
-	return f.diverged || f.notes().Redone || slices.ContainsFunc(f.steps, func(o step) bool {
+	return f.diverged || f.Redone || slices.ContainsFunc(f.steps, func(o step) bool {
 		failed := o.Phase != profiler.Started && o.Phase != profiler.Completed
 		return o.Publish() && o.Name == s.Name && (o.Attempt < s.Attempt || failed)
 	})
@@ -24,7 +24,7 @@ func (f *flight) isRepeat(s Step) bool {
 // redo records that a workflow begins which has completed the message before. What it published then is forgotten, so
 // each producer counts as repeated, also one whose fence has arrived before the start of the workflow.
 func (f *flight) redo() {
-	f.notes().Redone = true
+	f.Redone = true
 	for i := range f.steps {
 		f.steps[i].repeats = f.steps[i].Publish()
 	}
@@ -53,11 +53,11 @@ func (f *flight) markRetries(failed int) {
 }
 
 // keepRepeat stores the mark of a step that has run, and is about to be removed.
-func (f *flight) keepRepeat(s *step) { f.notes().Repeated = withRepeat(f.notes().Repeated, s) }
+func (f *flight) keepRepeat(s *step) { f.Repeated = withRepeat(f.Repeated, s) }
 
 // repeated returns the names of the producers that were repeated, in any attempt.
 func (f *flight) repeated() []string {
-	names := f.notes().Repeated
+	names := f.Repeated
 	for i := range f.steps {
 		names = withRepeat(names, &f.steps[i])
 	}

@@ -5,16 +5,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
-	"github.com/interlok-ha/interlok-ha/internal/hidden"
 )
-
-type (
-	hiddenStore = hidden.Field[delivery.Store] //nolint:unused // see hidden.Of
-	hiddenNotes = hidden.Field[delivery.Notes]
-)
-
-// notes returns the fields of m that only this project's packages can read.
-func (m *Message) notes() *delivery.Notes { return hidden.In(&m.hiddenNotes) }
 
 // sources contains what adapters have declared about the messages that are being processed. Events have no room for it.
 type sources struct {
@@ -47,12 +38,16 @@ func (s *sources) set(id string, number uint32, source delivery.Source) {
 	s.of[flightKey{id, number}] = source
 }
 
+// Deliveries returns the store through which the adapters of package profiler and the instance reach the messages.
+// Programs have no use for it.
+func (m *Mirror) Deliveries() delivery.Store { return store{m} }
+
 // store implements [delivery.Store] for the profiler.
 type store struct{ m *Mirror }
 
 func (s store) Completed(workflow, id, stamp string) bool {
 	msg, _ := s.m.Get(id)
-	return !delivery.Differ(stamp, msg.notes().Stamp) && msg.completedBy(workflow)
+	return !delivery.Differ(stamp, msg.Stamp) && msg.completedBy(workflow)
 }
 
 func (s store) Declare(id string, flight uint32, source delivery.Source) {
@@ -80,7 +75,7 @@ func (s store) Complete(id, step string) {
 		Updated:  now.UnixMilli(),
 		DoneBy:   old.doneBy(),
 	}}
-	f.hiddenNotes = old.hiddenNotes
+	f.keepNotes(&old)
 	m.book.flights[id] = f
 	_, _ = m.write(f) // errors are counted in m.stats
 }

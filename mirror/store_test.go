@@ -31,7 +31,7 @@ func TestStampTellsMessagesWithOneIDApart(t *testing.T) {
 		}
 	}
 	a.settled(t)
-	if m, _ := a.Get("new"); m.Attempts != 1 || m.notes().Redone {
+	if m, _ := a.Get("new"); m.Attempts != 1 || m.Redone {
 		t.Errorf("the new message has inherited from the old one: %+v", m)
 	}
 	if n := len(a.book.sources.of); n > 0 {
@@ -50,8 +50,8 @@ func TestRevokedMessageRunsAgainAsARepeat(t *testing.T) {
 		}
 	}
 	a.settled(t)
-	if m, _ := a.Get("m"); !slices.Equal(m.notes().Repeated, []string{"ship"}) {
-		t.Errorf("repeated are %q", m.notes().Repeated)
+	if m, _ := a.Get("m"); !slices.Equal(m.Repeated, []string{"ship"}) {
+		t.Errorf("repeated are %q", m.Repeated)
 	}
 }
 
@@ -150,8 +150,8 @@ func TestRepeatsAreStored(t *testing.T) {
 			}
 		}
 		a.settled(t)
-		if m, _ := a.Get(story); slices.Equal(m.notes().Repeated, []string{"ship"}) != want {
-			t.Errorf("%s: repeated are %q", story, m.notes().Repeated)
+		if m, _ := a.Get(story); slices.Equal(m.Repeated, []string{"ship"}) != want {
+			t.Errorf("%s: repeated are %q", story, m.Repeated)
 		}
 	}
 }
@@ -164,7 +164,7 @@ func TestNotesFollowTheFieldsOfEarlierReleases(t *testing.T) {
 	if got, err := Unmarshal(old); err != nil || !reflect.DeepEqual(got, m) {
 		t.Errorf("without notes: %+v, %v", got, err)
 	}
-	*m.notes() = delivery.Notes{Stamp: "17", Repeats: true, Redone: true, Repeated: []string{"ship"}}
+	m.Stamp, m.Repeats, m.Redone, m.Repeated = "17", true, true, []string{"ship"}
 	b, err := m.MarshalBinary()
 	if want := append(old, "\x03\x01\x04ship\x04\x03\x0217"...); err != nil || !bytes.Equal(b, want) {
 		t.Fatalf("got %q, %v, want %q", b, err, want)

@@ -63,7 +63,7 @@ func (s *Step) enterAs(ctx context.Context, id string, payload []byte) (context.
 		at = time.Since(s.p.base)
 	}
 	if s.kind == Workflow {
-		if ctx, sp, err = s.open(ctx, id, payload, at); s.once() && err != nil && !errors.Is(err, ErrUntold) {
+		if ctx, sp, err = s.open(ctx, id, payload, at); s.once && err != nil && !errors.Is(err, ErrUntold) {
 			return ctx, Span{}, err
 		}
 	} else if sp, err = s.join(ctx, id, at); (s.nest || s.fenced) && err == nil && sp.r.ev.Parent > 0 {

@@ -5,17 +5,12 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
-	"github.com/interlok-ha/interlok-ha/internal/hidden"
 )
-
-type hiddenOptions = hidden.Field[delivery.Options] //nolint:unused // see hidden.Of
-
-func (s *Step) once() bool { return delivery.Once(s) }
 
 // storeOf returns the plugin as a store of messages, or nil if it is none.
 func storeOf(pl Plugin) delivery.Store {
-	if h, ok := pl.(hidden.Holder[delivery.Store]); ok {
-		return *hidden.Of(h)
+	if h, ok := pl.(interface{ Deliveries() delivery.Store }); ok {
+		return h.Deliveries()
 	}
 	return nil
 }
@@ -27,7 +22,7 @@ func (s *Step) claim(ctx context.Context) *delivery.Delivery {
 		return nil
 	}
 	d := delivery.Claim(ctx)
-	if s.once() && !d.Source().OnlyFenced || s.fenced {
+	if s.once && !d.Source().OnlyFenced || s.fenced {
 		d.Guard()
 	}
 	if p.store != nil && d.Source().Awaits {

@@ -14,7 +14,7 @@ import (
 func TestExamples(t *testing.T) {
 	shown := map[string]bool{
 		"Step_Name": true, "Step_Instance": true, "Step_Kind": true, "Step_Fenced": true, "Step_String": true,
-		"Kind_String": true, "Phase_String": true,
+		"Step_Once": true, "Kind_String": true, "Phase_String": true,
 	}
 	var want []string
 	entries, err := os.ReadDir(".")

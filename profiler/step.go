@@ -39,11 +39,9 @@ type Step struct {
 	name, instance string
 	kind           Kind
 	fenced, nest   bool
-	alone          bool
+	alone, once    bool
 	stored         bool
 	timeout        time.Duration
-
-	hiddenOptions //nolint:unused // see hidden.Of
 }
 
 // Channel creates a step that stands for a group of workflows, like a channel in Interlok. Begin it without a
@@ -107,6 +105,9 @@ func (s *Step) Fenced() bool { return s != nil && s.fenced }
 
 // Alone reports whether the step was made with [Alone].
 func (s *Step) Alone() bool { return s != nil && s.alone }
+
+// Once reports whether the step was made with [Once].
+func (s *Step) Once() bool { return s != nil && s.once }
 
 // Stored reports whether the step was made with [Stored].
 func (s *Step) Stored() bool { return s != nil && s.stored }

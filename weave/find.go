@@ -7,8 +7,6 @@ import (
 	"go/types"
 	"slices"
 	"strings"
-
-	"github.com/interlok-ha/interlok-ha/internal/hidden"
 )
 
 // Point is a function that becomes a step: the changed program reports each call of it.
@@ -18,18 +16,15 @@ type Point struct {
 	Kind   string // kind of the step: workflow, channel, consumer, service or producer
 	Name   string // name of the step
 	Fenced bool
+	// IDOrigin says in words where the id of the step's message comes from.
+	IDOrigin string
 
 	file          *file
 	decl          *ast.FuncDecl
 	ctx, message  int    // positions of the context and of the message among the parameters, from 0; -1: there is none
 	id            string // Go expression for the message's id, in which %s is the message; empty if no parameter has an id
 	failsWithLast bool   // whether the last result of the function is an error
-
-	idOrigin //nolint:unused // see hidden.Of
 }
-
-// idOrigin says in words where the id of a step's message comes from, for `weave --show`.
-type idOrigin = hidden.Field[string] //nolint:unused // see hidden.Of
 
 // String describes the function and its step in one line of text.
 func (p *Point) String() string {
@@ -158,7 +153,7 @@ func (f *finder) addIfStep(file *file, d *ast.FuncDecl) {
 		f.warn(d.Name.Pos(), "%s is not fenced: a fenced step must be able to return an error", p.Func)
 		p.Fenced = false
 	}
-	*hidden.Of(p) = p.describeID(sig)
+	p.IDOrigin = p.describeID(sig)
 	f.points = append(f.points, p)
 }
 

@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/interlok-ha/interlok-ha/internal/hidden"
 )
 
 const shipping = `-- main.go --
@@ -94,7 +92,7 @@ func TestCoverKeepsTheHooksAndTheProfile(t *testing.T) {
 func TestEachStepNamesItsID(t *testing.T) {
 	var got []string
 	for _, p := range weaveFor(t, program(t, goMod+shipping), false, "build").Points {
-		got = append(got, *hidden.Of(p))
+		got = append(got, p.IDOrigin)
 	}
 	want := []string{"its id is o.ID", "its id is that of the calling workflow, or else (main.Parcel).ID"}
 	if !slices.Equal(got, want) {

@@ -13,7 +13,6 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
-	"github.com/interlok-ha/interlok-ha/internal/hidden"
 	"github.com/interlok-ha/interlok-ha/weave"
 )
 
@@ -80,7 +79,7 @@ func (a *app) weave(ctx context.Context, cfg weave.Config, show bool) error {
 	}
 	if show {
 		for _, p := range woven.Points {
-			screen.PrintLine(a.stderr, "interlok-ha: "+p.String()+"; "+*hidden.Of(p))
+			screen.PrintLine(a.stderr, "interlok-ha: "+p.String()+"; "+p.IDOrigin)
 		}
 	}
 	return a.goCommand(cfg, woven.Args, signals)

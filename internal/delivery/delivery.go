@@ -12,8 +12,6 @@ import (
 	"context"
 	"errors"
 	"sync/atomic"
-
-	"github.com/interlok-ha/interlok-ha/internal/hidden"
 )
 
 // MaxStamp is the greatest length of a stamp in bytes. The rest of a longer one is ignored.
@@ -105,11 +103,8 @@ func (d *Delivery) Refuse(err error) {
 	}
 }
 
-// Options are the options of a profiler.Step for which it has no exported method. The step has them in a hidden.Field.
-type Options struct{ Once bool }
-
-// Once reports whether a *profiler.Step, which must not be nil, was made with profiler.Once.
-func Once(step hidden.Holder[Options]) bool { return hidden.Of(step).Once }
+// Once reports whether a *profiler.Step was made with profiler.Once. The adapters of release 0.4.0 call it.
+func Once(step interface{ Once() bool }) bool { return step.Once() }
 
 // Claim returns the Delivery in ctx to its first caller, and otherwise nil. The profiler calls it for a new message.
 func Claim(ctx context.Context) *Delivery {
@@ -133,8 +128,8 @@ func (d *Delivery) OnWait(wait func(context.Context) error) {
 	}
 }
 
-// Store is what the profiler and the instance need of mirror.Mirror beyond its exported methods. It has the Store in a
-// hidden.Field.
+// Store is what the profiler and the instance need of mirror.Mirror beyond the interfaces of plugins. Its method
+// Deliveries returns the Store.
 type Store interface {
 	// Completed reports whether the workflow has completed the message with this id and stamp.
 	Completed(workflow, id, stamp string) bool
@@ -149,14 +144,4 @@ type Store interface {
 	Term() uint64
 	// Commit waits until all that the plugin has written is committed. It fails only if the given term is over.
 	Commit(ctx context.Context, term uint64) error
-}
-
-// Notes is what is stored with a message beyond the exported fields of mirror.Message, which has it in a hidden.Field.
-type Notes struct {
-	Stamp   string // see Source
-	Repeats bool   // see Source
-	// Redone says that the workflow has begun again after it had completed the message, and has not completed since.
-	Redone bool
-	// Repeated lists the producers that have begun again although they had published the message, or may have.
-	Repeated []string
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/internal/hidden"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
@@ -28,7 +27,7 @@ func (a *API) IsLeftover(id string) bool {
 }
 
 func (a *API) isLeftover(e *cache.Entry, m *mirror.Message) bool {
-	if !e.InFlight || !hidden.Of(m).Repeats {
+	if !e.InFlight || !m.Repeats {
 		return false
 	}
 	versions := []cache.Entry{*e}
@@ -46,7 +45,7 @@ func (a *API) isLeftover(e *cache.Entry, m *mirror.Message) bool {
 // endedElsewhere reports whether a deposed master has completed the last attempt of an adapter's message, according to
 // the diverged entries. Its source may have the answer then, and would never deliver the message again.
 func endedElsewhere(m *mirror.Message, diverged []cache.Entry) bool {
-	return hidden.Of(m).Repeats && slices.ContainsFunc(diverged, func(e cache.Entry) bool {
+	return m.Repeats && slices.ContainsFunc(diverged, func(e cache.Entry) bool {
 		end, err := mirror.Unmarshal(e.Value)
 		sameAttempt := end.Epoch == m.Epoch && end.Attempts == m.Attempts && end.Workflow == m.Workflow
 		return err == nil && end.State == mirror.Done && sameAttempt
@@ -94,7 +93,7 @@ func (s *Sweeper) Sweep(ctx context.Context, a *API) {
 		crowded := len(all)-i > s.Room/2 || l.hasPayload && !a.named.CanDouble()
 		if (crowded || l.age > cmp.Or(s.maxAge, leftoverTime)) && ctx.Err() == nil {
 			a.cfg.Abandon(ctx, l.id, errNotRepeated)
-			_ = (*hidden.Of(a.cfg.Mirror)).Drop(l.id, errNotRepeated) // it has come again, or the term is over
+			_ = a.cfg.Mirror.Deliveries().Drop(l.id, errNotRepeated) // it has come again, or the term is over
 		}
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
-	"github.com/interlok-ha/interlok-ha/internal/hidden"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
@@ -64,10 +63,10 @@ func TestEndOfADeposedMaster(t *testing.T) {
 		"a failure":          func(_, end *mirror.Message) { end.State = mirror.Failed },
 		"an earlier attempt": func(left, _ *mirror.Message) { left.Attempts++ },
 		"another term":       func(left, _ *mirror.Message) { left.Epoch++ },
-		"no adapter":         func(left, _ *mirror.Message) { hidden.Of(left).Repeats = false },
+		"no adapter":         func(left, _ *mirror.Message) { left.Repeats = false },
 	} {
 		left, end := left, left
-		hidden.Of(&left).Repeats, end.State = true, mirror.Done
+		left.Repeats, end.State = true, mirror.Done
 		change(&left, &end)
 		value, _ := end.MarshalBinary()
 		if got := endedElsewhere(&left, []cache.Entry{{Value: value}}); got != (name == "") {

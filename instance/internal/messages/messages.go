@@ -21,7 +21,6 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
 	"github.com/interlok-ha/interlok-ha/instance/internal/runs"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
-	"github.com/interlok-ha/interlok-ha/internal/hidden"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
@@ -95,7 +94,7 @@ func (a *API) describe(e *cache.Entry, m *mirror.Message, master bool) admin.Mes
 		}
 	}
 	d.SetID(id, m.ID)
-	effects := delivery.Effects{Repeated: hidden.Of(m).Repeated}
+	d.Repeated = listOrNil(m.Repeated)
 	if e.InFlight || len(m.Steps) > 0 {
 		entry := admin.DescribeEntry(e.Key, e.Value, e.InFlight)
 		if e.Orphan != nil {
@@ -105,10 +104,16 @@ func (a *API) describe(e *cache.Entry, m *mirror.Message, master bool) admin.Mes
 			entry.Advise(a.cfg.Mirror.Runs(m.ID))
 			entry.DoubtBefore(a.cfg.TrustedSince())
 		}
-		d.Todo, effects.Doubt = entry.Todo, entry.Doubt
+		d.Todo, d.Doubt = entry.Todo, listOrNil(entry.Doubt)
 	}
-	delivery.SetEffects(&d, effects)
 	return d
+}
+
+func listOrNil(names []string) *[]string {
+	if len(names) == 0 {
+		return nil
+	}
+	return &names
 }
 
 // hookState returns the state of a message of the hooks.
@@ -173,8 +178,7 @@ func (a *API) Walk(ctx context.Context, q admin.MessageQuery, visit func(admin.M
 			return ctx.Err() == nil
 		}
 		if onlyRepeated {
-			notes := hidden.Of(&m)
-			if notes.Repeated = a.repeated(&m); len(notes.Repeated) == 0 {
+			if m.Repeated = a.repeated(&m); len(m.Repeated) == 0 {
 				return ctx.Err() == nil
 			}
 		}

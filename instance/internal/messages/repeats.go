@@ -7,7 +7,6 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/instance/internal/runs"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
-	"github.com/interlok-ha/interlok-ha/internal/hidden"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
@@ -18,7 +17,7 @@ const maxRepeated = 32
 // For a run they follow from its journal.
 func (a *API) repeated(m *mirror.Message) []string {
 	if !m.Flow() {
-		return hidden.Of(m).Repeated
+		return m.Repeated
 	}
 	name, h, ok := runs.HeaderOf(m)
 	undisturbed := m.Attempts <= 1 && h.Pages == 0 && !bytes.Contains(m.Payload, []byte(`"`+runs.EventError+`"`))

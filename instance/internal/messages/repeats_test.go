@@ -72,7 +72,7 @@ func TestListOfRepeatsAndDoubts(t *testing.T) {
 	m.advises("twice", "twice: ship.")
 	m.advises("run-twice", "twice: ship.")
 	open := m.List(t.Context(), admin.MessageQuery{Search: "open", Limit: 1}).Messages[0]
-	if got := delivery.EffectsOf(&open).Doubt; !slices.Equal(got, []string{"ship"}) {
+	if got := open.Doubt; got == nil || !slices.Equal(*got, []string{"ship"}) {
 		t.Errorf("in doubt are %q", got)
 	}
 

@@ -6,18 +6,16 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
-	"github.com/interlok-ha/interlok-ha/internal/hidden"
 )
 
 // deliveryOf returns the context with which to begin the workflow that st reports. Only a later report says whether
 // the program waits for a commit, so the delivery is always prepared for that.
 func deliveryOf(st *admin.Step) (context.Context, *delivery.Delivery) {
-	e := hidden.Of(st)
-	return delivery.New(context.Background(), delivery.Source{Repeats: e.Repeats, Stamp: e.Stamp, Awaits: true})
+	return delivery.New(context.Background(), delivery.Source{Repeats: st.Repeats, Stamp: st.Stamp, Awaits: true})
 }
 
 func (s *Tracker) commitIfRequested(ctx context.Context, st *admin.Step, from *delivery.Delivery) error {
-	if !hidden.Of(st).Commit {
+	if !st.Commit {
 		return nil
 	}
 	return s.commit(ctx, from)

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
-	"github.com/interlok-ha/interlok-ha/internal/hidden"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/profiler/profilertest"
 )
@@ -19,16 +18,15 @@ var ErrDeposed = errors.New("mastership has ended")
 // Plugin records events and declarations. The only message that is done is the one with the id "done".
 type Plugin struct {
 	profilertest.Ear
-	hidden.Field[delivery.Store]
 
+	commit   func() error
 	declared sync.Map // the last delivery.Source of each message, by its id
 }
 
 // Listen runs a profiler until the test ends. Each wait for a commit calls commit, and has its result.
 func Listen(t testing.TB, commit func() error) (*profiler.Profiler, *Plugin) {
 	t.Helper()
-	pl := &Plugin{Ear: profilertest.Ear{Done: "done"}}
-	*hidden.Of(pl) = store{plugin: pl, commit: commit}
+	pl := &Plugin{Ear: profilertest.Ear{Done: "done"}, commit: commit}
 	p, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{pl}})
 	if err != nil {
 		t.Fatal(err)
@@ -47,11 +45,13 @@ func (pl *Plugin) Declared(id string) delivery.Source {
 	return source
 }
 
+// Deliveries makes the plugin the store of its profiler.
+func (pl *Plugin) Deliveries() delivery.Store { return store{plugin: pl} }
+
 type store struct {
 	delivery.Store // nil, because the profiler calls none of the other methods
 
 	plugin *Plugin
-	commit func() error
 }
 
 func (s store) Completed(_, id, _ string) bool { return s.plugin.Seen(id) }
@@ -62,4 +62,4 @@ func (s store) Declare(id string, _ uint32, source delivery.Source) {
 
 func (store) Term() uint64 { return 1 }
 
-func (s store) Commit(context.Context, uint64) error { return s.commit() }
+func (s store) Commit(context.Context, uint64) error { return s.plugin.commit() }

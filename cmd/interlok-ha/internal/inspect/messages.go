@@ -102,7 +102,7 @@ step may have had its effect twice. REPEATED names those steps.`,
 		if err != nil {
 			return err
 		}
-		if err := in.Print(withEffects(p), func(out *screen.Page) { printMessages(out, p.Messages) }); err != nil {
+		if err := in.Print(p, func(out *screen.Page) { printMessages(out, p.Messages) }); err != nil {
 			return err
 		}
 		if len(p.Messages) < p.Matches {
@@ -118,22 +118,6 @@ step may have had its effect twice. REPEATED names those steps.`,
 	return cmd
 }
 
-// withEffects returns a page with all the JSON fields that the API has sent.
-func withEffects(p admin.MessagePage) any {
-	type listed struct {
-		admin.Message
-		delivery.Effects
-	}
-	all := make([]listed, len(p.Messages))
-	for i, m := range p.Messages {
-		all[i] = listed{m, delivery.EffectsOf(&m)}
-	}
-	return struct {
-		Messages []listed `json:"messages"`
-		admin.MessagePage
-	}{all, p}
-}
-
 // noteSource prints which copy has answered, and what it may lack.
 func (in *Inspector) noteSource(s admin.MessageSource) {
 	in.Note(cmp.Or(s.Warning, screen.CopyText(s.Copy)))
@@ -147,13 +131,19 @@ func printMessages(out *screen.Page, list []admin.Message) {
 		if m.Todo == admin.TodoWait {
 			todo = ""
 		}
-		effects := delivery.EffectsOf(&m)
 		rows = append(rows, []string{
 			keyText(m.ID, m.IDEncoding), out.ByState(m.State, m.State), m.Workflow, m.Step, screen.AgeText(m.AgeMs),
-			out.Yellow(strings.Join(effects.Doubt, ", ")), strings.Join(effects.Repeated, ", "), todo, m.Phase,
+			out.Yellow(stepNames(m.Doubt)), stepNames(m.Repeated), todo, m.Phase,
 		})
 	}
 	out.Table(rows)
+}
+
+func stepNames(names *[]string) string {
+	if names == nil {
+		return ""
+	}
+	return strings.Join(*names, ", ")
 }
 
 // messageCommand sets up cmd as a subcommand whose argument is the id of a message.
