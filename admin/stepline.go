@@ -43,7 +43,15 @@ func parseLine(line []byte) (st streamed, err error) {
 		return field
 	}
 	next() // the tag
-	for _, flag := range next() {
+	flags, took, timed := bytes.Cut(next(), []byte{'t'})
+	if timed {
+		us, err := strconv.ParseUint(string(took), 10, 63)
+		if err != nil {
+			return st, usage(fmt.Sprintf("the flag t is followed by %.64q", took), "end the flags with t and a number")
+		}
+		st.TookUs = new(int64(us))
+	}
+	for _, flag := range flags {
 		switch flag {
 		case 'w':
 			st.awaited = true
@@ -58,7 +66,7 @@ func parseLine(line []byte) (st streamed, err error) {
 		case 'c':
 			st.Commit = true
 		default:
-			return st, usage(fmt.Sprintf("the flag %q is unknown", flag), "known are: w, f, a, o, r, c")
+			return st, usage(fmt.Sprintf("the flag %q is unknown", flag), "known are: w, f, a, o, r, c, t")
 		}
 	}
 	var texts [7]string

@@ -3,6 +3,8 @@ package admin
 import (
 	"bytes"
 	"encoding/json"
+	"reflect"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -26,6 +28,12 @@ var stepLines = map[string]string{
 	`12|c|"service"|"started"|"m"|"s"|""|""|""|`:                      `"commit"`,
 	`13|r|"workflow"|"completed"|"m"|"w"|""|""|""|`:                   `"repeats"`,
 	`14||"workflow"|"started"|"m"|"w"|""|""|""|!`:                     "base64",
+
+	`17|wct600|"workflow"|"completed"|"m"|"w"|""|""|""|`:      "",
+	`18|t0|"service"|"failed"|"m"|"s"|""|""|""|`:              "",
+	`19|t5|"service"|"started"|"m"|"s"|""|""|""|`:             `"tookUs"`,
+	`20|t5w|"service"|"failed"|"m"|"s"|""|""|""|`:             "t and a number",
+	`21|t31536000000001|"service"|"failed"|"m"|"s"|""|""|""|`: "to a year",
 
 	"15||\"service\"|\"started\"|\"\xff\"|\"s\"|\"\"|\"\"|\"\"|":                "UTF-8",
 	`16||"workflow"|"started"|"m"|"w"|""|""|"` + strings.Repeat("x", 65) + `"|`: "64 bytes",
@@ -63,6 +71,9 @@ func FuzzParseLine(f *testing.F) {
 		for _, name := range []string{"fence", "alone", "once", "repeats", "commit"} {
 			request[name] = bytes.IndexByte(fields[1], name[0]) >= 0
 		}
+		if _, took, timed := strings.Cut(string(fields[1]), "t"); timed {
+			request["tookUs"], _ = strconv.Atoi(took)
+		}
 		if len(fields[9]) > 0 {
 			request["payload"], request["payloadEncoding"] = string(fields[9]), inBase64
 		}
@@ -70,7 +81,7 @@ func FuzzParseLine(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if steps, err := parseSteps(body); err != nil || steps[0] != st.Step {
+		if steps, err := parseSteps(body); err != nil || !reflect.DeepEqual(steps[0], st.Step) {
 			t.Errorf("the line is %+v, and the request %+v, %v", st.Step, steps, err)
 		}
 		if st.Phase == report.Running && !st.Commit {

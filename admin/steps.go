@@ -64,6 +64,9 @@ type Step struct {
 	Phase    string `json:"phase"`
 	// Error says why the step failed.
 	Error string `json:"error,omitempty"`
+	// TookUs is how many microseconds the step has taken, up to a year. Only the report of an end can have it.
+	// Without it, the time between the arrivals of start and end counts. An instance of 0.4.0 rejects the field.
+	TookUs *int64 `json:"tookUs,omitempty"`
 	// Fence makes the request wait until the step is committed. Set it only at the start of a producer step,
 	// which publishes the message, and publish only after a successful response. After a failover, the new
 	// master then knows that the message may have been published. The request fails if too few slaves are in

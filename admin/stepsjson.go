@@ -49,7 +49,7 @@ func parseSteps(b []byte) ([]Step, error) {
 var (
 	stepFields = []string{
 		"id", "kind", "step", "instance", "phase", "error", "fence", "alone", "once", "payload", "payloadEncoding",
-		"digest", "repeats", "stamp", "commit",
+		"digest", "tookUs", "repeats", "stamp", "commit",
 	}
 	stepKinds  = []string{StepWorkflow, StepChannel, StepConsumer, StepService, StepProducer}
 	stepPhases = []string{StepStarted, StepCompleted, StepFailed}
@@ -108,7 +108,21 @@ func (s *Step) check() error {
 	if _, err := decodeKey(s.Payload, s.PayloadEncoding); err != nil {
 		return err
 	}
+	if err := s.checkTook(); err != nil {
+		return err
+	}
 	return s.checkExtras()
+}
+
+func (s *Step) checkTook() error {
+	switch {
+	case s.TookUs == nil:
+	case s.Phase != StepCompleted && s.Phase != StepFailed:
+		return usage(`the field "tookUs" can be set only at the end of a step`, "leave it out elsewhere")
+	case *s.TookUs < 0 || *s.TookUs > report.MaxTook.Microseconds():
+		return usage(fmt.Sprintf("tookUs is %d", *s.TookUs), "send the step's time in microseconds, from 0 to a year")
+	}
+	return nil
 }
 
 func (s *Step) checkExtras() error {

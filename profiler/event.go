@@ -76,7 +76,7 @@ type Event struct {
 	ID      string        // id of the message; empty only if Order is 0
 	Step    *Step         // the step that started or ended; never nil
 	At      time.Duration // time of the event, counted from the profiler's Base
-	Took    time.Duration // how long the step took; 0 for Started
+	Took    time.Duration // how long the step took; 0 for Started, and if that is unknown
 	Detail  *Detail       // error text and payload; nil if there is neither
 	Order   uint32        // number of the step within the message, from 1; 0: outside of any message
 	Parent  uint32        // number (the field Order) of the step that contains this step; 0: no step does

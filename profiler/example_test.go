@@ -402,6 +402,32 @@ func ExampleSpan_End() {
 	// recovered: no stock
 }
 
+// timer is a plugin that prints the phases and times of steps.
+type timer struct{}
+
+func (timer) Observe(batch []profiler.Event) {
+	for _, e := range batch {
+		fmt.Println(e.Step, e.Phase, e.Took)
+	}
+}
+
+func ExampleSpan_EndAfter() {
+	p, stop := listen(timer{})
+	ctx, order := p.Workflow("orders").Begin(context.Background(), "4711")
+	_, span := p.Service("price").Begin(ctx, "")
+	span.EndAfter(600*time.Microsecond, nil) // another process has run and timed the step
+	order.EndAfter(time.Minute, nil)
+	_, order = p.Workflow("orders").Begin(context.Background(), "4711")
+	order.EndAfter(time.Hour, errors.New("no stock"))
+	stop()
+	// Output:
+	// WORKFLOW orders started 0s
+	// SERVICE price completed 600µs
+	// WORKFLOW orders completed 1m0s
+	// WORKFLOW orders started 0s
+	// WORKFLOW orders failed 1h0m0s
+}
+
 func ExampleSpan_Run() {
 	p, stop := listen(printer{})
 	_, span := p.Workflow("orders").Begin(context.Background(), "4711")

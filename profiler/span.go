@@ -39,6 +39,9 @@ type run struct {
 	guest  *guest             // nil unless this is a fenced step with an id of its own, which counts for m
 	waits  bool               // whether a Fencer has not answered yet
 
+	took     time.Duration // the step's time, if declared is true
+	declared bool          // whether EndAfter has been called
+
 	seq  uint32 // counts the Spans that have used this run; guarded by sh.mu
 	next *run   // next run in the list of unused ones; guarded by sh.mu
 }
@@ -76,6 +79,7 @@ func (sh *shard) release(r *run) {
 	r.seq++
 	r.ev.ID, r.ev.Step, r.m, r.cancel, r.waits = "", nil, nil, nil, false
 	r.remote, r.from, r.guest = nil, nil, nil
+	r.declared = false
 	r.next, sh.free = sh.free, r
 }
 
@@ -119,6 +123,25 @@ func (sp Span) End(err *error) {
 		return
 	}
 	sp.finish(Completed, "", true)
+}
+
+// EndAfter reports the end of a step that was timed elsewhere, as in another process. The step has failed unless err
+// is nil. The plugins receive took as [Event].Took, where 0 means that the time is unknown.
+func (sp Span) EndAfter(took time.Duration, err error) {
+	r := sp.r
+	if r == nil {
+		return
+	}
+	r.sh.mu.Lock()
+	if r.seq == sp.seq {
+		r.took, r.declared = max(took, 0), true
+	}
+	r.sh.mu.Unlock()
+	if err != nil {
+		sp.finish(Failed, textOf(err), false)
+	} else {
+		sp.finish(Completed, "", false)
+	}
 }
 
 // unwinding inspects the stack to find out why End was called. It returns Panicked during a panic, Exited
@@ -217,8 +240,15 @@ func failureOf(phase Phase, d *Detail) string {
 // returns the buffer's new length if the buffer grew, and otherwise 0. The caller holds sh.mu.
 func (r *run) recordEnd(phase, message Phase, now time.Duration, d *Detail) int {
 	m, sh, n := r.m, r.sh, 0
+	took := now - r.ev.At
+	// A workflow keeps its start event if its declared time would date the message back, perhaps into an earlier term.
+	buffered := r.index >= 0 && r.gen == sh.gen && !sh.closed
+	if r.declared {
+		buffered = buffered && (r.ev.Parent > 0 || r.took <= took)
+		took = r.took
+	}
 	var e *Event
-	if r.index >= 0 && r.gen == sh.gen && !sh.closed && (m == nil || m.order == r.ev.Order && (r.ev.Order == 1 || !m.ended)) {
+	if buffered && (m == nil || m.order == r.ev.Order && (r.ev.Order == 1 || !m.ended)) {
 		// Overwrite the buffered start event, so that the step needs only one event. The conditions above
 		// ensure that this does not move the end ahead of other events of the same message.
 		e = &sh.buf[r.index]
@@ -236,7 +266,7 @@ func (r *run) recordEnd(phase, message Phase, now time.Duration, d *Detail) int 
 		sh.add(&r.ev)
 		e = &sh.buf[n-1]
 	}
-	e.Phase, e.Message, e.At, e.Took = phase, message, now, now-r.ev.At
+	e.Phase, e.Message, e.At, e.Took = phase, message, now, took
 	if d != nil {
 		e.Detail = d
 	}

@@ -3,6 +3,7 @@ package hook
 import (
 	"cmp"
 	"sync"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/report"
 )
@@ -16,6 +17,7 @@ type overlapKey struct {
 }
 
 type overlap struct {
+	began    time.Time // when the first run began
 	runs     int
 	recorded bool   // whether the instance may have received a start
 	owed     bool   // whether a start was queued
@@ -33,7 +35,9 @@ func (sp *Span) beginRun() {
 	defer overlapsMu.Unlock()
 	key := overlapKey{sp.message, sp.start.Step}
 	o := overlaps[key]
-	o.runs++
+	if o.runs++; o.runs == 1 {
+		o.began = sp.began
+	}
 	overlaps[key] = o
 }
 
@@ -51,6 +55,6 @@ func (sp *Span) endRun(failure string, recorded bool) {
 	}
 	delete(overlaps, key)
 	if o.recorded {
-		sp.queueEnd(o.failure, o.owed)
+		sp.queueEnd(o.began, o.failure, o.owed)
 	}
 }

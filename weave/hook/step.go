@@ -66,6 +66,7 @@ func New(kind, name string, fenced bool) *Step {
 // Span is one run of a step with one message. A nil Span does nothing.
 type Span struct {
 	start   report.Event
+	began   time.Time
 	message *report.Message
 	refused error
 	dropped bool // whether the start of the step was dropped, because the queue was full
@@ -121,7 +122,7 @@ func (s *Step) Begin(ctx context.Context, id func() string) (context.Context, *S
 		m.Open.Store(e.Kind == Workflow)
 		ctx = report.With(ctx, m)
 	}
-	sp := &Span{start: e, message: m}
+	sp := &Span{start: e, began: time.Now(), message: m}
 	switch e.Kind {
 	case Workflow:
 		report.CountOpen(e.ID, 1)
@@ -157,12 +158,13 @@ func (sp *Span) reportEnd(failure string) {
 		sp.message.End()
 		report.CountOpen(sp.start.ID, -1)
 	}
-	sp.queueEnd(failure, !sp.dropped)
+	sp.queueEnd(sp.began, failure, !sp.dropped)
 }
 
-func (sp *Span) queueEnd(failure string, owed bool) {
+func (sp *Span) queueEnd(began time.Time, failure string, owed bool) {
 	e := sp.start
 	e.Phase, e.Error, e.Owed = report.Completed, failure, owed
+	e.Took = time.Since(began)
 	if failure != "" {
 		e.Phase = report.Failed
 	}

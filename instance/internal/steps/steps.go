@@ -209,7 +209,7 @@ func (s *Tracker) record(ctx context.Context, st *admin.Step, a *admin.StepsAnsw
 		if !running {
 			_, span = step.Begin(m.ctx, st.ID)
 		}
-		span.End(cause(st))
+		endSpan(span, st, running)
 	case st.Fence:
 		return s.fence(ctx, step, name, m, st, a)
 	case !running: // a repeated report of a step that is running already is ignored
@@ -316,7 +316,7 @@ func (s *Tracker) end(ctx context.Context, step *profiler.Step, name stepName, s
 	case m == nil:
 		run, from := deliveryOf(st)
 		_, span := step.Begin(run, st.ID)
-		span.End(cause(st))
+		endSpan(span, st, false)
 		return s.commitIfRequested(ctx, st, from)
 	case m.workflow != name:
 		return apierror.New(admin.KindRefused,
@@ -324,7 +324,7 @@ func (s *Tracker) end(ctx context.Context, step *profiler.Step, name stepName, s
 				name.name),
 			"report the end with the workflow's name and instance as at its start")
 	}
-	m.span.End(cause(st))
+	endSpan(m.span, st, true)
 	return s.commitIfRequested(ctx, st, m.delivery)
 }
 
@@ -473,12 +473,18 @@ func (s *Tracker) step(name stepName) (*profiler.Step, error) {
 	return st, nil
 }
 
-// cause returns the step's error, which is nil on success. It returns a pointer because [profiler.Span.End]
-// takes one.
-func cause(st *admin.Step) *error {
+// endSpan ends a span as st reports. If st has no time, the step has one only if its start was reported too.
+func endSpan(span profiler.Span, st *admin.Step, started bool) {
 	var err error
 	if st.Phase == admin.StepFailed {
 		err = errors.New(cmp.Or(st.Error, "failed, without a reason given"))
 	}
-	return &err
+	switch {
+	case st.TookUs != nil: // a time of 0 would mean that there is none
+		span.EndAfter(max(time.Duration(*st.TookUs)*time.Microsecond, time.Nanosecond), err)
+	case started:
+		span.End(&err)
+	default:
+		span.EndAfter(0, err)
+	}
 }
