@@ -15,7 +15,8 @@
 //
 // An orphan, which the manual calls a diverged entry, is an entry that a former master wrote and its successor never
 // received. Orphans are kept apart from the current entries. An orphan in flight is also restored as a current entry,
-// unless its key is already in flight or was finished by a later write.
+// unless its key is already in flight or was finished by a later write. With [Config].Merge, work that either
+// master has completed stays completed.
 //
 // Membership uses gossip (memberlist). Data goes over one long-lived TCP stream per slave, on the same port.
 // PROTOCOL.md §10 describes the wire format.

@@ -110,6 +110,9 @@ func (c *orphanAdopter) logOrphans(all []*orphan) {
 			listed.inFlight = false // so it can be evicted, and no master of any release revives it
 			o = &listed
 		}
+		if !o.inFlight {
+			c.mergeOrphan(t, o) // first, because a successor that has the orphan's record does not merge it again
+		}
 		rec := o.record(t.cacheIndex)
 		_ = c.local.addOrphan(t, rec, c.local.log.append(rec)) // cannot fail, because rec was encoded above
 		c.reviveOrphan(t, o)

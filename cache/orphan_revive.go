@@ -56,19 +56,27 @@ func (c *orphanAdopter) reviveOrphan(t *table, o *orphan) {
 	key := t.keyOfOrphan(o)
 	e := t.peek(key)
 	switch {
+	case c.mergeOrphan(t, o):
 	case e != nil && e.inFlight:
 	case c.wasCompleted(t, o):
 		c.dropInFlightOrphans(t, o.key)
 	case c.wasNeverAcknowledged(t, o):
 	default:
-		op := OpPut
-		if e != nil {
-			op = OpUpdate
-		}
-		r := record{op: op, cache: t.cacheIndex, writtenAt: o.writtenAt, key: bytesOf(key), value: o.value}
-		r.flags = flagInFlight
-		t.set(e, key, o.value, c.local.log.append(&r), o.writtenAt, true)
+		c.writeForOrphan(t, key, o.value, o.writtenAt, true)
 	}
+}
+
+// writeForOrphan logs and stores the entry that an orphan leads to. It ignores all limits.
+func (c *orphanAdopter) writeForOrphan(t *table, key string, value []byte, writtenAt int64, inFlight bool) {
+	e := t.peek(key)
+	r := record{op: OpPut, cache: t.cacheIndex, writtenAt: writtenAt, key: bytesOf(key), value: value}
+	if e != nil {
+		r.op = OpUpdate
+	}
+	if inFlight {
+		r.flags = flagInFlight
+	}
+	t.set(e, key, value, c.local.log.append(&r), writtenAt, inFlight)
 }
 
 // reviveAllOrphans calls revive for the newest orphan of each key. This is needed if the previous master ran a release
@@ -93,6 +101,9 @@ func (c *orphanAdopter) reviveAllOrphans() {
 // dropInFlightOrphans drops the orphans of a key that are in flight, and keeps the others for users to
 // inspect. The log has no operation for that, so it drops them all and then adds the others again.
 func (c *orphanAdopter) dropInFlightOrphans(t *table, key string) {
+	if !slices.ContainsFunc(t.orphans[key], func(o *orphan) bool { return o.inFlight }) {
+		return
+	}
 	var stay []*record
 	for _, o := range t.orphans[key] {
 		if !o.inFlight {
@@ -150,8 +161,8 @@ func (c *orphanAdopter) lastCompletion(t *table, key string) completionRecord {
 }
 
 // reportLostEntries warns if the snapshot that replaces this copy lacks entries that callers have relied on. Only this
-// instance can notice that loss, because the later masters never had those entries. An entry in flight does not count
-// as lost if the master will revive it.
+// instance can notice that loss, because the later masters never had those entries. An entry does not count as lost
+// if the master will revive or restore it.
 func (c *Cache) reportLostEntries(snapshot *replica, missing []*orphan) {
 	if tooOldToCompare(snapshot.terms, c.local.terms) {
 		return
@@ -161,7 +172,7 @@ func (c *Cache) reportLostEntries(snapshot *replica, missing []*orphan) {
 	lostCommits := c.stream.lastCommonRecord == 0 || c.local.knownCommitPoint > c.stream.lastCommonRecord
 	onlyListed := func(o *orphan) bool {
 		if !o.inFlight {
-			return !o.workCompleted
+			return !o.workCompleted && !c.isRestoredByMerge(snapshot, o)
 		}
 		return lostCommits && c.wasNeverAcknowledged(c.local.tableNamed(o.table), o)
 	}

@@ -145,6 +145,7 @@ func (l *Lab) Final() {
 		}
 	}
 	l.checkAcked(m)
+	l.checkOrders(m)
 }
 
 func orphanText(all []cache.Entry) string {
@@ -177,6 +178,9 @@ const onlyListed = "diverged, and only listed"
 
 // checkOrphans checks that the master has an orphan for each entry that a living instance has lost.
 func (l *Lab) checkOrphans(m *Instance, name string, have []cache.Entry) {
+	if name == cache.DefaultName {
+		return // checkOrders has the rules for these
+	}
 	for _, o := range l.expect {
 		if o.in.dead || o.over || o.cache != name || l.dropped[name+"/"+o.key] || l.ended(m.at, &o) {
 			continue

@@ -23,7 +23,7 @@ type operation struct {
 	holders  []holder // the slaves that were in sync when it returned
 	alone    bool     // no slave was in sync, and an event said so
 	returned bool     // it returned nil before the process was killed
-	again    []point  // where other masters wrote the entry again, because it was in flight
+	again    []point  // where other masters wrote the entry again, because it was in flight, or a done order
 }
 
 // holder is a slave that was in sync when a put returned, and its position then.
@@ -41,6 +41,9 @@ func (l *Lab) wrote(i *Instance, r *term, ch *cache.Change) {
 	case op.wrote != nil && ch.InFlight && !slices.ContainsFunc(op.again, func(p point) bool { return p.r == r }):
 		op.again = append(op.again, point{r, ch.N})
 		l.Count["diverged, and in flight again"]++
+	case op.wrote != nil && op.wrote != r && !ch.InFlight && ch.Cache == cache.DefaultName:
+		op.again = append(op.again, point{r, ch.N})
+		l.Count["done orders merged"]++
 	case op.wrote != nil:
 		l.failLocked("%s wrote %q = %s twice: %v:%d and %v:%d", i.Name, ch.Key, brief(ch.Value), op.wrote, op.n, r, ch.N)
 	default:
@@ -50,6 +53,11 @@ func (l *Lab) wrote(i *Instance, r *term, ch *cache.Change) {
 
 // Put writes a new value, padded to size bytes, and returns it.
 func (i *Instance) Put(ctx context.Context, name, key string, size int, inFlight bool) (string, error) {
+	return i.put(ctx, name, key, "", size, inFlight)
+}
+
+// put is Put for a value that begins with prefix.
+func (i *Instance) put(ctx context.Context, name, key, prefix string, size int, inFlight bool) (string, error) {
 	l := i.lab
 	named, err := i.Cache.Named(name)
 	if err != nil {
@@ -58,7 +66,7 @@ func (i *Instance) Put(ctx context.Context, name, key string, size int, inFlight
 	}
 	l.mu.Lock()
 	l.lastOp++
-	value := fmt.Sprintf("%s#%d", i.Name, l.lastOp)
+	value := fmt.Sprintf("%s%s#%d", prefix, i.Name, l.lastOp)
 	if size > len(value)+1 {
 		value += " " + string(slices.Repeat([]byte{'.'}, size-len(value)-1))
 	}

@@ -47,7 +47,11 @@ func TestModel(t *testing.T) {
 		return
 	}
 	// A search that never gets anywhere proves nothing.
-	for _, what := range []string{"promotions", "deposed", "forks", "hand-overs", "epochs raised", "orphans expected", "synchronous puts", "cache.snapshot", "orphans dropped", "full stops", "disks torn", "disks zeros", "disks of an earlier day", "starts in vain"} {
+	for _, what := range []string{
+		"promotions", "deposed", "forks", "hand-overs", "epochs raised", "orphans expected", "synchronous puts",
+		"cache.snapshot", "orphans dropped", "full stops", "disks torn", "disks zeros", "disks of an earlier day",
+		"starts in vain", "done orders merged",
+	} {
 		if total[what] == 0 {
 			t.Errorf("no schedule had any %s", what)
 		}

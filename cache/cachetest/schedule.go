@@ -22,12 +22,15 @@ func Schedule(seed uint64, disks string, debug bool) *Lab {
 	short := cache.Spec{Name: "brief", MaxEntries: 8, TimeToLive: 700 * time.Millisecond, TimeToIdle: 450 * time.Millisecond}
 	bulk := cache.Spec{Name: "bulk", Eternal: true}
 	read := cache.Spec{Name: "read", TimeToIdle: idle}
+	orders := cache.Spec{Name: cache.DefaultName, Eternal: true}
 	alone := cache.WhenAlone(rng.IntN(2))
 	secret, gossip := rng.IntN(8) == 0, rng.IntN(8) == 0
 	if seed%4 > 0 {
 		disks = ""
 	}
-	l := NewLab(LabConfig{Seed: seed, Debug: debug, Disks: disks, Caches: []cache.Spec{async, sync, short, bulk, read}, Change: func(cfg *cache.Config) {
+	caches := []cache.Spec{async, sync, short, bulk, read, orders}
+	l := NewLab(LabConfig{Seed: seed, Debug: debug, Disks: disks, Caches: caches, Change: func(cfg *cache.Config) {
+		cfg.Merge = mergeOrders
 		cfg.WhenAlone = alone
 		cfg.MaxInFlight = 6
 		if secret {
@@ -82,6 +85,11 @@ func (s *schedule) run(hosts, steps int) {
 			}
 		})
 	}
+	clients.Go(func() {
+		for rng := rand.New(rand.NewPCG(s.cfg.Seed, 0x0d)); !s.ended.Load(); {
+			s.deliverOrder(rng)
+		}
+	})
 	for range steps {
 		if len(s.Faults()) > 0 {
 			break

@@ -1,0 +1,67 @@
+package cache
+
+import "bytes"
+
+// Work that one side of a split has completed stays completed, whichever side remains master. The times of two writes
+// do not show whether an entry in flight repeats completed work by mistake or on purpose, but its value may. So
+// Config.Merge decides about the values that it knows, before the rules of orphan_revive.go. See PROTOCOL.md §10.4.
+
+// mergedEntry returns the entry that Config.Merge makes of an orphan and the entry of its key in t. The value is nil if
+// the ordinary rules apply. It may share the memory of either.
+func (c *core) mergedEntry(t *table, o *orphan) (value []byte, inFlight bool) {
+	if !c.mayMerge(t, o) {
+		return nil, false
+	}
+	e := t.peek(t.keyOfOrphan(o))
+	var current []byte
+	if e != nil {
+		if current = e.value(); current == nil {
+			current = []byte{} // nil stands for a missing entry
+		}
+	} else if t.hasEvictedMessage && o.writtenAt < t.newestEvictedFinishedAt {
+		return nil, false // it would have been evicted by now, and must not displace a newer message
+	}
+	value, inFlight = c.cfg.Merge(current, o.value)
+	if inFlight && !o.inFlight && (e == nil || !e.inFlight) {
+		return nil, false // an orphan that is only listed puts no work in flight
+	}
+	return value, inFlight
+}
+
+// mayMerge reports whether Config.Merge is asked about an orphan of t.
+func (c *core) mayMerge(t *table, o *orphan) bool {
+	if c.cfg.Merge == nil || t.spec.Name != DefaultName || t.spec.LocalPuts || t.spec.LocalUpdates {
+		return false
+	}
+	isMapEntry := t.maps != nil && !t.isMessage(o.key, o.value)
+	return !isMapEntry && !c.wasNeverAcknowledged(t, o)
+}
+
+// mergeOrphan writes the entry that Config.Merge makes of an orphan, and reports whether that has decided.
+func (c *orphanAdopter) mergeOrphan(t *table, o *orphan) bool {
+	value, inFlight := c.mergedEntry(t, o)
+	if value == nil {
+		return false
+	}
+	key := t.keyOfOrphan(o)
+	if e := t.peek(key); e == nil {
+		c.writeForOrphan(t, key, value, o.writtenAt, inFlight)
+	} else if e.inFlight != inFlight || !bytes.Equal(e.value(), value) {
+		c.writeForOrphan(t, key, bytes.Clone(value), max(o.writtenAt, e.writtenAt), inFlight)
+	}
+	if !inFlight {
+		c.dropInFlightOrphans(t, o.key)
+		c.roomFreed.broadcast()
+	}
+	return true
+}
+
+// isRestoredByMerge reports whether the master whose copy is r will make the value of o the entry of its key.
+func (c *core) isRestoredByMerge(r *replica, o *orphan) bool {
+	t := r.tableNamed(o.table)
+	if t == nil {
+		return false
+	}
+	value, _ := c.mergedEntry(t, o)
+	return value != nil && bytes.Equal(value, o.value)
+}

@@ -1,0 +1,79 @@
+package mirror
+
+import (
+	"slices"
+
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+)
+
+// Merge is the [cache.Config].Merge for messages. current is the master's record of an id, or nil, and diverged is that
+// of the other side of a split. A workflow that has completed the message on either side has completed it in the
+// result. The result is nil if neither side has completed anything that matters to the other, or if the values are not
+// records of the same message. Runs of package flow are not merged, because each consists of several records.
+func Merge(current, diverged []byte) (merged []byte, inFlight bool) {
+	theirs, err := Unmarshal(diverged)
+	if err != nil || theirs.Flow() {
+		return nil, false
+	}
+	if current == nil {
+		if theirs.State == Done || theirs.State == Failed && len(theirs.DoneBy) > 0 {
+			return diverged, false
+		}
+		return nil, false
+	}
+	ours, err := Unmarshal(current)
+	if err != nil || ours.Flow() || ours.ID != theirs.ID || delivery.Differ(ours.Stamp, theirs.Stamp) {
+		return nil, false
+	}
+	switch {
+	case theirs.supersedes(&ours):
+		return theirs.withCompletionsOf(&ours, diverged)
+	case ours.supersedes(&theirs):
+	case theirs.State == InFlight && ours.State != InFlight:
+		if theirs.wasBegunAgain() || len(theirs.missingCompletions(&ours)) == 0 {
+			return nil, false
+		}
+		return theirs.withCompletionsOf(&ours, diverged) // another workflow still has to finish
+	}
+	return ours.withCompletionsOf(&theirs, current)
+}
+
+// supersedes reports whether m has completed the workflow whose attempt is in flight or has failed in other.
+func (m *Message) supersedes(other *Message) bool {
+	switch {
+	case other.State == Done || other.wasBegunAgain():
+		return false
+	case m.State == Done && m.Workflow == "": // it was settled; a further attempt may have known that
+		return other.Attempts <= max(1, m.Attempts)
+	case other.Workflow == "": // only a fence was stored so far
+		return m.State == Done && len(other.DoneBy) == 0
+	}
+	return slices.Contains(m.doneBy(), other.Workflow)
+}
+
+// wasBegunAgain reports whether the last attempt began although the record said that its workflow was done.
+func (m *Message) wasBegunAgain() bool {
+	return m.Redone || slices.Contains(m.DoneBy, m.Workflow)
+}
+
+// missingCompletions returns the workflows other than m's own that have completed the message only in other.
+func (m *Message) missingCompletions(other *Message) []string {
+	return slices.DeleteFunc(slices.Clone(other.doneBy()), func(name string) bool {
+		return name == m.Workflow || slices.Contains(m.DoneBy, name)
+	})
+}
+
+// withCompletionsOf returns encoded, the encoding of m, with the completions that only other has. If there are none,
+// the bytes stay as they are, including the fields of later releases.
+func (m *Message) withCompletionsOf(other *Message, encoded []byte) (value []byte, inFlight bool) {
+	if missing := m.missingCompletions(other); len(missing) > 0 {
+		for _, name := range missing {
+			m.DoneBy = with(m.DoneBy, name)
+		}
+		if b, err := m.AppendBinary(nil); err == nil && len(b) <= cache.MaxValue {
+			encoded = b
+		}
+	}
+	return encoded, m.State == InFlight
+}
