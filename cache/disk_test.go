@@ -411,3 +411,14 @@ func BenchmarkLoad(b *testing.B) {
 		}
 	}
 }
+
+func TestMissingDirectoryIsCreated(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "data", "cache")
+	a := start(t, "a", keptIn(dir))
+	a.promote(1)
+	a.put("k", "paid")
+	a.stop()
+	if got := opened(t, keptIn(dir)).contents(); got["k"] != "paid" {
+		t.Errorf("after a restart the entries are %v", got)
+	}
+}
