@@ -181,10 +181,7 @@ func (n *Named) OrphansOf(key string) []Entry {
 	var all []Entry
 	for _, of := range orphans {
 		for _, o := range of {
-			all = append(all, Entry{
-				Key: o.key, Value: o.value, N: o.originalRecord, InFlight: o.inFlight, Age: age(o.writtenAt, c.now()),
-				Orphan: &Pos{Epoch: o.term.Epoch, N: o.originalRecord}, From: o.term.Instance,
-			})
+			all = append(all, o.toPublicEntry(c.now()))
 		}
 		c.yieldLock(uint32(len(all)))
 	}
@@ -194,6 +191,14 @@ func (n *Named) OrphansOf(key string) []Entry {
 	}
 	slices.SortFunc(all, func(a, b Entry) int { return a.Orphan.compare(*b.Orphan) })
 	return all
+}
+
+// toPublicEntry returns the orphan as an Entry for users, without copying its value.
+func (o *orphan) toPublicEntry(now int64) Entry {
+	return Entry{
+		Key: o.key, Value: o.value, N: o.originalRecord, InFlight: o.inFlight, Age: age(o.writtenAt, now),
+		Orphan: &Pos{Epoch: o.term.Epoch, N: o.originalRecord}, From: o.term.Instance,
+	}
 }
 
 // InFlightKeys returns the keys of the entries in flight, in no particular order. It is much cheaper than

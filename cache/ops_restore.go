@@ -79,9 +79,14 @@ func (b *BackupReader) next() (frame.Kind, []byte, error) {
 func (b *BackupReader) Verify() error { return b.copyEntries(io.Discard) }
 
 func (b *BackupReader) copyEntries(w io.Writer) error {
+	return b.eachSnapshot(func(body []byte) error { return writeFrame(w, frame.Snapshot, body) })
+}
+
+// eachSnapshot calls visit with the body of each frame.Snapshot, and then checks the end of the backup.
+func (b *BackupReader) eachSnapshot(visit func(body []byte) error) error {
 	kind, body, err := b.next()
 	for ; err == nil && kind == frame.Snapshot; kind, body, err = b.next() {
-		if err := writeFrame(w, kind, body); err != nil {
+		if err := visit(body); err != nil {
 			return err
 		}
 	}

@@ -39,6 +39,7 @@ func (c *Cache) Status() Status {
 		s.Caches = append(s.Caches, NamedStatus{
 			Spec: t.spec, Entries: t.len(), Orphans: t.orphanCount, Bytes: t.bytes,
 			InFlight: len(t.inFlight) - t.partEntries, Parts: t.partEntries, Retention: retention, Forgets: forgets,
+			MaxMessages: t.maxMessages,
 		})
 	}
 	for f := range c.followers {

@@ -1,12 +1,16 @@
 package cache
 
+import "math/rand/v2"
+
 // slots assigns each entry of a table a stable number, and keeps the finished entries in an LRU list. The
 // list is linked by slot numbers, so the garbage collector has no links to trace. Slots are allocated in
 // pages, so growing copies none of them.
 type slots struct {
 	pages         []*[slotsPerPage]slot
-	firstFree     uint32 // head of the list of free slots, which slot.older links
-	highWaterMark uint32 // the first slot that was never in use
+	versions      []uint64 // for each page, the value of changes after its last change; see Blocks
+	changes       uint64   // begins at random, so that a table that replaces another one has other versions
+	firstFree     uint32   // head of the list of free slots, which slot.older links
+	highWaterMark uint32   // the first slot that was never in use
 	usedCount     int
 	recentlyUsed  []uint32 // slots that applyRecentUses has yet to move to the newest end of the LRU list
 	prefetchSink  uint32   // never read; it keeps the compiler from removing the first loop of applyRecentUses
@@ -32,7 +36,18 @@ const (
 
 func newSlots() slots {
 	first := [slotsPerPage]slot{messageListHead: {newer: messageListHead, older: messageListHead}}
-	return slots{pages: []*[slotsPerPage]slot{&first}, highWaterMark: messageListHead + 1}
+	return slots{
+		pages:         []*[slotsPerPage]slot{&first},
+		versions:      []uint64{0},
+		changes:       rand.Uint64() >> 1,
+		highWaterMark: messageListHead + 1,
+	}
+}
+
+// noteChange records that the entry in slot i has been written or removed.
+func (s *slots) noteChange(i uint32) {
+	s.changes++
+	s.versions[i/slotsPerPage] = s.changes
 }
 
 func (s *slots) at(i uint32) *slot { return &s.pages[i/slotsPerPage][i%slotsPerPage] }
@@ -44,6 +59,7 @@ func (s *slots) add(e *entry) {
 	} else {
 		if e.slot = s.highWaterMark; e.slot%slotsPerPage == 0 {
 			s.pages = append(s.pages, new([slotsPerPage]slot))
+			s.versions = append(s.versions, 0)
 		}
 		s.highWaterMark++
 	}
@@ -53,6 +69,7 @@ func (s *slots) add(e *entry) {
 
 // remove frees the slot of an entry, which must not be in the list of finished entries.
 func (s *slots) remove(e *entry) {
+	s.noteChange(e.slot)
 	at := s.at(e.slot)
 	at.e, at.older = nil, s.firstFree
 	s.firstFree, e.slot = e.slot, 0

@@ -27,6 +27,7 @@ type table struct {
 	memory          int64              // memory of all entries
 	inFlightMemory  int64              // memory of the entries in flight
 	partEntries     int                // number of entries in flight whose keys begin with PartPrefix
+	runsByWorkflow  map[string]*int    // see runPrefix
 	hadInFlight     bool               // some entry has been in flight
 	inFlightChanges *inFlightChangeLog // nil while nobody calls Named.FlightChanges
 
@@ -51,6 +52,7 @@ type table struct {
 func newTable(spec Spec) *table {
 	return &table{
 		spec: spec, index: new(index), slots: newSlots(), orphans: map[string][]*orphan{},
+		runsByWorkflow: map[string]*int{},
 	}
 }
 
@@ -107,6 +109,7 @@ func (t *table) set(old *entry, key string, value []byte, n uint64, created int6
 		t.slots.add(e)
 		t.bytes += int64(len(key))
 		t.index.add(e)
+		t.countRun(key, 1)
 		t.link(e)
 	} else {
 		t.updateDigest(e, -1)
@@ -121,6 +124,7 @@ func (t *table) set(old *entry, key string, value []byte, n uint64, created int6
 		}
 	}
 	e.setValue(value)
+	t.slots.noteChange(e.slot)
 	t.workflowShares.assignOrdinal(e)
 	t.bytes += int64(len(value))
 	e.recordNumber, e.writtenAt, e.usedAt = n, created, created
@@ -208,6 +212,7 @@ func (t *table) remove(e *entry) {
 	}
 	t.unlink(e)
 	t.index.remove(e)
+	t.countRun(e.key(), -1)
 	t.slots.remove(e)
 	t.bytes -= int64(e.keySize) + int64(e.size)
 	t.updateDigest(e, -1)

@@ -183,6 +183,8 @@ type NamedStatus struct {
 	// been evicted. Otherwise it is the age of the finished entry that would be evicted first.
 	Retention time.Duration
 	Forgets   bool
+	// MaxMessages is the limit for finished messages, if they do not count towards Spec.MaxEntries, and otherwise 0.
+	MaxMessages int
 }
 
 // Follower is the state of one slave, as the master sees it.

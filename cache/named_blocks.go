@@ -1,0 +1,132 @@
+package cache
+
+import (
+	"maps"
+	"slices"
+	"sync"
+)
+
+// Blocks divides a cache into parts of up to 256 entries. An entry stays in its block until it is removed. So a reader
+// can summarise each block, and later read only the blocks that have changed or that matter to it.
+type Blocks struct {
+	// Versions has a number for each block, which changes whenever an entry of the block does. A block with the version
+	// 0 may change without notice.
+	Versions []uint64
+
+	n *Named
+	t *table // stays the same if a snapshot replaces the copy, so that no entry is visited twice
+}
+
+// Blocks returns the blocks that the cache has now.
+func (n *Named) Blocks() Blocks {
+	n.c.mu.Lock()
+	defer n.c.mu.Unlock()
+	t := n.table()
+	b := Blocks{Versions: slices.Clone(t.slots.versions), n: n, t: t}
+	b.Versions[0] = 0 // it also has the entries whose removal is not committed
+	for at := range n.c.hiddenWrites.index() {
+		if e := t.peek(at.key); e != nil {
+			b.Versions[e.slot/slotsPerPage] = 0 // the commit changes what readers see, but not the table
+		}
+	}
+	return b
+}
+
+// Walk calls visit for the entries of one block, as [Named.Walk] does for all. It neither copies nor visits an entry
+// for whose key wanted returns false. The cache is locked while wanted runs, so it must be quick. It may be nil.
+func (b Blocks) Walk(block int, wanted func(key string) bool, visit func(*Entry)) {
+	copied := batches.Get().(*batch)
+	defer batches.Put(copied)
+	for next := 0; next < slotsPerPage; {
+		next = b.copyEntries(copied, block, next, wanted)
+		for i := range copied.entries {
+			if e := &copied.entries[i]; !b.n.hidesMessage(e.Key, e.Value) {
+				visit(e)
+			}
+		}
+		clear(copied.entries)
+		copied.entries, copied.values = copied.entries[:0], copied.values[:0]
+	}
+}
+
+// batch has copies of entries, whose values share one buffer.
+type batch struct {
+	entries []Entry
+	values  []byte
+}
+
+var batches = sync.Pool{New: func() any { return &batch{values: []byte{}} }}
+
+func (to *batch) add(e Entry) {
+	at := len(to.values)
+	to.values = append(to.values, e.Value...)
+	e.Value = to.values[at:len(to.values):len(to.values)]
+	to.entries = append(to.entries, e)
+}
+
+// copyEntries copies the entries of a block from the given index on, and returns the index at which to go on.
+func (b Blocks) copyEntries(to *batch, block, next int, wanted func(key string) bool) int {
+	c := b.n.c
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := c.now()
+	if block == 0 && next == 0 {
+		for at, v := range c.hiddenWrites.index() {
+			if at.t == b.t && v.exists && b.t.peek(at.key) == nil && (wanted == nil || wanted(at.key)) {
+				to.add(v.entry)
+			}
+		}
+	}
+	for page := b.t.slots.pages[block]; next < slotsPerPage; {
+		e := page[next].e
+		if next++; e == nil || wanted != nil && !wanted(e.key()) {
+			continue
+		}
+		if seen, ok := b.committed(e.key(), e, now); ok {
+			to.add(seen)
+		}
+		if len(to.values) >= walkBatchBytes {
+			break
+		}
+	}
+	return next
+}
+
+// committed returns what readers see of a key whose entry in the table is e, which may be nil. It copies nothing.
+func (b Blocks) committed(key string, e *entry, now int64) (Entry, bool) {
+	if v := b.n.c.hiddenWrites.committedVersion(b.t, key); v != nil {
+		return v.entry, v.exists
+	}
+	if e == nil {
+		return Entry{}, false
+	}
+	return b.t.toPublicEntry(e, key, e.value(), now), true
+}
+
+// Peek returns a copy of an entry. Unlike [Named.Get], it does not count as a use, so it delays no eviction.
+func (b Blocks) Peek(key string) (Entry, bool) {
+	c := b.n.c
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	e, ok := b.committed(key, b.t.peek(key), c.now())
+	if !ok || b.n.hidesMessage(key, e.Value) {
+		return Entry{}, false
+	}
+	e.Value = append([]byte{}, e.Value...)
+	return e, true
+}
+
+// RunWorkflows returns each NAME for which the cache has a key that begins with flow/NAME/, as the runs of workflows
+// do. It looks at no entry.
+func (n *Named) RunWorkflows() []string {
+	n.c.mu.Lock()
+	defer n.c.mu.Unlock()
+	t := n.table()
+	names := slices.Collect(maps.Keys(t.runsByWorkflow))
+	for at := range n.c.hiddenWrites.index() { // the removal of a workflow's last run may not be committed
+		if name, ok := workflowOfRun(at.key); ok && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}

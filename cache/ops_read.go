@@ -1,0 +1,117 @@
+package cache
+
+import (
+	"bufio"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+)
+
+// FileInfo describes a file that [ReadFile] has read.
+type FileInfo struct {
+	Caches  []string
+	Pos     Pos
+	Written time.Time // the ages of the entries count up to this time
+	// Torn reports that a cache.copy ends in the middle of a write, as it can after a power cut or while its instance
+	// runs. That write is left out.
+	Torn bool
+}
+
+// ReadFile calls visit for each entry and each orphan of a backup or a cache.copy, in no particular order. visit must
+// not keep the value. Unlike [ReadCopy], ReadFile fails if the file is damaged, and what was visited is then void.
+func ReadFile(file *os.File, visit func(cache string, e *Entry, isOrphan bool)) (FileInfo, error) {
+	head := make([]byte, len(backupMagic))
+	if _, err := file.ReadAt(head, 0); err != nil && !isEOF(err) {
+		return FileInfo{}, err
+	}
+	hasMagic := func(magic string) bool { return strings.HasPrefix(string(head), magic[:len(magic)-1]) }
+	switch {
+	case hasMagic(backupMagic):
+		return readBackup(file, visit)
+	case string(head) == diskMagic:
+		return readCopyFile(file, visit)
+	case hasMagic(diskMagic):
+		return FileInfo{}, errors.New("the file has the format of a later release")
+	}
+	return FileInfo{}, errors.New("this is neither a backup nor a cache.copy")
+}
+
+// readBackup needs constant memory, because a backup has each key once.
+func readBackup(file io.Reader, visit func(string, *Entry, bool)) (info FileInfo, _ error) {
+	b, err := NewBackupReader(file)
+	if err != nil {
+		return info, err
+	}
+	info.Pos, info.Written = b.Pos, time.UnixMilli(b.UnixMilli)
+	for _, c := range b.cacheNames.caches {
+		info.Caches = append(info.Caches, c.name)
+	}
+	var e Entry
+	return info, b.eachSnapshot(func(body []byte) (err error) {
+		for rec := (record{}); len(body) > 0; {
+			if len(body) < 8 {
+				return b.damaged(errMalformed)
+			}
+			n := binary.BigEndian.Uint64(body)
+			if body, err = rec.parse(body[8:]); err != nil || rec.op != OpPut || int(rec.cache) >= len(info.Caches) {
+				return b.damaged(errMalformed)
+			}
+			e = Entry{Key: string(rec.key), Value: rec.value, N: n, InFlight: rec.flags&flagInFlight != 0}
+			e.Age = age(rec.writtenAt, b.cacheNames.now)
+			visit(info.Caches[rec.cache], &e, false)
+		}
+		return nil
+	})
+}
+
+// readCopyFile loads the whole copy, because later records of the file replace earlier ones.
+func readCopyFile(file *os.File, visit func(string, *Entry, bool)) (info FileInfo, _ error) {
+	stat, err := file.Stat()
+	if err != nil {
+		return info, err
+	}
+	f := loadedFile{replica: newReplica(&unlimitedConfig)}
+	err = f.load(file, &unlimitedConfig)
+	switch whole := f.snapshotBytes > 0 && f.log.last >= f.snapshotEndRecord; {
+	case errors.As(err, new(*os.PathError)):
+		return info, err
+	case !isTornWrite(file, f.size):
+		return info, fmt.Errorf("the file is damaged after byte %d", f.size)
+	case !whole:
+		return info, fmt.Errorf("the file is cut short after byte %d", f.size)
+	}
+	info.Pos, info.Written = f.pos(), stat.ModTime()
+	info.Torn = !isZero(io.NewSectionReader(file, f.size, frame.HeaderSize))
+	var seen Entry
+	for _, t := range f.tablesByIndex {
+		info.Caches = append(info.Caches, t.spec.Name)
+		for i := range t.slots.highWaterMark {
+			if e := t.slots.at(i).e; e != nil {
+				seen = t.toPublicEntry(e, e.key(), e.value(), f.now)
+				visit(t.spec.Name, &seen, false)
+			}
+		}
+		for _, ofKey := range t.orphans {
+			for _, o := range ofKey {
+				seen = o.toPublicEntry(f.now)
+				visit(t.spec.Name, &seen, true)
+			}
+		}
+	}
+	return info, nil
+}
+
+// isZero reports whether r has only zeros, as the preallocated end of a file has.
+func isZero(r io.Reader) bool {
+	for in := bufio.NewReader(r); ; {
+		if b, err := in.ReadByte(); b != 0 || err != nil {
+			return err != nil
+		}
+	}
+}
