@@ -10,8 +10,6 @@ import (
 	"os"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
-
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/internal/escape"
 )
@@ -45,7 +43,7 @@ func Follow[T any](p *Printer, items iter.Seq2[T, error], head string, line func
 // encode writes v to standard output in the format selected by --output. JSON uses the given indentation,
 // YAML is preceded by yamlPrefix, and tables are drawn by the callback.
 func (p *Printer) encode(v any, indent, yamlPrefix string, show func(*Page)) (err error) {
-	s := &Page{Style: StyleOf(p.Out, p.Getenv), Columns: columnsOf(p.Out)}
+	s := &Page{Style: StyleOf(p.Out, p.Getenv), Columns: columnsOf(p.Out), to: p.Out}
 	switch p.Format {
 	case "json":
 		err = writeJSON(s, v, indent)
@@ -55,10 +53,11 @@ func (p *Printer) encode(v any, indent, yamlPrefix string, show func(*Page)) (er
 	default:
 		show(s)
 	}
-	if err == nil {
-		_, err = colours.WriteString(p.Out, s.String())
+	if err != nil {
+		return err
 	}
-	return err
+	s.flush()
+	return s.err
 }
 
 func writeJSON(w io.Writer, v any, indent string) error {
@@ -68,44 +67,33 @@ func writeJSON(w io.Writer, v any, indent string) error {
 	return enc.Encode(v)
 }
 
-// writeYAML writes v as YAML. It converts the JSON of v, so that the fields have the same names and the same
-// order in both formats.
-func writeYAML(w io.Writer, v any) error {
-	var j bytes.Buffer
-	if err := writeJSON(&j, v, ""); err != nil {
-		return err
-	}
-	var doc yaml.Node
-	if err := yaml.Unmarshal(j.Bytes(), &doc); err != nil {
-		return err
-	}
-	plain(&doc)
-	enc := yaml.NewEncoder(w)
-	enc.SetIndent(2)
-	return enc.Encode(&doc)
-}
+// flushBytes is how much output is collected before it is written.
+const flushBytes = 64 << 10
 
-// plain switches a YAML tree that was parsed from JSON to block style, without unnecessary braces and quotes.
-func plain(n *yaml.Node) {
-	if len(n.Content) > 0 || n.Kind == yaml.ScalarNode {
-		n.Style = 0
-	}
-	for _, c := range n.Content {
-		plain(c)
-	}
-}
-
-// Page is a buffer for output that people read. Its whole content is written in a single call.
+// Page is a buffer for output that people read. A short one is written in a single call, and a long one in parts.
 type Page struct {
 	bytes.Buffer
 	Style
 	Columns int // the width that tables have to fit; 0 if there is no limit
+
+	to  io.Writer // nil: the content stays in the buffer
+	err error     // of the first write that has failed
+}
+
+func (out *Page) flush() {
+	if out.err == nil {
+		_, out.err = io.WriteString(out.to, colours.Replace(out.String()))
+	}
+	out.Reset()
 }
 
 // Line adds a line to the output. Parts of the text can come from the network, so control characters, which
 // could move the cursor or begin another line, are escaped.
 func (out *Page) Line(text string) {
 	fmt.Fprintln(out, strings.TrimRight(escape.Text(text, marks), " "))
+	if out.to != nil && out.Len() >= flushBytes {
+		out.flush()
+	}
 }
 
 // Field adds a line that consists of a fixed-width label and a text.
@@ -163,9 +151,14 @@ func StyleOf(w io.Writer, getenv func(string) string) Style {
 
 // IsTerminal reports whether w is a character device.
 func IsTerminal(w io.Writer) bool {
-	f, _ := w.(*os.File)
-	info, err := f.Stat() // fails if w is not a file
+	info, err := stat(w)
 	return err == nil && info.Mode()&os.ModeCharDevice != 0
+}
+
+// stat fails if w is not a file.
+func stat(w io.Writer) (os.FileInfo, error) {
+	f, _ := w.(*os.File)
+	return f.Stat()
 }
 
 // PrintLine writes one line, and escapes control characters in it.

@@ -2,6 +2,7 @@ package screen
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 	"strings"
 	"unicode"
@@ -21,22 +22,28 @@ const (
 	gap            = "  "
 )
 
-// column is one column of a table. Its first cell is the heading.
+// column is one column of a table.
 type column struct {
-	name  string
-	cells []string
-	right bool
+	name   string
+	index  int // of its cell in a row
+	right  bool
+	cut    bool
+	filled bool         // some row has a cell in it
+	widths map[int]bool // of its heading and its cells
 }
 
 // widthUpTo returns the width of the widest cell that is not wider than most.
 func (c *column) widthUpTo(most int) (widest int) {
-	for _, cell := range c.cells {
-		if w := textWidth(cell); w <= most {
+	for w := range c.widths {
+		if w <= most {
 			widest = max(widest, w)
 		}
 	}
 	return widest
 }
+
+// cell returns the text of the column in a row.
+func (c *column) cell(row []string) string { return escape.Text(cmp.Or(row[c.index], "-"), marks) }
 
 // pad fills a text up to the given width, and adds the gap to the next column.
 func (c *column) pad(text string, to int) string {
@@ -47,40 +54,81 @@ func (c *column) pad(text string, to int) string {
 	return text + fill + gap
 }
 
-// Table writes a table whose header is rows[0]. A column is right-aligned if its header begins with ">". Empty
-// columns are left out. A file or a pipe receives one line for each row, and a terminal a table that fits its width.
-func (out *Page) Table(rows [][]string) {
-	var columns []column
-	for i, head := range rows[0] {
-		name, right := strings.CutPrefix(head, ">")
-		c := column{name: name, right: right, cells: []string{out.Faint(name)}}
-		for _, row := range rows[1:] {
-			c.cells = append(c.cells, escape.Text(cmp.Or(row[i], "-"), marks))
-		}
-		if len(rows) == 1 || slices.ContainsFunc(rows[1:], func(row []string) bool { return row[i] != "" }) {
-			columns = append(columns, c)
-		}
-	}
-	lines := make([]string, len(rows))
-	for _, c := range columns {
-		to := c.widthUpTo(maxColumnWidth)
-		for n, cell := range c.cells {
-			lines[n] += c.pad(cell, to)
-		}
-	}
-	tooWide := func(line string) bool { return textWidth(strings.TrimRight(line, " ")) > out.Columns }
-	if out.Columns > 0 && slices.ContainsFunc(lines, tooWide) {
-		out.foldedTable(columns)
+// Table writes a table whose header is rows[0]; see [Page.LongTable].
+func (out *Page) Table(rows [][]string) { out.LongTable(rows[0], slices.Values(rows[1:])) }
+
+// LongTable writes a table. It reads the rows several times, and keeps none. A column is right-aligned if its header
+// begins with ">". Empty columns are left out. A file or a pipe receives one line for each row, and a terminal a table
+// that fits its width. Only a last column whose header begins with "~" is cut to achieve that.
+func (out *Page) LongTable(head []string, rows iter.Seq[[]string]) {
+	columns := measure(head, rows)
+	if len(columns) == 0 {
 		return
 	}
-	for _, line := range lines {
-		out.Line(line)
+	headings, widths := make([]string, len(head)), make([]int, len(columns))
+	for i, c := range columns {
+		headings[c.index], widths[i] = out.Faint(c.name), c.widthUpTo(maxColumnWidth)
+	}
+	all := func(yield func([]string) bool) {
+		if yield(headings) {
+			rows(yield)
+		}
+	}
+	lineOf := func(row []string) (line string) {
+		for i, c := range columns {
+			cell := c.cell(row)
+			if c.cut && out.Columns > 0 {
+				cell = shorten(cell, max(minWrapWidth, out.Columns-textWidth(line)))
+			}
+			line += c.pad(cell, widths[i])
+		}
+		return strings.TrimRight(line, " ")
+	}
+	if out.Columns > 0 {
+		for row := range all {
+			if textWidth(lineOf(row)) > out.Columns {
+				out.foldedTable(columns, all)
+				return
+			}
+		}
+	}
+	for row := range all {
+		out.Line(lineOf(row))
 	}
 }
 
-// foldedTable writes a table that is too wide, and cuts nothing off. The columns that do not fit follow below each row,
-// with their names. A long first cell gets a line of its own.
-func (out *Page) foldedTable(columns []column) {
+// measure returns the columns that are not empty, or all if there are no rows.
+func measure(head []string, rows iter.Seq[[]string]) []*column {
+	columns := make([]*column, len(head))
+	for i, name := range head {
+		c := &column{index: i}
+		name, c.right = strings.CutPrefix(name, ">")
+		c.name, c.cut = strings.CutPrefix(name, "~")
+		c.widths = map[int]bool{textWidth(c.name): true}
+		columns[i] = c
+	}
+	hasRows := false
+	for row := range rows {
+		hasRows = true
+		for i, c := range columns {
+			c.filled = c.filled || row[i] != ""
+			c.widths[textWidth(c.cell(row))] = true
+		}
+	}
+	return slices.DeleteFunc(columns, func(c *column) bool { return hasRows && !c.filled })
+}
+
+// shorten cuts a text without colours to the given width, and marks the cut.
+func shorten(text string, room int) string {
+	if textWidth(text) <= room {
+		return text
+	}
+	return text[:breakAt(text, room-1)] + "…"
+}
+
+// foldedTable writes a table that is too wide, and whose first row has the headings. The columns that do not fit follow
+// below each row, with their names. A long first cell gets a line of its own.
+func (out *Page) foldedTable(columns []*column, rows iter.Seq[[]string]) {
 	widths := []int{columns[0].widthUpTo(out.Columns / 2)}
 	used := widths[0] + len(gap)
 	for i, c := range columns[1:] {
@@ -94,37 +142,45 @@ func (out *Page) foldedTable(columns []column) {
 		widths = append(widths, w)
 		used += w + len(gap)
 	}
-	last := len(widths) - 1
-	for n, first := range columns[0].cells {
+	last, isHeading := len(widths)-1, true
+	for row := range rows {
+		first := columns[0].cell(row)
 		if textWidth(first) > widths[0] {
 			out.Wrapped("", first)
 			first = ""
 		}
 		line := columns[0].pad(first, widths[0])
 		for i := 1; i <= last; i++ {
-			if cell := columns[i].cells[n]; textWidth(cell) > widths[i] {
+			switch c, cell := columns[i], columns[i].cell(row); {
+			case textWidth(cell) <= widths[i]:
+				line += c.pad(cell, widths[i])
+			case c.cut:
+				line += shorten(cell, widths[i])
+			default:
 				out.Wrapped(line, cell)
 				line = ""
-			} else {
-				line += columns[i].pad(cell, widths[i])
 			}
 		}
 		if strings.TrimSpace(line) != "" {
 			out.Line(line)
 		}
-		if n > 0 {
-			out.belowRow(columns[last+1:], n)
+		if !isHeading {
+			out.belowRow(columns[last+1:], row)
 		}
+		isHeading = false
 	}
 }
 
-// belowRow writes the cells of row n with the names of their columns, as many on a line as fit.
-func (out *Page) belowRow(columns []column, n int) {
+// belowRow writes the cells of a row with the names of their columns, as many on a line as fit.
+func (out *Page) belowRow(columns []*column, row []string) {
 	line := ""
 	for _, c := range columns {
-		cell := strings.TrimSpace(c.cells[n])
+		cell := strings.TrimSpace(c.cell(row))
 		if cell == "" || cell == "-" {
 			continue
+		}
+		if c.cut {
+			cell = shorten(cell, max(2, out.Columns-textWidth(gap+c.name+": ")))
 		}
 		next := out.Faint(strings.ToLower(c.name)+":") + " " + cell
 		if line != "" && textWidth(gap+line+next) > out.Columns {
