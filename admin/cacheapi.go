@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -82,13 +83,19 @@ func (a *api) cache(w http.ResponseWriter, r *http.Request) (any, error) {
 	if err := readQuery(r, &l.params); err != nil {
 		return nil, err
 	}
+	combined := false // whether a stream has a parameter that it does not apply
+	l.params.Visit(func(f *flag.Flag) {
+		ofWatch := *watch && slices.Contains([]string{"watch", "from", "prefix"}, f.Name)
+		combined = combined || !ofWatch && (*watch || f.Name != "export")
+	})
 	switch {
 	case *from != "" && !*watch:
 		return nil, usage("from needs watch", "")
 	case !*watch && !*export:
 		return a.page(r.PathValue("cache"), l)(w, r)
-	case l.params.NFlag() > 2, l.params.NFlag() > 1 && *from == "":
-		return nil, usage("watch and export cannot be combined with other parameters", "the stream has all of the cache")
+	case combined:
+		return nil, usage("watch and export cannot be combined with other parameters",
+			"watch accepts only from and prefix, and an export has all of the cache")
 	case *export:
 		return a.streams.limit(a.export)(w, r)
 	}
@@ -117,6 +124,7 @@ func newPageRequest() *pageRequest {
 	l.params.StringVar(&l.After, "after", "", "")
 	l.params.StringVar(&l.encoding, "afterEncoding", "", "")
 	l.params.StringVar(&l.Order, "order", "", "")
+	l.params.StringVar(&l.Prefix, "prefix", "", "")
 	l.params.StringVar(&l.Workflow, "workflow", "", "")
 	intParam(&l.params, &l.Limit, "limit", maxPage)
 	intParam(&l.params, &l.OlderMs, "olderMs", math.MaxInt64)
@@ -195,7 +203,7 @@ func (a *api) cacheGet(w http.ResponseWriter, r *http.Request, name, key string)
 		if err != nil || strings.Contains(r.Header.Get("Accept"), "application/octet-stream") {
 			return value, err
 		}
-		item := describeItem(name, e, value)
+		item := DescribeItem(name, e, value)
 		item.Copy = a.Caches.Stats().Copy
 		return item, nil
 	}
@@ -298,8 +306,12 @@ func (a *api) watch(w http.ResponseWriter, r *http.Request) (any, error) {
 	if !out.flush() {
 		return nil, nil
 	}
+	prefix := r.URL.Query().Get("prefix")
 	send := func(changes []CacheChange) bool {
 		for _, c := range changes {
+			if !c.concerns(prefix) {
+				continue
+			}
 			if c.Time = (Time{time.Now()}); !out.write(c.Op, c) {
 				return false
 			}

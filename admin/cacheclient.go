@@ -33,7 +33,7 @@ func (q CacheQuery) requestPath(path, cache string) string {
 	after, encoding := encodeKey(q.After)
 	return withQuery(path, "cache", cache, "after", after, "afterEncoding", encoding, "order", q.Order, "state", q.State, "workflow", q.Workflow,
 		"orphans", q.Orphans, "limit", min(max(q.Limit, 0), maxPage), "olderMs", max(q.OlderMs, 0),
-		"lastMs", max(q.LastMs, 0))
+		"lastMs", max(q.LastMs, 0), "prefix", q.Prefix)
 }
 
 // entryPath returns the URL path of a cache entry. If key is empty, it returns the cache's own URL path.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"net/http"
+	"strings"
 
 	"github.com/interlok-ha/interlok-ha/cache"
 )
@@ -45,6 +46,28 @@ func (a *api) watcher(from string) (func(context.Context, string, func([]CacheCh
 // no longer has that position, the only change has the operation [OpCut].
 func (c *Client) CacheWatchFrom(ctx context.Context, name, position string) iter.Seq2[CacheChange, error] {
 	return stream[CacheChange](ctx, c, withQuery(entryPath(name, ""), "watch", 1, "from", position), "changes")
+}
+
+// CacheWatchPrefix is like [Client.CacheWatchFrom] for the keys that begin with prefix.
+func (c *Client) CacheWatchPrefix(ctx context.Context, name, position, prefix string) iter.Seq2[CacheChange, error] {
+	path := withQuery(entryPath(name, ""), "watch", 1, "from", position, "prefix", prefix)
+	return func(yield func(CacheChange, error) bool) {
+		for change, err := range stream[CacheChange](ctx, c, path, "changes") {
+			if lacksParameter(err, "prefix") {
+				filterChanges(c.CacheWatchFrom(ctx, name, position), prefix, yield)
+				return
+			}
+			if !yield(change, err) {
+				return
+			}
+		}
+	}
+}
+
+// concerns reports whether a watch of the keys that begin with prefix receives the change.
+func (c *CacheChange) concerns(prefix string) bool {
+	key, _ := decodeKey(c.Key, c.KeyEncoding)
+	return c.Op == OpCut || strings.HasPrefix(key, prefix)
 }
 
 // CacheTerms is like [Client.CacheStats], but also fills [CacheStats].Terms.

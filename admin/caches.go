@@ -110,14 +110,19 @@ type CacheQuery struct {
 	// Order, if empty, sorts the entries by key. An unsorted listing is much cheaper: pass [AnyOrder] for the
 	// first page, and the returned [CachePage].Order for later pages. Orphans are always sorted.
 	Order string
+	// Prefix selects the entries whose keys begin with it.
+	Prefix string
 }
 
 // AnyOrder is a value of [CacheQuery].Order with which the instance chooses the cheapest order.
 const AnyOrder = "any"
 
-// Fits reports whether e matches the query's State, Workflow and OlderMs filters.
+// Fits reports whether e matches the query's State, Workflow, OlderMs and Prefix filters.
 func (q CacheQuery) Fits(e *CacheEntry) bool {
-	return (q.State == "" || e.State == q.State) && (q.Workflow == "" || e.Workflow == q.Workflow) && e.AgeMs >= q.OlderMs
+	if key, _ := e.RawKey(); !strings.HasPrefix(key, q.Prefix) || e.AgeMs < q.OlderMs {
+		return false
+	}
+	return (q.State == "" || e.State == q.State) && (q.Workflow == "" || e.Workflow == q.Workflow)
 }
 
 // CacheStats describes the caches of an instance, and their replication.
@@ -190,6 +195,8 @@ type NamedCache struct {
 	Synchronous       bool  `json:"synchronous"`
 	// RetentionMs is how far back the ids of finished runs and messages are recognised.
 	RetentionMs int64 `json:"retentionMs,omitempty"`
+	// MaxMessages limits the finished messages and runs. If it is set, MaxEntries limits only the other entries.
+	MaxMessages int `json:"maxMessages,omitempty"`
 }
 
 // CacheCopy describes a slave's copy of the cache, and the replication stream from the master.
@@ -238,6 +245,8 @@ type CacheEntry struct {
 	// State is "in-flight", "done" or "failed". It is empty if the entry does not track a message and is not
 	// in flight.
 	State string `json:"state"`
+	// Cancelled reports that the state is "failed" because the message or run was cancelled.
+	Cancelled bool `json:"cancelled,omitempty"`
 	// The fields from Workflow to Instance are set only for entries that track the processing of a message.
 	Workflow string `json:"workflow,omitempty"`
 	Step     string `json:"step,omitempty"`
@@ -338,6 +347,7 @@ func DescribeEntry(key string, value []byte, inFlight bool) CacheEntry {
 		e.Started, e.Instance = timeFromMillis(m.Started), m.Instance
 		e.run, e.givenUp = m.Flow(), m.Flow() && m.State == mirror.Failed
 		e.Digests, e.epoch = m.Digests, m.Epoch
+		e.Cancelled = m.Cancelled() && !inFlight
 		for _, s := range m.Open() {
 			e.Open = append(e.Open, OpenStep{Step: s.Name, Kind: strings.ToLower(s.Kind.String()), Attempt: s.Attempt})
 		}
@@ -406,7 +416,8 @@ type CacheMessage struct {
 	PayloadEncoding string `json:"payloadEncoding,omitempty"`
 }
 
-func describeItem(cache string, e CacheEntry, value []byte) CacheItem {
+// DescribeItem returns an entry of the named cache together with its value.
+func DescribeItem(cache string, e CacheEntry, value []byte) CacheItem {
 	i := CacheItem{Cache: cache, CacheEntry: e}
 	i.Value, i.Encoding = encodeValue(value)
 	if m, err := mirror.Unmarshal(value); err == nil {

@@ -76,7 +76,7 @@ func parseSince(text string) (time.Time, error) {
 	if days, err := strconv.Atoi(strings.TrimSuffix(text, "d")); err == nil && strings.HasSuffix(text, "d") {
 		return time.Now().AddDate(0, 0, -days), nil
 	}
-	if ago, err := time.ParseDuration(text); err == nil {
+	if ago, err := cli.ParseAge(text); err == nil {
 		return time.Now().Add(-ago), nil
 	}
 	for _, layout := range []string{time.RFC3339, time.DateTime, "2006-01-02 15:04", time.DateOnly} {

@@ -51,6 +51,7 @@ func (a API) Stats() admin.CacheStats {
 			Orphans:           c.Orphans,
 			Bytes:             c.Bytes,
 			MaxEntries:        c.Spec.MaxEntries,
+			MaxMessages:       c.MaxMessages,
 			Eternal:           c.Spec.Eternal,
 			Synchronous:       c.Spec.Synchronous,
 			RetentionMs:       c.Retention.Milliseconds(),

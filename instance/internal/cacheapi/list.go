@@ -40,14 +40,16 @@ func (a API) List(name string, q admin.CacheQuery) ([]admin.CacheEntry, error) {
 		}
 	} else if q.State == mirror.InFlight.String() {
 		ordered = true
-		walk = func(after string, visit func(*cache.Entry) bool) { a.listings.walk(name, n, after, visit) }
+		walk = func(after string, visit func(*cache.Entry) bool) {
+			a.listings.walk(name, n, after, q.Prefix, visit)
+		}
 	} else if q.LastMs == 0 { // a service that starts asks for the last changes, and needs an answer in any case
 		if err := a.awaitTerm(); err != nil {
 			return nil, err
 		}
 	}
-	if ordered = ordered || q.Order != ""; !ordered {
-		from = ""
+	if ordered = ordered || q.Order != ""; !ordered && !q.Orphans {
+		walk = func(_ string, visit func(*cache.Entry) bool) { l.walkRange(n, &q, visit) }
 	}
 	recent := lastChanges(n, q.LastMs)
 	walk(from, func(e *cache.Entry) bool {
@@ -111,11 +113,24 @@ type keyed struct {
 	admin.CacheEntry
 }
 
+// inRange reports whether an entry with this key can be on the page.
+func (l *entryPage) inRange(key string, q *admin.CacheQuery) bool {
+	before := q.Order == "" && key <= q.After
+	beyond := l.bound != "" && key > l.bound
+	return !before && !beyond && strings.HasPrefix(key, q.Prefix)
+}
+
+// walkRange visits the entries that can be on the page. Of the others it reads only the keys.
+func (l *entryPage) walkRange(n *cache.Named, q *admin.CacheQuery, visit func(*cache.Entry) bool) {
+	blocks := n.Blocks()
+	for i := range blocks.Versions {
+		blocks.Walk(i, func(key string) bool { return l.inRange(key, q) }, func(e *cache.Entry) { visit(e) })
+	}
+}
+
 // add adds an entry if it matches the query and its key is within this page's range.
 func (l *entryPage) add(e *cache.Entry, q *admin.CacheQuery) {
-	before := q.Order == "" && e.Key <= q.After
-	beyond := l.bound != "" && e.Key > l.bound
-	if before || beyond {
+	if !l.inRange(e.Key, q) {
 		return
 	}
 	if d := describe(e); q.Fits(&d) {

@@ -2,6 +2,7 @@ package cacheapi
 
 import (
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -27,14 +28,18 @@ type listing struct {
 }
 
 // walk visits the entries in flight behind the given key in the order of their keys, until visit returns false.
-func (l *listings) walk(name string, n *cache.Named, after string, visit func(*cache.Entry) bool) {
+// It leaves out the keys that do not begin with prefix.
+func (l *listings) walk(name string, n *cache.Named, after, prefix string, visit func(*cache.Entry) bool) {
 	list := l.take(name, after)
 	if list == nil {
 		list = &listing{keys: slices.DeleteFunc(n.InFlightKeys(), mirror.IsPart), sorted: time.Now()}
 		slices.Sort(list.keys)
 	}
-	from, _ := slices.BinarySearch(list.keys, after+"\x00")
+	from, _ := slices.BinarySearch(list.keys, max(after+"\x00", prefix))
 	for _, key := range list.keys[from:] {
+		if !strings.HasPrefix(key, prefix) {
+			return
+		}
 		if e, ok := n.Get(key); ok && e.InFlight && !visit(&e) {
 			list.reached = max(list.reached, key)
 			l.mu.Lock()

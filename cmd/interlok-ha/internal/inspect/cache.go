@@ -1,8 +1,10 @@
 package inspect
 
 import (
+	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -19,10 +21,14 @@ import (
 func (in *Inspector) CacheCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cache",
-		Short: "Read or change the replicated cache",
+		Short: "Read or change the replicated cache, or read a backup",
 		Long: `Read or change the replicated cache: FAILOVER_CACHE, or the one that --cache
 names. A slave answers from its own copy, and says how far that is behind the
-master. Only the master can write.`,
+master. Only the master can write. With --file, ls, in-flight and get read a
+backup or the cache.copy of a stopped instance.
+
+These subcommands show keys and values. To see what has happened to a message
+or to the run of a workflow, use interlok-ha messages.`,
 	}
 	cmd.AddCommand(in.cacheLsCmd(), in.cacheGetCmd(), in.cacheWatchCmd(), in.cacheStatsCmd(), in.cacheInFlightCmd(),
 		in.cachePutCmd(), in.cacheRmCmd(), in.cacheVerifyCmd(), in.cacheExportCmd(), in.cacheImportCmd())
@@ -95,43 +101,58 @@ func shellWord(key string) string {
 func (in *Inspector) cacheGetCmd() *cobra.Command {
 	var orphan, payload bool
 	cmd := in.cacheCommand(&cobra.Command{
-		Use:   "get KEY [--cache NAME] [--orphan] [--payload]",
+		Use:   "get KEY [--cache NAME] [--orphan] [--payload] [--file PATH]",
 		Short: "Show one entry",
 		Long: `Show one entry. A file or a pipe receives only the value, byte for byte. A
 terminal, and -o table, also show the state of the entry. If the entry is a
-message, they show its payload, with control characters escaped.`,
+message, they show its payload, with control characters escaped. The value of a
+message is binary, so use messages show ID to read or pipe its steps.`,
 		Args: cobra.ExactArgs(1),
 	}, func(cmd *cobra.Command, c *admin.Client, name string, _ admin.CacheStats) error {
 		item, err := c.CacheGet(cmd.Context(), name, cmd.Flags().Arg(0), orphan)
 		if err != nil {
 			return err
 		}
-		value, err := item.RawValue()
-		if payload {
-			value, err = payloadOf(item)
-		}
+		return in.printItem(cmd, item, payload, screen.CopyText(item.Copy))
+	})
+	fileCommand(cmd, func(f cacheFile) error {
+		item, s, err := f.get(cmd.Flags().Arg(0), orphan)
 		if err != nil {
 			return err
 		}
-		if in.Format == "table" && !cmd.Flag("output").Changed && !screen.IsTerminal(in.Out) {
-			_, err = in.Out.Write(value)
-			return err
-		}
-		in.Note(screen.CopyText(item.Copy))
-		return in.Print(item, func(out *screen.Page) {
-			printEntries(out, []admin.CacheEntry{item.CacheEntry})
-			if m := item.Message; m != nil {
-				if m.Error != "" {
-					out.Line(out.Red("error: " + m.Error))
-				}
-				value, _ = admin.CacheItem{Value: m.Payload, Encoding: m.PayloadEncoding}.RawValue()
-			}
-			out.WriteString(valueText(value))
-		})
+		in.Note(s.Lost)
+		return in.printItem(cmd, item, payload, s.source)
 	})
-	cmd.Flags().BoolVar(&orphan, "orphan", false, "show the orphan of KEY, an entry that only a former master had; the newest if there are several")
+	cmd.Flags().BoolVar(&orphan, "orphan", false,
+		"show the orphan of KEY, an entry that only a former master had; the newest if there are several")
 	cmd.Flags().BoolVar(&payload, "payload", false, "write only the payload of a message to a file or a pipe")
 	return cmd
+}
+
+// printItem prints an entry with its value, or with only its payload. source says which copy it is from.
+func (in *Inspector) printItem(cmd *cobra.Command, item admin.CacheItem, payload bool, source string) error {
+	value, err := item.RawValue()
+	if payload {
+		value, err = payloadOf(item)
+	}
+	if err != nil {
+		return err
+	}
+	if in.Format == "table" && !cmd.Flag("output").Changed && !screen.IsTerminal(in.Out) {
+		_, err = in.Out.Write(value)
+		return err
+	}
+	in.Note(source)
+	return in.Print(item, func(out *screen.Page) {
+		printEntries(out, []admin.CacheEntry{item.CacheEntry})
+		if m := item.Message; m != nil {
+			if m.Error != "" {
+				out.Line(out.Red("error: " + m.Error))
+			}
+			value, _ = admin.CacheItem{Value: m.Payload, Encoding: m.PayloadEncoding}.RawValue()
+		}
+		out.WriteString(valueText(value))
+	})
 }
 
 // payloadOf returns the payload of the message in an entry.
@@ -189,7 +210,8 @@ failover.cache.replicate.asynchronously=false it does.`,
 		}
 		return in.printWritten(name, key, c.CachePut(cmd.Context(), name, key, value, inFlight, timeout))
 	})
-	cmd.Flags().BoolVar(&inFlight, "in-flight", false, "keep the entry until it is removed, or written again without this flag")
+	cmd.Flags().BoolVar(&inFlight, "in-flight", false,
+		"keep the entry until it is removed, or written again without this flag")
 	cli.TimeoutFlag(cmd, &timeout, writeTimeout)
 	return cmd
 }
@@ -200,16 +222,58 @@ func (in *Inspector) cacheRmCmd() *cobra.Command {
 	var orphan bool
 	var timeout time.Duration
 	cmd := in.cacheCommand(&cobra.Command{
-		Use:   "rm KEY [--orphan] [--cache NAME]",
-		Short: "Remove one cache entry (on the master only)",
-		Args:  cobra.ExactArgs(1),
+		Use:   "rm KEY... [--orphan] [--cache NAME]",
+		Short: "Remove cache entries (on the master only)",
+		Long: `Remove the entries with these keys. A key that does not exist is an error, and
+the other keys are removed all the same. With several keys, JSON and YAML have
+a list of those that were removed.`,
+		Args: cobra.MinimumNArgs(1),
 	}, func(cmd *cobra.Command, c *admin.Client, name string, _ admin.CacheStats) error {
-		key := cmd.Flags().Arg(0)
-		return in.printWritten(name, key, c.CacheRemove(cmd.Context(), name, key, orphan, timeout))
+		remove := func(key string) error { return c.CacheRemove(cmd.Context(), name, key, orphan, timeout) }
+		keys := cmd.Flags().Args()
+		if len(keys) == 1 {
+			return in.printWritten(name, keys[0], remove(keys[0]))
+		}
+		return in.removeAll(name, keys, remove)
 	})
-	cmd.Flags().BoolVar(&orphan, "orphan", false, "delete the orphans of KEY, which only former masters had, and keep the entry")
+	cmd.Flags().BoolVar(&orphan, "orphan", false,
+		"delete the orphans of KEY, which only former masters had, and keep the entry")
 	cli.TimeoutFlag(cmd, &timeout, writeTimeout)
 	return cmd
+}
+
+// removeAll removes several keys. It goes on after a missing key, and stops at any other error.
+func (in *Inspector) removeAll(cache string, keys []string, remove func(key string) error) error {
+	if slices.Contains(keys, "") {
+		return cli.UsageError("a key is empty, so nothing was removed", "")
+	}
+	keys = slices.Compact(slices.Sorted(slices.Values(keys)))
+	removed := []written{}
+	var failed error
+	for _, key := range keys {
+		err := remove(key)
+		if err == nil {
+			removed = append(removed, writtenKey(cache, key))
+		} else if failed = errors.Join(err, failed); admin.KindOf(err) != admin.KindUnknown {
+			break // the last error comes first, because it decides the exit code
+		}
+	}
+	if failed != nil {
+		failed = fmt.Errorf("%w\n%d of %d keys were removed", failed, len(removed), len(keys))
+	}
+	return errors.Join(failed, in.Print(removed, func(*screen.Page) {}))
+}
+
+// written is the result of a write or a removal.
+type written struct {
+	Cache       string `json:"cache"`
+	Key         string `json:"key"`
+	KeyEncoding string `json:"keyEncoding,omitempty"`
+}
+
+func writtenKey(cache, key string) written {
+	e := admin.DescribeEntry(key, nil, false)
+	return written{cache, e.Key, e.KeyEncoding}
 }
 
 // printWritten prints the result of a cache write if the output format is JSON or YAML. By default it prints
@@ -218,10 +282,5 @@ func (in *Inspector) printWritten(cache, key string, err error) error {
 	if err != nil {
 		return err
 	}
-	e := admin.DescribeEntry(key, nil, false)
-	return in.Print(struct {
-		Cache       string `json:"cache"`
-		Key         string `json:"key"`
-		KeyEncoding string `json:"keyEncoding,omitempty"`
-	}{cache, e.Key, e.KeyEncoding}, func(*screen.Page) {})
+	return in.Print(writtenKey(cache, key), func(*screen.Page) {})
 }

@@ -21,12 +21,17 @@ import (
 func (in *Inspector) cacheLsCmd() *cobra.Command {
 	var q admin.CacheQuery
 	cmd := in.listCommand(&cobra.Command{
-		Use:   "ls [--state STATE] [--workflow NAME] [--orphans]",
+		Use:   "ls [--prefix TEXT] [--state STATE] [--file PATH]",
 		Short: "List the entries, sorted by key",
 		Long: `List the entries, sorted by key. Entries of messages that hooks report have a
 state, a workflow and a step. Other entries have no state, or in-flight if they
 were put with --in-flight. An orphan is an entry that only a former master had.
-It is kept beside the others until cache rm --orphan deletes it.`,
+It is kept beside the others until cache rm --orphan deletes it.
+
+With --all nothing is printed until all entries are sorted. For a large cache
+use --prefix or --limit, or cache export, which does not sort by key.`,
+		Example: `  interlok-ha cache ls --prefix stock/
+  interlok-ha cache ls --file orders.backup --state failed`,
 	}, &q)
 	cmd.Flags().StringVar(&q.State, "state", "", "only entries in `STATE`: in-flight, done or failed")
 	cmd.Flags().BoolVar(&q.Orphans, "orphans", false, "list the orphans, in place of the other entries")
@@ -36,7 +41,7 @@ It is kept beside the others until cache rm --orphan deletes it.`,
 
 func (in *Inspector) cacheInFlightCmd() *cobra.Command {
 	return in.listCommand(&cobra.Command{
-		Use:   "in-flight [--workflow NAME] [--older-than TIME]",
+		Use:   "in-flight [--workflow NAME] [--file PATH]",
 		Short: "List the messages that were begun and are not finished",
 		Long: `List the messages that were begun and are not finished: after a failover, the
 work that the last master left. STATE is as in messages ls.
@@ -51,57 +56,96 @@ processed), repeat (no producer had begun), check (one may have begun: repeat
 the message unless its receiver has it), finish (it is published: do only the
 steps after that), retry (a run was given up: see messages retry) or look (no
 hook wrote the entry: ask who put it there).`,
-		Example: `  interlok-ha cache in-flight --workflow orders --older-than 5m`,
+		Example: `  interlok-ha cache in-flight --workflow orders --older-than 5m
+  interlok-ha cache in-flight --file orders.backup`,
 	}, &admin.CacheQuery{State: "in-flight"})
 }
 
-// listCommand makes a command that prints the entries that match q. It requests as many pages from the
-// instance as needed.
+// listFlags has the flags of a subcommand that lists entries.
+type listFlags struct {
+	*admin.CacheQuery
+	limit int
+	all   bool
+	older time.Duration
+}
+
+// complete checks the flags, and sets the limit and the age from them.
+func (f *listFlags) complete(cmd *cobra.Command) error {
+	switch {
+	case f.all && cmd.Flags().Changed("limit"):
+		return cli.UsageError("--limit and --all exclude each other", "")
+	case f.all:
+		f.limit = math.MaxInt
+	case f.limit < 1 || f.older < 0:
+		return cli.UsageError("--limit must be above zero, and --older-than cannot be negative",
+			"for all entries write --all")
+	}
+	f.OlderMs = f.older.Milliseconds()
+	return nil
+}
+
+// listCommand makes a command that prints the entries that match q, from an instance or from a file.
 func (in *Inspector) listCommand(cmd *cobra.Command, q *admin.CacheQuery) *cobra.Command {
-	var limit int
-	var all bool
-	var older time.Duration
+	flags := listFlags{CacheQuery: q}
 	in.cacheCommand(cmd, func(cmd *cobra.Command, c *admin.Client, name string, _ admin.CacheStats) error {
-		switch {
-		case all && cmd.Flags().Changed("limit"):
-			return cli.UsageError("--limit and --all exclude each other", "")
-		case all:
-			limit = math.MaxInt
-		case limit < 1 || older < 0:
-			return cli.UsageError("--limit must be above zero, and --older-than cannot be negative",
-				"for all entries write --all")
+		if err := flags.complete(cmd); err != nil {
+			return err
 		}
-		q.OlderMs = older.Milliseconds()
-		p, err := fetchEntries(*q, limit, func(q admin.CacheQuery) (admin.CachePage, error) { return c.CacheList(cmd.Context(), name, q) })
+		request := func(q admin.CacheQuery) (admin.CachePage, error) { return c.CacheList(cmd.Context(), name, q) }
+		p, err := fetchEntries(*q, flags.limit, request)
+		if lacksPrefix(err) {
+			p, err = fetchAndFilter(*q, flags.limit, request)
+		}
 		if err != nil {
 			return err
 		}
 		if in.Format == "table" {
 			nameRunStates(cmd.Context(), c, name, p.Entries)
 		}
-		if err := in.Print(p, func(out *screen.Page) { printEntries(out, p.Entries) }); err != nil {
+		return in.printPage(cmd, p, screen.CopyText(p.Copy))
+	})
+	fileCommand(cmd, func(f cacheFile) error {
+		if err := flags.complete(cmd); err != nil {
 			return err
 		}
-		line := fmt.Sprintf("%s: %s, %d in flight", p.Cache, screen.Count(p.Total, "entry", "entries"), p.InFlight)
-		if p.Orphans > 0 {
-			line += ", " + screen.Count(p.Orphans, "orphan", "orphans") + " (--orphans)"
+		s, err := f.list(*q, flags.limit)
+		if err != nil {
+			return err
 		}
-		in.Note(line)
-		in.Note(screen.CopyText(p.Copy))
-		in.Note(p.Lost)
-		if p.Next != "" {
-			in.Note(fmt.Sprintf("%d shown; go on with --after %s, or show --all", len(p.Entries),
-				shellWord(rawKey(p.Next, p.NextEncoding))))
-		}
-		return nil
+		return in.printPage(cmd, s.CachePage, s.source)
 	})
 	f := cmd.Flags()
-	f.IntVar(&limit, "limit", 100, "list at most `N` entries")
-	f.BoolVar(&all, "all", false, "list all entries")
+	f.IntVar(&flags.limit, "limit", 100, "list at most `N` entries")
+	f.BoolVar(&flags.all, "all", false, "list all entries")
+	f.StringVar(&q.Prefix, "prefix", "", prefixHelp)
 	f.StringVar(&q.After, "after", "", "only entries after `KEY`")
 	f.StringVar(&q.Workflow, "workflow", "", "only messages of the workflow `NAME`")
-	f.DurationVar(&older, "older-than", 0, "only entries not written for `TIME`, such as 5m")
+	cli.AgeFlag(cmd, &flags.older, "older-than", "only entries not written for `TIME`, such as 5m or 7d")
 	return cmd
+}
+
+const prefixHelp = "only entries whose keys begin with `TEXT`"
+
+// printPage prints a list of entries. source says which copy they are from.
+func (in *Inspector) printPage(cmd *cobra.Command, p admin.CachePage, source string) error {
+	entries := p.Entries
+	p.Entries = []admin.CacheEntry{}
+	table := func(out *screen.Page) { printEntries(out, entries) }
+	if err := screen.PrintList(in.Printer, p, "entries", slices.Values(entries), table); err != nil {
+		return err
+	}
+	line := fmt.Sprintf("%s: %s, %d in flight", p.Cache, screen.Count(p.Total, "entry", "entries"), p.InFlight)
+	if p.Orphans > 0 {
+		line += ", " + screen.Count(p.Orphans, "orphan", "orphans") + " (--orphans)"
+	}
+	in.Note(line)
+	in.Note(source)
+	in.Note(p.Lost)
+	if p.Next != "" {
+		next := shellWord(rawKey(p.Next, p.NextEncoding))
+		in.noteCut(cmd, fmt.Sprintf("%d shown; go on with --after %s, or show --all", len(entries), next))
+	}
+	return nil
 }
 
 // nameRunStates replaces the state of each run in flight with the word that `messages ls` has for it. The JSON keeps
@@ -128,46 +172,6 @@ func nameRunStates(ctx context.Context, c *admin.Client, cacheName string, entri
 	}
 }
 
-// pageSize is how many entries are requested from the instance at once.
-const pageSize = 5000
-
-// fetchEntries returns up to limit entries, sorted by key. The instance normally sorts them. If there is no
-// limit, fetchEntries sorts them itself, to save the instance that work.
-func fetchEntries(q admin.CacheQuery, limit int, request func(admin.CacheQuery) (admin.CachePage, error)) (admin.CachePage, error) {
-	if limit < math.MaxInt {
-		return fetchPages(q, limit, request)
-	}
-	all := q
-	all.After, all.Order = "", admin.AnyOrder
-	whole, err := fetchPages(all, limit, request)
-	if admin.KindOf(err) == admin.KindUsage { // unsorted pages are refused by an instance of an earlier release, or after a restart between two pages
-		return fetchPages(q, limit, request)
-	}
-	key := func(e admin.CacheEntry) string { return rawKey(e.Key, e.KeyEncoding) }
-	whole.Entries = slices.DeleteFunc(whole.Entries, func(e admin.CacheEntry) bool { return key(e) <= q.After })
-	slices.SortStableFunc(whole.Entries, func(a, b admin.CacheEntry) int { return strings.Compare(key(a), key(b)) })
-	whole.Order = ""
-	return whole, err
-}
-
-func fetchPages(q admin.CacheQuery, limit int, request func(admin.CacheQuery) (admin.CachePage, error)) (whole admin.CachePage, err error) {
-	whole.Entries = []admin.CacheEntry{} // without this, JSON would show null in place of an empty list
-	for p, err := range admin.Pages(q, func(q admin.CacheQuery) (admin.CachePage, error) {
-		q.Limit = min(limit-len(whole.Entries), pageSize)
-		return request(q)
-	}) {
-		if err != nil {
-			return whole, err
-		}
-		p.Entries = append(whole.Entries, p.Entries...)
-		p.Position = cmp.Or(whole.Position, p.Position) // a watch has to begin before the first page
-		if whole = p; len(p.Entries) >= limit {
-			break
-		}
-	}
-	return whole, nil
-}
-
 var todoTexts = map[string]string{
 	admin.TodoWait: "nothing: under way", admin.TodoRepeat: "begin it anew", admin.TodoCheck: "look where it was sent",
 	admin.TodoFinish: "do what follows", admin.TodoLook: "ask who put it", admin.TodoRetry: "retry or cancel",
@@ -175,11 +179,14 @@ var todoTexts = map[string]string{
 
 // printEntries prints a table of cache entries, one per row.
 func printEntries(out *screen.Page, list []admin.CacheEntry) {
-	rows := [][]string{{"KEY", "STATE", "WORKFLOW", "STEP", ">SIZE", ">AGE", ">TRY", "OPEN", "DOUBT", "PUBLISHED", "ORPHAN OF", "ON", "TO DO"}}
-	if len(list) == 0 {
-		rows[0] = rows[0][:6] // a table without entries shows only the names of the first columns
+	head := []string{
+		"KEY", "STATE", "WORKFLOW", "STEP", ">SIZE", ">AGE", ">TRY", "OPEN", "DOUBT", "PUBLISHED", "ORPHAN OF", "ON",
+		"TO DO",
 	}
-	for _, e := range list {
+	if len(list) == 0 {
+		head = head[:6] // a table without entries shows only the names of the first columns
+	}
+	out.LongTable(head, rowsOf(slices.Values(list), func(e admin.CacheEntry) []string {
 		open, orphan := make([]string, len(e.Open)), ""
 		for i, s := range e.Open {
 			open[i] = s.Step
@@ -187,13 +194,15 @@ func printEntries(out *screen.Page, list []admin.CacheEntry) {
 		if o := e.Orphan; o != nil {
 			orphan = fmt.Sprintf("%s, epoch %d, record %d", cmp.Or(o.Name, o.Master), o.Epoch, o.Seq)
 		}
-		rows = append(rows, []string{
-			keyText(e.Key, e.KeyEncoding), out.ByState(e.State, cmp.Or(e.State, "-")), cmp.Or(e.Workflow, "-"),
-			cmp.Or(e.Step, "-"),
+		if e.Cancelled {
+			e.State = admin.MessageCancelled
+		}
+		return []string{
+			keyText(e.Key, e.KeyEncoding), out.ByState(e.State, cmp.Or(e.State, "-")),
+			cmp.Or(e.Workflow, "-"), cmp.Or(e.Step, "-"),
 			screen.SizeText(int64(e.Size)), screen.AgeText(e.AgeMs), screen.Number(e.Attempts),
 			strings.Join(open, ", "), out.Yellow(strings.Join(e.Doubt, ", ")), strings.Join(e.Published, ", "),
 			out.Yellow(orphan), e.Instance, cmp.Or(todoTexts[e.Todo], e.Todo),
-		})
-	}
-	out.Table(rows)
+		}
+	}))
 }

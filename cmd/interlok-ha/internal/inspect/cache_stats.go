@@ -58,7 +58,7 @@ func printCaches(out *screen.Page, s admin.CacheStats) {
 			c.TimeToIdleSeconds, c.TimeToLiveSeconds = 0, 0
 		}
 		puts := map[bool]string{true: "sync", false: "async"}[c.Synchronous]
-		rows = append(rows, []string{c.Name, fmt.Sprint(c.Entries), cmp.Or(screen.Number(c.MaxEntries), "any"),
+		rows = append(rows, []string{c.Name, fmt.Sprint(c.Entries), limitText(c),
 			fmt.Sprint(c.InFlight), fmt.Sprint(c.Orphans), screen.SizeText(c.Bytes),
 			screen.Number(c.TimeToIdleSeconds), screen.Number(c.TimeToLiveSeconds), puts})
 	}
@@ -79,6 +79,14 @@ func printCaches(out *screen.Page, s admin.CacheStats) {
 			f.Address})
 	}
 	out.ExtraTable(rows)
+}
+
+// limitText says how many finished entries a cache keeps.
+func limitText(c admin.NamedCache) string {
+	if c.MaxMessages > 0 && c.MaxEntries > 0 {
+		return fmt.Sprintf("%d plain + %d messages", c.MaxEntries, c.MaxMessages)
+	}
+	return cmp.Or(screen.Number(c.MaxEntries), "any")
 }
 
 func (in *Inspector) cacheVerifyCmd() *cobra.Command {

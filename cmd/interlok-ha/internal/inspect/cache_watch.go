@@ -15,9 +15,9 @@ import (
 const changeLine = "%-12s  %-6s  %8v  %-9s  %9s  %s"
 
 func (in *Inspector) cacheWatchCmd() *cobra.Command {
-	var from string
+	var from, prefix string
 	cmd := in.cacheCommand(&cobra.Command{
-		Use:   "watch [--cache NAME] [--from POSITION]",
+		Use:   "watch [--cache NAME] [--prefix TEXT] [--from POSITION]",
 		Short: "Print changes of the cache as they happen",
 		Long: `Print each change of the cache as it happens, until interrupted. With -o json
 each line is a JSON object.
@@ -31,9 +31,10 @@ between the two. cache ls -o json has the position.`,
 			return cli.UsageError("--from is empty", "cache ls -o json has the position")
 		}
 		head := fmt.Sprintf(changeLine, "TIME", "CHANGE", "RECORD", "STATE", "SIZE", "KEY  WORKFLOW  STEP")
-		return screen.Follow(in.Printer, c.CacheWatchFrom(cmd.Context(), name, from), head, changeText)
+		return screen.Follow(in.Printer, c.CacheWatchPrefix(cmd.Context(), name, from, prefix), head, changeText)
 	})
 	cmd.Flags().StringVar(&from, "from", "", "begin after the `POSITION` of a listing, instead of now")
+	cmd.Flags().StringVar(&prefix, "prefix", "", prefixHelp)
 	return cmd
 }
 

@@ -3,6 +3,7 @@ package inspect
 
 import (
 	"io"
+	"iter"
 
 	"github.com/spf13/cobra"
 
@@ -32,4 +33,20 @@ func (in *Inspector) instanceCommand(cmd *cobra.Command, run func(*cobra.Command
 		return run(cmd, c)
 	}
 	return cmd
+}
+
+// noteCut prints a remark that a list is incomplete. A program that has chosen the limit itself does not get it.
+func (in *Inspector) noteCut(cmd *cobra.Command, text string) {
+	if cmd.Flags().Changed("limit") {
+		in.Note(text)
+	} else {
+		in.NoteCut(text)
+	}
+}
+
+// rowsOf yields a row of a table for each item.
+func rowsOf[T any](items iter.Seq[T], row func(T) []string) iter.Seq[[]string] {
+	return func(yield func([]string) bool) {
+		items(func(item T) bool { return yield(row(item)) })
+	}
 }

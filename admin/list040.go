@@ -1,0 +1,24 @@
+package admin
+
+import (
+	"fmt"
+	"iter"
+	"strings"
+)
+
+// This file does in the client what instances up to release 0.4.0 cannot do for a list.
+
+// lacksParameter reports whether an instance has rejected a request because it does not know this parameter.
+func lacksParameter(err error, name string) bool {
+	return KindOf(err) == KindUsage && strings.HasPrefix(err.Error(),
+		fmt.Sprintf("the parameter %q is not known", name))
+}
+
+// filterChanges yields the errors, and the changes of the keys that begin with prefix.
+func filterChanges(all iter.Seq2[CacheChange, error], prefix string, yield func(CacheChange, error) bool) {
+	for change, err := range all {
+		if (err != nil || change.concerns(prefix)) && !yield(change, err) {
+			return
+		}
+	}
+}

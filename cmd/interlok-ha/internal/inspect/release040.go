@@ -1,0 +1,30 @@
+package inspect
+
+import (
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+)
+
+// lacksPrefix reports whether an instance has rejected --prefix, as releases up to 0.4.0 do.
+func lacksPrefix(err error) bool {
+	return admin.KindOf(err) == admin.KindUsage && strings.Contains(err.Error(), `"prefix"`)
+}
+
+// fetchAndFilter is fetchEntries for an instance that cannot apply q.Prefix.
+func fetchAndFilter(q admin.CacheQuery, limit int, request pageRequest) (admin.CachePage, error) {
+	all, first := q, firstEntries{limit: limit}
+	all.Prefix = ""
+	p, err := fetchEntries(all, math.MaxInt, func(page admin.CacheQuery) (admin.CachePage, error) {
+		p, err := request(page)
+		p.Entries = slices.DeleteFunc(p.Entries, func(e admin.CacheEntry) bool { return !q.Fits(&e) })
+		return p, err
+	})
+	for _, e := range p.Entries {
+		first.add(e)
+	}
+	first.fill(&p)
+	return p, err
+}

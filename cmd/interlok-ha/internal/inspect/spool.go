@@ -1,0 +1,41 @@
+package inspect
+
+import (
+	"bytes"
+	"cmp"
+	"compress/flate"
+	"encoding/json"
+)
+
+// spool keeps a long list compressed, in about a tenth of its JSON. So the list can be received at full speed however
+// slowly the output is read, and a table can be measured before it is printed. The zero value is an empty list.
+type spool[T any] struct {
+	count  int
+	packed bytes.Buffer
+	packer *flate.Writer
+	err    error // the first error of add or all
+}
+
+// add appends an item. It must not be called after all.
+func (s *spool[T]) add(item T) {
+	if s.packer == nil {
+		s.packer, _ = flate.NewWriter(&s.packed, flate.BestSpeed) // it fails only for an invalid level
+	}
+	s.count++
+	s.err = cmp.Or(s.err, json.NewEncoder(s.packer).Encode(item))
+}
+
+// all yields the items. It can be called several times.
+func (s *spool[T]) all(yield func(T) bool) {
+	if s.packer == nil {
+		return
+	}
+	s.err = cmp.Or(s.err, s.packer.Close())
+	in := json.NewDecoder(flate.NewReader(bytes.NewReader(s.packed.Bytes())))
+	for range s.count {
+		var item T
+		if s.err = cmp.Or(s.err, in.Decode(&item)); s.err != nil || !yield(item) {
+			return
+		}
+	}
+}
