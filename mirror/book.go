@@ -40,6 +40,7 @@ type book struct {
 type flight struct {
 	Message      // its field Steps is not used, see the field steps
 	steps        []step
+	failures     []failure // of the current attempt
 	number       uint32    // current flight number, see profiler.Event.Flight
 	previous     uint32    // previous flight number, if some events with that number arrive late
 	lastWorkflow uint32    // profiler.Event.Order of the last workflow that has begun to process this message
@@ -202,7 +203,7 @@ func (b *book) next(f *flight, e *profiler.Event) *flight {
 	f.Repeats = source.Repeats || f.Repeats && f.inherited
 	f.State = InFlight
 	f.Attempts++
-	f.refused = false
+	f.refused, f.failures = false, nil
 	f.number, f.lastWorkflow = e.Flight, 1
 	f.began(e)
 	return f
@@ -265,9 +266,9 @@ func (f *flight) run(e *profiler.Event) {
 func (f *flight) finish(how profiler.Phase) {
 	f.over = true
 	f.forget(f.number, how)
-	f.State = Failed
+	f.State, f.FailedStep = Failed, f.blame()
 	if how == profiler.Completed {
-		f.State, f.Error, f.Redone = Done, "", false
+		f.State, f.Error, f.FailedStep, f.Redone = Done, "", "", false
 	}
 }
 
@@ -306,6 +307,7 @@ func (f *flight) reach(e *profiler.Event) {
 
 // stop handles the end of a step. If the step failed, its error becomes the message's error.
 func (f *flight) stop(e *profiler.Event) {
+	f.noteOutcome(e)
 	i := f.find(e)
 	refused := e.Message != 0 && e.Parent > 0 // the step is fenced, and was refused before it ran
 	if e.Phase != profiler.Completed && (!refused || f.Error == "") {

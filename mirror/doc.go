@@ -58,6 +58,7 @@
 //	       repeated    the same with the byte 3: producers that may have published twice
 //	       source      the byte 4, a byte of flags (1: the source repeats, 2: begun again when done), and
 //	                   length and bytes of the stamp
+//	       failed      the byte 5, and length and bytes of the step that failed, if that is not the last one
 //
 // A value of an earlier version may end after the payload. Readers skip further bytes at
 // the end, because later versions add fields there. These keep the version 1 as long as

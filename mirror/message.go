@@ -89,6 +89,8 @@ type Message struct {
 	Redone bool
 	// Repeated lists the producers that have begun again although they had published the message, or may have.
 	Repeated []string
+	// FailedStep names the step that the error of a failed message came from, if that is not Step.
+	FailedStep string
 }
 
 // keepNotes copies from an earlier version of the message what is known about its source and its repetitions.
@@ -181,6 +183,7 @@ const (
 	doneByTag   = 2 // the byte before the workflows that have completed the message
 	repeatedTag = 3 // the byte before the producers that were repeated
 	sourceTag   = 4 // the byte before the flags and the stamp
+	failedTag   = 5 // the byte before the step that has failed
 
 	repeatsFlag = 1
 	redoneFlag  = 2
@@ -314,11 +317,12 @@ func (m *Message) fields(c *codec) {
 	c.list(doneByTag, &m.DoneBy, maxDoneBy, MaxName)
 	c.list(repeatedTag, &m.Repeated, maxDoneBy, MaxName)
 	c.source(m)
+	c.optionalText(failedTag, &m.FailedStep, MaxName)
 }
 
 // hasTagged reports whether m has any of the optional fields that begin with a tag.
 func (m *Message) hasTagged() bool {
-	return len(m.Digests)+len(m.DoneBy)+len(m.Repeated) > 0 || m.Repeats || m.Redone || m.Stamp != ""
+	return len(m.Digests)+len(m.DoneBy)+len(m.Repeated)+len(m.FailedStep) > 0 || m.Repeats || m.Redone || m.Stamp != ""
 }
 
 // endsAfterPayload reports whether all fields that are encoded after the payload are empty.
@@ -339,6 +343,14 @@ func (c *codec) list(tag uint8, texts *[]string, maxCount uint64, maxLen int) {
 	}
 	for i := range *texts {
 		text(c, &(*texts)[i], maxLen)
+	}
+}
+
+// optionalText encodes or decodes a text that begins with the given tag, and is left out if it is empty.
+func (c *codec) optionalText(tag uint8, v *string, maxLen int) {
+	if follows := c.more() && c.b[0] == tag; *v != "" || follows {
+		oneByte(c, &tag)
+		text(c, v, maxLen)
 	}
 }
 
