@@ -95,6 +95,9 @@ busy: ## all cores busy for MINUTES=10 at a lease of 500 ms, and as long with th
 bench-idle: ## memory and CPU of an idle instance
 	go test -run='^$$' -bench=Idle -benchtime=1x ./test/e2e -idle=30s
 
+bench-listing: ## messages ls, show and cache ls with 100,000 and a million messages
+	go test -run='^$$' -bench=Listing -benchtime=20x -v ./test/e2e
+
 bench-cache: ## the cache beside Redis, hashicorp/raft and etcd (needs redis-server, etcd); PROFILE=DIR keeps CPU profiles
 	go -C test/bench test -count=1 -v -timeout=60m ./cache -measure $(if $(PROFILE),-profile $(abspath $(PROFILE)))
 

@@ -343,7 +343,7 @@ func DescribeEntry(key string, value []byte, inFlight bool) CacheEntry {
 	e := CacheEntry{Size: len(value), InFlight: inFlight}
 	e.Key, e.KeyEncoding = encodeKey(key)
 	if m, err := mirror.Unmarshal(value); err == nil {
-		e.State, e.Workflow, e.Step, e.Attempts = m.State.String(), m.Workflow, m.Step, m.Attempts
+		e.State, e.Workflow, e.Step, e.Attempts = m.State.String(), m.Workflow, cmp.Or(m.FailedStep, m.Step), m.Attempts
 		e.Started, e.Instance = timeFromMillis(m.Started), m.Instance
 		e.run, e.givenUp = m.Flow(), m.Flow() && m.State == mirror.Failed
 		e.Digests, e.epoch = m.Digests, m.Epoch

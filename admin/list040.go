@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"fmt"
 	"iter"
 	"strings"
@@ -21,4 +22,23 @@ func filterChanges(all iter.Seq2[CacheChange, error], prefix string, yield func(
 			return
 		}
 	}
+}
+
+// sortMessages fetches all messages that match q, visits the q.Limit newest, and returns the number of all.
+func (c *Client) sortMessages(ctx context.Context, q MessageQuery, visit func(Message)) (int, error) {
+	var newest []Message
+	trim := func() {
+		SortMessages(newest)
+		newest = newest[:min(len(newest), q.Limit)]
+	}
+	matches, err := c.streamMessages(ctx, q.requestPath(messagesAll), func(m Message) {
+		if newest = append(newest, m); len(newest)/2 > q.Limit {
+			trim()
+		}
+	})
+	trim()
+	for _, m := range newest {
+		visit(m)
+	}
+	return matches, err
 }

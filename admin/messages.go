@@ -79,7 +79,7 @@ type Message struct {
 	// Parent is the key of the run that has started this one.
 	Parent string `json:"parent,omitempty"`
 	// Step is the last step that the message has reached, and Instance is where its last attempt began. If a workflow
-	// has returned an error, Step names the step that the error came from, and is empty if it came from none.
+	// has returned an error, Step names the step that the error came from. If it came from none, a run has no Step.
 	Step     string `json:"step"`
 	Instance string `json:"instance"`
 	Attempts uint32 `json:"attempts"`

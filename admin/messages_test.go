@@ -59,7 +59,18 @@ func clientOf(t *testing.T, h http.Handler) *Client {
 
 func TestListsLongerThanAPage(t *testing.T) {
 	const all = 2*maxMessages + 1
-	c := clientOf(t, newAPI(Config{Node: newFakeNode(), Messages: fakeMessages(all)}, nil))
+	current := newAPI(Config{Node: newFakeNode(), Messages: fakeMessages(all)}, nil)
+	checkLongLists(t, clientOf(t, current), all)
+	checkLongLists(t, clientOf(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Has("newest") { // as release 0.4.0 answers
+			writeProblem(w, readQuery(r, messageFilters(&MessageQuery{})))
+			return
+		}
+		current.ServeHTTP(w, r)
+	})), all)
+}
+
+func checkLongLists(t *testing.T, c *Client, all int) {
 	for limit, want := range map[int]int{0: defaultPage, 1: 1, maxMessages + 1: maxMessages + 1, math.MaxInt: all} {
 		p, err := c.Messages(t.Context(), MessageQuery{Limit: limit})
 		if err != nil || len(p.Messages) != want || p.Matches != all {

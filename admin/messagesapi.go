@@ -76,15 +76,34 @@ func (a *api) listMessages(_ http.ResponseWriter, r *http.Request) (any, error) 
 	return a.Messages.List(r.Context(), q), r.Context().Err()
 }
 
-// streamMessages sends all messages, and keeps none in memory. If it stops early it aborts the response, as export
-// does.
+// newestWalker is a [Messages] that can produce a long list without keeping it in memory.
+type newestWalker interface {
+	WalkNewest(ctx context.Context, q MessageQuery, visit func(Message) bool) (matches int)
+}
+
+// walkMessages visits all messages in no order or, if q has a limit, those that List would return.
+func (a *api) walkMessages(ctx context.Context, q MessageQuery, visit func(Message) bool) {
+	switch walker, ok := a.Messages.(newestWalker); {
+	case q.Limit == 0:
+		a.Messages.Walk(ctx, q, visit)
+	case ok:
+		walker.WalkNewest(ctx, q, visit)
+	default:
+		q.Limit = min(q.Limit, math.MaxInt32/4) // so that List can calculate with it
+		slices.Values(a.Messages.List(ctx, q).Messages)(visit)
+	}
+}
+
+// streamMessages sends any number of messages. If it stops early it aborts the response, as export does.
 func (a *api) streamMessages(w http.ResponseWriter, r *http.Request) (any, error) {
 	var q MessageQuery
-	if err := readQuery(r, messageFilters(&q)); err != nil {
+	params := messageFilters(&q)
+	intParam(params, &q.Limit, "newest", math.MaxInt)
+	if err := readQuery(r, params); err != nil {
 		return nil, err
 	}
 	out, sent := newJSONStream(w, r), true
-	a.Messages.Walk(r.Context(), q, func(m Message) bool {
+	a.walkMessages(r.Context(), q, func(m Message) bool {
 		sent = out.write("message", m)
 		return sent
 	})

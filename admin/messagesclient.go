@@ -11,33 +11,61 @@ import (
 )
 
 // Messages returns the q.Limit messages that match q and were changed last. If the limit is 0, the instance chooses it.
-func (c *Client) Messages(ctx context.Context, q MessageQuery) (p MessagePage, err error) {
-	path := func(route string, limit int) string {
-		return withQuery(route, "state", q.State, "workflow", q.Workflow, "search", q.Search,
-			"olderMs", q.OlderMs, "newerMs", q.NewerMs, "phase", q.Phase, "limit", limit)
-	}
-	err = c.readMessages(ctx, path(messagesPath, min(q.Limit, maxMessages)), func(d *json.Decoder) error {
-		return d.Decode(&p)
-	})
-	if err != nil || len(p.Messages) >= min(p.Matches, q.Limit) {
+func (c *Client) Messages(ctx context.Context, q MessageQuery) (MessagePage, error) {
+	all := []Message{}
+	p, err := c.WalkMessages(ctx, q, func(m Message) { all = append(all, m) })
+	p.Messages = all
+	return p, err
+}
+
+// WalkMessages is like [Client.Messages], but passes the messages to visit, and keeps none. visit must not block,
+// because the instance cuts a slow reader off.
+func (c *Client) WalkMessages(ctx context.Context, q MessageQuery, visit func(Message)) (p MessagePage, err error) {
+	first := q.requestPath(messagesPath, "limit", min(q.Limit, maxMessages))
+	if err := c.readMessages(ctx, first, func(d *json.Decoder) error { return d.Decode(&p) }); err != nil {
 		return p, err
 	}
-	p.Messages = p.Messages[:0]
-	err = c.readMessages(ctx, path(messagesAll, 0), func(d *json.Decoder) error {
-		for {
+	page := p.Messages
+	if p.Messages = []Message{}; len(page) >= min(p.Matches, q.Limit) {
+		for _, m := range page {
+			visit(m)
+		}
+		return p, nil
+	}
+	n, err := c.streamMessages(ctx, q.requestPath(messagesAll, "newest", q.Limit), visit)
+	if lacksParameter(err, "newest") {
+		p.Matches, err = c.sortMessages(ctx, q, visit)
+	} else if p.Matches <= q.Limit { // the stream is newer than the first page, and has all matches
+		p.Matches = n
+	}
+	return p, err
+}
+
+// requestPath returns the path of a route with the filters of q, and with further parameters as for withQuery.
+func (q MessageQuery) requestPath(route string, more ...any) string {
+	return withQuery(route, append(more, "state", q.State, "workflow", q.Workflow, "search", q.Search,
+		"olderMs", q.OlderMs, "newerMs", q.NewerMs, "phase", q.Phase)...)
+}
+
+// streamMessages reads a stream of messages, and returns their number. It goes on for as long as messages arrive.
+func (c *Client) streamMessages(ctx context.Context, path string, visit func(Message)) (n int, _ error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	idle := time.AfterFunc(readTime, func() { cancel(context.DeadlineExceeded) })
+	defer idle.Stop()
+	err := c.do(ctx, http.MethodGet, path, nil, func(r io.Reader) error {
+		for in := json.NewDecoder(r); ; n++ {
 			var m Message
-			if err := d.Decode(&m); errors.Is(err, io.EOF) {
+			if err := in.Decode(&m); errors.Is(err, io.EOF) {
 				return nil
 			} else if err != nil {
-				return err
+				return c.noResponseError(err)
 			}
-			p.Messages = append(p.Messages, m)
+			visit(m)
+			idle.Reset(readTime)
 		}
 	})
-	SortMessages(p.Messages)
-	p.Matches = len(p.Messages)
-	p.Messages = p.Messages[:min(p.Matches, q.Limit)]
-	return p, err
+	return n, err
 }
 
 // Message returns all that is known of a message; see [Messages].

@@ -26,4 +26,5 @@ step_failover() {
 	go -C test/bench/failover run . -all
 }
 step_scale() { go -C test/bench test -count=1 -v -timeout=60m $(day_night -short '') ./scale -measure; }
+step_listing() { go test -run='^$' -bench=Listing -benchtime=20x -v ./test/e2e; }
 step_idle() { go test -run='^$' -bench=Idle -benchtime=1x ./test/e2e -idle="$(day_night 10s 30s)"; }

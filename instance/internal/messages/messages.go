@@ -1,9 +1,9 @@
 // Package messages answers what has happened to a message of the hooks or to a run of a workflow, and lets an operator
 // retry or cancel one. It reads this instance's copy of the cache, so slaves answer too.
 //
-// messages.go lists and finds messages, timeline.go describes one, change.go changes one, workflows.go counts
-// them, repeats.go finds the steps that ran twice, unclaimed.go notices the messages that nobody takes up, and
-// leftovers.go ends those that nobody needs to.
+// messages.go finds a message, timeline.go describes one, change.go changes one, list.go lists them, workflows.go
+// counts them, summary.go lets both skip most of the cache, repeats.go finds the steps that ran twice, unclaimed.go
+// notices the messages that nobody takes up, and leftovers.go ends those that nobody needs to.
 package messages
 
 import (
@@ -20,7 +20,6 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
 	"github.com/interlok-ha/interlok-ha/instance/internal/runs"
-	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
@@ -44,9 +43,10 @@ type Config struct {
 
 // API implements [admin.Messages].
 type API struct {
-	cfg    Config
-	named  *cache.Named
-	census census
+	cfg       Config
+	named     *cache.Named
+	census    census
+	summaries summaries
 }
 
 // New returns the API of the messages in the default cache.
@@ -70,7 +70,7 @@ func (a *API) describe(e *cache.Entry, m *mirror.Message, master bool) admin.Mes
 		Workflow: m.Workflow,
 		State:    hookState(m),
 		InFlight: e.InFlight,
-		Step:     m.Step,
+		Step:     cmp.Or(m.FailedStep, m.Step),
 		Instance: m.Instance,
 		Attempts: m.Attempts,
 		Started:  timeOf(m.Started),
@@ -116,6 +116,14 @@ func listOrNil(names []string) *[]string {
 	return &names
 }
 
+// stateOf returns the state of a message or a run.
+func stateOf(m *mirror.Message) string {
+	if state, _, ok := runs.PeekHeader(m); ok {
+		return state
+	}
+	return hookState(m)
+}
+
 // hookState returns the state of a message of the hooks.
 func hookState(m *mirror.Message) string {
 	if m.Cancelled() {
@@ -141,77 +149,6 @@ func cut(text string, n int) string {
 		return text
 	}
 	return strings.ToValidUTF8(text[:n], "") + "…"
-}
-
-// fits reports whether a message matches all filters of q but the state and the phase. q.Search is in lower case.
-func fits(q *admin.MessageQuery, m *mirror.Message) bool {
-	if q.Workflow != "" && m.Workflow != q.Workflow {
-		return false
-	}
-	if age := ageOf(m); age < q.OlderMs || q.NewerMs > 0 && age > q.NewerMs {
-		return false
-	}
-	id := m.ID
-	if m.Flow() && !strings.HasPrefix(q.Search, mirror.RunPrefix) { // or else "low" would find all runs
-		id = strings.TrimPrefix(id, mirror.RunPrefix)
-	}
-	has := func(text string) bool { return strings.Contains(strings.ToLower(text), q.Search) }
-	return q.Search == "" || slices.ContainsFunc([]string{id, m.Workflow, m.Step, m.Error}, has)
-}
-
-// Walk calls visit for each message that matches q, until visit returns false or ctx ends.
-func (a *API) Walk(ctx context.Context, q admin.MessageQuery, visit func(admin.Message) bool) {
-	q.Search = strings.ToLower(q.Search)
-	walk, master := a.named.Walk, a.cfg.Cache.Status().Master
-	onlyRepeated := q.State == delivery.StateRepeated
-	switch q.State {
-	case delivery.StateRepeated:
-		q.State = ""
-	case admin.MessageInFlight:
-		walk, q.State = a.named.WalkInFlight, ""
-	case admin.MessageRunning, admin.MessageGivenUp:
-		walk = a.named.WalkInFlight
-	}
-	walk("", func(e *cache.Entry) bool {
-		m, ok := decode(e)
-		if !ok || !fits(&q, &m) {
-			return ctx.Err() == nil
-		}
-		if onlyRepeated {
-			if m.Repeated = a.repeated(&m); len(m.Repeated) == 0 {
-				return ctx.Err() == nil
-			}
-		}
-		m.Error = cut(m.Error, listedError)
-		d := a.describe(e, &m, master)
-		if cmp.Or(q.State, d.State) == d.State && cmp.Or(q.Phase, d.Phase) == d.Phase {
-			return visit(d) && ctx.Err() == nil
-		}
-		return ctx.Err() == nil
-	})
-}
-
-// List returns the q.Limit messages that match q and were changed last.
-func (a *API) List(ctx context.Context, q admin.MessageQuery) admin.MessagePage {
-	p := admin.MessagePage{Messages: []admin.Message{}, MessageSource: a.source(ctx)}
-	var oldest time.Time // older messages do not make it onto the page
-	trim := func() {
-		if admin.SortMessages(p.Messages); len(p.Messages) > q.Limit {
-			oldest = p.Messages[q.Limit].Updated.Time
-			p.Messages = p.Messages[:q.Limit]
-		}
-	}
-	a.Walk(ctx, q, func(m admin.Message) bool {
-		if p.Matches++; !m.Updated.Before(oldest) {
-			p.Messages = append(p.Messages, m)
-		}
-		if len(p.Messages) > 2*q.Limit+64 {
-			trim()
-		}
-		return true
-	})
-	trim()
-	return p
 }
 
 // source says how complete this instance's copy is. On a new master it first waits for the commit of the term.
@@ -250,22 +187,17 @@ func (a *API) get(key string) (f found, ok bool) {
 	return f, ok
 }
 
-// runKeys returns the keys of the runs that may have this id. Without a workflow it has to search the cache.
+// runKeys returns the keys of the runs that may have this id.
 func (a *API) runKeys(of admin.MessageRef) (keys []string) {
-	if of.Workflow != "" {
-		return []string{mirror.RunPrefix + of.Workflow + "/" + of.ID}
+	workflows := []string{of.Workflow}
+	if of.Workflow == "" {
+		workflows = a.named.RunWorkflows()
 	}
-	a.named.Walk("", func(e *cache.Entry) bool {
-		if strings.HasPrefix(e.Key, mirror.RunPrefix) {
-			key := string(mirror.ID(e.Value))
-			if _, id, _ := strings.Cut(strings.TrimPrefix(key, mirror.RunPrefix), "/"); id == of.ID {
-				keys = append(keys, key)
-			}
-		}
-		return true
-	})
+	for _, name := range workflows {
+		keys = append(keys, mirror.RunPrefix+name+"/"+of.ID)
+	}
 	slices.Sort(keys)
-	return slices.Compact(keys)
+	return keys
 }
 
 // find returns the one message with this id or key. If a workflow has both, the key counts, so that each message can be

@@ -16,12 +16,11 @@ const maxRepeated = 32
 // repeated returns the names of the steps that may have had their effect twice. The hooks store them with the message.
 // For a run they follow from its journal.
 func (a *API) repeated(m *mirror.Message) []string {
-	if !m.Flow() {
+	if !m.Flow() || !mayRepeat(m) {
 		return m.Repeated
 	}
-	name, h, ok := runs.HeaderOf(m)
-	undisturbed := m.Attempts <= 1 && h.Pages == 0 && !bytes.Contains(m.Payload, []byte(`"`+runs.EventError+`"`))
-	if !ok || undisturbed {
+	name, _, ok := runs.HeaderOf(m)
+	if !ok {
 		return nil
 	}
 	rec, events, _ := a.cfg.Runs.Read(name) // without a journal nothing is known
@@ -29,6 +28,15 @@ func (a *API) repeated(m *mirror.Message) []string {
 		return nil
 	}
 	return repeatedSteps(events, rec.Message.Open())
+}
+
+// mayRepeat is a quick test that is true for each message with repeated steps.
+func mayRepeat(m *mirror.Message) bool {
+	if !m.Flow() {
+		return len(m.Repeated) > 0
+	}
+	has := func(word string) bool { return bytes.Contains(m.Payload, []byte(word)) }
+	return m.Attempts > 1 || has(`"pages":`) || has(`"`+runs.EventError+`"`)
 }
 
 // repeatedSteps returns the steps of a run that began again after an error, or after an attempt had ended without their

@@ -9,14 +9,14 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/instance/internal/runs"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
-	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
-// restPerEntry is for how long a count is reused. It is about 100 times what reading an entry of the cache takes.
+// restPerEntry is for how long a count is reused. It is about 100 times what reading a run in flight takes.
 const restPerEntry = 600 * time.Microsecond
 
-// census has the last count of all runs. Counting reads the whole cache, so those who poll share one.
+// census has the last count of all runs. Counting reads all runs in flight, so those who poll share one.
 type census struct {
 	mu     sync.Mutex // guards the fields below, and lets one request count at a time
 	counts tally      // never changed once it is stored
@@ -27,58 +27,72 @@ type census struct {
 // tally has the numbers of messages by workflow, and then by state and phase.
 type tally struct{ runs, hooks map[string]map[string]int }
 
-// countHooks returns the numbers of the messages of the hooks.
-func (a *API) countHooks() map[string]map[string]int {
-	counts := map[string]map[string]int{}
-	a.named.Walk("", func(e *cache.Entry) bool {
-		if mirror.FlowPayload(e.Value) != nil {
-			return true
-		}
-		if m, ok := decode(e); ok && m.Workflow != "" {
-			if counts[m.Workflow] == nil {
-				counts[m.Workflow] = map[string]int{}
+// add counts n messages under a word, which is their state or their phase.
+func (t tally) add(of traits, word string, n int) {
+	counts := t.hooks
+	if of.run {
+		counts = t.runs
+	}
+	if of.workflow == "" || word == "" {
+		return
+	}
+	if counts[of.workflow] == nil {
+		counts[of.workflow] = map[string]int{}
+	}
+	counts[of.workflow][word] += n
+}
+
+// countAll counts the finished messages from the summaries. It reads those in flight, because their phases change with
+// time.
+func (a *API) countAll(ctx context.Context) tally {
+	t := tally{runs: map[string]map[string]int{}, hooks: map[string]map[string]int{}}
+	for _, name := range a.cfg.Runs.Scheduled() {
+		t.runs[name] = map[string]int{}
+	}
+	_, all := a.summarise(ctx)
+	for _, s := range all {
+		for _, g := range s.groups {
+			if !g.inFlight {
+				t.add(g.traits, g.state, g.count)
 			}
-			counts[m.Workflow][hookState(&m)]++
+		}
+	}
+	a.named.WalkInFlight("", func(e *cache.Entry) bool {
+		if m, ok := decode(e); ok {
+			of := traitsOf(e, &m)
+			t.add(of, of.state, 1)
+			if _, h, isRun := runs.HeaderOf(&m); isRun {
+				t.add(of, a.cfg.Runs.PhaseOf(&m, &h), 1)
+			}
 		}
 		return true
 	})
-	return counts
+	return t
 }
 
 // count returns the numbers of messages and runs, and their age. With reuse, they may be from an earlier call.
-func (a *API) count(ctx context.Context, reuse bool) (tally, time.Duration, error) {
+func (a *API) count(ctx context.Context, reuse bool) (tally, time.Duration) {
 	c := &a.census
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if age := time.Since(c.at); reuse && age < c.rest {
-		return c.counts, age, nil
-	}
-	counts := map[string]map[string]int{}
-	for _, name := range a.cfg.Runs.Scheduled() {
-		counts[name] = map[string]int{}
+		return c.counts, age
 	}
 	// A request that gives up must leave its count to the next one, or a slow machine would count without a rest.
-	err := a.cfg.Runs.WalkRuns(context.WithoutCancel(ctx), "", func(workflow string, s flowapi.RunState) {
-		if counts[workflow] == nil {
-			counts[workflow] = map[string]int{}
-		}
-		if counts[workflow][s.State]++; s.Phase != "" {
-			counts[workflow][s.Phase]++
-		}
-	})
-	c.counts, c.at, c.rest = tally{runs: counts, hooks: a.countHooks()}, time.Now(), 0
+	c.counts = a.countAll(context.WithoutCancel(ctx))
+	c.at, c.rest = time.Now(), 0
 	for _, named := range a.cfg.Cache.Status().Caches {
 		if named.Spec.Name == cache.DefaultName {
 			c.rest = time.Duration(named.Entries) * restPerEntry
 		}
 	}
-	return c.counts, 0, err
+	return c.counts, 0
 }
 
 // Workflows returns the workflows that have messages, runs, a schedule or a program, in the order of their names.
 func (a *API) Workflows(ctx context.Context, reuse bool) (admin.WorkflowList, error) {
 	l := admin.WorkflowList{Workflows: []admin.WorkflowSummary{}, MessageSource: a.source(ctx)}
-	counts, age, err := a.count(ctx, reuse)
+	counts, age := a.count(ctx, reuse)
 	l.AgeMs = age.Milliseconds()
 	defined := a.cfg.Runs.Defined()
 	names := slices.AppendSeq(slices.Collect(maps.Keys(counts.runs)), maps.Keys(defined))
@@ -103,5 +117,5 @@ func (a *API) Workflows(ctx context.Context, reuse bool) (admin.WorkflowList, er
 		}
 		l.Workflows = append(l.Workflows, w)
 	}
-	return l, err
+	return l, nil
 }

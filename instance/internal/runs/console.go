@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -72,22 +73,32 @@ func (e *Engine) stateOf(id string, m *mirror.Message, h *Header) flowapi.RunSta
 	return s
 }
 
-// WalkRuns calls visit for each run of a workflow in this instance's copy, or of all workflows if the name is empty.
-func (e *Engine) WalkRuns(ctx context.Context, workflow string, visit func(string, flowapi.RunState)) error {
+// walkRuns calls visit for the runs of q's workflow, or of all workflows if that is empty. It leaves out the finished
+// ones if q cannot select them.
+func (e *Engine) walkRuns(ctx context.Context, q flowapi.RunQuery, visit func(*mirror.Message)) {
 	prefix := mirror.RunPrefix
-	if workflow != "" {
-		prefix += workflow + "/"
+	if q.Workflow != "" {
+		prefix += q.Workflow + "/"
 	}
-	e.store.named.Walk("", func(entry *cache.Entry) bool {
-		if strings.HasPrefix(entry.Key, prefix) {
-			m, _ := mirror.Unmarshal(entry.Value) // what is no message has no header either
-			if name, h, ok := HeaderOf(&m); ok {
-				visit(name.Workflow, e.stateOf(name.ID, &m, &h))
+	isWanted := func(key string) bool { return strings.HasPrefix(key, prefix) }
+	var m mirror.Message
+	read := func(entry *cache.Entry) {
+		m, _ = mirror.Unmarshal(entry.Value) // what is no message has no header either
+		visit(&m)
+	}
+	if q.Phase != "" || (&Header{State: q.State}).pinned() {
+		e.store.named.WalkInFlight("", func(entry *cache.Entry) bool {
+			if isWanted(entry.Key) {
+				read(entry)
 			}
-		}
-		return ctx.Err() == nil
-	})
-	return ctx.Err()
+			return ctx.Err() == nil
+		})
+		return
+	}
+	blocks := e.store.named.Blocks()
+	for i := len(blocks.Versions) - 1; i >= 0 && ctx.Err() == nil; i-- { // later blocks tend to have newer runs
+		blocks.Walk(i, isWanted, read)
+	}
 }
 
 // List returns the runs that match q, the one that was started last first.
@@ -103,13 +114,20 @@ func (e *Engine) List(ctx context.Context, q flowapi.RunQuery) (l flowapi.RunLis
 	}
 	l.Runs = []flowapi.RunState{}
 	limit := cmp.Or(q.Limit, flowapi.DefaultListed)
+	oldest := int64(math.MinInt64) // a run that was started earlier does not make it into the list
 	trim := func() {
-		slices.SortFunc(l.Runs, newestFirst)
-		l.Runs = l.Runs[:min(limit, len(l.Runs))]
+		if slices.SortFunc(l.Runs, newestFirst); len(l.Runs) > limit {
+			oldest, l.Runs = l.Runs[limit].StartedMs, l.Runs[:limit]
+		}
 	}
-	err = e.WalkRuns(ctx, q.Workflow, func(_ string, s flowapi.RunState) {
-		matches := cmp.Or(q.State, s.State) == s.State && cmp.Or(q.Phase, s.Phase) == s.Phase
-		if matches && (q.After == "" || newestFirst(after, s) < 0) {
+	e.walkRuns(ctx, q, func(m *mirror.Message) {
+		state, created, _ := PeekHeader(m)
+		if cmp.Or(q.State, state) != state || created < oldest || q.After != "" && created > after.StartedMs {
+			return
+		}
+		name, h, ok := HeaderOf(m)
+		s := e.stateOf(name.ID, m, &h)
+		if ok && cmp.Or(q.Phase, s.Phase) == s.Phase && (q.After == "" || newestFirst(after, s) < 0) {
 			l.Runs = append(l.Runs, s)
 		}
 		if len(l.Runs) > 2*limit {
@@ -117,7 +135,7 @@ func (e *Engine) List(ctx context.Context, q flowapi.RunQuery) (l flowapi.RunLis
 		}
 	})
 	trim()
-	return l, err
+	return l, ctx.Err()
 }
 
 func newestFirst(a, b flowapi.RunState) int {

@@ -3,6 +3,7 @@ package runs
 import (
 	"bytes"
 	"encoding/json"
+	"strconv"
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
@@ -19,4 +20,22 @@ func HeaderOf(m *mirror.Message) (name flowapi.Run, h Header, ok bool) {
 	line, _, _ := bytes.Cut(m.Payload, []byte("\n"))
 	err := json.Unmarshal(line, &h)
 	return name, h, err == nil
+}
+
+// PeekHeader returns the State and the Created of HeaderOf, and is many times faster. It relies on the order in which
+// all releases write the fields, and otherwise decodes the whole header.
+func PeekHeader(m *mirror.Message) (state string, created int64, ok bool) {
+	if !strings.HasPrefix(m.ID, mirror.RunPrefix) || !m.Flow() {
+		return "", 0, false
+	}
+	rest := bytes.TrimLeft(m.Payload[len(mirror.FlowMark):], "0123456789")
+	rest, hasState := bytes.CutPrefix(rest, []byte(`,"state":"`))
+	word, rest, _ := bytes.Cut(rest, []byte(`"`))
+	rest, hasCreated := bytes.CutPrefix(rest, []byte(`,"created":`))
+	created, err := strconv.ParseInt(string(rest[:max(0, bytes.IndexAny(rest, ",}"))]), 10, 64)
+	if hasState && hasCreated && err == nil {
+		return string(word), created, true
+	}
+	_, h, ok := HeaderOf(m)
+	return h.State, h.Created, ok
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"iter"
 	"math"
 	"slices"
 	"strings"
@@ -24,7 +25,9 @@ func (in *Inspector) MessagesCmd() *cobra.Command {
 		Use:   "messages",
 		Short: "See and steer messages and runs of workflows",
 		Long: `Find out what has happened to the run of a workflow, or to a message that hooks
-report. A slave answers from its own copy. Only the master retries and cancels.`,
+report. A slave answers from its own copy. Only the master retries and cancels.
+
+To read keys and values, or the content of a backup, use interlok-ha cache.`,
 	}
 	cmd.AddCommand(in.messagesLsCmd(), in.messagesShowCmd(), in.messagesRetryCmd(), in.messagesCancelCmd())
 	cmd.AddCommand(in.messagesWorkflowsCmd(), in.messagesStartCmd(), in.messagesSendCmd())
@@ -46,8 +49,8 @@ func (q *messageFilter) addFlags(cmd *cobra.Command) {
 	f.StringVar(&q.Phase, "phase", "", "only runs in `PHASE`: "+strings.Join(flowapi.Phases(), ", "))
 	f.StringVar(&q.Workflow, "workflow", "", "only messages of the workflow `NAME`")
 	f.StringVar(&q.Search, "search", "", "only messages with `TEXT` in their id, workflow, step or error")
-	f.DurationVar(&q.older, "older-than", 0, "only messages that were not changed for `TIME`, such as 5m")
-	f.DurationVar(&q.newer, "newer-than", 0, "only messages that were changed in the last `TIME`")
+	cli.AgeFlag(cmd, &q.older, "older-than", "only messages that were not changed for `TIME`, such as 5m or 7d")
+	cli.AgeFlag(cmd, &q.newer, "newer-than", "only messages that were changed in the last `TIME`")
 	cli.CompleteFlag(cmd, "state", func(*cobra.Command) []string { return q.states() })
 	cli.CompleteFlag(cmd, "phase", func(*cobra.Command) []string { return flowapi.Phases() })
 }
@@ -80,10 +83,12 @@ change. A run that is running or given-up is in-flight too. On the master, TO DO
 marks the messages in flight that nobody works on. PHASE says what a running
 run does; one that is waiting needs a signal or the end of a child. DOUBT has
 the steps that may have had an effect, because they failed or have not ended.
+Of a message that has failed, STEP and ERROR say where and why.
 
 --state repeated lists the messages and runs, finished ones too, in which a
 step may have had its effect twice. REPEATED names those steps.`,
-		Example: `  interlok-ha messages ls --state in-flight --older-than 5m
+		Example: `  interlok-ha messages ls --state failed --newer-than 7d
+  interlok-ha messages ls --state in-flight --older-than 5m
   interlok-ha messages ls --state repeated --newer-than 12h
   interlok-ha messages ls --search 'card declined' --newer-than 1h`,
 	}, func(cmd *cobra.Command, c *admin.Client) error {
@@ -98,15 +103,19 @@ step may have had its effect twice. REPEATED names those steps.`,
 		if err := q.complete(cmd); err != nil {
 			return err
 		}
-		p, err := c.Messages(cmd.Context(), q.MessageQuery)
+		var list spool[admin.Message]
+		p, err := c.WalkMessages(cmd.Context(), q.MessageQuery, list.add)
 		if err != nil {
 			return err
 		}
-		if err := in.Print(p, func(out *screen.Page) { printMessages(out, p.Messages) }); err != nil {
+		err = screen.PrintList(in.Printer, p, "messages", list.all, func(out *screen.Page) {
+			printMessages(out, list.all)
+		})
+		if err = cmp.Or(err, list.err); err != nil {
 			return err
 		}
-		if len(p.Messages) < p.Matches {
-			in.Note(fmt.Sprintf("the newest %d of %d are shown; --all shows all", len(p.Messages), p.Matches))
+		if list.count < p.Matches {
+			in.noteCut(cmd, fmt.Sprintf("the newest %d of %d are shown; --all shows all", list.count, p.Matches))
 		}
 		in.noteSource(p.MessageSource)
 		return nil
@@ -124,19 +133,31 @@ func (in *Inspector) noteSource(s admin.MessageSource) {
 }
 
 // printMessages prints a table of messages.
-func printMessages(out *screen.Page, list []admin.Message) {
-	rows := [][]string{{"ID", "STATE", "WORKFLOW", "STEP", ">AGE", "DOUBT", "REPEATED", "TO DO", "PHASE"}}
-	for _, m := range list {
+func printMessages(out *screen.Page, list iter.Seq[admin.Message]) {
+	head := []string{"ID", "STATE", "WORKFLOW", "STEP", ">AGE", "DOUBT", "REPEATED", "TO DO", "PHASE", "~ERROR"}
+	out.LongTable(head, rowsOf(list, func(m admin.Message) []string {
 		todo := cmp.Or(todoTexts[m.Todo], m.Todo)
 		if m.Todo == admin.TodoWait {
 			todo = ""
 		}
-		rows = append(rows, []string{
+		return []string{
 			keyText(m.ID, m.IDEncoding), out.ByState(m.State, m.State), m.Workflow, m.Step, screen.AgeText(m.AgeMs),
 			out.Yellow(stepNames(m.Doubt)), stepNames(m.Repeated), todo, m.Phase,
-		})
+			errorText(&m),
+		}
+	}))
+}
+
+// errorText returns the first line of the error that keeps a message from succeeding, or "".
+func errorText(m *admin.Message) string {
+	if m.State != admin.MessageFailed && m.State != admin.MessageGivenUp && m.Phase != flowapi.Retrying {
+		return ""
 	}
-	out.Table(rows)
+	first, _, more := strings.Cut(strings.TrimSpace(m.Error), "\n")
+	if more {
+		return strings.TrimSpace(first) + "…"
+	}
+	return first
 }
 
 func stepNames(names *[]string) string {
@@ -152,6 +173,7 @@ func (in *Inspector) messageCommand(
 ) *cobra.Command {
 	var workflow string
 	cmd.Args = cobra.ExactArgs(1)
+	cmd.ValidArgsFunction = in.completeIDs
 	cmd.Flags().StringVar(&workflow, "workflow", "", "`NAME` of the workflow, if several have a message with this id")
 	return in.instanceCommand(cmd, func(cmd *cobra.Command, c *admin.Client) error {
 		return run(cmd.Context(), c, admin.MessageRef{ID: cmd.Flags().Arg(0), Workflow: workflow})

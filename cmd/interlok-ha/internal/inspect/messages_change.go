@@ -104,6 +104,7 @@ func (in *Inspector) changeCommand(cmd *cobra.Command, change messageChange) *co
 	q.addFlags(cmd)
 	cmd.Long += filterHelp
 	cmd.Args = q.checkSelection
+	cmd.ValidArgsFunction = in.completeIDs
 	return in.instanceCommand(cmd, func(cmd *cobra.Command, c *admin.Client) error {
 		ids := cmd.Flags().Args()
 		show := func(out *screen.Page, m admin.Message) {

@@ -68,6 +68,13 @@ with several parameters, write {"args": [...], "kwargs": {...}}.`,
 // seemsUndefined reports whether nothing shows that a program defines the workflow of a new run. Only the master knows
 // the programs, so for a workflow without earlier work it waits a moment for the run to begin.
 func seemsUndefined(ctx context.Context, c *admin.Client, run flowapi.Run) bool {
+	hasBegun := func() bool { // an error counts too, because the run is started all the same
+		m, err := c.Message(ctx, admin.MessageRef{ID: run.ID, Workflow: run.Workflow}, true)
+		return m.Attempts > 0 || err != nil && admin.KindOf(err) != admin.KindUnknown
+	}
+	if hasBegun() {
+		return false
+	}
 	l, err := c.Workflows(ctx, true)
 	if err != nil { // the run is started all the same
 		return false
@@ -79,8 +86,7 @@ func seemsUndefined(ctx context.Context, c *admin.Client, run flowapi.Run) bool 
 		}
 	}
 	for began := time.Now(); time.Since(began) < copyLag; time.Sleep(copyLag / 20) {
-		m, err := c.Message(ctx, admin.MessageRef{ID: run.ID, Workflow: run.Workflow}, true)
-		if m.Attempts > 0 || err != nil && admin.KindOf(err) != admin.KindUnknown {
+		if hasBegun() {
 			return false
 		}
 	}

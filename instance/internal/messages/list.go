@@ -1,0 +1,198 @@
+package messages
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/instance/internal/runs"
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/mirror"
+)
+
+// filter selects the messages of a query.
+type filter struct {
+	admin.MessageQuery // State is empty or the state of a message, and Search is in lower case
+	onlyInFlight       bool
+	onlyRepeated       bool
+}
+
+func newFilter(q admin.MessageQuery) *filter {
+	f := &filter{MessageQuery: q, onlyInFlight: q.Phase != ""}
+	f.Search = strings.ToLower(q.Search)
+	switch q.State {
+	case delivery.StateRepeated:
+		f.State, f.onlyRepeated = "", true
+	case admin.MessageInFlight:
+		f.State, f.onlyInFlight = "", true
+	case admin.MessageRunning, admin.MessageGivenUp:
+		f.onlyInFlight = true
+	}
+	return f
+}
+
+// fits reports whether a message matches all filters of q but the state and the phase. q.Search is in lower case.
+func fits(q *admin.MessageQuery, m *mirror.Message) bool {
+	if q.Workflow != "" && m.Workflow != q.Workflow {
+		return false
+	}
+	if age := ageOf(m); age < q.OlderMs || q.NewerMs > 0 && age > q.NewerMs {
+		return false
+	}
+	id := m.ID
+	if m.Flow() && !strings.HasPrefix(q.Search, mirror.RunPrefix) { // or else "low" would find all runs
+		id = strings.TrimPrefix(id, mirror.RunPrefix)
+	}
+	has := func(text string) bool { return strings.Contains(strings.ToLower(text), q.Search) }
+	return q.Search == "" || slices.ContainsFunc([]string{id, m.Workflow, m.Step, m.FailedStep, m.Error}, has)
+}
+
+// match returns the message in an entry as a list shows it. ok is false unless the filter selects it.
+func (a *API) match(f *filter, e *cache.Entry) (m mirror.Message, ok bool) {
+	if m, ok = decode(e); !ok || !fits(&f.MessageQuery, &m) {
+		return m, false
+	}
+	if f.onlyInFlight && !e.InFlight || f.State != "" && f.State != stateOf(&m) {
+		return m, false
+	}
+	if f.Phase != "" {
+		if _, h, isRun := runs.HeaderOf(&m); !isRun || a.cfg.Runs.PhaseOf(&m, &h) != f.Phase {
+			return m, false
+		}
+	}
+	if f.onlyRepeated {
+		if m.Repeated = a.repeated(&m); len(m.Repeated) == 0 {
+			return m, false
+		}
+	}
+	m.Error = cut(m.Error, listedError)
+	return m, true
+}
+
+// Walk calls visit for each message that matches q, until visit returns false or ctx ends.
+func (a *API) Walk(ctx context.Context, q admin.MessageQuery, visit func(admin.Message) bool) {
+	f, walk, master := newFilter(q), a.named.Walk, a.cfg.Cache.Status().Master
+	if f.onlyInFlight {
+		walk = a.named.WalkInFlight
+	}
+	walk("", func(e *cache.Entry) bool {
+		m, ok := a.match(f, e)
+		return (!ok || visit(a.describe(e, &m, master))) && ctx.Err() == nil
+	})
+}
+
+// List returns the q.Limit messages that match q and were changed last.
+func (a *API) List(ctx context.Context, q admin.MessageQuery) admin.MessagePage {
+	p := admin.MessagePage{Messages: []admin.Message{}, MessageSource: a.source(ctx)}
+	p.Matches = a.WalkNewest(ctx, q, func(m admin.Message) bool {
+		p.Messages = append(p.Messages, m)
+		return true
+	})
+	return p
+}
+
+// WalkNewest calls visit for the messages that List would return, in that order, and returns the number of all that
+// match. Of a long list it keeps only the keys in memory.
+func (a *API) WalkNewest(ctx context.Context, q admin.MessageQuery, visit func(admin.Message) bool) (matches int) {
+	s := selection{api: a, filter: newFilter(q), master: a.cfg.Cache.Status().Master, oldest: math.MinInt64}
+	if s.filter.onlyInFlight {
+		a.named.WalkInFlight("", func(e *cache.Entry) bool {
+			s.add(e)
+			return ctx.Err() == nil
+		})
+	} else {
+		s.addBlocks(ctx)
+	}
+	s.trim()
+	blocks := a.named.Blocks()
+	for _, c := range s.kept {
+		if c.described == nil {
+			e, _ := blocks.Peek(c.key)
+			m, ok := a.match(s.filter, &e)
+			if !ok { // it has been changed or evicted meanwhile
+				continue
+			}
+			c.described = new(a.describe(&e, &m, s.master))
+		}
+		if ctx.Err() != nil || !visit(*c.described) {
+			break
+		}
+	}
+	return s.matches
+}
+
+// maxDescribed is how many messages a selection describes at once. It reads the others again when they are sent.
+const maxDescribed = 10_000
+
+// selection collects the messages that match a filter and were changed last.
+type selection struct {
+	api     *API
+	filter  *filter
+	master  bool
+	matches int
+	kept    []candidate
+	oldest  int64 // a message that was changed before this time does not make it into the list
+}
+
+type candidate struct {
+	updated   int64
+	key       string
+	described *admin.Message // nil beyond maxDescribed
+}
+
+// addBlocks adds the messages of the whole cache. It reads the blocks with the newest messages first. Once the list is
+// full, it only counts the others from their summaries, if the filter allows that.
+func (s *selection) addBlocks(ctx context.Context) {
+	blocks, all := s.api.summarise(ctx)
+	var estimates []estimate
+	now := time.Now().UnixMilli()
+	for i := range all {
+		if e := all[i].estimate(s.filter, now); e.count > 0 {
+			e.block = i
+			estimates = append(estimates, e)
+		}
+	}
+	slices.SortFunc(estimates, func(a, b estimate) int { return cmp.Compare(b.newest, a.newest) })
+	for _, e := range estimates {
+		if e.exact && e.newest < s.oldest {
+			s.matches += e.count
+		} else if ctx.Err() == nil {
+			blocks.Walk(e.block, nil, s.add)
+		}
+	}
+}
+
+func (s *selection) add(e *cache.Entry) {
+	m, ok := s.api.match(s.filter, e)
+	if !ok {
+		return
+	}
+	if s.matches++; m.Updated < s.oldest {
+		return
+	}
+	c := candidate{updated: m.Updated, key: e.Key}
+	if len(s.kept) < maxDescribed {
+		c.described = new(s.api.describe(e, &m, s.master))
+	}
+	if s.kept = append(s.kept, c); len(s.kept)/2 > s.filter.Limit {
+		s.trim()
+	}
+}
+
+// trim sorts the messages as [admin.SortMessages] does, and drops those beyond the limit.
+func (s *selection) trim() {
+	slices.SortFunc(s.kept, func(a, b candidate) int {
+		if a.updated != b.updated {
+			return cmp.Compare(b.updated, a.updated)
+		}
+		return strings.Compare(a.key, b.key)
+	})
+	if limit := s.filter.Limit; len(s.kept) > limit {
+		s.oldest, s.kept = s.kept[limit].updated, s.kept[:limit]
+	}
+}

@@ -1,0 +1,139 @@
+package messages
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/mirror"
+)
+
+// store writes a message of the hooks or a run. n chooses its id, workflow and kind.
+func (m *master) store(n int, state string, updated time.Time) {
+	msg := mirror.Message{ID: fmt.Sprint("o-", n), Workflow: fmt.Sprint("w", n%3), Updated: updated.UnixMilli()}
+	if msg.State, _ = mirror.ParseState(state); state == admin.MessageCancelled {
+		msg.State, msg.Error = mirror.Failed, mirror.ErrCancelled.Error()
+	}
+	if n%7 == 0 {
+		msg.Repeated = []string{"ship"}
+	} else if n%2 == 0 && msg.State != mirror.InFlight {
+		msg.ID = mirror.RunPrefix + msg.Workflow + "/" + msg.ID
+		msg.Payload = fmt.Appendf(nil, `{"flow":1,"state":%q,"created":1}`, state)
+	}
+	value, err := msg.MarshalBinary()
+	m.must(err)
+	_, err = m.named.Write(m.t.Context(), msg.ID, value, msg.State == mirror.InFlight)
+	m.must(err)
+}
+
+func keysOf(all []admin.Message) (keys []string) {
+	for _, m := range all {
+		keys = append(keys, m.Key)
+	}
+	return keys
+}
+
+func TestListsAndCountsEqualAFullScanWhileTheCacheChanges(t *testing.T) {
+	m, random := newMaster(t), rand.New(rand.NewPCG(1, 2))
+	states := []string{"in-flight", "done", "done", "failed", "cancelled"}
+	const size, day = 1500, 24 * time.Hour
+	now := time.Now()
+	for n := range size { // no age is near that of a filter
+		m.store(n, states[random.IntN(5)], now.Add(-time.Duration(size-n)/100*day-day/2))
+	}
+	for range 3 {
+		for _, q := range []admin.MessageQuery{
+			{Limit: 10}, {Limit: math.MaxInt}, {Limit: 10, State: "cancelled"}, {Limit: 300, Workflow: "w1"},
+			{Limit: 10, State: "in-flight"}, {Limit: 10, State: delivery.StateRepeated}, {Limit: 10, Search: "O-1"},
+			{Limit: 10, OlderMs: 3 * day.Milliseconds(), NewerMs: 12 * day.Milliseconds()},
+		} {
+			var want []admin.Message
+			m.Walk(t.Context(), q, func(found admin.Message) bool { want = append(want, found); return true })
+			admin.SortMessages(want)
+			got := m.List(t.Context(), q)
+			first := keysOf(want[:min(len(want), q.Limit)])
+			if len(want) == 0 || got.Matches != len(want) || !slices.Equal(keysOf(got.Messages), first) {
+				t.Errorf("%+v: %d matches of %d, or another order", q, got.Matches, len(want))
+			}
+		}
+		l, err := m.Workflows(t.Context(), false)
+		m.must(err)
+		for _, state := range states {
+			want := m.List(t.Context(), admin.MessageQuery{Workflow: "w2", State: state}).Matches
+			if got := l.Workflows[2].Counts[state]; got != want {
+				t.Errorf("%d are counted as %s, and %d listed", got, state, want)
+			}
+		}
+		for range 3 {
+			m.store(random.IntN(size), states[random.IntN(5)], now)
+			m.must(m.named.Remove(t.Context(), fmt.Sprint("o-", 2*random.IntN(size/2)+1)))
+		}
+	}
+}
+
+// Each message that is read costs allocations, so their number shows how much of the cache a request reads.
+func TestRequestsDoNotReadTheWholeCache(t *testing.T) {
+	m := newMaster(t)
+	const size = 2 * maxDescribed
+	for n := range size {
+		m.store(n, "done", time.UnixMilli(int64(n+1)))
+	}
+	for name, request := range map[string]func(){
+		"list":      func() { m.List(t.Context(), admin.MessageQuery{Limit: 10}) },
+		"failed":    func() { m.List(t.Context(), admin.MessageQuery{Limit: 10, State: "failed"}) },
+		"workflows": func() { _, _ = m.Workflows(t.Context(), false) },
+		"show": func() {
+			_, err := m.Show(t.Context(), admin.MessageRef{ID: "o-2"}, true)
+			m.must(err)
+		},
+	} {
+		if allocations := testing.AllocsPerRun(5, request); allocations > size/2 {
+			t.Errorf("%s makes %v allocations", name, allocations)
+		}
+	}
+	all := m.List(t.Context(), admin.MessageQuery{Limit: math.MaxInt}).Messages
+	if len(all) != size || all[size-1].ID != "o-0" {
+		t.Errorf("the long list has %d messages", len(all))
+	}
+}
+
+func TestListNamesTheStepThatFailed(t *testing.T) {
+	m := newMaster(t)
+	for steps, want := range map[string]string{ // each is STEP, or STEP=ERROR, and the workflow comes last
+		"charge=declined release w=order:declined":          "charge",
+		"charge=declined release=gone w=declined":           "charge",
+		"card=declined pay=pay:declined w=pay:declined":     "card",
+		"hint=slow charge=declined release w=sorry":         "charge",
+		"lookup=timeout lookup ship=timeout undo w=timeout": "ship",
+		"lookup=timeout lookup check w=invalid":             "check",
+	} {
+		m.report(steps, "workflow", "w", "started")
+		for step := range strings.FieldsSeq(steps) {
+			s := admin.Step{ID: steps, Kind: "service", Phase: "completed"}
+			if s.Step, s.Error, _ = strings.Cut(step, "="); s.Error != "" {
+				s.Phase = "failed"
+			}
+			if s.Step == "w" {
+				s.Kind = "workflow"
+			} else {
+				m.report(steps, s.Kind, s.Step, "started")
+			}
+			_, err := m.steps.Report(t.Context(), []admin.Step{s})
+			m.must(errors.Join(err, m.profiler.Flush(t.Context())))
+		}
+		got := m.List(t.Context(), admin.MessageQuery{Limit: 1, Search: steps}).Messages[0]
+		stored, _ := m.get(steps)
+		entry := admin.DescribeEntry(steps, stored.entry.Value, false)
+		last, _, _ := strings.Cut(strings.Fields(steps)[strings.Count(steps, " ")-1], "=")
+		if got.Step != want || entry.Step != want || stored.Step != last {
+			t.Errorf("%s: listed with %q and %q, and stored with %q", steps, got.Step, entry.Step, stored.Step)
+		}
+	}
+}
