@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/report"
 )
 
 // Begin reports that the step starts to process the message with the given id, and returns the context that
@@ -41,14 +43,20 @@ func (s *Step) BeginPayload(ctx context.Context, id string, payload []byte) (con
 
 // enter reports that the step starts, and decides whether it may run. After an error the step must not run,
 // and the caller need not call End.
-func (s *Step) enter(ctx context.Context, id string, payload []byte) (context.Context, Span, error) {
+func (s *Step) enter(ctx context.Context, id string, payload []byte) (_ context.Context, sp Span, err error) {
 	if ctx == nil {
 		ctx = context.Background()
 	}
+	ctx, watch := report.WatchStep(ctx)
 	if caller := s.callerOf(ctx, id); caller != "" {
-		return s.enterFor(ctx, caller, id)
+		ctx, sp, err = s.enterFor(ctx, caller, id)
+	} else {
+		ctx, sp, err = s.enterAs(ctx, id, payload)
 	}
-	return s.enterAs(ctx, id, payload)
+	if sp.r != nil {
+		sp.r.watch = watch
+	}
+	return ctx, sp, err
 }
 
 // enterAs is like enter, once the id of the step's message is known.

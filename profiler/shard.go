@@ -24,6 +24,7 @@ type shard struct {
 	open     map[string]*message
 	unstored bool              // false only if all messages in open are of workflows made with Stored
 	failed   map[string]uint16 // number of the last attempt for each failed message, by the message's id
+	fenced   map[string]int    // how many fenced steps are running, by the id of their message
 	reserved map[string]bool   // ids of messages that workflows made with Once are about to begin; true if another workflow began first
 	ends     recentEnds
 	flight   uint32        // value of Event.Flight for the newest message

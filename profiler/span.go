@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/report"
 )
 
 const (
@@ -34,9 +35,11 @@ type run struct {
 	cancel context.CancelFunc // ends the context of a step made with Fence; nil for others
 	remote *remoteSpan        // nil unless the step is reported to an instance in another process
 	from   *delivery.Delivery // nil unless an adapter has begun this run
+	watch  *report.Watch      // nil unless an adapter watches the context of the step
 	index  int32              // index of the start event in the shard's buffer; -1: the start is not reported
 	gen    uint32             // value of shard.gen when the start event was added; if it differs now, the event is no longer in the buffer
 	guest  *guest             // nil unless this is a fenced step with an id of its own, which counts for m
+	fenced bool               // whether the run is counted in shard.fenced
 	waits  bool               // whether a Fencer has not answered yet
 
 	took     time.Duration // the step's time, if declared is true
@@ -65,8 +68,9 @@ func (sh *shard) acquire(s *Step, m *message, id string, at time.Duration, await
 			e.Attempt = saturatingInc(m.fails[s])
 		}
 		if awaitFence { // m stays open until every Fencer has answered
-			r.waits = true
+			r.waits, r.fenced = true, true
 			m.waits++
+			sh.countFenced(m, 1)
 			m.delivery.Guard()
 			m.mute = false // the Fencers receive the start of the message, so its end must be reported too
 		}
@@ -77,8 +81,11 @@ func (sh *shard) acquire(s *Step, m *message, id string, at time.Duration, await
 // release puts r on the shard's free list, for reuse by another Span. The caller holds sh.mu.
 func (sh *shard) release(r *run) {
 	r.seq++
-	r.ev.ID, r.ev.Step, r.m, r.cancel, r.waits = "", nil, nil, nil, false
-	r.remote, r.from, r.guest = nil, nil, nil
+	if r.fenced {
+		sh.countFenced(r.m, -1)
+	}
+	r.ev.ID, r.ev.Step, r.m, r.cancel, r.waits, r.fenced = "", nil, nil, nil, false, false
+	r.remote, r.from, r.guest, r.watch = nil, nil, nil, nil
 	r.declared = false
 	r.next, sh.free = sh.free, r
 }
@@ -207,7 +214,7 @@ func (sp Span) finish(phase Phase, text string, checkStack bool) {
 	if r.remote != nil { // under the lock, so that the end is sent before the start of the next delivery
 		reported = r.remote.end(failureOf(phase, d))
 	}
-	cancel, guest := r.cancel, r.guest
+	cancel, guest, watch := r.cancel, r.guest, r.watch
 	if guest != nil {
 		delete(r.m.guests, guest)
 	}
@@ -216,6 +223,9 @@ func (sp Span) finish(phase Phase, text string, checkStack bool) {
 	p.wakeRun(n, sh.limit)
 	if cancel != nil {
 		cancel()
+	}
+	if phase == Completed {
+		watch.Complete() // after the cancel, which uses the context too
 	}
 	if guest != nil {
 		guest.end(phase, failureOf(phase, d))

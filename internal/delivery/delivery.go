@@ -35,6 +35,8 @@ type Source struct {
 	Awaits bool
 	// OnlyFenced says that Once alone is no reason for that wait.
 	OnlyFenced bool
+	// Reported says that the adapter runs in a command, which reports its steps to this instance.
+	Reported bool
 }
 
 // Differ reports whether two stamps belong to different messages.

@@ -17,7 +17,10 @@
 //
 // A handler that has written nothing has given up if its context has ended and it can have noticed that: it has used
 // the context's Done, or got an error from its Err or from the request's body. It is then Failed, and the response is
-// 503. So write at least a status when the work is done.
+// 503. What a step does with the context that it is given does not count if the step completes.
+//
+// Echo writes the error of a handler only after its middleware has returned. Such a failure is reported as a second
+// attempt before it is sent, so that the message is no longer done.
 //
 // A panic is Panicked, discards a held response, and goes on to the server. Only http.ErrAbortHandler during a
 // successful response to a client that has gone away is Completed, because that is how httputil.ReverseProxy ends.

@@ -2,10 +2,12 @@ package httphook
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/profiler"
@@ -54,21 +56,42 @@ func Handler(step *profiler.Step, id func(*http.Request) string, next http.Handl
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx, d := delivery.New(r.Context(), delivery.Source{Repeats: true, Awaits: true})
-		rec := &recorder{ResponseWriter: w}
-		aborted := process(ctx, step, id(r), next, rec, r)
+		id, rec := id(r), newRecorder(w)
+		defer rec.end()
+		aborted, silent := process(ctx, step, id, next, rec, r)
 		// A caller repeats its request after a server's error anyway, so that answer needs no commit.
-		if d.Wait(context.WithoutCancel(ctx)) != nil && rec.status < http.StatusInternalServerError || aborted {
-			panic(http.ErrAbortHandler) // the only way in which a handler can give no answer
+		if d.Wait(context.WithoutCancel(ctx)) != nil && rec.outcome() < http.StatusInternalServerError || aborted {
+			rec.abort()
 		}
 		_ = rec.release() // an error means that the caller has gone away
+		if silent && id != "" {
+			rec.lateFailure = func(why error) { revoke(context.WithoutCancel(r.Context()), step, id, why) }
+		}
 	})
 }
 
+// revoke records a failure that a framework writes after the workflow has completed, as one more attempt that fails.
+// It has no result, because the caller gets that failure in any case.
+func revoke(ctx context.Context, step *profiler.Step, id string, why error) {
+	for range 100 {
+		ctx, d := delivery.New(ctx, delivery.Source{Repeats: true, Awaits: true, Revoked: true})
+		err := step.Do(ctx, id, func(context.Context) error {
+			_ = d.Wait(ctx) // only a start that is stored by itself clears the mark as done
+			return why
+		})
+		if _, busy := errors.AsType[*profiler.DuplicateError](err); !busy {
+			_ = d.Wait(ctx)
+			return
+		}
+		time.Sleep(10 * time.Millisecond) // a duplicate of the request is being checked
+	}
+}
+
 // process runs the workflow of one request, and leaves its response in rec. It reports whether the handler has
-// aborted that response.
+// aborted that response, and whether the workflow has completed although the response has not begun.
 func process(
 	ctx context.Context, step *profiler.Step, id string, next http.Handler, rec *recorder, r *http.Request,
-) (aborted bool) {
+) (aborted, silent bool) {
 	const sendAgain = "the request was not processed; send it again"
 	var err error
 	ctx, span := step.Begin(ctx, id)
@@ -77,30 +100,30 @@ func process(
 		if !dup.Done {
 			rec.Header().Set("Retry-After", "1")
 		}
-		http.Error(rec, dup.Error(), http.StatusConflict)
-		return false
+		rec.refuse(http.StatusConflict, dup.Error())
+		return false, false
 	}
 	if step.Fenced() && ctx.Err() != nil {
 		err = context.Cause(ctx)
-		http.Error(rec, sendAgain, http.StatusServiceUnavailable)
-		return false
+		rec.refuse(http.StatusServiceUnavailable, sendAgain)
+		return false, false
 	}
 	request, watched := watch(ctx, r)
 	aborted = callHandler(r.Context(), next, rec, request)
-	if rec.status == 0 && ctx.Err() != nil && watched.noticed.Load() { // the server would answer 200
+	if rec.outcome() == 0 && ctx.Err() != nil && watched.Used() { // the server would answer 200
 		err = fmt.Errorf("the handler wrote no response: %w", context.Cause(ctx))
-		http.Error(rec, sendAgain, http.StatusServiceUnavailable)
-		return false
+		rec.refuse(http.StatusServiceUnavailable, sendAgain)
+		return false, false
 	}
 	err = rec.failure()
-	return aborted
+	return aborted, err == nil && rec.status == 0
 }
 
 // callHandler calls next, and reports whether it has aborted a successful response after the caller had left.
 // httputil.ReverseProxy does that with a panic, although the work is done. Any other panic goes on.
 func callHandler(caller context.Context, next http.Handler, rec *recorder, r *http.Request) (aborted bool) {
 	defer func() {
-		if rec.status == 0 || rec.failure() != nil || caller.Err() == nil {
+		if rec.outcome() == 0 || rec.failure() != nil || caller.Err() == nil {
 			return
 		}
 		v := recover()

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"net"
 	"net/http"
 	"strconv"
@@ -27,15 +28,68 @@ type recorder struct {
 	explicit bool        // whether the handler began the response with WriteHeader
 	room     int         // how many more bytes of the body may be held
 	body     []byte
+
+	whole     bool      // whether the body is held whatever its size
+	gin       ginWriter // the ResponseWriter, if it is Gin's
+	ginStatus bool      // whether the handler has passed a status to gin
+
+	refused     bool        // whether the response is the hook's own, so that nothing may be added to it
+	ended       bool        // whether the hook has returned; a framework can still write, and nothing is held
+	lateFailure func(error) // if not nil, it is called before a failure that is written after the end
+}
+
+func newRecorder(w http.ResponseWriter) *recorder {
+	gin, _ := w.(ginWriter)
+	return &recorder{ResponseWriter: w, gin: gin}
 }
 
 // begin starts to hold a response. Like the server, it ignores later changes to the headers, except for trailers.
 func (rec *recorder) begin(status int) {
-	rec.status, rec.header, rec.room = status, rec.Header().Clone(), maxHeld
-	rec.held = true
+	if rec.status = status; rec.ended {
+		rec.noteLate(status)
+		return
+	}
+	rec.held, rec.header, rec.room = true, rec.Header().Clone(), maxHeld
+	if rec.whole {
+		rec.room = math.MaxInt
+	}
 	// A write that the server would reject is not held, so that the handler still gets the error.
 	if length, err := strconv.Atoi(rec.header.Get("Content-Length")); err == nil && length >= 0 {
-		rec.room = min(length, maxHeld)
+		rec.room = min(length, rec.room)
+	}
+}
+
+// noteLate passes on a failure that is written after the end, as Echo does with the error of a handler.
+func (rec *recorder) noteLate(status int) {
+	if report := rec.lateFailure; report != nil && unprocessed(status) {
+		rec.lateFailure = nil
+		report(statusError(status))
+	}
+}
+
+// refuse writes an answer of the hook itself. The handler's response must not have begun, or must be discarded.
+func (rec *recorder) refuse(status int, text string) {
+	http.Error(rec, text, status)
+	rec.refused = true
+}
+
+// discard forgets a response that is held.
+func (rec *recorder) discard() {
+	if rec.held {
+		rec.status, rec.held, rec.explicit, rec.body, rec.err, rec.refused = 0, false, false, nil, nil, false
+	}
+}
+
+// end must be deferred by the hook. It discards the response of a handler that has panicked, so that the middleware
+// that recovers can answer.
+func (rec *recorder) end() {
+	rec.ended = true
+	if !rec.held {
+		return
+	}
+	rec.discard()
+	if _, ok := rec.ResponseWriter.(echoWriter); ok {
+		rec.WriteHeader(http.StatusInternalServerError)
 	}
 }
 
@@ -62,10 +116,16 @@ func (rec *recorder) release() error {
 
 func (rec *recorder) WriteHeader(status int) {
 	switch {
-	case rec.held: // the server too ignores a second status
+	case rec.held, rec.refused: // the server too ignores a second status
+	case rec.status == 0 && rec.gin != nil:
+		rec.ginStatus = true
+		rec.noteLate(status)
+		rec.gin.WriteHeader(status)
 	case rec.status == 0 && status >= 200 && status <= 999:
 		rec.begin(status)
-		rec.explicit = true
+		if rec.explicit = true; rec.ended {
+			rec.ResponseWriter.WriteHeader(status)
+		}
 	default:
 		if rec.status == 0 && status == http.StatusSwitchingProtocols { // the only final status below 200
 			rec.status = status
@@ -75,8 +135,11 @@ func (rec *recorder) WriteHeader(status int) {
 }
 
 func (rec *recorder) Write(b []byte) (int, error) {
+	if rec.refused {
+		return len(b), nil
+	}
 	if rec.status == 0 {
-		rec.begin(http.StatusOK)
+		rec.begin(cmp.Or(rec.outcome(), http.StatusOK))
 	}
 	if rec.held && len(b) > 0 && (rec.status == http.StatusNoContent || rec.status == http.StatusNotModified) {
 		return 0, http.ErrBodyNotAllowed
@@ -84,6 +147,9 @@ func (rec *recorder) Write(b []byte) (int, error) {
 	if rec.held && len(b) <= rec.room {
 		rec.body, rec.room = append(rec.body, b...), rec.room-len(b)
 		return len(b), nil
+	}
+	if rec.held && rec.whole {
+		return 0, rec.note(http.ErrContentLength)
 	}
 	if rec.held && len(rec.body) == 0 { // the first bytes decide the content type, so they must not be empty
 		rec.body = b
@@ -115,7 +181,7 @@ func (rec *recorder) FlushError() error {
 	}
 	err := http.NewResponseController(rec.ResponseWriter).Flush()
 	if !errors.Is(err, http.ErrNotSupported) {
-		rec.status = cmp.Or(rec.status, http.StatusOK)
+		rec.status = cmp.Or(rec.outcome(), http.StatusOK)
 	}
 	return err
 }
@@ -132,11 +198,15 @@ func unprocessed(status int) bool {
 	return status >= 400 || status == http.StatusTemporaryRedirect || status == http.StatusPermanentRedirect
 }
 
+func statusError(status int) error {
+	return fmt.Errorf("status %d %s", status, http.StatusText(status))
+}
+
 // failure returns why the response does not count as successful, or nil.
 func (rec *recorder) failure() error {
 	switch {
-	case unprocessed(rec.status):
-		return fmt.Errorf("status %d %s", rec.status, http.StatusText(rec.status))
+	case unprocessed(rec.outcome()):
+		return statusError(rec.outcome())
 	case rec.err != nil:
 		return fmt.Errorf("write response: %w", rec.err)
 	}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 
+	"github.com/interlok-ha/interlok-ha/internal/report"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -30,8 +31,14 @@ func (t *transport) RoundTrip(r *http.Request) (resp *http.Response, err error) 
 	sent := false
 	refused := t.step.Do(r.Context(), cmp.Or(profiler.ID(r.Context()), ID(r)), func(ctx context.Context) error {
 		sent = true
-		resp, err = t.send(ctx, r) //nolint:bodyclose // the caller of RoundTrip closes the body
-		if err == nil && unprocessed(resp.StatusCode) {
+		// The base uses the request's context until the body is closed. Only its errors can make a handler give up.
+		own, watch := report.Unwatch(r.Context())
+		resp, err = t.send(ctx, r.Clone(own), watch) //nolint:bodyclose // the caller of RoundTrip closes the body
+		if err == nil && !unprocessed(resp.StatusCode) {
+			return nil
+		}
+		watch.Note()
+		if err == nil {
 			return fmt.Errorf("status %s", resp.Status)
 		}
 		return err
@@ -45,9 +52,8 @@ func (t *transport) RoundTrip(r *http.Request) (resp *http.Response, err error) 
 	return resp, err
 }
 
-// send sends a copy of the request through the base RoundTripper, because a RoundTripper must not change
-// the original.
-func (t *transport) send(ctx context.Context, r *http.Request) (*http.Response, error) {
+// send sends a request through the base RoundTripper, and changes it, so r has to be a copy.
+func (t *transport) send(ctx context.Context, r *http.Request, watch *report.Watch) (*http.Response, error) {
 	// The request cannot use the step's context, ctx, which ends before the caller reads the response body.
 	own := r.Context()
 	free := func() {}
@@ -59,32 +65,32 @@ func (t *transport) send(ctx context.Context, r *http.Request) (*http.Response, 
 		stop := context.AfterFunc(ctx, func() { cancel(context.Cause(ctx)) })
 		defer stop()
 	}
-	r2 := r.Clone(own)
-	if r2.Header == nil {
-		r2.Header = http.Header{}
+	if r.Header == nil {
+		r.Header = http.Header{}
 	}
-	setID(r2, profiler.ID(ctx))
-	resp, err := t.base.RoundTrip(r2)
+	setID(r, profiler.ID(ctx))
+	resp, err := t.base.RoundTrip(r.WithContext(own))
 	if err != nil {
 		free()
 		return nil, err
 	}
-	if t.step.Fenced() {
-		resp.Body = withCloseFunc(resp.Body, free)
+	if t.step.Fenced() || watch != nil && resp.Body != nil && resp.Body != http.NoBody {
+		resp.Body = wrapBody(resp.Body, watch, free)
 	}
 	return resp, nil
 }
 
-// withCloseFunc wraps a response body so that closing it also calls free. The wrapper stays writable if the
-// body is, as after 101 Switching Protocols.
-func withCloseFunc(b io.ReadCloser, free func()) io.ReadCloser {
+// wrapBody wraps a response body so that its errors count for watch, and closing it also calls free. The wrapper stays
+// writable if the body is, as after 101 Switching Protocols.
+func wrapBody(b io.ReadCloser, watch *report.Watch, free func()) io.ReadCloser {
+	wrapped := body{watchedBody{b, watch}, free}
 	if w, ok := b.(io.Writer); ok {
 		return struct {
 			body
 			io.Writer
-		}{body{b, free}, w}
+		}{wrapped, w}
 	}
-	return body{b, free}
+	return wrapped
 }
 
 type body struct {

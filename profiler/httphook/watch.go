@@ -4,49 +4,32 @@ import (
 	"context"
 	"io"
 	"net/http"
-	"sync/atomic"
+
+	"github.com/interlok-ha/interlok-ha/internal/report"
 )
 
-// watchedContext is the context of a request. It records whether the handler can have noticed that the request was
-// cancelled. If it cannot, a handler that writes nothing has not given up, but leaves the status 200 to the server.
-type watchedContext struct {
-	context.Context
-	noticed atomic.Bool
-}
-
-// watch returns a copy of r for the handler, with a context that is derived from ctx.
-func watch(ctx context.Context, r *http.Request) (*http.Request, *watchedContext) {
-	watched := &watchedContext{Context: ctx}
+// watch returns a copy of r for the handler, with a context that is derived from ctx. That context records whether the
+// handler can have noticed that the request was cancelled. If it cannot, a handler that writes nothing has not given
+// up, but leaves the status 200 to the server.
+func watch(ctx context.Context, r *http.Request) (*http.Request, *report.Watch) {
+	watched := report.NewWatch(ctx)
 	r = r.WithContext(watched)
 	if r.Body != nil && r.Body != http.NoBody {
-		r.Body = watchedBody{r.Body, &watched.noticed}
+		r.Body = watchedBody{r.Body, watched}
 	}
 	return r, watched
 }
 
-func (c *watchedContext) Done() <-chan struct{} {
-	c.noticed.Store(true)
-	return c.Context.Done()
-}
-
-func (c *watchedContext) Err() error {
-	err := c.Context.Err()
-	if err != nil {
-		c.noticed.Store(true)
-	}
-	return err
-}
-
-// watchedBody is the body of a request, which fails if the caller leaves before it is sent.
+// watchedBody is the body of a request or response, which fails if the caller leaves before it has arrived.
 type watchedBody struct {
 	io.ReadCloser
-	noticed *atomic.Bool
+	watch *report.Watch
 }
 
 func (b watchedBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
 	if err != nil && err != io.EOF {
-		b.noticed.Store(true)
+		b.watch.Note()
 	}
 	return n, err
 }

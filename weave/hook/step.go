@@ -71,6 +71,7 @@ type Span struct {
 	refused error
 	dropped bool // whether the start of the step was dropped, because the queue was full
 	cancel  context.CancelFunc
+	watch   *report.Watch // nil unless an adapter watches the context of the step
 	// other reports the end of the step to the profiler in the context. It is nil if there is none.
 	other func(err *error, how string)
 }
@@ -88,6 +89,15 @@ var beginInProfiler func(ctx context.Context, s *Step, id func() string) (contex
 // The callback returns the message's id. If the callback is nil or returns "", the id comes from ctx. A producer
 // or service counts for the open workflow in ctx, unless its id names another open message.
 func (s *Step) Begin(ctx context.Context, id func() string) (context.Context, *Span) {
+	ctx, watch := report.WatchStep(ctx)
+	ctx, sp := s.begin(ctx, id)
+	if sp != nil {
+		sp.watch = watch
+	}
+	return ctx, sp
+}
+
+func (s *Step) begin(ctx context.Context, id func() string) (context.Context, *Span) {
 	if beginInProfiler != nil && ctx != nil {
 		if c, sp := beginInProfiler(ctx, s, id); sp != nil {
 			return c, sp
@@ -191,6 +201,9 @@ func (sp *Span) End(err *error) {
 		sp.cancel()
 	}
 	how := unwinding()
+	if failed := how != "" || err != nil && *err != nil; !failed && sp.refused == nil {
+		defer sp.watch.Complete()
+	}
 	if sp.other != nil {
 		sp.other(err, how)
 		return

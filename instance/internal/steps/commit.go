@@ -11,7 +11,8 @@ import (
 // deliveryOf returns the context with which to begin the workflow that st reports. Only a later report says whether
 // the program waits for a commit, so the delivery is always prepared for that.
 func deliveryOf(st *admin.Step) (context.Context, *delivery.Delivery) {
-	return delivery.New(context.Background(), delivery.Source{Repeats: st.Repeats, Stamp: st.Stamp, Awaits: true})
+	source := delivery.Source{Repeats: st.Repeats, Stamp: st.Stamp, Awaits: true, Reported: true}
+	return delivery.New(context.Background(), source)
 }
 
 func (s *Tracker) commitIfRequested(ctx context.Context, st *admin.Step, from *delivery.Delivery) error {

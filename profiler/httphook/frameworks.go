@@ -1,0 +1,45 @@
+package httphook
+
+import (
+	"net/http"
+	"time"
+)
+
+// This file recognises the writers of frameworks that behave unlike the server's, without importing the frameworks.
+
+// ginWriter is gin.ResponseWriter. Its WriteHeader only stores a status, and the headers can still change after it.
+// Gin's handlers can also reach it without the recorder, as AbortWithStatus does. So it keeps the status until the
+// body begins.
+type ginWriter interface {
+	http.ResponseWriter
+	WriteHeaderNow()
+	Status() int
+	Written() bool
+}
+
+// echoWriter is *echo.Response. Echo writes no error after a handler has begun its response, even if that was
+// discarded, so the caller would get 200.
+type echoWriter interface {
+	Before(func())
+	After(func())
+}
+
+// outcome returns the status that the handler has chosen, or 0 if it has chosen none.
+func (rec *recorder) outcome() int {
+	if rec.status != 0 || rec.gin == nil {
+		return rec.status
+	}
+	if rec.ginStatus || rec.gin.Written() || rec.gin.Status() != http.StatusOK {
+		return rec.gin.Status()
+	}
+	return 0
+}
+
+// abort panics, which is the only way in which a handler can give no answer.
+func (rec *recorder) abort() {
+	if rec.gin != nil { // Gin's Recovery ends that panic and sends the stored status, so make the connection fail
+		rec.gin.WriteHeader(http.StatusServiceUnavailable)
+		_ = http.NewResponseController(rec.gin).SetWriteDeadline(time.Unix(1, 0)) // without it, the status has to do
+	}
+	panic(http.ErrAbortHandler)
+}
