@@ -89,6 +89,9 @@ func (n *Node) facts(v election.View) *diagnose.Facts {
 	f.NotifyFailure = n.notifier.Failure()
 	f.StopTimeout = n.history.StopTimeout()
 	f.FailbackWait = n.control.FailbackWait()
+	if advice := n.runsAdvice.Load(); advice != nil {
+		f.WorkflowAdvice = *advice
+	}
 	if n.stuck.Load() {
 		f.StuckAt = *n.own.Load()
 	}
@@ -109,7 +112,6 @@ func (n *Node) survey(caches cache.Status) diagnose.Survey {
 		MemoryUsed:      total - released,
 		MemoryLimit:     uint64(cache.MemoryLimit()),
 		Workflows:       n.runs.Problems(),
-		WorkflowAdvice:  n.runs.Advice(),
 		Unclaimed:       n.countUnclaimed(),
 		CertificateEnds: n.admin.CertificateEnds(),
 	}

@@ -22,7 +22,8 @@ func (n *Node) watchElection(ctx context.Context, every time.Duration, look func
 func (n *Node) slowInterval() time.Duration { return max(time.Second, n.s.Every()) }
 
 // watchProblems periodically checks for problems and logs when one begins or ends, until ctx ends. It stores
-// the problems that have lasted for a while in n.lasting, and changes nothing else.
+// the problems that have lasted for a while in n.lasting and the advice about runs in n.runsAdvice, and changes
+// nothing else.
 func (n *Node) watchProblems(ctx context.Context) error {
 	ages, logged, wasDown := diagnose.Ages{}, map[admin.Finding]string{}, false
 	return n.watchElection(ctx, n.slowInterval(), func(v election.View) {
@@ -30,6 +31,7 @@ func (n *Node) watchProblems(ctx context.Context) error {
 		f.Survey = n.survey(f.Cache)
 		lasting := ages.Lasting(f)
 		n.lasting.Store(&lasting)
+		n.runsAdvice.Store(new(n.runs.Advice()))
 		f.Lasting = lasting
 		problems := f.Problems()
 		// A start or a takeover that is a little slow is not worth a warning, so an outage has to be seen twice.

@@ -67,6 +67,8 @@ type Facts struct {
 
 	// Lasting is the last result of [Ages.Lasting].
 	Lasting []admin.Finding
+	// WorkflowAdvice says why runs wait although nothing is wrong. It is as old as Lasting.
+	WorkflowAdvice []admin.Finding
 	Survey
 }
 
@@ -108,11 +110,10 @@ type Survey struct {
 
 	Terms []admin.Term // the terms that this instance has seen, the newest last
 
-	Workflows      []admin.Finding // what keeps runs of workflows from going on
-	WorkflowAdvice []admin.Finding // why runs wait although nothing is wrong
-	Abandoned      int             // number of diverged messages in flight that nobody works on
-	Unclaimed      int             // number of other messages in flight that the service has not taken up in time
-	SetAside       []string        // files with entries of the cache that could not be loaded
+	Workflows []admin.Finding // what keeps runs of workflows from going on
+	Abandoned int             // number of diverged messages in flight that nobody works on
+	Unclaimed int             // number of other messages in flight that the service has not taken up in time
+	SetAside  []string        // files with entries of the cache that could not be loaded
 
 	MemoryUsed, MemoryLimit uint64 // of this process, in bytes
 	CertificateEnds         time.Time

@@ -21,7 +21,8 @@ type Checks struct {
 	// lasted for patience.
 	transient []check
 	patience  func(*config.Settings) time.Duration
-	advice    []check
+	// advice checks run for the status, so they must not read Facts.Survey either.
+	advice []check
 }
 
 // These checks run with both protocols.
