@@ -11,6 +11,7 @@ cd "$work/package"
 python3 -m venv "$work/venv"
 PATH=$work/venv/bin:$PATH
 tools=(ruff==0.17.8 mypy==2.5.0 flask==3.1.3 gevent==26.9.0)
+tools+=("sqlalchemy[asyncio]==2.1.10" sqlmodel==0.0.55 flask-sqlalchemy==3.1.1 aiosqlite==0.22.1)
 [[ " $* " != *" -full "* ]] || export PROGRAMS=300 GENERATIONS=10000
 pip install -q --no-compile "${tools[@]}" -r "$root/examples/fastapi/requirements.txt" \
 	-r "$root/examples/django/requirements.txt"
@@ -27,6 +28,15 @@ import interlok_ha
 async def double(n: int) -> int: return 2 * n
 result: int = double.wait("1")
 double.start("1", "two")  # type: ignore[arg-type]
+import contextlib, typing
+@interlok_ha.around_steps
+@contextlib.contextmanager
+def plain() -> typing.Iterator[int]: yield 1
+@interlok_ha.around_steps
+@contextlib.asynccontextmanager
+async def awaiting() -> typing.AsyncIterator[None]: yield
+with plain() as one: result = one
+interlok_ha.around_steps(lambda: 1)  # type: ignore[type-var]
 '
 cp -r "$root/examples/fastapi" "$work/shop"
 cd "$work/shop"

@@ -10,7 +10,7 @@ import json
 import types
 from typing import Any, Literal
 
-from . import _added, _hints, _records
+from . import _added, _hints, _records, _sqlalchemy_rows
 from ._scalars import SCALARS, scalar_of
 from ._tags import find
 
@@ -176,10 +176,17 @@ def _fields_to_record(data: Any, kind: Any, args: tuple[Any, ...], exact: bool, 
         fields |= {name: None for name in unset if name in hints and name not in fields and fits(None, hints[name])}
     private = decode(data.get(_records.PRIVATE, {}), Any)
     lacking, stored_private = hints.keys() - {*fields, *unset}, set(private)
-    record = _records.restore(kind, fields, unset, private)
+    record = _guarded(_records.restore(kind, fields, unset, private), data)
     dropped = {key: data[key] for key in data.keys() - {*names, *fields, _records.UNSET, _records.PRIVATE}}
     _records.refuse_renaming(record, dropped, lacking, unset)
     added += [(record, name) for name in sorted(lacking | private.keys() - stored_private)]
+    return record
+
+
+def _guarded(record: Any, data: dict[str, Any]) -> Any:
+    """Return the record. If it is a row, the relationships that its data lists as unset cannot be read."""
+    if _records.is_table(type(record)):
+        _sqlalchemy_rows.guard(record, data.get(_records.UNSET, []))
     return record
 
 
@@ -287,7 +294,7 @@ def _tagged(data: dict[str, Any], hint: Any) -> Any:
     if not _may_be_tagged(kind):
         raise NotLoaded(tag)
     if "rebuilt" in data:
-        return _rebuilt(data["rebuilt"], kind)
+        return _guarded(_rebuilt(data["rebuilt"], kind), data)
     if _records.is_root(kind):  # its value may have a tag of its own
         return _convert(data["value"], kind, (), False)
     if _hints.is_secret(kind):

@@ -8,7 +8,7 @@ import math
 import types
 from typing import Any, Literal
 
-from . import _hints, _records
+from . import _hints, _records, _sqlalchemy_rows
 from ._decode import (
     AS_IT_IS,
     COLLECTIONS,
@@ -148,7 +148,8 @@ def _record(value: Any, args: tuple[Any, ...], hashed: bool, tagged: bool) -> An
         data = _own_json(value) if _hints.is_model(kind) else _fields(value, (), hashed)
         if data is None:
             raise
-        return {TAG: tag_of(kind), "rebuilt": data}
+        unstored = _unstored(value)
+        return {TAG: tag_of(kind), "rebuilt": data} | ({_records.UNSET: unstored} if unstored else {})
     return _wrapped(kind, data.get("root") if _records.is_root(kind) else data, tagged)
 
 
@@ -165,9 +166,13 @@ def _fields(record: Any, args: tuple[Any, ...], hashed: bool) -> dict[str, Any]:
         written = encode(field, hint := hints.get(name, Any), hashed)
         fitting = field_fits(kind, name, written, hint)
         data[_records.key_of(kind, name)] = written if fitting else {TAG: UNCHECKED, "value": written}
-    if absent := [name for name in hints if not hasattr(record, name)]:
+    if absent := [name for name in hints if not hasattr(record, name)] + _unstored(record):
         data.setdefault(_records.UNSET, []).extend(absent)
     return data
+
+
+def _unstored(record: Any) -> list[str]:
+    return _sqlalchemy_rows.unstored(record) if _records.is_table(type(record)) else []
 
 
 def _own_json(model: Any) -> Any:

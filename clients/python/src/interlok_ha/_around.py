@@ -1,0 +1,96 @@
+"""The context managers that surround each try of a step."""
+
+import contextlib
+import inspect
+from collections.abc import Awaitable, Callable
+from typing import Any, TypeVar
+
+from . import _sqlalchemy_writes
+from ._socket import Json
+
+Factory = Callable[[], contextlib.AbstractContextManager[Any] | contextlib.AbstractAsyncContextManager[Any]]
+F = TypeVar("F", bound=Factory)
+
+_ADVICE = "write @around_steps above @contextlib.contextmanager or @contextlib.asynccontextmanager"
+
+_factories: list[Factory] = []  # the outermost comes first
+
+
+def around_steps(factory: F) -> F:
+    """Surround each try of each step in this process with a new context manager from `factory`, and return `factory`.
+
+    This gives a step its own unit of work::
+
+        @interlok_ha.around_steps
+        @contextlib.contextmanager
+        def unit_of_work():
+            with app.app_context():
+                yield
+                db.session.commit()
+
+    The manager runs in the step's thread or task and within its timeout, and may call key(). The step's result is
+    encoded before the exit, and recorded only after an exit without an error. The manager sees the step's exception,
+    and cannot suppress it. An async manager surrounds only async steps. The first one registered is the outermost.
+    """
+    if not callable(factory) or isinstance(factory, contextlib.ContextDecorator | contextlib.AsyncContextDecorator):
+        raise TypeError(f"around_steps needs a function that returns a context manager, not a {type(factory).__name__}")
+    if any(f(factory) for f in (inspect.isgeneratorfunction, inspect.isasyncgenfunction, inspect.iscoroutinefunction)):
+        raise TypeError(f"{_name(factory)} returns no context manager; {_ADVICE}")
+    _factories.append(factory)
+    return factory
+
+
+def _name(factory: object) -> str:
+    return getattr(factory, "__qualname__", type(factory).__name__)
+
+
+def _make(factory: Factory) -> Any:
+    manager = factory()
+    if not hasattr(manager, "__enter__") and not hasattr(manager, "__aenter__"):
+        raise TypeError(f"{_name(factory)} has returned a {type(manager).__name__}, not a context manager; {_ADVICE}")
+    return manager
+
+
+def call(step: _sqlalchemy_writes.Step, body: Callable[[], Json]) -> Json:
+    """Call the body of a plain step within the plain managers."""
+    with contextlib.ExitStack() as stack:
+        surrounded = False
+        for manager in map(_make, tuple(_factories)):
+            if hasattr(manager, "__enter__"):
+                stack.enter_context(_Unsuppressed(manager))
+                surrounded = True
+        if not surrounded:
+            stack.enter_context(_sqlalchemy_writes.watching(step))
+        return body()
+
+
+async def call_async(step: _sqlalchemy_writes.Step, body: Callable[[], Awaitable[Json]]) -> Json:
+    """Await the body of an async step within all managers."""
+    async with contextlib.AsyncExitStack() as stack:
+        if not _factories:
+            stack.enter_context(_sqlalchemy_writes.watching(step))
+        for manager in map(_make, tuple(_factories)):
+            if hasattr(manager, "__aenter__"):
+                await stack.enter_async_context(_Unsuppressed(manager))
+            else:
+                stack.enter_context(_Unsuppressed(manager))
+        return await body()
+
+
+class _Unsuppressed:
+    """Ignores what the exit of a manager returns. Otherwise the managers around it would commit a failed try."""
+
+    def __init__(self, manager: Any) -> None:
+        self._manager = manager
+
+    def __enter__(self) -> None:
+        self._manager.__enter__()
+
+    def __exit__(self, *error: object) -> None:
+        self._manager.__exit__(*error)
+
+    async def __aenter__(self) -> None:
+        await self._manager.__aenter__()
+
+    async def __aexit__(self, *error: object) -> None:
+        await self._manager.__aexit__(*error)

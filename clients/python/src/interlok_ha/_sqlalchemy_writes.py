@@ -1,0 +1,140 @@
+"""Warns when a step without a unit of work ends with uncommitted writes in a session of SQLAlchemy.
+
+It only observes, through public events. The package never imports SQLAlchemy unless the program has.
+"""
+
+import contextlib
+import contextvars
+import importlib
+import re
+import sys
+import threading
+import weakref
+from collections.abc import Iterator
+from typing import Any, NamedTuple
+
+from ._attempt import Attempt, current
+from ._errors import log
+
+MAX_WARNINGS = 1024  # the name of a step may contain data
+
+_WRITE = re.compile(
+    r"\s*(?:--[^\n]*\n\s*|/\*[^*]*\*/\s*)*(?:WITH\b.*[()]\s*)?(?:INSERT|UPDATE|DELETE|MERGE|REPLACE(?!\s*\())\b",
+    re.IGNORECASE | re.DOTALL,
+)
+
+
+class Step(NamedTuple):
+    name: str
+    function: str
+
+
+class _Try:
+    """What one try of a step does in sessions."""
+
+    def __init__(self) -> None:
+        self.ended = False
+        self.written = weakref.WeakSet[Any]()  # the transactions and savepoints in which it has sent a write
+
+    def unflushed(self) -> set[int]:
+        """Return the ids of the changed rows in the attempt's sessions, except in those of a parallel try."""
+        rows = set[int]()
+        with contextlib.suppress(Exception):  # another branch may change a shared session meanwhile
+            for session, user in list(_sessions().items()):
+                if user is None or user is self or user.ended:
+                    rows.update(map(id, [*session.new, *session.deleted, *filter(session.is_modified, session.dirty)]))
+        return rows
+
+
+_try = contextvars.ContextVar[_Try | None]("interlok_ha.try", default=None)
+# For each attempt, its sessions with an open transaction, each with the try that has used it last. No event shows that
+# a step changes a row which was loaded earlier.
+_in_use = weakref.WeakKeyDictionary[Attempt, weakref.WeakKeyDictionary[Any, _Try | None]]()
+_session_of = weakref.WeakKeyDictionary[Any, weakref.ref[Any]]()  # by connection
+_warned: dict[Step, _Try] = {}
+_listening = threading.Lock()  # the first caller of listen() acquires it for good
+
+
+def listen() -> bool:
+    """Register for the events, and return False if the program has not imported the ORM of SQLAlchemy 1.4 or later."""
+    if not hasattr(session := getattr(sys.modules.get("sqlalchemy.orm"), "Session", None), "get_nested_transaction"):
+        return False
+    if _listening.acquire(blocking=False):
+        sqlalchemy = importlib.import_module("sqlalchemy")
+        sqlalchemy.event.listen(session, "after_transaction_create", _note_use)
+        sqlalchemy.event.listen(session, "after_attach", _note_use)
+        sqlalchemy.event.listen(session, "after_begin", _note_connection)
+        sqlalchemy.event.listen(session, "after_commit", _note_commit)
+        sqlalchemy.event.listen(session, "after_transaction_end", _note_end)
+        sqlalchemy.event.listen(sqlalchemy.engine.Engine, "after_cursor_execute", _note_statement)
+    return True
+
+
+def _sessions() -> weakref.WeakKeyDictionary[Any, _Try | None]:
+    attempt, none = current.get(), weakref.WeakKeyDictionary[Any, _Try | None]()
+    return _in_use.setdefault(attempt, none) if attempt else none
+
+
+def _note_use(session: Any, _: object = None) -> None:
+    if current.get():
+        _sessions()[session] = _try.get()
+
+
+def _note_connection(session: Any, _: object, connection: Any) -> None:
+    _session_of[connection] = weakref.ref(session)
+
+
+def _note_statement(connection: Any, _: object, statement: str, *rest: object) -> None:
+    if not (it := _try.get()) or not (reference := _session_of.get(connection)) or (session := reference()) is None:
+        return
+    _note_use(session)
+    transaction = session.get_nested_transaction() or session.get_transaction()
+    if transaction and _WRITE.match(statement) and not _commits_at_once(connection):
+        it.written.add(transaction)
+
+
+def _commits_at_once(connection: Any) -> bool:
+    try:
+        return bool(connection.dialect.detect_autocommit_setting(connection.connection.dbapi_connection))
+    except Exception:  # not every dialect has that method, and none before SQLAlchemy 2.0.43
+        return bool(connection.get_execution_options().get("isolation_level") == "AUTOCOMMIT")
+
+
+def _note_commit(session: Any) -> None:
+    """Pass the writes of a released savepoint on to the transaction around it."""
+    if (it := _try.get()) and (savepoint := session.get_nested_transaction()) and savepoint in it.written:
+        it.written.add(savepoint.parent)
+
+
+def _note_end(session: Any, transaction: Any) -> None:
+    if transaction.parent is None and current.get():
+        _sessions().pop(session, None)
+
+
+@contextlib.contextmanager
+def watching(step: Step) -> Iterator[None]:
+    """Surround a try. A failed one counts too, because the next try would commit its rows a second time."""
+    if step in _warned or len(_warned) >= MAX_WARNINGS or not listen():
+        yield
+        return
+    token = _try.set(it := _Try())
+    before = it.unflushed()
+    try:
+        yield
+    finally:
+        _try.reset(token)
+        it.ended = True
+        has_writes = it.unflushed() - before or any(transaction.is_active for transaction in it.written.copy())
+        if has_writes and _warned.setdefault(step, it) is it:
+            log.warning(
+                "The step %s has ended with uncommitted writes in a session of SQLAlchemy. A crash can lose them after "
+                "the step has completed, and a retry can write them twice; commit and close the session in the step, "
+                "or give each step its own unit of work, as in:\n"
+                "    @interlok_ha.around_steps\n"
+                "    @contextlib.contextmanager\n"
+                "    def unit_of_work():\n"
+                "        with app.app_context():  # or whatever opens and closes your session\n"
+                "            yield\n"
+                "            db.session.commit()",
+                step.name,
+            )

@@ -1,0 +1,220 @@
+"""Steps that use SQLAlchemy, with SQLite. test/web adds PostgreSQL, a crash and a handover."""
+
+import contextlib
+import copy
+import logging
+import pickle
+import tempfile
+import threading
+import unittest
+from typing import Any
+from unittest import mock
+
+import interlok_ha as ha
+from interlok_ha import _around, _sqlalchemy_writes, _values, testing
+
+try:
+    from pydantic import BaseModel
+    from sqlalchemy import text
+    from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
+    from sqlalchemy.orm import selectinload
+    from sqlmodel import Field, Relationship, Session, SQLModel, create_engine, select
+except ImportError:
+    raise unittest.SkipTest("check.sh installs SQLModel") from None
+
+
+class Order(SQLModel, table=True):
+    id: int | None = Field(None, primary_key=True)
+    city: str = "Rome"
+    lines: list["Line"] = Relationship(back_populates="order")
+
+
+class Line(SQLModel, table=True):
+    id: int | None = Field(None, primary_key=True)
+    order_id: int | None = Field(None, foreign_key="order.id")
+    order: Order | None = Relationship(back_populates="lines")
+
+
+class WithDatabase(unittest.TestCase):
+    """Order 1 has line 1. Order 2 has no line, and line 2 no order."""
+
+    def setUp(self):
+        self.stack = contextlib.ExitStack()
+        self.addCleanup(self.stack.close)
+        self.path = self.stack.enter_context(tempfile.TemporaryDirectory()) + "/db"
+        self.engine = create_engine(f"sqlite:///{self.path}")
+        self.stack.callback(self.engine.dispose)
+        SQLModel.metadata.create_all(self.engine)
+        self.session = self.stack.enter_context(Session(self.engine))
+        self.session.add_all([Order(id=1, lines=[Line(id=1)]), Order(id=2), Line(id=2)])
+        self.session.commit()
+        self.session.close()
+
+
+class Warnings(WithDatabase):
+    def warned(self, target):
+        """Run a step or a function with steps, and return the names of the steps that a warning is logged for."""
+        with mock.patch.object(_sqlalchemy_writes, "_warned", {}), self.assertLogs("interlok_ha") as logs:
+            logging.getLogger("interlok_ha").info("assertLogs needs a record")
+            testing.run(target)
+        self.session.close()
+        return [r.args[0] for r in logs.records if "around_steps" in r.getMessage()]
+
+    def write_in_savepoint(self, end):
+        savepoint = self.session.begin_nested()
+        self.session.add(Order())
+        self.session.flush()
+        getattr(savepoint, end)()
+
+    def test_each_kind_of_uncommitted_write_is_reported(self):
+        s = self.session
+        for name, write in {
+            "add": lambda: s.add(Order()),
+            "flush": lambda: (s.add(Order()), s.flush()),
+            "change": lambda: setattr(s.get(Order, 1), "city", "Oslo"),
+            "delete": lambda: s.delete(s.get(Line, 2)),
+            "sql": lambda: s.connection().execute(text("/* why */ update line set order_id = 2")).close(),
+            "with": lambda: s.exec(text("WITH x AS (SELECT 1) DELETE FROM line")).close(),
+            "savepoint": lambda: self.write_in_savepoint("commit"),
+        }.items():
+            with self.subTest(name):
+                self.assertEqual(self.warned(ha.step(write, name=name)), [name])
+
+    def test_step_without_uncommitted_writes_is_not_reported(self):
+        s = self.session
+        at_once = self.stack.enter_context(Session(self.engine.execution_options(isolation_level="AUTOCOMMIT")))
+        for name, work in {
+            "read": lambda: s.get(Order, 1).city,
+            "same value": lambda: setattr(s.get(Order, 1), "city", "Rome"),
+            "commit": lambda: (s.add(Order()), s.commit(), s.get(Order, 1).city),
+            "rollback": lambda: (s.add(Order()), s.flush(), s.rollback()),
+            "savepoint": lambda: self.write_in_savepoint("rollback"),
+            "autocommit": lambda: (at_once.add(Order()), at_once.flush()),
+        }.items():
+            with self.subTest(name):
+                self.assertEqual(self.warned(ha.step(work, name=name)), [])
+
+    def test_only_the_step_that_writes_is_reported_and_only_once(self):
+        move, idle = ha.step(lambda o: setattr(o, "city", "Oslo"), name="move"), ha.step(lambda: None, name="idle")
+
+        def flow():
+            for order in self.session.exec(select(Order)).all():
+                move(order)
+                idle()
+            self.session.commit()
+
+        self.assertEqual(self.warned(flow), ["move"])
+        self.assertEqual(self.session.exec(select(Order.city)).all(), ["Oslo", "Oslo"])
+
+    def test_failed_try_is_reported(self):
+        bank = mock.Mock(side_effect=[OSError(), None])
+        step = ha.step(lambda: (self.session.add(Order()), bank(), self.session.commit()), name="charge", attempts=2)
+        self.assertEqual(self.warned(step), ["charge"])
+
+    def test_session_of_another_branch_does_not_count(self):
+        begun, added, ended = threading.Event(), threading.Event(), threading.Event()
+
+        @ha.step
+        def write():
+            begun.wait(60)
+            self.session.add(Order())
+            added.set()
+            ended.wait(60)
+            self.session.commit()
+
+        idle = ha.step(lambda: (begun.set(), added.wait(60)), name="idle")
+        self.assertEqual(self.warned(lambda: ha.parallel(write, lambda: (idle(), ended.set()))), [])
+
+    def test_async_session_is_reported(self):
+        session = AsyncSession(engine := create_async_engine(f"sqlite+aiosqlite:///{self.path}"))
+
+        @ha.step
+        async def write():
+            session.add(Order())
+            await session.flush()
+
+        async def flow():
+            await write()
+            await session.close()
+            await engine.dispose()
+
+        self.assertEqual(self.warned(flow), ["write"])
+
+    def test_unit_of_work_commits_only_the_try_that_succeeds(self):
+        @contextlib.contextmanager
+        def unit_of_work():
+            with self.session:
+                yield
+                self.session.commit()
+
+        bank = mock.Mock(side_effect=[OSError(), None])
+        step = ha.step(lambda: (self.session.add(Order(city="Oslo")), bank()), name="charge", attempts=2)
+        with mock.patch.object(_around, "_factories", []):
+            ha.around_steps(unit_of_work)
+            self.assertEqual(self.warned(step), [])
+        self.assertEqual(self.session.exec(select(Order.city)).all(), ["Rome", "Rome", "Oslo"])
+
+
+def stored(row, hint=Any):
+    return _values.load("it", _values.dump("it", row, hint), hint)
+
+
+class Relationships(WithDatabase):
+    def loaded(self, id):
+        return self.session.get(Order, id, options=[selectinload(Order.lines)])
+
+    def assert_unstored(self, row, name):
+        self.assertRaisesRegex(ValueError, rf"{type(row).__name__}\.{name} was not stored", getattr, row, name, None)
+
+    def test_unstored_one_cannot_be_read(self):
+        self.assert_unstored(stored(self.session.get(Order, 2), Order), "lines")
+        self.assert_unstored(stored(self.session.get(Line, 1)), "order")
+        order = stored([self.loaded(1)], list[Order])[0]
+        for row in order, stored(order), copy.deepcopy(order), pickle.loads(pickle.dumps(order)):
+            self.assert_unstored(row, "lines")
+        self.assert_unstored(stored(Order(lines=[Line()])), "lines")
+        self.assert_unstored(stored(Line(order=Order()).order), "lines")
+
+    def test_model_with_a_default_does_not_hide_the_error(self):
+        class Public(BaseModel, from_attributes=True):
+            lines: list[Any] = []
+
+        self.assertRaisesRegex(ValueError, "not stored", Public.model_validate, stored(self.loaded(1)))
+
+    def test_one_that_is_known_to_be_empty_can_be_read(self):
+        self.assertEqual(stored(self.loaded(2)).lines, [])
+        self.assertEqual(stored(Order()).lines, [])
+        self.assertIsNone(stored(self.session.get(Line, 2)).order)
+
+    def test_row_can_be_printed_compared_and_dumped(self):
+        order = stored(self.loaded(1))
+        self.assertEqual(order.model_dump(), {"id": 1, "city": "Rome"})
+        self.assertEqual(order, stored(order))
+        self.assertIn("Rome", repr(order))
+
+    def test_row_can_be_inserted_and_then_has_its_relationships(self):
+        order = stored(self.session.get(Order, 1))
+        self.session.exec(text('DELETE FROM "order" WHERE id = 1'))
+        self.session.expunge_all()
+        self.session.add(Line(id=3, order=order))
+        self.assert_unstored(order, "lines")
+        self.session.commit()
+        self.assertEqual({line.id for line in order.lines}, {1, 3})
+
+    def test_merge_keeps_the_related_rows(self):
+        merged = self.session.merge(stored(self.loaded(1)))
+        self.session.commit()
+        self.assertEqual([line.id for line in merged.lines], [1])
+
+    def test_assigned_one_can_be_read(self):
+        order, line = stored(self.loaded(1)), stored(self.session.get(Line, 1))
+        order.lines = [line]
+        self.assertEqual((order.lines, line.order), ([line], order))
+
+    def test_other_rows_and_queries_are_unaffected(self):
+        stored(self.session.get(Order, 1))
+        order = self.session.exec(select(Order).join(Order.lines).options(selectinload(Order.lines))).one()
+        self.assertEqual([line.id for line in order.lines], [1])
+
+    def test_result_of_release_0_4_0_is_read_as_before(self):
+        self.assertEqual(_values.load("it", {"$unset": ["id", "city"], "id": 1, "city": "Rome"}, Order).lines, [])
