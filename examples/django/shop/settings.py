@@ -1,4 +1,4 @@
-"""The settings of a shop that reserves an item, waits for the payment, and ships. docs/django.md explains it."""
+"""The settings of a shop that reserves an item, waits for the payment, and ships. docs/web.md explains it."""
 
 import os
 import secrets
