@@ -10,7 +10,7 @@ def ask() -> None:
     threading.Event().wait()
 
 
-@interlok_ha.workflow(cron="* * * * * *", concurrency=1)
+@interlok_ha.workflow(cron="* * * * * *", zone="UTC", concurrency=1)
 def polls(due: str) -> None:
     ask()
 
