@@ -49,6 +49,8 @@ type Driver struct {
 	strays  strays
 	// released is true if no process has had a disk mounted at the last look, and none was mounted since.
 	released bool
+	// hanging has the crashed units whose stop has taken too long, until the kill.
+	hanging []string
 
 	unlisted    []Member             // see readUnlisted
 	jobs        []string             // the last argument of jobsChanged
@@ -371,6 +373,10 @@ func (d *Driver) follow(ctx context.Context, o units.Observer) error {
 			}
 		}
 		v := judge(members, states, d.courses, d.hasProcesses)
+		hanging := d.overdueStops(ctx, members, states)
+		if len(hanging) > 0 {
+			v = hangs(hanging[0], d.settings.Workload.StopTimeout)
+		}
 		if v.state == units.Running && last.state != units.Running && d.hasFreshCatchUp() {
 			v.state = units.Starting // the operator's next `systemctl start` of the job would be skipped too
 		}
@@ -378,6 +384,7 @@ func (d *Driver) follow(ctx context.Context, o units.Observer) error {
 			o.Changed(v.state, v.why)
 		}
 		if last = v; v.over && !o.Hold() {
+			d.hanging = hanging
 			return v.err
 		}
 	}

@@ -21,6 +21,8 @@ type course struct {
 
 	since  time.Time // when it was first seen with processes after its start
 	daemon bool      // whether these processes have lived for daemonAge
+
+	stopping time.Time // since when it is stopping without an order; zero if it is not
 }
 
 // daemonAge tells a daemon that a oneshot unit has left behind from a short job in the background.
@@ -51,6 +53,9 @@ func (c *course) observe(s state) (crashed bool) {
 	}
 	if s.rests() {
 		c.up, c.ran = false, false
+	}
+	if s.active != "deactivating" {
+		c.stopping = time.Time{}
 	}
 	c.last = s
 	return crashed

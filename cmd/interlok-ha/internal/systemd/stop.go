@@ -68,7 +68,14 @@ func (d *Driver) stop(ctx context.Context, scope units.Scope) (map[string]state,
 	if err := d.refresh(ctx); err != nil {
 		return nil, err
 	}
-	states, err := d.stopMembers(ctx, d.stoppable(), scope)
+	if scope == units.Leftovers {
+		d.hanging = nil
+	}
+	if len(d.hanging) > 0 { // only the kill ends them, and until then they may need their mounts
+		scope = units.Processes
+	}
+	members := slices.DeleteFunc(d.stoppable(), func(m Member) bool { return slices.Contains(d.hanging, m.Name) })
+	states, err := d.stopMembers(ctx, members, scope)
 	if err == nil {
 		d.skipNone()
 	}

@@ -1,0 +1,57 @@
+package systemd
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/units"
+)
+
+// A unit that has crashed counts as failed, or restarts, only after systemd has stopped what is left of it. That can
+// take its whole TimeoutStopSec=, which is an hour or unlimited for some databases. This file limits that time.
+
+// stopsUnasked reports whether a unit is stopping although nobody has ordered its stop or restart.
+func (s state) stopsUnasked() bool {
+	return s.active == "deactivating" && s.job != "stop" && s.job != "restart"
+}
+
+// timeStop records the state of the unit, and returns for how long it has been stopping without an order.
+func (c *course) timeStop(s state, now time.Time) time.Duration {
+	if !s.stopsUnasked() {
+		c.stopping = time.Time{}
+		return 0
+	}
+	if c.stopping.IsZero() {
+		c.stopping = now
+	}
+	return now.Sub(c.stopping)
+}
+
+// overdueStops returns the services that have crashed, and have been stopping for longer than a planned stop may take.
+// It leaves out the jobs that a trigger starts, because the service works without them.
+func (d *Driver) overdueStops(ctx context.Context, members []Member, states map[string]state) (names []string) {
+	if d.settings == nil {
+		return nil
+	}
+	for _, m := range members {
+		if !m.is(".service") || d.courses[m.Name].timeStop(states[m.Name], time.Now()) <= d.settings.Workload.StopTimeout {
+			continue
+		}
+		if isTimerJob(m, members) || m.isJob() && isOnDemand(m, members) {
+			continue
+		}
+		// A daemon that shuts down at the request of a client has no order either, but it has not failed.
+		if result := serviceProperty[string](ctx, d.bus, m.Name, "Result"); result != "" && result != "success" {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
+
+// hangs returns the verdict for a unit that overdueStops has found.
+func hangs(unit string, timeout time.Duration) verdict {
+	err := fmt.Errorf("%s has failed, and has not stopped within %v (failover.workload.stop.timeout): see "+
+		"journalctl -u %s", unit, timeout, Quote([]string{unit}))
+	return verdict{state: units.Down, why: err.Error(), over: true, err: err}
+}
