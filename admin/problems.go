@@ -64,6 +64,10 @@ const (
 
 	AdviceFailbackWaits = "failback-waits" // a failback has failed, so the next one waits longer
 
+	AdviceJobFailed    = "job-failed"    // the last run of a timer's job has failed
+	AdviceJobSkipped   = "job-skipped"   // the job of a timer fell due while the master changed
+	AdviceTimerDiffers = "timer-differs" // a timer does not behave as it would outside the cluster
+
 	AdviceRetentionShort = "retention-short" // finished runs or messages are evicted within an hour
 
 	AdviceEntriesUnconfirmed = "entries-unconfirmed" // without a quorum, a new master cannot rule a loss out

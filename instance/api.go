@@ -39,6 +39,9 @@ func (a api) Acknowledge(context.Context) error {
 		a.feed.ForgetLoss() // ends the advice about a possible loss
 	}
 	a.history.Acknowledge()
+	if a.command != nil {
+		a.command.AcknowledgeUnitAdvice()
+	}
 	if err := errors.Join(a.loss.Clear(), a.left.Clear(), a.jobs.Acknowledge()); err != nil {
 		return apierror.New(admin.KindRefused, err.Error(), "repair the state directory, and try again", err)
 	}

@@ -78,6 +78,7 @@ func (n *Node) facts(v election.View) *diagnose.Facts {
 	}
 	if n.command != nil {
 		f.UnitProblems = n.command.UnitProblems()
+		f.UnitAdvice = n.command.UnitAdvice()
 	}
 	f.CutJobs = n.jobs.CutOff()
 	f.FenceError = n.fence.Failure()

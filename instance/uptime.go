@@ -1,7 +1,9 @@
 package instance
 
 import (
+	"cmp"
 	"context"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/election"
 )
@@ -11,4 +13,14 @@ func (n *Node) watchUptime(ctx context.Context) error {
 	return n.watchElection(ctx, n.s.Every(), func(v election.View) {
 		n.uptime.Store(new(n.localFacts(v).NextUptime()))
 	})
+}
+
+// lastWorked returns when the service last worked before this master's term, or zero if that is unknown. An instance
+// that has not seen it work has only the end of the previous term in its history.
+func (n *Node) lastWorked() time.Time {
+	ended, began := n.history.LastGap()
+	if uptime := n.uptime.Load(); uptime != nil {
+		return cmp.Or(uptime.WorkedBefore(began), ended)
+	}
+	return ended
 }

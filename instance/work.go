@@ -98,6 +98,7 @@ func (n *Node) workConfig() work.Config {
 
 		InMaintenance: func() bool { return n.view().Maintenance > 0 },
 		HasSuccessor:  n.hasSuccessor,
+		LastWorked:    n.lastWorked,
 		AwaitSteps:    func() <-chan struct{} { return n.runs.AwaitSteps() },
 		WatchSteps:    func() func() bool { return n.runs.WatchSteps() },
 		Record:        n.history.RecordChange,

@@ -223,6 +223,9 @@ func setUpUnits(ctx context.Context, bus *systemd.Bus, names []string, unit stri
 	if err := checkUpgraded(ctx, s, added); err != nil {
 		return r, err
 	}
+	if err := bus.RestoreStamps(ctx, plan); err != nil {
+		return r, err
+	}
 	before, err := writeSetup(ctx, bus, setup, names)
 	if err == nil {
 		r.Restarted, err = bus.Adopt(ctx, systemd.SliceOf(instance.Name), added)

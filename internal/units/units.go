@@ -5,24 +5,31 @@ package units
 import (
 	"context"
 	"errors"
+	"time"
 )
 
-// Driver starts, follows and stops the units of one instance. Calls of Run, FinishJobs and Stop must not overlap.
+// Driver starts, follows and stops the units of one instance. Calls of Run, FinishJobs, Stop and EndTerm must not
+// overlap.
 //
 // Stop covers every unit that is prepared for the instance, even one that its settings do not list.
 type Driver interface {
 	// Run starts the units and follows them. It returns an error when one has failed, and nil when all have
 	// ended or ctx ends. It leaves the units as they are. The gate must be open: see workload.Cgroup.
 	Run(ctx context.Context, o Observer) error
-	// FinishJobs stops the timers, and waits until their running jobs have ended, or ctx ends. It goes on calling
-	// Observer.Jobs of the last Run.
+	// FinishJobs keeps the timers from starting jobs, and waits until their running jobs have ended, or ctx ends. It
+	// goes on calling Observer.Jobs of the last Run. Unless the term has ended, the timers stay active, also through
+	// Stop, and the next Run starts the jobs that have fallen due meanwhile.
 	FinishJobs(ctx context.Context)
+	// EndTerm ends the term that Run has begun. From now on another machine may run the jobs. It does not block.
+	EndTerm()
 	// Stop stops units in the reverse order of their start, and waits for that until ctx ends. It returns an
 	// error as long as one is active, or the stop of one has failed and nobody has reset it. With
 	// Leftovers it also returns one while the units could not be started.
 	Stop(ctx context.Context, scope Scope) error
 	// Problems returns a sentence for each way in which the units could work on two machines. It does not block.
 	Problems() []string
+	// Advice returns what an operator should know about timers and their jobs. It does not block.
+	Advice() []Advice
 	// Removed returns the listed units that Run leaves out since `unit remove`. It does not block.
 	Removed() []string
 	// Cleanup returns a command that stops the units, or nil if a kill leaves nothing of them behind.
@@ -40,7 +47,26 @@ type Observer struct {
 	// Jobs receives the services that timers have started and that have not ended by themselves, whenever that list
 	// changes. So the last list of a run has the jobs that were cut off. Jobs may be nil.
 	Jobs func(units []string)
+	// LastWorked is when the service last worked before this term, on any machine. It is zero if that is unknown.
+	LastWorked time.Time
 }
+
+// Advice is a sentence about a timer or its job.
+type Advice struct {
+	Kind AdviceKind
+	Unit string
+	Text string
+}
+
+// AdviceKind says what an Advice is about.
+type AdviceKind int
+
+// These are the kinds of advice.
+const (
+	JobFailed    AdviceKind = iota // the last run of a job has failed
+	JobSkipped                     // a job fell due while the master changed
+	TimerDiffers                   // a timer does not behave as it would outside the cluster
+)
 
 // State says whether the units work. The values are those of admin.Workload.State.
 type State string

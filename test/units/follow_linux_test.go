@@ -7,6 +7,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/test/lab"
@@ -26,6 +27,16 @@ func hasProblem(m *machine.Machine, code, text string) bool {
 	return slices.ContainsFunc(statusOf(m).Problems, func(p admin.Finding) bool {
 		return p.Code == code && strings.Contains(p.Text, text)
 	})
+}
+
+// adviceOf returns the texts of a machine's advice with the given code, one on each line.
+func adviceOf(m *machine.Machine, code string) (lines string) {
+	for _, a := range statusOf(m).Advice {
+		if a.Code == code {
+			lines += a.Text + "\n"
+		}
+	}
+	return lines
 }
 
 func (c *cluster) awaitWork(m *machine.Machine, state string) {
@@ -123,5 +134,46 @@ func TestFollow(t *testing.T) {
 	m.Do("systemctl", "stop", "interlok-ha")
 	if !isClean() {
 		t.Error("something is left after the instance has stopped")
+	}
+}
+
+// TestHangingStopOfCrashedUnitIsCutShort has a service whose ExecStopPost= hangs for as long as /run/stuck exists.
+func TestHangingStopOfCrashedUnitIsCutShort(t *testing.T) {
+	const timeout = 3 * time.Second
+	c, m := alone(t, "failover.workload.unit=web;store", "failover.workload.stop.timeout="+timeout.String())
+	m.Write(unitFolder+"web.service.d/stop.conf", "[Service]\nTimeoutStopSec=1h\nRestart=always\n"+
+		"ExecStopPost=/bin/sh -c 'while test -e /run/stuck; do sleep 0.1; done'\n")
+	m.Write(unitFolder+"store.service.d/stop.conf",
+		"[Service]\nExecStopPost=/bin/sh -c 'echo $$SERVICE_RESULT >>/run/results'\n")
+	m.Do("sh", "-ec", "interlok-ha unit setup web store; systemctl start interlok-ha")
+	hang := func(command string) {
+		c.awaitWork(m, "running")
+		m.Do("sh", "-ec", "touch /run/stuck; "+command)
+	}
+	const crash = "systemctl kill --kill-who=main -s KILL web"
+	isLeftAlone := func(what string) {
+		c.until(m, "test $(systemctl show -P SubState web) = stop-post")
+		lab.Never(t, what+" is cut short", 2*timeout, func() bool {
+			return m.Do("systemctl", "show", "-P", "SubState", "web") != "stop-post"
+		})
+	}
+	if lab.Full() {
+		hang("systemctl restart --no-block web")
+		isLeftAlone("a restart by hand")
+		m.Do("rm", "/run/stuck")
+		c.until(m, "systemctl is-active web")
+		hang("interlok-ha maintenance on; " + crash)
+		isLeftAlone("a stop during maintenance")
+		m.Do("interlok-ha", "maintenance", "off")
+	} else {
+		hang(crash)
+	}
+	lab.Wait(t, "the master gives the unit up", soon, func() bool {
+		w := statusOf(m).Workload
+		return w != nil && w.LastExit != nil && strings.Contains(w.LastExit.Result, "has not stopped within 3s")
+	})
+	c.awaitWork(m, "running")
+	if got := m.Do("cat", "/run/results"); lab.Full() && got != "success" { // a busy machine may need more time
+		t.Errorf("the stop of the other unit has the result %q", got)
 	}
 }

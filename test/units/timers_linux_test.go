@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
@@ -99,7 +100,7 @@ func TestTimersDoNotCatchUpOnWhatJobsPullIn(t *testing.T) {
 	m.Do("systemctl", "daemon-reload")
 	c.until(m, "test $(sort -u /run/jobs | wc -l) = "+strconv.Itoa(len(jobs)))
 	m.Do("sh", "-ec", "systemctl stop interlok-ha; interlok-ha unit remove slow backup.timer night.timer; "+
-		"! grep -r skip- "+unitFolder)
+		"! grep -r -e skip- -e stamp- "+unitFolder)
 }
 
 // TestNoJobStartsDuringStop lets a due time pass while a service stops, and also starts the job by hand.
@@ -141,5 +142,36 @@ func TestSecondTermSkipsNothingElse(t *testing.T) {
 	for range 2 {
 		m.Do("sh", "-ec", ": >/run/jobs; systemctl restart interlok-ha")
 		c.until(m, `test "$(sort /run/jobs | xargs)" = "prepare renew scan"`)
+	}
+}
+
+// TestJobsThatDoNotWorkAreAdvice has a job that fails, and a timer that waits for a first run which nothing starts.
+func TestJobsThatDoNotWorkAreAdvice(t *testing.T) {
+	c, m := alone(t, "failover.workload.unit=web;backup.timer;sync.timer")
+	m.Write(unitFolder+"backup.timer", "[Timer]\nOnActiveSec=0\nAccuracySec=1ms\n")
+	m.Write(unitFolder+"backup.service", "[Service]\nType=oneshot\nExecStart=/bin/test -e /run/mended\n")
+	m.Write(unitFolder+"sync.timer", "[Timer]\nOnUnitActiveSec=1h\n")
+	m.Write(unitFolder+"sync.service", "[Service]\nType=oneshot\nExecStart=/bin/touch /run/synced\n")
+	out := m.Do("interlok-ha", "unit", "setup", "web", "backup.timer", "sync.timer")
+	if !strings.Contains(out, "sync.timer has only OnUnitActiveSec=") {
+		t.Errorf("setup does not warn of the timer: %s", out)
+	}
+	m.Do("systemctl", "start", "interlok-ha")
+	hasBoth := func() bool {
+		return adviceOf(m, admin.AdviceJobFailed) != "" && adviceOf(m, admin.AdviceTimerDiffers) != ""
+	}
+	lab.Wait(t, "both are reported", soon, hasBoth)
+	c.until(m, "interlok-ha status --exit-code")
+
+	m.Do("systemctl", "kill", "-s", "KILL", "web")
+	lab.Wait(t, "the units run again", soon, func() bool {
+		w := statusOf(m).Workload
+		return w != nil && w.Restarts > 0 && w.State == "running"
+	})
+	c.until(m, "! ls /run/interlok_ha/units/skip-*")
+	m.Do("sh", "-ec", "systemctl is-failed backup; test ! -e /run/synced; touch /run/mended")
+	for _, code := range []string{admin.AdviceJobFailed, admin.AdviceTimerDiffers} {
+		c.obey(m, adviceOf(m, code), `systemctl start \S+`)
+		lab.Wait(t, "the advice "+code+" ends", soon, func() bool { return adviceOf(m, code) == "" })
 	}
 }

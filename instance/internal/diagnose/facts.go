@@ -16,6 +16,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
+	"github.com/interlok-ha/interlok-ha/internal/units"
 	"github.com/interlok-ha/interlok-ha/internal/vip"
 	"github.com/interlok-ha/interlok-ha/listen"
 )
@@ -50,6 +51,7 @@ type Facts struct {
 	RemovedUnits    []string                        // listed units that `unit remove` has given back
 	AwaitedJobs     []string                        // the jobs of timers for which a planned stop waits
 	UnitProblems    []string                        // one sentence per problem of the units in failover.workload.unit
+	UnitAdvice      []units.Advice                  // about the timers among those units, and their jobs
 
 	ProducerWait time.Duration // for how long producers have requested a fence in vain
 	FailbackWait time.Duration // how long the preferred instance has to be ready before the next failback

@@ -50,7 +50,7 @@ var ElectionChecks = &Checks{
 	patience: (*config.Settings).Down,
 	advice: []check{
 		adviseKey, adviseQuorum, adviseName, adviseFailback, adviseUnconfirmed, adviseGreaterQuorum, adviseID,
-		adviseStop, adviseRetention, adviseRuns, adviseRestart,
+		adviseStop, adviseRetention, adviseRuns, adviseRestart, adviseTimers,
 	},
 }
 
@@ -59,7 +59,7 @@ var PositionChecks = &Checks{
 	certain:   slices.Concat(certainChecks, []check{cannotPing, missingPings}),
 	transient: slices.Concat([]check{samePosition, mixedJava}, transientChecks),
 	patience:  func(*config.Settings) time.Duration { return time.Minute },
-	advice:    []check{adviseNoKey, adviseJavaNext, adviseRetention, adviseRuns, adviseRestart},
+	advice:    []check{adviseNoKey, adviseJavaNext, adviseRetention, adviseRuns, adviseRestart, adviseTimers},
 }
 
 // find runs the checks.

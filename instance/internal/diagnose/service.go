@@ -22,6 +22,7 @@ type Uptime struct {
 	earlier bool                 // whether that was already so at the start of this instance
 	began   time.Time            // the first observation
 	worked  time.Time            // when the service was last known to work
+	before  time.Time            // the value of worked when the service began to work on master
 
 	// A service that soon fails again on the same master has not recovered, so its outages count as one.
 	outageSince time.Time            // when the first of these outages began; zero if the service has recovered
@@ -32,6 +33,15 @@ type Uptime struct {
 	rivals  []rival  // see [Facts.rivals]; the slice is never changed
 	alike   []string // see [Facts.alike]; the slice is never changed
 	crashes crashes
+}
+
+// WorkedBefore returns when the service last worked before the present term, which began at the given time. It returns
+// zero if this instance has not seen it work.
+func (u Uptime) WorkedBefore(began time.Time) time.Time {
+	if u.worked.Before(began) {
+		return u.worked
+	}
+	return u.before
 }
 
 // rumour is the first news, during an outage, of a master whose own heartbeats do not arrive. It does not end the
@@ -151,7 +161,7 @@ func (f *Facts) NextUptime() Uptime {
 		if master != u.master {
 			isFirst := !didWork && u.outages == 0 && f.Now.Sub(u.began) < f.Settings.Down()
 			u.earlier = isFirst && !f.isMaster()
-			u.master, u.since = master, f.Now
+			u.master, u.since, u.before = master, f.Now, u.worked
 		}
 		u.worked = f.Now.Add(-f.View.FollowAge)
 		if u.hasRecovered(f.Settings.Down()) {

@@ -271,3 +271,21 @@ func TestFlapping(t *testing.T) {
 		}
 	}
 }
+
+func TestWorkedBeforeIgnoresThePresentTerm(t *testing.T) {
+	f := well()
+	f.ID = heartbeat.InstanceID{9}
+	watch(f, time.Minute)
+	want := f.Uptime.worked
+	alone(f)
+	watch(f, time.Minute)
+	began := f.Now
+	if got := f.Uptime.WorkedBefore(began); got.IsZero() || !got.Equal(want) {
+		t.Errorf("before the takeover: got %v, want %v", got, want)
+	}
+	asMaster(f)
+	watch(f, time.Minute)
+	if got := f.Uptime.WorkedBefore(began); !got.Equal(want) || !f.Uptime.worked.After(began) {
+		t.Errorf("after the takeover: got %v, want %v; it last worked at %v", got, want, f.Uptime.worked)
+	}
+}

@@ -1,6 +1,9 @@
 package diagnose
 
-import "github.com/interlok-ha/interlok-ha/admin"
+import (
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/units"
+)
 
 // unitFails reports units that do not work, cannot be stopped, or could work on two machines.
 func unitFails(f *Facts, l *findings) {
@@ -9,4 +12,17 @@ func unitFails(f *Facts, l *findings) {
 	}
 	l.add(f.CutJobs != "", admin.ProblemUnit, "job", "%s; then run on %s: interlok-ha acknowledge",
 		f.CutJobs, f.Settings.Name)
+}
+
+var timerAdviceCodes = map[units.AdviceKind]string{
+	units.JobFailed:    admin.AdviceJobFailed,
+	units.JobSkipped:   admin.AdviceJobSkipped,
+	units.TimerDiffers: admin.AdviceTimerDiffers,
+}
+
+// adviseTimers reports jobs that have failed or were skipped, and timers that need the operator's help.
+func adviseTimers(f *Facts, l *findings) {
+	for _, a := range f.UnitAdvice {
+		l.add(true, timerAdviceCodes[a.Kind], a.Unit, "%s", a.Text)
+	}
 }

@@ -176,6 +176,7 @@ func (w *Command) Epoch(epoch uint64) {
 }
 
 func (w *Command) end(planned bool) {
+	w.units.endTerm()
 	r := w.proc.Load()
 	if planned {
 		w.stopAfterSteps(r)
@@ -189,6 +190,7 @@ func (w *Command) end(planned bool) {
 }
 
 func (w *Command) stopped() {
+	w.units.endTerm()
 	w.refuseClients()
 	w.cfg.Stopped()
 }

@@ -41,6 +41,10 @@ type unitWork struct {
 
 	awaitsJobs atomic.Bool // see [unitRun.awaitJobs]
 	crashLoop  atomic.Bool // whether a unit has failed too often in this run
+	inTerm     atomic.Bool // whether this instance will start the units again if they end
+
+	epoch        uint64                         // of the last run; only the functions in calls use it
+	acknowledged atomic.Pointer[[]units.Advice] // the advice that an operator has seen, or nil
 }
 
 type unitState struct {
@@ -64,6 +68,13 @@ func (u *unitWork) busy() bool { return u != nil && u.pending.Load() > 0 }
 func (u *unitWork) maintain() {
 	if u != nil && !u.busy() {
 		u.post(func() { _ = u.stopLeftovers() }) // the error is reported as a problem
+	}
+}
+
+// endTerm makes the next stop include the timers, which stay active while the units only restart.
+func (u *unitWork) endTerm() {
+	if u != nil && u.inTerm.Swap(false) {
+		u.post(u.cfg.Units.EndTerm)
 	}
 }
 
@@ -155,6 +166,7 @@ type unitRun struct {
 	staying        context.Context // ends when a stop is requested, which may yet wait for jobs
 	hurry, leave   func()
 	begun          atomic.Bool
+	lastWorked     time.Time                       // see [units.Observer]
 	outcome        atomic.Pointer[workload.Result] // set if the units have failed or ended by themselves
 	done           chan struct{}
 	finish         func() // closes done
@@ -163,7 +175,15 @@ type unitRun struct {
 func (r *unitRun) Begin(epoch uint64, until time.Duration) bool {
 	r.begun.Store(true)
 	r.crashLoop.Store(false)
-	r.post(r.run)
+	r.inTerm.Store(true)
+	r.lastWorked = r.cfg.LastWorked()
+	r.post(func() {
+		if epoch != r.epoch { // another master may have worked in between
+			r.epoch = epoch
+			r.cfg.Units.EndTerm()
+		}
+		r.run()
+	})
 	return r.process.Begin(epoch, until)
 }
 
@@ -231,8 +251,11 @@ func (r *unitRun) run() {
 	r.state.Store(nil)
 }
 
-// finishJobs stops the timers, and notes which jobs are cut off. The stop timeout of the units begins afterwards.
+// finishJobs lets no further job start, and notes which are cut off. The stop timeout of the units begins afterwards.
 func (r *unitRun) finishJobs() {
+	if !r.inTerm.Load() { // the call that endTerm has posted waits for the end of this run
+		r.cfg.Units.EndTerm()
+	}
 	timeout := r.cfg.Settings.Workload.StopTimeout
 	ctx, cancel := context.WithTimeout(r.patient, min(timeout, lastJobTime))
 	defer cancel()
@@ -257,6 +280,8 @@ func (r *unitRun) follow() {
 		Changed: func(state units.State, why string) { r.state.Store(&unitState{state, why}) },
 		Crashed: r.crashed,
 		Jobs:    r.cfg.Jobs.setRunning,
+
+		LastWorked: r.lastWorked,
 	})
 	if r.wanted.Err() != nil {
 		r.state.Store(&unitState{State: "stopping"})
@@ -295,6 +320,24 @@ func (w *Command) UnitProblems() []string {
 		list = append(list, "the units wait for their restart ("+s.LastExit.Result+")")
 	}
 	return list
+}
+
+// UnitAdvice returns the advice about timers and their jobs that no operator has acknowledged.
+func (w *Command) UnitAdvice() []units.Advice {
+	if w.units == nil {
+		return nil
+	}
+	seen := w.units.acknowledged.Load()
+	return slices.DeleteFunc(slices.Clone(w.cfg.Units.Advice()), func(a units.Advice) bool {
+		return a.Kind != units.TimerDiffers && seen != nil && slices.Contains(*seen, a)
+	})
+}
+
+// AcknowledgeUnitAdvice clears the advice about jobs. That about a timer ends only with its cause.
+func (w *Command) AcknowledgeUnitAdvice() {
+	if w.units != nil {
+		w.units.acknowledged.Store(new(w.cfg.Units.Advice()))
+	}
 }
 
 // RemovedUnits returns the listed units that this instance no longer runs.

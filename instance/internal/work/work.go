@@ -73,6 +73,8 @@ type Config struct {
 
 	InMaintenance func() bool // reports whether the cluster is in maintenance
 	HasSuccessor  func() bool // reports whether a peer could take over
+	// LastWorked returns when the service last worked before this term, or zero. It must be set with Units.
+	LastWorked func() time.Time
 
 	// AwaitSteps returns a channel that is closed once no step of a workflow is in progress. It may be nil.
 	AwaitSteps func() <-chan struct{}

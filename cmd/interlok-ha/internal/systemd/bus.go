@@ -222,6 +222,12 @@ func (b *Bus) watch(ctx context.Context, members []Member) (err error) {
 	return nil
 }
 
+// jobProperty is the property Job of a unit. Its ID is 0 if no start or stop is pending.
+type jobProperty struct {
+	ID   uint32
+	Path dbus.ObjectPath
+}
+
 // change decodes a signal. The name is empty unless the signal has the new state of a watched unit.
 func (b *Bus) change(signal *dbus.Signal) (unit string, s state) {
 	var api string
@@ -231,11 +237,7 @@ func (b *Bus) change(signal *dbus.Signal) (unit string, s state) {
 		return "", s
 	}
 	s = state{active: get[string](changed, "ActiveState"), sub: get[string](changed, "SubState")}
-	type job struct {
-		ID   uint32
-		Path dbus.ObjectPath
-	}
-	if get[job](changed, "Job").ID != 0 {
+	if get[jobProperty](changed, "Job").ID != 0 {
 		s.job = "unknown" // a signal does not have the type
 	}
 	return b.watched[signal.Path], s

@@ -5,18 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 )
 
 // This file keeps a timer from catching up on a due time that another master has had.
 //
-// A restarted timer computes its next OnCalendar= time from its previous start, or from its last job, even without
-// Persistent= (timer_enter_waiting in systemd's src/core/timer.c). Only root can make systemd forget those times. So
-// the timer may fire, but its job is skipped until the timer waits for a due time of this term.
+// A restarted timer computes its next OnCalendar= time from its stamp, or else from its previous start, even without
+// Persistent= (timer_enter_waiting in systemd's src/core/timer.c). The stamp is deleted, but nothing makes systemd
+// forget the previous start. So the timer may fire, but its job is skipped until the timer waits for a due time of this
+// term.
 //
 // Leaving the timers active on slaves would not do: AccuracySec= and RandomizedDelaySec= delay one due time
 // differently on each machine, so it could fire on both sides of a takeover.
@@ -29,57 +30,10 @@ func skipFile(gate, job string) string { return filepath.Join(filepath.Dir(gate)
 // catchUp is a job that is skipped, because one of its timers may fire for an earlier due time.
 type catchUp struct {
 	task
-	timers  []string
-	since   time.Time // due times up to this one belong to other terms
+	early   []string  // the names of those timers
+	pause   *pause    // nil unless the units restart within a term
+	since   time.Time // due times up to this one belong to other terms, or to the pause
 	stopped bool      // whether the job has had a stop order
-}
-
-// schedule is what systemd has computed for a timer. Its times are microseconds of the real-time clock, or 0.
-type schedule struct {
-	due       []uint64 // for each OnCalendar=, before any delay; one that has no further time keeps its last
-	next      uint64   // the earliest of those that are valid, with its random delay; infinite if there is none
-	maxDelay  uint64   // RandomizedDelaySec=
-	lastFired uint64
-	isNew     bool // whether systemd has no earlier time from which it could catch up
-	atStart   bool // whether OnActiveSec= fires it at each start; that job also settles any earlier due time
-	settled   bool // whether the timer is active, and not waiting for the end of its job
-}
-
-func (b *Bus) schedule(ctx context.Context, timer string) (schedule, error) {
-	p, err := b.properties(ctx, timer)
-	s := schedule{
-		next:      get[uint64](p, "NextElapseUSecRealtime"),
-		maxDelay:  get[uint64](p, "RandomizedDelayUSec"),
-		lastFired: get[uint64](p, "LastTriggerUSec"),
-		isNew:     get[uint64](p, "InactiveExitTimestamp") == 0 && !get[bool](p, "DeferReactivation"),
-		settled:   slices.Contains([]string{"waiting", "elapsed"}, get[string](p, "SubState")),
-	}
-	type calendar struct {
-		Base, Spec string
-		Due        uint64
-	}
-	for _, c := range get[[]calendar](p, "TimersCalendar") {
-		s.due = append(s.due, c.Due)
-	}
-	type delay struct {
-		Base       string
-		Value, Due uint64
-	}
-	s.atStart = slices.ContainsFunc(get[[]delay](p, "TimersMonotonic"), func(d delay) bool {
-		return d.Base == "OnActiveUSec" && d.Value <= uint64(time.Millisecond.Microseconds())
-	})
-	return s, err
-}
-
-// owes reports whether the timer will still fire for a due time that is not after t.
-func (s schedule) owes(t time.Time) bool {
-	if s.next == 0 || s.next == math.MaxUint64 {
-		return false
-	}
-	return slices.ContainsFunc(s.due, func(due uint64) bool {
-		isValid := s.lastFired < due && s.next <= due+s.maxDelay
-		return isValid && due <= uint64(t.UnixMicro())
-	})
 }
 
 // skip makes systemd skip each start of a job.
@@ -90,31 +44,53 @@ func (d *Driver) skip(job string) error {
 	return nil
 }
 
+// skipTask makes systemd skip all that a task starts, as far as the drop-ins allow that.
+func (d *Driver) skipTask(t task) error {
+	t.keepSkippable(d.plan.Slice)
+	for _, m := range t.units() {
+		if err := d.skip(m.Name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // skipCatchUps skips the jobs of the timers that could catch up. Call it before the members start.
 func (d *Driver) skipCatchUps(ctx context.Context, members []Member) error {
 	for _, t := range d.plan.tasks {
-		c := &catchUp{task: t, since: time.Now()}
-		for _, timer := range members {
-			if !timer.is(".timer") || !slices.Contains(timer.Triggers, t.job.Name) {
-				continue
-			}
-			s, err := d.bus.schedule(ctx, timer.Name)
-			if err != nil {
-				return err
-			}
-			if len(s.due) > 0 && !s.isNew && !s.atStart {
-				c.timers = append(c.timers, timer.Name)
-			}
-		}
-		if len(c.timers) == 0 || !c.keepSkippable(d.plan.Slice) {
+		timers := t.timersIn(members)
+		if len(timers) == 0 {
 			continue
 		}
-		for _, m := range c.units() {
-			if err := d.skip(m.Name); err != nil {
+		c := &catchUp{task: t, since: time.Now(), pause: d.term.pauses[t.job.Name]}
+		for _, timer := range timers {
+			if err := d.prepareTimer(ctx, c, timer); err != nil {
 				return err
 			}
 		}
+		if len(c.early) == 0 && c.pause == nil || !c.keepSkippable(d.plan.Slice) {
+			continue
+		}
+		if err := d.skipTask(c.task); err != nil {
+			return err
+		}
 		d.catchUps = append(d.catchUps, c)
+	}
+	return nil
+}
+
+// prepareTimer makes a timer that is about to start forget what it can, and notes in c whether it may still catch up.
+func (d *Driver) prepareTimer(ctx context.Context, c *catchUp, timer Member) error {
+	s, err := d.bus.schedule(ctx, timer.Name)
+	if err != nil || s.active {
+		return err
+	}
+	if c.pause != nil {
+		c.pause.noteStopped(timer.Name, c.since)
+	}
+	hasStamp := timer.Timer.Persistent && !d.bus.deleteStamp(ctx, timer.Name)
+	if len(s.due) > 0 && (hasStamp || !s.isNew) && !s.atStart {
+		c.early = append(c.early, timer.Name)
 	}
 	return nil
 }
@@ -132,7 +108,7 @@ func (d *Driver) admitJobs(ctx context.Context) {
 				return false
 			}
 		}
-		return true
+		return d.endPause(ctx, c.task) == nil
 	})
 }
 
@@ -140,7 +116,7 @@ func (d *Driver) admitJobs(ctx context.Context) {
 func (d *Driver) isOver(ctx context.Context, c *catchUp) bool {
 	var unsettled []string
 	owes := false
-	for _, timer := range c.timers {
+	for _, timer := range c.early {
 		s, err := d.bus.schedule(ctx, timer)
 		if err != nil {
 			return false
@@ -180,11 +156,19 @@ func (d *Driver) hasFreshCatchUp() bool {
 	return slices.ContainsFunc(d.catchUps, func(c *catchUp) bool { return time.Since(c.since) < lookInterval })
 }
 
-// skipNone removes the files that skip jobs, also those of an instance that has died. The timers must be stopped.
-func (d *Driver) skipNone() {
+// resetSkips removes the files that skip jobs, also those of an instance that has died. Only the jobs of paused timers
+// stay skipped. All other timers must be stopped.
+func (d *Driver) resetSkips() {
+	var kept []string
+	for _, t := range d.pausedTasks() {
+		_ = d.skipTask(t) // after an error, the closed gate still keeps the job itself from starting
+		kept = append(kept, Names(t.units())...)
+	}
 	files, _ := filepath.Glob(skipFile(CgroupOf(d.plan.Slice).Gate, "*")) // fails only for a wrong pattern
 	for _, file := range files {
-		_ = os.Remove(file) // the instance has created it, and so may remove it
+		if !slices.Contains(kept, strings.TrimPrefix(filepath.Base(file), skipPrefix)) {
+			_ = os.Remove(file) // the instance has created it, and so may remove it
+		}
 	}
 	d.catchUps = nil
 }

@@ -56,7 +56,9 @@ type Driver struct {
 	jobs        []string             // the last argument of jobsChanged
 	jobsChanged func(units []string) // see [units.Observer]
 	catchUps    []*catchUp
+	term        term
 
+	advice   atomic.Pointer[[]units.Advice]
 	problems atomic.Pointer[[]string]
 	leftOut  atomic.Pointer[[]string] // the published value of removed
 	lasting  atomic.Bool              // whether a kill leaves something of the units behind
@@ -197,7 +199,7 @@ func (d *Driver) notPrepared(unit string) string {
 		"failover.workload.unit, or prepare it" + d.setUpAgain()
 }
 
-// publish updates the results of Problems, Removed and Cleanup.
+// publish updates the results of Problems, Advice, Removed and Cleanup.
 func (d *Driver) publish() {
 	var problems []string
 	for _, f := range append(d.plan.Refusals(), d.plan.CheckSettings(d.settings)...) {
@@ -210,13 +212,9 @@ func (d *Driver) publish() {
 	for _, unit := range append(Names(d.plan.Unprepared()), d.removed...) {
 		problems = append(problems, d.notPrepared(unit))
 	}
-	for _, m := range d.plan.Members {
-		if m.Persistent {
-			problems = append(problems, m.Name+" has Persistent=, so a new master repeats its last job"+d.setUpAgain())
-		}
-	}
 	problems = append(problems, d.strays.problems()...)
 	d.problems.Store(&problems)
+	d.publishAdvice()
 	d.leftOut.Store(new(d.removed))
 	d.lasting.Store(len(problems) > 0 || slices.ContainsFunc(d.watched(), Member.outlastsKill))
 }
@@ -261,6 +259,7 @@ func (d *Driver) await(ctx context.Context) {
 // Run implements [units.Driver].
 func (d *Driver) Run(ctx context.Context, o units.Observer) error {
 	d.jobs, d.jobsChanged = nil, o.Jobs
+	d.term.begin(o.LastWorked)
 	err := d.run(ctx, o)
 	d.courses = nil
 	if ctx.Err() != nil {
@@ -274,13 +273,16 @@ func (d *Driver) run(ctx context.Context, o units.Observer) error {
 		return err
 	}
 	for _, m := range d.managed() {
-		// This also resets the start limit. It fails for a unit that systemd has unloaded.
-		_ = d.bus.manager(ctx, "ResetFailedUnit", m.Name)
+		if d.term.pauses[m.Name] == nil { // the failure of a job in this term stays visible
+			// This also resets the start limit. It fails for a unit that systemd has unloaded.
+			_ = d.bus.manager(ctx, "ResetFailedUnit", m.Name)
+		}
 	}
 	// Now systemd has forgotten the failed units too. What starts must be what was examined.
 	if err := d.reread(ctx); err != nil {
 		return err
 	}
+	d.resetSkips() // the jobs may have changed
 	d.courses, d.crashed = map[string]*course{}, o.Crashed
 	members := d.managed()
 	mounted := 0 // the number of members up to the last mount
@@ -299,6 +301,7 @@ func (d *Driver) run(ctx context.Context, o units.Observer) error {
 	if err := d.start(ctx, members[mounted:]); err != nil {
 		return err
 	}
+	d.noteGaps()
 	return d.follow(ctx, o)
 }
 
@@ -336,6 +339,7 @@ func (d *Driver) mount(ctx context.Context, members []Member) error {
 // follow reports the state of the units until they are over, or ctx ends.
 func (d *Driver) follow(ctx context.Context, o units.Observer) error {
 	var last verdict
+	var primed []string // see startFirstRuns
 	answered, out := time.Now(), d.removed
 	for refreshed := time.Now(); ctx.Err() == nil; d.await(ctx) {
 		if time.Since(refreshed) >= lookInterval {
@@ -346,6 +350,7 @@ func (d *Driver) follow(ctx context.Context, o units.Observer) error {
 					return err
 				}
 				out = d.startReturned(ctx, out)
+				d.reviewJobs(ctx)
 			}
 		}
 		d.admitJobs(ctx)
@@ -361,6 +366,7 @@ func (d *Driver) follow(ctx context.Context, o units.Observer) error {
 		}
 		answered = time.Now()
 		d.noteJobs(ctx, states)
+		primed = d.startFirstRuns(ctx, states, primed)
 		members := d.managed()
 		for _, m := range members {
 			if d.courses[m.Name] == nil { // the plan has changed

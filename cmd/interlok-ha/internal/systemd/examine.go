@@ -38,9 +38,9 @@ func (p *planner) examine(m Member) {
 		p.refuse("set Accept=no, with a service that accepts connections itself",
 			"%s starts a unit for each connection, which could run on two machines", m.Name)
 	case m.is(".timer"):
-		p.limit("", "%s runs without Persistent=, which would repeat a job on each new master: a job that falls due "+
+		p.limit("", "%s does not catch up on a new master, even with Persistent=: a job that falls due "+
 			"while there is no master is left out, and OnBootSec= and OnActiveSec= apply on each new master", m.Name)
-		if m.HasOffset {
+		if m.Timer.HasOffset {
 			p.limit("write RandomizedDelaySec= instead", "the RandomizedOffsetSec= of %s differs between machines, "+
 				"so a new master can repeat its last job", m.Name)
 		}

@@ -28,7 +28,12 @@ type Files map[string]string
 // Existing returns the files that `unit setup` has written for the given units.
 func Existing(roots []string) Files {
 	files := Files{}
-	for _, pattern := range []string{unitFolder + "/*.d/*.conf", rulesFolder + "/50-interlok-ha-*.rules"} {
+	patterns := []string{
+		unitFolder + "/*.d/*.conf",
+		filepath.Join(unitFolder, stampUnitOf("*")),
+		rulesFolder + "/50-interlok-ha-*.rules",
+	}
+	for _, pattern := range patterns {
 		found, _ := filepath.Glob(pattern) // fails only for a wrong pattern
 		for _, path := range found {
 			b, _, _ := smallfile.Read(path)
@@ -83,7 +88,7 @@ type Setup struct {
 	Existing Files
 }
 
-// Files returns the drop-ins and the rules for polkit that prepare the units.
+// Files returns the drop-ins, the helpers of timers and the rules for polkit that prepare the units.
 func (s Setup) Files() Files {
 	files, byRoot := Files{}, map[string][]Member{}
 	for _, m := range s.Plan.Members {
@@ -101,6 +106,9 @@ func (s Setup) Files() Files {
 		}
 	}
 	for root, members := range byRoot {
+		for _, timer := range timersAmong(members) {
+			files[filepath.Join(unitFolder, stampUnitOf(timer.Name))] = stampUnit(timer)
+		}
 		path := filepath.Join(unitFolder, s.Instance.Name+".d", root+".conf")
 		files[path] = s.instanceDropIn(root, s.Existing[path])
 		if s.Instance.UID != "0" {
@@ -128,8 +136,6 @@ func (s Setup) memberDropIn(m Member) string {
 		text += "[Service]\nSlice=" + slice + "\nLoadCredential=interlok-ha:" + gate + "\n"
 	case m.is(".mount"):
 		text += "[Mount]\nSlice=" + slice + "\n"
-	case m.is(".timer"):
-		text += "[Timer]\nPersistent=false\n"
 	}
 	return text
 }
@@ -176,7 +182,11 @@ func (s Setup) roots() (words []string) {
 }
 
 func (s Setup) rule(root string, members []Member) string {
-	list, _ := json.Marshal(slices.Sorted(slices.Values(Names(members)))) // cannot fail for a list of strings
+	names := Names(members)
+	for _, timer := range timersAmong(members) {
+		names = append(names, stampUnitOf(timer.Name))
+	}
+	list, _ := json.Marshal(slices.Sorted(slices.Values(names))) // cannot fail for a list of strings
 	return fmt.Sprintf(`//%s
 polkit.addRule(function(action, subject) {
 	if (action.id == "org.freedesktop.systemd1.manage-units" && subject.user == "%s" &&
@@ -206,7 +216,7 @@ func Replace(old, wanted Files) (before Files, err error) {
 			// polkit does not run as root, so the umask must not hide the rule from it.
 			err = errors.Join(os.MkdirAll(dir, 0o755), os.WriteFile(path, []byte(text), 0o644), os.Chmod(path, 0o644))
 		default:
-			if err = os.Remove(path); dir != rulesFolder {
+			if err = os.Remove(path); dir != rulesFolder && dir != unitFolder {
 				_ = os.Remove(dir) // removes the folder if it is empty, and fails otherwise
 			}
 		}

@@ -123,3 +123,19 @@ func TestDaemonThatRemains(t *testing.T) {
 		t.Errorf("the verdict is %+v", v)
 	}
 }
+
+func TestOnlyAStopWithoutAnOrderIsTimed(t *testing.T) {
+	began := time.Now()
+	for job, want := range map[string]time.Duration{"": time.Minute, "start": time.Minute, "stop": 0, "restart": 0} {
+		var c course
+		s := state{active: "deactivating", sub: "stop-post", job: job}
+		c.timeStop(s, began)
+		if got := c.timeStop(s, began.Add(time.Minute)); got != want {
+			t.Errorf("with the job %q, the stop has taken %v", job, got)
+		}
+		c.observe(state{active: "active", sub: "running"})
+		if got := c.timeStop(s, began.Add(time.Hour)); got != 0 {
+			t.Errorf("with the job %q, the next stop has taken %v at its beginning", job, got)
+		}
+	}
+}

@@ -34,8 +34,9 @@ func (d *Driver) overdueStops(ctx context.Context, members []Member, states map[
 	if d.settings == nil {
 		return nil
 	}
+	limit := max(d.settings.Workload.StopTimeout, lookInterval) // even the quickest stop takes a moment
 	for _, m := range members {
-		if !m.is(".service") || d.courses[m.Name].timeStop(states[m.Name], time.Now()) <= d.settings.Workload.StopTimeout {
+		if !m.is(".service") || d.courses[m.Name].timeStop(states[m.Name], time.Now()) < limit {
 			continue
 		}
 		if isTimerJob(m, members) || m.isJob() && isOnDemand(m, members) {

@@ -65,18 +65,19 @@ func (d *Driver) cutsOff(ctx context.Context) bool {
 
 // FinishJobs implements [units.Driver].
 func (d *Driver) FinishJobs(ctx context.Context) {
+	d.pauseTimers(ctx)
 	members := d.stoppable()
 	for _, m := range members { // some timers cannot be stopped yet
 		if isTimerJob(m, members) && !slices.Contains(d.jobs, m.Name) {
 			_ = d.skip(m.Name) // after an error, a job that starts now is reported as cut off
 		}
 	}
-	timers := slices.DeleteFunc(members, func(m Member) bool { return !m.is(".timer") })
+	timers := timersAmong(members)
 	if len(timers) == 0 {
 		return
 	}
 	for _, m := range timers {
-		if !takesJobAlong(m) {
+		if !takesJobAlong(m) && !d.isPaused(m) {
 			_ = d.queueStop(ctx, m) // Stop tries again, and returns the error
 		}
 	}

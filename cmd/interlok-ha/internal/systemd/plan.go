@@ -224,9 +224,9 @@ func (p *Plan) InEffect() error {
 		return fmt.Errorf("refused: %s starts no service; name a service", p.Members[0].Name)
 	}
 	for _, m := range p.Members {
-		if !m.prepared(p.Slice) || m.Persistent {
-			return fmt.Errorf("refused: another drop-in of %s overrides interlok-ha.conf; remove its Slice=, its "+
-				"Persistent= or its empty condition, which `systemctl cat %s` shows", m.Name, Quote([]string{m.Name}))
+		if !m.prepared(p.Slice) {
+			return fmt.Errorf("refused: another drop-in of %s overrides interlok-ha.conf; remove its Slice= "+
+				"or its empty condition, which `systemctl cat %s` shows", m.Name, Quote([]string{m.Name}))
 		}
 	}
 	return nil

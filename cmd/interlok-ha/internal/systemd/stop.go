@@ -74,10 +74,12 @@ func (d *Driver) stop(ctx context.Context, scope units.Scope) (map[string]state,
 	if len(d.hanging) > 0 { // only the kill ends them, and until then they may need their mounts
 		scope = units.Processes
 	}
-	members := slices.DeleteFunc(d.stoppable(), func(m Member) bool { return slices.Contains(d.hanging, m.Name) })
+	members := slices.DeleteFunc(d.stoppable(), func(m Member) bool {
+		return slices.Contains(d.hanging, m.Name) || d.isPaused(m)
+	})
 	states, err := d.stopMembers(ctx, members, scope)
 	if err == nil {
-		d.skipNone()
+		d.resetSkips()
 	}
 	return states, err
 }

@@ -11,6 +11,7 @@ import (
 
 // task is what runs when a timer fires.
 type task struct {
+	timers  []Member // the members that trigger the job
 	job     Member   // the service or target that the timer triggers
 	helpers []Member // what only the job pulls in, directly or not; they need not be members of the plan
 }
@@ -40,6 +41,7 @@ func (p *planner) findTasks(ctx context.Context) error {
 				return err
 			}
 			p.tasks = append(p.tasks, t)
+			p.examineFirstRun(t)
 		default:
 			p.limit("let only the timer start it", "%s has a timer, and is also listed or pulled in, so a new master "+
 				"can repeat it", m.Name)
@@ -50,6 +52,11 @@ func (p *planner) findTasks(ctx context.Context) error {
 
 func (p *planner) taskOf(ctx context.Context, job Member) (task, error) {
 	t := task{job: job}
+	for _, timer := range timersAmong(p.Members) {
+		if slices.Contains(timer.Triggers, job.Name) {
+			t.timers = append(t.timers, timer)
+		}
+	}
 	pullers, err := p.pullers(ctx)
 	if err != nil {
 		return t, err

@@ -37,10 +37,9 @@ type Unit struct {
 	Start, Around       []Command // ExecStart=, and ExecStartPre= with ExecStartPost=
 	HasStop             bool      // whether it has an ExecStop=
 
-	Accept     bool // of a socket
-	Persistent bool // of a timer
-	HasOffset  bool // whether a timer has RandomizedOffsetSec=
-	Mount      Mount
+	Accept bool // of a socket
+	Timer  Timer
+	Mount  Mount
 }
 
 // Command is a command of a service.
@@ -100,8 +99,6 @@ func (b *Bus) Unit(ctx context.Context, name string) (*Unit, error) {
 		Around:          append(commands(p, "ExecStartPre"), commands(p, "ExecStartPost")...),
 		HasStop:         len(get[[]execProperty](p, "ExecStop")) > 0,
 		Accept:          get[bool](p, "Accept"),
-		Persistent:      get[bool](p, "Persistent"),
-		HasOffset:       get[uint64](p, "RandomizedOffsetUSec") > 0,
 	}
 	for _, names := range [][]string{u.Pulls, u.Parts, u.Triggers, u.After} {
 		slices.Sort(names) // systemd returns them in any order
@@ -122,9 +119,12 @@ func (b *Bus) Unit(ctx context.Context, name string) (*Unit, error) {
 		}
 	}
 	u.Optional = len(get[[]condition](p, "Conditions")) > 1 || len(get[[]execProperty](p, "ExecCondition")) > 0
-	if u.is(".mount") {
+	switch {
+	case u.is(".mount"):
 		u.Mount = readMount(p)
-	} else {
+	case u.is(".timer"):
+		u.Timer = readTimer(p)
+	default:
 		u.Type = get[string](p, "Type")
 	}
 	return u, nil

@@ -1,0 +1,95 @@
+package systemd
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/units"
+)
+
+// This file finds the jobs that have not done their work. The service works without them, so they are only advice.
+
+// Advice implements [units.Driver].
+func (d *Driver) Advice() []units.Advice { return *d.advice.Load() }
+
+func (d *Driver) publishAdvice() { d.advice.Store(new(slices.Concat(d.term.advice, d.adviseSetup()))) }
+
+// reviewJobs renews the advice about the jobs. If systemd does not answer, the last advice stays.
+func (d *Driver) reviewJobs(ctx context.Context) {
+	var all []Member
+	for _, t := range d.plan.tasks {
+		all = slices.Concat(all, t.timers, t.units())
+	}
+	var advice []units.Advice
+	if len(all) > 0 { // without names, systemd would list all of its units
+		states, err := d.bus.states(ctx, all)
+		if err != nil {
+			return
+		}
+		for _, t := range d.plan.tasks {
+			if d.isCatchUp(t.job.Name) {
+				continue
+			}
+			advice = slices.Concat(advice,
+				d.adviseFailed(ctx, t, states), d.adviseSkipped(ctx, t), adviseStalled(t, states))
+		}
+	}
+	d.term.advice = advice
+	d.publishAdvice()
+}
+
+// adviseFailed reports a job that has failed, and the units that have failed to run for it.
+func (d *Driver) adviseFailed(ctx context.Context, t task, states map[string]state) (list []units.Advice) {
+	for _, m := range t.units() {
+		if states[m.Name].active != "failed" {
+			continue
+		}
+		if run, err := d.bus.lastRun(ctx, m.Name); err == nil {
+			list = append(list, units.Advice{
+				Kind: units.JobFailed,
+				Unit: m.Name,
+				Text: fmt.Sprintf("the job %s failed at %s: see journalctl -u %s; to repeat it, run on the master: "+
+					"systemctl start %s", m.Name, clockTime(run.ended), Quote([]string{m.Name}), t.quotedJob()),
+			})
+		}
+	}
+	return list
+}
+
+// adviseSkipped reports a job that fell due in its gap, until it runs again. This instance cannot know how far the
+// former master got with it.
+func (d *Driver) adviseSkipped(ctx context.Context, t task) []units.Advice {
+	due := d.dueInGap(ctx, t)
+	if due.IsZero() {
+		return nil
+	}
+	return []units.Advice{{
+		Kind: units.JobSkipped,
+		Unit: t.job.Name,
+		Text: fmt.Sprintf("the job %s was due at %s, and the change of master may have skipped it; unless "+
+			"journalctl -u %s on the former master shows that run, run on the master: systemctl start %[3]s",
+			t.job.Name, clockTime(due), t.quotedJob()),
+	}}
+}
+
+// adviseStalled reports a timer that will never fire by itself.
+func adviseStalled(t task, states map[string]state) []units.Advice {
+	timer := t.stalledTimer(states)
+	if timer == "" {
+		return nil
+	}
+	return []units.Advice{{
+		Kind: units.TimerDiffers,
+		Unit: timer,
+		Text: fmt.Sprintf("%s does not fire, because its OnUnitActiveSec= or OnUnitInactiveSec= needs a first run of "+
+			"the job on this machine; add OnActiveSec= to the timer, and for now run on the master: systemctl start %s",
+			timer, t.quotedJob()),
+	}}
+}
+
+func (t task) quotedJob() string { return Quote([]string{t.job.Name}) }
+
+// clockTime formats a time as journalctl's --since accepts it.
+func clockTime(t time.Time) string { return t.Local().Format(time.DateTime + " MST") }

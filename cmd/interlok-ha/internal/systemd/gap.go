@@ -1,0 +1,108 @@
+package systemd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/smallfile"
+	"github.com/interlok-ha/interlok-ha/workload"
+)
+
+// This file finds the due times that a change of master has skipped.
+
+// gap is the time for which the timers of a job were active on no machine. It begins at term.lastWorked.
+type gap struct {
+	end      time.Time
+	searched bool      // whether due is known
+	due      time.Time // the first due time in the gap; zero if there is none, or if the job has run since
+}
+
+// noteGaps records that the timers have started. Those with a pause have had no further gap.
+func (d *Driver) noteGaps() {
+	for _, t := range d.plan.tasks {
+		if d.term.pauses[t.job.Name] == nil {
+			d.term.gaps[t.job.Name] = &gap{end: time.Now(), searched: d.term.lastWorked.IsZero()}
+		}
+	}
+}
+
+// dueInGap returns a due time in the gap of a job that has not run since, or zero.
+func (d *Driver) dueInGap(ctx context.Context, t task) time.Time {
+	g := d.term.gaps[t.job.Name]
+	if g == nil || g.searched && g.due.IsZero() {
+		return time.Time{}
+	}
+	run, err := d.bus.lastRun(ctx, t.job.Name)
+	switch {
+	case err != nil:
+	case !g.searched:
+		g.searched, g.due = true, d.firstDue(ctx, t, run.began, g.end)
+	case run.began.After(g.due):
+		g.due = time.Time{}
+	}
+	return g.due
+}
+
+// firstDue returns the first due time of a job after its last run, for which the former master may not have started it.
+// It returns zero if there is none up to end.
+func (d *Driver) firstDue(ctx context.Context, t task, lastRun, end time.Time) (first time.Time) {
+	for _, timer := range t.timers {
+		after := d.term.lastWorked.Add(-timer.Timer.MaxDelay)
+		if after.Before(lastRun) {
+			after = lastRun
+		}
+		// Without systemd-analyze there is no advice. That is better than a guess at each change of master.
+		times, _ := dueAfter(ctx, timer.Timer.Calendar, after, filepath.Dir(CgroupOf(d.plan.Slice).Gate))
+		for _, due := range times {
+			if !due.After(end) && (first.IsZero() || due.Before(first)) {
+				first = due
+			}
+		}
+	}
+	return first
+}
+
+// analyzeTimeout limits the run time of systemd-analyze, during which the units are not followed.
+const analyzeTimeout = 5 * time.Second
+
+// dueAfter returns the next time of each value of OnCalendar= that has one. systemd computes them, so that this program
+// needs no second implementation of its calendar. The output passes through a file in dir, because an instance starts
+// programs through package workload, which returns none.
+func dueAfter(ctx context.Context, specs []string, after time.Time, dir string) ([]time.Time, error) {
+	if len(specs) == 0 {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, analyzeTimeout)
+	defer cancel()
+	file, err := os.CreateTemp(dir, "calendar")
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = errors.Join(file.Close(), os.Remove(file.Name())) }()
+	command := []string{
+		"/bin/sh", "-c", `exec systemd-analyze calendar "$@" >"$0"`, file.Name(),
+		fmt.Sprintf("--base-time=@%d.%06d", after.Unix(), after.Nanosecond()/1000), "--",
+	}
+	if err := workload.Once(ctx, append(command, specs...), []string{"PATH=/usr/bin:/bin", "LC_ALL=C"}); err != nil {
+		return nil, fmt.Errorf("cannot run systemd-analyze: %w", err)
+	}
+	out, _, err := smallfile.Read(file.Name())
+	return timesInUTC(string(out)), err
+}
+
+// timeInUTC matches the line "Next elapse:" of systemd-analyze or, in another time zone, the line "(in UTC):" below it.
+var timeInUTC = regexp.MustCompile(`(?m)(?:elapse|\(in UTC\)): \w+ (\d{4}-\d\d-\d\d \d\d:\d\d:\d\d) UTC$`)
+
+func timesInUTC(out string) (times []time.Time) {
+	for _, m := range timeInUTC.FindAllStringSubmatch(out, -1) {
+		if t, err := time.Parse(time.DateTime, m[1]); err == nil {
+			times = append(times, t)
+		}
+	}
+	return times
+}

@@ -1,0 +1,64 @@
+package systemd
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"strings"
+	"time"
+)
+
+// A timer with Persistent= stores when it last fired in a file, its stamp, and catches up from there when it starts.
+// That is right within a term, but an older stamp would repeat the jobs of other masters. So a new master deletes it,
+// and systemd makes a new one when the timer starts. Setting the stamp to the present would not do, because a timer
+// that finds one ignores an overdue OnBootSec=.
+//
+// Only root may delete a stamp, and the system bus passes CleanUnit on for nobody else. So `unit setup` writes a
+// service for that, which the instance may start.
+
+// stampTimeout limits the wait for that service, which delays the start of the units.
+const stampTimeout = 10 * time.Second
+
+func stampOf(timer string) string { return "/var/lib/systemd/timers/stamp-" + timer }
+
+// stampUnitOf returns the name of the service that deletes the stamp of a timer.
+func stampUnitOf(timer string) string {
+	return slicePrefix + "-stamp-" + strings.TrimSuffix(timer, ".timer") + ".service"
+}
+
+// stampUnit returns the text of that service.
+func stampUnit(timer Member) string {
+	return "#" + setupMark + timer.Root + `
+[Unit]
+Description=Keep ` + timer.Name + ` from repeating the jobs of other masters
+DefaultDependencies=no
+StartLimitIntervalSec=0
+[Service]
+Type=oneshot
+ExecStart=/bin/rm -f ` + strings.ReplaceAll(stampOf(timer.Name), `\`, `\\`) + "\n"
+}
+
+// deleteStamp deletes the stamp of a stopped timer, and reports whether it is gone.
+func (b *Bus) deleteStamp(ctx context.Context, timer string) bool {
+	isGone := func() bool {
+		_, err := os.Stat(stampOf(timer))
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	if isGone() {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, stampTimeout)
+	defer cancel()
+	unit := stampUnitOf(timer)
+	if b.manager(ctx, "StartUnit", unit, "replace").Err != nil { // the setup of 0.4.0 and earlier has not written it
+		return false
+	}
+	for !isGone() {
+		if run, err := b.lastRun(ctx, unit); err != nil || !run.pending {
+			break
+		}
+		time.Sleep(5 * time.Millisecond)
+	}
+	return isGone()
+}

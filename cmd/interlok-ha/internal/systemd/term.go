@@ -1,0 +1,125 @@
+package systemd
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/units"
+)
+
+// When one unit fails, the master restarts all of them. Outside the cluster that failure would not touch a timer, and a
+// restart changes when a timer fires. So the timers stay active until the term ends. Their jobs cannot run while the
+// units are down, and are started afterwards if they have fallen due.
+
+// pauseTimeout limits the calls of systemd at the beginning of a pause, which delay the stop of the units.
+const pauseTimeout = 5 * time.Second
+
+// term is what a Driver remembers from one run of the units to the next. The zero value stands for a slave.
+type term struct {
+	begun      bool
+	lastWorked time.Time         // see [units.Observer]
+	pauses     map[string]*pause // by the name of the job
+	gaps       map[string]*gap   // by the name of the job
+	advice     []units.Advice    // the result of the last reviewJobs
+}
+
+// begin begins a term, unless one is going on.
+func (t *term) begin(lastWorked time.Time) {
+	if !t.begun {
+		*t = term{begun: true, lastWorked: lastWorked, pauses: map[string]*pause{}, gaps: map[string]*gap{}}
+	}
+}
+
+// EndTerm implements [units.Driver].
+func (d *Driver) EndTerm() {
+	d.term = term{}
+	d.publishAdvice()
+}
+
+// pause is the time for which a job is skipped because the units restart.
+type pause struct {
+	began time.Time
+	// schedules has those of the job's timers that have stayed active, as they were at the beginning.
+	schedules map[string]schedule
+	// missed is true if a timer was stopped before a due time in the pause.
+	missed bool
+}
+
+// noteStopped records that a timer has not stayed active, as when it is PartOf= a unit that has stopped. It starts anew
+// at the given time, and may then fire for a due time that it has had already.
+func (p *pause) noteStopped(timer string, until time.Time) {
+	p.missed = p.missed || p.schedules[timer].owes(until)
+	delete(p.schedules, timer)
+}
+
+// pauseTimers begins a pause for each job, unless the term has ended. The timers of a job without a pause are stopped,
+// and start as in a new term.
+func (d *Driver) pauseTimers(ctx context.Context) {
+	if !d.term.begun {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pauseTimeout) // ctx ends with the keeper
+	defer cancel()
+	began := time.Now()
+	for _, t := range d.plan.tasks {
+		job := t.job.Name
+		// The timers of a job that is still skipped may fire for another term.
+		if d.term.pauses[job] != nil || d.term.gaps[job] == nil || d.isCatchUp(job) || !t.keepSkippable(d.plan.Slice) {
+			continue
+		}
+		if schedules, err := d.bus.schedules(ctx, t.timers); err == nil {
+			d.term.pauses[job] = &pause{began: began, schedules: schedules}
+		}
+	}
+}
+
+func (b *Bus) schedules(ctx context.Context, timers []Member) (_ map[string]schedule, err error) {
+	all := map[string]schedule{}
+	for _, timer := range timers {
+		if all[timer.Name], err = b.schedule(ctx, timer.Name); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+func (d *Driver) pausedTasks() []task {
+	return slices.DeleteFunc(slices.Clone(d.plan.tasks), func(t task) bool { return d.term.pauses[t.job.Name] == nil })
+}
+
+// isPaused reports whether m is a timer that stays active while the other units stop.
+func (d *Driver) isPaused(m Member) bool {
+	return m.is(".timer") && slices.ContainsFunc(d.pausedTasks(), func(t task) bool {
+		return slices.Contains(Names(t.timers), m.Name)
+	})
+}
+
+// endPause starts a job that has fallen due in its pause. Call it when the job is no longer skipped.
+func (d *Driver) endPause(ctx context.Context, t task) error {
+	p := d.term.pauses[t.job.Name]
+	if p == nil {
+		return nil
+	}
+	var due time.Time
+	if p.missed {
+		due = p.began
+	}
+	for timer := range p.schedules {
+		s, err := d.bus.schedule(ctx, timer)
+		if err != nil {
+			return err
+		}
+		if fired := timeOf(s.lastFired); fired.After(p.began) && fired.After(due) {
+			due = fired
+		}
+	}
+	run, err := d.bus.lastRun(ctx, t.job.Name) // after the schedules, so that it shows a start by a timer meanwhile
+	if err == nil && run.began.Before(due) && !run.pending {
+		err = d.bus.manager(ctx, "StartUnit", t.job.Name, "replace").Err
+	}
+	if err == nil {
+		delete(d.term.pauses, t.job.Name)
+	}
+	return err
+}
