@@ -1,0 +1,68 @@
+package delivery
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+)
+
+// MaxReply is the greatest size of a reply that is stored, head and body together, in bytes.
+const MaxReply = 64<<10 + MaxHead
+
+// MaxHead is the greatest size of the head of a reply, in bytes.
+const MaxHead = 16 << 10
+
+// These errors are wrapped by the error of profiler.Step.Deliver.
+var (
+	// ErrDiffers means that the id was used with another fingerprint. The handler was not called.
+	ErrDiffers = errors.New("its id was used for a different message")
+	// ErrCancelled means that an operator has cancelled the message. The error is permanent.
+	ErrCancelled = errors.New("it was cancelled")
+	// ErrUnrecorded means that the cluster has refused or interrupted the delivery, or has not committed its outcome.
+	// What the handler has returned does not count, and the source has to deliver the message again.
+	ErrUnrecorded = errors.New("deliver it again")
+)
+
+// Reply is what the source of a message receives, also when it delivers the message again.
+type Reply struct {
+	Head []byte `json:"head,omitempty"`
+	Body []byte `json:"body,omitempty"`
+	// Cut says that the body was too large, or was dropped later because memory was short.
+	Cut bool `json:"cut,omitempty"`
+}
+
+// Exchange is what an adapter passes to profiler.Step.Deliver, and receives from it. The adapter's source delivers
+// again what it got no answer for, so Step.Resume leaves the message alone.
+type Exchange struct {
+	Stamp       string // see Source
+	Fingerprint string // identifies the content of the message, in up to MaxStamp bytes of UTF-8
+	Ordered     bool   // whether later messages wait until this one has ended
+
+	// Reply is set by the handler, and is stored if that returns nil or a permanent error. If the message has ended
+	// before, Deliver sets Reply to what is stored, which may be nothing, and sets Replayed.
+	Reply    Reply
+	Replayed bool
+	// Begun is set by Deliver once an effect of the message has begun, in this delivery or an earlier one.
+	Begun atomic.Bool
+
+	claimed atomic.Bool
+}
+
+type exchangeKey struct{}
+
+// WithExchange returns a context whose first delivery uses x.
+func WithExchange(ctx context.Context, x *Exchange) context.Context {
+	return context.WithValue(ctx, exchangeKey{}, x)
+}
+
+// ClaimExchange returns the Exchange in ctx to its first caller, and nil to all others.
+func ClaimExchange(ctx context.Context) *Exchange {
+	if x, ok := ctx.Value(exchangeKey{}).(*Exchange); ok && !x.claimed.Swap(true) {
+		return x
+	}
+	return nil
+}
+
+// Prepare checks that step, a *profiler.Step, can deliver messages, and in warm standby waits for mastership. It
+// returns the name of the cluster. Package profiler sets this variable, because it imports this package.
+var Prepare func(ctx context.Context, step any) (cluster string, err error)
