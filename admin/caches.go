@@ -274,6 +274,7 @@ type CacheEntry struct {
 	unsettled bool // whether a producer may have failed to publish the message, see mirror.Message.Unsettled
 	run       bool // whether it is the run of a workflow
 	givenUp   bool
+	delivered bool // whether the program passes it to Deliver
 
 	epoch uint64 // in which the last attempt began
 }
@@ -297,6 +298,8 @@ func (e *CacheEntry) Advise(runs bool) {
 		e.Todo = TodoRetry
 	case runs, e.run:
 		e.Todo = TodoWait
+	case e.delivered: // its next delivery skips what is done
+		e.Todo = TodoRepeat
 	case e.Orphan != nil:
 		e.Todo = TodoCheck
 	case e.Attempts == 0:
@@ -313,7 +316,7 @@ func (e *CacheEntry) Advise(runs bool) {
 // DoubtBefore turns [TodoRepeat] into [TodoCheck] if the last attempt began before the epoch. A master calls it with
 // the epoch in which it took over with a copy that may lack fences of its predecessor.
 func (e *CacheEntry) DoubtBefore(epoch uint64) {
-	if e.Todo == TodoRepeat && e.epoch < epoch {
+	if e.Todo == TodoRepeat && !e.delivered && e.epoch < epoch {
 		e.Todo = TodoCheck
 	}
 }
@@ -346,7 +349,7 @@ func DescribeEntry(key string, value []byte, inFlight bool) CacheEntry {
 		e.State, e.Workflow, e.Step, e.Attempts = m.State.String(), m.Workflow, cmp.Or(m.FailedStep, m.Step), m.Attempts
 		e.Started, e.Instance = timeFromMillis(m.Started), m.Instance
 		e.run, e.givenUp = m.Flow(), m.Flow() && m.State == mirror.Failed
-		e.Digests, e.epoch = m.Digests, m.Epoch
+		e.Digests, e.epoch, e.delivered = m.Digests, m.Epoch, m.Delivered()
 		e.Cancelled = m.Cancelled() && !inFlight
 		for _, s := range m.Open() {
 			e.Open = append(e.Open, OpenStep{Step: s.Name, Kind: strings.ToLower(s.Kind.String()), Attempt: s.Attempt})

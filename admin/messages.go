@@ -71,9 +71,11 @@ type Message struct {
 	IDEncoding string `json:"idEncoding,omitempty"`
 	Workflow   string `json:"workflow"`
 	// Run reports whether this is the run of a workflow, which resumes by itself.
-	Run      bool   `json:"run"`
-	State    string `json:"state"`
-	InFlight bool   `json:"inFlight"`
+	Run bool `json:"run"`
+	// Delivered reports whether the program passes it to Deliver, so that its completed effects are skipped.
+	Delivered bool   `json:"delivered,omitempty"`
+	State     string `json:"state"`
+	InFlight  bool   `json:"inFlight"`
 	// Phase is set for a run that is running: working, queued, sleeping, retrying, or waiting for a signal or a child.
 	Phase string `json:"phase,omitempty"`
 	// Parent is the key of the run that has started this one.
@@ -145,7 +147,24 @@ type MessageDetail struct {
 	Timeline []MessageEvent `json:"timeline"`
 	// DoneBy lists the other workflows that have completed a message with this id.
 	DoneBy []string `json:"doneBy,omitempty"`
+	// Effects lists the effects that a message of Deliver has begun. One that is done keeps 32 of them.
+	Effects []MessageEffect `json:"effects,omitempty"`
 	MessageSource
+}
+
+// MessageEffect is a call of profiler.Effect. Its result is not shown.
+type MessageEffect struct {
+	Name string `json:"name"`
+	ID   string `json:"id"`
+	// Key is the idempotency key that its receiver gets.
+	Key string `json:"key"`
+	// State is completed, in-progress, in-doubt, failed or failed-for-good. After in-doubt and failed, only the receiver
+	// knows whether the effect has happened.
+	State string `json:"state"`
+	// Tries is how often it may have run.
+	Tries uint32 `json:"tries"`
+	// Error says why it has failed for good.
+	Error string `json:"error,omitempty"`
 }
 
 // MessageEvent is one row of the timeline of a message.

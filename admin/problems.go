@@ -68,6 +68,7 @@ const (
 	AdviceJobSkipped   = "job-skipped"   // the job of a timer fell due while the master changed
 	AdviceTimerDiffers = "timer-differs" // a timer does not behave as it would outside the cluster
 
+	AdviceUnfinished     = "unfinished"      // a delivery hangs, is half done, or was given up half done
 	AdviceRetentionShort = "retention-short" // finished runs or messages are evicted within an hour
 
 	AdviceEntriesUnconfirmed = "entries-unconfirmed" // without a quorum, a new master cannot rule a loss out
@@ -298,7 +299,8 @@ var problemTable = []ProblemEntry{
 		Code: ProblemInFlight,
 		Meaning: "Hardly any more messages may be in flight, or the service does not take up messages that were " +
 			"left in flight: for 45 seconds, for 15 minutes while it processes one of them, or at once after a " +
-			"split. The message of an adapter counts only if a publish is in doubt.",
+			"split. The message of an adapter counts only if a publish is in doubt. " +
+			"Or a message that `Resume` or `Consume` tries again has failed for a minute.",
 		Remedy: "Ask the receivers of the steps under `DOUBT` in `interlok-ha messages ls --state in-flight`. " +
 			"Then deliver each message again, " +
 			"end it with `interlok-ha messages cancel ID`, or raise `failover.cache.max.in.flight`.",

@@ -2,10 +2,11 @@ package admin
 
 import (
 	"bytes"
-	"encoding/json"
 	"fmt"
 	"strconv"
 	"unicode/utf8"
+
+	"github.com/interlok-ha/interlok-ha/internal/report"
 )
 
 // A line of the stream of steps has these fields, which tabs separate. PROTOCOL.md §12 describes them.
@@ -19,6 +20,8 @@ type streamed struct {
 	tag     uint64
 	awaited bool // whether the program waits for the answer
 	size    int  // how much it counts toward maxStreamHeld
+
+	pending *pendingCall // is set in place of Step if the line is a call
 }
 
 // tagOf returns the tag that a line begins with, or 0.
@@ -83,25 +86,10 @@ func parseLine(line []byte) (st streamed, err error) {
 	return st, st.check()
 }
 
-// unquote decodes a JSON string. Most have no escapes, and need no decoder.
 func unquote(field []byte) (string, error) {
-	if last := len(field) - 1; last > 0 && field[0] == '"' && field[last] == '"' {
-		if !needsDecoder(field[1:last]) {
-			return string(field[1:last]), nil
-		}
-		var text string
-		if json.Unmarshal(field, &text) == nil {
-			return text, nil
-		}
+	text, ok := report.Unquote(field)
+	if !ok {
+		return "", usage(fmt.Sprintf("the field %.64q is no JSON string", string(field)), "")
 	}
-	return "", usage(fmt.Sprintf("the field %.64q is no JSON string", string(field)), "")
-}
-
-func needsDecoder(text []byte) bool {
-	for _, c := range text {
-		if c < ' ' || c == '"' || c == '\\' {
-			return true
-		}
-	}
-	return false
+	return text, nil
 }

@@ -1,6 +1,9 @@
 package cache
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // IsInternal reports whether this is the cache that Maps.Internal names.
 func (n *Named) IsInternal() bool { return n.c.cfg.Maps != nil && n.c.cfg.Maps.Internal == n.name }
@@ -34,6 +37,15 @@ func (n *Named) Message(id string) (Entry, bool) {
 	n.c.mu.Lock()
 	defer n.c.mu.Unlock()
 	return n.get(n.table().messageKey(id))
+}
+
+// MessageLimits returns how many finished messages the cache keeps, or 0 for any number, and how many bytes of memory
+// all entries may take.
+func (n *Named) MessageLimits() (count int, memory int64) {
+	n.c.mu.Lock()
+	defer n.c.mu.Unlock()
+	t := n.table()
+	return cmp.Or(t.maxMessages, t.spec.MaxEntries), n.c.sharedMemoryLimit
 }
 
 // HasMessage reports whether [Named.Message] would find the message. It does not copy one that is in flight.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/failure"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
@@ -33,31 +34,12 @@ var (
 
 // Permanent marks an error that another try would not mend. A step that returns it is not retried, and a workflow that
 // returns it has failed. Permanent returns nil for nil.
-func Permanent(err error) error {
-	if err == nil {
-		return nil
-	}
-	return permanent{err}
-}
+func Permanent(err error) error { return failure.Permanent(err) }
 
-type permanent struct{ error }
-
-func (p permanent) Unwrap() error { return p.error }
-
-func isPermanent(err error) bool {
-	_, ok := errors.AsType[permanent](err)
-	return ok
-}
+func isPermanent(err error) bool { return failure.IsPermanent(err) }
 
 // storedError is an error of which only the text was stored.
-type storedError string
-
-func (e storedError) Error() string { return string(e) }
-
-// Is compares texts, so that errors.Is finds a sentinel error, also one that was wrapped in the usual way.
-func (e storedError) Is(target error) bool {
-	return target != nil && strings.Contains(": "+string(e)+": ", ": "+target.Error()+": ")
-}
+type storedError = failure.Stored
 
 // apiError is an error of the engine, together with its advice.
 type apiError struct{ cause *admin.Error }

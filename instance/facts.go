@@ -116,6 +116,7 @@ func (n *Node) survey(caches cache.Status) diagnose.Survey {
 		Unclaimed:       n.countUnclaimed(),
 		CertificateEnds: n.admin.CertificateEnds(),
 	}
+	n.addStalls(&s)
 	s.Rivals = n.floating.Rivals()
 	s.Unheard = n.members.Unheard()
 	s.SilentPeers, s.Unlisted = n.silentPeers()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/instance/internal/steps"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/profiler/log"
@@ -29,6 +30,8 @@ func (n *Node) openProfiler() (err error) {
 	if err != nil {
 		return err
 	}
+	n.ledger = n.mirror.Deliveries().(ledger.Keeper).Ledger()
+	n.ledger.SetCluster(n.s.Cluster)
 	n.metrics = metrics.New()
 	given := map[string]profiler.Plugin{"failover": n.mirror, "metrics": n.metrics, "log": log.New(n.o.Log)}
 	maps.Copy(given, n.o.Plugins)
@@ -56,6 +59,7 @@ func (n *Node) openProfiler() (err error) {
 func (n *Node) stepsConfig() steps.Config {
 	cfg := steps.Config{
 		Profiler: n.profiler,
+		Ledger:   n.ledger,
 		Block:    n.s.Profiler.Overflow == config.OverflowBlock,
 		MaxOpen:  n.s.Cache.MaxInFlight,
 		Full:     n.mirror.Full,

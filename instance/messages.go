@@ -2,6 +2,7 @@ package instance
 
 import (
 	"context"
+	"slices"
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
@@ -13,6 +14,7 @@ func (n *Node) openMessages() (err error) {
 	n.messages, err = messages.New(messages.Config{
 		Cache:        n.cache,
 		Mirror:       n.mirror,
+		Ledger:       n.ledger,
 		Runs:         n.runs,
 		Status:       n.Status,
 		TrustedSince: n.trustedSince.Load,
@@ -38,8 +40,19 @@ func (n *Node) serviceWorks() bool {
 func (n *Node) sweepLeftovers(ctx context.Context) error {
 	sweeper := messages.Sweeper{Room: n.s.Cache.MaxInFlight}
 	return n.watchElection(ctx, n.slowInterval(), func(election.View) {
-		if n.serviceWorks() {
-			sweeper.Sweep(ctx, n.messages)
+		if !n.serviceWorks() {
+			n.stalls.Store(nil)
+			return
 		}
+		sweeper.Sweep(ctx, n.messages)
+		n.stalls.Store(new(sweeper.Findings()))
 	})
+}
+
+// addStalls adds the deliveries that do not get on to the facts.
+func (n *Node) addStalls(s *diagnose.Survey) {
+	if f := n.stalls.Load(); f != nil {
+		s.Workflows = slices.Concat(s.Workflows, f.Problems)
+		s.WorkflowAdvice = slices.Concat(s.WorkflowAdvice, f.Advice)
+	}
 }

@@ -99,8 +99,8 @@ func (n *Node) workConfig() work.Config {
 		InMaintenance: func() bool { return n.view().Maintenance > 0 },
 		HasSuccessor:  n.hasSuccessor,
 		LastWorked:    n.lastWorked,
-		AwaitSteps:    func() <-chan struct{} { return n.runs.AwaitSteps() },
-		WatchSteps:    func() func() bool { return n.runs.WatchSteps() },
+		AwaitSteps:    n.awaitSteps,
+		WatchSteps:    n.watchSteps,
 		Record:        n.history.RecordChange,
 		TimedOut:      n.stopTimedOut,
 	}
@@ -118,6 +118,27 @@ func (n *Node) workConfig() work.Config {
 	}
 	return cfg
 }
+
+// awaitSteps returns a channel that is closed once no step of a run and no effect of a delivery is in progress.
+func (n *Node) awaitSteps() <-chan struct{} {
+	steps, done := n.runs.AwaitSteps(), make(chan struct{})
+	go func() {
+		defer close(done)
+		n.ledger.AwaitEffects(2 * n.s.Workload.StopTimeout) // the caller gives up before, and reports that
+		<-steps
+	}()
+	return done
+}
+
+// watchSteps returns a function that reports whether a step or effect that is in progress now has not completed.
+func (n *Node) watchSteps() (unfinished func() bool) {
+	steps, effects := n.runs.WatchSteps(), n.ledger.WatchEffects()
+	return func() bool { return steps() || effects() }
+}
+
+// effectTime returns how long the effects of an embedded program may go on in a planned stop. The rest of the stop
+// timeout is for its function to return.
+func (n *Node) effectTime() time.Duration { return n.s.Workload.StopTimeout * 9 / 10 }
 
 // hasSuccessor reports whether a live peer may become master.
 func (n *Node) hasSuccessor() bool {
@@ -191,6 +212,10 @@ const flushTime = 100 * time.Millisecond
 // notifies the election, so that the hand-over can continue.
 func (n *Node) workStopped() {
 	go func() {
+		if n.o.Work != nil { // the function may have returned without waiting for its deliveries
+			n.ledger.AwaitEffects(n.effectTime())
+		}
+		n.ledger.End()
 		deadline := time.Now().Add(flushTime)
 		// Do not wait longer for steps.Forget, because a slow plugin can block it.
 		async.Within(new(async.Queue).Post(n.steps.Forget), flushTime)

@@ -22,10 +22,13 @@ type book struct {
 	flights map[string]*flight
 	// load reads a message's state from the cache. This instance or an earlier master may have stored it.
 	load func(id string) (Message, bool)
+	// yield returns what a workflow inherits of a message that load has returned. It may be nil.
+	yield func(id, workflow string, stored Message) Message
 	// interrupted reports whether this instance was stopping its workload at the given time. If a message
 	// fails during such a stop, it stays in flight, so that the next master repeats it.
 	interrupted func(at time.Time) bool
 	since       time.Time // start of this term; failures of steps that began earlier are ignored
+	fencedIn    string    // workflow of the step that Mirror.Fence is passing to startFenced, if it is known
 	sources     sources   // has its own lock
 }
 
@@ -132,6 +135,14 @@ func (b *book) apply(e *profiler.Event) *flight {
 // workflow.
 func isWorkflow(e *profiler.Event) bool { return e.Step.Kind() == profiler.Workflow && e.Parent == 0 }
 
+// workflowOf returns the name of the workflow in which an event begins a message, or "" if that is unknown.
+func (b *book) workflowOf(e *profiler.Event) string {
+	if isWorkflow(e) {
+		return short(e.Step.Name())
+	}
+	return b.fencedIn
+}
+
 // startFenced records the start of a step for Mirror.Fence, and returns the message's state. The message may
 // still be unknown, because Fence bypasses the profiler's event queue; startFenced then adds it. It returns
 // false if the message has too many steps.
@@ -180,6 +191,9 @@ func (b *book) next(f *flight, e *profiler.Event) *flight {
 			old = f.message(nil)
 		} else {
 			old, _ = b.load(e.ID) // for a new message, load returns an empty one
+			if b.yield != nil {
+				old = b.yield(e.ID, b.workflowOf(e), old)
+			}
 		}
 		if delivery.Differ(source.Stamp, old.Stamp) {
 			old = Message{} // another message had this id

@@ -58,7 +58,9 @@
 //	       repeated    the same with the byte 3: producers that may have published twice
 //	       source      the byte 4, a byte of flags (1: the source repeats, 2: begun again when done), and
 //	                   length and bytes of the stamp
-//	       failed      the byte 5, and length and bytes of the step that failed, if that is not the last one
+//	       journal     the byte 5, and length and bytes of what profiler.Step.Deliver stores: the effects with their
+//	                   results, and a request's hash and response (internal/ledger/journal.go)
+//	       failed      the byte 7, and length and bytes of the step that failed, if that is not the last one
 //
 // A value of an earlier version may end after the payload. Readers skip further bytes at
 // the end, because later versions add fields there. These keep the version 1 as long as

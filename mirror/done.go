@@ -1,6 +1,10 @@
 package mirror
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
 
 // maxDoneBy limits how many workflows are stored in Message.DoneBy. The oldest go first.
 const maxDoneBy = 32
@@ -8,8 +12,20 @@ const maxDoneBy = 32
 // Completed reports whether the named workflow has completed the message with this id. A workflow made with
 // profiler.Once calls it. Like [Mirror.Seen], it returns false once the message has been evicted.
 func (m *Mirror) Completed(workflow, id string) bool {
-	msg, _ := m.Get(id)
+	msg := m.completion(workflow, id)
 	return msg.completedBy(workflow)
+}
+
+// completion returns the message that says whether the workflow has completed the id. A delivery has a key of its own
+// if another workflow had used the id first.
+func (m *Mirror) completion(workflow, id string) Message {
+	msg, ok := m.Get(id)
+	if ok && !msg.completedBy(workflow) {
+		if second, _ := m.Get(ledger.SecondKey(workflow, id)); second.State == Done && second.Workflow == workflow {
+			return second
+		}
+	}
+	return msg
 }
 
 func (m *Message) completedBy(workflow string) bool {

@@ -91,6 +91,8 @@ type Message struct {
 	Repeated []string
 	// FailedStep names the step that the error of a failed message came from, if that is not Step.
 	FailedStep string
+
+	journal []byte // the encoded ledger.Journal; nil unless profiler.Step.Deliver has written the message last
 }
 
 // keepNotes copies from an earlier version of the message what is known about its source and its repetitions.
@@ -183,7 +185,8 @@ const (
 	doneByTag   = 2 // the byte before the workflows that have completed the message
 	repeatedTag = 3 // the byte before the producers that were repeated
 	sourceTag   = 4 // the byte before the flags and the stamp
-	failedTag   = 5 // the byte before the step that has failed
+	journalTag  = 5 // the byte before the journal of a delivery
+	failedTag   = 7 // the byte before the step that has failed
 
 	repeatsFlag = 1
 	redoneFlag  = 2
@@ -317,12 +320,17 @@ func (m *Message) fields(c *codec) {
 	c.list(doneByTag, &m.DoneBy, maxDoneBy, MaxName)
 	c.list(repeatedTag, &m.Repeated, maxDoneBy, MaxName)
 	c.source(m)
+	if tag := uint8(journalTag); m.journal != nil || c.more() && c.b[0] == tag {
+		oneByte(c, &tag)
+		text(c, &m.journal, math.MaxInt)
+	}
 	c.optionalText(failedTag, &m.FailedStep, MaxName)
 }
 
 // hasTagged reports whether m has any of the optional fields that begin with a tag.
 func (m *Message) hasTagged() bool {
-	return len(m.Digests)+len(m.DoneBy)+len(m.Repeated)+len(m.FailedStep) > 0 || m.Repeats || m.Redone || m.Stamp != ""
+	texts := len(m.journal) + len(m.FailedStep) + len(m.Stamp)
+	return len(m.Digests)+len(m.DoneBy)+len(m.Repeated)+texts > 0 || m.Repeats || m.Redone
 }
 
 // endsAfterPayload reports whether all fields that are encoded after the payload are empty.

@@ -17,6 +17,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/boottime"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -53,10 +54,12 @@ type Stats struct {
 // Mirror stores the progress of each message in the replicated cache, so that the next master can read which
 // messages are unfinished. Its methods may be called from any goroutine.
 type Mirror struct {
-	cfg   Config
-	named *cache.Named
-	waits fenceWaits
-	terms atomic.Uint64 // counts the calls of Reset
+	cfg     Config
+	named   *cache.Named
+	ledger  *ledger.Ledger // owns the records of deliveries, under mu
+	created time.Time
+	waits   fenceWaits
+	terms   atomic.Uint64 // counts the calls of Reset
 
 	inherited sync.Map // its keys are the ids that InFlight has returned, until their next attempt is written
 
@@ -96,14 +99,16 @@ func New(cfg Config) (*Mirror, error) {
 	if err != nil {
 		return nil, fmt.Errorf("mirror: %w", err)
 	}
-	m := &Mirror{cfg: cfg, named: named}
-	m.book = book{flights: map[string]*flight{}, load: m.Get, interrupted: cfg.Interrupted}
+	m := &Mirror{cfg: cfg, named: named, created: time.Now()}
+	m.ledger = ledger.New(&records{m: m})
+	m.book = book{flights: map[string]*flight{}, load: m.Get, yield: m.yield, interrupted: cfg.Interrupted}
 	return m, nil
 }
 
 // Reset discards the in-memory state of all messages, and leaves the cache unchanged. Call it when this
 // instance becomes master, so that stale state from its previous term cannot overwrite newer entries.
 func (m *Mirror) Reset() {
+	m.ledger.Open()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	clear(m.book.flights)
@@ -169,6 +174,10 @@ func (m *Mirror) write(f *flight) (at cache.Pos, err error) {
 	if f.Flow() {
 		delete(m.book.flights, f.ID)
 		return at, ErrFlow
+	}
+	if m.ledger.Holds(f.ID) {
+		delete(m.book.flights, f.ID)
+		return at, ErrRuns
 	}
 	if f.Epoch == 0 {
 		f.Epoch = m.cfg.Cache.Pos().Epoch
@@ -253,8 +262,11 @@ func (m *Mirror) fence(ctx context.Context, id string, ev profiler.Event) error 
 	if id == "" {
 		return cache.ErrNoKey
 	}
+	of, _ := profiler.From(ctx)
 	m.mu.Lock()
+	m.book.fencedIn = short(of.Workflow.Name())
 	f, ok := m.book.startFenced(&ev)
+	m.book.fencedIn = ""
 	if !ok {
 		m.mu.Unlock()
 		return fmt.Errorf("%w: at most %d steps of a message can be in progress at once", ErrSteps, maxOpen)
@@ -264,7 +276,7 @@ func (m *Mirror) fence(ctx context.Context, id string, ev profiler.Event) error 
 		return nil
 	}
 	f.setDigest(ctx, &ev)
-	if of, _ := profiler.From(ctx); f.Workflow == "" && of.ID == id && of.Workflow.Kind() == profiler.Workflow {
+	if f.Workflow == "" && of.ID == id && of.Workflow.Kind() == profiler.Workflow {
 		f.Workflow, f.Payload = short(of.Workflow.Name()), of.Payload // the event that contains the workflow and the payload may not have arrived yet
 	}
 	at, err := m.write(f)
@@ -310,7 +322,7 @@ func (m *Mirror) Runs(id string) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	f := m.book.flights[id]
-	return f != nil && f.startedAt.After(m.ended)
+	return f != nil && f.startedAt.After(m.ended) || m.ledger.Holds(id)
 }
 
 // Ended records that this instance has stopped its workload. From then on, [Mirror.Runs] returns false for
@@ -383,7 +395,7 @@ func (m *Mirror) Settle(id string, s State) error {
 	now := time.Now().UnixMilli()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.book.flights[id] != nil {
+	if m.book.flights[id] != nil || m.ledger.Holds(id) {
 		return fmt.Errorf("mirror: cannot mark message %.64q as finished: a workflow on this instance is still processing it", id)
 	}
 	msg, ok := m.Get(id)

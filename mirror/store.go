@@ -46,7 +46,7 @@ func (m *Mirror) Deliveries() delivery.Store { return store{m} }
 type store struct{ m *Mirror }
 
 func (s store) Completed(workflow, id, stamp string) bool {
-	msg, _ := s.m.Get(id)
+	msg := s.m.completion(workflow, id)
 	return !delivery.Differ(stamp, msg.Stamp) && msg.completedBy(workflow)
 }
 
@@ -62,7 +62,7 @@ func (s store) Complete(id, step string) {
 		return
 	}
 	old, _ := m.Get(id)
-	if old.Flow() {
+	if old.Flow() || old.Delivered() || m.ledger.Holds(id) {
 		return
 	}
 	f := &flight{over: true, Message: Message{

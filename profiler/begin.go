@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/report"
 )
 
@@ -46,6 +47,13 @@ func (s *Step) BeginPayload(ctx context.Context, id string, payload []byte) (con
 func (s *Step) enter(ctx context.Context, id string, payload []byte) (_ context.Context, sp Span, err error) {
 	if ctx == nil {
 		ctx = context.Background()
+	}
+	if s.stored && ctx == ledger.Apart {
+		ctx, sp := s.openApart(ctx, id, nil)
+		return ctx, sp, nil
+	}
+	if a := s.attemptAround(ctx, id); a != nil {
+		return a.enter(ctx, s)
 	}
 	ctx, watch := report.WatchStep(ctx)
 	if caller := s.callerOf(ctx, id); caller != "" {

@@ -91,6 +91,12 @@ func (p *Profiler) askFencers(ctx context.Context, ev Event, remote *remoteSpan)
 		ctx = context.WithValue(ctx, remoteKey{}, remote)
 	}
 	for _, f := range p.fencers {
+		if coveredByEffect(ctx, f) {
+			if ctx.Err() != nil {
+				return nil, context.Cause(ctx)
+			}
+			continue
+		}
 		next, err := callFence(ctx, f, ev)
 		if err != nil {
 			return nil, err

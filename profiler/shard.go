@@ -122,7 +122,8 @@ type message struct {
 	attempt uint16        // number of the attempt of the workflow that began the message
 	scope   scope         // context of the message's first workflow; a field, to save an allocation
 
-	delivery *delivery.Delivery // nil unless an adapter has begun the message
+	delivery  *delivery.Delivery // nil unless an adapter has begun the message
+	delivered *attempt           // nil unless Deliver or Resume has begun it
 
 	// The mutex of the message's shard guards the fields below.
 	guests map[*guest]struct{} // the running steps that have an id of their own

@@ -40,6 +40,7 @@ type run struct {
 	gen    uint32             // value of shard.gen when the start event was added; if it differs now, the event is no longer in the buffer
 	guest  *guest             // nil unless this is a fenced step with an id of its own, which counts for m
 	fenced bool               // whether the run is counted in shard.fenced
+	noted  *attempt           // the delivery to which the step has reported its start, or nil
 	waits  bool               // whether a Fencer has not answered yet
 
 	took     time.Duration // the step's time, if declared is true
@@ -86,7 +87,7 @@ func (sh *shard) release(r *run) {
 	}
 	r.ev.ID, r.ev.Step, r.m, r.cancel, r.waits, r.fenced = "", nil, nil, nil, false, false
 	r.remote, r.from, r.guest, r.watch = nil, nil, nil, nil
-	r.declared = false
+	r.declared, r.noted = false, nil
 	r.next, sh.free = sh.free, r
 }
 
@@ -218,9 +219,13 @@ func (sp Span) finish(phase Phase, text string, checkStack bool) {
 	if guest != nil {
 		delete(r.m.guests, guest)
 	}
+	noted, order, took := r.noted, r.ev.Order, now-r.ev.At
 	sh.release(r)
 	sh.mu.Unlock()
 	p.wakeRun(n, sh.limit)
+	if noted != nil {
+		noted.noteEnd(order, failureOf(phase, d), took)
+	}
 	if cancel != nil {
 		cancel()
 	}
@@ -329,7 +334,9 @@ func (r *run) settle(phase Phase) Phase {
 		return Started
 	}
 	m.ended = true
-	delete(sh.open, m.id)
+	if sh.open[m.id] == m { // the message of a delivery is not listed there
+		delete(sh.open, m.id)
+	}
 	sh.noteEnd(m.id)
 	sh.p.open.Add(-1)
 	if phase == m.state && r.ev.Parent == 0 && r.ev.Step.kind == Workflow {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync"
 
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -28,9 +29,26 @@ func Context(ctx context.Context, p *profiler.Profiler) context.Context {
 
 func init() { beginInProfiler = begin }
 
-func begin(ctx context.Context, s *Step, id func() string) (context.Context, *Span) {
-	b, ok := ctx.Value(boundKey{}).(*boundProfiler)
+// delivering has a *boundProfiler for each *profiler.Profiler in whose deliveries a woven step has run.
+var delivering sync.Map
+
+// boundTo returns the profiler of the delivery in ctx, or else the one from [Context], or nil.
+func boundTo(ctx context.Context) *boundProfiler {
+	b, _ := ctx.Value(boundKey{}).(*boundProfiler)
+	p, _ := ctx.Value(ledger.ProfilerKey{}).(*profiler.Profiler)
+	if p == nil || b != nil && b.p == p {
+		return b
+	}
+	known, ok := delivering.Load(p)
 	if !ok {
+		known, _ = delivering.LoadOrStore(p, &boundProfiler{p: p})
+	}
+	return known.(*boundProfiler)
+}
+
+func begin(ctx context.Context, s *Step, id func() string) (context.Context, *Span) {
+	b := boundTo(ctx)
+	if b == nil {
 		return ctx, nil
 	}
 	ctx, span := b.step(s).Begin(ctx, messageID(id))

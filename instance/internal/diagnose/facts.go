@@ -112,7 +112,7 @@ type Survey struct {
 
 	Terms []admin.Term // the terms that this instance has seen, the newest last
 
-	Workflows []admin.Finding // what keeps runs of workflows from going on
+	Workflows []admin.Finding // what keeps runs of workflows and deliveries from going on
 	Abandoned int             // number of diverged messages in flight that nobody works on
 	Unclaimed int             // number of other messages in flight that the service has not taken up in time
 	SetAside  []string        // files with entries of the cache that could not be loaded

@@ -16,7 +16,8 @@ import (
 // pollEvery is how often a change looks whether an election has ended.
 const pollEvery = 50 * time.Millisecond
 
-// Retry resumes a run. It refuses a message of the hooks, because only its service can process that.
+// Retry resumes a run, or lets a delivery run again. It refuses a message of the other hooks, because only its service
+// can process that.
 func (a *API) Retry(ctx context.Context, of admin.MessageRef) (admin.Message, error) {
 	var keepsCancel bool
 	var child string
@@ -29,6 +30,9 @@ func (a *API) Retry(ctx context.Context, of admin.MessageRef) (admin.Message, er
 			keepsCancel = err == nil && runs.KeepsCancel(events)
 			return err
 		}
+		if f.Delivered() {
+			return a.changeDelivery(ctx, f.ID, a.cfg.Ledger.Retry)
+		}
 		return apierror.New(admin.KindRefused,
 			fmt.Sprintf("%.200q is no run of a workflow: the hooks only report it, and cannot process it", f.ID),
 			"deliver it to the service again with the same id; interlok-ha messages show says what it has published")
@@ -37,7 +41,7 @@ func (a *API) Retry(ctx context.Context, of admin.MessageRef) (admin.Message, er
 	return m, err
 }
 
-// Cancel ends a run, or a message of the hooks that nobody works on.
+// Cancel ends a run, a delivery, or a message of the other hooks that nobody works on.
 func (a *API) Cancel(ctx context.Context, of admin.MessageRef) (admin.Message, error) {
 	return a.change(ctx, of, func(f *found) error {
 		if name, h, ok := runs.HeaderOf(&f.Message); ok && of.Once {
@@ -54,6 +58,9 @@ func (a *API) Cancel(ctx context.Context, of admin.MessageRef) (admin.Message, e
 		} else if ok {
 			return a.cfg.Runs.Cancel(ctx, name)
 		}
+		if f.Delivered() && !f.Cancelled() && !f.Record().Final {
+			return a.changeDelivery(ctx, f.ID, a.cfg.Ledger.Cancel)
+		}
 		if f.State != mirror.InFlight {
 			return apierror.New(admin.KindRefused, fmt.Sprintf("the message %.200q has ended already", f.ID), "")
 		}
@@ -64,12 +71,11 @@ func (a *API) Cancel(ctx context.Context, of admin.MessageRef) (admin.Message, e
 				fmt.Sprintf("the service is processing the message %.200q, and the hooks cannot stop that", f.ID),
 				"wait for its end; if the service has lost it, cancel it after a switchover")
 		}
-		if err == nil {
-			err = a.cfg.Cache.HeldOrAlone(ctx, a.cfg.Cache.Pos())
-		}
 		if err != nil {
-			return apierror.New(admin.KindTimeout, "the change is not committed, but may be later: "+err.Error(),
-				"look at interlok-ha status, and at interlok-ha messages show on the master", err)
+			return notCommitted(err)
+		}
+		if err := a.commitChange(ctx); err != nil {
+			return err
 		}
 		if now, _ := a.get(f.ID); now.State != mirror.InFlight && !now.Cancelled() {
 			return apierror.New(admin.KindRefused, fmt.Sprintf("the message %.200q has just ended", f.ID), "")

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
@@ -27,6 +29,11 @@ func (a *API) IsLeftover(id string) bool {
 }
 
 func (a *API) isLeftover(e *cache.Entry, m *mirror.Message) bool {
+	if e.InFlight && m.Delivered() {
+		r := m.Record()
+		r.Diverged = e.Orphan != nil
+		return r.IsLeftover()
+	}
 	if !e.InFlight || !m.Repeats {
 		return false
 	}
@@ -59,41 +66,77 @@ type Sweeper struct {
 	maxAge time.Duration // 0: leftoverTime
 	next   time.Time     // of the next search
 	keys   hookKeys
+	stalls stalls // of the last search
+	lost   stalls // the half-done deliveries that were ended within the last leftoverTime
 }
 
-// Sweep ends as failed the leftovers that are older than leftoverTime. It ends younger ones, the oldest first, while
-// they take more than half of the room, or their payloads make the memory short. It also ends as done what a deposed
-// master has completed. Only a master calls it.
+// Sweep ends as failed the leftovers that are older than leftoverTime. It ends younger ones while they take more than
+// half of the room, or their payloads make the memory short. The oldest go first, but deliveries with a completed effect
+// go last. Sweep also ends as done what a deposed master has completed. Only a master calls it.
 func (s *Sweeper) Sweep(ctx context.Context, a *API) {
 	now := time.Now()
 	if now.Before(s.next) {
 		return
 	}
 	type leftover struct {
-		id         string
-		age        time.Duration
-		hasPayload bool
+		id          string
+		age         time.Duration
+		takesMemory bool
+		halfDone    *ledger.Record // nil unless it is a delivery with a completed effect
 	}
 	var all []leftover
+	s.stalls = stalls{}
 	for _, key := range s.keys.read(a.named) {
-		if a.cfg.Mirror.Runs(key) {
-			continue
+		f, ok := a.get(key)
+		runs := a.cfg.Mirror.Runs(key)
+		var halfDone *ledger.Record
+		if f.Delivered() && f.entry.InFlight {
+			r := f.Record()
+			if s.stalls.observe(&r, f.entry.Age, runs, now); r.Has(ledger.EffectCompleted) {
+				halfDone = &ledger.Record{Key: r.Key, Workflow: r.Workflow}
+			}
 		}
-		switch f, ok := a.get(key); {
-		case !ok:
+		switch {
+		case !ok, runs:
 		case f.entry.Orphan != nil && endedElsewhere(&f.Message, a.named.OrphansOf(f.entry.Key)):
 			_ = a.cfg.Mirror.Settle(f.ID, mirror.Done) // it has come again, or the term is over
 		case a.isLeftover(&f.entry, &f.Message):
-			all = append(all, leftover{f.ID, f.entry.Age, len(f.Payload) > 0})
+			all = append(all, leftover{f.ID, f.entry.Age, len(f.Payload) > 0 || f.Delivered(), halfDone})
 		}
 	}
 	s.next = now.Add(min(restFactor*time.Since(now), maxRest))
-	slices.SortFunc(all, func(a, b leftover) int { return cmp.Compare(b.age, a.age) })
+	worth := func(l leftover) int {
+		if l.halfDone != nil {
+			return 1
+		}
+		return 0
+	}
+	slices.SortFunc(all, func(a, b leftover) int { return cmp.Or(worth(a)-worth(b), cmp.Compare(b.age, a.age)) })
 	for i, l := range all {
-		crowded := len(all)-i > s.Room/2 || l.hasPayload && !a.named.CanDouble()
+		crowded := len(all)-i > s.Room/2 || l.takesMemory && !a.named.CanDouble()
 		if (crowded || l.age > cmp.Or(s.maxAge, leftoverTime)) && ctx.Err() == nil {
 			a.cfg.Abandon(ctx, l.id, errNotRepeated)
-			_ = a.cfg.Mirror.Deliveries().Drop(l.id, errNotRepeated) // it has come again, or the term is over
+			err := a.cfg.Mirror.Deliveries().Drop(l.id, errNotRepeated) // it fails if it has come again, or the term is over
+			if err == nil && l.halfDone != nil {
+				s.noteLoss(l.halfDone, now)
+			}
 		}
 	}
+}
+
+func (s *Sweeper) noteLoss(r *ledger.Record, now time.Time) {
+	if s.lost == nil {
+		s.lost = stalls{}
+	}
+	group := stallGroup{r.Workflow, givenUp}
+	s.lost[group] = stall{count: s.lost[group].count + 1, key: r.Key, since: now}
+}
+
+// Findings returns the deliveries that did not get on at the last search, and those that were given up half done.
+func (s *Sweeper) Findings() Findings {
+	maps.DeleteFunc(s.lost, func(_ stallGroup, last stall) bool { return time.Since(last.since) > leftoverTime })
+	all := stalls{}
+	maps.Copy(all, s.stalls)
+	maps.Copy(all, s.lost)
+	return all.findings()
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
 	"github.com/interlok-ha/interlok-ha/instance/internal/runs"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
@@ -33,6 +34,7 @@ const (
 type Config struct {
 	Cache  *cache.Cache
 	Mirror *mirror.Mirror
+	Ledger *ledger.Ledger
 	Runs   *runs.Engine
 	Status func() admin.Status
 	// TrustedSince returns the epoch before which this copy may lack fences.
@@ -67,16 +69,17 @@ func decode(e *cache.Entry) (m mirror.Message, ok bool) {
 // describe converts the message m of the entry e to the form that the API returns.
 func (a *API) describe(e *cache.Entry, m *mirror.Message, master bool) admin.Message {
 	d := admin.Message{
-		Workflow: m.Workflow,
-		State:    hookState(m),
-		InFlight: e.InFlight,
-		Step:     cmp.Or(m.FailedStep, m.Step),
-		Instance: m.Instance,
-		Attempts: m.Attempts,
-		Started:  timeOf(m.Started),
-		Updated:  *cmp.Or(timeOf(m.Updated), &admin.Time{}),
-		AgeMs:    ageOf(m),
-		Error:    m.Error,
+		Workflow:  m.Workflow,
+		State:     hookState(m),
+		InFlight:  e.InFlight,
+		Delivered: m.Delivered(),
+		Step:      cmp.Or(m.FailedStep, m.Step),
+		Instance:  m.Instance,
+		Attempts:  m.Attempts,
+		Started:   timeOf(m.Started),
+		Updated:   *cmp.Or(timeOf(m.Updated), &admin.Time{}),
+		AgeMs:     ageOf(m),
+		Error:     m.Error,
 	}
 	id := m.ID
 	if name, h, ok := runs.HeaderOf(m); ok {

@@ -63,6 +63,9 @@ func (a *API) Show(ctx context.Context, of admin.MessageRef, brief bool) (d admi
 	if a.isLeftover(&f.entry, &f.Message) && d.Todo != "" && d.Todo != admin.TodoWait {
 		d.Now = "Nobody works on it, and no publish is in doubt. Its source delivers it again if it still wants it."
 	}
+	if f.Delivered() {
+		showDelivery(&f.Message, &d)
+	}
 	if steps := a.repeated(&f.Message); len(steps) > 0 {
 		twice := "These steps may have had their effect twice: " + strings.Join(steps, ", ") + "."
 		d.Now = strings.TrimSpace(d.Now + " " + twice)
@@ -223,10 +226,7 @@ func hookTimeline(m *mirror.Message, d *admin.MessageDetail) []admin.MessageEven
 	begin := admin.MessageEvent{Type: runs.EventAttempt, Attempt: m.Attempts, Instance: m.Instance, Time: d.Started}
 	begin.Value, begin.Encoding = payloadValue(m.Payload)
 	all := []admin.MessageEvent{begin}
-	goesOn := d.Todo == admin.TodoWait
-	if d.Copy != nil { // a slave knows only whether the last attempt began on the present master
-		goesOn = d.InFlight && m.Instance == d.Copy.Of
-	}
+	goesOn := hookGoesOn(m, d)
 	for _, s := range m.Steps {
 		row := admin.MessageEvent{Type: runs.EventError, Attempt: s.Attempt, Step: s.Name}
 		isLast := s.Attempt == m.Attempts
@@ -282,4 +282,12 @@ func shorten(all []admin.MessageEvent) []admin.MessageEvent {
 		e.Error = cut(e.Error, briefText)
 	}
 	return all
+}
+
+// hookGoesOn reports whether the last attempt of a message of the hooks is in progress.
+func hookGoesOn(m *mirror.Message, d *admin.MessageDetail) bool {
+	if d.Copy != nil { // a slave knows only whether the last attempt began on the present master
+		return d.InFlight && m.Instance == d.Copy.Of
+	}
+	return d.Todo == admin.TodoWait
 }

@@ -107,7 +107,7 @@ func (a *API) idle(keys *hookKeys) (ids map[string]bool, busy bool) {
 	ids = map[string]bool{}
 	a.named.WalkInFlight("", func(e *cache.Entry) bool {
 		if id := string(mirror.ID(e.Value)); id != "" && e.Orphan == nil && mayBeIdle(id) {
-			if m, _ := decode(e); !a.isLeftover(e, &m) {
+			if m, _ := decode(e); !a.isLeftover(e, &m) && !isBeingRetried(new(m.Record()), e.Age) {
 				ids[id] = true
 			}
 		} else if !busy && a.cfg.Mirror.Runs(id) {

@@ -16,6 +16,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/report"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
@@ -34,6 +35,7 @@ const payloadDropped = "the payload is not stored: set failover.profiler.payload
 // Config has the settings of a Tracker.
 type Config struct {
 	Profiler *profiler.Profiler
+	Ledger   *ledger.Ledger
 	// Block selects which step reports are rejected while the profiler's event buffer is full: all if true,
 	// and only the starts of workflows if false. Accepted reports that do not fit are dropped and counted.
 	Block bool
@@ -68,6 +70,7 @@ type Tracker struct {
 type stepName struct {
 	kind, name, instance string
 	fence, alone, once   bool
+	stored               bool
 }
 
 // openMessage is a message whose workflow has begun and not ended.
@@ -467,6 +470,9 @@ func (s *Tracker) step(name stepName) (*profiler.Step, error) {
 	}
 	if name.once {
 		options = append(options, profiler.Once())
+	}
+	if name.stored {
+		options = append(options, profiler.Stored())
 	}
 	st := s.cfg.Profiler.Step(profiler.ParseKind(name.kind), name.name, options...)
 	s.made[name] = st

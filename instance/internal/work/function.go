@@ -13,6 +13,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/workload"
 )
 
@@ -128,7 +129,7 @@ func (w *function) Abandon() bool {
 // begin calls Config.Function on a new goroutine.
 func (w *function) begin() {
 	term, cancel := context.WithCancelCause(context.Background())
-	ctx, drain := context.WithCancelCause(term)
+	ctx, drain := context.WithCancelCause(context.WithValue(term, ledger.HandoverKey{}, errHandedOver))
 	r := &workCall{
 		term:   &Term{ctx: term},
 		cancel: cancel,

@@ -32,8 +32,11 @@ func (in *Inspector) messagesRetryCmd() *cobra.Command {
 		Short: "Resume runs that did not succeed (on the master only)",
 		Long: `Resume a run that has failed, was given up or was cancelled. Its completed steps
 do not run again, and the others keep their keys. A permanent error stays if a
-later step may have taken effect. A message that hooks report cannot be retried
-from here: deliver it to the service again.`,
+later step may have taken effect.
+
+If the program passes a message to Deliver, and it was cancelled or has failed
+for good, its next delivery runs again under the same rules. A message of the
+other hooks cannot be retried from here: deliver it to the service again.`,
 		Example: `  interlok-ha messages retry o-17 o-18
   interlok-ha messages retry --state given-up --search 'carrier is closed'`,
 	}, messageChange{(*admin.Client).RetryMessage, retryOutcome, retriable})
@@ -49,14 +52,19 @@ and in Python it is cancelled if it is async, and otherwise runs to its end.
 A workflow that receives its cancel runs its compensations first, unless it is
 cancelled a second time by its id alone.
 
-A message that hooks report can be cancelled only while nobody works on it. The
-next master then does not find it in flight.`,
+If the program passes a message to Deliver, its handler's context ends, and each
+further delivery fails for good. That frees a blocked partition. A message of
+the other hooks can be cancelled only while nobody works on it. The next master
+then does not find it in flight.`,
 		Example: `  interlok-ha messages cancel --workflow orders --phase waiting --older-than 72h`,
 	}, messageChange{(*admin.Client).CancelMessage, cancelOutcome, cancellable})
 }
 
-// retryOutcome says what a retry has done to a run.
+// retryOutcome says what a retry has done to a run or a delivery.
 func retryOutcome(m admin.Message) string {
+	if m.Delivered {
+		return "runs again with its next delivery"
+	}
 	if m.KeepsCancel {
 		return "keeps its cancel, and runs only the compensations that are left; to do its work again, start a new run"
 	}
@@ -83,11 +91,13 @@ type messageChange struct {
 	choose func([]admin.Message) []admin.Message
 }
 
-// retriable keeps the runs that can be retried. A child is left to its parent, which retries it only if it needs it.
+// retriable keeps the runs and deliveries that can be retried. A child is left to its parent, which retries it only if
+// it needs it.
 func retriable(found []admin.Message) []admin.Message {
 	keys := map[string]bool{}
 	for _, m := range found {
-		keys[m.Key] = m.Run && m.State != admin.MessageRunning && m.State != admin.MessageDone
+		hasEnded := m.Delivered && !m.InFlight || m.Run && m.State != admin.MessageRunning
+		keys[m.Key] = hasEnded && m.State != admin.MessageDone
 	}
 	return slices.DeleteFunc(found, func(m admin.Message) bool { return !keys[m.Key] || keys[m.Parent] })
 }

@@ -24,7 +24,8 @@ func (in *Inspector) messagesShowCmd() *cobra.Command {
 		Short: "Show what has happened to one message",
 		Long: `Show each attempt and step of a run: its machine, time, duration, and result or
 error. Times are by the clock of that machine. Of a message that hooks report,
-only the last attempt, the open steps and the publishes are known.
+only the last attempt, the open steps and the publishes are known. Of one that the
+program passes to Deliver, each effect is listed with its id, key and state.
 
 Long values, and the middle of a long timeline, are left out. With --all, and in
 JSON and YAML, nothing is. Write -- before an id that begins with a dash.`,
@@ -39,6 +40,7 @@ JSON and YAML, nothing is. Write -- before an id that begins with a dash.`,
 			}
 			printMessage(out, &m)
 			printTimeline(out, m.Timeline, all)
+			printEffects(out, m.Effects)
 		})
 		in.noteSource(m.MessageSource)
 		return err
@@ -96,6 +98,23 @@ func printTimeline(out *screen.Page, events []admin.MessageEvent, all bool) {
 		step := cmp.Or(e.Label, strings.TrimSuffix(e.Step, "#1"))
 		rows = append(rows, []string{at, e.Instance, step, screen.TookText(e.TookUs), eventText(out, &e, all)})
 	}
+	out.ExtraTable(rows)
+}
+
+// printEffects prints the effects of a delivery, if it has any.
+func printEffects(out *screen.Page, effects []admin.MessageEffect) {
+	if len(effects) == 0 {
+		return
+	}
+	rows := [][]string{{"EFFECT", "ID", "KEY", ">TRIES", "STATE"}}
+	for _, e := range effects {
+		state := out.ByState(e.State, e.State)
+		if first, _, _ := strings.Cut(e.Error, "\n"); first != "" {
+			state += ": " + first
+		}
+		rows = append(rows, []string{e.Name, e.ID, e.Key, fmt.Sprint(e.Tries), state})
+	}
+	out.Columns = 0 // a key is of no use if it is cut
 	out.ExtraTable(rows)
 }
 

@@ -1,0 +1,96 @@
+package admin
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/report"
+)
+
+// A line of the stream of steps with the flag d is a call of a delivery; see PROTOCOL.md §12.5. The goroutine that
+// reads the stream applies each call at once, which keeps their order. Only an answer waits for a commit, in a worker.
+
+// deliverer is what the instance's implementation of [Steps] can do in addition.
+type deliverer interface {
+	// OpenSession begins the session of one program.
+	OpenSession() ledger.Server
+}
+
+// pendingCall is a call whose answer waits for a commit.
+type pendingCall struct {
+	call   *ledger.Call
+	answer ledger.Answer
+}
+
+// cutCall returns the fields of a call, or false if the line is a report.
+func cutCall(line []byte) (fields []byte, ok bool) {
+	_, rest, _ := bytes.Cut(line, []byte{'\t'})
+	return bytes.CutPrefix(rest, []byte(report.CallFlag+"\t"))
+}
+
+// takeCall applies a call, and answers it or leaves that to a worker.
+func (s *stepStream) takeCall(line, fields []byte) {
+	st := streamed{tag: tagOf(line), size: len(line) + stepOverhead}
+	d, offered := s.api.Steps.(deliverer)
+	c, err := ledger.ParseLine(fields)
+	if !offered {
+		err = errors.New("this instance accepts no deliveries")
+	}
+	if err != nil {
+		s.answer(st, 0, usage(err.Error(), ""))
+		return
+	}
+	if s.session == nil {
+		s.session = d.OpenSession()
+	}
+	a, err := s.applyCall(c)
+	if err != nil || !a.NeedsCommit() {
+		s.answerCall(st.tag, &a, err)
+		return
+	}
+	st.pending = &pendingCall{c, a}
+	s.handOver(st)
+}
+
+func (s *stepStream) applyCall(c *ledger.Call) (_ ledger.Answer, err error) {
+	defer func() {
+		if v := recover(); v != nil {
+			s.api.Log.Error().Interface("panic", v).Str("path", "/v1/steps").Msg("admin request failed")
+			err = fmt.Errorf("an internal error of interlok-ha in the call %s; its log has the details", c.Op)
+		}
+	}()
+	return s.session.Apply(c)
+}
+
+// commitCall answers a call after its commit. It reports whether the worker is to wait for another step.
+func (s *stepStream) commitCall(st streamed) bool {
+	a, err := s.session.Commit(st.pending.call, st.pending.answer)
+	s.answerCall(st.tag, &a, err)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.held -= st.size
+	s.committing--
+	s.room.Signal()
+	return s.rest()
+}
+
+// answerCall queues the answer to a call, unless its tag is 0.
+func (s *stepStream) answerCall(tag uint64, a *ledger.Answer, err error) {
+	if tag == 0 {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	b := append(strconv.AppendUint(s.answers.text, tag, 10), '\t')
+	if err == nil {
+		b = a.AppendLine(strconv.AppendInt(b, a.Left.Milliseconds(), 10))
+	} else {
+		problem, _ := json.Marshal(problemOf(err)) // a Problem contains only text and numbers
+		b = append(b, problem...)
+	}
+	s.answers.text = append(b, '\n')
+}

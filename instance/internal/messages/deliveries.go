@@ -1,0 +1,95 @@
+package messages
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/mirror"
+)
+
+// This file describes and changes the messages that a program passes to profiler.Step.Deliver.
+
+// effectsOf returns the effects of a delivery. goesOn says whether its last attempt is in progress.
+func effectsOf(r *ledger.Record, goesOn bool) (all []admin.MessageEffect) {
+	for _, e := range r.Effects {
+		row := admin.MessageEffect{
+			Name:  e.Name,
+			ID:    e.ID,
+			Key:   ledger.Key(r.Workflow, r.ID(), r.Stamp, e.Name, e.ID),
+			Tries: e.Tries,
+		}
+		switch {
+		case e.State == ledger.EffectCompleted:
+			row.State = "completed"
+		case e.State == ledger.EffectPermanent:
+			row.State, row.Error = "failed-for-good", string(e.Result)
+		case e.State == ledger.EffectFailed:
+			row.State = "failed"
+		case goesOn:
+			row.State = eventInProgress
+		default:
+			row.State = "in-doubt"
+		}
+		all = append(all, row)
+	}
+	return all
+}
+
+// showDelivery completes the description of a delivery. Its effects are listed by themselves, and leave the timeline.
+func showDelivery(m *mirror.Message, d *admin.MessageDetail) {
+	r := m.Record()
+	d.Effects = effectsOf(&r, r.Open && hookGoesOn(m, d))
+	d.Timeline = slices.DeleteFunc(d.Timeline, func(e admin.MessageEvent) bool {
+		return slices.ContainsFunc(r.Effects, func(effect ledger.Effect) bool { return effect.Name == e.Step })
+	})
+	const skips = " Completed effects are skipped, and the others run with their former keys."
+	switch {
+	case r.State == ledger.StateDone:
+	case r.State == ledger.StateCancelled, r.Final:
+		d.Now = "A further delivery fails without running anything. To let it run again: interlok-ha messages retry ID"
+	case hookGoesOn(m, d) && r.Open:
+		d.Now = hookAdvice[admin.TodoWait]
+	case r.State == ledger.StateInFlight && r.IsRetried():
+		d.Now = "The service tries it again until it is done, or you cancel it." + skips
+	case r.State == ledger.StateInFlight:
+		d.Now = "Nobody works on it. Deliver it again, or cancel it." + skips
+	default:
+		d.Now = "It runs again with its next delivery." + skips
+	}
+}
+
+// changeDelivery applies Ledger.Cancel or Ledger.Retry to a message, and waits for the commit.
+func (a *API) changeDelivery(ctx context.Context, key string, change func(key string) error) error {
+	switch err := change(key); {
+	case errors.Is(err, ledger.ErrDone):
+		return apierror.New(admin.KindRefused, fmt.Sprintf("the message %.200q is done", key), "")
+	case errors.Is(err, ledger.ErrBusy):
+		return apierror.New(admin.KindRefused, fmt.Sprintf("the service is processing the message %.200q", key),
+			"wait for the end of that attempt")
+	case errors.Is(err, ledger.ErrNotEnded):
+		return apierror.New(admin.KindRefused,
+			fmt.Sprintf("the message %.200q needs no retry, because its next delivery runs anyway", key),
+			"deliver it to the service again with the same id")
+	case err != nil:
+		return apierror.New(admin.KindRefused, "nothing was changed: "+err.Error(), "", err)
+	}
+	return a.commitChange(ctx)
+}
+
+// commitChange waits until an operator's change of a message is committed.
+func (a *API) commitChange(ctx context.Context) error {
+	if err := a.cfg.Cache.HeldOrAlone(ctx, a.cfg.Cache.Pos()); err != nil {
+		return notCommitted(err)
+	}
+	return nil
+}
+
+func notCommitted(err error) error {
+	return apierror.New(admin.KindTimeout, "the change is not committed, but may be later: "+err.Error(),
+		"look at interlok-ha status, and at interlok-ha messages show on the master", err)
+}

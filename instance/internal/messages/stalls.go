@@ -1,0 +1,116 @@
+package messages
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+const (
+	// stallTime is for how long a delivery may fail, block its partition or stay half done before the status names it.
+	stallTime = time.Minute
+	// hangTime is for how long any other delivery may be in progress without a change.
+	hangTime = 15 * time.Minute
+)
+
+// stallKind is a way in which a delivery does not get on.
+type stallKind int
+
+const (
+	blocks   stallKind = iota // it fails again and again, and later records wait for it
+	fails                     // Resume tries it again and again
+	hangs                     // it has been in progress for long without a change
+	halfDone                  // it has completed an effect, and nobody delivers it again
+	givenUp                   // it was half done, and has left flight
+)
+
+// stalls has the deliveries that do not get on.
+type stalls map[stallGroup]stall
+
+type stallGroup struct {
+	workflow string
+	kind     stallKind
+}
+
+// stall has the oldest message of a group, and their number.
+type stall struct {
+	count int
+	key   string
+	since time.Time
+}
+
+func (s stalls) add(r *ledger.Record, kind stallKind, since time.Time) {
+	group := stallGroup{r.Workflow, kind}
+	old := s[group]
+	if old.count++; old.count == 1 || since.Before(old.since) {
+		old.key, old.since = r.Key, since
+	}
+	s[group] = old
+}
+
+// isBeingRetried reports whether the program has tried a message so recently that it will try it again.
+func isBeingRetried(r *ledger.Record, age time.Duration) bool {
+	return r.IsRetried() && age < 2*ledger.MaxPause
+}
+
+// observe adds a delivery in flight if it does not get on. age is the time since its last change, and runs says whether
+// it is in progress.
+func (s stalls) observe(r *ledger.Record, age time.Duration, runs bool, now time.Time) {
+	first, changed := time.UnixMilli(r.Since), now.Add(-age)
+	retried := r.IsRetried() && runs || isBeingRetried(r, age)
+	hasFailed := r.Error != "" || r.Crashes > 0
+	switch keepsFailing := retried && hasFailed && r.Since != 0 && now.Sub(first) > stallTime; {
+	case keepsFailing && r.Source == ledger.Ordered:
+		s.add(r, blocks, first)
+	case keepsFailing:
+		s.add(r, fails, first)
+	case runs && (age > hangTime || age > stallTime && r.Source == ledger.Ordered):
+		s.add(r, hangs, changed)
+	case !runs && !retried && age > stallTime && r.Has(ledger.EffectCompleted):
+		s.add(r, halfDone, changed)
+	}
+}
+
+// Findings are the problems and the advice about deliveries.
+type Findings struct{ Problems, Advice []admin.Finding }
+
+func (s stalls) findings() (f Findings) {
+	groups := slices.SortedFunc(maps.Keys(s), func(a, b stallGroup) int {
+		return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(a.workflow, b.workflow))
+	})
+	const cancel = "interlok-ha messages show ID says why; mend the cause, or end it with interlok-ha messages cancel ID"
+	for _, g := range groups {
+		who := fmt.Sprintf("the message %.200q of the workflow %.64q", s[g].key, g.workflow)
+		if more := s[g].count - 1; more > 0 {
+			who += fmt.Sprintf(" (and %d more)", more)
+		}
+		since := s[g].since.UTC().Format(time.RFC3339)
+		add := func(list *[]admin.Finding, code, of, format string) {
+			text := fmt.Sprintf(format, who, since)
+			*list = append(*list, admin.Finding{Code: code, Of: g.workflow + " " + of, Text: text})
+		}
+		switch g.kind {
+		case blocks:
+			add(&f.Problems, admin.ProblemInFlight, "is blocked", "%s has blocked its partition since %s: "+cancel)
+		case fails:
+			add(&f.Problems, admin.ProblemInFlight, "fails", "%s has failed at each try since %s: "+cancel)
+		case hangs:
+			add(&f.Advice, admin.AdviceUnfinished, "hangs", "%s has been in progress without a change since %s: "+
+				"if it hangs, end it with interlok-ha messages cancel ID, and give its workflow a Timeout")
+		case halfDone:
+			add(&f.Advice, admin.AdviceUnfinished, "is half done", "%s has been half done since %s, and nobody "+
+				"delivers it again: interlok-ha messages show ID lists its effects; deliver it again, "+
+				"or undo them and end it with interlok-ha messages cancel ID")
+		case givenUp:
+			add(&f.Advice, admin.AdviceUnfinished, "was given up", "%s was half done, and was given up at %s because "+
+				"it was old or room was short, so its completed effects may run again: interlok-ha messages show ID "+
+				"lists them; if this recurs, raise failover.cache.max.in.flight")
+		}
+	}
+	return f
+}

@@ -1,0 +1,143 @@
+package steps
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/profiler"
+)
+
+// session passes the calls of one program to the ledger. It also shows them as steps to the instance's profiler, so
+// that the plugins receive the same events as from an embedded program.
+type session struct {
+	tracker *Tracker
+	ledger  *ledger.Session
+
+	mu   sync.Mutex // guards open
+	open map[uint64]*shownDelivery
+}
+
+// shownDelivery has the spans of a delivery in progress.
+type shownDelivery struct {
+	ctx   context.Context
+	span  profiler.Span
+	steps map[shownName]profiler.Span
+}
+
+// shownName identifies an effect by its name and id, and another step by its id alone.
+type shownName struct{ effect, id string }
+
+var errGone = errors.New("the program has ended")
+
+// OpenSession begins the session of a program that delivers messages.
+func (s *Tracker) OpenSession() ledger.Server {
+	return &session{tracker: s, ledger: s.cfg.Ledger.NewSession(), open: map[uint64]*shownDelivery{}}
+}
+
+// Apply implements [ledger.Server].
+func (s *session) Apply(c *ledger.Call) (ledger.Answer, error) {
+	a, err := s.ledger.Apply(c)
+	isEnd := c.Op == ledger.OpEnd || c.Op == ledger.OpEffectEnd || c.Op == ledger.OpStepEnd
+	if isEnd || err == nil && a.State == "" {
+		s.show(c)
+	}
+	return a, s.explain(err)
+}
+
+// Commit implements [ledger.Server].
+func (s *session) Commit(c *ledger.Call, a ledger.Answer) (ledger.Answer, error) {
+	began := c.Op == ledger.OpBegin && a.State == ""
+	a, err := s.ledger.Commit(c, a)
+	if err != nil && began {
+		s.show(&ledger.Call{Op: ledger.OpEnd, Delivery: c.Delivery, Mode: ledger.Failed, Text: err.Error()})
+	}
+	return a, s.explain(err)
+}
+
+// Close implements [ledger.Server].
+func (s *session) Close() {
+	s.ledger.Close()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, d := range s.open {
+		d.end(0, errGone)
+	}
+	clear(s.open)
+}
+
+// show begins or ends the span for a call.
+func (s *session) show(c *ledger.Call) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	d := s.open[c.Delivery]
+	name := shownName{id: c.ID}
+	if c.Op == ledger.OpEffect || c.Op == ledger.OpEffectEnd {
+		name.effect = c.Name
+	}
+	switch {
+	case c.Op == ledger.OpBegin:
+		d = &shownDelivery{steps: map[shownName]profiler.Span{}}
+		d.ctx, d.span = s.step(admin.StepWorkflow, c.Name).Begin(ledger.Apart, c.ID)
+		s.open[c.Delivery] = d
+	case d == nil:
+	case c.Op == ledger.OpEffect:
+		_, d.steps[name] = s.step(admin.StepProducer, c.Name).Begin(d.ctx, "")
+	case c.Op == ledger.OpStep && c.Mode == admin.StepWorkflow: // inside another workflow it counts as a service
+		_, d.steps[name] = s.step(admin.StepService, c.Name).Begin(d.ctx, "")
+	case c.Op == ledger.OpStep:
+		_, d.steps[name] = s.step(c.Mode, c.Name).Begin(d.ctx, "")
+	case c.Op == ledger.OpEffectEnd, c.Op == ledger.OpStepEnd:
+		d.steps[name].EndAfter(max(c.Took, time.Nanosecond), failureOf(c))
+		delete(d.steps, name)
+	case c.Op == ledger.OpEnd:
+		d.end(max(c.Took, time.Nanosecond), failureOf(c))
+		delete(s.open, c.Delivery)
+	}
+}
+
+// step returns the step for a call. Beyond the limit of names it may be nil, which reports nothing.
+func (s *session) step(kind, name string) *profiler.Step {
+	step, _ := s.tracker.step(stepName{kind: kind, name: name, stored: true})
+	return step
+}
+
+func (d *shownDelivery) end(took time.Duration, err error) {
+	for _, span := range d.steps {
+		span.EndAfter(0, cmp.Or(err, profiler.ErrEnded))
+	}
+	d.span.EndAfter(took, err)
+}
+
+func failureOf(c *ledger.Call) error {
+	if c.Mode == ledger.Completed || c.Mode == ledger.Unknown {
+		return nil
+	}
+	return errors.New(cmp.Or(c.Text, c.Mode))
+}
+
+// explain converts an error of the ledger to one of the API.
+func (s *session) explain(err error) error {
+	kind := admin.KindRefused
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, ledger.ErrNotMaster), errors.Is(err, cache.ErrNotMaster), errors.Is(err, cache.ErrClosed):
+		return s.tracker.notMaster(err)
+	case errors.Is(err, ledger.ErrStopping):
+		kind = admin.KindUnavailable
+	case errors.Is(err, cache.ErrNoReplica):
+		kind = admin.KindNoReplica
+	case errors.Is(err, context.DeadlineExceeded):
+		kind = admin.KindTimeout
+	case errors.Is(err, cache.ErrFull):
+		kind = admin.KindFull
+	}
+	return apierror.New(kind, err.Error(), "", err)
+}

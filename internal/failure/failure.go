@@ -1,0 +1,35 @@
+// Package failure has the errors that the packages flow and profiler share, so that each recognises those of the other.
+package failure
+
+import (
+	"errors"
+	"strings"
+)
+
+// Permanent marks an error that another try would not mend. It returns nil for nil.
+func Permanent(err error) error {
+	if err == nil {
+		return nil
+	}
+	return permanent{err}
+}
+
+type permanent struct{ error }
+
+func (p permanent) Unwrap() error { return p.error }
+
+// IsPermanent reports whether err, or an error that it wraps, was marked by [Permanent].
+func IsPermanent(err error) bool {
+	_, ok := errors.AsType[permanent](err)
+	return ok
+}
+
+// Stored is an error of which only the text was stored.
+type Stored string
+
+func (e Stored) Error() string { return string(e) }
+
+// Is compares texts, so that errors.Is finds a sentinel error, also one that was wrapped in the usual way.
+func (e Stored) Is(target error) bool {
+	return target != nil && strings.Contains(": "+string(e)+": ", ": "+target.Error()+": ")
+}

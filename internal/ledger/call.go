@@ -1,0 +1,141 @@
+package ledger
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+)
+
+// The limits of one message.
+const (
+	MaxID      = 700      // bytes of its id
+	MaxName    = 200      // bytes of the name of a workflow, an effect or a step, and of an effect's id
+	MaxEffects = 1000     // number of its effects
+	MaxResults = 64 << 10 // bytes of all its results together
+	MaxError   = 2 << 10  // bytes of an error's text that are stored
+)
+
+// The operations of a Call. PROTOCOL.md §12.5 says which fields each one uses.
+const (
+	OpBegin     = "begin"      // reserves a message for the session, unless it has ended or is reserved
+	OpEffect    = "effect"     // commits the start of an effect
+	OpEffectEnd = "effect-end" // stores the outcome of an effect
+	OpStep      = "step"       // notes the start of another step
+	OpStepEnd   = "step-end"   // notes its end
+	OpRenew     = "renew"      // returns for how long the delivery may go on
+	OpEnd       = "end"        // commits the outcome of the message, and ends the reservation
+	OpDue       = "due"        // lists the messages of a workflow that are to be resumed now
+)
+
+// The modes of OpBegin, which say who tries a message again. Without a mode that is left to the caller.
+const (
+	Repeats = "repeats" // an adapter's source does
+	Ordered = "ordered" // an adapter does, and later messages wait meanwhile
+	Resume  = "resume"  // the message comes from OpDue, and begins only if it is still in flight
+)
+
+// Nested is the mode of OpEffect for an effect inside another one.
+const Nested = "nested"
+
+// The modes of an end, and the values of Answer.State. An empty state lets the caller proceed.
+const (
+	Completed = "completed"
+	Failed    = "failed"    // another try may succeed
+	Permanent = "permanent" // it has failed for good
+	Unknown   = "unknown"   // the effect has run, but its result cannot be stored
+	Withdrawn = "withdrawn" // the effect has not run after all
+
+	Cancelled = "cancelled" // an operator has ended the message
+	Busy      = "busy"      // the message is being processed
+	Differs   = "differs"   // the id was used with another fingerprint
+	Gone      = "gone"      // the message that was to be resumed is no longer in flight
+	Full      = "full"      // the message has MaxEffects effects
+)
+
+// Call is one operation of a program.
+type Call struct {
+	Op       string
+	Delivery uint64 // a number that the program chooses with OpBegin, and that is unique in its session
+	Mode     string // for OpStep it is the kind of the step, such as "service"
+	// Name and ID are those of the workflow and its message, of the effect, or of the step and this run of it.
+	Name, ID string
+	Text     string // the fingerprint with OpBegin, and the error with an end
+	Stamp    string // see delivery.Source
+	Took     time.Duration
+	Result   json.RawMessage // of an effect
+	Reply    delivery.Reply  // with OpEnd
+
+	// Interrupt comes with OpBegin. It is called if the delivery must stop, and must not block. It may be nil.
+	Interrupt func(why error)
+}
+
+// Answer is the answer to a Call.
+type Answer struct {
+	State   string         `json:"state,omitempty"`
+	Error   string         `json:"error,omitempty"`   // of a message that has failed for good
+	Reply   delivery.Reply `json:"reply,omitzero"`    // of a message that has ended
+	Begun   bool           `json:"begun,omitempty"`   // whether an effect has begun in an earlier delivery
+	Results []Result       `json:"results,omitempty"` // of the effects that must not run again
+	Due     []Due          `json:"due,omitempty"`
+	Warning string         `json:"warning,omitempty"` // for the program's log
+
+	// Left is for how long the term is sure to last.
+	Left time.Duration `json:"-"`
+	// Until comes with a delivery that may begin. It returns the time until which the delivery may go on.
+	Until func() time.Time `json:"-"`
+
+	term uint64 // in which a commit has to succeed before the answer is valid; 0 if none is needed
+}
+
+// NeedsCommit reports whether the answer has to pass [Session.Commit] before the program may receive it.
+func (a *Answer) NeedsCommit() bool { return a.term != 0 }
+
+// Result is the stored outcome of an effect: its value, or else the text of a permanent error.
+type Result struct {
+	Name  string          `json:"name"`
+	ID    string          `json:"id,omitempty"`
+	Value json.RawMessage `json:"value,omitempty"`
+	Error string          `json:"error,omitempty"`
+}
+
+// Due is a message that is to be resumed.
+type Due struct {
+	ID string `json:"id"`
+	// Suspect says that its process has died twice in a row while it was in progress.
+	Suspect bool `json:"suspect,omitempty"`
+}
+
+// Caller is a [Session], or the connection to one. Its calls take no context, because the program has to learn their
+// outcome. The wait for a commit has a limit of its own.
+type Caller interface {
+	// Call waits for the answer. An error means that the cluster cannot serve the call now.
+	Call(c *Call) (Answer, error)
+	// Post is for OpEffectEnd, OpStep and OpStepEnd, whose answers nobody needs. After OpEffectEnd it returns only
+	// when the death of the program can no longer lose the call.
+	Post(c *Call)
+}
+
+// Server is a [Session] as the API sees it, which must not wait for a commit where it reads the calls.
+type Server interface {
+	Apply(c *Call) (Answer, error)
+	Commit(c *Call, a Answer) (Answer, error)
+	Close()
+}
+
+// Keeper is a plugin, or the store of one, that has a Ledger.
+type Keeper interface{ Ledger() *Ledger }
+
+// ProfilerKey is the key under which the context of a delivery has its *profiler.Profiler, for woven steps.
+type ProfilerKey struct{}
+
+// Apart is the context with which the instance begins the workflow of a program's delivery in its own profiler. Like
+// an embedded delivery, that workflow is then no part of another message with the same id.
+var Apart = context.WithValue(context.Background(), apartKey{}, true)
+
+type apartKey struct{}
+
+// HandoverKey is the key under which the context of an embedded program's work has an error. That error is the cause
+// with which the context ends at the beginning of a planned stop.
+type HandoverKey struct{}

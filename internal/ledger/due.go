@@ -1,0 +1,86 @@
+package ledger
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// MaxPause is the longest pause before a message is resumed again. The first one is a second, and they double.
+const MaxPause = 64 * time.Second
+
+// maxDueBytes limits the ids in one answer to OpDue.
+const maxDueBytes = 256 << 10
+
+// due records that the session runs Resume for a workflow, and lists the messages whose pause is over. Those that have
+// had the fewest crashes come first, and among them those that have waited longest.
+func (s *Session) due(workflow string) (a Answer, _ error) {
+	if err := s.resume(workflow); err != nil {
+		return a, err
+	}
+	type candidate struct {
+		Due
+		key     string
+		crashes uint32
+		age     time.Duration
+	}
+	var all []candidate
+	for r := range s.l.store.InFlight(workflow) {
+		if r.Source == "" && r.Age >= r.pause() && len(r.ID()) <= MaxID {
+			all = append(all, candidate{Due{r.ID(), r.Open && r.Crashes > 0}, r.Key, r.Crashes, r.Age})
+		}
+	}
+	slices.SortFunc(all, func(a, b candidate) int {
+		return cmp.Or(cmp.Compare(a.crashes, b.crashes), cmp.Compare(b.age, a.age))
+	})
+	s.l.store.Lock()
+	defer s.l.store.Unlock()
+	size := 0
+	for _, c := range all {
+		if _, processing := s.l.store.Processing(c.key); processing || s.l.Holds(c.key) {
+			continue
+		}
+		if size += len(c.ID) + len(`{"id":""},`); size > maxDueBytes {
+			break
+		}
+		a.Due = append(a.Due, c.Due)
+	}
+	return a, nil
+}
+
+// pause returns how long a message rests before it is resumed. It does not rest after its first attempt was cut off,
+// or after an operator's retry.
+func (r *Record) pause() time.Duration {
+	if r.Since == 0 || r.Open && r.Attempts <= 1 {
+		return 0
+	}
+	return min(time.Second<<min(max(r.Attempts, 1)-1, 10), MaxPause)
+}
+
+// resume registers a workflow's Resume. A program may deliver messages before it has called Resume, so the session's
+// recent failures go back into flight.
+func (s *Session) resume(workflow string) error {
+	l := s.l
+	l.store.Lock()
+	defer l.store.Unlock()
+	if !s.resumes[workflow] {
+		s.resumes[workflow] = true
+		l.resumers[workflow]++
+		for _, f := range l.room.failures {
+			if f.by != s {
+				continue
+			}
+			if r := l.load(f.key); r.Workflow == workflow && r.isBareFailure() && l.resumes(&r) {
+				r.State, r.Resumed = StateInFlight, true
+				_ = l.store.Save(&r) // without room it stays failed, and its caller has received the error
+			}
+		}
+	}
+	switch {
+	case l.lease(l.term.Load()) == 0:
+		return ErrNotMaster
+	case l.stopping:
+		return ErrStopping
+	}
+	return nil
+}

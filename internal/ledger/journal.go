@@ -1,0 +1,146 @@
+package ledger
+
+import (
+	"encoding/binary"
+	"errors"
+	"slices"
+)
+
+// The bytes of a Journal. Numbers are uvarints, and a text is a number and as many bytes.
+//
+//	flags        1 open, 2 final, 4 resumed, 8 the reply is cut, 16 the source repeats, 32 it is ordered
+//	crashes      number
+//	since        number, ms since 1970 UTC
+//	fingerprint, head of the reply, body of the reply: texts
+//	earlier      a count, and as many texts
+//	effects      a count, and for each:
+//	  name       text; empty if it is that of the effect before
+//	  id         text
+//	  state      number: 0 begun, 1 failed, 2 completed, 3 permanent; plus 4 if it was followed
+//	  tries      number
+//	  result     text
+//
+// Readers skip further bytes and flags, because later versions may add some.
+const (
+	flagOpen = 1 << iota
+	flagFinal
+	flagResumed
+	flagCut
+	flagRepeats
+	flagOrdered
+
+	stateMask    = 3
+	flagFollowed = 4
+)
+
+var errJournal = errors.New("the journal of the delivery is damaged")
+
+func flagIf(set bool, flag uint64) uint64 {
+	if set {
+		return flag
+	}
+	return 0
+}
+
+func appendText[T string | []byte](b []byte, text T) []byte {
+	return append(binary.AppendUvarint(b, uint64(len(text))), text...)
+}
+
+// Append appends the encoding of j to b.
+func (j *Journal) Append(b []byte) []byte {
+	flags := flagIf(j.Open, flagOpen) | flagIf(j.Final, flagFinal) | flagIf(j.Resumed, flagResumed)
+	flags |= flagIf(j.Reply.Cut, flagCut)
+	flags |= flagIf(j.Source == Repeats, flagRepeats) | flagIf(j.Source == Ordered, flagOrdered)
+	b = binary.AppendUvarint(b, flags)
+	b = binary.AppendUvarint(b, uint64(j.Crashes))
+	b = binary.AppendUvarint(b, uint64(j.Since))
+	b = appendText(appendText(appendText(b, j.Fingerprint), j.Reply.Head), j.Reply.Body)
+	b = binary.AppendUvarint(b, uint64(len(j.Earlier)))
+	for _, name := range j.Earlier {
+		b = appendText(b, name)
+	}
+	b = binary.AppendUvarint(b, uint64(len(j.Effects)))
+	for i := range j.Effects {
+		e := &j.Effects[i]
+		if i > 0 && e.Name == j.Effects[i-1].Name {
+			b = appendText(b, "")
+		} else {
+			b = appendText(b, e.Name)
+		}
+		b = appendText(b, e.ID)
+		b = binary.AppendUvarint(b, uint64(e.State)|flagIf(e.Followed, flagFollowed))
+		b = binary.AppendUvarint(b, uint64(e.Tries))
+		b = appendText(b, e.Result)
+	}
+	return b
+}
+
+// ParseJournal decodes a journal. The results and the reply share the memory of b.
+func ParseJournal(b []byte) (j Journal, _ error) {
+	r := reader{rest: b}
+	flags := r.number()
+	j.Open, j.Final, j.Resumed = flags&flagOpen != 0, flags&flagFinal != 0, flags&flagResumed != 0
+	j.Reply.Cut = flags&flagCut != 0
+	if flags&flagOrdered != 0 {
+		j.Source = Ordered
+	} else if flags&flagRepeats != 0 {
+		j.Source = Repeats
+	}
+	j.Crashes, j.Since = uint32(r.number()), int64(r.number())
+	j.Fingerprint, j.Reply.Head, j.Reply.Body = string(r.text()), r.text(), r.text()
+	for range r.count() {
+		j.Earlier = append(j.Earlier, string(r.text()))
+	}
+	effects := r.count()
+	j.Effects = slices.Grow(j.Effects, min(effects, MaxEffects))
+	for i := range effects {
+		e := Effect{Name: string(r.text()), ID: string(r.text())}
+		if e.Name == "" && i > 0 {
+			e.Name = j.Effects[i-1].Name
+		}
+		state := r.number()
+		e.State, e.Followed = EffectState(state&stateMask), state&flagFollowed != 0
+		e.Tries, e.Result = uint32(r.number()), r.text()
+		if r.damaged {
+			break
+		}
+		j.Effects = append(j.Effects, e)
+	}
+	if r.damaged {
+		return Journal{}, errJournal
+	}
+	return j, nil
+}
+
+// reader reads the fields of a journal. After an error it returns zeros.
+type reader struct {
+	rest    []byte
+	damaged bool
+}
+
+func (r *reader) number() uint64 {
+	n, size := binary.Uvarint(r.rest)
+	if size <= 0 {
+		r.rest, r.damaged = nil, true
+		return 0
+	}
+	r.rest = r.rest[size:]
+	return n
+}
+
+// count reads how many things follow, of which each has at least one byte.
+func (r *reader) count() int {
+	n := r.number()
+	if n > uint64(len(r.rest)) {
+		r.rest, r.damaged = nil, true
+		return 0
+	}
+	return int(n)
+}
+
+func (r *reader) text() (text []byte) {
+	if n := r.count(); n > 0 {
+		text, r.rest = r.rest[:n:n], r.rest[n:]
+	}
+	return text
+}

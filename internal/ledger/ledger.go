@@ -1,0 +1,280 @@
+// Package ledger records what a program declares with profiler.Step.Deliver and profiler.Effect, and decides which
+// deliveries and effects may run. Each message has one [Record]. While a delivery is in progress, the ledger owns that
+// record, and otherwise the [Store] does. The ledger never runs a handler, because the source of a message decides when
+// to deliver it again.
+//
+// Start reading at [Session.Apply]. An embedded program calls its session directly, and any other sends the calls as
+// lines of the stream of steps (line.go, remote.go).
+package ledger
+
+import (
+	"errors"
+	"iter"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/failure"
+)
+
+// Errors of the calls, and of the operator's changes.
+var (
+	// ErrNotMaster has the text of cache.ErrNotMaster, so errors.Is takes it for that too.
+	ErrNotMaster error = failure.Stored("cache: this instance is not the master")
+
+	ErrStopping = errors.New("the service is being handed over")
+	ErrBusy     = errors.New("a delivery of the message is in progress")
+	ErrDone     = errors.New("the message is done")
+	ErrNotEnded = errors.New("the message has not ended")
+)
+
+// Store keeps the records.
+type Store interface {
+	// The lock guards the ledger, so that other writers of the store can exclude it. The ledger holds the lock while it
+	// calls Load, Save, Remove and Processing.
+	sync.Locker
+	// Load returns the record with this key. The result has the state StateNew if there is none.
+	Load(key string) Record
+	// Save writes a record, and waits for nothing.
+	Save(r *Record) error
+	// Remove removes a record that is not in flight, and waits for nothing.
+	Remove(key string)
+	// Processing returns the workflow of the other hooks that is processing the message with this key.
+	Processing(key string) (workflow string, ok bool)
+
+	// Commit returns nil only if all records are committed, also those that were only read. It limits its own wait.
+	Commit() error
+	// Lease returns for how long this instance is sure to stay master.
+	Lease() time.Duration
+	// InFlight returns the records of a workflow that are in flight.
+	InFlight(workflow string) iter.Seq[Record]
+	// Finished returns the records of deliveries that are not in flight, and have at least size bytes.
+	Finished(size int) iter.Seq[Record]
+	// Limits returns the room for finished records. It may be called with or without the lock, like Lease.
+	Limits() Limits
+	// Warning returns what a program should log about the store, or "".
+	Warning() string
+}
+
+// Ledger decides which deliveries and effects may run. Its methods are safe for concurrent use.
+type Ledger struct {
+	store      Store
+	term       atomic.Uint64 // changes when a term begins or ends, and is odd during one
+	committing atomic.Int32  // how many answers wait for a commit
+
+	// The lock of the store guards the fields below, the sessions and the reservations.
+	cluster  string
+	held     map[string]*reservation // by the key of the record
+	resumers map[string]int          // how many sessions run Resume for each workflow
+	stopping bool                    // whether a planned stop has begun
+	unsaved  []*reservation          // those for which saveSoon has started its timer
+	room     room
+}
+
+// saveDelay is how long a change that nobody waits for may stay in memory, so that it shares a write with the next.
+const saveDelay = 2 * time.Millisecond
+
+// New returns a Ledger whose first term has begun.
+func New(s Store) *Ledger {
+	l := &Ledger{store: s, held: map[string]*reservation{}, resumers: map[string]int{}}
+	l.term.Store(1)
+	return l
+}
+
+// SetCluster sets the name of the cluster.
+func (l *Ledger) SetCluster(name string) {
+	l.store.Lock()
+	defer l.store.Unlock()
+	l.cluster = name
+}
+
+// Cluster returns the name of the cluster.
+func (l *Ledger) Cluster() string {
+	l.store.Lock()
+	defer l.store.Unlock()
+	return l.cluster
+}
+
+// Open begins a term, and ends the one before.
+func (l *Ledger) Open() {
+	l.End()
+	l.store.Lock()
+	defer l.store.Unlock()
+	l.stopping, l.room = false, room{}
+	l.term.Or(1)
+}
+
+// End ends the term, and interrupts its deliveries. Their messages stay in flight.
+func (l *Ledger) End() {
+	l.store.Lock()
+	defer l.store.Unlock()
+	l.saveAll()
+	l.term.Store((l.term.Load() + 1) &^ 1)
+	for _, r := range l.held {
+		r.interrupt(ErrNotMaster)
+	}
+	clear(l.held)
+}
+
+// lease returns for how long the given term is sure to last.
+func (l *Ledger) lease(term uint64) time.Duration {
+	if term%2 == 0 || l.term.Load() != term {
+		return 0
+	}
+	return max(0, l.store.Lease())
+}
+
+// Holds reports whether a delivery of the message with this key is in progress. The caller holds the store's lock.
+func (l *Ledger) Holds(key string) bool { return l.held[key] != nil }
+
+// load returns the record with this key, which is newest in its reservation.
+func (l *Ledger) load(key string) Record {
+	if r := l.held[key]; r != nil {
+		return r.Record
+	}
+	r := l.store.Load(key)
+	if workflow, ok := l.store.Processing(key); ok {
+		r.Workflow, r.State = workflow, StateInFlight
+	}
+	return r
+}
+
+var errKeysTaken = errors.New("messages of other workflows have both keys that this id can be stored under")
+
+// find returns the record of a message. Its key is the id, unless another workflow has used that id first, or the id
+// looks like a second key itself.
+func (l *Ledger) find(workflow, id string) (Record, error) {
+	var first Record
+	ambiguous := strings.HasSuffix(id, ")") && strings.HasSuffix(id, SecondKey(workflow, ""))
+	if !ambiguous {
+		if first = l.load(id); first.Workflow == workflow && first.State != StateNew {
+			return first, nil
+		}
+	}
+	second := l.load(SecondKey(workflow, id))
+	switch {
+	case second.Workflow == workflow && second.State != StateNew:
+		return second, nil
+	case first.isDoneBy(workflow):
+		return Record{Key: second.Key, Workflow: workflow, State: StateDone, Stamp: first.Stamp}, nil
+	case first.State == StateNew && !ambiguous:
+		return Record{Key: id, Workflow: workflow}, nil
+	case second.State == StateNew:
+		return Record{Key: second.Key, Workflow: workflow}, nil
+	}
+	return Record{}, errKeysTaken
+}
+
+// Completed reports whether the workflow has completed the message with this id.
+func (l *Ledger) Completed(workflow, id string) bool {
+	l.store.Lock()
+	defer l.store.Unlock()
+	r, err := l.find(workflow, id)
+	return err == nil && r.State == StateDone
+}
+
+// Yield makes way for another hook, which begins a message with this key in the given workflow. A delivery of another
+// workflow moves to its second key. stored is what the store has under the key. The caller holds the store's lock.
+func (l *Ledger) Yield(key, workflow string, stored *Record) (moved bool) {
+	held := l.held[key]
+	r := stored
+	if held != nil {
+		r = &held.Record
+	}
+	second := SecondKey(r.Workflow, key)
+	if !r.Delivered || r.Workflow == workflow || r.ID() != key || l.load(second).State != StateNew {
+		return false
+	}
+	r.Key = second
+	if err := l.store.Save(r); err != nil {
+		r.Key = key
+		return false
+	}
+	if held != nil {
+		delete(l.held, key)
+		l.held[second] = held
+	}
+	return true
+}
+
+// Cancel ends a message for an operator, so that its deliveries fail for good. A delivery in progress is interrupted.
+// Cancel does not wait for the commit.
+func (l *Ledger) Cancel(key string) error {
+	l.store.Lock()
+	defer l.store.Unlock()
+	held := l.held[key]
+	r := new(l.store.Load(key))
+	if held != nil {
+		r = &held.Record
+	}
+	switch {
+	case r.State == StateDone:
+		return ErrDone
+	case r.State == StateNew:
+		return nil
+	}
+	before := *r
+	r.State, r.Final, r.Reply = StateCancelled, false, delivery.Reply{}
+	if err := l.store.Save(r); err != nil {
+		*r = before
+		return err
+	}
+	if held != nil {
+		held.interrupt(delivery.ErrCancelled)
+	}
+	return nil
+}
+
+// Retry lets the next delivery of a message run again that was cancelled or has failed, and puts it back in flight. It
+// does not wait for the commit.
+func (l *Ledger) Retry(key string) error {
+	l.store.Lock()
+	defer l.store.Unlock()
+	r := l.load(key)
+	switch {
+	case l.Holds(key):
+		return ErrBusy
+	case r.State == StateDone:
+		return ErrDone
+	case r.State == StateInFlight, r.State == StateNew:
+		return ErrNotEnded
+	}
+	r.reopen()
+	r.Resumed = l.resumes(&r)
+	return l.store.Save(&r)
+}
+
+// resumes reports whether a program runs Resume for the message.
+func (l *Ledger) resumes(r *Record) bool { return r.Source == "" && l.resumers[r.Workflow] > 0 }
+
+func (l *Ledger) save(r *reservation) error {
+	r.unsaved = false
+	return l.store.Save(&r.Record)
+}
+
+// saveSoon saves a record after saveDelay, unless another call has saved it by then.
+func (l *Ledger) saveSoon(r *reservation) {
+	if r.unsaved {
+		return
+	}
+	r.unsaved = true
+	if l.unsaved = append(l.unsaved, r); len(l.unsaved) == 1 {
+		time.AfterFunc(saveDelay, func() {
+			l.store.Lock()
+			defer l.store.Unlock()
+			l.saveAll()
+		})
+	}
+}
+
+func (l *Ledger) saveAll() {
+	for _, r := range l.unsaved {
+		if r.unsaved && l.held[r.Key] == r {
+			_ = l.save(r) // the next call that needs the write gets the error too
+		}
+	}
+	clear(l.unsaved)
+	l.unsaved = l.unsaved[:0]
+}

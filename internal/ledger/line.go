@@ -1,0 +1,126 @@
+package ledger
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+	"unicode/utf8"
+
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/report"
+)
+
+// In the stream of steps, a call is a line with these fields after the tag and the flag d. Tabs separate them, and
+// PROTOCOL.md §12.5 describes them.
+//
+//	OP DELIVERY MODE "name" "id" "text" "stamp" MICROSECONDS PAYLOAD-IN-BASE64
+const lineFields = 9
+
+// modes lists the modes that each operation accepts.
+var modes = map[string][]string{
+	OpBegin:     {"", Repeats, Ordered, Resume},
+	OpEffect:    {"", Nested},
+	OpEffectEnd: {Completed, Failed, Permanent, Unknown, Withdrawn},
+	OpStep:      {"channel", "workflow", "consumer", "service", "producer"},
+	OpStepEnd:   {Completed, Failed},
+	OpRenew:     {""},
+	OpEnd:       {Completed, Failed, Permanent},
+	OpDue:       {""},
+}
+
+// AppendLine appends the fields of a call to b.
+func (c *Call) AppendLine(b []byte) []byte {
+	b = strconv.AppendUint(append(append(b, c.Op...), '\t'), c.Delivery, 10)
+	b = append(append(b, '\t'), c.Mode...)
+	for _, text := range [...]string{c.Name, c.ID, c.Text, c.Stamp} {
+		b = report.Quote(append(b, '\t'), text)
+	}
+	b = strconv.AppendInt(append(b, '\t'), c.Took.Microseconds(), 10)
+	payload := []byte(c.Result)
+	if reply := limited(c.Reply); len(reply.Head)+len(reply.Body) > 0 || reply.Cut {
+		payload, _ = json.Marshal(reply) // it has only bytes and a flag
+	}
+	return base64.StdEncoding.AppendEncode(append(b, '\t'), payload)
+}
+
+// ParseLine decodes and validates the fields of a call.
+func ParseLine(line []byte) (*Call, error) {
+	if bytes.Count(line, []byte{'\t'}) != lineFields-1 || !utf8.Valid(line) {
+		return nil, fmt.Errorf("a call has %d fields of UTF-8 after its flag, with tabs between them", lineFields)
+	}
+	next := func() (field []byte) {
+		field, line, _ = bytes.Cut(line, []byte{'\t'})
+		return field
+	}
+	c := &Call{Op: string(next())}
+	var err error
+	if c.Delivery, err = strconv.ParseUint(string(next()), 10, 63); err != nil {
+		return nil, errors.New("the number of the delivery is not decimal")
+	}
+	c.Mode = string(next())
+	for _, text := range [...]*string{&c.Name, &c.ID, &c.Text, &c.Stamp} {
+		var ok bool
+		if *text, ok = report.Unquote(next()); !ok {
+			return nil, errors.New("name, id, text and stamp must be JSON strings")
+		}
+	}
+	took, err := strconv.ParseUint(string(next()), 10, 52)
+	if err != nil {
+		return nil, errors.New("the time is not a decimal number of microseconds")
+	}
+	c.Took = time.Duration(took) * time.Microsecond
+	if err := c.setPayload(line); err != nil {
+		return nil, err
+	}
+	return c, c.check()
+}
+
+func (c *Call) setPayload(field []byte) error {
+	payload, err := base64.StdEncoding.AppendDecode(nil, field)
+	switch {
+	case err != nil:
+		return errors.New("the payload is not base64")
+	case len(payload) == 0:
+	case c.Op == OpEnd && json.Unmarshal(payload, &c.Reply) == nil:
+	case c.Op == OpEffectEnd && json.Valid(payload):
+		c.Result = payload
+	default:
+		return errors.New("the payload must be the JSON of an effect's result, or of the reply with an end")
+	}
+	return nil
+}
+
+func (c *Call) check() error {
+	accepted, known := modes[c.Op]
+	maxID := MaxName
+	if c.Op == OpBegin {
+		maxID = MaxID
+	}
+	switch {
+	case !known:
+		return fmt.Errorf("the operation %.64q is unknown", c.Op)
+	case !slices.Contains(accepted, c.Mode):
+		return fmt.Errorf("the mode of %s is %.64q, and must be one of %q", c.Op, c.Mode, accepted)
+	case c.Name == "" && slices.Contains([]string{OpBegin, OpEffect, OpStep, OpDue}, c.Op):
+		return fmt.Errorf("%s needs a name", c.Op)
+	case len(c.Name) > MaxName || len(c.ID) > maxID:
+		return fmt.Errorf("a name can have %d bytes, and this id %d", MaxName, maxID)
+	case c.Op == OpBegin && (c.ID == "" || max(len(c.Text), len(c.Stamp)) > delivery.MaxStamp):
+		return fmt.Errorf("a message needs an id, and its fingerprint and stamp can have %d bytes", delivery.MaxStamp)
+	}
+	return nil
+}
+
+// AppendLine appends what follows the milliseconds in the answer's line. That is nothing for most answers.
+func (a *Answer) AppendLine(b []byte) []byte {
+	if a.State == "" && a.Warning == "" && !a.Begun && len(a.Due) == 0 {
+		return b
+	}
+	text, _ := json.Marshal(a) // its results were valid JSON when they were stored
+	return append(append(b, '\t'), text...)
+}

@@ -1,0 +1,201 @@
+// Package memory is a store for the ledger that exists only in memory, for package profilertest and the model test.
+package memory
+
+import (
+	"errors"
+	"iter"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+// ErrFull is the error for a further record in flight beyond Cluster.MaxInFlight.
+var ErrFull = errors.New("too many messages are in flight")
+
+// Cluster has the records of one master after the other. The zero value is ready. It evicts nothing.
+type Cluster struct {
+	MaxInFlight int           // 0: no limit
+	Limits      ledger.Limits // the zero value stands for the defaults of an instance
+	// BeforeCommit may be set to delay a commit, or to make it fail. It is called without a lock.
+	BeforeCommit func() error
+
+	mu       sync.Mutex // guards the fields below, and is the lock of each Store
+	master   *Store
+	records  map[string]stored
+	inFlight int
+	undo     []change // what is not committed, the oldest first
+}
+
+// stored is a record whose journal is encoded, as in the cache.
+type stored struct {
+	ledger.Record
+	journal []byte
+	at      time.Time
+}
+
+// change has the state of a key before a write. Its record has the state StateNew if the key did not exist.
+type change struct {
+	key    string
+	before stored
+}
+
+// Promote deposes the master, and returns the store of the next one. With lose, that lacks what was not committed.
+func (c *Cluster) Promote(lose bool) *Store {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.records == nil {
+		c.records = map[string]stored{}
+	}
+	if lose {
+		for _, u := range slices.Backward(c.undo) {
+			c.set(u.key, u.before)
+		}
+	}
+	if c.master != nil {
+		c.master.deposed.Store(true)
+	}
+	c.undo, c.master = nil, &Store{c: c}
+	return c.master
+}
+
+// Records returns all records.
+func (c *Cluster) Records() (all []ledger.Record) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, key := range slices.Sorted(maps.Keys(c.records)) {
+		all = append(all, c.load(key))
+	}
+	return all
+}
+
+func (c *Cluster) set(key string, s stored) {
+	if c.records[key].State == ledger.StateInFlight {
+		c.inFlight--
+	}
+	if s.State == ledger.StateInFlight {
+		c.inFlight++
+	}
+	if c.records[key] = s; s.State == ledger.StateNew {
+		delete(c.records, key)
+	}
+}
+
+func (c *Cluster) load(key string) ledger.Record {
+	s, ok := c.records[key]
+	if !ok {
+		return ledger.Record{Key: key}
+	}
+	r := s.Record
+	j, err := ledger.ParseJournal(s.journal)
+	r.Journal, r.Delivered, r.Age = j, err == nil, time.Since(s.at)
+	return r
+}
+
+// Store implements [ledger.Store] for one master.
+type Store struct {
+	c       *Cluster
+	deposed atomic.Bool
+}
+
+// Lock implements [ledger.Store].
+func (s *Store) Lock() { s.c.mu.Lock() }
+
+// Unlock implements [ledger.Store].
+func (s *Store) Unlock() { s.c.mu.Unlock() }
+
+// Load implements [ledger.Store].
+func (s *Store) Load(key string) ledger.Record { return s.c.load(key) }
+
+// Save implements [ledger.Store].
+func (s *Store) Save(r *ledger.Record) error {
+	record := *r
+	record.Journal, record.Steps, record.Repeated = ledger.Journal{}, nil, r.AllRepeated()
+	return s.write(r.Key, stored{record, r.Journal.Append(nil), time.Now()})
+}
+
+// Remove implements [ledger.Store].
+func (s *Store) Remove(key string) { _ = s.write(key, stored{}) } // a deposed master removes nothing
+
+func (s *Store) write(key string, next stored) error {
+	c := s.c
+	before := c.records[key]
+	entersFlight := next.State == ledger.StateInFlight && before.State != ledger.StateInFlight
+	switch {
+	case c.master != s:
+		return ledger.ErrNotMaster
+	case entersFlight && c.MaxInFlight > 0 && c.inFlight >= c.MaxInFlight:
+		return ErrFull
+	}
+	c.undo = append(c.undo, change{key, before})
+	c.set(key, next)
+	return nil
+}
+
+// Complete records that a workflow of the other hooks has completed a message.
+func (s *Store) Complete(workflow, id string) {
+	s.Lock()
+	defer s.Unlock()
+	r, ok := s.c.records[id]
+	if ok && r.Workflow != workflow {
+		r.DoneBy = append(slices.Clip(r.DoneBy), workflow)
+	} else {
+		r = stored{Record: ledger.Record{Key: id, Workflow: workflow, State: ledger.StateDone, DoneBy: r.DoneBy}}
+	}
+	_ = s.write(id, r) // a deposed master records nothing
+}
+
+// Processing implements [ledger.Store]. It does not follow the messages of the other hooks.
+func (*Store) Processing(string) (workflow string, ok bool) { return "", false }
+
+// Commit implements [ledger.Store].
+func (s *Store) Commit() error {
+	if before := s.c.BeforeCommit; before != nil {
+		if err := before(); err != nil {
+			return err
+		}
+	}
+	s.Lock()
+	defer s.Unlock()
+	if s.c.master != s {
+		return ledger.ErrNotMaster
+	}
+	s.c.undo = nil
+	return nil
+}
+
+// Lease implements [ledger.Store].
+func (s *Store) Lease() time.Duration {
+	if s.deposed.Load() {
+		return 0
+	}
+	return time.Hour
+}
+
+// InFlight implements [ledger.Store].
+func (s *Store) InFlight(workflow string) iter.Seq[ledger.Record] {
+	return slices.Values(slices.DeleteFunc(s.c.Records(), func(r ledger.Record) bool {
+		return r.State != ledger.StateInFlight || r.Workflow != workflow
+	}))
+}
+
+// Finished implements [ledger.Store].
+func (s *Store) Finished(int) iter.Seq[ledger.Record] {
+	return slices.Values(slices.DeleteFunc(s.c.Records(), func(r ledger.Record) bool {
+		return r.State == ledger.StateInFlight
+	}))
+}
+
+// Limits implements [ledger.Store].
+func (s *Store) Limits() ledger.Limits {
+	if s.c.Limits == (ledger.Limits{}) {
+		return ledger.Limits{Finished: 100_000, Bodies: 1 << 30}
+	}
+	return s.c.Limits
+}
+
+// Warning implements [ledger.Store].
+func (*Store) Warning() string { return "" }

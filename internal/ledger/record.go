@@ -1,0 +1,218 @@
+package ledger
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+)
+
+// State is the state of a message.
+type State uint8
+
+// The states of a message. A failed one runs again with its next delivery, unless Journal.Final is set.
+const (
+	StateNew State = iota
+	StateInFlight
+	StateDone
+	StateFailed
+	StateCancelled
+)
+
+// Record is the state of a message in one workflow.
+type Record struct {
+	Key      string // the id, or what [SecondKey] returns
+	Workflow string
+	State    State
+	Attempts uint32
+	Step     string // the last step or effect that has begun, or the one whose error has ended the attempt
+	Error    string // of the last attempt that has failed
+	Stamp    string
+	Repeated []string // the names of the effects that may have happened twice
+	Steps    []Step   // of the last attempt: the other steps that run or have failed, and its producers
+	Journal
+
+	// The store sets the fields below when it loads a record.
+	Delivered bool          // whether Deliver has written it; otherwise it belongs to another hook
+	DoneBy    []string      // the other workflows that have completed a message with this id
+	Diverged  bool          // whether a deposed master had the message too
+	Age       time.Duration // since it was last written
+	Stored    any           // what else the store needs to write it again
+}
+
+// Journal is the part of a Record for which a stored message has no other field.
+type Journal struct {
+	Source  string // Repeats, Ordered, or empty
+	Open    bool   // whether the last attempt has not ended
+	Final   bool   // whether it has failed for good
+	Resumed bool   // whether the program runs Resume for it
+	Crashes uint32 // how many attempts in a row before the last one have not ended
+	Since   int64  // when its first attempt began, in ms since 1970; 0 after an operator's retry
+
+	Fingerprint string
+	Reply       delivery.Reply
+	// Earlier lists the producers of other hooks that have published the message, or may have.
+	Earlier []string
+	Effects []Effect
+}
+
+// Effect is an effect that has begun.
+type Effect struct {
+	Name, ID string
+	State    EffectState
+	Tries    uint32 // how often it may have run
+	Result   []byte // its JSON if it has completed, or the text of a permanent error
+	// Followed says that another effect has begun after this one had failed for good, so the program has relied on it.
+	Followed bool
+}
+
+// EffectState is the state of an effect. The numbers are stored.
+type EffectState uint8
+
+// The states of an effect. In the first two, only the receiver knows whether the effect has happened.
+const (
+	EffectBegun EffectState = iota
+	EffectFailed
+	EffectCompleted
+	EffectPermanent
+)
+
+func (e *Effect) isSettled() bool { return e.State >= EffectCompleted }
+
+// Step is a wrapped or woven step inside a delivery.
+type Step struct {
+	Name, Kind string
+	Outcome    string // Completed or Failed; empty while it runs
+
+	run string // distinguishes the runs of steps within the delivery
+}
+
+const (
+	maxRepeated = 32  // names of repeated effects that are kept
+	maxKept     = 32  // effects that stay listed when their message is done
+	maxSteps    = 100 // other steps that a record lists
+)
+
+// SecondKey returns the key of a message whose id another workflow has used first.
+func SecondKey(workflow, id string) string { return id + " (" + workflow + ")" }
+
+// ID returns the id of the message.
+func (r *Record) ID() string {
+	if !strings.HasSuffix(r.Key, ")") {
+		return r.Key
+	}
+	return strings.TrimSuffix(r.Key, SecondKey(r.Workflow, ""))
+}
+
+// Key returns the idempotency key of an effect, which is a UUID of version 8. That form suits receivers that limit the
+// length or the characters of a key. Receivers store these keys, so the formula must never change.
+func Key(workflow, message, stamp, effect, id string) string {
+	parts := []string{workflow, message, effect, id, stamp}
+	if stamp == "" {
+		parts = parts[:4]
+	}
+	text := make([]byte, 0, 256)
+	for _, part := range parts {
+		text = append(append(strconv.AppendInt(text, int64(len(part)), 10), ':'), part...)
+	}
+	sum := sha256.Sum256(text)
+	sum[6], sum[8] = sum[6]&0x0f|0x80, sum[8]&0x3f|0x80
+	h := hex.EncodeToString(sum[:16])
+	return h[:8] + "-" + h[8:12] + "-" + h[12:16] + "-" + h[16:20] + "-" + h[20:]
+}
+
+// isDoneBy reports whether the workflow has completed the message. One that was settled without a workflow is done for
+// all of them.
+func (r *Record) isDoneBy(workflow string) bool {
+	own := r.Workflow == workflow || r.Workflow == ""
+	return r.State == StateDone && own || slices.Contains(r.DoneBy, workflow)
+}
+
+// isFinal reports whether the message has failed for good.
+func (r *Record) isFinal() bool { return r.State == StateFailed && r.Final }
+
+// hasEffects reports whether anything may have happened outside the program.
+func (r *Record) hasEffects() bool { return len(r.Effects)+len(r.Earlier) > 0 }
+
+// Has reports whether an effect of the message is in this state.
+func (r *Record) Has(state EffectState) bool {
+	return slices.ContainsFunc(r.Effects, func(e Effect) bool { return e.State == state })
+}
+
+// differs reports whether a delivery with this fingerprint is another message. A request without consequences may be
+// corrected.
+func (r *Record) differs(fingerprint string) bool {
+	bound := r.State == StateDone || r.isFinal() || r.hasEffects()
+	return bound && delivery.Differ(r.Fingerprint, fingerprint)
+}
+
+// IsLeftover reports whether a message in flight needs no operator while nobody works on it, because its source knows
+// that it has not ended. If it never comes again, its source does not want it any more.
+func (r *Record) IsLeftover() bool {
+	if r.Open {
+		return r.Source != "" && !r.Has(EffectBegun) && !r.Diverged
+	}
+	return !r.Resumed
+}
+
+// IsRetried reports whether the program itself tries the message again and again.
+func (r *Record) IsRetried() bool { return r.Resumed || r.Source == Ordered }
+
+func (r *Record) results() (list []Result) {
+	for _, e := range r.Effects {
+		switch e.State {
+		case EffectCompleted:
+			list = append(list, Result{Name: e.Name, ID: e.ID, Value: e.Result})
+		case EffectPermanent:
+			list = append(list, Result{Name: e.Name, ID: e.ID, Error: string(e.Result)})
+		default:
+		}
+	}
+	return list
+}
+
+// AllRepeated returns the names of the effects that may have happened twice, including those that run now.
+func (r *Record) AllRepeated() []string {
+	names := slices.Clip(r.Repeated)
+	for i := range r.Effects {
+		if e := &r.Effects[i]; e.Tries > 1 && len(names) < maxRepeated && !slices.Contains(names, e.Name) {
+			names = append(names, e.Name)
+		}
+	}
+	return names
+}
+
+// complete marks the message as done, and drops what only a further attempt would need. A few effects stay without
+// their results, so that an operator can find their keys. The repeated ones have precedence.
+func (r *Record) complete() {
+	r.Repeated = r.AllRepeated()
+	r.State, r.Error, r.Steps, r.Earlier, r.Since = StateDone, "", nil, nil, 0
+	surplus := len(r.Effects) - maxKept
+	r.Effects = slices.DeleteFunc(r.Effects, func(e Effect) bool {
+		drop := surplus > 0 && e.Tries <= 1
+		if drop {
+			surplus--
+		}
+		return drop
+	})
+	r.Effects = r.Effects[:min(len(r.Effects), maxKept)]
+	for i := range r.Effects {
+		r.Effects[i].Result = nil
+	}
+}
+
+// reopen lets a message run again that was cancelled or has failed for good. An effect's permanent error stays if a
+// later effect has relied on it, because the handler must not take another branch then.
+func (r *Record) reopen() {
+	r.State, r.Final, r.Open, r.Crashes, r.Since, r.Reply = StateInFlight, false, false, 0, 0, delivery.Reply{}
+	r.Error = ""
+	for i := range r.Effects {
+		if e := &r.Effects[i]; e.State == EffectPermanent && !e.Followed {
+			e.State, e.Result = EffectFailed, nil
+		}
+	}
+}

@@ -1,0 +1,111 @@
+package ledger
+
+import (
+	"encoding/json"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/report"
+)
+
+// Remote is the [Caller] for one delivery, or one OpDue, of a program whose instance is another process. The session is
+// the program's stream of steps. Remote renews the delivery's permission by itself.
+type Remote struct {
+	stream report.Calls
+	began  time.Time
+	until  atomic.Int64 // when the permission expires, counted from began
+
+	mu      sync.Mutex // guards the fields below
+	renewal *time.Timer
+	ended   bool
+}
+
+// Dial returns a Remote. It opens the program's stream if there is none.
+func Dial(socket string) (*Remote, error) {
+	stream, err := report.OpenCalls(socket)
+	if err != nil {
+		return nil, err
+	}
+	return &Remote{stream: stream, began: time.Now()}, nil
+}
+
+// Call implements [Caller].
+func (r *Remote) Call(c *Call) (a Answer, err error) {
+	if c.Op == OpEnd {
+		r.stop()
+	}
+	a, err = r.exchange(c)
+	if err != nil || a.State != "" || c.Op != OpBegin && c.Op != OpEffect {
+		return a, err
+	}
+	if time.Until(r.Until()) < a.Left/2 { // the commit was slow, and its time counts against the permission
+		_, _ = r.exchange(&Call{Op: OpRenew, Delivery: c.Delivery}) // after an error the permission expires
+	}
+	if c.Op == OpBegin {
+		a.Until = r.Until
+		r.renewLater(c)
+	}
+	return a, nil
+}
+
+// Post implements [Caller].
+func (r *Remote) Post(c *Call) { r.stream.Post(c.AppendLine, c.Op == OpEffectEnd) }
+
+// Until returns when the permission expires unless it is renewed.
+func (r *Remote) Until() time.Time { return r.began.Add(time.Duration(r.until.Load())) }
+
+// exchange sends a call, and extends the permission by its answer.
+func (r *Remote) exchange(c *Call) (a Answer, _ error) {
+	sent := time.Since(r.began)
+	left, rest, err := r.stream.Request(c.AppendLine)
+	if err != nil {
+		return a, err
+	}
+	if len(rest) > 0 {
+		if err := json.Unmarshal(rest, &a); err != nil {
+			return a, fmt.Errorf("read the instance's answer: %w", err)
+		}
+	}
+	a.Left = left
+	for until := int64(sent + left); left > 0; {
+		if old := r.until.Load(); until <= old || r.until.CompareAndSwap(old, until) {
+			break
+		}
+	}
+	return a, nil
+}
+
+// renewLater renews the permission of the delivery that begin has begun, whenever half of its remaining time is over.
+// It does so at least once a second, so that a handler soon learns of a cancel.
+func (r *Remote) renewLater(begin *Call) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.ended {
+		return
+	}
+	r.renewal = time.AfterFunc(min(time.Second, time.Until(r.Until())/2+time.Millisecond), func() {
+		a, err := r.exchange(&Call{Op: OpRenew, Delivery: begin.Delivery})
+		if a.State == Cancelled {
+			err = delivery.ErrCancelled
+		}
+		r.mu.Lock()
+		ended := r.ended
+		r.mu.Unlock()
+		if err == nil {
+			r.renewLater(begin)
+		} else if !ended && begin.Interrupt != nil {
+			begin.Interrupt(err)
+		}
+	})
+}
+
+func (r *Remote) stop() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.ended = true; r.renewal != nil {
+		r.renewal.Stop()
+	}
+}

@@ -1,0 +1,199 @@
+package ledger
+
+import (
+	"cmp"
+	"encoding/json"
+	"slices"
+	"strings"
+	"time"
+)
+
+// reservation is a delivery in progress, with the present state of its record.
+type reservation struct {
+	Record
+	term        uint64
+	onInterrupt func(why error)
+	unsaved     bool // whether the record has changed since it was saved
+
+	index    map[effectName]int    // of each effect in Record.Effects; nil while they are few
+	running  map[effectName]Effect // the effects in progress, as they were before they began
+	stored   int                   // bytes of all results
+	followed bool                  // whether all permanent errors are marked as followed
+	failures []stepFailure         // the last ones of this attempt
+}
+
+type effectName struct{ name, id string }
+
+type stepFailure struct{ step, text string }
+
+// noteFailure remembers why an effect or a step has failed.
+func (r *reservation) noteFailure(step, text string) {
+	r.failures = append(r.failures[max(0, len(r.failures)+1-maxSteps):], stepFailure{step, Cut(text, MaxError/2)})
+}
+
+// blame makes r.Step name the first effect or step whose error is part of the handler's. That need not be the last one,
+// because a handler may clean up after an error.
+func (r *reservation) blame() {
+	if i := slices.IndexFunc(r.failures, func(f stepFailure) bool { return strings.Contains(r.Error, f.text) }); i >= 0 {
+		r.Step = r.failures[i].step
+	}
+}
+
+// fewEffects is the number of effects up to which a search is faster than an index.
+const fewEffects = 8
+
+// reserve begins the next attempt of a message.
+func reserve(rec Record, c *Call, term uint64) *reservation {
+	r := &reservation{Record: rec, term: term, onInterrupt: c.Interrupt}
+	if r.Open {
+		r.Crashes++
+	}
+	if c.Mode != Resume {
+		r.Source, r.Stamp = c.Mode, c.Stamp
+	}
+	r.State, r.Open, r.Delivered, r.Steps = StateInFlight, true, true, nil
+	r.Step, r.Fingerprint = cmp.Or(r.Step, r.Workflow), cmp.Or(c.Text, r.Fingerprint)
+	r.Since = cmp.Or(r.Since, time.Now().UnixMilli())
+	r.Attempts++
+	for i := range r.Effects {
+		r.stored += len(r.Effects[i].Result)
+	}
+	return r
+}
+
+func (r *reservation) interrupt(why error) {
+	if r.onInterrupt != nil {
+		r.onInterrupt(why)
+	}
+}
+
+// effect returns the index of an effect in r.Effects, or -1.
+func (r *reservation) effect(n effectName) int {
+	if len(r.Effects) <= fewEffects {
+		return slices.IndexFunc(r.Effects, func(e Effect) bool { return e.Name == n.name && e.ID == n.id })
+	}
+	if r.index == nil {
+		r.index = map[effectName]int{}
+	}
+	for i := len(r.index); i < len(r.Effects); i++ {
+		r.index[effectName{r.Effects[i].Name, r.Effects[i].ID}] = i
+	}
+	if i, ok := r.index[n]; ok {
+		return i
+	}
+	return -1
+}
+
+// beginEffect records the start of an effect. If the effect must not run, it returns the state for the answer.
+func (r *reservation) beginEffect(c *Call) (state string) {
+	n := effectName{c.Name, c.ID}
+	i := r.effect(n)
+	_, runs := r.running[n]
+	switch {
+	case runs:
+		return Busy
+	case i >= 0 && r.Effects[i].isSettled():
+		return Completed
+	case i < 0 && len(r.Effects) >= MaxEffects:
+		return Full
+	case i < 0:
+		i = len(r.Effects)
+		r.Effects = append(r.Effects, Effect{Name: c.Name, ID: c.ID})
+	}
+	if r.running == nil {
+		r.running = map[effectName]Effect{}
+	}
+	e := &r.Effects[i]
+	r.running[n] = *e
+	if e.Tries == 0 && (r.Diverged || slices.Contains(r.Earlier, c.Name)) { // it may have run without this journal
+		e.Tries++
+	}
+	e.Tries++
+	e.State, r.Step = EffectBegun, c.Name
+	if !r.followed {
+		for i := range r.Effects {
+			r.Effects[i].Followed = r.Effects[i].State == EffectPermanent
+		}
+		r.followed = true
+	}
+	return ""
+}
+
+// endEffect records the outcome of an effect, and reports whether that was running.
+func (r *reservation) endEffect(c *Call) bool {
+	n := effectName{c.Name, c.ID}
+	before, runs := r.running[n]
+	if !runs {
+		return false
+	}
+	delete(r.running, n)
+	i := r.effect(n)
+	e := &r.Effects[i]
+	settle := func(state EffectState, result []byte) {
+		if r.stored+len(result) <= MaxResults { // otherwise it stays in doubt
+			e.State, e.Result, r.stored = state, result, r.stored+len(result)
+		}
+	}
+	if c.Mode == Failed || c.Mode == Permanent {
+		r.noteFailure(c.Name, c.Text)
+	}
+	switch c.Mode {
+	case Completed:
+		if len(c.Result) == 0 {
+			c.Result = json.RawMessage("null")
+		}
+		settle(EffectCompleted, c.Result)
+	case Permanent:
+		settle(EffectPermanent, []byte(cmp.Or(Cut(c.Text, MaxError), Failed)))
+		r.followed = false
+	case Failed:
+		e.State = EffectFailed
+	case Withdrawn:
+		if *e = before; e.Tries == 0 {
+			r.Effects, r.index = slices.Delete(r.Effects, i, i+1), nil
+		}
+	}
+	return true
+}
+
+// beginStep notes the start of a step that is no effect. If the record lists too many, the oldest ended one goes.
+func (r *reservation) beginStep(c *Call) {
+	if len(r.running) == 0 { // the effect says more than the steps inside it
+		r.Step = c.Name
+	}
+	if len(r.Steps) == maxSteps {
+		i := slices.IndexFunc(r.Steps, func(s Step) bool { return s.Outcome != "" })
+		if i < 0 {
+			return
+		}
+		r.Steps = slices.Delete(r.Steps, i, i+1)
+	}
+	r.Steps = append(r.Steps, Step{Name: c.Name, Kind: c.Mode, run: c.ID})
+}
+
+// endStep notes the end of a step. Only a producer or a failure stays listed, and only once.
+func (r *reservation) endStep(c *Call) {
+	i := slices.IndexFunc(r.Steps, func(s Step) bool { return s.run == c.ID && s.Outcome == "" })
+	if i < 0 {
+		return
+	}
+	ended := Step{Name: r.Steps[i].Name, Kind: r.Steps[i].Kind, Outcome: Failed}
+	if c.Mode == Completed {
+		ended.Outcome = Completed
+	} else if len(r.running) == 0 {
+		r.noteFailure(ended.Name, c.Text)
+	}
+	if ended.Outcome == Completed && ended.Kind != "producer" || slices.Contains(r.Steps, ended) {
+		r.Steps = slices.Delete(r.Steps, i, i+1)
+	} else {
+		r.Steps[i] = ended
+	}
+}
+
+// dropRunningSteps forgets the steps that outlive their delivery, because their ends are not reported.
+func (r *reservation) dropRunningSteps() {
+	r.Steps = slices.DeleteFunc(r.Steps, func(s Step) bool { return s.Outcome == "" })
+}
+
+// Cut returns at most n bytes of a text, as valid UTF-8.
+func Cut(text string, n int) string { return strings.ToValidUTF8(text[:min(len(text), n)], "?") }

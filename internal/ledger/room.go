@@ -1,0 +1,126 @@
+package ledger
+
+import (
+	"cmp"
+	"slices"
+)
+
+// The store evicts finished records in the order of their last use. So that it evicts no id too early, the ledger
+// itself limits two things of less worth: the bodies of replies, and the records of failures without consequences.
+
+// Limits describe the room that the store has for finished records.
+type Limits struct {
+	Finished int   // how many it keeps; 0 if only its memory limits them
+	Bodies   int64 // how many bytes the bodies of replies may take together
+}
+
+const (
+	maxFailures = 1000 // failures without consequences that are kept, if that is at most a tenth of Limits.Finished
+	smallBody   = 128  // a body of up to so many bytes takes less memory than the rest of its record, and stays
+)
+
+// room lists what can go first, the oldest at the front. It begins anew with each term.
+type room struct {
+	failures []bareFailure
+	bodies   []body
+	bytes    int64 // of the bodies
+	searched bool  // whether the bodies of earlier terms are listed, or are being searched for
+}
+
+type bareFailure struct {
+	key      string
+	attempts uint32
+	by       *Session
+}
+
+type body struct {
+	key  string
+	size int64
+}
+
+// makeRoom lists a record that a delivery has just ended, and drops what is too much.
+func (l *Ledger) makeRoom(s *Session, r *Record) {
+	room := &l.room
+	if size := int64(len(r.Reply.Body)); size > smallBody {
+		room.bodies, room.bytes = append(room.bodies, body{r.Key, size}), room.bytes+size
+		l.dropBodies(len(room.bodies))
+	}
+	if !r.isBareFailure() {
+		return
+	}
+	room.failures = append(room.failures, bareFailure{r.Key, r.Attempts, s})
+	if len(room.failures) > max(1, min(maxFailures, cmp.Or(l.store.Limits().Finished, 10*maxFailures)/10)) {
+		oldest := room.failures[0]
+		room.failures[0], room.failures = bareFailure{}, room.failures[1:]
+		if old := l.load(oldest.key); old.isBareFailure() && old.Attempts == oldest.attempts {
+			l.store.Remove(oldest.key)
+		}
+	}
+}
+
+// isBareFailure reports whether the record is only of interest to an operator.
+func (r *Record) isBareFailure() bool {
+	failed := r.Delivered && r.State == StateFailed && !r.Final
+	return failed && !r.hasEffects() && len(r.DoneBy) == 0
+}
+
+// dropBodies drops up to n of the oldest bodies while there are too many. It reports whether there may be more to drop.
+func (l *Ledger) dropBodies(n int) (more bool) {
+	room, limits := &l.room, l.store.Limits()
+	for range n {
+		tooMany := limits.Finished > 0 && len(room.bodies) > limits.Finished
+		if room.bytes <= limits.Bodies && !tooMany || len(room.bodies) == 0 {
+			return false
+		}
+		oldest := room.bodies[0]
+		room.bodies[0], room.bodies, room.bytes = body{}, room.bodies[1:], room.bytes-oldest.size
+		if r := l.load(oldest.key); len(r.Reply.Body) > 0 && !l.Holds(r.Key) {
+			r.Reply.Body, r.Reply.Cut = nil, true
+			_ = l.store.Save(&r) // it fails only at the end of the term
+		}
+	}
+	return true
+}
+
+// findBodies lists the bodies that earlier masters have stored. Only its first call in a term does anything.
+func (l *Ledger) findBodies() {
+	l.store.Lock()
+	term, searched := l.term.Load(), l.room.searched
+	l.room.searched = true
+	l.store.Unlock()
+	if searched {
+		return
+	}
+	type aged struct {
+		body
+		age int64
+	}
+	var found []aged
+	for r := range l.store.Finished(smallBody) {
+		if size := int64(len(r.Reply.Body)); size > smallBody {
+			found = append(found, aged{body{r.Key, size}, int64(r.Age)})
+		}
+	}
+	slices.SortFunc(found, func(a, b aged) int { return cmp.Compare(b.age, a.age) })
+
+	l.store.Lock()
+	defer l.store.Unlock()
+	if l.term.Load() != term {
+		return
+	}
+	listed := map[string]bool{}
+	for _, b := range l.room.bodies {
+		listed[b.key] = true
+	}
+	var older []body
+	for _, b := range found {
+		if !listed[b.key] {
+			older, l.room.bytes = append(older, b.body), l.room.bytes+b.size
+		}
+	}
+	l.room.bodies = append(older, l.room.bodies...)
+	for l.dropBodies(64) { // other deliveries go on meanwhile
+		l.store.Unlock()
+		l.store.Lock() //nolint:staticcheck // the lock is released for the sake of the waiters
+	}
+}

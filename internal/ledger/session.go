@@ -1,0 +1,288 @@
+package ledger
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+)
+
+// Session stands for one process. Its reservations end with it, so a dead worker blocks no message.
+type Session struct {
+	l        *Ledger
+	warnedAt atomic.Int64 // when the store was last asked for a warning, in seconds since 1970; -1 after a warning
+
+	// The lock of the store guards the fields below.
+	open    map[uint64]*reservation // by Call.Delivery
+	resumes map[string]bool         // the workflows for which the process runs Resume
+}
+
+// warnEvery is how often a session looks for a warning, in seconds.
+const warnEvery = 10
+
+var errNoDelivery = errors.New("no delivery with this number is in progress")
+
+// NewSession begins a session.
+func (l *Ledger) NewSession() *Session {
+	return &Session{l: l, open: map[uint64]*reservation{}, resumes: map[string]bool{}}
+}
+
+// Close ends the session, and leaves its messages in flight. Only Commit may be called afterwards.
+func (s *Session) Close() {
+	l := s.l
+	l.store.Lock()
+	defer l.store.Unlock()
+	l.saveAll()
+	for number := range s.open {
+		s.release(number)
+	}
+	for workflow := range s.resumes {
+		if l.resumers[workflow]--; l.resumers[workflow] == 0 {
+			delete(l.resumers, workflow)
+		}
+	}
+	clear(s.resumes)
+}
+
+func (s *Session) release(number uint64) {
+	if r := s.open[number]; s.l.held[r.Key] == r {
+		delete(s.l.held, r.Key)
+	}
+	delete(s.open, number)
+}
+
+// Call implements [Caller].
+func (s *Session) Call(c *Call) (Answer, error) {
+	a, err := s.Apply(c)
+	if err == nil && a.NeedsCommit() {
+		return s.Commit(c, a)
+	}
+	return a, err
+}
+
+// Post implements [Caller].
+func (s *Session) Post(c *Call) { _, _ = s.Apply(c) } // a later call of the delivery gets the error too
+
+// Apply carries out a call, and waits for nothing. If the answer needs a commit, pass it to [Session.Commit].
+func (s *Session) Apply(c *Call) (a Answer, err error) {
+	switch c.Op {
+	case OpDue:
+		return s.due(c.Name)
+	case OpBegin:
+		if a, err = s.begin(c); err == nil {
+			a.Warning = s.warning()
+		}
+	default:
+		a, err = s.goOn(c)
+	}
+	if err == nil && a.NeedsCommit() {
+		s.l.committing.Add(1)
+	}
+	return a, err
+}
+
+// Commit waits until what an answer relies on is committed, and returns the answer for the program.
+func (s *Session) Commit(c *Call, a Answer) (Answer, error) {
+	l := s.l
+	defer l.committing.Add(-1)
+	err := l.store.Commit()
+	if a.Left = l.lease(a.term); a.Left == 0 { // another master may have been elected without the records
+		err = ErrNotMaster
+	}
+	if err != nil && a.Until != nil { // the delivery does not begin after all
+		l.store.Lock()
+		if s.open[c.Delivery] != nil {
+			s.release(c.Delivery)
+		}
+		l.store.Unlock()
+	}
+	if err != nil {
+		return Answer{}, err
+	}
+	if c.Op == OpEnd && len(c.Reply.Body) > smallBody {
+		l.findBodies()
+	}
+	a.term = 0
+	return a, nil
+}
+
+// warning returns the store's warning, once in a session.
+func (s *Session) warning() (text string) {
+	last, now := s.warnedAt.Load(), time.Now().Unix()
+	if last < 0 || now-last < warnEvery || !s.warnedAt.CompareAndSwap(last, now) {
+		return ""
+	}
+	if text = s.l.store.Warning(); text != "" {
+		s.warnedAt.Store(-1)
+	}
+	return text
+}
+
+// begin reserves a message, or returns why its handler must not run.
+func (s *Session) begin(c *Call) (Answer, error) {
+	l := s.l
+	l.store.Lock()
+	defer l.store.Unlock()
+	term := l.term.Load()
+	left := l.lease(term)
+	switch {
+	case left == 0:
+		return Answer{}, ErrNotMaster
+	case s.open[c.Delivery] != nil:
+		return Answer{}, fmt.Errorf("the delivery %d is in progress already", c.Delivery)
+	}
+	rec, err := l.find(c.Name, c.ID)
+	if err != nil {
+		return Answer{}, err
+	}
+	if _, processing := l.store.Processing(rec.Key); processing || l.Holds(rec.Key) {
+		return Answer{State: Busy}, nil
+	}
+	if delivery.Differ(c.Stamp, rec.Stamp) { // another message had this id
+		rec = Record{Key: rec.Key, Workflow: rec.Workflow}
+	}
+	if a, refused := refusal(&rec, c, term); refused {
+		if rec.State == StateCancelled && !rec.Delivered { // an operator can retry only the records of deliveries
+			_ = l.store.Save(&rec) // the next delivery tries that again
+		}
+		return a, nil
+	}
+	if l.stopping {
+		return Answer{}, ErrStopping
+	}
+
+	r := reserve(rec, c, term)
+	r.Resumed = l.resumes(&r.Record)
+	if rec.State == StateNew {
+		l.saveSoon(r)
+	} else if err := l.save(r); err != nil {
+		return Answer{}, err
+	}
+	l.held[r.Key], s.open[c.Delivery] = r, r
+	a := Answer{Begun: r.hasEffects(), Results: r.results(), Left: left}
+	a.Until = func() time.Time { return time.Now().Add(l.lease(term)) }
+	if c.Mode == Resume && rec.Open { // the attempt has to count even if it kills an embedded program
+		a.term = term
+	}
+	return a, nil
+}
+
+// refusal returns the answer for a message whose handler must not run. The source may forget a message that has ended,
+// so that answer needs a commit.
+func refusal(r *Record, c *Call, term uint64) (_ Answer, refused bool) {
+	switch {
+	case c.Mode == Resume && (r.State != StateInFlight || r.Source != ""):
+		return Answer{State: Gone}, true
+	case r.differs(c.Text):
+		return Answer{State: Differs}, true
+	case r.State == StateDone:
+		return Answer{State: Completed, Reply: r.Reply, term: term}, true
+	case r.State == StateCancelled:
+		return Answer{State: Cancelled, term: term}, true
+	case r.isFinal():
+		return Answer{State: Permanent, Error: r.Error, Reply: r.Reply, term: term}, true
+	}
+	return Answer{}, false
+}
+
+// goOn carries out a call of a delivery that is in progress.
+func (s *Session) goOn(c *Call) (Answer, error) {
+	l := s.l
+	l.store.Lock()
+	defer l.store.Unlock()
+	r := s.open[c.Delivery]
+	if r == nil {
+		return Answer{}, errNoDelivery
+	}
+	if c.Op == OpEnd {
+		defer s.release(c.Delivery)
+	}
+	if r.term != l.term.Load() {
+		return Answer{}, ErrNotMaster
+	}
+	// An end is recorded without a lease too, because a master that has stalled may renew it.
+	switch c.Op {
+	case OpEffect, OpRenew:
+		return l.permit(r, c)
+	case OpEffectEnd:
+		if !r.endEffect(c) {
+			return Answer{}, nil
+		}
+		return Answer{}, l.save(r) // it shares the commit of whatever follows it
+	case OpStep:
+		r.beginStep(c)
+	case OpStepEnd:
+		r.endStep(c)
+	case OpEnd:
+		return s.end(r, c)
+	default:
+		return Answer{}, fmt.Errorf("the operation %.64q is unknown", c.Op)
+	}
+	l.saveSoon(r)
+	return Answer{}, nil
+}
+
+// permit lets a delivery go on, and for OpEffect records the start of that effect.
+func (l *Ledger) permit(r *reservation, c *Call) (Answer, error) {
+	left := l.lease(r.term)
+	switch {
+	case left == 0:
+		return Answer{}, ErrNotMaster
+	case r.State == StateCancelled:
+		return Answer{State: Cancelled}, nil
+	case c.Op == OpRenew:
+		return Answer{Left: left}, nil
+	case l.stopping && c.Mode != Nested: // without its inner effect, the outer one would fail and be repeated
+		return Answer{}, ErrStopping
+	}
+	if state := r.beginEffect(c); state != "" {
+		return Answer{State: state}, nil
+	}
+	if err := l.save(r); err != nil {
+		r.endEffect(&Call{Name: c.Name, ID: c.ID, Mode: Withdrawn})
+		return Answer{}, err
+	}
+	return Answer{term: r.term}, nil
+}
+
+// end records the outcome of a delivery.
+func (s *Session) end(r *reservation, c *Call) (Answer, error) {
+	l := s.l
+	a := Answer{term: r.term}
+	r.Open, r.Crashes, r.Resumed = false, 0, l.resumes(&r.Record)
+	r.dropRunningSteps()
+	switch {
+	case c.Mode == Completed:
+		r.complete()
+		r.Reply = limited(c.Reply)
+	case r.State == StateCancelled:
+		a.State = Cancelled
+	case c.Mode == Permanent:
+		r.State, r.Final, r.Reply = StateFailed, true, limited(c.Reply)
+	case !r.hasEffects() && !r.IsRetried(): // a record in flight is never evicted, and this one has nothing to lose
+		r.State, a.term = StateFailed, 0
+	}
+	if r.State != StateDone {
+		r.Error = cmp.Or(Cut(c.Text, MaxError), "failed, without a reason given")
+		r.blame()
+	}
+	if err := l.save(r); err != nil {
+		return Answer{}, err
+	}
+	l.makeRoom(s, &r.Record)
+	return a, nil
+}
+
+// limited returns as much of a reply as can be stored.
+func limited(r delivery.Reply) delivery.Reply {
+	if len(r.Head) > delivery.MaxHead {
+		return delivery.Reply{Cut: true}
+	}
+	if len(r.Head)+len(r.Body) > delivery.MaxReply {
+		r.Body, r.Cut = nil, true
+	}
+	return r
+}

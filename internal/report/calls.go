@@ -1,0 +1,98 @@
+package report
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+)
+
+// FeatureDeliveries is the name, in [FeaturesHeader], of the calls that package ledger defines.
+const FeatureDeliveries = "deliveries"
+
+// CallFlag is the field of flags that makes a line of the stream a call. PROTOCOL.md §12.5 describes the rest.
+const CallFlag = "d"
+
+// maxUnwritten is how many bytes may wait to be written before calls of no importance are dropped.
+const maxUnwritten = 8 << 20
+
+// ErrNoCalls is the error for an instance that does not offer [FeatureDeliveries].
+var ErrNoCalls = errors.New("the instance on this machine is release 0.4.0 or older; " +
+	"upgrade interlok-ha on every machine that can be master, and deploy this program afterwards")
+
+var errHungUp = fmt.Errorf("%w: the instance has closed the connection", ErrUnreachable)
+
+// Calls sends the calls of deliveries as lines of the program's stream. Unlike a report, a call is never sent again,
+// because the instance forgets the program's deliveries when the stream ends.
+type Calls struct{ s *stream }
+
+// OpenCalls returns the calls on the stream to a socket, which it opens if necessary.
+func OpenCalls(socket string) (Calls, error) {
+	for {
+		if err := upgrade(socket); err != nil {
+			return Calls{}, err
+		}
+		mu.Lock()
+		s := streams[socket]
+		offered := s != nil && s.features.has(FeatureDeliveries)
+		mu.Unlock()
+		switch {
+		case offered:
+			return Calls{s}, nil
+		case s != nil:
+			return Calls{}, ErrNoCalls
+		}
+		time.Sleep(every) // another goroutine is opening the stream
+	}
+}
+
+// Request sends a call, whose fields the given function appends, and waits for the answer. It returns the answer's
+// time, and what follows that.
+func (c Calls) Request(fields func([]byte) []byte) (left time.Duration, rest []byte, _ error) {
+	s, answer := c.s, make(chan verdict, 1)
+	mu.Lock()
+	if s.ended {
+		mu.Unlock()
+		return 0, nil, errHungUp
+	}
+	s.tag++
+	s.awaited++
+	s.open[s.tag] = sent{Event: Event{answer: answer}}
+	s.appendCall(s.tag, fields)
+	s.send(true, s.hasLoneCaller())
+	mu.Unlock()
+	v := <-answer
+	return v.left, v.rest, v.err
+}
+
+// Post sends a call that gets no answer. If it is important, Post returns only when the kernel has it, so that the
+// instance reads it even if this program is killed.
+func (c Calls) Post(fields func([]byte) []byte, important bool) {
+	s := c.s
+	mu.Lock()
+	if s.ended || !important && len(s.lines) > maxUnwritten {
+		mu.Unlock()
+		return
+	}
+	s.appendCall(0, fields)
+	s.send(important, important && s.awaited == 0 && !s.crowded && !s.writing)
+	if !important || len(s.lines) == 0 {
+		mu.Unlock()
+		return
+	}
+	if s.written == nil {
+		s.written = make(chan struct{})
+	}
+	written := s.written
+	mu.Unlock()
+	select {
+	case <-written:
+	case <-s.gone:
+	}
+}
+
+// appendCall appends the line of a call. The caller holds mu.
+func (s *stream) appendCall(tag int64, fields func([]byte) []byte) {
+	b := append(strconv.AppendInt(s.lines, tag, 10), "\t"+CallFlag+"\t"...)
+	s.lines = append(fields(b), '\n')
+}

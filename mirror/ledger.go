@@ -1,0 +1,183 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/boottime"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+// commitWait limits the wait for a commit of the ledger.
+const commitWait = 5 * time.Second
+
+// Ledger implements [ledger.Keeper].
+func (s store) Ledger() *ledger.Ledger { return s.m.ledger }
+
+// records implements [ledger.Store]. It stores the records of deliveries as ordinary messages, so that every release
+// lists and replicates them. Its lock is that of the Mirror, so the ledger and the book never write at the same time.
+type records struct {
+	m       *Mirror
+	journal []byte // reused for the bytes of each journal
+}
+
+func (s *records) Lock()   { s.m.mu.Lock() }
+func (s *records) Unlock() { s.m.mu.Unlock() }
+
+func (s *records) Load(key string) ledger.Record {
+	e, ok := s.m.named.Message(key)
+	if !ok {
+		return ledger.Record{Key: key}
+	}
+	r, ok := recordOf(&e)
+	if !ok { // no delivery can have a workflow with this name, so the key counts as taken
+		return ledger.Record{Key: key, Workflow: "\xff", State: ledger.StateInFlight}
+	}
+	return r
+}
+
+// recordOf returns the record in an entry. It fails for what is no message, and for the runs of package flow.
+func recordOf(e *cache.Entry) (_ ledger.Record, ok bool) {
+	msg, err := Unmarshal(e.Value)
+	if err != nil || msg.Flow() {
+		return ledger.Record{}, false
+	}
+	msg.Diverged = e.Orphan != nil
+	r := msg.Record()
+	r.Age = e.Age
+	return r, true
+}
+
+func (s *records) Save(r *ledger.Record) error {
+	m, now := s.m, time.Now()
+	msg, _ := r.Stored.(*Message)
+	if msg == nil {
+		msg = new(Message)
+		r.Stored = msg
+	}
+	if msg.Attempts != r.Attempts {
+		msg.Started, msg.Epoch, msg.Instance = now.UnixMilli(), m.cfg.Cache.Pos().Epoch, m.cfg.Instance
+		msg.Begun = uint64(now.Sub(m.created))
+	}
+	msg.Updated = now.UnixMilli()
+	s.journal = r.Journal.Append(s.journal[:0])
+	msg.setRecord(r, s.journal)
+	var err error
+	if m.buf, err = msg.AppendBinary(m.buf[:0]); err == nil && len(m.buf) > cache.MaxValue {
+		msg.Payload = nil // another hook has stored it
+		m.buf, err = msg.AppendBinary(m.buf[:0])
+	}
+	msg.journal = nil
+	if err != nil {
+		return err
+	}
+	delete(m.book.flights, r.Key) // what a command left open when it exited
+	m.inherited.Delete(r.Key)
+	at, err := m.named.Write(context.Background(), r.Key, m.buf, msg.State == InFlight)
+	switch {
+	case err == nil && at.N == 0:
+		return fmt.Errorf("%w: the settings of the cache switch its replication off", cache.ErrNoReplica)
+	case err == nil:
+		m.stats.Puts++
+	case errors.Is(err, cache.ErrFull):
+		m.stats.Full++
+		return fmt.Errorf("%w; finish or cancel messages, or raise failover.cache.max.in.flight or "+
+			"failover.cache.max.bytes", err)
+	}
+	return err
+}
+
+func (s *records) Remove(key string) {
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel() // so the removal waits for nothing
+	if e, ok := s.m.named.Message(key); ok {
+		_ = s.m.named.Remove(ctx, e.Key) // an entry that stays is evicted later
+	}
+}
+
+func (s *records) Processing(key string) (workflow string, ok bool) {
+	f := s.m.book.flights[key]
+	if f == nil || !f.startedAt.After(s.m.ended) {
+		return "", false
+	}
+	return f.Workflow, true
+}
+
+func (s *records) Commit() error {
+	ctx, cancel := context.WithTimeout(context.Background(), commitWait)
+	defer cancel()
+	c := s.m.cfg.Cache
+	for at := c.Pos(); ; time.Sleep(renewalPoll) {
+		err := c.HeldOrAlone(ctx, at)
+		switch {
+		case errors.Is(err, context.DeadlineExceeded):
+			return fmt.Errorf("the slaves have not confirmed the record within %v: %w", commitWait, err)
+		case !errors.Is(err, cache.ErrNoReplica), ctx.Err() != nil, s.Lease() <= 0:
+			return err
+		}
+	}
+}
+
+func (s *records) Lease() time.Duration {
+	open, until := s.m.cfg.Guard()
+	if !open {
+		return 0
+	}
+	return min(until-boottime.Now(), time.Hour)
+}
+
+func (s *records) InFlight(workflow string) iter.Seq[ledger.Record] {
+	other := func(value []byte) bool { return string(WorkflowOf(value)) != workflow || FlowPayload(value) != nil }
+	return func(yield func(ledger.Record) bool) {
+		s.m.named.WalkInFlightExcept("", other, func(e *cache.Entry) bool {
+			r, ok := recordOf(e)
+			return !ok || yield(r)
+		})
+	}
+}
+
+func (s *records) Finished(size int) iter.Seq[ledger.Record] {
+	return func(yield func(ledger.Record) bool) {
+		s.m.named.Walk("", func(e *cache.Entry) bool {
+			if e.InFlight || len(e.Value) < size {
+				return true
+			}
+			r, ok := recordOf(e)
+			return !ok || !r.Delivered || yield(r)
+		})
+	}
+}
+
+func (s *records) Limits() ledger.Limits {
+	count, memory := s.m.named.MessageLimits()
+	return ledger.Limits{Finished: count, Bodies: memory / 2}
+}
+
+func (s *records) Warning() string {
+	caches, name := s.m.cfg.Cache.Status().Caches, cmp.Or(s.m.cfg.Name, cache.DefaultName)
+	i := slices.IndexFunc(caches, func(c cache.NamedStatus) bool { return c.Spec.Name == name })
+	if i < 0 || !caches[i].Forgets || caches[i].Retention >= time.Hour {
+		return ""
+	}
+	return fmt.Sprintf("retention-short: the cluster remembers done messages only for %v, and runs an older one "+
+		"again; raise failover.cache.max.entries and failover.cache.max.bytes", caches[i].Retention.Round(time.Second))
+}
+
+// yield returns what another hook inherits of the stored message msg when it begins that id in the given workflow. The
+// record of a delivery in another workflow moves to a key of its own instead. The caller holds m.mu.
+func (m *Mirror) yield(id, workflow string, msg Message) Message {
+	if msg.journal == nil && !m.ledger.Holds(id) {
+		return msg
+	}
+	doneBy := msg.doneBy()
+	if m.ledger.Yield(id, workflow, new(msg.Record())) {
+		return Message{DoneBy: doneBy}
+	}
+	return msg
+}

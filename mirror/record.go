@@ -1,0 +1,119 @@
+package mirror
+
+import (
+	"slices"
+
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/profiler"
+)
+
+// This file converts between a Message and the ledger's record of a delivery.
+
+// Delivered reports whether profiler.Step.Deliver has written the message last.
+func (m *Message) Delivered() bool { return m.journal != nil }
+
+// Record returns the message as a delivery sees it. It is for the instance, and programs have no use for it.
+func (m Message) Record() ledger.Record {
+	r := ledger.Record{
+		Key:      m.ID,
+		Workflow: m.Workflow,
+		Attempts: m.Attempts,
+		Step:     m.Step,
+		Error:    m.Error,
+		Stamp:    m.Stamp,
+		Repeated: m.Repeated,
+		DoneBy:   m.DoneBy,
+		Diverged: m.Diverged,
+		Stored:   &m,
+	}
+	switch {
+	case m.State == InFlight:
+		r.State = ledger.StateInFlight
+	case m.State == Done:
+		r.State = ledger.StateDone
+	case m.Cancelled():
+		r.State = ledger.StateCancelled
+	case m.State == Failed:
+		r.State = ledger.StateFailed
+	}
+	if j, err := ledger.ParseJournal(m.journal); err == nil {
+		r.Journal, r.Delivered = j, true
+		return r
+	}
+	// Another hook has written the message, or a master of 0.4.0 has rewritten it without its journal.
+	r.Open = m.State == InFlight
+	if m.Repeats && m.State == InFlight {
+		r.Source = ledger.Repeats
+	}
+	for _, s := range m.Steps {
+		if s.Publish() && len(s.Name) <= ledger.MaxName && !slices.Contains(r.Earlier, s.Name) {
+			r.Earlier = append(r.Earlier, s.Name)
+		}
+	}
+	return r
+}
+
+// setRecord makes m say what r does, as far as its fields can.
+func (m *Message) setRecord(r *ledger.Record, journal []byte) {
+	m.ID, m.Workflow, m.Attempts, m.Step, m.Error = r.Key, r.Workflow, r.Attempts, r.Step, r.Error
+	m.Stamp, m.Repeated, m.FailedStep, m.journal = r.Stamp, r.AllRepeated(), "", journal
+	m.Repeats = r.Source != "" || r.State == ledger.StateInFlight && r.IsLeftover()
+	m.Steps = appendSteps(m.Steps[:0], r)
+	switch r.State {
+	case ledger.StateDone:
+		m.State, m.Redone = Done, false
+	case ledger.StateFailed:
+		if m.State = Failed; m.Cancelled() { // the text alone says that a message is cancelled
+			m.Error += " (an error of the handler)"
+		}
+	case ledger.StateCancelled:
+		m.State, m.Error = Failed, ErrCancelled.Error()
+	default:
+		m.State = InFlight
+	}
+}
+
+// appendSteps appends the effects as producers, one for each name and outcome, and then the other steps. Completed
+// effects come first, or they would count as retries of the others.
+func appendSteps(steps []Step, r *ledger.Record) []Step {
+	if r.State == ledger.StateDone {
+		return steps
+	}
+	add := func(name string, kind profiler.Kind, phase profiler.Phase) {
+		s := Step{Name: name, Kind: kind, Phase: phase, Attempt: r.Attempts}
+		if len(steps) < maxOpen && !slices.Contains(steps, s) {
+			steps = append(steps, s)
+		}
+	}
+	for i := range r.Effects {
+		if e := &r.Effects[i]; e.State == ledger.EffectCompleted && len(steps) < maxEnded {
+			add(e.Name, profiler.Producer, profiler.Completed)
+		}
+	}
+	for _, name := range r.Earlier {
+		if !slices.ContainsFunc(r.Effects, func(e ledger.Effect) bool { return e.Name == name }) {
+			add(name, profiler.Producer, profiler.Failed)
+		}
+	}
+	for i := range r.Effects {
+		switch e := &r.Effects[i]; e.State {
+		case ledger.EffectBegun:
+			add(e.Name, profiler.Producer, profiler.Started)
+		case ledger.EffectFailed:
+			add(e.Name, profiler.Producer, profiler.Failed)
+		case ledger.EffectPermanent: // its outcome is known, so it is no publish in doubt
+			add(e.Name, profiler.Service, profiler.Failed)
+		default:
+		}
+	}
+	phases := map[string]profiler.Phase{
+		"": profiler.Started, ledger.Completed: profiler.Completed, ledger.Failed: profiler.Failed,
+	}
+	for _, s := range r.Steps {
+		add(s.Name, profiler.ParseKind(s.Kind), phases[s.Outcome])
+	}
+	for i := range steps {
+		steps[i].Order = uint32(i) + 2 // the workflow has the number 1
+	}
+	return steps
+}

@@ -1,0 +1,172 @@
+package profiler
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+// attempt is one call of a message's handler by Deliver or Resume. It is also the context of that handler.
+type attempt struct {
+	context.Context
+	workflow *Step
+	id       string
+	number   uint64
+	caller   ledger.Caller
+	x        *delivery.Exchange // nil unless an adapter delivers the message
+
+	cancel   context.CancelCauseFunc
+	follow   func() // cancels the attempt if its caller's context has ended; nil if that needs no call
+	releases []func()
+
+	mu      sync.Mutex // guards the fields below
+	idle    sync.Cond  // signals that running or acting has fallen
+	results map[effectName]ledger.Result
+	stored  int                 // bytes of all results
+	called  map[effectName]bool // the effects that are being called, or have succeeded
+	running int                 // calls of Effect that have not returned
+	acting  int                 // those of them that the ledger has permitted
+	ended   bool                // whether the handler has returned
+	stopped error               // why the cluster has refused or interrupted an effect; no further one begins then
+}
+
+type effectName struct{ name, id string }
+
+type attemptKey struct{}
+
+// interruption is the cause with which the cluster ends the context of a handler.
+type interruption struct{ error }
+
+func (e interruption) Unwrap() error { return e.error }
+
+var errLapsed error = interruption{errors.New("the permission to work has expired, so mastership may have ended")}
+
+func newAttempt(ctx context.Context, s *Step, id string, caller ledger.Caller, x *delivery.Exchange) *attempt {
+	a := &attempt{workflow: s, id: id, number: lastDelivery.Add(1), caller: caller, x: x}
+	a.idle.L = &a.mu
+	if handover, _ := ctx.Value(ledger.HandoverKey{}).(error); handover != nil && ctx.Done() != nil {
+		a.outlast(ctx, handover)
+	} else {
+		a.Context, a.cancel = context.WithCancelCause(ctx)
+	}
+	return a
+}
+
+// outlast makes the attempt end with ctx, unless that ends with the given cause. The context of an embedded program's
+// work ends as soon as a planned stop begins, whereas an effect gets the stop timeout.
+func (a *attempt) outlast(ctx context.Context, handover error) {
+	own := context.WithoutCancel(ctx)
+	if deadline, ok := ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		own, cancel = context.WithDeadline(own, deadline)
+		a.releases = append(a.releases, cancel)
+	}
+	a.Context, a.cancel = context.WithCancelCause(own)
+	a.follow = func() {
+		if cause := context.Cause(ctx); errors.Is(ctx.Err(), context.Canceled) && !errors.Is(cause, handover) {
+			a.cancel(cause)
+		}
+	}
+	stop := context.AfterFunc(ctx, a.follow)
+	a.releases = append(a.releases, func() { stop() })
+}
+
+// begin takes the answer with which the ledger has permitted the attempt.
+func (a *attempt) begin(answer *ledger.Answer) {
+	if d := a.workflow.timeout; d > 0 {
+		var cancel context.CancelFunc
+		a.Context, cancel = context.WithTimeout(a.Context, d)
+		a.releases = append(a.releases, cancel)
+	}
+	a.Context = WithLease(a.Context, answer.Until, errLapsed)
+	for _, r := range answer.Results {
+		a.remember(r)
+	}
+	if a.x != nil && answer.Begun {
+		a.x.Begun.Store(true)
+	}
+}
+
+// remember keeps the outcome of an effect that must not run again. The caller holds a.mu, or has not shared a yet.
+func (a *attempt) remember(r ledger.Result) {
+	if a.results == nil {
+		a.results = map[effectName]ledger.Result{}
+	}
+	a.results[effectName{r.Name, r.ID}] = r
+	a.stored += len(r.Value) + len(r.Error)
+}
+
+func (a *attempt) release() {
+	a.cancel(nil)
+	for _, release := range a.releases {
+		release()
+	}
+}
+
+// Value returns the attempt itself for attemptKey, and its profiler for woven steps.
+func (a *attempt) Value(key any) any {
+	switch key.(type) {
+	case attemptKey:
+		return a
+	case ledger.ProfilerKey:
+		return a.workflow.p
+	}
+	return a.Context.Value(key)
+}
+
+func (a *attempt) call(c *ledger.Call) (ledger.Answer, error) {
+	c.Delivery = a.number
+	return a.caller.Call(c)
+}
+
+func (a *attempt) post(c *ledger.Call) {
+	c.Delivery = a.number
+	a.caller.Post(c)
+}
+
+func (a *attempt) interrupt(why error) { a.cancel(interruption{why}) }
+
+// interruption returns why the cluster has ended the handler's context, or nil if it has not.
+func (a *attempt) interruption() error {
+	if a.Err() == nil {
+		return nil
+	}
+	if why, ok := errors.AsType[interruption](context.Cause(a.Context)); ok {
+		return why.error
+	}
+	return nil
+}
+
+// refuse records that the cluster has kept an effect from running to its end.
+func (a *attempt) refuse(why error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.stopped = cmp.Or(a.stopped, why)
+}
+
+func (a *attempt) refused() error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.stopped
+}
+
+func (a *attempt) hasEnded() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.ended && a.running == 0
+}
+
+// awaitEffects refuses further effects, and waits for those in progress. It reports whether there were any.
+func (a *attempt) awaitEffects() (unfinished bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.ended, unfinished = true, a.running > 0
+	for a.running > 0 {
+		a.idle.Wait()
+	}
+	return unfinished
+}

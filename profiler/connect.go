@@ -1,0 +1,132 @@
+package profiler
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/report"
+)
+
+var (
+	errNoInstance = errors.New("no instance has started this program; try it with: interlok-ha dev -- PROGRAM, " +
+		"run it with: interlok-ha run -- PROGRAM, and test it with profilertest.New")
+	errNoLedger = errors.New("the profiler lacks the plugin failover; create it with profiler.Connect")
+)
+
+// Connect returns a running profiler that reports to the instance which has started this program, and to the given
+// plugins. In warm standby it first waits until that instance is master.
+//
+// ctx limits only the call. The profiler lasts as long as the program, so that work which ends during a shutdown is
+// recorded. A program with package node or ha calls Master.Profiler instead.
+func Connect(ctx context.Context, plugins ...Plugin) (*Profiler, error) {
+	if report.Socket() == "" {
+		return nil, fmt.Errorf("profiler: connect: %w", errNoInstance)
+	}
+	failover, _ := openFailover(PluginConfig{}) // it has no errors
+	p, err := New(Config{
+		Plugins: slices.Concat([]Plugin{failover}, plugins),
+		Log:     func(text string) { fmt.Fprintln(os.Stderr, text) },
+	})
+	if err != nil {
+		return nil, err
+	}
+	if _, err := p.dial(ctx); err != nil {
+		return nil, fmt.Errorf("profiler: connect: %w", err)
+	}
+	p.start()
+	go func() { _ = p.serve(context.Background()) }() // it never returns
+	return p, nil
+}
+
+// deliveries is what a profiler needs for Deliver and Effect.
+type deliveries struct {
+	ledger  *ledger.Ledger  // nil unless a plugin has one in this process
+	session *ledger.Session // with that ledger
+
+	mu    sync.RWMutex // guards shown
+	shown map[shownName]*Step
+}
+
+// lastDelivery is the number of the latest delivery. All profilers of a program share its stream, and so its session.
+var lastDelivery atomic.Uint64
+
+// ledgerOf returns the ledger of a plugin, or nil.
+func ledgerOf(pl Plugin) *ledger.Ledger {
+	if k, ok := storeOf(pl).(ledger.Keeper); ok {
+		return k.Ledger()
+	}
+	if k, ok := pl.(ledger.Keeper); ok {
+		return k.Ledger()
+	}
+	return nil
+}
+
+// dial returns the way to the ledger for one delivery, once the program may work.
+func (p *Profiler) dial(ctx context.Context) (ledger.Caller, error) {
+	if p.deliveries.session != nil {
+		return p.deliveries.session, nil
+	}
+	if p.failover == nil {
+		return nil, errNoLedger
+	}
+	remote, err := ledger.Dial(report.Socket())
+	if err != nil {
+		return nil, err
+	}
+	return remote, p.failover.standby.wait(ctx)
+}
+
+func init() {
+	delivery.Prepare = func(ctx context.Context, step any) (cluster string, _ error) {
+		s, _ := step.(*Step)
+		if err := s.checkWorkflow(); err != nil {
+			return "", err
+		}
+		if _, err := s.p.dial(ctx); err != nil {
+			return "", fmt.Errorf("profiler: %w", err)
+		}
+		if l := s.p.deliveries.ledger; l != nil {
+			return l.Cluster(), nil
+		}
+		return report.Cluster(), nil
+	}
+}
+
+type shownName struct {
+	kind           Kind
+	name, instance string
+}
+
+// maxShown limits the names that plugins see, because a program may use a new name for each effect.
+const maxShown = 4096
+
+// shown returns the step that shows a delivery or an effect to the plugins. The plugin failover ignores its events,
+// because the ledger stores the message.
+func (p *Profiler) shown(n shownName) *Step {
+	d := &p.deliveries
+	d.mu.RLock()
+	s := d.shown[n]
+	d.mu.RUnlock()
+	if s != nil {
+		return s
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if len(d.shown) >= maxShown && n.kind != Workflow {
+		n.name = "(other)"
+	}
+	if d.shown == nil {
+		d.shown = map[shownName]*Step{}
+	}
+	if d.shown[n] == nil {
+		d.shown[n] = p.Step(n.kind, n.name, Instance(n.instance), Stored(), Nest())
+	}
+	return d.shown[n]
+}

@@ -1,0 +1,206 @@
+package profiler
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+	"unicode/utf8"
+
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/failure"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/report"
+)
+
+// Permanent marks an error that another try would not mend, like the function of that name in package flow. From an
+// [Effect], its text is stored like a result. From the handler of [Step.Deliver], it ends the message as failed.
+// Permanent returns nil for nil.
+func Permanent(err error) error { return failure.Permanent(err) }
+
+// IsPermanent reports whether err, or an error that it wraps, was marked by [Permanent]. If [Step.Deliver] returns such
+// an error, the source should stop delivering the message.
+func IsPermanent(err error) bool { return failure.IsPermanent(err) }
+
+var (
+	errNoReturn   = errors.New("the function panicked, or called runtime.Goexit")
+	errUnfinished = errors.New("profiler: the handler returned while an effect was running; wait for its goroutine")
+	errNoWorkflow = fmt.Errorf("profiler: a delivery needs a step from Profiler.Workflow, "+
+		"whose name is UTF-8 of 1 to %d bytes", ledger.MaxName)
+	errHooked = errors.New("another hook has begun a message with this id around the call; " +
+		"remove that hook or adapter, because Deliver replaces it")
+)
+
+// Deliver calls fn, unless this workflow has completed the message with the given id. The result says what to tell the
+// source of the message:
+//
+//   - nil: the message is committed as done, now or earlier. Acknowledge it.
+//   - An error for which [IsPermanent] is true: fn has returned a permanent error, now or earlier, or an operator has
+//     cancelled the message. Stop delivering it.
+//   - Any other error: deliver it again. fn then runs from its beginning, and each [Effect] that has completed is
+//     skipped. While the message is being processed, the error is a [*DuplicateError].
+//
+// The context of fn ends with ctx, with mastership, and after the step's [Timeout]. The other options of the step have
+// no effect. If the cluster refuses an effect, as it does during a planned stop, what fn returns does not count.
+//
+// An id is UTF-8 of 1 to 700 bytes, and must never be used for a second message. Any other id is a permanent error. The
+// cluster remembers the last failover.cache.max.entries messages that are done. By default these are 100,000, which is
+// 100 seconds at 1,000 messages a second. An older message runs again, and its effects get their former keys.
+func (s *Step) Deliver(ctx context.Context, id string, fn func(ctx context.Context) error) error {
+	if err := s.checkWorkflow(); err != nil {
+		return err
+	}
+	x, mode := delivery.ClaimExchange(ctx), ledger.Repeats
+	if x == nil {
+		mode = ""
+	} else if x.Ordered {
+		mode = ledger.Ordered
+	}
+	return s.deliver(ctx, id, mode, x, fn)
+}
+
+func (s *Step) checkWorkflow() error {
+	if s.Kind() != Workflow || s.name == "" || !isName(s.name) {
+		return errNoWorkflow
+	}
+	return nil
+}
+
+func isName(text string) bool { return len(text) <= ledger.MaxName && utf8.ValidString(text) }
+
+// deliver makes one attempt. x is nil unless an adapter delivers the message.
+func (s *Step) deliver(
+	ctx context.Context, id, mode string, x *delivery.Exchange, fn func(context.Context) error,
+) error {
+	if id == "" || len(id) > ledger.MaxID || !utf8.ValidString(id) {
+		return Permanent(fmt.Errorf("profiler: the id %.64q has %d bytes, and must be UTF-8 of 1 to %d bytes",
+			id, len(id), ledger.MaxID))
+	}
+	if isHooked(ctx, id) {
+		return fmt.Errorf("profiler: deliver %.64q: %w", id, errHooked)
+	}
+	caller, err := s.p.dial(ctx)
+	if err == nil && ctx.Err() != nil {
+		err = context.Cause(ctx)
+	}
+	if err != nil {
+		return unrecorded(id, err)
+	}
+	a := newAttempt(ctx, s, id, caller, x)
+	defer a.release()
+	begin := &ledger.Call{Op: ledger.OpBegin, Mode: mode, Name: s.name, ID: id, Interrupt: a.interrupt}
+	if x != nil {
+		begin.Text, begin.Stamp = x.Fingerprint, x.Stamp
+	}
+	answer, err := a.call(begin)
+	if err != nil {
+		return unrecorded(id, err)
+	}
+	if answer.Warning != "" {
+		slog.Warn("profiler: " + answer.Warning)
+	}
+	if answer.State != "" {
+		return a.refusal(&answer)
+	}
+	a.begin(&answer)
+	return a.run(fn)
+}
+
+// isHooked reports whether ctx belongs to a message with this id that a wrapped or woven workflow has begun.
+func isHooked(ctx context.Context, id string) bool {
+	if c := scopeOf(ctx); c != nil && c.m.id == id {
+		return !c.m.flow.stored && c.m.running()
+	}
+	return report.From(ctx).InWorkflow(id)
+}
+
+// unrecorded returns the error for a delivery whose outcome does not count. It is never permanent.
+func unrecorded(id string, why error) error {
+	if IsPermanent(why) {
+		why = errors.New(why.Error())
+	}
+	return fmt.Errorf("profiler: the message %.64q is not done: %w; %w", id, why, delivery.ErrUnrecorded)
+}
+
+// refusal returns the result of a delivery for an answer with a state.
+func (a *attempt) refusal(answer *ledger.Answer) error {
+	if a.x != nil && (answer.State == ledger.Completed || answer.State == ledger.Permanent) {
+		a.x.Reply, a.x.Replayed = answer.Reply, true
+	}
+	switch answer.State {
+	case ledger.Completed, ledger.Gone:
+		return nil
+	case ledger.Permanent:
+		return Permanent(failure.Stored(answer.Error))
+	case ledger.Cancelled:
+		return Permanent(fmt.Errorf("profiler: the message %.64q does not run: %w", a.id, delivery.ErrCancelled))
+	case ledger.Busy:
+		return &DuplicateError{ID: a.id}
+	case ledger.Differs:
+		return fmt.Errorf("profiler: the message %.64q does not run: %w", a.id, delivery.ErrDiffers)
+	}
+	return unrecorded(a.id, fmt.Errorf("the instance has answered %.64q", answer.State))
+}
+
+// run calls the handler, and records its outcome, also that of a panic.
+func (a *attempt) run(fn func(context.Context) error) (err error) {
+	s, began := a.workflow, time.Now()
+	ctx, span := s.p.shown(shownName{Workflow, s.name, s.instance}).openApart(a, a.id, a)
+	err = errNoReturn
+	defer func() {
+		err = a.outcome(err)
+		span.EndAfter(time.Since(began), err)
+		end := &ledger.Call{Op: ledger.OpEnd, Mode: modeOf(err), Text: failureText(err), Took: time.Since(began)}
+		if a.x != nil && end.Mode != ledger.Failed {
+			end.Reply = a.x.Reply
+		}
+		switch answer, uncommitted := a.call(end); {
+		case uncommitted != nil && end.Mode == ledger.Failed:
+			err = fmt.Errorf("%w; %w", err, unrecorded(a.id, uncommitted))
+		case uncommitted != nil:
+			err = unrecorded(a.id, uncommitted)
+		case answer.State != "":
+			err = a.refusal(&answer)
+		}
+	}()
+	var result error
+	_ = span.Run(func() error { result = fn(ctx); return nil }) // Run would end the span before the effects have ended
+	return result
+}
+
+// outcome waits for the effects in progress, and returns what counts of the handler's result.
+func (a *attempt) outcome(err error) error {
+	unfinished := a.awaitEffects()
+	why := a.refused()
+	if err != nil {
+		why = cmp.Or(why, a.interruption())
+	}
+	switch {
+	case why != nil:
+		return unrecorded(a.id, why)
+	case unfinished && err == nil:
+		return errUnfinished
+	}
+	return err
+}
+
+// modeOf returns how the ledger records an end with this error.
+func modeOf(err error) string {
+	switch {
+	case err == nil:
+		return ledger.Completed
+	case IsPermanent(err):
+		return ledger.Permanent
+	}
+	return ledger.Failed
+}
+
+// failureText returns the text of an error as the ledger stores it, or "" for nil.
+func failureText(err error) string {
+	if err == nil {
+		return ""
+	}
+	return ledger.Cut(textOf(err), ledger.MaxError)
+}

@@ -1,0 +1,346 @@
+package profiler_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/ledger/memory"
+	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/profiler/profilertest"
+)
+
+// keeper is a plugin that has nothing but a ledger.
+type keeper struct{ l *ledger.Ledger }
+
+func (k keeper) Ledger() *ledger.Ledger { return k.l }
+func (keeper) Observe([]profiler.Event) {}
+
+func masterOf(c *memory.Cluster, lose bool, plugins ...profiler.Plugin) (*profiler.Profiler, *ledger.Ledger) {
+	l := ledger.New(c.Promote(lose))
+	p, _ := profiler.New(profiler.Config{Plugins: append(plugins, keeper{l})})
+	return p, l
+}
+
+func inMemory() *profiler.Profiler {
+	p, _ := masterOf(new(memory.Cluster), false)
+	return p
+}
+
+// effect calls an effect without a result.
+func effect(ctx context.Context, name, id string, fn func(context.Context) error) error {
+	_, err := profiler.Effect(ctx, name, id, func(ctx context.Context, _ string) (any, error) { return nil, fn(ctx) })
+	return err
+}
+
+func succeed(context.Context) error { return nil }
+
+var errClosed = errors.New("the carrier is closed")
+
+func wantText(t *testing.T, err error, part string) {
+	t.Helper()
+	if err == nil || !strings.Contains(err.Error(), part) {
+		t.Errorf("got the error %v, want one with %q", err, part)
+	}
+}
+
+func TestTakeoverRepeatsOnlyTheEffectInDoubt(t *testing.T) {
+	p, takeover := profilertest.New(t)
+	var calls []string
+	handle := func(ctx context.Context) (err error) {
+		for _, name := range []string{"charge", "ship"} {
+			_, err = profiler.Effect(ctx, name, "", func(ctx context.Context, key string) (any, error) {
+				if calls = append(calls, name+" "+key); len(calls) == 2 {
+					p = takeover()
+					<-ctx.Done()
+				}
+				return nil, nil
+			})
+		}
+		return err
+	}
+	if err := p.Workflow("orders").Deliver(t.Context(), "o-17", handle); !errors.Is(err, delivery.ErrUnrecorded) {
+		t.Fatalf("the deposed master has returned %v", err)
+	}
+	for range 2 {
+		if err := p.Workflow("orders").Deliver(t.Context(), "o-17", handle); err != nil {
+			t.Fatal(err)
+		}
+	}
+	profilertest.Equal(t, calls, calls[0], calls[1], calls[1])
+}
+
+func TestPermanentErrorOfAnEffectSelectsTheSameBranchEachTime(t *testing.T) {
+	c := new(memory.Cluster)
+	p, l := masterOf(c, false)
+	errDeclined, outcome := errors.New("declined"), errClosed
+	var calls []string
+	handle := func(ctx context.Context) error {
+		call := func(name string, err error) error {
+			return effect(ctx, name, "", func(context.Context) error { calls = append(calls, name); return err })
+		}
+		err := call("card", profiler.Permanent(fmt.Errorf("bank: %w", errDeclined)))
+		if !profiler.IsPermanent(err) || !errors.Is(err, errDeclined) {
+			t.Errorf("the card has returned %v", err)
+		}
+		_ = call("invoice", nil)
+		return call("ship", outcome)
+	}
+	deliver := func() error { return p.Workflow("orders").Deliver(t.Context(), "o-17", handle) }
+	_ = deliver()
+	outcome = profiler.Permanent(errClosed)
+	for range 2 {
+		if err := deliver(); !profiler.IsPermanent(err) || !errors.Is(err, errClosed) {
+			t.Fatalf("got %v", err)
+		}
+	}
+	outcome = nil
+	if err := errors.Join(l.Retry("o-17"), deliver()); err != nil {
+		t.Fatal(err)
+	}
+	profilertest.Equal(t, calls, "card", "invoice", "ship", "ship", "ship")
+}
+
+func TestMisuseIsRefusedBeforeAnythingRuns(t *testing.T) {
+	p, _ := profilertest.New(t)
+	orders := p.Workflow("orders")
+	never := func(context.Context) error { t.Error("it has run"); return nil }
+	inside := func(fn func(context.Context) error) error { return orders.Deliver(t.Context(), "o-17", fn) }
+	wantText(t, effect(t.Context(), "ship", "", never), "does not come from")
+	wantText(t, p.Service("orders").Deliver(t.Context(), "o-17", never), "Profiler.Workflow")
+	wantText(t, orders.Deliver(t.Context(), strings.Repeat("x", 701), never), "700 bytes")
+	wantText(t, inside(func(ctx context.Context) error { return effect(ctx, "ship", strings.Repeat("x", 201), never) }), "200")
+	wantText(t, inside(func(ctx context.Context) error {
+		return p.Producer("send", profiler.Fence()).Do(ctx, "parcel-1", never)
+	}), "inside profiler.Effect")
+	wantText(t, inside(func(ctx context.Context) error {
+		return errors.Join(effect(ctx, "ship", "1", succeed), effect(ctx, "ship", "1", never))
+	}), "an id of its own")
+	wantText(t, p.Workflow("http").Do(t.Context(), "o-18", func(ctx context.Context) error {
+		return orders.Deliver(ctx, "o-18", never)
+	}), "another hook")
+	wantText(t, inside(func(ctx context.Context) error { return orders.Deliver(t.Context(), profiler.ID(ctx), never) }),
+		"under way")
+	var late context.Context
+	_ = inside(func(ctx context.Context) error { late = context.WithoutCancel(ctx); return nil })
+	wantText(t, effect(late, "mail", "", never), "has returned")
+}
+
+func resultOf[T any](t *testing.T, orders *profiler.Step, id string, value T) (result T, calls int, err error) {
+	_ = orders.Deliver(t.Context(), id, func(ctx context.Context) error {
+		result, err = profiler.Effect(ctx, "charge", "", func(context.Context, string) (T, error) {
+			calls++
+			return value, nil
+		})
+		return errClosed
+	})
+	return result, calls, err
+}
+
+func TestResultNeverChangesInSilence(t *testing.T) {
+	orders := inMemory().Workflow("orders")
+	type opaque struct{ number int }
+	type receipt struct {
+		Number int
+		secret string
+	}
+	if _, calls, err := resultOf(t, orders, "opaque", []*opaque{{1}}); calls != 0 {
+		t.Error("an effect has run whose result would be lost")
+	} else {
+		wantText(t, err, "no exported field")
+	}
+	if got, _, err := resultOf(t, orders, "o-1", receipt{1, "x"}); got != (receipt{Number: 1}) || err != nil {
+		t.Errorf("the first call has returned %v, %v", got, err)
+	}
+	_, _, err := resultOf(t, orders, "o-1", struct{ No int }{})
+	wantText(t, err, `"Number"`)
+	_, _, err = resultOf(t, orders, "o-1", struct{ Number string }{})
+	wantText(t, err, "Number")
+	for id, value := range map[string]any{"large": strings.Repeat("x", 64<<10), "hidden": opaque{1}} {
+		for range 2 {
+			if got, calls, err := resultOf(t, orders, id, value); got != value || calls != 1 || err != nil {
+				t.Errorf("%s: a result that cannot be stored has given %d calls and the error %v", id, calls, err)
+			}
+		}
+	}
+}
+
+func TestMessageHasAThousandEffects(t *testing.T) {
+	orders, calls := inMemory().Workflow("orders"), 0
+	for range 2 {
+		wantText(t, orders.Deliver(t.Context(), "o-17", func(ctx context.Context) (err error) {
+			for i := 0; err == nil; i++ {
+				err = effect(ctx, "ship", strconv.Itoa(i), func(context.Context) error { calls++; return nil })
+			}
+			return err
+		}), "1000 effects")
+	}
+	if calls != 1000 {
+		t.Errorf("%d effects have run", calls)
+	}
+}
+
+func TestStepsInsideADeliveryKeepTheirEventsAndOptions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ear := new(profilertest.Ear)
+		p, _ := masterOf(new(memory.Cluster), false, ear)
+		go func() { _ = p.Run(t.Context()) }()
+		send := p.Producer("send", profiler.Fence(), profiler.Timeout(time.Second))
+		err := p.Workflow("orders").Deliver(t.Context(), "o-17", func(ctx context.Context) error {
+			_ = p.Service("check").Do(ctx, "", succeed)
+			return effect(ctx, "ship", "", func(ctx context.Context) error {
+				return send.Do(ctx, "parcel-1", func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() })
+			})
+		})
+		if !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("got %v", err)
+		}
+		const late = " failed: context deadline exceeded"
+		profilertest.Equal(t, profilertest.Ends(t, p, ear),
+			"o-17 check completed", "o-17 send"+late, "o-17 ship"+late, "o-17 orders"+late)
+		profilertest.Equal(t, ear.Fenced, "o-17")
+	})
+}
+
+// A handler that goes on after the refusal, or calls it final, must not end the message.
+func TestPlannedStopLetsEffectsFinishAndBeginsNone(t *testing.T) {
+	for _, verdict := range []error{nil, profiler.Permanent(errClosed)} {
+		synctest.Test(t, func(t *testing.T) {
+			c := new(memory.Cluster)
+			p, l := masterOf(c, false)
+			errHandover := errors.New("handed over")
+			work, handOver := context.WithCancelCause(context.WithValue(t.Context(), ledger.HandoverKey{}, errHandover))
+			var calls []string
+			handle := func(ctx context.Context) error {
+				group, cancel := context.WithCancel(ctx)
+				defer cancel()
+				var all sync.WaitGroup
+				for i, name := range []string{"charge", "ship"} {
+					all.Go(func() {
+						time.Sleep(time.Duration(i) * 2 * time.Second)
+						if effect(group, name, "", func(ctx context.Context) error {
+							calls = append(calls, name)
+							time.Sleep(5 * time.Second)
+							return ctx.Err()
+						}) != nil {
+							cancel()
+						}
+					})
+				}
+				all.Wait()
+				return verdict
+			}
+			time.AfterFunc(time.Second, func() { l.Drain(9 * time.Second); handOver(errHandover) })
+			err := p.Workflow("orders").Deliver(work, "o-17", handle)
+			if !errors.Is(err, ledger.ErrStopping) || profiler.IsPermanent(err) {
+				t.Errorf("got %v", err)
+			}
+			p, _ = masterOf(c, true)
+			if err := p.Workflow("orders").Deliver(t.Context(), "o-17", handle); !errors.Is(err, verdict) {
+				t.Errorf("the next master has returned %v", err)
+			}
+			profilertest.Equal(t, calls, "charge", "ship")
+			time.Sleep(time.Hour)
+		})
+	}
+}
+
+func TestCancelInterruptsTheHandlerAndStaysUntilARetry(t *testing.T) {
+	p, l := masterOf(new(memory.Cluster), false)
+	orders := p.Workflow("orders")
+	err := orders.Deliver(t.Context(), "o-17", func(ctx context.Context) error {
+		return effect(ctx, "ship", "", func(ctx context.Context) error {
+			if err := l.Cancel("o-17"); err != nil {
+				t.Error(err)
+			}
+			<-ctx.Done()
+			return ctx.Err()
+		})
+	})
+	for _, err := range []error{err, orders.Deliver(t.Context(), "o-17", succeed)} {
+		if !profiler.IsPermanent(err) || !errors.Is(err, delivery.ErrCancelled) {
+			t.Errorf("got %v", err)
+		}
+	}
+	if err := errors.Join(l.Retry("o-17"), orders.Deliver(t.Context(), "o-17", succeed)); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestResumePausesDoubleAndSpareTheMessagesOfAdapters(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		orders := inMemory().Workflow("orders")
+		fail := func(ctx context.Context) error { return errors.Join(effect(ctx, "charge", "", succeed), errClosed) }
+		_ = orders.Deliver(delivery.WithExchange(t.Context(), new(delivery.Exchange)), "request", fail)
+		_ = orders.Deliver(t.Context(), "o-17", func(context.Context) error { return errClosed })
+		ctx, stop := context.WithTimeout(t.Context(), 200*time.Second)
+		defer stop()
+		var pauses []int
+		last := time.Now()
+		err := orders.Resume(ctx, func(ctx context.Context) error {
+			if id := profiler.ID(ctx); id != "o-17" {
+				t.Errorf("%s was resumed", id)
+			}
+			pauses, last = append(pauses, int(time.Since(last)/time.Second)), time.Now()
+			panic(errClosed)
+		})
+		if want := []int{1, 2, 4, 8, 16, 32, 64, 64}; err != nil || !slices.Equal(pauses, want) {
+			t.Errorf("got the pauses %v and the error %v, want %v", pauses, err, want)
+		}
+	})
+}
+
+func TestOnceAndDeliverRecogniseEachOthersIDs(t *testing.T) {
+	p, takeover := profilertest.New(t)
+	never := func(context.Context) error { t.Error("it has run"); return nil }
+	err := errors.Join(
+		p.Workflow("orders", profiler.Once()).Do(t.Context(), "o-1", succeed),
+		p.Workflow("orders").Deliver(t.Context(), "o-2", succeed),
+		p.Workflow("audit").Deliver(t.Context(), "o-2", succeed))
+	p = takeover()
+	if err = errors.Join(err, p.Workflow("orders").Deliver(t.Context(), "o-1", never)); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"orders", "audit"} {
+		wantText(t, p.Workflow(name, profiler.Once()).Do(t.Context(), "o-2", never), "is done")
+	}
+}
+
+func TestFailuresAndBodiesGoBeforeIDs(t *testing.T) {
+	c := &memory.Cluster{Limits: ledger.Limits{Finished: 100, Bodies: 3000}}
+	p, _ := masterOf(c, false)
+	request := func(id string, err error) *delivery.Exchange {
+		x := new(delivery.Exchange)
+		_ = p.Workflow("orders").Deliver(delivery.WithExchange(t.Context(), x), id, func(context.Context) error {
+			x.Reply = delivery.Reply{Head: []byte("201"), Body: make([]byte, 1000)}
+			return err
+		})
+		return x
+	}
+	for i := range 1000 {
+		request(fmt.Sprint("invalid-", i), errClosed)
+	}
+	if n := len(c.Records()); n != 10 {
+		t.Errorf("%d failures are kept", n)
+	}
+	request("o-0", nil)
+	p, _ = masterOf(c, true)
+	for i := range 3 {
+		request(fmt.Sprint("o-", i+1), nil)
+	}
+	for id, size := range map[string]int{"o-0": 0, "o-1": 1000} {
+		x := request(id, nil)
+		if r := x.Reply; !x.Replayed || string(r.Head) != "201" || len(r.Body) != size || r.Cut != (size == 0) {
+			t.Errorf("%s: replayed %v, head %q, %d bytes of body, cut %v", id, x.Replayed, r.Head, len(r.Body), r.Cut)
+		}
+	}
+}

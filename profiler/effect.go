@@ -1,0 +1,264 @@
+package profiler
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"reflect"
+	"sync/atomic"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/failure"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+// Effect calls fn, which acts outside the program, unless it has succeeded for the message in ctx. In that case Effect
+// returns the stored result, also on the next master. ctx must come from [Step.Deliver] or [Step.Resume]. The id
+// distinguishes effects of one name within a message, such as its parcels, and may be empty if there is only one. A
+// second call with one name and id in a delivery is an error, unless the first has failed. Effects may run in parallel.
+//
+// fn begins once its start is committed. If fn fails, or its machine dies, the next delivery calls it again with the
+// same key. Pass that key to the receiver, so that it can ignore the repetition. The key is a UUID, and depends only on
+// the workflow, the message, the name and the id.
+//
+// The result is stored as JSON, and the first call returns it as decoded from there too. Likewise only the text of a
+// [Permanent] error is stored and returned, in which errors.Is finds a sentinel error by its text. A message can have
+// 1,000 effects, whose results have 64 KiB together. A result that cannot be stored is returned and logged, and another
+// delivery would repeat its effect. The name and the id can have 200 bytes each.
+func Effect[T any](
+	ctx context.Context, name, id string, fn func(ctx context.Context, key string) (T, error),
+) (result T, err error) {
+	e, err := enterEffect(ctx, effectName{name, id}, reflect.TypeFor[T]())
+	if err != nil {
+		return result, fmt.Errorf("profiler: the effect %.64q does not run: %w", name, err)
+	}
+	succeeded := false
+	defer func() { e.leave(succeeded) }()
+	switch {
+	case e.stored.Error != "":
+		return result, Permanent(failure.Stored(e.stored.Error))
+	case e.stored.Value != nil:
+		if result, err = decodeResult[T](e.stored.Value); err != nil {
+			return result, fmt.Errorf("profiler: the stored result of the effect %q does not fit the type %v: %w",
+				name, reflect.TypeFor[T](), err)
+		}
+	default:
+		err = e.run(ctx, func(ctx context.Context, key string) (err error) {
+			if result, err = fn(ctx, key); err == nil {
+				e.value, e.unstored = encodeResult(&result)
+			}
+			return err
+		})
+	}
+	if IsPermanent(err) { // later deliveries get no result either
+		result = *new(T)
+	}
+	succeeded = err == nil
+	return result, err
+}
+
+// effect is one call of Effect. While its function runs, it is also the context of that function.
+type effect struct {
+	context.Context
+	effectName
+	a      *attempt
+	nested bool          // whether it is called inside another effect
+	stored ledger.Result // the outcome of an earlier call, if the effect must not run again
+	runs   atomic.Bool   // whether its function is running
+
+	value    []byte // the JSON of its result
+	unstored error  // why the result cannot be stored
+}
+
+type effectKey struct{}
+
+// Value returns the effect itself for effectKey.
+func (e *effect) Value(key any) any {
+	if key == (effectKey{}) {
+		return e
+	}
+	return e.Context.Value(key)
+}
+
+// inEffect reports whether ctx belongs to a running effect of the attempt.
+func (a *attempt) inEffect(ctx context.Context) bool {
+	e, _ := ctx.Value(effectKey{}).(*effect)
+	return e != nil && e.a == a && e.runs.Load()
+}
+
+// enterEffect checks and registers a call of Effect, which has to call leave later.
+func enterEffect(ctx context.Context, n effectName, result reflect.Type) (*effect, error) {
+	a, _ := ctx.Value(attemptKey{}).(*attempt)
+	switch {
+	case a == nil:
+		return nil, errors.New("its context does not come from Step.Deliver, Step.Resume, httphook.Middleware or " +
+			"franz.Consume")
+	case n.name == "" || !isName(n.name) || !isName(n.id):
+		return nil, fmt.Errorf("it needs a name, and its name and id must be UTF-8 of at most %d bytes", ledger.MaxName)
+	}
+	if err := checkResultType(result); err != nil {
+		return nil, err
+	}
+	e := &effect{effectName: n, a: a, nested: a.inEffect(ctx)}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	switch {
+	case a.ended && !e.nested:
+		return nil, errors.New("the handler of its message has returned")
+	case a.called[n]:
+		return nil, fmt.Errorf("this delivery has called it with the id %q before; give each call an id of its own", n.id)
+	case a.called == nil:
+		a.called = map[effectName]bool{}
+	}
+	a.called[n], e.stored = true, a.results[n]
+	a.running++
+	return e, nil
+}
+
+func (e *effect) leave(succeeded bool) {
+	a := e.a
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.called[e.effectName] = succeeded
+	a.running--
+	a.idle.Broadcast()
+}
+
+// run commits the start of the effect, calls fn, and records its outcome, also that of a panic.
+func (e *effect) run(ctx context.Context, fn func(ctx context.Context, key string) error) (err error) {
+	a := e.a
+	if err := e.permit(ctx); err != nil {
+		return fmt.Errorf("profiler: the effect %q does not run: %w", e.name, err)
+	}
+	stamp := ""
+	if a.x != nil {
+		a.x.Begun.Store(true)
+		stamp = a.x.Stamp
+	}
+	key, began := ledger.Key(a.workflow.name, a.id, stamp, e.name, e.id), time.Now()
+	e.Context, err = ctx, errNoReturn
+	e.runs.Store(true)
+	a.addActing(1)
+	defer func() {
+		defer a.addActing(-1)
+		e.runs.Store(false)
+		err = e.end(err, time.Since(began))
+	}()
+	step := a.workflow.p.shown(shownName{kind: Producer, name: e.name})
+	return step.Do(e, "", func(ctx context.Context) error { return fn(ctx, key) })
+}
+
+func (a *attempt) addActing(n int) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.acting += n
+	a.idle.Broadcast()
+}
+
+var errFull = fmt.Errorf("a message can have %d effects; deliver its parts as messages, or use package flow",
+	ledger.MaxEffects)
+
+// permit returns nil once the start of the effect is committed, and its context has not ended.
+func (e *effect) permit(ctx context.Context) error {
+	a := e.a
+	if err := e.obstacle(ctx); err != nil {
+		return err
+	}
+	begin := &ledger.Call{Op: ledger.OpEffect, Name: e.name, ID: e.id}
+	if e.nested {
+		begin.Mode = ledger.Nested
+	}
+	answer, err := a.call(begin)
+	switch {
+	case err != nil:
+	case answer.State == ledger.Full:
+		return errFull
+	case answer.State == ledger.Cancelled:
+		err = delivery.ErrCancelled
+	case answer.State != "":
+		err = fmt.Errorf("the instance has answered %.64q", answer.State)
+	}
+	if err != nil {
+		a.refuse(err)
+	}
+	if err = cmp.Or(err, e.ended(ctx)); err == nil {
+		return nil
+	}
+	a.post(&ledger.Call{Op: ledger.OpEffectEnd, Mode: ledger.Withdrawn, Name: e.name, ID: e.id, Text: failureText(err)})
+	return cmp.Or(e.obstacle(ctx), err)
+}
+
+// obstacle returns why the effect must not begin, or nil. After a refusal it first waits for the effects in progress,
+// because an errgroup would cancel them when it gets the error, and the next master would repeat them.
+func (e *effect) obstacle(ctx context.Context) error {
+	a := e.a
+	if err := e.ended(ctx); err != nil || e.nested {
+		return err
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for a.stopped != nil && a.acting > 0 {
+		a.idle.Wait()
+	}
+	return a.stopped
+}
+
+// ended returns why ctx or the attempt has ended, or nil. A context that outlasts the attempt does not get round the
+// end of mastership.
+func (e *effect) ended(ctx context.Context) error {
+	a := e.a
+	if a.follow != nil {
+		a.follow()
+	}
+	if why := a.interruption(); why != nil {
+		a.refuse(why)
+		return why
+	}
+	if ctx.Err() == nil {
+		return nil
+	}
+	if cause := context.Cause(ctx); !IsPermanent(cause) { // the permanent error of a parallel effect is not this one's
+		return cause
+	}
+	return ctx.Err()
+}
+
+// end records the outcome of the effect's function, and returns the error for its caller.
+func (e *effect) end(err error, took time.Duration) error {
+	a := e.a
+	if why := a.interruption(); err != nil && why != nil {
+		a.refuse(why)
+	}
+	if why := a.refused(); IsPermanent(err) && why != nil && (a.interruption() != nil || errors.Is(err, why)) {
+		err = errors.New(err.Error()) // what the cluster has caused is no failure of the program
+	}
+	c := &ledger.Call{Op: ledger.OpEffectEnd, Mode: modeOf(err), Name: e.name, ID: e.id, Took: took}
+	c.Text, c.Result = failureText(err), e.value
+	if c.Mode == ledger.Permanent {
+		err = Permanent(failure.Stored(c.Text))
+	}
+	if c.Mode != ledger.Failed && e.unstored == nil {
+		e.unstored = a.keep(ledger.Result{Name: e.name, ID: e.id, Value: c.Result, Error: c.Text})
+	}
+	if e.unstored != nil { // an error would only make sure that the effect is repeated
+		c.Mode, c.Result = ledger.Unknown, nil
+		slog.Error("profiler: the outcome of an effect is not stored, so another delivery would repeat it",
+			"workflow", a.workflow.name, "id", a.id, "effect", e.name, "error", e.unstored)
+	}
+	a.post(c)
+	return err
+}
+
+// keep remembers the outcome of an effect, unless the message has no room for it.
+func (a *attempt) keep(r ledger.Result) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if size := a.stored + len(r.Value) + len(r.Error); size > ledger.MaxResults {
+		return fmt.Errorf("the results of its message would have %d bytes, and the limit is %d", size, ledger.MaxResults)
+	}
+	a.remember(r)
+	return nil
+}

@@ -1,0 +1,99 @@
+package profiler_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+
+	"github.com/interlok-ha/interlok-ha/profiler"
+)
+
+// Start the program with: interlok-ha dev -- PROGRAM
+func ExampleConnect() {
+	ctx := context.Background()
+	p, err := profiler.Connect(ctx)
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(p.Workflow("orders").Deliver(ctx, "o-17", func(context.Context) error { return nil }))
+}
+
+func ExampleStep_Deliver() {
+	orders := inMemory().Workflow("orders")
+	handle := func(ctx context.Context) error {
+		fmt.Println("handling", profiler.ID(ctx))
+		return nil
+	}
+	for range 2 {
+		if orders.Deliver(context.Background(), "o-17", handle) == nil {
+			fmt.Println("ack")
+		}
+	}
+	// Output:
+	// handling o-17
+	// ack
+	// ack
+}
+
+func ExampleEffect() {
+	orders, carrierIsOpen := inMemory().Workflow("orders"), false
+	handle := func(ctx context.Context) error {
+		receipt, err := profiler.Effect(ctx, "charge", "", func(_ context.Context, key string) (string, error) {
+			fmt.Println("charging with the key", key)
+			return "receipt-1", nil
+		})
+		if err != nil {
+			return err
+		}
+		if !carrierIsOpen {
+			return errors.New("the carrier is closed")
+		}
+		fmt.Println("shipping for", receipt)
+		return nil
+	}
+	fmt.Println(orders.Deliver(context.Background(), "o-17", handle))
+	carrierIsOpen = true
+	fmt.Println(orders.Deliver(context.Background(), "o-17", handle))
+	// Output:
+	// charging with the key 9528a049-da31-8357-93ea-b619a0cc964d
+	// the carrier is closed
+	// shipping for receipt-1
+	// <nil>
+}
+
+func ExampleStep_Resume() {
+	orders := inMemory().Workflow("orders")
+	ctx, stop := context.WithCancel(context.Background())
+	defer stop()
+	fmt.Println(orders.Deliver(ctx, "o-17", func(context.Context) error { return errors.New("the carrier is closed") }))
+	_ = orders.Resume(ctx, func(ctx context.Context) error {
+		fmt.Println("resuming", profiler.ID(ctx))
+		stop()
+		return nil
+	})
+	// Output:
+	// the carrier is closed
+	// resuming o-17
+}
+
+func ExamplePermanent() {
+	orders := inMemory().Workflow("orders")
+	handle := func(context.Context) error {
+		fmt.Println("checking")
+		return profiler.Permanent(errors.New("no such customer"))
+	}
+	for range 2 {
+		fmt.Println(orders.Deliver(context.Background(), "o-17", handle))
+	}
+	// Output:
+	// checking
+	// no such customer
+	// no such customer
+}
+
+func ExampleIsPermanent() {
+	err := fmt.Errorf("charge: %w", profiler.Permanent(errors.New("the card is declined")))
+	fmt.Println(profiler.IsPermanent(err), profiler.IsPermanent(context.DeadlineExceeded))
+	// Output: true false
+}

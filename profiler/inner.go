@@ -1,0 +1,104 @@
+package profiler
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+// This file gives a delivery its message in the profiler, and lets wrapped and woven steps run inside it. They have
+// their usual events. The ledger owns the message's record, so they are reported to it, and not to the plugin failover.
+
+var errNoEffect = errors.New("profiler: a step made with Fence would run again with each delivery of its message; " +
+	"call it inside profiler.Effect")
+
+// openApart begins the workflow of a delivery. Its message is not among the open ones of the shard, because another
+// workflow with the same id has a record of its own. a is nil in the instance, which shows a program's delivery.
+func (s *Step) openApart(ctx context.Context, id string, a *attempt) (context.Context, Span) {
+	p, sh, at := s.p, s.p.shard(id), time.Since(s.p.base)
+	sh.lock()
+	sh.flight++
+	m := &message{sh: sh, id: id, flow: s, flight: sh.flight, began: at, runs: 1, delivered: a}
+	m.attempt, m.scope = saturatingInc(sh.failed[id]), scope{Context: ctx, m: m, order: 1}
+	p.open.Add(1)
+	r := sh.acquire(s, m, id, at, false)
+	r.ev.Attempt = m.attempt
+	sp := Span{r: r, seq: r.seq}
+	n := r.start(nil)
+	m.mute = n == 0
+	sh.mu.Unlock()
+	p.wakeRun(n, sh.limit)
+	return &m.scope, sp
+}
+
+// attemptAround returns the delivery for which s counts, or nil. A step counts for the delivery in ctx whatever its id
+// is, but a workflow with another id begins a message of its own.
+func (s *Step) attemptAround(ctx context.Context, id string) *attempt {
+	c := s.enclosingScope(ctx, "")
+	if c == nil || c.m.delivered == nil || s.stored {
+		return nil
+	}
+	ownID := id != "" && id != c.m.id
+	if ownID && (s.kind == Workflow || c.m.delivered.hasEnded()) {
+		return nil
+	}
+	return c.m.delivered
+}
+
+// enter is [Step.enter] for a step inside the delivery.
+func (a *attempt) enter(ctx context.Context, s *Step) (context.Context, Span, error) {
+	if s.fenced && !a.inEffect(ctx) {
+		return ctx, Span{}, errNoEffect
+	}
+	sp, err := s.join(ctx, "", time.Since(s.p.base))
+	if err != nil { // the step has outlived the delivery, and is not reported
+		return ctx, Span{}, nil
+	}
+	r := sp.r
+	if s.nest || s.fenced || s.kind == Workflow {
+		ctx = &scope{Context: ctx, m: r.m, order: r.ev.Order}
+	}
+	if s.fenced {
+		fenced, err := sp.fence(ctx)
+		if err != nil {
+			sp.finish(Failed, textOf(err), false)
+			return ctx, Span{}, err
+		}
+		ctx = fenced
+	}
+	r.noted = a
+	kind := s.kind
+	if kind < Channel || kind > Producer {
+		kind = Service
+	}
+	name := cmp.Or(ledger.Cut(s.name, ledger.MaxName), "unnamed")
+	a.post(&ledger.Call{Op: ledger.OpStep, Mode: strings.ToLower(kind.String()), Name: name, ID: runOf(r.ev.Order)})
+	return ctx, sp, nil
+}
+
+// noteEnd reports the end of a step inside the delivery. It has completed if failure is empty.
+func (a *attempt) noteEnd(order uint32, failure string, took time.Duration) {
+	c := &ledger.Call{Op: ledger.OpStepEnd, Mode: ledger.Completed, ID: runOf(order), Took: took}
+	if failure != "" {
+		c.Mode, c.Text = ledger.Failed, ledger.Cut(failure, ledger.MaxError)
+	}
+	a.post(c)
+}
+
+func runOf(order uint32) string { return strconv.FormatUint(uint64(order), 10) }
+
+// coveredByEffect reports whether a fenced step need not ask f, because f stores the message, and has permitted the
+// effect that contains the step.
+func coveredByEffect(ctx context.Context, f Fencer) bool {
+	if c := scopeOf(ctx); c == nil || c.m.delivered == nil {
+		return false
+	}
+	_, remote := f.(*failover)
+	pl, _ := f.(Plugin)
+	return remote || ledgerOf(pl) != nil
+}

@@ -1,0 +1,84 @@
+package profilertest
+
+import (
+	"context"
+	"errors"
+	"runtime"
+	"sync"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/ledger/memory"
+	"github.com/interlok-ha/interlok-ha/profiler"
+)
+
+// New returns the profiler of a master whose cluster exists only in memory, until the test ends. Deliver, Effect,
+// Resume, Once and Fence work with it.
+//
+// takeover deposes the present master, and returns the profiler of the next one. The former can record nothing from
+// then on, and the contexts of its deliveries end. Call takeover inside an effect to test a crash after the receiver
+// has acted.
+func New(t testing.TB) (p *profiler.Profiler, takeover func() *profiler.Profiler) {
+	t.Helper()
+	var (
+		mu      sync.Mutex // guards present
+		present *master
+		cluster memory.Cluster
+		running sync.WaitGroup
+	)
+	ctx, stop := context.WithCancel(context.Background())
+	t.Cleanup(func() {
+		stop()
+		running.Wait()
+	})
+	takeover = func() *profiler.Profiler {
+		mu.Lock()
+		defer mu.Unlock()
+		old := present
+		if old != nil {
+			_ = old.profiler.Flush(ctx) // it fails only after the test
+		}
+		m := &master{store: cluster.Promote(false)}
+		if old != nil {
+			old.ledger.End()
+		}
+		m.ledger = ledger.New(m.store)
+		m.ledger.SetCluster("test")
+		m.profiler, _ = profiler.New(profiler.Config{Plugins: []profiler.Plugin{m}}) // the configuration is valid
+		running.Go(func() { _ = m.profiler.Run(ctx) })
+		for errors.Is(m.profiler.Flush(ctx), profiler.ErrNotRunning) && ctx.Err() == nil {
+			runtime.Gosched()
+		}
+		present = m
+		return m.profiler
+	}
+	return takeover(), takeover
+}
+
+// master is the plugin that stands for the plugin failover during one term.
+type master struct {
+	store    *memory.Store
+	ledger   *ledger.Ledger
+	profiler *profiler.Profiler
+}
+
+// Ledger implements [ledger.Keeper].
+func (m *master) Ledger() *ledger.Ledger { return m.ledger }
+
+// Observe records which messages the other hooks have completed.
+func (m *master) Observe(batch []profiler.Event) {
+	for _, e := range batch {
+		isMessage := e.Step.Kind() == profiler.Workflow && e.Parent == 0 && !e.Step.Stored()
+		if isMessage && e.Phase == profiler.Completed {
+			m.store.Complete(e.Step.Name(), e.ID)
+		}
+	}
+}
+
+// Completed is the check of [profiler.Once].
+func (m *master) Completed(workflow, id string) bool { return m.ledger.Completed(workflow, id) }
+
+// Fence permits a step unless the master is deposed.
+func (m *master) Fence(ctx context.Context, _ string, _ profiler.Event) (context.Context, error) {
+	return ctx, m.store.Commit()
+}

@@ -1,0 +1,101 @@
+package profiler
+
+import (
+	"bytes"
+	"encoding"
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"slices"
+	"sync"
+)
+
+// This file makes sure that the result of an effect never changes in silence on its way through JSON.
+
+// encodeResult returns the JSON of a result, and replaces the result by what a later delivery will read. After an error
+// the result is unchanged.
+func encodeResult[T any](result *T) ([]byte, error) {
+	if actual := reflect.TypeOf(*result); actual != nil && actual != reflect.TypeFor[T]() { // T is an interface
+		if err := checkResultType(actual); err != nil {
+			return nil, err
+		}
+	}
+	b, err := json.Marshal(result)
+	if err != nil {
+		return nil, err
+	}
+	stored, err := decodeResult[T](b)
+	if err != nil {
+		return nil, fmt.Errorf("its JSON cannot be read back: %w", err)
+	}
+	*result = stored
+	return b, nil
+}
+
+// decodeResult decodes a stored result. A field that T lacks is an error, because it was renamed or removed.
+func decodeResult[T any](b []byte) (result T, err error) {
+	if bytes.IndexByte(b, '{') < 0 {
+		err = json.Unmarshal(b, &result)
+	} else {
+		d := json.NewDecoder(bytes.NewReader(b))
+		d.DisallowUnknownFields()
+		err = d.Decode(&result)
+	}
+	if err != nil {
+		return *new(T), err
+	}
+	return result, nil
+}
+
+// resultTypes has the outcome of checkResultType for each reflect.Type that it has seen.
+var resultTypes sync.Map
+
+// checkResultType returns an error if JSON would store nothing of a value with this type.
+func checkResultType(t reflect.Type) error {
+	outcome, known := resultTypes.Load(t)
+	if !known {
+		if why := whyUnstorable(t, nil); why != "" {
+			outcome = fmt.Errorf("a result of the type %v cannot be stored as JSON, because %s; "+
+				"return what later steps need, such as an id", t, why)
+		}
+		resultTypes.Store(t, outcome)
+	}
+	err, _ := outcome.(error)
+	return err
+}
+
+// whyUnstorable returns why JSON would store nothing of t, or "". outer has the types that contain t.
+func whyUnstorable(t reflect.Type, outer []reflect.Type) string {
+	pointer := reflect.PointerTo(t)
+	encodesItself := pointer.Implements(reflect.TypeFor[json.Marshaler]()) ||
+		pointer.Implements(reflect.TypeFor[encoding.TextMarshaler]())
+	if encodesItself || slices.Contains(outer, t) {
+		return ""
+	}
+	switch t.Kind() {
+	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
+		return whyUnstorable(t.Elem(), append(outer, t))
+	case reflect.Chan, reflect.Func, reflect.Complex64, reflect.Complex128, reflect.UnsafePointer:
+		return fmt.Sprintf("JSON has no form for %v", t)
+	case reflect.Interface:
+		if t.NumMethod() > 0 {
+			return fmt.Sprintf("%v is an interface with methods", t)
+		}
+	case reflect.Struct:
+		if t.NumField() > 0 && !slices.ContainsFunc(reflect.VisibleFields(t), isStoredField) {
+			return fmt.Sprintf("%v has no exported field", t)
+		}
+	default:
+	}
+	return ""
+}
+
+// isStoredField reports whether JSON has this field. An embedded struct counts only by its own fields.
+func isStoredField(f reflect.StructField) bool {
+	t := f.Type
+	if t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	tag := f.Tag.Get("json")
+	return f.IsExported() && tag != "-" && (!f.Anonymous || t.Kind() != reflect.Struct || tag != "")
+}

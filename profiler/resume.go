@@ -1,0 +1,126 @@
+package profiler
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"runtime/debug"
+	"sync"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/report"
+)
+
+const (
+	resumePoll   = time.Second
+	resumeAtOnce = 16
+)
+
+// Resume delivers to fn each unfinished message of this workflow that nobody is processing: those that a previous
+// master or process has left, and those whose delivery has failed. [ID] returns the message's id. Resume is for sources
+// that do not deliver again, so it leaves the messages of httphook.Middleware and franz.Consume alone.
+//
+// It delivers 16 messages at once, each until it is done, has failed for good or is cancelled. The pauses between the
+// tries of a message double from 1 to 64 seconds. Messages during which the process has died twice take turns, so that
+// one of them cannot keep the others from ending. Errors and panics of fn are logged with package slog.
+//
+// When ctx ends, Resume waits for the calls in progress and returns nil. It returns an error if the instance is gone.
+func (s *Step) Resume(ctx context.Context, fn func(ctx context.Context) error) error {
+	if err := s.checkWorkflow(); err != nil {
+		return err
+	}
+	r := &resumer{step: s, fn: fn, room: make(chan struct{}, resumeAtOnce), suspect: make(chan struct{}, 1)}
+	defer r.calls.Wait()
+	for ctx.Err() == nil {
+		due, err := s.due(ctx)
+		if err != nil && ctx.Err() == nil {
+			return fmt.Errorf("profiler: resume %s: %w", s.name, err)
+		}
+		poll := time.NewTimer(resumePoll)
+		r.deliverAll(ctx, due)
+		select {
+		case <-ctx.Done():
+		case <-poll.C:
+		}
+	}
+	return nil
+}
+
+// due returns the messages that are to be resumed now. There are none while the instance does not work as master.
+func (s *Step) due(ctx context.Context) ([]ledger.Due, error) {
+	caller, err := s.p.dial(ctx)
+	if err != nil {
+		return nil, err
+	}
+	answer, err := caller.Call(&ledger.Call{Op: ledger.OpDue, Name: s.name})
+	if errors.Is(err, report.ErrUnreachable) {
+		return nil, err
+	}
+	return answer.Due, nil
+}
+
+// resumer is one call of Resume.
+type resumer struct {
+	step    *Step
+	fn      func(context.Context) error
+	room    chan struct{} // has a value for each delivery in progress
+	suspect chan struct{} // has a value while a suspect message is being delivered
+	taken   sync.Map      // the ids that have a goroutine
+	calls   sync.WaitGroup
+}
+
+// deliverAll returns once each message has begun, or waits for its turn as a suspect.
+func (r *resumer) deliverAll(ctx context.Context, due []ledger.Due) {
+	for _, m := range due {
+		if _, taken := r.taken.LoadOrStore(m.ID, nil); taken {
+			continue
+		}
+		if !m.Suspect && !acquire(ctx, r.room) {
+			return
+		}
+		r.calls.Go(func() {
+			defer r.taken.Delete(m.ID)
+			if m.Suspect {
+				if !acquire(ctx, r.suspect) {
+					return
+				}
+				defer func() { <-r.suspect }()
+				if !acquire(ctx, r.room) {
+					return
+				}
+			}
+			defer func() { <-r.room }()
+			r.deliver(ctx, m.ID)
+		})
+	}
+}
+
+// acquire waits for room in a channel, and reports whether it got some before ctx ended.
+func acquire(ctx context.Context, room chan<- struct{}) bool {
+	select {
+	case room <- struct{}{}:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+func (r *resumer) deliver(ctx context.Context, id string) {
+	log := slog.With("workflow", r.step.name, "id", id)
+	defer func() {
+		if v := recover(); v != nil {
+			log.Error("profiler: a resumed message has panicked", "panic", v, "stack", string(debug.Stack()))
+		}
+	}()
+	err := r.step.deliver(ctx, id, ledger.Resume, nil, r.fn)
+	_, busy := errors.AsType[*DuplicateError](err)
+	switch {
+	case err == nil, busy, ctx.Err() != nil:
+	case IsPermanent(err):
+		log.Error("profiler: a resumed message has failed for good", "error", err)
+	default:
+		log.Warn("profiler: a resumed message has failed, and will be tried again", "error", err)
+	}
+}
