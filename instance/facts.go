@@ -93,6 +93,7 @@ func (n *Node) facts(v election.View) *diagnose.Facts {
 	if advice := n.runsAdvice.Load(); advice != nil {
 		f.WorkflowAdvice = *advice
 	}
+	f.WorkflowAdvice = slices.Concat(f.WorkflowAdvice, n.stalledDeliveries().Advice)
 	if n.stuck.Load() {
 		f.StuckAt = *n.own.Load()
 	}
@@ -116,7 +117,7 @@ func (n *Node) survey(caches cache.Status) diagnose.Survey {
 		Unclaimed:       n.countUnclaimed(),
 		CertificateEnds: n.admin.CertificateEnds(),
 	}
-	n.addStalls(&s)
+	s.Workflows = slices.Concat(s.Workflows, n.stalledDeliveries().Problems)
 	s.Rivals = n.floating.Rivals()
 	s.Unheard = n.members.Unheard()
 	s.SilentPeers, s.Unlisted = n.silentPeers()

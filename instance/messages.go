@@ -2,7 +2,6 @@ package instance
 
 import (
 	"context"
-	"slices"
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
@@ -49,10 +48,10 @@ func (n *Node) sweepLeftovers(ctx context.Context) error {
 	})
 }
 
-// addStalls adds the deliveries that do not get on to the facts.
-func (n *Node) addStalls(s *diagnose.Survey) {
+// stalledDeliveries returns the deliveries that did not get on at the last sweep.
+func (n *Node) stalledDeliveries() messages.Findings {
 	if f := n.stalls.Load(); f != nil {
-		s.Workflows = slices.Concat(s.Workflows, f.Problems)
-		s.WorkflowAdvice = slices.Concat(s.WorkflowAdvice, f.Advice)
+		return *f
 	}
+	return messages.Findings{}
 }

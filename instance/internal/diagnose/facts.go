@@ -69,7 +69,8 @@ type Facts struct {
 
 	// Lasting is the last result of [Ages.Lasting].
 	Lasting []admin.Finding
-	// WorkflowAdvice says why runs wait although nothing is wrong. It is as old as Lasting.
+	// WorkflowAdvice says why runs wait although nothing is wrong, and which deliveries are unfinished. It is as old as
+	// Lasting.
 	WorkflowAdvice []admin.Finding
 	Survey
 }
