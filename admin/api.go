@@ -108,6 +108,7 @@ func (a *api) routes() []route {
 		{"GET", "/v1/status", a.status},
 		{"GET", "/v1/events", a.streams.limit(a.events)},
 		{"GET", "/v1/history", a.slow.limit(a.history)},
+		{"GET", "/v1/profile", a.slow.limit(a.profile)},
 		{"GET", "/v1/cache", a.withCache(a.cacheStats)},
 		{"POST", "/v1/cache", a.withCache(a.slow.limit(a.importLines))},
 		{"GET", "/v1/cache/{cache}", a.withCache(a.cache)},
@@ -138,6 +139,7 @@ func (a *api) routes() []route {
 		{"GET", "/dashboard.js", a.dashboard},
 		{"GET", "/trace.js", a.dashboard},
 		{"GET", "/messages.js", a.dashboard},
+		{"GET", "/profile.js", a.dashboard},
 	}
 	for path, check := range map[string]func(Status) (probeAnswer, bool){
 		"/healthz": alive, "/readyz": ready, "/slave": isRole(RoleSlave), "/replica": isRole(RoleSlave),

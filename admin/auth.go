@@ -33,6 +33,7 @@ var public = map[string]bool{
 	"/": false, "/dashboard.css": false, "/dashboard.js": false, "/v1/status": false, "/v1/history": false, "/v1/openapi.json": false, "/metrics": false,
 	"/v1/members":  false,
 	"/messages.js": false,
+	"/profile.js":  false,
 	"/trace.js":    false,
 
 	"/healthz": true, "/readyz": true, "/master": true, "/primary": true, "/leader": true, "/slave": true, "/replica": true,

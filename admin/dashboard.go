@@ -20,6 +20,7 @@ var dashboardTypes = map[string]string{
 	"/dashboard.css": "text/css; charset=utf-8",
 	"/trace.js":      "text/javascript; charset=utf-8",
 	"/messages.js":   "text/javascript; charset=utf-8",
+	"/profile.js":    "text/javascript; charset=utf-8",
 	"/dashboard.js":  "text/javascript; charset=utf-8",
 }
 

@@ -59,7 +59,7 @@ func TestDashboardFiles(t *testing.T) {
 			}
 		}
 	}
-	page, scripts := text["index.html"], text["dashboard.js"]+text["messages.js"]+text["trace.js"]
+	page, scripts := text["index.html"], text["dashboard.js"]+text["messages.js"]+text["trace.js"]+text["profile.js"]
 	for _, inline := range []string{`<style`, `<script>`, `\son[a-z]+=`} {
 		if regexp.MustCompile(inline).MatchString(page) {
 			t.Errorf("the page has %s", inline)

@@ -12,6 +12,7 @@
 //	GET  /v1/events                     Events, one JSON object a line, the present state first;
 //	                                    server-sent events when Accept says text/event-stream
 //	GET  /v1/history                    History: who was master
+//	GET  /v1/profile                    Profile: the times of the master's workflows and steps
 //	POST /v1/switchover   {"to":"b","timeoutMs":5000}    {"master":"b"}
 //	POST /v1/drain        {"force":false}                Status
 //	POST /v1/resume                                      Status

@@ -103,6 +103,11 @@ func (n *fakeNode) History(context.Context) History {
 	return History{Terms: []Term{{Left: Left{InFlight: 1, Messages: []string{"order-17"}}}}, Changes: []Change{}, Instance: "a", Unheard: []string{}}
 }
 
+func (*fakeNode) Profile(context.Context) (Profile, error) {
+	rows := []ProfileRow{{Workflow: "orders", Kind: StepWorkflow, Runs: 1, MaxUs: new(int64(7))}}
+	return Profile{Instance: "a", Steps: rows}, nil
+}
+
 func (n *fakeNode) Acknowledge(context.Context) error { return n.order("acknowledge") }
 
 func (*fakeNode) Members() Members { return Members{Members: []Member{}} }

@@ -41,6 +41,8 @@ func (n *Node) openProfiler() (err error) {
 	if err != nil {
 		return fmt.Errorf("com.adaptris.profiler.plugin.factory: %w", err)
 	}
+	n.counter = n.newCounter()
+	plugins = append(plugins, n.counter)
 	overflow := profiler.Drop
 	if n.s.Profiler.Overflow == config.OverflowBlock {
 		overflow = profiler.Block

@@ -30,6 +30,9 @@ const make = (tag, kind, ...inside) => {
   element.append(...inside.map((part) => typeof part === "string" ? visible(part, harmless) : part));
   return element;
 };
+// nameOf returns a name whose line may break between its words, as in charge_card, shop.charge or chargeCard.
+const nameOf = (name) => make("span", "", ...visible(name, harmless).split(/(?<=[_./:@])(?=\p{L})|(?<=\p{Ll}{2})(?=\p{Lu})/u)
+  .flatMap((word, i) => i ? [make("wbr", ""), word] : [word]));
 const list = (id, items) => at(id).replaceChildren(...items.map((item) => make("li", "", item)));
 const count = (n, one, many) => n + " " + (n === 1 ? one : many || one + "s");
 const clock = (when) => {
@@ -60,7 +63,7 @@ async function ask(path, options) {
 function rows(id, list) {
   const heads = at(id).parentNode.tHead.rows[0].cells;
   at(id).replaceChildren(...list.map((cells) => make("tr", "", ...cells.map((cell, i) => {
-    const td = make("td", "", cell);
+    const td = make("td", "", typeof cell === "string" && cell ? nameOf(cell) : cell);
     td.dataset.head = heads[i].textContent;
     return td;
   }))));

@@ -111,7 +111,7 @@ async function lookAtWorkflows() {
     if (counted === JSON.stringify(workflows)) return; // drawing would take the focus away
     counted = JSON.stringify(workflows);
     rows("workflows", workflows.map((w) => [
-      make("div", "", visible(w.name), make("p", "quiet bad", w.noProgram ? "no program defines it" : "")),
+      make("div", "", nameOf(visible(w.name)), make("p", "quiet bad", w.noProgram ? "no program defines it" : "")),
       ...["in-flight", ...phases, "given-up", "done", "failed", "cancelled"].map((word) => countButton(w, word)),
       w.nextDue ? dueCell(w) : "",
     ]));

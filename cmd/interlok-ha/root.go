@@ -115,7 +115,7 @@ find each other by multicast; no server is needed.
 		ReserveExitCode1: a.reserveExitCode1,
 	}
 	add("part", a.initCmd(), a.joinCmd(), a.leaveCmd(), a.runCmd(), a.waitCmd(), a.unitCmd(), a.demoCmd())
-	add("ask", a.doctorCmd(), inspector.MessagesCmd())
+	add("ask", a.doctorCmd(), inspector.MessagesCmd(), a.profileCmd())
 	add("part", a.devCmd())
 	add("ask", a.statusCmd(), a.historyCmd(), a.isMasterCmd(), a.eventsCmd(), inspector.CacheCmd())
 	add("order", a.switchoverCmd(), a.drainCmd(), a.resumeCmd(), a.promoteCmd(), a.maintenanceCmd(), a.forgetCmd())

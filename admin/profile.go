@@ -1,0 +1,64 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+)
+
+// Profile says where the time of the master's workflows goes. Its figures begin anew with each term.
+type Profile struct {
+	// Instance is the name of the master, which has measured the figures.
+	Instance string `json:"instance"`
+	// Since is when the master's term began.
+	Since Time `json:"since"`
+	// Lost is the number of events that were dropped in this term, and that the figures may lack.
+	Lost uint64 `json:"lost"`
+	// Omitted is the number of rows at the end that a slave could not fetch, because they exceed 1 MiB.
+	Omitted int `json:"omitted,omitempty"`
+	// Steps has a row for each workflow, followed by the rows of its steps. Both are sorted by total time, the
+	// greatest first.
+	Steps []ProfileRow `json:"steps"`
+}
+
+// ProfileRow has the figures of a workflow, or of one step in it. Times are in microseconds.
+type ProfileRow struct {
+	Workflow string `json:"workflow"`
+	// Step is empty in the workflow's own row. Beyond 1,000 rows, further steps and workflows count as "(other)".
+	Step string `json:"step"`
+	Kind string `json:"kind"`
+	// Runs is how often it has ended.
+	Runs uint64 `json:"runs"`
+	// Failures is how often it has ended without success.
+	Failures uint64 `json:"failures"`
+	// Open is how many are in progress.
+	Open int `json:"open"`
+	// TotalUs is the sum of its times.
+	TotalUs int64 `json:"totalUs"`
+	// P50Us is the median of its last 1,000 times. It is nil if no run has a time.
+	P50Us *int64 `json:"p50Us"`
+	// P99Us is the 99th percentile of its last 1,000 times. It is nil if no run has a time.
+	P99Us *int64 `json:"p99Us"`
+	// MaxUs is the greatest of all its times. It is nil if no run has a time.
+	MaxUs *int64 `json:"maxUs"`
+	// Share is TotalUs divided by that of the workflow, or 0 if that is 0. Nested and parallel steps can add up to
+	// more than 1.
+	Share float64 `json:"share"`
+}
+
+// profiled is implemented by a [Node] that times the steps of workflows.
+type profiled interface {
+	Profile(ctx context.Context) (Profile, error)
+}
+
+func (a *api) profile(_ http.ResponseWriter, r *http.Request) (any, error) {
+	node, ok := a.Node.(profiled)
+	if !ok {
+		return nil, &Error{Kind: KindUnknown, Detail: "this instance keeps no profile"}
+	}
+	return node.Profile(r.Context())
+}
+
+// Profile returns the times of the master's workflows and steps. A slave fetches them from the master.
+func (c *Client) Profile(ctx context.Context) (Profile, error) {
+	return call[Profile](ctx, c, http.MethodGet, "/v1/profile", nil)
+}

@@ -1,0 +1,196 @@
+// Package profile counts the runs and times of each step in each workflow, for `interlok-ha profile`. Start reading at
+// [Counter.Observe].
+package profile
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/profiler"
+)
+
+// Config has the settings of a Counter.
+type Config struct {
+	Instance string               // the name of this instance
+	Running  func(id string) bool // reports whether the profiler has this message in progress
+	Dropped  func() uint64        // returns how many events the profiler has dropped
+}
+
+// Counter is a plugin of the instance's profiler. An event does not name its workflow, so the counter follows the
+// messages that are open.
+type Counter struct {
+	cfg Config
+
+	mu      sync.Mutex // guards the fields below
+	since   time.Time
+	dropped uint64 // before since
+	table   table
+
+	// Most messages begin and end without an event of another one between, and never enter the map.
+	current message
+	others  map[string]message
+	spare   [][]span // of messages that have ended
+
+	doubtful bool // whether ends may have been lost since the last sweep
+	swept    int  // how many messages the last sweep has left
+}
+
+// message is one that has begun and not ended.
+type message struct {
+	id       string         // empty if there is no message
+	workflow *profiler.Step // the one that began last
+	open     []span         // sorted by their order
+}
+
+// span is a workflow or step in progress.
+type span struct {
+	place
+	order uint32 // see profiler.Event.Order
+}
+
+// maxSpare limits Counter.spare, and the capacity of each of its lists.
+const maxSpare = 256
+
+// NewCounter returns a counter without rows.
+func NewCounter(cfg Config) *Counter {
+	return &Counter{cfg: cfg, since: time.Now(), others: map[string]message{}}
+}
+
+// Reset begins the figures of a new term.
+func (c *Counter) Reset() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.since, c.dropped, c.table = time.Now(), c.cfg.Dropped(), table{}
+}
+
+// Observe counts the ends of workflows and steps. It ignores steps outside of any message.
+func (c *Counter) Observe(batch []profiler.Event) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i := range batch {
+		if e := &batch[i]; e.Order > 0 {
+			if e.ID != c.current.id {
+				c.turnTo(e)
+			}
+			c.apply(e)
+		}
+	}
+}
+
+// turnTo makes the message of e the current one.
+func (c *Counter) turnTo(e *profiler.Event) {
+	m := &c.current
+	if m.id != "" {
+		c.park()
+	}
+	if known, ok := c.others[e.ID]; ok {
+		delete(c.others, e.ID)
+		if len(c.spare) < maxSpare && m.open != nil && cap(m.open) <= maxSpare {
+			c.spare = append(c.spare, m.open)
+		}
+		*m = known
+		return
+	}
+	if last := len(c.spare) - 1; m.open == nil && last >= 0 {
+		m.open, c.spare = c.spare[last], c.spare[:last]
+	}
+	m.id = e.ID
+}
+
+// park moves the current message into the map.
+func (c *Counter) park() {
+	c.others[c.current.id] = c.current
+	c.current = message{}
+}
+
+// apply counts an event of the current message.
+func (c *Counter) apply(e *profiler.Event) {
+	m := &c.current
+	if e.Order == 1 && e.Phase == profiler.Started { // the end of an earlier message with this id may have been lost
+		m.open = m.open[:0]
+	}
+	at := place{workflow: e.Step}
+	if e.Parent > 0 {
+		at = place{m.workflowOf(e.Parent), e.Step}
+	}
+	if e.Phase == profiler.Started {
+		if e.Parent == 0 {
+			m.workflow = e.Step
+		}
+		if at.workflow != nil {
+			m.open = append(m.open, span{at, e.Order})
+		}
+		return
+	}
+	if i, ok := m.find(e.Order); ok {
+		at = m.open[i].place
+		m.open = append(m.open[:i], m.open[i+1:]...)
+	}
+	if at.workflow != nil { // or else the start of its workflow was dropped
+		c.table.rowOf(at).count(e.Took, e.Phase != profiler.Completed)
+	}
+	if endsMessage(e) || m.workflow == nil {
+		m.id, m.workflow, m.open = "", nil, m.open[:0]
+	}
+}
+
+func endsMessage(e *profiler.Event) bool {
+	return e.Message != profiler.Started && (e.Parent == 0 || e.Message != 0)
+}
+
+// workflowOf returns the workflow that the span with this order belongs to, or nil if that is unknown.
+func (m *message) workflowOf(order uint32) *profiler.Step {
+	if i, ok := m.find(order); ok {
+		return m.open[i].workflow
+	}
+	return m.workflow
+}
+
+// find returns the index of the open span with this order.
+func (m *message) find(order uint32) (int, bool) {
+	if last := len(m.open) - 1; last < 0 || m.open[last].order <= order { // the usual case
+		return last, last >= 0 && m.open[last].order == order
+	}
+	return slices.BinarySearchFunc(m.open, order, func(s span, order uint32) int { return cmp.Compare(s.order, order) })
+}
+
+// Lost notes that the profiler has dropped events for this plugin.
+func (c *Counter) Lost(uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.doubtful = true
+	if len(c.others) > 2*c.swept+maxSpare { // so a sweep costs little for each message
+		c.sweep()
+	}
+}
+
+// sweep forgets the messages whose ends were lost.
+func (c *Counter) sweep() {
+	if c.current.id != "" {
+		c.park()
+	}
+	maps.DeleteFunc(c.others, func(id string, _ message) bool { return !c.cfg.Running(id) })
+	c.doubtful, c.swept = false, len(c.others)
+}
+
+// countOpen sets the numbers of the workflows and steps in progress.
+func (c *Counter) countOpen() {
+	if c.doubtful {
+		c.sweep()
+	}
+	for _, r := range c.table.rows {
+		r.open = 0
+	}
+	count := func(m message) {
+		for _, s := range m.open {
+			c.table.rowOf(s.place).open++
+		}
+	}
+	count(c.current)
+	for _, m := range c.others {
+		count(m)
+	}
+}

@@ -1,0 +1,191 @@
+package profile
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/profiler"
+)
+
+const (
+	maxRows   = 1000      // further names count as other, because a name may contain an id
+	other     = "(other)" // each workflow may have this row beyond maxRows
+	maxPlaces = 8192      // how many places are remembered, because a program may make a new step for each message
+	window    = 1000      // how many of a row's last times the percentiles cover
+)
+
+// place is a step in a workflow. The step is nil for the workflow itself.
+type place struct{ workflow, step *profiler.Step }
+
+// name identifies a row. Steps that differ only in their instance or options share one.
+type name struct {
+	workflow, step string
+	kind           profiler.Kind
+}
+
+// table has the rows of one term. The zero value is empty.
+type table struct {
+	rows   map[name]*row
+	places map[place]*visit // saves hashing the names
+	last   *visit
+}
+
+// visit is a place with its row. Steps mostly end in the same order, so next usually saves a look into the map.
+type visit struct {
+	place
+	row  *row
+	next *visit // the one that followed this one last
+}
+
+type row struct {
+	runs, failures uint64
+	open           int
+	total          float64 // in nanoseconds; many runs that sleep for days would overflow a Duration
+	max            time.Duration
+	recent         []time.Duration // the last times, as a ring
+	next           int             // the index of the oldest one, once the ring is full
+
+	p50, p99 time.Duration
+	ranked   bool // whether p50 and p99 are those of recent
+}
+
+// rowOf returns the row of a place, which it adds if necessary.
+func (t *table) rowOf(at place) *row {
+	if t.last == nil || len(t.places) >= maxPlaces {
+		t.places, t.last = map[place]*visit{}, new(visit)
+	}
+	v := t.last.next
+	if v == nil || v.place != at {
+		if v = t.places[at]; v == nil {
+			v = &visit{place: at, row: t.rowByName(at)}
+			t.places[at] = v
+		}
+		t.last.next = v
+	}
+	t.last = v
+	return v.row
+}
+
+func (t *table) rowByName(at place) *row {
+	n := name{workflow: cmp.Or(at.workflow.Name(), "unnamed"), kind: profiler.Workflow}
+	if t.hasNoRoomFor(n) {
+		n.workflow = other
+	}
+	r := t.named(n)
+	if at.step != nil {
+		n.step, n.kind = cmp.Or(at.step.Name(), "unnamed"), at.step.Kind()
+		if n.kind == profiler.Workflow { // inside another one, as a program under `run` reports it
+			n.kind = profiler.Service
+		}
+		if t.hasNoRoomFor(n) || n.step == other {
+			n.step, n.kind = other, profiler.Service
+		}
+		r = t.named(n)
+	}
+	return r
+}
+
+func (t *table) hasNoRoomFor(n name) bool { return len(t.rows) >= maxRows && t.rows[n] == nil }
+
+func (t *table) named(n name) *row {
+	if t.rows == nil {
+		t.rows = map[name]*row{}
+	}
+	if t.rows[n] == nil {
+		t.rows[n] = new(row)
+	}
+	return t.rows[n]
+}
+
+// count adds a run. It has no time if took is 0.
+func (r *row) count(took time.Duration, failed bool) {
+	r.runs++
+	if failed {
+		r.failures++
+	}
+	if took <= 0 {
+		return
+	}
+	r.total += float64(took)
+	r.max, r.ranked = max(r.max, took), false
+	if len(r.recent) < window {
+		r.recent = append(r.recent, took)
+		return
+	}
+	r.recent[r.next] = took
+	if r.next++; r.next == window {
+		r.next = 0
+	}
+}
+
+// Profile returns the figures of the term.
+func (c *Counter) Profile() admin.Profile {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.countOpen()
+	return admin.Profile{
+		Instance: c.cfg.Instance,
+		Since:    admin.Time{Time: c.since},
+		Lost:     c.cfg.Dropped() - c.dropped,
+		Steps:    c.table.sorted(),
+	}
+}
+
+// sorted returns each workflow's row followed by those of its steps, both with the greatest total first.
+func (t *table) sorted() []admin.ProfileRow {
+	list, totals := make([]admin.ProfileRow, 0, len(t.rows)), map[string]int64{}
+	for n, r := range t.rows {
+		list = append(list, r.figures(n))
+		if n.step == "" {
+			totals[n.workflow] = list[len(list)-1].TotalUs
+		}
+	}
+	for i, r := range list {
+		if total := totals[r.Workflow]; total > 0 {
+			list[i].Share = float64(r.TotalUs) / float64(total)
+		}
+	}
+	depth := func(r admin.ProfileRow) int { return min(len(r.Step), 1) }
+	slices.SortFunc(list, func(a, b admin.ProfileRow) int {
+		return cmp.Or(
+			cmp.Compare(totals[b.Workflow], totals[a.Workflow]),
+			cmp.Compare(a.Workflow, b.Workflow),
+			cmp.Compare(depth(a), depth(b)),
+			cmp.Compare(b.TotalUs, a.TotalUs),
+			cmp.Compare(a.Step, b.Step),
+			cmp.Compare(a.Kind, b.Kind),
+		)
+	})
+	return list
+}
+
+func (r *row) figures(n name) admin.ProfileRow {
+	f := admin.ProfileRow{
+		Workflow: n.workflow,
+		Step:     n.step,
+		Kind:     strings.ToLower(n.kind.String()),
+		Runs:     r.runs,
+		Failures: r.failures,
+		Open:     r.open,
+		TotalUs:  int64(math.Round(r.total / float64(time.Microsecond))),
+	}
+	if len(r.recent) == 0 {
+		return f
+	}
+	if !r.ranked {
+		times := slices.Clone(r.recent)
+		slices.Sort(times)
+		r.p50, r.p99, r.ranked = percentile(times, 50), percentile(times, 99), true
+	}
+	f.P50Us, f.P99Us, f.MaxUs = micros(r.p50), micros(r.p99), micros(r.max)
+	return f
+}
+
+// percentile returns the least of the sorted times that p percent of them do not exceed.
+func percentile(sorted []time.Duration, p int) time.Duration { return sorted[(len(sorted)*p+99)/100-1] }
+
+func micros(d time.Duration) *int64 { return new(d.Round(time.Microsecond).Microseconds()) }

@@ -1,0 +1,46 @@
+package instance
+
+import (
+	"context"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
+	"github.com/interlok-ha/interlok-ha/instance/internal/profile"
+)
+
+// profileFlush is how long a request for the profile waits for the latest events. A slow plugin can delay them.
+const profileFlush = 200 * time.Millisecond
+
+// Profile implements `interlok-ha profile`.
+func (a api) Profile(ctx context.Context) (admin.Profile, error) {
+	switch st := a.Status(); {
+	case st.Master == nil:
+		return admin.Profile{}, apierror.New(admin.KindRefused,
+			"there is no master, and only a master has a profile", "look at: interlok-ha status")
+	case st.Master.ID != st.Instance.ID:
+		return profile.OfMaster(*st.Master, a.cache.Ask(ctx))
+	}
+	ctx, cancel := context.WithTimeout(ctx, profileFlush)
+	defer cancel()
+	_ = a.profiler.Flush(ctx) // after an error the figures are only a little older
+	return a.counter.Profile(), nil
+}
+
+// newCounter returns the plugin that counts for the profile.
+func (n *Node) newCounter() *profile.Counter {
+	return profile.NewCounter(profile.Config{
+		Instance: n.s.Name,
+		Running:  func(id string) bool { return n.profiler.Running(id) },
+		Dropped:  func() uint64 { return n.profiler.Stats().Dropped },
+	})
+}
+
+// answerPeer returns what a peer gets when it asks: the history, the members, and from a master the profile.
+func (n *Node) answerPeer() []byte {
+	answer := n.members.AddTo(n.history.View())
+	if !n.manager.Guard().Open() {
+		return answer
+	}
+	return profile.AddTo(answer, n.counter.Profile())
+}

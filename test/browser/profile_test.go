@@ -1,0 +1,64 @@
+//go:build linux
+
+package browser
+
+import (
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/test/lab"
+)
+
+func TestSlaveShowsTheSlowStepOnTopAndNamesAsText(t *testing.T) {
+	if !*browser {
+		t.Skip("needs -browser, and chromium")
+	}
+	const (
+		workflow = "internationalorderfulfilment"
+		markup   = `<img src=x onerror="alert(1)">`
+	)
+	c := lab.New(t, "failover.delay=200", "failover.retries=15", "failover.admin.listen=127.0.0.1:0")
+	a := c.Run(lab.Run{Name: "a"})
+	a.WaitState(admin.StateMaster, soon)
+	b := c.Run(lab.Run{Name: "b"})
+	b.WaitState(admin.StateSlave, soon)
+	end := func(kind, step string, us int64) admin.Step {
+		return admin.Step{ID: "o-1", Kind: kind, Step: step, Phase: admin.StepCompleted, TookUs: &us}
+	}
+	_, err := admin.NewClient(c.Socket("a")).Report(t.Context(), 0,
+		admin.Step{ID: "o-1", Kind: admin.StepWorkflow, Step: workflow, Phase: admin.StepStarted},
+		end(admin.StepService, markup, 600),
+		end(admin.StepService, "com.example.shop.warehouse.ReserveStockInTheNearestWarehouseService", 40_000),
+		end(admin.StepProducer, "ship", 150_000),
+		end(admin.StepWorkflow, workflow, 200_000),
+	)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	p := startChromium(t).open(url(t, b))
+	p.size(760, "light")
+	p.see("profile", "200 ms")
+	p.see("profile-note", "Measured on a since")
+	p.see("workflows", workflow)
+	const bar = "at('profile').rows[1].querySelector('i')"
+	for expression, want := range map[string]string{
+		"at('profile').rows[1].cells[0].textContent":                                    "ship",
+		"Math.round(20 * " + bar + ".offsetWidth / " + bar + ".parentNode.offsetWidth)": "15",
+		"at('profile').rows[3].cells[0].textContent":                                    markup,
+		"at('profile').rows[3].cells[4].textContent":                                    "600 µs",
+		"document.images.length":                                                        "0",
+		"at('profile').querySelector('span').getClientRects().length":                   "1", // the name is on one line
+		"at('workflows').querySelector('span').getClientRects().length":                 "1",
+		"document.documentElement.scrollWidth <= innerWidth":                            "true",
+	} {
+		if got := p.eval(expression); got != want {
+			t.Errorf("%s is %q, want %q", expression, got, want)
+		}
+	}
+	p.fits()
+	p.picture("profile")
+	if got := p.faults(url(t, b)); len(got) > 0 {
+		t.Errorf("the page: %q", got)
+	}
+}
