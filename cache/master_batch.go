@@ -41,7 +41,7 @@ func (c *master) startNextBatch(released int) {
 		if f.senderSleeps && f.inSync {
 			f.wakeAtBytes = 0
 			c.wakeAtBytes = 0
-			if f.cursor.lastRead < c.local.log.last {
+			if f.hasRecordsDue() {
 				f.wakeSender()
 			}
 		}
@@ -69,30 +69,47 @@ func (c *master) yieldToFillBatch() {
 	}
 }
 
+// maxUnawaitedDelay is how long a write that nobody waits for may wait for one that somebody does. It spans the pause
+// between the end of a message and the fence of the next. It is short, because a crash loses the delayed writes.
+const maxUnawaitedDelay = 4 * time.Millisecond
+
 // deferredWake is the state of wakeReadersSoon.
 type deferredWake struct {
 	pending     bool          // there was a write since the last call of wakeReaders
+	firstRecord uint64        // the records from this one on are delayed
 	deadline    time.Duration // the delay ends at this uptime
 	wakeAtBytes int64         // the delay also ends when memLog.appendedBytes reaches this value
 	timerSet    bool          // a timer will call wakeReadersIfDue; it is never stopped, which is cheaper
 }
 
-// wakeReadersSoon is a delayed wakeReaders, for a write that nobody waits for yet. A durable master delays the sync of
-// such a write by up to maxBatchDelay. If it synced at once, a caller that arrived during that sync would have to wait
-// for a second one. Any call of wakeReaders ends the delay.
-func (c *master) wakeReadersSoon() {
+// wakeReadersSoon is a delayed wakeReaders, for the write of record n, which nobody waits for yet. A durable master
+// keeps such a write for up to maxUnawaitedDelay, so that it shares the frame and the syncs of the next awaited one. If
+// it synced at once, a caller that arrived during that sync would have to wait for a second one. Any call of
+// wakeReaders ends the delay, so whoever begins to wait for a record has to call that.
+func (c *master) wakeReadersSoon(n uint64) {
 	d := &c.deferredWake
 	switch {
-	case !c.cfg.Durable, d.pending && c.local.log.appendedBytes >= d.wakeAtBytes:
+	case !c.cfg.Durable, n == 0, d.pending && c.local.log.appendedBytes >= d.wakeAtBytes:
 		c.wakeReaders()
 	case !d.pending:
-		d.pending = true
-		d.deadline, d.wakeAtBytes = c.uptime()+maxBatchDelay, c.local.log.appendedBytes+batchBytes
+		d.pending, d.firstRecord = true, n
+		d.deadline, d.wakeAtBytes = c.uptime()+maxUnawaitedDelay, c.local.log.appendedBytes+batchBytes
 		if !d.timerSet {
 			d.timerSet = true
-			time.AfterFunc(maxBatchDelay, c.wakeReadersIfDue)
+			time.AfterFunc(maxUnawaitedDelay, c.wakeReadersIfDue)
 		}
 	}
+}
+
+// lacksOnlyDelayedRecords reports whether this slave is in sync, and wakeReadersSoon delays all its unsent records.
+func (f *follower) lacksOnlyDelayedRecords() bool {
+	d := &f.c.deferredWake
+	return f.inSync && d.pending && f.cursor.lastRead+1 >= d.firstRecord
+}
+
+// hasRecordsDue reports whether there are records for this slave that are neither sent nor delayed.
+func (f *follower) hasRecordsDue() bool {
+	return f.cursor.lastRead < f.sourceCopy.log.last && !f.lacksOnlyDelayedRecords()
 }
 
 // wakeReadersIfDue is the timer callback of wakeReadersSoon. If the timer was set for an earlier write and the current

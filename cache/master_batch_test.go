@@ -103,9 +103,9 @@ func TestUnawaitedWriteDefersItsSync(t *testing.T) {
 		want(true, "after a put")
 		ends(t, put, nil)
 
-		time.Sleep(maxBatchDelay / 2)
+		time.Sleep(maxUnawaitedDelay / 2)
 		a.written()
-		time.Sleep(maxBatchDelay - 1)
+		time.Sleep(maxUnawaitedDelay - 1)
 		a.written()
 		want(false, "when only the delay of an earlier write has passed")
 		time.Sleep(time.Nanosecond)
@@ -114,6 +114,6 @@ func TestUnawaitedWriteDefersItsSync(t *testing.T) {
 		a.written()
 		a.write(strings.Repeat("v", batchBytes), false, "large")
 		want(true, "when a batch is full")
-		time.Sleep(maxBatchDelay)
+		time.Sleep(maxUnawaitedDelay)
 	})
 }

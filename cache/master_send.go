@@ -33,7 +33,7 @@ func (f *follower) send(ctx context.Context) error {
 		c.mu.Lock()
 		c.counters.BytesSent += uint64(size)
 		f.senderSleeps, size = false, 0
-		if f.cursor.lastRead < f.sourceCopy.log.last && !f.holdsBackRecords() {
+		if f.hasRecordsDue() && !f.holdsBackRecords() {
 			c.yieldToFillBatch()
 		}
 		if !f.closed {
@@ -111,6 +111,9 @@ func (f *follower) nextFrame(pingDue, flush bool) (none outFrame) {
 		if w.lastFrameWasLog = !w.lastFrameWasLog && f.cursor.lastRead < r.log.last; !w.lastFrameWasLog {
 			return f.nextSnapshotFrame()
 		}
+	}
+	if f.lacksOnlyDelayedRecords() && !pingDue {
+		return none // the next call of wakeReaders wakes the sender, because f.wakeAtBytes is 0
 	}
 	if f.inSync && f.holdsBackRecords() && !pingDue {
 		f.wakeAtBytes = math.MaxInt64
@@ -242,9 +245,9 @@ func (f *follower) handleAck(n, clock, counted uint64) {
 	c.ackArrived.broadcast()
 	switch {
 	case !f.senderSleeps:
-	case f.cursor.lastRead < f.sourceCopy.log.last:
+	case f.hasRecordsDue():
 		f.wakeSender()
-	default: // the next record wakes the sender at once
+	default: // the next call of wakeReaders wakes the sender at once
 		f.wakeAtBytes, c.wakeAtBytes = 0, 0
 	}
 }

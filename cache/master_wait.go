@@ -229,6 +229,7 @@ func (c *master) fencesWaitForDisk() bool {
 func (c *Cache) Acked(ctx context.Context, id InstanceID, n uint64) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.wakeReaders()
 	for c.isMaster {
 		for f := range c.followers {
 			if f.Instance == id && f.Acked >= n {

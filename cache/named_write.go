@@ -65,7 +65,7 @@ func (n *Named) write(ctx context.Context, p *putRequest) (at Pos, g *commitGrou
 	if p.callerWaits {
 		c.wakeReaders()
 	} else {
-		c.wakeReadersSoon()
+		c.wakeReadersSoon(at.N)
 	}
 	if p.callerWaits && t.spec.Synchronous && at.N != 0 {
 		g = c.joinCommitGroup(at.N)
@@ -146,6 +146,7 @@ func (n *Named) hasExpectedValue(t *table, p *putRequest) bool {
 func (c *master) groupForFailedSwap(t *table, key string) *commitGroup {
 	inherited := c.hidesWrites(t) && !c.isFirstRecordCommitted()
 	if inherited || c.hiddenWrites.committedVersion(t, key) != nil {
+		c.wakeReaders()
 		return c.joinCommitGroup(c.local.log.last)
 	}
 	return nil

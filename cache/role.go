@@ -125,7 +125,6 @@ func (c *Cache) Conclude() Pos {
 	defer c.mu.Unlock()
 	if !c.cfg.Quorum {
 		c.appendInSyncList(InstanceID{})
-		c.wakeReaders()
 	}
 	return c.stopWrites()
 }

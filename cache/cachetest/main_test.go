@@ -1,6 +1,7 @@
 package cachetest
 
 import (
+	"os"
 	"testing"
 
 	"go.uber.org/goleak"
@@ -9,6 +10,9 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	fsync.Intercept = syncOnVolume
+	fsync.Intercept = func(f *os.File, sync func(*os.File) error) error {
+		countSync(f)
+		return syncOnVolume(f, sync)
+	}
 	goleak.VerifyTestMain(m)
 }
