@@ -3,6 +3,7 @@ package cache
 import (
 	"encoding/binary"
 	"sync"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
@@ -25,6 +26,20 @@ type acker struct {
 	mu                       sync.Mutex // guards the fields below, and keeps frames from mixing on conn
 	lastReceived, lastOnDisk uint64
 	buf                      [frame.HeaderSize + durableAckSize]byte
+	clock                    time.Duration // the last reading of Config.Now
+	clockValidUntil          time.Duration // the uptime until which acks reuse that reading
+}
+
+// An ack reuses a reading of the clock for this fraction of Config.SocketTimeout.
+const ackClockDivisor = 100
+
+// recentClock returns a recent reading of Config.Now, which is a system call. The slave counts from that time for how
+// long it is surely in sync, so a reading that is too old, as after a suspend, only makes it unsure sooner.
+func (a *acker) recentClock() time.Duration {
+	if now := a.c.uptime(); now >= a.clockValidUntil {
+		a.clock, a.clockValidUntil = a.c.cfg.Now(), now+a.c.cfg.SocketTimeout/ackClockDivisor
+	}
+	return a.clock
 }
 
 // send acknowledges that this slave has the records up to held, and those up to stored on disk.
@@ -34,7 +49,7 @@ func (a *acker) send(held, stored uint64) error {
 	a.lastReceived = max(a.lastReceived, held)
 	a.lastOnDisk = max(a.lastOnDisk, stored)
 	body := binary.BigEndian.AppendUint64(a.buf[frame.HeaderSize:frame.HeaderSize], a.lastReceived)
-	body = binary.BigEndian.AppendUint64(body, uint64(a.c.cfg.Now()))
+	body = binary.BigEndian.AppendUint64(body, uint64(a.recentClock()))
 	if a.c.cfg.Durable {
 		body = binary.BigEndian.AppendUint64(body, a.lastOnDisk)
 	}

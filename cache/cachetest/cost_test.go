@@ -115,10 +115,13 @@ func TestUnawaitedWriteSharesTheNextCommit(t *testing.T) {
 				}
 				each := func(n *atomic.Int64) float64 { return float64(n.Load()) / messages }
 				frames, master, slave := each(&p.frames), each(&p.masterSyncs), each(&p.slaveSyncs)
-				p.t.Logf("a message takes %.2f frames, %.2f + %.2f syncs, %.2f + %.2f readings of the clock, and waits %v",
+				p.t.Logf("a message takes %.2f frames, %.2f + %.2f syncs, %.2f + %.2f clock readings, and %v",
 					frames, master, slave, each(&p.masterClock), each(&p.slavesClock), waited/messages)
 				if max(frames, master, slave) > 1.1 { // pings and timers end a few delays early
 					p.t.Error("the unawaited writes have frames or syncs of their own")
+				}
+				if each(&p.masterClock) > 1 || each(&p.slavesClock) > 1.1 {
+					p.t.Error("an instance reads the clock more than once for a commit")
 				}
 				time.Sleep(time.Second)
 			})
@@ -158,7 +161,8 @@ func TestUnawaitedWritesAreStoredWithinMilliseconds(t *testing.T) {
 			p.write(fmt.Sprint(n))
 		}
 		if p.slave.Pos().Less(first) || p.masterSyncs.Load() == 0 || p.slaveSyncs.Load() == 0 {
-			p.t.Errorf("the slave is at %v, after %d + %d syncs", p.slave.Pos(), p.masterSyncs.Load(), p.slaveSyncs.Load())
+			p.t.Errorf("the slave is at %v, after %d + %d syncs",
+				p.slave.Pos(), p.masterSyncs.Load(), p.slaveSyncs.Load())
 		}
 	})
 }
