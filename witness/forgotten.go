@@ -1,0 +1,62 @@
+package witness
+
+import "bytes"
+
+// A database forgets writes when an asynchronous replica takes over, or when a backup is restored. An instance notices
+// that if it has read the register before, and now reads an older one. See PROTOCOL.md §6.8.
+
+// Forgetting describes the writes that a Voter has seen the database forget.
+type Forgetting struct {
+	// Times is how often the register has gone back.
+	Times int
+	// Takeovers is how often this instance has then become master alone, although it had read that another master
+	// continued alone. What that one has committed meanwhile is missing here.
+	Takeovers int
+}
+
+// Forgetting returns what this instance has seen since it started.
+func (v *Voter) Forgetting() Forgetting { return v.memory.Forgetting }
+
+// memory is what a Voter remembers of the register, to notice that the database forgets writes.
+type memory struct {
+	Forgetting
+	last         register // the register at the last answer
+	formerHolder register // the last register that had another holder than that one
+	lacksLoan    bool     // a loan to another master was forgotten, and nothing has made up for it yet
+}
+
+// note compares the register with the one before. The argument s is this instance's latest heartbeat.
+func (m *memory) note(r register, self string, s *sent) {
+	renewed := r.Holder == m.last.Holder && r.Packet > m.last.Packet
+	switch {
+	case m.wentBack(r):
+		m.Times++
+		lentToAnother := m.last.Sole != nil && m.last.sole() != s.machine
+		// A register that is gone does no harm, because its replacement is a new voter.
+		m.lacksLoan = m.lacksLoan || r.ID != "" && lentToAnother && !bytes.Equal(r.Sole, m.last.Sole)
+		m.formerHolder = register{}
+	case r.Holder != m.last.Holder:
+		m.formerHolder = m.last
+	case renewed && r.Reign > 0 && r.Holder != self: // a live master writes its loan again
+		m.lacksLoan = false
+	}
+	if m.lacksLoan && s.reign > 0 {
+		if m.lacksLoan = false; len(s.heard) == 0 { // otherwise it has fetched the other copy's records
+			m.Takeovers++
+		}
+	}
+	m.last = r
+}
+
+// wentBack reports whether r was written before the last register. Epochs and a holder's packet numbers only grow.
+func (m *memory) wentBack(r register) bool {
+	switch {
+	case r.ID != m.last.ID:
+		return r.ID == ""
+	case r.Epoch < m.last.Epoch:
+		return true
+	case r.Holder == m.last.Holder:
+		return r.Packet < m.last.Packet
+	}
+	return r.Holder == "" || r.Holder == m.formerHolder.Holder && r.Packet <= m.formerHolder.Packet
+}
