@@ -62,6 +62,10 @@ const (
 
 	AdviceRestartDue = "restart-due" // the file of the settings differs from the running ones
 
+	AdviceReloadFailed = "reload-failed" // a file with keys, a token or a certificate could not be read again
+
+	AdviceWitnessForgot = "witness-forgot" // the witness's database has forgotten writes
+
 	AdviceFailbackWaits = "failback-waits" // a failback has failed, so the next one waits longer
 
 	AdviceJobFailed    = "job-failed"    // the last run of a timer's job has failed

@@ -109,6 +109,14 @@ func (s *Server) CertificateEnds() (t time.Time) {
 	return t
 }
 
+// CertificateError returns why the present files of that certificate cannot be used, or nil.
+func (s *Server) CertificateError() error {
+	if l := s.tcp.Load(); l != nil && l.cert != nil {
+		return l.cert.err()
+	}
+	return nil
+}
+
 // SetToken replaces TCP.Token. An empty token makes the API over TCP read-only. Open streams stay open.
 // SetToken is safe for concurrent use.
 func (s *Server) SetToken(token string) { s.token.set(token) }

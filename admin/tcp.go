@@ -142,6 +142,14 @@ func (c *certificate) leaf() *x509.Certificate {
 	return pair.Leaf
 }
 
+// err returns why the files cannot be used, or nil. Like get, it reads them if that is due.
+func (c *certificate) err() error {
+	_, _ = c.get(nil) // never fails
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.failed
+}
+
 // Causes for which requests are rejected.
 const (
 	rejectHost  = "host"

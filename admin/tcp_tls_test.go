@@ -151,8 +151,11 @@ func TestCertificateIsTriedAgain(t *testing.T) {
 	if n := strings.Count(log.String(), "cannot be used"); n != 1 {
 		t.Errorf("%d lines: %s", n, log.String())
 	}
+	if k.err() == nil {
+		t.Error("the failure is not reported")
+	}
 	put(good)
-	if get() == old {
+	if get() == old || k.err() != nil {
 		t.Error("what is good at last is not taken")
 	}
 }

@@ -81,6 +81,11 @@ func (n *Node) facts(v election.View) *diagnose.Facts {
 		f.UnitAdvice = n.command.UnitAdvice()
 	}
 	f.CutJobs = n.jobs.CutOff()
+	f.WitnessForgot = n.witness.lastForgot()
+	if files := n.notReloaded.Load(); files != nil {
+		f.NotReloaded = *files
+	}
+	f.CertificateFailed = n.badCert.Load()
 	f.FenceError = n.fence.Failure()
 	f.ProducerWait = n.mirror.FenceWait()
 	f.Cache = n.cache.Status()
@@ -118,6 +123,7 @@ func (n *Node) survey(caches cache.Status) diagnose.Survey {
 		CertificateEnds: n.admin.CertificateEnds(),
 	}
 	s.Workflows = slices.Concat(s.Workflows, n.stalledDeliveries().Problems)
+	n.badCert.Store(n.admin.CertificateError() != nil) // the status must not wait for the files
 	s.Rivals = n.floating.Rivals()
 	s.Unheard = n.members.Unheard()
 	s.SilentPeers, s.Unlisted = n.silentPeers()

@@ -40,18 +40,26 @@ func (n *Node) reload() (err error) {
 	hasToken := n.s.TokenFile() != ""
 	hasKeys := n.s.KeyFile() != "" || !hasToken
 	var keys []config.Secret
+	var keysErr, tokenErr error
 	if hasKeys {
-		keys, err = n.protocol.RereadKeys()
+		keys, keysErr = n.protocol.RereadKeys()
 	}
 	token := ""
 	if hasToken {
-		var also error
-		token, also = n.s.RereadToken()
-		err = errors.Join(err, also)
+		token, tokenErr = n.s.RereadToken()
 	}
-	if err == nil && hasKeys {
-		err = n.useKeys(keys)
+	if hasKeys && keysErr == nil && tokenErr == nil {
+		keysErr = n.useKeys(keys)
 	}
+	var unusable []string
+	if keysErr != nil && n.s.KeyFile() != "" { // without a file there is nothing to correct
+		unusable = append(unusable, n.s.KeyFile())
+	}
+	if tokenErr != nil {
+		unusable = append(unusable, n.s.TokenFile())
+	}
+	n.notReloaded.Store(&unusable)
+	err = errors.Join(keysErr, tokenErr)
 	if err == nil && hasToken {
 		n.admin.SetToken(token)
 		n.o.Log.Info().Str("file", n.s.TokenFile()).Msg("Reloaded the token of the HTTP API")

@@ -415,3 +415,15 @@ func TestReloadWhileTalking(t *testing.T) {
 		t.Errorf("heard %d under the third key, want 1", n)
 	}
 }
+
+func TestUnusableFileIsRememberedUntilAReloadSucceeds(t *testing.T) {
+	x := newTalker(t, &air{}, 1, oldKey)
+	x.write(t, oldKey+"\n"+newKey[:20], 0o600)
+	if err := x.reload(); err == nil || strings.Join(*x.notReloaded.Load(), " ") != x.file {
+		t.Errorf("after %v the unusable files are %q", err, *x.notReloaded.Load())
+	}
+	x.write(t, oldKey+"\n"+newKey, 0o600)
+	if err := x.reload(); err != nil || len(*x.notReloaded.Load()) > 0 {
+		t.Errorf("after %v the unusable files are %q", err, *x.notReloaded.Load())
+	}
+}

@@ -50,8 +50,10 @@ type witnessed struct {
 	known string        // path of a file with the id of the witness's row in the database
 	sent  chan struct{} // receives a value each time a heartbeat was sent
 
-	mu    sync.Mutex // guards voter
-	voter *witness.Voter
+	mu       sync.Mutex // guards the fields below
+	voter    *witness.Voter
+	reported witness.Forgetting // what reportForgetting has seen last
+	forgotAt time.Time          // when the database was last seen to have forgotten writes
 }
 
 // openWitness prepares the witness, if one is configured.
@@ -142,11 +144,42 @@ func (n *Node) runWitness(ctx context.Context) error {
 		master, name, epoch := w.voter.Master()
 		w.mu.Unlock()
 		n.history.NoteMaster(master, name, epoch) // before the vote is passed on, so that a new master fences that one
+		n.reportForgetting()
 		if answer != nil {
 			n.tell(election.Received{Packet: answer})
 		}
 	}
 	return nil
+}
+
+// reportForgetting reports the writes that the database has forgotten since the last call.
+func (n *Node) reportForgetting() {
+	w := n.witness
+	w.mu.Lock()
+	before, seen := w.reported, w.voter.Forgetting()
+	if w.reported = seen; seen.Times > before.Times {
+		w.forgotAt = time.Now()
+	}
+	w.mu.Unlock()
+	if seen.Times > before.Times {
+		n.o.Log.Warn().
+			Msg("The witness's database has forgotten writes, as after a restore or an asynchronous failover")
+	}
+	if seen.Takeovers > before.Takeovers {
+		n.loss.Set("the witness's database has forgotten that the previous master continued alone, so this instance " +
+			"took over at " + time.Now().Format(time.DateTime) + " without the entries that were committed " +
+			"meanwhile; start that machine, and interlok-ha cache ls --orphans lists them")
+	}
+}
+
+// lastForgot returns when the database was last seen to have forgotten writes, or the zero time.
+func (w *witnessed) lastForgot() time.Time {
+	if w == nil {
+		return time.Time{}
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.forgotAt
 }
 
 // do sends one request to the witness's database. The election treats the witness like a peer, so the answer

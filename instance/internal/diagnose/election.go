@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/election"
@@ -211,6 +212,18 @@ func witnessFails(f *Facts, l *findings) {
 	}
 	l.add(f.WitnessErr != nil && f.View.State != heartbeat.StateListening, admin.ProblemWitness, "",
 		"%s%v", effect, f.WitnessErr)
+}
+
+// forgettingAdviceTime is how long the advice about forgotten writes stays.
+const forgettingAdviceTime = 24 * time.Hour
+
+// adviseWitness reports a database that has forgotten writes. That is no problem, because a planned restore does it
+// too, and the master writes them again. If it has cost entries, entriesLost reports that.
+func adviseWitness(f *Facts, l *findings) {
+	at := f.WitnessForgot
+	l.add(!at.IsZero() && f.Now.Sub(at) < forgettingAdviceTime, admin.AdviceWitnessForgot, "",
+		"the witness's database has forgotten writes at %s, so it could vote for two masters, or for a stale copy; "+
+			"unless you have restored it on purpose, make its replication synchronous", at.Format(time.DateTime))
 }
 
 // witnessWithoutQuorum finds an instance that is there only to vote, in a cluster that counts no votes.

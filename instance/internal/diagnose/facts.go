@@ -62,6 +62,11 @@ type Facts struct {
 	NotifyFailure string // a sentence about the last notification, if that has failed
 	StopTimeout   string // a sentence about a stop that took too long, until an operator has reacted
 
+	WitnessForgot time.Time // when the witness's database was last seen to have forgotten writes
+
+	NotReloaded       []string // the files of keys and token that the last reload could not use
+	CertificateFailed bool     // whether the files of the API's certificate could not be used at the last look
+
 	Cache     cache.Status
 	Copy      cache.CopyProgress
 	CacheLoss string     // a sentence about entries that were lost with the last master

@@ -50,7 +50,7 @@ var ElectionChecks = &Checks{
 	patience: (*config.Settings).Down,
 	advice: []check{
 		adviseKey, adviseQuorum, adviseName, adviseFailback, adviseUnconfirmed, adviseGreaterQuorum, adviseID,
-		adviseStop, adviseRetention, adviseRuns, adviseRestart, adviseTimers,
+		adviseStop, adviseRetention, adviseRuns, adviseRestart, adviseTimers, adviseReload, adviseWitness,
 	},
 }
 
@@ -59,7 +59,9 @@ var PositionChecks = &Checks{
 	certain:   slices.Concat(certainChecks, []check{cannotPing, missingPings}),
 	transient: slices.Concat([]check{samePosition, mixedJava}, transientChecks),
 	patience:  func(*config.Settings) time.Duration { return time.Minute },
-	advice:    []check{adviseNoKey, adviseJavaNext, adviseRetention, adviseRuns, adviseRestart, adviseTimers},
+	advice: []check{
+		adviseNoKey, adviseJavaNext, adviseRetention, adviseRuns, adviseRestart, adviseTimers, adviseReload,
+	},
 }
 
 // find runs the checks.
