@@ -264,17 +264,30 @@ func write(t *testing.T, name string, b []byte) {
 	}
 }
 
+// brokenDir returns a directory that cannot be created, not even by root, and a function that repairs it.
+func brokenDir(t *testing.T) (dir string, repair func()) {
+	t.Helper()
+	dir = filepath.Join(t.TempDir(), "volume")
+	target := filepath.Join(t.TempDir(), "not there")
+	if err := os.Symlink(target, dir); err != nil {
+		t.Fatal(err)
+	}
+	return dir, func() {
+		if err := os.Mkdir(target, 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 // A disk that cannot be written to is told of once, and when it can be again. The
 // cache works all the while.
 func TestFullDisk(t *testing.T) {
-	dir := filepath.Join(t.TempDir(), "not there")
+	dir, repair := brokenDir(t)
 	a := start(t, "a", keptIn(dir))
 	a.promote(1)
 	a.put("k", "v")
 	await(t, "the fault", func() bool { return a.saw(EventDisk) == 1 && a.Status().DiskFault != "" })
-	if err := os.Mkdir(dir, 0o700); err != nil {
-		t.Fatal(err)
-	}
+	repair()
 	a.put("k2", "v")
 	a.stop()
 	if n := a.saw(EventDisk); n != 2 {
@@ -343,8 +356,8 @@ func TestFrameWithoutRecords(t *testing.T) {
 
 // A disk with too little room for a copy is not filled again and again.
 func TestPausesOfAFullDisk(t *testing.T) {
-	dir := t.TempDir()
-	a := notRun(t, filepath.Join(dir, "later"))
+	dir, repair := brokenDir(t)
+	a := notRun(t, dir)
 	a.promote(1)
 	for _, want := range []time.Duration{5, 10, 20, 40, 80, 160, 300, 300} {
 		a.disk.save(false)
@@ -352,9 +365,7 @@ func TestPausesOfAFullDisk(t *testing.T) {
 			t.Errorf("it tries again after %v, want %v s", got, int(want))
 		}
 	}
-	if err := os.Mkdir(filepath.Join(dir, "later"), 0o700); err != nil {
-		t.Fatal(err)
-	}
+	repair()
 	if a.disk.save(false); a.disk.lastError != "" || a.disk.retryPause != 0 {
 		t.Errorf("there is room, and it failed: %v; it would pause for %v", a.disk.lastError, a.disk.retryPause)
 	}

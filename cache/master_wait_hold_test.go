@@ -3,7 +3,6 @@ package cache
 import (
 	"context"
 	"errors"
-	"path/filepath"
 	"testing"
 	"time"
 )
@@ -151,7 +150,8 @@ func TestHoldEnds(t *testing.T) {
 }
 
 func TestHeldOrAloneFailsWithTheDisk(t *testing.T) {
-	a := opened(t, keptIn(filepath.Join(t.TempDir(), "not there")))
+	dir, _ := brokenDir(t)
+	a := opened(t, keptIn(dir))
 	a.promote(1)
 	at := a.written()
 	held := a.waiting(func(ctx context.Context) error { return a.HeldOrAlone(ctx, at) })

@@ -111,7 +111,8 @@ func newTalker(t *testing.T, a *air, id byte, keys string) *talker {
 	file := filepath.Join(t.TempDir(), "key")
 	k := &talker{file: file, log: &logged{}}
 	k.write(t, keys, 0o600)
-	s, err := config.Load(config.Source{Environ: []string{"HOME=/"}, Hostname: "box", Sets: []string{"failover.key.file=" + file}})
+	sets := []string{"failover.key.file=" + file, "failover.state.dir=" + t.TempDir()}
+	s, err := config.Load(config.Source{Environ: []string{"HOME=/"}, Hostname: "box", Sets: sets})
 	if err != nil {
 		t.Fatal(err)
 	}
