@@ -1,0 +1,118 @@
+package ledger
+
+import (
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+)
+
+const storedJournal = "\x25\x02\x80\x01\x02fp\x03201\x02ok\x01\x04mail\x03" +
+	"\x04card\x00\x07\x01\x08declined" + "\x04ship\x011\x02\x02\x04null" + "\x00\x012\x00\x01\x00"
+
+func TestJournalKeepsItsBytes(t *testing.T) {
+	want := Journal{
+		Source: Ordered, Open: true, Resumed: true, Crashes: 2, Since: 128, Fingerprint: "fp",
+		Reply:   delivery.Reply{Head: []byte("201"), Body: []byte("ok")},
+		Earlier: []string{"mail"},
+		Effects: []Effect{
+			{Name: "card", State: EffectPermanent, Tries: 1, Result: []byte("declined"), Followed: true},
+			{Name: "ship", ID: "1", State: EffectCompleted, Tries: 2, Result: []byte("null")},
+			{Name: "ship", ID: "2", Tries: 1},
+		},
+	}
+	if b := want.Append(nil); string(b) != storedJournal {
+		t.Errorf("got %q", b)
+	}
+	for _, later := range []string{"", "fields of a later release"} {
+		if got, err := ParseJournal([]byte(storedJournal + later)); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("got %+v, %v", got, err)
+		}
+	}
+	for n := range len(storedJournal) {
+		if _, err := ParseJournal([]byte(storedJournal[:n])); err == nil {
+			t.Errorf("the first %d bytes are accepted", n)
+		}
+	}
+}
+
+func FuzzJournal(f *testing.F) {
+	f.Add([]byte(storedJournal))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		j, err := ParseJournal(b)
+		if err != nil {
+			return
+		}
+		if again, err := ParseJournal(j.Append(nil)); err != nil || !reflect.DeepEqual(again, j) {
+			t.Errorf("%+v became %+v, %v", j, again, err)
+		}
+	})
+}
+
+// Receivers store these keys. The values were computed with another program, from the formula in PROTOCOL.md.
+func TestKeysNeverChange(t *testing.T) {
+	for stamp, want := range map[string]string{
+		"":              "abcc61ed-73a1-8c1d-8880-7f4cc82f0800",
+		"1795000000000": "d9d3ff6c-86f6-8d1e-86d1-ba92c885c95f",
+	} {
+		if got := Key("orders", "o-17", stamp, "ship", "2"); got != want {
+			t.Errorf("with the stamp %q the key is %s, want %s", stamp, got, want)
+		}
+	}
+}
+
+var lines = map[string]*Call{
+	"begin\t7\tordered\t\"orders\"\t\"o\\u000917\"\t\"fp\"\t\"17\"\t0\t": {
+		Op: OpBegin, Delivery: 7, Mode: Ordered, Name: "orders", ID: "o\t17", Text: "fp", Stamp: "17",
+	},
+	"effect-end\t7\tcompleted\t\"ship\"\t\"\"\t\"\"\t\"\"\t600\tWzFd": {
+		Op: OpEffectEnd, Delivery: 7, Mode: Completed, Name: "ship", Took: 600 * time.Microsecond, Result: []byte("[1]"),
+	},
+	"end\t7\tpermanent\t\"\"\t\"\"\t\"no\"\t\"\"\t0\teyJjdXQiOnRydWV9": {
+		Op: OpEnd, Delivery: 7, Mode: Permanent, Text: "no", Reply: delivery.Reply{Cut: true},
+	},
+}
+
+func TestCallsKeepTheirLines(t *testing.T) {
+	for line, want := range lines {
+		if got := want.AppendLine(nil); string(got) != line {
+			t.Errorf("got %q, want %q", got, line)
+		}
+		if got, err := ParseLine([]byte(line)); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%q: got %+v, %v", line, got, err)
+		}
+	}
+}
+
+func TestBadCallsNameTheirError(t *testing.T) {
+	for want, c := range map[string]*Call{
+		"is unknown":     {Op: "undo"},
+		"must be one of": {Op: OpEnd},
+		"needs a name":   {Op: OpEffect},
+		"needs an id":    {Op: OpBegin, Name: "orders"},
+		"this id 700":    {Op: OpBegin, Name: "orders", ID: strings.Repeat("x", 701)},
+		"the JSON of":    {Op: OpEffectEnd, Mode: Completed, Result: []byte("{")},
+	} {
+		if _, err := ParseLine(c.AppendLine(nil)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want an error with %q", err, want)
+		}
+	}
+}
+
+func FuzzLine(f *testing.F) {
+	for line := range lines {
+		f.Add([]byte(line))
+	}
+	f.Fuzz(func(t *testing.T, line []byte) {
+		c, err := ParseLine(line)
+		if err != nil {
+			return
+		}
+		first := c.AppendLine(nil)
+		if again, err := ParseLine(first); err != nil || string(again.AppendLine(nil)) != string(first) {
+			t.Errorf("%q became %+v, %v", first, again, err)
+		}
+	})
+}
