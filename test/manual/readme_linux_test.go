@@ -2,6 +2,9 @@ package manual
 
 import (
 	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"regexp"
 	"runtime"
 	"strings"
@@ -13,15 +16,22 @@ import (
 
 const readme = "../README.md" // seen from docs
 
-// The README's Go code is a part of the program that its commands run.
-func TestReadmeQuotesTheExample(t *testing.T) {
+// The README's Go code can be pasted, and is the program that its commands run.
+func TestReadmeHasAWholeProgram(t *testing.T) {
 	code := regexp.MustCompile("(?s)```go\n(.*?)```").FindStringSubmatch(read(t, "README.md"))[1]
-	if !strings.Contains(strings.ReplaceAll(read(t, "examples/wrapped/main.go"), "\n\t", "\n"), code) {
-		t.Errorf("examples/wrapped/main.go does not contain\n%s", code)
+	if !strings.HasSuffix(read(t, "examples/delivered/main.go"), "\n"+code) {
+		t.Errorf("examples/delivered/main.go is not\n%s", code)
+	}
+	file := filepath.Join(t.TempDir(), "main.go")
+	if err := os.WriteFile(file, []byte(code), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if said, err := exec.Command("go", "-C", Root(t), "build", "-o", os.DevNull, file).CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, said)
 	}
 }
 
-// TestCommandsOfTheReadme runs a wrapped workflow on three standalone nodes, and kills the master inside a producer.
+// TestCommandsOfTheReadme runs the sample on three standalone nodes, and kills the master inside an effect.
 func TestCommandsOfTheReadme(t *testing.T) {
 	system.Test(t)
 	runtime.LockOSThread() // the shell dies with the thread that started it
@@ -38,7 +48,7 @@ func TestCommandsOfTheReadme(t *testing.T) {
 	// machine dies, so that not even its keeper reports anything.
 	sh.must(fmt.Sprintf("mkdir try && cp %q try/ehcache.xml", Root(t)+"/config/testdata/seed-ehcache.xml"))
 	sh.must(start)
-	sh.console("$ cat a.log\n… a ships o-17 …\n$ interlok-ha status --instance a\n… in sync: b, c …")
+	sh.console("$ cat a.log\n… shipping o-17 …\n$ interlok-ha status --instance a\n… in sync: b, c …")
 	sh.must("machine=$(cat a.pid /proc/$(cat a.pid)/task/*/children)")
 	// Two more heartbeats make sure that the slaves have received one that lists them as in sync.
 	sh.must(`sent() { interlok-ha status --instance a | awk '$1 == "packets" { print $2 }'; }
@@ -46,13 +56,14 @@ func TestCommandsOfTheReadme(t *testing.T) {
 	defer sh.run("kill -9 $(cat a.pid); kill -CONT $machine; kill $(cat b.pid c.pid); wait")
 	sh.must("sleep 0.4; kill -STOP $machine") // midway between two heartbeats, which leaves a busy machine some room
 	died := time.Now()
-	sh.must("for _ in {1..1000}; do next=$(grep -l 'ships o-17' b.log c.log) && break; sleep 0.02; done")
+	sh.must("for _ in {1..1000}; do next=$(grep -l 'shipping o-17' b.log c.log) && break; sleep 0.02; done")
 	took := time.Since(died)
 	t.Log("the next master worked after", took)
 	if took > 5500*time.Millisecond {
 		t.Error("that is more than five intervals and a half")
 	}
 	sh.console("$ interlok-ha cache in-flight --instance ${next%.log}\n… o-17 in-flight orders ship …")
+	sh.must("! grep charging b.log c.log")
 }
 
 // A quiet loop would hide why it never ends, for example that another cluster has an instance of the same name.

@@ -1,0 +1,148 @@
+package steps
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/ledger/memory"
+	"github.com/interlok-ha/interlok-ha/internal/report"
+	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/profiler/profilertest"
+	"github.com/interlok-ha/interlok-ha/weave/hook"
+)
+
+// served is an instance that has only a ledger, a profiler and its socket.
+type served struct {
+	cluster  memory.Cluster
+	ledger   *ledger.Ledger
+	profiler *profiler.Profiler
+	ear      profilertest.Ear
+	socket   string
+}
+
+func serve(t *testing.T) *served {
+	dir, err := os.MkdirTemp("", "ilha") // the path of t.TempDir is too long for a socket
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &served{socket: filepath.Join(dir, "s")}
+	s.ledger = ledger.New(s.cluster.Promote(false))
+	s.profiler, _ = profiler.New(profiler.Config{Plugins: []profiler.Plugin{&s.ear}})
+	go func() { _ = s.profiler.Run(t.Context()) }()
+	tracker := New(Config{Profiler: s.profiler, Ledger: s.ledger, Status: func() admin.Status { return admin.Status{} }})
+	server, err := admin.New(admin.Config{Node: struct{ admin.Node }{}, Steps: tracker, SocketPath: s.socket})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ran := make(chan error, 1)
+	go func() { ran <- server.Run(t.Context()) }()
+	select {
+	case <-server.Ready():
+	case err := <-ran:
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		<-ran
+		_ = os.RemoveAll(dir)
+	})
+	t.Setenv("INTERLOK_HA_SOCKET", s.socket)
+	return s
+}
+
+func connect(t *testing.T) *profiler.Profiler {
+	p, err := profiler.Connect(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return p
+}
+
+func TestProgramsDeliveryReachesTheRecordAndThePlugins(t *testing.T) {
+	s := serve(t)
+	p, errClosed, charges := connect(t), errors.New("closed"), 0
+	large := strings.Repeat("x", 60<<10) // its answer is longer than the stream's first buffer
+	woven := hook.New(hook.Service, "pack", false)
+	handle := func(ctx context.Context) error {
+		receipt, err := profiler.Effect(ctx, "charge", "", func(context.Context, string) (string, error) {
+			charges++
+			return large, nil
+		})
+		if receipt != large || err != nil {
+			t.Errorf("the receipt has %d bytes, and the error is %v", len(receipt), err)
+		}
+		_, span := woven.Begin(ctx, func() string { return "parcel-1" })
+		span.End(&errClosed)
+		_ = p.Service("release").Do(ctx, "", func(context.Context) error { return nil })
+		return fmt.Errorf("order: %w", errClosed)
+	}
+	for range 2 {
+		if err := p.Workflow("orders").Deliver(t.Context(), "o-17", handle); !errors.Is(err, errClosed) {
+			t.Fatal(err)
+		}
+	}
+	if r := s.cluster.Records()[0]; charges != 1 || r.Step != "pack" || r.Attempts != 2 {
+		t.Errorf("after %d charges the record has the step %q and %d attempts", charges, r.Step, r.Attempts)
+	}
+	rest := []string{"o-17 pack failed: closed", "o-17 release completed", "o-17 orders failed: order: closed"}
+	profilertest.Equal(t, profilertest.Ends(t, s.profiler, &s.ear),
+		append(append([]string{"o-17 charge completed"}, rest...), rest...)...)
+}
+
+func TestProgramsHandlerLearnsOfACancel(t *testing.T) {
+	s := serve(t)
+	err := connect(t).Workflow("orders").Deliver(t.Context(), "o-17", func(ctx context.Context) error {
+		if err := s.ledger.Cancel("o-17"); err != nil {
+			return err
+		}
+		<-ctx.Done()
+		return ctx.Err()
+	})
+	if !profiler.IsPermanent(err) || !errors.Is(err, delivery.ErrCancelled) {
+		t.Errorf("got %v", err)
+	}
+}
+
+// The lines are those of PROTOCOL.md, as a program in another language would write them.
+func TestProgramThatDiesAfterAnEffectFreesItsMessageAndKeepsTheResult(t *testing.T) {
+	s := serve(t)
+	conn, err := net.Dial("unix", s.socket)
+	if err != nil {
+		t.Fatal(err)
+	}
+	fmt.Fprint(conn, "POST /v1/steps HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: "+report.Protocol+"\r\n\r\n",
+		"1\td\tbegin\t7\t\t\"orders\"\t\"o-17\"\t\"\"\t\"\"\t0\t\n",
+		"2\td\teffect\t7\t\t\"charge\"\t\"\"\t\"\"\t\"\"\t0\t\n")
+	for answers := bufio.NewScanner(conn); answers.Scan() && answers.Text() != "2\t3600000"; {
+	}
+	orders, receipt := connect(t).Workflow("orders"), 0
+	deliver := func() (busy bool) {
+		err := orders.Deliver(t.Context(), "o-17", func(ctx context.Context) (err error) {
+			receipt, err = profiler.Effect(ctx, "charge", "", func(context.Context, string) (int, error) { return -1, nil })
+			return err
+		})
+		_, busy = errors.AsType[*profiler.DuplicateError](err)
+		return busy
+	}
+	if !deliver() {
+		t.Fatal("two programs have the message")
+	}
+	fmt.Fprint(conn, "0\td\teffect-end\t7\tcompleted\t\"charge\"\t\"\"\t\"\"\t\"\"\t600\tNDI=\n")
+	conn.Close()
+	for deliver() {
+		runtime.Gosched()
+	}
+	if receipt != 42 {
+		t.Errorf("the receipt is %d", receipt)
+	}
+}
