@@ -49,7 +49,7 @@ func adapter(t *testing.T, class string, args ...string) []string {
 		lab.Do(t, "../..", "clients/java/build.sh", built)
 		lab.Do(t, "adapter", "javac", "--release", "8", "-nowarn", "-sourcepath", ".:../../../clients/java/stubs",
 			"-d", built, "Main.java", "Cases.java", "Inherited.java", "Limits.java", "RandomAdapter.java",
-			"com/adaptris/core/fs/FsHelper.java") // the jar finds it by its name
+			"FileStop.java", "com/adaptris/core/fs/FsHelper.java") // the jar finds the last one by its name
 	}
 	jar := built + "/interlok-ha-profiler.jar"
 	return append([]string{"java", "-XX:TieredStopAtLevel=1", "-javaagent:" + *weaver, "-Dorg.aspectj.weaver.loadtime.configuration=META-INF/profiler-aop.xml",

@@ -5,5 +5,7 @@
             requires="org.aspectj.apache.bcel.classfile.annotation.RuntimeVisTypeAnnos"/>
     <aspect name="com.adaptris.failover.plugin.MessageAspect"
             requires="org.aspectj.apache.bcel.classfile.annotation.RuntimeVisTypeAnnos"/>
+    <aspect name="com.adaptris.failover.plugin.FileConsumerAspect"
+            requires="org.aspectj.apache.bcel.classfile.annotation.RuntimeVisTypeAnnos"/>
   </aspects>
 </aspectj>

@@ -6,6 +6,7 @@ public class WorkflowImp implements Workflow {
   private final Service services;
   private final AdaptrisMessageProducer producer;
   private int arrivals;
+  public Thread consumer; // null unless it polls
   public int unavailableAt; // the arrival at which the channel is not available, counted from 1
   public final RetryMessageErrorHandlerImp handler = new RetryMessageErrorHandlerImp(this);
 
@@ -35,6 +36,24 @@ public class WorkflowImp implements Workflow {
       handleBadMessage(msg);
     }
     workflowEnd(msg, wip);
+  }
+
+  public Thread getConsumer() {
+    return consumer;
+  }
+
+  public void requestStop() {
+    interruptConsumer();
+  }
+
+  /** Interrupts the consumer, and waits for its end. Interlok has no method of this name. */
+  public void interruptConsumer() {
+    consumer.interrupt();
+    try {
+      consumer.join();
+    } catch (InterruptedException e) {
+      throw new IllegalStateException(e);
+    }
   }
 
   public void handleBadMessage(AdaptrisMessage msg) {
