@@ -47,12 +47,12 @@ final class Effects {
     synchronized (listed.fenced) { // parts on other threads have to wait for this fence too
       if (listed.ended || !listed.fenced.add(step)) return;
       Reports.fence(listed, new Run.Publish(step + "?", null));
-      Reports.ended(listed, "producer", step + "?", null);
+      Reports.marked(listed, step + "?");
     }
   }
 
   /** Lists a step as in doubt, once. It goes to the root message, because a finished part is not listed. */
   static void report(Run r, String step) {
-    if (!r.root.ended && r.root.doubted.add(step)) Reports.ended(r.root, "producer", step + "?", null);
+    if (!r.root.ended && r.root.doubted.add(step)) Reports.marked(r.root, step + "?");
   }
 }

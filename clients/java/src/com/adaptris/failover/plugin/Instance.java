@@ -8,6 +8,7 @@ import java.net.Proxy;
 import java.net.URL;
 import java.net.URLEncoder;
 import java.nio.charset.StandardCharsets;
+import java.util.Arrays;
 import java.util.Map;
 
 /** Sends requests to the instance of interlok-ha that runs this adapter. */
@@ -16,6 +17,9 @@ final class Instance {
 
   /** Whether AspectJ has woven the class of all workflows. It is not in Weaving, whose first use is the check. */
   static volatile boolean woven;
+
+  /** Whether the instance has listed the field tookUs in an answer. One of 0.4.0 rejects it. */
+  static volatile boolean acceptsTimes;
 
   private Instance() {}
 
@@ -100,6 +104,8 @@ final class Instance {
         c.getOutputStream().write(body.getBytes(StandardCharsets.UTF_8));
       }
       a.status = c.getResponseCode();
+      String features = c.getHeaderField("Interlok-Ha-Features");
+      if (features != null) acceptsTimes = Arrays.asList(features.split("[, \t]+")).contains("tookUs");
       try (InputStream in = a.status < 400 ? c.getInputStream() : c.getErrorStream()) {
         if (in == null) return a; // an error without a body
         ByteArrayOutputStream all = new ByteArrayOutputStream();

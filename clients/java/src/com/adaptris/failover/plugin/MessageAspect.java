@@ -110,8 +110,8 @@ public class MessageAspect {
     if (r.ended) return;
     r.ended = true;
     // A message that fails during a stop stays listed, although its error handler may store it or send it on.
-    if (r.failure != null && r.whole == null && Lifecycle.ending) Reports.ended(r, "producer", "error-handler?", null);
-    Reports.ended(r, "workflow", r.workflow, r.failure);
+    if (r.failure != null && r.whole == null && Lifecycle.ending) Reports.marked(r, "error-handler?");
+    Reports.ended(r, "workflow", r.workflow, r.began, r.failure);
   }
 
   // Services and producers
@@ -205,6 +205,7 @@ public class MessageAspect {
     current.set(r);
     if (owns) r.service = step;
     Throwable failure = null;
+    long began = System.nanoTime();
     try {
       return call.proceed();
     } catch (Throwable e) {
@@ -214,7 +215,7 @@ public class MessageAspect {
       current.set(outer);
       if (owns) r.service = around;
       if (attached) r.attach(m); // the step may have passed the message to another workflow
-      if (kind != null) Reports.ended(r, kind, step, failure == null ? null : failure.toString());
+      if (kind != null) Reports.ended(r, kind, step, began, failure == null ? null : failure.toString());
       leave(r, failure);
     }
   }

@@ -19,6 +19,7 @@ import java.util.concurrent.TimeUnit;
  * it has accepted the start of. A fence reports the start of its message if that was left out.
  */
 final class Reports {
+  private static final long UNTIMED = -1;
   private static final int SHED_SERVICES = 1000; // from this length of the queue on
   private static final int SHED_MESSAGES = 10_000;
   private static final int MAX_STEPS = 300; // in one request
@@ -50,6 +51,7 @@ final class Reports {
     final String phase;
     final String error;
     String payload = ""; // in base64
+    long tookUs = UNTIMED;
 
     Report(Run run, String kind, String step, String phase, String error) {
       this.run = run;
@@ -63,6 +65,7 @@ final class Reports {
     String fields() {
       return "{\"id\":" + Json.quote(run.id) + ",\"kind\":\"" + kind + "\",\"step\":" + Json.quote(step)
           + ",\"phase\":\"" + phase + '"' + (error == null ? "" : ",\"error\":" + Json.quote(error))
+          + (tookUs == UNTIMED || !Instance.acceptsTimes ? "" : ",\"tookUs\":" + tookUs)
           + (payload.isEmpty() ? "" : ",\"payloadEncoding\":\"base64\",\"payload\":\"" + payload + '"');
     }
   }
@@ -94,12 +97,24 @@ final class Reports {
     }
   }
 
-  /** Reports the end of a step or workflow. The error is null if it has completed. */
-  static void ended(Run r, String kind, String step, String error) {
+  /** Reports a producer that marks a doubt, and has no time. */
+  static void marked(Run r, String step) {
+    end(new Report(r, "producer", step, "completed", null));
+  }
+
+  /** Reports the end of a step or workflow that began at a System.nanoTime. The error is null if it has completed. */
+  static void ended(Run r, String kind, String step, long began, String error) {
+    Report report = new Report(r, kind, step, error == null ? "completed" : "failed", error);
+    report.tookUs = TimeUnit.NANOSECONDS.toMicros(System.nanoTime() - began);
+    end(report);
+  }
+
+  private static void end(Report report) {
+    Run r = report.run;
     boolean full;
     synchronized (LOCK) {
       if (!r.outbox.started) return;
-      add(new Report(r, kind, step, error == null ? "completed" : "failed", error));
+      add(report);
       full = QUEUE.size() > SHED_MESSAGES;
     }
     if (full && r.outbox.publishes) sendOwn(r, null); // fences bypass the limit, so they must not fill the queue
@@ -249,7 +264,7 @@ final class Reports {
     /** Adds a report and reserves its run, or returns false if the request is full. The caller holds the lock. */
     boolean add(Report r) {
       if (reports.size() == MAX_STEPS || chars > MAX_CHARS) return false;
-      chars += 100 + 2 * (r.run.id.length() + r.step.length() + (r.error == null ? 0 : r.error.length()));
+      chars += 130 + 2 * (r.run.id.length() + r.step.length() + (r.error == null ? 0 : r.error.length()));
       chars += r.payload.length();
       r.run.outbox.sender = Thread.currentThread();
       return reports.add(r);

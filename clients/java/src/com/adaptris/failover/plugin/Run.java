@@ -28,6 +28,7 @@ final class Run {
   final Reports.Outbox outbox = new Reports.Outbox();
   final Set<String> doubted = ConcurrentHashMap.newKeySet(); // the steps that Effects has reported
   final Set<String> fenced = new HashSet<>(); // the services that Effects has fenced; guarded by itself
+  volatile long began; // the System.nanoTime of this attempt, or of a part's outermost step
   volatile boolean keepsId; // whether a service may have stored Interlok's present id of the message
   volatile String splitter; // the step that made this part
   volatile boolean ended; // whether its end has been reported
@@ -97,6 +98,7 @@ final class Run {
   // Attempts
 
   synchronized void begin() {
+    began = System.nanoTime();
     attempts++;
     waits = false;
     failure = null;
@@ -161,6 +163,7 @@ final class Run {
 
   /** Records the content of a part. Call it at the first step, when the splitter has certainly filled the part. */
   synchronized void beginPart(AdaptrisMessage m) {
+    began = System.nanoTime();
     String value = splitKey == null ? "" : m.getMetadataValue(splitKey);
     hash = Hashes.of(hash, Hashes.payload(m), value);
   }
