@@ -47,10 +47,11 @@ func TestSlaveShowsTheSlowStepOnTopAndNamesAsText(t *testing.T) {
 		"Math.round(20 * " + bar + ".offsetWidth / " + bar + ".parentNode.offsetWidth)": "15",
 		"at('profile').rows[3].cells[0].textContent":                                    markup,
 		"at('profile').rows[3].cells[4].textContent":                                    "600 µs",
-		"document.images.length":                                                        "0",
-		"at('profile').querySelector('span').getClientRects().length":                   "1", // the name is on one line
-		"at('workflows').querySelector('span').getClientRects().length":                 "1",
-		"document.documentElement.scrollWidth <= innerWidth":                            "true",
+		bar + ".offsetLeft":      "0",
+		"document.images.length": "0",
+		"at('profile').querySelector('span').getClientRects().length":   "1", // the name is on one line
+		"at('workflows').querySelector('span').getClientRects().length": "1",
+		"document.documentElement.scrollWidth <= innerWidth":            "true",
 	} {
 		if got := p.eval(expression); got != want {
 			t.Errorf("%s is %q, want %q", expression, got, want)
