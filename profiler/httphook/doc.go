@@ -1,5 +1,9 @@
-// Package httphook reports to a profiler what net/http servers and clients do.
-// Handler wraps an http.Handler, and Transport wraps an http.RoundTripper.
+// Package httphook connects the servers and clients of net/http to a profiler.
+//
+// [Middleware] makes requests idempotent: it skips what is done, and answers a repetition with the first response.
+//
+// The rest of this comment is about the two hooks that only report. [Handler] wraps an http.Handler, and [Transport]
+// wraps an http.RoundTripper.
 //
 // # What an event means here
 //

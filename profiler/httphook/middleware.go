@@ -1,0 +1,230 @@
+package httphook
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/profiler"
+)
+
+// Options configures [Middleware]. Each function may read the request's body, which the handler still gets whole.
+type Options struct {
+	// Caller returns who has sent the request, such as the account that your authentication has found. It is required,
+	// because a stored response must reach only its own caller. Only a hash of the result is stored. An empty result
+	// is answered with 401.
+	Caller func(*http.Request) string
+	// Key returns the request's idempotency key, of up to 255 bytes. The default is the header Idempotency-Key. An
+	// empty result is answered with 400.
+	Key func(*http.Request) string
+	// Fingerprint returns what has to be equal in all requests with one key. The default covers the method, the URL
+	// and the body, without the boundaries of a multipart body. If Key is set, the default leaves the body out, because
+	// the senders of webhooks change it between tries.
+	Fingerprint func(*http.Request) string
+	// MaxBody limits the body of a request, in bytes, because it is read into memory. The default is 1 MiB.
+	MaxBody int64
+}
+
+// Middleware passes each request to [profiler.Step.Deliver], so that the handler can call [profiler.Effect] with the
+// request's context. Requests with GET, HEAD, OPTIONS or TRACE go straight to the handler.
+//
+// A request is done if the handler writes a status below 400, other than 307 and 308. A handler that writes nothing has
+// not declared success. Once an effect has begun, a status from 400 to 499 is final too, except for 408, 409, 425 and
+// 429. Such a response is sent after its commit. Each repetition gets it again, without cookies and with the header
+// Idempotent-Replayed: true. A body above 64 KiB is not stored, and the repetition then has the header
+// Idempotent-Replayed-Body: omitted. After any other response, a repetition calls the handler again.
+//
+// The middleware itself answers with these statuses:
+//
+//	400  the key is missing or too long, or the body cannot be read
+//	401  the caller is unknown
+//	409  a request with this key is in progress; the response has Retry-After
+//	413  the body exceeds MaxBody
+//	422  the key was used with another fingerprint, or an operator has cancelled the request
+//	503  the outcome could not be committed; the response has Retry-After
+//
+// The handler goes on when its caller leaves, and cannot stream or hijack the connection. With Gin, wrap the engine.
+// Middleware panics if Options.Caller is nil, or MaxBody is negative.
+func Middleware(step *profiler.Step, o Options) func(http.Handler) http.Handler {
+	if o.Caller == nil {
+		panic("httphook: Options.Caller is required; if there is only one caller, return its name")
+	}
+	if o.MaxBody < 0 {
+		panic("httphook: Options.MaxBody is negative; set it to a number of bytes, or to 0 for 1 MiB")
+	}
+	o.MaxBody = cmp.Or(o.MaxBody, 1<<20)
+	m := &middleware{Options: o, step: step}
+	return func(next http.Handler) http.Handler {
+		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			switch r.Method {
+			case http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodTrace:
+				next.ServeHTTP(w, r)
+			default:
+				m.serve(w, r, next)
+			}
+		})
+	}
+}
+
+type middleware struct {
+	Options
+	step   *profiler.Step
+	silent sync.Once // logs the first handler that has written no status
+}
+
+var errSilent = errors.New("the handler wrote no status")
+
+func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Handler) {
+	req, refusal := m.read(w, r)
+	if refusal != nil {
+		http.Error(w, refusal.text, refusal.status)
+		return
+	}
+	rec, outer := newRecorder(w), w.Header().Clone()
+	rec.whole = true
+	defer rec.end()
+	x := &delivery.Exchange{Fingerprint: req.fingerprint}
+	handled := false
+	err := m.deliver(r.Context(), req.id, x, func(ctx context.Context) error {
+		handled = true
+		if deadline, ok := r.Context().Deadline(); ok { // it limits the handler, but not the commit
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithDeadline(ctx, deadline)
+			defer cancel()
+		}
+		next.ServeHTTP(wholeWriter{rec}, req.with(ctx))
+		return conclude(rec, outer, x)
+	})
+	switch refusal := m.refusalOf(err, x, handled); {
+	case refusal != nil:
+		refusal.replace(rec, outer)
+	case x.Replayed:
+		replay(w, x.Reply)
+	case rec.outcome() == 0:
+		m.logIfSilent(r.Context(), rec)
+	}
+	_ = rec.release() // an error means that the caller has gone away
+}
+
+// deliver calls Deliver so that the handler outlives its caller. In warm standby, the wait for mastership does not.
+func (m *middleware) deliver(
+	caller context.Context, id string, x *delivery.Exchange, fn func(context.Context) error,
+) error {
+	if _, err := delivery.Prepare(caller, m.step); err != nil {
+		return err
+	}
+	return m.step.Deliver(delivery.WithExchange(context.WithoutCancel(caller), x), id, fn)
+}
+
+// conclude returns the outcome of a handler for Deliver, and sets the reply if that outcome is final.
+func conclude(rec *recorder, outer http.Header, x *delivery.Exchange) error {
+	switch status := rec.outcome(); {
+	case status < http.StatusOK:
+		return errSilent
+	case !unprocessed(status):
+		x.Reply = replyOf(rec, outer)
+		return nil
+	case x.Begun.Load() && final(status):
+		x.Reply = replyOf(rec, outer)
+		return profiler.Permanent(statusError(status))
+	default:
+		return statusError(status)
+	}
+}
+
+// final reports whether a status rejects a request without inviting its repetition.
+func final(status int) bool {
+	switch status {
+	case http.StatusRequestTimeout, http.StatusConflict, http.StatusTooEarly, http.StatusTooManyRequests:
+		return false
+	}
+	return status/100 == 4
+}
+
+// refusal is an answer of the middleware itself.
+type refusal struct {
+	status int
+	text   string
+}
+
+// refusalOf returns the answer to the result of Deliver, or nil if the caller gets the response of a handler.
+func (m *middleware) refusalOf(err error, x *delivery.Exchange, handled bool) *refusal {
+	_, busy := errors.AsType[*profiler.DuplicateError](err)
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, delivery.ErrUnrecorded):
+	case errors.Is(err, delivery.ErrDiffers):
+		return &refusal{http.StatusUnprocessableEntity, "the idempotency key was used for a different request"}
+	case errors.Is(err, delivery.ErrCancelled):
+		return &refusal{http.StatusUnprocessableEntity, "an operator has cancelled the request with this key"}
+	case busy:
+		return &refusal{http.StatusConflict, "a request with this idempotency key is in progress"}
+	case x.Replayed && len(x.Reply.Head) == 0:
+		return &refusal{http.StatusUnprocessableEntity, "the request with this idempotency key has failed for good"}
+	case x.Replayed, handled:
+		return nil
+	}
+	slog.Warn("httphook: a request is answered with 503", "workflow", m.step.Name(), "error", err)
+	return &refusal{http.StatusServiceUnavailable, "the request could not be recorded; send it again"}
+}
+
+// replace answers in place of the handler, with the headers that outer middleware had set.
+func (f *refusal) replace(rec *recorder, outer http.Header) {
+	if rec.gin != nil && rec.gin.Written() {
+		rec.abort()
+	}
+	rec.discard()
+	clear(rec.Header())
+	maps.Copy(rec.Header(), outer)
+	if f.status != http.StatusUnprocessableEntity {
+		rec.Header().Set("Retry-After", "1")
+	}
+	rec.refuse(f.status, f.text)
+}
+
+// logIfSilent reports a handler whose caller gets 200 for a request that is not done. That is known only at the end of
+// the request, because a framework may still write an error.
+func (m *middleware) logIfSilent(request context.Context, rec *recorder) {
+	if request.Err() != nil {
+		return
+	}
+	var failed atomic.Bool
+	rec.lateFailure = func(error) { failed.Store(true) }
+	context.AfterFunc(request, func() {
+		if !failed.Load() {
+			m.silent.Do(func() {
+				slog.Warn("httphook: a handler wrote no status, so its request is not done; if it has succeeded, "+
+					"call WriteHeader", "workflow", m.step.Name())
+			})
+		}
+	})
+}
+
+// wholeWriter has those methods of a ResponseWriter that send nothing before the commit.
+type wholeWriter struct{ rec *recorder }
+
+func (w wholeWriter) Header() http.Header         { return w.rec.Header() }
+func (w wholeWriter) WriteHeader(status int)      { w.rec.WriteHeader(status) }
+func (w wholeWriter) Write(b []byte) (int, error) { return w.rec.Write(b) }
+
+// Flush only begins the response. It exists because frameworks panic without it.
+func (w wholeWriter) Flush() { _, _ = w.rec.Write(nil) }
+
+// CloseNotify exists for the same reason. The handler outlives its caller, so the channel never receives.
+func (wholeWriter) CloseNotify() <-chan bool { return nil }
+
+func (w wholeWriter) SetReadDeadline(t time.Time) error {
+	return http.NewResponseController(w.rec.ResponseWriter).SetReadDeadline(t)
+}
+
+func (w wholeWriter) SetWriteDeadline(t time.Time) error {
+	return http.NewResponseController(w.rec.ResponseWriter).SetWriteDeadline(t)
+}

@@ -1,0 +1,111 @@
+package httphook
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"mime"
+	"net/http"
+	"net/url"
+	"strings"
+)
+
+// This file derives the id and the fingerprint of a request. Both are stored, and the keys of effects depend on the id,
+// so neither may change between releases.
+
+const (
+	maxKey        = 255
+	maxEscapedKey = 600 // leaves room for the caller in an id of 700 bytes
+)
+
+// request is a request whose body has been read.
+type request struct {
+	original        *http.Request
+	body            []byte
+	id, fingerprint string
+}
+
+// with returns a copy of the request whose body can be read from its beginning.
+func (req *request) with(ctx context.Context) *http.Request {
+	r := req.original.WithContext(ctx)
+	if r.Body = http.NoBody; len(req.body) > 0 {
+		r.Body = io.NopCloser(bytes.NewReader(req.body))
+	}
+	return r
+}
+
+// read reads and identifies a request, or returns why it is refused.
+func (o Options) read(w http.ResponseWriter, r *http.Request) (*request, *refusal) {
+	if r.ContentLength > o.MaxBody {
+		return nil, tooLarge(o.MaxBody)
+	}
+	body, err := io.ReadAll(http.MaxBytesReader(w, cmp.Or[io.ReadCloser](r.Body, http.NoBody), o.MaxBody))
+	if e, ok := errors.AsType[*http.MaxBytesError](err); ok {
+		return nil, tooLarge(e.Limit)
+	} else if err != nil {
+		return nil, &refusal{http.StatusBadRequest, "the body of the request could not be read"}
+	}
+	ctx, req := r.Context(), &request{original: r, body: body}
+	caller := o.Caller(req.with(ctx))
+	if caller == "" {
+		return nil, &refusal{http.StatusUnauthorized, "the caller is not known"}
+	}
+	key, needed := r.Header.Get("Idempotency-Key"), "the header Idempotency-Key"
+	if o.Key != nil {
+		key, needed = o.Key(req.with(ctx)), "an idempotency key"
+	}
+	if key == "" || len(key) > maxKey {
+		text := fmt.Sprintf("the request needs %s of 1 to %d bytes", needed, maxKey)
+		return nil, &refusal{http.StatusBadRequest, text}
+	}
+	req.id = idOf(caller, key)
+	switch target := r.Method + " " + r.URL.RequestURI() + "\n"; {
+	case o.Fingerprint != nil:
+		req.fingerprint = digest([]byte(o.Fingerprint(req.with(ctx))))
+	case o.Key != nil:
+		req.fingerprint = digest([]byte(target))
+	default:
+		req.fingerprint = digest([]byte(target), req.content())
+	}
+	return req, nil
+}
+
+func tooLarge(limit int64) *refusal {
+	text := fmt.Sprintf("the body of a request is limited to %d bytes", limit)
+	return &refusal{http.StatusRequestEntityTooLarge, text}
+}
+
+// idOf returns KEY@HASH. An operator can search for the key, whereas the caller may be a secret.
+func idOf(caller, key string) string {
+	escaped := url.PathEscape(key)
+	if len(escaped) > maxEscapedKey {
+		escaped = "#" + digest([]byte(key)) // no escaped key contains this sign
+	}
+	return escaped + "@" + digest([]byte(caller))
+}
+
+// content returns the body without the boundaries of its parts, which a client picks anew for each try.
+func (req *request) content() []byte {
+	r := req.original
+	if len(req.body) == 0 { // outer middleware may have parsed the form
+		return []byte(r.PostForm.Encode())
+	}
+	kind, parameters, _ := mime.ParseMediaType(r.Header.Get("Content-Type")) // an invalid type has no parts
+	if boundary := parameters["boundary"]; boundary != "" && strings.HasPrefix(kind, "multipart/") {
+		return bytes.ReplaceAll(req.body, []byte("--"+boundary), []byte("--"))
+	}
+	return req.body
+}
+
+// digest returns the first 128 bits of the SHA-256 of the joined parts.
+func digest(parts ...[]byte) string {
+	h := sha256.New()
+	for _, part := range parts {
+		h.Write(part)
+	}
+	return fmt.Sprintf("%.16x", h.Sum(nil))
+}
