@@ -7,6 +7,8 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 type settings struct {
@@ -32,7 +34,7 @@ func readSettings(getenv func(string) string) (settings, error) {
 	if u, err := url.Parse(cfg.carrier); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
 		errs = append(errs, errors.New("set CARRIER_URL to a URL such as http://carrier:8080/parcels"))
 	}
-	if getenv("KAFKA_PARTITIONS") == "none" { // a new shard, which first receives what Once knows of its partitions
+	if getenv("KAFKA_PARTITIONS") == "none" { // a new shard, which first receives the ids of the finished records
 		cfg.partitions = []int32{}
 		return cfg, errors.Join(errs...)
 	}
@@ -44,4 +46,20 @@ func readSettings(getenv func(string) string) (settings, error) {
 		cfg.partitions = append(cfg.partitions, int32(n))
 	}
 	return cfg, errors.Join(errs...)
+}
+
+// clientOptions returns the options for franz.Consume.
+func (s settings) clientOptions() []kgo.Opt {
+	options := []kgo.Opt{kgo.SeedBrokers(s.brokers...), kgo.ConsumerGroup(s.group)}
+	if s.partitions == nil {
+		// Release 0.4.0 of this program used the same InstanceID. With another one, the first upgraded master would
+		// wait 45 s for its predecessor to leave the group.
+		return append(options, kgo.ConsumeTopics(s.topic), kgo.InstanceID("master"))
+	}
+	// A cluster with fixed partitions does not join the group, which would move partitions to another cluster.
+	offsets := map[int32]kgo.Offset{}
+	for _, partition := range s.partitions {
+		offsets[partition] = kgo.NewOffset().AtStart()
+	}
+	return append(options, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{s.topic: offsets}))
 }

@@ -1,7 +1,11 @@
-// Package franz reports to a profiler what a program does with the records of
-// franz-go. Workflow wraps a function that handles a record. Produce produces
-// records and waits for them. NewHook reports all records that a client produces.
-// The package is a module of its own, so that only its users depend on franz-go.
+// Package franz consumes and produces the records of Kafka with franz-go. It is a module of its own, so that only its
+// users depend on that client.
+//
+// [Consume] is a whole consumer: it skips what is done, retries in order, and commits the offsets. To produce from its
+// handler, call [Produce] or the client's ProduceSync inside a profiler.Effect.
+//
+// The rest of this comment is for a program that polls by itself. [Workflow] wraps a function that handles a record,
+// [Produce] produces records and waits for them, and [NewHook] reports all records that a client produces.
 //
 // # What an event means here
 //
@@ -42,7 +46,7 @@
 //
 // Give the client the same kgo.InstanceID on all machines. The new master then replaces the old one in the group at
 // once; otherwise the group waits 45 s for the dead member. In warm standby, create the client only after
-// profiler.Inherited has returned, or a slave would replace the master. The folder examples/kafka has a whole consumer.
+// profiler.Inherited has returned, or a slave would replace the master. Consume does both.
 //
 // # Transactions
 //
@@ -50,6 +54,7 @@
 // again. profiler.Once would then skip it. So a workflow with Once fails if it has produced in a session, unless its
 // handler has also committed that transaction. This check needs Produce or the hook, like every report of a record. It
 // does not cover a transaction that the program itself begins around several workflows, so do not use Once there.
+// Consume refuses a transactional client, so that a whole transaction runs inside one effect.
 //
 // # Fence
 //

@@ -13,6 +13,7 @@ require (
 require (
 	github.com/klauspost/compress v1.20.5 // indirect
 	github.com/pierrec/lz4/v4 v4.1.34 // indirect
+	github.com/twmb/franz-go/pkg/kadm v1.20.1
 )
 
 replace github.com/interlok-ha/interlok-ha => ../..

@@ -2,14 +2,20 @@ package main
 
 import (
 	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/interlok-ha/interlok-ha/profiler/franz"
+	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/profiler/httphook"
+	"github.com/interlok-ha/interlok-ha/profiler/profilertest"
 )
 
 func TestSettingsNameEveryMistake(t *testing.T) {
@@ -22,8 +28,8 @@ func TestSettingsNameEveryMistake(t *testing.T) {
 	}
 }
 
-// Each master reads until it gets the record "stop", which it leaves unfinished.
-func TestNextMasterGoesOnAfterTheCommit(t *testing.T) {
+// The carrier rejects one order, and fails at the first try of the last one, after which the master is replaced.
+func TestNextMasterSendsOnlyTheUnfinishedOrderAgain(t *testing.T) {
 	for name, partitions := range map[string][]int32{"in a group": nil, "with fixed partitions": {1}} {
 		t.Run(name, func(t *testing.T) {
 			broker, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "orders"))
@@ -40,35 +46,45 @@ func TestNextMasterGoesOnAfterTheCommit(t *testing.T) {
 			defer producer.Close()
 			produce := func(partition int32, value string) {
 				r := &kgo.Record{Topic: "orders", Partition: partition, Value: []byte(value)}
+				r.Timestamp = time.UnixMilli(17)
 				if err := producer.ProduceSync(t.Context(), r).FirstErr(); err != nil {
 					t.Fatal(err)
 				}
 			}
-			var got []string
-			master := func() {
-				ctx, stop := context.WithCancel(t.Context())
+			if partitions != nil {
+				produce(0, "200") // of another cluster
+			}
+			for _, status := range []string{"200", "409", "422", "503"} {
+				produce(1, status)
+			}
+			ids := make(chan string, 10)
+			master := func(p *profiler.Profiler) {
+				ctx, stop := context.WithTimeout(t.Context(), 40*time.Second)
 				defer stop()
-				c, err := connect(ctx, cfg)
-				if err != nil {
+				carrier := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+					var status int
+					fmt.Fscan(r.Body, &status)
+					if ids <- httphook.ID(r); status == http.StatusServiceUnavailable {
+						stop()
+					}
+					w.WriteHeader(status)
+				}))
+				defer carrier.Close()
+				cfg.carrier = carrier.URL
+				if err := consume(ctx, p, cfg); err != nil {
 					t.Fatal(err)
 				}
-				defer c.client.Close()
-				_ = c.consume(ctx, func(_ context.Context, r *kgo.Record) error {
-					if got = append(got, franz.ID(r)); string(r.Value) == "stop" {
-						stop()
-						return ctx.Err()
-					}
-					produce(1, "stop")
-					return nil
-				})
 			}
-			if partitions != nil {
-				produce(0, "of another cluster")
+			p, takeover := profilertest.New(t)
+			master(p)
+			master(takeover())
+			close(ids)
+			var got []string
+			for id := range ids {
+				got = append(got, id)
 			}
-			produce(1, "first")
-			master()
-			master()
-			if want := []string{"orders/1/0", "orders/1/1", "orders/1/1"}; !slices.Equal(got, want) {
+			want := []string{"orders/1/0@17", "orders/1/1@17", "orders/1/2@17", "orders/1/3@17", "orders/1/3@17"}
+			if !slices.Equal(got, want) {
 				t.Errorf("got %q, want %q", got, want)
 			}
 		})

@@ -1,0 +1,128 @@
+package franz
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+)
+
+// This file makes the client of Consume from the options of its caller.
+
+// connect creates the client, once this instance is master. A slave that joined the group would replace the master.
+func (c *consumer) connect(ctx context.Context, opts []kgo.Opt) error {
+	asked, err := inspect(opts)
+	if err != nil {
+		return err
+	}
+	cluster, err := delivery.Prepare(ctx, c.step)
+	if err != nil {
+		return err
+	}
+	name := kafkaName(cluster + "." + c.step.Name())
+	c.log, c.group, c.fixed = slog.With("workflow", c.step.Name()), cmp.Or(asked.group, name), asked.fixed
+	// A partition that was paused is fetched again only when the fetch for the others has returned.
+	defaults := []kgo.Opt{kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(500 * time.Millisecond)}
+	if c.fixed != nil { // begin adds the partitions
+		opts = slices.Concat(defaults, slices.DeleteFunc(slices.Clone(opts), is[kgo.GroupOpt]))
+		c.client, err = kgo.NewClient(append(opts, kgo.ConsumePartitions(nil))...)
+		return err
+	}
+	c.mu.Lock() // the callbacks can run before NewClient has returned
+	defer c.mu.Unlock()
+	c.client, err = kgo.NewClient(slices.Concat(defaults, []kgo.Opt{kgo.InstanceID(name)}, opts, []kgo.Opt{
+		kgo.DisableAutoCommit(),
+		kgo.BlockRebalanceOnPoll(),
+		kgo.OnPartitionsRevoked(c.releaseBefore(asked.revoked, true)),
+		kgo.OnPartitionsLost(c.releaseBefore(asked.lost, false)),
+	})...)
+	return err
+}
+
+type groupCallback = func(context.Context, *kgo.Client, map[string][]int32)
+
+// releaseBefore returns a callback that releases its partitions, and then calls the program's own.
+func (c *consumer) releaseBefore(own groupCallback, commit bool) groupCallback {
+	return func(ctx context.Context, cl *kgo.Client, gone map[string][]int32) {
+		c.release(ctx, func(n partitionName) bool { return slices.Contains(gone[n.topic], n.number) }, commit)
+		if own != nil {
+			own(ctx, cl, gone)
+		}
+	}
+}
+
+// settings is what the options of a client ask for.
+type settings struct {
+	group         string
+	fixed         map[string]map[int32]kgo.Offset
+	revoked, lost groupCallback
+}
+
+// inspect reads and checks options. Only a client can read them, and none accepts both a group and fixed partitions. So
+// each kind goes to a client of its own, which has no hooks and cannot connect.
+func inspect(opts []kgo.Opt) (s settings, _ error) {
+	offline := func(keep func(kgo.Opt) bool, more ...kgo.Opt) (*kgo.Client, error) {
+		kept := slices.DeleteFunc(slices.Clone(opts), func(opt kgo.Opt) bool { return !keep(opt) })
+		dial := kgo.Dialer(func(context.Context, string, string) (net.Conn, error) { return nil, net.ErrClosed })
+		cl, err := kgo.NewClient(slices.Concat(more, kept, []kgo.Opt{dial})...)
+		if err == nil {
+			cl.Close()
+		}
+		return cl, err
+	}
+	const noGroup, largest = "\x00", 1 << 30
+	member, err := offline(is[kgo.GroupOpt], kgo.ConsumerGroup(noGroup), kgo.DisableAutoCommit())
+	if err != nil {
+		return s, fmt.Errorf("check the options of the group, in which only Consume may commit: %w", err)
+	}
+	if group, _ := member.OptValue(kgo.ConsumerGroup).(string); group != noGroup {
+		s.group = group
+	}
+	s.revoked, _ = member.OptValue(kgo.OnPartitionsRevoked).(groupCallback)
+	s.lost, _ = member.OptValue(kgo.OnPartitionsLost).(groupCallback)
+
+	moves := func(opt kgo.Opt) bool { return is[kgo.ConsumerOpt](opt) || is[kgo.ProducerOpt](opt) }
+	reader, err := offline(moves, kgo.BrokerMaxReadBytes(largest), kgo.BrokerMaxWriteBytes(largest))
+	if err != nil {
+		return s, err
+	}
+	s.fixed, _ = reader.OptValue(kgo.ConsumePartitions).(map[string]map[int32]kgo.Offset)
+	topics, _ := reader.OptValue(kgo.ConsumeTopics).([]string)
+	switch {
+	case reader.OptValue(kgo.TransactionalID) != "":
+		return s, errors.New("an aborted transaction would undo what is recorded as done; " +
+			"remove kgo.TransactionalID, and run the transaction inside one profiler.Effect, with a client of its own")
+	case s.fixed != nil && len(topics) > 0:
+		return s, errors.New("pass either kgo.ConsumeTopics or kgo.ConsumePartitions, but not both")
+	case s.fixed == nil && (len(topics) == 0 || s.group == ""):
+		return s, errors.New("pass kgo.ConsumerGroup with kgo.ConsumeTopics, or with kgo.ConsumePartitions")
+	}
+	return s, nil
+}
+
+func is[T kgo.Opt](opt kgo.Opt) bool {
+	_, ok := opt.(T)
+	return ok
+}
+
+var notInName = regexp.MustCompile(`[^a-zA-Z0-9._-]`)
+
+// kafkaName returns a name that Kafka accepts as the id of an instance. If that differs from the given name, it ends
+// with a hash, so that different names stay different.
+func kafkaName(name string) string {
+	valid := notInName.ReplaceAllString(name, "_")
+	if valid == name && len(name) <= 249 {
+		return name
+	}
+	return fmt.Sprintf("%.200s-%.8x", valid, sha256.Sum256([]byte(name)))
+}
