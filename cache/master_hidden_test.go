@@ -51,6 +51,12 @@ func (i *instance) wantVisible(want map[string]string) {
 		}
 	}
 	walk("Walk", n.Walk, want)
+	walk("Blocks", func(_ string, visit func(*Entry) bool) {
+		blocks := n.Blocks()
+		for block := range blocks.Versions {
+			blocks.Walk(block, nil, func(e *Entry) { visit(e) })
+		}
+	}, want)
 	inFlight := maps.Clone(want)
 	maps.DeleteFunc(inFlight, func(_, value string) bool { return !strings.HasSuffix(value, "!") })
 	walk("WalkInFlight", n.WalkInFlight, inFlight)

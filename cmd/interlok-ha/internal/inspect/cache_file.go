@@ -108,7 +108,7 @@ func (f cacheFile) readAll(visit func(string, *cache.Entry, bool)) (info cache.F
 	}
 	defer func() { _ = file.Close() }()
 	if info, err = cache.ReadFile(file, visit); err != nil {
-		return info, fail(err, fileHint+"; in place of a damaged one, use an earlier backup or another machine's copy")
+		return info, fail(err, fileHint+"; if it is damaged, use another one")
 	}
 	return info, nil
 }

@@ -1,9 +1,20 @@
 package inspect
 
 import (
+	"encoding/json"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
+
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 )
 
 func TestRunThatCompensatesIsNotCalledCancelled(t *testing.T) {
@@ -17,5 +28,66 @@ func TestRunThatCompensatesIsNotCalledCancelled(t *testing.T) {
 func TestShortenedListRulesOutNoSignal(t *testing.T) {
 	if awaitsOthers([]string{"a", "b", "c", "d", "others"}, "e") || !awaitsOthers([]string{"a"}, "e") {
 		t.Error("only a complete list shows that a signal is not awaited")
+	}
+}
+
+// runMessages runs a subcommand of messages against an instance that answers each request with this page.
+func runMessages(t *testing.T, p admin.MessagePage, format string, args ...string) (stdout, stderr string) {
+	dir, err := os.MkdirTemp("", "list") // the path of a socket has to be short
+	must(t, err)
+	defer func() { _ = os.RemoveAll(dir) }()
+	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_ = json.NewEncoder(w).Encode(p)
+	}))
+	must(t, s.Listener.Close())
+	s.Listener, err = net.Listen("unix", filepath.Join(dir, "s"))
+	must(t, err)
+	s.Start()
+	defer s.Close()
+	var out, notes strings.Builder
+	in := Inspector{
+		Printer:          &screen.Printer{Out: &out, Err: &notes, Format: format, Getenv: os.Getenv},
+		AddInstanceFlags: func(*cobra.Command) {},
+		Connect:          func(*cobra.Command) (*admin.Client, error) { return admin.NewClient(dir + "/s"), nil },
+	}
+	cmd := in.MessagesCmd()
+	cmd.SetArgs(args)
+	cmd.SetOut(&out)
+	cmd.SetErr(&notes)
+	must(t, cmd.Execute())
+	return out.String(), notes.String()
+}
+
+func TestShellGetsOnlyIDsThatItCannotMisread(t *testing.T) {
+	var p admin.MessagePage
+	for _, id := range []string{"o-2", "o-1", "o-$(date)", "o-3\n4", "no-5"} {
+		p.Messages = append(p.Messages, admin.Message{ID: id})
+	}
+	for args, want := range map[string]string{
+		"show o":       "o-1\no-2\n:4\n",
+		"cancel o-1 o": "o-2\n:4\n",
+		"show o-1 o":   ":4\n",
+	} {
+		if got, _ := runMessages(t, p, "table", strings.Fields("__complete "+args)...); got != want {
+			t.Errorf("%s: %q", args, got)
+		}
+	}
+}
+
+func TestListShowsErrorsAndSaysThatItIsCut(t *testing.T) {
+	p := admin.MessagePage{Matches: 150, Messages: make([]admin.Message, 100)}
+	p.Messages[0] = admin.Message{ID: "o-1", State: admin.MessageFailed, Error: "declined\nat line 3"}
+	p.Messages[1] = admin.Message{ID: "o-2", State: admin.MessageRunning, Error: "outdated"}
+	if table, _ := runMessages(t, p, "table", "ls"); !strings.Contains(table, " declined…\n") ||
+		strings.Contains(table, "outdated") {
+		t.Errorf("got:\n%s", table)
+	}
+	for args, noted := range map[string]bool{"ls": true, "ls --limit 100": false} {
+		var got admin.MessagePage
+		stdout, stderr := runMessages(t, p, "json", strings.Fields(args)...)
+		must(t, json.Unmarshal([]byte(stdout), &got))
+		if !reflect.DeepEqual(got, p) || strings.Contains(stderr, "100 of 150") != noted {
+			t.Errorf("%s: %d messages, and the note %q", args, len(got.Messages), stderr)
+		}
 	}
 }

@@ -122,10 +122,19 @@ const (
 var colours = strings.NewReplacer(plainMark, "\x1b[0m", boldMark, "\x1b[1m", faintMark, "\x1b[2m",
 	redMark, "\x1b[31m", greenMark, "\x1b[32m", yellowMark, "\x1b[33m")
 
-func (s Style) Bold(text string) string   { return s.paint(boldMark, text) }
-func (s Style) Faint(text string) string  { return s.paint(faintMark, text) }
-func (s Style) Red(text string) string    { return s.paint(redMark, text) }
-func (s Style) Green(text string) string  { return s.paint(greenMark, text) }
+// Bold marks a text that people look for, such as a name.
+func (s Style) Bold(text string) string { return s.paint(boldMark, text) }
+
+// Faint marks a label or a remark.
+func (s Style) Faint(text string) string { return s.paint(faintMark, text) }
+
+// Red marks what has failed.
+func (s Style) Red(text string) string { return s.paint(redMark, text) }
+
+// Green marks what works.
+func (s Style) Green(text string) string { return s.paint(greenMark, text) }
+
+// Yellow marks what needs attention.
 func (s Style) Yellow(text string) string { return s.paint(yellowMark, text) }
 
 // stateColours has the colours of states and events that people should notice.

@@ -18,9 +18,11 @@ const (
 	// being truncated, so that users can still copy its text.
 	maxColumnWidth = 50
 	minWrapWidth   = 24 // the last column wraps in its place only if it gets at least this width
-	UsualColumns   = 80 // the width of a terminal that does not report one
 	gap            = "  "
 )
+
+// UsualColumns is the width of a terminal that does not report one.
+const UsualColumns = 80
 
 // column is one column of a table.
 type column struct {
