@@ -32,6 +32,7 @@ func TestOnAChangingCard(t *testing.T) {
 		"TestOtherInterfacesAreNotHeard|TestPeersOnAnotherCard", 12)
 	onACard(t, "TestPeersKeepTheirCard", 6) // the others leave interfaces behind, which would change the choice
 	onACard(t, "TestPeersAddressReturns", 1)
+	onACard(t, "TestCarrierFollowsTheIndex", 1)
 }
 
 func onACard(t *testing.T, tests string, passes int) {
@@ -368,4 +369,32 @@ func TestPeersAddressReturns(t *testing.T) {
 	if !givesUp(time.Hour, 10*time.Second) {
 		t.Error("the link does not follow a new address")
 	}
+}
+
+// An interface is found by its index, whatever its name is by now, and also while its sockets are being replaced.
+func TestCarrierFollowsTheIndex(t *testing.T) {
+	onlyOnACard(t)
+	c, err := Open(loopback(t, false))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	s := c.links[0].now.Load()
+	expect := func(want bool, script string) {
+		t.Helper()
+		shell(t, script)
+		for from := time.Now(); c.Carrier() != want; time.Sleep(10 * time.Millisecond) { // the kernel is late
+			if time.Since(from) > 10*time.Second {
+				t.Fatalf("after %q the carrier is %v", script, !want)
+			}
+		}
+	}
+	expect(true, "ip link set d0 down; ip link set d0 name renamed up; ip link add d0 type veth peer name d2")
+	if _, err := s.interfaceFlags(); err != nil {
+		t.Errorf("all interfaces had to be listed: %v", err)
+	}
+	expect(false, "ip link set d1 down; ip link set d0 up; ip link set d2 up")
+	_ = s.close()
+	expect(true, "ip link set d1 up")
+	expect(false, "ip link del renamed")
 }

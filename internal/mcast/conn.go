@@ -371,14 +371,19 @@ func (c *Conn) Addrs() (list []netip.Addr) {
 
 // Carrier reports whether any interface has a carrier, such as a plugged-in cable.
 func (c *Conn) Carrier() bool {
-	const works = net.FlagUp | net.FlagRunning
 	for s := range c.live {
-		ifi, err := net.InterfaceByIndex(s.ifi.Index)
-		if err == nil && ifi.Flags&works == works {
+		if s.hasCarrier() {
 			return true
 		}
 	}
 	return false
+}
+
+// isListedWithCarrier looks for the interface in the list of all, which is slow on a machine that has many.
+func (i Interface) isListedWithCarrier() bool {
+	const works = net.FlagUp | net.FlagRunning
+	ifi, err := net.InterfaceByIndex(i.Index)
+	return err == nil && ifi.Flags&works == works
 }
 
 // Close closes all sockets. A running [Conn.Run] returns an error.

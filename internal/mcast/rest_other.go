@@ -9,3 +9,6 @@ func (c *sockets) more() bool { return true }
 // held returns the size of the socket's receive buffer on Linux, and 0 here. Only batched reads (Config.Rest)
 // need the size, and only Linux supports them.
 func (c *sockets) held() int { return 0 }
+
+// hasCarrier reports whether the interface of the sockets is up, and has a carrier.
+func (c *sockets) hasCarrier() bool { return c.ifi.isListedWithCarrier() }

@@ -244,3 +244,9 @@ func isOwn(mac net.HardwareAddr) bool {
 	own, _ := net.Interfaces()
 	return slices.ContainsFunc(own, func(i net.Interface) bool { return slices.Equal(i.HardwareAddr, mac) })
 }
+
+// hasCarrier requests the flags of one interface. Package net would list all interfaces for that.
+func hasCarrier(name string) bool {
+	link, err := netlink.LinkByName(name)
+	return err == nil && link.Attrs().RawFlags&unix.IFF_RUNNING != 0
+}

@@ -21,3 +21,5 @@ func (host) announce(Address, bool, func() bool) (net.HardwareAddr, error) {
 
 // CheckPlace returns an error, because floating addresses need Linux.
 func CheckPlace(list []Address) error { return check(list) }
+
+func hasCarrier(string) bool { return false }

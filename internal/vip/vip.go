@@ -281,10 +281,10 @@ func (h *Holder) Cut() string {
 	}
 	var names []string
 	for _, a := range h.cfg.Addresses {
-		ifi, err := net.InterfaceByName(a.Interface)
-		if (err != nil || ifi.Flags&net.FlagRunning == 0) && !slices.Contains(names, a.Interface) {
+		if !slices.Contains(names, a.Interface) {
 			names = append(names, a.Interface)
 		}
 	}
+	names = slices.DeleteFunc(names, hasCarrier)
 	return strings.Join(names, ", ")
 }
