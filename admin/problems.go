@@ -66,6 +66,8 @@ const (
 
 	AdviceWitnessForgot = "witness-forgot" // the witness's database has forgotten writes
 
+	AdviceAddressSilent = "address-silent" // the master has never answered this slave for a floating address
+
 	AdviceFailbackWaits = "failback-waits" // a failback has failed, so the next one waits longer
 
 	AdviceJobFailed    = "job-failed"    // the last run of a timer's job has failed
@@ -218,8 +220,10 @@ var problemTable = []ProblemEntry{
 	{
 		Code: ProblemInterface,
 		Meaning: "An interface of the heartbeats or of a floating address has no carrier, " +
+			"an interface cannot take its floating address, a floating address has stopped answering a slave, " +
 			"or the cache cannot listen at a new address.",
-		Remedy: "Check the link. The log says why the cache cannot listen.",
+		Remedy: "Check the link and the switch port. The log says why the cache cannot listen.",
+		Manual: "addresses.md#when-an-address-does-not-answer",
 	},
 	{
 		Code:    ProblemClone,

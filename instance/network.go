@@ -8,6 +8,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
 	"github.com/interlok-ha/interlok-ha/internal/vip"
 )
 
@@ -101,6 +102,7 @@ func (n *Node) openFloating() (err error) {
 		Short:     n.s.Down() < vip.ShortLease,
 		Log:       n.o.Log,
 		Until:     func() time.Duration { return n.manager.Guard().Until() },
+		Master:    func() string { return diagnose.MasterWithAddresses(n.view(), n.s.Down()) },
 		Failed: func(err error) {
 			n.o.Log.Error().Err(err).Msg("A floating address cannot be held; handing mastership over")
 			n.giveUp("a floating address cannot be held", election.CauseWorkload)

@@ -1,6 +1,7 @@
 package vip
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -8,10 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/mdlayher/arp"
-	"github.com/mdlayher/packet"
 	"github.com/vishvananda/netlink"
-	"golang.org/x/net/ipv6"
 	"golang.org/x/sys/unix"
 )
 
@@ -43,28 +41,30 @@ func check(list []Address) error {
 
 // CheckPlace returns an error if this machine lacks the interface of a floating address, or has it as a regular one.
 func CheckPlace(list []Address) error {
-	there, err := addresses()
+	regular, err := regularAddresses()
 	if err != nil {
 		return fmt.Errorf("cannot list the addresses of this machine: %w", err)
 	}
-	for _, a := range list {
-		if _, err := net.InterfaceByName(a.Interface); err != nil {
-			return fmt.Errorf("%v: there is no interface %q on this machine", a, a.Interface)
+	for _, c := range cardsOf(list) {
+		if c.err != nil {
+			return c.lookupError()
 		}
-		for _, o := range there {
-			if !isFloating(o) && o.IP.Equal(a.Prefix.Addr().AsSlice()) {
-				return fmt.Errorf("%v: this machine has that address already as a regular address; remove it from the machine's network settings, because interlok-ha adds it on the master only", a)
-			}
+	}
+	for _, a := range list {
+		if slices.ContainsFunc(regular, func(o netlink.Addr) bool { return o.IP.Equal(a.Prefix.Addr().AsSlice()) }) {
+			return fmt.Errorf("%v: this machine has that address already as a regular address; remove it from the "+
+				"machine's network settings, because interlok-ha adds it on the master only", a)
 		}
 	}
 	return nil
 }
 
-func addresses() (list []netlink.Addr, err error) {
+// regularAddresses returns the addresses of this machine that are not floating ones.
+func regularAddresses() (list []netlink.Addr, err error) {
 	for {
 		list, err = netlink.AddrList(nil, netlink.FAMILY_ALL)
 		if !errors.Is(err, netlink.ErrDumpInterrupted) { // ask again, because an address has changed during the query
-			return list, err
+			return slices.DeleteFunc(list, isFloating), err
 		}
 	}
 }
@@ -81,172 +81,114 @@ func (a Address) addr(index, ones int) *netlink.Addr {
 	return &netlink.Addr{IPNet: &net.IPNet{IP: ip.AsSlice(), Mask: net.CIDRMask(ones, ip.BitLen())}, LinkIndex: index}
 }
 
-func (h host) set(a Address, life time.Duration, late func() bool) error {
-	ifi, err := net.InterfaceByName(a.Interface)
+func (h host) set(list []Address, life time.Duration, late func() bool) (held []Address, err error) {
+	// Open the socket first, so that nothing that can block lies between a call of late and its request.
+	kernel, err := netlink.NewHandle(unix.NETLINK_ROUTE)
 	if err != nil {
-		return fmt.Errorf("%v: %w", a, err)
+		return nil, err
 	}
-	ip, was := a.Prefix.Addr(), h.own[a]
-	list, _ := addresses() // after an error the list is empty, and h.own[a] stays as it was
-	h.own[a] = was || slices.ContainsFunc(list, func(o netlink.Addr) bool {
-		ones, bits := o.Mask.Size()
-		return !isFloating(o) && o.LinkIndex == ifi.Index && ones < bits && o.Contains(ip.AsSlice())
-	})
-	route, alone := a.Prefix.Bits() < ip.BitLen() && !h.own[a], a.addr(ifi.Index, ip.BitLen())
-	n := alone
-	if ip.Is6() {
-		if route { // add the address with its network, so that the kernel adds and removes the route too
-			n = a.addr(ifi.Index, a.Prefix.Bits())
-		} else if !was && a.Prefix.Bits() < ip.BitLen() { // the machine has just got an address of its own in that network
-			_ = netlink.AddrDel(nil, a.addr(ifi.Index, a.Prefix.Bits()))
+	defer kernel.Close()
+	cards := cardsOf(list)
+	for _, c := range cards {
+		// A missing interface does not keep the others from serving. If all are missing, the master is of no use.
+		if c.err != nil && (!c.isMissing() || !slices.ContainsFunc(cards, card.exists)) {
+			err = cmp.Or(err, c.lookupError())
 		}
-		n.Flags = unix.IFA_F_NODAD // the address is usable at once, because the kernel does not check for duplicates
+	}
+	var regular []netlink.Addr
+	if slices.ContainsFunc(list, func(a Address) bool { return !h.own[a] }) {
+		regular, _ = regularAddresses() // after an error the list is empty, and h.own stays as it was
+	}
+	for _, c := range cards {
+		routes := map[netip.Prefix]netip.Addr{} // the source address for each network that needs a route
+		for _, a := range c.takes() {
+			needsRoute := h.needsRoute(kernel, c, a, regular)
+			if late() {
+				return held, errLate
+			}
+			if failed := kernel.AddrReplace(nil, a.request(c.Index, life, needsRoute)); failed != nil {
+				err = cmp.Or(err, fmt.Errorf("add %v: %w", a, failed))
+				continue
+			}
+			held = append(held, a)
+			if needsRoute && a.Prefix.Addr().Is4() && c.Flags&net.FlagUp != 0 {
+				routes[a.Prefix.Masked()] = a.Prefix.Addr()
+			}
+		}
+		for network, from := range routes {
+			err = cmp.Or(err, addRoute(kernel, c, network, from))
+		}
+	}
+	return held, err
+}
+
+// needsRoute reports whether only the floating address connects this machine to its network. It updates h.own.
+func (h host) needsRoute(kernel *netlink.Handle, c card, a Address, regular []netlink.Addr) bool {
+	if h.own[a] || a.Prefix.IsSingleIP() {
+		return false
+	}
+	h.own[a] = slices.ContainsFunc(regular, func(o netlink.Addr) bool {
+		ones, bits := o.Mask.Size()
+		return o.LinkIndex == c.Index && ones < bits && o.Contains(a.Prefix.Addr().AsSlice())
+	})
+	if h.own[a] && a.Prefix.Addr().Is6() { // it may have been added with its network, which a renewal does not change
+		_ = kernel.AddrDel(nil, a.addr(c.Index, a.Prefix.Bits()))
+	}
+	return !h.own[a]
+}
+
+// request returns what adds or renews the floating address on an interface.
+func (a Address) request(index int, life time.Duration, needsRoute bool) *netlink.Addr {
+	ip := a.Prefix.Addr()
+	n := a.addr(index, ip.BitLen())
+	n.Flags = unix.IFA_F_NOPREFIXROUTE
+	if ip.Is6() {
+		if needsRoute { // add the address with its network, so that the kernel adds and removes the route too
+			n = a.addr(index, a.Prefix.Bits())
+		}
+		n.Flags |= unix.IFA_F_NODAD // the address is usable at once, because the kernel does not check for duplicates
 	}
 	// Set only the valid lifetime, after which the kernel removes the address. The preferred lifetime stays
 	// 0, so that the machine does not use the address as the source of its own connections.
 	n.ValidLft = int(life / time.Second)
-	if n == alone {
-		n.Flags |= unix.IFA_F_NOPREFIXROUTE
-	}
-	err = replace(n, late)
-	if err == nil && route && ip.Is4() {
-		err = netlink.RouteReplace(&netlink.Route{LinkIndex: ifi.Index, Scope: netlink.SCOPE_LINK, Src: n.IP, Priority: routeMetric,
-			Dst: &net.IPNet{IP: a.Prefix.Masked().Addr().AsSlice(), Mask: net.CIDRMask(a.Prefix.Bits(), 32)}})
-	}
+	return n
+}
+
+// addRoute adds the route to an IPv4 network. The kernel removes it together with its source address.
+func addRoute(kernel *netlink.Handle, c card, network netip.Prefix, from netip.Addr) error {
+	err := kernel.RouteReplace(&netlink.Route{
+		LinkIndex: c.Index,
+		Scope:     netlink.SCOPE_LINK,
+		Dst:       &net.IPNet{IP: network.Addr().AsSlice(), Mask: net.CIDRMask(network.Bits(), 32)},
+		Src:       from.AsSlice(),
+		Priority:  routeMetric,
+	})
 	if err != nil {
-		return fmt.Errorf("add %v: %w", a, err)
+		return fmt.Errorf("add the route to %v on %s: %w", network, c.Name, err)
 	}
 	return nil
 }
 
-// replace adds or renews an address, unless it is too late for that. It opens its socket first, so that nothing
-// that can block lies between the check and the request.
-func replace(n *netlink.Addr, late func() bool) error {
+// remove removes floating addresses from this machine. It tries both the host prefix (/32 or /128) and the
+// network's prefix, which earlier releases used.
+func (host) remove(list []Address) error {
 	kernel, err := netlink.NewHandle(unix.NETLINK_ROUTE)
 	if err != nil {
 		return err
 	}
 	defer kernel.Close()
-	if late() {
-		return errLate
-	}
-	return kernel.AddrReplace(nil, n)
-}
-
-// remove removes a floating address from this machine. It tries both the host prefix (/32 or /128) and the
-// network's prefix, which earlier releases used.
-func (host) remove(a Address) error {
-	ifi, err := net.InterfaceByName(a.Interface)
-	if err != nil { // the address has gone together with its interface
-		return nil
-	}
-	for _, ones := range []int{a.Prefix.Addr().BitLen(), a.Prefix.Bits()} {
-		if err := netlink.AddrDel(nil, a.addr(ifi.Index, ones)); err != nil && !errors.Is(err, unix.EADDRNOTAVAIL) {
-			return fmt.Errorf("remove %v: %w", a, err)
+	for _, c := range cardsOf(list) {
+		if c.err != nil && !c.isMissing() {
+			err = cmp.Or(err, c.lookupError())
+		}
+		for _, a := range c.takes() { // the others have gone together with their interface, or with its IPv6
+			for _, ones := range []int{a.Prefix.Addr().BitLen(), a.Prefix.Bits()} {
+				failed := kernel.AddrDel(nil, a.addr(c.Index, ones))
+				if failed != nil && !errors.Is(failed, unix.EADDRNOTAVAIL) {
+					err = cmp.Or(err, fmt.Errorf("remove %v: %w", a, failed))
+				}
+			}
 		}
 	}
-	return nil
-}
-
-// announce tells the local network that this machine has the floating address, by gratuitous ARP or an IPv6
-// neighbour advertisement. If probe is true, it checks for an address conflict instead, and returns the other
-// machine's MAC address.
-func (host) announce(a Address, probe bool, late func() bool) (net.HardwareAddr, error) {
-	ifi, err := net.InterfaceByName(a.Interface)
-	if err != nil || len(ifi.HardwareAddr) != 6 { // loopback and tunnels have no neighbours to inform
-		return nil, err
-	}
-	if a.Prefix.Addr().Is4() {
-		return announce4(ifi, a.Prefix.Addr(), probe, late)
-	}
-	return announce6(ifi, a.Prefix.Addr(), probe, late)
-}
-
-// answerTime is how long to wait for another machine to answer that it has an address.
-const answerTime = time.Second
-
-func announce4(ifi *net.Interface, ip netip.Addr, probe bool, late func() bool) (net.HardwareAddr, error) {
-	// arp.Dial would refuse an interface that has no IPv4 address.
-	c, err := packet.Listen(ifi, packet.Datagram, unix.ETH_P_ARP, nil)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = c.Close() }()
-	_ = c.SetDeadline(time.Now().Add(answerTime))
-	sender := ip
-	if probe { // send a probe without a source address (RFC 5227), because this machine may have no other address
-		sender = netip.IPv4Unspecified()
-	}
-	p, err := arp.NewPacket(arp.OperationRequest, ifi.HardwareAddr, sender, make(net.HardwareAddr, 6), ip)
-	if err != nil {
-		return nil, err
-	}
-	b, err := p.MarshalBinary()
-	if err != nil {
-		return nil, err
-	}
-	if late() {
-		return nil, errLate
-	}
-	_, err = c.WriteTo(b, &packet.Addr{HardwareAddr: net.HardwareAddr{0xff, 0xff, 0xff, 0xff, 0xff, 0xff}})
-	for n := 0; probe && err == nil; {
-		if n, _, err = c.ReadFrom(b); err != nil || p.UnmarshalBinary(b[:n]) != nil {
-			continue
-		}
-		if p.Operation == arp.OperationReply && p.SenderIP == ip && !isOwn(p.SenderHardwareAddr) {
-			return p.SenderHardwareAddr, nil
-		}
-	}
-	return nil, err
-}
-
-// announce6 sends a neighbour advertisement, or a solicitation if probe is true. Both have these fields, by
-// offset and size in bytes (RFC 4861 §4.3 and §4.4):
-//
-//	 0   1  type: 135 = solicitation, 136 = advertisement
-//	 1   3  zeros; the kernel fills in the checksum
-//	 4   4  flags: 0x20 in the first byte = replace the hardware address that a neighbour has stored
-//	 8  16  the target IP address
-//	24   1  option type: 1 = hardware address of the sender, 2 = hardware address of the target
-//	25   1  option length: 1, in units of 8 bytes
-//	26   6  the hardware address
-func announce6(ifi *net.Interface, ip netip.Addr, probe bool, late func() bool) (net.HardwareAddr, error) {
-	c, err := net.ListenIP("ip6:ipv6-icmp", nil)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = c.Close() }()
-	_ = c.SetDeadline(time.Now().Add(answerTime))
-	b := slices.Concat([]byte{136, 0, 0, 0, 0x20, 0, 0, 0}, ip.AsSlice(), []byte{2, 1}, ifi.HardwareAddr)
-	to := &net.IPAddr{IP: net.IPv6linklocalallnodes, Zone: fmt.Sprint(ifi.Index)} // a number, because package net may confuse the name with an earlier interface
-	if probe {
-		b[0], b[4], b[24] = 135, 0, 1
-		to.IP = append(net.ParseIP("ff02::1:ff00:0")[:13], ip.AsSlice()[13:]...) // the group that each owner of the address has joined
-	}
-	if err = ipv6.NewPacketConn(c).SetMulticastHopLimit(255); err != nil { // neighbours ignore all other hop limits
-		return nil, err
-	}
-	if late() {
-		return nil, errLate
-	}
-	_, err = c.WriteTo(b, to)
-	for n := 0; probe && err == nil; {
-		if n, err = c.Read(b); n == len(b) && b[0] == 136 && netip.AddrFrom16([16]byte(b[8:])) == ip && b[24] == 2 && !isOwn(b[26:]) {
-			return b[26:], nil
-		}
-	}
-	return nil, err
-}
-
-// isOwn reports whether a MAC address belongs to this machine. Linux answers ARP requests on all its
-// interfaces, so a reply from such an address does not indicate an IP address conflict.
-func isOwn(mac net.HardwareAddr) bool {
-	own, _ := net.Interfaces()
-	return slices.ContainsFunc(own, func(i net.Interface) bool { return slices.Equal(i.HardwareAddr, mac) })
-}
-
-// hasCarrier requests the flags of one interface. Package net would list all interfaces for that.
-func hasCarrier(name string) bool {
-	link, err := netlink.LinkByName(name)
-	return err == nil && link.Attrs().RawFlags&unix.IFF_RUNNING != 0
+	return err
 }

@@ -3,9 +3,10 @@ package vip
 import (
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
+	"os"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -70,42 +71,62 @@ func TestNeverTheMachinesOwn(t *testing.T) {
 	own6, _ := netlink.ParseAddr("2001:db8::1/64")
 	own6.Flags = unix.IFA_F_NODAD
 	inTime := func() bool { return false }
-	set := func(a Address) func() error { return func() error { return h.set(a, time.Minute, inTime) } }
+	add := func(a Address, late func() bool) error {
+		_, err := h.set([]Address{a}, time.Minute, late)
+		return err
+	}
+	set := func(a Address) func() error { return func() error { return add(a, inTime) } }
 
 	for _, a := range []Address{v4, v6} {
 		late := func() bool { return true }
-		if err := h.set(a, time.Minute, late); !errors.Is(err, errLate) || look() != "" {
+		if err := add(a, late); !errors.Is(err, errLate) || look() != "" {
 			t.Errorf("%v was set too late: the error is %v, and the machine has %q", a, err, look())
 		}
-		must(h.set(a, time.Minute, inTime))
-		if _, err := h.announce(a, false, late); !errors.Is(err, errLate) {
+		must(add(a, inTime))
+		if err := h.announce([]Address{a}, late); !errors.Is(err, errLate) {
 			t.Errorf("%v was announced too late: the error is %v", a, err)
 		}
-		must(h.remove(a))
+		must(h.remove([]Address{a}))
 	}
 
 	step("the only address", set(v4), "192.0.2.10/32, from 192.0.2.10")
-	step("which has left", func() error { return h.remove(v4) }, "")
+	step("which has left", func() error { return h.remove([]Address{v4}) }, "")
 	step("its own", func() error { return netlink.AddrAdd(eth0, own4) }, "192.0.2.1/24, from 192.0.2.1")
 	step("beside its own", set(v4), "192.0.2.1/24, 192.0.2.10/32, from 192.0.2.1")
 	step("a lease is renewed", func() error { return netlink.AddrDel(eth0, own4) }, "192.0.2.10/32")
 	step("meanwhile", set(v4), "192.0.2.10/32")
 	step("renewed", func() error { return netlink.AddrAdd(eth0, own4) }, "192.0.2.10/32, 192.0.2.1/24, from 192.0.2.1")
-	step("handed over", func() error { return h.remove(v4) }, "192.0.2.1/24, from 192.0.2.1")
+	step("handed over", func() error { return h.remove([]Address{v4}) }, "192.0.2.1/24, from 192.0.2.1")
 	must(netlink.AddrDel(eth0, own4))
 
 	step("the only one of IPv6", set(v6), "2001:db8::10/64")
 	step("its own, later", func() error { return netlink.AddrAdd(eth0, own6) }, "2001:db8::1/64, 2001:db8::10/64")
 	step("beside its own", set(v6), "2001:db8::10/128, 2001:db8::1/64")
-	step("handed over", func() error { return h.remove(v6) }, "2001:db8::1/64")
+	step("handed over", func() error { return h.remove([]Address{v6}) }, "2001:db8::1/64")
+
+	// An address that its interface cannot take does not keep the others from being set.
+	must(os.WriteFile("/proc/sys/net/ipv6/conf/eth0/disable_ipv6", []byte("1"), 0))
+	missing := Address{netip.MustParsePrefix("198.51.100.10/24"), "eth7"}
+	list := []Address{v6, missing, v4}
+	if held, err := h.set(list, time.Minute, inTime); err != nil || !slices.Equal(held, []Address{v4}) {
+		t.Errorf("of %v these are set: %v, with the error %v", list, held, err)
+	}
+	if why := Unfit(list); !strings.Contains(why, "eth7, which a floating address needs, does not exist") {
+		t.Errorf("a missing interface is reported as %q", why)
+	}
+	if add(missing, inTime) == nil {
+		t.Error("it is no error that all interfaces are missing")
+	}
+	step("without IPv6", func() error { return h.remove(list) }, "")
+	must(os.WriteFile("/proc/sys/net/ipv6/conf/eth0/disable_ipv6", []byte("0"), 0))
 
 	// A renewal does not take the address away for a moment.
 	single := Address{netip.MustParsePrefix("2001:db8:1::10/128"), "eth0"}
-	must(h.set(single, time.Minute, inTime))
+	must(add(single, inTime))
 	changes, done := make(chan netlink.AddrUpdate, 16), make(chan struct{})
 	defer close(done)
 	must(netlink.AddrSubscribe(changes, done))
-	must(h.set(single, time.Minute, inTime))
+	must(add(single, inTime))
 	must(netlink.AddrAdd(eth0, own4))
 	for change := <-changes; !change.LinkAddress.IP.Equal(own4.IP); change = <-changes {
 		if !change.NewAddr {
@@ -139,21 +160,19 @@ func TestProbeWithoutOwnAddress(t *testing.T) {
 	eth0.Name = "eth0"
 	must(netlink.LinkAdd(eth0))
 	taken := Address{netip.MustParsePrefix("192.0.2.10/24"), "eth0"}
-	if _, err := Probe(taken); err == nil {
+	if _, err := Probe([]Address{taken}); err == nil {
 		t.Error("a probe from an interface that is down passes for one without an answer")
 	}
 	peer, err := there.LinkByName("peer")
 	must(err)
 	must(errors.Join(there.AddrAdd(peer, taken.addr(0, 24)), there.LinkSetUp(peer), netlink.LinkSetUp(eth0)))
-	var mac net.HardwareAddr
-	for end := time.Now().Add(time.Minute); mac == nil && time.Now().Before(end); { // a new link drops packets at first
-		mac, err = Probe(taken)
+	free := Address{netip.MustParsePrefix("192.0.2.11/24"), "eth0"}
+	var rivals []Rival
+	for end := time.Now().Add(time.Minute); rivals == nil && time.Now().Before(end); { // a new link drops packets
+		rivals, err = Probe([]Address{free, taken})
 		must(err)
 	}
-	if want := peer.Attrs().HardwareAddr; mac.String() != want.String() {
-		t.Errorf("%v answers, want %v", mac, want)
-	}
-	if mac, err := Probe(Address{netip.MustParsePrefix("192.0.2.11/24"), "eth0"}); mac != nil || err != nil {
-		t.Errorf("for a free address the result is %v, %v", mac, err)
+	if got, want := fmt.Sprint(rivals), fmt.Sprint([]Rival{{taken, peer.Attrs().HardwareAddr}}); got != want {
+		t.Errorf("the rivals are %s, want %s", got, want)
 	}
 }

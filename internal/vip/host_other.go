@@ -4,7 +4,6 @@ package vip
 
 import (
 	"errors"
-	"net"
 	"time"
 )
 
@@ -12,14 +11,14 @@ var errUnsupported = errors.New("floating addresses need Linux")
 
 type host struct{ own map[Address]bool }
 
-func check([]Address) error                                { return errUnsupported }
-func (host) set(Address, time.Duration, func() bool) error { return errUnsupported }
-func (host) remove(Address) error                          { return errUnsupported }
-func (host) announce(Address, bool, func() bool) (net.HardwareAddr, error) {
-	return nil, errUnsupported
-}
+func check([]Address) error                                               { return errUnsupported }
+func (host) set([]Address, time.Duration, func() bool) ([]Address, error) { return nil, errUnsupported }
+func (host) remove([]Address) error                                       { return errUnsupported }
+func (host) announce([]Address, func() bool) error                        { return errUnsupported }
+func (host) probe([]Address, func()) (traffic, error)                     { return traffic{}, errUnsupported }
 
 // CheckPlace returns an error, because floating addresses need Linux.
 func CheckPlace(list []Address) error { return check(list) }
 
-func hasCarrier(string) bool { return false }
+// Unfit returns "", because [CheckPlace] refuses all floating addresses here.
+func Unfit([]Address) string { return "" }

@@ -8,15 +8,15 @@
 // There are two exceptions. On a suspended machine the kernel's clock stops too, so the address is removed only
 // after the machine resumes. And a process that is frozen between its last look at the clock and the system call
 // adds the address when it wakes. It then removes the address at once, and does not announce it.
+//
+// [Holder.Watch] finds out who answers for the addresses on the network: a master looks for a [Rival], and a slave for
+// a [Silence].
 package vip
 
 import (
 	"context"
 	"errors"
-	"net"
 	"net/netip"
-	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -62,23 +62,27 @@ type Config struct {
 	// Failed is called when a floating address cannot be added. If later tries fail too, it is not called
 	// again.
 	Failed func(error)
+	// Master returns the name of the other instance that has to have the addresses now, or "" if there is none.
+	Master func() string
 	Log    zerolog.Logger
 }
 
 // errLate means that a floating address was not set or announced, because it may belong to a successor by now.
 var errLate = errors.New("too late to use the floating address")
 
-// system is the interface to the operating system's network stack. Tests replace it with a fake.
+// system is the interface to the operating system's network stack. Tests replace it with a fake. Its methods work on
+// lists, because a socket or a lookup for each address would take longer than the addresses live.
 type system interface {
-	// set adds a floating address with a lifetime that begins now. If the address is there already, set
-	// only changes its lifetime. It calls late as its last step before that, and returns errLate instead if the
-	// result is true.
-	set(a Address, life time.Duration, late func() bool) error
-	remove(a Address) error
-	// announce advertises the floating address on the local network. If probe is true, it only checks whether
-	// the address is in use elsewhere, and returns the MAC address of the machine that uses it. If late returns
-	// true just before the packet would be sent, announce returns errLate and sends nothing.
-	announce(a Address, probe bool, late func() bool) (rival net.HardwareAddr, err error)
+	// set adds floating addresses with a lifetime that begins now, or changes the lifetime of those that are there. It
+	// calls late as its last step before each request, and returns errLate if the result is true. It returns the
+	// addresses that it has set, which lack those that their interface cannot take.
+	set(list []Address, life time.Duration, late func() bool) ([]Address, error)
+	remove(list []Address) error
+	// announce advertises floating addresses on the local network. If late returns true just before a packet would be
+	// sent, announce returns errLate and sends no more.
+	announce(list []Address, late func() bool) error
+	// probe sends a query for each address, calls wait, and returns what other machines have sent meanwhile.
+	probe(list []Address, wait func()) (traffic, error)
 }
 
 // Holder keeps the floating addresses on this machine from the call of Hold to that of Release. A nil
@@ -88,11 +92,10 @@ type Holder struct {
 	sys system
 	now func() time.Duration
 
-	mu   sync.Mutex // guards the field hold
-	hold *hold      // nil = there are no addresses to keep
+	mu   sync.Mutex           // is locked while Hold or Release runs
+	hold atomic.Pointer[hold] // nil = there are no addresses to keep
 
-	// rivals maps an Address to the hardware address of another machine that answers for it. Each Hold has a new map.
-	rivals atomic.Pointer[sync.Map]
+	found atomic.Pointer[findings] // the latest result of Watch
 
 	sets    sync.WaitGroup // waits for the goroutine that Hold starts; only that goroutine uses the fields below
 	expires time.Duration  // when the kernel will have removed the addresses, unless they are renewed
@@ -119,22 +122,14 @@ func (h *Holder) Hold() {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.hold != nil {
+	if h.hold.Load() != nil {
 		return
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	waiters := make(chan func())
-	h.hold = &hold{stop: stop, released: ctx.Done(), waiters: waiters}
+	h.hold.Store(&hold{stop: stop, released: ctx.Done(), waiters: waiters})
 	h.expires, h.next, h.failing = 0, 0, false
 	h.sets.Go(func() { h.keep(ctx, waiters) })
-	rivals := &sync.Map{}
-	h.rivals.Store(rivals)
-	for _, a := range h.cfg.Addresses {
-		go func() {
-			h.Wait() // an interface without an IPv6 address cannot send the query
-			h.watch(ctx, a, rivals)
-		}()
-	}
 }
 
 // keep renews the floating addresses until ctx ends.
@@ -164,9 +159,7 @@ func (h *Holder) Wait() {
 	if h == nil {
 		return
 	}
-	h.mu.Lock()
-	hold := h.hold
-	h.mu.Unlock()
+	hold := h.hold.Load()
 	if hold == nil {
 		return
 	}
@@ -202,10 +195,7 @@ func (h *Holder) renew() time.Duration {
 	if life < minLife { // the lease is about to end
 		return h.untilExpiry(lookAgain)
 	}
-	var err error
-	for _, a := range h.cfg.Addresses {
-		err = errors.Join(err, h.sys.set(a, life, late))
-	}
+	held, err := h.sys.set(h.cfg.Addresses, life, late)
 	if errors.Is(err, errLate) || late() {
 		_ = h.remove()
 		return lookAgain
@@ -219,21 +209,28 @@ func (h *Holder) renew() time.Duration {
 	}
 	h.failing, h.expires = false, now+life+kernelLate
 	if now >= h.next {
-		for _, a := range h.cfg.Addresses {
-			if h.next == 0 {
-				h.cfg.Log.Info().Stringer("address", a).Msg("Floating address added")
-			}
-			_, err := h.sys.announce(a, false, late)
-			if errors.Is(err, errLate) {
-				return lookAgain
-			}
-			if err != nil && h.next == 0 {
-				h.cfg.Log.Warn().Err(err).Stringer("address", a).Msg("The other machines of the network cannot be informed that the floating address is here")
-			}
+		err := h.sys.announce(held, late)
+		if errors.Is(err, errLate) {
+			return lookAgain
+		}
+		if h.next == 0 {
+			h.logAdded(held, err)
 		}
 		h.next = now + refresh
 	}
-	return h.untilExpiry(min(life/3, max(h.next-now, lookAgain)))
+	// The pause counts from the start of this renewal, because the lifetime of the first address does.
+	return h.untilExpiry(max(min(now+life/3, h.next)-h.now(), lookAgain))
+}
+
+// logAdded logs the addresses of a new master, and the error of their first announcement.
+func (h *Holder) logAdded(held []Address, err error) {
+	for _, a := range held {
+		h.cfg.Log.Info().Stringer("address", a).Msg("Floating address added")
+	}
+	if err != nil {
+		h.cfg.Log.Warn().Err(err).
+			Msg("The other machines of the network cannot be informed that the floating address is here")
+	}
 }
 
 // untilExpiry shortens a pause, so that it ends with the lease at the latest.
@@ -248,43 +245,32 @@ func (h *Holder) Release() {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.hold == nil {
+	hold := h.hold.Swap(nil)
+	if hold == nil {
 		return
 	}
-	h.hold.stop()
-	h.rivals.Store(nil)
+	hold.stop()
 	h.sets.Wait()
-	h.hold = nil
 	if err := h.remove(); err != nil {
 		h.cfg.Log.Error().Err(err).Msg("A floating address cannot be removed; waiting until the kernel removes it at the end of its lifetime")
 		time.Sleep(h.expires - h.now())
 	}
 }
 
-func (h *Holder) remove() (err error) {
-	for _, a := range h.cfg.Addresses {
-		err = errors.Join(err, h.sys.remove(a))
-	}
-	return err
-}
+func (h *Holder) remove() error { return h.sys.remove(h.cfg.Addresses) }
 
 // Remove removes floating addresses that a dead instance has left on this machine.
 func Remove(list []Address) error {
-	return (&Holder{sys: host{}, cfg: Config{Addresses: list}}).remove()
+	if len(list) == 0 {
+		return nil
+	}
+	return host{}.remove(list)
 }
 
-// Cut checks the network interfaces that the floating addresses need. It returns the names of those that are
-// missing or have no link, separated by commas, or "" if all work.
-func (h *Holder) Cut() string {
+// Unfit calls the function [Unfit] for the addresses of h.
+func (h *Holder) Unfit() string {
 	if h == nil {
 		return ""
 	}
-	var names []string
-	for _, a := range h.cfg.Addresses {
-		if !slices.Contains(names, a.Interface) {
-			names = append(names, a.Interface)
-		}
-	}
-	names = slices.DeleteFunc(names, hasCarrier)
-	return strings.Join(names, ", ")
+	return Unfit(h.cfg.Addresses)
 }

@@ -2,7 +2,6 @@ package vip
 
 import (
 	"errors"
-	"net"
 	"net/netip"
 	"sync"
 	"sync/atomic"
@@ -28,7 +27,16 @@ type kernel struct {
 	broken        error
 }
 
-func (k *kernel) set(a Address, life time.Duration, late func() bool) error {
+func (k *kernel) set(list []Address, life time.Duration, late func() bool) ([]Address, error) {
+	for _, a := range list {
+		if err := k.setOne(a, life, late); err != nil {
+			return nil, err
+		}
+	}
+	return list, nil
+}
+
+func (k *kernel) setOne(a Address, life time.Duration, late func() bool) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	time.Sleep(k.stall)
@@ -58,28 +66,31 @@ func (k *kernel) fails(err error) {
 	k.broken = err
 }
 
-func (k *kernel) remove(a Address) error {
+func (k *kernel) remove(list []Address) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.removed++
-	delete(k.until, a)
+	for _, a := range list {
+		k.removed++
+		delete(k.until, a)
+	}
 	return k.broken
 }
 
-func (k *kernel) announce(_ Address, ask bool, late func() bool) (net.HardwareAddr, error) {
-	if ask {
-		return nil, nil
-	}
+func (k *kernel) announce(list []Address, late func() bool) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	time.Sleep(k.stallAnnounce)
 	k.stallAnnounce = 0
 	if late() {
-		return nil, errLate
+		return errLate
 	}
-	k.told = append(k.told, k.now())
-	return nil, nil
+	for range list {
+		k.told = append(k.told, k.now())
+	}
+	return nil
 }
+
+func (*kernel) probe([]Address, func()) (traffic, error) { panic("only Watch probes") }
 
 // latest is when the last address is gone.
 func (k *kernel) latest() (at time.Duration) {

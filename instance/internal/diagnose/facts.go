@@ -72,6 +72,8 @@ type Facts struct {
 	CacheLoss string     // a sentence about entries that were lost with the last master
 	StuckAt   netip.Addr // former address of the interface, while the cache cannot listen at the new one
 
+	Silences []vip.Silence // floating addresses for which the master has not answered this machine
+
 	// Lasting is the last result of [Ages.Lasting].
 	Lasting []admin.Finding
 	// WorkflowAdvice says why runs wait although nothing is wrong, and which deliveries are unfinished. It is as old as
@@ -82,7 +84,7 @@ type Facts struct {
 
 // Local holds the facts that, together with Settings and View, decide whether this instance is ready.
 type Local struct {
-	CutInterface  string        // interfaces that a floating address needs, and that have no carrier
+	UnfitCard     string        // a sentence about the interfaces that cannot serve their floating addresses
 	SyncTime      time.Duration // of the last synced write to the state directory
 	DiskFault     string        // why the state directory cannot be written
 	DiskHangs     bool          // whether a write to the state directory has not returned in time

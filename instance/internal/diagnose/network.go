@@ -78,14 +78,6 @@ func noCarrier(f *Facts, l *findings) {
 	l.add(f.NoCarrier, admin.ProblemInterface, "", "no network interface of the heartbeats has a carrier")
 }
 
-func addressInUse(f *Facts, l *findings) {
-	for _, r := range f.Rivals {
-		l.add(true, admin.ProblemAddressInUse, r.Address.Prefix.Addr().String(),
-			"the machine with the hardware address %v answers for the floating address %v too, so clients may go "+
-				"there: remove the address from that machine", r.Hardware, r.Address.Prefix.Addr())
-	}
-}
-
 func stuckCache(f *Facts, l *findings) {
 	l.add(f.StuckAt.IsValid(), admin.ProblemInterface, "",
 		"the network interface no longer has the address %v, and the cache does not listen at the new address yet: "+

@@ -30,6 +30,7 @@ var (
 	certainChecks = []check{
 		ownFault, fenceFails, noMajority, lostVote, isolated, stuckCache, producerWaits, entriesLost, notifyFailed,
 		stopTimedOut, unitFails, mapsAreFull, crashLoop, masterProblems, pausesAfterFailure, noVolume,
+		addressStopped,
 	}
 	transientChecks = []check{
 		flapping, certificateEnds, otherVersion, idleCommand, notReady, cacheNotKept, inFlight, memory, setAside,
@@ -51,6 +52,7 @@ var ElectionChecks = &Checks{
 	advice: []check{
 		adviseKey, adviseQuorum, adviseName, adviseFailback, adviseUnconfirmed, adviseGreaterQuorum, adviseID,
 		adviseStop, adviseRetention, adviseRuns, adviseRestart, adviseTimers, adviseReload, adviseWitness,
+		adviseSilentAddress,
 	},
 }
 
@@ -61,6 +63,7 @@ var PositionChecks = &Checks{
 	patience:  func(*config.Settings) time.Duration { return time.Minute },
 	advice: []check{
 		adviseNoKey, adviseJavaNext, adviseRetention, adviseRuns, adviseRestart, adviseTimers, adviseReload,
+		adviseSilentAddress,
 	},
 }
 

@@ -252,7 +252,14 @@ var problemCases = []struct {
 			Hardware: []byte{2, 0, 0, 0, 0, 1},
 		}}
 	}, "address-in-use 192.0.2.10", "02:00:00:00:00:01"},
-	{"a floating address", nil, func(f *Facts) { f.CutInterface = "eth1" }, "interface address", "eth1"},
+	{"a floating address", nil, func(f *Facts) { f.UnfitCard = "eth1 is cut" }, "interface address", "eth1"},
+	{"a floating address that has stopped answering", nil, func(f *Facts) {
+		addresses := []netip.Addr{netip.MustParseAddr("192.0.2.10")}
+		f.Silences = []vip.Silence{
+			{Interface: "eth1", Addresses: addresses, Master: "b", Stopped: true},
+			{Interface: "eth2", Addresses: addresses, Master: "b"},
+		}
+	}, "interface eth1/b!", "192.0.2.10 on b stopped answering the queries that a sends on eth1"},
 	{"a new address", nil, func(f *Facts) { f.StuckAt = netip.MustParseAddr("10.0.0.9") }, "interface!", "10.0.0.9"},
 	{"a closed port", nil, func(f *Facts) { f.Cache.Following.Connected = false }, "cache-unreachable", "10.0.0.1:1"},
 	{

@@ -27,7 +27,11 @@ var reasons = [...]reason{
 	{code: "fault", text: "it is at fault; its own status says why"},
 	{code: "isolated", text: "it hears no other instance"},
 	{code: "late", text: "its process was not run in time just now"},
-	{"address", "a network interface that a floating address needs has no carrier", admin.ProblemInterface},
+	{
+		"address",
+		"a network interface that a floating address needs has no carrier, or cannot take the address",
+		admin.ProblemInterface,
+	},
 	{"disk", "its state directory cannot be written", admin.ProblemDisk},
 	{"command", "its command does not run: it has not started yet, has failed, or is missing", admin.ProblemStandby},
 	{"memory", "its machine has no memory left", admin.ProblemMemory},
@@ -57,7 +61,7 @@ func (f *Facts) Unready() (r heartbeat.Reasons) {
 // localReasons returns the reasons of Unready that do not depend on the settings of the peers.
 func (f *Facts) localReasons() (r heartbeat.Reasons) {
 	master := f.isMaster()
-	r.Set(f.CutInterface != "", heartbeat.ReasonAddress)
+	r.Set(f.UnfitCard != "", heartbeat.ReasonAddress)
 	r.Set(f.DiskFault != "" || f.View.Unsaved || f.TokenLate, heartbeat.ReasonDisk)
 	r.Set(f.MemoryFull, heartbeat.ReasonMemory)
 	r.Set(master && (f.Fencing || f.HealthPending), heartbeat.ReasonStarting)
@@ -144,8 +148,8 @@ func (f *Facts) detail(r reason) string {
 		return "its work is ending, and takes nothing new"
 	case r.code == "command" && f.StartFailure != "":
 		return f.StartFailure
-	case r.code == "address":
-		return "the network interface " + f.CutInterface + ", which a floating address needs, has no carrier"
+	case r.code == "address" && f.UnfitCard != "":
+		return f.UnfitCard
 	case r.code == "starting" && f.Fencing:
 		return "it does not start its work until the previous master is fenced"
 	case r.code == "starting" && len(f.Settings.Units) > 0:

@@ -35,7 +35,7 @@ func (r *unitRun) awaitJobs() {
 
 // isBroken reports whether the service is of no use to its clients, even if its units are active.
 func (u *unitWork) isBroken() bool {
-	return u.crashLoop.Load() || u.cfg.Health.Fails() || u.cfg.Floating.Cut() != ""
+	return u.crashLoop.Load() || u.cfg.Health.Fails() || u.cfg.Floating.Unfit() != ""
 }
 
 // AwaitedJobs returns the jobs of timers for which a planned stop waits.

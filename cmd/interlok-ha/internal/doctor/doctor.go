@@ -175,6 +175,11 @@ func (p Patient) checkInstance(cs *Checks) {
 			"it runs version %s, and this program has %s", p.version(), p.Version)
 	}
 	for _, advice := range p.Status.Advice {
+		if advice.Code == admin.AdviceAddressSilent {
+			cs.add(Warning, "address", "", "%s", advice.Text)
+		}
+	}
+	for _, advice := range p.Status.Advice {
 		if advice.Code == admin.AdviceRestartDue {
 			cs.add(Warning, "instance", "", "%s", advice.Text)
 			return

@@ -140,23 +140,33 @@ func (s Site) addressesAreFree(context.Context) (list []Finding) {
 		return nil
 	}
 	here := withoutFloating(subnets(), s.Settings.Shown(keyAddress).Value)
+	var placed []vip.Address
+	allFit := vip.CheckPlace(s.Settings.Network.Addresses) == nil // this saves a request for each address
 	for _, a := range s.Settings.Network.Addresses {
-		if err := vip.CheckPlace([]vip.Address{a}); err != nil {
-			list = append(list, finding(Obstacle, s.cardRemedy(a, here), "%v", err)...)
-			continue
+		if !allFit {
+			if err := vip.CheckPlace([]vip.Address{a}); err != nil {
+				list = append(list, finding(Obstacle, s.cardRemedy(a, here), "%v", err)...)
+				continue
+			}
 		}
-		list = append(list, onWrongCard(a, here)...)
-		if !s.Founding {
-			continue // the master probes, and the status has the result
-		}
-		if mac, err := vip.Probe(a); err != nil {
-			list = append(list, finding(Risk, "the first master checks that, and status has the result",
-				"it is unknown whether another machine has the floating address %v: %v", a.Prefix.Addr(), err)...)
-		} else if mac != nil {
-			list = append(list, finding(Risk, "remove it there before the next machine joins, or run "+
-				"interlok-ha leave --purge, and then init with a free address",
-				"another machine (%v) answers for the floating address %v", mac, a.Prefix.Addr())...)
-		}
+		list, placed = append(list, onWrongCard(a, here)...), append(placed, a)
+	}
+	if why := vip.Unfit(placed); why != "" {
+		list = append(list, finding(Risk, "until that is corrected, this machine is master only if no other can be",
+			"%s", why)...)
+	}
+	if !s.Founding || len(placed) == 0 {
+		return list // the master probes, and the status has the result
+	}
+	rivals, err := vip.Probe(placed)
+	if err != nil {
+		list = append(list, finding(Risk, "the first master checks that, and status has the result",
+			"it is unknown whether another machine has a floating address: %v", err)...)
+	}
+	for _, r := range rivals {
+		list = append(list, finding(Risk, "remove it there before the next machine joins, or run "+
+			"interlok-ha leave --purge, and then init with a free address",
+			"another machine (%v) answers for the floating address %v", r.Hardware, r.Address.Prefix.Addr())...)
 	}
 	return list
 }

@@ -1,0 +1,67 @@
+package diagnose
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
+	"github.com/interlok-ha/interlok-ha/internal/vip"
+)
+
+// This file has the checks about who answers for the floating addresses.
+
+// MasterWithAddresses returns the name of the master that this instance follows, if that has to answer for the floating
+// addresses now. Otherwise it returns "". A master that starts may still wait for a fence, and one with a broken
+// interface reports that itself.
+func MasterWithAddresses(v election.View, lease time.Duration) string {
+	const excuses = heartbeat.ReasonStarting | heartbeat.ReasonAddress
+	if m := roles.Followed(v); m.State == heartbeat.StateMaster && m.Age < lease && m.Why&excuses == 0 {
+		return m.Name
+	}
+	return ""
+}
+
+func addressInUse(f *Facts, l *findings) {
+	for _, r := range f.Rivals {
+		l.add(true, admin.ProblemAddressInUse, r.Address.Prefix.Addr().String(),
+			"the machine with the hardware address %v answers for the floating address %v too, so clients may go "+
+				"there: remove the address from that machine", r.Hardware, r.Address.Prefix.Addr())
+	}
+}
+
+// addressStopped reports the addresses that have answered, and no longer do. The fault may be at either machine.
+func addressStopped(f *Facts, l *findings) {
+	for _, s := range f.Silences {
+		own, since := f.Settings.Name, ""
+		if f.isMaster() {
+			since = ", and no query for a floating address has arrived there since " + own + " took over"
+		}
+		l.add(s.Stopped, admin.ProblemInterface, s.Interface+"/"+s.Master,
+			"%s on %s stopped answering the queries that %s sends on %s%s, so clients may not reach one of the two "+
+				"machines: check the cable, the switch port and the VLAN of both",
+			nameAddresses(s), s.Master, own, s.Interface, since)
+	}
+}
+
+func adviseSilentAddress(f *Facts, l *findings) {
+	for _, s := range f.Silences {
+		l.add(!s.Stopped, admin.AdviceAddressSilent, s.Interface,
+			"%s on %s never answered the queries that %s sends on %s: unless the address is routed or the switch "+
+				"isolates its ports, check that failover.address names the interface to the clients on both machines",
+			nameAddresses(s), s.Master, f.Settings.Name, s.Interface)
+	}
+}
+
+// nameAddresses names the addresses of a silence, of which there may be hundreds.
+func nameAddresses(s vip.Silence) string {
+	switch len(s.Addresses) {
+	case 1:
+		return fmt.Sprintf("the floating address %v", s.Addresses[0])
+	case 2:
+		return fmt.Sprintf("the floating addresses %v and %v", s.Addresses[0], s.Addresses[1])
+	}
+	return fmt.Sprintf("the floating address %v and %d others", s.Addresses[0], len(s.Addresses)-1)
+}

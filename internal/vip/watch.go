@@ -1,0 +1,265 @@
+package vip
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+)
+
+// This file finds out who answers for the floating addresses on the network. It only observes.
+
+const (
+	// answerTime is how long [Probe] waits for answers.
+	answerTime = time.Second
+	// roundTime is the time from one round of probes to the next. Answers count until the round ends.
+	roundTime = 2 * time.Second
+	// roundSize is how many addresses have their turn in one round. It limits the broadcasts that a long list causes.
+	roundSize = 100
+	// rivalRounds is how many probes in a row have to agree before a rival is reported, or no longer. A packet can be
+	// lost, and a former master that wakes has the address for a moment.
+	rivalRounds = 2
+	// silentRounds is how many probes in a row have to go unanswered before an address counts as silent.
+	silentRounds = 3
+)
+
+// Rival is another machine that answers for a floating address.
+type Rival struct {
+	Address  Address
+	Hardware net.HardwareAddr
+}
+
+// Silence lists the floating addresses for which the master has not answered on one interface of this machine.
+type Silence struct {
+	Interface string
+	Addresses []netip.Addr
+	Master    string // the name of the instance that had to answer
+	// Stopped is true if that master had answered before. Otherwise nothing may be wrong, because routed addresses and
+	// those behind isolated ports of a switch never answer a slave.
+	Stopped bool
+}
+
+// traffic is what other machines have sent during a probe.
+type traffic struct {
+	// answers has the hardware address that answered for each address, or nil if none did. An address is missing if
+	// its query could not be sent.
+	answers map[Address]net.HardwareAddr
+	queries map[place]bool // the addresses that other machines were looking for
+}
+
+// place is an IP address on an interface.
+type place struct {
+	ip   netip.Addr
+	card string
+}
+
+// Probe returns the other machines that answer for the addresses within a second. The error is that of the first query
+// that could not be sent.
+func Probe(list []Address) (rivals []Rival, err error) {
+	t, err := host{}.probe(list, func() { time.Sleep(answerTime) })
+	for _, a := range list {
+		if mac := t.answers[a]; mac != nil {
+			rivals = append(rivals, Rival{Address: a, Hardware: mac})
+		}
+	}
+	return rivals, err
+}
+
+// owner says who has to have the addresses. At most one field is set, and none between two masters.
+type owner struct {
+	hold *hold  // this instance
+	peer string // another one
+}
+
+func (h *Holder) owner() owner {
+	if hold := h.hold.Load(); hold != nil {
+		return owner{hold: hold}
+	}
+	return owner{peer: h.cfg.Master()}
+}
+
+// findings is the result of a round.
+type findings struct {
+	owner    owner
+	rivals   []Rival
+	silences []Silence
+}
+
+// Rivals returns the other machines that answer for the addresses while they are held here.
+func (h *Holder) Rivals() []Rival {
+	if h == nil {
+		return nil
+	}
+	if f := h.found.Load(); f != nil && f.owner.hold == h.hold.Load() {
+		return f.rivals
+	}
+	return nil
+}
+
+// Silences returns the addresses that do not answer. One that has stopped answering stays in the list when the master
+// changes, until it answers again. If this instance becomes master, it stays until a query arrives on that interface,
+// because the fault may be at this end.
+func (h *Holder) Silences() []Silence {
+	if h == nil {
+		return nil
+	}
+	if f := h.found.Load(); f != nil {
+		return f.silences
+	}
+	return nil
+}
+
+// Watch probes for the addresses until ctx ends, and then returns nil.
+func (h *Holder) Watch(ctx context.Context) error {
+	if h == nil {
+		return nil
+	}
+	w := &watcher{}
+	for _, a := range h.cfg.Addresses {
+		w.records = append(w.records, &record{Address: a, answered: map[string]bool{}})
+	}
+	for ctx.Err() == nil {
+		h.round(ctx, w)
+		h.found.Store(w.findings())
+	}
+	return nil
+}
+
+// round probes for some of the addresses, and records the results.
+func (h *Holder) round(ctx context.Context, w *watcher) {
+	wait := func(d time.Duration) {
+		select {
+		case <-ctx.Done():
+		case <-time.After(d):
+		}
+	}
+	if w.follow(h.owner()); w.owner == (owner{}) {
+		wait(roundTime / 2)
+		return
+	}
+	// An address whose query cannot be sent gets no result, and a broken interface is reported by Unfit.
+	t, _ := h.sys.probe(w.due(), func() { wait(roundTime) })
+	if w.follow(h.owner()) || ctx.Err() != nil { // the addresses may have been on their way
+		return
+	}
+	for _, r := range w.records {
+		switch mac, wasSent := t.answers[r.Address]; {
+		case !wasSent:
+		case w.owner.hold == nil:
+			r.noteAsSlave(w.owner.peer, mac != nil)
+		case r.noteAsMaster(mac):
+			h.cfg.Log.Error().Stringer("address", r.Address).Stringer("by", mac).Msg("The floating address is in use " +
+				"elsewhere too; check whether another machine or another cluster is configured with it")
+		}
+	}
+	if w.owner.hold != nil {
+		w.noteQueries(t.queries)
+	}
+}
+
+// watcher has the state of [Holder.Watch].
+type watcher struct {
+	owner   owner
+	records []*record
+	turn    int // the index of the record that is next in turn
+}
+
+// record is what the probes have shown about one address.
+type record struct {
+	Address
+	doubts   int              // how many of the latest results contradict the fields below
+	rival    net.HardwareAddr // who answers although this instance is master
+	silentAt string           // the master that did not answer; empty if the address is not silent
+	// answered has the masters that have answered since this instance started. Each is judged by itself, because only
+	// some machines may share a link with this one.
+	answered map[string]bool
+}
+
+func (r *record) hasStopped() bool { return r.answered[r.silentAt] }
+
+// follow reports whether the owner has changed, and then discards what only held for the previous one.
+func (w *watcher) follow(now owner) (changed bool) {
+	if now == w.owner {
+		return false
+	}
+	w.owner = now
+	for _, r := range w.records {
+		r.doubts, r.rival = 0, nil
+		if !r.hasStopped() {
+			r.silentAt = ""
+		}
+	}
+	return true
+}
+
+// due returns the addresses for the next round: those whose turn it is, and those whose result needs confirmation.
+func (w *watcher) due() (list []Address) {
+	n := len(w.records)
+	for i := range n {
+		if r := w.records[(w.turn+i)%n]; i < roundSize || r.doubts > 0 {
+			list = append(list, r.Address)
+		}
+	}
+	w.turn = (w.turn + roundSize) % max(n, 1)
+	return list
+}
+
+// noteAsMaster records who else has answered, and reports whether that reveals a rival.
+func (r *record) noteAsMaster(mac net.HardwareAddr) (isNew bool) {
+	isNew = mac != nil && r.rival == nil
+	if r.doubts++; (mac == nil) != (r.rival == nil) && r.doubts < rivalRounds {
+		return false
+	}
+	r.doubts, r.rival = 0, mac
+	return isNew
+}
+
+// noteAsSlave records whether the address has answered while master had it.
+func (r *record) noteAsSlave(master string, hasAnswered bool) {
+	switch {
+	case hasAnswered:
+		r.doubts, r.silentAt, r.answered[master] = 0, "", true
+	case r.silentAt != "":
+	case r.doubts+1 < silentRounds:
+		r.doubts++
+	default:
+		r.doubts, r.silentAt = 0, master
+	}
+}
+
+// noteQueries ends the silence on each interface at which another machine was looking for a floating address.
+func (w *watcher) noteQueries(queries map[place]bool) {
+	reached := map[string]bool{}
+	for _, r := range w.records {
+		if queries[place{r.Prefix.Addr(), r.Interface}] {
+			reached[r.Interface] = true
+		}
+	}
+	for _, r := range w.records {
+		if reached[r.Interface] {
+			r.silentAt = ""
+		}
+	}
+}
+
+func (w *watcher) findings() *findings {
+	f := &findings{owner: w.owner}
+	for _, r := range w.records {
+		if r.rival != nil {
+			f.rivals = append(f.rivals, Rival{Address: r.Address, Hardware: r.rival})
+		}
+		if r.silentAt == "" {
+			continue
+		}
+		i := slices.IndexFunc(f.silences, func(s Silence) bool {
+			return s.Interface == r.Interface && s.Master == r.silentAt && s.Stopped == r.hasStopped()
+		})
+		if i < 0 {
+			i = len(f.silences)
+			f.silences = append(f.silences, Silence{Interface: r.Interface, Master: r.silentAt, Stopped: r.hasStopped()})
+		}
+		f.silences[i].Addresses = append(f.silences[i].Addresses, r.Prefix.Addr())
+	}
+	return f
+}
