@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/vishvananda/netlink"
@@ -75,119 +76,113 @@ func isFloating(a netlink.Addr) bool {
 	return a.Flags&(unix.IFA_F_PERMANENT|unix.IFA_F_DEPRECATED) == unix.IFA_F_DEPRECATED
 }
 
-// addr returns the floating address in the form that package netlink expects. ones is the prefix length.
-func (a Address) addr(index, ones int) *netlink.Addr {
-	ip := a.Prefix.Addr()
-	return &netlink.Addr{IPNet: &net.IPNet{IP: ip.AsSlice(), Mask: net.CIDRMask(ones, ip.BitLen())}, LinkIndex: index}
-}
-
 func (h host) set(list []Address, life time.Duration, late func() bool) (held []Address, err error) {
-	// Open the socket first, so that nothing that can block lies between a call of late and its request.
-	kernel, err := netlink.NewHandle(unix.NETLINK_ROUTE)
-	if err != nil {
-		return nil, err
-	}
-	defer kernel.Close()
 	cards := cardsOf(list)
+	regular := sync.OnceValues(regularAddresses)
+	var requests []*request
 	for _, c := range cards {
 		// A missing interface does not keep the others from serving. If all are missing, the master is of no use.
-		if c.err != nil && (!c.isMissing() || !slices.ContainsFunc(cards, card.exists)) {
+		if !c.exists() && (!c.isMissing() || !slices.ContainsFunc(cards, card.exists)) {
 			err = cmp.Or(err, c.lookupError())
 		}
-	}
-	var regular []netlink.Addr
-	if slices.ContainsFunc(list, func(a Address) bool { return !h.own[a] }) {
-		regular, _ = regularAddresses() // after an error the list is empty, and h.own stays as it was
-	}
-	for _, c := range cards {
-		routes := map[netip.Prefix]netip.Addr{} // the source address for each network that needs a route
 		for _, a := range c.takes() {
-			needsRoute := h.needsRoute(kernel, c, a, regular)
-			if late() {
-				return held, errLate
+			if h.needsRoute(a) {
+				others, _ := regular() // after an error the list is empty
+				if h.own[a] = hasNetwork(c, a, others); h.own[a] && a.Prefix.Addr().Is6() {
+					// The address may have been added with its network, and a renewal would not change that.
+					requests = append(requests, &request{Address: a, index: c.Index, bits: a.Prefix.Bits()})
+				}
 			}
-			if failed := kernel.AddrReplace(nil, a.request(c.Index, life, needsRoute)); failed != nil {
-				err = cmp.Or(err, fmt.Errorf("add %v: %w", a, failed))
-				continue
-			}
-			held = append(held, a)
-			if needsRoute && a.Prefix.Addr().Is4() && c.Flags&net.FlagUp != 0 {
-				routes[a.Prefix.Masked()] = a.Prefix.Addr()
+			requests = append(requests, h.renewal(c, a, life))
+		}
+	}
+	if failed := execute(requests, late); failed != nil {
+		return nil, fmt.Errorf("add the floating addresses: %w", failed)
+	}
+	routes := map[route]netip.Addr{}
+	for _, r := range requests {
+		switch ip := r.Prefix.Addr(); {
+		case r.life == 0:
+		case r.err != nil:
+			err = cmp.Or(err, fmt.Errorf("add %v: %w", r.Address, r.err))
+		default:
+			held = append(held, r.Address)
+			if ip.Is4() && h.needsRoute(r.Address) {
+				routes[route{r.index, r.Prefix.Masked()}] = ip
 			}
 		}
-		for network, from := range routes {
-			err = cmp.Or(err, addRoute(kernel, c, network, from))
-		}
+	}
+	for r, from := range routes {
+		err = cmp.Or(err, r.add(from))
 	}
 	return held, err
 }
 
-// needsRoute reports whether only the floating address connects this machine to its network. It updates h.own.
-func (h host) needsRoute(kernel *netlink.Handle, c card, a Address, regular []netlink.Addr) bool {
-	if h.own[a] || a.Prefix.IsSingleIP() {
-		return false
-	}
-	h.own[a] = slices.ContainsFunc(regular, func(o netlink.Addr) bool {
+// needsRoute reports whether only the floating address connects this machine to its network.
+func (h host) needsRoute(a Address) bool { return !a.Prefix.IsSingleIP() && !h.own[a] }
+
+// hasNetwork reports whether one of the regular addresses connects an interface to the network of a floating address.
+func hasNetwork(c card, a Address, regular []netlink.Addr) bool {
+	return slices.ContainsFunc(regular, func(o netlink.Addr) bool {
 		ones, bits := o.Mask.Size()
 		return o.LinkIndex == c.Index && ones < bits && o.Contains(a.Prefix.Addr().AsSlice())
 	})
-	if h.own[a] && a.Prefix.Addr().Is6() { // it may have been added with its network, which a renewal does not change
-		_ = kernel.AddrDel(nil, a.addr(c.Index, a.Prefix.Bits()))
-	}
-	return !h.own[a]
 }
 
-// request returns what adds or renews the floating address on an interface.
-func (a Address) request(index int, life time.Duration, needsRoute bool) *netlink.Addr {
+// renewal returns the request that adds or renews a floating address.
+func (h host) renewal(c card, a Address, life time.Duration) *request {
 	ip := a.Prefix.Addr()
-	n := a.addr(index, ip.BitLen())
-	n.Flags = unix.IFA_F_NOPREFIXROUTE
+	r := &request{Address: a, index: c.Index, bits: ip.BitLen(), flags: unix.IFA_F_NOPREFIXROUTE, life: life}
 	if ip.Is6() {
-		if needsRoute { // add the address with its network, so that the kernel adds and removes the route too
-			n = a.addr(index, a.Prefix.Bits())
+		if h.needsRoute(a) { // add the address with its network, so that the kernel adds and removes the route too
+			r.bits, r.flags = a.Prefix.Bits(), 0
 		}
-		n.Flags |= unix.IFA_F_NODAD // the address is usable at once, because the kernel does not check for duplicates
+		r.flags |= unix.IFA_F_NODAD // the address is usable at once, because the kernel does not check for duplicates
 	}
-	// Set only the valid lifetime, after which the kernel removes the address. The preferred lifetime stays
-	// 0, so that the machine does not use the address as the source of its own connections.
-	n.ValidLft = int(life / time.Second)
-	return n
+	return r
 }
 
-// addRoute adds the route to an IPv4 network. The kernel removes it together with its source address.
-func addRoute(kernel *netlink.Handle, c card, network netip.Prefix, from netip.Addr) error {
-	err := kernel.RouteReplace(&netlink.Route{
-		LinkIndex: c.Index,
+// route leads to an IPv4 network through the interface with that index.
+type route struct {
+	index int
+	to    netip.Prefix
+}
+
+// add adds the route with a floating address as its source. The kernel removes it together with that address.
+func (r route) add(from netip.Addr) error {
+	err := netlink.RouteReplace(&netlink.Route{
+		LinkIndex: r.index,
 		Scope:     netlink.SCOPE_LINK,
-		Dst:       &net.IPNet{IP: network.Addr().AsSlice(), Mask: net.CIDRMask(network.Bits(), 32)},
+		Dst:       &net.IPNet{IP: r.to.Addr().AsSlice(), Mask: net.CIDRMask(r.to.Bits(), 32)},
 		Src:       from.AsSlice(),
 		Priority:  routeMetric,
 	})
-	if err != nil {
-		return fmt.Errorf("add the route to %v on %s: %w", network, c.Name, err)
+	if err != nil && !errors.Is(err, unix.ENETDOWN) { // Unfit reports an interface that is down
+		return fmt.Errorf("add the route to %v: %w", r.to, err)
 	}
 	return nil
 }
 
 // remove removes floating addresses from this machine. It tries both the host prefix (/32 or /128) and the
 // network's prefix, which earlier releases used.
-func (host) remove(list []Address) error {
-	kernel, err := netlink.NewHandle(unix.NETLINK_ROUTE)
-	if err != nil {
-		return err
-	}
-	defer kernel.Close()
+func (host) remove(list []Address) (err error) {
+	var requests []*request
 	for _, c := range cardsOf(list) {
-		if c.err != nil && !c.isMissing() {
+		if !c.exists() && !c.isMissing() {
 			err = cmp.Or(err, c.lookupError())
 		}
 		for _, a := range c.takes() { // the others have gone together with their interface, or with its IPv6
-			for _, ones := range []int{a.Prefix.Addr().BitLen(), a.Prefix.Bits()} {
-				failed := kernel.AddrDel(nil, a.addr(c.Index, ones))
-				if failed != nil && !errors.Is(failed, unix.EADDRNOTAVAIL) {
-					err = cmp.Or(err, fmt.Errorf("remove %v: %w", a, failed))
-				}
+			for _, bits := range []int{a.Prefix.Addr().BitLen(), a.Prefix.Bits()} {
+				requests = append(requests, &request{Address: a, index: c.Index, bits: bits})
 			}
+		}
+	}
+	if failed := execute(requests, func() bool { return false }); failed != nil {
+		return fmt.Errorf("remove the floating addresses: %w", failed)
+	}
+	for _, r := range requests {
+		if r.err != nil && !errors.Is(r.err, unix.EADDRNOTAVAIL) {
+			err = cmp.Or(err, fmt.Errorf("remove %v: %w", r.Address, r.err))
 		}
 	}
 	return err

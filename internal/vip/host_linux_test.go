@@ -120,6 +120,18 @@ func TestNeverTheMachinesOwn(t *testing.T) {
 	step("without IPv6", func() error { return h.remove(list) }, "")
 	must(os.WriteFile("/proc/sys/net/ipv6/conf/eth0/disable_ipv6", []byte("0"), 0))
 
+	// The kernel's refusal names its address, also in a later batch.
+	var many []Address
+	for ip := v4.Prefix.Addr(); len(many) < 2*batchSize; ip = ip.Next() {
+		many = append(many, Address{netip.PrefixFrom(ip, 32), "eth0"})
+	}
+	refused := Address{netip.MustParsePrefix("::1/128"), "eth0"}
+	held, err := h.set(append(many, refused, v6), time.Minute, inTime)
+	if !slices.Equal(held, append(many, v6)) || !strings.Contains(fmt.Sprint(err), refused.String()) {
+		t.Errorf("%d addresses are set, with the error %v", len(held), err)
+	}
+	step("all have left", func() error { return h.remove(held) }, "")
+
 	// A renewal does not take the address away for a moment.
 	single := Address{netip.MustParsePrefix("2001:db8:1::10/128"), "eth0"}
 	must(add(single, inTime))
@@ -165,7 +177,9 @@ func TestProbeWithoutOwnAddress(t *testing.T) {
 	}
 	peer, err := there.LinkByName("peer")
 	must(err)
-	must(errors.Join(there.AddrAdd(peer, taken.addr(0, 24)), there.LinkSetUp(peer), netlink.LinkSetUp(eth0)))
+	addr, err := netlink.ParseAddr(taken.Prefix.String())
+	must(err)
+	must(errors.Join(there.AddrAdd(peer, addr), there.LinkSetUp(peer), netlink.LinkSetUp(eth0)))
 	free := Address{netip.MustParsePrefix("192.0.2.11/24"), "eth0"}
 	var rivals []Rival
 	for end := time.Now().Add(time.Minute); rivals == nil && time.Now().Before(end); { // a new link drops packets

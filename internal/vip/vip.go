@@ -7,7 +7,7 @@
 //
 // There are two exceptions. On a suspended machine the kernel's clock stops too, so the address is removed only
 // after the machine resumes. And a process that is frozen between its last look at the clock and the system call
-// adds the address when it wakes. It then removes the address at once, and does not announce it.
+// adds addresses when it wakes. It then removes them at once, and does not announce them.
 //
 // [Holder.Watch] finds out who answers for the addresses on the network: a master looks for a [Rival], and a slave for
 // a [Silence].
@@ -74,7 +74,7 @@ var errLate = errors.New("too late to use the floating address")
 // lists, because a socket or a lookup for each address would take longer than the addresses live.
 type system interface {
 	// set adds floating addresses with a lifetime that begins now, or changes the lifetime of those that are there. It
-	// calls late as its last step before each request, and returns errLate if the result is true. It returns the
+	// calls late as its last step before each system call, and returns errLate if the result is true. It returns the
 	// addresses that it has set, which lack those that their interface cannot take.
 	set(list []Address, life time.Duration, late func() bool) ([]Address, error)
 	remove(list []Address) error
@@ -95,11 +95,13 @@ type Holder struct {
 	mu   sync.Mutex           // is locked while Hold or Release runs
 	hold atomic.Pointer[hold] // nil = there are no addresses to keep
 
-	found atomic.Pointer[findings] // the latest result of Watch
+	found     atomic.Pointer[findings] // the latest result of Watch
+	announces atomic.Bool              // whether an announcement is being sent
+	sets      sync.WaitGroup           // waits for the goroutines that renew and announce
 
-	sets    sync.WaitGroup // waits for the goroutine that Hold starts; only that goroutine uses the fields below
-	expires time.Duration  // when the kernel will have removed the addresses, unless they are renewed
-	next    time.Duration  // when to inform the machines of the network again
+	// Only the goroutine that renews the addresses uses these fields.
+	expires time.Duration // when the kernel will have removed the addresses, unless they are renewed
+	next    time.Duration // when to inform the machines of the network again
 	failing bool
 }
 
@@ -136,7 +138,7 @@ func (h *Holder) Hold() {
 func (h *Holder) keep(ctx context.Context, waiters <-chan func()) {
 	var waiting []func()
 	for ctx.Err() == nil {
-		pause := h.renew()
+		pause := h.renew(ctx)
 		// If none of this is true, too little time was left to add the addresses, and renew will try again.
 		if h.expires > 0 || h.failing || h.hasExpired() {
 			for _, wake := range waiting {
@@ -178,7 +180,7 @@ func (h *Holder) hasExpired() bool { return h.now() >= h.cfg.Until() }
 
 // renew extends the lifetime of the floating addresses, and returns the time until the next renewal. If the lease has
 // expired, it removes them instead.
-func (h *Holder) renew() time.Duration {
+func (h *Holder) renew(ctx context.Context) time.Duration {
 	now := h.now()
 	if h.hasExpired() {
 		if h.expires > 0 && h.remove() == nil {
@@ -209,28 +211,33 @@ func (h *Holder) renew() time.Duration {
 	}
 	h.failing, h.expires = false, now+life+kernelLate
 	if now >= h.next {
-		err := h.sys.announce(held, late)
-		if errors.Is(err, errLate) {
-			return lookAgain
-		}
-		if h.next == 0 {
-			h.logAdded(held, err)
-		}
+		h.announce(held, h.next == 0, func() bool { return ctx.Err() != nil || late() })
 		h.next = now + refresh
 	}
 	// The pause counts from the start of this renewal, because the lifetime of the first address does.
 	return h.untilExpiry(max(min(now+life/3, h.next)-h.now(), lookAgain))
 }
 
-// logAdded logs the addresses of a new master, and the error of their first announcement.
-func (h *Holder) logAdded(held []Address, err error) {
-	for _, a := range held {
-		h.cfg.Log.Info().Stringer("address", a).Msg("Floating address added")
+// announce starts an announcement of the addresses, unless the previous one still runs. It has a goroutine of its own,
+// because hundreds of packets would delay the next renewal. The first announcement of a master is logged.
+func (h *Holder) announce(held []Address, isFirst bool, late func() bool) {
+	if h.announces.Swap(true) {
+		return
 	}
-	if err != nil {
-		h.cfg.Log.Warn().Err(err).
-			Msg("The other machines of the network cannot be informed that the floating address is here")
-	}
+	h.sets.Go(func() {
+		defer h.announces.Store(false)
+		err := h.sys.announce(held, late)
+		if !isFirst {
+			return
+		}
+		for _, a := range held {
+			h.cfg.Log.Info().Stringer("address", a).Msg("Floating address added")
+		}
+		if err != nil && !errors.Is(err, errLate) {
+			h.cfg.Log.Warn().Err(err).
+				Msg("The other machines of the network cannot be informed that the floating address is here")
+		}
+	})
 }
 
 // untilExpiry shortens a pause, so that it ends with the lease at the latest.

@@ -77,10 +77,10 @@ func (k *kernel) remove(list []Address) error {
 }
 
 func (k *kernel) announce(list []Address, late func() bool) error {
-	k.mu.Lock()
-	defer k.mu.Unlock()
 	time.Sleep(k.stallAnnounce)
 	k.stallAnnounce = 0
+	k.mu.Lock()
+	defer k.mu.Unlock()
 	if late() {
 		return errLate
 	}
@@ -303,8 +303,8 @@ func TestLateAnnouncement(t *testing.T) {
 		w.Hold()
 		time.Sleep(2 * time.Minute)
 		w.Release()
-		if len(w.k.told) > 0 || w.k.sets != len(both) {
-			t.Errorf("%d announcements of %d addresses, want none of %d", len(w.k.told), w.k.sets, len(both))
+		if len(w.k.told) > 0 || w.k.sets == 0 {
+			t.Errorf("%d announcements after %d requests to set an address, want none", len(w.k.told), w.k.sets)
 		}
 	})
 }
@@ -335,4 +335,16 @@ func TestShortLease(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestSlowAnnouncementDelaysNoRenewal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(200*time.Millisecond, time.Second)
+		w.k.stallAnnounce = 5 * time.Second
+		w.Hold()
+		w.work(10 * time.Second)
+		if w.Release(); w.k.gaps > 0 || len(w.k.told) == 0 {
+			t.Errorf("%d gaps and %d announcements", w.k.gaps, len(w.k.told))
+		}
+	})
 }

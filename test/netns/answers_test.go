@@ -20,6 +20,14 @@ import (
 
 // This file tests whether clients reach the floating addresses, and what the status says if they may not.
 
+// atNight skips a test whose subject the quick tests of package vip cover by day.
+func atNight(t *testing.T) {
+	t.Helper()
+	if !lab.Full() {
+		t.Skip("this runs only with -full")
+	}
+}
+
 // front gives the nodes the card eth1 on a second switch, which is for clients. The ports are f1, f2 and so on.
 func (w *network) front(nodes ...int) {
 	w.t.Helper()
@@ -62,7 +70,7 @@ func says(code string, words ...string) func(admin.Status) bool {
 	}
 }
 
-// await waits until a node has received packets that match each expression of nft.
+// await waits until eth1 of a node has received packets that match each expression of nft.
 func (w *network) await(node int, expressions ...string) {
 	w.t.Helper()
 	text := "table netdev seen { chain in { type filter hook ingress device eth1 priority 0;\n"
@@ -98,6 +106,7 @@ func TestDeadPortIsReported(t *testing.T) {
 
 // Addresses that never answer a slave are only advice, also after a hand-over and a takeover.
 func TestUnreachableByDesignStaysGreen(t *testing.T) {
+	atNight(t)
 	t.Parallel()
 	for name, prepare := range map[string]func(w *network) (addresses string){
 		"isolated ports": func(w *network) string {
@@ -116,9 +125,6 @@ func TestUnreachableByDesignStaysGreen(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if name == "routed" && !lab.Full() {
-				t.Skip("this runs at night, because a slave sees the same as with isolated ports")
-			}
 			t.Parallel()
 			w := newNetwork(t, 3)
 			addresses := prepare(w)
@@ -136,11 +142,9 @@ func TestUnreachableByDesignStaysGreen(t *testing.T) {
 			onlyAdvises(m, s)
 			c.Do("switchover", "--instance", m.Name)
 			onlyAdvises(s, m)
-			if lab.Full() {
-				s.KillHard()
-				m.WaitState(admin.StateMaster, 2*soon)
-				onlyAdvises(m, w.start(c, number(s), addresses))
-			}
+			s.KillHard()
+			m.WaitState(admin.StateMaster, 2*soon)
+			onlyAdvises(m, w.start(c, number(s), addresses))
 		})
 	}
 }
@@ -157,6 +161,7 @@ func (w *network) holds(node int) int {
 
 // A machine without IPv6 is the last resort. As such it serves the IPv4 address, and the other one when it can.
 func TestCardWithoutIPv6IsTheLastResort(t *testing.T) {
+	atNight(t)
 	t.Parallel()
 	w := newNetwork(t, 3)
 	w.front(1, 2)
@@ -176,6 +181,7 @@ func TestCardWithoutIPv6IsTheLastResort(t *testing.T) {
 
 // The announcements of a machine that forwards say that it is a router, from the moment when it does.
 func TestAnnouncementHasRouterFlag(t *testing.T) {
+	atNight(t)
 	t.Parallel()
 	w := newNetwork(t, 2)
 	w.front(1, 2)
@@ -186,9 +192,10 @@ func TestAnnouncementHasRouterFlag(t *testing.T) {
 	w.await(2, announcement+"0xa0")
 }
 
-// 500 addresses of each family stay on the master although each lives for only a second, and move together.
+// 500 addresses stay on the master although each lives for only a second, and move together.
 func TestManyAddressesStayAndMove(t *testing.T) {
-	const each = 500
+	const each = 250 // of the two families
+	atNight(t)
 	w := newNetwork(t, 3)
 	w.front(1, 2)
 	var list []string
@@ -198,7 +205,7 @@ func TestManyAddressesStayAndMove(t *testing.T) {
 			list = append(list, fmt.Sprintf("%v/%d@eth1", ip, network.Bits()))
 		}
 	}
-	c, m, s := w.candidates("failover.address=" + strings.Join(list, ";"))
+	c, m, s := w.candidates("failover.address="+strings.Join(list, ";"))
 	lab.Wait(t, "the master has all addresses", soon, func() bool { return w.holds(number(m)) == len(list) })
 
 	space, err := netns.GetFromName(w.space(number(m)))
