@@ -162,10 +162,16 @@ func passesTest(ctx context.Context, service map[string]string, flag, path strin
 	if err != nil {
 		return true
 	}
-	out, err := exec.CommandContext(ctx, "setpriv", "--reuid", account.Uid, "--regid", account.Gid,
-		"--groups", strings.Join(groupsOf(account, service), ","), "test", flag, path).CombinedOutput()
+	line := append(asUser(account, service), "test", flag, path)
+	out, err := exec.CommandContext(ctx, line[0], line[1:]...).CombinedOutput()
 	_, denied := errors.AsType[*exec.ExitError](err)
 	return !denied || len(out) > 0
+}
+
+// asUser returns the words that run a command with the user and the groups of a service.
+func asUser(account *user.User, service map[string]string) []string {
+	groups := strings.Join(groupsOf(account, service), ",")
+	return []string{"setpriv", "--reuid", account.Uid, "--regid", account.Gid, "--groups", groups}
 }
 
 // groupsOf returns the ids of the groups of a service that runs under the given account.

@@ -60,6 +60,7 @@ var checks = []struct {
 	{"address", true, Site.addressesAreFree},
 	{"health.on", true, Site.healthOnSlaves},
 	{"health.command", true, program(keyHealth, func(s Site) []string { return s.Settings.Health.Command })},
+	{"health.user", true, Site.healthNeedsRoot},
 	{"fence.command", true, program(keyFence, func(s Site) []string { return s.Settings.Fence })},
 	{"notify.command", false, program(keyNotify, func(s Site) []string { return s.Settings.Notify })},
 	{"majority", false, Site.votesShareMachine},
@@ -182,15 +183,6 @@ func (s Site) cardRemedy(a vip.Address, here []subnet) string {
 	}
 	return fmt.Sprintf("%s; give join --set '%s=%s' with the name that the interface has here, or correct the settings",
 		listNetworks(here), keyAddress, s.Settings.Shown(keyAddress).Value)
-}
-
-func (s Site) healthOnSlaves(context.Context) []Finding {
-	if len(s.Settings.Health.Command) == 0 || s.Settings.Shown(keyHealthOn).Origin != "default" {
-		return nil
-	}
-	return finding(Risk, "for such a check set "+keyHealthOn+" = master, as init --health does, and otherwise = all",
-		"the health check runs on slaves too, where the service is stopped, so a check that needs the service "+
-			"prevents every takeover")
 }
 
 // program returns a check that the instance can run the command of a setting. It only warns, because a script may

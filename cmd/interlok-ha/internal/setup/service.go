@@ -31,7 +31,8 @@ func ServiceOf(file string) string {
 // is not installed, or systemd does not run.
 func ServiceProperties(ctx context.Context, unit string) map[string]string {
 	const names = "Id,LoadState,ActiveState,UnitFileState,User,Group,SupplementaryGroups,WorkingDirectory," +
-		"ProtectHome,PrivateTmp,BindPaths,BindReadOnlyPaths,StateDirectory,ProtectSystem,ReadWritePaths"
+		"ProtectHome,PrivateTmp,BindPaths,BindReadOnlyPaths,StateDirectory,ProtectSystem,ReadWritePaths," +
+		"AmbientCapabilities,NoNewPrivileges"
 	out, _ := exec.CommandContext(ctx, "systemctl", "show", "-p", names, unit).Output()
 	values := map[string]string{}
 	for line := range strings.Lines(string(out)) {
