@@ -3,6 +3,7 @@ package instance
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"sync"
 	"time"
 
@@ -26,6 +27,14 @@ func (n *Node) openNetwork() error {
 	n.links = network.Links
 	n.answerDoctor()
 	return n.openCache(network.Own)
+}
+
+// ownAddress returns the address from which the heartbeats are sent, or zero if they go by TCP.
+func (n *Node) ownAddress() netip.Addr {
+	if n.links == nil {
+		return netip.Addr{}
+	}
+	return n.links.LocalAddr().Addr()
 }
 
 // watchLinks monitors the network interfaces that carry the heartbeats, until ctx ends. When an address

@@ -2,6 +2,7 @@ package instance
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"io/fs"
 	"net"
@@ -15,6 +16,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
 	"github.com/interlok-ha/interlok-ha/internal/mcast"
+	"github.com/interlok-ha/interlok-ha/internal/source"
 )
 
 // When a peer's heartbeats stop, this instance tries to connect to the peer's cache port. A refusal means
@@ -45,7 +47,7 @@ func (p *probes) run(peer heartbeat.InstanceID, master bool, probe func()) {
 // probe connects to the cache port of a silent peer to find out whether the peer is dead. If the peer has
 // crashed, a helper process that outlives it answers on that port and reports the death.
 func (n *Node) probe(peer heartbeat.InstanceID, addr netip.AddrPort) {
-	c, err := net.DialTimeout("tcp", addr.String(), n.s.Down()/4)
+	c, err := source.Dial(context.Background(), net.Dialer{Timeout: n.s.Down() / 4}, "tcp", n.ownAddress(), addr)
 	if errors.Is(err, syscall.ECONNREFUSED) && !n.refusesItself(peer, addr) {
 		n.tell(election.Refused{Peer: peer})
 	}

@@ -134,7 +134,7 @@ func (n *Node) probeSilent(targets []netip.AddrPort, unlisted int) {
 	results := make([]probe.Outcome, len(targets))
 	var wg sync.WaitGroup
 	for i, to := range targets {
-		wg.Go(func() { results[i] = probe.Reach(ctx, to, netip.AddrPort{}).Heartbeat })
+		wg.Go(func() { results[i] = probe.Reach(ctx, n.ownAddress(), to, netip.AddrPort{}).Heartbeat })
 	}
 	wg.Wait()
 	outcomes := map[netip.Addr]probe.Outcome{}

@@ -28,7 +28,7 @@ step_race() {
 step_system() {
 	need_namespaces
 	go test ./cmd/interlok-ha ./demo ./node ./examples/library ./examples/orders ./ha/hatest \
-		./internal/probe ./internal/vip ./internal/volume
+		./cmd/interlok-ha/internal/setup ./internal/probe ./internal/source ./internal/vip ./internal/volume
 }
 
 # The fuzzers get counts and not times, because Go's fuzzer can fail when its time ends while a worker is busy.

@@ -20,6 +20,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/source"
 )
 
 const (
@@ -87,12 +89,13 @@ func Pong(b []byte) []byte {
 }
 
 // Reach tries the ports of an instance, all at once, and leaves out an address whose port is 0. It sends from
-// free ports, so that a firewall does not mistake its packets for answers to that instance's heartbeats.
-func Reach(ctx context.Context, heartbeat, cache netip.AddrPort) (p Ports) {
+// free ports, so that a firewall does not mistake its packets for answers to that instance's heartbeats. own is the
+// address by which the peers know this machine, or zero; see [source.Dial].
+func Reach(ctx context.Context, own netip.Addr, heartbeat, cache netip.AddrPort) (p Ports) {
 	ctx, cancel := context.WithTimeout(ctx, reachTime)
 	defer cancel()
 	ping := func(to netip.AddrPort) Outcome {
-		_, err := exchange(ctx, to, newHeader(kindPing), pingEvery)
+		_, err := exchange(ctx, own, to, newHeader(kindPing), pingEvery)
 		return outcomeOf(err)
 	}
 	var wg sync.WaitGroup
@@ -101,7 +104,7 @@ func Reach(ctx context.Context, heartbeat, cache netip.AddrPort) (p Ports) {
 	}
 	if cache.Port() != 0 {
 		wg.Go(func() { p.CacheUDP = ping(cache) })
-		conn, err := new(net.Dialer).DialContext(ctx, "tcp", cache.String())
+		conn, err := source.Dial(ctx, net.Dialer{}, "tcp", own, cache)
 		if p.CacheTCP = outcomeOf(err); err == nil {
 			_ = conn.Close()
 		}
@@ -121,8 +124,8 @@ func outcomeOf(err error) Outcome {
 }
 
 // exchange sends a datagram again and again until it is answered or refused, or until ctx ends.
-func exchange(ctx context.Context, to netip.AddrPort, b []byte, resend time.Duration) ([]byte, error) {
-	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(to))
+func exchange(ctx context.Context, own netip.Addr, to netip.AddrPort, b []byte, resend time.Duration) ([]byte, error) {
+	conn, err := source.Dial(ctx, net.Dialer{}, "udp", own, to)
 	if err != nil {
 		return nil, err
 	}

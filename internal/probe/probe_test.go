@@ -53,7 +53,8 @@ func TestAsk(t *testing.T) {
 		"a key in one way":  {Keys{one}, Keys{two, one}, true, ErrOtherKey},
 		"a machine unknown": {Keys{one}, Keys{one}, false, ErrNotListed},
 	} {
-		r, err := Ask(t.Context(), serve(t, responder(tt.there, tt.listed)), tt.here, Query{Port: own.Port()})
+		to := serve(t, responder(tt.there, tt.listed))
+		r, err := Ask(t.Context(), netip.Addr{}, to, tt.here, Query{Port: own.Port()})
 		if !errors.Is(err, tt.want) || err == nil && (r.Name != "b" || r.Back != Ports{Heartbeat: Answered}) {
 			t.Errorf("%s: %+v, %v", name, r, err)
 		}

@@ -75,11 +75,11 @@ func (keys Keys) open(b []byte, v any) error {
 	return nil
 }
 
-// Ask sends a query to the heartbeat port of an instance, and returns its report.
-func Ask(ctx context.Context, to netip.AddrPort, keys Keys, q Query) (r Report, err error) {
+// Ask sends a query to the heartbeat port of an instance, and returns its report. own is as for [Reach].
+func Ask(ctx context.Context, own netip.Addr, to netip.AddrPort, keys Keys, q Query) (r Report, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 3*reachTime) // a query of another doctor may have to end first
 	defer cancel()
-	b, err := exchange(ctx, to, keys.seal(newHeader(kindQuery), q), queryEvery)
+	b, err := exchange(ctx, own, to, keys.seal(newHeader(kindQuery), q), queryEvery)
 	switch {
 	case err != nil:
 		return r, err
@@ -125,7 +125,8 @@ func (r *Responder) Handle(b []byte, from netip.Addr, send func([]byte)) bool {
 func (r *Responder) answer(b []byte, from netip.Addr, q Query, send func([]byte)) {
 	defer r.busy.Delete(from)
 	report := r.Report()
-	report.Back = Reach(context.Background(), netip.AddrPortFrom(from, q.Port), netip.AddrPortFrom(from, q.CachePort))
+	heartbeat, cache := netip.AddrPortFrom(from, q.Port), netip.AddrPortFrom(from, q.CachePort)
+	report.Back = Reach(context.Background(), report.Own, heartbeat, cache)
 	report.Time = time.Now()
 	send(r.Keys().seal(answerTo(b, kindReport), report))
 }

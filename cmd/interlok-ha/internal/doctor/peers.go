@@ -25,6 +25,7 @@ const maxSkew = 2 * time.Second
 type visit struct {
 	host      string // as in the settings
 	at        netip.AddrPort
+	from      netip.Addr // the address by which the peers know this machine; zero if it is not listed
 	cachePort uint16
 	ports     probe.Ports
 	report    *probe.Report // nil if there is none
@@ -53,6 +54,7 @@ func (p Patient) checkPeers(ctx context.Context) (cs Checks) {
 		p.checkHeard(&cs)
 		return cs
 	}
+	listed := setup.ListedAddress(ctx, s)
 	var visits []*visit
 	var wg sync.WaitGroup
 	for _, peer := range p.peers() {
@@ -68,7 +70,7 @@ func (p Patient) checkPeers(ctx context.Context) (cs Checks) {
 			if advertised := s.Cache.Advertise.Host; own || advertised == peer.Host || advertised == a.String() {
 				continue
 			}
-			v := &visit{host: peer.Host, at: netip.AddrPortFrom(a, peer.Port)}
+			v := &visit{host: peer.Host, at: netip.AddrPortFrom(a, peer.Port), from: listed}
 			if peer.Port != s.Network.Port {
 				v.host = v.at.String()
 			}
@@ -174,6 +176,7 @@ func (p Patient) visit(ctx context.Context, v *visit) {
 	second := visit{
 		host: strings.Replace(v.host, v.at.Addr().String(), r.Own.String(), 1),
 		at:   netip.AddrPortFrom(r.Own, v.at.Port()),
+		from: v.from,
 	}
 	if p.probeAt(ctx, &second); second.report != nil && second.report.Name == r.Name {
 		*v = second
@@ -191,7 +194,7 @@ func (p Patient) probeAt(ctx context.Context, v *visit) {
 		v.cachePort = q.CachePort
 	}
 	guess := netip.AddrPortFrom(v.at.Addr(), v.cachePort)
-	if v.ports = probe.Reach(ctx, v.at, guess); v.ports.Heartbeat != probe.Answered {
+	if v.ports = probe.Reach(ctx, v.from, v.at, guess); v.ports.Heartbeat != probe.Answered {
 		return
 	}
 	var keys probe.Keys
@@ -199,7 +202,7 @@ func (p Patient) probeAt(ctx context.Context, v *visit) {
 		keys = append(keys, k)
 	}
 	asked := time.Now()
-	r, err := probe.Ask(ctx, v.at, keys, q)
+	r, err := probe.Ask(ctx, v.from, v.at, keys, q)
 	if v.err = err; err != nil {
 		return
 	}
@@ -209,7 +212,7 @@ func (p Patient) probeAt(ctx context.Context, v *visit) {
 		cache = r.Cache
 	}
 	if cache != guess {
-		v.cachePort, v.ports = cache.Port(), probe.Reach(ctx, v.at, cache)
+		v.cachePort, v.ports = cache.Port(), probe.Reach(ctx, v.from, v.at, cache)
 	}
 }
 

@@ -97,6 +97,22 @@ func presentPeers(ctx context.Context, s *config.Settings, list statedir.List) (
 	return peers
 }
 
+// laterMembers returns the addresses of the stored members that failover.peers lacks, because they have joined later.
+func (m *Machine) laterMembers() (list []netip.Addr) {
+	s, err := m.loadAsUser()
+	if err != nil { // the machine is not set up yet
+		return nil
+	}
+	for _, member := range statedir.ReadList(s.StateDir).Members {
+		a := member.Addr.Addr()
+		isOther := member.Name != s.Name && a.IsGlobalUnicast() && !IsOwn(a)
+		if isOther && a.Is6() == s.Network.Group.Is6() && !slices.Contains(slices.Concat(m.others, list), a) {
+			list = append(list, a)
+		}
+	}
+	return list
+}
+
 func shortName(host string) string {
 	name, _, _ := strings.Cut(host, ".")
 	return strings.ToLower(name)

@@ -58,6 +58,10 @@ func TestTokenOfARunningCluster(t *testing.T) {
 		}
 	}
 
+	if got := fmt.Sprint(setUp(plan, first).laterMembers()); got != "[203.0.113.4]" {
+		t.Errorf("besides the peers, the firewall admits %s", got)
+	}
+
 	plan.Settings[keyPeers] = "203.0.113.1;203.0.113.2;203.0.113.4"
 	if m := setUp(plan, first); len(m.written) > 0 {
 		t.Errorf("init with today's machines writes %v", m.written[0].path)

@@ -48,13 +48,14 @@ func (m *Machine) askPeers(ctx context.Context) []answer {
 	if len(keys) == 0 {
 		return nil // Write reports what is wrong with the key, and names its file
 	}
+	own := ListedAddress(ctx, s)
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	answers := make([]answer, len(m.others))
 	var wg sync.WaitGroup
 	for i, a := range m.others {
 		wg.Go(func() {
-			report, err := probe.Ask(ctx, netip.AddrPortFrom(a, s.Network.Port), keys, probe.Query{})
+			report, err := probe.Ask(ctx, own, netip.AddrPortFrom(a, s.Network.Port), keys, probe.Query{})
 			answers[i] = answer{from: a, name: report.Name, founded: report.Founded, err: err}
 		})
 	}

@@ -45,6 +45,16 @@ func IsOwn(a netip.Addr) bool {
 	return card != "" || a.IsLoopback()
 }
 
+// ListedAddress returns the address of this machine in failover.peers, or zero if it is not listed.
+func ListedAddress(ctx context.Context, s *config.Settings) netip.Addr {
+	for _, a := range (Site{Settings: s}).peerAddresses(ctx) {
+		if !a.IsLoopback() && IsOwn(a) {
+			return a
+		}
+	}
+	return netip.Addr{}
+}
+
 // checkNetwork resolves the peers, looks for this machine among them, and makes the firewall's rules.
 func (m *Machine) checkNetwork(ctx context.Context, o Options) error {
 	s := m.loaded
@@ -70,7 +80,8 @@ func (m *Machine) checkNetwork(ctx context.Context, o Options) error {
 			}
 		}
 	}
-	m.Firewall = firewallFor(m.others, s.Network.Port, s.Cache.Bind.Port(), filterHere(ctx, s.Network.Group.Is6()))
+	admitted := slices.Concat(m.others, m.laterMembers())
+	m.Firewall = firewallFor(admitted, s.Network.Port, s.Cache.Bind.Port(), filterHere(ctx, s.Network.Group.Is6()))
 	m.listed = own > 0
 	behindNAT := fmt.Sprintf("if one of them is its address behind NAT, add --set %s=ADDRESS:%d", keyAdvertise,
 		s.Cache.Bind.Port())
