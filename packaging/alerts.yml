@@ -90,8 +90,8 @@ groups:
             Another machine answers for a floating address, so clients may not reach the master.
             Remove the address from that machine. The master's status has its hardware address.
             {{- else if eq $labels.code "interface" -}}
-            An interface of the heartbeats or of a floating address has no carrier, or the cache cannot listen at a new address.
-            Check the link. The log says why the cache cannot listen.
+            An interface of the heartbeats or of a floating address has no carrier, an interface cannot take its floating address, a floating address has stopped answering a slave, or the cache cannot listen at a new address.
+            Check the link and the switch port. The log says why the cache cannot listen.
             {{- else if eq $labels.code "clone" -}}
             Two live instances have one name, or copies of one state directory.
             Give each its own `failover.name`. If the names differ, remove the clone's state directory.

@@ -11,6 +11,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 
 // card is the present state of a network interface, with the floating addresses that belong on it.
@@ -63,7 +65,7 @@ func lookUp(name string) card {
 
 // hasIPv6Setting reports whether one of the interface's switches in net.ipv6.conf is on.
 func (c card) hasIPv6Setting(name string) (bool, error) {
-	value, err := os.ReadFile("/proc/sys/net/ipv6/conf/" + c.Name + "/" + name)
+	value, _, err := smallfile.Read("/proc/sys/net/ipv6/conf/" + c.Name + "/" + name)
 	return err == nil && string(value) != "0\n", err
 }
 
