@@ -28,7 +28,7 @@ type request struct {
 	err   error         // the kernel's answer
 }
 
-// marshal returns the request as a message of rtnetlink(7). It asks for no acknowledgement, so only an error is answered.
+// marshal returns the request as a message of rtnetlink(7). The kernel answers it only with an error.
 func (r *request) marshal(sequence int) []byte {
 	ip := r.Prefix.Addr()
 	m := nl.NewNetlinkRequest(unix.RTM_DELADDR, 0)

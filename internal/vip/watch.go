@@ -257,7 +257,8 @@ func (w *watcher) findings() *findings {
 		})
 		if i < 0 {
 			i = len(f.silences)
-			f.silences = append(f.silences, Silence{Interface: r.Interface, Master: r.silentAt, Stopped: r.hasStopped()})
+			added := Silence{Interface: r.Interface, Master: r.silentAt, Stopped: r.hasStopped()}
+			f.silences = append(f.silences, added)
 		}
 		f.silences[i].Addresses = append(f.silences[i].Addresses, r.Prefix.Addr())
 	}

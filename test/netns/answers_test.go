@@ -65,7 +65,8 @@ func (w *network) candidates(addresses string) (c *lab.Cluster, master, slave *l
 func says(code string, words ...string) func(admin.Status) bool {
 	return func(s admin.Status) bool {
 		return slices.ContainsFunc(slices.Concat(s.Problems, s.Advice), func(f admin.Finding) bool {
-			return f.Code == code && !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(f.Text, w) })
+			lacks := func(word string) bool { return !strings.Contains(f.Text, word) }
+			return f.Code == code && !slices.ContainsFunc(words, lacks)
 		})
 	}
 }
@@ -205,7 +206,7 @@ func TestManyAddressesStayAndMove(t *testing.T) {
 			list = append(list, fmt.Sprintf("%v/%d@eth1", ip, network.Bits()))
 		}
 	}
-	c, m, s := w.candidates("failover.address="+strings.Join(list, ";"))
+	c, m, s := w.candidates("failover.address=" + strings.Join(list, ";"))
 	lab.Wait(t, "the master has all addresses", soon, func() bool { return w.holds(number(m)) == len(list) })
 
 	space, err := netns.GetFromName(w.space(number(m)))
@@ -214,7 +215,11 @@ func TestManyAddressesStayAndMove(t *testing.T) {
 	}
 	defer space.Close()
 	updates, done := make(chan netlink.AddrUpdate, len(list)), make(chan struct{})
-	options := netlink.AddrSubscribeOptions{Namespace: &space, ReceiveBufferSize: 64 << 20, ReceiveBufferForceSize: true}
+	options := netlink.AddrSubscribeOptions{
+		Namespace:              &space,
+		ReceiveBufferSize:      64 << 20,
+		ReceiveBufferForceSize: true,
+	}
 	if err := netlink.AddrSubscribeWithOptions(updates, done, options); err != nil {
 		t.Fatal(err)
 	}
