@@ -24,12 +24,8 @@ import (
 func openDisk(c *Cache) (*disk, error) {
 	began := time.Now()
 	d := &disk{c: c, dir: c.cfg.Dir, wake: newSignal(), freeSpace: freeSpace}
-	if !c.cfg.Unkept {
-		if err := makeDir(d.dir); err != nil { // the writer reports the failure too, and keeps trying
-			c.cfg.Log.Warn().Err(err).Msg("The directory of the cache cannot be created, so the entries are not saved")
-		}
-	}
-	var err error
+	_, err := os.Stat(d.dir)
+	d.dirIsMissing = errors.Is(err, os.ErrNotExist) && !c.cfg.Unkept
 	if d.lock, err = lockFile(filepath.Join(d.dir, "cache.lock")); err != nil {
 		return nil, fmt.Errorf("cache: the directory %s is in use by another process; each instance needs its own: %w",
 			d.dir, err)

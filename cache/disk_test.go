@@ -433,3 +433,11 @@ func TestMissingDirectoryIsCreated(t *testing.T) {
 		t.Errorf("after a restart the entries are %v", got)
 	}
 }
+
+func TestProgramMayCreateTheDirectoryAfterOpen(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "cache")
+	opened(t, keptIn(dir))
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		t.Error(err)
+	}
+}
