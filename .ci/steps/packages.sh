@@ -68,6 +68,7 @@ step_adapters() {
 		go -C "${file%/go.mod}" test $(day_night '' -race) -count=1 -shuffle=on -timeout=5m ./...
 	done
 	go -C examples/kafka test -count=1 ./...
+	go -C test/frameworks test $(day_night '' '-race -tags=gin') -count=1 ./... # Gin takes long to compile
 	go_test -timeout=20m ./test/install -run='^TestAdapters$'
 }
 

@@ -84,7 +84,8 @@ step_python() {
 	bash clients/python/check.sh $(full)
 }
 
-# Each adapter goes through a kill, a freeze and a switchover. At night the brokers are a real Kafka and RabbitMQ.
+# The adapters for HTTP and Kafka go through a kill, a freeze and a switchover. At night all adapters do, with a real
+# Kafka, NATS and RabbitMQ.
 step_brokers() {
 	! night || need java:default-jre-headless mvn:maven rabbitmq-server
 	cd test/adapters

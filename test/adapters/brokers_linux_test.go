@@ -57,6 +57,16 @@ offsets.topic.num.partitions=1
 	return address
 }
 
+// startNATS builds the server that go.mod names as a tool, starts it with JetStream, and returns its URL.
+func startNATS(t *testing.T) string {
+	dir, port := t.TempDir(), freePort(t)
+	program := filepath.Join(dir, "nats-server")
+	command(t, exec.Command("go", "build", "-o", program, "github.com/nats-io/nats-server/v2"))
+	server := exec.Command(program, "--addr", "127.0.0.1", "--port", port, "--jetstream", "--store_dir", dir)
+	daemon(t, server, "127.0.0.1:"+port)
+	return "nats://127.0.0.1:" + port
+}
+
 // startRabbitMQ starts Debian's RabbitMQ with folders and ports of its own, all on loopback, and returns its URL.
 func startRabbitMQ(t *testing.T) string {
 	dir, port, names := t.TempDir(), freePort(t), freePort(t)

@@ -4,7 +4,8 @@
 //
 //	SYSTEM_TESTS=1 go test -C test/adapters
 //
-// By default Kafka is kfake, and Watermill's broker is the test itself. With -full the load is higher, and the test
-// starts a real Kafka and a real RabbitMQ. That needs Debian's packages default-jre-headless, maven and
-// rabbitmq-server; Maven fetches Kafka.
+// By default the test takes the two HTTP hooks, and franz.Consume with kfake. With -all it also takes gRPC, Watermill
+// with the test itself as the broker, and NATS JetStream, whose server it builds. With -full it takes all of them, the
+// load is higher, and it starts a real Kafka and a real RabbitMQ. That needs Debian's packages default-jre-headless,
+// maven and rabbitmq-server; Maven fetches Kafka.
 package adapters

@@ -2,6 +2,7 @@ package adapters
 
 import (
 	"bytes"
+	"flag"
 	"fmt"
 	"os"
 	"slices"
@@ -18,6 +19,12 @@ import (
 
 // patience limits each wait. It is less than the 45 s for which a Kafka group waits for a dead member.
 const patience = 40 * time.Second
+
+// byDay are the services that every run of the test takes. NATS is not among them, because its server takes long to
+// compile.
+var byDay = []string{"Middleware", "Kafka", "HTTP"}
+
+var all = flag.Bool("all", false, "test all services, and not only the most used ones")
 
 func TestMain(m *testing.M) {
 	if len(os.Args) == 3 && os.Args[1] == serviceWord {
@@ -39,12 +46,17 @@ type shop struct {
 func TestFailures(t *testing.T) {
 	system.Test(t)
 	for name, open := range map[string]func(*testing.T, *carrier) source{
-		"HTTP":      httpSource,
-		"gRPC":      grpcSource,
-		"Kafka":     kafkaSource,
-		"Watermill": watermillSource,
+		"Middleware": middlewareSource,
+		"Kafka":      kafkaSource,
+		"NATS":       natsSource,
+		"HTTP":       httpSource,
+		"gRPC":       grpcSource,
+		"Watermill":  watermillSource,
 	} {
 		t.Run(name, func(t *testing.T) {
+			if !lab.Full() && !*all && !slices.Contains(byDay, name) {
+				t.Skip("runs only with -all or -full")
+			}
 			t.Parallel()
 			s := &shop{t: t, carrier: newCarrier(t)}
 			s.source = open(t, s.carrier)
@@ -73,7 +85,8 @@ func (s *shop) calm() {
 	s.judge("without a failure")
 	undisturbed := s.cluster.Promotions() == terms // a busy machine can cause a takeover
 	for order, ids := range s.carrier.received() {
-		if len(ids) > 1 && undisturbed && !strings.HasPrefix(order, abandoned) {
+		givenUp := strings.HasPrefix(order, abandoned) && !s.source.delivers
+		if len(ids) > 1 && undisturbed && !givenUp {
 			s.t.Errorf("%s was shipped %d times without a failure", order, len(ids))
 		}
 	}
@@ -131,11 +144,18 @@ func (s *shop) interrupt(name string, fail func(master *lab.Instance, others []i
 }
 
 func (s *shop) switchover() {
+	before, terms := s.carrier.received(), s.cluster.Promotions()
 	s.underLoad(func() {
 		s.awaitOrders()
 		s.cluster.Do("switchover", "--socket", s.cluster.Socket(s.cluster.Settled(patience).Name))
 		s.awaitOrders()
 	})
+	onlyPlanned := s.cluster.Promotions() == terms+1 // a busy machine can cause a takeover
+	for order, ids := range s.carrier.received() {
+		if s.source.delivers && onlyPlanned && len(ids) > max(1, len(before[order])) {
+			s.t.Errorf("the switchover has repeated %s", order)
+		}
+	}
 	s.judge("after the switchover")
 	s.awaitGreen()
 }
@@ -163,8 +183,9 @@ func (s *shop) judge(when string) {
 			continue
 		}
 		repeats++
-		id, _, _ := strings.Cut(ids[0], "@") // the Kafka example adds the record's timestamp
-		if len(slices.Compact(slices.Clone(ids))) > 1 || !slices.Contains(listed, id) {
+		id, _, _ := strings.Cut(ids[0], "@") // the Kafka example adds a timestamp, and the other effects their key
+		isListed := slices.ContainsFunc(listed, func(l string) bool { return l == id || strings.HasPrefix(l, id+"@") })
+		if len(slices.Compact(slices.Clone(ids))) > 1 || !isListed {
 			s.t.Errorf("%s, %s has arrived as %q, and the repeated messages are %q", when, order, ids, listed)
 		}
 	}

@@ -8,10 +8,22 @@ require (
 	github.com/interlok-ha/interlok-ha v0.0.0-20261230073708-4e54fa499e1a
 	github.com/interlok-ha/interlok-ha/profiler/grpc v0.0.0
 	github.com/interlok-ha/interlok-ha/profiler/watermill v0.0.0
+	github.com/nats-io/nats.go v1.56.0
 	github.com/twmb/franz-go v1.22.5
 	github.com/twmb/franz-go/pkg/kadm v1.20.1
 	github.com/twmb/franz-go/pkg/kfake v0.0.0-20260918054303-01f206a7e32c
 	google.golang.org/grpc v1.86.0
+)
+
+require (
+	github.com/antithesishq/antithesis-sdk-go v0.8.0-default-no-op // indirect
+	github.com/google/go-tpm v0.9.8 // indirect
+	github.com/minio/highwayhash v1.0.4 // indirect
+	github.com/nats-io/jwt/v2 v2.8.2 // indirect
+	github.com/nats-io/nkeys v0.4.16 // indirect
+	github.com/nats-io/nuid v1.0.1 // indirect
+	golang.org/x/crypto v0.61.0 // indirect
+	golang.org/x/time v0.16.0 // indirect
 )
 
 require (
@@ -33,6 +45,7 @@ require (
 	github.com/mattn/go-colorable v0.1.14 // indirect
 	github.com/mattn/go-isatty v0.0.20 // indirect
 	github.com/miekg/dns v1.1.73 // indirect
+	github.com/nats-io/nats-server/v2 v2.14.8 // indirect
 	github.com/oklog/ulid v1.3.1 // indirect
 	github.com/pbnjay/memory v0.0.0-20210728143218-7b4eea64cf58 // indirect
 	github.com/pierrec/lz4/v4 v4.1.34 // indirect
@@ -56,3 +69,5 @@ replace (
 	github.com/interlok-ha/interlok-ha/profiler/grpc => ../../profiler/grpc
 	github.com/interlok-ha/interlok-ha/profiler/watermill => ../../profiler/watermill
 )
+
+tool github.com/nats-io/nats-server/v2

@@ -49,20 +49,28 @@ func must[T any](value T, err error) T {
 func serve(adapter string) {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
+	switch adapter {
+	case "Middleware":
+		serveHTTP(ctx, must(profiler.Connect(ctx)))
+	case "NATS":
+		consumeNATS(ctx, must(profiler.Connect(ctx)))
+	default:
+		serveOnce(ctx, adapter)
+	}
+}
+
+// serveOnce runs a service whose adapter works with Once and Fence.
+func serveOnce(ctx context.Context, adapter string) {
 	p := must(profiler.New(profiler.Config{Plugins: must(profiler.Open("failover", profiler.PluginConfig{}))}))
 	go p.Run(context.WithoutCancel(ctx))
 	s := &service{
 		orders:   p.Workflow("orders", profiler.Once()),
 		ship:     p.Producer("ship", profiler.Fence()),
-		listener: must(net.Listen("tcp", "127.0.0.1:0")),
+		listener: listen(ctx),
 	}
-	must(0, post(ctx, os.Getenv("CARRIER_URL")+"/address", "", s.listener.Addr().String()))
 	switch adapter {
 	case "HTTP":
-		server := &http.Server{Handler: httphook.Handler(s.orders, nil, s)}
-		go server.Serve(s.listener)
-		<-ctx.Done()
-		must(0, server.Shutdown(context.WithoutCancel(ctx)))
+		serveUntil(ctx, s.listener, httphook.Handler(s.orders, nil, s))
 	case "gRPC":
 		server := grpc.NewServer(grpc.UnaryInterceptor(grpchook.UnaryServer(s.orders, nil)))
 		grpc_health_v1.RegisterHealthServer(server, s)
@@ -72,6 +80,21 @@ func serve(adapter string) {
 	case "Watermill":
 		s.route(ctx)
 	}
+}
+
+// listen opens a port, and sends its address to the carrier.
+func listen(ctx context.Context) net.Listener {
+	l := must(net.Listen("tcp", "127.0.0.1:0"))
+	must(0, post(ctx, os.Getenv("CARRIER_URL")+"/address", "", l.Addr().String()))
+	return l
+}
+
+// serveUntil serves requests until ctx ends, and lets those in progress finish.
+func serveUntil(ctx context.Context, l net.Listener, h http.Handler) {
+	server := &http.Server{Handler: h}
+	go server.Serve(l)
+	<-ctx.Done()
+	must(0, server.Shutdown(context.WithoutCancel(ctx)))
 }
 
 // post sends a text, and fails unless the answer is 200, or says that the message is done.

@@ -1,16 +1,24 @@
 package adapters
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"io"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	wm "github.com/ThreeDotsLabs/watermill"
 	"github.com/ThreeDotsLabs/watermill-amqp/v3/pkg/amqp"
 	"github.com/ThreeDotsLabs/watermill/message"
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -31,6 +39,8 @@ type source struct {
 	send func(ctx context.Context, order string) error
 	// broker says that send stores the order in a broker, which repeats it as needed.
 	broker bool
+	// delivers says that the service uses Step.Deliver, so that only the failure of a master may repeat an effect.
+	delivers bool
 }
 
 func ownCommand(adapter string) []string { return []string{os.Args[0], serviceWord, adapter} }
@@ -39,6 +49,55 @@ func httpSource(_ *testing.T, c *carrier) source {
 	return source{
 		command: ownCommand("HTTP"),
 		send:    func(ctx context.Context, order string) error { return post(ctx, "http://"+c.master(), order, order) },
+	}
+}
+
+// middlewareSource also checks each answer, which has to contain the receipt of the order's first charge.
+func middlewareSource(t *testing.T, c *carrier) source {
+	send := func(ctx context.Context, order string) error {
+		r, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+c.master(), strings.NewReader(order))
+		if err != nil {
+			return err
+		}
+		r.Header.Set("Account", "north")
+		r.Header.Set("Idempotency-Key", order)
+		resp, err := http.DefaultClient.Do(r)
+		if err != nil {
+			return err
+		}
+		defer resp.Body.Close()
+		receipt, err := io.ReadAll(resp.Body)
+		if err != nil || resp.StatusCode != http.StatusCreated {
+			return cmp.Or(err, errors.New(resp.Status))
+		}
+		if ids := c.received()[order]; len(ids) == 0 || !strings.HasSuffix(ids[0], " for "+string(receipt)) {
+			t.Errorf("%s is answered with %q, and has arrived as %q", order, receipt, ids)
+		}
+		return nil
+	}
+	return source{command: ownCommand("Middleware"), send: send, delivers: true}
+}
+
+func natsSource(t *testing.T, _ *carrier) source {
+	url := startNATS(t)
+	conn, err := nats.Connect(url)
+	check(t, err)
+	t.Cleanup(conn.Close)
+	js, err := jetstream.New(conn)
+	check(t, err)
+	stream, err := js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "orders", Subjects: []string{"orders"}})
+	check(t, err)
+	_, err = stream.CreateConsumer(t.Context(), jetstream.ConsumerConfig{Durable: "shop", AckWait: 2 * time.Second})
+	check(t, err)
+	return source{
+		command:  ownCommand("NATS"),
+		env:      []string{"NATS_URL=" + url},
+		broker:   true,
+		delivers: true,
+		send: func(ctx context.Context, order string) error {
+			_, err := js.Publish(ctx, "orders", []byte(order), jetstream.WithMsgID(order))
+			return err
+		},
 	}
 }
 
@@ -105,9 +164,10 @@ func kafkaSource(t *testing.T, _ *carrier) source {
 	check(t, err)
 	t.Cleanup(client.Close)
 	return source{
-		command: []string{program},
-		env:     []string{"KAFKA_BROKERS=" + address},
-		broker:  true,
+		command:  []string{program},
+		env:      []string{"KAFKA_BROKERS=" + address},
+		delivers: true,
+		broker:   true,
 		send: func(ctx context.Context, order string) error {
 			return client.ProduceSync(ctx, kgo.KeyStringRecord(order, order)).FirstErr()
 		},
