@@ -28,7 +28,7 @@ var latestRelease string
 func releases() []string {
 	latest := strings.TrimSpace(latestRelease)
 	if *all {
-		return []string{"276abd0", "1a2e3ab", "205b947d", latest}
+		return []string{"276abd0", "1a2e3ab", "205b947d", "87d90f19", latest}
 	}
 	return []string{latest}
 }
