@@ -39,7 +39,7 @@ step_lint() {
 	return $failed
 }
 
-# The Go packages still export what the latest release exported.
+# The Go packages still export what the latest release exported, and its adapters still build.
 step_api() { go_test -timeout=30m ./test/compat -run=TestAPI $(day_night '' -all); }
 
 # The manifests for Kubernetes are rendered, and their settings checked.

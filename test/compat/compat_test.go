@@ -33,7 +33,24 @@ func releases() []string {
 	return []string{latest}
 }
 
-func TestMain(m *testing.M) { os.Exit(lab.Main(m, system.Wanted())) }
+// programOf returns the program of a commit. It lies beside today's, so the tests share it, and lab removes it.
+func programOf(t *testing.T, commit string) string {
+	t.Helper()
+	system.Test(t)
+	program := lab.Binary() + "-" + commit
+	if _, err := os.Stat(program); err != nil {
+		lab.Do(t, lab.Source(t, commit), "go", "build", "-trimpath", "-o", program, "./cmd/interlok-ha")
+	}
+	return program
+}
+
+func TestMain(m *testing.M) {
+	if len(os.Args) == 5 && os.Args[1] == shopVerb {
+		shop(os.Args[2], os.Args[3], os.Args[4])
+		return
+	}
+	os.Exit(lab.Main(m, system.Wanted()))
+}
 
 // exceptions are the facts that went on purpose.
 func exceptions(t *testing.T) []string {
@@ -102,8 +119,7 @@ func TestProgram(t *testing.T) {
 }
 
 func compareProgram(t *testing.T, released string) {
-	old := filepath.Join(t.TempDir(), "interlok-ha")
-	lab.Do(t, lab.Source(t, released), "go", "build", "-trimpath", "-o", old, "./cmd/interlok-ha")
+	old := programOf(t, released)
 	facts := func(program string) (list []string) {
 		list = append(verbs(t, program), settings(t, program)...)
 		return append(list, running(t, program)...)
@@ -137,12 +153,8 @@ func TestAPI(t *testing.T) {
 
 func compareAPI(t *testing.T, root, apicheck, released string) {
 	source := lab.Source(t, released)
-	modules, err := filepath.Glob(filepath.Join(source, "profiler", "*", "go.mod"))
-	if err != nil || len(modules) == 0 {
-		t.Fatalf("no adapters in %s: %v", released, err)
-	}
 	except, packages := exceptions(t), 0
-	for _, mod := range append(modules, filepath.Join(source, "go.mod")) {
+	for _, mod := range append(adapters(t, source), filepath.Join(source, "go.mod")) {
 		rel, err := filepath.Rel(source, filepath.Dir(mod))
 		if err != nil {
 			t.Fatal(err)
@@ -161,5 +173,31 @@ func compareAPI(t *testing.T, root, apicheck, released string) {
 	}
 	if packages < 20 {
 		t.Errorf("only %d packages: this test sees nothing", packages)
+	}
+}
+
+// adapters returns the go.mod of each adapter in the source of a release.
+func adapters(t *testing.T, source string) []string {
+	t.Helper()
+	modules, err := filepath.Glob(filepath.Join(source, "profiler", "*", "go.mod"))
+	if err != nil || len(modules) == 0 {
+		t.Fatalf("no adapters in %s: %v", source, err)
+	}
+	return modules
+}
+
+// A program can upgrade the core and keep an adapter, which is a module of its own. Adapters import internal packages,
+// and TestAPI does not compare those.
+func TestAPIStillBuildsReleasedAdapters(t *testing.T) {
+	system.Test(t)
+	replace := "-replace=" + strings.TrimSuffix(module, "/") + "=" + must(filepath.Abs("../.."))
+	for _, released := range releases() {
+		for _, mod := range adapters(t, lab.Source(t, released)) {
+			dir := filepath.Dir(mod)
+			t.Run(released+"/"+filepath.Base(dir), func(t *testing.T) {
+				lab.Do(t, dir, "go", "mod", "edit", replace)
+				lab.Do(t, dir, "go", "build", "-trimpath", "-mod=mod", "./...")
+			})
+		}
 	}
 }

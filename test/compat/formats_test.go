@@ -14,15 +14,12 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/test/lab"
-	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // Release 0.2.0 has neither the file "committed" nor the commit point in its pings. Each program follows the other,
 // and starts with the other's state directory.
 func TestCommitPointBesideRelease020(t *testing.T) {
-	system.Test(t)
-	old, now := filepath.Join(t.TempDir(), "interlok-ha"), lab.Binary()
-	lab.Do(t, lab.Source(t, "205b947d"), "go", "build", "-trimpath", "-o", old, "./cmd/interlok-ha")
+	old, now := programOf(t, "205b947d"), lab.Binary()
 	c := lab.New(t, "failover.quorum=2", "failover.cache.commit=disk", "failover.delay=600ms")
 	do := func(name, line string) string {
 		t.Helper()
