@@ -76,18 +76,9 @@ func onLoopback(t *testing.T) fabric {
 	}
 	port := free.LocalAddr().(*net.UDPAddr).AddrPort().Port()
 	free.Close()
-	ifis, err := net.Interfaces()
-	if err != nil {
-		t.Fatal(err)
-	}
-	lo := ""
-	for _, ifi := range ifis {
-		if ifi.Flags&net.FlagLoopback != 0 {
-			lo = ifi.Name
-		}
-	}
 	r := rand.Uint32()
-	cfg := mcast.Config{Group: netip.AddrFrom4([4]byte{239, byte(r >> 16), byte(r >> 8), byte(r)}), Port: port, Interface: lo, TTL: 1}
+	group := netip.AddrFrom4([4]byte{239, byte(r >> 16), byte(r >> 8), byte(r)})
+	cfg := mcast.Config{Group: group, Port: port, Interface: "lo", TTL: 1}
 	open := func() *mcast.Conn {
 		c, err := mcast.Open(cfg)
 		if err != nil {

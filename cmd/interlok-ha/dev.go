@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"hash/crc32"
 	"net"
@@ -14,7 +13,6 @@ import (
 	"os/signal"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -123,11 +121,6 @@ func prepareDevFolder(folder string) error {
 
 // devSettings returns the settings of an instance that no other can meet, because it has its own port and key.
 func devSettings(folder string) ([]string, error) {
-	all, _ := net.Interfaces()
-	loopback := slices.IndexFunc(all, func(i net.Interface) bool { return i.Flags&net.FlagLoopback != 0 })
-	if loopback < 0 {
-		return nil, errors.New("this machine has no such interface")
-	}
 	heartbeats, err := net.ListenPacket("udp4", "127.0.0.1:0")
 	if err != nil {
 		return nil, err
@@ -148,7 +141,7 @@ func devSettings(folder string) ([]string, error) {
 		"failover.name=dev",
 		"failover.quorum=1", // so that a fenced step needs no slave
 		"failover.state.dir=" + filepath.Join(folder, "state"),
-		"failover.interface=" + all[loopback].Name,
+		"failover.interface=lo",
 		"failover.port=" + strings.TrimPrefix(heartbeats.LocalAddr().String(), "127.0.0.1:"),
 		"failover.key=" + base64.StdEncoding.EncodeToString(key),
 		"failover.cache.bind=127.0.0.1",

@@ -123,13 +123,8 @@ func (l *testLog) close() {
 
 // environ returns the settings for a cluster of n instances. They are variables, so that ha.Config overrides them.
 func environ(n int) ([]string, error) {
-	cards, err := net.Interfaces()
-	if err != nil {
-		return nil, err
-	}
-	lo := slices.IndexFunc(cards, func(i net.Interface) bool { return i.Flags&net.FlagLoopback != 0 })
 	free, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
-	if err != nil || lo < 0 {
+	if err != nil {
 		return nil, fmt.Errorf("this machine needs a loopback interface with the address 127.0.0.1: %w", err)
 	}
 	defer func() { _ = free.Close() }()
@@ -137,7 +132,7 @@ func environ(n int) ([]string, error) {
 	var key [32]byte
 	_, _ = rand.Read(key[:]) // never fails
 	all := []string{
-		"INTERFACE=" + cards[lo].Name,
+		"INTERFACE=lo",
 		"PORT=" + port,
 		"KEY=" + base64.StdEncoding.EncodeToString(key[:]),
 		"DELAY=50",

@@ -96,8 +96,12 @@ func (h host) choose(group netip.Addr, port uint16, name string) (Interface, err
 	return Interface{}, h.withAdvice(group, fmt.Errorf("the route to group %v uses the local address %v, which no interface has", group, addr))
 }
 
+// named returns the interface with the given name. On every system "lo" means the loopback interface.
 func (h host) named(group netip.Addr, name string) (Interface, error) {
 	i := slices.IndexFunc(h.cards, func(c card) bool { return c.name == name })
+	if i < 0 && name == "lo" { // macOS and the BSDs call it lo0, and Windows has yet another name
+		i = slices.IndexFunc(h.cards, func(c card) bool { return c.flags&net.FlagLoopback != 0 })
+	}
 	if i < 0 {
 		return Interface{}, h.withAdvice(group, fmt.Errorf("there is no interface %q", name))
 	}
