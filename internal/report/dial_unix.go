@@ -1,3 +1,5 @@
+//go:build unix
+
 package report
 
 import (
@@ -9,7 +11,7 @@ const canDial = true
 
 // dial connects to a Unix socket. Reads and writes of the returned file do not block a thread.
 func dial(path string) (*os.File, error) {
-	fd, err := syscall.Socket(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC|syscall.SOCK_NONBLOCK, 0)
+	fd, err := newSocket()
 	if err != nil {
 		return nil, os.NewSyscallError("socket", err)
 	}
@@ -18,6 +20,23 @@ func dial(path string) (*os.File, error) {
 		return nil, &os.PathError{Op: "connect", Path: path, Err: err}
 	}
 	return os.NewFile(uintptr(fd), path), nil
+}
+
+// newSocket returns a non-blocking Unix socket that no child process inherits. On macOS socket(2) has no flags for
+// that, so the lock keeps other goroutines from starting a process in between.
+func newSocket() (int, error) {
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	fd, err := syscall.Socket(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
+	if err != nil {
+		return -1, err
+	}
+	syscall.CloseOnExec(fd)
+	if err := syscall.SetNonblock(fd, true); err != nil {
+		syscall.Close(fd) // an error of Close does not matter, because the socket was never used
+		return -1, err
+	}
+	return fd, nil
 }
 
 // tryWrite writes as much of b to a socket from dial as there is room for, and returns how much that was. It does not

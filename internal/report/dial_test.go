@@ -1,0 +1,28 @@
+package report
+
+import (
+	"go/build"
+	"io"
+	"io/fs"
+	"slices"
+	"testing"
+)
+
+// The tests run on Linux. This one shows that a laptop gets the code that they have tested, also in a woven program.
+func TestMacOSDialsLikeLinux(t *testing.T) {
+	names, _ := fs.Glob(Source, "dial_*.go") // the pattern is valid
+	for system, want := range map[string]string{
+		"linux": "dial_unix.go", "darwin": "dial_unix.go", "freebsd": "dial_unix.go", "windows": "dial_others.go",
+	} {
+		target := build.Default
+		target.GOOS = system
+		target.OpenFile = func(name string) (io.ReadCloser, error) { return Source.Open(name) }
+		got := slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+			matches, _ := target.MatchFile("", name)
+			return !matches
+		})
+		if !slices.Equal(got, []string{want}) {
+			t.Errorf("%s compiles %q, want %s", system, got, want)
+		}
+	}
+}
