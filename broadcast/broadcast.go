@@ -16,6 +16,7 @@ import (
 )
 
 // Conn is a network connection that sends datagrams. Its methods must not block for long.
+// [github.com/interlok-ha/interlok-ha/listen.Open] returns one.
 type Conn interface {
 	Multicast(b []byte) error
 	Unicast(b []byte, to netip.AddrPort) error

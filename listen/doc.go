@@ -1,8 +1,8 @@
 // Package listen receives heartbeats and passes on the valid ones. Most programs need only package ha, flow or
 // profiler, and do not import this one.
 //
-// Start with [New], then [Service.Run] and [Service.Packets]. A packet is dropped if it is malformed, belongs
-// to another cluster, has a bad signature, comes from this instance, or is not newer than its sender's last
+// Start with [Open] and [New], then [Service.Run] and [Service.Packets]. A packet is dropped if it is malformed,
+// belongs to another cluster, has a bad signature, comes from this instance, or is not newer than its sender's last
 // packet. [Service.Stats] counts the dropped packets for each of the [Causes].
 //
 // A valid packet does not prove that its sender is alive. Without a key, anyone can forge packets. With a

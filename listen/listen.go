@@ -23,7 +23,7 @@ import (
 // longest is evicted first.
 const maxSeen = 1024
 
-// Conn is a network connection that receives datagrams.
+// Conn is a network connection that receives datagrams. [Open] returns one.
 type Conn interface {
 	// Run calls fn for each datagram until ctx is cancelled, and then returns nil.
 	// Several goroutines may call fn. b is valid only during the call.
