@@ -3,6 +3,7 @@ module github.com/interlok-ha/interlok-ha/profiler/otel
 go 1.26.0
 
 require (
+	github.com/hashicorp/golang-lru/v2 v2.0.7
 	github.com/interlok-ha/interlok-ha v0.0.0-20261229064304-2c4959ba6079
 	go.opentelemetry.io/otel v1.48.0
 	go.opentelemetry.io/otel/sdk v1.48.0

@@ -156,8 +156,8 @@ func TestTree(t *testing.T) {
 				t.Errorf("%s from %v to %v", s.Name(), s.StartTime(), s.EndTime())
 			}
 		}
-		if len(r.plugin.messages)+r.plugin.order.Len() != 0 {
-			t.Errorf("%d messages are left", len(r.plugin.messages))
+		if r.plugin.messages.Len() != 0 {
+			t.Errorf("%d messages are left", r.plugin.messages.Len())
 		}
 	}
 }
@@ -187,8 +187,8 @@ func TestTwice(t *testing.T) {
 	s.End(nil)
 	b.End(nil)
 	got := r.lines(t)
-	if len(got) != 3 || len(r.plugin.messages) != 0 {
-		t.Errorf("%q, %d messages left", got, len(r.plugin.messages))
+	if len(got) != 3 || r.plugin.messages.Len() != 0 {
+		t.Errorf("%q, %d messages left", got, r.plugin.messages.Len())
 	}
 	for _, s := range r.rec.Ended() {
 		if s.SpanContext().TraceID() != r.rec.Ended()[0].SpanContext().TraceID() {
@@ -206,8 +206,8 @@ func TestLost(t *testing.T) {
 		flow.Begin(t.Context(), fmt.Sprint("m", i))
 		r.flush(t)
 	}
-	if got := len(r.rec.Ended()); got != 1 || len(r.plugin.messages) != 2 {
-		t.Errorf("%d ended, %d open", got, len(r.plugin.messages))
+	if got := len(r.rec.Ended()); got != 1 || r.plugin.messages.Len() != 2 {
+		t.Errorf("%d ended, %d open", got, r.plugin.messages.Len())
 	}
 	r.stop()
 	r.plugin.Close()
@@ -244,13 +244,13 @@ func TestHoles(t *testing.T) {
 				plugin.Observe([]profiler.Event{ev})
 			}
 		}
-		for _, m := range plugin.messages {
+		for _, m := range plugin.messages.Values() {
 			if len(m.spans) == 0 {
 				t.Errorf("mask %b: a message is kept for nothing", mask)
 			}
 		}
 		plugin.Close()
-		if s, e := len(rec.Started()), len(rec.Ended()); s != e || len(plugin.messages) != 0 {
+		if s, e := len(rec.Started()), len(rec.Ended()); s != e || plugin.messages.Len() != 0 {
 			t.Errorf("mask %b: %d spans started, %d ended", mask, s, e)
 		}
 	}

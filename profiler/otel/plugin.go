@@ -2,11 +2,11 @@ package otel
 
 import (
 	"cmp"
-	"container/list"
 	"context"
 	"fmt"
 	"time"
 
+	"github.com/hashicorp/golang-lru/v2/simplelru"
 	"go.opentelemetry.io/otel"
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
@@ -36,10 +36,9 @@ type Config struct {
 // Plugin creates OpenTelemetry spans from the events of a profiler. Only one goroutine at a time may
 // call its methods. While the profiler's Run runs, that is the profiler's goroutine.
 type Plugin struct {
-	tracer   trace.Tracer
-	limit    int
-	messages map[string]*message
-	order    *list.List // messages with open spans (*message), the oldest first
+	tracer trace.Tracer
+	// messages has those with open spans, by id. It is read only with Peek, so it evicts the one that began first.
+	messages *simplelru.LRU[string, *message]
 }
 
 var _ profiler.Plugin = (*Plugin)(nil)
@@ -50,7 +49,9 @@ func New(cfg Config) (*Plugin, error) {
 		return nil, fmt.Errorf("otel: Config.Messages is %d, but must not be negative", cfg.Messages)
 	}
 	tracer := cmp.Or(cfg.Provider, otel.GetTracerProvider()).Tracer(scope)
-	return &Plugin{tracer: tracer, limit: cmp.Or(cfg.Messages, 100_000), messages: map[string]*message{}, order: list.New()}, nil
+	evicted := func(_ string, m *message) { m.endLost(time.Now()) }
+	messages, _ := simplelru.NewLRU(cmp.Or(cfg.Messages, 100_000), evicted) // the size is positive
+	return &Plugin{tracer: tracer, messages: messages}, nil
 }
 
 // Observe creates and ends spans for the events of a batch.
@@ -61,7 +62,7 @@ func (p *Plugin) Observe(batch []profiler.Event) {
 }
 
 func (p *Plugin) observe(ev *profiler.Event) {
-	m := p.messages[ev.ID]
+	m, _ := p.messages.Peek(ev.ID)
 	// Create and end the span at once if the step belongs to no message, or if no start event was seen for
 	// its message. The profiler may drop start events, and omits those of short steps.
 	if ev.Order == 0 || m == nil && ev.Phase != profiler.Started {
@@ -72,7 +73,8 @@ func (p *Plugin) observe(ev *profiler.Event) {
 	}
 	if ev.Phase == profiler.Started {
 		if m == nil {
-			m = p.open(ev.ID)
+			m = &message{spans: map[uint32]trace.Span{}}
+			p.messages.Add(ev.ID, m)
 		}
 		if _, twice := m.spans[ev.Order]; !twice {
 			m.spans[ev.Order] = p.start(m, ev)
@@ -93,48 +95,30 @@ func (p *Plugin) observe(ev *profiler.Event) {
 		m.flows--
 	}
 	if m.flows == 0 && (flow || len(m.spans) == 0) {
-		p.close(m, ev.Time())
+		m.endLost(ev.Time())
+		p.messages.Remove(ev.ID)
 	}
 }
 
 // Close ends the spans that are still open. Call it when the profiler's Run has
 // returned, and before the tracer provider is shut down.
-func (p *Plugin) Close() {
-	for _, m := range p.messages {
-		p.close(m, time.Now())
-	}
-}
+func (p *Plugin) Close() { p.messages.Purge() }
 
 // message contains the open OpenTelemetry spans of one message in flight.
 type message struct {
-	id    string
 	root  trace.SpanContext // context of the message's first span
 	spans map[uint32]trace.Span
 	flows int // how many workflows of the message have started and not ended
-	place *list.Element
 }
 
-// open starts tracking the spans of a message. If the limit Config.Messages is reached, it first closes the
-// oldest message.
-func (p *Plugin) open(id string) *message {
-	if len(p.messages) >= p.limit {
-		p.close(p.order.Front().Value.(*message), time.Now())
-	}
-	m := &message{id: id, spans: map[uint32]trace.Span{}}
-	m.place = p.order.PushBack(m)
-	p.messages[id] = m
-	return m
-}
-
-// close stops tracking a message. Any span that is still open never received its end event, so close ends it
-// with the attribute interlok.lost.
-func (p *Plugin) close(m *message, at time.Time) {
+// endLost ends the spans that are still open. They never received their end event, so they get the attribute
+// interlok.lost.
+func (m *message) endLost(at time.Time) {
 	for _, span := range m.spans {
 		span.SetAttributes(attribute.Bool("interlok.lost", true))
 		span.End(trace.WithTimestamp(at))
 	}
-	p.order.Remove(m.place)
-	delete(p.messages, m.id)
+	clear(m.spans)
 }
 
 // start creates the span of a step. ev is the step's start event, or its end event if no start event arrived.

@@ -1,0 +1,23 @@
+// Package interlokha has no code, and only names the packages to import. interlok-ha runs a service on exactly one of a
+// few machines, and lets the successor go on with the messages that were in flight.
+//
+// A program that the command interlok-ha starts needs to import nothing. Otherwise, choose by what the program does:
+//
+//   - [github.com/interlok-ha/interlok-ha/profiler] is for messages that a broker or a caller delivers again. The
+//     cluster remembers which messages and effects are done, and the next master skips them. Its subpackages are
+//     adapters, for example for net/http and Kafka.
+//   - [github.com/interlok-ha/interlok-ha/flow] has workflows. The cluster stores their input, retries their steps,
+//     and keeps their timers and signals.
+//   - [github.com/interlok-ha/interlok-ha/ha] makes the program itself a member of a cluster, with work that runs only
+//     on the master, shared maps and jobs. It needs no second process.
+//   - [github.com/interlok-ha/interlok-ha/node] does that too, for programs that need a file of settings or plugins of
+//     their own.
+//
+// To test such a program, use profiler/profilertest, flow/flowtest or ha/hatest. To control a running instance, use
+// [github.com/interlok-ha/interlok-ha/admin].
+//
+// The parts of an instance can also be used alone: [github.com/interlok-ha/interlok-ha/broadcast] sends heartbeats,
+// [github.com/interlok-ha/interlok-ha/listen] receives them, [github.com/interlok-ha/interlok-ha/failover] runs the
+// election, and [github.com/interlok-ha/interlok-ha/cache] replicates entries. ARCHITECTURE.md says how they work
+// together.
+package interlokha
