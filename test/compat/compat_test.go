@@ -135,7 +135,8 @@ func compareProgram(t *testing.T, released string) {
 }
 
 // helpers are packages for tests and demonstrations: no program imports them.
-var helpers = regexp.MustCompile(`/(electiontest|positiontest|cachetest|profilertest|witnesstest|test|examples|demo|bench)(/|:|$)`)
+var helpers = regexp.MustCompile(
+	`/((election|position|cache|engine|profiler|witness)test|test|examples|demo|bench)(/|:|$)`)
 
 // TestAPI compares what the packages export, those of the adapters too.
 func TestAPI(t *testing.T) {

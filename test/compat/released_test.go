@@ -21,10 +21,7 @@ const module = "github.com/interlok-ha/interlok-ha/"
 
 // So many tests of the latest release pass. A test that needs a private name is left out once that name is gone, and
 // these counts keep that from going unnoticed. Before you lower one, see which tests were lost.
-const (
-	releasedGoTests     = 228
-	releasedPythonTests = 87
-)
+var releasedTests = map[string]int{"flow": 29, "ha": 21, "profiler": 193, "examples": 21, "python": 102}
 
 // TestReleasedTests runs the tests and the examples of the latest release against today's code, so that a change of
 // behaviour is noticed even if today's tests were changed with it.
@@ -39,8 +36,10 @@ func TestReleasedTests(t *testing.T) {
 		check(os.RemoveAll(filepath.Join(tree, dir)))
 		check(os.CopyFS(filepath.Join(tree, dir), os.DirFS(filepath.Join(release, dir))))
 	}
-	t.Run("Go", func(t *testing.T) { runGoTests(t, release, tree) })
-	t.Run("Python", func(t *testing.T) { runPythonTests(t, tree) })
+	for _, top := range []string{"flow", "ha", "profiler", "examples"} {
+		t.Run(top, func(t *testing.T) { runGoTests(t, release, tree, top).judge(t, releasedTests[top]) })
+	}
+	t.Run("python", func(t *testing.T) { runPythonTests(t, tree).judge(t, releasedTests["python"]) })
 }
 
 // outcomes has the results of a release's tests.
@@ -64,29 +63,28 @@ func (o outcomes) judge(t *testing.T, least int) {
 	}
 }
 
-func runGoTests(t *testing.T, release, tree string) {
-	modules := map[string][]string{".": {"./flow/...", "./ha/...", "./profiler/...", "./examples/..."}}
-	for _, top := range []string{"flow", "ha", "profiler", "examples"} {
-		check(fs.WalkDir(os.DirFS(release), top, func(path string, entry fs.DirEntry, err error) error {
-			switch {
-			case err != nil:
-				return err
-			case slices.Contains([]string{"testdata", "internal", "orchestrion"}, entry.Name()):
-				return fs.SkipDir
-			case entry.Name() == "go.mod":
-				modules[filepath.Dir(path)] = []string{"./..."}
-			case entry.IsDir() && top != "examples":
-				transplantTests(t, filepath.Join(release, path), filepath.Join(tree, path), module+path)
-			}
-			return nil
-		}))
-	}
+// runGoTests runs the release's tests in and below the folder top.
+func runGoTests(t *testing.T, release, tree, top string) outcomes {
+	modules := map[string]string{".": "./" + top + "/..."}
+	check(fs.WalkDir(os.DirFS(release), top, func(path string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case slices.Contains([]string{"testdata", "internal", "orchestrion"}, entry.Name()):
+			return fs.SkipDir
+		case entry.Name() == "go.mod":
+			modules[filepath.Dir(path)] = "./..."
+		case entry.IsDir() && top != "examples":
+			transplantTests(t, filepath.Join(release, path), filepath.Join(tree, path), module+path)
+		}
+		return nil
+	}))
 	results := outcomes{failed: map[string]string{}}
 	for dir, packages := range modules {
 		// As in a user's module, the release's go.mod may have to follow today's dependencies.
 		// The skipped tests check no behaviour, but the size of a program, and that each exported name has an example.
 		args := []string{"test", "-mod=mod", "-json", "-count=1", "-p=1", "-skip=^Test(Size|Examples)$"}
-		cmd := exec.Command("go", append(args, packages...)...)
+		cmd := exec.Command("go", append(args, packages)...)
 		cmd.Dir = filepath.Join(tree, dir)
 		before := len(results.failed)
 		out, err := cmd.CombinedOutput()
@@ -95,7 +93,7 @@ func runGoTests(t *testing.T, release, tree string) {
 			t.Errorf("go test in %s: %v\n%s", dir, err, out)
 		}
 	}
-	results.judge(t, releasedGoTests)
+	return results
 }
 
 // addGo reads the output of go test -json. A test or a package counts as failed only if none of its parts has failed,
@@ -162,7 +160,7 @@ func TestFailuresOfGoTests(t *testing.T) {
 
 var pytestOutcome = regexp.MustCompile(`(?m)^(PASSED|FAILED|SUBFAIL\w*|ERROR).*?(\S+\.py\S*).*`)
 
-func runPythonTests(t *testing.T, tree string) {
+func runPythonTests(t *testing.T, tree string) outcomes {
 	venv := t.TempDir()
 	python := filepath.Join(venv, "bin", "python")
 	lab.Do(t, tree, "python3", "-m", "venv", venv)
@@ -184,7 +182,7 @@ func runPythonTests(t *testing.T, tree string) {
 			t.Errorf("pytest in %s: %v", dir, err)
 		}
 	}
-	results.judge(t, releasedPythonTests)
+	return results
 }
 
 // addPython reads the summary of pytest.
