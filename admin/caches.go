@@ -263,6 +263,10 @@ type CacheEntry struct {
 	Doubt     []string `json:"doubt,omitempty"`
 	// Digests lists the [Step].Digest of each publish that has completed. They stay when the message is done.
 	Digests []string `json:"digests,omitempty"`
+	// Parcels lists the ids of their own with which producers of the message have begun; see [Step].Parcel. PartOf is
+	// set in the entry of such an id, and is the id of that message.
+	Parcels []string `json:"parcels,omitempty"`
+	PartOf  string   `json:"partOf,omitempty"`
 	// Instance is the name of the instance that last tried to process the message.
 	Instance string `json:"instance,omitempty"`
 	// Todo is the recommended action for a message in flight, such as [TodoWait]. Only the master sets it.
@@ -304,7 +308,7 @@ func (e *CacheEntry) Advise(runs bool) {
 		e.Todo = TodoCheck
 	case e.Attempts == 0:
 		e.Todo = TodoLook
-	case e.unsettled:
+	case e.unsettled, len(e.Published) > 0 && len(e.Parcels) > 0: // further parcels may have been due
 		e.Todo = TodoCheck
 	case len(e.Published) > 0:
 		e.Todo = TodoFinish
@@ -351,6 +355,7 @@ func DescribeEntry(key string, value []byte, inFlight bool) CacheEntry {
 		e.run, e.givenUp = m.Flow(), m.Flow() && m.State == mirror.Failed
 		e.Digests, e.epoch, e.delivered = m.Digests, m.Epoch, m.Delivered()
 		e.Cancelled = m.Cancelled() && !inFlight
+		e.Parcels, e.PartOf = m.Parcels, m.PartOf
 		for _, s := range m.Open() {
 			e.Open = append(e.Open, OpenStep{Step: s.Name, Kind: strings.ToLower(s.Kind.String()), Attempt: s.Attempt})
 		}

@@ -77,6 +77,8 @@ const (
 	AdviceUnfinished     = "unfinished"      // a delivery hangs, is half done, or was given up half done
 	AdviceRetentionShort = "retention-short" // finished runs or messages are evicted within an hour
 
+	AdviceMessagesDropped = "messages-dropped" // inherited messages have failed, and no source repeats them
+
 	AdviceEntriesUnconfirmed = "entries-unconfirmed" // without a quorum, a new master cannot rule a loss out
 )
 

@@ -78,6 +78,9 @@ type Step struct {
 	// Digest identifies what a step with Fence publishes, such as a hash of the content. It has at most 64 bytes. Once
 	// the step has completed, the message lists it in [CacheEntry].Digests.
 	Digest string `json:"digest,omitempty"`
+	// Parcel, at the start of a producer, is the id of what it publishes, if that is not the message itself. The message
+	// lists it in [CacheEntry].Parcels, and with Fence the id gets an entry too. An instance of 0.4.0 rejects the field.
+	Parcel string `json:"parcel,omitempty"`
 	// Once rejects duplicate messages. If it is set, starting a workflow fails with KindDuplicate when this
 	// instance is still processing the message, or when the message has already been processed.
 	Once bool `json:"once,omitempty"`
@@ -89,6 +92,7 @@ type Step struct {
 	// Repeats, at the start of a workflow, says that the source delivers again what it got no answer for.
 	Repeats bool `json:"repeats,omitempty"`
 	// Stamp, at the start of a workflow, distinguishes messages that have the same id. It has at most 64 bytes.
+	// At the start of a producer it stands for Parcel, which has no field in a line of the stream.
 	Stamp string `json:"stamp,omitempty"`
 	// Commit, in a report of a workflow, delays the answer until all reports so far are committed. A start waits only
 	// if it is refused as done.

@@ -49,7 +49,7 @@ func parseSteps(b []byte) ([]Step, error) {
 var (
 	stepFields = []string{
 		"id", "kind", "step", "instance", "phase", "error", "fence", "alone", "once", "payload", "payloadEncoding",
-		"digest", "tookUs", "repeats", "stamp", "commit",
+		"digest", "parcel", "tookUs", "repeats", "stamp", "commit",
 	}
 	stepKinds  = []string{StepWorkflow, StepChannel, StepConsumer, StepService, StepProducer}
 	stepPhases = []string{StepStarted, StepCompleted, StepFailed}
@@ -126,7 +126,13 @@ func (s *Step) checkTook() error {
 }
 
 func (s *Step) checkExtras() error {
+	beginsProducer := s.Kind == StepProducer && s.Phase == StepStarted
 	switch {
+	case s.Parcel != "" && !beginsProducer:
+		return usage(`the field "parcel" can be set only at the start of a producer`, "leave it out elsewhere")
+	case beginsProducer && max(len(s.Parcel), len(s.Stamp)) > mirror.MaxName:
+		return &Error{Kind: KindTooLarge, Detail: fmt.Sprintf("parcel has more than %d bytes", mirror.MaxName)}
+	case beginsProducer && !s.Commit && !s.Repeats: // its stamp is a parcel
 	case s.Commit && s.Kind != StepWorkflow:
 		return usage(`the field "commit" can be set only for a workflow`, "leave it out elsewhere")
 	case (s.Repeats || s.Stamp != "") && (s.Kind != StepWorkflow || s.Phase != StepStarted):

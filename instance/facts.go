@@ -131,6 +131,9 @@ func (n *Node) survey(caches cache.Status) diagnose.Survey {
 	if n.command != nil {
 		s.WaitNotCalled, s.EmptyCgroup = n.command.Idle()
 	}
+	if caches.Master {
+		s.Dropped = n.mirror.Deliveries().Dropped()
+	}
 	mayBeAbandoned := func(c cache.NamedStatus) bool { return c.Orphans > 0 && c.InFlight > 0 }
 	if caches.Master && slices.ContainsFunc(caches.Caches, mayBeAbandoned) {
 		isLeftover := func(m mirror.Message) bool { return n.messages.IsLeftover(m.ID) }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/report"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -53,6 +54,8 @@ type flight struct {
 	diverged     bool      // whether a deposed master had it too, and may have published it
 	refused      bool      // whether the last fence of the current attempt was refused
 	startedAt    time.Time // when the last attempt began
+
+	parcelEnds []parcelEnd
 }
 
 // step is a Step plus the flight number that identifies the attempt in which it ran. Steps inherited from an
@@ -63,6 +66,9 @@ type step struct {
 	fenced  bool   // whether Mirror.Fence has allowed the step to run
 	repeats bool   // whether it is a producer that may publish the message a second time
 	digest  string // of what the step publishes, see WithDigest
+
+	inherited bool     // whether it is from an attempt that had ended before the current one began
+	parcels   []string // the ids of its own; an instance records overlapping runs as one step
 }
 
 // message returns the current state as a Message. To save an allocation, it reuses the given slice for the
@@ -74,6 +80,9 @@ func (f *flight) message(steps []Step) Message {
 	}
 	m.Steps = steps
 	m.Repeated = f.repeated()
+	if m.doubtOf == m.Workflow || m.doubtOf != "" && !m.Unsettled() {
+		m.doubtOf = ""
+	}
 	if m.State == Done {
 		m.DoneBy = without(m.DoneBy, m.Workflow)
 	}
@@ -116,13 +125,18 @@ func (b *book) apply(e *profiler.Event) *flight {
 	default:
 		f.stop(e)
 	}
+	if e.Step.Kind() == profiler.Producer && !e.Step.Fenced() {
+		if id, i := b.sources.takeParcel(e), f.find(e); id != "" && i >= 0 {
+			f.addParcel(i, id)
+		}
+	}
 	switch {
 	case end == 0 || end == profiler.Started:
 	case e.Flight != f.number:
 		f.forget(e.Flight, end)
 	case (end != profiler.Completed || flow && e.Phase != end) && b.interrupted != nil && b.interrupted(e.Time()):
 		f.over = true // the message stays in flight, so that the next master finds it
-	case end == profiler.Failed && f.inherited && f.refused:
+	case end == profiler.Failed && (f.inherited && f.refused || flow && report.Interrupted(reason(e))):
 		f.forget(f.number, end)
 		f.over = true // it stays in flight, because no sender may be left to deliver it again
 	default:
@@ -198,14 +212,15 @@ func (b *book) next(f *flight, e *profiler.Event) *flight {
 		if delivery.Differ(source.Stamp, old.Stamp) {
 			old = Message{} // another message had this id
 		}
-		f = &flight{Message: Message{ID: e.ID, Attempts: old.Attempts, Workflow: old.Workflow, Payload: old.Payload, Error: old.Error}}
+		f = &flight{Message: Message{ID: e.ID, Attempts: old.endedAttempts(), Workflow: old.Workflow, Payload: old.Payload, Error: old.Error}}
 		f.Digests, f.DoneBy = old.Digests, old.doneBy()
 		f.keepNotes(&old)
-		f.inherited, f.diverged = old.State == InFlight, old.Diverged
-		if old.State != Done {
+		f.inherited, f.diverged = old.State == InFlight && old.PartOf == "", old.Diverged
+		if old.State != Done || old.doubtOf != "" {
+			f.inheritDoubt(&old)
 			for _, s := range old.Steps {
 				if s.Publish() {
-					f.add(step{Step: s, flight: e.Flight - 1<<30})
+					f.add(step{Step: s, flight: e.Flight - 1<<30, inherited: true})
 				}
 			}
 		}
@@ -279,7 +294,9 @@ func (f *flight) run(e *profiler.Event) {
 // finish ends a message as done or as failed.
 func (f *flight) finish(how profiler.Phase) {
 	f.over = true
+	f.settleParcels(how == profiler.Completed && !slices.ContainsFunc(f.steps, f.keepsDoubt))
 	f.forget(f.number, how)
+	f.dropped = (f.dropped || f.inherited) && !f.Repeats && how != profiler.Completed
 	f.State, f.FailedStep = Failed, f.blame()
 	if how == profiler.Completed {
 		f.State, f.Error, f.FailedStep, f.Redone = Done, "", "", false
@@ -290,8 +307,12 @@ func (f *flight) finish(how profiler.Phase) {
 // attempt did not succeed, producer steps are kept, because their effects are visible outside.
 func (f *flight) forget(number uint32, how profiler.Phase) {
 	f.Repeated = f.repeated()
-	f.steps = slices.DeleteFunc(f.steps, func(s step) bool {
-		return !later(s.flight, number) && (how == profiler.Completed || !s.Publish())
+	steps := f.steps
+	if f.doubtOf != "" {
+		steps = slices.Clone(steps) // keepsDoubt reads f.steps meanwhile
+	}
+	f.steps = slices.DeleteFunc(steps, func(s step) bool {
+		return !later(s.flight, number) && (how == profiler.Completed && !f.keepsDoubt(s) || !s.Publish())
 	})
 }
 
@@ -326,6 +347,9 @@ func (f *flight) stop(e *profiler.Event) {
 	refused := e.Message != 0 && e.Parent > 0 // the step is fenced, and was refused before it ran
 	if e.Phase != profiler.Completed && (!refused || f.Error == "") {
 		f.Error = reason(e)
+	}
+	if i >= 0 && e.Phase != profiler.Completed && !refused {
+		f.endParcels(f.steps[i].parcels, reason(e))
 	}
 	switch {
 	case refused || e.Message != 0 && i < 0:

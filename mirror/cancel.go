@@ -32,6 +32,7 @@ func (m *Mirror) drop(id string, why error) error {
 	if msg.State != InFlight {
 		return nil
 	}
+	m.endParcels(id, msg.Parcels, parcelLeft)
 	delete(m.book.flights, id)
 	m.inherited.Delete(id)
 	msg.State, msg.Error, msg.Updated = Failed, why.Error(), time.Now().UnixMilli()

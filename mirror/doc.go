@@ -27,6 +27,8 @@
 //     of a panic does not do the same to the next one.
 //   - An inherited message stays in flight if its workflow fails after a fence was refused.
 //     Its first attempt on a new master is committed before it begins ([Mirror.Resume]).
+//   - A message stays in flight if its workflow fails after the permit of a fenced step has expired.
+//   - A publish in doubt stays with a message that another workflow completes.
 //   - Two workflows at once with the same id belong to one message, and count as two
 //     attempts. The message is in flight until the last of them has ended, and done
 //     if one of them completed.
@@ -56,11 +58,14 @@
 //	       digests     if there are any: the byte 1, a uvarint count, and length and bytes of each
 //	       done by     the same with the byte 2: other workflows that have completed this id
 //	       repeated    the same with the byte 3: producers that may have published twice
-//	       source      the byte 4, a byte of flags (1: the source repeats, 2: begun again when done), and
-//	                   length and bytes of the stamp
+//	       source      the byte 4, a byte of flags (1: the source repeats, 2: begun again when done,
+//	                   4: failed after it was inherited), and length and bytes of the stamp
 //	       journal     the byte 5, and length and bytes of what profiler.Step.Deliver stores: the effects with their
 //	                   results, and a request's hash and response (internal/ledger/journal.go)
+//	       parcels     a list with the byte 6: the ids of their own that its steps have had
 //	       failed      the byte 7, and length and bytes of the step that failed, if that is not the last one
+//	       part of     the byte 8, and length and bytes of the id of the message to which this parcel belongs
+//	       doubt of    the byte 9, and length and bytes of the other workflow that has left publishes in doubt
 //
 // A value of an earlier version may end after the payload. Readers skip further bytes at
 // the end, because later versions add fields there. These keep the version 1 as long as

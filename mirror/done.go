@@ -42,9 +42,12 @@ func (m *Message) doneBy() []string {
 }
 
 // with returns a copy of names that ends with name.
-func with(names []string, name string) []string {
+func with(names []string, name string) []string { return withLimit(names, name, maxDoneBy) }
+
+// withLimit is like with, and drops the first names beyond the limit.
+func withLimit(names []string, name string, limit int) []string {
 	names = without(names, name)
-	return slices.Concat(names[max(0, len(names)+1-maxDoneBy):], []string{name})
+	return slices.Concat(names[max(0, len(names)+1-limit):], []string{name})
 }
 
 // without returns names without name, and leaves the argument unchanged.

@@ -91,13 +91,21 @@ type Message struct {
 	Repeated []string
 	// FailedStep names the step that the error of a failed message came from, if that is not Step.
 	FailedStep string
+	// Parcels lists the ids of their own with which producers and fenced steps of the message have begun, the last 256
+	// of them. Further ones may have been due, so a producer that has published may not have published everything.
+	Parcels []string
+	// PartOf is set in the record of such an id, which exists if its step is fenced. It is the id of the message.
+	PartOf string
 
+	doubtOf string // the workflow that has left publishes in doubt, if that is not Workflow; see doubt.go
+	dropped bool   // whether the message has failed after it was inherited, and has not completed since
 	journal []byte // the encoded ledger.Journal; nil unless profiler.Step.Deliver has written the message last
 }
 
 // keepNotes copies from an earlier version of the message what is known about its source and its repetitions.
 func (m *Message) keepNotes(old *Message) {
 	m.Stamp, m.Repeats, m.Redone, m.Repeated = old.Stamp, old.Repeats, old.Redone, old.Repeated
+	m.Parcels, m.dropped = old.Parcels, old.dropped
 }
 
 // Step records one execution of a processing step on a message.
@@ -180,16 +188,21 @@ const (
 	mark0   = 0xf5 // first byte of an encoded message; never occurs in UTF-8 text
 	mark1   = 'M'
 	version = 1
+	stateAt = 3 // index of the state
 
 	digestsTag  = 1 // the byte before the digests
 	doneByTag   = 2 // the byte before the workflows that have completed the message
 	repeatedTag = 3 // the byte before the producers that were repeated
 	sourceTag   = 4 // the byte before the flags and the stamp
 	journalTag  = 5 // the byte before the journal of a delivery
+	parcelsTag  = 6 // the byte before the ids of the parcels
 	failedTag   = 7 // the byte before the step that has failed
+	partOfTag   = 8 // the byte before the message to which a parcel belongs
+	doubtOfTag  = 9 // the byte before the workflow that has left publishes in doubt
 
 	repeatsFlag = 1
 	redoneFlag  = 2
+	droppedFlag = 4
 )
 
 // Errors returned by [Unmarshal].
@@ -324,14 +337,20 @@ func (m *Message) fields(c *codec) {
 		oneByte(c, &tag)
 		text(c, &m.journal, math.MaxInt)
 	}
+	c.list(parcelsTag, &m.Parcels, maxParcels, MaxName)
 	c.optionalText(failedTag, &m.FailedStep, MaxName)
+	c.optionalText(partOfTag, &m.PartOf, MaxName)
+	c.optionalText(doubtOfTag, &m.doubtOf, MaxName)
 }
 
 // hasTagged reports whether m has any of the optional fields that begin with a tag.
 func (m *Message) hasTagged() bool {
-	texts := len(m.journal) + len(m.FailedStep) + len(m.Stamp)
-	return len(m.Digests)+len(m.DoneBy)+len(m.Repeated)+texts > 0 || m.Repeats || m.Redone
+	lists := len(m.Digests) + len(m.DoneBy) + len(m.Repeated) + len(m.Parcels)
+	texts := len(m.journal) + len(m.FailedStep) + len(m.PartOf) + len(m.doubtOf)
+	return lists+texts > 0 || m.hasSource()
 }
+
+func (m *Message) hasSource() bool { return m.Repeats || m.Redone || m.dropped || m.Stamp != "" }
 
 // endsAfterPayload reports whether all fields that are encoded after the payload are empty.
 func (m *Message) endsAfterPayload() bool {
@@ -364,7 +383,7 @@ func (c *codec) optionalText(tag uint8, v *string, maxLen int) {
 
 // source encodes or decodes the flags and the stamp of a message, if it has any.
 func (c *codec) source(m *Message) {
-	if follows := c.more() && c.b[0] == sourceTag; !m.Repeats && !m.Redone && m.Stamp == "" && !follows {
+	if follows := c.more() && c.b[0] == sourceTag; !m.hasSource() && !follows {
 		return
 	}
 	tag, flags := uint8(sourceTag), uint8(0)
@@ -374,9 +393,12 @@ func (c *codec) source(m *Message) {
 	if m.Redone {
 		flags |= redoneFlag
 	}
+	if m.dropped {
+		flags |= droppedFlag
+	}
 	oneByte(c, &tag)
 	oneByte(c, &flags)
-	m.Repeats, m.Redone = flags&repeatsFlag != 0, flags&redoneFlag != 0
+	m.Repeats, m.Redone, m.dropped = flags&repeatsFlag != 0, flags&redoneFlag != 0, flags&droppedFlag != 0
 	text(c, &m.Stamp, delivery.MaxStamp)
 }
 

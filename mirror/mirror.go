@@ -61,6 +61,7 @@ type Mirror struct {
 	waits   fenceWaits
 	terms   atomic.Uint64 // counts the calls of Reset
 
+	dropped   droppedIDs
 	inherited sync.Map // its keys are the ids that InFlight has returned, until their next attempt is written
 
 	mu      sync.Mutex // guards the fields below; held during a write, so that a message's writes keep their order
@@ -182,6 +183,10 @@ func (m *Mirror) write(f *flight) (at cache.Pos, err error) {
 	if f.Epoch == 0 {
 		f.Epoch = m.cfg.Cache.Pos().Epoch
 	}
+	for _, end := range f.parcelEnds {
+		m.endParcels(f.ID, end.ids, end.failure)
+	}
+	f.parcelEnds = nil
 	msg := f.message(m.steps[:0])
 	msg.Instance = m.cfg.Instance
 	m.inherited.Delete(f.ID)
@@ -194,6 +199,9 @@ func (m *Mirror) write(f *flight) (at cache.Pos, err error) {
 	}
 	if err == nil {
 		at, err = m.named.Write(context.Background(), f.ID, m.buf, f.State == InFlight)
+	}
+	if msg.isDropped() {
+		m.dropped.add(f.ID)
 	}
 	if err != nil || f.over {
 		delete(m.book.flights, f.ID)
@@ -255,7 +263,7 @@ func (m *Mirror) leaseEnd(term uint64) time.Time {
 	return time.Now().Add(until - boottime.Now())
 }
 
-func (m *Mirror) fence(ctx context.Context, id string, ev profiler.Event) error {
+func (m *Mirror) fence(ctx context.Context, id string, ev profiler.Event) (err error) {
 	if open, _ := m.cfg.Guard(); !open {
 		return cache.ErrNotMaster
 	}
@@ -271,7 +279,9 @@ func (m *Mirror) fence(ctx context.Context, id string, ev profiler.Event) error 
 		m.mu.Unlock()
 		return fmt.Errorf("%w: at most %d steps of a message can be in progress at once", ErrSteps, maxOpen)
 	}
-	if i := f.find(&ev); i >= 0 && f.steps[i].fenced { // its start is committed already
+	if undo := m.beginParcel(f, &ev, delivery.Parcel(ctx)); undo != nil {
+		defer func() { m.refuseParcel(f, err, undo) }()
+	} else if i := f.find(&ev); i >= 0 && f.steps[i].fenced { // its start is committed already
 		m.mu.Unlock()
 		return nil
 	}
@@ -408,8 +418,11 @@ func (m *Mirror) Settle(id string, s State) error {
 	m.inherited.Delete(id)
 	msg.State, msg.Updated = s, now
 	if s == Done {
-		msg.Error, msg.Steps = "", nil
+		m.endParcels(id, msg.Parcels, "")
+		msg.Error, msg.Steps, msg.Parcels, msg.doubtOf = "", nil, nil, ""
 	}
+	m.endParcels(id, msg.Parcels, parcelLeft)
+	msg.dropped = false
 	b, err := msg.AppendBinary(nil)
 	if err == nil {
 		_, err = m.named.Write(context.Background(), id, b, false)

@@ -34,7 +34,7 @@ func (f *flight) redo() {
 // that attempt may have arrived before its start. Those whose producer the first attempt also called become repeats.
 func (f *flight) overlap(order uint32) {
 	for i := range f.steps {
-		if s := &f.steps[i]; s.flight == f.number && s.Order > order && s.Publish() {
+		if s := &f.steps[i]; s.flight == f.number && s.Order > order && s.Publish() && len(s.parcels) == 0 {
 			s.repeats = s.repeats || slices.ContainsFunc(f.steps, func(o step) bool {
 				return o.Name == s.Name && o.Publish() && o.Order < order
 			})
@@ -46,7 +46,8 @@ func (f *flight) overlap(order uint32) {
 // before that failure.
 func (f *flight) markRetries(failed int) {
 	for i := failed + 1; i < len(f.steps); i++ {
-		if s := &f.steps[i]; s.Publish() && s.Phase == profiler.Started && s.Name == f.steps[failed].Name {
+		s := &f.steps[i]
+		if s.Publish() && s.Phase == profiler.Started && s.Name == f.steps[failed].Name && len(s.parcels) == 0 {
 			s.repeats = true
 		}
 	}

@@ -5,12 +5,15 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
 // sources contains what adapters have declared about the messages that are being processed. Events have no room for it.
 type sources struct {
-	mu sync.Mutex // guards of
+	mu sync.Mutex // guards the fields below
 	of map[flightKey]delivery.Source
+	// parcels has the ids of their own of producers without a fence, by profiler.Event.Order.
+	parcels map[flightKey]map[uint32]string
 }
 
 type flightKey struct {
@@ -30,12 +33,22 @@ func (s *sources) set(id string, number uint32, source delivery.Source) {
 	defer s.mu.Unlock()
 	if source == (delivery.Source{}) {
 		delete(s.of, flightKey{id, number})
+		delete(s.parcels, flightKey{id, number})
 		return
 	}
 	if s.of == nil {
 		s.of = map[flightKey]delivery.Source{}
 	}
 	s.of[flightKey{id, number}] = source
+}
+
+// takeParcel returns and removes the id of its own that the step of an event has, or "".
+func (s *sources) takeParcel(e *profiler.Event) string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	parcels := s.parcels[flightKey{e.ID, e.Flight}]
+	defer delete(parcels, e.Order)
+	return parcels[e.Order]
 }
 
 // Deliveries returns the store through which the adapters of package profiler and the instance reach the messages.
@@ -54,6 +67,19 @@ func (s store) Declare(id string, flight uint32, source delivery.Source) {
 	s.m.book.sources.set(id, flight, source)
 }
 
+func (s store) DeclareParcel(id string, flight, order uint32, parcel string) {
+	all, key := &s.m.book.sources, flightKey{id, flight}
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if all.parcels == nil {
+		all.parcels = map[flightKey]map[uint32]string{}
+	}
+	if all.parcels[key] == nil {
+		all.parcels[key] = map[uint32]string{}
+	}
+	all.parcels[key][order] = short(parcel)
+}
+
 func (s store) Complete(id, step string) {
 	m, now := s.m, time.Now()
 	m.mu.Lock()
@@ -70,7 +96,7 @@ func (s store) Complete(id, step string) {
 		Workflow: old.Workflow,
 		Step:     short(step),
 		State:    Done,
-		Attempts: old.Attempts + 1,
+		Attempts: old.endedAttempts() + 1,
 		Started:  now.UnixMilli(),
 		Updated:  now.UnixMilli(),
 		DoneBy:   old.doneBy(),

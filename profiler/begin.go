@@ -117,6 +117,7 @@ func (s *Step) join(ctx context.Context, id string, at time.Duration) (Span, err
 	} else {
 		sh = p.shard(id)
 	}
+	parcel := s.parcelIn(ctx)
 	sh.lock()
 	if m == nil && id != "" {
 		m = sh.open[id]
@@ -140,6 +141,7 @@ func (s *Step) join(ctx context.Context, id string, at time.Duration) (Span, err
 	}
 	r := sh.acquire(s, m, id, at, s.fenced)
 	r.ev.Parent = parent
+	r.declareParcel(parcel)
 	if r.ev.Order == 1 { // the step has begun the message
 		r.from = m.delivery
 	}

@@ -3,7 +3,6 @@ package profiler
 import (
 	"context"
 	"errors"
-	"unicode/utf8"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/report"
@@ -23,10 +22,12 @@ func (s *Step) callerOf(ctx context.Context, id string) string {
 		return ""
 	}
 	if p.failover != nil { // the innermost workflow may be a woven one
-		if m := report.From(ctx); m.Open.Load() && !report.IsOpen(id) {
-			return m.ID
-		} else if m.ID == id || report.IsOpen(id) {
+		m := report.From(ctx)
+		if m.ID == id || p.failover.tracker.Find(id) != nil {
 			return ""
+		}
+		if m.Open.Load() {
+			return m.ID
 		}
 	}
 	if around == nil || around.m.flow.stored || !around.m.running() || p.Running(id) {
@@ -45,7 +46,10 @@ func (m *message) running() bool {
 // enterFor begins s as a step of the message caller. If that message has ended meanwhile, or has no room for another
 // step, a fenced step is a message of its own, as it is outside of any workflow.
 func (s *Step) enterFor(ctx context.Context, caller, id string) (context.Context, Span, error) {
-	inner, sp, err := s.enterAs(ctx, caller, nil)
+	if !s.fenced && s.kind != Producer {
+		return s.enterAs(ctx, caller, nil)
+	}
+	inner, sp, err := s.enterAs(delivery.WithParcel(ctx, id), caller, nil)
 	switch {
 	case !s.fenced:
 	case err == nil:
@@ -53,7 +57,23 @@ func (s *Step) enterFor(ctx context.Context, caller, id string) (context.Context
 	case errors.Is(err, delivery.ErrSteps) || s.callerOf(ctx, id) != caller:
 		return s.enterAs(ctx, id, nil)
 	}
-	return inner, sp, err
+	return delivery.WithParcel(inner, ""), sp, err // the steps inside this one are not that parcel
+}
+
+// declareParcel passes the id of its own that a producer without a fence may have to the store, before the step's event
+// is buffered. A fence finds that id in its context. The caller holds the lock of the shard.
+func (r *run) declareParcel(parcel string) {
+	if parcel != "" && r.m != nil && !r.m.mute {
+		r.sh.p.store.DeclareParcel(r.ev.ID, r.ev.Flight, r.ev.Order, parcel)
+	}
+}
+
+// parcelIn returns the argument for declareParcel.
+func (s *Step) parcelIn(ctx context.Context) string {
+	if s.kind != Producer || s.fenced || s.stored || s.p.store == nil {
+		return ""
+	}
+	return delivery.Parcel(ctx)
 }
 
 // completeOwnID records the id of a fenced step's argument as a message that is done, so that Seen and Dedupe know it.
@@ -61,7 +81,7 @@ func (s *Step) completeOwnID(id string, remote *remoteSpan) {
 	if s.p.store != nil {
 		s.p.store.Complete(id, s.name)
 	}
-	if remote != nil && len(id) <= report.MaxName && utf8.ValidString(id) {
-		remote.flight.Reporter.Add(endOf(startOf(s, Workflow, id), ""))
+	if remote != nil {
+		remote.CompleteParcel()
 	}
 }

@@ -24,7 +24,7 @@ func (r *run) host(id string) {
 	r.guest = g
 	var hosted bool
 	if r.ev.Parent == 0 && r.remote != nil { // the caller is woven, so the profiler does not see its end
-		g.forget, hosted = r.remote.flight.BeforeEnd(g.leave)
+		g.forget, hosted = r.remote.Message.BeforeEnd(g.leave)
 	} else {
 		r.sh.mu.Lock()
 		if hosted = r.m.runs > 0; hosted {
@@ -70,7 +70,7 @@ func (g *guest) leave() {
 	}
 	g.own = own
 	if g.remote != nil {
-		g.remote.passPermit(own.r.remote)
+		g.remote.TakePermit(own.r.remote.Span)
 	}
 }
 

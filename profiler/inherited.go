@@ -28,6 +28,10 @@ type Unfinished struct {
 	// Unsure is true if the receiver must be asked before the message is repeated, which the API calls "check".
 	// Doubt can be empty then, for example because this instance was away when the last master died.
 	Unsure bool
+	// Parcels lists the ids of their own with which producers and fenced steps of the message have begun, the last 256
+	// of them. More may have been due, so such a message is Unsure even if it is published. [Dedupe] skips the
+	// fenced ones that are done.
+	Parcels []string
 }
 
 // Inherited returns the messages that are in flight although nobody processes them, the oldest first. Pass each one
@@ -107,8 +111,7 @@ func (e inFlightEntry) complete(ctx context.Context) (Unfinished, error) {
 	var item struct {
 		Message struct{ Payload, PayloadEncoding string }
 	}
-	path := "/v1/cache/FAILOVER_CACHE/" + strings.ReplaceAll(url.PathEscape(m.ID), ".", "%2E")
-	err = getJSON(ctx, path, &item)
+	err = getJSON(ctx, entryPath(m.ID), &item)
 	if missing, ok := errors.AsType[*report.Error](err); ok && missing.Kind == "unknown" {
 		return m, nil // the entry was removed since it was listed
 	}
@@ -116,6 +119,11 @@ func (e inFlightEntry) complete(ctx context.Context) (Unfinished, error) {
 		m.Payload, err = decodeText(item.Message.Payload, item.Message.PayloadEncoding)
 	}
 	return m, err
+}
+
+// entryPath returns the route of a message's entry in the cache.
+func entryPath(id string) string {
+	return "/v1/cache/FAILOVER_CACHE/" + strings.ReplaceAll(url.PathEscape(id), ".", "%2E")
 }
 
 func decodeText(text, encoding string) ([]byte, error) {

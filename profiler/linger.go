@@ -1,12 +1,13 @@
 package profiler
 
 // This file keeps Once from accepting a message while a fenced step of its failed attempt is still running, as it is
-// behind http.TimeoutHandler. The effect would otherwise run twice at the same time.
+// behind http.TimeoutHandler. The effect would otherwise run twice at the same time. In a command of `interlok-ha run`
+// the tracker of package report does that, because it sees woven steps too.
 
 // countFenced counts the start or the end of a fenced step. An instance does not count the steps that a command
 // reports, because it never receives the end of one that has outlived its workflow. The caller holds sh.mu.
 func (sh *shard) countFenced(m *message, n int) {
-	if source := m.delivery.Source(); sh.p.failover == nil && (!source.Awaits || source.Reported) {
+	if source := m.delivery.Source(); sh.p.failover != nil || !source.Awaits || source.Reported {
 		return
 	}
 	if sh.fenced == nil {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"hash/maphash"
 	"runtime"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -88,6 +89,8 @@ type Profiler struct {
 	unnamed    atomic.Uint64 // how many workflows began without an id
 	payloads   atomic.Uint64 // how many payloads were too long to be kept
 	prefix     string        // first part of the ids that are created for workflows without an id
+
+	warnedOfOnce sync.Map // its keys are names of steps
 
 	drainsBegun, drainsDone atomic.Uint64 // count the calls of drain
 }

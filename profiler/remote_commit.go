@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
@@ -14,12 +15,12 @@ import (
 // This file passes what an adapter declares to an instance in another process. The report of a workflow's end requests
 // the commit itself, so that the wait costs no round trip of its own, and the ends of its steps share that commit.
 
-// remoteDelivery is the part of a remoteSpan that concerns its adapter. failover.mu guards settled and outcome.
+// remoteDelivery is the part of a remoteSpan that concerns its adapter.
 type remoteDelivery struct {
 	from    *delivery.Delivery // nil unless an adapter has begun the span
 	timeout time.Duration      // the longest wait for a commit; 0: that of the instance
-	settled bool               // whether the instance has refused the start, or was sent an end that requests a commit
-	outcome error              // its answer to that
+	// outcome is the answer of the instance, once it has refused the start, or was sent an end that requests a commit.
+	outcome atomic.Pointer[error]
 }
 
 // extrasOf returns what the start of a workflow carries. If the message is refused as done, that has to be committed.
@@ -30,38 +31,30 @@ func extrasOf(from *delivery.Delivery, once bool) report.Extras {
 }
 
 // attach makes the span answer the adapter's wait, and lets each fence of the message demand that wait, also a woven
-// one. The caller holds f.mu.
+// one.
 func (rs *remoteSpan) attach(from *delivery.Delivery, s *Step) {
 	if !from.Source().Awaits {
 		return
 	}
 	rs.from, rs.timeout = from, s.timeout
 	from.OnWait(rs.awaitCommit)
-	rs.flight.OnFence(from.Guard)
+	rs.Message.OnFence(from.Guard)
 }
 
 // settle stores the answer for which awaitCommit need not ask again.
-func (rs *remoteSpan) settle(outcome error) {
-	if rs.from != nil {
-		rs.f.mu.Lock()
-		defer rs.f.mu.Unlock()
-		rs.settled, rs.outcome = true, outcome
-	}
-}
+func (rs *remoteSpan) settle(outcome error) { rs.outcome.Store(&outcome) }
 
 // awaitCommit implements [delivery.Delivery.Wait].
 func (rs *remoteSpan) awaitCommit(ctx context.Context) error {
 	if !rs.from.Waits() {
 		return nil
 	}
-	rs.f.mu.Lock()
-	settled, err := rs.settled, rs.outcome
-	rs.f.mu.Unlock()
-	reporter := rs.flight.Reporter
-	if !settled { // the message is still open, so commit what has been reported of it
-		e := report.Event{ID: rs.flight.ID, Kind: "workflow", Step: "any", Phase: report.Running}
-		e.Commit = true
-		err = within(ctx, rs.timeout, reporter.Send(e))
+	reporter := rs.Message.Reporter
+	var err error
+	if outcome := rs.outcome.Load(); outcome != nil {
+		err = *outcome
+	} else { // the message is still open, so commit what has been reported of it
+		err = within(ctx, rs.timeout, reporter.Send(report.CommitOf(rs.Message.ID)))
 	}
 	if reporter.Commits() && endsMastership(err) {
 		return fmt.Errorf("commit the end of the message: %w", err)

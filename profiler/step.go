@@ -80,7 +80,23 @@ func (p *Profiler) Step(kind Kind, name string, opts ...StepOption) *Step {
 	for _, o := range opts {
 		o(s)
 	}
+	if s.once && kind != Workflow {
+		p.warnOfOnce(s)
+	}
 	return s
+}
+
+// warnOfOnce logs that Once is ignored, once for each name. A program may create its steps anew for each message.
+func (p *Profiler) warnOfOnce(s *Step) {
+	if _, warned := p.warnedOfOnce.LoadOrStore(s.name, nil); warned {
+		return
+	}
+	log := p.cfg.Log
+	if p.failover != nil { // its log is standard error by default
+		log = p.failover.log
+	}
+	log("profiler: Once has no effect on the step " + s.name + ", which is no workflow; " +
+		"to skip a step that has succeeded, use profiler.Effect")
 }
 
 // orEmpty returns s, or an empty Step if s is nil, so that the getters work on a nil Step.

@@ -33,7 +33,7 @@ const (
 // hookSource contains the files of package hook that are copied into a program. It omits profiler.go, which
 // imports from interlok-ha, and orchestrion.go, which only the Orchestrion tool uses.
 //
-//go:embed hook/doc.go hook/overlap.go hook/step.go
+//go:embed hook/doc.go hook/step.go
 var hookSource embed.FS
 
 // Config contains the arguments of Weave.

@@ -13,6 +13,9 @@ const FeaturesHeader = "Interlok-Ha-Features"
 // FeatureTook is the name of the field tookUs in that list.
 const FeatureTook = "tookUs"
 
+// FeatureParcel is the name of the field parcel in that list.
+const FeatureParcel = "parcel"
+
 // MaxTook is the longest time that a report can have.
 const MaxTook = 365 * 24 * time.Hour
 
@@ -32,8 +35,24 @@ func (f features) fit(e Event) Event {
 	if e.Took != 0 && !f.has(FeatureTook) {
 		e.Took = 0
 	}
+	if e.hasParcel() && !f.has(FeatureParcel) {
+		e.Stamp = ""
+	}
 	return e
 }
 
+func (e *Event) needsFeature() bool { return e.Took > 0 || e.hasParcel() }
+
+// hasParcel reports whether Stamp is the id of a parcel, as it is in a line of the stream.
+func (e *Event) hasParcel() bool { return e.Kind == "producer" && e.Stamp != "" }
+
 // tookUs returns the event's time as it is sent.
 func (e *Event) tookUs() int64 { return min(e.Took, MaxTook).Round(time.Microsecond).Microseconds() }
+
+// storesParcels reports whether the instance has listed FeatureParcel.
+func (r *Reporter) storesParcels() bool {
+	mu.Lock()
+	defer mu.Unlock()
+	s := streams[r.c.socket]
+	return r.parcels.Load() || s != nil && s.features.has(FeatureParcel)
+}

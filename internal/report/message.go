@@ -1,28 +1,49 @@
 package report
 
 import (
+	"cmp"
 	"context"
-	"sync"
+	"slices"
+	"strings"
 	"sync/atomic"
+	"time"
 )
 
-// Message is what a context carries from a step to the steps inside it. Woven and wrapped steps share it, so that
-// the events of a message with both kinds use one connection and stay in order.
+// Message lasts from the start of the first workflow with an id to the end of the last one. A context carries it from
+// a step to the steps inside it. Woven and wrapped steps share it, so that its events stay in order. A woven step
+// outside of any workflow has a Message that is never open.
 type Message struct {
 	ID       string
 	Reporter *Reporter
 	Open     atomic.Bool // whether a workflow has begun the message and not ended
 
-	mu      sync.Mutex // guards the fields below
-	fenced  bool
+	known *trackedID // nil if no workflow has begun the message
+	woven bool       // whether the first workflow is woven
+	began time.Time
+
+	// trackMu guards the fields below.
+	runs      int     // how many workflows are running
+	starts    int     // how many workflows have begun
+	accepted  int     // number of the last of them that the instance has accepted
+	owed      bool    // whether a start was queued
+	err       error   // why the instance has refused one
+	failure   string  // the last error of a workflow
+	workflow  Event   // start of the workflow that the instance considers open
+	completed []Event // the starts of the workflows that have completed
+
+	steps   []openStep    // the steps that are running
+	expired []Event       // the fenced steps whose last run has failed after its permit had expired
+	parcels chan struct{} // has a value while the fence of a parcel waits
+	fenced  bool          // whether a step has requested a fence
 	onFence []func()
 	atEnd   map[*func()]struct{}
 }
 
-// BeforeEnd makes [Message.End] call fn, unless forget is called first. It returns false if the message is not open.
+// BeforeEnd makes a woven workflow call fn before it ends the message, unless forget is called first. It returns false
+// if the message is not open.
 func (m *Message) BeforeEnd(fn func()) (forget func(), ok bool) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	trackMu.Lock()
+	defer trackMu.Unlock()
 	if !m.Open.Load() {
 		return nil, false
 	}
@@ -31,28 +52,30 @@ func (m *Message) BeforeEnd(fn func()) (forget func(), ok bool) {
 	}
 	m.atEnd[&fn] = struct{}{}
 	return func() {
-		m.mu.Lock()
-		defer m.mu.Unlock()
+		trackMu.Lock()
+		defer trackMu.Unlock()
 		delete(m.atEnd, &fn)
 	}, true
 }
 
-// End records that a woven workflow has ended. The caller reports that afterwards.
-func (m *Message) End() {
-	m.mu.Lock()
-	m.Open.Store(false)
-	atEnd := m.atEnd
-	m.atEnd = nil
-	m.mu.Unlock()
-	for fn := range atEnd {
-		(*fn)()
+// prepareEnd calls the functions of BeforeEnd if only one workflow is left. The caller holds trackMu, which is released
+// meanwhile.
+func (m *Message) prepareEnd() {
+	for m.runs == 1 && len(m.atEnd) > 0 {
+		atEnd := m.atEnd
+		m.atEnd = nil
+		trackMu.Unlock()
+		for fn := range atEnd {
+			(*fn)()
+		}
+		trackMu.Lock()
 	}
 }
 
 // OnFence makes sure that fn is called once a step of the message has requested a fence. fn must not block.
 func (m *Message) OnFence(fn func()) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	trackMu.Lock()
+	defer trackMu.Unlock()
 	if m.fenced {
 		fn()
 	} else {
@@ -60,19 +83,73 @@ func (m *Message) OnFence(fn func()) {
 	}
 }
 
-// Fence is [Reporter.Fence] for a step of the message.
-func (m *Message) Fence(ctx context.Context, e Event) (_ *Permit, recorded bool, _ error) {
-	m.mu.Lock()
-	for _, fn := range m.onFence {
-		fn()
-	}
-	m.fenced, m.onFence = true, nil
-	m.mu.Unlock()
-	return m.Reporter.Fence(ctx, e)
-}
-
 // InWorkflow reports whether m has the given id, and its workflow is running.
 func (m *Message) InWorkflow(id string) bool { return m.ID == id && m.Open.Load() }
+
+// InOtherWorkflow reports whether m is open in a workflow that does not have this name. m may be nil.
+func (m *Message) InOtherWorkflow(name string) bool {
+	trackMu.Lock()
+	defer trackMu.Unlock()
+	return m != nil && m.Open.Load() && m.workflow.Step != name
+}
+
+// endWorkflow records the end of a workflow. If that was the last one, it returns the reports that end the message.
+// The caller holds trackMu.
+func (m *Message) endWorkflow(sp *Span, failure string) (ends []Event) {
+	if !sp.nested {
+		if failure == "" && !slices.Contains(m.completed, sp.workflow) {
+			m.completed = append(m.completed, sp.workflow)
+		}
+		m.failure = cmp.Or(failure, m.failure)
+	}
+	if m.runs--; m.runs > 0 {
+		return nil
+	}
+	m.known.message = nil
+	for fn := range m.atEnd { // a wrapped workflow has outlived the woven one, and cannot wait here
+		go (*fn)()
+	}
+	if !m.Open.Swap(false) {
+		return nil
+	}
+	if slices.Contains(m.completed, m.workflow) {
+		m.failure = ""
+	}
+	ends = append(ends, m.endOf(m.workflow, m.failure))
+	ends[0].Took = time.Since(m.began)
+	for _, other := range m.completed {
+		if other != m.workflow {
+			ends = append(ends, m.endOf(other, ""))
+		}
+	}
+	// Woven functions need not pass their context on, so the workflows that have completed may be parts of this one.
+	if sp.woven && failure != "" && len(m.completed) > 0 && !slices.Contains(m.completed, sp.workflow) {
+		ends = append(ends, m.endOf(sp.workflow, failure))
+	}
+	m.known.failed = ends[len(ends)-1].Phase == Failed
+	return ends
+}
+
+// endOf returns the report for the end of a workflow. After a permit has expired, its error begins with the text of
+// ErrNoTime, and the instance leaves the message in flight.
+func (m *Message) endOf(workflow Event, failure string) Event {
+	if failure != "" && len(m.expired) > 0 && !Interrupted(failure) {
+		failure = ErrNoTime.Error() + ": " + failure
+	}
+	return endOf(workflow, failure, m.owed)
+}
+
+// Interrupted reports whether the error of a workflow says that it has failed because a permit had expired.
+func Interrupted(failure string) bool { return strings.HasPrefix(failure, ErrNoTime.Error()) }
+
+// endOf returns the report for the end of a step, which has completed if failure is empty.
+func endOf(start Event, failure string, owed bool) Event {
+	start.Phase, start.Error, start.Owed = Completed, failure, owed
+	if failure != "" {
+		start.Phase = Failed
+	}
+	return start
+}
 
 type messageKey struct{}
 
@@ -81,10 +158,13 @@ func With(ctx context.Context, m *Message) context.Context {
 	return context.WithValue(ctx, messageKey{}, m)
 }
 
+// noMessage is the message of a context that has none. Nothing changes it.
+var noMessage Message
+
 // From returns the message in ctx, or one without an id.
 func From(ctx context.Context) *Message {
 	if m, ok := ctx.Value(messageKey{}).(*Message); ok {
 		return m
 	}
-	return new(Message)
+	return &noMessage
 }

@@ -65,13 +65,9 @@ func New(kind, name string, fenced bool) *Step {
 
 // Span is one run of a step with one message. A nil Span does nothing.
 type Span struct {
-	start   report.Event
-	began   time.Time
-	message *report.Message
-	refused error
-	dropped bool // whether the start of the step was dropped, because the queue was full
-	cancel  context.CancelFunc
-	watch   *report.Watch // nil unless an adapter watches the context of the step
+	reported *report.Span
+	refused  error
+	watch    *report.Watch // nil unless an adapter watches the context of the step
 	// other reports the end of the step to the profiler in the context. It is nil if there is none.
 	other func(err *error, how string)
 }
@@ -107,14 +103,17 @@ func (s *Step) begin(ctx context.Context, id func() string) (context.Context, *S
 	if r == nil {
 		return ctx, nil
 	}
-	if ctx == nil {
+	return s.report(ctx, report.Tracker{Reporters: []*report.Reporter{r}, Woven: true}, messageID(id))
+}
+
+// report is like Begin, for a step that is reported to the instance. The argument id may be empty.
+func (s *Step) report(ctx context.Context, t report.Tracker, id string) (context.Context, *Span) {
+	hasContext := ctx != nil
+	if !hasContext {
 		ctx = context.Background()
 	}
-	m := report.From(ctx)
-	e := report.Event{ID: cmp.Or(messageID(id), m.ID), Kind: s.kind, Step: s.name, Phase: report.Started}
-	if (s.kind == Producer || s.kind == Service) && e.ID != m.ID && m.Open.Load() && !report.IsOpen(e.ID) {
-		e.ID = m.ID
-	}
+	outer, parcel := report.From(ctx), ""
+	e := report.Event{ID: cmp.Or(id, outer.ID), Kind: s.kind, Step: s.name, Phase: report.Started}
 	if e.ID == "" && s.kind == Workflow {
 		e.ID = unnamed()
 	}
@@ -124,61 +123,41 @@ func (s *Step) begin(ctx context.Context, id func() string) (context.Context, *S
 		}
 		return ctx, nil
 	}
-	if s.kind == Workflow && m.InWorkflow(e.ID) && m.Reporter != r {
-		e.Kind = Service // package profiler has begun the message, and will end it
+	m := outer
+	if !outer.InWorkflow(e.ID) {
+		m = t.Find(e.ID)
 	}
-	if e.ID != m.ID || e.Kind == Workflow {
-		m = &report.Message{ID: e.ID, Reporter: r}
-		m.Open.Store(e.Kind == Workflow)
+	switch {
+	case m != nil:
+	case (s.kind == Producer || s.kind == Service) && outer.Open.Load():
+		m, parcel, e.ID = outer, e.ID, outer.ID
+	case e.ID == outer.ID:
+		m = outer
+	case s.kind != Workflow:
+		m = &report.Message{ID: e.ID, Reporter: t.Reporters[0]}
+	}
+
+	sp := new(Span)
+	switch {
+	case s.kind != Workflow:
+		sp.reported = t.In(m)
+		sp.reported.BeginStep(e, s.fenced, parcel)
+	case outer.InWorkflow(e.ID), !hasContext && m.InOtherWorkflow(s.name): // without a context, only the id shows a call
+		sp.reported = t.BeginNested(m, e)
+	default:
+		sp.reported = t.BeginWorkflow(e)
+	}
+	if m = sp.reported.Message; m != outer {
 		ctx = report.With(ctx, m)
 	}
-	sp := &Span{start: e, began: time.Now(), message: m}
-	switch e.Kind {
-	case Workflow:
-		report.CountOpen(e.ID, 1)
-	case Producer:
-		sp.beginRun()
+	if !s.fenced {
+		return ctx, sp
 	}
-	if s.fenced {
-		return sp.fence(ctx), sp
+	if sp.refused = sp.reported.Fence(ctx, false); sp.refused != nil {
+		sp.reported.End(sp.refused.Error(), false)
+		return ctx, sp
 	}
-	sp.dropped = !m.Reporter.Add(e)
-	return ctx, sp
-}
-
-// fence waits for the instance's permission, and returns a context that ends when the permission does.
-func (sp *Span) fence(ctx context.Context) context.Context {
-	permit, recorded, err := sp.message.Fence(ctx, sp.start)
-	if err != nil {
-		sp.refused = err
-		sp.endRun(err.Error(), recorded)
-		return ctx
-	}
-	sp.cancel = permit.Stop
-	return permit.Context
-}
-
-// reportEnd reports the end of a step that has run. It has completed if failure is empty.
-func (sp *Span) reportEnd(failure string) {
-	switch sp.start.Kind {
-	case Producer:
-		sp.endRun(failure, true)
-		return
-	case Workflow:
-		sp.message.End()
-		report.CountOpen(sp.start.ID, -1)
-	}
-	sp.queueEnd(sp.began, failure, !sp.dropped)
-}
-
-func (sp *Span) queueEnd(began time.Time, failure string, owed bool) {
-	e := sp.start
-	e.Phase, e.Error, e.Owed = report.Completed, failure, owed
-	e.Took = time.Since(began)
-	if failure != "" {
-		e.Phase = report.Failed
-	}
-	sp.message.Reporter.Add(e)
+	return sp.reported.Permit().Context, sp
 }
 
 // Refused returns nil if the step may run. For a fenced step (see [New]) that got no permission, it returns
@@ -197,9 +176,6 @@ func (sp *Span) End(err *error) {
 	if sp == nil {
 		return
 	}
-	if sp.cancel != nil {
-		sp.cancel()
-	}
 	how := unwinding()
 	if failed := how != "" || err != nil && *err != nil; !failed && sp.refused == nil {
 		defer sp.watch.Complete()
@@ -211,16 +187,15 @@ func (sp *Span) End(err *error) {
 	if sp.refused != nil {
 		return
 	}
-	switch {
-	case how != "":
-		sp.reportEnd(how)
-	case err != nil && *err != nil:
-		sp.reportEnd(cmp.Or(textOf(*err), "an error without a text"))
-	default:
-		sp.reportEnd("")
+	failure := how
+	if how == "" && err != nil && *err != nil {
+		failure = cmp.Or(textOf(*err), "an error without a text")
+	}
+	if sp.reported.End(failure, false); failure == "" {
+		sp.reported.CompleteParcel()
 	}
 	if how == "panic" {
-		sp.message.Reporter.Flush(100 * time.Millisecond)
+		sp.reported.Message.Reporter.Flush(100 * time.Millisecond)
 	}
 }
 

@@ -162,3 +162,12 @@ func NameOf(s admin.Status, id string) string {
 	}
 	return ""
 }
+
+// adviseDropped names the inherited messages that have failed. No later master inherits them.
+func adviseDropped(f *Facts, l *findings) {
+	const named = 5
+	l.add(len(f.Dropped) > 0, admin.AdviceMessagesDropped, "",
+		"inherited messages have failed (%d of them, such as %.64q), and no later master inherits them: "+
+			"deliver them again, or give one up with interlok-ha cache rm ID",
+		len(f.Dropped), f.Dropped[:min(len(f.Dropped), named)])
+}

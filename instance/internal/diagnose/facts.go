@@ -124,6 +124,7 @@ type Survey struct {
 	Abandoned int             // number of diverged messages in flight that nobody works on
 	Unclaimed int             // number of other messages in flight that the service has not taken up in time
 	SetAside  []string        // files with entries of the cache that could not be loaded
+	Dropped   []string        // ids of inherited messages that have failed, and that no source repeats
 
 	MemoryUsed, MemoryLimit uint64 // of this process, in bytes
 	CertificateEnds         time.Time

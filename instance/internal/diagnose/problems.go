@@ -52,7 +52,7 @@ var ElectionChecks = &Checks{
 	advice: []check{
 		adviseKey, adviseQuorum, adviseName, adviseFailback, adviseUnconfirmed, adviseGreaterQuorum, adviseID,
 		adviseStop, adviseRetention, adviseRuns, adviseRestart, adviseTimers, adviseReload, adviseWitness,
-		adviseSilentAddress,
+		adviseSilentAddress, adviseDropped,
 	},
 }
 
@@ -63,7 +63,7 @@ var PositionChecks = &Checks{
 	patience:  func(*config.Settings) time.Duration { return time.Minute },
 	advice: []check{
 		adviseNoKey, adviseJavaNext, adviseRetention, adviseRuns, adviseRestart, adviseTimers, adviseReload,
-		adviseSilentAddress,
+		adviseSilentAddress, adviseDropped,
 	},
 }
 

@@ -43,6 +43,7 @@ func (a *API) isLeftover(e *cache.Entry, m *mirror.Message) bool {
 	}
 	return !slices.ContainsFunc(versions, func(v cache.Entry) bool {
 		entry := admin.DescribeEntry(v.Key, v.Value, v.InFlight)
+		entry.Parcels = nil // those that were still due are no doubt
 		entry.Advise(false)
 		entry.DoubtBefore(a.cfg.TrustedSince())
 		return entry.Todo == admin.TodoCheck

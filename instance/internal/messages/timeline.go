@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -59,6 +60,7 @@ func (a *API) Show(ctx context.Context, of admin.MessageRef, brief bool) (d admi
 	} else {
 		d.Timeline = hookTimeline(&f.Message, &d)
 		d.Now, d.DoneBy = hookAdvice[d.Todo], f.DoneBy
+		d.Now = strings.TrimSpace(d.Now + " " + parcelAdvice(&f.Message))
 	}
 	if a.isLeftover(&f.entry, &f.Message) && d.Todo != "" && d.Todo != admin.TodoWait {
 		d.Now = "Nobody works on it, and no publish is in doubt. Its source delivers it again if it still wants it."
@@ -77,6 +79,19 @@ func (a *API) Show(ctx context.Context, of admin.MessageRef, brief bool) (d admi
 		d.Timeline = shorten(d.Timeline)
 	}
 	return d, nil
+}
+
+// parcelAdvice names the parcels of a message, or the message of a parcel.
+func parcelAdvice(m *mirror.Message) string {
+	switch {
+	case m.PartOf != "" && m.State == mirror.InFlight:
+		return fmt.Sprintf("It is part of the message %.64q, and ends with it at the latest.", m.PartOf)
+	case m.PartOf != "":
+		return fmt.Sprintf("It is part of the message %.64q.", m.PartOf)
+	case len(m.Parcels) > 0:
+		return "These parts of it have begun, and more may be due: " + cut(strings.Join(m.Parcels, ", "), 1000) + "."
+	}
+	return ""
 }
 
 // runTimeline converts the journal of a run. Without a journal it returns only how the run has ended.

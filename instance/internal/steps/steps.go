@@ -216,7 +216,7 @@ func (s *Tracker) record(ctx context.Context, st *admin.Step, a *admin.StepsAnsw
 	case st.Fence:
 		return s.fence(ctx, step, name, m, st, a)
 	case !running: // a repeated report of a step that is running already is ignored
-		_, span = step.Begin(m.ctx, st.ID)
+		_, span = step.Begin(withParcel(m.ctx, st), st.ID)
 		s.keep(m, name, span)
 	}
 	return nil
@@ -336,7 +336,7 @@ func (s *Tracker) end(ctx context.Context, step *profiler.Step, name stepName, s
 func (s *Tracker) fence(
 	ctx context.Context, step *profiler.Step, name stepName, m *openMessage, st *admin.Step, a *admin.StepsAnswer,
 ) error {
-	var wait context.Context = during{m.ctx, ctx}
+	wait := withParcel(during{m.ctx, ctx}, st)
 	if st.Digest != "" {
 		wait = mirror.WithDigest(wait, st.Digest)
 	}
@@ -370,6 +370,14 @@ func (s *Tracker) fence(
 	}
 	a.Fence = fence
 	return nil
+}
+
+// withParcel returns the context with which to begin the step that st reports.
+func withParcel(ctx context.Context, st *admin.Step) context.Context {
+	if parcel := cmp.Or(st.Parcel, st.Stamp); parcel != "" && parcel != st.ID {
+		return delivery.WithParcel(ctx, parcel)
+	}
+	return ctx
 }
 
 // during is the context of a fence. It has the values of the message's context, which never ends, and ends with the

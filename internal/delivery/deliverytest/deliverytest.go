@@ -60,6 +60,8 @@ func (s store) Declare(id string, _ uint32, source delivery.Source) {
 	s.plugin.declared.Store(id, source)
 }
 
+func (store) DeclareParcel(string, uint32, uint32, string) {}
+
 func (store) Term() uint64 { return 1 }
 
 func (s store) Commit(context.Context, uint64) error { return s.plugin.commit() }

@@ -1,0 +1,17 @@
+package delivery
+
+import "context"
+
+type parcelKey struct{}
+
+// WithParcel returns the context with which to begin a step that counts for its caller's message, although it has the
+// given id of its own.
+func WithParcel(ctx context.Context, id string) context.Context {
+	return context.WithValue(ctx, parcelKey{}, id)
+}
+
+// Parcel returns the id from [WithParcel], or "".
+func Parcel(ctx context.Context) string {
+	id, _ := ctx.Value(parcelKey{}).(string)
+	return id
+}

@@ -1,0 +1,230 @@
+package report
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+	"unicode/utf8"
+)
+
+// Span is one run of a workflow, of a step, or of a fenced workflow, which is both.
+type Span struct {
+	Message *Message
+	Err     error // why the instance has not recorded the workflow
+
+	woven    bool
+	over     bool  // whether End has been called
+	workflow Event // its ID is empty unless the span keeps its message open
+	nested   bool  // whether that workflow is reported only as a step
+
+	start    Event     // its ID is empty unless the span is a step
+	own      *openStep // nil if the run is one of Message.steps
+	outside  bool      // whether the step began outside of any workflow
+	recorded bool      // whether the instance may have received the start of the step
+	dropped  bool      // whether the queue had no room for that start
+	parcel   string    // the id of its own that the producer has
+	noTime   bool      // whether the fence has failed with ErrNoTime
+	counted  bool      // whether trackedID.permits counts the span
+	permit   atomic.Pointer[Permit]
+}
+
+// openStep stands for the overlapping runs of one step with one message. It has completed only if all of them have.
+type openStep struct {
+	start    Event
+	began    time.Time // when the first run began
+	runs     int
+	recorded bool   // whether the instance may have received a start
+	owed     bool   // whether a start was queued
+	failure  string // the first error of a run
+}
+
+// IsWorkflow reports whether the span has begun a workflow.
+func (sp *Span) IsWorkflow() bool { return sp.workflow.ID != "" }
+
+// IsProducer reports whether the span has begun a step that can be fenced.
+func (sp *Span) IsProducer() bool { return sp.start.Kind == "producer" }
+
+// Permit returns the permission of the step, or nil if it has none.
+func (sp *Span) Permit() *Permit { return sp.permit.Load() }
+
+// ErrEnded is Span.Err of a wrapped step whose message is not open.
+var ErrEnded = errors.New("its message has ended")
+
+// BeginStep reports the start of a step. If it is fenced, that is left to [Span.Fence]. The argument parcel is the id
+// of what a producer publishes, if that is not the message itself.
+func (sp *Span) BeginStep(e Event, fenced bool, parcel string) {
+	trackMu.Lock()
+	defer trackMu.Unlock()
+	m := sp.Message
+	if sp.outside = !m.Open.Load(); sp.outside && !sp.woven {
+		sp.Err = cmp.Or(m.err, ErrEnded)
+		return
+	}
+	sp.start = e
+	if sp.IsProducer() && len(parcel) <= MaxName && utf8.ValidString(parcel) {
+		sp.parcel, e.Stamp = parcel, parcel
+	}
+	if sp.woven && !sp.IsProducer() { // each run is counted and timed; only a publish must stay open for the others
+		sp.own = &openStep{began: time.Now()}
+	}
+	sp.step().runs++
+	if !fenced {
+		sp.dropped = !m.Reporter.Add(e)
+		sp.recorded = sp.woven || !sp.dropped
+	}
+}
+
+// step returns the running step of the span, which it adds if necessary. The caller holds trackMu.
+func (sp *Span) step() *openStep {
+	if sp.own != nil {
+		return sp.own
+	}
+	m := sp.Message
+	i := slices.IndexFunc(m.steps, func(s openStep) bool { return s.start == sp.start })
+	if i < 0 {
+		i, m.steps = len(m.steps), append(m.steps, openStep{start: sp.start, began: time.Now()})
+	}
+	return &m.steps[i]
+}
+
+// Fence waits until the instance permits the producer to run. The caller has to end the span also after an error.
+func (sp *Span) Fence(ctx context.Context, alone bool) error {
+	m, e := sp.Message, sp.start
+	e.Alone, e.Stamp = alone, sp.parcel
+	trackMu.Lock()
+	for _, fn := range m.onFence {
+		fn()
+	}
+	m.fenced, m.onFence = true, nil
+	if e.Stamp != "" && m.parcels == nil {
+		m.parcels = make(chan struct{}, 1)
+	}
+	turn := m.parcels
+	trackMu.Unlock()
+
+	if e.Stamp != "" { // the instance commits a message's parcels one by one, and its renewals must not wait for all
+		select {
+		case turn <- struct{}{}:
+			defer func() { <-turn }()
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	permit, recorded, err := m.Reporter.Fence(ctx, e)
+	trackMu.Lock()
+	defer trackMu.Unlock()
+	sp.permit.Store(permit)
+	sp.recorded, sp.noTime = sp.recorded || recorded, errors.Is(err, ErrNoTime)
+	if err == nil && m.known != nil && !sp.counted {
+		sp.counted = true
+		m.known.permits++
+	}
+	return err
+}
+
+// TakePermit makes the step go on with the permission of own, which is the same step in another message.
+func (sp *Span) TakePermit(own *Span) { sp.permit.Swap(own.permit.Load()).Stop() }
+
+// CompleteParcel reports the id of its own, if a fenced step has one, as a message that is done. A woven step
+// does so only if the instance has stored the start of that id, which 0.4.0 does not.
+func (sp *Span) CompleteParcel() {
+	e, r := sp.start, sp.Message.Reporter
+	if sp.parcel == "" || sp.Permit() == nil || sp.woven && !r.storesParcels() {
+		return
+	}
+	e.ID, e.Kind = sp.parcel, "workflow"
+	r.Add(endOf(e, "", true))
+}
+
+// End queues the end of the span, which has completed if failure is empty. It blocks only for [Message.BeforeEnd].
+//
+// For a wrapped workflow the caller must call wait, which returns the instance's answers. With commit, the last of them
+// comes only after the commit. The result ended says whether the message has ended with this span.
+func (sp *Span) End(failure string, commit bool) (wait func() []error, ended bool) {
+	trackMu.Lock()
+	defer trackMu.Unlock()
+	m := sp.Message
+	if sp.over {
+		return nil, false
+	}
+	if sp.over = true; sp.start.ID != "" {
+		sp.endStep(failure)
+	}
+	if !sp.IsWorkflow() {
+		return nil, false
+	}
+	if !sp.woven {
+		return sp.endAwaited(failure, commit)
+	}
+	m.prepareEnd()
+	ends := m.endWorkflow(sp, failure)
+	for _, e := range ends {
+		m.Reporter.Add(e)
+	}
+	m.known.workflows--
+	m.known.dropIfUnused()
+	return nil, len(ends) > 0
+}
+
+// endAwaited is the part of [Span.End] for a wrapped workflow. The caller holds trackMu.
+func (sp *Span) endAwaited(failure string, commit bool) (wait func() []error, ended bool) {
+	m := sp.Message
+	ends := m.endWorkflow(sp, failure)
+	answers := make([]func() error, len(ends))
+	for i, e := range ends {
+		e.Commit = commit && i == len(ends)-1
+		answers[i] = m.Reporter.Send(e)
+	}
+	return func() []error {
+		errs := make([]error, len(answers))
+		for i, answer := range answers {
+			errs[i] = answer()
+		}
+		trackMu.Lock()
+		defer trackMu.Unlock()
+		m.known.workflows--
+		m.known.dropIfUnused()
+		return errs
+	}, len(ends) > 0
+}
+
+// endStep reports the end of the step if this was its last run. The caller holds trackMu.
+func (sp *Span) endStep(failure string) {
+	sp.endPermit(failure != "")
+	m, step := sp.Message, sp.step()
+	step.recorded, step.owed = step.recorded || sp.recorded, step.owed || !sp.dropped
+	step.failure = cmp.Or(step.failure, failure)
+	if step.runs--; step.runs > 0 {
+		return
+	}
+	if step.recorded && (m.Open.Load() || sp.outside) { // a late end would count for the next attempt
+		end := endOf(sp.start, step.failure, step.owed)
+		end.Took = time.Since(step.began)
+		m.Reporter.Add(end)
+	}
+	m.steps = slices.DeleteFunc(m.steps, func(s openStep) bool { return s.runs == 0 })
+}
+
+// endPermit stops the permit of the step, and notes whether its expiry has made it fail. The caller holds trackMu.
+func (sp *Span) endPermit(failed bool) {
+	m, permit := sp.Message, sp.Permit()
+	if permit == nil && !sp.noTime {
+		return
+	}
+	run := sp.start
+	run.Stamp = sp.parcel
+	m.expired = slices.DeleteFunc(m.expired, func(e Event) bool { return e == run })
+	if failed && (sp.noTime || permit.expired()) {
+		m.expired = append(m.expired, run)
+	}
+	if permit != nil {
+		permit.Stop()
+	}
+	if sp.counted {
+		m.known.permits--
+		m.known.dropIfUnused()
+	}
+}

@@ -1,0 +1,158 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+	"unicode/utf8"
+)
+
+// trackMu guards the table of ids, and the state of its messages and their spans. Events are queued under it, to keep
+// their order. It is locked before mu.
+var trackMu sync.Mutex
+
+// tracked has the ids that this process is working on, for woven and wrapped steps alike.
+var tracked = map[trackedKey]*trackedID{}
+
+type trackedKey struct{ socket, id string }
+
+// trackedID is an id that has reports under way. It outlives its message, so that the next one uses the same reporter,
+// and cannot overtake it.
+type trackedID struct {
+	key       trackedKey
+	reporter  *Reporter
+	message   *Message // nil if no workflow is running
+	workflows int      // how many workflows are running, or wait for the answer to their end
+	permits   int      // how many fenced steps are running, also of messages that have ended
+	failed    bool     // whether the last message has failed
+}
+
+// Tracker translates the runs of steps into reports. The instance has one open workflow for each message, and one open
+// step of each name. So runs that overlap are reported as one, which ends with the last of them.
+type Tracker struct {
+	// Reporters have the same socket. A new id gets the one that has the fewest.
+	Reporters []*Reporter
+	// Woven is for steps that the program's author has not placed, and that must not slow it down. Their workflows wait
+	// for no answer, and their steps are reported also outside of any workflow.
+	Woven bool
+}
+
+func (t Tracker) key(id string) trackedKey { return trackedKey{t.Reporters[0].c.socket, id} }
+
+// Find returns the message with this id that a workflow of this process is running, or nil.
+func (t Tracker) Find(id string) *Message {
+	trackMu.Lock()
+	defer trackMu.Unlock()
+	if known := tracked[t.key(id)]; known != nil {
+		return known.message
+	}
+	return nil
+}
+
+// acquire returns the entry of an id, and counts a workflow in it. The caller holds trackMu.
+func (t Tracker) acquire(id string) *trackedID {
+	known := tracked[t.key(id)]
+	if known == nil {
+		idlest := slices.MinFunc(t.Reporters, func(a, b *Reporter) int { return cmp.Compare(a.ids, b.ids) })
+		idlest.ids++
+		known = &trackedID{key: t.key(id), reporter: idlest}
+		tracked[known.key] = known
+	}
+	known.workflows++
+	return known
+}
+
+// dropIfUnused removes the entry from the table once nothing uses it. The caller holds trackMu.
+func (known *trackedID) dropIfUnused() {
+	if known.workflows+known.permits == 0 && tracked[known.key] == known {
+		known.reporter.ids--
+		delete(tracked, known.key)
+	}
+}
+
+// BeginWorkflow reports that a workflow begins a message, which another one may have begun too. Unless the tracker is
+// woven it waits for the answer, and a refusal is in Span.Err. The caller has to end the span in any case.
+func (t Tracker) BeginWorkflow(e Event) *Span {
+	sp := &Span{woven: t.Woven, workflow: e.name()}
+	trackMu.Lock()
+	defer trackMu.Unlock()
+	known := t.acquire(e.ID)
+	lingers := known.message == nil && known.failed && known.permits > 0
+	if known.message == nil {
+		known.message = &Message{ID: e.ID, Reporter: known.reporter, known: known, woven: t.Woven, began: time.Now()}
+	}
+	m := known.message
+	sp.Message = m
+	m.runs++
+	m.starts++
+	number := m.starts
+	switch {
+	case len(e.ID) > MaxName || !utf8.ValidString(e.ID):
+		sp.Err = fmt.Errorf("the id %.64q must be UTF-8 of at most %d bytes; encode or hash it", e.ID, MaxName)
+	case e.Once && lingers:
+		sp.Err = &Error{Kind: "duplicate", State: "in-flight", Detail: "a fenced step of the last attempt still runs"}
+	case t.Woven:
+		if queued := m.Reporter.Add(e); queued {
+			m.owed = true
+		} else if m.accepted > 0 {
+			return sp // the instance still considers the earlier workflow open
+		}
+	default:
+		answer := m.Reporter.Send(e)
+		trackMu.Unlock()
+		sp.Err = answer()
+		trackMu.Lock()
+		m.owed = m.owed || sp.Err == nil
+	}
+	if sp.Err != nil {
+		m.err = sp.Err
+	} else if number > m.accepted {
+		m.workflow, m.accepted = sp.workflow, number
+		m.Open.Store(true)
+	}
+	return sp
+}
+
+// BeginNested reports a woven workflow as a service of the open message m. If a woven workflow has begun m too, the
+// message stays open until this one has ended, because it may run in a goroutine of its own.
+func (t Tracker) BeginNested(m *Message, e Event) *Span {
+	sp, service := t.In(m), e
+	service.Kind = "service"
+	trackMu.Lock()
+	if m.woven && m.runs > 0 {
+		sp.workflow, sp.nested = e.name(), true
+		m.known.workflows++
+		m.runs++
+	}
+	trackMu.Unlock()
+	sp.BeginStep(service, false, "")
+	return sp
+}
+
+// Settle waits until the instance has stored what this process has reported about an id.
+func (t Tracker) Settle(id string) {
+	if id == "" || len(id) > MaxName || !utf8.ValidString(id) {
+		return
+	}
+	for _, r := range t.Reporters { // without a stream, the end of a parcel uses the connection of its message
+		if r.isSending() {
+			r.Flush(answerTime)
+		}
+	}
+	_ = t.Reporters[0].Send(CommitOf(id))() // after an error the instance has what it can have
+}
+
+// CommitOf returns a report that records nothing, and is answered when all reports so far are committed.
+func CommitOf(id string) Event {
+	return Event{ID: id, Kind: "workflow", Step: "any", Phase: Running, Extras: Extras{Commit: true}}
+}
+
+// In returns a span of m, with which the caller begins a step.
+func (t Tracker) In(m *Message) *Span { return &Span{Message: m, woven: t.Woven} }
+
+// name returns the part of a start that identifies its step.
+func (e *Event) name() Event {
+	return Event{ID: e.ID, Kind: e.Kind, Step: e.Step, Instance: e.Instance, Phase: Started}
+}

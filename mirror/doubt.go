@@ -1,0 +1,28 @@
+package mirror
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/interlok-ha/interlok-ha/profiler"
+)
+
+// Any workflow can finish a message. But only the workflow that has left a publish in doubt is taken to know its
+// outcome, so the message keeps that publish until this workflow has completed, or the producer has succeeded.
+
+// inheritDoubt notes which workflow has left publishes in doubt in the earlier version of the message.
+func (f *flight) inheritDoubt(old *Message) {
+	if old.Unsettled() {
+		f.doubtOf = cmp.Or(old.doubtOf, old.Workflow)
+	}
+}
+
+// keepsDoubt reports whether s stays with the message although a workflow has completed it.
+func (f *flight) keepsDoubt(s step) bool {
+	if f.doubtOf == "" || !s.inherited || s.Phase == profiler.Completed || slices.Contains(f.DoneBy, f.doubtOf) {
+		return false
+	}
+	return !slices.ContainsFunc(f.steps, func(o step) bool {
+		return !o.inherited && o.Name == s.Name && o.Phase == profiler.Completed
+	})
+}

@@ -1,0 +1,66 @@
+package mirror
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache"
+)
+
+// A message is dropped if it has failed after it was inherited, and its source does not repeat it. It is no longer in
+// flight, so only the memory of the program can bring it back.
+
+const (
+	droppedTime = 24 * time.Hour // for how long such a message is reported
+	maxDropped  = 1000           // how many are reported
+)
+
+// droppedIDs has the ids that may be those of dropped messages.
+type droppedIDs struct {
+	mu   sync.Mutex // guards the fields below
+	ids  map[string]bool
+	term uint64 // 1 plus the term in which the cache was last searched
+}
+
+func (d *droppedIDs) add(id string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.ids == nil {
+		d.ids = map[string]bool{}
+	}
+	if len(d.ids) < maxDropped {
+		d.ids[id] = true
+	}
+}
+
+func (m *Message) isDropped() bool {
+	return m.dropped && m.State == Failed && !m.Cancelled() && time.Since(time.UnixMilli(m.Updated)) < droppedTime
+}
+
+// Dropped searches the cache once in each term, and otherwise reads only the messages that it has noted.
+func (s store) Dropped() []string {
+	d, term := &s.m.dropped, s.Term()+1
+	d.mu.Lock()
+	searched := d.term == term
+	d.term = term
+	d.mu.Unlock()
+	if !searched {
+		s.m.named.Walk("", func(e *cache.Entry) bool {
+			if ID(e.Value) != nil && State(e.Value[stateAt]) == Failed {
+				if msg, _ := Unmarshal(e.Value); msg.isDropped() {
+					d.add(msg.ID)
+				}
+			}
+			return true
+		})
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	maps.DeleteFunc(d.ids, func(id string, _ bool) bool {
+		msg, _ := s.m.Get(id)
+		return !msg.isDropped()
+	})
+	return slices.Sorted(maps.Keys(d.ids))
+}

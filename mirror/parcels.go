@@ -1,0 +1,160 @@
+package mirror
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/profiler"
+)
+
+// A parcel is what a step publishes with an id of its own, although the step counts for its caller's message. That
+// message lists the id. If the step is fenced, the id also gets a record, by which a successor finds it. The record is
+// not in flight for the cache, because a program takes each entry in flight for the input of a workflow.
+
+// maxParcels limits Message.Parcels. The oldest go first.
+const maxParcels = 256
+
+const (
+	parcelRefused = "its fence was refused"
+	parcelLeft    = "the message to which it belongs has ended before it"
+)
+
+// addParcel records that the step with the given index publishes a parcel. The step then counts as repeated only if
+// that parcel has begun before. If the message lists no parcel yet, earlier calls may have published any.
+func (f *flight) addParcel(i int, id string) {
+	s := &f.steps[i]
+	if len(f.Parcels) > 0 && len(s.parcels) == 0 {
+		s.repeats = s.Publish() && (f.diverged || f.Redone)
+	}
+	s.repeats = s.repeats || s.Publish() && slices.Contains(f.Parcels, id)
+	s.parcels = append(s.parcels, id)
+	f.Parcels = withLimit(f.Parcels, id, maxParcels)
+}
+
+// beginParcel adds a parcel to the fenced step of an event, and writes its record. It returns a function that takes
+// both back, or nil if there is nothing to do. The caller of either holds m.mu, and writes f afterwards.
+func (m *Mirror) beginParcel(f *flight, e *profiler.Event, id string) (undo func()) {
+	i := f.find(e)
+	if id == "" || len(id) > MaxName || i < 0 || slices.Contains(f.steps[i].parcels, id) {
+		return nil
+	}
+	listed, repeats := slices.Contains(f.Parcels, id), f.steps[i].repeats
+	f.addParcel(i, id)
+
+	old, known := m.Get(id)
+	ours := !m.isOwnMessage(id, &old)
+	parcel := old
+	if ours {
+		parcel.ID, parcel.PartOf, parcel.State, parcel.Error = id, f.ID, InFlight, ""
+		parcel.Step, parcel.Instance, parcel.Started = f.steps[i].Name, m.cfg.Instance, e.Time().UnixMilli()
+		parcel.Attempts++
+		parcel.Steps = []Step{{parcel.Step, profiler.Producer, profiler.Started, 1, parcel.Attempts}}
+		m.writeParcel(&parcel)
+	}
+	return func() {
+		if !listed {
+			f.Parcels = without(f.Parcels, id)
+		}
+		if i := f.find(e); i >= 0 {
+			f.steps[i].parcels, f.steps[i].repeats = without(f.steps[i].parcels, id), repeats
+		}
+		if _, open := m.openParcel(f.ID, id); !ours || !open {
+			return
+		}
+		if !known {
+			old = parcel
+			old.State, old.Error, old.Steps = Failed, parcelRefused, nil
+		}
+		m.writeParcel(&old)
+	}
+}
+
+// isOwnMessage reports whether an id, whose record is stored, names a message that the start of a parcel must not
+// replace.
+func (m *Mirror) isOwnMessage(id string, stored *Message) bool {
+	if stored.State == Done || stored.Flow() || stored.Delivered() {
+		return true
+	}
+	return m.Left(id) || m.book.flights[id] != nil || m.ledger.Holds(id)
+}
+
+// refuseParcel calls the function from beginParcel if the fence has failed with err.
+func (m *Mirror) refuseParcel(f *flight, err error, undo func()) {
+	if err == nil {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	undo()
+	_, _ = m.write(f) // errors are counted in m.stats
+}
+
+// openParcel returns the record of an id, and whether it is that of a parcel of the given message that has not ended.
+func (m *Mirror) openParcel(of, id string) (Message, bool) {
+	parcel, _ := m.Get(id)
+	return parcel, parcel.PartOf == of && parcel.State == InFlight && m.book.flights[id] == nil
+}
+
+// endParcels ends the open ones among the parcels of a message. They are done if failure is empty. The caller holds
+// m.mu.
+func (m *Mirror) endParcels(of string, ids []string, failure string) {
+	for _, id := range ids {
+		parcel, open := m.openParcel(of, id)
+		if !open {
+			continue
+		}
+		if parcel.State, parcel.Error = Failed, failure; failure == "" {
+			parcel.State, parcel.Steps = Done, nil
+		}
+		m.writeParcel(&parcel)
+	}
+}
+
+// parcelEnd is a change to the records of parcels, which waits for the next write of their message.
+type parcelEnd struct {
+	ids     []string
+	failure string
+}
+
+// endParcels queues the end of parcels. They are done if failure is empty.
+func (f *flight) endParcels(ids []string, failure string) {
+	if len(ids) > 0 {
+		f.parcelEnds = append(f.parcelEnds, parcelEnd{ids, failure})
+	}
+}
+
+// settleParcels ends the parcels of a message that ends. If it is done, so are those that an earlier master has left in
+// doubt, but not those that are still being published.
+func (f *flight) settleParcels(done bool) {
+	if !done {
+		f.endParcels(f.Parcels, parcelLeft)
+		return
+	}
+	for _, s := range f.steps {
+		if s.Phase == profiler.Started && s.flight == f.number {
+			f.endParcels(s.parcels, parcelLeft)
+		}
+	}
+	f.endParcels(f.Parcels, "")
+	f.Parcels = nil
+}
+
+// writeParcel stores the record of a parcel. After an error its message still lists the id.
+func (m *Mirror) writeParcel(parcel *Message) {
+	parcel.Updated = time.Now().UnixMilli()
+	if b, err := parcel.AppendBinary(nil); err == nil {
+		if at, err := m.named.Write(context.Background(), parcel.ID, b, false); err == nil {
+			m.written = at
+		}
+	}
+}
+
+// endedAttempts returns the attempts of a record that the end of a parcel is about to replace. The start of the parcel
+// has counted its attempt already.
+func (m *Message) endedAttempts() uint32 {
+	if m.PartOf != "" {
+		return max(m.Attempts, 1) - 1
+	}
+	return m.Attempts
+}

@@ -1,0 +1,172 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/internal/report"
+	"github.com/interlok-ha/interlok-ha/profiler"
+)
+
+var errClosed = errors.New("the carrier is closed")
+
+func fail(context.Context) error { return errClosed }
+
+// takeOver makes b the master in place of a, which dies. It returns a new slave of b.
+func takeOver(t *testing.T, a, b *side, epoch uint64) (c *side) {
+	a.settled(t)
+	a.stop()
+	b.promote(t, epoch)
+	b.Reset()
+	c = start(t, fmt.Sprint("c", epoch), nil)
+	c.follow(t, b, epoch)
+	return c
+}
+
+// wantRecord compares the state, attempts, order, parcels, doubt and repeats of an id.
+func (s *side) wantRecord(t *testing.T, id, want string) {
+	t.Helper()
+	s.settled(t)
+	m, _ := s.Get(id)
+	if got := fmt.Sprintf("%v %d %q %v %v %v", m.State, m.Attempts, m.PartOf, m.Parcels, m.Doubt(""), m.Repeated); got != want {
+		t.Errorf("%s is %s, want %s", id, got, want)
+	}
+}
+
+// leaveSecondParcel returns a master that has inherited o-1, whose parcel p-1 is out and whose parcel p-2 may be.
+func leaveSecondParcel(t *testing.T) (master, slave *side) {
+	a, b := pair(t)
+	ship := a.profiler.Producer("ship", profiler.Fence())
+	ctx, _ := a.profiler.Workflow("orders").Begin(t.Context(), "o-1")
+	must(t, ship.Do(ctx, "p-1", succeed))
+	ship.Begin(ctx, "p-2")
+	return b, takeOver(t, a, b, 2)
+}
+
+func TestSuccessorFindsAParcelAndInheritsOnlyItsOrder(t *testing.T) {
+	b, _ := leaveSecondParcel(t)
+	b.wantRecord(t, "o-1", `in-flight 1 "" [p-1 p-2] true []`)
+	b.wantRecord(t, "p-1", `done 1 "" [] false []`)
+	b.wantRecord(t, "p-2", `in-flight 1 "o-1" [] true []`)
+	if left := b.InFlight(); len(left) != 1 {
+		t.Errorf("it inherits %+v", left)
+	}
+}
+
+func TestParcelInDoubtIsSettledWithItsOrder(t *testing.T) {
+	const done, failed = `done 1 "o-1" [] false []`, `failed 1 "o-1" [] true []`
+	run := func(workflow string, fn func(context.Context) error) func(*side) error {
+		return func(s *side) error { return s.profiler.Workflow(workflow).Do(context.Background(), "o-1", fn) }
+	}
+	for name, tt := range map[string]struct {
+		end  func(*side) error
+		want string
+	}{
+		"completed":            {run("orders", succeed), done},
+		"failed":               {run("orders", fail), failed},
+		"completed by another": {run("notes", succeed), failed},
+		"settled":              {func(s *side) error { return s.Settle("o-1", Done) }, done},
+		"cancelled":            {func(s *side) error { return s.Cancel("o-1") }, failed},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b, _ := leaveSecondParcel(t)
+			_ = tt.end(b)
+			b.wantRecord(t, "p-2", tt.want)
+			b.wantRecord(t, "p-1", `done 1 "" [] false []`)
+		})
+	}
+}
+
+func TestOnlyAParcelThatBeginsAgainIsRepeated(t *testing.T) {
+	for parcel, want := range map[string]string{"p-1": "[ship]", "p-2": "[ship]", "p-3": "[]"} {
+		for _, options := range [][]profiler.StepOption{nil, {profiler.Fence()}} {
+			b, _ := leaveSecondParcel(t)
+			must(t, b.profiler.Workflow("orders").Do(t.Context(), "o-1", func(ctx context.Context) error {
+				return b.profiler.Producer("ship", options...).Do(ctx, parcel, succeed)
+			}))
+			b.wantRecord(t, "o-1", `done 2 "" [] false `+want)
+		}
+	}
+}
+
+func TestParcelIsFoundAfterAFailureAndLeavesNoDoubtAfterARefusal(t *testing.T) {
+	a := start(t, "a", nil)
+	a.promote(t, 1)
+	ctx, order := a.profiler.Workflow("orders").Begin(t.Context(), "o-1")
+	defer order.End(nil)
+	if a.profiler.Producer("ship", profiler.Fence()).Do(ctx, "refused", succeed) == nil {
+		t.Fatal("a fence passes without a slave")
+	}
+	a.wantRecord(t, "refused", `failed 1 "o-1" [] false []`)
+	a.wantRecord(t, "o-1", `in-flight 1 "" [] false []`)
+
+	start(t, "b", nil).follow(t, a, 1)
+	_ = a.profiler.Producer("ship", profiler.Fence()).Do(ctx, "failed", fail)
+	a.wantRecord(t, "failed", `failed 1 "o-1" [] true []`)
+}
+
+func TestAnotherWorkflowFinishesAMessageAndKeepsItsDoubt(t *testing.T) {
+	a, b := pair(t)
+	ctx, _ := a.profiler.Workflow("payments").Begin(t.Context(), "o-1")
+	a.profiler.Producer("charge", profiler.Fence()).Begin(ctx, "")
+	takeOver(t, a, b, 2)
+
+	notes := b.profiler.Workflow("notes")
+	_ = notes.Do(t.Context(), "o-1", fail)
+	b.wantRecord(t, "o-1", `failed 2 "" [] true []`)
+	for attempt := 3; attempt <= 4; attempt++ {
+		must(t, notes.Do(t.Context(), "o-1", succeed))
+		b.wantRecord(t, "o-1", fmt.Sprintf(`done %d "" [] true []`, attempt))
+	}
+	must(t, b.profiler.Workflow("payments", profiler.Once()).Do(t.Context(), "o-1", func(ctx context.Context) error {
+		return b.profiler.Producer("charge", profiler.Fence()).Do(ctx, "", succeed)
+	}))
+	b.wantRecord(t, "o-1", `done 5 "" [] false [charge]`)
+}
+
+func TestInheritedMessageThatFailsIsReportedUntilItIsDone(t *testing.T) {
+	b, c := leaveSecondParcel(t)
+	want := func(s *side, ids ...string) {
+		t.Helper()
+		if s.settled(t); !slices.Equal(s.Deliveries().Dropped(), ids) {
+			t.Errorf("dropped are %q, want %q", s.Deliveries().Dropped(), ids)
+		}
+	}
+	want(b)
+	for _, id := range []string{"o-1", "o-1", "new"} {
+		_ = b.profiler.Workflow("orders").Do(t.Context(), id, fail)
+		want(b, "o-1")
+	}
+	takeOver(t, b, c, 3)
+	want(c, "o-1")
+	must(t, c.profiler.Workflow("orders").Do(t.Context(), "o-1", succeed))
+	want(c)
+}
+
+func TestMessageStaysInFlightIfItsPermitHasExpired(t *testing.T) {
+	a, _ := pair(t)
+	orders := a.profiler.Workflow("orders", profiler.Once())
+	_ = orders.Do(t.Context(), "o-1", func(context.Context) error { return report.ErrNoTime })
+	a.wantRecord(t, "o-1", `in-flight 1 "" [] false []`)
+	must(t, orders.Do(t.Context(), "o-1", succeed))
+	a.wantRecord(t, "o-1", `done 2 "" [] false []`)
+}
+
+// Release 0.4.0 stops reading at the first tag that it does not know, and ignores unknown flags.
+func TestParcelsAndDoubtFollowTheFieldsOf040(t *testing.T) {
+	m := Message{ID: "m", State: Failed, Instance: "a", Repeated: []string{"ship"}}
+	old, err := m.MarshalBinary()
+	must(t, err)
+	m.dropped, m.Parcels, m.PartOf, m.doubtOf = true, []string{"p"}, "o", "w"
+	b, err := m.MarshalBinary()
+	if want := string(old) + "\x04\x04\x00\x06\x01\x01p\x08\x01o\x09\x01w"; err != nil || string(b) != want {
+		t.Fatalf("got %q, %v, want %q", b, err, want)
+	}
+	if got, err := Unmarshal(b); err != nil || !reflect.DeepEqual(got, m) {
+		t.Errorf("it is decoded as %+v, %v", got, err)
+	}
+}

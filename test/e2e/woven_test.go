@@ -1,0 +1,202 @@
+//go:build linux
+
+package e2e
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/test/lab"
+	"github.com/interlok-ha/interlok-ha/weave/hook"
+)
+
+// story runs steps in one style, wrapped or woven. Its ids get a prefix, so that all stories can share an instance.
+type story struct {
+	t      *testing.T
+	prefix string
+	step   func(ctx context.Context, kind, name, id string) (_ context.Context, end func(error), refused error)
+}
+
+func (s story) begin(ctx context.Context, kind, name, id string) (context.Context, func(error)) {
+	s.t.Helper()
+	ctx, end, refused := s.step(ctx, kind, name, s.prefix+id)
+	if refused != nil {
+		s.t.Fatal(refused)
+	}
+	return ctx, end
+}
+
+func (s story) workflow(ctx context.Context, name string) (context.Context, func(error)) {
+	return s.begin(ctx, hook.Workflow, name, "order")
+}
+
+// ship begins the fenced producer.
+func (s story) ship(ctx context.Context, id string) func(error) {
+	s.t.Helper()
+	_, end := s.begin(ctx, hook.Producer, "ship", id)
+	return end
+}
+
+// want waits until the record of an id has this state, workflow and attempts, and these lists.
+func (s story) want(id, want string) {
+	s.t.Helper()
+	client, got := admin.NewClient(os.Getenv("INTERLOK_HA_SOCKET")), ""
+	defer func() {
+		if got != want {
+			s.t.Logf("it is %s", got)
+		}
+	}()
+	lab.Wait(s.t, id+" is "+want, soon/4, func() bool {
+		e, _ := client.CacheGet(s.t.Context(), "FAILOVER_CACHE", s.prefix+id, false)
+		got = fmt.Sprint(e.State, " ", e.Workflow, " ", e.Attempts)
+		list := func(name string, values ...string) {
+			if text := strings.Join(values, ","); text != "" {
+				got += " " + name + "=" + strings.ReplaceAll(text, s.prefix, "")
+			}
+		}
+		list("published", e.Published...)
+		list("doubt", e.Doubt...)
+		list("parcels", e.Parcels...)
+		list("of", e.PartOf)
+		return got == want
+	})
+}
+
+var errClosed = errors.New("the carrier is closed")
+
+var stories = map[string]func(ctx context.Context, s story){
+	"nested": func(ctx context.Context, s story) {
+		ctx, end := s.workflow(ctx, "orders")
+		_, paid := s.workflow(ctx, "payments")
+		paid(nil)
+		s.ship(ctx, "order")(nil)
+		s.want("order", "in-flight orders 1 published=ship")
+		end(nil)
+		s.want("order", "done orders 1")
+	},
+	"nested, and the caller fails": func(ctx context.Context, s story) {
+		ctx, end := s.workflow(ctx, "orders")
+		_, paid := s.workflow(ctx, "payments")
+		paid(nil)
+		end(errClosed)
+		s.want("order", "failed orders 1")
+	},
+	"nested, and the callee fails": func(ctx context.Context, s story) {
+		ctx, end := s.workflow(ctx, "orders")
+		_, paid := s.workflow(ctx, "payments")
+		paid(errClosed)
+		end(nil)
+		s.want("order", "done orders 1")
+	},
+	"retried": func(ctx context.Context, s story) {
+		first, end := s.workflow(ctx, "orders")
+		s.ship(first, "order")(errClosed)
+		end(errClosed)
+		s.want("order", "failed orders 1 doubt=ship")
+		second, end := s.workflow(ctx, "orders")
+		s.ship(second, "order")(nil)
+		s.want("order", "in-flight orders 2 published=ship doubt=ship")
+		end(nil)
+		s.want("order", "done orders 2")
+	},
+	"overlapping workflows": func(ctx context.Context, s story) {
+		_, first := s.workflow(ctx, "orders")
+		ctx, second := s.workflow(ctx, "orders")
+		first(nil)
+		s.ship(ctx, "order")(nil)
+		s.want("order", "in-flight orders 2 published=ship")
+		second(errClosed)
+		s.want("order", "done orders 2")
+	},
+	"overlapping workflows with two names": func(ctx context.Context, s story) {
+		orders, first := s.workflow(ctx, "orders")
+		_, second := s.workflow(ctx, "notes")
+		second(nil)
+		s.ship(orders, "order")(nil)
+		s.want("order", "in-flight notes 2 published=ship")
+		first(nil)
+		s.want("order", "done orders 3")
+	},
+	"overlapping publishes": func(ctx context.Context, s story) {
+		ctx, _ = s.workflow(ctx, "orders")
+		first, second := s.ship(ctx, "order"), s.ship(ctx, "order")
+		first(errClosed)
+		second(nil)
+		s.ship(ctx, "order")(nil)
+		s.want("order", "in-flight orders 1 published=ship doubt=ship")
+	},
+	"parcels": func(ctx context.Context, s story) {
+		ctx, end := s.workflow(ctx, "orders")
+		s.ship(ctx, "p1")(nil)
+		s.want("p1", "done ship 1")
+		s.want("order", "in-flight orders 1 published=ship parcels=p1")
+		second, third := s.ship(ctx, "p2"), s.ship(ctx, "p3")
+		s.want("p3", "in-flight  1 doubt=ship of=order")
+		second(errClosed)
+		third(nil)
+		s.want("p2", "failed  1 doubt=ship of=order")
+		end(nil)
+		s.want("order", "done orders 1")
+		s.want("p2", "failed  1 doubt=ship of=order")
+		s.want("p3", "done ship 1")
+	},
+	"a parcel without a fence": func(ctx context.Context, s story) {
+		ctx, _ = s.workflow(ctx, "orders")
+		_, end := s.begin(ctx, hook.Producer, "mail", "letter")
+		end(nil)
+		s.want("order", "in-flight orders 1 published=mail parcels=letter")
+	},
+}
+
+func TestWrappedAndWovenStepsLeaveTheSameRecords(t *testing.T) {
+	overBothTransports(t, func(t *testing.T) {
+		if !isCommand() {
+			c := lab.New(t, "failover.delay=250", "failover.retries=10")
+			a, passed := startAsCommand(t, c, "a")
+			a.WaitStatus("a is master", soon, func(s admin.Status) bool { return s.Workload != nil && s.Master != nil })
+			c.Start("b", "sleep", "600") // a woven fence needs a slave
+			passed()
+			return
+		}
+		client := admin.NewClient(os.Getenv("INTERLOK_HA_SOCKET"))
+		lab.Wait(t, "b is in sync", soon, func() bool {
+			s, err := client.Status(t.Context())
+			return err == nil && len(s.Cache.InSync) == 1
+		})
+		for name, tell := range stories {
+			for _, s := range []story{{prefix: "wrapped ", step: wrappedSteps(t)}, {prefix: "woven ", step: wovenStep}} {
+				t.Run(s.prefix+name, func(t *testing.T) {
+					s.t, s.prefix = t, s.prefix+name+" "
+					ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+					defer cancel()
+					tell(ctx, s)
+				})
+			}
+		}
+	})
+}
+
+func wrappedSteps(t *testing.T) func(context.Context, string, string, string) (context.Context, func(error), error) {
+	p := openProfiler(t)
+	return func(ctx context.Context, kind, name, id string) (context.Context, func(error), error) {
+		var options []profiler.StepOption
+		if name == "ship" {
+			options = append(options, profiler.Fence())
+		}
+		ctx, span := p.Step(profiler.ParseKind(kind), name, options...).Begin(ctx, id)
+		return ctx, func(err error) { span.End(&err) }, context.Cause(ctx)
+	}
+}
+
+// wovenStep makes the calls that weave inserts.
+func wovenStep(ctx context.Context, kind, name, id string) (context.Context, func(error), error) {
+	ctx, span := hook.New(kind, name, name == "ship").Begin(ctx, func() string { return id })
+	return ctx, func(err error) { span.End(&err) }, span.Refused()
+}
