@@ -1,4 +1,4 @@
-// Wrapped is the README's example. It ships the orders that its arguments name, with a workflow that package profiler
+// Wrapped ships the orders that its arguments name, with a workflow that package profiler
 // reports to the instance that started it:
 //
 //	interlok-ha run -- ./wrapped o-17
@@ -13,6 +13,7 @@ import (
 	"log"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 	"time"
 
@@ -32,10 +33,16 @@ func main() {
 	go p.Run(ctx)
 
 	ship := profiler.Wrap(p.Producer("ship", profiler.Fence(), profiler.Alone()), callCarrier)
-	handle := profiler.Wrap(p.Workflow("orders", profiler.Once()), ship)
+	orders := p.Workflow("orders", profiler.Once())
+	handle := profiler.Wrap(orders, ship)
+	finish := profiler.Wrap(orders, func(context.Context, order) error { return nil }) // what follows the shipment
 
 	for _, m := range must(profiler.Inherited(ctx)) { // what the previous master did not finish
-		retry(ctx, handle, order(m.ID))
+		if slices.Contains(m.Published, "ship") && !m.Unsure {
+			retry(ctx, finish, order(m.ID))
+		} else {
+			retry(ctx, handle, order(m.ID))
+		}
 	}
 	for _, id := range os.Args[1:] {
 		retry(ctx, handle, order(id))
