@@ -212,7 +212,8 @@ func (b *book) next(f *flight, e *profiler.Event) *flight {
 		if delivery.Differ(source.Stamp, old.Stamp) {
 			old = Message{} // another message had this id
 		}
-		f = &flight{Message: Message{ID: e.ID, Attempts: old.endedAttempts(), Workflow: old.Workflow, Payload: old.Payload, Error: old.Error}}
+		f = &flight{Message: Message{ID: e.ID, Workflow: old.Workflow, Payload: old.Payload, Error: old.Error}}
+		f.Attempts = old.endedAttempts()
 		f.Digests, f.DoneBy = old.Digests, old.doneBy()
 		f.keepNotes(&old)
 		f.inherited, f.diverged = old.State == InFlight && old.PartOf == "", old.Diverged

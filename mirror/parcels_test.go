@@ -32,7 +32,8 @@ func (s *side) wantRecord(t *testing.T, id, want string) {
 	t.Helper()
 	s.settled(t)
 	m, _ := s.Get(id)
-	if got := fmt.Sprintf("%v %d %q %v %v %v", m.State, m.Attempts, m.PartOf, m.Parcels, m.Doubt(""), m.Repeated); got != want {
+	got := fmt.Sprintf("%v %d %q %v %v %v", m.State, m.Attempts, m.PartOf, m.Parcels, m.Doubt(""), m.Repeated)
+	if got != want {
 		t.Errorf("%s is %s, want %s", id, got, want)
 	}
 }

@@ -171,7 +171,8 @@ func TestWrappedAndWovenStepsLeaveTheSameRecords(t *testing.T) {
 			return err == nil && len(s.Cache.InSync) == 1
 		})
 		for name, tell := range stories {
-			for _, s := range []story{{prefix: "wrapped ", step: wrappedSteps(t)}, {prefix: "woven ", step: wovenStep}} {
+			styles := []story{{prefix: "wrapped ", step: wrappedSteps(t)}, {prefix: "woven ", step: wovenStep}}
+			for _, s := range styles {
 				t.Run(s.prefix+name, func(t *testing.T) {
 					s.t, s.prefix = t, s.prefix+name+" "
 					ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

@@ -142,7 +142,7 @@ func (s *Step) report(ctx context.Context, t report.Tracker, id string) (context
 	case s.kind != Workflow:
 		sp.reported = t.In(m)
 		sp.reported.BeginStep(e, s.fenced, parcel)
-	case outer.InWorkflow(e.ID), !hasContext && m.InOtherWorkflow(s.name): // without a context, only the id shows a call
+	case outer.InWorkflow(e.ID), !hasContext && m.InOtherWorkflow(s.name): // then only the id shows a call
 		sp.reported = t.BeginNested(m, e)
 	default:
 		sp.reported = t.BeginWorkflow(e)

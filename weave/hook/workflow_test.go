@@ -50,7 +50,7 @@ func TestWorkflowThatOutlivesItsCallerKeepsTheMessageOpen(t *testing.T) {
 }
 
 func TestCallerFailsItsMessageAlthoughTheCalleeGotNoContext(t *testing.T) {
-	orders, payments, failure := New(Workflow, "orders", false), New(Workflow, "payments", false), errors.New("no stock")
+	orders, payments, failure := New(Workflow, "orders", false), New(Workflow, "payments", false), errors.New("no")
 	for name, pay := range map[string]func() *Span{
 		"none":    func() *Span { _, sp := payments.Begin(nil, id("o-1")); return sp }, //nolint:staticcheck // as woven
 		"another": func() *Span { _, sp := payments.Begin(t.Context(), id("o-1")); return sp },
