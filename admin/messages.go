@@ -158,8 +158,8 @@ type MessageEffect struct {
 	ID   string `json:"id"`
 	// Key is the idempotency key that its receiver gets.
 	Key string `json:"key"`
-	// State is completed, in-progress, in-doubt, failed or failed-for-good. After in-doubt and failed, only the receiver
-	// knows whether the effect has happened.
+	// State is completed, in-progress, in-doubt, failed or failed-for-good. After in-doubt and failed, only the
+	// receiver knows whether the effect has happened.
 	State string `json:"state"`
 	// Tries is how often it may have run.
 	Tries uint32 `json:"tries"`

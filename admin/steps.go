@@ -78,8 +78,9 @@ type Step struct {
 	// Digest identifies what a step with Fence publishes, such as a hash of the content. It has at most 64 bytes. Once
 	// the step has completed, the message lists it in [CacheEntry].Digests.
 	Digest string `json:"digest,omitempty"`
-	// Parcel, at the start of a producer, is the id of what it publishes, if that is not the message itself. The message
-	// lists it in [CacheEntry].Parcels, and with Fence the id gets an entry too. An instance of 0.4.0 rejects the field.
+	// Parcel, at the start of a producer, is the id of what it publishes, if that is not the message itself. The
+	// message lists it in [CacheEntry].Parcels, and with Fence the id gets an entry too. An instance of 0.4.0 rejects
+	// the field.
 	Parcel string `json:"parcel,omitempty"`
 	// Once rejects duplicate messages. If it is set, starting a workflow fails with KindDuplicate when this
 	// instance is still processing the message, or when the message has already been processed.

@@ -22,11 +22,12 @@ type delivering struct {
 func deliveringCluster(t *testing.T) (*hatest.Cluster, <-chan delivering) {
 	set := []string{"failover.cache.max.entries=100", "failover.cache.max.in.flight=100"}
 	terms := make(chan delivering, 8)
-	return hatest.New(t, 3, ha.Config{Lease: 2 * time.Second, Set: set, Work: func(ctx context.Context, m *inst.Master) error {
+	work := func(ctx context.Context, m *inst.Master) error {
 		terms <- delivering{ctx, m.Profiler()}
 		<-ctx.Done()
 		return ctx.Err()
-	}}, nil), terms
+	}
+	return hatest.New(t, 3, ha.Config{Lease: 2 * time.Second, Set: set, Work: work}, nil), terms
 }
 
 // charging returns a handler that counts its charges, and then returns *outcome.
@@ -95,7 +96,8 @@ func TestHandoverLetsAnEffectFinish(t *testing.T) {
 	<-begun
 	c.HandOver()
 	next := <-terms
-	if err := errors.Join(<-ended, next.Workflow("orders").Deliver(next.ctx, "o-17", handle)); err != nil || calls != 1 {
+	err := errors.Join(<-ended, next.Workflow("orders").Deliver(next.ctx, "o-17", handle))
+	if err != nil || calls != 1 {
 		t.Errorf("%d calls, error %v", calls, err)
 	}
 }

@@ -45,9 +45,9 @@ var (
 // The context of fn ends with ctx, with mastership, and after the step's [Timeout]. The other options of the step have
 // no effect. If the cluster refuses an effect, as it does during a planned stop, what fn returns does not count.
 //
-// An id is UTF-8 of 1 to 700 bytes, and must never be used for a second message. Any other id is a permanent error. The
-// cluster remembers the last failover.cache.max.entries messages that are done. By default these are 100,000, which is
-// 100 seconds at 1,000 messages a second. An older message runs again, and its effects get their former keys.
+// An id is UTF-8 of 1 to 700 bytes, and must never be used for a second message. The cluster remembers the last
+// failover.cache.max.entries messages that are done. By default these are 100,000, which is 100 seconds at 1,000
+// messages a second. An older message runs again, and its effects get their former keys.
 func (s *Step) Deliver(ctx context.Context, id string, fn func(ctx context.Context) error) error {
 	if err := s.checkWorkflow(); err != nil {
 		return err
@@ -75,8 +75,9 @@ func (s *Step) deliver(
 	ctx context.Context, id, mode string, x *delivery.Exchange, fn func(context.Context) error,
 ) error {
 	if id == "" || len(id) > ledger.MaxID || !utf8.ValidString(id) {
-		return Permanent(fmt.Errorf("profiler: the id %.64q has %d bytes, and must be UTF-8 of 1 to %d bytes",
-			id, len(id), ledger.MaxID))
+		// The error is not permanent, or a source that sets no ids would discard all its messages.
+		return fmt.Errorf("profiler: the id %.64q has %d bytes, and must be UTF-8 of 1 to %d bytes",
+			id, len(id), ledger.MaxID)
 	}
 	if isHooked(ctx, id) {
 		return fmt.Errorf("profiler: deliver %.64q: %w", id, errHooked)

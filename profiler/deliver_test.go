@@ -118,7 +118,9 @@ func TestMisuseIsRefusedBeforeAnythingRuns(t *testing.T) {
 	wantText(t, effect(t.Context(), "ship", "", never), "does not come from")
 	wantText(t, p.Service("orders").Deliver(t.Context(), "o-17", never), "Profiler.Workflow")
 	wantText(t, orders.Deliver(t.Context(), strings.Repeat("x", 701), never), "700 bytes")
-	wantText(t, inside(func(ctx context.Context) error { return effect(ctx, "ship", strings.Repeat("x", 201), never) }), "200")
+	wantText(t, inside(func(ctx context.Context) error {
+		return effect(ctx, "ship", strings.Repeat("x", 201), never)
+	}), "200")
 	wantText(t, inside(func(ctx context.Context) error {
 		return p.Producer("send", profiler.Fence()).Do(ctx, "parcel-1", never)
 	}), "inside profiler.Effect")

@@ -1,19 +1,23 @@
-// Package profiler reports what a program does with its messages: which message is
-// being processed, which step it has reached, and how that step ended. Plugins
-// receive these events in batches. The plugin called failover copies them to other
-// machines, one of which takes over if this one fails. The package needs nothing but
-// the standard library.
+// Package profiler lets a program go on with its messages on another machine if this one fails, and reports how long
+// their steps take. It needs nothing but the standard library.
 //
-// Start with [Open], [New] and [Profiler.Run], and run the program with
-// `interlok-ha run -- PROGRAM`:
+// Start with [Connect], [Step.Deliver] and [Effect], and run the program with `interlok-ha run -- PROGRAM`:
 //
-//	plugins, err := profiler.Open("failover", profiler.PluginConfig{})
-//	p, err := profiler.New(profiler.Config{Plugins: plugins})
-//	go p.Run(ctx)
-//	left, err := profiler.Inherited(ctx) // what the previous master did not finish
+//	p, err := profiler.Connect(ctx)
+//	err = p.Workflow("orders").Deliver(ctx, id, func(ctx context.Context) error { // nil: committed as done
+//		receipt, err := profiler.Effect(ctx, "charge", "", charge) // once done, skipped on every master
+//		…
+//	})
 //
-// A program with package node or ha is its own instance, and gets a running profiler
-// from Master.Profiler instead.
+// [Step.Resume] finishes the messages that no source delivers again. A program with package node or ha is its own
+// instance, and gets a running profiler from Master.Profiler instead.
+//
+// # Hooks that only report
+//
+// The other hooks report which message is being processed, which step it has reached, and how that step ended. They
+// skip nothing, so the program itself finishes what [Inherited] returns. Plugins receive these events in batches, and
+// the plugin called failover copies them to the other machines. For a [Config] of your own, use [Open], [New] and
+// [Profiler.Run] in place of Connect.
 //
 // Create each step once, with
 // [Profiler.Workflow], [Profiler.Service] or [Profiler.Producer]. Then call the step

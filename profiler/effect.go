@@ -109,7 +109,8 @@ func enterEffect(ctx context.Context, n effectName, result reflect.Type) (*effec
 	case a.ended && !e.nested:
 		return nil, errors.New("the handler of its message has returned")
 	case a.called[n]:
-		return nil, fmt.Errorf("this delivery has called it with the id %q before; give each call an id of its own", n.id)
+		return nil, fmt.Errorf("this delivery has called it with the id %q before; give each call an id of its own",
+			n.id)
 	case a.called == nil:
 		a.called = map[effectName]bool{}
 	}
@@ -257,7 +258,8 @@ func (a *attempt) keep(r ledger.Result) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if size := a.stored + len(r.Value) + len(r.Error); size > ledger.MaxResults {
-		return fmt.Errorf("the results of its message would have %d bytes, and the limit is %d", size, ledger.MaxResults)
+		return fmt.Errorf("the results of its message would have %d bytes, and the limit is %d",
+			size, ledger.MaxResults)
 	}
 	a.remember(r)
 	return nil

@@ -69,27 +69,27 @@ func (c *Config) validate() error {
 // Profiler creates steps and passes their events to plugins. Any goroutine may call its methods. A nil
 // Profiler creates nil Steps, which report nothing.
 type Profiler struct {
-	base       time.Time
-	cfg        Config
-	seed       maphash.Seed
-	shards     []shard // the buffers for events; their number is a power of two
-	fencers    []Fencer
-	resumers   []Resumer
-	failover   *failover      // nil unless the steps are reported to an instance in another process
-	store      delivery.Store // nil unless a plugin stores messages in this process
-	deliveries deliveries
-	queues     []*pluginQueue
-	wake       chan struct{}      // receives a value when a shard is no longer empty
-	hurry      chan struct{}      // receives a value when a shard is half full
-	flushes    chan chan struct{} // requests of Flush; Run closes each received channel once all events are in the plugins' queues
-	over       chan struct{}      // closed when Run ends
-	state      atomic.Int32
-	open       atomic.Int64  // how many messages are in flight
-	behind     atomic.Int32  // how many plugins that implement Fencer have a full queue; unless it is 0, new messages are not reported
-	unnamed    atomic.Uint64 // how many workflows began without an id
-	payloads   atomic.Uint64 // how many payloads were too long to be kept
-	prefix     string        // first part of the ids that are created for workflows without an id
+	base     time.Time
+	cfg      Config
+	seed     maphash.Seed
+	shards   []shard // the buffers for events; their number is a power of two
+	fencers  []Fencer
+	resumers []Resumer
+	failover *failover      // nil unless the steps are reported to an instance in another process
+	store    delivery.Store // nil unless a plugin stores messages in this process
+	queues   []*pluginQueue
+	wake     chan struct{}      // receives a value when a shard is no longer empty
+	hurry    chan struct{}      // receives a value when a shard is half full
+	flushes  chan chan struct{} // requests of Flush; Run closes each received channel once all events are in the plugins' queues
+	over     chan struct{}      // closed when Run ends
+	state    atomic.Int32
+	open     atomic.Int64  // how many messages are in flight
+	behind   atomic.Int32  // how many plugins that implement Fencer have a full queue; unless it is 0, new messages are not reported
+	unnamed  atomic.Uint64 // how many workflows began without an id
+	payloads atomic.Uint64 // how many payloads were too long to be kept
+	prefix   string        // first part of the ids that are created for workflows without an id
 
+	deliveries   deliveries
 	warnedOfOnce sync.Map // its keys are names of steps
 
 	drainsBegun, drainsDone atomic.Uint64 // count the calls of drain

@@ -141,8 +141,8 @@ type Store interface {
 	// DeclareParcel stores the id of its own that a producer without a fence has. The step is that with the given
 	// profiler.Event.Order. DeclareParcel does not block.
 	DeclareParcel(id string, flight, order uint32, parcel string)
-	// Dropped returns the ids of the messages that have failed within a day, after they were inherited, and whose source
-	// does not repeat them. They are sorted, and at most 1,000.
+	// Dropped returns the ids of the messages that have failed within a day, after they were inherited, and whose
+	// source does not repeat them. They are sorted, and at most 1,000.
 	Dropped() []string
 	// Complete stores a message as done that has had only the named step, unless a workflow is processing it.
 	Complete(id, step string)

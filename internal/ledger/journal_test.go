@@ -68,7 +68,8 @@ var lines = map[string]*Call{
 		Op: OpBegin, Delivery: 7, Mode: Ordered, Name: "orders", ID: "o\t17", Text: "fp", Stamp: "17",
 	},
 	"effect-end\t7\tcompleted\t\"ship\"\t\"\"\t\"\"\t\"\"\t600\tWzFd": {
-		Op: OpEffectEnd, Delivery: 7, Mode: Completed, Name: "ship", Took: 600 * time.Microsecond, Result: []byte("[1]"),
+		Op: OpEffectEnd, Delivery: 7, Mode: Completed, Name: "ship",
+		Took: 600 * time.Microsecond, Result: []byte("[1]"),
 	},
 	"end\t7\tpermanent\t\"\"\t\"\"\t\"no\"\t\"\"\t0\teyJjdXQiOnRydWV9": {
 		Op: OpEnd, Delivery: 7, Mode: Permanent, Text: "no", Reply: delivery.Reply{Cut: true},

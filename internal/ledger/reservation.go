@@ -34,7 +34,8 @@ func (r *reservation) noteFailure(step, text string) {
 // blame makes r.Step name the first effect or step whose error is part of the handler's. That need not be the last one,
 // because a handler may clean up after an error.
 func (r *reservation) blame() {
-	if i := slices.IndexFunc(r.failures, func(f stepFailure) bool { return strings.Contains(r.Error, f.text) }); i >= 0 {
+	isCause := func(f stepFailure) bool { return strings.Contains(r.Error, f.text) }
+	if i := slices.IndexFunc(r.failures, isCause); i >= 0 {
 		r.Step = r.failures[i].step
 	}
 }

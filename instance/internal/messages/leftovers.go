@@ -72,8 +72,8 @@ type Sweeper struct {
 }
 
 // Sweep ends as failed the leftovers that are older than leftoverTime. It ends younger ones while they take more than
-// half of the room, or their payloads make the memory short. The oldest go first, but deliveries with a completed effect
-// go last. Sweep also ends as done what a deposed master has completed. Only a master calls it.
+// half of the room, or their payloads make the memory short. The oldest go first, but deliveries with a completed
+// effect go last. Sweep also ends as done what a deposed master has completed. Only a master calls it.
 func (s *Sweeper) Sweep(ctx context.Context, a *API) {
 	now := time.Now()
 	if now.Before(s.next) {
@@ -117,7 +117,7 @@ func (s *Sweeper) Sweep(ctx context.Context, a *API) {
 		crowded := len(all)-i > s.Room/2 || l.takesMemory && !a.named.CanDouble()
 		if (crowded || l.age > cmp.Or(s.maxAge, leftoverTime)) && ctx.Err() == nil {
 			a.cfg.Abandon(ctx, l.id, errNotRepeated)
-			err := a.cfg.Mirror.Deliveries().Drop(l.id, errNotRepeated) // it fails if it has come again, or the term is over
+			err := a.cfg.Mirror.Deliveries().Drop(l.id, errNotRepeated) // it may have come again
 			if err == nil && l.halfDone != nil {
 				s.noteLoss(l.halfDone, now)
 			}

@@ -83,7 +83,8 @@ func (s stalls) findings() (f Findings) {
 	groups := slices.SortedFunc(maps.Keys(s), func(a, b stallGroup) int {
 		return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(a.workflow, b.workflow))
 	})
-	const cancel = "interlok-ha messages show ID says why; mend the cause, or end it with interlok-ha messages cancel ID"
+	const cancel = "interlok-ha messages show ID says why; mend the cause, " +
+		"or end it with interlok-ha messages cancel ID"
 	for _, g := range groups {
 		who := fmt.Sprintf("the message %.200q of the workflow %.64q", s[g].key, g.workflow)
 		if more := s[g].count - 1; more > 0 {

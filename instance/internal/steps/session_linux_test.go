@@ -40,7 +40,8 @@ func serve(t *testing.T) *served {
 	s.ledger = ledger.New(s.cluster.Promote(false))
 	s.profiler, _ = profiler.New(profiler.Config{Plugins: []profiler.Plugin{&s.ear}})
 	go func() { _ = s.profiler.Run(t.Context()) }()
-	tracker := New(Config{Profiler: s.profiler, Ledger: s.ledger, Status: func() admin.Status { return admin.Status{} }})
+	status := func() admin.Status { return admin.Status{} }
+	tracker := New(Config{Profiler: s.profiler, Ledger: s.ledger, Status: status})
 	server, err := admin.New(admin.Config{Node: struct{ admin.Node }{}, Steps: tracker, SocketPath: s.socket})
 	if err != nil {
 		t.Fatal(err)
@@ -120,7 +121,8 @@ func TestProgramThatDiesAfterAnEffectFreesItsMessageAndKeepsTheResult(t *testing
 	if err != nil {
 		t.Fatal(err)
 	}
-	fmt.Fprint(conn, "POST /v1/steps HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: "+report.Protocol+"\r\n\r\n",
+	fmt.Fprint(conn, "POST /v1/steps HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\n",
+		"Upgrade: "+report.Protocol+"\r\n\r\n",
 		"1\td\tbegin\t7\t\t\"orders\"\t\"o-17\"\t\"\"\t\"\"\t0\t\n",
 		"2\td\teffect\t7\t\t\"charge\"\t\"\"\t\"\"\t\"\"\t0\t\n")
 	for answers := bufio.NewScanner(conn); answers.Scan() && answers.Text() != "2\t3600000"; {
@@ -128,7 +130,9 @@ func TestProgramThatDiesAfterAnEffectFreesItsMessageAndKeepsTheResult(t *testing
 	orders, receipt := connect(t).Workflow("orders"), 0
 	deliver := func() (busy bool) {
 		err := orders.Deliver(t.Context(), "o-17", func(ctx context.Context) (err error) {
-			receipt, err = profiler.Effect(ctx, "charge", "", func(context.Context, string) (int, error) { return -1, nil })
+			receipt, err = profiler.Effect(ctx, "charge", "", func(context.Context, string) (int, error) {
+				return -1, nil
+			})
 			return err
 		})
 		_, busy = errors.AsType[*profiler.DuplicateError](err)
