@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+
+	"github.com/interlok-ha/interlok-ha/internal/source"
 )
 
 const (
@@ -31,6 +33,8 @@ var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interva
 type Host struct {
 	Log  zerolog.Logger
 	Wait time.Duration // how long to wait for a port that is in use
+	// Own returns the address by which the peers know this host, for [source.Dial]. It may be nil.
+	Own func() netip.Addr
 }
 
 // Listen opens a TCP and a UDP socket on one port. If the port is in use, Listen waits a few seconds for it.
@@ -78,9 +82,12 @@ func listenBoth(bind netip.AddrPort) (net.Listener, net.PacketConn, error) {
 }
 
 // Dial opens a TCP connection. Go switches Nagle's delay off by default.
-func (Host) Dial(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
-	d := net.Dialer{KeepAliveConfig: keepAlive}
-	return d.DialContext(ctx, "tcp", to.String())
+func (h Host) Dial(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
+	var own netip.Addr
+	if h.Own != nil {
+		own = h.Own()
+	}
+	return source.Dial(ctx, net.Dialer{KeepAliveConfig: keepAlive}, "tcp", own, to)
 }
 
 // advertised returns the address that peers should use to reach a socket. For a socket that is bound to all

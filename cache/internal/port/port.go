@@ -94,6 +94,14 @@ func (p *Port) Addr() netip.AddrPort {
 	return own
 }
 
+// Own returns the address of the sockets, or the one that other instances use if the sockets have all addresses.
+func (p *Port) Own() netip.Addr {
+	if local := p.Local().Addr(); !local.IsUnspecified() {
+		return local
+	}
+	return p.Addr().Addr()
+}
+
 // Advertise sets the address that other instances use. Port 0 stands for the port of the sockets, and the zero
 // value for their address.
 func (p *Port) Advertise(at netip.AddrPort) { p.outer.Store(&at) }
