@@ -31,16 +31,22 @@ type Counter struct {
 
 	// Most messages begin and end without an event of another one between, and never enter the map.
 	current message
-	others  map[string]message
+	others  map[identity]message
 	spare   [][]span // of messages that have ended
 
 	doubtful bool // whether ends may have been lost since the last sweep
 	swept    int  // how many messages the last sweep has left
 }
 
+// identity distinguishes the open messages. The id alone does not, because two workflows may deliver it at once.
+type identity struct {
+	flight uint32 // see profiler.Event.Flight
+	id     string // empty if there is no message
+}
+
 // message is one that has begun and not ended.
 type message struct {
-	id       string         // empty if there is no message
+	identity
 	workflow *profiler.Step // the one that began last
 	open     []span         // sorted by their order
 }
@@ -56,7 +62,7 @@ const maxSpare = 256
 
 // NewCounter returns a counter without rows.
 func NewCounter(cfg Config) *Counter {
-	return &Counter{cfg: cfg, since: time.Now(), others: map[string]message{}}
+	return &Counter{cfg: cfg, since: time.Now(), others: map[identity]message{}}
 }
 
 // Reset begins the figures of a new term.
@@ -72,22 +78,22 @@ func (c *Counter) Observe(batch []profiler.Event) {
 	defer c.mu.Unlock()
 	for i := range batch {
 		if e := &batch[i]; e.Order > 0 {
-			if e.ID != c.current.id {
-				c.turnTo(e)
+			if of := (identity{e.Flight, e.ID}); of != c.current.identity {
+				c.turnTo(of)
 			}
 			c.apply(e)
 		}
 	}
 }
 
-// turnTo makes the message of e the current one.
-func (c *Counter) turnTo(e *profiler.Event) {
+// turnTo makes another message the current one.
+func (c *Counter) turnTo(of identity) {
 	m := &c.current
 	if m.id != "" {
 		c.park()
 	}
-	if known, ok := c.others[e.ID]; ok {
-		delete(c.others, e.ID)
+	if known, ok := c.others[of]; ok {
+		delete(c.others, of)
 		if len(c.spare) < maxSpare && m.open != nil && cap(m.open) <= maxSpare {
 			c.spare = append(c.spare, m.open)
 		}
@@ -97,21 +103,18 @@ func (c *Counter) turnTo(e *profiler.Event) {
 	if last := len(c.spare) - 1; m.open == nil && last >= 0 {
 		m.open, c.spare = c.spare[last], c.spare[:last]
 	}
-	m.id = e.ID
+	m.identity = of
 }
 
 // park moves the current message into the map.
 func (c *Counter) park() {
-	c.others[c.current.id] = c.current
+	c.others[c.current.identity] = c.current
 	c.current = message{}
 }
 
 // apply counts an event of the current message.
 func (c *Counter) apply(e *profiler.Event) {
 	m := &c.current
-	if e.Order == 1 && e.Phase == profiler.Started { // the end of an earlier message with this id may have been lost
-		m.open = m.open[:0]
-	}
 	at := place{workflow: e.Step}
 	if e.Parent > 0 {
 		at = place{m.workflowOf(e.Parent), e.Step}
@@ -127,7 +130,10 @@ func (c *Counter) apply(e *profiler.Event) {
 	}
 	if i, ok := m.find(e.Order); ok {
 		at = m.open[i].place
-		m.open = append(m.open[:i], m.open[i+1:]...)
+		if i < len(m.open)-1 { // copying nothing would cost a call too
+			copy(m.open[i:], m.open[i+1:])
+		}
+		m.open = m.open[:len(m.open)-1]
 	}
 	if at.workflow != nil { // or else the start of its workflow was dropped
 		c.table.rowOf(at).count(e.Took, e.Phase != profiler.Completed)
@@ -172,8 +178,12 @@ func (c *Counter) sweep() {
 	if c.current.id != "" {
 		c.park()
 	}
-	maps.DeleteFunc(c.others, func(id string, _ message) bool { return !c.cfg.Running(id) })
-	c.doubtful, c.swept = false, len(c.others)
+	maps.DeleteFunc(c.others, func(of identity, _ message) bool { return !c.cfg.Running(of.id) })
+	ids := map[string]bool{}
+	for of := range c.others {
+		ids[of.id] = true
+	}
+	c.doubtful, c.swept = len(ids) < len(c.others), len(c.others) // of two with one id, only one may be running
 }
 
 // countOpen sets the numbers of the workflows and steps in progress.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -116,6 +117,19 @@ func TestStepsAreOpenUntilTheyOrTheirMessagesEnd(t *testing.T) {
 	r.expect("orders/ workflow 0 0 90 0 0", "orders/ship producer 0 0 80 0 0")
 }
 
+func TestTwoWorkflowsThatDeliverOneIDAtOnceKeepTheirOwnSteps(t *testing.T) {
+	r := newRig(t)
+	inOrders, order := r.Workflow("orders", profiler.Stored()).Begin(ledger.Apart, "o-1")
+	inBilling, bill := r.Workflow("billing", profiler.Stored()).Begin(ledger.Apart, "o-1")
+	r.expect("billing/ workflow 0 0 1 0 0", "orders/ workflow 0 0 1 0 0")
+	timed(inOrders, r.Producer("ship"), 10, nil)
+	order.EndAfter(20*time.Microsecond, nil)
+	timed(inBilling, r.Producer("charge"), 5, nil)
+	bill.EndAfter(5*time.Microsecond, nil)
+	r.expect("orders/ workflow 1 0 0 20 1", "orders/ship producer 1 0 0 10 0.5",
+		"billing/ workflow 1 0 0 5 1", "billing/charge producer 1 0 0 5 1")
+}
+
 func TestPercentilesCoverOnlyTheLastTimes(t *testing.T) {
 	r := newRig(t)
 	orders := r.Workflow("orders")
@@ -151,9 +165,12 @@ func TestNamesBeyondTheLimitShareARow(t *testing.T) {
 func TestMessagesWhoseEndsWereLostAreForgotten(t *testing.T) {
 	r := newRig(t)
 	orders := r.Workflow("orders")
-	orders.Begin(t.Context(), "running")
+	_, running := orders.Begin(t.Context(), "running")
 	r.counter.Observe([]profiler.Event{{ID: "over", Step: orders, Order: 1, Phase: profiler.Started}})
 	r.expect("orders/ workflow 0 0 2 0 0")
+	r.counter.Observe([]profiler.Event{{ID: "running", Step: orders, Order: 1, Phase: profiler.Started}})
 	r.counter.Lost(1)
-	r.expect("orders/ workflow 0 0 1 0 0")
+	r.expect("orders/ workflow 0 0 2 0 0") // an earlier message with that id cannot be told apart yet
+	running.EndAfter(0, nil)
+	r.expect("orders/ workflow 1 0 0 0 0")
 }
