@@ -203,11 +203,21 @@ func (a *API) runKeys(of admin.MessageRef) (keys []string) {
 	return keys
 }
 
+// keyed returns the message with this key, or the delivery that the named workflow has stored under its second key.
+func (a *API) keyed(of admin.MessageRef) (found, bool) {
+	f, ok := a.get(of.ID)
+	if of.Workflow == "" || ok && f.Workflow == of.Workflow {
+		return f, ok
+	}
+	f, ok = a.get(ledger.SecondKey(of.Workflow, of.ID))
+	return f, ok && f.Delivered() && f.Workflow == of.Workflow
+}
+
 // find returns the one message with this id or key. If a workflow has both, the key counts, so that each message can be
 // named.
 func (a *API) find(of admin.MessageRef, source admin.MessageSource) (found, error) {
 	var all []found
-	if f, ok := a.get(of.ID); ok && (of.Workflow == "" || of.Workflow == f.Workflow) {
+	if f, ok := a.keyed(of); ok {
 		all = append(all, f)
 	}
 	if of.Workflow == "" || len(all) == 0 {
