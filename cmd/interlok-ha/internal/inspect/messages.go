@@ -150,7 +150,8 @@ func printMessages(out *screen.Page, list iter.Seq[admin.Message]) {
 
 // errorText returns the first line of the error that keeps a message from succeeding, or "".
 func errorText(m *admin.Message) string {
-	if m.State != admin.MessageFailed && m.State != admin.MessageGivenUp && m.Phase != flowapi.Retrying {
+	retried := m.Phase == flowapi.Retrying || m.Delivered && m.InFlight
+	if m.State != admin.MessageFailed && m.State != admin.MessageGivenUp && !retried {
 		return ""
 	}
 	first, _, more := strings.Cut(strings.TrimSpace(m.Error), "\n")

@@ -91,3 +91,10 @@ func TestListShowsErrorsAndSaysThatItIsCut(t *testing.T) {
 		}
 	}
 }
+
+func TestListSaysWhyADeliveryIsStillInFlight(t *testing.T) {
+	m := admin.Message{Delivered: true, InFlight: true, State: admin.MessageInFlight, Error: "the carrier is closed"}
+	if got := errorText(&m); got != m.Error {
+		t.Errorf("the column ERROR has %q", got)
+	}
+}
