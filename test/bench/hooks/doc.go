@@ -9,6 +9,7 @@
 // in the background. Not measured: disks and networks. All that is written is
 // thrown away.
 //
-// TestMessages measures whole messages with Wrap, Fence and Once in a cluster of three, beside a row for each message
-// in PostgreSQL with a synchronous standby. It needs PostgreSQL's programs, and a disk under TMPDIR.
+// TestMessages measures whole messages in a cluster of three, beside a row for each message in PostgreSQL with a
+// synchronous standby. It needs PostgreSQL's programs, and a disk under TMPDIR. With -sustain=10m, TestSustained keeps
+// up the full rate for that long.
 package hooks

@@ -12,13 +12,24 @@ import (
 	"time"
 )
 
+// The ways in which a program can use the hooks. PostgreSQL keeps the promise of useWrap or of useDeliver.
+const (
+	useWrap       = "Wrap"      // with Once and Fence; only the start is committed
+	useCommitted  = "committed" // the same, and the caller waits until the end is committed, as the adapters do
+	useDeliver    = "Deliver"
+	useMiddleware = "Middleware" // with one effect; the requests do not cross a network
+	useConsume    = "Consume"    // with one effect
+	useSerial     = "serial"     // the loop that the Kafka example of 0.4.0 had
+)
+
 // load is one turn of a contestant.
 type load struct {
-	Callers   int
-	For       time.Duration
-	Committed bool   // whether a caller also waits until the end of its message is committed
-	Again     bool   // in place of new messages, those of the last turn are delivered again, and checked
-	Profile   string // file for a CPU profile of the program
+	Use     string
+	Effects int // of each message, with useDeliver
+	Callers int
+	For     time.Duration
+	Again   bool   // in place of new messages, those of the last turn are delivered again, and checked
+	Profile string // file for a CPU profile of the program
 }
 
 // result is what a turn has measured.
@@ -30,14 +41,14 @@ type result struct {
 	Err      string
 }
 
-// parcel is a message, and counts its own effect.
+// parcel is a message, and counts its own last effect.
 type parcel struct {
 	id      string
 	shipped int
 }
 
 // handler ships a parcel unless it has done so before. A duplicate is no error.
-type handler func(ctx context.Context, o *parcel, committed bool) error
+type handler func(ctx context.Context, o *parcel, l *load) error
 
 // source delivers parcels to a handler.
 type source struct {
@@ -50,7 +61,7 @@ func (s *source) turn(l load) result {
 	defer fail(nil)
 	var r result
 	if l.Again {
-		s.deliverAgain(ctx, fail)
+		s.deliverAgain(ctx, fail, l)
 	} else {
 		r = s.deliver(ctx, fail, l)
 	}
@@ -71,7 +82,7 @@ func (s *source) deliver(ctx context.Context, fail func(error), l load) result {
 			for more := true; more && ctx.Err() == nil; more = time.Since(began) < l.For {
 				o := &parcel{id: prefix + strconv.Itoa(len(times[i]))}
 				started := time.Now()
-				if err := s.handle(ctx, o, l.Committed); err != nil {
+				if err := s.handle(ctx, o, &l); err != nil {
 					fail(err)
 				}
 				times[i], s.last[i] = append(times[i], time.Since(started)), append(s.last[i], o)
@@ -87,13 +98,13 @@ func (s *source) deliver(ctx context.Context, fail func(error), l load) result {
 }
 
 // deliverAgain fails unless each parcel of the last turn was shipped once, and is not shipped again.
-func (s *source) deliverAgain(ctx context.Context, fail func(error)) {
+func (s *source) deliverAgain(ctx context.Context, fail func(error), l load) {
 	var callers sync.WaitGroup
 	for _, parcels := range s.last {
 		callers.Go(func() {
 			for _, o := range parcels {
 				first := o.shipped
-				if err := s.handle(ctx, o, false); err != nil {
+				if err := s.handle(ctx, o, &l); err != nil {
 					fail(err)
 				} else if first != 1 || o.shipped != 1 {
 					fail(fmt.Errorf("%s was shipped %d times, and %d after a second delivery", o.id, first, o.shipped))

@@ -17,9 +17,10 @@ import (
 )
 
 var (
-	program  = flag.String("program", "", "the interlok-ha to measure; by default it is built")
-	settings = flag.String("set", "", "further settings of our instances, with spaces between them")
-	profile  = flag.String("profile", "", "existing folder for CPU profiles of our programs, as an absolute path")
+	program     = flag.String("program", "", "the interlok-ha to measure; by default it is built")
+	settings    = flag.String("set", "", "further settings of our instances, with spaces between them")
+	turnsOfEach = flag.Int("turns", 5, "how many turns each contestant has")
+	profile     = flag.String("profile", "", "existing folder for CPU profiles of our programs, as an absolute path")
 )
 
 func TestMain(m *testing.M) {
@@ -47,24 +48,25 @@ func (s system) cpu() map[int]time.Duration {
 	return used
 }
 
-// contestant is a row of the table.
+// contestant is a row of a table.
 type contestant struct {
 	system
-	name      string
-	committed bool
-	results   map[int][]result // by the number of callers, one for each round
+	name    string
+	use     string
+	effects int
+	results map[int][]result // by the number of callers, one for each round
 }
 
 // play measures a turn, and then checks that each of its messages was done exactly once.
 func (c *contestant) play(t *testing.T, l load) result {
-	l.Committed = c.committed
+	l.Use, l.Effects = c.use, c.effects
 	before := c.cpu()
 	r := c.turn(l)
 	for pid, used := range c.cpu() {
 		r.CPU += (used - before[pid]) / time.Duration(max(1, r.Messages))
 	}
 	if r.Err == "" {
-		r.Err = c.turn(load{Again: true}).Err
+		r.Err = c.turn(load{Use: l.Use, Effects: l.Effects, Again: true}).Err
 	}
 	if r.Err != "" {
 		t.Fatalf("%s, %d at once: %s", c.name, l.Callers, r.Err)
@@ -72,7 +74,48 @@ func (c *contestant) play(t *testing.T, l load) result {
 	return r
 }
 
-// TestMessages measures the README's example beside an inbox table. It has no goals of speed.
+// contest is a table. Its ratios are to its first contestant in the same round.
+type contest struct {
+	name        string
+	callers     []int
+	contestants []*contestant
+}
+
+func contests(postgres, run, embedded system) []contest {
+	const inRun, inHA = " under `interlok-ha run`", " with package ha"
+	row := func(s system, name, use string, effects int) *contestant {
+		return &contestant{system: s, name: name, use: use, effects: effects, results: map[int][]result{}}
+	}
+	return []contest{
+		{"one-effect", []int{1, 64}, []*contestant{
+			row(postgres, "PostgreSQL: INSERT and UPDATE", useDeliver, 1),
+			row(run, "`Deliver`"+inRun, useDeliver, 1),
+			row(embedded, "`Deliver`"+inHA, useDeliver, 1),
+			row(run, "`Middleware`"+inRun, useMiddleware, 1),
+			row(run, "`Wrap`, end committed,"+inRun, useCommitted, 0),
+		}},
+		{"three-effects", []int{1, 64}, []*contestant{
+			row(postgres, "PostgreSQL: INSERT and three UPDATEs", useDeliver, 3),
+			row(run, "`Deliver`"+inRun, useDeliver, 3),
+			row(embedded, "`Deliver`"+inHA, useDeliver, 3),
+		}},
+		{"start-only", []int{1, 64}, []*contestant{
+			row(postgres, "PostgreSQL: INSERT", useWrap, 0),
+			row(run, "`Wrap`"+inRun, useWrap, 0),
+			row(embedded, "`Wrap`"+inHA, useWrap, 0),
+		}},
+		{"kafka", []int{partitions}, []*contestant{
+			row(run, "one record at a time", useSerial, 0),
+			row(run, "`Consume`", useConsume, 0),
+		}},
+		{"many-effects", []int{1}, []*contestant{
+			row(run, "100 effects", useDeliver, 100),
+			row(run, "1,000 effects", useDeliver, 1000),
+		}},
+	}
+}
+
+// TestMessages measures the hooks beside an inbox table. It has no goals of speed. Each table is a subtest.
 func TestMessages(t *testing.T) {
 	if !*measure {
 		t.Skip("needs -measure")
@@ -81,55 +124,53 @@ func TestMessages(t *testing.T) {
 	if err := unix.Statfs(os.TempDir(), &fs); err == nil && fs.Type == unix.TMPFS_MAGIC {
 		t.Fatalf("%s is in memory; set TMPDIR to a directory on a disk", os.TempDir())
 	}
-	postgres, run, embedded := startPostgres(t), startOurs(t, "bench-command"), startOurs(t, "bench-embedded")
-	all := []*contestant{
-		{system: postgres, name: "PostgreSQL"},
-		{system: run, name: "under `interlok-ha run`"},
-		{system: embedded, name: "with package ha"},
-		{system: postgres, name: "PostgreSQL, end committed", committed: true},
-		{system: run, name: "under `interlok-ha run`, end committed", committed: true},
-		{system: embedded, name: "with package ha, end committed", committed: true},
+	for _, c := range contests(startPostgres(t), startOurs(t, "bench-command"), startOurs(t, "bench-embedded")) {
+		t.Run(c.name, func(t *testing.T) {
+			c.run(t)
+			c.print()
+		})
 	}
-	rounds := 5
+}
+
+func (c *contest) run(t *testing.T) {
+	rounds, all := *turnsOfEach, c.contestants
 	if testing.Short() {
 		rounds = 1
 	}
-	for _, c := range all {
-		c.results = map[int][]result{}
-		c.play(t, load{Callers: 64, For: time.Second / 2}) // warms up
+	for _, row := range all {
+		row.play(t, load{Callers: slices.Max(c.callers), For: time.Second / 2}) // warms up
 	}
 	for round := range rounds {
-		for _, callers := range []int{1, 64} {
+		for _, callers := range c.callers {
 			for i := range all {
 				row := (round + i) % len(all)
 				l := load{Callers: callers, For: time.Second}
 				if *profile != "" {
-					name := fmt.Sprintf("row%d-%dcallers-round%d.pprof", row+1, callers, round)
+					name := fmt.Sprintf("%s-row%d-%dcallers-round%d.pprof", c.name, row+1, callers, round)
 					l.Profile = filepath.Join(*profile, name)
 				}
 				all[row].results[callers] = append(all[row].results[callers], all[row].play(t, l))
 			}
 		}
 	}
-	printMessages(all)
 }
 
-// printMessages prints a table in Markdown. The ratios are to the first contestant in the same round.
-func printMessages(all []*contestant) {
-	rounds := len(all[0].results[1])
-	for _, callers := range []int{1, 64} {
-		fmt.Printf("\n| %d at once, medians of %d rounds | messages a second | ÷ PostgreSQL | p50 | p99 |"+
-			" CPU for a message |\n|---|---|---|---|---|---|\n", callers, rounds)
-		for _, c := range all {
+// print prints the tables in Markdown.
+func (c *contest) print() {
+	for _, callers := range c.callers {
+		first := c.contestants[0].results[callers]
+		fmt.Printf("\n| %s, %d at once, medians of %d rounds | messages a second | ÷ the first row | p50 | p99 |"+
+			" CPU for a message |\n|---|---|---|---|---|---|\n", c.name, callers, len(first))
+		for _, row := range c.contestants {
 			of := func(figure func(r, first result) float64) float64 {
 				var values []float64
-				for round, r := range c.results[callers] {
-					values = append(values, figure(r, all[0].results[callers][round]))
+				for round, r := range row.results[callers] {
+					values = append(values, figure(r, first[round]))
 				}
 				slices.Sort(values)
-				return values[rounds/2]
+				return values[len(values)/2]
 			}
-			fmt.Printf("| %s | %.0f | %.2f | %.1f ms | %.1f ms | %.0f µs |\n", c.name,
+			fmt.Printf("| %s | %.1f | %.3f | %.1f ms | %.1f ms | %.0f µs |\n", row.name,
 				of(func(r, _ result) float64 { return r.Rate }),
 				of(func(r, first result) float64 { return r.Rate / first.Rate }),
 				of(func(r, _ result) float64 { return r.P50.Seconds() * 1e3 }),

@@ -7,12 +7,17 @@ import (
 	"encoding/json"
 	"errors"
 	"flag"
+	"fmt"
+	"io"
 	"log/slog"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"runtime/pprof"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -22,6 +27,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/profiler/httphook"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
@@ -38,16 +44,16 @@ var settingsOfInit = []string{
 
 func (o *parcel) ID() string { return o.id }
 
-// wrapped is the README's example. For a committed end it does what the adapters do around it.
+// wrapped is examples/wrapped. For a committed end it does what the adapters do around it.
 func wrapped(p *profiler.Profiler) handler {
 	ship := profiler.Wrap(p.Producer("ship", profiler.Fence()), func(_ context.Context, o *parcel) error {
 		o.shipped++
 		return nil
 	})
 	handle := profiler.Wrap(p.Workflow("orders", profiler.Once()), ship)
-	return func(ctx context.Context, o *parcel, committed bool) error {
+	return func(ctx context.Context, o *parcel, l *load) error {
 		var d *delivery.Delivery
-		if committed {
+		if l.Use == useCommitted {
 			ctx, d = delivery.New(ctx, delivery.Source{Repeats: true, Awaits: true})
 		}
 		err := handle(ctx, o)
@@ -55,6 +61,71 @@ func wrapped(p *profiler.Profiler) handler {
 			err = nil
 		}
 		return errors.Join(err, d.Wait(context.WithoutCancel(ctx)))
+	}
+}
+
+// effects is the handler of a delivery.
+func effects(ctx context.Context, o *parcel, n int) (err error) {
+	for i := 1; i <= n && err == nil; i++ {
+		_, err = profiler.Effect(ctx, "ship", strconv.Itoa(i), func(context.Context, string) (string, error) {
+			if i == n {
+				o.shipped++
+			}
+			return "receipt-4711", nil
+		})
+	}
+	return err
+}
+
+// delivered is the README's example.
+func delivered(p *profiler.Profiler) handler {
+	orders := p.Workflow("orders")
+	return func(ctx context.Context, o *parcel, l *load) error {
+		return orders.Deliver(ctx, o.id, func(ctx context.Context) error { return effects(ctx, o, l.Effects) })
+	}
+}
+
+// requested passes each parcel to httphook.Middleware as a request.
+func requested(p *profiler.Profiler) handler {
+	caller := func(*http.Request) string { return "north" }
+	once := httphook.Middleware(p.Workflow("orders"), httphook.Options{Caller: caller})
+	return func(ctx context.Context, o *parcel, _ *load) error {
+		r, err := http.NewRequestWithContext(ctx, http.MethodPost, "/orders", strings.NewReader(`{"item":"kettle"}`))
+		if err != nil {
+			return err
+		}
+		r.Header.Set("Idempotency-Key", o.id)
+		w := httptest.NewRecorder()
+		once(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if effects(r.Context(), o, 1) == nil {
+				w.WriteHeader(http.StatusCreated)
+				_, _ = io.WriteString(w, `{"receipt":"receipt-4711"}`)
+			}
+		})).ServeHTTP(w, r)
+		if w.Code != http.StatusCreated {
+			return fmt.Errorf("the answer is %d: %s", w.Code, w.Body)
+		}
+		return nil
+	}
+}
+
+// turns returns the function that plays a turn with the profiler.
+func turns(p *profiler.Profiler) func(load) result {
+	handlers := map[string]handler{useDeliver: delivered(p), useMiddleware: requested(p)}
+	handlers[useWrap], handlers[useCommitted] = wrapped(p), wrapped(p)
+	s := source{handle: func(ctx context.Context, o *parcel, l *load) error { return handlers[l.Use](ctx, o, l) }}
+	return func(l load) result {
+		if handlers[l.Use] != nil {
+			return s.turn(l)
+		}
+		if l.Again { // consume has checked its records itself
+			return result{}
+		}
+		r, err := consume(p, l)
+		if err != nil {
+			r.Err = err.Error()
+		}
+		return r
 	}
 }
 
@@ -98,17 +169,17 @@ func embedded(control string, args []string) error {
 // serve answers each load that it receives with its result.
 func serve(control string, p *profiler.Profiler) error {
 	conn, err := net.Dial("unix", control)
-	s := source{handle: wrapped(p)}
+	turn := turns(p)
 	for loads := json.NewDecoder(conn); err == nil; {
 		var l load
 		if err = loads.Decode(&l); err == nil {
-			err = json.NewEncoder(conn).Encode(profiled(&s, l))
+			err = json.NewEncoder(conn).Encode(profiled(turn, l))
 		}
 	}
 	return err
 }
 
-func profiled(s *source, l load) result {
+func profiled(turn func(load) result, l load) result {
 	if l.Profile != "" {
 		file, err := os.Create(l.Profile)
 		if err == nil {
@@ -120,7 +191,7 @@ func profiled(s *source, l load) result {
 		}
 		defer pprof.StopCPUProfile()
 	}
-	return s.turn(l)
+	return turn(l)
 }
 
 // startOurs starts a cluster of three whose master has the given role, and waits until both slaves are in sync.

@@ -20,15 +20,18 @@ import (
 	"github.com/interlok-ha/interlok-ha/witness/witnesstest"
 )
 
-// inbox inserts a row before it ships a parcel. For a committed end it then marks that row as done.
+// inbox inserts a row before it ships a parcel. Like a delivery, it then commits the end of each effect in that row. The
+// last of these commits marks the row as done.
 func inbox(db *pgxpool.Pool) handler {
-	return func(ctx context.Context, o *parcel, committed bool) error {
+	return func(ctx context.Context, o *parcel, l *load) error {
 		inserted, err := db.Exec(ctx, "INSERT INTO inbox (id) VALUES ($1) ON CONFLICT DO NOTHING", o.id)
 		if err != nil || inserted.RowsAffected() == 0 {
 			return err
 		}
-		if o.shipped++; committed {
-			_, err = db.Exec(ctx, "UPDATE inbox SET done = true WHERE id = $1", o.id)
+		o.shipped++
+		for effect := 1; effect <= l.Effects && err == nil; effect++ {
+			_, err = db.Exec(ctx, "UPDATE inbox SET effects = $2, done = $3 WHERE id = $1", o.id, effect,
+				effect == l.Effects)
 		}
 		return err
 	}
@@ -39,7 +42,7 @@ func inbox(db *pgxpool.Pool) handler {
 func startPostgres(t *testing.T) system {
 	server := witnesstest.Postgres(t, "")
 	standbyURL := startStandby(t, filepath.Dir(server.Addr))
-	server.Ctl("CREATE TABLE inbox (id text PRIMARY KEY, done boolean NOT NULL DEFAULT false)")
+	server.Ctl("CREATE TABLE inbox (id text PRIMARY KEY, effects int, done boolean NOT NULL DEFAULT false)")
 	server.Ctl("ALTER SYSTEM SET synchronous_standby_names = '*'")
 	server.Ctl("SELECT pg_reload_conf()")
 	lab.Wait(t, "commits wait for both disks", time.Minute, func() bool {
