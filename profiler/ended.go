@@ -28,8 +28,7 @@ func (sh *shard) awaitEnd(ctx context.Context, id string) error {
 	drain := *sh.endSlot(id)
 	sh.mu.Unlock()
 	for _, q := range p.queues {
-		// The hooks themselves report to an instance in another process.
-		if _, remote := q.pl.(*failover); q.isFencer && !remote && !q.hasProcessed(drain) {
+		if q.isFencer && !q.hasProcessed(drain) {
 			return p.flush(ctx, true)
 		}
 	}

@@ -142,7 +142,9 @@ func New(cfg Config) (*Profiler, error) {
 		if r, ok := pl.(Resumer); ok {
 			p.resumers = append(p.resumers, r)
 		}
-		p.queues = append(p.queues, newPluginQueue(p, pl))
+		if _, remote := pl.(*failover); !remote { // the hooks themselves report to an instance in another process
+			p.queues = append(p.queues, newPluginQueue(p, pl))
+		}
 	}
 	return p, nil
 }

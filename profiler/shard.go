@@ -69,6 +69,13 @@ func (sh *shard) wait() {
 	}
 }
 
+// unbuffered stands for the length of the buffer after an event that nobody reads. Such an event is not dropped.
+const unbuffered = -1
+
+// isUnread reports whether events need no buffer, because the only plugin is failover in a command, to which the hooks
+// report directly. The caller holds sh.mu.
+func (sh *shard) isUnread() bool { return len(sh.p.queues) == 0 && sh.p.failover != nil && !sh.closed }
+
 // add appends an event to buf, which it allocates if needed. The caller holds sh.mu.
 func (sh *shard) add(e *Event) {
 	if sh.buf == nil {

@@ -91,10 +91,15 @@ func (sh *shard) release(r *run) {
 	r.next, sh.free = sh.free, r
 }
 
-// start adds the step's start event to the shard's buffer. It returns the buffer's new length, or 0 if the
-// event was dropped. The caller holds sh.mu.
+// start adds the step's start event to the shard's buffer. It returns the buffer's new length, or unbuffered, or 0
+// if the event was dropped. The caller holds sh.mu.
 func (r *run) start(d *Detail) int {
 	sh := r.sh
+	if sh.isUnread() {
+		sh.events++
+		r.index = -1
+		return unbuffered
+	}
 	n := len(sh.buf)
 	if n >= sh.limit || sh.closed || r.m != nil && r.m.mute {
 		sh.dropped++
@@ -255,6 +260,9 @@ func failureOf(phase Phase, d *Detail) string {
 // returns the buffer's new length if the buffer grew, and otherwise 0. The caller holds sh.mu.
 func (r *run) recordEnd(phase, message Phase, now time.Duration, d *Detail) int {
 	m, sh, n := r.m, r.sh, 0
+	if sh.isUnread() {
+		return 0
+	}
 	took := now - r.ev.At
 	// A workflow keeps its start event if its declared time would date the message back, perhaps into an earlier term.
 	buffered := r.index >= 0 && r.gen == sh.gen && !sh.closed
