@@ -37,7 +37,8 @@ type Options struct {
 //
 // A request is done if the handler writes a status below 400, other than 307 and 308. A handler that writes nothing has
 // not declared success. Once an effect has begun, a status from 400 to 499 is final too, except for 408, 409, 425 and
-// 429. Such a response is sent after its commit. Each repetition gets it again, without cookies and with the header
+// 429. For 401 and 403 that effect has to be in the same try, so that an expired token ends no request. A final
+// response is sent after its commit. Each repetition gets it again, without cookies and with the header
 // Idempotent-Replayed: true. A body above 64 KiB is not stored, and the repetition then has the header
 // Idempotent-Replayed-Body: omitted. After any other response, a repetition calls the handler again.
 //
@@ -99,14 +100,15 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 			ctx, cancel = context.WithDeadline(ctx, deadline)
 			defer cancel()
 		}
-		next.ServeHTTP(wholeWriter{rec}, req.with(ctx))
-		return conclude(rec, outer, x)
+		begunEarlier := x.Begun.Swap(false)
+		req.serve(ctx, wholeWriter{rec}, next)
+		return conclude(rec, outer, x, begunEarlier)
 	})
 	switch refusal := m.refusalOf(err, x, handled); {
 	case refusal != nil:
 		refusal.replace(rec, outer)
 	case x.Replayed:
-		replay(w, x.Reply)
+		replay(w, r, x.Reply)
 	case rec.outcome() == 0:
 		m.logIfSilent(r.Context(), rec)
 	}
@@ -123,15 +125,16 @@ func (m *middleware) deliver(
 	return m.step.Deliver(delivery.WithExchange(context.WithoutCancel(caller), x), id, fn)
 }
 
-// conclude returns the outcome of a handler for Deliver, and sets the reply if that outcome is final.
-func conclude(rec *recorder, outer http.Header, x *delivery.Exchange) error {
+// conclude returns the outcome of a handler for Deliver, and sets the reply if that outcome is final. x.Begun
+// covers only the effects of this try, and begunEarlier those of the tries before it.
+func conclude(rec *recorder, outer http.Header, x *delivery.Exchange, begunEarlier bool) error {
 	switch status := rec.outcome(); {
 	case status < http.StatusOK:
 		return errSilent
 	case !unprocessed(status):
 		x.Reply = replyOf(rec, outer)
 		return nil
-	case x.Begun.Load() && final(status):
+	case final(status) && (x.Begun.Load() || begunEarlier && !unauthorized(status)):
 		x.Reply = replyOf(rec, outer)
 		return profiler.Permanent(statusError(status))
 	default:
@@ -146,6 +149,12 @@ func final(status int) bool {
 		return false
 	}
 	return status/100 == 4
+}
+
+// unauthorized reports whether a status can come from a check of credentials. If these have expired since the last try,
+// the caller has to be able to finish its request with new ones.
+func unauthorized(status int) bool {
+	return status == http.StatusUnauthorized || status == http.StatusForbidden
 }
 
 // refusal is an answer of the middleware itself.

@@ -88,7 +88,7 @@ func TestWhichStatusesAreFinal(t *testing.T) {
 	}{
 		{false, true, []int{200, 204, 303}},
 		{false, false, []int{0, 307, 308, 400, 410, 500}},
-		{true, true, []int{201, 400, 402, 410, 422}},
+		{true, true, []int{201, 400, 401, 402, 403, 410, 422}},
 		{true, false, []int{0, 307, 408, 409, 425, 429, 502}},
 	} {
 		for _, status := range tt.statuses {
@@ -248,7 +248,8 @@ func FuzzReplay(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, head []byte) {
 		w := httptest.NewRecorder()
-		if replay(w, delivery.Reply{Head: head}); w.Code < 200 || w.Header().Get("Idempotent-Replayed") != "true" {
+		replay(w, new(http.Request), delivery.Reply{Head: head})
+		if w.Code < 200 || w.Header().Get("Idempotent-Replayed") != "true" {
 			t.Errorf("got %d %v", w.Code, w.Header())
 		}
 	})

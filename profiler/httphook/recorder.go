@@ -29,6 +29,8 @@ type recorder struct {
 	room     int         // how many more bytes of the body may be held
 	body     []byte
 
+	encoding []string // the Content-Encoding that outer middleware has set
+
 	whole     bool      // whether the body is held whatever its size
 	gin       ginWriter // the ResponseWriter, if it is Gin's
 	ginStatus bool      // whether the handler has passed a status to gin
@@ -40,7 +42,7 @@ type recorder struct {
 
 func newRecorder(w http.ResponseWriter) *recorder {
 	gin, _ := w.(ginWriter)
-	return &recorder{ResponseWriter: w, gin: gin}
+	return &recorder{ResponseWriter: w, gin: gin, encoding: w.Header()["Content-Encoding"]}
 }
 
 // begin starts to hold a response. Like the server, it ignores later changes to the headers, except for trailers.
@@ -73,10 +75,15 @@ func (rec *recorder) refuse(status int, text string) {
 	rec.refused = true
 }
 
-// discard forgets a response that is held.
+// discard forgets a response that is held, with those of its headers that would make another body unreadable.
 func (rec *recorder) discard() {
-	if rec.held {
-		rec.status, rec.held, rec.explicit, rec.body, rec.err, rec.refused = 0, false, false, nil, nil, false
+	if !rec.held {
+		return
+	}
+	rec.status, rec.held, rec.explicit, rec.body, rec.err, rec.refused = 0, false, false, nil, nil, false
+	rec.Header().Del("Content-Length")
+	if rec.Header().Del("Content-Encoding"); rec.encoding != nil {
+		rec.Header()["Content-Encoding"] = rec.encoding
 	}
 }
 

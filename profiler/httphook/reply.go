@@ -3,12 +3,15 @@ package httphook
 import (
 	"bufio"
 	"bytes"
+	"compress/gzip"
 	"fmt"
+	"io"
 	"maps"
 	"net/http"
 	"net/textproto"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 )
@@ -59,21 +62,39 @@ func headOf(status int, header http.Header) []byte {
 }
 
 // replay sends a stored response. A message that is done without one, as release 0.4.0 can leave it, gets 200.
-func replay(w http.ResponseWriter, reply delivery.Reply) {
+func replay(w http.ResponseWriter, r *http.Request, reply delivery.Reply) {
 	head := textproto.NewReader(bufio.NewReader(bytes.NewReader(reply.Head)))
 	line, _ := head.ReadLine()
 	status, err := strconv.Atoi(line)
 	if err != nil || status < http.StatusOK || status > 999 {
 		status, reply = http.StatusOK, delivery.Reply{Cut: true}
 	}
-	header, _ := head.ReadMIMEHeader() // an error leaves the headers that precede it
+	stored, _ := head.ReadMIMEHeader() // an error leaves the headers that precede it
+	header, body := http.Header(stored), io.Reader(bytes.NewReader(reply.Body))
+	if encoding := header.Get("Content-Encoding"); encoding != "" && !reply.Cut && !accepts(r, encoding) {
+		header.Del("Content-Encoding")
+		body, err = gzip.NewReader(body)
+		reply.Cut = err != nil // the standard library decodes neither br nor zstd
+	}
+	if reply.Cut {
+		body = http.NoBody
+		header.Del("Content-Type")
+		header.Del("Content-Encoding") // that of outer middleware stays, because it encodes an empty body too
+		w.Header().Set("Idempotent-Replayed-Body", "omitted")
+	}
 	maps.Copy(w.Header(), header)
 	w.Header().Set("Idempotent-Replayed", "true")
-	if reply.Cut {
-		w.Header().Set("Idempotent-Replayed-Body", "omitted")
-		w.Header().Del("Content-Type")
-		w.Header().Del("Content-Encoding")
-	}
 	w.WriteHeader(status)
-	_, _ = w.Write(reply.Body) // an error means that the caller has gone away
+	_, _ = io.Copy(w, body) // an error means that the caller has gone away
+}
+
+// accepts reports whether the caller can read a body with the given Content-Encoding.
+func accepts(r *http.Request, encoding string) bool {
+	for item := range strings.SplitSeq(strings.Join(r.Header.Values("Accept-Encoding"), ","), ",") {
+		name, weight, _ := strings.Cut(strings.ReplaceAll(item, " ", ""), ";q=")
+		if strings.EqualFold(name, encoding) {
+			return weight == "" || strings.Trim(weight, "0.") != ""
+		}
+	}
+	return strings.EqualFold(encoding, "identity")
 }

@@ -38,6 +38,18 @@ func (req *request) with(ctx context.Context) *http.Request {
 	return r
 }
 
+// serve calls the handler, and then removes the temporary files of a form that it has parsed. The server does that only
+// for the original request.
+func (req *request) serve(ctx context.Context, w http.ResponseWriter, next http.Handler) {
+	r := req.with(ctx)
+	defer func() {
+		if r.MultipartForm != nil && r.MultipartForm != req.original.MultipartForm {
+			_ = r.MultipartForm.RemoveAll() // the server too ignores this error
+		}
+	}()
+	next.ServeHTTP(w, r)
+}
+
 // read reads and identifies a request, or returns why it is refused.
 func (o Options) read(w http.ResponseWriter, r *http.Request) (*request, *refusal) {
 	if r.ContentLength > o.MaxBody {
