@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/profiler/profilertest"
@@ -112,6 +113,40 @@ func TestOnlyWhatHasEndedIsCommitted(t *testing.T) {
 			if at := k.committed(1); at != 3 && name != "fixed, any group" {
 				t.Errorf("after a stop during the last record, the offset is %d", at)
 			}
+		})
+	}
+}
+
+// Without a committed offset, the next master would begin at the end again.
+func TestFirstRecordIsNotLostToAConsumerThatBeginsAtTheEnd(t *testing.T) {
+	end := kgo.NewOffset().AtEnd()
+	partitions := map[string]map[int32]kgo.Offset{"orders": {0: end}}
+	for name, opts := range map[string][]kgo.Opt{
+		"in a group": inGroup(kgo.ConsumeResetOffset(end)),
+		"fixed":      {kgo.ConsumerGroup("shop"), kgo.ConsumePartitions(partitions)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			k := newTopic(t)
+			k.produce(0, "too early")
+			fetching := make(chan struct{})
+			k.broker.ControlKey(kmsg.Fetch.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+				k.broker.DropControl()
+				close(fetching)
+				return nil, nil, false
+			})
+			go func() {
+				<-fetching
+				k.produce(0, "last")
+			}()
+			p, takeover := profilertest.New(t)
+			same(t, k.consume(p, Options{}, func(string) error {
+				if at := k.committed(0); at != 1 {
+					t.Errorf("during the first record, the offset is %d", at)
+				}
+				return errors.New("not now")
+			}, opts...), "last")
+			same(t, k.consume(takeover(), Options{}, succeed, opts...), "last")
 		})
 	}
 }

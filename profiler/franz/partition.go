@@ -30,7 +30,7 @@ type partition struct {
 	waiting     []*kgo.Record
 	bytes       int // the size of the keys and values in waiting
 	paused      bool
-	uncommitted *kgo.Record // the last record that has ended; nil if its offset is committed
+	uncommitted *kgo.Record // the last record that has ended or precedes the first; nil if its offset is committed
 }
 
 // add queues the records of a fetch.
@@ -42,7 +42,9 @@ func (c *consumer) add(ctx context.Context, name partitionName, records []*kgo.R
 	defer c.mu.Unlock()
 	p := c.partitions[name]
 	if p == nil {
-		p = &partition{arrived: make(chan struct{}, 1)}
+		before := *records[0]
+		before.Offset--
+		p = &partition{arrived: make(chan struct{}, 1), uncommitted: &before}
 		c.partitions[name] = p
 		ctx, p.stop = context.WithCancel(ctx)
 		p.worker.Go(func() { c.work(ctx, name, p) })
@@ -61,8 +63,12 @@ func (c *consumer) add(ctx context.Context, name partitionName, records []*kgo.R
 	}
 }
 
-// work delivers the records of a partition in their order, until ctx ends.
+// work delivers the records of a partition in their order, until ctx ends. It first commits where it begins. The group
+// may have no offset yet, and a next master that is set to begin at the end would then skip a half-done record.
 func (c *consumer) work(ctx context.Context, name partitionName, p *partition) {
+	begin, cancel := context.WithTimeout(ctx, commitTimeout) // otherwise the partitions would time out one by one
+	c.commit(begin)
+	cancel()
 	for {
 		select {
 		case <-ctx.Done():
