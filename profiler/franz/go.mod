@@ -3,8 +3,9 @@ module github.com/interlok-ha/interlok-ha/profiler/franz
 go 1.26.0
 
 require (
-	github.com/interlok-ha/interlok-ha v0.0.0-20261230073708-4e54fa499e1a
+	github.com/interlok-ha/interlok-ha v0.0.0-20261230230557-63a07634b842
 	github.com/twmb/franz-go v1.22.5
+	github.com/twmb/franz-go/pkg/kadm v1.20.1
 	github.com/twmb/franz-go/pkg/kfake v0.0.0-20260918054303-01f206a7e32c
 	github.com/twmb/franz-go/pkg/kmsg v1.15.3
 	go.uber.org/goleak v1.3.0
@@ -13,7 +14,6 @@ require (
 require (
 	github.com/klauspost/compress v1.20.5 // indirect
 	github.com/pierrec/lz4/v4 v4.1.34 // indirect
-	github.com/twmb/franz-go/pkg/kadm v1.20.1
 )
 
 replace github.com/interlok-ha/interlok-ha => ../..
