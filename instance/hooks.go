@@ -26,6 +26,7 @@ func (n *Node) openProfiler() (err error) {
 	n.mirror, err = mirror.New(mirror.Config{
 		Cache: n.cache, Instance: n.s.Name, Interrupted: n.ending.Contains, Log: n.o.Log,
 		Guard: func() (open bool, until time.Duration) { return n.manager.Guard().Open(), n.manager.Guard().Until() },
+		Lease: func() time.Duration { return max(0, n.manager.Guard().Until()-now()) },
 	})
 	if err != nil {
 		return err

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/internal/boottime"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 )
 
@@ -124,13 +123,7 @@ func (s *records) Commit() error {
 	}
 }
 
-func (s *records) Lease() time.Duration {
-	open, until := s.m.cfg.Guard()
-	if !open {
-		return 0
-	}
-	return min(until-boottime.Now(), time.Hour)
-}
+func (s *records) Lease() time.Duration { return min(s.m.lease(), time.Hour) }
 
 func (s *records) InFlight(workflow string) iter.Seq[ledger.Record] {
 	other := func(value []byte) bool { return string(WorkflowOf(value)) != workflow || FlowPayload(value) != nil }

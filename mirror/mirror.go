@@ -31,6 +31,9 @@ type Config struct {
 	// Guard reports whether this instance holds a valid lease as master, and when the lease expires (on
 	// CLOCK_BOOTTIME). If Guard is nil, the instance counts as master while it can write to the cache.
 	Guard func() (open bool, until time.Duration)
+	// Lease returns for how long that lease lasts, or 0 if there is none. It may be nil, and only saves a reading of
+	// the clock, which is a system call.
+	Lease func() time.Duration
 	// Interrupted reports whether this instance was stopping its workload at the given time. A message that
 	// fails during a stop is not marked as failed, so that the next master repeats it. Interrupted may be
 	// nil.
@@ -256,11 +259,22 @@ func (m *Mirror) Fence(ctx context.Context, id string, ev profiler.Event) (conte
 
 // leaseEnd returns when the lease of the given term expires, or the zero time if that term is over.
 func (m *Mirror) leaseEnd(term uint64) time.Time {
-	open, until := m.cfg.Guard()
-	if !open || m.terms.Load() != term {
+	now, left := time.Now(), m.lease()
+	if left <= 0 || m.terms.Load() != term {
 		return time.Time{}
 	}
-	return time.Now().Add(until - boottime.Now())
+	return now.Add(left)
+}
+
+// lease returns for how long this instance is sure to stay master.
+func (m *Mirror) lease() time.Duration {
+	if m.cfg.Lease != nil {
+		return m.cfg.Lease()
+	}
+	if open, until := m.cfg.Guard(); open {
+		return until - boottime.Now()
+	}
+	return 0
 }
 
 func (m *Mirror) fence(ctx context.Context, id string, ev profiler.Event) (err error) {

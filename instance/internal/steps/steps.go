@@ -145,7 +145,9 @@ func (s *Tracker) Report(ctx context.Context, list []admin.Step) (a admin.StepsA
 			s.warned.Do(func() { s.cfg.Log.Warn().Msg("A step was reported with a payload; " + payloadDropped) })
 		}
 	}
-	if !s.cfg.Master() { // mastership may have ended while the steps were recorded
+	// Mastership may have ended while the steps were recorded. A fence and a commit have checked that themselves, so a
+	// single step needs another reading of the clock only if it begins a workflow, whose check for duplicates can wait.
+	if (len(list) != 1 || beginsWorkflow(list[0])) && !s.cfg.Master() {
 		return a, s.notMaster(nil)
 	}
 	return a, nil

@@ -57,7 +57,7 @@ func consume(p *profiler.Profiler, l load) (r result, _ error) {
 	}
 	err = run(ctx, p, ship, brokers, kgo.ConsumerGroup("shop"), kgo.ConsumeTopics(topic))
 	if r.Messages != records || len(shipped) != records {
-		return r, errors.Join(err, fmt.Errorf("%d of %d records were shipped, in %d calls", len(shipped), records, r.Messages))
+		return r, errors.Join(err, fmt.Errorf("%d records were shipped, in %d calls", len(shipped), r.Messages))
 	}
 	return r, nil
 }
@@ -93,7 +93,8 @@ func consumeSerially(ctx context.Context, p *profiler.Profiler, ship func(*kgo.R
 	}
 	defer client.Close()
 	step := p.Producer("ship", profiler.Fence())
-	handle := franz.Workflow(p.Workflow("orders", profiler.Once()), nil, func(ctx context.Context, r *kgo.Record) error {
+	orders := p.Workflow("orders", profiler.Once())
+	handle := franz.Workflow(orders, nil, func(ctx context.Context, r *kgo.Record) error {
 		return step.Do(ctx, "", func(context.Context) error {
 			ship(r)
 			return nil

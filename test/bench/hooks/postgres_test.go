@@ -20,8 +20,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/witness/witnesstest"
 )
 
-// inbox inserts a row before it ships a parcel. Like a delivery, it then commits the end of each effect in that row. The
-// last of these commits marks the row as done.
+// inbox inserts a row before it ships a parcel. Like a delivery, it then commits the end of each effect in that row.
+// The last of these commits marks the row as done.
 func inbox(db *pgxpool.Pool) handler {
 	return func(ctx context.Context, o *parcel, l *load) error {
 		inserted, err := db.Exec(ctx, "INSERT INTO inbox (id) VALUES ($1) ON CONFLICT DO NOTHING", o.id)
