@@ -36,6 +36,7 @@ func (w *hooksWorld) hear(id string, hooks func()) (dropped uint64, untold bool)
 func (w *hooksWorld) begin(id string) *hooksRun {
 	r := &hooksRun{id: id}
 	m := w.truth[id]
+	m.wrapped = true
 	if m.runs > 0 {
 		w.count["twice at once"]++
 	}
@@ -173,6 +174,7 @@ func (w *hooksWorld) post(id, kind, name, phase string, fence bool) {
 	fence = fence && !w.asking
 	w.note("post %s %s %s, fence %v", id, name, phase, fence)
 	m, p := w.truth[id], w.posted[id]
+	m.posted = true
 	var err error
 	dropped, untold := w.hear(id, func() {
 		err = w.report(admin.Step{ID: id, Kind: kind, Step: name, Phase: phase, Fence: fence})
@@ -286,6 +288,7 @@ func (w *hooksWorld) crash() {
 		for _, s := range msg.Steps {
 			m.steps = append(m.steps, &truthStep{name: s.Name, phase: s.Phase, late: true})
 		}
+		m.wrapped, m.posted, m.mayKeepDoubt = w.truth[id].wrapped, w.truth[id].posted, w.truth[id].mayKeepDoubt
 		w.truth[id] = m
 	}
 }

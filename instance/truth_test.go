@@ -30,6 +30,10 @@ type truth struct {
 	// written yet. That is the safe side: it stays in flight instead of failing.
 	seemsInherited bool
 	mayStay        bool // it has failed, but may be listed as in flight for that reason
+
+	// A workflow that completes the message erases no doubt that another one has left.
+	wrapped, posted bool // whether each of the two workflows has had the message
+	mayKeepDoubt    bool // both have, and a publish was in doubt when one of them completed
 }
 
 // truthStep is one run of a step.
@@ -88,6 +92,10 @@ func (m *truth) close(interrupted, told bool) {
 	case interrupted:
 		m.set(mirror.InFlight)
 	case m.completed:
+		inDoubt := slices.ContainsFunc(m.steps, func(s *truthStep) bool {
+			return s.publish() && s.phase != profiler.Completed
+		})
+		m.mayKeepDoubt = m.wrapped && m.posted && (inDoubt || m.vague || m.mayKeepDoubt)
 		m.steps, m.vague = nil, false
 		m.set(mirror.Done)
 	case m.inherited && m.refused: // no sender may be left to deliver it again
@@ -148,6 +156,18 @@ func wordsOf(msg *mirror.Message) string {
 	return fmt.Sprint(all)
 }
 
+// withoutOldDoubt returns the steps without the publishes in doubt that exceed those since the last completion.
+func (m *truth) withoutOldDoubt(steps []mirror.Step) []mirror.Step {
+	recent := map[string]int{}
+	for _, s := range m.steps {
+		recent[s.name+s.phase.String()]++
+	}
+	return slices.DeleteFunc(slices.Clone(steps), func(s mirror.Step) bool {
+		recent[s.Name+s.Phase.String()]--
+		return s.Publish() && s.Phase != profiler.Completed && recent[s.Name+s.Phase.String()] < 0
+	})
+}
+
 // differs says what is wrong with what an instance knows, or "". When not all is
 // written it may be what was so a moment before.
 func (m *truth) differs(msg mirror.Message, known, seen, listed, flushed bool) string {
@@ -160,6 +180,9 @@ func (m *truth) differs(msg mirror.Message, known, seen, listed, flushed bool) s
 	}
 	if m.mayStay {
 		may = append(slices.Clone(may), mirror.InFlight)
+	}
+	if m.mayKeepDoubt {
+		msg.Steps = m.withoutOldDoubt(msg.Steps)
 	}
 	switch {
 	case !slices.Contains(may, msg.State):
