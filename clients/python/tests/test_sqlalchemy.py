@@ -17,7 +17,7 @@ try:
     from pydantic import BaseModel
     from sqlalchemy import text
     from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
-    from sqlalchemy.orm import selectinload
+    from sqlalchemy.orm import DeclarativeBase, Mapped, MappedAsDataclass, mapped_column, selectinload
     from sqlmodel import Field, Relationship, Session, SQLModel, create_engine, select
 except ImportError:
     raise unittest.SkipTest("check.sh installs SQLModel") from None
@@ -179,12 +179,72 @@ class Relationships(WithDatabase):
         class Public(BaseModel, from_attributes=True):
             lines: list[Any] = []
 
-        self.assertRaisesRegex(ValueError, "not stored", Public.model_validate, stored(self.loaded(1)))
+        class Plain(SQLModel):
+            lines: list[Any] = []
+
+        for model in Public, Plain:
+            self.assertRaisesRegex(ValueError, "not stored", model.model_validate, stored(self.loaded(1)))
 
     def test_one_that_is_known_to_be_empty_can_be_read(self):
         self.assertEqual(stored(self.loaded(2)).lines, [])
         self.assertEqual(stored(Order()).lines, [])
         self.assertIsNone(stored(self.session.get(Line, 2)).order)
+
+    def test_copy_by_model_validate_has_the_same_unstored_ones(self):
+        order = stored(self.loaded(1))
+        self.assertEqual(Order.model_validate(order), order)
+        self.assert_unstored(Order.model_validate(order, update={"city": "Oslo"}), "lines")
+        self.assert_unstored(order, "lines")
+        self.assertEqual(Order.model_validate(order, update={"lines": []}).lines, [])
+        self.assertEqual(Order.model_validate({"city": "Oslo"}).lines, [])
+        self.session.add(Line.model_validate(stored(self.session.get(Line, 1)), update={"id": 3}))
+        self.session.commit()
+        self.assertEqual({line.id for line in self.loaded(1).lines}, {1, 3})
+
+    def test_shallow_copy_counts_by_its_own_attributes(self):
+        order = self.session.get(Order, 2)
+        self.assertEqual(stored(order.model_copy(update={"lines": []})).lines, [])
+        line = stored(self.session.get(Line, 1))
+        self.assertIsNone(line.model_copy(update={"order": None}).order)
+        self.assert_unstored(line, "order")
+
+    def created(self, then):
+        """Return an order from a step that inserts it, and then calls a function with its id."""
+
+        @ha.step
+        def create() -> Order:
+            self.session.add(order := Order())
+            self.session.commit()
+            then(order.id)
+            return order
+
+        with mock.patch.object(_around, "_factories", [lambda: self.session]):
+            return testing.run(create)
+
+    def test_row_that_the_step_has_inserted_alone_has_empty_ones(self):
+        order = self.created(lambda id: None)
+        self.assertEqual(order.lines, [])
+        order.lines.append(Line(id=3))
+        self.session.merge(order)
+        self.session.commit()
+        self.assertEqual(self.session.get(Line, 3).order_id, order.id)
+
+    def test_row_that_the_step_has_inserted_with_related_rows_has_unstored_ones(self):
+        def in_connection(id):
+            with self.engine.begin() as connection:
+                connection.execute(text(f"INSERT INTO LINE (order_id) VALUES ({id})"))
+
+        for name, then in {
+            "unflushed": lambda id: self.session.add(Line(order_id=id)),
+            "committed": lambda id: (self.session.add(Line(order_id=id)), self.session.commit()),
+            "moved": lambda id: setattr(self.session.get(Line, 2), "order_id", id),
+            "connection": in_connection,
+        }.items():
+            with self.subTest(name):
+                self.assert_unstored(self.created(then), "lines")
+
+    def test_row_that_the_step_has_only_read_has_unstored_ones(self):
+        self.assert_unstored(testing.run(ha.step(lambda: self.session.get(Order, 1), name="load")), "lines")
 
     def test_row_can_be_printed_compared_and_dumped(self):
         order = stored(self.loaded(1))
@@ -215,6 +275,20 @@ class Relationships(WithDatabase):
         stored(self.session.get(Order, 1))
         order = self.session.exec(select(Order).join(Order.lines).options(selectinload(Order.lines))).one()
         self.assertEqual([line.id for line in order.lines], [1])
+
+    def test_mapped_dataclass_is_stored_without_a_warning(self):
+        class Base(MappedAsDataclass, DeclarativeBase):
+            pass
+
+        class Item(Base):
+            __tablename__ = "item"
+            id: Mapped[int] = mapped_column(primary_key=True)
+
+        def load() -> Item:
+            return Item(1)
+
+        with self.assertNoLogs("interlok_ha"):
+            self.assertEqual(testing.run(ha.step(load)), Item(1))
 
     def test_result_of_release_0_4_0_is_read_as_before(self):
         self.assertEqual(_values.load("it", {"$unset": ["id", "city"], "id": 1, "city": "Rome"}, Order).lines, [])

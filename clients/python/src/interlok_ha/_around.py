@@ -59,21 +59,19 @@ def call(step: _sqlalchemy_writes.Step, body: Callable[[], Json]) -> Json:
             if hasattr(manager, "__enter__"):
                 stack.enter_context(_Unsuppressed(manager))
                 surrounded = True
-        if not surrounded:
-            stack.enter_context(_sqlalchemy_writes.watching(step))
+        stack.enter_context(_sqlalchemy_writes.watching(step, surrounded))
         return body()
 
 
 async def call_async(step: _sqlalchemy_writes.Step, body: Callable[[], Awaitable[Json]]) -> Json:
     """Await the body of an async step within all managers."""
     async with contextlib.AsyncExitStack() as stack:
-        if not _factories:
-            stack.enter_context(_sqlalchemy_writes.watching(step))
         for manager in map(_make, tuple(_factories)):
             if hasattr(manager, "__aenter__"):
                 await stack.enter_async_context(_Unsuppressed(manager))
             else:
                 stack.enter_context(_Unsuppressed(manager))
+        stack.enter_context(_sqlalchemy_writes.watching(step, surrounded=bool(_factories)))
         return await body()
 
 

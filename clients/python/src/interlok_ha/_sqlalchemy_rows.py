@@ -9,7 +9,7 @@ import sys
 import threading
 from typing import Any
 
-from . import _hints
+from . import _hints, _sqlalchemy_writes
 
 _UNSTORED = "interlok_ha.unstored"  # the key in InstanceState.info of the names that a restored row cannot read
 
@@ -29,37 +29,41 @@ def _relationships(row: object) -> list[Any]:
 
 def unstored(row: object) -> list[str]:
     """Return the relationships that are lost when a row is stored. This sends no query."""
-    return sorted(r.key for r in _relationships(row) if not _is_empty(_state(row), r))
+    return sorted(r.key for r in _relationships(row) if not _is_empty(row, r))
 
 
-def _is_empty(state: Any, relationship: Any) -> bool:
-    key = relationship.key
-    if _is_guarded(state, key):
+def _is_empty(row: object, relationship: Any) -> bool:
+    state, key, loaded = _state(row), relationship.key, vars(row)  # a shallow copy shares the state of its original
+    if _is_guarded(row, key):
         return False
     if relationship.lazy in ("dynamic", "write_only"):  # it is a query, and is never loaded
         return not state.has_identity and not state.attrs[key].history.added
-    if key in state.dict:
-        return not state.dict[key] if relationship.uselist else state.dict[key] is None
-    if state.transient:
+    if key in loaded:
+        return not loaded[key] if relationship.uselist else loaded[key] is None
+    if state.transient or relationship.lazy in ("noload", None):
         return True
     if relationship.direction.name == "MANYTOONE":
         columns = state.mapper.columns.items()
         names = [name for name, column in columns if column in relationship.local_columns]
-        return bool(names) and all(state.dict.get(name, None if state.pending else ...) is None for name in names)
-    return bool(state.pending)
+        return bool(names) and all(loaded.get(name, None if state.pending else ...) is None for name in names)
+    if state.pending or relationship.viewonly:  # a view may join rows that are older than this one
+        return bool(state.pending)
+    tables = relationship.mapper.tables if relationship.secondary is None else [relationship.secondary]
+    return _sqlalchemy_writes.is_new_without(state, [getattr(table, "name", "") for table in tables])
 
 
 def guard(row: object, unset: list[str]) -> None:
     """Make it an error to read those relationships of a restored row that `unset` lists."""
     if names := frozenset(r.key for r in _relationships(row) if r.key in unset):
-        _state(row).info[_UNSTORED] = names
+        info = _state(row).info
+        info[_UNSTORED] = names.union(info.get(_UNSTORED, ()))
         for name in names:
             _install(getattr(type(row), name))
 
 
 def _install(attribute: Any) -> None:
     def assigned(state: Any, *_: object) -> None:
-        if _is_guarded(state, attribute.key):
+        if attribute.key in state.info.get(_UNSTORED, ()):
             state.info[_UNSTORED] -= {attribute.key}
 
     with _installing:
@@ -68,12 +72,22 @@ def _install(attribute: Any) -> None:
             attribute.__class__ = _guarding(attribute.__class__)
 
 
-def _is_guarded(state: Any, key: str) -> bool:
+def _copy_in_progress(frame: Any) -> Any:
+    """Return the row that model_validate of SQLModel is filling in a frame, or None.
+
+    That method reads each relationship of its source in order to copy it, and offers no hook for that.
+    """
+    while frame.f_back and frame.f_code.co_name in ("__getattr__", "__getattribute__"):
+        frame = frame.f_back
+    return frame.f_locals.get("new_obj") if frame.f_globals.get("__name__", "").startswith("sqlmodel.") else None
+
+
+def _is_guarded(row: object, key: str) -> bool:
     """Return whether a relationship is unknown. Once the row is in the database, SQLAlchemy can load it."""
-    if state.has_identity or key not in state.info.get(_UNSTORED, ()):
+    if not (state := _state(row)) or state.has_identity or key not in state.info.get(_UNSTORED, ()):
         return False
     # A backref sets a single row, but adds only one item to a collection, whose other items stay unknown.
-    return bool(key not in state.dict or state.mapper.relationships[key].uselist)
+    return bool(key not in vars(row) or state.mapper.relationships[key].uselist)
 
 
 @functools.cache
@@ -88,7 +102,11 @@ def _guarding(descriptor: Any) -> Any:
         inherit_cache = True
 
         def __get__(self, row: object, owner: object = None) -> Any:
-            if row is not None and _is_guarded(_state(row), self.key):
+            if row is not None and _is_guarded(row, self.key):
+                copy = _copy_in_progress(sys._getframe(1))
+                if copy is not None and any(r.key == self.key for r in _relationships(copy)):
+                    guard(copy, [self.key])
+                    raise AttributeError(self.key)  # the copy skips it; any other model would use its default
                 raise ValueError(
                     f"the relationship {type(row).__name__}.{self.key} was not stored with its row; load it in the "
                     "step that needs it, or return the related rows from a step, as in a list or a dataclass"

@@ -1,4 +1,4 @@
-"""Warns when a step without a unit of work ends with uncommitted writes in a session of SQLAlchemy.
+"""Notes what a step writes through SQLAlchemy, and warns if one without a unit of work leaves writes uncommitted.
 
 It only observes, through public events. The package never imports SQLAlchemy unless the program has.
 """
@@ -22,6 +22,7 @@ _WRITE = re.compile(
     r"\s*(?:--[^\n]*\n\s*|/\*[^*]*\*/\s*)*(?:WITH\b.*[()]\s*)?(?:INSERT|UPDATE|DELETE|MERGE|REPLACE(?!\s*\())\b",
     re.IGNORECASE | re.DOTALL,
 )
+_WORD = re.compile(r"\b[^\W\d]\w*")
 
 
 class Step(NamedTuple):
@@ -35,6 +36,8 @@ class _Try:
     def __init__(self) -> None:
         self.ended = False
         self.written = weakref.WeakSet[Any]()  # the transactions and savepoints in which it has sent a write
+        self.inserted = weakref.WeakSet[Any]()  # the states of the rows that it has inserted
+        self.words = set[str]()  # those of its writes, and so the names of all tables that it has changed
 
     def unflushed(self) -> set[int]:
         """Return the ids of the changed rows in the attempt's sessions, except in those of a parallel try."""
@@ -51,7 +54,7 @@ _try = contextvars.ContextVar[_Try | None]("interlok_ha.try", default=None)
 # a step changes a row which was loaded earlier.
 _in_use = weakref.WeakKeyDictionary[Attempt, weakref.WeakKeyDictionary[Any, _Try | None]]()
 _session_of = weakref.WeakKeyDictionary[Any, weakref.ref[Any]]()  # by connection
-_warned: dict[Step, _Try] = {}
+_warned: dict[Step, object] = {}
 _listening = threading.Lock()  # the first caller of listen() acquires it for good
 
 
@@ -63,6 +66,7 @@ def listen() -> bool:
         sqlalchemy = importlib.import_module("sqlalchemy")
         sqlalchemy.event.listen(session, "after_transaction_create", _note_use)
         sqlalchemy.event.listen(session, "after_attach", _note_use)
+        sqlalchemy.event.listen(session, "pending_to_persistent", _note_insert, raw=True)
         sqlalchemy.event.listen(session, "after_begin", _note_connection)
         sqlalchemy.event.listen(session, "after_commit", _note_commit)
         sqlalchemy.event.listen(session, "after_transaction_end", _note_end)
@@ -80,16 +84,25 @@ def _note_use(session: Any, _: object = None) -> None:
         _sessions()[session] = _try.get()
 
 
+def _note_insert(_: object, state: Any) -> None:
+    if it := _try.get():
+        it.inserted.add(state)
+
+
 def _note_connection(session: Any, _: object, connection: Any) -> None:
     _session_of[connection] = weakref.ref(session)
 
 
 def _note_statement(connection: Any, _: object, statement: str, *rest: object) -> None:
-    if not (it := _try.get()) or not (reference := _session_of.get(connection)) or (session := reference()) is None:
+    if not (it := _try.get()):
+        return
+    if writes := _WRITE.match(statement):
+        it.words.update(_WORD.findall(statement.lower()))
+    if not (reference := _session_of.get(connection)) or (session := reference()) is None:
         return
     _note_use(session)
     transaction = session.get_nested_transaction() or session.get_transaction()
-    if transaction and _WRITE.match(statement) and not _commits_at_once(connection):
+    if transaction and writes and not _commits_at_once(connection):
         it.written.add(transaction)
 
 
@@ -111,21 +124,31 @@ def _note_end(session: Any, transaction: Any) -> None:
         _sessions().pop(session, None)
 
 
+def is_new_without(state: Any, tables: list[str]) -> bool:
+    """Return whether the current try has inserted a row, and has written nothing to the tables, nor is about to."""
+    if not (it := _try.get()) or state not in it.inserted:
+        return False
+    if any(it.words.issuperset(_WORD.findall(table.lower())) for table in tables):
+        return False
+    return not state.session or not (state.session.new or state.session.dirty)
+
+
 @contextlib.contextmanager
-def watching(step: Step) -> Iterator[None]:
+def watching(step: Step, surrounded: bool) -> Iterator[None]:
     """Surround a try. A failed one counts too, because the next try would commit its rows a second time."""
-    if step in _warned or len(_warned) >= MAX_WARNINGS or not listen():
+    if not listen():
         yield
         return
     token = _try.set(it := _Try())
-    before = it.unflushed()
+    may_warn = not surrounded and step not in _warned and len(_warned) < MAX_WARNINGS
+    before = it.unflushed() if may_warn else set()
     try:
         yield
     finally:
         _try.reset(token)
         it.ended = True
-        has_writes = it.unflushed() - before or any(transaction.is_active for transaction in it.written.copy())
-        if has_writes and _warned.setdefault(step, it) is it:
+        has_writes = may_warn and (it.unflushed() - before or any(t.is_active for t in it.written.copy()))
+        if has_writes and _warned.setdefault(step, mark := object()) is mark:
             log.warning(
                 "The step %s has ended with uncommitted writes in a session of SQLAlchemy. A crash can lose them after "
                 "the step has completed, and a retry can write them twice; commit and close the session in the step, "

@@ -5,6 +5,7 @@ import datetime
 import functools
 import importlib
 import inspect
+import sys
 import types
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any, Literal
@@ -87,6 +88,8 @@ def classes(hint: Any, seen: list[Any]) -> Iterator[Any]:
 
 def _may_be_data(kind: Any) -> bool:
     if kind is types.UnionType or kind in COLLECTIONS or _hints.is_mapping(kind):
+        return True
+    if kind is getattr(sys.modules.get("sqlalchemy.orm"), "Mapped", ...):  # a column has the value of its argument
         return True
     is_interface = getattr(kind, "_is_protocol", False) or any(map(is_converted, type.__subclasses__(kind)))
     return is_interface or is_converted(kind) or issubclass(kind, (*PLAIN, list, tuple))
