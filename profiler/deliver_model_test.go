@@ -19,7 +19,7 @@ import (
 )
 
 var (
-	histories    = flag.Int("histories", 150, "how many random histories TestDeliveriesModel runs")
+	histories    = flag.Int("histories", 100, "how many random histories TestDeliveriesModel runs")
 	firstHistory = flag.Uint64("history", 1, "the seed of the first of them")
 )
 

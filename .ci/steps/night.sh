@@ -23,6 +23,8 @@ step_cachemodel() {
 step_hooksmodel() {
 	go test -count=1 -timeout=3h ./instance -run 'TestHooksModel$' \
 		-programs="$(day_night 10000 1000000)" -program="$FIRST_SEED"
+	go test -count=1 -timeout=3h ./profiler -run 'TestDeliveriesModel$' \
+		-histories="$(day_night 1000 20000)" -history="$FIRST_SEED"
 }
 
 # Random programs of workflows, and a chain of 10,000 generations.

@@ -1,4 +1,4 @@
-# Each change passes .ci/run. A tag like v0.4.0 also makes a release: packages, wheel, image, checksums.
+# Each change passes .ci/run. A tag like v0.5.0 also makes a release: packages, wheel, image, checksums.
 name: CI
 on:
   push:

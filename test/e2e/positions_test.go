@@ -32,8 +32,8 @@ var pings = []string{
 
 func atPosition(n int) string { return fmt.Sprintf("failover.slave.position=%d", n) }
 
-// TestPositionsLog has four instances with the keys of the seed documents'
-// example, and their log: positions, the report, the promotion. Position 1 takes
+// TestPositionsLog has four instances with the keys of the example in
+// Interlok's guide, and their log: positions, the report, the promotion. Position 1 takes
 // over from a master that was killed; the others move up.
 func TestPositionsLog(t *testing.T) {
 	t.Parallel()

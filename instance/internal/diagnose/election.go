@@ -82,6 +82,10 @@ func isolated(f *Facts, l *findings) {
 	if f.advisesForce() {
 		text += "; if the others are really gone: promote --force"
 	}
+	if f.Settings.Election.Quorum == 0 {
+		text += "; the last machine waits if all its peers vanish together, unless failover.isolation = continue, " +
+			"which is Interlok's behaviour"
+	}
 	if f.OtherKey {
 		text = "no heartbeats arrive any more from a peer with the same key as this instance"
 	}
