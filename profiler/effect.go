@@ -192,6 +192,9 @@ func (e *effect) permit(ctx context.Context) error {
 	return cmp.Or(e.obstacle(ctx), err)
 }
 
+// maxEffectWait limits how long a refused effect waits for the others, because one of them may be waiting for it.
+const maxEffectWait = time.Minute
+
 // obstacle returns why the effect must not begin, or nil. After a refusal it first waits for the effects in progress,
 // because an errgroup would cancel them when it gets the error, and the next master would repeat them.
 func (e *effect) obstacle(ctx context.Context) error {
@@ -199,9 +202,15 @@ func (e *effect) obstacle(ctx context.Context) error {
 	if err := e.ended(ctx); err != nil || e.nested {
 		return err
 	}
+	if a.refused() == nil {
+		return nil
+	}
+	wait, cancel := context.WithTimeout(ctx, maxEffectWait)
+	defer cancel()
+	context.AfterFunc(wait, func() { a.addActing(0) })
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for a.stopped != nil && a.acting > 0 {
+	for a.acting > 0 && wait.Err() == nil {
 		a.idle.Wait()
 	}
 	return a.stopped
