@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
@@ -54,7 +55,7 @@ func showDelivery(m *mirror.Message, d *admin.MessageDetail) {
 		d.Now = "A further delivery fails without running anything. To let it run again: interlok-ha messages retry ID"
 	case hookGoesOn(m, d) && r.Open:
 		d.Now = hookAdvice[admin.TodoWait]
-	case r.State == ledger.StateInFlight && r.IsRetried():
+	case r.State == ledger.StateInFlight && isBeingRetried(&r, time.Since(time.UnixMilli(m.Updated))):
 		d.Now = "The service tries it again until it is done, or you cancel it." + skips
 	case r.State == ledger.StateInFlight:
 		d.Now = "Nobody works on it. Deliver it again, or cancel it." + skips

@@ -68,8 +68,17 @@ type Sweeper struct {
 	next   time.Time     // of the next search
 	keys   hookKeys
 	stalls stalls // of the last search
-	lost   stalls // the half-done deliveries that were ended within the last leftoverTime
+	lost   []loss // the oldest first
 }
+
+// loss is a half-done delivery that was given up within the last leftoverTime, and that nobody has seen to since.
+type loss struct {
+	*ledger.Record
+	at time.Time
+}
+
+// maxLosses limits the losses that a Sweeper remembers.
+const maxLosses = 1000
 
 // Sweep ends as failed the leftovers that are older than leftoverTime. It ends younger ones while they take more than
 // half of the room, or their payloads make the memory short. The oldest go first, but deliveries with a completed
@@ -87,6 +96,10 @@ func (s *Sweeper) Sweep(ctx context.Context, a *API) {
 	}
 	var all []leftover
 	s.stalls = stalls{}
+	s.lost = slices.DeleteFunc(s.lost, func(l loss) bool {
+		f, ok := a.get(l.Key)
+		return now.Sub(l.at) > leftoverTime || ok && f.Error != errNotRepeated.Error()
+	})
 	for _, key := range s.keys.read(a.named) {
 		f, ok := a.get(key)
 		runs := a.cfg.Mirror.Runs(key)
@@ -119,25 +132,18 @@ func (s *Sweeper) Sweep(ctx context.Context, a *API) {
 			a.cfg.Abandon(ctx, l.id, errNotRepeated)
 			err := a.cfg.Mirror.Deliveries().Drop(l.id, errNotRepeated) // it may have come again
 			if err == nil && l.halfDone != nil {
-				s.noteLoss(l.halfDone, now)
+				s.lost = append(s.lost[max(0, len(s.lost)+1-maxLosses):], loss{l.halfDone, now})
 			}
 		}
 	}
 }
 
-func (s *Sweeper) noteLoss(r *ledger.Record, now time.Time) {
-	if s.lost == nil {
-		s.lost = stalls{}
-	}
-	group := stallGroup{r.Workflow, givenUp}
-	s.lost[group] = stall{count: s.lost[group].count + 1, key: r.Key, since: now}
-}
-
 // Findings returns the deliveries that did not get on at the last search, and those that were given up half done.
 func (s *Sweeper) Findings() Findings {
-	maps.DeleteFunc(s.lost, func(_ stallGroup, last stall) bool { return time.Since(last.since) > leftoverTime })
 	all := stalls{}
 	maps.Copy(all, s.stalls)
-	maps.Copy(all, s.lost)
+	for _, l := range s.lost {
+		all.add(l.Record, givenUp, l.at)
+	}
 	return all.findings()
 }

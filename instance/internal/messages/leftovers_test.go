@@ -1,9 +1,12 @@
 package messages
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -91,6 +94,38 @@ func TestLeftoversTakeHalfOfTheRoomAtMost(t *testing.T) {
 	}
 	if got := m.listed(admin.MessageInFlight); !slices.Equal(got, []string{"doubt", "running"}) {
 		t.Errorf("in flight are %q", got)
+	}
+}
+
+func TestHalfDoneDeliveryIsGivenUpLastAndNamedUntilItIsDone(t *testing.T) {
+	m, errFailed := newMaster(t), errors.New("failed")
+	deliver := func(id string, ofEffect, ofHandler error) {
+		_ = m.profiler.Workflow("orders").Deliver(t.Context(), id, func(ctx context.Context) error {
+			charge := func(context.Context, string) (int, error) { return 1, ofEffect }
+			_, err := profiler.Effect(ctx, "charge", "", charge)
+			return errors.Join(err, ofHandler)
+		})
+	}
+	s := new(Sweeper)
+	sweep := func(room int) []admin.Finding {
+		s.Room, s.next = room, time.Time{}
+		s.Sweep(t.Context(), m.API)
+		return s.Findings().Advice
+	}
+	deliver("charged", nil, errFailed)
+	deliver("declined", errFailed, nil)
+	advice, left := sweep(2), m.listed(admin.MessageInFlight)
+	if advice != nil || !slices.Equal(left, []string{"charged"}) {
+		t.Errorf("in flight are %q, with the advice %v", left, advice)
+	}
+	for range 2 {
+		if advice := sweep(0); len(advice) != 1 || !strings.Contains(advice[0].Text, `"charged"`) {
+			t.Errorf("after it was given up, the advice is %v", advice)
+		}
+	}
+	deliver("charged", errFailed, nil)
+	if advice, done := sweep(0), m.listed(admin.MessageDone); advice != nil || len(done) != 1 {
+		t.Errorf("done are %q, with the advice %v", done, advice)
 	}
 }
 

@@ -16,6 +16,8 @@ const (
 	stallTime = time.Minute
 	// hangTime is for how long any other delivery may be in progress without a change.
 	hangTime = 15 * time.Minute
+	// stallTries is how many tries must have been in vain. A rolling upgrade alone can cut off two of a long delivery.
+	stallTries = 3
 )
 
 // stallKind is a way in which a delivery does not get on.
@@ -55,7 +57,8 @@ func (s stalls) add(r *ledger.Record, kind stallKind, since time.Time) {
 
 // isBeingRetried reports whether the program has tried a message so recently that it will try it again.
 func isBeingRetried(r *ledger.Record, age time.Duration) bool {
-	return r.IsRetried() && age < 2*ledger.MaxPause
+	passedOver := r.Source == ledger.Ordered && r.Since == 0 // an operator's retry does not move the offset back
+	return r.IsRetried() && !passedOver && age < 2*ledger.MaxPause
 }
 
 // observe adds a delivery in flight if it does not get on. age is the time since its last change, and runs says whether
@@ -63,7 +66,7 @@ func isBeingRetried(r *ledger.Record, age time.Duration) bool {
 func (s stalls) observe(r *ledger.Record, age time.Duration, runs bool, now time.Time) {
 	first, changed := time.UnixMilli(r.Since), now.Add(-age)
 	retried := r.IsRetried() && runs || isBeingRetried(r, age)
-	hasFailed := r.Error != "" || r.Crashes > 0
+	hasFailed := r.Attempts > stallTries || r.Attempts == stallTries && !runs
 	switch keepsFailing := retried && hasFailed && r.Since != 0 && now.Sub(first) > stallTime; {
 	case keepsFailing && r.Source == ledger.Ordered:
 		s.add(r, blocks, first)
@@ -110,7 +113,8 @@ func (s stalls) findings() (f Findings) {
 		case givenUp:
 			add(&f.Advice, admin.AdviceUnfinished, "was given up", "%s was half done, and was given up at %s because "+
 				"it was old or room was short, so its completed effects may run again: interlok-ha messages show ID "+
-				"lists them; if this recurs, raise failover.cache.max.in.flight")
+				"lists them; deliver it again, or undo them and cancel it; if this recurs, raise "+
+				"failover.cache.max.in.flight")
 		}
 	}
 	return f

@@ -11,27 +11,31 @@ import (
 func TestStatusNamesDeliveriesThatDoNotGetOn(t *testing.T) {
 	now := time.Now()
 	long, lately := now.Add(-2*stallTime).UnixMilli(), now.Add(-time.Second).UnixMilli()
-	charged := ledger.Journal{Effects: []ledger.Effect{{Name: "charge", State: ledger.EffectCompleted}}, Since: long}
-	record, resumed := ledger.Journal{Source: ledger.Ordered, Since: long}, ledger.Journal{Resumed: true, Since: long}
+	charged := []ledger.Effect{{Name: "charge", State: ledger.EffectCompleted}}
+	record := ledger.Journal{Source: ledger.Ordered, Since: long}
+	halfDone := ledger.Journal{Effects: charged, Since: long}
+	retried := ledger.Journal{Source: ledger.Ordered, Effects: charged}
 	for name, c := range map[string]struct {
 		ledger.Journal
-		failure string
-		age     time.Duration
-		runs    bool
-		want    string
+		attempts uint32
+		age      time.Duration
+		runs     bool
+		want     string
 	}{
-		"a record that fails":     {record, "no", 0, false, "problem is blocked"},
-		"while it is tried again": {record, "no", 0, true, "problem is blocked"},
-		"its first failures":      {ledger.Journal{Source: ledger.Ordered, Since: lately}, "no", 0, false, ""},
-		"a slow record":           {record, "", 2 * stallTime, true, "advice hangs"},
-		"a slow request":          {ledger.Journal{Since: long}, "", 2 * stallTime, true, ""},
-		"a resumed order":         {resumed, "no", time.Minute, false, "problem fails"},
-		"a charged order":         {charged, "no", time.Hour, false, "advice is half done"},
-		"just after its failure":  {charged, "no", time.Second, false, ""},
-		"an order without effect": {ledger.Journal{Since: long}, "no", time.Hour, false, ""},
+		"a record that fails":     {record, 3, 0, false, "problem is blocked"},
+		"while it is tried again": {record, 4, 0, true, "problem is blocked"},
+		"its first failures":      {ledger.Journal{Source: ledger.Ordered, Since: lately}, 3, 0, false, ""},
+		"a slow record":           {record, 1, 2 * stallTime, true, "advice hangs"},
+		"a slow request":          {ledger.Journal{Since: long}, 1, 2 * stallTime, true, ""},
+		"a resumed order":         {ledger.Journal{Resumed: true, Since: long}, 3, time.Minute, false, "problem fails"},
+		"after two switchovers":   {ledger.Journal{Resumed: true, Since: long}, 3, time.Minute, true, ""},
+		"a record after a retry":  {retried, 3, stallTime + 1, false, "advice is half done"},
+		"a charged order":         {halfDone, 3, time.Hour, false, "advice is half done"},
+		"just after its failure":  {halfDone, 3, time.Second, false, ""},
+		"an order without effect": {ledger.Journal{Since: long}, 3, time.Hour, false, ""},
 	} {
 		s := stalls{}
-		r := &ledger.Record{Key: "o-17", Workflow: "orders", Error: c.failure, Journal: c.Journal}
+		r := &ledger.Record{Key: "o-17", Workflow: "orders", Attempts: c.attempts, Error: "no", Journal: c.Journal}
 		s.observe(r, c.age, c.runs, now)
 		got := ""
 		for _, p := range s.findings().Problems {
