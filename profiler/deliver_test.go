@@ -191,6 +191,39 @@ func TestMessageHasAThousandEffects(t *testing.T) {
 	}
 }
 
+// countingStore counts the writes of records.
+type countingStore struct {
+	*memory.Store
+	writes int
+}
+
+func (s *countingStore) Save(r *ledger.Record) error {
+	s.writes++
+	return s.Store.Save(r)
+}
+
+func TestLongRecordIsWrittenOnceForEachEffect(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := new(memory.Cluster)
+		store := &countingStore{Store: c.Promote(false)}
+		p, _ := profiler.New(profiler.Config{Plugins: []profiler.Plugin{keeper{ledger.New(store)}}})
+		err := p.Workflow("orders").Deliver(t.Context(), "o-17", func(ctx context.Context) (err error) {
+			for i := 0; i < 1000 && err == nil; i++ {
+				err = effect(ctx, "ship", strconv.Itoa(i), succeed)
+			}
+			time.Sleep(10 * time.Millisecond)
+			if r := c.Records()[0]; r.Has(ledger.EffectBegun) {
+				t.Error("the end of the last effect is not written")
+			}
+			return err
+		})
+		if err != nil || store.writes > 1110 {
+			t.Errorf("%d writes, error %v", store.writes, err)
+		}
+		time.Sleep(time.Hour)
+	})
+}
+
 func TestStepsInsideADeliveryKeepTheirEventsAndOptions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ear := new(profilertest.Ear)
@@ -254,6 +287,23 @@ func TestPlannedStopLetsEffectsFinishAndBeginsNone(t *testing.T) {
 			time.Sleep(time.Hour)
 		})
 	}
+}
+
+func TestRefusedEffectDoesNotWaitForEverForOneThatNeedsIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := new(memory.Cluster)
+		p, _ := masterOf(c, false)
+		err := p.Workflow("orders").Deliver(t.Context(), "o-17", func(ctx context.Context) error {
+			return effect(ctx, "download", "", func(context.Context) error {
+				c.BeforeCommit = func() error { return errClosed }
+				return effect(ctx, "upload", "", succeed) // with the handler's context, so it counts as parallel
+			})
+		})
+		if !errors.Is(err, delivery.ErrUnrecorded) {
+			t.Errorf("got %v", err)
+		}
+		time.Sleep(time.Hour)
+	})
 }
 
 func TestCancelInterruptsTheHandlerAndStaysUntilARetry(t *testing.T) {

@@ -23,6 +23,10 @@ type Session struct {
 // warnEvery is how often a session looks for a warning, in seconds.
 const warnEvery = 10
 
+// longRecord is the number of effects above which the end of one shares a write with the start of the next. Each write
+// has the whole record.
+const longRecord = 100
+
 var errNoDelivery = errors.New("no delivery with this number is in progress")
 
 // NewSession begins a session.
@@ -211,7 +215,9 @@ func (s *Session) goOn(c *Call) (Answer, error) {
 		if !r.endEffect(c) {
 			return Answer{}, nil
 		}
-		return Answer{}, l.save(r) // it shares the commit of whatever follows it
+		if len(r.Effects) <= longRecord {
+			return Answer{}, l.save(r) // it shares the commit of whatever follows it
+		}
 	case OpStep:
 		r.beginStep(c)
 	case OpStepEnd:

@@ -34,14 +34,11 @@ func New(t testing.TB) (p *profiler.Profiler, takeover func() *profiler.Profiler
 	takeover = func() *profiler.Profiler {
 		mu.Lock()
 		defer mu.Unlock()
-		old := present
-		if old != nil {
+		if old := present; old != nil {
 			_ = old.profiler.Flush(ctx) // it fails only after the test
-		}
-		m := &master{store: cluster.Promote(false)}
-		if old != nil {
 			old.ledger.End()
 		}
+		m := &master{store: cluster.Promote(false)}
 		m.ledger = ledger.New(m.store)
 		m.ledger.SetCluster("test")
 		m.profiler, _ = profiler.New(profiler.Config{Plugins: []profiler.Plugin{m}}) // the configuration is valid
