@@ -32,7 +32,7 @@ func programOfGuide(t *testing.T, name string) []byte {
 	return []byte(strings.ReplaceAll(string(found[1]), "\n   ", "\n"))
 }
 
-// bank is a program of the guide on three instances, with the faults of testdata/faults.py.
+// bank is a program of the guide with the faults of testdata/faults.py. It has three instances with -full, else one.
 type bank struct {
 	t         *testing.T
 	cluster   *lab.Cluster
@@ -43,7 +43,11 @@ type bank struct {
 
 func newBank(t *testing.T, module, server string) *bank {
 	t.Helper()
-	b := &bank{t: t, cluster: newCluster(t, "failover.quorum=2")}
+	names, quorum := []string{"a"}, "1"
+	if lab.Full() {
+		names, quorum = []string{"a", "b", "c"}, "2"
+	}
+	b := &bank{t: t, cluster: newCluster(t, "failover.quorum="+quorum)}
 	postgres := witnesstest.Postgres(t, "")
 	postgres.Ctl("CREATE DATABASE shop")
 	host := filepath.Dir(postgres.Addr)
@@ -57,7 +61,7 @@ func newBank(t *testing.T, module, server string) *bank {
 	b.dir, b.url = dir, "http://127.0.0.1:"+port
 	must(t, os.WriteFile(filepath.Join(dir, module+".py"), programOfGuide(t, module+".py"), 0o600))
 	env := []string{"BANK=" + module, "PGHOST=" + host, "PGUSER=postgres"}
-	for _, name := range []string{"a", "b", "c"} {
+	for _, name := range names {
 		b.cluster.Run(lab.Run{Name: name, Command: command, Env: env})
 	}
 	return b
@@ -146,15 +150,15 @@ func TestEachTransferIsBookedOnce(t *testing.T) {
 		"fastapi_bank": "-m uvicorn faults:app --no-access-log --port ",
 	} {
 		t.Run(module, func(t *testing.T) {
-			b, early, total := newBank(t, module, server), 0, 10
+			b := newBank(t, module, server)
+			b.submit(4) // each kind of fault strikes one of these
 			if lab.Full() {
-				early, total = 160, 500
+				b.submit(160)
+				b.switchOver()
+				b.submit(160)
+				b.killMaster()
+				b.submit(500 - b.submitted)
 			}
-			b.submit(early)
-			b.switchOver()
-			b.submit(early)
-			b.killMaster()
-			b.submit(total - b.submitted)
 			b.awaitRuns()
 			b.checkConnections()
 			b.checkEntries()
