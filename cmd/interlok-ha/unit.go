@@ -72,6 +72,7 @@ func (a *app) unitCmd() *cobra.Command {
 		}
 		return driver.Stop(ctx, units.Leftovers)
 	}
+	stop.Flags().Bool(systemd.StampsFlag, false, "do nothing; releases up to 0.4.0 are recognised by rejecting it")
 	for _, helper := range []*cobra.Command{run, stop} {
 		helper.Hidden, helper.Args = true, cobra.MinimumNArgs(1)
 	}

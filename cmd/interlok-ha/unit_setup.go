@@ -203,7 +203,8 @@ func setUpUnits(ctx context.Context, bus *systemd.Bus, names []string, unit stri
 		return r, err
 	}
 	findings := slices.Concat(
-		bus.Machine(ctx).Findings(instance), plan.Findings, plan.Unnamed(), bus.MountedDisks(ctx, plan))
+		bus.Machine(ctx).Findings(instance), plan.Findings, plan.Unnamed(), bus.MountedDisks(ctx, plan),
+		setup.Postponed())
 	s, err := settingsOf(instance)
 	if err == nil {
 		setup.Needs = instance.Needs(s)

@@ -136,6 +136,8 @@ func (s Setup) memberDropIn(m Member) string {
 		text += "[Service]\nSlice=" + slice + "\nLoadCredential=interlok-ha:" + gate + "\n"
 	case m.is(".mount"):
 		text += "[Mount]\nSlice=" + slice + "\n"
+	case s.keepsPersistentOff(m):
+		text += persistentOff
 	}
 	return text
 }
@@ -160,6 +162,11 @@ ReadWritePaths=%[3]s -%[4]s
 ExecStartPre=+/bin/sh -c 'chown %[5]s %[3]s/cgroup.kill && install -d -g %[6]s -m 710 %[7]s && install -d -m 1777 %[4]s'
 ExecStopPost=+/bin/sh -c 'rm -f %[8]s; echo 1 >%[3]s/cgroup.kill'
 `, setupMark+root, slice, cgroup.Dir, gate, s.Instance.User, s.Instance.GID, filepath.Dir(gate), cgroup.Gate)
+	for _, timer := range timersAmong(s.Plan.Members) {
+		if timer.Root == root {
+			text += s.wayBack(timer.Name)
+		}
+	}
 	// This is for the cases that the keeper is killed too, and that the running instance has no units yet.
 	text += fmt.Sprintf("ExecStopPost=-+%s unit stop %s\n", s.Program, strings.Join(s.roots(), " "))
 	// The unit lacks nothing that the old drop-in gives it, so those lines stay.

@@ -24,6 +24,7 @@ type Instance struct {
 	stopTimeout       time.Duration
 	bounding, ambient uint64 // sets of capabilities
 	packetSockets     bool   // whether RestrictAddressFamilies= allows AF_PACKET
+	replaced          bool   // see runsReplacedProgram
 }
 
 // Instance reads the unit that runs the instance.
@@ -46,6 +47,7 @@ func (b *Bus) Instance(ctx context.Context, name string) (*Instance, error) {
 		bounding:      get[uint64](p, "CapabilityBoundingSet"),
 		ambient:       get[uint64](p, "AmbientCapabilities"),
 		packetSockets: families.Allows == slices.Contains(families.Families, "AF_PACKET"),
+		replaced:      runsReplacedProgram(get[uint32](p, "MainPID")),
 	}
 	i.readCommand(p)
 	if err := i.lookUp(cmp.Or(get[string](p, "User"), "root"), get[string](p, "Group")); err != nil {

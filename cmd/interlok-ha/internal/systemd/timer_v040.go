@@ -14,6 +14,49 @@ import (
 
 // The drop-ins of 0.2.0 to 0.4.0 turn Persistent= off. Until `unit setup` has run again, such a timer has no stamp, so
 // a restart of the timer can repeat its last job.
+//
+// Those releases depend on that line: without it they report a problem, and a new master repeats jobs from an old
+// stamp. So the line stays for as long as one of them may run, and it comes back before one of them starts.
+
+// persistentOff is how those drop-ins end.
+const persistentOff = "[Timer]\nPersistent=false\n"
+
+// StampsFlag is a flag of `unit stop` that those releases reject with the exit code 2. It has no other effect.
+const StampsFlag = "deletes-stamps"
+
+// wayBack returns a line for the instance's unit. If the program is one of those releases, it gives a timer their
+// drop-in, and removes the service for its stamp, which they do not know. The absence of that service marks it as done.
+func (s Setup) wayBack(timer string) string {
+	script := `if test -e "$$1"; then "$$0" unit stop --` + StampsFlag + ` --help >/dev/null 2>&1; ` +
+		`test $$? != 2 || { printf "` + strings.ReplaceAll(persistentOff, "\n", `\n`) + `" >>"$$2" && rm "$$1" && ` +
+		`systemctl daemon-reload; }; fi`
+	paths := strings.ReplaceAll(filepath.Join(unitFolder, stampUnitOf(timer))+" "+dropInOf(timer), `\`, `\\`)
+	return fmt.Sprintf("ExecStartPre=-+/bin/sh -c '%s' %s %s\n", script, s.Program, paths)
+}
+
+// keepsPersistentOff reports whether a timer has such a drop-in, and the instance was not restarted after the upgrade.
+func (s Setup) keepsPersistentOff(m Member) bool {
+	return s.Instance.replaced && strings.Contains(s.Existing[dropInOf(m.Name)], persistentOff)
+}
+
+// Postponed returns a limit for each timer that cannot get its Persistent= back yet.
+func (s Setup) Postponed() (list []Finding) {
+	for _, m := range s.Plan.Members {
+		if m.Timer.LostPersistent && s.keepsPersistentOff(m) {
+			list = append(list, Finding{
+				Text:   "the Persistent= of " + m.Name + " stays off, because the instance runs its former program",
+				Remedy: "restart the instance, and run this again",
+			})
+		}
+	}
+	return list
+}
+
+// runsReplacedProgram reports whether the file that a process has started from is gone, as it is after an upgrade.
+func runsReplacedProgram(pid uint32) bool {
+	program, _ := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid)) // fails for 0, the MainPID of a stopped unit
+	return strings.HasSuffix(program, " (deleted)")
+}
 
 // lostPersistent reports whether only such a drop-in keeps a timer from having Persistent=.
 func lostPersistent(p properties) bool {
