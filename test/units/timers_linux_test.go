@@ -147,6 +147,9 @@ func TestSecondTermSkipsNothingElse(t *testing.T) {
 
 // TestJobsThatDoNotWorkAreAdvice has a job that fails, and a timer that waits for a first run which nothing starts.
 func TestJobsThatDoNotWorkAreAdvice(t *testing.T) {
+	if !lab.Full() {
+		t.Skip("needs -full")
+	}
 	c, m := alone(t, "failover.workload.unit=web;backup.timer;sync.timer")
 	m.Write(unitFolder+"backup.timer", "[Timer]\nOnActiveSec=0\nAccuracySec=1ms\n")
 	m.Write(unitFolder+"backup.service", "[Service]\nType=oneshot\nExecStart=/bin/test -e /run/mended\n")
