@@ -111,7 +111,7 @@ func (n *Node) openFloating() (err error) {
 		Short:     n.s.Down() < vip.ShortLease,
 		Log:       n.o.Log,
 		Until:     func() time.Duration { return n.manager.Guard().Until() },
-		Master:    func() string { return diagnose.MasterWithAddresses(n.view(), n.s.Down()) },
+		Master:    func() (string, time.Duration) { return diagnose.MasterWithAddresses(n.view(), n.s.Down()) },
 		Failed: func(err error) {
 			n.o.Log.Error().Err(err).Msg("A floating address cannot be held; handing mastership over")
 			n.giveUp("a floating address cannot be held", election.CauseWorkload)

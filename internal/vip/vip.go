@@ -62,8 +62,9 @@ type Config struct {
 	// Failed is called when a floating address cannot be added. If later tries fail too, it is not called
 	// again.
 	Failed func(error)
-	// Master returns the name of the other instance that has to have the addresses now, or "" if there is none.
-	Master func() string
+	// Master returns the name of the other instance that has to have the addresses now, or "" if there is none. It
+	// also returns how long ago the last heartbeat of that instance arrived.
+	Master func() (name string, age time.Duration)
 	Log    zerolog.Logger
 }
 

@@ -72,11 +72,12 @@ type owner struct {
 	peer string // another one
 }
 
-func (h *Holder) owner() owner {
-	if hold := h.hold.Load(); hold != nil {
-		return owner{hold: hold}
+// owner returns the present owner, and how long ago it was last known to be alive.
+func (h *Holder) owner() (o owner, age time.Duration) {
+	if o.hold = h.hold.Load(); o.hold == nil {
+		o.peer, age = h.cfg.Master()
 	}
-	return owner{peer: h.cfg.Master()}
+	return o, age
 }
 
 // findings is the result of a round.
@@ -134,18 +135,21 @@ func (h *Holder) round(ctx context.Context, w *watcher) {
 		case <-time.After(d):
 		}
 	}
-	if w.follow(h.owner()); w.owner == (owner{}) {
+	before, _ := h.owner()
+	if w.follow(before); before == (owner{}) {
 		wait(roundTime / 2)
 		return
 	}
 	// An address whose query cannot be sent gets no result, and a broken interface is reported by Unfit.
 	t, _ := h.sys.probe(w.due(), func() { wait(roundTime) })
-	if w.follow(h.owner()) || ctx.Err() != nil { // the addresses may have been on their way
+	after, age := h.owner()
+	if w.follow(after) || ctx.Err() != nil { // the addresses may have been on their way
 		return
 	}
 	for _, r := range w.records {
 		switch mac, wasSent := t.answers[r.Address]; {
 		case !wasSent:
+		case mac == nil && age > roundTime: // the master may have died before the query, and its lease may be long
 		case w.owner.hold == nil:
 			r.noteAsSlave(w.owner.peer, mac != nil)
 		case r.noteAsMaster(mac):

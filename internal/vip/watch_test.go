@@ -16,8 +16,9 @@ type link struct {
 
 	state   sync.Mutex // guards the fields below
 	master  string
-	answers bool // whether another machine answers for all addresses
-	queries bool // whether another machine looks for the first address
+	heard   time.Time // when the master's last heartbeat arrived
+	answers bool      // whether another machine answers for all addresses
+	queries bool      // whether another machine looks for the first address
 	sent    int
 }
 
@@ -39,15 +40,16 @@ func (l *link) probe(list []Address, wait func()) (traffic, error) {
 }
 
 // watched starts Watch, and returns a function that lets one round pass. Its first argument is the master: 'M' for this
-// instance. Its second is '.' for a quiet network, 'x' for answers, and '?' for a query.
+// instance. Its second is '.' for a quiet network, 'x' for answers, and '?' for a query. With '-' not even a
+// heartbeat arrives.
 func watched(t *testing.T, list []Address, first byte) (*Holder, *link, func(master, event byte)) {
 	w := newWorld(time.Second, time.Hour)
 	l := &link{kernel: w.k}
 	w.sys, w.cfg.Addresses = l, list
-	w.cfg.Master = func() string {
+	w.cfg.Master = func() (string, time.Duration) {
 		l.state.Lock()
 		defer l.state.Unlock()
-		return l.master
+		return l.master, time.Since(l.heard)
 	}
 	change := func(master, event byte) {
 		if master == 'M' {
@@ -58,6 +60,9 @@ func watched(t *testing.T, list []Address, first byte) (*Holder, *link, func(mas
 		l.state.Lock()
 		defer l.state.Unlock()
 		l.master, l.answers, l.queries = string(master), event == 'x', event == '?'
+		if event != '-' {
+			l.heard = time.Now().Add(roundTime / 2)
+		}
 	}
 	change(first, '.')
 	ctx, stop := context.WithCancel(t.Context())
@@ -103,6 +108,8 @@ func TestSilenceIsReportedUntilAnAnswer(t *testing.T) {
 		{"a master on another link", "abbbb", "x....", "....n"},
 		{"a new master that is silent too", "aaaabbbbb", "x.......x", "...SSSSS."},
 		{"this instance takes over", "aaaaMMMM", "x.....?.", "...SSS.."},
+		{"a master dies, and its lease is long", "aaaaaaMM", "x-----..", "........"},
+		{"a dead port, and rare heartbeats", "aaaaaaa", "x.-.-.-", ".....SS"},
 		{"the answers of a rival", "MMaaaa", "xx....", ".....n"},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -14,14 +14,14 @@ import (
 // This file has the checks about who answers for the floating addresses.
 
 // MasterWithAddresses returns the name of the master that this instance follows, if that has to answer for the floating
-// addresses now. Otherwise it returns "". A master that starts may still wait for a fence, and one with a broken
-// interface reports that itself.
-func MasterWithAddresses(v election.View, lease time.Duration) string {
+// addresses now, and the age of its last heartbeat. Otherwise it returns "". A master that starts may still wait for a
+// fence, and one with a broken interface reports that itself.
+func MasterWithAddresses(v election.View, lease time.Duration) (name string, age time.Duration) {
 	const excuses = heartbeat.ReasonStarting | heartbeat.ReasonAddress
 	if m := roles.Followed(v); m.State == heartbeat.StateMaster && m.Age < lease && m.Why&excuses == 0 {
-		return m.Name
+		return m.Name, m.Age
 	}
-	return ""
+	return "", 0
 }
 
 func addressInUse(f *Facts, l *findings) {

@@ -22,7 +22,7 @@ func TestOnlyAWorkingMasterHasToAnswer(t *testing.T) {
 		tt.master.ID, tt.master.Name = idC, "b"
 		v := election.View{Peers: []election.PeerView{tt.master}}
 		v.Follow.Instance = idC
-		if got := MasterWithAddresses(v, time.Second); got != tt.want {
+		if got, _ := MasterWithAddresses(v, time.Second); got != tt.want {
 			t.Errorf("%s: got %q, want %q", name, got, tt.want)
 		}
 	}
