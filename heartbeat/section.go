@@ -113,7 +113,7 @@ const (
 	ServiceListed                       // the sender describes its addresses and units, even if it has none
 	ServiceWorkflow                     // the sender is master, and has the problem workflow
 	ServiceInFlight                     // the sender is master, and has the problem in-flight
-	ServiceRivaled                      // the sender is master, and has the problem address-in-use
+	ServiceRivaled                      // a master has the problem address-in-use, or a slave a silent address
 )
 
 const serviceSize = 4

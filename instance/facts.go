@@ -32,6 +32,7 @@ func (n *Node) localFacts(v election.View) *diagnose.Facts {
 	f.OtherKey = n.listen.Heard().Stranger < n.s.Down()
 	f.OtherGeneration = n.listen.OtherGeneration(n.s.Down())
 	f.UnfitCard = n.floating.Unfit()
+	f.Silences = n.floating.Silences()
 	if fault := n.machine.disk.Load(); fault != nil {
 		f.DiskFault = *fault
 	}
@@ -80,7 +81,6 @@ func (n *Node) facts(v election.View) *diagnose.Facts {
 		f.UnitProblems = n.command.UnitProblems()
 		f.UnitAdvice = n.command.UnitAdvice()
 	}
-	f.Silences = n.floating.Silences()
 	f.CutJobs = n.jobs.CutOff()
 	f.WitnessForgot = n.witness.lastForgot()
 	if files := n.notReloaded.Load(); files != nil {

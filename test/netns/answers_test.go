@@ -96,6 +96,7 @@ func TestDeadPortIsReported(t *testing.T) {
 	w.frontPort(number(s), "state", "0")
 	stopped := says(admin.ProblemInterface, "198.51.100.100", "2001:db8:1::100", "eth1", m.Name, s.Name)
 	s.WaitStatus("reports the silence", 2*soon, stopped)
+	m.WaitStatus("reports it too", soon, says(admin.ProblemInterface, "stopped answering", s.Name))
 	if n := c.Promotions(); n != 1 {
 		t.Errorf("%d promotions, want 1", n)
 	}

@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
@@ -43,6 +44,33 @@ func addressStopped(f *Facts, l *findings) {
 			"%s on %s stopped answering the queries that %s sends on %s%s, so clients may not reach one of the two "+
 				"machines: check the cable, the switch port and the VLAN of both",
 			nameAddresses(s), s.Master, own, s.Interface, since)
+	}
+}
+
+// findsAddressFault reports whether this instance is a master with a rival, or a slave that an address has stopped
+// answering. Its heartbeats carry that in one flag, so that monitoring may ask any instance.
+func (f *Facts) findsAddressFault() bool {
+	if f.isMaster() {
+		return slices.ContainsFunc(f.Lasting, func(p admin.Finding) bool { return p.Code == admin.ProblemAddressInUse })
+	}
+	hasStopped := func(s vip.Silence) bool { return s.Stopped }
+	return f.View.State == heartbeat.StateSlave && slices.ContainsFunc(f.Silences, hasStopped)
+}
+
+// peersAddressFaults reports what [Facts.findsAddressFault] says on the peers. The check is transient, because the flag
+// keeps its former meaning for a heartbeat after a change of role.
+func peersAddressFaults(f *Facts, l *findings) {
+	for _, p := range f.View.Peers {
+		switch {
+		case !f.isLive(p) || !p.Service.Has(heartbeat.ServiceRivaled):
+		case p.State == heartbeat.StateSlave:
+			l.add(true, admin.ProblemInterface, p.Name,
+				"a floating address has stopped answering the slave %s, so clients may not reach it or the master: "+
+					"interlok-ha status on %s names the interface, and says what to do", p.Name, p.Name)
+		case p.ID == f.View.Follow.Instance:
+			l.add(true, admin.ProblemAddressInUse, "master", "another machine answers for a floating address: "+
+				"interlok-ha status on the master %s says why, and what to do", p.Name)
+		}
 	}
 }
 

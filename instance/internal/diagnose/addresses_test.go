@@ -4,8 +4,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/vip"
 )
 
 func TestOnlyAWorkingMasterHasToAnswer(t *testing.T) {
@@ -24,6 +26,29 @@ func TestOnlyAWorkingMasterHasToAnswer(t *testing.T) {
 		v.Follow.Instance = idC
 		if got, _ := MasterWithAddresses(v, time.Second); got != tt.want {
 			t.Errorf("%s: got %q, want %q", name, got, tt.want)
+		}
+	}
+}
+
+// A master's flag means a rival to all releases, so a silence that it remembers must not set it.
+func TestHeartbeatsCarryAddressFaults(t *testing.T) {
+	stopped, rival := []vip.Silence{{Stopped: true}}, []admin.Finding{{Code: admin.ProblemAddressInUse}}
+	for name, tt := range map[string]struct {
+		state    heartbeat.State
+		silences []vip.Silence
+		lasting  []admin.Finding
+		want     bool
+	}{
+		"an address has stopped":  {heartbeat.StateSlave, stopped, nil, true},
+		"it has never answered":   {heartbeat.StateSlave, []vip.Silence{{}}, nil, false},
+		"the master has a rival":  {heartbeat.StateSlave, nil, rival, false},
+		"this master has a rival": {heartbeat.StateMaster, nil, rival, true},
+		"this master remembers":   {heartbeat.StateMaster, stopped, nil, false},
+	} {
+		f := well()
+		f.View.State, f.Silences, f.Lasting = tt.state, tt.silences, tt.lasting
+		if got := f.Service().Has(heartbeat.ServiceRivaled); got != tt.want {
+			t.Errorf("%s: the flag is %v", name, got)
 		}
 	}
 }

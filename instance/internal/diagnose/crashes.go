@@ -87,6 +87,7 @@ func (f *Facts) Service() heartbeat.Service {
 	s := f.ownService()
 	s.Set(f.LacksService(), heartbeat.ServiceLacking)
 	s.Set(f.inCrashLoop(), heartbeat.ServiceCrashes)
+	s.Set(f.findsAddressFault(), heartbeat.ServiceRivaled)
 	for _, r := range relayed {
 		isRelayed := func(p admin.Finding) bool { return p.Code == r.code }
 		s.Set(f.isMaster() && slices.ContainsFunc(f.Lasting, isRelayed), r.fact)

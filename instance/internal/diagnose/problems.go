@@ -34,7 +34,7 @@ var (
 	}
 	transientChecks = []check{
 		flapping, certificateEnds, otherVersion, idleCommand, notReady, cacheNotKept, inFlight, memory, setAside,
-		slowDisk, addressInUse,
+		slowDisk, addressInUse, peersAddressFaults,
 	}
 )
 

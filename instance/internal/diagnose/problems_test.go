@@ -260,6 +260,12 @@ var problemCases = []struct {
 			{Interface: "eth2", Addresses: addresses, Master: "b"},
 		}
 	}, "interface eth1/b!", "192.0.2.10 on b stopped answering the queries that a sends on eth1"},
+	{"a slave that an address has stopped answering", asMaster, func(f *Facts) {
+		f.View.Peers[0].Service |= heartbeat.ServiceRivaled
+	}, "interface b", "status on b names the interface"},
+	{"a master with a rival", nil, func(f *Facts) {
+		f.View.Peers[0].Service |= heartbeat.ServiceRivaled
+	}, "address-in-use master", "status on the master m"},
 	{"a new address", nil, func(f *Facts) { f.StuckAt = netip.MustParseAddr("10.0.0.9") }, "interface!", "10.0.0.9"},
 	{"a closed port", nil, func(f *Facts) { f.Cache.Following.Connected = false }, "cache-unreachable", "10.0.0.1:1"},
 	{

@@ -14,7 +14,6 @@ var relayed = []struct {
 }{
 	{heartbeat.ServiceWorkflow, admin.ProblemWorkflow, "runs of a workflow do not go on"},
 	{heartbeat.ServiceInFlight, admin.ProblemInFlight, "messages stay in flight"},
-	{heartbeat.ServiceRivaled, admin.ProblemAddressInUse, "another machine answers for a floating address"},
 }
 
 func masterProblems(f *Facts, l *findings) {
