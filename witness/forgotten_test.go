@@ -85,3 +85,15 @@ func TestRegisterThatWentBack(t *testing.T) {
 		}
 	}
 }
+
+// A master that continues alone has all that it committed, also if the database forgets its loan.
+func TestOwnForgottenLoanIsNoLoss(t *testing.T) {
+	lent := register{ID: "x", Holder: "self", Packet: 2, Sole: []byte{1, 2, 3, 4, 5, 6}}
+	var m memory
+	for _, r := range []register{lent, {ID: "x", Holder: "self", Packet: 1}} {
+		m.note(r, "self", &sent{reign: 1, machine: lent.sole()})
+	}
+	if m.Forgetting != (Forgetting{Times: 1}) {
+		t.Errorf("the master has seen %+v", m.Forgetting)
+	}
+}

@@ -62,3 +62,17 @@ func TestUnhealthySlave(t *testing.T) {
 		}
 	}
 }
+
+// A routed address never answers either, so doctor must not fail for it.
+func TestAddressThatNeverAnsweredIsAWarning(t *testing.T) {
+	s, err := config.Load(config.Source{Hostname: "a", Root: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	advice := []admin.Finding{{Code: admin.AdviceRestartDue}, {Code: admin.AdviceAddressSilent, Text: "silent"}}
+	var cs Checks
+	Patient{Settings: s, Status: &admin.Status{Advice: advice}}.checkInstance(&cs)
+	if !slices.Contains(cs, Check{Name: "address", Result: Warning, Text: "silent"}) {
+		t.Errorf("the checks are %+v", cs)
+	}
+}
