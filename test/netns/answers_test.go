@@ -194,7 +194,8 @@ func TestAnnouncementHasRouterFlag(t *testing.T) {
 	w.await(2, announcement+"0xa0")
 }
 
-// 500 addresses stay on the master although each lives for only a second, and move together.
+// 500 addresses stay on the master although each lives for only a second, and move together in a hand-over and
+// in a takeover.
 func TestManyAddressesStayAndMove(t *testing.T) {
 	const each = 250 // of the two families
 	atNight(t)
@@ -244,5 +245,14 @@ func TestManyAddressesStayAndMove(t *testing.T) {
 	t.Logf("they have moved in %v", time.Since(began))
 	if left := w.holds(number(m)); left > 0 {
 		t.Errorf("the former master still has %d addresses", left)
+	}
+
+	c.Settled(2 * soon)
+	began = time.Now()
+	w.cut(number(s))
+	lab.Wait(t, "all addresses are taken over", soon, func() bool { return w.holds(number(m)) == len(list) })
+	t.Logf("they were taken over in %v", time.Since(began))
+	if left := w.holds(number(s)); left > 0 {
+		t.Errorf("the master that is cut off still has %d addresses", left)
 	}
 }
