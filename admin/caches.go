@@ -247,6 +247,8 @@ type CacheEntry struct {
 	State string `json:"state"`
 	// Cancelled reports that the state is "failed" because the message or run was cancelled.
 	Cancelled bool `json:"cancelled,omitempty"`
+	// Delivered reports whether the program passes the message to Deliver, so that its completed effects are skipped.
+	Delivered bool `json:"delivered,omitempty"`
 	// The fields from Workflow to Instance are set only for entries that track the processing of a message.
 	Workflow string `json:"workflow,omitempty"`
 	Step     string `json:"step,omitempty"`
@@ -278,7 +280,6 @@ type CacheEntry struct {
 	unsettled bool // whether a producer may have failed to publish the message, see mirror.Message.Unsettled
 	run       bool // whether it is the run of a workflow
 	givenUp   bool
-	delivered bool // whether the program passes it to Deliver
 
 	epoch uint64 // in which the last attempt began
 }
@@ -302,7 +303,7 @@ func (e *CacheEntry) Advise(runs bool) {
 		e.Todo = TodoRetry
 	case runs, e.run:
 		e.Todo = TodoWait
-	case e.delivered: // its next delivery skips what is done
+	case e.Delivered: // its next delivery skips what is done
 		e.Todo = TodoRepeat
 	case e.Orphan != nil:
 		e.Todo = TodoCheck
@@ -320,7 +321,7 @@ func (e *CacheEntry) Advise(runs bool) {
 // DoubtBefore turns [TodoRepeat] into [TodoCheck] if the last attempt began before the epoch. A master calls it with
 // the epoch in which it took over with a copy that may lack fences of its predecessor.
 func (e *CacheEntry) DoubtBefore(epoch uint64) {
-	if e.Todo == TodoRepeat && !e.delivered && e.epoch < epoch {
+	if e.Todo == TodoRepeat && !e.Delivered && e.epoch < epoch {
 		e.Todo = TodoCheck
 	}
 }
@@ -353,7 +354,7 @@ func DescribeEntry(key string, value []byte, inFlight bool) CacheEntry {
 		e.State, e.Workflow, e.Step, e.Attempts = m.State.String(), m.Workflow, cmp.Or(m.FailedStep, m.Step), m.Attempts
 		e.Started, e.Instance = timeFromMillis(m.Started), m.Instance
 		e.run, e.givenUp = m.Flow(), m.Flow() && m.State == mirror.Failed
-		e.Digests, e.epoch, e.delivered = m.Digests, m.Epoch, m.Delivered()
+		e.Digests, e.epoch, e.Delivered = m.Digests, m.Epoch, m.Delivered()
 		e.Cancelled = m.Cancelled() && !inFlight
 		e.Parcels, e.PartOf = m.Parcels, m.PartOf
 		for _, s := range m.Open() {

@@ -306,7 +306,8 @@ async function lookAtFlights() {
     flightsListed = Date.now();
     rows("flights", page.entries.map((e) => [
       e.attempts || e.workflow ? messageLink(visible(e.key), e.key.replace(/\x1fmessage$/, ""), e.keyEncoding, e.workflow) : visible(e.key),
-      todo[e.todo] || e.todo || (known?.master ? "see the page of the master" : "wait for a master"), e.workflow || "",
+      e.delivered && e.todo === "repeat" ? "awaits next delivery" :
+        todo[e.todo] || e.todo || (known?.master ? "see the page of the master" : "wait for a master"), e.workflow || "",
       ((e.open || []).map((s) => s.step).join(", ") || e.step || "") + (e.attempts > 1 ? ", attempt " + e.attempts : ""),
       (e.doubt || []).join(", "), (e.published || []).join(", "), span(e.ageMs),
     ]));

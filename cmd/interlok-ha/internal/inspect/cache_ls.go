@@ -177,6 +177,14 @@ var todoTexts = map[string]string{
 	admin.TodoFinish: "do what follows", admin.TodoLook: "ask who put it", admin.TodoRetry: "retry or cancel",
 }
 
+// todoText says how to go on with a message. A delivery is never begun anew, and its program may repeat it unasked.
+func todoText(todo string, delivered bool) string {
+	if delivered && todo == admin.TodoRepeat {
+		return "awaits next delivery"
+	}
+	return cmp.Or(todoTexts[todo], todo)
+}
+
 // printEntries prints a table of cache entries, one per row.
 func printEntries(out *screen.Page, list []admin.CacheEntry) {
 	head := []string{
@@ -202,7 +210,7 @@ func printEntries(out *screen.Page, list []admin.CacheEntry) {
 			cmp.Or(e.Workflow, "-"), cmp.Or(e.Step, "-"),
 			screen.SizeText(int64(e.Size)), screen.AgeText(e.AgeMs), screen.Number(e.Attempts),
 			strings.Join(open, ", "), out.Yellow(strings.Join(e.Doubt, ", ")), strings.Join(e.Published, ", "),
-			out.Yellow(orphan), e.Instance, cmp.Or(todoTexts[e.Todo], e.Todo),
+			out.Yellow(orphan), e.Instance, todoText(e.Todo, e.Delivered),
 		}
 	}))
 }

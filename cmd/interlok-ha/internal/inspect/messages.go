@@ -136,7 +136,7 @@ func (in *Inspector) noteSource(s admin.MessageSource) {
 func printMessages(out *screen.Page, list iter.Seq[admin.Message]) {
 	head := []string{"ID", "STATE", "WORKFLOW", "STEP", ">AGE", "DOUBT", "REPEATED", "TO DO", "PHASE", "~ERROR"}
 	out.LongTable(head, rowsOf(list, func(m admin.Message) []string {
-		todo := cmp.Or(todoTexts[m.Todo], m.Todo)
+		todo := todoText(m.Todo, m.Delivered)
 		if m.Todo == admin.TodoWait {
 			todo = ""
 		}

@@ -92,6 +92,14 @@ func TestListShowsErrorsAndSaysThatItIsCut(t *testing.T) {
 	}
 }
 
+func TestOnlyAMessageOfTheOtherHooksIsToBeBegunAnew(t *testing.T) {
+	for _, delivered := range []bool{false, true} {
+		if got := todoText(admin.TodoRepeat, delivered); strings.Contains(got, "anew") == delivered {
+			t.Errorf("delivered %v: %q", delivered, got)
+		}
+	}
+}
+
 func TestListSaysWhyADeliveryIsStillInFlight(t *testing.T) {
 	m := admin.Message{Delivered: true, InFlight: true, State: admin.MessageInFlight, Error: "the carrier is closed"}
 	if got := errorText(&m); got != m.Error {
