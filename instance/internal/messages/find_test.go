@@ -27,7 +27,7 @@ func TestWorkflowFindsADeliveryWhoseIDAnotherWorkflowUsedFirst(t *testing.T) {
 	expect := func(got admin.Message, err error, state string) {
 		t.Helper()
 		if err != nil || got.Key != "o-1 (billing)" || got.State != state {
-			t.Fatalf("got %q in the state %q, want the delivery of billing in %q; error: %v", got.Key, got.State, state, err)
+			t.Fatalf("got %q in the state %q, want that of billing in %q; error: %v", got.Key, got.State, state, err)
 		}
 	}
 	shown, err := m.Show(t.Context(), second, false)
@@ -68,7 +68,8 @@ func TestNoDescriptionOfADeliveryHasItsResultsOrItsResponse(t *testing.T) {
 	entry := admin.DescribeEntry(e.Key, e.Value, e.InFlight)
 	text, err := json.Marshal([]any{
 		m.List(t.Context(), admin.MessageQuery{Limit: 1}), m.show("o-1", false), entry,
-		admin.DescribeItem("c", entry, e.Value).Message, admin.DescribeChange("c", 1, admin.OpPut, e.Key, e.Value, false),
+		admin.DescribeItem("c", entry, e.Value).Message,
+		admin.DescribeChange("c", 1, admin.OpPut, e.Key, e.Value, false),
 	})
 	m.must(err)
 	if strings.Contains(string(text), secret) {
