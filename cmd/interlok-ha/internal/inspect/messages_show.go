@@ -24,8 +24,8 @@ func (in *Inspector) messagesShowCmd() *cobra.Command {
 		Short: "Show what has happened to one message",
 		Long: `Show each attempt and step of a run: its machine, time, duration, and result or
 error. Times are by the clock of that machine. Of a message that hooks report,
-only the last attempt, the open steps and the publishes are known. Of one that the
-program passes to Deliver, each effect is listed with its id, key and state.
+only the last attempt, the open steps and the publishes are known. Of one that
+the program passes to Deliver, each effect is listed with its id, key and state.
 
 Long values, and the middle of a long timeline, are left out. With --all, and in
 JSON and YAML, nothing is. Write -- before an id that begins with a dash.`,
