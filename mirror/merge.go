@@ -10,14 +10,16 @@ import (
 // Merge is the [cache.Config].Merge for messages. current is the master's record of an id, or nil, and diverged is that
 // of the other side of a split. A workflow that has completed the message on either side has completed it in the
 // result. The result is nil if neither side has completed anything that matters to the other, or if the values are not
-// records of the same message. Runs of package flow are not merged, because each consists of several records.
+// records of the same message. A parcel that only the other side knows is kept, because it has passed a fence.
+//
+// Runs of package flow are not merged, because each consists of several records.
 func Merge(current, diverged []byte) (merged []byte, inFlight bool) {
 	theirs, err := Unmarshal(diverged)
 	if err != nil || theirs.Flow() {
 		return nil, false
 	}
 	if current == nil {
-		if theirs.State == Done || theirs.State == Failed && len(theirs.DoneBy) > 0 {
+		if theirs.State == Done || theirs.State == Failed && len(theirs.DoneBy) > 0 || theirs.PartOf != "" {
 			return diverged, false
 		}
 		return nil, false
@@ -31,7 +33,7 @@ func Merge(current, diverged []byte) (merged []byte, inFlight bool) {
 		return theirs.withCompletionsOf(&ours, diverged)
 	case ours.supersedes(&theirs):
 	case theirs.State == InFlight && ours.State != InFlight:
-		if theirs.wasBegunAgain() || len(theirs.missingCompletions(&ours)) == 0 {
+		if theirs.wasBegunAgain() || ours.mayHaveRecovered(&theirs) || len(theirs.missingCompletions(&ours)) == 0 {
 			return nil, false
 		}
 		return theirs.withCompletionsOf(&ours, diverged) // another workflow still has to finish
@@ -50,6 +52,13 @@ func (m *Message) supersedes(other *Message) bool {
 		return m.State == Done && len(other.DoneBy) == 0
 	}
 	return slices.Contains(m.doneBy(), other.Workflow)
+}
+
+// mayHaveRecovered reports whether m's workflow may have inherited the attempt that is in flight in other, and finished
+// the message in its place. m has then counted that attempt too.
+func (m *Message) mayHaveRecovered(other *Message) bool {
+	incomplete := func(m *Message) int { return int(m.Attempts) - len(m.doneBy()) }
+	return m.State == Done && incomplete(m) >= max(1, incomplete(other))
 }
 
 // wasBegunAgain reports whether the last attempt began although the record said that its workflow was done.
@@ -75,5 +84,5 @@ func (m *Message) withCompletionsOf(other *Message, encoded []byte) (value []byt
 			encoded = b
 		}
 	}
-	return encoded, m.State == InFlight
+	return encoded, m.State == InFlight && m.PartOf == "" // a parcel is not in flight for the cache
 }

@@ -16,6 +16,10 @@ func TestMergeKeepsCompletionsOfBothSides(t *testing.T) {
 	stamped.Stamp, restamped.Stamp = "1", "2"
 	afterSettling := record(InFlight, "ship")
 	afterSettling.Attempts = 2
+	recovered := record(Done, "recover")
+	recovered.Attempts = 2
+	parcel := record(InFlight, "")
+	parcel.PartOf = "order"
 	run := &Message{ID: RunPrefix + "1", State: Done, Payload: []byte(FlowMark)}
 	encode := func(m *Message) []byte {
 		if m == nil {
@@ -49,9 +53,14 @@ func TestMergeKeepsCompletionsOfBothSides(t *testing.T) {
 		"another workflow is open there":   {done, record(InFlight, "bill"), record(InFlight, "bill", "ship")},
 		"the next workflow is open there":  {open, record(InFlight, "bill", "ship"), record(InFlight, "bill", "ship")},
 		"the next workflow failed there":   {nil, record(Failed, "bill", "ship"), record(Failed, "bill", "ship")},
+		"recovered here, in flight there":  {recovered, open, nil},
+		"a parcel has begun on both sides": {parcel, parcel, parcel},
+		"a parcel has begun only there":    {nil, parcel, parcel},
+		"a parcel is done there":           {parcel, done, done},
 	} {
 		got, inFlight := Merge(encode(tt.current), encode(tt.diverged))
-		if !reflect.DeepEqual(got, encode(tt.want)) || inFlight != (tt.want != nil && tt.want.State == InFlight) {
+		wantInFlight := tt.want != nil && tt.want.State == InFlight && tt.want != parcel
+		if !reflect.DeepEqual(got, encode(tt.want)) || inFlight != wantInFlight {
 			m, _ := Unmarshal(got)
 			t.Errorf("%s: got %+v, in flight %v; want %+v", name, m, inFlight, tt.want)
 		}
