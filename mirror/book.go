@@ -113,6 +113,8 @@ func (b *book) apply(e *profiler.Event) *flight {
 	case f != nil && !f.over && !later(e.Flight, f.number): // the event is late, because the start of a fenced step arrived before it
 	case !flow && (end == 0 || end == profiler.Started):
 		return nil // ignore this event, because the one that began the message was dropped
+	case b.missesParcel(e):
+		return nil
 	default:
 		f = b.next(f, e)
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/report"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -73,7 +74,8 @@ func (m *Mirror) beginParcel(f *flight, e *profiler.Event, id string) (undo func
 // isOwnMessage reports whether an id, whose record is stored, names a message that the start of a parcel must not
 // replace.
 func (m *Mirror) isOwnMessage(id string, stored *Message) bool {
-	if stored.State == Done || stored.Flow() || stored.Delivered() {
+	hadWorkflow := stored.Workflow != "" && stored.PartOf == ""
+	if hadWorkflow || stored.State == Done || stored.Flow() || stored.Delivered() {
 		return true
 	}
 	return m.Left(id) || m.book.flights[id] != nil || m.ledger.Holds(id)
@@ -96,6 +98,15 @@ func (m *Mirror) openParcel(of, id string) (Message, bool) {
 	return parcel, parcel.PartOf == of && parcel.State == InFlight && m.book.flights[id] == nil
 }
 
+// missesParcel reports whether e is to end only a parcel, and its id names none. See [report.OnlyParcel].
+func (b *book) missesParcel(e *profiler.Event) bool {
+	if e.Step.Instance() != report.OnlyParcel {
+		return false
+	}
+	stored, _ := b.load(e.ID)
+	return stored.PartOf == "" || b.flights[e.ID] != nil
+}
+
 // endParcels ends the open ones among the parcels of a message. They are done if failure is empty. The caller holds
 // m.mu.
 func (m *Mirror) endParcels(of string, ids []string, failure string) {
@@ -106,6 +117,7 @@ func (m *Mirror) endParcels(of string, ids []string, failure string) {
 		}
 		if parcel.State, parcel.Error = Failed, failure; failure == "" {
 			parcel.State, parcel.Steps = Done, nil
+			parcel.Workflow = parcel.Step // without one, Once would refuse the id in the workflow that receives it
 		}
 		m.writeParcel(&parcel)
 	}

@@ -171,3 +171,35 @@ func TestParcelsAndDoubtFollowTheFieldsOf040(t *testing.T) {
 		t.Errorf("it is decoded as %+v, %v", got, err)
 	}
 }
+
+func TestWorkflowAcceptsAParcelThatWasSettledWithItsOrder(t *testing.T) {
+	b, _ := leaveSecondParcel(t)
+	must(t, b.Settle("o-1", Done))
+	if !b.Seen("p-2") {
+		t.Error("the parcel is not done")
+	}
+	must(t, b.profiler.Workflow("deliveries", profiler.Once()).Do(t.Context(), "p-2", succeed))
+}
+
+func TestWovenParcelEndsNoMessageOfItsOwn(t *testing.T) {
+	b, _ := leaveSecondParcel(t)
+	b.InFlight()
+	_ = b.profiler.Workflow("orders").Do(t.Context(), "o-2", fail)
+	for _, id := range []string{"o-1", "o-2", "p-2"} {
+		must(t, b.profiler.Workflow("ship", profiler.Instance(report.OnlyParcel)).Do(t.Context(), id, succeed))
+	}
+	b.wantRecord(t, "o-1", `in-flight 1 "" [p-1 p-2] true []`)
+	b.wantRecord(t, "o-2", `failed 1 "" [] false []`)
+	b.wantRecord(t, "p-2", `done 1 "" [] false []`)
+}
+
+func TestParcelReplacesNoFailedMessage(t *testing.T) {
+	a, _ := pair(t)
+	_ = a.profiler.Workflow("orders").Do(t.Context(), "o-1", fail)
+	a.settled(t)
+	must(t, a.profiler.Workflow("reminders").Do(t.Context(), "batch", func(ctx context.Context) error {
+		_ = a.profiler.Producer("mail", profiler.Fence()).Do(ctx, "o-1", fail)
+		return nil
+	}))
+	a.wantRecord(t, "o-1", `failed 1 "" [] false []`)
+}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/report"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -15,7 +16,7 @@ const resumeWait = time.Second
 // message that kills the process would never have more than one attempt. Resume does nothing for other messages, and
 // the workflow runs even if the attempt cannot be committed.
 func (m *Mirror) Resume(ctx context.Context, ev profiler.Event) {
-	if _, inherited := m.inherited.Load(ev.ID); !inherited {
+	if _, inherited := m.inherited.Load(ev.ID); !inherited || ev.Step.Instance() == report.OnlyParcel {
 		return
 	}
 	m.mu.Lock()

@@ -128,6 +128,10 @@ func (sp *Span) Fence(ctx context.Context, alone bool) error {
 // TakePermit makes the step go on with the permission of own, which is the same step in another message.
 func (sp *Span) TakePermit(own *Span) { sp.permit.Swap(own.permit.Load()).Stop() }
 
+// OnlyParcel is the Instance of a workflow whose end counts only if its id is stored as a parcel. The argument of a
+// woven producer can be any message, such as an order that has failed and about which it sends a mail.
+const OnlyParcel = "(parcel)"
+
 // CompleteParcel reports the id of its own, if a fenced step has one, as a message that is done. A woven step
 // does so only if the instance has stored the start of that id, which 0.4.0 does not.
 func (sp *Span) CompleteParcel() {
@@ -136,6 +140,9 @@ func (sp *Span) CompleteParcel() {
 		return
 	}
 	e.ID, e.Kind = sp.parcel, "workflow"
+	if sp.woven {
+		e.Instance = OnlyParcel
+	}
 	r.Add(endOf(e, "", true))
 }
 

@@ -5,7 +5,10 @@ package hook
 import (
 	"errors"
 	"net/http"
+	"strings"
 	"testing"
+
+	"github.com/interlok-ha/interlok-ha/internal/report"
 )
 
 // These tests pin down in what woven steps differ from wrapped ones, although one tracker serves both.
@@ -62,5 +65,21 @@ func TestCallerFailsItsMessageAlthoughTheCalleeGotNoContext(t *testing.T) {
 		if got, want := s.sent(`\w+`), "o-1 started, o-1 started, o-1 completed, o-1 failed"; got != want {
 			t.Errorf("%s: got %s\nwant %s", name, got, want)
 		}
+	}
+}
+
+func TestWovenProducerCompletesItsArgumentOnlyAsAParcel(t *testing.T) {
+	s := use(t, func(n int, w http.ResponseWriter) {
+		w.Header().Set(report.FeaturesHeader, report.FeatureParcel)
+		ok(n, w)
+	})
+	ctx, order := New(Workflow, "orders", false).Begin(t.Context(), id("o-1"))
+	_, parcel := New(Producer, "ship", true).Begin(ctx, id("p-1"))
+	parcel.End(nil)
+	order.End(nil)
+	s.sent("orders")
+	_, end, _ := strings.Cut(strings.Join(s.seen(), ""), `{"id":"p-1"`)
+	if end, _, _ = strings.Cut(end, "}"); !strings.Contains(end, `"instance":"(parcel)"`) {
+		t.Errorf("the end of the parcel has the fields %s", end)
 	}
 }
