@@ -165,6 +165,18 @@ func (s *Tracker) AllowRepeat(ids ...string) {
 	}
 }
 
+// Renews reports whether a fence is that of a step which is running, and begins no further parcel.
+func (s *Tracker) Renews(st admin.Step) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	m := s.open[st.ID]
+	if m == nil || st.Parcel != "" || st.Stamp != "" {
+		return false
+	}
+	_, running := m.steps[stepName{kind: st.Kind, name: st.Step, instance: st.Instance}]
+	return running
+}
+
 func beginsWorkflow(st admin.Step) bool {
 	return st.Kind == admin.StepWorkflow && st.Phase == admin.StepStarted
 }

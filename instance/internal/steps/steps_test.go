@@ -483,3 +483,19 @@ func TestDroppedPayloadIsNamed(t *testing.T) {
 		t.Error("the answer has no warning")
 	}
 }
+
+func TestOnlyTheFenceOfARunningStepWithoutAParcelRenews(t *testing.T) {
+	r := newReporting(t, nil)
+	const line = "m producer ship started fence"
+	fence := parse(line)[0]
+	parcel := fence
+	parcel.Stamp = "p-2"
+	r.must(0, "m workflow orders started")
+	before := r.Renews(fence)
+	r.must(0, line)
+	running, withParcel := r.Renews(fence), r.Renews(parcel)
+	r.must(0, "m producer ship completed")
+	if after := r.Renews(fence); before || !running || withParcel || after {
+		t.Errorf("before the step %v, during it %v, with a parcel %v, after it %v", before, running, withParcel, after)
+	}
+}
