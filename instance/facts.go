@@ -90,6 +90,9 @@ func (n *Node) facts(v election.View) *diagnose.Facts {
 	f.FenceError = n.fence.Failure()
 	f.ProducerWait = n.mirror.FenceWait()
 	f.Cache = n.cache.Status()
+	if f.Cache.Master {
+		f.Dropped = n.mirror.Deliveries().Dropped()
+	}
 	f.Copy = n.cache.Copy()
 	f.CacheLoss = n.feed.Loss()
 	f.OpenLoss = strings.Trim(n.loss.Text()+"; "+n.left.Text(), "; ")
@@ -130,9 +133,6 @@ func (n *Node) survey(caches cache.Status) diagnose.Survey {
 	s.SilentPeers, s.Unlisted = n.silentPeers()
 	if n.command != nil {
 		s.WaitNotCalled, s.EmptyCgroup = n.command.Idle()
-	}
-	if caches.Master {
-		s.Dropped = n.mirror.Deliveries().Dropped()
 	}
 	mayBeAbandoned := func(c cache.NamedStatus) bool { return c.Orphans > 0 && c.InFlight > 0 }
 	if caches.Master && slices.ContainsFunc(caches.Caches, mayBeAbandoned) {

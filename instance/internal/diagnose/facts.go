@@ -79,6 +79,7 @@ type Facts struct {
 	// WorkflowAdvice says why runs wait although nothing is wrong, and which deliveries are unfinished. It is as old as
 	// Lasting.
 	WorkflowAdvice []admin.Finding
+	Dropped        []string // ids of inherited messages that have failed, and that no source repeats
 	Survey
 }
 
@@ -124,7 +125,6 @@ type Survey struct {
 	Abandoned int             // number of diverged messages in flight that nobody works on
 	Unclaimed int             // number of other messages in flight that the service has not taken up in time
 	SetAside  []string        // files with entries of the cache that could not be loaded
-	Dropped   []string        // ids of inherited messages that have failed, and that no source repeats
 
 	MemoryUsed, MemoryLimit uint64 // of this process, in bytes
 	CertificateEnds         time.Time
