@@ -26,3 +26,15 @@ func TestRepeatedStepsAreInDoubt(t *testing.T) {
 		}
 	}
 }
+
+func TestAdviceAfterAPublishedParcelIsToCheck(t *testing.T) {
+	m := mirror.Message{ID: "o-1", State: mirror.InFlight, Attempts: 1, Parcels: []string{"p-1"}}
+	m.Steps = []mirror.Step{{Name: "ship", Kind: profiler.Producer, Phase: profiler.Completed}}
+	value, _ := m.MarshalBinary()
+	e := DescribeEntry(m.ID, value, true)
+	e.Advise(false)
+	got := fmt.Sprintf("%v %v %v %s", e.Published, e.Doubt, e.Parcels, e.Todo)
+	if want := "[ship] [] [p-1] check"; got != want {
+		t.Errorf("published, doubt, parcels and advice are %s, want %s", got, want)
+	}
+}

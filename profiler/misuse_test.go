@@ -445,3 +445,20 @@ func TestAfterRun(t *testing.T) {
 		t.Error("Run ran twice")
 	}
 }
+
+func TestOnceOnAProducerWarnsOnce(t *testing.T) {
+	var lines []string
+	p, err := profiler.New(profiler.Config{
+		Plugins: []profiler.Plugin{new(gatedStore)},
+		Log:     func(line string) { lines = append(lines, line) },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.Workflow("orders", profiler.Once())
+	p.Producer("charge", profiler.Once())
+	p.Producer("charge", profiler.Once())
+	if len(lines) != 1 || !strings.Contains(lines[0], "step charge") || !strings.Contains(lines[0], "Effect") {
+		t.Errorf("the log is %q", lines)
+	}
+}
