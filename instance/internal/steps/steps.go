@@ -165,6 +165,9 @@ func (s *Tracker) AllowRepeat(ids ...string) {
 	}
 }
 
+// StoresParcels makes package admin offer parcels to programs.
+func (*Tracker) StoresParcels() {}
+
 // Renews reports whether a fence is that of a step which is running, and begins no further parcel.
 func (s *Tracker) Renews(st admin.Step) bool {
 	s.mu.Lock()
