@@ -31,7 +31,7 @@ func (s *Step) Resume(ctx context.Context, fn func(ctx context.Context) error) e
 	if err := s.checkWorkflow(); err != nil {
 		return err
 	}
-	r := &resumer{step: s, fn: fn, room: make(chan struct{}, resumeAtOnce), suspect: make(chan struct{}, 1)}
+	r := &resumer{step: s, fn: fn, room: make(chan struct{}, resumeAtOnce)}
 	defer r.calls.Wait()
 	for ctx.Err() == nil {
 		due, err := s.due(ctx)
@@ -63,38 +63,35 @@ func (s *Step) due(ctx context.Context) ([]ledger.Due, error) {
 
 // resumer is one call of Resume.
 type resumer struct {
-	step    *Step
-	fn      func(context.Context) error
-	room    chan struct{} // has a value for each delivery in progress
-	suspect chan struct{} // has a value while a suspect message is being delivered
-	taken   sync.Map      // the ids that have a goroutine
-	calls   sync.WaitGroup
+	step     *Step
+	fn       func(context.Context) error
+	room     chan struct{} // has a value for each delivery in progress
+	suspects sync.Mutex    // is held while suspect messages are being delivered
+	calls    sync.WaitGroup
 }
 
-// deliverAll returns once each message has begun, or waits for its turn as a suspect.
+// deliverAll returns once each message has begun, except for the suspect ones. These take turns in the order of the
+// list, or wait for a later list if those of an earlier one have not ended.
 func (r *resumer) deliverAll(ctx context.Context, due []ledger.Due) {
+	var suspects []string
 	for _, m := range due {
-		if _, taken := r.taken.LoadOrStore(m.ID, nil); taken {
-			continue
+		if m.Suspect {
+			suspects = append(suspects, m.ID)
+		} else if acquire(ctx, r.room) {
+			r.calls.Go(func() { r.deliver(ctx, m.ID) })
 		}
-		if !m.Suspect && !acquire(ctx, r.room) {
-			return
-		}
-		r.calls.Go(func() {
-			defer r.taken.Delete(m.ID)
-			if m.Suspect {
-				if !acquire(ctx, r.suspect) {
-					return
-				}
-				defer func() { <-r.suspect }()
-				if !acquire(ctx, r.room) {
-					return
-				}
-			}
-			defer func() { <-r.room }()
-			r.deliver(ctx, m.ID)
-		})
 	}
+	if len(suspects) == 0 || !r.suspects.TryLock() {
+		return
+	}
+	r.calls.Go(func() {
+		defer r.suspects.Unlock()
+		for _, id := range suspects {
+			if acquire(ctx, r.room) {
+				r.deliver(ctx, id)
+			}
+		}
+	})
 }
 
 // acquire waits for room in a channel, and reports whether it got some before ctx ended.
@@ -107,7 +104,9 @@ func acquire(ctx context.Context, room chan<- struct{}) bool {
 	}
 }
 
+// deliver tries a message once, and then frees its place in r.room.
 func (r *resumer) deliver(ctx context.Context, id string) {
+	defer func() { <-r.room }()
 	log := slog.With("workflow", r.step.name, "id", id)
 	defer func() {
 		if v := recover(); v != nil {

@@ -33,7 +33,7 @@ const (
 const (
 	Repeats = "repeats" // an adapter's source does
 	Ordered = "ordered" // an adapter does, and later messages wait meanwhile
-	Resume  = "resume"  // the message comes from OpDue, and begins only if it is still in flight
+	Resume  = "resume"  // the message comes from OpDue, and begins only if it is still due
 )
 
 // Nested is the mode of OpEffect for an effect inside another one.
@@ -50,7 +50,7 @@ const (
 	Cancelled = "cancelled" // an operator has ended the message
 	Busy      = "busy"      // the message is being processed
 	Differs   = "differs"   // the id was used with another fingerprint
-	Gone      = "gone"      // the message that was to be resumed is no longer in flight
+	Gone      = "gone"      // the message that was to be resumed is no longer due
 	Full      = "full"      // the message has MaxEffects effects
 )
 

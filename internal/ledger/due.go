@@ -26,7 +26,7 @@ func (s *Session) due(workflow string) (a Answer, _ error) {
 	}
 	var all []candidate
 	for r := range s.l.store.InFlight(workflow) {
-		if r.Source == "" && r.Age >= r.pause() && len(r.ID()) <= MaxID {
+		if r.isDue() && len(r.ID()) <= MaxID {
 			all = append(all, candidate{Due{r.ID(), r.Open && r.Crashes > 0}, r.Key, r.Crashes, r.Age})
 		}
 	}
@@ -46,6 +46,11 @@ func (s *Session) due(workflow string) (a Answer, _ error) {
 		a.Due = append(a.Due, c.Due)
 	}
 	return a, nil
+}
+
+// isDue reports whether Resume may try the message now.
+func (r *Record) isDue() bool {
+	return r.State == StateInFlight && r.Source == "" && r.Age >= r.pause()
 }
 
 // pause returns how long a message rests before it is resumed. It does not rest after its first attempt was cut off,

@@ -121,6 +121,6 @@ func (l *Ledger) findBodies() {
 	l.room.bodies = append(older, l.room.bodies...)
 	for l.dropBodies(64) { // other deliveries go on meanwhile
 		l.store.Unlock()
-		l.store.Lock() //nolint:staticcheck // the lock is released for the sake of the waiters
+		l.store.Lock()
 	}
 }

@@ -178,7 +178,7 @@ func (s *Session) begin(c *Call) (Answer, error) {
 // so that answer needs a commit.
 func refusal(r *Record, c *Call, term uint64) (_ Answer, refused bool) {
 	switch {
-	case c.Mode == Resume && (r.State != StateInFlight || r.Source != ""):
+	case c.Mode == Resume && !r.isDue(): // another worker may have tried it since it was listed
 		return Answer{State: Gone}, true
 	case r.differs(c.Text):
 		return Answer{State: Differs}, true
