@@ -184,6 +184,15 @@ func (a *attempt) outcome(err error) error {
 	case unfinished && err == nil:
 		return errUnfinished
 	}
+	return ownError(a, err)
+}
+
+// ownError removes the mark of [Permanent] from err if a permanent error has ended ctx. An errgroup ends its context
+// with the error of another message or effect, and packages such as net/http return that cause as their own error.
+func ownError(ctx context.Context, err error) error {
+	if IsPermanent(err) && IsPermanent(context.Cause(ctx)) {
+		return fmt.Errorf("%w by the failure of other work: %s", context.Canceled, textOf(err))
+	}
 	return err
 }
 

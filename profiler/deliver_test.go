@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,6 +12,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
@@ -108,6 +111,45 @@ func TestPermanentErrorOfAnEffectSelectsTheSameBranchEachTime(t *testing.T) {
 		t.Fatal(err)
 	}
 	profilertest.Equal(t, calls, "card", "invoice", "ship", "ship", "ship")
+}
+
+// An errgroup ends its context with the first error, and package net/http returns that cause.
+func TestPermanentErrorOfOtherWorkIsNotFinal(t *testing.T) {
+	orders := inMemory().Workflow("orders")
+	request := func(ctx context.Context, group *errgroup.Group) error {
+		group.Go(func() error { return profiler.Permanent(errClosed) })
+		<-ctx.Done()
+		r, _ := http.NewRequestWithContext(ctx, http.MethodPost, "http://127.0.0.1:1", nil)
+		_, err := new(http.Transport).RoundTrip(r)
+		return err
+	}
+	ship := func(ctx context.Context, group *errgroup.Group) error {
+		return effect(ctx, "ship", "", func(ctx context.Context) error { return request(ctx, group) })
+	}
+	for id, first := range map[string]func(id string) error{
+		"another message ends the handler": func(id string) error {
+			group, ctx := errgroup.WithContext(t.Context())
+			return orders.Deliver(ctx, id, func(ctx context.Context) error { return request(ctx, group) })
+		},
+		"another message ends an effect": func(id string) error {
+			group, ctx := errgroup.WithContext(t.Context())
+			return orders.Deliver(ctx, id, func(ctx context.Context) error { return ship(ctx, group) })
+		},
+		"another effect ends an effect": func(id string) error {
+			return orders.Deliver(t.Context(), id, func(ctx context.Context) error {
+				group, ctx := errgroup.WithContext(ctx)
+				return ship(ctx, group)
+			})
+		},
+	} {
+		if err := first(id); err == nil || profiler.IsPermanent(err) {
+			t.Errorf("%s: got %v, want an error that is not permanent", id, err)
+		}
+		again := func(ctx context.Context) error { return effect(ctx, "ship", "", succeed) }
+		if err := orders.Deliver(t.Context(), id, again); err != nil {
+			t.Errorf("%s: the next delivery has returned %v", id, err)
+		}
+	}
 }
 
 func TestMisuseIsRefusedBeforeAnythingRuns(t *testing.T) {
@@ -348,6 +390,50 @@ func TestResumePausesDoubleAndSpareTheMessagesOfAdapters(t *testing.T) {
 		if want := []int{1, 2, 4, 8, 16, 32, 64, 64}; err != nil || !slices.Equal(pauses, want) {
 			t.Errorf("got the pauses %v and the error %v, want %v", pauses, err, want)
 		}
+	})
+}
+
+// Two workers get the same list of due messages, and one of them may reach a message after the other has tried it.
+func TestWorkersThatResumeShareThePauses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, l := masterOf(new(memory.Cluster), false)
+		_ = p.Workflow("orders").Deliver(t.Context(), "o-17", func(ctx context.Context) error {
+			return errors.Join(effect(ctx, "charge", "", succeed), errClosed)
+		})
+		begin := &ledger.Call{Op: ledger.OpBegin, Mode: ledger.Resume, Name: "orders", ID: "o-17"}
+		for _, want := range []string{ledger.Gone, ""} {
+			a, err := l.NewSession().Call(begin)
+			if err != nil || a.State != want {
+				t.Errorf("got the state %q and the error %v, want %q", a.State, err, want)
+			}
+			time.Sleep(time.Second)
+		}
+	})
+}
+
+// If the program takes longer to start than any pause lasts, the message that kills it is always due.
+func TestSuspectWithTheFewestCrashesIsResumedFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, l := masterOf(new(memory.Cluster), false)
+		ids := []string{"o-1", "o-2", "o-3", "poison"}
+		for i, id := range ids {
+			for range 2 + i {
+				dying := l.NewSession()
+				_, _ = dying.Call(&ledger.Call{Op: ledger.OpBegin, Name: "orders", ID: id})
+				dying.Close()
+			}
+		}
+		time.Sleep(2 * time.Minute)
+		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+		defer stop()
+		var order []string
+		_ = p.Workflow("orders").Resume(ctx, func(ctx context.Context) error {
+			order = append(order, profiler.ID(ctx))
+			time.Sleep(3 * time.Second)
+			order = append(order, profiler.ID(ctx))
+			return nil
+		})
+		profilertest.Equal(t, order, slices.Sorted(slices.Values(slices.Repeat(ids, 2)))...)
 	})
 }
 

@@ -146,7 +146,7 @@ func (e *effect) run(ctx context.Context, fn func(ctx context.Context, key strin
 	defer func() {
 		defer a.addActing(-1)
 		e.runs.Store(false)
-		err = e.end(err, time.Since(began))
+		err = e.end(ownError(ctx, err), time.Since(began))
 	}()
 	step := a.workflow.p.shown(shownName{kind: Producer, name: e.name})
 	return step.Do(e, "", func(ctx context.Context) error { return fn(ctx, key) })
@@ -230,10 +230,7 @@ func (e *effect) ended(ctx context.Context) error {
 	if ctx.Err() == nil {
 		return nil
 	}
-	if cause := context.Cause(ctx); !IsPermanent(cause) { // the permanent error of a parallel effect is not this one's
-		return cause
-	}
-	return ctx.Err()
+	return ownError(ctx, context.Cause(ctx))
 }
 
 // end records the outcome of the effect's function, and returns the error for its caller.
