@@ -35,6 +35,11 @@ class Line(SQLModel, table=True):
     order: Order | None = Relationship(back_populates="lines")
 
 
+class Branch(SQLModel, table=True):
+    city: str = Field(primary_key=True)
+    orders: list[Order] = Relationship(sa_relationship_kwargs={"primaryjoin": "Branch.city == foreign(Order.city)"})
+
+
 class WithDatabase(unittest.TestCase):
     """Order 1 has line 1. Order 2 has no line, and line 2 no order."""
 
@@ -242,6 +247,35 @@ class Relationships(WithDatabase):
         }.items():
             with self.subTest(name):
                 self.assert_unstored(self.created(then), "lines")
+
+    def added(self, *rows):
+        """Return the first row from a step that adds all of them, and leaves the flush to its unit of work."""
+
+        @contextlib.contextmanager
+        def unit_of_work():
+            with self.session:
+                yield
+                self.session.commit()
+
+        with mock.patch.object(_around, "_factories", [unit_of_work]):
+            return testing.run(ha.step(lambda: self.session.add_all(rows) or rows[0], name="add"))
+
+    def test_unflushed_row_whose_related_rows_were_added_by_its_key_has_unstored_ones(self):
+        self.assert_unstored(self.added(Order(id=7), Line(order_id=7)), "lines")
+
+    def test_unflushed_row_that_nothing_can_refer_to_has_empty_ones(self):
+        self.assertEqual(self.added(Order(id=7)).lines, [])
+        self.assertEqual(self.added(Order(id=8), Order(id=9)).lines, [])
+        self.assertEqual(self.added(Order(), Line(order_id=1)).lines, [])
+
+    def test_new_row_that_joins_older_rows_has_unstored_ones(self):
+        @ha.step
+        def create() -> Branch:
+            self.session.add(branch := Branch(city="Rome"))
+            self.session.commit()
+            return branch
+
+        self.assert_unstored(testing.run(create), "orders")
 
     def test_row_that_the_step_has_only_read_has_unstored_ones(self):
         self.assert_unstored(testing.run(ha.step(lambda: self.session.get(Order, 1), name="load")), "lines")

@@ -42,12 +42,13 @@ def _is_empty(row: object, relationship: Any) -> bool:
         return not loaded[key] if relationship.uselist else loaded[key] is None
     if state.transient or relationship.lazy in ("noload", None):
         return True
+    names = [name for name, column in state.mapper.columns.items() if column in relationship.local_columns]
+    if names and all(loaded.get(name, None if state.pending else ...) is None for name in names):
+        return True  # it has no key to join by
     if relationship.direction.name == "MANYTOONE":
-        columns = state.mapper.columns.items()
-        names = [name for name, column in columns if column in relationship.local_columns]
-        return bool(names) and all(loaded.get(name, None if state.pending else ...) is None for name in names)
-    if state.pending or relationship.viewonly:  # a view may join rows that are older than this one
-        return bool(state.pending)
+        return False
+    if relationship.viewonly or not any(column.foreign_keys for column in relationship.remote_side):
+        return False  # it may join rows that are older than this one
     tables = relationship.mapper.tables if relationship.secondary is None else [relationship.secondary]
     return _sqlalchemy_writes.is_new_without(state, [getattr(table, "name", "") for table in tables])
 

@@ -37,7 +37,7 @@ class _Try:
         self.ended = False
         self.written = weakref.WeakSet[Any]()  # the transactions and savepoints in which it has sent a write
         self.inserted = weakref.WeakSet[Any]()  # the states of the rows that it has inserted
-        self.words = set[str]()  # those of its writes, and so the names of all tables that it has changed
+        self.words = set[str]()  # they include the names of all tables that it has written to or added a row for
 
     def unflushed(self) -> set[int]:
         """Return the ids of the changed rows in the attempt's sessions, except in those of a parallel try."""
@@ -66,6 +66,7 @@ def listen() -> bool:
         sqlalchemy = importlib.import_module("sqlalchemy")
         sqlalchemy.event.listen(session, "after_transaction_create", _note_use)
         sqlalchemy.event.listen(session, "after_attach", _note_use)
+        sqlalchemy.event.listen(session, "transient_to_pending", _note_add, raw=True)
         sqlalchemy.event.listen(session, "pending_to_persistent", _note_insert, raw=True)
         sqlalchemy.event.listen(session, "after_begin", _note_connection)
         sqlalchemy.event.listen(session, "after_commit", _note_commit)
@@ -82,6 +83,12 @@ def _sessions() -> weakref.WeakKeyDictionary[Any, _Try | None]:
 def _note_use(session: Any, _: object = None) -> None:
     if current.get():
         _sessions()[session] = _try.get()
+
+
+def _note_add(_: object, state: Any) -> None:
+    if it := _try.get():
+        for table in state.mapper.tables:
+            it.words.update(_WORD.findall(getattr(table, "name", "").lower()))
 
 
 def _note_insert(_: object, state: Any) -> None:
@@ -125,12 +132,14 @@ def _note_end(session: Any, transaction: Any) -> None:
 
 
 def is_new_without(state: Any, tables: list[str]) -> bool:
-    """Return whether the current try has inserted a row, and has written nothing to the tables, nor is about to."""
-    if not (it := _try.get()) or state not in it.inserted:
+    """Return whether a row is new, and the current try has written nothing to the tables, nor is about to."""
+    if not (it := _try.get()):
+        return bool(state.pending)
+    if not state.pending and state not in it.inserted:
         return False
     if any(it.words.issuperset(_WORD.findall(table.lower())) for table in tables):
         return False
-    return not state.session or not (state.session.new or state.session.dirty)
+    return not state.session or not (state.session.dirty or not state.pending and state.session.new)
 
 
 @contextlib.contextmanager
