@@ -37,10 +37,11 @@ type Options struct {
 //
 // A request is done if the handler writes a status below 400, other than 307 and 308. A handler that writes nothing has
 // not declared success. Once an effect has begun, a status from 400 to 499 is final too, except for 408, 409, 425 and
-// 429. For 401 and 403 that effect has to be in the same try, so that an expired token ends no request. A final
-// response is sent after its commit. Each repetition gets it again, without cookies and with the header
-// Idempotent-Replayed: true. A body above 64 KiB is not stored, and the repetition then has the header
-// Idempotent-Replayed-Body: omitted. After any other response, a repetition calls the handler again.
+// 429. For 401 that effect has to be in the same try, so that an expired token ends no request. A final response is
+// sent after its commit. Each repetition gets it again, without cookies and with the header Idempotent-Replayed: true.
+// A body above 64 KiB is not stored, nor is that of an error which Echo writes after its middleware has returned. The
+// repetition then has the header Idempotent-Replayed-Body: omitted. After any other response, a repetition calls the
+// handler again.
 //
 // The middleware itself answers with these statuses:
 //
@@ -101,8 +102,17 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 			defer cancel()
 		}
 		begunEarlier := x.Begun.Swap(false)
-		req.serve(ctx, wholeWriter{rec}, next)
-		return conclude(rec, outer, x, begunEarlier)
+		isFinal := func(status int) bool { return final(status, x.Begun.Load(), begunEarlier) }
+		late := func(status int) {
+			if !isFinal(status) {
+				return
+			}
+			if refusal := m.endLate(req, status); refusal != nil {
+				refusal.replace(rec, outer)
+			}
+		}
+		req.serve(ctx, wholeWriter{rec, late}, next)
+		return conclude(rec, outer, x, isFinal)
 	})
 	switch refusal := m.refusalOf(err, x, handled); {
 	case refusal != nil:
@@ -125,16 +135,15 @@ func (m *middleware) deliver(
 	return m.step.Deliver(delivery.WithExchange(context.WithoutCancel(caller), x), id, fn)
 }
 
-// conclude returns the outcome of a handler for Deliver, and sets the reply if that outcome is final. x.Begun
-// covers only the effects of this try, and begunEarlier those of the tries before it.
-func conclude(rec *recorder, outer http.Header, x *delivery.Exchange, begunEarlier bool) error {
+// conclude returns the outcome of a handler for Deliver, and sets the reply if that outcome is final.
+func conclude(rec *recorder, outer http.Header, x *delivery.Exchange, isFinal func(status int) bool) error {
 	switch status := rec.outcome(); {
 	case status < http.StatusOK:
 		return errSilent
 	case !unprocessed(status):
 		x.Reply = replyOf(rec, outer)
 		return nil
-	case final(status) && (x.Begun.Load() || begunEarlier && !unauthorized(status)):
+	case isFinal(status):
 		x.Reply = replyOf(rec, outer)
 		return profiler.Permanent(statusError(status))
 	default:
@@ -142,19 +151,30 @@ func conclude(rec *recorder, outer http.Header, x *delivery.Exchange, begunEarli
 	}
 }
 
-// final reports whether a status rejects a request without inviting its repetition.
-func final(status int) bool {
+// final reports whether a status ends a request as failed, given whether this try or an earlier one has had an effect.
+func final(status int, begunNow, begunEarlier bool) bool {
 	switch status {
 	case http.StatusRequestTimeout, http.StatusConflict, http.StatusTooEarly, http.StatusTooManyRequests:
 		return false
+	case http.StatusUnauthorized: // a caller whose token has expired has to be able to finish with a new one
+		return begunNow
 	}
-	return status/100 == 4
+	return status/100 == 4 && (begunNow || begunEarlier)
 }
 
-// unauthorized reports whether a status can come from a check of credentials. If these have expired since the last try,
-// the caller has to be able to finish its request with new ones.
-func unauthorized(status int) bool {
-	return status == http.StatusUnauthorized || status == http.StatusForbidden
+// endLate commits a final status that a framework is about to write after the delivery has ended, as Echo does with the
+// error of a handler. That takes one more delivery. It returns nil if the status may be sent.
+func (m *middleware) endLate(req *request, status int) *refusal {
+	x := &delivery.Exchange{Fingerprint: req.fingerprint}
+	ctx, handled := delivery.WithExchange(context.WithoutCancel(req.original.Context()), x), false
+	err := m.step.Deliver(ctx, req.id, func(context.Context) error {
+		handled, x.Reply = true, delivery.Reply{Head: headOf(status, nil), Cut: true}
+		return profiler.Permanent(statusError(status))
+	})
+	if x.Replayed { // a repetition has ended between the two deliveries, and the next one gets its response
+		return inProgress
+	}
+	return m.refusalOf(err, x, handled)
 }
 
 // refusal is an answer of the middleware itself.
@@ -162,6 +182,8 @@ type refusal struct {
 	status int
 	text   string
 }
+
+var inProgress = &refusal{http.StatusConflict, "a request with this idempotency key is in progress"}
 
 // refusalOf returns the answer to the result of Deliver, or nil if the caller gets the response of a handler.
 func (m *middleware) refusalOf(err error, x *delivery.Exchange, handled bool) *refusal {
@@ -175,7 +197,7 @@ func (m *middleware) refusalOf(err error, x *delivery.Exchange, handled bool) *r
 	case errors.Is(err, delivery.ErrCancelled):
 		return &refusal{http.StatusUnprocessableEntity, "an operator has cancelled the request with this key"}
 	case busy:
-		return &refusal{http.StatusConflict, "a request with this idempotency key is in progress"}
+		return inProgress
 	case x.Replayed && len(x.Reply.Head) == 0:
 		return &refusal{http.StatusUnprocessableEntity, "the request with this idempotency key has failed for good"}
 	case x.Replayed, handled:
@@ -218,11 +240,20 @@ func (m *middleware) logIfSilent(request context.Context, rec *recorder) {
 }
 
 // wholeWriter has those methods of a ResponseWriter that send nothing before the commit.
-type wholeWriter struct{ rec *recorder }
+type wholeWriter struct {
+	rec  *recorder
+	late func(status int) // is called before the first status, if that comes after the middleware has returned
+}
 
 func (w wholeWriter) Header() http.Header         { return w.rec.Header() }
-func (w wholeWriter) WriteHeader(status int)      { w.rec.WriteHeader(status) }
 func (w wholeWriter) Write(b []byte) (int, error) { return w.rec.Write(b) }
+
+func (w wholeWriter) WriteHeader(status int) {
+	if w.rec.ended && w.rec.outcome() == 0 {
+		w.late(status)
+	}
+	w.rec.WriteHeader(status)
+}
 
 // Flush only begins the response. It exists because frameworks panic without it.
 func (w wholeWriter) Flush() { _, _ = w.rec.Write(nil) }

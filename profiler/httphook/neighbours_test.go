@@ -3,6 +3,7 @@ package httphook
 import (
 	"bytes"
 	"compress/gzip"
+	"context"
 	"fmt"
 	"io"
 	"mime/multipart"
@@ -12,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/profiler/profilertest"
 )
 
@@ -115,7 +117,7 @@ func TestAnswerToAPanicDoesNotDescribeTheDiscardedBody(t *testing.T) {
 
 // Authentication is inside the middleware if that wraps a whole router, as it does with Gin.
 func TestExpiredTokenDoesNotEndAHalfDoneRequest(t *testing.T) {
-	statuses := []int{502, 401, 403, 201}
+	statuses := []int{502, 401, 401, 201}
 	var s *shop
 	s = newShop(t, Options{}, func(w http.ResponseWriter, r *http.Request) {
 		status := statuses[s.calls-1]
@@ -127,6 +129,30 @@ func TestExpiredTokenDoesNotEndAHalfDoneRequest(t *testing.T) {
 	for _, want := range statuses {
 		if got := s.post("k", "").Code; got != want {
 			t.Errorf("got %d, want %d", got, want)
+		}
+	}
+}
+
+// The master dies between the refund and its response, so the try that refuses the order runs no effect.
+func TestRefusalAfterATakeoverIsFinal(t *testing.T) {
+	for _, status := range []int{403, 410} {
+		var s *shop
+		s = newShop(t, Options{}, func(w http.ResponseWriter, r *http.Request) {
+			charge(r.Context())
+			if s.calls == 3 {
+				created(w, r)
+				return
+			}
+			profiler.Effect(r.Context(), "refund", "", func(context.Context, string) (int, error) { return 1, nil })
+			if s.calls == 1 {
+				s.p = s.takeover()
+			}
+			w.WriteHeader(status)
+		})
+		for _, want := range []int{503, status, status} {
+			if got := s.post("k", "").Code; got != want {
+				t.Errorf("%d: got %d, want %d", status, got, want)
+			}
 		}
 	}
 }
