@@ -28,6 +28,19 @@ func TestSettingsNameEveryMistake(t *testing.T) {
 	}
 }
 
+func TestOrderThatARedirectDropsIsNotShipped(t *testing.T) {
+	for status, shipped := range map[int]bool{301: false, 303: true, 308: true} {
+		mux := http.NewServeMux()
+		mux.Handle("/old", http.RedirectHandler("/new", status))
+		mux.HandleFunc("/new", func(http.ResponseWriter, *http.Request) {})
+		server := httptest.NewServer(mux)
+		if err := ship(t.Context(), server.URL+"/old", &kgo.Record{Value: []byte("o-1")}); (err == nil) != shipped {
+			t.Errorf("%d: got the error %v", status, err)
+		}
+		server.Close()
+	}
+}
+
 // The carrier rejects one order, and fails at the first try of the last one, after which the master is replaced.
 func TestNextMasterSendsOnlyTheUnfinishedOrderAgain(t *testing.T) {
 	for name, partitions := range map[string][]int32{"in a group": nil, "with fixed partitions": {1}} {
