@@ -10,6 +10,7 @@ import (
 	"net"
 	"regexp"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -47,6 +48,30 @@ func (c *consumer) connect(ctx context.Context, opts []kgo.Opt) error {
 		kgo.OnPartitionsLost(c.releaseBefore(asked.lost, false)),
 	})...)
 	return err
+}
+
+// members maps the brokers, group and InstanceID of each running Consume to its topics.
+var members sync.Map
+
+// claimMembership refuses the InstanceID of a running Consume that reads other topics. Kafka keeps only one member with
+// that id, so the topics of the other would never be read. The caller calls leave when it stops consuming.
+func (c *consumer) claimMembership() (leave func(), _ error) {
+	if c.fixed != nil {
+		return func() {}, nil
+	}
+	id := c.client.OptValue(kgo.InstanceID)
+	member := fmt.Sprintf("%q %q %q", c.client.OptValue(kgo.SeedBrokers), c.group, id)
+	topics, _ := c.client.OptValue(kgo.ConsumeTopics).([]string)
+	topics = slices.Sorted(slices.Values(topics))
+	other, taken := members.LoadOrStore(member, topics)
+	if !taken {
+		return func() { members.Delete(member) }, nil
+	}
+	if others, _ := other.([]string); !slices.Equal(others, topics) {
+		return nil, fmt.Errorf("another call reads %q as the member %q of the group %s; pass all topics to one call, "+
+			"or give each call a kgo.InstanceID of its own", others, id, c.group)
+	}
+	return func() {}, nil
 }
 
 type groupCallback = func(context.Context, *kgo.Client, map[string][]int32)

@@ -58,6 +58,11 @@ func Consume(
 		return fmt.Errorf("franz: consume: %w", err)
 	}
 	defer c.client.CloseAllowingRebalance()
+	leave, err := c.claimMembership()
+	if err != nil {
+		return fmt.Errorf("franz: consume: %w", err)
+	}
+	defer leave()
 	if !c.retry(ctx, "franz: consuming cannot begin yet", func() error { return c.begin(ctx) }) {
 		return nil
 	}

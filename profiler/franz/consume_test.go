@@ -3,6 +3,7 @@ package franz
 import (
 	"context"
 	"errors"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -277,6 +278,35 @@ func TestWrongOptionsAreRefusedWithARemedy(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
+	}
+}
+
+func TestSecondCallDoesNotPushTheFirstOutOfItsGroup(t *testing.T) {
+	t.Parallel()
+	k := newTopic(t)
+	k.produce(0, "last")
+	p, _ := profilertest.New(t)
+	second := func(more ...kgo.Opt) error {
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		dial := kgo.Dialer(func(context.Context, string, string) (net.Conn, error) {
+			stop() // the call was accepted
+			return nil, net.ErrClosed
+		})
+		more = append(more, dial, kgo.SeedBrokers(k.broker.ListenAddrs()...), kgo.ConsumerGroup("shop"))
+		return Consume(ctx, p.Workflow("orders"), Options{}, nil, append(more, kgo.ConsumeTopics("returns"))...)
+	}
+	k.consume(p, Options{}, func(string) error {
+		if err := second(); err == nil || !strings.Contains(err.Error(), "kgo.InstanceID of its own") {
+			t.Errorf("with the same id: got %v", err)
+		}
+		if err := second(kgo.InstanceID("returns")); err != nil {
+			t.Errorf("with an id of its own: %v", err)
+		}
+		return nil
+	}, inGroup()...)
+	if err := second(); err != nil {
+		t.Errorf("after the first call: %v", err)
 	}
 }
 
