@@ -62,6 +62,10 @@ func showDelivery(m *mirror.Message, d *admin.MessageDetail) {
 	default:
 		d.Now = "It runs again with its next delivery." + skips
 	}
+	if r.State == ledger.StateInFlight && r.Crashes > 1 { // such an attempt leaves no error
+		d.Now = "Its attempts keep being cut off by the end of the process or of mastership; " +
+			"if the message kills the service, the service's log says why. " + d.Now
+	}
 }
 
 // changeDelivery applies Ledger.Cancel or Ledger.Retry to a message, and waits for the commit.

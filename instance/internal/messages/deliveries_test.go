@@ -1,0 +1,26 @@
+package messages
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+func TestShowNamesTheCrashesOfAMessageThatKillsItsProcess(t *testing.T) {
+	m := newMaster(t)
+	l := m.cfg.Mirror.Deliveries().(ledger.Keeper).Ledger()
+	for attempt, want := range []bool{false, false, true} {
+		dying := l.NewSession()
+		if _, err := dying.Call(&ledger.Call{Op: ledger.OpBegin, Name: "orders", ID: "poison"}); err != nil {
+			t.Fatal(err)
+		}
+		dying.Close()
+		f, _ := m.get("poison")
+		var d admin.MessageDetail
+		if showDelivery(&f.Message, &d); strings.Contains(d.Now, "cut off") != want {
+			t.Errorf("after %d crashes it says %q", attempt+1, d.Now)
+		}
+	}
+}
