@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"strings"
 	"time"
@@ -78,16 +79,19 @@ func readCopyFile(file *os.File, visit func(string, *Entry, bool)) (info FileInf
 	}
 	f := loadedFile{replica: newReplica(&unlimitedConfig)}
 	err = f.load(file, &unlimitedConfig)
+	damaged, torn := !isTornWrite(file, f.size), !isZero(io.NewSectionReader(file, f.size, frame.HeaderSize))
+	if (isEOF(err) || errors.Is(err, frame.ErrChecksum)) && hasFrame(file, f.size) {
+		damaged, torn = false, false // a running instance has gone on writing since load reached the end
+	}
 	switch whole := f.snapshotBytes > 0 && f.log.last >= f.snapshotEndRecord; {
 	case errors.As(err, new(*os.PathError)):
 		return info, err
-	case !isTornWrite(file, f.size):
+	case damaged:
 		return info, fmt.Errorf("the file is damaged after byte %d", f.size)
 	case !whole:
 		return info, fmt.Errorf("the file is cut short after byte %d", f.size)
 	}
-	info.Pos, info.Written = f.pos(), stat.ModTime()
-	info.Torn = !isZero(io.NewSectionReader(file, f.size, frame.HeaderSize))
+	info.Pos, info.Written, info.Torn = f.pos(), stat.ModTime(), torn
 	var seen Entry
 	for _, t := range f.tablesByIndex {
 		info.Caches = append(info.Caches, t.spec.Name)
@@ -105,6 +109,12 @@ func readCopyFile(file *os.File, visit func(string, *Entry, bool)) (info FileInf
 		}
 	}
 	return info, nil
+}
+
+// hasFrame reports whether an intact frame begins at this offset.
+func hasFrame(file *os.File, at int64) bool {
+	_, _, err := frame.NewReader(io.NewSectionReader(file, at, math.MaxInt64), maxFrame).Next()
+	return err == nil
 }
 
 // isZero reports whether r has only zeros, as the preallocated end of a file has.

@@ -2,6 +2,7 @@ package cache_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -93,6 +94,41 @@ func TestReadFileReportsATornWriteButNotPreallocatedSpace(t *testing.T) {
 			t.Errorf("want torn %v: %q, %+v, %v", torn, got, info, err)
 		}
 	}
+}
+
+func TestReadFileAcceptsACopyThatItsInstanceIsWriting(t *testing.T) {
+	dir := t.TempDir()
+	bind := netip.MustParseAddrPort("127.0.0.1:0")
+	c, err := cache.Open(cache.Config{Cluster: "read", Name: "a", Dir: dir, Bind: bind})
+	noError(t, err)
+	ctx, stop := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer stop()
+	running.Go(func() { _ = c.Run(ctx) })
+	noError(t, c.Promote(cache.Reign{Epoch: 1, Instance: c.Instance()}))
+	n, err := c.Named(cache.DefaultName)
+	noError(t, err)
+	write := func() error {
+		at, err := n.Write(ctx, "a", []byte("1"), false)
+		return errors.Join(err, c.HeldOrAlone(ctx, at))
+	}
+	noError(t, write())
+	written := make(chan error, 1)
+	running.Go(func() {
+		var err error
+		for i := 0; i < 200 && err == nil; i++ {
+			err = write()
+		}
+		written <- err
+	})
+	for len(written) == 0 {
+		file, err := os.Open(filepath.Join(dir, "cache.copy"))
+		noError(t, err)
+		_, err = cache.ReadFile(file, func(string, *cache.Entry, bool) {})
+		noError(t, errors.Join(err, file.Close()))
+	}
+	noError(t, <-written)
 }
 
 func FuzzReadFile(f *testing.F) {
