@@ -9,14 +9,16 @@ import (
 	"sync"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
 // Config has the settings of a Counter.
 type Config struct {
-	Instance string               // the name of this instance
-	Running  func(id string) bool // reports whether the profiler has this message in progress
-	Dropped  func() uint64        // returns how many events the profiler has dropped
+	Instance   string                // the name of this instance
+	Running    func(id string) bool  // reports whether the profiler has this message in progress
+	Delivering func(key string) bool // does so for the key of a delivery, which Running does not know
+	Dropped    func() uint64         // returns how many events the profiler has dropped
 }
 
 // Counter is a plugin of the instance's profiler. An event does not name its workflow, so the counter follows the
@@ -178,12 +180,21 @@ func (c *Counter) sweep() {
 	if c.current.id != "" {
 		c.park()
 	}
-	maps.DeleteFunc(c.others, func(of identity, _ message) bool { return !c.cfg.Running(of.id) })
+	maps.DeleteFunc(c.others, func(_ identity, m message) bool { return !c.inProgress(&m) })
 	ids := map[string]bool{}
 	for of := range c.others {
 		ids[of.id] = true
 	}
 	c.doubtful, c.swept = len(ids) < len(c.others), len(c.others) // of two with one id, only one may be running
+}
+
+// inProgress reports whether somebody still works on a message with the id of m.
+func (c *Counter) inProgress(m *message) bool {
+	if c.cfg.Running(m.id) {
+		return true
+	}
+	return m.workflow.Stored() &&
+		(c.cfg.Delivering(m.id) || c.cfg.Delivering(ledger.SecondKey(m.workflow.Name(), m.id)))
 }
 
 // countOpen sets the numbers of the workflows and steps in progress.

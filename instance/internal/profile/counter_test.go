@@ -18,16 +18,18 @@ import (
 // rig is a running profiler with a counter.
 type rig struct {
 	*profiler.Profiler
-	t       testing.TB
-	counter *Counter
+	t          testing.TB
+	counter    *Counter
+	delivering []string // the keys that the ledger holds
 }
 
 func newRig(t testing.TB) *rig {
 	r := &rig{t: t}
 	r.counter = NewCounter(Config{
-		Instance: "a",
-		Running:  func(id string) bool { return r.Running(id) },
-		Dropped:  func() uint64 { return r.Stats().Dropped },
+		Instance:   "a",
+		Running:    func(id string) bool { return r.Running(id) },
+		Delivering: func(key string) bool { return slices.Contains(r.delivering, key) },
+		Dropped:    func() uint64 { return r.Stats().Dropped },
 	})
 	r.Profiler = run(t, r.counter)
 	return r
@@ -173,4 +175,18 @@ func TestMessagesWhoseEndsWereLostAreForgotten(t *testing.T) {
 	r.expect("orders/ workflow 0 0 2 0 0") // an earlier message with that id cannot be told apart yet
 	running.EndAfter(0, nil)
 	r.expect("orders/ workflow 1 0 0 0 0")
+}
+
+func TestOpenDeliveriesOutlastTheLossOfOtherEvents(t *testing.T) {
+	r := newRig(t)
+	orders := r.Workflow("orders", profiler.Stored())
+	r.delivering = []string{"o-1", ledger.SecondKey("orders", "o-2")}
+	ctx, _ := orders.Begin(ledger.Apart, "o-1")
+	orders.Begin(ledger.Apart, "o-2")
+	orders.Begin(ledger.Apart, "over")
+	r.expect("orders/ workflow 0 0 3 0 0")
+	r.counter.Lost(1)
+	r.expect("orders/ workflow 0 0 2 0 0")
+	timed(ctx, r.Producer("ship"), 10, nil)
+	r.expect("orders/ workflow 0 0 2 0 0", "orders/ship producer 1 0 0 10 0")
 }
