@@ -10,6 +10,7 @@ const idOf = (m) => visible(m.id) + (m.idEncoding ? " (base64)" : "");
 const kinds = {
   done: "good", completed: "good", failed: "bad", error: "bad", "given-up": "bad", interrupted: "bad",
   running: "busy", "in-flight": "busy", "in-progress": "busy", "in-doubt": "busy", retrying: "bad",
+  "failed-for-good": "bad",
 };
 const phases = ["working", "queued", "sleeping", "retrying", "waiting"];
 const stateOf = (state) => make("span", "state " + (kinds[state] || ""), state);
@@ -152,9 +153,19 @@ function drawEvents(m) {
   }));
 }
 
+// drawEffects draws a row for each effect of a delivery.
+function drawEffects(m) {
+  at("effects-table").hidden = !m.effects;
+  rows("effects", (m.effects || []).map((e) => [
+    visible(e.name), visible(e.id), make("code", "", e.key), String(e.tries), stateOf(e.state),
+    visible(e.error?.split("\n")[0] || ""),
+  ]));
+}
+
 let shown = null; // the message on the page
 let answered = null; // the state that the answer to a button describes, and since when
-const canRetry = (m) => m.run && !["running", "done"].includes(m.state);
+const canRetry = (m) => m.run ? !["running", "done"].includes(m.state) :
+  m.delivered && ["failed", "cancelled"].includes(m.state);
 
 function showMessage(m) {
   const same = shown && !m.inFlight && !shown.inFlight && shown.key === m.key && shown.updated === m.updated;
@@ -182,10 +193,11 @@ function showMessage(m) {
     ["Done by", visible((m.doneBy || []).join(", "))],
     ["Error", m.state === "cancelled" ? "" : visible(m.error || "", "\n\t")],
     ["Now", visible(m.now || "")],
-    ["Known", m.run ? "" : "The hooks keep only the last attempt, the open steps and the publishes."],
+    ["Known", m.run || m.delivered ? "" : "The hooks keep only the last attempt, the open steps and the publishes."],
   ]));
   drawTrace(m);
   drawEvents(m);
+  drawEffects(m);
 }
 
 async function lookAtMessage() {
@@ -223,7 +235,7 @@ const retryOutcome = (m) => m.keepsCancel ?
   "It keeps its cancel, and runs only the compensations that are left; to do its work again, start a new run." :
   m.cancelledChild ? "It gets an error from its child " + visible(m.cancelledChild) +
     ", which keeps its cancel; to do its work again, start a new run." :
-  "It goes on.";
+  m.run ? "It goes on." : "It may run again, and skips its completed effects.";
 const cancelOutcome = (m) => m.run && m.inFlight ?
   "It is being cancelled, and ends after its compensations; interlok-ha messages cancel ID cuts them off." :
   "It is cancelled.";
@@ -233,7 +245,7 @@ const changeBody = () => ({ id: shown.key, idEncoding: shown.idEncoding, workflo
 for (const [id, outcome] of [["retry", retryOutcome], ["cancel", cancelOutcome]]) {
   order(id, "v1/messages/" + id, changeBody, (m) => {
     const staysTrue = m.keepsCancel || m.cancelledChild;
-    answered = staysTrue ? null : { state: id === "retry" ? "running" : m.state, since: new Date(m.updated) };
+    answered = staysTrue ? null : { state: id === "retry" && m.run ? "running" : m.state, since: new Date(m.updated) };
     lookAtMessage();
     return outcome(m);
   }, "message-answer");
