@@ -13,8 +13,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/ledger/memory"
@@ -116,28 +114,28 @@ func TestPermanentErrorOfAnEffectSelectsTheSameBranchEachTime(t *testing.T) {
 // An errgroup ends its context with the first error, and package net/http returns that cause.
 func TestPermanentErrorOfOtherWorkIsNotFinal(t *testing.T) {
 	orders := inMemory().Workflow("orders")
-	request := func(ctx context.Context, group *errgroup.Group) error {
-		group.Go(func() error { return profiler.Permanent(errClosed) })
+	request := func(ctx context.Context, group context.CancelCauseFunc) error {
+		group(profiler.Permanent(errClosed))
 		<-ctx.Done()
 		r, _ := http.NewRequestWithContext(ctx, http.MethodPost, "http://127.0.0.1:1", nil)
 		_, err := new(http.Transport).RoundTrip(r)
 		return err
 	}
-	ship := func(ctx context.Context, group *errgroup.Group) error {
+	ship := func(ctx context.Context, group context.CancelCauseFunc) error {
 		return effect(ctx, "ship", "", func(ctx context.Context) error { return request(ctx, group) })
 	}
 	for id, first := range map[string]func(id string) error{
 		"another message ends the handler": func(id string) error {
-			group, ctx := errgroup.WithContext(t.Context())
+			ctx, group := context.WithCancelCause(t.Context())
 			return orders.Deliver(ctx, id, func(ctx context.Context) error { return request(ctx, group) })
 		},
 		"another message ends an effect": func(id string) error {
-			group, ctx := errgroup.WithContext(t.Context())
+			ctx, group := context.WithCancelCause(t.Context())
 			return orders.Deliver(ctx, id, func(ctx context.Context) error { return ship(ctx, group) })
 		},
 		"another effect ends an effect": func(id string) error {
 			return orders.Deliver(t.Context(), id, func(ctx context.Context) error {
-				group, ctx := errgroup.WithContext(ctx)
+				ctx, group := context.WithCancelCause(ctx)
 				return ship(ctx, group)
 			})
 		},
