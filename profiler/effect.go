@@ -115,6 +115,9 @@ func enterEffect(ctx context.Context, n effectName, result reflect.Type) (*effec
 		a.called = map[effectName]bool{}
 	}
 	a.called[n], e.stored = true, a.results[n]
+	if _, skipped := a.results[n]; skipped && a.x != nil { // httphook resets Begun to learn how far a try has come
+		a.x.Begun.Store(true)
+	}
 	a.running++
 	return e, nil
 }

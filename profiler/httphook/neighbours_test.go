@@ -135,7 +135,7 @@ func TestExpiredTokenDoesNotEndAHalfDoneRequest(t *testing.T) {
 
 // The master dies between the refund and its response, so the try that refuses the order runs no effect.
 func TestRefusalAfterATakeoverIsFinal(t *testing.T) {
-	for _, status := range []int{403, 410} {
+	for _, status := range []int{401, 403, 410} {
 		var s *shop
 		s = newShop(t, Options{}, func(w http.ResponseWriter, r *http.Request) {
 			charge(r.Context())
