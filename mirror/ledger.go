@@ -66,10 +66,11 @@ func (s *records) Save(r *ledger.Record) error {
 	}
 	msg.Updated = now.UnixMilli()
 	s.journal = r.Journal.Append(s.journal[:0])
+	m.settleDelivered(r, msg)
 	msg.setRecord(r, s.journal)
 	var err error
 	if m.buf, err = msg.AppendBinary(m.buf[:0]); err == nil && len(m.buf) > cache.MaxValue {
-		msg.Payload = nil // another hook has stored it
+		msg.Payload, msg.Parcels = nil, nil // another hook has stored them
 		m.buf, err = msg.AppendBinary(m.buf[:0])
 	}
 	msg.journal = nil

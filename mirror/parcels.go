@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/report"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
@@ -150,6 +151,19 @@ func (f *flight) settleParcels(done bool) {
 	}
 	f.endParcels(f.Parcels, "")
 	f.Parcels = nil
+}
+
+// settleDelivered ends the parcels that another hook has begun for msg, if the delivery r has ended it. Those that
+// another workflow has left in doubt fail at once, because r cannot know their outcome. The caller holds m.mu.
+func (m *Mirror) settleDelivered(r *ledger.Record, msg *Message) {
+	switch {
+	case len(msg.Parcels) == 0:
+	case r.State == ledger.StateDone:
+		m.endParcels(r.ID(), msg.Parcels, "")
+		msg.Parcels = nil
+	case r.State != ledger.StateInFlight, msg.doubtOf != "":
+		m.endParcels(r.ID(), msg.Parcels, parcelLeft)
+	}
 }
 
 // writeParcel stores the record of a parcel. After an error its message still lists the id.

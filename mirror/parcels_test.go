@@ -82,6 +82,41 @@ func TestParcelInDoubtIsSettledWithItsOrder(t *testing.T) {
 	}
 }
 
+func TestParcelInDoubtEndsWithTheDeliveryOfItsOrder(t *testing.T) {
+	const done, failed = `done 1 "o-1" [] false []`, `failed 1 "o-1" [] true []`
+	reject := func(context.Context) error { return profiler.Permanent(errClosed) }
+	deliver := func(s *side, workflow string, fn func(context.Context) error) error {
+		return s.profiler.Workflow(workflow).Deliver(context.Background(), "o-1", fn)
+	}
+	t.Run("completed at the second attempt", func(t *testing.T) {
+		b, _ := leaveSecondParcel(t)
+		_ = deliver(b, "orders", fail)
+		b.wantRecord(t, "p-2", `in-flight 1 "o-1" [] true []`)
+		must(t, deliver(b, "orders", succeed))
+		b.wantRecord(t, "p-2", done)
+		b.wantRecord(t, "o-1", `done 3 "" [] false []`)
+	})
+	t.Run("rejected", func(t *testing.T) {
+		b, _ := leaveSecondParcel(t)
+		_ = deliver(b, "orders", reject)
+		b.wantRecord(t, "p-2", failed)
+		b.wantRecord(t, "p-1", `done 1 "" [] false []`)
+	})
+	t.Run("completed by another workflow", func(t *testing.T) {
+		b, c := leaveSecondParcel(t)
+		b.profiler.Workflow("notes").Begin(t.Context(), "o-1")
+		takeOver(t, b, c, 3)
+		must(t, deliver(c, "notes", succeed))
+		c.wantRecord(t, "p-2", failed)
+	})
+	t.Run("cancelled", func(t *testing.T) {
+		b, _ := leaveSecondParcel(t)
+		_ = deliver(b, "orders", fail)
+		must(t, b.ledger.Cancel("o-1"))
+		b.wantRecord(t, "p-2", failed)
+	})
+}
+
 func TestOnlyAParcelThatBeginsAgainIsRepeated(t *testing.T) {
 	for parcel, want := range map[string]string{"p-1": "[ship]", "p-2": "[ship]", "p-3": "[]"} {
 		for _, options := range [][]profiler.StepOption{nil, {profiler.Fence()}} {

@@ -58,7 +58,7 @@ func (m *Message) setRecord(r *ledger.Record, journal []byte) {
 	m.ID, m.Workflow, m.Attempts, m.Step, m.Error = r.Key, r.Workflow, r.Attempts, r.Step, r.Error
 	m.Stamp, m.Repeated, m.FailedStep, m.journal = r.Stamp, r.AllRepeated(), "", journal
 	m.Repeats = r.Source != "" || r.State == ledger.StateInFlight && r.IsLeftover()
-	m.Parcels, m.PartOf, m.doubtOf, m.dropped = nil, "", "", false // these describe attempts of the other hooks
+	m.PartOf, m.doubtOf, m.dropped = "", "", false // these describe attempts of the other hooks
 	m.Steps = appendSteps(m.Steps[:0], r)
 	switch r.State {
 	case ledger.StateDone:
