@@ -15,7 +15,7 @@ from interlok_ha import _around, _sqlalchemy_writes, _values, testing
 
 try:
     from pydantic import BaseModel
-    from sqlalchemy import text
+    from sqlalchemy import insert, text
     from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
     from sqlalchemy.orm import DeclarativeBase, Mapped, MappedAsDataclass, mapped_column, selectinload
     from sqlmodel import Field, Relationship, Session, SQLModel, create_engine, select
@@ -38,6 +38,24 @@ class Line(SQLModel, table=True):
 class Branch(SQLModel, table=True):
     city: str = Field(primary_key=True)
     orders: list[Order] = Relationship(sa_relationship_kwargs={"primaryjoin": "Branch.city == foreign(Order.city)"})
+
+
+class Label(SQLModel, table=True):
+    folder_id: int = Field(foreign_key="folder.id", primary_key=True)
+    tag_id: int = Field(foreign_key="tag.id", primary_key=True)
+
+
+class Tag(SQLModel, table=True):
+    id: int | None = Field(None, primary_key=True)
+    folders: list["Folder"] = Relationship(link_model=Label, sa_relationship_kwargs={"overlaps": "tags"})
+
+
+class Folder(SQLModel, table=True):
+    id: int | None = Field(None, primary_key=True)
+    label: str = ""  # it has the name of a related table
+    parent_id: int | None = Field(None, foreign_key="folder.id")
+    children: list["Folder"] = Relationship()
+    tags: list[Tag] = Relationship(link_model=Label, sa_relationship_kwargs={"overlaps": "folders"})
 
 
 class WithDatabase(unittest.TestCase):
@@ -267,6 +285,58 @@ class Relationships(WithDatabase):
         self.assertEqual(self.added(Order(id=7)).lines, [])
         self.assertEqual(self.added(Order(id=8), Order(id=9)).lines, [])
         self.assertEqual(self.added(Order(), Line(order_id=1)).lines, [])
+
+    def flushed(self, rows, then=lambda row: None):
+        """Return the first row from a step that flushes all of them, and then calls a function with it."""
+
+        @ha.step
+        def create():
+            self.session.add_all(rows)
+            self.session.flush()
+            then(rows[0])
+            return rows[0]
+
+        with mock.patch.object(_around, "_factories", [lambda: self.session]):
+            return testing.run(create)
+
+    def test_unflushed_writes_to_other_tables_leave_empty_ones_readable(self):
+        for name, then in {
+            "itself": lambda order: setattr(order, "city", f"Depot {order.id}"),
+            "changed": lambda _: setattr(self.session.get(Order, 1), "city", "Oslo"),
+            "added": lambda _: self.session.add(Tag()),
+        }.items():
+            with self.subTest(name):
+                self.assertEqual(self.flushed([Order()], then).lines, [])
+
+    def test_column_with_the_name_of_the_related_table_leaves_empty_ones_readable(self):
+        self.assertEqual(self.flushed([Folder()]).tags, [])
+
+    def test_new_row_of_a_tree_has_no_children(self):
+        self.assertEqual(self.flushed([Folder()]).children, [])
+        self.assertEqual(self.added(Folder(id=7)).children, [])
+
+    def test_new_row_of_a_tree_whose_children_were_written_by_its_key_has_unstored_ones(self):
+        s = self.session
+        self.assert_unstored(self.flushed([Folder(id=7), Folder(id=8, parent_id=7)]), "children")
+        self.assert_unstored(self.added(Folder(id=1), Folder(id=2, parent_id=1)), "children")
+        for name, then in {
+            "added": lambda f: s.add(Folder(parent_id=f.id)),
+            "inserted": lambda f: s.exec(insert(Folder).values(parent_id=f.id)),
+            "moved": lambda f: setattr(s.get(Folder, 2), "parent_id", f.id),
+            "moved and flushed": lambda f: (setattr(s.get(Folder, 2), "parent_id", f.id), s.flush()),
+        }.items():
+            with self.subTest(name):
+                self.assert_unstored(self.flushed([Folder()], then), "children")
+
+    def test_new_row_that_is_linked_through_a_table_has_unstored_ones(self):
+        s = self.session
+        for name, then in {
+            "link": lambda f: s.add(Label(folder_id=f.id, tag_id=1)),
+            "other side": lambda f: s.add(Tag(folders=[f])),
+            "flushed": lambda f: (s.add(Tag(folders=[f])), s.flush()),
+        }.items():
+            with self.subTest(name):
+                self.assert_unstored(self.flushed([Folder()], then), "tags")
 
     def test_new_row_that_joins_older_rows_has_unstored_ones(self):
         @ha.step

@@ -49,8 +49,7 @@ def _is_empty(row: object, relationship: Any) -> bool:
         return False
     if relationship.viewonly or not any(column.foreign_keys for column in relationship.remote_side):
         return False  # it may join rows that are older than this one
-    tables = relationship.mapper.tables if relationship.secondary is None else [relationship.secondary]
-    return _sqlalchemy_writes.is_new_without(state, [getattr(table, "name", "") for table in tables])
+    return _sqlalchemy_writes.is_new_without(state, relationship)
 
 
 def guard(row: object, unset: list[str]) -> None:

@@ -3,6 +3,7 @@
 It only observes, through public events. The package never imports SQLAlchemy unless the program has.
 """
 
+import collections
 import contextlib
 import contextvars
 import importlib
@@ -36,8 +37,8 @@ class _Try:
     def __init__(self) -> None:
         self.ended = False
         self.written = weakref.WeakSet[Any]()  # the transactions and savepoints in which it has sent a write
-        self.inserted = weakref.WeakSet[Any]()  # the states of the rows that it has inserted
-        self.words = set[str]()  # they include the names of all tables that it has written to or added a row for
+        self.words = collections.Counter[str]()  # its adds and writes, by each word that may name their table
+        self.new = weakref.WeakKeyDictionary[Any, int]()  # the states of its new rows, each with its share of those
 
     def unflushed(self) -> set[int]:
         """Return the ids of the changed rows in the attempt's sessions, except in those of a parallel try."""
@@ -67,7 +68,7 @@ def listen() -> bool:
         sqlalchemy.event.listen(session, "after_transaction_create", _note_use)
         sqlalchemy.event.listen(session, "after_attach", _note_use)
         sqlalchemy.event.listen(session, "transient_to_pending", _note_add, raw=True)
-        sqlalchemy.event.listen(session, "pending_to_persistent", _note_insert, raw=True)
+        sqlalchemy.event.listen(session, "pending_to_persistent", _note_new, raw=True)
         sqlalchemy.event.listen(session, "after_begin", _note_connection)
         sqlalchemy.event.listen(session, "after_commit", _note_commit)
         sqlalchemy.event.listen(session, "after_transaction_end", _note_end)
@@ -85,26 +86,32 @@ def _note_use(session: Any, _: object = None) -> None:
         _sessions()[session] = _try.get()
 
 
-def _note_add(_: object, state: Any) -> None:
-    if it := _try.get():
-        for table in state.mapper.tables:
-            it.words.update(_WORD.findall(getattr(table, "name", "").lower()))
+def _words(text: str) -> set[str]:
+    return set(_WORD.findall(text.lower()))
 
 
-def _note_insert(_: object, state: Any) -> None:
+def _note_add(session: object, state: Any) -> None:
     if it := _try.get():
-        it.inserted.add(state)
+        it.words.update(_words(" ".join(getattr(table, "name", "") for table in state.mapper.tables)))
+        _note_new(session, state)
+
+
+def _note_new(_: object, state: Any) -> None:
+    if it := _try.get():
+        it.new[state] = it.new.get(state, 0) + 1
 
 
 def _note_connection(session: Any, _: object, connection: Any) -> None:
     _session_of[connection] = weakref.ref(session)
 
 
-def _note_statement(connection: Any, _: object, statement: str, *rest: object) -> None:
+def _note_statement(connection: Any, _: object, statement: str, values: object, context: Any, many: bool) -> None:
     if not (it := _try.get()):
         return
     if writes := _WRITE.match(statement):
-        it.words.update(_WORD.findall(statement.lower()))
+        is_plain_insert = getattr(context, "isinsert", False) and statement.startswith("INSERT")
+        words = _words(statement.partition("(")[0] if is_plain_insert else statement)  # a column is no table
+        it.words.update(dict.fromkeys(words, 2 if many else 1))
     if not (reference := _session_of.get(connection)) or (session := reference()) is None:
         return
     _note_use(session)
@@ -131,15 +138,23 @@ def _note_end(session: Any, transaction: Any) -> None:
         _sessions().pop(session, None)
 
 
-def is_new_without(state: Any, tables: list[str]) -> bool:
-    """Return whether a row is new, and the current try has written nothing to the tables, nor is about to."""
+def is_new_without(state: Any, relationship: Any) -> bool:
+    """Return whether a row is new, and the current try has written no other row where the relationship looks."""
     if not (it := _try.get()):
         return bool(state.pending)
-    if not state.pending and state not in it.inserted:
+    if not state.pending and state not in it.new:
         return False
-    if any(it.words.issuperset(_WORD.findall(table.lower())) for table in tables):
-        return False
-    return not state.session or not (state.session.dirty or not state.pending and state.session.new)
+    related = relationship.mapper.tables
+    tables = related if relationship.secondary is None else [relationship.secondary]
+    for table in tables:
+        own = it.new.get(state, 0) if table in state.mapper.tables else 0
+        if all(it.words[word] > own for word in _words(getattr(table, "name", ""))):
+            return False
+    if not (session := state.session):
+        return True
+    inspect, linking = sys.modules["sqlalchemy"].inspect, {*tables, *related}
+    unflushed = map(inspect, [*session.dirty, *(() if state.pending else session.new)])
+    return all(other is state or linking.isdisjoint(other.mapper.tables) for other in unflushed)
 
 
 @contextlib.contextmanager
