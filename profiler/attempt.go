@@ -28,6 +28,7 @@ type attempt struct {
 	results map[effectName]ledger.Result
 	stored  int                 // bytes of all results
 	called  map[effectName]bool // the effects that are being called, or have succeeded
+	failed  map[part]error      // the errors of the parts that need another try
 	running int                 // calls of Effect that have not returned
 	acting  int                 // those of them that the ledger has permitted
 	ended   bool                // whether the handler has returned

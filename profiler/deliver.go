@@ -17,7 +17,8 @@ import (
 
 // Permanent marks an error that another try would not mend, like the function of that name in package flow. From an
 // [Effect], its text is stored like a result. From the handler of [Step.Deliver], it ends the message as failed.
-// Permanent returns nil for nil.
+// It does neither while it is joined with the error of an effect or inner delivery that needs another try. Permanent
+// returns nil for nil.
 func Permanent(err error) error { return failure.Permanent(err) }
 
 // IsPermanent reports whether err, or an error that it wraps, was marked by [Permanent]. If [Step.Deliver] returns such
@@ -58,7 +59,11 @@ func (s *Step) Deliver(ctx context.Context, id string, fn func(ctx context.Conte
 	} else if x.Ordered {
 		mode = ledger.Ordered
 	}
-	return s.deliver(ctx, id, mode, x, fn)
+	err := s.deliver(ctx, id, mode, x, fn)
+	if outer, _ := ctx.Value(attemptKey{}).(*attempt); outer != nil {
+		outer.notePart(ctx, part{name: s.name, id: id, isMessage: true}, err)
+	}
+	return err
 }
 
 func (s *Step) checkWorkflow() error {
@@ -184,16 +189,7 @@ func (a *attempt) outcome(err error) error {
 	case unfinished && err == nil:
 		return errUnfinished
 	}
-	return ownError(a, err)
-}
-
-// ownError removes the mark of [Permanent] from err if a permanent error has ended ctx. An errgroup ends its context
-// with the error of another message or effect, and packages such as net/http return that cause as their own error.
-func ownError(ctx context.Context, err error) error {
-	if IsPermanent(err) && IsPermanent(context.Cause(ctx)) {
-		return fmt.Errorf("%w by the failure of other work: %s", context.Canceled, textOf(err))
-	}
-	return err
+	return a.unlessPartFailed(ownError(a, err))
 }
 
 // modeOf returns how the ledger records an end with this error.

@@ -150,6 +150,65 @@ func TestPermanentErrorOfOtherWorkIsNotFinal(t *testing.T) {
 	}
 }
 
+// errorList is an error that cannot be compared.
+type errorList []string
+
+func (e errorList) Error() string { return strings.Join(e, ", ") }
+
+func TestPermanentErrorDoesNotEndTheWorkThatIsJoinedToIt(t *testing.T) {
+	p := inMemory()
+	orders, parts := p.Workflow("orders"), p.Workflow("parts")
+	type call func(ctx context.Context, name string, fn func(context.Context) error) error
+	asEffect := func(ctx context.Context, name string, fn func(context.Context) error) error {
+		return effect(ctx, name, "", fn)
+	}
+	asMessage := func(ctx context.Context, name string, fn func(context.Context) error) error {
+		return parts.Deliver(ctx, profiler.ID(ctx)+"/"+name, fn)
+	}
+	refuse := func(context.Context) error { return profiler.Permanent(errClosed) }
+	for kind, do := range map[string]call{"effects": asEffect, "messages": asMessage} {
+		var outcome error
+		refunds := 0
+		refund := func(context.Context) error { refunds++; return outcome }
+		both := func(ctx context.Context) error {
+			return errors.Join(do(ctx, "ship", refuse), do(ctx, "refund", refund))
+		}
+		for id, handle := range map[string]func(context.Context) error{
+			kind + " in a handler": both,
+			kind + " in an effect": func(ctx context.Context) error { return asEffect(ctx, "both", both) },
+		} {
+			refunds = 0
+			for _, outcome = range []error{errors.New("the bank is busy"), errorList{"no route"}, nil} {
+				if err := orders.Deliver(t.Context(), id, handle); profiler.IsPermanent(err) != (outcome == nil) {
+					t.Errorf("%s: after the outcome %v, IsPermanent is %t", id, outcome, outcome != nil)
+				}
+			}
+			if refunds != 3 {
+				t.Errorf("%s: the refund was tried %d times, want 3", id, refunds)
+			}
+		}
+
+		outcome = errors.New("the bank is busy")
+		for id, handle := range map[string]func(context.Context) error{
+			kind + " marked together": func(ctx context.Context) error { return profiler.Permanent(both(ctx)) },
+			kind + " with a failure that is ignored": func(ctx context.Context) error {
+				_ = do(ctx, "refund", refund)
+				return errors.Join(do(ctx, "ship", refuse), errors.New("a remark"))
+			},
+			kind + " cancelled by the handler": func(ctx context.Context) error {
+				ctx, cancel := context.WithCancel(ctx)
+				err := do(ctx, "ship", refuse)
+				cancel()
+				return errors.Join(err, do(ctx, "refund", refund))
+			},
+		} {
+			if err := orders.Deliver(t.Context(), id, handle); !profiler.IsPermanent(err) {
+				t.Errorf("%s: got %v, want a permanent error", id, err)
+			}
+		}
+	}
+}
+
 func TestMisuseIsRefusedBeforeAnythingRuns(t *testing.T) {
 	p, _ := profilertest.New(t)
 	orders := p.Workflow("orders")
@@ -448,6 +507,23 @@ func TestOnceAndDeliverRecogniseEachOthersIDs(t *testing.T) {
 	}
 	for _, name := range []string{"orders", "audit"} {
 		wantText(t, p.Workflow(name, profiler.Once()).Do(t.Context(), "o-2", never), "is done")
+	}
+}
+
+func TestOnceRefusesAMessageThatIsBeingDelivered(t *testing.T) {
+	p, _ := profilertest.New(t)
+	once := func(name string) error { return p.Workflow(name, profiler.Once()).Do(t.Context(), "o-1", succeed) }
+	for _, name := range []string{"orders", "audit"} { // the second has a key of its own
+		err := p.Workflow(name).Deliver(t.Context(), "o-1", func(context.Context) error {
+			wantText(t, once(name), "is under way")
+			return errors.Join(once("beside "+name), errClosed)
+		})
+		if err == nil || err.Error() != errClosed.Error() {
+			t.Errorf("%s: got %v, want only the handler's own error", name, err)
+		}
+	}
+	if err := once("audit"); err != nil {
+		t.Errorf("after the delivery has failed: %v", err)
 	}
 }
 

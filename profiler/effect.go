@@ -52,6 +52,7 @@ func Effect[T any](
 			}
 			return err
 		})
+		e.a.notePart(ctx, part{name: name, id: id}, err)
 	}
 	if IsPermanent(err) { // later deliveries get no result either
 		result = *new(T)
@@ -149,7 +150,7 @@ func (e *effect) run(ctx context.Context, fn func(ctx context.Context, key strin
 	defer func() {
 		defer a.addActing(-1)
 		e.runs.Store(false)
-		err = e.end(ownError(ctx, err), time.Since(began))
+		err = e.end(a.unlessPartFailed(ownError(ctx, err)), time.Since(began))
 	}()
 	step := a.workflow.p.shown(shownName{kind: Producer, name: e.name})
 	return step.Do(e, "", func(ctx context.Context) error { return fn(ctx, key) })

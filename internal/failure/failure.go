@@ -3,6 +3,8 @@ package failure
 
 import (
 	"errors"
+	"reflect"
+	"slices"
 	"strings"
 )
 
@@ -22,6 +24,23 @@ func (p permanent) Unwrap() error { return p.error }
 func IsPermanent(err error) bool {
 	_, ok := errors.AsType[permanent](err)
 	return ok
+}
+
+// WrapsUnmarked reports whether err is target, or wraps it without a mark of [Permanent] between them. For a target
+// that cannot be compared, the same type is enough.
+func WrapsUnmarked(err, target error) bool {
+	sameType := reflect.TypeOf(err) == reflect.TypeOf(target)
+	if sameType && (!reflect.ValueOf(target).Comparable() || any(err) == any(target)) {
+		return true
+	}
+	switch e := err.(type) { //nolint:errorlint // it visits each error of the tree
+	case permanent:
+	case interface{ Unwrap() error }:
+		return WrapsUnmarked(e.Unwrap(), target)
+	case interface{ Unwrap() []error }:
+		return slices.ContainsFunc(e.Unwrap(), func(part error) bool { return WrapsUnmarked(part, target) })
+	}
+	return false
 }
 
 // Stored is an error of which only the text was stored.

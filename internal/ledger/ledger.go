@@ -129,6 +129,14 @@ func (l *Ledger) lease(term uint64) time.Duration {
 // Holds reports whether a delivery of the message with this key is in progress. The caller holds the store's lock.
 func (l *Ledger) Holds(key string) bool { return l.held[key] != nil }
 
+// Delivers reports whether a delivery of the message with this id is in progress in the workflow.
+func (l *Ledger) Delivers(workflow, id string) bool {
+	l.store.Lock()
+	defer l.store.Unlock()
+	isIt := func(r *reservation) bool { return r != nil && r.Workflow == workflow && r.ID() == id }
+	return len(l.held) > 0 && (isIt(l.held[id]) || isIt(l.held[SecondKey(workflow, id)]))
+}
+
 // load returns the record with this key, which is newest in its reservation.
 func (l *Ledger) load(key string) Record {
 	if r := l.held[key]; r != nil {

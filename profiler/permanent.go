@@ -1,0 +1,61 @@
+package profiler
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/interlok-ha/interlok-ha/internal/failure"
+)
+
+// This file keeps the permanent error of one message or effect from ending another.
+
+// ownError removes the mark of [Permanent] from err if a permanent error has ended ctx. An errgroup ends its context
+// with the error of another message or effect, and packages such as net/http return that cause as their own error.
+func ownError(ctx context.Context, err error) error {
+	if IsPermanent(err) && IsPermanent(context.Cause(ctx)) {
+		return fmt.Errorf("%w by the failure of other work: %s", context.Canceled, textOf(err))
+	}
+	return err
+}
+
+// part is an effect of an attempt, or a message that its handler delivers.
+type part struct {
+	name, id  string
+	isMessage bool
+}
+
+// notePart remembers whether a part, which was called with ctx and has returned err, needs another try. One that the
+// handler has cancelled needs none, because a handler that cancels after a permanent error does so in each delivery.
+func (a *attempt) notePart(ctx context.Context, p part, err error) {
+	needsTry := err != nil && !IsPermanent(err) && (!errors.Is(ctx.Err(), context.Canceled) || a.Err() != nil)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	switch {
+	case !needsTry:
+		delete(a.failed, p)
+	case a.failed == nil:
+		a.failed = map[part]error{p: err}
+	default:
+		a.failed[p] = err
+	}
+}
+
+// unlessPartFailed removes the mark of [Permanent] from err if it is joined with the error of a part that needs another
+// try. That part would otherwise never get one.
+func (a *attempt) unlessPartFailed(err error) error {
+	if !IsPermanent(err) {
+		return err
+	}
+	a.mu.Lock()
+	failed := slices.Collect(maps.Values(a.failed))
+	a.mu.Unlock()
+	for _, other := range failed {
+		if failure.WrapsUnmarked(err, other) {
+			return fmt.Errorf("%w, so this failure is not final: %s", other, textOf(err))
+		}
+	}
+	return err
+}
