@@ -54,7 +54,7 @@ func TestHalfDoneOrderSurvivesOtherHooksInvalidRequestsAndACrash(t *testing.T) {
 	invalid, errInvalid := p.Workflow("orders"), errors.New("invalid")
 	for i := range 500 { // more than the cache keeps
 		err := invalid.Deliver(p.ctx, "x-"+strconv.Itoa(i), func(context.Context) error { return errInvalid })
-		if err != errInvalid { //nolint:errorlint // it must be nothing else
+		if err != errInvalid {
 			t.Fatal(err)
 		}
 	}
