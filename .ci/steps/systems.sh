@@ -16,7 +16,8 @@ step_e2e() {
 
 step_netns() {
 	need_namespaces
-	go_test -timeout=60m ./test/netns -netns -skip=TestWitness $(full)
+	local nightly='|TestUnreachableByDesign|TestCardWithoutIPv6|TestAnnouncementHasRouterFlag|TestManyAddresses'
+	go_test -timeout=60m ./test/netns -netns -skip="TestWitness$(day_night "$nightly" '')" $(full)
 }
 
 # The README's three uses. The test has a bound on the takeover.
@@ -111,7 +112,8 @@ step_units() {
 	need_docker
 	need ping:iputils-ping nginx:nginx-light
 	! night || need pg_createcluster:postgresql mariadbd:mariadb-server redis-server haproxy mkfs.ext4:e2fsprogs
-	go_test -timeout=120m ./test/machine ./test/units $(full)
+	go_test -timeout=120m ./test/machine ./test/units \
+		$(day_night '-skip=TestJobsThatDoNotWork|TestTimerSurvivesGoingBack' -full)
 }
 
 # What a new user installs: the packages, the image, and the Go library.

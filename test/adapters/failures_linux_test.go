@@ -53,10 +53,10 @@ func TestFailures(t *testing.T) {
 		"gRPC":       grpcSource,
 		"Watermill":  watermillSource,
 	} {
+		if !lab.Full() && !*all && !slices.Contains(byDay, name) {
+			continue
+		}
 		t.Run(name, func(t *testing.T) {
-			if !lab.Full() && !*all && !slices.Contains(byDay, name) {
-				t.Skip("runs only with -all or -full")
-			}
 			t.Parallel()
 			s := &shop{t: t, carrier: newCarrier(t)}
 			s.source = open(t, s.carrier)
