@@ -12,18 +12,12 @@ import (
 )
 
 // A line of the stream of steps with the flag d is a call of a delivery; see PROTOCOL.md §12.5. The goroutine that
-// reads the stream applies each call at once, which keeps their order. Only an answer waits for a commit, in a worker.
+// reads the stream applies each call at once, which keeps their order. Only the answers wait for a commit, in a worker.
 
 // deliverer is what the instance's implementation of [Steps] can do in addition.
 type deliverer interface {
 	// OpenSession begins the session of one program.
 	OpenSession() ledger.Server
-}
-
-// pendingCall is a call whose answer waits for a commit.
-type pendingCall struct {
-	call   *ledger.Call
-	answer ledger.Answer
 }
 
 // cutCall returns the fields of a call, or false if the line is a report.
@@ -52,8 +46,8 @@ func (s *stepStream) takeCall(line, fields []byte) {
 		s.answerCall(st.tag, &a, err)
 		return
 	}
-	st.pending = &pendingCall{c, a}
-	s.handOver(st)
+	s.uncommitted.calls = append(s.uncommitted.calls, ledger.Pending{Tag: st.tag, Call: c, Answer: a})
+	s.uncommitted.size += st.size
 }
 
 func (s *stepStream) applyCall(c *ledger.Call) (_ ledger.Answer, err error) {
@@ -66,14 +60,24 @@ func (s *stepStream) applyCall(c *ledger.Call) (_ ledger.Answer, err error) {
 	return s.session.Apply(c)
 }
 
-// commitCall answers a call after its commit. It reports whether the worker is to wait for another step.
-func (s *stepStream) commitCall(st streamed) bool {
-	a, err := s.session.Commit(st.pending.call, st.pending.answer)
-	s.answerCall(st.tag, &a, err)
+// handOverCalls gives the calls that wait for a commit to one worker, so that they share the wait.
+func (s *stepStream) handOverCalls() {
+	if len(s.uncommitted.calls) > 0 {
+		s.handOver(s.uncommitted)
+		s.uncommitted = streamed{}
+	}
+}
+
+// commitCalls answers calls after their commit. It reports whether the worker is to wait for more work.
+func (s *stepStream) commitCalls(st streamed) bool {
+	s.session.Commit(st.calls)
+	for i := range st.calls {
+		p := &st.calls[i]
+		s.answerCall(p.Tag, &p.Answer, p.Err)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.held -= st.size
-	s.committing--
 	s.room.Signal()
 	return s.rest()
 }

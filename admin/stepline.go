@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"unicode/utf8"
 
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/report"
 )
 
@@ -21,7 +22,7 @@ type streamed struct {
 	awaited bool // whether the program waits for the answer
 	size    int  // how much it counts toward maxStreamHeld
 
-	pending *pendingCall // is set in place of Step if the line is a call
+	calls []ledger.Pending // is set in place of Step for calls that wait for a commit
 }
 
 // tagOf returns the tag that a line begins with, or 0.

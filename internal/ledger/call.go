@@ -117,10 +117,18 @@ type Caller interface {
 	Post(c *Call)
 }
 
+// Pending is a call whose answer needs a commit.
+type Pending struct {
+	Tag    uint64 // for the caller of Commit
+	Call   *Call
+	Answer Answer
+	Err    error // why the answer is not valid after all
+}
+
 // Server is a [Session] as the API sees it, which must not wait for a commit where it reads the calls.
 type Server interface {
 	Apply(c *Call) (Answer, error)
-	Commit(c *Call, a Answer) (Answer, error)
+	Commit(all []Pending)
 	Close()
 }
 

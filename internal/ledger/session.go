@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -62,7 +63,9 @@ func (s *Session) release(number uint64) {
 func (s *Session) Call(c *Call) (Answer, error) {
 	a, err := s.Apply(c)
 	if err == nil && a.NeedsCommit() {
-		return s.Commit(c, a)
+		one := []Pending{{Call: c, Answer: a}}
+		s.Commit(one)
+		return one[0].Answer, one[0].Err
 	}
 	return a, err
 }
@@ -88,29 +91,40 @@ func (s *Session) Apply(c *Call) (a Answer, err error) {
 	return a, err
 }
 
-// Commit waits until what an answer relies on is committed, and returns the answer for the program.
-func (s *Session) Commit(c *Call, a Answer) (Answer, error) {
+// Commit waits until what the answers rely on is committed, and makes them those for the program. They share the wait
+// and the reading of the clock.
+func (s *Session) Commit(all []Pending) {
 	l := s.l
-	defer l.committing.Add(-1)
-	err := l.store.Commit()
-	if a.Left = l.lease(a.term); a.Left == 0 { // another master may have been elected without the records
-		err = ErrNotMaster
-	}
-	if err != nil && a.Until != nil { // the delivery does not begin after all
-		l.store.Lock()
-		if s.open[c.Delivery] != nil {
-			s.release(c.Delivery)
-		}
-		l.store.Unlock()
-	}
-	if err != nil {
-		return Answer{}, err
-	}
-	if c.Op == OpEnd && len(c.Reply.Body) > smallBody {
+	defer l.committing.Add(-int32(len(all)))
+	uncommitted := l.store.Commit()
+	storesBody := func(p Pending) bool { return len(p.Call.Reply.Body) > smallBody }
+	if uncommitted == nil && slices.ContainsFunc(all, storesBody) {
 		l.findBodies()
 	}
-	a.term = 0
-	return a, nil
+	term := l.term.Load()
+	left := l.lease(term)
+	for i := range all {
+		p := &all[i]
+		if p.Err = uncommitted; left == 0 || p.Answer.term != term { // another master may lack the records
+			p.Err = ErrNotMaster
+		}
+		if p.Err == nil {
+			p.Answer.Left, p.Answer.term = left, 0
+			continue
+		}
+		if p.Answer.Until != nil { // the delivery does not begin after all
+			s.withdraw(p.Call.Delivery)
+		}
+		p.Answer = Answer{}
+	}
+}
+
+func (s *Session) withdraw(number uint64) {
+	s.l.store.Lock()
+	defer s.l.store.Unlock()
+	if s.open[number] != nil {
+		s.release(number)
+	}
 }
 
 // warning returns the store's warning, once in a session.

@@ -52,13 +52,22 @@ func (s *session) Apply(c *ledger.Call) (ledger.Answer, error) {
 }
 
 // Commit implements [ledger.Server].
-func (s *session) Commit(c *ledger.Call, a ledger.Answer) (ledger.Answer, error) {
-	began := c.Op == ledger.OpBegin && a.State == ""
-	a, err := s.ledger.Commit(c, a)
-	if err != nil && began {
-		s.show(&ledger.Call{Op: ledger.OpEnd, Delivery: c.Delivery, Mode: ledger.Failed, Text: err.Error()})
+func (s *session) Commit(all []ledger.Pending) {
+	var beginning []*ledger.Pending
+	for i := range all {
+		if p := &all[i]; p.Call.Op == ledger.OpBegin && p.Answer.State == "" {
+			beginning = append(beginning, p)
+		}
 	}
-	return a, s.explain(err)
+	s.ledger.Commit(all)
+	for _, p := range beginning {
+		if p.Err != nil {
+			s.show(&ledger.Call{Op: ledger.OpEnd, Delivery: p.Call.Delivery, Mode: ledger.Failed, Text: p.Err.Error()})
+		}
+	}
+	for i := range all {
+		all[i].Err = s.explain(all[i].Err)
+	}
 }
 
 // Close implements [ledger.Server].
