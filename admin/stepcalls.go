@@ -30,7 +30,8 @@ func cutCall(line []byte) (fields []byte, ok bool) {
 func (s *stepStream) takeCall(line, fields []byte) {
 	st := streamed{tag: tagOf(line), size: len(line) + stepOverhead}
 	d, offered := s.api.Steps.(deliverer)
-	c, err := ledger.ParseLine(fields)
+	var err error
+	s.call, err = ledger.ParseLine(fields)
 	if !offered {
 		err = errors.New("this instance accepts no deliveries")
 	}
@@ -41,12 +42,15 @@ func (s *stepStream) takeCall(line, fields []byte) {
 	if s.session == nil {
 		s.session = d.OpenSession()
 	}
-	a, err := s.applyCall(c)
+	a, err := s.applyCall(&s.call)
 	if err != nil || !a.NeedsCommit() {
 		s.answerCall(st.tag, &a, err)
 		return
 	}
-	s.uncommitted.calls = append(s.uncommitted.calls, ledger.Pending{Tag: st.tag, Call: c, Answer: a})
+	if s.uncommitted.calls == nil {
+		s.uncommitted.calls = s.spareList()
+	}
+	s.uncommitted.calls = append(s.uncommitted.calls, ledger.Pending{Tag: st.tag, Call: s.call, Answer: a})
 	s.uncommitted.size += st.size
 }
 
@@ -58,6 +62,22 @@ func (s *stepStream) applyCall(c *ledger.Call) (_ ledger.Answer, err error) {
 		}
 	}()
 	return s.session.Apply(c)
+}
+
+// A stream reuses a few lists of calls, because growing new ones would be a quarter of all that it allocates.
+const (
+	maxSpareLists = 8
+	maxSpareCalls = 256
+)
+
+// spareList returns an empty list for calls, which may be nil.
+func (s *stepStream) spareList() (list []ledger.Pending) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if last := len(s.spareLists) - 1; last >= 0 {
+		list, s.spareLists = s.spareLists[last], s.spareLists[:last]
+	}
+	return list
 }
 
 // handOverCalls gives the calls that wait for a commit to one worker, so that they share the wait.
@@ -77,6 +97,9 @@ func (s *stepStream) commitCalls(st streamed) bool {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if clear(st.calls); cap(st.calls) <= maxSpareCalls && len(s.spareLists) < maxSpareLists {
+		s.spareLists = append(s.spareLists, st.calls[:0])
+	}
 	s.held -= st.size
 	s.room.Signal()
 	return s.rest()

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
@@ -83,7 +84,7 @@ func (a *attempt) begin(answer *ledger.Answer) {
 		a.Context, cancel = context.WithTimeout(a.Context, d)
 		a.releases = append(a.releases, cancel)
 	}
-	a.Context = WithLease(a.Context, answer.Until, errLapsed)
+	a.Context = &lease{Context: a.Context, until: answer.Until, expire: func() { a.cancel(errLapsed) }, began: time.Now()}
 	for _, r := range answer.Results {
 		a.remember(r)
 	}
@@ -119,12 +120,12 @@ func (a *attempt) Value(key any) any {
 	return a.Context.Value(key)
 }
 
-func (a *attempt) call(c *ledger.Call) (ledger.Answer, error) {
+func (a *attempt) call(c ledger.Call) (ledger.Answer, error) {
 	c.Delivery = a.number
 	return a.caller.Call(c)
 }
 
-func (a *attempt) post(c *ledger.Call) {
+func (a *attempt) post(c ledger.Call) {
 	c.Delivery = a.number
 	a.caller.Post(c)
 }

@@ -96,7 +96,7 @@ func (s *Step) deliver(
 	}
 	a := newAttempt(ctx, s, id, caller, x)
 	defer a.release()
-	begin := &ledger.Call{Op: ledger.OpBegin, Mode: mode, Name: s.name, ID: id, Interrupt: a.interrupt}
+	begin := ledger.Call{Op: ledger.OpBegin, Mode: mode, Name: s.name, ID: id, Interrupt: a.interrupt}
 	if x != nil {
 		begin.Text, begin.Stamp = x.Fingerprint, x.Stamp
 	}
@@ -158,7 +158,7 @@ func (a *attempt) run(fn func(context.Context) error) (err error) {
 	defer func() {
 		err = a.outcome(err)
 		span.EndAfter(time.Since(began), err)
-		end := &ledger.Call{Op: ledger.OpEnd, Mode: modeOf(err), Text: failureText(err), Took: time.Since(began)}
+		end := ledger.Call{Op: ledger.OpEnd, Mode: modeOf(err), Text: failureText(err), Took: time.Since(began)}
 		if a.x != nil && end.Mode != ledger.Failed {
 			end.Reply = a.x.Reply
 		}

@@ -172,7 +172,7 @@ func (e *effect) permit(ctx context.Context) error {
 	if err := e.obstacle(ctx); err != nil {
 		return err
 	}
-	begin := &ledger.Call{Op: ledger.OpEffect, Name: e.name, ID: e.id}
+	begin := ledger.Call{Op: ledger.OpEffect, Name: e.name, ID: e.id}
 	if e.nested {
 		begin.Mode = ledger.Nested
 	}
@@ -192,7 +192,7 @@ func (e *effect) permit(ctx context.Context) error {
 	if err = cmp.Or(err, e.ended(ctx)); err == nil {
 		return nil
 	}
-	a.post(&ledger.Call{Op: ledger.OpEffectEnd, Mode: ledger.Withdrawn, Name: e.name, ID: e.id, Text: failureText(err)})
+	a.post(ledger.Call{Op: ledger.OpEffectEnd, Mode: ledger.Withdrawn, Name: e.name, ID: e.id, Text: failureText(err)})
 	return cmp.Or(e.obstacle(ctx), err)
 }
 
@@ -246,7 +246,7 @@ func (e *effect) end(err error, took time.Duration) error {
 	if why := a.refused(); IsPermanent(err) && why != nil && (a.interruption() != nil || errors.Is(err, why)) {
 		err = errors.New(err.Error()) // what the cluster has caused is no failure of the program
 	}
-	c := &ledger.Call{Op: ledger.OpEffectEnd, Mode: modeOf(err), Name: e.name, ID: e.id, Took: took}
+	c := ledger.Call{Op: ledger.OpEffectEnd, Mode: modeOf(err), Name: e.name, ID: e.id, Took: took}
 	c.Text, c.Result = failureText(err), e.value
 	if c.Mode == ledger.Permanent {
 		err = Permanent(failure.Stored(c.Text))
@@ -271,6 +271,10 @@ func (a *attempt) keep(r ledger.Result) error {
 		return fmt.Errorf("the results of its message would have %d bytes, and the limit is %d",
 			size, ledger.MaxResults)
 	}
-	a.remember(r)
+	if r.Error != "" {
+		a.remember(r)
+	} else { // an attempt cannot call an effect again that has succeeded
+		a.stored += len(r.Value)
+	}
 	return nil
 }

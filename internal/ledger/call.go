@@ -108,19 +108,19 @@ type Due struct {
 }
 
 // Caller is a [Session], or the connection to one. Its calls take no context, because the program has to learn their
-// outcome. The wait for a commit has a limit of its own.
+// outcome. The wait for a commit has a limit of its own. A Call is passed by value, which keeps it off the heap.
 type Caller interface {
 	// Call waits for the answer. An error means that the cluster cannot serve the call now.
-	Call(c *Call) (Answer, error)
+	Call(c Call) (Answer, error)
 	// Post is for OpEffectEnd, OpStep and OpStepEnd, whose answers nobody needs. After OpEffectEnd it returns only
 	// when the death of the program can no longer lose the call.
-	Post(c *Call)
+	Post(c Call)
 }
 
 // Pending is a call whose answer needs a commit.
 type Pending struct {
 	Tag    uint64 // for the caller of Commit
-	Call   *Call
+	Call   Call
 	Answer Answer
 	Err    error // why the answer is not valid after all
 }

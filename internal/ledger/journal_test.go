@@ -81,7 +81,7 @@ func TestCallsKeepTheirLines(t *testing.T) {
 		if got := want.AppendLine(nil); string(got) != line {
 			t.Errorf("got %q, want %q", got, line)
 		}
-		if got, err := ParseLine([]byte(line)); err != nil || !reflect.DeepEqual(got, want) {
+		if got, err := ParseLine([]byte(line)); err != nil || !reflect.DeepEqual(&got, want) {
 			t.Errorf("%q: got %+v, %v", line, got, err)
 		}
 	}

@@ -49,35 +49,35 @@ func (c *Call) AppendLine(b []byte) []byte {
 }
 
 // ParseLine decodes and validates the fields of a call.
-func ParseLine(line []byte) (*Call, error) {
+func ParseLine(line []byte) (c Call, err error) {
 	if bytes.Count(line, []byte{'\t'}) != lineFields-1 || !utf8.Valid(line) {
-		return nil, fmt.Errorf("a call has %d fields of UTF-8 after its flag, with tabs between them", lineFields)
+		return Call{}, fmt.Errorf("a call has %d fields of UTF-8 after its flag, with tabs between them", lineFields)
 	}
 	next := func() (field []byte) {
 		field, line, _ = bytes.Cut(line, []byte{'\t'})
 		return field
 	}
-	c := &Call{Op: string(next())}
-	var err error
+	c.Op = string(next())
 	if c.Delivery, err = strconv.ParseUint(string(next()), 10, 63); err != nil {
-		return nil, errors.New("the number of the delivery is not decimal")
+		return Call{}, errors.New("the number of the delivery is not decimal")
 	}
 	c.Mode = string(next())
 	for _, text := range [...]*string{&c.Name, &c.ID, &c.Text, &c.Stamp} {
 		var ok bool
 		if *text, ok = report.Unquote(next()); !ok {
-			return nil, errors.New("name, id, text and stamp must be JSON strings")
+			return Call{}, errors.New("name, id, text and stamp must be JSON strings")
 		}
 	}
 	took, err := strconv.ParseUint(string(next()), 10, 52)
 	if err != nil {
-		return nil, errors.New("the time is not a decimal number of microseconds")
+		return Call{}, errors.New("the time is not a decimal number of microseconds")
 	}
 	c.Took = time.Duration(took) * time.Microsecond
 	if err := c.setPayload(line); err != nil {
-		return nil, err
+		return Call{}, err
 	}
-	return c, c.check()
+	err = c.check()
+	return c, err
 }
 
 func (c *Call) setPayload(field []byte) error {
@@ -86,13 +86,18 @@ func (c *Call) setPayload(field []byte) error {
 	case err != nil:
 		return errors.New("the payload is not base64")
 	case len(payload) == 0:
-	case c.Op == OpEnd && json.Unmarshal(payload, &c.Reply) == nil:
+		return nil
 	case c.Op == OpEffectEnd && json.Valid(payload):
 		c.Result = payload
-	default:
-		return errors.New("the payload must be the JSON of an effect's result, or of the reply with an end")
+		return nil
+	case c.Op == OpEnd:
+		var reply delivery.Reply
+		if json.Unmarshal(payload, &reply) == nil {
+			c.Reply = reply
+			return nil
+		}
 	}
-	return nil
+	return errors.New("the payload must be the JSON of an effect's result, or of the reply with an end")
 }
 
 func (c *Call) check() error {
@@ -121,6 +126,6 @@ func (a *Answer) AppendLine(b []byte) []byte {
 	if a.State == "" && a.Warning == "" && !a.Begun && len(a.Due) == 0 {
 		return b
 	}
-	text, _ := json.Marshal(a) // its results were valid JSON when they were stored
+	text, _ := json.Marshal(*a) // its results were valid JSON when they were stored
 	return append(append(b, '\t'), text...)
 }

@@ -33,11 +33,11 @@ func Dial(socket string) (*Remote, error) {
 }
 
 // Call implements [Caller].
-func (r *Remote) Call(c *Call) (a Answer, err error) {
+func (r *Remote) Call(c Call) (a Answer, err error) {
 	if c.Op == OpEnd {
 		r.stop()
 	}
-	a, err = r.exchange(c)
+	a, err = r.exchange(&c)
 	if err != nil || a.State != "" || c.Op != OpBegin && c.Op != OpEffect {
 		return a, err
 	}
@@ -46,13 +46,13 @@ func (r *Remote) Call(c *Call) (a Answer, err error) {
 	}
 	if c.Op == OpBegin {
 		a.Until = r.Until
-		r.renewLater(c)
+		r.renewLater(c.Delivery, c.Interrupt)
 	}
 	return a, nil
 }
 
 // Post implements [Caller].
-func (r *Remote) Post(c *Call) { r.stream.Post(c.AppendLine, c.Op == OpEffectEnd) }
+func (r *Remote) Post(c Call) { r.stream.Post(c.AppendLine, c.Op == OpEffectEnd) }
 
 // Until returns when the permission expires unless it is renewed.
 func (r *Remote) Until() time.Time { return r.began.Add(time.Duration(r.until.Load())) }
@@ -65,9 +65,11 @@ func (r *Remote) exchange(c *Call) (a Answer, _ error) {
 		return a, err
 	}
 	if len(rest) > 0 {
-		if err := json.Unmarshal(rest, &a); err != nil {
+		var full Answer // most answers have no such part, and then stay off the heap
+		if err := json.Unmarshal(rest, &full); err != nil {
 			return a, fmt.Errorf("read the instance's answer: %w", err)
 		}
+		a = full
 	}
 	a.Left = left
 	for until := int64(sent + left); left > 0; {
@@ -78,16 +80,16 @@ func (r *Remote) exchange(c *Call) (a Answer, _ error) {
 	return a, nil
 }
 
-// renewLater renews the permission of the delivery that begin has begun, whenever half of its remaining time is over.
+// renewLater renews the permission of the delivery with this number, whenever half of its remaining time is over.
 // It does so at least once a second, so that a handler soon learns of a cancel.
-func (r *Remote) renewLater(begin *Call) {
+func (r *Remote) renewLater(number uint64, interrupt func(why error)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.ended {
 		return
 	}
 	r.renewal = time.AfterFunc(min(time.Second, time.Until(r.Until())/2+time.Millisecond), func() {
-		a, err := r.exchange(&Call{Op: OpRenew, Delivery: begin.Delivery})
+		a, err := r.exchange(&Call{Op: OpRenew, Delivery: number})
 		if a.State == Cancelled {
 			err = delivery.ErrCancelled
 		}
@@ -95,9 +97,9 @@ func (r *Remote) renewLater(begin *Call) {
 		ended := r.ended
 		r.mu.Unlock()
 		if err == nil {
-			r.renewLater(begin)
-		} else if !ended && begin.Interrupt != nil {
-			begin.Interrupt(err)
+			r.renewLater(number, interrupt)
+		} else if !ended && interrupt != nil {
+			interrupt(err)
 		}
 	})
 }

@@ -15,14 +15,16 @@ type reservation struct {
 	onInterrupt func(why error)
 	unsaved     bool // whether the record has changed since it was saved
 
-	index    map[effectName]int    // of each effect in Record.Effects; nil while they are few
-	running  map[effectName]Effect // the effects in progress, as they were before they began
-	stored   int                   // bytes of all results
-	followed bool                  // whether all permanent errors are marked as followed
-	failures []stepFailure         // the last ones of this attempt
+	index    map[effectName]int // of each effect in Record.Effects; nil while they are few
+	running  []Effect           // the effects in progress, as they were before they began
+	stored   int                // bytes of all results
+	followed bool               // whether all permanent errors are marked as followed
+	failures []stepFailure      // the last ones of this attempt
 }
 
 type effectName struct{ name, id string }
+
+func (n effectName) names(e Effect) bool { return e.Name == n.name && e.ID == n.id }
 
 type stepFailure struct{ step, text string }
 
@@ -71,7 +73,7 @@ func (r *reservation) interrupt(why error) {
 // effect returns the index of an effect in r.Effects, or -1.
 func (r *reservation) effect(n effectName) int {
 	if len(r.Effects) <= fewEffects {
-		return slices.IndexFunc(r.Effects, func(e Effect) bool { return e.Name == n.name && e.ID == n.id })
+		return slices.IndexFunc(r.Effects, n.names)
 	}
 	if r.index == nil {
 		r.index = map[effectName]int{}
@@ -89,9 +91,8 @@ func (r *reservation) effect(n effectName) int {
 func (r *reservation) beginEffect(c *Call) (state string) {
 	n := effectName{c.Name, c.ID}
 	i := r.effect(n)
-	_, runs := r.running[n]
 	switch {
-	case runs:
+	case slices.ContainsFunc(r.running, n.names):
 		return Busy
 	case i >= 0 && r.Effects[i].isSettled():
 		return Completed
@@ -101,11 +102,8 @@ func (r *reservation) beginEffect(c *Call) (state string) {
 		i = len(r.Effects)
 		r.Effects = append(r.Effects, Effect{Name: c.Name, ID: c.ID})
 	}
-	if r.running == nil {
-		r.running = map[effectName]Effect{}
-	}
 	e := &r.Effects[i]
-	r.running[n] = *e
+	r.running = append(r.running, *e)
 	if e.Tries == 0 && (r.Diverged || slices.Contains(r.Earlier, c.Name)) { // it may have run without this journal
 		e.Tries++
 	}
@@ -123,11 +121,12 @@ func (r *reservation) beginEffect(c *Call) (state string) {
 // endEffect records the outcome of an effect, and reports whether that was running.
 func (r *reservation) endEffect(c *Call) bool {
 	n := effectName{c.Name, c.ID}
-	before, runs := r.running[n]
-	if !runs {
+	at := slices.IndexFunc(r.running, n.names)
+	if at < 0 {
 		return false
 	}
-	delete(r.running, n)
+	before := r.running[at]
+	r.running = slices.Delete(r.running, at, at+1)
 	i := r.effect(n)
 	e := &r.Effects[i]
 	settle := func(state EffectState, result []byte) {

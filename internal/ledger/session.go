@@ -60,8 +60,8 @@ func (s *Session) release(number uint64) {
 }
 
 // Call implements [Caller].
-func (s *Session) Call(c *Call) (Answer, error) {
-	a, err := s.Apply(c)
+func (s *Session) Call(c Call) (Answer, error) {
+	a, err := s.Apply(&c)
 	if err == nil && a.NeedsCommit() {
 		one := []Pending{{Call: c, Answer: a}}
 		s.Commit(one)
@@ -71,7 +71,7 @@ func (s *Session) Call(c *Call) (Answer, error) {
 }
 
 // Post implements [Caller].
-func (s *Session) Post(c *Call) { _, _ = s.Apply(c) } // a later call of the delivery gets the error too
+func (s *Session) Post(c Call) { _, _ = s.Apply(&c) } // a later call of the delivery gets the error too
 
 // Apply carries out a call, and waits for nothing. If the answer needs a commit, pass it to [Session.Commit].
 func (s *Session) Apply(c *Call) (a Answer, err error) {
@@ -164,7 +164,7 @@ func (s *Session) begin(c *Call) (Answer, error) {
 	}
 	if a, refused := refusal(&rec, c, term); refused {
 		if rec.State == StateCancelled && !rec.Delivered { // an operator can retry only the records of deliveries
-			_ = l.store.Save(&rec) // the next delivery tries that again
+			_ = l.store.Save(new(rec)) // the next delivery tries that again
 		}
 		return a, nil
 	}

@@ -63,8 +63,8 @@ func (l *Ledger) WatchEffects() (unfinished func() bool) {
 	l.store.Lock()
 	defer l.store.Unlock()
 	for _, r := range l.held {
-		for n := range r.running {
-			all = append(all, watched{r, n})
+		for _, e := range r.running {
+			all = append(all, watched{r, effectName{e.Name, e.ID}})
 		}
 	}
 	return func() bool {

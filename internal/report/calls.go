@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"sync"
 	"time"
 )
 
@@ -21,6 +22,18 @@ var ErrNoCalls = errors.New("the instance on this machine is release 0.4.0 or ol
 	"upgrade interlok-ha on every machine that can be master, and deploy this program afterwards")
 
 var errHungUp = fmt.Errorf("%w: the instance has closed the connection", ErrUnreachable)
+
+// openCall is the entry of a call in stream.open, with the receiving end of its channel.
+type openCall struct {
+	sent
+	answered <-chan verdict
+}
+
+// answeredCalls has values of openCall for reuse. A call gets exactly one verdict, so their channels are empty.
+var answeredCalls = sync.Pool{New: func() any {
+	answer := make(chan verdict, 1)
+	return &openCall{sent{Event: Event{answer: answer}}, answer}
+}}
 
 // Calls sends the calls of deliveries as lines of the program's stream. Unlike a report, a call is never sent again,
 // because the instance forgets the program's deliveries when the stream ends.
@@ -49,7 +62,8 @@ func OpenCalls(socket string) (Calls, error) {
 // Request sends a call, whose fields the given function appends, and waits for the answer. It returns the answer's
 // time, and what follows that.
 func (c Calls) Request(fields func([]byte) []byte) (left time.Duration, rest []byte, _ error) {
-	s, answer := c.s, make(chan verdict, 1)
+	s, call := c.s, answeredCalls.Get().(*openCall)
+	defer answeredCalls.Put(call)
 	mu.Lock()
 	if s.ended {
 		mu.Unlock()
@@ -57,11 +71,11 @@ func (c Calls) Request(fields func([]byte) []byte) (left time.Duration, rest []b
 	}
 	s.tag++
 	s.awaited++
-	s.open[s.tag] = sent{Event: Event{answer: answer}}
+	s.open[s.tag] = &call.sent
 	s.appendCall(s.tag, fields)
 	s.send(true, s.hasLoneCaller())
 	mu.Unlock()
-	v := <-answer
+	v := <-call.answered
 	return v.left, v.rest, v.err
 }
 

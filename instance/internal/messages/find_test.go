@@ -15,9 +15,9 @@ func TestWorkflowFindsADeliveryWhoseIDAnotherWorkflowUsedFirst(t *testing.T) {
 	m.cfg.Ledger = m.cfg.Mirror.Deliveries().(ledger.Keeper).Ledger()
 	program := m.cfg.Ledger.NewSession()
 	deliver := func(workflow, outcome string) {
-		_, err := program.Call(&ledger.Call{Op: ledger.OpBegin, Delivery: 1, Name: workflow, ID: "o-1"})
+		_, err := program.Call(ledger.Call{Op: ledger.OpBegin, Delivery: 1, Name: workflow, ID: "o-1"})
 		m.must(err)
-		_, err = program.Call(&ledger.Call{Op: ledger.OpEnd, Delivery: 1, Mode: outcome})
+		_, err = program.Call(ledger.Call{Op: ledger.OpEnd, Delivery: 1, Mode: outcome})
 		m.must(err)
 	}
 	deliver("orders", ledger.Completed)
@@ -58,7 +58,7 @@ func TestNoDescriptionOfADeliveryHasItsResultsOrItsResponse(t *testing.T) {
 		{Op: ledger.OpEffectEnd, Name: "charge", Mode: ledger.Completed, Result: []byte(`"` + secret + `"`)},
 		{Op: ledger.OpEnd, Mode: ledger.Permanent, Reply: delivery.Reply{Body: []byte(secret)}},
 	} {
-		_, err := program.Call(&c)
+		_, err := program.Call(c)
 		m.must(err)
 	}
 	e, _ := m.named.Message("o-1")

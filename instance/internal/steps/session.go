@@ -31,6 +31,9 @@ type shownDelivery struct {
 	steps map[shownName]profiler.Span
 }
 
+// endedDeliveries saves the allocation of a map for each delivery.
+var endedDeliveries = sync.Pool{New: func() any { return &shownDelivery{steps: map[shownName]profiler.Span{}} }}
+
 // shownName identifies an effect by its name and id, and another step by its id alone.
 type shownName struct{ effect, id string }
 
@@ -92,7 +95,7 @@ func (s *session) show(c *ledger.Call) {
 	}
 	switch {
 	case c.Op == ledger.OpBegin:
-		d = &shownDelivery{steps: map[shownName]profiler.Span{}}
+		d = endedDeliveries.Get().(*shownDelivery)
 		d.ctx, d.span = s.step(admin.StepWorkflow, c.Name).Begin(ledger.Apart, c.ID)
 		s.open[c.Delivery] = d
 	case d == nil:
@@ -108,6 +111,10 @@ func (s *session) show(c *ledger.Call) {
 	case c.Op == ledger.OpEnd:
 		d.end(max(c.Took, time.Nanosecond), failureOf(c))
 		delete(s.open, c.Delivery)
+		if len(d.steps) == 0 {
+			*d = shownDelivery{steps: d.steps}
+			endedDeliveries.Put(d)
+		}
 	}
 }
 
