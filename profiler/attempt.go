@@ -84,7 +84,8 @@ func (a *attempt) begin(answer *ledger.Answer) {
 		a.Context, cancel = context.WithTimeout(a.Context, d)
 		a.releases = append(a.releases, cancel)
 	}
-	a.Context = &lease{Context: a.Context, until: answer.Until, expire: func() { a.cancel(errLapsed) }, began: time.Now()}
+	expire := func() { a.cancel(errLapsed) } // WithLease would add a second context that can be cancelled
+	a.Context = &lease{Context: a.Context, until: answer.Until, expire: expire, began: time.Now()}
 	for _, r := range answer.Results {
 		a.remember(r)
 	}

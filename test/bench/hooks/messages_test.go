@@ -48,6 +48,14 @@ func (s system) cpu() map[int]time.Duration {
 	return used
 }
 
+// cpuForEach returns the processor time for one message that all processes have used since cpu returned before.
+func (s system) cpuForEach(messages int, before map[int]time.Duration) (sum time.Duration) {
+	for pid, used := range s.cpu() {
+		sum += used - before[pid]
+	}
+	return sum / time.Duration(max(1, messages))
+}
+
 // contestant is a row of a table.
 type contestant struct {
 	system
@@ -62,9 +70,7 @@ func (c *contestant) play(t *testing.T, l load) result {
 	l.Use, l.Effects = c.use, c.effects
 	before := c.cpu()
 	r := c.turn(l)
-	for pid, used := range c.cpu() {
-		r.CPU += (used - before[pid]) / time.Duration(max(1, r.Messages))
-	}
+	r.CPU += c.cpuForEach(r.Messages, before)
 	if r.Err == "" {
 		r.Err = c.turn(load{Use: l.Use, Effects: l.Effects, Again: true}).Err
 	}

@@ -21,8 +21,10 @@ func TestSustained(t *testing.T) {
 		t.Skip("needs -measure and -sustain")
 	}
 	run := startOurs(t, "bench-command")
-	fmt.Print("\n| until | messages a second | p99 | resident MiB of the three instances |\n|---|---|---|---|\n")
+	fmt.Println("\n| until | messages a second | p99 | CPU for a message | resident MiB of the three instances |")
+	fmt.Println("|---|---|---|---|---|")
 	for part := range time.Duration(10) {
+		before := run.cpu()
 		r := run.turn(load{Use: useDeliver, Effects: 1, Callers: 64, For: *sustain / 10})
 		if r.Err != "" {
 			t.Fatal(r.Err)
@@ -31,8 +33,8 @@ func TestSustained(t *testing.T) {
 		for _, pid := range run.processes()[:3] {
 			memory = append(memory, strconv.Itoa(resident(t, pid)>>20))
 		}
-		fmt.Printf("| %v | %.0f | %.1f ms | %s |\n", *sustain/10*(part+1), r.Rate, r.P99.Seconds()*1e3,
-			strings.Join(memory, ", "))
+		fmt.Printf("| %v | %.0f | %.1f ms | %d µs | %s |\n", *sustain/10*(part+1), r.Rate, r.P99.Seconds()*1e3,
+			run.cpuForEach(r.Messages, before).Microseconds(), strings.Join(memory, ", "))
 	}
 }
 
