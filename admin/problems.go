@@ -124,13 +124,13 @@ var problemTable = []ProblemEntry{
 		Code:    ProblemNoMaster,
 		Meaning: "No master is known, or no instance may become master.",
 		Remedy:  "Start or resume an instance that may become master.",
-		Manual:  "troubleshooting.md",
+		Manual:  "recover.md#other-symptoms",
 	},
 	{
 		Code:    ProblemTwoMasters,
 		Meaning: "Another instance is master too.",
 		Remedy:  "Repair the network between the two, and set `failover.quorum`.",
-		Manual:  "running.md#who-votes",
+		Manual:  "setup.md#who-votes",
 	},
 	{
 		Code:    ProblemTwoClusters,
@@ -148,7 +148,7 @@ var problemTable = []ProblemEntry{
 		Code:    ProblemRedundancy,
 		Meaning: "One more failure stops the service: there are just enough votes, or no slave can do the work.",
 		Remedy:  "Start the missing voter, or repair a slave.",
-		Manual:  "troubleshooting.md",
+		Manual:  "recover.md#other-symptoms",
 	},
 	{
 		Code:    ProblemMemberGone,
@@ -177,13 +177,13 @@ var problemTable = []ProblemEntry{
 		Meaning: "No heartbeat has arrived from a member, or a host in `failover.peers`, since this instance started.",
 		Remedy: "Start the instance there, open the firewall, or write the address from which it sends. " +
 			"If a member will not return, run `interlok-ha members rm NAME`.",
-		Manual: "network.md",
+		Manual: "setup.md#network-and-firewall",
 	},
 	{
 		Code:    ProblemKey,
 		Meaning: "An instance of this cluster has another key, or none.",
 		Remedy:  "Give all instances the same key. Do not use `promote --force`: the others live.",
-		Manual:  "keys.md",
+		Manual:  "operating.md#change-the-key",
 	},
 	{
 		Code: ProblemGeneration,
@@ -277,7 +277,7 @@ var problemTable = []ProblemEntry{
 		Meaning: "The service waits, because `failover.fence.command` fails or still runs.",
 		Remedy: "Repair the command, start the previous master again, " +
 			"or switch it off and run `interlok-ha fence confirm NAME`.",
-		Manual: "fencing.md#the-fence-command",
+		Manual: "guarantees.md#the-fence-command",
 	},
 	{
 		Code: ProblemUnit,
@@ -303,7 +303,7 @@ var problemTable = []ProblemEntry{
 		Code:    ProblemVoters,
 		Meaning: "The instances have not agreed on the voters yet.",
 		Remedy:  "Start the remaining instances, or set `failover.voters`.",
-		Manual:  "running.md#who-votes",
+		Manual:  "setup.md#who-votes",
 	},
 	{
 		Code: ProblemInFlight,
@@ -314,7 +314,7 @@ var problemTable = []ProblemEntry{
 		Remedy: "Ask the receivers of the steps under `DOUBT` in `interlok-ha messages ls --state in-flight`. " +
 			"Then deliver each message again, " +
 			"end it with `interlok-ha messages cancel ID`, or raise `failover.cache.max.in.flight`.",
-		Manual: "hooks.md#what-a-new-master-knows",
+		Manual: "hooks.md#a-message-that-is-stuck",
 	},
 	{
 		Code: ProblemWorkflow,
@@ -329,7 +329,7 @@ var problemTable = []ProblemEntry{
 		Code:    ProblemProducerWaits,
 		Meaning: "No producer has got its fence for a lease period, so nothing is published.",
 		Remedy:  "Start a slave, or see in `interlok-ha cache stats` why none is in sync.",
-		Manual:  "hooks.md#the-publish-fence",
+		Manual:  "reference/hooks.md#the-publish-fence",
 	},
 	{
 		Code:    ProblemCertificate,

@@ -25,7 +25,7 @@
 //
 // In asynchronous mode, entries that no slave had received when the master died are lost. In synchronous
 // mode, every slave in sync has the entry when its put returns nil. With [Config].Quorum voters with a quorum
-// have it too, and with [Config].Durable on disk. docs/reference/guarantees.md says what each survives.
+// have it too, and with [Config].Durable on disk. docs/guarantees.md says what each survives.
 //
 // The files are:
 //   - cache*.go, role*.go, config.go, types.go, status.go, named*.go: what callers use

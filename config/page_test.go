@@ -13,9 +13,9 @@ const protocol33 = "Protocol 3.3"
 // subjects are the sections of the page. A key belongs to the first one that has a prefix of its name.
 var subjects = []struct{ title, guide, prefixes string }{
 	{"Names and state", "machines.md", "cluster name state."},
-	{"Network", "network.md", "group port interface peers ttl address"},
-	{"Keys", "keys.md", "key"},
-	{"Election", "running.md",
+	{"Network", "setup.md#network-and-firewall", "group port interface peers ttl address"},
+	{"Keys", "operating.md#change-the-key", "key"},
+	{"Election", "setup.md#who-votes",
 		"delay retries candidate quorum vote witness isolation trust. alone. on. slave. failback"},
 	{"The service", "command.md", "workload. health. notify. fence."},
 	{"HTTP API", "monitor.md", "admin."},
@@ -45,7 +45,7 @@ func TestReference(t *testing.T) {
 	if rows[""] != "" {
 		t.Errorf("add a prefix to subjects for these keys:\n%s", rows[""])
 	}
-	page := "# Settings\n\nA setting comes from [a file, the environment or `--set`](running.md#settings). " +
+	page := "# Settings\n\nA setting comes from [a file, the environment or `--set`](setup.md#settings). " +
 		"`interlok-ha config show` lists the values in effect, and where each came from.\n"
 	for _, s := range subjects {
 		page += "\n## " + s.title + "\n\nSee also [the guide](" + s.guide + ").\n" +

@@ -8,7 +8,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
-// truth is what really happened to one message, by the rules of docs/hooks.md:
+// truth is what really happened to one message, by the rules of docs/reference/hooks.md:
 // the reference of TestHooksModel.
 type truth struct {
 	state     mirror.State // 0: it never began

@@ -9,16 +9,16 @@ import (
 	"testing"
 )
 
-// TestProgramOfTheDocs: what docs/hooks.md shows is woven, builds and runs.
+// TestProgramOfTheDocs: what docs/reference/hooks.md shows is woven, builds and runs.
 func TestProgramOfTheDocs(t *testing.T) {
-	page, err := os.ReadFile("../docs/hooks.md")
+	page, err := os.ReadFile("../docs/reference/hooks.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, rest, _ := strings.Cut(string(page), "```go\npackage main\n")
 	source, _, ok := strings.Cut(rest, "```\n")
 	if !ok {
-		t.Fatal("docs/hooks.md has no program")
+		t.Fatal("docs/reference/hooks.md has no program")
 	}
 	dir := program(t, goMod+"-- main.go --\npackage main\n"+source)
 	r := weaveFor(t, dir, false, "build", "-o", "orders", ".")

@@ -1,4 +1,4 @@
-# The consumer with interlok-ha, for docs/shards.md. Build it in the top folder of the repository:
+# The consumer with interlok-ha, for docs/kubernetes.md#shards. Build it in the top folder of the repository:
 #
 #   docker build -t consumer:1 -f examples/kafka/Dockerfile .
 FROM golang:1.26 AS programs

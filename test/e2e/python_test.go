@@ -75,9 +75,9 @@ func (c *carrier) holdNext(after int) <-chan struct{} {
 	return c.held
 }
 
-// TestPythonOfTheDocs: what docs/hooks.md shows stands in the example.
+// TestPythonOfTheDocs: what docs/reference/hooks.md shows stands in the example.
 func TestPythonOfTheDocs(t *testing.T) {
-	page, err := os.ReadFile("../../docs/hooks.md")
+	page, err := os.ReadFile("../../docs/reference/hooks.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 )
 
-// This file has the procedures of docs/services.md and docs/upgrade.md that change a running cluster.
+// This file has the procedures of docs/services.md and docs/operating.md that change a running cluster.
 
 const (
 	firstUnit  = "orders.service"

@@ -48,7 +48,7 @@ func (s *shell) onMachines(text string) {
 	}
 }
 
-// TestRecover types the procedures of keys.md and recover.md on one cluster, which has to keep its entry throughout.
+// TestRecover types the procedures of operating.md and recover.md on one cluster, which has to keep its entry throughout.
 func TestRecover(t *testing.T) {
 	if system.Test(t); os.Geteuid() != 0 {
 		t.Skip("network namespaces need root")
@@ -74,7 +74,7 @@ func TestRecover(t *testing.T) {
 	sh.onMachines("b,c# interlok-ha join\n" + healthy)
 	sh.must("for M in a b c; do interlok-ha is-master -q && break; done; interlok-ha cache put o-17 paid")
 
-	follow("keys.md", "Change the key")
+	follow("operating.md", "Change the key")
 	follow("recover.md", "A state directory is damaged or lost")
 	sh.onMachines(healthy + complete)
 	follow("recover.md", "Tokens went back")

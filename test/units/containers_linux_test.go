@@ -10,7 +10,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/machine"
 )
 
-// compose is the project of docs/containers.md, without a network.
+// compose is the project of docs/services.md, without a network.
 const compose = `version: "3"
 services:
   orders:
@@ -22,14 +22,14 @@ services:
     stop_grace_period: 1s
 `
 
-// dropIn is that of docs/containers.md.
+// dropIn is that of docs/services.md.
 const dropIn = `[Service]
 User=root
 ProtectControlGroups=no
 ExecStopPost=-/bin/sh -c 'cd /sys/fs/cgroup/orders.slice && echo 0 >cgroup.max.descendants && echo 1 >cgroup.kill'
 `
 
-// atBoot is the file for tmpfiles.d of docs/containers.md.
+// atBoot is the file for tmpfiles.d of docs/services.md.
 const atBoot = `d! /sys/fs/cgroup/orders.slice
 w! /sys/fs/cgroup/orders.slice/cgroup.max.descendants - - - - 0
 `

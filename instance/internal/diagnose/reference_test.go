@@ -11,7 +11,7 @@ import (
 func TestReference(t *testing.T) {
 	page := "# Problems\n\n`status` shows problems as alarms, and `status -o json` has their codes in `problems`. " +
 		"Each code is also a series of the metric `interlok_ha_problem`. " +
-		"If you have a symptom and no code, begin with [troubleshooting](../troubleshooting.md).\n" +
+		"If you have a symptom and no code, begin with [troubleshooting](../recover.md#other-symptoms).\n" +
 		manual.Header("code", "meaning", "remedy")
 	for _, p := range admin.ProblemTable() {
 		remedy := p.Remedy
@@ -41,7 +41,7 @@ func TestReference(t *testing.T) {
 		"An instance also reports `joining` about itself while its vote does not count: " +
 		"for one lease after its start, and until the master has admitted it.\n\n" +
 		"`lacking` takes the place of `command` on a candidate that lacks a part of the [others' service]" +
-		"(../running.md#the-same-service-everywhere). " +
+		"(../setup.md#the-same-service-everywhere). " +
 		"It is the only reason that leaves `/readyz` at 200, so that a rollout can go on.\n"
 	manual.Generated(t, "docs/reference/problems.md", page)
 }

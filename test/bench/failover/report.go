@@ -136,7 +136,7 @@ func markdown(h header, all []*trial, m map[[2]string]*cell, missing []string) s
 		"keepalived has two masters for as long as the test lets the fault last; both its processes are frozen, "+
 		"but only one of ours. "+
 		"In a freeze, our keeper ends the command. If the whole machine froze, "+
-		"only [fencing](../fencing.md) would keep it from acting when it wakes.\n\n%s\n",
+		"only [fencing](../guarantees.md#fencing) would keep it from acting when it wakes.\n\n%s\n",
 		grid(used(all), m, (*cell).twoMasters))
 	for _, line := range append(troubles(used(all), m), missing...) {
 		p("- %s\n", line)
