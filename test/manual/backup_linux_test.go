@@ -32,7 +32,8 @@ interlok-ha() {
 start() { enter run $SITE$M/bootstrap.properties -- sh -c "$WORK" </dev/null >$SITE$M/run.log 2>&1 & }
 WORK='echo $INTERLOK_HA_TOKEN >>tokens; exec sleep 600'`
 
-// TestBackup types the procedures for backups in recover.md, and then restores the same file again, after the token was printed.
+// TestBackup types the procedures for backups in recover.md, and then restores the same file again, after the token was
+// printed.
 func TestBackup(t *testing.T) {
 	if system.Test(t); os.Geteuid() != 0 {
 		t.Skip("network namespaces need root")

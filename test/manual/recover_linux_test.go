@@ -48,7 +48,7 @@ func (s *shell) onMachines(text string) {
 	}
 }
 
-// TestRecover types the procedures of operating.md and recover.md on one cluster, which has to keep its entry throughout.
+// TestRecover types the procedures of operating.md and recover.md on one cluster, which has to keep its entry.
 func TestRecover(t *testing.T) {
 	if system.Test(t); os.Geteuid() != 0 {
 		t.Skip("network namespaces need root")
