@@ -39,6 +39,7 @@ type (
 		}
 		RequestBody body
 		Responses   map[string]body
+		Security    []map[string]any // the alternatives, of which an empty one needs no token
 	}
 	document struct {
 		Paths      map[string]map[string]operation
@@ -49,7 +50,7 @@ type (
 func (s schema) String() string {
 	switch {
 	case s.Ref != "":
-		return fmt.Sprintf("[%s](#%s)", filepath.Base(s.Ref), anchor(filepath.Base(s.Ref)))
+		return Code(filepath.Base(s.Ref))
 	case s.Items != nil:
 		return "array of " + s.Items.String()
 	case s.OneOf != nil:
@@ -62,24 +63,48 @@ func (s schema) String() string {
 	return s.Type
 }
 
-func (b body) describe(title string) (text string) {
+// describe returns a sentence with the types that the body can have, or nothing if there is no body.
+func (b body) describe(title string) string {
+	var types []string
 	for _, kind := range slices.Sorted(maps.Keys(b.Content)) {
-		text += fmt.Sprintf("\n- %s: %s (`%s`)", title, b.Content[kind].Schema, kind)
+		media, _, _ := strings.Cut(kind, ";")
+		switch s := b.Content[kind].Schema; {
+		case media == "application/json":
+			types = append(types, s.String())
+		case s.Type == "string":
+			types = append(types, Code(media))
+		default:
+			types = append(types, s.String()+" as "+Code(media))
+		}
 	}
-	return text
+	if types == nil {
+		return ""
+	}
+	return " " + title + ": " + strings.Join(types, ", or ") + "."
 }
 
-// TestReference describes the HTTP API by admin/openapi.json, and its fields by their comments in the Go types.
+const introduction = "# HTTP API\n\n" +
+	"Each instance serves the API on its Unix socket, and over TCP if `failover.admin.listen` is set. " +
+	"[monitor.md](../monitor.md#the-http-api) has examples.\n\n" +
+	"This page lists the [routes](#routes) and the [errors](#errors), and the fields of a [step](#step) and of an " +
+	"[error](#problem). The fields of all other types are in [openapi.json](../../admin/openapi.json), which each " +
+	"instance serves at `/v1/openapi.json`. The Go packages [admin](../../admin) and " +
+	"[flowapi](../../internal/flowapi) explain them, as in `go doc ./admin Status`. " +
+	"Later releases may add fields to the answers.\n\n" +
+	"The access of a route says who may call it over TCP. [SECURITY.md](../../SECURITY.md) has the details, " +
+	"and the rules for the Unix socket.\n\n" +
+	"| access | who may call |\n|---|---|\n" +
+	"| open | anybody |\n" +
+	"| local | anybody if the API listens on a loopback address, and otherwise a caller with the token |\n" +
+	"| token | a caller with the token of `failover.admin.token.file` |\n"
+
+// TestReference describes the HTTP API by admin/openapi.json, and the fields of two types by their comments in Go.
 func TestReference(t *testing.T) {
 	var api document
 	if err := json.Unmarshal([]byte(read(t, "admin/openapi.json")), &api); err != nil {
 		t.Fatal(err)
 	}
-	page := "# HTTP API\n\nEach instance serves the API on its Unix socket, and over TCP if `failover.admin.listen` " +
-		"is set. [monitor.md](../monitor.md#the-http-api) has examples, and " +
-		"[SECURITY.md](../../SECURITY.md#the-http-api-over-tcp) says who may do what. " +
-		"Later releases may add fields to the answers.\n\n[Routes](#routes) · [Errors](#errors) · [Types](#types)\n" +
-		"\n## Routes\n"
+	page := introduction + "\n## Routes\n"
 	for _, path := range slices.Sorted(maps.Keys(api.Paths)) {
 		for _, method := range []string{"get", "put", "post", "delete"} {
 			if op, ok := api.Paths[path][method]; ok && !isAsset(path) {
@@ -92,9 +117,9 @@ func TestReference(t *testing.T) {
 	for _, m := range kinds.FindAllStringSubmatch(read(t, "admin/fault.go"), -1) {
 		page += Row(m[3], Code(m[1]), m[2])
 	}
-	page += "\n## Types\n\nFields in bold are always present.\n"
-	comments := fieldComments(t, "admin", "internal/flowapi")
-	for _, name := range slices.Sorted(maps.Keys(api.Components.Schemas)) {
+	page += "\n## Types\n\nFields in bold are required in a request, and always present in an answer.\n"
+	comments := fieldComments(t, "admin")
+	for _, name := range []string{"Step", "Problem"} {
 		s := api.Components.Schemas[name]
 		page += "\n### " + name + "\n" + Header("field", "type", "meaning")
 		for _, field := range slices.Sorted(maps.Keys(s.Properties)) {
@@ -111,42 +136,56 @@ func TestReference(t *testing.T) {
 // isAsset reports whether a path is a script or the style sheet of the dashboard.
 func isAsset(path string) bool { return slices.Contains([]string{".js", ".css"}, filepath.Ext(path)) }
 
+// access returns the word of the introduction's table for the callers that the operation admits.
+func (op operation) access() string {
+	switch {
+	case len(op.Security) == 0:
+		return "open"
+	case slices.ContainsFunc(op.Security, func(schemes map[string]any) bool { return len(schemes) == 0 }):
+		return "local"
+	}
+	return "token"
+}
+
 func (op operation) describe() string {
-	text := op.Summary + ".\n" + op.RequestBody.describe("Request") + op.Responses["200"].describe("Response")
+	text := op.Summary + ".\n\nAccess: " + op.access() + "." +
+		op.RequestBody.describe("Request") + op.Responses["200"].describe("Response") + "\n"
+	parameters := ""
 	for _, p := range op.Parameters {
 		if p.In != "query" {
 			continue
 		}
-		text += fmt.Sprintf("\n- `?%s=` (%s): %s", p.Name, p.Schema, p.Description)
+		parameters += fmt.Sprintf("\n- `?%s=` (%s): %s", p.Name, p.Schema, p.Description)
 		if p.Schema.Default != nil {
-			text += fmt.Sprintf(" (default: %v)", p.Schema.Default)
+			parameters += fmt.Sprintf(" (default: %v)", p.Schema.Default)
 		}
 	}
-	return text + "\n"
+	if parameters == "" {
+		return text
+	}
+	return text + parameters + "\n"
 }
 
-// fieldComments returns the comments of the struct fields in the folders, by the type in lower case, a dot, and the
+// fieldComments returns the comments of the struct fields in the folder, by the type in lower case, a dot, and the
 // field's name in JSON.
-func fieldComments(t *testing.T, dirs ...string) map[string]string {
+func fieldComments(t *testing.T, dir string) map[string]string {
 	t.Helper()
+	entries, err := os.ReadDir(filepath.Join(Root(t), dir))
+	if err != nil {
+		t.Fatal(err)
+	}
 	comments := map[string]string{}
-	for _, dir := range dirs {
-		entries, err := os.ReadDir(filepath.Join(Root(t), dir))
+	for _, e := range entries {
+		if !strings.HasSuffix(e.Name(), ".go") || strings.HasSuffix(e.Name(), "_test.go") {
+			continue
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), "", read(t, dir+"/"+e.Name()), parser.ParseComments)
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, e := range entries {
-			if !strings.HasSuffix(e.Name(), ".go") || strings.HasSuffix(e.Name(), "_test.go") {
-				continue
-			}
-			file, err := parser.ParseFile(token.NewFileSet(), "", read(t, dir+"/"+e.Name()), parser.ParseComments)
-			if err != nil {
-				t.Fatal(err)
-			}
-			for node := range ast.Preorder(file) {
-				if spec, ok := node.(*ast.TypeSpec); ok {
-					addComments(comments, spec)
-				}
+		for node := range ast.Preorder(file) {
+			if spec, ok := node.(*ast.TypeSpec); ok {
+				addComments(comments, spec)
 			}
 		}
 	}
