@@ -20,6 +20,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/mcast"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -427,7 +428,7 @@ func TestOnLoopback(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer peer.Close()
-	port := freePort(t)
+	port := system.FreePort(t)
 	r := rand.Uint32()
 	conn, err := mcast.Open(mcast.Config{
 		Group: netip.AddrFrom4([4]byte{239, byte(r >> 16), byte(r >> 8), byte(r)}), Port: port, Interface: loopback(t), TTL: 1,
@@ -481,15 +482,6 @@ func TestOnLoopback(t *testing.T) {
 	if got, want := stats(s), "multicast 1/0 peers 1/0 direct 1/0"; got != want {
 		t.Errorf("stats %q, want %q", got, want)
 	}
-}
-
-func freePort(t *testing.T) uint16 {
-	c, err := net.ListenPacket("udp4", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	return c.LocalAddr().(*net.UDPAddr).AddrPort().Port()
 }
 
 func loopback(t *testing.T) string {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/beacon"
 	"github.com/interlok-ha/interlok-ha/cache/internal/port"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // gossipGroup is a multicast group in memory.
@@ -98,16 +99,11 @@ func TestBeaconOnLoopback(t *testing.T) {
 	if lo == "" {
 		t.Skip("no loopback interface")
 	}
-	spare, err := net.ListenPacket("udp4", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
 	r := rand.Uint32()
 	group := Beacon{
 		Group: netip.AddrFrom4([4]byte{239, byte(r >> 16), byte(r >> 8), byte(r)}), Interface: lo, TTL: 1,
-		Port: spare.LocalAddr().(*net.UDPAddr).AddrPort().Port(),
+		Port: system.FreePort(t),
 	}
-	spare.Close()
 	change := func(c *Config) { c.Beacon, c.Keys = &group, gossipKeys(3) }
 	a := gossipStart(t, port.Host{}, 1, change)
 	defer a.stop()

@@ -3,7 +3,6 @@ package flow_test
 import (
 	"bufio"
 	"maps"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -52,10 +51,8 @@ func runExample(t *testing.T, name string, command []string) string {
 	defer os.RemoveAll(dir)
 	r.startInstance()
 	defer r.stopInstance()
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	r.must(err)
-	r.must(free.Close())
-	r.command = slices.Concat(command, []string{free.Addr().String()})
+	addr := system.FreeAddr(t)
+	r.command = slices.Concat(command, []string{addr})
 
 	effects := map[string]string{}
 	r.runUntilKilled(effects, func(out *bufio.Reader) { _, _ = out.Peek(1) })
@@ -63,7 +60,7 @@ func runExample(t *testing.T, name string, command []string) string {
 	r.runUntilKilled(effects, func(*bufio.Reader) {
 		if name == "checkout" {
 			r.until("the webhook is accepted", func() bool {
-				resp, err := http.Post("http://"+free.Addr().String()+"/1", "", nil)
+				resp, err := http.Post("http://"+addr+"/1", "", nil)
 				return err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK
 			})
 		}

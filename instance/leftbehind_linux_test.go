@@ -177,7 +177,7 @@ func TestLeftBehindInProtocol33(t *testing.T) {
 		cfg.Set = []string{
 			"failover.name=" + name, fmt.Sprint("failover.cluster=run-", c.port), "failover.interface=lo",
 			"failover.multicast.group=239.201.3.3", fmt.Sprint("failover.multicast.port=", c.port),
-			"failover.cache.group=239.201.3.4", fmt.Sprint("failover.cache.port=", c.port-1),
+			"failover.cache.group=239.201.3.4", fmt.Sprint("failover.cache.port=", c.cachePort),
 			"failover.ping.interval.seconds=200ms", "failover.instance.timeout.seconds=1s",
 		}
 		return writeAs(t, openInDefaultDir(t, cfg, "host"))

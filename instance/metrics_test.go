@@ -14,18 +14,9 @@ import (
 	"strings"
 	"testing"
 	"time"
-)
 
-// freePort is a TCP port that was free a moment ago.
-func freePort(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = l.Close() }()
-	return l.Addr().String()
-}
+	"github.com/interlok-ha/interlok-ha/test/system"
+)
 
 // numbers are the samples of /metrics, by name and labels.
 func numbers(t *testing.T, addr string) map[string]float64 {
@@ -80,7 +71,7 @@ func numbers(t *testing.T, addr string) map[string]float64 {
 func TestMetrics(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	addrA, addrB := freePort(t), freePort(t)
+	addrA, addrB := system.FreeAddr(t), system.FreeAddr(t)
 	const calm = "failover.retries=20" // a lease that a busy machine keeps
 	wrote := make(chan struct{})
 	a := c.start("a", func(ctx context.Context, m *Master) error {

@@ -20,7 +20,7 @@ func (c *cluster) startPings(name string, work func(ctx context.Context, m *Mast
 		"failover.multicast.group=239.201.3.3",
 		fmt.Sprint("failover.multicast.port=", c.port),
 		"failover.cache.group=239.201.3.4",
-		fmt.Sprint("failover.cache.port=", c.port-1),
+		fmt.Sprint("failover.cache.port=", c.cachePort),
 		"failover.ping.interval.seconds=200ms",
 		"failover.instance.timeout.seconds=1s",
 	}

@@ -12,12 +12,13 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/test/manual"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // TestReference describes the metrics of a master that has a slave, and has finished a message.
 func TestReference(t *testing.T) {
 	t.Parallel()
-	c, addr := newCluster(t), freePort(t)
+	c, addr := newCluster(t), system.FreeAddr(t)
 	const calm = "failover.retries=20" // a lease that a busy machine keeps
 	a := c.start("a", func(ctx context.Context, m *Master) error {
 		err := m.Profiler().Workflow("orders").Do(ctx, "o-1", func(context.Context) error { return nil })

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"testing"
 	"time"
@@ -17,25 +16,19 @@ import (
 
 // cluster are instances in this process, on lo.
 type cluster struct {
-	t    *testing.T
-	port int
-	dir  string
+	t               *testing.T
+	port, cachePort uint16
+	dir             string
 }
 
 func newCluster(t *testing.T) *cluster {
 	t.Helper()
-	free, err := net.ListenPacket("udp4", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	port := free.LocalAddr().(*net.UDPAddr).Port
-	_ = free.Close()
 	dir, err := os.MkdirTemp("", "run") // short, for the socket's path
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	return &cluster{t, port, dir}
+	return &cluster{t, system.FreePort(t), system.FreePort(t), dir}
 }
 
 func (c *cluster) config(name string, set ...string) Config {

@@ -5,11 +5,11 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
-	"net"
 	"net/netip"
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/internal/mcast"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 type broken struct{ err error }
@@ -70,12 +70,7 @@ func inMemory(*testing.T) fabric {
 
 // onLoopback gives the listener real sockets, and another pair to the sender.
 func onLoopback(t *testing.T) fabric {
-	free, err := net.ListenPacket("udp4", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	port := free.LocalAddr().(*net.UDPAddr).AddrPort().Port()
-	free.Close()
+	port := system.FreePort(t)
 	r := rand.Uint32()
 	group := netip.AddrFrom4([4]byte{239, byte(r >> 16), byte(r >> 8), byte(r)})
 	cfg := mcast.Config{Group: group, Port: port, Interface: "lo", TTL: 1}

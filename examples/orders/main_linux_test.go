@@ -3,7 +3,6 @@ package main
 import (
 	"bufio"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -135,7 +134,7 @@ func TestKilled(t *testing.T) {
 	sink := start(t, dir, "sink", "-listen", filepath.Join(dir, "sink"))
 	source.says("hands out")
 	sink.says("takes invoices")
-	port := 20_000 + rand.IntN(10_000)
+	port := system.FreePort(t)
 	all := map[string]*process{}
 	take := func(name string) {
 		all[name] = start(t, dir, "work", "-name", name, "-source", filepath.Join(dir, "source"), "-sink", filepath.Join(dir, "sink"),
@@ -194,8 +193,8 @@ func TestNoSource(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	p := start(t, dir, "work", "-name", "a", "-source", filepath.Join(dir, "nobody"), "-sink", filepath.Join(dir, "nobody"),
-		"-set", "failover.interface=lo", "-set", fmt.Sprintf("failover.port=%d", 20_000+rand.IntN(10_000)), "-set", "failover.delay=100",
-		"-set", "failover.cluster=another")
+		"-set", "failover.interface=lo", "-set", fmt.Sprint("failover.port=", system.FreePort(t)),
+		"-set", "failover.delay=100", "-set", "failover.cluster=another")
 	p.says("^a: the work failed: .*nobody: ")
 	if n := p.count("is no longer master"); n > 0 {
 		t.Errorf("it is no longer master, %d times", n)

@@ -14,6 +14,8 @@ import (
 
 	"github.com/rs/zerolog"
 	"go.uber.org/goleak"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -21,7 +23,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // loopback is a Config on lo with a group and a port that nobody else uses.
 func loopback(t *testing.T, v6 bool) Config {
 	t.Helper()
-	cfg := Config{Interface: os.Getenv(interfaceEnv), TTL: 1, Port: freePort(t)}
+	cfg := Config{Interface: os.Getenv(interfaceEnv), TTL: 1, Port: system.FreePort(t)}
 	onCard := cfg.Interface != ""
 	if !onCard {
 		cfg.Interface = loopbackName(t)
@@ -59,16 +61,6 @@ func loopbackName(t *testing.T) string {
 	}
 	t.Skip("no loopback interface")
 	return ""
-}
-
-func freePort(t *testing.T) uint16 {
-	t.Helper()
-	c, err := net.ListenPacket("udp4", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	return c.LocalAddr().(*net.UDPAddr).AddrPort().Port()
 }
 
 type packet struct {

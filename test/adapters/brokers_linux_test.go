@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/interlok-ha/interlok-ha/test/lab"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 const partitions = 3
@@ -30,7 +31,7 @@ func startKafka(t *testing.T) string {
 	dir := t.TempDir()
 	command(t, exec.Command("mvn", "--quiet", "--batch-mode", "--file", "testdata/kafka/pom.xml",
 		"org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies", "-DoutputDirectory="+dir+"/lib"))
-	address, controller := "127.0.0.1:"+freePort(t), "127.0.0.1:"+freePort(t)
+	address, controller := system.FreeAddr(t), system.FreeAddr(t)
 	settings := filepath.Join(dir, "server.properties")
 	check(t, os.WriteFile(settings, fmt.Appendf(nil, `
 process.roles=broker,controller
@@ -59,7 +60,7 @@ offsets.topic.num.partitions=1
 
 // startNATS builds the server that go.mod names as a tool, starts it with JetStream, and returns its URL.
 func startNATS(t *testing.T) string {
-	dir, port := t.TempDir(), freePort(t)
+	dir, port := t.TempDir(), fmt.Sprint(system.FreePort(t))
 	program := filepath.Join(dir, "nats-server")
 	command(t, exec.Command("go", "build", "-o", program, "github.com/nats-io/nats-server/v2"))
 	server := exec.Command(program, "--addr", "127.0.0.1", "--port", port, "--jetstream", "--store_dir", dir)
@@ -69,7 +70,7 @@ func startNATS(t *testing.T) string {
 
 // startRabbitMQ starts Debian's RabbitMQ with folders and ports of its own, all on loopback, and returns its URL.
 func startRabbitMQ(t *testing.T) string {
-	dir, port, names := t.TempDir(), freePort(t), freePort(t)
+	dir, port, names := t.TempDir(), fmt.Sprint(system.FreePort(t)), fmt.Sprint(system.FreePort(t))
 	daemon(t, exec.Command("epmd", "-address", "127.0.0.1", "-port", names), "127.0.0.1:"+names)
 	server := exec.Command("/usr/lib/rabbitmq/bin/rabbitmq-server") // the one in PATH would change to the user rabbitmq
 	server.Env = append(os.Environ(),
@@ -78,7 +79,7 @@ func startRabbitMQ(t *testing.T) string {
 		"RABBITMQ_NODENAME=test@localhost",
 		"RABBITMQ_NODE_IP_ADDRESS=127.0.0.1",
 		"RABBITMQ_NODE_PORT="+port,
-		"RABBITMQ_DIST_PORT="+freePort(t),
+		fmt.Sprint("RABBITMQ_DIST_PORT=", system.FreePort(t)),
 		"RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS=-start_epmd false -kernel inet_dist_use_interface {127,0,0,1}",
 		"RABBITMQ_CONF_ENV_FILE="+dir+"/env",
 		"RABBITMQ_CONFIG_FILE="+dir+"/rabbitmq",
@@ -113,14 +114,6 @@ func daemon(t *testing.T, cmd *exec.Cmd, address string) {
 		conn, err := net.Dial("tcp", address)
 		return err == nil && conn.Close() == nil
 	})
-}
-
-func freePort(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	check(t, err)
-	defer l.Close()
-	return fmt.Sprint(l.Addr().(*net.TCPAddr).Port)
 }
 
 func command(t *testing.T, cmd *exec.Cmd) {

@@ -5,7 +5,6 @@ package e2e
 import (
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"slices"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/internal/boottime"
 	"github.com/interlok-ha/interlok-ha/test/lab"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 const promoted = "Promoted to Master node"
@@ -62,7 +62,7 @@ func newCrashLab(t *testing.T, command bool, env []string, set ...string) *crash
 func (c *crashLab) start() *lab.Instance {
 	c.t.Helper()
 	c.n++
-	addr := "127.0.0.1:" + freePort(c.t)
+	addr := system.FreeAddr(c.t)
 	i := c.Run(lab.Run{Name: fmt.Sprintf("n%d", c.n), Command: c.command(), Env: c.env, Set: []string{"failover.cache.bind=" + addr}})
 	c.addr[i] = addr
 	return i
@@ -135,29 +135,6 @@ func (c *crashLab) named(m *lab.Instance, others []*lab.Instance) {
 		}
 		return false
 	})
-}
-
-// freePort is one whose TCP and UDP ports are free, from a range that the system
-// gives to nobody by itself.
-func freePort(t testing.TB) string {
-	t.Helper()
-	for range 100 {
-		addr := fmt.Sprintf("127.0.0.1:%d", 12_000+rand.IntN(8_000))
-		l, err := net.Listen("tcp4", addr)
-		if err != nil {
-			continue
-		}
-		u, err := net.ListenPacket("udp4", addr)
-		_ = l.Close()
-		if err != nil {
-			continue
-		}
-		_ = u.Close()
-		_, port, _ := net.SplitHostPort(addr)
-		return port
-	}
-	t.Fatal("no free port")
-	return ""
 }
 
 // once fails the test if there was not one promotion for the start and each crash.

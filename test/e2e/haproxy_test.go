@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/test/lab"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 const webVerb = "e2e-web"
@@ -39,17 +40,6 @@ func web(addr string) {
 	os.Exit(1)
 }
 
-// freeAddr is an address on which nobody listens now.
-func freeAddr(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
-}
-
 // TestHAProxy has HAProxy ask /master in front of two instances, and masters killed:
 // no request reaches a service that is not ready.
 func TestHAProxy(t *testing.T) {
@@ -63,7 +53,7 @@ func TestHAProxy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	front, config := freeAddr(t), &strings.Builder{}
+	front, config := system.FreeAddr(t), &strings.Builder{}
 	fmt.Fprintf(config, `defaults
 	mode http
 	retries 0
@@ -79,7 +69,7 @@ listen service
 	start := map[string]func() *lab.Instance{}
 	served := map[string]string{}
 	for _, name := range []string{"a", "b"} {
-		addr, api := freeAddr(t), freeAddr(t)
+		addr, api := system.FreeAddr(t), system.FreeAddr(t)
 		check := filepath.Join(c.Dir, "check-"+name)
 		if err := os.WriteFile(check, fmt.Appendf(nil, "#!/bin/sh\nif %s is-master -q; then curl -fs http://%s/up; fi\n", lab.Binary(), addr), 0o700); err != nil {
 			t.Fatal(err)

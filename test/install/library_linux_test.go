@@ -3,7 +3,6 @@ package install
 import (
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -32,14 +31,9 @@ func TestLibrary(t *testing.T) {
 	command(t, dir, "sh", "-ec", strings.Replace(setUp, "$HOME/interlok-ha", manual.Root(t), 1))
 	command(t, dir, "go", "build", "-o", "shop", ".")
 
-	port, addrs, programs := freePort(t), map[string]string{}, map[string]*exec.Cmd{}
+	port, addrs, programs := fmt.Sprint(system.FreePort(t)), map[string]string{}, map[string]*exec.Cmd{}
 	for _, name := range []string{"a", "b", "c"} {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		addrs[name] = l.Addr().String()
-		_ = l.Close()
+		addrs[name] = system.FreeAddr(t)
 		cmd := exec.Command(filepath.Join(dir, "shop"), name, addrs[name])
 		cmd.Env = append(os.Environ(), "XDG_RUNTIME_DIR="+filepath.Join(dir, "run"), "INTERLOK_HA_FAILOVER_STATE_DIR="+filepath.Join(dir, "state", name),
 			"INTERLOK_HA_FAILOVER_INTERFACE=lo", "INTERLOK_HA_FAILOVER_PORT="+port, "INTERLOK_HA_FAILOVER_DELAY=100", "INTERLOK_HA_FAILOVER_QUORUM=2")

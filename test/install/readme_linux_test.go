@@ -1,17 +1,18 @@
 package install
 
 import (
-	"net"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"runtime"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // example runs the README's example of three machines in dir, with the interlok-ha that is there. Each machine has a
@@ -26,7 +27,7 @@ func example(t *testing.T, dir string) {
 
 	environ := append(os.Environ(), "PATH="+dir+":"+os.Getenv("PATH"), "XDG_RUNTIME_DIR="+filepath.Join(dir, "run"),
 		"INTERLOK_HA_FAILOVER_DELAY=1s", // the processor may be too busy for a shorter one
-		"INTERLOK_HA_FAILOVER_INTERFACE=lo", "INTERLOK_HA_FAILOVER_PORT="+freePort(t))
+		"INTERLOK_HA_FAILOVER_INTERFACE=lo", fmt.Sprint("INTERLOK_HA_FAILOVER_PORT=", system.FreePort(t)))
 	shell := func(machine, line string) *exec.Cmd {
 		cmd := exec.Command("sh", "-c", "exec "+line)
 		cmd.Dir = dir
@@ -93,16 +94,6 @@ func example(t *testing.T, dir string) {
 		t.Fatal(err)
 	}
 	worked("b\n")
-}
-
-func freePort(t *testing.T) string {
-	t.Helper()
-	c, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	return strconv.Itoa(c.LocalAddr().(*net.UDPAddr).Port)
 }
 
 // find is the first group of the only place in text that matches.

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -93,12 +92,8 @@ func NewPings(t testing.TB, tcp bool, set ...string) *Cluster {
 // was free when it was asked for first, and is none that the kernel gives away.
 func (c *Cluster) PingPort(n int) int {
 	c.t.Helper()
-	const first, most = 4000, 28000
-	for at := (int(c.Port)*8 + len(c.ports)) % most; len(c.ports) <= n; at = (at + 1) % most {
-		if l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", first+at)); err == nil {
-			_ = l.Close()
-			c.ports = append(c.ports, first+at)
-		}
+	for len(c.ports) <= n {
+		c.ports = append(c.ports, int(system.FreePort(c.t)))
 	}
 	return c.ports[n]
 }

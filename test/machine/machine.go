@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/test/lab"
+	"github.com/interlok-ha/interlok-ha/test/system"
 	"golang.org/x/sys/unix"
 )
 
@@ -60,8 +61,7 @@ func New(t testing.TB, n int) *Network {
 	w := &Network{t: t, base: lab.Namespaces(), cgroups: cgroup2(t)}
 	w.run("ip", "netns", "add", w.base)
 	t.Cleanup(func() { _ = exec.Command("ip", "netns", "del", w.base).Run() })
-	w.run("ip", "-n", w.base, "link", "add", "br0", "type", "bridge", "forward_delay", "0", "mcast_snooping", "0")
-	w.run("ip", "-n", w.base, "link", "set", "br0", "up")
+	w.onSwitch(system.Bridge("br0"))
 	for i := 1; i <= n; i++ {
 		w.Machines = append(w.Machines, w.machine(i))
 	}
@@ -86,6 +86,12 @@ func cgroup2(t testing.TB) string {
 func (w *Network) run(args ...string) {
 	w.t.Helper()
 	lab.Do(w.t, "/", args[0], args[1:]...)
+}
+
+// onSwitch runs a command in the network namespace of the bridge.
+func (w *Network) onSwitch(command []string) {
+	w.t.Helper()
+	w.run(append([]string{"ip", "netns", "exec", w.base}, command...)...)
 }
 
 // machine makes the disk and the cable of one.
@@ -126,8 +132,7 @@ func (w *Network) machine(i int) *Machine {
 	m.link("/lib/systemd/system/systemd-networkd.service", units+"/multi-user.target.wants/systemd-networkd.service")
 	m.link("/lib/systemd/system/systemd-networkd-wait-online.service", units+"/network-online.target.wants/systemd-networkd-wait-online.service")
 	w.run("ip", "netns", "add", m.space())
-	w.run("ip", "-n", w.base, "link", "add", "v"+strconv.Itoa(i), "type", "veth", "peer", "name", "eth0", "netns", m.space())
-	w.run("ip", "-n", w.base, "link", "set", "v"+strconv.Itoa(i), "master", "br0", "up")
+	w.onSwitch(system.Cable("br0", "v"+strconv.Itoa(i), m.space(), "eth0"))
 	return m
 }
 

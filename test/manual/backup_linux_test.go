@@ -11,11 +11,11 @@ import (
 
 // fiveMachines makes network namespaces that end with the shell. The program runs on machine $M, with its files in
 // the folder $SITE. The function start does what the service of the package would.
-const fiveMachines = `exec unshare --net --mount bash
+var fiveMachines = `exec unshare --net --mount bash
 unset INTERLOK_HA_FAILOVER_PORT
-mount -t tmpfs none /run && ip link add br0 up type bridge
+mount -t tmpfs none /run && ` + strings.Join(system.Bridge("br0"), " ") + `
 n=0; for M in a b c d e; do
-	ip netns add $M && ip link add veth-$M up master br0 type veth peer name eth0 netns $M
+	ip netns add $M && ` + strings.Join(system.Cable("br0", "veth-$M", "$M", "eth0"), " ") + `
 	ip -n $M addr add 192.0.2.$((++n))/24 dev eth0 && ip -n $M link set eth0 up && ip -n $M link set lo up
 done
 enter() {

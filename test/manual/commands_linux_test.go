@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -89,10 +88,7 @@ func newShell(t *testing.T) *shell {
 	build.Dir, build.Env = Root(t), append(os.Environ(), "GOBIN="+dir)
 	build.Stderr = os.Stderr
 	check(build.Run())
-	free, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
-	check(err)
-	port := free.LocalAddr().(*net.UDPAddr).Port
-	check(free.Close())
+	port := system.FreePort(t)
 
 	cmd := exec.Command("bash")
 	cmd.Dir = dir

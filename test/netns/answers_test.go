@@ -16,6 +16,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/test/lab"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // This file tests whether clients reach the floating addresses, and what the status says if they may not.
@@ -31,11 +32,9 @@ func atNight(t *testing.T) {
 // front gives the nodes the card eth1 on a second switch, which is for clients. The ports are f1, f2 and so on.
 func (w *network) front(nodes ...int) {
 	w.t.Helper()
-	w.in(w.hub(), "ip", "link", "add", "br1", "up", "type", "bridge", "forward_delay", "0", "mcast_snooping", "0")
+	w.in(w.hub(), system.Bridge("br1")...)
 	for _, i := range nodes {
-		port := fmt.Sprint("f", i)
-		w.in(w.hub(), "ip", "link", "add", port, "type", "veth", "peer", "name", "eth1", "netns", w.space(i))
-		w.in(w.hub(), "ip", "link", "set", port, "master", "br1", "up")
+		w.in(w.hub(), system.Cable("br1", fmt.Sprint("f", i), w.space(i), "eth1")...)
 		w.in(w.space(i), "ip", "link", "set", "eth1", "up")
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/test/lab"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // scene is a cluster of three on a network where something goes wrong.
@@ -258,11 +259,9 @@ func (s *scene) cacheClosed() *lab.Instance {
 
 // twoNetworks gives each node a second card, on a switch of its own.
 func (s *scene) twoNetworks() {
-	s.in(s.hub(), "ip", "link", "add", "br1", "type", "bridge", "forward_delay", "0", "mcast_snooping", "0")
-	s.in(s.hub(), "ip", "link", "set", "br1", "up")
+	s.in(s.hub(), system.Bridge("br1")...)
 	for i := 1; i <= 3; i++ {
-		s.in(s.hub(), "ip", "link", "add", s.port(i)+"b", "type", "veth", "peer", "name", "eth1", "netns", s.space(i))
-		s.in(s.hub(), "ip", "link", "set", s.port(i)+"b", "master", "br1", "up")
+		s.in(s.hub(), system.Cable("br1", s.port(i)+"b", s.space(i), "eth1")...)
 		s.in(s.space(i), "ip", "addr", "add", second+s.addr(i)[len(subnet):]+"/24", "dev", "eth1")
 		s.in(s.space(i), "ip", "link", "set", "eth1", "up")
 	}

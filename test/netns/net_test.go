@@ -56,15 +56,11 @@ func newNetwork(t *testing.T, n int) *network {
 	}
 	t.Cleanup(w.remove)
 	w.in(w.hub(), "ip", "link", "set", "lo", "up")
-	// No snooping: a bridge without a querier prunes groups after a while. No
-	// spanning tree and no delay: ports work at once.
-	w.in(w.hub(), "ip", "link", "add", "br0", "type", "bridge", "stp_state", "0", "forward_delay", "0", "mcast_snooping", "0")
-	w.in(w.hub(), "ip", "link", "set", "br0", "up")
+	w.in(w.hub(), system.Bridge("br0")...)
 	for i := 1; i <= n; i++ {
 		w.run("ip", "netns", "add", w.space(i))
 		w.in(w.space(i), "sysctl", "-q", "-w", "net.ipv6.conf.default.accept_dad=0")
-		w.in(w.hub(), "ip", "link", "add", w.port(i), "type", "veth", "peer", "name", "eth0", "netns", w.space(i))
-		w.in(w.hub(), "ip", "link", "set", w.port(i), "master", "br0", "up")
+		w.in(w.hub(), system.Cable("br0", w.port(i), w.space(i), "eth0")...)
 		w.in(w.space(i), "ip", "link", "set", "lo", "up")
 		w.in(w.space(i), "ip", "link", "set", "eth0", "up")
 		w.in(w.space(i), "ip", "addr", "add", w.addr(i)+"/24", "dev", "eth0")

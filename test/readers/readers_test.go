@@ -22,6 +22,7 @@ import (
 	"github.com/prometheus/common/model"
 
 	"github.com/interlok-ha/interlok-ha/node"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // master runs an instance until it is master, with an entry in its cache and a
@@ -33,12 +34,7 @@ func master(t *testing.T) *http.Client {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	free, err := net.ListenPacket("udp4", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	port := free.LocalAddr().(*net.UDPAddr).Port
-	_ = free.Close()
+	port := system.FreePort(t)
 	socket := filepath.Join(dir, "a.sock")
 	ctx, cancel := context.WithCancel(context.Background())
 	begun, ended := make(chan struct{}), make(chan error, 1)

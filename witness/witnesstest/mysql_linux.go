@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // accounts is what a new server runs at its start. It does not reach replicas, which run it themselves.
@@ -29,7 +31,7 @@ func MySQL(t testing.TB, bin string, options ...string) *Server {
 }
 
 // FreeAddr returns 127.0.0.1 with a free port.
-func FreeAddr(t testing.TB) string { return free(t, "", "") }
+func FreeAddr(t testing.TB) string { return system.FreeAddr(t) }
 
 func startMySQL(t testing.TB, bin, addr string, prefix, options []string) *Server {
 	dir, prefix := unprivileged(t, prefix)

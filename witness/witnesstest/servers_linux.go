@@ -124,12 +124,7 @@ func free(t testing.TB, addr, port string) string {
 	if addr != "" {
 		return net.JoinHostPort(addr, port)
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = l.Close() }()
-	return l.Addr().String()
+	return system.FreeAddr(t)
 }
 
 // command returns a command whose process is killed when the test ends.

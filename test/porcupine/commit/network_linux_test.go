@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/test/lab"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // network has a namespace for each host, and one for the bridge that joins them. Hosts are numbered from 0. The
@@ -23,11 +24,10 @@ type link [2]int
 func newNetwork(t *testing.T, hosts int) *network {
 	w := &network{t: t, base: lab.Namespaces(), hosts: hosts}
 	w.feed("netns add "+w.hub(), "ip", "-batch", "-")
-	w.feed("link add br0 up type bridge mcast_snooping 0", "ip", "-n", w.hub(), "-batch", "-")
+	w.onHub("", system.Bridge("br0")...)
 	for i := range hosts {
 		w.feed("netns add "+w.space(i), "ip", "-batch", "-")
-		port := fmt.Sprintf("link add v%d up master br0 type veth peer name eth0 netns %s", i, w.space(i))
-		w.feed(port, "ip", "-n", w.hub(), "-batch", "-")
+		w.onHub("", system.Cable("br0", fmt.Sprint("v", i), w.space(i), "eth0")...)
 		card := "link set lo up\nlink set eth0 up\naddr add " + w.addr(i) + "/24 dev eth0"
 		w.feed(card, "ip", "-n", w.space(i), "-batch", "-")
 	}
@@ -53,6 +53,12 @@ func (w *network) feed(input string, words ...string) {
 	}
 }
 
+// onHub runs a command with the given input in the namespace of the bridge.
+func (w *network) onHub(input string, words ...string) {
+	w.t.Helper()
+	w.feed(input, append([]string{"nsenter", "--net=/run/netns/" + w.hub()}, words...)...)
+}
+
 // cut drops all frames on these links, and restores all other links in the same instant.
 func (w *network) cut(links []link) {
 	w.t.Helper()
@@ -60,7 +66,7 @@ func (w *network) cut(links []link) {
 	for _, l := range links {
 		rules += fmt.Sprintf("iifname v%d oifname v%d drop\niifname v%[2]d oifname v%[1]d drop\n", l[0], l[1])
 	}
-	w.feed(rules+"}\n}", "nsenter", "--net=/run/netns/"+w.hub(), "nft", "-f", "-")
+	w.onHub(rules+"}\n}", "nft", "-f", "-")
 }
 
 // around returns the links between the hosts of one side and all other hosts.
