@@ -20,6 +20,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/test/lab"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 const (
@@ -53,13 +54,13 @@ func diskDir(t *testing.T) string {
 // startOurs starts three programs of package ha, and waits until they commit as requested. An empty program stands
 // for this test binary. The commit is empty for a release that lacks the setting.
 func startOurs(t *testing.T, name, program, commit string) *contestant {
-	cluster := "bench-" + freePort(t)
+	cluster := fmt.Sprint("bench-", system.FreePort(t))
 	set := []string{
 		"failover.cluster=" + cluster,
 		"failover.quorum=2",
 		"failover.interface=lo",
-		"failover.port=" + freePort(t),
-		"failover.cache.port=" + freePort(t),
+		fmt.Sprint("failover.port=", system.FreePort(t)),
+		fmt.Sprint("failover.cache.port=", system.FreePort(t)),
 	}
 	if commit != "" {
 		set = append(set, "failover.cache.commit="+commit)
@@ -88,7 +89,7 @@ func commitOf(s admin.Status) string {
 func startRaft(t *testing.T) *contestant {
 	var addrs []string
 	for range voters {
-		addrs = append(addrs, "127.0.0.1:"+freePort(t))
+		addrs = append(addrs, system.FreeAddr(t))
 	}
 	return startVoters(t, "raft-wal", "", voterConfig{Raft: addrs})
 }
@@ -127,12 +128,12 @@ func startEtcd(t *testing.T) *contestant {
 	c := &contestant{name: "etcd", pids: []int{os.Getpid()}}
 	var peers, members []string
 	for i := range voters {
-		peers = append(peers, "http://127.0.0.1:"+freePort(t))
+		peers = append(peers, "http://"+system.FreeAddr(t))
 		members = append(members, fmt.Sprintf("n%d=%s", i, peers[i]))
 	}
 	var clients []*clientv3.Client
 	for i, peer := range peers {
-		url := "http://127.0.0.1:" + freePort(t)
+		url := "http://" + system.FreeAddr(t)
 		cmd := child(exec.Command("etcd", fmt.Sprint("--name=n", i), "--data-dir="+diskDir(t),
 			"--listen-client-urls="+url, "--advertise-client-urls="+url,
 			"--listen-peer-urls="+peer, "--initial-advertise-peer-urls="+peer,
@@ -188,6 +189,7 @@ func buildAgainst(t *testing.T, commit string) (program string) {
 	program = filepath.Join(dir, "bench")
 	lab.Do(t, "../../..", "git", "archive", "--output="+tar, commit)
 	lab.Do(t, source, "tar", "-xf", tar)
+	lab.Do(t, "../..", "cp", "-r", "system", filepath.Join(source, "test")) // a release may lack today's helpers
 	lab.Do(t, "..", "cp", "go.mod", "go.sum", dir)
 	lab.Do(t, ".", "go", "mod", "edit", "-replace=github.com/interlok-ha/interlok-ha="+source, mod)
 	cgo := "CGO_ENABLED=" + os.Getenv("CGO_ENABLED") // as for this binary; lab.Do would switch it off

@@ -16,6 +16,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // redis is one master and two replicas, in memory only, on the loopback
@@ -30,7 +32,7 @@ func startRedis(t testing.TB) *redis {
 	t.Helper()
 	r := &redis{t: t}
 	for i := range r.ports {
-		r.ports[i] = freePort(t)
+		r.ports[i] = fmt.Sprint(system.FreePort(t))
 	}
 	for i, port := range r.ports {
 		dir := t.TempDir()
@@ -69,18 +71,6 @@ func startRedis(t testing.TB) *redis {
 		time.Sleep(20 * time.Millisecond)
 	}
 	return r
-}
-
-// freePort is one that nobody listens on now. Redis has no port 0.
-func freePort(t testing.TB) string {
-	t.Helper()
-	l, err := net.Listen("tcp4", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	_, port, _ := net.SplitHostPort(l.Addr().String())
-	return port
 }
 
 // info is INFO replication of one server.

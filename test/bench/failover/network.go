@@ -7,6 +7,8 @@ import (
 	"os/exec"
 	"strings"
 	"syscall"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 const (
@@ -30,19 +32,19 @@ func newNetwork() (*network, error) {
 	if w.hub, err = newSpace(); err != nil {
 		return nil, err
 	}
-	// No snooping: a bridge without a querier prunes groups after a while. No
-	// spanning tree and no delay: ports work at once.
-	hub := "link set lo up\nlink add br0 type bridge stp_state 0 forward_delay 0 mcast_snooping 0\nlink set br0 up\n"
+	hub := [][]string{{"ip", "link", "set", "lo", "up"}, system.Bridge("br0")}
 	for i := 1; i <= nodes; i++ {
 		if w.space[i], err = newSpace(); err != nil {
 			w.close()
 			return nil, err
 		}
-		hub += fmt.Sprintf("link add v%d type veth peer name eth0 netns %s\nlink set v%d master br0 up\n", i, w.space[i].path, i)
+		hub = append(hub, system.Cable("br0", fmt.Sprint("v", i), w.space[i].path, "eth0"))
 	}
-	if err := w.hub.run(hub, "ip", "-batch", "-"); err != nil {
-		w.close()
-		return nil, err
+	for _, command := range hub {
+		if err := w.hub.run("", command...); err != nil {
+			w.close()
+			return nil, err
+		}
 	}
 	for i := 1; i <= nodes; i++ {
 		node := "link set lo up\nlink set eth0 up\naddr add " + addr(i) + "/24 dev eth0\nroute add 224.0.0.0/4 dev eth0\n"

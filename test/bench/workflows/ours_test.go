@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -22,6 +21,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/flow"
 	"github.com/interlok-ha/interlok-ha/ha"
 	"github.com/interlok-ha/interlok-ha/test/lab"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // With this first argument, the test's binary is an instance. The other arguments are its settings.
@@ -143,7 +143,7 @@ func startCluster(t *testing.T, settings ...string) (all cluster) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	port, cachePort := freePort(t), freePort(t)
+	port, cachePort := system.FreePort(t), system.FreePort(t)
 	clusterName := fmt.Sprint("bench-", port)
 	for i := range voters {
 		name := fmt.Sprint("n", i)
@@ -198,13 +198,4 @@ func spawn(t *testing.T, cmd *exec.Cmd, env ...string) *process {
 	}
 	t.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
 	return &process{cmd.Process, json.NewEncoder(in), json.NewDecoder(out)}
-}
-
-func freePort(t *testing.T) int {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = l.Close() }()
-	return l.Addr().(*net.TCPAddr).Port
 }
