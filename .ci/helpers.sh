@@ -59,14 +59,19 @@ go_tool() {
 	fi
 }
 
-# lint checks the module in the current folder.
+# lint MODULE PACKAGE... checks packages of a module. All paths begin at the root.
 lint() {
+	# Most of the linter's work is to analyse what the packages import. It caches that for the go.mod of its working
+	# directory only, so it always runs in the root, and a workspace adds the module.
+	local -x GOWORK
+	GOWORK=$(mktemp -d -p "$tmp")/go.work
+	go work init "$ROOT" && go work use "$ROOT/$1" || return
 	# The linter's cache keeps findings with absolute paths, and reads their nolint comments from there. A cache that
 	# is shared with a checkout that has since been removed would report them, so each checkout has its own.
 	local -x GOLANGCI_LINT_CACHE
 	GOLANGCI_LINT_CACHE=${XDG_CACHE_HOME:-$HOME/.cache}/interlok-ha/lint-$(cksum <<<"$ROOT" | cut -d' ' -f1)
 	go_tool golangci-lint 2.12.2 github.com/golangci/golangci-lint/v2/cmd/golangci-lint \
-		run --allow-parallel-runners --config="$ROOT/.golangci.yml" ./...
+		run --allow-parallel-runners --config="$ROOT/.golangci.yml" "${@:2}"
 }
 
 # go_test ARG... runs go test, and also fails if a test was skipped, or if no test has the given name.

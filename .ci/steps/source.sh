@@ -24,16 +24,25 @@ step_vet() {
 	done
 }
 
-# Go's own vet and staticcheck are among the linters. By day, a module is left out if its source is that of the
-# latest release. The benchmarks are linted only at night, because reading their rivals takes 100 s of processor time.
-step_lint() {
-	local module release failed=0
+# packages_to_lint MODULE prints the folders of a module's packages. By day, a package is left out if its source is
+# that of the latest release.
+packages_to_lint() {
+	local release folder
 	release=$(<test/compat/testdata/latest)
-	for module in $(modules | grep -vx -e packaging -e examples/woven/orchestrion $(day_night "-e test/bench" "")); do
-		if night || ! git diff --quiet "$release" -- "$module/*.go" .golangci.yml; then
-			echo "$module"
-			(cd "$module" && lint) || failed=1
-		fi
+	go -C "$1" list -e -find -f '{{.Dir}}' ./... | while read -r folder; do
+		folder=.${folder#"$ROOT"}
+		if night || ! git diff --quiet "$release" -- ":(glob)$folder/*.go" .golangci.yml; then echo "$folder"; fi
+	done
+}
+
+# Go's own vet and staticcheck are among the linters.
+step_lint() {
+	local module packages failed=0
+	for module in $(modules | grep -vx -e packaging -e examples/woven/orchestrion); do
+		packages=$(packages_to_lint "$module")
+		[ -n "$packages" ] || continue
+		echo "$module"
+		lint "$module" $packages || failed=1
 	done
 	go_tool actionlint 1.7.12 github.com/rhysd/actionlint/cmd/actionlint
 	return $failed
