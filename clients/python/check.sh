@@ -10,6 +10,9 @@ cp -r "$(dirname "$0")" "$work/package"
 cd "$work/package"
 python3 -m venv "$work/venv"
 PATH=$work/venv/bin:$PATH
+# The tests start dozens of servers, and without cached byte code each would compile its framework again.
+unset PYTHONDONTWRITEBYTECODE
+export MYPY_CACHE_DIR=$work/mypy
 tools=(ruff==0.17.8 mypy==2.5.0 flask==3.1.3 gevent==26.9.0)
 tools+=("sqlalchemy[asyncio]==2.1.10" sqlmodel==0.0.55 flask-sqlalchemy==3.1.1 aiosqlite==0.22.1)
 [[ " $* " != *" -full "* ]] || export PROGRAMS=300 GENERATIONS=10000
@@ -42,12 +45,12 @@ cp -r "$root/examples/fastapi" "$work/shop"
 cd "$work/shop"
 ruff format --check -q --config ../package/pyproject.toml .
 ruff check -q --config ../package/pyproject.toml .
-mypy --strict --cache-dir ../.mypy_cache .
+mypy --strict .
 pytest -q
 cp -r "$root/examples/django" "$work/django"
 cd "$work/django"
 ruff format --check -q --config ../package/pyproject.toml .
 ruff check -q --config ../package/pyproject.toml .
-mypy --strict --ignore-missing-imports --allow-subclassing-any --allow-untyped-decorators --cache-dir ../.mypy_cache .
+mypy --strict --ignore-missing-imports --allow-subclassing-any --allow-untyped-decorators .
 cd "$root"
 SYSTEM_TESTS=1 WEB_PYTHON=$work/venv/bin/python go test -count=1 -parallel=5 ./test/web "$@"
