@@ -13,9 +13,8 @@ import (
 )
 
 func main() {
-	// With NeedDeps and NeedSyntax the types of what is imported come from its source too.
-	mode := packages.NeedName | packages.NeedFiles | packages.NeedCompiledGoFiles | packages.NeedImports | packages.NeedDeps |
-		packages.NeedTypes | packages.NeedTypesSizes | packages.NeedSyntax | packages.NeedTypesInfo
+	// With NeedDeps the types of what is imported come from its source too. NeedTypesInfo would only cost time.
+	mode := packages.NeedName | packages.NeedImports | packages.NeedDeps | packages.NeedTypes | packages.NeedTypesSizes
 	list, err := packages.Load(&packages.Config{Dir: os.Args[1], Mode: mode, Tests: true, Env: append(os.Environ(), "CGO_ENABLED=0")}, "./...")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "typecheck:", err)
