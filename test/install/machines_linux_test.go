@@ -12,7 +12,10 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/machine"
 )
 
-func TestMain(m *testing.M) { os.Exit(lab.Main(m, false, lab.SweepNamespaces)) }
+func TestMain(m *testing.M) {
+	lab.PollSlowly()
+	os.Exit(lab.Main(m, false, lab.SweepNamespaces))
+}
 
 // onMachines does what docs/setup.md says with the deb in dir, on three machines in a cloud. A second cluster
 // runs under another user, and whichever starts first, both keep their state.

@@ -10,7 +10,11 @@ import (
 // poll is how often the lab looks. Each look at a cluster is a request to every
 // instance, and many tests look at once: more often, they would take the machine
 // from those they wait for.
-const poll = 20 * time.Millisecond
+var poll = 20 * time.Millisecond
+
+// PollSlowly is for tests that start programs on a machine or in a container to check a condition. At the usual rate,
+// each of them would keep a core busy while it waits. Call it before [Main].
+func PollSlowly() { poll = 150 * time.Millisecond }
 
 // Wait polls until ok, and fails the test, naming what it waited for, after the
 // time given.

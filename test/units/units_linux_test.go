@@ -21,7 +21,10 @@ const soon = 30 * time.Second
 
 var rounds = flag.Int("rounds", 1, "how often each fault happens to each kind of unit")
 
-func TestMain(m *testing.M) { os.Exit(lab.Main(m, system.Wanted(), lab.SweepNamespaces)) }
+func TestMain(m *testing.M) {
+	lab.PollSlowly()
+	os.Exit(lab.Main(m, system.Wanted(), lab.SweepNamespaces))
+}
 
 // cluster is machines with the product installed.
 type cluster struct {
