@@ -15,7 +15,7 @@ step_race() {
 	bulky='WaitingRunsHold.*|RandomProgramsSurvive.*|EndsAnyTime|RepeatsKeepTheRecords|MoreDivergedThanAreKept'
 	bulky+='|PayloadIsSentOnce|HelloAndWelcomeKeepTheirFields|ManyOrphans|MemoryOfEntries'
 	bulky+='|SlavesAreBoundedWithoutRemovals|TheSmallestInstance|HooksModel|RunsThatOutgrow.*|OlderRunsThatPoll.*'
-	bulky+='|MemoryThatWaitingRunsHold.*'
+	bulky+='|MemoryThatWaitingRunsHold.*|RequestsDoNotReadTheWholeCache'
 	# The programs that the tests build need no cgo.
 	CGO_ENABLED=1 go test -race -exec='env CGO_ENABLED=0' -shuffle=on -timeout=15m \
 		-skip="^Test($(day_night "$bulky" ''))\$" "${packages[@]}"
