@@ -33,16 +33,21 @@ func thisHost(never ...netip.Addr) (host, error) {
 	}
 	h := host{route: kernelRoute}
 	for _, ifi := range ifis {
-		c := card{name: ifi.Name, index: ifi.Index, flags: ifi.Flags, never: never}
-		addrs, _ := ifi.Addrs() // an error means that the interface has just disappeared
-		for _, a := range addrs {
-			if p, err := netip.ParsePrefix(a.String()); err == nil {
-				c.addrs = append(c.addrs, p)
-			}
-		}
-		h.cards = append(h.cards, c)
+		h.cards = append(h.cards, cardOf(ifi, never))
 	}
 	return h, nil
+}
+
+// cardOf reads the addresses of an interface. On Linux each call fetches those of all interfaces from the kernel.
+func cardOf(ifi net.Interface, never []netip.Addr) card {
+	c := card{name: ifi.Name, index: ifi.Index, flags: ifi.Flags, never: never}
+	addrs, _ := ifi.Addrs() // an error means that the interface has just disappeared
+	for _, a := range addrs {
+		if p, err := netip.ParsePrefix(a.String()); err == nil {
+			c.addrs = append(c.addrs, p)
+		}
+	}
+	return c
 }
 
 func kernelRoute(group netip.AddrPort) (netip.Addr, error) {

@@ -2,6 +2,7 @@ package mcast
 
 import (
 	"context"
+	"net"
 	"net/netip"
 	"time"
 )
@@ -66,10 +67,10 @@ func (l *link) routedElsewhere(s *sockets) (to Interface, ok bool) {
 // network returns the prefix of the interface's address. It returns false if the address is gone, or if the
 // interface was removed or recreated.
 func (i Interface) network() (p netip.Prefix, there bool, err error) {
-	here, err := thisHost()
-	for _, c := range here.cards {
-		if c.index == i.Index && c.name == i.Name {
-			p, there = c.network(i.Addr)
+	all, err := net.Interfaces() // the time of thisHost grows with the square of their number
+	for _, ifi := range all {
+		if ifi.Index == i.Index && ifi.Name == i.Name {
+			p, there = cardOf(ifi, nil).network(i.Addr)
 		}
 	}
 	return p, there, err
