@@ -97,16 +97,22 @@ func presentPeers(ctx context.Context, s *config.Settings, list statedir.List) (
 	return peers
 }
 
-// laterMembers returns the addresses of the stored members that failover.peers lacks, because they have joined later.
-func (m *Machine) laterMembers() (list []netip.Addr) {
+// admitted returns the addresses that the firewall has to admit. They are those of the other peers that have not been
+// removed from the cluster, and those of the stored members that failover.peers lacks, because they have joined later.
+func (m *Machine) admitted() []netip.Addr {
 	s, err := m.loadAsUser()
 	if err != nil { // the machine is not set up yet
-		return nil
+		return m.others
 	}
-	for _, member := range statedir.ReadList(s.StateDir).Members {
+	stored := statedir.ReadList(s.StateDir)
+	list := slices.DeleteFunc(slices.Clone(m.others), func(a netip.Addr) bool {
+		isGone := func(r statedir.Removal) bool { return r.Final && r.Addr.Addr() == a }
+		return slices.ContainsFunc(stored.Removals, isGone)
+	})
+	for _, member := range stored.Members { // one of them may have the address of a removed machine
 		a := member.Addr.Addr()
 		isOther := member.Name != s.Name && a.IsGlobalUnicast() && !IsOwn(a)
-		if isOther && a.Is6() == s.Network.Group.Is6() && !slices.Contains(slices.Concat(m.others, list), a) {
+		if isOther && a.Is6() == s.Network.Group.Is6() && !slices.Contains(list, a) {
 			list = append(list, a)
 		}
 	}

@@ -58,8 +58,8 @@ func TestTokenOfARunningCluster(t *testing.T) {
 		}
 	}
 
-	if got := fmt.Sprint(setUp(plan, first).laterMembers()); got != "[203.0.113.4]" {
-		t.Errorf("besides the peers, the firewall admits %s", got)
+	if got := fmt.Sprint(setUp(plan, first).admitted()); got != "[203.0.113.1 203.0.113.2 203.0.113.4]" {
+		t.Errorf("the firewall admits %s, want the present members", got)
 	}
 
 	plan.Settings[keyPeers] = "203.0.113.1;203.0.113.2;203.0.113.4"
