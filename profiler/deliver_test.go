@@ -556,3 +556,33 @@ func TestFailuresAndBodiesGoBeforeIDs(t *testing.T) {
 		}
 	}
 }
+
+// expiringStore has a lease that is never renewed.
+type expiringStore struct {
+	*memory.Store
+	until time.Time
+}
+
+func (s expiringStore) Lease() time.Duration { return time.Until(s.until) }
+
+func TestHandlersContextEndsWithTheLease(t *testing.T) {
+	for _, timeout := range []time.Duration{0, time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			store := expiringStore{new(memory.Cluster).Promote(false), time.Now().Add(time.Second)}
+			p, _ := profiler.New(profiler.Config{Plugins: []profiler.Plugin{keeper{ledger.New(store)}}})
+			orders := p.Workflow("orders", profiler.Timeout(timeout))
+			err := orders.Deliver(t.Context(), "o-17", func(ctx context.Context) error {
+				return effect(ctx, "ship", "", func(ctx context.Context) error {
+					request, cancel := context.WithTimeout(ctx, time.Hour)
+					defer cancel()
+					<-request.Done()
+					return profiler.Permanent(request.Err())
+				})
+			})
+			wantText(t, err, "the permission to work has expired")
+			if late := time.Since(store.until); late != 0 || profiler.IsPermanent(err) {
+				t.Errorf("with the timeout %v, the delivery ended %v after the lease, with %v", timeout, late, err)
+			}
+		})
+	}
+}
