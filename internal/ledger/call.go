@@ -86,7 +86,8 @@ type Answer struct {
 	// Until comes with a delivery that may begin. It returns the time until which the delivery may go on.
 	Until func() time.Time `json:"-"`
 
-	term uint64 // in which a commit has to succeed before the answer is valid; 0 if none is needed
+	term    uint64       // in which a commit has to succeed before the answer is valid; 0 if none is needed
+	unsaved *reservation // has to be saved before that commit; may be nil
 }
 
 // NeedsCommit reports whether the answer has to pass [Session.Commit] before the program may receive it.

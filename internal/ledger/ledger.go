@@ -258,8 +258,21 @@ func (l *Ledger) Retry(key string) error {
 func (l *Ledger) resumes(r *Record) bool { return r.Source == "" && l.resumers[r.Workflow] > 0 }
 
 func (l *Ledger) save(r *reservation) error {
-	r.unsaved = false
-	return l.store.Save(&r.Record)
+	r.unsaved, r.saveErr = false, l.store.Save(&r.Record)
+	return r.saveErr
+}
+
+// ensureSaved returns nil only if the store has the present state of a record. It locks the store.
+func (l *Ledger) ensureSaved(r *reservation) error {
+	l.store.Lock()
+	defer l.store.Unlock()
+	switch {
+	case l.held[r.Key] != r:
+		return errNoDelivery
+	case r.unsaved:
+		return l.save(r)
+	}
+	return r.saveErr
 }
 
 // saveSoon saves a record after saveDelay, unless another call has saved it by then.

@@ -13,7 +13,8 @@ type reservation struct {
 	Record
 	term        uint64
 	onInterrupt func(why error)
-	unsaved     bool // whether the record has changed since it was saved
+	unsaved     bool  // whether the record has changed since it was saved
+	saveErr     error // why the last save has failed
 
 	index    map[effectName]int // of each effect in Record.Effects; nil while they are few
 	running  []Effect           // the effects in progress, as they were before they began

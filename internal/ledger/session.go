@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -63,6 +64,9 @@ func (s *Session) release(number uint64) {
 func (s *Session) Call(c Call) (Answer, error) {
 	a, err := s.Apply(&c)
 	if err == nil && a.NeedsCommit() {
+		if a.unsaved != nil {
+			runtime.Gosched() // let parallel effects join the write
+		}
 		one := []Pending{{Call: c, Answer: a}}
 		s.Commit(one)
 		return one[0].Answer, one[0].Err
@@ -96,6 +100,11 @@ func (s *Session) Apply(c *Call) (a Answer, err error) {
 func (s *Session) Commit(all []Pending) {
 	l := s.l
 	defer l.committing.Add(-int32(len(all)))
+	for i := range all {
+		if r := all[i].Answer.unsaved; r != nil {
+			all[i].Err = l.ensureSaved(r)
+		}
+	}
 	uncommitted := l.store.Commit()
 	storesBody := func(p Pending) bool { return len(p.Call.Reply.Body) > smallBody }
 	if uncommitted == nil && slices.ContainsFunc(all, storesBody) {
@@ -105,11 +114,12 @@ func (s *Session) Commit(all []Pending) {
 	left := l.lease(term)
 	for i := range all {
 		p := &all[i]
-		if p.Err = uncommitted; left == 0 || p.Answer.term != term { // another master may lack the records
+		p.Err = cmp.Or(p.Err, uncommitted)
+		if left == 0 || p.Answer.term != term { // another master may lack the records
 			p.Err = ErrNotMaster
 		}
 		if p.Err == nil {
-			p.Answer.Left, p.Answer.term = left, 0
+			p.Answer.Left, p.Answer.term, p.Answer.unsaved = left, 0, nil
 			continue
 		}
 		if p.Answer.Until != nil { // the delivery does not begin after all
@@ -260,6 +270,10 @@ func (l *Ledger) permit(r *reservation, c *Call) (Answer, error) {
 	}
 	if state := r.beginEffect(c); state != "" {
 		return Answer{State: state}, nil
+	}
+	if len(r.running) > 1 { // each write has the whole record, so parallel effects share one just before their commit
+		l.saveSoon(r)
+		return Answer{term: r.term, unsaved: r}, nil
 	}
 	if err := l.save(r); err != nil {
 		r.endEffect(&Call{Name: c.Name, ID: c.ID, Mode: Withdrawn})

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
@@ -77,5 +78,42 @@ func TestSharedCommitReadsTheLeaseAfterItsWait(t *testing.T) {
 		if !errors.Is(p.Err, ledger.ErrNotMaster) {
 			t.Errorf("the effect %d got %v", i, p.Err)
 		}
+	}
+}
+
+func TestEffectsThatBeginTogetherShareAWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := new(memory.Cluster)
+		store := &faultyStore{Store: c.Promote(false)}
+		s := ledger.New(store).NewSession()
+		all := beginEffects(t, s, 1, ledger.MaxEffects)
+		s.Commit(all)
+		if err := all[len(all)-1].Err; err != nil || store.writes.Load() > 2 {
+			t.Errorf("%d writes, error %v", store.writes.Load(), err)
+		}
+		c.Promote(true)
+		if n := len(c.Records()[0].Effects); n != len(all) {
+			t.Errorf("the next master finds %d effects", n)
+		}
+	})
+}
+
+func TestEffectDoesNotBeginIfItsSharedWriteFails(t *testing.T) {
+	for _, wait := range []time.Duration{0, time.Second} { // after the wait, the timer has tried the write
+		synctest.Test(t, func(t *testing.T) {
+			c := new(memory.Cluster)
+			store := &faultyStore{Store: c.Promote(false)}
+			s := ledger.New(store).NewSession()
+			all := beginEffects(t, s, 1, 200)
+			store.full.Store(true)
+			time.Sleep(wait)
+			s.Commit(all)
+			stored := len(c.Records()[0].Effects)
+			for i, p := range all {
+				if (p.Err == nil) != (i < stored) {
+					t.Fatalf("%d effects are stored, and the effect %d got %v", stored, i, p.Err)
+				}
+			}
+		})
 	}
 }
