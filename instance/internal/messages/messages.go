@@ -250,7 +250,8 @@ func (a *API) unknown(of admin.MessageRef, source admin.MessageSource) error {
 	if of.Workflow != "" {
 		what += fmt.Sprintf(" in the workflow %.200q", of.Workflow)
 	}
-	hint := "it never began, or has ended and was evicted; interlok-ha messages ls --search TEXT finds a part of an id"
+	hint := "it has a longer id, such as KEY@HASH for an HTTP request, or never began, or has ended and was evicted; " +
+		"interlok-ha messages ls --search TEXT finds a part of an id"
 	if _, exists := a.get(of.ID); !exists {
 		if _, plain := a.named.Get(of.ID); plain {
 			hint = "an entry has this key, but it is no message: see interlok-ha cache get and cache rm"
