@@ -30,7 +30,7 @@ type recorded struct {
 
 // newRelay returns nil where programs cannot report.
 func newRelay(t *testing.T) *relay {
-	if runtime.GOOS != "linux" {
+	if runtime.GOOS == "windows" {
 		return nil
 	}
 	dir, err := os.MkdirTemp("", "ilha") // the path of t.TempDir is too long for a socket

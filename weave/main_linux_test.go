@@ -5,8 +5,6 @@ import (
 	"syscall"
 )
 
-const canReport = true
-
 // mortal makes a command die with the test.
 func mortal(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}

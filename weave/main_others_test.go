@@ -4,6 +4,4 @@ package weave
 
 import "os/exec"
 
-const canReport = false
-
 func mortal(*exec.Cmd) {}

@@ -171,9 +171,6 @@ func story(fenced bool) (lines []string) {
 // TestStory: each step is told, in order, to the instance that the environment
 // names.
 func TestStory(t *testing.T) {
-	if !canReport {
-		t.Skip("hooks report on Linux")
-	}
 	plain, woven := built(t, false)
 	_, fenced := built(t, true)
 	i := startInstance(t)
@@ -204,9 +201,6 @@ func TestStory(t *testing.T) {
 
 // TestPanicIsTold: before it ends the program, and with an untouched trace.
 func TestPanicIsTold(t *testing.T) {
-	if !canReport {
-		t.Skip("hooks report on Linux")
-	}
 	plain, woven := built(t, false)
 	i := startInstance(t)
 	_, want, _ := output(t, "", environ(), plain, "-panic", "1")
@@ -224,9 +218,6 @@ func TestPanicIsTold(t *testing.T) {
 
 // TestNoFenceNoProducer: a producer that the instance refuses does not run.
 func TestNoFenceNoProducer(t *testing.T) {
-	if !canReport {
-		t.Skip("hooks report on Linux")
-	}
 	_, woven := built(t, true)
 	i := startInstance(t)
 	env := environ("INTERLOK_HA_SOCKET=" + i.socket)
@@ -262,9 +253,6 @@ func TestNoFenceNoProducer(t *testing.T) {
 func TestRace(t *testing.T) {
 	if !*full {
 		t.Skip("needs -full")
-	}
-	if !canReport {
-		t.Skip("hooks report on Linux")
 	}
 	if out, _, code := output(t, "", environ(), "go", "env", "CC"); code != 0 || !found(strings.TrimSpace(out)) {
 		t.Skip("the race detector needs a C compiler")

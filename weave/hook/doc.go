@@ -8,7 +8,7 @@
 // program's own profiler.
 //
 // All other steps are reported to the instance of interlok-ha that started the program, on the socket that
-// INTERLOK_HA_SOCKET names (Linux only). Without that variable a hook does nothing.
+// INTERLOK_HA_SOCKET names. Without that variable, and on Windows, a hook does nothing.
 //
 // Events are queued, and sent in order in the background. While the queue is full, new steps are not
 // reported, but a step whose start was queued still reports its end. Only a fenced step (see [New]) blocks:
