@@ -3,6 +3,7 @@ package config
 import (
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 )
@@ -81,11 +82,15 @@ func TestSocketPath(t *testing.T) {
 	if err != nil || got != "/run/interlok-ha/default/a.sock" {
 		t.Errorf("got %s, %v", got, err)
 	}
-	if _, err := SocketPath("/r", "c", strings.Repeat("x", 107-len("/r/c/.sock"))); err != nil {
+	most := 103
+	if runtime.GOOS == "linux" || runtime.GOOS == "windows" {
+		most = 107
+	}
+	if _, err := SocketPath("/r", "c", strings.Repeat("x", most-len("/r/c/.sock"))); err != nil {
 		t.Error(err)
 	}
-	if _, err := SocketPath("/r", "c", strings.Repeat("x", 108-len("/r/c/.sock"))); err == nil {
-		t.Error("108 bytes are taken")
+	if _, err := SocketPath("/r", "c", strings.Repeat("x", most+1-len("/r/c/.sock"))); err == nil {
+		t.Errorf("a path of %d bytes is accepted", most+1)
 	}
 }
 
