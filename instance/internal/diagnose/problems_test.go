@@ -122,6 +122,10 @@ var problemCases = []struct {
 	{"just started", alone, func(f *Facts) { f.View.State = heartbeat.StateListening }, "", ""},
 	{"maintenance", alone, func(f *Facts) { f.View.Maintenance = time.Hour }, "", ""},
 	{"isolated", alone, func(f *Facts) { f.View.Isolated = true }, "no-master!", "promote --force"},
+	{"isolated without a quorum", alone, func(f *Facts) {
+		f.View.Isolated = true
+		f.Settings.Election.Quorum = 0
+	}, "no-master!", "waits if all its peers vanish together, unless failover.isolation = continue"},
 	{"isolated by the generation", alone, func(f *Facts) {
 		f.View.Isolated = true
 		f.OtherGeneration = netip.MustParseAddr("192.0.2.9")
