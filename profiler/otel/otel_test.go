@@ -219,6 +219,21 @@ func TestLost(t *testing.T) {
 	equal(t, r.lines(t), want...)
 }
 
+func TestMessageThatBeganFirstIsEvictedEvenIfItIsActive(t *testing.T) {
+	r := run(t, 2)
+	flow := r.Workflow("orders")
+	first, _ := flow.Begin(t.Context(), "first")
+	r.flush(t)
+	flow.Begin(t.Context(), "second")
+	r.flush(t)
+	r.Service("check").Begin(first, "first")
+	r.flush(t)
+	flow.Begin(t.Context(), "third")
+	r.flush(t)
+	equal(t, r.lines(t), "orders messaging.message.id=first interlok.lost=true",
+		"orders/check messaging.message.id=first interlok.lost=true")
+}
+
 // TestHoles: no choice of lost events breaks it, or leaves something behind.
 func TestHoles(t *testing.T) {
 	p, err := profiler.New(profiler.Config{})
