@@ -5,7 +5,7 @@
 //
 //   - [github.com/interlok-ha/interlok-ha/profiler] is for messages that a broker or a caller delivers again. The
 //     cluster remembers which messages and effects are done, and the next master skips them. Its subpackages are
-//     adapters, for example for net/http and Kafka.
+//     adapters, for example for net/http and Kafka, and plugins, for example for OpenTelemetry.
 //   - [github.com/interlok-ha/interlok-ha/flow] has workflows. The cluster stores their input, retries their steps,
 //     and keeps their timers and signals.
 //   - [github.com/interlok-ha/interlok-ha/ha] makes the program itself a member of a cluster, with work that runs only

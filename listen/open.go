@@ -16,6 +16,9 @@ import (
 //
 // The connection also receives unicast packets, on the group's port if that is free, and otherwise on any. A peer finds
 // the address in [Received.From].
+//
+// The connection follows a change of the interface's address only while its Run runs. So a program that only sends
+// should call Run too, with a function that does nothing.
 func Open(group netip.AddrPort, iface string) (interface {
 	Run(ctx context.Context, fn func(b []byte, from netip.AddrPort, multicast bool)) error
 	Multicast(b []byte) error
