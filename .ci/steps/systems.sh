@@ -70,7 +70,7 @@ step_compat() {
 		need redis-server /usr/lib/python3/dist-packages/redis:python3-redis
 		go_test -timeout=60m ./test/compat -skip=TestAPI -all
 	else
-		go_test -timeout=20m ./test/compat -run='TestProgram|TestStateAndBackup'
+		go_test -timeout=20m ./test/compat -run='TestProgram|TestStateAndBackup|TestMixedCluster'
 	fi
 }
 

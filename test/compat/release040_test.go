@@ -30,7 +30,7 @@ type fleet struct {
 func newFleet(t *testing.T, quorum int) *fleet {
 	// A busy machine keeps a lease of 2 s.
 	c := lab.New(t, fmt.Sprint("failover.quorum=", quorum), "failover.cache.commit=disk",
-		"failover.delay=100ms", "failover.retries=20")
+		"failover.delay=100ms", "failover.retries=20", "failover.alone.wait=0")
 	return &fleet{Cluster: c, t: t, running: map[string]*lab.Instance{}, programs: map[string]string{}}
 }
 
@@ -42,8 +42,17 @@ func (f *fleet) restart(program string, names ...string) {
 			i.Signal(syscall.SIGTERM)
 			i.Exit(time.Minute)
 		}
-		f.running[name], f.programs[name] = f.Run(lab.Run{Name: name, Program: []string{program, "run"}}), program
+		f.start(program, name)
 	}
+	f.awaitSync()
+}
+
+func (f *fleet) start(program, name string) {
+	f.running[name], f.programs[name] = f.Run(lab.Run{Name: name, Program: []string{program, "run"}}), program
+}
+
+func (f *fleet) awaitSync() {
+	f.t.Helper()
 	f.Settled(time.Minute).WaitStatus("all slaves in sync", time.Minute, func(s admin.Status) bool {
 		return s.Cache != nil && len(s.Cache.InSync) == len(f.running)-1 && !s.Instance.Starting
 	})
@@ -91,6 +100,36 @@ func (f *fleet) expectEntries(want []string) {
 			f.t.Fatalf("%s with %s has the entries\n%s\nwant\n%s",
 				name, filepath.Base(program), strings.Join(got, "\n"), strings.Join(want, "\n"))
 		}
+	}
+}
+
+// A commit needs both instances, so each program has to store and acknowledge what the other sends as master.
+func TestMixedClusterWithRelease040CommitsUnderEitherMaster(t *testing.T) {
+	old, now := programOf(t, release040), lab.Binary()
+	t.Parallel()
+	f := newFleet(t, 2)
+	f.start(old, "a")
+	f.start(now, "b")
+	f.awaitSync()
+	for round, name := range []string{"a", "b", "a"} {
+		if master := f.master(); master != name {
+			f.do(master, "switchover", "--to", name)
+		}
+		f.awaitSync()
+		f.do(name, "cache", "put", fmt.Sprint("key-", round), "value")
+		id := fmt.Sprint("o-", round)
+		_, err := admin.NewClient(f.Socket(name)).Report(t.Context(), time.Minute,
+			admin.Step{ID: id, Kind: "workflow", Step: "orders", Phase: "started"},
+			admin.Step{ID: id, Kind: "producer", Step: "ship", Phase: "started", Fence: true})
+		if err != nil {
+			t.Fatalf("a fence under the master %s: %v", name, err)
+		}
+		f.do(name, "cache", "verify")
+		stored := f.entries(name)
+		if want := 2 * (round + 1); len(stored) != want {
+			t.Fatalf("the master %s has the entries %q, want %d", name, stored, want)
+		}
+		f.expectEntries(stored)
 	}
 }
 
