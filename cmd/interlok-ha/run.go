@@ -57,7 +57,7 @@ SIGHUP it reads failover.key.file and failover.admin.token.file again.`,
 		if len(command) > 0 && runtime.GOOS != "linux" {
 			return cli.UsageError(
 				"running a COMMAND needs Linux; "+runtime.GOOS+" has no way to end it surely when the instance dies",
-				"")
+				"to develop here, run `interlok-ha dev` alone, and start the program with the variable that it prints")
 		}
 		loaded, err := a.load(*sets, files, false)
 		if errors.Is(err, fs.ErrNotExist) {
