@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -32,6 +33,9 @@ const longStart = 500 * time.Millisecond
 // While an instance is master for longer than a start takes, exactly one command
 // runs, or the log says why not: whatever is renewed late, ends, or is given up.
 func TestOneCommandRuns(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("commands need Linux")
+	}
 	dir := t.TempDir()
 	store, _, err := failover.OpenStore(dir, 0)
 	if err != nil {
