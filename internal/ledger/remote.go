@@ -60,7 +60,7 @@ func (r *Remote) Until() time.Time { return r.began.Add(time.Duration(r.until.Lo
 // exchange sends a call, and extends the permission by its answer.
 func (r *Remote) exchange(c *Call) (a Answer, _ error) {
 	sent := time.Since(r.began)
-	left, rest, err := r.stream.Request(c.AppendLine)
+	left, rest, err := r.stream.Request(c.AppendLine, c.Op == OpEffect)
 	if err != nil {
 		return a, err
 	}

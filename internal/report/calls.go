@@ -3,6 +3,7 @@ package report
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -16,6 +17,10 @@ const CallFlag = "d"
 
 // maxUnwritten is how many bytes may wait to be written before calls of no importance are dropped.
 const maxUnwritten = 8 << 20
+
+// maxUnread is how many paced calls may be on their way to the instance. The instance reads the lines in their order,
+// so a renewal behind thousands of calls would be answered only after the permission has expired.
+const maxUnread = 512
 
 // ErrNoCalls is the error for an instance that does not offer [FeatureDeliveries].
 var ErrNoCalls = errors.New("the instance on this machine is release 0.4.0 or older; " +
@@ -60,9 +65,17 @@ func OpenCalls(socket string) (Calls, error) {
 }
 
 // Request sends a call, whose fields the given function appends, and waits for the answer. It returns the answer's
-// time, and what follows that.
-func (c Calls) Request(fields func([]byte) []byte) (left time.Duration, rest []byte, _ error) {
-	s, call := c.s, answeredCalls.Get().(*openCall)
+// time, and what follows that. A paced call first waits while [maxUnread] others are on their way.
+func (c Calls) Request(fields func([]byte) []byte, paced bool) (left time.Duration, rest []byte, _ error) {
+	s := c.s
+	if paced {
+		select {
+		case s.pace <- struct{}{}:
+		case <-s.gone:
+			return 0, nil, errHungUp
+		}
+	}
+	call := answeredCalls.Get().(*openCall)
 	defer answeredCalls.Put(call)
 	mu.Lock()
 	if s.ended {
@@ -72,11 +85,24 @@ func (c Calls) Request(fields func([]byte) []byte) (left time.Duration, rest []b
 	s.tag++
 	s.awaited++
 	s.open[s.tag] = &call.sent
+	if paced {
+		s.unread = append(s.unread, s.tag)
+	}
 	s.appendCall(s.tag, fields)
 	s.send(true, s.hasLoneCaller())
 	mu.Unlock()
 	v := <-call.answered
 	return v.left, v.rest, v.err
+}
+
+// noteRead makes room for paced calls. An answer proves that the instance has read all lines up to its tag, also those
+// that still wait for a commit. The caller holds mu.
+func (s *stream) noteRead(tag int64) {
+	n := 0
+	for ; n < len(s.unread) && s.unread[n] <= tag; n++ {
+		<-s.pace
+	}
+	s.unread = slices.Delete(s.unread, 0, n)
 }
 
 // Post sends a call that gets no answer. If it is important, Post returns only when the kernel has it, so that the
