@@ -239,7 +239,7 @@ func (s *Session) goOn(c *Call) (Answer, error) {
 		if !r.endEffect(c) {
 			return Answer{}, nil
 		}
-		if len(r.Effects) <= longRecord {
+		if len(r.running) == 0 && len(r.Effects) <= longRecord { // parallel effects share a write
 			return Answer{}, l.save(r) // it shares the commit of whatever follows it
 		}
 	case OpStep:

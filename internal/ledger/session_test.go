@@ -117,3 +117,39 @@ func TestEffectDoesNotBeginIfItsSharedWriteFails(t *testing.T) {
 		})
 	}
 }
+
+func TestEndsOfParallelEffectsShareAWrite(t *testing.T) {
+	const effects = 100
+	for name, tt := range map[string]struct {
+		ends int
+		then func(*ledger.Session)
+	}{
+		"the last effect ends":  {effects, func(*ledger.Session) {}},
+		"one effect goes on":    {effects - 1, func(*ledger.Session) { time.Sleep(3 * time.Millisecond) }},
+		"the program is killed": {effects - 1, (*ledger.Session).Close},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := new(memory.Cluster)
+				store := &faultyStore{Store: c.Promote(false)}
+				s := ledger.New(store).NewSession()
+				all := beginEffects(t, s, 1, effects)
+				s.Commit(all)
+				store.writes.Store(0)
+				for _, p := range all[:tt.ends] {
+					p.Call.Op, p.Call.Mode = ledger.OpEffectEnd, ledger.Completed
+					s.Post(p.Call)
+				}
+				tt.then(s)
+				if n := store.writes.Load(); n != 1 {
+					t.Errorf("%d writes, want 1", n)
+				}
+				for i, e := range c.Records()[0].Effects[:tt.ends] {
+					if e.State != ledger.EffectCompleted {
+						t.Fatalf("the end of the effect %d is not written", i)
+					}
+				}
+			})
+		})
+	}
+}
