@@ -182,6 +182,16 @@ func (l *life) newHost() *host {
 	return h
 }
 
+// saveJournals appends the journal of each host on which systemd runs to its log, because its instance logs there.
+func (l *life) saveJournals() {
+	for _, h := range l.made {
+		if h.machine != nil && h.links != nil {
+			text, _ := h.machine.Run("timeout", "10", "journalctl", "-o", "short-precise") // it includes any error
+			_, _ = fmt.Fprintln(h.log, text)
+		}
+	}
+}
+
 func (l *life) tearDown() {
 	for _, f := range l.active {
 		f.heal()

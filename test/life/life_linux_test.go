@@ -134,6 +134,7 @@ func play(t *testing.T, p plan, program string, count *tally) (played plan, v *v
 			v, _ = cause.(*violation)
 			v = cmp.Or(v, &violation{"test", fmt.Sprintf("%v\n%s", cause, debug.Stack())})
 			v.text += "\nthe logs are in " + l.dir
+			l.saveJournals()
 		}
 		l.tearDown()
 		if _ = l.story.Close(); v == nil {
