@@ -16,6 +16,11 @@ import (
 // jobPeriod is the time between two due times of the timer that is a part of the service's unit. It divides a minute.
 const jobPeriod = 3 * time.Second
 
+// printFiring prints when the timer has last fired, in microseconds. The variable TRIGGER_TIMER_REALTIME_USEC would not
+// do, because systemd 252 gives the jobs of several due times the same value.
+const printFiring = "busctl get-property org.freedesktop.systemd1 /org/freedesktop/systemd1/unit/invoices_2etimer " +
+	"org.freedesktop.systemd1.Timer LastTriggerUSec | cut -c3-"
+
 // installTimer gives the service a timer. Its job notes when the timer has fired, but only once it is the cluster's.
 // The random delay lets one due time fire at different moments on different hosts.
 func (h *host) installTimer(units string) {
@@ -23,7 +28,7 @@ func (h *host) installTimer(units string) {
 		firstUnit, jobPeriod.Seconds())
 	h.machine.Write(units+"invoices.timer", timer+"[Install]\nWantedBy=timers.target\n")
 	h.machine.Write(units+"invoices.service", "[Unit]\nStartLimitIntervalSec=0\n[Service]\nType=oneshot\n"+
-		`ExecStart=/bin/sh -c '[ -z "$$CREDENTIALS_DIRECTORY" ] || echo $$TRIGGER_TIMER_REALTIME_USEC >>/run/jobs'`)
+		`ExecStart=/bin/sh -c '[ -z "$$CREDENTIALS_DIRECTORY" ] || `+printFiring+` >>/run/jobs'`)
 	h.machine.Write(units+firstUnit+".d/invoices.conf", "[Unit]\nWants=invoices.timer\n")
 }
 
@@ -43,6 +48,7 @@ func (l *life) judgeJobs() {
 			continue
 		}
 		h.acknowledgeJobs()
+		h.acknowledgePolkitStall()
 		text, _ := os.ReadFile(h.run + "/jobs") // there is none before the first job
 		for word := range strings.FieldsSeq(string(text)) {
 			j := job{h, time.UnixMicro(must(strconv.ParseInt(word, 10, 64)))}
@@ -93,5 +99,22 @@ func (h *host) acknowledgeJobs() {
 		ctx, cancel := context.WithTimeout(context.Background(), longStall)
 		defer cancel()
 		_, _ = h.api().Acknowledge(ctx) // after an error the report stays, and the next call tries again
+	}
+}
+
+// acknowledgePolkitStall clears the report of a killed service, once for each stall that polkit has logged. Such a
+// stall lasts longer than the stop timeout, so the report is true.
+func (h *host) acknowledgePolkitStall() {
+	has := func(code string) bool { return h.status != nil && slices.ContainsFunc(h.status.Problems, is(code)) }
+	if !has(admin.ProblemStopTimeout) || has(admin.ProblemEntriesLost) {
+		return
+	}
+	log, _ := h.machine.Run("timeout", "1", "journalctl", "-u", "polkit") // after an error the next call tries again
+	if strings.Count(log, "Terminating runaway script") > h.polkitStalls {
+		ctx, cancel := context.WithTimeout(context.Background(), longStall)
+		defer cancel()
+		if _, err := h.api().Acknowledge(ctx); err == nil {
+			h.polkitStalls++
+		}
 	}
 }
