@@ -73,6 +73,7 @@ const (
 	AdviceJobFailed    = "job-failed"    // the last run of a timer's job has failed
 	AdviceJobSkipped   = "job-skipped"   // the job of a timer fell due while the master changed
 	AdviceTimerDiffers = "timer-differs" // a timer does not behave as it would outside the cluster
+	AdviceSystemdSlow  = "systemd-slow"  // systemd was slow to accept an order
 
 	AdviceUnfinished     = "unfinished"      // a delivery hangs, is half done, or was given up half done
 	AdviceRetentionShort = "retention-short" // finished runs or messages are evicted within an hour

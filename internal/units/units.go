@@ -66,6 +66,7 @@ const (
 	JobFailed    AdviceKind = iota // the last run of a job has failed
 	JobSkipped                     // a job fell due while the master changed
 	TimerDiffers                   // a timer does not behave as it would outside the cluster
+	SystemdSlow                    // systemd was slow to accept an order
 )
 
 // State says whether the units work. The values are those of admin.Workload.State.

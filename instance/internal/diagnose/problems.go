@@ -51,7 +51,7 @@ var ElectionChecks = &Checks{
 	patience: (*config.Settings).Down,
 	advice: []check{
 		adviseKey, adviseQuorum, adviseName, adviseFailback, adviseUnconfirmed, adviseGreaterQuorum, adviseID,
-		adviseStop, adviseRetention, adviseRuns, adviseRestart, adviseTimers, adviseReload, adviseWitness,
+		adviseStop, adviseRetention, adviseRuns, adviseRestart, adviseUnits, adviseReload, adviseWitness,
 		adviseSilentAddress, adviseDropped,
 	},
 }
@@ -62,7 +62,7 @@ var PositionChecks = &Checks{
 	transient: slices.Concat([]check{samePosition, mixedJava}, transientChecks),
 	patience:  func(*config.Settings) time.Duration { return time.Minute },
 	advice: []check{
-		adviseNoKey, adviseJavaNext, adviseRetention, adviseRuns, adviseRestart, adviseTimers, adviseReload,
+		adviseNoKey, adviseJavaNext, adviseRetention, adviseRuns, adviseRestart, adviseUnits, adviseReload,
 		adviseSilentAddress, adviseDropped,
 	},
 }

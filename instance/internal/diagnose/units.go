@@ -14,15 +14,16 @@ func unitFails(f *Facts, l *findings) {
 		f.CutJobs, f.Settings.Name)
 }
 
-var timerAdviceCodes = map[units.AdviceKind]string{
+var unitAdviceCodes = map[units.AdviceKind]string{
 	units.JobFailed:    admin.AdviceJobFailed,
 	units.JobSkipped:   admin.AdviceJobSkipped,
 	units.TimerDiffers: admin.AdviceTimerDiffers,
+	units.SystemdSlow:  admin.AdviceSystemdSlow,
 }
 
-// adviseTimers reports jobs that have failed or were skipped, and timers that need the operator's help.
-func adviseTimers(f *Facts, l *findings) {
+// adviseUnits reports jobs that have failed or were skipped, timers that need the operator's help, and a slow systemd.
+func adviseUnits(f *Facts, l *findings) {
 	for _, a := range f.UnitAdvice {
-		l.add(true, timerAdviceCodes[a.Kind], a.Unit, "%s", a.Text)
+		l.add(true, unitAdviceCodes[a.Kind], a.Unit, "%s", a.Text)
 	}
 }

@@ -12,7 +12,12 @@ import (
 // This file finds the jobs that have not done their work. The service works without them, so they are only advice.
 
 // Advice implements [units.Driver].
-func (d *Driver) Advice() []units.Advice { return *d.advice.Load() }
+func (d *Driver) Advice() []units.Advice {
+	if slow := d.slowOrder.Load(); slow != nil {
+		return append(slices.Clone(*d.advice.Load()), *slow)
+	}
+	return *d.advice.Load()
+}
 
 func (d *Driver) publishAdvice() { d.advice.Store(new(slices.Concat(d.term.advice, d.adviseSetup()))) }
 

@@ -38,6 +38,8 @@ type Bus struct {
 	direct  bool // whether the connection goes to systemd itself, which then sends all signals unasked
 	signals chan *dbus.Signal
 	watched map[dbus.ObjectPath]string // names of the units whose signals arrive
+
+	ordered func(began time.Time, took time.Duration) // is called after each start or stop; may be nil
 }
 
 // Connect connects to the system bus.
@@ -92,6 +94,9 @@ func (b *Bus) call(ctx context.Context, path dbus.ObjectPath, method string, arg
 }
 
 func (b *Bus) manager(ctx context.Context, method string, args ...any) *dbus.Call {
+	if b.ordered != nil && (method == "StartUnit" || method == "StopUnit") {
+		defer func(began time.Time) { b.ordered(began, time.Since(began)) }(time.Now())
+	}
 	return b.call(ctx, managerPath, busName+".Manager."+method, args...)
 }
 

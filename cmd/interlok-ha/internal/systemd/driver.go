@@ -58,10 +58,11 @@ type Driver struct {
 	catchUps    []*catchUp
 	term        term
 
-	advice   atomic.Pointer[[]units.Advice]
-	problems atomic.Pointer[[]string]
-	leftOut  atomic.Pointer[[]string] // the published value of removed
-	lasting  atomic.Bool              // whether a kill leaves something of the units behind
+	advice    atomic.Pointer[[]units.Advice]
+	slowOrder atomic.Pointer[units.Advice] // see noteOrder
+	problems  atomic.Pointer[[]string]
+	leftOut   atomic.Pointer[[]string] // the published value of removed
+	lasting   atomic.Bool              // whether a kill leaves something of the units behind
 }
 
 // Open reads the listed units. cleanup is the result of [Driver.Cleanup].
@@ -109,7 +110,7 @@ func (d *Driver) refresh(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		d.bus = bus
+		d.bus, bus.ordered = bus, d.noteOrder
 	}
 	loaded := managerProperty[uint64](ctx, d.bus, "UnitsLoadTimestampMonotonic")
 	if loaded == 0 { // an older systemd does not say when it has read its files
