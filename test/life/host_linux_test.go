@@ -69,8 +69,6 @@ type host struct {
 	since      time.Duration // fair time since which it answers
 	greenSince time.Duration // fair time since which it has no problem
 	stopped    map[part]int  // number of faults that freeze or starve each part
-
-	polkitStalls int // how many have been acknowledged
 }
 
 // process is a program that the test has started.

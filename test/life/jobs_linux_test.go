@@ -102,19 +102,18 @@ func (h *host) acknowledgeJobs() {
 	}
 }
 
-// acknowledgePolkitStall clears the report of a killed service, once for each stall that polkit has logged. Such a
-// stall lasts longer than the stop timeout, so the report is true.
+// acknowledgePolkitStall clears the report of a killed service if polkit has just logged a stall. Such a stall lasts
+// longer than the stop timeout, so the report is true.
 func (h *host) acknowledgePolkitStall() {
 	has := func(code string) bool { return h.status != nil && slices.ContainsFunc(h.status.Problems, is(code)) }
 	if !has(admin.ProblemStopTimeout) || has(admin.ProblemEntriesLost) {
 		return
 	}
-	log, _ := h.machine.Run("timeout", "1", "journalctl", "-u", "polkit") // after an error the next call tries again
-	if strings.Count(log, "Terminating runaway script") > h.polkitStalls {
+	// After an error the report stays, and the next call tries again.
+	log, _ := h.machine.Run("timeout", "1", "journalctl", "-u", "polkit", "--since=-30s")
+	if strings.Contains(log, "Terminating runaway script") {
 		ctx, cancel := context.WithTimeout(context.Background(), longStall)
 		defer cancel()
-		if _, err := h.api().Acknowledge(ctx); err == nil {
-			h.polkitStalls++
-		}
+		_, _ = h.api().Acknowledge(ctx)
 	}
 }
