@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"sync"
 	"time"
 )
 
@@ -34,11 +33,14 @@ type openCall struct {
 	answered <-chan verdict
 }
 
-// answeredCalls has values of openCall for reuse. A call gets exactly one verdict, so their channels are empty.
-var answeredCalls = sync.Pool{New: func() any {
+// newCall returns an unused openCall. A call gets exactly one verdict, so the channel of an answered one is empty.
+func (s *stream) newCall() *openCall {
+	if call, ok := s.answeredCalls.Get().(*openCall); ok {
+		return call
+	}
 	answer := make(chan verdict, 1)
 	return &openCall{sent{Event: Event{answer: answer}}, answer}
-}}
+}
 
 // Calls sends the calls of deliveries as lines of the program's stream. Unlike a report, a call is never sent again,
 // because the instance forgets the program's deliveries when the stream ends.
@@ -75,8 +77,8 @@ func (c Calls) Request(fields func([]byte) []byte, paced bool) (left time.Durati
 			return 0, nil, errHungUp
 		}
 	}
-	call := answeredCalls.Get().(*openCall)
-	defer answeredCalls.Put(call)
+	call := s.newCall()
+	defer s.answeredCalls.Put(call)
 	mu.Lock()
 	if s.ended {
 		mu.Unlock()

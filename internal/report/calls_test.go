@@ -4,13 +4,11 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"sync"
 	"testing"
 	"testing/synctest"
 )
 
 func TestRenewalOvertakesPacedCalls(t *testing.T) {
-	t.Cleanup(func() { answeredCalls = sync.Pool{New: answeredCalls.New} }) // it has channels of the bubble
 	synctest.Test(t, func(t *testing.T) {
 		s := &stream{open: map[int64]*sent{}, pace: make(chan struct{}, maxUnread), gone: make(chan struct{})}
 		s.writing = true // so the lines stay in s.lines
