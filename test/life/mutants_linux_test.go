@@ -93,7 +93,7 @@ var guards = []mutant{
 	},
 	{
 		"a successor leaves out the due times that it has missed", "instance/internal/runs/schedule.go",
-		"s.next = t.readCursor(q, now)", "s.next = s.times.Next(now)",
+		"next: c.Next,", "next: times.Next(time.Now()),",
 		"three workflows: power-cut", "kept",
 	},
 }
