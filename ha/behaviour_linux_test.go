@@ -54,20 +54,26 @@ func send(ctx context.Context, url string, header http.Header) (string, http.Hea
 }
 
 // A job that outlasts the stop timeout loses its context, but neither its mastership nor its process. A request is
-// not waited for that long, and one that arrives meanwhile is served by the next master.
+// not waited for that long, and one that arrives meanwhile is served by the next master. It is not sent to the old one
+// again and again, because it could meet that one's closing server.
 func TestHandOverWaits(t *testing.T) {
 	t.Parallel()
 	serving, stuck := make(chan struct{}), make(chan struct{})
 	defer close(stuck)
+	var arrivals sync.Map // the requests for /who, with the name of the instance that has received each
 	c := cluster(t, 3, ha.Config{Set: []string{"failover.workload.stop.timeout=2000"}}, func(i *hatest.Instance) {
 		i.Mux.Handle("/stuck", i.OnMaster(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
 			close(serving)
 			<-stuck
 		})))
-		i.Mux.Handle("/who", i.OnMaster(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		who := i.OnMaster(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			body, _ := io.ReadAll(r.Body)
 			fmt.Fprint(w, string(body), " ", i.Name)
-		})))
+		}))
+		i.Mux.HandleFunc("/who", func(w http.ResponseWriter, r *http.Request) {
+			arrivals.Store(r, i.Name)
+			who.ServeHTTP(w, r)
+		})
 	})
 	old, slaves := c.Master(), c.Slaves()
 	if err := slaves[0].Do(t.Context(), nil); !errors.Is(err, ha.ErrNotMaster) {
@@ -101,6 +107,15 @@ func TestHandOverWaits(t *testing.T) {
 	}
 	if got, want := <-answer, "200 body "+next.Name; got != want {
 		t.Errorf("the request during the hand-over was answered with %q, want %q", got, want)
+	}
+	tries := 0
+	for _, name := range arrivals.Range {
+		if name == old.Name {
+			tries++
+		}
+	}
+	if tries > 1 {
+		t.Errorf("the request was sent to the leaving master %d times", tries)
 	}
 }
 

@@ -24,8 +24,10 @@ const (
 	forwardedHeader = "Interlok-Ha-Forwarded"
 	maxHops         = 3
 	// unhandledHeader marks the answer of an instance that has not called the handler. The instance that has forwarded
-	// the request then tries the next master, if the body has at most maxRepeated bytes.
+	// the request then tries the next master, if the body has at most maxRepeated bytes. The header's value is
+	// forGood if the instance is leaving the cluster.
 	unhandledHeader = "Interlok-Ha-Unhandled"
+	forGood         = "leaving"
 	maxRepeated     = 64 << 10
 	// reachTimeout is how long OnMaster tries to reach a master before it fails the request.
 	reachTimeout = 10 * time.Second
@@ -95,10 +97,20 @@ func (c *Cluster) OnMaster(h http.Handler) http.Handler {
 			}
 		}
 		if len(hops) > 0 {
-			w.Header().Set(unhandledHeader, "true")
+			w.Header().Set(unhandledHeader, c.unhandled())
 		}
 		http.Error(w, "ha: the request was not handled: "+c.whyUnhandled(obstacle), http.StatusServiceUnavailable)
 	})
+}
+
+// unhandled returns the value of unhandledHeader.
+func (c *Cluster) unhandled() string {
+	select {
+	case <-c.stopping:
+		return forGood
+	default:
+		return "true"
+	}
 }
 
 // whyUnhandled says why OnMaster has given up. obstacle is why the last attempt to forward has failed, or nil.
@@ -154,6 +166,9 @@ func (c *Cluster) forward(w http.ResponseWriter, r *http.Request, m known, hops 
 			describeClient(p, m.secret)
 		},
 		ModifyResponse: func(answer *http.Response) error {
+			if answer.Header.Get(unhandledHeader) == forGood {
+				c.noteLeaving(m)
+			}
 			if answer.Header.Get(unhandledHeader) != "" && rewind != nil {
 				return errUnhandled
 			}
