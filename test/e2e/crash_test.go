@@ -153,13 +153,13 @@ var crashes = flag.Int("crashes", 1, "how often TestCrash kills a master without
 // TestCrash kills the master's node with SIGKILL, at default delay and retries,
 // again and again: the keeper says that it is dead, and another reigns at once.
 // In full it does not run beside other tests, because it measures.
-func TestCrash(t *testing.T) { crashAgain(t, false, 20*time.Millisecond) }
+func TestCrash(t *testing.T) { crashAgain(t, false) }
 
 // TestCrashCommand does the same with a command. It is no subtest: those start
 // when all other tests have, and this one is long.
-func TestCrashCommand(t *testing.T) { crashAgain(t, true, 30*time.Millisecond) }
+func TestCrashCommand(t *testing.T) { crashAgain(t, true) }
 
-func crashAgain(t *testing.T, command bool, usual time.Duration) {
+func crashAgain(t *testing.T, command bool) {
 	t.Helper()
 	if !lab.Full() {
 		t.Parallel()
@@ -189,8 +189,10 @@ func crashAgain(t *testing.T, command bool, usual time.Duration) {
 	if slices.Sort(c.started); len(c.started) > 0 {
 		t.Logf("its command ran after %v (median), %v (most)", c.started[len(c.started)/2], c.started[len(c.started)-1])
 	}
-	if lab.Full() && (median > usual || most > 250*time.Millisecond) {
-		t.Errorf("median %v, most %v; want %v and 250ms at most", median, most, usual)
+	// The usual time depends on the machine, and make bench-failover reports it. This bound only shows that no
+	// takeover has waited for a timer.
+	if lab.Full() && most > 250*time.Millisecond {
+		t.Errorf("the slowest takeover took %v; want 250ms at most", most)
 	}
 }
 
