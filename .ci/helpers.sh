@@ -59,13 +59,23 @@ go_tool() {
 	fi
 }
 
+# workspace MODULE prints the path of a go.work with the root and that module. Go compiles the root's packages again for
+# each version of them that a module requires, even if the module replaces it, but not in a workspace.
+workspace() {
+	local -x GOWORK
+	GOWORK=$(mktemp -d -p "$tmp")/go.work
+	go work init "$ROOT" && go work use "$ROOT/$1" && echo "$GOWORK"
+}
+
+# go_in MODULE ARG... runs go in a module's folder and workspace.
+go_in() { GOWORK=$(workspace "$1") go -C "$ROOT/$1" "${@:2}"; }
+
 # lint MODULE PACKAGE... checks packages of a module. All paths begin at the root.
 lint() {
 	# Most of the linter's work is to analyse what the packages import. It caches that for the go.mod of its working
 	# directory only, so it always runs in the root, and a workspace adds the module.
 	local -x GOWORK
-	GOWORK=$(mktemp -d -p "$tmp")/go.work
-	go work init "$ROOT" && go work use "$ROOT/$1" || return
+	GOWORK=$(workspace "$1") || return
 	# The linter's cache keeps findings with absolute paths, and reads their nolint comments from there. A cache that
 	# is shared with a checkout that has since been removed would report them, so each checkout has its own.
 	local -x GOLANGCI_LINT_CACHE

@@ -52,23 +52,23 @@ step_model() {
 }
 
 # Porcupine checks histories of the cache. Its module keeps it out of the program's dependencies.
-step_porcupine() { go -C test/porcupine test -count=1 -timeout=30m ./...; }
+step_porcupine() { go_in test/porcupine test -count=1 -timeout=30m ./...; }
 
 # Prometheus' parser and an OpenAPI validator read what the HTTP API answers.
 step_readers() {
 	need promtool:prometheus
 	promtool test rules packaging/alerts_test.yml
-	go -C test/readers test -count=1 -timeout=10m ./...
+	go_in test/readers test -count=1 -timeout=10m ./...
 }
 
 # Each adapter is a module of its own, and is tested against the real library. Then `go get` adds it to a new module.
 step_adapters() {
 	local file
 	for file in profiler/*/go.mod; do
-		go -C "${file%/go.mod}" test $(day_night '' -race) -count=1 -shuffle=on -timeout=5m ./...
+		go_in "${file%/go.mod}" test $(day_night '' -race) -count=1 -shuffle=on -timeout=5m ./...
 	done
 	go -C examples/kafka test -count=1 ./...
-	go -C test/frameworks test $(day_night '' '-race -tags=gin') -count=1 ./... # Gin takes long to compile
+	go_in test/frameworks test $(day_night '' '-race -tags=gin') -count=1 ./... # Gin takes long to compile
 	go_test -timeout=20m ./test/install -run='^TestAdapters$'
 }
 

@@ -44,7 +44,7 @@ step_commit() {
 	need_namespaces
 	need_postgresql
 	cd test/porcupine
-	go_test -timeout=60m ./commit -faults="$(day_night 25 500)" -seed="$FIRST_SEED"
+	GOWORK=$(workspace test/porcupine) go_test -timeout=60m ./commit -faults="$(day_night 25 500)" -seed="$FIRST_SEED"
 }
 
 # The witness's drivers with real databases, and two machines that are cut off from each other.
@@ -93,7 +93,7 @@ step_brokers() {
 	go_test -timeout=20m . $(full)
 }
 
-step_gocron() { go -C examples/gocron test -count=1 ./...; }
+step_gocron() { go_in examples/gocron test -count=1 ./...; }
 
 # An adapter with Interlok's methods, woven by AspectJ. Its masters are killed under load.
 step_java() {
