@@ -27,7 +27,7 @@ func onMachines(t *testing.T, dir string) {
 		m.Boot()
 		m.Do("sh", "-ec", fmt.Sprintf(cloud, m.Number))
 		m.Write("/root/interlok-ha.deb", deb)
-		m.Do("rm", "-f", "/var/lib/man-db/auto-update") // otherwise dpkg spends seconds on the index of the manual pages
+		m.Do("rm", "-f", "/var/lib/man-db/auto-update") // otherwise dpkg spends seconds on indexing manual pages
 		m.Do("dpkg", "--force-unsafe-io", "-i", "/root/interlok-ha.deb")
 		if out, _ := m.Run("pgrep", "-u", "interlok-ha"); out != "" {
 			t.Errorf("installed, and it runs: %s", out)
