@@ -11,6 +11,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -246,5 +247,27 @@ func TestMessageBesideAnEntry(t *testing.T) {
 	_, found := b.Get(t.Context(), "o-18")
 	if seen := (<-terms).Seen("o-17"); string(value) != "paid" || found || !seen || a == b {
 		t.Errorf("the entry is %q, its message is seen: %v; the other message is an entry: %v", value, seen, found)
+	}
+}
+
+// A program that joins again can answer at the new master's address with the instance that it has closed.
+func TestAnswerOfAClosedInstanceDoesNotCountForTheMaster(t *testing.T) {
+	t.Parallel()
+	closed := cluster(t, 1, ha.Config{}, nil).Master()
+	closed.Stop()
+	var answered atomic.Bool
+	c := cluster(t, 2, ha.Config{}, func(i *hatest.Instance) {
+		h := i.OnMaster(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "handled") }))
+		i.Mux.HandleFunc("/order", func(w http.ResponseWriter, r *http.Request) {
+			if i.Master() && !answered.Swap(true) {
+				closed.OnMaster(h).ServeHTTP(w, r)
+				return
+			}
+			h.ServeHTTP(w, r)
+		})
+	})
+	c.Master()
+	if got, _ := send(t.Context(), c.Slaves()[0].URL+"/order", http.Header{}); got != "200 handled" {
+		t.Errorf("the answer is %q", got)
 	}
 }

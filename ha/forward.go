@@ -24,10 +24,10 @@ const (
 	forwardedHeader = "Interlok-Ha-Forwarded"
 	maxHops         = 3
 	// unhandledHeader marks the answer of an instance that has not called the handler. The instance that has forwarded
-	// the request then tries the next master, if the body has at most maxRepeated bytes. The header's value is
-	// forGood if the instance is leaving the cluster.
+	// the request then tries the next master, if the body has at most maxRepeated bytes. An instance that is
+	// leaving the cluster sends leavingPrefix and its id, because a new instance may already have the same address.
 	unhandledHeader = "Interlok-Ha-Unhandled"
-	forGood         = "leaving"
+	leavingPrefix   = "leaving "
 	maxRepeated     = 64 << 10
 	// reachTimeout is how long OnMaster tries to reach a master before it fails the request.
 	reachTimeout = 10 * time.Second
@@ -107,7 +107,7 @@ func (c *Cluster) OnMaster(h http.Handler) http.Handler {
 func (c *Cluster) unhandled() string {
 	select {
 	case <-c.stopping:
-		return forGood
+		return leavingPrefix + c.self.id
 	default:
 		return "true"
 	}
@@ -166,8 +166,8 @@ func (c *Cluster) forward(w http.ResponseWriter, r *http.Request, m known, hops 
 			describeClient(p, m.secret)
 		},
 		ModifyResponse: func(answer *http.Response) error {
-			if answer.Header.Get(unhandledHeader) == forGood {
-				c.noteLeaving(m)
+			if id, ok := strings.CutPrefix(answer.Header.Get(unhandledHeader), leavingPrefix); ok {
+				c.noteLeaving(id)
 			}
 			if answer.Header.Get(unhandledHeader) != "" && rewind != nil {
 				return errUnhandled
