@@ -68,7 +68,10 @@ workspace() {
 }
 
 # go_in MODULE ARG... runs go in a module's folder and workspace.
-go_in() { GOWORK=$(workspace "$1") go -C "$ROOT/$1" "${@:2}"; }
+go_in() {
+	local work
+	work=$(workspace "$1") && GOWORK=$work go -C "$ROOT/$1" "${@:2}"
+}
 
 # lint MODULE PACKAGE... checks packages of a module. All paths begin at the root.
 lint() {

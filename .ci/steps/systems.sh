@@ -44,7 +44,9 @@ step_commit() {
 	need_namespaces
 	need_postgresql
 	cd test/porcupine
-	GOWORK=$(workspace test/porcupine) go_test -timeout=60m ./commit -faults="$(day_night 25 500)" -seed="$FIRST_SEED"
+	local -x GOWORK
+	GOWORK=$(workspace test/porcupine)
+	go_test -timeout=60m ./commit -faults="$(day_night 25 500)" -seed="$FIRST_SEED"
 }
 
 # The witness's drivers with real databases, and two machines that are cut off from each other.
@@ -122,7 +124,7 @@ step_package() {
 	need_systemd
 	need_docker
 	need make rpm nginx:nginx-light javac:default-jdk-headless
-	go_test -timeout=20m ./test/install -skip='^TestAdapters$'
+	go_test -timeout=20m ./test/install -skip='^TestAdapters$' $(full)
 }
 
 # The dashboard in a browser.

@@ -29,6 +29,8 @@ func TestLibrary(t *testing.T) {
 	setUp := find(t, page, "(?s)```sh\n(go mod init .*?)```")
 	t.Setenv("GOSUMDB", "off")
 	command(t, dir, "sh", "-ec", strings.Replace(setUp, "$HOME/interlok-ha", manual.Root(t), 1))
+	// In a workspace, Go can use the packages that it has already compiled for this clone.
+	command(t, dir, "go", "work", "init", ".", manual.Root(t))
 	command(t, dir, "go", "build", "-o", "shop", ".")
 
 	port, addrs, programs := fmt.Sprint(system.FreePort(t)), map[string]string{}, map[string]*exec.Cmd{}

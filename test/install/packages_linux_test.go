@@ -7,34 +7,41 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/test/lab"
+	"github.com/interlok-ha/interlok-ha/test/manual"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
-// TestPackages builds the packages in one clone and a release in another, compares them, and uses packages
-// and image as the manual says.
+// cloneTo clones the repository into a folder that lies that much deeper than a temporary one.
+func cloneTo(t *testing.T, depth int) string {
+	t.Helper()
+	dir := filepath.Join(t.TempDir(), strings.Repeat("deeper/", depth))
+	command(t, "", "git", "clone", "-q", manual.Root(t), dir)
+	return dir
+}
+
+// TestPackages builds a release, and uses its packages and its image as the manual says. With -full, it also builds
+// the packages in another clone, and compares them.
 func TestPackages(t *testing.T) {
 	system.Test(t)
-	clone, err := filepath.Abs("../..")
-	if err != nil {
-		t.Fatal(err)
-	}
 	startDocker(t)
-	var clones [2]string
-	for i := range clones {
-		clones[i] = filepath.Join(t.TempDir(), strings.Repeat("deeper/", i))
-		command(t, "", "git", "clone", "-q", clone, clones[i])
+	clone := cloneTo(t, 1)
+	command(t, clone, "make", "release", "ARCHES="+runtime.GOARCH)
+	built := filepath.Join(clone, "release")
+	sums := command(t, built, "cat", "SHA256SUMS")
+	if got := command(t, built, "sha256sum", "--check", "SHA256SUMS"); strings.Count(got, ": OK") != 3 {
+		t.Errorf("want a deb, an rpm and a tar.gz:\n%s", got)
 	}
-	command(t, clones[0], "make", "package")
-	command(t, clones[1], "make", "release", "ARCHES="+runtime.GOARCH)
-	built := filepath.Join(clones[0], "dist")
-	first := command(t, built, "sh", "-c", "sha256sum -- *")
-	second := command(t, clones[1], "cat", "release/SHA256SUMS")
-	if first != second || strings.Count(first, "\n") != 2 {
-		t.Errorf("built twice:\n%s\n%s", first, second)
+	if lab.Full() {
+		other := cloneTo(t, 0)
+		command(t, other, "make", "package")
+		if again := command(t, filepath.Join(other, "dist"), "sh", "-c", "sha256sum -- *"); again != sums {
+			t.Errorf("built twice:\n%s\n%s", sums, again)
+		}
 	}
 
 	t.Run("machines", func(t *testing.T) { onMachines(t, built) })
-	t.Run("containers", func(t *testing.T) { inContainers(t, clones[1]) })
+	t.Run("containers", func(t *testing.T) { inContainers(t, clone) })
 	root := t.TempDir()
 	command(t, built, "sh", "-c", "dpkg-deb -x *.deb "+root)
 	program := filepath.Join(root, "usr/bin/interlok-ha")
