@@ -15,8 +15,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance"
 )
 
-// shutdownTime is how long Stop waits for the last HTTP answers.
-const shutdownTime = time.Second
+// shutdownTime is how long Stop waits for the last HTTP answers, as [ha.Cluster.OnMaster] asks of a program.
+const shutdownTime = 5 * time.Second
 
 // Instance is one run of an instance. It has the methods of [ha.Cluster].
 type Instance struct {
