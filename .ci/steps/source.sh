@@ -58,6 +58,8 @@ step_manifests() {
 	if command -v micromamba >/dev/null; then
 		render="$(from_conda kubectl-$KUBERNETES kubernetes-client=$KUBERNETES)/kubectl kustomize"
 	fi
+	local -x GOWORK
+	GOWORK=$(workspace test/kubernetes)
 	cd test/kubernetes
 	go_test . -skip=OnNodes -render="$render"
 }
