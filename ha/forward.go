@@ -103,7 +103,7 @@ func (c *Cluster) OnMaster(h http.Handler) http.Handler {
 	})
 }
 
-// unhandled returns the value of unhandledHeader.
+// unhandled returns the value of unhandledHeader, which says whether this instance is leaving the cluster.
 func (c *Cluster) unhandled() string {
 	select {
 	case <-c.stopping:

@@ -333,7 +333,8 @@ func (w *Command) UnitAdvice() []units.Advice {
 	})
 }
 
-// AcknowledgeUnitAdvice clears the advice about jobs and slow orders. That about a timer ends only with its cause.
+// AcknowledgeUnitAdvice clears the advice about jobs and slow orders.
+// Advice about a timer stays until its cause is gone.
 func (w *Command) AcknowledgeUnitAdvice() {
 	if w.units != nil {
 		w.units.acknowledged.Store(new(w.cfg.Units.Advice()))
