@@ -55,6 +55,7 @@ func New(t testing.TB, set ...string) *Cluster {
 	if binary == "" {
 		system.Test(t)
 	}
+	system.DependOnSources()
 	// Not t.TempDir: socket paths must be short.
 	dir, err := os.MkdirTemp("", "ilha")
 	if err != nil {

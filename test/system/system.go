@@ -18,4 +18,5 @@ func Test(t testing.TB) {
 	if !Wanted() {
 		t.Skip("a system test: SYSTEM_TESTS=1 runs it")
 	}
+	DependOnSources()
 }
