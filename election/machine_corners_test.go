@@ -94,6 +94,9 @@ func TestForcedWhileClaiming(t *testing.T) {
 	n.is(claiming)
 	n.step(election.Promote{Force: true})
 	n.until(master, 2*delay)
+	if !n.m.View(w.now).Forced {
+		t.Error("the view does not show that the term is forced")
+	}
 	w.run(2 * down)
 	n.is(master)
 }

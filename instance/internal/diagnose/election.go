@@ -29,11 +29,21 @@ func ownFault(f *Facts, l *findings) {
 		"the state directory cannot be written, so a restart would forget the epoch and a drain: is the disk full?")
 }
 
-// advisesForce reports whether a problem may advise promote --force. A witness instance would refuse that. And an
-// instance with another key, cluster name or generation may be master already, so it could make a second master.
+// mayMissMaster reports whether an instance with another key, cluster name or generation is heard. That one may be
+// master already, so promote --force could make a second master.
+func (f *Facts) mayMissMaster() bool {
+	return f.OtherKey || f.OtherGeneration.IsValid() || f.seesOtherCluster() || len(f.View.Strangers) > 0
+}
+
+// advisesForce reports whether a problem may advise promote --force. A witness instance would refuse that.
 func (f *Facts) advisesForce() bool {
-	mayMissMaster := f.OtherKey || f.OtherGeneration.IsValid() || f.seesOtherCluster() || len(f.View.Strangers) > 0
-	return !mayMissMaster && !f.View.Why.Has(heartbeat.ReasonWitness)
+	return !f.mayMissMaster() && !f.View.Why.Has(heartbeat.ReasonWitness)
+}
+
+// onlyWitnessesAreLeft reports whether this instance and all that it hears are witnesses.
+func (f *Facts) onlyWitnessesAreLeft() bool {
+	canWork := func(p election.PeerView) bool { return f.isLive(p) && !p.Why.Has(heartbeat.ReasonWitness) }
+	return f.View.Why.Has(heartbeat.ReasonWitness) && !f.mayMissMaster() && !slices.ContainsFunc(f.View.Peers, canWork)
 }
 
 // VotesMissing says why there are too few votes to elect a master, or returns "" if there are enough.
@@ -41,10 +51,14 @@ func (f *Facts) VotesMissing() string {
 	if f.View.Awaits {
 		return f.awaitsText()
 	}
-	if !f.advisesForce() {
-		return strings.TrimSuffix(f.View.NoMajority, election.ByForce)
-	}
-	if text, ok := strings.CutSuffix(f.View.NoMajority, election.ByForce); ok && f.Settings.ClusterID != "" {
+	text, forceHelps := strings.CutSuffix(f.View.NoMajority, election.ByForce)
+	switch {
+	case forceHelps && f.onlyWitnessesAreLeft():
+		return text + "; a witness cannot become master: start a machine that can, or repair the network; " +
+			`if all of them are lost for good, follow "Only the witness is left" on the manual's page recover.md`
+	case !f.advisesForce():
+		return text
+	case forceHelps && f.Settings.ClusterID != "":
 		return text + "; if the missing voters surely run nowhere else, run this on " + f.furthestCandidate() +
 			": interlok-ha promote --force --yes"
 	}
@@ -189,7 +203,7 @@ func noRedundancy(f *Facts, l *findings) {
 
 func forcedMaster(f *Facts, l *findings) {
 	votes, needed := f.View.Votes, f.quorumInEffect()
-	l.add(f.isMaster() && votes < needed, admin.ProblemQuorumLost, "",
+	l.add(f.isMaster() && f.View.Forced && votes < needed, admin.ProblemQuorumLost, "",
 		"this instance is master by promote --force, with %d of the %d votes that a master needs: "+
 			"the other instances could elect another master",
 		votes, needed)
@@ -204,8 +218,7 @@ func memberGone(f *Facts, l *findings) {
 		isSuccessor := func(p election.PeerView) bool { return p.Name == name && f.isLive(p) }
 		replaced := name == f.Settings.Name || slices.ContainsFunc(f.View.Peers, isSuccessor)
 		l.add(!f.NoCarrier && !replaced, admin.ProblemMemberGone, name,
-			"%s is gone without a goodbye%s start it again; if it will not return: interlok-ha %s %[1]s", name,
-			hint, f.removeCommand())
+			"%s is gone without a goodbye%s start it again; %s", name, hint, f.removalAdvice(name))
 	}
 }
 

@@ -96,8 +96,8 @@ func silentMembers(f *Facts, l *findings) {
 	for _, m := range f.Unheard {
 		l.add(true, admin.ProblemPeerSilent, m.Name,
 			"no heartbeat has arrived from the member %s at %v since this instance started: start it, open the "+
-				"firewall, or write its new address into failover.peers and restart; if it will not return: "+
-				"interlok-ha members rm %[1]s%[3]s", m.Name, m.Addr.Addr(), hint)
+				"firewall, or write its new address into failover.peers and restart; %s%s",
+			m.Name, m.Addr.Addr(), f.removalAdvice(m.Name), hint)
 	}
 }
 
@@ -107,12 +107,15 @@ func (f *Facts) isAboutRemoved(p admin.Finding) bool {
 	return p.Code == admin.ProblemPeerSilent && f.knowsMembers() && !slices.ContainsFunc(f.Members.Members, isNamed)
 }
 
-// removeCommand returns the subcommand for an instance that will not return.
-func (f *Facts) removeCommand() string {
-	if f.Settings.ClusterID != "" {
-		return "members rm"
+// removalAdvice says what to do about an instance that will not return. Only a master can remove a member.
+func (f *Facts) removalAdvice(name string) string {
+	switch {
+	case f.Settings.ClusterID == "":
+		return "if it will not return: interlok-ha forget " + name
+	case f.isMaster() || f.follows():
+		return "if it will not return: interlok-ha members rm " + name
 	}
-	return "forget"
+	return "if it will not return, run this once there is a master again: interlok-ha members rm " + name
 }
 
 func adviseGreaterQuorum(f *Facts, l *findings) {

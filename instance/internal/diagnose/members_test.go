@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -8,6 +9,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 )
 
@@ -70,5 +72,31 @@ func TestAdvisedIDMovesNoState(t *testing.T) {
 		if !strings.Contains(got, want) || want == "" && strings.Contains(got, "state.dir") {
 			t.Errorf("%q: the advice is %q", sets, got)
 		}
+	}
+}
+
+func TestWitnessNamesTheWayOutIfNoOtherInstanceCan(t *testing.T) {
+	const witness = heartbeat.ReasonWitness
+	for name, tt := range map[string]struct {
+		change   func(*Facts)
+		otherKey bool
+		want     bool
+	}{
+		"alone":                     {change: unready(witness), want: true},
+		"beside another witness":    {change: unready(witness, witness), want: true},
+		"beside a drained instance": {change: unready(witness, drained)},
+		"beside another key":        {change: unready(witness), otherKey: true},
+		"no witness":                {change: unready(0, witness)},
+	} {
+		f := well()
+		tt.change(f)
+		f.View.NoMajority, f.OtherKey = tooFew, tt.otherKey
+		if got := f.VotesMissing(); strings.Contains(got, `"Only the witness is left"`) != tt.want {
+			t.Errorf("%s: %q", name, got)
+		}
+	}
+	page, err := os.ReadFile("../../../docs/recover.md")
+	if err != nil || !strings.Contains(string(page), "## Only the witness is left") {
+		t.Errorf("recover.md lacks the section that the problem names: %v", err)
 	}
 }

@@ -41,10 +41,10 @@ var (
 // ElectionChecks are the checks of an instance that holds elections.
 var ElectionChecks = &Checks{
 	certain: slices.Concat(certainChecks, []check{
-		noCandidate, commitsStall, lacksCommitted, commitsAlone, twins, otherGeneration,
+		noCandidate, forcedMaster, commitsStall, lacksCommitted, commitsAlone, twins, otherGeneration,
 	}),
 	transient: slices.Concat([]check{
-		noMaster, votersNotAgreed, noRedundancy, forcedMaster, memberGone, fenceIsSlow, idleMaster, witnessFails,
+		noMaster, votersNotAgreed, noRedundancy, memberGone, fenceIsSlow, idleMaster, witnessFails,
 		livePeers, masterCacheUnreachable, noMulticast, otherKey, unresolved, noCarrier, commitsInMemory,
 		silentPeers, witnessWithoutQuorum, lacksWork, servicesDiffer, silentMembers, strangers,
 	}, transientChecks),
