@@ -19,7 +19,8 @@ func TestViewOfMaster(t *testing.T) {
 	gone.send(heartbeat.KindHeartbeat)
 	gone.send(heartbeat.KindLeave)
 	v := n.m.View(w.now)
-	if v.State != master || v.Epoch != 1 || v.Position != 0 || v.GuardLeft <= 0 || !v.Follow.Instance.IsZero() || v.Forced {
+	if v.State != master || v.Epoch != 1 || v.Position != 0 || v.GuardLeft <= 0 || !v.Follow.Instance.IsZero() ||
+		v.Forced {
 		t.Errorf("view %+v", v)
 	}
 	if len(v.Peers) != 2 {

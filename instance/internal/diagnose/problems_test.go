@@ -117,7 +117,9 @@ var problemCases = []struct {
 	{"an outdated failover.peers", withMembers, func(f *Facts) {
 		f.SilentPeers, f.Unresolved = []string{"10.0.0.9"}, []string{"old"}
 	}, "", ""},
-	{"a silent member", withMembers, func(f *Facts) { f.Unheard = f.Members.Members }, "peer-silent x", "return: interlok-ha members rm x$"},
+	{"a silent member", withMembers, func(f *Facts) {
+		f.Unheard = f.Members.Members
+	}, "peer-silent x", "return: interlok-ha members rm x$"},
 	{"a silent member, and no master", withMembers, func(f *Facts) {
 		alone(f)
 		f.Unheard = f.Members.Members
@@ -179,7 +181,9 @@ var problemCases = []struct {
 		f.View.Needed = 3
 	}, "quorum-lost!", "1 vote is heard, and the first master"},
 	{"a lost vote", alone, func(f *Facts) { f.View.Unsure = true }, "no-master, quorum-lost!", "lost its saved state"},
-	{"by force", asMaster, func(f *Facts) { f.View.Forced, f.View.Votes = true, 1 }, "quorum-lost!", "1 of the 2 votes"},
+	{"by force", asMaster, func(f *Facts) {
+		f.View.Forced, f.View.Votes = true, 1
+	}, "quorum-lost!", "1 of the 2 votes"},
 	{"a master whose lease runs out", asMaster, func(f *Facts) { f.View.Votes = 1 }, "", ""},
 	{"two masters", nil, func(f *Facts) { f.View.Peers[1].State = heartbeat.StateMaster }, "two-masters b", ""},
 	{"the last master", nil, func(f *Facts) {
