@@ -52,7 +52,8 @@ func adapter(t *testing.T, class string, args ...string) []string {
 			"FileStop.java", "com/adaptris/core/fs/FsHelper.java") // the jar finds the last one by its name
 	}
 	jar := built + "/interlok-ha-profiler.jar"
-	return append([]string{"java", "-XX:TieredStopAtLevel=1", "-javaagent:" + *weaver, "-Dorg.aspectj.weaver.loadtime.configuration=META-INF/profiler-aop.xml",
+	return append([]string{"java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-javaagent:" + *weaver,
+		"-Dorg.aspectj.weaver.loadtime.configuration=META-INF/profiler-aop.xml",
 		"-javaagent:" + jar, "-Dinterlok.ha.id=name", "-cp", built + ":" + jar, class}, args...)
 }
 

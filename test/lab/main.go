@@ -51,7 +51,9 @@ func Main(m *testing.M, wanted bool, around ...func()) int {
 	}
 	defer os.RemoveAll(dir)
 	binary = filepath.Join(dir, "interlok-ha")
-	build := exec.Command("go", "build", "-trimpath", "-o", binary, "github.com/interlok-ha/interlok-ha/cmd/interlok-ha")
+	// `go run` keeps the program in Go's cache, while `go build` would link it again for each package of tests.
+	build := exec.Command("go", "run", "-trimpath", "-exec=install -t '"+dir+"'",
+		"github.com/interlok-ha/interlok-ha/cmd/interlok-ha")
 	build.Dir = "../.." // the benchmarks are another module
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
