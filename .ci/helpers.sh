@@ -10,6 +10,9 @@ day_night() { if night; then echo "$2"; else echo "$1"; fi; }
 # full prints the flag that gives the system tests their full counts at night.
 full() { day_night '' -full; }
 
+# is_due PATHSPEC... is true at night, and by day if those files differ from the latest release's.
+is_due() { night || ! git -C "$ROOT" diff --quiet "$(<"$ROOT/test/compat/testdata/latest")" -- "$@"; }
+
 # need TOOL[:PACKAGE]... installs the Debian package of each tool that is missing. A tool is a command or a path.
 need() {
 	local tool missing=() sudo=()
@@ -59,12 +62,12 @@ go_tool() {
 	fi
 }
 
-# workspace MODULE prints the path of a go.work with the root and that module. Go compiles the root's packages again for
-# each version of them that a module requires, even if the module replaces it, but not in a workspace.
+# workspace MODULE... prints the path of a go.work with the root and those modules. Go compiles the root's packages
+# again for each version of them that a module requires, even if the module replaces it, but not in a workspace.
 workspace() {
 	local -x GOWORK
 	GOWORK=$(mktemp -d -p "$tmp")/go.work
-	go work init "$ROOT" && go work use "$ROOT/$1" && echo "$GOWORK"
+	go work init "$ROOT" && go work use "${@/#/$ROOT/}" && echo "$GOWORK"
 }
 
 # go_in MODULE ARG... runs go in a module's folder and workspace.

@@ -45,7 +45,9 @@ step_fuzz() {
 	done
 }
 
+# The models do not depend on the Go code, so the same models give the same result.
 step_model() {
+	is_due test/model || { echo "the models are those of the latest release"; return 0; }
 	need spin
 	need_gcc
 	bash test/model/run.sh "$(day_night quick full)"
@@ -67,7 +69,7 @@ step_adapters() {
 	for file in profiler/*/go.mod; do
 		go_in "${file%/go.mod}" test $(day_night '' -race) -count=1 -shuffle=on -timeout=5m ./...
 	done
-	go -C examples/kafka test -count=1 ./...
+	go_in examples/kafka test -count=1 ./...
 	go_in test/frameworks test $(day_night '' '-race -tags=gin') -count=1 ./... # Gin takes long to compile
 	go_test -timeout=20m ./test/install -run='^TestAdapters$'
 }

@@ -18,7 +18,7 @@ step_format() {
 step_vet() {
 	local os
 	go -C test/tools build -o "$tmp/typecheck" ./typecheck
-	for os in darwin windows freebsd; do
+	for os in darwin windows $(day_night '' freebsd); do
 		echo "GOOS=$os"
 		GOOS=$os "$tmp/typecheck" .
 	done
@@ -27,11 +27,10 @@ step_vet() {
 # packages_to_lint MODULE prints the folders of a module's packages. By day, a package is left out if its source is
 # that of the latest release.
 packages_to_lint() {
-	local release folder
-	release=$(<test/compat/testdata/latest)
+	local folder
 	go -C "$1" list -e -find -f '{{.Dir}}' ./... | while read -r folder; do
 		folder=.${folder#"$ROOT"}
-		if night || ! git diff --quiet "$release" -- ":(glob)$folder/*.go" .golangci.yml; then echo "$folder"; fi
+		if is_due ":(glob)$folder/*.go" .golangci.yml; then echo "$folder"; fi
 	done
 }
 

@@ -91,6 +91,8 @@ step_python() {
 # Kafka, NATS and RabbitMQ.
 step_brokers() {
 	! night || need java:default-jre-headless mvn:maven rabbitmq-server
+	local -x GOWORK
+	GOWORK=$(workspace test/adapters examples/kafka)
 	cd test/adapters
 	go_test -timeout=20m . $(full)
 }

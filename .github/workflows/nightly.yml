@@ -27,7 +27,7 @@ jobs:
           - witness brokers python redis java
           - units package
           - kubernetes
-          - format lint api compat adapters weave cover portable benchtests
+          - format vet lint api compat adapters weave cover portable benchtests
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     container:
