@@ -29,8 +29,8 @@ func ownFault(f *Facts, l *findings) {
 		"the state directory cannot be written, so a restart would forget the epoch and a drain: is the disk full?")
 }
 
-// mayMissMaster reports whether an instance with another key, cluster name or generation is heard. That one may be
-// master already, so promote --force could make a second master.
+// mayMissMaster reports whether heartbeats arrive from an instance with another key, cluster name or generation. That
+// one may be master already, so promote --force could make a second master.
 func (f *Facts) mayMissMaster() bool {
 	return f.OtherKey || f.OtherGeneration.IsValid() || f.seesOtherCluster() || len(f.View.Strangers) > 0
 }
@@ -40,7 +40,7 @@ func (f *Facts) advisesForce() bool {
 	return !f.mayMissMaster() && !f.View.Why.Has(heartbeat.ReasonWitness)
 }
 
-// onlyWitnessesAreLeft reports whether this instance and all that it hears are witnesses.
+// onlyWitnessesAreLeft reports whether this instance and all its live peers are witnesses.
 func (f *Facts) onlyWitnessesAreLeft() bool {
 	canWork := func(p election.PeerView) bool { return f.isLive(p) && !p.Why.Has(heartbeat.ReasonWitness) }
 	return f.View.Why.Has(heartbeat.ReasonWitness) && !f.mayMissMaster() && !slices.ContainsFunc(f.View.Peers, canWork)
@@ -55,7 +55,7 @@ func (f *Facts) VotesMissing() string {
 	switch {
 	case forceHelps && f.onlyWitnessesAreLeft():
 		return text + "; a witness cannot become master: start a machine that can, or repair the network; " +
-			`if all of them are lost for good, follow "Only the witness is left" on the manual's page recover.md`
+			`if all of them are lost for good, follow "Only the witness is left" in docs/recover.md`
 	case !f.advisesForce():
 		return text
 	case forceHelps && f.Settings.ClusterID != "":
