@@ -38,11 +38,24 @@ func TestProblemsAreTold(t *testing.T) {
 		{[]admin.Finding{a}, "warn key at x"},
 	} {
 		log.Reset()
-		n.logProblems(step.now, logged)
+		n.logProblems(step.now, false, logged)
 		got := strings.NewReplacer(`{"level":"`, "", `","problem":"`, " ", `","message":"`, " ", `"}`, "", "\n", "").Replace(log.String())
 		if got != step.want {
 			t.Errorf("%v: logged %q, want %q", step.now, got, step.want)
 		}
+	}
+}
+
+func TestForcedMasterIsLoggedAlthoughTheQuorumWasLostBefore(t *testing.T) {
+	var log bytes.Buffer
+	n, logged := &Node{o: Config{Log: zerolog.New(&log)}}, map[admin.Finding]string{}
+	n.logProblems([]admin.Finding{{Code: admin.ProblemQuorumLost, Text: "too few votes"}}, false, logged)
+	for range 2 {
+		n.logProblems([]admin.Finding{{Code: admin.ProblemQuorumLost, Text: "master by force"}}, true, logged)
+	}
+	got := log.String()
+	if strings.Count(got, "master by force") != 1 || !strings.Contains(got, "No longer: too few votes") {
+		t.Errorf("the log is %s", got)
 	}
 }
 

@@ -40,16 +40,19 @@ func (n *Node) watchProblems(ctx context.Context) error {
 			problems = problems[1:]
 		}
 		wasDown = isDown
-		n.logProblems(problems, logged)
+		n.logProblems(problems, v.Forced && roles.IsMaster(v.State), logged)
 	})
 }
 
 // logProblems logs the problems that have begun or ended since its last call. Between calls, it keeps the
 // texts of the ongoing problems in the given map.
-func (n *Node) logProblems(present []admin.Finding, logged map[admin.Finding]string) {
+func (n *Node) logProblems(present []admin.Finding, isForcedMaster bool, logged map[admin.Finding]string) {
 	ended := maps.Clone(logged)
 	for _, p := range present {
 		key := diagnose.KeyOf(p)
+		if isForcedMaster && p.Code == admin.ProblemQuorumLost {
+			key.Of = "forced" // the danger is now a second master, which needs a warning of its own
+		}
 		delete(ended, key)
 		if logged[key] == "" {
 			logged[key] = p.Text
