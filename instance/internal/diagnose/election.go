@@ -40,10 +40,14 @@ func (f *Facts) advisesForce() bool {
 	return !f.mayMissMaster() && !f.View.Why.Has(heartbeat.ReasonWitness)
 }
 
-// onlyWitnessesAreLeft reports whether this instance and all its live peers are witnesses.
-func (f *Facts) onlyWitnessesAreLeft() bool {
+// witnessAdvice says what to do about missing votes if this instance is a witness, which cannot be forced.
+func (f *Facts) witnessAdvice() string {
 	canWork := func(p election.PeerView) bool { return f.isLive(p) && !p.Why.Has(heartbeat.ReasonWitness) }
-	return f.View.Why.Has(heartbeat.ReasonWitness) && !f.mayMissMaster() && !slices.ContainsFunc(f.View.Peers, canWork)
+	if i := slices.IndexFunc(f.View.Peers, canWork); i >= 0 {
+		return "a witness cannot become master: interlok-ha status on " + f.View.Peers[i].Name + " says what to do"
+	}
+	return "a witness cannot become master: start a machine that can, or repair the network; " +
+		`if all of them are lost for good, follow "Only the witness is left" in docs/recover.md`
 }
 
 // VotesMissing says why there are too few votes to elect a master, or returns "" if there are enough.
@@ -53,12 +57,11 @@ func (f *Facts) VotesMissing() string {
 	}
 	text, forceHelps := strings.CutSuffix(f.View.NoMajority, election.ByForce)
 	switch {
-	case forceHelps && f.onlyWitnessesAreLeft():
-		return text + "; a witness cannot become master: start a machine that can, or repair the network; " +
-			`if all of them are lost for good, follow "Only the witness is left" in docs/recover.md`
-	case !f.advisesForce():
+	case !forceHelps || f.mayMissMaster():
 		return text
-	case forceHelps && f.Settings.ClusterID != "":
+	case f.View.Why.Has(heartbeat.ReasonWitness):
+		return text + "; " + f.witnessAdvice()
+	case f.Settings.ClusterID != "":
 		return text + "; if the missing voters surely run nowhere else, run this on " + f.furthestCandidate() +
 			": interlok-ha promote --force --yes"
 	}

@@ -75,24 +75,24 @@ func TestAdvisedIDMovesNoState(t *testing.T) {
 	}
 }
 
-func TestWitnessNamesTheWayOutIfNoOtherInstanceCan(t *testing.T) {
-	const witness = heartbeat.ReasonWitness
+func TestWitnessNamesTheWayOut(t *testing.T) {
+	const witness, section = heartbeat.ReasonWitness, `"Only the witness is left" in docs/recover.md`
 	for name, tt := range map[string]struct {
 		change   func(*Facts)
 		otherKey bool
-		want     bool
+		ends     string
 	}{
-		"alone":                     {change: unready(witness), want: true},
-		"beside another witness":    {change: unready(witness, witness), want: true},
-		"beside a drained instance": {change: unready(witness, drained)},
-		"beside another key":        {change: unready(witness), otherKey: true},
-		"no witness":                {change: unready(0, witness)},
+		"alone":                  {change: unready(witness), ends: section},
+		"beside another witness": {change: unready(witness, witness), ends: section},
+		"beside a candidate":     {change: unready(witness, witness, 0), ends: "status on c says what to do"},
+		"beside another key":     {change: unready(witness), otherKey: true, ends: "2 votes are needed"},
+		"no witness":             {change: unready(0, witness), ends: election.ByForce},
 	} {
 		f := well()
 		tt.change(f)
 		f.View.NoMajority, f.OtherKey = tooFew, tt.otherKey
-		if got := f.VotesMissing(); strings.Contains(got, `"Only the witness is left"`) != tt.want {
-			t.Errorf("%s: %q", name, got)
+		if got := f.VotesMissing(); !strings.HasSuffix(got, tt.ends) {
+			t.Errorf("%s: %q, want %q at the end", name, got, tt.ends)
 		}
 	}
 	page, err := os.ReadFile("../../../docs/recover.md")
