@@ -301,16 +301,18 @@ func TestClose(t *testing.T) {
 // TestNoWeaving starts adapters that could only publish without a fence.
 func TestNoWeaving(t *testing.T) {
 	command := adapter(t, "Main", t.TempDir(), "1")
+	at := slices.Index(command, "-javaagent:"+*weaver)
 	for _, tt := range []struct {
 		name, agent, url, why string
 	}{
 		{"no agent", "-Dno", "http://127.0.0.1:1", "Interlok's classes are not woven"},
-		{"no instance", command[2], "", "interlok-ha did not start it"},
+		{"no instance", command[at], "", "interlok-ha did not start it"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), soon)
 			defer cancel()
-			cmd := exec.CommandContext(ctx, command[0], slices.Replace(slices.Clone(command[1:]), 1, 2, tt.agent)...)
+			changed := slices.Replace(slices.Clone(command), at, at+1, tt.agent)
+			cmd := exec.CommandContext(ctx, changed[0], changed[1:]...)
 			if tt.url != "" {
 				cmd.Env = append(os.Environ(), "INTERLOK_HA_URL="+tt.url)
 			}
