@@ -1,6 +1,7 @@
 package life
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -11,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/internal/boottime"
 )
 
@@ -304,8 +306,26 @@ func (l *life) useUpDescriptors(h *host) func() {
 	open, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", p.Pid))
 	_ = unix.Prlimit(p.Pid, unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: uint64(len(open)), Max: limit.Max}, nil)
 	return func() {
+		h.refusedAt = boottime.Now()
 		if p.Signal(syscall.Signal(0)) == nil {
 			_ = unix.Prlimit(p.Pid, unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: limit.Max, Max: limit.Max}, nil)
+		}
+	}
+}
+
+// acknowledgeUnreportedSteps clears the problem stop-timeout on a host whose instance has just lacked descriptors. A
+// program with workflows stops only after its last report, for which that instance could accept no connection. So the
+// kill has really happened, and an operator would acknowledge it.
+func (l *life) acknowledgeUnreportedSteps() {
+	for _, h := range l.hosts {
+		has := func(code string) bool { return h.status != nil && slices.ContainsFunc(h.status.Problems, is(code)) }
+		couldNotReport := (l.has("workflows") || l.has("python")) && h.refusedAt > 0 &&
+			boottime.Now() < h.refusedAt+5*l.lease
+		if couldNotReport && has(admin.ProblemStopTimeout) && !has(admin.ProblemEntriesLost) {
+			l.t.Logf("the lack of descriptors on %s excuses a stop that took too long", h.name)
+			ctx, cancel := context.WithTimeout(context.Background(), longStall)
+			_, _ = h.api().Acknowledge(ctx) // after an error the report stays, and the next call tries again
+			cancel()
 		}
 	}
 }

@@ -68,6 +68,7 @@ type host struct {
 	flaps      bool          // that answer had the problem flapping too
 	since      time.Duration // fair time since which it answers
 	greenSince time.Duration // fair time since which it has no problem
+	refusedAt  time.Duration // when its instance last had no descriptor for a connection; 0 if never
 	stopped    map[part]int  // number of faults that freeze or starve each part
 }
 

@@ -91,6 +91,7 @@ func (l *life) judge() {
 	}
 	l.judgeOne()
 	l.judgeJobs()
+	l.acknowledgeUnreportedSteps()
 	l.judgeBack()
 	l.judgeHonest()
 }
