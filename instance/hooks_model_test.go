@@ -106,6 +106,9 @@ type hooksRun struct {
 	ctx   context.Context
 	span  profiler.Span
 	steps []openStep
+
+	begun int          // how many workflows of the message had begun with this one
+	ended []*truthStep // its own steps that have ended
 }
 
 type openStep struct {

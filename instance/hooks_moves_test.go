@@ -49,6 +49,7 @@ func (w *hooksWorld) begin(id string) *hooksRun {
 	m.begin(w.hear(id, func() {
 		r.ctx, r.span = w.master.profiler.Workflow("orders", options...).Begin(context.Background(), id)
 	}))
+	r.begun = m.begun
 	if fenced {
 		w.agreed(id, "")
 		r.ctx = context.WithoutCancel(r.ctx) // its steps may go on when it has ended
@@ -166,7 +167,7 @@ func (w *hooksWorld) endStep(r *hooksRun, completed bool) {
 	w.note("end %s of %s, completed %v", s.name, r.id, completed)
 	w.hear(r.id, func() { s.span.End(outcome(completed)) })
 	w.truth[r.id].stop(s.truthStep, completed)
-	r.steps = slices.Delete(r.steps, i, i+1)
+	r.steps, r.ended = slices.Delete(r.steps, i, i+1), append(r.ended, s.truthStep)
 }
 
 // post reports a step over HTTP or the stream.
@@ -301,7 +302,12 @@ func (w *hooksWorld) unsettled(r *hooksRun) {
 		if s.begun != m.begun { // a later workflow may have done it again
 			continue
 		}
-		if slices.ContainsFunc(m.steps, func(o *truthStep) bool { return o.name == s.name && o.phase == profiler.Completed }) {
+		isDone := func(o *truthStep) bool { return o.name == s.name && o.phase == profiler.Completed }
+		isDoneByAnother := func(o *truthStep) bool { return isDone(o) && !slices.Contains(r.ended, o) }
+		if r.begun != m.begun && slices.ContainsFunc(m.steps, isDoneByAnother) {
+			continue // a later workflow may have overtaken this one, and done it already
+		}
+		if slices.ContainsFunc(m.steps, isDone) {
 			w.count["published, and begun again"]++
 		}
 		if msg, _ := w.master.mirror.Get(r.id); !msg.Unsettled() {
