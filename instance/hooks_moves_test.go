@@ -132,6 +132,9 @@ func (w *hooksWorld) fence(r *hooksRun) {
 	} else if !agreed {
 		w.count["refused"]++
 		m.refused = true
+		if !refused { // its workflows have ended by themselves while it waited, so the message may count as failed
+			m.inherited = false
+		}
 		m.drop(s.truthStep)
 		if m.untold && asked {
 			m.untold = false

@@ -34,6 +34,7 @@ type truth struct {
 	// A workflow that completes the message erases no doubt that another one has left.
 	wrapped, posted bool // whether each of the two workflows has had the message
 	mayKeepDoubt    bool // both have, and a publish was in doubt when one of them completed
+	begunAgain      bool // a workflow has begun since the last completion
 }
 
 // truthStep is one run of a step.
@@ -68,6 +69,7 @@ func (m *truth) begin(dropped uint64, untold bool) {
 	}
 	m.runs++
 	m.begun++
+	m.begunAgain = true
 	m.set(mirror.InFlight)
 }
 
@@ -75,6 +77,7 @@ func (m *truth) begin(dropped uint64, untold bool) {
 func (m *truth) end(completed, interrupted, told bool) {
 	m.runs--
 	m.completed = m.completed || completed
+	m.begunAgain = m.begunAgain && !completed
 	m.close(interrupted && !completed, told)
 }
 
@@ -95,7 +98,9 @@ func (m *truth) close(interrupted, told bool) {
 		inDoubt := slices.ContainsFunc(m.steps, func(s *truthStep) bool {
 			return s.publish() && s.phase != profiler.Completed
 		})
-		m.mayKeepDoubt = m.wrapped && m.posted && (inDoubt || m.vague || m.mayKeepDoubt)
+		inDoubt = inDoubt || m.mayKeepDoubt
+		// The mirror also keeps the doubt if it has missed the completion, or the workflow has begun again since.
+		m.mayKeepDoubt = m.wrapped && m.posted && (inDoubt || m.vague) || inDoubt && (m.vague || m.begunAgain)
 		m.steps, m.vague = nil, false
 		m.set(mirror.Done)
 	case m.inherited && m.refused: // no sender may be left to deliver it again
