@@ -89,6 +89,9 @@ func (f *flight) message(steps []Step) Message {
 	return m
 }
 
+// isNew reports whether the flight has never been written to the cache. The first write sets its epoch.
+func (f *flight) isNew() bool { return f.Epoch == 0 }
+
 // later reports whether a is newer than b. Both are values of profiler.Event.Flight, which may wrap around.
 func later(a, b uint32) bool { return int32(a-b) > 0 }
 

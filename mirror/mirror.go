@@ -75,6 +75,8 @@ type Mirror struct {
 	unheld  time.Duration // end of the lease when commits began to fail; 0 after a success
 	buf     []byte        // reused for the bytes of each message
 	steps   []Step        // reused for the steps of each message
+
+	unwritten int // number of new flights that Observe has put into the book, and has not written yet
 }
 
 var (
@@ -145,6 +147,9 @@ func (m *Mirror) Observe(batch []profiler.Event) {
 		for i := range part {
 			if f := m.book.apply(&part[i]); f != nil && !f.dirty {
 				f.dirty = true
+				if f.isNew() {
+					m.unwritten++
+				}
 				dirty = append(dirty, f)
 			}
 		}
@@ -171,6 +176,9 @@ func (m *Mirror) Lost(events uint64) {
 // write writes the present state of a message to the cache, without waiting for slaves, and returns the
 // position of the log record. The caller holds m.mu.
 func (m *Mirror) write(f *flight) (at cache.Pos, err error) {
+	if f.dirty && f.isNew() {
+		m.unwritten--
+	}
 	f.dirty = false
 	if m.book.flights[f.ID] != f {
 		return at, cache.ErrNotMaster // the message began in an earlier term
@@ -376,9 +384,9 @@ func (m *Mirror) Seen(id string) bool {
 // not reached the Mirror yet, but will need room too.
 func (m *Mirror) Full(id string, size, open int) error {
 	m.mu.Lock()
-	known := len(m.book.flights)
-	m.mu.Unlock()
-	return m.named.Room(id, size, max(0, open-known))
+	defer m.mu.Unlock() // a message that was written meanwhile would count twice
+	written := max(0, len(m.book.flights)-m.unwritten)
+	return m.named.Room(id, size, max(0, open-written))
 }
 
 // Left reports whether the cache lists a message as in flight, no matter which master began it.

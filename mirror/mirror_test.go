@@ -392,3 +392,21 @@ func TestEnded(t *testing.T) {
 		t.Error("a message that was begun again does not run")
 	}
 }
+
+// A message takes one place, whether it is in the profiler's queue, being written, or in the cache.
+func TestFullCountsAMessageOnceOnItsWayToTheCache(t *testing.T) {
+	a := start(t, "a", func(cfg *cache.Config) { cfg.MaxInFlight = 2 })
+	a.promote(t, 1)
+	orders := a.profiler.Workflow("orders")
+	for i := range 300 {
+		id := fmt.Sprint(i)
+		_, span := orders.Begin(t.Context(), id)
+		for ; !a.Left(id); runtime.Gosched() {
+			if second, third := a.Full("next", 0, 1), a.Full("next", 0, 2); second != nil || third == nil {
+				t.Fatalf("beside message %s, a second one gets %v, and a third one %v", id, second, third)
+			}
+		}
+		span.End(nil)
+		a.settledHere(t)
+	}
+}
