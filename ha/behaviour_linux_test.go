@@ -2,6 +2,7 @@ package ha_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,7 +27,7 @@ import (
 func cluster(t *testing.T, n int, cfg ha.Config, setUp func(*hatest.Instance)) *hatest.Cluster {
 	t.Helper()
 	system.Test(t)
-	cfg.Lease = 2500 * time.Millisecond
+	cfg.Lease = cmp.Or(cfg.Lease, 2500*time.Millisecond)
 	return hatest.New(t, n, cfg, setUp)
 }
 
@@ -214,6 +215,7 @@ func TestFullMapSaysSo(t *testing.T) {
 			log := new(logText)
 			a := cluster(t, 1, ha.Config{
 				NoEviction: noEviction,
+				Lease:      8 * time.Second, // the large puts can stall a busy machine under the race detector
 				Log:        slog.New(slog.NewTextHandler(log, nil)),
 				Set:        []string{"failover.cache.max.bytes=16M"},
 			}, nil).Master()
