@@ -384,7 +384,7 @@ func (m *Mirror) Seen(id string) bool {
 // not reached the Mirror yet, but will need room too.
 func (m *Mirror) Full(id string, size, open int) error {
 	m.mu.Lock()
-	defer m.mu.Unlock() // a message that was written meanwhile would count twice
+	defer m.mu.Unlock() // without the lock, a message that is written before Room looks would count twice
 	written := max(0, len(m.book.flights)-m.unwritten)
 	return m.named.Room(id, size, max(0, open-written))
 }

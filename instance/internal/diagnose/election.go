@@ -30,7 +30,7 @@ func ownFault(f *Facts, l *findings) {
 }
 
 // mayMissMaster reports whether heartbeats arrive from an instance with another key, cluster name or generation. That
-// one may be master already, so promote --force could make a second master.
+// instance may be master already, so promote --force could make a second master.
 func (f *Facts) mayMissMaster() bool {
 	return f.OtherKey || f.OtherGeneration.IsValid() || f.seesOtherCluster() || len(f.View.Strangers) > 0
 }
