@@ -28,7 +28,7 @@ var latestRelease string
 func releases() []string {
 	latest := strings.TrimSpace(latestRelease)
 	if *all {
-		return []string{"276abd0", "1a2e3ab", "205b947d", "87d90f19", latest}
+		return []string{"276abd0", "1a2e3ab", "205b947d", "87d90f19", release040, latest}
 	}
 	return []string{latest}
 }
@@ -134,9 +134,9 @@ func compareProgram(t *testing.T, released string) {
 	}
 }
 
-// helpers are packages for tests and demonstrations: no program imports them.
+// helpers matches the packages that serve only this project's tests and examples. No program imports them.
 var helpers = regexp.MustCompile(
-	`/((election|position|cache|engine|profiler|witness)test|test|examples|demo|bench)(/|:|$)`)
+	`/((election|position|cache|engine|witness)test|test|examples|bench)(/|:|$)`)
 
 // TestAPI compares what the packages export, those of the adapters too.
 func TestAPI(t *testing.T) {
