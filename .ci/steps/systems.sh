@@ -67,12 +67,12 @@ step_witness() {
 # The program keeps what the latest release promised. At night that release's own tests run too.
 # This step and the step api need the whole history.
 step_compat() {
+	need_venv
 	if night; then
-		need_venv
 		need redis-server /usr/lib/python3/dist-packages/redis:python3-redis
 		go_test -timeout=60m ./test/compat -skip=TestAPI -all
 	else
-		go_test -timeout=20m ./test/compat -run='TestProgram|TestStateAndBackup|TestMixedCluster'
+		go_test -timeout=20m ./test/compat -run='TestProgram|TestStateAndBackup|TestMixedCluster|TestOutcomes'
 	fi
 }
 

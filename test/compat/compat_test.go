@@ -23,14 +23,25 @@ var all = flag.Bool("all", false, "also compare with the earlier releases, and r
 //go:embed testdata/latest
 var latestRelease string
 
-// releases returns the commits to compare with. The latest release has kept the promises of those before it, so a daily
-// run needs no other.
+const (
+	release040 = "6eb351f3"
+	release050 = "61518fac"
+)
+
+// releases returns the commits to compare with, the oldest first. The latest release has kept the promises of those
+// before it, so a daily run needs no other.
 func releases() []string {
 	latest := strings.TrimSpace(latestRelease)
 	if *all {
-		return []string{"276abd0", "1a2e3ab", "205b947d", "87d90f19", release040, latest}
+		return slices.Compact([]string{"276abd0", "1a2e3ab", "205b947d", "87d90f19", release040, release050, latest})
 	}
 	return []string{latest}
+}
+
+// releasesSince returns those of [releases] that are not older than first.
+func releasesSince(first string) []string {
+	list := releases()
+	return list[max(slices.Index(list, first), 0):]
 }
 
 // programOf returns the program of a commit. It lies beside today's, so the tests share it, and lab removes it.
@@ -39,9 +50,22 @@ func programOf(t *testing.T, commit string) string {
 	system.Test(t)
 	program := lab.Binary() + "-" + commit
 	if _, err := os.Stat(program); err != nil {
-		lab.Do(t, lab.Source(t, commit), "go", "build", "-trimpath", "-o", program, "./cmd/interlok-ha")
+		lab.Do(t, sourceOf(t, commit), "go", "build", "-trimpath", "-o", program, "./cmd/interlok-ha")
 	}
 	return program
+}
+
+// sourceOf returns the source of a commit, with today's users' programs in it. The tests share it like the program.
+func sourceOf(t *testing.T, commit string) string {
+	t.Helper()
+	source := lab.Binary() + "-source-" + commit
+	if _, err := os.Stat(source); err != nil {
+		lab.Do(t, ".", "mv", lab.Source(t, commit), source)
+		programs := filepath.Join(source, "test/compat", programsDir)
+		check(os.RemoveAll(programs))
+		check(os.CopyFS(programs, os.DirFS(programsDir)))
+	}
+	return source
 }
 
 func TestMain(m *testing.M) {

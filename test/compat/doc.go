@@ -5,7 +5,31 @@
 // tests and examples run against today's code, as far as they use only exported names.
 //
 // The release's adapters have to build with today's core. What either version has stored has to open in the other, and
-// both have to work in one cluster; the tests for that are in release040_test.go and formats_test.go.
+// both have to work in one cluster; the tests for that are in stored_test.go and formats_test.go.
 //
 // testdata/exceptions.txt lists the facts and tests that were given up on purpose, each with its reason.
+//
+// # Outcomes
+//
+// The tests TestOutcomes… build a user's whole program against a release and against today's code. Each build runs as
+// the command of an instance of its own version, and meets the same scenario. These outcomes have to be equal: the
+// lines on the program's standard output, its HTTP responses, the final states of the messages, which of them are
+// listed as repeated, and the user's own entries. With -all, the earlier releases are compared too, and each released
+// build also runs under today's instance.
+//
+// Before you change a default, add the program that relies on it:
+//
+//  1. Write testdata/programs/NAME/main.go or main.py, with only what the release has. It prints each effect with its
+//     key, and nothing that depends on time or chance. It prints "ready" when it has started; world.Serve does that.
+//     Files in its working directory make its receivers fail or wait.
+//  2. Write a test TestOutcomesOfNAME in a file outcomes_SUBJECT_test.go, which passes a scenario to compareOutcomes.
+//     The methods in trial_test.go send requests, call subcommands, and crash or stop the instance. End the scenario
+//     only when nothing changes any more, as after awaitEnd.
+//  3. If the program imports an adapter, name the adapter's folder in userProgram.modules. The program needs no go.mod,
+//     and may import whatever that module requires. The program kafka is an example, and contains its own broker.
+//  4. Run `SYSTEM_TESTS=1 go test ./test/compat -v -run TestOutcomesOfNAME`, and read the outcomes that it logs.
+//
+// If a difference is a corrected wrong result, copy it from the failure into the program's file corrected.txt, below a
+// comment with the reason. The test then requires that difference. Each program is linked twice, so extend an existing
+// one where that fits.
 package compat

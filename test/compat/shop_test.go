@@ -63,6 +63,9 @@ func shop(workflow, id, shipping string) {
 // sale is what a shop has printed. charge and ship are the keys of the effects, and are empty if these have not run.
 type sale struct{ charge, ship, receipt, end string }
 
+// effects returns the sale without its end.
+func (s sale) effects() sale { return sale{charge: s.charge, ship: s.ship, receipt: s.receipt} }
+
 // deliver runs a shop with the instance at the given socket.
 func deliver(t *testing.T, socket, workflow, id, shipping string) sale {
 	t.Helper()

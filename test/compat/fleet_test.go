@@ -1,0 +1,102 @@
+//go:build linux
+
+package compat
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/test/lab"
+)
+
+// fleet is a cluster that commits on disk, and whose instances can change their program.
+type fleet struct {
+	*lab.Cluster
+	t        *testing.T
+	running  map[string]*lab.Instance
+	programs map[string]string
+}
+
+func newFleet(t *testing.T, quorum int) *fleet {
+	// A busy machine keeps a lease of 2 s.
+	c := lab.New(t, fmt.Sprint("failover.quorum=", quorum), "failover.cache.commit=disk",
+		"failover.delay=100ms", "failover.retries=20", "failover.alone.wait=0")
+	return &fleet{Cluster: c, t: t, running: map[string]*lab.Instance{}, programs: map[string]string{}}
+}
+
+// restart stops the named instances as far as they run, starts them with a program, and waits until all are in sync.
+func (f *fleet) restart(program string, names ...string) {
+	f.t.Helper()
+	for _, name := range names {
+		if i := f.running[name]; i != nil {
+			i.Signal(syscall.SIGTERM)
+			i.Exit(time.Minute)
+		}
+		f.start(program, name)
+	}
+	f.awaitSync()
+}
+
+func (f *fleet) start(program, name string) {
+	f.running[name], f.programs[name] = f.Run(lab.Run{Name: name, Program: []string{program, "run"}}), program
+}
+
+func (f *fleet) awaitSync() {
+	f.t.Helper()
+	f.Settled(time.Minute).WaitStatus("all slaves in sync", time.Minute, func(s admin.Status) bool {
+		return s.Cache != nil && len(s.Cache.InSync) == len(f.running)-1 && !s.Instance.Starting
+	})
+}
+
+// rollOut restarts one instance at a time, and calls between after each. The master goes first, so that each program
+// is the master of the other at some time.
+func (f *fleet) rollOut(program string, between func()) {
+	f.t.Helper()
+	first := f.master()
+	others := slices.DeleteFunc(slices.Sorted(maps.Keys(f.running)), func(name string) bool { return name == first })
+	for _, name := range append([]string{first}, others...) {
+		f.restart(program, name)
+		between()
+	}
+}
+
+func (f *fleet) master() string { return f.Settled(time.Minute).Name }
+
+// do calls a subcommand with the program that the named instance runs.
+func (f *fleet) do(name string, args ...string) string {
+	f.t.Helper()
+	return lab.Do(f.t, f.Dir, f.programs[name], append(args, "--socket", f.Socket(name))...)
+}
+
+// entries returns the entries in the copy of the named instance, without their ages.
+func (f *fleet) entries(name string) (list []string) {
+	f.t.Helper()
+	for line := range strings.Lines(f.do(name, "cache", "export")) {
+		var entry map[string]any
+		if json.Unmarshal([]byte(line), &entry) == nil && entry["key"] != nil {
+			delete(entry, "ageMs")
+			list = append(list, string(must(json.Marshal(entry))))
+		}
+	}
+	slices.Sort(list)
+	return list
+}
+
+// expectEntries fails the test unless each instance has exactly these entries.
+func (f *fleet) expectEntries(want []string) {
+	f.t.Helper()
+	for name, program := range f.programs {
+		if got := f.entries(name); !slices.Equal(got, want) {
+			f.t.Fatalf("%s with %s has the entries\n%s\nwant\n%s",
+				name, filepath.Base(program), strings.Join(got, "\n"), strings.Join(want, "\n"))
+		}
+	}
+}

@@ -1,0 +1,47 @@
+//go:build linux
+
+package compat
+
+import (
+	"syscall"
+	"testing"
+)
+
+// abandonAndRepeat sends a request whose caller leaves while the handler waits for the stock, and then repeats it.
+func abandonAndRepeat(r *trial, path, id string) {
+	r.create("no-stock")
+	leave := r.postAndLeave(path, "", "Message-Id: "+id)
+	r.await("waiting "+id, 1)
+	leave()
+	r.awaitEnd(id)
+	r.remove("no-stock")
+	r.post(path, "", "Message-Id: "+id)
+}
+
+func TestOutcomesOfWovenSteps(t *testing.T) {
+	compareOutcomes(t, userProgram{name: "woven", since: release040, woven: true}, func(r *trial) {
+		abandonAndRepeat(r, "/bookings", "b-1")
+
+		r.do("cache", "put", "customer-7", "credit=100")
+		r.post("/orders/o-1/customer-7", "")
+		r.awaitEnd("o-1")
+	})
+}
+
+func TestOutcomesOfWrappedSteps(t *testing.T) {
+	compareOutcomes(t, userProgram{name: "wrapped", since: release040}, func(r *trial) {
+		abandonAndRepeat(r, "/bookings", "b-1")
+
+		r.post("/invoices", "", "Message-Id: o-1")
+		r.create("no-mail")
+		r.post("/invoices", "", "Message-Id: o-2")
+		r.remove("no-mail")
+		r.post("/invoices", "", "Message-Id: o-2")
+		r.awaitEnd("invoice-o-1", "invoice-o-2")
+		r.post("/newsletters?count=4", "", "Message-Id: n-1")
+		r.awaitEnd("n-1-0", "n-1-1", "n-1-2", "n-1-3")
+
+		r.restart(syscall.SIGTERM)
+		r.post("/invoices", "", "Message-Id: o-1")
+	})
+}

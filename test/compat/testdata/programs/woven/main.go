@@ -1,0 +1,53 @@
+// This program marks its steps with comments, like the sample in docs/reference/hooks.md.
+package main
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+
+	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/profiler/httphook"
+	"github.com/interlok-ha/interlok-ha/test/compat/testdata/programs/world"
+)
+
+type Customer struct{ ID string }
+
+type Order struct {
+	ID    string
+	Buyer Customer
+}
+
+//profiler:step orders workflow
+func handle(ctx context.Context, o Order) error { return send(ctx, o.Buyer, pack(ctx, o)) }
+
+//profiler:step pack
+func pack(_ context.Context, o Order) string { return "the parcel of " + o.ID }
+
+//profiler:step send producer fence
+func send(_ context.Context, to Customer, parcel string) error {
+	_, err := fmt.Println("sent", parcel, "to", to.ID)
+	return err
+}
+
+//profiler:step stock
+func inStock(ctx context.Context) bool { return world.WaitWhile(ctx, "no-stock") == nil }
+
+func book(w http.ResponseWriter, r *http.Request) {
+	fmt.Println("waiting", httphook.ID(r))
+	if inStock(r.Context()) {
+		fmt.Println("booked", httphook.ID(r))
+		w.WriteHeader(http.StatusCreated)
+	}
+}
+
+func main() {
+	plugins := world.Must(profiler.Open("failover", profiler.PluginConfig{}))
+	p := world.Must(profiler.New(profiler.Config{Plugins: plugins}))
+	go p.Run(context.Background())
+	http.Handle("/bookings", httphook.Handler(p.Workflow("bookings", profiler.Once()), nil, http.HandlerFunc(book)))
+	http.HandleFunc("/orders/{id}/{buyer}", func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprint(w, handle(r.Context(), Order{r.PathValue("id"), Customer{r.PathValue("buyer")}}))
+	})
+	world.Serve(http.DefaultServeMux)
+}
