@@ -52,7 +52,8 @@ type MessageRef struct {
 // MessageQuery selects messages. A field with the zero value selects all.
 type MessageQuery struct {
 	// State is the state of the messages. MessageInFlight selects the runs that are running or given up too, and
-	// "repeated" selects all in which a step may have had its effect twice.
+	// "repeated" selects all in which a step may have had its effect twice, and "unfinished" the deliveries that
+	// owe an undo, or that the status reports.
 	State    string
 	Workflow string
 	Search   string // a part of the id, the workflow, the step or the error, in upper or lower case
@@ -152,15 +153,17 @@ type MessageDetail struct {
 	MessageSource
 }
 
-// MessageEffect is a call of profiler.Effect. Its result is not shown.
+// MessageEffect is a call of profiler.Effect or profiler.Undo. Its result is not shown.
 type MessageEffect struct {
 	Name string `json:"name"`
 	ID   string `json:"id"`
 	// Key is the idempotency key that its receiver gets.
 	Key string `json:"key"`
 	// State is completed, in-progress, in-doubt, failed or failed-for-good. After in-doubt and failed, only the
-	// receiver knows whether the effect has happened.
+	// receiver knows whether the effect has happened. An undo can also be not-begun.
 	State string `json:"state"`
+	// Undo says that it is a call of profiler.Undo. It is owed until its state is completed.
+	Undo bool `json:"undo,omitempty"`
 	// Tries is how often it may have run.
 	Tries uint32 `json:"tries"`
 	// Error says why it has failed for good.

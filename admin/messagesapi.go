@@ -179,4 +179,6 @@ func (a *api) changeMessage(change func(Messages, context.Context, MessageRef) (
 }
 
 // listedStates returns the values of the filter "state".
-func listedStates() []string { return append(MessageStates(), delivery.StateRepeated) }
+func listedStates() []string {
+	return append(MessageStates(), delivery.StateRepeated, delivery.StateUnfinished)
+}

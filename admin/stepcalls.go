@@ -47,6 +47,10 @@ func (s *stepStream) takeCall(line, fields []byte) {
 		s.answerCall(st.tag, &a, err)
 		return
 	}
+	if s.call.Op == ledger.OpSignal { // no commit may wait with it
+		s.handOverCalls()
+		defer s.handOverCalls()
+	}
 	if s.uncommitted.calls == nil {
 		s.uncommitted.calls = s.spareList()
 	}

@@ -2,6 +2,7 @@ package instance
 
 import (
 	"context"
+	"slices"
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
@@ -43,15 +44,16 @@ func (n *Node) sweepLeftovers(ctx context.Context) error {
 			n.stalls.Store(nil)
 			return
 		}
+		n.messages.FindLooseEnds()
 		sweeper.Sweep(ctx, n.messages)
 		n.stalls.Store(new(sweeper.Findings()))
 	})
 }
 
-// stalledDeliveries returns the deliveries that did not get on at the last sweep.
+// stalledDeliveries returns the deliveries that did not get on at the last sweep, and those with loose ends.
 func (n *Node) stalledDeliveries() messages.Findings {
 	if f := n.stalls.Load(); f != nil {
-		return *f
+		return messages.Findings{Problems: f.Problems, Advice: slices.Concat(f.Advice, n.messages.LooseEnds())}
 	}
 	return messages.Findings{}
 }

@@ -119,13 +119,33 @@ func (n *Node) workConfig() work.Config {
 	return cfg
 }
 
+// signalTime is how long a signal may take to reach the command.
+const signalTime = 250 * time.Millisecond
+
+// drainDeliveries begins the stop of the deliveries.
+func (n *Node) drainDeliveries() {
+	n.expectSignal(0)
+	n.ledger.SetGrace(n.s.Workload.StopTimeout / 2)
+	n.ledger.Drain(n.effectTime())
+}
+
+// expectSignal tells the ledger how soon the command's signal is sent. An embedded program learns of a stop at once.
+func (n *Node) expectSignal(within time.Duration) {
+	if n.o.Work == nil {
+		n.ledger.SignalIn(within + min(signalTime, n.s.Workload.StopTimeout/4))
+	}
+}
+
 // awaitSteps returns a channel that is closed once no step of a run and no effect of a delivery is in progress.
 func (n *Node) awaitSteps() <-chan struct{} {
 	steps, done := n.runs.AwaitSteps(), make(chan struct{})
+	latest := time.Now().Add(n.s.Workload.StopTimeout)
+	n.expectSignal(time.Until(latest))
 	go func() {
 		defer close(done)
 		n.ledger.AwaitEffects(2 * n.s.Workload.StopTimeout) // the caller gives up before, and reports that
 		<-steps
+		n.expectSignal(min(0, time.Until(latest)))
 	}()
 	return done
 }

@@ -87,7 +87,7 @@ func appendSteps(steps []Step, r *ledger.Record) []Step {
 		}
 	}
 	for i := range r.Effects {
-		if e := &r.Effects[i]; e.State == ledger.EffectCompleted && len(steps) < maxEnded {
+		if e := &r.Effects[i]; e.State == ledger.EffectCompleted && !e.IsMark() && len(steps) < maxEnded {
 			add(e.Name, profiler.Producer, profiler.Completed)
 		}
 	}
@@ -97,7 +97,11 @@ func appendSteps(steps []Step, r *ledger.Record) []Step {
 		}
 	}
 	for i := range r.Effects {
-		switch e := &r.Effects[i]; e.State {
+		e := &r.Effects[i]
+		if e.IsMark() {
+			continue
+		}
+		switch e.State {
 		case ledger.EffectBegun:
 			add(e.Name, profiler.Producer, profiler.Started)
 		case ledger.EffectFailed:

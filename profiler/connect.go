@@ -50,6 +50,8 @@ type deliveries struct {
 	ledger  *ledger.Ledger  // nil unless a plugin has one in this process
 	session *ledger.Session // with that ledger
 
+	refusals refusals
+
 	mu    sync.RWMutex // guards shown
 	shown map[shownName]*Step
 }

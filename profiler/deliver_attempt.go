@@ -34,6 +34,10 @@ type attempt struct {
 	acting  int                 // those of them that the ledger has permitted
 	ended   bool                // whether the handler has returned
 	stopped error               // why the cluster has refused or interrupted an effect; no further one begins then
+	// undos has the undos of this delivery and the earlier ones.
+	undos map[effectName]undo
+	// misfits says why stored results could not be read.
+	misfits map[effectName]error
 }
 
 type effectName struct{ name, id string }
@@ -86,9 +90,7 @@ func (a *attempt) begin(answer *ledger.Answer) {
 	}
 	expire := func() { a.cancel(errLapsed) } // WithLease would add a second context that can be cancelled
 	a.Context = &lease{Context: a.Context, until: answer.Until, expire: expire, began: time.Now()}
-	for _, r := range answer.Results {
-		a.remember(r)
-	}
+	a.recall(answer.Results)
 	if a.x != nil && answer.Begun {
 		a.x.Begun.Store(true)
 	}
@@ -101,6 +103,21 @@ func (a *attempt) remember(r ledger.Result) {
 	}
 	a.results[effectName{r.Name, r.ID}] = r
 	a.stored += len(r.Value) + len(r.Error)
+}
+
+// unread returns the name of an effect that has completed earlier, and whose result the handler has not read, or "".
+func (a *attempt) unread() (name string) {
+	if a.x != nil && a.x.Concludes != nil {
+		return a.x.Concludes.Unread
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for n, r := range a.results {
+		if r.Value != nil && !r.Nested && !a.called[n] {
+			name = max(name, n.name)
+		}
+	}
+	return name
 }
 
 func (a *attempt) release() {

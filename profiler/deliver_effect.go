@@ -31,6 +31,9 @@ import (
 func Effect[T any](
 	ctx context.Context, name, id string, fn func(ctx context.Context, key string) (T, error),
 ) (result T, err error) {
+	if k := keylessOf(ctx); k != nil {
+		return asStored(fn(ctx, k.beginEffect(ctx, name, id)))
+	}
 	e, err := enterEffect(ctx, effectName{name, id}, reflect.TypeFor[T]())
 	if err != nil {
 		return result, fmt.Errorf("profiler: the effect %.64q does not run: %w", name, err)
@@ -42,9 +45,13 @@ func Effect[T any](
 		return result, Permanent(failure.Stored(e.stored.Error))
 	case e.stored.Value != nil:
 		if result, err = decodeResult[T](e.stored.Value); err != nil {
-			return result, fmt.Errorf("profiler: the stored result of the effect %q does not fit the type %v: %w",
+			err = fmt.Errorf("profiler: the stored result of the effect %q does not fit the type %v: %w",
 				name, reflect.TypeFor[T](), err)
+			e.a.noteMisfit(e.effectName, err)
+			return result, err
 		}
+	case e.givenUp:
+		return result, Permanent(fmt.Errorf("profiler: the effect %q does not run: %w", name, errGivenUp))
 	default:
 		err = e.run(ctx, func(ctx context.Context, key string) (err error) {
 			if result, err = fn(ctx, key); err == nil {
@@ -69,6 +76,8 @@ type effect struct {
 	nested bool          // whether it is called inside another effect
 	stored ledger.Result // the outcome of an earlier call, if the effect must not run again
 	runs   atomic.Bool   // whether its function is running
+	// givenUp says that the handler has yet to reach an Undo of an earlier delivery.
+	givenUp bool
 
 	value    []byte // the JSON of its result
 	unstored error  // why the result cannot be stored
@@ -90,13 +99,15 @@ func (a *attempt) inEffect(ctx context.Context) bool {
 	return e != nil && e.a == a && e.runs.Load()
 }
 
+var errNoAttempt = errors.New("its context does not come from Step.Deliver, Step.Resume, httphook.Middleware or " +
+	"franz.Consume")
+
 // enterEffect checks and registers a call of Effect, which has to call leave later.
 func enterEffect(ctx context.Context, n effectName, result reflect.Type) (*effect, error) {
 	a, _ := ctx.Value(attemptKey{}).(*attempt)
 	switch {
 	case a == nil:
-		return nil, errors.New("its context does not come from Step.Deliver, Step.Resume, httphook.Middleware or " +
-			"franz.Consume")
+		return nil, errNoAttempt
 	case n.name == "" || !isName(n.name) || !isName(n.id):
 		return nil, fmt.Errorf("it needs a name, and its name and id must be UTF-8 of at most %d bytes", ledger.MaxName)
 	}
@@ -115,7 +126,7 @@ func enterEffect(ctx context.Context, n effectName, result reflect.Type) (*effec
 	case a.called == nil:
 		a.called = map[effectName]bool{}
 	}
-	a.called[n], e.stored = true, a.results[n]
+	a.called[n], e.stored, e.givenUp = true, a.results[n], !e.nested && a.awaitsUndo()
 	if _, skipped := a.results[n]; skipped && a.x != nil { // httphook resets Begun to learn how far a try has come
 		a.x.Begun.Store(true)
 	}

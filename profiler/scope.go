@@ -49,6 +49,9 @@ func ID(ctx context.Context) string {
 	if c := scopeOf(ctx); c != nil {
 		return c.m.id
 	}
+	if k := keylessOf(ctx); k != nil {
+		return k.id
+	}
 	return ""
 }
 

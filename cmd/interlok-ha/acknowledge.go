@@ -10,9 +10,13 @@ func (a *app) acknowledgeCmd() *cobra.Command {
 	return a.orderCommand(&cobra.Command{
 		Use:   "acknowledge",
 		Short: "Clear the problems that report a past event",
-		Long: `Clear the problems entries-lost, notify and stop-timeout of this instance, once
-you have dealt with their consequences. Other problems end with their causes.
-This also clears the advice job-failed and job-skipped.`,
+		Long: `Clear what this instance reports about past events, once you have dealt with
+their consequences. Other problems and advice end with their causes.
+
+This clears the problems entries-lost, notify and stop-timeout, the alarm for a
+job that was cut off, and the advice entries-unconfirmed, job-failed,
+job-skipped and systemd-slow. On the master it also clears the advice unfinished
+for messages that have ended, or that a planned stop has refused.`,
 	}, func(cmd *cobra.Command, c *admin.Client) (admin.Status, string, error) {
 		s, err := c.Acknowledge(cmd.Context())
 		return s, "has cleared the problems that report a past event", err

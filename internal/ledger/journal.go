@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"slices"
@@ -8,7 +9,8 @@ import (
 
 // The bytes of a Journal. Numbers are uvarints, and a text is a number and as many bytes.
 //
-//	flags        1 open, 2 final, 4 resumed, 8 the reply is cut, 16 the source repeats, 32 it is ordered
+//	flags        1 open, 2 final, 4 resumed, 8 the reply is cut, 16 the source repeats, 32 it is ordered,
+//	             64 it has a loose end, 128 an undo is owed
 //	crashes      number
 //	since        number, ms since 1970 UTC
 //	fingerprint, head of the reply, body of the reply: texts
@@ -16,9 +18,11 @@ import (
 //	effects      a count, and for each:
 //	  name       text; empty if it is that of the effect before
 //	  id         text
-//	  state      number: 0 begun, 1 failed, 2 completed, 3 permanent; plus 4 if it was followed
+//	  state      number: 0 begun, 1 failed, 2 completed, 3 permanent; plus 4 if it was followed, 8 if it is nested
 //	  tries      number
 //	  result     text
+//	loose end    with the flag 64: the text "loose", and a text
+//	owed undo    with the flag 128: text
 //
 // Readers skip further bytes and flags, because later versions may add some.
 const (
@@ -28,10 +32,19 @@ const (
 	flagCut
 	flagRepeats
 	flagOrdered
+	flagLoose
+	flagOwed
 
 	stateMask    = 3
 	flagFollowed = 4
+	flagNested   = 8
 )
+
+// looseTag precedes a loose end, so that a search need not decode the records that have none.
+const looseTag = "\x05loose"
+
+// MayBeLoose is a quick test that is true for all bytes that contain a journal with a loose end.
+func MayBeLoose(stored []byte) bool { return bytes.Contains(stored, []byte(looseTag)) }
 
 var errJournal = errors.New("the journal of the delivery is damaged")
 
@@ -49,7 +62,7 @@ func appendText[T string | []byte](b []byte, text T) []byte {
 // Append appends the encoding of j to b.
 func (j *Journal) Append(b []byte) []byte {
 	flags := flagIf(j.Open, flagOpen) | flagIf(j.Final, flagFinal) | flagIf(j.Resumed, flagResumed)
-	flags |= flagIf(j.Reply.Cut, flagCut)
+	flags |= flagIf(j.Reply.Cut, flagCut) | flagIf(j.Loose != "", flagLoose) | flagIf(j.Owed != "", flagOwed)
 	flags |= flagIf(j.Source == Repeats, flagRepeats) | flagIf(j.Source == Ordered, flagOrdered)
 	b = binary.AppendUvarint(b, flags)
 	b = binary.AppendUvarint(b, uint64(j.Crashes))
@@ -68,9 +81,15 @@ func (j *Journal) Append(b []byte) []byte {
 			b = appendText(b, e.Name)
 		}
 		b = appendText(b, e.ID)
-		b = binary.AppendUvarint(b, uint64(e.State)|flagIf(e.Followed, flagFollowed))
+		b = binary.AppendUvarint(b, uint64(e.State)|flagIf(e.Followed, flagFollowed)|flagIf(e.Nested, flagNested))
 		b = binary.AppendUvarint(b, uint64(e.Tries))
 		b = appendText(b, e.Result)
+	}
+	if j.Loose != "" {
+		b = appendText(append(b, looseTag...), j.Loose)
+	}
+	if j.Owed != "" {
+		b = appendText(b, j.Owed)
 	}
 	return b
 }
@@ -100,11 +119,19 @@ func ParseJournal(b []byte) (j Journal, _ error) {
 		}
 		state := r.number()
 		e.State, e.Followed = EffectState(state&stateMask), state&flagFollowed != 0
+		e.Nested = state&flagNested != 0
 		e.Tries, e.Result = uint32(r.number()), r.text()
 		if r.damaged {
 			break
 		}
 		j.Effects = append(j.Effects, e)
+	}
+	if flags&flagLoose != 0 {
+		r.text() // the tag
+		j.Loose = string(r.text())
+	}
+	if flags&flagOwed != 0 {
+		j.Owed = string(r.text())
 	}
 	if r.damaged {
 		return Journal{}, errJournal

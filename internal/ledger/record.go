@@ -58,6 +58,10 @@ type Journal struct {
 	// Earlier lists the producers of other hooks that have published the message, or may have.
 	Earlier []string
 	Effects []Effect
+	// Loose is the name of an effect that an operator should check although the message has ended, or it is [Refused].
+	Loose string
+	// Owed is the name of an undo that has kept the last delivery from ending the message.
+	Owed string
 }
 
 // Effect is an effect that has begun.
@@ -68,6 +72,8 @@ type Effect struct {
 	Result   []byte // its JSON if it has completed, or the text of a permanent error
 	// Followed says that another effect has begun after this one had failed for good, so the program has relied on it.
 	Followed bool
+	// Nested says that it has run inside another effect.
+	Nested bool
 }
 
 // EffectState is the state of an effect. The numbers are stored.
@@ -166,7 +172,7 @@ func (r *Record) results() (list []Result) {
 	for _, e := range r.Effects {
 		switch e.State {
 		case EffectCompleted:
-			list = append(list, Result{Name: e.Name, ID: e.ID, Value: e.Result})
+			list = append(list, Result{Name: e.Name, ID: e.ID, Value: e.Result, Nested: e.Nested})
 		case EffectPermanent:
 			list = append(list, Result{Name: e.Name, ID: e.ID, Error: string(e.Result)})
 		default:
@@ -179,7 +185,9 @@ func (r *Record) results() (list []Result) {
 func (r *Record) AllRepeated() []string {
 	names := slices.Clip(r.Repeated)
 	for i := range r.Effects {
-		if e := &r.Effects[i]; e.Tries > 1 && len(names) < maxRepeated && !slices.Contains(names, e.Name) {
+		e := &r.Effects[i]
+		repeated := e.Tries > 1 && !e.IsMark()
+		if repeated && len(names) < maxRepeated && !slices.Contains(names, e.Name) {
 			names = append(names, e.Name)
 		}
 	}
@@ -201,7 +209,9 @@ func (r *Record) complete() {
 	})
 	r.Effects = r.Effects[:min(len(r.Effects), maxKept)]
 	for i := range r.Effects {
-		r.Effects[i].Result = nil
+		if e := &r.Effects[i]; !e.IsMark() {
+			e.Result = nil
+		}
 	}
 }
 

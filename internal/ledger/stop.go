@@ -8,12 +8,44 @@ const (
 	endPatience = time.Second
 )
 
-// Drain begins a planned stop. No further delivery or effect begins, and those in progress can end. After the limit,
-// the deliveries of an embedded program are interrupted.
+// SetGrace sets for how long after Drain a delivery may begin effects, if it has asked for that.
+func (l *Ledger) SetGrace(d time.Duration) {
+	l.store.Lock()
+	defer l.store.Unlock()
+	l.grace = d
+}
+
+// isInGrace reports whether a delivery may begin effects although a planned stop has begun.
+func (l *Ledger) isInGrace(r *reservation) bool {
+	return l.stopping && time.Since(l.stopped) < min(r.grace, l.grace)
+}
+
+// noteWork carries out OpWork or OpWorkEnd. A stop does not wait for work that begins during it, or it might never end.
+func (s *Session) noteWork(c *Call) error {
+	l := s.l
+	l.store.Lock()
+	defer l.store.Unlock()
+	before := len(s.works)
+	switch {
+	case c.Op == OpWorkEnd:
+		delete(s.works, c.Delivery)
+	case l.stopping:
+		return ErrStopping
+	default:
+		s.works[c.Delivery] = true
+	}
+	l.works += len(s.works) - before
+	return nil
+}
+
+// Drain begins a planned stop. No further delivery begins, and only graceful ones begin further effects. After the
+// limit, the deliveries of an embedded program are interrupted.
 func (l *Ledger) Drain(limit time.Duration) {
 	l.store.Lock()
 	defer l.store.Unlock()
-	l.stopping = true
+	if !l.stopping {
+		l.stopping, l.stopped, l.worksUntil = true, time.Now(), time.Now().Add(limit)
+	}
 	if len(l.held) == 0 {
 		return
 	}
@@ -48,7 +80,12 @@ func (l *Ledger) inProgress() (deliveries, effects int) {
 	l.store.Lock()
 	defer l.store.Unlock()
 	for _, r := range l.held {
-		effects += len(r.running)
+		if effects += len(r.running); l.isInGrace(r) {
+			effects++ // its next one may begin
+		}
+	}
+	if time.Now().Before(l.worksUntil) {
+		effects += l.works
 	}
 	return len(l.held) + int(l.committing.Load()), effects
 }

@@ -82,7 +82,8 @@ const maxLosses = 1000
 
 // Sweep ends as failed the leftovers that are older than leftoverTime. It ends younger ones while they take more than
 // half of the room, or their payloads make the memory short. The oldest go first, but deliveries with a completed
-// effect go last. Sweep also ends as done what a deposed master has completed. Only a master calls it.
+// effect go last, and those that owe an undo stay. Sweep also ends as done what a deposed master has completed. Only a
+// master calls it.
 func (s *Sweeper) Sweep(ctx context.Context, a *API) {
 	now := time.Now()
 	if now.Before(s.next) {
@@ -104,8 +105,10 @@ func (s *Sweeper) Sweep(ctx context.Context, a *API) {
 		f, ok := a.get(key)
 		runs := a.cfg.Mirror.Runs(key)
 		var halfDone *ledger.Record
+		owes := false
 		if f.Delivered() && f.entry.InFlight {
 			r := f.Record()
+			owes = r.OwedUndo() != ""
 			if s.stalls.observe(&r, f.entry.Age, runs, now); r.Has(ledger.EffectCompleted) {
 				halfDone = &ledger.Record{Key: r.Key, Workflow: r.Workflow}
 			}
@@ -114,7 +117,7 @@ func (s *Sweeper) Sweep(ctx context.Context, a *API) {
 		case !ok, runs:
 		case f.entry.Orphan != nil && endedElsewhere(&f.Message, a.named.OrphansOf(f.entry.Key)):
 			_ = a.cfg.Mirror.Settle(f.ID, mirror.Done) // it has come again, or the term is over
-		case a.isLeftover(&f.entry, &f.Message):
+		case !owes && a.isLeftover(&f.entry, &f.Message):
 			all = append(all, leftover{f.ID, f.entry.Age, len(f.Payload) > 0 || f.Delivered(), halfDone})
 		}
 	}

@@ -20,6 +20,7 @@ type filter struct {
 	admin.MessageQuery // State is empty or the state of a message, and Search is in lower case
 	onlyInFlight       bool
 	onlyRepeated       bool
+	onlyUnfinished     bool
 }
 
 func newFilter(q admin.MessageQuery) *filter {
@@ -28,6 +29,8 @@ func newFilter(q admin.MessageQuery) *filter {
 	switch q.State {
 	case delivery.StateRepeated:
 		f.State, f.onlyRepeated = "", true
+	case delivery.StateUnfinished:
+		f.State, f.onlyUnfinished = "", true
 	case admin.MessageInFlight:
 		f.State, f.onlyInFlight = "", true
 	case admin.MessageRunning, admin.MessageGivenUp:
@@ -64,6 +67,9 @@ func (a *API) match(f *filter, e *cache.Entry) (m mirror.Message, ok bool) {
 		if _, h, isRun := runs.HeaderOf(&m); !isRun || a.cfg.Runs.PhaseOf(&m, &h) != f.Phase {
 			return m, false
 		}
+	}
+	if f.onlyUnfinished && !a.isUnfinished(e, &m) {
+		return m, false
 	}
 	if f.onlyRepeated {
 		if m.Repeated = a.repeated(&m); len(m.Repeated) == 0 {

@@ -24,11 +24,14 @@ const (
 type stallKind int
 
 const (
-	blocks   stallKind = iota // it fails again and again, and later records wait for it
-	fails                     // Resume tries it again and again
-	hangs                     // it has been in progress for long without a change
-	halfDone                  // it has completed an effect, and nobody delivers it again
-	givenUp                   // it was half done, and has left flight
+	blocks        stallKind = iota // it fails again and again, and later records wait for it
+	fails                          // Resume tries it again and again
+	hangs                          // it has been in progress for long without a change
+	halfDone                       // it has completed an effect, and nobody delivers it again
+	givenUp                        // it was half done, and has left flight
+	owesUndo                       // an undo keeps it from ending
+	looseEnd                       // it has ended, but may be half done
+	refusedByStop                  // a planned stop has refused it, and its source may not deliver it again
 )
 
 // stalls has the deliveries that do not get on.
@@ -41,16 +44,16 @@ type stallGroup struct {
 
 // stall has the oldest message of a group, and their number.
 type stall struct {
-	count int
-	key   string
-	since time.Time
+	count     int
+	key, step string
+	since     time.Time
 }
 
 func (s stalls) add(r *ledger.Record, kind stallKind, since time.Time) {
 	group := stallGroup{r.Workflow, kind}
 	old := s[group]
 	if old.count++; old.count == 1 || since.Before(old.since) {
-		old.key, old.since = r.Key, since
+		old.key, old.step, old.since = r.Key, r.Step, since
 	}
 	s[group] = old
 }
@@ -59,6 +62,15 @@ func (s stalls) add(r *ledger.Record, kind stallKind, since time.Time) {
 func isBeingRetried(r *ledger.Record, age time.Duration) bool {
 	passedOver := r.Source == ledger.Ordered && r.Since == 0 // an operator's retry does not move the offset back
 	return r.IsRetried() && !passedOver && age < 2*ledger.MaxPause
+}
+
+// isUndoOverdue reports whether a message owes an undo for too long. Its source may keep repeating it, so its last
+// change counts only while the undo has its first try.
+func isUndoOverdue(r *ledger.Record, age time.Duration, runs bool, now time.Time) bool {
+	if r.Since != 0 && (r.Owed != "" || !runs) {
+		age = now.Sub(time.UnixMilli(r.Since))
+	}
+	return age > stallTime && r.OwedUndo() != ""
 }
 
 // observe adds a delivery in flight if it does not get on. age is the time since its last change, and runs says whether
@@ -70,6 +82,11 @@ func (s stalls) observe(r *ledger.Record, age time.Duration, runs bool, now time
 	switch keepsFailing := retried && hasFailed && r.Since != 0 && now.Sub(first) > stallTime; {
 	case keepsFailing && r.Source == ledger.Ordered:
 		s.add(r, blocks, first)
+	case isUndoOverdue(r, age, runs, now):
+		if r.Since == 0 {
+			first = changed
+		}
+		s.add(&ledger.Record{Key: r.Key, Workflow: r.Workflow, Step: r.OwedUndo()}, owesUndo, first)
 	case keepsFailing:
 		s.add(r, fails, first)
 	case runs && (age > hangTime || age > stallTime && r.Source == ledger.Ordered):
@@ -96,6 +113,9 @@ func (s stalls) findings() (f Findings) {
 		since := s[g].since.UTC().Format(time.RFC3339)
 		add := func(list *[]admin.Finding, code, of, format string) {
 			text := fmt.Sprintf(format, who, since)
+			if s[g].count > 1 {
+				text += "; interlok-ha messages ls --state unfinished lists them all"
+			}
 			*list = append(*list, admin.Finding{Code: code, Of: g.workflow + " " + of, Text: text})
 		}
 		switch g.kind {
@@ -103,6 +123,18 @@ func (s stalls) findings() (f Findings) {
 			add(&f.Problems, admin.ProblemInFlight, "is blocked", "%s has blocked its partition since %s: "+cancel)
 		case fails:
 			add(&f.Problems, admin.ProblemInFlight, "fails", "%s has failed at each try since %s: "+cancel)
+		case owesUndo:
+			who += fmt.Sprintf(" owes the undo %.64q", s[g].step)
+			add(&f.Problems, admin.ProblemInFlight, "owes an undo", "%s, and has been in flight since %s: "+
+				"interlok-ha messages show ID says why; mend the cause and deliver it again, or undo it by hand and "+
+				"end it with interlok-ha messages cancel ID")
+		case looseEnd:
+			who = fmt.Sprintf("check the effect %.64q of %s", s[g].step, who)
+			add(&f.Advice, admin.AdviceUnfinished, "has a loose end", "%s, which ended at %s and may be half done: "+
+				"interlok-ha messages show ID says why; put it right, and run interlok-ha acknowledge on the master")
+		case refusedByStop:
+			add(&f.Advice, admin.AdviceUnfinished, "was refused", "%s was refused by the planned stop at %s, and has "+
+				"not come again: interlok-ha messages retry ID passes it to Resume, as profiler.Graceful would")
 		case hangs:
 			add(&f.Advice, admin.AdviceUnfinished, "hangs", "%s has been in progress without a change since %s: "+
 				"if it hangs, end it with interlok-ha messages cancel ID, and give its workflow a Timeout")

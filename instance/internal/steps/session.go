@@ -98,7 +98,7 @@ func (s *session) show(c *ledger.Call) {
 		d = endedDeliveries.Get().(*shownDelivery)
 		d.ctx, d.span = s.step(admin.StepWorkflow, c.Name).Begin(ledger.Apart, c.ID)
 		s.open[c.Delivery] = d
-	case d == nil:
+	case d == nil, c.Op == ledger.OpEffect && ledger.IsMark(c.Name, c.ID):
 	case c.Op == ledger.OpEffect:
 		_, d.steps[name] = s.step(admin.StepProducer, c.Name).Begin(d.ctx, "")
 	case c.Op == ledger.OpStep && c.Mode == admin.StepWorkflow: // inside another workflow it counts as a service
@@ -146,6 +146,8 @@ func (s *session) explain(err error) error {
 		return nil
 	case errors.Is(err, ledger.ErrNotMaster), errors.Is(err, cache.ErrNotMaster), errors.Is(err, cache.ErrClosed):
 		return s.tracker.notMaster(err)
+	case errors.Is(err, ledger.ErrBeforeSignal):
+		return &admin.Error{Kind: admin.KindUnavailable, State: ledger.BeforeSignal, Detail: err.Error(), Err: err}
 	case errors.Is(err, ledger.ErrStopping):
 		kind = admin.KindUnavailable
 	case errors.Is(err, cache.ErrNoReplica):

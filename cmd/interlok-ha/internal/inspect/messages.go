@@ -73,7 +73,7 @@ func (q *messageFilter) complete(cmd *cobra.Command) error {
 }
 
 func (in *Inspector) messagesLsCmd() *cobra.Command {
-	q := messageFilter{moreStates: []string{delivery.StateRepeated}}
+	q := messageFilter{moreStates: []string{delivery.StateRepeated, delivery.StateUnfinished}}
 	var all bool
 	cmd := in.instanceCommand(&cobra.Command{
 		Use:   "ls [--state STATE] [--workflow NAME] [--search TEXT]",
@@ -86,7 +86,9 @@ the steps that may have had an effect, because they failed or have not ended.
 Of a message that has failed, STEP and ERROR say where and why.
 
 --state repeated lists the messages and runs, finished ones too, in which a
-step may have had its effect twice. REPEATED names those steps.`,
+step may have had its effect twice. REPEATED names those steps.
+--state unfinished lists the deliveries that owe an undo, and all that status
+reports as stuck, half done or refused.`,
 		Example: `  interlok-ha messages ls --state failed --newer-than 7d
   interlok-ha messages ls --state in-flight --older-than 5m
   interlok-ha messages ls --state repeated --newer-than 12h

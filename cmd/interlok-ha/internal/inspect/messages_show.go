@@ -109,6 +109,11 @@ func printEffects(out *screen.Page, effects []admin.MessageEffect) {
 	rows := [][]string{{"EFFECT", "ID", "KEY", ">TRIES", "STATE"}}
 	for _, e := range effects {
 		state := out.ByState(e.State, e.State)
+		if e.Undo && e.State == "completed" {
+			state += " (undo)"
+		} else if e.Undo {
+			state += " (undo, owed)"
+		}
 		if first, _, _ := strings.Cut(e.Error, "\n"); first != "" {
 			state += ": " + first
 		}

@@ -1,0 +1,91 @@
+package ledger
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/report"
+)
+
+// A command gets the signal of a planned stop only after its effects have ended. Until then it goes on taking messages
+// from its source. This file keeps the refusal of those messages from losing them.
+
+// BeforeSignal is the state of the problem that stands for ErrBeforeSignal in the stream of steps.
+const BeforeSignal = "before-signal"
+
+// ErrBeforeSignal is ErrStopping, with the same text, for a command that has not had its signal yet.
+var ErrBeforeSignal = fmt.Errorf("%w", ErrStopping)
+
+// IsBeforeSignal reports whether the error of a call is ErrBeforeSignal, also if it has come through the stream.
+func IsBeforeSignal(err error) bool {
+	if problem, ok := errors.AsType[*report.Error](err); ok {
+		return problem.State == BeforeSignal
+	}
+	return errors.Is(err, ErrBeforeSignal)
+}
+
+// maxSignalWait limits the wait of OpSignal, because a program takes a silent instance for dead.
+const maxSignalWait = time.Second
+
+// SignalIn says how soon the command will have had the signal of a planned stop.
+func (l *Ledger) SignalIn(d time.Duration) {
+	l.store.Lock()
+	defer l.store.Unlock()
+	l.signalAt = time.Now().Add(d)
+}
+
+// awaitSignal returns nil once the command has had its signal, or ErrBeforeSignal after maxSignalWait.
+func (l *Ledger) awaitSignal() error {
+	for began := time.Now(); time.Since(began) < maxSignalWait; time.Sleep(stopPoll) {
+		l.store.Lock()
+		pending := l.stopping && time.Now().Before(l.signalAt)
+		l.store.Unlock()
+		if !pending || l.lease(l.term.Load()) == 0 {
+			return nil
+		}
+	}
+	return ErrBeforeSignal
+}
+
+// refuseForStop answers an OpBegin during a planned stop.
+func (l *Ledger) refuseForStop(rec Record, c *Call, term uint64) (Answer, error) {
+	why := ErrStopping
+	if time.Now().Before(l.signalAt) {
+		why = ErrBeforeSignal
+	}
+	if l.keepForResume(rec, c) {
+		return Answer{State: Failed, term: term, refusal: why}, nil
+	}
+	return Answer{}, why
+}
+
+// keepForResume saves a refused message whose workflow has a Resume, and reports whether it did. Only a graceful one
+// is put in flight. Any other waits for its source or an operator, because Resume may need what the first handler
+// stores.
+func (l *Ledger) keepForResume(rec Record, c *Call) (saved bool) {
+	isKept := rec.State == StateInFlight || rec.Loose == Refused
+	if c.Mode != "" || l.resumers[c.Name] == 0 || isKept {
+		return false
+	}
+	r := reserve(rec, c, 0)
+	r.Open, r.Resumed, r.Error = false, true, ErrStopping.Error()
+	if r.grace > 0 && l.save(r) == nil { // the room for messages in flight may be full
+		return true
+	}
+	r.State, r.Loose = StateFailed, Refused
+	return l.save(r) == nil
+}
+
+// Refuse records the refusal of an OpBegin that an embedded program does not send, because a planned stop has ended its
+// context.
+func (l *Ledger) Refuse(begin Call) {
+	l.store.Lock()
+	needed := l.stopping && l.resumers[begin.Name] > 0
+	l.store.Unlock()
+	if needed {
+		s := l.NewSession()
+		defer s.Close()
+		_, _ = s.Call(begin) // the program gets the error of its context
+	}
+}

@@ -1,0 +1,70 @@
+package profiler
+
+import (
+	"context"
+	"crypto/rand"
+	"reflect"
+	"sync"
+
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+// keyless is a request without an idempotency key. It cannot come again, so its effects run without a record.
+type keyless struct {
+	workflow *Step
+	// id is random.
+	id string
+
+	// announce tells the instance of the request at its first effect, and sets release if the instance has accepted it.
+	announce sync.Once
+	release  func()
+}
+
+type keylessKey struct{}
+
+func init() {
+	delivery.Keyless = func(ctx context.Context, step any) (_ context.Context, end func()) {
+		k := &keyless{workflow: step.(*Step), id: rand.Text()}
+		return context.WithValue(ctx, keylessKey{}, k), k.end
+	}
+}
+
+// keylessOf returns the request without a key to which the effects in ctx belong, or nil.
+func keylessOf(ctx context.Context) *keyless {
+	if ctx == nil || ctx.Value(attemptKey{}) != nil {
+		return nil
+	}
+	k, _ := ctx.Value(keylessKey{}).(*keyless)
+	return k
+}
+
+// beginEffect returns the key of an effect. From the first effect on, a planned stop waits for the request.
+func (k *keyless) beginEffect(ctx context.Context, name, id string) (key string) {
+	k.announce.Do(func() {
+		instance, err := k.workflow.p.dial(ctx)
+		if err != nil {
+			return
+		}
+		number := lastDelivery.Add(1)
+		if _, err := instance.Call(ledger.Call{Op: ledger.OpWork, Delivery: number}); err == nil {
+			k.release = func() { instance.Post(ledger.Call{Op: ledger.OpWorkEnd, Delivery: number}) }
+		}
+	})
+	return ledger.Key(k.workflow.name, k.id, "", name, id)
+}
+
+func (k *keyless) end() {
+	k.announce.Do(func() {}) // an effect that outlives the request announces nothing
+	if k.release != nil {
+		k.release()
+	}
+}
+
+// asStored passes a result through JSON, so that a handler sees the same with and without a key.
+func asStored[T any](result T, err error) (T, error) {
+	if err == nil && checkResultType(reflect.TypeFor[T]()) == nil {
+		_, _ = encodeResult(&result) // after an error the result is unchanged
+	}
+	return result, err
+}

@@ -1,0 +1,87 @@
+package profiler
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+// Graceful changes how a planned stop treats the messages that a workflow gets from [Step.Deliver]:
+//
+//   - A delivery in progress may begin effects during the first half of failover.workload.stop.timeout. So each effect
+//     has to fit into the other half.
+//   - A refused Deliver returns only when the program gets its signal, or its context ends. A broker then counts one
+//     delivery. Adapters, deliveries inside another one, and programs with package ha do not wait.
+//   - If the workflow has a [Step.Resume], that gets a refused message on the next master, although no handler has
+//     seen it before.
+func Graceful() StepOption { return func(s *Step) { s.grace = wholeStop } }
+
+const (
+	// wholeStop is longer than any planned stop. The instance shortens it.
+	wholeStop = 24 * time.Hour
+	// promptRefusals is how many refusals of a message return at once without Graceful. The stop may be waiting for an
+	// effect that tries the message a few times, whereas a broker drops it only after about twenty.
+	promptRefusals = 10
+	// maxRefused limits the messages whose refusals are counted.
+	maxRefused = 100_000
+)
+
+// refusals counts how often a planned stop has refused each message before the program's signal.
+type refusals struct {
+	// mu guards the fields below, which are nil unless a signal is awaited.
+	mu        sync.Mutex
+	counts    map[part]int
+	signalled chan struct{}
+}
+
+// count adds a refusal of the attempt's message. It returns their number, and a channel that is closed at the signal.
+func (r *refusals) count(a *attempt) (n int, signalled <-chan struct{}) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.signalled == nil {
+		r.counts, r.signalled = map[part]int{}, make(chan struct{})
+		go r.awaitSignal(a.caller)
+	}
+	message := part{name: a.workflow.name, id: a.id}
+	if r.counts[message] > 0 || len(r.counts) < maxRefused {
+		r.counts[message]++
+	}
+	return r.counts[message], r.signalled
+}
+
+// awaitSignal ends all waits once the program has had its signal, or has lost its instance.
+func (r *refusals) awaitSignal(instance ledger.Caller) {
+	for err := ledger.ErrBeforeSignal; ledger.IsBeforeSignal(err); {
+		_, err = instance.Call(ledger.Call{Op: ledger.OpSignal})
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	close(r.signalled)
+	r.counts, r.signalled = nil, nil
+}
+
+// delayRefusal keeps a source from using up a message's deliveries while the program cannot know of a planned stop.
+func (a *attempt) delayRefusal(ctx context.Context) {
+	if ctx.Value(attemptKey{}) != nil || keylessOf(ctx) != nil { // the stop waits for the outer work
+		return
+	}
+	n, signalled := a.workflow.p.deliveries.refusals.count(a)
+	pause := a.workflow.grace
+	if pause == 0 && n > promptRefusals {
+		pause = time.Second << min(n-promptRefusals-1, 16)
+	}
+	select {
+	case <-time.After(pause):
+	case <-signalled:
+	case <-ctx.Done():
+	}
+}
+
+// isHandedOver reports whether a planned stop has ended the context of an embedded program's work.
+func isHandedOver(ctx context.Context) bool {
+	handover, _ := ctx.Value(ledger.HandoverKey{}).(error)
+	return handover != nil && errors.Is(context.Cause(ctx), handover)
+}

@@ -1,0 +1,184 @@
+package profiler
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+
+	"github.com/interlok-ha/interlok-ha/internal/failure"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+// Undo is an [Effect] that takes an earlier one back, such as a refund. It runs at once, with the key that Effect would
+// have, so it needs a name of its own. The call gives up all effects of the message that have not completed, also those
+// in doubt, and that decision lasts:
+//
+//   - Until fn has succeeded, no outcome of the message is final, whatever fn or the handler returns. Only an operator
+//     can end it then.
+//   - In a later delivery, Effect returns a stored result or a permanent error, and begins nothing, until the handler
+//     has called every earlier Undo again. Before that, the message cannot end as done.
+//
+// So call Undo for every permanent error that follows the effect, best with defer, and for no other error. It does not
+// run inside an effect, or after a stored result could not be read. A message can have 1,000 undos.
+func Undo(ctx context.Context, name, id string, fn func(ctx context.Context, key string) error) error {
+	if k := keylessOf(ctx); k != nil {
+		return fn(ctx, k.beginEffect(ctx, name, id))
+	}
+	e, err := enterUndo(ctx, effectName{name, id})
+	if err != nil {
+		return fmt.Errorf("profiler: the undo %.64q does not run: %w", name, err)
+	}
+	err = errNoReturn
+	defer func() {
+		e.a.changeUndo(e.effectName, func(u *undo) { u.done, u.err = err == nil, err })
+		e.leave(err == nil)
+	}()
+	err = e.runUndo(ctx, fn)
+	return err
+}
+
+// undo is the state of an Undo that this delivery or an earlier one has called.
+type undo struct {
+	// marked says that the ledger has the decision, called that this delivery has called it, and done that it has
+	// succeeded.
+	marked, called, done bool
+	// err is why its last call in this delivery has failed.
+	err error
+}
+
+var (
+	errGivenUp      = errors.New("an earlier delivery has begun to undo the message")
+	errUndoInEffect = errors.New("it is called inside an effect, where a later delivery may not reach it")
+	errNotCalled    = errors.New("the handler has not called it again")
+)
+
+// enterUndo checks and registers a call of Undo, which has to call leave later. An undo that is refused is owed too.
+func enterUndo(ctx context.Context, n effectName) (e *effect, err error) {
+	a, _ := ctx.Value(attemptKey{}).(*attempt)
+	if a == nil {
+		return nil, errNoAttempt
+	}
+	if err = a.misfit(); err != nil { // the handler takes an effect for failed that has succeeded
+		a.refuse(err)
+	} else if a.inEffect(ctx) {
+		err = errUndoInEffect
+	} else {
+		e, err = enterEffect(ctx, n, reflect.TypeFor[any]())
+	}
+	a.changeUndo(n, func(u *undo) { u.called, u.err = true, err })
+	return e, err
+}
+
+// runUndo stores the decision, and calls fn unless it has succeeded before. Its error is never permanent.
+func (e *effect) runUndo(ctx context.Context, fn func(ctx context.Context, key string) error) error {
+	if err := e.a.mark(ctx, e.effectName); err != nil {
+		return fmt.Errorf("profiler: the undo %q does not run: %w", e.name, err)
+	}
+	if e.stored.Value != nil {
+		return nil
+	}
+	return e.run(ctx, func(ctx context.Context, key string) error {
+		err := fn(ctx, key)
+		if IsPermanent(err) {
+			return failure.Stored(textOf(err))
+		}
+		return err
+	})
+}
+
+// mark stores the decision for an undo, even if ctx leaves no time to carry it out. The decision is committed with the
+// start of the undo, or with the end of the delivery.
+func (a *attempt) mark(ctx context.Context, n effectName) error {
+	a.mu.Lock()
+	marked := a.undos[n].marked
+	a.mu.Unlock()
+	if marked {
+		return nil
+	}
+	m := ledger.MarkOf(n.name, n.id)
+	e := &effect{effectName: effectName{m.Name, m.ID}, a: a}
+	if err := e.permit(context.WithoutCancel(ctx)); err != nil {
+		return err
+	}
+	a.post(ledger.Call{Op: ledger.OpEffectEnd, Mode: ledger.Completed, Name: m.Name, ID: m.ID, Result: m.Value})
+	a.changeUndo(n, func(u *undo) { u.marked = true })
+	return nil
+}
+
+func (a *attempt) changeUndo(n effectName, change func(*undo)) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.undos == nil {
+		a.undos = map[effectName]undo{}
+	}
+	u := a.undos[n]
+	change(&u)
+	a.undos[n] = u
+}
+
+// recall takes the outcomes and the undos of earlier deliveries. The caller has not shared a yet.
+func (a *attempt) recall(results []ledger.Result) {
+	for _, r := range results {
+		if name, id, ok := r.Marks(); ok {
+			a.changeUndo(effectName{name, id}, func(u *undo) { u.marked = true })
+		} else {
+			a.remember(r)
+		}
+	}
+	for n := range a.undos {
+		result := a.results[n].Value
+		a.undos[n] = undo{marked: true, done: result != nil}
+		a.stored -= len(result) // undos do not count towards the limit
+	}
+}
+
+// awaitsUndo reports whether the handler has yet to call an Undo of an earlier delivery. The caller holds a.mu.
+func (a *attempt) awaitsUndo() bool {
+	for _, u := range a.undos {
+		if !u.called {
+			return true
+		}
+	}
+	return false
+}
+
+// owedUndo returns the name of an undo that keeps the handler's result from counting, and why it does.
+func (a *attempt) owedUndo(result error) (name string, why error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for n, u := range a.undos {
+		isOwed := !u.done || !u.called && result == nil
+		if isOwed && n.name >= name {
+			name, why = n.name, cmp.Or(u.err, errNotCalled)
+		}
+	}
+	if why == nil {
+		return "", nil
+	}
+	name = cmp.Or(ledger.Cut(name, ledger.MaxName), "unnamed")
+	return name, fmt.Errorf("%w: %q: %w", ledger.ErrUndoOwed, name, why)
+}
+
+// noteMisfit remembers why the stored result of an effect could not be read.
+func (a *attempt) noteMisfit(n effectName, err error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.misfits == nil {
+		a.misfits = map[effectName]error{}
+	}
+	a.misfits[n] = err
+}
+
+// misfit returns an error if the handler could not read a stored result, and has not read it with another type since.
+func (a *attempt) misfit() error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for n, err := range a.misfits {
+		if !a.called[n] {
+			return err
+		}
+	}
+	return nil
+}
