@@ -86,6 +86,7 @@ func (p *Profiler) dial(ctx context.Context) (ledger.Caller, error) {
 }
 
 func init() {
+	ledger.CallerOf = func(ctx context.Context, step any) (ledger.Caller, error) { return step.(*Step).p.dial(ctx) }
 	delivery.Prepare = func(ctx context.Context, step any) (cluster string, _ error) {
 		s, _ := step.(*Step)
 		if err := s.checkWorkflow(); err != nil {

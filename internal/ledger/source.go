@@ -1,0 +1,85 @@
+package ledger
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+)
+
+// This file keeps what the program's consumers report about their brokers. It is neither stored nor replicated.
+
+// OpSource reports whether a consumer can read. Call.Delivery is the number of the consumer, and Call.ID its brokers.
+const OpSource = "source"
+
+// The modes of OpSource are these, Failed, and Withdrawn for a consumer that has ended.
+const (
+	// Reading says that the consumer can read.
+	Reading = "reading"
+	// Waiting says that its topic or stream does not exist, and that it has never read it.
+	Waiting = "waiting"
+)
+
+const (
+	// MaxSourceError is how many bytes of a source's error are kept.
+	MaxSourceError = 500
+	// maxSources limits the consumers of all sessions together.
+	maxSources = 4096
+)
+
+// CallerOf returns the way to the ledger for a *profiler.Step. Package profiler sets this variable, because it imports
+// this package.
+var CallerOf func(ctx context.Context, step any) (Caller, error)
+
+// Source is the latest report of a consumer.
+type Source struct {
+	Workflow, Brokers string
+	// Mode is Reading, Waiting or Failed, and Since is when that began.
+	Mode  string
+	Since time.Time
+	Error string
+}
+
+type sourceKey struct {
+	session *Session
+	number  uint64
+}
+
+func (s *Session) noteSource(c *Call) error {
+	l, key := s.l, sourceKey{s, c.Delivery}
+	l.store.Lock()
+	defer l.store.Unlock()
+	delete(l.sources, key)
+	switch {
+	case c.Mode == Withdrawn:
+		return nil
+	case len(l.sources) >= maxSources:
+		return errors.New("too many consumers report to this instance")
+	case l.sources == nil:
+		l.sources = map[sourceKey]Source{}
+	}
+	l.sources[key] = Source{
+		Workflow: c.Name,
+		Brokers:  c.ID,
+		Mode:     c.Mode,
+		Since:    time.Now().Add(-c.Took),
+		Error:    Cut(c.Text, MaxSourceError),
+	}
+	return nil
+}
+
+// dropSources removes the reports of a session. The caller holds the store's lock.
+func (s *Session) dropSources() {
+	maps.DeleteFunc(s.l.sources, func(key sourceKey, _ Source) bool { return key.session == s })
+}
+
+// Sources returns the reports of the consumers that run, sorted by workflow and then with the oldest first.
+func (l *Ledger) Sources() []Source {
+	l.store.Lock()
+	defer l.store.Unlock()
+	return slices.SortedFunc(maps.Values(l.sources), func(a, b Source) int {
+		return cmp.Or(cmp.Compare(a.Workflow, b.Workflow), a.Since.Compare(b.Since))
+	})
+}
