@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
@@ -16,6 +17,8 @@ const JobsFile = "jobs"
 type Jobs struct {
 	Running []string `json:"running,omitempty"`
 	Cut     []string `json:"cut,omitempty"`
+	// Ran says for each job when its last whole run on this machine began.
+	Ran map[string]time.Time `json:"ran,omitempty"`
 }
 
 // ReadJobs returns the jobs that are stored in a state directory, or none if they cannot be read.
@@ -28,7 +31,7 @@ func ReadJobs(dir string) (j Jobs) {
 
 // Stopped returns the lists after the service has stopped, which cuts the running jobs off.
 func (j Jobs) Stopped() Jobs {
-	return Jobs{Cut: slices.Compact(slices.Sorted(slices.Values(slices.Concat(j.Cut, j.Running))))}
+	return Jobs{Cut: slices.Compact(slices.Sorted(slices.Values(slices.Concat(j.Cut, j.Running)))), Ran: j.Ran}
 }
 
 // CutOff returns a sentence about the jobs that were cut off, or "".

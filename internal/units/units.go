@@ -26,6 +26,9 @@ type Driver interface {
 	// error as long as one is active, or the stop of one has failed and nobody has reset it. With
 	// Leftovers it also returns one while the units could not be started.
 	Stop(ctx context.Context, scope Scope) error
+	// Waited returns for how long the driver has waited in all for systemd to accept its requests, including a pending
+	// one. It does not block.
+	Waited() time.Duration
 	// Problems returns a sentence for each way in which the units could work on two machines. It does not block.
 	Problems() []string
 	// Advice returns what an operator should know about timers and their jobs. It does not block.
@@ -34,6 +37,18 @@ type Driver interface {
 	Removed() []string
 	// Cleanup returns a command that stops the units, or nil if a kill leaves nothing of them behind.
 	Cleanup() []string
+}
+
+// AcceptLimit is the most time that a planned stop gains while systemd has not accepted its requests. It is longer than
+// the 15 s for which polkit can stall.
+const AcceptLimit = 20 * time.Second
+
+// Runs remembers when the jobs of timers have run. Its methods do not block.
+type Runs interface {
+	// RecordRun records a run that has ended on this machine.
+	RecordRun(job string, began time.Time)
+	// LastRun returns when the last known run began, on any machine, or zero.
+	LastRun(job string) time.Time
 }
 
 // Observer receives what [Driver.Run] sees. Its functions must not block.
@@ -47,6 +62,8 @@ type Observer struct {
 	// Jobs receives the services that timers have started and that have not ended by themselves, whenever that list
 	// changes. So the last list of a run has the jobs that were cut off. Jobs may be nil.
 	Jobs func(units []string)
+	// Runs may be nil. Then only the runs that systemd remembers are known.
+	Runs Runs
 	// LastWorked is when the service last worked before this term, on any machine. It is zero if that is unknown.
 	LastWorked time.Time
 }
@@ -66,7 +83,7 @@ const (
 	JobFailed    AdviceKind = iota // the last run of a job has failed
 	JobSkipped                     // a job fell due while the master changed
 	TimerDiffers                   // a timer does not behave as it would outside the cluster
-	SystemdSlow                    // systemd was slow to accept an order
+	SystemdSlow                    // systemd was slow to accept a request
 )
 
 // State says whether the units work. The values are those of admin.Workload.State.

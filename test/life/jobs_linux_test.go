@@ -48,7 +48,6 @@ func (l *life) judgeJobs() {
 			continue
 		}
 		h.acknowledgeJobs()
-		h.acknowledgePolkitStall()
 		text, _ := os.ReadFile(h.run + "/jobs") // there is none before the first job
 		for word := range strings.FieldsSeq(string(text)) {
 			j := job{h, time.UnixMicro(must(strconv.ParseInt(word, 10, 64)))}
@@ -99,21 +98,5 @@ func (h *host) acknowledgeJobs() {
 		ctx, cancel := context.WithTimeout(context.Background(), longStall)
 		defer cancel()
 		_, _ = h.api().Acknowledge(ctx) // after an error the report stays, and the next call tries again
-	}
-}
-
-// acknowledgePolkitStall clears the report of a killed service if polkit has just logged a stall. Such a stall lasts
-// longer than the stop timeout, so the report is true.
-func (h *host) acknowledgePolkitStall() {
-	has := func(code string) bool { return h.status != nil && slices.ContainsFunc(h.status.Problems, is(code)) }
-	if !has(admin.ProblemStopTimeout) || has(admin.ProblemEntriesLost) {
-		return
-	}
-	// After an error the report stays, and the next call tries again.
-	log, _ := h.machine.Run("timeout", "1", "journalctl", "-u", "polkit", "--since=-30s")
-	if strings.Contains(log, "Terminating runaway script") {
-		ctx, cancel := context.WithTimeout(context.Background(), longStall)
-		defer cancel()
-		_, _ = h.api().Acknowledge(ctx)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/internal/units"
 )
 
 // graceRecorder is a process that notes how much time it gets to stop.
@@ -21,8 +22,9 @@ func TestOnlyAPlannedStopWaitsForJobs(t *testing.T) {
 		planned         bool
 		stop, job, want time.Duration
 	}{
-		{true, time.Second, time.Hour, time.Hour + time.Second},
-		{true, time.Second, 0, 2 * time.Second},
+		{true, time.Second, time.Hour, time.Hour + time.Second + units.AcceptLimit},
+		{true, time.Second, 0, 2*time.Second + units.AcceptLimit},
+		{true, 0, 0, 0},
 		{false, time.Second, time.Hour, 0},
 		{false, 0, time.Hour, 0},
 	} {

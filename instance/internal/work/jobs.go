@@ -20,13 +20,16 @@ type Jobs struct {
 	record func(what string)
 	disk   async.Queue // writes the file in the background, because the disk may not answer
 
-	mu    sync.Mutex // guards lists, and the order of the writes
+	mu    sync.Mutex // guards lists and elsewhere, and the order of the writes
 	lists units.Jobs
+	// elsewhere is like lists.Ran for the runs that peers have reported.
+	elsewhere map[string]time.Time
 }
 
 // OpenJobs reads the file jobs in a state directory. record adds an event to the history.
 func OpenJobs(dir string, record func(what string)) *Jobs {
 	j := &Jobs{path: filepath.Join(dir, units.JobsFile), record: record, lists: units.ReadJobs(dir)}
+	j.elsewhere = map[string]time.Time{}
 	j.endRun()
 	return j
 }

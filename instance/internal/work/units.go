@@ -192,7 +192,7 @@ func (r *unitRun) Stop(grace time.Duration) {
 		r.hurry()
 		defer r.unwanted()
 	} else if r.begun.Load() {
-		grace += r.cfg.Settings.JobLimit() // finishJobs takes back what the jobs have not needed
+		grace += r.cfg.Settings.JobLimit() + r.acceptLimit() // limitStop takes back what was not needed
 	}
 	r.process.Stop(grace)
 	r.leave()
@@ -227,6 +227,7 @@ func (r *unitRun) run() {
 		r.unwanted()
 		waiting.Wait()
 		r.finishJobs()
+		r.limitStop()
 		scope := units.All
 		if r.patient.Err() != nil {
 			scope = units.Processes
@@ -260,7 +261,29 @@ func (r *unitRun) finishJobs() {
 	ctx, cancel := context.WithTimeout(r.patient, min(timeout, lastJobTime))
 	defer cancel()
 	r.cfg.Units.FinishJobs(ctx)
-	r.process.Stop(timeout)
+}
+
+// acceptLimit returns how much longer a stop may take if systemd is slow to accept it. With a stop timeout of zero, the
+// user has asked for an immediate kill.
+func (r *unitRun) acceptLimit() time.Duration {
+	if r.cfg.Settings.Workload.StopTimeout == 0 {
+		return 0
+	}
+	return units.AcceptLimit
+}
+
+// limitStop begins the stop timeout. It stands still while systemd has not accepted a request, because the unit has had
+// no signal yet. The keeper never puts a kill off, so it gets the latest time first, and a lost lease keeps its own.
+func (r *unitRun) limitStop() {
+	timeout := r.cfg.Settings.Workload.StopTimeout
+	r.process.Stop(timeout + r.acceptLimit())
+	began, waited := time.Now(), r.cfg.Units.Waited()
+	isOver := func() bool { return time.Since(began) >= timeout+r.cfg.Units.Waited()-waited }
+	go func() {
+		if async.Poll(r.alive, 10*time.Millisecond, isOver) {
+			r.process.Stop(0)
+		}
+	}()
 }
 
 func (r *unitRun) gateIsOpen() bool {
@@ -280,6 +303,7 @@ func (r *unitRun) follow() {
 		Changed: func(state units.State, why string) { r.state.Store(&unitState{state, why}) },
 		Crashed: r.crashed,
 		Jobs:    r.cfg.Jobs.setRunning,
+		Runs:    r.cfg.Jobs,
 
 		LastWorked: r.lastWorked,
 	})
@@ -333,7 +357,7 @@ func (w *Command) UnitAdvice() []units.Advice {
 	})
 }
 
-// AcknowledgeUnitAdvice clears the advice about jobs and slow orders.
+// AcknowledgeUnitAdvice clears the advice about jobs and slow requests.
 // Advice about a timer stays until its cause is gone.
 func (w *Command) AcknowledgeUnitAdvice() {
 	if w.units != nil {

@@ -13,10 +13,7 @@ import (
 
 // Advice implements [units.Driver].
 func (d *Driver) Advice() []units.Advice {
-	if slow := d.slowOrder.Load(); slow != nil {
-		return append(slices.Clone(*d.advice.Load()), *slow)
-	}
-	return *d.advice.Load()
+	return slices.Concat(*d.advice.Load(), d.requests.advise())
 }
 
 func (d *Driver) publishAdvice() { d.advice.Store(new(slices.Concat(d.term.advice, d.adviseSetup()))) }
@@ -24,7 +21,8 @@ func (d *Driver) publishAdvice() { d.advice.Store(new(slices.Concat(d.term.advic
 // reviewJobs renews the advice about the jobs. If systemd does not answer, the last advice stays.
 func (d *Driver) reviewJobs(ctx context.Context) {
 	var all []Member
-	for _, t := range d.plan.tasks {
+	tasks := d.reviewedTasks()
+	for _, t := range tasks {
 		all = slices.Concat(all, t.timers, t.units())
 	}
 	var advice []units.Advice
@@ -33,7 +31,7 @@ func (d *Driver) reviewJobs(ctx context.Context) {
 		if err != nil {
 			return
 		}
-		for _, t := range d.plan.tasks {
+		for _, t := range tasks {
 			if d.isCatchUp(t.job.Name) {
 				continue
 			}
@@ -45,10 +43,30 @@ func (d *Driver) reviewJobs(ctx context.Context) {
 	d.publishAdvice()
 }
 
+// reviewedTasks returns the tasks of the plan, and one without timers for each other job whose failure ends no term.
+func (d *Driver) reviewedTasks() []task {
+	tasks, roles := slices.Clone(d.plan.tasks), rolesOf(d.managed())
+	for _, m := range d.plan.Members {
+		if roles[m.Name] == roleJob && !slices.ContainsFunc(tasks, func(t task) bool { return t.has(m.Name) }) {
+			tasks = append(tasks, task{job: m})
+		}
+	}
+	return tasks
+}
+
+// hasFailed reports whether the last try of a job has failed, even if its Restart= will try it again.
+func (d *Driver) hasFailed(ctx context.Context, job Member, s state) bool {
+	if !s.awaitsRestart() {
+		return s.active == "failed"
+	}
+	result := serviceProperty[string](ctx, d.bus, job.Name, "Result")
+	return result != "" && result != "success"
+}
+
 // adviseFailed reports a job that has failed, and the units that have failed to run for it.
 func (d *Driver) adviseFailed(ctx context.Context, t task, states map[string]state) (list []units.Advice) {
 	for _, m := range t.units() {
-		if states[m.Name].active != "failed" {
+		if !d.hasFailed(ctx, m, states[m.Name]) {
 			continue
 		}
 		if run, err := d.bus.lastRun(ctx, m.Name); err == nil {
@@ -63,8 +81,8 @@ func (d *Driver) adviseFailed(ctx context.Context, t task, states map[string]sta
 	return list
 }
 
-// adviseSkipped reports a job that fell due in its gap, until it runs again. This instance cannot know how far the
-// former master got with it.
+// adviseSkipped reports a job that fell due in its gap, until it runs again. The former master may have run it
+// just before its end, without having reported that.
 func (d *Driver) adviseSkipped(ctx context.Context, t task) []units.Advice {
 	due := d.dueInGap(ctx, t)
 	if due.IsZero() {

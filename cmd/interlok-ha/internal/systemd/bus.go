@@ -39,7 +39,8 @@ type Bus struct {
 	signals chan *dbus.Signal
 	watched map[dbus.ObjectPath]string // names of the units whose signals arrive
 
-	ordered func(began time.Time, took time.Duration) // is called after each start or stop; may be nil
+	// requests times each start and stop. It may be nil.
+	requests *requests
 }
 
 // Connect connects to the system bus.
@@ -94,8 +95,9 @@ func (b *Bus) call(ctx context.Context, path dbus.ObjectPath, method string, arg
 }
 
 func (b *Bus) manager(ctx context.Context, method string, args ...any) *dbus.Call {
-	if b.ordered != nil && (method == "StartUnit" || method == "StopUnit") {
-		defer func(began time.Time) { b.ordered(began, time.Since(began)) }(time.Now())
+	if b.requests != nil && (method == "StartUnit" || method == "StopUnit") {
+		b.requests.begin()
+		defer b.requests.end()
 	}
 	return b.call(ctx, managerPath, busName+".Manager."+method, args...)
 }
@@ -112,15 +114,15 @@ func serviceProperty[T any](ctx context.Context, b *Bus, unit, name string) (val
 	return value
 }
 
-// denials are the errors of systemd for an order that polkit refuses, or about which it cannot be asked.
+// denials are the errors of systemd for a request that polkit refuses, or about which it cannot be asked.
 var denials = []string{
 	"org.freedesktop.DBus.Error.AccessDenied",
 	"org.freedesktop.DBus.Error.InteractiveAuthorizationRequired",
 	busName + ".UnitMasked",
 }
 
-// denies returns an error if this process certainly may not give orders for a unit. A slow answer is no denial.
-// It changes nothing: systemd asks polkit first, and then rejects the order, because only a start can isolate.
+// denies returns an error if this process certainly may not send requests for a unit. A slow answer is no denial.
+// It changes nothing: systemd asks polkit first, and then rejects the request, because only a start can isolate.
 func (b *Bus) denies(ctx context.Context, unit string) error {
 	err := b.manager(ctx, "StopUnit", unit, "isolate").Err
 	if e, ok := errors.AsType[dbus.Error](err); ok && slices.Contains(denials, e.Name) {

@@ -33,7 +33,7 @@ type catchUp struct {
 	early   []string  // the names of those timers
 	pause   *pause    // nil unless the units restart within a term
 	since   time.Time // due times up to this one belong to other terms, or to the pause
-	stopped bool      // whether the job has had a stop order
+	stopped bool      // whether the job has had a request to stop
 }
 
 // skip makes systemd skip each start of a job.
@@ -130,7 +130,7 @@ func (d *Driver) isOver(ctx context.Context, c *catchUp) bool {
 		return false
 	}
 	job := states[c.job.Name]
-	// The order cancels a pending start or restart. Its end also makes the timers compute their times anew. Up to
+	// The request cancels a pending start or restart. Its end also makes the timers compute their times anew. Up to
 	// systemd 257 they then count from their present start, so a random delay need not be waited for.
 	if job.job == "start" || job.awaitsRestart() || owes && !c.stopped {
 		c.stopped = d.bus.manager(ctx, "StopUnit", c.job.Name, "ignore-dependencies").Err == nil

@@ -55,14 +55,15 @@ type Driver struct {
 	unlisted    []Member             // see readUnlisted
 	jobs        []string             // the last argument of jobsChanged
 	jobsChanged func(units []string) // see [units.Observer]
+	runs        units.Runs
 	catchUps    []*catchUp
 	term        term
 
-	advice    atomic.Pointer[[]units.Advice]
-	slowOrder atomic.Pointer[units.Advice] // see noteOrder
-	problems  atomic.Pointer[[]string]
-	leftOut   atomic.Pointer[[]string] // the published value of removed
-	lasting   atomic.Bool              // whether a kill leaves something of the units behind
+	advice   atomic.Pointer[[]units.Advice]
+	requests requests
+	problems atomic.Pointer[[]string]
+	leftOut  atomic.Pointer[[]string] // the published value of removed
+	lasting  atomic.Bool              // whether a kill leaves something of the units behind
 }
 
 // Open reads the listed units. cleanup is the result of [Driver.Cleanup].
@@ -110,7 +111,7 @@ func (d *Driver) refresh(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		d.bus, bus.ordered = bus, d.noteOrder
+		d.bus, bus.requests = bus, &d.requests
 	}
 	loaded := managerProperty[uint64](ctx, d.bus, "UnitsLoadTimestampMonotonic")
 	if loaded == 0 { // an older systemd does not say when it has read its files
@@ -238,7 +239,12 @@ func (d *Driver) look(ctx context.Context) (map[string]state, error) {
 
 func (d *Driver) observe(signal *dbus.Signal) {
 	unit, s := d.bus.change(signal)
-	if c := d.courses[unit]; c != nil && c.observe(s) && !d.isCatchUp(unit) {
+	c := d.courses[unit]
+	if c == nil {
+		return
+	}
+	d.noteRun(unit, c, s)
+	if c.observe(s) && !d.isCatchUp(unit) && rolesOf(d.managed())[unit] != roleJob {
 		d.crashed(unit)
 	}
 }
@@ -259,7 +265,7 @@ func (d *Driver) await(ctx context.Context) {
 
 // Run implements [units.Driver].
 func (d *Driver) Run(ctx context.Context, o units.Observer) error {
-	d.jobs, d.jobsChanged = nil, o.Jobs
+	d.jobs, d.jobsChanged, d.runs = nil, o.Jobs, o.Runs
 	d.term.begin(o.LastWorked)
 	err := d.run(ctx, o)
 	d.courses = nil

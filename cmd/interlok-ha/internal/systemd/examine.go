@@ -48,7 +48,7 @@ func (p *planner) examine(m Member) {
 	if m.isGroup() && !slices.ContainsFunc(m.parts(), p.has) {
 		p.limit("if it stands for other units, enable them and run this again", "%s starts nothing that works", m.Name)
 	}
-	if m.NoOrders {
+	if m.NoManual {
 		p.refuse("remove RefuseManualStart= and RefuseManualStop=", "the instance could not start and stop %s", m.Name)
 	}
 	if m.OnlyIfNeeded && len(m.PulledBy) == 0 {

@@ -22,7 +22,10 @@ type course struct {
 	since  time.Time // when it was first seen with processes after its start
 	daemon bool      // whether these processes have lived for daemonAge
 
-	stopping time.Time // since when it is stopping without an order; zero if it is not
+	stopping time.Time // since when it is stopping without a request; zero if it is not
+
+	// began is when the unit last left its rest. It is zero once [Driver.noteRun] has reported that run.
+	began time.Time
 }
 
 // daemonAge tells a daemon that a oneshot unit has left behind from a short job in the background.
@@ -131,10 +134,19 @@ func judge(
 	started := onlyMounts
 	var gone string // about a daemon that is missing without a failure, which is no reason to end the others
 	var idle string // about a daemon that was skipped, which matters if nothing else works
+	roles, jobRuns := rolesOf(members), false
 	for _, m := range members {
 		s := states[m.Name]
 		p, why := phaseOf(m, s, *courses[m.Name])
 		switch {
+		case roles[m.Name] == roleJob:
+			jobRuns = jobRuns || m.is(".service") && s.triesJob()
+			continue
+		case roles[m.Name] == roleTrigger && (p == stopped || p == exited):
+			gone = m.Name + " was stopped, so its job does not run: systemctl start " + Quote([]string{m.Name})
+			continue
+		case roles[m.Name] == roleTrigger && (p == working || p == interrupted):
+			continue
 		case isOnDemand(m, members) && s.rests():
 			p, why = finished, ""
 		case isOnDemand(m, members) || p == holding && m.is(".service") && hasProcesses(m.Name):
@@ -174,6 +186,7 @@ func judge(
 	case seen[starting] && v.why == "":
 		v.state = units.Starting
 	case seen[starting] || seen[working] || seen[interrupted]:
+	case seen[stopped] && jobRuns: // a job may stop the daemon while it works, as certbot's hooks and cold backups do
 	case !started && seen[skipped]:
 		const why = "none of the units has started, because their conditions or dependencies are not met"
 		return verdict{state: units.Down, why: why, over: true, err: errors.New(why)}
@@ -187,15 +200,4 @@ func judge(
 	}
 	v.why = cmp.Or(v.why, gone)
 	return v
-}
-
-func isTriggered(m Member, members []Member) bool {
-	return slices.ContainsFunc(members, func(t Member) bool { return slices.Contains(t.Triggers, m.Name) })
-}
-
-// isOnDemand reports whether m runs only when another member triggers it. Its failure is then left to that
-// trigger: a timer runs it again, and a socket fails in the end.
-func isOnDemand(m Member, members []Member) bool {
-	pulled := slices.ContainsFunc(members, func(t Member) bool { return slices.Contains(t.Pulls, m.Name) })
-	return isTriggered(m, members) && !pulled && !m.Listed
 }

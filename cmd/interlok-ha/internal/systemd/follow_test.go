@@ -29,6 +29,9 @@ func TestJudge(t *testing.T) {
 		up      = "a:activating/start/start a:active/running/start a:active/running/ "
 		stop    = "a:active/running/stop a:deactivating/stop-sigterm/stop a:inactive/dead/stop a:inactive/dead/ "
 		restart = "a:failed/failed/ a:activating/auto-restart/ "
+
+		waits      = "timer:active/waiting/ "
+		timerStops = "timer:inactive/dead/stop timer:inactive/dead/ "
 	)
 	for events, want := range map[string]string{
 		"a:activating/start/start":       "starting",
@@ -63,6 +66,24 @@ func TestJudge(t *testing.T) {
 		"all:inactive/dead/start a:active/running/ part:inactive/dead/": "starting",
 		"group:active/active/ a:active/running/ part:inactive/dead/":    "running",
 		"init:active/running/ init:active/exited/":                      "failed",
+
+		// Beside a daemon, a timer and its job are not the service.
+		up + waits + "a:inactive/dead/":                      "ended",
+		up + waits + "a:inactive/dead/ part:active/running/": "ended",
+		up + waits + stop + "part:inactive/dead/":            "ended",
+		up + waits + stop + "part:activating/auto-restart/":  "ended",
+		up + waits + "timer:inactive/dead/stop":              "running",
+		up + waits + timerStops:                              "running, with a problem",
+		up + "timer:inactive/dead/start":                     "starting",
+		up + waits + "timer:failed/failed/":                  "failed",
+
+		// A job may stop the daemon while it works.
+		up + waits + "part:activating/start/start " + stop: "waiting",
+		up + waits + "part:inactive/dead/start " + stop:    "waiting",
+
+		// Without a daemon, the timer is the service.
+		waits + "job:activating/start/start job:inactive/dead/": "running",
+		waits + "part:inactive/dead/ " + timerStops:             "ended",
 	} {
 		var members []Member
 		states, courses, crashes := map[string]state{}, map[string]*course{}, 0
@@ -124,7 +145,7 @@ func TestDaemonThatRemains(t *testing.T) {
 	}
 }
 
-func TestOnlyAStopWithoutAnOrderIsTimed(t *testing.T) {
+func TestOnlyAStopWithoutARequestIsTimed(t *testing.T) {
 	began := time.Now()
 	for job, want := range map[string]time.Duration{"": time.Minute, "start": time.Minute, "stop": 0, "restart": 0} {
 		var c course

@@ -31,19 +31,37 @@ func (d *Driver) noteGaps() {
 	}
 }
 
-// dueInGap returns a due time in the gap of a job that has not run since, or zero.
+// noteRun records the run of a timer's job when it has ended by itself. s is the state that follows c.last.
+func (d *Driver) noteRun(unit string, c *course, s state) {
+	if d.runs == nil || d.term.gaps[unit] == nil || d.isCatchUp(unit) {
+		return
+	}
+	if c.last.rests() && !s.rests() {
+		c.began = time.Now()
+	}
+	isOver := !s.runsJob() || hasType(unit, ".target")
+	if isOver && !c.began.IsZero() && gateIsOpen(d.plan.Slice) {
+		d.runs.RecordRun(unit, c.began)
+		c.began = time.Time{}
+	}
+}
+
+// dueInGap returns a due time in the gap of a job that has not run since on any machine, or zero.
 func (d *Driver) dueInGap(ctx context.Context, t task) time.Time {
 	g := d.term.gaps[t.job.Name]
 	if g == nil || g.searched && g.due.IsZero() {
 		return time.Time{}
 	}
 	run, err := d.bus.lastRun(ctx, t.job.Name)
-	switch {
-	case err != nil:
-	case !g.searched:
-		g.searched, g.due = true, d.firstDue(ctx, t, run.began, g.end)
-	case run.began.After(g.due):
-		g.due = time.Time{}
+	if err != nil {
+		return g.due
+	}
+	last := run.began
+	if d.runs != nil && d.runs.LastRun(t.job.Name).After(last) {
+		last = d.runs.LastRun(t.job.Name)
+	}
+	if !g.searched || last.After(g.due) {
+		g.searched, g.due = true, d.firstDue(ctx, t, last, g.end)
 	}
 	return g.due
 }

@@ -11,14 +11,14 @@ import (
 // A unit that has crashed counts as failed, or restarts, only after systemd has stopped what is left of it. That can
 // take its whole TimeoutStopSec=, which is an hour or unlimited for some databases. This file limits that time.
 
-// stopsUnasked reports whether a unit is stopping although nobody has ordered its stop or restart.
-func (s state) stopsUnasked() bool {
+// stopsByItself reports whether a unit is stopping although nobody has requested its stop or restart.
+func (s state) stopsByItself() bool {
 	return s.active == "deactivating" && s.job != "stop" && s.job != "restart"
 }
 
-// timeStop records the state of the unit, and returns for how long it has been stopping without an order.
+// timeStop records the state of the unit, and returns for how long it has been stopping without a request.
 func (c *course) timeStop(s state, now time.Time) time.Duration {
-	if !s.stopsUnasked() {
+	if !s.stopsByItself() {
 		c.stopping = time.Time{}
 		return 0
 	}
@@ -39,10 +39,11 @@ func (d *Driver) overdueStops(ctx context.Context, members []Member, states map[
 		if !m.is(".service") || d.courses[m.Name].timeStop(states[m.Name], time.Now()) < limit {
 			continue
 		}
-		if isTimerJob(m, members) || m.isJob() && isOnDemand(m, members) {
+		isTriggeredJob := isTimerJob(m, members) || m.isJob() && isOnDemand(m, members)
+		if isTriggeredJob || rolesOf(members)[m.Name] == roleJob {
 			continue
 		}
-		// A daemon that shuts down at the request of a client has no order either, but it has not failed.
+		// A daemon that shuts down at the request of a client has no request either, but it has not failed.
 		if result := serviceProperty[string](ctx, d.bus, m.Name, "Result"); result != "" && result != "success" {
 			names = append(names, m.Name)
 		}

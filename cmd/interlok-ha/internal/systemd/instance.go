@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/internal/units"
 )
 
 // Instance is the unit that runs the instance.
@@ -112,11 +113,16 @@ func (i *Instance) readCommand(p properties) {
 
 // StopTime returns how long an instance may take to stop. Units have the stop timeout before the kill, and that
 // time again after it. The jobs of timers have their own before both, and a target may contain a timer.
+// systemd may also be slow to accept the requests to stop.
 func StopTime(s *config.Settings) time.Duration {
-	if slices.ContainsFunc(s.Units, func(name string) bool { return hasType(name, ".timer", ".target") }) {
-		return s.JobLimit() + 2*s.Workload.StopTimeout + s.Down()
+	stop := 2*s.Workload.StopTimeout + s.Down()
+	if len(s.Units) > 0 {
+		stop += units.AcceptLimit
 	}
-	return 2*s.Workload.StopTimeout + s.Down()
+	if slices.ContainsFunc(s.Units, func(name string) bool { return hasType(name, ".timer", ".target") }) {
+		stop += s.JobLimit()
+	}
+	return stop
 }
 
 // Needs returns the lines that the section [Service] of the instance's unit lacks for the given settings.

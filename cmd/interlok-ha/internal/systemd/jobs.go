@@ -8,18 +8,10 @@ import (
 
 // This file follows the jobs of timers. No other machine repeats one that is cut off.
 
-// isTimerJob reports whether m runs only when a timer among the members starts it.
-func isTimerJob(m Member, members []Member) bool {
-	return m.is(".service") && isOnDemand(m, members) && hasTimer(m, members)
-}
-
-func hasTimer(m Member, members []Member) bool {
-	return slices.ContainsFunc(members, func(t Member) bool {
-		return t.is(".timer") && slices.Contains(t.Triggers, m.Name)
-	})
-}
-
 func (s state) runsJob() bool { return s.job == "start" || !s.rests() && s.sub != "exited" }
+
+// triesJob is like runsJob, but false between two tries of a job that has Restart=.
+func (s state) triesJob() bool { return s.runsJob() && !s.awaitsRestart() }
 
 // checkIdle returns an error if the job of a timer among the members runs.
 func (d *Driver) checkIdle(ctx context.Context, members []Member) error {

@@ -107,7 +107,7 @@ func TestPlan(t *testing.T) {
 			machineWith{remaining("oneshot", "/bin/sh -c app &")}},
 		{"a job", "app.service", "app.service", "", machineWith{remaining("oneshot", "/bin/sh -c a 2>&1 && b")}},
 		{"a unit that refuses a stop", "app.service", "app.service", "refused RefuseManualStop",
-			machineWith{app(func(u *Unit) { u.NoOrders = true })}},
+			machineWith{app(func(u *Unit) { u.NoManual = true })}},
 		{"a unit that nothing needs", "app.service", "app.service", "refused StopWhenUnneeded",
 			machineWith{app(func(u *Unit) { u.OnlyIfNeeded = true })}},
 		{"a second command", "app.service", "app.service", "refused next ExecStart=",

@@ -2,28 +2,64 @@ package systemd
 
 import (
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/units"
 )
 
-// systemd accepts an order of another user than root only after polkit has answered. On a busy machine, polkit 122 now
-// and then stalls until it gives its rules up, which it does after 15 s. That is longer than the default stop timeout,
-// so the units are then killed without having received their signal to stop.
+// systemd accepts a request of another user than root only after polkit has answered. On a busy machine, polkit 122 now
+// and then stalls until it gives its rules up, which it does after 15 s. This file measures such waits.
 
-// slowOrder is the time from which an order counts as slow.
-const slowOrder = 5 * time.Second
+// slowRequest is the time from which a request counts as slow.
+const slowRequest = 5 * time.Second
 
-// noteOrder keeps advice about the last order that systemd was slow to accept.
-func (d *Driver) noteOrder(began time.Time, took time.Duration) {
-	if took < slowOrder {
-		return
+// requests times the requests to start or stop a unit, which are sent one at a time.
+type requests struct {
+	// mu guards the other fields.
+	mu sync.Mutex
+	// sent is when the pending request was sent. It is zero if there is none.
+	sent time.Time
+	// waited is the time that all earlier requests have taken.
+	waited time.Duration
+	// advice is about the last slow request, if there was one.
+	advice []units.Advice
+}
+
+func (r *requests) begin() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.sent = time.Now()
+}
+
+func (r *requests) end() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	took := time.Since(r.sent)
+	if took >= slowRequest {
+		r.advice = []units.Advice{{
+			Kind: units.SystemdSlow,
+			Text: fmt.Sprintf("at %s systemd left a request of this instance unanswered for %v, which delays a "+
+				"takeover or a planned stop; see whether journalctl -u polkit names a runaway script then; "+
+				"to clear this: interlok-ha acknowledge", r.sent.Format(time.DateTime), took.Truncate(time.Second)),
+		}}
 	}
-	d.slowOrder.Store(&units.Advice{
-		Kind: units.SystemdSlow,
-		Text: fmt.Sprintf("at %s systemd left an order of this instance unanswered for %v, which delays a takeover "+
-			"and can make a planned stop kill the service; if journalctl -u polkit names a runaway script then, "+
-			"raise failover.workload.stop.timeout by 15s; to clear this: interlok-ha acknowledge",
-			began.Format(time.DateTime), took.Truncate(time.Second)),
-	})
+	r.sent, r.waited = time.Time{}, r.waited+took
+}
+
+func (r *requests) advise() []units.Advice {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.advice
+}
+
+// Waited implements [units.Driver].
+func (d *Driver) Waited() time.Duration {
+	r := &d.requests
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.sent.IsZero() {
+		return r.waited
+	}
+	return r.waited + time.Since(r.sent)
 }

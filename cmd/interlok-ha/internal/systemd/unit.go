@@ -15,7 +15,7 @@ import (
 type Unit struct {
 	Name         string // the real name, not an alias
 	LoadState    string
-	NoOrders     bool // whether it refuses to be started or stopped by request
+	NoManual     bool // whether it refuses to be started or stopped by request
 	OnlyIfNeeded bool // whether it has StopWhenUnneeded=
 	Special      bool // whether systemd.special(7) describes it, as it does network-online.target
 
@@ -83,7 +83,7 @@ func (b *Bus) Unit(ctx context.Context, name string) (*Unit, error) {
 		Name:            get[string](p, "Id"),
 		LoadState:       get[string](p, "LoadState"),
 		Special:         slices.Contains(p.words("Documentation"), "man:systemd.special(7)"),
-		NoOrders:        get[bool](p, "RefuseManualStart") || get[bool](p, "RefuseManualStop"),
+		NoManual:        get[bool](p, "RefuseManualStart") || get[bool](p, "RefuseManualStop"),
 		OnlyIfNeeded:    get[bool](p, "StopWhenUnneeded"),
 		Pulls:           p.words("Requires", "BindsTo", "Wants", "Upholds", "OnSuccess"),
 		PulledBy:        p.words("RequiredBy", "BoundBy", "WantedBy", "UpheldBy", "TriggeredBy"),
