@@ -50,3 +50,33 @@ func TestForcedOrderIsGivenOnce(t *testing.T) {
 		})
 	}
 }
+
+// Force changes nothing on a master whose voters live. One whose lease runs out is promoted again.
+func TestForceOnAMaster(t *testing.T) {
+	const ms = time.Millisecond
+	master := func(left time.Duration) election.View {
+		return election.View{State: heartbeat.StateMaster, Needed: 2, GuardLeft: left}
+	}
+	for name, tt := range map[string]struct {
+		scenes     []scene
+		promotions int32
+	}{
+		"there is no quorum":   {[]scene{{view: election.View{State: heartbeat.StateMaster}}}, 0},
+		"the lease is renewed": {[]scene{{view: master(300 * ms)}, {at: 100 * ms, view: master(400 * ms)}}, 0},
+		"the lease runs out": {[]scene{
+			{view: master(300 * ms)},
+			{at: 300 * ms, view: election.View{State: heartbeat.StateStopping}},
+			{at: 400 * ms, view: election.View{State: heartbeat.StateSlave}},
+			{at: 600 * ms, view: master(400 * ms)},
+		}, 1},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p := &play{scenes: tt.scenes, asked: 1}
+			ask(t, p, nil, func(a *Control) {
+				if err := a.Promote(t.Context(), true); err != nil || p.promotions.Load() != tt.promotions {
+					t.Errorf("if %s, there are %d promotions, and the error %v", name, p.promotions.Load(), err)
+				}
+			})
+		})
+	}
+}

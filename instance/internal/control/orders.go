@@ -213,6 +213,11 @@ func (c *Control) Resume(ctx context.Context) error {
 func (c *Control) Promote(ctx context.Context, force bool) error {
 	ctx, cancel := c.patience(ctx)
 	defer cancel()
+	if force {
+		if err := c.awaitLease(ctx); err != nil {
+			return err
+		}
+	}
 	events := c.cfg.Events(ctx)
 	v, err := c.cfg.Election.View()
 	switch {
@@ -255,6 +260,24 @@ func (c *Control) Promote(ctx context.Context, force bool) error {
 		late.Detail += ": " + why
 	}
 	return err
+}
+
+// awaitLease waits until the voters have renewed this master's lease, or until it has lost its role and stopped its
+// service. A master whose voters have just died would otherwise seem to need no force.
+func (c *Control) awaitLease(ctx context.Context) error {
+	first, err := c.cfg.Election.View()
+	if err != nil || first.Needed == 0 || first.Forced {
+		return apierror.Unavailable(err)
+	}
+	expires, left := time.Now().Add(first.GuardLeft), first.GuardLeft
+	return c.until(ctx, "the renewal or the end of this master's lease", func(v election.View) bool {
+		if v.State != heartbeat.StateMaster {
+			return v.State != heartbeat.StateStopping
+		}
+		renewed := v.GuardLeft > left || v.GuardLeft > 0 && time.Since(expires) > c.cfg.Settings.Every()
+		left = v.GuardLeft
+		return renewed
+	})
 }
 
 // obstacleToForce says why a forced promotion has not made this instance master, or returns "" if that is not known.

@@ -78,8 +78,7 @@ func (c *Control) Switchover(ctx context.Context, to string) (string, error) {
 			"look at: interlok-ha status")
 	}
 	if err == nil && roles.IsMaster(v.State) && master == c.cfg.Settings.Name {
-		return "", apierror.New(admin.KindRefused, "nobody took over, "+master+" is master again",
-			"look at: interlok-ha status")
+		return "", masterAgain(admin.KindRefused, master)
 	}
 	return master, err
 }
@@ -117,6 +116,7 @@ func (c *Control) newMaster(
 	ctx context.Context, events <-chan admin.Event, v election.View, to heartbeat.InstanceID, awaited string,
 ) (name string, err error) {
 	old, was := v.Follow.Instance, roles.IsMaster(v.State)
+	epoch, hasBegun := roles.Followed(v).Epoch, false
 	var failed error
 	err = c.until(ctx, awaited, func(v election.View) bool {
 		for len(events) > 0 {
@@ -132,6 +132,12 @@ func (c *Control) newMaster(
 		}
 		if p := roles.Followed(v); p.ID != old && roles.IsMaster(p.State) {
 			name = p.Name
+		}
+		if p := roles.FindPeer(v, func(p election.PeerView) bool { return p.ID == old }); !p.ID.IsZero() {
+			hasBegun = hasBegun || p.State != heartbeat.StateMaster || epoch > 0 && p.Epoch > epoch
+			if name == "" && hasBegun && p.State == heartbeat.StateMaster {
+				failed = masterAgain(admin.KindTimeout, p.Name) // scripts know this outcome on a slave as a timeout
+			}
 		}
 		if name == "" && v.Follow.Instance == old {
 			failed = cmp.Or(failed, c.diskRefusal(v, to))
@@ -160,6 +166,10 @@ func (c *Control) hasSuccessor(v election.View) bool {
 	return !c.cfg.Facts(v).Why().Has(not) || slices.ContainsFunc(v.Peers, func(p election.PeerView) bool {
 		return !p.Why.Has(not) && p.ID != v.Follow.Instance && p.Age <= c.cfg.Settings.Down()
 	})
+}
+
+func masterAgain(kind admin.Kind, name string) error {
+	return apierror.New(kind, "nobody took over, "+name+" is master again", "look at: interlok-ha status")
 }
 
 func noSuccessor() error {

@@ -350,3 +350,25 @@ type nowhere struct{}
 func (nowhere) Send(*heartbeat.Packet) error                   { return nil }
 func (nowhere) SendTo(*heartbeat.Packet, netip.AddrPort) error { return nil }
 func (nowhere) Save(election.State) error                      { return nil }
+
+func TestSwitchoverOnASlaveEndsWhenTheMasterReturns(t *testing.T) {
+	sees := func(state heartbeat.State, epoch uint64) election.View {
+		b := election.PeerView{ID: heartbeat.InstanceID{2}, Name: "b", State: state, Epoch: epoch}
+		follow := heartbeat.Sighting{Instance: b.ID}
+		return election.View{State: heartbeat.StateSlave, Follow: follow, Peers: []election.PeerView{b}}
+	}
+	for between, epoch := range map[heartbeat.State]uint64{heartbeat.StateDraining: 1, heartbeat.StateMaster: 2} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			_, err := switchover(t, &play{scenes: []scene{
+				{view: sees(heartbeat.StateMaster, 1)},
+				{at: time.Second, view: sees(between, 1)},
+				{at: 2 * time.Second, view: sees(heartbeat.StateMaster, epoch)},
+			}}, "")
+			took := time.Since(began).Round(time.Second)
+			if admin.KindOf(err) != admin.KindTimeout || took != 2*time.Second {
+				t.Errorf("after the state %v, the command ends in %v with %v", between, took, err)
+			}
+		})
+	}
+}
