@@ -35,6 +35,8 @@ const (
 	returnTimeout = 500 * time.Millisecond
 	// farewell is how long an instance goes on forwarding after it has left the cluster.
 	farewell = 3 * time.Second
+	// lateTime is how long a forwarded request may be on its way. It allows for two retransmissions by TCP.
+	lateTime = time.Second
 	// idleTimeout is shorter than that of any usual server. A request that meets a connection which the master is
 	// closing cannot be told from one that made the handler panic, so it gets 502.
 	idleTimeout = 500 * time.Millisecond
@@ -66,6 +68,9 @@ func (c *Cluster) OnMaster(h http.Handler) http.Handler {
 	c.hasJobs.Store(true)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		hops := r.Header.Values(forwardedHeader)
+		if len(hops) > 0 && !c.isTarget.Load() {
+			c.isTarget.Store(true)
+		}
 		// The sender gets such a request back, because a detour over a former master would end when that one stops.
 		returnable := r.Header.Get(clientHeader) != "" && repeatable(r)
 		r = asReceived(r.WithContext(r.Context()), c.self.secret) // a copy, because forward replaces the body

@@ -83,3 +83,20 @@ func TestRequestToASlaveThatHasLeft(t *testing.T) {
 		t.Errorf("the answer is %s", answer)
 	}
 }
+
+func TestCloseWaitsForForwardedRequests(t *testing.T) {
+	t.Parallel()
+	c := cluster(t, 3, ha.Config{}, func(i *hatest.Instance) { i.Mux.Handle("/", i.OnMaster(http.NotFoundHandler())) })
+	old := c.Master()
+	if answer, _ := send(t.Context(), c.Slaves()[0].URL, http.Header{}); !strings.HasPrefix(answer, "404") {
+		t.Fatalf("the answer is %s", answer)
+	}
+	began := time.Now()
+	must(t, old.Close())
+	if took := time.Since(began); took < time.Second {
+		t.Errorf("Close returned after %v, so a late request would meet a closed server", took)
+	}
+	if answer, _ := send(t.Context(), old.URL, http.Header{}); !strings.HasPrefix(answer, "404") {
+		t.Errorf("after Close, the answer is %s", answer)
+	}
+}
