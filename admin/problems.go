@@ -62,6 +62,9 @@ const (
 
 	AdviceRestartDue = "restart-due" // the file of the settings differs from the running ones
 
+	AdviceReloadDue      = "reload-due"      // the key file differs from the keys in use
+	AdviceSettingsDiffer = "settings-differ" // the instances differ in a setting, or in their keys
+
 	AdviceReloadFailed = "reload-failed" // a file with keys, a token or a certificate could not be read again
 
 	AdviceWitnessForgot = "witness-forgot" // the witness's database has forgotten writes
@@ -73,7 +76,7 @@ const (
 	AdviceJobFailed    = "job-failed"    // the last run of a timer's job has failed
 	AdviceJobSkipped   = "job-skipped"   // the job of a timer fell due while the master changed
 	AdviceTimerDiffers = "timer-differs" // a timer does not behave as it would outside the cluster
-	AdviceSystemdSlow  = "systemd-slow"  // systemd was slow to accept an order
+	AdviceSystemdSlow  = "systemd-slow"  // systemd was slow to accept a request
 
 	AdviceUnfinished     = "unfinished"      // a delivery hangs, is half done, or was given up half done
 	AdviceRetentionShort = "retention-short" // finished runs or messages are evicted within an hour

@@ -21,6 +21,8 @@ type kind struct {
 	name  string
 	set   func(v string) *Fault
 	clear func() // resets the field, so that an earlier value has no effect
+	// text returns the value of the field, in one spelling.
+	text func() string
 }
 
 // value defines a setting that is parsed by the given function and stored in field.
@@ -32,7 +34,7 @@ func value[T any](name string, field *T, parse func(string) (T, *Fault)) kind {
 		}
 		return bad
 	}
-	return kind{name: name, set: set, clear: func() { *field = *new(T) }}
+	return kind{name: name, set: set, clear: func() { *field = *new(T) }, text: func() string { return textOf(*field) }}
 }
 
 // listOf defines a setting whose value is a list. Each item is parsed by the given function.

@@ -3,6 +3,8 @@ package instance
 import (
 	"cmp"
 	"fmt"
+	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -10,47 +12,84 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+	"github.com/interlok-ha/interlok-ha/instance/internal/compare"
 )
 
-// editsPatience is how long a status waits for the file of the settings.
+// editsPatience is how long a status waits for the files of settings and keys.
 const editsPatience = 100 * time.Millisecond
 
-// edits compares the file of the settings with the running ones. It does so for each status, so that the status right
-// after an edit is true, and in the background, because the disk may not answer.
+// edits compares the files of settings and keys with what is in use. It does so for each status, so that the status
+// right after an edit is true, and in the background, because the disk may not answer.
 type edits struct {
 	disk    async.Queue
 	reading atomic.Bool
-	text    atomic.Pointer[string] // the result of the last comparison
+	result  atomic.Pointer[unloaded]
 }
 
-// Status is [Node.Status] with the advice about edits. The parts of the instance do not wait for that.
+// unloaded describes the edits that are not in effect. It quotes nothing from the files, because any local user may
+// read the status.
+type unloaded struct {
+	files compare.Files
+	// settings and keys are sentences about the two files, or empty.
+	settings, keys string
+}
+
+// Status is [Node.Status] with the advice about edits, and the comparison with the peers. The parts of the instance do
+// not wait for that.
 func (a api) Status() admin.Status {
-	edits := a.edits.look(a.s)
+	u := a.lookAtFiles()
 	f := a.facts(a.view())
-	f.Edits = edits
+	f.Edits, f.KeyEdits, f.Reports = u.settings, u.keys, a.peerReports.Reports()
+	f.Reports[a.id] = a.ownReport(u)
 	return f.Status()
 }
 
-// look returns a sentence about the settings that wait for a restart, or "".
-func (e *edits) look(s *config.Settings) string {
-	if s.File() != "" && e.reading.CompareAndSwap(false, true) {
+// last returns the result of the last look at the files.
+func (e *edits) last() unloaded { return *cmp.Or(e.result.Load(), &unloaded{}) }
+
+// lookAtFiles returns the edits that wait for a restart or a reload.
+func (n *Node) lookAtFiles() unloaded {
+	e, hasFiles := &n.edits, n.s.File() != "" || n.s.KeyFile() != ""
+	if hasFiles && e.reading.CompareAndSwap(false, true) {
 		async.Within(e.disk.Post(func() {
 			defer e.reading.Store(false)
-			e.text.Store(new(describeEdits(s)))
+			var u unloaded
+			u.readSettings(n.s)
+			if inUse := n.keys.Load(); inUse != nil {
+				u.readKeys(n.s, *inUse)
+			}
+			e.result.Store(&u)
 		}), editsPatience)
 	}
-	return *cmp.Or(e.text.Load(), new(""))
+	return e.last()
 }
 
-// describeEdits quotes nothing from the file, because any local user may read the status.
-func describeEdits(s *config.Settings) string {
+func (u *unloaded) readSettings(s *config.Settings) {
 	switch keys, err := s.Edited(); {
 	case err != nil:
-		return fmt.Sprintf("this instance could not restart, because %s has an error or cannot be read by its user; "+
-			"see: interlok-ha config check %[1]s", s.File())
+		u.files = compare.Invalid
+		u.settings = fmt.Sprintf("this instance could not restart, because %s has an error or cannot be read by its "+
+			"user; see: interlok-ha config check %[1]s", s.File())
 	case len(keys) > 0:
-		return fmt.Sprintf("%s differs from the running settings; restart this instance to apply %s",
+		u.files = compare.Edited
+		u.settings = fmt.Sprintf("%s differs from the running settings; restart this instance to apply %s",
 			s.File(), strings.Join(keys, ", "))
 	}
-	return ""
+}
+
+// readKeys skips a pipe, and a file that exists only for the start.
+func (u *unloaded) readKeys(s *config.Settings, inUse [][32]byte) {
+	if info, err := os.Stat(s.KeyFile()); err != nil || !info.Mode().IsRegular() {
+		return
+	}
+	switch keys, err := s.RereadKeys(); {
+	case err != nil:
+		u.files = compare.Invalid
+		u.keys = fmt.Sprintf("this instance could neither reload nor restart, because it cannot use the keys in %s; "+
+			"correct the content, owner or mode of that file", s.KeyFile())
+	case !slices.Equal(cacheKeys(keys), inUse):
+		u.files = cmp.Or(u.files, compare.Edited)
+		u.keys = fmt.Sprintf("%s differs from the keys in use; reload or restart this instance to apply it",
+			s.KeyFile())
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/instance/internal/compare"
 	"github.com/interlok-ha/interlok-ha/instance/internal/protocol"
 )
 
@@ -19,7 +20,7 @@ func (n *Node) watchReload(ctx context.Context) error {
 			if !ok {
 				return nil
 			}
-			if edits := n.edits.look(n.s); edits != "" {
+			if edits := n.lookAtFiles().settings; edits != "" {
 				n.o.Log.Warn().Msg("A reload reads only the keys and the token; " + edits)
 			}
 			if err := n.reload(); err != nil {
@@ -90,6 +91,7 @@ func (n *Node) useKeys(keys []config.Secret) error {
 // its peers. An all-zero key means that no signature is used.
 func (n *Node) noteKeys(keys []config.Secret) {
 	n.keys.Store(new(cacheKeys(keys)))
+	n.report.Store(new(compare.NewReport(n.s, keys)))
 	n.authenticated.Store(len(keys) > 0 && !slices.Contains(keys, config.Secret{}))
 	n.signs.Store(len(keys) > 0 && keys[0] != config.Secret{})
 }

@@ -37,9 +37,9 @@ func (n *Node) newCounter() *profile.Counter {
 	})
 }
 
-// answerPeer returns what a peer gets when it asks: the history, the members, and from a master the profile.
+// answerPeer returns what a peer gets when it asks: the history, the members, the report, and a master's profile.
 func (n *Node) answerPeer() []byte {
-	answer := n.members.AddTo(n.history.View())
+	answer := n.members.AddTo(n.history.View(), n.ownReport(n.lookAtFiles()))
 	if !n.manager.Guard().Open() {
 		return answer
 	}

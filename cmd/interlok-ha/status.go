@@ -66,6 +66,7 @@ func printStatus(out *screen.Page, s admin.Status) {
 	if v := s.Votes; v != nil && v.Voters != "" {
 		out.Field("voters", votersText(v, s))
 	}
+	printComparison(out, s.Comparison)
 	if until := s.Instance.MaintenanceUntil; until != nil {
 		out.Field("", out.Yellow("maintenance until "+until.Local().Format(time.DateTime)+": nobody claims"))
 	}

@@ -6,9 +6,10 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 )
 
-// adviseRestart reports edited settings. They are no problem, because every planned change passes through this state.
+// adviseRestart reports edited settings and keys. They are no problem, because every planned change begins so.
 func adviseRestart(f *Facts, l *findings) {
 	l.add(f.Edits != "", admin.AdviceRestartDue, "", "%s", f.Edits)
+	l.add(f.KeyEdits != "" && len(f.NotReloaded) == 0, admin.AdviceReloadDue, "", "%s", f.KeyEdits)
 }
 
 // adviseReload reports files that the instance could not read again. It leaves the errors to the log, because any local

@@ -14,6 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/compare"
 	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 	"github.com/interlok-ha/interlok-ha/internal/units"
@@ -61,6 +62,11 @@ type Facts struct {
 	Edits         string // a sentence about settings that wait for a restart
 	NotifyFailure string // a sentence about the last notification, if that has failed
 	StopTimeout   string // a sentence about a stop that took too long, until an operator has reacted
+
+	// KeyEdits is a sentence about a key file that is not loaded.
+	KeyEdits string
+	// Reports has the settings of this instance and its peers. Only a snapshot for the API's status has them.
+	Reports map[heartbeat.InstanceID]compare.Report
 
 	WitnessForgot time.Time // when the witness's database was last seen to have forgotten writes
 

@@ -16,6 +16,7 @@ import (
 
 // Status returns the state of this instance, and what it knows about the cluster.
 func (f *Facts) Status() admin.Status {
+	comparison, differences := f.comparison()
 	st := admin.Status{
 		Cluster:        f.Settings.Cluster,
 		Instance:       f.instance(),
@@ -23,6 +24,7 @@ func (f *Facts) Status() admin.Status {
 		Master:         f.master(),
 		Votes:          f.votes(),
 		Settings:       f.settings(),
+		Comparison:     comparison,
 		PromotionOrder: f.Protocol.PromotionOrder,
 		Workload:       f.Work,
 		Packets: &admin.Packets{
@@ -31,7 +33,7 @@ func (f *Facts) Status() admin.Status {
 			Dropped:  f.Packets.Dropped,
 		},
 		Problems: f.Problems(),
-		Advice:   f.find(f.Protocol.Checks.advice),
+		Advice:   append(f.find(f.Protocol.Checks.advice), differences...),
 	}
 	for _, p := range f.View.Peers {
 		st.Peers = append(st.Peers, f.peer(p, st.Master))

@@ -16,6 +16,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+	"github.com/interlok-ha/interlok-ha/instance/internal/compare"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 )
 
@@ -143,12 +144,13 @@ type answer struct {
 	Members List   `json:"members"`
 }
 
-// AddTo returns a history and the list as one JSON object.
-func (r *Roster) AddTo(h admin.History) []byte {
+// AddTo returns a history, the list and a report as one JSON object.
+func (r *Roster) AddTo(h admin.History, report compare.Report) []byte {
 	b, _ := json.Marshal(struct { // numbers and text can always be encoded
 		admin.History
-		Members List `json:"members"`
-	}{h, r.List()})
+		Members List           `json:"members"`
+		Report  compare.Report `json:"report"`
+	}{h, r.List(), report})
 	return b
 }
 

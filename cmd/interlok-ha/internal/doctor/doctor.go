@@ -175,7 +175,12 @@ func (p Patient) checkInstance(cs *Checks) {
 			"it runs version %s, and this program has %s", p.version(), p.Version)
 	}
 	for _, advice := range p.Status.Advice {
-		if advice.Code == admin.AdviceAddressSilent {
+		switch advice.Code {
+		case admin.AdviceSettingsDiffer:
+			cs.add(Warning, "settings", "", "%s", advice.Text)
+		case admin.AdviceReloadDue:
+			cs.add(Warning, "key", "", "%s", advice.Text)
+		case admin.AdviceAddressSilent:
 			cs.add(Warning, "address", "", "%s", advice.Text)
 		}
 	}

@@ -1,0 +1,21 @@
+package admin
+
+// Comparison says whether the instances run with the same settings and keys. What it says of a peer can be up to a
+// minute old.
+type Comparison struct {
+	// Same is true if every known member was compared, nothing differs, and each has loaded its files.
+	Same bool `json:"same"`
+	// Compared names the instances that were compared, including this one.
+	Compared []string `json:"compared"`
+	// Unknown names the members that are absent, have not answered, or run a release before 0.6.0.
+	Unknown []string `json:"unknown,omitempty"`
+	// Differing names the settings that differ. The advice settings-differ has their values.
+	Differing []string `json:"differing,omitempty"`
+	// Edited names the instances that have not loaded an edit of their settings or keys.
+	Edited []string `json:"edited,omitempty"`
+	// Invalid names the instances whose file of settings or keys has an error.
+	Invalid []string `json:"invalid,omitempty"`
+	// Keys has the fingerprints of this instance's keys, beginning with the one that signs. It is empty unless the
+	// compared instances have a key in common. Commands and URLs are then compared only in whether they are set.
+	Keys []string `json:"keys,omitempty"`
+}

@@ -1,0 +1,34 @@
+package main
+
+import (
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
+)
+
+// printComparison prints whether all members run with the same settings and keys, unless the instance is alone.
+func printComparison(out *screen.Page, c *admin.Comparison) {
+	if c == nil || len(c.Compared)+len(c.Unknown) < 2 {
+		return
+	}
+	if c.Same {
+		keys := "commands and URLs are not compared without a key"
+		if len(c.Keys) > 0 {
+			keys = screen.Count(len(c.Keys), "key", "keys") + ", signed with " + c.Keys[0]
+		}
+		out.Field("settings", "the same on "+strings.Join(c.Compared, ", ")+"; "+keys)
+		return
+	}
+	var parts []string
+	add := func(text string, names []string) {
+		if len(names) > 0 {
+			parts = append(parts, text+" "+strings.Join(names, ", "))
+		}
+	}
+	add("a file has an error on", c.Invalid)
+	add("edited but not loaded on", c.Edited)
+	add("different in", c.Differing)
+	add("not known of", c.Unknown)
+	out.Field("settings", out.Yellow(strings.Join(parts, "; ")))
+}

@@ -1,0 +1,116 @@
+package config
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// scope says on which instances a setting should have the same value.
+type scope int
+
+const (
+	// ofCandidates is for a setting that changes what a master does. It is the zero value, so that a new setting is
+	// compared unless the table says otherwise.
+	ofCandidates scope = iota
+	// ofCopies is for a setting that each instance with a copy of the cache uses.
+	ofCopies
+	// ofAll is for a setting that a witness uses too.
+	ofAll
+	// ofMachine is for a setting that is not compared, such as a name, a path or an address.
+	ofMachine
+)
+
+// Compared returns the settings that this instance uses and that are normally the same on its peers, each in one
+// spelling. The value of an unset one is empty. Commands and URLs are in secret, because they can contain passwords.
+// Unlike with [Settings.Shared], a difference may be intended.
+func (s *Settings) Compared() (plain, secret map[string]string) {
+	plain, secret = map[string]string{}, map[string]string{}
+	keys, special := keysOf(s), s.specialTexts()
+	for _, k := range keys {
+		switch text, isSpecial := special[k.Name]; {
+		case !s.isIn(k.scope) || !s.uses(k, keys):
+		case k.Secret || k.kind.name == commandKind:
+			secret[k.Name] = k.kind.text()
+		case isSpecial:
+			plain[k.Name] = text
+		default:
+			plain[k.Name] = k.kind.text()
+		}
+	}
+	return plain, secret
+}
+
+func (s *Settings) isIn(sc scope) bool {
+	switch sc {
+	case ofCandidates:
+		return s.Election.Candidate
+	case ofCopies:
+		return s.Cache.Copy
+	}
+	return sc == ofAll
+}
+
+// uses reports whether the key k has an effect with this protocol, and with the values of the other keys.
+func (s *Settings) uses(k Key, keys []Key) bool {
+	if k.Design != "" && k.Design != s.Design {
+		return false
+	}
+	name, want, needsValue := strings.Cut(k.needs, "=")
+	i := slices.IndexFunc(keys, func(other Key) bool { return other.Name == name })
+	if i < 0 {
+		return true
+	}
+	have := keys[i].kind.text()
+	if needsValue {
+		return have == want
+	}
+	return have != keys[i].Default
+}
+
+// specialTexts returns the values that are not simply those of a field. A default that follows another setting is
+// empty, so that one difference is not reported twice.
+func (s *Settings) specialTexts() map[string]string {
+	const jobTimeout, promoteWait = "failover.workload.job.timeout", "failover.cache.promote.wait"
+	texts := s.Shared()
+	texts[jobTimeout] = s.JobLimit().String()
+	if s.JobLimit() == s.Workload.StopTimeout {
+		texts[jobTimeout] = ""
+	}
+	if s.Cache.PromoteWaitForever {
+		texts[promoteWait] = "block"
+	} else if s.Cache.PromoteWaitUnset {
+		texts[promoteWait] = ""
+	}
+	if s.Cache.MaxBytes == 0 {
+		texts[cacheBytes] = ""
+	}
+	if s.Cache.ConfigFile != "" { // the path belongs to the machine, but the caches in the file do not
+		texts[cacheConfig] = s.Cache.describeCaches()
+	}
+	return texts
+}
+
+// describeCaches returns a checksum of the caches' settings, which does not depend on their order.
+func (c *Cache) describeCaches() string {
+	var lines []string
+	for _, spec := range c.Caches {
+		lines = append(lines, fmt.Sprintln(spec.Name, spec.MaxEntries, spec.Eternal, spec.TimeToIdle, spec.TimeToLive,
+			spec.Synchronous, spec.LocalPuts, spec.LocalUpdates, spec.LocalRemovals))
+	}
+	slices.Sort(lines)
+	return fmt.Sprintf("caches with the checksum %.4x", sha256.Sum256([]byte(strings.Join(lines, ""))))
+}
+
+// textOf spells the value of a field. Instances of different releases compare these texts, so they must not change.
+func textOf(value any) string {
+	words, isList := value.([]string)
+	switch {
+	case !isList:
+		return fmt.Sprint(value)
+	case len(words) == 0:
+		return ""
+	}
+	return fmt.Sprintf("%q", words)
+}

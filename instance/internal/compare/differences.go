@@ -1,0 +1,102 @@
+package compare
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/internal/escape"
+)
+
+// KeySetting is the setting under which a difference of the keys is reported, wherever they come from.
+const KeySetting = "failover.key"
+
+// maxShown is the number of characters of a value that are shown.
+const maxShown = 200
+
+// Difference is a setting that has several values.
+type Difference struct {
+	Setting string
+	// Text says which instances have which value, as in "3 on a, b; 5 on c".
+	Text string
+}
+
+// settingNames lists the settings of this release. Those that only a later one has are not compared here.
+var settingNames = sync.OnceValue(func() (names []string) {
+	for _, k := range config.Keys() {
+		names = append(names, k.Name)
+	}
+	return names
+})
+
+// Differences compares the reports, which are given by the names of their instances. Each setting is compared among
+// those that use it, so a witness also finds a difference between two candidates.
+func Differences(reports map[string]Report) (list []Difference) {
+	names, key := slices.Sorted(maps.Keys(reports)), CommonKey(reports)
+	for _, setting := range settingNames() {
+		var groups []group
+		for _, name := range names {
+			v, isUsed := reports[name].valueOf(setting, key)
+			if !isUsed {
+				continue
+			}
+			if i := slices.IndexFunc(groups, func(g group) bool { return g.value == v }); i >= 0 {
+				groups[i].names = append(groups[i].names, name)
+			} else {
+				groups = append(groups, group{v, []string{name}})
+			}
+		}
+		if len(groups) > 1 {
+			list = append(list, Difference{Setting: setting, Text: describe(groups)})
+		}
+	}
+	return list
+}
+
+// CommonKey returns the fingerprint of a key that all instances accept. If it returns "", commands and URLs are
+// compared only in whether they are set.
+func CommonKey(reports map[string]Report) string {
+	accepted := map[string]int{}
+	for _, r := range reports {
+		for key := range r.Sums {
+			if accepted[key]++; accepted[key] == len(reports) {
+				return key
+			}
+		}
+	}
+	return ""
+}
+
+// value is what a report has for one setting. The checksum is never shown, because any local user may read the status.
+type value struct{ text, checksum string }
+
+// group has the instances with one value.
+type group struct {
+	value
+	names []string
+}
+
+func (r Report) valueOf(setting, key string) (v value, isUsed bool) {
+	if setting == KeySetting && len(r.Keys) > 0 {
+		accepted := slices.Compact(slices.Sorted(slices.Values(r.Keys)))
+		return value{text: "signs with " + r.Keys[0] + " and accepts " + strings.Join(accepted, ",")}, true
+	}
+	text, isUsed := r.Settings[setting]
+	return value{text, r.Sums[key][setting]}, isUsed
+}
+
+func describe(groups []group) string {
+	var parts []string
+	for i, g := range groups {
+		text := cmp.Or(g.text, "not set")
+		if slices.ContainsFunc(groups[:i], func(earlier group) bool { return earlier.text == g.text }) {
+			text = "set to another value"
+		}
+		parts = append(parts, fmt.Sprintf("%.*s on %s", maxShown, text, strings.Join(g.names, ", ")))
+	}
+	return escape.Text(strings.Join(parts, "; "), "")
+}

@@ -1,0 +1,140 @@
+package compare
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+)
+
+// A request goes to all peers, and their answers contain their histories. So requests are frequent only after a change,
+// and less so in a large cluster.
+const (
+	lookInterval = 500 * time.Millisecond
+	// pausePerPeer, times the number of peers, is the shortest time between two requests.
+	pausePerPeer = 400 * time.Millisecond
+	// maxPause is the longest time between two requests.
+	maxPause = 30 * time.Second
+	// maxAge is how long a report counts. It outlasts one failed request.
+	maxAge = 2*maxPause - 5*time.Second
+)
+
+// Config has what Peers needs of its instance.
+type Config struct {
+	View func() (election.View, error)
+	// Ask returns the answer of each peer, which is a JSON object with the fields id and report.
+	Ask func(context.Context) <-chan []byte
+	// Own returns the report of this instance. It must not block.
+	Own func() Report
+	// Received is called with each report of a peer.
+	Received func(Report)
+}
+
+// Peers keeps the reports of the peers up to date. Its methods are safe for concurrent use.
+type Peers struct {
+	cfg Config
+	// answers is replaced as a whole, and only by Run.
+	answers atomic.Pointer[map[heartbeat.InstanceID]answer]
+}
+
+type answer struct {
+	ID string `json:"id"`
+	// Report is nil from 0.5.0 and earlier releases.
+	Report   *Report `json:"report"`
+	received time.Time
+}
+
+// NewPeers returns a Peers that has no reports yet.
+func NewPeers(cfg Config) *Peers {
+	p := &Peers{cfg: cfg}
+	p.answers.Store(&map[heartbeat.InstanceID]answer{})
+	return p
+}
+
+// Reports returns the recent reports. A peer has a new id after each start, so none is from before a restart.
+func (p *Peers) Reports() map[heartbeat.InstanceID]Report {
+	reports := map[heartbeat.InstanceID]Report{}
+	for id, a := range *p.answers.Load() {
+		if a.Report != nil && time.Since(a.received) < maxAge {
+			reports[id] = *a.Report
+		}
+	}
+	return reports
+}
+
+// Run requests the reports until ctx ends.
+func (p *Peers) Run(ctx context.Context) error {
+	var last string
+	var asked, changed time.Time
+	settled := false
+	async.Watch(ctx, lookInterval, p.cfg.View, func(v election.View) {
+		if now := p.situation(v); now != last {
+			last, changed, settled = now, time.Now(), false
+		}
+		pause := maxPause
+		if !settled { // an operator is probably at work, and waits for the result
+			pause = min(maxPause, max(time.Since(changed)/10, time.Duration(len(v.Peers))*pausePerPeer))
+		}
+		if len(v.Peers) > 0 && time.Since(asked) >= pause {
+			asked = time.Now()
+			settled = p.fetch(ctx, v) && p.agree()
+		}
+	})
+	return nil
+}
+
+// situation returns a text that changes when an instance starts, changes its role, or is known to have other files.
+func (p *Peers) situation(v election.View) string {
+	own, reports := p.cfg.Own(), p.Reports()
+	var peers []string
+	for _, peer := range v.Peers {
+		peers = append(peers, fmt.Sprint(peer.ID, peer.State, reports[peer.ID].Keys, reports[peer.ID].Files))
+	}
+	slices.Sort(peers)
+	return fmt.Sprint(v.State, own.Keys, own.Files, peers)
+}
+
+// agree reports whether the known reports show no change that is under way.
+func (p *Peers) agree() bool {
+	reports := map[string]Report{"": p.cfg.Own()}
+	for id, r := range p.Reports() {
+		reports[id.String()] = r
+	}
+	for _, r := range reports {
+		if r.Files != Loaded {
+			return false
+		}
+	}
+	return len(Differences(reports)) == 0
+}
+
+// fetch requests the reports, and returns whether all peers have answered. It skips the answers of other instances,
+// which gossip may know from a separately founded cluster.
+func (p *Peers) fetch(ctx context.Context, v election.View) (complete bool) {
+	answers, awaited := map[heartbeat.InstanceID]answer{}, map[string]heartbeat.InstanceID{}
+	for _, peer := range v.Peers {
+		answers[peer.ID], awaited[peer.ID.String()] = (*p.answers.Load())[peer.ID], peer.ID
+	}
+	for b := range p.cfg.Ask(ctx) {
+		a := answer{received: time.Now()}
+		if json.Unmarshal(b, &a) != nil || awaited[a.ID].IsZero() {
+			continue
+		}
+		answers[awaited[a.ID]] = a
+		p.answers.Store(new(maps.Clone(answers))) // a dead peer must not delay the reports of the others
+		if a.Report != nil {
+			p.cfg.Received(*a.Report)
+		}
+		if delete(awaited, a.ID); len(awaited) == 0 {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,62 @@
+package diagnose
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/instance/internal/compare"
+)
+
+// comparison compares the settings of the instances. A difference may be intended, so it is only advice.
+func (f *Facts) comparison() (c *admin.Comparison, advice findings) {
+	own, ok := f.Reports[f.ID]
+	if !ok {
+		return nil, nil
+	}
+	reports := map[string]compare.Report{f.Settings.Name: own}
+	for _, p := range f.View.Peers {
+		if r, ok := f.Reports[p.ID]; ok && f.isLive(p) && !p.Removed {
+			reports[p.Name] = r
+		}
+	}
+	c = &admin.Comparison{Compared: slices.Sorted(maps.Keys(reports))}
+	c.Unknown = slices.DeleteFunc(f.memberNames(), func(name string) bool { return slices.Contains(c.Compared, name) })
+	if compare.CommonKey(reports) != "" {
+		c.Keys = own.Keys
+	}
+	for _, name := range c.Compared {
+		switch reports[name].Files {
+		case compare.Loaded:
+		case compare.Invalid:
+			c.Invalid = append(c.Invalid, name)
+		default:
+			c.Edited = append(c.Edited, name)
+		}
+	}
+	for _, d := range compare.Differences(reports) {
+		remedy := "unless that is intended, write the same on all, and restart the instances that change"
+		if d.Setting == compare.KeySetting {
+			remedy = "give all the same key file, and reload them: systemctl reload interlok-ha"
+		}
+		advice.add(true, admin.AdviceSettingsDiffer, d.Setting, "%s differs: %s; %s", d.Setting, d.Text, remedy)
+		c.Differing = append(c.Differing, d.Setting)
+	}
+	c.Same = len(slices.Concat(c.Unknown, c.Differing, c.Edited, c.Invalid)) == 0
+	return c, advice
+}
+
+// memberNames returns the sorted names of the stored members, and of the peers, present or missing.
+func (f *Facts) memberNames() []string {
+	names := slices.Clone(f.View.Missing)
+	for _, m := range f.Members.Members {
+		names = append(names, m.Name)
+	}
+	for _, p := range f.View.Peers {
+		if !p.Removed {
+			names = append(names, p.Name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}

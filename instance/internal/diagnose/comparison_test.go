@@ -1,0 +1,45 @@
+package diagnose
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/compare"
+	"github.com/interlok-ha/interlok-ha/internal/statedir"
+)
+
+func TestWitnessConfirmsOnlyWhatEveryMemberReports(t *testing.T) {
+	w, a, b := heartbeat.InstanceID{1}, heartbeat.InstanceID{2}, heartbeat.InstanceID{3}
+	entries := func(n string) compare.Report {
+		return compare.Report{Settings: map[string]string{"failover.cache.max.entries": n}}
+	}
+	for name, change := range map[string]func(*Facts){
+		"agrees":          func(*Facts) {},
+		"differs":         func(f *Facts) { f.Reports[b] = entries("100") },
+		"runs 0.5.0":      func(f *Facts) { delete(f.Reports, b) },
+		"is silent":       func(f *Facts) { f.View.Peers[1].Age = time.Hour },
+		"has stopped":     func(f *Facts) { f.View.Peers = f.View.Peers[:1] },
+		"awaits a reload": func(f *Facts) { f.Reports[b] = compare.Report{Files: compare.Edited} },
+		"has a bad file":  func(f *Facts) { f.Reports[b] = compare.Report{Files: compare.Invalid} },
+	} {
+		f := &Facts{
+			ID:       w,
+			Settings: &config.Settings{Name: "w", Election: config.Election{Delay: time.Second, Retries: 5}},
+			View:     election.View{Peers: []election.PeerView{{ID: a, Name: "a"}, {ID: b, Name: "b"}}},
+			Members:  statedir.List{Members: []statedir.Member{{Name: "a"}, {Name: "b"}, {Name: "w"}}},
+			Reports:  map[heartbeat.InstanceID]compare.Report{w: {}, a: entries("500"), b: entries("500")},
+		}
+		change(f)
+		c, advice := f.comparison()
+		if c.Same != (name == "agrees") || (len(advice) > 0) != (name == "differs") {
+			t.Errorf("if b %s, the result is %+v with the advice %v", name, c, advice)
+		}
+		if len(advice) > 0 && !strings.Contains(advice[0].Text, "max.entries differs: 500 on a; 100 on b") {
+			t.Errorf("the advice is %v", advice)
+		}
+	}
+}
