@@ -66,7 +66,7 @@ func (a *attempt) enter(ctx context.Context, s *Step) (context.Context, Span, er
 	if s.fenced {
 		fenced, err := sp.fence(ctx)
 		if err != nil {
-			sp.finish(Failed, textOf(err), false)
+			sp.finish(Failed, textOf(err), outcomeKnown)
 			return ctx, Span{}, err
 		}
 		ctx = fenced

@@ -39,6 +39,9 @@ func (s *Step) BeginPayload(ctx context.Context, id string, payload []byte) (con
 		cancel(err)
 		return refused, sp
 	}
+	if s.fenced && sp.r != nil {
+		ctx = sp.r.watch.Fenced(ctx)
+	}
 	return ctx, sp
 }
 
@@ -99,7 +102,7 @@ func (s *Step) enterAs(ctx context.Context, id string, payload []byte) (context.
 	}
 	fenced, err := sp.fence(ctx)
 	if err != nil {
-		sp.finish(Failed, textOf(err), false)
+		sp.finish(Failed, textOf(err), outcomeKnown)
 		return ctx, Span{}, err
 	}
 	return fenced, sp, nil
@@ -175,7 +178,7 @@ func (s *Step) run(ctx context.Context, id string, payload []byte, fn func(ctx c
 		return err
 	}
 	if err = sp.Run(func() error { return fn(ctx) }); err == nil && sp.r != nil {
-		sp.finish(Completed, "", false)
+		sp.finish(Completed, "", outcomeKnown)
 	}
 	return err
 }
@@ -196,9 +199,9 @@ func (sp Span) Run(fn func() error) (err error) {
 			sp.panicked(r)
 			panic(r)
 		case !returned:
-			sp.finish(Exited, "", false)
+			sp.finish(Exited, "", outcomeKnown)
 		case err != nil:
-			sp.finish(Failed, textOf(err), false)
+			sp.finish(Failed, textOf(err), outcomeKnown)
 		}
 	}()
 	err = fn()

@@ -79,7 +79,7 @@ func (sp Span) Fence(ctx context.Context) (context.Context, error) {
 		return next, err
 	}
 	sh.mu.Unlock()
-	Span{again, seq}.finish(Failed, ErrEnded.Error(), false)
+	Span{again, seq}.finish(Failed, ErrEnded.Error(), outcomeKnown)
 	return nil, ErrEnded
 }
 

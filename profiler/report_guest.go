@@ -104,7 +104,7 @@ func (g *guest) end(phase Phase, text string) {
 	own := g.own
 	g.mu.Unlock()
 	if own.r != nil {
-		own.finish(phase, text, false)
+		own.finish(phase, text, outcomeKnown)
 	} else if phase == Completed {
 		g.step.completeOwnID(g.id, g.remote)
 	}

@@ -131,11 +131,14 @@ func (sp Span) End(err *error) {
 		sp.panicked(r)
 		panic(r)
 	}
-	if err != nil && *err != nil {
-		sp.finish(Failed, textOf(*err), false)
-		return
+	switch {
+	case err == nil:
+		sp.finish(Completed, "", noErrorResult)
+	case *err == nil:
+		sp.finish(Completed, "", errorWasNil)
+	default:
+		sp.finish(Failed, textOf(*err), outcomeKnown)
 	}
-	sp.finish(Completed, "", true)
 }
 
 // EndAfter reports the end of a step that was timed elsewhere, as in another process. The step has failed unless err
@@ -151,9 +154,9 @@ func (sp Span) EndAfter(took time.Duration, err error) {
 	}
 	r.sh.mu.Unlock()
 	if err != nil {
-		sp.finish(Failed, textOf(err), false)
+		sp.finish(Failed, textOf(err), outcomeKnown)
 	} else {
-		sp.finish(Completed, "", false)
+		sp.finish(Completed, "", outcomeKnown)
 	}
 }
 
@@ -175,15 +178,27 @@ func unwinding() Phase {
 
 // panicked reports a panic with the value r, and waits until the plugins have processed the event.
 func (sp Span) panicked(r any) {
-	sp.finish(Panicked, cut(fmt.Sprint("panic: ", r)), false)
+	sp.finish(Panicked, cut(fmt.Sprint("panic: ", r)), outcomeKnown)
 	ctx, cancel := context.WithTimeout(context.Background(), flushPanic)
 	defer cancel()
 	_ = sp.r.sh.p.Flush(ctx) // an error does not matter, because the panic goes on anyway
 }
 
-// finish reports the end of the step, unless it was already reported. If checkStack is true, finish may
+// evidence says how the outcome of a step was determined.
+type evidence uint8
+
+const (
+	// outcomeKnown means that the step has returned or panicked.
+	outcomeKnown evidence = iota
+	// errorWasNil means that End has found no error, as it also does while the stack unwinds.
+	errorWasNil
+	// noErrorResult means that the step cannot report an error, so it may also have given up.
+	noErrorResult
+)
+
+// finish reports the end of the step, unless it was already reported. Unless the outcome is known, finish may
 // inspect the stack, and report a panic or runtime.Goexit in place of the given phase.
-func (sp Span) finish(phase Phase, text string, checkStack bool) {
+func (sp Span) finish(phase Phase, text string, seen evidence) {
 	var d *Detail
 	if text != "" {
 		d = &Detail{Err: text}
@@ -201,7 +216,7 @@ func (sp Span) finish(phase Phase, text string, checkStack bool) {
 		sh.mu.Unlock()
 		return
 	}
-	if checkStack && (r.ev.Step.kind == Workflow || r.ev.Step.fenced || now-r.ev.At >= longStep) {
+	if seen != outcomeKnown && (r.ev.Step.kind == Workflow || r.ev.Step.fenced || now-r.ev.At >= longStep) {
 		if phase = unwinding(); phase == Panicked {
 			d = &Detail{Err: "panic"}
 		}
@@ -234,8 +249,12 @@ func (sp Span) finish(phase Phase, text string, checkStack bool) {
 	if cancel != nil {
 		cancel()
 	}
-	if phase == Completed {
-		watch.Complete() // after the cancel, which uses the context too
+	switch { // after the cancel, which uses the context too
+	case phase != Completed:
+	case seen == noErrorResult:
+		watch.CompleteUnchecked()
+	default:
+		watch.Complete()
 	}
 	if guest != nil {
 		guest.end(phase, failureOf(phase, d))

@@ -13,6 +13,9 @@ type Watch struct {
 	source          context.Context // ends at the same time, and can be used without being counted
 	outer           *Watch          // also counts the uses of this Watch; may be nil
 	uses            atomic.Int64
+
+	// own counts only what the step itself does with a context that its fence has derived from this one. It may be nil.
+	own *Watch
 }
 
 type watchKey struct{}
@@ -79,6 +82,26 @@ func (w *Watch) Complete() {
 	if w != nil {
 		w.outer.add(-w.uses.Swap(0))
 	}
+}
+
+// CompleteUnchecked is Complete for a step that cannot report an error. Such a step may have given up if it can have
+// noticed the end of its context, so its uses then go on counting.
+func (w *Watch) CompleteUnchecked() {
+	if w == nil {
+		return
+	}
+	if unaware := w.own != nil && !w.own.Used(); unaware || w.source.Err() == nil {
+		w.Complete()
+	}
+}
+
+// Fenced wraps the context that a fence has derived from w, so that the fence's use is not taken for the step's.
+func (w *Watch) Fenced(ctx context.Context) context.Context {
+	if w == nil {
+		return ctx
+	}
+	w.own = NewWatch(ctx)
+	return w.own
 }
 
 func (w *Watch) add(n int64) {

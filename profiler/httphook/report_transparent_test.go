@@ -86,6 +86,14 @@ func TestOnlyAStepThatFailsIsASignOfGivingUp(t *testing.T) {
 			span.End(nil)
 			ctx.Done()
 		}},
+		{"a step without an error gives up", 503, withoutError(check, true)},
+		{"a fence without an error gives up", 503, withoutError(ship, true)},
+		{"a step without an error ignores its context", 200, withoutError(check, false)},
+		{"a fence without an error ignores its context", 200, withoutError(ship, false)},
+		{"a step without an error ends in time", 200, func(ctx context.Context, _ func()) {
+			withoutError(check, true)(ctx, func() {})
+			withoutError(ship, true)(ctx, func() {})
+		}},
 		{"a request is answered", 200, func(ctx context.Context, _ func()) { send(ctx) }},
 		{"a request is cancelled", 503, func(ctx context.Context, leave func()) {
 			leave()
@@ -120,4 +128,15 @@ func TestRequestIsInProgressWhileItsFencedStepOutlivesIt(t *testing.T) {
 	err := errors.New("timed out")
 	span.End(&err)
 	equal(t, []string{post()}, "504 []")
+}
+
+// withoutError returns a handler whose caller leaves during a step that cannot report an error.
+func withoutError(step *profiler.Step, usesContext bool) func(context.Context, func()) {
+	return func(ctx context.Context, leave func()) {
+		ctx, span := step.Begin(ctx, "")
+		defer span.End(nil)
+		if leave(); usesContext {
+			ctx.Done()
+		}
+	}
 }

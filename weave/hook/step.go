@@ -177,7 +177,11 @@ func (sp *Span) End(err *error) {
 		return
 	}
 	how := unwinding()
-	if failed := how != "" || err != nil && *err != nil; !failed && sp.refused == nil {
+	switch {
+	case how != "" || sp.refused != nil:
+	case err == nil:
+		defer sp.watch.CompleteUnchecked()
+	case *err == nil:
 		defer sp.watch.Complete()
 	}
 	if sp.other != nil {
