@@ -22,6 +22,9 @@ type streamed struct {
 	awaited bool // whether the program waits for the answer
 	size    int  // how much it counts toward maxStreamHeld
 
+	// group is set for a fence whose parcel an earlier fence begins.
+	group *parcelGroup
+
 	calls []ledger.Pending // is set in place of Step for calls that wait for a commit
 }
 

@@ -56,6 +56,8 @@ type flight struct {
 	startedAt    time.Time // when the last attempt began
 
 	parcelEnds []parcelEnd
+	// producers has, for each id in Parcels, the names of the producers that may have published that parcel.
+	producers map[string][]string
 }
 
 // step is a Step plus the flight number that identifies the attempt in which it ran. Steps inherited from an
@@ -230,6 +232,7 @@ func (b *book) next(f *flight, e *profiler.Event) *flight {
 				}
 			}
 		}
+		f.inheritParcels()
 		b.flights[e.ID] = f
 	} else { // the previous flight has not ended, so some of its events will still arrive
 		f.previous = f.number

@@ -301,8 +301,8 @@ func (m *Mirror) fence(ctx context.Context, id string, ev profiler.Event) (err e
 		m.mu.Unlock()
 		return fmt.Errorf("%w: at most %d steps of a message can be in progress at once", ErrSteps, maxOpen)
 	}
-	if undo := m.beginParcel(f, &ev, delivery.Parcel(ctx)); undo != nil {
-		defer func() { m.refuseParcel(f, err, undo) }()
+	if undos := m.beginParcels(ctx, f, &ev); len(undos) > 0 {
+		defer func() { m.refuseParcels(f, err, undos) }()
 	} else if i := f.find(&ev); i >= 0 && f.steps[i].fenced { // its start is committed already
 		m.mu.Unlock()
 		return nil

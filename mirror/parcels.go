@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/report"
 	"github.com/interlok-ha/interlok-ha/profiler"
@@ -23,15 +24,49 @@ const (
 )
 
 // addParcel records that the step with the given index publishes a parcel. The step then counts as repeated only if
-// that parcel has begun before. If the message lists no parcel yet, earlier calls may have published any.
+// its producer has begun that parcel before. If the message lists no parcel yet, earlier calls may have published any.
 func (f *flight) addParcel(i int, id string) {
 	s := &f.steps[i]
 	if len(f.Parcels) > 0 && len(s.parcels) == 0 {
 		s.repeats = s.Publish() && (f.diverged || f.Redone)
 	}
-	s.repeats = s.repeats || s.Publish() && slices.Contains(f.Parcels, id)
+	s.repeats = s.repeats || s.Publish() && slices.Contains(f.producers[id], s.Name)
 	s.parcels = append(s.parcels, id)
+	names := with(f.producers[id], s.Name)
+	if len(f.Parcels) >= maxParcels && !slices.Contains(f.Parcels, id) {
+		delete(f.producers, f.Parcels[0])
+	}
 	f.Parcels = withLimit(f.Parcels, id, maxParcels)
+	if f.producers == nil {
+		f.producers = map[string][]string{}
+	}
+	f.producers[id] = names
+}
+
+// inheritParcels counts the parcels of earlier attempts for all their producers, because a record does not say which
+// producer has published which parcel.
+func (f *flight) inheritParcels() {
+	if len(f.Parcels) == 0 {
+		return
+	}
+	var names []string
+	for i := range f.steps {
+		names = with(names, f.steps[i].Name)
+	}
+	f.producers = make(map[string][]string, len(f.Parcels))
+	for _, id := range f.Parcels {
+		f.producers[id] = names
+	}
+}
+
+// beginParcels begins the parcels that the context of a fence names, and returns the functions that take them back.
+func (m *Mirror) beginParcels(ctx context.Context, f *flight, e *profiler.Event) (undos []func()) {
+	for _, id := range append([]string{delivery.Parcel(ctx)}, delivery.MoreParcels(ctx)...) {
+		if undo := m.beginParcel(f, e, id); undo != nil {
+			undos = append(undos, undo)
+		}
+	}
+	return undos
 }
 
 // beginParcel adds a parcel to the fenced step of an event, and writes its record. It returns a function that takes
@@ -42,10 +77,12 @@ func (m *Mirror) beginParcel(f *flight, e *profiler.Event, id string) (undo func
 		return nil
 	}
 	listed, repeats := slices.Contains(f.Parcels, id), f.steps[i].repeats
+	producers := f.producers[id]
 	f.addParcel(i, id)
 
 	old, known := m.Get(id)
-	ours := !m.isOwnMessage(id, &old)
+	isUsersEntry := !known && m.named.HasMessage(id)
+	ours := !isUsersEntry && !m.isOwnMessage(id, &old)
 	parcel := old
 	if ours {
 		parcel.ID, parcel.PartOf, parcel.State, parcel.Error = id, f.ID, InFlight, ""
@@ -55,8 +92,9 @@ func (m *Mirror) beginParcel(f *flight, e *profiler.Event, id string) (undo func
 		m.writeParcel(&parcel)
 	}
 	return func() {
-		if !listed {
+		if f.producers[id] = producers; !listed {
 			f.Parcels = without(f.Parcels, id)
+			delete(f.producers, id)
 		}
 		if i := f.find(e); i >= 0 {
 			f.steps[i].parcels, f.steps[i].repeats = without(f.steps[i].parcels, id), repeats
@@ -82,14 +120,16 @@ func (m *Mirror) isOwnMessage(id string, stored *Message) bool {
 	return m.Left(id) || m.book.flights[id] != nil || m.ledger.Holds(id)
 }
 
-// refuseParcel calls the function from beginParcel if the fence has failed with err.
-func (m *Mirror) refuseParcel(f *flight, err error, undo func()) {
+// refuseParcels calls the functions from beginParcels if the fence has failed with err.
+func (m *Mirror) refuseParcels(f *flight, err error, undos []func()) {
 	if err == nil {
 		return
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	undo()
+	for _, undo := range slices.Backward(undos) {
+		undo()
+	}
 	_, _ = m.write(f) // errors are counted in m.stats
 }
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/report"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
@@ -237,4 +238,40 @@ func TestParcelReplacesNoFailedMessage(t *testing.T) {
 		return nil
 	}))
 	a.wantRecord(t, "o-1", `failed 1 "" [] false []`)
+}
+
+func TestParcelIsRepeatedOnlyForAProducerThatHasBegunIt(t *testing.T) {
+	for _, options := range [][]profiler.StepOption{nil, {profiler.Fence()}} {
+		b, _ := leaveSecondParcel(t)
+		must(t, b.profiler.Workflow("orders").Do(t.Context(), "o-1", func(ctx context.Context) error {
+			call := func(name, id string) error { return b.profiler.Producer(name, options...).Do(ctx, id, succeed) }
+			return errors.Join(call("mail", "p-1"), call("store", "p-3"), call("mail", "p-3"), call("store", "p-3"))
+		}))
+		b.wantRecord(t, "o-1", `done 2 "" [] false [store]`)
+	}
+}
+
+func TestStartOfAParcelKeepsAnEntryOfTheUser(t *testing.T) {
+	a, _ := pair(t)
+	_, err := a.named.Write(t.Context(), "customer-7", []byte("credit=100"), false)
+	must(t, err)
+	_ = a.profiler.Workflow("orders").Do(t.Context(), "o-1", func(ctx context.Context) error {
+		return a.profiler.Producer("mail", profiler.Fence()).Do(ctx, "customer-7", fail)
+	})
+	a.wantRecord(t, "o-1", `failed 1 "" [customer-7] true []`)
+	if e, _ := a.named.Message("customer-7"); string(e.Value) != "credit=100" {
+		t.Errorf("the entry is %q", e.Value)
+	}
+}
+
+func TestOneFenceCommitsAGroupOfParcels(t *testing.T) {
+	a, b := pair(t)
+	ctx, _ := a.profiler.Workflow("orders").Begin(t.Context(), "o-1")
+	a.profiler.Producer("ship", profiler.Fence()).Begin(delivery.WithMoreParcels(ctx, []string{"p-2", "p-3"}), "p-1")
+	for _, id := range []string{"p-1", "p-2", "p-3"} {
+		if parcel, _ := b.Get(id); parcel.PartOf != "o-1" || parcel.State != InFlight {
+			t.Errorf("after the fence the slave has %s as %+v", id, parcel)
+		}
+	}
+	a.wantRecord(t, "o-1", `in-flight 1 "" [p-1 p-2 p-3] true []`)
 }

@@ -15,3 +15,16 @@ func Parcel(ctx context.Context) string {
 	id, _ := ctx.Value(parcelKey{}).(string)
 	return id
 }
+
+type moreParcelsKey struct{}
+
+// WithMoreParcels returns the context for a fence that also begins these parcels, so that they share its commit.
+func WithMoreParcels(ctx context.Context, ids []string) context.Context {
+	return context.WithValue(ctx, moreParcelsKey{}, ids)
+}
+
+// MoreParcels returns the ids from [WithMoreParcels].
+func MoreParcels(ctx context.Context) []string {
+	ids, _ := ctx.Value(moreParcelsKey{}).([]string)
+	return ids
+}

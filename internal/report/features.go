@@ -16,6 +16,9 @@ const FeatureTook = "tookUs"
 // FeatureParcel is the name of the field parcel in that list.
 const FeatureParcel = "parcel"
 
+// FeatureParcelGroups says that the parcels which wait on a stream share a commit.
+const FeatureParcelGroups = "parcelGroups"
+
 // MaxTook is the longest time that a report can have.
 const MaxTook = 365 * 24 * time.Hour
 
@@ -55,4 +58,12 @@ func (r *Reporter) storesParcels() bool {
 	defer mu.Unlock()
 	s := streams[r.c.socket]
 	return r.parcels.Load() || s != nil && s.features.has(FeatureParcel)
+}
+
+// groupsParcels reports whether there is a stream on which parcels do not wait for a commit each.
+func (r *Reporter) groupsParcels() bool {
+	mu.Lock()
+	defer mu.Unlock()
+	s := streams[r.c.socket]
+	return s != nil && (s.features.has(FeatureParcelGroups) || !s.features.has(FeatureParcel))
 }

@@ -105,12 +105,17 @@ func (sp *Span) Fence(ctx context.Context, alone bool) error {
 	turn := m.parcels
 	trackMu.Unlock()
 
-	if e.Stamp != "" { // the instance commits a message's parcels one by one, and its renewals must not wait for all
+	// Where the instance commits parcels one by one they take turns, because a renewal must not wait for all of them.
+	if e.Stamp != "" && !m.Reporter.groupsParcels() {
 		select {
 		case turn <- struct{}{}:
-			defer func() { <-turn }()
 		case <-ctx.Done():
 			return ctx.Err()
+		}
+		if m.Reporter.groupsParcels() { // the stream has opened meanwhile
+			<-turn
+		} else {
+			defer func() { <-turn }()
 		}
 	}
 	permit, recorded, err := m.Reporter.Fence(ctx, e)

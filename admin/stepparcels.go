@@ -1,0 +1,47 @@
+package admin
+
+// The steps of a message are recorded in order, so each of its parcels would wait for a commit of its own. Instead, the
+// first fence also begins the parcels that wait behind it. Their fences then only renew the permit of the step.
+
+// parcelStore is what the instance's implementation of [Steps] can do for parcels.
+type parcelStore interface {
+	// StoresParcels declares that a fence stores its parcel, and those of delivery.MoreParcels.
+	StoresParcels()
+}
+
+// beginsParcel reports whether st is the fence of a parcel. A line has the parcel's id in place of the stamp.
+func (st *streamed) beginsParcel() bool {
+	isFencedProducer := st.Fence && st.Kind == StepProducer
+	return isFencedProducer && st.Stamp != "" && st.Stamp != st.ID
+}
+
+// canEnd reports whether st can end the given step of its message.
+func (st *streamed) canEnd(step *Step) bool {
+	return st.Kind == StepWorkflow || st.Step.Step == step.Step && st.Phase != StepStarted
+}
+
+// parcelGroup has the parcels that wait behind a fence of their producer, and share its outcome.
+type parcelGroup struct {
+	ids []string
+	// refusal is the error of that fence. Only the worker of the message uses it.
+	refusal error
+}
+
+// gatherParcels removes the parcels from the fences that wait behind first, and returns them as a group. It
+// returns nil unless first begins a parcel.
+func (s *stepStream) gatherParcels(first *streamed) *parcelGroup {
+	if _, ok := s.api.Steps.(parcelStore); !ok || !first.beginsParcel() {
+		return nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	group, queue, same := new(parcelGroup), s.behind[first.ID], first.Step
+	for i := 1; i < len(queue) && !queue[i].canEnd(&first.Step); i++ {
+		st := &queue[i]
+		if same.Stamp = st.Stamp; st.beginsParcel() && st.Step == same {
+			group.ids = append(group.ids, st.Stamp)
+			st.Stamp, st.group = "", group
+		}
+	}
+	return group
+}
