@@ -3,6 +3,7 @@ package runs
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/escape"
 	"github.com/interlok-ha/interlok-ha/profiler"
@@ -26,6 +27,9 @@ type spanName struct {
 type span struct {
 	ctx context.Context
 	profiler.Span
+
+	// began is set for a run whose first attempt was in an earlier term.
+	began time.Time
 }
 
 func (s *spans) begin(ctx context.Context, kind profiler.Kind, name, key string) span {
@@ -40,7 +44,20 @@ func (s *spans) begin(ctx context.Context, kind profiler.Kind, name, key string)
 		s.steps[n] = s.profiler.Step(kind, escape.Text(n.name, ""), profiler.Stored())
 	}
 	ctx, sp := s.steps[n].Begin(ctx, key)
-	return span{ctx, sp}
+	return span{ctx: ctx, Span: sp}
+}
+
+// firstAttempt returns when a run began to work, or the zero time if it has not. A retry after its end counts anew.
+func firstAttempt(events []Event) (at time.Time) {
+	for i := range events {
+		switch e := &events[i]; {
+		case e.Type == EventRetried:
+			at = time.Time{}
+		case e.Type == EventAttempt && at.IsZero():
+			at = time.UnixMilli(e.At)
+		}
+	}
+	return at
 }
 
 // end reports the end, as a failure if there is a text.
@@ -49,6 +66,10 @@ func (s *span) end(failure string) {
 	if failure != "" {
 		err = errors.New(failure)
 	}
-	s.End(&err)
+	if s.began.IsZero() {
+		s.End(&err)
+	} else {
+		s.EndAfter(time.Since(s.began), err)
+	}
 	*s = span{}
 }
