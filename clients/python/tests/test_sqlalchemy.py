@@ -11,7 +11,7 @@ from typing import Any
 from unittest import mock
 
 import interlok_ha as ha
-from interlok_ha import _around, _sqlalchemy_writes, _values, testing
+from interlok_ha import _around, _sqlalchemy_rows, _sqlalchemy_writes, _values, testing
 
 try:
     from pydantic import BaseModel
@@ -183,6 +183,12 @@ def stored(row, hint=Any):
 
 
 class Relationships(WithDatabase):
+    """The program uses around_steps."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.stack.enter_context(mock.patch.object(_around, "_factories", [contextlib.nullcontext]))
+
     def loaded(self, id):
         return self.session.get(Order, id, options=[selectinload(Order.lines)])
 
@@ -396,3 +402,51 @@ class Relationships(WithDatabase):
 
     def test_result_of_release_0_4_0_is_read_as_before(self):
         self.assertEqual(_values.load("it", {"$unset": ["id", "city"], "id": 1, "city": "Rome"}, Order).lines, [])
+
+
+class RelationshipsWithoutAroundSteps(WithDatabase):
+    def assert_warns_once(self, row: object, name: str, value: object) -> None:
+        with mock.patch.object(_sqlalchemy_rows, "_warned", {}), self.assertLogs("interlok_ha") as logs:
+            self.assertEqual([getattr(row, name), getattr(row, name)], [value, value])
+        self.assertEqual(len(logs.output), 1)
+        self.assertRegex(logs.output[0], rf"{type(row).__name__}\.{name} .*test_sqlalchemy.py.*pass ids between steps")
+
+    def test_one_that_may_be_empty_warns(self) -> None:
+        order = stored(self.session.get(Order, 1))
+        for row in stored(order), copy.deepcopy(order), Order.model_validate(order), order:
+            self.assert_warns_once(row, "lines", [])
+
+    def test_one_that_was_empty_warns_because_a_later_step_may_fill_it(self) -> None:
+        for factories in [], [contextlib.nullcontext]:
+            with mock.patch.object(_around, "_factories", factories):
+                loaded = self.session.get(Order, 2, options=[selectinload(Order.lines)])
+                self.assert_warns_once(stored(loaded), "lines", [])
+                self.assert_warns_once(stored(self.session.get(Line, 2)), "order", None)
+                self.session.add(new := Order())
+                self.assert_warns_once(stored(new), "lines", [])
+
+    def test_one_that_has_rows_raises(self) -> None:
+        line = stored(self.session.get(Line, 1))
+        order = stored(self.session.get(Order, 1, options=[selectinload(Order.lines)]))
+        for row, name in (line, "order"), (order, "lines"), (stored(order), "lines"):
+            self.assertRaisesRegex(ValueError, "not stored", getattr, row, name)
+
+    def test_draft_and_assigned_one_are_read_in_silence(self) -> None:
+        with mock.patch.object(_sqlalchemy_rows, "_warned", {}), self.assertNoLogs("interlok_ha"):
+            self.assertEqual(stored(stored(Order(id=7))).lines, [])
+            order = stored(self.session.get(Order, 1))
+            self.assertEqual(len(self.session.merge(Order.model_validate(order)).lines), 1)
+            order.lines = []
+            self.assertEqual(order.lines, [])
+
+    def test_appended_row_is_copied_and_merged(self) -> None:
+        order = stored(self.session.get(Order, 2))
+        order.lines.append(Line(id=3))
+        self.session.merge(Order.model_validate(order))
+        self.session.commit()
+        self.assertEqual(self.session.get(Line, 3).order_id, 2)
+
+    def test_results_of_earlier_releases_raise_or_warn(self) -> None:
+        self.assert_warns_once(_values.load("it", {"id": 1, "city": "Rome"}, Order), "lines", [])
+        listed = _values.load("it", {"$unset": ["lines"], "id": 1, "city": "Rome"}, Order)
+        self.assertRaisesRegex(ValueError, "not stored", getattr, listed, "lines")

@@ -40,6 +40,11 @@ def around_steps(factory: F) -> F:
     return factory
 
 
+def is_used() -> bool:
+    """Return whether the program has called around_steps."""
+    return bool(_factories)
+
+
 def _name(factory: object) -> str:
     return getattr(factory, "__qualname__", type(factory).__name__)
 

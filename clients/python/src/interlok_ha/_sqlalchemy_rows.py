@@ -1,7 +1,7 @@
 """Keeps a relationship of a stored row from coming back silently empty.
 
-Only the fields of a row are stored. A relationship that is no field, and is not known to be empty, is listed in $unset,
-where release 0.4.0 ignores it. What that release has stored lists none, and so is read as it was there.
+Only the fields of a row are stored. Reading a relationship that $unset lists is an error. Any other one reads as empty,
+as in release 0.4.0, and logs a warning unless $unset marks the row as one that was never in the database.
 """
 
 import functools
@@ -9,10 +9,19 @@ import sys
 import threading
 from typing import Any
 
-from . import _hints, _sqlalchemy_writes
+from . import _around, _hints, _sqlalchemy_writes
+from ._errors import log
 
-_UNSTORED = "interlok_ha.unstored"  # the key in InstanceState.info of the names that a restored row cannot read
+# In $unset, this marks a row that was never in the database. Earlier releases ignore it.
+_DRAFT = "$draft"
 
+# These are keys in InstanceState.info of a restored row. They have the names whose reading raises, and warns.
+_UNSTORED = "interlok_ha.unstored"
+_UNSURE = "interlok_ha.unsure"
+
+_RULE = "pass ids between steps, and load the row where it is used"
+
+_warned: dict[object, object] = {}  # by relationship
 _installing = threading.Lock()  # guards the class and the listeners of each descriptor
 
 
@@ -28,13 +37,29 @@ def _relationships(row: object) -> list[Any]:
 
 
 def unstored(row: object) -> list[str]:
-    """Return the relationships that are lost when a row is stored. This sends no query."""
-    return sorted(r.key for r in _relationships(row) if not _is_empty(row, r))
+    """Return what $unset has to say about the relationships of a row. This sends no query."""
+    if not (relationships := _relationships(row)):
+        return []
+    # A program with around_steps was written for 0.5.0 or later, and so does not rely on the empty value.
+    strict, state = _around.is_used(), _state(row)
+    names = sorted(r.key for r in relationships if not _is_empty(row, r) and (strict or _has_rows(row, r)))
+    return [*names, _DRAFT] if state.transient and _UNSURE not in state.info else names
+
+
+def _has_rows(row: object, relationship: Any) -> bool:
+    """Return whether the empty value is certainly wrong for a relationship that is not known to be empty."""
+    key = relationship.key
+    if _is_marked(row, key, _UNSTORED):
+        return True
+    if relationship.lazy in ("dynamic", "write_only"):
+        return bool(_state(row).attrs[key].history.added)
+    return key in vars(row) or relationship.direction.name == "MANYTOONE"
 
 
 def _is_empty(row: object, relationship: Any) -> bool:
+    """Return whether a relationship is known to be empty now. A later step may still add rows to it."""
     state, key, loaded = _state(row), relationship.key, vars(row)  # a shallow copy shares the state of its original
-    if _is_guarded(row, key):
+    if _is_marked(row, key, _UNSTORED):
         return False
     if relationship.lazy in ("dynamic", "write_only"):  # it is a query, and is never loaded
         return not state.has_identity and not state.attrs[key].history.added
@@ -53,18 +78,26 @@ def _is_empty(row: object, relationship: Any) -> bool:
 
 
 def guard(row: object, unset: list[str]) -> None:
-    """Make it an error to read those relationships of a restored row that `unset` lists."""
-    if names := frozenset(r.key for r in _relationships(row) if r.key in unset):
-        info = _state(row).info
-        info[_UNSTORED] = names.union(info.get(_UNSTORED, ()))
-        for name in names:
-            _install(getattr(type(row), name))
+    """Make the relationships of a restored row raise or warn when they are read."""
+    if not (relationships := _relationships(row)):
+        return
+    _mark(row, _UNSTORED, [r.key for r in relationships if r.key in unset])
+    if _DRAFT not in unset:
+        _mark(row, _UNSURE, [r.key for r in relationships if r.lazy not in ("noload", None)])
+
+
+def _mark(row: object, mark: str, names: list[str]) -> None:
+    info = _state(row).info
+    info[mark] = frozenset(names).union(info.get(mark, ()))
+    for name in names:
+        _install(getattr(type(row), name))
 
 
 def _install(attribute: Any) -> None:
     def assigned(state: Any, *_: object) -> None:
-        if attribute.key in state.info.get(_UNSTORED, ()):
-            state.info[_UNSTORED] -= {attribute.key}
+        for mark in _UNSTORED, _UNSURE:
+            if attribute.key in state.info.get(mark, ()):
+                state.info[mark] -= {attribute.key}
 
     with _installing:
         if attribute.__class__.__module__ != __name__:
@@ -82,12 +115,35 @@ def _copy_in_progress(frame: Any) -> Any:
     return frame.f_locals.get("new_obj") if frame.f_globals.get("__name__", "").startswith("sqlmodel.") else None
 
 
-def _is_guarded(row: object, key: str) -> bool:
-    """Return whether a relationship is unknown. Once the row is in the database, SQLAlchemy can load it."""
-    if not (state := _state(row)) or state.has_identity or key not in state.info.get(_UNSTORED, ()):
+def _is_marked(row: object, key: str, mark: str) -> bool:
+    """Return whether a relationship still has a mark. Once the row is in the database, SQLAlchemy can load it."""
+    if not (state := _state(row)) or state.has_identity or key not in state.info.get(mark, ()):
         return False
     # A backref sets a single row, but adds only one item to a collection, whose other items stay unknown.
     return bool(key not in vars(row) or state.mapper.relationships[key].uselist)
+
+
+def _check_read(row: object, attribute: Any, frame: Any) -> None:
+    """Raise or warn if the code in a frame reads a relationship that was not stored."""
+    key = attribute.key
+    if not (marks := [mark for mark in (_UNSTORED, _UNSURE) if _is_marked(row, key, mark)]):
+        return
+    name, raises, copy = f"{type(row).__name__}.{key}", _UNSTORED in marks, _copy_in_progress(frame)
+    is_copied = copy is not None and any(r.key == key for r in _relationships(copy))
+    if is_copied and (raises or key not in vars(row)):
+        for mark in marks:
+            _mark(copy, mark, [key])
+        raise AttributeError(key)  # the copy skips it; any other model would use its default
+    if raises:
+        raise ValueError(f"the relationship {name} was not stored with its row; {_RULE}")
+    if _warned.setdefault(attribute.property, first := object()) is first:
+        log.warning(
+            "The relationship %s was not stored with its row, so it lacks what the database has (read at %s:%d); %s",
+            name,
+            frame.f_code.co_filename,
+            frame.f_lineno,
+            _RULE,
+        )
 
 
 @functools.cache
@@ -102,15 +158,8 @@ def _guarding(descriptor: Any) -> Any:
         inherit_cache = True
 
         def __get__(self, row: object, owner: object = None) -> Any:
-            if row is not None and _is_guarded(row, self.key):
-                copy = _copy_in_progress(sys._getframe(1))
-                if copy is not None and any(r.key == self.key for r in _relationships(copy)):
-                    guard(copy, [self.key])
-                    raise AttributeError(self.key)  # the copy skips it; any other model would use its default
-                raise ValueError(
-                    f"the relationship {type(row).__name__}.{self.key} was not stored with its row; load it in the "
-                    "step that needs it, or return the related rows from a step, as in a list or a dataclass"
-                )
+            if row is not None:
+                _check_read(row, self, sys._getframe(1))
             return super().__get__(row, owner)
 
     return Guarded
