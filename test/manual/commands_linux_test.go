@@ -33,13 +33,6 @@ func TestCommands(t *testing.T) {
 	sh.follow("reference/hooks.md", "In any language")
 	sh.follow("operating.md", "Hand over", "Maintenance")
 
-	sh.must("mkdir -p etc/interlok-ha && cp key etc/interlok-ha")
-	sh.must("(" + strings.ReplaceAll(blocks(t, "operating.md", "Change the key")[0].text, "/etc/", "etc/") + ")")
-	for file, keys := range map[string]int{"step1": 2, "step2": 2, "new": 1} {
-		sh.must(fmt.Sprintf("test $(wc -l <%s) = %d", file, keys))
-		sh.must("interlok-ha config check shop.properties --set failover.key.file=$PWD/" + file)
-	}
-
 	sh.must("cat >append.sh <<'EOF'\n" + blocks(t, "guarantees.md", "The fencing token")[0].text + "EOF")
 	sh.must("INTERLOK_HA_TOKEN=2-b sh append.sh new && ! INTERLOK_HA_TOKEN=1-a sh append.sh late")
 	sh.console("$ cat out.txt\nnew\n")

@@ -20,7 +20,8 @@ systemctl() {
 		local before=$(grep -c Reloaded $M/run.log)
 		kill -HUP ${pid[$M]} && until [ $(grep -c Reloaded $M/run.log) -gt $before ]; do sleep 0.05; done ;;
 	esac
-}`
+}
+ssh() { local M=$1; eval "$2"; }`
 
 // withoutPackage turns the commands of a guide into those for machine $M.
 var withoutPackage = strings.NewReplacer(
@@ -61,7 +62,7 @@ func TestRecover(t *testing.T) {
 	follow := func(page, title string) {
 		for _, b := range blocks(t, page, title) {
 			if b.language == "sh" {
-				sh.must("(" + withoutPackage.Replace(b.text) + ")")
+				sh.must(withoutPackage.Replace(b.text))
 			} else {
 				sh.onMachines(b.text)
 			}
@@ -74,7 +75,9 @@ func TestRecover(t *testing.T) {
 	sh.onMachines("b,c# interlok-ha join\n" + healthy)
 	sh.must("for M in a b c; do interlok-ha is-master -q && break; done; interlok-ha cache put o-17 paid")
 
+	sh.must("cp a/key first")
 	follow("operating.md", "Change the key")
+	sh.must("cmp a/key b/key && cmp a/key c/key && ! grep -qFf first a/key")
 	follow("recover.md", "A state directory is damaged or lost")
 	sh.onMachines(healthy + complete)
 	follow("recover.md", "Tokens went back")
