@@ -1,0 +1,127 @@
+package profiler_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/ledger/memory"
+	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/profiler/profilertest"
+)
+
+var graceful = []profiler.StepOption{profiler.Graceful()}
+
+// beginStop begins a planned stop with a timeout of 10 s, at whose end the signal comes.
+func beginStop(l *ledger.Ledger) {
+	l.SignalIn(10 * time.Second)
+	l.SetGrace(5 * time.Second)
+	l.Drain(9 * time.Second)
+}
+
+func TestRefusalsSlowDownUntilTheSignal(t *testing.T) {
+	for want, options := range map[string][]profiler.StepOption{
+		"[0 0 0 0 0 0 0 0 0 0 1 2 4 3 0]":  nil,
+		"[10 0 0 0 0 0 0 0 0 0 0 0 0 0 0]": graceful,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p, l := masterOf(new(memory.Cluster), false)
+			beginStop(l)
+			var seconds []float64
+			for range 15 {
+				began := time.Now()
+				wantText(t, p.Workflow("orders", options...).Deliver(t.Context(), "o-17", succeed), "handed over")
+				seconds = append(seconds, time.Since(began).Seconds())
+			}
+			profilertest.Equal(t, []string{fmt.Sprint(seconds)}, want)
+		})
+	}
+}
+
+func TestWhoDoesNotWaitForTheSignal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, l := masterOf(new(memory.Cluster), false)
+		orders, began := p.Workflow("orders", graceful...), time.Now()
+		brief, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_ = orders.Deliver(t.Context(), "outer", func(inner context.Context) error {
+			beginStop(l)
+			adapter := delivery.WithExchange(t.Context(), new(delivery.Exchange))
+			for _, ctx := range []context.Context{brief, inner, adapter} {
+				wantText(t, orders.Deliver(ctx, "o-17", succeed), "handed over")
+			}
+			return nil
+		})
+		profilertest.Equal(t, []string{time.Since(began).String()}, "1s")
+		time.Sleep(time.Minute)
+	})
+}
+
+func TestHowLongAStopWaits(t *testing.T) {
+	for _, tt := range []struct {
+		kind             string
+		effects, seconds int
+	}{{"default", 3, 2}, {"graceful", 2, 4}, {"graceful", 9, 6}, {"keyless", 4, 8}, {"keyless", 9, 9}} {
+		synctest.Test(t, func(t *testing.T) {
+			p, l := masterOf(new(memory.Cluster), false)
+			orders := p.Workflow("orders", map[string][]profiler.StepOption{"graceful": graceful}[tt.kind]...)
+			slow := func(context.Context) error { time.Sleep(2 * time.Second); return nil }
+			handle := func(ctx context.Context) (err error) {
+				for i := range tt.effects {
+					err = effect(ctx, "ship", fmt.Sprint(i), slow)
+				}
+				return err
+			}
+			if tt.kind == "keyless" {
+				ctx, end := delivery.Keyless(t.Context(), orders)
+				go func() { defer end(); _ = handle(ctx) }()
+			} else {
+				go orders.Deliver(t.Context(), "o-17", handle)
+			}
+			synctest.Wait()
+			began := time.Now()
+			beginStop(l)
+			if l.AwaitEffects(time.Minute); int(time.Since(began).Seconds()) != tt.seconds {
+				t.Errorf("%+v: the stop has waited for %v", tt, time.Since(began))
+			}
+			time.Sleep(time.Minute)
+		})
+	}
+}
+
+func TestRefusedMessageIsKeptForResume(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, errHandover := &memory.Cluster{MaxInFlight: 2}, errors.New("handed over")
+		p, l := masterOf(c, false)
+		resume := func() {
+			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+			defer cancel()
+			_ = p.Workflow("orders").Resume(ctx, succeed)
+		}
+		resume()
+		l.Drain(time.Second)
+		work, handOver := context.WithCancelCause(context.WithValue(t.Context(), ledger.HandoverKey{}, errHandover))
+		handOver(errHandover)
+		for _, err := range []error{
+			p.Workflow("orders").Deliver(t.Context(), "default", succeed),
+			p.Workflow("orders", graceful...).Deliver(work, "embedded", succeed),
+			p.Workflow("orders", graceful...).Deliver(t.Context(), "graceful", succeed),
+			p.Workflow("orders", graceful...).Deliver(t.Context(), "no room", succeed),
+			p.Workflow("audit", graceful...).Deliver(t.Context(), "no Resume", succeed),
+		} {
+			wantText(t, err, "handed over")
+		}
+		p, _ = masterOf(c, true)
+		resume()
+		var got []string
+		for _, r := range c.Records() {
+			got = append(got, fmt.Sprint(r.Key, " ", r.State == ledger.StateDone, r.Loose))
+		}
+		profilertest.Equal(t, got, "default false(refused)", "embedded true", "graceful true", "no room false(refused)")
+	})
+}

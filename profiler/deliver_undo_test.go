@@ -1,0 +1,156 @@
+package profiler_test
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/ledger/memory"
+	"github.com/interlok-ha/interlok-ha/profiler"
+)
+
+// saga is a message whose handler follows a script.
+type saga struct{ calls []string }
+
+// do carries out one word of a script. NAME is an effect, and -NAME an undo. A final ? makes its receiver fail, and a
+// final ! makes it fail for good. OUTER/INNER nests two calls.
+func (s *saga) do(ctx context.Context, word string) error {
+	word, inner, nests := strings.Cut(word, "/")
+	name := strings.Trim(word, "-?!")
+	receiver := func(ctx context.Context, _ string) error {
+		if s.calls = append(s.calls, name); nests {
+			_ = s.do(ctx, inner)
+		}
+		return map[byte]error{'?': errClosed, '!': profiler.Permanent(errClosed)}[word[len(word)-1]]
+	}
+	switch {
+	case word == "ok":
+		return nil
+	case word == "again":
+		return errClosed
+	case word == "reject":
+		return profiler.Permanent(errors.New("rejected"))
+	case word == "misread":
+		_, err := profiler.Effect(ctx, "charge", "", func(context.Context, string) (int, error) { return 0, nil })
+		return err
+	case word == "late":
+		ended, cancel := context.WithCancel(ctx)
+		cancel()
+		return s.do(ended, inner)
+	case word[0] == '-':
+		return profiler.Undo(ctx, name, "", receiver)
+	}
+	_, err := profiler.Effect(ctx, name, "", func(ctx context.Context, key string) (string, error) {
+		return name, receiver(ctx, key)
+	})
+	return err
+}
+
+// deliver runs a script on a new master. The handler returns the result of the last word.
+func (s *saga) deliver(t *testing.T, c *memory.Cluster, script string) (outcome string) {
+	p, _ := masterOf(c, true)
+	s.calls = nil
+	err := p.Workflow("orders").Deliver(t.Context(), "o-17", func(ctx context.Context) (err error) {
+		for word := range strings.FieldsSeq(script) {
+			err = s.do(ctx, word)
+		}
+		return err
+	})
+	r := c.Records()[0]
+	switch outcome = "open"; {
+	case err == nil:
+		outcome = "done"
+	case profiler.IsPermanent(err):
+		outcome = "final"
+	case r.OwedUndo() != "":
+		outcome = "owes " + r.OwedUndo()
+	}
+	if r.Loose != "" {
+		outcome += ", check " + r.Loose
+	}
+	return strings.Join(append(s.calls, "("+outcome+")"), " ")
+}
+
+func TestUndosAndLooseEnds(t *testing.T) {
+	for name, deliveries := range map[string][]string{
+		"a refunded order is not shipped": {
+			"charge ship? -refund again: charge ship refund (open)",
+			"charge ok: (owes refund)",
+			"charge ship -refund notice reject: notice (final)",
+		},
+		"no outcome is final before the undo": {
+			"charge -refund? ok: charge refund (owes refund)",
+			"charge -refund!: refund (owes refund)",
+			"reject: (owes refund)",
+			"charge -refund ok: refund (done)",
+		},
+		"effects wait for every undo": {
+			"-hotel -flight again: hotel flight (open)",
+			"-hotel car -flight notice: notice (done)",
+		},
+		"the decision outlasts the context": {
+			"charge late/-refund reject: charge (owes refund)",
+			"charge ship -refund reject: refund (final)",
+		},
+		"an unreadable result is no reason": {
+			"charge again: charge (open)",
+			"misread -refund reject: (owes refund)",
+			"charge ship: ship (done)",
+		},
+		"an undo needs its own name": {
+			"charge -charge reject: charge (owes charge)",
+			"charge -charge reject: (owes charge)",
+		},
+		"an undo inside an effect":  {"charge/-refund ok: charge (owes refund)"},
+		"a refund that was plain":   {"refund again: refund (open)", "-refund reject: (final)"},
+		"a plain one that failed":   {"refund! again: refund (open)", "-refund reject: refund (final)"},
+		"a plain one that is lost":  {"charge ship! refund? reject: charge ship refund (final, check refund)"},
+		"an early check":            {"charge again: charge (open)", "reject: (final, check charge)"},
+		"another branch":            {"refund again: refund (open)", "ship: ship (done, check refund)"},
+		"a nested effect is unread": {"ship/label again: ship label (open)", "ship: (done)"},
+		"a single failure":          {"charge? reject: charge (final)"},
+	} {
+		c, s := new(memory.Cluster), new(saga)
+		for _, line := range deliveries {
+			script, want, _ := strings.Cut(line, ": ")
+			if got := s.deliver(t, c, script); got != want {
+				t.Errorf("%s: %q gives %q, want %q", name, script, got, want)
+			}
+		}
+	}
+}
+
+func TestProgramWithoutUndoCannotEndWhatOwesOne(t *testing.T) {
+	c := new(memory.Cluster)
+	new(saga).deliver(t, c, "charge -refund?")
+	_, l := masterOf(c, true)
+	for _, mode := range []string{ledger.Completed, ledger.Permanent} {
+		s := l.NewSession()
+		s.Post(ledger.Call{Op: ledger.OpBegin, Name: "orders", ID: "o-17"})
+		_, err := s.Call(ledger.Call{Op: ledger.OpEnd, Mode: mode})
+		if state := c.Records()[0].State; !errors.Is(err, ledger.ErrUndoOwed) || state != ledger.StateInFlight {
+			t.Errorf("the end %s returns %v, and leaves the state %d", mode, err, state)
+		}
+	}
+}
+
+func TestMessageAtItsLimitsCanBeUndone(t *testing.T) {
+	err := inMemory().Workflow("orders").Deliver(t.Context(), "o-17", func(ctx context.Context) error {
+		rest := ledger.MaxResults - len(`""`) - (ledger.MaxEffects-1)*len("null")
+		_, err := profiler.Effect(ctx, "charge", "", func(context.Context, string) (string, error) {
+			return strings.Repeat("x", rest), nil
+		})
+		for i := range ledger.MaxEffects - 1 {
+			err = errors.Join(err, effect(ctx, "reserve", strconv.Itoa(i), succeed))
+		}
+		err = errors.Join(err, new(saga).do(ctx, "-refund"))
+		wantText(t, effect(ctx, "notice", "", succeed), "1000 effects")
+		return err
+	})
+	if err != nil {
+		t.Error(err)
+	}
+}
