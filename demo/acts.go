@@ -79,9 +79,15 @@ func (p *play) kill(ctx context.Context, s *scene) error {
 	if err := p.await(ctx, "the workflow's slow step", func() bool { return p.refund.credited != "" }); err != nil {
 		return err
 	}
+	defer p.world.holdShipment()()
+	if err := p.await(ctx, "a shipment", func() bool { return p.world.held != nil }); err != nil {
+		return err
+	}
 	m, k := p.master(s)
 	p.strike("the kill")
 	p.change(func() {
+		held := p.world.held
+		p.note(m.name, plain, "has charged order %s, and ships it with the key %.8s…", held.ID, held.Key)
 		p.note(m.name, harm, "killed with %s, in the middle of its work", killedWith)
 	})
 	m.kill()
@@ -163,7 +169,7 @@ func (p *play) restart(i *instance) error {
 	if err := i.start(p.cfg.Environ); err != nil {
 		return err
 	}
-	p.change(func() { p.note(i.name, plain, "started again") })
+	p.change(func() { p.detail(i.name, "started again") })
 	return nil
 }
 
@@ -191,7 +197,7 @@ func (p *play) cut(ctx context.Context, s *scene) error {
 	}
 	p.change(func() {
 		p.torn = false
-		p.note(m.name, plain, "reconnected: no packets are dropped any more")
+		p.detail(m.name, "reconnected: no packets are dropped any more")
 	})
 	if err := p.drop(ctx, m, nil); err != nil {
 		return err
@@ -203,7 +209,7 @@ func (p *play) handOver(ctx context.Context, s *scene) error {
 	for try := 1; ; try++ {
 		m, k := p.master(s)
 		to := p.others(m.name)[0]
-		p.strike("the order")
+		p.strike("the request")
 		p.change(func() { p.note(m.name, harm, "is asked to hand over to %s", to) })
 		got, err := m.client.Switchover(ctx, to, limit)
 		switch {
@@ -301,7 +307,7 @@ func (p *play) becomesSlave(ctx context.Context, i *instance) error {
 	}); err != nil {
 		return err
 	}
-	p.change(func() { p.note(i.name, plain, "is a slave, and follows %s", p.lastPromotion.name) })
+	p.change(func() { p.detail(i.name, "is a slave, and follows %s", p.lastPromotion.name) })
 	return nil
 }
 
@@ -396,16 +402,17 @@ func (p *play) writeStale(s *scene, old *work) error {
 	}
 	defer func() { _ = c.Close() }()
 	made, _ := p.world.source.Count()
-	v, err := c.Write(context.Background(), shop.Write{ID: strconv.Itoa(made + calm), Token: old.Token})
+	late := shop.Write{ID: strconv.Itoa(made + calm), Effect: shop.Ship, Key: "late", Token: old.Token}
+	v, err := c.Write(context.Background(), late)
 	if err != nil && !errors.Is(err, shop.ErrStale) {
 		return fmt.Errorf("cannot test whether the sink rejects an outdated fencing token: %w", err)
 	}
-	p.change(func() {
-		p.note("", plain, "the demo writes to the sink under the old token of %s: %s", old.Instance, v)
-	})
 	s.replayed++
 	if v != shop.Stale {
 		return fmt.Errorf("the sink did not reject a write with the outdated fencing token of %s", old.Instance)
 	}
+	p.change(func() {
+		p.note("", plain, "the demo ships with the fencing token of %s, and the sink refuses", old.Instance)
+	})
 	return nil
 }

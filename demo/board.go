@@ -25,9 +25,6 @@ func (b *board) change(f func()) {
 	b.bell = make(chan struct{})
 }
 
-// ring wakes the goroutines that wait in await.
-func (b *board) ring() { b.change(func() {}) }
-
 // await blocks until ok returns true, the time limit has passed or ctx ends. It calls ok under the lock. The
 // description of the condition appears in the timeout error.
 func (b *board) await(ctx context.Context, limit time.Duration, description string, ok func() bool) error {

@@ -25,7 +25,7 @@ const (
 	delay   = 200 * time.Millisecond // between two heartbeats
 	retries = 5
 	pace    = 20 * time.Millisecond // between two messages of the source
-	latency = 15 * time.Millisecond // how long the sink takes to answer
+	latency = 35 * time.Millisecond // how long the sink takes to answer
 	calm    = 50                    // messages that must flow after each act
 	limit   = 10 * time.Second      // timeout for each expected event
 	tries   = 5                     // attempts at a planned hand-over
@@ -43,7 +43,7 @@ var ErrFailed = errors.New("at least one of the demo's checks failed")
 type Config struct {
 	Out     io.Writer // receives the running commentary, one line per event
 	Colour  bool      // whether the commentary is coloured
-	Verbose bool      // whether the commentary includes the instances' logs
+	Verbose bool      // whether the commentary includes details and the instances' logs
 	Keep    bool      // whether to keep the temporary folder afterwards
 	// Environ is the environment of the child processes.
 	Environ []string
@@ -168,7 +168,7 @@ func newPlay(cfg Config, tell *teller, dir string) (*play, error) {
 		p.cast[name] = &instance{
 			board: b, name: name, binary: binary, client: admin.NewClient(socket),
 			args:   append([]string{"demo-node", socket, w.path}, settings(dir, name, cluster, network)...),
-			onView: p.viewed, onEnd: p.endedByItself, onLog: p.logged, onFound: p.found, onSettled: p.settled,
+			onView: p.viewed, onEnd: p.endedByItself, onLog: p.logged, onFound: p.found, onDone: p.finished,
 			onStep: p.progressed,
 		}
 	}
@@ -205,7 +205,6 @@ func (p *play) fault(text string) {
 
 // finish stops making orders, waits until all of them have reached the sink, and shuts the instances down.
 func (p *play) finish(ctx context.Context) {
-	p.tell.say(title, "\n"+rule("The end: the last messages are processed, and all stop"))
 	p.world.source.Close()
 	made, _ := p.world.source.Count()
 	// A timeout needs no handling here, because the final report counts undelivered messages as lost.

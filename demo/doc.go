@@ -4,7 +4,7 @@
 // The demo runs a cluster on one machine, and shows what happens to the messages in flight when the master is killed,
 // frozen, cut off or asked to hand over. Each of these experiments is called an act.
 //
-// Start with [Run]. It runs the order source and the invoice sink of examples/orders (world.go), starts three
+// Start with [Run]. It runs the order source and the sink of examples/orders (world.go), starts three
 // instances as child processes (instance.go), plays the acts (acts.go) and counts the results (report.go,
 // handover.go). Each child is the same binary, running [NodeMain]: an ordinary instance of package node. The
 // master runs the order processor of examples/orders, and a workflow that outlives the first master

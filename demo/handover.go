@@ -2,44 +2,41 @@ package demo
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 
 	"github.com/interlok-ha/interlok-ha/examples/orders/shop"
 )
 
-// shown is the maximum number of messages that the output lists individually for one hand-over.
-const shown = 12
+// findings has a key for the id of each order that a new master has found in flight. The value lists the effects that
+// had begun, and whose end was not committed.
+type findings map[string][]string
 
-// finding identifies a message that the previous master left unfinished, and the step that it had reached.
-type finding struct {
-	ID   string `json:"id"`
-	Step string `json:"step"`
-}
-
-// handOver records the messages that a new master found in flight, and what it did with each.
+// handOver records the orders that a new master found in flight, and what it did with each.
 type handOver struct {
-	scene   int // index of the act
-	to      *work
-	found   []finding
-	settled []shop.Settlement
+	scene int // index of the act
+	to    *work
+	found findings
+	// done has the outcomes of the new master's orders, by id.
+	done map[string]shop.Outcome
 }
 
 // HandOver counts the messages that were unfinished when the master changed, by how they were completed.
 type HandOver struct {
-	// InFlight is the number of unfinished messages that the new master inherited. The fields below say how
+	// InFlight is the number of unfinished messages that the new master inherited. Anew, Again and Closed say how
 	// it completed them.
 	InFlight int `json:"inFlight"`
-	// Anew counts the messages that had not been published. They were processed again from the start.
+	// Anew counts the messages that had not been shipped, and were processed again without repeating a write.
 	Anew int `json:"anew"`
-	// Again counts the messages that were published again because the outcome of the first try was unknown.
-	// SinkHad counts how many of these the sink already had.
+	// Again counts the messages with a write that was repeated, because the outcome of the first try was unknown.
+	// SinkHad counts how many of these writes the sink already had.
 	Again   int `json:"again"`
 	SinkHad int `json:"sinkHad"`
-	// Closed counts the messages that had been published. The new master only marked them as done.
+	// Closed counts the messages that had been charged and shipped. The new master only marked them as done.
 	Closed int `json:"closed"`
 	// Untold counts the messages that the new master did not inherit, because the old master fetched them but
-	// never replicated that fact. The source had to deliver them again. The report calls them "unreported".
+	// never replicated that fact. None of their effects had begun.
 	Untold int `json:"untold"`
 }
 
@@ -55,122 +52,105 @@ func (h *HandOver) add(o HandOver) {
 // count returns the totals of this hand-over.
 func (h *handOver) count() HandOver {
 	c := HandOver{InFlight: len(h.found), Untold: len(h.untold())}
-	for _, s := range h.settled {
-		switch s.Did {
-		case shop.DidAll:
+	for id, inDoubt := range h.found {
+		switch o, done := h.done[id]; {
+		case !done:
+		case skipsAll(o):
+			c.Closed++
+		case len(inDoubt) == 0:
 			c.Anew++
-		case shop.DidPublish:
+		default:
 			c.Again++
-			if s.Answer == shop.Repeat {
+			if o.Charge == shop.Repeat || o.Shipment == shop.Repeat {
 				c.SinkHad++
 			}
-		case shop.DidEnd:
-			c.Closed++
-		case shop.DidAck: // the message was already done, and so was not in flight
 		}
 	}
 	return c
 }
 
-// untold returns the ids of the messages that an earlier master had fetched, but that were missing from the
-// new master's cache.
-func (h *handOver) untold() (list []int) {
+func skipsAll(o shop.Outcome) bool { return o.Charge == "" && o.Shipment == "" }
+
+// untold returns the ids of the orders that an earlier master had fetched, and that the new master's cache had neither
+// in flight nor as done.
+func (h *handOver) untold() (ids []string) {
 	for _, n := range h.to.open {
 		id := strconv.Itoa(n)
-		known := slices.ContainsFunc(h.found, func(f finding) bool { return f.ID == id }) ||
-			slices.ContainsFunc(h.settled, func(s shop.Settlement) bool { return s.ID == id })
-		if !known {
-			list = append(list, n)
+		if _, found := h.found[id]; !found && h.done[id].Charge != "" {
+			ids = append(ids, id)
 		}
 	}
-	return list
+	return ids
 }
 
-// complete reports whether the new master has finished every message that it found in flight.
+// complete reports whether the new master has finished every order that it found in flight.
 func (h *handOver) complete() bool {
-	n := 0
-	for _, s := range h.settled {
-		if s.Did != shop.DidAck {
-			n++
+	for id := range h.found {
+		if _, done := h.done[id]; !done {
+			return false
 		}
 	}
-	return n >= len(h.found)
+	return true
 }
 
-// handOverFaults checks two guarantees, and describes each violation:
-//   - Every message that an earlier master published but did not finish is in the new master's cache.
-//   - A message is published twice only if the outcome of the first try was unknown.
+// describe says what the new master has done with an order that it found in flight.
+func (h *handOver) describe(id string) string {
+	switch o, inDoubt := h.done[id], h.found[id]; {
+	case skipsAll(o):
+		return "the charge and the shipment are both skipped"
+	case o.Charge == "" && slices.Contains(inDoubt, shop.Ship):
+		return "the charge is skipped, and the shipment is repeated with its key"
+	case o.Charge == "":
+		return "the charge is skipped, and the shipment begins"
+	case slices.Contains(inDoubt, shop.Charge):
+		return "the charge is repeated with its key, and the shipment follows"
+	}
+	return "nothing had begun, so the order is charged and shipped"
+}
+
+// handOverFaults checks that the sink got an effect a second time only if a new master had found that effect in doubt.
+// So no completed effect was repeated, and none began before the slaves had its start.
 func (p *play) handOverFaults() (list []string) {
-	doubt := map[string]bool{}
-	for _, h := range p.handOvers {
-		for _, s := range h.settled {
-			if s.Did == shop.DidPublish {
-				doubt[s.ID] = true
-			}
-		}
-	}
-	books := p.world.sink.Books()
-	for _, e := range books {
-		if e.Verdict == shop.Repeat && !doubt[e.ID] {
-			list = append(list, fmt.Sprintf("message %s was published twice, and its publish had not been open", e.ID))
-		}
-	}
-	for _, h := range p.handOvers {
-		for _, n := range h.untold() {
-			id := strconv.Itoa(n)
-			if slices.ContainsFunc(books, func(e shop.Entry) bool { return e.ID == id && e.Token < h.to.Token && e.Verdict == shop.Taken }) {
-				list = append(list, fmt.Sprintf("message %d had been published, and %s did not know of it", n, h.to.Instance))
-			}
+	for _, e := range p.world.sink.Books() {
+		inDoubt := func(h *handOver) bool { return slices.Contains(h.found[e.ID], e.Effect) }
+		if e.Verdict == shop.Repeat && !slices.ContainsFunc(p.handOvers, inDoubt) {
+			list = append(list, fmt.Sprintf("the effect %s of order %s was repeated without need", e.Effect, e.ID))
 		}
 	}
 	return list
 }
 
-// found records and prints which messages a new master found in flight. The caller holds p.mu.
-func (p *play) found(i *instance, list []finding) {
+// found records which orders a new master has found in flight. The caller holds p.mu.
+func (p *play) found(i *instance, found findings) {
 	k := p.workOf(i)
 	if k == nil {
 		return
 	}
-	h := &handOver{scene: len(p.scenes) - 1, to: k, found: list}
+	h := &handOver{scene: len(p.scenes) - 1, to: k, found: found, done: map[string]shop.Outcome{}}
 	p.handOvers = append(p.handOvers, h)
-	if len(p.handOvers) == 1 {
-		return
+	if len(p.handOvers) > 1 && len(found) == 0 {
+		p.note(i.name, plain, "finds no order in flight")
 	}
-	if len(list) == 0 {
-		p.note(i.name, plain, "finds no message in flight")
-		return
-	}
-	p.note(i.name, plain, "finds %s in flight", plural(len(list), "message"))
 }
 
-// settled records and prints how a new master completed an inherited message. The caller holds p.mu.
-func (p *play) settled(i *instance, s shop.Settlement) {
+// finished records the outcome of an order. After the last of those that were in flight, it prints what became of them.
+// The caller holds p.mu.
+func (p *play) finished(i *instance, o shop.Outcome) {
 	if len(p.handOvers) == 0 || p.handOvers[len(p.handOvers)-1].to.Instance != i.name {
 		return // the instance has been deposed meanwhile
 	}
 	h := p.handOvers[len(p.handOvers)-1]
-	h.settled = append(h.settled, s)
-	n := len(h.settled)
-	if n > shown {
+	h.done[o.ID] = o
+	if _, found := h.found[o.ID]; !found || !h.complete() {
 		return
 	}
-	switch s.Did {
-	case shop.DidAll:
-		p.note(i.name, quiet, "  %s at %s: not published yet; processed from the start", s.ID, s.Before)
-	case shop.DidPublish:
-		had := "the sink lacked it"
-		if s.Answer == shop.Repeat {
-			had = "the sink had it already"
-		}
-		p.note(i.name, quiet, "  %s at publish: published again; %s", s.ID, had)
-	case shop.DidEnd:
-		p.note(i.name, quiet, "  %s was published: only closed", s.ID)
-	case shop.DidAck:
-		p.note(i.name, quiet, "  %s was done: only acknowledged to the source", s.ID)
+	counts := map[string]int{}
+	for id := range h.found {
+		counts[h.describe(id)]++
 	}
-	if n == shown && len(h.found) > shown {
-		p.note(i.name, quiet, "  and so on")
+	p.note(i.name, plain, "finishes %s that it has found in flight:", plural(len(h.found), "order"))
+	for _, text := range slices.Backward(slices.Sorted(maps.Keys(counts))) {
+		p.tell.say(good, fmt.Sprintf("%13d × %s", counts[text], text))
 	}
 }
 

@@ -27,17 +27,17 @@ const exitWorkRemains = 70
 // instance controls the child process of one cluster member. The process can be restarted.
 type instance struct {
 	*board
-	name      string
-	binary    string
-	args      []string // arguments, without the name of the binary
-	client    *admin.Client
-	onView    func(*instance, admin.Event)     // called with each API event, under board.mu
-	onEnd     func(*instance)                  // called if the process exits by itself, under board.mu
-	onLog     func(*instance, string)          // called with each log line
-	onFound   func(*instance, []finding)       // called with the messages found in flight, under board.mu
-	onSettled func(*instance, shop.Settlement) // called with the outcome of each of them, under board.mu
-	onStep    func(*instance, progress)        // called with the progress of the workflow, under board.mu
-	wg        sync.WaitGroup                   // counts the goroutines that start has launched
+	name    string
+	binary  string
+	args    []string // arguments, without the name of the binary
+	client  *admin.Client
+	onView  func(*instance, admin.Event)  // called with each API event, under board.mu
+	onEnd   func(*instance)               // called if the process exits by itself, under board.mu
+	onLog   func(*instance, string)       // called with each log line
+	onFound func(*instance, findings)     // called with the messages found in flight, under board.mu
+	onDone  func(*instance, shop.Outcome) // called with the outcome of each order, under board.mu
+	onStep  func(*instance, progress)     // called with the progress of the workflow, under board.mu
+	wg      sync.WaitGroup                // counts the goroutines that start has launched
 
 	// board.mu guards the fields below.
 	cmd    *exec.Cmd
@@ -131,14 +131,14 @@ func (i *instance) readAnswers(life context.Context, r io.ReadCloser) {
 		case "dropping":
 			i.change(func() { i.drops = rest })
 		case "found":
-			var list []finding
+			var list findings
 			if json.Unmarshal([]byte(rest), &list) == nil {
 				i.change(func() { i.onFound(i, list) })
 			}
-		case "settled":
-			var s shop.Settlement
+		case "done":
+			var s shop.Outcome
 			if json.Unmarshal([]byte(rest), &s) == nil {
-				i.change(func() { i.onSettled(i, s) })
+				i.change(func() { i.onDone(i, s) })
 			}
 		case "workflow":
 			var e progress
@@ -222,6 +222,7 @@ func settings(dir, name, cluster string, n *network) []string {
 		fmt.Sprintf("failover.retries=%d", retries),
 		"failover.key.file="+filepath.Join(dir, "key"),
 		"failover.state.dir="+filepath.Join(dir, name),
-		"failover.profiler.payload=true",
+		// There is no quorum, so a master without slaves must not begin an effect that its successor would not find.
+		"failover.cache.when.alone=block",
 	)
 }

@@ -63,5 +63,5 @@ func (n *network) String() string {
 	if len(n.ports) == 1 {
 		return fmt.Sprintf("multicast group %s and port %d", n.group, n.ports[0])
 	}
-	return fmt.Sprintf("and send to each other's ports %d, %d and %d", n.ports[0], n.ports[1], n.ports[2])
+	return fmt.Sprintf("the ports %d, %d and %d", n.ports[0], n.ports[1], n.ports[2])
 }

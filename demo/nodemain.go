@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -20,10 +21,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/node"
 )
 
-const (
-	hands    = 8                     // maximum number of orders that the master processes concurrently
-	stepTime = 15 * time.Millisecond // average duration of each of the three services
-)
+// workers is the number of orders that the master processes at once.
+const workers = 8
 
 // NodeMain is the main function of the demo's child processes. It runs one instance and returns the exit
 // code. The arguments are the instance's API socket, the socket that serves the source and the sink, and any
@@ -70,7 +69,7 @@ func runNode(args, environ []string, stdin io.Reader, stdout, stderr io.Writer) 
 					log.Warn().Err(err).Msg("The demo's workflow has not ended in this term")
 				}
 			})
-			return reign(ctx, m, s.Name, world, say)
+			return processOrders(ctx, m, s.Name, world, say)
 		},
 	})
 	if err != nil {
@@ -107,25 +106,32 @@ func runNode(args, environ []string, stdin io.Reader, stdout, stderr io.Writer) 
 	}
 }
 
-// reign runs the order processor of examples/orders while this instance is master.
-func reign(ctx context.Context, m *node.Master, name, world string, say *statusWriter) error {
+// processOrders runs the order processor of examples/orders while this instance is master.
+func processOrders(ctx context.Context, m *node.Master, name, world string, say *statusWriter) error {
 	market, err := shop.Dial(world, world)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = market.Close() }()
 	w := shop.Work{
-		Master: m, Market: market, Instance: name, Workers: hands, StepTime: stepTime,
-		Found: func(list []mirror.Message) {
-			found := make([]finding, len(list))
-			for i, m := range list {
-				found[i] = finding{m.ID, m.Step}
-			}
-			say.json("found", found)
-		},
-		Settled: func(s shop.Settlement) { say.json("settled", s) },
+		Orders:   m.Profiler().Workflow("orders"),
+		Market:   market,
+		Instance: name,
+		Token:    m.Token(),
+		Workers:  workers,
+		Attached: func() { say.json("found", findingsOf(m.InFlight())) },
+		Done:     func(o shop.Outcome) { say.json("done", o) },
 	}
 	return w.Run(ctx)
+}
+
+// findingsOf returns what the demo reports about the orders in flight. The order processor itself does not need it.
+func findingsOf(inFlight []mirror.Message) findings {
+	found := findings{}
+	for _, m := range inFlight {
+		found[m.ID] = slices.DeleteFunc([]string{shop.Charge, shop.Ship}, func(e string) bool { return !m.Doubt(e) })
+	}
+	return found
 }
 
 // statusWriter sends status lines from a child process to the demo's main process.

@@ -65,7 +65,7 @@ type Sums struct {
 	Taken    int `json:"taken"`
 	Redone   int `json:"redone"`
 	Replayed int `json:"replayed"` // stale writes by the demo itself
-	// Once counts the messages that the sink accepted exactly once.
+	// Once counts the messages whose charge and shipment the sink each accepted exactly once.
 	Once     int      `json:"once"`
 	HandOver HandOver `json:"handOver"`
 	Counts
@@ -98,7 +98,7 @@ func (p *play) report() *Report {
 	r.Workflow, r.Sums.Made = p.refund.results, made
 	r.Sums.Counts = audit(books, 1, made, 0, boottime.Now())
 	for _, e := range books {
-		if e.Verdict == shop.Taken {
+		if e.Verdict == shop.Taken && e.Effect == shop.Ship {
 			r.Sums.Taken++
 		}
 	}
@@ -127,11 +127,13 @@ func audit(books []shop.Entry, first, last int, from, to time.Duration) (c Count
 		}
 	}
 	for n := first; n <= last; n++ {
-		switch got := ledger.Taken[strconv.Itoa(n)]; {
-		case got == 0:
+		id := strconv.Itoa(n)
+		charged, shipped := ledger.Charged[id], ledger.Shipped[id]
+		switch copies := max(charged, shipped); {
+		case charged == 0 || shipped == 0:
 			c.Lost++
-		case got > 1:
-			c.Twice += got - 1
+		case copies > 1:
+			c.Twice += copies - 1
 			c.Doubled++
 		}
 	}
@@ -154,49 +156,27 @@ func (r *Report) judge() {
 // Table writes the report as text, at most 80 columns wide. The functions bold and red format the
 // headings and the failures.
 func (r *Report) Table(w io.Writer, bold, red func(string) string) {
-	rows := [][]string{{"what was done", "master", "epoch", "no master", "no write", "lost", "twice", "stale"}}
-	for _, a := range r.Acts {
-		noWrite := "-"
-		if a.NoWriteMs > 0 {
-			noWrite = seconds(time.Duration(a.NoWriteMs) * time.Millisecond)
+	rows := [][]string{{"what was done", "master", "work paused", "in flight", "lost", "done twice"}}
+	for _, a := range r.Acts[min(1, len(r.Acts)):] {
+		paused := "-"
+		if a.After != "" {
+			paused = seconds(time.Duration(a.NoWriteMs) * time.Millisecond)
 		}
 		rows = append(rows, []string{
-			a.Done, a.Before + " → " + orDash(a.After), number(a.EpochBefore) + " → " + number(a.EpochAfter),
-			seconds(time.Duration(a.NoMasterMs) * time.Millisecond), noWrite,
-			fmt.Sprint(a.Lost), fmt.Sprint(a.Twice), fmt.Sprintf("%d/%d", a.StaleTaken, a.StaleRefused),
+			a.Done, a.Before + " → " + orDash(a.After), paused,
+			fmt.Sprint(a.HandOver.InFlight), fmt.Sprint(a.Lost), fmt.Sprint(a.Twice),
 		})
 	}
 	fmt.Fprintln(w)
-	columns(w, bold, rows, 3)
-	fmt.Fprintf(w, `
-no master: from what was done to the next master, as the instances report it
-no write:  from the old master's last write to the new one's first, at the sink
-stale:     writes under an old token, taken/refused; the demo itself made %d
-
-`, r.Sums.Replayed)
+	columns(w, bold, rows, 2)
+	fmt.Fprintln(w)
 	if len(r.LeftOut) > 0 {
 		fmt.Fprint(w, strings.Join(r.LeftOut, "\n"), "\n\n")
 	}
-	rows = [][]string{{"what the new master found", "in flight", "anew", "again", "had", "closed", "unreported"}}
-	for _, a := range r.Acts[min(1, len(r.Acts)):] {
-		h := a.HandOver
-		rows = append(rows, []string{a.Done, fmt.Sprint(h.InFlight), fmt.Sprint(h.Anew), fmt.Sprint(h.Again), fmt.Sprint(h.SinkHad), fmt.Sprint(h.Closed), fmt.Sprint(h.Untold)})
-	}
-	columns(w, bold, rows, 1)
 	s := r.Sums
-	fmt.Fprintf(w, `
-anew:       no publish had begun, so the message was processed from the start
-again:      a publish had begun, so it was repeated with the same id
-had:        of these, the sink already had the message and refused the repeat
-closed:     it had been published; only the end of its workflow was missing
-unreported: the old master received it but could not report it to the slaves;
-            nothing was published, and the source sent it again
-
-%s made, %d at the sink exactly once: %d lost, %d twice.
-%s refused there; under an old token %s refused, %d taken.
-`,
-		plural(s.Made, "message"), s.Once, s.Lost, s.Doubled,
-		plural(s.RepeatsRefused, "repeat"), plural(s.StaleRefused, "write"), s.StaleTaken)
+	fmt.Fprintf(w, "The sink has charged and shipped %d of %s exactly once.\n", s.Once, plural(s.Made, "order"))
+	fmt.Fprintf(w, "It has ignored %s, and refused %s of a former master.\n",
+		plural(s.RepeatsRefused, "repeated key"), plural(s.StaleRefused, "write"))
 	if len(r.Workflow) > 0 {
 		fmt.Fprintf(w, "The workflow has completed: %s.\n", strings.Join(r.Workflow, ", "))
 	}
@@ -240,13 +220,6 @@ func columns(w io.Writer, bold func(string) string, rows [][]string, textCols in
 		}
 		fmt.Fprintln(w, line)
 	}
-}
-
-func number(epoch uint64) string {
-	if epoch == 0 {
-		return "-"
-	}
-	return strconv.FormatUint(epoch, 10)
 }
 
 func orDash(s string) string {

@@ -13,6 +13,7 @@ import (
 func TestAudit(t *testing.T) {
 	write := func(at time.Duration, message int, token string, verdict ...shop.Verdict) shop.Entry {
 		e := shop.Entry{Write: shop.Write{ID: strconv.Itoa(message), Token: token}, Verdict: shop.Taken, At: at}
+		e.Effect = shop.Ship
 		if len(verdict) > 0 {
 			e.Verdict = verdict[0]
 		}
@@ -35,9 +36,24 @@ func TestAudit(t *testing.T) {
 		{"old, but not in this time", []shop.Entry{write(1, 1, token9), write(2, 2, token9), write(99, 3, token1)}, Counts{}},
 		{"older than one of an earlier time", []shop.Entry{write(-1, 9, token9), write(1, 1, token1), write(2, 2, token9), write(3, 3, token9)}, Counts{StaleTaken: 1}},
 	} {
-		if got := audit(c.books, 1, 3, 0, 50); got != c.want {
+		if got := audit(append(accepted(shop.Charge, "1", "2", "3"), c.books...), 1, 3, 0, 50); got != c.want {
 			t.Errorf("%s: got %+v, want %+v", c.name, got, c.want)
 		}
+	}
+}
+
+// accepted returns the sink's log of one effect for these orders.
+func accepted(effect string, ids ...string) (books []shop.Entry) {
+	for _, id := range ids {
+		books = append(books, shop.Entry{Write: shop.Write{ID: id, Effect: effect}, Verdict: shop.Taken})
+	}
+	return books
+}
+
+func TestAuditOfCharges(t *testing.T) {
+	books := append(accepted(shop.Charge, "1", "2", "2"), accepted(shop.Ship, "1", "2", "3")...)
+	if got, want := audit(books, 1, 3, 0, 50), (Counts{Lost: 1, Twice: 1, Doubled: 1}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
 
@@ -65,18 +81,21 @@ func TestReportOfScenes(t *testing.T) {
 	clock := time.Duration(0)
 	k := shop.NewSink(func() time.Duration { return clock })
 	s := shop.NewSource()
-	for range 6 {
+	for n := range 6 {
 		s.Make()
+		id := strconv.Itoa(n + 1)
+		k.Write(shop.Write{ID: id, Effect: shop.Charge, Key: "charge " + id})
 	}
 	p := &play{board: newBoard(), world: &world{source: s, sink: k}, scenes: []*scene{
 		{Row: Row{Done: "0 start", Before: "-", After: "a", EpochAfter: 1}, first: 1, last: 2, from: 0, to: 10},
 		{Row: Row{Done: "1 kill", Before: "a", After: "b", EpochBefore: 1, EpochAfter: 9, Redone: 2, replayed: 1}, first: 3, last: 4, from: 10, to: 20},
 	}}
 	b := &work{Attachment: shop.Attachment{Instance: "b", Token: token9}}
+	type outcomes = map[string]shop.Outcome
 	p.handOvers = []*handOver{
-		{scene: 0, to: &work{}, found: []finding{{"1", "price"}}}, // the first has no predecessor
-		{scene: 1, to: b, found: []finding{{"2", "publish"}, {"3", "price"}}, settled: []shop.Settlement{{ID: "2", Did: shop.DidPublish, Answer: shop.Repeat}}},
-		{scene: 1, to: b, settled: []shop.Settlement{{ID: "4", Did: shop.DidEnd}}},
+		{scene: 0, to: &work{}, found: findings{"1": nil}}, // the first has no predecessor
+		{scene: 1, to: b, found: findings{"2": {shop.Ship}}, done: outcomes{"2": {Shipment: shop.Repeat}}},
+		{scene: 1, to: b, found: findings{"4": nil}, done: outcomes{"4": {}}},
 	}
 	for _, w := range []struct {
 		at      time.Duration
@@ -88,7 +107,7 @@ func TestReportOfScenes(t *testing.T) {
 		{13, "4", token9}, {25, "5", token9}, // after the last act; 6 is lost
 	} {
 		clock = w.at
-		k.Write(shop.Write{ID: w.message, Token: w.token})
+		k.Write(shop.Write{ID: w.message, Effect: shop.Ship, Key: w.message, Token: w.token})
 	}
 	r := p.report()
 	if got, want := r.Acts[0].Counts, (Counts{Lost: 1, RepeatsRefused: 1}); got != want {
@@ -133,14 +152,11 @@ func TestTable(t *testing.T) {
 		}
 	}
 	for _, want := range []string{
-		"what was done           master  epoch   no master  no write  lost  twice  stale\n",
-		"0 start                 - → a   - → 1      0.62 s         -     0      0    0/0\n",
-		"4 hand over on purpose  a → b   1 → 12    10.10 s   12.35 s  1234      5   1/12\n",
+		"what was done           master  work paused  in flight  lost  done twice\n",
+		"4 hand over on purpose  a → b       12.35 s         12  1234           5\n",
 		"\n\nThere is no keeper.\nAct 2 is left out.\n\n",
-		"what the new master found  in flight  anew  again  had  closed  unreported\n",
-		"4 hand over on purpose            12     3      4    2       5           1\n",
-		"123456 messages made, 111111 at the sink exactly once: 12345 lost, 1234 twice.\n",
-		"1234 repeats refused there; under an old token 12345 writes refused, 1234 taken.\n",
+		"The sink has charged and shipped 111111 of 123456 orders exactly once.\n",
+		"It has ignored 1234 repeated keys, and refused 12345 writes of a former master.\n",
 		"All went as it should, in 9.5 s.\n",
 	} {
 		if !strings.Contains(good, want) {

@@ -13,25 +13,12 @@ import (
 // they require the caller to hold p.mu.
 
 func (p *play) prologue(n *network) {
-	p.tell.say(plain, fmt.Sprintf(`Three instances run on this machine: the processes a, b and c. They use only the
-loopback interface, %s.
-Each sends a heartbeat every %d ms. A master is replaced after %d missed ones,
-which is %g s here, and 5 s by default.
-
-The master runs an order processor, the program of examples/orders. It reads %d
-orders a second from a source, has three services process each of them, and
-publishes an invoice to a sink. It works on %d orders at a time. Each step is
-replicated to the slaves, and a publish begins only when they know of it. So a
-new master knows which orders were in flight, and how far each had come. The
-sink accepts each invoice once. Each new master has a greater fencing token, and
-source and sink then refuse the older ones.
-
-The master also runs a workflow, a refund in three steps. It is killed during
-the second, and its successor goes on from there.
-
-You can interrupt the demo at any time; it removes all that it started.`,
-		n, delay.Milliseconds(), retries, (delay*retries).Seconds(),
-		time.Second/pace, hands))
+	p.tell.say(plain, fmt.Sprintf(`Three instances, a, b and c, run on this machine's loopback interface. A silent
+master is replaced after %g s. The master charges and ships %d orders a second,
+with Deliver and Effect (examples/orders/shop/work.go). A sink stands in for the
+bank and the carrier: it records each request, and accepts each key once.`,
+		(delay*retries).Seconds(), time.Second/pace))
+	p.detail("", "the instances use %s", n)
 }
 
 func (p *play) heading(number int, text string) {
@@ -56,6 +43,13 @@ func (p *play) note(who string, c tone, format string, args ...any) {
 	p.tell.event(boottime.Now()-p.start, who, c, format, args...)
 }
 
+// detail is like note, but prints only with Config.Verbose.
+func (p *play) detail(who, format string, args ...any) {
+	if p.cfg.Verbose {
+		p.note(who, quiet, format, args...)
+	}
+}
+
 // viewed handles an event from an instance's API. It prints important events, and updates the counters of
 // promotions and of process stalls.
 func (p *play) viewed(i *instance, e admin.Event) {
@@ -71,10 +65,10 @@ func (p *play) viewed(i *instance, e admin.Event) {
 	case admin.EventDemoted:
 		p.note(i.name, harm, "is no longer master: %s", e.Detail)
 	case admin.EventIsolated:
-		p.note(i.name, harm, "receives nothing from the other two any more: it must be cut off")
+		p.detail(i.name, "receives nothing from the other two any more: it must be cut off")
 	case "stalled":
-		p.note(i.name, plain, "did not run for a moment: %s", e.Detail)
 		if !i.frozen {
+			p.note(i.name, plain, "did not run for a moment: %s", e.Detail)
 			p.stalls++
 		}
 		i.frozen = false
@@ -99,7 +93,7 @@ func (p *play) logged(i *instance, line string) {
 }
 
 func (p *play) workBegun(k *work) {
-	p.note(k.Instance, quiet, "starts its order processor, process %d", k.PID)
+	p.detail(k.Instance, "starts its order processor, process %d", k.PID)
 	for _, other := range p.world.works {
 		if other == k {
 			break
@@ -109,7 +103,7 @@ func (p *play) workBegun(k *work) {
 		}
 		switch {
 		case p.cast[other.Instance].frozen:
-			p.note(k.Instance, harm, "the order processor of %s is still frozen, in the middle of its work", other.Instance)
+			p.detail(k.Instance, "the order processor of %s is still frozen, in the middle of its work", other.Instance)
 		case p.torn:
 			p.note(k.Instance, harm, "the order processor of %s has not ended yet: the token protects the sink", other.Instance)
 		default:
@@ -120,7 +114,7 @@ func (p *play) workBegun(k *work) {
 }
 
 func (p *play) workEnded(k *work) {
-	p.note(k.Instance, quiet, "its order processor has ended, process %d", k.PID)
+	p.detail(k.Instance, "its order processor has ended, process %d", k.PID)
 }
 
 func seconds(d time.Duration) string { return fmt.Sprintf("%.2f s", d.Seconds()) }

@@ -73,16 +73,16 @@ func (p *play) progressed(i *instance, e progress) {
 	case r.results != nil: // each later master reads the result too
 	case e.Step == "":
 		r.results = e.Results
-		p.note(i.name, good, "workflow has ended: %s", strings.Join(r.results, ", "))
+		p.detail(i.name, "workflow has ended: %s", strings.Join(r.results, ", "))
 		if r.credited != "" && r.credited != r.results[0] {
 			p.wrong = append(p.wrong, fmt.Sprintf("the workflow had completed %s, and did it again", r.credited))
 		}
 	case e.Step == slowStep && r.credited == "":
 		r.credited = e.Results[0]
-		p.note(i.name, plain, "workflow: step %s, which takes long", e.Key)
+		p.note(i.name, plain, "also runs a workflow of package flow, whose step %s is slow", e.Step)
 	case e.Step == slowStep:
-		p.note(i.name, good, "workflow resumes: step %s again, with that key", e.Key)
+		p.note(i.name, plain, "resumes the workflow at its step %s", e.Step)
 	default:
-		p.note(i.name, plain, "workflow: step %s", e.Key)
+		p.detail(i.name, "workflow: step %s", e.Key)
 	}
 }

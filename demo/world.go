@@ -20,7 +20,7 @@ type work struct {
 	ended time.Duration // CLOCK_BOOTTIME, or 0 while it runs; guarded by board.mu
 }
 
-// world simulates the systems outside the cluster: the order source and the invoice sink. It also tracks when
+// world simulates the systems outside the cluster: the order source and the sink. It also tracks when
 // each master's order processor starts and stops.
 type world struct {
 	*board
@@ -33,6 +33,11 @@ type world struct {
 
 	works    []*work // all order processors so far, oldest first; guarded by board.mu
 	watching sync.WaitGroup
+
+	// While release is not nil, the answer to the next shipment waits until release is closed. That shipment is then in
+	// held. Both fields are guarded by board.mu.
+	release chan struct{}
+	held    *shop.Write
 }
 
 // newWorld creates the source and the sink, and listens on the Unix socket at path.
@@ -68,8 +73,28 @@ func (w *world) run(ctx context.Context, pace, latency time.Duration) {
 		Source: w.source, Sink: w.sink, Latency: latency,
 		Attached: func(a shop.Attachment) error { return w.attached(ctx, a) },
 		Left:     w.left,
-		Wrote:    w.ring,
+		Wrote:    w.wrote,
 	})
+}
+
+// holdShipment withholds the sink's answer to the next shipment until the returned function is called.
+func (w *world) holdShipment() (release func()) {
+	c := make(chan struct{})
+	w.change(func() { w.release, w.held = c, nil })
+	return func() { close(c) }
+}
+
+// wrote is called after each write to the sink, before the sink answers.
+func (w *world) wrote(write shop.Write) {
+	var release chan struct{}
+	w.change(func() {
+		if w.release != nil && write.Effect == shop.Ship {
+			release, w.release, w.held = w.release, nil, &write
+		}
+	})
+	if release != nil {
+		<-release
+	}
 }
 
 // attached is called when an order processor connects. It registers the processor and watches for its exit.

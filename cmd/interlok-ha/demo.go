@@ -19,16 +19,17 @@ func (a *app) demoCmd() *cobra.Command {
 		Short: "Run a local demo cluster, and watch it survive failures",
 		Long: `Start three instances on this machine, which use only the loopback interface,
 and let the master fail: kill it, freeze and wake it, cut it off and reconnect
-it, and hand over on purpose. Messages flow all the time. Each new master
-reports which were in flight, how far each had come, and what it does with it.
-A workflow resumes at the step during which its master was killed.
+it, and hand over on purpose. The master charges and ships orders all the time,
+with Deliver and Effect. Each new master finishes the orders in flight: it skips
+a completed charge, and repeats an interrupted shipment with its key. A workflow
+of package flow resumes at the step during which its master was killed.
 
 The demo needs no configuration and no root, takes about 15 seconds, and removes
 its files. It exits with 0 only if no message was lost or done twice, and no
 write of a former master was accepted. With -o json or yaml only the final table
 goes to standard output.`,
 	}
-	cmd.Flags().BoolVar(&cfg.Verbose, "verbose", false, "also print the logs of the instances")
+	cmd.Flags().BoolVar(&cfg.Verbose, "verbose", false, "also print details, and the logs of the instances")
 	cmd.Flags().BoolVar(&cfg.Keep, "keep", false, "do not delete the temporary folder")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		ends := []os.Signal{os.Interrupt, syscall.SIGTERM}

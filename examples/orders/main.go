@@ -1,5 +1,5 @@
 // Command orders is a small service that must be active on exactly one instance. It reads orders from a
-// source, passes each through three services, and publishes an invoice to a sink. Run three instances of it:
+// source, and charges and ships each of them at a sink. Run three instances of it:
 // the master does the work, and if it dies, its successor completes the orders that were in flight.
 //
 //	orders source [-listen ADDRESS] [-every TIME] [-count N]
@@ -7,25 +7,25 @@
 //	orders work   -name NAME [-source ADDRESS] [-sink ADDRESS] [-set KEY=VALUE]...
 //
 // README.md suggests what to try. For a service of your own, copy from the function work in this file and
-// from shop.Work. The source and the sink stand in for your existing queue and database.
+// from shop.Work. The source and the sink stand in for your existing queue, bank and carrier.
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"os/signal"
 	"syscall"
 	"time"
 
-	"github.com/rs/zerolog"
-
 	"github.com/interlok-ha/interlok-ha/examples/orders/shop"
-	"github.com/interlok-ha/interlok-ha/mirror"
-	"github.com/interlok-ha/interlok-ha/node"
+	"github.com/interlok-ha/interlok-ha/ha"
+	"github.com/interlok-ha/interlok-ha/instance"
 )
 
 // The default addresses of the source and the sink.
@@ -60,9 +60,7 @@ func work(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	from := f.String("source", sourceAddr, "address of the source")
 	to := f.String("sink", sinkAddr, "address of the sink")
 	verbose := f.Bool("verbose", false, "show the log too")
-	// Replicate each order's content together with its state, so that a new master can repeat the order
-	// without fetching it from the source.
-	sets := []string{"failover.cluster=orders", "failover.profiler.payload=true"} // -set overrides these
+	sets := []string{"failover.cluster=orders", "failover.quorum=2"} // -set overrides these
 	f.Func("set", "a setting, as `KEY=VALUE`; may be repeated", func(v string) error {
 		sets = append(sets, v)
 		return nil
@@ -73,13 +71,13 @@ func work(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	if *name == "" {
 		return errors.New("each instance needs a -name of its own")
 	}
-	cfg := node.Config{Environ: os.Environ(), Set: append(sets, "failover.name="+*name), Keeper: true}
+	cfg := ha.Config{Name: *name, Set: sets, Log: slog.New(slog.DiscardHandler)}
 	if *verbose {
-		cfg.Log = zerolog.New(stderr).With().Timestamp().Logger()
+		cfg.Log = slog.New(slog.NewTextHandler(stderr, nil))
 	}
-	fmt.Fprintf(stdout, "%s takes part, process %d\n", *name, os.Getpid())
-	return node.Run(ctx, cfg, func(ctx context.Context, m *node.Master) (err error) {
-		fmt.Fprintf(stdout, "%s reigns, epoch %d\n", *name, m.Epoch())
+	cfg.Work = func(ctx context.Context, m *instance.Master) (err error) {
+		fmt.Fprintf(stdout, "%s is master, epoch %d, and finds %s in flight\n",
+			*name, m.Epoch(), messages(len(m.InFlight())))
 		defer func() {
 			switch {
 			case ctx.Err() != nil:
@@ -93,17 +91,22 @@ func work(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 			return err
 		}
 		defer func() { _ = market.Close() }()
-		w := shop.Work{
-			Master: m, Market: market, Instance: *name, StepTime: 20 * time.Millisecond,
-			Found: func(left []mirror.Message) {
-				fmt.Fprintf(stdout, "%s finds %s in flight\n", *name, messages(len(left)))
-			},
-			Settled: func(s shop.Settlement) {
-				fmt.Fprintf(stdout, "%s: order %s at %q: %s; the sink says %q\n", *name, s.ID, s.Before, s.Did, s.Answer)
-			},
+		w := shop.Work{Orders: m.Profiler().Workflow("orders"), Market: market, Instance: *name, Token: m.Token()}
+		w.Done = func(o shop.Outcome) {
+			if o.Charge != shop.Taken || o.Shipment != shop.Taken {
+				fmt.Fprintf(stdout, "%s: order %s: charge %s, shipment %s\n",
+					*name, o.ID, cmp.Or(o.Charge, "skipped"), cmp.Or(o.Shipment, "skipped"))
+			}
 		}
 		return w.Run(ctx)
-	})
+	}
+	fmt.Fprintf(stdout, "%s takes part, process %d\n", *name, os.Getpid())
+	cluster, err := ha.Join(ctx, cfg)
+	if err != nil {
+		return err
+	}
+	<-cluster.Done()
+	return cluster.Close()
 }
 
 // messages returns "1 message" or "N messages".
@@ -151,7 +154,7 @@ func source(ctx context.Context, args []string, stdout, stderr io.Writer) error 
 	return err
 }
 
-// sink runs the invoice store. Once a second it prints its totals if they have changed.
+// sink receives the charges and shipments. Once a second it prints its totals if they have changed.
 func sink(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	f := flag.NewFlagSet("sink", flag.ContinueOnError)
 	f.SetOutput(stderr)
@@ -163,11 +166,11 @@ func sink(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(stdout, "the sink takes invoices on %s\n", l.Addr())
+	fmt.Fprintf(stdout, "the sink takes charges and shipments on %s\n", l.Addr())
 	start := time.Now()
 	s := shop.NewSink(func() time.Duration { return time.Since(start) })
 	served := make(chan error, 1)
-	go func() { served <- shop.Serve(ctx, l, shop.Services{Sink: s, Latency: 10 * time.Millisecond}) }()
+	go func() { served <- shop.Serve(ctx, l, shop.Services{Sink: s, Latency: 40 * time.Millisecond}) }()
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	for last := ""; ; {
@@ -187,8 +190,13 @@ func sink(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 // sum returns a line of text that says how many writes the sink has accepted and rejected.
 func sum(s *shop.Sink) string {
 	n := map[shop.Verdict]int{}
+	taken := map[string]int{}
 	for _, e := range s.Books() {
 		n[e.Verdict]++
+		if e.Verdict == shop.Taken {
+			taken[e.Effect]++
+		}
 	}
-	return fmt.Sprintf("%d taken, %d repeats refused, %d under an old token refused", n[shop.Taken], n[shop.Repeat], n[shop.Stale])
+	return fmt.Sprintf("%d charged, %d shipped, %d repeats refused, %d under an old token refused",
+		taken[shop.Charge], taken[shop.Ship], n[shop.Repeat], n[shop.Stale])
 }

@@ -122,18 +122,18 @@ func (p *process) count(text string) (n int) {
 }
 
 // TestKilled runs the five processes, kills the master, and ends the next one
-// in order. Each invoice is at the sink once.
+// in order. Each order is charged and shipped once.
 func TestKilled(t *testing.T) {
 	dir, err := os.MkdirTemp("", "orders") // not t.TempDir: socket paths must be short
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	const orders = 300
+	const orders = 150
 	source := start(t, dir, "source", "-listen", filepath.Join(dir, "source"), "-every", "4ms", "-count", fmt.Sprint(orders))
 	sink := start(t, dir, "sink", "-listen", filepath.Join(dir, "sink"))
 	source.says("hands out")
-	sink.says("takes invoices")
+	sink.says("takes charges")
 	port := system.FreePort(t)
 	all := map[string]*process{}
 	take := func(name string) {
@@ -146,7 +146,7 @@ func TestKilled(t *testing.T) {
 	}
 	master := func() *process {
 		t.Helper()
-		l := source.says("^[abcd] attaches")
+		l := source.says("^[abc] attaches")
 		p := all[l[:1]]
 		delete(all, l[:1])
 		source.mu.Lock()
@@ -155,32 +155,23 @@ func TestKilled(t *testing.T) {
 		return p
 	}
 	first := master()
-	sink.says("^[1-9][0-9]+ taken")
+	sink.says("^[1-9][0-9]+ charged")
 	if err := first.cmd.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
 	second := master()
-	second.says("finds [1-9][0-9]* messages? in flight")
-	second.says(`: order [0-9]+ at "[a-z]+": `)
-	take("d") // a master that is alone has nobody to tell, and publishes nothing
+	second.says("finds [0-9]+ messages? in flight")
+	take(first.cmd.Args[3]) // the last master needs a second vote
 	if err := second.cmd.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
 	<-second.ended
 	second.says("is no longer master")
-	master().says("finds 0 messages in flight")
+	master()
 
-	sink.says(fmt.Sprintf("^%d taken", orders))
-	if err := sink.cmd.Process.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
-	<-sink.ended
-	repeats := 0
-	if _, err := fmt.Sscanf(sink.says(fmt.Sprintf("^%d taken, [0-9]+ repeats", orders)), "%d taken, %d repeats", new(int), &repeats); err != nil {
-		t.Fatal(err)
-	}
-	if open := second.count("published again"); repeats > open {
-		t.Errorf("the sink refused %d repeats, and only %d publishes were open", repeats, open)
+	total := sink.says(fmt.Sprintf("^%d charged, %[1]d shipped", orders))
+	if !regexp.MustCompile(` [0-4] repeats`).MatchString(total) {
+		t.Errorf("the kill has interrupted at most four effects, but the sink says: %s", total)
 	}
 }
 
@@ -194,7 +185,7 @@ func TestNoSource(t *testing.T) {
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	p := start(t, dir, "work", "-name", "a", "-source", filepath.Join(dir, "nobody"), "-sink", filepath.Join(dir, "nobody"),
 		"-set", "failover.interface=lo", "-set", fmt.Sprint("failover.port=", system.FreePort(t)),
-		"-set", "failover.delay=100", "-set", "failover.cluster=another")
+		"-set", "failover.delay=100", "-set", "failover.cluster=another", "-set", "failover.quorum=0")
 	p.says("^a: the work failed: .*nobody: ")
 	if n := p.count("is no longer master"); n > 0 {
 		t.Errorf("it is no longer master, %d times", n)

@@ -3,14 +3,16 @@ package shop
 // Ledger summarises a sink's log of writes. It is computed from the log alone, so it can reveal a
 // faulty sink.
 type Ledger struct {
-	Taken map[string]int // how often each id was accepted
-	Old   []Entry        // writes that passed the token check although a greater token came before
+	// Charged and Shipped count the accepted writes by the id of their order, whatever their keys.
+	Charged, Shipped map[string]int
+	// Old lists the writes that passed the token check although a greater token came before.
+	Old []Entry
 }
 
-// Audit counts how often each id was accepted, and finds the writes that passed with an outdated
+// Audit counts how often each order was charged and shipped, and finds the writes that passed with an outdated
 // fencing token.
 func Audit(books []Entry) Ledger {
-	l := Ledger{Taken: map[string]int{}}
+	l := Ledger{Charged: map[string]int{}, Shipped: map[string]int{}}
 	highest := ""
 	for _, e := range books {
 		if e.Verdict == Stale {
@@ -20,8 +22,12 @@ func Audit(books []Entry) Ledger {
 			l.Old = append(l.Old, e)
 		}
 		highest = max(highest, e.Token)
-		if e.Verdict == Taken {
-			l.Taken[e.ID]++
+		switch {
+		case e.Verdict != Taken:
+		case e.Effect == Charge:
+			l.Charged[e.ID]++
+		case e.Effect == Ship:
+			l.Shipped[e.ID]++
 		}
 	}
 	return l

@@ -78,7 +78,7 @@ func (c *Client) Ack(token string, number int) error {
 	return staleness(stale)
 }
 
-// Write sends an invoice to the sink, unless ctx has already ended. A request cannot be cancelled once it is
+// Write sends a request to the sink, unless ctx has already ended. A request cannot be cancelled once it is
 // sent, so Write then waits for the answer regardless of ctx.
 func (c *Client) Write(ctx context.Context, w Write) (v Verdict, err error) {
 	// Check the lease directly. If the process was frozen, it may have expired before ctx.Err reports it.
@@ -89,7 +89,7 @@ func (c *Client) Write(ctx context.Context, w Write) (v Verdict, err error) {
 		return "", err
 	}
 	if err := c.sink.Call("Sink.Write", w, &v); err != nil {
-		return "", fmt.Errorf("cannot send invoice %s to the sink: %w", w.ID, err)
+		return "", fmt.Errorf("cannot %s order %s: %w", w.Effect, w.ID, err)
 	}
 	return v, staleness(v == Stale)
 }

@@ -1,15 +1,12 @@
-// Package shop contains the parts of the example program "orders": a source of orders, a sink for invoices,
-// and the order processing that runs only on the master. `interlok-ha demo` uses them too.
+// Package shop contains the parts of the example program "orders", which `interlok-ha demo` uses too.
 //
-// Start with [Work] (work.go), which corresponds to the code of your own service. It fetches an
-// order, passes it through three services, and publishes an invoice. The publish step is fenced:
-// it runs only after the slaves have recorded its start. A new master first completes the orders
-// that its predecessor left in flight. [Source] and [Sink] stand in for your existing queue and
-// database. [Serve] and [Dial] connect them over a socket.
+// Start with [Work] (work.go), which corresponds to the code of your own service. It fetches an order, and charges and
+// ships it with Deliver and Effect of package profiler. [Source] stands in for your queue, and [Sink] for your bank and
+// your carrier. [Serve] and [Dial] connect them over a socket.
 //
-// Source and sink make the processing exactly-once. Both reject a fencing token that is smaller than one they
-// have seen. The source delivers an order again until it is acknowledged, and the sink accepts each id only
-// once. Without that check of ids, the sink could get an invoice twice if a master dies while publishing it.
+// The source delivers an order again until it is acknowledged, and the sink accepts each key only once. Without that
+// check, an order could be shipped twice if its master dies during the shipment. Both also reject a fencing token that
+// is smaller than one they have seen.
 //
-// Nothing here is stored on disk.
+// Source and sink store nothing on disk.
 package shop

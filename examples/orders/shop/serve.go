@@ -21,10 +21,10 @@ type Services struct {
 	Latency time.Duration
 	// These callbacks are optional, and run on the goroutine that serves the request. Attached is called when
 	// a master registers with the source, and can reject it by returning an error. Left is called when a
-	// master signs off. Wrote is called after each write to the sink.
+	// master signs off. Wrote is called after each write to the sink, whose answer waits for it.
 	Attached func(Attachment) error
 	Left     func(Attachment)
-	Wrote    func()
+	Wrote    func(Write)
 }
 
 // Listen listens on a Unix socket if addr contains a slash or a backslash, and otherwise on a TCP address.
@@ -182,11 +182,11 @@ func (d *sinkDesk) See(token string, stale *bool) error {
 	return nil
 }
 
-// Write passes an invoice to the sink, and answers after the configured latency.
+// Write passes a request to the sink, and answers after the configured latency.
 func (d *sinkDesk) Write(w Write, v *Verdict) error {
 	*v = d.s.Sink.Write(w)
 	if d.s.Wrote != nil {
-		d.s.Wrote()
+		d.s.Wrote(w)
 	}
 	if d.s.Latency > 0 {
 		wait := time.NewTimer(d.s.Latency)

@@ -49,7 +49,7 @@ func TestSinkVerdicts(t *testing.T) {
 		{"4", token10, Repeat},
 		{"8", token10, Taken},
 	} {
-		if got := s.Write(Write{ID: w.id, Token: w.token}); got != w.want {
+		if got := s.Write(Write{ID: w.id, Effect: Ship, Key: w.id, Token: w.token}); got != w.want {
 			t.Errorf("write %d of %s: got %q, want %q", i, w.id, got, w.want)
 		}
 	}
@@ -59,9 +59,6 @@ func TestSinkVerdicts(t *testing.T) {
 	books := s.Books()
 	if len(books) != 11 || books[2].Verdict != Repeat || books[10].At != 11*time.Millisecond {
 		t.Errorf("books: %+v", books)
-	}
-	if got := s.Tried(10); len(got) != 1 || got[0].ID != "8" {
-		t.Errorf("the last write: %+v", got)
 	}
 }
 
@@ -235,7 +232,7 @@ func TestClient(t *testing.T) {
 	}
 	source.Make()
 	o, ok, err := c.Take(t.Context(), token9)
-	if err != nil || !ok || o != newOrder(1) {
+	if err != nil || !ok || o != (Order{Number: 1}) {
 		t.Fatalf("take: %+v, %v, %v", o, ok, err)
 	}
 	if v, err := c.Write(t.Context(), Write{ID: "1", Token: token9}); v != Taken || err != nil {

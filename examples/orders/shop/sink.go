@@ -13,14 +13,17 @@ type Verdict string
 const (
 	Taken  Verdict = "taken"
 	Stale  Verdict = "stale"  // a greater token has been seen
-	Repeat Verdict = "repeat" // an invoice of this id is there already
+	Repeat Verdict = "repeat" // a write with this key has been accepted
 )
 
-// Write is a request to store an invoice in the sink.
+// Write is a request to charge or to ship an order.
 type Write struct {
-	ID      string
-	Token   string // the writer's fencing token
-	Invoice Invoice
+	// ID is the id of the order, and Effect is Charge or Ship.
+	ID, Effect string
+	// Key is the effect's key, by which the sink recognises a repetition.
+	Key string
+	// Token is the writer's fencing token.
+	Token string
 }
 
 // Entry records one write in the sink's log, with its outcome and time.
@@ -30,23 +33,26 @@ type Entry struct {
 	At      time.Duration // on the clock of the sink
 }
 
-// Sink is an invoice store that is safe across failovers. It rejects a write whose fencing token
-// is smaller than one it has seen, and accepts each id only once. It logs every write, accepted
+// Sink receives the charges and the shipments. It rejects a write whose fencing token
+// is smaller than one it has seen, and accepts each key only once. It logs every write, accepted
 // or not. It is safe for concurrent use.
 type Sink struct {
 	now func() time.Duration
 
 	mu      sync.Mutex // guards all below
 	highest string     // greatest token seen; tokens compare as strings
-	taken   map[string]bool
+	keys    map[string]bool
+	shipped map[string]bool
 	prefix  int // see UpTo
 	books   []Entry
 }
 
 // NewSink returns an empty sink. Its argument is the clock for the timestamps in the sink's log.
-func NewSink(now func() time.Duration) *Sink { return &Sink{now: now, taken: map[string]bool{}} }
+func NewSink(now func() time.Duration) *Sink {
+	return &Sink{now: now, keys: map[string]bool{}, shipped: map[string]bool{}}
+}
 
-// Write stores an invoice, unless its token is outdated or its id is already stored.
+// Write accepts a charge or a shipment, unless its token is outdated or its key has been used.
 func (s *Sink) Write(w Write) Verdict {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -54,11 +60,14 @@ func (s *Sink) Write(w Write) Verdict {
 	switch {
 	case s.admit(w.Token) != nil:
 		e.Verdict = Stale
-	case s.taken[w.ID]:
+	case s.keys[w.Key]:
 		e.Verdict = Repeat
 	default:
-		s.taken[w.ID] = true
-		for s.taken[strconv.Itoa(s.prefix+1)] {
+		s.keys[w.Key] = true
+		if w.Effect == Ship {
+			s.shipped[w.ID] = true
+		}
+		for s.shipped[strconv.Itoa(s.prefix+1)] {
 			s.prefix++
 		}
 	}
@@ -82,7 +91,7 @@ func (s *Sink) See(token string) error {
 	return s.admit(token)
 }
 
-// UpTo returns the greatest n for which the sink has the invoices of all orders from 1 to n.
+// UpTo returns the greatest n for which the sink has the shipments of all orders from 1 to n.
 func (s *Sink) UpTo() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -112,11 +121,4 @@ func (s *Sink) Books() []Entry {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return append([]Entry(nil), s.books...)
-}
-
-// Tried returns a copy of the sink's write log, without the first n entries.
-func (s *Sink) Tried(n int) []Entry {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return append([]Entry(nil), s.books[min(n, len(s.books)):]...)
 }

@@ -102,7 +102,7 @@ func (s *Source) Take(ctx context.Context, token string) (o Order, ok bool, err 
 		changed := s.changed
 		s.mu.Unlock()
 		if err != nil || n > 0 {
-			return newOrder(n), n > 0, err
+			return Order{Number: n}, n > 0, err
 		}
 		select {
 		case <-changed:
