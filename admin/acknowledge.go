@@ -19,7 +19,8 @@ func (a *api) acknowledge(ctx context.Context, _ struct{}) (any, error) {
 	return a.respond(node.Acknowledge(ctx))
 }
 
-// Acknowledge clears the problems entries-lost, notify and stop-timeout of the instance.
+// Acknowledge clears the problems and advice of the instance that report a past event. The help of
+// `interlok-ha acknowledge` lists them.
 func (c *Client) Acknowledge(ctx context.Context) (Status, error) {
 	return call[Status](ctx, c, http.MethodPost, "/v1/acknowledge", struct{}{})
 }

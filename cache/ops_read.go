@@ -16,9 +16,11 @@ import (
 
 // FileInfo describes a file that [ReadFile] has read.
 type FileInfo struct {
-	Caches  []string
-	Pos     Pos
-	Written time.Time // the ages of the entries count up to this time
+	Caches []string
+	Pos    Pos
+	// Written is when a backup was made. A cache.copy has no date inside, so Written is its modification time, which
+	// copying the file can change. The ages of its entries count up to its last record.
+	Written time.Time
 	// Torn reports that a cache.copy ends in the middle of a write, as it can after a power cut or while its instance
 	// runs. That write is left out.
 	Torn bool

@@ -67,7 +67,7 @@ func (a *app) root() *cobra.Command {
 		Short: "Run a program on exactly one of several machines",
 		Long: `interlok-ha runs a program on exactly one of several machines, the master. The
 others are slaves, one of which takes over when the master fails. The instances
-find each other by multicast; no server is needed.
+need no server, and a cluster that init sets up needs no multicast.
 
   interlok-ha demo                    watch failovers on this machine
   interlok-ha dev -- ./my-service     develop with one local instance

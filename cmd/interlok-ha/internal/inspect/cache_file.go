@@ -83,7 +83,7 @@ func (f cacheFile) read(visit func(e *cache.Entry, isOrphan bool)) (s fileSummar
 		return s, err
 	}
 	s.Seq = info.Pos.N
-	s.source = "as of " + info.Written.Local().Format(time.DateTime+" MST") + ", when the file was written"
+	s.source = "as of the file's last record; the file is dated " + info.Written.Local().Format(time.DateTime+" MST")
 	if info.Torn {
 		s.Lost = "the file ends in the middle of a write, so its last changes are missing"
 	}
