@@ -298,6 +298,23 @@ const todo = {
   retry: "it was given up: retry or cancel it",
 };
 
+// isUnderWay reports whether the master works on a message. A slave gives no advice, and knows only whether the last
+// attempt began on the present master.
+const isUnderWay = (m, copy) => copy ? m.inFlight && copy.connected && m.instance === copy.of : m.todo === "wait";
+
+// doubtsOf returns the steps of an entry whose outcome is unknown, without those that are simply running.
+function doubtsOf(e, copy) {
+  const running = isUnderWay(e, copy) && !e.orphan ? (e.open || []).map((s) => s.step) : [];
+  return (e.doubt || []).filter((step) => !running.includes(step));
+}
+
+// flightsNote returns the sentences below the list of messages in flight.
+function flightsNote(page) {
+  const cut = page.next ? "These are " + mostFlights + " of them. " : "";
+  if (!page.copy || !page.entries.length) return cut;
+  return cut + "This is a copy. Only the master's page says whether a message needs your help.";
+}
+
 let flightsListed = 0; // when
 async function lookAtFlights() {
   if (chosen() || Date.now() - flightsListed < known?.cache?.inFlight * pausePerFlight) return;
@@ -306,13 +323,13 @@ async function lookAtFlights() {
     flightsListed = Date.now();
     rows("flights", page.entries.map((e) => [
       e.attempts || e.workflow ? messageLink(visible(e.key), e.key.replace(/\x1fmessage$/, ""), e.keyEncoding, e.workflow) : visible(e.key),
-      e.delivered && e.todo === "repeat" ? "awaits next delivery" :
-        todo[e.todo] || e.todo || (known?.master ? "see the page of the master" : "wait for a master"), e.workflow || "",
+      e.delivered && e.todo === "repeat" ? "awaits next delivery" : todo[e.todo] || e.todo || "", e.workflow || "",
       ((e.open || []).map((s) => s.step).join(", ") || e.step || "") + (e.attempts > 1 ? ", attempt " + e.attempts : ""),
-      (e.doubt || []).join(", "), (e.published || []).join(", "), span(e.ageMs),
+      doubtsOf(e, page.copy).join(", "), (e.published || []).join(", "), span(e.ageMs),
     ]));
     at("flights-table").hidden = !page.entries.length;
-    text("flights-note", page.next ? "These are " + mostFlights + " of them." : "");
+    at("flights-table").classList.toggle("copy", !!page.copy);
+    text("flights-note", flightsNote(page));
   } catch (failed) {
     at("flights-table").hidden = true;
     text("flights-note", "The list is not shown: " + failed.message + ".");

@@ -28,9 +28,9 @@ const explain = (failed) => failed.message + (failed.mend && !failed.needsToken 
   (failed.needsToken ? ". Enter it at the bottom of the page" : "") + ".";
 
 // remarkOf returns what is wrong with a message in a list.
-const remarkOf = (m) => [
+const remarkOf = (m, copy) => [
   m.repeated && "repeated: " + m.repeated.join(", "),
-  m.doubt && m.todo !== "wait" && "in doubt: " + m.doubt.join(", "),
+  m.doubt && !isUnderWay(m, copy) && "in doubt: " + m.doubt.join(", "),
   m.state !== "cancelled" && m.error?.split("\n")[0],
 ].filter((part) => part).join("; ");
 
@@ -48,7 +48,7 @@ async function search() {
     rows("found", page.messages.map((m) => [
       messageLink(idOf(m), m.key, m.idEncoding, m.workflow), stateOf(m.phase || m.state),
       visible(m.workflow), visible(m.step),
-      clock(m.updated), visible(remarkOf(m)),
+      clock(m.updated), visible(remarkOf(m, page.copy)),
     ]));
     at("found-table").hidden = !page.messages.length;
     text("found-note", (page.matches > page.messages.length ? "These are the newest " + page.messages.length + " of " + page.matches + ". " :

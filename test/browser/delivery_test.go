@@ -6,13 +6,17 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
-func TestPageOfADeliveryListsItsEffectsAndRetriesIt(t *testing.T) {
+// shipping starts a cluster whose master a has charged the order o-17, and ships it for ever.
+func shipping(t *testing.T) (*lab.Cluster, *lab.Instance) {
+	t.Helper()
 	if !*browser {
 		t.Skip("needs -browser, and chromium")
 	}
@@ -21,14 +25,49 @@ func TestPageOfADeliveryListsItsEffectsAndRetriesIt(t *testing.T) {
 	if err := os.WriteFile(file, []byte(token), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	build := exec.Command("go", "build", "-o", program, "../../examples/delivered") // it charges, and ships for ever
+	build := exec.Command("go", "build", "-o", program, "../../examples/delivered")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	set := []string{"failover.admin.token.file=" + file}
 	a := c.Run(lab.Run{Name: "a", Set: set, Command: []string{program, "o-17"}})
 	a.WaitState(admin.StateMaster, soon)
+	a.WaitLog("shipping o-17", 1, soon)
+	return c, a
+}
 
+func TestEffectIsInDoubtOnlyOnceItsMasterIsGone(t *testing.T) {
+	c, a := shipping(t)
+	b := c.Run(lab.Run{Name: "b", Command: []string{"sleep", "600"}})
+	b.WaitState(admin.StateSlave, soon)
+	const doubts = `at('flights').querySelector('[data-head="In doubt"]').textContent`
+	chromium := startChromium(t)
+	var p *page
+	for _, i := range []*lab.Instance{a, b} {
+		p = chromium.open(url(t, i))
+		p.see("flights", "ship")
+		p.see("found", "ship")
+		p.fits()
+		p.picture("shipping " + i.Name)
+		if strings.Contains(p.eval(doubts), "ship") || strings.Contains(p.eval("at('found').innerText"), "doubt") {
+			t.Errorf("%s shows the running effect as in doubt", i.Name)
+		}
+		if row := p.eval("at('flights').innerText"); strings.Contains(row, "master") {
+			t.Errorf("%s refers to the master in a row: %s", i.Name, row)
+		}
+	}
+	p.see("flights-note", "This is a copy")
+	a.Signal(syscall.SIGKILL)
+	p.see("flights", "awaits next delivery")
+	p.eval("at('search-form').requestSubmit()")
+	p.see("found", "in doubt: ship")
+	if got := p.eval(doubts); !strings.Contains(got, "ship") {
+		t.Errorf("after the kill the effects in doubt are %s", got)
+	}
+}
+
+func TestPageOfADeliveryListsItsEffectsAndRetriesIt(t *testing.T) {
+	_, a := shipping(t)
 	p := startChromium(t).open(url(t, a) + "/#id=o-17")
 	p.see("message-note", "need the token")
 	p.write("token", token)
