@@ -44,6 +44,7 @@ const (
 	ProblemStopTimeout      = "stop-timeout"
 	ProblemVoters           = "voters"
 	ProblemInFlight         = "in-flight"
+	ProblemSource           = "source"
 	ProblemWorkflow         = "workflow"
 	ProblemProducerWaits    = "producer-waits"
 	ProblemCertificate      = "certificate"
@@ -80,6 +81,9 @@ const (
 
 	AdviceUnfinished     = "unfinished"      // a delivery hangs, is half done, or was given up half done
 	AdviceRetentionShort = "retention-short" // finished runs or messages are evicted within an hour
+
+	// AdviceSourceMissing says that a consumer waits for a topic or stream that it has never read.
+	AdviceSourceMissing = "source-missing"
 
 	AdviceMessagesDropped = "messages-dropped" // inherited messages have failed, and no source repeats them
 
@@ -319,6 +323,13 @@ var problemTable = []ProblemEntry{
 			"Then deliver each message again, " +
 			"end it with `interlok-ha messages cancel ID`, or raise `failover.cache.max.in.flight`.",
 		Manual: "hooks.md#a-message-that-is-stuck",
+	},
+	{
+		Code:    ProblemSource,
+		Meaning: "A consumer of Kafka or NATS has not been able to read for a minute. Only the master reports it.",
+		Remedy: "Remove the cause that `interlok-ha status` names, and the consumer goes on by itself. " +
+			"If only the master is cut off from the broker, run `interlok-ha switchover`.",
+		Manual: "hooks.md#a-source-that-cannot-be-read",
 	},
 	{
 		Code: ProblemWorkflow,

@@ -131,6 +131,9 @@ groups:
             {{- else if eq $labels.code "in-flight" -}}
             Hardly any more messages may be in flight, or the service does not take up messages that were left in flight: for 45 seconds, for 15 minutes while it processes one of them, or at once after a split. The message of an adapter counts only if a publish is in doubt. Or a message that `Resume` or `Consume` tries again has failed for a minute.
             Ask the receivers of the steps under `DOUBT` in `interlok-ha messages ls --state in-flight`. Then deliver each message again, end it with `interlok-ha messages cancel ID`, or raise `failover.cache.max.in.flight`.
+            {{- else if eq $labels.code "source" -}}
+            A consumer of Kafka or NATS has not been able to read for a minute. Only the master reports it.
+            Remove the cause that `interlok-ha status` names, and the consumer goes on by itself. If only the master is cut off from the broker, run `interlok-ha switchover`.
             {{- else if eq $labels.code "workflow" -}}
             Runs of a workflow do not go on: they were given up, no program defines their workflow, their progress cannot be committed, or they wait for a slot or memory in vain. Or a step has been open for very long, or a candidate is too old to resume them.
             Remove the cause that `interlok-ha messages show ID` names. A run that was given up stays until `interlok-ha messages retry ID` or `cancel ID`.

@@ -359,6 +359,9 @@ var problemCases = []struct {
 	{"given up", asMaster, func(f *Facts) {
 		f.Workflows = []admin.Finding{{Code: admin.ProblemWorkflow, Of: "orders", Text: "2 runs were given up"}}
 	}, "workflow orders", "given up"},
+	{"no broker", asMaster, func(f *Facts) {
+		f.Workflows = []admin.Finding{{Code: admin.ProblemSource, Of: "orders", Text: "connection refused"}}
+	}, "source orders", "refused"},
 	{"13 days left", nil, func(f *Facts) { f.CertificateEnds = f.Now.AddDate(0, 0, 13) }, "certificate", "2030-01-14"},
 	{"16 days left", nil, func(f *Facts) { f.CertificateEnds = f.Now.AddDate(0, 0, 16) }, "", ""},
 	{

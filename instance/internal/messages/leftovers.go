@@ -69,6 +69,8 @@ type Sweeper struct {
 	keys   hookKeys
 	stalls stalls // of the last search
 	lost   []loss // the oldest first
+	// sources has the reports of the consumers at the last sweep.
+	sources []ledger.Source
 }
 
 // loss is a half-done delivery that was given up within the last leftoverTime, and that nobody has seen to since.
@@ -86,6 +88,7 @@ const maxLosses = 1000
 // master calls it.
 func (s *Sweeper) Sweep(ctx context.Context, a *API) {
 	now := time.Now()
+	s.sources = a.cfg.Ledger.Sources()
 	if now.Before(s.next) {
 		return
 	}
@@ -101,6 +104,7 @@ func (s *Sweeper) Sweep(ctx context.Context, a *API) {
 		f, ok := a.get(l.Key)
 		return now.Sub(l.at) > leftoverTime || ok && f.Error != errNotRepeated.Error()
 	})
+	observed := map[string]bool{}
 	for _, key := range s.keys.read(a.named) {
 		f, ok := a.get(key)
 		runs := a.cfg.Mirror.Runs(key)
@@ -108,6 +112,7 @@ func (s *Sweeper) Sweep(ctx context.Context, a *API) {
 		owes := false
 		if f.Delivered() && f.entry.InFlight {
 			r := f.Record()
+			observed[r.Key] = true
 			owes = r.OwedUndo() != ""
 			if s.stalls.observe(&r, f.entry.Age, runs, now); r.Has(ledger.EffectCompleted) {
 				halfDone = &ledger.Record{Key: r.Key, Workflow: r.Workflow}
@@ -121,6 +126,7 @@ func (s *Sweeper) Sweep(ctx context.Context, a *API) {
 			all = append(all, leftover{f.ID, f.entry.Age, len(f.Payload) > 0 || f.Delivered(), halfDone})
 		}
 	}
+	s.stalls.observeFailing(a.cfg.Ledger, observed, now)
 	s.next = now.Add(min(restFactor*time.Since(now), maxRest))
 	worth := func(l leftover) int {
 		if l.halfDone != nil {
@@ -141,12 +147,15 @@ func (s *Sweeper) Sweep(ctx context.Context, a *API) {
 	}
 }
 
-// Findings returns the deliveries that did not get on at the last search, and those that were given up half done.
+// Findings returns the deliveries that did not get on at the last search, those that were given up half done, and the
+// sources that cannot be read.
 func (s *Sweeper) Findings() Findings {
 	all := stalls{}
 	maps.Copy(all, s.stalls)
 	for _, l := range s.lost {
 		all.add(l.Record, givenUp, l.at)
 	}
-	return all.findings()
+	f := all.findings()
+	f.addSources(s.sources, time.Now())
+	return f
 }

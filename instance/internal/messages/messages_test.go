@@ -17,6 +17,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/runs"
 	"github.com/interlok-ha/interlok-ha/instance/internal/steps"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
@@ -57,6 +58,7 @@ func newMaster(t *testing.T, options ...func(*cache.Config)) *master {
 	m.must(err)
 	m.steps = steps.New(steps.Config{Profiler: m.profiler, MaxOpen: 100, Master: yes, Exited: hooks.LastEnd})
 	m.API, err = New(Config{
+		Ledger:       hooks.Deliveries().(ledger.Keeper).Ledger(),
 		TrustedSince: func() uint64 { return 0 },
 
 		Cache: c, Mirror: hooks, Runs: engine, Status: func() admin.Status { return admin.Status{} },

@@ -25,7 +25,8 @@ type stallKind int
 
 const (
 	blocks        stallKind = iota // it fails again and again, and later records wait for it
-	fails                          // Resume tries it again and again
+	fails                          // Resume or a consumer tries it again and again
+	inVain                         // another source delivers it again and again
 	hangs                          // it has been in progress for long without a change
 	halfDone                       // it has completed an effect, and nobody delivers it again
 	givenUp                        // it was half done, and has left flight
@@ -64,6 +65,23 @@ func isBeingRetried(r *ledger.Record, age time.Duration) bool {
 	return r.IsRetried() && !passedOver && age < 2*ledger.MaxPause
 }
 
+// keepsComing reports whether a source has delivered a message for stallTime, and has not stopped. Its pauses are not
+// known, so it counts as stopped after twice their mean.
+func keepsComing(r *ledger.Record, age time.Duration, now time.Time) bool {
+	span := now.Add(-age).Sub(time.UnixMilli(r.Since))
+	pause := max(span/time.Duration(max(r.Attempts, 2)-1), ledger.MaxPause)
+	return r.Since != 0 && span > stallTime && age < min(2*pause, hangTime)
+}
+
+// observeFailing adds the deliveries that fail before their first effect, unless they were observed in flight.
+func (s stalls) observeFailing(l *ledger.Ledger, observed map[string]bool, now time.Time) {
+	for _, r := range l.Failing(stallTries) {
+		if !observed[r.Key] {
+			s.observe(&r, r.Age, false, now)
+		}
+	}
+}
+
 // isUndoOverdue reports whether a message owes an undo for too long. Its source may keep repeating it, so its last
 // change counts only while the undo has its first try.
 func isUndoOverdue(r *ledger.Record, age time.Duration, runs bool, now time.Time) bool {
@@ -79,6 +97,7 @@ func (s stalls) observe(r *ledger.Record, age time.Duration, runs bool, now time
 	first, changed := time.UnixMilli(r.Since), now.Add(-age)
 	retried := r.IsRetried() && runs || isBeingRetried(r, age)
 	hasFailed := r.Attempts > stallTries || r.Attempts == stallTries && !runs
+	comesInVain := hasFailed && !r.IsRetried() && keepsComing(r, age, now)
 	switch keepsFailing := retried && hasFailed && r.Since != 0 && now.Sub(first) > stallTime; {
 	case keepsFailing && r.Source == ledger.Ordered:
 		s.add(r, blocks, first)
@@ -87,8 +106,10 @@ func (s stalls) observe(r *ledger.Record, age time.Duration, runs bool, now time
 			first = changed
 		}
 		s.add(&ledger.Record{Key: r.Key, Workflow: r.Workflow, Step: r.OwedUndo()}, owesUndo, first)
-	case keepsFailing:
+	case keepsFailing, comesInVain && r.IsConsumed():
 		s.add(r, fails, first)
+	case comesInVain:
+		s.add(r, inVain, first)
 	case runs && (age > hangTime || age > stallTime && r.Source == ledger.Ordered):
 		s.add(r, hangs, changed)
 	case !runs && !retried && age > stallTime && r.Has(ledger.EffectCompleted):
@@ -123,6 +144,8 @@ func (s stalls) findings() (f Findings) {
 			add(&f.Problems, admin.ProblemInFlight, "is blocked", "%s has blocked its partition since %s: "+cancel)
 		case fails:
 			add(&f.Problems, admin.ProblemInFlight, "fails", "%s has failed at each try since %s: "+cancel)
+		case inVain:
+			add(&f.Advice, admin.AdviceUnfinished, "fails", "%s has failed at each delivery since %s: "+cancel)
 		case owesUndo:
 			who += fmt.Sprintf(" owes the undo %.64q", s[g].step)
 			add(&f.Problems, admin.ProblemInFlight, "owes an undo", "%s, and has been in flight since %s: "+

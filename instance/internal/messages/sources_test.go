@@ -1,0 +1,64 @@
+package messages
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+func (m *master) sweep() Findings {
+	s := Sweeper{Room: 100}
+	s.Sweep(m.t.Context(), m.API)
+	return s.Findings()
+}
+
+func TestStatusNamesASourceThatCannotBeRead(t *testing.T) {
+	m := newMaster(t)
+	program := m.cfg.Ledger.NewSession()
+	for _, c := range []struct {
+		mode             string
+		lasts            time.Duration
+		problems, advice int
+	}{
+		{ledger.Failed, time.Second, 0, 0},
+		{ledger.Failed, time.Minute, 1, 0},
+		{ledger.Reading, time.Hour, 0, 0},
+		{ledger.Waiting, time.Hour, 0, 1},
+		{ledger.Withdrawn, 0, 0, 0},
+		{ledger.Failed, time.Hour, 1, 0},
+	} {
+		sent := ledger.Call{Op: ledger.OpSource, Mode: c.mode, Name: "orders", ID: "k:9092", Text: "no\n", Took: c.lasts}
+		call, err := ledger.ParseLine(sent.AppendLine(nil))
+		m.must(err)
+		program.Post(call)
+		if f := m.sweep(); len(f.Problems) != c.problems || len(f.Advice) != c.advice {
+			t.Fatalf("%s for %s: %v", c.mode, c.lasts, f)
+		}
+	}
+	for _, want := range []string{"orders", "k:9092", `no\n`} {
+		if p := m.sweep().Problems[0]; p.Code != admin.ProblemSource || !strings.Contains(p.Text, want) {
+			t.Errorf("%v lacks %s", p, want)
+		}
+	}
+	if program.Close(); len(m.sweep().Problems) > 0 {
+		t.Error("the problem outlasts its program")
+	}
+}
+
+func TestMessageThatFailsBeforeItsFirstEffectIsFound(t *testing.T) {
+	m := newMaster(t)
+	program := m.cfg.Ledger.NewSession()
+	for i, outcome := range []string{ledger.Failed, ledger.Failed, ledger.Failed, ledger.Failed, ledger.Completed} {
+		program.Post(ledger.Call{Op: ledger.OpBegin, Name: "orders", ID: "o-17"})
+		_, err := program.Call(ledger.Call{Op: ledger.OpEnd, Mode: outcome})
+		m.must(err)
+		s := stalls{}
+		s.observeFailing(m.cfg.Ledger, nil, time.Now().Add(2*stallTime))
+		if got, want := s[stallGroup{"orders", inVain}].count == 1, i == 2 || i == 3; got != want {
+			t.Errorf("after try %d: %v", i+1, s.findings())
+		}
+	}
+}

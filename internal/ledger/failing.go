@@ -1,0 +1,23 @@
+package ledger
+
+// Failing returns the messages that have failed at least so often without an effect, and have not ended since. They
+// leave flight between their tries, so a search of the messages in flight misses them.
+func (l *Ledger) Failing(tries uint32) (all []Record) {
+	l.store.Lock()
+	defer l.store.Unlock()
+	seen := map[string]bool{}
+	for _, f := range l.room.failures {
+		if f.attempts < tries || seen[f.key] {
+			continue
+		}
+		seen[f.key] = true
+		if r := l.load(f.key); r.isBareFailure() || r.State == StateInFlight {
+			all = append(all, r)
+		}
+	}
+	return all
+}
+
+// IsConsumed reports whether the message comes from a whole consumer of a broker. The only other adapter that delivers
+// is that for HTTP, whose requests all have a fingerprint.
+func (r *Record) IsConsumed() bool { return r.Source != "" && r.Fingerprint == "" }
