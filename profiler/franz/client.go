@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net"
 	"regexp"
 	"slices"
@@ -14,38 +13,27 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/interlok-ha/interlok-ha/internal/delivery"
 )
 
 // This file makes the client of Consume from the options of its caller.
 
-// connect creates the client, once this instance is master. A slave that joined the group would replace the master.
-func (c *consumer) connect(ctx context.Context, opts []kgo.Opt) error {
-	asked, err := inspect(opts)
-	if err != nil {
-		return err
-	}
-	cluster, err := delivery.Prepare(ctx, c.step)
-	if err != nil {
-		return err
-	}
-	name := kafkaName(cluster + "." + c.step.Name())
-	c.log, c.group, c.fixed = slog.With("workflow", c.step.Name()), cmp.Or(asked.group, name), asked.fixed
+// connect creates the client.
+func (r *reader) connect(opts []kgo.Opt) (err error) {
 	// A partition that was paused is fetched again only when the fetch for the others has returned.
 	defaults := []kgo.Opt{kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(500 * time.Millisecond)}
-	if c.fixed != nil { // begin adds the partitions
+	if r.fixed != nil { // startFixed adds the partitions
 		opts = slices.Concat(defaults, slices.DeleteFunc(slices.Clone(opts), is[kgo.GroupOpt]))
-		c.client, err = kgo.NewClient(append(opts, kgo.ConsumePartitions(nil))...)
+		r.client, err = kgo.NewClient(append(opts, kgo.ConsumePartitions(nil))...)
 		return err
 	}
-	c.mu.Lock() // the callbacks can run before NewClient has returned
-	defer c.mu.Unlock()
-	c.client, err = kgo.NewClient(slices.Concat(defaults, []kgo.Opt{kgo.InstanceID(name)}, opts, []kgo.Opt{
+	r.mu.Lock() // the callbacks can run before NewClient has returned
+	defer r.mu.Unlock()
+	r.client, err = kgo.NewClient(slices.Concat(defaults, []kgo.Opt{kgo.InstanceID(r.defaultID)}, opts, []kgo.Opt{
 		kgo.DisableAutoCommit(),
 		kgo.BlockRebalanceOnPoll(),
-		kgo.OnPartitionsRevoked(c.releaseBefore(asked.revoked, true)),
-		kgo.OnPartitionsLost(c.releaseBefore(asked.lost, false)),
+		kgo.AdjustFetchOffsetsFn(r.assign),
+		kgo.OnPartitionsRevoked(r.releaseBefore(r.revoked, true)),
+		kgo.OnPartitionsLost(r.releaseBefore(r.lost, false)),
 	})...)
 	return err
 }
@@ -55,13 +43,13 @@ var members sync.Map
 
 // claimMembership refuses the InstanceID of a running Consume that reads other topics. Kafka keeps only one member with
 // that id, so the topics of the other would never be read. The caller calls leave when it stops consuming.
-func (c *consumer) claimMembership() (leave func(), _ error) {
-	if c.fixed != nil {
+func (r *reader) claimMembership() (leave func(), _ error) {
+	if r.fixed != nil {
 		return func() {}, nil
 	}
-	id := c.client.OptValue(kgo.InstanceID)
-	member := fmt.Sprintf("%q %q %q", c.client.OptValue(kgo.SeedBrokers), c.group, id)
-	topics, _ := c.client.OptValue(kgo.ConsumeTopics).([]string)
+	id := r.client.OptValue(kgo.InstanceID)
+	member := fmt.Sprintf("%q %q %q", r.client.OptValue(kgo.SeedBrokers), r.group, id)
+	topics, _ := r.client.OptValue(kgo.ConsumeTopics).([]string)
 	topics = slices.Sorted(slices.Values(topics))
 	other, taken := members.LoadOrStore(member, topics)
 	if !taken {
@@ -69,17 +57,20 @@ func (c *consumer) claimMembership() (leave func(), _ error) {
 	}
 	if others, _ := other.([]string); !slices.Equal(others, topics) {
 		return nil, fmt.Errorf("another call reads %q as the member %q of the group %s; pass all topics to one call, "+
-			"or give each call a kgo.InstanceID of its own", others, id, c.group)
+			"or give each call a kgo.InstanceID of its own", others, id, r.group)
 	}
 	return func() {}, nil
 }
 
-type groupCallback = func(context.Context, *kgo.Client, map[string][]int32)
+type (
+	groupCallback  = func(context.Context, *kgo.Client, map[string][]int32)
+	adjustCallback = func(context.Context, startOffsets) (startOffsets, error)
+)
 
 // releaseBefore returns a callback that releases its partitions, and then calls the program's own.
-func (c *consumer) releaseBefore(own groupCallback, commit bool) groupCallback {
+func (r *reader) releaseBefore(own groupCallback, commit bool) groupCallback {
 	return func(ctx context.Context, cl *kgo.Client, gone map[string][]int32) {
-		c.release(ctx, func(n partitionName) bool { return slices.Contains(gone[n.topic], n.number) }, commit)
+		r.release(ctx, func(n partitionName) bool { return slices.Contains(gone[n.topic], n.number) }, commit)
 		if own != nil {
 			own(ctx, cl, gone)
 		}
@@ -88,10 +79,18 @@ func (c *consumer) releaseBefore(own groupCallback, commit bool) groupCallback {
 
 // settings is what the options of a client ask for.
 type settings struct {
-	group         string
-	fixed         map[string]map[int32]kgo.Offset
+	group string
+	// defaultID is the InstanceID unless the options have one.
+	defaultID string
+	// fixed is nil if the client joins the group.
+	fixed startOffsets
+
+	// These are the program's own callbacks, and may be nil.
 	revoked, lost groupCallback
+	adjust        adjustCallback
 }
+
+func (s *settings) setDefaultName(name string) { s.group, s.defaultID = cmp.Or(s.group, name), name }
 
 // inspect reads and checks options. Only a client can read them, and none accepts both a group and fixed partitions. So
 // each kind goes to a client of its own, which has no hooks and cannot connect.
@@ -115,16 +114,17 @@ func inspect(opts []kgo.Opt) (s settings, _ error) {
 	}
 	s.revoked, _ = member.OptValue(kgo.OnPartitionsRevoked).(groupCallback)
 	s.lost, _ = member.OptValue(kgo.OnPartitionsLost).(groupCallback)
+	s.adjust, _ = member.OptValue(kgo.AdjustFetchOffsetsFn).(adjustCallback)
 
 	moves := func(opt kgo.Opt) bool { return is[kgo.ConsumerOpt](opt) || is[kgo.ProducerOpt](opt) }
-	reader, err := offline(moves, kgo.BrokerMaxReadBytes(largest), kgo.BrokerMaxWriteBytes(largest))
+	fetcher, err := offline(moves, kgo.BrokerMaxReadBytes(largest), kgo.BrokerMaxWriteBytes(largest))
 	if err != nil {
 		return s, err
 	}
-	s.fixed, _ = reader.OptValue(kgo.ConsumePartitions).(map[string]map[int32]kgo.Offset)
-	topics, _ := reader.OptValue(kgo.ConsumeTopics).([]string)
+	s.fixed, _ = fetcher.OptValue(kgo.ConsumePartitions).(startOffsets)
+	topics, _ := fetcher.OptValue(kgo.ConsumeTopics).([]string)
 	switch {
-	case reader.OptValue(kgo.TransactionalID) != "":
+	case fetcher.OptValue(kgo.TransactionalID) != "":
 		return s, errors.New("an aborted transaction would undo what is recorded as done; " +
 			"remove kgo.TransactionalID, and run the transaction inside one profiler.Effect, with a client of its own")
 	case s.fixed != nil && len(topics) > 0:

@@ -2,43 +2,34 @@ package franz
 
 import (
 	"context"
-	"crypto/sha256"
-	"errors"
 	"fmt"
-	"log/slog"
 	"sync"
-	"time"
-	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/interlok-ha/interlok-ha/internal/consumer"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/profiler"
-)
-
-const (
-	maxID      = 700 // the greatest length of a message's id, in bytes
-	firstPause = time.Second
-	maxPause   = 16 * time.Second
 )
 
 // Options configures [Consume].
 type Options struct {
 	// ID returns the id of a record's message. Records with the same id are handled once, so an id that the producer
-	// has chosen also covers a record that was sent twice. If ID is nil or returns "", the id is that of [ID]. An id
-	// that is not UTF-8 or exceeds 700 bytes is replaced by its SHA-256.
+	// has chosen also covers a record that was sent twice. If ID is nil, returns "" or panics, the id is that of [ID].
+	// An id that is not UTF-8 or exceeds 700 bytes is replaced by its SHA-256.
 	ID func(*kgo.Record) string
 }
 
 // Consume passes each record to [profiler.Step.Deliver] until ctx ends, so that fn can call [profiler.Effect]. It
 // commits the offset of a record only when that is done, has failed permanently, or was cancelled by an operator.
 //
-// Each partition has one goroutine, so fn must be safe for concurrent use. A record that fails is tried again after
-// pauses of 1 to 16 s, and delays only its own partition. When ctx ends, Consume lets the calls of fn finish, commits,
-// and returns nil. It returns an error only if it cannot begin, and logs all others with package slog.
+// Each partition has one goroutine, so fn must be safe for concurrent use. A record for which fn fails or panics is
+// tried again after pauses of 1 to 16 s, and delays only its own partition. When ctx ends, Consume lets the calls of fn
+// finish, commits, and returns nil. It returns an error only if it cannot begin, and logs all others with package slog.
+// If it cannot read for a minute, the master's status has the problem "source".
 //
-// Consume creates and closes its client, and in warm standby first waits for mastership. opts must name the brokers,
-// and what to read in one of two ways:
+// Consume creates and closes its client, and in warm standby first waits for mastership. It replaces the client when a
+// topic is created anew or an offset is reset. opts must name the brokers, and what to read in one of two ways:
 //
 //   - With kgo.ConsumerGroup and kgo.ConsumeTopics, it joins the group. The default kgo.InstanceID is CLUSTER.WORKFLOW,
 //     so that a new master replaces the old one at once.
@@ -50,105 +41,138 @@ type Options struct {
 func Consume(
 	ctx context.Context, step *profiler.Step, o Options, fn func(context.Context, *kgo.Record) error, opts ...kgo.Opt,
 ) error {
-	c := &consumer{Options: o, step: step, fn: fn, partitions: map[partitionName]*partition{}}
-	if err := c.connect(ctx, opts); err != nil {
-		if ctx.Err() != nil {
-			return nil //nolint:nilerr // a cancel is no error
-		}
+	c := &consumption{Options: o, fn: fn}
+	if err := c.run(ctx, step, opts); err != nil {
 		return fmt.Errorf("franz: consume: %w", err)
 	}
-	defer c.client.CloseAllowingRebalance()
-	leave, err := c.claimMembership()
-	if err != nil {
-		return fmt.Errorf("franz: consume: %w", err)
-	}
-	defer leave()
-	if !c.retry(ctx, "franz: consuming cannot begin yet", func() error { return c.begin(ctx) }) {
-		return nil
-	}
-	var commits sync.WaitGroup
-	commits.Go(func() { c.commitRegularly(ctx) })
-	for ctx.Err() == nil {
-		c.client.PollFetches(ctx).EachPartition(func(p kgo.FetchTopicPartition) {
-			if p.Err != nil && ctx.Err() == nil {
-				c.log.Warn("franz: a fetch has failed", "topic", p.Topic, "partition", p.Partition, "error", p.Err)
-			}
-			c.add(ctx, partitionName{p.Topic, p.Partition}, p.Records)
-		})
-		c.client.AllowRebalance()
-	}
-	commits.Wait()
-	c.release(context.WithoutCancel(ctx), func(partitionName) bool { return true }, true)
 	return nil
 }
 
-type consumer struct {
+// consumption is one call of Consume.
+type consumption struct {
 	Options
-	step *profiler.Step
-	fn   func(context.Context, *kgo.Record) error
+	settings
+	fn       func(context.Context, *kgo.Record) error
+	workflow *consumer.Workflow
+	source   *consumer.Source
+	topics   catalog
+}
 
-	// These fields are set by connect.
-	log    *slog.Logger
+// reader is the part of a consumption that lasts as long as one client.
+type reader struct {
+	*consumption
 	client *kgo.Client
-	group  string
-	fixed  map[string]map[int32]kgo.Offset // nil if the client joins the group
+	// restart ends this reader for the given reason. The next one begins at the group's offsets.
+	restart context.CancelCauseFunc
+	// rebalances belongs to the goroutine that checks the source.
+	rebalances backoff
 
-	committing sync.Mutex // is held during a commit, so that none follows the release of its partitions
+	// committing is held during a commit, so that none follows the release of its partitions.
+	committing sync.Mutex
 
-	mu         sync.Mutex // guards partitions, and the fields of each that say so
+	// mu guards the fields below, and the fields of each partition that say so.
+	mu         sync.Mutex
 	partitions map[partitionName]*partition
+	// failure is the latest error that a poll has returned.
+	failure fetchFailure
 }
 
-// deliver reports whether the record has ended, or returns false when ctx ends. A try that has begun is not
-// interrupted, so that a planned stop or a rebalance repeats nothing.
-func (c *consumer) deliver(ctx context.Context, r *kgo.Record) bool {
-	id := c.idOf(r)
-	return c.retry(ctx, "franz: a record has failed, and is tried again", func() error {
-		x := &delivery.Exchange{Stamp: stampOf(r, id), Ordered: true}
-		try := delivery.WithExchange(context.WithoutCancel(ctx), x)
-		err := c.step.Deliver(try, id, func(ctx context.Context) error {
-			own := *r // a handler that produces the record again changes its position
-			return c.fn(ctx, &own)
-		})
-		if profiler.IsPermanent(err) && !errors.Is(err, delivery.ErrUnrecorded) {
-			c.log.Warn("franz: a record has failed for good, and is passed over", "id", id, "error", err)
-			return nil
-		}
+// run reads with one client after another, until ctx ends.
+func (c *consumption) run(ctx context.Context, step *profiler.Step, opts []kgo.Opt) (err error) {
+	if c.settings, err = inspect(opts); err != nil {
 		return err
-	}, "id", id)
+	}
+	// This waits for mastership, because a slave that joined the group would replace the master.
+	c.workflow, err = consumer.Open(ctx, "franz", step)
+	if ctx.Err() != nil {
+		return nil //nolint:nilerr // a cancel is no error
+	}
+	if err != nil {
+		return err
+	}
+	c.setDefaultName(kafkaName(c.workflow.Cluster + "." + step.Name()))
+	defer func() {
+		if c.source != nil {
+			c.source.Close(ctx)
+		}
+	}()
+	for {
+		if err := c.read(ctx, opts); err != nil || !consumer.Sleep(ctx, consumer.Pause(1)) {
+			return err
+		}
+	}
 }
 
-// idOf returns an id that Deliver accepts. A record with any other would block its partition, and could not be
-// cancelled.
-func (c *consumer) idOf(r *kgo.Record) string {
-	var id string
-	if c.ID != nil {
-		id = c.ID(r)
+// read consumes with a new client, until ctx ends or the client has to be replaced.
+func (c *consumption) read(ctx context.Context, opts []kgo.Opt) error {
+	reading, restart := context.WithCancelCause(ctx)
+	defer restart(nil)
+	r := &reader{consumption: c, restart: restart, partitions: map[partitionName]*partition{}}
+	if err := r.connect(opts); err != nil {
+		return err
 	}
-	switch {
-	case id == "":
-		return ID(r)
-	case len(id) > maxID || !utf8.ValidString(id):
-		return fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(id)))
+	defer r.client.CloseAllowingRebalance()
+	leave, err := r.claimMembership()
+	if err != nil {
+		return err
 	}
-	return id
+	defer leave()
+	if c.source == nil {
+		brokers, _ := r.client.OptValue(kgo.SeedBrokers).([]string)
+		c.source = c.workflow.Source(brokers)
+	}
+	var background sync.WaitGroup
+	background.Go(func() { r.checkRegularly(reading) })
+	background.Go(func() { r.commitRegularly(reading) })
+	for reading.Err() == nil {
+		r.poll(reading)
+	}
+	background.Wait()
+	c.source.Report(ctx, fmt.Errorf("%w; reading begins again after the records in progress", context.Cause(reading)))
+	r.release(context.WithoutCancel(ctx), func(partitionName) bool { return true }, true)
+	return nil
 }
 
-// retry calls try until it succeeds, and logs each error with the message and its attributes. It returns false if ctx
-// ends first.
-func (c *consumer) retry(ctx context.Context, message string, try func() error, attributes ...any) bool {
-	for pause := firstPause; ctx.Err() == nil; pause = min(2*pause, maxPause) {
-		err := try()
-		if err == nil {
+// poll passes the next records to their partitions.
+func (r *reader) poll(ctx context.Context) {
+	defer r.client.AllowRebalance()
+	for _, fetch := range r.client.PollFetches(ctx) {
+		for _, t := range fetch.Topics {
+			if differ(t.TopicID, r.topics.get(t.Topic).id) {
+				r.restart(createdAnew(t.Topic))
+			}
+			if ctx.Err() != nil {
+				return
+			}
+			for _, p := range t.Partitions {
+				name := partitionName{t.Topic, p.Partition}
+				if p.Err != nil {
+					r.noteFailure(name, p.Err)
+				}
+				r.add(ctx, name, p)
+			}
+		}
+	}
+}
+
+// deliver reports whether the record has ended, or returns false when ctx ends.
+func (c *consumption) deliver(ctx context.Context, r *kgo.Record) bool {
+	id, log := consumer.ID(c.workflow, r, c.ID, ID), c.workflow.Log
+	handle := func(ctx context.Context) error {
+		own := *r // a handler that produces the record again changes its position
+		return c.fn(ctx, &own)
+	}
+	for tries := 1; ctx.Err() == nil; tries++ {
+		switch err := c.workflow.Try(ctx, id, &delivery.Exchange{Stamp: stampOf(r, id), Ordered: true}, handle); {
+		case err == nil:
 			return true
+		case consumer.IsFinal(err):
+			log.Warn("franz: a record has failed for good, and is passed over", "id", id, "error", err)
+			return true
+		case ctx.Err() == nil:
+			log.Warn("franz: a record has failed, and is tried again", "id", id, "error", err)
 		}
-		if ctx.Err() == nil {
-			c.log.With(attributes...).Warn(message, "error", err)
-		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
-		}
+		consumer.Sleep(ctx, consumer.Pause(tries))
 	}
 	return false
 }

@@ -210,7 +210,7 @@ func TestRecordsOfANewTopicAreNotSkipped(t *testing.T) {
 
 func TestEveryOwnIDIsUsable(t *testing.T) {
 	t.Parallel()
-	k, long := newTopic(t), strings.Repeat("x", maxID+1)
+	k, long := newTopic(t), strings.Repeat("x", 701)
 	k.produce(0, "a", "a", "", "", "\xff", "\xff", long, long, "last")
 	p, _ := profilertest.New(t)
 	byValue := Options{ID: func(r *kgo.Record) string { return string(r.Value) }}

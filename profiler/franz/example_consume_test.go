@@ -13,7 +13,7 @@ import (
 )
 
 // Each order is shipped in an effect, which no master repeats once it is committed.
-func ExampleConsume() {
+func Example() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
 	p, err := profiler.Connect(ctx)

@@ -24,7 +24,7 @@ func (printer) Observe(batch []profiler.Event) {
 
 // A group takes orders from one topic and produces to another, without waiting
 // for each record; it commits when the brokers have them, and not after an error.
-func Example() {
+func ExampleWorkflow() {
 	p, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{printer{}}})
 	if err != nil {
 		fmt.Println(err)

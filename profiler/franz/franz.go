@@ -24,6 +24,8 @@ func ID(r *kgo.Record) string {
 // Workflow wraps fn, a handler of Kafka records, so that each call is reported as the given step, usually a
 // Workflow. The step ends when fn has returned and every record that fn produced is delivered or has failed.
 //
+// A new program should use [Consume], which also polls, retries, commits, and skips the effects that are done.
+//
 // The function id extracts a record's id; nil means [ID]. If step was made with profiler.Once, the wrapper
 // skips duplicates: it returns nil for a record that is already done, and an error for one that is still
 // being processed. If step is nil, Workflow returns fn. The wrapper is safe for concurrent use if fn is.

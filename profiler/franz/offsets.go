@@ -4,124 +4,140 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/interlok-ha/interlok-ha/internal/consumer"
 )
 
 // This file reads and stores the position of Consume in the offsets of its group.
 
 const (
 	commitInterval = time.Second
-	commitTimeout  = 3 * time.Second // a stop or a rebalance does not wait longer for a broker
+	// commitTimeout is how long a stop or a rebalance waits for a broker.
+	commitTimeout = 3 * time.Second
+	// renewInterval is how often the unchanged offset of a fixed partition is committed. In a group without members,
+	// Kafka drops an offset offsets.retention.minutes after its commit, which is at least a minute.
+	renewInterval = 10 * time.Second
 )
 
-// begin returns an error until a broker answers, and one of the topics exists. The client itself would wait in silence.
-// Then it starts to fetch the fixed partitions, where the last master has committed.
-func (c *consumer) begin(ctx context.Context) error {
-	admin := kadm.NewClient(c.client)
-	if c.client.OptValue(kgo.ConsumeRegex) == true {
-		return c.client.Ping(ctx)
-	}
-	names, _ := c.client.OptValue(kgo.ConsumeTopics).([]string)
-	names = slices.AppendSeq(names, maps.Keys(c.fixed))
-	topics, err := admin.ListTopics(ctx, names...)
-	if err != nil {
-		return fmt.Errorf("find the topics %q: %w", names, err)
-	}
-	var missing []error
-	for _, name := range names {
-		if err := topics[name].Err; err != nil {
-			missing = append(missing, fmt.Errorf("find the topic %s: %w", name, err))
-		}
-	}
-	if len(missing) == len(names) {
-		return errors.Join(missing...)
-	}
-	for _, err := range missing {
-		c.log.Warn("franz: only the other topics are consumed", "error", err)
-	}
-	if c.fixed == nil {
-		return nil
-	}
-	committed, err := admin.FetchOffsets(ctx, c.group)
+// storedOffsets returns the offsets that the group has.
+func (r *reader) storedOffsets(ctx context.Context) (map[partitionName]storedOffset, error) {
+	all, err := kadm.NewClient(r.client).FetchOffsets(ctx, r.group)
 	if err == nil {
-		err = committed.Error()
+		err = all.Error()
 	}
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-		return fmt.Errorf("read the offsets of the group %s: %w", c.group, err)
+		return nil, fmt.Errorf("read the offsets of the group %s: %w", r.group, err)
 	}
-	start := map[string]map[int32]kgo.Offset{}
-	for topic, partitions := range c.fixed {
-		start[topic] = maps.Clone(partitions)
-		for number := range partitions {
-			if _, ok := topics[topic].Partitions[number]; !ok {
-				c.log.Warn("franz: the topic has no such partition", "topic", topic, "partition", number)
-			}
-			if o, ok := committed.Lookup(topic, number); ok && o.At >= 0 {
-				start[topic][number] = kgo.NewOffset().At(o.At)
-			}
+	stored := map[partitionName]storedOffset{}
+	all.Each(func(o kadm.OffsetResponse) {
+		if o.At >= 0 {
+			stored[partitionName{o.Topic, o.Partition}] = parseStored(o.At, o.Metadata)
 		}
-	}
-	c.client.AddConsumePartitions(start)
-	return nil
+	})
+	return stored, nil
 }
 
-func (c *consumer) commitRegularly(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(commitInterval):
-			c.commit(ctx)
-		}
+func (r *reader) commitRegularly(ctx context.Context) {
+	for consumer.Sleep(ctx, commitInterval) {
+		r.commit(ctx)
 	}
 }
 
-// commit stores the offsets of the records that have ended. An error is only logged, because Deliver skips these
-// records if Kafka delivers them again.
-func (c *consumer) commit(ctx context.Context) {
-	c.committing.Lock()
-	defer c.committing.Unlock()
-	ended := map[*partition]*kgo.Record{}
-	c.mu.Lock()
-	for _, p := range c.partitions {
-		if p.uncommitted != nil {
-			ended[p] = p.uncommitted
-		}
-	}
-	c.mu.Unlock()
-	if len(ended) == 0 {
+// commit stores the positions that are due. An error is only logged, because Deliver skips the records that have ended
+// if Kafka delivers them again.
+func (r *reader) commit(ctx context.Context) {
+	r.committing.Lock()
+	defer r.committing.Unlock()
+	due := r.dueOffsets()
+	if len(due) == 0 {
 		return
 	}
-	if err := c.commitRecords(ctx, slices.Collect(maps.Values(ended))); err != nil {
-		if ctx.Err() == nil {
-			c.log.Warn("franz: the offsets could not be committed", "group", c.group, "error", err)
-		}
-		return
+	store := r.commitAsMember
+	if r.fixed != nil {
+		store = r.commitFixed
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for p, r := range ended {
-		if p.uncommitted == r {
-			p.uncommitted = nil
-		}
-	}
-}
-
-func (c *consumer) commitRecords(ctx context.Context, records []*kgo.Record) error {
-	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
+	limited, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
-	if c.fixed == nil {
-		return c.client.CommitRecords(ctx, records...)
+	if err := store(limited, due); err != nil {
+		if ctx.Err() == nil {
+			r.workflow.Log.Warn("franz: the offsets could not be committed", "group", r.group, "error", err)
+		}
+		return
 	}
-	var offsets kadm.Offsets
-	for _, r := range records {
-		offsets.AddOffset(r.Topic, r.Partition, r.Offset+1, r.LeaderEpoch)
-	}
-	return kadm.NewClient(c.client).CommitAllOffsets(ctx, c.group, offsets)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	due.Each(func(o kadm.Offset) {
+		p := r.partitions[partitionName{o.Topic, o.Partition}]
+		p.stored, p.storedAt = o.At, time.Now()
+	})
 }
+
+// dueOffsets returns the positions that have changed, or have to be renewed.
+func (r *reader) dueOffsets() (due kadm.Offsets) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for name, p := range r.partitions {
+		topic, at := r.topics.get(name.topic), p.position.Offset
+		if at == unknown || topic.isMissing() || differ(topic.id, p.topic.id) {
+			continue
+		}
+		expires := r.fixed != nil && time.Since(p.storedAt) >= renewInterval
+		if at != p.stored || p.storedAt.IsZero() || expires {
+			due.Add(kadm.Offset{
+				Topic:       name.topic,
+				Partition:   name.number,
+				At:          at,
+				LeaderEpoch: p.position.Epoch,
+				Metadata:    mark(at, p.topic),
+			})
+		}
+	}
+	return due
+}
+
+func (r *reader) commitAsMember(ctx context.Context, due kadm.Offsets) error {
+	var last []*kgo.Record
+	due.Each(func(o kadm.Offset) {
+		r := &kgo.Record{Topic: o.Topic, Partition: o.Partition, Offset: o.At - 1, LeaderEpoch: o.LeaderEpoch}
+		last = append(last, r)
+	})
+	addMarks := func(request *kmsg.OffsetCommitRequest) error {
+		for _, t := range request.Topics {
+			for i, p := range t.Partitions {
+				t.Partitions[i].Metadata = new(due[t.Topic][p.Partition].Metadata)
+			}
+		}
+		return nil
+	}
+	return r.client.CommitRecords(kgo.PreCommitFnContext(ctx, addMarks), last...)
+}
+
+// commitFixed commits without being a member. Kafka accepts an operator's reset of such a group at any time, so
+// commitFixed first looks for one. It removes that partition from due, and restarts the reader.
+func (r *reader) commitFixed(ctx context.Context, due kadm.Offsets) error {
+	stored, err := r.storedOffsets(ctx)
+	if err != nil {
+		return err
+	}
+	r.mu.Lock()
+	for name, s := range stored {
+		if p := r.partitions[name]; p != nil && p.wasResetTo(s) {
+			due.Delete(name.topic, name.number)
+			r.restart(fmt.Errorf("the offset of %s was reset to %d", name, s.at))
+		}
+	}
+	r.mu.Unlock()
+	if len(due) == 0 {
+		return nil
+	}
+	return kadm.NewClient(r.client).CommitAllOffsets(ctx, r.group, due)
+}
+
+// wasResetTo reports whether another client has moved the partition's offset.
+func (p *partition) wasResetTo(s storedOffset) bool { return !s.isMarked() && s.at != p.stored }

@@ -2,7 +2,9 @@ package franz
 
 import (
 	"context"
+	"fmt"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -20,42 +22,85 @@ type partitionName struct {
 
 func (n partitionName) set() map[string][]int32 { return map[string][]int32{n.topic: {n.number}} }
 
-// partition passes the records of one partition to its goroutine, from the first record until it is released.
+func (n partitionName) String() string { return fmt.Sprintf("%s/%d", n.topic, n.number) }
+
+// unknown stands for an offset that is not known.
+const unknown = -1
+
+// partition is the state of a partition from its assignment until its release. Its goroutine starts with its first
+// record.
 type partition struct {
-	arrived chan struct{} // signals that waiting has grown
-	stop    context.CancelFunc
+	// topic is the topic as it was at the assignment.
+	topic topicState
+	// arrived signals that waiting has grown.
+	arrived chan struct{}
 	worker  sync.WaitGroup
 
-	// consumer.mu guards these fields.
-	waiting     []*kgo.Record
-	bytes       int // the size of the keys and values in waiting
-	paused      bool
-	uncommitted *kgo.Record // the last record that has ended or precedes the first; nil if its offset is committed
+	// reader.mu guards the fields below.
+
+	// stop ends the goroutine, and is nil until that has started.
+	stop    context.CancelFunc
+	waiting []*kgo.Record
+	// bytes is the size of the keys and values in waiting.
+	bytes  int
+	paused bool
+	// fetched is the offset after the last record that has arrived.
+	fetched int64
+	// position is where a successor has to begin. All earlier records have ended.
+	position kgo.EpochOffset
+	// stored is the group's offset as it was last read or written, and storedAt is the time of the last write.
+	stored   int64
+	storedAt time.Time
+	// lacksOffset says that the client does not read the partition, because of kgo.Offset.AtCommitted.
+	lacksOffset bool
+}
+
+func newPartition(topic topicState) *partition {
+	p := &partition{topic: topic, arrived: make(chan struct{}, 1), stored: unknown}
+	p.beginAt(unknown, unknown)
+	return p
+}
+
+func (p *partition) beginAt(offset int64, epoch int32) {
+	p.fetched, p.position = offset, kgo.EpochOffset{Epoch: epoch, Offset: offset}
+}
+
+// noteLogStart logs the records that the broker has removed before they were fetched. The caller holds r.mu.
+func (r *reader) noteLogStart(name partitionName, p *partition, start int64) {
+	if p.fetched != unknown && start > p.fetched {
+		r.workflow.Log.Error("franz: the broker has removed offsets that were never read; check the topic's retention",
+			"topic", name.topic, "partition", name.number, "first", p.fetched, "last", start-1)
+		p.fetched = start
+	}
 }
 
 // add queues the records of a fetch.
-func (c *consumer) add(ctx context.Context, name partitionName, records []*kgo.Record) {
+func (r *reader) add(ctx context.Context, name partitionName, fetch kgo.FetchPartition) {
+	records := fetch.Records
 	if len(records) == 0 {
 		return
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	p := c.partitions[name]
-	if p == nil {
-		before := *records[0]
-		before.Offset--
-		p = &partition{arrived: make(chan struct{}, 1), uncommitted: &before}
-		c.partitions[name] = p
-		ctx, p.stop = context.WithCancel(ctx)
-		p.worker.Go(func() { c.work(ctx, name, p) })
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	p := r.partitions[name]
+	if p == nil { // the program has added it to the client
+		p = newPartition(r.topics.get(name.topic))
+		r.partitions[name] = p
 	}
+	r.noteLogStart(name, p, min(fetch.LogStartOffset, records[0].Offset))
+	if p.stop == nil {
+		p.beginAt(records[0].Offset, records[0].LeaderEpoch)
+		ctx, p.stop = context.WithCancel(ctx)
+		p.worker.Go(func() { r.work(ctx, name, p) })
+	}
+	p.fetched, p.lacksOffset = records[len(records)-1].Offset+1, false
 	p.waiting = append(p.waiting, records...)
-	for _, r := range records {
-		p.bytes += len(r.Key) + len(r.Value)
+	for _, record := range records {
+		p.bytes += len(record.Key) + len(record.Value)
 	}
 	if len(p.waiting) >= maxWaitingRecords || p.bytes >= maxWaitingBytes {
 		p.paused = true
-		c.client.PauseFetchPartitions(name.set())
+		r.client.PauseFetchPartitions(name.set())
 	}
 	select {
 	case p.arrived <- struct{}{}:
@@ -65,9 +110,9 @@ func (c *consumer) add(ctx context.Context, name partitionName, records []*kgo.R
 
 // work delivers the records of a partition in their order, until ctx ends. It first commits where it begins. The group
 // may have no offset yet, and a next master that is set to begin at the end would then skip a half-done record.
-func (c *consumer) work(ctx context.Context, name partitionName, p *partition) {
+func (r *reader) work(ctx context.Context, name partitionName, p *partition) {
 	begin, cancel := context.WithTimeout(ctx, commitTimeout) // otherwise the partitions would time out one by one
-	c.commit(begin)
+	r.commit(begin)
 	cancel()
 	for {
 		select {
@@ -75,23 +120,23 @@ func (c *consumer) work(ctx context.Context, name partitionName, p *partition) {
 			return
 		case <-p.arrived:
 		}
-		for _, r := range c.take(name, p) {
-			if !c.deliver(ctx, r) {
+		for _, record := range r.take(name, p) {
+			if !r.deliver(ctx, record) {
 				return
 			}
-			c.mu.Lock()
-			p.uncommitted = r
-			c.mu.Unlock()
+			r.mu.Lock()
+			p.position = kgo.EpochOffset{Epoch: record.LeaderEpoch, Offset: record.Offset + 1}
+			r.mu.Unlock()
 		}
 	}
 }
 
 // take removes the waiting records of a partition, which is then fetched again.
-func (c *consumer) take(name partitionName, p *partition) []*kgo.Record {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+func (r *reader) take(name partitionName, p *partition) []*kgo.Record {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	if p.paused {
-		c.client.ResumeFetchPartitions(name.set())
+		r.client.ResumeFetchPartitions(name.set())
 	}
 	records := p.waiting
 	p.waiting, p.bytes, p.paused = nil, 0, false
@@ -100,28 +145,30 @@ func (c *consumer) take(name partitionName, p *partition) []*kgo.Record {
 
 // release waits for the records in progress of the selected partitions, and discards those that wait. It must not
 // overlap with add.
-func (c *consumer) release(ctx context.Context, selected func(partitionName) bool, commit bool) {
+func (r *reader) release(ctx context.Context, selected func(partitionName) bool, commit bool) {
 	stopped := map[partitionName]*partition{}
-	c.mu.Lock()
-	for name, p := range c.partitions {
-		if selected(name) {
+	r.mu.Lock()
+	for name, p := range r.partitions {
+		if !selected(name) {
+			continue
+		}
+		if stopped[name] = p; p.stop != nil {
 			p.stop()
-			stopped[name] = p
 		}
 	}
-	c.mu.Unlock()
+	r.mu.Unlock()
 	for name, p := range stopped {
 		p.worker.Wait()
-		c.take(name, p)
+		r.take(name, p)
 	}
 	if commit && len(stopped) > 0 {
-		c.commit(ctx)
+		r.commit(ctx)
 	}
-	c.committing.Lock()
-	defer c.committing.Unlock()
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	r.committing.Lock()
+	defer r.committing.Unlock()
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	for name := range stopped {
-		delete(c.partitions, name)
+		delete(r.partitions, name)
 	}
 }

@@ -1,0 +1,103 @@
+// Package consumer has what the whole consumers of brokers share: ids, tries, pauses, and the report of their source.
+//
+// The adapters are modules of their own, and a released one has to compile against every later version of this package.
+package consumer
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"log/slog"
+	"runtime/debug"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/profiler"
+)
+
+// Workflow passes the messages of one consumer to a workflow. Its methods are safe for concurrent use.
+type Workflow struct {
+	// Log is the program's default logger, with the name of the workflow.
+	Log *slog.Logger
+	// Cluster is the name of the cluster.
+	Cluster string
+
+	adapter string
+	step    *profiler.Step
+}
+
+// Open checks that step can deliver messages, and in warm standby waits for mastership. Each line of the log begins
+// with the name of the adapter.
+func Open(ctx context.Context, adapter string, step *profiler.Step) (*Workflow, error) {
+	cluster, err := delivery.Prepare(ctx, step)
+	if err != nil {
+		return nil, err
+	}
+	return &Workflow{Log: slog.With("workflow", step.Name()), Cluster: cluster, adapter: adapter, step: step}, nil
+}
+
+// ID returns the result of the program's function own, or that of standard if own is nil, returns "" or panics. An id
+// that Deliver would refuse is replaced by its hash, because its message could neither end nor be cancelled.
+func ID[M any](w *Workflow, m M, own, standard func(M) string) (id string) {
+	defer func() {
+		if id == "" {
+			id = standard(m)
+		}
+		if len(id) > ledger.MaxID || !utf8.ValidString(id) {
+			id = fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(id)))
+		}
+		if v := recover(); v != nil {
+			w.logPanic("Options.ID has panicked, so the default id applies", id, v)
+		}
+	}()
+	if own == nil {
+		return ""
+	}
+	return own(m)
+}
+
+// Try delivers a message once. A panic of fn is a failed try. The end of ctx does not interrupt fn, so that a planned
+// stop repeats nothing.
+func (w *Workflow) Try(ctx context.Context, id string, x *delivery.Exchange, fn func(context.Context) error) error {
+	ctx = delivery.WithExchange(context.WithoutCancel(ctx), x)
+	return w.step.Deliver(ctx, id, func(ctx context.Context) (err error) {
+		defer func() {
+			if v := recover(); v != nil {
+				w.logPanic("the handler has panicked", id, v)
+				err = fmt.Errorf("panic: %v", v)
+			}
+		}()
+		return fn(ctx)
+	})
+}
+
+func (w *Workflow) logPanic(text, id string, v any) {
+	w.Log.Error(w.adapter+": "+text, "id", id, "panic", v, "stack", string(debug.Stack()))
+}
+
+// IsFinal reports whether the error of a try means that the message has failed for good.
+func IsFinal(err error) bool {
+	return profiler.IsPermanent(err) && !errors.Is(err, delivery.ErrUnrecorded)
+}
+
+// IsHandover reports whether a planned stop has refused or interrupted a try. An instance in another process sends only
+// the text of that error.
+func IsHandover(err error) bool {
+	return errors.Is(err, delivery.ErrUnrecorded) && strings.Contains(err.Error(), ledger.ErrStopping.Error())
+}
+
+// Pause returns how long to wait after a number of failed tries. The pauses double from 1 to 16 seconds.
+func Pause(tries int) time.Duration { return time.Second << min(max(tries-1, 0), 4) }
+
+// Sleep waits for d, and returns false if ctx has ended.
+func Sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+	return ctx.Err() == nil
+}

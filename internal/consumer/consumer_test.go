@@ -1,0 +1,87 @@
+package consumer
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/ledger/memory"
+	"github.com/interlok-ha/interlok-ha/profiler"
+)
+
+type master struct {
+	ledger *ledger.Ledger
+	log    strings.Builder
+}
+
+func (m *master) Ledger() *ledger.Ledger   { return m.ledger }
+func (m *master) Observe([]profiler.Event) {}
+
+func open(t *testing.T) (*Workflow, *master) {
+	t.Helper()
+	m := &master{ledger: ledger.New(new(memory.Cluster).Promote(false))}
+	p, _ := profiler.New(profiler.Config{Plugins: []profiler.Plugin{m}})
+	w, err := Open(t.Context(), "test", p.Workflow("orders"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.Log = slog.New(slog.NewTextHandler(&m.log, nil))
+	return w, m
+}
+
+func TestPanicsAreLoggedWithTheirStack(t *testing.T) {
+	w, m := open(t)
+	id := ID(w, "o-17", func(string) string { panic("no key") }, strings.ToUpper)
+	err := w.Try(t.Context(), id, &delivery.Exchange{}, func(context.Context) error {
+		panic(profiler.Permanent(errors.New("no customer")))
+	})
+	if id != "O-17" || err == nil || IsFinal(err) {
+		t.Errorf("the try of %q has returned %v", id, err)
+	}
+	if strings.Count(m.log.String(), t.Name()+".func") != 2 {
+		t.Errorf("the log is %s", &m.log)
+	}
+}
+
+func TestFailureLastsUntilTheSourceIsRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, m := open(t)
+		s := w.Source([]string{"kafka:9092"})
+		for i, step := range []struct {
+			err  error
+			mode string
+			age  time.Duration
+		}{
+			{Missing("the topic", false), ledger.Waiting, 0},
+			{errors.New("refused"), ledger.Failed, 0},
+			{Missing("the topic", true), ledger.Failed, time.Minute},
+			{nil, ledger.Reading, 0},
+			{errors.New("refused"), ledger.Failed, 0},
+		} {
+			s.Report(t.Context(), step.err)
+			if got := m.ledger.Sources()[0]; got.Mode != step.mode || time.Since(got.Since) != step.age {
+				t.Errorf("report %d is %+v", i, got)
+			}
+			time.Sleep(time.Minute)
+		}
+	})
+}
+
+func TestReportShowsNoCredentials(t *testing.T) {
+	w, m := open(t)
+	s := w.Source([]string{"nats://shop:secret@secret@a:4222", "secret@b:4222"})
+	s.Report(t.Context(), errors.New(`get "https://c/token?key=secret": refused`))
+	got := m.ledger.Sources()[0]
+	if got.Brokers != "nats://a:4222, b:4222" || got.Error != `get "https://c/token": refused` {
+		t.Errorf("the report is %+v", got)
+	}
+	if strings.Contains(m.log.String(), "secret") {
+		t.Errorf("the log is %s", &m.log)
+	}
+}

@@ -1,0 +1,105 @@
+package consumer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+const (
+	// CheckInterval is how often a consumer checks its source. The clients of brokers retry in silence, so without a
+	// check a lost broker would look like a quiet one.
+	CheckInterval = 5 * time.Second
+	// CheckTimeout limits one check.
+	CheckTimeout = 10 * time.Second
+
+	// logInterval is how often a lasting error is logged.
+	logInterval = 30 * time.Second
+)
+
+// ErrAwaited is wrapped by the error for a topic or stream that is missing, and that the consumer has never read.
+var ErrAwaited = errors.New("does not exist yet")
+
+// lastSource is the number of the program's latest Source.
+var lastSource atomic.Uint64
+
+// Source reports to the log and to the instance whether a consumer can read. One goroutine uses it at a time.
+type Source struct {
+	w       *Workflow
+	number  uint64
+	brokers string
+
+	// mode is that of the latest report, and since is when that mode began.
+	mode  string
+	since time.Time
+	// sent and logged are the times of the latest call to the instance, and of the latest warning.
+	sent, logged time.Time
+}
+
+// Source returns the source with the given addresses. The caller closes it when it stops consuming.
+func (w *Workflow) Source(brokers []string) *Source {
+	return &Source{w: w, number: lastSource.Add(1), brokers: shown(strings.Join(brokers, ", "), ledger.MaxName)}
+}
+
+// Report records why the consumer cannot read, or with nil that it can. That state lasts until the next report. Report
+// does nothing after the end of ctx, and is cheap enough to be called for each message.
+func (s *Source) Report(ctx context.Context, err error) {
+	if ctx.Err() != nil {
+		return
+	}
+	now, mode, text := time.Now(), ledger.Reading, ""
+	if err != nil {
+		mode, text = ledger.Failed, shown(err.Error(), ledger.MaxSourceError)
+	}
+	if errors.Is(err, ErrAwaited) {
+		mode = ledger.Waiting
+	}
+	if mode != s.mode {
+		if err == nil && s.mode != "" {
+			s.w.Log.Info(s.w.adapter+": the source can be read now", "brokers", s.brokers)
+		}
+		s.mode, s.since, s.sent, s.logged = mode, now, time.Time{}, time.Time{}
+	}
+	if err != nil && now.Sub(s.logged) >= logInterval {
+		s.logged = now
+		s.w.Log.Warn(s.w.adapter+": the source cannot be read", "brokers", s.brokers, "error", text)
+	}
+	// An unchanged state is sent again, because the instance forgets it if the program's stream breaks.
+	if err != nil || now.Sub(s.sent) >= CheckInterval {
+		s.sent = now
+		s.send(ctx, ledger.Call{Mode: mode, Text: text, Took: now.Sub(s.since)})
+	}
+}
+
+// Close withdraws the reports.
+func (s *Source) Close(ctx context.Context) { s.send(ctx, ledger.Call{Mode: ledger.Withdrawn}) }
+
+// send ignores errors. An instance of release 0.5.0 refuses the call, and then only the log has the report.
+func (s *Source) send(ctx context.Context, c ledger.Call) {
+	c.Op, c.Delivery, c.Name, c.ID = ledger.OpSource, s.number, s.w.step.Name(), s.brokers
+	if caller, err := ledger.CallerOf(ctx, s.w.step); err == nil {
+		_, _ = caller.Call(c)
+	}
+}
+
+// Missing returns the error for a topic, partition or stream that does not exist.
+func Missing(what string, wasRead bool) error {
+	if wasRead {
+		return fmt.Errorf("%s does not exist any more", what)
+	}
+	return fmt.Errorf("%s %w", what, ErrAwaited)
+}
+
+// credentials matches the user, password or token before the host of an address, and the query of a URL.
+var credentials = regexp.MustCompile(`(\w+://)?[^\s"]*@|\?[^\s"]+`)
+
+// shown returns text without credentials, in at most limit bytes.
+func shown(text string, limit int) string {
+	return ledger.Cut(credentials.ReplaceAllString(text, "$1"), limit)
+}

@@ -1,0 +1,125 @@
+package franz
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/interlok-ha/interlok-ha/internal/consumer"
+)
+
+// This file finds out whether Consume can read. The client retries most errors in silence.
+
+// failureTime is for how long the error of a poll counts. The client repeats a lasting error sooner, and sends no
+// notice when it has ended.
+const failureTime = 15 * time.Second
+
+type fetchFailure struct {
+	err error
+	at  time.Time
+}
+
+func (r *reader) noteFailure(name partitionName, err error) {
+	r.workflow.Log.Warn("franz: a fetch has failed", "topic", name.topic, "partition", name.number, "error", err)
+	if _, goesOn := errors.AsType[*kgo.ErrDataLoss](err); goesOn || r.topics.get(name.topic).isMissing() {
+		return
+	}
+	if name.topic != "" {
+		err = fmt.Errorf("fetch %s: %w", name, err)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.failure = fetchFailure{err, time.Now()}
+}
+
+// checkRegularly reports the state of the source until ctx ends. The first checks follow each other sooner, because
+// the broker may be starting too.
+func (r *reader) checkRegularly(ctx context.Context) {
+	for n := 1; ctx.Err() == nil; n++ {
+		if err := r.check(ctx); !errors.Is(err, errJoining) || n > joinChecks {
+			r.source.Report(ctx, err)
+		}
+		consumer.Sleep(ctx, min(consumer.Pause(n), consumer.CheckInterval))
+	}
+}
+
+// check returns why a partition is not being read, or nil. It also starts those that can be read by now.
+func (r *reader) check(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, consumer.CheckTimeout)
+	defer cancel()
+	names := slices.AppendSeq(r.client.GetConsumeTopics(), maps.Keys(r.fixed))
+	slices.Sort(names)
+	names = slices.Compact(names)
+	if err := r.lookUp(ctx, names); err != nil {
+		return err
+	}
+	var unassigned error
+	if r.fixed != nil {
+		unassigned = r.startFixed(ctx)
+	} else {
+		unassigned = r.checkGroup(ctx, names)
+	}
+	lost, awaited := r.checkTopics(names)
+	return cmp.Or(lost, r.checkPartitions(ctx), unassigned, awaited)
+}
+
+// checkTopics returns an error for a topic or fixed partition that cannot be read, and one for a missing one that this
+// call has never seen.
+func (r *reader) checkTopics(names []string) (lost, awaited error) {
+	byPattern := r.client.OptValue(kgo.ConsumeRegex) == true
+	if byPattern && len(names) == 0 {
+		return nil, consumer.Missing("a topic that matches the pattern", false)
+	}
+	note := func(err error) {
+		if errors.Is(err, consumer.ErrAwaited) {
+			awaited = cmp.Or(awaited, err)
+		} else {
+			lost = cmp.Or(lost, err)
+		}
+	}
+	for _, name := range names {
+		switch t := r.topics.get(name); {
+		case t.isMissing() && byPattern: // such topics come and go
+		case t.isMissing():
+			note(consumer.Missing("the topic "+name, t.partitions > 0))
+		case t.err != nil:
+			note(fmt.Errorf("find the topic %s: %w", name, t.err))
+		}
+	}
+	for name := range each(r.fixed) {
+		if t := r.topics.get(name.topic); !t.has(name.number) {
+			note(consumer.Missing("the partition "+name.String(), name.number < t.original))
+		}
+	}
+	return lost, awaited
+}
+
+// checkPartitions returns an error unless the leader of each assigned partition answers, and the fetches succeed.
+func (r *reader) checkPartitions(ctx context.Context) error {
+	assigned := map[partitionName]int64{}
+	r.mu.Lock()
+	for name := range r.partitions {
+		if r.topics.get(name.topic).has(name.number) {
+			assigned[name] = logStart
+		}
+	}
+	r.mu.Unlock()
+	starts, err := r.listOffsets(ctx, assigned)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for name, p := range r.partitions {
+		if r.noteLogStart(name, p, starts[name]); p.lacksOffset {
+			err = fmt.Errorf("the group %s has no offset for %s, which AtCommitted requires", r.group, name)
+		}
+	}
+	if err == nil && time.Since(r.failure.at) < failureTime {
+		return r.failure.err
+	}
+	return err
+}

@@ -1,0 +1,171 @@
+package franz
+
+import (
+	"cmp"
+	"context"
+	"iter"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/interlok-ha/interlok-ha/internal/consumer"
+)
+
+// This file decides where Consume begins to read a partition.
+
+type startOffsets = map[string]map[int32]kgo.Offset
+
+func each(offsets startOffsets) iter.Seq2[partitionName, kgo.Offset] {
+	return func(yield func(partitionName, kgo.Offset) bool) {
+		for topic, partitions := range offsets {
+			for number, o := range partitions {
+				if !yield(partitionName{topic, number}, o) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func put[T any](all map[string]map[int32]T, name partitionName, value T) {
+	if all[name.topic] == nil {
+		all[name.topic] = map[int32]T{}
+	}
+	all[name.topic][name.number] = value
+}
+
+// The fields of a kgo.Offset are hidden, so these functions test whether a method leaves it unchanged.
+
+func isAt(o kgo.Offset, offset int64) bool { return o == o.At(offset).Relative(0) }
+func isTime(o kgo.Offset) bool             { return o == o.AfterMilli(max(0, o.EpochOffset().Offset)) }
+func isExact(o kgo.Offset) bool            { return isAt(o, max(0, o.EpochOffset().Offset)) }
+func needsCommit(o kgo.Offset) bool        { return o == o.AtCommitted() }
+
+// startFixed starts to fetch the fixed partitions that exist, and are not being fetched yet.
+func (r *reader) startFixed(ctx context.Context) error {
+	added := startOffsets{}
+	r.mu.Lock()
+	for name, o := range each(r.fixed) {
+		if r.partitions[name] == nil && r.topics.get(name.topic).has(name.number) {
+			put(added, name, o)
+		}
+	}
+	r.mu.Unlock()
+	if len(added) == 0 {
+		return nil
+	}
+	offsets, err := r.assign(ctx, added)
+	if err == nil {
+		r.client.AddConsumePartitions(offsets)
+	}
+	return err
+}
+
+// assign registers partitions, and returns where the client is to begin. It commits these positions at once, because a
+// successor that is set to begin at the end would otherwise skip what arrives during the takeover.
+func (r *reader) assign(ctx context.Context, given startOffsets) (startOffsets, error) {
+	r.mu.Lock() // this also waits until connect has set the client
+	r.failure = fetchFailure{}
+	r.mu.Unlock()
+	if err := r.lookUp(ctx, slices.Collect(maps.Keys(given))); err != nil {
+		return nil, err
+	}
+	stored, err := r.storedOffsets(ctx)
+	if err != nil {
+		return nil, err
+	}
+	offsets := r.choose(given, stored)
+	if r.adjust != nil && r.fixed == nil {
+		if offsets, err = r.adjust(ctx, offsets); err != nil {
+			return nil, err
+		}
+	}
+	offsets = r.resolve(ctx, offsets)
+	r.mu.Lock()
+	for name, o := range each(offsets) {
+		if r.partitions[name] != nil {
+			continue
+		}
+		p := newPartition(r.topics.get(name.topic))
+		if s, ok := stored[name]; ok {
+			p.stored = s.at
+		}
+		if at := o.EpochOffset(); isExact(o) {
+			p.beginAt(at.Offset, at.Epoch)
+		}
+		p.lacksOffset = needsCommit(o)
+		r.partitions[name] = p
+	}
+	r.mu.Unlock()
+	r.commit(ctx)
+	return offsets, nil
+}
+
+// choose returns the group's offset for each partition that has a valid one. A partition that is younger than the
+// consumer has no history to skip, and begins at its start. Any other begins at the given offset.
+func (r *reader) choose(given startOffsets, stored map[partitionName]storedOffset) startOffsets {
+	// A predecessor may have seen fewer partitions than this call.
+	original := map[string]int32{}
+	for topic := range given {
+		original[topic] = r.topics.get(topic).original
+	}
+	for name, s := range stored {
+		if s.isMarked() {
+			original[name.topic] = min(original[name.topic], s.topic.partitions)
+		}
+	}
+	chosen := startOffsets{}
+	for name, o := range each(given) {
+		topic := r.topics.get(name.topic)
+		isAdded := topic.counted && name.number >= original[name.topic]
+		switch s, ok := stored[name]; {
+		case ok && s.isOfFormer(topic):
+			o = kgo.NewOffset().AtStart()
+		case ok && r.fixed != nil:
+			o = kgo.NewOffset().At(s.at)
+		case ok, needsCommit(o): // a member is given the group's offset
+		case topic.recreated, isAdded && o.EpochOffset().Offset == logEnd:
+			o = kgo.NewOffset().AtStart()
+		}
+		put(chosen, name, o)
+	}
+	return chosen
+}
+
+// resolve replaces offsets such as "the end" by numbers. It leaves to the client those whose leader does not answer,
+// and the relative ones in a partition that has records. The first record fixes the position of these.
+func (r *reader) resolve(ctx context.Context, offsets startOffsets) startOffsets {
+	ctx, cancel := context.WithTimeout(ctx, consumer.CheckTimeout)
+	defer cancel()
+	from, to := map[partitionName]int64{}, map[partitionName]int64{}
+	for name, o := range each(offsets) {
+		if isExact(o) || needsCommit(o) || !r.topics.get(name.topic).has(name.number) {
+			continue
+		}
+		if from[name], to[name] = logStart, logEnd; isTime(o) {
+			from[name] = o.EpochOffset().Offset
+		}
+	}
+	// The ends come first, so that a record which arrives between the two requests is not skipped.
+	ends, endErr := r.listOffsets(ctx, to)
+	firsts, firstErr := r.listOffsets(ctx, from)
+	if err := cmp.Or(endErr, firstErr); err != nil {
+		r.workflow.Log.Warn("franz: a partition gets its first offset only with its first record", "error", err)
+	}
+	resolved := startOffsets{}
+	for name, o := range each(offsets) {
+		end, hasEnd := ends[name]
+		first, hasFirst := firsts[name]
+		isEmpty := hasFirst && (first == unknown || first == end)
+		switch {
+		case !hasEnd:
+		case isAt(o, logEnd), isEmpty:
+			o = kgo.NewOffset().At(end)
+		case hasFirst && (isAt(o, logStart) || isTime(o)):
+			o = kgo.NewOffset().At(first)
+		}
+		put(resolved, name, o)
+	}
+	return resolved
+}

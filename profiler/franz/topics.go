@@ -1,0 +1,146 @@
+package franz
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// This file requests the state of topics from the brokers. Package kadm would answer from the client's cache, which
+// hides both a lost broker and a topic that was created anew.
+
+// topicState is what a call of Consume has seen of a topic.
+type topicState struct {
+	// cluster, id and partitions are from the latest answer in which the topic existed. The id is zero before Kafka 2.8.
+	cluster    string
+	id         [16]byte
+	partitions int32
+	// err is the error of the latest answer.
+	err error
+
+	// original is how many partitions the topic had when the call began, if counted is true.
+	original int32
+	counted  bool
+	// recreated says that the topic was created anew during the call.
+	recreated bool
+}
+
+func (t topicState) isMissing() bool { return errors.Is(t.err, kerr.UnknownTopicOrPartition) }
+
+func (t topicState) has(partition int32) bool { return !t.isMissing() && partition < t.partitions }
+
+// differ reports whether two ids are known to belong to different topics.
+func differ(a, b [16]byte) bool { return a != b && a != [16]byte{} && b != [16]byte{} }
+
+func createdAnew(topic string) error { return fmt.Errorf("the topic %s was created anew", topic) }
+
+// catalog has the state of each topic.
+type catalog struct {
+	// mu guards byName.
+	mu     sync.Mutex
+	byName map[string]topicState
+}
+
+func (c *catalog) get(name string) topicState {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.byName[name]
+}
+
+func (c *catalog) update(cluster string, answer kmsg.MetadataResponseTopic) (before, now topicState) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.byName == nil {
+		c.byName = map[string]topicState{}
+	}
+	before = c.byName[orEmpty(answer.Topic)]
+	now = before
+	if now.err = kerr.ErrorForCode(answer.ErrorCode); now.err == nil {
+		now.cluster, now.id, now.partitions = cluster, answer.TopicID, int32(len(answer.Partitions))
+		now.recreated = now.recreated || differ(before.id, now.id)
+	}
+	if !now.counted && (now.err == nil || now.isMissing()) {
+		now.original, now.counted = now.partitions, true
+	}
+	c.byName[orEmpty(answer.Topic)] = now
+	return before, now
+}
+
+func orEmpty(text *string) string {
+	if text == nil {
+		return ""
+	}
+	return *text
+}
+
+// lookUp updates the catalog. If a topic was created anew, it restarts the reader, because a client never adopts the
+// new id of a topic.
+func (r *reader) lookUp(ctx context.Context, names []string) (err error) {
+	request := kmsg.NewPtrMetadataRequest()
+	request.Topics = []kmsg.MetadataRequestTopic{} // nil would request all topics
+	for _, name := range names {
+		request.Topics = append(request.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	}
+	response, err := request.RequestWith(ctx, r.client)
+	if err != nil {
+		return fmt.Errorf("find the topics %v: %w", names[:min(len(names), 5)], err)
+	}
+	for _, answer := range response.Topics {
+		switch before, now := r.topics.update(orEmpty(response.ClusterID), answer); {
+		case differ(before.id, now.id):
+			err = createdAnew(orEmpty(answer.Topic))
+			r.restart(err)
+		case before.counted && now.partitions > before.partitions:
+			r.client.ForceMetadataRefresh() // by default the client would take five minutes
+		}
+	}
+	return err
+}
+
+// Kafka and kgo.Offset use these numbers for the two ends of a partition.
+const (
+	logEnd   = -1
+	logStart = -2
+)
+
+// listOffsets returns the offset of each partition at a time, at logStart or at logEnd. The offset is unknown if no
+// record is that late. After an error the result still has the partitions whose leaders have answered.
+func (r *reader) listOffsets(ctx context.Context, at map[partitionName]int64) (_ map[partitionName]int64, err error) {
+	found := map[partitionName]int64{}
+	if len(at) == 0 {
+		return found, nil
+	}
+	byTopic := map[string][]kmsg.ListOffsetsRequestTopicPartition{}
+	for name, timestamp := range at {
+		p := kmsg.NewListOffsetsRequestTopicPartition()
+		p.Partition, p.Timestamp = name.number, timestamp
+		byTopic[name.topic] = append(byTopic[name.topic], p)
+	}
+	request := kmsg.NewPtrListOffsetsRequest()
+	request.IsolationLevel, _ = r.client.OptValue(kgo.FetchIsolationLevel).(int8)
+	for topic, partitions := range byTopic {
+		request.Topics = append(request.Topics, kmsg.ListOffsetsRequestTopic{Topic: topic, Partitions: partitions})
+	}
+	for _, shard := range r.client.RequestSharded(ctx, request) {
+		response, ok := shard.Resp.(*kmsg.ListOffsetsResponse)
+		if shard.Err != nil || !ok {
+			err = fmt.Errorf("reach the leader of a partition (broker %d): %w", shard.Meta.NodeID, shard.Err)
+			continue
+		}
+		for _, t := range response.Topics {
+			for _, p := range t.Partitions {
+				if name := (partitionName{t.Topic, p.Partition}); p.ErrorCode == 0 {
+					found[name] = p.Offset
+				} else {
+					err = fmt.Errorf("list the offsets of %s: %w", name, kerr.ErrorForCode(p.ErrorCode))
+				}
+			}
+		}
+	}
+	return found, err
+}
