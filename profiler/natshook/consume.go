@@ -1,0 +1,197 @@
+// Package natshook consumes the messages of NATS JetStream. It is a module of its own, so that only its users depend on
+// that client.
+//
+// [Consume] is a whole consumer: it skips what is done, retries what has failed, and acknowledges. To publish from its
+// handler, call the client inside a profiler.Effect, and pass the effect's key to jetstream.WithMsgID.
+package natshook
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/interlok-ha/interlok-ha/internal/consumer"
+	"github.com/interlok-ha/interlok-ha/profiler"
+)
+
+const (
+	// pullWait is how long a request for messages lasts. A stop waits for its end, so that no message is left on its way.
+	pullWait = 500 * time.Millisecond
+	// clientGrace is how much longer the client waits for the server to end a request. It then returns no error.
+	clientGrace = time.Second
+	// maxBatch limits the messages of one request.
+	maxBatch = 256
+	// ackTimeout is how long an acknowledgement or a stop waits for the server.
+	ackTimeout = 2 * time.Second
+)
+
+// Options configures [Consume].
+type Options struct {
+	// ID returns the id of a message. Messages with the same id are handled once, so set it if a publisher reuses a
+	// Nats-Msg-Id for different messages. If ID is nil, returns "" or panics, the id is the header Nats-Msg-Id, or else
+	// STREAM/SEQUENCE@NANOSECONDS. An id that is not UTF-8 or exceeds 700 bytes is replaced by its SHA-256.
+	ID func(jetstream.Msg) string
+	// Concurrency is how many messages are handled at once. Zero means one.
+	Concurrency int
+}
+
+// Consume passes each message of a stream to [profiler.Step.Deliver] until ctx ends, so that fn can call
+// [profiler.Effect]. It acknowledges a message that is done, and terminates one that has failed permanently or was
+// cancelled by an operator. fn must do neither, and may take longer than the consumer's AckWait.
+//
+// A message for which fn fails or panics comes again after pauses of 1 to 16 s. Later messages overtake it, unless the
+// consumer has MaxAckPending 1. The pauses grow to at most ten minutes while failures take more than half of the time.
+//
+// c describes a durable pull consumer with explicit acknowledgements. Consume creates it whenever it is missing, and
+// changes neither an existing consumer nor the stream. It waits for the server and the stream, and in warm standby for
+// mastership. Connect with nats.MaxReconnects(-1), because Consume cannot open a connection that has closed.
+//
+// When ctx ends, Consume lets the calls of fn finish, and returns nil. It returns an error only if it cannot begin, and
+// logs all others with package slog. If it cannot read for a minute, the master's status has the problem "source".
+func Consume(
+	ctx context.Context, step *profiler.Step, o Options, fn func(context.Context, jetstream.Msg) error,
+	js jetstream.JetStream, stream string, c jetstream.ConsumerConfig,
+) error {
+	r := &reader{Options: o, fn: fn, durable: durable{js: js, stream: stream, config: c}}
+	if err := r.run(ctx, step); err != nil && ctx.Err() == nil {
+		return fmt.Errorf("natshook: consume: %w", err)
+	}
+	return nil
+}
+
+// reader is one call of Consume.
+type reader struct {
+	Options
+	fn       func(context.Context, jetstream.Msg) error
+	workflow *consumer.Workflow
+	retries  retries
+	// durable belongs to the goroutine that pulls.
+	durable durable
+
+	// slots has a value for each message that is being requested or handled. No message waits in the client, where its
+	// AckWait would expire.
+	slots    chan struct{}
+	handlers sync.WaitGroup
+	// stopped is closed when the last request for messages has ended.
+	stopped chan struct{}
+}
+
+func (r *reader) validate() error {
+	var all []error
+	refuse := func(wrong bool, format string, args ...any) {
+		if wrong {
+			all = append(all, fmt.Errorf(format, args...))
+		}
+	}
+	const rule = "must be a name without white space or any of . * > / \\"
+	isName := func(name string) bool { return name != "" && !strings.ContainsAny(name, ".*>/\\ \t\r\n") }
+	stream, c := r.durable.stream, r.durable.config
+	refuse(r.fn == nil || r.durable.js == nil, "pass a handler, and the result of jetstream.New")
+	refuse(r.Concurrency < 0, "the Concurrency is %d, and must not be negative", r.Concurrency)
+	refuse(!isName(stream), "the stream is %.64q, and %s", stream, rule)
+	refuse(!isName(c.Durable), "the consumer's Durable is %.64q, and %s", c.Durable, rule)
+	refuse(c.Name != "" && c.Name != c.Durable, "the consumer's Name differs from its Durable; set only Durable")
+	refuse(c.DeliverSubject != "", "only a pull consumer can be read; remove DeliverSubject")
+	refuse(c.AckPolicy != jetstream.AckExplicitPolicy, "%s would lose a failed message; remove AckPolicy", c.AckPolicy)
+	refuse(len(c.PriorityGroups) > 0, "the cluster decides which machine reads; remove PriorityGroups")
+	return errors.Join(all...)
+}
+
+func (r *reader) run(ctx context.Context, step *profiler.Step) (err error) {
+	if err := r.validate(); err != nil {
+		return err
+	}
+	if r.workflow, err = consumer.Open(ctx, "natshook", step); err != nil {
+		return err
+	}
+	r.slots, r.stopped = make(chan struct{}, max(r.Concurrency, 1)), make(chan struct{})
+	r.durable.log = r.workflow.Log.With("stream", r.durable.stream, "consumer", r.durable.config.Durable)
+	conn := r.durable.js.Conn()
+	source := r.workflow.Source(conn.Servers())
+	defer source.Close(ctx)
+	for failures := 0; ctx.Err() == nil; {
+		err := r.pull(ctx)
+		if source.Report(ctx, err); err == nil {
+			failures = 0
+			continue
+		}
+		failures++
+		r.durable.checked = time.Time{}
+		consumer.Sleep(ctx, min(consumer.Pause(failures), consumer.CheckInterval))
+	}
+	close(r.stopped)
+	r.handlers.Wait()
+	_ = conn.FlushTimeout(ackTimeout) // a message whose answer is lost comes again after AckWait
+	return nil
+}
+
+// pull requests as many messages as can be handled now, and starts their handlers.
+func (r *reader) pull(ctx context.Context) error {
+	if err := r.durable.check(ctx); err != nil {
+		return err
+	}
+	config := &r.durable.info.Config
+	free, wait := r.reserve(ctx, atMost(maxBatch, config.MaxRequestBatch)), atMost(pullWait, config.MaxRequestExpires)
+	defer func() {
+		for range free {
+			<-r.slots
+		}
+	}()
+	if free == 0 || ctx.Err() != nil {
+		return ctx.Err()
+	}
+	began, requested := time.Now(), free
+	batch, err := r.durable.consumer.Fetch(free, jetstream.FetchMaxWait(wait))
+	if err != nil {
+		return fmt.Errorf("read %s: %w", &r.durable, err)
+	}
+	for m := range batch.Messages() {
+		free--
+		meta, err := m.Metadata()
+		if err != nil { // it is not from JetStream, and the batch ends with this error
+			<-r.slots
+			continue
+		}
+		r.durable.noteDelivery(meta)
+		r.handlers.Go(func() {
+			defer func() { <-r.slots }()
+			r.handle(ctx, message{m, meta, config})
+		})
+	}
+	switch {
+	case batch.Error() != nil:
+		return fmt.Errorf("read %s: %w", &r.durable, batch.Error())
+	case free == requested && time.Since(began) >= wait+clientGrace:
+		return fmt.Errorf("read %s: the server does not answer, or does not permit it", &r.durable)
+	}
+	return nil
+}
+
+// reserve takes up to limit slots, and returns their number. It waits for the first one until the next check is due.
+func (r *reader) reserve(ctx context.Context, limit int) int {
+	select {
+	case r.slots <- struct{}{}:
+	case <-time.After(consumer.CheckInterval):
+		return 0
+	case <-ctx.Done():
+		return 0
+	}
+	more := min(limit-1, cap(r.slots)-len(r.slots))
+	for range more {
+		r.slots <- struct{}{}
+	}
+	return 1 + more
+}
+
+// atMost applies a limit of the consumer, which is not set unless it is positive.
+func atMost[T int | time.Duration](value, limit T) T {
+	if limit > 0 {
+		return min(value, limit)
+	}
+	return value
+}

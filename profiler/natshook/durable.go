@@ -1,0 +1,135 @@
+package natshook
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/interlok-ha/interlok-ha/internal/consumer"
+)
+
+// durable finds, creates and checks the consumer on the server.
+type durable struct {
+	js     jetstream.JetStream
+	stream string
+	config jetstream.ConsumerConfig
+	log    *slog.Logger
+
+	// consumer and info are nil until the consumer has been found.
+	consumer jetstream.Consumer
+	info     *jetstream.ConsumerInfo
+	// checked is when the last check has succeeded.
+	checked time.Time
+	// missed is since when the consumer has been missing, and is zero while it exists.
+	missed time.Time
+	// latest is the position of the newest message that has been delivered.
+	latest jetstream.SequencePair
+}
+
+func (d *durable) String() string {
+	return fmt.Sprintf("the consumer %s of the stream %s", d.config.Durable, d.stream)
+}
+
+// check returns why the consumer cannot be read, or nil. It sends a request only if the last check is old.
+func (d *durable) check(ctx context.Context) error {
+	if time.Since(d.checked) < consumer.CheckInterval {
+		return nil
+	}
+	if err := d.checkConnection(); err != nil {
+		return err
+	}
+	switch err := d.find(ctx); {
+	case errors.Is(err, jetstream.ErrStreamNotFound):
+		return consumer.Missing("the stream "+d.stream, d.info != nil)
+	case err != nil:
+		return fmt.Errorf("set up %s: %w", d, err)
+	case d.info.Config.AckPolicy != jetstream.AckExplicitPolicy:
+		return fmt.Errorf("%s has %s, and would lose a failed message; delete it", d, d.info.Config.AckPolicy)
+	case d.info.Config.HeadersOnly && !d.config.HeadersOnly:
+		return fmt.Errorf("%s delivers only headers, but the program expects whole messages", d)
+	case d.info.Paused:
+		return fmt.Errorf("%s is paused for another %s", d, d.info.PauseRemaining.Round(time.Second))
+	}
+	d.checked = time.Now()
+	return nil
+}
+
+func (d *durable) checkConnection() error {
+	conn := d.js.Conn()
+	if conn.IsConnected() {
+		return nil
+	}
+	text := "the client is not connected"
+	if conn.IsClosed() {
+		text = "the connection is closed for good; restart the service, and let it connect with nats.MaxReconnects(-1)"
+	}
+	if err := conn.LastError(); err != nil {
+		return fmt.Errorf("%s: %w", text, err)
+	}
+	return errors.New(text)
+}
+
+// find reads the state of the consumer, and creates it if it is missing.
+func (d *durable) find(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, consumer.CheckTimeout)
+	defer cancel()
+	found, err := d.js.Consumer(ctx, d.stream, d.config.Durable)
+	if errors.Is(err, jetstream.ErrConsumerNotFound) && d.mayCreate() {
+		d.log.Info("natshook: the consumer is missing, and is created")
+		found, err = d.js.CreateConsumer(ctx, d.stream, d.newConfig())
+	}
+	if err != nil {
+		return err
+	}
+	info := found.CachedInfo()
+	if d.info == nil || !info.Created.Equal(d.info.Created) {
+		d.latest = jetstream.SequencePair{Consumer: info.Delivered.Consumer, Stream: info.Delivered.Stream}
+	}
+	d.consumer, d.info, d.missed = found, info, time.Time{}
+	return nil
+}
+
+// mayCreate reports whether to create the missing consumer now. One that was deleted stays away for a moment, because
+// an operator's script may be about to add it with other settings.
+func (d *durable) mayCreate() bool {
+	if d.missed.IsZero() {
+		d.missed = time.Now()
+	}
+	return d.info == nil || time.Since(d.missed) >= consumer.CheckInterval
+}
+
+// newConfig returns the settings for a missing consumer. One that begins at the end of the stream would skip what was
+// published while it was missing, so it begins when its predecessor was last seen.
+func (d *durable) newConfig() jetstream.ConsumerConfig {
+	c := d.config
+	atEnd := c.DeliverPolicy == jetstream.DeliverNewPolicy || c.DeliverPolicy == jetstream.DeliverLastPolicy
+	if atEnd && d.info != nil && !d.info.TimeStamp.IsZero() {
+		c.DeliverPolicy, c.OptStartTime = jetstream.DeliverByStartTimePolicy, &d.info.TimeStamp
+	}
+	return c
+}
+
+// noteDelivery logs a gap in the stream between two deliveries in a row, unless the consumer's settings explain it.
+func (d *durable) noteDelivery(meta *jetstream.MsgMetadata) {
+	c, before, now := &d.info.Config, d.latest, meta.Sequence
+	inARow := now.Consumer == before.Consumer+1
+	if meta.NumDelivered > 1 {
+		if inARow {
+			d.latest.Consumer++
+		}
+		return
+	}
+	d.latest = now
+	filters := c.FilterSubject != "" || len(c.FilterSubjects) > 0
+	if filters || c.DeliverPolicy == jetstream.DeliverLastPerSubjectPolicy {
+		return
+	}
+	if inARow && before.Consumer > 0 && now.Stream > before.Stream+1 {
+		d.log.Error("natshook: the server has removed messages that were never read; check the stream's limits",
+			"first", before.Stream+1, "last", now.Stream-1)
+	}
+}

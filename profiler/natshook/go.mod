@@ -1,0 +1,18 @@
+module github.com/interlok-ha/interlok-ha/profiler/natshook
+
+go 1.26.0
+
+require (
+	github.com/interlok-ha/interlok-ha v0.0.0-20261230234800-bef041d21a0f
+	github.com/nats-io/nats.go v1.56.0
+)
+
+require (
+	github.com/klauspost/compress v1.20.0 // indirect
+	github.com/nats-io/nkeys v0.4.16 // indirect
+	github.com/nats-io/nuid v1.0.1 // indirect
+	golang.org/x/crypto v0.57.0 // indirect
+	golang.org/x/sys v0.51.0 // indirect
+)
+
+replace github.com/interlok-ha/interlok-ha => ../..

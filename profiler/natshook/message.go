@@ -1,0 +1,105 @@
+package natshook
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/interlok-ha/interlok-ha/internal/consumer"
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/profiler"
+)
+
+// maxRefusals is how often the cluster may refuse a message outside a planned stop before it returns to the server.
+// The cache may be full, and then only the end of other messages makes room.
+const maxRefusals = 6
+
+// message is one delivery by the server.
+type message struct {
+	jetstream.Msg
+	meta *jetstream.MsgMetadata
+	// config has the settings that the consumer has on the server.
+	config *jetstream.ConsumerConfig
+}
+
+// defaultID includes the time, because a stream that is created anew uses the same sequence numbers again.
+func (m message) defaultID(jetstream.Msg) string {
+	if id := m.Headers().Get(jetstream.MsgIDHeader); id != "" {
+		return id
+	}
+	return fmt.Sprintf("%s/%d@%d", m.meta.Stream, m.meta.Sequence.Stream, m.meta.Timestamp.UnixNano())
+}
+
+// keep prevents another delivery of the message until release is called.
+func (m message) keep() (release func()) {
+	interval := atMost(time.Second, m.config.AckWait/3)
+	for _, wait := range m.config.BackOff {
+		interval = atMost(interval, wait/3)
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var keeper sync.WaitGroup
+	keeper.Go(func() {
+		for consumer.Sleep(ctx, interval) {
+			_ = m.InProgress() // if it is lost, Deliver refuses the copy
+		}
+	})
+	return func() {
+		cancel()
+		keeper.Wait() // a late InProgress would replace the pause before the next try
+	}
+}
+
+// handle delivers a message to the workflow, and answers the server.
+func (r *reader) handle(ctx context.Context, m message) {
+	id, log := consumer.ID(r.workflow, m.Msg, r.ID, m.defaultID), r.workflow.Log
+	took, err := r.deliver(ctx, m, id)
+	switch tries := int(m.meta.NumDelivered); {
+	case err == nil:
+		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), ackTimeout)
+		defer cancel()
+		err = m.DoubleAck(limited)
+	case consumer.IsFinal(err):
+		log.Warn("natshook: a message has failed for good, and is passed over", "id", id, "error", err)
+		err = m.Term()
+	case m.config.MaxDeliver > 0 && tries >= m.config.MaxDeliver:
+		log.Error("natshook: a message is not done, and MaxDeliver permits no further try", "id", id, "error", err)
+		err = m.Nak()
+	case ctx.Err() != nil:
+		err = m.Nak()
+	default:
+		log.Warn("natshook: a message has failed, and is tried again", "id", id, "error", err)
+		err = m.NakWithDelay(r.retries.pause(time.Now(), tries, took/time.Duration(cap(r.slots))))
+	}
+	if err != nil && !errors.Is(err, jetstream.ErrMsgAlreadyAckd) {
+		log.Warn("natshook: the server may have missed the answer, and then delivers again", "id", id, "error", err)
+	}
+}
+
+// deliver returns the outcome of a message, and the duration of its last try. While the cluster refuses the message,
+// deliver keeps it and tries again, because each return to the server counts against MaxDeliver.
+func (r *reader) deliver(ctx context.Context, m message, id string) (took time.Duration, err error) {
+	defer m.keep()()
+	handle := func(ctx context.Context) error { return r.fn(ctx, m.Msg) }
+	err = ctx.Err()
+	for tries, goOn := 1, err == nil; goOn; tries++ {
+		began := time.Now()
+		err = r.workflow.Try(ctx, id, &delivery.Exchange{}, handle)
+		took = time.Since(began)
+		stays := consumer.IsHandover(err) || isRefusal(err, id) && tries < maxRefusals
+		goOn = stays && consumer.Sleep(ctx, consumer.Pause(tries))
+	}
+	if err != nil && ctx.Err() != nil {
+		<-r.stopped // otherwise the open request would receive the message again
+	}
+	return took, err
+}
+
+// isRefusal reports whether a try has failed through no fault of its handler.
+func isRefusal(err error, id string) bool {
+	busy, ok := errors.AsType[*profiler.DuplicateError](err)
+	return ok && busy.ID == id || errors.Is(err, delivery.ErrUnrecorded)
+}
