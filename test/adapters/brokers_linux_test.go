@@ -10,9 +10,11 @@ import (
 	"testing"
 	"time"
 
+	natsd "github.com/nats-io/nats-server/v2/server"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/interlok-ha/interlok-ha/test/lab"
 	"github.com/interlok-ha/interlok-ha/test/system"
@@ -23,7 +25,8 @@ const partitions = 3
 // startKafka starts a broker with the topic "orders", and returns its address.
 func startKafka(t *testing.T) string {
 	if !lab.Full() {
-		fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(partitions, "orders"))
+		version := kfake.MaxVersions(kversion.V3_9_0()) // like the real one, it commits by the name of a topic
+		fake, err := kfake.NewCluster(version, kfake.NumBrokers(1), kfake.SeedTopics(partitions, "orders"))
 		check(t, err)
 		t.Cleanup(fake.Close)
 		return fake.ListenAddrs()[0]
@@ -58,14 +61,22 @@ offsets.topic.num.partitions=1
 	return address
 }
 
-// startNATS builds the server that go.mod names as a tool, starts it with JetStream, and returns its URL.
+// startNATS starts a server with JetStream in this process, and returns its URL.
 func startNATS(t *testing.T) string {
-	dir, port := t.TempDir(), fmt.Sprint(system.FreePort(t))
-	program := filepath.Join(dir, "nats-server")
-	command(t, exec.Command("go", "build", "-o", program, "github.com/nats-io/nats-server/v2"))
-	server := exec.Command(program, "--addr", "127.0.0.1", "--port", port, "--jetstream", "--store_dir", dir)
-	daemon(t, server, "127.0.0.1:"+port)
-	return "nats://127.0.0.1:" + port
+	s, err := natsd.NewServer(&natsd.Options{
+		Host:      "127.0.0.1",
+		Port:      natsd.RANDOM_PORT,
+		JetStream: true,
+		StoreDir:  t.TempDir(),
+		NoSigs:    true,
+	})
+	check(t, err)
+	s.Start()
+	t.Cleanup(s.Shutdown)
+	if !s.ReadyForConnections(patience) {
+		t.Fatal("nats-server does not start")
+	}
+	return s.ClientURL()
 }
 
 // startRabbitMQ starts Debian's RabbitMQ with folders and ports of its own, all on loopback, and returns its URL.

@@ -6,13 +6,13 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"time"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/profiler/httphook"
+	"github.com/interlok-ha/interlok-ha/profiler/natshook"
 )
 
 // This file has the services that use Step.Deliver, as the guide to hooks prints them.
@@ -45,24 +45,12 @@ func serveHTTP(ctx context.Context, p *profiler.Profiler) {
 	})))
 }
 
-// consumeNATS does nothing for a planned stop, in which the instance itself waits for the effects in progress.
-func consumeNATS(stop context.Context, p *profiler.Profiler) {
-	js := must(jetstream.New(must(nats.Connect(os.Getenv("NATS_URL")))))
-	consumer, orders := must(js.Consumer(stop, "orders", "shop")), p.Workflow("orders")
-	ctx := context.WithoutCancel(stop)
-	must(consumer.Consume(func(m jetstream.Msg) {
-		handle := func(ctx context.Context) error {
-			_, err := fulfil(ctx, string(m.Data()))
-			return err
-		}
-		switch err := orders.Deliver(ctx, m.Headers().Get(jetstream.MsgIDHeader), handle); {
-		case err == nil:
-			m.Ack()
-		case profiler.IsPermanent(err):
-			m.Term()
-		default:
-			m.NakWithDelay(time.Second)
-		}
-	}))
-	<-stop.Done()
+func consumeNATS(ctx context.Context, p *profiler.Profiler) {
+	js := must(jetstream.New(must(nats.Connect(os.Getenv("NATS_URL"), nats.MaxReconnects(-1)))))
+	handle := func(ctx context.Context, m jetstream.Msg) error {
+		_, err := fulfil(ctx, string(m.Data()))
+		return err
+	}
+	shop := jetstream.ConsumerConfig{Durable: "shop"}
+	must(0, natshook.Consume(ctx, p.Workflow("orders"), natshook.Options{}, handle, js, "orders", shop))
 }

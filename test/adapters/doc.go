@@ -5,7 +5,10 @@
 //	SYSTEM_TESTS=1 go test -C test/adapters
 //
 // By default the test takes the two HTTP hooks, and franz.Consume with kfake. With -all it also takes gRPC, Watermill
-// with the test itself as the broker, and NATS JetStream, whose server it builds. With -full it takes all of them, the
+// with the test itself as the broker, and NATS JetStream. With -full it takes all of them, the
 // load is higher, and it starts a real Kafka and a real RabbitMQ. That needs Debian's packages default-jre-headless,
 // maven and rabbitmq-server; Maven fetches Kafka.
+//
+// TestOperator takes franz.Consume and natshook.Consume through what the operator of a broker does. It uses nats-server
+// and kfake, or with -full the real Kafka.
 package adapters

@@ -20,8 +20,7 @@ import (
 // patience limits each wait. It is less than the 45 s for which a Kafka group waits for a dead member.
 const patience = 40 * time.Second
 
-// byDay are the services that every run of the test takes. NATS is not among them, because its server takes long to
-// compile.
+// byDay are the services that every run of the test takes.
 var byDay = []string{"Middleware", "Kafka", "HTTP"}
 
 var all = flag.Bool("all", false, "test all services, and not only the most used ones")

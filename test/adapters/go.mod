@@ -5,9 +5,12 @@ go 1.26.0
 require (
 	github.com/ThreeDotsLabs/watermill v1.5.3
 	github.com/ThreeDotsLabs/watermill-amqp/v3 v3.0.2
-	github.com/interlok-ha/interlok-ha v0.0.0-20261230073708-4e54fa499e1a
+	github.com/interlok-ha/interlok-ha v0.0.0-20261230234800-bef041d21a0f
+	github.com/interlok-ha/interlok-ha/profiler/franz v0.0.0
 	github.com/interlok-ha/interlok-ha/profiler/grpc v0.0.0
+	github.com/interlok-ha/interlok-ha/profiler/natshook v0.0.0
 	github.com/interlok-ha/interlok-ha/profiler/watermill v0.0.0
+	github.com/nats-io/nats-server/v2 v2.14.8
 	github.com/nats-io/nats.go v1.56.0
 	github.com/twmb/franz-go v1.22.5
 	github.com/twmb/franz-go/pkg/kadm v1.20.1
@@ -45,7 +48,6 @@ require (
 	github.com/mattn/go-colorable v0.1.14 // indirect
 	github.com/mattn/go-isatty v0.0.20 // indirect
 	github.com/miekg/dns v1.1.73 // indirect
-	github.com/nats-io/nats-server/v2 v2.14.8 // indirect
 	github.com/oklog/ulid v1.3.1 // indirect
 	github.com/pbnjay/memory v0.0.0-20210728143218-7b4eea64cf58 // indirect
 	github.com/pierrec/lz4/v4 v4.1.34 // indirect
@@ -66,8 +68,8 @@ require (
 
 replace (
 	github.com/interlok-ha/interlok-ha => ../..
+	github.com/interlok-ha/interlok-ha/profiler/franz => ../../profiler/franz
 	github.com/interlok-ha/interlok-ha/profiler/grpc => ../../profiler/grpc
+	github.com/interlok-ha/interlok-ha/profiler/natshook => ../../profiler/natshook
 	github.com/interlok-ha/interlok-ha/profiler/watermill => ../../profiler/watermill
 )
-
-tool github.com/nats-io/nats-server/v2

@@ -15,7 +15,11 @@ func TestGuidePrograms(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The programs are in the order of the page. Each is built in a module that requires its imports.
-	programs := []struct{ name, module string }{{"HTTP", "../.."}, {"Kafka", "../../profiler/franz"}, {"NATS", "."}}
+	programs := []struct{ name, module string }{
+		{"HTTP", "../.."},
+		{"Kafka", "../../profiler/franz"},
+		{"NATS", "../../profiler/natshook"},
+	}
 	blocks := regexp.MustCompile("(?s)```go\n( *package main\n.*?)```").FindAllSubmatch(page, -1)
 	if len(blocks) != 1+len(programs) {
 		t.Fatalf("the page has %d whole Go files, want the handler and %d programs", len(blocks), len(programs))

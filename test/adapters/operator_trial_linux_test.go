@@ -1,0 +1,254 @@
+package adapters
+
+import (
+	"context"
+	"errors"
+	"log"
+	"maps"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/ledger/memory"
+	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/test/lab"
+)
+
+// broker is the topic or stream of one trial.
+type broker interface {
+	create()
+	remove()
+	publish(order string)
+	// expire removes the first n orders.
+	expire(n int)
+	// hasPosition reports whether the broker has stored where the consumer is.
+	hasPosition() bool
+	consume(context.Context, *profiler.Step) error
+}
+
+// trial is a consumer with its broker and receiver. Its cluster is a ledger in memory, in which a report is visible
+// without the minute that the status waits.
+type trial struct {
+	t *testing.T
+	// name is that of the workflow, the topic or stream, and the group.
+	kind, name string
+	broker     broker
+	line       line
+	log        func() string
+	ledger     *ledger.Ledger
+	stop       func()
+	// atEnd makes the consumer skip what was published before its first start.
+	atEnd bool
+	// partition receives the next orders.
+	partition int32
+	placed    map[string]int
+
+	// mu guards the fields below, whose keys are orders.
+	mu             sync.Mutex
+	tries, shipped map[string]int
+	hooks          map[string]func() error
+}
+
+func newTrial(t *testing.T, kind, name string, log func() string) *trial {
+	s := &trial{t: t, kind: kind, name: name, log: log, stop: func() {}, hooks: map[string]func() error{}}
+	s.placed, s.tries, s.shipped = map[string]int{}, map[string]int{}, map[string]int{}
+	s.forget()
+	t.Cleanup(func() {
+		for line := range strings.Lines(log()) {
+			if t.Failed() && strings.Contains(line, name) {
+				t.Logf("%.400s", line)
+			}
+		}
+	})
+	return s
+}
+
+// forget empties the cluster, so that only the broker's position prevents a repetition.
+func (s *trial) forget() { s.ledger = ledger.New(new(memory.Cluster).Promote(false)) }
+
+// Ledger and Observe make the trial the plugin of a master.
+func (s *trial) Ledger() *ledger.Ledger   { return s.ledger }
+func (s *trial) Observe([]profiler.Event) {}
+
+func (s *trial) start() { s.stop = s.run(s.name, s.broker.consume) }
+
+func (s *trial) startReading() {
+	s.start()
+	s.await("the broker has the position", s.broker.hasPosition)
+}
+
+func (s *trial) run(workflow string, consume func(context.Context, *profiler.Step) error) (stop func()) {
+	p, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{s}})
+	check(s.t, err)
+	ctx, cancel := context.WithCancel(s.t.Context())
+	var running sync.WaitGroup
+	running.Go(func() {
+		if err := consume(ctx, p.Workflow(workflow)); err != nil || ctx.Err() == nil {
+			s.t.Errorf("Consume has returned %v", err)
+		}
+	})
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+func (s *trial) handle(ctx context.Context, order string) error {
+	s.mu.Lock()
+	s.tries[order]++
+	hook := s.hooks[order]
+	s.mu.Unlock()
+	if hook != nil {
+		if err := hook(); err != nil {
+			return err
+		}
+	}
+	_, err := profiler.Effect(ctx, "ship", "", func(context.Context, string) (bool, error) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.shipped[order]++
+		return true, nil
+	})
+	return err
+}
+
+// before sets what the handler does before it ships an order.
+func (s *trial) before(order string, hook func() error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.hooks[order] = hook
+}
+
+// hold blocks the handler of an order until release is called.
+func (s *trial) hold(order string) (release func()) {
+	held, release := context.WithTimeout(s.t.Context(), 3*patience)
+	s.before(order, func() error { <-held.Done(); return nil })
+	return release
+}
+
+// place publishes orders that have to be shipped.
+func (s *trial) place(orders ...string) {
+	for _, order := range orders {
+		s.placed[order] = 1
+		s.broker.publish(order)
+	}
+}
+
+func (s *trial) ship(orders ...string) {
+	s.t.Helper()
+	s.place(orders...)
+	for _, order := range orders {
+		s.awaitShipment(order)
+	}
+}
+
+func (s *trial) count(of map[string]int, order string) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return of[order]
+}
+
+func (s *trial) await(what string, done func() bool) {
+	s.t.Helper()
+	lab.Wait(s.t, what, 2*patience, done)
+}
+
+// request repeats an operator's request until it succeeds, because a real broker applies a change only after a moment.
+func (s *trial) request(send func(context.Context) error) {
+	s.t.Helper()
+	deadline := time.Now().Add(patience)
+	s.await("the broker accepts a request", func() bool {
+		err := send(s.t.Context())
+		if time.Now().After(deadline) {
+			check(s.t, err)
+		}
+		return err == nil
+	})
+}
+
+func (s *trial) awaitShipment(order string) {
+	s.t.Helper()
+	s.await(order+" is shipped", func() bool { return s.count(s.shipped, order) > 0 })
+}
+
+func (s *trial) awaitTries(order string, n int) {
+	s.t.Helper()
+	s.await(order+" is tried", func() bool { return s.count(s.tries, order) >= n })
+}
+
+func (s *trial) awaitLog(text string) {
+	s.t.Helper()
+	s.await("the log has "+text, func() bool { return strings.Contains(s.log(), text) })
+}
+
+func (s *trial) awaitReport(mode, text string) {
+	s.t.Helper()
+	s.await("the consumer reports: "+mode+" "+text, func() bool {
+		return slices.ContainsFunc(s.ledger.Sources(), func(r ledger.Source) bool {
+			return r.Mode == mode && strings.Contains(r.Error, text) && strings.Contains(r.Brokers, "127.0.0.1:")
+		})
+	})
+}
+
+func (s *trial) judge() {
+	s.place("final") // a repetition would come before it
+	for order := range s.placed {
+		s.awaitShipment(order)
+	}
+	s.awaitReport(ledger.Reading, "")
+	s.stop()
+	if !maps.Equal(s.shipped, s.placed) {
+		s.t.Errorf("the shipments are %v, want %v", s.shipped, s.placed)
+	}
+	if left := s.ledger.Sources(); len(left) > 0 {
+		s.t.Errorf("reports remain after the stop: %v", left)
+	}
+}
+
+// captureLog diverts the default logger, and returns a function that reads it.
+func captureLog(t *testing.T) func() string {
+	file, err := os.Create(filepath.Join(t.TempDir(), "log"))
+	check(t, err)
+	log.SetOutput(file)
+	t.Cleanup(func() {
+		log.SetOutput(os.Stderr)
+		file.Close()
+	})
+	return func() string { return string(must(os.ReadFile(file.Name()))) }
+}
+
+// line is the network between a consumer and its broker.
+type line struct {
+	// mu guards the fields below.
+	mu    sync.Mutex
+	isCut bool
+	conns []net.Conn
+}
+
+func (l *line) Dial(network, address string) (net.Conn, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.isCut {
+		return nil, &net.OpError{Op: "dial", Net: network, Err: errors.New("the line is cut")}
+	}
+	conn, err := net.Dial(network, address)
+	if err == nil {
+		l.conns = append(l.conns, conn)
+	}
+	return conn, err
+}
+
+func (l *line) setCut(cut bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, conn := range l.conns {
+		conn.Close()
+	}
+	l.isCut, l.conns = cut, nil
+}
