@@ -45,7 +45,7 @@ func releasesSince(first string) []string {
 }
 
 // programOf returns the program of a commit. It lies beside today's, so the tests share it, and lab removes it.
-func programOf(t *testing.T, commit string) string {
+func programOf(t testing.TB, commit string) string {
 	t.Helper()
 	system.Test(t)
 	program := lab.Binary() + "-" + commit
@@ -56,7 +56,7 @@ func programOf(t *testing.T, commit string) string {
 }
 
 // sourceOf returns the source of a commit, with today's users' programs in it. The tests share it like the program.
-func sourceOf(t *testing.T, commit string) string {
+func sourceOf(t testing.TB, commit string) string {
 	t.Helper()
 	source := lab.Binary() + "-source-" + commit
 	if _, err := os.Stat(source); err != nil {

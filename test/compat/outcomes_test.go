@@ -78,7 +78,7 @@ func compareOutcomes(t *testing.T, p userProgram, scenario func(*trial)) {
 
 // build compiles a Go program against the given source. It builds inside that tree, and not in a module with a replace
 // directive, so that Go reuses the packages that it has compiled for interlok-ha itself.
-func (p userProgram) build(t *testing.T, source, binary string) string {
+func (p userProgram) build(t testing.TB, source, binary string) string {
 	t.Helper()
 	dir, workspace := t.TempDir(), "GOWORK=off"
 	if len(p.modules) > 0 {

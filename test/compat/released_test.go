@@ -164,7 +164,8 @@ func runPythonTests(t *testing.T, tree string) outcomes {
 	venv := t.TempDir()
 	python := filepath.Join(venv, "bin", "python")
 	lab.Do(t, tree, "python3", "-m", "venv", venv)
-	lab.Do(t, tree, python, "-m", "pip", "install", "-q", "-r", "examples/fastapi/requirements.txt", "./clients/python")
+	install := []string{"-m", "pip", "install", "-q", "-r", "examples/fastapi/requirements.txt", "./clients/python"}
+	lab.Do(t, tree, python, slices.Concat(install, sqlModel, []string{"sqlalchemy[asyncio]", "aiosqlite==0.22.1"})...)
 	lab.Do(t, ".", python, "testdata/prune.py", filepath.Join(tree, "clients/python/tests"))
 	results := outcomes{failed: map[string]string{}}
 	// Each folder gets a process of its own, because both have a module named shop.

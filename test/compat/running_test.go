@@ -67,7 +67,7 @@ func running(t *testing.T, program string) (facts []string) {
 	return append(append(facts, document("route", doc["paths"])...), document("schema", doc["components"])...)
 }
 
-func get(t *testing.T, socket, path string) string {
+func get(t testing.TB, socket, path string) string {
 	t.Helper()
 	client := http.Client{Timeout: time.Minute, Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", socket)

@@ -23,7 +23,7 @@ import (
 
 // trial is one run of a scenario. The user's program is the command of a single instance, which commits on disk.
 type trial struct {
-	t        *testing.T
+	t        testing.TB
 	cluster  *lab.Cluster
 	instance *lab.Instance
 	// binary is the interlok-ha that runs the instance and the subcommands.
@@ -33,13 +33,18 @@ type trial struct {
 	notes []string
 }
 
-// play runs a scenario, and returns its outcomes: what the program has printed, the notes, and the final states.
-func play(t *testing.T, p userProgram, binary string, command []string, scenario func(*trial)) []string {
+func newTrial(t testing.TB, p userProgram, binary string, command []string) *trial {
 	// A busy machine keeps a lease of 5 s.
 	settings := []string{"failover.quorum=1", "failover.cache.commit=disk", "failover.delay=250ms", "failover.retries=20"}
 	r := &trial{t: t, cluster: lab.New(t, append(settings, p.settings...)...), binary: binary}
 	r.command = append([]string{"sh", "-c", `cd "$0" && exec "$@" >>printed`, r.cluster.Dir}, command...)
 	r.create("printed")
+	return r
+}
+
+// play runs a scenario, and returns its outcomes: what the program has printed, the notes, and the final states.
+func play(t *testing.T, p userProgram, binary string, command []string, scenario func(*trial)) []string {
+	r := newTrial(t, p, binary, command)
 	r.start()
 	scenario(r)
 	outcomes := slices.Concat(r.printed(), r.notes, r.finalStates())
@@ -149,13 +154,12 @@ func (r *trial) messages(query string) []admin.Message {
 	return list.Messages
 }
 
-// awaitEnd waits until the messages or runs are listed, and are not in flight. Reports reach the cache a little later.
+// awaitEnd waits until the messages or runs have left flight, or are given up. Reports reach the cache with a delay.
 func (r *trial) awaitEnd(ids ...string) {
 	r.t.Helper()
 	for _, id := range ids {
-		lab.Wait(r.t, "the end of "+id, time.Minute, func() bool {
-			return slices.ContainsFunc(r.messages(""), func(m admin.Message) bool { return m.ID == id && !m.InFlight })
-		})
+		ended := func(m admin.Message) bool { return m.ID == id && (!m.InFlight || m.State == "given-up") }
+		lab.Wait(r.t, "the end of "+id, time.Minute, func() bool { return slices.ContainsFunc(r.messages(""), ended) })
 	}
 }
 
