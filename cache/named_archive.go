@@ -1,0 +1,130 @@
+package cache
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/archive"
+)
+
+func init() {
+	archive.Of = func(of any) archive.Store {
+		c, _ := of.(*Cache)
+		return archiveStore{c}
+	}
+}
+
+// archiveStore implements [archive.Store].
+type archiveStore struct{ c *Cache }
+
+func (s archiveStore) SetSummarizer(summarize archive.Summarizer) {
+	s.c.mu.Lock()
+	defer s.c.mu.Unlock()
+	s.c.summarize = summarize
+}
+
+func (s archiveStore) Create() {
+	s.c.mu.Lock()
+	defer s.c.mu.Unlock()
+	if s.c.writable {
+		_ = s.c.declareArchive() // the write that follows reports the missing cache
+	}
+}
+
+// declareArchive creates the archive unless it exists.
+func (c *master) declareArchive() error {
+	r := c.local
+	switch index := uint8(len(r.tablesByIndex)); {
+	case r.archive != nil && r.archive.declaredInLog:
+	case r.archive == nil && r.tableNamed(archive.Name) != nil:
+		return errors.New("it needs the name " + archive.Name + ", which a configured cache has; rename that cache")
+	case r.declare(index, archive.Name, false) != nil:
+		return fmt.Errorf("it needs a cache of its own, and the cluster has %d already", MaxCaches)
+	default:
+		r.log.append(&record{op: opDeclare, cache: index, key: []byte(archive.Name), value: []byte{0}, writtenAt: c.now()})
+	}
+	return nil
+}
+
+func (s archiveStore) Promise(workflow string, d time.Duration, ended int) error {
+	c := s.c
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.writable || d == 0 && c.local.archive == nil { // a cache that is not writable refuses the record too
+		return nil
+	}
+	records := c.local.tableNamed(DefaultName)
+	if records == nil || c.cfg.WorkflowOf == nil {
+		return errors.New("it needs the default cache, and cache.Config.WorkflowOf")
+	}
+	if err := c.declareArchive(); err != nil {
+		return err
+	}
+	a, now := c.local.archive, c.now()
+	r, err := a.archived.Renew(workflow, d, now, records.completeFor(now).Milliseconds())
+	if r.Put.Key != "" {
+		c.local.noteArchiveKey(r.Put.Key)
+		c.putWithoutLimits(a, r.Put.Key, r.Put.Value, r.Put.WrittenAt, false)
+		if r.Remove != "" {
+			c.removeAndLog(a, a.peek(r.Remove), OpRemove, 0)
+		}
+		c.wakeReaders()
+	}
+	a.archived.CountEnded(workflow, ended, now)
+	return err
+}
+
+func (s archiveStore) Find(id string) (all []archive.Item) {
+	s.c.mu.Lock()
+	defer s.c.mu.Unlock()
+	a := s.c.local.archive
+	if a == nil || a.archived.Len() == 0 {
+		return nil
+	}
+	h := archive.HashOf(id, "")
+	for _, e := range a.segmentsWith(h) {
+		in := archive.Parse(e.value())
+		found, _ := in.Find(h)
+		all = append(all, archive.Item{Workflow: string(in.Workflow), Hash: found, Outcome: bytes.Clone(in.Outcome)})
+	}
+	return all
+}
+
+func (s archiveStore) Remove(workflow, id string) error {
+	c, h := s.c, archive.HashOf(id, "")
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	a := c.local.archive
+	if a == nil {
+		return nil
+	}
+	if !c.writable {
+		return c.notMasterError()
+	}
+	for _, e := range a.segmentsWith(h) {
+		// The segment keeps its key, even if it becomes empty, so that a former master cannot bring it back.
+		if in := archive.Parse(e.value()); string(in.Workflow) == workflow {
+			rest := slices.DeleteFunc(slices.Collect(in.All), h.SameID)
+			c.putWithoutLimits(a, e.key(), in.Encode(rest), e.writtenAt, false)
+			c.wakeReaders()
+		}
+	}
+	return nil
+}
+
+func (s archiveStore) Status() []archive.Status {
+	c := s.c
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.local.archive == nil {
+		return nil
+	}
+	var budget *archive.Budget
+	if c.isMaster {
+		budget = c.archiveBudgetOfMachines()
+	}
+	return c.local.archive.archived.Status(c.now(), budget)
+}

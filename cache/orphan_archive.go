@@ -1,0 +1,54 @@
+package cache
+
+import "github.com/interlok-ha/interlok-ha/internal/archive"
+
+// After a split without a quorum, the archives of both sides are united.
+
+// isArchiveNote reports whether an orphan has to be adopted first, because it decides what is archived of the others.
+func (o *orphan) isArchiveNote() bool { return o.table == archive.Name && archive.IsNote(o.key) }
+
+// archiveNotesFirst returns the orphans in the order in which a master has to adopt them.
+func archiveNotesFirst(all []*orphan) []*orphan {
+	var notes, others []*orphan
+	for _, o := range all {
+		if o.isArchiveNote() {
+			notes = append(notes, o)
+		} else {
+			others = append(others, o)
+		}
+	}
+	return append(notes, others...)
+}
+
+// adoptArchiveNotes logs the pending orphans that are notes of the archive. They are skipped as duplicates later.
+func (c *orphanAdopter) adoptArchiveNotes() {
+	if !c.writable {
+		return
+	}
+	for _, o := range c.pendingOrphans {
+		if o.isArchiveNote() {
+			c.logOrphans([]*orphan{o})
+		}
+	}
+}
+
+// mergedArchiveEntry is mergedEntry for the archive a.
+func (c *core) mergedArchiveEntry(a *table, o *orphan) []byte {
+	if c.cfg.Quorum && !o.committed {
+		return nil // the evictions that follow it are not committed either, so it could only undo a removal
+	}
+	if e := a.peek(o.key); e != nil && e.writtenAt >= o.writtenAt {
+		return nil
+	}
+	return o.value
+}
+
+// wouldArchive reports whether the archive would remember an orphan of the default cache after its eviction.
+func (c *core) wouldArchive(o *orphan) bool {
+	a := c.local.archive
+	if a == nil || c.summarize == nil {
+		return false
+	}
+	item, ok := c.summarize(o.value)
+	return ok && a.archived.PromisedUntil(bytesOf(item.Workflow), o.writtenAt) > c.now()
+}

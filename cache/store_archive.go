@@ -1,0 +1,116 @@
+package cache
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/interlok-ha/interlok-ha/internal/archive"
+)
+
+// archiveState is what a copy derives from the entries of the archive. The archive's table keeps the notes in its list
+// of messages, so that its list of entries, from which it evicts, has only segments.
+type archiveState struct {
+	*archive.Catalog
+	// ahead has the entries of the default cache that this master has archived before their removal, by slot.
+	ahead map[uint32]archivedEntry
+	// unscheduled is the slot below which entries may expire earlier than the timing wheel expects.
+	unscheduled uint32
+}
+
+// archivedEntry says which segment has an entry. It is valid while both still have these record numbers.
+type archivedEntry struct {
+	record, segmentRecord uint64
+	segmentSlot           uint32
+}
+
+// useAsArchive makes a new table the archive.
+func (r *replica) useAsArchive(t *table) {
+	t.archived = &archiveState{Catalog: archive.NewCatalog(), ahead: map[uint32]archivedEntry{}}
+	t.maps, t.workflowShares = nil, workflowShares{archive.WorkflowOf, map[string]*uint32{}}
+	r.archive = t
+}
+
+// forCatalog returns e as the catalog needs it. The result shares the memory of e.
+func (e *entry) forCatalog() archive.Entry {
+	return archive.Entry{Key: e.key(), Value: e.value(), WrittenAt: e.writtenAt, Number: e.slot, Memory: e.memory()}
+}
+
+// segmentsWith returns the segments of the archive t that have the id of h, the newest first.
+func (t *table) segmentsWith(h archive.Hash) (all []*entry) {
+	for slot := range t.archived.Candidates(h) {
+		if e := t.slots.at(slot).e; e != nil && !slices.Contains(all, e) {
+			if _, ok := archive.Parse(e.value()).Find(h); ok {
+				all = append(all, e)
+			}
+		}
+	}
+	slices.SortFunc(all, func(a, b *entry) int {
+		return cmp.Or(cmp.Compare(b.writtenAt, a.writtenAt), cmp.Compare(b.recordNumber, a.recordNumber))
+	})
+	return all
+}
+
+// isArchivedAhead reports whether the archive t is known to have e, an entry of the default cache.
+func (t *table) isArchivedAhead(e *entry) bool {
+	known, ok := t.archived.ahead[e.slot]
+	if !ok || known.record != e.recordNumber {
+		return false
+	}
+	segment := t.slots.at(known.segmentSlot).e
+	return segment != nil && segment.recordNumber == known.segmentRecord
+}
+
+// rescheduleBatch schedules the expiry of some entries of the archive t anew, after a promise was removed.
+func (t *table) rescheduleBatch() (done bool) {
+	for range min(evictionBatchSize, t.archived.unscheduled) {
+		t.archived.unscheduled--
+		if e := t.slots.at(t.archived.unscheduled).e; e != nil {
+			t.scheduleExpiry(e)
+		}
+	}
+	return t.archived.unscheduled == 0
+}
+
+// noteArchiveKey is called before a key is added to the archive. A workflow's first promise ends the advice that has
+// asked for one. The advice returns with the next eviction that no promise covers.
+func (r *replica) noteArchiveKey(key string) {
+	if t := r.tableNamed(DefaultName); t != nil && r.archive.archived.IsFirstPromise(key) {
+		t.hasForgotten = false
+	}
+}
+
+// workflowOf returns the workflow of a message or a segment in t, and nil for any other entry.
+func (t *table) workflowOf(e *entry) []byte {
+	if of := t.workflowShares.workflowOf; of != nil {
+		return of(e.value())
+	}
+	return nil
+}
+
+// noteDropped notes that this copy drops a message or a segment, which may break a promise.
+func (r *replica) noteDropped(t *table, e *entry, cause archive.Cause, machines string) {
+	if r.archive != nil {
+		r.archive.archived.NoteLoss(t.workflowOf(e), archive.Loss{Cause: cause, EndedAt: e.writtenAt, Machines: machines})
+	}
+}
+
+// trimArchive is the part of trimToFit for the archive. It drops the oldest segments until the copy fits, and returns
+// the limit for the other entries.
+func (r *replica) trimArchive(most int64) int64 {
+	if r.archive == nil || r.archive.len() == 0 {
+		return most
+	}
+	most += most / 2 // this room is set aside for snapshots; a master archives the surplus, which would be lost here
+	for _, f := range r.entries() {
+		switch {
+		case f.t != r.archive, f.e.isMessage, f.e.inFlight:
+		case r.totals().memory > most:
+			r.noteDropped(f.t, f.e, archive.NoMemory, "")
+			f.t.remove(f.e)
+			r.trimmedAtLoad = true
+		default:
+			f.t.makeNewest(f.e)
+		}
+	}
+	return most
+}

@@ -1,0 +1,241 @@
+package archive
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+)
+
+// These constants limit the notes, because those are never evicted.
+const (
+	maxWorkflows = 1024
+	// maxPromises is how many different times a workflow can have at once.
+	maxPromises = 8
+)
+
+// promiseLingers is for how long a promise stays after its last delivery was forgotten. Without the promise, the
+// eviction of a record that is younger than this would cause the advice to declare one.
+const promiseLingers = int64(time.Hour / time.Millisecond)
+
+// Catalog is what a copy derives from the entries of its archive.
+type Catalog struct {
+	Index
+	workflows map[string]*workflow
+	// hasUnlogged is false only if no workflow has an unlogged loss.
+	hasUnlogged bool
+}
+
+// workflow is the part of a Catalog about one workflow. It exists while the workflow has entries.
+type workflow struct {
+	entries  int
+	promises []promise
+	// loss is that of the workflow's note. unlogged is a later one, which only this copy knows so far.
+	loss, unlogged Loss
+	// ids and memory are the sums over the segments, including their part of the index.
+	ids, memory int64
+	// ended counts the deliveries that have ended while this copy was the master's.
+	ended meter
+}
+
+// NewCatalog returns the catalog of an empty archive.
+func NewCatalog() *Catalog { return &Catalog{workflows: map[string]*workflow{}} }
+
+// Add adds an entry. To replace one, call Add with the new entry, and then [Catalog.Remove] with the old one.
+func (c *Catalog) Add(e Entry) {
+	if name, p, ok := parsePromise(e); ok {
+		w := c.count(name, 1)
+		w.promises = append(w.promises, p)
+	} else if name, loss, ok := parseLoss(e); ok {
+		w := c.count(name, 1)
+		if w.loss = loss; loss.includes(w.unlogged) {
+			w.unlogged = Loss{}
+		}
+	} else if s := Parse(e.Value); s.Workflow != nil {
+		w := c.count(string(s.Workflow), 1)
+		w.ids, w.memory = w.ids+int64(s.Len()), w.memory+e.Memory+indexMemory(s.Len())
+		c.add(e.Number, s)
+	}
+}
+
+// Remove undoes Add. replaced says that the key has a new entry. Remove reports whether other entries may now expire
+// earlier.
+func (c *Catalog) Remove(e Entry, replaced bool) (shortens bool) {
+	if name, p, ok := parsePromise(e); ok {
+		w := c.count(name, -1)
+		i := slices.Index(w.promises, p)
+		w.promises = slices.Delete(w.promises, i, i+1)
+		return !replaced
+	}
+	if name, _, ok := parseLoss(e); ok {
+		if w := c.count(name, -1); !replaced {
+			w.loss = Loss{}
+		}
+	} else if s := Parse(e.Value); s.Workflow != nil {
+		w := c.count(string(s.Workflow), -1)
+		w.ids, w.memory = w.ids-int64(s.Len()), w.memory-e.Memory-indexMemory(s.Len())
+		c.remove(e.Number, s)
+	}
+	return false
+}
+
+// count changes the number of a workflow's entries, and returns the workflow.
+func (c *Catalog) count(name string, change int) *workflow {
+	w := c.workflows[name]
+	if w == nil {
+		w = new(workflow)
+		c.workflows[strings.Clone(name)] = w
+	}
+	if w.entries += change; w.entries == 0 {
+		delete(c.workflows, name)
+	}
+	return w
+}
+
+// allPromises returns the promises of w, which may be nil.
+func (w *workflow) allPromises() []promise {
+	if w == nil {
+		return nil
+	}
+	return w.promises
+}
+
+func (w *workflow) promisedUntil(writtenAt int64) int64 {
+	until := int64(math.MinInt64)
+	for _, p := range w.allPromises() {
+		until = max(until, p.until(writtenAt))
+	}
+	return until
+}
+
+// PromisedUntil returns until when a record of the workflow has to be remembered, or the lowest number if it need not.
+func (c *Catalog) PromisedUntil(workflow []byte, writtenAt int64) int64 {
+	return c.workflows[string(workflow)].promisedUntil(writtenAt)
+}
+
+// Declares reports whether the program has said for how long it needs a record. That time may be over.
+func (c *Catalog) Declares(workflow []byte, writtenAt int64) bool {
+	reaches := func(p promise) bool { return writtenAt <= p.reach() }
+	return slices.ContainsFunc(c.workflows[string(workflow)].allPromises(), reaches)
+}
+
+// PromisedBefore reports whether the workflow has a promise that was last declared before the given time.
+func (c *Catalog) PromisedBefore(workflow []byte, at int64) bool {
+	earlier := func(p promise) bool { return p.declaredAt < at }
+	return slices.ContainsFunc(c.workflows[string(workflow)].allPromises(), earlier)
+}
+
+// IsFirstPromise reports whether key is that of a promise for a workflow that has none.
+func (c *Catalog) IsFirstPromise(key string) bool {
+	name, _, ok := parsePromise(Entry{Key: key})
+	return ok && len(c.workflows[name].allPromises()) == 0
+}
+
+// ExpiresAt returns when an entry expires. One of an unknown format never does, because a later release may need it.
+func (c *Catalog) ExpiresAt(e Entry) int64 {
+	if _, p, ok := parsePromise(e); ok {
+		return p.reach() + p.time + promiseLingers
+	}
+	if name, _, ok := parseLoss(e); ok { // it lingers too, because an import may bring it before its promise
+		return max(e.WrittenAt+promiseLingers, c.workflows[name].promisedUntil(e.WrittenAt))
+	}
+	s := Parse(e.Value)
+	if s.Workflow == nil {
+		return math.MaxInt64
+	}
+	if w := c.workflows[string(s.Workflow)]; len(w.allPromises()) > 0 {
+		return w.promisedUntil(e.WrittenAt)
+	}
+	return e.WrittenAt + s.Keep
+}
+
+// Renewal is what a master has to write for a promise. Its fields are empty if there is nothing to do.
+type Renewal struct {
+	Put Entry
+	// Remove is the key of a promise that Put makes superfluous.
+	Remove string
+}
+
+// Renew decides about a call of [Store].Promise. recorded is how far back the cache still has all records.
+//
+// A short time is written beside a longer one, so that it applies when an operator removes the longer.
+func (c *Catalog) Renew(name string, d time.Duration, now, recorded int64) (r Renewal, _ error) {
+	w := c.workflows[name]
+	made, ms := w.allPromises(), d.Milliseconds()
+	byTime := func(a, b promise) int { return cmp.Compare(a.time, b.time) }
+	var p promise
+	switch i := slices.IndexFunc(made, func(p promise) bool { return p.time == ms }); {
+	case i >= 0:
+		p = made[i]
+	case d == 0 && len(made) == 0:
+		return r, nil
+	case d == 0:
+		p = slices.MaxFunc(made, func(a, b promise) int { return cmp.Compare(a.declaredAt, b.declaredAt) })
+	case w == nil && len(c.workflows) >= maxWorkflows:
+		return r, fmt.Errorf("%d other workflows have it, which is the limit", maxWorkflows)
+	case len(made) >= maxPromises: // the longest time stands in for further ones
+		if p = slices.MaxFunc(made, byTime); p.time < ms {
+			r.Remove, p = p.key, promise{}
+		}
+	}
+	if p.key == "" {
+		p = promise{key: promisePrefix + duration(ms).String() + "/" + name, time: ms}
+	} else if now <= p.declaredAt+p.period() {
+		return r, nil
+	}
+	p.declaredAt, p.kept = now, max(recorded, w.kept(now))
+	r.Put = p.entry()
+	return r, nil
+}
+
+// CountEnded counts deliveries of a workflow that has a promise, for the forecast.
+func (c *Catalog) CountEnded(name string, n int, now int64) {
+	if w := c.workflows[name]; w != nil && n > 0 {
+		w.ended.add(now, int64(n))
+	}
+}
+
+// NoteLoss notes that this copy drops deliveries of a workflow. [Catalog.TakeLosses] returns the note for the log.
+func (c *Catalog) NoteLoss(workflow []byte, l Loss) {
+	if w := c.workflows[string(workflow)]; w != nil && !w.newestLoss().includes(l) {
+		w.unlogged, c.hasUnlogged = l, true
+	}
+}
+
+// TakeLosses returns the notes that a master has to write. self is its name, for the losses that name no machine.
+func (c *Catalog) TakeLosses(now int64, self string) (notes []Entry) {
+	if !c.hasUnlogged {
+		return nil
+	}
+	for name, w := range c.workflows {
+		if l := w.unlogged; w.breaksPromise(l, now) {
+			l.Machines = cmp.Or(l.Machines, self)
+			notes = append(notes, l.entry(name))
+		}
+		w.unlogged = Loss{}
+	}
+	c.hasUnlogged = false
+	return notes
+}
+
+func (w *workflow) newestLoss() Loss { return cmp.Or(w.unlogged, w.loss) }
+
+// breaksPromise reports whether the lost deliveries would still have to be recognised.
+func (w *workflow) breaksPromise(l Loss, now int64) bool {
+	return l.Cause != "" && w.promisedUntil(l.EndedAt) > now
+}
+
+// kept returns how far back the promises have kept all deliveries of w, which may be nil.
+func (w *workflow) kept(now int64) (kept int64) {
+	for _, p := range w.allPromises() {
+		if p.until(now) > now {
+			kept = max(kept, min(p.time, p.kept+now-p.declaredAt))
+		}
+	}
+	if w != nil && w.newestLoss().Cause != "" {
+		kept = min(kept, now-w.newestLoss().EndedAt)
+	}
+	return max(0, kept)
+}

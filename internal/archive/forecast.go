@@ -1,0 +1,113 @@
+package archive
+
+import (
+	"slices"
+	"time"
+)
+
+// A burst must not cause advice, and a steady rate must do so early. So a rate counts only if most periods of a window
+// have reached it, and a short window predicts only the near future. The long windows find senders that work in
+// batches, such as once a night.
+
+// periods is how many complete periods a window has.
+const periods = 6
+
+// windows lists the length of each window's periods, and how far ahead it predicts.
+var windows = [...]struct{ period, horizon time.Duration }{
+	{10 * time.Second, time.Hour},
+	{100 * time.Second, 12 * time.Hour},
+	{10 * time.Minute, MaxTime},
+	{time.Hour, MaxTime},
+	{24 * time.Hour, MaxTime},
+}
+
+// usualIDMemory is how many bytes an id takes in a full segment and in the index.
+const usualIDMemory = 22
+
+// meter counts events in the present period of each window, and in the complete ones before it.
+type meter [len(windows)][periods + 1]struct{ period, count int64 }
+
+func (m *meter) add(now, n int64) {
+	for i, w := range windows {
+		period := max(0, now) / w.period.Milliseconds()
+		b := &m[i][period%(periods+1)]
+		if b.period != period {
+			b.period, b.count = period, 0
+		}
+		b.count += n
+	}
+}
+
+// rate returns how many events a second more than half of a window's periods have reached.
+func (m *meter) rate(window int, now int64) float64 {
+	length := windows[window].period
+	var counts [periods]int64
+	for _, b := range m[window] {
+		if age := now/length.Milliseconds() - b.period; age >= 1 && age <= periods {
+			counts[age-1] += b.count
+		}
+	}
+	slices.Sort(counts[:])
+	return float64(counts[(periods-1)/2]) / length.Seconds()
+}
+
+// Shortage predicts that the archive will run out of memory.
+type Shortage struct {
+	// Rate is how many deliveries of the workflow end in a second.
+	Rate float64
+	// In is the time until the first loss, at the earliest.
+	In time.Duration
+	// MaxBytes is a value of failover.cache.max.bytes that suffices for all workflows, with a fifth to spare. Machines
+	// names the instances that have less.
+	MaxBytes int64
+	Machines string
+}
+
+// demand returns how many bytes a second w adds at the rate of a window, and how many it will then take at most.
+func (w *workflow) demand(window int, now int64) (growth, peak float64) {
+	// A usual segment is added, so that the first few ids do not decide.
+	idMemory := float64(w.memory+SegmentHashes*usualIDMemory) / float64(w.ids+SegmentHashes)
+	growth = w.ended.rate(window, now) * idMemory
+	peak = growth * duration(max(now, w.promisedUntil(now))-now).Seconds()
+	if peak <= float64(w.memory) {
+		return 0, float64(w.memory)
+	}
+	return growth, peak
+}
+
+// forecast returns the workflows that will lose deliveries. The shortest window that predicts a loss decides.
+func (c *Catalog) forecast(now int64, b *Budget) map[*workflow]*Shortage {
+	if b == nil {
+		return nil
+	}
+	room := float64(b.Room())
+	for i, window := range windows {
+		var growth, peak float64
+		for _, w := range c.workflows {
+			g, p := w.demand(i, now)
+			growth, peak = growth+g, peak+p
+		}
+		free := max(0, room-float64(b.Archive))
+		if peak <= room || free >= growth*window.horizon.Seconds() {
+			continue
+		}
+		limit := b.limitFor(int64(min(peak*1.2, 1<<56)))
+		all := Shortage{
+			In:       time.Duration(free / growth * float64(time.Second)),
+			MaxBytes: b.maxBytesFor(limit),
+			Machines: b.machinesBelow(limit),
+		}
+		short := map[*workflow]*Shortage{}
+		for _, w := range c.workflows {
+			// Eviction divides half of the room among the workflows, and spares what fits into its share.
+			if g, p := w.demand(i, now); g > 0 && p > room/float64(2*len(c.workflows)) {
+				short[w] = new(all)
+				short[w].Rate = w.ended.rate(i, now)
+			}
+		}
+		if len(short) > 0 {
+			return short
+		}
+	}
+	return nil
+}

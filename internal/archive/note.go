@@ -1,0 +1,105 @@
+package archive
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Notes are text, so that an operator can read and remove them. Their keys have a slash, and those of segments have
+// none. Each value begins with the time of its entry, because the sides of a split exchange only values that differ.
+//
+//	remember/TIME/WORKFLOW   DECLARED KEPT
+//	forgot/WORKFLOW          ENDED CAUSE MACHINES
+const (
+	promisePrefix = "remember/"
+	lossPrefix    = "forgot/"
+)
+
+// IsNote reports whether a key of the archive is not that of a segment.
+func IsNote(key string) bool { return strings.Contains(key, "/") }
+
+// Entry is an entry of the archive's cache.
+type Entry struct {
+	Key       string
+	Value     []byte
+	WrittenAt int64
+	// Number identifies the entry within one copy, and Memory is how many bytes it takes there.
+	Number uint32
+	Memory int64
+}
+
+// promise says for how long a workflow's deliveries are remembered.
+type promise struct {
+	key        string
+	time       int64
+	declaredAt int64
+	// kept is how far back the workflow remembered at declaredAt.
+	kept int64
+}
+
+func (p promise) entry() Entry {
+	return Entry{Key: p.key, Value: fmt.Appendf(nil, "%d %d", p.declaredAt, p.kept), WrittenAt: p.declaredAt}
+}
+
+func parsePromise(e Entry) (workflow string, _ promise, ok bool) {
+	rest, ok := strings.CutPrefix(e.Key, promisePrefix)
+	if !ok {
+		return "", promise{}, false
+	}
+	text, workflow, _ := strings.Cut(rest, "/")
+	d, err := time.ParseDuration(text)
+	p := promise{key: strings.Clone(e.Key), time: min(d, MaxTime).Milliseconds(), declaredAt: e.WrittenAt}
+	if fields := strings.Fields(string(e.Value)); len(fields) > 1 {
+		kept, _ := strconv.ParseInt(fields[1], 10, 64) // an operator may have written any value
+		p.kept = max(0, min(kept, p.time))
+	}
+	return workflow, p, err == nil && d >= MinTime
+}
+
+// period returns the time after which a delivery renews the promise.
+func (p promise) period() int64 { return min(max(p.time/32, 1000), 60_000) }
+
+// reach returns until when a delivery may end and be kept for the whole time.
+func (p promise) reach() int64 { return p.declaredAt + 2*p.period() }
+
+// until returns until when the promise keeps a record. One that was written beyond its reach is kept too while the
+// promise lasts, because a record can be rewritten long after its delivery has ended.
+func (p promise) until(writtenAt int64) int64 { return min(writtenAt, p.reach()) + p.time }
+
+// Cause says why deliveries were dropped before their time. The words are stored.
+type Cause string
+
+// The causes of a loss.
+const (
+	NoMemory        Cause = "memory"
+	TooManySegments Cause = "segments"
+	EarlierRelease  Cause = "release"
+)
+
+// Loss says that a promise is broken. The zero value means that it is not.
+type Loss struct {
+	Cause Cause
+	// EndedAt is when the newest of the dropped deliveries had ended.
+	EndedAt int64
+	// Machines names the instances whose memory was the limit.
+	Machines string
+}
+
+func (l Loss) entry(workflow string) Entry {
+	value := fmt.Appendf(nil, "%d %s %s", l.EndedAt, l.Cause, l.Machines)
+	return Entry{Key: lossPrefix + workflow, Value: value, WrittenAt: l.EndedAt}
+}
+
+func parseLoss(e Entry) (workflow string, _ Loss, ok bool) {
+	if workflow, ok = strings.CutPrefix(e.Key, lossPrefix); !ok {
+		return "", Loss{}, false
+	}
+	_, rest, _ := strings.Cut(string(e.Value), " ")
+	cause, machines, _ := strings.Cut(rest, " ")
+	return workflow, Loss{Cause(cause), e.WrittenAt, machines}, true
+}
+
+// includes reports whether l names all deliveries that o does.
+func (l Loss) includes(o Loss) bool { return o.Cause == "" || l.Cause != "" && l.EndedAt >= o.EndedAt }

@@ -1,0 +1,78 @@
+package archive
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Status says how well a workflow's promise is kept.
+type Status struct {
+	Workflow string
+	// Promised is the longest time that is in force, and Key is the key of that promise. Both are empty without one.
+	Promised time.Duration
+	Key      string
+	// Kept is how far back all deliveries are recognised. It grows until it equals Promised.
+	Kept time.Duration
+	// IDs counts the archived deliveries, and Memory is how many bytes they take.
+	IDs, Memory int64
+	// Loss is set while deliveries are missing whose time is not over.
+	Loss Loss
+	// Shortage is set, on the master, if the present rate will cause a loss.
+	Shortage *Shortage
+}
+
+// Status implements [Store].Status. budget is nil on a slave, which does not know the memory of its peers.
+func (c *Catalog) Status(now int64, budget *Budget) (all []Status) {
+	shortages := c.forecast(now, budget)
+	for name, w := range c.workflows {
+		s := Status{Workflow: name, Kept: duration(w.kept(now)), IDs: w.ids, Memory: w.memory}
+		for _, p := range w.promises {
+			if p.until(now) > now && duration(p.time) > s.Promised {
+				s.Promised, s.Key = duration(p.time), p.key
+			}
+		}
+		if s.Shortage = shortages[w]; w.breaksPromise(w.newestLoss(), now) {
+			s.Loss = w.newestLoss()
+		}
+		if s.Promised > 0 || s.IDs > 0 {
+			all = append(all, s)
+		}
+	}
+	slices.SortFunc(all, func(a, b Status) int { return strings.Compare(a.Workflow, b.Workflow) })
+	return all
+}
+
+// Advice returns what an operator has to know and do, or "" if the promise is kept and will be.
+func (s Status) Advice() string {
+	if s.Loss.Cause == "" && s.Shortage == nil {
+		return ""
+	}
+	text := fmt.Sprintf("the workflow %s is to remember its deliveries for %v, but ", s.Workflow, s.Promised)
+	lost := fmt.Sprintf(", and one that is older than %v may run again: ", s.Kept.Truncate(time.Second))
+	raise := "raise failover.cache.max.bytes on " + cmp.Or(s.Loss.Machines, "this machine")
+	if f := s.Shortage; f != nil {
+		raise = fmt.Sprintf("raise failover.cache.max.bytes to %dM on %s", f.MaxBytes>>20+1, f.Machines)
+	}
+	switch s.Loss.Cause {
+	case "":
+		return text + fmt.Sprintf("at %.1f deliveries a second memory will run out in about %v: %s",
+			s.Shortage.Rate, s.Shortage.In.Round(time.Second), raise)
+	case NoMemory:
+		return text + "memory ran out" + lost + raise
+	case TooManySegments:
+		text += fmt.Sprintf("the archive has reached its limit of %d entries", MaxSegments) + lost +
+			"shorten the time, or let fewer messages fail after an effect, because each of those takes an entry"
+	case EarlierRelease:
+		text += "a master of release 0.5.0 or earlier has evicted some" + lost +
+			"upgrade every machine that can be master"
+	default:
+		text += "some were dropped" + lost + "see the status of the machine with the newest release"
+	}
+	if s.Shortage != nil {
+		text += "; memory will run out too, so " + raise
+	}
+	return text
+}
