@@ -154,6 +154,22 @@ type CacheStats struct {
 	Position string `json:"-"`
 	// Terms lists the terms of the log, if the request has the parameter "terms".
 	Terms []cache.Term `json:"terms,omitempty"`
+	// Remembered lists the workflows that have declared a time with profiler.Remember.
+	Remembered []Remembered `json:"remembered,omitempty"`
+}
+
+// Remembered says for how long a workflow recognises its deliveries.
+type Remembered struct {
+	Workflow string `json:"workflow"`
+	// PromisedMs is the longest declared time that is in force.
+	PromisedMs int64 `json:"promisedMs"`
+	// RetentionMs is how far back all deliveries are recognised. It grows until it equals PromisedMs.
+	RetentionMs int64 `json:"retentionMs"`
+	// Archived counts the ids in the archive, and Bytes is their memory.
+	Archived int64 `json:"archived"`
+	Bytes    int64 `json:"bytes"`
+	// Key is the key of the promise in the cache FAILOVER_ARCHIVE.
+	Key string `json:"key,omitempty"`
 }
 
 // Named returns the cache with the given name, or the default cache if name is empty. If there is no such

@@ -151,6 +151,8 @@ type MessageDetail struct {
 	// Effects lists the effects that a message of Deliver has begun. One that is done keeps 32 of them.
 	Effects []MessageEffect `json:"effects,omitempty"`
 	MessageSource
+	// Archived says that only the archive has the message, so its times and its timeline are not known.
+	Archived bool `json:"archived,omitempty"`
 }
 
 // MessageEffect is a call of profiler.Effect or profiler.Undo. Its result is not shown.

@@ -14,6 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
 	"github.com/interlok-ha/interlok-ha/instance/internal/work"
+	"github.com/interlok-ha/interlok-ha/internal/archive"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
@@ -89,7 +90,7 @@ func (n *Node) facts(v election.View) *diagnose.Facts {
 	f.CertificateFailed = n.badCert.Load()
 	f.FenceError = n.fence.Failure()
 	f.ProducerWait = n.mirror.FenceWait()
-	f.Cache = n.cache.Status()
+	f.Cache, f.Remembered = n.cache.Status(), archive.Of(n.cache).Status()
 	if f.Cache.Master {
 		f.Dropped = n.mirror.Deliveries().Dropped()
 	}

@@ -106,7 +106,7 @@ func New(cfg Config) (*Mirror, error) {
 		return nil, fmt.Errorf("mirror: %w", err)
 	}
 	m := &Mirror{cfg: cfg, named: named, created: time.Now()}
-	m.ledger = ledger.New(&records{m: m})
+	m.ledger = ledger.New(&records{m: m, archive: openArchive(&cfg)})
 	m.book = book{flights: map[string]*flight{}, load: m.Get, yield: m.yield, interrupted: cfg.Interrupted}
 	return m, nil
 }

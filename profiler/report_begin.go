@@ -58,6 +58,9 @@ func (s *Step) enter(ctx context.Context, id string, payload []byte) (_ context.
 	if a := s.attemptAround(ctx, id); a != nil {
 		return a.enter(ctx, s)
 	}
+	if s.remember > 0 {
+		s.warnOfRemember("this hook only reports its messages; use Deliver, httphook.Middleware or a Consume")
+	}
 	ctx, watch := report.WatchStep(ctx)
 	if caller := s.callerOf(ctx, id); caller != "" {
 		ctx, sp, err = s.enterFor(ctx, caller, id)

@@ -3,6 +3,7 @@ package ledger
 import (
 	"cmp"
 	"slices"
+	"time"
 )
 
 // The store evicts finished records in the order of their last use. So that it evicts no id too early, the ledger
@@ -24,7 +25,22 @@ type room struct {
 	failures []bareFailure
 	bodies   []body
 	bytes    int64 // of the bodies
-	searched bool  // whether the bodies of earlier terms are listed, or are being searched for
+	search   bodySearch
+}
+
+// bodySearch is the search for the bodies that earlier masters have stored.
+type bodySearch struct {
+	// closed says that the search is complete, or that a page is being read.
+	closed bool
+	// next is the argument for Store.Finished.
+	next  string
+	found []earlierBody
+}
+
+type earlierBody struct {
+	body
+	// written is in ms since 1970.
+	written int64
 }
 
 type bareFailure struct {
@@ -82,32 +98,39 @@ func (l *Ledger) dropBodies(n int) (more bool) {
 	return true
 }
 
-// findBodies lists the bodies that earlier masters have stored. Only its first call in a term does anything.
+// findBodies searches one more page of the records for bodies that earlier masters have stored, and lists them after
+// the last page. So no response waits for the whole search, and a term without bodies needs none.
 func (l *Ledger) findBodies() {
 	l.store.Lock()
-	term, searched := l.term.Load(), l.room.searched
-	l.room.searched = true
+	term, search := l.term.Load(), l.room.search
+	l.room.search = bodySearch{closed: true}
 	l.store.Unlock()
-	if searched {
+	if search.closed {
 		return
 	}
-	type aged struct {
-		body
-		age int64
-	}
-	var found []aged
-	for r := range l.store.Finished(smallBody) {
-		if size := int64(len(r.Reply.Body)); size > smallBody {
-			found = append(found, aged{body{r.Key, size}, int64(r.Age)})
+	found, now := search.found, time.Now()
+	next := l.store.Finished(smallBody, search.next, func(r *Record) {
+		if len(r.Reply.Body) > smallBody {
+			found = append(found, earlierBody{body{r.Key, int64(len(r.Reply.Body))}, now.Add(-r.Age).UnixMilli()})
 		}
+	})
+	if next == "" {
+		slices.SortFunc(found, func(a, b earlierBody) int { return cmp.Compare(a.written, b.written) })
 	}
-	slices.SortFunc(found, func(a, b aged) int { return cmp.Compare(b.age, a.age) })
 
 	l.store.Lock()
 	defer l.store.Unlock()
-	if l.term.Load() != term {
-		return
+	switch {
+	case l.term.Load() != term:
+	case next != "":
+		l.room.search = bodySearch{next: next, found: found}
+	default:
+		l.listEarlierBodies(found)
 	}
+}
+
+// listEarlierBodies puts the bodies of earlier terms before those of this one, and drops what is too much.
+func (l *Ledger) listEarlierBodies(found []earlierBody) {
 	listed := map[string]bool{}
 	for _, b := range l.room.bodies {
 		listed[b.key] = true

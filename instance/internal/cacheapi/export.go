@@ -34,7 +34,7 @@ func (a API) export(name string, visit func(string, *cache.Entry) bool) error {
 func (a API) BeginPut(
 	ctx context.Context, name, key string, value []byte, inFlight bool,
 ) (func(context.Context) error, error) {
-	n, err := a.named(name)
+	n, err := a.namedForPut(name)
 	if err != nil {
 		return nil, err
 	}

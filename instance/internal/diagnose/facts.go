@@ -16,6 +16,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/compare"
 	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
+	"github.com/interlok-ha/interlok-ha/internal/archive"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 	"github.com/interlok-ha/interlok-ha/internal/units"
 	"github.com/interlok-ha/interlok-ha/internal/vip"
@@ -77,6 +78,8 @@ type Facts struct {
 	Copy      cache.CopyProgress
 	CacheLoss string     // a sentence about entries that were lost with the last master
 	StuckAt   netip.Addr // former address of the interface, while the cache cannot listen at the new one
+	// Remembered lists the workflows that have declared a time with profiler.Remember.
+	Remembered []archive.Status
 
 	Silences []vip.Silence // floating addresses for which the master has not answered this machine
 

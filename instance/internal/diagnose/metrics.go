@@ -40,6 +40,7 @@ func (f *Facts) WriteMetrics(m *admin.Metrics, c Counters) {
 	f.writeElection(m, st, c)
 	writeHeartbeats(m, f.Packets)
 	writeCache(m, f.Cache)
+	writeRemembered(m, f.Remembered)
 	writeStreams(m, f.Cache, st)
 	writeCacheCounters(m, f.Cache.Counters)
 	writeHooks(m, c.Hooks)

@@ -46,7 +46,11 @@ func printCaches(out *screen.Page, s admin.CacheStats) {
 	out.Field("counted", strings.Join(counted, ", "))
 	for _, c := range s.Caches {
 		if c.Name == cache.DefaultName && c.RetentionMs > 0 {
-			out.Field("finished", "ids of the last "+screen.AgeText(c.RetentionMs)+" are recognised")
+			text := "ids of the last " + screen.AgeText(c.RetentionMs) + " are recognised"
+			if len(s.Remembered) > 0 {
+				text += ", unless their workflow is listed below"
+			}
+			out.Field("finished", text)
 		}
 	}
 
@@ -63,6 +67,7 @@ func printCaches(out *screen.Page, s admin.CacheStats) {
 			screen.Number(c.TimeToIdleSeconds), screen.Number(c.TimeToLiveSeconds), puts})
 	}
 	out.Table(rows)
+	printRemembered(out, s.Remembered)
 
 	rows = [][]string{{"SLAVE", "STANDING", ">BEHIND", ">HEARD", "ADDRESS"}}
 	for _, f := range s.Slaves {
@@ -77,6 +82,16 @@ func printCaches(out *screen.Page, s admin.CacheStats) {
 		}
 		rows = append(rows, []string{f.Name, standing, fmt.Sprint(f.Behind), screen.AgeText(f.LastContactMs),
 			f.Address})
+	}
+	out.ExtraTable(rows)
+}
+
+// printRemembered prints the workflows that have declared a time, if there are any.
+func printRemembered(out *screen.Page, all []admin.Remembered) {
+	rows := [][]string{{"WORKFLOW", ">PROMISED", ">REMEMBERS", ">ARCHIVED", ">SIZE", "KEY OF THE PROMISE"}}
+	for _, r := range all {
+		rows = append(rows, []string{r.Workflow, screen.AgeText(r.PromisedMs), screen.AgeText(r.RetentionMs),
+			fmt.Sprint(r.Archived), screen.SizeText(r.Bytes), r.Key})
 	}
 	out.ExtraTable(rows)
 }

@@ -1,0 +1,72 @@
+package cacheapi
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
+	"github.com/interlok-ha/interlok-ha/internal/archive"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/mirror"
+)
+
+// remembered returns the workflows that have declared a time.
+func (a API) remembered() (all []admin.Remembered) {
+	for _, s := range archive.Of(a.cfg.Cache).Status() {
+		all = append(all, admin.Remembered{
+			Workflow:    s.Workflow,
+			PromisedMs:  s.Promised.Milliseconds(),
+			RetentionMs: s.Kept.Milliseconds(),
+			Archived:    s.IDs,
+			Bytes:       s.Memory,
+			Key:         s.Key,
+		})
+	}
+	return all
+}
+
+// namedForPut is like named, but creates the archive, because an import into a new cluster comes before any promise.
+func (a API) namedForPut(name string) (*cache.Named, error) {
+	if name == archive.Name {
+		archive.Of(a.cfg.Cache).Create()
+	}
+	return a.named(name)
+}
+
+// archivedDelivery returns the delivery that a key of the default cache stands for, if the archive may have it. The
+// workflow is empty otherwise.
+func (a API) archivedDelivery(name, key string) (workflow, id string, _ error) {
+	if name != cache.DefaultName || len(archive.Of(a.cfg.Cache).Status()) == 0 {
+		return "", "", nil
+	}
+	n, err := a.named(name)
+	if err != nil {
+		return "", "", err
+	}
+	if e, ok := n.Get(key); ok {
+		m, _ := mirror.Unmarshal(e.Value) // any other value has no workflow
+		r := m.Record()
+		return r.Workflow, r.ID(), nil
+	}
+	switch all := a.cfg.Ledger.Archived("", key); len(all) {
+	case 0:
+		return "", "", nil
+	case 1:
+		return all[0].Workflow, all[0].Key, nil
+	default:
+		return "", "", apierror.New(admin.KindUsage, fmt.Sprintf("%d workflows have archived the id %.200q", len(all), key),
+			fmt.Sprintf("name one, as in %q", ledger.SecondKey(all[0].Workflow, all[0].Key)))
+	}
+}
+
+// unarchive removes a delivery from the archive, and waits for the commit.
+func (a API) unarchive(ctx context.Context, workflow, id string) error {
+	c := a.cfg.Cache
+	err := archive.Of(c).Remove(workflow, id)
+	if err == nil {
+		err = c.HeldOrAlone(ctx, c.Pos())
+	}
+	return a.writeError(err)
+}

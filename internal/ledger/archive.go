@@ -1,0 +1,132 @@
+package ledger
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/archive"
+)
+
+// A store that evicts records keeps what remains of them in an archive, for the workflows with profiler.Remember. A
+// record always has precedence over the archive.
+
+// Archive is implemented by a [Store] that evicts records. The ledger holds the store's lock while it calls the methods.
+type Archive interface {
+	// Promise is that of [archive.Store].
+	Promise(workflow string, d time.Duration, ended int) error
+	// Archived returns one record for each workflow that has archived a message with this id and stamp. Its key is the
+	// id. The stamp and the fingerprint are those of the present delivery, and may be empty.
+	Archived(id, stamp, fingerprint string) []Record
+	// Unarchive removes a workflow's messages with this id from the archive, and waits for nothing.
+	Unarchive(workflow, id string) error
+}
+
+// beginOptions is the payload of an OpBegin in the stream of steps.
+type beginOptions struct {
+	RememberMs int64 `json:"rememberMs"`
+}
+
+func appendBeginOptions(b []byte, remember time.Duration) []byte {
+	return append(strconv.AppendInt(append(b, `{"rememberMs":`...), remember.Milliseconds(), 10), '}')
+}
+
+func (o beginOptions) remember() time.Duration {
+	return time.Duration(min(o.RememberMs, archive.MaxTime.Milliseconds())) * time.Millisecond
+}
+
+// promise passes the time of a delivery to the archive, and returns why it is ignored, or "".
+func (l *Ledger) promise(workflow string, d time.Duration, ended int) (ignored string) {
+	switch {
+	case d == 0 || l.archive == nil:
+		return ""
+	case d < archive.MinTime:
+		return "its time is less than a second"
+	}
+	if err := l.archive.Promise(workflow, d, ended); err != nil {
+		return err.Error()
+	}
+	return ""
+}
+
+// promiseAtEnd renews the promise of a delivery that ends, because the time counts from then.
+func (l *Ledger) promiseAtEnd(r *reservation) {
+	ended := 0
+	if r.State == StateDone || r.isFinal() {
+		ended = 1
+	}
+	l.promise(r.Workflow, r.remember, ended) // the answer to OpBegin has said if that is ignored
+}
+
+// renewPromise makes a workflow's promise cover a message that ends without a delivery.
+func (l *Ledger) renewPromise(workflow string) {
+	if l.archive != nil {
+		_ = l.archive.Promise(workflow, 0, 0) // it fails only if there is no promise
+	}
+}
+
+// recall replaces the record of a new message by the archived one, if there is one.
+func (l *Ledger) recall(r *Record, c *Call) (found bool) {
+	if r.State != StateNew || l.archive == nil {
+		return false
+	}
+	for _, old := range l.archive.Archived(c.ID, c.Stamp, c.Text) {
+		if old.Workflow == c.Name {
+			old.Key = r.Key
+			*r = old
+			return true
+		}
+	}
+	return false
+}
+
+func (l *Ledger) unarchive(r *Record) error {
+	if l.archive == nil {
+		return nil
+	}
+	return l.archive.Unarchive(r.Workflow, r.ID())
+}
+
+// Archived returns the messages that only the archive has. key is an id, or what [SecondKey] returns. An empty workflow
+// stands for all.
+func (l *Ledger) Archived(workflow, key string) []Record {
+	if l == nil || l.archive == nil {
+		return nil
+	}
+	l.store.Lock()
+	defer l.store.Unlock()
+	all := l.onlyArchived(workflow, key)
+	both, isSecond := strings.CutSuffix(key, ")")
+	if len(all) > 0 || !isSecond {
+		return all
+	}
+	for at := range min(len(both), MaxID+1) { // the id and the workflow can both have parentheses
+		name, ok := strings.CutPrefix(both[at:], " (")
+		if wanted := workflow == "" || workflow == name; ok && name != "" && wanted {
+			all = append(all, l.onlyArchived(name, both[:at])...)
+		}
+	}
+	return all
+}
+
+func (l *Ledger) onlyArchived(workflow, id string) []Record {
+	return slices.DeleteFunc(l.archive.Archived(id, "", ""), func(r Record) bool {
+		stored, _ := l.find(r.Workflow, id) // an error means that the message has no record
+		return stored.State != StateNew || workflow != "" && workflow != r.Workflow
+	})
+}
+
+// Restore stores an archived message as a record again, so that an operator can change it, and returns its key.
+func (l *Ledger) Restore(workflow, id string) (key string, _ error) {
+	l.store.Lock()
+	defer l.store.Unlock()
+	r, err := l.find(workflow, id)
+	switch {
+	case err != nil, !l.recall(&r, &Call{Name: workflow, ID: id}):
+		return r.Key, err
+	case r.State == StateDone:
+		return r.Key, ErrDone
+	}
+	return r.Key, l.store.Save(&r)
+}

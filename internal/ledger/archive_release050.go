@@ -1,0 +1,14 @@
+package ledger
+
+// ignoredBy050 is Answer.Ignored for an instance without the feature "remember".
+const ignoredBy050 = "the instance on this machine is release 0.5.0, which remembers only the last " +
+	"failover.cache.max.entries messages; upgrade interlok-ha on every machine that can be master"
+
+// dropRememberFor050 removes the time from a call if the instance would refuse it, and reports whether it did.
+func (r *Remote) dropRememberFor050(c *Call) bool {
+	if c.Remember == 0 || r.stream.Remembers() {
+		return false
+	}
+	c.Remember = 0
+	return true
+}

@@ -1,0 +1,42 @@
+package profiler
+
+import (
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/archive"
+)
+
+// Remember makes [Step.Deliver] recognise a message of this workflow for at least d after it has ended, even if the
+// cache has evicted its record or let it expire. Each such message takes about 23 bytes, which are freed after d. If
+// failover.cache.max.bytes leaves no room, the oldest are forgotten early, and the status warns of that.
+//
+// The cluster learns d with the workflow's first delivery, and applies it to all messages of the workflow that it still
+// knows. A shorter time, or none, takes effect when d has passed since the last delivery with d.
+//
+// Remember only logs a warning on a step that is no workflow, with [Step.Begin] and [Step.Do], under an instance of
+// release 0.5.0, and if d is less than a second. Remember(0) is the same as no option.
+func Remember(d time.Duration) StepOption {
+	return func(s *Step) { s.remember = min(d, archive.MaxTime) }
+}
+
+// checkRemember drops the option Remember from a new step on which it can have no effect.
+func (s *Step) checkRemember() {
+	switch {
+	case s.remember == 0:
+		return
+	case s.kind != Workflow:
+		s.warnOfRemember("it is no workflow; pass the option to Profiler.Workflow")
+	case s.remember < archive.MinTime:
+		s.warnOfRemember("its time is less than a second; write it like 72*time.Hour")
+	default:
+		return
+	}
+	s.remember = 0
+}
+
+// warnOfRemember logs why Remember is ignored, once for each name and reason.
+func (s *Step) warnOfRemember(why string) {
+	if _, warned := s.p.warnedOfRemember.LoadOrStore([2]string{s.name, why}, nil); !warned {
+		s.p.warn("profiler: Remember has no effect on the step " + s.name + ": " + why)
+	}
+}
