@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"maps"
 	"net/http"
 	"sync"
 	"sync/atomic"
@@ -22,7 +21,7 @@ type Options struct {
 	// is answered with 401.
 	Caller func(*http.Request) string
 	// Key returns the request's idempotency key, of up to 255 bytes. The default is the header Idempotency-Key. An
-	// empty result is answered with 400.
+	// empty result is answered with 400, unless KeyOptional is set.
 	Key func(*http.Request) string
 	// Fingerprint returns what has to be equal in all requests with one key. The default covers the method, the URL
 	// and the body, without the boundaries of a multipart body. If Key is set, the default leaves the body out, because
@@ -30,6 +29,16 @@ type Options struct {
 	Fingerprint func(*http.Request) string
 	// MaxBody limits the body of a request, in bytes, because it is read into memory. The default is 1 MiB.
 	MaxBody int64
+	// KeyOptional passes a request without a key to the handler, once Caller has accepted it. Nothing of it is recorded
+	// or held back. [profiler.Effect] and [profiler.Undo] just call their functions, with keys that no other request
+	// has. MaxBody applies to such a request only if Key is set, or Caller reads the body.
+	KeyOptional bool
+	// Wait is for how long a repetition waits for the request in progress, before it is answered with 409. If that
+	// request fails meanwhile, the repetition runs the handler.
+	Wait time.Duration
+	// Error writes the middleware's own answers, in place of [http.Error]. Retry-After is set before the call. If Error
+	// writes no status, the given one is sent.
+	Error func(w http.ResponseWriter, r *http.Request, status int, text string)
 }
 
 // Middleware passes each request to [profiler.Step.Deliver], so that the handler can call [profiler.Effect] with the
@@ -50,16 +59,19 @@ type Options struct {
 //	409  a request with this key is in progress; the response has Retry-After
 //	413  the body exceeds MaxBody
 //	422  the key was used with another fingerprint, or an operator has cancelled the request
-//	503  the outcome could not be committed; the response has Retry-After
+//	503  the outcome could not be committed, or a [profiler.Undo] is owed; the response has Retry-After
 //
 // The handler goes on when its caller leaves, and cannot stream or hijack the connection. With Gin, wrap the engine.
-// Middleware panics if Options.Caller is nil, or MaxBody is negative.
+// Middleware panics if Options.Caller is nil, or MaxBody or Wait is negative.
 func Middleware(step *profiler.Step, o Options) func(http.Handler) http.Handler {
 	if o.Caller == nil {
 		panic("httphook: Options.Caller is required; if there is only one caller, return its name")
 	}
 	if o.MaxBody < 0 {
 		panic("httphook: Options.MaxBody is negative; set it to a number of bytes, or to 0 for 1 MiB")
+	}
+	if o.Wait < 0 {
+		panic("httphook: Options.Wait is negative; set it to a duration, or to 0 for no wait")
 	}
 	o.MaxBody = cmp.Or(o.MaxBody, 1<<20)
 	m := &middleware{Options: o, step: step}
@@ -86,15 +98,18 @@ var errSilent = errors.New("the handler wrote no status")
 func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Handler) {
 	req, refusal := m.read(w, r)
 	if refusal != nil {
-		http.Error(w, refusal.text, refusal.status)
+		m.writeError(w, r, refusal)
+		return
+	}
+	if req.id == "" {
+		m.serveKeyless(w, req.original, next)
 		return
 	}
 	rec, outer := newRecorder(w), w.Header().Clone()
 	rec.whole = true
 	defer rec.end()
-	x := &delivery.Exchange{Fingerprint: req.fingerprint}
 	handled := false
-	err := m.deliver(r.Context(), req.id, x, func(ctx context.Context) error {
+	x, err := m.deliver(req, func(ctx context.Context, x *delivery.Exchange) error {
 		handled = true
 		if deadline, ok := r.Context().Deadline(); ok { // it limits the handler, but not the commit
 			var cancel context.CancelFunc
@@ -107,8 +122,8 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 			if !isFinal(status) {
 				return
 			}
-			if refusal := m.endLate(req, status); refusal != nil {
-				refusal.replace(rec, outer)
+			if refusal := m.endLate(req, status, x); refusal != nil {
+				m.replace(rec, outer, req, refusal)
 			}
 		}
 		req.serve(ctx, wholeWriter{rec, late}, next)
@@ -116,7 +131,7 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 	})
 	switch refusal := m.refusalOf(err, x, handled); {
 	case refusal != nil:
-		refusal.replace(rec, outer)
+		m.replace(rec, outer, req, refusal)
 	case x.Replayed:
 		replay(w, r, x.Reply)
 	case rec.outcome() == 0:
@@ -125,14 +140,37 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 	_ = rec.release() // an error means that the caller has gone away
 }
 
-// deliver calls Deliver so that the handler outlives its caller. In warm standby, the wait for mastership does not.
+// The pauses of a repetition that waits for the request in progress. Another process may be handling that.
+const (
+	firstPause = 10 * time.Millisecond
+	maxPause   = 200 * time.Millisecond
+)
+
+// deliver calls Deliver so that the handler outlives its caller. The waits for mastership and for a request in progress
+// do not. It returns the exchange of the last call.
 func (m *middleware) deliver(
-	caller context.Context, id string, x *delivery.Exchange, fn func(context.Context) error,
-) error {
+	req *request, fn func(context.Context, *delivery.Exchange) error,
+) (*delivery.Exchange, error) {
+	caller := req.original.Context()
 	if _, err := delivery.Prepare(caller, m.step); err != nil {
-		return err
+		return new(delivery.Exchange), err
 	}
-	return m.step.Deliver(delivery.WithExchange(context.WithoutCancel(caller), x), id, fn)
+	for began, pause := time.Now(), firstPause; ; pause = min(2*pause, maxPause) {
+		x, handled := &delivery.Exchange{Fingerprint: req.fingerprint}, false
+		ctx := delivery.WithExchange(context.WithoutCancel(caller), x)
+		err := m.step.Deliver(ctx, req.id, func(ctx context.Context) error {
+			handled = true
+			return fn(ctx, x)
+		})
+		if _, busy := errors.AsType[*profiler.DuplicateError](err); !busy || handled || time.Since(began) >= m.Wait {
+			return x, err
+		}
+		select {
+		case <-caller.Done():
+			return x, err
+		case <-time.After(min(pause, m.Wait-time.Since(began))):
+		}
+	}
 }
 
 // conclude returns the outcome of a handler for Deliver, and sets the reply if that outcome is final.
@@ -164,8 +202,8 @@ func final(status int, begunNow, begunEarlier bool) bool {
 
 // endLate commits a final status that a framework is about to write after the delivery has ended, as Echo does with the
 // error of a handler. That takes one more delivery. It returns nil if the status may be sent.
-func (m *middleware) endLate(req *request, status int) *refusal {
-	x := &delivery.Exchange{Fingerprint: req.fingerprint}
+func (m *middleware) endLate(req *request, status int, ended *delivery.Exchange) *refusal {
+	x := &delivery.Exchange{Fingerprint: req.fingerprint, Concludes: ended}
 	ctx, handled := delivery.WithExchange(context.WithoutCancel(req.original.Context()), x), false
 	err := m.step.Deliver(ctx, req.id, func(context.Context) error {
 		handled, x.Reply = true, delivery.Reply{Head: headOf(status, nil), Cut: true}
@@ -175,50 +213,6 @@ func (m *middleware) endLate(req *request, status int) *refusal {
 		return inProgress
 	}
 	return m.refusalOf(err, x, handled)
-}
-
-// refusal is an answer of the middleware itself.
-type refusal struct {
-	status int
-	text   string
-}
-
-var inProgress = &refusal{http.StatusConflict, "a request with this idempotency key is in progress"}
-
-// refusalOf returns the answer to the result of Deliver, or nil if the caller gets the response of a handler.
-func (m *middleware) refusalOf(err error, x *delivery.Exchange, handled bool) *refusal {
-	_, busy := errors.AsType[*profiler.DuplicateError](err)
-	switch {
-	case err == nil:
-		return nil
-	case errors.Is(err, delivery.ErrUnrecorded):
-	case errors.Is(err, delivery.ErrDiffers):
-		return &refusal{http.StatusUnprocessableEntity, "the idempotency key was used for a different request"}
-	case errors.Is(err, delivery.ErrCancelled):
-		return &refusal{http.StatusUnprocessableEntity, "an operator has cancelled the request with this key"}
-	case busy:
-		return inProgress
-	case x.Replayed && len(x.Reply.Head) == 0:
-		return &refusal{http.StatusUnprocessableEntity, "the request with this idempotency key has failed for good"}
-	case x.Replayed, handled:
-		return nil
-	}
-	slog.Warn("httphook: a request is answered with 503", "workflow", m.step.Name(), "error", err)
-	return &refusal{http.StatusServiceUnavailable, "the request could not be recorded; send it again"}
-}
-
-// replace answers in place of the handler, with the headers that outer middleware had set.
-func (f *refusal) replace(rec *recorder, outer http.Header) {
-	if rec.gin != nil && rec.gin.Written() {
-		rec.abort()
-	}
-	rec.discard()
-	clear(rec.Header())
-	maps.Copy(rec.Header(), outer)
-	if f.status != http.StatusUnprocessableEntity {
-		rec.Header().Set("Retry-After", "1")
-	}
-	rec.refuse(f.status, f.text)
 }
 
 // logIfSilent reports a handler whose caller gets 200 for a request that is not done. That is known only at the end of

@@ -22,7 +22,7 @@ const (
 	maxEscapedKey = 600 // leaves room for the caller in an id of 700 bytes
 )
 
-// request is a request whose body has been read.
+// request is a request whose body has been read. One that passes without a key has only the field original.
 type request struct {
 	original        *http.Request
 	body            []byte
@@ -38,20 +38,26 @@ func (req *request) with(ctx context.Context) *http.Request {
 	return r
 }
 
-// serve calls the handler, and then removes the temporary files of a form that it has parsed. The server does that only
-// for the original request.
+// serve calls the handler.
 func (req *request) serve(ctx context.Context, w http.ResponseWriter, next http.Handler) {
 	r := req.with(ctx)
-	defer func() {
-		if r.MultipartForm != nil && r.MultipartForm != req.original.MultipartForm {
-			_ = r.MultipartForm.RemoveAll() // the server too ignores this error
-		}
-	}()
+	defer removeForm(r, req.original)
 	next.ServeHTTP(w, r)
+}
+
+// removeForm removes the temporary files of a form that a handler has parsed. The server does that only for the
+// original request.
+func removeForm(r, original *http.Request) {
+	if r.MultipartForm != nil && r.MultipartForm != original.MultipartForm {
+		_ = r.MultipartForm.RemoveAll() // the server too ignores this error
+	}
 }
 
 // read reads and identifies a request, or returns why it is refused.
 func (o Options) read(w http.ResponseWriter, r *http.Request) (*request, *refusal) {
+	if o.KeyOptional && o.Key == nil && r.Header.Get("Idempotency-Key") == "" {
+		return o.admit(r)
+	}
 	if r.ContentLength > o.MaxBody {
 		return nil, tooLarge(o.MaxBody)
 	}
@@ -64,11 +70,14 @@ func (o Options) read(w http.ResponseWriter, r *http.Request) (*request, *refusa
 	ctx, req := r.Context(), &request{original: r, body: body}
 	caller := o.Caller(req.with(ctx))
 	if caller == "" {
-		return nil, &refusal{http.StatusUnauthorized, "the caller is not known"}
+		return nil, unknownCaller
 	}
 	key, needed := r.Header.Get("Idempotency-Key"), "the header Idempotency-Key"
 	if o.Key != nil {
 		key, needed = o.Key(req.with(ctx)), "an idempotency key"
+	}
+	if key == "" && o.KeyOptional {
+		return &request{original: req.with(ctx)}, nil
 	}
 	if key == "" || len(key) > maxKey {
 		text := fmt.Sprintf("the request needs %s of 1 to %d bytes", needed, maxKey)

@@ -1,0 +1,42 @@
+package httphook
+
+import (
+	"bytes"
+	"cmp"
+	"io"
+	"math"
+	"net/http"
+
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+)
+
+// admit checks the caller of a request that has no key. It reads only as much of the body as Options.Caller does.
+func (o Options) admit(r *http.Request) (*request, *refusal) {
+	var seen bytes.Buffer
+	body, peek := cmp.Or[io.ReadCloser](r.Body, http.NoBody), r.WithContext(r.Context())
+	peek.Body = io.NopCloser(io.TeeReader(io.LimitReader(body, min(o.MaxBody, math.MaxInt64-1)+1), &seen))
+	switch caller := o.Caller(peek); {
+	case int64(seen.Len()) > o.MaxBody:
+		return nil, tooLarge(o.MaxBody)
+	case caller == "":
+		return nil, unknownCaller
+	case seen.Len() > 0:
+		r = r.WithContext(r.Context())
+		r.Body = io.NopCloser(io.MultiReader(&seen, body))
+	}
+	return &request{original: r}, nil
+}
+
+// serveKeyless passes a request without a key to the handler. Nothing of it is recorded or held back.
+func (m *middleware) serveKeyless(w http.ResponseWriter, original *http.Request, next http.Handler) {
+	if _, err := delivery.Prepare(original.Context(), m.step); err != nil {
+		w.Header().Set("Retry-After", "1")
+		m.writeError(w, original, m.unavailable(err))
+		return
+	}
+	ctx, end := delivery.Keyless(original.Context(), m.step)
+	defer end()
+	r := original.WithContext(ctx)
+	defer removeForm(r, original)
+	next.ServeHTTP(w, r)
+}
