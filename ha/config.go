@@ -48,7 +48,8 @@ type Config struct {
 	// for longest are evicted. Set it on all instances if the maps have the only copy of your data.
 	NoEviction bool
 	// Work is an optional function that is called each time this instance becomes master. It has to return
-	// when its context ends, which happens when mastership ends or a hand-over begins.
+	// when its context ends, which happens when mastership ends or a hand-over begins. Deliver messages here, with
+	// m.Profiler(), as the package comment shows.
 	//
 	// If Work returns nil while this instance is still master, the instance leaves the cluster. If it returns
 	// an error, Work is called again once the running jobs have returned. No job or request begins until then.

@@ -47,6 +47,8 @@ func (m *Master) Context() context.Context { return m.term.Context() }
 //
 // The list can grow after a network split: when the other side's master rejoins the cluster, its unfinished
 // messages are appended.
+//
+// To finish these messages, a new program uses [profiler.Step.Resume] instead.
 func (m *Master) InFlight() []mirror.Message {
 	known := map[string]bool{}
 	for _, msg := range m.inFlight {
@@ -59,6 +61,8 @@ func (m *Master) InFlight() []mirror.Message {
 // Seen reports whether this instance or an earlier master has finished the message with this id successfully.
 // It first flushes the profiler, so a message that has only just finished counts too. It can return false for
 // an old message that the cache no longer has.
+//
+// A new program uses [profiler.Step.Deliver] instead, which skips a done message by itself.
 func (m *Master) Seen(id string) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), flushTime)
 	defer cancel()
@@ -84,7 +88,8 @@ func (m *Master) Linger() { m.term.Linger() }
 // that the service does not work.
 func (m *Master) Stopping() { m.term.Stopping() }
 
-// Profiler returns the profiler, to which the work function reports the begin and end of each message.
+// Profiler returns the running profiler, which is the same in every term. Create a workflow with it, and pass each
+// message to [profiler.Step.Deliver].
 func (m *Master) Profiler() *profiler.Profiler { return m.n.profiler }
 
 // ID returns the id that this instance has in the status. Each start has a new one.

@@ -9,6 +9,35 @@ import (
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
+// An order is delivered until it is done. Its charge runs once, and its shipment is repeated with the same key.
+func Example() {
+	orders := inMemory().Workflow("orders") // a program gets its profiler from Connect, or from package ha
+	outage := errors.New("the carrier does not answer")
+	handle := func(ctx context.Context) error {
+		receipt, err := profiler.Effect(ctx, "charge", "", func(_ context.Context, key string) (string, error) {
+			fmt.Println("charging with the key", key)
+			return "receipt-1", nil
+		})
+		if err != nil {
+			return err
+		}
+		_, err = profiler.Effect(ctx, "ship", "", func(_ context.Context, key string) (any, error) {
+			fmt.Println("shipping for", receipt, "with the key", key)
+			return nil, outage
+		})
+		return err
+	}
+	fmt.Println(orders.Deliver(context.Background(), "o-17", handle))
+	outage = nil
+	fmt.Println(orders.Deliver(context.Background(), "o-17", handle))
+	// Output:
+	// charging with the key 9528a049-da31-8357-93ea-b619a0cc964d
+	// shipping for receipt-1 with the key c264e98e-a121-86f5-8d73-94fefd855474
+	// the carrier does not answer
+	// shipping for receipt-1 with the key c264e98e-a121-86f5-8d73-94fefd855474
+	// <nil>
+}
+
 // Start the program with: interlok-ha dev -- PROGRAM
 func ExampleConnect() {
 	ctx := context.Background()

@@ -53,7 +53,7 @@ func (o *Order) Payload() []byte { return o.Body }
 func validate(context.Context, *Order) error { return nil }
 func publish(context.Context, *Order) error  { return errors.New("queue is gone") }
 
-func Example() {
+func Example_onlyReporting() {
 	p, stop := listen(printer{})
 
 	check := profiler.Wrap(p.Service("validate"), validate)

@@ -72,6 +72,10 @@ func (p Phase) String() string {
 //   - The last workflow of a message ends, and its outcome differs from the message's.
 //   - A [Fencer] refuses a step.
 //   - A step made with [Fence] ends outside of any workflow. Such a step counts as a message of its own.
+//
+// The events of one message arrive in their order, but those of different messages may not. Steps that run at the same
+// time are numbered in the order of their starts. A step has no start event if it ends before the plugins have received
+// that, and before another step of its message begins.
 type Event struct {
 	ID      string        // id of the message; empty only if Order is 0
 	Step    *Step         // the step that started or ended; never nil
@@ -100,6 +104,12 @@ type Detail struct {
 //
 // Observe receives events in batches, on a goroutine that serves only this plugin. The events of one
 // message arrive in their order. The plugin must not use the batch after Observe has returned.
+//
+// A plugin that panics or calls runtime.Goexit is counted and logged. It loses the batch, and receives the next one.
+//
+// A plugin that blocks delays nobody, except with [Block]: then the hooks wait for it, for Config.Patience at most.
+// While its queue is full, it loses all events but the ends of workflows, and those too when the queue has grown to
+// twice its limit. A [Loser] receives the number of lost events.
 type Plugin interface{ Observe(batch []Event) }
 
 // Fencer is a plugin whose permission is required before a step made with [Fence] runs.
@@ -107,6 +117,9 @@ type Plugin interface{ Observe(batch []Event) }
 // The method Fence receives the step's start event, and has to store it where the next master will find it.
 // Fence then permits the step by returning a nil error. The step runs with the returned context, which is
 // cancelled when the step ends.
+//
+// A Fencer that blocks makes the step wait until the step's context ends, and one that panics has not agreed. It loses
+// no start or end of a workflow: while its queue is full, new messages are not reported.
 type Fencer interface {
 	Fence(ctx context.Context, id string, ev Event) (context.Context, error)
 }

@@ -39,6 +39,8 @@ type Unfinished struct {
 // themselves. In warm standby, Inherited first waits until the instance is master.
 //
 // It is for a command of `interlok-ha run`. A program with package node or ha calls Master.InFlight instead.
+//
+// A new program uses [Step.Resume] instead, which delivers these messages until they have ended.
 func Inherited(ctx context.Context) ([]Unfinished, error) {
 	list, err := inherited(ctx)
 	if err != nil {

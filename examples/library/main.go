@@ -1,81 +1,100 @@
-// Command library is an example of a service that is active on only one of several instances. The
-// master reads order ids from stdin, one per line, and handles them. The other instances wait.
-// Start each instance with its own name:
+// Command library is a service that contains its instance, so nothing else has to run beside it. The master reads the
+// ids of orders from stdin, one per line. It charges each order once, and ships it. An order whose id ends with
+// "sold-out" is refunded. A new master finishes the orders that its predecessor has left.
 //
-//	printf '%s\n' o-1 o-2 | library failover.name=a failover.interface=lo
+// The arguments are settings. Start each instance with its own name, and stop it with Ctrl-C:
 //
-// On three machines, pass failover.quorum=2 and failover.delay=200 instead, which gives a lease of one second.
+//	printf '%s\n' o-1 o-1 o-2-sold-out | library failover.name=a failover.interface=lo
 //
-// A new master first repeats the orders that its predecessor left unfinished.
+// On three machines, pass failover.quorum=2 instead.
 package main
 
 import (
 	"bufio"
 	"context"
 	"errors"
-	"fmt"
-	"io"
+	"log"
 	"os"
 	"os/signal"
+	"strings"
+	"sync"
 	"syscall"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/mirror"
-	"github.com/interlok-ha/interlok-ha/node"
+	"github.com/interlok-ha/interlok-ha/ha"
+	"github.com/interlok-ha/interlok-ha/instance"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
 	defer stop()
-	cfg := node.Config{Set: os.Args[1:], Environ: os.Environ(), Keeper: true}
-	if err := run(ctx, cfg, shop{os.Stdin, os.Stdout}); err != nil {
-		fmt.Fprintln(os.Stderr, "library:", err)
-		os.Exit(1)
+	s := shop{ids: make(chan string), log: log.New(os.Stdout, "", 0)}
+	go func() {
+		for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+			s.ids <- lines.Text()
+		}
+	}()
+	c, err := ha.Join(ctx, ha.Config{Cluster: "library", Lease: time.Second, Set: os.Args[1:], Work: s.work})
+	if err != nil {
+		log.Fatal(err)
+	}
+	<-c.Done()
+	if err := c.Close(); err != nil {
+		log.Fatal(err)
 	}
 }
 
-// run joins the cluster and handles orders while this instance is master. It returns when ctx ends or the
-// input has no more orders.
-func run(ctx context.Context, cfg node.Config, orders shop) error {
-	return node.Run(ctx, cfg, func(ctx context.Context, m *node.Master) error {
-		handle := profiler.Wrap(m.Profiler().Workflow("orders"), orders.handle) // replicated to the slaves
-		for _, left := range m.InFlight() {                                     // what the last master did not finish
-			for errors.Is(handle(ctx, orders.again(left)), cache.ErrNoReplica) && ctx.Err() == nil {
-				time.Sleep(time.Second) // fences are refused until a slave is back
-			}
-		}
-		return orders.consume(ctx, handle) // ctx ends with mastership
-	})
-}
-
-// shop reads orders from in, and prints the handled ones to out.
+// shop receives the ids of orders. Its log stands in for the bank and the carrier.
 type shop struct {
-	in  io.Reader
-	out io.Writer
+	ids chan string
+	log *log.Logger
 }
 
-// order is one order.
-type order string
+// work runs while this instance is master.
+func (s shop) work(ctx context.Context, m *instance.Master) error {
+	orders := m.Profiler().Workflow("orders")
+	var resuming sync.WaitGroup
+	defer resuming.Wait()
+	resuming.Go(func() { _ = orders.Resume(ctx, s.handle) }) // what has failed, or a former master has left
+	for {
+		select {
+		case id := <-s.ids:
+			s.log.Println(id, "has ended; error:", orders.Deliver(ctx, id, s.handle))
+		case <-ctx.Done(): // mastership has ended, or a handover begins
+			return ctx.Err()
+		}
+	}
+}
 
-// ID returns the id that identifies the order on all instances.
-func (o order) ID() string { return string(o) }
-
-func (s shop) again(left mirror.Message) order { return order(left.ID) }
-
-func (s shop) handle(_ context.Context, o order) error {
-	_, err := fmt.Fprintln(s.out, "handled", o)
+// handle runs from its beginning at each delivery of an order.
+func (s shop) handle(ctx context.Context) (err error) {
+	if _, err := profiler.Effect(ctx, "charge", "", s.charge); err != nil {
+		return err
+	}
+	defer func() {
+		if profiler.IsPermanent(err) {
+			err = errors.Join(err, profiler.Undo(ctx, "refund", "", s.refund))
+		}
+	}()
+	_, err = profiler.Effect(ctx, "ship", "", s.ship)
 	return err
 }
 
-// consume reads one order per line and calls handle for each.
-func (s shop) consume(ctx context.Context, handle func(context.Context, order) error) error {
-	lines := bufio.NewScanner(s.in)
-	for ctx.Err() == nil && lines.Scan() {
-		if err := handle(ctx, order(lines.Text())); err != nil {
-			return err
-		}
+func (s shop) charge(ctx context.Context, key string) (any, error) {
+	s.log.Println("charging", profiler.ID(ctx), "with the key", key)
+	return nil, nil
+}
+
+func (s shop) ship(ctx context.Context, key string) (any, error) {
+	if strings.HasSuffix(profiler.ID(ctx), "sold-out") {
+		return nil, profiler.Permanent(errors.New("sold out"))
 	}
-	return lines.Err()
+	s.log.Println("shipping", profiler.ID(ctx), "with the key", key)
+	return nil, nil
+}
+
+func (s shop) refund(ctx context.Context, key string) error {
+	s.log.Println("refunding", profiler.ID(ctx), "with the key", key)
+	return nil
 }

@@ -1,40 +1,48 @@
 package main
 
 import (
+	"log"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
-	"github.com/interlok-ha/interlok-ha/node"
+	"github.com/interlok-ha/interlok-ha/ha"
+	"github.com/interlok-ha/interlok-ha/ha/hatest"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
-func TestRun(t *testing.T) {
-	system.Test(t)
-	dir, err := os.MkdirTemp("", "lib") // short, for the socket's path
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	cfg := node.Config{
-		Environ: []string{"HOME=" + dir},
-		Set: []string{
-			"failover.cluster=library", "failover.name=a", "failover.interface=lo", "failover.port=27129",
-			"failover.delay=50", "failover.retries=10", "failover.state.dir=" + dir + "/state",
-		},
-		SocketPath: dir + "/a.sock",
-	}
-	var out strings.Builder
-	if err := run(t.Context(), cfg, shop{strings.NewReader("o-1\no-2\n"), &out}); err != nil {
-		t.Fatal(err)
-	}
-	if want := "handled o-1\nhandled o-2\n"; out.String() != want {
-		t.Errorf("%q, want %q", out.String(), want)
-	}
+// lines receives each line of a log.
+type lines chan string
+
+func (l lines) Write(p []byte) (int, error) {
+	l <- string(p)
+	return len(p), nil
 }
 
-// docs/library.md shows the lines of run.
+func TestNextMasterRepeatsNoChargeAndNoRefund(t *testing.T) {
+	system.Test(t)
+	logged := make(lines, 100)
+	s := shop{ids: make(chan string), log: log.New(logged, "", 0)}
+	c := hatest.New(t, 3, ha.Config{Lease: 2 * time.Second, Work: s.work}, nil)
+	order := func(id string, want ...string) {
+		t.Helper()
+		s.ids <- id
+		for _, beginning := range want {
+			if got := <-logged; !strings.HasPrefix(got, beginning) {
+				t.Fatalf("got %q, want %q", got, beginning)
+			}
+		}
+	}
+	order("o-1", "charging o-1", "shipping o-1", "o-1 has ended; error: <nil>")
+	order("sold-out", "charging sold-out", "refunding sold-out", "sold-out has ended; error: sold out")
+	c.HandOver()
+	order("o-1", "o-1 has ended; error: <nil>")
+	order("sold-out", "sold-out has ended; error: sold out")
+}
+
+// docs/library.md shows the methods work and handle.
 func TestPage(t *testing.T) {
 	source, err := os.ReadFile("main.go")
 	if err != nil {
@@ -44,12 +52,9 @@ func TestPage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, rest, ok := strings.Cut(string(source), "func run(ctx context.Context, cfg node.Config, orders shop) error {\n\t")
-	body, _, closed := strings.Cut(rest, "\n}\n")
-	if !ok || !closed {
-		t.Fatal("there is no run in main.go")
-	}
-	if !strings.Contains(string(page), "\n```go\n"+strings.ReplaceAll(body, "\n\t", "\n")+"\n```\n") {
-		t.Errorf("the example of docs/library.md is not\n%s", strings.ReplaceAll(body, "\n\t", "\n"))
+	_, rest, _ := strings.Cut(string(source), "// work runs")
+	methods, _, ok := strings.Cut("// work runs"+rest, "\nfunc (s shop) charge")
+	if !ok || !strings.Contains(string(page), "\n```go\n"+methods+"```\n") {
+		t.Errorf("the example of docs/library.md is not\n%s", methods)
 	}
 }

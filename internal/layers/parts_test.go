@@ -76,7 +76,7 @@ func filesOf(t *testing.T, dir string) (own []file, listed []part) {
 }
 
 func TestEachFileBelongsToAPart(t *testing.T) {
-	for _, dir := range []string{"cache", "election"} {
+	for _, dir := range []string{"cache", "election", "profiler", "profiler/httphook"} {
 		_, listed := filesOf(t, dir)
 		entries, err := os.ReadDir(filepath.Join("../..", dir))
 		if err != nil {

@@ -4,6 +4,9 @@
 // its own, so that only its users depend on the SDK. In this package, "event"
 // means a CloudEvents event.
 //
+// These hooks only report. To have completed work skipped after a takeover, leave them out, and call
+// [profiler.Step.Deliver] and [profiler.Effect] in your receiving function instead.
+//
 // # What a step means here
 //
 // An event that is received is a message. Its workflow starts before the

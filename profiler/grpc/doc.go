@@ -3,6 +3,9 @@
 // UnaryClient and StreamClient for calls that a client makes. The package is a
 // module of its own, so that only its users depend on gRPC.
 //
+// These hooks only report. To have completed work skipped after a takeover, leave them out, and call
+// [profiler.Step.Deliver] and [profiler.Effect] in your method instead.
+//
 // # What an event means here
 //
 // On the server, each call is one message. Its workflow starts before the handler and ends when the handler

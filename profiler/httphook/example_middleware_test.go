@@ -10,7 +10,7 @@ import (
 )
 
 // A caller that repeats an order with the same Idempotency-Key is charged once, and gets the same receipt.
-func ExampleMiddleware() {
+func Example() {
 	p, err := profiler.Connect(context.Background())
 	if err != nil {
 		log.Fatal(err)

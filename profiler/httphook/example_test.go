@@ -23,7 +23,7 @@ func (printer) Observe(batch []profiler.Event) {
 }
 
 // A service takes orders by POST and sends each to a sink.
-func Example() {
+func ExampleHandler() {
 	p, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{printer{}}})
 	if err != nil {
 		fmt.Println(err)

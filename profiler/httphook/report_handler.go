@@ -41,12 +41,37 @@ func setID(r *http.Request, id string) {
 }
 
 // Handler wraps next so that each request is reported as one run of step, which is usually a Workflow. The
-// wrapped handler can get the message from the request's context with [profiler.From].
+// wrapped handler can get the message from the request's context with [profiler.From]. A new program uses [Middleware]
+// instead, which skips completed effects, and answers a repetition with the first response.
 //
 // The id function extracts the message id from a request; if it is nil, [ID] is used. See package profiler
 // for the meaning of an empty id. If step was made with [profiler.Once], a duplicate message gets 409
 // Conflict, with the header Retry-After if it is still being processed. If its [profiler.Fence] is refused, the
 // request gets 503. If step is nil, Handler returns next. The handler is safe for concurrent use if next is.
+//
+// Each request is one message. Its workflow starts before the handler and ends when the
+// handler returns. A client that gets no response should repeat the request with the same id, which
+// profiler.Once or profiler.Dedupe then recognises.
+//
+// The response is held back until the workflow has ended. If the message had profiler.Once or a fence, it is held
+// until that end is committed, and the connection is aborted if mastership ends first. A response is sent
+// earlier if its body exceeds 64 KiB, or if the handler flushes it.
+//
+// A status of 400 or more is Failed, and so are 307 and 308: the request was not processed, and
+// may come again with the same id. So is a body that exceeds its Content-Length. Any other response is Completed,
+// even if the client has gone away.
+//
+// A handler that has written nothing has given up if its context has ended and it can have noticed that: it has used
+// the context's Done, or got an error from its Err or from the request's body. It is then Failed, and the response is
+// 503. What a step does with the context that it is given does not count if the step completes.
+//
+// Echo writes the error of a handler only after its middleware has returned. Such a failure is reported as a second
+// attempt before it is sent, so that the message is no longer done.
+//
+// A panic is Panicked, discards a held response, and goes on to the server. Only http.ErrAbortHandler during a
+// successful response to a client that has gone away is Completed, because that is how httputil.ReverseProxy ends.
+// A connection that the handler hijacked is no longer observed, nor is a stream that another goroutine continues
+// after the handler has returned.
 func Handler(step *profiler.Step, id func(*http.Request) string, next http.Handler) http.Handler {
 	if step == nil {
 		return next

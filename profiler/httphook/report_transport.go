@@ -15,6 +15,21 @@ import (
 // Producer. A nil base means http.DefaultTransport. If a profiler.Fencer refuses the step, the request is
 // not sent, and RoundTrip returns the Fencer's error. If step is nil, Transport returns base. The
 // RoundTripper is safe for concurrent use if base is.
+//
+// A new program sends its request inside [profiler.Effect] instead, with the effect's key in a header.
+//
+// A request is a step, usually a producer, of the message in its context. A request outside of
+// any workflow is reported under the id in its Message-Id header. The step ends when the response headers
+// arrive; reading the body is not part of it. A transport error or a status of 307, 308, or 400 and more
+// counts as Failed. Each redirect is a step of its own.
+//
+// Transport sets the header Message-Id to the id in the request's context, unless it is set already. If the server
+// accepts each id only once, and one message needs several requests, set a different id for each.
+//
+// If the step was made with profiler.Fence, the request is sent only after the profiler's plugins permit it.
+// If a plugin refuses, or if the request has no message id, nothing is sent and RoundTrip returns an error
+// (inside the client's *url.Error). While it waits for the response headers, the request is cancelled if this
+// instance can no longer be sure that it is master.
 func Transport(step *profiler.Step, base http.RoundTripper) http.RoundTripper {
 	if base = cmp.Or(base, http.DefaultTransport); step == nil {
 		return base

@@ -2,6 +2,9 @@
 // Middleware wraps a handler, and Publisher wraps a publisher. The package is a module
 // of its own, so that only its users depend on Watermill.
 //
+// These hooks only report. To have completed work skipped after a takeover, leave them out, and call
+// [profiler.Step.Deliver] and [profiler.Effect] in your handler instead.
+//
 // # What an event means here
 //
 // The workflow of a message starts before its handler. The router publishes the messages
