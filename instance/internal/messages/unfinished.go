@@ -40,7 +40,9 @@ func mayBeUnfinished(e *cache.Entry, m *mirror.Message) bool {
 	if !m.Delivered() {
 		return false
 	}
-	return e.InFlight || m.Error == errNotRepeated.Error() || ledger.MayBeLoose(e.Value)
+	mayKeepFailing := m.State == mirror.Failed && m.Attempts >= stallTries
+	mayStall := e.InFlight || mayKeepFailing
+	return mayStall || m.Error == errNotRepeated.Error() || ledger.MayBeLoose(e.Value)
 }
 
 // isUnfinished reports whether a delivery owes an undo, or is among those that the status reports.
@@ -50,6 +52,10 @@ func (a *API) isUnfinished(e *cache.Entry, m *mirror.Message) bool {
 	}
 	r := m.Record()
 	if r.Age = e.Age; !e.InFlight {
+		runsAgain := r.State == ledger.StateFailed && !r.Final
+		if r.Attempts >= stallTries && runsAgain && keepsComing(&r, e.Age, time.Now()) {
+			return true
+		}
 		wasGivenUp := m.Error == errNotRepeated.Error() && e.Age < leftoverTime
 		return r.HasLooseEnd() || wasGivenUp && r.Has(ledger.EffectCompleted)
 	}
