@@ -101,7 +101,7 @@ function dueCell(w) {
   return make("div", "", due, make("p", "quiet", w.cron + ", " + w.zone), warning);
 }
 
-let counted = "[]"; // the workflows on the page, as JSON
+let counted = ""; // the master and the workflows on the page, as JSON
 async function lookAtWorkflows() {
   if (chosen()) return;
   try {
@@ -109,8 +109,9 @@ async function lookAtWorkflows() {
     const { workflows, ageMs, warning } = await ask("v1/messages/workflows?reuse=1", options);
     at("workflows-box").hidden = !workflows.length;
     text("workflows-note", (ageMs > 5 * every ? "Counted " + span(ageMs) + " ago. " : "") + sourceOf({ warning }));
-    if (counted === JSON.stringify(workflows)) return; // drawing would take the focus away
-    counted = JSON.stringify(workflows);
+    const now = JSON.stringify([known?.master?.name, workflows]);
+    if (counted === now) return; // drawing would take the focus away
+    counted = now;
     rows("workflows", workflows.map((w) => [
       make("div", "", nameOf(visible(w.name)), make("p", "quiet bad", w.noProgram ? "no program defines it" : "")),
       ...["in-flight", ...phases, "given-up", "done", "failed", "cancelled"].map((word) => countButton(w, word)),

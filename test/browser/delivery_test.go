@@ -59,7 +59,6 @@ func TestEffectIsInDoubtOnlyOnceItsMasterIsGone(t *testing.T) {
 	p.see("flights-note", "This is a copy")
 	a.Signal(syscall.SIGKILL)
 	p.see("flights", "awaits next delivery")
-	p.eval("at('search-form').requestSubmit()")
 	p.see("found", "in doubt: ship")
 	if got := p.eval(doubts); !strings.Contains(got, "ship") {
 		t.Errorf("after the kill the effects in doubt are %s", got)
