@@ -42,6 +42,7 @@
 //
 // Acknowledge the message to its source if the error is nil or permanent, and otherwise have it delivered again. If
 // your source does not deliver again, run [Step.Resume] too. [Graceful] lets a delivery finish during a planned stop.
+// [Remember] says for how long a done message has to be recognised.
 //
 // The adapters httphook.Middleware, franz.Consume and natshook.Consume call Deliver for HTTP, Kafka and NATS. Package
 // profilertest plays a takeover in a test. Choose package flow instead if the cluster is to store the input of the

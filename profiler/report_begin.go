@@ -215,11 +215,15 @@ func (sp Span) Run(fn func() error) (err error) {
 // Wrap returns a function that calls fn and reports each call as this step. The id comes from the
 // message's method ID. If Config.Payload is set and the message has a method Payload() []byte, a workflow
 // also keeps the bytes that this method returns.
+//
+// A new program uses [Step.Deliver] in place of a wrapped workflow, and [Effect] in place of a wrapped producer.
 func Wrap[M interface{ ID() string }](s *Step, fn func(ctx context.Context, m M) error) func(ctx context.Context, m M) error {
 	return WrapID(s, M.ID, fn)
 }
 
 // WrapID does the same as [Wrap] for messages of any type. The function id returns the id of a message.
+//
+// A new program uses [Step.Deliver] in place of a wrapped workflow, and [Effect] in place of a wrapped producer.
 func WrapID[M any](s *Step, id func(M) string, fn func(ctx context.Context, m M) error) func(ctx context.Context, m M) error {
 	if s == nil {
 		return fn
@@ -238,6 +242,8 @@ func WrapID[M any](s *Step, id func(M) string, fn func(ctx context.Context, m M)
 
 // Dedupe returns a function that calls fn for a message, unless seen.Seen reports that the message is done.
 // In that case the function returns nil. A message without an id is always passed to fn.
+//
+// A new program uses [Step.Deliver] instead, which also skips the completed effects of an unfinished message.
 func Dedupe[M interface{ ID() string }](seen interface{ Seen(id string) bool }, fn func(ctx context.Context, m M) error) func(ctx context.Context, m M) error {
 	return func(ctx context.Context, m M) error {
 		if id := m.ID(); id != "" && seen.Seen(id) {

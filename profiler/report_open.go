@@ -157,6 +157,8 @@ func (p *Profiler) keep(payload []byte) *Detail {
 // this error; see [Duplicate]. A message counts as being processed while a fenced step of its failed attempt runs.
 //
 // On a step that is no workflow, Once only logs a warning. To skip a step that has succeeded, use [Effect].
+//
+// A new program uses [Step.Deliver] instead, which skips a done message without this option.
 func Once() StepOption { return func(s *Step) { s.once = true } }
 
 // DuplicateError is the error of a workflow made with [Once] that refused a message.
