@@ -19,6 +19,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 // fakeCaches is one cache in memory.
@@ -442,7 +443,7 @@ func TestPaging(t *testing.T) {
 		{CacheQuery{Orphans: true}, 30},
 		{CacheQuery{After: "m-58"}, 3},
 	} {
-		for _, limit := range []int{1, 2, 3, 7, 30, 61, 62, 63, 0} {
+		for _, limit := range effort.Every(3, []int{2, 1, 3, 7, 30, 61, 62, 63, 0}) {
 			tt.q.Limit = limit
 			seen := map[string]bool{}
 			for _, e := range allPages(t, c, tt.q) {

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 func keptIn(dir string) func(*Config) { return func(cfg *Config) { cfg.Dir = dir } }
@@ -130,6 +132,7 @@ func TestDamagedCopy(t *testing.T) {
 // come, change and go, the disk has a copy that was true at its record, and never an
 // older one than before.
 func TestEndsAnyTime(t *testing.T) {
+	effort.Bulky(t)
 	dir := t.TempDir()
 	a := notRun(t, dir)
 	a.promote(1)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 // inSyncPair is a master and a slave that is surely in sync.
@@ -83,6 +84,7 @@ func TestPutsWaitForASlaveWhoseStreamBroke(t *testing.T) {
 // Orphans that come by the thousand neither hold the lock for long nor fill the
 // queue of events.
 func TestManyOrphans(t *testing.T) {
+	effort.Bulky(t)
 	a := start(t, "a", nil)
 	a.promote(1)
 	const many = 50_000
@@ -113,6 +115,7 @@ func TestManyOrphans(t *testing.T) {
 // Of more diverged entries than a master keeps, those in flight are not the ones that
 // are left out.
 func TestMoreDivergedThanAreKept(t *testing.T) {
+	effort.Bulky(t)
 	all := func(cfg *Config) { cfg.Caches = []Spec{{Name: DefaultName, Eternal: true}} }
 	a, b := start(t, "a", all), start(t, "b", all)
 	a.promote(9)

@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 // memory is what the entries of an instance have, and may have.
@@ -17,6 +19,7 @@ func (i *instance) memory() (held, most int64) {
 
 // A slave keeps to the bounds also if removals stay on the master.
 func TestSlavesAreBoundedWithoutRemovals(t *testing.T) {
+	effort.Bulky(t)
 	for name, spec := range map[string]Spec{
 		"entries": {MaxEntries: 50, Eternal: true},
 		"bytes":   {Eternal: true},

@@ -7,10 +7,13 @@ import (
 	"runtime"
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 // What is counted for an entry is about what it takes, small ones too.
 func TestMemoryOfEntries(t *testing.T) {
+	effort.Bulky(t)
 	const many = 100_000
 	heap := func() int64 {
 		runtime.GC()

@@ -10,7 +10,6 @@ import (
 
 func synchronous(cfg *Config) {
 	cfg.Caches = []Spec{{Name: DefaultName, Eternal: true, Synchronous: true}}
-	cfg.SocketTimeout = 200 * time.Millisecond
 }
 
 // alone is a put on a master that has no slave in sync.

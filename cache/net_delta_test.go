@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 func noise(r *rand.Rand, size int) []byte {
@@ -47,6 +49,7 @@ func TestPayloadIsSentOnce(t *testing.T) {
 // Whatever the values and however they change, the receiver gets the sender's records, and both remember the
 // same, within the limit.
 func TestRepeatsKeepTheRecords(t *testing.T) {
+	effort.Bulky(t)
 	r := rand.New(rand.NewPCG(2, 2))
 	sent, received := deltaCodec{values: map[string][]byte{}}, deltaCodec{values: map[string][]byte{}}
 	pool, bodies := noise(r, 1<<20), map[string][]byte{}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/port"
 	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 // pushPullInterval is how often gossip exchanges the digests.
@@ -323,6 +324,7 @@ func TestGossipRotation(t *testing.T) {
 }
 
 func TestGossipMany(t *testing.T) {
+	effort.Bulky(t)
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
 		const many = 24
 		var all []*gossipNode

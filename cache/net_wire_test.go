@@ -10,9 +10,11 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 func TestHelloAndWelcomeKeepTheirFields(t *testing.T) {
+	effort.Bulky(t)
 	history := []termSpan{{Reign{1, InstanceID{1}}, 1}, {Reign{3, InstanceID{2}}, 70}}
 	h := hello{
 		mode: modePull, cluster: clusterTag("x"), instance: InstanceID{7}, name: "é", addr: "127.0.0.1:1",

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 // three are a master and two slaves that know each other. Pings are rare, so that
@@ -167,6 +168,7 @@ func TestCompareUnderLoad(t *testing.T) {
 
 // An entry that is sent although it is alike is no difference, even if the master has changed it since.
 func TestCompareManyUnderLoad(t *testing.T) {
+	effort.Bulky(t)
 	rememberFew(t)
 	compareUnderLoad(t)
 }

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 // A log that has all of a file has lost nothing, and one that shares no term with it has lost all.
@@ -37,7 +39,7 @@ func TestSalvage(t *testing.T) {
 // Wherever the message is stored, the lost changes turn what the cluster has into what the file has.
 func TestSalvageByIdentity(t *testing.T) {
 	const steps = 4
-	for story := range 1 << (2 * steps) {
+	for story := 0; story < 1<<(2*steps); story += effort.Count(7, 1) {
 		a := opened(t, func(cfg *Config) { asMaps(false)(cfg); cfg.Dir = t.TempDir() })
 		a.promote(1)
 		var states [][2]string // the entry and the message after each step; empty: there is none

@@ -10,6 +10,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/escape"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 // loadEhcache loads with an ehcache.xml beside the bootstrap file.
@@ -492,6 +493,7 @@ func FuzzEhcache(f *testing.F) {
 
 // A long file is read in a moment, whatever it repeats.
 func TestLongEhcache(t *testing.T) {
+	effort.Bulky(t)
 	fill := func(one string) string { return strings.Repeat(one, smallfile.Max/4/len(one)) }
 	var peers, attrs strings.Builder
 	for i := range 10_000 {

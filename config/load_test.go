@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 // in writes files into a folder and moves there, so that places read as users
@@ -209,8 +210,9 @@ func TestOverriddenInOneFile(t *testing.T) {
 
 // Guesses cost time: a file of nonsense is still checked at once.
 func TestGuessesAreBounded(t *testing.T) {
+	lines := effort.Count(500, 50_000)
 	var text strings.Builder
-	for i := range 50_000 {
+	for i := range lines {
 		fmt.Fprintf(&text, "failover.x%d=\n", i)
 	}
 	in(t, map[string]string{"b.properties": text.String()})
@@ -218,7 +220,7 @@ func TestGuessesAreBounded(t *testing.T) {
 	src.File = "b.properties"
 	_, err := Load(src)
 	faults, _ := errors.AsType[Faults](err)
-	if len(faults) != 50_000 {
+	if len(faults) != lines {
 		t.Fatalf("%d faults, want one for each line", len(faults))
 	}
 	for i, f := range faults {

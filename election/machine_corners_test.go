@@ -8,6 +8,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 // A master that asks for a greater epoch, while one voter granted a greater one
@@ -194,7 +195,7 @@ func TestGreatestEpoch(t *testing.T) {
 	w = newWorld(t)
 	n = w.node(me, quorum(2), saved(election.State{MaxEpoch: heartbeat.MaxEpoch, Granted: heartbeat.MaxEpoch}))
 	o := w.node(low, quorum(2), saved(election.State{MaxEpoch: heartbeat.MaxEpoch, Granted: heartbeat.MaxEpoch}))
-	w.run(20 * down)
+	w.run(time.Duration(effort.Count(3, 20)) * down)
 	if n.state().Reigns() || o.state().Reigns() {
 		t.Error("the greatest epoch was granted twice")
 	}

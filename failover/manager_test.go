@@ -15,9 +15,10 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/failover"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
-var hours = flag.Float64("hours", 0.5, "virtual hours of the random test of managers")
+var hours = flag.Float64("hours", effort.Count(0.1, 0.5), "virtual hours of the random test of managers")
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 

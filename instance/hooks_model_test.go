@@ -19,10 +19,11 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/boottime"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 var (
-	programs    = flag.Int("programs", 1000, "random programs of TestHooksModel")
+	programs    = flag.Int("programs", effort.Count(100, 1000), "random programs of TestHooksModel")
 	programSeed = flag.Uint64("program", 1, "the first of them")
 )
 

@@ -1,7 +1,7 @@
 # Steps that test Go packages, simulations and models.
 
-# What the README tells everybody to run.
-step_test() { env -u SYSTEM_TESTS go test ./...; }
+# What the README tells everybody to run. Go would reuse the results of a run with the small counts.
+step_test() { env -u SYSTEM_TESTS go test -count=1 ./...; }
 
 # The packages with goroutines run under the race detector, and with their system tests.
 step_race() {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 // crawl is a link on which a copy of a megabyte takes two and a half seconds.
@@ -134,7 +135,8 @@ func TestALateAnswer(t *testing.T) {
 // not come back, neither from the instance that had it, whatever became of its
 // stream, nor by a new master that got its copy since.
 func TestDroppedAtOnce(t *testing.T) {
-	for after := time.Duration(0); after < 3*time.Millisecond; after += 200 * time.Microsecond {
+	step := time.Duration(effort.Count(1000, 200)) * time.Microsecond
+	for after := time.Duration(0); after < 3*time.Millisecond; after += step {
 		lab(t, 3, LabConfig{Seed: 1}, func(l *Lab, at []*Instance) {
 			a, b := at[0], at[1]
 			l.Fabric.SetLink(Link{Delay: 500 * time.Microsecond})

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 // lab runs a story on instances a, b, c …, of which a is the master.
@@ -90,7 +91,8 @@ func fill(t *testing.T, i *Instance, name string, n, size int) {
 // TestWriterDies: the master dies while it sends a snapshot; the next one sends
 // another.
 func TestWriterDies(t *testing.T) {
-	for _, after := range []time.Duration{0, 10 * time.Millisecond, 50 * time.Millisecond, 100 * time.Millisecond} {
+	delays := []time.Duration{0, 10 * time.Millisecond, 50 * time.Millisecond, 100 * time.Millisecond}
+	for _, after := range effort.Every(2, delays) {
 		t.Run(fmt.Sprint(after), func(t *testing.T) {
 			lab(t, 2, LabConfig{Seed: 1}, func(l *Lab, at []*Instance) {
 				fill(t, at[0], "async", 8000, 200) // more than the ring

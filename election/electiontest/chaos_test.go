@@ -9,10 +9,12 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 var (
-	hours  = flag.Float64("hours", 0.1, "virtual hours of chaos for each mode")
+	hours  = flag.Float64("hours", effort.Count(0.05, 0.1), "virtual hours of chaos for each mode")
 	seed   = flag.Uint64("seed", 1, "first seed")
 	rounds = flag.Int("rounds", 10, "rounds of chaos and calm in one run")
 )

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 // commitCluster is a cluster that commits by a quorum. "w" and "v" keep no copy.
@@ -71,7 +73,7 @@ func (c commitCluster) chaos(seed uint64, durable, damage bool) *Scenario {
 // TestCommitChaos: on disk, no committed record is lost and no master warns of a loss (S18, S19). In memory, and
 // with damaged disks, each loss is reported (S13), also of what a fence has committed in an asynchronous cache.
 func TestCommitChaos(t *testing.T) {
-	for n, c := range commitClusters {
+	for n, c := range effort.Every(4, commitClusters) {
 		kinds := []string{"disk", "damaged", "memory", "fenced"}
 		if *hours < 2 { // that is less than one run for each kind, so the clusters take the kinds in turn
 			kinds = []string{kinds[n%len(kinds)]}

@@ -6,18 +6,20 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 // TestFoundingChaos plays clusters that init has made. Machines join behind splits, are installed anew, renamed and
 // removed. There is never a second master (S1), and no committed record is lost (S18).
 func TestFoundingChaos(t *testing.T) {
 	const onDisk = "\ncache sync\ndurable true"
-	for _, f := range []fleet{
+	for _, f := range effort.Every(4, []fleet{
 		{"three", "quorum 2" + onDisk, "votes=1 votes=1 votes=1", 3},
 		{"a witness", "quorum 2" + onDisk, "votes=1 votes=1 witness", 3},
 		{"five", "quorum 3" + onDisk, "votes=1 votes=1 votes=1 votes=1 votes=1", 5},
 		{"a database", "quorum 2\nstore true" + onDisk, "votes=1 votes=1", 2},
-	} {
+	}) {
 		t.Run(f.name, func(t *testing.T) {
 			sum := new(total)
 			inParallel(t, int(*hours*2+0.999), f.lifeAfterInit, sum.add)

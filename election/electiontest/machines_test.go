@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 // fleet is a cluster whose machines are replaced. Each word of slots is a place for one machine, with the options
@@ -32,7 +34,7 @@ var fleets = []fleet{
 // a second master (S1), no committed record is lost (S18), the cluster is not stuck (L5), and the voters come to rest
 // (L6).
 func TestMachinesChaos(t *testing.T) {
-	for _, f := range fleets {
+	for _, f := range effort.Every(4, fleets) {
 		t.Run(f.name, func(t *testing.T) {
 			sum := new(total)
 			inParallel(t, int(*hours*2+0.999), f.life, sum.add)

@@ -3,6 +3,8 @@ package electiontest
 import (
 	"fmt"
 	"testing"
+
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 // TestSlowDisks has the lease of init, and every combination of healthy and slow disks.
@@ -18,7 +20,7 @@ func TestSlowDisks(t *testing.T) {
 		{"power cut", "node c", "6s crash all\n7s start all\n38s expect one"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			for i := range 64 {
+			for i := 0; i < 64; i += effort.Count(19, 1) {
 				disks := fmt.Sprintf("5s slowdisk a %s\n5s slowdisk b %s\n5s slowdisk c %s",
 					syncs[i%4], syncs[i/4%4], syncs[i/16])
 				sc := parse("seed %d\n%s%s\n0s start all\n5s expect master a\n%s\n%s\n39s expect promotions 2",

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 // stoppedClusters are the clusters of the tests in this file. The master is a, and the lease is one second.
@@ -29,7 +31,7 @@ func running(cluster string, seed uint64, story string) *Scenario {
 func TestStopOfAllIsPlanned(t *testing.T) {
 	for name, cluster := range stoppedClusters {
 		t.Run(name, func(t *testing.T) {
-			for seed := range uint64(18) {
+			for seed := range effort.Count[uint64](3, 18) {
 				sc := running(cluster, seed, "32s expect gone all\n32s expect at-most demoted 0")
 				rng := rand.New(rand.NewPCG(seed, 0))
 				spread := []time.Duration{1, 20 * time.Millisecond, 500 * time.Millisecond}[seed%3]

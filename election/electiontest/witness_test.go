@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/test/effort"
 	"github.com/interlok-ha/interlok-ha/witness"
 )
 
@@ -46,7 +47,7 @@ func withStore(sc *Scenario, faults string) *Scenario {
 // TestStoreChaos: whatever the store does, there is one master at most; and one
 // while the machines hear each other, whatever the store does meanwhile.
 func TestStoreChaos(t *testing.T) {
-	for _, c := range []struct {
+	for _, c := range effort.Every(4, []struct {
 		mode   Mode
 		faults string
 	}{
@@ -62,7 +63,7 @@ func TestStoreChaos(t *testing.T) {
 		{lookers(), "ok"},
 		{lookers(), "ok slow hang gone cut:a cut:b"},
 		{lookers(), "ok stall stall failover! cut:a"},
-	} {
+	}) {
 		t.Run(c.mode.Name+": "+c.faults, func(t *testing.T) {
 			sum := new(total)
 			inParallel(t, int(*storeHours*2+0.999), func(seed uint64) *Scenario {
@@ -95,7 +96,7 @@ func TestStoreRules(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			shown := uint64(0)
-			inParallel(t, 20, func(seed uint64) *Scenario {
+			inParallel(t, effort.Count(2, 20), func(seed uint64) *Scenario {
 				return parse("seed %d\nquorum 2\nstore true\noff relay\nnet drift=0.001\n%s", seed, c.text)
 			}, func(*Report) {})
 			for seed := uint64(1); shown == 0 && seed <= 200; seed++ {

@@ -10,12 +10,13 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 // TestRandomInputs: whatever comes in whatever order, the same inputs give the
 // same outputs, and no output contradicts itself.
 func TestRandomInputs(t *testing.T) {
-	for seed := range uint64(100) {
+	for seed := range effort.Count[uint64](6, 100) {
 		r := rand.New(rand.NewPCG(seed, 5))
 		c := config()
 		if seed%3 == 0 {

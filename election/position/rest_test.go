@@ -11,6 +11,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 // mail is a ping on its way.
@@ -122,7 +123,7 @@ func (l *line) run(end time.Duration) {
 // TestComesToRest: from whatever places, slaves that are configured and slaves
 // that are allotted come to stand at 1…n, and stay there. PROTOCOL.md §11.4.
 func TestComesToRest(t *testing.T) {
-	for seed := range uint64(500) {
+	for seed := range effort.Count[uint64](30, 500) {
 		l := newLine(t, seed)
 		end := 30 * every
 		l.run(end)

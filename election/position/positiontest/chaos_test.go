@@ -4,10 +4,12 @@ import (
 	"flag"
 	"strings"
 	"testing"
+
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 var (
-	runs  = flag.Int("runs", 0, "seeds for each mix of instances; 0 = one, and clusters of up to 4")
+	runs  = flag.Int("runs", 0, "seeds for each mix of instances; 0 = one, and only small clusters")
 	first = flag.Uint64("seed", 1, "first seed")
 )
 
@@ -16,7 +18,7 @@ func chaos(t *testing.T, faults Faults, most int) {
 	t.Helper()
 	seeds := *runs
 	if seeds == 0 {
-		seeds, most = 1, 4
+		seeds, most = 1, effort.Count(3, 4)
 	}
 	bad := 0
 	checked := map[string]int{}
@@ -45,7 +47,7 @@ func chaos(t *testing.T, faults Faults, most int) {
 	}
 	t.Log("checked:", checked)
 	for _, check := range []string{"settle", "takeover", "handover", "heal"} {
-		if checked[check] < 3 && (check != "heal" || faults&(Partitions|Losses) != 0) {
+		if checked[check] < effort.Count(1, 3) && (check != "heal" || faults&(Partitions|Losses) != 0) {
 			t.Errorf("%q was checked %d times: this test finds nothing", check, checked[check])
 		}
 	}

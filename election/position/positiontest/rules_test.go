@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/election/position"
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 const sec = time.Second
@@ -102,6 +103,9 @@ func TestRules(t *testing.T) {
 		{"who was frozen listens anew", position.RuleStall, "exit", 40, random(3, 1, Freezes)},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
+			if tt.rule == position.RuleStall {
+				effort.Bulky(t) // Few of its long random scenarios need the rule.
+			}
 			failed := false
 			for seed := range uint64(tt.seeds) {
 				sc := tt.sc(seed)
@@ -113,6 +117,9 @@ func TestRules(t *testing.T) {
 				}
 				sc.Off = tt.rule
 				failed = Run(sc).Failed(tt.check)
+				if failed && !effort.Thorough() {
+					break
+				}
 			}
 			if !failed {
 				t.Errorf("without the rule the check %q holds as well", tt.check)

@@ -19,6 +19,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 func define(name string, code part, options ...flow.Option) *flow.Workflow[int, int] {
@@ -252,6 +253,7 @@ func TestFencedStepOfTheHooksIsNamedAndCanTimeOut(t *testing.T) {
 }
 
 func TestWaitingRunsHoldNothingAndLeaveRoomForAChild(t *testing.T) {
+	effort.Bulky(t)
 	synctest.Test(t, func(t *testing.T) {
 		const paid = flow.Signal[int]("paid")
 		child := define("c", seq())

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/flow"
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 // pageBytes is the size of a large result. The time of these tests follows the bytes that they store.
@@ -75,6 +76,9 @@ func TestRunsThatOutgrowTheMemoryTogetherAllEnd(t *testing.T) {
 		"with collectors":  {seq(collect, collect, collect, collect), 64, ""},
 		"with a hand-over": {fetching(4, 2*time.Second), 64, handsOver},
 	} {
+		if c.fault == "" && !effort.Thorough() {
+			continue
+		}
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l, ended := crowd(t, runs, c.concurrency, c.code, child, page)
@@ -97,6 +101,7 @@ func TestRunsThatOutgrowTheMemoryTogetherAllEnd(t *testing.T) {
 }
 
 func TestOlderRunsThatPollLetTheOthersEnd(t *testing.T) {
+	effort.Bulky(t)
 	for _, every := range []time.Duration{time.Second / 2, 30 * time.Second} {
 		t.Run(every.String(), func(t *testing.T) { outgrowBehindPollers(t, every) })
 	}

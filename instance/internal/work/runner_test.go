@@ -21,10 +21,11 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/failover"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/test/effort"
 	"github.com/interlok-ha/interlok-ha/workload"
 )
 
-var seeds = flag.Uint64("seeds", 60, "random schedules of TestOneCommandRuns")
+var seeds = flag.Uint64("seeds", effort.Count[uint64](10, 60), "random schedules of TestOneCommandRuns")
 
 // longStart is more than a start of COMMAND takes in the tests below, with the
 // end of the one before it and what its hooks told.
