@@ -33,7 +33,8 @@ func TestOutcomesOfTheHTTPSample(t *testing.T) {
 }
 
 func TestOutcomesOfTheKafkaSample(t *testing.T) {
-	compareOutcomes(t, userProgram{name: "kafka", since: release050, modules: []string{"profiler/franz"}}, func(r *trial) {
+	consumer := userProgram{name: "kafka", since: release050, modules: []string{"profiler/franz"}}
+	compareOutcomes(t, consumer, func(r *trial) {
 		r.post("/records", "kettle")
 		r.post("/records", "")
 		r.awaitEnd("orders/0/1")

@@ -14,15 +14,17 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
-// BenchmarkParallelParcels measures a request that sends 200 fenced mails at once, with a master and a slave that commit
-// on disk. The versions take turns, and it reports the median of each.
+// BenchmarkParallelParcels measures a request that sends 200 fenced mails at once, with a master and a slave that
+// commit on disk. The versions take turns, and it reports the median of each.
 func BenchmarkParallelParcels(b *testing.B) {
 	p := userProgram{name: "wrapped", settings: []string{"failover.quorum=2"}}
 	start := func(source, binary string) *trial {
 		r := newTrial(b, p, binary, []string{p.build(b, source, binary)})
 		r.cluster.Run(lab.Run{Name: "b", Program: []string{binary, "run"}, Set: []string{"failover.candidate=false"}})
 		r.start()
-		r.instance.WaitStatus("a slave in sync", time.Minute, func(s admin.Status) bool { return len(s.Cache.InSync) == 1 })
+		r.instance.WaitStatus("a slave in sync", time.Minute, func(s admin.Status) bool {
+			return len(s.Cache.InSync) == 1
+		})
 		return r
 	}
 	trials := map[string]*trial{}
@@ -35,8 +37,8 @@ func BenchmarkParallelParcels(b *testing.B) {
 	times := map[string][]time.Duration{}
 	for n := 0; b.Loop(); n++ {
 		for name, r := range trials {
-			began := time.Now()
-			response, err := r.send(b.Context(), "/newsletters?count=200", "", []string{fmt.Sprint("Message-Id: n-", n)})
+			headers, began := []string{fmt.Sprint("Message-Id: n-", n)}, time.Now()
+			response, err := r.send(b.Context(), "/newsletters?count=200", "", headers)
 			if !strings.HasPrefix(response, "200 ") {
 				b.Fatalf("%s answers %s, %v", name, response, err)
 			}
