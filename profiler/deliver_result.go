@@ -1,19 +1,21 @@
 package profiler
 
 import (
-	"bytes"
 	"encoding"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
 	"sync"
+
+	"github.com/interlok-ha/interlok-ha/internal/storedjson"
 )
 
 // This file makes sure that the result of an effect never changes in silence on its way through JSON.
 
-// encodeResult returns the JSON of a result, and replaces the result by what a later delivery will read. After an error
-// the result is unchanged.
+// encodeResult returns the JSON of a result, and replaces the result by what a later delivery will read. The result is
+// unchanged after an error, and if its MarshalJSON adds a field, because programs for 0.5.0 get the original then.
 func encodeResult[T any](result *T) ([]byte, error) {
 	if actual := reflect.TypeOf(*result); actual != nil && actual != reflect.TypeFor[T]() { // T is an interface
 		if err := checkResultType(actual); err != nil {
@@ -24,22 +26,24 @@ func encodeResult[T any](result *T) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	stored, err := decodeResult[T](b)
-	if err != nil {
+	switch stored, skipped, err := storedjson.Decode[T](b); {
+	case err != nil:
 		return nil, fmt.Errorf("its JSON cannot be read back: %w", err)
+	case !skipped:
+		*result = stored
+	case !storedjson.RoundTrips[T](b):
+		return nil, errors.New("its JSON cannot be read back, because its MarshalJSON writes what its exported " +
+			"fields lack; give the type an UnmarshalJSON")
 	}
-	*result = stored
 	return b, nil
 }
 
-// decodeResult decodes a stored result. A field that T lacks is an error, because it was renamed or removed.
-func decodeResult[T any](b []byte) (result T, err error) {
-	if bytes.IndexByte(b, '{') < 0 {
-		err = json.Unmarshal(b, &result)
-	} else {
-		d := json.NewDecoder(bytes.NewReader(b))
-		d.DisallowUnknownFields()
-		err = d.Decode(&result)
+// decodeResult decodes a stored result. A field that T neither has nor computes is an error, because it was renamed or
+// removed.
+func decodeResult[T any](b []byte) (T, error) {
+	result, skipped, err := storedjson.Decode[T](b)
+	if skipped {
+		err = storedjson.CheckSkipped[T](b)
 	}
 	if err != nil {
 		return *new(T), err

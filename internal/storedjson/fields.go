@@ -1,4 +1,4 @@
-package flow
+package storedjson
 
 import (
 	"bytes"
@@ -30,7 +30,7 @@ func checkFields(stored any, t reflect.Type) (err error) {
 	case t.Kind() == reflect.Pointer:
 		return checkFields(stored, t.Elem())
 	case reflect.PointerTo(t).Implements(reflect.TypeFor[json.Marshaler]()):
-		return checkRenamed(stored, rewritten(stored, t))
+		return compareFields(stored, rewritten(stored, t), renamed)
 	case t.Kind() == reflect.Struct:
 		for _, name := range slices.Sorted(maps.Keys(object)) {
 			field := fieldType(t, name)
@@ -83,22 +83,30 @@ func rewritten(stored any, t reflect.Type) any {
 	return treeOf(b)
 }
 
-// checkRenamed returns an error if a type now writes another field in place of a stored one. A field that is merely
-// absent is no error, because a method may add it only at times.
-func checkRenamed(stored, now any) (err error) {
+// renamed returns a stored field in whose place a type now writes another one, or "". A field that is merely absent
+// does not count, because a method may add it only at times.
+func renamed(stored, now map[string]any) string {
+	if onlyIn(now, stored) == "" {
+		return ""
+	}
+	return onlyIn(stored, now)
+}
+
+// compareFields returns an error if lostIn names a field for a pair of objects in two trees.
+func compareFields(stored, now any, lostIn func(stored, now map[string]any) string) (err error) {
 	switch stored := stored.(type) {
 	case []any:
 		now, _ := now.([]any)
 		for i := range min(len(stored), len(now)) {
-			err = cmp.Or(err, checkRenamed(stored[i], now[i]))
+			err = cmp.Or(err, compareFields(stored[i], now[i], lostIn))
 		}
 	case map[string]any:
 		now, _ := now.(map[string]any)
-		if lost := onlyIn(stored, now); lost != "" && onlyIn(now, stored) != "" {
+		if lost := lostIn(stored, now); lost != "" {
 			return unknownField(lost)
 		}
 		for name, value := range stored {
-			err = cmp.Or(err, checkRenamed(value, now[name]))
+			err = cmp.Or(err, compareFields(value, now[name], lostIn))
 		}
 	}
 	return err

@@ -1,0 +1,61 @@
+// Package storedjson reads the values of workflows and the results of effects, so that no field is lost in silence.
+package storedjson
+
+import (
+	"bytes"
+	"encoding/json"
+	"reflect"
+)
+
+// Decode reads a stored value. A field that T lacks is an error, because it would be lost without a trace if it was
+// only renamed. That does not apply to the fields which a MarshalJSON method may have added. skipped reports whether
+// there were such fields.
+func Decode[T any](b []byte) (v T, skipped bool, err error) {
+	if bytes.IndexByte(b, '{') < 0 { // it has no fields, and a Decoder would allocate 2 KiB for it
+		err = json.Unmarshal(b, &v)
+		return v, false, err
+	}
+	dec := json.NewDecoder(bytes.NewReader(b))
+	dec.DisallowUnknownFields()
+	if err = dec.Decode(&v); err == nil || !addsFields(reflect.TypeFor[T](), map[reflect.Type]bool{}) {
+		return v, false, err
+	}
+	v = *new(T)
+	if err = json.Unmarshal(b, &v); err == nil {
+		err = checkFields(treeOf(b), reflect.TypeFor[T]())
+	}
+	return v, err == nil, err
+}
+
+// RoundTrips reports whether a T that is read from b encodes to the same JSON.
+func RoundTrips[T any](b []byte) bool {
+	return reflect.DeepEqual(treeOf(b), rewritten(json.RawMessage(b), reflect.TypeFor[T]()))
+}
+
+// CheckSkipped returns an error if b has a field that a T which is read from it does not write again.
+func CheckSkipped[T any](b []byte) error {
+	stored, now := treeOf(b), rewritten(json.RawMessage(b), reflect.TypeFor[T]())
+	return compareFields(stored, now, onlyIn)
+}
+
+// addsFields reports whether a part of t has the method MarshalJSON, and is read without UnmarshalJSON.
+func addsFields(t reflect.Type, seen map[reflect.Type]bool) bool {
+	if seen[t] || reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()) {
+		return false
+	}
+	if seen[t] = true; reflect.PointerTo(t).Implements(reflect.TypeFor[json.Marshaler]()) {
+		return true
+	}
+	switch t.Kind() {
+	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
+		return addsFields(t.Elem(), seen)
+	case reflect.Struct:
+		for field := range t.Fields() {
+			if addsFields(field.Type, seen) {
+				return true
+			}
+		}
+	default:
+	}
+	return false
+}

@@ -1,0 +1,70 @@
+package profiler_test
+
+import (
+	"context"
+	"fmt"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/profiler"
+)
+
+type (
+	// price adds a computed field to its JSON, and barePrice is its next version, which lacks the currency.
+	price struct {
+		Cents    int
+		Currency string
+	}
+	barePrice struct{ Cents int }
+	// sealedPrice writes an unexported field, and panics without it.
+	sealedPrice struct{ cents *int }
+	// hiddenPrice writes an unexported field, which would come back as zero.
+	hiddenPrice struct{ cents int }
+)
+
+func (p price) MarshalJSON() ([]byte, error) {
+	return fmt.Appendf(nil, `{"Cents":%d,"Currency":%q,"Whole":%d}`, p.Cents, p.Currency, p.Cents/100), nil
+}
+
+func (p barePrice) MarshalJSON() ([]byte, error) {
+	return fmt.Appendf(nil, `{"Cents":%d,"Whole":%d}`, p.Cents, p.Cents/100), nil
+}
+
+func (p sealedPrice) MarshalJSON() ([]byte, error) {
+	return fmt.Appendf(nil, `{"c":%d}`, *p.cents), nil
+}
+func (p hiddenPrice) MarshalJSON() ([]byte, error) { return fmt.Appendf(nil, `{"c":%d}`, p.cents), nil }
+
+// quote makes a delivery that fails after an effect with this result.
+func quote[T any](t *testing.T, p *profiler.Profiler, result T) (got T, ran bool, err error) {
+	_ = p.Workflow("orders").Deliver(t.Context(), "o-17", func(ctx context.Context) error {
+		got, err = profiler.Effect(ctx, "quote", "", func(context.Context, string) (T, error) {
+			ran = true
+			return result, nil
+		})
+		return errClosed
+	})
+	return got, ran, err
+}
+
+func wantStored[T comparable](t *testing.T, result T, stored bool) {
+	t.Helper()
+	p := inMemory()
+	for _, runs := range []bool{true, !stored} {
+		if got, ran, err := quote(t, p, result); got != result || ran != runs || err != nil {
+			t.Errorf("%T: got %v and %v, and the effect has run: %v", result, got, err, ran)
+		}
+	}
+}
+
+func TestResultWithAddedFieldsIsStoredOnlyIfItComesBackWhole(t *testing.T) {
+	wantStored(t, price{1999, "EUR"}, true)
+	wantStored(t, hiddenPrice{1999}, false)
+	wantStored(t, sealedPrice{new(1999)}, false)
+}
+
+func TestMarshalJSONHidesNoRemovedField(t *testing.T) {
+	p := inMemory()
+	_, _, _ = quote(t, p, price{1999, "EUR"})
+	_, _, err := quote(t, p, barePrice{})
+	wantText(t, err, `unknown field "Currency"`)
+}
