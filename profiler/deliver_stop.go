@@ -16,7 +16,7 @@ import (
 //   - A refused Deliver returns only when the program gets its signal, or its context ends. A broker then counts one
 //     delivery. Adapters, deliveries inside another one, and programs with package ha do not wait.
 //   - If the workflow has a [Step.Resume], that gets a refused message on the next master, although no handler has
-//     seen it before.
+//     seen it before. It also gets one whose context had ended before the call, as it may after the signal.
 func Graceful() StepOption { return func(s *Step) { s.grace = wholeStop } }
 
 const (

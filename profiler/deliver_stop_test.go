@@ -107,10 +107,12 @@ func TestRefusedMessageIsKeptForResume(t *testing.T) {
 		l.Drain(time.Second)
 		work, handOver := context.WithCancelCause(context.WithValue(t.Context(), ledger.HandoverKey{}, errHandover))
 		handOver(errHandover)
+		signalled, signal := context.WithCancel(t.Context())
+		signal()
 		for _, err := range []error{
 			p.Workflow("orders").Deliver(t.Context(), "default", succeed),
 			p.Workflow("orders", graceful...).Deliver(work, "embedded", succeed),
-			p.Workflow("orders", graceful...).Deliver(t.Context(), "graceful", succeed),
+			p.Workflow("orders", graceful...).Deliver(signalled, "graceful", succeed),
 			p.Workflow("orders", graceful...).Deliver(t.Context(), "no room", succeed),
 			p.Workflow("audit", graceful...).Deliver(t.Context(), "no Resume", succeed),
 		} {

@@ -1,6 +1,7 @@
 package messages
 
 import (
+	"context"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
@@ -23,7 +24,13 @@ func (a *API) LooseEnds() []admin.Finding {
 }
 
 // FindLooseEnds lets a new master find the loose ends of earlier terms. No delivery waits for it.
-func (a *API) FindLooseEnds() { a.cfg.Ledger.FindLooseEnds(a.looseKeys) }
+func (a *API) FindLooseEnds(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, readPatience)
+	defer cancel()
+	if a.cfg.Cache.AwaitSlaves(ctx) == nil { // until then, the last writes of the previous master may be hidden
+		a.cfg.Ledger.FindLooseEnds(a.looseKeys)
+	}
+}
 
 // Acknowledge ends the advice about loose ends, also for later masters. It does nothing on a slave.
 func (a *API) Acknowledge() { a.cfg.Ledger.Acknowledge(a.looseKeys) }

@@ -67,7 +67,7 @@ func TestLooseEndsLastUntilTheyAreRetriedOrAcknowledged(t *testing.T) {
 			wantPart(t, m.LooseEnds(), advice)
 			wantPart(t, m.listed(delivery.StateUnfinished), listed)
 			m.cfg.Ledger.Open()
-			m.FindLooseEnds()
+			m.FindLooseEnds(t.Context())
 		}
 	}
 	inThisTermAndTheNext("(and 1 more)", "[o-1 o-2]")
