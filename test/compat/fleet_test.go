@@ -25,10 +25,11 @@ type fleet struct {
 	programs map[string]string
 }
 
-func newFleet(t *testing.T, quorum int) *fleet {
+func newFleet(t *testing.T, quorum int, settings ...string) *fleet {
 	// A busy machine keeps a lease of 2 s.
-	c := lab.New(t, fmt.Sprint("failover.quorum=", quorum), "failover.cache.commit=disk",
+	settings = append(settings, fmt.Sprint("failover.quorum=", quorum), "failover.cache.commit=disk",
 		"failover.delay=100ms", "failover.retries=20", "failover.alone.wait=0")
+	c := lab.New(t, settings...)
 	return &fleet{Cluster: c, t: t, running: map[string]*lab.Instance{}, programs: map[string]string{}}
 }
 

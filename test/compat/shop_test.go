@@ -11,12 +11,16 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
 // shopVerb is the argument that makes the test's program a shop.
 const shopVerb = "compat-shop"
+
+// rememberingWorkflow is the one workflow of the shop that has the option Remember.
+const rememberingWorkflow = "payments"
 
 // shop delivers one order, and prints its effects and its end. shipping says how the second effect ends: it "works",
 // "fails", is "refused" for good, or "crashes" the program.
@@ -30,7 +34,11 @@ func shop(workflow, id, shipping string) {
 		fmt.Println("charge", key)
 		return rand.Text(), nil
 	}
-	err = p.Workflow(workflow).Deliver(context.Background(), id, func(ctx context.Context) error {
+	var options []profiler.StepOption
+	if workflow == rememberingWorkflow {
+		options = append(options, profiler.Remember(72*time.Hour))
+	}
+	err = p.Workflow(workflow, options...).Deliver(context.Background(), id, func(ctx context.Context) error {
 		receipt, err := profiler.Effect(ctx, "charge", "", charge)
 		if err != nil {
 			return err

@@ -11,5 +11,5 @@
 //
 // TestMessages measures whole messages in a cluster of three, beside a row for each message in PostgreSQL with a
 // synchronous standby. It needs PostgreSQL's programs, and a disk under TMPDIR. With -sustain=10m, TestSustained keeps
-// up the full rate for that long.
+// up the full rate for that long. With -archive=10m, TestRemember does so with profiler.Remember.
 package hooks

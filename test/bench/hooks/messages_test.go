@@ -37,6 +37,8 @@ func TestMain(m *testing.M) {
 type system struct {
 	turn      func(load) result
 	processes func() []int
+	// fillTo adds done messages to a database until it has so many.
+	fillTo func(messages int)
 }
 
 // cpu returns the processor time that each process of the system has used.

@@ -78,8 +78,8 @@ func effects(ctx context.Context, o *parcel, n int) (err error) {
 }
 
 // delivered is the README's example.
-func delivered(p *profiler.Profiler) handler {
-	orders := p.Workflow("orders")
+func delivered(p *profiler.Profiler, options ...profiler.StepOption) handler {
+	orders := p.Workflow("orders", options...)
 	return func(ctx context.Context, o *parcel, l *load) error {
 		return orders.Deliver(ctx, o.id, func(ctx context.Context) error { return effects(ctx, o, l.Effects) })
 	}
@@ -112,6 +112,7 @@ func requested(p *profiler.Profiler) handler {
 // turns returns the function that plays a turn with the profiler.
 func turns(p *profiler.Profiler) func(load) result {
 	handlers := map[string]handler{useDeliver: delivered(p), useMiddleware: requested(p)}
+	handlers[useRemember] = delivered(p, profiler.Remember(72*time.Hour))
 	handlers[useWrap], handlers[useCommitted] = wrapped(p), wrapped(p)
 	s := source{handle: func(ctx context.Context, o *parcel, l *load) error { return handlers[l.Use](ctx, o, l) }}
 	return func(l load) result {
