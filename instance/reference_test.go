@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/test/manual"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
@@ -21,7 +22,10 @@ func TestReference(t *testing.T) {
 	c, addr := newCluster(t), system.FreeAddr(t)
 	const calm = "failover.retries=20" // a lease that a busy machine keeps
 	a := c.start("a", func(ctx context.Context, m *Master) error {
-		err := m.Profiler().Workflow("orders").Do(ctx, "o-1", func(context.Context) error { return nil })
+		succeed := func(context.Context) error { return nil }
+		// Its promise has metrics even if the delivery finds no slave.
+		_ = m.Profiler().Workflow("payments", profiler.Remember(time.Hour)).Deliver(ctx, "p-1", succeed)
+		err := m.Profiler().Workflow("orders").Do(ctx, "o-1", succeed)
 		<-ctx.Done()
 		return err
 	}, calm, "failover.admin.listen="+addr, "com.adaptris.profiler.plugin.factory=failover,metrics")

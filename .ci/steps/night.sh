@@ -25,6 +25,8 @@ step_hooksmodel() {
 		-programs="$(day_night 10000 1000000)" -program="$FIRST_SEED"
 	go test -count=1 -timeout=3h ./profiler -run 'TestDeliveriesModel$' \
 		-histories="$(day_night 1000 20000)" -history="$FIRST_SEED"
+	go test -count=1 -timeout=3h ./mirror -run 'TestDeliveriesModel$' \
+		-histories="$(day_night 30 2000)" -history="$FIRST_SEED"
 }
 
 # Random programs of workflows, and a chain of 10,000 generations.

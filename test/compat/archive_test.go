@@ -4,12 +4,12 @@ package compat
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
+	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
@@ -46,11 +46,10 @@ func TestArchiveSurvivesGoingBackAndAnImport(t *testing.T) {
 	f.restart(now, "a")
 	expectText("0.5.0 or earlier has evicted", "status", "-o", "json")
 
-	export := filepath.Join(f.Dir, "export")
-	check(os.WriteFile(export, []byte(f.do("a", "cache", "export")), 0o600))
+	export := f.do("a", "cache", "export")
 	f = newFleet(t, 1, twoRecords)
 	f.restart(now, "a")
-	f.do("a", "cache", "import", export)
+	must(admin.NewClient(f.Socket("a")).CacheImport(t.Context(), "", []byte(export), time.Minute))
 	expectText("remember/72h0m0s/"+rememberingWorkflow, "cache", "stats")
 	expectText("archived", "messages", "show", "done")
 	for id, end := range map[string]string{"done": "done", "refused": "permanent"} {
