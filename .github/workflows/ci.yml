@@ -1,4 +1,4 @@
-# Each change passes .ci/run. A tag like v0.5.0 also makes a release: packages, wheel, image, checksums.
+# Each change passes .ci/run. A tag like v0.6.0 also makes a release: packages, wheel, image, checksums, adapters' tags.
 name: CI
 on:
   push:
@@ -64,5 +64,9 @@ jobs:
             docker push "$image-$arch"
           done
           docker buildx imagetools create --tag "$image" "$image-amd64" "$image-arm64"
+      - name: Adapters
+        run: |
+          tags=$(bash packaging/tag-adapters.sh "$GITHUB_REF_NAME")
+          xargs git push --atomic origin <<<"$tags"
       - name: Release
         run: gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes release/*

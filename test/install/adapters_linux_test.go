@@ -56,3 +56,35 @@ func TestAdapters(t *testing.T) {
 		})
 	}
 }
+
+// After a release, `go get` finds each adapter by its tag, and with it the core of that release.
+func TestTaggedAdapters(t *testing.T) {
+	system.Test(t)
+	const core, release = "github.com/interlok-ha/interlok-ha", "v0.99.0"
+	origin := t.TempDir()
+	command(t, "../..", "git", "clone", "-q", "--no-tags", ".", origin)
+	command(t, origin, "git", "tag", release)
+	tags := command(t, origin, "bash", "packaging/tag-adapters.sh", release)
+	adapters, err := filepath.Glob("../../profiler/*/go.mod")
+	if err != nil || len(strings.Fields(tags)) != len(adapters) {
+		t.Fatalf("the adapters %q have got the tags %q: %v", adapters, tags, err)
+	}
+	first := command(t, origin, "git", "show-ref", "--tags")
+	command(t, origin, "bash", "packaging/tag-adapters.sh", release)
+	if again := command(t, origin, "git", "show-ref", "--tags"); again != first {
+		t.Errorf("a repeated job moves the tags from\n%s\nto\n%s", first, again)
+	}
+
+	fromClone(t)
+	t.Setenv("GIT_CONFIG_KEY_0", "url.file://"+origin+".insteadOf")
+	for _, adapter := range []string{core + "/profiler/franz", core + "/profiler/natshook"} {
+		dir := t.TempDir()
+		command(t, dir, "go", "mod", "init", "example.com/try")
+		command(t, dir, "go", "get", adapter)
+		for _, module := range []string{core, adapter} {
+			if got := command(t, dir, "go", "list", "-m", "-f", "{{.Version}}", module); got != release {
+				t.Errorf("go get %s selects %s of %s, want %s", adapter, got, module, release)
+			}
+		}
+	}
+}
