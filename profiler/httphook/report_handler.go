@@ -31,9 +31,10 @@ func ID(r *http.Request) string {
 
 // setID adds the header with the message's id to a request, unless the request already has one.
 func setID(r *http.Request, id string) {
+	isControl := func(c rune) bool { return c < ' ' && c != '\t' || c == 0x7f }
 	switch {
 	case id == "" || ID(r) != "":
-	case strings.Trim(id, " \t") != id || strings.ContainsFunc(id, func(c rune) bool { return c < ' ' && c != '\t' || c == 0x7f }):
+	case strings.Trim(id, " \t") != id || strings.ContainsFunc(id, isControl):
 		r.Header.Set(EscapedHeader, url.PathEscape(id))
 	default:
 		r.Header.Set(Header, id)
@@ -63,7 +64,8 @@ func setID(r *http.Request, id string) {
 //
 // A handler that has written nothing has given up if its context has ended and it can have noticed that: it has used
 // the context's Done, or got an error from its Err or from the request's body. It is then Failed, and the response is
-// 503. What a step does with the context that it is given does not count if the step completes.
+// 503. What a step does with the context that it is given does not count if the step completes. A step that cannot
+// report an error has to complete before that context ends.
 //
 // Echo writes the error of a handler only after its middleware has returned. Such a failure is reported as a second
 // attempt before it is sent, so that the message is no longer done.
