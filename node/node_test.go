@@ -82,8 +82,9 @@ func settings(t *testing.T, sets ...string) *config.Settings {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	// A pause that is longer than the delay makes a starting instance begin to listen anew.
 	s, err := config.Load(config.Source{Hostname: "a", Sets: append(sets, "failover.cluster=node", "failover.interface=lo",
-		"failover.port=27131", "failover.delay=100", "failover.retries=10", "failover.state.dir="+dir)})
+		"failover.port=27131", "failover.delay=500", "failover.retries=3", "failover.state.dir="+dir)})
 	if err != nil {
 		t.Fatal(err)
 	}
