@@ -79,7 +79,7 @@ const (
 	AdviceTimerDiffers = "timer-differs" // a timer does not behave as it would outside the cluster
 	AdviceSystemdSlow  = "systemd-slow"  // systemd was slow to accept a request
 
-	AdviceUnfinished     = "unfinished"      // a delivery hangs, is half done, or was given up half done
+	AdviceUnfinished     = "unfinished"      // a delivery hangs, may be half done, or was refused by a stop
 	AdviceRetentionShort = "retention-short" // finished runs or messages are evicted within an hour
 
 	// AdviceSourceMissing says that a consumer waits for a topic or stream that it has never read.
@@ -318,7 +318,7 @@ var problemTable = []ProblemEntry{
 		Meaning: "Hardly any more messages may be in flight, or the service does not take up messages that were " +
 			"left in flight: for 45 seconds, for 15 minutes while it processes one of them, or at once after a " +
 			"split. The message of an adapter counts only if a publish is in doubt. " +
-			"Or a message that `Resume` or `Consume` tries again has failed for a minute.",
+			"Or a message that `Resume` or `Consume` tries again has failed for a minute, or one owes an undo.",
 		Remedy: "Ask the receivers of the steps under `DOUBT` in `interlok-ha messages ls --state in-flight`. " +
 			"Then deliver each message again, " +
 			"end it with `interlok-ha messages cancel ID`, or raise `failover.cache.max.in.flight`.",

@@ -129,7 +129,7 @@ groups:
             The instances have not agreed on the voters yet.
             Start the remaining instances, or set `failover.voters`.
             {{- else if eq $labels.code "in-flight" -}}
-            Hardly any more messages may be in flight, or the service does not take up messages that were left in flight: for 45 seconds, for 15 minutes while it processes one of them, or at once after a split. The message of an adapter counts only if a publish is in doubt. Or a message that `Resume` or `Consume` tries again has failed for a minute.
+            Hardly any more messages may be in flight, or the service does not take up messages that were left in flight: for 45 seconds, for 15 minutes while it processes one of them, or at once after a split. The message of an adapter counts only if a publish is in doubt. Or a message that `Resume` or `Consume` tries again has failed for a minute, or one owes an undo.
             Ask the receivers of the steps under `DOUBT` in `interlok-ha messages ls --state in-flight`. Then deliver each message again, end it with `interlok-ha messages cancel ID`, or raise `failover.cache.max.in.flight`.
             {{- else if eq $labels.code "source" -}}
             A consumer of Kafka or NATS has not been able to read for a minute. Only the master reports it.

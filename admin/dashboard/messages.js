@@ -158,7 +158,8 @@ function drawEvents(m) {
 function drawEffects(m) {
   at("effects-table").hidden = !m.effects;
   rows("effects", (m.effects || []).map((e) => [
-    visible(e.name), visible(e.id), make("code", "", e.key), String(e.tries), stateOf(e.state),
+    visible(e.name) + (e.undo ? " (undo)" : ""), visible(e.id),
+    make("code", "", e.key), String(e.tries), stateOf(e.state),
     visible(e.error?.split("\n")[0] || ""),
   ]));
 }
