@@ -41,11 +41,14 @@ func setID(r *http.Request, id string) {
 	}
 }
 
+// isControl reports whether c is a control character that a header must not contain.
+func isControl(c rune) bool { return c < ' ' && c != '\t' || c == 0x7f }
+
 // Handler wraps next so that each request is reported as one run of step, which is usually a Workflow. The
 // wrapped handler can get the message from the request's context with [profiler.From]. A new program uses [Middleware]
 // instead, which skips completed effects, and answers a repetition with the first response.
 //
-// The id function extracts the message id from a request; if it is nil, [ID] is used. See package profiler
+// The id function extracts the message id from a request; if it is nil, [ID] is used. See [profiler.Step]
 // for the meaning of an empty id. If step was made with [profiler.Once], a duplicate message gets 409
 // Conflict, with the header Retry-After if it is still being processed. If its [profiler.Fence] is refused, the
 // request gets 503. If step is nil, Handler returns next. The handler is safe for concurrent use if next is.
