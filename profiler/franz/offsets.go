@@ -115,7 +115,24 @@ func (r *reader) commitAsMember(ctx context.Context, due kadm.Offsets) error {
 		}
 		return nil
 	}
-	return r.client.CommitRecords(kgo.PreCommitFnContext(ctx, addMarks), last...)
+	return r.client.CommitRecords(withPreCommit{kgo.PreCommitFnContext(ctx, addMarks), ctx}, last...)
+}
+
+// withPreCommit is a context from kgo.PreCommitFnContext that does not hide the program's own function in its parent.
+type withPreCommit struct {
+	context.Context
+	parent context.Context
+}
+
+// Value returns a function that calls both, the program's last.
+func (c withPreCommit) Value(key any) any {
+	type preCommit = func(*kmsg.OffsetCommitRequest) error
+	value := c.Context.Value(key)
+	first, _ := value.(preCommit)
+	if own, ok := c.parent.Value(key).(preCommit); ok {
+		return func(request *kmsg.OffsetCommitRequest) error { return errors.Join(first(request), own(request)) }
+	}
+	return value
 }
 
 // commitFixed commits without being a member. Kafka accepts an operator's reset of such a group at any time, so
