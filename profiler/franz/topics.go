@@ -16,7 +16,8 @@ import (
 
 // topicState is what a call of Consume has seen of a topic.
 type topicState struct {
-	// cluster, id and partitions are from the latest answer in which the topic existed. The id is zero before Kafka 2.8.
+	// cluster, id and partitions are from the latest answer in which the topic existed. The id is zero before
+	// Kafka 2.8.
 	cluster    string
 	id         [16]byte
 	partitions int32

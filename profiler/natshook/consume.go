@@ -20,7 +20,8 @@ import (
 )
 
 const (
-	// pullWait is how long a request for messages lasts. A stop waits for its end, so that no message is left on its way.
+	// pullWait is how long a request for messages lasts. A stop waits for its end, so that no message is left on
+	// its way.
 	pullWait = 500 * time.Millisecond
 	// clientGrace is how much longer the client waits for the server to end a request. It then returns no error.
 	clientGrace = time.Second

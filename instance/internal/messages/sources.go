@@ -21,7 +21,8 @@ func (f *Findings) addSources(sources []ledger.Source, now time.Time) {
 		if s.Mode == ledger.Waiting {
 			list, code, remedy = &f.Advice, admin.AdviceSourceMissing, "create it, or correct its name in the program"
 		}
-		if slices.ContainsFunc(*list, func(old admin.Finding) bool { return old.Code == code && old.Of == s.Workflow }) {
+		isSame := func(old admin.Finding) bool { return old.Code == code && old.Of == s.Workflow }
+		if slices.ContainsFunc(*list, isSame) {
 			continue
 		}
 		text := fmt.Sprintf("the workflow %.64q has not been able to read from %q since %s: %q: %s",

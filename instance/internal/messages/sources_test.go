@@ -30,7 +30,8 @@ func TestStatusNamesASourceThatCannotBeRead(t *testing.T) {
 		{ledger.Withdrawn, 0, 0, 0},
 		{ledger.Failed, time.Hour, 1, 0},
 	} {
-		sent := ledger.Call{Op: ledger.OpSource, Mode: c.mode, Name: "orders", ID: "k:9092", Text: "no\n", Took: c.lasts}
+		sent := ledger.Call{Op: ledger.OpSource, Mode: c.mode, Name: "orders", ID: "k:9092"}
+		sent.Text, sent.Took = "no\n", c.lasts
 		call, err := ledger.ParseLine(sent.AppendLine(nil))
 		m.must(err)
 		program.Post(call)

@@ -23,21 +23,21 @@ func TestStatusNamesDeliveriesThatDoNotGetOn(t *testing.T) {
 		runs     bool
 		want     string
 	}{
-		"a record that fails":      {record, 3, 0, false, "problem is blocked"},
-		"while it is tried again":  {record, 4, 0, true, "problem is blocked"},
-		"its first failures":       {ledger.Journal{Source: ledger.Ordered, Since: lately}, 3, 0, false, ""},
-		"a slow record":            {record, 1, 2 * stallTime, true, "advice hangs"},
-		"a slow request":           {ledger.Journal{Since: long}, 1, 2 * stallTime, true, ""},
-		"a resumed order":          {ledger.Journal{Resumed: true, Since: long}, 3, time.Minute, false, "problem fails"},
-		"after two switchovers":    {ledger.Journal{Resumed: true, Since: long}, 3, time.Minute, true, ""},
-		"a record after a retry":   {retried, 3, stallTime + 1, false, "advice is half done"},
-		"a charged order":          {halfDone, 3, time.Hour, false, "advice is half done"},
-		"just after its failure":   {halfDone, 2, time.Second, false, ""},
-		"a source that repeats it": {halfDone, 3, time.Second, false, "advice fails"},
-		"three quick deliveries":   {ledger.Journal{Since: long}, 3, 2*stallTime - time.Second, false, ""},
-		"a repeated request":       {request, 3, time.Second, false, "advice fails"},
-		"a message of NATS":        {ledger.Journal{Source: ledger.Repeats, Since: long}, 4, 0, true, "problem fails"},
-		"an order without effect":  {ledger.Journal{Since: long}, 3, time.Hour, false, ""},
+		"a record that fails":     {record, 3, 0, false, "problem is blocked"},
+		"while it is tried again": {record, 4, 0, true, "problem is blocked"},
+		"its first failures":      {ledger.Journal{Source: ledger.Ordered, Since: lately}, 3, 0, false, ""},
+		"a slow record":           {record, 1, 2 * stallTime, true, "advice hangs"},
+		"a slow request":          {ledger.Journal{Since: long}, 1, 2 * stallTime, true, ""},
+		"a resumed order":         {ledger.Journal{Resumed: true, Since: long}, 3, time.Minute, false, "problem fails"},
+		"after two switchovers":   {ledger.Journal{Resumed: true, Since: long}, 3, time.Minute, true, ""},
+		"a record after a retry":  {retried, 3, stallTime + 1, false, "advice is half done"},
+		"a charged order":         {halfDone, 3, time.Hour, false, "advice is half done"},
+		"just after its failure":  {halfDone, 2, time.Second, false, ""},
+		"a source that repeats":   {halfDone, 3, time.Second, false, "advice fails"},
+		"three quick deliveries":  {ledger.Journal{Since: long}, 3, 2*stallTime - time.Second, false, ""},
+		"a repeated request":      {request, 3, time.Second, false, "advice fails"},
+		"a message of NATS":       {ledger.Journal{Source: ledger.Repeats, Since: long}, 4, 0, true, "problem fails"},
+		"an order without effect": {ledger.Journal{Since: long}, 3, time.Hour, false, ""},
 	} {
 		s := stalls{}
 		r := &ledger.Record{Key: "o-17", Workflow: "orders", Attempts: c.attempts, Error: "no", Journal: c.Journal}
