@@ -13,6 +13,10 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/steps"
 )
 
+// pauseProof has the settings of an instance that neither restarts its election nor loses its lease when its process is
+// paused for 300 ms.
+var pauseProof = []string{"failover.delay=500", "failover.retries=4"}
+
 // What /v1/steps says is taken is kept, and a workflow that begins once is refused with
 // the state of its message.
 func TestTakenIsKept(t *testing.T) {
@@ -20,7 +24,7 @@ func TestTakenIsKept(t *testing.T) {
 	c := newCluster(t)
 	masters := make(chan *Master, 8)
 	work := func(ctx context.Context, m *Master) error { masters <- m; return idle(ctx, m) }
-	n := c.node("a", work, "failover.retries=25") // filling the cache can stall a busy machine for a short lease
+	n := c.node("a", work, pauseProof...)
 	cfg := n.stepsConfig()
 	cfg.MaxPayload = 100
 	n.steps = steps.New(cfg)
@@ -95,7 +99,7 @@ func TestOnceAfterARestart(t *testing.T) {
 		case <-ctx.Done():
 			return nil
 		}
-	})
+	}, pauseProof...)
 	defer c.running(n)()
 	once := []admin.Step{{ID: "o-1", Kind: admin.StepWorkflow, Step: "orders", Phase: admin.StepStarted, Once: true}}
 	for run := range 2 {
