@@ -31,7 +31,6 @@ func ID(r *http.Request) string {
 
 // setID adds the header with the message's id to a request, unless the request already has one.
 func setID(r *http.Request, id string) {
-	isControl := func(c rune) bool { return c < ' ' && c != '\t' || c == 0x7f }
 	switch {
 	case id == "" || ID(r) != "":
 	case strings.Trim(id, " \t") != id || strings.ContainsFunc(id, isControl):
