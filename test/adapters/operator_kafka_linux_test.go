@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -135,6 +136,23 @@ func offsetIsReset(s *trial) {
 	s.start()
 	s.awaitTries("poison", 1)
 	k.reset(1)
+}
+
+// The broker answers every check, so only the errors of the polls show that nothing is read.
+func fetchesAreRefused(s *trial) {
+	k := s.broker.(*topic)
+	k.publish("expired")
+	k.reset(0)
+	k.expire(1)
+	k.more = []kgo.Opt{kgo.ConsumeResetOffset(kgo.NoResetOffset())}
+	s.start()
+	s.awaitReport(ledger.Failed, "OFFSET_OUT_OF_RANGE")
+	s.await("the client repeats the error", func() bool {
+		return strings.Count(s.log(), "a fetch has failed workflow="+s.name) > 2
+	})
+	s.stop()
+	k.more = nil
+	s.start()
 }
 
 func otherClientHasCommitted(s *trial) {

@@ -98,6 +98,7 @@ var operations = []struct {
 	}},
 	{"an offset expires", []string{fixed}, offsetExpires},
 	{"an offset is reset", []string{fixed}, offsetIsReset},
+	{"each fetch is refused", kafkaOnly, fetchesAreRefused},
 	{"another client has committed", kafkaOnly, otherClientHasCommitted},
 	{"a release adds a topic", []string{member}, releaseAddsTopic},
 	{"partitions are added", []string{member}, partitionsAreAdded},

@@ -31,7 +31,8 @@ func newStream(s *trial, url string) *stream {
 	check(s.t, err)
 	s.t.Cleanup(conn.Close)
 	config := jetstream.ConsumerConfig{Durable: "shop", AckWait: 5 * time.Second}
-	return &stream{s: s, url: url, js: must(jetstream.New(conn, jetstream.WithDefaultTimeout(patience))), config: config}
+	js := must(jetstream.New(conn, jetstream.WithDefaultTimeout(patience)))
+	return &stream{s: s, url: url, js: js, config: config}
 }
 
 func (n *stream) check(_ any, err error) {
