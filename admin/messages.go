@@ -151,7 +151,7 @@ type MessageDetail struct {
 	// Effects lists the effects that a message of Deliver has begun. One that is done keeps 32 of them.
 	Effects []MessageEffect `json:"effects,omitempty"`
 	MessageSource
-	// Archived says that only the archive has the message, so its times and its timeline are not known.
+	// Archived says that only the archive has the message. It has no timeline, and may have ended before Updated.
 	Archived bool `json:"archived,omitempty"`
 }
 

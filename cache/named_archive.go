@@ -44,7 +44,9 @@ func (c *master) declareArchive() error {
 	case r.declare(index, archive.Name, false) != nil:
 		return fmt.Errorf("it needs a cache of its own, and the cluster has %d already", MaxCaches)
 	default:
-		r.log.append(&record{op: opDeclare, cache: index, key: []byte(archive.Name), value: []byte{0}, writtenAt: c.now()})
+		r.log.append(&record{
+			op: opDeclare, cache: index, key: []byte(archive.Name), value: []byte{0}, writtenAt: c.now(),
+		})
 	}
 	return nil
 }
@@ -88,7 +90,12 @@ func (s archiveStore) Find(id string) (all []archive.Item) {
 	for _, e := range a.segmentsWith(h) {
 		in := archive.Parse(e.value())
 		found, _ := in.Find(h)
-		all = append(all, archive.Item{Workflow: string(in.Workflow), Hash: found, Outcome: bytes.Clone(in.Outcome)})
+		all = append(all, archive.Item{
+			Workflow: string(in.Workflow),
+			Hash:     found,
+			Outcome:  bytes.Clone(in.Outcome),
+			Age:      age(e.writtenAt, s.c.now()),
+		})
 	}
 	return all
 }

@@ -90,7 +90,8 @@ func (t *table) workflowOf(e *entry) []byte {
 // noteDropped notes that this copy drops a message or a segment, which may break a promise.
 func (r *replica) noteDropped(t *table, e *entry, cause archive.Cause, machines string) {
 	if r.archive != nil {
-		r.archive.archived.NoteLoss(t.workflowOf(e), archive.Loss{Cause: cause, EndedAt: e.writtenAt, Machines: machines})
+		loss := archive.Loss{Cause: cause, EndedAt: e.writtenAt, Machines: machines}
+		r.archive.archived.NoteLoss(t.workflowOf(e), loss)
 	}
 }
 

@@ -106,7 +106,8 @@ func TestNotesAreLimited(t *testing.T) {
 	m := newMaster()
 	for i := range int64(200) { // a program computes its time
 		d, now := time.Duration(1+i*37%101)*time.Minute, i*50*second
-		if err := m.promise("orders", d, now); err != nil || m.PromisedUntil([]byte("orders"), now) < now+d.Milliseconds() {
+		err := m.promise("orders", d, now)
+		if err != nil || m.PromisedUntil([]byte("orders"), now) < now+d.Milliseconds() {
 			t.Fatalf("%v is not promised: %v", d, err)
 		}
 	}

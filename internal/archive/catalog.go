@@ -47,6 +47,9 @@ func NewCatalog() *Catalog { return &Catalog{workflows: map[string]*workflow{}} 
 func (c *Catalog) Add(e Entry) {
 	if name, p, ok := parsePromise(e); ok {
 		w := c.count(name, 1)
+		if p.kept == 0 { // an operator has written it
+			p.kept = w.kept(p.declaredAt)
+		}
 		w.promises = append(w.promises, p)
 	} else if name, loss, ok := parseLoss(e); ok {
 		w := c.count(name, 1)
@@ -65,7 +68,7 @@ func (c *Catalog) Add(e Entry) {
 func (c *Catalog) Remove(e Entry, replaced bool) (shortens bool) {
 	if name, p, ok := parsePromise(e); ok {
 		w := c.count(name, -1)
-		i := slices.Index(w.promises, p)
+		i := slices.IndexFunc(w.promises, func(o promise) bool { return o.key == p.key }) // a replacement comes later
 		w.promises = slices.Delete(w.promises, i, i+1)
 		return !replaced
 	}

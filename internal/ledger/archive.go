@@ -12,7 +12,7 @@ import (
 // A store that evicts records keeps what remains of them in an archive, for the workflows with profiler.Remember. A
 // record always has precedence over the archive.
 
-// Archive is implemented by a [Store] that evicts records. The ledger holds the store's lock while it calls the methods.
+// Archive is implemented by a [Store] that evicts records. The ledger holds the store's lock during each call.
 type Archive interface {
 	// Promise is that of [archive.Store].
 	Promise(workflow string, d time.Duration, ended int) error

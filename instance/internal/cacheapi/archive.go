@@ -56,7 +56,8 @@ func (a API) archivedDelivery(name, key string) (workflow, id string, _ error) {
 	case 1:
 		return all[0].Workflow, all[0].Key, nil
 	default:
-		return "", "", apierror.New(admin.KindUsage, fmt.Sprintf("%d workflows have archived the id %.200q", len(all), key),
+		return "", "", apierror.New(admin.KindUsage,
+			fmt.Sprintf("%d workflows have archived the id %.200q", len(all), key),
 			fmt.Sprintf("name one, as in %q", ledger.SecondKey(all[0].Workflow, all[0].Key)))
 	}
 }

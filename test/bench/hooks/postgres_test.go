@@ -56,7 +56,8 @@ func startPostgres(t *testing.T) system {
 		turn: s.turn,
 		fillTo: func(messages int) {
 			// Like the ids of a turn, these have 64 random prefixes. VACUUM would otherwise run during the next turn.
-			_, err := primary.Exec(t.Context(), `INSERT INTO inbox SELECT left(md5(now()::text || i % 64), 26) || '-' || i / 64,
+			_, err := primary.Exec(t.Context(), `INSERT INTO inbox
+				SELECT left(md5(now()::text || i % 64), 26) || '-' || i / 64,
 				1, true FROM generate_series(1, $1 - (SELECT count(*) FROM inbox)) i`, messages)
 			if err != nil {
 				t.Fatal(err)

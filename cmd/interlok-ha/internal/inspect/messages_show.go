@@ -69,9 +69,7 @@ func printMessage(out *screen.Page, m *admin.MessageDetail) {
 	if m.Started != nil {
 		field("started", m.Started.Local().Format(time.DateTime))
 	}
-	if !m.Archived {
-		field("changed", m.Updated.Local().Format(time.DateTime)+", "+screen.AgeText(m.AgeMs)+" ago")
-	}
+	field("changed", m.Updated.Local().Format(time.DateTime)+", "+screen.AgeText(m.AgeMs)+" ago")
 	field("done by", strings.Join(m.DoneBy, ", "))
 	if m.State != admin.MessageCancelled {
 		field("error", out.Red(m.Error))
