@@ -112,7 +112,7 @@ func (m *archiveModel) run() {
 	m.play(dice, sources[:])
 	if m.seed%3 == 1 {
 		// The sources pause, because these writes are slowed down under a mutex, which would stop the simulated clock.
-		m.master(0).failBulky("orders", 90)
+		m.master(0).failBulky("orders", 140)
 		time.Sleep(5 * time.Second)
 	}
 	m.play(dice, sources[:])
