@@ -21,7 +21,7 @@ const module = "github.com/interlok-ha/interlok-ha/"
 
 // So many tests of the latest release pass. A test that needs a private name is left out once that name is gone, and
 // these counts keep that from going unnoticed. Before you lower one, see which tests were lost.
-var releasedTests = map[string]int{"flow": 29, "ha": 21, "profiler": 193, "examples": 21, "python": 102}
+var releasedTests = map[string]int{"flow": 29, "ha": 24, "profiler": 245, "examples": 22, "python": 136}
 
 // TestReleasedTests runs the tests and the examples of the latest release against today's code, so that a change of
 // behaviour is noticed even if today's tests were changed with it.
@@ -32,6 +32,10 @@ func TestReleasedTests(t *testing.T) {
 	release, tree := lab.Source(t, strings.TrimSpace(latestRelease)), t.TempDir()
 	const copyTree = `git ls-files -zco --exclude-standard | tar -c --null -T - --ignore-failed-read | tar -xC "$0"`
 	lab.Do(t, "../..", "sh", "-c", copyTree, tree)
+	// Today's program imports today's examples for its demo, so those move aside for the release's.
+	const moveExamples = `mv examples today && grep -rlZ --include='*.go' "$0examples/" cmd demo today |
+		xargs -0r sed -i "s|$0examples/|$0today/|"`
+	lab.Do(t, tree, "sh", "-c", moveExamples, module)
 	for _, dir := range []string{"examples", "flow/testdata", "clients/python/tests", "test/lab", "test/system"} {
 		check(os.RemoveAll(filepath.Join(tree, dir)))
 		check(os.CopyFS(filepath.Join(tree, dir), os.DirFS(filepath.Join(release, dir))))
