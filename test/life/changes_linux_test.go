@@ -89,7 +89,7 @@ func (l *life) checkMasterStays(master *host) {
 }
 
 // changeSetting edits the file on each machine, and restarts the instance when its status asks for that.
-func (l *life) changeSetting(*host) {
+func (l *life) changeSetting(first *host) {
 	const key = "workload.restart.delay"
 	value := l.settings[key].(int) + 1
 	l.settings[key] = value
@@ -108,6 +108,23 @@ func (l *life) changeSetting(*host) {
 			l.fail("honest", "%s asks for a restart after its restart", h.name)
 		}
 	}
+	l.awaitLoaded(first, "failover."+key)
+}
+
+// awaitLoaded waits until the status of one host confirms that all have loaded the same value of a setting. An earlier
+// release cannot confirm that.
+func (l *life) awaitLoaded(h *host, setting string) {
+	if slices.ContainsFunc(l.hosts, func(h *host) bool { return h.program != l.program }) {
+		return
+	}
+	l.await("honest", func() string {
+		if h.status == nil {
+			return h.name + " does not answer"
+		}
+		c := h.status.Comparison
+		isLoaded := len(c.Compared) >= len(l.hosts) && !slices.Contains(c.Differing, setting)
+		return unless(isLoaded || l.hits > 0, "%s does not confirm %s: %+v", h.name, setting, *c)
+	})
 }
 
 // upgradeInMaintenance puts the cluster back to the latest release, and upgrades it during maintenance. The master has

@@ -342,7 +342,7 @@ func (l *life) maintainSick(h *host) {
 	l.endMaintenance(h)
 }
 
-// rekey changes the key in three rounds, without a restart. The operator compares the instances after each round.
+// rekey changes the key in three rounds, without a restart. The operator checks one instance after each round.
 func (l *life) rekey(first *host) {
 	before, after := l.keys, newKey()
 	l.rekeyed++
@@ -355,6 +355,7 @@ func (l *life) rekey(first *host) {
 			h.signal(syscall.SIGHUP)
 		}
 		l.awaitWhole()
+		l.awaitLoaded(first, "failover.key")
 	}
 }
 

@@ -140,3 +140,18 @@ func TestCommandThatASlaveLacks(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyComparedSettingsAreCalledTheSame(t *testing.T) {
+	both, keys := []string{"a", "b"}, []string{"5a0c91e7"}
+	for c, want := range map[*admin.Comparison]string{
+		nil:                              "were not compared",
+		{Compared: both[:1], Keys: keys}: "were not compared",
+		{Compared: both, Keys: keys, Differing: []string{"failover.key"}}: "see interlok-ha status",
+		{Compared: both}:             "not compared without a key",
+		{Compared: both, Keys: keys}: "has the same key, settings, version and time",
+	} {
+		if got := (Patient{Status: &admin.Status{Comparison: c}}).agreement("b"); !strings.HasSuffix(got, want) {
+			t.Errorf("with %+v: %q, want %q", c, got, want)
+		}
+	}
+}

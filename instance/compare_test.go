@@ -1,0 +1,44 @@
+package instance
+
+import (
+	"context"
+	"os"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+)
+
+// The cluster has no quorum, and its witness has no copy of the cache.
+func TestWitnessNamesADifferenceOfTheCandidates(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	witness := c.config("w", "failover.candidate=false", "failover.cache.copy=false")
+	c.start("a", idle, "failover.cache.max.entries=100")
+	c.start("b", idle)
+	c.run(witness, idle)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	var st admin.Status
+	if !async.Poll(ctx, 50*time.Millisecond, func() bool {
+		st, _ = admin.NewClient(witness.SocketPath).Status(t.Context())
+		return st.Comparison != nil && slices.Equal(st.Comparison.Differing, []string{"failover.cache.max.entries"})
+	}) {
+		t.Errorf("the comparison is %+v", st.Comparison)
+	}
+}
+
+func TestEditedKeyFileIsFound(t *testing.T) {
+	a := newTalker(t, new(air), 1, oldKey)
+	for text, want := range map[string]string{oldKey + "\n": "", newKey: "edited", "half a key": "invalid"} {
+		if err := os.WriteFile(a.file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		var u unloaded
+		if u.readKeys(a.s, cacheKeys(a.s.Keys)); string(u.files) != want || (u.keys == "") != (want == "") {
+			t.Errorf("with %q in the file: %+v, want %q", text, u, want)
+		}
+	}
+}
