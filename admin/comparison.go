@@ -1,8 +1,8 @@
 package admin
 
-// Comparison says whether the instances run with the same settings and keys. What it says of a peer can be up to a
+// Agreement says whether the instances run with the same settings and keys. What it says of a peer can be up to a
 // minute old.
-type Comparison struct {
+type Agreement struct {
 	// Same is true if every known member was compared, nothing differs, and each has loaded its files.
 	Same bool `json:"same"`
 	// Compared names the instances that were compared, including this one.

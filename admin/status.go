@@ -47,7 +47,7 @@ type Status struct {
 	Cache    *Cache   `json:"cache"`
 	Settings Settings `json:"settings"`
 	// Comparison is nil in the status of a release before 0.6.0.
-	Comparison *Comparison `json:"comparison,omitempty"`
+	Comparison *Agreement `json:"comparison,omitempty"`
 
 	// PromotionOrder lists the slaves in the order in which they would be promoted. It is set only in
 	// protocol version 3.3.

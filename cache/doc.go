@@ -37,6 +37,5 @@
 //   - orphan_*.go: bringing orphans into the present master's log
 //   - net_*.go: connections, their messages, and gossip
 //   - ops_*.go: backups, comparisons and salvage, which an operator starts
-//   - *_archive*.go: keeping hashes of evicted entries, as package internal/archive describes
 //   - release020.go: comparing the log with a state directory that release 0.2.0 has left behind
 package cache

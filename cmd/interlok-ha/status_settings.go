@@ -8,7 +8,7 @@ import (
 )
 
 // printComparison prints whether all members run with the same settings and keys, unless the instance is alone.
-func printComparison(out *screen.Page, c *admin.Comparison) {
+func printComparison(out *screen.Page, c *admin.Agreement) {
 	if c == nil || len(c.Compared)+len(c.Unknown) < 2 {
 		return
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // comparison compares the settings of the instances. A difference may be intended, so it is only advice.
-func (f *Facts) comparison() (c *admin.Comparison, advice findings) {
+func (f *Facts) comparison() (c *admin.Agreement, advice findings) {
 	own, ok := f.Reports[f.ID]
 	if !ok {
 		return nil, nil
@@ -20,7 +20,7 @@ func (f *Facts) comparison() (c *admin.Comparison, advice findings) {
 			reports[p.Name] = r
 		}
 	}
-	c = &admin.Comparison{Compared: slices.Sorted(maps.Keys(reports))}
+	c = &admin.Agreement{Compared: slices.Sorted(maps.Keys(reports))}
 	c.Unknown = slices.DeleteFunc(f.memberNames(), func(name string) bool { return slices.Contains(c.Compared, name) })
 	if compare.CommonKey(reports) != "" {
 		c.Keys = own.Keys
