@@ -143,7 +143,7 @@ func TestCommandThatASlaveLacks(t *testing.T) {
 
 func TestOnlyComparedSettingsAreCalledTheSame(t *testing.T) {
 	both, keys := []string{"a", "b"}, []string{"5a0c91e7"}
-	for c, want := range map[*admin.Comparison]string{
+	for c, want := range map[*admin.Agreement]string{
 		nil:                              "were not compared",
 		{Compared: both[:1], Keys: keys}: "were not compared",
 		{Compared: both, Keys: keys, Differing: []string{"failover.key"}}: "see interlok-ha status",
