@@ -3,18 +3,18 @@
 package effort
 
 import (
-	"flag"
 	"os"
+	"slices"
+	"strings"
 	"testing"
 )
 
 // Thorough reports whether the tests use their larger counts. A test that was selected with -run does too, so that each
-// failure in CI can be repeated by its name. The defaults of flags are computed before -run is known.
+// failure in CI can be repeated by its name.
 func Thorough() bool {
-	if run := flag.Lookup("test.run"); run != nil && run.Value.String() != "" {
-		return true
-	}
-	return os.Getenv("THOROUGH_TESTS") != ""
+	// The defaults of flags call this before package flag has parsed the arguments.
+	selects := func(arg string) bool { return strings.HasPrefix(arg, "-test.run") }
+	return os.Getenv("THOROUGH_TESTS") != "" || slices.ContainsFunc(os.Args, selects)
 }
 
 // Bulky marks a test that needs a large cluster or much data, and so has no small form. Only a thorough run has it.
