@@ -11,6 +11,15 @@ func (n *Named) IsInternal() bool { return n.c.cfg.Maps != nil && n.c.cfg.Maps.I
 // With Maps.Reserve, 1/messageShareDivisor of the memory for entries stays free for messages.
 const messageShareDivisor = 8
 
+// ReserveForMessages sets Reserve in Config.Maps while the cache is in use. Without Config.Maps it does nothing.
+func (n *Named) ReserveForMessages() {
+	n.c.mu.Lock()
+	defer n.c.mu.Unlock()
+	if maps := n.c.cfg.Maps; maps != nil {
+		maps.Reserve = true
+	}
+}
+
 // ErrMapFull says that an entry does not fit into a map, see [Maps]. It wraps [ErrFull].
 var ErrMapFull error = mapFullError{}
 

@@ -1,0 +1,83 @@
+package ha_test
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"strconv"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/ha"
+	"github.com/interlok-ha/interlok-ha/ha/hatest"
+	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/profiler/httphook"
+)
+
+func TestRequestsAreDeliveredWithoutWork(t *testing.T) {
+	var charges, tries atomic.Int32
+	charge := func(context.Context, string) (int32, error) { return charges.Add(1), nil }
+	ship := func(context.Context, string) (any, error) {
+		if tries.Add(1) == 1 {
+			return nil, errors.New("no carrier")
+		}
+		return nil, nil
+	}
+	order := func(w http.ResponseWriter, r *http.Request) {
+		_, err := profiler.Effect(r.Context(), "charge", "", charge)
+		if err == nil {
+			_, err = profiler.Effect(r.Context(), "ship", "", ship)
+		}
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusInternalServerError)
+			return
+		}
+		w.WriteHeader(http.StatusCreated)
+	}
+	c := hatest.New(t, 3, ha.Config{Lease: 2 * time.Second}, func(i *hatest.Instance) {
+		options := httphook.Options{Caller: func(*http.Request) string { return "ann" }}
+		once := httphook.Middleware(i.Profiler().Workflow("orders"), options)
+		i.Mux.Handle("/", i.OnMaster(once(http.HandlerFunc(order))))
+	})
+	err := c.Slaves()[0].Profiler().Workflow("orders").Deliver(t.Context(), "o-1", func(context.Context) error {
+		t.Error("a slave runs the handler")
+		return nil
+	})
+	if err == nil || profiler.IsPermanent(err) {
+		t.Errorf("Deliver on a slave has returned %v", err)
+	}
+
+	post := func(want int) {
+		t.Helper()
+		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", nil)
+		r.Header.Set("Idempotency-Key", "o-17")
+		c.Slaves()[0].Mux.ServeHTTP(w, r)
+		if w.Code != want || charges.Load() != 1 {
+			t.Fatalf("status %d after %d charges, want %d after one: %s", w.Code, charges.Load(), want, w.Body)
+		}
+	}
+	post(http.StatusInternalServerError)
+	c.HandOver()
+	post(http.StatusCreated)
+}
+
+func TestProfilerReservesRoomBesideAFullMap(t *testing.T) {
+	cfg := ha.Config{Lease: 2 * time.Second, NoEviction: true, Set: []string{"failover.cache.max.bytes=16777216"}}
+	m := hatest.New(t, 1, cfg, nil).Master()
+	orders := m.Profiler().Workflow("orders")
+	for n, size := 0, 1<<19; size > 0; n++ {
+		if err := m.Put(t.Context(), strconv.Itoa(n), make([]byte, size)); errors.Is(err, ha.ErrFull) {
+			size /= 2
+		} else if err != nil {
+			t.Fatal(err)
+		}
+	}
+	var charges int
+	for range 2 {
+		if err := orders.Deliver(t.Context(), "o-17", charging(&charges, new(error))); err != nil || charges != 1 {
+			t.Fatalf("%d charges, error %v", charges, err)
+		}
+	}
+}
