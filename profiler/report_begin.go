@@ -20,6 +20,8 @@ import (
 // If the step was made with [Fence], Begin first waits for the permission of every [Fencer] plugin. If one
 // refuses, the returned context is already cancelled, and context.Cause returns the reason. So check the
 // context before you do the work, or use [Step.Do], which checks it for you.
+//
+// A new program uses Begin only to time its code. It uses [Step.Deliver] for a message, and [Effect] for an action.
 func (s *Step) Begin(ctx context.Context, id string) (_ context.Context, sp Span) {
 	if s != nil { // the compiler inlines this function, so a disabled step costs no call
 		ctx, sp = s.BeginPayload(ctx, id, nil)
@@ -168,6 +170,8 @@ func (s *Step) join(ctx context.Context, id string, at time.Duration) (Span, err
 //   - The step is a workflow made with [Once], and the message is a duplicate, or ctx ends before that is
 //     known.
 //   - The program is in warm standby, and it or ctx ends before the instance is master.
+//
+// A new program uses Do only to time its code. It uses [Step.Deliver] for a message, and [Effect] for an action.
 func (s *Step) Do(ctx context.Context, id string, fn func(ctx context.Context) error) error {
 	if s == nil {
 		return fn(ctx)
