@@ -3,7 +3,7 @@ module github.com/interlok-ha/interlok-ha/profiler/natshook
 go 1.26.0
 
 require (
-	github.com/interlok-ha/interlok-ha v0.0.0-20261230234800-bef041d21a0f
+	github.com/interlok-ha/interlok-ha v0.0.0-20261231150218-6072d1cc62f2
 	github.com/nats-io/nats.go v1.56.0
 )
 
