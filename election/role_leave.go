@@ -95,6 +95,11 @@ func (m *eligibility) mustStayForCacheCopy() bool {
 	}
 	wanted := false
 	for _, p := range m.peers {
+		// Without a quorum, a witness whose copy is still empty looks like one that keeps none. So it is passed over
+		// only if this copy outlasts the stop.
+		if p.keepsNoCopy() && m.cfg.Kept {
+			continue
+		}
 		heard := m.isHeard(p) && !p.isWitness()
 		if heard && !m.peerCopyIsPartial(p) {
 			return false

@@ -76,3 +76,14 @@ func TestStoppingSlaveOutlastsNoDeadMaster(t *testing.T) {
 		t.Errorf("%v\n%v", r.Violations, sc)
 	}
 }
+
+// A stopping master does not stay, or take its role back, for a peer that will never copy its cache.
+func TestStopBesideAPeerWithoutACopy(t *testing.T) {
+	for _, quorum := range []int{0, 2} {
+		sc := parse("quorum %d\ndelay 200ms\nalone 1s\ncache async\ndurable true\nnode a\nnode w nocopy\n"+
+			"0s start all\n6s expect master a\n7s stop a\n7500ms expect gone a\n10s expect promotions 1", quorum)
+		if r := mustRun(t, sc); len(r.Violations) > 0 {
+			t.Errorf("%v\n%v", r.Violations, sc)
+		}
+	}
+}
