@@ -86,7 +86,7 @@ const (
 	SystemdSlow                    // systemd was slow to accept a request
 )
 
-// State says whether the units work. The values are those of admin.Workload.State.
+// State says whether the units work.
 type State string
 
 // These are the states of the units.
@@ -94,7 +94,18 @@ const (
 	Starting State = "starting"
 	Running  State = "running"
 	Down     State = "waiting"
+	// DownForJob means that the daemon has ended while a job runs, which may start it again. A planned stop waits for
+	// that job.
+	DownForJob State = "waiting for a job"
 )
+
+// Public returns the value for admin.Workload.State.
+func (s State) Public() string {
+	if s == DownForJob {
+		return string(Down)
+	}
+	return string(s)
+}
 
 // Scope selects the units that [Driver.Stop] stops.
 type Scope int

@@ -36,3 +36,33 @@ func TestJobsBesideADaemon(t *testing.T) {
 		t.Errorf("in the epoch %d, which was %d, the service is %+v", s.Instance.Epoch, epoch, s.Workload)
 	}
 }
+
+// TestJobsThatEndTheDaemon has a job that stops the daemon for the night, and a backup that ends it by a signal. A
+// planned stop waits for that backup, which takes longer than a lease.
+func TestJobsThatEndTheDaemon(t *testing.T) {
+	c, m := alone(t, "failover.workload.unit=db;night.timer;backup.timer", "failover.workload.job.timeout=1m")
+	m.Write(unitFolder+"db.service", "[Service]\nExecStart=/bin/sleep infinity\n")
+	for name, lines := range map[string]string{
+		"night":  "ExecStart=/bin/systemctl stop db\n",
+		"backup": "ExecStart=/bin/sh -c 'systemctl kill db; sleep 10; touch /run/copied'\n",
+	} {
+		m.Write(unitFolder+name+".timer", "[Timer]\nOnCalendar=2199-01-01\n")
+		m.Write(unitFolder+name+".service", "[Service]\nType=oneshot\n"+lines)
+	}
+	m.Do("sh", "-ec", "interlok-ha unit setup db night.timer backup.timer; systemctl start interlok-ha")
+	c.awaitWork(m, "running")
+	epoch := statusOf(m).Instance.Epoch
+
+	m.Do("systemctl", "start", "night")
+	c.awaitProblem(m, admin.ProblemUnit, "db.service was stopped")
+	m.Do("systemctl", "start", "db")
+	c.awaitWork(m, "running")
+
+	m.Do("systemctl", "start", "--no-block", "backup")
+	c.awaitProblem(m, admin.ProblemUnit, "while backup.service runs")
+	if s := statusOf(m); s.Instance.Epoch != epoch || s.Workload.State != "waiting" {
+		t.Errorf("in the epoch %d, which was %d, the service is %+v", s.Instance.Epoch, epoch, s.Workload)
+	}
+	m.Do("systemctl", "stop", "interlok-ha")
+	m.Do("test", "-e", "/run/copied")
+}

@@ -18,7 +18,7 @@ func (r *unitRun) awaitJobs() {
 	defer cancel()
 	worked := time.Now()
 	async.Poll(ctx, 20*time.Millisecond, func() bool {
-		if s := r.state.Load(); s != nil && s.State == units.Running {
+		if s := r.state.Load(); s != nil && (s.State == units.Running || s.State == units.DownForJob) {
 			worked = time.Now()
 		}
 		staysDown := time.Since(worked) > r.cfg.Settings.Down() // a quick restart by systemd cuts no job off

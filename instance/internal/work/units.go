@@ -120,7 +120,7 @@ func (u *unitWork) refine(state string) string {
 		return state
 	}
 	if s := u.state.Load(); s != nil {
-		return string(s.State)
+		return s.Public()
 	}
 	return string(units.Starting)
 }

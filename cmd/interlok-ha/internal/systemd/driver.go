@@ -247,6 +247,7 @@ func (d *Driver) observe(signal *dbus.Signal) {
 	if c.observe(s) && !d.isCatchUp(unit) && rolesOf(d.managed())[unit] != roleJob {
 		d.crashed(unit)
 	}
+	noteStopsByJobs(d.managed(), d.courses)
 }
 
 // await returns at the next event of systemd, after lookInterval, or when ctx ends.

@@ -26,6 +26,8 @@ type course struct {
 
 	// began is when the unit last left its rest. It is zero once [Driver.noteRun] has reported that run.
 	began time.Time
+	// stoppedBy is the job of a trigger that is assumed to have stopped the unit. It is empty if there is none.
+	stoppedBy string
 }
 
 // daemonAge tells a daemon that a oneshot unit has left behind from a short job in the background.
@@ -134,13 +136,12 @@ func judge(
 	started := onlyMounts
 	var gone string // about a daemon that is missing without a failure, which is no reason to end the others
 	var idle string // about a daemon that was skipped, which matters if nothing else works
-	roles, jobRuns := rolesOf(members), false
+	roles := rolesOf(members)
 	for _, m := range members {
 		s := states[m.Name]
 		p, why := phaseOf(m, s, *courses[m.Name])
 		switch {
 		case roles[m.Name] == roleJob:
-			jobRuns = jobRuns || m.is(".service") && s.triesJob()
 			continue
 		case roles[m.Name] == roleTrigger && (p == stopped || p == exited):
 			gone = m.Name + " was stopped, so its job does not run: systemctl start " + Quote([]string{m.Name})
@@ -182,11 +183,14 @@ func judge(
 			return v
 		}
 	}
-	switch {
+	switch job := runningJob(members, func(unit string) state { return states[unit] }); {
 	case seen[starting] && v.why == "":
 		v.state = units.Starting
 	case seen[starting] || seen[working] || seen[interrupted]:
-	case seen[stopped] && jobRuns: // a job may stop the daemon while it works, as certbot's hooks and cold backups do
+	case seen[stopped] && (job != "" || isPausedByJob(members, states, courses)):
+	case seen[exited] && job != "":
+		v.state, v.why = units.DownForJob, "the service has ended while "+job+" runs; if that job does not start it "+
+			"again, the term ends with the job"
 	case !started && seen[skipped]:
 		const why = "none of the units has started, because their conditions or dependencies are not met"
 		return verdict{state: units.Down, why: why, over: true, err: errors.New(why)}

@@ -31,6 +31,7 @@ func TestJudge(t *testing.T) {
 		restart = "a:failed/failed/ a:activating/auto-restart/ "
 
 		waits      = "timer:active/waiting/ "
+		jobRuns    = "part:activating/start/start "
 		timerStops = "timer:inactive/dead/stop timer:inactive/dead/ "
 	)
 	for events, want := range map[string]string{
@@ -68,18 +69,27 @@ func TestJudge(t *testing.T) {
 		"init:active/running/ init:active/exited/":                      "failed",
 
 		// Beside a daemon, a timer and its job are not the service.
-		up + waits + "a:inactive/dead/":                      "ended",
-		up + waits + "a:inactive/dead/ part:active/running/": "ended",
-		up + waits + stop + "part:inactive/dead/":            "ended",
-		up + waits + stop + "part:activating/auto-restart/":  "ended",
-		up + waits + "timer:inactive/dead/stop":              "running",
-		up + waits + timerStops:                              "running, with a problem",
-		up + "timer:inactive/dead/start":                     "starting",
-		up + waits + "timer:failed/failed/":                  "failed",
+		up + waits + "a:inactive/dead/":                     "ended",
+		up + waits + stop + "part:inactive/dead/":           "ended",
+		up + waits + stop + "part:activating/auto-restart/": "ended",
+		up + waits + "timer:inactive/dead/stop":             "running",
+		up + waits + timerStops:                             "running, with a problem",
+		up + "timer:inactive/dead/start":                    "starting",
+		up + waits + "timer:failed/failed/":                 "failed",
 
 		// A job may stop the daemon while it works.
 		up + waits + "part:activating/start/start " + stop: "waiting",
 		up + waits + "part:inactive/dead/start " + stop:    "waiting",
+
+		// It may do so by a signal, but then it has to start the daemon again.
+		up + waits + jobRuns + "a:inactive/dead/":                     "waiting for a job",
+		up + waits + jobRuns + "a:inactive/dead/ part:inactive/dead/": "ended",
+		up + waits + jobRuns + "a:failed/failed/":                     "failed",
+
+		// A job may leave the daemon stopped, unless it fails.
+		up + waits + jobRuns + stop + "part:inactive/dead/":              "waiting",
+		up + waits + jobRuns + stop + "part:failed/failed/":              "ended",
+		up + waits + jobRuns + stop + "part:inactive/dead/ " + up + stop: "ended",
 
 		// Without a daemon, the timer is the service.
 		waits + "job:activating/start/start job:inactive/dead/": "running",
@@ -96,6 +106,7 @@ func TestJudge(t *testing.T) {
 			if states[m.Name] = (state{f[0], f[1], f[2]}); courses[m.Name].observe(states[m.Name]) {
 				crashes++
 			}
+			noteStopsByJobs(members, courses)
 		}
 		v := judge(members, states, courses, func(string) bool { return false })
 		got := string(v.state)
