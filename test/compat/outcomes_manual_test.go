@@ -7,6 +7,21 @@ import (
 	"testing"
 )
 
+func TestOutcomesOfTheReadmeSample(t *testing.T) {
+	compareOutcomes(t, userProgram{name: "readme", since: release050}, func(r *trial) {
+		r.await("shipping o-17", 1)
+		r.create("without-arguments")
+		r.restart(syscall.SIGKILL)
+		r.await("shipping o-17", 2)
+		r.create("carrier-is-open")
+		r.awaitEnd("o-17")
+
+		r.remove("without-arguments")
+		r.restart(syscall.SIGTERM)
+		r.await("o-17 has ended", 1)
+	})
+}
+
 func TestOutcomesOfTheHTTPSample(t *testing.T) {
 	compareOutcomes(t, userProgram{name: "http", since: release050}, func(r *trial) {
 		order := func(key, item string) { r.post("/orders", item, "Account: ann", "Idempotency-Key: "+key) }
