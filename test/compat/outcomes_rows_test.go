@@ -2,7 +2,13 @@
 
 package compat
 
-import "testing"
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/test/lab"
+	"github.com/interlok-ha/interlok-ha/test/system"
+)
 
 var sqlModel = []string{"sqlalchemy==2.1.10", "sqlmodel==0.0.55"}
 
@@ -13,4 +19,30 @@ func TestOutcomesOfStoredRows(t *testing.T) {
 		r.do("messages", "start", "appends", "a-1", "2")
 		r.awaitEnd("a-1")
 	})
+}
+
+func TestRowsAreReadAcrossReleases(t *testing.T) {
+	system.Test(t)
+	const today = "today"
+	python := userProgram{name: "rows", packages: sqlModel}.interpreter(t)
+	sources := map[string]string{
+		release040: sourceOf(t, release040),
+		release050: sourceOf(t, release050),
+		today:      "../..",
+	}
+	run := func(version string, args ...string) string {
+		path := "PYTHONPATH=" + filepath.Join(sources[version], "clients/python/src")
+		return lab.Do(t, ".", "env", append([]string{path, python, "-B", "testdata/rows.py"}, args...)...)
+	}
+	for _, tt := range []struct{ writer, reader, want string }{
+		{today, today, "draft None []; unloaded 1 warns []; loaded 2 raises; "},
+		{today, release050, "draft None []; unloaded 1 []; loaded 2 raises; "},
+		{today, release040, "draft None []; unloaded 1 []; loaded 2 []; "},
+		{release050, today, "draft None warns []; unloaded 1 raises; loaded 2 raises; "},
+		{release040, today, "draft None warns []; unloaded 1 []; loaded 2 []; "}, // a relationship warns once
+	} {
+		if got := run(tt.reader, run(tt.writer)); got != tt.want {
+			t.Errorf("%s reads the rows of %s as %q, want %q", tt.reader, tt.writer, got, tt.want)
+		}
+	}
 }

@@ -425,6 +425,10 @@ class RelationshipsWithoutAroundSteps(WithDatabase):
                 self.session.add(new := Order())
                 self.assert_warns_once(stored(new), "lines", [])
 
+    def test_one_of_a_merged_row_warns(self) -> None:
+        self.session.merge(order := Order(id=1))  # the session gets a copy
+        self.assert_warns_once(stored(order), "lines", [])
+
     def test_one_that_has_rows_raises(self) -> None:
         line = stored(self.session.get(Line, 1))
         order = stored(self.session.get(Order, 1, options=[selectinload(Order.lines)]))
@@ -433,7 +437,7 @@ class RelationshipsWithoutAroundSteps(WithDatabase):
 
     def test_draft_and_assigned_one_are_read_in_silence(self) -> None:
         with mock.patch.object(_sqlalchemy_rows, "_warned", {}), self.assertNoLogs("interlok_ha"):
-            self.assertEqual(stored(stored(Order(id=7))).lines, [])
+            self.assertEqual(stored(stored(Order())).lines, [])
             order = stored(self.session.get(Order, 1))
             self.assertEqual(len(self.session.merge(Order.model_validate(order)).lines), 1)
             order.lines = []

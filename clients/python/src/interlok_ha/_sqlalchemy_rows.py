@@ -41,9 +41,15 @@ def unstored(row: object) -> list[str]:
     if not (relationships := _relationships(row)):
         return []
     # A program with around_steps was written for 0.5.0 or later, and so does not rely on the empty value.
-    strict, state = _around.is_used(), _state(row)
+    strict = _around.is_used()
     names = sorted(r.key for r in relationships if not _is_empty(row, r) and (strict or _has_rows(row, r)))
-    return [*names, _DRAFT] if state.transient and _UNSURE not in state.info else names
+    return [*names, _DRAFT] if _is_draft(row) else names
+
+
+def _is_draft(row: object) -> bool:
+    """Return whether a row was never in the database. One with a primary key may be there, as after a merge."""
+    state = _state(row)
+    return state.transient and _UNSURE not in state.info and None in state.mapper.primary_key_from_instance(row)
 
 
 def _has_rows(row: object, relationship: Any) -> bool:
