@@ -63,7 +63,7 @@ func (s *Step) enter(ctx context.Context, id string, payload []byte) (_ context.
 	if s.remember > 0 {
 		s.warnOfRemember("this hook only reports its messages; use Deliver, httphook.Middleware or a Consume")
 	}
-	ctx, watch := report.WatchStep(ctx)
+	ctx, watch := report.WatchStep(ctx, s.kind == Producer)
 	if caller := s.callerOf(ctx, id); caller != "" {
 		ctx, sp, err = s.enterFor(ctx, caller, id)
 	} else {

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"context"
 	"sync/atomic"
 )
@@ -16,22 +17,37 @@ type Watch struct {
 
 	// own counts only what the step itself does with a context that its fence has derived from this one. It may be nil.
 	own *Watch
+	// unchecked counts the steps without an error result that may have given up.
+	unchecked atomic.Int64
+	// producer says that this is the Watch of a producer.
+	producer bool
+	// published says that a producer has completed. All Watches of a request share it.
+	published *atomic.Bool
 }
 
 type watchKey struct{}
 
 // NewWatch returns the context for a handler.
-func NewWatch(ctx context.Context) *Watch { return &Watch{Context: ctx, source: ctx} }
+func NewWatch(ctx context.Context) *Watch {
+	return &Watch{Context: ctx, source: ctx, published: new(atomic.Bool)}
+}
 
-// WatchStep returns the context for a step that is called with ctx. The Watch is nil unless [Unwatch] finds one.
-func WatchStep(ctx context.Context) (context.Context, *Watch) {
+// WatchStep returns the context for a step that is called with ctx. The Watch is nil unless [Unwatch] finds one, or the
+// step is a producer in a watched request.
+func WatchStep(ctx context.Context, producer bool) (context.Context, *Watch) {
 	ctx, outer := Unwatch(ctx)
-	if outer == nil {
-		return ctx, nil
+	if outer != nil {
+		w, _ := ctx.(*Watch)
+		w.outer, w.producer = outer, producer
+		return w, w
 	}
-	w, _ := ctx.(*Watch)
-	w.outer = outer
-	return w, w
+	if producer && ctx != nil {
+		if request, ok := ctx.Value(watchKey{}).(*Watch); ok { // as after context.WithoutCancel
+			w := &Watch{Context: ctx, source: ctx, producer: true, published: request.published}
+			return w, w
+		}
+	}
+	return ctx, nil
 }
 
 // Unwatch returns an equal context whose uses do not count, and the Watch that would have counted them. It returns ctx
@@ -45,7 +61,7 @@ func Unwatch(ctx context.Context) (context.Context, *Watch) {
 		return ctx, nil
 	}
 	outer.add(-1) // the comparison has called its Done
-	return &Watch{Context: ctx, source: outer.source}, outer
+	return &Watch{Context: ctx, source: outer.source, published: outer.published}, outer
 }
 
 // Done counts as a use, because it is unknown whether the caller goes on to receive from the channel.
@@ -74,25 +90,33 @@ func (w *Watch) Value(key any) any {
 // Note counts a use, such as a failed read from a connection that ends with the context.
 func (w *Watch) Note() { w.add(1) }
 
-// Used reports whether the holder of the context can have noticed its end.
-func (w *Watch) Used() bool { return w != nil && w.uses.Load() > 0 }
+// Used reports whether the holder of the context can have noticed its end. Steps without an error result do not count
+// in a request that has published, because programs of 0.5.0 rely on such a request not running again.
+func (w *Watch) Used() bool {
+	return w != nil && (w.uses.Load() > 0 || w.unchecked.Load() > 0 && !w.published.Load())
+}
 
 // Complete takes back the uses of a step that has completed. Later uses of its context count again.
 func (w *Watch) Complete() {
-	if w != nil {
-		w.outer.add(-w.uses.Swap(0))
-	}
-}
-
-// CompleteUnchecked is Complete for a step that cannot report an error. Such a step may have given up if it can have
-// noticed the end of its context, so its uses then go on counting.
-func (w *Watch) CompleteUnchecked() {
 	if w == nil {
 		return
 	}
-	if unaware := w.own != nil && !w.own.Used(); unaware || w.source.Err() == nil {
-		w.Complete()
+	w.outer.add(-w.uses.Swap(0))
+	w.outer.addUnchecked(-w.unchecked.Swap(0))
+	if w.producer {
+		w.published.Store(true)
 	}
+}
+
+// CompleteUnchecked is Complete for a step that cannot report an error. Such a step may have given up if its context
+// has ended, and it can have noticed that.
+func (w *Watch) CompleteUnchecked() {
+	if w == nil || w.source.Err() == nil || !cmp.Or(w.own, w).Used() {
+		w.Complete()
+		return
+	}
+	w.outer.addUnchecked(1)
+	w.outer.add(-w.uses.Swap(0))
 }
 
 // Fenced wraps the context that a fence has derived from w, so that the fence's use is not taken for the step's.
@@ -100,12 +124,18 @@ func (w *Watch) Fenced(ctx context.Context) context.Context {
 	if w == nil {
 		return ctx
 	}
-	w.own = NewWatch(ctx)
+	w.own = &Watch{Context: ctx, source: ctx, published: w.published}
 	return w.own
 }
 
 func (w *Watch) add(n int64) {
 	for ; w != nil; w = w.outer {
 		w.uses.Add(n)
+	}
+}
+
+func (w *Watch) addUnchecked(n int64) {
+	for ; w != nil; w = w.outer {
+		w.unchecked.Add(n)
 	}
 }

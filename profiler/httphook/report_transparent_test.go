@@ -94,6 +94,24 @@ func TestOnlyAStepThatFailsIsASignOfGivingUp(t *testing.T) {
 			withoutError(check, true)(ctx, func() {})
 			withoutError(ship, true)(ctx, func() {})
 		}},
+		{"a step without an error follows a producer", 200, func(ctx context.Context, leave func()) {
+			send(ctx)
+			withoutError(check, true)(ctx, leave)
+		}},
+		{"a producer follows a step without an error", 200, func(ctx context.Context, leave func()) {
+			withoutError(check, true)(ctx, leave)
+			ship.Do(context.WithoutCancel(ctx), "", uses(nil))
+		}},
+		{"a step without an error follows a service", 503, func(ctx context.Context, leave func()) {
+			check.Do(ctx, "", uses(nil))
+			withoutError(check, true)(ctx, leave)
+		}},
+		{"a step copes with one without an error", 200, func(ctx context.Context, leave func()) {
+			check.Do(ctx, "", func(ctx context.Context) error {
+				withoutError(check, true)(ctx, leave)
+				return nil
+			})
+		}},
 		{"a request is answered", 200, func(ctx context.Context, _ func()) { send(ctx) }},
 		{"a request is cancelled", 503, func(ctx context.Context, leave func()) {
 			leave()

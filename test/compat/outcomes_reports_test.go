@@ -21,6 +21,7 @@ func abandonAndRepeat(r *trial, path, id string) {
 func TestOutcomesOfWovenSteps(t *testing.T) {
 	compareOutcomes(t, userProgram{name: "woven", since: release040, woven: true}, func(r *trial) {
 		abandonAndRepeat(r, "/bookings", "b-1")
+		abandonAndRepeat(r, "/shipments", "s-1")
 
 		r.do("cache", "put", "customer-7", "credit=100")
 		r.post("/orders/o-1/customer-7", "")
@@ -31,6 +32,14 @@ func TestOutcomesOfWovenSteps(t *testing.T) {
 func TestOutcomesOfWrappedSteps(t *testing.T) {
 	compareOutcomes(t, userProgram{name: "wrapped", since: release040}, func(r *trial) {
 		abandonAndRepeat(r, "/bookings", "b-1")
+		abandonAndRepeat(r, "/confirmations", "c-1")
+
+		r.do("cache", "put", "invoice-o-3", "draft")
+		r.do("cache", "put", "invoice-o-4", "draft")
+		r.create("no-store")
+		r.post("/invoices", "", "Message-Id: o-3")
+		r.remove("no-store")
+		r.post("/invoices", "", "Message-Id: o-4")
 
 		r.post("/invoices", "", "Message-Id: o-1")
 		r.create("no-mail")

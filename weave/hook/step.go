@@ -85,7 +85,7 @@ var beginInProfiler func(ctx context.Context, s *Step, id func() string) (contex
 // The callback returns the message's id. If the callback is nil or returns "", the id comes from ctx. A producer
 // or service counts for the open workflow in ctx, unless its id names another open message.
 func (s *Step) Begin(ctx context.Context, id func() string) (context.Context, *Span) {
-	ctx, watch := report.WatchStep(ctx)
+	ctx, watch := report.WatchStep(ctx, s.kind == Producer)
 	ctx, sp := s.begin(ctx, id)
 	if sp != nil {
 		sp.watch = watch

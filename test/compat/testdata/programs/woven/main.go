@@ -41,11 +41,22 @@ func book(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// ship writes no status. It looks at the stock only after its work is done.
+func ship(w http.ResponseWriter, r *http.Request) {
+	if err := send(r.Context(), Customer{}, httphook.ID(r)); err != nil {
+		http.Error(w, err.Error(), http.StatusBadGateway)
+		return
+	}
+	fmt.Println("waiting", httphook.ID(r))
+	inStock(r.Context())
+}
+
 func main() {
 	plugins := world.Must(profiler.Open("failover", profiler.PluginConfig{}))
 	p := world.Must(profiler.New(profiler.Config{Plugins: plugins}))
 	go p.Run(context.Background())
 	http.Handle("/bookings", httphook.Handler(p.Workflow("bookings", profiler.Once()), nil, http.HandlerFunc(book)))
+	http.Handle("/shipments", httphook.Handler(p.Workflow("shipments", profiler.Once()), nil, http.HandlerFunc(ship)))
 	http.HandleFunc("/orders/{id}/{buyer}", func(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(w, handle(r.Context(), Order{r.PathValue("id"), Customer{r.PathValue("buyer")}}))
 	})

@@ -30,6 +30,19 @@ func book(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// confirm writes no status, and sends its mail even if the caller has left.
+func confirm(w http.ResponseWriter, r *http.Request) {
+	fmt.Println("waiting", httphook.ID(r))
+	inStock(r.Context())
+	err := mail.Do(context.WithoutCancel(r.Context()), "", func(context.Context) error {
+		_, err := fmt.Println("confirmed", httphook.ID(r))
+		return err
+	})
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusBadGateway)
+	}
+}
+
 // bill stores an invoice, and mails it.
 func bill(w http.ResponseWriter, r *http.Request) {
 	invoice := "invoice-" + httphook.ID(r)
@@ -72,6 +85,7 @@ func main() {
 	go p.Run(context.Background())
 	stock, store, mail = p.Service("stock"), p.Producer("store", profiler.Fence()), p.Producer("mail", profiler.Fence())
 	http.HandleFunc("/bookings", book)
+	http.HandleFunc("/confirmations", confirm)
 	http.HandleFunc("/invoices", bill)
 	http.HandleFunc("/newsletters", sendLetters)
 	world.Serve(httphook.Handler(p.Workflow("orders", profiler.Once()), nil, http.DefaultServeMux))
