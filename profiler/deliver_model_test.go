@@ -16,10 +16,11 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/ledger/memory"
 	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 var (
-	histories    = flag.Int("histories", 100, "how many random histories TestDeliveriesModel runs")
+	histories    = flag.Int("histories", effort.Count(10, 100), "how many random histories TestDeliveriesModel runs")
 	firstHistory = flag.Uint64("history", 1, "the seed of the first of them")
 )
 
