@@ -90,3 +90,12 @@ func TestErrorWritesTheOwnAnswers(t *testing.T) {
 		equal(t, []string{got.String()}, want)
 	}
 }
+
+func TestAnswerSaysThatAnUndoIsOwed(t *testing.T) {
+	s := newShop(t, Options{}, func(w http.ResponseWriter, r *http.Request) {
+		_ = profiler.Undo(r.Context(), "refund", "", func(context.Context, string) error { return io.EOF })
+		w.WriteHeader(http.StatusBadRequest)
+	})
+	w := s.post("k", "piano")
+	equal(t, []string{fmt.Sprint(w.Code, " ", w.Body)}, "503 the request is not yet fully undone; send it again\n")
+}

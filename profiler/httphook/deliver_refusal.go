@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -45,6 +46,9 @@ func (m *middleware) refusalOf(err error, x *delivery.Exchange, handled bool) *r
 // unavailable logs why a request has to be sent again, and returns its answer.
 func (m *middleware) unavailable(err error) *refusal {
 	slog.Warn("httphook: a request is answered with 503", "workflow", m.step.Name(), "error", err)
+	if errors.Is(err, ledger.ErrUndoOwed) {
+		return &refusal{http.StatusServiceUnavailable, "the request is not yet fully undone; send it again"}
+	}
 	return &refusal{http.StatusServiceUnavailable, "the request could not be recorded; send it again"}
 }
 
