@@ -217,7 +217,7 @@ func (e *effect) obstacle(ctx context.Context) error {
 	if err := e.ended(ctx); err != nil || e.nested {
 		return err
 	}
-	if a.refused() == nil {
+	if a.refused() == nil || e.isFurtherMark() {
 		return nil
 	}
 	wait, cancel := context.WithTimeout(ctx, maxEffectWait)

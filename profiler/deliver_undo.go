@@ -123,6 +123,8 @@ func (a *attempt) recall(results []ledger.Result) {
 	for _, r := range results {
 		if name, id, ok := r.Marks(); ok {
 			a.changeUndo(effectName{name, id}, func(u *undo) { u.marked = true })
+			// Without this confirmation the instance takes the program for one that would ship a refunded order.
+			a.post(ledger.Call{Op: ledger.OpEffectEnd, Mode: ledger.Completed, Name: r.Name, ID: r.ID})
 		} else {
 			a.remember(r)
 		}
@@ -132,6 +134,22 @@ func (a *attempt) recall(results []ledger.Result) {
 		a.undos[n] = undo{marked: true, done: result != nil}
 		a.stored -= len(result) // undos do not count towards the limit
 	}
+}
+
+// isFurtherMark reports whether e is the mark of an undo, and the message has one already. It is stored after a refusal
+// too, whereas a first undo may be the handler's reaction to that refusal.
+func (e *effect) isFurtherMark() bool {
+	if !ledger.IsMark(e.name, e.id) {
+		return false
+	}
+	e.a.mu.Lock()
+	defer e.a.mu.Unlock()
+	for _, u := range e.a.undos {
+		if u.marked {
+			return true
+		}
+	}
+	return false
 }
 
 // awaitsUndo reports whether the handler has yet to call an Undo of an earlier delivery. The caller holds a.mu.

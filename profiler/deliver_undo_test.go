@@ -6,14 +6,19 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/ledger/memory"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
 // saga is a message whose handler follows a script.
-type saga struct{ calls []string }
+type saga struct {
+	calls  []string
+	master *ledger.Ledger
+}
 
 // do carries out one word of a script. NAME is an effect, and -NAME an undo. A final ? makes its receiver fail, and a
 // final ! makes it fail for good. OUTER/INNER nests two calls.
@@ -28,6 +33,9 @@ func (s *saga) do(ctx context.Context, word string) error {
 	}
 	switch {
 	case word == "ok":
+		return nil
+	case word == "stop":
+		s.master.Drain(time.Hour)
 		return nil
 	case word == "again":
 		return errClosed
@@ -51,8 +59,8 @@ func (s *saga) do(ctx context.Context, word string) error {
 
 // deliver runs a script on a new master. The handler returns the result of the last word.
 func (s *saga) deliver(t *testing.T, c *memory.Cluster, script string) (outcome string) {
-	p, _ := masterOf(c, true)
-	s.calls = nil
+	p, l := masterOf(c, true)
+	s.calls, s.master = nil, l
 	err := p.Workflow("orders").Deliver(t.Context(), "o-17", func(ctx context.Context) (err error) {
 		for word := range strings.FieldsSeq(script) {
 			err = s.do(ctx, word)
@@ -95,6 +103,20 @@ func TestUndosAndLooseEnds(t *testing.T) {
 			"charge late/-refund reject: charge (owes refund)",
 			"charge ship -refund reject: refund (final)",
 		},
+		"a stop keeps the undos that it refuses": {
+			"-flight stop -hotel -car reject: flight (owes hotel)",
+			"reject: (owes hotel)",
+			"-flight -hotel reject: hotel (owes car)",
+			"-flight -hotel -car reject: car (final)",
+		},
+		"a stop keeps the first undo": {
+			"charge stop -refund reject: charge (owes refund)",
+			"again: (owes refund)",
+		},
+		"an effect that a stop refuses is no reason": {
+			"charge stop ship -refund reject: charge (owes refund)",
+			"charge ship: ship (done)",
+		},
 		"an unreadable result is no reason": {
 			"charge again: charge (open)",
 			"misread -refund reject: (owes refund)",
@@ -134,6 +156,51 @@ func TestProgramWithoutUndoCannotEndWhatOwesOne(t *testing.T) {
 		if state := c.Records()[0].State; !errors.Is(err, ledger.ErrUndoOwed) || state != ledger.StateInFlight {
 			t.Errorf("the end %s returns %v, and leaves the state %d", mode, err, state)
 		}
+	}
+}
+
+func TestProgramWithoutUndoCannotShipARefundedOrder(t *testing.T) {
+	c := new(memory.Cluster)
+	new(saga).deliver(t, c, "charge ship? -refund?")
+	_, l := masterOf(c, true)
+	s, begin := l.NewSession(), ledger.Call{Op: ledger.OpBegin, Name: "orders", ID: "o-17"}
+	for i, step := range []struct {
+		call    ledger.Call
+		refused bool
+	}{
+		{begin, false},
+		{ledger.Call{Op: ledger.OpEffect, Name: "ship"}, true},
+		{ledger.Call{Op: ledger.OpEffect, Name: "refund"}, false},
+		{ledger.Call{Op: ledger.OpEffect, Name: "book", Mode: ledger.Nested}, false},
+		{ledger.Call{Op: ledger.OpEffectEnd, Name: "refund", Mode: ledger.Completed}, false},
+		{ledger.Call{Op: ledger.OpEffect, Name: "ship"}, true},
+		{ledger.Call{Op: ledger.OpEnd, Mode: ledger.Completed}, true},
+		{begin, false},
+		{ledger.Call{Op: ledger.OpEnd, Mode: ledger.Permanent}, false},
+	} {
+		if a, err := s.Call(step.call); (err != nil) != step.refused || a.State != "" {
+			t.Errorf("call %d, %s %s, returns %q, %v", i, step.call.Op, step.call.Name, a.State, err)
+		}
+	}
+}
+
+func TestAnotherMessageDoesNotReplaceOneThatOwesAnUndo(t *testing.T) {
+	c, s := new(memory.Cluster), new(saga)
+	p, l := masterOf(c, true)
+	deliver := func(stamp, fingerprint, word string) error {
+		ctx := delivery.WithExchange(t.Context(), &delivery.Exchange{Stamp: stamp, Fingerprint: fingerprint})
+		return p.Workflow("orders").Deliver(ctx, "o-17", func(ctx context.Context) error { return s.do(ctx, word) })
+	}
+	wantText(t, deliver("monday", "kettle", "-refund?"), "an undo is owed")
+	for _, other := range [][2]string{{"monday", "piano"}, {"friday", "kettle"}} {
+		err := deliver(other[0], other[1], "ship")
+		if owed := c.Records()[0].OwedUndo(); err == nil || profiler.IsPermanent(err) || owed != "refund" {
+			t.Fatalf("the message %q gets %v, and the record owes %q", other, err, owed)
+		}
+	}
+	err := errors.Join(l.Cancel("o-17"), deliver("friday", "kettle", "ship"))
+	if calls := strings.Join(s.calls, " "); err != nil || calls != "refund ship" {
+		t.Errorf("after the cancel, the calls are %q, and the error is %v", calls, err)
 	}
 }
 

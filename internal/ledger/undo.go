@@ -19,6 +19,9 @@ const (
 // ErrUndoOwed is wrapped by the error of a delivery that an undo keeps from ending.
 var ErrUndoOwed = errors.New("an undo is owed")
 
+var errUnaware = errors.New("an earlier delivery has begun to undo the message, and this build of the program does " +
+	"not know profiler.Undo; run the newer build again, or end the message with interlok-ha messages cancel ID")
+
 // MarkOf returns the mark of the undo with this name and id.
 func MarkOf(name, id string) Result {
 	value, _ := json.Marshal([2]string{name, id}) // strings can always be encoded
@@ -73,19 +76,39 @@ func (r *Record) OwedUndo() string {
 	return r.Owed
 }
 
-// holdForUndo turns the end of a delivery into a failure while an undo is owed, and then returns why. Package profiler
+// checkReplaceable returns an error if another message with the same id has to wait, because this one owes an undo.
+func (r *Record) checkReplaceable() error {
+	name := r.OwedUndo()
+	if name == "" || r.State != StateInFlight {
+		return nil
+	}
+	return fmt.Errorf("an earlier message with this id owes the undo %q; undo it by hand, and end it with "+
+		"interlok-ha messages cancel %q, which lets the new message run", name, r.Key)
+}
+
+// isGivenUp reports whether the effect of a call must not begin, because the program has not seen the message's undos.
+// It may have one of them as a plain effect, and that can run.
+func (r *reservation) isGivenUp(c *Call) bool {
+	return r.unaware && c.Mode != Nested && !r.isUndo(effectName{c.Name, c.ID})
+}
+
+// holdForUndo turns the end of a delivery into a failure if it ignores an undo, and then returns why. Package profiler
 // sends no such end, but a program that was put back to a version without the undo does.
-func (r *Record) holdForUndo(end *Call) error {
+func (r *reservation) holdForUndo(end *Call) error {
 	if r.Owed = ""; end.Mode == Failed {
 		r.Owed = end.ID
 		return nil
 	}
-	name := r.OwedUndo()
-	if name == "" {
+	var err error
+	switch r.Owed = r.OwedUndo(); {
+	case r.Owed != "":
+		err = fmt.Errorf("%w: the handler has not called %q again", ErrUndoOwed, r.Owed)
+	case r.unaware && end.Mode == Completed:
+		err = errUnaware
+	default:
 		return nil
 	}
-	err := fmt.Errorf("%w: the handler has not called %q again", ErrUndoOwed, name)
-	end.Mode, end.Text, r.Owed = Failed, err.Error(), name
+	end.Mode, end.Text = Failed, err.Error()
 	return err
 }
 
