@@ -32,6 +32,26 @@ func TestOutcomesOfAProgramWithoutUndoAndGraceful(t *testing.T) {
 	})
 }
 
+func TestProgramPutBackToRelease050ShipsNoUndoneOrder(t *testing.T) {
+	system.Test(t)
+	p := userProgram{name: "undo"}
+	program := p.build(t, must(filepath.Abs("../..")), lab.Binary())
+	old := userProgram{name: "defaults"}.build(t, sourceOf(t, release050), programOf(t, release050))
+	t.Parallel()
+	play(t, p, lab.Binary(), []string{program}, func(r *trial) {
+		r.create("ship-fails")
+		r.create("refund-fails")
+		r.post("/refundable", "owed", "Idempotency-Key: owed")
+		id := r.messages("?state=unfinished")[0].ID
+		r.command[len(r.command)-1] = old
+		r.restart(syscall.SIGTERM)
+		got, err := r.send(t.Context(), "/orders/ship", id, nil)
+		if r.count("ship") > 0 || !strings.Contains(got, "run the newer build") {
+			t.Errorf("the order gets %s, %v, and the receivers have seen %q", got, err, r.printed())
+		}
+	})
+}
+
 // Release 0.5.0 rewrites the record of one order, and only reads that of the other.
 func TestUndoAndLooseEndOutlastRelease050(t *testing.T) {
 	system.Test(t)
