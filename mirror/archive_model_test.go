@@ -16,10 +16,11 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/archive"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 var (
-	histories    = flag.Uint64("histories", 3, "how many random histories TestDeliveriesModel runs")
+	histories    = flag.Uint64("histories", effort.Count[uint64](1, 3), "how many histories TestDeliveriesModel runs")
 	firstHistory = flag.Uint64("history", 1, "the seed of the first of them")
 )
 
@@ -35,11 +36,6 @@ func TestDeliveriesModel(t *testing.T) {
 		})
 	}
 	t.Log(seen)
-	for _, what := range []string{"archived", "removed", "retried", "time over", "named loss"} {
-		if seen[what] == 0 && *histories >= 3 {
-			t.Errorf("no history had the case %q", what)
-		}
-	}
 }
 
 type archiveModel struct {
@@ -109,13 +105,45 @@ func (m *archiveModel) run() {
 		sources[i/12] = append(sources[i/12], &modelOrder{workflow: "orders", id: id, remember: time.Hour},
 			&modelOrder{workflow: "audit", id: id, remember: 3 * time.Second})
 	}
+	oldest := m.reachCases()
 	m.play(dice, sources[:])
 	if m.seed%3 == 1 {
 		// The sources pause, because these writes are slowed down under a mutex, which would stop the simulated clock.
 		m.master(0).failBulky("orders", 140)
 		time.Sleep(5 * time.Second)
+		m.wantCase("named loss", func() { m.deliver(m.master(0), oldest, handlerSucceeds) })
 	}
 	m.play(dice, sources[:])
+}
+
+// reachCases shows that the model reaches its cases. It uses a script, because the sources could miss one by chance.
+// It returns an order that is done and archived, and is older than those of the sources.
+func (m *archiveModel) reachCases() *modelOrder {
+	n := m.master(0)
+	oldest := &modelOrder{workflow: "orders", id: "oldest", remember: time.Hour}
+	failed := &modelOrder{workflow: "orders", id: "failed", remember: time.Hour}
+	brief := &modelOrder{workflow: "audit", id: "brief", remember: 3 * time.Second}
+	time.Sleep(time.Second) // the slaves connect
+	m.deliver(n, oldest, handlerSucceeds)
+	m.deliver(n, failed, handlerFailsForGood)
+	m.deliver(n, brief, handlerSucceeds)
+	for _, o := range []*modelOrder{oldest, brief} {
+		n.wantRuns(ledger.Call{Name: o.workflow, ID: "filler", Remember: o.remember}, 30, 30)
+	}
+	time.Sleep(brief.remember + time.Second)
+	m.wantCase("archived", func() { m.deliver(n, oldest, handlerSucceeds) })
+	m.wantCase("retried", func() { m.retry(n, failed) })
+	m.wantCase("removed", func() { m.remove(context.Background(), n, failed) })
+	m.wantCase("time over", func() { m.deliver(n, brief, handlerSucceeds) })
+	return oldest
+}
+
+// wantCase checks that an action has the given case. No source may be running.
+func (m *archiveModel) wantCase(what string, action func()) {
+	before := m.seen[what]
+	if action(); m.seen[what] == before {
+		m.t.Errorf("the history has not reached the case %q", what)
+	}
 }
 
 // play runs the sources through some faults.
@@ -181,6 +209,13 @@ func (m *archiveModel) source(ctx context.Context, dice *rand.Rand, orders []*mo
 	}
 }
 
+// These are the outcomes of a handler. With any higher number it succeeds too.
+const (
+	handlerFails = iota
+	handlerFailsForGood
+	handlerSucceeds
+)
+
 func (m *archiveModel) deliver(n *tinyNode, o *modelOrder, outcome int) {
 	archived := len(n.mirror.ledger.Archived(o.workflow, o.id)) > 0
 	// An effect begins only after a commit, so a deposed master cannot cause a false alarm.
@@ -198,13 +233,13 @@ func (m *archiveModel) deliver(n *tinyNode, o *modelOrder, outcome int) {
 		if err := effect(ctx, "charge", o.charged); err != nil {
 			return err
 		}
-		if err := effect(ctx, fmt.Sprint("attempt ", time.Since(m.began)), o.ended); err != nil || outcome == 0 {
+		if effect(ctx, fmt.Sprint("attempt ", time.Since(m.began)), o.ended) != nil || outcome == handlerFails {
 			return errors.New("the carrier is closed")
 		}
 		if o.firstEnd.IsZero() {
 			o.firstEnd = time.Now()
 		}
-		if outcome == 1 {
+		if outcome == handlerFailsForGood {
 			return profiler.Permanent(errors.New("sold out"))
 		}
 		o.succeeded = true
