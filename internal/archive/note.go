@@ -58,6 +58,12 @@ func parsePromise(e Entry) (workflow string, _ promise, ok bool) {
 	return workflow, p, err == nil && d >= MinTime
 }
 
+// IsMalformedPromise reports whether a key begins like that of a promise, but would promise nothing.
+func IsMalformedPromise(key string) bool {
+	workflow, _, ok := parsePromise(Entry{Key: key})
+	return strings.HasPrefix(key, promisePrefix) && (!ok || workflow == "")
+}
+
 // period returns the time after which a delivery renews the promise.
 func (p promise) period() int64 { return min(max(p.time/32, 1000), 60_000) }
 

@@ -35,6 +35,15 @@ func (a API) namedForPut(name string) (*cache.Named, error) {
 	return a.named(name)
 }
 
+// checkPromise refuses a promise that would be ignored, because its operator is about to remove the one in force.
+func checkPromise(name, key string) error {
+	if name != archive.Name || !archive.IsMalformedPromise(key) {
+		return nil
+	}
+	return apierror.New(admin.KindUsage, fmt.Sprintf("the key %.200q is not remember/TIME/WORKFLOW", key),
+		"give a time of at least a second in h, m or s, as in remember/72h/orders")
+}
+
 // archivedDelivery returns the delivery that a key of the default cache stands for, if the archive may have it. The
 // workflow is empty otherwise.
 func (a API) archivedDelivery(name, key string) (workflow, id string, _ error) {
