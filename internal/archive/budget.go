@@ -29,7 +29,9 @@ func (b *Budget) Room() int64 {
 	room := max(b.Limit-b.Records-b.Others, min(b.Archive+b.Records, b.Limit)/2)
 	if b.MapLimit > 0 {
 		// Release 0.5.0 counts the archive as a map, and would refuse writes and deliveries if that had all the room.
-		room = min(room, (b.MapLimit-b.Maps)/2)
+		// Full maps still leave the reserve for messages.
+		reserve := b.Limit - b.MapLimit
+		room = min(room, max(b.MapLimit-b.Maps, reserve)/2)
 	}
 	return room
 }

@@ -35,7 +35,12 @@ type bodySearch struct {
 	// next is the argument for Store.Finished.
 	next  string
 	found []earlierBody
+	pages int64
 }
+
+// bytesPerPage is how many bytes of new bodies a term may store for each page that it has searched. No earlier body is
+// dropped during the search, so the new ones take their memory from the ids.
+const bytesPerPage = 4 << 10
 
 type earlierBody struct {
 	body
@@ -98,15 +103,23 @@ func (l *Ledger) dropBodies(n int) (more bool) {
 	return true
 }
 
-// findBodies searches one more page of the records for bodies that earlier masters have stored, and lists them after
-// the last page. So no response waits for the whole search, and a term without bodies needs none.
+// findBodies goes on with the search for the bodies that earlier masters have stored. The responses share that work
+// according to their sizes, and a term without bodies needs none.
 func (l *Ledger) findBodies() {
+	for lags := true; lags; {
+		lags = l.searchPage()
+	}
+}
+
+// searchPage searches one page of the records, and lists the bodies after the last. It reports whether the search lags
+// behind the bodies of this term.
+func (l *Ledger) searchPage() (lags bool) {
 	l.store.Lock()
 	term, search := l.term.Load(), l.room.search
 	l.room.search = bodySearch{closed: true}
 	l.store.Unlock()
 	if search.closed {
-		return
+		return false
 	}
 	found, now := search.found, time.Now()
 	next := l.store.Finished(smallBody, search.next, func(r *Record) {
@@ -123,10 +136,12 @@ func (l *Ledger) findBodies() {
 	switch {
 	case l.term.Load() != term:
 	case next != "":
-		l.room.search = bodySearch{next: next, found: found}
+		l.room.search = bodySearch{next: next, found: found, pages: search.pages + 1}
+		return l.room.search.pages*bytesPerPage < l.room.bytes
 	default:
 		l.listEarlierBodies(found)
 	}
+	return false
 }
 
 // listEarlierBodies puts the bodies of earlier terms before those of this one, and drops what is too much.
