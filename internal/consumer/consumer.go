@@ -10,12 +10,12 @@ import (
 	"fmt"
 	"log/slog"
 	"runtime/debug"
-	"strings"
 	"time"
 	"unicode/utf8"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/report"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -84,10 +84,12 @@ func IsFinal(err error) bool {
 	return profiler.IsPermanent(err) && !errors.Is(err, delivery.ErrUnrecorded)
 }
 
-// IsHandover reports whether a planned stop has refused or interrupted a try. An instance in another process sends only
-// the text of that error.
+// IsHandover reports whether a planned stop has refused or interrupted a try. An instance in another process answers
+// with the kind "unavailable" then, both before and after the command's signal.
 func IsHandover(err error) bool {
-	return errors.Is(err, delivery.ErrUnrecorded) && strings.Contains(err.Error(), ledger.ErrStopping.Error())
+	answer, isRemote := errors.AsType[*report.Error](err)
+	isStopping := errors.Is(err, ledger.ErrStopping) || isRemote && answer.Kind == "unavailable"
+	return isStopping && errors.Is(err, delivery.ErrUnrecorded)
 }
 
 // Pause returns how long to wait after a number of failed tries. The pauses double from 1 to 16 seconds.

@@ -9,9 +9,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/ledger/memory"
+	"github.com/interlok-ha/interlok-ha/internal/report"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -83,5 +85,18 @@ func TestReportShowsNoCredentials(t *testing.T) {
 	}
 	if strings.Contains(m.log.String(), "secret") {
 		t.Errorf("the log is %s", &m.log)
+	}
+}
+
+func TestHandoverIsRecognisedByItsKind(t *testing.T) {
+	for why, want := range map[error]bool{
+		ledger.ErrBeforeSignal:                             true,
+		&report.Error{Kind: string(admin.KindUnavailable)}: true,
+		&report.Error{Kind: string(admin.KindFull)}:        false,
+		errors.New(ledger.ErrStopping.Error()):             false,
+	} {
+		if got := IsHandover(errors.Join(why, delivery.ErrUnrecorded)); got != want {
+			t.Errorf("%#v: got %v", why, got)
+		}
 	}
 }
