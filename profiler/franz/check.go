@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -15,28 +14,6 @@ import (
 )
 
 // This file finds out whether Consume can read. The client retries most errors in silence.
-
-// failureTime is for how long the error of a poll counts. The client repeats a lasting error sooner, and sends no
-// notice when it has ended.
-const failureTime = 15 * time.Second
-
-type fetchFailure struct {
-	err error
-	at  time.Time
-}
-
-func (r *reader) noteFailure(name partitionName, err error) {
-	r.workflow.Log.Warn("franz: a fetch has failed", "topic", name.topic, "partition", name.number, "error", err)
-	if _, goesOn := errors.AsType[*kgo.ErrDataLoss](err); goesOn || r.topics.get(name.topic).isMissing() {
-		return
-	}
-	if name.topic != "" {
-		err = fmt.Errorf("fetch %s: %w", name, err)
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.failure = fetchFailure{err, time.Now()}
-}
 
 // checkRegularly reports the state of the source until ctx ends. The first checks follow each other sooner, because
 // the broker may be starting too.
@@ -100,7 +77,8 @@ func (r *reader) checkTopics(names []string) (lost, awaited error) {
 	return lost, awaited
 }
 
-// checkPartitions returns an error unless the leader of each assigned partition answers, and the fetches succeed.
+// checkPartitions returns an error unless the leader of each assigned partition answers, and fetches and commits
+// succeed.
 func (r *reader) checkPartitions(ctx context.Context) error {
 	assigned := map[partitionName]int64{}
 	r.mu.Lock()
@@ -118,8 +96,5 @@ func (r *reader) checkPartitions(ctx context.Context) error {
 			err = fmt.Errorf("the group %s has no offset for %s, which AtCommitted requires", r.group, name)
 		}
 	}
-	if err == nil && time.Since(r.failure.at) < failureTime {
-		return r.failure.err
-	}
-	return err
+	return cmp.Or(err, r.failures.current())
 }

@@ -21,6 +21,8 @@ import (
 func (r *reader) connect(opts []kgo.Opt) (err error) {
 	// A partition that was paused is fetched again only when the fetch for the others has returned.
 	defaults := []kgo.Opt{kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(500 * time.Millisecond)}
+	// Without these, the client would retry in silence when a log is corrupt or a fetch hangs.
+	defaults = append(defaults, kgo.KeepRetryableFetchErrors(), kgo.WithHooks(r.failures))
 	if r.fixed != nil { // startFixed adds the partitions
 		opts = slices.Concat(defaults, slices.DeleteFunc(slices.Clone(opts), is[kgo.GroupOpt]))
 		r.client, err = kgo.NewClient(append(opts, kgo.ConsumePartitions(nil))...)

@@ -61,7 +61,8 @@ type consumption struct {
 // reader is the part of a consumption that lasts as long as one client.
 type reader struct {
 	*consumption
-	client *kgo.Client
+	client   *kgo.Client
+	failures *failures
 	// restart ends this reader for the given reason. The next one begins at the group's offsets.
 	restart context.CancelCauseFunc
 	// rebalances belongs to the goroutine that checks the source.
@@ -73,8 +74,6 @@ type reader struct {
 	// mu guards the fields below, and the fields of each partition that say so.
 	mu         sync.Mutex
 	partitions map[partitionName]*partition
-	// failure is the latest error that a poll has returned.
-	failure fetchFailure
 }
 
 // run reads with one client after another, until ctx ends.
@@ -107,7 +106,7 @@ func (c *consumption) run(ctx context.Context, step *profiler.Step, opts []kgo.O
 func (c *consumption) read(ctx context.Context, opts []kgo.Opt) error {
 	reading, restart := context.WithCancelCause(ctx)
 	defer restart(nil)
-	r := &reader{consumption: c, restart: restart, partitions: map[partitionName]*partition{}}
+	r := &reader{consumption: c, restart: restart, failures: newFailures(), partitions: map[partitionName]*partition{}}
 	if err := r.connect(opts); err != nil {
 		return err
 	}
@@ -146,9 +145,7 @@ func (r *reader) poll(ctx context.Context) {
 			}
 			for _, p := range t.Partitions {
 				name := partitionName{t.Topic, p.Partition}
-				if p.Err != nil {
-					r.noteFailure(name, p.Err)
-				}
+				r.noteFetch(name, p.Err)
 				r.add(ctx, name, p)
 			}
 		}

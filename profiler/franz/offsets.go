@@ -49,13 +49,14 @@ func (r *reader) commitRegularly(ctx context.Context) {
 	}
 }
 
-// commit stores the positions that are due. An error is only logged, because Deliver skips the records that have ended
-// if Kafka delivers them again.
+// commit stores the positions that are due. Reading goes on after an error, because Deliver skips the records that have
+// ended. It remembers only so many, so the next check reports the error.
 func (r *reader) commit(ctx context.Context) {
 	r.committing.Lock()
 	defer r.committing.Unlock()
 	due := r.dueOffsets()
 	if len(due) == 0 {
+		r.failures.noteCommit(nil)
 		return
 	}
 	store := r.commitAsMember
@@ -67,9 +68,11 @@ func (r *reader) commit(ctx context.Context) {
 	if err := store(limited, due); err != nil {
 		if ctx.Err() == nil {
 			r.workflow.Log.Warn("franz: the offsets could not be committed", "group", r.group, "error", err)
+			r.failures.noteCommit(fmt.Errorf("commit the offsets of the group %s: %w", r.group, err))
 		}
 		return
 	}
+	r.failures.noteCommit(nil)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	due.Each(func(o kadm.Offset) {

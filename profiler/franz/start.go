@@ -66,7 +66,7 @@ func (r *reader) startFixed(ctx context.Context) error {
 // successor that is set to begin at the end would otherwise skip what arrives during the takeover.
 func (r *reader) assign(ctx context.Context, given startOffsets) (startOffsets, error) {
 	r.mu.Lock() // this also waits until connect has set the client
-	r.failure = fetchFailure{}
+	r.failures.forgetPolls()
 	r.mu.Unlock()
 	if err := r.lookUp(ctx, slices.Collect(maps.Keys(given))); err != nil {
 		return nil, err

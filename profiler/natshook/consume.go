@@ -71,6 +71,7 @@ type reader struct {
 	fn       func(context.Context, jetstream.Msg) error
 	workflow *consumer.Workflow
 	retries  retries
+	answers  answers
 	// durable belongs to the goroutine that pulls.
 	durable durable
 
@@ -117,10 +118,12 @@ func (r *reader) run(ctx context.Context, step *profiler.Step) (err error) {
 	defer source.Close(ctx)
 	for failures := 0; ctx.Err() == nil; {
 		err := r.pull(ctx)
-		if source.Report(ctx, err); err == nil {
+		if err == nil {
+			source.Report(ctx, r.answers.check(r.durable.info, len(r.slots) > 0))
 			failures = 0
 			continue
 		}
+		source.Report(ctx, err)
 		failures++
 		r.durable.checked = time.Time{}
 		consumer.Sleep(ctx, min(consumer.Pause(failures), consumer.CheckInterval))

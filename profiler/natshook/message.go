@@ -74,7 +74,10 @@ func (r *reader) handle(ctx context.Context, m message) {
 		log.Warn("natshook: a message has failed, and is tried again", "id", id, "error", err)
 		err = m.NakWithDelay(r.retries.pause(time.Now(), tries, took/time.Duration(cap(r.slots))))
 	}
-	if err != nil && !errors.Is(err, jetstream.ErrMsgAlreadyAckd) {
+	if errors.Is(err, jetstream.ErrMsgAlreadyAckd) {
+		err = nil
+	}
+	if r.answers.note(m.meta.NumDelivered, err); err != nil {
 		log.Warn("natshook: the server may have missed the answer, and then delivers again", "id", id, "error", err)
 	}
 }

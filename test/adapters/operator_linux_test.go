@@ -6,6 +6,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
@@ -110,6 +112,12 @@ var operations = []struct {
 	{"a message is slow", natsOnly, messageIsSlow},
 	{"the service is handed over", natsOnly, serviceIsHandedOver},
 	{"publishers set ids", natsOnly, publishersSetIDs},
+	{"fetches hang", kafkaOnly, requestsFail(kmsg.Fetch, "fetch from", silence)},
+	{"the log is corrupt", kafkaOnly, requestsFail(kmsg.Fetch, "CORRUPT_MESSAGE", corruptLog)},
+	{"a partition has no leader", kafkaOnly, requestsFail(kmsg.ListOffsets, "", noLeader)},
+	{"commits fail", kafkaOnly, requestsFail(kmsg.OffsetCommit, "GROUP_AUTHORIZATION_FAILED", commitDenied)},
+	{"acknowledgements fail", natsOnly, acknowledgementsFail},
+	{"MaxDeliver is used up", natsOnly, deliveriesAreUsedUp},
 }
 
 func TestOperator(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -225,6 +226,8 @@ func captureLog(t *testing.T) func() string {
 
 // line is the network between a consumer and its broker.
 type line struct {
+	losesAcks atomic.Bool
+
 	// mu guards the fields below.
 	mu    sync.Mutex
 	isCut bool
@@ -238,10 +241,11 @@ func (l *line) Dial(network, address string) (net.Conn, error) {
 		return nil, &net.OpError{Op: "dial", Net: network, Err: errors.New("the line is cut")}
 	}
 	conn, err := net.Dial(network, address)
-	if err == nil {
-		l.conns = append(l.conns, conn)
+	if err != nil {
+		return nil, err
 	}
-	return conn, err
+	l.conns = append(l.conns, conn)
+	return lineConn{conn, l}, nil
 }
 
 func (l *line) setCut(cut bool) {

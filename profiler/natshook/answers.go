@@ -1,0 +1,46 @@
+package natshook
+
+import (
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+)
+
+// idleTime is longer than the usual pauses of a failing message, during which the server may hold the others back.
+const idleTime = 20 * time.Second
+
+// answers finds out whether the server waits in vain for acknowledgements. Requests for messages still succeed then.
+type answers struct {
+	// mu guards the fields below.
+	mu sync.Mutex
+	// at is the time of the latest answer to the server, and err is its error.
+	at  time.Time
+	err error
+}
+
+// note records an answer. An error counts only if the message has come before, because one answer may get lost.
+func (a *answers) note(deliveries uint64, err error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.at = time.Now(); err == nil || deliveries > 1 {
+		a.err = err
+	}
+}
+
+// check returns why the consumer does not advance, or nil. isBusy says whether a message is being handled.
+func (a *answers) check(info *jetstream.ConsumerInfo, isBusy bool) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	limit := info.Config.MaxAckPending
+	holdsBack := info.NumPending > 0 && limit > 0 && info.NumAckPending >= limit
+	switch {
+	case a.err != nil && info.NumAckPending > 0:
+		return fmt.Errorf("acknowledge a message of the consumer %s: %w", info.Name, a.err)
+	case holdsBack && !isBusy && time.Since(a.at) > idleTime:
+		return fmt.Errorf("the consumer %s has reached its MaxAckPending of %d with messages that this program is not "+
+			"handling; they come again after their pause, or the AckWait of %s", info.Name, limit, info.Config.AckWait)
+	}
+	return nil
+}
