@@ -26,6 +26,9 @@ const (
 // ErrAwaited is wrapped by the error for a topic or stream that is missing, and that the consumer has never read.
 var ErrAwaited = errors.New("does not exist yet")
 
+// ErrAbsent is ErrAwaited, with the same text, for a consumer that has nothing else to read.
+var ErrAbsent = fmt.Errorf("%w", ErrAwaited)
+
 // lastSource is the number of the program's latest Source.
 var lastSource atomic.Uint64
 
@@ -57,7 +60,9 @@ func (s *Source) Report(ctx context.Context, err error) {
 	if err != nil {
 		mode, text = ledger.Failed, shown(err.Error(), ledger.MaxSourceError)
 	}
-	if errors.Is(err, ErrAwaited) {
+	if errors.Is(err, ErrAbsent) {
+		mode = ledger.Absent
+	} else if errors.Is(err, ErrAwaited) {
 		mode = ledger.Waiting
 	}
 	if mode != s.mode {

@@ -37,6 +37,8 @@ type Exchange struct {
 	Stamp       string // see Source
 	Fingerprint string // identifies the content of the message, in up to MaxStamp bytes of UTF-8
 	Ordered     bool   // whether later messages wait until this one has ended
+	// Last says that the source gives the message up if this delivery fails.
+	Last bool
 
 	// Reply is set by the handler, and is stored if that returns nil or a permanent error. If the message has ended
 	// before, Deliver sets Reply to what is stored, which may be nothing, and sets Replayed.

@@ -18,6 +18,10 @@ const (
 // Refused is the loose end of a message that a planned stop has refused, although its source may not deliver it again.
 const Refused = "(refused)"
 
+// Exhausted is the loose end of a message that has failed in the last delivery that its source makes. It may still be
+// in flight.
+const Exhausted = "(exhausted)"
+
 // LooseEnd describes a message whose record has Journal.Loose.
 type LooseEnd struct {
 	Key, Workflow, Effect string
@@ -28,9 +32,11 @@ type LooseEnd struct {
 func (r *Record) HasLooseEnd() bool { return r.Loose != "" && r.Age < looseTime }
 
 // looseEffect returns the loose end with which a delivery ends, or "". unread is a completed effect whose result the
-// handler has not read.
+// handler has not read, or Exhausted.
 func (r *Record) looseEffect(unread string) string {
 	switch last := len(r.Effects) - 1; {
+	case unread == Exhausted && r.State != StateCancelled:
+		return Exhausted
 	case r.State != StateDone && !r.isFinal():
 		return ""
 	case r.isFinal() && last > 0 && r.Effects[last].State == EffectFailed:

@@ -18,8 +18,10 @@ const OpSource = "source"
 const (
 	// Reading says that the consumer can read.
 	Reading = "reading"
-	// Waiting says that its topic or stream does not exist, and that it has never read it.
+	// Waiting says that one of its topics does not exist, and that it has never read that one.
 	Waiting = "waiting"
+	// Absent says the same of its stream, or of all the topics that it names. An earlier master may have read them.
+	Absent = "absent"
 )
 
 const (
@@ -36,7 +38,7 @@ var CallerOf func(ctx context.Context, step any) (Caller, error)
 // Source is the latest report of a consumer.
 type Source struct {
 	Workflow, Brokers string
-	// Mode is Reading, Waiting or Failed, and Since is when that began.
+	// Mode is Reading, Waiting, Absent or Failed, and Since is when that began.
 	Mode  string
 	Since time.Time
 	Error string

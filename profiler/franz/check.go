@@ -74,6 +74,10 @@ func (r *reader) checkTopics(names []string) (lost, awaited error) {
 			note(consumer.Missing("the partition "+name.String(), name.number < t.original))
 		}
 	}
+	exists := func(name string) bool { return !r.topics.get(name).isMissing() }
+	if awaited != nil && !slices.ContainsFunc(names, exists) {
+		awaited = fmt.Errorf("the topic %s %w", names[0], consumer.ErrAbsent)
+	}
 	return lost, awaited
 }
 

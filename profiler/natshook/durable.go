@@ -43,8 +43,10 @@ func (d *durable) check(ctx context.Context) error {
 		return err
 	}
 	switch err := d.find(ctx); {
+	case errors.Is(err, jetstream.ErrStreamNotFound) && d.info == nil:
+		return fmt.Errorf("the stream %s %w", d.stream, consumer.ErrAbsent)
 	case errors.Is(err, jetstream.ErrStreamNotFound):
-		return consumer.Missing("the stream "+d.stream, d.info != nil)
+		return consumer.Missing("the stream "+d.stream, true)
 	case err != nil:
 		return fmt.Errorf("set up %s: %w", d, err)
 	case d.info.Config.AckPolicy != jetstream.AckExplicitPolicy:

@@ -34,6 +34,11 @@ func (m message) defaultID(jetstream.Msg) string {
 	return fmt.Sprintf("%s/%d@%d", m.meta.Stream, m.meta.Sequence.Stream, m.meta.Timestamp.UnixNano())
 }
 
+// isLast reports whether MaxDeliver permits no further delivery.
+func (m message) isLast() bool {
+	return m.config.MaxDeliver > 0 && int(m.meta.NumDelivered) >= m.config.MaxDeliver
+}
+
 // keep prevents another delivery of the message until release is called.
 func (m message) keep() (release func()) {
 	interval := atMost(time.Second, m.config.AckWait/3)
@@ -65,7 +70,7 @@ func (r *reader) handle(ctx context.Context, m message) {
 	case consumer.IsFinal(err):
 		log.Warn("natshook: a message has failed for good, and is passed over", "id", id, "error", err)
 		err = m.Term()
-	case m.config.MaxDeliver > 0 && tries >= m.config.MaxDeliver:
+	case m.isLast():
 		log.Error("natshook: a message is not done, and MaxDeliver permits no further try", "id", id, "error", err)
 		err = m.Nak()
 	case ctx.Err() != nil:
@@ -90,7 +95,7 @@ func (r *reader) deliver(ctx context.Context, m message, id string) (took time.D
 	err = ctx.Err()
 	for tries, goOn := 1, err == nil; goOn; tries++ {
 		began := time.Now()
-		err = r.workflow.Try(ctx, id, &delivery.Exchange{}, handle)
+		err = r.workflow.Try(ctx, id, &delivery.Exchange{Last: m.isLast()}, handle)
 		took = time.Since(began)
 		stays := consumer.IsHandover(err) || isRefusal(err, id) && tries < maxRefusals
 		goOn = stays && consumer.Sleep(ctx, consumer.Pause(tries))

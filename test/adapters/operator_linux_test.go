@@ -44,7 +44,7 @@ var operations = []struct {
 	{"the topic is created late", everyKind, func(s *trial) {
 		s.broker.remove()
 		s.start()
-		s.awaitReport(ledger.Waiting, "does not exist yet")
+		s.awaitReport(ledger.Absent, "does not exist yet")
 		s.broker.create()
 		s.place("first")
 	}},

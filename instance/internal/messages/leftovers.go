@@ -71,6 +71,8 @@ type Sweeper struct {
 	lost   []loss // the oldest first
 	// sources has the reports of the consumers at the last sweep.
 	sources []ledger.Source
+	// consumed has the result of hasConsumed for each workflow that has no source.
+	consumed map[string]bool
 }
 
 // loss is a half-done delivery that was given up within the last leftoverTime, and that nobody has seen to since.
@@ -88,7 +90,7 @@ const maxLosses = 1000
 // master calls it.
 func (s *Sweeper) Sweep(ctx context.Context, a *API) {
 	now := time.Now()
-	s.sources = a.cfg.Ledger.Sources()
+	s.readSources(a, now)
 	if now.Before(s.next) {
 		return
 	}
@@ -126,6 +128,7 @@ func (s *Sweeper) Sweep(ctx context.Context, a *API) {
 			all = append(all, leftover{f.ID, f.entry.Age, len(f.Payload) > 0 || f.Delivered(), halfDone})
 		}
 	}
+	s.stalls.observeExhausted(a.cfg.Ledger)
 	s.stalls.observeFailing(a.cfg.Ledger, observed, now)
 	s.next = now.Add(min(restFactor*time.Since(now), maxRest))
 	worth := func(l leftover) int {

@@ -63,3 +63,45 @@ func TestMessageThatFailsBeforeItsFirstEffectIsFound(t *testing.T) {
 		}
 	}
 }
+
+func TestMissingTopicIsAProblemOnceTheWorkflowHasConsumed(t *testing.T) {
+	m := newMaster(t)
+	program := m.cfg.Ledger.NewSession()
+	program.Post(ledger.Call{Op: ledger.OpBegin, Mode: ledger.Ordered, Name: "orders", ID: "o-17"})
+	program.Post(ledger.Call{Op: ledger.OpEnd, Mode: ledger.Completed})
+	for _, c := range []struct {
+		workflow, mode   string
+		problems, advice int
+	}{
+		{"orders", ledger.Absent, 1, 0},
+		{"orders", ledger.Waiting, 0, 1},
+		{"refunds", ledger.Absent, 0, 1},
+	} {
+		program.Post(ledger.Call{Op: ledger.OpSource, Mode: c.mode, Name: c.workflow, Took: time.Hour})
+		if f := m.sweep(); len(f.Problems) != c.problems || len(f.Advice) != c.advice {
+			t.Errorf("%s is %s: %v", c.workflow, c.mode, f)
+		}
+	}
+}
+
+func TestExhaustedMessageIsAProblemUntilItIsAcknowledged(t *testing.T) {
+	for _, hasEffect := range []bool{false, true} {
+		m := newMaster(t)
+		program := m.cfg.Ledger.NewSession()
+		program.Post(ledger.Call{Op: ledger.OpBegin, Mode: ledger.Repeats, Name: "orders", ID: "o-17"})
+		if hasEffect {
+			program.Post(ledger.Call{Op: ledger.OpEffect, Name: "charge"})
+			program.Post(ledger.Call{Op: ledger.OpEffectEnd, Mode: ledger.Failed, Name: "charge"})
+		}
+		program.Post(ledger.Call{Op: ledger.OpEnd, Mode: ledger.Failed, Name: ledger.Exhausted})
+		for _, want := range []int{1, 0} {
+			m.cfg.Ledger.End()
+			m.cfg.Ledger.Open()
+			m.cfg.Ledger.FindLooseEnds(m.looseKeys)
+			if f := m.sweep(); len(f.Problems) != want {
+				t.Errorf("with an effect: %v; got %v, want %d problems", hasEffect, f, want)
+			}
+			m.Acknowledge()
+		}
+	}
+}

@@ -33,6 +33,7 @@ const (
 	owesUndo                       // an undo keeps it from ending
 	looseEnd                       // it has ended, but may be half done
 	refusedByStop                  // a planned stop has refused it, and its source may not deliver it again
+	exhausted                      // it has failed in the last delivery that its source makes
 )
 
 // stalls has the deliveries that do not get on.
@@ -78,6 +79,15 @@ func (s stalls) observeFailing(l *ledger.Ledger, observed map[string]bool, now t
 	for _, r := range l.Failing(stallTries) {
 		if !observed[r.Key] {
 			s.observe(&r, r.Age, false, now)
+		}
+	}
+}
+
+// observeExhausted adds the messages that their source has given up.
+func (s stalls) observeExhausted(l *ledger.Ledger) {
+	for _, e := range l.LooseEnds() {
+		if e.Effect == ledger.Exhausted {
+			s.add(&ledger.Record{Key: e.Key, Workflow: e.Workflow}, exhausted, e.At)
 		}
 	}
 }
@@ -158,6 +168,10 @@ func (s stalls) findings() (f Findings) {
 		case refusedByStop:
 			add(&f.Advice, admin.AdviceUnfinished, "was refused", "%s was refused by the planned stop at %s, and has "+
 				"not come again: interlok-ha messages retry ID passes it to Resume, as profiler.Graceful would")
+		case exhausted:
+			add(&f.Problems, admin.ProblemInFlight, "is exhausted", "%s failed at %s, and MaxDeliver permits no "+
+				"further try: interlok-ha messages show ID says why; mend the cause and deliver it again, or give it "+
+				"up with interlok-ha acknowledge on the master")
 		case hangs:
 			add(&f.Advice, admin.AdviceUnfinished, "hangs", "%s has been in progress without a change since %s: "+
 				"if it hangs, end it with interlok-ha messages cancel ID, and give its workflow a Timeout")

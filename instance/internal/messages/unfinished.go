@@ -14,6 +14,9 @@ import (
 func (a *API) LooseEnds() []admin.Finding {
 	all := stalls{}
 	for _, e := range a.cfg.Ledger.LooseEnds() {
+		if e.Effect == ledger.Exhausted { // the Sweeper reports it as a problem
+			continue
+		}
 		kind := looseEnd
 		if e.Effect == ledger.Refused {
 			kind = refusedByStop
@@ -38,7 +41,7 @@ func (a *API) Acknowledge() { a.cfg.Ledger.Acknowledge(a.looseKeys) }
 // looseKeys yields the keys of the messages that may have a loose end. It decodes no other entry.
 func (a *API) looseKeys(yield func(key string) bool) {
 	a.named.Walk("", func(e *cache.Entry) bool {
-		return e.InFlight || !ledger.MayBeLoose(e.Value) || yield(string(mirror.ID(e.Value)))
+		return !ledger.MayBeLoose(e.Value) || yield(string(mirror.ID(e.Value)))
 	})
 }
 
@@ -72,5 +75,5 @@ func (a *API) isUnfinished(e *cache.Entry, m *mirror.Message) bool {
 	}
 	stalled := stalls{}
 	stalled.observe(&r, e.Age, runs, time.Now())
-	return len(stalled) > 0 || r.OwedUndo() != ""
+	return len(stalled) > 0 || r.OwedUndo() != "" || r.HasLooseEnd()
 }
