@@ -1,6 +1,7 @@
 package natshook
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -82,7 +83,7 @@ func (d *durable) find(ctx context.Context) error {
 	found, err := d.js.Consumer(ctx, d.stream, d.config.Durable)
 	if errors.Is(err, jetstream.ErrConsumerNotFound) && d.mayCreate() {
 		d.log.Info("natshook: the consumer is missing, and is created")
-		found, err = d.js.CreateConsumer(ctx, d.stream, d.newConfig())
+		found, err = d.js.CreateConsumer(ctx, d.stream, d.newConfig(ctx))
 	}
 	if err != nil {
 		return err
@@ -104,13 +105,23 @@ func (d *durable) mayCreate() bool {
 	return d.info == nil || time.Since(d.missed) >= consumer.CheckInterval
 }
 
-// newConfig returns the settings for a missing consumer. One that begins at the end of the stream would skip what was
-// published while it was missing, so it begins when its predecessor was last seen.
-func (d *durable) newConfig() jetstream.ConsumerConfig {
-	c := d.config
+// newConfig returns the settings for a missing consumer. One that begins at the end of the stream would skip the
+// backlog, and what was published while it was missing. So it begins where its predecessor was last seen.
+func (d *durable) newConfig(ctx context.Context) jetstream.ConsumerConfig {
+	c, old := d.config, d.info
 	atEnd := c.DeliverPolicy == jetstream.DeliverNewPolicy || c.DeliverPolicy == jetstream.DeliverLastPolicy
-	if atEnd && d.info != nil && !d.info.TimeStamp.IsZero() {
-		c.DeliverPolicy, c.OptStartTime = jetstream.DeliverByStartTimePolicy, &d.info.TimeStamp
+	if !atEnd || old == nil || old.TimeStamp.IsZero() {
+		return c
+	}
+	c.DeliverPolicy = jetstream.DeliverByStartTimePolicy
+	switch stream, err := d.js.Stream(ctx, d.stream); {
+	case err != nil, stream.CachedInfo().Created.After(old.Created): // a new stream uses the same numbers again
+		c.OptStartTime = &old.TimeStamp
+	case old.AckFloor.Stream > 0, old.Config.OptStartSeq > 0:
+		c.DeliverPolicy = jetstream.DeliverByStartSequencePolicy
+		c.OptStartSeq = max(old.AckFloor.Stream+1, old.Config.OptStartSeq)
+	default: // nothing was acknowledged
+		c.OptStartTime = cmp.Or(old.Config.OptStartTime, &old.Created)
 	}
 	return c
 }

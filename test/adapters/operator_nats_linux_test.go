@@ -125,6 +125,24 @@ func consumerIsDeleted(s *trial) {
 	check(s.t, s.broker.(*stream).DeleteConsumer(s.t.Context(), "shop"))
 }
 
+// The consumer has begun at the end of the stream, so its own settings would skip the backlog.
+func backlogIsDeleted(done ...string) func(*trial) {
+	return func(s *trial) {
+		s.broker.publish("history")
+		s.atEnd = true
+		s.startReading()
+		s.ship(done...)
+		s.stop()
+		s.forget()
+		release := s.hold("slow")
+		s.place("slow", "waiting")
+		s.start()
+		s.awaitTries("slow", 1)
+		check(s.t, s.broker.(*stream).DeleteConsumer(s.t.Context(), "shop"))
+		release()
+	}
+}
+
 func consumerIsPaused(s *trial) {
 	n := s.broker.(*stream)
 	s.startReading()
