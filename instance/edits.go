@@ -18,6 +18,9 @@ import (
 // editsPatience is how long a status waits for the files of settings and keys.
 const editsPatience = 100 * time.Millisecond
 
+// reloadRound is how long an operator may need to reload the keys on the other machines too.
+const reloadRound = 10 * time.Second
+
 // edits compares the files of settings and keys with what is in use. It does so for each status, so that the status
 // right after an edit is true, and in the background, because the disk may not answer.
 type edits struct {
@@ -41,6 +44,9 @@ func (a api) Status() admin.Status {
 	f := a.facts(a.view())
 	f.Edits, f.KeyEdits, f.Reports = u.settings, u.keys, a.peerReports.Reports()
 	f.Reports[a.id] = a.ownReport(u)
+	if at := a.keysReloaded.Load(); at != nil {
+		f.JustReloaded = time.Since(*at) < reloadRound
+	}
 	return f.Status()
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/instance/internal/compare"
@@ -78,6 +79,7 @@ func (n *Node) useKeys(keys []config.Secret) error {
 	if err != nil {
 		return err
 	}
+	n.keysReloaded.Store(new(time.Now()))
 	n.noteKeys(keys)
 	n.listen.SetCodec(in) // the receiver gets the keys first, so that it accepts every key with which the sender signs
 	n.broadcast.SetCodec(out)

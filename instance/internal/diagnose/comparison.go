@@ -39,7 +39,8 @@ func (f *Facts) comparison() (c *admin.Agreement, advice findings) {
 		if d.Setting == compare.KeySetting {
 			remedy = "give all the same key file, and reload them: systemctl reload interlok-ha"
 		}
-		advice.add(true, admin.AdviceSettingsDiffer, d.Setting, "%s differs: %s; %s", d.Setting, d.Text, remedy)
+		isExpected := d.Setting == compare.KeySetting && f.JustReloaded
+		advice.add(!isExpected, admin.AdviceSettingsDiffer, d.Setting, "%s differs: %s; %s", d.Setting, d.Text, remedy)
 		c.Differing = append(c.Differing, d.Setting)
 	}
 	c.Same = len(slices.Concat(c.Unknown, c.Differing, c.Edited, c.Invalid)) == 0

@@ -43,3 +43,21 @@ func TestWitnessConfirmsOnlyWhatEveryMemberReports(t *testing.T) {
 		}
 	}
 }
+
+func TestKeysThatDifferRightAfterAReloadAreListedWithoutAdvice(t *testing.T) {
+	a, b := heartbeat.InstanceID{1}, heartbeat.InstanceID{2}
+	f := &Facts{
+		ID:       a,
+		Settings: &config.Settings{Name: "a", Election: config.Election{Delay: time.Second, Retries: 5}},
+		View:     election.View{Peers: []election.PeerView{{ID: b, Name: "b"}}},
+		Reports: map[heartbeat.InstanceID]compare.Report{
+			a: {Keys: []string{"old", "new"}},
+			b: {Keys: []string{"old"}},
+		},
+	}
+	for _, f.JustReloaded = range []bool{true, false} {
+		if c, advice := f.comparison(); len(c.Differing) != 1 || (len(advice) == 0) != f.JustReloaded {
+			t.Errorf("just reloaded %v: the result is %+v with the advice %v", f.JustReloaded, c, advice)
+		}
+	}
+}

@@ -66,6 +66,8 @@ type Facts struct {
 
 	// KeyEdits is a sentence about a key file that is not loaded.
 	KeyEdits string
+	// JustReloaded says that this instance has reloaded its keys a moment ago, so that its peers may not have yet.
+	JustReloaded bool
 	// Reports has the settings of this instance and its peers. Only a snapshot for the API's status has them.
 	Reports map[heartbeat.InstanceID]compare.Report
 
