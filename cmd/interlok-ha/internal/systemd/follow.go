@@ -26,8 +26,8 @@ type course struct {
 
 	// began is when the unit last left its rest. It is zero once [Driver.noteRun] has reported that run.
 	began time.Time
-	// stoppedBy is the job of a trigger that is assumed to have stopped the unit. It is empty if there is none.
-	stoppedBy string
+	// suspects are the jobs that may have ended the unit.
+	suspects suspects
 }
 
 // daemonAge tells a daemon that a oneshot unit has left behind from a short job in the background.
@@ -136,6 +136,8 @@ func judge(
 	started := onlyMounts
 	var gone string // about a daemon that is missing without a failure, which is no reason to end the others
 	var idle string // about a daemon that was skipped, which matters if nothing else works
+	var job string  // a running job that may have ended a daemon
+	var paused bool // whether a job has stopped a daemon on purpose
 	roles := rolesOf(members)
 	for _, m := range members {
 		s := states[m.Name]
@@ -172,6 +174,10 @@ func judge(
 		case p == exited && !isTriggered(m, members):
 			gone = m.Name + " has ended: start it again, or give it Type=oneshot if it is a job"
 		}
+		if c := courses[m.Name]; p == stopped || p == exited {
+			job = cmp.Or(job, c.suspects.running(members, states))
+			paused = paused || p == stopped && c.suspects.meantToStop()
+		}
 		seen[p] = true
 		started = started || p != skipped && !m.isGroup()
 		if why != "" && (v.why == "" || p == failed) {
@@ -183,11 +189,11 @@ func judge(
 			return v
 		}
 	}
-	switch job := runningJob(members, func(unit string) state { return states[unit] }); {
+	switch {
 	case seen[starting] && v.why == "":
 		v.state = units.Starting
 	case seen[starting] || seen[working] || seen[interrupted]:
-	case seen[stopped] && (job != "" || isPausedByJob(members, states, courses)):
+	case seen[stopped] && (job != "" || paused):
 	case seen[exited] && job != "":
 		v.state, v.why = units.DownForJob, "the service has ended while "+job+" runs; if that job does not start it "+
 			"again, the term ends with the job"

@@ -24,6 +24,7 @@ func TestJudge(t *testing.T) {
 		"init":  {Unit: &Unit{Name: "init.service", Type: "forking", RemainAfterExit: true}, Listed: true},
 		"disk":  {Unit: &Unit{Name: "disk.mount"}, Listed: true},
 		"timer": {Unit: &Unit{Name: "timer.timer", Triggers: names("part.service")}, Listed: true},
+		"often": {Unit: &Unit{Name: "often.timer", Triggers: names("once.service")}, Listed: true},
 	}
 	const (
 		up      = "a:activating/start/start a:active/running/start a:active/running/ "
@@ -32,6 +33,8 @@ func TestJudge(t *testing.T) {
 
 		waits      = "timer:active/waiting/ "
 		jobRuns    = "part:activating/start/start "
+		twoWait    = waits + "often:active/waiting/ once:inactive/dead/ "
+		otherRuns  = "once:activating/start/start "
 		timerStops = "timer:inactive/dead/stop timer:inactive/dead/ "
 	)
 	for events, want := range map[string]string{
@@ -90,6 +93,14 @@ func TestJudge(t *testing.T) {
 		up + waits + jobRuns + stop + "part:inactive/dead/":              "waiting",
 		up + waits + jobRuns + stop + "part:failed/failed/":              "ended",
 		up + waits + jobRuns + stop + "part:inactive/dead/ " + up + stop: "ended",
+
+		// Only the runs count that were under way when the daemon ended.
+		up + twoWait + jobRuns + "a:inactive/dead/ " + otherRuns + "part:inactive/dead/":       "ended",
+		up + waits + jobRuns + "a:inactive/dead/ part:inactive/dead/start " + jobRuns:          "ended",
+		up + waits + stop + jobRuns + "part:inactive/dead/":                                    "ended",
+		up + twoWait + otherRuns + jobRuns + stop + "once:inactive/dead/ part:failed/failed/":  "ended",
+		up + waits + jobRuns + stop + "part:inactive/dead/ " + jobRuns + "part:failed/failed/": "waiting",
+		up + waits + "part:inactive/dead/unknown " + stop + jobRuns + "part:inactive/dead/":    "waiting",
 
 		// Without a daemon, the timer is the service.
 		waits + "job:activating/start/start job:inactive/dead/": "running",

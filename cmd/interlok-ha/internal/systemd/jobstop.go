@@ -1,44 +1,75 @@
 package systemd
 
-import "slices"
-
 // This file recognises a daemon that is down because a job wants that. A cold backup ends the daemon and starts it
 // again, and one job may stop it for the night, until another starts it. A takeover would spoil both.
 
-// runningJob returns the name of a job that runs beside a daemon, or "".
-func runningJob(members []Member, stateOf func(unit string) state) string {
+// suspects are the runs of jobs that were under way while a unit ended. systemd does not say who has ended a unit.
+// Later runs do not count, or frequent jobs would keep a dead daemon from moving for ever.
+type suspects struct {
+	// runs has the last state of each run, by the name of its job.
+	runs map[string]state
+	// complete is true once the unit has come to rest.
+	complete bool
+}
+
+// noteStopsByJobs updates the suspects of each unit. It is called after each event, because a job can be very short.
+func noteStopsByJobs(members []Member, courses map[string]*course) {
+	jobs, roles := map[string]state{}, rolesOf(members)
+	for _, m := range members {
+		if c := courses[m.Name]; c != nil && roles[m.Name] == roleJob && m.is(".service") {
+			jobs[m.Name] = c.last
+		}
+	}
+	for _, c := range courses {
+		c.suspects.update(c.last, jobs)
+	}
+}
+
+// update takes in the present states of the unit and of all jobs.
+func (s *suspects) update(unit state, jobs map[string]state) {
+	if !unit.rests() && unit.active != "deactivating" {
+		*s = suspects{}
+		return
+	}
+	if s.runs == nil {
+		s.runs = map[string]state{}
+	}
+	for name, now := range jobs {
+		switch before := s.runs[name]; {
+		case before.isUnderWay():
+			if !before.rests() && now.rests() {
+				now.job = "" // a request that is pending now starts the next run
+			}
+			s.runs[name] = now
+		case !s.complete && now.isUnderWay():
+			s.runs[name] = now
+		}
+	}
+	s.complete = unit.rests() && unit.job == ""
+}
+
+// isUnderWay is like triesJob for the state in an event, which lacks the type of a pending request.
+func (s state) isUnderWay() bool { return s.triesJob() || s.rests() && s.job != "" }
+
+// running returns the name of a suspect that still runs, or "".
+func (s *suspects) running(members []Member, states map[string]state) string {
 	roles := rolesOf(members)
 	for _, m := range members {
-		if roles[m.Name] == roleJob && m.is(".service") && stateOf(m.Name).triesJob() {
+		runs := roles[m.Name] == roleJob && m.is(".service") && states[m.Name].triesJob()
+		if runs && (!s.complete || s.runs[m.Name].isUnderWay()) {
 			return m.Name
 		}
 	}
 	return ""
 }
 
-// noteStopsByJobs updates course.stoppedBy. It is called after each event, because a job can be very short. systemd
-// does not say who has requested a stop.
-func noteStopsByJobs(members []Member, courses map[string]*course) {
-	lastState := func(unit string) state {
-		if c := courses[unit]; c != nil {
-			return c.last
-		}
-		return state{}
-	}
-	for _, c := range courses {
-		if !c.stopped {
-			c.stoppedBy = ""
-		} else if c.stoppedBy == "" {
-			c.stoppedBy = runningJob(members, lastState)
+// meantToStop reports whether there are suspects, and none has failed. One that has failed probably meant to start the
+// unit again.
+func (s *suspects) meantToStop() bool {
+	for _, run := range s.runs {
+		if run.active == "failed" || run.awaitsRestart() {
+			return false
 		}
 	}
-}
-
-// isPausedByJob reports whether a job has stopped a part of the service, and has not failed. One that has failed
-// probably meant to start that part again.
-func isPausedByJob(members []Member, states map[string]state, courses map[string]*course) bool {
-	roles := rolesOf(members)
-	return slices.ContainsFunc(members, func(m Member) bool {
-		return roles[m.Name] == roleService && states[courses[m.Name].stoppedBy].active == "inactive"
-	})
+	return len(s.runs) > 0
 }
