@@ -31,11 +31,13 @@ func encodeResult[T any](result *T) ([]byte, error) {
 		return nil, fmt.Errorf("its JSON cannot be read back: %w", err)
 	case !skipped:
 		*result = stored
-	case !storedjson.RoundTrips[T](b):
-		return nil, errors.New("its JSON cannot be read back, because its MarshalJSON writes what its exported " +
-			"fields lack; give the type an UnmarshalJSON")
+		return b, nil
 	}
-	return b, nil
+	if stripped, ok := storedjson.Strip(result, b); ok {
+		return stripped, nil
+	}
+	return nil, errors.New("it would not come back the same from what its MarshalJSON writes; " +
+		"give the type an UnmarshalJSON, or return only what later steps need")
 }
 
 // decodeResult decodes a stored result. A field that T neither has nor computes is an error, because it was renamed or

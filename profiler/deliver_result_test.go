@@ -2,8 +2,10 @@ package profiler_test
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
@@ -60,6 +62,38 @@ func TestResultWithAddedFieldsIsStoredOnlyIfItComesBackWhole(t *testing.T) {
 	wantStored(t, price{1999, "EUR"}, true)
 	wantStored(t, hiddenPrice{1999}, false)
 	wantStored(t, sealedPrice{new(1999)}, false)
+	type login struct{ User, token string }
+	wantStored(t, offer[login]{login{"north", ""}}, true)
+	wantStored(t, offer[login]{login{"north", "secret"}}, false)
+	wantStored(t, offer[any]{1.5}, true)
+	wantStored(t, offer[any]{1}, false)
+	wantStored(t, struct {
+		price // its method hides the other field
+		Note  string
+	}{Note: "gift"}, false)
+}
+
+// offer adds a field to its JSON until offersEnded is set.
+type offer[T any] struct{ Item T }
+
+var offersEnded bool
+
+func (o offer[T]) MarshalJSON() ([]byte, error) {
+	return json.Marshal(struct {
+		Item  T
+		Valid bool `json:",omitempty"`
+	}{o.Item, !offersEnded})
+}
+
+func TestResultIsReadAfterItsAddedFieldHasGone(t *testing.T) {
+	defer func() { offersEnded = false }()
+	p, now := inMemory(), time.Now()
+	for _, offersEnded = range []bool{false, true} {
+		got, ran, err := quote(t, p, map[string][]*offer[time.Time]{"piano": {{now}, nil}})
+		if err != nil || ran == offersEnded || !got["piano"][0].Item.Equal(now) {
+			t.Errorf("got %v and %v, and the effect has run: %v", got, err, ran)
+		}
+	}
 }
 
 func TestMarshalJSONHidesNoRemovedField(t *testing.T) {

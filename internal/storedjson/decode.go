@@ -27,11 +27,6 @@ func Decode[T any](b []byte) (v T, skipped bool, err error) {
 	return v, err == nil, err
 }
 
-// RoundTrips reports whether a T that is read from b encodes to the same JSON.
-func RoundTrips[T any](b []byte) bool {
-	return reflect.DeepEqual(treeOf(b), rewritten(json.RawMessage(b), reflect.TypeFor[T]()))
-}
-
 // CheckSkipped returns an error if b has a field that a T which is read from it does not write again.
 func CheckSkipped[T any](b []byte) error {
 	stored, now := treeOf(b), rewritten(json.RawMessage(b), reflect.TypeFor[T]())

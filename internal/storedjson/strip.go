@@ -1,0 +1,90 @@
+package storedjson
+
+import (
+	"encoding"
+	"encoding/json"
+	"reflect"
+)
+
+// Strip returns b, which is the JSON of v, without the fields that MarshalJSON methods have added. So it stays readable
+// when they add other fields. ok reports whether the value that is read from it equals v, and encodes to b again.
+func Strip[T any](v *T, b []byte) (stripped json.RawMessage, ok bool) {
+	t := reflect.TypeFor[T]()
+	stripped = strip(b, t)
+	read, _, err := Decode[T](stripped)
+	if err != nil || !survives(reflect.ValueOf(v), reflect.ValueOf(&read)) {
+		return nil, false
+	}
+	return stripped, reflect.DeepEqual(treeOf(b), rewritten(stripped, t))
+}
+
+// strip removes the fields from b that t does not read.
+func strip(b json.RawMessage, t reflect.Type) json.RawMessage {
+	var object map[string]json.RawMessage
+	var list []json.RawMessage
+	switch kind := t.Kind(); {
+	case readsItself(t):
+	case kind == reflect.Pointer:
+		return strip(b, t.Elem())
+	case (kind == reflect.Slice || kind == reflect.Array) && json.Unmarshal(b, &list) == nil:
+		for i, item := range list {
+			list[i] = strip(item, t.Elem())
+		}
+		b, _ = json.Marshal(list) // its parts are valid JSON
+	case (kind == reflect.Struct || kind == reflect.Map) && json.Unmarshal(b, &object) == nil:
+		for name, value := range object {
+			if kind == reflect.Map {
+				object[name] = strip(value, t.Elem())
+			} else if field := fieldType(t, name); field != nil {
+				object[name] = strip(value, field)
+			} else {
+				delete(object, name)
+			}
+		}
+		b, _ = json.Marshal(object) // its parts are valid JSON
+	}
+	return b
+}
+
+func readsItself(t reflect.Type) bool {
+	pointer := reflect.PointerTo(t)
+	return pointer.Implements(reflect.TypeFor[json.Unmarshaler]()) ||
+		pointer.Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
+}
+
+// survives reports whether read has all that v has, also in fields that JSON leaves out. Unlike reflect.DeepEqual, it
+// takes nil for empty, and trusts a type that has read itself, such as time.Time.
+func survives(v, read reflect.Value) bool {
+	if !v.IsValid() || !read.IsValid() {
+		return v.IsValid() == read.IsValid()
+	}
+	if v.Type() != read.Type() {
+		return false
+	}
+	if readsItself(v.Type()) && !read.IsZero() {
+		return true
+	}
+	same := true
+	switch v.Kind() {
+	case reflect.Pointer, reflect.Interface:
+		return survives(v.Elem(), read.Elem())
+	case reflect.Struct:
+		for i := range v.NumField() {
+			same = same && survives(v.Field(i), read.Field(i))
+		}
+	case reflect.Slice, reflect.Array:
+		same = v.Len() == read.Len()
+		for i := range v.Len() {
+			same = same && survives(v.Index(i), read.Index(i))
+		}
+	case reflect.Map:
+		for key, value := range v.Seq2() {
+			same = same && survives(value, read.MapIndex(key))
+		}
+	case reflect.Func:
+		return v.IsNil()
+	default:
+		return v.Equal(read)
+	}
+	return same
+}
