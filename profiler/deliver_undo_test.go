@@ -126,6 +126,12 @@ func TestUndosAndLooseEnds(t *testing.T) {
 			"charge -charge reject: charge (owes charge)",
 			"charge -charge reject: (owes charge)",
 		},
+		"a lost refund has a nested effect": {
+			"charge refund?/login reject: charge refund login (final, check refund)",
+		},
+		"an effect has got over a nested failure": {
+			"quote/cache? reject: quote cache (final)",
+		},
 		"an undo inside an effect":  {"charge/-refund ok: charge (owes refund)"},
 		"a refund that was plain":   {"refund again: refund (open)", "-refund reject: (final)"},
 		"a plain one that failed":   {"refund! again: refund (open)", "-refund reject: refund (final)"},
@@ -142,6 +148,27 @@ func TestUndosAndLooseEnds(t *testing.T) {
 				t.Errorf("%s: %q gives %q, want %q", name, script, got, want)
 			}
 		}
+	}
+}
+
+func TestEffectThatStaysInDoubtIsALooseEnd(t *testing.T) {
+	for script, want := range map[string]string{
+		"reject":         "(final, check charge)",
+		"invoice":        "invoice (done, check charge)",
+		"again":          "(open)",
+		"charge reject":  "charge (final)",
+		"-refund reject": "refund (final)",
+	} {
+		c := new(memory.Cluster)
+		p, _ := masterOf(c, true)
+		_ = p.Workflow("orders").Deliver(t.Context(), "o-17", func(ctx context.Context) error {
+			return effect(ctx, "charge", "", func(context.Context) error {
+				if got := new(saga).deliver(t, c, script); got != want {
+					t.Errorf("after a takeover during the charge, %q gives %q, want %q", script, got, want)
+				}
+				return nil
+			})
+		})
 	}
 }
 

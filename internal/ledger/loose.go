@@ -33,14 +33,20 @@ func (r *Record) HasLooseEnd() bool { return r.Loose != "" && r.Age < looseTime 
 
 // looseEffect returns the loose end with which a delivery ends, or "". unread is a completed effect whose result the
 // handler has not read, or Exhausted.
-func (r *Record) looseEffect(unread string) string {
-	switch last := len(r.Effects) - 1; {
+func (r *reservation) looseEffect(unread string) string {
+	last := len(r.Effects) - 1
+	for last > 0 && r.Effects[last].Nested { // the outer effect says whether another try is needed
+		last--
+	}
+	switch {
 	case unread == Exhausted && r.State != StateCancelled:
 		return Exhausted
 	case r.State != StateDone && !r.isFinal():
 		return ""
 	case r.isFinal() && last > 0 && r.Effects[last].State == EffectFailed:
 		return r.Effects[last].Name
+	case unread == "" && len(r.doubted) > 0 && r.marks == 0: // an undo gives up the effects in doubt
+		return r.doubted[0].Name
 	}
 	return unread
 }
