@@ -88,11 +88,11 @@ step_python() {
 }
 
 # The adapters for HTTP and Kafka go through a kill, a freeze and a switchover. At night all adapters do, with a real
-# Kafka, NATS and RabbitMQ.
+# Kafka and RabbitMQ. The consumers of Kafka and NATS always go through what the operator of a broker does.
 step_brokers() {
 	! night || need java:default-jre-headless mvn:maven rabbitmq-server
 	local -x GOWORK
-	GOWORK=$(workspace test/adapters examples/kafka)
+	GOWORK=$(workspace test/adapters examples/kafka profiler/franz profiler/natshook)
 	cd test/adapters
 	go_test -timeout=20m . $(full)
 }
