@@ -43,6 +43,21 @@ func (f *flight) addParcel(i int, id string) {
 	f.producers[id] = names
 }
 
+// saveOldestParcel returns a function that lists the oldest parcel of a full list again, if there is room. Otherwise a
+// refused group could displace all parcels that were sent, and a successor would not know that more may be due.
+func (f *flight) saveOldestParcel() (relist func()) {
+	if len(f.Parcels) < maxParcels {
+		return func() {}
+	}
+	id := f.Parcels[0]
+	producers := f.producers[id]
+	return func() {
+		if f.State != Done && len(f.Parcels) < maxParcels && !slices.Contains(f.Parcels, id) {
+			f.Parcels, f.producers[id] = slices.Concat([]string{id}, f.Parcels), producers
+		}
+	}
+}
+
 // inheritParcels counts the parcels of earlier attempts for all their producers, because a record does not say which
 // producer has published which parcel.
 func (f *flight) inheritParcels() {
@@ -77,7 +92,7 @@ func (m *Mirror) beginParcel(f *flight, e *profiler.Event, id string) (undo func
 		return nil
 	}
 	listed, repeats := slices.Contains(f.Parcels, id), f.steps[i].repeats
-	producers := f.producers[id]
+	producers, relist := f.producers[id], f.saveOldestParcel()
 	f.addParcel(i, id)
 
 	old, known := m.Get(id)
@@ -95,6 +110,7 @@ func (m *Mirror) beginParcel(f *flight, e *profiler.Event, id string) (undo func
 		if f.producers[id] = producers; !listed {
 			f.Parcels = without(f.Parcels, id)
 			delete(f.producers, id)
+			relist()
 		}
 		if i := f.find(e); i >= 0 {
 			f.steps[i].parcels, f.steps[i].repeats = without(f.steps[i].parcels, id), repeats

@@ -275,3 +275,23 @@ func TestOneFenceCommitsAGroupOfParcels(t *testing.T) {
 	}
 	a.wantRecord(t, "o-1", `in-flight 1 "" [p-1 p-2 p-3] true []`)
 }
+
+func TestRefusedGroupDisplacesNoParcelThatWasSent(t *testing.T) {
+	a := start(t, "a", nil)
+	a.promote(t, 1)
+	ctx, order := a.profiler.Workflow("orders").Begin(t.Context(), "o-1")
+	defer order.End(nil)
+	must(t, a.profiler.Producer("ship").Do(ctx, "sent", succeed))
+	a.settled(t)
+	var group []string
+	for i := range maxParcels + 10 {
+		group = append(group, fmt.Sprint("p-", i))
+	}
+	if a.profiler.Producer("ship", profiler.Fence()).Do(delivery.WithMoreParcels(ctx, group), "p", succeed) == nil {
+		t.Fatal("a fence passes without a slave")
+	}
+	a.settled(t)
+	if m, _ := a.Get("o-1"); !slices.Equal(m.Parcels, []string{"sent"}) {
+		t.Errorf("the order lists the parcels %q", m.Parcels)
+	}
+}
