@@ -3,6 +3,7 @@ package profiler
 import (
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
@@ -131,6 +132,9 @@ type message struct {
 
 	delivery  *delivery.Delivery // nil unless an adapter has begun the message
 	delivered *attempt           // nil unless Deliver or Resume has begun it
+
+	// published is the value for report.PublishedKey.
+	published atomic.Bool
 
 	// The mutex of the message's shard guards the fields below.
 	guests map[*guest]struct{} // the running steps that have an id of their own

@@ -236,6 +236,9 @@ func (sp Span) finish(phase Phase, text string, seen evidence) {
 		reported = r.remote.end(failureOf(phase, d))
 	}
 	cancel, guest, watch := r.cancel, r.guest, r.watch
+	if published := phase == Completed && r.ev.Step.kind == Producer; published && watch == nil && r.m != nil {
+		r.m.published.Store(true)
+	}
 	if guest != nil {
 		delete(r.m.guests, guest)
 	}

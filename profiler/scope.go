@@ -3,6 +3,8 @@ package profiler
 import (
 	"context"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/report"
 )
 
 // scope is a context that identifies the current message and the current step. A step that is started with
@@ -15,10 +17,13 @@ type scope struct {
 
 type scopeKey struct{}
 
-// Value returns the scope itself for scopeKey, and otherwise the value in c.Context.
+// Value returns the scope itself for scopeKey, and the flag of its message for report.PublishedKey.
 func (c *scope) Value(key any) any {
-	if key == (scopeKey{}) {
+	switch key.(type) {
+	case scopeKey:
 		return c
+	case report.PublishedKey:
+		return &c.m.published
 	}
 	return c.Context.Value(key)
 }

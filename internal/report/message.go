@@ -21,6 +21,9 @@ type Message struct {
 	woven bool       // whether the first workflow is woven
 	began time.Time
 
+	// published is the field of that name in the Watch of the message's handler, or nil.
+	published atomic.Pointer[atomic.Bool]
+
 	// trackMu guards the fields below.
 	runs      int     // how many workflows are running
 	starts    int     // how many workflows have begun

@@ -27,9 +27,27 @@ type Watch struct {
 
 type watchKey struct{}
 
+// PublishedKey is the key of an *atomic.Bool in the context of a profiler's message. A producer that has found the
+// message by its id, and so has no Watch, sets it when it completes.
+type PublishedKey struct{}
+
 // NewWatch returns the context for a handler.
 func NewWatch(ctx context.Context) *Watch {
-	return &Watch{Context: ctx, source: ctx, published: new(atomic.Bool)}
+	published, ok := ctx.Value(PublishedKey{}).(*atomic.Bool)
+	if !ok {
+		published = new(atomic.Bool)
+	}
+	if m := From(ctx); m.Open.Load() {
+		m.published.Store(published)
+	}
+	return &Watch{Context: ctx, source: ctx, published: published}
+}
+
+// NotePublished tells the Watch of the message's handler, if there is one, that a producer has completed.
+func (m *Message) NotePublished() {
+	if published := m.published.Load(); published != nil {
+		published.Store(true)
+	}
 }
 
 // WatchStep returns the context for a step that is called with ctx. The Watch is nil unless [Unwatch] finds one, or the

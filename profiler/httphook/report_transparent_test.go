@@ -102,6 +102,14 @@ func TestOnlyAStepThatFailsIsASignOfGivingUp(t *testing.T) {
 			withoutError(check, true)(ctx, leave)
 			ship.Do(context.WithoutCancel(ctx), "", uses(nil))
 		}},
+		{"the producer has only the id of the request", 200, func(ctx context.Context, leave func()) {
+			ship.Do(context.Background(), "m1", uses(nil))
+			withoutError(check, true)(ctx, leave)
+		}},
+		{"a producer with only that id fails", 503, func(ctx context.Context, leave func()) {
+			ship.Do(context.Background(), "m1", uses(io.EOF))
+			withoutError(check, true)(ctx, leave)
+		}},
 		{"a step without an error follows a service", 503, func(ctx context.Context, leave func()) {
 			check.Do(ctx, "", uses(nil))
 			withoutError(check, true)(ctx, leave)

@@ -22,6 +22,7 @@ func TestOutcomesOfWovenSteps(t *testing.T) {
 	compareOutcomes(t, userProgram{name: "woven", since: release040, woven: true}, func(r *trial) {
 		abandonAndRepeat(r, "/bookings", "b-1")
 		abandonAndRepeat(r, "/shipments", "s-1")
+		abandonAndRepeat(r, "/notices", "n-1")
 
 		r.do("cache", "put", "customer-7", "credit=100")
 		r.post("/orders/o-1/customer-7", "")

@@ -197,6 +197,9 @@ func (sp *Span) End(err *error) {
 	}
 	if sp.reported.End(failure, false); failure == "" {
 		sp.reported.CompleteParcel()
+		if sp.watch == nil && sp.reported.IsProducer() {
+			sp.reported.Message.NotePublished()
+		}
 	}
 	if how == "panic" {
 		sp.reported.Message.Reporter.Flush(100 * time.Millisecond)

@@ -51,12 +51,23 @@ func ship(w http.ResponseWriter, r *http.Request) {
 	inStock(r.Context())
 }
 
+//profiler:step notify producer
+func notify(o Order) { fmt.Println("notified", o.ID) }
+
+// announce is like ship, but its producer takes no context.
+func announce(_ http.ResponseWriter, r *http.Request) {
+	notify(Order{ID: httphook.ID(r)})
+	fmt.Println("waiting", httphook.ID(r))
+	inStock(r.Context())
+}
+
 func main() {
 	plugins := world.Must(profiler.Open("failover", profiler.PluginConfig{}))
 	p := world.Must(profiler.New(profiler.Config{Plugins: plugins}))
 	go p.Run(context.Background())
 	http.Handle("/bookings", httphook.Handler(p.Workflow("bookings", profiler.Once()), nil, http.HandlerFunc(book)))
 	http.Handle("/shipments", httphook.Handler(p.Workflow("shipments", profiler.Once()), nil, http.HandlerFunc(ship)))
+	http.Handle("/notices", httphook.Handler(p.Workflow("notices", profiler.Once()), nil, http.HandlerFunc(announce)))
 	http.HandleFunc("/orders/{id}/{buyer}", func(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(w, handle(r.Context(), Order{r.PathValue("id"), Customer{r.PathValue("buyer")}}))
 	})
