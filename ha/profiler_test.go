@@ -6,12 +6,15 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strconv"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/ha"
 	"github.com/interlok-ha/interlok-ha/ha/hatest"
+	"github.com/interlok-ha/interlok-ha/internal/consumer"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/profiler/httphook"
 )
@@ -61,6 +64,43 @@ func TestRequestsAreDeliveredWithoutWork(t *testing.T) {
 	post(http.StatusInternalServerError)
 	c.HandOver()
 	post(http.StatusCreated)
+}
+
+func TestOneWorkflowServesEachTermAndNoSlave(t *testing.T) {
+	orders := map[string]*profiler.Step{}
+	var mu sync.Mutex
+	c := hatest.New(t, 2, ha.Config{Lease: 2 * time.Second}, func(i *hatest.Instance) {
+		mu.Lock()
+		defer mu.Unlock()
+		orders[i.Name] = i.Profiler().Workflow("orders")
+	})
+	var charges int
+	handle := charging(&charges, new(error))
+	refuses := func(i *hatest.Instance) {
+		t.Helper()
+		if err := orders[i.Name].Deliver(t.Context(), "refused", handle); err == nil || profiler.IsPermanent(err) {
+			t.Errorf("Deliver outside a term has returned %v", err)
+		}
+		_, err := consumer.Open(t.Context(), "test", orders[i.Name])
+		if err == nil || !strings.Contains(err.Error(), "Config.Work") {
+			t.Errorf("a consumer outside a term has got the error %v", err)
+		}
+	}
+	for term := range 3 {
+		refuses(c.Slaves()[0])
+		w := orders[c.Master().Name]
+		_, err := consumer.Open(t.Context(), "test", w)
+		for id := range term + 1 {
+			err = errors.Join(err, w.Deliver(t.Context(), strconv.Itoa(id), handle))
+		}
+		if err != nil || charges != term+1 {
+			t.Fatalf("%d charges for %d orders, error %v", charges, term+1, err)
+		}
+		c.HandOver()
+	}
+	last := c.Master()
+	last.Stop()
+	refuses(last)
 }
 
 func TestProfilerReservesRoomBesideAFullMap(t *testing.T) {

@@ -93,7 +93,10 @@ func (m *Master) Stopping() { m.term.Stopping() }
 func (m *Master) Profiler() *profiler.Profiler { return m.n.profiler }
 
 // Profiler returns the profiler of [Master.Profiler], also before this instance is master.
-func (n *Node) Profiler() *profiler.Profiler { return n.profiler }
+func (n *Node) Profiler() *profiler.Profiler {
+	n.ledger.ShareWithSlaves()
+	return n.profiler
+}
 
 // ID returns the id that this instance has in the status. Each start has a new one.
 func (n *Node) ID() string { return n.id.String() }

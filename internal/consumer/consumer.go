@@ -30,12 +30,19 @@ type Workflow struct {
 	step    *profiler.Step
 }
 
+// errOnSlave keeps a slave from taking the master's partitions, or using up the deliveries of messages.
+var errOnSlave = errors.New("this instance is not the master; call Consume in ha.Config.Work, with its context")
+
 // Open checks that step can deliver messages, and in warm standby waits for mastership. Each line of the log begins
 // with the name of the adapter.
 func Open(ctx context.Context, adapter string, step *profiler.Step) (*Workflow, error) {
 	cluster, err := delivery.Prepare(ctx, step)
 	if err != nil {
 		return nil, err
+	}
+	caller, _ := ledger.CallerOf(ctx, step) // Prepare has checked it
+	if s, ok := caller.(*ledger.Session); ok && s.IsOnSlave() && ctx.Value(ledger.HandoverKey{}) == nil {
+		return nil, errOnSlave
 	}
 	return &Workflow{Log: slog.With("workflow", step.Name()), Cluster: cluster, adapter: adapter, step: step}, nil
 }
