@@ -20,7 +20,7 @@ const (
 
 // Resume delivers to fn each unfinished message of this workflow that nobody is processing: those that a previous
 // master or process has left, and those whose delivery has failed. [ID] returns the message's id. Resume is for sources
-// that do not deliver again, so it leaves the messages of httphook.Middleware and franz.Consume alone.
+// that do not deliver again, so it leaves the messages of httphook.Middleware and of each Consume alone.
 //
 // It delivers 16 messages at once, each until it is done, has failed for good or is cancelled. The pauses between the
 // tries of a message double from 1 to 64 seconds. Messages during which the process has died twice take turns, so that
