@@ -28,7 +28,7 @@ const usualLog, usualRecords = 64 << 20, 64 << 20
 func (b *Budget) Room() int64 {
 	room := max(b.Limit-b.Records-b.Others, min(b.Archive+b.Records, b.Limit)/2)
 	if b.MapLimit > 0 {
-		// Release 0.5.0 counts the archive as a map, and would refuse writes and deliveries if that had all the room.
+		// Release 0.5.0 counts the archive as a map, so it refuses writes or evicts entries when both fill the room.
 		// Full maps still leave the reserve for messages.
 		reserve := b.Limit - b.MapLimit
 		room = min(room, max(b.MapLimit-b.Maps, reserve)/2)
@@ -38,7 +38,11 @@ func (b *Budget) Room() int64 {
 
 // limitFor returns a Limit that leaves the given room.
 func (b *Budget) limitFor(room int64) int64 {
-	limit := room + min(room, max(b.Records, usualRecords)) + b.Others
+	records := min(room, max(b.Records, usualRecords))
+	if b.Records > b.Limit/3 { // memory may be what limits them, as with large responses, and then they grow with it
+		records = room
+	}
+	limit := room + records + b.Others
 	if b.MapLimit > 0 {
 		reserve := max(1, float64(b.Limit)/float64(b.MapLimit))
 		limit = max(limit, int64(float64(2*room+b.Maps)*reserve))

@@ -99,10 +99,12 @@ func (c *Catalog) forecast(now int64, b *Budget) map[*workflow]*Shortage {
 		}
 		short := map[*workflow]*Shortage{}
 		for _, w := range c.workflows {
-			// Eviction divides half of the room among the workflows, and spares what fits into its share.
-			if g, p := w.demand(i, now); g > 0 && p > room/float64(2*len(c.workflows)) {
+			// Eviction divides half of the room among the workflows, and spares what fits into its share. So a
+			// workflow that has stopped growing can lose its deliveries to a small one.
+			rate := w.ended.rate(i, now)
+			if _, p := w.demand(i, now); rate > 0 && p > room/float64(2*len(c.workflows)) {
 				short[w] = new(all)
-				short[w].Rate = w.ended.rate(i, now)
+				short[w].Rate = rate
 			}
 		}
 		if len(short) > 0 {
