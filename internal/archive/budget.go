@@ -14,6 +14,8 @@ type Budget struct {
 	Archive, Records, Others int64
 	// MapLimit is what a program's maps may take, or 0 if it has none. Maps is the part of Others that they take now.
 	MapLimit, Maps int64
+	// Reserve is what the maps have to leave for messages. Unlike Limit, it does not depend on a witness.
+	Reserve int64
 	// Log is what the log may take in the master's memory.
 	Log int64
 	// Machines has the limit of each copy, by the name of its instance. Room does not need it.
@@ -30,8 +32,7 @@ func (b *Budget) Room() int64 {
 	if b.MapLimit > 0 {
 		// Release 0.5.0 counts the archive as a map, so it refuses writes or evicts entries when both fill the room.
 		// Full maps still leave the reserve for messages.
-		reserve := b.Limit - b.MapLimit
-		room = min(room, max(b.MapLimit-b.Maps, reserve)/2)
+		room = min(room, max(b.MapLimit-b.Maps, b.Reserve)/2)
 	}
 	return room
 }
@@ -44,8 +45,8 @@ func (b *Budget) limitFor(room int64) int64 {
 	}
 	limit := room + records + b.Others
 	if b.MapLimit > 0 {
-		reserve := max(1, float64(b.Limit)/float64(b.MapLimit))
-		limit = max(limit, int64(float64(2*room+b.Maps)*reserve))
+		withReserve := 1 + float64(b.Reserve)/float64(b.MapLimit)
+		limit = max(limit, int64(float64(2*room+b.Maps)*withReserve))
 	}
 	return limit
 }

@@ -28,3 +28,10 @@ func TestAdvisedLimitAllowsForRecordsThatGrowWithIt(t *testing.T) {
 		t.Errorf("the advice leaves %d of %d bytes", b.Room(), need)
 	}
 }
+
+func TestSmallerWitnessLeavesTheReserve(t *testing.T) {
+	b := Budget{Limit: 700, MapLimit: 700, Reserve: 100, Maps: 700, Others: 700, Archive: 50, Records: 50}
+	if b.Room() != 50 {
+		t.Errorf("beside full maps the archive has %d bytes", b.Room())
+	}
+}
