@@ -72,6 +72,9 @@ func (r *reader) handle(ctx context.Context, m message) {
 		err = m.Term()
 	case m.isLast():
 		log.Error("natshook: a message is not done, and MaxDeliver permits no further try", "id", id, "error", err)
+		if isRefusal(err, id) || errors.Is(err, ctx.Err()) {
+			r.workflow.ReportExhausted(ctx, id, err)
+		}
 		err = m.Nak()
 	case ctx.Err() != nil:
 		err = m.Nak()

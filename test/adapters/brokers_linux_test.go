@@ -46,6 +46,9 @@ controller.quorum.voters=1@%[2]s
 log.dirs=%[3]s/data
 offsets.topic.replication.factor=1
 offsets.topic.num.partitions=1
+transaction.state.log.replication.factor=1
+transaction.state.log.min.isr=1
+transaction.state.log.num.partitions=1
 `, address, controller, dir), 0o600))
 	java := func(args ...string) *exec.Cmd {
 		options := []string{"-Xmx512m", "-XX:TieredStopAtLevel=1", "-cp", dir + "/lib/*"}

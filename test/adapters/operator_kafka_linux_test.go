@@ -207,3 +207,27 @@ func patternSelectsTopics(s *trial) {
 	s.awaitReport(ledger.Waiting, "pattern")
 	s.broker = k.sibling("-eu")
 }
+
+// The marker follows the last record, so the emptied log starts after the offset that follows that record.
+func markerExpires(s *trial) {
+	k, ctx := s.broker.(*topic), s.t.Context()
+	s.atEnd, k.more = true, []kgo.Opt{kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd())}
+	s.startReading()
+	manual := kgo.RecordPartitioner(kgo.ManualPartitioner())
+	client := must(kgo.NewClient(kgo.SeedBrokers(k.address), kgo.TransactionalID(k.name), manual))
+	defer client.Close()
+	check(s.t, client.BeginTransaction())
+	check(s.t, client.ProduceSync(ctx, &kgo.Record{Topic: k.name, Value: []byte("paid")}).FirstErr())
+	check(s.t, client.EndTransaction(ctx, kgo.TryCommit))
+	s.placed["paid"] = 1
+	s.await("the order is committed", func() bool { return k.committed() == 1 })
+	k.expire(2)
+	isLogged := func() bool { return strings.Contains(s.log(), "topic="+k.name+" partition=0 first=") }
+	s.await("the consumer notices", func() bool { return k.committed() == 2 || isLogged() })
+	if isLogged() {
+		s.t.Error("the marker is logged as a loss")
+	}
+	s.stop()
+	s.place("meanwhile")
+	s.start()
+}

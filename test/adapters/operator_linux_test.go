@@ -118,6 +118,8 @@ var operations = []struct {
 	{"commits fail", kafkaOnly, requestsFail(kmsg.OffsetCommit, "GROUP_AUTHORIZATION_FAILED", commitDenied)},
 	{"acknowledgements fail", natsOnly, acknowledgementsFail},
 	{"MaxDeliver is used up", natsOnly, deliveriesAreUsedUp},
+	{"a planned stop refuses the last delivery", natsOnly, lastDeliveryIsRefused},
+	{"the marker of a transaction expires", kafkaOnly, markerExpires},
 	{"a consumer with a backlog is deleted", natsOnly, backlogIsDeleted("done")},
 	{"a new consumer with a backlog is deleted", natsOnly, backlogIsDeleted()},
 }

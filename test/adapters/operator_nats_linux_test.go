@@ -208,3 +208,20 @@ func publishersSetIDs(s *trial) {
 		}
 	}
 }
+
+func lastDeliveryIsRefused(s *trial) {
+	n := s.broker.(*stream)
+	n.config.MaxDeliver = 1
+	s.startReading()
+	s.ledger.Drain(time.Hour)
+	n.publishAs("o-17", "refused")
+	n.awaitProgress(1)
+	s.stop()
+	if ends := s.ledger.LooseEnds(); len(ends) != 1 || ends[0].Key != "o-17" {
+		s.t.Errorf("the loose ends are %v", ends)
+	}
+	s.ledger.Open()
+	s.placed["refused"] = 1
+	check(s.t, n.DeleteConsumer(s.t.Context(), "shop"))
+	s.start()
+}

@@ -84,6 +84,27 @@ func TestMissingTopicIsAProblemOnceTheWorkflowHasConsumed(t *testing.T) {
 	}
 }
 
+func TestLastDeliveryThatAStopRefusesIsAProblemOfTheNextMaster(t *testing.T) {
+	for id, want := range map[string]int{"done": 0, "new": 1} {
+		m := newMaster(t)
+		program := m.cfg.Ledger.NewSession()
+		program.Post(ledger.Call{Op: ledger.OpBegin, Mode: ledger.Repeats, Name: "orders", ID: "done"})
+		program.Post(ledger.Call{Op: ledger.OpEnd, Mode: ledger.Completed})
+		sent := ledger.Call{Op: ledger.OpExhausted, Name: "orders", ID: id, Text: "refused"}
+		call, err := ledger.ParseLine(sent.AppendLine(nil))
+		if err != nil {
+			t.Fatal(err)
+		}
+		program.Post(call)
+		m.cfg.Ledger.End()
+		m.cfg.Ledger.Open()
+		m.cfg.Ledger.FindLooseEnds(m.looseKeys)
+		if f := m.sweep(); len(f.Problems) != want {
+			t.Errorf("the message is %s; got %v, want %d problems", id, f, want)
+		}
+	}
+}
+
 func TestExhaustedMessageIsAProblemUntilItIsAcknowledged(t *testing.T) {
 	for _, hasEffect := range []bool{false, true} {
 		m := newMaster(t)

@@ -1,0 +1,34 @@
+package ledger
+
+// OpExhausted says that a source has made its last delivery of a message, which could not begin. A planned stop accepts
+// this call, because its refusal is the usual cause.
+const OpExhausted = "exhausted"
+
+// noteExhausted gives a message the loose end Exhausted, unless it has ended or another delivery has it.
+func (l *Ledger) noteExhausted(c *Call) (Answer, error) {
+	l.store.Lock()
+	defer l.store.Unlock()
+	term := l.term.Load()
+	if l.lease(term) == 0 {
+		return Answer{}, ErrNotMaster
+	}
+	r, err := l.find(c.Name, c.ID)
+	if err != nil || l.Holds(r.Key) {
+		return Answer{}, err
+	}
+	begin := Call{Op: OpBegin, Mode: Repeats, Name: c.Name, ID: c.ID}
+	l.recall(&r, &begin)
+	if _, hasEnded := refusal(&r, &begin, term); hasEnded {
+		return Answer{}, nil
+	}
+	if r.State == StateNew {
+		r = reserve(r, &begin, term).Record
+		r.State, r.Open = StateFailed, false
+	}
+	r.Loose, r.Error = Exhausted, Cut(c.Text, MaxError)
+	if err := l.store.Save(&r); err != nil {
+		return Answer{}, err
+	}
+	l.loose.add(&r, 0)
+	return Answer{term: term}, nil
+}
