@@ -318,15 +318,20 @@ var problemTable = []ProblemEntry{
 		Meaning: "Hardly any more messages may be in flight, or the service does not take up messages that were " +
 			"left in flight: for 45 seconds, for 15 minutes while it processes one of them, or at once after a " +
 			"split. The message of an adapter counts only if a publish is in doubt. " +
-			"Or a message that `Resume` or `Consume` tries again has failed for a minute, or one owes an undo.",
+			"Or a message that `Resume` or `Consume` tries again has failed for a minute, or one owes an undo, " +
+			"or has used up the `MaxDeliver` of NATS.",
 		Remedy: "Ask the receivers of the steps under `DOUBT` in `interlok-ha messages ls --state in-flight`. " +
 			"Then deliver each message again, " +
-			"end it with `interlok-ha messages cancel ID`, or raise `failover.cache.max.in.flight`.",
+			"end it with `interlok-ha messages cancel ID`, or raise `failover.cache.max.in.flight`. " +
+			"`interlok-ha acknowledge` gives up the messages that have used up `MaxDeliver`. " +
+			"A handler gives one up on purpose by returning `profiler.Permanent`.",
 		Manual: "hooks.md#a-message-that-is-stuck",
 	},
 	{
-		Code:    ProblemSource,
-		Meaning: "A consumer of Kafka or NATS has not been able to read for a minute. Only the master reports it.",
+		Code: ProblemSource,
+		Meaning: "A consumer of Kafka or NATS has not been able to read, commit or acknowledge for a minute. " +
+			"That includes a deleted topic or stream, a paused consumer, and messages that nobody handles but that " +
+			"fill `MaxAckPending`. Only the master reports it.",
 		Remedy: "Remove the cause that `interlok-ha status` names, and the consumer goes on by itself. " +
 			"If only the master is cut off from the broker, run `interlok-ha switchover`.",
 		Manual: "hooks.md#a-source-that-cannot-be-read",

@@ -129,10 +129,10 @@ groups:
             The instances have not agreed on the voters yet.
             Start the remaining instances, or set `failover.voters`.
             {{- else if eq $labels.code "in-flight" -}}
-            Hardly any more messages may be in flight, or the service does not take up messages that were left in flight: for 45 seconds, for 15 minutes while it processes one of them, or at once after a split. The message of an adapter counts only if a publish is in doubt. Or a message that `Resume` or `Consume` tries again has failed for a minute, or one owes an undo.
-            Ask the receivers of the steps under `DOUBT` in `interlok-ha messages ls --state in-flight`. Then deliver each message again, end it with `interlok-ha messages cancel ID`, or raise `failover.cache.max.in.flight`.
+            Hardly any more messages may be in flight, or the service does not take up messages that were left in flight: for 45 seconds, for 15 minutes while it processes one of them, or at once after a split. The message of an adapter counts only if a publish is in doubt. Or a message that `Resume` or `Consume` tries again has failed for a minute, or one owes an undo, or has used up the `MaxDeliver` of NATS.
+            Ask the receivers of the steps under `DOUBT` in `interlok-ha messages ls --state in-flight`. Then deliver each message again, end it with `interlok-ha messages cancel ID`, or raise `failover.cache.max.in.flight`. `interlok-ha acknowledge` gives up the messages that have used up `MaxDeliver`. A handler gives one up on purpose by returning `profiler.Permanent`.
             {{- else if eq $labels.code "source" -}}
-            A consumer of Kafka or NATS has not been able to read for a minute. Only the master reports it.
+            A consumer of Kafka or NATS has not been able to read, commit or acknowledge for a minute. That includes a deleted topic or stream, a paused consumer, and messages that nobody handles but that fill `MaxAckPending`. Only the master reports it.
             Remove the cause that `interlok-ha status` names, and the consumer goes on by itself. If only the master is cut off from the broker, run `interlok-ha switchover`.
             {{- else if eq $labels.code "workflow" -}}
             Runs of a workflow do not go on: they were given up, no program defines their workflow, their progress cannot be committed, or they wait for a slot or memory in vain. Or a step has been open for very long, or a candidate is too old to resume them.
