@@ -8,6 +8,7 @@ import (
 
 // Strip returns b, which is the JSON of v, without the fields that MarshalJSON methods have added. So it stays readable
 // when they add other fields. ok reports whether the value that is read from it equals v, and encodes to b again.
+// The added fields may differ then, because some depend on the clock.
 func Strip[T any](v *T, b []byte) (stripped json.RawMessage, ok bool) {
 	t := reflect.TypeFor[T]()
 	stripped = strip(b, t)
@@ -15,7 +16,8 @@ func Strip[T any](v *T, b []byte) (stripped json.RawMessage, ok bool) {
 	if err != nil || !survives(reflect.ValueOf(v), reflect.ValueOf(&read)) {
 		return nil, false
 	}
-	return stripped, reflect.DeepEqual(treeOf(b), rewritten(stripped, t))
+	again, _ := json.Marshal(rewritten(stripped, t)) // a tree is valid JSON
+	return stripped, reflect.DeepEqual(treeOf(stripped), treeOf(strip(again, t)))
 }
 
 // strip removes the fields from b that t does not read.
