@@ -36,7 +36,8 @@ func encodeResult[T any](result *T) ([]byte, error) {
 	if stripped, ok := storedjson.Strip(result, b); ok {
 		return stripped, nil
 	}
-	return nil, errors.New("it would not come back the same from what its MarshalJSON writes; " +
+	return nil, errors.New("it would not come back the same from what its MarshalJSON writes, " +
+		"as happens to an unexported field, or to an int or a struct in a field of the type any; " +
 		"give the type an UnmarshalJSON, or return only what later steps need")
 }
 

@@ -157,6 +157,9 @@ func TestEffectThatStaysInDoubtIsALooseEnd(t *testing.T) {
 		"invoice":        "invoice (done, check charge)",
 		"again":          "(open)",
 		"charge reject":  "charge (final)",
+		"charge!":        "charge (final)",
+		"charge/login":   "charge login (done)",
+		"late/charge ok": "(done, check charge)",
 		"-refund reject": "refund (final)",
 	} {
 		c := new(memory.Cluster)
