@@ -9,7 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/ledger/memory"
@@ -90,10 +89,10 @@ func TestReportShowsNoCredentials(t *testing.T) {
 
 func TestHandoverIsRecognisedByItsKind(t *testing.T) {
 	for why, want := range map[error]bool{
-		ledger.ErrBeforeSignal:                             true,
-		&report.Error{Kind: string(admin.KindUnavailable)}: true,
-		&report.Error{Kind: string(admin.KindFull)}:        false,
-		errors.New(ledger.ErrStopping.Error()):             false,
+		ledger.ErrBeforeSignal:                 true,
+		&report.Error{Kind: "unavailable"}:     true,
+		&report.Error{Kind: "full"}:            false,
+		errors.New(ledger.ErrStopping.Error()): false,
 	} {
 		if got := IsHandover(errors.Join(why, delivery.ErrUnrecorded)); got != want {
 			t.Errorf("%#v: got %v", why, got)
