@@ -82,6 +82,7 @@ func (r *reader) assign(ctx context.Context, given startOffsets) (startOffsets, 
 		}
 	}
 	offsets = r.resolve(ctx, offsets)
+	starts := r.overtaken(ctx, offsets, stored)
 	r.mu.Lock()
 	for name, o := range each(offsets) {
 		if r.partitions[name] != nil {
@@ -93,6 +94,11 @@ func (r *reader) assign(ctx context.Context, given startOffsets) (startOffsets, 
 		}
 		if at := o.EpochOffset(); isExact(o) {
 			p.beginAt(at.Offset, at.Epoch)
+		}
+		if start, ok := starts[name]; ok {
+			r.noteLogStart(name, p, start)
+			p.beginAt(start, unknown)
+			put(offsets, name, kgo.NewOffset().At(start))
 		}
 		p.lacksOffset = needsCommit(o)
 		r.partitions[name] = p
@@ -131,6 +137,30 @@ func (r *reader) choose(given startOffsets, stored map[partitionName]storedOffse
 		put(chosen, name, o)
 	}
 	return chosen
+}
+
+// overtaken returns the start of each log that has moved past the group's offset, if the client resets to the end. Such
+// a client would skip the records that still exist. Any other kgo.ConsumeResetOffset is left to the client.
+func (r *reader) overtaken(
+	ctx context.Context, offsets startOffsets, stored map[partitionName]storedOffset,
+) map[partitionName]int64 {
+	if r.client.OptValue(kgo.ConsumeResetOffset) != kgo.NewOffset().AtEnd() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, consumer.CheckTimeout)
+	defer cancel()
+	resumed := map[partitionName]int64{}
+	for name, o := range each(offsets) {
+		if s, ok := stored[name]; ok && isAt(o, s.at) {
+			resumed[name] = logStart
+		}
+	}
+	starts, err := r.listOffsets(ctx, resumed)
+	if err != nil {
+		r.workflow.Log.Warn("franz: a partition begins at its end if the group's offset is out of range", "error", err)
+	}
+	maps.DeleteFunc(starts, func(name partitionName, start int64) bool { return start <= stored[name].at })
+	return starts
 }
 
 // resolve replaces offsets such as "the end" by numbers. It leaves to the client those whose leader does not answer,

@@ -231,3 +231,17 @@ func markerExpires(s *trial) {
 	s.place("meanwhile")
 	s.start()
 }
+
+func offsetIsBeforeLog(s *trial) {
+	k := s.broker.(*topic)
+	s.atEnd, k.more = true, []kgo.Opt{kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd())}
+	s.startReading()
+	s.ship("first")
+	s.stop()
+	k.publish("expired")
+	k.publish("expired too")
+	s.place("kept")
+	k.expire(3)
+	s.start()
+	s.awaitLog("topic=" + k.name + " partition=0 first=1 last=2")
+}

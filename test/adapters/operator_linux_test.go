@@ -120,6 +120,7 @@ var operations = []struct {
 	{"MaxDeliver is used up", natsOnly, deliveriesAreUsedUp},
 	{"a planned stop refuses the last delivery", natsOnly, lastDeliveryIsRefused},
 	{"the marker of a transaction expires", kafkaOnly, markerExpires},
+	{"the offset is before the log", kafkaOnly, offsetIsBeforeLog},
 	{"a consumer with a backlog is deleted", natsOnly, backlogIsDeleted("done")},
 	{"a new consumer with a backlog is deleted", natsOnly, backlogIsDeleted()},
 }
