@@ -90,8 +90,8 @@ func TestDashboardFlights(t *testing.T) {
 	if n := strings.Count(head[1], "</th>"); n != 7 {
 		t.Errorf("%d headings, want 7", n)
 	}
-	for _, field := range []string{"key", "workflow", "todo", "open", "doubt", "published", "ageMs"} {
-		if !strings.Contains(cells[1], "e."+field) {
+	for _, field := range []string{"e.key", "e.workflow", "e.todo", "e.open", "doubtsOf(e", "e.published", "e.ageMs"} {
+		if !strings.Contains(cells[1], field) {
 			t.Errorf("no cell shows %s", field)
 		}
 	}
