@@ -4,7 +4,7 @@ go 1.26.0
 
 require (
 	github.com/ThreeDotsLabs/watermill v1.5.3
-	github.com/interlok-ha/interlok-ha v0.0.0-20261231150218-6072d1cc62f2
+	github.com/interlok-ha/interlok-ha v0.0.0-20261231155214-b1fe24861367
 	go.uber.org/goleak v1.3.0
 )
 

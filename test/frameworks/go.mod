@@ -5,7 +5,7 @@ go 1.26.0
 require (
 	github.com/gin-gonic/gin v1.13.0
 	github.com/go-chi/chi/v5 v5.5.0
-	github.com/interlok-ha/interlok-ha v0.0.0-20261231150218-6072d1cc62f2
+	github.com/interlok-ha/interlok-ha v0.0.0-20261231155214-b1fe24861367
 	github.com/labstack/echo/v4 v4.16.6
 )
 
