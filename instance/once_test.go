@@ -24,7 +24,8 @@ func TestTakenIsKept(t *testing.T) {
 	c := newCluster(t)
 	masters := make(chan *Master, 8)
 	work := func(ctx context.Context, m *Master) error { masters <- m; return idle(ctx, m) }
-	n := c.node("a", work, pauseProof...)
+	// Filling the default of 100,000 places can stall a busy machine for longer than the lease.
+	n := c.node("a", work, append(pauseProof, "failover.cache.max.in.flight=1000")...)
 	cfg := n.stepsConfig()
 	cfg.MaxPayload = 100
 	n.steps = steps.New(cfg)
