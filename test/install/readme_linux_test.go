@@ -78,8 +78,8 @@ func example(t *testing.T, dir string) {
 	worked("a\n")
 	start("b", "-- ./my-service")
 
-	// The output is the README's but for numbers and the room they take.
-	numbers := regexp.MustCompile(`[0-9][0-9.:]*m?s?|[ -]+`)
+	// The output is the README's but for the key's fingerprint, the numbers, and the room they take.
+	numbers := regexp.MustCompile(`\b[0-9a-f]{8}\b|[0-9][0-9.:]*m?s?|[ -]+`)
 	shape := func(s string) string { return numbers.ReplaceAllString(strings.TrimSpace(s), " ") }
 	want := find(t, readme, `(?s)\$ interlok-ha status\n(.*?)`+"```")
 	var got string
