@@ -34,12 +34,14 @@ step_system() {
 # The fuzzers get counts and not times, because Go's fuzzer can fail when its time ends while a worker is busy.
 # Guidance by coverage needs a build of its own, and pays only in a long run.
 step_fuzz() {
-	local file target package program
+	local file target package program module
 	git grep -Eo '^func Fuzz\w+' -- '*_test.go' | while IFS=': ' read -r file _ target; do
 		package=./${file%/*}
 		program=$tmp/fuzz${package//[.\/]/-}
 		echo "$package $target"
-		[ -e "$program" ] || go test -c $(day_night '' -fuzz=.) -o "$program" "$package"
+		module=.
+		[ ! -e "$package/go.mod" ] || module=$package
+		[ -e "$program" ] || go_in "$module" test -c $(day_night '' -fuzz=.) -o "$program" "$ROOT/$package"
 		(cd "$package" && "$program" -test.run='^$' -test.fuzz="^$target\$" -test.fuzzminimizetime=1x \
 			-test.fuzztime="$(day_night 5000 2000000)x" -test.fuzzcachedir="$tmp/corpus$target")
 	done

@@ -126,7 +126,7 @@ step_package() {
 	need_systemd
 	need_docker
 	need make rpm nginx:nginx-light javac:default-jdk-headless
-	go_test -timeout=20m ./test/install -skip='^TestAdapters$' $(full)
+	go_test -timeout=20m ./test/install -skip="^TestAdapters\$$(day_night '|TestTaggedAdapters' '')" $(full)
 }
 
 # The dashboard in a browser.
