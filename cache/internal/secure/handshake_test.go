@@ -9,6 +9,7 @@ import (
 	"net"
 	"sync"
 	"testing"
+	"time"
 )
 
 // plainMagic is how a stream without TLS begins.
@@ -92,6 +93,11 @@ func handshake(t testing.TB, client, server *Guard) (s ends) {
 // passes fails the test unless bytes get through one way, whole and in order.
 func passes(t testing.TB, from, to net.Conn, size int) {
 	t.Helper()
+	// The handshake leaves its short deadline on the connection, and the caller has to set its own.
+	deadline := time.Now().Add(time.Minute)
+	if err := errors.Join(from.SetDeadline(deadline), to.SetDeadline(deadline)); err != nil {
+		t.Fatal(err)
+	}
 	want := make([]byte, size)
 	for i := range want {
 		want[i] = byte(i * 7 >> (i % 3))
