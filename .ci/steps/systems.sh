@@ -94,7 +94,7 @@ step_brokers() {
 	local -x GOWORK
 	GOWORK=$(workspace test/adapters examples/kafka profiler/franz profiler/natshook)
 	cd test/adapters
-	go_test -timeout=20m . $(full)
+	go_test -timeout=20m . $(day_night '-skip=TestSwitchoversDoNotUseUpDeliveries' -full)
 }
 
 step_gocron() { go_in examples/gocron test -count=1 ./...; }
