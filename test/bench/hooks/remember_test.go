@@ -13,7 +13,7 @@ import (
 var archiveFor = flag.Duration("archive", 0, "for how long TestRemember archives messages; 0 skips it")
 
 // TestRemember compares Deliver with and without Remember, and PostgreSQL's inbox, at the full rate of 64 callers. The
-// three take ten turns each. Those without Remember are a third as long, and before its turn the inbox gets as many
+// three take ten turns each. Those without Remember are a sixth as long, and before its turn the inbox gets as many
 // rows as the cluster remembers. A program ends with its term, so the end of a term fails the test.
 func TestRemember(t *testing.T) {
 	if !*measure || *archiveFor == 0 {
@@ -47,7 +47,7 @@ func TestRemember(t *testing.T) {
 		if *profile != "" {
 			l.Profile = filepath.Join(*profile, fmt.Sprintf("remember-round%d.pprof", round))
 		}
-		with, other := play(remembering, l), load{Use: useDeliver, For: l.For / 3}
+		with, other := play(remembering, l), load{Use: useDeliver, For: l.For / 6}
 		without := play(plain, other)
 		ids += with.Messages
 		postgres.fillTo(ids)
