@@ -50,7 +50,7 @@ func (n *Node) sweepLeftovers(ctx context.Context) error {
 	})
 }
 
-// stalledDeliveries returns the deliveries that did not get on at the last sweep, and those with loose ends.
+// stalledDeliveries returns the deliveries that the last sweep found stalled, and those with loose ends.
 func (n *Node) stalledDeliveries() messages.Findings {
 	if f := n.stalls.Load(); f != nil {
 		return messages.Findings{Problems: f.Problems, Advice: slices.Concat(f.Advice, n.messages.LooseEnds())}

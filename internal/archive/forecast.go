@@ -38,7 +38,7 @@ func (m *meter) add(now, n int64) {
 	}
 }
 
-// rate returns how many events a second more than half of a window's periods have reached.
+// rate returns the events per second. It is the highest rate that most periods of a window have reached.
 func (m *meter) rate(window int, now int64) float64 {
 	length := windows[window].period
 	var counts [periods]int64

@@ -14,7 +14,7 @@ import (
 
 // Archive is implemented by a [Store] that evicts records. The ledger holds the store's lock during each call.
 type Archive interface {
-	// Promise is that of [archive.Store].
+	// Promise records for how long a workflow is to be remembered; see [archive.Store].
 	Promise(workflow string, d time.Duration, ended int) error
 	// Archived returns one record for each workflow that has archived a message with this id and stamp. Its key is the
 	// id. The stamp and the fingerprint are those of the present delivery, and may be empty.
