@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -31,17 +33,24 @@ func TestCopyOfAnotherMasterWithTheSameEpoch(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			c := newCluster(t)
-			works := make(chan struct{}, 8)
-			work := func(ctx context.Context, m *Master) error { works <- struct{}{}; return idle(ctx, m) }
+			set := slices.Concat(pauseProof, tt.set)
+			works := make(chan struct{})
+			report := sync.OnceFunc(func() { close(works) })
+			work := func(ctx context.Context, m *Master) error {
+				if outgrowCopy(ctx, m) == nil {
+					report()
+				}
+				return idle(ctx, m)
+			}
 			var founder *Node
 			for _, name := range tt.founders {
-				founder = c.node(name, work, tt.set...)
+				founder = c.node(name, work, set...)
 				c.running(founder)
 			}
 			expect(t, "a master", works)
 			old := cache.Reign{Epoch: 1, Instance: cache.InstanceID{15: 1}}
 			leaveCopy(t, founder.s.Cluster, filepath.Join(c.dir, "late"), old)
-			late := c.node("late", work, tt.set...)
+			late := c.node("late", work, set...)
 			c.running(late)
 			ctx, cancel := context.WithTimeout(t.Context(), patience)
 			defer cancel()
@@ -51,6 +60,19 @@ func TestCopyOfAnotherMasterWithTheSameEpoch(t *testing.T) {
 			}
 		})
 	}
+}
+
+// outgrowCopy makes the master's log longer than that of leaveCopy. A busy machine can cause an election when that copy
+// arrives. The longer log then wins, and if that were the copy's, its entry would not be lost.
+func outgrowCopy(ctx context.Context, m *Master) error {
+	entries, err := m.Cache(cache.DefaultName)
+	if err != nil {
+		return err
+	}
+	for _, key := range []string{"1", "2", "3"} {
+		err = errors.Join(err, entries.Put(ctx, key, nil))
+	}
+	return err
 }
 
 // leaveCopy saves a copy of the cache in dir, with one entry that was written in the given term.
