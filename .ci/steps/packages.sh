@@ -11,11 +11,10 @@ step_race() {
 	packages=(./admin ./broadcast ./cache ./cache/internal/... ./failover ./ha ./instance/...)
 	packages+=(./internal/mcast ./internal/tcp ./listen ./mirror ./profiler/... ./weave/hook ./workload)
 	! night || packages+=(./cmd/interlok-ha ./node)
-	# These tests move much data, which is slow under the race detector. By day only the step test runs them.
-	bulky='WaitingRunsHold.*|RandomProgramsSurvive.*|EndsAnyTime|RepeatsKeepTheRecords|MoreDivergedThanAreKept'
-	bulky+='|PayloadIsSentOnce|HelloAndWelcomeKeepTheirFields|ManyOrphans|MemoryOfEntries'
-	bulky+='|SlavesAreBoundedWithoutRemovals|TheSmallestInstance|HooksModel|RunsThatOutgrow.*|OlderRunsThatPoll.*'
-	bulky+='|MemoryThatWaitingRunsHold.*|RequestsDoNotReadTheWholeCache'
+	# Large counts and much data are slow under the race detector. By day only the step test has them.
+	night || unset THOROUGH_TESTS
+	bulky='RandomProgramsSurvive.*|PayloadIsSentOnce|HooksModel|RunsThatOutgrow.*|MemoryThatWaitingRunsHold.*'
+	bulky+='|RequestsDoNotReadTheWholeCache'
 	# The programs that the tests build need no cgo.
 	CGO_ENABLED=1 go test -race -exec='env CGO_ENABLED=0' -shuffle=on -timeout=15m \
 		-skip="^Test($(day_night "$bulky" ''))\$" "${packages[@]}"
