@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 func serveCaches(t *testing.T, c Caches) *Client {
@@ -20,6 +22,7 @@ func serveCaches(t *testing.T, c Caches) *Client {
 }
 
 func TestClientCache(t *testing.T) {
+	system.MostlyWaits(t)
 	f := newFakeCaches()
 	c, ctx := serveCaches(t, f), t.Context()
 	s, err := c.CacheStats(ctx)

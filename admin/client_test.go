@@ -16,6 +16,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 func TestClientOrders(t *testing.T) {
@@ -95,6 +97,7 @@ func TestClientGivesUp(t *testing.T) {
 
 // Nor does an order wait for an instance that stands still.
 func TestClientGivesUpOrder(t *testing.T) {
+	system.MostlyWaits(t)
 	path := filepath.Join(shortDir(t), "a.sock")
 	l, err := net.Listen("unix", path) // and nobody accepts
 	if err != nil {
@@ -123,6 +126,7 @@ func TestClientGivesUpOrder(t *testing.T) {
 
 // An order takes its time while the instance lives.
 func TestClientWaits(t *testing.T) {
+	system.MostlyWaits(t)
 	node := newFakeNode()
 	node.hang = true
 	path, _ := serve(t, node, nil)

@@ -18,6 +18,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 func TestSocketIsClosedToOthers(t *testing.T) {
@@ -219,6 +221,7 @@ func TestSameUserOrRoot(t *testing.T) {
 }
 
 func TestHeaderLimit(t *testing.T) {
+	system.MostlyWaits(t)
 	path, _ := serve(t, newFakeNode(), nil)
 	c := dial(t, path)
 	// net/http adds 4 KiB to the limit.

@@ -7,9 +7,12 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 func TestTCPHeaderLimit(t *testing.T) {
+	system.MostlyWaits(t)
 	s := serveTCP(t, Config{}, TCP{}, false, nil)
 	for _, header := range []string{"X-Long: " + strings.Repeat("x", maxHeaders+4096), strings.Repeat("X-Many: x\r\n", 4000) + "X: x"} {
 		c := s.dial()

@@ -11,8 +11,6 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
-
-	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // instance is one running cache of a test.
@@ -103,15 +101,6 @@ func (i *instance) contents() map[string]string {
 		all[e.Key] = string(e.Value)
 	}
 	return all
-}
-
-// mostlyWaits runs a test beside others that spend their time waiting. It does not if the system tests run too,
-// because those that run in parallel count the goroutines and the memory of the whole process.
-func mostlyWaits(t *testing.T) {
-	t.Helper()
-	if !system.Wanted() {
-		t.Parallel()
-	}
 }
 
 // await polls for something that other goroutines bring about.

@@ -5,9 +5,12 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 func TestCompareReadsTheFiles(t *testing.T) {
+	system.MostlyWaits(t)
 	a, b, _ := three(t, func(cfg *Config) { cfg.Dir = t.TempDir() })
 	a.put("k", "will rot")
 	same(t, a, b)

@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // keptBy is byQuorum with a disk, on which it commits if durable is true.
@@ -48,6 +50,7 @@ func twoWrites(t *testing.T, durable, graceful bool) (dir string, between int) {
 }
 
 func TestIntactAfterRestart(t *testing.T) {
+	system.MostlyWaits(t)
 	// A change returns what a file has instead of b, or nil if it is deleted.
 	type change func(b []byte, between int) []byte
 	deleted := func([]byte, int) []byte { return nil }

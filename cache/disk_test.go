@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/test/effort"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 func keptIn(dir string) func(*Config) { return func(cfg *Config) { cfg.Dir = dir } }
@@ -221,7 +222,7 @@ func flip(b []byte, at int) []byte {
 // The next file begins when the log in one has become long, also when puts never
 // pause, and takes its place.
 func TestNextFile(t *testing.T) {
-	mostlyWaits(t)
+	system.MostlyWaits(t)
 	dir := t.TempDir()
 	a := notRun(t, dir)
 	a.promote(1)

@@ -12,6 +12,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
 	"github.com/interlok-ha/interlok-ha/test/effort"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // inSyncPair is a master and a slave that is surely in sync.
@@ -69,6 +70,7 @@ func TestACopyThatDiffersIsNotSure(t *testing.T) {
 // A slave whose stream broke may count on having been waited for, as long as it
 // was told: the master's puts must wait that long.
 func TestPutsWaitForASlaveWhoseStreamBroke(t *testing.T) {
+	system.MostlyWaits(t)
 	a, b := inSyncPair(t)
 	b.Release()
 	before := time.Now()

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // byQuorum makes the default cache synchronous, with commits by a quorum in memory.
@@ -123,6 +125,7 @@ func (i *instance) wantUncommitted(why string) {
 }
 
 func TestOnlyVotersCount(t *testing.T) {
+	system.MostlyWaits(t)
 	a, voter, spare := start(t, "a", byQuorum), start(t, "b", byQuorum), start(t, "d", byQuorum)
 	a.SetVoters(withVoters(voter))
 	a.promote(1)
@@ -214,7 +217,7 @@ func TestOnlyRecordsOfTheOwnTermCommit(t *testing.T) {
 
 // The election changes the voters, borrows votes and returns them by what Commits reports.
 func TestCommitsReport(t *testing.T) {
-	mostlyWaits(t)
+	system.MostlyWaits(t)
 	a, b := start(t, "a", byQuorum), start(t, "b", byQuorum)
 	a.SetVoters(withVoters(b))
 	a.promote(1)
@@ -248,6 +251,7 @@ func TestLentVotesCountForTheDisk(t *testing.T) {
 
 // Work that does not read the cache must not keep the other copy from taking over.
 func TestOnlyReadersBorrow(t *testing.T) {
+	system.MostlyWaits(t)
 	a := start(t, "a", byQuorum)
 	a.SetVoters(Voters{Seq: 1, Quorum: 2, Own: 1, Lendable: 1})
 	a.promote(1)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/test/effort"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // memory is what the entries of an instance have, and may have.
@@ -146,7 +147,7 @@ func TestLoadKeepsToTheBounds(t *testing.T) {
 // The names of caches may change with each release, as long as there are not more than
 // MaxCaches at a time. What the old ones had goes, on the slaves too.
 func TestNamesMakeRoom(t *testing.T) {
-	mostlyWaits(t)
+	system.MostlyWaits(t)
 	named := func(release int) func(*Config) {
 		return func(cfg *Config) {
 			cfg.Caches = []Spec{{Name: DefaultName, Eternal: true}, {Name: fmt.Sprint("v", release), Eternal: true}}
@@ -196,7 +197,7 @@ func TestNamesMakeRoom(t *testing.T) {
 
 // Once all of a cache is replicated its copies are made equal, and can be compared.
 func TestWholeAgain(t *testing.T) {
-	mostlyWaits(t)
+	system.MostlyWaits(t)
 	rule := func(local bool) func(*Config) {
 		return func(cfg *Config) { cfg.Caches = []Spec{{Name: DefaultName, Eternal: true, LocalRemovals: local}} }
 	}

@@ -7,6 +7,8 @@ import (
 	"maps"
 	"strings"
 	"testing"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // hiding returns a master whose writes are committed when the test calls commit, and not before.
@@ -81,6 +83,7 @@ func (i *instance) pendingWrites(values map[string]string) (all []<-chan error) 
 
 // TestHiddenWrites takes one key through each pair of changes between absent, finished and in flight.
 func TestHiddenWrites(t *testing.T) {
+	system.MostlyWaits(t)
 	visible := func(value string) map[string]string {
 		all := map[string]string{"a": value, "b": "other!"}
 		maps.DeleteFunc(all, func(_, value string) bool { return value == "" })

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 func (i *instance) written() Pos {
@@ -86,7 +88,7 @@ func TestHoldWithoutSlaves(t *testing.T) {
 
 // In an asynchronous cache only a fence makes the master borrow votes.
 func TestHeldNeedsALoan(t *testing.T) {
-	mostlyWaits(t)
+	system.MostlyWaits(t)
 	a := start(t, "a", func(cfg *Config) {
 		cfg.Quorum = true
 		cfg.SocketTimeout = 20 * time.Millisecond

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 func synchronous(cfg *Config) {
@@ -14,6 +16,7 @@ func synchronous(cfg *Config) {
 
 // alone is a put on a master that has no slave in sync.
 func TestPutsWithNoSlaveInStep(t *testing.T) {
+	system.MostlyWaits(t)
 	for _, tt := range []struct {
 		name   string
 		change func(*Config)
@@ -103,6 +106,7 @@ func TestMinInStep(t *testing.T) {
 // A slave whose stream broke is not waited for, and the waiting put returns
 // only when the others know the new set.
 func TestASlaveThatIsLostIsLeftOut(t *testing.T) {
+	system.MostlyWaits(t)
 	a, b, c := start(t, "a", synchronous), start(t, "b", synchronous), start(t, "c", synchronous)
 	a.promote(1)
 	b.Follow(a.term(1), a.Addr())

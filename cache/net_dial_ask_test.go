@@ -1,10 +1,14 @@
 package cache
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
+)
 
 // One that has no answer, as those of an earlier release, is passed over.
 func TestAsk(t *testing.T) {
-	mostlyWaits(t)
+	system.MostlyWaits(t)
 	a, _, _ := three(t, func(cfg *Config) {
 		if name := cfg.Name; name != "c" {
 			cfg.Answer = func() []byte { return []byte("I am " + name) }

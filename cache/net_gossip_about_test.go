@@ -3,11 +3,13 @@ package cache
 import (
 	"strings"
 	"testing"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // What an instance sets reaches those that know it already, and no more than gossip can carry.
 func TestAbout(t *testing.T) {
-	mostlyWaits(t)
+	system.MostlyWaits(t)
 	a, b, c := three(t, nil)
 	texts := map[string]string{"blue": "blue", strings.Repeat("x", 1000): strings.Repeat("x", 200)}
 	for text, want := range texts {

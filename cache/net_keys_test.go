@@ -1,10 +1,14 @@
 package cache
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
+)
 
 // TestRotation: streams go on for as long as their key is among the keys.
 func TestRotation(t *testing.T) {
-	mostlyWaits(t)
+	system.MostlyWaits(t)
 	keyed := func(cfg *Config) { cfg.Keys = [][32]byte{keyA} }
 	a, b := start(t, "a", keyed), start(t, "b", keyed)
 	a.promote(1)

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // interruptedBuffer calls a function before its first write.
@@ -131,7 +133,7 @@ func TestSlaveInSyncTakesBackups(t *testing.T) {
 		"a slave without the role": {asynchronous, func(cfg *Config) { cfg.Follower = true }},
 	} {
 		t.Run(name, func(t *testing.T) {
-			mostlyWaits(t)
+			system.MostlyWaits(t)
 			a, b := start(t, "a", c.master), start(t, "b", c.slave)
 			want := func(inSync bool, when string) {
 				t.Helper()

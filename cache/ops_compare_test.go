@@ -13,6 +13,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 	"github.com/interlok-ha/interlok-ha/test/effort"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // three are a master and two slaves that know each other. Pings are rare, so that
@@ -91,7 +92,7 @@ func (i *instance) compare() *Comparison {
 }
 
 func TestCompare(t *testing.T) {
-	mostlyWaits(t)
+	system.MostlyWaits(t)
 	a, b, c := three(t, nil)
 	for i := range 1000 {
 		a.put(fmt.Sprintf("k%03d", i), "value")
@@ -147,6 +148,7 @@ func rememberFew(t *testing.T) {
 // Of a cache with more entries than a sender remembers, those that are alike are sent
 // too, and make no difference.
 func TestCompareMany(t *testing.T) {
+	system.MostlyWaits(t)
 	rememberFew(t)
 	a, b, c := three(t, nil)
 	for i := range 10_000 { // more than one frame of numbers
@@ -162,7 +164,7 @@ func TestCompareMany(t *testing.T) {
 // While the master writes, the copies are compared at a record that all have had,
 // and only what differs for good is named.
 func TestCompareUnderLoad(t *testing.T) {
-	mostlyWaits(t)
+	system.MostlyWaits(t)
 	compareUnderLoad(t)
 }
 
@@ -251,7 +253,7 @@ func TestCompareOlder(t *testing.T) {
 
 // An instance that no master has reached yet has an empty copy, which lags.
 func TestCompareNewcomer(t *testing.T) {
-	mostlyWaits(t)
+	system.MostlyWaits(t)
 	a := start(t, "a", nil)
 	if _, err := a.named().Compare(t.Context()); err == nil || !strings.Contains(err.Error(), "no master") {
 		t.Errorf("before the first master: %v", err)

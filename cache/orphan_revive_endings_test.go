@@ -3,6 +3,8 @@ package cache
 import (
 	"slices"
 	"testing"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // write writes entries without waiting for a commit.
@@ -58,6 +60,7 @@ func checkRevived(t *testing.T, entries, size int, want ...string) {
 }
 
 func TestUnacknowledgedWorkIsOnlyListed(t *testing.T) {
+	system.MostlyWaits(t)
 	async := func(cfg *Config) { cfg.Quorum, cfg.RunPrefix = true, "run/" }
 	for name, tt := range map[string]struct {
 		config func(*Config)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 func blocking(cfg *Config) {
@@ -19,7 +20,7 @@ func blocking(cfg *Config) {
 // PROTOCOL.md §10.6: who was pulled from takes nothing more from an older
 // master, although its stream to it is open.
 func TestAPullSealsASlave(t *testing.T) {
-	mostlyWaits(t)
+	system.MostlyWaits(t)
 	a, b, c := start(t, "a", blocking), start(t, "b", blocking), start(t, "c", blocking)
 	a.promote(1)
 	b.Follow(a.term(1), a.Addr())
@@ -184,6 +185,7 @@ func TestASnapshotIsWholeWithItsLastRecord(t *testing.T) {
 
 // A copy that differs without a reason is noticed, and fetched anew.
 func TestADifferentCopyIsFetchedAnew(t *testing.T) {
+	system.MostlyWaits(t)
 	for name, spoil := range map[string]func(*table, *entry){
 		"another number": func(x *table, e *entry) {
 			x.updateDigest(e, -1)

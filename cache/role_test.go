@@ -1,8 +1,13 @@
 package cache
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
+)
 
 func TestConclusionLastsUntilTheLogGoesOn(t *testing.T) {
+	system.MostlyWaits(t)
 	dir := t.TempDir()
 	a, b := start(t, "a", synchronous), start(t, "b", func(cfg *Config) { synchronous(cfg); cfg.Dir = dir })
 	a.promote(1)

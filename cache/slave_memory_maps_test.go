@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // withMaps gives an instance maps, a cache for the count of evictions, and a multiple of the least memory.
@@ -47,7 +49,7 @@ func TestSlaveKeepsItsMapsBesideASnapshot(t *testing.T) {
 
 // A slave that restarts with too little memory keeps what it has. The master reports it, until the entries fit again.
 func TestSlaveThatIsTooSmall(t *testing.T) {
-	mostlyWaits(t)
+	system.MostlyWaits(t)
 	dir := t.TempDir()
 	a, b := start(t, "a", withMaps(true, 8, "")), start(t, "b", withMaps(true, 8, dir))
 	a.promote(1)

@@ -7,13 +7,14 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 	"github.com/interlok-ha/interlok-ha/test/effort"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // The master keeps to what the smallest instance can hold that may take over. One that
 // never does goes without a copy if the entries do not fit, and says so.
 func TestTheSmallestInstance(t *testing.T) {
 	effort.Bulky(t)
-	mostlyWaits(t)
+	system.MostlyWaits(t)
 	specs := []Spec{{Name: DefaultName, Eternal: true, Synchronous: true}}
 	large := func(cfg *Config) { cfg.Caches, cfg.MaxBytes = specs, 8*minBytes }
 	small := func(follower bool) func(*Config) {

@@ -14,7 +14,6 @@ import (
 // or promise itself to a new one. Then the snapshot does not take its place: what
 // it held counts by then.
 func TestSnapshotThatComesTooLate(t *testing.T) {
-	mostlyWaits(t)
 	const many = 300_000
 	for what, overtake := range map[string]func(a *instance) error{
 		"promoted": func(a *instance) error {

@@ -35,6 +35,9 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
+	if !system.Wanted() {
+		system.WaitTogether()
+	}
 	goleak.VerifyTestMain(m, leaks.Gossip()...)
 }
 

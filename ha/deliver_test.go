@@ -11,6 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/ha/hatest"
 	inst "github.com/interlok-ha/interlok-ha/instance"
 	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // delivering is the work of one term.
@@ -42,6 +43,7 @@ func charging(charges *int, outcome *error) func(context.Context) error {
 }
 
 func TestHalfDoneOrderSurvivesOtherHooksInvalidRequestsAndACrash(t *testing.T) {
+	system.MostlyWaits(t)
 	c, terms := deliveringCluster(t)
 	first, p, charges, outcome := c.Master(), <-terms, 0, errors.New("no carrier")
 	handle, nothing := charging(&charges, &outcome), func(context.Context) error { return nil }
@@ -78,6 +80,7 @@ func TestHalfDoneOrderSurvivesOtherHooksInvalidRequestsAndACrash(t *testing.T) {
 }
 
 func TestHandoverLetsAnEffectFinish(t *testing.T) {
+	system.MostlyWaits(t)
 	c, terms := deliveringCluster(t)
 	c.Master()
 	p, calls := <-terms, 0

@@ -17,9 +17,11 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/consumer"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/profiler/httphook"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 func TestRequestsAreDeliveredWithoutWork(t *testing.T) {
+	system.MostlyWaits(t)
 	var charges, tries atomic.Int32
 	charge := func(context.Context, string) (int32, error) { return charges.Add(1), nil }
 	ship := func(context.Context, string) (any, error) {
@@ -67,6 +69,7 @@ func TestRequestsAreDeliveredWithoutWork(t *testing.T) {
 }
 
 func TestOneWorkflowServesEachTermAndNoSlave(t *testing.T) {
+	system.MostlyWaits(t)
 	orders := map[string]*profiler.Step{}
 	var mu sync.Mutex
 	c := hatest.New(t, 2, ha.Config{Lease: 2 * time.Second}, func(i *hatest.Instance) {
@@ -104,6 +107,7 @@ func TestOneWorkflowServesEachTermAndNoSlave(t *testing.T) {
 }
 
 func TestProfilerReservesRoomBesideAFullMap(t *testing.T) {
+	system.MostlyWaits(t)
 	cfg := ha.Config{Lease: 2 * time.Second, NoEviction: true, Set: []string{"failover.cache.max.bytes=16777216"}}
 	m := hatest.New(t, 1, cfg, nil).Master()
 	orders := m.Profiler().Workflow("orders")

@@ -9,6 +9,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 var (
@@ -43,7 +45,7 @@ func Main(m *testing.M, wanted bool, around ...func()) int {
 	if !wanted {
 		return m.Run()
 	}
-	parallel()
+	system.WaitTogether()
 	dir, err := os.MkdirTemp("", "ilha-bin")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "lab:", err)
@@ -65,14 +67,4 @@ func Main(m *testing.M, wanted bool, around ...func()) int {
 		defer f()
 	}
 	return m.Run()
-}
-
-// parallel lets more tests run at once than there are cores, unless -parallel
-// is given: they wait for leases to pass most of the time.
-func parallel() {
-	given := false
-	flag.Visit(func(f *flag.Flag) { given = given || f.Name == "test.parallel" })
-	if !given {
-		_ = flag.Set("test.parallel", "10") // known, and a number
-	}
 }

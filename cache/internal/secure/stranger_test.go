@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // stranger speaks TLS as either end does, but has no key.
@@ -32,6 +33,7 @@ func stranger(t testing.TB, conn net.Conn, server bool) *tls.Conn {
 // TestManInTheMiddle passes on every byte between two instances that share a
 // key, from one TLS connection to another. Neither believes him.
 func TestManInTheMiddle(t *testing.T) {
+	system.MostlyWaits(t)
 	g := newTestGuard(t, "c", keyA)
 	client, him := connected(t)
 	him2, server := connected(t)
@@ -178,6 +180,7 @@ func (c *tap) sent() []byte {
 
 // TestSlowAnswer: from the first byte on, the other end has little time.
 func TestSlowAnswer(t *testing.T) {
+	system.MostlyWaits(t)
 	for _, say := range [][]byte{{FirstTLS, 3, 3, 1, 0, 0, 0}, append([]byte(noticeMagic), 1, 2, 3)} {
 		t.Run(string(say), func(t *testing.T) {
 			t.Parallel()

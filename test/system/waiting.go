@@ -1,0 +1,26 @@
+package system
+
+import (
+	"flag"
+	"testing"
+)
+
+// MostlyWaits runs a plain test beside others that spend their time waiting. It does not if the system tests run too,
+// because some of those count the goroutines and the memory of the whole process.
+func MostlyWaits(t *testing.T) {
+	t.Helper()
+	if !Wanted() {
+		t.Parallel()
+	}
+}
+
+// WaitTogether lets more tests run at once than there are cores, unless -parallel is given. TestMain calls it in a
+// package whose parallel tests mostly wait.
+func WaitTogether() {
+	flag.Parse()
+	given := false
+	flag.Visit(func(f *flag.Flag) { given = given || f.Name == "test.parallel" })
+	if !given {
+		_ = flag.Set("test.parallel", "10") // The flag exists, and takes a number.
+	}
+}
