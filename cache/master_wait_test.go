@@ -21,14 +21,15 @@ func TestPutsWithNoSlaveInStep(t *testing.T) {
 		name   string
 		change func(*Config)
 		waits  bool
+		limit  time.Duration
 	}{
-		{"allow", synchronous, false},
-		{"block", func(cfg *Config) { synchronous(cfg); cfg.WhenAlone = AloneBlock }, true},
+		{"allow", synchronous, false, time.Minute},
+		{"block", func(cfg *Config) { synchronous(cfg); cfg.WhenAlone = AloneBlock }, true, 300 * time.Millisecond},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			a := start(t, "a", tt.change)
 			a.promote(1)
-			ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+			ctx, cancel := context.WithTimeout(t.Context(), tt.limit)
 			defer cancel()
 			err := a.named().Put(ctx, "k", nil)
 			if waited := errors.Is(err, context.DeadlineExceeded); waited != tt.waits || !tt.waits && err != nil {

@@ -148,7 +148,6 @@ func rememberFew(t *testing.T) {
 // Of a cache with more entries than a sender remembers, those that are alike are sent
 // too, and make no difference.
 func TestCompareMany(t *testing.T) {
-	system.MostlyWaits(t)
 	rememberFew(t)
 	a, b, c := three(t, nil)
 	for i := range 10_000 { // more than one frame of numbers
