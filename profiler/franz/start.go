@@ -81,8 +81,8 @@ func (r *reader) assign(ctx context.Context, given startOffsets) (startOffsets, 
 			return nil, err
 		}
 	}
+	r.resetOvertaken(ctx, offsets, stored)
 	offsets = r.resolve(ctx, offsets)
-	starts := r.overtaken(ctx, offsets, stored)
 	r.mu.Lock()
 	for name, o := range each(offsets) {
 		if r.partitions[name] != nil {
@@ -94,11 +94,6 @@ func (r *reader) assign(ctx context.Context, given startOffsets) (startOffsets, 
 		}
 		if at := o.EpochOffset(); isExact(o) {
 			p.beginAt(at.Offset, at.Epoch)
-		}
-		if start, ok := starts[name]; ok {
-			r.noteLogStart(name, p, start)
-			p.beginAt(start, unknown)
-			put(offsets, name, kgo.NewOffset().At(start))
 		}
 		p.lacksOffset = needsCommit(o)
 		r.partitions[name] = p
@@ -139,13 +134,12 @@ func (r *reader) choose(given startOffsets, stored map[partitionName]storedOffse
 	return chosen
 }
 
-// overtaken returns the start of each log that has moved past the group's offset, if the client resets to the end. Such
-// a client would skip the records that still exist. Any other kgo.ConsumeResetOffset is left to the client.
-func (r *reader) overtaken(
-	ctx context.Context, offsets startOffsets, stored map[partitionName]storedOffset,
-) map[partitionName]int64 {
-	if r.client.OptValue(kgo.ConsumeResetOffset) != kgo.NewOffset().AtEnd() {
-		return nil
+// resetOvertaken applies a kgo.ConsumeResetOffset at the end to each partition whose log begins after the group's
+// offset. The client would do so too, but in silence and without a commit, so that a successor would skip once more.
+func (r *reader) resetOvertaken(ctx context.Context, offsets startOffsets, stored map[partitionName]storedOffset) {
+	end := kgo.NewOffset().AtEnd()
+	if r.client.OptValue(kgo.ConsumeResetOffset) != end {
+		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, consumer.CheckTimeout)
 	defer cancel()
@@ -159,8 +153,14 @@ func (r *reader) overtaken(
 	if err != nil {
 		r.workflow.Log.Warn("franz: a partition begins at its end if the group's offset is out of range", "error", err)
 	}
-	maps.DeleteFunc(starts, func(name partitionName, start int64) bool { return start <= stored[name].at })
-	return starts
+	for name, start := range starts {
+		if at := stored[name].at; at < start {
+			r.workflow.Log.Error("franz: the broker has removed offsets that were never read, and all later records "+
+				"are skipped too; to read those in future, replace kgo.ConsumeResetOffset with kgo.ConsumeStartOffset",
+				"topic", name.topic, "partition", name.number, "first", at, "last", start-1)
+			put(offsets, name, end)
+		}
+	}
 }
 
 // resolve replaces offsets such as "the end" by numbers. It leaves to the client those whose leader does not answer,

@@ -232,16 +232,30 @@ func markerExpires(s *trial) {
 	s.start()
 }
 
-func offsetIsBeforeLog(s *trial) {
-	k := s.broker.(*topic)
-	s.atEnd, k.more = true, []kgo.Opt{kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd())}
-	s.startReading()
-	s.ship("first")
-	s.stop()
-	k.publish("expired")
-	k.publish("expired too")
-	s.place("kept")
-	k.expire(3)
-	s.start()
-	s.awaitLog("topic=" + k.name + " partition=0 first=1 last=2")
+// offsetIsBeforeLog has a consumer that starts at the end. It skips its backlog only if it also resets to the end.
+func offsetIsBeforeLog(resets bool) func(*trial) {
+	return func(s *trial) {
+		k, end := s.broker.(*topic), kgo.NewOffset().AtEnd()
+		s.atEnd, k.more = true, []kgo.Opt{kgo.ConsumeStartOffset(end)}
+		if resets {
+			k.more = []kgo.Opt{kgo.ConsumeResetOffset(end)}
+		}
+		s.startReading()
+		s.ship("first")
+		s.stop()
+		k.publish("expired")
+		k.publish("expired too")
+		if resets {
+			k.publish("stale")
+		} else {
+			s.place("kept")
+		}
+		k.expire(3)
+		s.start()
+		s.awaitLog("topic=" + k.name + " partition=0 first=1 last=2")
+		s.await("the new position is committed", func() bool { return k.committed() == 4 })
+		s.stop()
+		s.place("meanwhile")
+		s.start()
+	}
 }

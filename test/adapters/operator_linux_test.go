@@ -120,7 +120,8 @@ var operations = []struct {
 	{"MaxDeliver is used up", natsOnly, deliveriesAreUsedUp},
 	{"a planned stop refuses the last delivery", natsOnly, lastDeliveryIsRefused},
 	{"the marker of a transaction expires", kafkaOnly, markerExpires},
-	{"the offset is before the log", kafkaOnly, offsetIsBeforeLog},
+	{"the offset is before the log", kafkaOnly, offsetIsBeforeLog(false)},
+	{"the offset is before the log, and resets to the end", kafkaOnly, offsetIsBeforeLog(true)},
 	{"a consumer with a backlog is deleted", natsOnly, backlogIsDeleted("done")},
 	{"a new consumer with a backlog is deleted", natsOnly, backlogIsDeleted()},
 }
