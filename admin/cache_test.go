@@ -20,6 +20,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/test/effort"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // fakeCaches is one cache in memory.
@@ -419,6 +420,7 @@ func allPages(t *testing.T, c Caches, q CacheQuery) (all []CacheEntry) {
 
 // While nothing changes, paging shows each entry once, whatever the page's size.
 func TestPaging(t *testing.T) {
+	system.MostlyWaits(t)
 	c := newFakeCaches()
 	states := []mirror.State{mirror.InFlight, mirror.Done, mirror.Failed}
 	for i := range 60 {

@@ -12,9 +12,16 @@ import (
 
 	"github.com/rs/zerolog"
 	"go.uber.org/goleak"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	if !system.Wanted() {
+		system.WaitTogether()
+	}
+	goleak.VerifyTestMain(m)
+}
 
 // fakeNode is an instance in memory. Orders are recorded, and answered with fail.
 type fakeNode struct {

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // fakeMessages has so many messages. The one with the greatest number was changed last.
@@ -58,6 +60,7 @@ func clientOf(t *testing.T, h http.Handler) *Client {
 }
 
 func TestListsLongerThanAPage(t *testing.T) {
+	system.MostlyWaits(t)
 	const all = 2*maxMessages + 1
 	current := newAPI(Config{Node: newFakeNode(), Messages: fakeMessages(all)}, nil)
 	checkLongLists(t, clientOf(t, current), all)

@@ -18,6 +18,8 @@ import (
 	"testing"
 
 	"github.com/rs/zerolog"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 const token = "0123456789abcdef0123456789abcdef"
@@ -140,6 +142,7 @@ const (
 
 // Who may do what over TCP.
 func TestWhoMayWhat(t *testing.T) {
+	system.MostlyWaits(t)
 	caches := newFakeCaches()
 	for _, tt := range []struct {
 		name          string

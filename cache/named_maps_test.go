@@ -8,6 +8,8 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // testMessage returns a value that asMaps takes for the message with this id.
@@ -41,6 +43,7 @@ func fillMap(i *instance, m *Named) (err error) {
 }
 
 func TestMessagesNeverCostAnEntry(t *testing.T) {
+	system.MostlyWaits(t)
 	for _, noEviction := range []bool{false, true} {
 		for _, name := range []string{DefaultName, "other"} {
 			t.Run(fmt.Sprint(name, " NoEviction=", noEviction), func(t *testing.T) {

@@ -37,6 +37,7 @@ func restoreBackup(file []byte, cfg Config) error {
 }
 
 func TestBackupIsOfOnePosition(t *testing.T) {
+	system.MostlyWaits(t)
 	a := opened(t, func(cfg *Config) { cfg.Cluster = "former" })
 	a.promote(1)
 	fill := func(letter string) {

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // openLoneMaster returns the default cache of a master without slaves.
@@ -66,6 +67,7 @@ func readContent(t testing.TB, dir string, content []byte) (string, cache.FileIn
 }
 
 func TestReadFileReturnsAllEntriesOrAnError(t *testing.T) {
+	system.MostlyWaits(t)
 	const want = "a=1 false, b=2 true"
 	dir := t.TempDir()
 	for name, whole := range backupAndCopy(t) {

@@ -6,6 +6,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // The transport sends a request with an Idempotency-Key again if a reused connection breaks. If that second dial fails,
@@ -51,6 +53,7 @@ func TestForwardToAnUnknownCertificate(t *testing.T) {
 }
 
 func TestForwardedBody(t *testing.T) {
+	system.MostlyWaits(t)
 	master := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r = asReceived(r, "")
 		_, _ = io.Copy(io.Discard, r.Body)

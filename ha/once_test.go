@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // The master lives on after a panic, so a second attempt of the transport would reach the handler. Each protocol of
@@ -80,6 +82,7 @@ func serveBy(t *testing.T, protocol string, h http.HandlerFunc) *httptest.Server
 
 // If the master closed an idle connection first, a request that crosses that would get 502.
 func TestSlaveClosesIdleConnections(t *testing.T) {
+	system.MostlyWaits(t)
 	closed := make(chan struct{})
 	master := httptest.NewUnstartedServer(http.NotFoundHandler())
 	master.Config.ConnState = func(_ net.Conn, state http.ConnState) {

@@ -17,6 +17,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/boottime"
 	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/test/effort"
 	"github.com/interlok-ha/interlok-ha/test/leaks"
 )
 
@@ -398,7 +399,7 @@ func TestFullCountsAMessageOnceOnItsWayToTheCache(t *testing.T) {
 	a := start(t, "a", func(cfg *cache.Config) { cfg.MaxInFlight = 2 })
 	a.promote(t, 1)
 	orders := a.profiler.Workflow("orders")
-	for i := range 300 {
+	for i := range effort.Count(30, 300) {
 		id := fmt.Sprint(i)
 		_, span := orders.Begin(t.Context(), id)
 		for ; !a.Left(id); runtime.Gosched() {

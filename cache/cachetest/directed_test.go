@@ -63,7 +63,7 @@ func TestQuiet(t *testing.T) {
 			lab(t, 3, LabConfig{Seed: 1}, func(l *Lab, at []*Instance) {
 				l.Fabric.SetLink(Link{Delay: 800 * time.Microsecond, Jitter: 100 * time.Microsecond})
 				stop := load(l, 5, pause)
-				time.Sleep(5 * time.Second)
+				time.Sleep(time.Duration(effort.Count(2, 5)) * time.Second)
 				stop()
 				if n := at[0].events[cache.EventOutOfStep]; n > 0 {
 					l.Fail("slaves fell out of sync %d times", n)
@@ -369,7 +369,7 @@ func TestOldMasterWakes(t *testing.T) {
 
 // TestCorrupted: a flipped bit is found, and the stream begins anew.
 func TestCorrupted(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range effort.Count[uint64](3, 20) {
 		lab(t, 2, LabConfig{Seed: seed}, func(l *Lab, at []*Instance) {
 			stop := load(l, 2, 10*time.Millisecond)
 			for range 10 {

@@ -23,7 +23,7 @@ func TestTakeOver(t *testing.T) {
 	}
 	lab.Use(program)
 	const hangs = 5 * time.Minute
-	c := lab.New(t)
+	c := lab.New(t, "failover.delay=500", "failover.retries=3")
 	for _, name := range []string{"a", "b", "c"} {
 		c.Start(name, c.Worker()...)
 	}

@@ -79,7 +79,7 @@ func TestStoreChaos(t *testing.T) {
 // TestStoreRules shows that each rule of the witness matters: with it all is
 // well, and without it an invariant is violated.
 func TestStoreRules(t *testing.T) {
-	for _, c := range []struct {
+	for _, c := range effort.Every(2, []struct {
 		name, missed string // the invariants
 		rule         witness.Rules
 		text         string
@@ -93,7 +93,7 @@ func TestStoreRules(t *testing.T) {
 		{"identity", "S1", witness.RuleIdentity, "node a position=1\nnode b\n0s start all\n0s store other b\n30s cut a=b\n60s crash b"},
 		{"copy", "S1", witness.RuleIdentity,
 			"node a position=1\nnode b\n0s start all\n30s store copy b\n30s cut a=b\n60s crash b"},
-	} {
+	}) {
 		t.Run(c.name, func(t *testing.T) {
 			shown := uint64(0)
 			inParallel(t, effort.Count(2, 20), func(seed uint64) *Scenario {
