@@ -200,7 +200,7 @@ func (f *loadedFile) handleFrame(kind frame.Kind, body []byte) error {
 
 // isTornWrite reports whether the damage at the given file offset looks like the result of a power cut: a
 // partly written frame, followed by nothing or, on some file systems, by zeros.
-func isTornWrite(file *os.File, at int64) bool {
+func isTornWrite(file io.ReaderAt, at int64) bool {
 	var header [frame.HeaderSize]byte
 	_, _ = file.ReadAt(header[:], at) // what the file lacks counts as zeros
 	last := at + frame.HeaderSize - 1 // offset of the last byte of the frame, or of its header if that is damaged

@@ -81,10 +81,7 @@ func readCopyFile(file *os.File, visit func(string, *Entry, bool)) (info FileInf
 	}
 	f := loadedFile{replica: newReplica(&unlimitedConfig)}
 	err = f.load(file, &unlimitedConfig)
-	damaged, torn := !isTornWrite(file, f.size), !isZero(io.NewSectionReader(file, f.size, frame.HeaderSize))
-	if (isEOF(err) || errors.Is(err, frame.ErrChecksum)) && hasFrame(file, f.size) {
-		damaged, torn = false, false // a running instance has gone on writing since load reached the end
-	}
+	damaged, torn := judgeEnd(file, f.size, err)
 	switch whole := f.snapshotBytes > 0 && f.log.last >= f.snapshotEndRecord; {
 	case errors.As(err, new(*os.PathError)):
 		return info, err
@@ -113,8 +110,22 @@ func readCopyFile(file *os.File, visit func(string, *Entry, bool)) (info FileInf
 	return info, nil
 }
 
+// judgeEnd says what follows the offset at which loading has stopped with loadErr. A running instance may write there
+// between any two reads.
+func judgeEnd(file io.ReaderAt, at int64, loadErr error) (damaged, torn bool) {
+	if !isTornWrite(file, at) {
+		// That call may have missed a header, and then seen the beginning of its body. By now the header is complete.
+		damaged = !isTornWrite(file, at)
+	}
+	torn = !isZero(io.NewSectionReader(file, at, frame.HeaderSize))
+	if (isEOF(loadErr) || errors.Is(loadErr, frame.ErrChecksum)) && hasFrame(file, at) {
+		return false, false // The instance has gone on writing since the loading reached the end.
+	}
+	return damaged, torn
+}
+
 // hasFrame reports whether an intact frame begins at this offset.
-func hasFrame(file *os.File, at int64) bool {
+func hasFrame(file io.ReaderAt, at int64) bool {
 	_, _, err := frame.NewReader(io.NewSectionReader(file, at, math.MaxInt64), maxFrame).Next()
 	return err == nil
 }
