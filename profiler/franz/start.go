@@ -81,8 +81,7 @@ func (r *reader) assign(ctx context.Context, given startOffsets) (startOffsets, 
 			return nil, err
 		}
 	}
-	r.resetOvertaken(ctx, offsets, stored)
-	offsets = r.resolve(ctx, offsets)
+	offsets = r.resolve(ctx, r.resetOvertaken(ctx, offsets, stored))
 	r.mu.Lock()
 	for name, o := range each(offsets) {
 		if r.partitions[name] != nil {
@@ -136,15 +135,18 @@ func (r *reader) choose(given startOffsets, stored map[partitionName]storedOffse
 
 // resetOvertaken applies a kgo.ConsumeResetOffset at the end to each partition whose log begins after the group's
 // offset. The client would do so too, but in silence and without a commit, so that a successor would skip once more.
-func (r *reader) resetOvertaken(ctx context.Context, offsets startOffsets, stored map[partitionName]storedOffset) {
+func (r *reader) resetOvertaken(
+	ctx context.Context, offsets startOffsets, stored map[partitionName]storedOffset,
+) startOffsets {
 	end := kgo.NewOffset().AtEnd()
 	if r.client.OptValue(kgo.ConsumeResetOffset) != end {
-		return
+		return offsets
 	}
 	ctx, cancel := context.WithTimeout(ctx, consumer.CheckTimeout)
 	defer cancel()
-	resumed := map[partitionName]int64{}
+	resumed, result := map[partitionName]int64{}, startOffsets{}
 	for name, o := range each(offsets) {
+		put(result, name, o)
 		if s, ok := stored[name]; ok && isAt(o, s.at) {
 			resumed[name] = logStart
 		}
@@ -158,9 +160,10 @@ func (r *reader) resetOvertaken(ctx context.Context, offsets startOffsets, store
 			r.workflow.Log.Error("franz: the broker has removed offsets that were never read, and all later records "+
 				"are skipped too; to read those in future, replace kgo.ConsumeResetOffset with kgo.ConsumeStartOffset",
 				"topic", name.topic, "partition", name.number, "first", at, "last", start-1)
-			put(offsets, name, end)
+			put(result, name, end)
 		}
 	}
+	return result
 }
 
 // resolve replaces offsets such as "the end" by numbers. It leaves to the client those whose leader does not answer,
