@@ -1,10 +1,12 @@
 package main
 
 import (
+	"fmt"
 	"os/exec"
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/test/effort"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
@@ -23,7 +25,7 @@ func TestTakeOver(t *testing.T) {
 	}
 	lab.Use(program)
 	const hangs = 5 * time.Minute
-	c := lab.New(t, "failover.delay=500", "failover.retries=3")
+	c := lab.New(t, "failover.delay=500", fmt.Sprint("failover.retries=", effort.Count(3, 10)))
 	for _, name := range []string{"a", "b", "c"} {
 		c.Start(name, c.Worker()...)
 	}
