@@ -110,11 +110,11 @@ func readCopyFile(file *os.File, visit func(string, *Entry, bool)) (info FileInf
 	return info, nil
 }
 
-// judgeEnd says what follows the offset at which loading has stopped with loadErr. A running instance may write there
-// between any two reads.
+// judgeEnd reports whether the unread rest of a file is damaged, or is only an unfinished write. Loading has stopped
+// at the given offset with loadErr. A running instance may append to the file meanwhile.
 func judgeEnd(file io.ReaderAt, at int64, loadErr error) (damaged, torn bool) {
 	if !isTornWrite(file, at) {
-		// That call may have missed a header, and then seen the beginning of its body. By now the header is complete.
+		// A write that begins during the first check looks like data without a header. A second check sees the header.
 		damaged = !isTornWrite(file, at)
 	}
 	torn = !isZero(io.NewSectionReader(file, at, frame.HeaderSize))

@@ -133,8 +133,9 @@ func (r *reader) choose(given startOffsets, stored map[partitionName]storedOffse
 	return chosen
 }
 
-// resetOvertaken applies a kgo.ConsumeResetOffset at the end to each partition whose log begins after the group's
-// offset. The client would do so too, but in silence and without a commit, so that a successor would skip once more.
+// resetOvertaken handles partitions in which the broker has deleted the record at the group's offset. If the program
+// has set kgo.ConsumeResetOffset to the end, they begin there. The client would skip to the end too, but would neither
+// log nor commit that, so the next master would skip again.
 func (r *reader) resetOvertaken(
 	ctx context.Context, offsets startOffsets, stored map[partitionName]storedOffset,
 ) startOffsets {

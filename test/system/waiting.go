@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// MostlyWaits runs a plain test beside others that spend their time waiting. It does not if the system tests run too,
-// because some of those count the goroutines and the memory of the whole process.
+// MostlyWaits calls t.Parallel for a test that spends its time waiting. With SYSTEM_TESTS=1 the test stays serial,
+// because some parallel system tests count the goroutines and the memory of the whole process.
 func MostlyWaits(t *testing.T) {
 	t.Helper()
 	if !Wanted() {
