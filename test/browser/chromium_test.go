@@ -247,9 +247,9 @@ func (p *page) faults(origin string) (list []string) {
 		case "Runtime.exceptionThrown":
 			list = append(list, string(e.Params))
 		case "Log.entryAdded":
-			var said struct{ Entry struct{ Level, Text string } }
-			if json.Unmarshal(e.Params, &said) != nil || said.Entry.Level == "error" || said.Entry.Level == "warning" {
-				list = append(list, said.Entry.Text)
+			var said struct{ Entry logEntry }
+			if json.Unmarshal(e.Params, &said) != nil || said.Entry.isFault() {
+				list = append(list, said.Entry.Text+" "+said.Entry.URL)
 			}
 		case "Network.requestWillBeSent":
 			var sent struct{ Request struct{ URL string } }
@@ -259,4 +259,17 @@ func (p *page) faults(origin string) (list []string) {
 		}
 	}
 	return list
+}
+
+// logEntry is a line in the browser's console.
+type logEntry struct{ Level, Text, URL string }
+
+// isFault reports whether the line shows a fault of the page. Only a master has a profile, and the page cannot know
+// that the master has gone since the last status. It shows the refusal or the timeout, and the browser logs it too.
+func (e logEntry) isFault() bool {
+	lacksMaster := strings.Contains(e.Text, "status of 409") || strings.Contains(e.Text, "status of 504")
+	if lacksMaster && strings.HasSuffix(e.URL, "/v1/profile") {
+		return false
+	}
+	return e.Level == "error" || e.Level == "warning"
 }
