@@ -20,6 +20,7 @@ type handover struct {
 	// log. It is 0 if this master is not waiting.
 	deadline            time.Duration
 	awaitSuccessorUntil time.Duration // until when this master waits for a successor that is not ready yet
+	askAgainUntil       time.Duration // until when this master returns to a peer that has not answered
 	nextPrepareAt       time.Duration // when to ask the successor again whether it can take over
 	waitReported        bool          // an event has already reported that this master waits for a successor
 	mustResign          bool          // this master resigns even if there is no successor
@@ -35,6 +36,10 @@ type handover struct {
 	askedAt          time.Duration
 	peersTestingDisk []diskTestingPeer
 }
+
+// askAgainPeriod is how long a switchover keeps asking peers that do not answer. A busy machine can hold up a healthy
+// peer for longer than Timers.Prepared.
+const askAgainPeriod = 2 * time.Second
 
 // orderHandover begins a hand-over that an operator or a program has ordered at this instance.
 func (m *Machine) orderHandover(in Handover) {
@@ -66,6 +71,9 @@ func (m *Machine) startOrEscalateHandover(in Handover, mustResign bool) {
 
 func (m *Machine) startHandover(h handover) {
 	h.active, h.awaitSuccessorUntil = true, m.successorDeadline(h.mustResign)
+	if m.cfg.HandoverWait > 0 {
+		h.askAgainUntil = m.now + askAgainPeriod
+	}
 	m.handover = h
 	m.emit(Event{Type: EventHandover, Peer: h.requestedSuccessor, Detail: h.reason})
 	m.tryNextSuccessor()
@@ -123,10 +131,10 @@ func (m *Machine) tryNextSuccessor() {
 		}
 	}
 	awaitsDisk := best == nil && m.awaitsTestWrite() && (patient || !h.mustResign)
-	if awaitsDisk || patient && (best == nil && soon || m.votersAreStarting()) {
+	if awaitsDisk || best == nil && m.awaitsAnswer() || patient && (best == nil && soon || m.votersAreStarting()) {
 		if !h.waitReported {
 			h.waitReported = true
-			const detail = "the hand-over is waiting for a peer to start or restart, or for a write to a disk"
+			const detail = "the hand-over is waiting for a peer to answer or to start, or for a write to a disk"
 			m.emit(Event{Type: EventHandover, Peer: h.requestedSuccessor, Detail: detail})
 		}
 		h.successor, h.askedPeers, h.deadline = heartbeat.InstanceID{}, nil, m.now+m.timers.Prepared
@@ -157,12 +165,28 @@ func (m *Machine) tryNextSuccessor() {
 	m.sendPrepare(best)
 }
 
+// awaitsAnswer reports whether a possible successor may only have been held up for a moment, and is worth asking again.
+// A master that has to resign does not wait for that.
+func (m *eligibility) awaitsAnswer() bool {
+	h := &m.handover
+	if h.mustResign || m.now >= min(h.askAgainUntil, m.leaseUntil()-m.timers.Lease/4) {
+		return false
+	}
+	return slices.ContainsFunc(m.peers, func(p *peer) bool {
+		return h.accepts(p) && m.isHeard(p) && p.Why()&^(heartbeat.ReasonLate|heartbeat.ReasonCopying) == 0
+	})
+}
+
+// accepts reports whether the order for this hand-over allows p as the successor.
+func (h *handover) accepts(p *peer) bool {
+	return h.requestedSuccessor.IsZero() || p.Instance == h.requestedSuccessor
+}
+
 // mayAskToTakeOver reports whether the peer p is a possible successor that this hand-over has not tried yet.
 func (m *eligibility) mayAskToTakeOver(p *peer) bool {
 	h := &m.handover
-	wanted := h.requestedSuccessor.IsZero() || p.Instance == h.requestedSuccessor
 	reachable := m.isHeard(p) || m.mayBeRestarting(p)
-	return wanted && reachable && isEligible(p) && !slices.Contains(h.askedPeers, p.Instance)
+	return h.accepts(p) && reachable && isEligible(p) && !slices.Contains(h.askedPeers, p.Instance)
 }
 
 // isBetterSuccessor reports whether p should take over rather than q. A peer that is ready goes first.

@@ -34,3 +34,46 @@ func TestFailedHandOverNamesThePeerWhoseDiskHangs(t *testing.T) {
 		t.Errorf("the events are %+v", a.events)
 	}
 }
+
+func TestSwitchoverOutlastsAShortPauseOfTheSuccessor(t *testing.T) {
+	for _, order := range []election.Handover{{}, {To: id(low)}} {
+		w, n, a, _ := reigning(t, waitsForSuccessor)
+		n.step(order)
+		w.run(700 * time.Millisecond)
+		a.send(heartbeat.KindHeartbeat, func(p *heartbeat.Packet) { p.Flags |= heartbeat.FlagStalled })
+		w.run(700 * time.Millisecond)
+		n.is(master)
+		for range 6 {
+			a.send(heartbeat.KindReady)
+			w.run(100 * time.Millisecond)
+		}
+		if n.state() == master || countEvents(n, election.EventHandoverFails) > 0 {
+			t.Errorf("after %+v the state is %v, with the events %q", order, n.state(), n.eventTypes())
+		}
+	}
+}
+
+func TestHandoverGivesUpOnASuccessorThatDoesNotAnswer(t *testing.T) {
+	for name, tt := range map[string]struct {
+		order    election.Input
+		flags    heartbeat.Flags
+		within   time.Duration
+		want     heartbeat.State
+		failures int
+	}{
+		"switchover":               {election.Handover{To: id(low)}, 0, 2400 * time.Millisecond, master, 1},
+		"the successor is drained": {election.Handover{To: id(low)}, heartbeat.FlagDrained, delay / 4, master, 1},
+		"the master has to go":     {election.Drain{}, 0, delay / 2, slave, 0},
+	} {
+		w, n, a, _ := reigning(t, waitsForSuccessor)
+		n.step(tt.order)
+		a.p.Flags |= tt.flags
+		a.send(heartbeat.KindHeartbeat)
+		w.run(tt.within)
+		if n.state() != tt.want || countEvents(n, election.EventHandoverFails) != tt.failures {
+			t.Errorf("%s: the state is %v, with the events %q", name, n.state(), n.eventTypes())
+		}
+	}
+}
+
+func waitsForSuccessor(c *election.Config, _ *election.State) { c.HandoverWait = 4 * down }

@@ -21,6 +21,7 @@ import (
 func (c *Control) Switchover(ctx context.Context, to string) (string, error) {
 	ctx, cancel := c.patience(ctx)
 	defer cancel()
+	c.awaitLateSuccessor(ctx, to)
 	v, err := c.settled(ctx)
 	if err != nil {
 		return "", err
@@ -94,6 +95,25 @@ func (c *Control) handOver(ctx context.Context, v election.View, to heartbeat.In
 		return !lacksPeer || !hasNewPeer || boottime.Now()-from >= grace
 	})
 	return err
+}
+
+// awaitLateSuccessor waits while the only obstacle to a switchover is that the successor's process was held up just
+// now. The successor reports that for one interval, and its next heartbeat follows within another one.
+func (c *Control) awaitLateSuccessor(ctx context.Context, to string) {
+	every := c.cfg.Settings.Every()
+	ctx, cancel := context.WithTimeout(ctx, 3*every)
+	defer cancel()
+	async.Poll(ctx, every/10, func() bool {
+		v, err := c.cfg.Election.View()
+		self := election.PeerView{Name: c.cfg.Settings.Name, State: v.State, Why: v.Why, Confirmed: true}
+		var obstacles []heartbeat.Reasons
+		for _, p := range append([]election.PeerView{self}, v.Peers...) {
+			if p.Confirmed && !roles.IsMaster(p.State) && (to == "" || p.Name == to) {
+				obstacles = append(obstacles, p.Why&^heartbeat.Passing)
+			}
+		}
+		return err != nil || slices.Contains(obstacles, 0) || !slices.Contains(obstacles, heartbeat.ReasonLate)
+	})
 }
 
 // settled returns the election's state once a master is known, or after a short timeout. The wait bridges the

@@ -372,3 +372,26 @@ func TestSwitchoverOnASlaveEndsWhenTheMasterReturns(t *testing.T) {
 		})
 	}
 }
+
+func TestSwitchoverWaitsForASlaveThatWasLate(t *testing.T) {
+	sees := func(own, other heartbeat.State, why heartbeat.Reasons) election.View {
+		b := election.PeerView{ID: heartbeat.InstanceID{2}, Name: "b", State: other, Confirmed: true, Why: why}
+		v := election.View{State: own, Peers: []election.PeerView{b}}
+		if other == heartbeat.StateMaster {
+			v.Follow.Instance = b.ID
+		}
+		return v
+	}
+	for lasts, want := range map[time.Duration]string{200 * time.Millisecond: "b", time.Second: ""} {
+		synctest.Test(t, func(t *testing.T) {
+			got, err := switchover(t, &play{asked: 1, scenes: []scene{
+				{view: sees(heartbeat.StateMaster, heartbeat.StateSlave, heartbeat.ReasonLate)},
+				{at: lasts, view: sees(heartbeat.StateMaster, heartbeat.StateSlave, 0)},
+				{at: 2 * time.Second, view: sees(heartbeat.StateSlave, heartbeat.StateMaster, 0)},
+			}}, "b")
+			if got != want || want == "" && admin.KindOf(err) != admin.KindIneligible {
+				t.Errorf("with a slave that is late for %v: %q, %v", lasts, got, err)
+			}
+		})
+	}
+}

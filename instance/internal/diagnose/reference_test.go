@@ -28,16 +28,17 @@ func TestReference(t *testing.T) {
 	for i, r := range reasons {
 		why := heartbeat.Reasons(1) << i
 		switchover := "fails"
-		if why.Has(heartbeat.Passing) {
+		if why.Has(heartbeat.Passing | heartbeat.ReasonLate) {
 			switchover = "waits"
 		}
 		page += manual.Row(manual.Code(r.code), r.text, effectOnSlave(why), switchover, effectOnMaster(why))
 	}
-	page += "\nA switchover waits for `failover.workload.stop.timeout`. If the instance is not ready by then, " +
+	page += "\nA switchover waits for `failover.workload.stop.timeout`, and for a copy at least 2 s. " +
+		"If the instance is not ready by then, " +
 		"the master keeps working, and the exit code is 1. With a quorum, a master that cannot store its own vote " +
 		"hands over only if the others have enough votes without it.\n\n" +
 		"`disk` includes a write that takes 5 s, and is tested every 10 s. `memory` means that less than 2 % of " +
-		"memory and swap is left. `late` lasts for one delay.\n\n" +
+		"memory and swap is left. `late` lasts for one delay, and a switchover waits for three at most.\n\n" +
 		"An instance also reports `joining` about itself while its vote does not count: " +
 		"for one lease after its start, and until the master has admitted it.\n\n" +
 		"`lacking` takes the place of `command` on a candidate that lacks a part of the [others' service]" +
