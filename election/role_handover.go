@@ -37,7 +37,7 @@ type handover struct {
 	peersTestingDisk []diskTestingPeer
 }
 
-// askAgainPeriod is how long a switchover keeps asking peers that do not answer. A busy machine can hold up a healthy
+// askAgainPeriod is how long a hand-over keeps asking peers that do not answer. A busy machine can hold up a healthy
 // peer for longer than Timers.Prepared.
 const askAgainPeriod = 2 * time.Second
 
@@ -131,7 +131,9 @@ func (m *Machine) tryNextSuccessor() {
 		}
 	}
 	awaitsDisk := best == nil && m.awaitsTestWrite() && (patient || !h.mustResign)
-	if awaitsDisk || best == nil && m.awaitsAnswer() || patient && (best == nil && soon || m.votersAreStarting()) {
+	awaitsPeer := best == nil && (patient && soon || m.awaitsAnswer())
+	awaitsVoters := patient && m.votersAreStarting()
+	if awaitsDisk || awaitsPeer || awaitsVoters {
 		if !h.waitReported {
 			h.waitReported = true
 			const detail = "the hand-over is waiting for a peer to answer or to start, or for a write to a disk"

@@ -63,7 +63,14 @@ func (m *Machine) handleRequest(sender *peer, p *heartbeat.Packet) {
 	r, to := m.refusedRequest, p.Resigned.Heir
 	trusted := m.cfg.Signed && !p.Unsigned || p.Flags.Has(heartbeat.FlagForced)
 	failedBefore := r.master == sender.Instance && r.successor == to && m.now < r.expiresAt
-	if m.state != heartbeat.StateMaster || m.handover.active || !trusted || failedBefore {
+	if m.state != heartbeat.StateMaster || !trusted || failedBefore {
+		return
+	}
+	if h := &m.handover; h.active {
+		// A request for another successor would expire while this master keeps asking a silent peer.
+		if to != h.requestedSuccessor {
+			h.askAgainUntil = 0
+		}
 		return
 	}
 	m.startHandover(handover{

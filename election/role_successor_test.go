@@ -77,3 +77,18 @@ func TestHandoverGivesUpOnASuccessorThatDoesNotAnswer(t *testing.T) {
 }
 
 func waitsForSuccessor(c *election.Config, _ *election.State) { c.HandoverWait = 4 * down }
+
+// A slave repeats its request for less time than the master would wait for the first successor.
+func TestAnotherRequestEndsTheWaitForAnAnswer(t *testing.T) {
+	w, n, a, b := reigning(t, waitsForSuccessor, func(c *election.Config, _ *election.State) { c.Signed = true })
+	for failures, requester := range []*fake{a, b} {
+		for range 12 {
+			requester.send(heartbeat.KindRequest, func(p *heartbeat.Packet) { p.Resigned.Heir = requester.id() })
+			w.run(50 * time.Millisecond)
+		}
+		asked := n.last(heartbeat.KindPrepare).Resigned.Heir
+		if asked != requester.id() || countEvents(n, election.EventHandoverFails) != failures {
+			t.Errorf("%v is asked after a request of %v, with the events %q", asked, requester.id(), n.eventTypes())
+		}
+	}
+}

@@ -33,12 +33,13 @@ func TestReference(t *testing.T) {
 		}
 		page += manual.Row(manual.Code(r.code), r.text, effectOnSlave(why), switchover, effectOnMaster(why))
 	}
-	page += "\nA switchover waits for `failover.workload.stop.timeout`, and for a copy at least 2 s. " +
+	page += "\nA switchover waits for `failover.workload.stop.timeout`. " +
+		"For an instance that is late or does not answer, it waits only a moment (PROTOCOL.md §6.6). " +
 		"If the instance is not ready by then, " +
 		"the master keeps working, and the exit code is 1. With a quorum, a master that cannot store its own vote " +
 		"hands over only if the others have enough votes without it.\n\n" +
 		"`disk` includes a write that takes 5 s, and is tested every 10 s. `memory` means that less than 2 % of " +
-		"memory and swap is left. `late` lasts for one delay, and a switchover waits for three at most.\n\n" +
+		"memory and swap is left. `late` lasts for one delay.\n\n" +
 		"An instance also reports `joining` about itself while its vote does not count: " +
 		"for one lease after its start, and until the master has admitted it.\n\n" +
 		"`lacking` takes the place of `command` on a candidate that lacks a part of the [others' service]" +
