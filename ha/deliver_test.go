@@ -96,7 +96,11 @@ func TestHandoverLetsAnEffectFinish(t *testing.T) {
 		return err
 	}
 	go func() { ended <- p.Workflow("orders").Deliver(p.ctx, "o-17", handle) }()
-	<-begun
+	select {
+	case <-begun:
+	case err := <-ended:
+		t.Fatalf("the delivery has ended before its effect began: %v", err)
+	}
 	c.HandOver()
 	next := <-terms
 	err := errors.Join(<-ended, next.Workflow("orders").Deliver(next.ctx, "o-17", handle))
