@@ -57,6 +57,7 @@ func TestConsole(t *testing.T) {
 	expect("b", "start orders o-5 kettle", 2, "is not JSON")
 	await("ls --phase waiting", `(o-\d .* waiting\n){4}`)
 	await("show o-1", `It waits for: approved\.`)
+	await("show o-4", `It waits for: approved\.`)
 	expect("b", "send o-4 approve", 0, "but it waits for: approved")
 	await("show o-4", `(?s)wait for approved.* a +approve +- +signal`)
 	expect("b", "start orders o-1", 0, "exists already")

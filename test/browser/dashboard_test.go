@@ -45,7 +45,7 @@ func TestDashboard(t *testing.T) {
 	}
 	for _, design := range []string{"3.0.6", "3.3"} {
 		t.Run(design, func(t *testing.T) {
-			c := lab.New(t, "failover.delay=200", "failover.retries=10")
+			c := lab.New(t, "failover.delay=500", "failover.retries=8")
 			if design == "3.3" {
 				c = lab.NewPings(t, false, "failover.ping.interval.seconds=1", "failover.instance.timeout.seconds=4")
 			}
@@ -77,6 +77,9 @@ func look(t *testing.T, design, urlA, urlB string) {
 	see(pageA, "facts", design)
 	see(pageA, "flying", "1")
 	see(pageA, "flights", hostile)
+	if got := pageA.eval("document.images.length"); got != "0" {
+		t.Errorf("the id of a message has become %s images", got)
+	}
 	see(pageB, "instances", "place 1")
 	pageA.fits()
 	pageA.picture(design + " master")
@@ -105,9 +108,9 @@ func look(t *testing.T, design, urlA, urlB string) {
 	see(pageA, "events", "demoted")
 	see(pageB, "events", "promoted")
 	pageA.picture(design + " slave")
-	if got := pageA.eval("document.title"); !strings.HasSuffix(got, " is master") {
-		t.Errorf("the title is %q", got)
-	}
+	lab.Wait(t, "the title names the master", soon, func() bool {
+		return strings.HasSuffix(pageA.eval("document.title"), " is master")
+	})
 	if got := pageA.faults(urlA); len(got) != len(refused) {
 		t.Errorf("page a: %q", got)
 	}
