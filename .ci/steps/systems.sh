@@ -32,7 +32,7 @@ step_life() {
 	need_namespaces
 	need_systemd
 	need_postgresql
-	go_test -timeout=20m ./test/life -run=TestLife
+	go_test -timeout=20m ./test/life -run=TestLife -parallel=6 # more lives at once stall two cores
 	night || return 0
 	go_test -timeout=20m ./test/life -run=TestLife \
 		-life='three guide: guide-add; guide-remove; leave; leave/1' # no drawn life has these
