@@ -35,7 +35,7 @@ func (c *cluster) config(name string, set ...string) Config {
 	return Config{
 		Set: append([]string{
 			"failover.name=" + name, fmt.Sprint("failover.cluster=run-", c.port), "failover.interface=lo", fmt.Sprint("failover.port=", c.port),
-			"failover.delay=100", "failover.retries=5", "failover.state.dir=" + c.dir + "/" + name,
+			"failover.delay=100", "failover.retries=10", "failover.state.dir=" + c.dir + "/" + name,
 		}, set...),
 		Environ:    []string{"HOME=" + c.dir},
 		SocketPath: c.dir + "/" + name + ".sock",
