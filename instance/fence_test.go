@@ -17,7 +17,8 @@ func TestFenceOpens(t *testing.T) {
 	t.Parallel()
 	c, begun, now := newCluster(t), make(chan admin.Term, 8), make(chan struct{})
 	run := func(name string, set ...string) (*Node, chan error) {
-		cfg := c.config(name, append(set, "failover.quorum=2", "failover.voters=b;w", "failover.fence.command=go version")...)
+		cfg := c.config(name, append(set,
+			"failover.quorum=2", "failover.voters=b;w", "failover.fence.command=go version")...)
 		var n *Node
 		cfg.Now, cfg.Abort = now, func(string) {}
 		n, err := Open(cfg, func(ctx context.Context, _ *Master) error {
