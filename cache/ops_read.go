@@ -114,7 +114,8 @@ func readCopyFile(file *os.File, visit func(string, *Entry, bool)) (info FileInf
 // at the given offset with loadErr. A running instance may append to the file meanwhile.
 func judgeEnd(file io.ReaderAt, at int64, loadErr error) (damaged, torn bool) {
 	if !isTornWrite(file, at) {
-		// A write that begins during the first check looks like data without a header. A second check sees the header.
+		// isTornWrite reads the header first, and then the rest. If the instance appends a frame between these reads,
+		// the file seems to have data without a header. So check again, because the header is there by now.
 		damaged = !isTornWrite(file, at)
 	}
 	torn = !isZero(io.NewSectionReader(file, at, frame.HeaderSize))

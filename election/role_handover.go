@@ -20,7 +20,7 @@ type handover struct {
 	// log. It is 0 if this master is not waiting.
 	deadline            time.Duration
 	awaitSuccessorUntil time.Duration // until when this master waits for a successor that is not ready yet
-	askAgainUntil       time.Duration // until when this master returns to a peer that has not answered
+	askAgainUntil       time.Duration // until when this master keeps asking a peer that has not answered
 	nextPrepareAt       time.Duration // when to ask the successor again whether it can take over
 	waitReported        bool          // an event has already reported that this master waits for a successor
 	mustResign          bool          // this master resigns even if there is no successor
@@ -167,8 +167,8 @@ func (m *Machine) tryNextSuccessor() {
 	m.sendPrepare(best)
 }
 
-// awaitsAnswer reports whether a possible successor may only have been held up for a moment, and is worth asking again.
-// A master that has to resign does not wait for that.
+// awaitsAnswer reports whether this master should ask its peers again, after none has agreed to take over. It should if
+// a suitable peer is still alive and time is left, unless this master has to resign anyway.
 func (m *eligibility) awaitsAnswer() bool {
 	h := &m.handover
 	if h.mustResign || m.now >= min(h.askAgainUntil, m.leaseUntil()-m.timers.Lease/4) {
@@ -179,7 +179,7 @@ func (m *eligibility) awaitsAnswer() bool {
 	})
 }
 
-// accepts reports whether the order for this hand-over allows p as the successor.
+// accepts reports whether p is the requested successor, or no particular successor was requested.
 func (h *handover) accepts(p *peer) bool {
 	return h.requestedSuccessor.IsZero() || p.Instance == h.requestedSuccessor
 }

@@ -67,7 +67,8 @@ func (m *Machine) handleRequest(sender *peer, p *heartbeat.Packet) {
 		return
 	}
 	if h := &m.handover; h.active {
-		// A request for another successor would expire while this master keeps asking a silent peer.
+		// The sender repeats its request for only a second. If it names another successor, stop waiting for the present
+		// one, so that this hand-over ends in time for one of those repetitions.
 		if to != h.requestedSuccessor {
 			h.askAgainUntil = 0
 		}

@@ -133,9 +133,9 @@ func (r *reader) choose(given startOffsets, stored map[partitionName]storedOffse
 	return chosen
 }
 
-// resetOvertaken handles partitions in which the broker has deleted the record at the group's offset. If the program
-// has set kgo.ConsumeResetOffset to the end, they begin there. The client would skip to the end too, but would neither
-// log nor commit that, so the next master would skip again.
+// resetOvertaken returns the offsets at which to start reading. It moves a partition's offset to the end if the broker
+// has deleted the record at that offset, and kgo.ConsumeResetOffset asks for the end. The Kafka client would make the
+// same jump, but without a commit, so the next master would jump again and skip more records.
 func (r *reader) resetOvertaken(
 	ctx context.Context, offsets startOffsets, stored map[partitionName]storedOffset,
 ) startOffsets {

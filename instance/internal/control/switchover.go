@@ -97,8 +97,9 @@ func (c *Control) handOver(ctx context.Context, v election.View, to heartbeat.In
 	return err
 }
 
-// awaitLateSuccessor waits while the only obstacle to a switchover is that the successor's process was held up just
-// now. The successor reports that for one interval, and its next heartbeat follows within another one.
+// awaitLateSuccessor delays a switchover that would be refused only because of heartbeat.ReasonLate. An instance
+// reports that reason after its process was paused. Its peers see the reason clear within two heartbeat intervals, so
+// the wait is limited to three.
 func (c *Control) awaitLateSuccessor(ctx context.Context, to string) {
 	every := c.cfg.Settings.Every()
 	ctx, cancel := context.WithTimeout(ctx, 3*every)
