@@ -15,4 +15,6 @@ $1 == "---" { test = $3 }
 /^(ok|FAIL|PASS)/ { test = "" }
 /^(FAIL\t|panic:)/ { print }
 /^WARNING: DATA RACE/ { race = 30 }
-race-- > 0 || (test in failed && shown[test]++ < 15) { print substr($0, 1, 300) }
+# The test's own lines are counted apart, so that the log of an instance cannot crowd out the error.
+{ own = $1 ~ /\.go:[0-9]+:$/ }
+race-- > 0 || (test in failed && shown[test, own]++ < 15) { print substr($0, 1, 300) }
