@@ -15,7 +15,8 @@ step_race() {
 	night || unset THOROUGH_TESTS
 	bulky='RandomProgramsSurvive.*|PayloadIsSentOnce|HooksModel|RunsThatOutgrow.*|MemoryThatWaitingRunsHold.*'
 	bulky+='|RequestsDoNotReadTheWholeCache'
-	CGO_ENABLED=1 go test -race -exec="sh '$ROOT/.ci/race-exec'" -shuffle=on -timeout=15m \
+	# The programs that the tests build need no cgo.
+	CGO_ENABLED=1 go test -race -exec='env CGO_ENABLED=0' -shuffle=on -timeout=15m \
 		-skip="^Test($(day_night "$bulky" ''))\$" "${packages[@]}"
 	# A schedule takes a second under the race detector.
 	CGO_ENABLED=1 go test -race -timeout=6h ./cache/cachetest -seed="$FIRST_SEED" \

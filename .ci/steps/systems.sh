@@ -11,7 +11,7 @@ step_tools() {
 step_e2e() {
 	need_namespaces
 	need haproxy
-	go_test -timeout=90m ./test/e2e -skip='TestBusy|TestPython$' -crashes=2 $(full)
+	go_test -timeout=90m -parallel=6 ./test/e2e -skip='TestBusy|TestPython$' -crashes=2 $(full)
 }
 
 step_netns() {
@@ -116,7 +116,8 @@ step_units() {
 	need_docker
 	need ping:iputils-ping nginx:nginx-light
 	! night || need pg_createcluster:postgresql mariadbd:mariadb-server redis-server haproxy mkfs.ext4:e2fsprogs
-	go_test -timeout=120m ./test/machine ./test/units \
+	# Each test boots several machines. Ten tests at once would starve the other lane for a minute.
+	go_test -timeout=120m -parallel=4 ./test/machine ./test/units \
 		$(day_night '-skip=TestJobsThatDoNotWork|TestTimerSurvivesGoingBack' -full)
 }
 
