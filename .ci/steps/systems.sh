@@ -1,4 +1,5 @@
 # Steps that run clusters of real processes. Most of them need root.
+# Where a step sets -parallel, more clusters at once would fill two cores, and instances would lose their leases.
 
 # tools installs what the steps on the calm machine need, while earlier steps keep the cores busy.
 step_tools() {
@@ -17,7 +18,7 @@ step_e2e() {
 step_netns() {
 	need_namespaces
 	local nightly='|TestUnreachableByDesign|TestCardWithoutIPv6|TestAnnouncementHasRouterFlag|TestManyAddresses'
-	go_test -timeout=60m ./test/netns -netns -skip="TestWitness$(day_night "$nightly" '')" $(full)
+	go_test -timeout=60m -parallel=6 ./test/netns -netns -skip="TestWitness$(day_night "$nightly" '')" $(full)
 }
 
 # The README's three uses. The test has a bound on the takeover.
@@ -32,7 +33,7 @@ step_life() {
 	need_namespaces
 	need_systemd
 	need_postgresql
-	go_test -timeout=20m ./test/life -run=TestLife -parallel=6 # more lives at once stall two cores
+	go_test -timeout=20m ./test/life -run=TestLife -parallel=4
 	night || return 0
 	go_test -timeout=20m ./test/life -run=TestLife \
 		-life='three guide: guide-add; guide-remove; leave; leave/1' # no drawn life has these
@@ -116,7 +117,6 @@ step_units() {
 	need_docker
 	need ping:iputils-ping nginx:nginx-light
 	! night || need pg_createcluster:postgresql mariadbd:mariadb-server redis-server haproxy mkfs.ext4:e2fsprogs
-	# Each test boots several machines. Ten tests at once would starve the other lane for a minute.
 	go_test -timeout=120m -parallel=4 ./test/machine ./test/units \
 		$(day_night '-skip=TestJobsThatDoNotWork|TestTimerSurvivesGoingBack' -full)
 }
