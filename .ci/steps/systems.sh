@@ -1,5 +1,5 @@
 # Steps that run clusters of real processes. Most of them need root.
-# Where a step sets -parallel, more clusters at once would fill two cores, and instances would lose their leases.
+# Some steps set -parallel, because instances lose their leases when too many clusters share two cores.
 
 # tools installs what the steps on the calm machine need, while earlier steps keep the cores busy.
 step_tools() {

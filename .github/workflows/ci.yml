@@ -12,7 +12,7 @@ permissions:
 jobs:
   check:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 90
     container:
       image: golang:1.26-bookworm # the latest patch release
       # The tests make network namespaces, and overlay file systems, which cannot lie on the container's own.
