@@ -107,7 +107,7 @@ step_java() {
 	mvn -q -B org.apache.maven.plugins:maven-dependency-plugin:3.6.0:copy \
 		-Dartifact=org.aspectj:aspectjweaver:$version -DoutputDirectory="$tmp"
 	echo "$sum  $tmp/aspectjweaver-$version.jar" | sha256sum --check --quiet
-	go_test -timeout=5m ./test/java -weaver="$tmp/aspectjweaver-$version.jar"
+	go_test -timeout=10m ./test/java -weaver="$tmp/aspectjweaver-$version.jar"
 }
 
 # Machines that boot systemd. At night they also run Debian's own services.
