@@ -167,8 +167,8 @@ func (m *Machine) tryNextSuccessor() {
 	m.sendPrepare(best)
 }
 
-// awaitsAnswer reports whether this master should ask its peers again, after none has agreed to take over. It should if
-// a suitable peer is still alive and time is left, unless this master has to resign anyway.
+// awaitsAnswer reports whether to keep asking for a successor after no peer has agreed. The master keeps asking while
+// time is left and a suitable peer is alive. A master that has to resign does not wait.
 func (m *eligibility) awaitsAnswer() bool {
 	h := &m.handover
 	if h.mustResign || m.now >= min(h.askAgainUntil, m.leaseUntil()-m.timers.Lease/4) {

@@ -67,8 +67,8 @@ func (m *Machine) handleRequest(sender *peer, p *heartbeat.Packet) {
 		return
 	}
 	if h := &m.handover; h.active {
-		// The sender repeats its request for only a second. If it names another successor, stop waiting for the present
-		// one, so that this hand-over ends in time for one of those repetitions.
+		// A request for a different successor has to wait until this hand-over ends, but its sender gives up after a
+		// second. So stop retrying the current successor.
 		if to != h.requestedSuccessor {
 			h.askAgainUntil = 0
 		}
