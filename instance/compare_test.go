@@ -2,7 +2,6 @@ package instance
 
 import (
 	"context"
-	"os"
 	"slices"
 	"testing"
 	"time"
@@ -27,18 +26,5 @@ func TestWitnessNamesADifferenceOfTheCandidates(t *testing.T) {
 		return st.Comparison != nil && slices.Equal(st.Comparison.Differing, []string{"failover.cache.max.entries"})
 	}) {
 		t.Errorf("the comparison is %+v", st.Comparison)
-	}
-}
-
-func TestEditedKeyFileIsFound(t *testing.T) {
-	a := newTalker(t, new(air), 1, oldKey)
-	for text, want := range map[string]string{oldKey + "\n": "", newKey: "edited", "half a key": "invalid"} {
-		if err := os.WriteFile(a.file, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		var u unloaded
-		if u.readKeys(a.s, cacheKeys(a.s.Keys)); string(u.files) != want || (u.keys == "") != (want == "") {
-			t.Errorf("with %q in the file: %+v, want %q", text, u, want)
-		}
 	}
 }

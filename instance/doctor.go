@@ -18,7 +18,7 @@ func (n *Node) answerDoctor() {
 		return
 	}
 	r := &probe.Responder{
-		Keys: func() probe.Keys { return *n.keys.Load() },
+		Keys: func() probe.Keys { return cacheKeys(n.keyring.Snapshot().Keys) },
 		Listed: func(a netip.Addr) bool {
 			isAt := func(p netip.AddrPort) bool { return p.Addr() == a }
 			return slices.ContainsFunc(n.broadcast.Targets(), isAt) || n.isMemberAt(a)

@@ -73,7 +73,7 @@ func (n *Node) facts(v election.View) *diagnose.Facts {
 	_, f.RoleSince = n.feed.State()
 	f.Protocol = n.protocol.Describe(v)
 	f.Packets = n.packets()
-	f.Authenticated = n.authenticated.Load()
+	f.Authenticated = n.keyring.Snapshot().Authenticates()
 	f.About = map[heartbeat.InstanceID]string{}
 	for _, p := range v.Peers {
 		f.About[p.ID] = n.cache.About(cache.InstanceID(p.ID))
@@ -84,9 +84,7 @@ func (n *Node) facts(v election.View) *diagnose.Facts {
 	}
 	f.CutJobs = n.jobs.CutOff()
 	f.WitnessForgot = n.witness.lastForgot()
-	if files := n.notReloaded.Load(); files != nil {
-		f.NotReloaded = *files
-	}
+	f.NotReloaded = n.keyring.Snapshot().Unusable
 	f.CertificateFailed = n.badCert.Load()
 	f.FenceError = n.fence.Failure()
 	f.ProducerWait = n.mirror.FenceWait()
@@ -187,8 +185,8 @@ func (n *Node) writeMetrics(m *admin.Metrics) {
 	_, _ = n.metrics.WriteTo(&steps) // writing to a buffer cannot fail
 	c := diagnose.Counters{
 		Counts:        n.feed.Counts(),
-		Reloads:       n.reloads.done.Load(),
-		FailedReloads: n.reloads.failed.Load(),
+		Reloads:       n.keyring.Snapshot().Reloads,
+		FailedReloads: n.keyring.Snapshot().FailedReloads,
 		Renewals:      n.renewals.Load(),
 		GuardLeft:     max(0, n.manager.Guard().Until()-now()),
 		Hooks:         n.profiler.Stats(),

@@ -28,7 +28,7 @@ func (n *Node) openMembers() {
 		Contacts: n.hasClusterID(),
 		View:     n.electionView,
 		Tell:     n.tell,
-		Ask:      func(ctx context.Context) <-chan []byte { return n.cache.Ask(ctx) },
+		Ask:      n.askPeers,
 		VersionOf: func(p election.PeerView) string {
 			return diagnose.VersionIn(n.cache.About(cache.InstanceID(p.ID)))
 		},

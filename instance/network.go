@@ -15,9 +15,6 @@ import (
 
 // openNetwork opens the sockets for heartbeats and for the replicated cache.
 func (n *Node) openNetwork() error {
-	if n.protocol.Features().Keys {
-		n.noteKeys(n.s.Keys)
-	}
 	network, err := n.protocol.Open()
 	if err != nil {
 		return err

@@ -19,7 +19,7 @@ func (a api) Profile(ctx context.Context) (admin.Profile, error) {
 		return admin.Profile{}, apierror.New(admin.KindRefused,
 			"there is no master, and only a master has a profile", "look at: interlok-ha status")
 	case st.Master.ID != st.Instance.ID:
-		return profile.OfMaster(*st.Master, a.cache.Ask(ctx))
+		return profile.OfMaster(*st.Master, a.askPeers(ctx))
 	}
 	ctx, cancel := context.WithTimeout(ctx, profileFlush)
 	defer cancel()
@@ -35,13 +35,4 @@ func (n *Node) newCounter() *profile.Counter {
 		Delivering: n.mirror.Runs,
 		Dropped:    func() uint64 { return n.profiler.Stats().Dropped },
 	})
-}
-
-// answerPeer returns what a peer gets when it asks: the history, the members, the report, and a master's profile.
-func (n *Node) answerPeer() []byte {
-	answer := n.members.AddTo(n.history.View(), n.ownReport(n.lookAtFiles()))
-	if !n.manager.Guard().Open() {
-		return answer
-	}
-	return profile.AddTo(answer, n.counter.Profile())
 }

@@ -118,6 +118,7 @@ func newTalker(t *testing.T, a *air, id byte, keys string) *talker {
 	}
 	k.Node = &Node{s: s, id: heartbeat.InstanceID{id}, o: Config{Log: zerolog.New(k.log)}}
 	k.protocol = protocol.New(protocol.Config{Settings: s})
+	k.keyring = k.newKeyring()
 	k.feed = events.NewFeed("box", time.Now())
 	if err := k.openCache(netip.MustParseAddr("127.0.0.1")); err != nil {
 		t.Fatal(err)
@@ -220,7 +221,7 @@ func TestRotation(t *testing.T) {
 	} {
 		for _, k := range all {
 			k.write(t, sweep.keys, 0o600)
-			if err := k.reload(); err != nil {
+			if err := k.keyring.Reload(); err != nil {
 				t.Fatal(err)
 			}
 			speak(sweep.name)
@@ -280,7 +281,7 @@ func TestRotation(t *testing.T) {
 	}
 	// Nor is a change of keys a way for replays.
 	late.write(t, newKey, 0o600)
-	if err := late.reload(); err != nil {
+	if err := late.keyring.Reload(); err != nil {
 		t.Fatal(err)
 	}
 	all[0].seq--
@@ -308,7 +309,8 @@ func TestReloadOfABadFile(t *testing.T) {
 		{"read by others", newKey, 0o644, "chmod 600"},
 	} {
 		x.write(t, tt.text, tt.mode)
-		if err := x.reload(); err == nil || !strings.Contains(err.Error(), tt.want) || !strings.Contains(err.Error(), x.file) {
+		err := x.keyring.Reload()
+		if err == nil || !strings.Contains(err.Error(), tt.want) || !strings.Contains(err.Error(), x.file) {
 			t.Errorf("%s: %v, want %q and the file", tt.name, err, tt.want)
 		}
 		x.explain(t)
@@ -322,7 +324,7 @@ func TestReloadOfABadFile(t *testing.T) {
 	if err := os.Remove(x.file); err != nil {
 		t.Fatal(err)
 	}
-	if err := x.reload(); err == nil || !strings.Contains(err.Error(), x.file) {
+	if err := x.keyring.Reload(); err == nil || !strings.Contains(err.Error(), x.file) {
 		t.Errorf("missing: %v", err)
 	}
 	if x.log.String() != "" {
@@ -349,11 +351,12 @@ func TestReloadIsAllOrNothing(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		x.keyring = x.newKeyring()
 		x.write(t, texts.keys, 0o600)
 		if err := os.WriteFile(file, []byte(texts.token), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if err := x.reload(); err == nil { // it would panic if it set the token: there is no API
+		if err := x.keyring.Reload(); err == nil { // it would panic if it set the token: there is no API
 			t.Errorf("%s: no error", name)
 		}
 		x.explain(t)
@@ -369,16 +372,18 @@ func TestReloading(t *testing.T) {
 	x.write(t, "rubbish", 0o600)
 	hangup := make(chan os.Signal)
 	x.o.Reload = hangup
+	x.keyring = x.newKeyring()
 	ended := make(chan error)
-	go func() { ended <- x.watchReload(t.Context()) }()
+	go func() { ended <- x.keyring.Run(t.Context()) }()
 	hangup <- syscall.SIGHUP
 	hangup <- syscall.SIGHUP // the first is done with
 	close(hangup)
 	if err := <-ended; err != nil {
 		t.Error(err)
 	}
-	if n := strings.Count(x.log.String(), "the old ones stay"); n != 2 || x.reloads.failed.Load() != 2 {
-		t.Errorf("two failures, told %d times, counted %d: %s", n, x.reloads.failed.Load(), x.log)
+	failed := x.keyring.Snapshot().FailedReloads
+	if n := strings.Count(x.log.String(), "the old ones stay"); n != 2 || failed != 2 {
+		t.Errorf("two failures, told %d times, counted %d: %s", n, failed, x.log)
 	}
 }
 
@@ -397,7 +402,7 @@ func TestReloadWhileTalking(t *testing.T) {
 		wg.Go(func() {
 			for i := range 50 {
 				k.write(t, []string{oldKey + "\n" + newKey, newKey + "\n" + oldKey}[i%2], 0o600)
-				if err := k.reload(); err != nil {
+				if err := k.keyring.Reload(); err != nil {
 					t.Error(err)
 				}
 			}
@@ -407,7 +412,7 @@ func TestReloadWhileTalking(t *testing.T) {
 	for _, k := range []*talker{x, y} {
 		k.heard()
 		k.write(t, thirdKey, 0o600)
-		if err := k.reload(); err != nil {
+		if err := k.keyring.Reload(); err != nil {
 			t.Error(err)
 		}
 		k.explain(t)
@@ -420,11 +425,11 @@ func TestReloadWhileTalking(t *testing.T) {
 func TestUnusableFileIsRememberedUntilAReloadSucceeds(t *testing.T) {
 	x := newTalker(t, &air{}, 1, oldKey)
 	x.write(t, oldKey+"\n"+newKey[:20], 0o600)
-	if err := x.reload(); err == nil || strings.Join(*x.notReloaded.Load(), " ") != x.file {
-		t.Errorf("after %v the unusable files are %q", err, *x.notReloaded.Load())
+	if err := x.keyring.Reload(); err == nil || strings.Join(x.keyring.Snapshot().Unusable, " ") != x.file {
+		t.Errorf("after %v the unusable files are %q", err, x.keyring.Snapshot().Unusable)
 	}
 	x.write(t, oldKey+"\n"+newKey, 0o600)
-	if err := x.reload(); err != nil || len(*x.notReloaded.Load()) > 0 {
-		t.Errorf("after %v the unusable files are %q", err, *x.notReloaded.Load())
+	if err := x.keyring.Reload(); err != nil || len(x.keyring.Snapshot().Unusable) > 0 {
+		t.Errorf("after %v the unusable files are %q", err, x.keyring.Snapshot().Unusable)
 	}
 }

@@ -4,21 +4,25 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"iter"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
 )
 
 // reportOf returns the report for settings that lack the prefix "failover.". Each key is given by its first byte.
-func reportOf(t testing.TB, settings string, keys ...byte) Report {
+func reportOf(t testing.TB, settings string, keys ...byte) peerinfo.Report {
 	t.Helper()
 	src := config.Source{Hostname: "host", Root: true}
 	for setting := range strings.FieldsSeq(settings) {
@@ -35,9 +39,9 @@ func reportOf(t testing.TB, settings string, keys ...byte) Report {
 	return NewReport(s, secrets)
 }
 
-func differing(a, b Report) string {
+func differing(a, b peerinfo.Report) string {
 	var names []string
-	for _, d := range Differences(map[string]Report{"a": a, "b": b}) {
+	for _, d := range Differences(map[string]peerinfo.Report{"a": a, "b": b}) {
 		names = append(names, strings.TrimPrefix(d.Setting, "failover."))
 	}
 	return strings.Join(names, " ")
@@ -110,6 +114,10 @@ func TestNoSecretTravels(t *testing.T) {
 	}
 }
 
+func answerOf(id heartbeat.InstanceID, r *peerinfo.Report) peerinfo.Answer {
+	return peerinfo.Answer{History: admin.History{ID: id.String()}, Report: r}
+}
+
 func TestReportsFollowAPeer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		peer, stranger, own := heartbeat.InstanceID{1}, heartbeat.InstanceID{2}, reportOf(t, "", 1)
@@ -117,28 +125,24 @@ func TestReportsFollowAPeer(t *testing.T) {
 		var requests atomic.Int32
 		p := NewPeers(Config{
 			View: func() (election.View, error) { return election.View{Peers: []election.PeerView{{ID: peer}}}, nil },
-			Ask: func(context.Context) <-chan []byte {
+			Ask: func(context.Context) iter.Seq[peerinfo.Answer] {
 				requests.Add(1)
-				answers := make(chan []byte, 1)
-				b, _ := json.Marshal(reply.Load())
-				answers <- b
-				close(answers)
-				return answers
+				return slices.Values([]peerinfo.Answer{reply.Load().(peerinfo.Answer)})
 			},
-			Own:      func() Report { return own },
-			Received: func(Report) {},
+			Own:      func() peerinfo.Report { return own },
+			Received: func(peerinfo.Report) {},
 		})
-		reply.Store(answer{})
+		reply.Store(peerinfo.Answer{})
 		go func() { _ = p.Run(t.Context()) }()
 		for _, step := range []struct {
 			what  string
-			reply answer
+			reply peerinfo.Answer
 			keys  int
 		}{
-			{"an answer without a report, as from 0.5.0", answer{ID: peer.String()}, 0},
-			{"an equal report", answer{ID: peer.String(), Report: &own}, 1},
-			{"a reload", answer{ID: peer.String(), Report: new(reportOf(t, "", 1, 2))}, 2},
-			{"only a stranger's answer", answer{ID: stranger.String(), Report: &own}, 0},
+			{"an answer without a report, as from 0.5.0", answerOf(peer, nil), 0},
+			{"an equal report", answerOf(peer, &own), 1},
+			{"a reload", answerOf(peer, new(reportOf(t, "", 1, 2))), 2},
+			{"only a stranger's answer", answerOf(stranger, &own), 0},
 		} {
 			reply.Store(step.reply)
 			time.Sleep(time.Minute)
@@ -158,9 +162,9 @@ func FuzzReport(f *testing.F) {
 	f.Add(`{"settings":{"failover.delay":"\u001b[2J\n"},"keys":[],"sums":{"":null}}`)
 	f.Add(`{"keys":["\n"]}`)
 	f.Fuzz(func(t *testing.T, text string) {
-		var r Report
+		var r peerinfo.Report
 		_ = json.Unmarshal([]byte(text), &r) // a part of a report is a report too
-		for _, d := range Differences(map[string]Report{"a": own, "b": r}) {
+		for _, d := range Differences(map[string]peerinfo.Report{"a": own, "b": r}) {
 			if strings.ContainsAny(d.Text, "\x1b\n") {
 				t.Errorf("the text is %q", d.Text)
 			}

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
 	"github.com/interlok-ha/interlok-ha/internal/escape"
 )
 
@@ -35,12 +36,12 @@ var settingNames = sync.OnceValue(func() (names []string) {
 
 // Differences compares the reports, which are given by the names of their instances. Each setting is compared among
 // those that use it, so a witness also finds a difference between two candidates.
-func Differences(reports map[string]Report) (list []Difference) {
+func Differences(reports map[string]peerinfo.Report) (list []Difference) {
 	names, key := slices.Sorted(maps.Keys(reports)), CommonKey(reports)
 	for _, setting := range settingNames() {
 		var groups []group
 		for _, name := range names {
-			v, isUsed := reports[name].valueOf(setting, key)
+			v, isUsed := valueOf(reports[name], setting, key)
 			if !isUsed {
 				continue
 			}
@@ -59,7 +60,7 @@ func Differences(reports map[string]Report) (list []Difference) {
 
 // CommonKey returns the fingerprint of a key that all instances accept. If it returns "", commands and URLs are
 // compared only in whether they are set.
-func CommonKey(reports map[string]Report) string {
+func CommonKey(reports map[string]peerinfo.Report) string {
 	accepted := map[string]int{}
 	for _, r := range reports {
 		for key := range r.Sums {
@@ -80,7 +81,7 @@ type group struct {
 	names []string
 }
 
-func (r Report) valueOf(setting, key string) (v value, isUsed bool) {
+func valueOf(r peerinfo.Report, setting, key string) (v value, isUsed bool) {
 	if setting == KeySetting && len(r.Keys) > 0 {
 		accepted := slices.Compact(slices.Sorted(slices.Values(r.Keys)))
 		return value{text: "signs with " + r.Keys[0] + " and accepts " + strings.Join(accepted, ",")}, true

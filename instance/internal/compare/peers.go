@@ -2,7 +2,6 @@ package compare
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -12,6 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
 )
 
 // A request goes to all peers, and their answers contain their histories. So requests are frequent only after a change,
@@ -29,12 +29,11 @@ const (
 // Config has what Peers needs of its instance.
 type Config struct {
 	View func() (election.View, error)
-	// Ask returns the answer of each peer, which is a JSON object with the fields id and report.
-	Ask func(context.Context) <-chan []byte
+	Ask  peerinfo.Ask
 	// Own returns the report of this instance. It must not block.
-	Own func() Report
+	Own func() peerinfo.Report
 	// Received is called with each report of a peer.
-	Received func(Report)
+	Received func(peerinfo.Report)
 }
 
 // Peers keeps the reports of the peers up to date. Its methods are safe for concurrent use.
@@ -44,10 +43,10 @@ type Peers struct {
 	answers atomic.Pointer[map[heartbeat.InstanceID]answer]
 }
 
+// answer is what remains of a peer's last answer.
 type answer struct {
-	ID string `json:"id"`
-	// Report is nil from 0.5.0 and earlier releases.
-	Report   *Report `json:"report"`
+	// report is nil from 0.5.0 and earlier releases.
+	report   *peerinfo.Report
 	received time.Time
 }
 
@@ -59,11 +58,11 @@ func NewPeers(cfg Config) *Peers {
 }
 
 // Reports returns the recent reports. A peer has a new id after each start, so none is from before a restart.
-func (p *Peers) Reports() map[heartbeat.InstanceID]Report {
-	reports := map[heartbeat.InstanceID]Report{}
+func (p *Peers) Reports() map[heartbeat.InstanceID]peerinfo.Report {
+	reports := map[heartbeat.InstanceID]peerinfo.Report{}
 	for id, a := range *p.answers.Load() {
-		if a.Report != nil && time.Since(a.received) < maxAge {
-			reports[id] = *a.Report
+		if a.report != nil && time.Since(a.received) < maxAge {
+			reports[id] = *a.report
 		}
 	}
 	return reports
@@ -103,12 +102,12 @@ func (p *Peers) situation(v election.View) string {
 
 // agree reports whether the known reports show no change that is under way.
 func (p *Peers) agree() bool {
-	reports := map[string]Report{"": p.cfg.Own()}
+	reports := map[string]peerinfo.Report{"": p.cfg.Own()}
 	for id, r := range p.Reports() {
 		reports[id.String()] = r
 	}
 	for _, r := range reports {
-		if r.Files != Loaded {
+		if r.Files != peerinfo.Loaded {
 			return false
 		}
 	}
@@ -122,12 +121,11 @@ func (p *Peers) fetch(ctx context.Context, v election.View) (complete bool) {
 	for _, peer := range v.Peers {
 		answers[peer.ID], awaited[peer.ID.String()] = (*p.answers.Load())[peer.ID], peer.ID
 	}
-	for b := range p.cfg.Ask(ctx) {
-		a := answer{received: time.Now()}
-		if json.Unmarshal(b, &a) != nil || awaited[a.ID].IsZero() {
+	for a := range p.cfg.Ask(ctx) {
+		if awaited[a.ID].IsZero() {
 			continue
 		}
-		answers[awaited[a.ID]] = a
+		answers[awaited[a.ID]] = answer{report: a.Report, received: time.Now()}
 		p.answers.Store(new(maps.Clone(answers))) // a dead peer must not delay the reports of the others
 		if a.Report != nil {
 			p.cfg.Received(*a.Report)

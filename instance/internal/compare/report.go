@@ -1,4 +1,4 @@
-// Package compare finds the settings and keys in which the instances of a cluster differ. Each instance adds a [Report]
+// Package compare finds the settings and keys in which the instances of a cluster differ. Each instance adds a report
 // to the answer that its peers request. [Peers] collects the reports, and [Differences] compares them.
 package compare
 
@@ -6,34 +6,9 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/hex"
-	"time"
 
 	"github.com/interlok-ha/interlok-ha/config"
-)
-
-// Report is what an instance says about itself. It contains no secret. See PROTOCOL.md §6.12.
-type Report struct {
-	// Settings has the values of [config.Settings.Compared]. That of a command or URL is only isSet or empty.
-	Settings map[string]string `json:"settings"`
-	// Keys has the fingerprints of the accepted keys, beginning with the one that signs.
-	Keys []string `json:"keys"`
-	// Sums has the checksums of the commands and URLs, by fingerprint and setting. They are there for each key, so that
-	// they can be compared while the key is changed.
-	Sums map[string]map[string]string `json:"sums,omitempty"`
-	// Files says whether the instance runs with what its files contain.
-	Files Files `json:"files,omitempty"`
-	// Jobs says when each job of a timer last began a whole run on that machine. It is not compared.
-	Jobs map[string]time.Time `json:"jobs,omitempty"`
-}
-
-// Files is the state of an instance's files of settings and keys.
-type Files string
-
-// These are the states of the files.
-const (
-	Loaded  Files = ""
-	Edited  Files = "edited"
-	Invalid Files = "invalid"
+	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
 )
 
 const (
@@ -44,9 +19,9 @@ const (
 )
 
 // NewReport returns the report of an instance that accepts the given keys.
-func NewReport(s *config.Settings, keys []config.Secret) Report {
+func NewReport(s *config.Settings, keys []config.Secret) peerinfo.Report {
 	plain, secret := s.Compared()
-	r := Report{Settings: plain, Sums: map[string]map[string]string{}}
+	r := peerinfo.Report{Settings: plain, Sums: map[string]map[string]string{}}
 	for name, value := range secret {
 		if r.Settings[name] = ""; value != "" {
 			r.Settings[name] = isSet

@@ -6,6 +6,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/instance/internal/compare"
+	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
 )
 
 // comparison compares the settings of the instances. A difference may be intended, so it is only advice.
@@ -14,7 +15,7 @@ func (f *Facts) comparison() (c *admin.Agreement, advice findings) {
 	if !ok {
 		return nil, nil
 	}
-	reports := map[string]compare.Report{f.Settings.Name: own}
+	reports := map[string]peerinfo.Report{f.Settings.Name: own}
 	for _, p := range f.View.Peers {
 		if r, ok := f.Reports[p.ID]; ok && f.isLive(p) && !p.Removed {
 			reports[p.Name] = r
@@ -27,8 +28,8 @@ func (f *Facts) comparison() (c *admin.Agreement, advice findings) {
 	}
 	for _, name := range c.Compared {
 		switch reports[name].Files {
-		case compare.Loaded:
-		case compare.Invalid:
+		case peerinfo.Loaded:
+		case peerinfo.Invalid:
 			c.Invalid = append(c.Invalid, name)
 		default:
 			c.Edited = append(c.Edited, name)

@@ -8,14 +8,14 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
-	"github.com/interlok-ha/interlok-ha/instance/internal/compare"
+	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 )
 
 func TestWitnessConfirmsOnlyWhatEveryMemberReports(t *testing.T) {
 	w, a, b := heartbeat.InstanceID{1}, heartbeat.InstanceID{2}, heartbeat.InstanceID{3}
-	entries := func(n string) compare.Report {
-		return compare.Report{Settings: map[string]string{"failover.cache.max.entries": n}}
+	entries := func(n string) peerinfo.Report {
+		return peerinfo.Report{Settings: map[string]string{"failover.cache.max.entries": n}}
 	}
 	for name, change := range map[string]func(*Facts){
 		"agrees":          func(*Facts) {},
@@ -23,15 +23,15 @@ func TestWitnessConfirmsOnlyWhatEveryMemberReports(t *testing.T) {
 		"runs 0.5.0":      func(f *Facts) { delete(f.Reports, b) },
 		"is silent":       func(f *Facts) { f.View.Peers[1].Age = time.Hour },
 		"has stopped":     func(f *Facts) { f.View.Peers = f.View.Peers[:1] },
-		"awaits a reload": func(f *Facts) { f.Reports[b] = compare.Report{Files: compare.Edited} },
-		"has a bad file":  func(f *Facts) { f.Reports[b] = compare.Report{Files: compare.Invalid} },
+		"awaits a reload": func(f *Facts) { f.Reports[b] = peerinfo.Report{Files: peerinfo.Edited} },
+		"has a bad file":  func(f *Facts) { f.Reports[b] = peerinfo.Report{Files: peerinfo.Invalid} },
 	} {
 		f := &Facts{
 			ID:       w,
 			Settings: &config.Settings{Name: "w", Election: config.Election{Delay: time.Second, Retries: 5}},
 			View:     election.View{Peers: []election.PeerView{{ID: a, Name: "a"}, {ID: b, Name: "b"}}},
 			Members:  statedir.List{Members: []statedir.Member{{Name: "a"}, {Name: "b"}, {Name: "w"}}},
-			Reports:  map[heartbeat.InstanceID]compare.Report{w: {}, a: entries("500"), b: entries("500")},
+			Reports:  map[heartbeat.InstanceID]peerinfo.Report{w: {}, a: entries("500"), b: entries("500")},
 		}
 		change(f)
 		c, advice := f.comparison()
@@ -50,7 +50,7 @@ func TestKeysThatDifferRightAfterAReloadAreListedWithoutAdvice(t *testing.T) {
 		ID:       a,
 		Settings: &config.Settings{Name: "a", Election: config.Election{Delay: time.Second, Retries: 5}},
 		View:     election.View{Peers: []election.PeerView{{ID: b, Name: "b"}}},
-		Reports: map[heartbeat.InstanceID]compare.Report{
+		Reports: map[heartbeat.InstanceID]peerinfo.Report{
 			a: {Keys: []string{"old", "new"}},
 			b: {Keys: []string{"old"}},
 		},

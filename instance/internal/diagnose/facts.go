@@ -14,7 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
-	"github.com/interlok-ha/interlok-ha/instance/internal/compare"
+	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
 	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
 	"github.com/interlok-ha/interlok-ha/internal/archive"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
@@ -69,7 +69,7 @@ type Facts struct {
 	// JustReloaded says that this instance has reloaded its keys a moment ago, so that its peers may not have yet.
 	JustReloaded bool
 	// Reports has the settings of this instance and its peers. Only a snapshot for the API's status has them.
-	Reports map[heartbeat.InstanceID]compare.Report
+	Reports map[heartbeat.InstanceID]peerinfo.Report
 
 	WitnessForgot time.Time // when the witness's database was last seen to have forgotten writes
 

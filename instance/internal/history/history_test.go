@@ -383,3 +383,9 @@ func TestOwnTermSurvivesARestart(t *testing.T) {
 		t.Errorf("a copy under another name counts the term %d as its own", got)
 	}
 }
+
+// parseView decodes a peer's history, and converts it as views does.
+func parseView(answer []byte, asked time.Time) (v admin.History, err error) {
+	err = json.Unmarshal(answer, &v)
+	return localize(v, asked), err
+}

@@ -2,7 +2,6 @@ package history
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"time"
 
@@ -10,10 +9,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 )
 
-// parseView decodes the history that another instance has sent. The parameter asked is the time at which the
-// request was sent. If the clock of that instance differs from the clock here, parseView corrects all times.
-func parseView(answer []byte, asked time.Time) (v admin.History, err error) {
-	err = json.Unmarshal(answer, &v)
+// localize limits the length of a peer's history, and converts its times to the clock of this machine. The parameter
+// asked is the time at which the request was sent.
+func localize(v admin.History, asked time.Time) admin.History {
 	v.Terms = v.Terms[max(0, len(v.Terms)-maxTerms):]
 	v.Changes = v.Changes[max(0, len(v.Changes)-maxTerms):]
 	ahead := max(0, time.Until(v.Now.Time)) + min(0, v.Now.Sub(asked))
@@ -27,7 +25,7 @@ func parseView(answer []byte, asked time.Time) (v admin.History, err error) {
 	for i := range v.Changes {
 		v.Changes[i].Time.Time = v.Changes[i].Time.Add(-ahead)
 	}
-	return v, err
+	return v
 }
 
 // views collects the histories of this instance and of its peers. It does not wait for peers whose heartbeats
@@ -37,10 +35,7 @@ func (h *History) views(ctx context.Context) (views []admin.History, complete bo
 	v, _ := h.cfg.View() // without a view there are no peers to wait for
 	awaited := slices.DeleteFunc(v.Peers, func(p election.PeerView) bool { return p.Age >= h.cfg.Lease })
 	for answer := range h.cfg.Ask(ctx) {
-		view, err := parseView(answer, asked)
-		if err != nil {
-			continue
-		}
+		view := localize(answer.History, asked)
 		views = append(views, view)
 		awaited = slices.DeleteFunc(awaited, func(p election.PeerView) bool { return p.ID.String() == view.ID })
 		if len(awaited) == 0 {

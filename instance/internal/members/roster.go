@@ -5,7 +5,6 @@ package members
 
 import (
 	"context"
-	"encoding/json"
 	"net/netip"
 	"slices"
 	"sync"
@@ -16,7 +15,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
-	"github.com/interlok-ha/interlok-ha/instance/internal/compare"
+	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 )
 
@@ -41,10 +40,9 @@ type Config struct {
 	// Contacts says whether heartbeats go to the stored addresses too.
 	Contacts bool
 
-	View func() (election.View, error)
-	Tell func(election.Input)
-	// Ask returns what [Roster.AddTo] returns on each peer.
-	Ask       func(context.Context) <-chan []byte
+	View      func() (election.View, error)
+	Tell      func(election.Input)
+	Ask       peerinfo.Ask
 	VersionOf func(election.PeerView) string
 }
 
@@ -138,31 +136,14 @@ func (r *Roster) differing(v election.View) (names []string) {
 	return names
 }
 
-// answer is what an instance adds to the history that its peers request. 0.2.0 ignores it.
-type answer struct {
-	ID      string `json:"id"`
-	Members List   `json:"members"`
-}
-
-// AddTo returns a history, the list and a report as one JSON object.
-func (r *Roster) AddTo(h admin.History, report compare.Report) []byte {
-	b, _ := json.Marshal(struct { // numbers and text can always be encoded
-		admin.History
-		Members List           `json:"members"`
-		Report  compare.Report `json:"report"`
-	}{h, r.List(), report})
-	return b
-}
-
 // fetch merges the lists of the peers. Gossip may know instances of a separately founded cluster, which it skips.
 func (r *Roster) fetch(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, max(r.cfg.Lease, time.Second))
 	defer cancel()
-	for b := range r.cfg.Ask(ctx) {
-		var a answer
+	for a := range r.cfg.Ask(ctx) {
 		v, err := r.cfg.View()
 		isSender := func(p election.PeerView) bool { return p.Confirmed && p.ID.String() == a.ID }
-		if err != nil || json.Unmarshal(b, &a) != nil || !slices.ContainsFunc(v.Peers, isSender) {
+		if err != nil || !slices.ContainsFunc(v.Peers, isSender) {
 			continue
 		}
 		_ = r.update(func(l List) List { return l.Merge(a.Members).Observe(r.present(v)) }) // see Run

@@ -6,36 +6,22 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
 )
 
-func ofMaster(answers ...[]byte) (admin.Profile, error) {
-	c := make(chan []byte, len(answers))
-	for _, a := range answers {
-		c <- a
-	}
-	close(c)
-	return OfMaster(admin.Master{Name: "a", ID: "1"}, c)
+func ofMaster(answers ...peerinfo.Answer) (admin.Profile, error) {
+	return OfMaster(admin.Master{Name: "a", ID: "1"}, slices.Values(answers))
 }
 
 func TestOnlyTheAnswerOfTheMasterCounts(t *testing.T) {
-	master := []byte(`{"id":"1","instance":"a"}`)
-	deposed := AddTo([]byte(`{"id":"2","instance":"b"}`), admin.Profile{Instance: "b"})
-	if p, err := ofMaster(deposed, AddTo(master, admin.Profile{Instance: "a"})); err != nil || p.Instance != "a" {
+	master := peerinfo.Answer{History: admin.History{ID: "1", Instance: "a"}, Profile: &admin.Profile{Instance: "a"}}
+	deposed := peerinfo.Answer{History: admin.History{ID: "2", Instance: "b"}, Profile: &admin.Profile{Instance: "b"}}
+	if p, err := ofMaster(deposed, master); err != nil || p.Instance != "a" {
 		t.Errorf("the profile is %+v, %v", p, err)
 	}
-	for want, answer := range map[string][]byte{"0.4.0": master, "has not sent": []byte("{")} {
+	for want, answer := range map[string]peerinfo.Answer{"0.4.0": {History: master.History}, "has not sent": {}} {
 		if _, err := ofMaster(deposed, answer); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("the error is %v, want %q", err, want)
 		}
-	}
-}
-
-func TestRowsThatDoNotFitAreCounted(t *testing.T) {
-	long := strings.Repeat("<", 1024)
-	rows := slices.Repeat([]admin.ProfileRow{{Workflow: long, Step: long}}, maxRows)
-	answer := AddTo([]byte(`{"id":"1"}`), admin.Profile{Steps: rows})
-	p, err := ofMaster(answer)
-	if len(answer) > 1<<20 || err != nil || len(p.Steps) == 0 || len(p.Steps)+p.Omitted != maxRows {
-		t.Errorf("%d bytes have %d rows, and omit %d: %v", len(answer), len(p.Steps), p.Omitted, err)
 	}
 }

@@ -1,0 +1,161 @@
+// Package keyring owns the keys that an instance uses. It reloads them together with the token of the HTTP API, and
+// finds the edits of the instance's files that are not in effect yet.
+package keyring
+
+import (
+	"context"
+	"errors"
+	"os"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+	"github.com/interlok-ha/interlok-ha/instance/internal/compare"
+	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
+)
+
+// Config has what a Keyring needs of its instance.
+type Config struct {
+	Settings *config.Settings
+	// UsesKeys is false if the protocol does not sign its packets.
+	UsesKeys bool
+	// Signals receives a value for each request to reload.
+	Signals <-chan os.Signal
+	// ReadKeys reads the file of keys again.
+	ReadKeys func() ([]config.Secret, error)
+	// ApplyKeys makes the instance use new keys. It changes nothing if it returns an error.
+	ApplyKeys func([]config.Secret) error
+	// ApplyToken makes the HTTP API require a new token.
+	ApplyToken func(string)
+	Log        zerolog.Logger
+}
+
+// Keyring has the keys in use. Only one goroutine may reload them, and the other methods are safe for concurrent use.
+type Keyring struct {
+	cfg Config
+	// snapshot is replaced as a whole, and only by Reload.
+	snapshot atomic.Pointer[Snapshot]
+
+	// disk reads the files in the background, because the disk may not answer.
+	disk async.Queue
+	// reading is true while a read is queued or running.
+	reading atomic.Bool
+	// edits is the result of the last read, and nil before the first.
+	edits atomic.Pointer[Edits]
+}
+
+// Snapshot describes the keys in use, and the reloads so far.
+type Snapshot struct {
+	// Keys are the accepted keys, beginning with the one that signs. An all-zero key stands for no signature.
+	Keys []config.Secret
+	// Report has the settings and keys as the peers compare them.
+	Report peerinfo.Report
+	// Reloads and FailedReloads count the reloads that have succeeded and failed.
+	Reloads, FailedReloads uint64
+	// Unusable lists the files that the last reload could not use.
+	Unusable []string
+
+	// reloadedAt is when the keys were last replaced, or zero.
+	reloadedAt time.Time
+}
+
+// Signs reports whether the instance signs its heartbeats.
+func (s Snapshot) Signs() bool { return len(s.Keys) > 0 && s.Keys[0] != config.Secret{} }
+
+// Authenticates reports whether the instance accepts only signed heartbeats.
+func (s Snapshot) Authenticates() bool {
+	return len(s.Keys) > 0 && !slices.Contains(s.Keys, config.Secret{})
+}
+
+// reloadRound is how long an operator may need to reload the keys on the other machines too.
+const reloadRound = 10 * time.Second
+
+// JustReloaded reports whether the keys are so new that the peers may still have the former ones.
+func (s Snapshot) JustReloaded() bool { return time.Since(s.reloadedAt) < reloadRound }
+
+// New returns a Keyring with the keys of the settings.
+func New(cfg Config) *Keyring {
+	var keys []config.Secret
+	if cfg.UsesKeys {
+		keys = cfg.Settings.Keys
+	}
+	k := &Keyring{cfg: cfg}
+	k.snapshot.Store(&Snapshot{Keys: keys, Report: compare.NewReport(cfg.Settings, keys)})
+	return k
+}
+
+// Snapshot returns the present state.
+func (k *Keyring) Snapshot() Snapshot { return *k.snapshot.Load() }
+
+// Run reloads at each signal, until ctx ends.
+func (k *Keyring) Run(ctx context.Context) error {
+	for {
+		select {
+		case _, ok := <-k.cfg.Signals:
+			if !ok {
+				return nil
+			}
+			if edits := k.ReadEdits().Settings; edits != "" {
+				k.cfg.Log.Warn().Msg("A reload reads only the keys and the token; " + edits)
+			}
+			if err := k.Reload(); err != nil {
+				k.cfg.Log.Error().Err(err).Msg("Not reloaded; the old ones stay in use (cluster keys and API token)")
+			}
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// Reload reads the files failover.key.file and failover.admin.token.file again, and uses the new keys and
+// token from now on. If one of the files is not valid, nothing changes, and the error says what to correct.
+func (k *Keyring) Reload() error {
+	s := k.cfg.Settings
+	hasToken := s.TokenFile() != ""
+	hasKeys := s.KeyFile() != "" || !hasToken
+	var keys []config.Secret
+	var token string
+	var keysErr, tokenErr error
+	if hasKeys {
+		keys, keysErr = k.cfg.ReadKeys()
+	}
+	if hasToken {
+		token, tokenErr = s.RereadToken()
+	}
+	if hasKeys && keysErr == nil && tokenErr == nil {
+		keysErr = k.cfg.ApplyKeys(keys)
+	}
+	if err := errors.Join(keysErr, tokenErr); err != nil {
+		k.recordFailure(keysErr, tokenErr)
+		return err
+	}
+	next := k.Snapshot()
+	next.Reloads++
+	next.Unusable = nil
+	if hasKeys {
+		next.Keys, next.Report, next.reloadedAt = keys, compare.NewReport(s, keys), time.Now()
+	}
+	if hasToken {
+		k.cfg.ApplyToken(token)
+	}
+	k.snapshot.Store(&next)
+	return nil
+}
+
+// recordFailure counts a failed reload, and stores which files have caused it.
+func (k *Keyring) recordFailure(keysErr, tokenErr error) {
+	s, next := k.cfg.Settings, k.Snapshot()
+	next.FailedReloads++
+	next.Unusable = nil
+	if keysErr != nil && s.KeyFile() != "" { // Without a file there is nothing to correct.
+		next.Unusable = append(next.Unusable, s.KeyFile())
+	}
+	if tokenErr != nil {
+		next.Unusable = append(next.Unusable, s.TokenFile())
+	}
+	k.snapshot.Store(&next)
+}

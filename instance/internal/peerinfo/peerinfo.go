@@ -1,0 +1,68 @@
+// Package peerinfo has the answer that an instance sends when a peer requests its history, members, settings or
+// profile. There is one request for all four, and each release ignores the fields that later ones have added.
+package peerinfo
+
+import (
+	"context"
+	"encoding/json"
+	"iter"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/statedir"
+)
+
+// Answer is what an instance says about itself. See PROTOCOL.md §6.12.
+type Answer struct {
+	// History also has the name and the id of the instance.
+	admin.History
+	// Members is empty in the answers of 0.2.0 and earlier releases.
+	Members statedir.List `json:"members"`
+	// Report is nil in the answers of 0.5.0 and earlier releases.
+	Report *Report `json:"report"`
+	// Profile is sent only by a master of 0.5.0 or a later release.
+	Profile *admin.Profile `json:"profile,omitempty"`
+}
+
+// maxAnswer is the limit of cache.Config.Answer in bytes, less a reserve for the profile's other fields.
+const maxAnswer = 1<<20 - 4<<10
+
+// Encode returns the answer as JSON. It leaves out the last rows of the profile if they do not fit.
+func (a Answer) Encode() []byte {
+	if profile := a.Profile; profile != nil {
+		a.Profile = nil
+		a.Profile = shorten(*profile, maxAnswer-len(encode(a)))
+	}
+	return encode(a)
+}
+
+// shorten returns the profile with as many rows as fit into room bytes.
+func shorten(p admin.Profile, room int) *admin.Profile {
+	for i, row := range p.Steps {
+		if room -= len(encode(row)) + len(","); room < 0 {
+			p.Steps, p.Omitted = p.Steps[:i], len(p.Steps)-i
+			break
+		}
+	}
+	return &p
+}
+
+func encode(v any) []byte {
+	b, _ := json.Marshal(v) // Text and finite numbers can always be encoded.
+	return b
+}
+
+// Ask sends a request to all peers, and returns their answers in the order of arrival. Gossip may know instances of a
+// separately founded cluster, and those answer too.
+type Ask func(context.Context) iter.Seq[Answer]
+
+// Decode returns the answers that arrive in a channel, without those that are malformed.
+func Decode(encoded <-chan []byte) iter.Seq[Answer] {
+	return func(yield func(Answer) bool) {
+		for b := range encoded {
+			var a Answer
+			if json.Unmarshal(b, &a) == nil && !yield(a) {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,28 @@
+package peerinfo
+
+import "time"
+
+// Report has the settings and keys of an instance. It contains no secret. See PROTOCOL.md §6.12.
+type Report struct {
+	// Settings has the values of config.Settings.Compared. That of a command or URL is only "set" or empty.
+	Settings map[string]string `json:"settings"`
+	// Keys has the fingerprints of the accepted keys, beginning with the one that signs.
+	Keys []string `json:"keys"`
+	// Sums has the checksums of the commands and URLs, by fingerprint and setting. They are there for each key, so that
+	// they can be compared while the key is changed.
+	Sums map[string]map[string]string `json:"sums,omitempty"`
+	// Files says whether the instance runs with what its files contain.
+	Files Files `json:"files,omitempty"`
+	// Jobs says when each job of a timer last began a whole run on that machine. It is not compared.
+	Jobs map[string]time.Time `json:"jobs,omitempty"`
+}
+
+// Files is the state of an instance's files of settings and keys.
+type Files string
+
+// These are the states of the files.
+const (
+	Loaded  Files = ""
+	Edited  Files = "edited"
+	Invalid Files = "invalid"
+)

@@ -1,0 +1,45 @@
+package instance
+
+import (
+	"context"
+	"iter"
+
+	"github.com/interlok-ha/interlok-ha/instance/internal/compare"
+	"github.com/interlok-ha/interlok-ha/instance/internal/keyring"
+	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
+)
+
+// askPeers implements [peerinfo.Ask].
+func (n *Node) askPeers(ctx context.Context) iter.Seq[peerinfo.Answer] {
+	return peerinfo.Decode(n.cache.Ask(ctx))
+}
+
+// answerPeer returns the answer to a peer's askPeers.
+func (n *Node) answerPeer() []byte {
+	a := peerinfo.Answer{
+		History: n.history.View(),
+		Members: n.members.List(),
+		Report:  new(n.ownReport(n.keyring.ReadEdits())),
+	}
+	if n.manager.Guard().Open() {
+		a.Profile = new(n.counter.Profile())
+	}
+	return a.Encode()
+}
+
+// newPeerReports returns the part that requests the peers' settings, and the runs of their jobs.
+func (n *Node) newPeerReports() *compare.Peers {
+	return compare.NewPeers(compare.Config{
+		View:     n.electionView,
+		Ask:      n.askPeers,
+		Own:      func() peerinfo.Report { return n.ownReport(n.keyring.LastEdits()) },
+		Received: func(r peerinfo.Report) { n.jobs.MergeRuns(r.Jobs) },
+	})
+}
+
+// ownReport returns what this instance reports to its peers.
+func (n *Node) ownReport(edits keyring.Edits) peerinfo.Report {
+	r := n.keyring.Snapshot().Report
+	r.Files, r.Jobs = edits.Files, n.jobs.OwnRuns()
+	return r
+}
