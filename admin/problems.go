@@ -325,7 +325,7 @@ var problemTable = []ProblemEntry{
 			"end it with `interlok-ha messages cancel ID`, or raise `failover.cache.max.in.flight`. " +
 			"`interlok-ha acknowledge` gives up the messages that have used up `MaxDeliver`. " +
 			"A handler gives one up on purpose by returning `profiler.Permanent`.",
-		Manual: "hooks.md#a-message-that-is-stuck",
+		Manual: "messages.md#a-message-that-is-stuck",
 	},
 	{
 		Code: ProblemSource,
@@ -334,7 +334,7 @@ var problemTable = []ProblemEntry{
 			"fill `MaxAckPending`. Only the master reports it.",
 		Remedy: "Remove the cause that `interlok-ha status` names, and the consumer goes on by itself. " +
 			"If only the master is cut off from the broker, run `interlok-ha switchover`.",
-		Manual: "hooks.md#a-source-that-cannot-be-read",
+		Manual: "messages.md#a-source-that-cannot-be-read",
 	},
 	{
 		Code: ProblemWorkflow,

@@ -18,7 +18,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	orders := p.Workflow("orders", profiler.Remember(72*time.Hour))
+	orders := p.Workflow("orders", profiler.Graceful(), profiler.Remember(72*time.Hour))
 	for _, id := range os.Args[1:] {
 		log.Println(id, "has ended; error:", orders.Deliver(ctx, id, handle))
 	}

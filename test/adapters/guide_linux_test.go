@@ -8,27 +8,39 @@ import (
 	"testing"
 )
 
-// TestGuidePrograms builds each program of docs/hooks.md together with the handler of that page.
-func TestGuidePrograms(t *testing.T) {
-	page, err := os.ReadFile("../../docs/hooks.md")
+// goFiles returns the whole Go files that a guide shows, of which there must be n.
+func goFiles(t *testing.T, guide string, n int) (files [][]byte) {
+	t.Helper()
+	page, err := os.ReadFile("../../docs/" + guide)
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The programs are in the order of the page. Each is built in a module that requires its imports.
-	programs := []struct{ name, module string }{
-		{"HTTP", "../.."},
-		{"Kafka", "../../profiler/franz"},
-		{"NATS", "../../profiler/natshook"},
+	for _, block := range regexp.MustCompile("(?s)```go\n( *package main\n.*?)```").FindAllSubmatch(page, -1) {
+		files = append(files, block[1])
 	}
-	blocks := regexp.MustCompile("(?s)```go\n( *package main\n.*?)```").FindAllSubmatch(page, -1)
-	if len(blocks) != 1+len(programs) {
-		t.Fatalf("the page has %d whole Go files, want the handler and %d programs", len(blocks), len(programs))
+	if len(files) != n {
+		t.Fatalf("%s has %d whole Go files, want %d", guide, len(files), n)
 	}
-	for i, program := range programs {
+	return files
+}
+
+// TestGuidePrograms builds each program of docs/hooks.md and docs/brokers.md together with the handler of its page.
+func TestGuidePrograms(t *testing.T) {
+	hooks, brokers := goFiles(t, "hooks.md", 2), goFiles(t, "brokers.md", 3)
+	// Each program is built in a module that requires its imports.
+	programs := []struct {
+		name, module  string
+		handler, main []byte
+	}{
+		{"HTTP", "../..", hooks[0], hooks[1]},
+		{"Kafka", "../../profiler/franz", brokers[0], brokers[1]},
+		{"NATS", "../../profiler/natshook", brokers[0], brokers[2]},
+	}
+	for _, program := range programs {
 		t.Run(program.name, func(t *testing.T) {
 			dir := t.TempDir()
 			args := []string{"build", "-C", program.module, "-o", os.DevNull}
-			for name, block := range map[string][]byte{"fulfil.go": blocks[0][1], "main.go": blocks[1+i][1]} {
+			for name, block := range map[string][]byte{"fulfil.go": program.handler, "main.go": program.main} {
 				file := filepath.Join(dir, name)
 				if err := os.WriteFile(file, block, 0o600); err != nil {
 					t.Fatal(err)

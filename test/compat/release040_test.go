@@ -16,7 +16,7 @@ func expectAdviceToUpgrade(t *testing.T, socket string) {
 	}
 }
 
-// This is the limit that docs/upgrade.md states.
+// This is the limit that CHANGELOG.md states.
 func TestEffectsRepeatWithTheirKeysOnceRelease040HasRewrittenTheMessage(t *testing.T) {
 	old, now := programOf(t, release040), lab.Binary()
 	t.Parallel()

@@ -78,12 +78,16 @@ func example(t *testing.T, dir string) {
 	worked("a\n")
 	start("b", "-- ./my-service")
 
-	// The output is the README's but for the key's fingerprint, the numbers, and the room they take.
-	numbers := regexp.MustCompile(`\b[0-9a-f]{8}\b|[0-9][0-9.:]*m?s?|[ -]+`)
+	// The output is the README's but for the numbers and the room they take. An ellipsis stands for further lines.
+	numbers := regexp.MustCompile(`[0-9][0-9.:]*m?s?|[ -]+`)
 	shape := func(s string) string { return numbers.ReplaceAllString(strings.TrimSpace(s), " ") }
 	want := find(t, readme, `(?s)\$ interlok-ha status\n(.*?)`+"```")
+	shown := regexp.MustCompile("(?s)^" + strings.ReplaceAll(regexp.QuoteMeta(shape(want)), "…", ".*") + "$")
+	// The master is killed next, so b has to be a voter by then.
+	settled := regexp.MustCompile(`(?ms)3 of 3 votes heard.*^voters +\w, \w, \w$.*^ +b +slave +1 `)
 	var got string
-	for end := time.Now().Add(time.Minute); shape(got) != shape(want); time.Sleep(time.Second) {
+	matches := func() bool { return shown.MatchString(shape(got)) && settled.MatchString(got) }
+	for end := time.Now().Add(time.Minute); !matches(); time.Sleep(time.Second) {
 		if time.Now().After(end) {
 			t.Fatalf("status is\n%s\nthe README has\n%s", got, want)
 		}

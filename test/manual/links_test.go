@@ -24,6 +24,8 @@ var (
 // released are the links that released programs and packages contain. A section that moves leaves an anchor behind.
 const released = `cache.md#memory cache.md#on-disk cache.md#what-a-put-promises hooks.md#the-fence
 	hooks.md#the-publish-fence hooks.md#what-a-new-master-knows
+	hooks.md#a-message-that-is-stuck hooks.md#a-source-that-cannot-be-read
+	reference/hooks.md#the-publish-fence upgrade.md
 	migrating-from-interlok.md operating.md#can-it-do-the-work
 	operating.md#fence-the-last-master operating.md#recover operating.md#see-the-state
 	operating.md#upgrade-or-change-settings running.md#keys running.md#network-and-firewall running.md#notifications
