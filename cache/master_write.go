@@ -16,7 +16,7 @@ func (c *master) putWithoutLimits(t *table, key string, value []byte, created in
 // removeAndLog removes an entry and logs the removal as the given operation, such as OpEvict. It returns the number
 // of the log record, or 0 if the removal is not replicated.
 func (c *master) removeAndLog(t *table, e *entry, op Op, flags uint8) uint64 {
-	number := c.logRemovalWith(t, e.key(), op, flags)
+	number := c.logRemovalWithFlags(t, e.key(), op, flags)
 	// An eviction is hidden too, because the write that has caused it may yet be undone.
 	if number != 0 && c.hiddenWrites.first != nil && c.hidesWrites(t) {
 		c.hideWrite(t, strings.Clone(e.key()), e, number, c.now())
@@ -28,11 +28,11 @@ func (c *master) removeAndLog(t *table, e *entry, op Op, flags uint8) uint64 {
 // logRemoval appends a key's removal to the log, and returns the record's number, or 0 if it is not
 // replicated. Evictions and expiry are always replicated, or the slaves would grow without bound.
 func (c *master) logRemoval(t *table, key string, op Op) uint64 {
-	return c.logRemovalWith(t, key, op, 0)
+	return c.logRemovalWithFlags(t, key, op, 0)
 }
 
-// logRemovalWith is logRemoval for a record with flags.
-func (c *master) logRemovalWith(t *table, key string, op Op, flags uint8) uint64 {
+// logRemovalWithFlags is logRemoval for a record with flags.
+func (c *master) logRemovalWithFlags(t *table, key string, op Op, flags uint8) uint64 {
 	if t.spec.LocalRemovals && op == OpRemove || !c.writable {
 		return 0
 	}

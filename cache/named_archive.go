@@ -68,7 +68,7 @@ func (s archiveStore) Promise(workflow string, d time.Duration, ended int) error
 	a, now := c.local.archive, c.now()
 	r, err := a.archived.Renew(workflow, d, now, records.completeFor(now).Milliseconds())
 	if r.Put.Key != "" {
-		c.local.noteArchiveKey(r.Put.Key)
+		c.local.beforeArchivePut(r.Put.Key)
 		c.putWithoutLimits(a, r.Put.Key, r.Put.Value, r.Put.WrittenAt, false)
 		if r.Remove != "" {
 			c.removeAndLog(a, a.peek(r.Remove), OpRemove, 0)

@@ -71,9 +71,9 @@ func (t *table) rescheduleBatch() (done bool) {
 	return t.archived.unscheduled == 0
 }
 
-// noteArchiveKey is called before a key is added to the archive. A workflow's first promise ends the advice that has
-// asked for one. The advice returns with the next eviction that no promise covers.
-func (r *replica) noteArchiveKey(key string) {
+// beforeArchivePut is called before a key is added to the archive. When a workflow first declares Remember, the
+// advice to do so ends. It returns with the next eviction that no such declaration covers.
+func (r *replica) beforeArchivePut(key string) {
 	if t := r.tableNamed(DefaultName); t != nil && r.archive.archived.IsFirstPromise(key) {
 		t.hasForgotten = false
 	}

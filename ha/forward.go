@@ -35,8 +35,8 @@ const (
 	returnTimeout = 500 * time.Millisecond
 	// farewell is how long an instance goes on forwarding after it has left the cluster.
 	farewell = 3 * time.Second
-	// lateTime is how long a forwarded request may be on its way. It allows for two retransmissions by TCP.
-	lateTime = time.Second
+	// maxTransit is how long a forwarded request may be on its way. It allows for two retransmissions by TCP.
+	maxTransit = time.Second
 	// idleTimeout is shorter than that of any usual server. A request that meets a connection which the master is
 	// closing cannot be told from one that made the handler panic, so it gets 502.
 	idleTimeout = 500 * time.Millisecond

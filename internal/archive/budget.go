@@ -12,7 +12,8 @@ type Budget struct {
 	Limit int64
 	// Archive, Records and Others are what the archive, the finished messages and all other entries take now.
 	Archive, Records, Others int64
-	// MapLimit is what a program's maps may take, or 0 if it has none. Maps is the part of Others that they take now.
+	// MapLimit is the memory limit of all replicated maps together, or 0 if the program has none. Maps is their
+	// present size, which Others includes.
 	MapLimit, Maps int64
 	// Reserve is what the maps have to leave for messages. Unlike Limit, it does not depend on a witness.
 	Reserve int64

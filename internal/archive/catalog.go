@@ -225,7 +225,7 @@ func (c *Catalog) TakeLosses(now int64, self string) (notes []Entry) {
 
 func (w *workflow) newestLoss() Loss { return cmp.Or(w.unlogged, w.loss) }
 
-// breaksPromise reports whether the lost deliveries would still have to be recognised.
+// breaksPromise reports whether l records dropped ids whose time under Remember has not passed yet.
 func (w *workflow) breaksPromise(l Loss, now int64) bool {
 	return l.Cause != "" && w.promisedUntil(l.EndedAt) > now
 }

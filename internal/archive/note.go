@@ -107,5 +107,6 @@ func parseLoss(e Entry) (workflow string, _ Loss, ok bool) {
 	return workflow, Loss{Cause(cause), e.WrittenAt, machines}, true
 }
 
-// includes reports whether l names all deliveries that o does.
+// includes reports whether l makes o redundant: o records no dropped deliveries, or none that ended later than those
+// of l.
 func (l Loss) includes(o Loss) bool { return o.Cause == "" || l.Cause != "" && l.EndedAt >= o.EndedAt }

@@ -323,13 +323,13 @@ func (p Patient) compare(cs *Checks, v *visit) {
 			netip.AddrPortFrom(v.at.Addr(), r.Cache.Port())), "its cache announces another address, %v", r.Cache)
 	}
 	if len(*cs) == before {
-		cs.ok(v.host, "%s %s", r.Name, p.agreement(r.Name))
+		cs.ok(v.host, "%s %s", r.Name, p.describeEqualSettings(r.Name))
 	}
 }
 
-// agreement says what a peer is known to have in common with this machine. A probe has room for only a few settings,
-// and the running instances compare the others.
-func (p Patient) agreement(peer string) string {
+// describeEqualSettings says what a peer is known to have in common with this machine. A probe has room for only
+// a few settings, and the running instances compare the others.
+func (p Patient) describeEqualSettings(peer string) string {
 	const probed = "accepts this machine's packets, and has the same lease, quorum, version and time"
 	if p.Status == nil || p.Status.Comparison == nil || !slices.Contains(p.Status.Comparison.Compared, peer) {
 		return probed + "; most other settings were not compared"

@@ -150,7 +150,8 @@ func TestOnlyComparedSettingsAreCalledTheSame(t *testing.T) {
 		{Compared: both}:             "not compared without a key",
 		{Compared: both, Keys: keys}: "has the same key, settings, version and time",
 	} {
-		if got := (Patient{Status: &admin.Status{Comparison: c}}).agreement("b"); !strings.HasSuffix(got, want) {
+		p := Patient{Status: &admin.Status{Comparison: c}}
+		if got := p.describeEqualSettings("b"); !strings.HasSuffix(got, want) {
 			t.Errorf("with %+v: %q, want %q", c, got, want)
 		}
 	}
