@@ -122,10 +122,10 @@ func (n *Node) survey(caches cache.Status) diagnose.Survey {
 		MemoryUsed:      total - released,
 		MemoryLimit:     uint64(cache.MemoryLimit()),
 		Workflows:       n.runs.Problems(),
-		Unclaimed:       n.countUnclaimed(),
 		CertificateEnds: n.admin.CertificateEnds(),
 	}
-	s.Workflows = slices.Concat(s.Workflows, n.stalledDeliveries().Problems)
+	unclaimed := n.unclaimed.Problems(n.messages, n.serviceWorks())
+	s.Workflows = slices.Concat(unclaimed, s.Workflows, n.stalledDeliveries().Problems)
 	n.badCert.Store(n.admin.CertificateError() != nil) // the status must not wait for the files
 	s.Rivals = n.floating.Rivals()
 	s.Unheard = n.members.Unheard()

@@ -7,6 +7,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
 	"github.com/interlok-ha/interlok-ha/instance/internal/messages"
+	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 )
 
 // openMessages creates the part that lists, shows, retries and cancels messages.
@@ -24,11 +25,6 @@ func (n *Node) openMessages() (err error) {
 		},
 	})
 	return err
-}
-
-// countUnclaimed returns how many messages were left in flight, and are not taken up although the service works.
-func (n *Node) countUnclaimed() int {
-	return n.unclaimed.Count(n.messages, n.serviceWorks())
 }
 
 // serviceWorks reports whether this instance is master, and its service has started.
@@ -51,9 +47,14 @@ func (n *Node) sweepLeftovers(ctx context.Context) error {
 }
 
 // stalledDeliveries returns the deliveries that the last sweep found stalled, and those with loose ends.
-func (n *Node) stalledDeliveries() messages.Findings {
-	if f := n.stalls.Load(); f != nil {
-		return messages.Findings{Problems: f.Problems, Advice: slices.Concat(f.Advice, n.messages.LooseEnds())}
+func (n *Node) stalledDeliveries() stuck.Findings {
+	swept := n.stalls.Load()
+	if swept == nil {
+		return stuck.Findings{}
 	}
-	return messages.Findings{}
+	loose := n.messages.LooseEnds()
+	return stuck.Findings{
+		Problems: slices.Concat(swept.Problems, loose.Problems),
+		Advice:   slices.Concat(swept.Advice, loose.Advice),
+	}
 }

@@ -69,11 +69,6 @@ func inFlight(f *Facts, l *findings) {
 			"interlok-ha cache in-flight lists them; make the service read that list again, "+
 			"for example by a switchover",
 		f.Abandoned)
-	l.add(f.Unclaimed > 0, admin.ProblemInFlight, "unclaimed",
-		"the service does not take up messages that were left in flight (%d of them): "+
-			"interlok-ha messages ls --state in-flight lists them; deliver them again, "+
-			"or end them with interlok-ha messages cancel ID",
-		f.Unclaimed)
 	*l = append(*l, f.Workflows...)
 }
 

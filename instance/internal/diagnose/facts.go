@@ -134,7 +134,6 @@ type Survey struct {
 
 	Workflows []admin.Finding // what keeps runs of workflows and deliveries from going on
 	Abandoned int             // number of diverged messages in flight that nobody works on
-	Unclaimed int             // number of other messages in flight that the service has not taken up in time
 	SetAside  []string        // files with entries of the cache that could not be loaded
 
 	MemoryUsed, MemoryLimit uint64 // of this process, in bytes

@@ -354,7 +354,6 @@ var problemCases = []struct {
 		"",
 	},
 	{"94 in flight", asMaster, func(f *Facts) { f.Cache.Caches = []cache.NamedStatus{{InFlight: 94}} }, "", ""},
-	{"unclaimed", asMaster, func(f *Facts) { f.Unclaimed = 3 }, "in-flight unclaimed", "messages cancel ID"},
 	{"diverged", asMaster, func(f *Facts) { f.Abandoned = 2 }, "in-flight diverged", "(2 of them)"},
 	{"given up", asMaster, func(f *Facts) {
 		f.Workflows = []admin.Finding{{Code: admin.ProblemWorkflow, Of: "orders", Text: "2 runs were given up"}}

@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 )
 
@@ -17,9 +16,7 @@ func TestShowNamesTheCrashesOfAMessageThatKillsItsProcess(t *testing.T) {
 			t.Fatal(err)
 		}
 		dying.Close()
-		f, _ := m.get("poison")
-		var d admin.MessageDetail
-		if showDelivery(&f.Message, &d); strings.Contains(d.Now, "cut off") != want {
+		if d := m.show("poison", false); strings.Contains(d.Now, "cut off") != want {
 			t.Errorf("after %d crashes it says %q", attempt+1, d.Now)
 		}
 	}

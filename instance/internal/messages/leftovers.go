@@ -1,53 +1,34 @@
 package messages
 
 import (
+	"bytes"
 	"cmp"
 	"context"
-	"errors"
-	"maps"
 	"slices"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
-// A leftover is a message that was left in flight with no publish in doubt, and whose source repeats what it got no
-// answer for. It is no problem if it never comes again, because then its source does not want it any more.
-
-// leftoverTime is for how long a leftover stays in flight.
-const leftoverTime = 24 * time.Hour
-
-var errNotRepeated = errors.New("it was left in flight, and its source did not deliver it again")
-
-// IsLeftover reports whether the message with this id needs no operator, provided that nobody works on it.
-func (a *API) IsLeftover(id string) bool {
-	f, ok := a.get(id)
-	return ok && a.isLeftover(&f.entry, &f.Message)
+// leftover is a message whose verdict has [stuck.Verdict.Leftover], and which owes no undo.
+type leftover struct {
+	id          string
+	age         time.Duration
+	takesMemory bool
+	// halfDone says that it is a delivery with a completed effect.
+	halfDone bool
 }
 
-func (a *API) isLeftover(e *cache.Entry, m *mirror.Message) bool {
-	if e.InFlight && m.Delivered() {
-		r := m.Record()
-		r.Diverged = e.Orphan != nil
-		return r.IsLeftover()
-	}
-	if !e.InFlight || !m.Repeats {
-		return false
-	}
-	versions := []cache.Entry{*e}
-	if e.Orphan != nil { // what a deposed master has begun to publish is in its own version of the entry
-		versions = append(versions, a.named.OrphansOf(e.Key)...)
-	}
-	return !slices.ContainsFunc(versions, func(v cache.Entry) bool {
-		entry := admin.DescribeEntry(v.Key, v.Value, v.InFlight)
-		entry.Parcels = nil // those that were still due are no doubt
-		entry.Advise(false)
-		entry.DoubtBefore(a.cfg.TrustedSince())
-		return entry.Todo == admin.TodoCheck
-	})
+// maxLosses limits the losses that a Sweeper remembers.
+const maxLosses = 1000
+
+// IsLeftover reports whether the message with this id was left in flight, and needs no operator.
+func (a *API) IsLeftover(id string) bool {
+	f, ok := a.get(id)
+	_, v := a.classify(&f.entry, &f.Message)
+	return ok && v.Leftover
 }
 
 // endedElsewhere reports whether a deposed master has completed the last attempt of an adapter's message, according to
@@ -60,79 +41,12 @@ func endedElsewhere(m *mirror.Message, diverged []cache.Entry) bool {
 	})
 }
 
-// Sweeper ends old leftovers, so that they do not fill the room for messages in flight. One goroutine uses it.
-type Sweeper struct {
-	Room int // how many messages may be in flight
-
-	maxAge time.Duration // 0: leftoverTime
-	next   time.Time     // of the next search
-	keys   hookKeys
-	stalls stalls // of the last search
-	lost   []loss // the oldest first
-	// sources has the reports of the consumers at the last sweep.
-	sources []ledger.Source
-	// consumed has the result of hasConsumed for each workflow that has no source.
-	consumed map[string]bool
-}
-
-// loss is a half-done delivery that was given up within the last leftoverTime, and that nobody has seen to since.
-type loss struct {
-	*ledger.Record
-	at time.Time
-}
-
-// maxLosses limits the losses that a Sweeper remembers.
-const maxLosses = 1000
-
-// Sweep ends as failed the leftovers that are older than leftoverTime. It ends younger ones while they take more than
-// half of the room, or their payloads make the memory short. The oldest go first, but deliveries with a completed
-// effect go last, and those that owe an undo stay. Sweep also ends as done what a deposed master has completed. Only a
-// master calls it.
-func (s *Sweeper) Sweep(ctx context.Context, a *API) {
-	now := time.Now()
-	s.readSources(a, now)
-	if now.Before(s.next) {
-		return
-	}
-	type leftover struct {
-		id          string
-		age         time.Duration
-		takesMemory bool
-		halfDone    *ledger.Record // nil unless it is a delivery with a completed effect
-	}
-	var all []leftover
-	s.stalls = stalls{}
-	s.lost = slices.DeleteFunc(s.lost, func(l loss) bool {
-		f, ok := a.get(l.Key)
-		return now.Sub(l.at) > leftoverTime || ok && f.Error != errNotRepeated.Error()
-	})
-	observed := map[string]bool{}
-	for _, key := range s.keys.read(a.named) {
-		f, ok := a.get(key)
-		runs := a.cfg.Mirror.Runs(key)
-		var halfDone *ledger.Record
-		owes := false
-		if f.Delivered() && f.entry.InFlight {
-			r := f.Record()
-			observed[r.Key] = true
-			owes = r.OwedUndo() != ""
-			if s.stalls.observe(&r, f.entry.Age, runs, now); r.Has(ledger.EffectCompleted) {
-				halfDone = &ledger.Record{Key: r.Key, Workflow: r.Workflow}
-			}
-		}
-		switch {
-		case !ok, runs:
-		case f.entry.Orphan != nil && endedElsewhere(&f.Message, a.named.OrphansOf(f.entry.Key)):
-			_ = a.cfg.Mirror.Settle(f.ID, mirror.Done) // it has come again, or the term is over
-		case !owes && a.isLeftover(&f.entry, &f.Message):
-			all = append(all, leftover{f.ID, f.entry.Age, len(f.Payload) > 0 || f.Delivered(), halfDone})
-		}
-	}
-	s.stalls.observeExhausted(a.cfg.Ledger)
-	s.stalls.observeFailing(a.cfg.Ledger, observed, now)
-	s.next = now.Add(min(restFactor*time.Since(now), maxRest))
+// drop ends as failed the leftovers that are older than stuck.LeftoverTime. It ends younger ones while they take more
+// than half of the room, or their payloads make the memory short. The oldest go first, but those that are half done go
+// last.
+func (s *Sweeper) drop(ctx context.Context, a *API, all []leftover) {
 	worth := func(l leftover) int {
-		if l.halfDone != nil {
+		if l.halfDone {
 			return 1
 		}
 		return 0
@@ -140,25 +54,43 @@ func (s *Sweeper) Sweep(ctx context.Context, a *API) {
 	slices.SortFunc(all, func(a, b leftover) int { return cmp.Or(worth(a)-worth(b), cmp.Compare(b.age, a.age)) })
 	for i, l := range all {
 		crowded := len(all)-i > s.Room/2 || l.takesMemory && !a.named.CanDouble()
-		if (crowded || l.age > cmp.Or(s.maxAge, leftoverTime)) && ctx.Err() == nil {
-			a.cfg.Abandon(ctx, l.id, errNotRepeated)
-			err := a.cfg.Mirror.Deliveries().Drop(l.id, errNotRepeated) // it may have come again
-			if err == nil && l.halfDone != nil {
-				s.lost = append(s.lost[max(0, len(s.lost)+1-maxLosses):], loss{l.halfDone, now})
+		if (crowded || l.age > stuck.LeftoverTime) && ctx.Err() == nil {
+			a.cfg.Abandon(ctx, l.id, stuck.ErrNotRepeated)
+			err := a.cfg.Mirror.Deliveries().Drop(l.id, stuck.ErrNotRepeated) // it may have come again
+			if err == nil && l.halfDone {
+				s.noteLoss(a, l.id)
 			}
 		}
 	}
 }
 
-// Findings returns the deliveries that did not get on at the last search, those that were given up half done, and the
-// sources that cannot be read.
-func (s *Sweeper) Findings() Findings {
-	all := stalls{}
-	maps.Copy(all, s.stalls)
-	for _, l := range s.lost {
-		all.add(l.Record, givenUp, l.at)
+// noteLoss remembers the troubles of a leftover that was dropped, because its record may be evicted soon.
+func (s *Sweeper) noteLoss(a *API, key string) {
+	f, _ := a.get(key)
+	for _, t := range a.troubles(&f.entry, &f.Message) {
+		if !f.entry.InFlight && !t.Case.IsLooseEnd() {
+			s.lost = append(s.lost[max(0, len(s.lost)+1-maxLosses):], t)
+		}
 	}
-	f := all.findings()
-	f.addSources(s.sources, time.Now())
-	return f
+}
+
+// updateLosses forgets the losses that are old, or that somebody has seen to. Once in a term, it searches the cache
+// for those of other masters.
+func (s *Sweeper) updateLosses(a *API) {
+	epoch, dropped := a.cfg.Cache.Pos().Epoch, []byte(stuck.ErrNotRepeated.Error())
+	isNewTerm := epoch != s.epoch
+	s.lost = slices.DeleteFunc(s.lost, func(t stuck.Trouble) bool {
+		f, isStored := a.get(t.Key)
+		isSeenTo := f.entry.InFlight || f.Error != string(dropped)
+		isOutdated := isStored && (isSeenTo || isNewTerm)
+		return isOutdated || a.now().Sub(t.Since) > stuck.LeftoverTime
+	})
+	if s.epoch = epoch; isNewTerm {
+		a.named.Walk("", func(e *cache.Entry) bool {
+			if bytes.Contains(e.Value, dropped) {
+				s.noteLoss(a, string(mirror.ID(e.Value)))
+			}
+			return true
+		})
+	}
 }

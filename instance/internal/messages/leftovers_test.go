@@ -12,6 +12,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
@@ -118,9 +119,12 @@ func TestHalfDoneDeliveryIsGivenUpLastAndNamedUntilItIsDone(t *testing.T) {
 	if advice != nil || !slices.Equal(left, []string{"charged"}) {
 		t.Errorf("in flight are %q, with the advice %v", left, advice)
 	}
-	for range 2 {
+	for i := range 3 {
 		if advice := sweep(0); len(advice) != 1 || !strings.Contains(advice[0].Text, `"charged"`) {
 			t.Errorf("after it was given up, the advice is %v", advice)
+		}
+		if i == 1 {
+			s = new(Sweeper) // the next master finds it in the cache
 		}
 	}
 	deliver("charged", errFailed, nil)
@@ -136,14 +140,12 @@ func TestOldLeftoversFail(t *testing.T) {
 	m.leave("undeclared", false, 0)
 	m.cfg.Mirror.Ended()
 	m.leave("running", true, 0)
-	for f, _ := m.get("running"); f.entry.Age <= time.Millisecond; f, _ = m.get("running") {
-		time.Sleep(time.Millisecond)
-	}
 	(&Sweeper{Room: 100}).Sweep(t.Context(), m.API)
 	if got := m.listed(admin.MessageFailed); len(got) > 0 {
 		t.Errorf("%q have failed before their time", got)
 	}
-	(&Sweeper{Room: 100, maxAge: time.Millisecond}).Sweep(t.Context(), m.API)
+	m.ahead = stuck.LeftoverTime + time.Second
+	(&Sweeper{Room: 100}).Sweep(t.Context(), m.API)
 	if got := m.listed(admin.MessageFailed); !slices.Equal(got, []string{"old"}) {
 		t.Errorf("%q have failed", got)
 	}

@@ -68,7 +68,7 @@ func (a *API) match(f *filter, e *cache.Entry) (m mirror.Message, ok bool) {
 			return m, false
 		}
 	}
-	if f.onlyUnfinished && !a.isUnfinished(e, &m) {
+	if f.onlyUnfinished && len(a.troubles(e, &m)) == 0 {
 		return m, false
 	}
 	if f.onlyRepeated {

@@ -16,6 +16,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/instance/internal/runs"
 	"github.com/interlok-ha/interlok-ha/instance/internal/steps"
+	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/mirror"
@@ -370,7 +371,7 @@ func TestServiceIsBusyWithAMessageThatWasLeft(t *testing.T) {
 }
 
 func TestUnclaimed(t *testing.T) {
-	// Each word has the ids that nobody works on. The words are half of claimTime apart. A * says that the service
+	// Each word has the ids that nobody works on. The words are half of stuck.ClaimTime apart. A * says that the service
 	// processes a message that it has taken up.
 	for words, want := range map[string]string{
 		"a a a a -":                   "0 0 1 1 0",
@@ -388,7 +389,7 @@ func TestUnclaimed(t *testing.T) {
 			for _, id := range strings.Trim(word, "-*") {
 				idle[string(id)] = true
 			}
-			u.observe(time.Unix(0, 0).Add(time.Duration(i)*claimTime/2), idle, strings.HasSuffix(word, "*"))
+			u.observe(time.Unix(0, 0).Add(time.Duration(i)*stuck.ClaimTime/2), idle, strings.HasSuffix(word, "*"))
 			got = append(got, fmt.Sprint(u.count))
 		}
 		if strings.Join(got, " ") != want {

@@ -1,12 +1,10 @@
 package messages
 
 import (
-	"fmt"
-	"slices"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
@@ -21,7 +19,7 @@ func (s *Sweeper) readSources(a *API, now time.Time) {
 	}
 	for i, source := range s.sources {
 		name := source.Workflow
-		if _, isSeen := consumed[name]; isSeen || hasSource[name] || now.Sub(source.Since) < stallTime {
+		if _, isSeen := consumed[name]; isSeen || hasSource[name] || now.Sub(source.Since) < stuck.StallTime {
 			continue
 		}
 		has, isKnown := s.consumed[name]
@@ -45,26 +43,4 @@ func (a *API) hasConsumed(workflow string) (found bool) {
 		return !found
 	})
 	return found
-}
-
-// addSources adds the consumers that have not been able to read for stallTime. Of the consumers of one workflow, it
-// names the one that has waited longest.
-func (f *Findings) addSources(sources []ledger.Source, now time.Time) {
-	for _, s := range sources {
-		if s.Mode == ledger.Reading || now.Sub(s.Since) < stallTime {
-			continue
-		}
-		list, code := &f.Problems, admin.ProblemSource
-		remedy := "check the broker, and the way to it; if only this machine is cut off, run interlok-ha switchover"
-		if s.Mode != ledger.Failed {
-			list, code, remedy = &f.Advice, admin.AdviceSourceMissing, "create it, or correct its name in the program"
-		}
-		isSame := func(old admin.Finding) bool { return old.Code == code && old.Of == s.Workflow }
-		if slices.ContainsFunc(*list, isSame) {
-			continue
-		}
-		text := fmt.Sprintf("the workflow %.64q has not been able to read from %q since %s: %q: %s",
-			s.Workflow, s.Brokers, s.Since.UTC().Format(time.RFC3339), s.Error, remedy)
-		*list = append(*list, admin.Finding{Code: code, Of: s.Workflow, Text: text})
-	}
 }

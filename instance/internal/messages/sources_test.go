@@ -1,15 +1,17 @@
 package messages
 
 import (
+	"bytes"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 )
 
-func (m *master) sweep() Findings {
+func (m *master) sweep() stuck.Findings {
 	s := Sweeper{Room: 100}
 	s.Sweep(m.t.Context(), m.API)
 	return s.Findings()
@@ -56,10 +58,12 @@ func TestMessageThatFailsBeforeItsFirstEffectIsFound(t *testing.T) {
 		program.Post(ledger.Call{Op: ledger.OpBegin, Name: "orders", ID: "o-17"})
 		_, err := program.Call(ledger.Call{Op: ledger.OpEnd, Mode: outcome})
 		m.must(err)
-		s := stalls{}
-		s.observeFailing(m.cfg.Ledger, nil, time.Now().Add(2*stallTime))
-		if got, want := s[stallGroup{"orders", inVain}].count == 1, i == 2 || i == 3; got != want {
-			t.Errorf("after try %d: %v", i+1, s.findings())
+		if i == 0 {
+			m.backdate("o-17", 2*stuck.StallTime)
+		}
+		f := m.sweep()
+		if got, want := len(f.Advice) == 1, i == 2 || i == 3; got != want {
+			t.Errorf("after try %d: %v", i+1, f)
 		}
 	}
 }
@@ -99,7 +103,7 @@ func TestLastDeliveryThatAStopRefusesIsAProblemOfTheNextMaster(t *testing.T) {
 		m.cfg.Ledger.End()
 		m.cfg.Ledger.Open()
 		m.cfg.Ledger.FindLooseEnds(m.looseKeys)
-		if f := m.sweep(); len(f.Problems) != want {
+		if f := m.LooseEnds(); len(f.Problems) != want {
 			t.Errorf("the message is %s; got %v, want %d problems", id, f, want)
 		}
 	}
@@ -119,10 +123,21 @@ func TestExhaustedMessageIsAProblemUntilItIsAcknowledged(t *testing.T) {
 			m.cfg.Ledger.End()
 			m.cfg.Ledger.Open()
 			m.cfg.Ledger.FindLooseEnds(m.looseKeys)
-			if f := m.sweep(); len(f.Problems) != want {
+			if f := m.LooseEnds(); len(f.Problems) != want {
 				t.Errorf("with an effect: %v; got %v, want %d problems", hasEffect, f, want)
 			}
 			m.Acknowledge()
 		}
 	}
+}
+
+// backdate makes the first attempt of a message older.
+func (m *master) backdate(key string, by time.Duration) {
+	f, _ := m.get(key)
+	j := f.Record().Journal
+	stored := j.Append(nil)
+	j.Since -= by.Milliseconds()
+	value := bytes.Replace(f.entry.Value, stored, j.Append(nil), 1)
+	_, err := m.named.Write(m.t.Context(), key, value, f.entry.InFlight)
+	m.must(err)
 }

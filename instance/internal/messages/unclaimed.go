@@ -6,16 +6,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
-// A working service may take up none of the messages that were left in flight for claimTime. While it processes one,
-// the others may wait for up to queueTime.
-const (
-	claimTime = 45 * time.Second
-	queueTime = 15 * time.Minute
-)
+// queueTime replaces stuck.ClaimTime while the service processes another message that was left in flight.
+const queueTime = 15 * time.Minute
 
 // A search for such messages is followed by a pause of restFactor times its duration, and at most of maxRest.
 const (
@@ -32,6 +30,8 @@ type Unclaimed struct {
 	count   int             // of all messages that nobody works on, once that is a problem
 	next    time.Time       // of the next search
 	keys    hookKeys
+	// example is the watched id that the problem names.
+	example string
 }
 
 // hookKeys follows the keys in flight that belong to no run of a workflow.
@@ -61,18 +61,21 @@ func belongsToRun(key string) bool {
 	return strings.HasPrefix(key, mirror.RunPrefix) || mirror.IsPart(key)
 }
 
-// Count returns for how many messages nobody has taken up the work in time. The argument works says whether this
+// Problems returns a problem if nobody has taken up some messages in time. The argument works says whether this
 // instance is master, and its service has started.
-func (u *Unclaimed) Count(a *API, works bool) int {
-	now := time.Now()
+func (u *Unclaimed) Problems(a *API, works bool) []admin.Finding {
+	now := a.now()
 	if !works {
 		*u = Unclaimed{}
 	} else if now.After(u.next) {
 		idle, busy := a.idle(&u.keys)
 		u.observe(now, idle, busy)
-		u.next = now.Add(min(restFactor*time.Since(now), maxRest))
+		u.next = now.Add(min(restFactor*a.now().Sub(now), maxRest))
 	}
-	return u.count
+	if u.count == 0 {
+		return nil
+	}
+	return []admin.Finding{stuck.Unclaimed(u.count, u.example)}
 }
 
 // observe takes the ids of the messages that nobody works on now. A service that is working through a long list is no
@@ -88,9 +91,9 @@ func (u *Unclaimed) observe(now time.Time, idle map[string]bool, busy bool) {
 		u.watched, u.since, u.count = idle, now, 0
 	case len(u.watched) < before && u.count == 0:
 		u.since = now
-	case u.count == 0 && now.Sub(u.busy) < claimTime && now.Sub(u.since) < queueTime:
-	case now.Sub(u.since) >= claimTime:
-		u.count = len(idle)
+	case u.count == 0 && now.Sub(u.busy) < stuck.ClaimTime && now.Sub(u.since) < queueTime:
+	case now.Sub(u.since) >= stuck.ClaimTime:
+		u.count, u.example = len(idle), slices.Min(slices.Collect(maps.Keys(u.watched)))
 	}
 }
 
@@ -106,8 +109,9 @@ func (a *API) idle(keys *hookKeys) (ids map[string]bool, busy bool) {
 	}
 	ids = map[string]bool{}
 	a.named.WalkInFlight("", func(e *cache.Entry) bool {
-		if id := string(mirror.ID(e.Value)); id != "" && e.Orphan == nil && mayBeIdle(id) {
-			if m, _ := decode(e); !a.isLeftover(e, &m) && !isBeingRetried(new(m.Record()), e.Age) {
+		if id := string(mirror.ID(e.Value)); id != "" && mayBeIdle(id) {
+			m, _ := decode(e)
+			if _, v := a.classify(e, &m); v.Idle {
 				ids[id] = true
 			}
 		} else if !busy && a.cfg.Mirror.Runs(id) {

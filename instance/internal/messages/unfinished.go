@@ -2,28 +2,65 @@ package messages
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
-// LooseEnds returns the advice about the deliveries that are no longer in flight, but may be half done.
-func (a *API) LooseEnds() []admin.Finding {
-	all := stalls{}
-	for _, e := range a.cfg.Ledger.LooseEnds() {
-		if e.Effect == ledger.Exhausted { // the Sweeper reports it as a problem
-			continue
-		}
-		kind := looseEnd
-		if e.Effect == ledger.Refused {
-			kind = refusedByStop
-		}
-		all.add(&ledger.Record{Key: e.Key, Workflow: e.Workflow, Step: e.Effect}, kind, e.At)
+// classify returns what this instance knows about the message m of the entry e, and what is wrong with it. A run has
+// no verdict, because its state says whether it needs an operator.
+func (a *API) classify(e *cache.Entry, m *mirror.Message) (*stuck.Message, stuck.Verdict) {
+	if m.Flow() {
+		return nil, stuck.Verdict{}
 	}
-	return all.findings().Advice
+	known := &stuck.Message{Record: m.Record(), InFlight: e.InFlight}
+	known.Age, known.Diverged = e.Age+a.ahead, e.Orphan != nil
+	switch {
+	case !e.InFlight:
+	case a.cfg.Runs.Leads():
+		known.Runs = a.cfg.Mirror.Runs(m.ID)
+	default: // a slave knows only whether the last attempt began in the present term
+		known.Runs = known.Open && m.Epoch >= a.cfg.Cache.Pos().Epoch
+	}
+	if e.InFlight && !known.Runs && !known.Delivered {
+		known.InDoubt = a.isInDoubt(e)
+	}
+	return known, stuck.Classify(known, a.now())
+}
+
+func (a *API) now() time.Time { return time.Now().Add(a.ahead) }
+
+// isInDoubt reports whether a message of the reporting hooks may have been published.
+func (a *API) isInDoubt(e *cache.Entry) bool {
+	versions := []cache.Entry{*e}
+	if e.Orphan != nil { // what a deposed master has begun to publish is in its own version of the entry
+		versions = append(versions, a.named.OrphansOf(e.Key)...)
+	}
+	return slices.ContainsFunc(versions, func(v cache.Entry) bool {
+		entry := admin.DescribeEntry(v.Key, v.Value, v.InFlight)
+		entry.Parcels = nil // those that were still due are no doubt
+		entry.Advise(false)
+		entry.DoubtBefore(a.cfg.TrustedSince())
+		return entry.Todo == admin.TodoCheck
+	})
+}
+
+// LooseEnds returns the findings about the deliveries with a loose end. Their records may have been evicted.
+func (a *API) LooseEnds() stuck.Findings {
+	report, now := stuck.Report{}, a.now()
+	for _, e := range a.cfg.Ledger.LooseEnds() {
+		var m stuck.Message
+		m.Key, m.Workflow, m.Loose, m.Age = e.Key, e.Workflow, e.Effect, now.Sub(e.At)
+		for _, t := range stuck.Classify(&m, now).Troubles {
+			report.Add(t)
+		}
+	}
+	return report.Findings()
 }
 
 // FindLooseEnds lets a new master find the loose ends of earlier terms. No delivery waits for it.
@@ -45,35 +82,21 @@ func (a *API) looseKeys(yield func(key string) bool) {
 	})
 }
 
-// mayBeUnfinished is a quick test that is true for each message for which isUnfinished is.
+// mayBeUnfinished is a quick test that is true for each message with troubles. Its result does not change with time.
 func mayBeUnfinished(e *cache.Entry, m *mirror.Message) bool {
 	if !m.Delivered() {
-		return false
+		return e.InFlight && !m.Flow()
 	}
-	mayKeepFailing := m.State == mirror.Failed && m.Attempts >= stallTries
+	mayKeepFailing := m.State == mirror.Failed && m.Attempts >= stuck.StallTries
 	mayStall := e.InFlight || mayKeepFailing
-	return mayStall || m.Error == errNotRepeated.Error() || ledger.MayBeLoose(e.Value)
+	return mayStall || m.Error == stuck.ErrNotRepeated.Error() || ledger.MayBeLoose(e.Value)
 }
 
-// isUnfinished reports whether a delivery owes an undo, or is among those that the status reports.
-func (a *API) isUnfinished(e *cache.Entry, m *mirror.Message) bool {
+// troubles returns what is wrong with a message, the most severe first.
+func (a *API) troubles(e *cache.Entry, m *mirror.Message) []stuck.Trouble {
 	if !mayBeUnfinished(e, m) {
-		return false
+		return nil
 	}
-	r := m.Record()
-	if r.Age = e.Age; !e.InFlight {
-		runsAgain := r.State == ledger.StateFailed && !r.Final
-		if r.Attempts >= stallTries && runsAgain && keepsComing(&r, e.Age, time.Now()) {
-			return true
-		}
-		wasGivenUp := m.Error == errNotRepeated.Error() && e.Age < leftoverTime
-		return r.HasLooseEnd() || wasGivenUp && r.Has(ledger.EffectCompleted)
-	}
-	runs := r.Open // a slave knows no more than that
-	if a.cfg.Runs.Leads() {
-		runs = a.cfg.Mirror.Runs(m.ID)
-	}
-	stalled := stalls{}
-	stalled.observe(&r, e.Age, runs, time.Now())
-	return len(stalled) > 0 || r.OwedUndo() != "" || r.HasLooseEnd()
+	_, v := a.classify(e, m)
+	return v.Troubles
 }

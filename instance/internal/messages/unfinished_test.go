@@ -7,9 +7,9 @@ import (
 	"io"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/profiler"
@@ -29,7 +29,7 @@ func TestOwedUndoIsShownAndNeverGivenUp(t *testing.T) {
 			profiler.Undo(ctx, "restock", "", func(context.Context, string) error { return nil }),
 			profiler.Undo(ctx, "refund", "", func(context.Context, string) error { return io.EOF }))
 	})
-	(&Sweeper{maxAge: -1}).Sweep(t.Context(), m.API)
+	new(Sweeper).Sweep(t.Context(), m.API)
 	wantPart(t, m.listed(admin.MessageInFlight), "[o-17]")
 	wantPart(t, m.listed(delivery.StateUnfinished), "[o-17]")
 
@@ -41,12 +41,8 @@ func TestOwedUndoIsShownAndNeverGivenUp(t *testing.T) {
 		t.Errorf("a mark is shown in %s", text)
 	}
 
-	f, _ := m.get("o-17")
-	for _, runs := range []bool{false, true} {
-		s := stalls{}
-		s.observe(new(f.Record()), time.Second, runs, time.Now().Add(2*stallTime))
-		wantPart(t, s.findings().Problems, `owes the undo "refund"`)
-	}
+	m.ahead = 2 * stuck.StallTime
+	wantPart(t, m.sweep().Problems, `owes the undo "refund"`)
 }
 
 func TestLooseEndsLastUntilTheyAreRetriedOrAcknowledged(t *testing.T) {
@@ -64,7 +60,7 @@ func TestLooseEndsLastUntilTheyAreRetriedOrAcknowledged(t *testing.T) {
 		t.Helper()
 		m.must(m.commitChange(t.Context()))
 		for range 2 {
-			wantPart(t, m.LooseEnds(), advice)
+			wantPart(t, m.LooseEnds().Advice, advice)
 			wantPart(t, m.listed(delivery.StateUnfinished), listed)
 			m.cfg.Ledger.Open()
 			m.FindLooseEnds(t.Context())

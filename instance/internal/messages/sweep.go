@@ -1,0 +1,94 @@
+package messages
+
+import (
+	"context"
+	"maps"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/mirror"
+)
+
+// Sweeper finds what the status reports about deliveries. It also ends old leftovers, so that they do not fill the room
+// for messages in flight. One goroutine uses it.
+type Sweeper struct {
+	// Room is how many messages may be in flight.
+	Room int
+
+	// next is the time of the next search, and epoch that of the term in which the last one was made.
+	next  time.Time
+	epoch uint64
+	keys  hookKeys
+	// stalls has the troubles that the last search has found, except for the loose ends, which the ledger lists.
+	stalls stuck.Report
+	// lost has the half-done deliveries that were given up, and that nobody has seen to since.
+	lost []stuck.Trouble
+	// sources has the reports of the consumers at the last sweep.
+	sources []ledger.Source
+	// consumed has the result of hasConsumed for each workflow that has no source.
+	consumed map[string]bool
+}
+
+// Sweep classifies the messages that have not ended. It then ends as done what a deposed master has completed, and
+// drops leftovers. Only a master calls it.
+func (s *Sweeper) Sweep(ctx context.Context, a *API) {
+	s.readSources(a, time.Now())
+	if time.Now().Before(s.next) {
+		return
+	}
+	s.updateLosses(a)
+	began := time.Now()
+	leftovers, completed := s.observe(a)
+	s.next = began.Add(min(restFactor*time.Since(began), maxRest))
+	for _, id := range completed {
+		_ = a.cfg.Mirror.Settle(id, mirror.Done) // it has come again, or the term is over
+	}
+	s.drop(ctx, a, leftovers)
+}
+
+// observe sets s.stalls, and changes no message. It returns the leftovers, and the ids of the messages that a deposed
+// master has completed.
+func (s *Sweeper) observe(a *API) (leftovers []leftover, completed []string) {
+	s.stalls = stuck.Report{}
+	keys := s.keys.read(a.named)
+	for _, r := range a.cfg.Ledger.Failing(stuck.StallTries) {
+		if !s.keys.set[r.Key] {
+			keys = append(keys, r.Key)
+		}
+	}
+	for _, key := range keys {
+		f, ok := a.get(key)
+		if !ok || f.Flow() {
+			continue
+		}
+		m, v := a.classify(&f.entry, &f.Message)
+		for _, t := range v.Troubles {
+			if !t.Case.IsLooseEnd() {
+				s.stalls.Add(t)
+			}
+		}
+		switch {
+		case m.Runs, !m.InFlight:
+		case m.Diverged && endedElsewhere(&f.Message, a.named.OrphansOf(f.entry.Key)):
+			completed = append(completed, f.ID)
+		case v.Leftover && m.OwedUndo() == "":
+			takesMemory := len(f.Payload) > 0 || m.Delivered
+			leftovers = append(leftovers, leftover{f.ID, m.Age, takesMemory, m.Has(ledger.EffectCompleted)})
+		}
+	}
+	return leftovers, completed
+}
+
+// Findings returns the deliveries that did not get on at the last search, those that were given up half done, and the
+// sources that cannot be read.
+func (s *Sweeper) Findings() stuck.Findings {
+	all := stuck.Report{}
+	maps.Copy(all, s.stalls)
+	for _, t := range s.lost {
+		all.Add(t)
+	}
+	f := all.Findings()
+	f.AddSources(s.sources, time.Now())
+	return f
+}

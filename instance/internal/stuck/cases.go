@@ -1,0 +1,97 @@
+package stuck
+
+import "cmp"
+
+// Case is a way in which a message needs attention.
+type Case int
+
+// The table below describes the cases.
+const (
+	none Case = iota
+	blocks
+	fails
+	inVain
+	hangs
+	halfDone
+	undoneInFlight
+	givenUp
+	undoneGivenUp
+	owesUndo
+	looseEnd
+	refusedByStop
+	exhausted
+	unclaimed
+	diverged
+	undoing
+)
+
+// severity says how the status reports a case.
+type severity int
+
+const (
+	// problem is reported as the problem in-flight, which changes the exit code.
+	problem severity = iota
+	// counted is a problem too, but the status has one finding with the number of such messages in all workflows.
+	counted
+	// advice is reported as the advice unfinished.
+	advice
+	// listed is not reported, because it usually passes.
+	listed
+)
+
+const mendOrCancel = "interlok-ha messages show ID says why; mend the cause, " +
+	"or end it with interlok-ha messages cancel ID"
+
+// cases has the severity and the remedy of each case.
+var cases = [...]struct {
+	severity severity
+	// label follows the workflow in the subject of a finding. Lists show it too.
+	label string
+	// text is the finding. {message}, {since} and {effect} stand for those of the oldest Trouble.
+	text string
+}{
+	blocks: {problem, "is blocked", "{message} has blocked its partition since {since}: " + mendOrCancel},
+	fails:  {problem, "fails", "{message} has failed at each try since {since}: " + mendOrCancel},
+	inVain: {advice, "fails", "{message} has failed at each delivery since {since}: " + mendOrCancel},
+	hangs: {advice, "hangs", "{message} has been in progress without a change since {since}: " +
+		"if it hangs, end it with interlok-ha messages cancel ID, and give its workflow a Timeout"},
+	halfDone: {advice, "is half done", "{message} has been half done since {since}, and nobody delivers it again: " +
+		"interlok-ha messages show ID lists its effects; deliver it again, " +
+		"or undo them and end it with interlok-ha messages cancel ID"},
+	undoneInFlight: {advice, "has not ended", "{message} has completed the undos that its handler has called, but " +
+		"nobody has delivered it since {since}: deliver it again, or check with interlok-ha messages show ID that " +
+		"no undo is missing, and end it with interlok-ha messages cancel ID"},
+	givenUp: {advice, "was given up", "{message} was half done, and was given up at {since} because it was old or " +
+		"room was short, so its completed effects may run again: interlok-ha messages show ID lists them; " +
+		"deliver it again, or undo them and cancel it; if this recurs, raise failover.cache.max.in.flight"},
+	undoneGivenUp: {advice, "was given up after an undo", "{message} has completed the undos that its handler has " +
+		"called, and was given up at {since} because it was old or room was short: deliver it again, or check with " +
+		"interlok-ha messages show ID that no undo is missing, and cancel it"},
+	owesUndo: {problem, "owes an undo", "{message} owes the undo {effect}, and has been in flight since {since}: " +
+		"interlok-ha messages show ID says why; mend the cause and deliver it again, or undo it by hand and " +
+		"end it with interlok-ha messages cancel ID"},
+	looseEnd: {advice, "has a loose end", "check the effect {effect} of {message}, which ended at {since} and may " +
+		"be half done: interlok-ha messages show ID says why; put it right, and run interlok-ha acknowledge on the " +
+		"master"},
+	refusedByStop: {advice, "was refused", "{message} was refused by the planned stop at {since}, and has not come " +
+		"again: interlok-ha messages retry ID passes it to Resume, as profiler.Graceful would"},
+	exhausted: {problem, "is exhausted", "{message} failed at {since}, and MaxDeliver permits no further try: " +
+		"interlok-ha messages show ID says why; mend the cause and deliver it again, or give it up with " +
+		"interlok-ha acknowledge on the master"},
+	unclaimed: {severity: counted, label: "is not taken up"},
+	diverged:  {severity: counted, label: "has diverged"},
+	undoing:   {severity: listed, label: "is being undone"},
+}
+
+// String returns a few words that follow the name of a message, such as "is half done".
+func (c Case) String() string { return cases[c].label }
+
+// IsCounted reports whether the status counts the messages of this case, and has no finding for each workflow.
+func (c Case) IsCounted() bool { return cases[c].severity == counted }
+
+// IsLooseEnd reports whether the case follows from the loose end of a record.
+func (c Case) IsLooseEnd() bool { return c == looseEnd || c == refusedByStop || c == exhausted }
+
+func compareCases(a, b Case) int {
+	return cmp.Or(cmp.Compare(cases[a].severity, cases[b].severity), cmp.Compare(a, b))
+}

@@ -1,0 +1,186 @@
+// Package stuck decides what is wrong with a message, and what an operator can do about it. The status, the lists and
+// the description of a message all use [Classify], so that they agree. The package reads neither a clock nor the cache.
+//
+// A new case needs a row in cases.go, and its condition in classify.go.
+package stuck
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+const (
+	// StallTime is for how long a delivery may fail, block its partition or stay half done before the status names it.
+	StallTime = time.Minute
+	// StallTries is how many tries must have been in vain. A rolling upgrade alone can cut off two of a long delivery.
+	StallTries = 3
+	// ClaimTime is for how long a working service may take up none of the messages that were left in flight.
+	ClaimTime = 45 * time.Second
+	// LeftoverTime is for how long a leftover stays in flight, and for how long its loss is reported afterwards.
+	LeftoverTime = 24 * time.Hour
+	// hangTime is for how long any other delivery may be in progress without a change.
+	hangTime = 15 * time.Minute
+)
+
+// ErrNotRepeated is the error with which a master ends a leftover.
+var ErrNotRepeated = errors.New("it was left in flight, and its source did not deliver it again")
+
+// Message is what an instance knows about a delivery, or about a message of the other hooks.
+type Message struct {
+	ledger.Record
+	// InFlight says that the cache keeps the message in flight, and Runs that the service is processing it.
+	InFlight, Runs bool
+	// InDoubt says that a message of the other hooks may have been published. A delivery has that in its record.
+	InDoubt bool
+}
+
+// Verdict says what is wrong with a message.
+type Verdict struct {
+	// Troubles has the cases that apply, the most severe first. A message with any of them counts as unfinished.
+	Troubles []Trouble
+	// Leftover says that the message was left in flight and needs no operator, because its source repeats what it got
+	// no answer for. If it never comes again, its source does not want it any more.
+	Leftover bool
+	// Idle says that the message was left in flight, and that neither its source nor the program is known to repeat it.
+	Idle bool
+}
+
+// Trouble is a case that applies to a message.
+type Trouble struct {
+	Case          Case
+	Key, Workflow string
+	Since         time.Time
+	// Effect names the effect or the undo that the case is about, if there is one.
+	Effect string
+}
+
+// Classify decides what is wrong with a message.
+func Classify(m *Message, now time.Time) (v Verdict) {
+	add := func(c Case, since time.Time, effect string) {
+		if c != none {
+			v.Troubles = append(v.Troubles, Trouble{c, m.Key, m.Workflow, since, effect})
+		}
+	}
+	changed := now.Add(-m.Age)
+	if m.InFlight && !m.Runs {
+		v.Leftover = m.isLeftover()
+		v.Idle = !v.Leftover && !m.Diverged && !m.isBeingRetried()
+		if m.Diverged && !v.Leftover {
+			add(diverged, changed, "")
+		} else if v.Idle && m.Age >= ClaimTime {
+			add(unclaimed, changed, "")
+		}
+	}
+	if m.Delivered && (m.InFlight || m.failsBeforeItsEffects()) {
+		c, since := m.stall(now)
+		add(c, since, m.OwedUndo())
+	}
+	add(m.loss(), changed, "")
+	add(m.looseEnd(), changed, m.Loose)
+	slices.SortFunc(v.Troubles, func(a, b Trouble) int { return compareCases(a.Case, b.Case) })
+	return v
+}
+
+// stall returns the way in which a delivery that has not ended does not get on, and since when.
+func (m *Message) stall(now time.Time) (Case, time.Time) {
+	changed := now.Add(-m.Age)
+	first := changed
+	if m.Since != 0 {
+		first = time.UnixMilli(m.Since)
+	}
+	retried := m.IsRetried() && m.Runs || m.isBeingRetried()
+	hasFailed := m.Attempts > StallTries || m.Attempts == StallTries && !m.Runs
+	isOld := m.Since != 0 && now.Sub(first) > StallTime
+	keepsFailing := retried && hasFailed && isOld
+	comesInVain := hasFailed && !m.IsRetried() && m.keepsComing(now)
+	isSlow := m.Age > hangTime || m.Age > StallTime && m.Source == ledger.Ordered
+	rests := !m.Runs && !retried && m.Age > StallTime
+	switch {
+	case keepsFailing && m.Source == ledger.Ordered:
+		return blocks, first
+	case m.isUndoOverdue(now):
+		return owesUndo, first
+	case keepsFailing, comesInVain && m.IsConsumed():
+		return fails, first
+	case comesInVain:
+		return inVain, first
+	case m.Runs && isSlow:
+		return hangs, changed
+	case rests && m.isUndone():
+		return undoneInFlight, changed
+	case rests && m.Has(ledger.EffectCompleted):
+		return halfDone, changed
+	case m.OwedUndo() != "":
+		return undoing, first
+	}
+	return none, changed
+}
+
+// loss returns the case of a leftover that a master has ended although it had completed an effect.
+func (m *Message) loss() Case {
+	switch {
+	case !m.wasDropped(), m.Age >= LeftoverTime, !m.Has(ledger.EffectCompleted):
+		return none
+	case m.isUndone():
+		return undoneGivenUp
+	}
+	return givenUp
+}
+
+// looseEnd returns the case of the loose end that the ledger has stored with the message.
+func (m *Message) looseEnd() Case {
+	switch {
+	case !m.HasLooseEnd():
+		return none
+	case m.Loose == ledger.Exhausted:
+		return exhausted
+	case m.Loose == ledger.Refused:
+		return refusedByStop
+	}
+	return looseEnd
+}
+
+func (m *Message) isLeftover() bool {
+	if m.Delivered {
+		return m.IsLeftover()
+	}
+	return m.Source != "" && !m.InDoubt
+}
+
+func (m *Message) wasDropped() bool { return !m.InFlight && m.Error == ErrNotRepeated.Error() }
+
+// isUndone reports whether the handler has called undos, and all of them have completed.
+func (m *Message) isUndone() bool { return len(m.Undos()) > 0 && m.OwedUndo() == "" }
+
+// failsBeforeItsEffects reports whether the message leaves flight between its tries, because it has nothing to lose.
+func (m *Message) failsBeforeItsEffects() bool {
+	runsAgain := m.State == ledger.StateFailed && !m.Final && !m.IsRetried()
+	return runsAgain && len(m.Effects) == 0 && !m.wasDropped()
+}
+
+// isBeingRetried reports whether the program has tried a message so recently that it will try it again.
+func (m *Message) isBeingRetried() bool {
+	passedOver := m.Source == ledger.Ordered && m.Since == 0 // an operator's retry does not move the offset back
+	return m.IsRetried() && !passedOver && m.Age < 2*ledger.MaxPause
+}
+
+// keepsComing reports whether a source has delivered a message for StallTime, and has not stopped. Its pauses are not
+// known, so it counts as stopped after twice their mean.
+func (m *Message) keepsComing(now time.Time) bool {
+	span := now.Add(-m.Age).Sub(time.UnixMilli(m.Since))
+	pause := max(span/time.Duration(max(m.Attempts, 2)-1), ledger.MaxPause)
+	return m.Since != 0 && span > StallTime && m.Age < min(2*pause, hangTime)
+}
+
+// isUndoOverdue reports whether a message owes an undo for too long. Its source may keep repeating it, so its last
+// change counts only while the undo has its first try.
+func (m *Message) isUndoOverdue(now time.Time) bool {
+	age := m.Age
+	if m.Since != 0 && (m.Owed != "" || !m.Runs) {
+		age = now.Sub(time.UnixMilli(m.Since))
+	}
+	return age > StallTime && m.OwedUndo() != ""
+}

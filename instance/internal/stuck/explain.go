@@ -1,0 +1,79 @@
+package stuck
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+// Explain returns the sentences with which messages show says how a delivery stands, and what happens to it next.
+func Explain(m *Message, v Verdict) string {
+	text := m.undoAdvice() + m.looseAdvice()
+	if m.InFlight && m.Crashes > 1 { // such an attempt leaves no error
+		text += "Its attempts keep being cut off by the end of the process or of mastership; " +
+			"if the message kills the service, the service's log says why. "
+	}
+	return strings.TrimSpace(text + m.outlook(v))
+}
+
+// outlook says what happens to a delivery next.
+func (m *Message) outlook(v Verdict) string {
+	const closed = "A further delivery fails without running anything. "
+	skips := " Completed effects are skipped, and the others run with their former keys."
+	if len(m.Undos()) > 0 {
+		skips = " Completed effects are skipped, and the others are given up, except for the undos."
+	}
+	switch {
+	case m.State == ledger.StateDone:
+		return ""
+	case m.Final && m.isUndone():
+		return closed + "To do it all again, deliver it with a new id."
+	case m.State == ledger.StateCancelled, m.Final:
+		return closed + "To let it run again: interlok-ha messages retry ID"
+	case !m.InFlight:
+		return "It runs again with its next delivery." + skips
+	case m.Runs:
+		return "The service is processing it."
+	case m.isBeingRetried():
+		return "The service tries it again until it is done, or you cancel it." + skips
+	case m.Open && m.Age < StallTime && len(v.Troubles) == 0:
+		return "Its last attempt was interrupted a moment ago, and it goes on with its next delivery." + skips
+	}
+	return "Nobody works on it. Deliver it again, or cancel it." + skips
+}
+
+// undoAdvice says whether a message is undone, or what it owes.
+func (m *Message) undoAdvice() string {
+	switch owed := m.OwedUndo(); {
+	case owed != "" && m.State == ledger.StateInFlight:
+		return fmt.Sprintf("It owes the undo %q, and cannot end without it. A cancel undoes nothing. ", owed)
+	case owed != "":
+		return fmt.Sprintf("It was ended while it owed the undo %q. ", owed)
+	case m.isUndone():
+		return "It is undone: each undo that its handler has called has completed. "
+	}
+	return ""
+}
+
+// looseAdvice says why a message that is not in flight may be half done.
+func (m *Message) looseAdvice() string {
+	hasFailed := func(e ledger.Effect) bool { return e.Name == m.Loose && e.State == ledger.EffectFailed }
+	isInDoubt := func(e ledger.Effect) bool { return e.Name == m.Loose && e.State == ledger.EffectBegun }
+	switch {
+	case m.Loose == "":
+		return ""
+	case m.Loose == ledger.Exhausted:
+		return "It has used up the consumer's MaxDeliver, so it does not come again by itself. "
+	case m.Loose == ledger.Refused:
+		return "A planned stop has refused it, and interlok-ha messages retry ID passes it to Resume. "
+	case slices.ContainsFunc(m.Effects, hasFailed):
+		return fmt.Sprintf("It has ended although the effect %q needed another try; "+
+			"a compensation gets that with profiler.Undo. ", m.Loose)
+	case slices.ContainsFunc(m.Effects, isInDoubt):
+		return fmt.Sprintf("It has ended while the effect %q was in doubt, so ask its receiver. ", m.Loose)
+	}
+	return fmt.Sprintf("Its last delivery has not read the completed effect %q, so its outcome may ignore that. ",
+		m.Loose)
+}
