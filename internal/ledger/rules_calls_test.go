@@ -1,0 +1,118 @@
+package ledger_test
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+// callOf returns the call whose operation is the verb of a command. The option d is the number of the delivery, which
+// is 1 by default.
+func (s *scene) callOf(c command) ledger.Call {
+	o := c.options
+	call := ledger.Call{Op: c.verb, Delivery: must(strconv.ParseUint(cmp.Or(o["d"], "1"), 10, 64))}
+	switch c.verb {
+	case ledger.OpBegin: // begin [MESSAGE]
+		call.Name, call.ID, call.Mode = c.workflow(), c.message(), o["mode"]
+		call.Text, call.Stamp = o["fingerprint"], o["stamp"]
+		call.Took, call.Remember = duration(o["grace"]), duration(o["remember"])
+		call.Interrupt = func(why error) { s.interrupts <- describeError(why) }
+	case ledger.OpEffect, ledger.OpEffectEnd: // effect NAME[/ID] [MODE], and effect-end NAME[/ID] MODE
+		call.Name, call.ID, _ = strings.Cut(c.word(0), "/")
+		call.Mode, call.Text, call.Result = c.word(1), o["error"], []byte(o["result"])
+		if undo, ok := strings.CutPrefix(call.Name, "mark:"); ok {
+			mark := ledger.MarkOf(undo, call.ID)
+			call.Name, call.ID, call.Result = mark.Name, mark.ID, mark.Value
+		}
+	case ledger.OpStep, ledger.OpStepEnd: // step NAME[/RUN] KIND, and step-end NAME[/RUN] MODE
+		call.Name, _, _ = strings.Cut(c.word(0), "/")
+		call.ID, call.Mode, call.Text = c.word(0), c.word(1), o["error"]
+	case ledger.OpEnd: // end MODE [exhausted]
+		call.Mode, call.Text = c.word(0), o["error"]
+		call.Name, call.ID = o["unread"], o["owed"]
+		if c.word(1) == "exhausted" {
+			call.Name = ledger.Exhausted
+		}
+		call.Reply = delivery.Reply{Head: []byte(o["head"]), Body: []byte(o["body"])}
+	case ledger.OpDue:
+		call.Name = c.workflow()
+	case ledger.OpExhausted: // exhausted [MESSAGE]
+		call.Name, call.ID, call.Text = c.workflow(), c.message(), o["error"]
+	case ledger.OpSource: // source MODE
+		call.Name, call.ID, call.Mode = c.workflow(), o["brokers"], c.word(0)
+		call.Text, call.Took = o["error"], duration(o["for"])
+	}
+	return call
+}
+
+// call describes the answer to a call. The last word is "committed" if the answer has waited for a commit.
+func (s *scene) call(c command) string {
+	commits := s.store.commits
+	a, err := s.session.Call(s.callOf(c))
+	parts := []string{cmp.Or(a.State, "ok")}
+	if err != nil {
+		parts[0] = describeError(err)
+	}
+	add := func(has bool, text string) {
+		if has {
+			parts = append(parts, text)
+		}
+	}
+	add(a.Begun, "begun")
+	for _, r := range a.Results {
+		add(r.Error == "", describeResult(r))
+		add(r.Error != "", r.Name+" failed with "+r.Error)
+	}
+	for _, due := range a.Due {
+		add(!due.Suspect, due.ID)
+		add(due.Suspect, "suspect "+due.ID)
+	}
+	add(a.Error != "", "error "+a.Error)
+	add(describeReply(a.Reply) != "0+0", "reply "+describeReply(a.Reply))
+	add(a.Warning != "", "warning "+a.Warning)
+	add(a.Ignored != "", "not remembered: "+a.Ignored)
+	add(s.store.commits > commits, "committed")
+	return strings.Join(parts, ", ")
+}
+
+func describeResult(r ledger.Result) string {
+	if undo, _, ok := r.Marks(); ok {
+		return "mark:" + undo
+	}
+	text := strings.TrimSuffix(r.Name+"/"+r.ID, "/") + "=" + string(r.Value)
+	if r.Nested {
+		return "nested " + text
+	}
+	return text
+}
+
+// describeReply returns the sizes of the head and the body.
+func describeReply(r delivery.Reply) string {
+	sizes := fmt.Sprintf("%d+%d", len(r.Head), len(r.Body))
+	if r.Cut {
+		return sizes + " cut"
+	}
+	return sizes
+}
+
+var errorNames = map[error]string{
+	nil:                    "ok",
+	ledger.ErrNotMaster:    "ErrNotMaster",
+	ledger.ErrStopping:     "ErrStopping",
+	ledger.ErrBeforeSignal: "ErrBeforeSignal",
+	ledger.ErrBusy:         "ErrBusy",
+	ledger.ErrDone:         "ErrDone",
+	ledger.ErrNotEnded:     "ErrNotEnded",
+	delivery.ErrCancelled:  "ErrCancelled",
+}
+
+func describeError(err error) string {
+	if name, ok := errorNames[err]; ok {
+		return name
+	}
+	return "error: " + err.Error()
+}
