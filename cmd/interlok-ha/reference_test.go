@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -16,17 +17,27 @@ func TestReference(t *testing.T) {
 	root := new(app).root()
 	page := "# Commands\n\n`interlok-ha SUBCOMMAND --help` prints the same text. " +
 		"`COMMAND` always means the [service that the master runs](../command.md).\n"
+	status, _, err := root.Find([]string{"status"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var selectors []string
+	for _, name := range []string{"cluster", "instance", "socket"} {
+		selectors = append(selectors, flagRow(status.Flag(name)))
+	}
 	var sections string
 	for _, group := range root.Groups() {
 		page += manual.Header(strings.TrimSuffix(group.Title, ":"), "")
 		for _, cmd := range root.Commands() {
 			if cmd.GroupID == group.ID && cmd.IsAvailableCommand() {
 				page += manual.Row(fmt.Sprintf("[`%s`](#%[1]s)", cmd.Name()), cmd.Short)
-				sections += describeCommand(cmd, "##")
+				sections += describeCommand(cmd, "##", selectors)
 			}
 		}
 	}
-	page += "\n## Global flags\n" + describeFlags(root.PersistentFlags())
+	page += "\n## Global flags\n" + describeFlags(root.PersistentFlags(), nil)
+	page += "\n## Instance flags\n\nThese flags select the instance that a subcommand connects to.\n" +
+		flagTable(selectors)
 	page += "\n## Exit codes\n" + manual.Header("code", "meaning") +
 		manual.Row(fmt.Sprint(cli.ExitDone), "The subcommand succeeded. For `is-master`, the instance is master.") +
 		manual.Row(fmt.Sprint(cli.ExitFailed), "It failed. For `is-master`, the instance is a slave; "+
@@ -41,7 +52,7 @@ func TestReference(t *testing.T) {
 }
 
 // describeCommand returns the section about a subcommand, followed by those about its own subcommands.
-func describeCommand(cmd *cobra.Command, level string) string {
+func describeCommand(cmd *cobra.Command, level string, selectors []string) string {
 	name := strings.TrimPrefix(cmd.CommandPath(), "interlok-ha ")
 	text := fmt.Sprintf("\n%s %s\n\n%s.\n", level, name, cmd.Short)
 	if name == "completion" { // cobra's own help, which has the steps for each shell
@@ -57,35 +68,47 @@ func describeCommand(cmd *cobra.Command, level string) string {
 	if help != "" {
 		text += "\n```text\n" + strings.TrimSpace(help) + "\n```\n"
 	}
-	text += describeFlags(cmd.LocalFlags())
+	text += describeFlags(cmd.LocalFlags(), selectors)
 	for _, sub := range cmd.Commands() {
 		if sub.IsAvailableCommand() {
-			text += describeCommand(sub, level+"#")
+			text += describeCommand(sub, level+"#", selectors)
 		}
 	}
 	return text
 }
 
-func describeFlags(flags *pflag.FlagSet) string {
-	var rows string
+// describeFlags returns a table of flags. If it would have all the rows in selectors, a link replaces those.
+func describeFlags(flags *pflag.FlagSet, selectors []string) string {
+	var rows []string
 	flags.VisitAll(func(f *pflag.Flag) {
-		if f.Hidden {
-			return
+		if !f.Hidden {
+			rows = append(rows, flagRow(f))
 		}
-		value, usage := pflag.UnquoteUsage(f)
-		name := strings.TrimSpace("--" + f.Name + " " + value)
-		if f.Shorthand != "" {
-			name = "-" + f.Shorthand + ", " + name
-		}
-		switch f.DefValue {
-		case "", "false", "0", "0s", "[]":
-		default:
-			usage += " (default: " + f.DefValue + ")"
-		}
-		rows += manual.Row(manual.Code(name), usage)
 	})
-	if rows == "" {
+	own := slices.DeleteFunc(slices.Clone(rows), func(row string) bool { return slices.Contains(selectors, row) })
+	if len(selectors) == 0 || len(own)+len(selectors) != len(rows) {
+		return flagTable(rows)
+	}
+	return flagTable(own) + "\nThe [instance flags](#instance-flags) apply.\n"
+}
+
+func flagTable(rows []string) string {
+	if len(rows) == 0 {
 		return ""
 	}
-	return manual.Header("flag", "meaning") + rows
+	return manual.Header("flag", "meaning") + strings.Join(rows, "")
+}
+
+func flagRow(f *pflag.Flag) string {
+	value, usage := pflag.UnquoteUsage(f)
+	name := strings.TrimSpace("--" + f.Name + " " + value)
+	if f.Shorthand != "" {
+		name = "-" + f.Shorthand + ", " + name
+	}
+	switch f.DefValue {
+	case "", "false", "0", "0s", "[]":
+	default:
+		usage += " (default: " + f.DefValue + ")"
+	}
+	return manual.Row(manual.Code(name), usage)
 }

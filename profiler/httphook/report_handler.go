@@ -67,7 +67,8 @@ func isControl(c rune) bool { return c < ' ' && c != '\t' || c == 0x7f }
 // A handler that has written nothing has given up if its context has ended and it can have noticed that: it has used
 // the context's Done, or got an error from its Err or from the request's body. It is then Failed, and the response is
 // 503. What a step does with the context that it is given does not count if the step completes. A step that cannot
-// report an error has to complete before that context ends, unless a producer of the request has completed.
+// report an error has to complete before that context ends, even if it is a producer. That does not apply once another
+// producer of the request has completed by these rules.
 //
 // Echo writes the error of a handler only after its middleware has returned. Such a failure is reported as a second
 // attempt before it is sent, so that the message is no longer done.

@@ -61,6 +61,9 @@ func TestCallsExist(t *testing.T) {
 			if help == "" {
 				t.Errorf("%s: %s: there is no such subcommand", name, m[0])
 			}
+			if strings.Contains(help, "(#instance-flags)") {
+				help += sections["Instance flags"]
+			}
 			own, _, _ := strings.Cut(m[2]+m[3], " -- ")
 			for _, flag := range regexp.MustCompile(`--[a-z-]+`).FindAllString(own, -1) {
 				if !regexp.MustCompile(flag + "[ `]").MatchString(help + sections["Global flags"]) {
