@@ -22,7 +22,8 @@ func openLoneMaster(t testing.TB) (*cache.Cache, *cache.Named) {
 	c, err := cache.Open(cache.Config{Cluster: "read", Name: "a", Bind: netip.MustParseAddrPort("127.0.0.1:0")})
 	noError(t, err)
 	var running sync.WaitGroup
-	running.Go(func() { _ = c.Run(t.Context()) })
+	ctx := t.Context() // A testing.F panics if this is called after the fuzzing has begun.
+	running.Go(func() { _ = c.Run(ctx) })
 	t.Cleanup(running.Wait)
 	noError(t, c.Promote(cache.Reign{Epoch: 1, Instance: c.Instance()}))
 	n, err := c.Named(cache.DefaultName)

@@ -32,7 +32,8 @@ func Listen(t testing.TB, commit func() error) (*profiler.Profiler, *Plugin) {
 		t.Fatal(err)
 	}
 	var running sync.WaitGroup
-	running.Go(func() { _ = p.Run(t.Context()) })
+	ctx := t.Context() // A testing.F panics if this is called after the fuzzing has begun.
+	running.Go(func() { _ = p.Run(ctx) })
 	t.Cleanup(running.Wait)
 	profilertest.Ends(t, p, &pl.Ear) // waits until Run has begun
 	return p, pl
