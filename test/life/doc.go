@@ -25,7 +25,8 @@
 // With a quorum, one, kept and gone hold under any load. The other bounds are measured by a clock that runs slower
 // when the test itself is woken late. A stall of 250 ms excuses a bound that it falls into, and calm in its step. It
 // excuses kept without a quorum, where a master goes on alone when its slaves are late. A step that needs such an
-// excuse is not judged. The test prints how many are, and a series of drawn lives is red below nine tenths.
+// excuse is not judged. The test prints how many are, and a series of drawn lives is red below nine tenths. Any other
+// series is red below half. A life without a judged step is played again, and is red after the third time.
 //
 // Three of four drawn lives are set up by the program's own init and join, some by those of the latest release. Nobody
 // edits their failover.peers, and after each step members ls has to show their machines. In the others the test writes

@@ -94,8 +94,8 @@ func TestLife(t *testing.T) {
 	}
 	var series tally
 	t.Cleanup(func() {
-		if t.Log(&series); *lives > 0 && series.excusesTooMany() {
-			t.Error("stalls excused more than a tenth of the steps; use a quiet machine, or a lower -parallel")
+		if t.Log(&series); series.excusesTooMany(*lives > 0) {
+			t.Error("stalls excused too many steps; use a quiet machine, or a lower -parallel")
 		}
 	})
 	for _, name := range names(plans) {
@@ -106,7 +106,7 @@ func TestLife(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			t.Log(plans[name])
-			played, v := play(t, plans[name], lab.Binary(), &series)
+			played, v := playUntilJudged(t, plans[name], &series)
 			if v == nil {
 				return
 			}
@@ -119,6 +119,21 @@ func TestLife(t *testing.T) {
 			}
 		})
 	}
+}
+
+// playUntilJudged plays a life again if stalls have excused all its steps, as one stall does in a life of one step.
+// A violation is never played again.
+func playUntilJudged(t *testing.T, p plan, series *tally) (played plan, v *violation) {
+	for range 3 {
+		var own tally
+		if played, v = play(t, p, lab.Binary(), &own); v != nil || !own.excusesAll() {
+			series.merge(&own)
+			return played, v
+		}
+		t.Log(&own)
+	}
+	t.Fatal("stalls excused all steps three times; use a quiet machine, or a lower -parallel")
+	return nil, nil
 }
 
 // play plays a life. It returns the part that was played, and the violation that ended it, if any.

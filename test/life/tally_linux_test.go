@@ -28,7 +28,22 @@ func (c *tally) String() string {
 		c.played.Load()-c.excused.Load(), c.played.Load(), c.excused.Load(), c.stalled.Load())
 }
 
-func (c *tally) excusesTooMany() bool { return 10*c.excused.Load() > c.played.Load() }
+func (c *tally) merge(other *tally) {
+	c.played.Add(other.played.Load())
+	c.stalled.Add(other.stalled.Load())
+	c.excused.Add(other.excused.Load())
+}
+
+func (c *tally) excusesAll() bool { return c.played.Load() > 0 && c.excused.Load() == c.played.Load() }
+
+// excusesTooMany permits a tenth of the steps of drawn lives, and half of any others. Those are few, and one stall
+// falls into a step of each life that is running.
+func (c *tally) excusesTooMany(drawn bool) bool {
+	if drawn {
+		return 10*c.excused.Load() > c.played.Load()
+	}
+	return 2*c.excused.Load() > c.played.Load()
+}
 
 // failUnless reports a violation, or counts the step as not judged if a stall explains it.
 func (l *life) failUnless(stalled bool, check, format string, args ...any) {
@@ -41,15 +56,24 @@ func (l *life) failUnless(stalled bool, check, format string, args ...any) {
 	l.excused = true
 }
 
-func TestStallsMayExcuseATenth(t *testing.T) {
-	var c tally
-	for i := range 10 {
-		c.add(true, i == 0)
-	}
-	if c.excusesTooMany() {
-		t.Errorf("red, though %v", &c)
-	}
-	if c.add(true, true); !c.excusesTooMany() {
-		t.Errorf("green, though %v", &c)
+func TestHowManyStepsStallsMayExcuse(t *testing.T) {
+	type verdicts struct{ drawnIsRed, fixedIsRed, isUnjudged bool }
+	for excused, want := range map[int]verdicts{
+		1:  {},
+		2:  {true, false, false},
+		5:  {true, false, false},
+		6:  {true, true, false},
+		9:  {true, true, false},
+		10: {true, true, true},
+	} {
+		var life, series tally
+		for i := range 10 {
+			life.add(true, i < excused)
+		}
+		series.merge(&life)
+		got := verdicts{series.excusesTooMany(true), series.excusesTooMany(false), life.excusesAll()}
+		if got != want {
+			t.Errorf("%v: %+v, want %+v", &series, got, want)
+		}
 	}
 }
