@@ -72,8 +72,10 @@ step_compat() {
 	if night; then
 		need redis-server /usr/lib/python3/dist-packages/redis:python3-redis
 		go_test -timeout=60m ./test/compat -skip=TestAPI -all
+		go_test -timeout=60m ./test/compat -run=TestRandomPrograms -seed="$FIRST_SEED" -seeds=100000 -instances=180
 	else
-		go_test -timeout=20m ./test/compat -run='TestProgram|TestStateAndBackup|TestMixedCluster|TestOutcomes'
+		# A test that names an older release would have to build it.
+		go_test -timeout=20m ./test/compat -skip='TestAPI|TestReleasedTests|Release0[2-4]0'
 	fi
 }
 

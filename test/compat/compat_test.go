@@ -26,6 +26,7 @@ var latestRelease string
 const (
 	release040 = "6eb351f3"
 	release050 = "61518fac"
+	release060 = "3df7741b"
 )
 
 // releases returns the commits to compare with, the oldest first. The latest release has kept the promises of those
@@ -33,7 +34,8 @@ const (
 func releases() []string {
 	latest := strings.TrimSpace(latestRelease)
 	if *all {
-		return slices.Compact([]string{"276abd0", "1a2e3ab", "205b947d", "87d90f19", release040, release050, latest})
+		earlier := []string{"276abd0", "1a2e3ab", "205b947d", "87d90f19", release040, release050, release060}
+		return slices.Compact(append(earlier, latest))
 	}
 	return []string{latest}
 }

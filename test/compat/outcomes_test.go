@@ -23,6 +23,8 @@ type userProgram struct {
 	since string
 	// woven says that it is built with `interlok-ha weave`.
 	woven bool
+	// tags are its build tags.
+	tags string
 	// modules are the folders of further modules, such as "profiler/franz". The program may import their packages,
 	// and whatever they require.
 	modules []string
@@ -93,7 +95,7 @@ func (p userProgram) build(t testing.TB, source, binary string) string {
 	if p.woven {
 		args = append(args, binary, "weave")
 	}
-	args = append(args, "go", "build", "-trimpath", "-o", built, ".")
+	args = append(args, "go", "build", "-trimpath", "-tags="+p.tags, "-o", built, ".")
 	lab.Do(t, filepath.Join(source, "test/compat", programsDir, p.name), "env", args...)
 	return built
 }

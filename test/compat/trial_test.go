@@ -71,10 +71,15 @@ func (r *trial) start() {
 // restart ends the instance and its program, and starts the next term. SIGKILL is a crash, and SIGTERM a planned stop.
 func (r *trial) restart(signal syscall.Signal) {
 	r.t.Helper()
+	r.end(signal)
+	r.start()
+}
+
+func (r *trial) end(signal syscall.Signal) {
+	r.t.Helper()
 	r.instance.Signal(signal)
 	r.instance.Exit(time.Minute)
 	lab.Wait(r.t, "the end of the program", time.Minute, func() bool { return len(r.cluster.Descendants()) == 0 })
-	r.start()
 }
 
 // path returns the path of a file in the program's working directory.

@@ -1,0 +1,63 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"flag"
+	"net"
+	"net/http"
+	"os/signal"
+	"slices"
+	"syscall"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/ha"
+	"github.com/interlok-ha/interlok-ha/instance"
+	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/test/compat/testdata/programs/world"
+)
+
+var (
+	socket = flag.String("socket", "", "the socket of the instance")
+	// embedded has the flags of `interlok-ha run`. With them, the program is its own instance.
+	embedded ha.Config
+)
+
+func init() {
+	flag.String("log-format", "", "it has no effect")
+	flag.StringVar(&embedded.Name, "name", "", "the name of the embedded instance")
+	flag.StringVar(&embedded.Cluster, "cluster", "", "its cluster")
+	flag.Func("set", "one of its settings", func(setting string) error {
+		embedded.Set = append(embedded.Set, setting)
+		return nil
+	})
+}
+
+func isEmbedded() bool { return embedded.Name != "" }
+
+func playOnInstance() {
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	defer stop()
+	if !isEmbedded() {
+		playTerm(ctx, world.Must(profiler.Connect(ctx)))
+		return
+	}
+	embedded.Work = func(ctx context.Context, m *instance.Master) error {
+		playTerm(ctx, m.Profiler())
+		return ctx.Err()
+	}
+	<-world.Must(ha.Join(ctx, embedded)).Done()
+}
+
+func hasOrdersInFlight() bool {
+	dial := func(context.Context, string, string) (net.Conn, error) { return net.Dial("unix", *socket) }
+	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: dial}}
+	response := world.Must(client.Get("http://localhost/v1/messages?limit=1000"))
+	defer response.Body.Close()
+	var list struct{ Messages []admin.Message }
+	if err := json.NewDecoder(response.Body).Decode(&list); err != nil || response.StatusCode != http.StatusOK {
+		panic("the list of messages cannot be read: " + response.Status)
+	}
+	isOpen := func(m admin.Message) bool { return m.Workflow == "orders" && m.InFlight }
+	return slices.ContainsFunc(list.Messages, isOpen)
+}
