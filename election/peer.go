@@ -195,6 +195,7 @@ func (m *Machine) receive(p *heartbeat.Packet, from netip.AddrPort) {
 	}
 	m.backOffForSuccessor(sender)
 	m.extendWaitForTestWrite(sender, p)
+	m.handleFenceNotice(p)
 	m.learnVoters(sender)
 	m.updateLoan(sender)
 	m.answerMasterQuery(sender, p)

@@ -32,6 +32,9 @@ type handover struct {
 	// successor may depend on this instance's vote, which has to be stored first.
 	testWriteSaveSeq uint64
 
+	orderedAt time.Duration // when this hand-over began
+	abandoned bool          // the caller that ordered it no longer waits for the outcome
+
 	// askedAt is when this master began to ask the present successor.
 	askedAt          time.Duration
 	peersTestingDisk []diskTestingPeer
@@ -46,7 +49,29 @@ func (m *Machine) orderHandover(in Handover) {
 	if in.NoClaimFor > 0 {
 		m.pauseUntil, m.pauseReason = m.now+in.NoClaimFor, cmp.Or(in.Reason, "by order")
 	}
+	if in.Cause == CauseSwitchover && m.mayReplaceHandover(in.To) {
+		m.handover = handover{} // no event reports a failure, because the new caller would take it for its own
+	}
 	m.startOrEscalateHandover(in, in.NoClaimFor > 0)
+}
+
+// abandonHandover notes that nobody waits any more for the switchover to the given peer.
+func (m *eligibility) abandonHandover(to heartbeat.InstanceID) {
+	if h := &m.handover; h.cause == CauseSwitchover && h.requestedSuccessor == to {
+		h.abandoned = true
+	}
+}
+
+// mayReplaceHandover reports whether an order for the given successor replaces the present hand-over. It does if that
+// hand-over is abandoned, and is still asking another peer, which is silent.
+func (m *eligibility) mayReplaceHandover(to heartbeat.InstanceID) bool {
+	h := &m.handover
+	asked := m.peer(h.requestedSuccessor)
+	if !h.abandoned || m.state != heartbeat.StateMaster || asked == nil {
+		return false
+	}
+	isSilent := asked.heardAt <= h.orderedAt || m.now-asked.heardAt > asked.Delay*11/10
+	return isSilent && to != asked.Instance
 }
 
 // startOrEscalateHandover starts a hand-over. If one is under way already, mustResign makes it end the term even
@@ -70,7 +95,7 @@ func (m *Machine) startOrEscalateHandover(in Handover, mustResign bool) {
 }
 
 func (m *Machine) startHandover(h handover) {
-	h.active, h.awaitSuccessorUntil = true, m.successorDeadline(h.mustResign)
+	h.active, h.orderedAt, h.awaitSuccessorUntil = true, m.now, m.successorDeadline(h.mustResign)
 	if m.cfg.HandoverWait > 0 {
 		h.askAgainUntil = m.now + askAgainPeriod
 	}
@@ -175,25 +200,29 @@ func (m *eligibility) awaitsAnswer() bool {
 		return false
 	}
 	return slices.ContainsFunc(m.peers, func(p *peer) bool {
-		return h.accepts(p) && m.isHeard(p) && p.Why()&^(heartbeat.ReasonLate|heartbeat.ReasonCopying) == 0
+		return m.acceptsSuccessor(p) && m.isHeard(p) && p.Why()&^(heartbeat.ReasonLate|heartbeat.ReasonCopying) == 0
 	})
 }
 
-// accepts reports whether p is the requested successor, or no particular successor was requested.
-func (h *handover) accepts(p *peer) bool {
-	return h.requestedSuccessor.IsZero() || p.Instance == h.requestedSuccessor
+// acceptsSuccessor reports whether the present hand-over may go to the peer p.
+func (m *eligibility) acceptsSuccessor(p *peer) bool {
+	h := &m.handover
+	isMeant := h.requestedSuccessor.IsZero() || p.Instance == h.requestedSuccessor
+	return isMeant && (h.mustResign || !m.isBeingFenced(p))
 }
 
 // mayAskToTakeOver reports whether the peer p is a possible successor that this hand-over has not tried yet.
 func (m *eligibility) mayAskToTakeOver(p *peer) bool {
 	h := &m.handover
 	reachable := m.isHeard(p) || m.mayBeRestarting(p)
-	return h.accepts(p) && reachable && isEligible(p) && !slices.Contains(h.askedPeers, p.Instance)
+	return m.acceptsSuccessor(p) && reachable && isEligible(p) && !slices.Contains(h.askedPeers, p.Instance)
 }
 
-// isBetterSuccessor reports whether p should take over rather than q. A peer that is ready goes first.
+// isBetterSuccessor reports whether p should take over rather than q. A peer that is ready goes first, and one that is
+// being fenced goes last.
 func (m *eligibility) isBetterSuccessor(p, q *peer) bool {
 	return cmp.Or(
+		compareBool(m.isBeingFenced(p), m.isBeingFenced(q)),
 		-compareBool(m.isReadyToTakeOver(p), m.isReadyToTakeOver(q)),
 		compareClaimOrder(m.peerClaimOrder(p), m.peerClaimOrder(q)),
 	) < 0

@@ -33,6 +33,7 @@ type term struct {
 // beginTerm begins this instance's term as master, and announces it at once. The term starts in
 // StateOpening, in which the new master fetches missing cache records from its peers and does not work yet.
 func (m *Machine) beginTerm() {
+	m.noteSuccession()
 	c := &m.claim
 	m.term = term{
 		epoch:               c.epoch,
@@ -207,6 +208,7 @@ func (m *leadership) raiseTermEpoch() {
 // instance becomes a slave, and may vote for another, only after its work has stopped. The last argument is
 // the new master, or zero if that is unknown.
 func (m *Machine) loseMastership(cause Cause, why string, to heartbeat.InstanceID) {
+	m.beginOwnSilence(cause)
 	working := m.state != heartbeat.StateOpening
 	m.handover = handover{}
 	m.followed = followedMaster{}

@@ -57,13 +57,17 @@ func (m *Machine) tickRequest() {
 	p.Flags.Set(w.forced, heartbeat.FlagForced)
 }
 
-// handleRequest starts a hand-over that an operator has requested through another instance. It ignores
-// retransmissions of a request that has already failed.
+// handleRequest starts a hand-over that an operator has requested through another instance. Retransmissions of a
+// request that has already failed start none.
 func (m *Machine) handleRequest(sender *peer, p *heartbeat.Packet) {
 	r, to := m.refusedRequest, p.Resigned.Heir
 	trusted := m.cfg.Signed && !p.Unsigned || p.Flags.Has(heartbeat.FlagForced)
 	failedBefore := r.master == sender.Instance && r.successor == to && m.now < r.expiresAt
-	if m.state != heartbeat.StateMaster || !trusted || failedBefore {
+	if m.state != heartbeat.StateMaster || !trusted {
+		return
+	}
+	if failedBefore {
+		m.sendFenceNotice(sender, to)
 		return
 	}
 	if h := &m.handover; h.active {
@@ -171,6 +175,9 @@ func (m *eligibility) awaitsTestWrite() bool {
 
 // whyNoSuccessor explains a hand-over that has failed.
 func (m *eligibility) whyNoSuccessor() string {
+	if p := m.fencedSuccessor(m.handover.requestedSuccessor); p != nil {
+		return fenceRunsText(p.Name)
+	}
 	for _, w := range m.handover.peersTestingDisk {
 		if m.isHeard(w.peer) {
 			return "the disk of " + w.Name + " has not completed a write to its state directory"

@@ -66,6 +66,9 @@ func (m *Manager) log(e election.Event) {
 	if e.Type == election.EventClone && !strings.EqualFold(e.Detail, line.text) {
 		line.text = "A state directory is a copy of another one"
 	}
+	if e.Type == election.EventHandoverFails && e.State != 0 {
+		line.text = "The master has refused a hand-over"
+	}
 	ev := l.WithLevel(line.level)
 	if e.Name != "" {
 		ev = ev.Str("peer", e.Name)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/succession"
 )
 
 // act performs one line of the scenario.
@@ -114,14 +115,22 @@ func (s *sim) act(a Action) error {
 		return tell(election.Carrier{Up: a.Verb == "plug"})
 	case "net":
 		return s.net.set(a.Args)
-	case "switchover":
+	case "switchover", "request", "abandon":
 		var to heartbeat.InstanceID
 		if len(a.Args) > 1 {
 			for _, n := range s.find(a.Args[1]) {
 				to = n.id
 			}
 		}
-		return tell(election.Handover{To: to, Reason: "scenario"})
+		return tell(map[string]election.Input{
+			"switchover": election.Handover{To: to, Reason: "scenario", Cause: election.CauseSwitchover},
+			"request":    election.Request{To: to},
+			"abandon":    succession.Abandoned{To: to},
+		}[a.Verb])
+	case "fence":
+		return tell(succession.FenceBegan{Name: a.Args[1]})
+	case "fenced":
+		return tell(succession.FenceEnded{Name: a.Args[1]})
 	case "drain":
 		_ = first(func(n *node) { n.held = true })
 		return tell(election.Drain{})

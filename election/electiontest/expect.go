@@ -33,6 +33,7 @@ import (
 //	expect no-majority NODE W   the status of NODE says that votes are missing, with W in the text
 //	expect strangers NODE N     the status of NODE names so many instances of another cluster
 //	expect first-record NODE BY the log of NODE begins with a record of the first run of BY
+//	expect gap NODE KIND [D D]  NODE has measured a gap of a length in that range: none, paused, peer or cut
 //	expect gone NODE            NODE does not run
 //	expect event NAME N         so many events of that name at least
 //	expect at-most NAME N       so many events of that name at most
@@ -93,6 +94,9 @@ func (s *sim) expect(a Action) error {
 				s.violate("expect", "%s is %v, want %s", n.spec.Name, n.state, arg(1))
 			}
 		}
+		return nil
+	case "gap":
+		s.expectGap(arg(0), arg(1), arg(2), arg(3))
 		return nil
 	case "epoch-of":
 		for _, n := range s.find(arg(0)) {
@@ -181,4 +185,24 @@ func (s *sim) expect(a Action) error {
 		})
 	}
 	return fmt.Errorf("electiontest: cannot expect %q", verb)
+}
+
+// expectGap compares View.Gap of the named nodes with a kind, and with a range of lengths. An omitted limit is 0.
+func (s *sim) expectGap(nodes, want, from, to string) {
+	least, _ := time.ParseDuration(from)
+	most, _ := time.ParseDuration(to)
+	for _, n := range s.find(nodes) {
+		gap, kind := n.machine.View(0).Gap, "cut"
+		switch {
+		case gap.Length == 0:
+			kind = "none"
+		case gap.WasPaused():
+			kind = "paused"
+		case gap.StalledPeer != "":
+			kind = "peer"
+		}
+		if kind != want || gap.Length < least || gap.Length > most {
+			s.violate("expect", "%s has the gap %+v, want %s from %v to %v", n.spec.Name, gap, want, least, most)
+		}
+	}
 }

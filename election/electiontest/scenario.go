@@ -119,6 +119,10 @@ var verbs = map[string]int{
 	"heal":        0, // [A>B or A=B]: that link is whole, or all are
 	"net":         1, // KEY=VALUE…: the network changes
 	"switchover":  1, // NODE [TO]
+	"request":     1, // NODE [TO]: requests a switchover from its master
+	"abandon":     2, // NODE TO: the caller of that switchover leaves
+	"fence":       2, // NODE NAME: begins to run a fence command for NAME
+	"fenced":      2, // NODE NAME: that command ends
 	"drain":       1, // NODE
 	"resume":      1, // NODE
 	"promote":     1, // NODE: with force

@@ -14,6 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/protocol"
 	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
 	"github.com/interlok-ha/interlok-ha/internal/boottime"
+	"github.com/interlok-ha/interlok-ha/internal/succession"
 )
 
 // Switchover hands mastership to the named instance, or to the best successor if the name is empty. It
@@ -46,6 +47,11 @@ func (c *Control) Switchover(ctx context.Context, to string) (string, error) {
 		if err := c.handOver(ctx, v, peer); err != nil {
 			return "", cmp.Or(c.cfg.Protocol.CheckSuccessor(v, peer, to), handOverError(err, to))
 		}
+		defer func() {
+			if ctx.Err() != nil {
+				_ = c.cfg.Election.Tell(succession.Abandoned{To: peer}) // fails only while this instance stops
+			}
+		}()
 	case v.Follow.Instance.IsZero() && v.Maintenance > 0:
 		return "", apierror.New(admin.KindRefused, "no master is known here, and during maintenance none is elected",
 			"interlok-ha maintenance off")

@@ -1,0 +1,117 @@
+package election
+
+import (
+	"slices"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/pauses"
+)
+
+// This file measures the silences that end a term needlessly, for View.Gap. It decides nothing. Both the master and
+// its successor measure, because a master notices no gap if a hypervisor has stopped its clock.
+
+// needlessWithin is how soon after the end of its term a master has to be back for that end to count as needless.
+const needlessWithin = 10 * time.Second
+
+// gapMeter is the state of the measurement.
+type gapMeter struct {
+	silence silence
+	result  pauses.Gap // the last silence that has ended a term needlessly
+	// This process was last held up from stalledFrom to stalledUntil, apart from short moments.
+	stalledFrom, stalledUntil time.Duration
+}
+
+// silence is a gap that is being measured. Its Length is 0 until the contact is back.
+type silence struct {
+	pauses.Gap
+	master    heartbeat.InstanceID   // the master of the term; zero if nothing is being measured
+	leaseEnd  time.Duration          // when that master had to stop its work
+	peers     []heartbeat.InstanceID // the processes that were running before the gap, if the master is this instance
+	succeeded bool                   // whether this instance has replaced the master
+}
+
+// watchForSilence notes a stall of this process, and the silence of its master. It runs before a step changes anything.
+func (m *Machine) watchForSilence() {
+	g, f := &m.gaps, &m.followed
+	if m.now-m.wakeAt > m.timers.Delay/4 {
+		if m.wakeAt-g.stalledUntil > m.timers.Delay {
+			g.stalledFrom = m.wakeAt
+		}
+		g.stalledUntil = m.now
+	}
+	leaseEnd := f.heardAt + f.lease*4/5
+	if m.now < leaseEnd || f.termEnded || g.silence.Since == f.heardAt {
+		return
+	}
+	if p := m.peer(f.Instance); p != nil && p.State == heartbeat.StateMaster {
+		g.silence = silence{Gap: pauses.Gap{Master: p.Name, Since: f.heardAt}, master: f.Instance, leaseEnd: leaseEnd}
+	}
+}
+
+// beginOwnSilence is called when this master loses its role. It starts a measurement if silence is the cause.
+func (m *Machine) beginOwnSilence(cause Cause) {
+	s := silence{Gap: pauses.Gap{Master: m.cfg.Name}, master: m.cfg.Self}
+	switch {
+	case m.state != heartbeat.StateMaster:
+		return
+	case cause == CauseIsolated:
+		s.Since, s.leaseEnd = m.lastReceivedAt, m.now
+	case cause == CauseLease && m.now >= m.mayWorkUntil:
+		s.Since, s.leaseEnd = m.mayWorkUntil-m.lease(), m.mayWorkUntil
+	default:
+		return
+	}
+	for _, p := range m.peers {
+		if p.firstHeardAt <= s.Since {
+			s.peers = append(s.peers, p.Instance)
+		}
+	}
+	m.gaps.silence = s
+}
+
+// noteSuccession is called when this instance has won its claim.
+func (m *Machine) noteSuccession() {
+	s := &m.gaps.silence
+	s.succeeded = m.claim.kind == claimAfterSilence && s.master == m.followed.Instance && !m.masterResigned()
+}
+
+// tickSilence completes the measurement once the same processes are in contact again, and the term is over.
+func (m *Machine) tickSilence() {
+	s := &m.gaps.silence
+	if s.master.IsZero() || m.now > s.leaseEnd+needlessWithin {
+		return
+	}
+	if s.Length == 0 {
+		m.measureSilence(s)
+	}
+	master := m.peer(s.master)
+	gaveWay := master != nil && !master.State.Reigns() && m.state.Reigns()
+	endedTerm := s.master == m.cfg.Self || s.succeeded && gaveWay
+	if s.Length > 0 && endedTerm {
+		m.gaps.result, *s = s.Gap, silence{}
+	}
+}
+
+// measureSilence fills in the length of the silence and its causes, if the silence is over.
+func (m *Machine) measureSilence(s *silence) {
+	gap := s.Gap
+	gap.Length = m.now - s.Since
+	gap.Stalled = max(0, m.gaps.stalledUntil-max(m.gaps.stalledFrom, s.Since))
+	isBack := func(p *peer) bool {
+		acknowledges := p.ackedPacketSentAt >= s.leaseEnd && slices.Contains(s.peers, p.Instance)
+		return acknowledges || p.Instance == s.master && p.heardAt >= s.leaseEnd
+	}
+	isOwn, isOver := s.master == m.cfg.Self, slices.ContainsFunc(m.peers, isBack)
+	if isOwn && m.cfg.Quorum > 0 {
+		isOver = m.sumVotes(func(p *peer) bool { return p.Instance == m.cfg.Self || isBack(p) }) >= m.votesNeeded()
+	}
+	for _, p := range m.peers {
+		if p.heardAt >= s.leaseEnd && p.Flags.Has(heartbeat.FlagStalled) {
+			gap.StalledPeer, s.StalledPeer = p.Name, p.Name // the flag may be gone before the contact is confirmed
+		}
+	}
+	if isOver || isOwn && gap.WasPaused() {
+		s.Gap = gap
+	}
+}
