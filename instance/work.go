@@ -54,6 +54,7 @@ func (n *Node) openWork() (err error) {
 		Epoch:    func() uint64 { return n.manager.Guard().Epoch() },
 		Unfenced: n.history.Unfenced,
 		Fenced:   n.history.RecordFenced,
+		Tell:     n.tell,
 		Record:   n.history.RecordChange,
 		Log:      n.o.Log,
 	})

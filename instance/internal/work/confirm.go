@@ -14,7 +14,7 @@ import (
 // awaited is an earlier master for whose fence this master waits.
 type awaited struct {
 	admin.Term
-	ctx context.Context // ends when it is fenced, or the wait is given up
+	ctx context.Context // ends when it is fenced or back, or the wait is given up
 	end func()
 }
 
@@ -32,7 +32,7 @@ func (f *Fence) fenceAll(ctx context.Context, terms []admin.Term) {
 	}
 	f.mu.Unlock()
 	for _, a := range all {
-		f.run(a.ctx, a.Term)
+		f.run(ctx, a)
 		a.end()
 	}
 }

@@ -46,6 +46,7 @@ func TestConfirm(t *testing.T) {
 			return []admin.Term{{Instance: "a", ID: a.ID.String()}, {Instance: "b", ID: "2"}}
 		},
 		Fenced: func() {},
+		Tell:   func(election.Input) {},
 		Record: func(what string) { recorded <- what },
 	})
 	refuses := func(name, want string) {

@@ -15,12 +15,16 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
+	"github.com/interlok-ha/interlok-ha/internal/succession"
 	"github.com/interlok-ha/interlok-ha/workload"
 )
 
 // fenceTimeout is how long failover.fence.command may take. A server's management board needs up to a minute
 // to switch the machine off and on.
 const fenceTimeout = 2 * time.Minute
+
+// returnInterval is how often a master checks whether the target of a running fence command is back as a slave.
+const returnInterval = 50 * time.Millisecond
 
 // FenceConfig has what a Fence needs of its instance.
 type FenceConfig struct {
@@ -32,6 +36,7 @@ type FenceConfig struct {
 	Unfenced func(ctx context.Context) []admin.Term // returns the terms whose master may still work
 	Fenced   func()                                 // records that all of them are fenced
 	Record   func(what string)                      // adds a fence to the history
+	Tell     func(election.Input)                   // passes an input to the election
 	Log      zerolog.Logger
 }
 
@@ -47,14 +52,15 @@ func (f *Fence) Failure() string {
 }
 
 // Fence runs failover.fence.command on a new master, to make sure that earlier masters have stopped working.
-// The new master starts its work only after the command has succeeded. The masters to fence are looked up in
+// The new master starts its work only when each of them is fenced, or is back as a slave. They are looked up in
 // the cluster's history, so none is missed after a restart or a hand-over.
 type Fence struct {
 	cfg    FenceConfig
 	failed atomic.Pointer[string] // why the last run of failover.fence.command failed, or nil
 
-	mu     sync.Mutex // guards the fields below
-	cancel func()     // stops waiting for failover.fence.command; nil if this master does not wait for it
+	mu      sync.Mutex // guards the fields below
+	cancel  func()     // ends the wait and all fence commands of this term; nil outside a term
+	waiting bool       // whether the work of this master has yet to start
 
 	awaited []awaited // the earlier masters of the present wait, or of the last one
 }
@@ -69,10 +75,9 @@ func (f *Fence) Open(epoch uint64, work func(epoch uint64)) {
 	f.cfg.Health.Work(true) // run the health check during the wait too; at first its failures do not count
 	ctx, cancel := context.WithCancel(context.Background())
 	f.mu.Lock()
-	f.cancel = cancel
+	f.cancel, f.waiting = cancel, true
 	f.mu.Unlock()
 	go func() {
-		defer cancel()
 		f.fenceAll(ctx, f.cfg.Unfenced(ctx))
 		if _, err := f.cfg.View(); err != nil { // this instance has ended without a hand-over
 			f.Close()
@@ -80,7 +85,7 @@ func (f *Fence) Open(epoch uint64, work func(epoch uint64)) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		if ctx.Err() == nil {
-			f.cancel = nil
+			f.waiting = false
 			f.cfg.Fenced()
 			work(f.cfg.Epoch()) // the epoch may have grown since Open was called
 		}
@@ -91,7 +96,7 @@ func (f *Fence) Open(epoch uint64, work func(epoch uint64)) {
 func (f *Fence) Waiting() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.cancel != nil
+	return f.waiting
 }
 
 // Close cancels any fencing that is in progress. It is called when this instance is no longer master.
@@ -100,23 +105,21 @@ func (f *Fence) Close() {
 	defer f.mu.Unlock()
 	if f.cancel != nil {
 		f.cancel()
-		f.cancel = nil
+		f.cancel, f.waiting = nil, false
 	}
 }
 
 // mayWork reports whether the work of an instance in this state may still be running.
 func mayWork(s heartbeat.State) bool { return roles.IsMaster(s) || s == heartbeat.StateStopping }
 
-// run fences the master of an earlier term, and retries until that succeeds or ctx ends. It stops early if
-// that instance is back as a slave, because fencing is then unnecessary.
-func (f *Fence) run(ctx context.Context, old admin.Term) {
+// run fences an earlier master, and retries until that succeeds or the wait ends. It stops early if that instance is
+// back as a slave, because fencing is then unnecessary. The context term ends with this master's term.
+func (f *Fence) run(term context.Context, old awaited) {
 	log := f.cfg.Log.With().Str("master", old.Instance).Logger()
 	defer f.failed.Store(nil)
-	async.Poll(ctx, time.Second, func() bool {
-		v, err := f.cfg.View()
-		lease := f.cfg.Settings.Down()
-		s := findSuspect(old, liveInstances(v, f.cfg.Settings.Name, lease), lease)
-		if err != nil || ctx.Err() != nil || s.back {
+	async.Poll(old.ctx, time.Second, func() bool {
+		s, err := f.examine(old.Term)
+		if err != nil || old.ctx.Err() != nil || s.back {
 			return true
 		}
 		if s.refusal != "" {
@@ -129,16 +132,52 @@ func (f *Fence) run(ctx context.Context, old admin.Term) {
 			}
 			return false
 		}
-		log.Info().Str("address", old.Address).Msg("Fencing the previous master")
-		command := append(slices.Clone(f.cfg.Settings.Fence), old.Instance, old.Address)
-		if err = workload.Notify(ctx, fenceTimeout, command, f.cfg.Environ); err == nil {
-			log.Info().Msg("The previous master is fenced")
-			f.cfg.Record("fence of " + old.Instance + " by failover.fence.command")
-		} else if ctx.Err() == nil {
+		if err = f.attempt(term, old, log); err != nil && old.ctx.Err() == nil {
 			f.failed.Store(new(err.Error()))
 			log.Error().Err(err).
 				Msg("The previous master could not be fenced, so this master does not start its work yet; trying again")
 		}
 		return err == nil
 	})
+}
+
+// examine compares an earlier master with the instances that are alive now.
+func (f *Fence) examine(old admin.Term) (suspect, error) {
+	v, err := f.cfg.View()
+	lease := f.cfg.Settings.Down()
+	return findSuspect(old, liveInstances(v, f.cfg.Settings.Name, lease), lease), err
+}
+
+// attempt runs the fence command once, and returns its error. If the old master returns as a slave first, attempt
+// returns nil at once. The command may be half done, so it then goes on in the background until the term ends.
+func (f *Fence) attempt(term context.Context, old awaited, log zerolog.Logger) error {
+	ctx, interrupt := context.WithCancel(term)
+	detach := context.AfterFunc(old.ctx, interrupt)
+	defer detach()
+	target := succession.Target{Name: old.Instance, Address: old.Address}
+	f.cfg.Tell(succession.FenceBegan(target))
+	log.Info().Str("address", old.Address).Msg("Fencing the previous master")
+	var err error
+	var background async.Queue
+	ended := background.Post(func() {
+		defer interrupt()
+		defer f.cfg.Tell(succession.FenceEnded(target))
+		command := append(slices.Clone(f.cfg.Settings.Fence), old.Instance, old.Address)
+		if err = workload.Notify(ctx, fenceTimeout, command, f.cfg.Environ); err == nil {
+			log.Info().Msg("The previous master is fenced")
+			f.cfg.Record("fence of " + old.Instance + " by failover.fence.command")
+		}
+	})
+	for !async.Within(ended, returnInterval) {
+		if s, _ := f.examine(old.Term); s.back { // after an error, the end of the term ends the command
+			log.Info().Msg("The previous master is back as a slave, so the work does not wait for its fence command")
+			background.Post(func() {
+				if err != nil && term.Err() == nil {
+					log.Warn().Err(err).Msg("The fence command has failed, but is no longer needed")
+				}
+			})
+			return nil
+		}
+	}
+	return err
 }
